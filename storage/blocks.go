@@ -74,7 +74,7 @@ func (s *Store) sizeOf(ctx context.Context, c protocol.CID) (int64, error) {
 }
 
 // Get returns a block, or ErrNotFound. A block that is corrupt on disk is deleted and reported as
-// not found. Get also returns the leaves that are read in place; see Hold.ImportInPlace.
+// not found. Get also returns the leaves that are read in place; see ImportInPlace.
 func (s *Store) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
 	release, err := s.begin(ctx)
 	if err != nil {

@@ -14,7 +14,7 @@
 // ([Store.Guard], for readers) and holds ([Store.Hold], for writes that have no root yet).
 // [Store.Scrub] detects corruption on disk.
 //
-// [Hold.ImportInPlace] makes the leaves of a local file readable without copying them, and a
+// [ImportInPlace] makes the leaves of a local file readable without copying them, and a
 // [Scratch] does the same for shuffles. Such a reference never counts as a stored block.
 //
 // All methods of a Store are safe for concurrent use. A [File] and the reader returned by

@@ -15,17 +15,12 @@ import (
 var ErrChanged = extent.ErrChanged
 
 // ImportInPlace is like Import, with the same CIDs, but does not store the leaves of files of more
-// than one chunk. The store keeps such a file open and reads its leaves from it, until Snapshot or
-// Release. They can be read with Get, but do not count as stored.
+// than one chunk. The store keeps such a file open and reads its leaves from it, until the Snapshot or
+// Release of h. They can be read with Get, but do not count as stored. The other blocks go to p.
 //
 // Appending to the file, renaming it or removing it has no effect. A leaf that was overwritten or
 // truncated is not found, and fails the hold; see Changed. If that happens during the import, the
 // error wraps ErrChanged.
-func (h *Hold) ImportInPlace(ctx context.Context, path string, progress func(bytes int64)) (Imported, error) {
-	return ImportInPlace(ctx, h, h, path, progress)
-}
-
-// ImportInPlace is like Hold.ImportInPlace, and writes the blocks that it stores to p.
 func ImportInPlace(ctx context.Context, p Putter, h *Hold, path string, progress func(bytes int64)) (Imported, error) {
 	refer := func(ctx context.Context, f *os.File, leaves []extent.Extent) error {
 		if file := h.files.Adopt(f, maxInPlaceFiles); file != nil {

@@ -31,7 +31,7 @@ func importInPlace(t *testing.T, s *Store) inPlace {
 	in := inPlace{Hold: s.Hold(), path: filepath.Join(t.TempDir(), "input")}
 	t.Cleanup(in.Release)
 	ok(t, os.WriteFile(in.path, threeLeaves, 0o600))
-	imported, err := in.ImportInPlace(t.Context(), in.path, nil)
+	imported, err := ImportInPlace(t.Context(), in.Hold, in.Hold, in.path, nil)
 	ok(t, err)
 	in.root = imported.Root
 	return in
@@ -105,7 +105,7 @@ func TestEditsDuringAnImportInPlace(t *testing.T) {
 			h, path := open(t, t.TempDir()).Hold(), filepath.Join(t.TempDir(), "input")
 			ok(t, os.WriteFile(path, threeLeaves, 0o600))
 			var editErr error
-			got, err := h.ImportInPlace(t.Context(), path, func(done int64) {
+			got, err := ImportInPlace(t.Context(), h, h, path, func(done int64) {
 				if done == int64(len(threeLeaves)) {
 					editErr = edit.do(path)
 				}
@@ -188,7 +188,8 @@ func TestImportInPlaceHasTheSameCIDs(t *testing.T) {
 	want, err := Import(t.Context(), newMemory(), dir, nil)
 	ok(t, err)
 	s := open(t, t.TempDir())
-	got, err := s.Hold().ImportInPlace(t.Context(), dir, nil)
+	h := s.Hold()
+	got, err := ImportInPlace(t.Context(), h, h, dir, nil)
 	ok(t, err)
 	equal(t, "the import", got, want)
 	ok(t, Walk(t.Context(), s, got.Root, func(protocol.CID, []byte) error { return nil }))

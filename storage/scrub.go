@@ -118,8 +118,8 @@ func (p *rateLimiter) wait(ctx context.Context, n int) error {
 		return ctx.Err()
 	}
 	// Idle time earns no credit, so reads never burst.
-	p.next = later(p.next, time.Now().Add(-rateSlack)).Add(time.Duration(float64(n) / float64(p.rate) * float64(time.Second)))
-	ahead := time.Until(p.next)
+	ahead := max(time.Until(p.next), -rateSlack) + time.Duration(float64(n)/float64(p.rate)*float64(time.Second))
+	p.next = time.Now().Add(ahead)
 	if ahead < rateSlack {
 		return ctx.Err()
 	}
@@ -129,11 +129,4 @@ func (p *rateLimiter) wait(ctx context.Context, n int) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-}
-
-func later(a, b time.Time) time.Time {
-	if a.After(b) {
-		return a
-	}
-	return b
 }

@@ -38,9 +38,6 @@ func (s *Segmenter) Cut(ctx context.Context, p Putter) (protocol.CID, error) {
 	return s.impl.Cut(ctx, adderFor(p))
 }
 
-// Offset returns the size of all leaves so far.
-func (s *Segmenter) Offset() int64 { return s.impl.Offset() }
-
 // ImportInOrder is like Import, but passes the leaves to p one at a time, in the order of the layout.
 func ImportInOrder(ctx context.Context, p Putter, path string, report func(bytes int64)) (Imported, error) {
 	imported, err := unixfs.ImportInOrder(ctx, adderFor(p), path, report)

@@ -26,7 +26,7 @@ func (s *Service) Import(ctx context.Context, hold *storage.Hold, path string, p
 }
 
 // ImportInPlace is like Import, but leaves the content of large files where it is. See
-// storage.Hold.ImportInPlace.
+// storage.ImportInPlace.
 func (s *Service) ImportInPlace(ctx context.Context, hold *storage.Hold, path string, progress api.Progress) (storage.Imported, error) {
 	if err := RefuseKeys(ctx, path); err != nil {
 		return storage.Imported{}, err

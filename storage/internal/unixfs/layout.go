@@ -19,12 +19,7 @@ type Subtree struct {
 
 // PutLeaf stores data as a raw leaf, whose cumulative size is its length.
 func PutLeaf(ctx context.Context, p dag.Adder, data []byte) (Subtree, error) {
-	return putLeafAs(ctx, p, protocol.CodecRaw, data)
-}
-
-// putLeafAs is like PutLeaf with a choice of raw codec. See protocol.NewCID.
-func putLeafAs(ctx context.Context, p dag.Adder, codec uint64, data []byte) (Subtree, error) {
-	c, err := p.Add(ctx, codec, data)
+	c, err := p.Add(ctx, protocol.CodecRaw, data)
 	return leafOf(c, data), err
 }
 

@@ -133,8 +133,9 @@ func (w *Partitions) buffer() []byte {
 func (w *Partitions) store(data []byte) {
 	leaf := new(Subtree)
 	w.leaves = append(w.leaves, leaf)
-	w.storing.Go(func() (err error) {
-		*leaf, err = putLeafAs(w.failed, w.put, w.sums.Codec(), data)
+	w.storing.Go(func() error {
+		c, err := w.put.Add(w.failed, w.sums.Codec(), data)
+		*leaf = leafOf(c, data)
 		select {
 		case w.free <- data[:0]:
 		default:

@@ -1,22 +1,16 @@
 package unixfs
 
 import (
-	"io"
-	"os"
 	"strings"
+
+	"github.com/meshnode/meshnode/internal/disk"
 )
 
 // IsProgram reports whether the file at path starts like a script or an ELF executable. See
 // storage.IsProgram for details.
 func IsProgram(path string) bool {
-	f, err := os.Open(path)
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	head := make([]byte, magicLen)
-	n, _ := io.ReadFull(f, head) // a short file is not a program
-	return isProgram(head[:n])
+	head, _ := disk.ReadHead(path, magicLen) // an unreadable file is not a program
+	return isProgram(head)
 }
 
 // magicLen is the number of bytes that isProgram needs.

@@ -47,12 +47,9 @@ func (s *Segmenter) Cut(ctx context.Context, p dag.Adder) (protocol.CID, error) 
 		return "", nil
 	}
 	c, _, err := dag.PutDoc(ctx, p, s.open)
-	s.open, s.start = protocol.Segment{}, s.Offset()
+	s.open, s.start = protocol.Segment{}, s.start+s.open.Size
 	return c, err
 }
-
-// Offset returns the size of all leaves so far.
-func (s *Segmenter) Offset() int64 { return s.start + s.open.Size }
 
 // Layout lists the pieces of a DAG. See storage.Layout for details.
 type Layout struct {
