@@ -130,7 +130,6 @@ func New(cfg Config) (*Entries, error) {
 	for i := range e.buckets {
 		e.buckets[i].promises = scheduler.NewPromises()
 	}
-	e.changes.wake = make(chan struct{})
 	var err error
 	e.coverage, err = openCoverage(cfg, e.Count() > 0)
 	return e, err

@@ -8,7 +8,7 @@ import (
 )
 
 func TestChanges(t *testing.T) {
-	c := changeLog{wake: make(chan struct{})}
+	c := changeLog{}
 	name := func(i int) protocol.EntryName {
 		return protocol.EntryName{Space: protocol.SpaceValues, Key: fmt.Sprintf("%d/%d", i%2, i)}
 	}

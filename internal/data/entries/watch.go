@@ -9,6 +9,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -28,7 +29,7 @@ type changeLog struct {
 	mu    sync.Mutex
 	names []protocol.EntryName // oldest first
 	upTo  uint64               // sequence number of the last change
-	wake  chan struct{}        // closed by the next change
+	wake  lifetime.Broadcast
 }
 
 func (c *changeLog) add(name protocol.EntryName) {
@@ -39,8 +40,7 @@ func (c *changeLog) add(name protocol.EntryName) {
 	}
 	c.names = append(c.names, name)
 	c.upTo++
-	close(c.wake)
-	c.wake = make(chan struct{})
+	c.wake.Notify()
 }
 
 // since returns the distinct names under a prefix that changed after mark, the mark for the next
@@ -50,7 +50,7 @@ func (c *changeLog) since(space protocol.Space, prefix string, mark uint64) (nam
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if mark > c.upTo || c.upTo-mark > uint64(len(c.names)) {
-		return nil, c.upTo, c.wake, false
+		return nil, c.upTo, c.wake.Next(), false
 	}
 	seen := map[protocol.EntryName]bool{}
 	for _, name := range c.names[len(c.names)-int(c.upTo-mark):] {
@@ -59,10 +59,10 @@ func (c *changeLog) since(space protocol.Space, prefix string, mark uint64) (nam
 			names = append(names, name)
 		}
 		if len(names) == protocol.MaxEntries { // too many for one answer
-			return nil, c.upTo, c.wake, false
+			return nil, c.upTo, c.wake.Next(), false
 		}
 	}
-	return names, c.upTo, c.wake, true
+	return names, c.upTo, c.wake.Next(), true
 }
 
 // watch waits for changes under a prefix, and returns the changed entries.

@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/stream"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -118,7 +119,7 @@ type download struct {
 
 	mu           sync.Mutex
 	awaited      map[protocol.CID]bool // blocks that other goroutines may wait for until they are stored
-	changed      chan struct{}         // closed when awaited shrinks or started is set; nil without waiters
+	changed      lifetime.Broadcast    // when awaited shrinks or started is set
 	started      bool                  // the source has sent data, or is waiting for its own download
 	lastProgress time.Time             // time of the last progress, initially of the request
 }
@@ -153,15 +154,7 @@ func (d *download) settle(cids []protocol.CID) {
 	for _, c := range cids {
 		delete(d.awaited, c)
 	}
-	d.wake()
-}
-
-// wake wakes the waiters. The caller holds mu.
-func (d *download) wake() {
-	if d.changed != nil {
-		close(d.changed)
-		d.changed = nil
-	}
+	d.changed.Notify()
 }
 
 // noteProgress records that the source sent data.
@@ -172,7 +165,7 @@ func (d *download) noteProgress() {
 	d.x.received.Store(new(d.lastProgress))
 	if !d.started {
 		d.started = true
-		d.wake()
+		d.changed.Notify()
 	}
 }
 
@@ -190,14 +183,11 @@ func (d *download) progress(c protocol.CID, now time.Time) (changed <-chan struc
 	if !d.awaited[c] {
 		return nil, d.started, 0
 	}
-	if d.changed == nil {
-		d.changed = make(chan struct{})
-	}
 	within := startTimeout
 	if d.started {
 		within = stallTimeout
 	}
-	return d.changed, d.started, d.lastProgress.Add(within).Sub(now)
+	return d.changed.Next(), d.started, d.lastProgress.Add(within).Sub(now)
 }
 
 func (d *download) want(cids []protocol.CID) {

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/meshnode/meshnode/internal/lifetime"
 )
 
 // Config configures a network. The zero value of a field selects its default.
@@ -25,7 +27,7 @@ type Net struct {
 	now atomic.Pointer[links]
 
 	mu        sync.Mutex
-	changed   chan struct{} // closed at every change of the links
+	changed   lifetime.Broadcast // at every change of the links
 	listeners map[string]*listener
 	ports     map[int]int // the last port assigned to each host
 	bridges   map[io.Closer]struct{}
@@ -42,7 +44,7 @@ type Net struct {
 // New returns a network without listeners or faults.
 func New(cfg Config) *Net {
 	n := &Net{
-		cfg: cfg, changed: make(chan struct{}), listeners: map[string]*listener{}, ports: map[int]int{},
+		cfg: cfg, listeners: map[string]*listener{}, ports: map[int]int{},
 		bridges: map[io.Closer]struct{}{}, directs: map[*direct]struct{}{}, rand: rand.New(rand.NewPCG(cfg.Seed, 0)),
 	}
 	n.now.Store(newLinks(cfg.Base))
@@ -131,8 +133,7 @@ func (n *Net) change(f func(*links)) {
 	next := n.table().clone()
 	f(next)
 	n.now.Store(next)
-	close(n.changed)
-	n.changed = make(chan struct{})
+	n.changed.Notify()
 	var affected []*direct
 	for d := range n.directs {
 		if !next.isPlain(d.from, d.to) {
@@ -161,7 +162,7 @@ func (n *Net) changedUnless(cond func(*links) bool) (<-chan struct{}, bool) {
 	if cond(n.table()) {
 		return nil, false
 	}
-	return n.changed, true
+	return n.changed.Next(), true
 }
 
 func (n *Net) random() float64 {

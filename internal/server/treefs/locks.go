@@ -35,7 +35,7 @@ func (h *Handle) Lock(ctx context.Context, l Lock, wait bool) (revalidated bool,
 	}
 	began := time.Now()
 	for delay := minPoll; ; delay = min(2*delay, maxPoll) {
-		changed := locks.nextChange()
+		changed := locks.changed.Next()
 		revalidated, err := h.tryLock(l, wait)
 		if !errors.Is(err, ErrLocked) {
 			return revalidated, err

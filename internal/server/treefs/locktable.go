@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"sync"
+
+	"github.com/meshnode/meshnode/internal/lifetime"
 )
 
 // WholeFile is the End of a lock that extends to the end of the file, however it grows.
@@ -42,7 +44,7 @@ type pathLocks struct {
 
 	mu      sync.Mutex
 	held    []heldLock
-	changed chan struct{} // closed by the next change; nil without waiters
+	changed lifetime.Broadcast
 }
 
 // find returns the first lock that matches.
@@ -99,18 +101,5 @@ func (p *pathLocks) cut(match func(heldLock) bool, start, end uint64) {
 		}
 	}
 	p.held = kept
-	if p.changed != nil {
-		close(p.changed)
-		p.changed = nil
-	}
-}
-
-// nextChange returns a channel that is closed when the table changes.
-func (p *pathLocks) nextChange() <-chan struct{} {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.changed == nil {
-		p.changed = make(chan struct{})
-	}
-	return p.changed
+	p.changed.Notify()
 }

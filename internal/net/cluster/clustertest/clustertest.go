@@ -78,7 +78,7 @@ type Mesh struct {
 	mu      sync.Mutex
 	records []*record
 	holders map[protocol.CID][]peer.ID
-	changed chan struct{}
+	changed lifetime.Broadcast
 }
 
 // record is what outlives a member's boots. Mesh.mu guards it.
@@ -167,7 +167,7 @@ func New(t testing.TB, cfg Config) *Mesh {
 	}
 	c := &Mesh{
 		Net: simnet.New(simnet.Config{Base: simnet.Link{Latency: time.Millisecond}}),
-		t:   t, cfg: cfg, holders: map[protocol.CID][]peer.ID{}, changed: make(chan struct{}),
+		t:   t, cfg: cfg, holders: map[protocol.CID][]peer.ID{},
 	}
 	for range max(1, cfg.Members) {
 		c.Add()
@@ -233,8 +233,7 @@ func (c *Mesh) update(i int, f func(*record)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	f(c.records[i])
-	close(c.changed)
-	c.changed = make(chan struct{})
+	c.changed.Notify()
 }
 
 func (c *Mesh) boot(i int) *Member {

@@ -87,11 +87,7 @@ func ids(members []view.Member) (out []peer.ID) {
 	return out
 }
 
-func (v *memberView) Changed() <-chan struct{} {
-	v.mesh.mu.Lock()
-	defer v.mesh.mu.Unlock()
-	return v.mesh.changed
-}
+func (v *memberView) Changed() <-chan struct{} { return v.mesh.changed.Next() }
 
 func (v *memberView) Connected(id peer.ID) bool {
 	return v.Host().Network().Connectedness(id) == network.Connected

@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
 	"github.com/meshnode/meshnode/internal/net/mesh/load"
 )
@@ -62,8 +63,8 @@ type View struct {
 
 	mu      sync.Mutex
 	known   map[peer.ID]*memberState
-	alive   []peer.ID     // sorted
-	changed chan struct{} // closed when alive or a member's draining or paused flag changes
+	alive   []peer.ID          // sorted
+	changed lifetime.Broadcast // when alive or a member's draining or paused flag changes
 }
 
 // memberState is the view's entry for one member.
@@ -85,7 +86,7 @@ type memberState struct {
 
 // New returns an empty view for the node self. isMember must not call the view.
 func New(self peer.ID, member func(peer.ID) bool) *View {
-	return &View{self: self, isMember: member, known: map[peer.ID]*memberState{}, changed: make(chan struct{})}
+	return &View{self: self, isMember: member, known: map[peer.ID]*memberState{}}
 }
 
 func (s *memberState) state() string {
@@ -127,7 +128,7 @@ func (v *View) MarkUp(p peer.ID, m Meta, now time.Time) {
 	}
 	s.meta, s.up, s.left, s.suspect, s.contested = m, true, false, false, false
 	if v.update(); changed {
-		v.notifyLocked()
+		v.changed.Notify()
 	}
 }
 
@@ -205,13 +206,7 @@ func (v *View) update() {
 		return
 	}
 	v.alive = alive
-	v.notifyLocked()
-}
-
-// notifyLocked wakes the goroutines that wait for a change. The caller holds v.mu.
-func (v *View) notifyLocked() {
-	close(v.changed)
-	v.changed = make(chan struct{})
+	v.changed.Notify()
 }
 
 // Draining reports whether p has announced that it is draining.
@@ -240,11 +235,7 @@ func (v *View) Refresh(now time.Time) {
 
 // Notify wakes the goroutines that wait for a change, for an event outside the view such as a
 // change in another region.
-func (v *View) Notify() {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.notifyLocked()
-}
+func (v *View) Notify() { v.changed.Notify() }
 
 // Live returns the sorted live members, including this node.
 func (v *View) Live() []peer.ID {
@@ -254,11 +245,7 @@ func (v *View) Live() []peer.ID {
 }
 
 // Change returns a channel that is closed when the live set or a draining or paused flag next changes.
-func (v *View) Change() <-chan struct{} {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return v.changed
-}
+func (v *View) Change() <-chan struct{} { return v.changed.Next() }
 
 // State returns the state of p and when it came up or went down. The state is "" for an unknown
 // peer.
