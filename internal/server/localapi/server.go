@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
@@ -33,11 +34,11 @@ type Server struct {
 	endCalls context.CancelCauseFunc
 	calls    sync.WaitGroup
 
-	ended   chan struct{} // closed when Run returns
-	mu      sync.Mutex
-	running bool
-	closed  bool           // Close was called before Run
-	others  sync.WaitGroup // the servers of ListenAlso
+	running atomic.Bool
+	life    sync.Once // spent by Run, or by a Close that comes first
+
+	mu     sync.Mutex     // orders ListenAlso and stop
+	others sync.WaitGroup // the servers of ListenAlso
 }
 
 // Listen creates the socket in dir, and creates dir with mode 0700 if necessary. It returns
@@ -57,7 +58,7 @@ func Listen(dir string, h http.Handler, log *slog.Logger) (*Server, error) {
 	}
 	check := func(c *net.UnixConn) error { return checkPeer(c, os.Getuid()) }
 	s := &Server{
-		handler: h, dir: dir, log: log, file: file, ended: make(chan struct{}),
+		handler: h, dir: dir, log: log, file: file,
 		ln: &guardedListener{UnixListener: ln, check: check, log: log},
 	}
 	s.base, s.endCalls = context.WithCancelCause(context.Background())
@@ -100,23 +101,17 @@ func (s *Server) newServer(h http.Handler) *http.Server {
 
 // Run serves until ctx is done or Close is called. It then cancels all calls and waits for them.
 // Run may be called once, and returns immediately after Close.
-func (s *Server) Run(ctx context.Context) error {
-	s.mu.Lock()
-	if s.closed || s.running {
-		defer s.mu.Unlock()
-		if s.running {
-			return errors.New("the local server is already running")
-		}
-		return nil
+func (s *Server) Run(ctx context.Context) (err error) {
+	if s.running.Swap(true) {
+		return errors.New("the local server is already running")
 	}
-	s.running = true
-	s.mu.Unlock()
-	defer close(s.ended)
-
-	defer context.AfterFunc(ctx, s.stop)()
-	err := s.serve(s.newServer(s.handler), s.ln)
-	s.stop()
-	return errors.Join(err, s.finish())
+	s.life.Do(func() {
+		defer context.AfterFunc(ctx, s.stop)()
+		err = s.serve(s.newServer(s.handler), s.ln)
+		s.stop()
+		err = errors.Join(err, s.finish())
+	})
+	return err
 }
 
 // serve runs a server until it fails, it is closed, or s stops. In the last case, canceled calls get
@@ -152,17 +147,8 @@ func (s *Server) finish() error {
 }
 
 // Close stops Run and waits for it. It may be called twice, and without Run.
-func (s *Server) Close() error {
+func (s *Server) Close() (err error) {
 	s.stop()
-	s.mu.Lock()
-	running, closed := s.running, s.closed
-	s.closed = !running
-	s.mu.Unlock()
-	switch {
-	case running:
-		<-s.ended
-	case !closed:
-		return errors.Join(s.ln.Close(), s.finish())
-	}
-	return nil
+	s.life.Do(func() { err = errors.Join(s.ln.Close(), s.finish()) })
+	return err
 }

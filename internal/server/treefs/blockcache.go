@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/golang-lru/v2/simplelru"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/lifetime"
@@ -29,18 +30,14 @@ const (
 	fetchTimeout = time.Minute
 )
 
-var errClosed = errors.New("the file system was closed")
-
 // blockCache fetches the content of files, and caches the most recently used blocks.
 type blockCache struct {
 	tree  Contents
-	life  context.Context // a fetch outlives its caller, because several readers may wait for it
-	end   context.CancelCauseFunc
-	slots chan struct{}
+	group *lifetime.Group // a fetch outlives its caller, because several readers may wait for it
+	slots *semaphore.Weighted
 
-	mu      sync.Mutex
-	cached  *simplelru.LRU[blockKey, *block] // readers that wait for an evicted block keep their pointer to it
-	fetches sync.WaitGroup
+	mu     sync.Mutex
+	cached *simplelru.LRU[blockKey, *block] // readers that wait for an evicted block keep their pointer to it
 }
 
 type blockKey struct {
@@ -55,17 +52,9 @@ type block struct {
 	err   error
 }
 
-func newBlockCache(tree Contents) *blockCache {
-	life, end := context.WithCancelCause(context.Background())
+func newBlockCache(tree Contents, group *lifetime.Group) *blockCache {
 	cached, _ := simplelru.NewLRU[blockKey, *block](maxBlocks, nil) // fails only for a size below one
-	return &blockCache{tree: tree, life: life, end: end, slots: make(chan struct{}, maxFetches), cached: cached}
-}
-
-func (b *blockCache) close() {
-	b.mu.Lock()
-	b.end(errClosed)
-	b.mu.Unlock()
-	b.fetches.Wait()
+	return &blockCache{tree: tree, group: group, slots: semaphore.NewWeighted(maxFetches), cached: cached}
 }
 
 // readAt reads the content of a file, as io.ReaderAt does.
@@ -109,13 +98,8 @@ func (b *blockCache) want(info api.FileInfo, index int64) *block {
 		return one
 	}
 	one := &block{key: key, ready: make(chan struct{})}
-	if b.life.Err() != nil {
-		one.err = errClosed
-		close(one.ready)
-		return one
-	}
 	b.cached.Add(key, one)
-	b.fetches.Go(func() { b.fetch(one, info) })
+	b.group.Go(func() { b.fetch(one, info) })
 	return one
 }
 
@@ -132,14 +116,12 @@ func (b *blockCache) fetch(one *block, info api.FileInfo) {
 }
 
 func (b *blockCache) read(info api.FileInfo, off int64) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(b.life, fetchTimeout)
+	ctx, cancel := context.WithTimeout(b.group.Context(), fetchTimeout)
 	defer cancel()
-	select {
-	case b.slots <- struct{}{}:
-		defer func() { <-b.slots }()
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
+	if err := b.slots.Acquire(ctx, 1); err != nil {
+		return nil, err
 	}
+	defer b.slots.Release(1)
 	length := min(blockSize, info.Size-off)
 	to := &limitedBuffer{left: length}
 	to.buffer.Grow(int(length))

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -102,9 +103,7 @@ type FS struct {
 	blocks   *blockCache
 	retainer *retainer
 
-	life     context.Context // ends with Close; lease operations outlive the request that began them
-	end      context.CancelFunc
-	renewals sync.WaitGroup
+	group *lifetime.Group // stopped by Close; fetches and lease operations outlive the request that began them
 
 	mu        sync.Mutex // guards the fields below, and those of openPath and file that say so
 	open      map[string]*openPath
@@ -124,10 +123,9 @@ func New(tree Tree, o Options) (*FS, error) {
 	}
 	t := &FS{
 		tree: tree, leases: o.Leases, root: path.Join("/", o.Root), readOnly: o.ReadOnly, spool: spool, log: o.Log,
-		open: map[string]*openPath{},
+		group: lifetime.NewGroup(), open: map[string]*openPath{},
 	}
-	t.life, t.end = context.WithCancel(context.Background())
-	t.blocks, t.retainer = newBlockCache(tree), newRetainer(t)
+	t.blocks, t.retainer = newBlockCache(tree, t.group), newRetainer(t)
 	return t, nil
 }
 
@@ -148,11 +146,8 @@ func (t *FS) Save(ctx context.Context) error {
 
 // Close returns all leases and stops all background work. Unsaved changes are lost.
 func (t *FS) Close() error {
-	t.mu.Lock()
-	t.end() // under t.mu, so that no renewal starts afterwards
-	t.mu.Unlock()
-	t.renewals.Wait()
-	t.blocks.close()
+	t.group.Stop()
+	t.group.Wait()
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	for _, f := range t.filesBelow(t.root) {
@@ -161,15 +156,6 @@ func (t *FS) Close() error {
 	}
 	t.retainer.close(ctx)
 	return os.RemoveAll(t.spool)
-}
-
-// renewInBackground runs a renewal loop that Close waits for, unless the FS is closed.
-func (t *FS) renewInBackground(loop func()) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.life.Err() == nil {
-		t.renewals.Go(loop)
-	}
 }
 
 // full returns the path in the tree for a path of this file system.

@@ -81,7 +81,7 @@ func (h *Handle) tryLock(l Lock, queue bool) (revalidated bool, err error) {
 	}
 	_, holds := locks.find(func(held heldLock) bool { return held.handle == h && held.sameOwner(l) })
 	if !holds {
-		if err := h.revalidate(h.t.life, first); err != nil {
+		if err := h.revalidate(h.t.group.Context(), first); err != nil {
 			h.releaseIdleLease()
 			return false, err
 		}
@@ -145,7 +145,7 @@ func (h *Handle) unlock(match func(heldLock) bool, start, end uint64) error {
 	}
 	locks.turn.Lock()
 	defer locks.turn.Unlock()
-	err := h.saveVersions(h.t.life)
+	err := h.saveVersions(h.t.group.Context())
 	locks.remove(match, start, end)
 	h.releaseIdleLease()
 	return err
@@ -154,7 +154,7 @@ func (h *Handle) unlock(match func(heldLock) bool, start, end uint64) error {
 // releaseIdleLease returns the path's lease if the path has no locks. The caller holds the turn.
 func (h *Handle) releaseIdleLease() {
 	if h.at.locks.count() == 0 {
-		h.at.lease.release(h.t.life)
+		h.at.lease.release(h.t.group.Context())
 	}
 }
 
@@ -182,7 +182,7 @@ func (t *FS) relocateLeases(paths []*openPath) {
 		if full, attached := t.locate(p); attached {
 			p.lease.move(full)
 		} else {
-			p.lease.release(t.life)
+			p.lease.release(t.group.Context())
 		}
 		p.locks.turn.Unlock()
 	}

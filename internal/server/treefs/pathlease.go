@@ -50,7 +50,7 @@ func (l *pathLease) acquire(path string, queue bool) error {
 	if queue {
 		op = api.LockQueue
 	}
-	ok, err := l.call(l.t.life, op, path)
+	ok, err := l.call(l.t.group.Context(), op, path)
 	if ok || queue || err != nil { // a failed call may have taken effect
 		l.path = path
 	}
@@ -60,9 +60,9 @@ func (l *pathLease) acquire(path string, queue bool) error {
 	case !ok:
 		return ErrLocked
 	}
-	ctx, stop := context.WithCancel(l.t.life)
+	ctx, stop := context.WithCancel(l.t.group.Context())
 	l.held, l.stop = true, stop
-	l.t.renewInBackground(func() { l.renewUntil(ctx) })
+	l.t.group.Go(func() { l.renewUntil(ctx) })
 	return nil
 }
 
@@ -110,11 +110,11 @@ func (l *pathLease) move(path string) {
 	if !l.held || l.lost || l.path == path {
 		return
 	}
-	if ok, err := l.call(l.t.life, api.LockAcquire, path); !ok {
+	if ok, err := l.call(l.t.group.Context(), api.LockAcquire, path); !ok {
 		l.lost = true
 		l.t.log.Warn("a renamed file could not be locked at its new path", "path", path, "error", err)
 	}
-	l.giveBack(l.t.life)
+	l.giveBack(l.t.group.Context())
 	l.path = path
 }
 

@@ -64,7 +64,7 @@ func (r *retainer) announce(ctx context.Context, root protocol.CID) {
 	if !root.Defined() {
 		return
 	}
-	r.start.Do(func() { r.t.renewInBackground(r.run) })
+	r.start.Do(func() { r.t.group.Run(r.run) })
 	r.mu.Lock()
 	r.used = true
 	q := api.Retention{Holder: r.holder, Epoch: r.epoch, Roots: []protocol.CID{root}}
@@ -73,17 +73,17 @@ func (r *retainer) announce(ctx context.Context, root protocol.CID) {
 }
 
 // run sends the full set after files were closed, and periodically while any are open.
-func (r *retainer) run() {
+func (r *retainer) run(ctx context.Context) {
 	for renew := time.After(renewContentEvery); ; {
 		select {
-		case <-r.t.life.Done():
+		case <-ctx.Done():
 			return
 		case <-r.removed:
 			time.Sleep(releaseDelay)
-			r.send(r.t.life, r.fullSet())
+			r.send(ctx, r.fullSet())
 		case <-renew:
 			if q := r.fullSet(); len(q.Roots) > 0 {
-				r.send(r.t.life, q)
+				r.send(ctx, q)
 			}
 			renew = time.After(renewContentEvery)
 		}
