@@ -88,25 +88,22 @@ func (x *Exchange) leaveFlight(key string, f *flight) {
 	}
 }
 
-// sourcesOf returns the peers to ask for a block.
-type sourcesOf func(ctx context.Context, c protocol.CID) []peer.ID
-
 // Getter returns a Getter that reads from the store, and first fetches missing blocks into the
 // store from their sources.
 func (x *Exchange) Getter(sources func(ctx context.Context, c protocol.CID) []peer.ID) storage.Getter {
-	return &getter{x, sources, x.fetchAndStore}
+	return &getter{x, sources, true}
 }
 
 // Reader is like Getter but does not store fetched blocks. It is for streaming content that may be
 // larger than the local disk.
 func (x *Exchange) Reader(sources func(ctx context.Context, c protocol.CID) []peer.ID) storage.Getter {
-	return &getter{x, sources, x.fetchOnly}
+	return &getter{x, sources, false}
 }
 
 type getter struct {
 	x       *Exchange
-	sources sourcesOf
-	fetch   func(ctx context.Context, c protocol.CID, sources sourcesOf) ([]byte, error)
+	sources func(ctx context.Context, c protocol.CID) []peer.ID // the peers to ask for a block
+	stores  bool                                                // fetched blocks go into the store
 }
 
 func (g *getter) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
@@ -114,27 +111,20 @@ func (g *getter) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
 	if !errors.Is(err, storage.ErrNotFound) || !c.Defined() {
 		return data, err
 	}
-	return g.fetch(ctx, c, g.sources)
-}
-
-// fetchAndStore fetches a block into the store.
-func (x *Exchange) fetchAndStore(ctx context.Context, c protocol.CID, sources sourcesOf) ([]byte, error) {
-	err := x.share(ctx, "block "+string(c), func(ctx context.Context) error {
-		return x.FetchBlocks(ctx, []protocol.CID{c}, sources(ctx, c))
+	if !g.stores {
+		came, err := g.x.Pass(ctx, []protocol.CID{c}, protocol.MaxBlock, g.sources(ctx, c))
+		if err != nil {
+			return nil, fmt.Errorf("fetching block %s: %w", c, err)
+		}
+		return came[c], nil
+	}
+	err = g.x.share(ctx, "block "+string(c), func(ctx context.Context) error {
+		return g.x.FetchBlocks(ctx, []protocol.CID{c}, g.sources(ctx, c))
 	})
 	if err != nil {
 		return nil, err
 	}
-	return x.store.Get(ctx, c)
-}
-
-// fetchOnly fetches a block without storing it.
-func (x *Exchange) fetchOnly(ctx context.Context, c protocol.CID, sources sourcesOf) ([]byte, error) {
-	came, err := x.Pass(ctx, []protocol.CID{c}, protocol.MaxBlock, sources(ctx, c))
-	if err != nil {
-		return nil, fmt.Errorf("fetching block %s: %w", c, err)
-	}
-	return came[c], nil
+	return g.x.store.Get(ctx, c)
 }
 
 // Pass fetches blocks in one round trip without storing them, up to a total of maxBytes. If it

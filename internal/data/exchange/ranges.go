@@ -65,17 +65,10 @@ func (r *rangeFetch) run(ctx context.Context, sources []peer.ID) error {
 
 // local reads the range from the store. It reuses the hashes in the blocks' CIDs where it can.
 func (r *rangeFetch) local(ctx context.Context) error {
-	f, err := storage.NewFile(ctx, r.x.store, r.req.CIDs[0])
+	f, err := openRange(ctx, r.x.store, r.req)
 	if err != nil {
 		return err
 	}
-	if r.req.Offset > f.Size() || r.req.Length > f.Size()-r.req.Offset {
-		return fmt.Errorf("the file has %d bytes", f.Size())
-	}
-	if _, err := f.Seek(r.req.Offset, io.SeekStart); err != nil {
-		return err
-	}
-	f.ReadAheadUntil(r.req.Offset + r.req.Length)
 	hash := protocol.NewHasher(r.req.Length, r.sum.Kind)
 	for at := int64(0); at < r.req.Length; {
 		data, block, err := f.ReadBlock(r.req.Length - at)
@@ -141,4 +134,18 @@ func receiveRange(r *bufio.Reader, req request, w io.Writer) error {
 	}
 	_, err = io.CopyN(w, r, req.Length)
 	return err
+}
+
+// openRange opens the file of a request at the start of its range.
+func openRange(ctx context.Context, g storage.Getter, req request) (*storage.File, error) {
+	f, err := storage.NewFile(ctx, g, req.CIDs[0])
+	if err != nil {
+		return nil, err
+	}
+	if req.Offset > f.Size() || req.Length > f.Size()-req.Offset {
+		return nil, fmt.Errorf("the range %d+%d of a file of %d bytes", req.Offset, req.Length, f.Size())
+	}
+	f.ReadAheadUntil(req.Offset + req.Length)
+	_, err = f.Seek(req.Offset, io.SeekStart)
+	return f, err
 }

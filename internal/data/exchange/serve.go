@@ -286,12 +286,9 @@ func (x *Exchange) source(req request) storage.Getter {
 
 // serveRange streams bytes of a file.
 func (x *Exchange) serveRange(ctx context.Context, w io.Writer, req request) error {
-	f, err := storage.NewFile(ctx, x.source(req), req.CIDs[0])
+	f, err := openRange(ctx, x.source(req), req)
 	if errors.Is(err, storage.ErrNotFound) {
 		return writeHeader(w, header{Kind: respMissing, CID: req.CIDs[0]})
-	}
-	if err == nil && (req.Offset > f.Size() || req.Length > f.Size()-req.Offset) {
-		err = fmt.Errorf("the range %d+%d of a file of %d bytes", req.Offset, req.Length, f.Size())
 	}
 	if err != nil {
 		return writeHeader(w, header{Kind: respFailed, Text: protocol.Cut(err.Error(), maxTextSent)})
@@ -299,14 +296,6 @@ func (x *Exchange) serveRange(ctx context.Context, w io.Writer, req request) err
 	if err := writeHeader(w, header{Kind: respRange, Size: req.Length}); err != nil {
 		return err
 	}
-	return copyRange(w, f, req.Offset, req.Length)
-}
-
-func copyRange(w io.Writer, f *storage.File, offset, length int64) error {
-	if _, err := f.Seek(offset, io.SeekStart); err != nil {
-		return err
-	}
-	f.ReadAheadUntil(offset + length)
-	_, err := io.CopyN(w, f, length)
+	_, err = io.CopyN(w, f, req.Length)
 	return err
 }
