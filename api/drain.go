@@ -62,6 +62,8 @@ type DrainStatus struct {
 	Left   bool `json:"left"` // the node is now leaving the mesh
 	// Uncommitted counts the attached jobs that cannot continue without this node.
 	Uncommitted int `json:"uncommitted,omitempty"`
+	// Stranded counts the durable actors that lack a majority of their replicas without this node.
+	Stranded int `json:"stranded,omitempty"`
 	// Handover is set if DrainOptions.Last was.
 	Handover *Handover `json:"handover,omitempty"`
 }
@@ -83,6 +85,8 @@ func (s *DrainStatus) Undone() string {
 		return fmt.Sprintf("messages about jobs that their stewards have not acknowledged: %d", s.Unheard)
 	case s.Phase == DrainLedger:
 		return "no other node has confirmed a copy of this node's names and job records"
+	case s.Stranded > 0:
+		return fmt.Sprintf("durable actors that cannot run without this node, because their state does not move: %d", s.Stranded)
 	}
 	return ""
 }

@@ -19,8 +19,12 @@ import (
 	"github.com/meshnode/meshnode/node"
 )
 
-// endWithin bounds the wait for a node to exit after it has left the mesh.
-const endWithin = 15 * time.Second
+const (
+	// endWithin bounds the wait for a node to exit after it has left the mesh.
+	endWithin = 15 * time.Second
+	// suggestNowAfter is how long a drain waits for tasks before it says how to move them.
+	suggestNowAfter = 10 * time.Second
+)
 
 // drainOptions are the flags of drain.
 type drainOptions struct {
@@ -83,7 +87,14 @@ func (o *drainOptions) run(x *invocation) error {
 	if peers, err := x.node.Peers(x.ctx); err == nil {
 		show.Names = render.NamesOf(peers)
 	}
-	st, err := route.Drain.Call(x.ctx, x.node, o.DrainOptions, show.Drain)
+	began, suggested := time.Now(), o.Now
+	st, err := route.Drain.Call(x.ctx, x.node, o.DrainOptions, func(st node.DrainStatus) {
+		if !suggested && st.Running > 0 && time.Since(began) > suggestNowAfter {
+			suggested = true
+			show.Note("meshnode: note: some tasks, such as actors, never finish; to move them, press Ctrl-C and run: " + x.Command() + " drain --now")
+		}
+		show.Drain(st)
+	})
 	show.Close()
 	switch {
 	case errors.As(err, new(*clierr.SignalError)):
@@ -95,7 +106,7 @@ func (o *drainOptions) run(x *invocation) error {
 		}
 	}
 	if err != nil {
-		return advice.Drain(x.Home, errors.New(show.Names.Replace(err.Error())), err)
+		return advice.Drain(x.Home, st, errors.New(show.Names.Replace(err.Error())), err)
 	}
 	if st.Left {
 		ctx, cancel := context.WithTimeout(x.ctx, endWithin)

@@ -6,6 +6,7 @@ import contextlib
 import os
 import shutil
 import signal
+import subprocess
 import tempfile
 import textwrap
 import unittest
@@ -189,6 +190,24 @@ class TestOwnMesh(ProgramTest):
             """)
         )
         self.assertEqual(output, ["True"])
+
+    def test_a_drain_moves_the_actor_and_keeps_its_majority(self) -> None:
+        self.start("--allow-exec")
+        source = program("""
+            call = client(create("c", Counter, get_if_exists=True))
+            print(call("add"), call("run", "__import__('os').environ['MESHNODE_NODE']"))
+            """)
+
+        def add_and_drain(count):
+            got, name = self.run_program(source)[0][0].split()
+            self.assertEqual(int(got), count)
+            command = [machines.BINARY, "--dir", self.root / name / ".meshnode", "drain", "--now", "--stay"]
+            return subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+
+        first, second = add_and_drain(1), add_and_drain(2)
+        self.assertEqual(first.returncode, 0, first.stderr)
+        self.assertEqual(second.returncode, 1, second.stderr)
+        self.assertIn("durable actors that cannot run without this node", second.stderr)
 
     def test_counter_survives_its_nodes_and_its_creator(self) -> None:
         self.start("--allow-exec")

@@ -202,7 +202,7 @@ func Rejoin(dir string) string {
 
 // Drain adds a hint to the error of an incomplete drain. The user sees shown, which is err with
 // node names.
-func Drain(home config.Home, shown, err error) error {
+func Drain(home config.Home, st node.DrainStatus, shown, err error) error {
 	if !errors.Is(err, node.ErrNotDrained) {
 		return err
 	}
@@ -213,7 +213,11 @@ func Drain(home config.Home, shown, err error) error {
 	if errors.Is(err, cause.ErrDrainInterrupted) {
 		return clierr.WithHint(shown, "see its state with: "+home.Command()+" status")
 	}
-	return clierr.WithHint(shown, "free space on the node that lacks it, or add a node, then drain again; "+
+	remedy := "free space on the node that lacks it, or add a node"
+	if st.Stranded > 0 && st.Short == 0 {
+		remedy = "start the actors' other replicas, or end the actors with ray.kill"
+	}
+	return clierr.WithHint(shown, remedy+", then drain again; "+
 		"or return it to service with: "+home.Command()+" drain --cancel; or leave anyway with: "+home.Command()+" drain --force")
 }
 

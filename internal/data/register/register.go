@@ -201,7 +201,7 @@ func (s *Service) access(ctx context.Context, id, replaced string, values *sync.
 	err = s.cluster.Wire.Drive(ctx, a, func(ctx context.Context, ask scheduler.Ask) (scheduler.Reply, error) {
 		q := &request{Op: ask.Question, Token: at.token, Ballot: ask.Ballot.At, Omit: replaced}
 		if entry, err := protocol.ReadEntry(ask.Entry); err == nil && ask.Question == scheduler.AskAccept {
-			q.Entry, q.Value = ask.Entry.Body, valueOf(values, entry)
+			q.Entry, q.Value, q.Replicas = ask.Entry.Body, valueOf(values, entry), at.replicas
 		}
 		r, err := rpc.Ask(ctx, s.cluster.Wire, ask.To, call, q, callWait)
 		if err != nil {

@@ -87,6 +87,38 @@ func TestAHolderInTheMinorityIsFenced(t *testing.T) {
 	})
 }
 
+func TestOnlyAMinorityMayLeave(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		m := start(t, 4) // the creator has no replica
+		expect := func(want ...int) {
+			t.Helper()
+			var got []int
+			for _, s := range m.services {
+				got = append(got, s.Dependent())
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("the members have %v dependent registers, want %v", got, want)
+			}
+		}
+		m.swap(0, "", "state")
+		time.Sleep(time.Second)
+		expect(0, 0, 0, 0)
+		m.Drain(1, true)
+		expect(0, 0, 1, 1)
+		m.Drain(1, false)
+		m.SetState(3, view.StateDead)
+		if got := m.services[1].Dependent(); got != 1 {
+			t.Errorf("one of the two live replicas has %d dependent registers", got)
+		}
+		m.SetState(3, view.StateAlive)
+		m.Drain(1, true)
+		if err := m.services[0].Delete(t.Context(), m.id); err != nil {
+			t.Fatal(err)
+		}
+		expect(0, 0, 0, 0)
+	})
+}
+
 // Each member appends to the value. A read must have every append that was confirmed before it began,
 // and must be a prefix of the final value.
 func TestAppendsAreLinearizable(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -34,10 +35,13 @@ type request struct {
 	Entry  []byte             `cbor:"4,keyasint,omitempty"`
 	Value  []byte             `cbor:"5,keyasint,omitempty"`
 	Omit   string             `cbor:"6,keyasint,omitempty"` // a version whose value the proposer does not need
+	// Replicas accompanies a value, so that a replica knows whether it may leave the mesh.
+	Replicas []peer.ID `cbor:"7,keyasint,omitempty"`
 }
 
 func (q request) Bounded() bool {
-	return tokenPattern.MatchString(q.Token) && len(q.Value) <= maxValue && len(q.Entry) <= protocol.MaxEntryValue
+	return tokenPattern.MatchString(q.Token) && len(q.Value) <= maxValue && len(q.Entry) <= protocol.MaxEntryValue &&
+		len(q.Replicas) <= protocol.DefaultCopies
 }
 
 type response struct {
@@ -55,9 +59,10 @@ type record struct {
 	Creator peer.ID `cbor:"1,keyasint"`
 	// Ceiling exceeds the time of every promised ballot, and replaces the promise after a restart. Most
 	// promises therefore need no write.
-	Ceiling int64  `cbor:"2,keyasint"`
-	Entry   []byte `cbor:"3,keyasint"`
-	Value   []byte `cbor:"4,keyasint"`
+	Ceiling  int64     `cbor:"2,keyasint"`
+	Entry    []byte    `cbor:"3,keyasint"`
+	Value    []byte    `cbor:"4,keyasint"`
+	Replicas []peer.ID `cbor:"5,keyasint,omitempty"`
 }
 
 // serve is the Paxos acceptor. Whatever it answers is on disk.
@@ -94,7 +99,7 @@ func (s *Service) serve(ctx context.Context, from peer.ID, q *request) (*respons
 		promised.At++ // a refusal, because a second access with this ballot could write another value
 	case q.Op == scheduler.AskPromise && order > 0, q.Op == scheduler.AskAccept && order >= 0:
 		if q.Op == scheduler.AskAccept {
-			r.Entry, r.Value = q.Entry, q.Value
+			r.Entry, r.Value, r.Replicas = q.Entry, q.Value, q.Replicas
 		}
 		if q.Op == scheduler.AskAccept || ballot.At >= r.Ceiling {
 			r.Ceiling = ballot.At + reserveMicros
@@ -122,4 +127,24 @@ func (s *Service) create(path string, creator peer.ID) error {
 		return fmt.Errorf("node %s already holds %d registers", s.cluster.Name(), maxRegisters)
 	}
 	return disk.ReplaceFile(path, protocol.Encode(record{Creator: creator}), true)
+}
+
+// Dependent counts the registers that would lack a majority without this node. Draining nodes do not
+// count toward it, and neither does a replica here that cannot be read, since it does not vote.
+func (s *Service) Dependent() (count int) {
+	staying := s.cluster.Others(s.cluster.Storing())
+	files, _ := os.ReadDir(s.dir) // it is created with the first replica
+	for _, file := range files {
+		var r record
+		data, err := os.ReadFile(filepath.Join(s.dir, file.Name()))
+		if err != nil || !tokenPattern.MatchString(file.Name()) || protocol.DecodeMessageInto(data, &r) != nil {
+			continue
+		}
+		all := len(r.Replicas)
+		left := len(slices.DeleteFunc(r.Replicas, func(id peer.ID) bool { return !slices.Contains(staying, id) }))
+		if all > 0 && 2*left <= all {
+			count++
+		}
+	}
+	return count
 }

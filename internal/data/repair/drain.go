@@ -72,6 +72,8 @@ type DrainConfig struct {
 	// Processes counts the running workers of calls that cannot be repeated on another node. A drain
 	// waits for them as it does for tasks.
 	Processes func() int
+	// Stranded counts the durable actors that lack a majority of their replicas without this node.
+	Stranded func() int
 	// Quiesce waits for incoming copies, and pins legacy content, which other nodes would otherwise
 	// keep only for a time.
 	Quiesce func(context.Context) error
@@ -138,6 +140,9 @@ func (d *Drainer) Drain(ctx context.Context, o api.DrainOptions, report func(api
 	failures := d.Submitter.CommitAll(ctx) // after the data, which may have no other copy
 	if run.status.Uncommitted = len(failures); len(failures) > 0 && run.status.Why == "" && ctx.Err() == nil {
 		run.status.Why = failures[0].Error()
+	}
+	if !o.Last { // a stopped node is expected back
+		run.status.Stranded = d.Stranded()
 	}
 	run.finishHandover()
 	if err == nil && run.status.Undone() != "" {

@@ -43,6 +43,23 @@ func TestDrainMakesRequestedCopies(t *testing.T) {
 	})
 }
 
+func TestDrainKeepsTheMajorityOfADurableActor(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		r := start(t, 3)
+		r.stranded = 1
+		drainer := r.nodes[0].drainer
+		status, err := drainer.Drain(t.Context(), api.DrainOptions{}, nil)
+		if !errors.Is(err, api.ErrNotDrained) || status.Stranded != 1 || r.departed {
+			t.Errorf("Drain returned %+v, %v", status, err)
+		}
+		_, err = drainer.Drain(t.Context(), api.DrainOptions{Last: true, Stay: true}, nil)
+		must(t, err)
+		if status, err = drainer.Drain(t.Context(), api.DrainOptions{Force: true}, nil); err != nil || status.Undone() == "" || !r.departed {
+			t.Errorf("a forced drain returned %+v, %v", status, err)
+		}
+	})
+}
+
 func TestDrainLastSkipsSafeJobs(t *testing.T) {
 	clustertest.Run(t, func(t *testing.T) {
 		r := start(t, 4)

@@ -32,6 +32,7 @@ type region struct {
 	sent     []protocol.CID // the arguments of SendLedger
 	handAll  func(context.Context) error
 	departed bool
+	stranded int
 }
 
 type job struct {
@@ -64,7 +65,7 @@ func start(t *testing.T, size int) *region {
 		})
 		n.drainer = NewDrainer(DrainConfig{
 			Loop: n.loop, Worker: worker{r}, Submitter: noCustody{}, Quiesce: n.Serve().Quiesce, Leave: func() { r.departed = true },
-			Processes: func() int { return 0 },
+			Processes: func() int { return 0 }, Stranded: func() int { return r.stranded },
 		})
 		m.Run(n.loop.Run)
 		r.nodes[m.Index] = n
