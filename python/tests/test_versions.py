@@ -172,7 +172,6 @@ class TestVersions(KnobsTest):
                     file.write_text(file.read_text().replace(f"{n}0", f"{n}1"))
                     exec(file.read_text(), new)
                     eval(name, vars(lib)).__code__ = eval(name, new).__code__
-                    __import__("time").sleep(0.02)  # searches are paced
                     print(pool.apply(view) == view())
             run(view)
             """,

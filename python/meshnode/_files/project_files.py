@@ -12,6 +12,7 @@ import fnmatch
 import functools
 import glob
 import itertools
+import math
 import os
 import re
 import shutil
@@ -21,6 +22,7 @@ import time
 from collections.abc import Iterable, Iterator
 from typing import Any, Callable, Union
 
+from .._system import pace
 from .._system.machine import working_directory
 from .._system.output import report_once
 from . import contents
@@ -40,8 +42,8 @@ ALTERNATIVE = "leave it out of the files argument"
 # A worker's directory already has these names.
 _RESERVED = ("worker.pyz", ".modules")
 
-# Looking for changed files takes at most this share of a process's time. An idle pool may look this early.
-_CHECK_SHARE, _EARLY_SECONDS = 0.05, 10
+# Looking at a file takes about as long as comparing this many bytes; see pace.
+_FILE_WORK = 4 * pace.ITEM
 
 # A file can change again without getting a newer timestamp for this many seconds.
 _TICK = 0.02
@@ -126,21 +128,14 @@ class Changes:
     def __init__(self, paths: Iterable[str], added: Callable[[], list[str]]) -> None:
         self.stamps = {path: _stamp(path) for path in paths}
         self._added = added
-        self._due = 0.0
 
     def settle(self) -> None:
         """Waits until any later write changes a stamp."""
         ages = (time.time() - known.changed / 1e9 for known in self.stamps.values() if known)
         time.sleep(max((_TICK - age for age in ages if abs(age) < _TICK), default=0))
 
-    def poll(self, idle: bool) -> list[str]:
-        """Returns the changed paths. If it is called too often, it looks only in some of the calls."""
-        start = time.monotonic()
-        if start < self._due - _EARLY_SECONDS * idle:
-            return []
-        changed = [path for path, known in self.stamps.items() if _stamp(path) != known] or self._added()
-        self._due = max(self._due, start) + (time.monotonic() - start) / _CHECK_SHARE
-        return changed
+    def has_any(self) -> bool:
+        return any(_stamp(path) != known for path, known in self.stamps.copy().items()) or bool(self._added())
 
 
 class Source:
@@ -154,6 +149,9 @@ class Source:
         self._changes: dict[str, Changes] = {}
         self._versions = dict.fromkeys(paths, 0)  # how often each path has been read again
         self._version = 0  # their sum
+        self._idle_pace = pace.Pace("use a new pool after a change, or send fewer files")
+        self._busy_pace = pace.Pace()  # its searches only warn, so they must not use up the other's time
+        self._kept: set[str] = set()  # the paths that are known to have changed, but were not read again
         self._outdated: set[str] = set()  # the paths of which tasks have replaced files
         self._returned: set[str] = set()  # the entries that workers have changed
         self._removed: dict[str, list[str]] = {}  # those of each path that were gone when it was read again
@@ -181,7 +179,7 @@ class Source:
         """
         if self._changes and self.lock.acquire(blocking=idle):
             try:
-                changed = {path for path, changes in self._changes.items() if changes.poll(idle)}
+                changed = set(self._search(idle))
                 renewed = {path for path in changed if idle and expand(self.root, path)}
                 for path in renewed:
                     del self._snapshots[path]
@@ -196,6 +194,7 @@ class Source:
                     text = f"warning: {path} has changed, but workers on other machines keep their copy"
                     report_once((self.lock, path), text)
                 self._outdated.clear()
+                self._kept = (self._kept | changed) - renewed
             finally:
                 self.lock.release()
         return self._version
@@ -262,6 +261,13 @@ class Source:
                 self._changes[path] = changes
                 self.sent.update((entry, changes.stamps[os.path.join(self.root, entry)]) for entry in entries)
             return self._snapshots[path]
+
+    def _search(self, idle: bool) -> list[str]:
+        """Returns the paths that have changed. Unless the pool is idle, it leaves out those that were found before."""
+        watched = [(path, changes) for path, changes in self._changes.items() if idle or path not in self._kept]
+        work = _FILE_WORK * sum(len(changes.stamps) for _, changes in watched)
+        paced = self._idle_pace if idle else self._busy_pace
+        return paced.run(lambda: [path for path, changes in watched if changes.has_any()], work if idle else math.inf)
 
     def _added(self, pattern: str, known: set[str]) -> list[str]:
         return [match for match in expand(self.root, pattern) if match not in known and match not in self._returned]

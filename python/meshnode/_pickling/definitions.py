@@ -23,12 +23,12 @@ import pickle
 import re
 import sys
 import threading
-import time
 import types
 import weakref
 from collections.abc import Container, Iterable, Sequence
 from typing import Any, NamedTuple
 
+from .._system import pace
 from .._system.output import report_once
 from . import blob_cache, fingerprints, imported, recipes, unpickling, usage, values, versions
 from .blob_store import store
@@ -118,7 +118,7 @@ class Definitions:
         self._state: Any = None  # what else the cache depends on
         self._mutated: dict[str, bool] = {}  # whether the last change of each global was in place
         self._follows = False  # whether changed globals are being described again
-        self._paces = {False: fingerprints.Pace(), True: fingerprints.Pace()}  # for small and for large values
+        self._paces = {large: pace.Pace("assign a changed copy to the name") for large in (False, True)}
 
     def anchor(self, function: Any) -> Version:
         """Returns the present version, with snapshots of the globals that a function uses.
@@ -195,6 +195,7 @@ class Definitions:
 
     def release(self) -> None:
         """Drops the pipes, shared objects and blobs that were kept for workers."""
+        pace.settle()
         taken = self._snapshots.taken
         for number, snapshot in list(taken.items()):
             if isinstance(snapshot.data, Parcel):
@@ -235,13 +236,13 @@ class Definitions:
 
     def _compare(self, version: Version) -> None:
         """Marks the entries whose globals have changed."""
-        entries, rebound, watched = self._entries, [], []
+        entries, rebound, watched, outdated = self._entries, [], [], []
         for name, entry in entries.items():  # this runs for every call
             if entry.value is not _OUTDATED and version.is_rebound(name, entry.value) and not is_code(entry.value):
                 rebound.append(name)
             elif entry.mark or entry.sample:
                 watched.append((name, entry))
-        if outdated := rebound + self._search(watched) if watched else rebound:
+        if (rebound or watched) and (outdated := rebound + self._search(watched)):
             self._mutated.update((name, name not in rebound) for name in outdated)
             numbers = set().union(*(self._snapshots.reachable(entries[n].definition.snapshot) for n in outdated))
             numbers -= {
@@ -257,11 +258,9 @@ class Definitions:
     def _search(self, watched: list[tuple[str, _Entry]]) -> list[str]:
         """Returns the names of the entries whose values have changed in place."""
         found = [name for name, e in watched if e.sample and fingerprints.of(e.value, sampled=True) != e.sample]
-        for large, pace in self._paces.items():
-            if (marked := [(name, e) for name, e in watched if e.mark and e.large == large]) and pace.due():
-                with pace:
-                    unsure = ((name, e) for name, e in marked if not fingerprints.is_same(e.value, e.mark))
-                    found += [name for name, e in unsure if fingerprints.of(e.value, _limit(large)) != e.mark]
+        for large, paced in self._paces.items():
+            marked = [(name, e) for name, e in watched if e.mark and e.large == large and name not in found]
+            found += paced.run(functools.partial(_changed, marked), sum(fingerprints.work(e.mark) for _, e in marked))
         return found
 
     def _drop_unused(self) -> None:
@@ -331,7 +330,7 @@ class Definitions:
             report_once(("global", name), f"{text} ({entry.definition.fault})")
             entry = _Entry(value, known.definition, known.uses)
         elif entry.definition.snapshot and not (self._replace or self._snapshots.single_use):
-            entry = _watched(entry, self._paces[True])
+            entry = _watched(entry)
         self._entries[name] = entry
         if entry.definition.recipe:
             self._snapshots.recreated.add(name)
@@ -377,7 +376,7 @@ class Definitions:
                 self._entry(main, e.name, optional)
 
 
-def _watched(entry: _Entry, pace: fingerprints.Pace) -> _Entry:
+def _watched(entry: _Entry) -> _Entry:
     """Adds the fingerprint to an entry whose value can change in place."""
     value = entry.value
     imported_class = issubclass(type(value), type) and value.__module__ != MAIN
@@ -385,9 +384,14 @@ def _watched(entry: _Entry, pace: fingerprints.Pace) -> _Entry:
         return entry
     if (mark := fingerprints.of(value)) is not None:
         return entry._replace(mark=mark)
-    began, mark = time.thread_time(), fingerprints.of(value, _limit(True))
-    pace.expect(time.thread_time() - began if mark else 0)
-    return entry._replace(mark=mark, large=True, sample=fingerprints.of(value, sampled=True))
+    return entry._replace(
+        mark=fingerprints.of(value, _limit(True)), large=True, sample=fingerprints.of(value, sampled=True)
+    )
+
+
+def _changed(marked: list[tuple[str, _Entry]]) -> list[str]:
+    unsure = ((name, e) for name, e in marked if not fingerprints.is_same(e.value, e.mark))
+    return [name for name, e in unsure if fingerprints.of(e.value, _limit(e.large)) != e.mark]
 
 
 def _is_self_assigned(main: dict[str, Any], name: str) -> bool:
@@ -399,7 +403,7 @@ def _is_self_assigned(main: dict[str, Any], name: str) -> bool:
 def _limit(large: bool) -> float:
     if not large:
         return fingerprints.SMALL
-    return MAX_WATCHED if fingerprints.cell() is None else math.inf
+    return MAX_WATCHED if pace.cell() is None else math.inf
 
 
 def _from_recipe(value: Any, blank: Definition) -> _Entry | None:

@@ -9,23 +9,16 @@ import marshal
 import math
 import pickle
 import sys
-import time
 import types
 from typing import Any
 
 from .._packages.modules import is_own
+from .._system import pace
 
 # Values whose pickles have at most this many bytes are quick to compare.
 SMALL = 64 << 10
 
 _SAMPLES = 1024
-
-# A search for changes that takes longer than this many seconds gets a share of the program's time.
-_QUICK_SECONDS = 0.0005
-_SHARE = 0.05
-
-# After a very quick search, this many are not timed, since reading a thread's clock would cost more than they do.
-_UNTIMED = 16
 
 # The objects of these modules are handles, whose state is elsewhere.
 _SHARED = ("meshnode.", "multiprocessing.", "_thread")
@@ -43,11 +36,11 @@ class Limited(io.BytesIO):
 
     def __init__(self, limit: float) -> None:
         super().__init__()
-        self._limit, self._size = limit, 0
+        self._limit, self.size = limit, 0
 
     def write(self, data: Any) -> int:
-        self._size += memoryview(data).nbytes
-        if self._size > self._limit:
+        self.size += memoryview(data).nbytes
+        if self.size > self._limit:
             raise TooLargeError(f"it is larger than {int(self._limit) >> 20} MiB")
         return self._take(data.raw() if type(data) is pickle.PickleBuffer else data)
 
@@ -75,6 +68,7 @@ class _Mark(bytes):
     """A fingerprint. It keeps the objects that it counts by identity, so that no other gets their IDs."""
 
     held: list[Any]
+    work: int  # see pace
     plain: bytes | None = None  # the whole of a small value of built-in types, which is far quicker to compare
 
 
@@ -82,10 +76,12 @@ class _Pickler(pickle.Pickler):
     def __init__(self, file: _Digest, libraries: bool, sampled: bool) -> None:
         super().__init__(file, pickle.HIGHEST_PROTOCOL, buffer_callback=file.sample if sampled else None)
         self.held: list[Any] = []
+        self.objects = 0  # other than those of the basic types
         self._libraries = libraries
 
     def reducer_override(self, obj: Any) -> Any:
         kind = type(obj)
+        self.objects += 1
         if obj is str:
             return NotImplemented
         if kind is types.FunctionType or issubclass(kind, type):
@@ -122,7 +118,7 @@ def of(value: Any, limit: float = SMALL, libraries: bool = True, sampled: bool =
     except Exception:
         return None
     mark = _Mark(file.hash.digest())
-    mark.held = pickler.held
+    mark.held, mark.work = pickler.held, file.size + pace.ITEM * (1 + pickler.objects)
     if kind in (dict, list, set) and limit == SMALL and not sampled and not mark.held:
         with contextlib.suppress(ValueError):
             mark.plain = marshal.dumps(value, 2)
@@ -132,6 +128,11 @@ def of(value: Any, limit: float = SMALL, libraries: bool = True, sampled: bool =
 def whole(value: Any) -> bytes | None:
     """Returns the fingerprint of a value of any size."""
     return of(value, math.inf)
+
+
+def work(mark: bytes | None) -> int:
+    """Returns how much work it is to compare a value with its fingerprint."""
+    return getattr(mark, "work", pace.SMALL_WORK)
 
 
 def is_same(value: Any, mark: bytes | None) -> bool:
@@ -150,43 +151,3 @@ def _is_assignable(name: str, attribute: Any) -> bool:
 def is_blank(value: Any) -> bool:
     """Reports whether a value is one with which a program resets its state."""
     return value is None or (type(value) in (bool, int, float, str, list, dict, set) and not value)
-
-
-def cell() -> int | None:
-    """Returns the number of the cell that IPython is running, or None in any other program."""
-    get = getattr(sys.modules.get("IPython"), "get_ipython", None)
-    return getattr(get and get(), "execution_count", None)
-
-
-class Pace:
-    """Keeps searches for changes from slowing down a series of tiny calls. A search runs in its with block.
-
-    One that takes at most quick seconds is always due.
-    """
-
-    def __init__(self, quick: float = _QUICK_SECONDS) -> None:
-        self._quick = quick
-        self._costs = [0.0, 0.0]  # of the last searches; the lower one is free of pauses for garbage collection
-        self._began = self._ended = 0.0
-        self._untimed = 0
-        self._cell = cell()
-
-    def expect(self, seconds: float) -> None:
-        """Adds to the time that the next search will take."""
-        self._costs, self._ended = [cost + seconds for cost in self._costs], time.monotonic()
-
-    def due(self) -> bool:
-        cost = min(self._costs)
-        return cost <= self._quick or time.monotonic() > self._ended + cost / _SHARE or cell() != self._cell
-
-    def __enter__(self) -> None:
-        if not self._untimed:
-            self._began = time.thread_time()
-
-    def __exit__(self, *exception: object) -> None:
-        if self._untimed:
-            self._untimed -= 1
-            return
-        self._costs = [self._costs[1], time.thread_time() - self._began]
-        self._ended, self._cell = time.monotonic(), cell()
-        self._untimed = _UNTIMED if max(self._costs) < self._quick / _UNTIMED else 0

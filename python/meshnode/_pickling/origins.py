@@ -213,6 +213,14 @@ def discover() -> None:
                 Origin(module, source, False)
 
 
+def follow_patches() -> list[str]:
+    """Renews the origins of the modules that have been patched, and returns their names."""
+    patched = [origin for origin in list(known.values()) if origin.is_patched()]
+    for origin in patched:
+        origin.follow_patches()
+    return [origin.module.__name__ for origin in patched]
+
+
 def autoreloads() -> bool:
     """Reports whether IPython may update the functions and classes of a module in place when its file changes."""
     return "IPython.extensions.autoreload" in sys.modules

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import io
 import itertools
+import math
 import operator
 import os
 import sys
@@ -17,7 +18,7 @@ import weakref
 from typing import Any, NamedTuple
 
 from .._packages import modules
-from .._system import variables
+from .._system import pace, variables
 from .._system.output import first_few, report_once
 from . import fingerprints, imported, origins, usage
 from .messages import carrier_of
@@ -77,8 +78,11 @@ class _Tracker:
         self._views: list[Any] = []  # of their namespaces
         self._values: list[Any] = []  # of the views, as last seen
         self._sent: dict[tuple[str, str], _Sent] = {}
-        self._watched: list[tuple[Any, bytes]] = []  # those that can change in place, with their last fingerprints
-        self._pace, self._patch_pace = fingerprints.Pace(), fingerprints.Pace(quick=0)
+        # Those that can change in place, with their last fingerprints, and the work of comparing them.
+        self._watched: dict[tuple[str, str], tuple[Any, bytes]] = {}
+        self._work = 0
+        self._pace = pace.Pace("assign a changed copy to the attribute")
+        self._patch_pace = pace.Pace()  # autoreload patches between cells, and each cell gets a search
 
     def current(self) -> Version:
         with self.lock:
@@ -95,12 +99,12 @@ class _Tracker:
                     self._changes = Changes(next(self._numbers), *state)
             return Version(next(self._numbers), *self._bindings(), self._changes)
 
-    def _is_any_changed(self) -> bool:
-        with self._pace:
-            for value, mark in self._watched:
-                if not fingerprints.is_same(value, mark) and origins.mark(value) != mark:
-                    return True
-        return False
+    def _changed_in_place(self) -> list[str]:
+        return [
+            ".".join(key)
+            for key, (value, mark) in self._watched.items()
+            if not fingerprints.is_same(value, mark) and origins.mark(value) != mark
+        ]
 
     def _sendable(self) -> dict[tuple[str, str], _Sent]:
         """Leaves out all that a module has set itself if a part cannot be sent. The rest may depend on that."""
@@ -141,11 +145,8 @@ class _Tracker:
             origins.discover()
         if not origins.known:
             return False
-        if origins.autoreloads() and self._patch_pace.due():
-            with self._patch_pace:
-                patched = [origin for origin in list(origins.known.values()) if origin.is_patched()]
-            for origin in patched:
-                origin.follow_patches()
+        if origins.autoreloads():
+            self._patch_pace.run(origins.follow_patches, math.inf)
         if reloaded := (self._origins != (present := list(origins.known.values()))):
             self._origins = present
             self._views = [namespace.values() for origin in present for namespace in origin.namespaces.values()]
@@ -154,14 +155,17 @@ class _Tracker:
                     origin.estimate()
         before, self._values = self._values, list(itertools.chain.from_iterable(self._views))
         rebound = len(before) != len(self._values) or any(map(operator.is_not, before, self._values))
-        if not (reloaded or rebound or (self._watched and self._pace.due() and self._is_any_changed())):
+        # Before the fingerprints are renewed, a search must not be skipped, or a late change would get no warning.
+        if not (
+            self._pace.run(self._changed_in_place, 0 if reloaded or rebound else self._work) or reloaded or rebound
+        ):
             return False
-        with self._pace:
-            changed = {(o.module.__name__, name): value for o in present for name, value in o.changed()}
-            earlier, marks = self._sent, {key: origins.mark(value) for key, value in changed.items()}
+        changed = {(o.module.__name__, name): value for o in present for name, value in o.changed()}
+        earlier, marks = self._sent, {key: origins.mark(value) for key, value in changed.items()}
         watched = {(o.module.__name__, name): (o.values[name], mark) for o in present for name, mark in o.marks.items()}
         watched.update((key, (changed[key], mark)) for key, mark in marks.items() if mark is not None)
-        self._watched = [found for key, found in watched.items() if key not in changed or marks[key] is not None]
+        self._watched = {key: found for key, found in watched.items() if key not in changed or marks[key] is not None}
+        self._work = sum(fingerprints.work(mark) for _, mark in self._watched.values())
         self._sent = {}
         for key, value in changed.items():
             same = key in earlier and earlier[key].value is value and earlier[key].mark == marks[key]
