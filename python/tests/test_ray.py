@@ -170,7 +170,7 @@ class TestTasks(RayTest):
         self.path.touch()
 
     def test_long_lineage_is_dropped(self):
-        with mock.patch.object(ray._runtime, "MAX_LINEAGE", 3 << 20):
+        with mock.patch.object(ray._tasks, "MAX_LINEAGE", 3 << 20):
             total = ray.put(np.zeros(1 << 17))
             for _ in range(20):
                 total = call.remote(np.add, total, ray.put(np.ones(1 << 17)))
