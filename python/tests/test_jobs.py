@@ -53,6 +53,17 @@ class TestJobs(MeshTest):
         self.assertEqual(output, ["{13}", "True {'key': b'***'} ['false', '***']", "[]", "[13, 13, 13, 13, 13]"])
         self.assertNotIn("correct", self.command("job", "result", "secrets").stdout)
 
+    def test_a_thread_that_outlives_the_items_is_stopped_with_a_warning(self) -> None:
+        output, _ = self.run_program("""
+            import threading, time
+            def work(x):
+                threading.Thread(target=time.sleep, args=(1000,)).start()
+                return x
+            print(meshnode.submit(work, [1], name="lingers").results())
+        """)
+        self.assertEqual(output, ["[1]"])
+        self.assertIn("its threads and exit handlers were stopped", self.command("job", "logs", "lingers").stdout)
+
     def test_a_failing_item_spares_the_others_of_its_task(self) -> None:
         output, _ = self.run_program("""
             import signal, threading, time

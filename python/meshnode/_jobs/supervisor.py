@@ -15,6 +15,8 @@ import sys
 import time
 from typing import Callable, NamedTuple
 
+from .._system import output
+
 # What a child reports. UNAVAILABLE means that the node cannot run the job.
 LOADED, FINISHED, UNAVAILABLE = b"L", b"F", b"U"
 
@@ -75,7 +77,10 @@ def _watch(pid: int, reader: int, memory: int, remedy: str) -> Exit:
         pause = _MIN_PAUSE if reason or FINISHED in reports else max(pause, _MIN_PAUSE)
         if room < 0:
             reason = f"needed more than {memory >> 20:,} MiB of memory: {remedy}"
-        if reason or time.monotonic() > deadline:
+        if not reason and time.monotonic() > deadline:
+            reason = f"had not exited {_EXIT_SECONDS} s after its last item"
+            output.report(f"warning: the interpreter {reason}, so its threads and exit handlers were stopped")
+        if reason:
             for member in family:
                 with contextlib.suppress(OSError):  # it has exited
                     os.kill(member, signal.SIGKILL)
