@@ -106,6 +106,9 @@ class TestCollections(DaskTest):
     sales = dd.from_pandas(SALES, npartitions=6)
 
     def setUp(self) -> None:
+        patient = mock.patch("meshnode.dask.computation._GRACE_SECONDS", machines.LIMIT)
+        patient.start()  # when one task fails, another may still be importing a library
+        self.addCleanup(patient.stop)
         self.workers = self.everywhere(os.getpid)
 
     def tearDown(self) -> None:

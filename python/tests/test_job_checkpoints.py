@@ -51,7 +51,8 @@ class TestCheckpoints(MeshTest):
                     time.sleep(0.1)
                     save(str(step))
                     if step < last:
-                        time.sleep(2)
+                        for _ in range(20):  # a stall of the whole machine uses up only one
+                            time.sleep(0.1)
                         open("rows", "a").write("too early")
                         print(f"step {{step}} on", os.environ["MESHNODE_NODE"])
                         time.sleep(1000)

@@ -117,12 +117,14 @@ class TestResults(PoolTest):
         self.assertEqual({item() for item in left}, {None})
 
     def test_timeout(self) -> None:
-        result = self.pool.apply_async(tasks.sleep, (0.5,))
+        event = meshnode.Event()
+        result = self.pool.apply_async(lambda gate: gate.wait(LIMIT), (event,))
         with self.assertRaises(multiprocessing.TimeoutError):
             result.get(timeout=0.01)
         with self.assertRaises(ValueError):
             result.successful()
-        self.assertEqual(result.get(LIMIT), 0.5)
+        event.set()
+        self.assertIs(result.get(LIMIT), True)
         self.assertTrue(result.ready() and result.successful())
 
     def test_stop_iteration_is_an_error(self) -> None:
@@ -319,9 +321,9 @@ class TestLife(PoolTest):
 
     def test_node_that_hangs(self) -> None:
         timeouts = mock.patch.multiple("meshnode._client.connection", WARN_SECONDS=0.05, _LIMIT=0.2)
-        with timeouts, mock.patch("meshnode._client.session.WARN_SECONDS", 0.05), Pool(1) as pool:
+        with mock.patch("meshnode._client.session.WARN_SECONDS", 0.05), Pool(1) as pool:
             with contextlib.redirect_stderr(io.StringIO()) as printed:
-                with mock.patch.object(self.node, "deaf", True):
+                with timeouts, mock.patch.object(self.node, "deaf", True):
                     result = pool.apply_async(tasks.sleep, (LIMIT,))
                     with self.assertRaisesRegex(meshnode.NotRunningError, "has not answered for"):
                         Pool(1)

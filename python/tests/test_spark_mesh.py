@@ -99,9 +99,12 @@ class TestMesh(SparkTest):
                 return elements
 
             def fatal(elements):
+                victim = {(self.root / "box2" / "pid").read_text()}
                 if os.environ["MESHNODE_NODE"] == "box2":
-                    os.kill({(self.root / "box2" / "pid").read_text()}, 9)
+                    os.kill(victim, 9)
                     time.sleep({machines.LIMIT})
+                while os.path.exists(f"/proc/{{victim}}/exe"):  # so that box2 gets a task, however slow it is
+                    time.sleep(0.01)
                 died.add(1)
                 return slowly(elements)
 
