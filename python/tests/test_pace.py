@@ -18,7 +18,8 @@ LARGE = pace.SMALL_WORK + 1
 SLOW = """
             import itertools, types
             from meshnode._system import pace
-            pace.time = types.SimpleNamespace(monotonic=itertools.count().__next__)
+            tick = itertools.count().__next__
+            pace.time = types.SimpleNamespace(monotonic=tick, thread_time=tick)
 """
 
 
@@ -28,7 +29,8 @@ class TestPace(unittest.TestCase):
         self.errors, self.pace = io.StringIO(), pace.Pace("assign a copy")
         stack = contextlib.ExitStack()
         self.addCleanup(stack.close)
-        stack.enter_context(mock.patch.object(pace, "time", types.SimpleNamespace(monotonic=lambda: self.now)))
+        self.clocks = types.SimpleNamespace(monotonic=lambda: self.now, thread_time=lambda: self.now)
+        stack.enter_context(mock.patch.object(pace, "time", self.clocks))
         stack.enter_context(mock.patch.object(pace, "_skipped", {}))
         stack.enter_context(mock.patch.object(output, "_reported", set()))
         stack.enter_context(contextlib.redirect_stderr(self.errors))
@@ -54,6 +56,11 @@ class TestPace(unittest.TestCase):
             self.call()
             self.now += 0.1
         self.assertAlmostEqual(self.searches * self.cost / (self.now - 100), 0.05, delta=0.002)
+
+    def test_a_suspension_during_a_search_causes_no_skip(self):
+        self.cost, self.clocks.thread_time = 600, lambda: 0
+        self.call(10)
+        self.assertEqual(self.searches, 10)
 
     def test_a_change_after_a_skip_gets_a_warning(self):
         self.call(100)
@@ -111,3 +118,30 @@ class TestSlowMachine(MeshTest):
         _, errors = self.run_program(SLOW + source)
         for name in "ROWS", "knobs.B", "data":
             self.assertIn(f"may have missed a change to {name},", "\n".join(errors))
+
+    def test_a_late_change_gets_a_warning_although_the_name_is_rebound(self):
+        source = """
+            ROWS = list(range(100_000))
+            with meshnode.Pool(1) as pool:
+                for step in *["pass"] * 4, "ROWS[7] = 1", "ROWS = [2] * 8":
+                    exec(step)
+                    print(pool.apply(lambda: ROWS[7]))
+        """
+        got, errors = self.run_program(SLOW + source)
+        self.assertEqual(got[-1], "2")
+        self.assertIn("may have missed a change to ROWS,", "\n".join(errors))
+
+    def test_a_worker_that_is_still_starting_delays_no_file(self):
+        source = """
+            import pathlib, time
+            file, first = pathlib.Path("rate"), meshnode.Lock()
+            def start(lock):
+                if not lock.acquire(False):
+                    time.sleep(1000)
+            file.write_text("")
+            with meshnode.Pool(2, start, (first,), files=["rate"]) as pool:
+                for rate in "abc":
+                    file.write_text(rate)
+                    print(pool.apply(file.read_text))
+        """
+        self.assertEqual(self.run_program(source)[0], ["a", "b", "c"])

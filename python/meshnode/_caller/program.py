@@ -204,7 +204,11 @@ class Program:
 
     def warm_up(self, session: Session, done: Done) -> None:
         """Makes the node start one more worker."""
-        session.call(WARM_UP, lambda reply, error: done(*(load_reply(reply) if error is None else (False, error))))
+
+        def answered(reply: bytes, error: BaseException | None) -> None:
+            done(*(load_reply(reply) if error is None else (False, error)))
+
+        session.call(WARM_UP, answered, warm_up=True)
 
     def wait_for_initializers(self, count: int, session: Session) -> None:
         """Waits until count workers have run the initializer, or the mesh has no room for more."""

@@ -81,6 +81,7 @@ class Session:
         self._links: dict[int, Link] = {}
         self._numbers = itertools.count(1)
         self._calls: dict[int, tuple[Answered, int, int]] = {}  # with their bytes and those of their blobs
+        self._warm_ups: set[int] = set()  # the numbers of the calls that only start a worker
         self._bytes = 0
         self._blob_bytes = 0
         self._room = threading.Condition()
@@ -126,10 +127,12 @@ class Session:
 
     @property
     def idle(self) -> bool:
-        """Whether all calls have been answered."""
-        return not self._calls
+        """Whether all calls have been answered, except those that only start a worker."""
+        return self._calls.keys() <= self._warm_ups
 
-    def call(self, data: bytes, answered: Answered, blob_bytes: int = 0, wait: bool = True) -> None:
+    def call(
+        self, data: bytes, answered: Answered, blob_bytes: int = 0, wait: bool = True, warm_up: bool = False
+    ) -> None:
         """Sends a call. With wait, it blocks while too many are pending. answered receives the reply or an error."""
         with self._room:
             while wait and self.error is None and self._is_full(len(data), blob_bytes):
@@ -137,6 +140,8 @@ class Session:
             if self.error is not None:
                 raise self.error
             number = next(self._numbers)
+            if warm_up:
+                self._warm_ups.add(number)
             self._calls[number] = answered, len(data), blob_bytes
             self._bytes += len(data)
             self._blob_bytes += blob_bytes

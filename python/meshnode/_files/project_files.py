@@ -122,12 +122,13 @@ def _stamp(path: str) -> Stamp | None:
 class Changes:
     """Notices when files are modified or removed, or when the entries of directories change.
 
-    added returns the new matches of a pattern.
+    added returns the new matches of a pattern, and is None for a plain path.
     """
 
-    def __init__(self, paths: Iterable[str], added: Callable[[], list[str]]) -> None:
+    def __init__(self, paths: Iterable[str], added: Callable[[], list[str]] | None) -> None:
         self.stamps = {path: _stamp(path) for path in paths}
         self._added = added
+        self.work = math.inf if added else _FILE_WORK * len(self.stamps)  # a pattern may visit any number of files
 
     def settle(self) -> None:
         """Waits until any later write changes a stamp."""
@@ -135,7 +136,7 @@ class Changes:
         time.sleep(max((_TICK - age for age in ages if abs(age) < _TICK), default=0))
 
     def has_any(self) -> bool:
-        return any(_stamp(path) != known for path, known in self.stamps.copy().items()) or bool(self._added())
+        return any(_stamp(path) != known for path, known in self.stamps.items()) or bool(self._added and self._added())
 
 
 class Source:
@@ -150,7 +151,7 @@ class Source:
         self._versions = dict.fromkeys(paths, 0)  # how often each path has been read again
         self._version = 0  # their sum
         self._idle_pace = pace.Pace("use a new pool after a change, or send fewer files")
-        self._busy_pace = pace.Pace()  # its searches only warn, so they must not use up the other's time
+        self._busy_pace = pace.Pace(None)  # its searches only warn, so they must not use up the other's time
         self._kept: set[str] = set()  # the paths that are known to have changed, but were not read again
         self._outdated: set[str] = set()  # the paths of which tasks have replaced files
         self._returned: set[str] = set()  # the entries that workers have changed
@@ -251,7 +252,7 @@ class Source:
                 entries = list(dict.fromkeys(entry for match in matches for entry in list_entries(self.root, match)))
                 if key := next((e for e in entries if contents.is_key(os.path.join(self.root, e))), None):
                     raise ValueError(f"files must not include {key}, because its readers can impersonate a node")
-                added = list if matches == [path] else functools.partial(self._added, path, set(matches))
+                added = None if matches == [path] else functools.partial(self._added, path, set(matches))
                 changes = Changes((os.path.join(self.root, entry) for entry in entries), added)
                 changes.settle()
                 top, names = base(self.root, path), (_split(entry)[1] for entry in entries)
@@ -265,9 +266,14 @@ class Source:
     def _search(self, idle: bool) -> list[str]:
         """Returns the paths that have changed. Unless the pool is idle, it leaves out those that were found before."""
         watched = [(path, changes) for path, changes in self._changes.items() if idle or path not in self._kept]
-        work = _FILE_WORK * sum(len(changes.stamps) for _, changes in watched)
-        paced = self._idle_pace if idle else self._busy_pace
-        return paced.run(lambda: [path for path, changes in watched if changes.has_any()], work if idle else math.inf)
+
+        def search() -> list[str]:
+            with self.lock:  # a skipped search runs later, and must not see half of a worker's change
+                return [path for path, changes in watched if changes.has_any()]
+
+        if idle:
+            return self._idle_pace.run(search, sum(changes.work for _, changes in watched))
+        return self._busy_pace.run(search, math.inf)
 
     def _added(self, pattern: str, known: set[str]) -> list[str]:
         return [match for match in expand(self.root, pattern) if match not in known and match not in self._returned]

@@ -242,6 +242,8 @@ class Definitions:
                 rebound.append(name)
             elif entry.mark or entry.sample:
                 watched.append((name, entry))
+        for large in {entries[name].large for name in rebound if entries[name].mark}:
+            self._paces[large].settle()  # later searches leave out the old values
         if (rebound or watched) and (outdated := rebound + self._search(watched)):
             self._mutated.update((name, name not in rebound) for name in outdated)
             numbers = set().union(*(self._snapshots.reachable(entries[n].definition.snapshot) for n in outdated))

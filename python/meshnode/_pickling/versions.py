@@ -82,7 +82,7 @@ class _Tracker:
         self._watched: dict[tuple[str, str], tuple[Any, bytes]] = {}
         self._work = 0
         self._pace = pace.Pace("assign a changed copy to the attribute")
-        self._patch_pace = pace.Pace()  # autoreload patches between cells, and each cell gets a search
+        self._patch_pace = pace.Pace(None)  # autoreload patches between cells, and each cell gets a search
 
     def current(self) -> Version:
         with self.lock:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import atexit
 import contextlib
+import os
 import sys
 import time
 from typing import Any, Callable
@@ -24,14 +25,20 @@ ITEM, SMALL_WORK = 256, 64 << 10
 # Searches that find nothing get this many seconds at once, and then this share of the time.
 _BURST_SECONDS, _SHARE = 0.5, 0.05
 
+# The most seconds of waiting that count for one search, so that a suspended process does not skip the next ones.
+_MAX_WAIT = 0.25
+
 # The last search of each pace, if it was skipped.
 _skipped: dict[Pace, Search] = {}
 
 
 class Pace:
-    """Schedules one kind of search. remedy ends the warning about a late change; without it, there is none."""
+    """Schedules one kind of search.
 
-    def __init__(self, remedy: str = "") -> None:
+    remedy ends the warning about a late change. It is None if a skipped search needs no warning.
+    """
+
+    def __init__(self, remedy: str | None) -> None:
         self._remedy = remedy
         self._repaid = 0.0  # when the share will have made up for past searches
         self._cell: int | None = None  # of the last large search
@@ -42,14 +49,21 @@ class Pace:
             return self._conclude(search(), _skipped.pop(self, None) is not None)
         start, previous, self._cell = time.monotonic(), self._cell, cell()
         if self._repaid - start > _BURST_SECONDS / _SHARE and self._cell == previous:
-            if self._remedy:
+            if self._remedy is not None:
                 if not _skipped:
                     _settle_after_cells()
                 _skipped[self] = search
             return []
+        used = time.thread_time()
         is_late, found = _skipped.pop(self, None) is not None, search()
-        self._repaid = max(self._repaid, start) + (time.monotonic() - start) / _SHARE
+        cost = min(time.monotonic() - start, time.thread_time() - used + _MAX_WAIT)
+        self._repaid = max(self._repaid, start) + cost / _SHARE
         return self._conclude(found, is_late)
+
+    def settle(self) -> None:
+        """Runs the last search if it was skipped, and warns of what it finds."""
+        if search := _skipped.pop(self, None):
+            self._conclude(search(), True)
 
     def _conclude(self, found: list[str], is_late: bool) -> list[str]:
         if found:
@@ -62,10 +76,9 @@ class Pace:
 
 @atexit.register
 def settle(*event: object) -> None:
-    """Runs the searches that are still skipped, and warns of what they find."""
+    """Settles every pace. IPython passes an event."""
     for pace in list(_skipped):
-        if search := _skipped.pop(pace, None):
-            pace._conclude(search(), True)
+        pace.settle()
 
 
 def cell() -> int | None:
@@ -83,3 +96,6 @@ def _settle_after_cells() -> None:
         with contextlib.suppress(ValueError):  # it is not registered yet
             events.unregister("post_run_cell", settle)
         events.register("post_run_cell", settle)
+
+
+os.register_at_fork(after_in_child=_skipped.clear)
