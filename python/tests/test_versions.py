@@ -278,6 +278,34 @@ class TestVersions(KnobsTest):
             [f"100001 {changed} -1 True" for changed in ("1 0 1", "1 0 2", "2 2 2", "2 2 1", "2 2 2")],
         )
 
+    def test_a_change_inside_a_modules_array_or_large_value_gets_a_warning(self) -> None:
+        (self.project / "state.py").write_text(STATE)
+        output, errors = self.run_program(
+            """
+            import state
+            steps = [
+                "state.BOTH['rate'] = 1", "state.OWN = state.OWN[:-1]", "state.ZEROS = state.ZEROS * 2",
+                "state.LARGE[7] = 0", "state.BOTH['zeros'][0] = 1", "state.ZEROS[5] = 1",
+            ]
+            with meshnode.Pool(1) as pool:
+                for step in steps:
+                    exec(step)
+                    sizes = pool.apply(lambda: (len(state.BOTH), len(state.OWN), len(state.ZEROS)))
+            print(*sizes)
+            """
+        )
+        self.assertEqual(output, ["2 99999 20"])
+        self.assertCountEqual(
+            [line.split(": ")[2] for line in errors if "warning" in line],
+            [f"workers do not get changes inside state.{name}" for name in ("LARGE", "BOTH", "ZEROS")],
+        )
+
+    def test_a_private_setting_travels_but_a_flag_stays(self) -> None:
+        (self.project / "lib.py").write_text(
+            "_debug = _ready = False\ndef setup(on):\n    global _debug, _ready\n    _debug = on\n    _ready = True"
+        )
+        self.expect("import lib; lib.setup(True); run(lambda: (lib._debug, lib._ready))", ["(True, False)"])
+
     def test_only_a_change_by_a_task_keeps_the_programs_out(self) -> None:
         (self.project / "shared.py").write_text(SHARED)
         (self.project / "plugin.py").write_text(

@@ -20,6 +20,9 @@ SMALL = 64 << 10
 
 _SAMPLES = 1024
 
+# The most objects in a fingerprint without libraries, which every import takes. No small value has more.
+_MAX_OBJECTS = SMALL // 4
+
 # The objects of these modules are handles, whose state is elsewhere.
 _SHARED = ("meshnode.", "multiprocessing.", "_thread")
 
@@ -78,10 +81,13 @@ class _Pickler(pickle.Pickler):
         self.held: list[Any] = []
         self.objects = 0  # other than those of the basic types
         self._libraries = libraries
+        self._max_objects = math.inf if libraries else _MAX_OBJECTS
 
     def reducer_override(self, obj: Any) -> Any:
         kind = type(obj)
         self.objects += 1
+        if self.objects > self._max_objects:
+            raise TooLargeError("it has too many objects")
         if obj is str:
             return NotImplemented
         if kind is types.FunctionType or issubclass(kind, type):
@@ -100,6 +106,20 @@ def is_plain(value: Any) -> bool:
     """Reports whether a value's class is a container, a record or one of the program's own."""
     module = type(value).__module__
     return module in _RECORDS or is_own(sys.modules.get(module))
+
+
+def is_container(value: Any) -> bool:
+    """Reports whether a value is plain and can change in place."""
+    kind = type(value)
+    return not (issubclass(kind, (type, *IMMUTABLE)) or hasattr(kind, "__get__")) and is_plain(value)
+
+
+def owns_memory(array: Any) -> bool:
+    """Reports whether a NumPy array is in private memory, and not in a file or in shared memory."""
+    owner = array
+    while isinstance(owner, type(array)) and owner.base is not None:
+        owner = owner.base
+    return isinstance(owner, (type(array), bytes, bytearray))
 
 
 def of(value: Any, limit: float = SMALL, libraries: bool = True, sampled: bool = False) -> bytes | None:

@@ -23,7 +23,7 @@ from typing import Any
 from .._packages import modules
 from .._system import variables
 from .._system.output import report_once
-from . import fingerprints, usage
+from . import edits, fingerprints, usage
 
 # The value of an attribute that does not exist.
 ABSENT: Any = object()
@@ -62,6 +62,9 @@ class Origin:
         self._parts = self._parts_of(vars(module).values())
         self._code = [part for part in self._parts.values() if type(part) is types.CodeType]
         known[module.__name__] = self
+        edits.forget(module.__name__)
+        for name, value in self.values.items():
+            edits.watch(module.__name__, name, value, self.marks.get(name))
 
     def changed(self) -> Iterator[tuple[str, Any]]:
         """Yields the attributes that were assigned, deleted or changed in place."""
@@ -78,6 +81,11 @@ class Origin:
     def self_assigned(self) -> set[str]:
         """The attributes that the module's own functions assign, often on their first call."""
         return {name for code in self._code for name in usage.assigned(code)}
+
+    @functools.cached_property
+    def settings(self) -> set[str]:
+        """Those of self_assigned that get a function's argument, and so are no record of a setup."""
+        return {name for code in self._code for name in usage.assigned_arguments(code)}
 
     def is_patched(self) -> bool:
         """Reports whether the module has got new code or classes since the last time, as from IPython's autoreload."""
@@ -158,14 +166,7 @@ class Origin:
 
 def mark(value: Any) -> bytes | None:
     """Returns the fingerprint of an attribute, or None if changes inside it are not watched."""
-    kind = type(value)
-    if (
-        issubclass(kind, (type, *fingerprints.IMMUTABLE))
-        or hasattr(kind, "__get__")
-        or not fingerprints.is_plain(value)
-    ):
-        return None
-    return fingerprints.of(value, libraries=False)
+    return fingerprints.of(value, libraries=False) if fingerprints.is_container(value) else None
 
 
 class Loader(importlib.machinery.SourceFileLoader):
@@ -205,6 +206,7 @@ def discover() -> None:
     """Records the modules that another finder has loaded, and forgets those that are gone."""
     for name in [name for name, origin in list(known.items()) if sys.modules.get(name) is not origin.module]:
         known.pop(name, None)
+        edits.forget(name)
     for name, module in list(sys.modules.items()):
         if name not in known and name != "__main__" and type(module) is types.ModuleType and modules.is_own(module):
             spec = module.__spec__

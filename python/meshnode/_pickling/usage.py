@@ -90,6 +90,13 @@ def assigned(code: types.CodeType) -> set[str]:
     return {i.argval for i in dis.get_instructions(code) if i.opname == "STORE_GLOBAL"}
 
 
+def assigned_arguments(code: types.CodeType) -> set[str]:
+    """Returns the globals to which a function's own code assigns one of its arguments."""
+    arguments, steps = code.co_varnames[: code.co_argcount + code.co_kwonlyargcount], list(dis.get_instructions(code))
+    stores = ((load, store) for load, store in zip(steps, steps[1:]) if store.opname == "STORE_GLOBAL")
+    return {store.argval for load, store in stores if load.opname.startswith("LOAD_FAST") and load.argval in arguments}
+
+
 class _Attributes(dict[str, Any]):
     """Hides cache_clear from functools.wraps, which would give it to another function."""
 

@@ -20,7 +20,7 @@ from typing import Any, NamedTuple
 from .._packages import modules
 from .._system import pace, variables
 from .._system.output import first_few, report_once
-from . import fingerprints, imported, origins, usage
+from . import edits, fingerprints, imported, origins, usage
 from .messages import carrier_of
 from .unpickling import MAIN, Attribute, Changes, Source
 from .values import Packer, generation, is_code
@@ -97,6 +97,7 @@ class _Tracker:
                 )
                 if state != self._changes[1:]:
                     self._changes = Changes(next(self._numbers), *state)
+            edits.check()
             return Version(next(self._numbers), *self._bindings(), self._changes)
 
     def _changed_in_place(self) -> list[str]:
@@ -170,6 +171,8 @@ class _Tracker:
         for key, value in changed.items():
             same = key in earlier and earlier[key].value is value and earlier[key].mark == marks[key]
             self._sent[key] = earlier[key] if same else _describe(*key, value, marks[key])
+            if not same:
+                edits.watch(*key, value if self._sent[key].attribute else None, marks[key])
         return reloaded or bool(earlier or changed)
 
 
@@ -194,7 +197,8 @@ def _self_assigned(module: str) -> set[str]:
 def _describe(module: str, name: str, value: Any, mark: bytes | None) -> _Sent:
     if value is origins.ABSENT:
         return _Sent(value, mark, Attribute(b"", False))
-    if name in _self_assigned(module) and (imported.is_generator(value) or (name[0] == "_" and value is True)):
+    is_flag = name[0] == "_" and value is True and name not in origins.known[module].settings
+    if name in _self_assigned(module) and (imported.is_generator(value) or is_flag):
         return _Sent(value, mark, None)  # each worker must seed its own generator, and do its own setup
     file = fingerprints.Limited(MAX_ATTRIBUTE)
     packer = _AttributePacker(file, module, name)

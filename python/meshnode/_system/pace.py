@@ -35,11 +35,12 @@ _skipped: dict[Pace, Search] = {}
 class Pace:
     """Schedules one kind of search.
 
-    remedy ends the warning about a late change. It is None if a skipped search needs no warning.
+    remedy ends the warning about a late change. It is empty if the search warns by itself, and None if
+    a skipped search need not be repeated.
     """
 
-    def __init__(self, remedy: str | None) -> None:
-        self._remedy = remedy
+    def __init__(self, remedy: str | None, burst: float = _BURST_SECONDS) -> None:
+        self._remedy, self._burst = remedy, burst
         self._repaid = 0.0  # when the share will have made up for past searches
         self._cell: int | None = None  # of the last large search
 
@@ -48,7 +49,7 @@ class Pace:
         if work <= SMALL_WORK:
             return self._conclude(search(), _skipped.pop(self, None) is not None)
         start, previous, self._cell = time.monotonic(), self._cell, cell()
-        if self._repaid - start > _BURST_SECONDS / _SHARE and self._cell == previous:
+        if self._repaid - start > self._burst / _SHARE and self._cell == previous:
             if self._remedy is not None:
                 if not _skipped:
                     _settle_after_cells()
@@ -70,7 +71,9 @@ class Pace:
             self._repaid = 0.0  # a program that has made one change is likely to make more
         if found and is_late:
             text = f"warning: recent calls may have missed a change to {first_few(found)}"
-            report_once(("late", *found), f"{text}, since there is too much to compare for every call: {self._remedy}")
+            report_once(
+                ("late", cell(), *found), f"{text}, since there is too much to compare for every call: {self._remedy}"
+            )
         return found
 
 

@@ -267,10 +267,7 @@ def _overwrite(target: Any, source: Any) -> bool:
 
 
 def _overwrite_ndarray(target: Any, source: Any) -> bool:
-    owner = target
-    while isinstance(owner, type(target)) and owner.base is not None:
-        owner = owner.base
-    private = isinstance(owner, (type(target), bytes, bytearray))  # not a file or shared memory
+    private = fingerprints.owns_memory(target)
     if fits := private and target.flags.writeable and (target.shape, target.dtype) == (source.shape, source.dtype):
         target[...] = source
     return bool(fits)
