@@ -125,7 +125,8 @@ class TestReturn(PoolTest):
                 for _ in range(3):
                     pool.starmap(in_turn, [(meshnode.Barrier(2), "log", "a")] * 2, 1)
                 self.assertEqual(sorted(Path("log").read_text().split()), [*"000111", "old"])
-        stale = "meshnode: warning: log has changed, but workers on other machines keep their copy\n"  # if it was sent
+        stale = "meshnode: warning: log has changed, but workers on other machines keep their copy"  # if it was sent
+        stale += ": a new pool sends it again\n"
         self.assertEqual((self.warned(), os.listdir()), ([stale], ["log"]))
 
     def test_journal_that_two_workers_read_causes_a_warning(self) -> None:

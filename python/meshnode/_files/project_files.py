@@ -193,7 +193,7 @@ class Source:
                     self._versions[path], self._version = self._versions[path] + 1, self._version + 1
                 for path in (self._outdated | changed) - renewed:
                     text = f"warning: {path} has changed, but workers on other machines keep their copy"
-                    report_once((self.lock, path), f"{text}: wait for pending calls before a change, or use a new pool")
+                    report_once((self.lock, path), f"{text}: a new pool sends it again")
                 self._outdated.clear()
                 self._kept = (self._kept | changed) - renewed
             finally:

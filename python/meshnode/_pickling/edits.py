@@ -24,13 +24,13 @@ _MAX_COLUMNS, _SAMPLES = 256, 1024
 _DATA = (("array", "array"), ("numpy", "ndarray"), ("pandas", "DataFrame"), ("pandas", "Series"))
 
 
-class _Part(NamedTuple):
+class _Attribute(NamedTuple):
     value: Any
-    digest: bytes
+    parts: list[tuple[Any, bytes]]  # each with its digest
 
 
 # By module and attribute, what workers have of it.
-_watched: dict[tuple[str, str], list[_Part]] = {}
+_watched: dict[tuple[str, str], _Attribute] = {}
 _pace = pace.Pace("", burst=0.05)  # skipping it only delays a warning
 
 
@@ -39,8 +39,8 @@ def watch(module: str, name: str, value: Any, mark: bytes | None) -> None:
     _watched.pop((module, name), None)
     if not name.rpartition(".")[2].startswith("_"):
         values = [value] if mark is None else filter(_is_data, getattr(mark, "held", ()))
-        if parts := [_Part(part, digest) for part in values if (digest := _digest(part))]:
-            _watched[module, name] = parts
+        if parts := [(part, digest) for part in values if (digest := _digest(part))]:
+            _watched[module, name] = _Attribute(value, parts)
 
 
 def forget(module: str) -> None:
@@ -55,10 +55,10 @@ def check() -> None:
 
 
 def _search() -> list[str]:
-    for key, parts in list(_watched.items()):
-        if changed := [part.value for part in parts if _digest(part.value) != part.digest]:
+    for key, (value, parts) in list(_watched.items()):
+        if changed := [part for part, digest in parts if _digest(part) != digest]:
             _watched.pop(key, None)
-            if not _are_globals(changed):  # those are compared and sent; see definitions
+            if not (_are_globals([value]) or _are_globals(changed)):  # those are compared and sent; see definitions
                 text = f"warning: workers do not get changes inside {'.'.join(key)}"
                 report_once(("edit", key), f"{text}: assign a changed copy, or start its name with _ if they need none")
     return []
