@@ -8,7 +8,7 @@ import sys
 import time
 from typing import Any
 
-from .._system.output import is_terminal, report, show
+from .._system.output import is_terminal, report, shell, show
 
 # A wait that is shorter shows nothing.
 _DELAY_SECONDS = 0.5
@@ -84,5 +84,4 @@ class Progress:
 
 def _notebook_display() -> Any:
     """Returns IPython's display function if this is a notebook's kernel, and otherwise None."""
-    shell = getattr(sys.modules.get("IPython"), "get_ipython", lambda: None)()
-    return sys.modules["IPython"].display.display if hasattr(shell, "kernel") else None
+    return sys.modules["IPython"].display.display if hasattr(shell(), "kernel") else None

@@ -7,6 +7,7 @@ import io
 import os
 import sys
 from collections.abc import Hashable, Sequence
+from typing import Any
 
 _reported: set[Hashable] = set()
 
@@ -70,3 +71,8 @@ def is_terminal() -> bool:
         return sys.stderr.isatty() and os.environ.get("TERM") != "dumb"
     except (AttributeError, ValueError):  # it is missing or closed
         return False
+
+
+def shell() -> Any:
+    """Returns the IPython shell in which this program runs, or None."""
+    return getattr(sys.modules.get("IPython"), "get_ipython", lambda: None)()

@@ -10,11 +10,10 @@ from __future__ import annotations
 import atexit
 import contextlib
 import os
-import sys
 import time
-from typing import Any, Callable
+from typing import Callable
 
-from .output import first_few, report_once
+from .output import first_few, report_once, shell
 
 # Returns the names of the things that have changed.
 Search = Callable[[], list[str]]
@@ -86,16 +85,11 @@ def settle(*event: object) -> None:
 
 def cell() -> int | None:
     """Returns the number of the cell that IPython is running, or None in any other program."""
-    return getattr(_shell(), "execution_count", None)
-
-
-def _shell() -> Any:
-    get = getattr(sys.modules.get("IPython"), "get_ipython", None)
-    return get and get()
+    return getattr(shell(), "execution_count", None)
 
 
 def _settle_after_cells() -> None:
-    if events := getattr(_shell(), "events", None):
+    if events := getattr(shell(), "events", None):
         with contextlib.suppress(ValueError):  # it is not registered yet
             events.unregister("post_run_cell", settle)
         events.register("post_run_cell", settle)
