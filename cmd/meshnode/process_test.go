@@ -61,8 +61,8 @@ var testBinary = sync.OnceValues(func() (string, error) {
 		return bin, nil
 	}
 	bin := filepath.Join(os.Getenv("MESHNODE_TEST_SHARED"), "meshnode")
-	cmd := exec.Command("go", "build", "-o", bin, ".")
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	// The build inherits the settings of go test. With others, it would compile every package again.
+	cmd := exec.Command("go", "build", "-ldflags=-w", "-o", bin, ".")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("building the binary: %w\n%s", err, out)
 	}
