@@ -49,9 +49,7 @@ func surveyOf(t *testing.T, root string, cfg Config, search ...string) *Survey {
 	if _, err := Probe(); err != nil {
 		needs.NotRun(t, "%v", err)
 	}
-	paths := localPaths
-	t.Cleanup(func() { localPaths = paths })
-	localPaths = below(root, "opt", "missing")
+	cfg.Local = below(root, "opt", "missing")
 	t.Setenv("HOME", root+"/opt/me")
 	t.Setenv("RUSTUP_HOME", "")
 	cfg.NodeDir, cfg.Path = root+"/opt/node", strings.Join(append(below(root, search...), ".", ""), ":")

@@ -41,12 +41,20 @@ var (
 		"/proc", "/sys/bus", "/sys/class", "/sys/devices", "/sys/fs/cgroup", "/sys/kernel/mm", "/sys/module",
 		"/dev/random", "/dev/urandom",
 	}
-	// localPaths hold what the machine's owner has set up. The last one is often a link into /run.
+	// localPaths is the default of Config.Local. The last one is often a link into /run.
 	localPaths = []string{"/usr/local", "/opt", "/etc", "/etc/resolv.conf"}
 )
 
-func isPackaged(path, home string) bool {
-	return withinAny(path, packagedPaths) && !withinAny(path, localPaths) && (home == "" || !within(path, home))
+// layout says which of a machine's files are the owner's.
+type layout struct {
+	home  string   // the owner's, or ""
+	local []string // see Config.Local
+}
+
+// isPackaged reports whether a path belongs to the system, and so needs no search for private files.
+func (l layout) isPackaged(path string) bool {
+	inHome := l.home != "" && within(path, l.home)
+	return withinAny(path, packagedPaths) && !withinAny(path, l.local) && !inHome
 }
 
 // Config lists what a node's owner opens to confined commands, in addition to the system's
@@ -57,14 +65,17 @@ type Config struct {
 	// NodeDir stays closed even if it is below a readable path. It must exist.
 	NodeDir string
 	Path    string // the search path; default: that of this process
+	// Local lists what the machine's owner has set up. Commands can read it, except for the private
+	// files that a walk finds. Tests shorten the list, because that walk can take seconds.
+	Local []string
 }
 
 // Survey keeps the policy that all commands of a node share. It repeats itself, so that programs that are
 // installed later can run, and private files that are created later are hidden.
 type Survey struct {
-	cfg         Config
-	layers      Layers
-	home        string
+	cfg    Config
+	layers Layers
+	layout
 	read, write []string // the owner's paths, resolved
 	links       []string // those that lead to them
 
@@ -93,7 +104,10 @@ func NewSurvey(cfg Config) (*Survey, error) {
 		return nil, fmt.Errorf("finding the node's directory: %w", err)
 	}
 	cfg.Path = cmp.Or(cfg.Path, os.Getenv("PATH"), DefaultPath)
-	s := &Survey{cfg: cfg, layers: layers, home: ownHome()}
+	if cfg.Local == nil {
+		cfg.Local = localPaths
+	}
+	s := &Survey{cfg: cfg, layers: layers, layout: layout{home: ownHome(), local: cfg.Local}}
 	if s.read, err = s.resolveOwned(cfg.Read); err == nil {
 		s.write, err = s.resolveOwned(cfg.Write)
 	}
@@ -160,7 +174,7 @@ func (s *Survey) Policy() (*Policy, error) {
 }
 
 func (s *Survey) survey() (*Policy, []Closed) {
-	tools := &toolchains{home: s.home, untrusted: append(slices.Clip(s.write), s.cfg.NodeDir)}
+	tools := &toolchains{layout: s.layout, untrusted: append(slices.Clip(s.write), s.cfg.NodeDir)}
 	tools.search(s.cfg.Path)
 	s.watch = tools.watch
 	p := &Policy{Layers: s.layers, Write: s.write, Path: s.cfg.Path, Env: tools.env, Offline: !s.cfg.Network}
@@ -168,7 +182,7 @@ func (s *Survey) survey() (*Policy, []Closed) {
 	defaults = slices.DeleteFunc(defaults, func(path string) bool { return withinAny(path, owned) })
 
 	s.scan = s.scan.next()
-	local := slices.DeleteFunc(slices.Clone(defaults), func(path string) bool { return isPackaged(path, s.home) })
+	local := slices.DeleteFunc(slices.Clone(defaults), s.isPackaged)
 	for _, root := range outermost(local) {
 		private := slices.DeleteFunc(s.scan.find(root), func(path string) bool { return withinAny(path, owned) })
 		if len(private) > maxHidden || len(without(root, private)) > maxParts {
@@ -199,14 +213,14 @@ func (s *Survey) survey() (*Policy, []Closed) {
 func (s *Survey) defaultPaths(tools []string) (paths []string) {
 	closed := []string{s.cfg.NodeDir}
 	for _, path := range outermost(slices.DeleteFunc(tools, func(path string) bool {
-		return within(s.home, path) || isPackaged(path, s.home) // programs may be in the home, but must not expose all of it
+		return within(s.home, path) || s.isPackaged(path) // programs may be in the home, but must not expose all of it
 	})) {
 		paths = append(paths, without(path, closed)...)
 	}
 	if s.home != "" {
 		closed = append(closed, s.home)
 	}
-	for _, path := range traceAll(slices.Concat(packagedPaths, localPaths)...) {
+	for _, path := range traceAll(slices.Concat(packagedPaths, s.local)...) {
 		paths = append(paths, without(path, closed)...)
 	}
 	return paths

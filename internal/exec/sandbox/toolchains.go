@@ -42,7 +42,7 @@ var (
 
 // toolchains finds what the programs in a search path need.
 type toolchains struct {
-	home      string   // the owner's, or ""
+	layout
 	untrusted []string // paths that commands can write, whose links must open nothing
 
 	paths    []string
@@ -85,13 +85,13 @@ func (t *toolchains) search(searchPath string) {
 			if first := shared[name]; first != "" && !found[name] && isProgram(first) {
 				t.programs[first], found[name] = traceAll(first), true
 			}
-			if e.Type().IsRegular() && isPackaged(resolved, t.home) {
+			if e.Type().IsRegular() && t.isPackaged(resolved) {
 				found[name] = true
 			} else if isProgram(path) {
 				if needs := t.addProgram(path); !found[name] {
 					t.programs[path], found[name] = needs, true
 				}
-			} else if _, err := os.Stat(path); err != nil && !isPackaged(resolved, t.home) && !withinAny(resolved, t.untrusted) {
+			} else if _, err := os.Stat(path); err != nil && !t.isPackaged(resolved) && !withinAny(resolved, t.untrusted) {
 				t.watch.add(path) // a link whose target may be installed later
 			}
 		}
@@ -116,7 +116,7 @@ func (t *toolchains) add(paths []string) bool {
 // needs in order to start.
 func (t *toolchains) addProgram(path string) []string {
 	needs := traceAll(path)
-	if len(needs) == 0 || !t.addExecutable(needs) || isPackaged(needs[len(needs)-1], t.home) {
+	if len(needs) == 0 || !t.addExecutable(needs) || t.isPackaged(needs[len(needs)-1]) {
 		return needs
 	}
 	if filepath.Base(needs[len(needs)-1]) == "rustup" || filepath.Base(path) == "rustup" {
@@ -139,7 +139,7 @@ func (t *toolchains) addExecutable(chain []string) bool {
 	for i, path := range chain {
 		dir := filepath.Dir(path)
 		switch {
-		case i == len(chain)-1 || isPackaged(path, t.home) || t.watch.files[dir] != nil:
+		case i == len(chain)-1 || t.isPackaged(path) || t.watch.files[dir] != nil:
 		case within(path, "/etc"): // /etc/alternatives has hundreds of links
 			t.watch.add(dir)
 		default:
@@ -154,7 +154,7 @@ func (t *toolchains) addExecutable(chain []string) bool {
 
 // addInstallation opens the installation that a directory of programs belongs to.
 func (t *toolchains) addInstallation(dir string) {
-	if t.seen[dir] || isPackaged(dir, t.home) {
+	if t.seen[dir] || t.isPackaged(dir) {
 		return
 	}
 	t.seen[dir] = true

@@ -58,6 +58,7 @@ func newConfinedPool(t testing.TB, mode string, path ...string) *confinedPool {
 		must(0, os.WriteFile(path, []byte("text"), 0o600))
 	}
 	cfg := sandbox.Config{NodeDir: nodeDir, Read: []string{c.readable}, Write: []string{c.shared}, Path: strings.Join(append(path, "/usr/bin:/bin"), ":")}
+	cfg.Local = []string{"/etc"}
 	c.policy = must(must(sandbox.NewSurvey(cfg)).Policy())
 	c.policy.Layers = layers
 	c.Pool = newTestPool(t, Config{Size: 2, Dir: nodeDir})

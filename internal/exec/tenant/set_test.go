@@ -19,7 +19,7 @@ import (
 )
 
 func newSet(t *testing.T, network bool) *Set {
-	s, err := New(sandbox.Config{NodeDir: t.TempDir(), Network: network, Path: "/usr/bin"})
+	s, err := New(sandbox.Config{NodeDir: t.TempDir(), Network: network, Path: "/usr/bin", Local: []string{}})
 	if errors.Is(err, sandbox.ErrUnsupported) {
 		needs.NotRun(t, "%v", err)
 	} else if err != nil {
@@ -64,7 +64,7 @@ func TestWritablePathsPreventSealing(t *testing.T) {
 	if !newSet(t, false).CanSeal() {
 		t.Error("a set without writable paths cannot seal")
 	}
-	s, err := New(sandbox.Config{NodeDir: t.TempDir(), Write: []string{t.TempDir()}})
+	s, err := New(sandbox.Config{NodeDir: t.TempDir(), Write: []string{t.TempDir()}, Path: "/usr/bin", Local: []string{}})
 	if err != nil || s.CanSeal() {
 		t.Errorf("a set with a writable path can seal, or failed: %v", err)
 	}
