@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/cockroachdb/pebble/v2"
-
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -24,7 +22,7 @@ func (s *Store) PutMetas(pairs []Pair) error {
 	if len(pairs) == 1 {
 		what = fmt.Sprintf("storing %.100q", pairs[0].Key)
 	}
-	return s.update(what, func(batch *pebble.Batch) error {
+	return s.update(what, func(batch writeBatch) error {
 		for _, p := range pairs {
 			if len(p.Key) > maxKey || len(p.Value) > maxValue {
 				return fmt.Errorf("a key of %d bytes and a value of %d, at most %d and %d", len(p.Key), len(p.Value), maxKey, maxValue)
@@ -93,7 +91,7 @@ func (s *Store) writeSmall(blocks []Block) (again []Block, err error) {
 	s.usage.arrivals.RLock() // see writeTracked
 	defer s.usage.arrivals.RUnlock()
 	defer s.lockFor(blocks)()
-	batch := s.meta.NewBatch()
+	batch := s.meta.newBatch()
 	defer batch.Close()
 	slices.SortFunc(blocks, func(a, b Block) int { return cmp.Compare(a.CID, b.CID) })
 	blocks = slices.CompactFunc(blocks, func(a, b Block) bool { return a.CID == b.CID })
@@ -130,7 +128,7 @@ func (s *Store) writeSmall(blocks []Block) (again []Block, err error) {
 	return again, nil
 }
 
-func (s *Store) commitSmall(batch *pebble.Batch, count, bytes int64) error {
+func (s *Store) commitSmall(batch writeBatch, count, bytes int64) error {
 	if err := s.checkSpace(blockReserve); err != nil {
 		return err
 	}

@@ -52,16 +52,16 @@ func TestDatabaseHasRoomForItsCache(t *testing.T) {
 	for i := range batches {
 		ok(t, s.PutBlocks(t.Context(), smallBlocks(i*each, each)))
 	}
-	ok(t, s.meta.Compact(t.Context(), []byte{0}, []byte{0xff}, false))
+	ok(t, pebbleOf(s.meta).Compact(t.Context(), []byte{0}, []byte{0xff}, false))
 	ok(t, s.PutBlocks(t.Context(), smallBlocks(0, each)))
 	count, _ := s.Stats()
 	equal(t, "blocks", count, batches*each)
-	before := s.meta.Metrics().BlockCache.Misses
+	before := pebbleOf(s.meta).Metrics().BlockCache.Misses
 	for _, b := range smallBlocks(0, each) {
 		_, err := s.Get(t.Context(), b.CID)
 		ok(t, err)
 	}
-	if misses := s.meta.Metrics().BlockCache.Misses - before; misses > each/2 {
+	if misses := pebbleOf(s.meta).Metrics().BlockCache.Misses - before; misses > each/2 {
 		t.Errorf("%d blocks that were just looked for cost %d reads of the disk", each, misses)
 	}
 }

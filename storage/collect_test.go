@@ -74,7 +74,7 @@ func checkStore(t testing.TB, s *Store) {
 	gotBlocks, gotSize := s.Stats()
 	equal(t, "blocks counted", gotBlocks, blocks)
 	equal(t, "bytes counted", gotSize, size)
-	it, err := s.meta.NewIter(nil)
+	it, err := pebbleOf(s.meta).NewIter(nil)
 	ok(t, err)
 	defer it.Close()
 	for valid := it.SeekGE([]byte{completeSpace}); valid && it.Key()[0] == completeSpace; valid = it.Next() {

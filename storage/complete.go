@@ -198,22 +198,16 @@ func (s *Store) LookAgain() error {
 // unmark clears the completeness marks, except those for which spare returns true, and reports
 // whether it cleared any. The caller holds mu.
 func (m *completeMarks) unmark(spare func(root protocol.CID) bool) (forgot bool, err error) {
-	it, err := m.meta.NewIter(&pebble.IterOptions{LowerBound: []byte{completeSpace}, UpperBound: []byte{completeSpace + 1}})
-	if err != nil {
-		return false, err
-	}
-	defer it.Close()
-	for ok := it.First(); ok; ok = it.Next() {
+	err = m.meta.scan([]byte{completeSpace}, nil, func(key, _ []byte) (more bool, err error) {
 		if spare == nil {
-			return true, m.meta.DeleteRange([]byte{completeSpace}, []byte{completeSpace + 1}, pebble.Sync)
+			forgot = true
+			return false, m.meta.DeleteRange([]byte{completeSpace}, []byte{completeSpace + 1}, pebble.Sync)
 		}
-		if spare(protocol.CID(it.Key()[1:])) {
-			continue
+		if spare(protocol.CID(key[1:])) {
+			return true, nil
 		}
 		forgot = true
-		if err := m.meta.Delete(it.Key(), pebble.Sync); err != nil {
-			return true, err
-		}
-	}
-	return forgot, it.Error()
+		return true, m.meta.Delete(key, pebble.Sync)
+	})
+	return forgot, err
 }

@@ -35,7 +35,7 @@ var sharedCache = sync.OnceValue(func() *pebble.Cache { return pebble.NewCache(t
 
 // database holds the metadata and the small blocks.
 type database struct {
-	*pebble.DB
+	engine
 	logs *lazyFS
 }
 
@@ -65,7 +65,7 @@ func openDatabase(disk vfs.FS, ballast *ballast, dir string, volatile bool) (*da
 	if err != nil {
 		return nil, fmt.Errorf("opening the metadata: %w", err)
 	}
-	return &database{DB: db, logs: logs}, nil
+	return &database{engine: pebbleEngine{db}, logs: logs}, nil
 }
 
 // bloomLevels gives every level a Bloom filter, because most lookups are for absent blocks.

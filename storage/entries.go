@@ -7,8 +7,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/cockroachdb/pebble/v2"
-
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -123,7 +121,7 @@ func (e *Entries) MergeAll(all []Merging) ([]Merged, error) {
 	defer e.lockFor(all)()
 	out := make([]Merged, len(all))
 	before, after := make([]protocol.Records, len(all)), make([]protocol.Version, len(all))
-	batch := e.store.meta.NewBatch()
+	batch := e.store.meta.newBatch()
 	defer batch.Close()
 	for i, m := range all {
 		if before[i], err = e.records(m.Entry.EntryName); err != nil {
@@ -187,7 +185,7 @@ func BucketsOf(all []Merging) []int {
 	return slices.Compact(buckets)
 }
 
-func (e *Entries) commit(batch *pebble.Batch) error {
+func (e *Entries) commit(batch writeBatch) error {
 	if full := e.store.checkSpace(metaReserve); full != nil && !e.store.ballast.allowSmall(batch.Len()) {
 		return full
 	}
@@ -219,7 +217,7 @@ func (e *Entries) replace(v protocol.Version, with protocol.Records) error {
 	if err != nil || len(records) == 0 || VersionOf(records).Sum != v.Sum {
 		return err
 	}
-	batch := e.store.meta.NewBatch()
+	batch := e.store.meta.newBatch()
 	defer batch.Close()
 	err = errors.Join(batch.Delete(entryKey(v.Name), nil), batch.Delete(bucketKey(v.Name), nil))
 	if len(with) > 0 {
@@ -277,7 +275,7 @@ func (e *Entries) SetCoverage(value []byte) error {
 		return err
 	}
 	defer release()
-	batch := e.store.meta.NewBatch()
+	batch := e.store.meta.newBatch()
 	defer batch.Close()
 	if err := batch.Set(spaceKey(internalSpace, coverageKey), value, nil); err != nil {
 		return err

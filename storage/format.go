@@ -91,7 +91,7 @@ func (s *Store) SetNamed() error {
 func (s *Store) writeFormat() error {
 	blocks, size := s.Stats()
 	witness := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(blocks)), uint64(size))
-	batch := s.meta.NewBatch()
+	batch := s.meta.newBatch()
 	defer batch.Close()
 	err := errors.Join(
 		batch.Set(spaceKey(internalSpace, witnessKey), witness, nil),

@@ -54,7 +54,7 @@ func (s *Store) LeaseAll(leases []Lease) error {
 		}
 	}
 	unlock := func() {}
-	err := s.update("storing the lease "+strconv.Quote(leases[0].Name), func(batch *pebble.Batch) error {
+	err := s.update("storing the lease "+strconv.Quote(leases[0].Name), func(batch writeBatch) error {
 		if err := s.checkSpace(metaReserve); err != nil { // it may write, so it runs before the lock is taken
 			return err
 		}
@@ -90,7 +90,7 @@ func (l Lease) check() error {
 }
 
 // putLeases adds leases to a batch. They replace those with the same names.
-func putLeases(db *database, batch *pebble.Batch, leases []Lease) error {
+func putLeases(db *database, batch writeBatch, leases []Lease) error {
 	for _, l := range leases {
 		key, value := spaceKey(leaseSpace, l.Name), l.encode()
 		old, err := db.read(key)
@@ -113,7 +113,7 @@ func putLeases(db *database, batch *pebble.Batch, leases []Lease) error {
 func (s *Store) Unlease(name string) error {
 	s.leasing.Lock()
 	defer s.leasing.Unlock()
-	return s.update("ending the lease "+strconv.Quote(name), func(batch *pebble.Batch) error {
+	return s.update("ending the lease "+strconv.Quote(name), func(batch writeBatch) error {
 		return batch.Delete(spaceKey(leaseSpace, name), nil)
 	})
 }
@@ -123,7 +123,7 @@ func (s *Store) UnleasePrefix(prefix string) error {
 	first := spaceKey(leaseSpace, prefix)
 	s.leasing.Lock()
 	defer s.leasing.Unlock()
-	return s.update("ending the leases under "+strconv.Quote(prefix), func(batch *pebble.Batch) error {
+	return s.update("ending the leases under "+strconv.Quote(prefix), func(batch writeBatch) error {
 		return batch.DeleteRange(first, prefixEnd(first), nil)
 	})
 }

@@ -2,7 +2,6 @@ package storage
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"strconv"
 
@@ -36,13 +35,13 @@ func spaceKey(space byte, key string) []byte { return append([]byte{space}, key.
 func (s *Store) PutMeta(key string, value []byte) error { return s.PutMetas([]Pair{{key, value}}) }
 
 // update stores the changes that fill adds to a batch, all of them or none. It describes an error with what.
-func (s *Store) update(what string, fill func(*pebble.Batch) error) error {
+func (s *Store) update(what string, fill func(writeBatch) error) error {
 	release, err := s.use()
 	if err != nil {
 		return err
 	}
 	defer release()
-	batch := s.meta.NewBatch()
+	batch := s.meta.newBatch()
 	defer batch.Close()
 	if err = fill(batch); err == nil && !batch.Empty() {
 		err = s.commit(batch)
@@ -54,7 +53,7 @@ func (s *Store) update(what string, fill func(*pebble.Batch) error) error {
 }
 
 // commit writes a batch to the log, and schedules the flush that makes it survive a power failure.
-func (s *Store) commit(batch *pebble.Batch) error {
+func (s *Store) commit(batch writeBatch) error {
 	if err := batch.Commit(pebble.Sync); err != nil {
 		return wrapFull(err)
 	}
@@ -84,7 +83,7 @@ func (s *Store) GetMeta(key string) ([]byte, error) {
 
 // DeleteMeta removes key. It is not an error if the key does not exist.
 func (s *Store) DeleteMeta(key string) error {
-	return s.update("deleting "+strconv.Quote(key), func(b *pebble.Batch) error { return b.Delete(spaceKey(userSpace, key), nil) })
+	return s.update("deleting "+strconv.Quote(key), func(b writeBatch) error { return b.Delete(spaceKey(userSpace, key), nil) })
 }
 
 // ListMeta calls fn for each key that begins with prefix, in byte order. It iterates over a
@@ -113,18 +112,6 @@ func prefixEnd(prefix []byte) []byte {
 	}
 }
 
-func (db *database) read(key []byte) ([]byte, error) {
-	value, done, err := db.Get(key)
-	if errors.Is(err, pebble.ErrNotFound) {
-		return nil, missingKey(key[1:])
-	}
-	if err != nil {
-		return nil, fmt.Errorf("reading %q: %w", key[1:], err)
-	}
-	defer done.Close()
-	return append([]byte{}, value...), nil
-}
-
 // missingKey is ErrNotFound for a key. It is formatted only on demand, because most lookups miss and
 // few of those errors are printed.
 type missingKey string
@@ -145,30 +132,4 @@ func (s *Store) putInternal(key string, value []byte) error {
 
 func (db *database) deleteInternal(key string) error {
 	return db.Delete(spaceKey(internalSpace, key), pebble.Sync)
-}
-
-// scan calls fn for each key that begins with prefix, starting at from, until fn returns false.
-// The key and the value are valid only during the call.
-func (db *database) scan(prefix, from []byte, fn func(key, value []byte) (bool, error)) error {
-	if from == nil {
-		from = prefix
-	}
-	it, err := db.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: prefixEnd(prefix)})
-	if err != nil {
-		return fmt.Errorf("listing %q: %w", prefix, err)
-	}
-	defer it.Close()
-	for ok := it.First(); ok; ok = it.Next() {
-		value, err := it.ValueAndErr()
-		if err != nil {
-			return fmt.Errorf("listing %q: %w", prefix, err)
-		}
-		if more, err := fn(it.Key(), value); err != nil || !more {
-			return err
-		}
-	}
-	if err := it.Error(); err != nil {
-		return fmt.Errorf("listing %q: %w", prefix, err)
-	}
-	return nil
 }

@@ -57,20 +57,13 @@ func fileError(err error) error {
 // smallSizes returns the stored size of each small block, or -1 if it is absent. Blocks sorted by
 // CID take a single pass through the database's tables.
 func (r *rawBlocks) smallSizes(blocks []Block) ([]int, error) {
-	// Most blocks are new, so even the last level's filters pay off, although Get skips them.
-	it, err := r.meta.NewIter(&pebble.IterOptions{UseL6Filters: true})
+	keys := make([][]byte, len(blocks))
+	for i, b := range blocks {
+		keys[i] = smallKey(b.CID)
+	}
+	sizes, err := r.meta.sizes(keys)
 	if err != nil {
 		return nil, fmt.Errorf("looking for blocks: %w", err)
-	}
-	defer it.Close() // errors are checked below
-	sizes := make([]int, len(blocks))
-	for i, b := range blocks {
-		if sizes[i] = -1; it.SeekPrefixGE(smallKey(b.CID)) { // the prefix is the whole key
-			sizes[i] = len(it.Value())
-		}
-		if err := it.Error(); err != nil {
-			return nil, fmt.Errorf("looking for block %s: %w", b.CID, err)
-		}
 	}
 	return sizes, nil
 }

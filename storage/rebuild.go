@@ -94,12 +94,12 @@ func salvage(old, fresh string) (err error) {
 	}
 	for _, f := range files {
 		if strings.HasSuffix(f.Name(), ".sst") {
-			if err := copyTable(db.DB, filepath.Join(old, f.Name())); err != nil {
+			if err := copyTable(pebbleOf(db), filepath.Join(old, f.Name())); err != nil {
 				return err
 			}
 		}
 	}
-	if err := copyLogs(db.DB, old); err != nil {
+	if err := copyLogs(pebbleOf(db), old); err != nil {
 		return err
 	}
 	// Clear the derived state, so that it is recomputed. These writes sync, which also makes the

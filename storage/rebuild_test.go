@@ -42,7 +42,7 @@ func TestRebuild(t *testing.T) {
 				ok(t, s.PutMeta(fmt.Sprint(i), []byte("old")))
 				ok(t, s.PutMeta(fmt.Sprint(i), dagtest.Noise(uint64(i), 5000)))
 				if i == facts/2 {
-					ok(t, s.meta.Flush()) // so that there is a table
+					ok(t, pebbleOf(s.meta).Flush()) // so that there is a table
 				}
 			}
 			for i := range facts / 10 {

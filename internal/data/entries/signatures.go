@@ -15,7 +15,15 @@ const maxVerified = 1 << 13
 
 // signatureCache remembers the entries whose signatures were verified most recently.
 type signatureCache struct {
-	sums *lru.Cache[protocol.Digest, struct{}]
+	sums digestSet
+}
+
+// digestSet is the part of an LRU cache that signatureCache uses. It keeps importers from compiling
+// the generic type again.
+type digestSet interface {
+	Add(protocol.Digest, struct{}) (evicted bool)
+	Contains(protocol.Digest) bool
+	Len() int
 }
 
 func newSignatureCache() signatureCache {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ipfs/boxo/bitswap"
 	"github.com/ipfs/boxo/bitswap/network/bsnet"
+	"github.com/ipfs/boxo/exchange"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/pnet"
@@ -67,9 +68,16 @@ type Host struct {
 	cfg       Config
 	log       *slog.Logger
 	host      host.Host
-	bitswap   *bitswap.Bitswap
+	bitswap   swapper
 	published *published
 	stop      func() error // runs once
+}
+
+// swapper is the part of Bitswap that a Host uses. It keeps importers from compiling Bitswap's generic
+// types again.
+type swapper interface {
+	NewSession(context.Context) exchange.Fetcher
+	Close() error
 }
 
 // Start creates the host, listens and serves the published DAGs.

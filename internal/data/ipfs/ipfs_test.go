@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ipfs/boxo/bitswap"
 	"github.com/ipfs/go-cid"
 
 	"github.com/meshnode/meshnode/api"
@@ -145,7 +146,7 @@ func TestLostBlocks(t *testing.T) {
 	fails(t, err, storage.ErrNotFound)
 	ok(t, first.Put(t.Context(), leaf, data)) // restore the block
 	// Bitswap withdraws a request in the background, and would withdraw a new one for the block with it.
-	for deadline := time.Now().Add(DefaultWait); len(a.bitswap.WantlistForPeer(b.host.ID())) > 0; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(DefaultWait); len(a.bitswap.(*bitswap.Bitswap).WantlistForPeer(b.host.ID())) > 0; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("the first request was never withdrawn")
 		}
@@ -220,7 +221,7 @@ func TestEmptyBlock(t *testing.T) {
 	ok(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
-	got, err := b.bitswap.GetBlock(ctx, empty.Cid())
+	got, err := b.bitswap.(*bitswap.Bitswap).GetBlock(ctx, empty.Cid())
 	ok(t, err)
 	if len(got.RawData()) != 0 {
 		t.Errorf("it has %d bytes", len(got.RawData()))

@@ -98,7 +98,7 @@ type Locks struct {
 	ClocksDiffer func() bool
 
 	once      sync.Once
-	sightings *lru.Cache[grant, time.Time] // when this node first saw each lease
+	sightings sightings // when this node first saw each lease
 }
 
 // grant identifies one lease on a lock, or on the place in its queue.
@@ -168,4 +168,10 @@ func (l *Locks) Lock(ctx context.Context, q api.LockRequest) (ok bool, err error
 		return false, fmt.Errorf("changing the lock of %s: %w", q.Path, err)
 	}
 	return ok, nil
+}
+
+// sightings is the part of an LRU cache that Locks uses. It keeps importers from compiling the generic
+// type again.
+type sightings interface {
+	PeekOrAdd(g grant, now time.Time) (first time.Time, seen, evicted bool)
 }

@@ -52,7 +52,7 @@ type Config struct {
 // Tree is a node's access to the shared tree.
 type Tree struct {
 	cfg      Config
-	chains   *lru.Cache[string, protocol.Dot] // the last dot issued for each path; never stored
+	chains   dotCache // the last dot issued for each path; never stored
 	suspects suspects
 }
 
@@ -83,4 +83,11 @@ func ignore(err error, targets ...error) error {
 		}
 	}
 	return err
+}
+
+// dotCache is the part of an LRU cache that a Tree uses. It keeps importers from compiling the generic
+// type again.
+type dotCache interface {
+	Get(path string) (dot protocol.Dot, ok bool)
+	Add(path string, dot protocol.Dot) (evicted bool)
 }

@@ -7,52 +7,17 @@ import (
 	"strings"
 	"time"
 
-	dht "github.com/libp2p/go-libp2p-kad-dht"
-	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/p2p/discovery/mdns"
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/meshnode/meshnode/internal/net/mesh/dial"
-	"github.com/meshnode/meshnode/protocol"
 )
-
-// tableBucket is the size of a routing table bucket and of a DHT response. A region is small and
-// fully connected. With libp2p's default of 20, the table would hold every member, and every
-// joining node would query all of them.
-//
-// It must exceed 10. The DHT refills a table of up to 10 peers after every change. If that table had
-// a full bucket, two peers could evict each other from it without end.
-const tableBucket = 11
-
-// recordCopies is the number of nodes that store each provider record.
-const recordCopies = 8
-
-// newDHT starts the mesh's private Kademlia DHT. It finds members whose known addresses fail, and
-// holds provider records. Its value store is disabled because nothing uses it.
-func newDHT(h host.Host, member func(peer.ID) bool, refresh bool) (*dht.IpfsDHT, error) {
-	opts := []dht.Option{
-		dht.Mode(dht.ModeServer),
-		dht.ProtocolPrefix(protocol.DHTPrefix),
-		dht.BucketSize(tableBucket),
-		dht.RoutingTableFilter(func(_ any, p peer.ID) bool { return member(p) }),
-		dht.QueryFilter(func(_ any, info peer.AddrInfo) bool { return member(info.ID) }),
-		dht.DisableValues(),
-	}
-	if !refresh {
-		opts = append(opts, dht.DisableAutoRefresh())
-	}
-	d, err := dht.New(h, opts...)
-	if err != nil {
-		return nil, fmt.Errorf("starting the DHT: %w", err)
-	}
-	return d, nil
-}
 
 // lookup asks the DHT for the addresses of p. It must be called only while Run is active.
 func (m *Mesh) lookup(ctx context.Context, p peer.ID) ([]peer.AddrInfo, error) {
 	d := m.records.Load().dht
-	if d.RoutingTable().Size() == 0 {
+	if d.isEmpty() {
 		return nil, dial.ErrNoAddress // every lookup fails with an empty table
 	}
 	ctx, cancel := context.WithTimeout(ctx, dial.LookupTimeout)

@@ -7,8 +7,6 @@ import (
 	"sync"
 	"time"
 
-	dht "github.com/libp2p/go-libp2p-kad-dht"
-	"github.com/libp2p/go-libp2p-kad-dht/provider"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/multiformats/go-multihash"
 
@@ -28,10 +26,10 @@ const (
 // providerRecords publishes the DAGs that this node holds in the DHT. The records are hints: for up
 // to two days they name dead nodes and nodes that have dropped the content.
 type providerRecords struct {
-	dht *dht.IpfsDHT
+	dht kademlia
 
 	mu       sync.Mutex
-	provider *provider.SweepingProvider // created by the first announcement
+	provider announcer // created by the first announcement
 	provided map[protocol.CID]bool
 	closed   bool
 }
@@ -66,13 +64,7 @@ func (r *providerRecords) announce(roots []protocol.CID) error {
 		return nil
 	}
 	if r.provider == nil {
-		p, err := provider.New(
-			provider.WithHost(r.dht.Host()), provider.WithRouter(r.dht), provider.WithMessageSender(r.dht.MessageSender()),
-			provider.WithSelfAddrs(r.dht.FilteredAddrs), provider.WithReplicationFactor(recordCopies), provider.WithReprovideInterval(reprovideInterval),
-			provider.WithAddLocalRecord(func(ctx context.Context, h multihash.Multihash) error {
-				return r.dht.ProviderStore().AddProvider(ctx, h, peer.AddrInfo{ID: r.dht.PeerID()})
-			}),
-		)
+		p, err := r.dht.newAnnouncer()
 		if err != nil {
 			return fmt.Errorf("publishing provider records: %w", err)
 		}
@@ -102,7 +94,7 @@ func (r *providerRecords) close() error {
 // have dropped it since.
 func (m *Mesh) Holders(ctx context.Context, root protocol.CID) []peer.ID {
 	r := m.records.Load()
-	if r == nil || r.dht.RoutingTable().Size() == 0 {
+	if r == nil || r.dht.isEmpty() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, holdersTimeout)

@@ -71,7 +71,7 @@ func (m *Mesh) serve(ctx context.Context) error {
 		return err
 	}
 	defer table.Close()
-	records := &providerRecords{dht: table}
+	records := &providerRecords{dht: privateDHT{table}}
 	defer records.close()
 	m.records.Store(records)
 

@@ -25,13 +25,21 @@ const (
 // pagesPerFetch is the number of pages of a table that are worth fetching in one batch.
 const pagesPerFetch = 16
 
+// cache is the part of an LRU cache that Splits uses. With the concrete type, every package that
+// mentions a Splits would compile all its methods again.
+type cache[V any] interface {
+	Get(protocol.CID) (value V, ok bool)
+	Add(protocol.CID, V) (evicted bool)
+	ContainsOrAdd(protocol.CID, V) (ok, evicted bool)
+}
+
 // Splits looks up splits and caches the tables and pages that it reads. See storage.Splits for
 // details.
 type Splits struct {
-	tables *lru.Cache[protocol.CID, *protocol.SplitTable]
-	pages  *lru.Cache[protocol.CID, *protocol.SplitPage]
-	roots  *lru.Cache[protocol.CID, unixfs.Root] // decoded roots of input files
-	named  *lru.Cache[protocol.CID, struct{}]    // the first page of each batch that PagesAround returned
+	tables cache[*protocol.SplitTable]
+	pages  cache[*protocol.SplitPage]
+	roots  cache[unixfs.Root] // decoded roots of input files
+	named  cache[struct{}]    // the first page of each batch that PagesAround returned
 }
 
 // NewSplits returns a Splits with empty caches.
@@ -64,7 +72,7 @@ func (s *Splits) open(ctx context.Context, g dag.Getter, c protocol.CID) (*unixf
 }
 
 // cachedDoc returns a document from the cache, or reads it from g and caches it.
-func cachedDoc[T any](ctx context.Context, known *lru.Cache[protocol.CID, *T], g dag.Getter, c protocol.CID) (*T, error) {
+func cachedDoc[T any](ctx context.Context, known cache[*T], g dag.Getter, c protocol.CID) (*T, error) {
 	if doc, ok := known.Get(c); ok {
 		return doc, nil
 	}
