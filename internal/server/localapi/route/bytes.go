@@ -16,7 +16,7 @@ const (
 )
 
 // Bytes is a route that takes a Q and responds with raw content.
-type Bytes[Q any] struct{ Route }
+type Bytes[Q any] struct{ Route Route }
 
 func raw[Q any](pattern string) Bytes[Q] { return Bytes[Q]{Route{Pattern: pattern}} }
 
@@ -54,7 +54,7 @@ func (b Bytes[Q]) Call(ctx context.Context, conn Conn, q Q, w io.Writer) error {
 
 // CallResult is like Call, and reports whether the content is provisional.
 func (b Bytes[Q]) CallResult(ctx context.Context, conn Conn, q Q, w io.Writer) (provisional bool, err error) {
-	err = b.exchange(ctx, conn, &q, func(resp *http.Response) error {
+	err = b.Route.exchange(ctx, conn, &q, func(resp *http.Response) error {
 		out := &sink{w: w}
 		if _, err := io.Copy(out, resp.Body); out.err != nil {
 			return fmt.Errorf("writing the result: %w", out.err)

@@ -19,10 +19,20 @@ const (
 	pollInterval = 500 * time.Millisecond
 )
 
-// Route is the part of a route that does not depend on its types.
+// Route is the part of a route that does not depend on its types. It also does most of the work, since
+// each package that uses a typed route compiles that type's methods again. For the same reason, the
+// typed routes do not embed it.
 type Route struct {
 	Pattern string // the method and the path, as for http.ServeMux
 	options option
+}
+
+func newRoute(pattern string, options []option) Route {
+	r := Route{Pattern: pattern}
+	for _, o := range options {
+		r.options |= o
+	}
+	return r
 }
 
 type option int
@@ -80,62 +90,72 @@ func (r Route) exchange(ctx context.Context, c Conn, q any, read func(*http.Resp
 
 // handle registers a handler that decodes the request and passes it to serve.
 func handle[Q any](mux *http.ServeMux, route Route, serve func(http.ResponseWriter, *http.Request, Q)) {
-	handler := func(w http.ResponseWriter, r *http.Request) {
+	route.register(mux, func(w http.ResponseWriter, r *http.Request) {
 		var q Q
 		if err := route.decode(w, r, &q); err != nil {
 			Fail(w, r, err)
 			return
 		}
 		serve(w, r, q)
-	}
-	if route.options&watched != 0 {
+	})
+}
+
+func (r Route) register(mux *http.ServeMux, handler http.HandlerFunc) {
+	if r.options&watched != 0 {
 		handler = sse.Repeat(pollInterval, handler)
 	}
-	mux.HandleFunc(route.Pattern, handler)
+	mux.HandleFunc(r.Pattern, handler)
 }
 
 // Call is a route that takes a Q and responds with an A.
-type Call[Q, A any] struct{ Route }
+type Call[Q, A any] struct{ Route Route }
 
 func call[Q, A any](pattern string, options ...option) Call[Q, A] {
-	r := Route{Pattern: pattern}
-	for _, o := range options {
-		r.options |= o
-	}
-	return Call[Q, A]{r}
+	return Call[Q, A]{newRoute(pattern, options)}
 }
 
 // Handle serves the route with f.
 func (c Call[Q, A]) Handle(mux *http.ServeMux, f func(context.Context, Q) (A, error)) {
 	handle(mux, c.Route, func(w http.ResponseWriter, r *http.Request, q Q) {
 		a, err := f(r.Context(), q)
-		if err != nil {
-			Fail(w, r, err)
-			return
-		}
-		if v := reflect.ValueOf(&a).Elem(); v.Kind() == reflect.Slice && v.IsNil() {
-			v.Set(reflect.MakeSlice(v.Type(), 0, 0)) // an empty list, not null
-		}
-		b, err := json.Marshal(a)
-		if err != nil {
-			Fail(w, r, fmt.Errorf("encoding the reply: %w", err))
-			return
-		}
-		w.Header().Set("Content-Type", "application/json")
-		_, _ = w.Write(b) // fails only if the client disconnected
+		reply(w, r, &a, err)
 	})
 }
 
 // Call calls the route.
 func (c Call[Q, A]) Call(ctx context.Context, conn Conn, q Q) (a A, err error) {
-	err = c.exchange(ctx, conn, &q, func(resp *http.Response) error {
+	err = c.Route.call(ctx, conn, &q, &a)
+	return a, err
+}
+
+// reply responds with the value that answer points to, or with the error.
+func reply(w http.ResponseWriter, r *http.Request, answer any, err error) {
+	if err != nil {
+		Fail(w, r, err)
+		return
+	}
+	v := reflect.ValueOf(answer).Elem()
+	if v.Kind() == reflect.Slice && v.IsNil() {
+		v.Set(reflect.MakeSlice(v.Type(), 0, 0)) // an empty list, not null
+	}
+	b, err := json.Marshal(v.Interface())
+	if err != nil {
+		Fail(w, r, fmt.Errorf("encoding the reply: %w", err))
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_, _ = w.Write(b) // fails only if the client disconnected
+}
+
+// call sends the request q, and decodes the response into answer.
+func (r Route) call(ctx context.Context, conn Conn, q, answer any) error {
+	return r.exchange(ctx, conn, q, func(resp *http.Response) error {
 		b, err := io.ReadAll(io.LimitReader(resp.Body, maxReply))
 		if err != nil {
 			return conn.Lost(ctx, err)
 		}
-		return c.unmarshal(b, &a)
+		return r.unmarshal(b, answer)
 	})
-	return a, err
 }
 
 func (r Route) unmarshal(b []byte, v any) error {
@@ -146,19 +166,20 @@ func (r Route) unmarshal(b []byte, v any) error {
 }
 
 // Action is a route that takes a Q and only succeeds or fails.
-type Action[Q any] struct{ Route }
+type Action[Q any] struct{ Route Route }
 
 func action[Q any](pattern string, options ...option) Action[Q] {
-	return Action[Q](call[Q, None](pattern, options...))
+	return Action[Q]{newRoute(pattern, options)}
 }
 
 // Handle serves the route with f.
 func (a Action[Q]) Handle(mux *http.ServeMux, f func(context.Context, Q) error) {
-	Call[Q, None](a).Handle(mux, func(ctx context.Context, q Q) (None, error) { return None{}, f(ctx, q) })
+	handle(mux, a.Route, func(w http.ResponseWriter, r *http.Request, q Q) {
+		reply(w, r, &None{}, f(r.Context(), q))
+	})
 }
 
 // Call calls the route.
 func (a Action[Q]) Call(ctx context.Context, conn Conn, q Q) error {
-	_, err := Call[Q, None](a).Call(ctx, conn, q)
-	return err
+	return a.Route.call(ctx, conn, &q, &None{})
 }

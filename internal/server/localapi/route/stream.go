@@ -34,53 +34,67 @@ type event struct {
 }
 
 // Feed is a route that takes a Q, reports every P at the pace of its client, and ends with an A.
-type Feed[Q, P, A any] struct{ Route }
+type Feed[Q, P, A any] struct{ Route Route }
 
 func feed[Q, P, A any](pattern string, options ...option) Feed[Q, P, A] {
-	return Feed[Q, P, A](call[Q, A](pattern, options...))
+	return Feed[Q, P, A]{newRoute(pattern, options)}
 }
 
 // Handle serves the route with f. An error before the first item becomes an error response.
 func (s Feed[Q, P, A]) Handle(mux *http.ServeMux, f func(context.Context, Q, func(P) error) (A, error)) {
 	handle(mux, s.Route, func(w http.ResponseWriter, r *http.Request, q Q) {
-		lines := newLineWriter(w, r)
-		if s.options&endless != 0 && lines.flush() != nil {
-			return // the client disconnected
-		}
-		a, err := f(r.Context(), q, func(p P) error { return lines.report(p) })
-		if err != nil && !lines.began {
-			Fail(w, r, err)
-			return
-		}
-		lines.end(a, err)
+		s.Route.serveFeed(w, r, func(report func(any) error) (any, error) {
+			return f(r.Context(), q, func(p P) error { return report(p) })
+		})
 	})
 }
 
 // Call calls the route. It stops at the first error from each, and returns it. If the node fails, the
 // result is as much as the node had.
 func (s Feed[Q, P, A]) Call(ctx context.Context, conn Conn, q Q, each func(P) error) (a A, err error) {
-	err = s.exchange(ctx, conn, &q, func(resp *http.Response) error {
+	err = s.Route.follow(ctx, conn, &q, &a, func(report []byte) error {
+		var p P
+		if err := s.Route.unmarshal(report, &p); err != nil {
+			return err
+		}
+		return each(p)
+	})
+	return a, err
+}
+
+// serveFeed responds with all reports of work, and then with its result.
+func (r Route) serveFeed(w http.ResponseWriter, req *http.Request, work func(report func(any) error) (any, error)) {
+	lines := newLineWriter(w, req)
+	if r.options&endless != 0 && lines.flush() != nil {
+		return // the client disconnected
+	}
+	result, err := work(lines.report)
+	if err != nil && !lines.began {
+		Fail(w, req, err)
+		return
+	}
+	lines.end(result, err)
+}
+
+// follow sends the request q, passes the JSON of every report to each, and decodes the result.
+func (r Route) follow(ctx context.Context, conn Conn, q, result any, each func(report []byte) error) error {
+	return r.exchange(ctx, conn, q, func(resp *http.Response) error {
 		lines := bufio.NewScanner(resp.Body)
 		lines.Buffer(nil, maxLine)
 		for lines.Scan() {
 			var e event
-			if err := s.unmarshal(lines.Bytes(), &e); err != nil {
+			if err := r.unmarshal(lines.Bytes(), &e); err != nil {
 				return err
 			}
 			if e.Done {
-				return s.unmarshalLast(e, &a)
+				return r.unmarshalLast(e, result)
 			}
-			var p P
-			if err := s.unmarshal(e.Report, &p); err != nil {
-				return err
-			}
-			if err := each(p); err != nil {
+			if err := each(e.Report); err != nil {
 				return err
 			}
 		}
 		return conn.Lost(ctx, cmp.Or(lines.Err(), io.ErrUnexpectedEOF))
 	})
-	return a, err
 }
 
 func (r Route) unmarshalLast(e event, result any) (err error) {
@@ -94,7 +108,7 @@ func (r Route) unmarshalLast(e event, result any) (err error) {
 }
 
 // Watch is like Feed, but skips to the latest report, so that a slow client never blocks the node.
-type Watch[Q, P, A any] struct{ Route }
+type Watch[Q, P, A any] struct{ Route Route }
 
 func watch[Q, P, A any](pattern string) Watch[Q, P, A] {
 	return Watch[Q, P, A]{Route{Pattern: pattern}}
@@ -103,41 +117,58 @@ func watch[Q, P, A any](pattern string) Watch[Q, P, A] {
 // Handle serves the route with f. It writes at most one report per reportInterval.
 func (s Watch[Q, P, A]) Handle(mux *http.ServeMux, f func(context.Context, Q, func(P)) (A, error)) {
 	handle(mux, s.Route, func(w http.ResponseWriter, r *http.Request, q Q) {
-		if _, ok := any(&q).(uploader); ok {
-			if err := http.NewResponseController(w).EnableFullDuplex(); err != nil {
-				Fail(w, r, fmt.Errorf("enabling full duplex: %w", err))
-				return
-			}
-			// If the server closed the connection while the client was still sending, the client would
-			// conclude that the node had exited. The client closes it once it has the response.
-			defer func() { _, _ = io.Copy(io.Discard, r.Body) }()
-		}
-		latest := &mailbox[P]{c: make(chan P, 1)}
-		done := make(chan struct{})
-		var a A
-		var err error
-		go func() {
-			defer close(done)
-			a, err = f(r.Context(), q, latest.put)
-		}()
-		lines := newLineWriter(w, r)
-		latest.relay(lines, done)
-		lines.end(a, err)
+		serveWatch(w, r, &q, func(report func(any)) (any, error) {
+			return f(r.Context(), q, func(p P) { report(p) })
+		})
 	})
 }
 
 // Call calls the route. Report may be nil.
-func (s Watch[Q, P, A]) Call(ctx context.Context, conn Conn, q Q, report func(P)) (A, error) {
-	return Feed[Q, P, A](s).Call(ctx, conn, q, func(p P) error {
-		if report != nil {
-			report(p)
+func (s Watch[Q, P, A]) Call(ctx context.Context, conn Conn, q Q, report func(P)) (a A, err error) {
+	err = s.Route.follow(ctx, conn, &q, &a, reporter(s.Route, report))
+	return a, err
+}
+
+// reporter returns a function that decodes a report and passes it to f, which may be nil.
+func reporter[P any](r Route, f func(P)) func([]byte) error {
+	return func(report []byte) error {
+		var p P
+		if err := r.unmarshal(report, &p); err != nil {
+			return err
+		}
+		if f != nil {
+			f(p)
 		}
 		return nil
-	})
+	}
+}
+
+// serveWatch responds to the request q with the latest reports of work, and then with its result.
+func serveWatch(w http.ResponseWriter, r *http.Request, q any, work func(report func(any)) (any, error)) {
+	if _, ok := q.(uploader); ok {
+		if err := http.NewResponseController(w).EnableFullDuplex(); err != nil {
+			Fail(w, r, fmt.Errorf("enabling full duplex: %w", err))
+			return
+		}
+		// If the server closed the connection while the client was still sending, the client would
+		// conclude that the node had exited. The client closes it once it has the response.
+		defer func() { _, _ = io.Copy(io.Discard, r.Body) }()
+	}
+	latest := &mailbox{c: make(chan any, 1)}
+	done := make(chan struct{})
+	var result any
+	var err error
+	go func() {
+		defer close(done)
+		result, err = work(latest.put)
+	}()
+	lines := newLineWriter(w, r)
+	latest.relay(lines, done)
+	lines.end(result, err)
 }
 
 // Transfer is a Watch that reports how much of its work is done.
-type Transfer[Q, A any] struct{ Route }
+type Transfer[Q, A any] struct{ Route Route }
 
 type progress struct {
 	Done  int64 `json:"done"`
@@ -150,27 +181,34 @@ func transfer[Q, A any](pattern string) Transfer[Q, A] {
 
 // Handle serves the route with f.
 func (t Transfer[Q, A]) Handle(mux *http.ServeMux, f func(context.Context, Q, api.Progress) (A, error)) {
-	Watch[Q, progress, A](t).Handle(mux, func(ctx context.Context, q Q, report func(progress)) (A, error) {
-		return f(ctx, q, func(done, total int64) { report(progress{done, total}) })
+	handle(mux, t.Route, func(w http.ResponseWriter, r *http.Request, q Q) {
+		serveWatch(w, r, &q, func(report func(any)) (any, error) {
+			return f(r.Context(), q, func(done, total int64) { report(progress{done, total}) })
+		})
 	})
 }
 
 // Call calls the route. Report may be nil.
-func (t Transfer[Q, A]) Call(ctx context.Context, conn Conn, q Q, report api.Progress) (A, error) {
-	return Watch[Q, progress, A](t).Call(ctx, conn, q, func(p progress) {
-		if report != nil {
-			report(p.Done, p.Total)
+func (t Transfer[Q, A]) Call(ctx context.Context, conn Conn, q Q, report api.Progress) (a A, err error) {
+	err = t.Route.follow(ctx, conn, &q, &a, progressReporter(t.Route, report))
+	return a, err
+}
+
+func progressReporter(r Route, f api.Progress) func([]byte) error {
+	return reporter(r, func(p progress) {
+		if f != nil {
+			f(p.Done, p.Total)
 		}
 	})
 }
 
 // mailbox holds the latest unsent report.
-type mailbox[P any] struct {
+type mailbox struct {
 	mu sync.Mutex
-	c  chan P // has capacity 1
+	c  chan any // has capacity 1
 }
 
-func (m *mailbox[P]) put(p P) {
+func (m *mailbox) put(p any) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	select {
@@ -182,7 +220,7 @@ func (m *mailbox[P]) put(p P) {
 
 // relay writes reports until done is closed, and then the final one. It ignores write errors, because
 // a client that disconnects cancels the call.
-func (m *mailbox[P]) relay(lines *lineWriter, done <-chan struct{}) {
+func (m *mailbox) relay(lines *lineWriter, done <-chan struct{}) {
 	for running := true; running; {
 		select {
 		case <-done:

@@ -14,7 +14,7 @@ import (
 
 // Upgrade is a route that takes a Q and then speaks another protocol on its connection.
 type Upgrade[Q any] struct {
-	Route
+	Route    Route
 	Protocol string // the value of the Upgrade header
 }
 
@@ -56,7 +56,7 @@ func (u Upgrade[Q]) Handle(mux *http.ServeMux, f func(r *http.Request, q Q, acce
 // Call calls the route and returns the connection, which lasts until ctx is done or it is closed. First
 // is JSON that the caller is about to send on it, whose fields the node must know, or nil.
 func (u Upgrade[Q]) Call(ctx context.Context, conn Conn, q Q, first []byte) (io.ReadWriteCloser, error) {
-	request, err := u.encode(&q)
+	request, err := u.Route.encode(&q)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +67,7 @@ func (u Upgrade[Q]) Call(ctx context.Context, conn Conn, q Q, first []byte) (io.
 	}
 	if resp.StatusCode != http.StatusSwitchingProtocols {
 		_ = resp.Body.Close()
-		return nil, fmt.Errorf("%w: it answered %s to %s", ErrOldNode, resp.Status, u.Pattern)
+		return nil, fmt.Errorf("%w: it answered %s to %s", ErrOldNode, resp.Status, u.Route.Pattern)
 	}
 	return resp.Body.(io.ReadWriteCloser), nil // as net/http promises for this status
 }
