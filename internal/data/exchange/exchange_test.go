@@ -15,9 +15,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/metrics"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -49,7 +49,7 @@ func TestFetchDAG(t *testing.T) {
 func TestFetchDAGSkipsStoredBlocks(t *testing.T) {
 	t.Parallel()
 	came := &received{Reporter: metrics.NewBandwidthCounter()}
-	a, b := newNode(t), newNode(t, libp2p.BandwidthReporter(came))
+	a, b := newNode(t), newNode(t, swarm.WithMetrics(came))
 	data := noise(9, 2*mib)
 	root := a.add(t, data)
 	for _, part := range [][]byte{data[:mib], data[mib:]} {

@@ -6,13 +6,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/peerstore"
-	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 
+	"github.com/meshnode/meshnode/internal/net/tcphost"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -27,13 +27,9 @@ func ok(t testing.TB, err error) {
 	}
 }
 
-func newHost(t testing.TB, more ...libp2p.Option) host.Host {
+func newHost(t testing.TB, more ...swarm.Option) host.Host {
 	t.Helper()
-	h, err := libp2p.New(append(more,
-		libp2p.Transport(tcp.NewTCPTransport),
-		libp2p.ListenAddrStrings("/ip4/127.0.0.1/tcp/0"),
-		libp2p.DisableRelay(),
-	)...)
+	h, err := tcphost.Loopback(more...)
 	ok(t, err)
 	t.Cleanup(func() { ok(t, h.Close()) })
 	return h
@@ -47,7 +43,7 @@ type node struct {
 	x     *Exchange
 }
 
-func newNode(t testing.TB, more ...libp2p.Option) *node {
+func newNode(t testing.TB, more ...swarm.Option) *node {
 	t.Helper()
 	dir := t.TempDir()
 	s, err := storage.OpenConfig(storage.Config{Dir: dir, Volatile: true})

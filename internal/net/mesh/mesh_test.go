@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"go.uber.org/goleak"
@@ -21,6 +20,7 @@ import (
 	"github.com/meshnode/meshnode/internal/net/mesh/load"
 	"github.com/meshnode/meshnode/internal/net/mesh/meshtest"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
+	"github.com/meshnode/meshnode/internal/net/tcphost"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -254,7 +254,7 @@ func TestStrangersGetNoStream(t *testing.T) {
 	t.Parallel()
 	a := start(t, testConfig(t))
 	other := start(t, testConfig(t))
-	plain, err := libp2p.New(libp2p.NoListenAddrs, libp2p.DisableMetrics())
+	plain, err := tcphost.Loopback()
 	if err != nil {
 		t.Fatal(err)
 	}

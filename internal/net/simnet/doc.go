@@ -5,7 +5,7 @@
 //	net := simnet.New(simnet.Config{Base: simnet.Link{Latency: time.Millisecond}})
 //	defer net.Close()
 //	a, b := net.Host(0), net.Host(1)
-//	libp2p.New(libp2p.Transport(a.Transport), libp2p.ListenAddrStrings(a.Listen()), ...)
+//	tcphost.New(tcphost.Config{Key: key, Transport: a.Transport}) // then listen on a.Listen()
 //	net.Partition([]int{0}, []int{1})
 //	net.Heal()
 //

@@ -20,7 +20,7 @@ type transport struct {
 	scopes   network.ResourceManager
 }
 
-// Transport is the constructor that libp2p.Transport takes.
+// Transport is the constructor that tcphost.Config takes.
 func (h *Host) Transport(upgrader libp2ptransport.Upgrader, scopes network.ResourceManager) (libp2ptransport.Transport, error) {
 	return &transport{host: h, upgrader: upgrader, scopes: scopes}, nil
 }

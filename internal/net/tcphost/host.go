@@ -41,16 +41,15 @@ type Transport func(transport.Upgrader, network.ResourceManager) (transport.Tran
 // Security constructs the security transport, which is [TLS] or a wrapper around it.
 type Security func(protocol.ID, crypto.PrivKey, []upgrader.StreamMuxer) (sec.SecureTransport, error)
 
-// Config lists a host's parts. Key, Resources and Conns are required. Closing the host closes
-// Resources and Conns.
+// Config lists a host's parts. Key is required. Closing the host closes Resources and Conns.
 type Config struct {
 	Key       crypto.PrivKey
-	Resources network.ResourceManager
-	Conns     connmgr.ConnManager
-	Transport Transport           // default: TCP
-	Security  Security            // default: TLS
-	Muxer     network.Multiplexer // default: yamux with libp2p's settings
-	SwarmKey  pnet.PSK            // the key of a private network, if any
+	Resources network.ResourceManager // default: no limits
+	Conns     connmgr.ConnManager     // default: no connection is trimmed
+	Transport Transport               // default: TCP
+	Security  Security                // default: TLS
+	Muxer     network.Multiplexer     // default: yamux with libp2p's settings
+	SwarmKey  pnet.PSK                // the key of a private network, if any
 	Gater     connmgr.ConnectionGater
 	Relay     bool // enables the relay client
 	UserAgent string
@@ -60,6 +59,12 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
+	if c.Resources == nil {
+		c.Resources = &network.NullResourceManager{}
+	}
+	if c.Conns == nil {
+		c.Conns = connmgr.NullConnMgr{}
+	}
 	if c.Transport == nil {
 		c.Transport = TCP()
 	}
@@ -120,6 +125,23 @@ func New(c Config) (host.Host, error) {
 	}
 	h := &closingHost{basic, s}
 	if err := c.connect(h); err != nil {
+		return nil, errors.Join(fmt.Errorf("making a host: %w", err), h.Close())
+	}
+	return h, nil
+}
+
+// Loopback returns a host with a new key that listens on a free port of 127.0.0.1. It is meant for
+// tests and benchmarks.
+func Loopback(options ...swarm.Option) (host.Host, error) {
+	key, _, err := crypto.GenerateEd25519Key(nil)
+	if err != nil {
+		return nil, fmt.Errorf("making a host: %w", err)
+	}
+	h, err := New(Config{Key: key, Swarm: options})
+	if err != nil {
+		return nil, err
+	}
+	if err := h.Network().Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0")); err != nil {
 		return nil, errors.Join(fmt.Errorf("making a host: %w", err), h.Close())
 	}
 	return h, nil

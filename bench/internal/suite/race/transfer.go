@@ -16,16 +16,15 @@ import (
 	blocks "github.com/ipfs/go-block-format"
 	"github.com/ipfs/go-cid"
 	ipld "github.com/ipfs/go-ipld-format"
-	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/metrics"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	libp2ptls "github.com/libp2p/go-libp2p/p2p/security/tls"
-	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/meshnode/meshnode/internal/data/exchange"
+	"github.com/meshnode/meshnode/internal/net/tcphost"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -114,10 +113,7 @@ func transfer(move method) func(*lap) float64 {
 		for i := range 1 + l.nodeCount() {
 			var err error
 			e := &endpoint{traffic: metrics.NewBandwidthCounter()}
-			e.Host, err = libp2p.New(
-				libp2p.Security(libp2ptls.ID, libp2ptls.New), libp2p.Transport(tcp.NewTCPTransport),
-				libp2p.ListenAddrStrings("/ip4/127.0.0.1/tcp/0"), libp2p.DisableRelay(),
-				libp2p.BandwidthReporter(e.traffic), libp2p.ResourceManager(&network.NullResourceManager{}))
+			e.Host, err = tcphost.Loopback(swarm.WithMetrics(e.traffic))
 			l.Must(err)
 			defer e.Host.Close()
 			e.store, err = storage.Open(filepath.Join(l.out, strconv.Itoa(i)))

@@ -24,10 +24,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/peerstore"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
@@ -239,7 +237,7 @@ func (c *Mesh) update(i int, f func(*record)) {
 func (c *Mesh) boot(i int) *Member {
 	c.t.Helper()
 	r, machine := c.records[i], c.Net.Host(i)
-	h, err := tcphost.New(tcphost.Config{Key: r.key, Resources: &network.NullResourceManager{}, Conns: connmgr.NullConnMgr{}, Transport: machine.Transport})
+	h, err := tcphost.New(tcphost.Config{Key: r.key, Transport: machine.Transport})
 	if err != nil {
 		c.t.Fatal(err)
 	}

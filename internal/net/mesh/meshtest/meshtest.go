@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
@@ -82,10 +81,7 @@ func (n *Net) NewHost() host.Host {
 	n.t.Helper()
 	key, _ := NewKey(n.t)
 	machine := n.NextMachine()
-	h, err := tcphost.New(tcphost.Config{
-		Key: key, Resources: &network.NullResourceManager{}, Conns: connmgr.NullConnMgr{},
-		Transport: machine.Transport, Relay: true,
-	})
+	h, err := tcphost.New(tcphost.Config{Key: key, Transport: machine.Transport, Relay: true})
 	n.check(err)
 	n.t.Cleanup(func() { _ = h.Close() })
 	n.check(h.Network().Listen(ma.StringCast(machine.Listen())))

@@ -7,11 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/libp2p/go-libp2p"
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/net/mesh/meshtest"
+	"github.com/meshnode/meshnode/internal/net/tcphost"
 )
 
 // undialableHost is a host whose dials all fail.
@@ -26,7 +26,7 @@ func TestAcceptingSidePunches(t *testing.T) {
 	for _, lowerDials := range []bool{true, false} {
 		var hosts [2]host.Host // the first host dials
 		for i := range hosts {
-			h, err := libp2p.New(libp2p.ListenAddrStrings("/ip4/127.0.0.1/tcp/0"), libp2p.DisableMetrics(), libp2p.DisableRelay())
+			h, err := tcphost.Loopback()
 			if err != nil {
 				t.Fatal(err)
 			}
