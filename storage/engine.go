@@ -11,7 +11,7 @@ import (
 // Pebble's DB, Batch or Iterator, because every package that mentions a Store would then compile
 // Pebble's generic code again.
 type engine interface {
-	writer
+	keyWriter
 	// read returns a copy of the value under key, or ErrNotFound.
 	read(key []byte) ([]byte, error)
 	// sizes returns the size of the value under each key, or -1 if it is absent. Sorted keys take a
@@ -23,8 +23,8 @@ type engine interface {
 	newBatch() writeBatch
 }
 
-// writer changes keys, either at once or as part of a batch.
-type writer interface {
+// keyWriter changes keys, either at once or as part of a batch.
+type keyWriter interface {
 	Set(key, value []byte, o *pebble.WriteOptions) error
 	Delete(key []byte, o *pebble.WriteOptions) error
 	DeleteRange(start, end []byte, o *pebble.WriteOptions) error
@@ -33,7 +33,7 @@ type writer interface {
 
 // writeBatch collects changes that are committed together.
 type writeBatch interface {
-	writer
+	keyWriter
 	Empty() bool
 	Len() int // in bytes
 	Commit(o *pebble.WriteOptions) error
