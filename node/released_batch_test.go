@@ -51,17 +51,25 @@ func TestReleasedBatchWork(t *testing.T) {
 		}
 	})
 	t.Run("python", func(t *testing.T) {
-		python := needs.Python(t)
-		if err := exec.Command(python, "-c", "import sys; assert sys.version_info[:2] == (3, 11)").Run(); err != nil {
-			needs.NotRun(t, "the job and the cached results need Python 3.11, which wrote them, and %s is another version", python)
-		}
-		serveSocket(t, n, dir)
-		cmd := exec.CommandContext(ctx, python, "-B", "testdata/cabddc15.py", "read", strconv.FormatInt(written.Unix(), 10))
-		cmd.Env = append(os.Environ(), "MESHNODE_DIR="+dir, "PYTHONPATH=../python", "XDG_CACHE_HOME="+t.TempDir())
-		if out, err := cmd.CombinedOutput(); err != nil || len(out) > 0 {
+		out, err := runReleasedScript(ctx, t, n, dir, "testdata/cabddc15.py", "read", strconv.FormatInt(written.Unix(), 10))
+		if err != nil || len(out) > 0 {
 			t.Errorf("reading the job and the cached results: %v\n%s", err, out)
 		}
 	})
+}
+
+// runReleasedScript runs a Python script with the current package against the node in dir, and returns
+// its output.
+func runReleasedScript(ctx context.Context, t *testing.T, n *node.Node, dir string, args ...string) ([]byte, error) {
+	t.Helper()
+	python := needs.Python(t)
+	if err := exec.Command(python, "-c", "import sys; assert sys.version_info[:2] == (3, 11)").Run(); err != nil {
+		needs.NotRun(t, "the node directory needs Python 3.11, which wrote its jobs, and %s is another version", python)
+	}
+	serveSocket(t, n, dir)
+	cmd := exec.CommandContext(ctx, python, append([]string{"-B"}, args...)...)
+	cmd.Env = append(os.Environ(), "MESHNODE_DIR="+dir, "PYTHONPATH=../python", "XDG_CACHE_HOME="+t.TempDir())
+	return cmd.CombinedOutput()
 }
 
 // awaitResult returns the result of a job that must succeed.
