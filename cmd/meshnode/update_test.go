@@ -16,9 +16,10 @@ import (
 
 // The releases from which a mesh can be updated.
 const (
-	format1 = "d07fb39" // the last commit that wrote stores of format 1
-	earlier = "c9c2f13"
-	release = "cabddc15"
+	format1    = "d07fb39" // the last commit that wrote stores of format 1
+	earlier    = "c9c2f13"
+	wholeFiles = "cabddc15" // the last release that neither spread files nor started attached jobs early
+	latest     = "38942461"
 )
 
 // earlierBinary builds the program of an earlier commit from this repository's history, unless
@@ -82,14 +83,16 @@ func TestMeshIsUpdated(t *testing.T) {
 	t.Parallel()
 	t.Run(format1, updateDuringJob)
 	t.Run(earlier, func(t *testing.T) { updateDuringWrites(t, earlier) })
-	t.Run(release+"/writes", func(t *testing.T) { updateDuringWrites(t, release) })
-	t.Run(release+"/jobs", updateBetweenJobs)
-	t.Run(release+"/large files", updateWithLargeFiles)
+	for _, release := range []string{wholeFiles, latest} {
+		t.Run(release+"/writes", func(t *testing.T) { updateDuringWrites(t, release) })
+		t.Run(release+"/jobs", func(t *testing.T) { updateBetweenJobs(t, release) })
+		t.Run(release+"/large files", func(t *testing.T) { updateWithLargeFiles(t, release) })
+	}
 }
 
-// updateWithLargeFiles spreads a file only once all nodes are updated. Its segments then outlast the
-// collections of a node that has gone back to the release.
-func updateWithLargeFiles(t *testing.T) {
+// updateWithLargeFiles spreads a file as soon as all nodes support that. Its segments outlast the
+// updates, and the collections of a node that has gone back to the release.
+func updateWithLargeFiles(t *testing.T, release string) {
 	m := newMachine(t)
 	current, old := m.bin, earlierBinary(t, release)
 	m.bin = old
@@ -113,17 +116,26 @@ func updateWithLargeFiles(t *testing.T) {
 	}
 
 	m.bin = current
+	spread := false
 	for i := range nodes {
 		nodes[i] = m.update(nodes[i])
 		m.meets(nodes...)
+		if spread {
+			check("/spread")
+			continue
+		}
 		check("/whole")
 		_, errout, status := nodes[0].run("put", "--spread", "--copies", "1", input, "/spread")
-		if mixed := i < len(nodes)-1; mixed != (status != 0) || mixed && !strings.Contains(errout, "update or remove") {
+		spread = status == 0
+		supported := release != wholeFiles || i == len(nodes)-1
+		if spread != supported || !spread && !strings.Contains(errout, "update or remove") {
 			t.Fatalf("with %d nodes updated, put --spread has status %d: %s", i+1, status, errout)
 		}
+		if spread {
+			nodes[0].must("rm", "/whole") // it has the same blocks, and would protect them
+			check("/spread")
+		}
 	}
-	nodes[0].must("rm", "/whole")
-	check("/spread")
 	m.bin = old
 	nodes[2] = m.update(nodes[2])
 	m.meets(nodes...)
@@ -178,10 +190,10 @@ func updateDuringJob(t *testing.T) {
 	}
 }
 
-// updateBetweenJobs updates a mesh of the latest release one node at a time. It stays one mesh, in
+// updateBetweenJobs updates a mesh of a release one node at a time. It stays one mesh, in
 // which every node submits jobs and reads the results of the others. A script that waits throughout
 // finishes in the end, and so does the job that depends on it.
-func updateBetweenJobs(t *testing.T) {
+func updateBetweenJobs(t *testing.T, release string) {
 	m := newMachine(t)
 	current := m.bin
 	m.bin = earlierBinary(t, release)
@@ -216,9 +228,10 @@ func updateBetweenJobs(t *testing.T) {
 			job := submit(p, append(after, "--", "echo from "+p.name)...)
 			checkResult(job, "from "+p.name+"\n")
 			after = []string{"--after", job}
-			// A new node starts an attached job early only when all others are new too.
+			// A node starts an attached job early only when all others support that.
+			mustWait := release == wholeFiles && i < len(nodes)-1
 			out, errout, status := p.run("run", "--map", "exec:cat", "--in", input, "--split", "1MiB")
-			if status != 0 || out != text || i < len(nodes)-1 && strings.Contains(errout, "depends on this node") {
+			if status != 0 || out != text || mustWait && strings.Contains(errout, "depends on this node") {
 				t.Errorf("an attached job of node %s gave %d bytes of %d, status %d:\n%s", p.name, len(out), len(text), status, errout)
 			}
 		}
