@@ -31,6 +31,9 @@ const (
 	acceptedFile = "accepted.txt"
 )
 
+// pythonPrefix starts the accepted findings that python/tests/test_released.py checks instead.
+const pythonPrefix = "python: "
+
 func main() {
 	write := flag.Bool("write", false, "record SOURCE as the baseline")
 	flag.Parse()
@@ -141,7 +144,7 @@ func check(m *module, baseline string) error {
 		return fmt.Errorf("reading the baseline: %w", err)
 	}
 	for _, line := range accepted {
-		if !findings[line] {
+		if !findings[line] && !strings.HasPrefix(line, pythonPrefix) {
 			findings.add("%s lists a change that no longer occurs: %s", acceptedFile, line)
 		}
 		delete(findings, line)
