@@ -273,7 +273,7 @@ def describe_results() -> Iterator[str]:
         for option, example in RAY_OPTIONS.items():
             try:
                 remote.options(**{option: example})
-            except ValueError:  # it applies only to the other kind
+            except (ValueError, NotImplementedError):  # it applies only to the other kind, or is gone
                 continue
             yield f"{name} has the option {option}"
 
