@@ -21,7 +21,10 @@ import (
 	"github.com/meshnode/meshnode/testnet"
 )
 
-var treeSeeds = flag.Int("tree-seeds", 5, "seeds that TestTreeModel runs")
+var treeSeeds = flag.Int("tree-seeds", 2, "seeds that TestTreeModel runs")
+
+// treeModelSizes is the number of sizes of mesh that the seeds take in turn.
+const treeModelSizes = 5
 
 // TestTreeModel runs random file operations on whole nodes in virtual time, between partitions,
 // crashes, restores from backup, replaced disks and long absences. It checks that:
@@ -36,9 +39,14 @@ var treeSeeds = flag.Int("tree-seeds", 5, "seeds that TestTreeModel runs")
 // The seed fixes the faults and the choices; the nodes' identities and goroutines still vary.
 func TestTreeModel(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(*treeSeeds) {
+	runTreeModel(t, 0, uint64(*treeSeeds))
+}
+
+// runTreeModel runs the seeds from first up to end.
+func runTreeModel(t *testing.T, first, end uint64) {
+	for seed := first; seed < end; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			cfg := testnet.Config{Nodes: 2 + int(seed%5), Seed: seed, Dir: t.TempDir()}
+			cfg := testnet.Config{Nodes: 2 + int(seed%treeModelSizes), Seed: seed, Dir: t.TempDir()}
 			simulate(t, cfg, func(t *testing.T, net *testnet.Net) {
 				m := &treeModel{
 					t: t, net: net, dir: cfg.Dir, rnd: rand.New(rand.NewPCG(seed, 1)),

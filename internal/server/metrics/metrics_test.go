@@ -8,19 +8,19 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 )
 
 // TestOutputParses checks that the output parses, even if the node name needs escaping.
 func TestOutputParses(t *testing.T) {
 	name := "a \"b\"\n\\{<script>\u202e"
 	s := Snapshot{
-		Status: node.Status{
+		Status: api.Status{
 			Name: name, Running: 2, Full: "the disk is full", Sent: map[string]int64{"offer": 7},
-			Traffic: map[string]node.Traffic{"/x/1": {ReceivedBytes: 3, SentBytes: 4}},
+			Traffic: map[string]api.Traffic{"/x/1": {ReceivedBytes: 3, SentBytes: 4}},
 		},
-		Peers: []node.Peer{{Self: true, State: node.Alive, FreeDisk: 1 << 40}, {State: node.Alive}, {State: node.Dead}},
-		Short: &node.Short{Roots: 5},
+		Peers: []api.Peer{{Self: true, State: api.Alive, FreeDisk: 1 << 40}, {State: api.Alive}, {State: api.Dead}},
+		Short: &api.Short{Roots: 5},
 	}
 	var text bytes.Buffer
 	if err := Write(&text, s); err != nil {
@@ -65,7 +65,7 @@ func TestProcessMetrics(t *testing.T) {
 		plain   = "\nprocess_resident_memory_bytes 4096\n"
 		labeled = "\nprocess_resident_memory_bytes{process=\"meshnode\"} 4096\n"
 	)
-	s := Snapshot{Status: node.Status{RSSBytes: 4096}}
+	s := Snapshot{Status: api.Status{RSSBytes: 4096}}
 	var scraped, textfile strings.Builder
 	if err := Write(&scraped, s); err != nil {
 		t.Fatal(err)

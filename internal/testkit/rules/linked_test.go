@@ -1,31 +1,95 @@
 package rules
 
 import (
+	"fmt"
 	"go/ast"
 	"go/types"
 	"os/exec"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
-// TestOnlyUsedTransportsAreLinked checks that the program links only the transports that a node
-// uses. libp2p.New would link all of them; see internal/net/tcphost.
-func TestOnlyUsedTransportsAreLinked(t *testing.T) {
-	out, err := exec.Command("go", "list", "-deps", module+"/cmd/meshnode").Output()
+// binaries returns the dependencies of the program and of every test binary, including those of the
+// e2e tests. A key is a directory, with the suffix .test for its tests.
+var binaries = sync.OnceValues(func() (map[string][]string, error) {
+	const format = `{{if eq .Name "main"}}{{.ImportPath}}={{join .Deps "="}}{{end}}`
+	out, err := exec.Command("go", "list", "-test", "-tags", "e2e", "-f", format, module+"/...").Output()
 	if err != nil {
-		t.Fatalf("listing what cmd/meshnode is made of: %v", err)
+		return nil, fmt.Errorf("listing the dependencies: %w", err)
 	}
-	packages := strings.Fields(string(out))
-	if len(packages) < 100 {
-		t.Fatalf("cmd/meshnode is made of %d packages", len(packages))
+	all := map[string][]string{}
+	for line := range strings.Lines(string(out)) {
+		packages := strings.Split(strings.TrimSpace(line), "=")
+		all[strings.TrimPrefix(packages[0], module+"/")] = packages[1:]
 	}
-	for _, p := range packages {
-		if under(p, "github.com/quic-go", "github.com/pion", "github.com/gorilla/websocket", "github.com/libp2p/go-libp2p/config") ||
-			under(p, "github.com/libp2p/go-libp2p/p2p/transport") &&
-				!under(p, "github.com/libp2p/go-libp2p/p2p/transport/tcp", "github.com/libp2p/go-libp2p/p2p/transport/tcpreuse") {
-			t.Errorf("cmd/meshnode links %s: make hosts with internal/net/tcphost, not with libp2p.New", p)
+	return all, nil
+})
+
+// TestOnlyUsedTransportsAreLinked checks that the program and the tests link only the transports that
+// a node uses. libp2p.New would link all of them; see internal/net/tcphost.
+func TestOnlyUsedTransportsAreLinked(t *testing.T) {
+	all, err := binaries()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if n := len(all["cmd/meshnode"]); n < 100 {
+		t.Fatalf("cmd/meshnode is made of %d packages", n)
+	}
+	for name, packages := range all {
+		if i := slices.IndexFunc(packages, isUnusedTransport); i >= 0 {
+			t.Errorf("%s links %s: make hosts with internal/net/tcphost, not with libp2p.New", name, packages[i])
 		}
+	}
+}
+
+func isUnusedTransport(p string) bool {
+	const transports = "github.com/libp2p/go-libp2p/p2p/transport"
+	if under(p, transports) {
+		return !under(p, transports+"/tcp", transports+"/tcpreuse")
+	}
+	return under(p, "github.com/quic-go", "github.com/pion", "github.com/gorilla/websocket", "github.com/libp2p/go-libp2p/config")
+}
+
+// heavyLibraries each add about a second to the link of a test binary.
+var heavyLibraries = map[string]string{
+	"pebble": "github.com/cockroachdb/pebble/v2",
+	"host":   "github.com/libp2p/go-libp2p/p2p/host/basic",
+}
+
+// TestLightTestsStayLight checks that only the tests listed in testdata/heavy.txt link Pebble or
+// libp2p's host.
+func TestLightTestsStayLight(t *testing.T) {
+	const list = "internal/testkit/rules/testdata/heavy.txt"
+	all, err := binaries()
+	if err != nil {
+		t.Fatal(err)
+	}
+	listed := map[string][]string{}
+	for line := range strings.Lines(read(t, list)) {
+		if fields := strings.Fields(line); len(fields) > 0 && fields[0] != "#" {
+			listed[fields[0]] = fields[1:]
+		}
+	}
+	for name, packages := range all {
+		dir, isTest := strings.CutSuffix(name, ".test")
+		if !isTest {
+			continue
+		}
+		for library, path := range heavyLibraries {
+			linked, allowed := slices.Contains(packages, path), slices.Contains(listed[dir], library)
+			if linked && !allowed {
+				t.Errorf("the tests of %s have begun to link %s: avoid the import, or add %q to %s", dir, path, library, list)
+			}
+			if allowed && !linked {
+				t.Errorf("the tests of %s no longer link %s: remove %q from %s", dir, path, library, list)
+			}
+		}
+		delete(listed, dir)
+	}
+	for dir := range listed {
+		t.Errorf("%s lists %s, which has no tests", list, dir)
 	}
 }
 
