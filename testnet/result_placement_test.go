@@ -29,10 +29,17 @@ func widen(_ context.Context, in io.Reader, out, _ io.Writer) error {
 
 // TestNoNodeHoldsTheWholeResult checks that each part of a result is on three of nine nodes, and no
 // node holds all of it. Every node can read the result, and so can another job after two nodes die.
+//
+// It runs in virtual time. On a starved machine, copies become overdue, and the coordinator then asks
+// the same few nodes for all of them.
 func TestNoNodeHoldsTheWholeResult(t *testing.T) {
 	t.Parallel()
+	simulate(t, testnet.Config{Nodes: 9, Funcs: map[string]node.Func{"widen": widen, "copy": copyFunc}}, checkResultPlacement)
+}
+
+func checkResultPlacement(t *testing.T, net *testnet.Net) {
 	const parts = 12
-	net, ctx := start(t, testnet.Config{Nodes: 9, Funcs: map[string]node.Func{"widen": widen, "copy": copyFunc}})
+	ctx := t.Context()
 	path, lines, split := numbers(t, parts)
 	var want bytes.Buffer
 	for line := range bytes.Lines([]byte(lines)) {
