@@ -3,35 +3,28 @@ package route
 import (
 	"io/fs"
 	"os"
-	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/meshnode/meshnode/python"
 )
 
-// The baseline lists the request fields that were released. All of them are in lenientFields, for as
-// long as the baseline is that of a lenient release.
+// TestReleasedFieldsAreNotRefused checks that lenientFields has every request field of cabddc15, the
+// last lenient release. Each line of the file has a route and a field.
 func TestReleasedFieldsAreNotRefused(t *testing.T) {
-	baseline, err := os.ReadFile("../../../../.ci/released/json.txt")
-	if err != nil {
-		t.Fatal(err)
+	released, err := os.ReadFile("testdata/cabddc15.txt")
+	if err != nil || len(released) == 0 {
+		t.Fatalf("read %d bytes of fields: %v", len(released), err)
 	}
-	fields := regexp.MustCompile(`(?m)^route POST (/v1/\S+) request \$\.(\S+) `).FindAllStringSubmatch(string(baseline), -1)
-	if len(fields) == 0 {
-		t.Fatal("the baseline has no request fields")
-	}
-	for _, field := range fields {
-		route, names := field[1], strings.Split(strings.ReplaceAll(field[2], "[]", ""), ".")
-		if route == "/v1/calls" && (names[0] == "done" || names[0] == "total") { // not in the open frame
-			continue
-		}
+	for line := range strings.Lines(string(released)) {
+		route, field, _ := strings.Cut(strings.TrimSpace(line), " ")
+		names := strings.Split(strings.ReplaceAll(field, "[]", ""), ".")
 		var v any = true
 		for i := len(names) - 1; i >= 0; i-- {
 			v = map[string]any{names[i]: v}
 		}
 		if name := ignoredField(route, v, false); name != "" || fieldsOf(route) == nil {
-			t.Errorf("%s: the field %s is not listed", route, field[2])
+			t.Errorf("%s: the field %s is not listed", route, field)
 		}
 	}
 }
