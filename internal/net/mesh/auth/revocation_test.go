@@ -1,0 +1,225 @@
+package auth
+
+import (
+	"errors"
+	"log/slog"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"pgregory.net/rapid"
+
+	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
+	"github.com/meshnode/meshnode/internal/net/mesh/meshtest"
+	_ "github.com/meshnode/meshnode/internal/testkit/needs/needstest"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// member is an admin whose certificate is a day old.
+type member struct {
+	key      crypto.PrivKey
+	id, mesh peer.ID
+	chain    *protocol.Chain
+}
+
+func yesterday() time.Time { return time.Now().Add(-24 * time.Hour) }
+
+func check(t rapid.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func newFounder(t *testing.T) (m member) {
+	t.Helper()
+	meshKey, mesh := meshtest.NewKey(t)
+	m.key, m.id = meshtest.NewKey(t)
+	chain, err := protocol.Found(meshKey, m.id, yesterday())
+	check(t, err)
+	m.mesh, m.chain = mesh, chain
+	return m
+}
+
+func (m member) token(t *testing.T, nodes int) *protocol.Token {
+	t.Helper()
+	token, err := protocol.NewTokenFor(nodes, m.chain, m.key, nil, protocol.AllRoles(), yesterday(), time.Now().Add(time.Hour))
+	check(t, err)
+	return token
+}
+
+func redeem(t *testing.T, token *protocol.Token) (m member) {
+	t.Helper()
+	m.key, m.id = meshtest.NewKey(t)
+	chain, err := token.Redeem(m.id, yesterday())
+	check(t, err)
+	m.mesh, m.chain = token.Mesh, chain
+	return m
+}
+
+func (m member) invite(t *testing.T) member { return redeem(t, m.token(t, 1)) }
+
+// remove signs a removal with a date in the past.
+func (m member) remove(t *testing.T, ago time.Duration, r protocol.Removal) protocol.Signed {
+	t.Helper()
+	r.At = time.Now().Add(-ago).Unix()
+	signed, err := m.chain.Remove(m.key, r)
+	check(t, err)
+	return signed
+}
+
+func rosterOf(t *testing.T, members ...member) *Roster {
+	t.Helper()
+	r := NewRoster(members[0].mesh, nil)
+	for _, m := range members {
+		_, err := r.Admit(m.id, m.chain.Encode(), time.Now())
+		check(t, err)
+	}
+	return r
+}
+
+func revoke(t rapid.TB, r *Roster, s protocol.Signed) {
+	t.Helper()
+	_, err := r.Remove(s, time.Now())
+	check(t, err)
+}
+
+func TestOrderOfArrivalDoesNotMatter(t *testing.T) {
+	founder := newFounder(t)
+	removed, bystander := founder.invite(t), founder.invite(t)
+	spared, dropped := removed.invite(t), removed.invite(t)
+	members := []member{founder, bystander, spared, spared.invite(t), removed, dropped, dropped.invite(t)}
+	const remaining = 4 // the first so many
+	events := []any{
+		founder.remove(t, 3*time.Hour, protocol.Removal{Subject: removed.id, Stay: []peer.ID{spared.id}}),
+		removed.remove(t, 2*time.Hour, protocol.Removal{Subject: founder.id}), // the authors of these two are already out
+		dropped.remove(t, time.Hour, protocol.Removal{Subject: bystander.id}),
+	}
+	for _, m := range members {
+		events = append(events, m)
+	}
+	seen := new(protocol.Seen)
+	rapid.Check(t, func(t *rapid.T) {
+		r := NewRoster(founder.mesh, seen)
+		for _, event := range rapid.Permutation(events).Draw(t, "events") {
+			if m, ok := event.(member); ok {
+				_, _ = r.Admit(m.id, m.chain.Encode(), time.Now()) // it may be refused for now
+			} else {
+				revoke(t, r, event.(protocol.Signed))
+			}
+		}
+		for i, m := range members {
+			_, err := r.Admit(m.id, m.chain.Encode(), time.Now())
+			if want := i < remaining; r.IsMember(m.id) != want || errors.Is(err, protocol.ErrRemoved) == want {
+				t.Fatalf("node %d is a member: %v, want %v; its admission returns %v", i, r.IsMember(m.id), want, err)
+			}
+		}
+	})
+}
+
+func TestSignaturesOfRemovedMembers(t *testing.T) {
+	founder := newFounder(t)
+	for _, compromised := range []bool{false, true} {
+		m := founder.invite(t)
+		r := rosterOf(t, founder, m)
+		revoke(t, r, founder.remove(t, 12*time.Hour, protocol.Removal{Subject: m.id, Compromised: compromised}))
+		before, after := time.Now().Add(-13*time.Hour), time.Now().Add(protocol.MaxClockError)
+		if r.Roles(m.id) != nil || r.RolesAt(m.id, before) == nil || r.RolesAt(m.id, after) != nil {
+			t.Errorf("compromised %v: the roles must end at the removal", compromised)
+		}
+		if valid := r.RolesAt(m.id, time.Now().Add(-12*time.Hour+time.Minute)) != nil; valid == compromised {
+			t.Errorf("compromised %v: a signature from a fast clock is valid: %v", compromised, valid)
+		}
+		if valid := r.SignedRoles(m.id) != nil; valid == compromised {
+			t.Errorf("compromised %v: undated signatures are valid: %v", compromised, valid)
+		}
+	}
+}
+
+func TestRosterSurvivesRestart(t *testing.T) {
+	dir, founder := datadir.Dir(t.TempDir()), newFounder(t)
+	stays, leaves := founder.invite(t), founder.invite(t)
+	before := rosterOf(t, founder, stays, leaves)
+	revoke(t, before, founder.remove(t, time.Hour, protocol.Removal{Subject: leaves.id}))
+	check(t, errors.Join(before.Save(dir, false), before.SaveRemovals(dir, false)))
+
+	r := NewRoster(founder.mesh, nil)
+	check(t, r.Load(dir, time.Now()))
+	list := r.List()
+	if len(list) != 3 {
+		t.Fatalf("the roster lists %+v", list)
+	}
+	for _, a := range list {
+		if out := a.ID == leaves.id; (a.Removed != nil) != out || r.IsMember(a.ID) == out {
+			t.Errorf("the roster lists %+v", a)
+		}
+	}
+	if invited, isFounder, _ := r.InvitedBy(founder.id, founder.mesh); !isFounder || !slices.Equal(invited, []peer.ID{stays.id}) {
+		t.Errorf("the founder invited %v, want only the remaining member", invited)
+	}
+}
+
+func TestTokenLogListsUsableTokens(t *testing.T) {
+	founder := newFounder(t)
+	r := rosterOf(t, founder)
+	log := TokenLog{Dir: datadir.Dir(t.TempDir()), Roster: r}
+	var keys []peer.ID
+	for _, nodes := range []int{1, 2, 3} { // each is used once, and the last is revoked
+		token := founder.token(t, nodes)
+		check(t, log.Add(token, protocol.AllRoles(), nodes, time.Now()))
+		m := redeem(t, token)
+		_, err := r.Admit(m.id, m.chain.Encode(), time.Now())
+		check(t, err)
+		keys = append(keys, m.chain.Grants()[1].Key)
+	}
+	revoke(t, r, founder.remove(t, 0, protocol.Removal{Subject: keys[2], Key: true}))
+	if active, used, err := log.Active(); len(active) != 1 || active[0].Key != keys[1] || len(used[keys[1]]) != 1 {
+		t.Errorf("got %+v, %v; want the token for two nodes", active, err)
+	}
+	r.Clock = func() time.Time { return time.Now().Add(2 * time.Hour) }
+	if active, _, err := log.Active(); len(active) > 0 || err != nil {
+		t.Errorf("after their expiry: got %+v, %v", active, err)
+	}
+}
+
+// TestRevocationsSpread gives one revocation to each end of a line of three members.
+func TestRevocationsSpread(t *testing.T) {
+	meshtest.Simulate(t, func(t *testing.T, sim *meshtest.Net) {
+		founder := newFounder(t)
+		var members []member
+		var line []*Revoker
+		for range 3 {
+			h := sim.NewHost()
+			chain, err := founder.token(t, 1).Redeem(h.ID(), yesterday())
+			check(t, err)
+			members = append(members, member{id: h.ID(), mesh: founder.mesh, chain: chain})
+			line = append(line, &Revoker{
+				Host: h, Logger: slog.New(slog.DiscardHandler), Enforce: func() {},
+				IsForeign: func(peer.ID) bool { return false }, Neighbor: func() peer.ID { return "" },
+			})
+		}
+		for _, r := range line {
+			r.Roster = rosterOf(t, members...)
+			r.Host.SetStreamHandler(protocol.RemovalProtocol, r.Serve)
+			go r.Run(t.Context())
+		}
+		subjects := []peer.ID{meshtest.NewID(t), meshtest.NewID(t)}
+		forged := founder.remove(t, 0, protocol.Removal{Subject: members[1].id})
+		forged.Sig[0] ^= 1
+		line[0].Apply([]protocol.Signed{forged, founder.remove(t, 0, protocol.Removal{Subject: subjects[0]})})
+		line[2].Apply([]protocol.Signed{founder.remove(t, 0, protocol.Removal{Subject: subjects[1]})})
+		sim.ConnectDirectly(line[0].Host, line[1].Host)
+		sim.ConnectDirectly(line[1].Host, line[2].Host)
+		line[0].PeerConnected(members[1].id)
+		for _, r := range line {
+			meshtest.Await(t, "both revocations", func() bool {
+				return r.Roster.RemovalOf(subjects[0]) != nil && r.Roster.RemovalOf(subjects[1]) != nil
+			})
+			if !r.Roster.IsMember(members[1].id) {
+				t.Error("a revocation with a damaged signature took effect")
+			}
+		}
+	})
+}
