@@ -145,5 +145,5 @@ func needsQuotes(text []byte, comma string) bool {
 			return true
 		}
 	}
-	return false
+	return bytes.HasPrefix(text, []byte("\ufeff")) // a reader would drop it as a byte-order mark
 }
