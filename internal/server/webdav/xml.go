@@ -35,8 +35,8 @@ func readXML(r *request, v any) (bool, error) {
 	return true, nil
 }
 
-// checkXML rejects what xml.Unmarshal lets pass: syntax errors after the root element, and
-// prefixes that are bound to an empty namespace.
+// checkXML rejects what xml.Unmarshal lets pass: syntax errors after the root element, prefixes
+// that are bound to an empty namespace, and names such as x:1, which a response could not repeat.
 func checkXML(body []byte) error {
 	for d := xml.NewDecoder(bytes.NewReader(body)); ; {
 		token, err := d.Token()
@@ -45,13 +45,22 @@ func checkXML(body []byte) error {
 		} else if err != nil {
 			return err
 		}
-		start, _ := token.(xml.StartElement)
+		start, isStart := token.(xml.StartElement)
+		if isStart && !isName(start.Name.Local) {
+			return fmt.Errorf("%.40q is not a valid name for an element", start.Name.Local)
+		}
 		for _, attr := range start.Attr {
 			if attr.Name.Space == "xmlns" && attr.Value == "" {
 				return fmt.Errorf("the prefix %s has an empty namespace", attr.Name.Local)
 			}
 		}
 	}
+}
+
+// isName reports whether an element without a prefix may have the given name.
+func isName(local string) bool {
+	_, err := xml.NewDecoder(strings.NewReader("<" + local + "/>")).Token()
+	return err == nil && !strings.Contains(local, ":")
 }
 
 // propList is a DAV:prop element of a request.
