@@ -68,6 +68,9 @@ func Open(path string, data io.ReaderAt, size int64) (f *File, err error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := checkFooter(data, footer, size-footer); err != nil {
+		return nil, fmt.Errorf("the Parquet footer cannot be read: %w", err)
+	}
 	file, err := parquet.OpenFile(data, size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true), parquet.ReadBufferSize(readBuffer))
 	if err != nil && strings.Contains(err.Error(), "DecryptionConfig") {
 		return nil, errEncrypted
@@ -112,6 +115,8 @@ func findFooter(data io.ReaderAt, size int64) (int64, error) {
 		return 0, fmt.Errorf("the Parquet file is truncated: it ends at byte %d without a footer; copy it again, or wait until it is completely written", size)
 	case footer > maxFooter:
 		return 0, fmt.Errorf("the Parquet footer has %d bytes, but the limit is %d MiB: write smaller files or larger row groups", footer, maxFooter>>20)
+	case footer > size-int64(len(head)+len(tail)):
+		return 0, fmt.Errorf("the Parquet footer cannot be read: it declares %d bytes, but the file has %d", footer, size)
 	}
 	return size - int64(len(tail)) - footer, nil
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/dataflow/parquetfile"
 )
 
-func write[T any](t *testing.T, rows []T, options ...parquet.WriterOption) []byte {
+func write[T any](t testing.TB, rows []T, options ...parquet.WriterOption) []byte {
 	t.Helper()
 	var file bytes.Buffer
 	if err := parquet.Write(&file, rows, options...); err != nil {

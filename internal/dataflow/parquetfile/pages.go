@@ -55,10 +55,10 @@ func (*paddedInt96) DecodeInt96(dst []deprecated.Int96, src []byte) ([]deprecate
 // pageStream is an io.ReaderAt for the sequential reads of one column chunk. It corrects the header
 // of each page.
 type pageStream struct {
-	r    *bufio.Reader
-	kind format.Type
-	at   int64
-	page io.Reader // the rest of the current page
+	r     *bufio.Reader
+	chunk format.ColumnMetaData
+	at    int64
+	page  io.Reader // the rest of the current page
 }
 
 // openPages returns the pages of a column in a row group, whose bytes r holds.
@@ -66,9 +66,9 @@ func (f *File) openPages(group, leaf int, r io.Reader) *parquet.FilePages {
 	registerEncodings()
 	m := &f.file.Metadata().RowGroups[group].Columns[leaf].MetaData
 	offset, length := chunkRange(m)
+	pages := &pageStream{r: bufio.NewReader(r), chunk: *m, at: offset, page: bytes.NewReader(nil)}
 	m.TotalCompressedSize = math.MaxInt64 - offset // headers may grow, so r must decide where the chunk ends
 	defer func() { m.TotalCompressedSize = length }()
-	pages := &pageStream{r: bufio.NewReader(r), kind: m.Type, at: offset, page: bytes.NewReader(nil)}
 	return f.file.RowGroups()[group].ColumnChunks()[leaf].(*parquet.FileColumnChunk).PagesFrom(pages)
 }
 
@@ -90,22 +90,24 @@ func (s *pageStream) ReadAt(p []byte, offset int64) (int, error) {
 
 func (s *pageStream) nextPage() error {
 	var h format.PageHeader
-	protocol := new(thrift.CompactProtocol)
-	if err := thrift.NewDecoder(protocol.NewReader(s.r)).Decode(&h); err != nil {
+	if err := decodeThrift(s.r, s.chunk.TotalCompressedSize, &h); err != nil {
+		return err
+	}
+	if err := checkPage(&h, &s.chunk); err != nil {
 		return err
 	}
 	v2 := &h.DataPageHeaderV2.V
 	for _, e := range []*format.Encoding{&h.DataPageHeader.V.Encoding, &v2.Encoding} {
-		if s.kind == format.Int32 && *e == format.DeltaBinaryPacked {
+		if s.chunk.Type == format.Int32 && *e == format.DeltaBinaryPacked {
 			*e = wideDeltasCode
-		} else if s.kind == format.Int96 && *e == format.Plain {
+		} else if s.chunk.Type == format.Int96 && *e == format.Plain {
 			*e = paddedInt96Code
 		}
 	}
 	if h.CompressedPageSize == v2.DefinitionLevelsByteLength+v2.RepetitionLevelsByteLength {
 		v2.IsCompressed = thrift.New(false) // for a page of nulls, Spark writes no compressed data at all
 	}
-	header, err := thrift.Marshal(protocol, &h)
+	header, err := thrift.Marshal(new(thrift.CompactProtocol), &h)
 	s.page = io.MultiReader(bytes.NewReader(header), io.LimitReader(s.r, int64(h.CompressedPageSize)))
 	return err
 }
