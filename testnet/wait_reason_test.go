@@ -32,28 +32,30 @@ func TestEveryNodeReportsWaitReason(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			net, ctx := start(t, testnet.Config{Nodes: special + 1, Labels: map[int][]string{special: require.Labels}, Funcs: map[string]node.Func{
+			cfg := testnet.Config{Nodes: special + 1, Labels: map[int][]string{special: require.Labels}, Funcs: map[string]node.Func{
 				"hang":  func(ctx context.Context, _ io.Reader, _, _ io.Writer) error { <-ctx.Done(); return ctx.Err() },
 				"quick": func(context.Context, io.Reader, io.Writer, io.Writer) error { return nil },
-			}})
-			submit := func(spec node.JobSpec) protocol.CID {
-				spec.Inputs = []string{write(t, filepath.Join(t.TempDir(), "in"), []byte("a\nb\n"))}
-				job, err := net.Node(0).Submit(ctx, spec, nil)
-				if err != nil {
-					t.Fatal(err)
+			}}
+			simulate(t, cfg, func(t *testing.T, net *testnet.Net) {
+				submit := func(spec node.JobSpec) protocol.CID {
+					spec.Inputs = []string{write(t, filepath.Join(t.TempDir(), "in"), []byte("a\nb\n"))}
+					job, err := net.Node(0).Submit(t.Context(), spec, nil)
+					if err != nil {
+						t.Fatal(err)
+					}
+					return job
 				}
-				return job
-			}
-			for range 4 {
-				if c.busy {
-					submit(node.JobSpec{Map: function("hang"), Require: require})
+				for range 4 {
+					if c.busy {
+						submit(node.JobSpec{Map: function("hang"), Require: require})
+					}
 				}
-			}
-			job := submit(c.spec)
-			if c.kill {
-				net.Kill(special)
-			}
-			agree(t, ctx, net, job, c.want)
+				job := submit(c.spec)
+				if c.kill {
+					net.Kill(special)
+				}
+				agree(t, t.Context(), net, job, c.want)
+			})
 		})
 	}
 }
