@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     )
 
     from . import shared_memory as shared_memory
+    from ._pickling.constants import constant as constant
     from ._sql.query import Query as Query, sql as sql
     from .caching import cache as cache, clear_cache as clear_cache
     from .context import cpu_count as cpu_count, get_context as get_context
@@ -70,6 +71,7 @@ __version__ = "0.2.0"
 
 # Names are imported on first use, which halves the time that a worker takes to start.
 _EXPORTS = {
+    "._pickling.constants": "constant",
     ".caching": "cache clear_cache",
     ".errors": (
         "ClosedError HolderDiedError JobError MeshError NotRunningError QueryError UnknownJobError WorkerDiedError"

@@ -20,7 +20,7 @@ class TestEdits(unittest.TestCase):
         with mock.patch.object(edits, "_watched", {}), mock.patch.object(edits, "report_once") as report:
             edits.watch("model", "X", value, None)
             exec(statement, {"X": value})
-            edits._search()
+            edits.check()
         return report.called
 
     def test_changes(self):

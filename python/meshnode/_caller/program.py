@@ -174,12 +174,15 @@ class Program:
         hosted = (item.local for item in held if isinstance(item, shares.Ref))
         return max((item.parties for item in hosted if isinstance(item, Parties)), default=0)
 
-    def call(self, session: Session, packed: Packed, done: Done, kind: Hashable = None) -> None:
+    def call(
+        self, session: Session, packed: Packed, done: Done, kind: Hashable = None, submission: int | None = None
+    ) -> None:
         """Sends a call. The session's thread passes its result to done.
 
-        Consecutive calls of an equal kind, other than None, are grouped if they prove to be tiny.
+        Consecutive calls of an equal kind, other than None, are grouped if they prove to be tiny. submission is
+        the number of the version that the calls of one map share.
         """
-        held, blobs, data = packed.held, packed.blobs, self.files_version(session.idle) + packed.data
+        held, blobs, data = packed.held, packed.blobs, self.files_version(session.idle, submission) + packed.data
         held.append(packed.prepared)
 
         def answered(reply: bytes, error: BaseException | None) -> None:
@@ -194,9 +197,9 @@ class Program:
         else:
             self._grouper.send(session, kind, data, answered)
 
-    def files_version(self, idle: bool) -> bytes:
+    def files_version(self, idle: bool, submission: int | None = None) -> bytes:
         """Returns what must precede a packed task, so that its worker has the current files."""
-        return VERSIONED + NUMBER.pack(version) if (version := self._files.version(idle)) else b""
+        return VERSIONED + NUMBER.pack(version) if (version := self._files.version(idle, submission)) else b""
 
     def wait_for_groups(self) -> None:
         """Waits until no task that was sent can need another call, so that the sessions may finish."""

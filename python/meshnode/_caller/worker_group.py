@@ -60,7 +60,7 @@ class WorkerGroup:
                 f"warning: {session.preempted} has stopped a worker to free its resources for other work, so what "
                 "tasks kept in that worker's memory is gone: to keep state between calls, use a Process"
             )
-        self.program.call(session, packed, done, _kind(func, args))
+        self.program.call(session, packed, done, _kind(func, args), version.number)
 
     def report_progress(self, current: Callable[[], progress.Counts]) -> None:
         """Keeps the node informed of the pool's counts until the workers have stopped."""

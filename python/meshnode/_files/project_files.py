@@ -12,7 +12,6 @@ import fnmatch
 import functools
 import glob
 import itertools
-import math
 import os
 import re
 import shutil
@@ -22,7 +21,7 @@ import time
 from collections.abc import Iterable, Iterator
 from typing import Any, Callable, Union
 
-from .._system import pace
+from .._system import search_time
 from .._system.machine import working_directory
 from .._system.output import report_once
 from . import contents
@@ -42,8 +41,8 @@ ALTERNATIVE = "leave it out of the files argument"
 # A worker's directory already has these names.
 _RESERVED = ("worker.pyz", ".modules")
 
-# Looking at a file takes about as long as comparing this many bytes; see pace.
-_FILE_WORK = 4 * pace.ITEM
+# What a user can do about a path that takes long to search for changes.
+_ADVICE = "send fewer files, use map for many calls, or put the files in the shared tree"
 
 # A file can change again without getting a newer timestamp for this many seconds.
 _TICK = 0.02
@@ -119,6 +118,10 @@ def _stamp(path: str) -> Stamp | None:
     return stamp(path, follow=True, exact=True)
 
 
+def _subject(path: str) -> search_time.Subject:
+    return search_time.Subject(f"files=[{path!r}]", _ADVICE)
+
+
 class Changes:
     """Notices when files are modified or removed, or when the entries of directories change.
 
@@ -128,7 +131,6 @@ class Changes:
     def __init__(self, paths: Iterable[str], added: Callable[[], list[str]] | None) -> None:
         self.stamps = {path: _stamp(path) for path in paths}
         self._added = added
-        self.work = math.inf if added else _FILE_WORK * len(self.stamps)  # a pattern may visit any number of files
 
     def settle(self) -> None:
         """Waits until any later write changes a stamp."""
@@ -150,8 +152,7 @@ class Source:
         self._changes: dict[str, Changes] = {}
         self._versions = dict.fromkeys(paths, 0)  # how often each path has been read again
         self._version = 0  # their sum
-        self._idle_pace = pace.Pace("use a new pool after a change, or send fewer files")
-        self._busy_pace = pace.Pace(None)  # its searches only warn, so they must not use up the other's time
+        self._submission: int | None = None  # of the last search
         self._kept: set[str] = set()  # the paths that are known to have changed, but were not read again
         self._outdated: set[str] = set()  # the paths of which tasks have replaced files
         self._returned: set[str] = set()  # the entries that workers have changed
@@ -173,31 +174,25 @@ class Source:
             "project_versions": lambda link: dict(self._versions),
         }
 
-    def version(self, idle: bool) -> int:
+    def version(self, idle: bool, submission: int | None = None) -> int:
         """Looks for changes before a call, and returns a number that grows when workers must get paths anew.
 
         That happens only between batches of calls, since tasks on this machine may change a path all the time.
+        The calls of one submission, such as the chunks of a map, share a search.
         """
-        if self._changes and self.lock.acquire(blocking=idle):
-            try:
+        is_repeated = submission is not None and submission == self._submission
+        self._submission = submission
+        if self._changes and not is_repeated:
+            with self.lock:
                 changed = set(self._search(idle))
                 renewed = {path for path in changed if idle and expand(self.root, path)}
                 for path in renewed:
-                    del self._snapshots[path]
-                    stamps = self._changes.pop(path).stamps
-                    for entry in [entry for entry in self._originals if f"{self.root}/{entry}" in stamps]:
-                        del self._originals[entry]
-                    returned = (entry for entry in self._returned if f"{self.root}/{entry}" in stamps)
-                    known = {*self._removed.get(path, ()), *returned}
-                    self._removed[path] = [entry for entry in known if not os.path.lexists(f"{self.root}/{entry}")]
-                    self._versions[path], self._version = self._versions[path] + 1, self._version + 1
+                    self._renew(path)
                 for path in (self._outdated | changed) - renewed:
                     text = f"warning: {path} has changed, but workers on other machines keep their copy"
                     report_once((self.lock, path), f"{text}: a new pool sends it again")
                 self._outdated.clear()
                 self._kept = (self._kept | changed) - renewed
-            finally:
-                self.lock.release()
         return self._version
 
     @contextlib.contextmanager
@@ -266,14 +261,19 @@ class Source:
     def _search(self, idle: bool) -> list[str]:
         """Returns the paths that have changed. Unless the pool is idle, it leaves out those that were found before."""
         watched = [(path, changes) for path, changes in self._changes.items() if idle or path not in self._kept]
+        return [path for path, changes in watched if search_time.timed(_subject(path), changes.has_any)]
 
-        def search() -> list[str]:
-            with self.lock:  # a skipped search runs later, and must not see half of a worker's change
-                return [path for path, changes in watched if changes.has_any()]
-
-        if idle:
-            return self._idle_pace.run(search, sum(changes.work for _, changes in watched))
-        return self._busy_pace.run(search, math.inf)
+    def _renew(self, path: str) -> None:
+        """Makes workers get the present version of a path."""
+        del self._snapshots[path]
+        stamps = self._changes.pop(path).stamps
+        for entry in [entry for entry in self._originals if f"{self.root}/{entry}" in stamps]:
+            del self._originals[entry]
+        returned = (entry for entry in self._returned if f"{self.root}/{entry}" in stamps)
+        known = {*self._removed.get(path, ()), *returned}
+        self._removed[path] = [entry for entry in known if not os.path.lexists(f"{self.root}/{entry}")]
+        self._versions[path] += 1
+        self._version += 1
 
     def _added(self, pattern: str, known: set[str]) -> list[str]:
         return [match for match in expand(self.root, pattern) if match not in known and match not in self._returned]

@@ -16,6 +16,7 @@ import weakref
 from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
+from .._system import memory
 from .._system.machine import machine
 from .._system.streams import read_at
 from .._wire.link import MAX_PART, Answer, Link
@@ -26,6 +27,9 @@ _WINDOW = 8
 
 # The bytes that are compared at a time. They should fit in the processor's cache.
 _BLOCK = 256 << 10
+
+# The smallest blob that is worth a descriptor for a mapping, if it is compared again and again.
+_MIN_MAPPED = 8 << 20
 
 # Blobs and mappings use only descriptors below this number, which leaves room for users of select.
 _MAX_DESCRIPTOR = 512
@@ -48,6 +52,7 @@ class Blob:
         self.size = size
         self._descriptor = descriptor
         self._memory = bytearray()  # the contents, if there is no descriptor
+        self._mapping: memoryview | None = None  # see still_equals
         if descriptor >= 0:
             self._close = weakref.finalize(self, os.close, descriptor)
             self._close.atexit = False  # calls may still run while the program exits
@@ -103,16 +108,29 @@ class Blob:
                 return False
         return True
 
+    def still_equals(self, data: memoryview) -> bool:
+        """Is like equals, but keeps a mapping of a large blob, which makes later calls about three times as fast."""
+        if self.size < _MIN_MAPPED or data.readonly or not memory.is_available():
+            return self.equals(data)
+        if self._mapping is None:
+            self._mapping = self._map()
+        return self.equals(data) if self._mapping is None else memory.hold_same_bytes(self._mapping, data)
+
     def copy(self) -> memoryview:
         """Returns a writable copy. If possible, it shares each page with the blob until it is written."""
         if self._descriptor < 0:
             return memoryview(self._memory.copy())
+        mapping = self._map()
+        return memoryview(read_at(self._descriptor, 0, self.size)) if mapping is None else mapping
+
+    def _map(self) -> memoryview | None:
+        """Returns a private mapping, or None if the blob has no descriptor or none can be spared."""
         with contextlib.suppress(OSError):
             probe = os.dup(self._descriptor)  # a mapping keeps such a duplicate
             os.close(probe)
             if _can_keep(probe):
                 return memoryview(mmap.mmap(self._descriptor, self.size, access=mmap.ACCESS_COPY))
-        return memoryview(read_at(self._descriptor, 0, self.size))
+        return None
 
     def _append(self, data: memoryview, written: int) -> None:
         while data and self._descriptor >= 0:

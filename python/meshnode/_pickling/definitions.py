@@ -18,7 +18,6 @@ import dis
 import functools
 import itertools
 import marshal
-import math
 import pickle
 import re
 import sys
@@ -28,9 +27,9 @@ import weakref
 from collections.abc import Container, Iterable, Sequence
 from typing import Any, NamedTuple
 
-from .._system import pace
 from .._system.output import report_once
-from . import blob_cache, fingerprints, imported, recipes, unpickling, usage, values, versions
+from . import blob_cache, constants, fingerprints, imported, recipes, unpickling, usage, values, versions
+from .baselines import Baseline
 from .blob_store import store
 from .blobs import Blob
 from .messages import carrier_of
@@ -46,9 +45,6 @@ INLINE = 16 << 10
 
 # The largest global that is sent only because code might look it up by a string.
 MAX_OPTIONAL = 8 << 20
-
-# The largest global that is compared for changes in place, except in a notebook.
-MAX_WATCHED = 256 << 20
 
 # IPython's history and helpers.
 _INTERACTIVE = re.compile(r"_+|_i*\d*|_[iod]h|In|Out|exit|quit|get_ipython|open|__builtin__")
@@ -71,9 +67,7 @@ class _Entry(NamedTuple):
     definition: Definition
     uses: tuple[str, ...] = ()  # of its recipe
     provisional: bool = False  # whether it was left out only because it might not be needed
-    mark: bytes | None = None  # its fingerprint, if changes inside it are watched
-    large: bool = False  # whether comparing it is slow
-    sample: bytes | None = None  # a quick fingerprint of a large one
+    baseline: Baseline | None = None  # if changes inside it are watched
 
 
 class _Prepared:
@@ -118,7 +112,6 @@ class Definitions:
         self._state: Any = None  # what else the cache depends on
         self._mutated: dict[str, bool] = {}  # whether the last change of each global was in place
         self._follows = False  # whether changed globals are being described again
-        self._paces = {large: pace.Pace("assign a changed copy to the name") for large in (False, True)}
 
     def anchor(self, function: Any) -> Version:
         """Returns the present version, with snapshots of the globals that a function uses.
@@ -195,7 +188,8 @@ class Definitions:
 
     def release(self) -> None:
         """Drops the pipes, shared objects and blobs that were kept for workers."""
-        pace.settle()
+        for name, entry in self._entries.copy().items():
+            self._entries[name] = entry._replace(baseline=None)
         taken = self._snapshots.taken
         for number, snapshot in list(taken.items()):
             if isinstance(snapshot.data, Parcel):
@@ -236,34 +230,24 @@ class Definitions:
 
     def _compare(self, version: Version) -> None:
         """Marks the entries whose globals have changed."""
-        entries, rebound, watched, outdated = self._entries, [], [], []
+        entries, rebound, mutated = self._entries, [], []
         for name, entry in entries.items():  # this runs for every call
             if entry.value is not _OUTDATED and version.is_rebound(name, entry.value) and not is_code(entry.value):
                 rebound.append(name)
-            elif entry.mark or entry.sample:
-                watched.append((name, entry))
-        for large in {entries[name].large for name in rebound if entries[name].mark}:
-            self._paces[large].settle()  # later searches leave out the old values
-        if (rebound or watched) and (outdated := rebound + self._search(watched)):
+            elif entry.baseline and entry.baseline.has_changed():
+                mutated.append(name)
+        if outdated := rebound + mutated:
             self._mutated.update((name, name not in rebound) for name in outdated)
             numbers = set().union(*(self._snapshots.reachable(entries[n].definition.snapshot) for n in outdated))
             numbers -= {
                 e.definition.snapshot for n, e in entries.items() if n not in outdated and e.value is not _OUTDATED
             }
             self._snapshots.disown(numbers, {id(entries[name].value) for name in outdated})
-            entries.update({name: entries[name]._replace(value=_OUTDATED, mark=None, sample=None) for name in outdated})
+            entries.update({name: entries[name]._replace(value=_OUTDATED, baseline=None) for name in outdated})
         state = version.base.generation, version.changes.number
         if outdated or state != self._state:
             self._cache.clear()
         self._version, self._state = version.number, state
-
-    def _search(self, watched: list[tuple[str, _Entry]]) -> list[str]:
-        """Returns the names of the entries whose values have changed in place."""
-        found = [name for name, e in watched if e.sample and fingerprints.of(e.value, sampled=True) != e.sample]
-        for large, paced in self._paces.items():
-            marked = [(name, e) for name, e in watched if e.mark and e.large == large and name not in found]
-            found += paced.run(functools.partial(_changed, marked), sum(fingerprints.work(e.mark) for _, e in marked))
-        return found
 
     def _drop_unused(self) -> None:
         """Frees the snapshots of replaced globals, unless a pending call needs them."""
@@ -332,13 +316,23 @@ class Definitions:
             report_once(("global", name), f"{text} ({entry.definition.fault})")
             entry = _Entry(value, known.definition, known.uses)
         elif entry.definition.snapshot and not (self._replace or self._snapshots.single_use):
-            entry = _watched(entry)
+            entry = entry._replace(baseline=self._baseline(name, value))
         self._entries[name] = entry
         if entry.definition.recipe:
             self._snapshots.recreated.add(name)
         else:
             self._snapshots.recreated.discard(name)
         return entry
+
+    def _baseline(self, name: str, value: Any) -> Baseline | None:
+        """Returns the baseline of a global, or None if changes inside it are not watched."""
+        if not _is_mutable(value):
+            return None
+        reducer = self._snapshots.reducer
+        mark = fingerprints.against_blobs(value, self._snapshots.keep, reducer)
+        if mark is None:
+            return None
+        return Baseline(name, value, mark, functools.partial(fingerprints.again, mark, reducer))
 
     def _describe(self, main: dict[str, Any], blank: Definition, optional: bool) -> _Entry:
         name, value = blank.name, main[blank.name]
@@ -378,34 +372,20 @@ class Definitions:
                 self._entry(main, e.name, optional)
 
 
-def _watched(entry: _Entry) -> _Entry:
-    """Adds the fingerprint to an entry whose value can change in place."""
-    value = entry.value
-    imported_class = issubclass(type(value), type) and value.__module__ != MAIN
-    if imported_class or issubclass(type(value), (*fingerprints.IMMUTABLE, usage.CACHED, types.BuiltinFunctionType)):
-        return entry
-    if (mark := fingerprints.of(value)) is not None:
-        return entry._replace(mark=mark)
-    return entry._replace(
-        mark=fingerprints.of(value, _limit(True)), large=True, sample=fingerprints.of(value, sampled=True)
-    )
-
-
-def _changed(marked: list[tuple[str, _Entry]]) -> list[str]:
-    unsure = ((name, e) for name, e in marked if not fingerprints.is_same(e.value, e.mark))
-    return [name for name, e in unsure if fingerprints.of(e.value, _limit(e.large)) != e.mark]
+def _is_mutable(value: Any) -> bool:
+    """Reports whether the program may change a value in place."""
+    kind = type(value)
+    if issubclass(kind, type) and value.__module__ != MAIN:
+        return False
+    if issubclass(kind, (*fingerprints.IMMUTABLE, usage.CACHED, types.BuiltinFunctionType)):
+        return False
+    return not constants.includes(value)
 
 
 def _is_self_assigned(main: dict[str, Any], name: str) -> bool:
     """Reports whether a function may have assigned a global, as each process does with a counter or a lazy value."""
     functions = (f for f in main.values() if type(f) is types.FunctionType and name in f.__code__.co_names)
     return not fingerprints.is_blank(main[name]) and any(name in usage.assigned(f.__code__) for f in functions)
-
-
-def _limit(large: bool) -> float:
-    if not large:
-        return fingerprints.SMALL
-    return MAX_WATCHED if pace.cell() is None else math.inf
 
 
 def _from_recipe(value: Any, blank: Definition) -> _Entry | None:

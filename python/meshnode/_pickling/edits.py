@@ -7,17 +7,16 @@ setup that each worker does itself, and then sending every change would be slow 
 from __future__ import annotations
 
 import hashlib
-import math
 import sys
 from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
-from .._system import pace
 from .._system.output import report_once
-from . import fingerprints
+from . import constants, fingerprints
+from .baselines import Baseline
 
-# The most work for the fingerprint of one value; see pace. A larger array is sampled.
-_MAX_WORK = 4 << 20
+# The most bytes in the fingerprint of one value. A larger array is sampled.
+_MAX_BYTES = 4 << 20
 
 _MAX_COLUMNS, _SAMPLES = 256, 1024
 
@@ -26,12 +25,11 @@ _DATA = (("array", "array"), ("numpy", "ndarray"), ("pandas", "DataFrame"), ("pa
 
 class _Attribute(NamedTuple):
     value: Any
-    parts: list[tuple[Any, bytes]]  # each with its digest
+    parts: list[Baseline]
 
 
 # By module and attribute, what workers have of it.
 _watched: dict[tuple[str, str], _Attribute] = {}
-_pace = pace.Pace("", burst=0.05)  # skipping it only delays a warning
 
 
 def watch(module: str, name: str, value: Any, mark: bytes | None) -> None:
@@ -39,7 +37,7 @@ def watch(module: str, name: str, value: Any, mark: bytes | None) -> None:
     _watched.pop((module, name), None)
     if not name.rpartition(".")[2].startswith("_"):
         values = [value] if mark is None else filter(_is_data, getattr(mark, "held", ()))
-        if parts := [(part, digest) for part in values if (digest := _digest(part))]:
+        if parts := [Baseline(f"{module}.{name}", v, digest, _digest) for v in values if (digest := _digest(v))]:
             _watched[module, name] = _Attribute(value, parts)
 
 
@@ -50,18 +48,14 @@ def forget(module: str) -> None:
 
 def check() -> None:
     """Warns of the attributes that have changed, once for each."""
-    if _watched:
-        _pace.run(_search, math.inf)
-
-
-def _search() -> list[str]:
     for key, (value, parts) in list(_watched.items()):
-        if changed := [part for part, digest in parts if _digest(part) != digest]:
+        if constants.includes(value):
+            continue
+        if changed := [part.value for part in parts if part.has_changed()]:
             _watched.pop(key, None)
             if not (_are_globals([value]) or _are_globals(changed)):  # those are compared and sent; see definitions
                 text = f"warning: workers do not get changes inside {'.'.join(key)}"
                 report_once(("edit", key), f"{text}: assign a changed copy, or start its name with _ if they need none")
-    return []
 
 
 def _are_globals(values: Iterable[Any]) -> bool:
@@ -76,7 +70,7 @@ def _is_data(value: Any) -> bool:
 def _digest(value: Any) -> bytes | None:
     """Returns a fingerprint of an array, a table or a container, or None for any other value."""
     if not _is_data(value):
-        return fingerprints.of(value, _MAX_WORK, libraries=False) if fingerprints.is_container(value) else None
+        return fingerprints.of(value, _MAX_BYTES, libraries=False) if fingerprints.is_container(value) else None
     digest = hashlib.sha256()
     try:
         for piece in _contents(value):
@@ -98,6 +92,6 @@ def _contents(data: Any) -> Iterator[bytes]:
     elif kind == "Series":
         yield repr(data.iloc[:: len(data) // _SAMPLES | 1].tolist()).encode()
     elif kind == "array":
-        yield data[:: 1 if len(data) * data.itemsize <= _MAX_WORK else len(data) // _SAMPLES | 1].tobytes()
+        yield data[:: 1 if len(data) * data.itemsize <= _MAX_BYTES else len(data) // _SAMPLES | 1].tobytes()
     elif fingerprints.owns_memory(data):  # shared memory may be gone, and workers see its changes anyway
-        yield (data if data.nbytes <= _MAX_WORK else data.flat[:: data.size // _SAMPLES | 1]).tobytes()
+        yield (data if data.nbytes <= _MAX_BYTES else data.flat[:: data.size // _SAMPLES | 1]).tobytes()

@@ -2,21 +2,25 @@
 
 from __future__ import annotations
 
-import contextlib
 import hashlib
 import io
-import marshal
 import math
 import pickle
 import sys
 import types
-from typing import Any
+from typing import TYPE_CHECKING, Any, Callable
 
 from .._packages.modules import is_own
-from .._system import pace
+from .parcels import LARGE
+
+if TYPE_CHECKING:
+    from .blobs import Blob
 
 # Values whose pickles have at most this many bytes are quick to compare.
 SMALL = 64 << 10
+
+# A value with more bytes or more objects takes a noticeable share of a tiny call's time to compare.
+_COSTLY_BYTES, _COSTLY_OBJECTS = 8 << 10, 32
 
 _SAMPLES = 1024
 
@@ -28,6 +32,8 @@ _SHARED = ("meshnode.", "multiprocessing.", "_thread")
 
 _RECORDS = ("builtins", "collections", "types", "argparse", "__main__")
 IMMUTABLE = (type(None), int, float, complex, str, bytes, range, types.FunctionType, types.ModuleType)
+
+_Reducer = Callable[[Any, Any], Any]  # see values.Reducer
 
 
 class TooLargeError(Exception):
@@ -52,12 +58,20 @@ class Limited(io.BytesIO):
 
 
 class _Digest(Limited):
-    def __init__(self, limit: float) -> None:
+    """Hashes a pickle. With keep, it turns each large part into a blob, whose key stands for the part."""
+
+    def __init__(self, limit: float, keep: Callable[[memoryview], Blob] | None) -> None:
         super().__init__(limit)
         self.hash = hashlib.sha256()
+        self.blobs: list[Blob] = []
+        self._keep = keep
 
     def _take(self, data: Any) -> int:
-        self.hash.update(data)
+        if self._keep is not None and len(data) >= LARGE:
+            self.blobs.append(self._keep(memoryview(data)))
+            self.hash.update(self.blobs[-1].key.encode())
+        else:
+            self.hash.update(data)
         return len(data)
 
     def sample(self, buffer: pickle.PickleBuffer) -> bool:
@@ -71,16 +85,18 @@ class _Mark(bytes):
     """A fingerprint. It keeps the objects that it counts by identity, so that no other gets their IDs."""
 
     held: list[Any]
-    work: int  # see pace
-    plain: bytes | None = None  # the whole of a small value of built-in types, which is far quicker to compare
+    blobs: list[Blob]
+    size: int  # of the pickle
+    objects: int  # see _Pickler
 
 
 class _Pickler(pickle.Pickler):
-    def __init__(self, file: _Digest, libraries: bool, sampled: bool) -> None:
+    def __init__(self, file: _Digest, libraries: bool, sampled: bool, reducer: _Reducer | None) -> None:
         super().__init__(file, pickle.HIGHEST_PROTOCOL, buffer_callback=file.sample if sampled else None)
         self.held: list[Any] = []
         self.objects = 0  # other than those of the basic types
         self._libraries = libraries
+        self._reducer = reducer
         self._max_objects = math.inf if libraries else _MAX_OBJECTS
 
     def reducer_override(self, obj: Any) -> Any:
@@ -93,8 +109,8 @@ class _Pickler(pickle.Pickler):
         if kind is types.FunctionType or issubclass(kind, type):
             if obj.__module__ != "__main__" and "<" not in obj.__qualname__:
                 return str, (f"{obj.__module__} {obj.__qualname__}",)
-        elif kind is not types.ModuleType and not hasattr(kind, "__get__") and not kind.__module__.startswith(_SHARED):
-            return NotImplemented if self._libraries or is_plain(obj) else self._by_identity(obj)
+        elif _has_own_state(kind) and (self._libraries or is_plain(obj)):
+            return self._reducer(self, obj) if self._reducer else NotImplemented
         return self._by_identity(obj)
 
     def _by_identity(self, obj: Any) -> Any:
@@ -102,10 +118,20 @@ class _Pickler(pickle.Pickler):
         return str, (id(obj),)
 
 
+def _has_own_state(kind: type) -> bool:
+    """Reports whether a class's instances are data, and not modules, descriptors or handles."""
+    return kind is not types.ModuleType and not hasattr(kind, "__get__") and not kind.__module__.startswith(_SHARED)
+
+
 def is_plain(value: Any) -> bool:
     """Reports whether a value's class is a container, a record or one of the program's own."""
     module = type(value).__module__
     return module in _RECORDS or is_own(sys.modules.get(module))
+
+
+def is_own_class(kind: type) -> bool:
+    """Reports whether a class belongs to the main module or to one of the program's own."""
+    return kind.__module__ == "__main__" or is_own(sys.modules.get(kind.__module__))
 
 
 def is_container(value: Any) -> bool:
@@ -128,21 +154,8 @@ def of(value: Any, limit: float = SMALL, libraries: bool = True, sampled: bool =
     Without libraries, their objects count by identity, so that none of their code runs. With sampled,
     an array of any size is quick, but only a change to much of it is certain to show.
     """
-    file = _Digest(limit)
-    pickler = _Pickler(file, libraries, sampled)
-    kind = type(value)
-    try:
-        if issubclass(kind, type):
-            value = {name: item for name, item in vars(value).items() if _is_assignable(name, item)}
-        pickler.dump(value)
-    except Exception:
-        return None
-    mark = _Mark(file.hash.digest())
-    mark.held, mark.work = pickler.held, file.size + pace.ITEM * (1 + pickler.objects)
-    if kind in (dict, list, set) and limit == SMALL and not sampled and not mark.held:
-        with contextlib.suppress(ValueError):
-            mark.plain = marshal.dumps(value, 2)
-    return mark
+    file = _Digest(limit, None)
+    return _dump(value, file, _Pickler(file, libraries, sampled, None))
 
 
 def whole(value: Any) -> bytes | None:
@@ -150,17 +163,50 @@ def whole(value: Any) -> bytes | None:
     return of(value, math.inf)
 
 
-def work(mark: bytes | None) -> int:
-    """Returns how much work it is to compare a value with its fingerprint."""
-    return getattr(mark, "work", pace.SMALL_WORK)
+def against_blobs(value: Any, keep: Callable[[memoryview], Blob] | None, reducer: _Reducer | None) -> bytes | None:
+    """Is like whole, but keep turns the large parts into blobs, which the fingerprint holds.
+
+    A global's snapshot has those blobs already, and comparing bytes is several times as fast as hashing them.
+    """
+    file = _Digest(math.inf, keep)
+    return _dump(value, file, _Pickler(file, True, False, reducer))
 
 
-def is_same(value: Any, mark: bytes | None) -> bool:
-    """Reports whether a value is quickly seen to have a fingerprint still. False proves nothing."""
+def again(mark: bytes, reducer: _Reducer | None, value: Any) -> bytes | None:
+    """Returns a fingerprint that equals mark, which is from against_blobs, if the value is unchanged."""
+    blobs: list[Blob] = getattr(mark, "blobs", [])
+    remaining = iter(blobs)
+
+    def find(part: memoryview) -> Blob:
+        blob = next(remaining, None)
+        if blob is None or not blob.still_equals(part):
+            raise LookupError("the part has changed")
+        return blob
+
+    return against_blobs(value, find if blobs else None, reducer)
+
+
+def is_costly(mark: bytes) -> bool:
+    """Reports whether a fingerprint may have taken noticeable work. One that is not from this module may have."""
+    return not isinstance(mark, _Mark) or mark.size > _COSTLY_BYTES or mark.objects > _COSTLY_OBJECTS
+
+
+def is_basic(mark: bytes) -> bool:
+    """Reports whether a fingerprint is of a value that has only the basic types."""
+    return isinstance(mark, _Mark) and not mark.objects
+
+
+def _dump(value: Any, file: _Digest, pickler: _Pickler) -> bytes | None:
     try:
-        return (plain := getattr(mark, "plain", None)) is not None and marshal.dumps(value, 2) == plain
-    except ValueError:
-        return False
+        if issubclass(type(value), type):
+            value = {name: item for name, item in vars(value).items() if _is_assignable(name, item)}
+        pickler.dump(value)
+    except Exception:
+        return None
+    mark = _Mark(file.hash.digest())
+    mark.held, mark.blobs = pickler.held, file.blobs
+    mark.size, mark.objects = file.size, pickler.objects
+    return mark
 
 
 def _is_assignable(name: str, attribute: Any) -> bool:

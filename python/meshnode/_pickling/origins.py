@@ -215,12 +215,12 @@ def discover() -> None:
                 Origin(module, source, False)
 
 
-def follow_patches() -> list[str]:
-    """Renews the origins of the modules that have been patched, and returns their names."""
+def follow_patches() -> bool:
+    """Renews the origins of the modules that have been patched, and reports whether there were any."""
     patched = [origin for origin in list(known.values()) if origin.is_patched()]
     for origin in patched:
         origin.follow_patches()
-    return [origin.module.__name__ for origin in patched]
+    return bool(patched)
 
 
 def autoreloads() -> bool:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import io
 import itertools
-import math
 import operator
 import os
 import sys
@@ -18,9 +17,10 @@ import weakref
 from typing import Any, NamedTuple
 
 from .._packages import modules
-from .._system import pace, variables
+from .._system import search_time, variables
 from .._system.output import first_few, report_once
 from . import edits, fingerprints, imported, origins, usage
+from .baselines import Baseline
 from .messages import carrier_of
 from .unpickling import MAIN, Attribute, Changes, Source
 from .values import Packer, generation, is_code
@@ -33,6 +33,8 @@ _MAX_REBOUND = 8
 
 # How much of a string is searched for a credential.
 _MAX_SECRET = 4096
+
+_PATCHES = search_time.Subject("the modules that autoreload may patch", "use map for many calls")
 
 
 class _Bindings(dict[str, Any]):
@@ -78,11 +80,7 @@ class _Tracker:
         self._views: list[Any] = []  # of their namespaces
         self._values: list[Any] = []  # of the views, as last seen
         self._sent: dict[tuple[str, str], _Sent] = {}
-        # Those that can change in place, with their last fingerprints, and the work of comparing them.
-        self._watched: dict[tuple[str, str], tuple[Any, bytes]] = {}
-        self._work = 0
-        self._pace = pace.Pace("assign a changed copy to the attribute")
-        self._patch_pace = pace.Pace(None)  # autoreload patches between cells, and each cell gets a search
+        self._watched: dict[tuple[str, str], Baseline] = {}  # the attributes that can change in place
 
     def current(self) -> Version:
         with self.lock:
@@ -100,12 +98,14 @@ class _Tracker:
             edits.check()
             return Version(next(self._numbers), *self._bindings(), self._changes)
 
-    def _changed_in_place(self) -> list[str]:
-        return [
-            ".".join(key)
-            for key, (value, mark) in self._watched.items()
-            if not fingerprints.is_same(value, mark) and origins.mark(value) != mark
-        ]
+    def _watch(self, marks: dict[tuple[str, str], tuple[Any, bytes | None]]) -> None:
+        """Replaces the baselines, given each attribute's value and fingerprint. It keeps those that still apply."""
+        earlier, self._watched = self._watched, {}
+        for key, (value, mark) in marks.items():
+            if key in earlier and earlier[key].value is value and earlier[key].mark == mark:
+                self._watched[key] = earlier[key]
+            elif mark is not None:
+                self._watched[key] = Baseline(".".join(key), value, mark, origins.mark)
 
     def _sendable(self) -> dict[tuple[str, str], _Sent]:
         """Leaves out all that a module has set itself if a part cannot be sent. The rest may depend on that."""
@@ -147,7 +147,7 @@ class _Tracker:
         if not origins.known:
             return False
         if origins.autoreloads():
-            self._patch_pace.run(origins.follow_patches, math.inf)
+            search_time.timed(_PATCHES, origins.follow_patches)
         if reloaded := (self._origins != (present := list(origins.known.values()))):
             self._origins = present
             self._views = [namespace.values() for origin in present for namespace in origin.namespaces.values()]
@@ -156,17 +156,12 @@ class _Tracker:
                     origin.estimate()
         before, self._values = self._values, list(itertools.chain.from_iterable(self._views))
         rebound = len(before) != len(self._values) or any(map(operator.is_not, before, self._values))
-        # Before the fingerprints are renewed, a search must not be skipped, or a late change would get no warning.
-        if not (
-            self._pace.run(self._changed_in_place, 0 if reloaded or rebound else self._work) or reloaded or rebound
-        ):
+        if not (reloaded or rebound or any(map(Baseline.has_changed, self._watched.values()))):
             return False
         changed = {(o.module.__name__, name): value for o in present for name, value in o.changed()}
         earlier, marks = self._sent, {key: origins.mark(value) for key, value in changed.items()}
-        watched = {(o.module.__name__, name): (o.values[name], mark) for o in present for name, mark in o.marks.items()}
-        watched.update((key, (changed[key], mark)) for key, mark in marks.items() if mark is not None)
-        self._watched = {key: found for key, found in watched.items() if key not in changed or marks[key] is not None}
-        self._work = sum(fingerprints.work(mark) for _, mark in self._watched.values())
+        original = {(o.module.__name__, n): (o.values[n], mark) for o in present for n, mark in o.marks.items()}
+        self._watch({**original, **{key: (value, marks[key]) for key, value in changed.items()}})
         self._sent = {}
         for key, value in changed.items():
             same = key in earlier and earlier[key].value is value and earlier[key].mark == marks[key]
