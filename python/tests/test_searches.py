@@ -196,6 +196,30 @@ class TestSlowMachine(MeshTest):
             self.assertEqual(got, ["8"] * 3 + ["3"] * 3)
             self.assertEqual([line.split('"')[1] for line in errors if "call meshnode.constant(" in line], hints)
 
+    def test_a_call_searches_only_the_globals_that_it_needs(self):
+        source = """
+            class Counting(list):
+                pickles = []
+                def __reduce__(self):
+                    self.pickles.append(1)
+                    return list, (list(self),)
+            SHARED, before = [0], 0
+            FIRST, OTHER = {"shared": SHARED}, Counting()
+            def first():
+                return FIRST["shared"][0], len(OTHER)
+            def second():
+                return SHARED[0]
+            with meshnode.Pool(1) as pool:
+                pool.apply(first), pool.apply(second)
+                before = len(Counting.pickles)
+                print({pool.apply(second) for _ in range(5)}, len(Counting.pickles) - before)
+                OTHER.append(0)
+                print(pool.apply(second), pool.apply(first))
+                SHARED[0] = 7
+                print(pool.apply(second), pool.apply(first))
+        """
+        self.assertEqual(self.run_program(source)[0], ["{0} 0", "0 (0, 1)", "7 (7, 1)"])
+
     def test_a_file_that_changes_while_calls_are_pending_gets_a_warning(self):
         source = """
             import pathlib

@@ -241,6 +241,23 @@ class TestVersions(KnobsTest):
             ["True"],
         )
 
+    def test_so_does_a_call_of_a_method_or_an_object(self) -> None:
+        self.expect(
+            """
+            ROWS = []
+            class Model:
+                def __call__(self):
+                    return len(ROWS)
+            with meshnode.Executor(1) as executor:
+                futures = []
+                for target in [Model(), Model().__call__] * 10:
+                    futures.append(executor.submit(target))
+                    ROWS.append(0)
+            print([future.result() for future in futures] == list(range(20)))
+            """,
+            ["True"],
+        )
+
     def test_what_an_initializer_sets_stays(self) -> None:
         self.expect(
             """

@@ -76,6 +76,7 @@ class _Prepared:
     def __init__(self, bundle: Bundle, here: bool, snapshots: set[int]) -> None:
         self.number = next(_numbers)
         self.bundle, self.here, self.snapshots = bundle, here, snapshots
+        self.names = frozenset(definition.name for definition in bundle.definitions)
         self.extended: dict[Any, _Prepared | None] = {}  # with more globals; None if it has them already
 
 
@@ -109,6 +110,7 @@ class Definitions:
         self._cache: dict[Any, _Prepared] = {}  # those of the latest version
         self._bundles: weakref.WeakValueDictionary[int, _Prepared] = weakref.WeakValueDictionary()
         self._version = 0  # the latest that was compared with the entries
+        self._unsearched: set[str] = set()  # the entries that were not searched for changes in place in that version
         self._state: Any = None  # what else the cache depends on
         self._mutated: dict[str, bool] = {}  # whether the last change of each global was in place
         self._follows = False  # whether changed globals are being described again
@@ -118,7 +120,7 @@ class Definitions:
 
         A call may be pickled later, when the program has already changed those in place for its next one.
         """
-        version, function = versions.current(), function.func if type(function) is functools.partial else function
+        version, function = versions.current(), _function_of(function)
         if type(function) is not types.FunctionType or function.__globals__ is not vars(sys.modules[MAIN]):
             return version
         name = values.name_in_main(function).partition(".")[0]
@@ -185,6 +187,7 @@ class Definitions:
         with self._lock:
             for record in (self._entries, self._cache, self._snapshots.objects, self._snapshots.recreated):
                 record.clear()
+            self._unsearched.clear()
 
     def release(self) -> None:
         """Drops the pipes, shared objects and blobs that were kept for workers."""
@@ -200,7 +203,10 @@ class Definitions:
         with self._lock:
             if version.number != self._version:
                 self._compare(version)
+            if cached := self._cache.get((uses, dynamic)):
+                self._search(self._unsearched & cached.names)
             if (uses, dynamic) not in self._cache:
+                self._search(set(self._unsearched))  # a new snapshot may refer to the objects of any other
                 self._follows = True
                 try:
                     found = self._collect(version.main(), [*uses, *version.changes.uses], dynamic)
@@ -229,25 +235,41 @@ class Definitions:
         return anchor.extended[uses, dynamic] or anchor
 
     def _compare(self, version: Version) -> None:
-        """Marks the entries whose globals have changed."""
-        entries, rebound, mutated = self._entries, [], []
-        for name, entry in entries.items():  # this runs for every call
+        """Takes on a version, and marks the entries whose globals it has rebound."""
+        rebound = []
+        self._unsearched = set()
+        for name, entry in self._entries.items():  # this runs for every call
             if entry.value is not _OUTDATED and version.is_rebound(name, entry.value) and not is_code(entry.value):
                 rebound.append(name)
-            elif entry.baseline and entry.baseline.has_changed():
-                mutated.append(name)
-        if outdated := rebound + mutated:
-            self._mutated.update((name, name not in rebound) for name in outdated)
-            numbers = set().union(*(self._snapshots.reachable(entries[n].definition.snapshot) for n in outdated))
-            numbers -= {
-                e.definition.snapshot for n, e in entries.items() if n not in outdated and e.value is not _OUTDATED
-            }
-            self._snapshots.disown(numbers, {id(entries[name].value) for name in outdated})
-            entries.update({name: entries[name]._replace(value=_OUTDATED, baseline=None) for name in outdated})
+            elif entry.baseline:
+                self._unsearched.add(name)
+        if rebound:
+            self._outdate(rebound, in_place=False)
         state = version.base.generation, version.changes.number
-        if outdated or state != self._state:
+        if state != self._state:
             self._cache.clear()
         self._version, self._state = version.number, state
+
+    def _search(self, names: set[str]) -> None:
+        """Marks those of some entries whose values have changed in place."""
+        mutated = []
+        for name in names:
+            baseline = self._entries[name].baseline
+            if baseline and baseline.has_changed():
+                mutated.append(name)
+        self._unsearched -= names
+        if mutated:
+            self._outdate(mutated, in_place=True)
+
+    def _outdate(self, names: list[str], in_place: bool) -> None:
+        """Makes later bundles take new snapshots of some globals."""
+        entries = self._entries
+        self._mutated.update(dict.fromkeys(names, in_place))
+        numbers = set().union(*(self._snapshots.reachable(entries[n].definition.snapshot) for n in names))
+        numbers -= {e.definition.snapshot for n, e in entries.items() if n not in names and e.value is not _OUTDATED}
+        self._snapshots.disown(numbers, {id(entries[name].value) for name in names})
+        entries.update({name: entries[name]._replace(value=_OUTDATED, baseline=None) for name in names})
+        self._cache.clear()
 
     def _drop_unused(self) -> None:
         """Frees the snapshots of replaced globals, unless a pending call needs them."""
@@ -370,6 +392,17 @@ class Definitions:
             except ClassFirstError as e:
                 attempted.add(e.name)
                 self._entry(main, e.name, optional)
+
+
+def _function_of(target: Any) -> Any:
+    """Returns the function that a partial, a method or a callable object runs."""
+    if type(target) is functools.partial:
+        target = target.func
+    if type(target) is types.MethodType:
+        return target.__func__
+    if type(target).__module__ == MAIN and callable(target):
+        return type(target).__call__
+    return target
 
 
 def _is_mutable(value: Any) -> bool:
