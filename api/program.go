@@ -23,6 +23,9 @@ type ProgramSpec struct {
 	Args Args `json:"args,omitempty"`
 	// Platform is the GOOS/GOARCH for which the executable of a binary program was built.
 	Platform string `json:"platform,omitempty"`
+	// Keys names the key columns of an op program in the warnings that its submitter prints. Nodes do
+	// not get it, because those of earlier releases reject an argument that they do not know.
+	Keys string `json:"-"`
 }
 
 // Args holds the bytes that are passed to a program. It is a string so that a ProgramSpec is

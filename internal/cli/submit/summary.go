@@ -79,27 +79,22 @@ func spreadHint(f api.FileInfo, peers []api.Peer) string {
 
 // printWarnings prints the warnings of a finished job's built-in operations.
 func printWarnings(ctx context.Context, c *localapi.Client, job protocol.CID, spec *api.JobSpec, stderr io.Writer) {
-	counters := sync.OnceValue(func() []api.Counter {
+	counters := sync.OnceValue(func() (counters []protocol.Counter) {
 		all, err := c.Counters(ctx, job)
 		if err != nil { // the result is complete, so this does not fail the command
 			fmt.Fprintf(stderr, "meshnode: warning: cannot retrieve warnings about the input: %v\n", err)
 		}
-		return all
-	})
-	counted := func(group, name string) int64 {
-		for _, counter := range counters() {
-			if counter.Group == group && counter.Name == name {
-				return counter.Value
-			}
+		for _, sum := range all {
+			counters = append(counters, protocol.Counter{Group: sum.Group, Name: sum.Name, N: sum.Value})
 		}
-		return 0
-	}
+		return counters
+	})
 	printed := map[string]bool{}
 	for _, p := range spec.Programs() {
 		if p.Kind != protocol.Builtin {
 			continue
 		}
-		for _, warning := range ops.Warnings(p.Func, []byte(p.Args), counted) {
+		for _, warning := range ops.Warnings(p.Func, []byte(p.Args), ops.Evidence{Counters: counters, Keys: p.Keys}) {
 			if !printed[warning] {
 				printed[warning] = true
 				fmt.Fprintln(stderr, "meshnode: warning: "+render.Printable(warning))

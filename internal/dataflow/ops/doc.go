@@ -112,6 +112,9 @@
 //   - table-unpack {widths, fields}: converts the output of that join to rows.
 //   - table-write {names, comma, null}: converts rows to CSV. The first task writes the header.
 //
+// Operations that order or match columns pass the spellings that they saw to Task.Report. [Warnings]
+// judges those of all tasks together.
+//
 // # Sketches
 //
 // A sketch summarizes keys in little memory. Sketches can be merged in any order.

@@ -21,8 +21,8 @@ import (
 var ErrUnknown = errors.New("unknown operation")
 
 // Revision is part of the memoization key of every task that runs an operation. Raise it whenever
-// an operation produces a different result from the same input and arguments.
-const Revision = 2
+// an operation produces a different result, or other findings, from the same input and arguments.
+const Revision = 3
 
 // Task describes the task that runs an operation, and its input.
 type Task struct {
@@ -37,6 +37,8 @@ type Task struct {
 	Beside []func() (io.ReadCloser, error)
 	Memory int64  // approximate memory budget in bytes; 0 for shuffle.DefaultMemory
 	Dir    string // directory for unlinked scratch files; empty for the system default
+	// Report receives what a successful operation has learned about its input; see Warnings. It may be nil.
+	Report func(protocol.Finding)
 }
 
 // step is an operation with its arguments. Front ends encode the exported steps as JSON. Memoization
@@ -123,6 +125,7 @@ func Run(ctx context.Context, name string, args []byte, t Task, out, log io.Writ
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
+	reportDoubts(s, args, t.Report)
 	return nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/dataflow/record"
@@ -73,31 +74,41 @@ type RowKeys struct {
 	Width int             `json:"width"`
 	By    []table.SortKey `json:"by"`
 
-	order *table.Order
-	doubts
+	order   *table.Order
+	watched doubts
 }
 
 func (k *RowKeys) check() (err error) {
 	for _, key := range k.By {
-		if key.Untyped != "" {
-			k.watch(key.Untyped, key.Field)
+		if key.Untyped == "" {
+			continue
 		}
+		d := &table.Doubt{Column: key.Untyped, Field: key.Field}
+		if slices.Contains(k.By, table.SortKey{Field: key.Field, Text: true}) { // see table.Exact
+			d.Use = table.Deduplicated
+		}
+		k.watched = append(k.watched, d)
 	}
 	k.order, err = table.NewOrder(k.By, k.Width)
 	return err
 }
 
+// Doubts returns the doubts about the keys without a type.
+func (k *RowKeys) Doubts() []*table.Doubt { return k.watched }
+
+func (k *RowKeys) warnings(counted Counted) []string { return k.watched.counted(counted) }
+
 func (k *RowKeys) run(t Task, out *output, log io.Writer) error {
 	var key []byte
 	err := t.eachFields(k.Width, func(row table.Row, line []byte) error {
-		k.see(row)
+		k.watched.see(row)
 		key = k.order.AppendKey(key[:0], row)
 		return out.record(record.Pairs, record.Record{Key: key, Value: line})
 	})
 	if err != nil {
 		return err
 	}
-	return k.report(log)
+	return k.watched.count(log)
 }
 
 // WriteCSV holds the arguments of table-write.

@@ -47,15 +47,10 @@ func TestWarningAboutTextOrder(t *testing.T) {
 		"2024-01-31T10:00Z|2024-02-01T10:00Z": false, "2024-01-31 10:00:00+01:00|2024-07-01 10:00:00+02:00": true,
 		"2024-01-31T10:00|2024-01-31 11:00": true,
 	} {
-		_, log := runOnText(t, "table-keys", args, strings.ReplaceAll(values, "|", "\n"), 0)
-		if got := warningsInLog("table-keys", args, log); len(got) > 0 != want {
+		if got := warningsOf(t, "table-keys", args, strings.ReplaceAll(values, "|", "\n")); got != "" != want {
 			t.Errorf("%s: got the warnings %q", values, got)
 		}
 	}
-}
-
-func warningsInLog(name, args, log string) []string {
-	return Warnings(name, []byte(args), func(group, name string) int64 { return int64(strings.Count(log, group+","+name+",")) })
 }
 
 func TestWarningAboutKeySpelling(t *testing.T) {
@@ -66,9 +61,9 @@ func TestWarningAboutKeySpelling(t *testing.T) {
 		{"2024-01-01 00:00:00", "2024-01-01"}: true, {"01/01/2024", "2024-01-01"}: true, {"1.0\n1.5", "2.0\n2.5"}: false,
 		{"Zu\u0308rich", "Zürich"}: true,
 	} {
-		_, left := runOnText(t, "table-pack", fmt.Sprintf(side, false), keys[0], 0)
-		_, right := runOnText(t, "table-pack", fmt.Sprintf(side, true), keys[1], 0)
-		if got := warningsInLog("table-pack", fmt.Sprintf(side, false), left+right); len(got) > 0 != want {
+		left := countersOf(t, "table-pack", fmt.Sprintf(side, false), keys[0])
+		right := countersOf(t, "table-pack", fmt.Sprintf(side, true), keys[1])
+		if got := warningsFor("table-pack", fmt.Sprintf(side, false), append(left, right...)); len(got) > 0 != want {
 			t.Errorf("%q: got the warnings %q", keys, got)
 		}
 	}
@@ -119,8 +114,7 @@ func TestWarningsAboutValues(t *testing.T) {
 		{"table-pack", fmt.Sprintf(casts, "keys"), "2024-01-31 00:00\n\n", ""},
 		{"table-select", fmt.Sprintf(casts, "fields"), "2024-01-31 10:00\n", "not a date"},
 	} {
-		_, log := runOnText(t, c.op, c.args, c.in, 0)
-		if got := strings.Join(warningsInLog(c.op, c.args, log), "\n"); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+		if got := warningsOf(t, c.op, c.args, c.in); !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%s %s on %q: got the warnings %q, want %q", c.op, c.args, c.in, got, c.want)
 		}
 	}

@@ -2,6 +2,7 @@ package ops
 
 import (
 	"io"
+	"slices"
 
 	"github.com/meshnode/meshnode/internal/dataflow/record"
 	"github.com/meshnode/meshnode/internal/dataflow/table"
@@ -14,17 +15,25 @@ const groupShare = 4
 // groupRows converts rows to partial results. A key may occur several times in its output.
 type groupRows struct {
 	table.Grouping
-	doubts
+
+	keys, extremes doubts
 }
 
 func (g *groupRows) check() error {
+	for _, field := range g.By {
+		g.keys = append(g.keys, &table.Doubt{Field: field, Use: table.Grouped})
+	}
 	for _, a := range g.Aggregates {
 		if a.Untyped && (a.Func == table.Min || a.Func == table.Max) {
-			g.watch(a.Column, a.Field)
+			g.extremes = append(g.extremes, &table.Doubt{Column: a.Column, Field: a.Field})
 		}
 	}
 	return g.Check()
 }
+
+func (g *groupRows) Doubts() []*table.Doubt { return slices.Concat(g.keys, g.extremes) }
+
+func (g *groupRows) warnings(counted Counted) []string { return g.extremes.counted(counted) }
 
 func (g *groupRows) run(t Task, out *output, log io.Writer) error {
 	groups := table.NewGrouper(&g.Grouping)
@@ -32,7 +41,11 @@ func (g *groupRows) run(t Task, out *output, log io.Writer) error {
 		if err := groups.Add(line); err != nil {
 			return err
 		}
-		if g.see(groups.Last()); groups.Size() < t.Memory/groupShare {
+		if groups.IsNew() {
+			g.keys.see(groups.Last())
+		}
+		g.extremes.see(groups.Last())
+		if groups.Size() < t.Memory/groupShare {
 			return nil
 		}
 		return groups.Drain(out.line)
@@ -43,7 +56,7 @@ func (g *groupRows) run(t Task, out *output, log io.Writer) error {
 	if err != nil {
 		return err
 	}
-	return g.report(log)
+	return g.extremes.count(log)
 }
 
 // MergeGroups holds the arguments of table-merge.

@@ -23,9 +23,20 @@ var rivalSpellings = [][2]string{
 	{"31/12/2024", "2024-12-31"}, {"a + accent (NFD)", "a"},
 }
 
-type packRows struct{ table.JoinSide }
+type packRows struct {
+	table.JoinSide
 
-func (p *packRows) check() error { return p.Check() }
+	keys doubts
+}
+
+func (p *packRows) check() error {
+	for _, field := range p.Keys {
+		p.keys = append(p.keys, &table.Doubt{Field: field, Use: table.Matched})
+	}
+	return p.Check()
+}
+
+func (p *packRows) Doubts() []*table.Doubt { return p.keys }
 
 func (p *packRows) Warnings() []table.Warning { return p.Casts.Warnings() }
 
@@ -34,7 +45,11 @@ func (p *packRows) run(t Task, out *output, log io.Writer) error {
 	spellings := make([][]string, min(len(p.Keys), len(p.Labels)))
 	err := t.eachFields(p.Width, func(row table.Row, _ []byte) error {
 		for i, seen := range spellings {
-			if s := table.Spelling(row[p.Keys[i]]); s != "" && p.Labels[i] != "" && !slices.Contains(seen, s) {
+			if p.Labels[i] == "" {
+				continue
+			}
+			p.keys[i].See(row)
+			if s := table.Spelling(row[p.Keys[i]]); s != "" && !slices.Contains(seen, s) {
 				spellings[i] = append(seen, s)
 			}
 		}

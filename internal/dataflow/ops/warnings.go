@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/dataflow/table"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // A task sees only part of the input, so operations report suspicious input in job counters.
@@ -27,6 +28,24 @@ const (
 
 // Counted returns the total of a counter of a finished job, or 0 if there is no such counter.
 type Counted func(group, name string) int64
+
+// Evidence is what the submitter knows about an operation of a finished job.
+type Evidence struct {
+	// Counters returns the totals of the job's counters, including those that hold findings.
+	Counters func() []protocol.Counter
+	Keys     string // from KeyNames, or empty
+}
+
+func (e Evidence) counted(group, name string) int64 {
+	for _, c := range e.Counters() {
+		if c.Group == group && c.Name == name {
+			return c.N
+		}
+	}
+	return 0
+}
+
+func (e Evidence) findings() []protocol.Finding { return protocol.FindingsIn(e.Counters()) }
 
 // warner is an operation that can warn about its input.
 type warner interface {
@@ -51,16 +70,19 @@ func reportRaised(s step, log io.Writer) (err error) {
 	return err
 }
 
-// Warnings returns the warnings about the input of an operation in a finished job. It calls
-// counted only for operations that can warn.
-func Warnings(name string, args []byte, counted Counted) (out []string) {
+// Warnings returns the warnings about the input of an operation in a finished job. It asks for the
+// counters only for operations that can warn. A warning may occur twice.
+func Warnings(name string, args []byte, e Evidence) (out []string) {
 	s, _ := parse(name, args) // invalid arguments give no operation, and so no warnings
 	if w, ok := s.(warner); ok {
-		out = w.warnings(counted)
+		out = w.warnings(e.counted)
+	}
+	if _, isJoin := s.(*packRows); !isJoin || len(out) == 0 { // a join's own warning is more specific
+		out = append(out, doubtWarnings(s, args, e)...)
 	}
 	if r, ok := s.(raiser); ok {
 		for _, w := range r.Warnings() {
-			if counted(inputGroup, raisedCounter(w)) > 0 {
+			if e.counted(inputGroup, raisedCounter(w)) > 0 {
 				out = append(out, w.Text)
 			}
 		}

@@ -2,30 +2,55 @@ package ops
 
 import (
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // warningsOf runs one task for each split, and returns the warnings for the summed counters.
 func warningsOf(t *testing.T, name, args string, splits ...string) string {
 	t.Helper()
-	var log strings.Builder
+	var counters []protocol.Counter
 	for _, split := range splits {
-		if err := Run(t.Context(), name, []byte(args), task(split), io.Discard, &log); err != nil {
-			t.Fatal(err)
+		counters = append(counters, countersOf(t, name, args, split)...)
+	}
+	return strings.Join(warningsFor(name, args, counters), "\n")
+}
+
+// countersOf returns the counters of one task.
+func countersOf(t *testing.T, name, args, in string) (counters []protocol.Counter) {
+	t.Helper()
+	var log strings.Builder
+	one := task(in)
+	one.Report = func(f protocol.Finding) { counters = protocol.AddFinding(counters, f) }
+	if err := Run(t.Context(), name, []byte(args), one, io.Discard, &log); err != nil {
+		t.Fatal(err)
+	}
+	for _, line := range linesOf(log.String()) {
+		if rest, ok := strings.CutPrefix(line, "reporter:counter:"); ok {
+			fields := strings.Split(rest, ",")
+			n, _ := strconv.ParseInt(fields[2], 10, 64)
+			counters = append(counters, protocol.Counter{Group: fields[0], Name: fields[1], N: n})
 		}
 	}
-	return strings.Join(Warnings(name, []byte(args), func(group, counter string) (total int64) {
-		for _, line := range linesOf(log.String()) {
-			if amount, ok := strings.CutPrefix(line, "reporter:counter:"+group+","+counter+","); ok {
-				n, _ := strconv.ParseInt(amount, 10, 64)
-				total += n
-			}
+	return counters
+}
+
+// warningsFor returns the warnings for the counters of all tasks.
+func warningsFor(name, args string, counters []protocol.Counter) []string {
+	var totals []protocol.Counter
+	for _, c := range counters {
+		if i := slices.IndexFunc(totals, func(o protocol.Counter) bool { return o.Group == c.Group && o.Name == c.Name }); i >= 0 {
+			totals[i].N += c.N
+		} else {
+			totals = append(totals, c)
 		}
-		return total
-	}), "\n")
+	}
+	return Warnings(name, []byte(args), Evidence{Counters: func() []protocol.Counter { return totals }})
 }
 
 func TestWarnsOfMissingJSONField(t *testing.T) {

@@ -48,6 +48,8 @@ type Grouping struct {
 	Width      int         `json:"width"`
 	By         []int       `json:"by,omitempty"`
 	Aggregates []Aggregate `json:"aggregates,omitempty"`
+	// Keys names the columns of By for warnings; see [Column.KeyName]. Tasks do not get it.
+	Keys []string `json:"-"`
 }
 
 // Check validates the grouping.
@@ -162,6 +164,7 @@ type Grouper struct {
 	states []state
 	row    Row
 	group  []byte
+	isNew  bool // whether row began its group
 }
 
 // NewGrouper returns an empty Grouper. The grouping must be valid.
@@ -177,6 +180,7 @@ func (g *Grouper) Add(line []byte) error {
 	}
 	g.group = g.row.join(g.group[:0], g.By, packed)
 	first, known := g.groups[string(g.group)]
+	g.isNew = !known
 	if !known {
 		key := string(g.group)
 		first, g.groups[key], g.keys = len(g.states), len(g.states), append(g.keys, key)
@@ -198,6 +202,9 @@ func (g *Grouper) Add(line []byte) error {
 
 // Last returns the row that was added last. It aliases that line.
 func (g *Grouper) Last() Row { return g.row }
+
+// IsNew reports whether that row was the first of its group in the table.
+func (g *Grouper) IsNew() bool { return g.isNew }
 
 // Size returns the approximate memory that the groups take.
 func (g *Grouper) Size() int64 { return g.grown }

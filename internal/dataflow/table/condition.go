@@ -67,13 +67,13 @@ func (c Condition) Bind(s Schema) (Condition, error) {
 			}
 		}
 		if text := []byte(v.Text); column.Type == Untyped && c.orders() && v.bare &&
-			!v.Number && localNumber.Match(text) && !sortsAsText.Match(text) {
+			!v.Number && looksNumeric(text) && !sortsAsText(text) {
 			return c, fmt.Errorf("%s is neither a number such as -1234.5 nor a date such as 2024-12-31: to compare it as text, write '%[1]s'", v.Text)
 		}
 		if c.Values[i], err = v.as(column.Type); err != nil {
 			return c, fmt.Errorf("column %q: %w", column.Name, err)
 		}
-		c.Untyped = column.Type == Untyped && c.ordersText() && localNumber.MatchString(v.Text)
+		c.Untyped = column.Type == Untyped && c.ordersText() && looksNumeric([]byte(v.Text))
 	}
 	return c, nil
 }

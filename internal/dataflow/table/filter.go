@@ -24,9 +24,11 @@ type Condition struct {
 	// number or a date. Earlier releases refuse the field, so other conditions must not have it.
 	Untyped bool `json:"untyped,omitempty"`
 
-	examined   int  // values that were compared as text
-	numeric    int  // those of them that look like numbers or dates
-	byWord     bool // the condition orders by text that looks like neither
+	// words is set if the condition orders by text that looks like no number or date. A word may be
+	// meant as text even if some fields are numbers, but not if all are.
+	words *Doubt
+
+	doubted    bool // a field was compared as text, although the user may have meant its value
 	padded     bool // a field differs from a value only in the blanks around it
 	decomposed bool // a field differs from a value only in the encoding of its accents
 }
@@ -36,21 +38,15 @@ func (c *Condition) orders() bool { return strings.ContainsAny(c.Op, "<>") }
 
 // ordersText reports whether the condition orders bytewise, which suits neither numbers nor most dates.
 func (c *Condition) ordersText() bool {
-	return c.orders() && !c.Values[0].Number && !sortsAsText.MatchString(c.Values[0].Text)
+	return c.orders() && !c.Values[0].Number && !sortsAsText([]byte(c.Values[0].Text))
 }
 
 // doubt notes that text was compared bytewise, and whether the user may have meant its value.
 func (c *Condition) doubt(text []byte) {
-	if c.examined < examinedTexts {
-		if c.examined++; localNumber.Match(text) || isDate(text) {
-			c.numeric++
-		}
+	if !c.doubted {
+		c.doubted = looksNumeric(text) || isDate(text)
 	}
 }
-
-// doubted reports whether the user may have meant to compare values. A word may be meant as text even
-// if some fields are numbers, but not if all are.
-func (c *Condition) doubted() bool { return c.numeric > 0 && (!c.byWord || c.numeric == c.examined) }
 
 // Literal is a value in a condition.
 type Literal struct {
@@ -62,6 +58,7 @@ type Literal struct {
 
 	at       time.Time // of an instant
 	key      []byte    // of a number; see decimal.AppendKey
+	clock    []byte    // of a time of day, as the type time spells it
 	bare     bool      // it was written without quotes
 	accented bool      // Unicode has several ways to encode it
 }
@@ -98,9 +95,14 @@ func (f *Filter) Prepare(width int) error {
 		if !slices.Contains(operators, c.Op) || strings.ContainsAny(c.Op, "<=>") && len(c.Values) != 1 {
 			return fmt.Errorf("%q with %d values is not a condition", c.Op, len(c.Values))
 		}
-		f.Where[n].byWord = c.ordersText() && !localNumber.MatchString(c.Values[0].Text)
+		if c.ordersText() && !looksNumeric([]byte(c.Values[0].Text)) {
+			f.Where[n].words = &Doubt{Column: c.Column, Field: c.Field, Use: Compared}
+		}
 		for i, v := range c.Values {
-			var ok bool
+			clock, ok := Time.appendValue(nil, []byte(v.Text))
+			if ok {
+				c.Values[i].clock = clock
+			}
 			c.Values[i].accented = norm.NFC.String(v.Text) != norm.NFD.String(v.Text)
 			if c.Values[i].key, ok = decimal.AppendKey(nil, []byte(v.Text)); v.Number && !ok {
 				return fmt.Errorf("%.40q is not a number", v.Text)
@@ -137,15 +139,29 @@ func (f *Filter) Keep(line []byte) (bool, error) {
 // Warnings returns the warnings that Keep can raise.
 func (f *Filter) Warnings() (out []Warning) {
 	for _, c := range f.Where {
-		out = append(out, Warning{Raised: c.doubted(), Text: fmt.Sprintf("where compared values of column %q as text, "+
-			"although they look like numbers or dates: write the condition's value as -1234.5 or 2024-12-31, without quotes; %s; "+
-			"if text is intended, quote the value and give the column the type text", c.Column, typesRemedy)})
+		out = append(out, Warning{Raised: c.doubted, Text: comparedAsText(c.Column)})
 		out = append(out, Warning{Raised: c.padded, Text: fmt.Sprintf("column %q has values that do not equal the condition's "+
 			"only because of blanks around them: for CSV, set trim: true", c.Column)})
 		out = append(out, Warning{Raised: c.decomposed, Text: fmt.Sprintf("column %q has values that do not equal the condition's "+
 			"only because their accents are encoded differently: convert both to Unicode NFC", c.Column)})
 	}
 	return out
+}
+
+// Doubts returns the doubts that only all rows can settle.
+func (f *Filter) Doubts() (out []*Doubt) {
+	for _, c := range f.Where {
+		if c.words != nil {
+			out = append(out, c.words)
+		}
+	}
+	return out
+}
+
+func comparedAsText(column string) string {
+	return fmt.Sprintf("where compared values of column %q as text, "+
+		"although they look like numbers or dates: write the condition's value as -1234.5 or 2024-12-31, without quotes; %s; "+
+		"if text is intended, quote the value and give the column the type text", column, typesRemedy)
 }
 
 func notNumber(column string, field []byte) error {
@@ -164,7 +180,7 @@ func (f *Filter) test(c *Condition) (bool, error) {
 		return true, nil
 	case "=", "in", "!=", "not in":
 		found := slices.ContainsFunc(c.Values, func(v Literal) bool {
-			order, ok := f.compare(text, v)
+			order, ok := f.compare(c, text, &v)
 			if len(text) > len(v.Text) && string(bytes.TrimSpace(text)) == v.Text {
 				c.padded = true
 			} else if !ok || v.Boolean || v.Instant && !isDate(text) {
@@ -176,9 +192,11 @@ func (f *Filter) test(c *Condition) (bool, error) {
 		})
 		return found == (c.Op == "=" || c.Op == "in"), nil
 	}
-	order, ok := f.compare(text, c.Values[0])
-	if c.Untyped || c.byWord {
+	order, ok := f.compare(c, text, &c.Values[0])
+	if c.Untyped {
 		c.doubt(text)
+	} else if c.words != nil {
+		c.words.seeCompared(text)
 	}
 	switch {
 	case !ok:
@@ -188,25 +206,62 @@ func (f *Filter) test(c *Condition) (bool, error) {
 			return (text[0] == '-') == (c.Op[0] == '<'), nil
 		}
 		return false, fmt.Errorf("column %q: %.40q is not a date such as 2024-12-31, so it cannot be compared with one: %s", c.Column, text, typesRemedy)
-	case order == 0:
-		return strings.HasSuffix(c.Op, "="), nil
 	}
-	return order < 0 == (c.Op[0] == '<'), nil
+	return c.accepts(order), nil
 }
 
 // compare compares text with v. It returns false if only v is a number.
-func (f *Filter) compare(text []byte, v Literal) (order int, ok bool) {
+func (f *Filter) compare(c *Condition, text []byte, v *Literal) (order int, ok bool) {
 	if v.Instant && max(len(text), len(v.Text)) > len(DateLayout) { // two dates compare bytewise
 		if at, ok := parseInstant(text); ok {
 			return at.Compare(v.at), true
+		}
+		if !c.doubted && isDate(text) {
+			c.doubted = new(forms).seeMoment(text) // its time has a form such as 9:30 PM
 		}
 	}
 	if v.Boolean && bytes.EqualFold(text, []byte(v.Text)) {
 		return 0, true
 	}
 	if !v.Number {
-		return bytes.Compare(text, []byte(v.Text)), true
+		order = bytes.Compare(text, []byte(v.Text))
+		if v.clock != nil && !c.doubted {
+			c.doubted = f.timeDisagrees(c, text, v, order)
+		}
+		return order, true
 	}
 	f.key, ok = decimal.AppendKey(f.key[:0], text)
 	return bytes.Compare(f.key, v.key), ok
+}
+
+// timeDisagrees reports whether a condition on a time of day has another outcome by value than it
+// has as text, as for 9:45 > 10:00 or 10:00:00 = 10:00. Order is the result of comparing the text.
+func (f *Filter) timeDisagrees(c *Condition, text []byte, v *Literal, order int) bool {
+	clock, ok := cutClock(text)
+	if !ok || len(clock.minutes) == 0 {
+		return false
+	}
+	if clock.isTwelveHour() {
+		return true
+	}
+	isAligned := len(clock.hour) == strings.IndexByte(v.Text, ':')
+	common := min(len(text), len(v.Text))
+	if isAligned && string(text[:common]) != v.Text[:common] { // a digit decides
+		return false
+	}
+	if f.key, ok = Time.appendValue(f.key[:0], text); !ok {
+		return false
+	}
+	return c.accepts(bytes.Compare(f.key, v.clock)) != c.accepts(order)
+}
+
+// accepts reports whether a field that compares with a value in this way meets the operator.
+func (c *Condition) accepts(order int) bool {
+	switch {
+	case !c.orders():
+		return (order == 0) == (c.Op == "=" || c.Op == "in")
+	case order == 0:
+		return strings.HasSuffix(c.Op, "=")
+	}
+	return order < 0 == (c.Op[0] == '<')
 }

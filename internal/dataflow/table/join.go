@@ -21,6 +21,8 @@ type JoinSide struct {
 	Labels []string `json:"labels,omitempty"`
 	// Casts converts the keys that the other side spells differently.
 	Casts Casts `json:"casts,omitempty"`
+	// Doubted is like Labels, but also empty for a pair of the type text. Tasks do not get it.
+	Doubted []string `json:"-"`
 
 	keyed Row
 }
@@ -137,6 +139,10 @@ func matchKeys(inputs [2]JoinInput) (sides [2]JoinSide, err error) {
 			}
 			if common != Untyped {
 				side.Labels[k] = ""
+			}
+			side.Doubted = append(side.Doubted, side.Labels[k])
+			if a == Text && b == Text {
+				side.Doubted[k] = ""
 			}
 		}
 	}

@@ -37,6 +37,15 @@ type Column struct {
 	Unread bool
 }
 
+// KeyName returns the name under which a [Doubt] about the column's keys is reported. It is empty
+// for the type text, whose values are meant as they are written.
+func (c Column) KeyName() string {
+	if c.Type == Text {
+		return ""
+	}
+	return c.Name
+}
+
 // Schema lists the columns of a table in order.
 type Schema []Column
 

@@ -29,6 +29,13 @@ func (c *counters) all() []protocol.Counter {
 	return c.list
 }
 
+// addFinding adds the finding of a built-in operation.
+func (c *counters) addFinding(f protocol.Finding) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.list = protocol.AddFinding(c.list, f)
+}
+
 // reset discards all counters.
 func (c *counters) reset() {
 	c.mu.Lock()

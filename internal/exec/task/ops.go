@@ -14,6 +14,7 @@ func (t *running) operation(p *protocol.Program, from seedInputs, streams []io.R
 		task := ops.Task{
 			Index: t.w.Task.Index, Tasks: t.stage.Tasks, Seed: seed(p, from),
 			Streams: streams, Files: files.list(ctx, p), Memory: t.sortMemory(), Dir: t.r.scratch,
+			Report: t.counters.addFinding,
 		}
 		for i := range t.stepSideInputs() {
 			task.Beside = append(task.Beside, func() (io.ReadCloser, error) { return t.openSideInput(ctx, i) })

@@ -47,7 +47,9 @@ func Aggregate(name string, source api.StageSpec, g table.Grouping, partitions i
 	if len(g.By) == 0 {
 		partitions = 1 // each partition would write a row
 	}
-	mapStage := mapSide(source, name, partitions, Op("table-group", g))
+	group := Op("table-group", g)
+	group.Keys = ops.KeyNames(g.Keys)
+	mapStage := mapSide(source, name, partitions, group)
 	mapStage.Combine = new(Op("table-merge", ops.MergeGroups{Grouping: g}))
 	return shuffle(name, mapStage, Op("table-merge", ops.MergeGroups{Grouping: g, Final: true}))
 }
@@ -83,7 +85,9 @@ func JoinTables(j Joining, plan table.Join, broadcast bool) []api.StageSpec {
 }
 
 func packRows(source api.StageSpec, side table.JoinSide) api.StageSpec {
-	source.Steps = append(slices.Clip(source.Steps), Op("table-pack", side))
+	pack := Op("table-pack", side)
+	pack.Keys = ops.KeyNames(side.Doubted)
+	source.Steps = append(slices.Clip(source.Steps), pack)
 	return source
 }
 

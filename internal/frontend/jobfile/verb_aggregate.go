@@ -81,6 +81,9 @@ func (v *groupByVerb) stages(_ *compiler, p *pipe, name string) ([]api.StageSpec
 		return nil, err
 	}
 	g := table.Grouping{Width: p.columns.Width(), By: by}
+	for _, key := range columns {
+		g.Keys = append(g.Keys, key.KeyName())
+	}
 	var numbers []table.Numeric
 	for _, f := range v.functions {
 		a, column, err := f.bind(p.columns)

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -36,6 +37,7 @@ type Result struct {
 	Parts []string // the output of each task of the last computing stage
 	// Manifest holds the job's stage layout.
 	Manifest *protocol.Manifest
+	Counters []protocol.Counter // of all tasks, not summed
 }
 
 // Run runs a job whose programs are functions or built-in operations. The maps provide the inputs
@@ -57,6 +59,9 @@ func Run(job api.JobSpec, inputs map[string]string, funcs map[string]task.Func) 
 		return Result{}, err
 	}
 	out := Result{Manifest: m}
+	for _, o := range slices.Concat(results...) {
+		out.Counters = append(out.Counters, o.Counters...)
+	}
 	out.Text, err = b.read(results[len(results)-1][0].Result)
 	for _, o := range results[scheduler.DataStage(m)] {
 		part, e := b.read(o.Result)
