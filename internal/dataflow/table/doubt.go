@@ -158,17 +158,17 @@ func (d *Doubt) hasRivals() bool {
 // Warning returns the warning about the values that the Doubt knows of, or "".
 func (d *Doubt) Warning() string {
 	const (
-		rivals = "written in several ways, as 1 and 1.0, 7 and 007, or one time in two zones are"
+		rivals = "in several forms (such as 1 and 1.0, 7 and 007, or two time zones)"
 		remedy = "number, timestamp, date, boolean or text, as in format: {csv: {types: {id: number}}}"
 	)
 	switch {
 	case d.Use == Compared && d.forms.has(anyNumeric) && !d.forms.has(anyWord):
 		return comparedAsText(d.Column)
 	case d.Use == Matched && d.hasRivals():
-		return fmt.Sprintf("the join on %s has keys that are %s, and these do not match: give both columns the type %s",
+		return fmt.Sprintf("the join on %s has keys %s, which do not match: give both columns the type %s",
 			d.Column, rivals, remedy)
 	case (d.Use == Grouped || d.Use == Deduplicated) && d.hasRivals():
-		return fmt.Sprintf("column %q has keys that are %s, and these were kept apart: give it the type %s",
+		return fmt.Sprintf("column %q has keys %s, which were kept apart: give it the type %s",
 			d.Column, rivals, remedy)
 	case d.Raised():
 		return OrderedAsText(d.Column)
