@@ -1,9 +1,7 @@
 package protocol
 
 import (
-	"encoding/base64"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -92,44 +90,4 @@ func counted(counters []Counter, like Counter) int64 {
 		}
 	}
 	return 0
-}
-
-// Finding is something that a built-in operation has learned about a task's input. It has at most
-// MaxFinding bytes, whose meaning is up to the operation. The submitter judges those of all tasks
-// together. Like an outcome, a finding travels in a control counter, which no program can forge.
-type Finding string
-
-const (
-	// FindingsDropped stands for the findings of a task beyond the first maxFindings.
-	FindingsDropped Finding = ""
-	// MaxFinding is the most bytes that fit in the name of a counter.
-	MaxFinding = (MaxCounterName - len(findingPrefix)) / 4 * 3
-
-	findingPrefix = "finding "
-	// maxFindings leaves room for an outcome, and for some counters of programs.
-	maxFindings = MaxCounters / 2
-)
-
-// AddFinding adds a finding to the sorted counters of a task.
-func AddFinding(counters []Counter, f Finding) []Counter {
-	if found := FindingsIn(counters); len(f) > MaxFinding || len(found) >= maxFindings && !slices.Contains(found, f) {
-		f = FindingsDropped
-	}
-	name := findingPrefix + base64.RawURLEncoding.EncodeToString([]byte(f))
-	counters, _ = AddCounter(counters, Counter{Group: controlGroup, Name: name, N: 1}) // a control counter always fits
-	return counters
-}
-
-// FindingsIn returns the findings among the counters of a task or a job.
-func FindingsIn(counters []Counter) (found []Finding) {
-	for _, c := range counters {
-		encoded, ok := strings.CutPrefix(c.Name, findingPrefix)
-		if !ok || !c.IsControl() {
-			continue
-		}
-		if data, err := base64.RawURLEncoding.DecodeString(encoded); err == nil {
-			found = append(found, Finding(data))
-		}
-	}
-	return found
 }

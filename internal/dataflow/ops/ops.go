@@ -38,7 +38,7 @@ type Task struct {
 	Memory int64  // approximate memory budget in bytes; 0 for shuffle.DefaultMemory
 	Dir    string // directory for unlinked scratch files; empty for the system default
 	// Report receives what a successful operation has learned about its input; see Warnings. It may be nil.
-	Report func(protocol.Finding)
+	Report func(Finding)
 }
 
 // step is an operation with its arguments. Front ends encode the exported steps as JSON. Memoization

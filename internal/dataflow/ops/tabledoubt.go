@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/dataflow/table"
-	"github.com/meshnode/meshnode/protocol"
 )
 
 // Keys without a type compare as text, and so do timestamps. Nodes of all releases must agree on
@@ -46,7 +45,7 @@ func subject(s step, args []byte) []byte {
 }
 
 // reportDoubts passes what an operation has seen to report, in as few findings as possible.
-func reportDoubts(s step, args []byte, report func(protocol.Finding)) {
+func reportDoubts(s step, args []byte, report func(Finding)) {
 	watcher, ok := s.(doubter)
 	if !ok || report == nil {
 		return
@@ -56,15 +55,15 @@ func reportDoubts(s step, args []byte, report func(protocol.Finding)) {
 	for i, d := range watcher.Doubts() {
 		for _, fact := range d.Facts() {
 			entry := append(binary.AppendUvarint(nil, uint64(i)), fact...)
-			if len(finding)+len(entry) > protocol.MaxFinding {
-				report(protocol.Finding(finding))
+			if len(finding)+len(entry) > MaxFinding {
+				report(Finding(finding))
 				finding = start
 			}
 			finding = append(finding, entry...)
 		}
 	}
 	if len(finding) > len(start) {
-		report(protocol.Finding(finding))
+		report(Finding(finding))
 	}
 }
 
@@ -85,7 +84,7 @@ func doubtWarnings(s step, args []byte, e Evidence) (out []string) {
 	start, isComplete := subject(s, args), true
 	for _, finding := range e.findings() {
 		entries, ok := bytes.CutPrefix([]byte(finding), start)
-		if finding == protocol.FindingsDropped || ok && !watched.learn(entries) {
+		if finding == FindingsDropped || ok && !watched.learn(entries) {
 			isComplete = false
 		}
 	}

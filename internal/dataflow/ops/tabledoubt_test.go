@@ -38,8 +38,8 @@ func TestWideTablesAreCheckedOrWarnedOf(t *testing.T) {
 func TestMalformedFindingsWarn(t *testing.T) {
 	const args = `{"width": 1, "by": [{"field": 0, "untyped": "a"}]}`
 	for _, entries := range []string{"\x00", "\x01\x00\x00\x00", "\x00\x00\x80", "\x80"} {
-		finding := protocol.Finding(string(subject(nil, []byte(args))) + entries)
-		if got := warningsFor("table-keys", args, protocol.AddFinding(nil, finding)); !slices.Equal(got, []string{uncheckedWarning}) {
+		finding := Finding(string(subject(nil, []byte(args))) + entries)
+		if got := warningsFor("table-keys", args, AddFinding(nil, finding)); !slices.Equal(got, []string{uncheckedWarning}) {
 			t.Errorf("%q: got the warnings %q", entries, got)
 		}
 	}

@@ -45,7 +45,7 @@ func (e Evidence) counted(group, name string) int64 {
 	return 0
 }
 
-func (e Evidence) findings() []protocol.Finding { return protocol.FindingsIn(e.Counters()) }
+func (e Evidence) findings() []Finding { return FindingsIn(e.Counters()) }
 
 // warner is an operation that can warn about its input.
 type warner interface {

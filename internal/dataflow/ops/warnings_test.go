@@ -26,7 +26,7 @@ func countersOf(t *testing.T, name, args, in string) (counters []protocol.Counte
 	t.Helper()
 	var log strings.Builder
 	one := task(in)
-	one.Report = func(f protocol.Finding) { counters = protocol.AddFinding(counters, f) }
+	one.Report = func(f Finding) { counters = AddFinding(counters, f) }
 	if err := Run(t.Context(), name, []byte(args), one, io.Discard, &log); err != nil {
 		t.Fatal(err)
 	}

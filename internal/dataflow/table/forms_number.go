@@ -89,7 +89,9 @@ func (f *forms) seeNumber(text []byte) {
 func (f *forms) seeExponent(exponent []byte, isZero, isNormal bool) {
 	negative, digits := decimal.CutSign(exponent[1:])
 	power, _ := strconv.Atoi(string(exponent[1:])) // the number is valid
-	if !isNormal || isZero && power != 0 || negative && power == 0 {
+	isScaledZero := isZero && power != 0
+	isMinusZero := negative && power == 0
+	if !isNormal || isScaledZero || isMinusZero {
 		f.flag(oddExponent)
 		return
 	}

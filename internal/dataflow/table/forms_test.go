@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	_ "github.com/meshnode/meshnode/internal/testkit/needs/needstest"
 )
 
 // doubtOfParts returns the Doubt that has learned the facts of each part of a column.

@@ -46,16 +46,16 @@ func cutClock(text []byte) (c clock, ok bool) {
 	}
 	c.zone = text[len(c.fraction):]
 	isZone := len(c.zone) == 0 || len(c.zone) <= maxZone && strings.IndexByte("Zz+- ", c.zone[0]) >= 0
-	return c, (n == 1 || n == 2) && (isZone || c.isTwelveHour())
+	hasHour := n == 1 || n == 2
+	return c, hasHour && (isZone || c.isTwelveHour())
 }
 
 func (c *clock) isTwelveHour() bool {
 	if len(c.zone) < len("am") {
 		return false
 	}
-	half := bytes.TrimPrefix(c.zone, []byte(" "))
-	return len(half) >= 2 && half[1]|0x20 == 'm' && (half[0]|0x20 == 'a' || half[0]|0x20 == 'p') &&
-		(len(half) == 2 || half[2] == ' ')
+	half, _, _ := bytes.Cut(bytes.TrimPrefix(c.zone, []byte(" ")), []byte(" "))
+	return bytes.EqualFold(half, []byte("am")) || bytes.EqualFold(half, []byte("pm"))
 }
 
 // seeMoment records the form of a date that begins with its year, of a time, or of both. It returns

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"unicode/utf8"
 
+	"github.com/meshnode/meshnode/internal/dataflow/ops"
 	"github.com/meshnode/meshnode/internal/exec/redact"
 	"github.com/meshnode/meshnode/internal/stream"
 	"github.com/meshnode/meshnode/protocol"
@@ -30,10 +31,10 @@ func (c *counters) all() []protocol.Counter {
 }
 
 // addFinding adds the finding of a built-in operation.
-func (c *counters) addFinding(f protocol.Finding) {
+func (c *counters) addFinding(f ops.Finding) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.list = protocol.AddFinding(c.list, f)
+	c.list = ops.AddFinding(c.list, f)
 }
 
 // reset discards all counters.
