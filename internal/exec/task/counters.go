@@ -8,6 +8,7 @@ import (
 	"sync"
 	"unicode/utf8"
 
+	"github.com/meshnode/meshnode/internal/dataflow/ops"
 	"github.com/meshnode/meshnode/internal/exec/redact"
 	"github.com/meshnode/meshnode/internal/stream"
 	"github.com/meshnode/meshnode/protocol"
@@ -27,6 +28,13 @@ func (c *counters) all() []protocol.Counter {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.list
+}
+
+// addFinding adds the finding of a built-in operation.
+func (c *counters) addFinding(f ops.Finding) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.list = ops.AddFinding(c.list, f)
 }
 
 // reset discards all counters.

@@ -18,7 +18,6 @@ import dis
 import functools
 import itertools
 import marshal
-import math
 import pickle
 import re
 import sys
@@ -28,9 +27,9 @@ import weakref
 from collections.abc import Container, Iterable, Sequence
 from typing import Any, NamedTuple
 
-from .._system import pace
 from .._system.output import report_once
-from . import blob_cache, fingerprints, imported, recipes, unpickling, usage, values, versions
+from . import blob_cache, constants, fingerprints, imported, recipes, unpickling, usage, values, versions
+from .baselines import Baseline
 from .blob_store import store
 from .blobs import Blob
 from .messages import carrier_of
@@ -46,9 +45,6 @@ INLINE = 16 << 10
 
 # The largest global that is sent only because code might look it up by a string.
 MAX_OPTIONAL = 8 << 20
-
-# The largest global that is compared for changes in place, except in a notebook.
-MAX_WATCHED = 256 << 20
 
 # IPython's history and helpers.
 _INTERACTIVE = re.compile(r"_+|_i*\d*|_[iod]h|In|Out|exit|quit|get_ipython|open|__builtin__")
@@ -71,9 +67,7 @@ class _Entry(NamedTuple):
     definition: Definition
     uses: tuple[str, ...] = ()  # of its recipe
     provisional: bool = False  # whether it was left out only because it might not be needed
-    mark: bytes | None = None  # its fingerprint, if changes inside it are watched
-    large: bool = False  # whether comparing it is slow
-    sample: bytes | None = None  # a quick fingerprint of a large one
+    baseline: Baseline | None = None  # if changes inside it are watched
 
 
 class _Prepared:
@@ -82,6 +76,7 @@ class _Prepared:
     def __init__(self, bundle: Bundle, here: bool, snapshots: set[int]) -> None:
         self.number = next(_numbers)
         self.bundle, self.here, self.snapshots = bundle, here, snapshots
+        self.names = frozenset(definition.name for definition in bundle.definitions)
         self.extended: dict[Any, _Prepared | None] = {}  # with more globals; None if it has them already
 
 
@@ -115,17 +110,17 @@ class Definitions:
         self._cache: dict[Any, _Prepared] = {}  # those of the latest version
         self._bundles: weakref.WeakValueDictionary[int, _Prepared] = weakref.WeakValueDictionary()
         self._version = 0  # the latest that was compared with the entries
+        self._unsearched: set[str] = set()  # the entries that were not searched for changes in place in that version
         self._state: Any = None  # what else the cache depends on
         self._mutated: dict[str, bool] = {}  # whether the last change of each global was in place
         self._follows = False  # whether changed globals are being described again
-        self._paces = {large: pace.Pace("assign a changed copy to the name") for large in (False, True)}
 
     def anchor(self, function: Any) -> Version:
         """Returns the present version, with snapshots of the globals that a function uses.
 
         A call may be pickled later, when the program has already changed those in place for its next one.
         """
-        version, function = versions.current(), function.func if type(function) is functools.partial else function
+        version, function = versions.current(), _function_of(function)
         if type(function) is not types.FunctionType or function.__globals__ is not vars(sys.modules[MAIN]):
             return version
         name = values.name_in_main(function).partition(".")[0]
@@ -192,10 +187,12 @@ class Definitions:
         with self._lock:
             for record in (self._entries, self._cache, self._snapshots.objects, self._snapshots.recreated):
                 record.clear()
+            self._unsearched.clear()
 
     def release(self) -> None:
         """Drops the pipes, shared objects and blobs that were kept for workers."""
-        pace.settle()
+        for name, entry in self._entries.copy().items():
+            self._entries[name] = entry._replace(baseline=None)
         taken = self._snapshots.taken
         for number, snapshot in list(taken.items()):
             if isinstance(snapshot.data, Parcel):
@@ -206,7 +203,10 @@ class Definitions:
         with self._lock:
             if version.number != self._version:
                 self._compare(version)
+            if cached := self._cache.get((uses, dynamic)):
+                self._search(self._unsearched & cached.names)
             if (uses, dynamic) not in self._cache:
+                self._search(set(self._unsearched))  # a new snapshot may refer to the objects of any other
                 self._follows = True
                 try:
                     found = self._collect(version.main(), [*uses, *version.changes.uses], dynamic)
@@ -235,35 +235,41 @@ class Definitions:
         return anchor.extended[uses, dynamic] or anchor
 
     def _compare(self, version: Version) -> None:
-        """Marks the entries whose globals have changed."""
-        entries, rebound, watched, outdated = self._entries, [], [], []
-        for name, entry in entries.items():  # this runs for every call
+        """Takes on a version, and marks the entries whose globals it has rebound."""
+        rebound = []
+        self._unsearched = set()
+        for name, entry in self._entries.items():  # this runs for every call
             if entry.value is not _OUTDATED and version.is_rebound(name, entry.value) and not is_code(entry.value):
                 rebound.append(name)
-            elif entry.mark or entry.sample:
-                watched.append((name, entry))
-        for large in {entries[name].large for name in rebound if entries[name].mark}:
-            self._paces[large].settle()  # later searches leave out the old values
-        if (rebound or watched) and (outdated := rebound + self._search(watched)):
-            self._mutated.update((name, name not in rebound) for name in outdated)
-            numbers = set().union(*(self._snapshots.reachable(entries[n].definition.snapshot) for n in outdated))
-            numbers -= {
-                e.definition.snapshot for n, e in entries.items() if n not in outdated and e.value is not _OUTDATED
-            }
-            self._snapshots.disown(numbers, {id(entries[name].value) for name in outdated})
-            entries.update({name: entries[name]._replace(value=_OUTDATED, mark=None, sample=None) for name in outdated})
+            elif entry.baseline:
+                self._unsearched.add(name)
+        if rebound:
+            self._outdate(rebound, in_place=False)
         state = version.base.generation, version.changes.number
-        if outdated or state != self._state:
+        if state != self._state:
             self._cache.clear()
         self._version, self._state = version.number, state
 
-    def _search(self, watched: list[tuple[str, _Entry]]) -> list[str]:
-        """Returns the names of the entries whose values have changed in place."""
-        found = [name for name, e in watched if e.sample and fingerprints.of(e.value, sampled=True) != e.sample]
-        for large, paced in self._paces.items():
-            marked = [(name, e) for name, e in watched if e.mark and e.large == large and name not in found]
-            found += paced.run(functools.partial(_changed, marked), sum(fingerprints.work(e.mark) for _, e in marked))
-        return found
+    def _search(self, names: set[str]) -> None:
+        """Marks those of some entries whose values have changed in place."""
+        mutated = []
+        for name in names:
+            baseline = self._entries[name].baseline
+            if baseline and baseline.has_changed():
+                mutated.append(name)
+        self._unsearched -= names
+        if mutated:
+            self._outdate(mutated, in_place=True)
+
+    def _outdate(self, names: list[str], in_place: bool) -> None:
+        """Makes later bundles take new snapshots of some globals."""
+        entries = self._entries
+        self._mutated.update(dict.fromkeys(names, in_place))
+        numbers = set().union(*(self._snapshots.reachable(entries[n].definition.snapshot) for n in names))
+        numbers -= {e.definition.snapshot for n, e in entries.items() if n not in names and e.value is not _OUTDATED}
+        self._snapshots.disown(numbers, {id(entries[name].value) for name in names})
+        entries.update({name: entries[name]._replace(value=_OUTDATED, baseline=None) for name in names})
+        self._cache.clear()
 
     def _drop_unused(self) -> None:
         """Frees the snapshots of replaced globals, unless a pending call needs them."""
@@ -332,13 +338,23 @@ class Definitions:
             report_once(("global", name), f"{text} ({entry.definition.fault})")
             entry = _Entry(value, known.definition, known.uses)
         elif entry.definition.snapshot and not (self._replace or self._snapshots.single_use):
-            entry = _watched(entry)
+            entry = entry._replace(baseline=self._baseline(name, value))
         self._entries[name] = entry
         if entry.definition.recipe:
             self._snapshots.recreated.add(name)
         else:
             self._snapshots.recreated.discard(name)
         return entry
+
+    def _baseline(self, name: str, value: Any) -> Baseline | None:
+        """Returns the baseline of a global, or None if changes inside it are not watched."""
+        if not _is_mutable(value):
+            return None
+        reducer = self._snapshots.reducer
+        mark = fingerprints.against_blobs(value, self._snapshots.keep, reducer)
+        if mark is None:
+            return None
+        return Baseline(name, value, mark, functools.partial(fingerprints.again, mark, reducer))
 
     def _describe(self, main: dict[str, Any], blank: Definition, optional: bool) -> _Entry:
         name, value = blank.name, main[blank.name]
@@ -378,34 +394,31 @@ class Definitions:
                 self._entry(main, e.name, optional)
 
 
-def _watched(entry: _Entry) -> _Entry:
-    """Adds the fingerprint to an entry whose value can change in place."""
-    value = entry.value
-    imported_class = issubclass(type(value), type) and value.__module__ != MAIN
-    if imported_class or issubclass(type(value), (*fingerprints.IMMUTABLE, usage.CACHED, types.BuiltinFunctionType)):
-        return entry
-    if (mark := fingerprints.of(value)) is not None:
-        return entry._replace(mark=mark)
-    return entry._replace(
-        mark=fingerprints.of(value, _limit(True)), large=True, sample=fingerprints.of(value, sampled=True)
-    )
+def _function_of(target: Any) -> Any:
+    """Returns the function that a partial, a method or a callable object runs."""
+    if type(target) is functools.partial:
+        target = target.func
+    if type(target) is types.MethodType:
+        return target.__func__
+    if type(target).__module__ == MAIN and callable(target):
+        return type(target).__call__
+    return target
 
 
-def _changed(marked: list[tuple[str, _Entry]]) -> list[str]:
-    unsure = ((name, e) for name, e in marked if not fingerprints.is_same(e.value, e.mark))
-    return [name for name, e in unsure if fingerprints.of(e.value, _limit(e.large)) != e.mark]
+def _is_mutable(value: Any) -> bool:
+    """Reports whether the program may change a value in place."""
+    kind = type(value)
+    if issubclass(kind, type) and value.__module__ != MAIN:
+        return False
+    if issubclass(kind, (*fingerprints.IMMUTABLE, usage.CACHED, types.BuiltinFunctionType)):
+        return False
+    return not constants.includes(value)
 
 
 def _is_self_assigned(main: dict[str, Any], name: str) -> bool:
     """Reports whether a function may have assigned a global, as each process does with a counter or a lazy value."""
     functions = (f for f in main.values() if type(f) is types.FunctionType and name in f.__code__.co_names)
     return not fingerprints.is_blank(main[name]) and any(name in usage.assigned(f.__code__) for f in functions)
-
-
-def _limit(large: bool) -> float:
-    if not large:
-        return fingerprints.SMALL
-    return MAX_WATCHED if pace.cell() is None else math.inf
 
 
 def _from_recipe(value: Any, blank: Definition) -> _Entry | None:
