@@ -6,10 +6,12 @@ MESHNODE_BIN names the binary. MESHNODE_TEST_LONG=1 makes the cases larger.
 import contextlib
 import gc
 import os
+import random
 import signal
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import unittest
 from pathlib import Path
@@ -91,6 +93,51 @@ class TestTasks(RayTest):
             return n if n < 2 else sum(ray.get([call.remote(fibonacci, n - i) for i in (1, 2)]))
 
         self.assertEqual(ray.get(call.remote(fibonacci, 10)), 55)
+
+    def test_a_waiting_task_has_its_process_to_itself(self):
+        def descend(depth):
+            random.seed(depth)
+            below = ray.get(call.remote(descend, depth - 1)) if depth else []
+            return [*below, (os.getpid(), random.random(), threading.current_thread().name)]
+
+        pids, numbers, threads = zip(*ray.get(call.remote(descend, 5)))
+        self.assertEqual(len(set(pids)), 6)
+        self.assertEqual(list(numbers), [random.Random(depth).random() for depth in range(6)])
+        self.assertEqual(set(threads), {"MainThread"})
+        with mock.patch.object(ray._seats, "_IDLE_SECONDS", 0):
+            wait_until(lambda: all(map(is_gone, pids[:-1])))
+
+    def test_a_result_outlives_the_wait_during_which_it_was_made(self):
+        def parent():
+            large, small = call.remote(lambda: [ray.put(bytes(1 << 20))]), call.remote(lambda: None)
+            return ray.get([large, small])[0]
+
+        with mock.patch.object(ray._seats, "_IDLE_SECONDS", 0):
+            (ref,) = ray.get(call.remote(parent))
+            ray.get(call.remote(time.sleep, 0.3))
+            self.assertEqual(len(ray.get(ref)), 1 << 20)
+
+    def test_more_tasks_than_slots_wait_for_each_other(self):
+        def arrive(box, gate):
+            ray.get(box.add.remote(1))
+            return ray.get(gate[0])
+
+        box, opener = Box.remote(), Box.remote()
+        gate = opener.call.remote(lambda _: wait_until(lambda: ray.get(box.add.remote(0)) == 6))
+        self.assertEqual(ray.get([call.remote(arrive, box, [gate]) for _ in range(6)]), [None] * 6)
+
+    def test_a_waiting_task_keeps_its_memory(self):
+        (peer,) = ray._resources.peers(ray._session.client().folder)
+        small, large = (call.options(memory=int(peer["memory"] * share), max_retries=0) for share in (0.01, 0.6))
+        self.assertEqual(ray.get(small.remote(lambda: ray.get(small.remote(abs, -1)))), 1)
+        box = Box.remote()
+
+        def pause():
+            ray.get(box.call.remote(lambda _: time.sleep(0.6)))
+            return os.getpid()
+
+        with mock.patch.object(ray._seats, "_STUCK_SECONDS", 0.1):
+            self.assertEqual(len(set(ray.get([large.remote(pause), large.remote(pause)]))), 1)
 
     def test_a_waiting_task_frees_the_slot_on_its_node(self):
         slots = int(ray.cluster_resources()["CPU"])
@@ -177,18 +224,13 @@ class TestTasks(RayTest):
             self.assertEqual(ray.get(total)[0], 20)
         wait_until(lambda: held() < 6)
 
-    def test_tasks_that_share_a_process(self):
-        class Slow:
-            def __reduce__(self):
-                time.sleep(0.5)  # the cancellation arrives after the function has returned, but before its report
-                return str, ("alive",)
-
+    def test_killing_a_nested_task_spares_its_parent(self):
         def parent(path, child):
             ref = call.options(max_retries=0).remote(child, path)
             while not path.exists():
                 ray.wait([ref], timeout=0.01)
             ray.cancel(ref, force=True)
-            return Slow()
+            return "alive"
 
         def endless(path):
             path.touch()

@@ -118,6 +118,7 @@ class Team:
         self.placement = placement
         self.members: set[int] = set()  # the workers whose exit has not been reported
         self.on_shift: set[int] = set()
+        self.covering: set[int] = set()  # those in whose slot a worker of another team runs a task
         self.shifts = 0  # the unanswered calls
         self.abandoned = 0  # the shifts that the node has given up since a task last finished
         self._cluster = cluster
@@ -142,7 +143,8 @@ class Team:
     def request_shifts(self) -> None:
         """Asks the node for slots while tasks wait. Every worker gets a call, since calls cannot be directed."""
         placement = self.placement
-        if placement.queued or not self.on_shift.issuperset(placement.busy()):
+        busy = self.members.intersection(placement.busy()) | self.covering
+        if placement.queued or not busy <= self.on_shift:
             while self.shifts < max(1, min(self.session.workers, placement.workers + placement.queued)):
                 self.call()
 

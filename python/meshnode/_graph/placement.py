@@ -33,17 +33,14 @@ class _Worker:
         self.queue: _Queue = []
         self.assigned: dict[Task, float] = {}  # with their estimated durations, in the order in which they run
         self.load = 0.0  # the sum of those
-        self.waiting: set[Task] = set()  # those that have given up the slot
-        self.waited: set[Task] = set()  # those that ever have
+        self.waiting = False  # whether its first task has given up the slot
+        self.closed = False  # whether it gets no tasks; its queue is then empty
         self.stalled = 0.0  # for how many seconds it has been unable to start a task
 
     def has_room(self) -> bool:
-        if self.stalled:
+        if self.stalled or self.closed:
             return False
-        return not self.ready() or (self.load < _PIPELINE_SECONDS and self.ready() < MAX_PIPELINED)
-
-    def ready(self) -> int:
-        return len(self.assigned) - len(self.waiting)
+        return not self.assigned or (self.load < _PIPELINE_SECONDS and len(self.assigned) < MAX_PIPELINED)
 
 
 class Placement:
@@ -66,13 +63,19 @@ class Placement:
         return len(self._workers)
 
     def busy(self) -> list[int]:
-        """Returns the workers that have assigned tasks, other than those that wait."""
-        return [worker.number for worker in self._workers.values() if worker.ready()]
+        """Returns the workers that have assigned tasks, and do not wait."""
+        return [worker.number for worker in self._workers.values() if worker.assigned and not worker.waiting]
 
-    def started(self, number: int) -> list[Task]:
-        """Returns a worker's tasks that have waited, and the first of the others."""
-        worker = self._workers[number]
-        return [*worker.waited, *[task for task in worker.assigned if task not in worker.waited][:1]]
+    def started(self, number: int) -> Task | None:
+        """Returns the task that a worker runs or starts next."""
+        return next(iter(self._workers[number].assigned), None)
+
+    def is_waiting(self, number: int) -> bool:
+        return self._workers[number].waiting
+
+    def next_shared(self) -> Task | None:
+        """Returns the first of the tasks that are queued for no particular worker."""
+        return self._first(self._shared)
 
     def add_worker(self, number: int) -> None:
         self._workers.setdefault(number, _Worker(number)).stalled = 0.0
@@ -86,16 +89,19 @@ class Placement:
     def stall(self, number: int, seconds: float) -> None:
         self._workers[number].stalled = seconds
 
-    def wait(self, number: int, task: Task, waiting: bool) -> None:
-        """Records that a running task has given up its worker's slot, or wants it back."""
-        worker, estimate = self._workers[number], 0.0 if waiting else self._estimate(task)
-        (worker.waiting.add if waiting else worker.waiting.discard)(task)
-        worker.waited.add(task)
-        worker.load, worker.stalled = worker.load + estimate - worker.assigned[task], 0.0
-        worker.assigned[task] = estimate
+    def wait(self, number: int, waiting: bool) -> None:
+        """Records that a worker's task has given up the slot, or continues."""
+        self._workers[number].waiting = waiting
+
+    def set_open(self, number: int, is_open: bool) -> None:
+        """Decides whether a worker gets tasks. Those that were queued for a closed one go to any other."""
+        worker = self._workers[number]
+        worker.closed = not is_open
+        while worker.closed and worker.queue:
+            heapq.heappush(self._shared, worker.queue.pop())
 
     def enqueue(self, task: Task) -> None:
-        held = {number: size for number, size in self._held(task).items() if number in self._workers}
+        held = {number: size for number, size in self._held(task).items() if self._is_open(number)}
         best = max(held, key=lambda number: (held[number], -len(self._workers[number].queue)), default=None)
         ticket = self._tickets[task] = next(self._next_ticket)
         heapq.heappush(self._shared if best is None else self._workers[best].queue, (task.priority, ticket, task))
@@ -108,8 +114,6 @@ class Placement:
         """Takes a task off its worker. seconds is its duration if it has run."""
         worker = self._workers[number]
         estimate = worker.assigned.pop(task)
-        worker.waiting.discard(task)
-        worker.waited.discard(task)
         worker.load = worker.load - estimate if worker.assigned else 0.0
         if seconds is not None:
             worker.stalled = 0.0
@@ -139,6 +143,9 @@ class Placement:
                         served.append(worker)
                 takers = list(filter(_Worker.has_room, served))
         return assignments
+
+    def _is_open(self, number: int) -> bool:
+        return number in self._workers and not self._workers[number].closed
 
     def _own_or_shared(self, worker: _Worker) -> _Queue | None:
         return next((queue for queue in (worker.queue, self._shared) if self._first(queue)), None)

@@ -4,8 +4,9 @@ The node gives a call to any worker, but a task must go to a certain one. Tasks 
 messages, and a call is a shift: a short time for which the worker holds a slot and runs its queue.
 Between shifts, the node can give the slot to other work, and the worker only serves its results.
 
-Tasks run in the main thread, and another thread answers the calls. While a task waits for others,
-a further thread takes over the queue, and the shift can end.
+Tasks run one at a time in the main thread, and another thread answers the calls. A task has the
+process to itself until it ends, also while it waits for others. The worker then returns its queue,
+and the shift can end, unless the program lets another process use the slot (see _cover).
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ from .store import Store
 from .tasks import Order, Report
 
 # A shift ends at the first break between tasks after this time, or when the queue stays empty.
-_SHIFT_SECONDS = 1.0
+SHIFT_SECONDS = 1.0
 _IDLE_SECONDS = 0.1
 
 # A worker that cannot start a task for this long returns its queue. It reports again whenever the time has doubled.
@@ -54,9 +55,9 @@ class _Local(threading.local):
 
 
 class Runner:
-    """Runs a worker's tasks. With ordered, it needs no shifts, keeps its queue, and runs one task at a time."""
+    """Runs a worker's tasks. Without shifts, it needs no slot. With ordered, it never returns its queue."""
 
-    def __init__(self, ordered: bool = False) -> None:
+    def __init__(self, shifts: bool = True, ordered: bool = False) -> None:
         link, host = shares.parent, loop.current
         assert link is not None and host is not None
         if "MESHNODE_WORKER_MEMORY" not in os.environ:  # the release that sets it is the first with pipes for workers
@@ -67,7 +68,6 @@ class Runner:
         self.link, self.host, self.ordered = link, host, ordered
         self.store = Store(int(os.environ["MESHNODE_WORKER_MEMORY"]), host.directory)
         self.local = _Local()
-        self.unreported: set[int] = set()  # the tasks that have started, until the program has been told their end
         self._generation = 0
         lock = threading.Lock()  # guards all below
         self._changed = threading.Condition(lock)
@@ -75,14 +75,16 @@ class Runner:
         self._queue: collections.deque[Order] = collections.deque()
         self._blocked_since: float | None = None  # when the task started, or the wait for a shift
         self._stall_limit = _STALL_SECONDS
-        self._end = math.inf if ordered else 0.0  # of the shift; 0 between shifts
-        self._active = 0  # the tasks that run and do not wait
-        self._rested = 0.0  # when the last of those stopped
-        self._takers: list[threading.Thread] = []  # the threads that wait for a task
+        self._end = 0.0 if shifts else math.inf  # of the shift; 0 between shifts
+        self._active = False  # whether a task runs and does not wait
+        self._waits = False  # whether a task waits; the queue is then empty
+        self._covers = False  # whether another process uses the slot
+        self._rested = 0.0  # when the slot was last in use
         link.handle(
             {
                 "graph_run": self._enqueue,
                 "graph_recall": self._recall,
+                "graph_cover": self._cover,
                 "graph_release": lambda link, numbers: self.store.drop(numbers),
                 "graph_join": lambda link, respond, name: peers.join(self.store, "", respond, name),
             }
@@ -100,72 +102,87 @@ class Runner:
             return self.number
         self.link.post("graph_shift", self.number)
         with self._paused:
-            self._rested, self._blocked_since = monotonic(), None
-            self._end = self._rested + _SHIFT_SECONDS
+            self._rested = monotonic()
+            self._end = self._rested + SHIFT_SECONDS
+            if not self._active:
+                self._blocked_since = None
             self._changed.notify_all()
-            while (left := min(self._end, self._rested + _IDLE_SECONDS) - monotonic()) > 0 or self._active:
+            while (left := self._time_left()) > 0 or self._active or self._covers:
                 self._paused.wait(left if left > 0 else _IDLE_SECONDS)
             self._end, self._blocked_since = 0.0, monotonic() if self._queue else None
         return self.number
 
     def work(self) -> None:
-        """Runs tasks until the link closes, or another thread can do that."""
+        """Runs tasks until the link closes."""
         while (order := self._next()) is not None:
-            self.unreported.add(order.number)
             try:
                 self._run(order)
             finally:
-                self.unreported.discard(order.number)
-                self._stop()
+                with self._changed:
+                    self._deactivate()
 
     @contextlib.contextmanager
     def waiting(self) -> Iterator[None]:
-        """Gives up the slot of this thread's task, if it has one, for the duration of the block."""
-        if (running := self.local.running) is None or self.ordered:
+        """Gives up the slot of this thread's task for the duration of the block.
+
+        The task then continues at once, even if the slot is in use, and the program asks for a shift.
+        """
+        if self.local.running is None or self.ordered:
             yield
             return
-        if not self._takers:
-            threading.Thread(target=self.work, name="meshnode-task", daemon=True).start()
-        self.link.post("graph_waiting", self.number, running.order.number, True)
-        self._stop()
+        with self._changed:
+            self._waits = True
+            self._deactivate()
+        self.link.post("graph_waiting", self.number, True)
+        if self._queue:
+            self._recall(self.link)
         try:
             yield
         finally:
-            self.link.post("graph_waiting", self.number, running.order.number, False)
+            self.link.post("graph_waiting", self.number, False)
             with self._changed:
-                self._changed.wait_for(lambda: self._end)
-                self._active, self._blocked_since = self._active + 1, monotonic()
+                self._waits = False
+                self._activate()
 
     def finish(self, running: Running, reply: bytes) -> None:
         """Reports a task to the program."""
         self.link.post("graph_finished", self.number, running.report, reply)
 
     def _next(self) -> Order | None:
-        thread, main = threading.current_thread(), threading.main_thread()
         with self._changed:
-            if self._takers and thread is not main:
-                return None
-            self._takers.append(thread)
-            try:
-                while not self.link.closed and (thread is main or main not in self._takers):
-                    if self._queue and not self._active and monotonic() < self._end:
-                        self._active, self._blocked_since = 1, monotonic()
-                        return self._queue.popleft()
-                    self._changed.wait()
-                return None
-            finally:
-                self._takers.remove(thread)
+            while not self.link.closed:
+                if self._queue and monotonic() < self._end:
+                    self._activate()
+                    return self._queue.popleft()
+                self._changed.wait()
+            return None
 
-    def _stop(self) -> None:
-        """Records that a task has ended or waits."""
+    # The next four methods require the lock.
+
+    def _time_left(self) -> float:
+        return min(self._end, self._rested + _IDLE_SECONDS) - monotonic()
+
+    def _activate(self) -> None:
+        self._active = True
+        self._blocked_since = monotonic()
+
+    def _deactivate(self) -> None:
+        self._active = False
+        self._blocked_since, self._stall_limit = None, _STALL_SECONDS
+        if self._queue and not self._end:  # a task that had waited has ended between shifts
+            self._blocked_since = monotonic()
+        self._rest()
+
+    def _rest(self) -> None:
+        self._rested = monotonic()
+        if self._rested >= self._end:
+            self._paused.notify()
+
+    def _cover(self, link: Link, covers: bool) -> None:
+        """Keeps the shift from ending while another process runs a task in this worker's slot."""
         with self._changed:
-            self._active -= 1
-            if not self._active:
-                self._rested, self._blocked_since, self._stall_limit = monotonic(), None, _STALL_SECONDS
-                if self._takers:
-                    self._changed.notify_all()
-                if self._rested >= self._end:
-                    self._paused.notify()
+            self._covers = covers
+            self._rest()
 
     def _run(self, order: Order) -> None:
         remote: dict[int, list[int]] = {}
@@ -195,9 +212,12 @@ class Runner:
     def _enqueue(self, link: Link, orders: list[Order]) -> None:
         with self._changed:
             self._queue += orders
-            if not self._end and self._blocked_since is None:
+            waits = self._waits
+            if not (self._end or waits) and self._blocked_since is None:
                 self._blocked_since = monotonic()
             self._changed.notify_all()
+        if waits and orders:  # the program sent them before it knew, and the task may be waiting for one of them
+            self._recall(link)
 
     def _recall(self, link: Link, seconds: float = 0.0) -> None:
         with self._changed:

@@ -63,9 +63,13 @@ class Scheduler:
     def active_in(self, placement: Placement) -> list[Task]:
         return [task for task in self._active if self._placement_of(task) is placement]
 
-    def started(self, worker: int) -> list[Task]:
-        """Returns the tasks that a worker has started, if all its reports have arrived."""
-        return self._placements[worker].started(worker) if worker in self._placements else []
+    def started(self, worker: int) -> Task | None:
+        """Returns the task that a worker has started, if all its reports have arrived."""
+        return self._placements[worker].started(worker) if worker in self._placements else None
+
+    def holds_last_copy(self, worker: int) -> bool:
+        """Reports whether a result would be lost with a worker."""
+        return any(entry.holders == [worker] for entry in self._entries.values())
 
     def has_joined(self, worker: int) -> bool:
         return worker in self._placements

@@ -9,8 +9,8 @@
     print(ray.get(double.remote(double.remote(1))))
 
 The program and each worker have a client (_client, _driver, _worker), which sends its calls (_remote)
-to the program's runtime (_runtime, with _tasks, _actors, _teams, _objects and _groups). That runs them with
-the package _graph.
+to the program's runtime (_runtime, with _tasks, _actors, _teams, _seats, _objects and _groups). That runs
+them with the package _graph.
 """
 
 from __future__ import annotations

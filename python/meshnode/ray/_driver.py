@@ -46,7 +46,7 @@ class Driver(Client):
         }
         inline = {"ray_post": lambda link, *args: self._cluster.events.put(("request", *args))}
         settings = Settings(title="MeshTaskWorker", requests=requests, inline=inline, **options)
-        runtime = Runtime(self._cluster, store, settings, workers)
+        runtime = Runtime(self._cluster, store, settings, workers, self.folder)
         self._thread = threading.Thread(target=self._run, args=(runtime,), name="meshnode-runtime", daemon=True)
         self._thread.start()
         self._finalizer = multiprocessing.util.Finalize(None, self._stop, exitpriority=15)  # before a private node

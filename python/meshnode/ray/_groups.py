@@ -14,7 +14,8 @@ from ._messages import Submission
 from ._objects import Object
 from ._refs import Sealed
 
-_STARVED_SECONDS = 15
+# How long tasks wait for a worker before the user is told.
+STARVED_SECONDS = 15
 
 
 class Group:
@@ -23,14 +24,16 @@ class Group:
     def __init__(self, placement: Placement, submission: Submission) -> None:
         self.placement, self.reserve, self.here = placement, json.loads(submission.reserve), submission.here
         self.team: Team | None = None
+        self.teams: dict[int, Team] = {}  # of each worker that has joined, including the deputies
         self.submitted = self.done = 0
-        self._name, self._starved = submission.name, 0
+        self.name = submission.name
+        self.starved = 0  # for how many seconds it has waited for a worker
 
     def counts(self, team: Team) -> tuple[int, int]:
         """Returns the progress, and tells the user of a long wait. Another thread calls it every second."""
-        self._starved = self._starved + 1 if team.shifts and not team.on_shift else 0
-        if self._starved == _STARVED_SECONDS:
-            report_once(("starved", self._name), f"{self._name} waits for a free slot or resources: see meshnode top")
+        self.starved = self.starved + 1 if team.shifts and not team.on_shift else 0
+        if self.starved == STARVED_SECONDS:
+            report_once(("starved", self.name), f"{self.name} waits for a free slot or resources: see meshnode top")
         return self.done, self.submitted
 
 

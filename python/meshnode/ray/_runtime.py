@@ -21,6 +21,7 @@ from ._actors import Actors
 from ._groups import Actor, Call, Group
 from ._messages import Output, Submission
 from ._refs import failure
+from ._seats import Seats
 from ._tasks import FREED, NOTHING, Tasks, output_of
 from ._teams import Teams
 from .exceptions import (
@@ -35,14 +36,18 @@ _CANCELED = failure(TaskCancelledError("the task was canceled"))
 
 
 class Runtime:
-    """settings apply to all workers, and workers limits those of each group. store holds the program's values."""
+    """settings apply to all workers, and workers limits those of each group.
 
-    def __init__(self, cluster: Cluster, store: Store, settings: Settings, workers: int) -> None:
+    store holds the program's values, and folder is the directory of its node.
+    """
+
+    def __init__(self, cluster: Cluster, store: Store, settings: Settings, workers: int, folder: str) -> None:
         self._cluster, self._store, self._scheduler = cluster, store, cluster.scheduler
         self._tasks = Tasks(cluster.scheduler, store)
         self._objects = self._tasks.objects
         self._teams = Teams(cluster, self._tasks, settings, workers)
         self._actors = Actors(cluster.scheduler, self._tasks, self._teams)
+        self._seats = Seats(cluster, self._tasks, self._teams, folder)
         self._groups: dict[Any, Group] = {}  # by their needs, or by the number of an actor
 
     def run(self) -> None:
@@ -60,7 +65,7 @@ class Runtime:
                 team.session.close()
 
     def _handle_events(self) -> bool:
-        for name, *args in self._cluster.take_events(None):
+        for name, *args in self._cluster.take_events(self._seats.timeout):
             if name == "stop":
                 return False
             getattr(self, f"_on_{name}")(*args)
@@ -68,6 +73,7 @@ class Runtime:
 
     def _dispatch(self) -> None:
         orders: dict[int, list[Order]] = {}
+        self._seats.choose_workers()
         while assignments := self._scheduler.assign():
             for worker, task, inputs in assignments:
                 if worker == PROGRAM:
@@ -81,12 +87,13 @@ class Runtime:
         self._store.drop(self._cluster.send_releases())
         for worker, batch in orders.items():
             self._cluster.post(worker, "graph_run", batch)
+        self._seats.update()
         for group in list(self._groups.values()):
             if group.team is None and (group.birth if isinstance(group, Actor) else group.placement).queued:
                 self._open(group)
             if group.team is None or isinstance(group, Actor):
                 continue
-            if not (group.team.members or group.placement.queued or group.done < group.submitted):
+            if not (group.team.members or group.teams or group.placement.queued or group.done < group.submitted):
                 self._teams.close(group)  # its tasks were canceled, and its request for slots may hold up other work
             else:
                 with contextlib.suppress(Exception):  # the session has ended, and an event says so
@@ -94,8 +101,7 @@ class Runtime:
 
     def _order_for(self, worker: int, task: Task, inputs: list[Input]) -> Order:
         call: Call = task.step
-        assert call.group.team is not None
-        files = call.group.team.program.files_version(idle=not self._tasks.sent)
+        files = call.group.teams[worker].program.files_version(idle=not self._tasks.sent)
         call.worker, self._tasks.sent[task.number] = worker, (task, call)
         values = {i.number: small for i in inputs if i.holder == PROGRAM and (small := self._objects.small(i.number))}
         return Order(task.number, inputs, 0, files + call.data, values)
@@ -205,11 +211,18 @@ class Runtime:
     def _on_shift_began(self, team: Team, worker: int) -> None:
         if team in self._teams.groups:
             team.on_shift.add(worker)
+            self._teams.groups[team].teams[worker] = team
             self._scheduler.joined(worker, team.placement)
+            self._seats.shift_began(worker)
 
     def _on_shift_ended(self, team: Team, ok: bool, value: Any) -> None:
-        if not team.end_shift(ok, value) and team in self._teams.groups:
-            self._broke(self._teams.groups[team], value)
+        can_continue = team.end_shift(ok, value)
+        if (group := self._teams.groups.get(team)) is None:
+            return
+        if team is not group.team and not ok:
+            self._seats.failed(team, value)
+        elif not can_continue:
+            self._broke(group, value)
 
     def _on_ended(self, group: Group) -> None:
         if group.team is not None and group.team.session.error is not None:
@@ -248,9 +261,9 @@ class Runtime:
         if self._scheduler.has_joined(worker):
             self._scheduler.stalled(worker, seconds, [s[0] for n in returned if (s := self._tasks.take(worker, n))])
 
-    def _on_waiting(self, worker: int, number: int, waiting: bool) -> None:
-        if (sent := self._tasks.sent.get(number)) is not None and sent[1].worker == worker:
-            sent[1].group.placement.wait(worker, sent[0], waiting)
+    def _on_waiting(self, worker: int, waiting: bool) -> None:
+        if (task := self._scheduler.started(worker)) is not None:
+            self._seats.waiting(self._tasks.sent[task.number][1].group, worker, waiting)
 
     def _on_missed(self, worker: int, number: int, inputs: list[Input]) -> None:
         if (sent := self._tasks.take(worker, number)) is not None and self._scheduler.missed(worker, sent[0], inputs):
@@ -267,6 +280,8 @@ class Runtime:
         for task, call in self._teams.remove(team, worker, end.status is None):
             error = WorkerCrashedError(f"{call.name}() has no retries left, and its worker {how}")
             self._tasks.retry(task, call, error)
+        if team is not group.team:  # a deputy's session has no other worker
+            self._teams.close_team(team)
 
     def _on_unused(self, number: int) -> None:
         self._kill(PROGRAM, number, False)

@@ -66,6 +66,10 @@ class Tasks:
         sent[1].worker = None
         return self.sent.pop(number)
 
+    def promised_by(self, process: int) -> list[Task]:
+        """Returns the tasks whose values a process has yet to provide."""
+        return [task for task in self._scheduler.active_in(self.promises) if task.step == process]
+
     def settle(self, task: Task, value: Sealed) -> None:
         """Gives a value to those outputs of a task that have none."""
         numbers = [number for number in task.outputs if not self._scheduler.holders(number)]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 
+from .._caller import uv_builds
 from .._caller.program import Settings
 from .._client import progress
 from .._graph.cluster import Cluster, Team
@@ -40,26 +41,40 @@ class Teams:
         group.team, self.groups[team] = team, group
         progress.report(functools.partial(group.counts, team), team.session.send_progress, team.session.ended)
 
+    def open_deputy(self, group: Group, node: str) -> Team:
+        """Starts one more worker for a group's tasks, which takes no slot. It raises if the node refuses it."""
+        environment = {"MESHNODE_UV": "1"} if uv_builds.available() else {}  # as for the group's other workers
+        reserve = {**group.reserve, "nodes": [node]}
+        settings = self._settings._replace(reserve=reserve, process=True, environment=environment)
+        options = {"here": group.here, "slots": self._workers}
+        team = Team(self._cluster, group.placement, settings, _worker.serve_deputy, 1, **options)
+        team.call()
+        self.groups[team] = group
+        return team
+
     def close(self, group: Group) -> list[tuple[Task, Call]]:
         """Stops a group's workers, and returns the tasks that they may have started."""
-        team, group.team = group.team, None
-        if team is None:
-            return []
-        del self.groups[team]
+        group.team = None
+        teams = [team for team, owner in self.groups.items() if owner is group]
+        return [sent for team in teams for sent in self.close_team(team)]
+
+    def close_team(self, team: Team) -> list[tuple[Task, Call]]:
         team.session.close()
-        return [sent for worker in list(team.members) for sent in self.remove(team, worker, True)]
+        started = [sent for worker in list(team.members) for sent in self.remove(team, worker, True)]
+        del self.groups[team]
+        return started
 
     def remove(self, team: Team, worker: int, silent: bool) -> list[tuple[Task, Call]]:
         """Returns the tasks that a worker may have started. With silent, its last reports may be missing."""
         team.members.discard(worker)
         team.on_shift.discard(worker)
-        started = set(self._scheduler.started(worker))
+        team.covering.discard(worker)
+        self.groups[team].teams.pop(worker, None)
+        started = self._scheduler.started(worker)
         numbers = [number for number, (_, call) in self._tasks.sent.items() if call.worker == worker]
         taken = [sent for number in numbers if (sent := self._tasks.take(worker, number))]
         self._scheduler.left(worker, False)
         self._tasks.objects.forget(worker)
-        for task in self._scheduler.active_in(self._tasks.promises):
-            if task.step == worker:
-                error = ObjectLostError("the worker that was to provide an object has exited")
-                self._tasks.settle(task, failure(error))
-        return [sent for sent in taken if silent or sent[0] in started]
+        for task in self._tasks.promised_by(worker):
+            self._tasks.settle(task, failure(ObjectLostError("the worker that was to provide an object has exited")))
+        return [sent for sent in taken if silent or sent[0] is started]

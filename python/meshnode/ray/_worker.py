@@ -29,11 +29,11 @@ class _Runner(Runner):
 
 
 class WorkerClient(Client):
-    def __init__(self, ordered: bool) -> None:
-        self.runner = runner = _Runner(ordered)
+    def __init__(self, shifts: bool, ordered: bool) -> None:
+        self.runner = runner = _Runner(shifts, ordered)
         super().__init__(runner.link.ask("ray_token"), runner.number, runner.store, runner.fetcher)
         self.instance: Any = None  # of the actor
-        self.canceled: dict[int, bool] = {}  # for each task whose function runs
+        self.canceled: dict[int, bool] = {}  # has the task whose function runs
         self._interruptible = 0  # the main thread's task, while that runs its own code
         runner.link.handle({"ray_cancel": self._cancel})
         signals.prepare()
@@ -103,12 +103,12 @@ class WorkerClient(Client):
         finally:
             if is_main:
                 self._interruptible = outer
-        if not task and (outer or not is_main) and self.is_canceled():
+        if not task and outer and self.is_canceled():
             raise KeyboardInterrupt
 
     def _cancel(self, link: Link, task: int, force: bool) -> None:
         if task in self.canceled:
-            if force and len(self.runner.unreported) == 1:  # other tasks may share this process
+            if force:
                 os.kill(os.getpid(), signal.SIGKILL)
             self.canceled[task] = True
             signals.deliver(_CANCEL_SIGNAL)
@@ -119,9 +119,9 @@ class WorkerClient(Client):
             raise KeyboardInterrupt
 
 
-def _client(ordered: bool = False) -> WorkerClient:
+def _client(shifts: bool = True, ordered: bool = False) -> WorkerClient:
     if Holdings.current is None:
-        Holdings.current = WorkerClient(ordered)
+        Holdings.current = WorkerClient(shifts, ordered)
     if not isinstance(Holdings.current, WorkerClient):
         raise RayError("a module that workers import must not call init: use if __name__ == '__main__'")
     return Holdings.current
@@ -134,9 +134,17 @@ def shift() -> int:
     return _client().runner.shift()
 
 
+def serve_deputy() -> int:
+    """Starts to run tasks in the slot of another worker; see _seats."""
+    runner = _client(shifts=False).runner
+    runner.link.post("graph_shift", runner.number)
+    runner.host.move_calls(runner.work)
+    return runner.number
+
+
 def serve_actor(reserved: bool) -> int:
     """Starts to run an actor's calls. Its node keeps resources for a worker only during a call, so that lasts."""
-    runner = _client(ordered=True).runner
+    runner = _client(shifts=False, ordered=True).runner
     runner.link.post("graph_shift", runner.number)
     if reserved:
         runner.work()
