@@ -20,7 +20,7 @@ from ._caller.worker_group import WorkerGroup
 from ._client import placement
 from ._client.session import MAX_CALLS
 from ._files.project_files import Paths
-from ._pickling import unpickling
+from ._pickling import unpickling, versions
 from .errors import ClosedError
 from .pool import Pool
 from .process import interrupted
@@ -76,12 +76,19 @@ class _FuturePool(Pool):
 
     def submit(self, future: Future[Any], func: Callable[..., Any], args: Any, kwds: Any) -> None:
         """Queues a call once the futures among its arguments are done."""
-        if not (needed := futures.among(args, kwds)):
-            self._queue(future, func, args, kwds)
+        definitions = self._group.program.definitions
+        if not futures.any_among(args, kwds):
+            mapped = args[0][0] if func is unpickling.star_mapped else func
+            self._queue(future, func, args, kwds, definitions.anchor(mapped))
+            return
+        try:
+            call = futures.Deferred(definitions, versions.current(), func, args, kwds)
+        except Exception as e:  # it cannot be pickled
+            future.set_exception(e)
             return
         with self._deferring:
-            resume = self._deferred[future] = futures.once(lambda: self._resume(future, func, args, kwds))
-        futures.when_done(future, needed, resume)
+            resume = self._deferred[future] = futures.once(lambda: self._resume(future, call))
+        futures.when_done(future, call.needed, resume)
 
     def terminate(self) -> None:
         super().terminate()
@@ -99,13 +106,13 @@ class _FuturePool(Pool):
             self._deferring.wait_for(lambda: not (self._deferred and self.closing))
         super().join()
 
-    def _resume(self, future: Future[Any], func: Callable[..., Any], args: Any, kwds: Any) -> None:
+    def _resume(self, future: Future[Any], call: futures.Deferred) -> None:
         try:
             if self._state == multiprocessing.pool.TERMINATE:
                 raise ClosedError("the pool was terminated before this task was done")
             if future.cancelled():
                 raise concurrent.futures.CancelledError
-            self._queue(future, func, *futures.resolve(args, kwds))
+            self._queue(future, futures.run, call.arguments(), {}, call.version)
         except BaseException as e:
             if future.set_running_or_notify_cancel():
                 future.set_exception(e)
@@ -115,11 +122,10 @@ class _FuturePool(Pool):
                 self.close()
             self._deferring.notify_all()
 
-    def _queue(self, future: Future[Any], func: Callable[..., Any], args: Any, kwds: Any) -> None:
+    def _queue(self, future: Future[Any], func: Any, args: Any, kwds: Any, version: versions.Version) -> None:
         result: Any = multiprocessing.pool.ApplyResult(self, future.set_result, future.set_exception)
         future.add_done_callback(self._window.done)
-        self._taskqueue.announce(func)
-        self._taskqueue.put((self._unless_canceled(future, (result._job, 0, func, args, kwds)), None))
+        self._taskqueue.put_at(version, self._unless_canceled(future, (result._job, 0, func, args, kwds)))
 
     def _unless_canceled(self, future: Future[Any], task: Any) -> Iterator[Any]:
         if self._window.admit(future):
@@ -140,7 +146,8 @@ class Executor(concurrent.futures.Executor):
     only until it has been sent, shortly before a worker is free.
 
     An argument that is a future, or a list, tuple or dict of them, is replaced by its result. The
-    call waits for that without occupying a worker, and fails with the future's exception.
+    call waits for that without occupying a worker, and fails with the future's exception. It
+    still sees the globals and its other arguments as they were at its submission.
 
     max_workers is the most calls that run at once, and defaults to the slots in the mesh. mp_context
     is ignored. env and the keywords after it have the same meaning as for Pool.

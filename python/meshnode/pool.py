@@ -22,6 +22,7 @@ from ._client import placement
 from ._client.progress import Counts, counts, expect
 from ._files import project_files
 from ._pickling import unpickling
+from ._pickling.versions import Version
 
 _stdlib: Any = multiprocessing.pool  # untyped, for access to its private names
 
@@ -231,6 +232,10 @@ class _Submissions:
 
     def put(self, submission: Any) -> None:
         self._queue.put(submission and (*submission, self._definitions.anchor(vars(self._upcoming).pop("func", None))))
+
+    def put_at(self, version: Version, tasks: Iterable[Any]) -> None:
+        """Queues tasks for a version that the caller has taken."""
+        self._queue.put((tasks, None, version))
 
 
 def _feed(tasks: _Submissions, group: WorkerGroup, results: _Results) -> None:

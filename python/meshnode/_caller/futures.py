@@ -5,9 +5,13 @@ from __future__ import annotations
 import collections
 import threading
 from concurrent.futures import Future
-from typing import Any, Callable, NoReturn
+from typing import TYPE_CHECKING, Any, Callable, NamedTuple, NoReturn
 
-from .._pickling import messages
+from .._pickling import messages, unpickling
+
+if TYPE_CHECKING:  # a worker imports this module for run
+    from .._pickling.definitions import Definitions
+    from .._pickling.versions import Version
 
 _CONTAINERS = (list, tuple, dict)
 
@@ -15,14 +19,39 @@ _CONTAINERS = (list, tuple, dict)
 _local = threading.local()
 
 
-def among(args: tuple[Any, ...], kwds: dict[str, Any]) -> list[Future[Any]]:
-    """Returns the futures in the arguments."""
-    return [future for value in (*args, *kwds.values()) for future in _within(value)]
+class _Result(NamedTuple):
+    """Takes the place of a future in a pickled call."""
+
+    position: int
 
 
-def resolve(args: tuple[Any, ...], kwds: dict[str, Any]) -> tuple[tuple[Any, ...], dict[str, Any]]:
-    """Replaces the futures in the arguments, which must be done, or raises the exception of the first that failed."""
-    return tuple(map(_resolved, args)), {name: _resolved(value) for name, value in kwds.items()}
+class Deferred:
+    """A call that waits for futures. It is pickled at once, with its arguments and the globals that it uses."""
+
+    def __init__(self, definitions: Definitions, version: Version, func: Any, args: Any, kwds: Any) -> None:
+        self.needed: list[Future[Any]] = []
+        self.packed = definitions.pack((func, *_replace(args, kwds, Future, self._add)), version)
+        self.version = version._replace(anchor=self.packed.prepared)  # for the call of run
+
+    def arguments(self) -> tuple[Deferred, list[Any]]:
+        """Returns those of run, or raises the exception of the first future that failed. All must be done."""
+        return self, [future.result() for future in self.needed]
+
+    def _add(self, future: Future[Any]) -> _Result:
+        self.needed.append(future)
+        return _Result(len(self.needed) - 1)
+
+
+def run(call: Any, results: list[Any]) -> Any:
+    """Runs a deferred call in a worker."""
+    func, args, kwds = call
+    args, kwds = _replace(args, kwds, _Result, lambda result: results[result.position])
+    return func(*args, **kwds)
+
+
+def any_among(args: tuple[Any, ...], kwds: dict[str, Any]) -> bool:
+    """Reports whether the arguments have a future."""
+    return any(_has(value, Future) for value in (*args, *kwds.values()))
 
 
 def once(work: Callable[[], None]) -> Callable[[], None]:
@@ -65,26 +94,39 @@ def _run(work: Callable[[], None]) -> None:
         _local.queue = None
 
 
-def _within(value: Any) -> list[Future[Any]]:
+def _has(value: Any, kind: type) -> bool:
     if type(value) not in _CONTAINERS:
-        return [value] if type(value) is Future else []
-    items = value.values() if type(value) is dict else value
-    return [item for item in items if type(item) is Future] if Future in map(type, items) else []
+        return type(value) is kind
+    return kind in map(type, value.values() if type(value) is dict else value)
 
 
-def _resolved(value: Any) -> Any:
-    def result(item: Any) -> Any:
-        return item.result() if type(item) is Future else item
+def _replace(args: Any, kwds: Any, kind: type, substitute: Callable[[Any], Any]) -> tuple[Any, dict[str, Any]]:
+    """Returns the arguments with a substitute for each object of a type."""
 
-    if type(value) not in _CONTAINERS or not _within(value):
-        return result(value)
-    return (
-        {key: result(item) for key, item in value.items()} if type(value) is dict else type(value)(map(result, value))
-    )
+    def item(value: Any) -> Any:
+        return substitute(value) if type(value) is kind else value
+
+    def argument(value: Any) -> Any:
+        if type(value) not in _CONTAINERS or not _has(value, kind):
+            return item(value)
+        if type(value) is dict:
+            return {key: item(part) for key, part in value.items()}
+        return type(value)(map(item, value))
+
+    return tuple(map(argument, args)), {name: argument(value) for name, value in kwds.items()}
+
+
+def _carry(packer: Any, call: Deferred) -> Any:
+    packed = call.packed
+    packer.held += [*packed.held, packed.prepared]
+    packer.blobs += packed.blobs
+    packer.here = packer.here or packed.here
+    return unpickling.unpack, (packed.data,)
 
 
 def _refuse(packer: Any, future: Future[Any]) -> NoReturn:
     raise TypeError("a future can be sent only as an argument of Executor.submit, or directly in a list, tuple or dict")
 
 
+messages.carriers[Deferred] = _carry
 messages.carriers[Future] = _refuse
