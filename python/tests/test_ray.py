@@ -5,6 +5,7 @@ MESHNODE_BIN names the binary. MESHNODE_TEST_LONG=1 makes the cases larger.
 
 import contextlib
 import gc
+import io
 import os
 import random
 import signal
@@ -324,6 +325,44 @@ class TestActors(RayTest):
         self.assertEqual(ray.get([first, box.add.remote(100)]), [11, 111])
 
 
+class TestMessages(RayTest):
+    def shut_down(self):
+        ray.shutdown()
+        self.addCleanup(ray.init, num_cpus=self.workers)
+
+    def setUp(self):
+        super().setUp()
+        redirect = contextlib.redirect_stderr(io.StringIO())
+        self.printed = redirect.__enter__().getvalue
+        self.addCleanup(redirect.__exit__, None, None, None)
+
+    def test_no_call_is_lost_without_a_message(self):
+        box, broken = Box.remote(), Box.remote(False)
+        box.add.remote("dropped")
+        wait_until(lambda: "error of Box.add(): Box.add() has failed" in self.printed())
+        wait_until(lambda: "Box could not be created" in self.printed())
+        self.assertIn("ZeroDivisionError", self.printed())
+        self.assertRaises(ValueError, ray.get, call.remote(abs, call.remote(int, "was read")))
+        kept = [call.remote(int, "was kept") for _ in range(5)]
+        ray.wait([*kept, broken.call.remote(id)], num_returns=6)
+        ray.cancel(call.options(name="withdrawn").remote(time.sleep, machines.LIMIT))
+        box.call.remote(lambda _: time.sleep(machines.LIMIT))
+        box.add.remote(1)
+        self.shut_down()
+        self.assertEqual(self.printed().count("ValueError: invalid literal for int() with base 10: 'was kept'"), 1)
+        self.assertIn("their errors: 4 of <lambda>()", self.printed())
+        self.assertIn("error of Box.call(): the actor Box could not be created", self.printed())
+        self.assertIn("may never run: 1 of Box.call(), 1 of Box.add();", self.printed())
+        self.assertNotRegex(self.printed(), "was read|withdrawn")
+
+    def test_wrong_arguments_raise_at_once(self):
+        box = Box.remote()
+        self.assertRaisesRegex(TypeError, r"Box\.add\(\): too many", box.add.remote, 1, 2)
+        self.assertRaisesRegex(TypeError, "missing a required argument: 'amount'", box.add.remote)
+        self.assertRaises(TypeError, Box.remote, size=1)
+        self.assertRaisesRegex(TypeError, "amount", ray.get, call.remote(lambda: box.add.remote()))
+
+
 class TestMesh(RayTest):
     workers = None
 
@@ -353,6 +392,10 @@ class TestMesh(RayTest):
         self.assertEqual(ray.get(box.add.remote(call.remote(abs, -2))), 3)
         self.assertEqual(ray.get(call.remote(lambda: ray.get(ray.get_actor("durable").add.remote(4)))), 7)
         self.assertRaises(TypeError, ray.get, box.add.remote("a"))
+        self.assertRaises(TypeError, box.add.remote)
+        hasty = "import meshnode.ray as ray; box = ray.get_actor('durable'); [box.add.remote(1) for _ in range(20)]"
+        done = subprocess.run([sys.executable, "-c", hasty], capture_output=True, text=True)
+        self.assertEqual((ray.get(box.add.remote(0)), done.stderr), (27, ""))
         ray.kill(box)
         self.assertRaises(exceptions.ActorDiedError, ray.get, box.add.remote(1))
 

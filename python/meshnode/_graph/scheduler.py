@@ -60,6 +60,9 @@ class Scheduler:
     def new_placement(self) -> Placement:
         return Placement(self._held)
 
+    def active_tasks(self) -> list[Task]:
+        return list(self._active)
+
     def active_in(self, placement: Placement) -> list[Task]:
         return [task for task in self._active if self._placement_of(task) is placement]
 

@@ -24,7 +24,7 @@ class Actors:
 
     def call(self, process: int, actor: Actor, submission: Submission) -> None:
         if actor.death is not None:
-            self._tasks.settle(self._tasks.add(process, submission.number, submission.returns)[0], actor.death)
+            self._tasks.refuse(process, submission, actor.death)
             return
         earlier = [gate] if (gate := actor.gates.pop(process, None)) and not gate.ready else []
         task = self._tasks.start(process, submission, actor, earlier)
@@ -44,6 +44,7 @@ class Actors:
             outcome.load()
         except Exception as e:
             self.died(actor, f"could not be created: {e}", False, warn=False)
+            report(f"warning: the actor {actor.creation.name} could not be created: {str(e).rstrip()}")
             return
         self._scheduler.joined(worker, actor.placement)
         if not actor.restarts:

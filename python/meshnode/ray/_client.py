@@ -94,9 +94,9 @@ class Client(Holdings):
         fields.update(packed, inputs=self.numbers(inputs), contained=self.numbers(contained))
         return Submission(self.allocate(returns), returns, **fields), contained
 
-    def promise(self) -> ObjectRef:
-        """Returns a reference whose value this process will give to fulfill."""
-        self.send("promise", number := self.allocate(1))
+    def promise(self, name: str = "") -> ObjectRef:
+        """Returns a reference whose value this process will give to fulfill. name is that of a call that it makes."""
+        self.send("promise", number := self.allocate(1), name)
         return ObjectRef(self, number)
 
     def fulfill(self, ref: ObjectRef, sealed: Sealed, contained: list[ObjectRef]) -> None:
@@ -109,10 +109,12 @@ class Client(Holdings):
 
     def output(self, number: int, sealed: Sealed, contained: list[ObjectRef]) -> Output:
         """Describes a new value, and stores it if it is large."""
-        if (size := sealed.size) >= SMALL:
-            self.store.add(number, sealed, size)
-            self.store.make_room()
-        return Output(sealed if size < SMALL else None, size, self.numbers(contained))
+        size = sealed.size
+        if size < SMALL or sealed.failed:
+            return Output(sealed, size, self.numbers(contained))
+        self.store.add(number, sealed, size)
+        self.store.make_room()
+        return Output(None, size, self.numbers(contained))
 
     def get(self, refs: Sequence[ObjectRef], timeout: float | None) -> list[Any]:
         numbers, found = self.numbers(refs), {}

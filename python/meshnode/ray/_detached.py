@@ -62,7 +62,8 @@ def kill(descriptor: Descriptor, no_restart: bool) -> None:
 def call(descriptor: Descriptor, method: str, args: Any, kwargs: Any, options: dict[str, Any]) -> Any:
     client = _session.client()
     arguments, held = seal((args, kwargs))  # the caller may change them meanwhile
-    refs, key = [client.promise() for _ in range(options.get("num_returns", 1))], (client, repr(descriptor))
+    refs = [client.promise(options["name"]) for _ in range(options.get("num_returns", 1))]
+    key = client, repr(descriptor)
     with _changed:
         if key not in _queues:
             _queues[key] = collections.deque()

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
+import math
 import multiprocessing.util
 import os
 import shutil
 import tempfile
 import threading
+import time
 from typing import Any
 
 from .. import _durable
@@ -19,10 +22,15 @@ from .._graph.store import Store
 from .._graph.tasks import PROGRAM
 from .._pickling.definitions import Definitions
 from .._wire.link import Answer, Respond
+from ..process import interrupted
 from ._client import Client
 from ._refs import ObjectRef
 from ._runtime import Runtime
 from .exceptions import RayError
+
+# Shutdown waits for the calls of durable actors until none has been answered for this long.
+_ANSWER_SECONDS = 10
+_POLL_SECONDS = 0.02
 
 
 class Driver(Client):
@@ -82,7 +90,22 @@ class Driver(Client):
                 if name == "request" and args[0] is not None:
                     args[0](False, RayError("shutdown has been called"))
 
+    def _await_durable_calls(self) -> None:
+        """A durable actor outlives the program, so its calls should take effect even if nothing waits for them."""
+        fewest, deadline = math.inf, math.inf
+        while not interrupted() and time.monotonic() < deadline and (count := self.ask("unanswered")):
+            if count < fewest:
+                fewest, deadline = count, time.monotonic() + _ANSWER_SECONDS
+            time.sleep(_POLL_SECONDS)
+
     def _stop(self) -> None:
+        try:
+            with contextlib.suppress(RayError):  # the runtime has failed
+                self._await_durable_calls()
+        finally:
+            self._stop_runtime()
+
+    def _stop_runtime(self) -> None:
         self._cluster.events.put(("stop",))
         self._thread.join()
         self.fetcher.close()

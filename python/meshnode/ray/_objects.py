@@ -17,6 +17,7 @@ from .._graph.tasks import PROGRAM, Result
 from .._wire.link import Respond
 from ._messages import Output
 from ._refs import SMALL
+from ._unread import Unread
 
 
 class Object:
@@ -50,6 +51,7 @@ class Objects:
         self._held: dict[int, dict[int, list[Object]]] = {}  # by process and number, one item for each reference
         self._waiters: dict[tuple[int, int], _Waiter] = {}  # by process and ticket
         self._freed: collections.deque[int] = collections.deque()
+        self.unread = Unread()
 
     def __getitem__(self, number: int) -> Object:
         return self._objects.get(number) or self._unknown(number)
@@ -86,14 +88,22 @@ class Objects:
     def free(self) -> None:
         """Releases the values of the objects that have lost their last reference."""
         while self._freed:
-            self._scheduler.discard(self._freed.popleft())
+            number = self._freed.popleft()
+            self._scheduler.discard(number)
+            self.unread.freed(number)
 
-    def produced(self, number: int, output: Output, also: Any = None) -> None:
-        """Records an object's value, of which the scheduler knows already."""
+    def produced(self, number: int, output: Output, name: str, also: Any = None) -> None:
+        """Records an object's value, of which the scheduler knows already.
+
+        name is that of the function which has made it, or "" if its failure would not concern the user.
+        """
         if output.small is not None:
             self._store.add(number, output.small, output.size)
+            if output.small.failed and name:
+                self.unread.add(number, name, output.small)
         self._scheduler.unwant(number)
         if (found := self._objects.get(number)) is None:
+            self.unread.freed(number)
             return
         found.ready, found.contained = True, [*map(self.__getitem__, output.contained), also]
         found.size = output.size
@@ -127,6 +137,8 @@ class Objects:
                 found.waiters.remove(waiter)
             if self._is_ready(found, waiter.values):
                 ready[found.result.number] = waiter.values and self._place(found.result.number, key[0])
+                if waiter.values:
+                    self.unread.read(found.result.number)
         waiter.respond(True, ready)
 
     def fail_waits(self, error: BaseException) -> None:

@@ -10,7 +10,7 @@ import functools
 import inspect
 from typing import Any, NoReturn
 
-from . import _detached, _options, _session, _worker
+from . import _detached, _options, _session, _signatures, _worker
 from ._refs import ObjectRef
 
 _DEFAULT_RETRIES = 3
@@ -18,7 +18,7 @@ _DEFAULT_RETRIES = 3
 # The attribute in which the decorator method leaves its options.
 METHOD_OPTIONS = "__ray_options__"
 
-# The options of each method of an actor.
+# The options of each method of an actor, and its parameters. A durable actor of an earlier release lacks those.
 Methods = dict[str, dict[str, Any]]
 
 
@@ -48,7 +48,7 @@ class RemoteFunction:
 
     def remote(self, *args: Any, **kwargs: Any) -> Any:
         """Starts a task, and returns a reference to its result, or a list of num_returns references."""
-        _check_arguments(self._target.__wrapped__, args, kwargs)
+        _check_arguments(self._target, args, kwargs)
         options = {"name": self._target.__name__, **self._options}
         retries = options.get("max_retries", _DEFAULT_RETRIES)
         return _submit(_worker.run_function, self._target, args, kwargs, options, retries, reserve=self._reserve)
@@ -62,8 +62,11 @@ class ActorClass:
             member = inspect.getattr_static(target.__wrapped__, name, None)
             if not hasattr(object, name) and inspect.isroutine(function := getattr(member, "__func__", member)):
                 _check_function(function, generators=True)
-                retries = {"max_task_retries": self._options.get("max_task_retries", 0)}
-                self._methods[name] = {**retries, **getattr(function, METHOD_OPTIONS, {})}
+                self._methods[name] = {
+                    "max_task_retries": self._options.get("max_task_retries", 0),
+                    "parameters": _parameters(member, function),
+                    **getattr(function, METHOD_OPTIONS, {}),
+                }
 
     def options(self, **options: Any) -> ActorClass:
         """Returns the class with other options."""
@@ -71,7 +74,7 @@ class ActorClass:
 
     def remote(self, *args: Any, **kwargs: Any) -> ActorHandle:
         """Starts an actor. It runs until kill, the end of the program, or the end of its last handle."""
-        _check_arguments(self._target.__wrapped__, args, kwargs)
+        _check_arguments(self._target, args, kwargs)
         client, options, kind = _session.client(), self._options, self._target.__name__
         name, reuse = options.get("name", ""), options.get("get_if_exists", False)
         if options.get("lifetime") == "detached":
@@ -128,6 +131,7 @@ class ActorMethod:
     def remote(self, *args: Any, **kwargs: Any) -> Any:
         """Calls the method after this process's earlier calls, and returns references as a task does."""
         actor, options = self._handle._actor, {"name": f"{self._handle._kind}.{self._name}", **self._options}
+        _signatures.check(options["name"], options.get("parameters"), args, kwargs)
         if not isinstance(actor, ObjectRef):
             return _detached.call(actor, self._name, args, kwargs, options)
         (number,) = _session.client().numbers([actor])
@@ -159,18 +163,14 @@ def _bind(*args: Any, **kwargs: Any) -> NoReturn:
     _options.refuse("bind")
 
 
-def _check_arguments(function: Any, args: Any, kwargs: Any) -> None:
-    """Raises TypeError at once, because the result of a task that nothing waits for would hide the mistake."""
-    try:
-        signature = _signature(function, getattr(function, "__code__", None))
-    except (TypeError, ValueError):  # it cannot be hashed, or has no signature
-        return
-    signature.bind(*args, **kwargs)
+def _check_arguments(target: Any, args: Any, kwargs: Any) -> None:
+    _signatures.check(target.__name__, _signatures.of(target.__wrapped__), args, kwargs)
 
 
-@functools.lru_cache
-def _signature(function: Any, code: Any) -> inspect.Signature:
-    return inspect.signature(function, follow_wrapped=False)
+def _parameters(member: Any, function: Any) -> _signatures.Parameters:
+    if not inspect.isfunction(function):  # another descriptor may bind it in any way
+        return None
+    return _signatures.of(function, bound=not isinstance(member, staticmethod))
 
 
 def _check_function(function: Any, generators: bool = False) -> None:

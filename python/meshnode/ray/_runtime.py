@@ -24,6 +24,7 @@ from ._refs import failure
 from ._seats import Seats
 from ._tasks import FREED, NOTHING, Tasks, output_of
 from ._teams import Teams
+from ._unread import report_unfinished
 from .exceptions import (
     ObjectLostError,
     RayError,
@@ -63,6 +64,8 @@ class Runtime:
             self._objects.fail_waits(error)
             for team in self._teams.groups:
                 team.session.close()
+            self._objects.unread.close()
+            report_unfinished(task.group for task in self._scheduler.active_tasks() if task.group)
 
     def _handle_events(self) -> bool:
         for name, *args in self._cluster.take_events(self._seats.timeout):
@@ -104,6 +107,8 @@ class Runtime:
         files = call.group.teams[worker].program.files_version(idle=not self._tasks.sent)
         call.worker, self._tasks.sent[task.number] = worker, (task, call)
         values = {i.number: small for i in inputs if i.holder == PROGRAM and (small := self._objects.small(i.number))}
+        for number in values:
+            self._objects.unread.read(number)
         return Order(task.number, inputs, 0, files + call.data, values)
 
     def _open(self, group: Group) -> None:
@@ -133,7 +138,7 @@ class Runtime:
     def _submit(self, process: int, submission: Submission) -> None:
         actor = self._groups.get(submission.actor)
         if submission.actor and not isinstance(actor, Actor):
-            self._tasks.settle(self._tasks.add(process, submission.number, submission.returns)[0], FREED)
+            self._tasks.refuse(process, submission, FREED)
         elif isinstance(actor, Actor):
             self._actors.call(process, actor, submission)
         else:
@@ -142,16 +147,19 @@ class Runtime:
                 self._groups[key] = Group(self._scheduler.new_placement(), submission)
             self._tasks.start(process, submission, self._groups[key], [])
 
-    def _promise(self, process: int, number: int) -> None:
-        task, _ = self._tasks.add(process, number, 1)
+    def _promise(self, process: int, number: int, name: str) -> None:
+        task, _ = self._tasks.add(process, number, 1, name)
         task.placement, task.step = self._tasks.promises, process
         self._scheduler.want(task.result())
 
     def _fulfill(self, process: int, number: int, output: Output) -> None:
         task = self._objects[number].result.producer
         self._scheduler.settle(task, process if output.small is None else PROGRAM, {number: output.size})
-        self._objects.produced(number, output)
+        self._objects.produced(number, output, task.group)
         self._tasks.forget(task, f"it was put on {self._cluster.nodes.get(process)}")
+
+    def _unanswered(self, process: int, respond: Respond) -> None:
+        respond(True, self._tasks.unanswered())
 
     def _wait(self, process: int, ticket: int, numbers: list[int], count: int, values: bool, respond: Respond) -> None:
         self._objects.wait((process, ticket), numbers, count, values, respond)
@@ -247,7 +255,7 @@ class Runtime:
         for number, output in zip(task.outputs, outputs):
             if number not in kept:
                 self._scheduler.settle(task, worker if output.small is None else PROGRAM, {number: output.size})
-                self._objects.produced(number, output, holder if output.small is None else None)
+                self._objects.produced(number, output, task.group, holder if output.small is None else None)
             elif worker not in self._scheduler.holders(number):
                 self._cluster.post(worker, "graph_release", [number])
         if isinstance(group, Actor) and task.placement is group.birth:

@@ -36,8 +36,10 @@ def start(workers: int, options: dict[str, Any]) -> tuple[Client, bool]:
 def stop() -> None:
     with _lock:
         if isinstance(driver := Holdings.current, Driver):
-            Holdings.current = None
-            driver.close()
+            try:
+                driver.close()
+            finally:
+                Holdings.current = None
 
 
 def _forget() -> None:

@@ -38,18 +38,24 @@ class Tasks:
         self.sent: dict[int, tuple[Task, Call]] = {}  # those that workers have, by number
         self._order = itertools.count()
 
-    def add(self, process: int | None, number: int, returns: int) -> tuple[Task, list[Object]]:
-        task = Task(range(number, number + returns), (), next(self._order), "")
+    def add(self, process: int | None, number: int, returns: int, name: str = "") -> tuple[Task, list[Object]]:
+        """name is that of the user's function, if the task calls one."""
+        task = Task(range(number, number + returns), (), next(self._order), name)
         return task, [self.objects.add(task.result(index), process) for index in range(returns)]
 
+    def refuse(self, process: int, submission: Submission, error: Sealed) -> None:
+        task, _ = self.add(process, submission.number, submission.returns, submission.name)
+        self.settle(task, error)
+
     def start(self, process: int | None, submission: Submission, group: Group, gates: list[Object]) -> Task:
-        task, _ = self.add(process, submission.number, submission.returns)
+        is_constructor = isinstance(group, Actor) and not submission.actor  # Actors reports its failure
+        task, _ = self.add(process, submission.number, submission.returns, "" if is_constructor else submission.name)
         inputs = [self.objects[number] for number in submission.inputs] + gates
         needed = inputs + [self.objects[number] for number in submission.contained]
         needed += [self.objects[submission.actor]] if submission.actor else []
         submission, parent = self.with_bundle(process, submission)
         call = task.step = Call(submission, group, needed, parent)
-        task.inputs, task.group = tuple(found.result for found in inputs), submission.name
+        task.inputs = tuple(found.result for found in inputs)
         task.placement = group.placement if submission.actor or not isinstance(group, Actor) else group.birth
         if not isinstance(group, Actor):
             task.priority -= call.depth * _DEPTH
@@ -70,12 +76,16 @@ class Tasks:
         """Returns the tasks whose values a process has yet to provide."""
         return [task for task in self._scheduler.active_in(self.promises) if task.step == process]
 
+    def unanswered(self) -> int:
+        """Returns the number of calls that durable actors have yet to answer."""
+        return sum(1 for task in self._scheduler.active_in(self.promises) if task.group)
+
     def settle(self, task: Task, value: Sealed) -> None:
         """Gives a value to those outputs of a task that have none."""
         numbers = [number for number in task.outputs if not self._scheduler.holders(number)]
         self._scheduler.settle(task, PROGRAM, dict.fromkeys(numbers, value.size))
         for number in numbers:
-            self.objects.produced(number, output_of(value))
+            self.objects.produced(number, output_of(value), task.group)
         if isinstance(task.step, Call):
             task.step.group.done += 1
         self.forget(task, "its task has failed")
