@@ -96,6 +96,7 @@ type workItem struct {
 	returned     bool       // it was returned while running, and is no longer claimed
 	leaving      bool       // it was stopped, and is returned when it has ended
 	dropped      bool       // it is no longer wanted, and is not requeued after a recall
+	yielded      bool       // it runs without slots; see Worker.Yield
 	then         []workItem // the rest of its span
 }
 
@@ -105,7 +106,12 @@ func (x *workItem) is(job protocol.CID, k protocol.Key) bool { return x.job == j
 func (x *workItem) isBuiltin() bool { return len(x.needs.Kinds) == 0 && x.turn.Cores <= 1 }
 
 // cores returns the number of slots that the task takes, at most all of the node's.
-func (x *workItem) cores(slots int) int { return min(max(1, x.turn.Cores), slots) }
+func (x *workItem) cores(slots int) int {
+	if x.yielded {
+		return 0
+	}
+	return min(max(1, x.turn.Cores), slots)
+}
 
 // insert keeps a queue sorted by due time, then by arrival.
 func insert(queue []workItem, x workItem) []workItem {

@@ -381,12 +381,12 @@ func (w *Worker) drop(match func(workItem) bool) []Effect {
 	return out
 }
 
-// Load returns the number of running and queued tasks.
+// Load returns the number of running tasks that take slots, and of queued tasks.
 func (w *Worker) Load() (running, queued int) {
 	for i := range w.running {
 		queued += len(w.running[i].then)
 	}
-	return len(w.running), queued + len(w.queue)
+	return len(w.running) - countYielded(w.running), queued + len(w.queue)
 }
 
 // Claims returns the tasks that this node holds, by job, with the running ones first. Stolen tasks

@@ -119,7 +119,11 @@ func (p *Pool) Run(ctx context.Context, r Run) (Report, error) {
 		if err := p.awaitTurn(ctx); err != nil {
 			return Report{}, err
 		}
-		defer func() { <-p.turns }()
+		endTurn := sync.OnceFunc(func() { <-p.turns })
+		defer endTurn()
+		if r.Yielded != nil {
+			defer context.AfterFunc(r.Yielded, endTurn)()
+		}
 	}
 	r.Limits = WithDefaults(r.Limits)
 	key := r.filesKey()

@@ -97,6 +97,8 @@ type Run struct {
 	// Immediate starts the program without waiting for one of Config.Size turns. It is for long runs
 	// whose number the caller limits, such as workers.
 	Immediate bool
+	// Yielded, if not nil, is canceled when the program gives up its turn and keeps running.
+	Yielded context.Context
 	// Sandbox, if set, confines a command. If it cannot be applied, the command does not start.
 	Sandbox *sandbox.Policy
 }

@@ -3,17 +3,20 @@ package task
 import (
 	"bytes"
 	"cmp"
+	"context"
+	"io"
 	"path/filepath"
 	"slices"
 	"strconv"
 
 	"github.com/meshnode/meshnode/internal/exec/redact"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/stream"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // The commands of a job with content (see protocol.Manifest.Content) prepare their own environment.
-// They learn how to reach their node, and may report that it cannot run them.
+// They learn how to reach their node, and may report that it cannot run them, or that they need no slot.
 
 // Host describes the node to such commands.
 type Host struct {
@@ -24,6 +27,24 @@ type Host struct {
 
 // unavailableMark starts a line of standard error that says why this node cannot run the job.
 var unavailableMark = []byte("reporter:unavailable:")
+
+// yieldMark is a line of standard error with which a command gives up its slots until it exits.
+const yieldMark = "reporter:yield"
+
+// watchYield makes a run react to yieldMark, if the job has content.
+func (t *running) watchYield(run *subprocess.Run) {
+	if len(t.w.Manifest.Content) == 0 || t.w.Yield == nil {
+		return
+	}
+	yielded, yield := context.WithCancel(context.Background())
+	run.Yielded = yielded
+	run.RawErr = io.MultiWriter(run.RawErr, &stream.Lines{Limit: maxCounterLine, Each: func(line []byte) {
+		if string(line) == yieldMark && yielded.Err() == nil {
+			yield()
+			t.w.Yield(t.w.Task)
+		}
+	}})
+}
 
 // withHost adds the variables that describe the node to env, if the job has content.
 func (t *running) withHost(env []string) []string {

@@ -155,6 +155,7 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 		RawErr:  t.counters.writer(secret.Values(t.secrets)...),
 		Abort:   cmp.Or(t.w.Lasting, ctx).Done(),
 	}, t.w.Grant)
+	t.watchYield(&run)
 	unshare, err := t.shareFiles(ctx, p, &run)
 	if err != nil {
 		return nil, err

@@ -98,6 +98,8 @@ type Work struct {
 	// Lasting, if not nil, outlives the context of Run. Until it is done, a canceled command has its grace
 	// period, and a script's checkpoint is saved.
 	Lasting context.Context
+	// Yield, if not nil, is called when the task's command gives up its slots; see yieldMark.
+	Yield func(protocol.Key)
 }
 
 // Output is the outcome of a successful task.

@@ -78,6 +78,9 @@ func (l *loop) startSpan(now time.Time, e scheduler.Start) {
 	}
 	first, w := &s.todo[0], task.Work{Job: s.job, Manifest: s.manifest, Grant: l.grantOf(j, e), Scratch: l.scratchOf(j)}
 	w.Failed, w.MayMove = e.Failed, e.MayMove
+	w.Yield = func(k protocol.Key) {
+		l.post(l.Group.Context(), func(now time.Time) { l.perform(now, l.worker.Yield(now, s.job, k)) })
+	}
 	l.background(func(context.Context) func(time.Time) {
 		for t := first; t != nil; {
 			w.Task, w.Inputs = t.Task, t.Inputs

@@ -1,0 +1,36 @@
+package scheduler
+
+import (
+	"testing"
+	"time"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+func TestYieldFreesASlotOnce(t *testing.T) {
+	w := newSlotWorker(1)
+	award(noon, w, 3)
+	server := protocol.Key{Index: 0}
+	for call, want := range []int{1, 0} {
+		if _, starts := grants(w.Yield(noon, "j", server)); starts != want {
+			t.Fatalf("call %d of Yield started %d tasks, want %d", call, starts, want)
+		}
+	}
+	if running, queued := w.Load(); running != 1 || queued != 1 || w.Held() != 2 {
+		t.Errorf("%d tasks take a slot, %d are queued and %d are held; want 1, 1 and 2", running, queued, w.Held())
+	}
+	if _, starts := grants(w.Ended(noon, "j", server, time.Second)); starts != 0 {
+		t.Errorf("the end of a task without a slot started %d tasks", starts)
+	}
+}
+
+func TestYieldIsBounded(t *testing.T) {
+	w := newSlotWorker(1)
+	award(noon, w, maxYielded+2)
+	for i := range maxYielded + 1 {
+		w.Yield(noon, "j", protocol.Key{Index: i})
+	}
+	if running, queued := w.Load(); running != 1 || queued != 1 {
+		t.Errorf("%d tasks take a slot and %d are queued; want 1 and 1", running, queued)
+	}
+}
