@@ -1,4 +1,4 @@
-"""Ten programs in Ray's usual patterns. With the import of Ray itself, this script prints the same."""
+"""Programs in Ray's usual patterns. With the import of Ray itself, this script prints the same."""
 
 import collections
 import random
@@ -156,6 +156,42 @@ def tree_of_actors():
     return ray.get(ray.get(supervisor.spread.remote("abcde")))
 
 
+@ray.remote
+class Scale:
+    UNIT = "kg"
+    uses = 0
+
+    class Reading:
+        digits = 1
+
+    def __init__(self):
+        self.tare = 2
+
+    def tare(self):
+        return self.tare
+
+    def __call__(self, weight):
+        Scale.uses += 1
+        return Scale.label(round(weight - self.tare, Scale.Reading.digits)), Scale.uses, self.uses
+
+    def options(self):
+        return type(self).__name__
+
+    @staticmethod
+    def label(weight):
+        return f"{weight} {Scale.UNIT}"
+
+    @classmethod
+    def unit(cls, prefix):
+        return prefix + cls.UNIT
+
+
+def members_of_a_class():
+    scale = Scale.remote()
+    calls = [scale.__call__.remote(4.26), scale.tare.remote(), scale.options.remote()]
+    return ray.get([*calls, scale.label.remote(1), scale.unit.remote("a ")]), Scale.label(3), Scale.unit("")
+
+
 def errors():
     found = []
     for ref in (add.remote(add.remote(1, "a"), 2), load.options(max_retries=0).remote(2)):
@@ -177,7 +213,7 @@ if __name__ == "__main__":
     ray.init()
     for program in (
         *(tree_reduction, parameter_server, pipeline_with_wait, nested_tasks, pool_for_inference),
-        *(map_reduce, shared_handles, ordered_calls, tree_of_actors, errors),
+        *(map_reduce, shared_handles, ordered_calls, tree_of_actors, members_of_a_class, errors),
     ):
         print(program.__name__, program(), flush=True)
     ray.shutdown()

@@ -70,7 +70,7 @@ def program(source: str) -> str:
 
 class TestActors(MeshTest):
     def test_names(self) -> None:
-        output, _ = self.run_program(
+        output, messages = self.run_program(
             program("""
             show(create, "c", Counter, "x")
             print(_durable.find("c"))
@@ -114,6 +114,7 @@ class TestActors(MeshTest):
                 "None 1",
             ],
         )
+        self.assertEqual(sum("its constructor has not run" in line for line in messages), 1)
         self.assertEqual(list(self.root.glob("*/.meshnode/registers/*")), [])
 
     def test_rollbacks_and_crashes(self) -> None:
@@ -142,6 +143,131 @@ class TestActors(MeshTest):
                 "DeadError the actor's process exited with status 4",
             ],
         )
+
+    def test_an_acknowledged_state_survives_a_restart(self) -> None:
+        output, _ = self.run_program(
+            """
+            import meshnode.ray as ray
+
+            class Refusal(Exception):
+                def __init__(self, who, why):
+                    super().__init__(who + why)
+
+            class Base:
+                seen = []
+
+            @ray.remote
+            class Desk(Base):
+                visits, spare = 0, 1
+
+                def __init__(self):
+                    self.read = 0
+
+                def read(self):
+                    return self.seen, Desk.visits, hasattr(self, "spare"), self.read
+
+                def note(self, item):
+                    self.seen.append(item)
+                    Desk.visits += 1
+                    self.read += 1
+
+                def run(self, function):
+                    function(self)
+
+            @ray.remote
+            class Forgetful:
+                def __init__(self):
+                    self.size = 1
+
+                def __setstate__(self, state):
+                    self.size = state["count"]
+
+            def show(function, *args):
+                try:
+                    function(*args)
+                except meshnode.MeshError as e:
+                    print(str(getattr(e, "cause", e)).partition(" (")[0])
+
+            def spoil(make):
+                return lambda desk: desk.note("undone") or vars(desk).update(kept=[make()])
+
+            desk = Desk.options(name="desk", lifetime="detached").remote()
+            show(ray.get, desk.run.remote(spoil(lambda: Refusal("a", "b"))))
+            desk.note.remote("kept")
+            desk.run.remote(lambda desk: delattr(type(desk), "spare"))
+            show(ray.get, desk.run.remote(spoil(lambda: ray.put(1))))
+            print(ray.get(desk.read.remote()))
+            show(ray.get, desk.run.remote(lambda _: os._exit(1)))
+            print(ray.get(desk.read.remote()))
+            ray.kill(desk)
+            show(Forgetful.options(name="forgetful", lifetime="detached").remote)
+            """
+        )
+        self.assertEqual(
+            output,
+            [
+                "the call was rolled back, because the actor's state cannot be restored from its pickle",
+                "the call was rolled back, because the actor's state cannot be pickled",
+                "(['kept'], 1, False, 1)",
+                "the actor's process exited with status 1 during the call",
+                "(['kept'], 1, False, 1)",
+                "the actor's state cannot be restored from its pickle",
+            ],
+        )
+
+    def test_tasks_in_all_slots_create_actors_that_have_files_and_take_no_slots(self) -> None:
+        (self.project / "greeting.txt").write_text("hello")
+        output, _ = self.run_program(
+            """
+            import time
+            import meshnode.ray as ray
+
+            @ray.remote
+            class Reader:
+                def read(self):
+                    return open("greeting.txt").read()
+
+            @ray.remote
+            class Arrivals:
+                def __init__(self):
+                    self.names = set()
+
+                def add(self, name):
+                    self.names.add(name)
+                    return len(self.names)
+
+            @ray.remote
+            def create(name, arrivals):
+                while ray.get(arrivals.add.remote(name)) < slots:
+                    time.sleep(0.3)
+                return Reader.options(name=name, lifetime="detached").remote()
+
+            ray.init(files=["greeting.txt"])
+            slots, arrivals = int(ray.cluster_resources()["CPU"]), Arrivals.remote()
+            readers = ray.get([create.remote(f"reader{i}", arrivals) for i in range(slots)])
+            print(ray.get([reader.read.remote() for reader in readers]))
+            print(meshnode.submit(abs, [-1]).results())
+            for reader in readers:
+                ray.kill(reader)
+            """
+        )
+        self.assertEqual(output, [str(["hello"] * len(machines.WORKERS) * machines.SLOTS), "[1]"])
+
+    def test_a_call_that_the_actor_may_have_forgotten_is_not_resent(self) -> None:
+        output, _ = self.run_program(
+            program("""
+            record = _durable.record
+            caller = _durable.Caller(counter := create("crowded", Counter))
+            print(caller.call("add", (), {}))
+            version, found = record.read(counter.register)
+            crowd = tuple((str(client), 1, None) for client in range(record.MAX_CLIENTS))
+            record.swap(counter.register, version, found._replace(pipe="", replies=crowd))
+            print(str(caller.call("add", (), {})[1]).partition(",")[0])
+            print(caller.call("add", (), {}))
+            _durable.kill(counter)
+            """)
+        )
+        self.assertEqual(output, ["(True, 1)", "the call may or may not have taken effect", "(True, 2)"])
 
     def test_a_fenced_holder_resumes_and_a_resent_call_counts_once(self) -> None:
         output, _ = self.run_program(

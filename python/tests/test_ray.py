@@ -294,6 +294,45 @@ class TestActors(RayTest):
         del boxes
         self.assertEqual(ray.get(late), 2)
 
+    def test_sys_exit(self):
+        box = Box.options(max_restarts=-1).remote(5)
+        for code in (3, "goodbye"):
+            self.assertEqual(ray.get(box.add.remote(1)), 6)
+            self.assertRaises(exceptions.ActorDiedError, ray.get, box.call.remote(lambda _, c: sys.exit(c), code))
+        for last in (box.call.remote(lambda _: sys.exit()), box.add.remote(1)):
+            self.assertRaisesRegex(exceptions.ActorDiedError, "sys.exit", ray.get, last)
+        with self.assertRaisesRegex(exceptions.WorkerCrashedError, "status 3"):
+            ray.get(call.options(max_retries=0).remote(sys.exit, 3))
+
+    def test_the_result_of_a_call_with_retries_outlives_its_actor(self):
+        box = Box.options(max_restarts=1, max_task_retries=-1).remote()
+        box.add.remote(7)
+        ray.wait([large := box.call.remote(lambda box: np.full(1 << 18, box.value))])
+        ray.kill(box)
+        self.assertRaises(exceptions.ActorDiedError, ray.get, box.add.remote(1))
+        self.assertEqual((ray.get(large)[-1], ray.get(call.remote(np.min, large))), (7, 7))
+
+    def test_a_pool_drops_only_dead_actors(self):
+        def outcomes(pool, take, functions):
+            for function in functions:
+                pool.submit(lambda box, function: box.call.remote(function), function)
+            found = []
+            while pool.has_next():
+                try:
+                    found.append(take())
+                except exceptions.ActorDiedError:
+                    found.append("died")
+            return found
+
+        dead, hardy = Box.remote(), Box.options(max_restarts=1).remote()
+        ray.kill(dead)
+        pool = ray.util.ActorPool([dead, hardy])
+        self.assertEqual(outcomes(pool, pool.get_next_unordered, [bool] * 10).count(True), 9)
+        pool.push(dead)
+        self.assertEqual(outcomes(pool, pool.get_next, [lambda _: os._exit(1), bool, bool]), ["died", "died", True])
+        ray.kill(hardy)
+        self.assertEqual(outcomes(pool, pool.get_next, [bool] * 3), ["died"] * 3)
+
     def test_a_failed_constructor(self):
         with self.assertRaisesRegex(exceptions.ActorDiedError, "ZeroDivisionError"):
             ray.get(Box.options(max_restarts=-1).remote(False).add.remote(1))

@@ -74,13 +74,22 @@ class Caller:
         self._client = os.urandom(12).hex()
         self._number = 0
         self._pipe: Pipe | None = None
+        self._remembered: set[tuple[str, int]] = set()  # the calls in the record when the pipe was connected
 
     def call(self, method: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> tuple[bool, Any]:
         """Returns True and the method's value, or False and its exception. It raises DeadError."""
         self._number += 1
         request = self._client, self._number, method, record.pack((args, kwargs))
+        earlier: set[tuple[str, int]] | None = None  # calls that preceded this one; None until it has been sent
         while True:
             pipe = self._pipe = self._pipe or self._connect()
+            if earlier is None:
+                earlier = self._remembered
+            elif self._may_be_forgotten(earlier):
+                return False, MeshError(
+                    f"the call may or may not have taken effect, because {record.MAX_CLIENTS:,} other clients have "
+                    "called the actor while its answer was lost: check the actor's state before you repeat the call"
+                )
             try:
                 pipe.send(request)
                 outcome = pipe.receive()
@@ -97,10 +106,17 @@ class Caller:
         if pipe is not None:
             pipe.close()
 
+    def _may_be_forgotten(self, earlier: set[tuple[str, int]]) -> bool:
+        """Reports whether the actor could run the present call a second time. It forgets the oldest calls first."""
+        if len(self._remembered) < record.MAX_CLIENTS or not self._remembered.isdisjoint(earlier):
+            return False
+        return all(client != self._client for client, _ in self._remembered)
+
     def _connect(self) -> Pipe:
         wait = Wait(self._actor)
         while True:
             if (found := wait.look()) is not None:
                 if found.pipe and (pipe := channel.connect(found.pipe)):
+                    self._remembered = {(client, number) for client, number, _ in found.replies}
                     return pipe
                 wait.pause("its job is starting, or needs a free slot")

@@ -7,7 +7,6 @@ holder last wrote, so a holder that has been replaced cannot store a call, and d
 from __future__ import annotations
 
 import contextlib
-import copyreg
 import inspect
 import mmap
 import os
@@ -17,14 +16,13 @@ import time
 from typing import Any, Callable
 
 from .._client.pipe import BROKEN
-from .._jobs import supervisor, task
+from .._jobs import environment, supervisor, task
 from ..errors import MeshError, WorkerDiedError
-from . import channel, record
-from .record import DeadError, Outcome
+from . import channel, instance, record
+from .record import MAX_CLIENTS, DeadError, Outcome
 
-# The largest state as a pickle, the most clients whose last call is remembered, and the most bytes of
-# their replies. Together they fit in a register.
-MAX_STATE, MAX_CLIENTS, MAX_REPLIES = 1 << 20, 1024, 256 << 10
+# The most bytes of the replies that are remembered. They fit in a register together with the state.
+MAX_REPLIES = 256 << 10
 
 # Seconds between an idle holder's checks that it still holds the actor, and between attempts to take it.
 _CHECK_SECONDS, _RETRY_SECONDS = 5, 1
@@ -38,17 +36,20 @@ _MEMORY_SHARE = 0.9
 # The client and the number of the running call.
 _CALL = struct.Struct("24sQ")
 
-_instance: Any = None
+# States that earlier releases have stored name this function.
+_current = instance.current
 
 
-def hold(target: Any, register: str, max_restarts: int, item: tuple[Any, ...]) -> None:
+def hold(target: Any, register: str, max_restarts: int, takes_slots: bool, item: tuple[Any, ...]) -> None:
     """Runs the holder in a child process, and restarts that after a crash, until the actor is dead."""
-    holder = _Holder(target.__wrapped__, register, *item[:2])
+    holder = _Holder(instance.Instance(target), register, *item[:2])
     try:
         record.read(register)
     except MeshError as e:
         if getattr(e, "code", None) in ("", "old_node", "sandboxed"):
             raise task.Unavailable(f"it cannot run durable actors: {e}") from None
+    if not takes_slots:
+        environment.yield_slots()
     memory, remedy = task.memory_limit()
     while True:
         end = supervisor.run(lambda report: holder.run(), int(memory * _MEMORY_SHARE), remedy)
@@ -58,13 +59,9 @@ def hold(target: Any, register: str, max_restarts: int, item: tuple[Any, ...]) -
         holder.crashed(f"the actor's process {end.reason}", max_restarts)
 
 
-def _current() -> Any:
-    return _instance
-
-
 class _Holder:
-    def __init__(self, cls: Any, register: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
-        self._cls, self._register, self._args, self._kwargs = cls, register, args, kwargs
+    def __init__(self, actor: instance.Instance, register: str, args: tuple[Any, ...], kwargs: dict[str, Any]) -> None:
+        self._instance, self._register, self._args, self._kwargs = actor, register, args, kwargs
         self._job = os.environ["MESHNODE_JOB"]
         self._deadline = time.monotonic() + _CREATE_SECONDS
         self._running = mmap.mmap(-1, _CALL.size)  # shared with the parent, which reads it after a crash
@@ -108,17 +105,16 @@ class _Holder:
 
     def _take(self) -> None:
         """Serves calls until this holder is replaced. It leaves the actor to another that still answers."""
-        global _instance
         if self._record.pipe and (other := channel.connect(self._record.pipe)):
             return other.close()
         with contextlib.closing(channel.Listener()) as listener:
             self._store(epoch=self._record.epoch + 1, pipe=listener.name)
             try:
                 if self._record.state:
-                    self._restore()
+                    self._instance.restore(self._record.state)
                 else:
-                    _instance = self._cls(*self._args, **self._kwargs)
-                state = self._record.state or self._save()
+                    self._instance.construct(self._args, self._kwargs)
+                state = self._record.state or self._instance.save()
             except Exception as e:
                 return self._store(ended=f"the actor failed to start: {e!r:.1000}", failure=record.failed(e))
             self._store(started=True, state=state)
@@ -157,7 +153,7 @@ class _Holder:
         """Returns the outcome of a call, and the state after it."""
         try:
             args, kwargs = record.unpack(arguments)
-            value = getattr(_instance, method)(*args, **kwargs)
+            value = self._instance.method(method)(*args, **kwargs)
             if inspect.iscoroutine(value):
                 import asyncio
 
@@ -166,31 +162,7 @@ class _Holder:
         except Exception as e:
             outcome = record.failed(e)
         try:
-            return outcome, self._save()
+            return outcome, self._instance.save()
         except MeshError as e:
-            self._restore()
+            self._instance.restore(self._record.state)
             return record.failed(MeshError(f"the call was rolled back, because {e}")), self._record.state
-
-    def _save(self) -> bytes:
-        # A state that refers to its instance, as a bound method does, must not restore a second one.
-        copyreg.pickle(self._cls, lambda obj: (_current, ()) if obj is _instance else obj.__reduce_ex__(4))
-        try:
-            state = record.pack(_instance.__getstate__() if hasattr(_instance, "__getstate__") else vars(_instance))
-        except Exception as e:
-            raise MeshError(f"the actor's state cannot be pickled ({e}): leave that part out in __getstate__") from e
-        finally:
-            del copyreg.dispatch_table[self._cls]
-        if (size := len(state) * 3 // 4) > MAX_STATE:  # a pickle is in Base64
-            raise MeshError(f"the actor's state has {size:,} bytes, but the limit is {MAX_STATE:,}: keep data in files")
-        return state
-
-    def _restore(self) -> None:
-        global _instance
-        _instance = self._cls.__new__(self._cls)
-        state = record.unpack(self._record.state)
-        if hasattr(_instance, "__setstate__"):
-            _instance.__setstate__(state)
-            return
-        for attributes in state if isinstance(state, tuple) else (state,):  # the second part has the slots
-            for name, value in (attributes or {}).items():
-                object.__setattr__(_instance, name, value)

@@ -6,12 +6,14 @@ import base64
 import contextlib
 import functools
 import os
+import shlex
 from typing import Any, Callable
 
 from .. import jobs
 from .._client import api
 from .._jobs import lookup, submission
 from .._jobs.attempt import Attempt
+from .._system.output import report
 from ..errors import MeshError
 from . import holder, record
 from .caller import Descriptor, Wait
@@ -37,7 +39,8 @@ def create(
     """Starts an actor of the class target.__wrapped__, and returns once its constructor has succeeded.
 
     If an earlier actor of that name has ended without a kill, this one resumes from its state. It
-    raises the constructor's exception, and ValueError if the name is taken.
+    raises the constructor's exception, and ValueError if the name is taken. needs has keywords of a job.
+    Without cpus among them, the actor takes a slot only to start.
     """
     title, options = "actor " + lookup.check_name(name), submission.Options.check(**needs)
     if any(base.__module__ == "builtins" for base in target.__wrapped__.__mro__[:-1]):  # type: ignore[attr-defined]
@@ -52,7 +55,7 @@ def create(
         with contextlib.ExitStack() as undo:
             if not (found and found.state):
                 undo.callback(_quietly, kill, actor)
-            function = functools.partial(holder.hold, target, actor.register, max_restarts)
+            function = functools.partial(holder.hold, target, actor.register, max_restarts, "cpus" in needs)
             item = submission.encode([(args, kwargs, os.urandom(16))])
             header = {"name": title, "retry": 0, "options": options.keywords()}
             job, _ = submission.submit(function, item, options, title, header, retries=_RETRIES)
@@ -68,7 +71,10 @@ def create(
                 _quietly(api.cancel, job)
                 continue
             if found or _swap_key(name, named, actor.register):
-                _await_start(actor, job)
+                if old.state:
+                    _await_resumption(actor, job)
+                else:
+                    _await_start(actor, job)
                 undo.pop_all()
                 return actor
 
@@ -126,6 +132,18 @@ def _swap_key(name: str, old: str, new: str) -> bool:
     before, after = (base64.b64encode(text.encode()).decode() for text in (old, new))
     body = {"key": _PREFIX + name, "old": before, "value": after, "absent": not old, "delete": not new}
     return bool(api.call("/v1/kv/swap", body)["swapped"])
+
+
+def _await_resumption(actor: Descriptor, job: str) -> None:
+    try:
+        _await_start(actor, job)
+    except Exception as e:
+        raise MeshError(
+            f"the actor {actor.name!r} cannot resume from its saved state ({e!r}): correct its class, or give up "
+            f"that state with: meshnode kv delete {shlex.quote(_PREFIX + actor.name)}"
+        ) from e
+    text = f"warning: the actor {actor.name!r} has resumed from its saved state, so its constructor has not run"
+    report(f"{text}: to start afresh, kill it and create it again")
 
 
 def _await_start(actor: Descriptor, job: str) -> None:

@@ -17,6 +17,9 @@ from ..errors import MeshError, NotRunningError
 # Seconds to wait for the status of a job, whose coordinator may be changing.
 _STATUS_SECONDS = 2
 
+# The most clients whose last call a record remembers.
+MAX_CLIENTS = 1024
+
 # A packed value or exception, and the exception's traceback or "".
 Outcome = tuple[bytes, str]
 

@@ -94,6 +94,11 @@ def unavailable(reason: str) -> None:
     os.write(2, f"\nreporter:unavailable:{' '.join(reason.split())}\n".encode(errors="replace"))
 
 
+def yield_slots() -> None:
+    """Lets other work use this task's slots from now on. A node of an earlier release only logs the line."""
+    os.write(2, b"\nreporter:yield\n")
+
+
 class Provider:
     """Provides an Environment in a task.
 

@@ -57,7 +57,7 @@ def init(
     for name, value in others.items():
         if name not in _IGNORED and value is not None:
             _options.refuse(name)
-    _, is_new = _session.start(math.ceil(num_cpus or 0), {"env": env, "files": files, "secrets": secrets})
+    _, is_new = _session.start(math.ceil(num_cpus or 0), False, {"env": env, "files": files, "secrets": secrets})
     if not is_new and not ignore_reinit_error:
         raise RuntimeError("init has been called already: call shutdown first, or pass ignore_reinit_error=True")
     stack = contextlib.ExitStack()

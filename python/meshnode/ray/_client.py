@@ -14,7 +14,7 @@ from .._graph.peers import Fetcher
 from .._graph.scheduler import MAX_MISSES
 from .._graph.store import Store
 from .._wire.link import Answer, Respond
-from ._messages import Input, Output, Submission
+from ._messages import Input, Output, Setup, Submission
 from ._refs import SMALL, Holdings, ObjectRef, Sealed, seal
 from .exceptions import GetTimeoutError, ObjectLostError, RayError
 
@@ -31,8 +31,9 @@ _COUNTER_BITS = 40
 class Client(Holdings):
     """One process's connection to the runtime. All methods are thread-safe."""
 
-    def __init__(self, token: bytes, number: int, store: Store, fetcher: Fetcher) -> None:
-        super().__init__(token)
+    def __init__(self, setup: Setup, number: int, store: Store, fetcher: Fetcher) -> None:
+        super().__init__(setup.token)
+        self.setup = setup
         self.number, self.store, self.fetcher = number, store, fetcher
         self.closed = threading.Event()
         self._lock = threading.RLock()
@@ -107,10 +108,10 @@ class Client(Holdings):
         self.fulfill(ref := self.promise(), sealed, contained)
         return ref
 
-    def output(self, number: int, sealed: Sealed, contained: list[ObjectRef]) -> Output:
-        """Describes a new value, and stores it if it is large."""
+    def output(self, number: int, sealed: Sealed, contained: list[ObjectRef], keep: bool = True) -> Output:
+        """Describes a new value. With keep, this process stores it if it is large."""
         size = sealed.size
-        if size < SMALL or sealed.failed:
+        if size < SMALL or sealed.failed or not keep:
             return Output(sealed, size, self.numbers(contained))
         self.store.add(number, sealed, size)
         self.store.make_room()

@@ -7,6 +7,7 @@ resolves the arguments, makes the calls in order, and fulfills their references.
 from __future__ import annotations
 
 import collections
+import contextlib
 import threading
 from typing import Any
 
@@ -25,6 +26,8 @@ _DEFAULT_RESTARTS = 3
 # A thread that has had no call for this long closes its connection.
 _IDLE_SECONDS = 10
 
+_durable.transient.add(ObjectRef)
+
 _changed = threading.Condition()
 _queues: dict[tuple[Client, str], collections.deque[Any]] = {}
 
@@ -32,15 +35,22 @@ _queues: dict[tuple[Client, str], collections.deque[Any]] = {}
 def create(target: Any, args: Any, kwargs: Any, options: dict[str, Any], methods: Any) -> Descriptor:
     if not options.get("name"):
         raise ValueError('an actor with lifetime="detached" needs a name, by which get_actor finds it')
-    return _durable.create(
-        options["name"],
-        target,
-        *_resolved(_session.client(), args, kwargs),
-        needs=_options.needs(options, True),
-        max_restarts=options.get("max_restarts", _DEFAULT_RESTARTS),
-        methods=methods,
-        get_if_exists=options.get("get_if_exists", False),
-    )
+    client = _session.client()
+    args, kwargs = _resolved(client, args, kwargs)
+    inherited = {name: client.setup.options[name] for name in ("env", "files")}
+    if not isinstance(client, WorkerClient):  # only the program's node has them
+        inherited["secrets"] = client.setup.options["secrets"]
+    with client.waiting() or contextlib.nullcontext():  # the actor may need this task's slot to start
+        return _durable.create(
+            options["name"],
+            target,
+            args,
+            kwargs,
+            needs={**inherited, **_options.needs(options, True)},
+            max_restarts=options.get("max_restarts", _DEFAULT_RESTARTS),
+            methods=methods,
+            get_if_exists=options.get("get_if_exists", False),
+        )
 
 
 def find(name: str) -> Descriptor | None:

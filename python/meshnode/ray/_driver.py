@@ -24,6 +24,7 @@ from .._pickling.definitions import Definitions
 from .._wire.link import Answer, Respond
 from ..process import interrupted
 from ._client import Client
+from ._messages import Setup
 from ._refs import ObjectRef
 from ._runtime import Runtime
 from .exceptions import RayError
@@ -34,23 +35,22 @@ _POLL_SECONDS = 0.02
 
 
 class Driver(Client):
-    """workers limits the tasks of one kind that run at once, and options are fields of Settings."""
-
-    def __init__(self, workers: int, options: dict[str, Any]) -> None:
+    def __init__(self, setup: Setup) -> None:
+        workers, options = setup.cpus, setup.options
         connection = node.connect(workers)
         connection.socket.close()
         self.folder = connection.folder
         self._scratch = tempfile.mkdtemp(prefix="meshnode-objects-")
         store = Store(os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE"), self._scratch)
         self._cluster = Cluster(functools.partial(peers.join, store, self.folder))
-        super().__init__(os.urandom(6), PROGRAM, store, peers.Fetcher(self._connect, self.folder))
+        super().__init__(setup, PROGRAM, store, peers.Fetcher(self._connect, self.folder))
         self._definitions = definitions = Definitions(apart=True, secrets=options["secrets"])
         requests: dict[str, Any] = {
             "bundle": lambda link, *args: present(definitions.bundle(*args)),
             "snapshot": lambda link, number: present(definitions.snapshot(number)),
             "define": lambda link, names: definitions.define(names),
             "ray_find_durable": lambda link, name: _durable.find(name),
-            "ray_token": lambda link: self.token,
+            "ray_setup": lambda link: setup,
         }
         inline = {"ray_post": lambda link, *args: self._cluster.events.put(("request", *args))}
         settings = Settings(title="MeshTaskWorker", requests=requests, inline=inline, **options)

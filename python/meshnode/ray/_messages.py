@@ -7,6 +7,15 @@ from typing import Any, NamedTuple
 from ._refs import Sealed
 
 
+class Setup(NamedTuple):
+    """One call of init."""
+
+    token: bytes  # see Holdings
+    cpus: int  # the most tasks of one kind that run at once, or 0
+    without_gpus: bool  # whether num_gpus is 0
+    options: dict[str, Any]  # fields of Settings
+
+
 class Input(NamedTuple):
     """Takes the place of an argument that is a reference."""
 

@@ -99,6 +99,8 @@ class Objects:
         """
         if output.small is not None:
             self._store.add(number, output.small, output.size)
+            if output.size >= SMALL:
+                self._store.make_room()
             if output.small.failed and name:
                 self.unread.add(number, name, output.small)
         self._scheduler.unwant(number)

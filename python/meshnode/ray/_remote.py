@@ -1,7 +1,7 @@
 """Remote functions, actor classes and their handles.
 
-The decorator returns a plain function with the attributes remote and options, for a class too. Workers
-then get it by name, and in its present version, as they get any other function of the program.
+The decorator returns a plain function or class with the attributes remote and options. Workers then get
+it by name, and in its present version, as they get any other function or class of the program.
 """
 
 from __future__ import annotations
@@ -22,18 +22,53 @@ METHOD_OPTIONS = "__ray_options__"
 Methods = dict[str, dict[str, Any]]
 
 
+class _StandIn(type):
+    """The type of a decorated class, which has the attributes of the original in __wrapped__, but no instances."""
+
+    def __new__(cls, name: str, bases: tuple[type, ...], namespace: dict[str, Any]) -> _StandIn:
+        if any(isinstance(base, _StandIn) for base in bases):
+            raise TypeError(f"{name} cannot derive from an actor's class: derive both from a class without remote")
+        return super().__new__(cls, name, bases, namespace)
+
+    def __call__(cls, *args: Any, **kwargs: Any) -> NoReturn:
+        _refuse_call(cls.__name__)
+
+    def __getattr__(cls, name: str) -> Any:
+        is_special = name.startswith("__") and name.endswith("__")  # it would describe the original to pickle
+        if is_special or "__wrapped__" not in vars(cls):
+            raise AttributeError(f"type object {cls.__name__!r} has no attribute {name!r}")
+        return getattr(cls.__wrapped__, name)
+
+    def __instancecheck__(cls, instance: Any) -> bool:
+        return isinstance(instance, cls.__wrapped__)
+
+
 def decorate(original: Any, options: dict[str, Any]) -> Any:
     if not callable(original):
         raise TypeError(f"remote must decorate a function or a class, not {type(original).__name__}")
+    remote: ActorClass | RemoteFunction
+    if isinstance(original, type):
+        names = {name: getattr(original, name) for name in ("__module__", "__qualname__", "__doc__")}
+        target: Any = _StandIn(original.__name__, (), {**names, "__wrapped__": original})
+        remote = ActorClass(target, options)
+    else:
+        target = _function_for(original)
+        remote = RemoteFunction(target, options)
+    target.remote, target.options, target.bind = remote.remote, remote.options, _bind
+    return target
+
+
+def _function_for(original: Any) -> Any:
     name = getattr(original, "__name__", type(original).__name__)
 
     def target(*args: Any, **kwargs: Any) -> NoReturn:
-        raise TypeError(f"{name} cannot be called directly: use {name}.remote()")
+        _refuse_call(name)
 
-    functools.update_wrapper(target, original, updated=())
-    remote = (ActorClass if isinstance(original, type) else RemoteFunction)(target, options)
-    vars(target).update(remote=remote.remote, options=remote.options, bind=_bind)
-    return target
+    return functools.update_wrapper(target, original, updated=())
+
+
+def _refuse_call(name: str) -> NoReturn:
+    raise TypeError(f"{name} cannot be called directly: use {name}.remote()")
 
 
 class RemoteFunction:
@@ -60,7 +95,7 @@ class ActorClass:
         self._methods: Methods = {}
         for name in dir(target.__wrapped__):
             member = inspect.getattr_static(target.__wrapped__, name, None)
-            if not hasattr(object, name) and inspect.isroutine(function := getattr(member, "__func__", member)):
+            if name not in vars(object) and inspect.isroutine(function := getattr(member, "__func__", member)):
                 _check_function(function, generators=True)
                 self._methods[name] = {
                     "max_task_retries": self._options.get("max_task_retries", 0),
@@ -135,7 +170,9 @@ class ActorMethod:
         if not isinstance(actor, ObjectRef):
             return _detached.call(actor, self._name, args, kwargs, options)
         (number,) = _session.client().numbers([actor])
-        return _submit(_worker.run_method, self._name, args, kwargs, options, options["max_task_retries"], actor=number)
+        retries = options["max_task_retries"]
+        runner = _worker.run_retried_method if retries else _worker.run_method
+        return _submit(runner, self._name, args, kwargs, options, retries, actor=number)
 
 
 def find(name: str) -> ActorHandle | None:
@@ -146,6 +183,14 @@ def find(name: str) -> ActorHandle | None:
         return ActorHandle(kind, methods, ObjectRef(client, number))
     descriptor = _detached.find(name)
     return descriptor and ActorHandle(name, descriptor.methods, descriptor)
+
+
+def is_dead(handle: ActorHandle) -> bool:
+    """Reports whether an actor has died, and will not restart."""
+    if not isinstance(handle._actor, ObjectRef):
+        return _detached.find(handle._actor.name) is None
+    client = _session.client()
+    return bool(client.ask("is_dead", *client.numbers([handle._actor])))
 
 
 def _submit(runner: Any, target: Any, args: Any, kwargs: Any, options: Any, retries: int, **fields: Any) -> Any:

@@ -214,6 +214,14 @@ class Runtime:
         if isinstance(actor := self._groups.get(number), Actor):
             self._actors.died(actor, "was stopped with kill", restart, warn=False)
 
+    def _quit(self, process: int, task: int) -> None:
+        if (sent := self._tasks.sent.get(task)) is not None and isinstance(actor := sent[1].group, Actor):
+            self._actors.died(actor, "has called sys.exit", False)
+
+    def _is_dead(self, process: int, number: int, respond: Respond) -> None:
+        actor = self._groups.get(number)
+        respond(True, not isinstance(actor, Actor) or actor.death is not None)
+
     # Events of the workers.
 
     def _on_shift_began(self, team: Team, worker: int) -> None:

@@ -5,12 +5,16 @@ from __future__ import annotations
 import contextlib
 import os
 import signal
+import sys
 import threading
 import time
 from collections.abc import Iterator
 from typing import Any, Callable
 
+from .. import _durable
 from .._graph.runner import Runner, Running
+from .._pickling.unpickling import Exit
+from .._wire.frames import UNAVAILABLE
 from .._wire.link import Link, Respond
 from .._worker import signals
 from ._client import Client
@@ -23,6 +27,15 @@ _CANCEL_SIGNAL = signal.SIGUSR2
 
 
 class _Runner(Runner):
+    def work(self) -> None:
+        try:
+            super().work()
+        except Exit as e:  # an orderly exit would wait for the threads that tasks have started
+            for stream in (sys.stdout, sys.stderr):
+                with contextlib.suppress(Exception):  # the task has closed it
+                    stream.flush()
+            os._exit(e.args[0])
+
     def finish(self, running: Running, reply: bytes) -> None:
         _client().flush()  # the program then releases the task's arguments
         super().finish(running, reply)
@@ -31,8 +44,9 @@ class _Runner(Runner):
 class WorkerClient(Client):
     def __init__(self, shifts: bool, ordered: bool) -> None:
         self.runner = runner = _Runner(shifts, ordered)
-        super().__init__(runner.link.ask("ray_token"), runner.number, runner.store, runner.fetcher)
+        super().__init__(runner.link.ask("ray_setup"), runner.number, runner.store, runner.fetcher)
         self.instance: Any = None  # of the actor
+        self._pid = os.getpid()
         self.canceled: dict[int, bool] = {}  # has the task whose function runs
         self._interruptible = 0  # the main thread's task, while that runs its own code
         runner.link.handle({"ray_cancel": self._cancel})
@@ -57,7 +71,9 @@ class WorkerClient(Client):
     def is_canceled(self) -> bool:
         return (running := self.runner.local.running) is not None and self.canceled.get(running.order.number, False)
 
-    def call(self, function: Callable[..., Any], returns: int, args: Any, kwargs: Any) -> tuple[float, list[Output]]:
+    def call(
+        self, function: Callable[..., Any], returns: int, args: Any, kwargs: Any, keep: bool = True
+    ) -> tuple[float, list[Output]]:
         """Runs the current task, and returns its duration and results. If an input is an error, so are they."""
         running = self.runner.local.running
         assert running is not None
@@ -78,6 +94,8 @@ class WorkerClient(Client):
         try:
             with self._running_own_code(first):
                 value = function(*map(resolve, args), **{name: resolve(v) for name, v in kwargs.items()})
+        except SystemExit as e:
+            raise self._exit(first, e.code) from None
         finally:
             del self.canceled[first]
         values = [value] if returns == 1 else list(value)
@@ -85,7 +103,17 @@ class WorkerClient(Client):
             raise ValueError(f"the task has returned {len(values)} values, but num_returns is {returns}")
         results = [seal(value) for value in values]
         running.held += [contained for _, contained in results]
-        return time.monotonic() - began, [self.output(n, *result) for n, result in enumerate(results, first)]
+        outputs = [self.output(number, *result, keep=keep) for number, result in enumerate(results, first)]
+        return time.monotonic() - began, outputs
+
+    def _exit(self, task: int, code: object) -> Exit:
+        """Handles sys.exit, which counts as a crash, except that an actor does not restart after status 0."""
+        if code is not None and not isinstance(code, int):
+            print(code, file=sys.stderr)
+            return Exit(1)
+        if not code and self.runner.ordered and os.getpid() == self._pid:
+            self.send("quit", task)
+        return Exit(1 if code == UNAVAILABLE else (code or 0) & 0xFF)  # that status would rule out the node
 
     @contextlib.contextmanager
     def _waiting(self) -> Iterator[None]:
@@ -168,4 +196,10 @@ def construct(target: Any, *call: Any) -> tuple[float, list[Output]]:
 
 def run_method(name: str, *call: Any) -> tuple[float, list[Output]]:
     client = _client()
-    return client.call(getattr(client.instance, name), *call)
+    return client.call(_durable.method_of(client.instance, name), *call)
+
+
+def run_retried_method(name: str, returns: int, args: Any, kwargs: Any) -> tuple[float, list[Output]]:
+    """Its results must survive the actor, and a new run could give others, so the program holds them."""
+    client = _client()
+    return client.call(_durable.method_of(client.instance, name), returns, args, kwargs, keep=False)

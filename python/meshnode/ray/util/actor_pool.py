@@ -6,8 +6,9 @@ import collections
 from collections.abc import Iterable, Iterator
 from typing import Any, Callable
 
-from .. import _session
+from .. import _remote, _session
 from .._refs import ObjectRef
+from ..exceptions import RayActorError
 
 # Receives an actor and a value, and calls a method.
 Submit = Callable[[Any, Any], ObjectRef]
@@ -16,6 +17,7 @@ Submit = Callable[[Any, Any], ObjectRef]
 class ActorPool:
     """Gives each value to an idle actor. It is not safe for concurrent use.
 
+    An actor that has died leaves the pool with its first error, unless it is the last one.
     For example, ActorPool(actors).map(lambda actor, x: actor.predict.remote(x), batches) yields the results.
     """
 
@@ -83,15 +85,25 @@ class ActorPool:
         return self._results
 
     def _wait(self, refs: list[ObjectRef], timeout: float | None) -> list[ObjectRef]:
-        """Returns those that are ready, and gives their actors further values."""
+        """Returns those that are ready. The actors of discarded calls among them get further values."""
         ready = _session.client().wait(refs, 1, timeout)
-        self._idle += [self._running.pop(ref) for ref in ready if ref in self._running]
+        self._idle += [self._running.pop(ref) for ref in ready if ref not in self._results]
         self._start()
         return [ref for ref in refs if ref in ready]
 
     def _take(self, ref: ObjectRef) -> Any:
         del self._results[ref]
-        return _session.client().get([ref], None)[0]
+        actor, leaves = self._running.pop(ref), False
+        try:
+            return _session.client().get([ref], None)[0]
+        except RayActorError:
+            has_others = bool(self._idle or self._running)
+            leaves = has_others and isinstance(actor, _remote.ActorHandle) and _remote.is_dead(actor)
+            raise
+        finally:
+            if not leaves:
+                self._idle.append(actor)
+            self._start()
 
     def _start(self) -> None:
         while self._idle and self._queued:
