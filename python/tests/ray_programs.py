@@ -8,6 +8,7 @@ import numpy as np
 
 import meshnode.ray as ray
 from meshnode.ray.util import ActorPool
+from meshnode.ray.util.queue import Empty, Full, Queue
 
 
 @ray.remote
@@ -192,6 +193,21 @@ def members_of_a_class():
     return ray.get([*calls, scale.label.remote(1), scale.unit.remote("a ")]), Scale.label(3), Scale.unit("")
 
 
+def bounded_queue():
+    def attempt(function, *args, **kwargs):
+        try:
+            return function(*args, **kwargs)
+        except (Empty, Full, ValueError) as e:
+            return next(kind.__name__ for kind in (Empty, Full, ValueError) if isinstance(e, kind))
+
+    items = Queue(3)
+    found = [attempt(items.get_nowait), attempt(items.get, timeout=0.01), attempt(items.get, timeout=-1)]
+    items.put(ray.put("value"))
+    found += [attempt(items.put_nowait_batch, batch) for batch in ([1, 2, 3], [None, 2])]
+    found += [attempt(items.put, 3, timeout=0.01), len(items), items.full(), attempt(items.get_nowait_batch, 4)]
+    return [*found, items.get_nowait_batch(2), items.get(), items.empty()]
+
+
 def errors():
     found = []
     for ref in (add.remote(add.remote(1, "a"), 2), load.options(max_retries=0).remote(2)):
@@ -213,7 +229,7 @@ if __name__ == "__main__":
     ray.init()
     for program in (
         *(tree_reduction, parameter_server, pipeline_with_wait, nested_tasks, pool_for_inference),
-        *(map_reduce, shared_handles, ordered_calls, tree_of_actors, members_of_a_class, errors),
+        *(map_reduce, shared_handles, ordered_calls, tree_of_actors, members_of_a_class, bounded_queue, errors),
     ):
         print(program.__name__, program(), flush=True)
     ray.shutdown()

@@ -8,6 +8,7 @@ import gc
 import io
 import os
 import random
+import re
 import signal
 import subprocess
 import sys
@@ -24,9 +25,36 @@ import numpy as np
 import meshnode.ray as ray
 from meshnode._client import api
 from meshnode.ray import exceptions
+from meshnode.ray.util.queue import Empty, Queue
 
 LONG = bool(os.environ.get("MESHNODE_TEST_LONG"))
 HERE = Path(__file__).parent
+
+DRIFTING_PROGRAM = """
+import os
+import meshnode.ray as ray
+import settings
+
+@ray.remote
+def rate():
+    return RATE
+
+@ray.remote
+def apply(function):
+    return function()
+
+def main():
+    global RATE, OTHER
+    local = ray.remote(lambda: level)
+    local.__name__ = "local"
+    for level in 1, 2:
+        RATE = OTHER = settings.LEVEL = level
+        if level == 2:
+            os.environ["LEVEL"] = "2"
+        print(ray.get([rate.remote(), local.remote(), apply.remote(lambda: OTHER)]))
+
+main()
+"""
 
 call = ray.remote(lambda function, *args: function(*args))
 
@@ -56,6 +84,11 @@ def once(path, then):
         path.touch()
         os.kill(os.getpid(), signal.SIGKILL)
     return then
+
+
+def slots():
+    """Returns those of the private node, which has more than num_cpus."""
+    return api.slots(ray._resources.peers(ray._session.client().folder))
 
 
 def wait_until(ready):
@@ -141,15 +174,14 @@ class TestTasks(RayTest):
             self.assertEqual(len(set(ray.get([large.remote(pause), large.remote(pause)]))), 1)
 
     def test_a_waiting_task_frees_the_slot_on_its_node(self):
-        slots = int(ray.cluster_resources()["CPU"])
-        child = call.options(num_cpus=slots, memory=64 << 20)
+        self.assertEqual(ray.get(call.remote(ray.cluster_resources))["CPU"], self.workers)
+        child = call.options(num_cpus=slots(), memory=64 << 20)
         self.assertEqual(ray.get(call.remote(lambda: ray.get(child.remote(abs, -1)))), 1)
 
     def test_a_canceled_task_withdraws_its_request(self):
-        slots = int(ray.cluster_resources()["CPU"])
         box = Box.options(num_cpus=1).remote()
         ray.get(box.add.remote(1))
-        ray.cancel(call.options(num_cpus=slots, memory=65 << 20).remote(abs, 1))
+        ray.cancel(call.options(num_cpus=slots(), memory=65 << 20).remote(abs, 1))
         with api.at(ray._session.client().folder):
             self.assertEqual(ray.get(call.remote(abs, -1), timeout=machines.LIMIT), 1)
             wait_until(lambda: not any(pool["pending"] for pool in api.call("/v1/activity")["pools"]))
@@ -287,7 +319,7 @@ class TestActors(RayTest):
         self.assertRaises(exceptions.ActorDiedError, ray.get, box.add.remote(1))
 
     def test_an_actor_with_a_cpu_waits_for_a_slot(self):
-        boxes = [Box.options(num_cpus=1).remote() for _ in range(int(ray.cluster_resources()["CPU"]))]
+        boxes = [Box.options(num_cpus=1).remote() for _ in range(slots())]
         ray.get([box.add.remote(1) for box in boxes])
         late = Box.options(num_cpus=1).remote().add.remote(2)
         self.assertEqual(ray.wait([late], timeout=1)[0], [])
@@ -364,6 +396,19 @@ class TestActors(RayTest):
         self.assertEqual(ray.get([first, box.add.remote(100)]), [11, 111])
 
 
+class TestQueue(RayTest):
+    def test_producers_and_consumers_outnumber_the_slots(self):
+        items = Queue(maxsize=2)
+        consumers = [call.remote(lambda: list(iter(items.get, None))) for _ in range(2)]
+        ray.get(call.remote(lambda: [items.put(item) for item in (*range(30), None, None)]))
+        first, second = ray.get(consumers)
+        self.assertEqual((sorted(first + second), first), (list(range(30)), sorted(first)))
+        self.assertRaises(Empty, items.get, timeout=0.01)
+        waiting = call.remote(Queue.get, items)
+        items.shutdown()
+        self.assertRaises(exceptions.RayActorError, ray.get, waiting)
+
+
 class TestMessages(RayTest):
     def shut_down(self):
         ray.shutdown()
@@ -394,6 +439,36 @@ class TestMessages(RayTest):
         self.assertIn("may never run: 1 of Box.call(), 1 of Box.add();", self.printed())
         self.assertNotRegex(self.printed(), "was read|withdrawn")
 
+    def test_a_change_that_ray_would_not_send(self):
+        (self.root / "settings.py").write_text("LEVEL = 1")
+        (self.root / "main.py").write_text(DRIFTING_PROGRAM)
+        done = subprocess.run([sys.executable, "main.py"], cwd=self.root, capture_output=True, text=True)
+        self.assertEqual(done.stdout, "[1, 1, 1]\n[2, 2, 2]\n", done.stderr)
+        warned = re.findall(r"warning: (.*), (?:whereas|which in) Ray", done.stderr)
+        self.assertEqual(
+            warned,
+            [
+                "tasks see the program's change to settings.LEVEL",
+                "tasks see the program's change to os.environ['LEVEL']",
+                "rate() sees a new value of RATE",
+                "local() sees a new value of level",
+            ],
+        )
+
+    def test_init_ignores_only_harmless_keywords(self):
+        harmless = {"num_gpus": 0, "local_mode": False, "runtime_env": {}, "dashboard_port": 1, "_temp_dir": "/x"}
+        ray.init(ignore_reinit_error=True, include_dashboard=False, logging_format="%(message)s", **harmless)
+        for name, value in {"num_gpus": 1, "local_mode": True, "namespace": "a", "resources": {"a": 1}}.items():
+            with self.assertRaisesRegex(NotImplementedError, f"{name}.*Ray itself"):
+                ray.init(ignore_reinit_error=True, **{name: value})
+
+    def test_missing_names_are_refused_but_can_be_probed(self):
+        for module, name in ((ray, "tune"), (ray, "anything"), (ray.util, "placement_group")):
+            self.assertFalse(hasattr(module, name))
+            self.assertRaisesRegex(NotImplementedError, f"support {name}.*Ray itself", getattr, module, name)
+            for statement in (f"from {module.__name__} import {name}", f"import {module.__name__}.{name}"):
+                self.assertRaisesRegex(ImportError, f"support {name}.*Ray itself", exec, statement, {})
+
     def test_wrong_arguments_raise_at_once(self):
         box = Box.remote()
         self.assertRaisesRegex(TypeError, r"Box\.add\(\): too many", box.add.remote, 1, 2)
@@ -412,6 +487,7 @@ class TestMesh(RayTest):
     def test_programs_and_the_death_of_a_node(self):
         done = subprocess.run([sys.executable, "ray_programs.py"], cwd=HERE, capture_output=True, text=True)
         self.assertEqual(done.stdout, (HERE / "ray_answers.txt").read_text(), done.stderr)
+        self.check_resources()
         self.check_durable_actor()
 
         size, sent = (100 if LONG else 20) << 20, self.traffic()
@@ -425,6 +501,14 @@ class TestMesh(RayTest):
         os.kill(int((self.root / holder / "pid").read_text()), signal.SIGKILL)
         self.assertEqual(ray.get(call.remote(lambda x: int(x.sum()), call.remote(np.add, chain, 1))), 4 * size)
         self.assertLess(self.traffic() - sent, size / 4)
+
+    def check_resources(self):
+        nodes = [(node["NodeName"], node["NodeManagerAddress"], node["Resources"]["CPU"]) for node in ray.nodes()]
+        self.assertEqual(sorted(nodes), [(name, "127.0.0.1", machines.SLOTS) for name in machines.WORKERS])
+        total = ray.cluster_resources()
+        box = Box.options(num_cpus=1, memory=64 << 20).remote()
+        ray.get(box.add.remote(1))
+        wait_until(lambda: ray.available_resources() == {"CPU": 3, "memory": total["memory"] - (64 << 20)})
 
     def check_durable_actor(self):
         box = Box.options(name="durable", lifetime="detached").remote(1)

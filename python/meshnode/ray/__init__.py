@@ -22,19 +22,15 @@ import math
 from collections.abc import Sequence
 from typing import Any, Callable
 
-from .._client import api
 from .._files.project_files import Paths
-from . import _detached, _options, _remote, _session, exceptions, util
+from . import _options, _remote, _resources, _session, _unsupported, exceptions, util
 from ._refs import Holdings, ObjectRef
 from ._remote import ActorHandle
 
 __all__ = [
-    "ObjectRef", "cancel", "cluster_resources", "exceptions", "get", "get_actor", "init", "is_initialized", "kill",
-    "method", "put", "remote", "shutdown", "util", "wait",
+    "ObjectRef", "available_resources", "cancel", "cluster_resources", "exceptions", "get", "get_actor", "init",
+    "is_initialized", "kill", "method", "nodes", "put", "remote", "shutdown", "util", "wait",
 ]  # fmt: skip
-
-# These keywords of init concern only Ray's own processes.
-_IGNORED = ("include_dashboard", "log_to_driver", "logging_level", "configure_logging", "object_store_memory")
 
 
 def init(
@@ -50,14 +46,14 @@ def init(
     """Connects to this machine's node, or starts a private one. The first use of anything else does that too.
 
     num_cpus limits the tasks of one kind that run at once. env, files and secrets are as for meshnode.Pool.
+    Keywords that concern only Ray's own processes are ignored, and those that could change a result are refused.
     The result is a context manager that calls shutdown.
     """
     if address not in (None, "auto", "local"):
         raise ValueError(f"there is no head node at {address!r}: start a node here with meshnode start, and omit it")
-    for name, value in others.items():
-        if name not in _IGNORED and value is not None:
-            _options.refuse(name)
-    _, is_new = _session.start(math.ceil(num_cpus or 0), False, {"env": env, "files": files, "secrets": secrets})
+    _options.check_init(others)
+    options = {"env": env, "files": files, "secrets": secrets}
+    _, is_new = _session.start(math.ceil(num_cpus or 0), others.get("num_gpus") == 0, options)
     if not is_new and not ignore_reinit_error:
         raise RuntimeError("init has been called already: call shutdown first, or pass ignore_reinit_error=True")
     stack = contextlib.ExitStack()
@@ -141,29 +137,37 @@ def kill(actor: ActorHandle, *, no_restart: bool = True) -> None:
     """Stops an actor at once. Its unfinished calls raise ActorDiedError, and a durable actor's state is deleted."""
     if not isinstance(actor, ActorHandle):
         raise ValueError(f"kill takes an actor, not {type(actor).__name__}: to stop a task, use cancel")
-    client = _session.client()
-    if isinstance(actor._actor, ObjectRef):
-        client.send("kill", *client.numbers([actor._actor]), not no_restart)
-    else:
-        _detached.kill(actor._actor, no_restart)
+    _remote.kill(actor, no_restart)
 
 
 def get_actor(name: str, namespace: str | None = None) -> ActorHandle:
     """Returns this program's actor with a name, or else the durable one. It raises ValueError if there is none."""
     if namespace is not None:
-        _options.refuse("namespace")
+        _unsupported.refuse("namespace")
     if (found := _remote.find(name)) is None:
         raise ValueError(f'there is no actor named {name!r}: only those with lifetime="detached" outlive their program')
     return found
 
 
 def cluster_resources() -> dict[str, float]:
-    """Returns the slots of the live nodes as CPU, and their GPUs as GPU if they have any."""
-    with api.at(getattr(_session.client(), "folder", None)):
-        peers = api.workers(api.call("/v1/peers"))
-    gpus = sum(len(peer.get("gpus") or ()) for peer in peers)
-    return {"CPU": float(api.slots(peers)), **({"GPU": float(gpus)} if gpus else {})}
+    """Returns what the live nodes offer: their slots as CPU, and GPU, memory and named resources if they have any."""
+    return {"CPU": 0.0, **_resources.add_up(node.total for node in _describe())}
+
+
+def available_resources() -> dict[str, float]:
+    """Returns the part of cluster_resources that was free when the nodes last reported, without those at zero."""
+    return _resources.add_up(node.free for node in _describe())
+
+
+def nodes() -> list[dict[str, Any]]:
+    """Returns the live nodes that run tasks, each with NodeID, NodeName, Alive, Resources and other keys of Ray's."""
+    return [_resources.as_node(node) for node in _describe()]
+
+
+def _describe() -> list[_resources.Description]:
+    client = _session.client()
+    return _resources.describe(_resources.peers(getattr(client, "folder", None)), client.setup)
 
 
 def __getattr__(name: str) -> Any:
-    return _options.missing(__name__, name)
+    return _unsupported.missing(__name__, name)

@@ -45,8 +45,8 @@ class Client(Holdings):
         """Passes a message to the runtime's method of that name."""
         raise NotImplementedError
 
-    def pack(self, call: Any) -> tuple[list[ObjectRef], dict[str, Any]]:
-        """Returns the references in a call, and the fields of its Submission that depend on the process."""
+    def pack(self, call: Any, target: Any) -> tuple[list[ObjectRef], dict[str, Any]]:
+        """Returns the references in a call of target, and the fields of its Submission that depend on the process."""
         raise NotImplementedError
 
     def waiting(self) -> contextlib.AbstractContextManager[None] | None:
@@ -91,7 +91,7 @@ class Client(Holdings):
             return Input(value._number)
 
         arguments = target, returns, tuple(map(replace, args)), {name: replace(v) for name, v in kwargs.items()}
-        contained, packed = self.pack((function, arguments, {}))
+        contained, packed = self.pack((function, arguments, {}), target)
         fields.update(packed, inputs=self.numbers(inputs), contained=self.numbers(contained))
         return Submission(self.allocate(returns), returns, **fields), contained
 

@@ -14,7 +14,7 @@ from typing import Any
 from .. import _durable
 from .._durable import Descriptor as Descriptor
 from ..errors import MeshError, NotRunningError
-from . import _options, _session
+from . import _options, _session, _unsupported
 from ._client import Client
 from ._refs import ObjectRef, failure, seal
 from ._worker import WorkerClient
@@ -65,7 +65,7 @@ def find(name: str) -> Descriptor | None:
 
 def kill(descriptor: Descriptor, no_restart: bool) -> None:
     if not no_restart:
-        _options.refuse("no_restart=False for a durable actor")
+        _unsupported.refuse("no_restart=False for a durable actor")
     _durable.kill(descriptor)
 
 

@@ -24,6 +24,7 @@ from .._pickling.definitions import Definitions
 from .._wire.link import Answer, Respond
 from ..process import interrupted
 from ._client import Client
+from ._drift import Drift
 from ._messages import Setup
 from ._refs import ObjectRef
 from ._runtime import Runtime
@@ -45,6 +46,7 @@ class Driver(Client):
         self._cluster = Cluster(functools.partial(peers.join, store, self.folder))
         super().__init__(setup, PROGRAM, store, peers.Fetcher(self._connect, self.folder))
         self._definitions = definitions = Definitions(apart=True, secrets=options["secrets"])
+        self._drift = Drift(definitions)
         requests: dict[str, Any] = {
             "bundle": lambda link, *args: present(definitions.bundle(*args)),
             "snapshot": lambda link, number: present(definitions.snapshot(number)),
@@ -67,8 +69,9 @@ class Driver(Client):
             raise RayError("shutdown has been called")
         self._cluster.events.put(("request", respond, PROGRAM, changes, kind, args))
 
-    def pack(self, call: Any) -> tuple[list[ObjectRef], dict[str, Any]]:
+    def pack(self, call: Any, target: Any) -> tuple[list[ObjectRef], dict[str, Any]]:
         packed = self._definitions.pack(call)
+        self._drift.check(target, packed)
         contained = [item for item in packed.held if isinstance(item, ObjectRef)]
         others = [item for item in packed.held if not isinstance(item, ObjectRef)]
         held, size = (others, packed.blobs, packed.prepared), sum(blob.size for blob in packed.blobs)

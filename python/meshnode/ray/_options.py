@@ -1,12 +1,13 @@
-"""The options of remote functions, actors and methods, and the parts of Ray that are missing."""
+"""The options of init, remote functions, actors and methods."""
 
 from __future__ import annotations
 
 import json
 import math
-from typing import Any, NoReturn
+from typing import Any
 
 from .._client import placement
+from ._unsupported import refuse
 
 _RESOURCES = ("num_cpus", "num_gpus", "memory", "resources", "gpu_memory", "require", "nodes", "network")
 
@@ -14,34 +15,26 @@ TASK = frozenset({*_RESOURCES, "name", "num_returns", "max_retries"})
 ACTOR = frozenset({*_RESOURCES, "name", "lifetime", "get_if_exists", "max_restarts", "max_task_retries"})
 METHOD = frozenset({"name", "num_returns", "max_task_retries"})
 
-_ENVIRONMENT = "installed packages, modules and os.environ travel by themselves; pass other paths as init(files=...)"
-_PLACEMENT = "use num_cpus, num_gpus and resources, or name machines with nodes and require"
-_CONCURRENCY = "an actor runs one call at a time, so use several actors"
-_STATUS = "use meshnode top, or meshnode peer ls --json"
-_REFERENCE = "docs/reference/ray.md lists what it has"
+# These keywords of init concern only Ray's own processes: its dashboard, logs, store and addresses.
+_IGNORED = frozenset({
+    "include_dashboard", "dashboard_host", "dashboard_port", "_metrics_export_port",
+    "configure_logging", "logging_level", "logging_format", "logging_config", "log_to_driver",
+    "object_store_memory", "object_spilling_directory", "_driver_object_store_memory", "_plasma_directory", "_temp_dir",
+    "_enable_object_reconstruction", "_memory", "_node_ip_address", "_node_name",
+    "_redis_username", "_redis_password", "_redis_max_memory",
+    "enable_resource_isolation", "cgroup_path", "system_reserved_cpu", "system_reserved_memory",
+})  # fmt: skip
 
-_ALTERNATIVES = {
-    **dict.fromkeys(("runtime_env", "job_config"), _ENVIRONMENT),
-    **dict.fromkeys(("scheduling_strategy", "accelerator_type", "label_selector"), _PLACEMENT),
-    **dict.fromkeys(("placement_group", "scheduling_strategies"), _PLACEMENT),
-    **dict.fromkeys(("max_concurrency", "concurrency_groups", "async methods"), _CONCURRENCY),
-    **dict.fromkeys(("nodes", "available_resources", "timeline", "state", "get_runtime_context"), _STATUS),
-    "retry_exceptions": "catch the exception in the task, and try again there",
-    "generators": "return a list, or several values with num_returns",
-    "namespace": "all durable actors of a mesh share one namespace, so put a prefix in the name",
-    "await": "call get in another thread, as with asyncio.to_thread(ray.get, ref)",
-    "bind": "use remote, and pass its references to other tasks",
-    "get_gpu_ids": "read CUDA_VISIBLE_DEVICES",
-    "data": "use meshnode.sql or meshnode.dask",
-    "tune": "use meshnode.submit",
-    "queue": "use meshnode.Queue",
-    "multiprocessing": "use meshnode.Pool",
-    "joblib": "use meshnode.joblib",
-}
+# These could change a result, unless they are zero, false or empty.
+_IGNORED_IF_EMPTY = frozenset({"num_gpus", "resources", "labels", "local_mode", "runtime_env", "_system_config"})
 
 
-def refuse(name: str) -> NoReturn:
-    raise NotImplementedError(f"meshnode.ray does not support {name}: {_ALTERNATIVES.get(name, _REFERENCE)}")
+def check_init(keywords: dict[str, Any]) -> None:
+    """Refuses those of init's further keywords that it cannot ignore."""
+    for name, value in keywords.items():
+        is_empty = value is None or (name in _IGNORED_IF_EMPTY and not value)
+        if not is_empty and name not in _IGNORED:
+            refuse(name)
 
 
 def check(options: dict[str, Any], known: frozenset[str]) -> dict[str, Any]:
@@ -74,10 +67,3 @@ def needs(options: dict[str, Any], is_actor: bool) -> dict[str, Any]:
 def reservation(options: dict[str, Any], is_actor: bool) -> str:
     """Returns what a worker must reserve, as JSON, which is equal for equal needs."""
     return json.dumps(placement.check(**needs(options, is_actor)))
-
-
-def missing(module: str, name: str) -> NoReturn:
-    """Is a module's __getattr__. Tools look for arbitrary names in modules, and expect an AttributeError."""
-    if name in _ALTERNATIVES:
-        refuse(name)
-    raise AttributeError(f"{module} does not support {name}: {_REFERENCE}")

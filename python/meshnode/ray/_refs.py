@@ -8,7 +8,7 @@ from typing import Any, NamedTuple, NoReturn
 
 from .._pickling import messages
 from .._pickling.parcels import Parcel
-from . import _options
+from . import _unsupported
 from .exceptions import ObjectLostError, RayError
 
 # The program holds smaller values itself, and sends them along with the tasks that need them.
@@ -58,7 +58,7 @@ class ObjectRef:
         return cls
 
     def future(self) -> NoReturn:
-        _options.refuse("await")
+        _unsupported.refuse("await")
 
     __await__ = future
 

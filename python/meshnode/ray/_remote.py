@@ -10,7 +10,7 @@ import functools
 import inspect
 from typing import Any, NoReturn
 
-from . import _detached, _options, _session, _signatures, _worker
+from . import _detached, _options, _session, _signatures, _unsupported, _worker
 from ._refs import ObjectRef
 
 _DEFAULT_RETRIES = 3
@@ -185,6 +185,14 @@ def find(name: str) -> ActorHandle | None:
     return descriptor and ActorHandle(name, descriptor.methods, descriptor)
 
 
+def kill(handle: ActorHandle, no_restart: bool) -> None:
+    client = _session.client()
+    if isinstance(handle._actor, ObjectRef):
+        client.send("kill", *client.numbers([handle._actor]), not no_restart)
+    else:
+        _detached.kill(handle._actor, no_restart)
+
+
 def is_dead(handle: ActorHandle) -> bool:
     """Reports whether an actor has died, and will not restart."""
     if not isinstance(handle._actor, ObjectRef):
@@ -205,7 +213,7 @@ def _submit(runner: Any, target: Any, args: Any, kwargs: Any, options: Any, retr
 
 
 def _bind(*args: Any, **kwargs: Any) -> NoReturn:
-    _options.refuse("bind")
+    _unsupported.refuse("bind")
 
 
 def _check_arguments(target: Any, args: Any, kwargs: Any) -> None:
@@ -220,6 +228,6 @@ def _parameters(member: Any, function: Any) -> _signatures.Parameters:
 
 def _check_function(function: Any, generators: bool = False) -> None:
     if inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function):
-        _options.refuse("async methods")
+        _unsupported.refuse("async methods")
     if inspect.isgeneratorfunction(function) and not generators:  # a class may have some for its own use
-        _options.refuse("generators")
+        _unsupported.refuse("generators")

@@ -60,7 +60,7 @@ class WorkerClient(Client):
             else:
                 self.runner.link.request(respond, "ray_post", self.number, changes, kind, args)
 
-    def pack(self, call: Any) -> tuple[list[ObjectRef], dict[str, Any]]:
+    def pack(self, call: Any, target: Any) -> tuple[list[ObjectRef], dict[str, Any]]:
         sealed, contained = seal(call, apart=False)
         running = self.runner.local.running
         return contained, {"data": sealed.data, "parent": running.order.number if running else 0}

@@ -1,0 +1,113 @@
+"""Warns when a call sees a change to the program that it would not see in Ray.
+
+Here each call runs in the program as it was at its submission. Ray pickles a function or a class
+once, with its globals, and its workers import the program's modules afresh.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import weakref
+from collections.abc import Iterable
+from typing import Any
+
+from .._pickling import fingerprints
+from .._pickling.definitions import Definitions, Packed
+from .._pickling.unpickling import Bundle, Definition
+from .._system.output import report_once
+
+_REMEDY = "pass it as an argument, and both give the same result"
+
+
+class _First:
+    """What the first call of a function or a class has seen."""
+
+    def __init__(self, bundle: Bundle | None, closure: dict[str, Any]) -> None:
+        self.globals = {definition.name: definition for definition in _required(bundle)}
+        self.closure = closure
+        self.checked = bundle  # the latest that has been compared
+
+
+class Drift:
+    """Compares the program's calls with the first of their function. All methods are thread-safe."""
+
+    def __init__(self, definitions: Definitions) -> None:
+        self._definitions = definitions
+        self._first: weakref.WeakKeyDictionary[Any, _First] = weakref.WeakKeyDictionary()
+        self._of_actors: dict[str, Definition] = {}  # the globals with which the first actors were created
+        self._variables = dict(os.environ)
+        self._changes = 0  # the number of the latest that have been examined
+
+    def check(self, target: Any, packed: Packed) -> None:
+        """target is a decorated function or class, or the name of a method."""
+        bundle = _bundle(packed)
+        if bundle is not None:
+            self._check_modules(bundle)
+        if not isinstance(target, str):
+            self._check_target(target, bundle)
+            return
+        for definition in _required(bundle):  # the arguments use them, which replaces the actor's own
+            if self._of_actors.get(definition.name, definition) != definition:
+                _warn(definition.name, "an actor")
+
+    def _check_target(self, target: Any, bundle: Bundle | None) -> None:
+        closure = _closure(target.__wrapped__)
+        if (first := self._first.get(target)) is None:
+            first = self._first[target] = _First(bundle, closure)
+            if isinstance(target, type):
+                self._of_actors = {**first.globals, **self._of_actors}
+        changed = [name for name, mark in closure.items() if first.closure.get(name) != mark]
+        if bundle is not first.checked:
+            first.checked = bundle
+            changed += self._changed_globals(target, first, bundle)
+        for name in changed:
+            _warn(name, f"{target.__name__}()")
+
+    def _changed_globals(self, target: Any, first: _First, bundle: Bundle | None) -> list[str]:
+        """Leaves out those that only the arguments use. Each global is reported at most once."""
+        changed = [d.name for d in _required(bundle) if first.globals.get(d.name, d) != d]
+        if not changed:
+            return []
+        for name in changed:
+            first.globals.pop(name, None)
+        used = {definition.name for definition in _required(_bundle(self._definitions.pack(target)))}
+        return [name for name in changed if name in used]
+
+    def _check_modules(self, bundle: Bundle) -> None:
+        changes = bundle.changes
+        if changes is None or changes.number == self._changes:
+            return
+        self._changes = changes.number
+        variables = (name for name, value in changes.variables.items() if self._variables.get(name) != value)
+        for kind, name in (
+            ("attribute", next(map(".".join, changes.attributes), "")),
+            ("variable", next((f"os.environ[{name!r}]" for name in variables), "")),
+        ):
+            if name:
+                text = f"warning: tasks see the program's change to {name}, which in Ray they may not"
+                report_once(("drift", kind), f"{text}: if they use it, {_REMEDY}")
+
+
+def _warn(name: str, user: str) -> None:
+    text = f"warning: {user} sees a new value of {name}, whereas Ray would keep the value of the first call"
+    report_once(("drift", user, name), f"{text}: {_REMEDY}")
+
+
+def _bundle(packed: Packed) -> Bundle | None:
+    return getattr(packed.prepared, "bundle", None)
+
+
+def _required(bundle: Bundle | None) -> Iterable[Definition]:
+    return () if bundle is None else (d for d in bundle.definitions if d.name not in bundle.optional)
+
+
+def _closure(function: Any) -> dict[str, Any]:
+    """Returns a mark for each variable of an enclosing function. A large value counts by its identity."""
+    cells = getattr(function, "__closure__", None)
+    marks: dict[str, Any] = {}
+    for name, cell in zip(function.__code__.co_freevars, cells) if cells else ():
+        with contextlib.suppress(ValueError):  # it has no value yet
+            mark = fingerprints.of(cell.cell_contents)
+            marks[name] = bytes(mark) if mark else id(cell.cell_contents)
+    return marks
