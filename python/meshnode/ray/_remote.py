@@ -25,6 +25,11 @@ Methods = dict[str, dict[str, Any]]
 class _StandIn(type):
     """The type of a decorated class, which has the attributes of the original in __wrapped__, but no instances."""
 
+    # Calls search a class's ordinary attributes for changes, so it has none of its own.
+    remote = property(lambda cls: cls.__actor_class__.remote)
+    options = property(lambda cls: cls.__actor_class__.options)
+    bind = property(lambda cls: _bind)
+
     def __new__(cls, name: str, bases: tuple[type, ...], namespace: dict[str, Any]) -> _StandIn:
         if any(isinstance(base, _StandIn) for base in bases):
             raise TypeError(f"{name} cannot derive from an actor's class: derive both from a class without remote")
@@ -46,25 +51,26 @@ class _StandIn(type):
 def decorate(original: Any, options: dict[str, Any]) -> Any:
     if not callable(original):
         raise TypeError(f"remote must decorate a function or a class, not {type(original).__name__}")
-    remote: ActorClass | RemoteFunction
-    if isinstance(original, type):
-        names = {name: getattr(original, name) for name in ("__module__", "__qualname__", "__doc__")}
-        target: Any = _StandIn(original.__name__, (), {**names, "__wrapped__": original})
-        remote = ActorClass(target, options)
-    else:
-        target = _function_for(original)
-        remote = RemoteFunction(target, options)
-    target.remote, target.options, target.bind = remote.remote, remote.options, _bind
+    return _class_for(original, options) if isinstance(original, type) else _function_for(original, options)
+
+
+def _class_for(original: type, options: dict[str, Any]) -> Any:
+    names = {name: getattr(original, name) for name in ("__module__", "__qualname__", "__doc__")}
+    target: Any = _StandIn(original.__name__, (), {**names, "__wrapped__": original})
+    target.__actor_class__ = ActorClass(target, options)
     return target
 
 
-def _function_for(original: Any) -> Any:
+def _function_for(original: Any, options: dict[str, Any]) -> Any:
     name = getattr(original, "__name__", type(original).__name__)
 
     def target(*args: Any, **kwargs: Any) -> NoReturn:
         _refuse_call(name)
 
-    return functools.update_wrapper(target, original, updated=())
+    functools.update_wrapper(target, original, updated=())
+    remote = RemoteFunction(target, options)
+    vars(target).update(remote=remote.remote, options=remote.options, bind=_bind)
+    return target
 
 
 def _refuse_call(name: str) -> NoReturn:

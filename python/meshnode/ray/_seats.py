@@ -42,7 +42,7 @@ class _Seat:
         self.shift_end = now + SHIFT_SECONDS  # deputies then get no tasks until the next shift
         self.done = group.done
         self.progressed = now  # when that count last changed
-        self.attempted = now  # when a deputy was last asked for, or progressed if that is later
+        self.attempted = now  # when a deputy was last asked for or starting, or progressed if that is later
         self.eager = not group.reserve.keys() & _resources.KEPT  # whether a deputy may start without that pause
 
     @property
@@ -77,12 +77,15 @@ class _Seat:
         has_slot = self.worker in self.team.on_shift and now < self.shift_end
         return chosen if has_slot or chosen == self.worker else None
 
+    def is_growing(self) -> bool:
+        """Reports whether a deputy is starting."""
+        return len(self.joined()) < len(self.deputies)
+
     def is_blocked(self) -> bool:
         """Reports whether tasks are queued while all its processes wait, and no deputy is starting."""
-        joined = self.joined()
-        if self.team is None or not self.group.placement.queued or len(joined) < len(self.deputies):
+        if self.team is None or not self.group.placement.queued or self.is_growing():
             return False
-        return all(map(self.group.placement.is_waiting, [self.worker, *joined]))
+        return all(map(self.group.placement.is_waiting, [self.worker, *self.joined()]))
 
 
 class Seats:
@@ -132,6 +135,8 @@ class Seats:
             if seat.done != seat.group.done:
                 seat.done = seat.group.done
                 seat.progressed = seat.attempted = now
+            if seat.is_growing():
+                seat.attempted = now
             self._stop_idle(seat, now)
             self._cover(seat)
             if seat.is_blocked() and self._may_grow(seat, now):
