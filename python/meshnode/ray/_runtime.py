@@ -96,7 +96,9 @@ class Runtime:
                 self._open(group)
             if group.team is None or isinstance(group, Actor):
                 continue
-            if not (group.team.members or group.teams or group.placement.queued or group.done < group.submitted):
+            has_workers = group.team.members or group.teams
+            has_tasks = group.placement.queued or group.done < group.submitted
+            if not (has_workers or has_tasks):
                 self._teams.close(group)  # its tasks were canceled, and its request for slots may hold up other work
             else:
                 with contextlib.suppress(Exception):  # the session has ended, and an event says so

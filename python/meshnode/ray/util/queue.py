@@ -99,7 +99,7 @@ class Queue:
         _repeat(self.actor.put, item, timeout if block else 0, Full())
 
     def get(self, block: bool = True, timeout: float | None = None) -> Any:
-        """Removes and returns the oldest item. It raises Empty if there is none within the timeout."""
+        """Removes and returns the oldest item. It raises Empty if no item arrives within the timeout."""
         return _repeat(self.actor.take, 1, timeout if block else 0, Empty())[0]
 
     def put_nowait(self, item: Any) -> None:
