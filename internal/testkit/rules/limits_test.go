@@ -125,12 +125,13 @@ var limitConstants = map[string]string{
 	"A Python global that no function uses by name":                            "-",   // definitions.MAX_OPTIONAL
 	"Data files of one of a Python program's own packages":                     "-",   // modules.MAX_DATA
 	"Attempts at a Dask graph whose shuffle differs when it is rerun":          "-",   // dask.client._MAX_ATTEMPTS
-	"State of a durable actor, as a pickle":                                    "-",   // holder.MAX_STATE
-	"Clients whose last call a durable actor remembers, and their replies":     "- -", // holder.MAX_CLIENTS, MAX_REPLIES
+	"State of a durable actor, as a pickle":                                    "-",   // instance.MAX_STATE
+	"Clients whose last call a durable actor remembers, and their replies":     "- -", // record.MAX_CLIENTS, holder.MAX_REPLIES
 	"Clients connected to a durable actor; further ones take turns":            "-",   // channel._MAX_PIPES
 
 	"Value of a register": "register.maxValue",
 	"Registers, one for each durable actor, with a replica on one node": "register.maxRegisters",
+	"Durable actors on one node that take no slot":                      "scheduler.maxYielded",
 
 	"Connections to a node's socket":            "localapi.maxConns",
 	"A JSON request on the socket":              "route.MaxRequest",
