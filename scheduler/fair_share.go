@@ -17,7 +17,9 @@ func (w *Worker) fairShare(t *protocol.Turn, cores int) int {
 	others := map[peer.ID]bool{}
 	w.callers(others)
 	for i := range w.running {
-		others[w.running[i].turn.Submitter] = true
+		if x := &w.running[i]; !x.yielded {
+			others[x.turn.Submitter] = true
+		}
 	}
 	waiting := 0
 	for i := range w.queue {

@@ -386,7 +386,7 @@ func (w *Worker) Load() (running, queued int) {
 	for i := range w.running {
 		queued += len(w.running[i].then)
 	}
-	return len(w.running) - countYielded(w.running), queued + len(w.queue)
+	return len(w.running) - w.Yielded(), queued + len(w.queue)
 }
 
 // Claims returns the tasks that this node holds, by job, with the running ones first. Stolen tasks

@@ -16,17 +16,18 @@ const maxYielded = 256
 // other tasks follow it in a span, or if too many have yielded.
 func (w *Worker) Yield(now time.Time, job protocol.CID, k protocol.Key) []Effect {
 	at := slices.IndexFunc(w.running, func(x workItem) bool { return x.is(job, k) })
-	if at < 0 || len(w.running[at].then) > 0 || countYielded(w.running) >= maxYielded {
+	if at < 0 || len(w.running[at].then) > 0 || w.Yielded() >= maxYielded {
 		return nil
 	}
 	w.running[at].yielded = true
 	return w.fill(now)
 }
 
-func countYielded(running []workItem) int {
+// Yielded returns the number of running tasks that take no slot.
+func (w *Worker) Yielded() int {
 	n := 0
-	for i := range running {
-		if running[i].yielded {
+	for i := range w.running {
+		if w.running[i].yielded {
 			n++
 		}
 	}

@@ -24,6 +24,19 @@ func TestYieldFreesASlotOnce(t *testing.T) {
 	}
 }
 
+func TestYieldedTaskDoesNotCompeteForSlots(t *testing.T) {
+	w := newSlotWorker(2)
+	award(noon, w, 1)
+	other := &protocol.Turn{Submitter: "other"}
+	if share := w.fairShare(other, 1); share != 1 {
+		t.Fatalf("beside a task in a slot, another submitter may queue %d tasks, want 1", share)
+	}
+	w.Yield(noon, "j", protocol.Key{Index: 0})
+	if share := w.fairShare(other, 1); share != 0 {
+		t.Errorf("beside a task without a slot, another submitter may queue %d tasks, want 0", share)
+	}
+}
+
 func TestYieldIsBounded(t *testing.T) {
 	w := newSlotWorker(1)
 	award(noon, w, maxYielded+2)

@@ -130,9 +130,12 @@ func (e *Engine) AwaitResumed(ctx context.Context) error {
 	return nil
 }
 
-// Load returns the number of busy slots and of queued tasks.
+// Load returns the number of running tasks and calls, and of queued tasks.
 func (e *Engine) Load(ctx context.Context) (running, queued int) {
-	e.loop.do(ctx, func(time.Time) { running, queued = e.loop.load() })
+	e.loop.do(ctx, func(time.Time) {
+		running, queued = e.loop.load()
+		running += e.loop.worker.Yielded() // peers need not know of these, but a pause waits for them
+	})
 	return running, queued
 }
 
