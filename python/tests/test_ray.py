@@ -45,10 +45,11 @@ def apply(function):
 
 def main():
     global RATE, OTHER
-    local = ray.remote(lambda: level)
+    table = bytearray(1 << 17)
+    local = ray.remote(lambda: min(level, table[-1]))
     local.__name__ = "local"
     for level in 1, 2:
-        RATE = OTHER = settings.LEVEL = level
+        RATE = OTHER = settings.LEVEL = table[-1] = level
         if level == 2:
             os.environ["LEVEL"] = "2"
         print(ray.get([rate.remote(), local.remote(), apply.remote(lambda: OTHER)]))
@@ -326,6 +327,16 @@ class TestActors(RayTest):
         del boxes
         self.assertEqual(ray.get(late), 2)
 
+    def test_unusual_methods(self):
+        @ray.remote
+        class Ruler:
+            measure = len
+
+            async def __call__(self):
+                pass
+
+        self.assertEqual(ray.get(Ruler.remote().measure.remote("abc")), 3)
+
     def test_sys_exit(self):
         box = Box.options(max_restarts=-1).remote(5)
         for code in (3, "goodbye"):
@@ -452,6 +463,7 @@ class TestMessages(RayTest):
                 "tasks see the program's change to os.environ['LEVEL']",
                 "rate() sees a new value of RATE",
                 "local() sees a new value of level",
+                "local() sees a new value of table",
             ],
         )
 

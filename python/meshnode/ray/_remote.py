@@ -101,7 +101,8 @@ class ActorClass:
         self._methods: Methods = {}
         for name in dir(target.__wrapped__):
             member = inspect.getattr_static(target.__wrapped__, name, None)
-            if name not in vars(object) and inspect.isroutine(function := getattr(member, "__func__", member)):
+            function = getattr(member, "__func__", member)
+            if _is_method(name, function):
                 _check_function(function, generators=True)
                 self._methods[name] = {
                     "max_task_retries": self._options.get("max_task_retries", 0),
@@ -224,6 +225,13 @@ def _bind(*args: Any, **kwargs: Any) -> NoReturn:
 
 def _check_arguments(target: Any, args: Any, kwargs: Any) -> None:
     _signatures.check(target.__name__, _signatures.of(target.__wrapped__), args, kwargs)
+
+
+def _is_method(name: str, function: Any) -> bool:
+    """An async __call__ is left out, so that the other methods of its class remain usable."""
+    if name == "__call__" and (inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function)):
+        return False
+    return name not in vars(object) and inspect.isroutine(function)
 
 
 def _parameters(member: Any, function: Any) -> _signatures.Parameters:
