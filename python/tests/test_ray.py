@@ -5,11 +5,15 @@ MESHNODE_BIN names the binary. MESHNODE_TEST_LONG=1 makes the cases larger.
 
 import contextlib
 import gc
+import io
 import os
+import random
+import re
 import signal
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import unittest
 from pathlib import Path
@@ -21,9 +25,37 @@ import numpy as np
 import meshnode.ray as ray
 from meshnode._client import api
 from meshnode.ray import exceptions
+from meshnode.ray.util.queue import Empty, Queue
 
 LONG = bool(os.environ.get("MESHNODE_TEST_LONG"))
 HERE = Path(__file__).parent
+
+DRIFTING_PROGRAM = """
+import os
+import meshnode.ray as ray
+import settings
+
+@ray.remote
+def rate():
+    return RATE
+
+@ray.remote
+def apply(function):
+    return function()
+
+def main():
+    global RATE, OTHER
+    table = bytearray(1 << 17)
+    local = ray.remote(lambda: min(level, table[-1]))
+    local.__name__ = "local"
+    for level in 1, 2:
+        RATE = OTHER = settings.LEVEL = table[-1] = level
+        if level == 2:
+            os.environ["LEVEL"] = "2"
+        print(ray.get([rate.remote(), local.remote(), apply.remote(lambda: OTHER)]))
+
+main()
+"""
 
 call = ray.remote(lambda function, *args: function(*args))
 
@@ -53,6 +85,11 @@ def once(path, then):
         path.touch()
         os.kill(os.getpid(), signal.SIGKILL)
     return then
+
+
+def slots():
+    """Returns those of the private node, which has more than num_cpus."""
+    return api.slots(ray._resources.peers(ray._session.client().folder))
 
 
 def wait_until(ready):
@@ -92,16 +129,60 @@ class TestTasks(RayTest):
 
         self.assertEqual(ray.get(call.remote(fibonacci, 10)), 55)
 
+    def test_a_waiting_task_has_its_process_to_itself(self):
+        def descend(depth):
+            random.seed(depth)
+            below = ray.get(call.remote(descend, depth - 1)) if depth else []
+            return [*below, (os.getpid(), random.random(), threading.current_thread().name)]
+
+        pids, numbers, threads = zip(*ray.get(call.remote(descend, 5)))
+        self.assertEqual(len(set(pids)), 6)
+        self.assertEqual(list(numbers), [random.Random(depth).random() for depth in range(6)])
+        self.assertEqual(set(threads), {"MainThread"})
+        with mock.patch.object(ray._seats, "_IDLE_SECONDS", 0):
+            wait_until(lambda: all(map(is_gone, pids[:-1])))
+
+    def test_a_result_outlives_the_wait_during_which_it_was_made(self):
+        def parent():
+            large, small = call.remote(lambda: [ray.put(bytes(1 << 20))]), call.remote(lambda: None)
+            return ray.get([large, small])[0]
+
+        with mock.patch.object(ray._seats, "_IDLE_SECONDS", 0):
+            (ref,) = ray.get(call.remote(parent))
+            ray.get(call.remote(time.sleep, 0.3))
+            self.assertEqual(len(ray.get(ref)), 1 << 20)
+
+    def test_more_tasks_than_slots_wait_for_each_other(self):
+        def arrive(box, gate):
+            ray.get(box.add.remote(1))
+            return ray.get(gate[0])
+
+        box, opener = Box.remote(), Box.remote()
+        gate = opener.call.remote(lambda _: wait_until(lambda: ray.get(box.add.remote(0)) == 6))
+        self.assertEqual(ray.get([call.remote(arrive, box, [gate]) for _ in range(6)]), [None] * 6)
+
+    def test_a_waiting_task_keeps_its_memory(self):
+        (peer,) = ray._resources.peers(ray._session.client().folder)
+        small, large = (call.options(memory=int(peer["memory"] * share), max_retries=0) for share in (0.01, 0.6))
+        self.assertEqual(ray.get(small.remote(lambda: ray.get(small.remote(abs, -1)))), 1)
+        box = Box.remote()
+
+        def pause():
+            ray.get(box.call.remote(lambda _: time.sleep(0.6)))
+            return os.getpid()
+
+        with mock.patch.object(ray._seats, "_STUCK_SECONDS", 0.1):
+            self.assertEqual(len(set(ray.get([large.remote(pause), large.remote(pause)]))), 1)
+
     def test_a_waiting_task_frees_the_slot_on_its_node(self):
-        slots = int(ray.cluster_resources()["CPU"])
-        child = call.options(num_cpus=slots, memory=64 << 20)
+        self.assertEqual(ray.get(call.remote(ray.cluster_resources))["CPU"], self.workers)
+        child = call.options(num_cpus=slots(), memory=64 << 20)
         self.assertEqual(ray.get(call.remote(lambda: ray.get(child.remote(abs, -1)))), 1)
 
     def test_a_canceled_task_withdraws_its_request(self):
-        slots = int(ray.cluster_resources()["CPU"])
         box = Box.options(num_cpus=1).remote()
         ray.get(box.add.remote(1))
-        ray.cancel(call.options(num_cpus=slots, memory=65 << 20).remote(abs, 1))
+        ray.cancel(call.options(num_cpus=slots(), memory=65 << 20).remote(abs, 1))
         with api.at(ray._session.client().folder):
             self.assertEqual(ray.get(call.remote(abs, -1), timeout=machines.LIMIT), 1)
             wait_until(lambda: not any(pool["pending"] for pool in api.call("/v1/activity")["pools"]))
@@ -177,18 +258,13 @@ class TestTasks(RayTest):
             self.assertEqual(ray.get(total)[0], 20)
         wait_until(lambda: held() < 6)
 
-    def test_tasks_that_share_a_process(self):
-        class Slow:
-            def __reduce__(self):
-                time.sleep(0.5)  # the cancellation arrives after the function has returned, but before its report
-                return str, ("alive",)
-
+    def test_killing_a_nested_task_spares_its_parent(self):
         def parent(path, child):
             ref = call.options(max_retries=0).remote(child, path)
             while not path.exists():
                 ray.wait([ref], timeout=0.01)
             ray.cancel(ref, force=True)
-            return Slow()
+            return "alive"
 
         def endless(path):
             path.touch()
@@ -244,12 +320,61 @@ class TestActors(RayTest):
         self.assertRaises(exceptions.ActorDiedError, ray.get, box.add.remote(1))
 
     def test_an_actor_with_a_cpu_waits_for_a_slot(self):
-        boxes = [Box.options(num_cpus=1).remote() for _ in range(int(ray.cluster_resources()["CPU"]))]
+        boxes = [Box.options(num_cpus=1).remote() for _ in range(slots())]
         ray.get([box.add.remote(1) for box in boxes])
         late = Box.options(num_cpus=1).remote().add.remote(2)
         self.assertEqual(ray.wait([late], timeout=1)[0], [])
         del boxes
         self.assertEqual(ray.get(late), 2)
+
+    def test_unusual_methods(self):
+        @ray.remote
+        class Ruler:
+            measure = len
+
+            async def __call__(self):
+                pass
+
+        self.assertEqual(ray.get(Ruler.remote().measure.remote("abc")), 3)
+
+    def test_sys_exit(self):
+        box = Box.options(max_restarts=-1).remote(5)
+        for code in (3, "goodbye"):
+            self.assertEqual(ray.get(box.add.remote(1)), 6)
+            self.assertRaises(exceptions.ActorDiedError, ray.get, box.call.remote(lambda _, c: sys.exit(c), code))
+        for last in (box.call.remote(lambda _: sys.exit()), box.add.remote(1)):
+            self.assertRaisesRegex(exceptions.ActorDiedError, "sys.exit", ray.get, last)
+        with self.assertRaisesRegex(exceptions.WorkerCrashedError, "status 3"):
+            ray.get(call.options(max_retries=0).remote(sys.exit, 3))
+
+    def test_the_result_of_a_call_with_retries_outlives_its_actor(self):
+        box = Box.options(max_restarts=1, max_task_retries=-1).remote()
+        box.add.remote(7)
+        ray.wait([large := box.call.remote(lambda box: np.full(1 << 18, box.value))])
+        ray.kill(box)
+        self.assertRaises(exceptions.ActorDiedError, ray.get, box.add.remote(1))
+        self.assertEqual((ray.get(large)[-1], ray.get(call.remote(np.min, large))), (7, 7))
+
+    def test_a_pool_drops_only_dead_actors(self):
+        def outcomes(pool, take, functions):
+            for function in functions:
+                pool.submit(lambda box, function: box.call.remote(function), function)
+            found = []
+            while pool.has_next():
+                try:
+                    found.append(take())
+                except exceptions.ActorDiedError:
+                    found.append("died")
+            return found
+
+        dead, hardy = Box.remote(), Box.options(max_restarts=1).remote()
+        ray.kill(dead)
+        pool = ray.util.ActorPool([dead, hardy])
+        self.assertEqual(outcomes(pool, pool.get_next_unordered, [bool] * 10).count(True), 9)
+        pool.push(dead)
+        self.assertEqual(outcomes(pool, pool.get_next, [lambda _: os._exit(1), bool, bool]), ["died", "died", True])
+        ray.kill(hardy)
+        self.assertEqual(outcomes(pool, pool.get_next, [bool] * 3), ["died"] * 3)
 
     def test_a_failed_constructor(self):
         with self.assertRaisesRegex(exceptions.ActorDiedError, "ZeroDivisionError"):
@@ -282,6 +407,88 @@ class TestActors(RayTest):
         self.assertEqual(ray.get([first, box.add.remote(100)]), [11, 111])
 
 
+class TestQueue(RayTest):
+    def test_producers_and_consumers_outnumber_the_slots(self):
+        items = Queue(maxsize=2)
+        consumers = [call.remote(lambda: list(iter(items.get, None))) for _ in range(2)]
+        ray.get(call.remote(lambda: [items.put(item) for item in (*range(30), None, None)]))
+        first, second = ray.get(consumers)
+        self.assertEqual((sorted(first + second), first), (list(range(30)), sorted(first)))
+        self.assertRaises(Empty, items.get, timeout=0.01)
+        waiting = call.remote(Queue.get, items)
+        items.shutdown()
+        self.assertRaises(exceptions.RayActorError, ray.get, waiting)
+
+
+class TestMessages(RayTest):
+    def shut_down(self):
+        ray.shutdown()
+        self.addCleanup(ray.init, num_cpus=self.workers)
+
+    def setUp(self):
+        super().setUp()
+        redirect = contextlib.redirect_stderr(io.StringIO())
+        self.printed = redirect.__enter__().getvalue
+        self.addCleanup(redirect.__exit__, None, None, None)
+
+    def test_no_call_is_lost_without_a_message(self):
+        box, broken = Box.remote(), Box.remote(False)
+        box.add.remote("dropped")
+        wait_until(lambda: "error of Box.add(): Box.add() has failed" in self.printed())
+        wait_until(lambda: "Box could not be created" in self.printed())
+        self.assertIn("ZeroDivisionError", self.printed())
+        self.assertRaises(ValueError, ray.get, call.remote(abs, call.remote(int, "was read")))
+        kept = [call.remote(int, "was kept") for _ in range(5)]
+        ray.wait([*kept, broken.call.remote(id)], num_returns=6)
+        ray.cancel(call.options(name="withdrawn").remote(time.sleep, machines.LIMIT))
+        box.call.remote(lambda _: time.sleep(machines.LIMIT))
+        box.add.remote(1)
+        self.shut_down()
+        self.assertEqual(self.printed().count("ValueError: invalid literal for int() with base 10: 'was kept'"), 1)
+        self.assertIn("their errors: 4 of <lambda>()", self.printed())
+        self.assertIn("error of Box.call(): the actor Box could not be created", self.printed())
+        self.assertIn("may never run: 1 of Box.call(), 1 of Box.add();", self.printed())
+        self.assertNotRegex(self.printed(), "was read|withdrawn")
+
+    def test_a_change_that_ray_would_not_send(self):
+        (self.root / "settings.py").write_text("LEVEL = 1")
+        (self.root / "main.py").write_text(DRIFTING_PROGRAM)
+        done = subprocess.run([sys.executable, "main.py"], cwd=self.root, capture_output=True, text=True)
+        self.assertEqual(done.stdout, "[1, 1, 1]\n[2, 2, 2]\n", done.stderr)
+        warned = re.findall(r"warning: (.*), (?:whereas|which in) Ray", done.stderr)
+        self.assertEqual(
+            warned,
+            [
+                "tasks see the program's change to settings.LEVEL",
+                "tasks see the program's change to os.environ['LEVEL']",
+                "rate() sees a new value of RATE",
+                "local() sees a new value of level",
+                "local() sees a new value of table",
+            ],
+        )
+
+    def test_init_ignores_only_harmless_keywords(self):
+        harmless = {"num_gpus": 0, "local_mode": False, "runtime_env": {}, "dashboard_port": 1, "_temp_dir": "/x"}
+        ray.init(ignore_reinit_error=True, include_dashboard=False, logging_format="%(message)s", **harmless)
+        for name, value in {"num_gpus": 1, "local_mode": True, "namespace": "a", "resources": {"a": 1}}.items():
+            with self.assertRaisesRegex(NotImplementedError, f"{name}.*Ray itself"):
+                ray.init(ignore_reinit_error=True, **{name: value})
+
+    def test_missing_names_are_refused_but_can_be_probed(self):
+        for module, name in ((ray, "tune"), (ray, "anything"), (ray.util, "placement_group")):
+            self.assertFalse(hasattr(module, name))
+            self.assertRaisesRegex(NotImplementedError, f"support {name}.*Ray itself", getattr, module, name)
+            for statement in (f"from {module.__name__} import {name}", f"import {module.__name__}.{name}"):
+                self.assertRaisesRegex(ImportError, f"support {name}.*Ray itself", exec, statement, {})
+
+    def test_wrong_arguments_raise_at_once(self):
+        box = Box.remote()
+        self.assertRaisesRegex(TypeError, r"Box\.add\(\): too many", box.add.remote, 1, 2)
+        self.assertRaisesRegex(TypeError, "missing a required argument: 'amount'", box.add.remote)
+        self.assertRaises(TypeError, Box.remote, size=1)
+        self.assertRaisesRegex(TypeError, "amount", ray.get, call.remote(lambda: box.add.remote()))
+
+
 class TestMesh(RayTest):
     workers = None
 
@@ -292,6 +499,7 @@ class TestMesh(RayTest):
     def test_programs_and_the_death_of_a_node(self):
         done = subprocess.run([sys.executable, "ray_programs.py"], cwd=HERE, capture_output=True, text=True)
         self.assertEqual(done.stdout, (HERE / "ray_answers.txt").read_text(), done.stderr)
+        self.check_resources()
         self.check_durable_actor()
 
         size, sent = (100 if LONG else 20) << 20, self.traffic()
@@ -306,11 +514,23 @@ class TestMesh(RayTest):
         self.assertEqual(ray.get(call.remote(lambda x: int(x.sum()), call.remote(np.add, chain, 1))), 4 * size)
         self.assertLess(self.traffic() - sent, size / 4)
 
+    def check_resources(self):
+        nodes = [(node["NodeName"], node["NodeManagerAddress"], node["Resources"]["CPU"]) for node in ray.nodes()]
+        self.assertEqual(sorted(nodes), [(name, "127.0.0.1", machines.SLOTS) for name in machines.WORKERS])
+        total = ray.cluster_resources()
+        box = Box.options(num_cpus=1, memory=64 << 20).remote()
+        ray.get(box.add.remote(1))
+        wait_until(lambda: ray.available_resources() == {"CPU": 3, "memory": total["memory"] - (64 << 20)})
+
     def check_durable_actor(self):
         box = Box.options(name="durable", lifetime="detached").remote(1)
         self.assertEqual(ray.get(box.add.remote(call.remote(abs, -2))), 3)
         self.assertEqual(ray.get(call.remote(lambda: ray.get(ray.get_actor("durable").add.remote(4)))), 7)
         self.assertRaises(TypeError, ray.get, box.add.remote("a"))
+        self.assertRaises(TypeError, box.add.remote)
+        hasty = "import meshnode.ray as ray; box = ray.get_actor('durable'); [box.add.remote(1) for _ in range(20)]"
+        done = subprocess.run([sys.executable, "-c", hasty], capture_output=True, text=True)
+        self.assertEqual((ray.get(box.add.remote(0)), done.stderr), (27, ""))
         ray.kill(box)
         self.assertRaises(exceptions.ActorDiedError, ray.get, box.add.remote(1))
 

@@ -14,7 +14,7 @@ from .._graph.peers import Fetcher
 from .._graph.scheduler import MAX_MISSES
 from .._graph.store import Store
 from .._wire.link import Answer, Respond
-from ._messages import Input, Output, Submission
+from ._messages import Input, Output, Setup, Submission
 from ._refs import SMALL, Holdings, ObjectRef, Sealed, seal
 from .exceptions import GetTimeoutError, ObjectLostError, RayError
 
@@ -31,8 +31,9 @@ _COUNTER_BITS = 40
 class Client(Holdings):
     """One process's connection to the runtime. All methods are thread-safe."""
 
-    def __init__(self, token: bytes, number: int, store: Store, fetcher: Fetcher) -> None:
-        super().__init__(token)
+    def __init__(self, setup: Setup, number: int, store: Store, fetcher: Fetcher) -> None:
+        super().__init__(setup.token)
+        self.setup = setup
         self.number, self.store, self.fetcher = number, store, fetcher
         self.closed = threading.Event()
         self._lock = threading.RLock()
@@ -44,8 +45,8 @@ class Client(Holdings):
         """Passes a message to the runtime's method of that name."""
         raise NotImplementedError
 
-    def pack(self, call: Any) -> tuple[list[ObjectRef], dict[str, Any]]:
-        """Returns the references in a call, and the fields of its Submission that depend on the process."""
+    def pack(self, call: Any, target: Any) -> tuple[list[ObjectRef], dict[str, Any]]:
+        """Returns the references in a call of target, and the fields of its Submission that depend on the process."""
         raise NotImplementedError
 
     def waiting(self) -> contextlib.AbstractContextManager[None] | None:
@@ -90,13 +91,13 @@ class Client(Holdings):
             return Input(value._number)
 
         arguments = target, returns, tuple(map(replace, args)), {name: replace(v) for name, v in kwargs.items()}
-        contained, packed = self.pack((function, arguments, {}))
+        contained, packed = self.pack((function, arguments, {}), target)
         fields.update(packed, inputs=self.numbers(inputs), contained=self.numbers(contained))
         return Submission(self.allocate(returns), returns, **fields), contained
 
-    def promise(self) -> ObjectRef:
-        """Returns a reference whose value this process will give to fulfill."""
-        self.send("promise", number := self.allocate(1))
+    def promise(self, name: str = "") -> ObjectRef:
+        """Returns a reference whose value this process will give to fulfill. name is that of a call that it makes."""
+        self.send("promise", number := self.allocate(1), name)
         return ObjectRef(self, number)
 
     def fulfill(self, ref: ObjectRef, sealed: Sealed, contained: list[ObjectRef]) -> None:
@@ -107,12 +108,14 @@ class Client(Holdings):
         self.fulfill(ref := self.promise(), sealed, contained)
         return ref
 
-    def output(self, number: int, sealed: Sealed, contained: list[ObjectRef]) -> Output:
-        """Describes a new value, and stores it if it is large."""
-        if (size := sealed.size) >= SMALL:
-            self.store.add(number, sealed, size)
-            self.store.make_room()
-        return Output(sealed if size < SMALL else None, size, self.numbers(contained))
+    def output(self, number: int, sealed: Sealed, contained: list[ObjectRef], keep: bool = True) -> Output:
+        """Describes a new value. With keep, this process stores it if it is large."""
+        size = sealed.size
+        if size < SMALL or sealed.failed or not keep:
+            return Output(sealed, size, self.numbers(contained))
+        self.store.add(number, sealed, size)
+        self.store.make_room()
+        return Output(None, size, self.numbers(contained))
 
     def get(self, refs: Sequence[ObjectRef], timeout: float | None) -> list[Any]:
         numbers, found = self.numbers(refs), {}

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
+import math
 import multiprocessing.util
 import os
 import shutil
 import tempfile
 import threading
+import time
 from typing import Any
 
 from .. import _durable
@@ -19,34 +22,41 @@ from .._graph.store import Store
 from .._graph.tasks import PROGRAM
 from .._pickling.definitions import Definitions
 from .._wire.link import Answer, Respond
+from ..process import interrupted
 from ._client import Client
+from ._drift import Drift
+from ._messages import Setup
 from ._refs import ObjectRef
 from ._runtime import Runtime
 from .exceptions import RayError
 
+# Shutdown waits for the calls of durable actors until none has been answered for this long.
+_ANSWER_SECONDS = 10
+_POLL_SECONDS = 0.02
+
 
 class Driver(Client):
-    """workers limits the tasks of one kind that run at once, and options are fields of Settings."""
-
-    def __init__(self, workers: int, options: dict[str, Any]) -> None:
+    def __init__(self, setup: Setup) -> None:
+        workers, options = setup.cpus, setup.options
         connection = node.connect(workers)
         connection.socket.close()
         self.folder = connection.folder
         self._scratch = tempfile.mkdtemp(prefix="meshnode-objects-")
         store = Store(os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE"), self._scratch)
         self._cluster = Cluster(functools.partial(peers.join, store, self.folder))
-        super().__init__(os.urandom(6), PROGRAM, store, peers.Fetcher(self._connect, self.folder))
+        super().__init__(setup, PROGRAM, store, peers.Fetcher(self._connect, self.folder))
         self._definitions = definitions = Definitions(apart=True, secrets=options["secrets"])
+        self._drift = Drift(definitions)
         requests: dict[str, Any] = {
             "bundle": lambda link, *args: present(definitions.bundle(*args)),
             "snapshot": lambda link, number: present(definitions.snapshot(number)),
             "define": lambda link, names: definitions.define(names),
             "ray_find_durable": lambda link, name: _durable.find(name),
-            "ray_token": lambda link: self.token,
+            "ray_setup": lambda link: setup,
         }
         inline = {"ray_post": lambda link, *args: self._cluster.events.put(("request", *args))}
         settings = Settings(title="MeshTaskWorker", requests=requests, inline=inline, **options)
-        runtime = Runtime(self._cluster, store, settings, workers)
+        runtime = Runtime(self._cluster, store, settings, workers, self.folder)
         self._thread = threading.Thread(target=self._run, args=(runtime,), name="meshnode-runtime", daemon=True)
         self._thread.start()
         self._finalizer = multiprocessing.util.Finalize(None, self._stop, exitpriority=15)  # before a private node
@@ -59,8 +69,9 @@ class Driver(Client):
             raise RayError("shutdown has been called")
         self._cluster.events.put(("request", respond, PROGRAM, changes, kind, args))
 
-    def pack(self, call: Any) -> tuple[list[ObjectRef], dict[str, Any]]:
+    def pack(self, call: Any, target: Any) -> tuple[list[ObjectRef], dict[str, Any]]:
         packed = self._definitions.pack(call)
+        self._drift.check(target, packed)
         contained = [item for item in packed.held if isinstance(item, ObjectRef)]
         others = [item for item in packed.held if not isinstance(item, ObjectRef)]
         held, size = (others, packed.blobs, packed.prepared), sum(blob.size for blob in packed.blobs)
@@ -82,7 +93,22 @@ class Driver(Client):
                 if name == "request" and args[0] is not None:
                     args[0](False, RayError("shutdown has been called"))
 
+    def _await_durable_calls(self) -> None:
+        """A durable actor outlives the program, so its calls should take effect even if nothing waits for them."""
+        fewest, deadline = math.inf, math.inf
+        while not interrupted() and time.monotonic() < deadline and (count := self.ask("unanswered")):
+            if count < fewest:
+                fewest, deadline = count, time.monotonic() + _ANSWER_SECONDS
+            time.sleep(_POLL_SECONDS)
+
     def _stop(self) -> None:
+        try:
+            with contextlib.suppress(RayError):  # the runtime has failed
+                self._await_durable_calls()
+        finally:
+            self._stop_runtime()
+
+    def _stop_runtime(self) -> None:
         self._cluster.events.put(("stop",))
         self._thread.join()
         self.fetcher.close()

@@ -1,7 +1,7 @@
 """Remote functions, actor classes and their handles.
 
-The decorator returns a plain function with the attributes remote and options, for a class too. Workers
-then get it by name, and in its present version, as they get any other function of the program.
+The decorator returns a plain function or class with the attributes remote and options. Workers then get
+it by name, and in its present version, as they get any other function or class of the program.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ import functools
 import inspect
 from typing import Any, NoReturn
 
-from . import _detached, _options, _session, _worker
+from . import _detached, _options, _session, _signatures, _unsupported, _worker
 from ._refs import ObjectRef
 
 _DEFAULT_RETRIES = 3
@@ -18,22 +18,63 @@ _DEFAULT_RETRIES = 3
 # The attribute in which the decorator method leaves its options.
 METHOD_OPTIONS = "__ray_options__"
 
-# The options of each method of an actor.
+# The options of each method of an actor, and its parameters. A durable actor of an earlier release lacks those.
 Methods = dict[str, dict[str, Any]]
+
+
+class _StandIn(type):
+    """The type of a decorated class, which has the attributes of the original in __wrapped__, but no instances."""
+
+    # Calls search a class's ordinary attributes for changes, so it has none of its own.
+    remote = property(lambda cls: cls.__actor_class__.remote)
+    options = property(lambda cls: cls.__actor_class__.options)
+    bind = property(lambda cls: _bind)
+
+    def __new__(cls, name: str, bases: tuple[type, ...], namespace: dict[str, Any]) -> _StandIn:
+        if any(isinstance(base, _StandIn) for base in bases):
+            raise TypeError(f"{name} cannot derive from an actor's class: derive both from a class without remote")
+        return super().__new__(cls, name, bases, namespace)
+
+    def __call__(cls, *args: Any, **kwargs: Any) -> NoReturn:
+        _refuse_call(cls.__name__)
+
+    def __getattr__(cls, name: str) -> Any:
+        is_special = name.startswith("__") and name.endswith("__")  # it would describe the original to pickle
+        if is_special or "__wrapped__" not in vars(cls):
+            raise AttributeError(f"type object {cls.__name__!r} has no attribute {name!r}")
+        return getattr(cls.__wrapped__, name)
+
+    def __instancecheck__(cls, instance: Any) -> bool:
+        return isinstance(instance, cls.__wrapped__)
 
 
 def decorate(original: Any, options: dict[str, Any]) -> Any:
     if not callable(original):
         raise TypeError(f"remote must decorate a function or a class, not {type(original).__name__}")
+    return _class_for(original, options) if isinstance(original, type) else _function_for(original, options)
+
+
+def _class_for(original: type, options: dict[str, Any]) -> Any:
+    names = {name: getattr(original, name) for name in ("__module__", "__qualname__", "__doc__")}
+    target: Any = _StandIn(original.__name__, (), {**names, "__wrapped__": original})
+    target.__actor_class__ = ActorClass(target, options)
+    return target
+
+
+def _function_for(original: Any, options: dict[str, Any]) -> Any:
     name = getattr(original, "__name__", type(original).__name__)
 
     def target(*args: Any, **kwargs: Any) -> NoReturn:
-        raise TypeError(f"{name} cannot be called directly: use {name}.remote()")
+        _refuse_call(name)
 
     functools.update_wrapper(target, original, updated=())
-    remote = (ActorClass if isinstance(original, type) else RemoteFunction)(target, options)
+    remote = RemoteFunction(target, options)
     vars(target).update(remote=remote.remote, options=remote.options, bind=_bind)
     return target
+
+
+def _refuse_call(name: str) -> NoReturn:
+    raise TypeError(f"{name} cannot be called directly: use {name}.remote()")
 
 
 class RemoteFunction:
@@ -48,7 +89,7 @@ class RemoteFunction:
 
     def remote(self, *args: Any, **kwargs: Any) -> Any:
         """Starts a task, and returns a reference to its result, or a list of num_returns references."""
-        _check_arguments(self._target.__wrapped__, args, kwargs)
+        _check_arguments(self._target, args, kwargs)
         options = {"name": self._target.__name__, **self._options}
         retries = options.get("max_retries", _DEFAULT_RETRIES)
         return _submit(_worker.run_function, self._target, args, kwargs, options, retries, reserve=self._reserve)
@@ -60,10 +101,14 @@ class ActorClass:
         self._methods: Methods = {}
         for name in dir(target.__wrapped__):
             member = inspect.getattr_static(target.__wrapped__, name, None)
-            if not hasattr(object, name) and inspect.isroutine(function := getattr(member, "__func__", member)):
+            function = getattr(member, "__func__", member)
+            if _is_method(name, function):
                 _check_function(function, generators=True)
-                retries = {"max_task_retries": self._options.get("max_task_retries", 0)}
-                self._methods[name] = {**retries, **getattr(function, METHOD_OPTIONS, {})}
+                self._methods[name] = {
+                    "max_task_retries": self._options.get("max_task_retries", 0),
+                    "parameters": _parameters(member, function),
+                    **getattr(function, METHOD_OPTIONS, {}),
+                }
 
     def options(self, **options: Any) -> ActorClass:
         """Returns the class with other options."""
@@ -71,7 +116,7 @@ class ActorClass:
 
     def remote(self, *args: Any, **kwargs: Any) -> ActorHandle:
         """Starts an actor. It runs until kill, the end of the program, or the end of its last handle."""
-        _check_arguments(self._target.__wrapped__, args, kwargs)
+        _check_arguments(self._target, args, kwargs)
         client, options, kind = _session.client(), self._options, self._target.__name__
         name, reuse = options.get("name", ""), options.get("get_if_exists", False)
         if options.get("lifetime") == "detached":
@@ -128,10 +173,13 @@ class ActorMethod:
     def remote(self, *args: Any, **kwargs: Any) -> Any:
         """Calls the method after this process's earlier calls, and returns references as a task does."""
         actor, options = self._handle._actor, {"name": f"{self._handle._kind}.{self._name}", **self._options}
+        _signatures.check(options["name"], options.get("parameters"), args, kwargs)
         if not isinstance(actor, ObjectRef):
             return _detached.call(actor, self._name, args, kwargs, options)
         (number,) = _session.client().numbers([actor])
-        return _submit(_worker.run_method, self._name, args, kwargs, options, options["max_task_retries"], actor=number)
+        retries = options["max_task_retries"]
+        runner = _worker.run_retried_method if retries else _worker.run_method
+        return _submit(runner, self._name, args, kwargs, options, retries, actor=number)
 
 
 def find(name: str) -> ActorHandle | None:
@@ -142,6 +190,22 @@ def find(name: str) -> ActorHandle | None:
         return ActorHandle(kind, methods, ObjectRef(client, number))
     descriptor = _detached.find(name)
     return descriptor and ActorHandle(name, descriptor.methods, descriptor)
+
+
+def kill(handle: ActorHandle, no_restart: bool) -> None:
+    client = _session.client()
+    if isinstance(handle._actor, ObjectRef):
+        client.send("kill", *client.numbers([handle._actor]), not no_restart)
+    else:
+        _detached.kill(handle._actor, no_restart)
+
+
+def is_dead(handle: ActorHandle) -> bool:
+    """Reports whether an actor has died, and will not restart."""
+    if not isinstance(handle._actor, ObjectRef):
+        return _detached.find(handle._actor.name) is None
+    client = _session.client()
+    return bool(client.ask("is_dead", *client.numbers([handle._actor])))
 
 
 def _submit(runner: Any, target: Any, args: Any, kwargs: Any, options: Any, retries: int, **fields: Any) -> Any:
@@ -156,25 +220,28 @@ def _submit(runner: Any, target: Any, args: Any, kwargs: Any, options: Any, retr
 
 
 def _bind(*args: Any, **kwargs: Any) -> NoReturn:
-    _options.refuse("bind")
+    _unsupported.refuse("bind")
 
 
-def _check_arguments(function: Any, args: Any, kwargs: Any) -> None:
-    """Raises TypeError at once, because the result of a task that nothing waits for would hide the mistake."""
-    try:
-        signature = _signature(function, getattr(function, "__code__", None))
-    except (TypeError, ValueError):  # it cannot be hashed, or has no signature
-        return
-    signature.bind(*args, **kwargs)
+def _check_arguments(target: Any, args: Any, kwargs: Any) -> None:
+    _signatures.check(target.__name__, _signatures.of(target.__wrapped__), args, kwargs)
 
 
-@functools.lru_cache
-def _signature(function: Any, code: Any) -> inspect.Signature:
-    return inspect.signature(function, follow_wrapped=False)
+def _is_method(name: str, function: Any) -> bool:
+    """An async __call__ is left out, so that the other methods of its class remain usable."""
+    if name == "__call__" and (inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function)):
+        return False
+    return name not in vars(object) and inspect.isroutine(function)
+
+
+def _parameters(member: Any, function: Any) -> _signatures.Parameters:
+    if not inspect.isfunction(function):  # another descriptor may bind it in any way
+        return None
+    return _signatures.of(function, bound=not isinstance(member, staticmethod))
 
 
 def _check_function(function: Any, generators: bool = False) -> None:
     if inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function):
-        _options.refuse("async methods")
+        _unsupported.refuse("async methods")
     if inspect.isgeneratorfunction(function) and not generators:  # a class may have some for its own use
-        _options.refuse("generators")
+        _unsupported.refuse("generators")

@@ -21,8 +21,10 @@ from ._actors import Actors
 from ._groups import Actor, Call, Group
 from ._messages import Output, Submission
 from ._refs import failure
+from ._seats import Seats
 from ._tasks import FREED, NOTHING, Tasks, output_of
 from ._teams import Teams
+from ._unread import report_unfinished
 from .exceptions import (
     ObjectLostError,
     RayError,
@@ -35,14 +37,18 @@ _CANCELED = failure(TaskCancelledError("the task was canceled"))
 
 
 class Runtime:
-    """settings apply to all workers, and workers limits those of each group. store holds the program's values."""
+    """settings apply to all workers, and workers limits those of each group.
 
-    def __init__(self, cluster: Cluster, store: Store, settings: Settings, workers: int) -> None:
+    store holds the program's values, and folder is the directory of its node.
+    """
+
+    def __init__(self, cluster: Cluster, store: Store, settings: Settings, workers: int, folder: str) -> None:
         self._cluster, self._store, self._scheduler = cluster, store, cluster.scheduler
         self._tasks = Tasks(cluster.scheduler, store)
         self._objects = self._tasks.objects
         self._teams = Teams(cluster, self._tasks, settings, workers)
         self._actors = Actors(cluster.scheduler, self._tasks, self._teams)
+        self._seats = Seats(cluster, self._tasks, self._teams, folder)
         self._groups: dict[Any, Group] = {}  # by their needs, or by the number of an actor
 
     def run(self) -> None:
@@ -58,9 +64,11 @@ class Runtime:
             self._objects.fail_waits(error)
             for team in self._teams.groups:
                 team.session.close()
+            self._objects.unread.close()
+            report_unfinished(task.group for task in self._scheduler.active_tasks() if task.group)
 
     def _handle_events(self) -> bool:
-        for name, *args in self._cluster.take_events(None):
+        for name, *args in self._cluster.take_events(self._seats.timeout):
             if name == "stop":
                 return False
             getattr(self, f"_on_{name}")(*args)
@@ -68,6 +76,7 @@ class Runtime:
 
     def _dispatch(self) -> None:
         orders: dict[int, list[Order]] = {}
+        self._seats.choose_workers()
         while assignments := self._scheduler.assign():
             for worker, task, inputs in assignments:
                 if worker == PROGRAM:
@@ -81,12 +90,15 @@ class Runtime:
         self._store.drop(self._cluster.send_releases())
         for worker, batch in orders.items():
             self._cluster.post(worker, "graph_run", batch)
+        self._seats.update()
         for group in list(self._groups.values()):
             if group.team is None and (group.birth if isinstance(group, Actor) else group.placement).queued:
                 self._open(group)
             if group.team is None or isinstance(group, Actor):
                 continue
-            if not (group.team.members or group.placement.queued or group.done < group.submitted):
+            has_workers = group.team.members or group.teams
+            has_tasks = group.placement.queued or group.done < group.submitted
+            if not (has_workers or has_tasks):
                 self._teams.close(group)  # its tasks were canceled, and its request for slots may hold up other work
             else:
                 with contextlib.suppress(Exception):  # the session has ended, and an event says so
@@ -94,10 +106,11 @@ class Runtime:
 
     def _order_for(self, worker: int, task: Task, inputs: list[Input]) -> Order:
         call: Call = task.step
-        assert call.group.team is not None
-        files = call.group.team.program.files_version(idle=not self._tasks.sent)
+        files = call.group.teams[worker].program.files_version(idle=not self._tasks.sent)
         call.worker, self._tasks.sent[task.number] = worker, (task, call)
         values = {i.number: small for i in inputs if i.holder == PROGRAM and (small := self._objects.small(i.number))}
+        for number in values:
+            self._objects.unread.read(number)
         return Order(task.number, inputs, 0, files + call.data, values)
 
     def _open(self, group: Group) -> None:
@@ -127,7 +140,7 @@ class Runtime:
     def _submit(self, process: int, submission: Submission) -> None:
         actor = self._groups.get(submission.actor)
         if submission.actor and not isinstance(actor, Actor):
-            self._tasks.settle(self._tasks.add(process, submission.number, submission.returns)[0], FREED)
+            self._tasks.refuse(process, submission, FREED)
         elif isinstance(actor, Actor):
             self._actors.call(process, actor, submission)
         else:
@@ -136,16 +149,19 @@ class Runtime:
                 self._groups[key] = Group(self._scheduler.new_placement(), submission)
             self._tasks.start(process, submission, self._groups[key], [])
 
-    def _promise(self, process: int, number: int) -> None:
-        task, _ = self._tasks.add(process, number, 1)
+    def _promise(self, process: int, number: int, name: str) -> None:
+        task, _ = self._tasks.add(process, number, 1, name)
         task.placement, task.step = self._tasks.promises, process
         self._scheduler.want(task.result())
 
     def _fulfill(self, process: int, number: int, output: Output) -> None:
         task = self._objects[number].result.producer
         self._scheduler.settle(task, process if output.small is None else PROGRAM, {number: output.size})
-        self._objects.produced(number, output)
+        self._objects.produced(number, output, task.group)
         self._tasks.forget(task, f"it was put on {self._cluster.nodes.get(process)}")
+
+    def _unanswered(self, process: int, respond: Respond) -> None:
+        respond(True, self._tasks.unanswered())
 
     def _wait(self, process: int, ticket: int, numbers: list[int], count: int, values: bool, respond: Respond) -> None:
         self._objects.wait((process, ticket), numbers, count, values, respond)
@@ -200,16 +216,31 @@ class Runtime:
         if isinstance(actor := self._groups.get(number), Actor):
             self._actors.died(actor, "was stopped with kill", restart, warn=False)
 
+    def _quit(self, process: int, task: int) -> None:
+        if (sent := self._tasks.sent.get(task)) is not None and isinstance(actor := sent[1].group, Actor):
+            self._actors.died(actor, "has called sys.exit", False)
+
+    def _is_dead(self, process: int, number: int, respond: Respond) -> None:
+        actor = self._groups.get(number)
+        respond(True, not isinstance(actor, Actor) or actor.death is not None)
+
     # Events of the workers.
 
     def _on_shift_began(self, team: Team, worker: int) -> None:
         if team in self._teams.groups:
             team.on_shift.add(worker)
+            self._teams.groups[team].teams[worker] = team
             self._scheduler.joined(worker, team.placement)
+            self._seats.shift_began(worker)
 
     def _on_shift_ended(self, team: Team, ok: bool, value: Any) -> None:
-        if not team.end_shift(ok, value) and team in self._teams.groups:
-            self._broke(self._teams.groups[team], value)
+        can_continue = team.end_shift(ok, value)
+        if (group := self._teams.groups.get(team)) is None:
+            return
+        if team is not group.team and not ok:
+            self._seats.failed(team, value)
+        elif not can_continue:
+            self._broke(group, value)
 
     def _on_ended(self, group: Group) -> None:
         if group.team is not None and group.team.session.error is not None:
@@ -234,7 +265,7 @@ class Runtime:
         for number, output in zip(task.outputs, outputs):
             if number not in kept:
                 self._scheduler.settle(task, worker if output.small is None else PROGRAM, {number: output.size})
-                self._objects.produced(number, output, holder if output.small is None else None)
+                self._objects.produced(number, output, task.group, holder if output.small is None else None)
             elif worker not in self._scheduler.holders(number):
                 self._cluster.post(worker, "graph_release", [number])
         if isinstance(group, Actor) and task.placement is group.birth:
@@ -248,9 +279,9 @@ class Runtime:
         if self._scheduler.has_joined(worker):
             self._scheduler.stalled(worker, seconds, [s[0] for n in returned if (s := self._tasks.take(worker, n))])
 
-    def _on_waiting(self, worker: int, number: int, waiting: bool) -> None:
-        if (sent := self._tasks.sent.get(number)) is not None and sent[1].worker == worker:
-            sent[1].group.placement.wait(worker, sent[0], waiting)
+    def _on_waiting(self, worker: int, waiting: bool) -> None:
+        if (task := self._scheduler.started(worker)) is not None:
+            self._seats.waiting(self._tasks.sent[task.number][1].group, worker, waiting)
 
     def _on_missed(self, worker: int, number: int, inputs: list[Input]) -> None:
         if (sent := self._tasks.take(worker, number)) is not None and self._scheduler.missed(worker, sent[0], inputs):
@@ -267,6 +298,8 @@ class Runtime:
         for task, call in self._teams.remove(team, worker, end.status is None):
             error = WorkerCrashedError(f"{call.name}() has no retries left, and its worker {how}")
             self._tasks.retry(task, call, error)
+        if team is not group.team:  # a deputy's session has no other worker
+            self._teams.close_team(team)
 
     def _on_unused(self, number: int) -> None:
         self._kill(PROGRAM, number, False)

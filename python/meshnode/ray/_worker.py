@@ -5,12 +5,16 @@ from __future__ import annotations
 import contextlib
 import os
 import signal
+import sys
 import threading
 import time
 from collections.abc import Iterator
 from typing import Any, Callable
 
+from .. import _durable
 from .._graph.runner import Runner, Running
+from .._pickling.unpickling import Exit
+from .._wire.frames import UNAVAILABLE
 from .._wire.link import Link, Respond
 from .._worker import signals
 from ._client import Client
@@ -23,17 +27,27 @@ _CANCEL_SIGNAL = signal.SIGUSR2
 
 
 class _Runner(Runner):
+    def work(self) -> None:
+        try:
+            super().work()
+        except Exit as e:  # an orderly exit would wait for the threads that tasks have started
+            for stream in (sys.stdout, sys.stderr):
+                with contextlib.suppress(Exception):  # the task has closed it
+                    stream.flush()
+            os._exit(e.args[0])
+
     def finish(self, running: Running, reply: bytes) -> None:
         _client().flush()  # the program then releases the task's arguments
         super().finish(running, reply)
 
 
 class WorkerClient(Client):
-    def __init__(self, ordered: bool) -> None:
-        self.runner = runner = _Runner(ordered)
-        super().__init__(runner.link.ask("ray_token"), runner.number, runner.store, runner.fetcher)
+    def __init__(self, shifts: bool, ordered: bool) -> None:
+        self.runner = runner = _Runner(shifts, ordered)
+        super().__init__(runner.link.ask("ray_setup"), runner.number, runner.store, runner.fetcher)
         self.instance: Any = None  # of the actor
-        self.canceled: dict[int, bool] = {}  # for each task whose function runs
+        self._pid = os.getpid()
+        self.canceled: dict[int, bool] = {}  # has the task whose function runs
         self._interruptible = 0  # the main thread's task, while that runs its own code
         runner.link.handle({"ray_cancel": self._cancel})
         signals.prepare()
@@ -46,7 +60,7 @@ class WorkerClient(Client):
             else:
                 self.runner.link.request(respond, "ray_post", self.number, changes, kind, args)
 
-    def pack(self, call: Any) -> tuple[list[ObjectRef], dict[str, Any]]:
+    def pack(self, call: Any, target: Any) -> tuple[list[ObjectRef], dict[str, Any]]:
         sealed, contained = seal(call, apart=False)
         running = self.runner.local.running
         return contained, {"data": sealed.data, "parent": running.order.number if running else 0}
@@ -57,7 +71,9 @@ class WorkerClient(Client):
     def is_canceled(self) -> bool:
         return (running := self.runner.local.running) is not None and self.canceled.get(running.order.number, False)
 
-    def call(self, function: Callable[..., Any], returns: int, args: Any, kwargs: Any) -> tuple[float, list[Output]]:
+    def call(
+        self, function: Callable[..., Any], returns: int, args: Any, kwargs: Any, keep: bool = True
+    ) -> tuple[float, list[Output]]:
         """Runs the current task, and returns its duration and results. If an input is an error, so are they."""
         running = self.runner.local.running
         assert running is not None
@@ -78,6 +94,8 @@ class WorkerClient(Client):
         try:
             with self._running_own_code(first):
                 value = function(*map(resolve, args), **{name: resolve(v) for name, v in kwargs.items()})
+        except SystemExit as e:
+            raise self._exit(first, e.code) from None
         finally:
             del self.canceled[first]
         values = [value] if returns == 1 else list(value)
@@ -85,7 +103,17 @@ class WorkerClient(Client):
             raise ValueError(f"the task has returned {len(values)} values, but num_returns is {returns}")
         results = [seal(value) for value in values]
         running.held += [contained for _, contained in results]
-        return time.monotonic() - began, [self.output(n, *result) for n, result in enumerate(results, first)]
+        outputs = [self.output(number, *result, keep=keep) for number, result in enumerate(results, first)]
+        return time.monotonic() - began, outputs
+
+    def _exit(self, task: int, code: object) -> Exit:
+        """Handles sys.exit, which counts as a crash, except that an actor does not restart after status 0."""
+        if code is not None and not isinstance(code, int):
+            print(code, file=sys.stderr)
+            return Exit(1)
+        if not code and self.runner.ordered and os.getpid() == self._pid:
+            self.send("quit", task)
+        return Exit(1 if code == UNAVAILABLE else (code or 0) & 0xFF)  # that status would rule out the node
 
     @contextlib.contextmanager
     def _waiting(self) -> Iterator[None]:
@@ -103,12 +131,12 @@ class WorkerClient(Client):
         finally:
             if is_main:
                 self._interruptible = outer
-        if not task and (outer or not is_main) and self.is_canceled():
+        if not task and outer and self.is_canceled():
             raise KeyboardInterrupt
 
     def _cancel(self, link: Link, task: int, force: bool) -> None:
         if task in self.canceled:
-            if force and len(self.runner.unreported) == 1:  # other tasks may share this process
+            if force:
                 os.kill(os.getpid(), signal.SIGKILL)
             self.canceled[task] = True
             signals.deliver(_CANCEL_SIGNAL)
@@ -119,9 +147,9 @@ class WorkerClient(Client):
             raise KeyboardInterrupt
 
 
-def _client(ordered: bool = False) -> WorkerClient:
+def _client(shifts: bool = True, ordered: bool = False) -> WorkerClient:
     if Holdings.current is None:
-        Holdings.current = WorkerClient(ordered)
+        Holdings.current = WorkerClient(shifts, ordered)
     if not isinstance(Holdings.current, WorkerClient):
         raise RayError("a module that workers import must not call init: use if __name__ == '__main__'")
     return Holdings.current
@@ -134,9 +162,17 @@ def shift() -> int:
     return _client().runner.shift()
 
 
+def serve_deputy() -> int:
+    """Starts to run tasks in the slot of another worker; see _seats."""
+    runner = _client(shifts=False).runner
+    runner.link.post("graph_shift", runner.number)
+    runner.host.move_calls(runner.work)
+    return runner.number
+
+
 def serve_actor(reserved: bool) -> int:
     """Starts to run an actor's calls. Its node keeps resources for a worker only during a call, so that lasts."""
-    runner = _client(ordered=True).runner
+    runner = _client(shifts=False, ordered=True).runner
     runner.link.post("graph_shift", runner.number)
     if reserved:
         runner.work()
@@ -160,4 +196,10 @@ def construct(target: Any, *call: Any) -> tuple[float, list[Output]]:
 
 def run_method(name: str, *call: Any) -> tuple[float, list[Output]]:
     client = _client()
-    return client.call(getattr(client.instance, name), *call)
+    return client.call(_durable.method_of(client.instance, name), *call)
+
+
+def run_retried_method(name: str, returns: int, args: Any, kwargs: Any) -> tuple[float, list[Output]]:
+    """Its results must survive the actor, and a new run could give others, so the program holds them."""
+    client = _client()
+    return client.call(_durable.method_of(client.instance, name), returns, args, kwargs, keep=False)
