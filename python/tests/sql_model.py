@@ -1,5 +1,6 @@
 """Random tables and queries whose results SQL determines exactly."""
 
+import contextlib
 import random
 
 import duckdb
@@ -137,3 +138,172 @@ class Generator:
             f"{query} ORDER BY {order}{self.pick(['', ' LIMIT 7', ' LIMIT 5 OFFSET 3', ' LIMIT 0', ' OFFSET 2'])}",
             True,
         )
+
+
+# Names that mean something else to DuckDB or to the planner. None reads the clock.
+FUNCTIONS = ["user", "session_user", "current_schema", "current_catalog", "current_role"]
+OTHER_NAMES = [
+    *("sum", "count", "abs", "order", "select", "all", "main", "memory", "alias", "rowid", "filename", "file_index"),
+    *("a", "a_1", "a.a", "count_star()", "unnamed_subquery", "range", "one", "two", "é", 'q"'),
+    *("_rows", "_key0", "_part0", "_order1", "_sorted", "_partition", "_use0", "c0", "c1", "stage", "encoded"),
+]
+
+
+def quoted(name):
+    return '"' + name.replace('"', '""') + '"'
+
+
+class Names:
+    """Random queries in which a few names serve for columns, fields, aliases, parameters and tables at once."""
+
+    # Makes the tables large.
+    SPLIT = 400
+
+    def __init__(self, seed):
+        self.random = random.Random(seed)
+        self.pick = self.random.choice
+        self.names = self.random.sample(FUNCTIONS, 2) + self.random.sample(OTHER_NAMES, 4)
+        self.tables = {f"'{name}/*.parquet'": self.random.sample(self.names, 4) for name in ("one", "two")}
+
+    def write(self, directory):
+        """Creates the tables. The last column of each is a struct."""
+        with duckdb.connect() as connection:
+            for number, (pattern, (*plain, nested)) in enumerate(self.tables.items()):
+                values = [f"nullif(hash(i, {number}, {n}) % 7, 6)::INT" for n in range(6)]
+                items = [f"{value} AS {quoted(name)}" for name, value in zip(plain, values)]
+                fields = [f"{quoted(name)} := {value}" for name, value in zip(self.names[1:4], values[3:])]
+                items.append(f"struct_pack({', '.join(fields)}) AS {quoted(nested)}")
+                folder = directory / pattern[1:].partition("/")[0]
+                folder.mkdir(exist_ok=True)
+                for part in range(2):
+                    rows = f"SELECT {', '.join(items)} FROM range({part * 12}, {part * 12 + 12}) t(i)"
+                    connection.execute(f"COPY ({rows}) TO '{folder}/{part}.parquet'")
+
+    def queries(self, count):
+        """Returns valid queries of the tables, each with whether it determines the order of its rows."""
+        valid = []
+        with duckdb.connect() as connection:
+            while len(valid) < count:
+                query, ordered = self.query()
+                with contextlib.suppress(duckdb.Error):
+                    connection.sql(query)
+                    valid.append((query, ordered))
+        return valid
+
+    def query(self):
+        query, names = self.select(0)
+        ending = self.pick(["", "", "", "", "order", "order", "order", "union"])
+        if ending == "union":
+            query = f"({query}) UNION ALL ({query})"
+        if not ending or names is None:
+            return query, False
+        key = self.pick([self.name(), quoted(self.pick(names)), f"hash({self.name()})"])
+        positions = ", ".join(str(i + 1) for i in range(len(names)))
+        return f"{query} ORDER BY {key} DESC, {positions}{self.pick(['', ' LIMIT 5'])}", True
+
+    def chance(self, probability):
+        return self.random.random() < probability
+
+    def name(self):
+        return self.spelled(self.pick(self.names))
+
+    def spelled(self, name):
+        return quoted(name.replace("a", "A").replace("u", "U") if self.chance(0.1) else name)
+
+    def reference(self, scope):
+        """scope holds the alias and the columns of each visible table."""
+        if not scope or self.chance(0.15):
+            return self.name()
+        alias, columns = self.pick(scope)
+        column = self.spelled(self.pick(columns))
+        if self.chance(0.1):
+            field = f"{quoted(columns[-1])}.{quoted(self.pick(self.names[1:4]))}"
+            return self.pick([field, f"{alias}.{field}"])
+        return self.pick([column, f"{alias}.{column}", f"{alias}.{column}" if scope[1:] else column])
+
+    def value(self, scope, depth):
+        """Returns an expression that is valid for any type of its names."""
+        name = self.reference(scope)
+        if depth < 2 and self.chance(0.12):
+            table, inner = self.table(depth + 1)
+            both = [*scope, inner]
+            return f"(SELECT max({self.value([inner], 2)}) FROM {table} WHERE {self.condition(both, depth + 1)})"
+        if depth < 2 and self.chance(0.05):
+            return f"(SELECT {name})"
+        return self.pick([
+            name, name, name, name, f"hash({name}) % 3", f"hash({name}) % 3", f"{name}.hash() % 4",
+            f"concat({name}, {self.reference(scope)})", f"struct_pack({name})::VARCHAR",
+            f"list_transform([1, 2], lambda {self.name()}: concat({name}, {self.name()}))",
+        ])  # fmt: skip
+
+    def condition(self, scope, depth):
+        if depth < 2 and self.chance(0.1):
+            table, inner = self.table(depth + 1)
+            return f"EXISTS (FROM {table} WHERE {self.equality([*scope, inner], [inner])})"
+        return self.pick([f"({self.value(scope, depth)})::VARCHAR < '4'", f"hash({self.value(scope, depth)}) % 3 > 0"])
+
+    def equality(self, left, right):
+        return f"{self.reference(left)}::VARCHAR = {self.reference(right)}::VARCHAR"
+
+    def table(self, depth):
+        """Returns an item of a FROM clause, and its alias and columns."""
+        alias = self.name()
+        if depth < 1 and self.chance(0.25):
+            query, columns = self.select(depth + 1)
+            columns, name = columns or self.names, self.name()
+            table = self.pick([f"({query})", f"({query})", f"(WITH {name} AS ({query}) FROM {name})"])
+        else:
+            table, columns = self.pick(list(self.tables.items()))
+        if self.chance(0.1):
+            renamed = self.pick(self.names)
+            return f"{table} AS {alias}({quoted(renamed)})", (alias, [renamed, *columns[1:]])
+        return f"{table} AS {alias}", (alias, columns)
+
+    def source(self, depth):
+        """Returns a FROM clause and its scope."""
+        text, first = self.table(depth)
+        scope = [first]
+        for _ in range(self.pick([0, 0, 1, 1, 1, 1, 2][: 7 - 4 * depth])):
+            if self.chance(0.12):
+                alias, column = self.name(), self.pick(self.names)
+                text += f", (SELECT {self.value(scope, 2)} AS {quoted(column)}) AS {alias}"
+                scope.append((alias, [column]))
+                continue
+            table, other = self.table(depth)
+            kind = self.pick(["", "", "", "LEFT", "RIGHT", "FULL", "SEMI", "ANTI"])
+            on = f"ON {self.equality(scope, [other])}"
+            using = f"USING ({self.spelled(self.pick(other[1]))})"
+            text += self.pick([f" {kind} JOIN {table} {how}" for how in (on, on, on, using, using)] + [
+                f" NATURAL {kind} JOIN {table}"
+            ])  # fmt: skip
+            scope += [] if kind in ("SEMI", "ANTI") else [other]
+        return text, scope
+
+    def select(self, depth):
+        """Returns a SELECT, and the likely names of its columns, or None if it has a star."""
+        source, scope = self.source(depth)
+        shape = self.pick(["rows", "rows", "groups", "groups", "groups", "total", "windows"])
+        items = [self.value(scope, depth) for _ in range(0 if shape == "total" else self.random.randint(1, 2))]
+        names = [self.pick(self.names) for _ in items]
+        tail = f" WHERE {self.condition(scope, depth)}" if self.chance(0.6) else ""
+        if shape == "groups":
+            keys = ", ".join(self.pick([item, quoted(names[i]), str(i + 1)]) for i, item in enumerate(items))
+            tail += " GROUP BY " + self.pick([keys, keys, keys, "ALL", f"ROLLUP ({keys})"])
+        if shape in ("groups", "total"):
+            value = self.value(scope, 2)
+            items.append(
+                self.pick(["count(*)", f"max({value})", f"count(DISTINCT {value})", f"median(hash({value}) % 9)"])
+            )
+            tail += f" HAVING {self.condition(scope, 2)}" if self.chance(0.4) else ""
+        if shape == "windows":
+            items.append(f"rank() OVER (PARTITION BY {self.value(scope, 2)} ORDER BY {self.value(scope, 2)})")
+            tail += f" QUALIFY {self.condition(scope, 2)}" if self.chance(0.5) else ""
+        if self.chance(0.3):
+            items.append(f"concat({self.name()})")
+        names += [self.pick(self.names) for _ in items[len(names) :]]
+        listed = [f"{item} AS {quoted(name)}" if self.chance(0.8) else item for item, name in zip(items, names)]
+        if shape in ("rows", "windows") and self.chance(0.15):
+            alias, columns = self.pick(scope)
+            listed.append(self.pick([f"{alias}.*", f"{alias}.* EXCLUDE ({quoted(columns[0])})", "*"]))
+            return f"SELECT {', '.join(listed)} FROM {source}{tail}", None
+        return f"SELECT {'DISTINCT ' * self.chance(0.1)}{', '.join(listed)} FROM {source}{tail}", names

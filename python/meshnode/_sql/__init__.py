@@ -4,6 +4,7 @@ A query passes through these modules:
 
     references   finds the files that its text names
     tables       lists them, settles their schemas, and divides them into parts
+    names        makes its names explicit, and has DuckDB confirm that its meaning is the same
     planner      cuts its syntax tree into stages, with joins and grouping, or leaves it whole
     execution    runs the stages as one job, with the runner of meshnode.spark
     task         runs one part of a stage in a worker

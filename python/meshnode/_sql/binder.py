@@ -1,6 +1,6 @@
 """Answers the driver's questions about SQL with a local DuckDB, which reads no rows for them.
 
-The planner resolves no names and infers no types itself. It asks whether a piece of a query binds.
+The planner infers no types itself, and relies on no name that DuckDB has not confirmed; see names.
 """
 
 from __future__ import annotations
@@ -22,8 +22,15 @@ CLOCKS = (
     *("today", "current_date", "get_current_time", "current_localtime"),
 )
 
-# These depend on the clock or the process although DuckDB does not call them volatile.
-_UNSTEADY = {"age", "ago", "current_setting", "txid_current"}
+# These depend on the clock, the process or the query's text although DuckDB does not call them volatile.
+_UNSTEADY = {"age", "ago", "alias", "current_setting", "txid_current"}
+
+# The fields of a plan that only record how the query was spelled. A plan refers to columns by their index.
+_STRING = r'"(?:[^"\\]|\\.)*"'
+_SPELLING = (
+    rf',"(?:alias|ctename)":{_STRING}|,"query_location\w*":\d+'
+    rf'|,"(?:bound_columns|parameter_names)":\[(?:{_STRING},?)*\]'
+)
 
 
 class Functions(NamedTuple):
@@ -36,6 +43,7 @@ class Binder:
 
     def __init__(self) -> None:
         self.connection, self.filesystem = content.connect()
+        self._converted: dict[tuple[str, str], str] = {}  # by function and argument
 
     def rows(self, query: str) -> list[tuple[Any, ...]]:
         return self.connection.execute(query).fetchall()
@@ -57,6 +65,15 @@ class Binder:
         except (duckdb.BinderException, duckdb.CatalogException):
             return None
 
+    def meaning(self, query: str | Node) -> str:
+        """Returns DuckDB's unoptimized plan for a valid query, which does not depend on how names are spelled."""
+        text = query if isinstance(query, str) else self.render(query)
+        plan = f"json_serialize_plan({literal(text)}, skip_default := true, skip_empty := true, skip_null := true)"
+        meaning = str(self.value(f"regexp_replace({plan}, {literal(_SPELLING)}, '', 'g')"))
+        if not meaning.startswith('{"error":false'):
+            raise WholeError("DuckDB cannot show what its names mean")
+        return meaning
+
     def type_in(self, table: Node, expression: Node) -> str:
         """Returns the type of an expression in the rows of a FROM clause, or "" if it needs anything else."""
         columns = self.binds(self.select([{**expression, "alias": ""}], table))
@@ -64,7 +81,7 @@ class Binder:
 
     def parse(self, query: str) -> Node:
         """Returns the tree of a valid query, without the positions in its text."""
-        parsed = json.loads(self.value(f"json_serialize_sql({literal(query)})"), object_hook=_without_position)
+        parsed = json.loads(self._convert("json_serialize_sql", query), object_hook=_without_position)
         if parsed["error"]:
             raise WholeError("DuckDB has no syntax tree for it")
         node: Node = parsed["statements"][0]["node"]
@@ -76,7 +93,13 @@ class Binder:
 
     def render(self, query: Node) -> str:
         tree = json.dumps({"error": False, "statements": [{"node": query}]})
-        return str(self.value(f"json_deserialize_sql({literal(tree)})"))
+        return self._convert("json_deserialize_sql", tree)
+
+    def _convert(self, function: str, text: str) -> str:
+        """Converts between SQL and trees. The planner asks for many conversions more than once."""
+        if (function, text) not in self._converted:
+            self._converted[function, text] = self.value(f"{function}({literal(text)})")
+        return self._converted[function, text]
 
     def text(self, expression: Node) -> str:
         """Returns the SQL of an expression."""
@@ -95,8 +118,10 @@ class Binder:
 
     def aggregates(self, value: Any) -> list[Node]:
         """Returns the calls of aggregate functions in a value, except those within its subqueries."""
-        calls = syntax.expressions(value, "FUNCTION")
-        return [call for call in calls if call["function_name"].lower() in functions().aggregates]
+        return [call for call in syntax.expressions(value, "FUNCTION") if self.is_aggregate(call)]
+
+    def is_aggregate(self, node: Node) -> bool:
+        return node.get("class") == "FUNCTION" and node["function_name"].lower() in functions().aggregates
 
     def settings(self) -> tuple[str, ...]:
         """Returns statements that give a task this machine's time zone and the present time."""

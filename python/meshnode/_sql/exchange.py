@@ -78,6 +78,12 @@ def described(connection: Any, paths: Sequence[str]) -> str:
     return decoded([Column(*fields) for fields in json.loads(connection.execute(query).fetchall()[0][0])], paths)
 
 
+def renamed(columns: Sequence[Column], query: str) -> str:
+    """Returns a query whose columns have other names, which need not be unique."""
+    items = ", ".join(f"result.c{i} AS {quoted(column.name)}" for i, column in enumerate(columns))
+    return f"SELECT {items} FROM ({query}) AS result({', '.join(f'c{i}' for i in range(len(columns)))})"
+
+
 def empty(columns: Iterable[Column]) -> str:
     """Returns a query without rows."""
     return f"SELECT {', '.join(f'CAST(NULL AS {c.type}) AS {quoted(c.name)}' for c in columns)} WHERE false"

@@ -1,8 +1,7 @@
 """Cuts a SELECT with aggregates or windows in two, after its WHERE clause.
 
-The first half sends the columns that the rest uses, under the same names, so DuckDB resolves them as
-before. If every aggregate can be combined from partial results, it groups by those columns first.
-That is a finer grouping than the query's own, whatever that is.
+The first half sends the columns that the rest uses. If every aggregate can be combined from partial
+results, it groups by those columns first. That is a finer grouping than the query's own, whatever that is.
 """
 
 from __future__ import annotations
@@ -12,12 +11,12 @@ from typing import Any, NamedTuple
 
 from . import syntax
 from .binder import Binder
-from .exchange import Column, literal, quoted
+from .exchange import Column, literal
 from .stages import Division, Stages
-from .syntax import Node, WholeError
+from .syntax import MARK, Node, WholeError
 
 # The alias of the first half's result.
-_ROWS = "_rows"
+_ROWS = f"{MARK}rows"
 
 _PARTIAL = "?"
 
@@ -51,14 +50,24 @@ def is_aggregated(binder: Binder, select: Node) -> bool:
     )
 
 
+def groups(binder: Binder, select: Node) -> list[Node]:
+    """Returns the expressions by which an explicit SELECT groups. For positions, these are its items."""
+    items: list[Node] = select["select_list"]
+    if select["aggregate_handling"] == "FORCE_AGGREGATES":  # GROUP BY ALL
+        return [item for item in items if not binder.aggregates(item) and not syntax.contains(item, "WINDOW")]
+    by_position = dict(enumerate(items, 1))
+    return [by_position.get(syntax.integer(group) or 0, group) for group in select["group_expressions"]]
+
+
 class Cut:
-    """Rewrites one SELECT without modifiers, whose FROM clause is divided."""
+    """Rewrites one explicit SELECT without modifiers, whose FROM clause is divided."""
 
     def __init__(self, binder: Binder, stages: Stages, select: Node) -> None:
         self._binder, self._stages, self._select = binder, stages, select
         self._table: Node = select["from_table"]
         self._carried: dict[str, Node] = {}  # the expressions of the first half, by lowercase name
-        self._keys: dict[str, str] = {}  # the names of the computed ones, by syntax.key
+        self._names: dict[str, str] = {}  # the names of those, by syntax.key
+        self._keys: set[str] = set()  # the syntax.key of each computed group
         self._partials: dict[str, str] = {}  # the names of its aggregates, by their SQL
         self._combines = False
 
@@ -67,16 +76,16 @@ class Cut:
         binder, select = self._binder, self._select
         before = binder.columns(select)
         self._name_items(before)
-        aggregated, groups = is_aggregated(binder, select), self._groups()
+        aggregated = is_aggregated(binder, select)
         windows = list(syntax.expressions(syntax.later(select), "WINDOW"))
         calls = [call for call in binder.aggregates(syntax.later(select)) if not call["distinct"]]
         self._combines = aggregated and all(self._halves(call) for call in calls)
         # With several sets, an expression that missed its key would be computed from the nulls of other keys.
-        groups = groups if len(select["group_sets"]) < 2 else []
-        for group in groups:
+        grouped_by = groups(binder, select) if len(select["group_sets"]) < 2 else []
+        for group in grouped_by:
             computed = group["class"] != "COLUMN_REF" and syntax.contains(group, "COLUMN_REF")
             if computed and _is_scalar(group) and binder.type_in(self._table, group):
-                self._keys.setdefault(syntax.key(group), f"_key{len(self._keys)}")
+                self._keys.add(syntax.key(group))
         self._lift(syntax.later(select))
 
         items = [
@@ -96,106 +105,62 @@ class Cut:
         stage = self._stages.add(first, division, purpose, carried)
 
         # Rows that are equal in some of the columns of every group, or of every window, can be processed alone.
-        sets = [groups] if aggregated else []
+        sets = [grouped_by] if aggregated else []
         sets += [window["partitions"] for window in windows]
         positions_by_set = [{i for i in map(self._position, keys) if i is not None} for keys in sets]
         common = set.intersection(*positions_by_set)
         if common and (count := self._stages.partitions(carried)) > 1:
             stage.keys, stage.partitions = [f"c{i}" for i in sorted(common)], count
         select.update(from_table=self._stages.table(stage, _ROWS), where_clause=None)
-        if binder.binds(select) != before:
+        # A function such as struct_pack takes the names of its arguments, and must not have got a new one.
+        if binder.binds(select) != before or f'"{MARK}column' in binder.meaning(select):
             raise WholeError("an expression after the WHERE clause cannot be separated from its tables")
         return [select["from_table"]["schema_name"]] if stage.keys else []
 
     def _name_items(self, columns: list[Column]) -> None:
-        """Expands stars, and makes the names of the items independent of their expressions."""
-        items = []
-        for item in self._select["select_list"]:
-            if item["class"] != "STAR" or item["columns"] or item["replace_list"] or item["rename_list"]:
-                items.append(item)
-            else:
-                names = [column.name for column in self._binder.columns(self._binder.select([item], self._table))]
-                items += [syntax.column(*filter(None, [item["relation_name"]]), name) for name in names]
-        self._select["select_list"] = items
+        """Makes the names of the items independent of their expressions."""
+        items = self._select["select_list"]
         if len(items) != len(columns) or syntax.contains(syntax.later(self._select), "STAR", "POSITIONAL_REFERENCE"):
             raise WholeError("an expression beside an aggregate or a window stands for several columns")
         for item, column in zip(items, columns):
             item["alias"] = column.name
 
-    def _groups(self) -> list[Node]:
-        """Returns the expressions by which the SELECT groups. For positions and aliases, these are its items."""
-        items: list[Node] = self._select["select_list"]
-        if self._select["aggregate_handling"] == "FORCE_AGGREGATES":  # GROUP BY ALL
-            return [item for item in items if not self._binder.aggregates(item) and not syntax.contains(item, "WINDOW")]
-        groups = []
-        for group in self._select["group_expressions"]:
-            named = [item for item in items if item["alias"].lower() == syntax.name_of(group)]
-            if (position := syntax.integer(group)) is not None:
-                group = items[position - 1]
-            elif len(named) == 1 and not self._binder.type_in(self._table, group):
-                group = named[0]
-            groups.append(group)
-        return groups
-
     def _position(self, expression: Node) -> int | None:
         """Returns the index of the first half's column that a lifted expression is, or None."""
         names = [name.lower() for name in expression.get("column_names", ())]
-        is_carried = names[:-1] in ([], [_ROWS]) and names and names[-1] in self._carried
+        is_carried = names[:-1] == [_ROWS] and names[-1] in self._carried
         return list(self._carried).index(names[-1]) if is_carried else None
 
-    def _lift(self, value: Any, in_lambda: bool = False) -> None:
+    def _lift(self, value: Any) -> None:
         """Rewrites expressions so that they read the first half's result."""
         if isinstance(value, list):
             for item in value:
-                self._lift(item, in_lambda)
+                self._lift(item)
         elif not isinstance(value, dict):
             pass
         elif syntax.is_query(value):
             if self._binder.binds(value) is None:
                 raise WholeError("a subquery beside an aggregate or a window refers to the outer query")
-        elif "class" in value and not in_lambda and (name := self._keys.get(syntax.key(value))):
-            self._carry(value, name, True)
-        elif value.get("class") == "COLUMN_REF":
-            self._lift_column(value, in_lambda)
-        elif self._combines and any(call is value for call in self._binder.aggregates(value)) and not value["distinct"]:
+        elif _is_column(value) or ("class" in value and self._keys and syntax.key(value) in self._keys):
+            self._carry(value)
+        elif self._combines and self._binder.is_aggregate(value) and not value["distinct"]:
             halves = self._halves(value)
             assert halves is not None
-            name = self._partials.setdefault(halves.partial, f"_part{len(self._partials)}")
+            name = self._partials.setdefault(halves.partial, f"{MARK}column_part{len(self._partials)}")
             final = self._binder.parse_expression(halves.final.replace(_PARTIAL, f"{_ROWS}.{name}", 1))
             syntax.replace(value, {**final, "alias": value["alias"]})
         else:
-            self._lift(list(value.values()), in_lambda or value.get("class") == "LAMBDA")
+            self._lift(list(value.values()))
 
-    def _lift_column(self, reference: Node, in_lambda: bool) -> None:
-        *qualifiers, name = reference["column_names"]
-        if not self._binder.type_in(self._table, reference):
-            return  # it is an alias or a parameter
-        if not qualifiers:
-            self._carry(reference, name, False)
-        elif in_lambda:
-            raise WholeError("a lambda function beside an aggregate or a window has a qualified name")
-        else:
-            same = self._is_only(qualifiers, name)
-            self._carry(reference, name if same else ".".join(reference["column_names"]), True)
-
-    def _is_only(self, qualifiers: list[str], name: str) -> bool:
-        """Reports whether a qualified column is the one that its name alone would mean."""
-        nodes = list(syntax.walk(self._table, syntax.is_query))
-        aliases = {syntax.alias_of(node).lower() for node in nodes if "column_name_alias" in node}
-        merged = any(
-            node.get("ref_type") == "NATURAL" or name.lower() in map(str.lower, node.get("using_columns", ()))
-            for node in nodes
-        )
-        star = {**self._binder.parse("SELECT *"), "from_table": self._table}
-        count = sum(column.name.lower() == name.lower() for column in self._binder.columns(star))
-        own = self._binder.binds({**self._binder.parse(f"SELECT {quoted(qualifiers[0])}.*"), "from_table": self._table})
-        is_column = len(qualifiers) == 1 and qualifiers[0].lower() in aliases and own
-        return bool(is_column and any(c.name.lower() == name.lower() for c in own or ())) and count == 1 and not merged
-
-    def _carry(self, expression: Node, name: str, qualify: bool) -> None:
-        self._carried.setdefault(name.lower(), {**expression, "alias": name})
-        if qualify:
-            syntax.replace(expression, syntax.column(_ROWS, name, alias=expression["alias"]))
+    def _carry(self, expression: Node) -> None:
+        """Has the first half compute an expression. A column keeps its name, unless another one has it."""
+        if (key := syntax.key(expression)) not in self._names:
+            name = expression.get("column_names", [""])[-1]
+            if not name or name.lower() in self._carried:
+                name = f"{MARK}column{len(self._carried)}"
+            self._names[key] = name
+            self._carried[name.lower()] = {**expression, "alias": name}
+        syntax.replace(expression, syntax.column(_ROWS, self._names[key], alias=expression["alias"]))
 
     def _halves(self, call: Node) -> _Halves | None:
         """Returns None for an aggregate that needs all rows at once."""
@@ -225,6 +190,10 @@ def _summed_as(kind: str) -> str:
     if kind in _SMALL_INTEGERS:
         return "BIGINT"
     return kind if kind.startswith("DECIMAL") else "HUGEINT" if kind in ("HUGEINT", "UBIGINT") else "DOUBLE"
+
+
+def _is_column(expression: Node) -> bool:
+    return bool(expression.get("column_names", [""])[0].startswith(syntax.TABLE))
 
 
 def _is_scalar(expression: Node) -> bool:

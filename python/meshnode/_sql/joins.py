@@ -47,7 +47,7 @@ def is_divisible(path: Path) -> bool:
 
 
 class Joins:
-    """Works on the FROM clause of one SELECT."""
+    """Works on the FROM clause of one explicit SELECT."""
 
     def __init__(self, binder: Binder, stages: Stages, select: Node) -> None:
         self._binder, self._stages, self._select = binder, stages, select
@@ -78,7 +78,9 @@ class Joins:
             conditions += syntax.conjuncts(self._select["where_clause"])
         equal = [(c["left"], c["right"]) for c in conditions if c["type"] == "COMPARE_EQUAL" and _is_simple(c)]
         pairs = [(x, y) for x, y in equal + [(y, x) for x, y in equal] if self._is_of(a, x, b) and self._is_of(b, y, a)]
-        pairs += [(syntax.column(name), syntax.column(name)) for name in join["using_columns"]]
+        for name in join["using_columns"]:
+            if self._decides(a, depth, name) and self._decides(b, depth, name):
+                pairs.append((_column(a, name), _column(b, name)))
         keys = []
         for x, y in pairs:
             types = {self._binder.type_in(a.table, x), self._binder.type_in(b.table, y)}
@@ -87,6 +89,19 @@ class Joins:
             elif types <= _INTEGERS:  # equal values have equal hashes only if their types are equal
                 keys.append((self._widened(x), self._widened(y)))
         return keys
+
+    def _decides(self, item: Item, depth: int, name: str) -> bool:
+        """Reports whether a name of USING, at a depth of an item's path, has the value of the item's own column."""
+        kind = self._binder.type_in(item.table, _column(item, name))
+        for join, side in item.path[depth + 1 :]:
+            if join["join_type"] in ("SEMI", "ANTI"):
+                continue
+            columns = self._binder.binds(self._query("*", join["right" if side == "left" else "left"]))
+            rivals = [column.type for column in columns or () if column.name.lower() == name.lower()]
+            is_merged = join["ref_type"] == "NATURAL" or name.lower() in map(str.lower, join["using_columns"])
+            if columns is None or rivals not in ([], [kind] if is_merged else []):
+                return False
+        return bool(kind)
 
     def _is_of(self, item: Item, expression: Node, other: Item) -> bool:
         return bool(self._binder.type_in(item.table, expression)) and not self._binder.type_in(other.table, expression)
@@ -99,13 +114,10 @@ class Joins:
         binder, table = self._binder, copy.deepcopy(item.table)
         alias = syntax.alias_of(table)
         names = self._needed(item, [column.name for column in binder.columns(self._query("*", table))])
-        query = self._query(", ".join(map(quoted, names)), table)
-        query["select_list"] += [{**key, "alias": f"_key{i}"} for i, key in enumerate(keys)]
-        # After USING or NATURAL, a name may mean the other side's column, whose type can differ.
-        merged = {name.lower() for join, _ in item.path for name in join["using_columns"]}
-        is_plain = is_divisible(item.path) and all(join["ref_type"] != "NATURAL" for join, _ in item.path)
-        filters = [c for c in syntax.conjuncts(self._select["where_clause"]) if not merged & syntax.strings(c)]
-        if own := [binder.text(c) for c in filters if is_plain and _is_simple(c) and binder.type_in(table, c)]:
+        query = self._query(", ".join(f"{alias}.{quoted(name)}" for name in names), table)
+        query["select_list"] += [{**key, "alias": f"{syntax.MARK}key{i}"} for i, key in enumerate(keys)]
+        filters = syntax.conjuncts(self._select["where_clause"]) if is_divisible(item.path) else []
+        if own := [binder.text(c) for c in filters if _is_simple(c) and binder.type_in(table, c)]:
             query["where_clause"] = binder.parse_expression(" AND ".join(f"({text})" for text in own))
         stage = self._stages.add(query, item.division, "rows for a join")
         stage.keys, stage.partitions = [f"c{len(names) + i}" for i in range(len(keys))], count
@@ -127,8 +139,14 @@ class Joins:
             for node in rest
         ):
             return names
-        used = syntax.strings(rest)
+        paths = (node.get("column_names", []) for node in rest)
+        used = {path[1].lower() for path in paths if path[:1] == [alias]}
+        used.update(name.lower() for node in rest for name in node.get("using_columns", ()))
         return [name for name in names if name.lower() in used]
+
+
+def _column(item: Item, name: str) -> Node:
+    return syntax.column(syntax.alias_of(item.table), name)
 
 
 def _is_simple(expression: Node) -> bool:

@@ -3,6 +3,8 @@
 It works from the inside out. The FROM clause of a SELECT is divided over its largest table, and
 stays so through filters and projections. Whatever needs to see several rows ends a stage, and the
 SELECT then reads that stage's result. DuckDB optimizes each piece.
+
+The query is first made explicit, so that a piece of it which binds by itself keeps its meaning; see names.
 """
 
 from __future__ import annotations
@@ -13,7 +15,7 @@ from typing import NamedTuple
 
 import duckdb
 
-from . import grouping, joins, syntax
+from . import exchange, grouping, joins, names, syntax
 from .binder import Binder, functions
 from .stages import Division, Source, Stage, Stages, in_order
 from .syntax import Node, WholeError
@@ -50,14 +52,16 @@ class Planner:
         try:
             self._check(query)
             expected = self._binder.columns(query)
+            if not any(map(self._is_large, self._sources.values())):
+                raise WholeError(self._reason)
+            query = names.explicit(self._binder, query)
             self._resolve(query, {})
             division = self._divide(query)
             if division and gather:
                 self._stages.store(query, division, "rows of the result")
                 division = []
             if [column.name for column in self._binder.columns(query)] != [column.name for column in expected]:
-                query = self._binder.nested("FROM (SELECT 1) AS result", query)
-                query["from_table"]["column_name_alias"] = [column.name for column in expected]
+                query = self._binder.nested(exchange.renamed(expected, "SELECT 1"), query)
             last = self._stages.add(query, division, "the result")
         except (duckdb.Error, RecursionError) as e:
             raise WholeError(f"a part of it is not valid by itself ({str(e).splitlines()[0]})") from e
@@ -221,21 +225,22 @@ class Planner:
         order, limit = syntax.modifier(select, "ORDER"), syntax.modifier(select, "LIMIT")
         last = [modifier for modifier in select["modifiers"] if modifier["type"] != "DISTINCT_MODIFIER"]
         inner = {**select, "modifiers": select["modifiers"][: -len(last)], "select_list": [*select["select_list"]]}
-        names = [column.name.lower() for column in columns]
+        hidden: list[Node] = []
         for entry in order["orders"] if order else ():
             if entry["expression"]["class"] != "STAR":
-                entry["expression"] = syntax.column(
-                    "_sorted", f"c{self._order_position(inner, names, entry['expression'])}"
-                )
+                position = _order_position(inner, len(columns), hidden, entry["expression"])
+                entry["expression"] = syntax.column("_sorted", f"c{position}")
             elif entry["expression"]["expr"]:
                 raise WholeError("it orders by COLUMNS")
         if syntax.contains(limit, "SUBQUERY"):
             raise WholeError("its LIMIT is a subquery")
+        inner["select_list"] += hidden
+        width = len(columns) + len(hidden)
         division = self._divide(inner)
 
         def outer(query: Node, count: int) -> Node:
             items = ", ".join(f"_sorted.c{i}" for i in range(count))
-            aliases = ", ".join(f"c{i}" for i in range(len(names)))
+            aliases = ", ".join(f"c{i}" for i in range(width))
             return {**binder.nested(f"SELECT {items} FROM (SELECT 1) AS _sorted({aliases})", query), "modifiers": last}
 
         if division:
@@ -243,7 +248,7 @@ class Planner:
             bounds = [syntax.integer(limit[part]) for part in ("limit", "offset") if limit[part]] if limit else []
             if limit and limit["limit"] and limit["limit_type"] == "ROW_COUNT" and None not in bounds:
                 most = binder.parse(f"SELECT 1 LIMIT {sum(filter(None, bounds))}")["modifiers"]
-                first, size = {**outer(inner, len(names)), "modifiers": copy.deepcopy(last[:-1]) + most}, 0
+                first, size = {**outer(inner, width), "modifiers": copy.deepcopy(last[:-1]) + most}, 0
             inner = self._stages.everything(
                 self._stages.add(first, division, "first rows" if size == 0 else "rows", size)
             )
@@ -252,18 +257,16 @@ class Planner:
             item["alias"] = column.name
         return []
 
-    def _order_position(self, select: Node, names: list[str], key: Node) -> int:
-        """Returns the index of the column by which a key sorts. If there is none, it adds one to select and names."""
-        items = select["select_list"]
-        if (position := syntax.integer(key) or key.get("index")) is not None:
-            return position - 1
-        if names.count(name := syntax.name_of(key)) == 1:
-            return names.index(name)
-        same = [i for i, item in enumerate(items) if syntax.key(item) == syntax.key(key)]
-        if same and len(items) == len(names) and name not in names:
-            return same[0]
-        if name in names or select["modifiers"] or syntax.contains(key, "STAR"):
-            raise WholeError("it orders by an ambiguous name, or by something that DISTINCT does not select")
-        items.append({**key, "alias": f"_order{len(names)}"})
-        names.append(items[-1]["alias"])
-        return len(names) - 1
+
+def _order_position(select: Node, count: int, hidden: list[Node], key: Node) -> int:
+    """Returns the index of the column by which a key sorts. If the count columns lack it, it is added to hidden."""
+    items = select["select_list"]
+    if (position := syntax.integer(key) or key.get("index")) is not None:
+        return position - 1
+    same = [i for i, item in enumerate(items) if syntax.key(item) == syntax.key(key)]
+    if same and len(items) == count:
+        return same[0]
+    if select["modifiers"] or syntax.contains(key, "STAR"):
+        raise WholeError("it orders by something that DISTINCT does not select, or by several columns at once")
+    hidden.append({**key, "alias": f"{syntax.MARK}order{len(hidden)}"})
+    return count + len(hidden) - 1

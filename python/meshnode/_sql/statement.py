@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Mapping
 from typing import Any, Callable, NamedTuple
 
 import duckdb
 
 from ..errors import QueryError
-from . import references, syntax, tables
+from . import exchange, references, tables, virtual
 from .binder import Binder
 from .exchange import Column, literal, quoted
 from .planner import Planner
@@ -61,18 +62,21 @@ class Statement:
             if name.lower() in words:
                 self._add("main", name, self._named(name, value, scratch))
         found: dict[Reference, Table] = {}
+        spellings: dict[str, str] = {}  # of each reference, by the name of its view
         data, pieces, end = text.encode(), [], 0
         for number, use in enumerate(references.find(text)):
             found[use.reference] = found.get(use.reference) or self._table(use.reference)
             self._add(f"_file{number}", use.alias, found[use.reference])
-            pieces += [data[end : use.start].decode(), f" _file{number}.{quoted(use.alias)} "]
+            view = f" _file{number}.{quoted(use.alias)} "
+            spellings[view] = data[use.start : use.end].decode()
+            pieces += [data[end : use.start].decode(), view]
             end = use.end
         self.text = "".join(pieces) + data[end:].decode()
-        valid = self.binder.binds(self.text)
-        if valid is None:
-            self._reveal(words)
+        virtual.reveal(self.binder, self.text, self._views.values())
         # Unknown if they depend on the data, and the views here have none.
-        self.columns: list[Column] = [] if pivots else valid or self.binder.columns(self.text)
+        self.columns: list[Column] = [] if pivots else self.binder.columns(self.text)
+        if any(re.search(r"_file\d+\.", column.name) for column in self.columns):
+            self._restore_names(spellings)
 
     def plan(self, slots: int, split: int | None, gather: bool) -> Plan:
         """Returns a plan whose last stage has one task if gather is set."""
@@ -97,25 +101,20 @@ class Statement:
         listing = tables.listed(self.binder, reference)
         return (TextTable if listing.format in ("csv", "json") else Table)(self.binder, listing)
 
+    def _restore_names(self, spellings: Mapping[str, str]) -> None:
+        """Renames the columns that are named after a subquery, whose text now has views in place of files."""
+
+        def rendered(table: str) -> str:
+            return self.binder.render(self.binder.parse(f"FROM {table}")).partition(" FROM ")[2]
+
+        for view, spelling in spellings.items():
+            old, new = rendered(view), rendered(spelling)
+            self.columns = [column._replace(name=column.name.replace(old, new)) for column in self.columns]
+        self.text = exchange.renamed(self.columns, self.text)
+
     def _add(self, schema: str, name: str, source: Source) -> None:
         self._views[schema, name.lower()] = Use(schema, name, source)
         self.binder.declare(schema, name, source.columns)
-
-    def _reveal(self, words: set[str]) -> None:
-        """Gives the tables the virtual columns that the query names, such as filename."""
-        distinct = {use.source for use in self._views.values() if isinstance(use.source, Table)}
-        if not [table for table in distinct if table.reveal(words)]:
-            return
-        for schema, name, source in self._views.values():
-            self.binder.declare(schema, name, source.columns)
-        try:
-            has_star = any(node.get("class") == "STAR" for node in syntax.walk(self.binder.parse(self.text)))
-        except WholeError:
-            has_star = True  # PIVOT groups by all other columns
-        if has_star and self.binder.binds(self.text):
-            raise QueryError(
-                "a query with * cannot use a virtual column: make it a real one, as in read_csv(..., filename = true)"
-            )
 
 
 def _single(binder: Binder, text: str) -> tuple[str, bool]:

@@ -16,6 +16,12 @@ Node = dict[str, Any]
 # The parts of a SELECT that are evaluated after its FROM and WHERE clauses.
 LATER = ("select_list", "group_expressions", "having", "qualify")
 
+# Starts the names that the planner makes up. A query that has such a name itself runs whole.
+MARK = "_meshnode_"
+
+# Starts the alias of each table in an explicit query; see names.
+TABLE = f"{MARK}table"
+
 
 class WholeError(Exception):
     """The query has a shape that is not known to be safe to divide. The message says which."""
@@ -69,6 +75,15 @@ def column(*names: str, alias: str = "") -> Node:
     return {"class": "COLUMN_REF", "type": "COLUMN_REF", "alias": alias, "column_names": list(names)}
 
 
+def constant(number: int) -> Node:
+    return {
+        "class": "CONSTANT",
+        "type": "VALUE_CONSTANT",
+        "alias": "",
+        "literal": {"kind": "INTEGER", "text": str(number)},
+    }
+
+
 def name_of(expression: Node) -> str:
     """Returns the lowercase name of a column without a qualifier, or ""."""
     names = expression.get("column_names", [])
@@ -82,7 +97,8 @@ def integer(expression: Node | None) -> int | None:
 
 
 def alias_of(table: Node) -> str:
-    return str(table["alias"] or table.get("table_name") or "unnamed_subquery")
+    function = table.get("function", {}).get("function_name")
+    return str(table["alias"] or table.get("table_name") or function or "unnamed_subquery")
 
 
 def strings(value: Any) -> set[str]:

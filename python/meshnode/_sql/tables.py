@@ -21,8 +21,8 @@ _FORMATS = {
     **dict.fromkeys(("read_json", "read_json_auto", "read_ndjson", "read_ndjson_auto"), "json"),
 }
 
-# The columns that a reader has although * omits them.
-_VIRTUAL = {"filename": ("parquet", "csv", "json"), "file_row_number": ("parquet",), "file_index": ("parquet",)}
+# The columns in which the functions that do not read rows name their files.
+_NAMING = {"filename", "file_name"}
 
 # The most row groups in one part.
 _MAX_GROUPS = 4096
@@ -67,12 +67,15 @@ class Table:
         paths = literals(file.pattern for file in chosen)
         return scans.call(function or self.function, paths, self.options if options is None else options)
 
-    def reveal(self, names: Container[str]) -> bool:
-        """Adds the virtual columns among names to the schema, and reports whether there are any."""
-        self._virtual = [n for n in _VIRTUAL if n in names and self.format in _VIRTUAL[n] and not self._has(n)]
-        if self._virtual:
-            self.columns = self._binder.columns(f"SELECT *, {', '.join(self._virtual)} FROM {self.here(self.files)}")
-        return bool(self._virtual)
+    def virtual(self, names: list[str]) -> list[Column]:
+        """Returns the columns with some lowercase names that the reader has although * omits them."""
+        queries = (f"SELECT {name} FROM {self.here(self.files)}" for name in names if not self._has(name))
+        return [column for query in queries for column in self._binder.binds(query) or ()]
+
+    def reveal(self, columns: list[Column]) -> None:
+        """Adds virtual columns to the schema."""
+        self._virtual = [column.name for column in columns]
+        self.columns = [*self.columns, *columns]
 
     def whole(self) -> Part:
         """Returns all rows."""
@@ -133,17 +136,27 @@ class Table:
 
     def _query(self) -> str:
         """Returns the query with which a task reads all files."""
-        values = (
-            f"regexp_replace(filename, '^{LOCAL}', '') AS filename" if self.is_name(c) else quoted(c.name)
-            for c in self.columns
-        )
+        values = (f"{self._value(column)} AS {quoted(column.name)}" for column in self.columns)
         paths = literals(file.url for file in self.files)
         return f"SELECT {', '.join(values)} FROM {scans.call(self.function, paths, self.options)}"
 
+    def _value(self, column: Column) -> str:
+        """Returns the expression for a column, with local files under the names that the query gave them."""
+        name = quoted(column.name)
+        if self.function == "parquet_full_metadata":  # each column has the rows of one of the other functions
+            renamed = f"struct_update(r, file_name := regexp_replace(r.file_name, '^{LOCAL}', ''))"
+            return f"list_transform({name}, lambda r: {renamed})"
+        return f"regexp_replace({name}, '^{LOCAL}', '')" if self.is_name(column) else name
+
     def is_name(self, column: Column) -> bool:
         """Reports whether a column has the names of the files."""
-        named = "filename" in (*self._virtual, *self.options) or self.function in ("read_text", "read_blob")
-        return named and column.name == "filename"
+        if "filename" in self.options and (option := self._filename_option):
+            return column.name == (option if isinstance(option, str) else "filename")
+        return column.name in (_NAMING.intersection(self._virtual) if self.format else _NAMING)
+
+    @functools.cached_property
+    def _filename_option(self) -> object:
+        return self._binder.value(self.options["filename"])
 
     def _has(self, name: str) -> bool:
         return any(column.name.lower() == name for column in self.columns)
@@ -172,8 +185,8 @@ class Frame(Table):
         super().__init__(binder, Listing(name, "read_parquet", "parquet", [files.local(path)], {}))
         self.columns = given
 
-    def reveal(self, names: Container[str]) -> bool:
-        return False
+    def virtual(self, names: list[str]) -> list[Column]:
+        return []
 
     def size(self, names: Container[str] | None) -> int:
         return self.bytes

@@ -40,14 +40,12 @@ class TextTable(Table):
     def obstacle(self) -> str:
         if unknown := sorted(self.options.keys() - _KEPT - _TYPES - _DIALECT - _FORMATS):
             return f"the option {unknown[0]} applies to all of it"
-        if self.options.get("filename", "true").lower() not in ("true", "false", "1", "0"):
-            return "the option filename renames a column"
         samples, is_json = [f"LIMIT {_SAMPLE_ROWS}"], self.format == "json"
         if is_json and "columns" not in self.options:  # a part cannot be given the detected format of a late date
             dates = (quoted(c.name) for c in self.columns if re.search("DATE|TIMESTAMP", c.type))
             samples += [rf"WHERE regexp_matches({name}::VARCHAR, '\d-\d\d-\d') LIMIT 1" for name in dates]
         try:
-            rows = f"SELECT {self._values(self.files[0])} FROM"
+            rows = f"SELECT {self._values(0)} FROM"
             settled = self.here(self.files if is_json else self.files[:1], options=self._file_options)
             same = not any(
                 self._binder.rows(f"({rows} {settled} {sample}) EXCEPT ALL ({rows} {self.here(self.files)} {sample})")
@@ -60,9 +58,9 @@ class TextTable(Table):
     def divide(self, size: int) -> list[Part]:
         pieces: list[tuple[Scan | Lines, tuple[str, int, int]]] = []
         options = self._file_options
-        for file in self.files:
+        for index, file in enumerate(self.files):
             count = round(file.size / size)
-            head = f"SELECT {self._values(file)} FROM {self.function}("
+            head = f"SELECT {self._values(index)} FROM {self.function}("
             if count > 1 and (dialect := self._dialect(file)) is not None:
                 first, later, quote = dialect
                 bounds = [file.size * i // count for i in range(count + 1)]
@@ -76,9 +74,12 @@ class TextTable(Table):
         parts = [Part([pieces[i][0] for i in batch], [pieces[i][1] for i in batch]) for batch in batches]
         return parts or [self.whole()]
 
-    def _values(self, file: File) -> str:
-        names = (f"{literal(file.name)} AS filename" if self.is_name(c) else quoted(c.name) for c in self.columns)
-        return ", ".join(names)
+    def _values(self, index: int) -> str:
+        """Returns the items of a SELECT that reads one file, or a part of it."""
+        known = {column.name: literal(self.files[index].name) for column in self.columns if self.is_name(column)}
+        if "file_index" in self._virtual:
+            known["file_index"] = f"{index}::UBIGINT"
+        return ", ".join(f"{known.get(c.name, quoted(c.name))} AS {quoted(c.name)}" for c in self.columns)
 
     def _hive_keys(self) -> set[str]:
         """Returns the columns that come from the names of directories."""
@@ -93,7 +94,7 @@ class TextTable(Table):
         inner: list[str] = []
         outer: list[str] = []
         for column in self.columns:
-            if not self.is_name(column):
+            if not self.is_name(column) and column.name not in self._virtual:
                 (outer if column.name in keys else inner).append(f"{literal(column.name)}: {literal(column.type)}")
         hive = {"hive_types": "{" + ", ".join(outer) + "}"} if outer else {"hive_partitioning": "false"}
         return "{" + ", ".join(inner) + "}", hive
