@@ -45,7 +45,7 @@ class Engine:
                 divided = (s.uses[s.division[0]].source for s in stages.in_order(plan.last) if s.parts)
                 if not any(isinstance(table, TextTable) for table in divided):
                     raise
-                # The fault may come from a line break in quotes. If not, DuckDB can then name its real line.
+                # A part refuses what it might misread, such as a line break in quotes. DuckDB then decides.
                 reason = _reason(e).splitlines()[0]
                 report(f"a part of the text could not be read, so the query now runs whole: {reason}")
             return self._run(statement, statement.whole("a part has failed"), target, name)

@@ -141,7 +141,7 @@ class Cut:
         elif syntax.is_query(value):
             if self._binder.binds(value) is None:
                 raise WholeError("a subquery beside an aggregate or a window refers to the outer query")
-        elif _is_column(value) or ("class" in value and self._keys and syntax.key(value) in self._keys):
+        elif _is_column(value) or self._is_key(value):
             self._carry(value)
         elif self._combines and self._binder.is_aggregate(value) and not value["distinct"]:
             halves = self._halves(value)
@@ -151,6 +151,9 @@ class Cut:
             syntax.replace(value, {**final, "alias": value["alias"]})
         else:
             self._lift(list(value.values()))
+
+    def _is_key(self, node: Node) -> bool:
+        return bool(self._keys) and "class" in node and syntax.key(node) in self._keys
 
     def _carry(self, expression: Node) -> None:
         """Has the first half compute an expression. A column keeps its name, unless another one has it."""

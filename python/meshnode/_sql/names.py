@@ -120,7 +120,7 @@ class _Rewriter:
 
     def _expand(self, item: Node, select: Node, scope: Scope) -> list[Node]:
         """Returns the columns for which a plain star stands, or else the item itself."""
-        if item["class"] != "STAR" or item["columns"] or item["replace_list"] or item["rename_list"]:
+        if item["class"] != "STAR" or any(item[part] for part in ("columns", "replace_list", "rename_list")):
             return [item]
         star = copy.deepcopy(item)
         _rename_tables(star, scope)
@@ -211,8 +211,10 @@ class _Rewriter:
         syntax.replace(reference, {**copy.deepcopy(found), "alias": reference["alias"]})
 
     def _find(self, names: list[str], scope: Scope) -> Node | None:
+        if own := scope.qualified(names) or scope.find(names):
+            return own
         outer = (around.find(names) for around in scope.chain())
-        return scope.qualified(names) or scope.find(names) or self._function(names) or next(filter(None, outer), None)
+        return self._function(names) or next(filter(None, outer), None)
 
     def _function(self, names: list[str]) -> Node | None:
         """Returns the call for which a name stands where nothing has that name."""

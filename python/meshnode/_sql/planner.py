@@ -42,8 +42,8 @@ class Planner:
     ) -> None:
         self._binder, self._sources = binder, sources
         self._query = binder.parse(query)
-        self._has_star = any(node.get("class") == "STAR" for node in syntax.walk(self._query))
-        self._stages = Stages(binder, slots, split, None if self._has_star else syntax.strings(self._query))
+        has_star = any(node.get("class") == "STAR" for node in syntax.walk(self._query))
+        self._stages = Stages(binder, slots, split, None if has_star else syntax.strings(self._query))
         self._reason = "its tables are small"  # why nothing has been divided so far
 
     def plan(self, gather: bool) -> Stage:
@@ -156,8 +156,6 @@ class Planner:
         if source.bytes <= self._stages.least:
             return False
         obstacle = source.obstacle
-        if source.format == "json" and self._has_star:
-            obstacle = "a part would not notice the keys that * lacks"
         self._reason = f"{source.label} cannot be divided, because {obstacle}" if obstacle else self._reason
         return not obstacle
 

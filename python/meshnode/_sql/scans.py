@@ -32,6 +32,7 @@ class Lines(NamedTuple):
     quote: bytes  # which may enclose line breaks, or b""
     head: str  # the query up to the path, and after it
     tail: str
+    example: bytes = b""  # lines to read first, which the query must skip
 
     def open(self, filesystem: FileSystem) -> str:
         content = filesystem.files[self.url]
@@ -44,7 +45,7 @@ class Lines(NamedTuple):
                 f"{self.url.removeprefix(LOCAL)} may have a line break in a quoted field near byte {end:,}"
             )
         url = f"{PART}{self.start}/{self.url.partition('://')[2]}"
-        filesystem.files[url] = data
+        filesystem.files[url] = self.example + data
         return self.head + literal(url) + self.tail if data else ""
 
     def _line_at(self, content: Content, offset: int) -> int:
@@ -64,7 +65,7 @@ class Part(NamedTuple):
     def open(self, columns: list[Column], filesystem: FileSystem) -> str:
         """Returns a query for the rows."""
         queries = list(filter(None, (scan.open(filesystem) for scan in self.scans)))
-        return " UNION ALL ".join(queries) or exchange.empty(columns)
+        return " UNION ALL ".join(f"({query})" for query in queries) or exchange.empty(columns)
 
 
 def call(function: str, paths: str, options: Mapping[str, str]) -> str:

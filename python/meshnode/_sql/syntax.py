@@ -97,8 +97,8 @@ def integer(expression: Node | None) -> int | None:
 
 
 def alias_of(table: Node) -> str:
-    function = table.get("function", {}).get("function_name")
-    return str(table["alias"] or table.get("table_name") or function or "unnamed_subquery")
+    name = table.get("table_name") or table.get("function", {}).get("function_name")
+    return str(table["alias"] or name or "unnamed_subquery")
 
 
 def strings(value: Any) -> set[str]:
@@ -111,8 +111,8 @@ def strings(value: Any) -> set[str]:
 def key(expression: Node) -> str:
     """Returns a value that is equal for expressions that differ only in their alias and the case of columns."""
     plain = {**copy.deepcopy(expression), "alias": ""}
-    for reference in expressions(plain, "COLUMN_REF"):
-        reference["column_names"] = [name.lower() for name in reference["column_names"]]
+    for reference in expressions(plain, "COLUMN_REF"):  # DuckDB ignores only the case of ASCII letters
+        reference["column_names"] = [name.encode().lower().decode() for name in reference["column_names"]]
     return json.dumps(plain, sort_keys=True)
 
 

@@ -1,6 +1,7 @@
 """Divides tables of CSV and JSON files into whole files and ranges of lines.
 
-A part is read with the types of the whole table, and a range with the dialect of its file.
+A part is read with the types of the whole table, and a range with the dialect of its file. Where that
+could give other rows than DuckDB's reading of the whole table, the table has an obstacle or the part fails.
 """
 
 from __future__ import annotations
@@ -8,11 +9,13 @@ from __future__ import annotations
 import functools
 import json
 import re
-from typing import Any
+from collections.abc import Iterator, Mapping
+from typing import Any, NamedTuple
 
 import duckdb
 
-from . import scans
+from . import objects, scans
+from .content import PART
 from .exchange import literal, quoted
 from .files import File
 from .scans import Lines, Part, Scan
@@ -33,6 +36,15 @@ _MAX_FILES = 128
 _EMPTY = "(empty)"  # how sniff_csv reports that a file has no such character
 
 
+class _Ranges(NamedTuple):
+    """How the ranges of a file are read; see Lines."""
+
+    first: str  # the tail of the first range's query
+    later: str
+    quote: bytes = b""
+    example: bytes = b""
+
+
 class TextTable(Table):
     """CSV or JSON files."""
 
@@ -40,46 +52,68 @@ class TextTable(Table):
     def obstacle(self) -> str:
         if unknown := sorted(self.options.keys() - _KEPT - _TYPES - _DIALECT - _FORMATS):
             return f"the option {unknown[0]} applies to all of it"
-        samples, is_json = [f"LIMIT {_SAMPLE_ROWS}"], self.format == "json"
-        if is_json and "columns" not in self.options:  # a part cannot be given the detected format of a late date
-            dates = (quoted(c.name) for c in self.columns if re.search("DATE|TIMESTAMP", c.type))
-            samples += [rf"WHERE regexp_matches({name}::VARCHAR, '\d-\d\d-\d') LIMIT 1" for name in dates]
+        if self._objects and list(self._objects.types()) == ["json"]:
+            return "its rows may not be objects with fixed keys"
+        settled = self.here(self.files if self.format == "json" else self.files[:1], options=self._file_options)
+        part = f"SELECT {self._values(0)} FROM {settled}"
+        whole = f"SELECT {self._values(0, detected=True)} FROM {self.here(self.files)}"
         try:
-            rows = f"SELECT {self._values(0)} FROM"
-            settled = self.here(self.files if is_json else self.files[:1], options=self._file_options)
-            same = not any(
-                self._binder.rows(f"({rows} {settled} {sample}) EXCEPT ALL ({rows} {self.here(self.files)} {sample})")
-                for sample in samples
-            )
+            same = all(self._agrees(part, whole, clause) for clause in self._samples())
         except duckdb.Error:
             same = False
-        return "" if same else "its values depend on formats that DuckDB detects for all of it"
+        return "" if same else "its values depend on formats or keys that DuckDB detects for all of it"
+
+    def _samples(self) -> Iterator[str]:
+        """Yields clauses that select the rows in which a part would first differ from the whole table."""
+        yield f"LIMIT {_SAMPLE_ROWS}"
+        names = {column.name.lower() for column in self.columns}
+        for column in self.columns if self._objects else ():
+            if re.search("DATE|TIMESTAMP", column.type):
+                yield rf"WHERE regexp_matches({quoted(column.name)}::VARCHAR, '\d-\d\d-\d') LIMIT 1"
+            # DuckDB numbers a key that is empty or differs only in case, so no object has the column's name.
+            numbered = re.fullmatch(r"c\d+|(.*)_\d+", column.name.lower())
+            if numbered and (not numbered[1] or numbered[1] in names):
+                yield f"WHERE {quoted(column.name)} IS NOT NULL LIMIT 1"
+
+    def _agrees(self, part: str, whole: str, clause: str) -> bool:
+        got, want = (self._binder.rows(f"SELECT hash(*COLUMNS(*)) FROM (FROM ({q}) {clause})") for q in (part, whole))
+        return got == (want if self.format == "json" else want[: len(got)])  # of CSV, the part has only one file
 
     def divide(self, size: int) -> list[Part]:
         pieces: list[tuple[Scan | Lines, tuple[str, int, int]]] = []
-        options = self._file_options
         for index, file in enumerate(self.files):
             count = round(file.size / size)
-            head = f"SELECT {self._values(index)} FROM {self.function}("
-            if count > 1 and (dialect := self._dialect(file)) is not None:
-                first, later, quote = dialect
+            head = f"SELECT {self._values(index)} FROM (FROM {self.function}("
+            if count > 1 and (ranges := self._ranges(file)):
                 bounds = [file.size * i // count for i in range(count + 1)]
                 for start, end in zip(bounds, bounds[1:]):
-                    tail = scans.arguments(later if start else first) + ")"
-                    pieces.append((Lines(file.url, start, end, quote, head, tail), (file.url, start, end - start)))
+                    tail = ranges.later if start else ranges.first
+                    lines = Lines(file.url, start, end, ranges.quote, head, tail, ranges.example)
+                    pieces.append((lines, (file.url, start, end - start)))
             elif file.size:
-                scan = Scan(f"{head}{literal(file.url)}{scans.arguments(options)})")
+                scan = Scan(f"{head}{literal(file.url)}{_tail(self._file_options)}")
                 pieces.append((scan, (file.url, 0, file.size)))
         batches = scans.batches([place[2] for _, place in pieces], size, _MAX_FILES)
         parts = [Part([pieces[i][0] for i in batch], [pieces[i][1] for i in batch]) for batch in batches]
-        return parts or [self.whole()]
+        return parts if parts[1:] else [self.whole()]
 
-    def _values(self, index: int) -> str:
-        """Returns the items of a SELECT that reads one file, or a part of it."""
-        known = {column.name: literal(self.files[index].name) for column in self.columns if self.is_name(column)}
+    def _values(self, index: int, detected: bool = False) -> str:
+        """Returns the items of a SELECT that reads one file or a part of it, or else the table as it is detected."""
+        values = {column.name: quoted(column.name) for column in self.columns}
+        if self._objects and not detected:
+            values.update({name: self._objects.value(name) for name in self._objects.types()})
+        values.update({column.name: literal(self.files[index].name) for column in self.columns if self.is_name(column)})
         if "file_index" in self._virtual:
-            known["file_index"] = f"{index}::UBIGINT"
-        return ", ".join(f"{known.get(c.name, quoted(c.name))} AS {quoted(c.name)}" for c in self.columns)
+            values["file_index"] = f"{index}::UBIGINT"
+        return ", ".join(f"{value} AS {quoted(name)}" for name, value in values.items())
+
+    @functools.cached_property
+    def _objects(self) -> objects.Schema | None:
+        """The schema of JSON, if DuckDB has detected it."""
+        if self.format != "json" or "columns" in self.options:
+            return None
+        kinds = {name: self._binder.connection.sqltype(kind) for name, kind in self._typed()[0].items()}
+        return objects.Schema(kinds, self.options)
 
     def _hive_keys(self) -> set[str]:
         """Returns the columns that come from the names of directories."""
@@ -88,16 +122,13 @@ class TextTable(Table):
         keys = {frozenset(re.findall(r"([^/=]+)=[^/=]*(?=/)", file.name)) for file in self.files}
         return set(*keys) if len(keys) == 1 else set()
 
-    def _typed(self) -> tuple[str, dict[str, str]]:
+    def _typed(self) -> tuple[dict[str, str], dict[str, str]]:
         """Returns the types of the columns in the files, and the options for the other columns."""
         keys = self._hive_keys()
-        inner: list[str] = []
-        outer: list[str] = []
-        for column in self.columns:
-            if not self.is_name(column) and column.name not in self._virtual:
-                (outer if column.name in keys else inner).append(f"{literal(column.name)}: {literal(column.type)}")
-        hive = {"hive_types": "{" + ", ".join(outer) + "}"} if outer else {"hive_partitioning": "false"}
-        return "{" + ", ".join(inner) + "}", hive
+        real = [column for column in self.columns if not self.is_name(column) and column.name not in self._virtual]
+        outer = {column.name: column.type for column in real if column.name in keys}
+        hive = {"hive_types": _struct(outer)} if outer else {"hive_partitioning": "false"}
+        return {column.name: column.type for column in real if column.name not in keys}, hive
 
     @functools.cached_property
     def _file_options(self) -> dict[str, str]:
@@ -105,22 +136,41 @@ class TextTable(Table):
         types, hive = self._typed()
         options = {name: value for name, value in self.options.items() if name not in _TYPES}
         if self.format == "json":
-            return {**options, **hive, "columns": types}
+            return {**options, **hive, "columns": _struct(self._objects.types() if self._objects else types)}
         sniffed = self._sniff(self.files[0], {})
         formats = {name: literal(sniffed[name]) for name in _FORMATS if sniffed[name]}
-        typed = {} if "columns" in options else {"types": types}
-        dialect = {name: literal(sniffed[name]) for name in ("quote", "escape")}
+        typed = {} if "columns" in options else {"types": _struct(types)}
+        dialect = {name: literal(sniffed[name]) for name in ("quote", "escape", "comment")}
+        dialect["skip"] = str(sniffed["skiprows"])
         dialect.update({} if "sep" in options else {"delim": literal(sniffed["delimiter"])})
         return {**formats, **dialect, "header": str(sniffed["hasheader"]), **options, **typed, **hive}
 
-    def _dialect(self, file: File) -> tuple[dict[str, str], dict[str, str], bytes] | None:
-        """Returns the options for the first range and for later ones, and the quote, if each line is a row."""
+    def _ranges(self, file: File) -> _Ranges | None:
+        """Returns None unless each line of a file is a row."""
         if file.name.lower().endswith((".gz", ".zst")):
             return None
-        lines, settled = file.head(_HEAD).split(b"\n")[:-1], self._file_options
-        if self.format == "json":
-            options = {**settled, "format": "'newline_delimited'"}
-            return (options, options, b"") if lines and all(map(_is_object, lines[:2])) else None
+        lines = file.head(_HEAD).split(b"\n")[:-1]
+        return self._json_ranges(lines) if self.format == "json" else self._csv_ranges(file, lines)
+
+    def _json_ranges(self, lines: list[bytes]) -> _Ranges | None:
+        if not lines or not all(map(_is_object, lines[:2])):
+            return None
+        options = {**self._file_options, "format": "'newline_delimited'"}
+        if not self._objects or self.files[1:]:
+            return _Ranges(_tail(options), _tail(options))
+        # DuckDB refuses unknown keys only in a table of one file, and only if it has detected the known ones.
+        given = options.pop("columns")
+        options["sample_size"] = str(objects.EXAMPLE_LINES)
+        example, url = self._objects.example(), f"{PART}example"
+        self._binder.filesystem.files[url] = example
+        probe = f"FROM {self.function}({literal(url)}, format = 'newline_delimited'"
+        if self._binder.binds(f"{probe})") != self._binder.columns(f"{probe}, columns = {given})"):
+            return None
+        tail = _tail(options, objects.EXAMPLE_LINES)
+        return _Ranges(tail, tail, example=example)
+
+    def _csv_ranges(self, file: File, lines: list[bytes]) -> _Ranges | None:
+        settled = self._file_options
         sniffed = self._sniff(file, {name: value for name, value in settled.items() if name not in _TYPES - {"types"}})
         quote, columns = sniffed["quote"].encode(), sniffed["columns"]
         plain = not sniffed["skiprows"] and not sniffed["comment"] and sniffed["escape"] in ("", sniffed["quote"])
@@ -132,9 +182,10 @@ class TextTable(Table):
             "auto_detect": "false",
             "delim": literal(sniffed["delimiter"]),
             **{name: literal(sniffed[name]) for name in ("quote", "escape")},
-            "columns": "{" + ", ".join(f"{literal(c['name'])}: {literal(c['type'])}" for c in columns) + "}",
+            "columns": _struct({column["name"]: column["type"] for column in columns}),
         }
-        return {**options, "header": str(sniffed["hasheader"])}, {**options, "header": "false"}, quote
+        first, later = ({**options, "header": str(header)} for header in (sniffed["hasheader"], False))
+        return _Ranges(_tail(first), _tail(later), quote)
 
     def _sniff(self, file: File, settled: dict[str, str]) -> dict[str, Any]:
         given = settled or {name: value for name, value in self.options.items() if name not in _TYPES}
@@ -142,6 +193,15 @@ class TextTable(Table):
         result = self._binder.connection.execute("FROM " + scans.call("sniff_csv", literal(file.pattern), options))
         names = [description[0].lower() for description in result.description]
         return {name: "" if value == _EMPTY else value for name, value in zip(names, result.fetchall()[0])}
+
+
+def _tail(options: Mapping[str, str], skip: int = 0) -> str:
+    """Returns what follows the path in the query of a part."""
+    return scans.arguments(options) + (f") OFFSET {skip})" if skip else "))")
+
+
+def _struct(types: Mapping[str, str]) -> str:
+    return "{" + ", ".join(f"{literal(name)}: {literal(kind)}" for name, kind in types.items()) + "}"
 
 
 def _is_object(line: bytes) -> bool:

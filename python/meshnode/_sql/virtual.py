@@ -24,14 +24,15 @@ def reveal(binder: Binder, text: str, views: Collection[Use]) -> None:
     mentioned = references.words(text).intersection(_NAMES)
     if not mentioned:
         return
-    is_valid = binder.binds(text) is not None
+    tables = dict.fromkeys(view.source for view in views if isinstance(view.source, Table))
     try:
         query = binder.parse(text)
     except WholeError:  # it has a PIVOT, which groups by all other columns
-        if not is_valid:
-            raise _refusal(min(mentioned)) from None
+        hidden = [column for table in tables for column in table.virtual(sorted(mentioned))]
+        if hidden and binder.binds(text) is None:
+            raise _refusal(hidden[0].name) from None
         return
-    for table in dict.fromkeys(view.source for view in views if isinstance(view.source, Table)):
+    for table in tables:
         own = [view for view in views if view.source is table]
         readers = list(_readers(query, own))
         wanted = [name for name in _NAMES if any(_names(select, alias, name) for select, alias in readers)]
