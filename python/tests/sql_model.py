@@ -1,6 +1,8 @@
 """Random tables and queries whose results SQL determines exactly."""
 
 import contextlib
+import csv
+import json
 import random
 
 import duckdb
@@ -307,3 +309,93 @@ class Names:
             listed.append(self.pick([f"{alias}.*", f"{alias}.* EXCLUDE ({quoted(columns[0])})", "*"]))
             return f"SELECT {', '.join(listed)} FROM {source}{tail}", None
         return f"SELECT {'DISTINCT ' * self.chance(0.1)}{', '.join(listed)} FROM {source}{tail}", names
+
+
+def _with(**values):
+    return lambda row: {**row, **values}
+
+
+def _renamed(old, new):
+    return lambda row: {new if key == old else key: value for key, value in row.items()}
+
+
+class Drift:
+    """CSV or JSON files whose rows change at some point, and a query of them. DuckDB refuses many."""
+
+    # Each changes the values or the keys of a row.
+    CHANGES = (
+        *(_with(v=value) for value in (1.5, "text", "007", " 7", 1 << 63, None, True, "2024-01-02")),
+        *(_with(day=value) for value in ("03/02/2024", "13-02-24", "2024-01-02 03:04:05", "2024-01-02T03:04:05+02")),
+        *(_with(at=value) for value in ("2024-01-02T03:04:05", "2024-01-02 03:04:05+02", "2024-01-02 03:04:05.5")),
+        *(_with(none=value) for value in (5, "x", "01-02-03", "a,b", 'say "x"', "two\nlines", "#1")),
+        *(_with(**{key: 9}) for key in ("extra", "V", "v_1", "", "filename")),
+        *(_renamed("v", name) for name in ("V", "other", " v")),
+        lambda row: dict(reversed(row.items())),
+        lambda row: {key: row[key] for key in sorted(row, key=lambda key: {"n": "v", "v": "n"}.get(key, key))},
+        lambda row: {key: value for key, value in row.items() if key != "none"},
+    )
+    NESTED = (
+        *(_with(p=value) for value in ({"a": 1, "b": 2}, {"A": 2}, {"a": 1.5}, {"a": "x"}, {}, 3, [1])),
+        *(_with(list=value) for value in ([{"a": 1, "b": 2}], [{"A": 2}], [], [1], {"a": 1})),
+        *(_with(list=[{"a": 1, "day": value}]) for value in ("2024-01-02", "13-02-24")),
+        *(_with(p=value) for value in ({f"k{i}": i for i in range(3)}, "0b7e7dee-87b0-4d3a-9a1b-1f0e5c3d2a11")),
+    )
+    # Each changes how a file is written.
+    STYLES = (
+        *({"delimiter": ";"}, {"lineterminator": "\r\n"}, {"quoting": csv.QUOTE_ALL}, {"quotechar": "'"}),
+        *({"header": False}, {"title": "A title\n"}, {"title": "\n"}, {"indent": 1}, {"array": True}),
+    )
+
+    def __init__(self, seed):
+        self.random = random.Random(seed)
+        self.pick = self.random.choice
+        self.format = self.pick(["csv", "json"])
+        # DuckDB looks at 20,480 rows, and at 10 CSV files or 32 JSON files.
+        sizes = [(1, 300), (1, 300), (1, 2600), (2, 300), (2, 2100), (3, 30), (3, 30), (12, 30), (34, 5), (1, 23000)]
+        self.files, self.rows = self.pick(sizes)
+        self.split = self.files * self.rows * (50 if self.format == "json" else 12)
+
+    def write(self, directory):
+        total = self.files * self.rows
+        changes = self.CHANGES + self.NESTED * 2 if self.format == "json" else self.CHANGES
+        first, change = self.pick([dict, self.pick(changes)]), self.pick(changes)
+        change = self.pick([change, change, change, first])
+        styles = [{}, {}]  # before and after the start
+        start = self.pick([total // 2, total - total // 10, total - 1])
+        if self.files > 1 and self.random.random() < 0.8:
+            start -= start % self.rows
+        if self.random.random() < 0.35:
+            change, style = self.pick([change, dict]), self.pick(self.STYLES)
+            styles = self.pick([[{}, style], [style, {}], [style, style]])
+        (directory / "drift").mkdir()
+        for number in range(self.files):
+            indexes = range(number * self.rows, (number + 1) * self.rows)
+            rows = [change(self.row(i)) if i >= start else first(self.row(i)) for i in indexes]
+            with open(directory / f"drift/{number:02}.{self.format}", "w", newline="") as file:
+                write = self.write_json if self.format == "json" else self.write_csv
+                write(file, rows, **styles[indexes[-1] >= start])
+
+    def row(self, i):
+        row = {"n": i, "v": i % 7, "day": f"2024-01-{i % 28 + 1:02}", "at": "2024-01-15 01:02:03", "none": None}
+        return {**row, "p": {"a": i % 3}, "list": [{"a": 1}]} if self.format == "json" else row
+
+    def write_json(self, file, rows, indent=None, array=False, **others):
+        file.writelines(json.dumps(value, indent=indent) + "\n" for value in ([rows] if array else rows))
+
+    def write_csv(self, file, rows, header=True, title="", indent=None, array=False, **dialect):
+        file.write(title)
+        writer = csv.writer(file, **{"lineterminator": "\n", **dialect})
+        writer.writerows([rows[0]] if header else [])
+        writer.writerows(row.values() for row in rows)
+
+    def query(self):
+        """Returns a query. It needs the files."""
+        options = self.pick(["", "", "", ", filename = true", ", filename = 'source'"])
+        options += self.pick(["", ", sample_size = 100"])
+        table = f"read_{self.format}('drift/*'{options})"
+        columns = []  # if DuckDB refuses the files
+        with duckdb.connect() as connection, contextlib.suppress(duckdb.Error):
+            columns = [quoted(name) for name in connection.sql(f"FROM {table}").columns]
+        chosen = self.pick([columns, columns, self.random.sample(columns, len(columns) // 2)])
+        totals = "".join(f", count({name}), sum(hash({name})), max({name})" for name in chosen)
+        return f"SELECT count(*){totals} FROM {table}"

@@ -5,9 +5,11 @@ MESHNODE_TEST_LONG=1 adds more random cases.
 
 import contextlib
 import io
+import json
 import os
 import tempfile
 import unittest
+import uuid
 from pathlib import Path
 
 import duckdb
@@ -99,6 +101,7 @@ class TestNames(PlannerTest):
             "SELECT 'u' || n AS user, upper(user), count(*) FROM $o GROUP BY ALL",
             "SELECT count(*) FROM $v WHERE user <> (SELECT user)",
             "SELECT count(*) FROM $o WHERE current_timestamp = now() AND localtime IS NOT NULL",
+            "SELECT s.é, s.É, count(*) FROM (SELECT {'é': n, 'É': id % 2} AS s FROM $o) GROUP BY ALL",
             "SELECT user.upper(), sum(_key0) FROM $v GROUP BY 1",
             "SELECT count(*) FROM $o o JOIN $v v ON o.id = v.id + 1 WHERE v.id = 1",
             "SELECT n % 2 AS n, sum(id) AS id FROM $o GROUP BY n % 2 HAVING id > 1500",
@@ -146,6 +149,60 @@ class TestNames(PlannerTest):
                 self.check(self.tables(query), self.SPLIT)
         with self.assertRaisesRegex(QueryError, "virtual column filename"):
             sql_local.run(self.tables("SELECT *, 1 AS filename, filename FROM $v"), self.SPLIT)
+
+
+class TestDrift(PlannerTest):
+    SPLIT = 3000
+
+    def write(self, name, *rows):
+        """Writes 150 objects like each of some rows."""
+        Path(name).write_text("".join(json.dumps({"n": i, **row}) + "\n" for row in rows for i in range(150)))
+
+    def test_random_files(self):
+        divided = []
+        for seed in range(150 if LONG else 5):
+            with self.subTest(seed=seed), new_directory() as directory:
+                model = sql_model.Drift(seed)
+                model.write(directory)
+                divided.append(self.check(model.query(), model.split))
+        self.assertGreater(sum(divided), 0.3 * len(divided))
+
+    def test_steady_json_is_divided(self):
+        plain = {"a": 1, "a_1": 0.5, "flag": True, "none": None, "big": 1 << 63, "map": {}, "time": "01:02:03"}
+        dates = {"day": "2024-01-02", "p": {"days": ["2024-01-02"], "at": "2024-01-02T03:04:05.5"}}
+        others = {"id": str(uuid.UUID(int=7)), "mixed": [1, "a"], "wide": {f"k{i}": i for i in range(210)}, "no": []}
+        for row in (plain, dates, others):
+            self.write("a.json", row, dict.fromkeys(row), row)
+            self.check("FROM 'a.json'", os.path.getsize("a.json") // 3, divided=True, ordered=True)
+
+    def test_keys_that_duckdb_renames(self):
+        self.write("a.json", *[{"key": 1}] * 14, *[{"KEY": 2}] * 4)
+        self.check("SELECT sum(key), sum(key_1) FROM 'a.json'", self.SPLIT, divided=False)
+
+    def test_late_keys(self):
+        table = "read_json('a.json', sample_size = 100)"
+        for late in ({"p": {"a": 1, "b": 2}}, {"p": {"A": 1}}, {"p": {"a": 1}, "more": 2}):
+            self.write("a.json", *[{"p": {"a": 1}}] * 28, late)
+            self.check(f"SELECT max(p) FROM {table}", 40000, divided=True)  # DuckDB ignores the key here
+            with contextlib.redirect_stderr(io.StringIO()), self.assertRaisesRegex(QueryError, "unknown key"):
+                sql_local.run(f"SELECT n, p FROM {table}", 40000)
+
+    def test_dates_whose_format_changes(self):
+        for first, late in [
+            ("2024-01-15", "13-02-24"),
+            ([{"day": "2024-01-15"}], [{"day": "13-02-24"}]),
+            ("2024-01-15 01:02:03", "2024-01-02T03:04:05+02"),
+        ]:
+            self.write("0.json", *[{"d": first}] * 14)
+            self.write("1.json", *[{"d": first}] * 14, {"d": late})
+            query = "SELECT d::VARCHAR, count(*) FROM read_json('?.json', sample_size = 100) GROUP BY 1"
+            self.assertFalse(self.check(query, 20000))
+
+    def test_csv_file_that_starts_differently(self):
+        for start in ("\n", "A title\n", "# a comment\n"):
+            for name, text in (("0.csv", ""), ("1.csv", start)):
+                Path(name).write_text(text + "a,b\n" + "1,2\n" * 1000)
+            self.check("SELECT count(*), sum(a) FROM '?.csv'", self.SPLIT)
 
 
 if __name__ == "__main__":
