@@ -158,13 +158,11 @@ def quoted(name):
 class Names:
     """Random queries in which a few names serve for columns, fields, aliases, parameters and tables at once."""
 
-    # Makes the tables large.
-    SPLIT = 400
-
     def __init__(self, seed):
         self.random = random.Random(seed)
         self.pick = self.random.choice
         self.names = self.random.sample(FUNCTIONS, 2) + self.random.sample(OTHER_NAMES, 4)
+        self.split = self.pick([60, 400])  # with the smaller, joins partition both sides
         self.tables = {f"'{name}/*.parquet'": self.random.sample(self.names, 4) for name in ("one", "two")}
 
     def write(self, directory):
@@ -207,7 +205,7 @@ class Names:
         return self.random.random() < probability
 
     def name(self):
-        return self.spelled(self.pick(self.names))
+        return self.spelled(self.pick(self.names + self.names[:2]))
 
     def spelled(self, name):
         return quoted(name.replace("a", "A").replace("u", "U") if self.chance(0.1) else name)
@@ -221,7 +219,8 @@ class Names:
         if self.chance(0.1):
             field = f"{quoted(columns[-1])}.{quoted(self.pick(self.names[1:4]))}"
             return self.pick([field, f"{alias}.{field}"])
-        return self.pick([column, f"{alias}.{column}", f"{alias}.{column}" if scope[1:] else column])
+        is_unique = sum(column in map(quoted, others) for _, others in scope) == 1
+        return column if self.chance(0.8 if is_unique else 0.2) else f"{alias}.{column}"
 
     def value(self, scope, depth):
         """Returns an expression that is valid for any type of its names."""
@@ -286,7 +285,7 @@ class Names:
         source, scope = self.source(depth)
         shape = self.pick(["rows", "rows", "groups", "groups", "groups", "total", "windows"])
         items = [self.value(scope, depth) for _ in range(0 if shape == "total" else self.random.randint(1, 2))]
-        names = [self.pick(self.names) for _ in items]
+        names = [self.pick(self.names + self.names[:2]) for _ in items]
         tail = f" WHERE {self.condition(scope, depth)}" if self.chance(0.6) else ""
         if shape == "groups":
             keys = ", ".join(self.pick([item, quoted(names[i]), str(i + 1)]) for i, item in enumerate(items))
@@ -300,8 +299,8 @@ class Names:
         if shape == "windows":
             items.append(f"rank() OVER (PARTITION BY {self.value(scope, 2)} ORDER BY {self.value(scope, 2)})")
             tail += f" QUALIFY {self.condition(scope, 2)}" if self.chance(0.5) else ""
-        if self.chance(0.3):
-            items.append(f"concat({self.name()})")
+        if self.chance(0.5):
+            items.append(f"concat({self.pick([self.name(), *map(quoted, names)])})")
         names += [self.pick(self.names) for _ in items[len(names) :]]
         listed = [f"{item} AS {quoted(name)}" if self.chance(0.8) else item for item, name in zip(items, names)]
         if shape in ("rows", "windows") and self.chance(0.15):

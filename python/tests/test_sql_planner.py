@@ -90,10 +90,10 @@ class TestNames(PlannerTest):
                 model.write(directory)
                 for query, ordered in model.queries(8):
                     try:
-                        divided.append(self.check(query, model.SPLIT, ordered=ordered))
+                        divided.append(self.check(query, model.split, ordered=ordered))
                     except QueryError as e:
                         self.assertIn("cannot also use its virtual column", str(e), query)
-        self.assertGreater(sum(divided), 0.5 * len(divided))
+        self.assertGreater(sum(divided), 0.4 * len(divided))
 
     def test_names_with_several_meanings_are_divided(self):
         for query in [
@@ -118,6 +118,9 @@ class TestNames(PlannerTest):
         for query in [
             "SELECT struct_pack(o.id)::VARCHAR, struct_pack(v.id)::VARCHAR, count(*) "
             "FROM $o o JOIN $v v ON o.id = v.id + 1 GROUP BY o.id, v.id",
+            "SELECT n, count(*) FROM (SELECT n, {'a': id % 2, 'b': id} AS s FROM $o) GROUP BY ALL HAVING s.a = 1",
+            "SELECT (SELECT max(id) FROM $v WHERE id < n), count(*) FROM $o "
+            "GROUP BY (SELECT max(id) FROM $v WHERE id < n)",
             "SELECT alias(n + 1), count(*) FROM $o GROUP BY n",
             "SELECT n AS _meshnode_column0, count(*) FROM $o GROUP BY n",
         ]:

@@ -59,6 +59,19 @@ def groups(binder: Binder, select: Node) -> list[Node]:
     return [by_position.get(syntax.integer(group) or 0, group) for group in select["group_expressions"]]
 
 
+def implied_groups(binder: Binder, select: Node, value: Any) -> list[Node]:
+    """Returns the columns in a value that GROUP BY ALL adds to its groups, because no aggregate or group has them."""
+    if select["aggregate_handling"] != "FORCE_AGGREGATES":
+        return []
+    keys = {syntax.key(group) for group in groups(binder, select)}
+
+    def is_settled(node: Node) -> bool:
+        is_group = "class" in node and syntax.key(node) in keys
+        return is_group or syntax.is_query(node) or binder.is_aggregate(node)
+
+    return [node for node in syntax.walk(value, is_settled) if _is_column(node) and not is_settled(node)]
+
+
 class Cut:
     """Rewrites one explicit SELECT without modifiers, whose FROM clause is divided."""
 
@@ -76,6 +89,8 @@ class Cut:
         binder, select = self._binder, self._select
         before = binder.columns(select)
         self._name_items(before)
+        if any(len(column["column_names"]) != 2 for column in implied_groups(binder, select, syntax.later(select))):
+            raise WholeError("GROUP BY ALL groups by a struct of which it uses only a part")
         aggregated = is_aggregated(binder, select)
         windows = list(syntax.expressions(syntax.later(select), "WINDOW"))
         calls = [call for call in binder.aggregates(syntax.later(select)) if not call["distinct"]]

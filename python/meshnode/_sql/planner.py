@@ -232,6 +232,8 @@ class Planner:
                 raise WholeError("it orders by COLUMNS")
         if syntax.contains(limit, "SUBQUERY"):
             raise WholeError("its LIMIT is a subquery")
+        if grouping.implied_groups(binder, select, hidden):
+            raise WholeError("it has GROUP BY ALL, and orders by a column that it does not select")
         inner["select_list"] += hidden
         width = len(columns) + len(hidden)
         division = self._divide(inner)

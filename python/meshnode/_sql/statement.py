@@ -64,8 +64,9 @@ class Statement:
         found: dict[Reference, Table] = {}
         spellings: dict[str, str] = {}  # of each reference, by the name of its view
         data, pieces, end = text.encode(), [], 0
-        for number, use in enumerate(references.find(text)):
+        for use in references.find(text):
             found[use.reference] = found.get(use.reference) or self._table(use.reference)
+            number = list(found).index(use.reference)  # equal subqueries must stay equal for GROUP BY
             self._add(f"_file{number}", use.alias, found[use.reference])
             view = f" _file{number}.{quoted(use.alias)} "
             spellings[view] = data[use.start : use.end].decode()
