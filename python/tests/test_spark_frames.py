@@ -22,9 +22,11 @@ from unittest import mock
 
 import frame_programs
 import machines
+import spark_checks
+import spark_comparison
 
 from meshnode.errors import QueryError
-from meshnode.spark.sql import Row, SparkSession, functions as F, types
+from meshnode.spark.sql import Row, SparkSession, Window, functions as F, types
 
 LONG = bool(os.environ.get("MESHNODE_TEST_LONG"))
 
@@ -97,29 +99,39 @@ class TestFrames(unittest.TestCase):
             repr(self.spark.createDataFrame(table).collect()), "[Row(A b=1.0, c='a'), Row(A b=None, c=None)]"
         )
 
-    def test_expressions_mean_what_they_do_in_spark(self) -> None:
-        cases: list[tuple[Any, Any]] = [
-            (F.lit(0.1) + 0.2, 0.30000000000000004),
-            (F.lit(-2.7).cast("int"), -2),
-            (F.expr("CAST(2.7 AS BIGINT)"), 2),
-            (F.expr("1 + 2") * 2, 6),
-            (F.floor(F.lit(2.5)), 2),
-            (F.lit(1) / 0, None),
-            (F.log(F.lit(0)), None),
-            (F.substring(F.lit("abc"), 0, 2), "ab"),
-            (F.regexp_replace(F.lit("ab"), "(a)(b)", "$2$1"), "ba"),
-            (F.expr("dayofweek('2024-03-03')"), 1),
-            (F.dayofweek(F.lit("2024-03-03")), 1),
-            (F.array_distinct(F.lit([1, 2, 1, 3])), [1, 2, 3]),
-            (F.slice(F.lit([1, 2, 3]), -1, 1), [3]),
-            (F.get_json_object(F.lit('{"a": "b"}'), "$.a"), "b"),
-            (F.struct(F.lit(1).alias("Up")), Row(Up=1)),
-            (F.unix_timestamp(F.lit("1970-01-01 09:00:01")), 1),
+    def test_cases_give_the_answers_of_pyspark(self) -> None:
+        """Runs the cases that need a node. The long test adds the others, except those that fail or warn."""
+        record = spark_comparison.recorded()
+        cases = [
+            case
+            for case in spark_comparison.cases()
+            if "mesh" in case.flags or (LONG and not case.loud and record[case.key] != spark_comparison.ERROR)
         ]
-        self.addCleanup(self.spark.conf.unset, "spark.sql.session.timeZone")
-        self.spark.conf.set("spark.sql.session.timeZone", "Asia/Tokyo")
-        row = self.spark.range(1).select(*(column.alias(f"c{i}") for i, (column, _) in enumerate(cases))).first()
-        self.assertEqual(list(map(repr, row)), [repr(want) for _, want in cases])
+        for setting in ("spark.sql.session.timeZone", "spark.sql.ansi.enabled"):
+            self.addCleanup(self.spark.conf.unset, setting)
+        comparison = spark_checks.Comparison(self.spark, Path(tempfile.mkdtemp(dir=self.folder)))
+        differences = list(comparison.differences(cases))
+        self.assertFalse(differences, "\n" + "\n".join(differences))
+
+    def test_large_tables_are_divided(self) -> None:
+        (path := self.folder / "numbers.json").write_text("".join(f'{{"k":{i % 7},"v":{i}}}\n' for i in range(2000)))
+        self.addCleanup(self.spark.conf.unset, "spark.meshnode.split")
+        self.spark.conf.set("spark.meshnode.split", 12000)
+        rows = self.spark.read.json(str(path), "k int, v int").withColumn("half", F.round(F.col("v") / 2, 1))
+        totals = rows.groupBy("k").agg(F.sum("half").alias("total"), F.stddev("v"), F.count("*").alias("n"))
+        rank = F.row_number().over(Window.partitionBy("k").orderBy(F.desc("v")))
+        best = rows.withColumn("rank", rank).where("rank = 1").join(totals, "k").orderBy(F.desc("v")).limit(2)
+        for frame in (rows, totals, best):
+            self.assertIn("runs on all nodes", spark_comparison.printed(frame.explain)[0])
+        want = [(v, sum(range(v % 7, 2000, 7)) / 2) for v in (1999, 1998)]
+        self.assertEqual(best.select("v", "total").collect(), want)
+
+    @unittest.skipUnless(LONG, "MESHNODE_TEST_LONG is not set")
+    def test_long_chain_of_steps(self) -> None:
+        frame = self.spark.range(1)
+        for _ in range(150):
+            frame = frame.withColumn("id", F.col("id") + 1)
+        self.assertEqual(frame.first().id, 150)
 
     def test_names_are_not_parsed(self) -> None:
         self.spark.createDataFrame([(1, 1)], ["a.b", "It's"]).replace(1, 2).createOrReplaceTempView("my-view")
@@ -142,12 +154,12 @@ class TestFrames(unittest.TestCase):
 
     def test_errors_name_a_remedy(self) -> None:
         left, right = self.spark.range(2), self.spark.range(3)
-        joined = left.join(right, left.id == right.id).withColumn("x", F.lit(1))
         cases: list[tuple[Any, type[Exception], str]] = [
             (lambda: F.udf(len), NotImplementedError, r"udf: .*rdd\.map"),
             (lambda: left.selectExpr("hash(id)").collect(), NotImplementedError, "md5"),
             (lambda: left.describe(), NotImplementedError, "agg"),
-            (lambda: joined.drop(right.id), NotImplementedError, "directly after the join"),
+            (lambda: left.crossJoin(right).select("id"), QueryError, "ambiguous: .*left.id"),
+            (lambda: left.withColumn("id", left.id + 1).select(left.id), QueryError, r"replaced.*col\("),
             (lambda: self.spark.read.csv("x", comment="#"), NotImplementedError, "option comment"),
             (lambda: self.spark.sql("SELECT * FROM absent"), QueryError, "createOrReplaceTempView"),
             (lambda: left.select("absent").collect(), QueryError, "absent"),

@@ -1,115 +1,196 @@
-"""Columns and their functions, which are SQLFrame's."""
+"""PySpark's Column, Window and WindowSpec. They only build nodes, which a DataFrame resolves."""
 
 from __future__ import annotations
 
-import functools
-import re
+import sys
 from collections.abc import Iterable
-from typing import Any
+from typing import Any, Callable, NoReturn
 
-import sqlglot
-from sqlframe.base.session import _BaseSession
-from sqlframe.duckdb import Column as Column, DuckDBSession, Window as Window, WindowSpec as WindowSpec, functions as F
 from sqlglot import exp
 
 from .. import unsupported
-from . import _dialect
+from . import _checked, _nodes, _schemas
+from ._casts import convert
+from ._nodes import Frame, Node, call
+from ._values import LONG, constant
 
 
-class _Session(DuckDBSession):  # type: ignore[misc]
-    """SQLFrame's functions ask this singleton for the dialect. It has no database."""
-
-    _has_connection = True
-
-    def __init__(self, *args: Any, **kwargs: Any) -> None:
-        self.eager_validation = False
-        _BaseSession.__init__(self)
+def value_of(value: Any) -> Node:
+    """Returns the node of a column, or of any other value as a constant."""
+    if isinstance(value, list):
+        return call("array", *map(value_of, value))
+    return value._node if isinstance(value, Column) else _nodes.literal(value)
 
 
-SESSION = _Session()
+def column_of(value: Any) -> Node:
+    """Is like value_of, but a string names a column."""
+    return _nodes.column(value) if isinstance(value, str) else value_of(value)
 
 
-def named(name: str) -> Any:
-    """Returns the column with exactly a name. SQLFrame keeps names in lowercase."""
-    return Column(exp.column(name.lower()))
+def columns_of(values: Iterable[Any]) -> list[Node]:
+    """Returns the nodes of columns and names, which may be in lists."""
+    return [column_of(item) for item in flattened(values)]
 
 
-def aliased(column: Any, name: str) -> Any:
-    alias = exp.Alias(this=column.column_expression, alias=exp.to_identifier(name.lower()))
-    alias.meta["display_name"] = name
-    return Column(alias)
+def flattened(values: Iterable[Any]) -> list[Any]:
+    return [item for value in values for item in (value if isinstance(value, (list, tuple, set)) else [value])]
 
 
-def titled(columns: Iterable[Any]) -> list[Any]:
-    """Returns columns, with Spark's names for those that the program has not named."""
-    result = []
-    for item in columns:
-        for column in Column.ensure_cols(item if isinstance(item, (list, tuple)) else [item]):
-            tree = column.expression
-            is_named = tree.alias and not re.fullmatch(r"\w+__\w*__", tree.alias)  # SQLFrame's own have this form
-            keeps = is_named or isinstance(tree, (exp.Column, exp.Star, exp.Aliases, exp.Posexplode))
-            result.append(column if keeps else aliased(column, _dialect.title(tree.unalias())))
-    return result
+def _operator(name: str) -> Callable[..., Column]:
+    return lambda self, *others: Column(call(name, self._node, *map(value_of, others)))
 
 
-def spellings(columns: Iterable[Any]) -> list[str]:
-    """Returns the names of columns as the program has spelled them."""
-    names = (column.expression.meta.get("display_name") for column in titled(columns))
-    return [name for name in names if isinstance(name, str)]
+def _reflected(name: str) -> Callable[..., Column]:
+    return lambda self, other: Column(call(name, value_of(other), self._node))
 
 
-def expr(str: str) -> Any:
-    tree = sqlglot.parse_one(str, "spark")
-    for node in tree.find_all(exp.Column, exp.Alias):
-        node.meta["display_name"] = node.output_name
-    return Column(tree)
+def _method(name: str) -> Callable[..., Column]:
+    return lambda self, other: Column(call(name, self._node, value_of(other)))
 
 
-def struct(*cols: Any) -> Any:
-    column, spelled = F.struct(titled(cols)), {name.lower(): name for name in spellings(cols)}
-    for field in column.column_expression.expressions:
-        field.this.meta["spelling"] = spelled.get(field.name, field.name)
-    return column
+def _search(name: str) -> Callable[..., Column]:
+    return lambda self, value: Column(call(name, self._node, value_of(value)))
 
 
-def rand(seed: int | None = None) -> Any:
-    if seed is not None:
-        unsupported.refuse("rand with a seed", "use sample or randomSplit, or omit the seed")
-    return F.rand()
+def _sort(descending: bool, nulls_first: bool) -> Callable[..., Column]:
+    return lambda self: Column(_nodes.sort(self._node, descending, nulls_first))
 
 
-def percentile_approx(col: Any, percentage: Any, accuracy: Any = None) -> Any:
-    return Column.invoke_expression_over_column(col, exp.ApproxQuantile, quantile=F.lit(percentage))
+@_checked.methods
+class Column:
+    """An expression over the columns of a DataFrame."""
+
+    def __init__(self, node: Node) -> None:
+        self._node = node
+
+    __add__, __sub__, __mul__, __truediv__, __mod__ = map(_operator, "+-*/%")
+    __radd__, __rmul__ = __add__, __mul__
+    __rsub__, __rtruediv__, __rmod__ = map(_reflected, "-/%")
+    __div__, __rdiv__ = __truediv__, __rtruediv__
+    __pow__, __rpow__ = _operator("power"), _reflected("power")
+    __eq__, __ne__ = _operator("="), _operator("!=")  # type: ignore[assignment]
+    __lt__, __le__, __gt__, __ge__ = map(_operator, ("<", "<=", ">", ">="))
+    __and__ = __rand__ = _operator("and")
+    __or__ = __ror__ = _operator("or")
+    __neg__, __invert__ = _operator("negative"), _operator("not")
+    __hash__ = object.__hash__
+
+    isNull, isNotNull, isNaN = map(_operator, ("isnull", "isnotnull", "isnan"))
+    eqNullSafe, like, ilike = map(_method, ("<=>", "like", "ilike"))
+    contains, startswith, endswith = map(_search, ("contains", "startswith", "endswith"))
+    bitwiseAND, bitwiseOR, bitwiseXOR = map(_method, "&|^")
+    asc, asc_nulls_first, asc_nulls_last = _sort(False, True), _sort(False, True), _sort(False, False)
+    desc, desc_nulls_first, desc_nulls_last = _sort(True, False), _sort(True, True), _sort(True, False)
+
+    def __bool__(self) -> NoReturn:
+        raise ValueError("a column has no truth value: use &, | and ~ for and, or and not, with parentheses")
+
+    def __call__(self, *args: Any, **kwargs: Any) -> NoReturn:
+        unsupported.refuse("this method of a column", f"check its name, {_checked.REAL_SPARK}")
+
+    def __iter__(self) -> NoReturn:
+        raise TypeError("a column is not iterable: use isin, contains or explode")
+
+    def __repr__(self) -> str:
+        return f"Column<{'.'.join(self._node.data) if self._node.kind == 'column' else self._node.kind!r}>"
+
+    def __getattr__(self, name: str) -> Column:
+        if name.startswith("__"):
+            raise AttributeError(name)
+        return self.getField(name)
+
+    def __getitem__(self, key: Any) -> Column:
+        if not isinstance(key, slice):
+            return self.getItem(key)
+        if key.step is not None or key.start is None or key.stop is None:
+            raise ValueError("a slice of a column needs a start and a length, and no step")
+        return self.substr(key.start, key.stop)
+
+    def getItem(self, key: Any) -> Column:
+        return Column(call("[]", self._node, value_of(key)))
+
+    def getField(self, name: Any) -> Column:
+        return self.getItem(name)
+
+    def alias(self, name: str, *names: str, metadata: Any = None) -> Column:
+        return Column(_nodes.alias(self._node, name, *names))
+
+    name = alias
+
+    def cast(self, dataType: Any, dialect: Any = None) -> Column:
+        if dialect not in (None, "spark"):
+            dataType = exp.DataType.build(dataType, dialect=dialect).sql("spark")
+        return Column(Node("cast", (_schemas.parse(dataType), "CAST"), (self._node,)))
+
+    astype = cast
+
+    def try_cast(self, dataType: Any) -> Column:
+        return Column(Node("cast", (_schemas.parse(dataType), "TRY_CAST"), (self._node,)))
+
+    def substr(self, startPos: Any, length: Any) -> Column:
+        return Column(call("substr", self._node, value_of(startPos), value_of(length)))
+
+    def rlike(self, regexp: Any) -> Column:
+        return Column(call("rlike", self._node, value_of(regexp)))
+
+    def isin(self, *cols: Any) -> Column:
+        return Column(call("in", self._node, *map(value_of, flattened(cols))))
+
+    def between(self, lowerBound: Any, upperBound: Any) -> Column:
+        low, high = call(">=", self._node, value_of(lowerBound)), call("<=", self._node, value_of(upperBound))
+        return Column(call("and", low, high))
+
+    def when(self, condition: Column, value: Any) -> Column:
+        return self._continued(condition, value)
+
+    def otherwise(self, value: Any) -> Column:
+        return self._continued(value)
+
+    def _continued(self, *values: Any) -> Column:
+        node = self._node
+        if node.kind != "call" or node.data.name != "case" or len(node.arguments) % 2:
+            raise ValueError("when and otherwise must follow when")
+        return Column(call("case", *node.arguments, *map(value_of, values)))
+
+    def over(self, window: WindowSpec) -> Column:
+        function = self._node.arguments[0] if self._node.kind == "alias" else self._node
+        return Column(Node("window", window._frame, (function, *window._keys, *window._sorts)))
 
 
-def split(str: Any, pattern: Any, limit: int = -1) -> Any:
-    if not isinstance(limit, int) or limit > 0:
-        unsupported.refuse("split with a limit", "use regexp_extract")
-    return F.split(str, pattern)
+@_checked.methods
+class WindowSpec:
+    """The partitions, the order and the frame of a window."""
+
+    def __init__(self, keys: Iterable[Node] = (), sorts: Iterable[Node] = (), frame: Frame | None = None) -> None:
+        self._keys, self._sorts, self._frame = tuple(keys), tuple(sorts), frame
+
+    def partitionBy(self, *cols: Any) -> WindowSpec:
+        return WindowSpec(columns_of(cols), self._sorts, self._frame)
+
+    def orderBy(self, *cols: Any) -> WindowSpec:
+        sorts = (node if node.kind == "sort" else _nodes.sort(node) for node in columns_of(cols))
+        return WindowSpec(self._keys, sorts, self._frame)
+
+    def rowsBetween(self, start: int, end: int) -> WindowSpec:
+        return WindowSpec(self._keys, self._sorts, Frame("ROWS", _bound(start), _bound(end)))
+
+    def rangeBetween(self, start: int, end: int) -> WindowSpec:
+        return WindowSpec(self._keys, self._sorts, Frame("RANGE", _bound(start), _bound(end)))
 
 
-def slice(x: Any, start: Any, length: Any) -> Any:
-    first = F.lit(start) if isinstance(start, int) else F.col(start)
-    return F.slice(x, F.when(first < 0, first + F.size(x) + 1).otherwise(first), length)
+def _bound(distance: int) -> tuple[Node, str] | None:
+    if abs(distance) >= sys.maxsize:
+        return None
+    return Node("literal", convert(constant(distance), LONG)), "FOLLOWING"
 
 
-def get_json_object(col: Any, path: str) -> Any:
-    return Column.invoke_anonymous_function(col, "json_extract_string", F.lit(path))
+class Window:
+    """Starts a WindowSpec."""
+
+    unboundedPreceding, currentRow, unboundedFollowing = -(1 << 63), 0, (1 << 63) - 1
+
+    partitionBy, orderBy = WindowSpec().partitionBy, WindowSpec().orderBy
+    rowsBetween, rangeBetween = WindowSpec().rowsBetween, WindowSpec().rangeBetween
 
 
-def _edge(kind: Any, col: Any, ignorenulls: bool = False) -> Any:
-    call = kind(this=F.col(col).column_expression)
-    return Column(exp.IgnoreNulls(this=call) if ignorenulls else call)
-
-
-FUNCTIONS = {
-    **{name: f for name, f in vars(F).items() if hasattr(f, "unsupported_engines") and not name.startswith("_")},
-    **{name: unsupported.missing(name, alternative) for name, alternative in _dialect.DIFFERENT.items()},
-    **{function.__name__: function for function in (expr, struct, rand, split, slice)},
-    **{function.__name__: function for function in (percentile_approx, get_json_object)},
-    "random": rand,
-    "first": functools.partial(_edge, exp.First),
-    "last": functools.partial(_edge, exp.Last),
-    "collect_set": lambda col: Column.invoke_expression_over_column(col, exp.ArrayUniqueAgg),
-    "broadcast": lambda df: df,
-}
+unsupported.add_stubs(Column, dict.fromkeys(("withField", "dropFields"), "build a new struct"))

@@ -1,37 +1,40 @@
-"""Reads and writes files with Spark's defaults."""
+"""Reads files with Spark's defaults."""
 
 from __future__ import annotations
 
+import csv
+import io
 import json
-import os
 import posixpath
+import re
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
-import fsspec
+import duckdb
 
 from ..._sql import content, exchange, files, scans
 from ..._sql.exchange import literal, literals, quoted
-from ..._sql.results import Target
 from ...fsspec import MeshFileSystem
 from .. import paths
-from . import _records, _schemas
+from . import _checked, _directories, _json, _records, _schemas
+from ._casts import convert, parse
 from ._query import Query
-from ._records import Shape
+from ._records import INTEGERS, ZONED, Shape
+from ._values import BOOLEAN, DATE, DOUBLE, INT, LOCAL, LONG, STRING, Value, decimal_type, error, is_decimal, make
 
 if TYPE_CHECKING:
     from .session import SparkSession
 
-# The text that Spark reads as each type, in the order in which it tries them. DuckDB accepts more.
-_SYNTAX = {
-    **dict.fromkeys(("INTEGER", "BIGINT"), r"[+-]?\d+"),
-    "DOUBLE": r"\s*([+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?|NaN|-?Inf(inity)?)\s*",
-    "DATE": r"\d{4}-\d\d-\d\d",
-    _records.ZONED: r"\d{4}-\d\d-\d\d([T ]\d.*)?",
-    "BOOLEAN": "(?i)true|false",
+# The types that inferSchema tries, in order, with the text that it takes for each.
+_INFERRED = {
+    **dict.fromkeys((INT, LONG, decimal_type(38, 0)), r"[+-]?\d+"),
+    DOUBLE: r"\s*([+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?[dfDF]?|NaN|-?Inf(inity)?)\s*",
+    DATE: r"\d{4}-\d\d-\d\d",
+    ZONED: r"\s*(\d{4}-\d\d?(-\d.*)?|\d\d?:\d.*)",
+    BOOLEAN: "(?i)true|false",
 }
 
-# The start of a CSV file that shows how it escapes quotes.
+# The start of a CSV file that shows its header, and how it escapes quotes.
 _HEAD = 1 << 20
 
 
@@ -45,108 +48,171 @@ def read(spark: SparkSession, kind: str, patterns: list[str], schema: Any, optio
         if shapes is None:
             raise ValueError(f"{patterns[0]} has no data, so its schema is unknown: pass one")
         return Query(spark, exchange.empty(_records.columns(shapes.items())))
-    below = (posixpath.dirname(entry.location.path)[len(root.location.path) :] for root, entry in found)
-    hive = {"hive_partitioning": str(any("=" in directory for directory in below))}
-    if kind == "csv":
-        return _csv(spark, names, shapes, options, hive)
-    if kind == "parquet":
-        merged = {"union_by_name": "true"} if _flag(options, "mergeschema") else {}
-        query = Query(spark, f"FROM {scans.call('read_parquet', literals(names), {**hive, **merged})}")
-        if shapes is None:
-            return query
-        present = {name.lower(): quoted(name) for name, _ in query.schema}
-        values = (
-            f"CAST({present.get(name.lower(), 'NULL')} AS {_records.type_of(shape)}) AS {quoted(name)}"
-            for name, shape in shapes.items()
-        )
-        return Query(spark, f"SELECT {', '.join(values)} {query.text}")
-    layout = {"format": "'auto'" if _flag(options, "multiline") else "'newline_delimited'"}
+    keys = _directories.columns(
+        posixpath.dirname(entry.location.path)[len(root.location.path) :] for root, entry in found
+    )
+    hive = {
+        "hive_partitioning": str(bool(keys)),
+        **({"hive_types": _columns(dict.fromkeys(keys))["columns"]} if keys else {}),
+    }
+    lowered = {name.lower() for name in keys}
+    own = None if shapes is None else {name: shape for name, shape in shapes.items() if name.lower() not in lowered}
+    reader = {"csv": _csv, "parquet": _parquet, "json": _json_lines}[kind]
+    table, values = reader(spark, names, own, options, hive)
+    values = [value for value in values if value.name.lower() not in lowered]
+    given = {name.lower(): shape for name, shape in (shapes or {}).items()}
+    for name, inferred in keys.items():
+        text = make(STRING, "nullif(@0, @1)", quoted(name), literal(_directories.NULL))
+        values.append(convert(text, given.get(name.lower(), inferred))._replace(name=name))
+    items = ", ".join(f"{value.sql} AS _value{i}" for i, value in enumerate(values))
+    return Query(spark, f"SELECT {items} {table}", [v.name for v in values], types=[v.type for v in values])
+
+
+def _parquet(
+    spark: SparkSession, names: list[str], shapes: Any, options: Mapping[str, str], hive: dict[str, str]
+) -> tuple[str, list[Value]]:
+    """Returns what every reader does: a FROM clause, and the values of its rows."""
+    merged = {"union_by_name": "true"} if flag(options, "mergeschema") else {}
+    table = f"FROM {scans.call('read_parquet', literals(names), {**hive, **merged})}"
+    schema = Query(spark, table).schema
+    instants = (
+        _int96_columns(spark, names[0]) if any(LOCAL in _records.type_of(shape) for _, shape in schema) else set()
+    )
+    values = {}
+    for name, shape in schema:
+        is_instant = shape == LOCAL and name in instants
+        value = make(ZONED, "timezone('UTC', @0)", quoted(name)) if is_instant else make(shape, "@0", quoted(name))
+        values[name.lower()] = value._replace(name=name)
+    if instants - {name for name, _ in schema}:
+        _checked.warn("an INT96 timestamp inside of a struct or an array", "is read as a time in UTC without a zone")
     if shapes is None:
-        objects = scans.call("read_json_objects", literals(names), layout)
-        for (structure,) in Query(spark, f"SELECT DISTINCT json_structure(json) FROM {objects}").rows():
-            shapes = _records.merge(shapes, _json_shape(json.loads(structure)), widen=True)
-        if not isinstance(shapes, dict):
-            raise ValueError(f"{patterns[0]} must have a JSON object in each line, or be read with multiLine=True")
-        shapes = _sorted(shapes)
-    return Query(spark, f"FROM {scans.call('read_json', literals(names), {**layout, **hive, **_columns(shapes)})}")
+        return table, list(values.values())
+    absent = Value("NULL", None)
+    return table, [
+        convert(values.get(name.lower(), absent), shape)._replace(name=name) for name, shape in shapes.items()
+    ]
 
 
-def write(query: Query, path: str, kind: str, mode: str, options: Mapping[str, str]) -> None:
-    """Writes a directory. What is at the path stays until the job has succeeded, so the query may read it."""
-    location, engine, token = paths.locate(path), query.engine, os.urandom(6).hex()
-    with engine.errors():
-        existing = paths.look_up(location)
-    if existing and mode == "ignore":
-        return
-    if len({name.lower() for name in query.names}) < len(query.names):
-        raise ValueError(f"cannot write columns of the same name: rename some of {', '.join(query.names)}")
-    replaces = existing and (mode == "overwrite" or (mode == "append" and existing.is_directory))
-    fresh = location._replace(path=f"{posixpath.dirname(location.path)}/.meshnode-{token}") if replaces else location
-    settings = {"compression": literal(options.get("compression", "snappy").replace("none", "uncompressed"))}
-    if kind == "csv":
-        settings = {"escape": literal("\\"), **_dialect(options), "header": str(_flag(options, "header"))}
-    given = "" if kind == "json" else ", ".join(f"{name} {value}" for name, value in settings.items())
-    engine.run(query.named().statement(), (_OneFile if query.single else Target)(f"{fresh}/", kind, given))
-    if not replaces:
-        return
-    with engine.errors():
-        tree = MeshFileSystem() if location.shared else fsspec.filesystem("file")
-        if mode == "overwrite":
-            tree.mv(location.path, f"{fresh.path}-old", recursive=True)
-            tree.mv(fresh.path, location.path, recursive=True)
-        else:
-            for part in paths.files([paths.Entry(fresh, True, 0)]):
-                name = posixpath.basename(part.location.path).replace(".", f"-{token}.")
-                tree.mv(part.location.path, location.child(name).path)
-        tree.rm(fresh.path + "-old" * (mode == "overwrite"), recursive=True)
+def _int96_columns(spark: SparkSession, name: str) -> set[str]:
+    """Returns the columns with Spark's old kind of timestamp. They are instants, which DuckDB reads without a zone."""
+    with Query(spark, "").engine.errors(), duckdb.connect() as connection:
+        connection.register_filesystem(MeshFileSystem())
+        query = f"SELECT name FROM parquet_schema({literal(name)}) WHERE type = 'INT96'"
+        return {column for (column,) in connection.execute(query).fetchall()}
 
 
-class _OneFile(Target):
-    needs_one_task = True
+def _json_lines(
+    spark: SparkSession, names: list[str], shapes: Any, options: Mapping[str, str], hive: dict[str, str]
+) -> tuple[str, list[Value]]:
+    layout = {"format": "'auto'" if flag(options, "multiline") else "'newline_delimited'"}
+    if shapes is not None:  # DuckDB would convert values of other types, where Spark gives null
+        values = [_json.read(quoted(name), shape)._replace(name=name) for name, shape in shapes.items()]
+        columns = _columns(dict.fromkeys(shapes, "JSON"))
+        return f"FROM {scans.call('read_json', literals(names), {**layout, **hive, **columns})}", values
+    objects = scans.call("read_json_objects", literals(names), layout)
+    for (structure,) in Query(spark, f"SELECT DISTINCT json_structure(json) FROM {objects}").rows():
+        shapes = _records.merge(shapes, _json_shape(json.loads(structure)), widen=True)
+    if not isinstance(shapes, dict):
+        raise ValueError(f"{names[0]} must have a JSON object in each line, or be read with multiLine=True")
+    shapes = _sorted(shapes)
+    table = f"FROM {scans.call('read_json', literals(names), {**layout, **hive, **_columns(shapes)})}"
+    return table, [Value(quoted(name), shape, name) for name, shape in shapes.items()]
 
 
-def _csv(spark: SparkSession, names: list[str], shapes: Any, options: Mapping[str, str], hive: dict[str, str]) -> Query:
+def _csv(
+    spark: SparkSession, names: list[str], shapes: Any, options: Mapping[str, str], hive: dict[str, str]
+) -> tuple[str, list[Value]]:
     """Reads every field as a string, and converts it afterwards. As in Spark, one that does not fit is null."""
-    dialect = {"header": str(_flag(options, "header")), **_dialect(options)}
+    dialect = {"header": str(flag(options, "header")), **dialect_of(options)}
     with Query(spark, "").engine.errors(), content.connect()[0] as connection:
-        backslash = b'\\"' in files.match(connection, names[0], "csv")[0].head(_HEAD)
+        head = files.match(connection, names[0], "csv")[0].head(_HEAD).decode("utf-8-sig", "replace")
     if "nullstr" in dialect:
         dialect.update(nullstr=f"['', {dialect['nullstr']}]", allow_quoted_nulls="false")
-    dialect.setdefault("escape", literal("\\") if backslash else dialect["quote"])
+    shown = None if "escape" in dialect else _escape(head, options)
+    dialect.setdefault("escape", literal(shown) if shown else dialect["quote"])
     detect = {"all_varchar": "true", "skip": "0", "comment": "''", "hive_partitioning": "false"}
     first = Query(spark, f"FROM {scans.call('read_csv', literal(names[0]), {**dialect, **detect})}").schema
-    headers = [name if _flag(options, "header") else f"_c{i}" for i, (name, _) in enumerate(first)]
-    headers = [f"_c{i}" if name == f"column{i}" else name for i, name in enumerate(headers)]
-    if shapes is not None:
-        headers = [*shapes, *(f"_unused{i}" for i in range(len(first)))][: len(first)]
-    fixed = {**dialect, **hive, "auto_detect": "false", **_columns(dict.fromkeys(headers))}
+    fields = [Value(f"_field{i}", STRING) for i in range(len(first))]
+    fixed = {**dialect, **hive, "auto_detect": "false", **_columns({field.sql: STRING for field in fields})}
     table = f"FROM {scans.call('read_csv', literals(names), fixed)}"
-    keys = dict(Query(spark, table).schema[len(headers) :])  # from the names of directories
-    if len(headers) == 1 and "nullstr" not in dialect:
-        table += f" WHERE {quoted(headers[0])} IS NOT NULL"  # Spark skips empty lines
+    if len(fields) == 1 and "nullstr" not in dialect:
+        table += f" WHERE {fields[0].sql} IS NOT NULL"  # Spark skips empty lines
+    if shown == "" and options.get("quote") != "":
+        message = error("a field of the CSV file has a quote: say how it is escaped, for example with escape='\"'")
+        fields = [
+            make(STRING, "CASE WHEN contains(@0, @1) THEN @2 ELSE @0 END", f, dialect["quote"], message) for f in fields
+        ]
     if shapes is None:
-        shapes = dict.fromkeys(headers, "VARCHAR")
-        if _flag(options, "inferschema"):
-            counts = (f"count({_parsed(quoted(name), kind)})" for name in headers for kind in ("VARCHAR", *_SYNTAX))
-            (row,) = Query(spark, f"SELECT {', '.join(counts)} {table}").rows()
-            for name, (total, *fitting) in zip(headers, zip(*[iter(row)] * (len(_SYNTAX) + 1))):
-                shapes[name] = next((kind for kind, n in zip(_SYNTAX, fitting) if n == total > 0), "VARCHAR")
-    values = [
-        f"{_parsed(quoted(name) if name in headers or name in keys else 'NULL', _records.type_of(s))} AS {quoted(name)}"
-        for name, s in shapes.items()
-    ]
-    return Query(spark, f"SELECT {', '.join([*values, *(quoted(k) for k in keys if k not in shapes)])} {table}")
+        kinds = _infer(spark, table, fields) if flag(options, "inferschema") else [STRING] * len(fields)
+        shapes = dict(zip(_headers(head, [name for name, _ in first], options), kinds))
+    fields += [Value("CAST(NULL AS VARCHAR)", STRING)] * len(shapes)
+    return table, [_parsed(field, shape)._replace(name=name) for field, (name, shape) in zip(fields, shapes.items())]
 
 
-def _parsed(value: str, kind: str) -> str:
-    syntax = _SYNTAX.get("INTEGER" if kind in _records.INTEGERS else kind)
-    cast = f"TRY_CAST({value} AS {kind})"
-    return (
-        f"CASE WHEN regexp_full_match(CAST({value} AS VARCHAR), {literal(syntax)}) THEN {cast} END" if syntax else cast
+def _escape(head: str, options: Mapping[str, str]) -> str:
+    """Returns the character with which the start of a file escapes quotes, or "" if its fields have none."""
+    quote = options.get("quote", '"')
+    if f"\\{quote}" in head:
+        return "\\"
+    edge = re.escape(options.get("sep", options.get("delimiter", ",")) + "\r\n")
+    if quote and re.search(f"[^{edge}]{re.escape(quote * 2)}|{re.escape(quote * 2)}[^{edge}]", head):
+        _checked.warn("a doubled quote in CSV", "is read as one, which Spark does only with the option escape='\"'")
+        return quote
+    return quote if quote and re.search(f"[^{edge}]{re.escape(quote)}[^{edge}]", head) else ""
+
+
+def _headers(head: str, detected: list[str], options: Mapping[str, str]) -> list[str]:
+    """Returns the names of the columns. DuckDB trims them, and numbers repeated ones in another way."""
+    if not flag(options, "header"):
+        return [f"_c{i}" for i in range(len(detected))]
+    separator = options.get("sep", options.get("delimiter", ",")).replace("\\t", "\t")
+    is_text = "\0" not in head and len(separator) == 1
+    names = (
+        next(csv.reader(io.StringIO(head, newline=""), delimiter=separator, quotechar=options.get("quote") or '"'))
+        if is_text
+        else []
     )
+    if len(names) != len(detected):
+        names = ["" if name == f"column{i}" else name for i, name in enumerate(detected)]
+    lowered = [name.lower() for name in names]
+    return [
+        f"_c{i}" if not name else f"{name}{i}" if lowered.count(name.lower()) > 1 else name
+        for i, name in enumerate(names)
+    ]
 
 
-def _dialect(options: Mapping[str, str]) -> dict[str, str]:
+def _infer(spark: SparkSession, table: str, fields: list[Value]) -> list[str]:
+    """Returns for each field the first type that fits all its values."""
+    counts = []
+    for field in fields:
+        counts += [f"count({field.sql})", f"max(length(ltrim({field.sql}, '+-0')))"]
+        for kind, syntax in _INFERRED.items():
+            fitting = make(
+                kind, "CASE WHEN regexp_full_match(@0, @1) THEN @2 END", field, literal(syntax), _parsed(field, kind)
+            )
+            counts.append(f"count({fitting.sql})")
+    (row,) = Query(spark, f"SELECT {', '.join(counts)} {table}").rows()
+    kinds = []
+    for total, digits, *fitting_counts in zip(*[iter(row)] * (len(_INFERRED) + 2)):
+        kind = next((kind for kind, n in zip(_INFERRED, fitting_counts) if n == total > 0), STRING)
+        kinds.append(decimal_type(max(digits, 20), 0) if is_decimal(kind) else kind)
+    return kinds
+
+
+def _parsed(field: Value, kind: Shape) -> Value:
+    """Reads a field of CSV. Its integers and booleans are stricter than those of a cast."""
+    if kind in INTEGERS or kind == BOOLEAN:
+        syntax = literal(_INFERRED[BOOLEAN if kind == BOOLEAN else INT])
+        return make(kind, f"CASE WHEN regexp_full_match(@0, @1) THEN TRY_CAST(@0 AS {kind}) END", field, syntax)
+    if is_decimal(kind):
+        return parse(make(STRING, "CASE WHEN @0 = trim(@0) THEN replace(@0, ',', '') END", field), kind)
+    if kind in ("FLOAT", DOUBLE):
+        number = rf"TRY_CAST(regexp_replace(@0, '([\d.])[dfDF]', '\1') AS {kind})"
+        return make(kind, f"CASE WHEN regexp_full_match(@0, @1) THEN {number} END", field, literal(_INFERRED[DOUBLE]))
+    return convert(field, kind, lenient=True)
+
+
+def dialect_of(options: Mapping[str, str]) -> dict[str, str]:
     given = {"delim": options.get("sep", options.get("delimiter", ",")), "quote": options.get("quote", '"')}
     given.update(
         {ours: options[name] for name, ours in (("escape", "escape"), ("nullvalue", "nullstr")) if name in options}
@@ -154,7 +220,7 @@ def _dialect(options: Mapping[str, str]) -> dict[str, str]:
     return {name: literal(value) for name, value in given.items()}
 
 
-def _flag(options: Mapping[str, str], name: str) -> bool:
+def flag(options: Mapping[str, str], name: str) -> bool:
     if (value := options.get(name, "false").lower()) not in ("true", "false"):
         raise ValueError(f"the option {name} must be true or false, not {value!r}")
     return value == "true"
@@ -177,4 +243,4 @@ def _json_shape(structure: Any) -> Shape:
 def _sorted(shape: Shape) -> Shape:
     if isinstance(shape, dict):
         return {name: _sorted(shape[name]) for name in sorted(shape)}
-    return [_sorted(shape[0])] if isinstance(shape, list) else shape
+    return [_sorted(shape[0])] if isinstance(shape, list) else shape or STRING

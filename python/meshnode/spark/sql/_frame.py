@@ -1,29 +1,31 @@
-"""The DataFrame class: SQLFrame's transformations, corrected where their results differ from Spark's.
-
-SQLFrame adds each step to the clauses of one SELECT for as long as SQL's order allows it, and then
-starts another. _sealed starts one at once.
-"""
+"""The transformations of a DataFrame. Each resolves its names and types at once, as in Spark."""
 
 from __future__ import annotations
 
 import functools
-import operator
 from collections.abc import Sequence
-from typing import Any
+from typing import Any, Callable
 
-from sqlframe.base.operations import Operation
-from sqlframe.duckdb import DuckDBDataFrame, DuckDBGroupedData, functions as F
-from sqlglot import exp
-
+from ...errors import QueryError
 from .. import unsupported
 from ..rdd import RDD
-from . import _columns, _joins, _query, _records
+from . import _checked, _nodes, _query, _relations, _statements, _steps
 from ._actions import Actions
-from ._columns import Column as Column, Window as Window, WindowSpec as WindowSpec, aliased, named, spellings, titled
+from ._casts import unify
+from ._columns import Column as Column, Window as Window, WindowSpec as WindowSpec, columns_of, flattened, value_of
+from ._gaps import DataFrameNaFunctions
+from ._groups import GroupedData as GroupedData
+from ._nodes import Binding, Node, alias, call, literal
 from ._query import Query
+from ._scopes import Scope
+from ._values import STRING
 from .types import Row
 
-_NUMBERS = (*_records.INTEGERS, "FLOAT", "DOUBLE", "DECIMAL")
+_JOINS = {
+    **{"inner": "INNER", "cross": "INNER", "outer": "FULL", "full": "FULL", "fullouter": "FULL"},
+    **{"left": "LEFT", "leftouter": "LEFT", "right": "RIGHT", "rightouter": "RIGHT"},
+    **{"semi": "SEMI", "leftsemi": "SEMI", "anti": "ANTI", "leftanti": "ANTI"},
+}
 
 _MISSING = {
     **dict.fromkeys(("mapInPandas", "mapInArrow", "pandas_api"), "use df.rdd.mapPartitions(...).toDF()"),
@@ -35,122 +37,67 @@ _MISSING = {
 }
 
 
-class GroupedData(DuckDBGroupedData):  # type: ignore[misc]
-    """The groups of a DataFrame, which agg summarizes."""
-
-    def agg(self, *exprs: Any) -> Any:
-        if isinstance(exprs[0], dict):
-            exprs = tuple(getattr(F, function.lower())(name) for name, function in exprs[0].items())
-        columns = titled(exprs)
-        if self.pivot_col is None:
-            return super().agg(*columns).spelled(spellings(columns))
-        cells = []
-        for value in self.pivot_values:
-            label = "null" if value is None else str(value).lower() if isinstance(value, bool) else str(value)
-            for column, name in zip(columns, spellings(columns)):
-                cell = _only(column, F.col(self.pivot_col).eqNullSafe(F.lit(value)))
-                cells.append(aliased(cell, f"{label}_{name}" if columns[1:] else label))
-        return GroupedData(self._df, self.group_by_cols, self.last_op).agg(*cells)
-
-    def pivot(self, pivot_col: str, values: list[Any] | None = None) -> Any:
-        if values is None:
-            values = [value for (value,) in self._df.select(pivot_col).distinct().orderBy(pivot_col).collect()]
-        return DuckDBGroupedData.pivot(GroupedData(self._df, self.group_by_cols, self.last_op), pivot_col, values)
-
-
+@_checked.methods
 class DataFrame(Actions):
     """A lazy table with the methods of PySpark's DataFrame. Each action, such as collect, runs a job."""
 
-    _group_data = GroupedData
+    _na = DataFrameNaFunctions
 
     def __getattr__(self, name: str) -> Any:
-        if name.startswith("__") or name not in self.columns:
+        if name.startswith("__") or name == "_relation" or name not in self.columns:
             raise AttributeError(f"the DataFrame has no column or method {name!r}")
         return self[name]
 
     def __getitem__(self, item: Any) -> Any:
         if isinstance(item, (Column, list, tuple)):
             return self.filter(item) if isinstance(item, Column) else self.select(*item)
-        name = self.columns[item] if isinstance(item, int) else item
-        return super().__getitem__(exp.to_identifier(name).sql("spark") if name in self.columns else name)
+        if item == "*":
+            return Column(Node("star", [Binding(self._id, a.identity, a.name) for a in self._relation.attributes]))
+        if isinstance(item, int):
+            attribute = self._relation.attributes[item]
+            return Column(Node("bound", Binding(self._id, attribute.identity, attribute.name)))
+        node, scope = Node("column", (item,)) if item in self.columns else _nodes.column(item), Scope(self._relation)
+        if node.kind == "star":
+            return Column(node)
+        scope.compile(node)  # fails if there is no such column
+        attribute, fields = scope.attribute(node)  # type: ignore[misc]
+        bound = Node("bound", Binding(self._id, attribute.identity, node.data[-len(fields) - 1]))
+        result = functools.reduce(lambda value, name: call("[]", value, literal(name)), fields, bound)
+        return Column(alias(result, fields[-1]) if fields else result)
+
+    def _nodes(self) -> list[Node]:
+        return [Node("attribute", a) for a in self._relation.attributes]
+
+    def _keys(self, cols: Sequence[Any]) -> list[Node]:
+        """Returns the nodes of columns, names, and positions from 1."""
+        keys = columns_of(self[abs(key) - 1] if isinstance(key, int) else key for key in flattened(cols))
+        return list(Scope(self._relation).expanded(keys))
 
     def select(self, *cols: Any, **kwargs: Any) -> Any:
-        columns = titled(cols)
-        frame = super().select(*columns, **{**kwargs, "skip_update_display_name_mapping": True})
-        return frame.spelled(spellings(columns))
-
-    select.__wrapped__ = DuckDBDataFrame.select.__wrapped__  # type: ignore[attr-defined]  # SQLFrame calls it
+        return self._with(_steps.select(self._relation, columns_of(cols)))
 
     def selectExpr(self, *expr: Any) -> Any:
-        texts = expr[0] if isinstance(expr[0], list) else expr
-        return self.select(*("*" if text == "*" else _columns.expr(text) for text in texts))
+        return self.select(*(Column(_statements.expression(self.sparkSession, text)) for text in flattened(expr)))
 
-    def agg(self, *exprs: Any) -> Any:
-        return self.groupBy().agg(*exprs)
+    def filter(self, column: Any = None, **kwargs: Any) -> Any:
+        condition = kwargs.get("condition", column)  # PySpark's name
+        is_text = isinstance(condition, str)
+        node = _statements.expression(self.sparkSession, condition) if is_text else value_of(condition)
+        return self._with(_steps.where(self._relation, node))
 
-    def groupBy(self, *cols: Any) -> Any:
-        cols = tuple(named(self._columns[key - 1]) if isinstance(key, int) else key for key in cols)
-        grouped = super().groupBy(*titled(cols))
-        grouped._df.spelled(spellings(cols))
-        return grouped
-
-    groupby = groupBy
-
-    def cube(self, *cols: Any) -> Any:
-        grouped = self.groupBy(*cols)
-        return DuckDBDataFrame.cube(grouped._df, *grouped.group_by_cols)
-
-    def rollup(self, *cols: Any) -> Any:
-        grouped = self.groupBy(*cols)
-        grouped.group_by_cols = [grouped.group_by_cols[:n] for n in range(len(grouped.group_by_cols), -1, -1)]
-        return grouped
-
-    def join(self, other: DataFrame, on: Any = None, how: str | None = None) -> Any:
-        return _joins.join(self, other, on, (how or "inner").lower())
-
-    def _resolve_ambiguous_columns(self, columns: Any) -> None:
-        _joins.resolve(self, columns if isinstance(columns, list) else [columns])
-        super()._resolve_ambiguous_columns(columns)
-
-    def crossJoin(self, other: DataFrame) -> Any:
-        return self.join(other, how="cross")
-
-    def orderBy(self, *cols: Any, ascending: Any = None) -> Any:
-        keys = [F.col(key) for key in (cols[0] if isinstance(cols[0], list) else cols)]
-        used = [column for key in keys for column in key.expression.find_all(exp.Column)]
-        # In the same SELECT, a key could mean a column that the program has replaced.
-        visible = all(not column.table and self._columns.count(column.name) == 1 for column in used)
-        visible = visible and not any(key.expression.find(exp.AggFunc) for key in keys)
-        frame = self._sealed() if visible or self.last_op == Operation.ORDER_BY else self
-        flags = ascending if isinstance(ascending, list) else [ascending is None or ascending] * len(keys)
-        if len(flags) != len(keys):
-            raise ValueError(f"ascending has {len(flags)} values for {len(keys)} columns")
-        keys = [
-            k if isinstance(k.expression, exp.Ordered) else k.asc() if up else k.desc() for k, up in zip(keys, flags)
-        ]
-        return DuckDBDataFrame.orderBy(frame, *keys)
-
-    sort = orderBy
-
-    def unionByName(self, other: DataFrame, allowMissingColumns: bool = False) -> Any:
-        if not allowMissingColumns and sorted(self._columns) != sorted(other._columns):
-            raise ValueError(f"the columns {self.columns} and {other.columns} differ: pass allowMissingColumns=True")
-        return super().unionByName(other, allowMissingColumns).spelled([*other.columns, *self.columns])
-
-    def unpivot(self, ids: Any, values: Any, variableColumnName: str, valueColumnName: str) -> Any:
-        kept = self.select(ids)._columns
-        names = self.select(values).columns if values else [n for n in self.columns if n.lower() not in kept]
-        pairs = ((aliased(F.lit(n), variableColumnName), aliased(named(n), valueColumnName)) for n in names)
-        return functools.reduce(DataFrame.union, (self.select(ids, *pair) for pair in pairs))
-
-    melt = unpivot
+    where = filter
 
     def withColumn(self, colName: str, col: Any) -> Any:
         return self.withColumns({colName: col})
 
     def withColumns(self, colsMap: dict[str, Any]) -> Any:
-        quoted = {exp.to_identifier(name).sql("spark"): value for name, value in colsMap.items()}  # SQLFrame parses it
-        return super().withColumns(quoted).spelled(colsMap)
+        if not all(isinstance(column, Column) for column in colsMap.values()):
+            raise TypeError("a new column must be a Column: use col or lit")
+        new = {name.lower(): alias(column._node, name) for name, column in colsMap.items()}
+        present = [name.lower() for name in self.columns]
+        nodes = [new.get(name, node) for name, node in zip(present, self._nodes())]
+        nodes += [node for name, node in new.items() if name not in present]
+        return self._with(_steps.select(self._relation, nodes))
 
     def withColumnRenamed(self, existing: str, new: str) -> Any:
         return self.withColumnsRenamed({existing: new})
@@ -162,117 +109,206 @@ class DataFrame(Actions):
         return self.toDF(*names)
 
     def toDF(self, *cols: str) -> Any:
-        if len(cols) != len(self.columns):
-            raise ValueError(f"the DataFrame has {len(self.columns)} columns, but got {len(cols)} names")
-        frame = self._sealed() if self.last_op > Operation.SELECT else self
-        values = [aliased(Column(value.copy()), name).expression for value, name in zip(frame.expression.selects, cols)]
-        return frame.copy(expression=frame.expression.select(*values, append=False))._sealed().spelled(cols)
+        return self._with(self._relation.renamed(cols))
 
-    def subtract(self, other: DataFrame) -> Any:
-        return self._sealed()._set_operation(exp.Except, other, True)._sealed()
+    def drop(self, *cols: Any) -> Any:
+        names = {name.lower() for name in cols if isinstance(name, str)}
+        found = (Scope(self._relation).attribute(column._node) for column in cols if not isinstance(column, str))
+        dropped = [match[0] for match in found if match and not match[1]]
+        kept = [a for a in self._relation.attributes if a.name.lower() not in names and a not in dropped]
+        return self._with(self._relation.showing(kept))
+
+    def alias(self, name: str, **kwargs: Any) -> Any:
+        return self._with(self._relation.aliased(name))
+
+    def transform(self, func: Callable[..., Any], *args: Any, **kwargs: Any) -> Any:
+        return func(self, *args, **kwargs)
+
+    def agg(self, *exprs: Any) -> Any:
+        return self.groupBy().agg(*exprs)
+
+    def groupBy(self, *cols: Any) -> Any:
+        return GroupedData(self, self._keys(cols))
+
+    groupby = groupBy
+
+    def cube(self, *cols: Any) -> Any:
+        keys = self._keys(cols)
+        return GroupedData(self, keys, _steps.cube(len(keys)))
+
+    def rollup(self, *cols: Any) -> Any:
+        keys = self._keys(cols)
+        return GroupedData(self, keys, _steps.rollup(len(keys)))
+
+    def join(self, other: DataFrame, on: Any = None, how: str | None = None) -> Any:
+        kind = _JOINS.get((how or "inner").lower().replace("_", ""))
+        if kind is None:
+            raise ValueError(f"the kind of a join must be one of {', '.join(_JOINS)}, not {how!r}")
+        keys = [] if on is None else flattened([on])
+        if keys and isinstance(keys[0], str):
+            return self._with(_steps.join_using(self._relation, other._relation, kind, keys))
+        condition = functools.reduce(functools.partial(call, "and"), map(value_of, keys or [True]))
+        return self._with(_steps.join(self._relation, other._relation, kind, condition))
+
+    def crossJoin(self, other: DataFrame) -> Any:
+        return self.join(other, how="cross")
+
+    def orderBy(self, *cols: Any, ascending: Any = None) -> Any:
+        given, keys = flattened(cols), self._keys(cols)
+        flags = ascending if isinstance(ascending, list) else [ascending is None or ascending] * len(keys)
+        if len(flags) != len(keys):
+            raise ValueError(f"ascending has {len(flags)} values for {len(keys)} columns")
+        backward = {i for i, key in enumerate(given) if isinstance(key, int) and key < 0}
+        keys = [
+            key if up and i not in backward else _nodes.sort(key, True) for i, (key, up) in enumerate(zip(keys, flags))
+        ]
+        return self._with(_steps.sort(self._relation, keys))
+
+    sort = orderBy
+
+    def limit(self, num: int) -> Any:
+        return self._with(self._relation.limited(num))
+
+    def distinct(self) -> Any:
+        return self._with(_steps.distinct(self._relation))
 
     def dropDuplicates(self, subset: Sequence[str] | None = None) -> Any:
         if not subset:
-            return self.distinct()
-        number = F.row_number().over(Window.partitionBy(*subset).orderBy(*subset))
-        return self.withColumn("_duplicate", number).where("_duplicate = 1").drop("_duplicate")
+            return self.distinct() if subset is None else self.limit(1)
+        return self._with(
+            _steps.first_of_each(self._relation, [Node("column", (name,)) for name in flattened([subset])])
+        )
 
     drop_duplicates = dropDuplicates
 
+    def _combined(self, operator: str, other: DataFrame) -> Any:
+        return self._with(_steps.combine(operator, self._relation, other._relation))
+
+    def union(self, other: DataFrame) -> Any:
+        return self._combined("UNION ALL", other)
+
+    unionAll = union
+
+    def intersect(self, other: DataFrame) -> Any:
+        return self._combined("INTERSECT", other)
+
+    def intersectAll(self, other: DataFrame) -> Any:
+        return self._combined("INTERSECT ALL", other)
+
+    def subtract(self, other: DataFrame) -> Any:
+        return self._combined("EXCEPT", other)
+
+    def exceptAll(self, other: DataFrame) -> Any:
+        return self._combined("EXCEPT ALL", other)
+
+    def unionByName(self, other: DataFrame, allowMissingColumns: bool = False) -> Any:
+        ours, theirs = ({a.name.lower(): a for a in frame._relation.attributes} for frame in (self, other))
+        if len(ours) < len(self.columns) or len(theirs) < len(other.columns):
+            raise QueryError("unionByName needs columns of different names: rename some")
+        if not allowMissingColumns and ours.keys() != theirs.keys():
+            raise ValueError(f"the columns {self.columns} and {other.columns} differ: pass allowMissingColumns=True")
+        for name in ours.keys() & theirs.keys():
+            if _field_names(ours[name].type) != _field_names(theirs[name].type):
+                unsupported.refuse("unionByName of structs with other fields", f"rebuild one, {_checked.REAL_SPARK}")
+        names = {name: ours.get(name, a).name for name, a in {**ours, **theirs}.items()}
+
+        def aligned(frame: DataFrame, own: dict[str, Any]) -> Any:
+            nodes = [
+                Node("attribute", own[key]) if key in own else alias(literal(None), name) for key, name in names.items()
+            ]
+            return frame._with(_steps.project(frame._relation, nodes))
+
+        return aligned(self, ours).union(aligned(other, theirs))
+
+    def unpivot(self, ids: Any, values: Any, variableColumnName: str, valueColumnName: str) -> Any:
+        kept = self.select(ids).columns
+        chosen = flattened([values]) if values else [self[i] for i, name in enumerate(self.columns) if name not in kept]
+        relation = self.select(*flattened([ids]), *chosen)._relation
+        keys, cells = relation.attributes[: len(kept)], [a.value for a in relation.attributes[len(kept) :]]
+        if len({cell.type == STRING for cell in cells if cell.type}) > 1:
+            raise QueryError("the values of unpivot must all be strings, or none: cast them")
+        rows = [
+            call("named_struct", literal("name"), literal(cell.name), literal("value"), Node("literal", cell))
+            for cell in unify(cells)
+        ]
+        generator = alias(call("inline", call("array", *rows)), variableColumnName, valueColumnName)
+        return self._with(_steps.project(relation, [*(Node("attribute", key) for key in keys), generator]))
+
+    melt = unpivot
+
+    @property
+    def na(self) -> DataFrameNaFunctions:
+        return self._na(self)
+
     def dropna(self, how: str = "any", thresh: int | None = None, subset: Any = None) -> Any:
-        present = [F.when(_is_missing(name, kind), 0).otherwise(1) for name, kind in self._kinds(subset)]
-        least = {"any": len(present), "all": 1}[how] if thresh is None else thresh
-        return self.where(functools.reduce(operator.add, present) >= least)
+        return self.na.drop(how, thresh, subset)
 
     def fillna(self, value: Any, subset: Any = None) -> Any:
-        pairs = value.items() if isinstance(value, dict) else [(subset, value)]
-        filled = {
-            name: F.when(_is_missing(name, kind), _typed(fill, kind)).otherwise(named(name))
-            for names, fill in pairs
-            for name, kind in self._kinds(names)
-            if isinstance(value, dict) or _fits(fill, kind)
-        }
-        return self.withColumns(filled)
+        return self.na.fill(value, subset)
 
     def replace(self, to_replace: Any, value: Any = None, subset: Any = None) -> Any:
-        if not isinstance(to_replace, dict):
-            old = to_replace if isinstance(to_replace, (list, tuple)) else [to_replace]
-            to_replace = dict(zip(old, value if isinstance(value, (list, tuple)) else [value] * len(old)))
-        replaced: dict[str, Any] = {}
-        for name, kind in self._kinds(subset):
-            for old, new in to_replace.items():
-                if _fits(old, kind):
-                    rest = replaced.get(name, named(name))
-                    replaced[name] = F.when(named(name) == F.lit(old), _typed(new, kind)).otherwise(rest)
-        return self.withColumns(replaced)
+        return self.na.replace(to_replace, value, subset)
 
-    def _kinds(self, subset: Any) -> list[tuple[str, str]]:
-        """Returns the name and DuckDB's type of some columns, or of all."""
-        frame = self if subset is None else self.select(subset)
-        return [(name, _records.type_of(shape)) for name, shape in frame.query().schema]
+    def hint(self, name: str, *parameters: Any) -> Any:
+        return self.repartition(*parameters) if name.lower() in ("coalesce", "repartition") and parameters else self
+
+    def repartition(self, numPartitions: Any, *cols: Any) -> Any:
+        return self._with(self._relation.but(single=isinstance(numPartitions, int) and numPartitions == 1))
+
+    def coalesce(self, numPartitions: int) -> Any:
+        return self.repartition(1) if numPartitions == 1 else self
 
     def cache(self, *args: Any, **kwargs: Any) -> DataFrame:
-        """Does nothing. Use checkpoint to compute a DataFrame once."""
+        """Stores the rows only if another action could choose others. Use checkpoint to compute a DataFrame once."""
+        if self._relation.arbitrary:
+            self._relation = self._relation.stored(self.sparkSession)
         return self
 
-    persist = unpersist = cache
+    persist = cache
+
+    def unpersist(self, *args: Any, **kwargs: Any) -> DataFrame:
+        return self
 
     def checkpoint(self, eager: bool = True) -> DataFrame:
         """Returns a DataFrame whose rows are stored on the mesh by the first action."""
-        rows = self.query().rdd().cache()
+        frame: DataFrame = self._with(self._relation.stored(self.sparkSession))
         if eager:
-            rows.count()
-        return self._like(rows)
+            frame.count()
+        return frame
 
     localCheckpoint = checkpoint
 
     def sample(self, withReplacement: Any = None, fraction: Any = None, seed: Any = None) -> DataFrame:
         if isinstance(withReplacement, float):
             withReplacement, fraction, seed = False, withReplacement, seed if fraction is None else fraction
+        _note_seed(seed)
         return self._like(self.rdd.sample(bool(withReplacement), fraction, seed).cache())
 
     def randomSplit(self, weights: Sequence[float], seed: int | None = None) -> list[DataFrame]:
+        _note_seed(seed)
         return [self._like(rows) for rows in self.query().rdd().cache().randomSplit(weights, seed)]
 
     def _like(self, rows: RDD[Row]) -> DataFrame:
-        return over(_query.of_rdd(self.sparkSession, rows, self.query().schema))
+        """Returns a DataFrame with the same columns, and other rows."""
+        new = _relations.source(_query.of_rdd(self.sparkSession, rows, self.query().schema))
+        attributes = [old._replace(column=a.column) for old, a in zip(self._relation.attributes, new.attributes)]
+        return DataFrame(self.sparkSession, new.but(attributes=attributes))
 
 
 unsupported.add_stubs(DataFrame, _MISSING)
-unsupported.add_stubs(GroupedData, dict.fromkeys(("applyInPandas", "applyInArrow", "cogroup"), "use df.rdd.groupBy"))
 
 
 def over(query: Query) -> DataFrame:
     """Returns a DataFrame with the rows of a query."""
-    names = query.names or [name for name, _ in query.schema]
-    table = query.table("source")
-    table.args["alias"].set("columns", [exp.to_identifier(f"_{i}_") for i in range(len(names))])
-    values = [exp.column(f"_{i}_").as_(exp.to_identifier(name.lower())) for i, name in enumerate(names)]
-    frame: DataFrame = DataFrame(_columns.SESSION, exp.select(*values).from_(table)).spelled(names)._sealed()
-    return frame
+    return DataFrame(query.spark, _relations.source(query))
 
 
-def _only(aggregate: Any, condition: Any) -> Any:
-    """Returns an aggregate of the rows that meet a condition, which is null if there are none."""
-
-    def restrict(node: Any) -> Any:
-        if not isinstance(node, exp.AggFunc):
-            return node
-        return exp.Filter(this=node.copy(), expression=exp.Where(this=condition.expression.copy()))
-
-    return F.when(F.bool_or(condition), Column(aggregate.column_expression.transform(restrict)))
+def _note_seed(seed: Any) -> None:
+    if seed is not None:
+        _checked.warn("a seed", "selects other rows than it does in Spark")
 
 
-def _is_missing(name: str, kind: str) -> Any:
-    return named(name).isNull() | F.isnan(named(name)) if kind in ("FLOAT", "DOUBLE") else named(name).isNull()
-
-
-def _fits(value: Any, kind: str) -> bool:
-    """Reports whether fillna and replace apply a value to a column of a type."""
-    if isinstance(value, (bool, str)):
-        return kind == ("VARCHAR" if isinstance(value, str) else "BOOLEAN")
-    return kind.partition("(")[0] in _NUMBERS and not kind.endswith("]")
-
-
-def _typed(value: Any, kind: str) -> Any:
-    return F.lit(value).cast(kind, dialect="duckdb")
+def _field_names(kind: Any) -> list[Any]:
+    if isinstance(kind, dict):
+        return [(name.lower(), _field_names(item)) for name, item in kind.items()]
+    return [name for item in kind for name in _field_names(item)] if isinstance(kind, (list, tuple)) else []

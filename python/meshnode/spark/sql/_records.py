@@ -1,7 +1,7 @@
 """Converts between Python's rows and DuckDB's. Workers import this module, and have no SQLFrame.
 
 A shape describes a type: DuckDB's name of a simple one, [element], (key, value) for a map, a dict
-of fields for a struct, or None if it is not known yet.
+of fields for a struct, or None if it is not known yet. An interval has Spark's name, such as INTERVAL DAY.
 """
 
 from __future__ import annotations
@@ -47,6 +47,7 @@ _NEAREST = {
     **dict.fromkeys(("HUGEINT", "UBIGINT", "UINTEGER", "USMALLINT", "UTINYINT"), "BIGINT"),
     **dict.fromkeys(("TIMESTAMP_NS", "TIMESTAMP_MS", "TIMESTAMP_S"), "TIMESTAMP"),
     **dict.fromkeys(("JSON", "UUID", '"NULL"'), "VARCHAR"),
+    "INTERVAL": "INTERVAL DAY TO SECOND",
 }
 
 
@@ -69,6 +70,8 @@ def type_of(shape: Shape, zoned: str = ZONED) -> str:
         return f"MAP({type_of(shape[0], zoned)}, {type_of(shape[1], zoned)})"
     if isinstance(shape, dict):
         return f"STRUCT({', '.join(f'{quoted(name)} {type_of(field, zoned)}' for name, field in shape.items())})"
+    if shape and shape.startswith("INTERVAL"):
+        return "INTERVAL"
     return zoned if shape == ZONED else shape or "VARCHAR"
 
 
@@ -132,6 +135,11 @@ def to_stage(stage: str, schema: Sequence[tuple[str, Shape]], rows: Iterable[Any
     with tempfile.TemporaryDirectory(dir=taskcontext.current().directory) as directory:
         write(rows, schema, f"{directory}/rows")
         yield from task.files(stage, f"{directory}/rows")
+
+
+def as_stage(stage: str, chunks: Iterable[bytes]) -> Iterator[task.Chunk]:
+    """Turns a partition of a query's result into one of a stage."""
+    return ((stage, i == 0, data) for i, data in enumerate(chunks))
 
 
 def from_stage(names: list[str], zone: str, chunks: Iterable[bytes]) -> Iterator[Row]:

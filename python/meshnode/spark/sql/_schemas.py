@@ -5,9 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
+import sqlglot
 from sqlframe.base import types
 from sqlglot import exp
 
+from ...errors import QueryError
 from .. import unsupported
 from . import _records
 from ._records import Shape
@@ -15,7 +17,15 @@ from ._records import Shape
 _SIMPLE = {
     **{"TINYINT": "Byte", "SMALLINT": "Short", "INTEGER": "Integer", "BIGINT": "Long", "FLOAT": "Float"},
     **{"DOUBLE": "Double", "VARCHAR": "String", "BLOB": "Binary", "BOOLEAN": "Boolean", "DATE": "Date"},
-    **{"TIMESTAMP": "Timestamp", _records.ZONED: "Timestamp"},
+    **{"TIMESTAMP": "TimestampNTZ", _records.ZONED: "Timestamp"},
+}
+
+# The shape for each of sqlglot's names of Spark's simple types.
+_PARSED = {
+    **{name: name for name in ("TINYINT", "SMALLINT", "BIGINT", "FLOAT", "DOUBLE", "BOOLEAN", "DATE")},
+    **dict.fromkeys(("TEXT", "VARCHAR", "CHAR"), "VARCHAR"),
+    **dict.fromkeys(("TIMESTAMP", "TIMESTAMPTZ", "TIMESTAMPLTZ"), _records.ZONED),
+    **{"INT": "INTEGER", "BINARY": "BLOB", "TIMESTAMPNTZ": "TIMESTAMP", "NULL": None},
 }
 
 
@@ -37,6 +47,16 @@ class StructType(types.StructType):  # type: ignore[misc]
         return {field.name: field for field in self.fields}[key] if isinstance(key, str) else self.fields[key]
 
 
+class _OtherType(types.DataType):  # type: ignore[misc]
+    """The type of a null or of an interval, which SQLFrame lacks."""
+
+    def __init__(self, shape: Shape) -> None:
+        self.shape = shape
+
+    def typeName(self) -> str:
+        return str(self.shape or "void").lower()
+
+
 def parse(schema: Any) -> Shape:
     """Returns the shape of a data type, or of a string such as "int" or "name string, age int"."""
     if isinstance(schema, types.StructType):
@@ -44,19 +64,39 @@ def parse(schema: Any) -> Shape:
         if len({name.lower() for name in shape}) < len(schema):
             unsupported.refuse("fields of the same name in a schema", "rename one")
         return shape
+    if isinstance(schema, _OtherType):
+        return schema.shape
     if isinstance(schema, types.ArrayType):
         return [parse(schema.elementType)]
     if isinstance(schema, types.MapType):
         return parse(schema.keyType), parse(schema.valueType)
     text = schema if isinstance(schema, str) else schema.simpleString()
     is_fields = any(c in text.partition("<")[0].partition("(")[0].strip() for c in " :")
-    kind = exp.DataType.build(f"struct<{text}>" if is_fields else text, dialect="spark")
-    for constrained in kind.find_all(exp.ColumnDef):
-        constrained.set("constraints", None)
-    return _records.shape_of(kind.sql("duckdb", identify=True))
+    try:
+        return from_tree(exp.DataType.build(f"struct<{text}>" if is_fields else text, dialect="spark"))
+    except sqlglot.errors.SqlglotError:
+        raise QueryError(f"{text!r} is not a type or a list of fields, such as 'name string, age int'") from None
+
+
+def from_tree(kind: Any) -> Shape:
+    """Returns the shape of a type that sqlglot has parsed."""
+    if kind.is_type("struct"):
+        return {field.name: from_tree(field.args["kind"]) for field in kind.expressions}
+    if kind.is_type("array", "map"):
+        parts = [from_tree(part) for part in kind.expressions]
+        return parts if kind.is_type("array") else tuple(parts)
+    if kind.is_type("decimal"):
+        given = [parameter.name for parameter in kind.expressions]
+        return f"DECIMAL({','.join([*given, *('10', '0')[len(given) :]])})"
+    name = kind.this.name
+    if name not in _PARSED:
+        unsupported.refuse(f"the type {kind.sql('spark')}", "use another")
+    return _PARSED[name]
 
 
 def to_spark(shape: Shape) -> Any:
+    if _records.type_of(shape) == "INTERVAL" or shape is None:
+        return _OtherType(shape)
     if isinstance(shape, dict):
         return StructType([types.StructField(name, to_spark(field)) for name, field in shape.items()])
     if not isinstance(shape, str):

@@ -5,16 +5,9 @@ from __future__ import annotations
 import functools
 from typing import TYPE_CHECKING, Any
 
-import sqlglot
-from sqlframe.base.sql_formatter import bind_parameters
-from sqlglot import exp
-from sqlglot.optimizer.scope import traverse_scope
-
 from ..._sql import content, exchange
-from ...errors import QueryError
-from .. import unsupported
 from ..rdd import RDD
-from . import _columns, _dialect, _files, _query, _records, _schemas
+from . import _files, _query, _records, _schemas, _statements
 from ._frame import DataFrame, over
 from ._query import Query
 
@@ -31,31 +24,7 @@ def read(spark: SparkSession, *arguments: Any) -> DataFrame:
 
 def select(spark: SparkSession, text: str, args: Any) -> DataFrame:
     """Implements SparkSession.sql."""
-    try:
-        tree = sqlglot.parse_one(text, "spark")
-        tree = tree if args is None else bind_parameters(tree, args, _columns.SESSION.input_dialect)
-    except sqlglot.errors.SqlglotError as e:
-        raise QueryError(str(e)) from None
-    if not isinstance(tree, exp.Query):
-        unsupported.refuse("statements other than queries", "use createOrReplaceTempView and df.write")
-    for item in tree.selects:
-        if not isinstance(item, (exp.Alias, exp.Aliases, exp.Column, exp.Star)):
-            item.replace(item.as_(_dialect.title(item), quoted=True))
-    for scope in traverse_scope(tree):
-        for table in scope.tables:
-            if isinstance(table.this, exp.GenerateSeries) and not table.alias_column_names:
-                table.set(
-                    "alias",
-                    exp.TableAlias(this=exp.to_identifier(table.alias or "range"), columns=[exp.to_identifier("id")]),
-                )
-            elif table.name and table.name.lower() not in map(str.lower, scope.cte_sources):
-                if table.db or table.name.lower() not in spark._views:
-                    raise QueryError(f"there is no view {table.sql()}: read files, and use createOrReplaceTempView")
-                view = spark._views[table.name.lower()].query().named().table(table.alias_or_name)
-                table.meta.update(view.meta)
-                table.set("alias", table.args.get("alias") or view.args["alias"])
-                table.set("this", view.this)
-    return over(_query.translate(spark, tree, []))
+    return DataFrame(spark, _statements.statement(spark, text, args))
 
 
 def create(spark: SparkSession, data: Any, schema: Any, ratio: float | None) -> DataFrame:
@@ -68,10 +37,14 @@ def create(spark: SparkSession, data: Any, schema: Any, ratio: float | None) -> 
             connection.register("frame", data)
             relation = connection.sql("FROM frame")
             if shapes is None:
-                _records.plain(relation).to_parquet(path)
-                return over(
-                    Query(spark, f"FROM read_parquet({exchange.literal(path)})", _named(names, relation.columns))
+                _records.plain(relation, _records.ZONED).to_parquet(path)
+                # Spark takes times without a zone to be in the session's.
+                kinds = (_records.type_of(_records.shape_of(kind), "TIMESTAMP") for kind in relation.types)
+                values = (
+                    f"CAST(c{i} AS {_records.ZONED if kind == 'TIMESTAMP' else kind})" for i, kind in enumerate(kinds)
                 )
+                text = f"SELECT {', '.join(values)} FROM read_parquet({exchange.literal(path)})"
+                return over(Query(spark, text, _named(names, relation.columns)))
             data = list(_records.rows(relation, relation.columns))
     elif shapes is not None and not isinstance(shapes, dict):
         data, shapes = data.map(lambda x: (x,)) if isinstance(data, RDD) else [(x,) for x in data], {"value": shapes}
@@ -91,7 +64,7 @@ def create(spark: SparkSession, data: Any, schema: Any, ratio: float | None) -> 
         return over(_query.of_rdd(spark, data, columns, names))
     with Query(spark, "").engine.errors():
         _records.write(data, columns, path)
-    return over(Query(spark, f"FROM read_parquet({exchange.literal(path)})", names))
+    return over(Query(spark, f"FROM read_parquet({exchange.literal(path)})", names, types=list(shapes.values())))
 
 
 def _named(given: list[str], found: list[str]) -> list[str]:

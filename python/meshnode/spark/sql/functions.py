@@ -15,9 +15,9 @@ def __getattr__(name: str) -> Any:
     if name.startswith("_") and name != "__all__":
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
     try:
-        known = _extra.load("_columns").FUNCTIONS
+        known = _extra.load("_functions").FUNCTIONS
     except ImportError:
-        return [] if name == "__all__" else _extra.get("_columns", name)
+        return [] if name == "__all__" else _extra.get("_functions", name)
     if name == "__all__":
         return [*known, *_UDFS]
     return known.get(name) or unsupported.missing(f"sql.functions.{name}", _PYTHON)

@@ -1,4 +1,4 @@
-"""Collects the arguments of spark.read and df.write, which _files carries out."""
+"""Collects the arguments of spark.read and df.write, which _files and _writing carry out."""
 
 from __future__ import annotations
 
@@ -133,7 +133,10 @@ class DataFrameWriter(_Options):
 
     def save(self, path: Any, format: str | None = None, mode: str | None = None, **options: Any) -> None:
         self.mode(mode)._check(format, options, _WRITE)
-        _extra.load("_files").write(self._frame.query(), os.fspath(path), self._format, self._mode, self._options)
+        frame = self._frame
+        _extra.load("_writing").write(
+            frame.sparkSession, frame._relation, os.fspath(path), self._format, self._mode, self._options
+        )
 
     def _save_as(self, format: str, path: Any, mode: str | None = None, **options: Any) -> None:
         self.save(path, format, mode, **options)

@@ -93,7 +93,7 @@ class SparkSession:
     def range(self, start: int, end: int | None = None, step: int = 1, numPartitions: int | None = None) -> DataFrame:
         """Returns a DataFrame whose column id has the integers that the built-in range would yield."""
         numbers = range(0, start, step) if end is None else range(start, end, step)
-        return self.sql(f"SELECT * FROM range({numbers.start}, {numbers.stop}, {numbers.step}) AS numbers(id)")
+        return self.sql(f"SELECT * FROM range({numbers.start}, {numbers.stop}, {numbers.step})")
 
     def sql(self, sqlQuery: str, args: Any = None, **kwargs: Any) -> DataFrame:
         """Returns the result of a query in Spark's dialect. args has the values of :name or ? parameters."""

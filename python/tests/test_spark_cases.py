@@ -1,0 +1,94 @@
+"""Compares DataFrames with the recorded answers of PySpark; see spark_comparison.py.
+
+DuckDB runs the queries in this process. test_spark_frames.py has the cases that need a node.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import importlib.util
+import tempfile
+import types
+import unittest
+import uuid
+import warnings
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+from unittest import mock
+
+import spark_comparison
+from spark_checks import Comparison
+
+from meshnode.spark import RDD, SparkConf, SparkContext
+from meshnode.spark.sql import SparkSession, _checked, functions as F
+
+
+@contextlib.contextmanager
+def local_session(folder: Path) -> Iterator[SparkSession]:
+    """Yields a session whose queries run in one database of this process."""
+    from meshnode._sql import content, engine, exchange
+    from meshnode.spark.sql._query import Query
+
+    connection, _ = content.connect(threads=1)
+    reader = connection.cursor()  # as on a mesh, the result is read in the zone of the process
+    connection.execute(f"SET SESSION TimeZone = '{spark_comparison.ZONE}'")
+
+    def run(query: Query) -> Any:
+        with engine.translated():
+            connection.execute(f"CREATE OR REPLACE TABLE result AS {query.text}")
+        return types.SimpleNamespace(relation=reader.table("result"))
+
+    def statement(query: Query) -> Any:
+        with engine.translated():
+            return types.SimpleNamespace(columns=exchange.columns_of(connection.sql(query.text)))
+
+    runner = types.SimpleNamespace(folder=None, scratch=lambda: str(folder / uuid.uuid4().hex))
+    context: Any = types.SimpleNamespace(runner=runner, getConf=SparkConf)
+    with connection, mock.patch.multiple(Query, run=run, statement=statement, stored=lambda query: query):
+        with mock.patch.object(SparkContext, "_active", context), mock.patch.object(RDD, "toDF"):  # a session sets it
+            yield SparkSession(context)
+
+
+@unittest.skipUnless(importlib.util.find_spec("sqlframe"), "needs sqlframe")
+class TestCases(unittest.TestCase):
+    def setUp(self) -> None:
+        stack = contextlib.ExitStack()
+        self.addCleanup(stack.close)
+        self.folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        self.spark = stack.enter_context(local_session(self.folder))
+
+    def test_answers_are_those_of_pyspark_and_cover_the_table(self) -> None:
+        cases = list(spark_comparison.cases())
+        comparison = Comparison(self.spark, self.folder)
+        differences = list(comparison.differences([case for case in cases if "mesh" not in case.flags]))
+        self.assertFalse(differences, "\n" + "\n".join(differences))
+        on_mesh = " ".join(case.text for case in cases if "mesh" in case.flags and not case.loud)
+        methods = {
+            name for name in _checked.NAMES if name.startswith("DataFrame.") and name[len("DataFrame") :] in on_mesh
+        }
+        self.assertEqual(_checked.NAMES - comparison.used - methods, set(), "these are listed, but have no case")
+
+    def test_every_rule_is_listed(self) -> None:
+        from meshnode.spark.sql import _frame, _rules
+
+        self.assertEqual(_rules.RULES.keys() - _checked.NAMES, set())
+        self.assertLessEqual(set(_checked.METHODS["DataFrame"].split()), set(dir(_frame.DataFrame)))
+
+    def test_unchecked_function_runs_and_warns_once(self) -> None:
+        frame = self.spark.range(1, 2)
+        frame.createOrReplaceTempView("one")
+        for way, use in {
+            "function": lambda: frame.select(F.length(F.uuid())),
+            "expr": lambda: frame.select(F.expr("length(uuid())")),
+            "selectExpr": lambda: frame.selectExpr("length(uuid())"),
+            "filter": lambda: frame.filter("length(uuid()) > 1").select(F.lit(36)),
+            "sql": lambda: self.spark.sql("SELECT length(uuid()) FROM one"),
+        }.items():
+            with self.subTest(way), mock.patch.object(_checked, "_warned", set()):
+                with warnings.catch_warnings(record=True) as caught:
+                    warnings.simplefilter("always")
+                    for _ in range(2):
+                        self.assertEqual(use().first()[0], 36)
+                self.assertEqual([w.filename for w in caught], [__file__])
+                self.assertRegex(str(caught[0].message), "uuid is unchecked.*PySpark")
