@@ -23,7 +23,7 @@ from ._nodes import Call, Node
 from ._query import Query
 from ._records import shape_of, type_of
 from ._rules import AGGREGATE, RULES, SCALAR, VOLATILE, Lambda, refuse
-from ._values import VARIES, Value, make
+from ._values import VARIES, Value
 
 if TYPE_CHECKING:
     from .session import SparkSession
@@ -146,7 +146,8 @@ def apply(node: Node, arguments: Sequence[Value], group: Group | None, form: str
                 refuse(name + form)
             part.replace(exp.var(group.call(function, Value(rest[:-1], kind))))
         text = _render(tree)
-    return make(kind, "@0", filled(text))._replace(name=f"{name}({', '.join(value.name for value in arguments)})")
+    title = f"{name}({', '.join(value.name for value in arguments)})"
+    return Value(f"CAST({filled(text)} AS {type_of(kind)})", kind, title)
 
 
 def query(spark: SparkSession, tree: Any, reason: str) -> Query:
