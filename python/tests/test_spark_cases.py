@@ -50,6 +50,13 @@ def local_session(folder: Path) -> Iterator[SparkSession]:
             yield SparkSession(context)
 
 
+def duckdb_plan(text: str) -> str:
+    from meshnode._sql import content
+
+    with content.connect(threads=1)[0] as connection:
+        return str(connection.execute(f"EXPLAIN (FORMAT json) {text}").fetchall())
+
+
 @unittest.skipUnless(importlib.util.find_spec("sqlframe"), "needs sqlframe")
 class TestCases(unittest.TestCase):
     def setUp(self) -> None:
@@ -74,6 +81,25 @@ class TestCases(unittest.TestCase):
 
         self.assertEqual(_rules.RULES.keys() - _checked.NAMES, set())
         self.assertLessEqual(set(_checked.METHODS["DataFrame"].split()), set(dir(_frame.DataFrame)))
+
+    def test_conditions_that_may_fail_leave_a_join_its_keys(self) -> None:
+        rows = self.spark.createDataFrame([(1, "1", 0), (2, "2", 1)], "k int, s string, n int")
+        other = rows.toDF("k2", "s2", "n2")
+        rows.createOrReplaceTempView("a")
+        other.createOrReplaceTempView("b")
+        for frame, count in (
+            (rows.join(other, [rows.s == other.k2, rows.k == other.s2]), 2),
+            (self.spark.sql("SELECT k FROM a, b WHERE s > 0 AND k = k2 AND n <> 0 AND k / n > 1"), 1),
+        ):
+            with self.subTest(frame.columns):
+                self.assertEqual(frame.count(), count)
+                self.assertIn("HASH_JOIN", duckdb_plan(frame.query().text))
+
+    def test_subqueries_may_be_operands(self) -> None:
+        self.spark.range(1, 5).createOrReplaceTempView("n")
+        total, count = "(SELECT sum(round(id / 1)) FROM n)", "(SELECT count(round(id / 1)) FROM n)"
+        row = self.spark.sql(f"SELECT {total} / {count}, 1 / {total} > 1 OR 8 / {count} = 2").first()
+        self.assertEqual(tuple(row), (2.5, True))
 
     def test_unchecked_function_runs_and_warns_once(self) -> None:
         frame = self.spark.range(1, 2)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import datetime
+import re
 from collections.abc import Sequence
 
 from ..._sql.exchange import literal
@@ -77,11 +79,23 @@ def _sql(value: Value, kind: Shape, lenient: bool) -> str:
         return text(value).sql
     if is_nested(source) or is_nested(kind):
         return _nested(value, kind, lenient).sql
+    if kind in (DATE, LOCAL) and _is_iso_date(value.constant):  # a plain constant lets a filter skip parts of files
+        return f"CAST({value.sql} AS {target})"
     if source == STRING and kind != BINARY:
         parsed = parse(value, kind, truncates=not lenient and not is_ansi())
         return parsed.sql if lenient else required(parsed, value, spark_name(kind), "try_cast").sql
     cast = "TRY_CAST" if lenient or (is_decimal(kind) and not is_ansi()) else "CAST"
     return fill(f"{cast}({_simple(source, kind)} AS {target})", value)
+
+
+def _is_iso_date(constant: object) -> bool:
+    if not isinstance(constant, str) or not re.fullmatch(_ISO_DATE, constant):
+        return False
+    try:
+        datetime.date.fromisoformat(constant)
+    except ValueError:
+        return False
+    return True
 
 
 def required(parsed: Value, source: Value, what: str, alternative: str) -> Value:

@@ -33,6 +33,7 @@ from ._values import (
     is_number,
     let,
     make,
+    may_fail,
     sort_key,
 )
 
@@ -192,10 +193,10 @@ define("isnan", "double", BOOLEAN, "coalesce(isnan(@0), false)")
 
 def _connective(operator: str, decisive: str, a: Value, b: Value) -> Value:
     """As in Spark, the first operand guards the second against errors. DuckDB would compute both."""
-    if "error(" not in b.sql:
+    if not may_fail(b):
         return make(BOOLEAN, f"@0 {operator} @1", a, b)
     guarded = f"CASE WHEN @1 IS NOT DISTINCT FROM {decisive} THEN {decisive} ELSE @2 END"
-    if "error(" in a.sql:  # a chain of such operands must not repeat its start
+    if may_fail(a):  # a chain of such operands must not repeat its start
         return make(BOOLEAN, "@0", let(a, f"@0 {operator} {guarded.replace('@1', '@0')}", a, b))
     return make(BOOLEAN, f"@0 {operator} {guarded}", a, a, b)
 

@@ -75,7 +75,7 @@ class Rule(NamedTuple):
         if 0 < missing <= len(self.defaults):
             arguments = [*arguments, *map(constant, self.defaults[-missing:])]
         words = self._words(len(arguments))
-        result = self.build(*group, *(_accept(name, word, value) for word, value in zip(words, arguments)))
+        result = self.build(*group, *(accept(name, word, value) for word, value in zip(words, arguments)))
         names = [value.constant.name if isinstance(value.constant, Lambda) else value.name for value in arguments]
         parts = {"f": name, "F": name.upper(), "*": ", ".join(names), **{str(i): n for i, n in enumerate(names)}}
         title = re.sub(r"@(.)", lambda match: parts[match[1]], self.title) if self.title else result.name
@@ -130,7 +130,7 @@ def mismatch(name: str, *arguments: Value) -> QueryError:
     return QueryError(f"{name} cannot take {kinds}: cast its arguments, {_checked.REAL_SPARK}")
 
 
-def _accept(name: str, word: str, value: Value) -> Value:
+def accept(name: str, word: str, value: Value) -> Value:
     """Applies Spark's implicit cast to an argument."""
     if word.endswith("!") and value.constant in (VARIES, None):
         raise NotCovered("an argument that is null or not a constant")

@@ -31,9 +31,9 @@ from ._casts import convert, unify
 from ._nodes import Call, Node
 from ._plans import Aggregate, Plan, Project, Writer, new_column
 from ._relations import Attribute, Relation, find, find_bound
-from ._rules import AGGREGATE, GENERATOR, RULES, VOLATILE, WINDOW, Lambda, NotCovered, mismatch, refuse
+from ._rules import AGGREGATE, GENERATOR, RULES, VOLATILE, WINDOW, Lambda, NotCovered, accept, mismatch, refuse
 from ._unchecked import kind_of
-from ._values import BOOLEAN, LONG, Value, constant, is_nested, make, sort_key, spark_name, typed
+from ._values import BOOLEAN, LONG, Value, constant, is_nested, make, may_fail, sort_key, spark_name, typed
 
 # Importing these modules registers their rules.
 _LIBRARIES = (_aggregates, _collections, _json, _lambdas, _numbers, _operators, _regexes, _strings, _times)
@@ -98,6 +98,28 @@ class Scope:
         if value.type != BOOLEAN:
             raise QueryError(f"the condition {value.name} has the type {spark_name(value.type)}, not boolean")
         return value.sql
+
+    def conjunction(self, node: Node, joins: bool = False) -> str:
+        """Is like predicate, but keeps the operands of AND apart, so that planners find keys and filters among them.
+
+        An operand that may fail is guarded by those before it. As in Spark, a key of a join is not.
+        """
+        operands = _conjuncts(node)
+        if len(operands) == 1 or (self._grouping and self._key(node)):
+            return self.predicate(node)
+        values: list[Value] = []
+        texts = []
+        for operand in operands:
+            value = accept("and", "boolean", self.compile(operand))
+            is_key = joins and _is_key(operand)
+            if values and may_fail(value) and not is_key:
+                guards = " ".join(f"WHEN NOT {earlier.sql} THEN false" for earlier in values)
+                texts.append(f"(CASE {guards} ELSE {value.sql} END)")
+            else:
+                texts.append(value.sql)
+            values.append(value)
+        _checked.use("and")
+        return " AND ".join(texts)
 
     def ordering(self, node: Node, store: Callable[[str], str] = str) -> str:
         """Returns an item of ORDER BY."""
@@ -319,6 +341,24 @@ _COMPILERS: dict[str, Callable[[Scope, Node], Value]] = {
     **{"alias": Scope._alias, "cast": Scope._cast, "lambda": Scope._lambda, "window": Scope._window},
     **{"subquery": Scope._subquery, "level": Scope._level, "literal": lambda _, node: node.data},
 }
+
+
+def _conjuncts(node: Node) -> list[Node]:
+    """Returns the operands of nested calls of AND, in order."""
+    found, pending = [], [node]
+    while pending:
+        node = pending.pop()
+        if node.kind == "call" and node.data.name == "and":
+            pending += reversed(node.arguments)
+        else:
+            found.append(node)
+    return found
+
+
+def _is_key(node: Node) -> bool:
+    """Reports whether a condition is an equality with no literal on either side."""
+    is_equality = node.kind == "call" and node.data.name in ("=", "<=>")
+    return is_equality and all(side.kind != "literal" for side in node.arguments)
 
 
 def has_aggregate(node: Node) -> bool:

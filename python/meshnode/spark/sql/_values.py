@@ -49,7 +49,8 @@ def fill(template: str, *arguments: Value | str) -> str:
     """Replaces @0, @1 and so on with expressions. A program's own text must be an argument, never in the template."""
     texts = [argument if isinstance(argument, str) else argument.sql for argument in arguments]
     for i, text in enumerate(texts):
-        if len(text) > _MAX_REPEATED and len(re.findall(rf"@{i}\b", template)) > 1:
+        is_wasteful = len(text) > _MAX_REPEATED and len(re.findall(rf"@{i}\b", template)) > 1
+        if is_wasteful and not _has_subquery([*texts[:i], *texts[i + 1 :]]):
             name = variable(text)
             return _bound(text, name, fill(template, *texts[:i], name, *texts[i + 1 :]))
     return re.sub(r"@(\d+)", lambda match: texts[int(match[1])], template)
@@ -58,7 +59,13 @@ def fill(template: str, *arguments: Value | str) -> str:
 def let(value: Value | str, template: str, *arguments: Value | str) -> str:
     """Is like fill, but computes @0 only once."""
     text = value if isinstance(value, str) else value.sql
-    return _bound(text, variable(text), fill(template, variable(text), *arguments))
+    body = fill(template, variable(text), *arguments)
+    return fill(template, text, *arguments) if _has_subquery([body]) else _bound(text, variable(text), body)
+
+
+def _has_subquery(texts: Iterable[str]) -> bool:
+    """DuckDB allows no subquery in the body of a lambda."""
+    return any("(SELECT " in text for text in texts)
 
 
 def _bound(text: str, name: str, body: str) -> str:
@@ -113,6 +120,11 @@ def is_ansi() -> bool:
 
 def error(message: str) -> str:
     return f"error({literal(message)})"
+
+
+def may_fail(value: Value) -> bool:
+    """Reports whether an expression calls error."""
+    return "error(" in value.sql
 
 
 def failure(message: str) -> str:
