@@ -101,6 +101,24 @@ class TestCases(unittest.TestCase):
         row = self.spark.sql(f"SELECT {total} / {count}, 1 / {total} > 1 OR 8 / {count} = 2").first()
         self.assertEqual(tuple(row), (2.5, True))
 
+    def test_rollup_tells_a_column_from_its_copy(self) -> None:
+        rows = self.spark.range(1).withColumn("copy", F.col("id")).rollup("id", "copy").count().collect()
+        self.assertCountEqual(map(tuple, rows), [(0, 0, 1), (0, None, 1), (None, None, 1)])
+
+    def test_names_may_stand_for_columns(self) -> None:
+        frame = self.spark.range(1).withColumn("a", "id").withColumn("b", "id")
+        self.assertEqual(frame.drop(["id", "a"]).columns, ["b"])
+
+    def test_dropna_takes_a_wide_table(self) -> None:
+        frame = self.spark.range(2).select(*(F.nullif("id", F.lit(1)).alias(f"c{i}") for i in range(300)))
+        self.assertEqual(frame.dropna().count(), 1)
+
+    def test_unchecked_function_takes_the_default_names_of_columns(self) -> None:
+        frame = self.spark.createDataFrame([(1, 2), (1, 3)])
+        with mock.patch.object(_checked, "warn"):
+            row = frame.agg(F.approx_count_distinct("_1"), F.approx_count_distinct("_2")).first()
+        self.assertEqual(tuple(row), (1, 2))
+
     def test_unchecked_function_runs_and_warns_once(self) -> None:
         frame = self.spark.range(1, 2)
         frame.createOrReplaceTempView("one")

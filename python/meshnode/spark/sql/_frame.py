@@ -12,7 +12,7 @@ from ..rdd import RDD
 from . import _checked, _nodes, _query, _relations, _statements, _steps
 from ._actions import Actions
 from ._casts import unify
-from ._columns import Column as Column, Window as Window, WindowSpec as WindowSpec, columns_of, flattened, value_of
+from ._columns import Column as Column, Window as Window, WindowSpec as WindowSpec, column_of, columns_of, flattened, value_of
 from ._gaps import DataFrameNaFunctions
 from ._groups import GroupedData as GroupedData
 from ._nodes import Binding, Node, alias, call, literal
@@ -91,9 +91,7 @@ class DataFrame(Actions):
         return self.withColumns({colName: col})
 
     def withColumns(self, colsMap: dict[str, Any]) -> Any:
-        if not all(isinstance(column, Column) for column in colsMap.values()):
-            raise TypeError("a new column must be a Column: use col or lit")
-        new = {name.lower(): alias(column._node, name) for name, column in colsMap.items()}
+        new = {name.lower(): alias(column_of(column), name) for name, column in colsMap.items()}
         present = [name.lower() for name in self.columns]
         nodes = [new.get(name, node) for name, node in zip(present, self._nodes())]
         nodes += [node for name, node in new.items() if name not in present]
@@ -112,8 +110,9 @@ class DataFrame(Actions):
         return self._with(self._relation.renamed(cols))
 
     def drop(self, *cols: Any) -> Any:
-        names = {name.lower() for name in cols if isinstance(name, str)}
-        found = (Scope(self._relation).attribute(column._node) for column in cols if not isinstance(column, str))
+        given = flattened(cols)
+        names = {name.lower() for name in given if isinstance(name, str)}
+        found = (Scope(self._relation).attribute(column._node) for column in given if not isinstance(column, str))
         dropped = [match[0] for match in found if match and not match[1]]
         kept = [a for a in self._relation.attributes if a.name.lower() not in names and a not in dropped]
         return self._with(self._relation.showing(kept))

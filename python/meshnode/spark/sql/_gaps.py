@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import functools
 from typing import TYPE_CHECKING, Any
 
 from ...errors import QueryError
@@ -36,8 +35,7 @@ class DataFrameNaFunctions:
             for node in nodes
         ]
         least = thresh if thresh is not None else len(present) if how == "any" else 1
-        count = functools.reduce(functools.partial(call, "+"), present, literal(0))
-        return self.df._with(_steps.where(relation, call(">=", count, literal(least))))
+        return self.df._with(_steps.where(relation, call(">=", _total(present), literal(least))))
 
     def fill(self, value: Any, subset: Any = None) -> Any:
         if value is None:
@@ -86,6 +84,14 @@ class DataFrameNaFunctions:
             for a in relation.attributes
         ]
         return self.df._with(_steps.project(relation, nodes))
+
+
+def _total(nodes: list[Node]) -> Node:
+    """Adds by halves, so that the expression for a wide table is not deep."""
+    if len(nodes) <= 1:
+        return nodes[0] if nodes else literal(0)
+    half = len(nodes) // 2
+    return call("+", _total(nodes[:half]), _total(nodes[half:]))
 
 
 def _is_missing(node: Node, kind: Any) -> Node:

@@ -52,7 +52,7 @@ class Call(NamedTuple):
     distinct: bool = False
     ignores_nulls: bool = False
     condition: Node | None = None  # of FILTER
-    tree: Any = None  # sqlglot's, for a function without a rule; its columns _0, _1 and so on are the arguments
+    tree: Any = None  # sqlglot's, for a function without a rule; its columns stand for the arguments
 
 
 class Frame(NamedTuple):

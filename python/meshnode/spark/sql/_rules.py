@@ -43,8 +43,12 @@ _FAMILIES = {"array": list, "map": tuple}
 SCALAR, AGGREGATE, WINDOW, GENERATOR, VOLATILE = "scalar", "aggregate", "window", "generator", "volatile"
 
 
-class NotCovered(Exception):
-    """A rule does not know this form of a call, which then runs unchecked."""
+class NotCovered(NotImplementedError):
+    """No rule knows this form of a call or a query. It runs unchecked where that is possible."""
+
+    def __init__(self, form: str) -> None:
+        super().__init__(f"meshnode.spark does not support {form} here: use spark.sql, {_checked.REAL_SPARK}")
+        self.form = form
 
 
 class Lambda:

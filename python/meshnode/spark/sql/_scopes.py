@@ -283,7 +283,7 @@ class Scope:
         try:
             result = RULES[name].apply(name, arguments, *([group] if group else []))
         except NotCovered as e:
-            return _unchecked.apply(node, arguments, group, f" with {e}")
+            return _unchecked.apply(node, arguments, group, f" with {e.form}")
         _checked.use(name)
         if name == "arrays_zip":  # its fields are named after the arrays
             labels = [self._field_name(item) or str(i) for i, item in enumerate(nodes)]

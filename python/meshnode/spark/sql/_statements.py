@@ -51,11 +51,11 @@ def statement(spark: SparkSession, text: str, args: Any) -> Relation:
         return Queries(spark, {}).relation(tree, None)
     except NotCovered as e:
         if args and not isinstance(args, Mapping):
-            unsupported.refuse(f"? parameters in a query with {e}", "name them, as in :low")
+            unsupported.refuse(f"? parameters in a query with {e.form}", "name them, as in :low")
         tree = sqlglot.parse_one(text, "spark")
         for placeholder, value in _parameters(tree, args):
             placeholder.replace(exp.convert(value))
-        return _relations.source(_unchecked.query(spark, tree, str(e))).but(volatile=bool(tree.find(exp.Rand)))
+        return _relations.source(_unchecked.query(spark, tree, e.form)).but(volatile=bool(tree.find(exp.Rand)))
 
 
 def expression(spark: SparkSession | None, text: str) -> Node:
@@ -66,7 +66,7 @@ def expression(spark: SparkSession | None, text: str) -> Node:
     try:
         return _parser.Reader(lambda tree, scope: Queries(spark, {}).relation(tree, scope)).read(select.expressions[0])
     except NotCovered as e:
-        return _unchecked.from_text(text, str(e))
+        return _unchecked.from_text(text, e.form)
 
 
 def _parameters(tree: Any, args: Any) -> list[tuple[Any, Any]]:

@@ -69,7 +69,10 @@ class Columns:
         found = self._scope.attribute(node) or (grouping and grouping.rows.attribute(node))
         if found and not found[1]:
             new = found[0]._replace(name=value.name, column=new.column)
-        if value.sql.startswith("_a") and value.sql.isidentifier():
+        is_column = value.sql.startswith("_a") and value.sql.isidentifier()
+        # A copy needs a column of its own, since rollup may make only one of the two null.
+        is_copy = any(a.column == value.sql and a.identity != new.identity for a in self.attributes)
+        if is_column and not is_copy:
             new = new._replace(column=value.sql)
         else:
             self._pending[new.column] = typed(value)

@@ -57,13 +57,21 @@ _SESSION = _Session()
 FUNCTIONS = {name: f for name, f in vars(functions).items() if hasattr(f, "unsupported_engines") and name[0] != "_"}
 
 
+# The name of a column that stands for an argument. Programs have columns such as _1.
+_PLACEHOLDER = r"_meshnode_argument(\d+)"
+
+
+def _placeholder(index: int) -> str:
+    return f"_meshnode_argument{index}"
+
+
 def from_python(name: str, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Node:
     """Calls a function of SQLFrame. An argument that is a Node stands for a column."""
     arguments: list[Node] = []
 
     def placeholder(node: Node) -> Any:
         arguments.append(node)
-        return exp.column(f"_{len(arguments) - 1}")
+        return exp.column(_placeholder(len(arguments) - 1))
 
     def translated(value: Any) -> Any:
         if isinstance(value, Node):
@@ -75,7 +83,7 @@ def from_python(name: str, args: Sequence[Any], kwargs: Mapping[str, Any]) -> No
     result = FUNCTIONS[name](*map(translated, args), **{key: translated(value) for key, value in kwargs.items()})
     tree = exp.Paren(this=result.column_expression.copy())
     for column in list(tree.find_all(exp.Column)):
-        if not re.fullmatch(r"_\d+", column.name) and not column.find_ancestor(exp.Lambda):
+        if not re.fullmatch(_PLACEHOLDER, column.name) and not column.find_ancestor(exp.Lambda):
             column.replace(placeholder(Node("column", tuple(part.name for part in column.parts))))
     return Node("foreign", Call(name, tree=tree), tuple(arguments))
 
@@ -88,7 +96,7 @@ def from_text(text: str, reason: str) -> Node:
         refuse(f"{reason} in this expression", "use spark.sql")
     columns = list(tree.find_all(exp.Column))
     for i, column in enumerate(columns):
-        column.replace(exp.column(f"_{i}"))
+        column.replace(exp.column(_placeholder(i)))
     arguments = tuple(Node("column", tuple(part.name for part in column.parts)) for column in columns)
     return Node("alias", (name or text,), (Node("foreign", Call(reason, tree=tree), arguments),))
 
@@ -98,7 +106,7 @@ def _tree(node: Node, constants: Sequence[Any] = ()) -> Any:
     if node.data.tree is not None:
         return node.data.tree.copy()
     known = [*constants, *[VARIES] * (len(node.arguments) - len(constants))]
-    texts = (exp.convert(c).sql("spark") if isinstance(c, (str, int)) else f"_{i}" for i, c in enumerate(known))
+    texts = (exp.convert(c).sql("spark") if isinstance(c, (str, int)) else _placeholder(i) for i, c in enumerate(known))
     try:
         return sqlglot.parse_one(f"({node.data.name}({', '.join(texts)}))", "spark")
     except (sqlglot.errors.SqlglotError, ValueError):
@@ -127,7 +135,7 @@ def apply(node: Node, arguments: Sequence[Value], group: Group | None, form: str
     if name in DIFFERENT or any(isinstance(value.constant, Lambda) for value in arguments):
         refuse(name + form, DIFFERENT.get(name, "use other functions"))
     text = _render(_tree(node, [value.constant for value in arguments]))
-    columns = ", ".join(f"CAST(NULL AS {type_of(value.type)}) AS _{i}" for i, value in enumerate(arguments))
+    columns = ", ".join(f"CAST(NULL AS {type_of(value.type)}) AS {_placeholder(i)}" for i, value in enumerate(arguments))
     with content.connect()[0] as connection:
         try:
             kind = shape_of(connection.sql(f"SELECT {text} FROM (SELECT {columns or 1})").types[0])
@@ -136,7 +144,7 @@ def apply(node: Node, arguments: Sequence[Value], group: Group | None, form: str
     _checked.warn(name + form)
 
     def filled(text: str) -> str:
-        return re.sub(r'"_(\d+)"', lambda match: arguments[int(match[1])].sql, text)
+        return re.sub(f'"{_PLACEHOLDER}"', lambda match: arguments[int(match[1])].sql, text)
 
     if group:
         tree = _tree(node, [value.constant for value in arguments])
