@@ -6,6 +6,7 @@ DuckDB runs the queries in this process. test_spark_frames.py has the cases that
 from __future__ import annotations
 
 import contextlib
+import gzip
 import importlib.util
 import tempfile
 import types
@@ -89,7 +90,7 @@ class TestCases(unittest.TestCase):
         other.createOrReplaceTempView("b")
         for frame, count in (
             (rows.join(other, [rows.s == other.k2, rows.k == other.s2]), 2),
-            (self.spark.sql("SELECT k FROM a, b WHERE s > 0 AND k = k2 AND n <> 0 AND k / n > 1"), 1),
+            (self.spark.sql("SELECT k FROM a, b WHERE s > 0 AND k = s2 AND n <> 0 AND k / n > 1"), 1),
         ):
             with self.subTest(frame.columns):
                 self.assertEqual(frame.count(), count)
@@ -118,6 +119,10 @@ class TestCases(unittest.TestCase):
         with mock.patch.object(_checked, "warn"):
             row = frame.agg(F.approx_count_distinct("_1"), F.approx_count_distinct("_2")).first()
         self.assertEqual(tuple(row), (1, 2))
+
+    def test_compressed_csv_shows_how_it_escapes_quotes(self) -> None:
+        (path := self.folder / "quotes.csv.gz").write_bytes(gzip.compress(b'a,b\n' + b'"say \\"hi\\"",1\n' * 50))
+        self.assertEqual(self.spark.read.csv(str(path), header=True).first().a, 'say "hi"')
 
     def test_unchecked_function_runs_and_warns_once(self) -> None:
         frame = self.spark.range(1, 2)

@@ -7,6 +7,7 @@ import io
 import json
 import posixpath
 import re
+import zlib
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
@@ -36,6 +37,9 @@ _INFERRED = {
 
 # The start of a CSV file that shows its header, and how it escapes quotes.
 _HEAD = 1 << 20
+
+# With this size of window, zlib expects gzip's header.
+_GZIP = 16 + zlib.MAX_WBITS
 
 
 def read(spark: SparkSession, kind: str, patterns: list[str], schema: Any, options: Mapping[str, str]) -> Query:
@@ -124,8 +128,7 @@ def _csv(
 ) -> tuple[str, list[Value]]:
     """Reads every field as a string, and converts it afterwards. As in Spark, one that does not fit is null."""
     dialect = {"header": str(flag(options, "header")), **dialect_of(options)}
-    with Query(spark, "").engine.errors(), content.connect()[0] as connection:
-        head = files.match(connection, names[0], "csv")[0].head(_HEAD).decode("utf-8-sig", "replace")
+    head = _head(spark, names[0])
     if "nullstr" in dialect:
         dialect.update(nullstr=f"['', {dialect['nullstr']}]", allow_quoted_nulls="false")
     shown = None if "escape" in dialect else _escape(head, options)
@@ -149,6 +152,20 @@ def _csv(
     return table, [_parsed(field, shape)._replace(name=name) for field, (name, shape) in zip(fields, shapes.items())]
 
 
+def _head(spark: SparkSession, name: str) -> str:
+    """Returns the start of a file's text, or "" if Python cannot decompress it."""
+    if name.endswith(".zst"):
+        return ""
+    with Query(spark, "").engine.errors(), content.connect()[0] as connection:
+        data = files.match(connection, name, "csv")[0].head(_HEAD)
+    if name.endswith(".gz"):
+        try:
+            data = zlib.decompressobj(wbits=_GZIP).decompress(data, _HEAD)
+        except zlib.error:
+            return ""  # DuckDB will report the damage
+    return data.decode("utf-8-sig", "replace")
+
+
 def _escape(head: str, options: Mapping[str, str]) -> str:
     """Returns the character with which the start of a file escapes quotes, or "" if its fields have none."""
     quote = options.get("quote", '"')
@@ -166,12 +183,10 @@ def _headers(head: str, detected: list[str], options: Mapping[str, str]) -> list
     if not flag(options, "header"):
         return [f"_c{i}" for i in range(len(detected))]
     separator = options.get("sep", options.get("delimiter", ",")).replace("\\t", "\t")
-    is_text = "\0" not in head and len(separator) == 1
-    names = (
-        next(csv.reader(io.StringIO(head, newline=""), delimiter=separator, quotechar=options.get("quote") or '"'))
-        if is_text
-        else []
-    )
+    names: list[str] = []
+    if "\0" not in head and len(separator) == 1:
+        lines = csv.reader(io.StringIO(head, newline=""), delimiter=separator, quotechar=options.get("quote") or '"')
+        names = next(lines, [])
     if len(names) != len(detected):
         names = ["" if name == f"column{i}" else name for i, name in enumerate(detected)]
     lowered = [name.lower() for name in names]

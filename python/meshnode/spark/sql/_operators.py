@@ -58,7 +58,9 @@ def _arithmetic(operator: str, a: Value, b: Value) -> Value:
     if any(v.type in TIMES or is_interval(v.type) for v in (a, b)):
         return _temporal(operator, a, b)
     a, b = _operands(operator, a, b)
-    return _decimals.arithmetic(operator, a, b) if is_decimal(a.type) else make(a.type, f"@0 {operator} @1", a, b)
+    if is_decimal(a.type):
+        return _decimals.arithmetic(operator, a, b)
+    return Value(f"({a.sql} {operator} {b.sql})", a.type)  # a cast would double the depth of a long sum
 
 
 def _temporal(operator: str, a: Value, b: Value) -> Value:

@@ -29,7 +29,7 @@ from . import (
 from ._aggregates import Group
 from ._casts import convert, unify
 from ._nodes import Call, Node
-from ._plans import Aggregate, Plan, Project, Writer, new_column
+from ._plans import Aggregate, Join, Plan, Project, Writer, mentioned, new_column
 from ._relations import Attribute, Relation, find, find_bound
 from ._rules import AGGREGATE, GENERATOR, RULES, VOLATILE, WINDOW, Lambda, NotCovered, accept, mismatch, refuse
 from ._unchecked import kind_of
@@ -99,10 +99,11 @@ class Scope:
             raise QueryError(f"the condition {value.name} has the type {spark_name(value.type)}, not boolean")
         return value.sql
 
-    def conjunction(self, node: Node, joins: bool = False) -> str:
+    def conjunction(self, node: Node, plan: Plan) -> str:
         """Is like predicate, but keeps the operands of AND apart, so that planners find keys and filters among them.
 
         An operand that may fail is guarded by those before it. As in Spark, a key of a join is not.
+        plan gives the rows to which the condition applies.
         """
         operands = _conjuncts(node)
         if len(operands) == 1 or (self._grouping and self._key(node)):
@@ -111,8 +112,7 @@ class Scope:
         texts = []
         for operand in operands:
             value = accept("and", "boolean", self.compile(operand))
-            is_key = joins and _is_key(operand)
-            if values and may_fail(value) and not is_key:
+            if values and may_fail(value) and not _is_key(operand, value, plan):
                 guards = " ".join(f"WHEN NOT {earlier.sql} THEN false" for earlier in values)
                 texts.append(f"(CASE {guards} ELSE {value.sql} END)")
             else:
@@ -355,10 +355,17 @@ def _conjuncts(node: Node) -> list[Node]:
     return found
 
 
-def _is_key(node: Node) -> bool:
-    """Reports whether a condition is an equality with no literal on either side."""
-    is_equality = node.kind == "call" and node.data.name in ("=", "<=>")
-    return is_equality and all(side.kind != "literal" for side in node.arguments)
+def _is_key(node: Node, value: Value, plan: Plan) -> bool:
+    """Reports whether a condition is an equality between the sides of a join at the top of a plan."""
+    if node.kind != "call" or node.data.name not in ("=", "<=>"):
+        return False
+    columns = mentioned([value.sql])
+    while isinstance(plan, Join):
+        right = Writer().columns(plan.right)
+        if columns & right and columns - right:
+            return True
+        plan = plan.left
+    return False
 
 
 def has_aggregate(node: Node) -> bool:

@@ -131,7 +131,7 @@ def where(relation: Relation, node: Node, outer: Scope | None = None) -> Relatio
 def qualify(relation: Relation, node: Node, outer: Scope | None = None) -> Relation:
     """Is like where, but allows windows."""
     scope = Scope(relation, outer, reaches_back=True)
-    condition = scope.conjunction(node)
+    condition = scope.conjunction(node, relation.plan)
     return scope.result().but(plan=Clause(scope.plan, f"WHERE {condition}"))
 
 
@@ -177,7 +177,7 @@ def join(left: Relation, right: Relation, kind: str, condition: Node, outer: Sco
     right = right.fresh()
     both = left.derived(left.plan, [*left.attributes, *right.attributes], right)
     scope = Scope(both.but(shadowed=[*left.shadowed, *right.shadowed]), outer)
-    text = scope.conjunction(_sided(condition, left, right), joins=True)
+    text = scope.conjunction(_sided(condition, left, right), Join(left.plan, right.plan, kind, "true"))
     if scope.plan is not left.plan:
         refuse("a window or a random number in the condition of a join", "compute it in a column first")
     result = scope.result().but(plan=Join(left.plan, right.plan, kind, text))
