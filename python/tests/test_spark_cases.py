@@ -22,7 +22,7 @@ import spark_comparison
 from spark_checks import Comparison
 
 from meshnode.spark import RDD, SparkConf, SparkContext
-from meshnode.spark.sql import SparkSession, _checked, functions as F
+from meshnode.spark.sql import SparkSession, _checked, functions as F, types as T
 
 
 @contextlib.contextmanager
@@ -123,6 +123,18 @@ class TestCases(unittest.TestCase):
     def test_compressed_csv_shows_how_it_escapes_quotes(self) -> None:
         (path := self.folder / "quotes.csv.gz").write_bytes(gzip.compress(b'a,b\n' + b'"say \\"hi\\"",1\n' * 50))
         self.assertEqual(self.spark.read.csv(str(path), header=True).first().a, 'say "hi"')
+
+    def test_schema_warns_where_spark_may_forbid_nulls(self) -> None:
+        inferred = self.spark.createDataFrame([(1,)], ["a"])
+        required = T.StructType([T.StructField("a", T.LongType(), False)])
+        for way, frame, warns in (
+            ("renamed", inferred.where("a > 0").select("a").toDF("b"), False),
+            ("counted", inferred.groupBy("a").count(), True),
+            ("declared", self.spark.createDataFrame([(1,)], required), True),
+        ):
+            with self.subTest(way), mock.patch.object(_checked, "warn") as warn:
+                self.assertTrue(frame.schema[0].nullable)
+                self.assertEqual(warn.called, warns)
 
     def test_unchecked_function_runs_and_warns_once(self) -> None:
         frame = self.spark.range(1, 2)

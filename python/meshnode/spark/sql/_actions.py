@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Callable
 from ...errors import QueryError
 from .. import unsupported
 from ..rdd import RDD
-from . import _plans, _records, _schemas, _steps
+from . import _checked, _plans, _records, _schemas, _steps
 from ._casts import convert, text
 from ._nodes import Node, call, column, literal
 from ._query import Query
@@ -79,6 +79,8 @@ class Actions:
 
     @property
     def schema(self) -> Any:
+        if not all(a.nullable for a in self._relation.attributes):
+            _checked.warn("this schema", "allows nulls in every field, where Spark's may not")
         fields = [_schemas.StructField(a.name, _schemas.to_spark(a.type)) for a in self._relation.attributes]
         return _schemas.StructType(fields)
 
@@ -209,7 +211,7 @@ class Actions:
         lines = [
             f"|{'|'.join(_padded(cell, width, bool(limit)) for cell, width in zip(row, widths))}|" for row in table
         ]
-        more = f"only showing top {n} row{'s' * (n != 1)}" if rows[n:] else ""
+        more = f"only showing top {n} {'row' if n == 1 else 'rows'}" if rows[n:] else ""
         print(rule, lines[0], rule, *lines[1:], rule, more, sep="\n")
 
 

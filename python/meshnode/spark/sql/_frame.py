@@ -297,9 +297,9 @@ class DataFrame(Actions):
 unsupported.add_stubs(DataFrame, _MISSING)
 
 
-def over(query: Query) -> DataFrame:
-    """Returns a DataFrame with the rows of a query."""
-    return DataFrame(query.spark, _relations.source(query))
+def over(query: Query, nullable: bool = True) -> DataFrame:
+    """Returns a DataFrame with the rows of a query. nullable says whether Spark would allow nulls everywhere."""
+    return DataFrame(query.spark, _relations.source(query, nullable))
 
 
 def _note_seed(seed: Any) -> None:

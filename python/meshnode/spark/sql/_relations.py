@@ -30,10 +30,14 @@ class Attribute(NamedTuple):
     identity: int
     qualifier: str = ""  # the alias of its table, in lowercase
     frames: tuple[int, ...] = ()  # the DataFrames that have had it, the latest first
+    nullable: bool = False  # whether Spark is known to allow nulls in it, and in all its parts
 
     @property
     def value(self) -> Value:
         return Value(self.column, self.type, self.name)
+
+    def renamed(self, name: str) -> Attribute:
+        return self if name == self.name else Attribute(self.column, self.type, name, number(), nullable=self.nullable)
 
 
 def attribute(name: str, kind: Shape) -> Attribute:
@@ -88,8 +92,7 @@ class Relation:
     def renamed(self, names: Sequence[str]) -> Relation:
         if len(names) != len(self.attributes):
             raise ValueError(f"the table has {len(self.attributes)} columns, but got {len(names)} names")
-        pairs = zip(self.attributes, names)
-        return self.showing([a if a.name == name else Attribute(a.column, a.type, name, number()) for a, name in pairs])
+        return self.showing([a.renamed(name) for a, name in zip(self.attributes, names)])
 
     def showing(self, attributes: Sequence[Attribute]) -> Relation:
         return self.but(attributes=attributes, earlier=(self.attributes, *self.earlier))
@@ -130,8 +133,8 @@ class Relation:
         return Relation(Source(query, columns), self.attributes, self.shadowed, order=self.order, single=self.single)
 
 
-def source(query: Query) -> Relation:
-    attributes = [attribute(name, kind) for name, kind in query.schema]
+def source(query: Query, nullable: bool = False) -> Relation:
+    attributes = [attribute(name, kind)._replace(nullable=nullable) for name, kind in query.schema]
     return Relation(Source(lambda: query, [a.column for a in attributes]), attributes)
 
 

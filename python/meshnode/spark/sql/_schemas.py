@@ -78,6 +78,17 @@ def parse(schema: Any) -> Shape:
         raise QueryError(f"{text!r} is not a type or a list of fields, such as 'name string, age int'") from None
 
 
+def allows_nulls(schema: Any) -> bool:
+    """Reports whether every part of a data type, or of a string that parse accepts, may be null."""
+    if isinstance(schema, types.StructType):
+        return all(field.nullable and allows_nulls(field.dataType) for field in schema)
+    if isinstance(schema, types.ArrayType):
+        return schema.containsNull and allows_nulls(schema.elementType)
+    if isinstance(schema, types.MapType):
+        return schema.valueContainsNull and allows_nulls(schema.valueType)
+    return not isinstance(schema, str) or "not null" not in schema.lower()
+
+
 def from_tree(kind: Any) -> Shape:
     """Returns the shape of a type that sqlglot has parsed."""
     if kind.is_type("struct"):

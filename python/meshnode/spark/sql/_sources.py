@@ -60,11 +60,13 @@ def create(spark: SparkSession, data: Any, schema: Any, ratio: float | None) -> 
         if not shapes or None in shapes.values():
             raise ValueError("the rows do not show the type of every column: pass a schema such as 'name string'")
     columns, names = list(shapes.items()), _named(names, list(shapes))
+    nullable = _schemas.allows_nulls(schema)
     if isinstance(data, RDD):
-        return over(_query.of_rdd(spark, data, columns, names))
+        return over(_query.of_rdd(spark, data, columns, names), nullable)
     with Query(spark, "").engine.errors():
         _records.write(data, columns, path)
-    return over(Query(spark, f"FROM read_parquet({exchange.literal(path)})", names, types=list(shapes.values())))
+    query = Query(spark, f"FROM read_parquet({exchange.literal(path)})", names, types=list(shapes.values()))
+    return over(query, nullable)
 
 
 def _named(given: list[str], found: list[str]) -> list[str]:
