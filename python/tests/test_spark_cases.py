@@ -1,0 +1,155 @@
+"""Compares DataFrames with the recorded answers of PySpark; see spark_comparison.py.
+
+DuckDB runs the queries in this process. test_spark_frames.py has the cases that need a node.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import gzip
+import importlib.util
+import tempfile
+import types
+import unittest
+import uuid
+import warnings
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+from unittest import mock
+
+import spark_comparison
+from spark_checks import Comparison
+
+from meshnode.spark import RDD, SparkConf, SparkContext
+from meshnode.spark.sql import SparkSession, _checked, functions as F, types as T
+
+
+@contextlib.contextmanager
+def local_session(folder: Path) -> Iterator[SparkSession]:
+    """Yields a session whose queries run in one database of this process."""
+    from meshnode._sql import content, engine, exchange
+    from meshnode.spark.sql._query import Query
+
+    connection, _ = content.connect(threads=1)
+    reader = connection.cursor()  # as on a mesh, the result is read in the zone of the process
+    connection.execute(f"SET SESSION TimeZone = '{spark_comparison.ZONE}'")
+
+    def run(query: Query) -> Any:
+        with engine.translated():
+            connection.execute(f"CREATE OR REPLACE TABLE result AS {query.text}")
+        return types.SimpleNamespace(relation=reader.table("result"))
+
+    def statement(query: Query) -> Any:
+        with engine.translated():
+            return types.SimpleNamespace(columns=exchange.columns_of(connection.sql(query.text)))
+
+    runner = types.SimpleNamespace(folder=None, scratch=lambda: str(folder / uuid.uuid4().hex))
+    context: Any = types.SimpleNamespace(runner=runner, getConf=SparkConf)
+    with connection, mock.patch.multiple(Query, run=run, statement=statement, stored=lambda query: query):
+        with mock.patch.object(SparkContext, "_active", context), mock.patch.object(RDD, "toDF"):  # a session sets it
+            yield SparkSession(context)
+
+
+def duckdb_plan(text: str) -> str:
+    from meshnode._sql import content
+
+    with content.connect(threads=1)[0] as connection:
+        return str(connection.execute(f"EXPLAIN (FORMAT json) {text}").fetchall())
+
+
+@unittest.skipUnless(importlib.util.find_spec("sqlframe"), "needs sqlframe")
+class TestCases(unittest.TestCase):
+    def setUp(self) -> None:
+        stack = contextlib.ExitStack()
+        self.addCleanup(stack.close)
+        self.folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        self.spark = stack.enter_context(local_session(self.folder))
+
+    def test_answers_are_those_of_pyspark_and_cover_the_table(self) -> None:
+        cases = list(spark_comparison.cases())
+        comparison = Comparison(self.spark, self.folder)
+        differences = list(comparison.differences([case for case in cases if "mesh" not in case.flags]))
+        self.assertFalse(differences, "\n" + "\n".join(differences))
+        on_mesh = " ".join(case.text for case in cases if "mesh" in case.flags and not case.loud)
+        methods = {
+            name for name in _checked.NAMES if name.startswith("DataFrame.") and name[len("DataFrame") :] in on_mesh
+        }
+        self.assertEqual(_checked.NAMES - comparison.used - methods, set(), "these are listed, but have no case")
+
+    def test_every_rule_is_listed(self) -> None:
+        from meshnode.spark.sql import _frame, _rules
+
+        self.assertEqual(_rules.RULES.keys() - _checked.NAMES, set())
+        self.assertLessEqual(set(_checked.METHODS["DataFrame"].split()), set(dir(_frame.DataFrame)))
+
+    def test_conditions_that_may_fail_leave_a_join_its_keys(self) -> None:
+        rows = self.spark.createDataFrame([(1, "1", 0), (2, "2", 1)], "k int, s string, n int")
+        other = rows.toDF("k2", "s2", "n2")
+        rows.createOrReplaceTempView("a")
+        other.createOrReplaceTempView("b")
+        for frame, count in (
+            (rows.join(other, [rows.s == other.k2, rows.k == other.s2]), 2),
+            (self.spark.sql("SELECT k FROM a, b WHERE s > 0 AND k = s2 AND n <> 0 AND k / n > 1"), 1),
+        ):
+            with self.subTest(frame.columns):
+                self.assertEqual(frame.count(), count)
+                self.assertIn("HASH_JOIN", duckdb_plan(frame.query().text))
+
+    def test_subqueries_may_be_operands(self) -> None:
+        self.spark.range(1, 5).createOrReplaceTempView("n")
+        total, count = "(SELECT sum(round(id / 1)) FROM n)", "(SELECT count(round(id / 1)) FROM n)"
+        row = self.spark.sql(f"SELECT {total} / {count}, 1 / {total} > 1 OR 8 / {count} = 2").first()
+        self.assertEqual(tuple(row), (2.5, True))
+
+    def test_rollup_tells_a_column_from_its_copy(self) -> None:
+        rows = self.spark.range(1).withColumn("copy", F.col("id")).rollup("id", "copy").count().collect()
+        self.assertCountEqual(map(tuple, rows), [(0, 0, 1), (0, None, 1), (None, None, 1)])
+
+    def test_names_may_stand_for_columns(self) -> None:
+        frame = self.spark.range(1).withColumn("a", "id").withColumn("b", "id")
+        self.assertEqual(frame.drop(["id", "a"]).columns, ["b"])
+
+    def test_dropna_takes_a_wide_table(self) -> None:
+        frame = self.spark.range(2).select(*(F.nullif("id", F.lit(1)).alias(f"c{i}") for i in range(300)))
+        self.assertEqual(frame.dropna().count(), 1)
+
+    def test_unchecked_function_takes_the_default_names_of_columns(self) -> None:
+        frame = self.spark.createDataFrame([(1, 2), (1, 3)])
+        with mock.patch.object(_checked, "warn"):
+            row = frame.agg(F.approx_count_distinct("_1"), F.approx_count_distinct("_2")).first()
+        self.assertEqual(tuple(row), (1, 2))
+
+    def test_compressed_csv_shows_how_it_escapes_quotes(self) -> None:
+        (path := self.folder / "quotes.csv.gz").write_bytes(gzip.compress(b'a,b\n' + b'"say \\"hi\\"",1\n' * 50))
+        self.assertEqual(self.spark.read.csv(str(path), header=True).first().a, 'say "hi"')
+
+    def test_schema_warns_where_spark_may_forbid_nulls(self) -> None:
+        inferred = self.spark.createDataFrame([(1,)], ["a"])
+        required = T.StructType([T.StructField("a", T.LongType(), False)])
+        for way, frame, warns in (
+            ("renamed", inferred.where("a > 0").select("a").toDF("b"), False),
+            ("counted", inferred.groupBy("a").count(), True),
+            ("declared", self.spark.createDataFrame([(1,)], required), True),
+        ):
+            with self.subTest(way), mock.patch.object(_checked, "warn") as warn:
+                self.assertTrue(frame.schema[0].nullable)
+                self.assertEqual(warn.called, warns)
+
+    def test_unchecked_function_runs_and_warns_once(self) -> None:
+        frame = self.spark.range(1, 2)
+        frame.createOrReplaceTempView("one")
+        for way, use in {
+            "function": lambda: frame.select(F.length(F.uuid())),
+            "expr": lambda: frame.select(F.expr("length(uuid())")),
+            "selectExpr": lambda: frame.selectExpr("length(uuid())"),
+            "filter": lambda: frame.filter("length(uuid()) > 1").select(F.lit(36)),
+            "sql": lambda: self.spark.sql("SELECT length(uuid()) FROM one"),
+        }.items():
+            with self.subTest(way), mock.patch.object(_checked, "_warned", set()):
+                with warnings.catch_warnings(record=True) as caught:
+                    warnings.simplefilter("always")
+                    for _ in range(2):
+                        self.assertEqual(use().first()[0], 36)
+                self.assertEqual([w.filename for w in caught], [__file__])
+                self.assertRegex(str(caught[0].message), "uuid is unchecked.*PySpark")
