@@ -13,6 +13,7 @@ import unittest
 from pathlib import Path
 
 import machines
+from fake_packages import install
 from isolated import MeshTest, ProgramTest
 
 KILLS = 20 if os.environ.get("MESHNODE_TEST_LONG") else 2
@@ -215,6 +216,49 @@ class TestActors(MeshTest):
             ],
         )
 
+    def test_options_of_init_and_values_that_must_not_be_copied(self) -> None:
+        (self.home / "token").write_text("correct-horse")
+        self.assertEqual(self.command("secret", "set", "TOKEN", "--file", str(self.home / "token")).stderr, "")
+        install(self.caller, "only_here")
+        output, messages = self.run_program(
+            """
+            import threading
+            import meshnode.ray as ray
+
+            class Lease:
+                ended = []
+
+                def __del__(self):
+                    self.ended.append(1)
+
+            @ray.remote
+            class Cache:
+                lock, text = threading.Lock(), "x" * (2 << 20)
+                large, guarded = bytearray(2 << 20), [threading.Lock()]
+
+                def __init__(self):
+                    self.lease = Lease()
+
+                def inspect(self):
+                    try:
+                        import only_here
+                    except ImportError:
+                        return Lease.ended
+
+                def use(self):
+                    self.large[1] += 1
+                    self.guarded.append(1)
+                    return self.large[1], len(self.guarded), len(os.environ["TOKEN"])
+
+            ray.init(env="node", secrets=["TOKEN"])
+            cache = Cache.options(name="cache", lifetime="detached").remote()
+            print(ray.get([cache.use.remote(), cache.use.remote(), cache.inspect.remote()]))
+            ray.kill(cache)
+            """
+        )
+        self.assertEqual(output, ["[(1, 2, 13), (2, 3, 13), []]"])
+        self.assertIn("cannot be pickled (Cache.large, Cache.guarded)", "".join(messages))
+
     def test_tasks_in_all_slots_create_actors_that_have_files_and_take_no_slots(self) -> None:
         (self.project / "greeting.txt").write_text("hello")
         output, _ = self.run_program(
@@ -252,6 +296,21 @@ class TestActors(MeshTest):
             """
         )
         self.assertEqual(output, [str(["hello"] * len(machines.WORKERS) * machines.SLOTS), "[1]"])
+
+    def test_a_pool_worker_says_why_its_actor_may_never_start(self) -> None:
+        output, _ = self.run_program(
+            program(f"""
+            def give_up(text):
+                raise TimeoutError(text)
+
+            def create_beside_this_worker():
+                _durable.caller._WARN_SECONDS, _durable.caller.report = 0, give_up
+                create("stuck", Counter, cpus={machines.SLOTS}, nodes=[os.environ["MESHNODE_NODE"]])
+
+            run(create_beside_this_worker)
+            """)
+        )
+        self.assertRegex(output[0], "waiting for the actor 'stuck'.*create the actor in the main program")
 
     def test_a_call_that_the_actor_may_have_forgotten_is_not_resent(self) -> None:
         output, _ = self.run_program(

@@ -1,17 +1,21 @@
 """A durable actor's instance, and the pickle of its state from which another process resumes it.
 
 The state is the instance's own, and the class attributes that differ from those of the shipped class.
+An attribute whose original value no state could hold is opaque: only an assignment counts as a change.
 """
 
 from __future__ import annotations
 
 import contextlib
 import copyreg
-import math
+import io
 import pickle
+import sys
+import types
 from collections.abc import Iterator
 from typing import Any, Callable, NamedTuple, NoReturn
 
+from .._packages.modules import is_own
 from .._pickling import fingerprints
 from ..errors import MeshError
 from . import record
@@ -24,6 +28,9 @@ transient: set[type] = set()
 
 # The instance to which a pickle of the state refers, as a bound method in it does.
 _instance: Any = None
+
+# Their objects, such as locks, have no state that should outlive a process.
+_STATELESS_MODULES = ("_thread", "threading")
 
 _Key = tuple[str, str]  # the names of a class and an attribute
 
@@ -40,8 +47,23 @@ class _Original(NamedTuple):
     """A class attribute before any call."""
 
     value: Any
-    mark: bytes | None  # None if it cannot be pickled
-    data: bytes  # its pickle, if that is small
+    mark: bytes | None = None  # None if it is opaque
+    data: bytes = b""  # its pickle, unless it is opaque
+
+
+class _FinalizerSearch(pickle.Pickler):
+    """Visits the objects of which a pickle would have copies."""
+
+    found = False
+
+    def reducer_override(self, obj: Any) -> Any:
+        if obj is str:
+            return NotImplemented
+        if obj is _instance or isinstance(obj, (type, types.FunctionType, types.ModuleType)):
+            return str, ()
+        if isinstance(getattr(type(obj), "__del__", None), types.FunctionType):
+            self.found = True
+        return NotImplemented
 
 
 def current() -> Any:
@@ -52,9 +74,24 @@ def method_of(instance: Any, name: str) -> Callable[..., Any]:
     """Returns a method of an actor's class, even if the instance has an attribute of that name."""
     for cls in type(instance).__mro__:
         if name in vars(cls):
-            method: Callable[..., Any] = vars(cls)[name].__get__(instance, type(instance))
+            method: Callable[..., Any] = vars(cls)[name]
+            if (bind := getattr(type(method), "__get__", None)) is not None:  # a built-in function has none
+                method = bind(method, instance, type(instance))
             return method
     raise AttributeError(f"the actor {type(instance).__name__} has no method {name!r}")
+
+
+def opaque_attributes(actor_class: type) -> list[str]:
+    """Returns the attributes of the program's own classes that can change in place without being saved."""
+    own = [
+        cls for cls in actor_class.__mro__ if cls.__module__ == "__main__" or is_own(sys.modules.get(cls.__module__))
+    ]
+    return [
+        f"{cls.__name__}.{name}"
+        for cls in own
+        for name, value in vars(cls).items()
+        if _is_data(name, value) and _has_state(value) and _original(value).mark is None
+    ]
 
 
 class Instance:
@@ -62,7 +99,7 @@ class Instance:
 
     def __init__(self, target: Any) -> None:
         self._cls = target.__wrapped__
-        self._classes = {cls.__qualname__: cls for cls in reversed(self._cls.__mro__[:-1])}
+        self._classes = {f"{cls.__module__}.{cls.__qualname__}": cls for cls in reversed(self._cls.__mro__[:-1])}
         if isinstance(target, type):  # methods reach it by the class's name
             self._classes[""] = target
         self._originals = {key: _original(value) for key, value in self._class_attributes().items()}
@@ -81,10 +118,11 @@ class Instance:
     def save(self) -> bytes:
         """Returns the state. It raises MeshError unless restore can be expected to succeed with that."""
         assigned, deleted = self._class_changes()
-        remedy = "leave that part out in __getstate__"
+        class_remedy = ""
         if assigned:
             names = ", ".join(name for _, name in assigned)
-            remedy += f", and keep a cache in a global instead of a class attribute ({names})"
+            class_remedy = f", and keep a cache in a global instead of a class attribute ({names})"
+        remedy = f"leave that part out in __getstate__{class_remedy}"
         try:
             state = _instance.__getstate__() if hasattr(_instance, "__getstate__") else vars(_instance)
             with self._reducers():
@@ -92,9 +130,10 @@ class Instance:
         except Exception as e:
             raise MeshError(f"the actor's state cannot be pickled ({e}): {remedy}") from e
         if (size := len(data) * 3 // 4) > MAX_STATE:  # a pickle is in Base64
-            raise MeshError(f"the actor's state has {size:,} bytes, but the limit is {MAX_STATE:,}: keep data in files")
+            problem = f"the actor's state has {size:,} bytes, but the limit is {MAX_STATE:,}"
+            raise MeshError(f"{problem}: keep data in files{class_remedy}")
         try:
-            if data != self._loadable:
+            if data != self._loadable and not _has_finalizer((state, assigned)):
                 self._try_loading(data)
         except Exception as e:
             raise MeshError(f"the actor's state cannot be restored from its pickle ({e!r}): {remedy}") from e
@@ -189,6 +228,14 @@ def _set_state(instance: Any, state: Any) -> None:
             object.__setattr__(instance, name, value)
 
 
+def _has_finalizer(state: Any) -> bool:
+    """Reports whether a discarded copy would run __del__, which may free what the original still uses."""
+    search = _FinalizerSearch(io.BytesIO(), pickle.HIGHEST_PROTOCOL)
+    with contextlib.suppress(Exception):  # only cloudpickle can pickle some part
+        search.dump(state)
+    return search.found
+
+
 def _shape(state: Any) -> Any:
     """Returns the types of a state's parts. Its keys are left out, because they may be countless."""
     if isinstance(state, dict):
@@ -205,19 +252,22 @@ def _is_data(name: str, value: Any) -> bool:
     return not (is_special or isinstance(value, type) or hasattr(type(value), "__get__"))
 
 
-def _mark(value: Any) -> bytes | None:
-    return fingerprints.of(value, MAX_STATE) or fingerprints.of(value, math.inf, sampled=True)
+def _has_state(value: Any) -> bool:
+    return not isinstance(value, fingerprints.IMMUTABLE) and type(value).__module__ not in _STATELESS_MODULES
 
 
 def _original(value: Any) -> _Original:
-    data = b""
-    if fingerprints.of(value, MAX_STATE) is not None:
-        with contextlib.suppress(Exception):  # it has a lock, which a fingerprint counts by identity
-            data = record.pack(value)
-    return _Original(value, _mark(value), data)
+    if (mark := fingerprints.of(value, MAX_STATE)) is None:
+        return _Original(value)
+    try:
+        return _Original(value, mark, record.pack(value))
+    except Exception:  # it has a lock, which a fingerprint counts by identity
+        return _Original(value)
 
 
 def _is_same(value: Any, original: _Original | None) -> bool:
     if original is None:
         return False
-    return value is original.value if original.mark is None else _mark(value) == original.mark
+    if original.mark is None:
+        return value is original.value
+    return fingerprints.of(value, MAX_STATE) == original.mark

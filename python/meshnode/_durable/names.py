@@ -13,9 +13,9 @@ from .. import jobs
 from .._client import api
 from .._jobs import lookup, submission
 from .._jobs.attempt import Attempt
-from .._system.output import report
-from ..errors import MeshError
-from . import holder, record
+from .._system.output import first_few, report, report_once
+from ..errors import MeshError, NotRunningError
+from . import holder, instance, record
 from .caller import Descriptor, Wait
 from .record import DeadError, Record
 
@@ -43,8 +43,7 @@ def create(
     Without cpus among them, the actor takes a slot only to start.
     """
     title, options = "actor " + lookup.check_name(name), submission.Options.check(**needs)
-    if any(base.__module__ == "builtins" for base in target.__wrapped__.__mro__[:-1]):  # type: ignore[attr-defined]
-        raise TypeError("a durable actor must not derive from a built-in type, because only its attributes are saved")
+    _check_class(target.__wrapped__)  # type: ignore[attr-defined]
     while True:
         named, version, found = _look_up(name)
         if found and _is_alive(found):
@@ -97,6 +96,17 @@ def kill(actor: Descriptor) -> None:
     _quietly(_swap_key, actor.name, actor.register, "")
 
 
+def _check_class(cls: type) -> None:
+    if any(base.__module__ == "builtins" for base in cls.__mro__[:-1]):
+        raise TypeError("a durable actor must not derive from a built-in type, because only its attributes are saved")
+    if names := first_few(instance.opaque_attributes(cls)):
+        report_once(
+            ("opaque", names),
+            f"warning: a restart undoes changes inside class attributes that exceed {instance.MAX_STATE >> 20} MiB or "
+            f"cannot be pickled ({names}): keep constants and caches in globals, and state in the instance",
+        )
+
+
 def _quietly(action: Callable[..., Any], *args: Any) -> None:
     with contextlib.suppress(MeshError):
         action(*args)
@@ -137,6 +147,8 @@ def _swap_key(name: str, old: str, new: str) -> bool:
 def _await_resumption(actor: Descriptor, job: str) -> None:
     try:
         _await_start(actor, job)
+    except (api.NodeError, NotRunningError):  # the state is not at fault
+        raise
     except Exception as e:
         raise MeshError(
             f"the actor {actor.name!r} cannot resume from its saved state ({e!r}): correct its class, or give up "
@@ -150,8 +162,20 @@ def _await_start(actor: Descriptor, job: str) -> None:
     wait = Wait(actor)
     try:
         while not ((found := wait.look()) and found.started):
-            wait.pause("its constructor is running, or its job needs a free slot")
+            wait.pause(_reason_to_wait(found))
         return
     except DeadError as e:
         error = e.__cause__ or (record.job_end(job) and jobs.Job([Attempt(job)]).errors().get(0)) or e
     raise error
+
+
+def _reason_to_wait(found: Record | None) -> str:
+    if found and found.pipe:
+        return "its constructor is running"
+    reason = "its job is starting, or needs a free slot"
+    if "MESHNODE_INSIDE" in os.environ:
+        reason += (
+            ". A pool's worker or a job's item keeps its own slot meanwhile, so if they fill all slots, "
+            "this never ends: create the actor in the main program"
+        )
+    return reason
