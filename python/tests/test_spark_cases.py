@@ -121,7 +121,7 @@ class TestCases(unittest.TestCase):
         self.assertEqual(tuple(row), (1, 2))
 
     def test_compressed_csv_shows_how_it_escapes_quotes(self) -> None:
-        (path := self.folder / "quotes.csv.gz").write_bytes(gzip.compress(b'a,b\n' + b'"say \\"hi\\"",1\n' * 50))
+        (path := self.folder / "quotes.csv.gz").write_bytes(gzip.compress(b"a,b\n" + b'"say \\"hi\\"",1\n' * 50))
         self.assertEqual(self.spark.read.csv(str(path), header=True).first().a, 'say "hi"')
 
     def test_schema_warns_where_spark_may_forbid_nulls(self) -> None:

@@ -18,25 +18,22 @@ _C = TypeVar("_C", bound=type)
 # The functions of both Python and SQL, with Python's parameters. A string names a column, unless its
 # parameter is in quotes. Each line lists the functions that share the parameters at its end.
 FUNCTIONS = """
-abs acos acosh asin asinh atan atanh bin bit_count bitwise_not bitwiseNOT cbrt cos cosh cot degrees exp expm1 (col)
-factorial hex ln log10 log1p log2 negate negative positive radians rint sign signum sin sinh sqrt tan tanh (col)
+abs acos asin atan bin bit_count bitwise_not bitwiseNOT cbrt cos cosh cot degrees exp expm1 (col)
+factorial hex ln log10 log1p log2 radians rint sign signum sin sqrt tan tanh (col)
 toDegrees toRadians (col)
-ceil ceiling floor round bround (col, scale=None)
-atan2 hypot pow power nanvl (col1, col2)
+ceil ceiling floor round (col, scale=None)
+atan2 pow power nanvl (col1, col2)
 e pi ()
-pmod (dividend, divisor)
-try_add try_subtract try_multiply try_divide try_mod (left, right)
+try_divide (left, right)
 shiftleft shiftright shiftLeft shiftRight (col, numBits)
-width_bucket (v, min, max, numBucket)
-format_number (col, 'd')
 rand random (seed=None)
 
-isnan isnull isnotnull nullifzero zeroifnull (col)
+isnan isnull nullifzero zeroifnull (col)
 coalesce greatest least (*cols)
-equal_null ifnull nullif nvl (col1, col2)
+ifnull nullif nvl (col1, col2)
 nvl2 (col1, col2, col3)
 
-ascii base64 bit_length char initcap length lower md5 octet_length reverse sha sha1 unbase64 unhex upper (col)
+ascii base64 bit_length char initcap length lower md5 reverse sha sha1 unbase64 unhex upper (col)
 char_length character_length lcase ucase (str)
 chr (col)
 concat (*cols)
@@ -48,7 +45,6 @@ startswith (str, prefix)
 endswith (str, suffix)
 encode decode (col, 'charset')
 format_string ('format', *cols)
-printf (format, *cols)
 instr (col, 'substr')
 locate ('substr', str, pos=None)
 position (substr, str, start=None)
@@ -62,17 +58,16 @@ split (str, 'pattern', limit=-1)
 split_part (src, delimiter, partNum)
 substr (str, pos, len=None)
 substring (str, pos, len)
-substring_index (str, 'delim', count)
 translate (srcCol, 'matching', 'replace')
-like ilike (str, pattern, escapeChar=None)
-rlike regexp regexp_like regexp_count regexp_substr (str, regexp)
+like (str, pattern, escapeChar=None)
+rlike regexp regexp_like (str, regexp)
 regexp_extract (str, 'pattern', idx=None)
 regexp_extract_all (str, regexp, idx=None)
 regexp_replace (str, 'pattern', 'replacement', position=None)
 get_json_object (col, 'path')
 
-year quarter month day dayofmonth dayofweek dayofyear weekday weekofyear hour minute second dayname monthname (col)
-timestamp_seconds timestamp_millis timestamp_micros unix_date unix_seconds unix_millis unix_micros (col)
+year quarter month day dayofmonth dayofweek dayofyear weekofyear hour minute second dayname monthname (col)
+timestamp_seconds unix_date unix_seconds unix_millis unix_micros (col)
 curdate current_date current_timestamp now ()
 add_months (start, months, cast_as_date=True)
 date_add dateadd date_sub (col, days, cast_as_date=True)
@@ -80,60 +75,63 @@ datediff date_diff (end, start)
 date_format trunc (col, 'format')
 date_trunc ('format', timestamp)
 date_from_unix_date (days)
-date_part datepart extract (field, source)
+datepart extract (field, source)
 last_day (col)
-next_day (date, 'dayOfWeek')
 make_date (year, month, day)
-make_timestamp (years, months, days, hours, mins, secs, timezone=None)
 months_between (date1, date2, roundOff=None)
 from_unixtime (col, 'format'=None)
 unix_timestamp (timestamp=None, 'format'=None)
-to_date to_timestamp try_to_date (col, 'format'=None)
+to_date to_timestamp (col, 'format'=None)
 try_to_timestamp (col, format=None)
-to_timestamp_ltz to_timestamp_ntz to_unix_timestamp (timestamp, format=None)
-from_utc_timestamp to_utc_timestamp (timestamp, 'tz')
+to_timestamp_ntz to_unix_timestamp (timestamp, format=None)
 timestamp_add ('unit', quantity, ts)
 timestamp_diff ('unit', start, end)
 
-array arrays_zip create_map map_concat named_struct struct (*cols)
-array_compact array_distinct array_max array_min array_size cardinality flatten size (col)
-map_entries map_from_entries map_keys map_values (col)
+array arrays_zip create_map map_concat struct (*cols)
+array_compact array_distinct array_max array_min array_size flatten size (col)
+map_keys (col)
 explode explode_outer posexplode posexplode_outer inline (col)
-array_append array_contains array_position array_prepend array_remove map_contains_key (col, 'value')
+array_append array_contains array_position array_prepend array_remove (col, 'value')
 array_except array_intersect array_union arrays_overlap map_from_arrays (col1, col2)
 array_join (col, 'delimiter', 'null_replacement'=None)
-array_repeat (col, count)
 array_sort (col, comparator=None)
 sort_array (col, asc=None)
 element_at (col, 'value')
 try_element_at (col, extraction)
-get (col, index)
 sequence (start, stop, step=None)
 slice (x, start, length)
-transform filter exists forall map_filter transform_keys transform_values (col, f)
+transform filter transform_keys transform_values (col, f)
 aggregate reduce (col, initialValue, merge, finish=None)
-zip_with (left, right, f)
 
-count count_if sum avg mean min max median mode product collect_list collect_set array_agg (col)
-bool_and bool_or every some bit_and bit_or bit_xor skewness kurtosis (col)
-std stddev stddev_pop stddev_samp var_pop var_samp variance (col)
+count count_if sum avg mean min max median mode product collect_list collect_set (col)
+bool_and bool_or bit_and bit_or bit_xor skewness kurtosis (col)
+stddev stddev_pop stddev_samp var_pop var_samp variance (col)
 corr covar_pop covar_samp (col1, col2)
 min_by max_by (col, ord)
 first last (col, ignorenulls=False)
 any_value first_value last_value (col, ignoreNulls=None)
 percentile (col, percentage, frequency=None)
-percentile_approx approx_percentile (col, percentage, accuracy=None)
+percentile_approx (col, percentage, accuracy=None)
 row_number rank dense_rank percent_rank cume_dist ()
 ntile (n)
 lag lead (col, offset=1, 'default'=None)
 """
 
-# The functions whose Python form needs code of its own, and those that only SQL has.
+# The functions whose Python form needs code of its own.
 OTHER_FUNCTIONS = """
 col column lit expr when broadcast log trim ltrim rtrim from_json to_json nth_value grouping grouping_id
 count_distinct countDistinct sum_distinct sumDistinct
 asc asc_nulls_first asc_nulls_last desc desc_nulls_first desc_nulls_last
-any if len map mod space
+"""
+
+# The functions that only SQL text offers.
+SQL_FUNCTIONS = """
+acosh any approx_percentile array_agg array_repeat asinh atanh bround cardinality date_part equal_null every exists
+forall format_number from_utc_timestamp get hypot if ilike isnotnull len make_timestamp map map_contains_key
+map_entries map_filter map_from_entries map_values mod named_struct negate negative next_day octet_length pmod
+positive printf regexp_count regexp_substr sinh some space std substring_index timestamp_micros timestamp_millis
+to_timestamp_ltz to_utc_timestamp try_add try_mod try_multiply try_subtract try_to_date weekday width_bucket
+zip_with
 """
 
 OPERATORS = "+ - * / % div & | ^ ~ = != < <= > >= <=> and or not in between case []"
@@ -174,7 +172,7 @@ REAL_SPARK = "or run the program with PySpark itself"
 SIGNATURES = {name: given for names, given in re.findall(r"(.*) \((.*)\)", FUNCTIONS) for name in names.split()}
 
 NAMES = frozenset(
-    [*SIGNATURES, *OTHER_FUNCTIONS.split(), *OPERATORS.split()]
+    [*SIGNATURES, *OTHER_FUNCTIONS.split(), *SQL_FUNCTIONS.split(), *OPERATORS.split()]
     + [f"{owner}.{name}" for owner, names in METHODS.items() for name in names.split()]
     + [
         f"the cast of {source} to {target}"

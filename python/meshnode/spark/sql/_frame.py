@@ -12,7 +12,15 @@ from ..rdd import RDD
 from . import _checked, _nodes, _query, _relations, _statements, _steps
 from ._actions import Actions
 from ._casts import unify
-from ._columns import Column as Column, Window as Window, WindowSpec as WindowSpec, column_of, columns_of, flattened, value_of
+from ._columns import (
+    Column as Column,
+    Window as Window,
+    WindowSpec as WindowSpec,
+    column_of,
+    columns_of,
+    flattened,
+    value_of,
+)
 from ._gaps import DataFrameNaFunctions
 from ._groups import GroupedData as GroupedData
 from ._nodes import Binding, Node, alias, call, literal

@@ -17,7 +17,7 @@ from .session import SparkSession
 
 # The functions that call one of another name in SQL.
 _SQL_NAMES = {
-    **{"pow": "power", "mean": "avg", "create_map": "map", "negate": "negative", "random": "rand"},
+    **{"pow": "power", "mean": "avg", "create_map": "map", "random": "rand"},
     **{"toDegrees": "degrees", "toRadians": "radians", "shiftLeft": "shiftleft", "shiftRight": "shiftright"},
     "bitwiseNOT": "bitwise_not",
 }

@@ -135,7 +135,9 @@ def apply(node: Node, arguments: Sequence[Value], group: Group | None, form: str
     if name in DIFFERENT or any(isinstance(value.constant, Lambda) for value in arguments):
         refuse(name + form, DIFFERENT.get(name, "use other functions"))
     text = _render(_tree(node, [value.constant for value in arguments]))
-    columns = ", ".join(f"CAST(NULL AS {type_of(value.type)}) AS {_placeholder(i)}" for i, value in enumerate(arguments))
+    columns = ", ".join(
+        f"CAST(NULL AS {type_of(value.type)}) AS {_placeholder(i)}" for i, value in enumerate(arguments)
+    )
     with content.connect()[0] as connection:
         try:
             kind = shape_of(connection.sql(f"SELECT {text} FROM (SELECT {columns or 1})").types[0])

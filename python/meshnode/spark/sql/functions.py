@@ -7,7 +7,7 @@ from typing import Any
 from .. import unsupported
 from . import _extra
 
-_PYTHON = "use built-in functions, or df.rdd.map(...).toDF()"
+_PYTHON = "use other built-in functions, expr with SQL text, or df.rdd.map(...).toDF()"
 _UDFS = ("udf", "udtf", "pandas_udf", "arrow_udf", "PandasUDFType", "UserDefinedFunction")
 
 
