@@ -90,7 +90,7 @@ class TestCases(unittest.TestCase):
         other.createOrReplaceTempView("b")
         for frame, count in (
             (rows.join(other, [rows.s == other.k2, rows.k == other.s2]), 2),
-            (self.spark.sql("SELECT k FROM a, b WHERE s > 0 AND k = s2 AND n <> 0 AND k / n > 1"), 1),
+            (self.spark.sql("SELECT k FROM a, b WHERE s > 0 AND k = k2 AND n <> 0 AND k / n > 1"), 1),
         ):
             with self.subTest(frame.columns):
                 self.assertEqual(frame.count(), count)

@@ -7,7 +7,7 @@ of an expression can be repeated freely.
 from __future__ import annotations
 
 import copy
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from typing import Callable
 
 from ...errors import QueryError
@@ -29,7 +29,7 @@ from . import (
 from ._aggregates import Group
 from ._casts import convert, unify
 from ._nodes import Call, Node
-from ._plans import Aggregate, Join, Plan, Project, Writer, mentioned, new_column
+from ._plans import Aggregate, Plan, Project, Writer, mentioned, new_column
 from ._relations import Attribute, Relation, find, find_bound
 from ._rules import AGGREGATE, GENERATOR, RULES, VOLATILE, WINDOW, Lambda, NotCovered, accept, mismatch, refuse
 from ._unchecked import kind_of
@@ -99,11 +99,11 @@ class Scope:
             raise QueryError(f"the condition {value.name} has the type {spark_name(value.type)}, not boolean")
         return value.sql
 
-    def conjunction(self, node: Node, plan: Plan) -> str:
+    def conjunction(self, node: Node, right: Collection[str] = ()) -> str:
         """Is like predicate, but keeps the operands of AND apart, so that planners find keys and filters among them.
 
         An operand that may fail is guarded by those before it. As in Spark, a key of a join is not.
-        plan gives the rows to which the condition applies.
+        right has the columns of the join's right side.
         """
         operands = _conjuncts(node)
         if len(operands) == 1 or (self._grouping and self._key(node)):
@@ -112,7 +112,7 @@ class Scope:
         texts = []
         for operand in operands:
             value = accept("and", "boolean", self.compile(operand))
-            if values and may_fail(value) and not _is_key(operand, value, plan):
+            if values and may_fail(value) and not _is_key(operand, value, right):
                 guards = " ".join(f"WHEN NOT {earlier.sql} THEN false" for earlier in values)
                 texts.append(f"(CASE {guards} ELSE {value.sql} END)")
             else:
@@ -355,17 +355,11 @@ def _conjuncts(node: Node) -> list[Node]:
     return found
 
 
-def _is_key(node: Node, value: Value, plan: Plan) -> bool:
-    """Reports whether a condition is an equality between the sides of a join at the top of a plan."""
-    if node.kind != "call" or node.data.name not in ("=", "<=>"):
-        return False
-    columns = mentioned([value.sql])
-    while isinstance(plan, Join):
-        right = Writer().columns(plan.right)
-        if columns & right and columns - right:
-            return True
-        plan = plan.left
-    return False
+def _is_key(node: Node, value: Value, right: Collection[str]) -> bool:
+    """Reports whether a condition is an equality between the right side of a join and other columns."""
+    is_equality = node.kind == "call" and node.data.name in ("=", "<=>")
+    sides = {column in right for column in mentioned([value.sql])}
+    return is_equality and len(sides) == 2
 
 
 def has_aggregate(node: Node) -> bool:

@@ -9,7 +9,7 @@ from ...errors import QueryError
 from . import _nodes
 from ._casts import convert
 from ._nodes import Node
-from ._plans import Aggregate, Clause, Combine, Join, Project, new_column
+from ._plans import Aggregate, Clause, Combine, Join, Project, Writer, new_column
 from ._relations import Attribute, Relation, attribute, find
 from ._rules import GENERATOR, call, refuse
 from ._scopes import Grouping, Scope, has_aggregate, own_name
@@ -131,7 +131,7 @@ def where(relation: Relation, node: Node, outer: Scope | None = None) -> Relatio
 def qualify(relation: Relation, node: Node, outer: Scope | None = None) -> Relation:
     """Is like where, but allows windows."""
     scope = Scope(relation, outer, reaches_back=True)
-    condition = scope.conjunction(node, relation.plan)
+    condition = scope.conjunction(node)
     return scope.result().but(plan=Clause(scope.plan, f"WHERE {condition}"))
 
 
@@ -177,7 +177,7 @@ def join(left: Relation, right: Relation, kind: str, condition: Node, outer: Sco
     right = right.fresh()
     both = left.derived(left.plan, [*left.attributes, *right.attributes], right)
     scope = Scope(both.but(shadowed=[*left.shadowed, *right.shadowed]), outer)
-    text = scope.conjunction(_sided(condition, left, right), Join(left.plan, right.plan, kind, "true"))
+    text = scope.conjunction(_sided(condition, left, right), Writer().columns(right.plan))
     if scope.plan is not left.plan:
         refuse("a window or a random number in the condition of a join", "compute it in a column first")
     result = scope.result().but(plan=Join(left.plan, right.plan, kind, text))
