@@ -96,6 +96,10 @@ class TestCases(unittest.TestCase):
                 self.assertEqual(frame.count(), count)
                 self.assertIn("HASH_JOIN", duckdb_plan(frame.query().text))
 
+    def test_cross_join_repeats_a_table(self) -> None:
+        self.spark.range(2).createOrReplaceTempView("n")
+        self.assertEqual(self.spark.sql("SELECT 1 FROM n a, n b, n c, n d WHERE a.id = 0").count(), 8)
+
     def test_subqueries_may_be_operands(self) -> None:
         self.spark.range(1, 5).createOrReplaceTempView("n")
         total, count = "(SELECT sum(round(id / 1)) FROM n)", "(SELECT count(round(id / 1)) FROM n)"

@@ -123,6 +123,8 @@ class TestFrames(unittest.TestCase):
         best = rows.withColumn("rank", rank).where("rank = 1").join(totals, "k").orderBy(F.desc("v")).limit(2)
         for frame in (rows, totals, best):
             self.assertIn("runs on all nodes", spark_comparison.printed(frame.explain)[0])
+        paired = rows.crossJoin(rows.toDF("k2", "v2", "half2")).where("v = v2")
+        self.assertIn("by hash", "".join(spark_comparison.printed(paired.explain)))
         want = [(v, sum(range(v % 7, 2000, 7)) / 2) for v in (1999, 1998)]
         self.assertEqual(best.select("v", "total").collect(), want)
 

@@ -77,6 +77,10 @@ class Plan:
     def table(self, writer: Writer, needed: list[str]) -> str:
         raise NotImplementedError
 
+    def tables(self, writer: Writer, wanted: set[str]) -> str:
+        """Returns a FROM clause with the rows. The planner finds keys in WHERE only for a join of the same step."""
+        return writer.table(self, wanted)
+
 
 @dataclasses.dataclass(eq=False)
 class Source(Plan):
@@ -126,7 +130,8 @@ class Clause(Plan):
         return writer.columns(self.input)
 
     def table(self, writer: Writer, needed: list[str]) -> str:
-        return writer.step(needed, f"{writer.table(self.input, mentioned([*needed, self.text]))} {self.text}")
+        tables = self.input.tables(writer, mentioned([*needed, self.text]))
+        return writer.step(needed, f"{tables} {self.text}")
 
 
 @dataclasses.dataclass(eq=False)
@@ -165,13 +170,24 @@ class Join(Plan):
         return writer.columns(self.left) | writer.columns(self.right)
 
     def table(self, writer: Writer, needed: list[str]) -> str:
-        wanted = mentioned([*needed, self.condition])
-        left, right = writer.table(self.left, wanted), writer.table(self.right, wanted)
-        if left == right:  # neither has a column that is needed
-            right += " AS other"
-        if self.kind == "INNER" and self.condition == "true":
-            return writer.step(needed, f"{left} CROSS JOIN {right}")
-        return writer.step(needed, f"{left} {self.kind} JOIN {right} ON {self.condition}")
+        return writer.step(needed, self._joined(writer, set(needed)))
+
+    def tables(self, writer: Writer, wanted: set[str]) -> str:
+        return self._joined(writer, wanted) if self._is_cross else writer.table(self, wanted)
+
+    @property
+    def _is_cross(self) -> bool:
+        return self.kind == "INNER" and self.condition == "true"
+
+    def _joined(self, writer: Writer, wanted: set[str]) -> str:
+        wanted = wanted | mentioned([self.condition])
+        left = self.left.tables(writer, wanted) if self._is_cross else writer.table(self.left, wanted)
+        right = writer.table(self.right, wanted)
+        if right in left:  # two tables of which no column is needed can be the same step
+            right += f" AS other{left.count(' JOIN ')}"
+        if self._is_cross:
+            return f"{left} CROSS JOIN {right}"
+        return f"{left} {self.kind} JOIN {right} ON {self.condition}"
 
 
 @dataclasses.dataclass(eq=False)
