@@ -90,11 +90,15 @@ class TestCases(unittest.TestCase):
         other.createOrReplaceTempView("b")
         for frame, count in (
             (rows.join(other, [rows.s == other.k2, rows.k == other.s2]), 2),
-            (self.spark.sql("SELECT k FROM a, b WHERE s > 0 AND k = s2 AND n <> 0 AND k / n > 1"), 1),
+            (self.spark.sql("SELECT k FROM a, b WHERE s > 0 AND k = k2 AND n <> 0 AND k / n > 1"), 1),
         ):
             with self.subTest(frame.columns):
                 self.assertEqual(frame.count(), count)
                 self.assertIn("HASH_JOIN", duckdb_plan(frame.query().text))
+
+    def test_cross_join_repeats_a_table(self) -> None:
+        self.spark.range(2).createOrReplaceTempView("n")
+        self.assertEqual(self.spark.sql("SELECT 1 FROM n a, n b, n c, n d WHERE a.id = 0").count(), 8)
 
     def test_subqueries_may_be_operands(self) -> None:
         self.spark.range(1, 5).createOrReplaceTempView("n")
@@ -121,7 +125,7 @@ class TestCases(unittest.TestCase):
         self.assertEqual(tuple(row), (1, 2))
 
     def test_compressed_csv_shows_how_it_escapes_quotes(self) -> None:
-        (path := self.folder / "quotes.csv.gz").write_bytes(gzip.compress(b'a,b\n' + b'"say \\"hi\\"",1\n' * 50))
+        (path := self.folder / "quotes.csv.gz").write_bytes(gzip.compress(b"a,b\n" + b'"say \\"hi\\"",1\n' * 50))
         self.assertEqual(self.spark.read.csv(str(path), header=True).first().a, 'say "hi"')
 
     def test_schema_warns_where_spark_may_forbid_nulls(self) -> None:
