@@ -13,7 +13,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from .._pickling import fingerprints
-from .._pickling.definitions import MAX_WATCHED, Definitions, Packed
+from .._pickling.definitions import Definitions, Packed
 from .._pickling.unpickling import Bundle, Definition
 from .._system.output import report_once
 
@@ -103,11 +103,11 @@ def _required(bundle: Bundle | None) -> Iterable[Definition]:
 
 
 def _closure(function: Any) -> dict[str, Any]:
-    """Returns a mark for each variable of an enclosing function. A huge value counts by its identity."""
+    """Returns a mark for each variable of an enclosing function. One that cannot be pickled counts by identity."""
     cells = getattr(function, "__closure__", None)
     marks: dict[str, Any] = {}
     for name, cell in zip(function.__code__.co_freevars, cells) if cells else ():
         with contextlib.suppress(ValueError):  # it has no value yet
-            mark = fingerprints.of(cell.cell_contents, MAX_WATCHED)
+            mark = fingerprints.whole(cell.cell_contents)
             marks[name] = bytes(mark) if mark else id(cell.cell_contents)
     return marks
