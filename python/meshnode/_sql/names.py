@@ -99,15 +99,22 @@ class _Rewriter:
             if (name := syntax.name_of(group)) in positions and name not in scope.columns and not scope.table(name):
                 syntax.replace(group, syntax.constant(positions[name]))
             self._expression(group, scope, named)
-        grouped = [syntax.key(group) for group in grouping.groups(self._binder, select)] if select["having"] else []
-        hiding = {n: item for n, item in scope.aliases.items() if syntax.key(scope.columns.get(n, {})) not in grouped}
-        self._expression(select["having"], dataclasses.replace(scope, preferred=hiding), named)
+        if select["having"]:
+            self._having(select, scope, named)
 
         has_star = syntax.contains(select["select_list"], "STAR")
         for key in _keys(select):
-            if place := self._position(select, key, outer) if has_star else positions.get(syntax.name_of(key)):
+            place = self._position(select, key, outer) if has_star else positions.get(syntax.name_of(key))
+            if place:
                 syntax.replace(key, syntax.constant(place))
             self._expression(key, scope, named)
+
+    def _having(self, select: Node, scope: Scope, named: _Named) -> None:
+        """Rewrites a HAVING clause, in which an alias hides a column unless that column is a group."""
+        grouped = {syntax.key(group) for group in grouping.groups(self._binder, select)}
+        kept = {name for name, column in scope.columns.items() if syntax.key(column) in grouped}
+        hiding = {name: item for name, item in scope.aliases.items() if name not in kept}
+        self._expression(select["having"], dataclasses.replace(scope, preferred=hiding), named)
 
     def _item(self, item: Node, scope: Scope, named: _Named) -> None:
         """Rewrites an item of a SELECT, and keeps the name of its column."""
@@ -153,9 +160,8 @@ class _Rewriter:
             return Scope(outer)
         star = {**self._binder.parse("SELECT *"), "from_table": table}
         columns = self._columns(star, None if table["type"] == "BASE_TABLE" else outer)
-        table.update(
-            alias=f"{syntax.TABLE}{next(self._numbers)}", column_name_alias=[column.name for column in columns]
-        )
+        table["alias"] = f"{syntax.TABLE}{next(self._numbers)}"
+        table["column_name_alias"] = [column.name for column in columns]
         self.columns.update(column.name.lower() for column in columns)
         return scopes.of_table(Visible(name.lower(), table["alias"], columns), outer)
 
@@ -170,9 +176,9 @@ class _Rewriter:
 
     def _expression(self, value: Any, scope: Scope, named: _Named) -> None:
         def has_own_scope(node: Node) -> bool:
-            return (
-                syntax.is_query(node) or _is_lambda(node) or bool(scope.preferred and self._binder.is_aggregate(node))
-            )
+            if scope.preferred and self._binder.is_aggregate(node):  # no alias hides a column in its arguments
+                return True
+            return syntax.is_query(node) or _is_lambda(node)
 
         for node in syntax.walk(value, lambda node: has_own_scope(node) or node.get("class") == "COLUMN_REF"):
             if node.get("class") == "FUNCTION":
@@ -221,11 +227,10 @@ class _Rewriter:
         bare = f"SELECT {quoted(names[0])}"
         if names[1:] or not self._binder.binds(bare):
             return None
+        meaning = self._binder.meaning(bare)
         for function in (names[0], *CLOCKS):
             call = f"{quoted(function)}()"
-            if self._binder.binds(f"SELECT {call}") and self._binder.meaning(f"SELECT {call}") == self._binder.meaning(
-                bare
-            ):
+            if self._binder.binds(f"SELECT {call}") and self._binder.meaning(f"SELECT {call}") == meaning:
                 return self._binder.parse_expression(call)
         return None
 

@@ -49,7 +49,9 @@ class Scope:
 
     def qualified(self, names: list[str]) -> Node | None:
         """Returns the expression for a dotted name that starts with a table of this scope or an outer one."""
-        for table in (table for scope in self.chain() for table in scope.tables) if names[1:] else ():
+        if len(names) < 2:
+            return None
+        for table in (table for scope in self.chain() for table in scope.tables):
             if table.name == names[0].lower() and (column := table.reference(names[1].lower())):
                 return _field(column, names[2:])
         return None
@@ -79,9 +81,9 @@ def of_join(join: Node, left: Scope, right: Scope) -> Scope:
         if join["join_type"] == "RIGHT":
             columns[name] = right.columns[name]
         elif join["join_type"] in ("FULL", "OUTER"):
-            sides = [
-                part for side in (left, right) for part in side.columns[name].get("children", [side.columns[name]])
-            ]
+            sides = []
+            for column in (left.columns[name], right.columns[name]):
+                sides += column.get("children", [column])  # an earlier full join has merged it already
             columns[name] = {"class": "OPERATOR", "type": "OPERATOR_COALESCE", "alias": "", "children": sides}
     return Scope(left.outer, [*left.tables, *right.tables], columns)
 
