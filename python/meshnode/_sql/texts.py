@@ -26,6 +26,7 @@ _KEPT = {"nullstr", "decimal_separator", "thousands", "max_line_size", "maximum_
 _TYPES = {"types", "dtypes", "column_types", "all_varchar", "hive_partitioning", "hive_types", "filename"}
 _DIALECT = {"delim", "sep", "quote", "escape", "header", "names", "columns", "auto_detect", "sample_size", "format"}
 _FORMATS = {"dateformat", "timestampformat"}
+_EXPLICIT = {"auto_detect", "delim", "quote", "escape", "header", "columns"}
 
 # The start of a file that shows whether it has one row in each line, and the rows that show its types.
 _HEAD, _SAMPLE_ROWS = 256 << 10, 2048
@@ -52,12 +53,12 @@ class TextTable(Table):
     def obstacle(self) -> str:
         if unknown := sorted(self.options.keys() - _KEPT - _TYPES - _DIALECT - _FORMATS):
             return f"the option {unknown[0]} applies to all of it"
-        if self._objects and list(self._objects.types()) == ["json"]:
-            return "its rows may not be objects with fixed keys"
-        settled = self.here(self.files if self.format == "json" else self.files[:1], options=self._file_options)
-        part = f"SELECT {self._values(0)} FROM {settled}"
-        whole = f"SELECT {self._values(0, detected=True)} FROM {self.here(self.files)}"
         try:
+            if self._objects and list(self._objects.types()) == ["json"]:
+                return "its rows may not be objects with fixed keys"
+            settled = self.here(self.files if self.format == "json" else self.files[:1], options=self._file_options)
+            part = f"SELECT {self._values(0)} FROM {settled}"
+            whole = f"SELECT {self._values(0, detected=True)} FROM {self.here(self.files)}"
             same = all(self._agrees(part, whole, clause) for clause in self._samples())
         except duckdb.Error:
             same = False
@@ -137,6 +138,8 @@ class TextTable(Table):
         options = {name: value for name, value in self.options.items() if name not in _TYPES}
         if self.format == "json":
             return {**options, **hive, "columns": _struct(self._objects.types() if self._objects else types)}
+        if self._is_explicit:
+            return {**options, **hive}
         sniffed = self._sniff(self.files[0], {})
         formats = {name: literal(sniffed[name]) for name in _FORMATS if sniffed[name]}
         typed = {} if "columns" in options else {"types": _struct(types)}
@@ -144,6 +147,13 @@ class TextTable(Table):
         dialect["skip"] = str(sniffed["skiprows"])
         dialect.update({} if "sep" in options else {"delim": literal(sniffed["delimiter"])})
         return {**formats, **dialect, "header": str(sniffed["hasheader"]), **options, **typed, **hive}
+
+    @functools.cached_property
+    def _is_explicit(self) -> bool:
+        """Whether the options of CSV turn detection off, and give the dialect and the columns."""
+        if not self.options.keys() >= _EXPLICIT:
+            return False
+        return not self._binder.value(f"CAST({self.options['auto_detect']} AS BOOLEAN)")
 
     def _ranges(self, file: File) -> _Ranges | None:
         """Returns None unless each line of a file is a row."""
@@ -171,11 +181,15 @@ class TextTable(Table):
 
     def _csv_ranges(self, file: File, lines: list[bytes]) -> _Ranges | None:
         settled = self._file_options
-        sniffed = self._sniff(file, {name: value for name, value in settled.items() if name not in _TYPES - {"types"}})
-        quote, columns = sniffed["quote"].encode(), sniffed["columns"]
-        plain = not sniffed["skiprows"] and not sniffed["comment"] and sniffed["escape"] in ("", sniffed["quote"])
-        # With one column, a range could start with an empty line that is a row.
-        if not lines or not plain or len(columns) < 2 or (quote and any(line.count(quote) % 2 for line in lines)):
+        given = {name: value for name, value in settled.items() if name not in _TYPES - {"types"}}
+        try:
+            sniffed = self._sniff(file, given)
+        except duckdb.InvalidInputException:
+            if not self._is_explicit:
+                raise
+            return None  # sniff_csv rejects given columns that differ from those it detects
+        quote, columns = sniffed["quote"], sniffed["columns"]
+        if sniffed["skiprows"] or sniffed["comment"] or not _are_rows(lines, quote, sniffed["escape"], len(columns)):
             return None
         options = {
             **{name: value for name, value in settled.items() if name in _KEPT | _FORMATS | _TYPES - {"types"}},
@@ -185,7 +199,7 @@ class TextTable(Table):
             "columns": _struct({column["name"]: column["type"] for column in columns}),
         }
         first, later = ({**options, "header": str(header)} for header in (sniffed["hasheader"], False))
-        return _Ranges(_tail(first), _tail(later), quote)
+        return _Ranges(_tail(first), _tail(later), quote.encode())
 
     def _sniff(self, file: File, settled: dict[str, str]) -> dict[str, Any]:
         given = settled or {name: value for name, value in self.options.items() if name not in _TYPES}
@@ -202,6 +216,15 @@ def _tail(options: Mapping[str, str], skip: int = 0) -> str:
 
 def _struct(types: Mapping[str, str]) -> str:
     return "{" + ", ".join(f"{literal(name)}: {literal(kind)}" for name, kind in types.items()) + "}"
+
+
+def _are_rows(lines: list[bytes], quote: str, escape: str, width: int) -> bool:
+    """Reports whether each of the first lines of CSV is a row, and counting quotes can show that of later ones."""
+    if not lines or escape not in ("", quote):
+        return False
+    if width < 2:  # a range could start with an empty line that is a row
+        return False
+    return not quote or all(line.count(quote.encode()) % 2 == 0 for line in lines)
 
 
 def _is_object(line: bytes) -> bool:
