@@ -150,8 +150,29 @@ class TestNames(PlannerTest):
         ]:
             with self.subTest(query):
                 self.check(self.tables(query), self.SPLIT)
-        with self.assertRaisesRegex(QueryError, "virtual column filename"):
-            sql_local.run(self.tables("SELECT *, 1 AS filename, filename FROM $v"), self.SPLIT)
+
+    def test_virtual_columns_that_a_view_cannot_hide(self):
+        Path("real.csv").write_text("file_index,id\n1,1\n")
+        Path("city.csv").write_text("city,id\nRome,1\n")
+        for query in [
+            "SELECT filename, city FROM 'city.csv'",
+            "SELECT count(*) FROM 'city.csv' NATURAL JOIN 'real.csv'",
+            "SELECT count(*) FROM 'real.csv' NATURAL JOIN (FROM 'city.csv')",
+            "SELECT a AS file_index FROM 'real.csv' t(a) ORDER BY file_index",
+            "PIVOT (SELECT id AS filename, city FROM 'city.csv') ON city USING count(*) GROUP BY filename",
+        ]:
+            with self.subTest(query):
+                self.check(query, 1 << 20, divided=False)
+        for query in [
+            "SELECT *, 1 AS filename, filename FROM 'city.csv'",
+            "SELECT filename, t FROM 'city.csv' t",
+            "SELECT count(*) FROM 'real.csv' NATURAL JOIN 'city.csv'",
+            "SELECT (SELECT max(file_index) FROM 'real.csv' t(a)) FROM (SELECT 7 AS file_index)",
+            "PIVOT (SELECT 'x' AS filename, upper(filename), city FROM 'city.csv') ON city USING count(*)",
+            "SELECT 'x' AS filename, upper(filename) FROM 'city.csv', (PIVOT 'real.csv' ON id USING count(*))",
+        ]:
+            with self.subTest(query), self.assertRaisesRegex(QueryError, "cannot also use its virtual column"):
+                sql_local.run(query, 1 << 20)
 
 
 class TestDrift(PlannerTest):
@@ -200,6 +221,14 @@ class TestDrift(PlannerTest):
             self.write("1.json", *[{"d": first}] * 14, {"d": late})
             query = "SELECT d::VARCHAR, count(*) FROM read_json('?.json', sample_size = 100) GROUP BY 1"
             self.assertFalse(self.check(query, 20000))
+
+    def test_csv_without_detection_is_divided_by_files(self):
+        for name in ("a.csv", "b.csv"):
+            Path(name).write_text("a;b\n" + '1;"x;y"\n2;\n' * 500 + '3;"two\nlines"\n')
+        dialect = """auto_detect = false, delim = ';', quote = '"', escape = '"'"""
+        for header in ("true", "false"):
+            table = f"read_csv('?.csv', {dialect}, header = {header}, columns = {{'n': 'VARCHAR', 's': 'VARCHAR'}})"
+            self.check(f"FROM {table}", self.SPLIT, divided=True, ordered=True)
 
     def test_csv_file_that_starts_differently(self):
         for start in ("\n", "A title\n", "# a comment\n"):

@@ -16,6 +16,9 @@ import duckdb
 _BEFORE_TABLE = {"from", "join", "pivot", "unpivot", "pivot_wider", "pivot_longer", "summarize", "describe", "table"}
 _AFTER_FROM = {"select", "where", "group", "having", "qualify", "window", "order", "limit", "offset", "values", "with"}
 
+_PIVOTS = {"pivot", "pivot_wider"}
+_QUERY_STARTS = {"select", "from", "with", *_PIVOTS}
+
 # In the arguments of these functions, FROM precedes a value.
 _VALUE_FUNCTIONS = {"extract", "substring", "trim", "overlay"}
 
@@ -87,6 +90,24 @@ def find(query: str) -> Iterator[Use]:
 def words(query: str) -> set[str]:
     """Returns the query's tokens, without quotes and in lowercase."""
     return {_unquoted(token.word) for token in _tokens(query.encode())}
+
+
+def around_pivots(query: str) -> Iterator[str]:
+    """Yields a valid query and each of its subqueries, with (SELECT 1) in place of their subqueries that pivot."""
+    groups: list[list[str]] = [[]]  # the text so far within each open parenthesis
+    for token in _tokens(query.encode())[:-1]:
+        if token.text == "(":
+            groups.append([])
+        elif token.text == ")":
+            group = groups.pop()
+            own = [piece.lower() for piece in group]
+            if own and own[0] in _QUERY_STARTS:
+                yield " ".join(group)
+                group = group if _PIVOTS.isdisjoint(own) else ["SELECT 1"]
+            groups[-1].append(f"({' '.join(group)})")
+        else:
+            groups[-1].append(token.text)
+    yield " ".join(groups[0])
 
 
 def one_statement(script: str) -> str:
