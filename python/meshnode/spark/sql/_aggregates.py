@@ -12,6 +12,7 @@ from ._rules import AGGREGATE, WINDOW, NotCovered, call, mismatch, rule
 from ._values import (
     BOOLEAN,
     DOUBLE,
+    DURATION,
     INT,
     LONG,
     MAX_DIGITS,
@@ -22,6 +23,7 @@ from ._values import (
     digits,
     fill,
     is_decimal,
+    is_duration,
     is_nested,
     is_number,
     make,
@@ -85,8 +87,13 @@ def _sum(group: Group, value: Value) -> Value:
     )
 
 
-@_aggregate("avg mean", "number")
+@_aggregate("avg mean", "any")
 def _average(group: Group, value: Value) -> Value:
+    if is_duration(value.type):
+        mean = _plain("avg", DOUBLE, group, make(LONG, "epoch(@0) * 1e6", value))
+        return make(DURATION, "to_microseconds(CAST(round(@0) AS BIGINT))", mean)
+    if not is_number(value.type) and value.type not in (STRING, None):
+        raise mismatch("avg", value)
     if not is_decimal(value.type):
         return _plain("avg", DOUBLE, group, convert(value, DOUBLE))
     precision, scale = digits(value.type)

@@ -9,7 +9,7 @@ from typing import Any, Callable
 from ...errors import QueryError
 from .. import unsupported
 from ..rdd import RDD
-from . import _checked, _nodes, _query, _relations, _statements, _steps
+from . import _checked, _nodes, _query, _relations, _statements, _steps, _structs
 from ._actions import Actions
 from ._casts import unify
 from ._columns import Column as Column, Window as Window, WindowSpec as WindowSpec, columns_of, flattened, value_of
@@ -207,14 +207,14 @@ class DataFrame(Actions):
             raise QueryError("unionByName needs columns of different names: rename some")
         if not allowMissingColumns and ours.keys() != theirs.keys():
             raise ValueError(f"the columns {self.columns} and {other.columns} differ: pass allowMissingColumns=True")
-        for name in ours.keys() & theirs.keys():
-            if _field_names(ours[name].type) != _field_names(theirs[name].type):
-                unsupported.refuse("unionByName of structs with other fields", f"rebuild one, {_checked.REAL_SPARK}")
+        shared = ours.keys() & theirs.keys()
+        kinds = {key: _structs.merged(ours[key].type, theirs[key].type, allowMissingColumns) for key in shared}
         names = {name: ours.get(name, a).name for name, a in {**ours, **theirs}.items()}
 
         def aligned(frame: DataFrame, own: dict[str, Any]) -> Any:
             nodes = [
-                Node("attribute", own[key]) if key in own else alias(literal(None), name) for key, name in names.items()
+                _arranged(own[key], kinds.get(key)) if key in own else alias(literal(None), name)
+                for key, name in names.items()
             ]
             return frame._with(_steps.project(frame._relation, nodes))
 
@@ -308,7 +308,6 @@ def _note_seed(seed: Any) -> None:
         _checked.warn("a seed", "selects other rows than it does in Spark")
 
 
-def _field_names(kind: Any) -> list[Any]:
-    if isinstance(kind, dict):
-        return [(name.lower(), _field_names(item)) for name, item in kind.items()]
-    return [name for item in kind for name in _field_names(item)] if isinstance(kind, (list, tuple)) else []
+def _arranged(attribute: _relations.Attribute, kind: Any) -> Node:
+    value = _structs.arranged(attribute.value, kind)
+    return Node("attribute", attribute) if value == attribute.value else alias(Node("literal", value), attribute.name)

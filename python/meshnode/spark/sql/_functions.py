@@ -110,9 +110,11 @@ def _ddl(kind: Any) -> str:
 
 
 def to_json(col: Any, options: Any = None) -> Column:
-    if options:
-        refuse("to_json with options", "omit them")
-    return Column(call("to_json", column_of(col)))
+    given = {name.lower(): str(value).lower() for name, value in (options or {}).items()}
+    keeps_nulls = given.pop("ignorenullfields", "true") == "false"
+    if given:
+        refuse("to_json with options other than ignoreNullFields", "omit them")
+    return Column(call("to_json", column_of(col), value_of(keeps_nulls)))
 
 
 def nth_value(col: Any, offset: int = 1, ignoreNulls: bool | None = None) -> Column:

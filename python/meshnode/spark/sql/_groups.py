@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import datetime
+import decimal
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
@@ -11,7 +13,7 @@ from . import _checked, _nodes, _steps
 from ._columns import column_of, columns_of, flattened
 from ._nodes import Node, call
 from ._scopes import Scope
-from ._values import BOOLEAN, is_number, make
+from ._values import BOOLEAN, LOCAL, is_number, make
 
 if TYPE_CHECKING:
     from ._frame import DataFrame
@@ -84,9 +86,10 @@ class GroupedData:
     def _add_cells(self, columns: _steps.Columns, scope: Scope, value: Any, nodes: Sequence[Node]) -> None:
         """Adds the aggregates of the rows that have one value of the pivot."""
         assert self._pivot is not None and scope.relation.grouping is not None
-        constant = _nodes.literal(value)
+        is_local = Scope(self._frame._relation).compile(self._pivot[0]).type == LOCAL
+        constant = _nodes.literal(_label(value) if is_local and value else value)  # a datetime would get a zone
         scope.condition = scope.relation.grouping.rows.predicate(call("<=>", self._pivot[0], constant))
-        label = "null" if value is None else str(value).lower() if isinstance(value, bool) else str(value)
+        label = _label(value)
         cells = [scope.compile(node.arguments[0] if node.kind == "alias" else node) for node in nodes]
         count = scope.compile(call("count", _nodes.literal(1)))
         # Spark leaves a cell without rows null if all aggregates are numbers, and otherwise aggregates no rows.
@@ -95,6 +98,14 @@ class GroupedData:
             name = f"{label}_{node.data[0] if node.kind == 'alias' else cell.name}" if nodes[1:] else label
             shown = make(cell.type, "CASE WHEN @0 > 0 THEN @1 END", count, cell) if are_simple else cell
             columns.add_value(shown._replace(name=name), constant)
+
+
+def _label(value: Any) -> str:
+    """Returns a value of a pivot as Spark casts it to a string."""
+    if value is None or isinstance(value, (bool, float, decimal.Decimal, datetime.datetime)):
+        name = _nodes.literal(value).data.name
+        return "null" if value is None else str(name).removeprefix("TIMESTAMP ").strip("'")
+    return str(value)
 
 
 unsupported.add_stubs(GroupedData, dict.fromkeys(("applyInPandas", "applyInArrow", "cogroup"), "use df.rdd.groupBy"))

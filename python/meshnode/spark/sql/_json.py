@@ -30,7 +30,13 @@ from ._values import (
     pack,
 )
 
-_VALID = "(CASE WHEN json_valid(@0) THEN CAST(@0 AS JSON) END)"
+# Spark also reads strings in single quotes.
+_TOKENS = literal(r"""(?s)"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|[^"']+|.""")
+_UNQUOTED = r"""regexp_replace(_q[2:-2], '(\\[^''"])|\\([''"])', '\1\2', 'g')"""
+_REQUOTED = rf"""array_to_string(list_transform(regexp_extract_all(@0, {_TOKENS}), lambda _q:
+    CASE WHEN _q LIKE '_%' || chr(39) THEN '"' || replace({_UNQUOTED}, '"', '\"') || '"' ELSE _q END), '')"""
+_VALID = f"""(CASE WHEN json_valid(@0) THEN CAST(@0 AS JSON)
+    WHEN contains(@0, chr(39)) THEN TRY_CAST({_REQUOTED} AS JSON) END)"""
 
 # How Spark writes times in files and in JSON.
 TIME_PATTERNS = {ZONED: "yyyy-MM-dd'T'HH:mm:ss.SSSXXX", LOCAL: "yyyy-MM-dd'T'HH:mm:ss.SSS"}
@@ -44,32 +50,35 @@ def _get_json_object(document: Value, path: Value) -> Value:
     return make(STRING, "json_extract_string(@0, @1)", fill(_VALID, document), literal(steps))
 
 
-@rule("to_json", "any")
-def _to_json(value: Value) -> Value:
+@rule("to_json", "any boolean!", "@f(@0)", defaults=[False])
+def _to_json(value: Value, keeps_nulls: Value) -> Value:
     if not is_nested(value.type):
         raise mismatch("to_json", value)
-    return write(value)
+    return write(value, keeps_nulls.constant)
 
 
-def write(value: Value) -> Value:
-    """Returns the JSON of a value, without the fields of structs that are null."""
+def write(value: Value, keeps_nulls: bool = False) -> Value:
+    """Returns the JSON of a value, by default without the fields of structs that are null."""
     kind = value.type
+
+    def inner(part: Value, is_kept: bool = True) -> Value:
+        return make(STRING, "coalesce(@0, 'null')" if is_kept else "@0", write(part, keeps_nulls))
+
     if isinstance(kind, dict):
         members = (
-            f"{literal(json.dumps(name, ensure_ascii=False) + ':')} || {write(field(value, name)).sql}" for name in kind
+            f"{literal(json.dumps(name, ensure_ascii=False) + ':')} || {inner(field(value, name), keeps_nulls).sql}"
+            for name in kind
         )
         return make(
             STRING, "CASE WHEN @0 IS NOT NULL THEN '{' || concat_ws(',', @1) || '}' END", value, ", ".join(members)
         )
     if isinstance(kind, tuple):
         pair = element(entries(value))
-        member = make(
-            STRING, "@0 || ':' || coalesce(@1, 'null')", write(text(field(pair, "key"))), write(field(pair, "value"))
-        )
+        member = make(STRING, "@0 || ':' || @1", write(text(field(pair, "key"))), inner(field(pair, "value")))
         return make(STRING, "'{' || @0 || '}'", joined(each(entries(value), pair, member), "','"))
     if isinstance(kind, list):
         one = element(value)
-        items = each(value, one, make(STRING, "coalesce(@0, 'null')", write(one)))
+        items = each(value, one, inner(one))
         return make(STRING, "'[' || @0 || ']'", joined(items, "','"))
     if kind in FLOATS:
         return make(STRING, "CASE WHEN isfinite(@0) THEN @1 ELSE '\"' || @1 || '\"' END", value, text(value))

@@ -30,6 +30,7 @@ from ._values import (
     is_decimal,
     is_duration,
     is_interval,
+    is_nested,
     is_number,
     let,
     make,
@@ -122,6 +123,9 @@ def _divisor(a: Value, b: Value, lenient: bool = False) -> Value:
 
 @rule("/", "any any", _INFIX)
 def _divide(a: Value, b: Value, lenient: bool = False) -> Value:
+    if is_duration(a.type) and is_number(b.type):
+        template = "to_microseconds(CAST(round(round(epoch(@0) * 1e6) / @1) AS BIGINT))"
+        return make(DURATION, template, a, _divisor(a, convert(b, DOUBLE), lenient))
     a, b = _operands("/", a, b)
     if is_decimal(a.type):
         return _decimals.quotient(a, _divisor(a, b, lenient))
@@ -242,6 +246,8 @@ def _variadic(function: str, *values: Value) -> Value:
 def _extreme(function: str, *values: Value) -> Value:
     if STRING in (value.type for value in values) and common(value.type for value in values) != STRING:
         raise mismatch(function, *values)
+    if any(is_nested(value.type) for value in values):  # DuckDB puts the nulls inside of them last
+        return call("array_max" if function == "greatest" else "array_min", call("array", *values))
     return _variadic(function, *values)
 
 

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 from ..._sql.exchange import literal, literals
 from ...errors import QueryError
+from . import _checked
 from ._casts import convert, in_zone
 from ._records import ZONED
 from ._rules import refuse
@@ -60,6 +61,7 @@ _PARSED = {
     **{"S" * n: ("fraction", rf"\d{{1,{n}}}") for n in range(1, 10)},
     **{"a": ("half", "am|pm"), "X": ("zone", r"Z|[+-]\d\d(?:\d\d)?"), "XX": ("zone", r"Z|[+-]\d{4}")},
     **{"XXX": ("zone", r"Z|[+-]\d\d:\d\d"), "Z": ("zone", r"[+-]\d{4}")},
+    **dict.fromkeys(("z", "zz", "zzz"), ("zone", r"[a-z][\w/]*|(?:UTC|GMT)?[+-]\d\d:\d\d")),
 }
 
 
@@ -108,6 +110,8 @@ def read(text: Value, pattern: str, kind: str) -> Value:
             expression += f"({_PARSED[name][1]})"
         else:
             refuse(f"{name} in the time pattern {pattern!r} for parsing", "use other fields")
+        if name.startswith("z"):
+            _checked.warn("the name of a zone in a time pattern")
     groups = {part: f"nullif(@0['g{i}'], '')" for i, part in enumerate(parts)}
 
     def number(part: str, default: int) -> str:

@@ -9,42 +9,95 @@ from . import _checked
 from ._rules import NotCovered, refuse, rule
 from ._values import BOOLEAN, INT, STRING, VARIES, Value, constant, fill, make
 
+_TOKEN = re.compile(r"(?s)\\Q.*?(?:\\E|\Z)|\\[pP]\{\w+\}|\\.|\[\^?\]?(?:\\.|[^\]])*\]|\(\?<(?=[a-zA-Z])|\(\??|.")
+_OPENS_GROUP = ("(", "(?<")
 
-def _pattern(pattern: Value, repeated: bool = False) -> Value:
-    """Checks a regular expression in Java's syntax. RE2 itself rejects most of what it lacks."""
-    if pattern.constant in (VARIES, None):
+# Java's classes, as RE2 writes them between brackets.
+_CLASSES = {
+    **{rf"\p{{{name}}}": f"[:{name.lower()}:]" for name in ("Alpha", "Digit", "Alnum", "Punct", "Upper", "Lower")},
+    **{r"\s": "[:space:]", r"\S": "[:^space:]"},
+}
+
+# Java's . matches no line break, and its $ also matches before a last one. RE2's $ has to consume that.
+_BREAKS = r"\n\r\x{85}\x{2028}\x{2029}"
+_LAST_BREAK = rf"\r\n|[{_BREAKS}]|"
+
+# A replacement can refer to this many groups.
+_MAX_GROUPS = 9
+
+
+def _has_flag(pattern: str, flag: str) -> bool:
+    return bool(re.search(rf"\(\?[a-z]*{flag}[a-z]*[-:)]", pattern))
+
+
+def _pattern(pattern: Value, repeated: bool = False, captures_breaks: bool = False) -> Value:
+    """Translates a regular expression in Java's syntax. RE2 itself rejects most of what it lacks."""
+    java = pattern.constant
+    if java in (VARIES, None):
         return pattern
-    if re.search(r"\[[^\]]*(&&|(?<!\\)\[)", re.sub(r"\\.", "", pattern.constant)):
+    if re.search(r"\[[^\]]*(&&|(?<!\\)\[)", re.sub(r"\\.", "", java)):
         refuse("nested classes in a regular expression", "list the characters")
-    if repeated and _may_be_empty(pattern.constant):
+    if repeated and _may_be_empty(java):
         _checked.warn("a regular expression that can match an empty string")
-    classes = {
-        "Alpha": "alpha",
-        "Digit": "digit",
-        "Alnum": "alnum",
-        "Punct": "punct",
-        "Upper": "upper",
-        "Lower": "lower",
-    }
-    translated = re.sub(r"\\u([0-9a-fA-F]{4})", r"\\x{\1}", pattern.constant)
-    translated = re.sub(r"(?<!\\)\(\?<(?=[a-zA-Z])", "(?P<", translated)
-    for java, posix in classes.items():
-        translated = re.sub(rf"(?<!\[)\\p\{{{java}\}}(?![^\[]*\])", f"[[:{posix}:]]", translated)
-    return constant(translated)
+    if _has_flag(java, "i") and any(not c.isascii() and c.lower() != c.upper() for c in java):
+        _checked.warn("(?i) with letters outside of ASCII")
+    tokens = {"(?<": "(?P<", **{name: f"[{posix}]" for name, posix in _CLASSES.items()}}
+    if not _has_flag(java, "s"):
+        tokens["."] = f"[^{_BREAKS}]"
+    if not _has_flag(java, "m"):
+        tokens["$"] = f"({_LAST_BREAK})$" if captures_breaks else f"(?:{_LAST_BREAK})$"
+
+    def translated(token: str) -> str:
+        if token.startswith("["):
+            return re.sub(r"\\p\{\w+\}|\\.", lambda match: _CLASSES.get(match[0], match[0]), token)
+        return tokens.get(token, token)
+
+    text = "".join(map(translated, _TOKEN.findall(java)))
+    return constant(re.sub(r"\\u([0-9a-fA-F]{4})", r"\\x{\1}", text))
+
+
+def _exact(pattern: Value, repeated: bool, has_room: bool = True) -> tuple[Value, range]:
+    """Is like _pattern, for a caller that uses the text of a match.
+
+    It also returns the numbers of added groups. They hold a line break that $ has consumed, but that
+    is no part of Java's match. They come after the program's groups, which so keep their numbers.
+    """
+    tokens = _TOKEN.findall(pattern.constant) if isinstance(pattern.constant, str) else []
+    if "$" not in tokens or _has_flag(pattern.constant, "m"):
+        return _pattern(pattern, repeated), range(0)
+    first = sum(token in _OPENS_GROUP for token in tokens) + 1
+    added = range(first, first + tokens.count("$"))
+    can_add = has_room and added[-1] <= _MAX_GROUPS
+    if can_add and not _closes_group_after_end(tokens):
+        return _pattern(pattern, repeated, captures_breaks=True), added
+    _checked.warn("this use of $ in a regular expression", "does not match before a last line break, as Spark's does")
+    strict = "".join(r"\z" if token == "$" else token for token in tokens)
+    return _pattern(constant(strict), repeated), range(0)
+
+
+def _closes_group_after_end(tokens: list[str]) -> bool:
+    opened = []
+    for i, token in enumerate(tokens):
+        if token.startswith("("):
+            opened.append(token)
+        elif token == ")" and opened:
+            captures = opened.pop() in _OPENS_GROUP
+            if captures and "$" in tokens[:i]:
+                return True
+    return False
 
 
 def _may_be_empty(pattern: str) -> bool:
     """Reports whether an empty match could follow another match, which RE2 would skip."""
+    is_anchored = pattern.startswith("^") and "|" not in re.sub(r"\([^()]*\)", "", pattern)
     try:
-        return pattern not in ("", "^", "$") and not pattern.startswith("^") and bool(re.search(pattern, ""))
+        return pattern not in ("", "$") and not is_anchored and bool(re.search(pattern, ""))
     except re.error:
         return False
 
 
 @rule("rlike regexp regexp_like", "string string", "@F(@*)")
 def _matches(value: Value, pattern: Value) -> Value:
-    if isinstance(pattern.constant, str) and re.search(r"(?<!\\)\$$", pattern.constant):
-        pattern = constant(pattern.constant[:-1] + r"(?:\r?\n)?$")  # Java's $ also matches before a last line break
     return make(BOOLEAN, "regexp_matches(@0, @1)", value, _pattern(pattern))
 
 
@@ -59,13 +112,21 @@ def _group(pattern: Value, group: Value) -> str:
 
 @rule("regexp_extract", "string string int!", defaults=[1])
 def _extract(value: Value, pattern: Value, group: Value) -> Value:
-    return make(STRING, "regexp_extract(@0, @1, @2)", value, _pattern(pattern), _group(pattern, group))
+    translated, breaks = _exact(pattern, False)
+    template = "regexp_extract(@0, @1, @2)"
+    if group.constant == 0:
+        template += "".join(f"[:-1 - length(regexp_extract(@0, @1, {number}))]" for number in breaks)
+    return make(STRING, template, value, translated, _group(pattern, group))
 
 
 @rule("regexp_extract_all", "string string int!", defaults=[1])
 def _extract_all(value: Value, pattern: Value, group: Value) -> Value:
     template = "list_transform(regexp_extract_all(@0, @1, @2), lambda _m: coalesce(_m, ''))"
-    return make([STRING], template, value, _pattern(pattern, True), _group(pattern, group))
+    translated, breaks = _exact(pattern, True)
+    if group.constant == 0 and breaks:
+        cuts = "".join(f"[:-1 - length(coalesce(regexp_extract_all(@0, @1, {number})[_i], ''))]" for number in breaks)
+        template = f"list_transform({template}, lambda _w, _i: _w{cuts})"
+    return make([STRING], template, value, translated, _group(pattern, group))
 
 
 @rule("regexp_count", "string string")
@@ -92,7 +153,9 @@ def _replace(value: Value, pattern: Value, replacement: Value, start: Value) -> 
     new = replacement.sql if is_plain else fill(translated, replacement)
     if pattern.constant == "":
         return make(STRING, "regexp_replace(@0, '', @1, 'g')", value, new)
-    return make(STRING, "regexp_replace(@0, @1, @2, 'g')", value, _pattern(pattern, True), new)
+    expression, breaks = _exact(pattern, True, has_room="$0" not in str(replacement.constant))
+    new += "".join(rf" || '\{number}'" for number in breaks)
+    return make(STRING, "regexp_replace(@0, @1, @2, 'g')", value, expression, new)
 
 
 @rule("split", "string string int!", defaults=[-1])
@@ -102,4 +165,4 @@ def _split(value: Value, pattern: Value, limit: Value) -> Value:
     if pattern.constant in ("^", "$") or r"\b" in str(pattern.constant):
         _checked.warn("a regular expression that can match an empty string")
     template = "CASE WHEN @1 IS NULL THEN NULL WHEN @0 = '' THEN [''] ELSE regexp_split_to_array(@0, @1) END"
-    return make([STRING], template, value, _pattern(pattern, True))
+    return make([STRING], template, value, _exact(pattern, True, has_room=False)[0])

@@ -9,10 +9,11 @@ from ...errors import QueryError
 from . import _checked, _patterns
 from ._casts import convert, instant, offset, required
 from ._records import ZONED
-from ._rules import call, define, mismatch, refuse, rule
+from ._rules import NotCovered, call, define, mismatch, rule
 from ._values import (
     BOOLEAN,
     DATE,
+    DAYS,
     DOUBLE,
     DURATION,
     INT,
@@ -50,6 +51,7 @@ _FIELDS = {
     **{"weekofyear": "week w weeks", "day": "day d days", "dayofweek": "dayofweek dow", "dayofyear": "doy"},
     **{"hour": "hour h hours hr hrs", "minute": "minute m min mins minutes"},
 }
+_SECONDS = ("second", "s", "sec", "seconds", "secs")
 
 for _name in ("year", "quarter", "month", "day", "dayofmonth", "dayofyear", "weekofyear"):
     define(_name, "date", INT, f"{_name}(@0)")
@@ -134,8 +136,10 @@ def _date_trunc(name: Value, time: Value) -> Value:
 @rule("date_part", "string! any")
 def _extract(name: Value, time: Value) -> Value:
     unit = name.constant.lower()
+    if time.type in (DAYS, DURATION):
+        return _extract_from_duration(unit, time)
     if time.type not in (*TIMES, STRING, None):
-        refuse("extract from an interval", "cast it to a number")
+        raise NotCovered("this type")
     for function, names in _FIELDS.items():
         if unit in names.split():
             return call(function, time)
@@ -143,9 +147,22 @@ def _extract(name: Value, time: Value) -> Value:
         return make(INT, "@0 + 1", call("weekday", time))
     if unit == "yearofweek":
         return make(INT, "isoyear(@0)", convert(time, DATE))
-    if unit in ("second", "s", "sec", "seconds", "secs"):
+    if unit in _SECONDS:
         return make("DECIMAL(8,6)", "microsecond(@0) * 0.000001", convert(time, LOCAL))
     raise QueryError(f"a time has no field {name.constant}")
+
+
+def _extract_from_duration(unit: str, duration: Value) -> Value:
+    microseconds = make(LONG, "epoch(@0) * 1e6", duration)
+    if unit in _FIELDS["day"].split():
+        return make(INT, f"@0 // {_MICROSECONDS['day']}", microseconds)
+    if duration.type == DURATION:
+        for field, count in (("hour", 24), ("minute", 60)):
+            if unit in _FIELDS[field].split():
+                return make("TINYINT", f"@0 // {_MICROSECONDS[field]} % {count}", microseconds)
+        if unit in _SECONDS:
+            return make("DECIMAL(8,6)", f"@0 % {_MICROSECONDS['minute']} * 0.000001", microseconds)
+    raise QueryError(f"this interval has no field {unit}")
 
 
 @rule("date_format", "timestamp string!")
