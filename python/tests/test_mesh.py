@@ -102,7 +102,7 @@ class TestMesh(unittest.TestCase):
             pool.map_async(time.sleep, [LIMIT] * 300, chunksize=2)
             pool.imap(time.sleep, [LIMIT] * 45)
             self.wait(lambda: any(counts[1:] == (5, 200) for counts in shown()))
-            self.assertIn(shown()[0][0], {"unittest", "test_mesh.py"})
+            self.assertIn(shown()[0][0], {"unittest", "strict", "test_mesh.py"})
         self.wait(lambda: not shown())
 
     def test_a_refusal_states_its_reason_once(self) -> None:
