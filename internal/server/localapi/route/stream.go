@@ -125,22 +125,17 @@ func (s Watch[Q, P, A]) Handle(mux *http.ServeMux, f func(context.Context, Q, fu
 
 // Call calls the route. Report may be nil.
 func (s Watch[Q, P, A]) Call(ctx context.Context, conn Conn, q Q, report func(P)) (a A, err error) {
-	err = s.Route.follow(ctx, conn, &q, &a, reporter(s.Route, report))
-	return a, err
-}
-
-// reporter returns a function that decodes a report and passes it to f, which may be nil.
-func reporter[P any](r Route, f func(P)) func([]byte) error {
-	return func(report []byte) error {
+	err = s.Route.follow(ctx, conn, &q, &a, func(data []byte) error {
 		var p P
-		if err := r.unmarshal(report, &p); err != nil {
+		if err := s.Route.unmarshal(data, &p); err != nil {
 			return err
 		}
-		if f != nil {
-			f(p)
+		if report != nil {
+			report(p)
 		}
 		return nil
-	}
+	})
+	return a, err
 }
 
 // serveWatch responds to the request q with the latest reports of work, and then with its result.
@@ -181,23 +176,16 @@ func transfer[Q, A any](pattern string) Transfer[Q, A] {
 
 // Handle serves the route with f.
 func (t Transfer[Q, A]) Handle(mux *http.ServeMux, f func(context.Context, Q, api.Progress) (A, error)) {
-	handle(mux, t.Route, func(w http.ResponseWriter, r *http.Request, q Q) {
-		serveWatch(w, r, &q, func(report func(any)) (any, error) {
-			return f(r.Context(), q, func(done, total int64) { report(progress{done, total}) })
-		})
+	Watch[Q, progress, A](t).Handle(mux, func(ctx context.Context, q Q, report func(progress)) (A, error) {
+		return f(ctx, q, func(done, total int64) { report(progress{done, total}) })
 	})
 }
 
 // Call calls the route. Report may be nil.
-func (t Transfer[Q, A]) Call(ctx context.Context, conn Conn, q Q, report api.Progress) (a A, err error) {
-	err = t.Route.follow(ctx, conn, &q, &a, progressReporter(t.Route, report))
-	return a, err
-}
-
-func progressReporter(r Route, f api.Progress) func([]byte) error {
-	return reporter(r, func(p progress) {
-		if f != nil {
-			f(p.Done, p.Total)
+func (t Transfer[Q, A]) Call(ctx context.Context, conn Conn, q Q, report api.Progress) (A, error) {
+	return Watch[Q, progress, A](t).Call(ctx, conn, q, func(p progress) {
+		if report != nil {
+			report(p.Done, p.Total)
 		}
 	})
 }
