@@ -12,6 +12,9 @@ from spark_comparison import ERROR, Case, Subject
 from meshnode.errors import QueryError
 from meshnode.spark.sql import SparkSession, _checked
 
+# A case may give these warnings, and must still have PySpark's answer.
+_DEPEND_ON_DATA = (_checked.WORD_BOUNDARY, _checked.COMPUTED_PATTERN, _checked.JSON_AS_STRING)
+
 
 class Comparison:
     """Finds the cases whose outcome is wrong, and the names that the others use."""
@@ -35,6 +38,7 @@ class Comparison:
             if not is_refused and (answers == [ERROR] or not messages):
                 yield f"{batch[0].key}\n  neither warns nor is refused: {answers} {self._subject.failure!r}"
             return
+        messages = [message for message in messages if message not in _DEPEND_ON_DATA]
         if messages:
             yield f"{batch[0].key} (or a later case)\n  warns of {messages}"
         for case, answer in zip(batch, answers):

@@ -12,7 +12,8 @@ the heading above it gives:
 
 A heading may add: grouped, to aggregate by the column g; lenient, to turn ANSI mode off; and mesh,
 if the case needs a node. Several expressions in a line are separated by " ; ". One that starts with
-"!" must be refused or warn, and any other must give PySpark's answer without a warning.
+"!" must be refused or warn, and any other must give PySpark's answer without a warning, except
+those that spark_checks.py allows.
 """
 
 from __future__ import annotations

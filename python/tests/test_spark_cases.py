@@ -140,6 +140,32 @@ class TestCases(unittest.TestCase):
                 self.assertTrue(frame.schema[0].nullable)
                 self.assertEqual(warn.called, warns)
 
+    def test_word_boundary_warns(self) -> None:
+        for pattern, warns in ((r"\bé", True), (r"a\B", True), (r"\\b", False), (r"\Q\b\E", False)):
+            with self.subTest(pattern), mock.patch.object(_checked, "warn") as warn:
+                self.spark.range(1).select(F.lit("é").rlike(pattern))
+                self.assertEqual([call.args[0] for call in warn.call_args_list], [_checked.WORD_BOUNDARY] * warns)
+
+    def test_pattern_from_a_column_warns(self) -> None:
+        with mock.patch.object(_checked, "warn") as warn:
+            self.spark.createDataFrame([("é", r"\bé")], "s string, p string").select(F.rlike("s", "p"))
+        self.assertEqual(warn.call_args.args[0], _checked.COMPUTED_PATTERN)
+
+    def test_json_file_warns_where_a_string_may_hold_an_object(self) -> None:
+        for i, (value, schema, warns) in enumerate(
+            (
+                ('{"s": "y", "n": null}', None, False),
+                ('{"s": {"k": 1}}', None, True),
+                ('{"v": [1, [2, 3]]}', None, True),
+                ('{"s": [1, 2]}', "a struct<s:string>", True),
+                ('{"s": 1}', "a struct<s:int>", False),
+            )
+        ):
+            (path := self.folder / f"{i}.json").write_text(f'{{"a": {{"s": "x"}}}}\n{{"a": {value}}}\n')
+            with self.subTest(value), mock.patch.object(_checked, "warn") as warn:
+                self.assertEqual(len(self.spark.read.json(str(path), schema).collect()), 2)
+                self.assertEqual([call.args[0] for call in warn.call_args_list], [_checked.JSON_AS_STRING] * warns)
+
     def test_unchecked_function_runs_and_warns_once(self) -> None:
         frame = self.spark.range(1, 2)
         frame.createOrReplaceTempView("one")

@@ -185,6 +185,11 @@ NAMES = frozenset(
 # These methods of DataFrame are not PySpark's.
 _OWN = ("query", "with_rdd")
 
+# These subjects of warnings change a result only for some data, which is not known when they warn.
+WORD_BOUNDARY = r"\b or \B in a regular expression"
+COMPUTED_PATTERN = "a regular expression from a column"
+JSON_AS_STRING = "a string column of a JSON file"
+
 _warned: set[str] = set()
 
 

@@ -110,14 +110,20 @@ def _json_lines(
 ) -> tuple[str, list[Value]]:
     layout = {"format": "'auto'" if flag(options, "multiline") else "'newline_delimited'"}
     if shapes is not None:  # DuckDB would convert values of other types, where Spark gives null
+        if _has_string(shapes):
+            _warn_of_json_as_string()
         values = [_json.read(quoted(name), shape)._replace(name=name) for name, shape in shapes.items()]
         columns = _columns(dict.fromkeys(shapes, "JSON"))
         return f"FROM {scans.call('read_json', literals(names), {**layout, **hive, **columns})}", values
     objects = scans.call("read_json_objects", literals(names), layout)
-    for (structure,) in Query(spark, f"SELECT DISTINCT json_structure(json) FROM {objects}").rows():
-        shapes = _records.merge(shapes, _json_shape(json.loads(structure)), widen=True)
+    found = Query(spark, f"SELECT DISTINCT json_structure(json) FROM {objects}").rows()
+    structures = [json.loads(structure) for (structure,) in found]
+    for structure in structures:
+        shapes = _records.merge(shapes, _json_shape(structure), widen=True)
     if not isinstance(shapes, dict):
         raise ValueError(f"{names[0]} must have a JSON object in each line, or be read with multiLine=True")
+    if any(_is_rewritten(structure, shapes) for structure in structures):
+        _warn_of_json_as_string()
     shapes = _sorted(shapes)
     table = f"FROM {scans.call('read_json', literals(names), {**layout, **hive, **_columns(shapes)})}"
     return table, [Value(quoted(name), shape, name) for name, shape in shapes.items()]
@@ -253,6 +259,25 @@ def _json_shape(structure: Any) -> Shape:
     if isinstance(structure, list):
         return [_json_shape(structure[0]) if structure else None]
     return None if structure == "NULL" else _records.shape_of(structure)
+
+
+def _has_string(shape: Shape) -> bool:
+    if isinstance(shape, dict):
+        return any(map(_has_string, shape.values()))
+    return _has_string(shape[-1]) if isinstance(shape, (list, tuple)) else shape == STRING
+
+
+def _is_rewritten(structure: Any, shape: Shape) -> bool:
+    """Reports whether an inferred shape has a string where a row may have an object or an array."""
+    if isinstance(structure, dict) and isinstance(shape, dict):
+        return any(_is_rewritten(field, shape[name]) for name, field in structure.items())
+    if isinstance(structure, list) and isinstance(shape, list):
+        return any(_is_rewritten(item, shape[0]) for item in structure)
+    return isinstance(structure, (dict, list)) or structure == "JSON"  # the elements of a mixed array
+
+
+def _warn_of_json_as_string() -> None:
+    _checked.warn(_checked.JSON_AS_STRING, "drops the spaces between the tokens of any object or array in it")
 
 
 def _sorted(shape: Shape) -> Shape:

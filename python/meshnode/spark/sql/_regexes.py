@@ -33,6 +33,8 @@ def _has_flag(pattern: str, flag: str) -> bool:
 def _pattern(pattern: Value, repeated: bool = False, captures_breaks: bool = False) -> Value:
     """Translates a regular expression in Java's syntax. RE2 itself rejects most of what it lacks."""
     java = pattern.constant
+    if java is VARIES:
+        _checked.warn(_checked.COMPUTED_PATTERN, r"is read as RE2's, in which \b, \s, . and $ differ from Java's")
     if java in (VARIES, None):
         return pattern
     if re.search(r"\[[^\]]*(&&|(?<!\\)\[)", re.sub(r"\\.", "", java)):
@@ -41,6 +43,8 @@ def _pattern(pattern: Value, repeated: bool = False, captures_breaks: bool = Fal
         _checked.warn("a regular expression that can match an empty string")
     if _has_flag(java, "i") and any(not c.isascii() and c.lower() != c.upper() for c in java):
         _checked.warn("(?i) with letters outside of ASCII")
+    if {r"\b", r"\B"}.intersection(_TOKEN.findall(java)):
+        _checked.warn(_checked.WORD_BOUNDARY, "takes only ASCII for letters, where Spark may take all letters")
     tokens = {"(?<": "(?P<", **{name: f"[{posix}]" for name, posix in _CLASSES.items()}}
     if not _has_flag(java, "s"):
         tokens["."] = f"[^{_BREAKS}]"
