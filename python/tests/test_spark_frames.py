@@ -158,6 +158,7 @@ class TestFrames(unittest.TestCase):
         left, right = self.spark.range(2), self.spark.range(3)
         cases: list[tuple[Any, type[Exception], str]] = [
             (lambda: F.udf(len), NotImplementedError, r"udf: .*rdd\.map"),
+            (lambda: F.pmod("id", "id"), NotImplementedError, r"pmod: .*expr\(.pmod\("),
             (lambda: left.selectExpr("hash(id)").collect(), NotImplementedError, "md5"),
             (lambda: left.describe(), NotImplementedError, "agg"),
             (lambda: left.crossJoin(right).select("id"), QueryError, "ambiguous: .*left.id"),

@@ -13,7 +13,7 @@ _ENVIRONMENT = "installed packages, modules and os.environ travel by themselves;
 _PLACEMENT = "use num_cpus, num_gpus and resources, or name machines with nodes and require"
 _CONCURRENCY = "an actor runs one call at a time, so use several actors"
 _STATUS = "use meshnode top, or meshnode peer ls --json"
-_OFFERS = "each node declares its own, so see meshnode start --help"
+_OFFERS = "omit it from init, because each node declares its own (see meshnode start --help)"
 
 _ALTERNATIVES = {
     **dict.fromkeys(("runtime_env", "job_config"), _ENVIRONMENT),

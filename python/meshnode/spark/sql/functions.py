@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from .. import unsupported
-from . import _extra
+from . import _checked, _extra
 
 _PYTHON = "use other built-in functions, expr with SQL text, or df.rdd.map(...).toDF()"
 _UDFS = ("udf", "udtf", "pandas_udf", "arrow_udf", "PandasUDFType", "UserDefinedFunction")
@@ -20,4 +20,10 @@ def __getattr__(name: str) -> Any:
         return [] if name == "__all__" else _extra.get("_functions", name)
     if name == "__all__":
         return [*known, *_UDFS]
-    return known.get(name) or unsupported.missing(f"sql.functions.{name}", _PYTHON)
+    return known.get(name) or unsupported.missing(f"sql.functions.{name}", _alternative(name))
+
+
+def _alternative(name: str) -> str:
+    if name in _checked.SQL_FUNCTIONS.split():
+        return f'call it in SQL text, as in expr("{name}(...)")'
+    return _PYTHON
