@@ -333,7 +333,9 @@ class ReleasedTest(unittest.TestCase):
         for name in ("Pool", "sql", "ray.get", "spark.sql.DataFrame.limit", "spark.sql.functions.sum"):
             self.assertIn(f"meshnode.{name} exists", released, "the baseline is incomplete")
         accepted = [line.removeprefix(ACCEPTED) for line in read_baseline("accepted.txt") if line.startswith(ACCEPTED)]
-        self.assertEqual(incompatibilities(released, describe_package()), sorted(accepted))
+        # A new process, because a SparkSession of another test would have changed RDD.
+        current = subprocess.check_output([sys.executable, "-B", __file__, "package"], text=True)
+        self.assertEqual(incompatibilities(released, set(current.splitlines())), sorted(accepted))
 
     @unittest.skipUnless(SNAKEMAKE, "MESHNODE_TEST_SNAKEMAKE is not set")
     def test_plugin_is_compatible(self) -> None:

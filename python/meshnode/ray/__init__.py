@@ -145,7 +145,8 @@ def get_actor(name: str, namespace: str | None = None) -> ActorHandle:
     if namespace is not None:
         _unsupported.refuse("namespace")
     if (found := _remote.find(name)) is None:
-        raise ValueError(f'there is no actor named {name!r}: only those with lifetime="detached" outlive their program')
+        causes = 'it was never created, it was killed, or it lacked lifetime="detached" and its program has ended'
+        raise ValueError(f"there is no actor named {name!r}: {causes}")
     return found
 
 
