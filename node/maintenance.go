@@ -9,9 +9,12 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/repair"
 	"github.com/meshnode/meshnode/internal/lifetime"
+	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
 
@@ -108,6 +111,12 @@ func (n *Node) Short(ctx context.Context) Short {
 // Collect removes the blocks on this node that nothing keeps. The node also does this periodically.
 func (n *Node) Collect(ctx context.Context, o CollectOptions) (Collected, error) {
 	return n.collector.Collect(ctx, o)
+}
+
+// StoreUsage returns what takes the space in the store of each live member of this region. It leaves out
+// those that do not respond, or run an earlier release.
+func (n *Node) StoreUsage(ctx context.Context) map[peer.ID]protocol.StoreUsage {
+	return n.collector.Usage(ctx)
 }
 
 // Scrub verifies every block on this node against its CID, at up to rate bytes per second, or without

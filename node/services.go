@@ -301,7 +301,7 @@ func (n *Node) openJobs() (err error) {
 		return err
 	}
 	policy.Engine = n.engine
-	server := replica.NewServer(n.replicas, n.engine, n.repair.LocalShortage)
+	server := replica.NewServer(n.replicas, n.engine, n.repair.LocalShortage, n.collector.Evict)
 	custodian := submit.NewCustodian(submit.CustodianConfig{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Engine: n.engine, Group: n.group, Logger: log,
 	})

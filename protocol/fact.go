@@ -156,6 +156,13 @@ type Fact struct {
 	Met  *Met   `cbor:"11,keyasint,omitempty"` // Cleared
 
 	Cut *Interruption `cbor:"12,keyasint,omitempty"` // Interrupted
+
+	// InputCopies, in a Committed fact, is the number of copies of some input, if that may be less than
+	// Copies. The lowest in all such facts is in effect.
+	InputCopies int `cbor:"13,keyasint,omitempty"`
+	// Freed, in a Failed fact, means that the job ran out of space, and that nodes keep none of its inputs
+	// and results.
+	Freed bool `cbor:"14,keyasint,omitempty"`
 }
 
 // Interruption describes a run that ended before its program did.
@@ -209,6 +216,9 @@ func (f *Fact) check() error {
 	if !f.Job.Defined() || len(f.Text) > MaxText || f.Copies < 0 || f.Copies > MaxCopies || !timeBounded(f.At) ||
 		(f.Kind == FailedRun) != (f.Run != nil) || (f.Kind == Final || f.Kind == Sampled) != f.Root.Defined() {
 		return fmt.Errorf("%w: a malformed %q", ErrReceipt, f.Kind)
+	}
+	if f.InputCopies < 0 || f.InputCopies > MaxCopies {
+		return fmt.Errorf("%w: a malformed number of copies", ErrReceipt)
 	}
 	if r := f.Run; r != nil && (len(r.Tail) > MaxTail || len(r.Text) > MaxText || !r.Kind.known() || !r.Task.valid() ||
 		r.Memory < 0 || !r.Item.bounded()) {

@@ -105,6 +105,8 @@ type Bid struct {
 	Wake bool `cbor:"8,keyasint,omitempty"`
 	// Ticket is set if the tasks that were not accepted have a place on the bidder's waitlist.
 	Ticket *Ticket `cbor:"9,keyasint,omitempty"`
+	// Full means that the refusal is for lack of space.
+	Full bool `cbor:"10,keyasint,omitempty"`
 }
 
 // Ticket describes a place on a worker's waitlist.

@@ -53,6 +53,8 @@ type Hold struct {
 	Background bool `cbor:"13,keyasint,omitempty"`
 	// Leases marks the content as pieces of spread content, and replaces Until and For.
 	Leases []SegmentLease `cbor:"14,keyasint,omitempty"`
+	// Class decides how much of the receiver's store the copies may take.
+	Class SpaceClass `cbor:"15,keyasint,omitempty"`
 }
 
 // Sent holds small blocks that are sent inline with a request, which saves a distant receiver a
@@ -122,10 +124,14 @@ func (a HeldAnswer) Bounded() bool {
 type Submit struct {
 	Manifest []byte `cbor:"1,keyasint"`
 	Sent     Sent   `cbor:"2,keyasint,omitempty"` // all of the job's blocks, if they are small
+	// InputCopies is the number of copies of the job's stored inputs that the sender has leased, if any.
+	InputCopies int `cbor:"3,keyasint,omitempty"`
 }
 
 // Bounded implements Question.
-func (s Submit) Bounded() bool { return len(s.Manifest) <= MaxManifest && s.Sent.Bounded() }
+func (s Submit) Bounded() bool {
+	return len(s.Manifest) <= MaxManifest && s.Sent.Bounded() && s.InputCopies >= 0 && s.InputCopies <= MaxCopies
+}
 
 // SubmitAnswer reports the replication factor with which the job runs.
 type SubmitAnswer struct {
@@ -447,6 +453,8 @@ type JobState struct {
 	// PeakMemory is the largest of its ended scripts, and CPUTime their sum.
 	PeakMemory int64         `cbor:"67,keyasint,omitempty"`
 	CPUTime    time.Duration `cbor:"68,keyasint,omitempty"`
+	// Freed is that of the job's Failed fact.
+	Freed bool `cbor:"69,keyasint,omitempty"`
 }
 
 // TaskRun describes one run of a task, for the job's log.

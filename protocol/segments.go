@@ -46,10 +46,15 @@ type StoreSpace struct {
 	Free     int64 `cbor:"2,keyasint"`
 	// Spare is the part of Free that segments may take. The rest lets the node go on running tasks.
 	Spare int64 `cbor:"3,keyasint"`
+	// Reserve is the part of Free that background copies do not take. Earlier releases omit it.
+	Reserve int64 `cbor:"4,keyasint,omitempty"`
 }
 
 func (s *StoreSpace) bounded() bool {
-	return s == nil || min(s.Capacity, s.Free, s.Spare) >= 0 && max(s.Capacity, s.Free, s.Spare) <= MaxBytes
+	if s == nil {
+		return true
+	}
+	return min(s.Capacity, s.Free, s.Spare, s.Reserve) >= 0 && max(s.Capacity, s.Free, s.Spare, s.Reserve) <= MaxBytes
 }
 
 // StoredInput is an input of a job that is kept where it is, apart from the job's other data.

@@ -74,6 +74,7 @@ type Steward struct {
 	pace      pace
 	traffic   traffic
 	locality  locality
+	space     spaceWait
 
 	inputRetries  map[protocol.Key]inputBackoff // tasks that could not read an input
 	failedAt      map[protocol.Key]time.Time
@@ -281,6 +282,8 @@ func (s *Steward) Received(now time.Time, r *protocol.Receipt) []Effect {
 	delete(s.askAfter, r.Worker)
 	delete(s.dropped, r.Worker)
 	s.lastFree = r.Worker
+	s.space.step = triedNothing
+	s.forgetShortNodes()
 	return s.release(now, r)
 }
 
@@ -290,6 +293,9 @@ func (s *Steward) FailedRun(now time.Time, by peer.ID, run *protocol.Failure) {
 	if run.Kind == protocol.FailInput {
 		s.backOff(now, run)
 		s.unchecked[run.Task] = true
+	}
+	if lackedRoom(run) && !s.plan.available(run.Task) && !s.plan.Manifest.Policy.Once {
+		s.space.failed(by, run)
 	}
 	s.history.note(now, protocol.Event{Kind: protocol.EventFailed, Tasks: []protocol.Key{run.Task}, Peer: by, Text: protocol.Cut(run.Text, protocol.MaxName)})
 	for _, claims := range []*claims{s.claims, s.backups} {
@@ -341,6 +347,7 @@ func (s *Steward) Tick(now time.Time) []Effect {
 	out = append(out, s.expire(now)...)
 	out = append(out, s.checkInputs()...)
 	out = append(out, s.closeOffers(now)...)
+	out = append(out, s.findSpace(now)...)
 	out = append(out, s.offerReady(now)...)
 	out = append(out, takeBack(s, now)...)
 	return append(out, s.speculate(now)...)
@@ -426,8 +433,7 @@ func (s *Steward) verdict(k protocol.Key) string {
 		failures = slices.DeleteFunc(failures, func(f *protocol.Fact) bool { return f.Run.Inputs != digest })
 	}
 	seen := map[string]map[peer.ID]bool{}
-	runs, hosts, last := 0, map[peer.ID]bool{}, (*protocol.Fact)(nil)
-	broken := map[peer.ID]bool{} // the hosts that failed although they had free space
+	runs, broken, last := 0, map[peer.ID]bool{}, (*protocol.Fact)(nil)
 	outOfMemory := 0
 	for _, f := range failures {
 		if f.Run.Memory > 0 { // the next run reserves more
@@ -437,11 +443,8 @@ func (s *Steward) verdict(k protocol.Key) string {
 			continue
 		}
 		if !f.Run.Kind.Deterministic() {
-			if f.Run.Kind == protocol.FailHost && !isUnavailable(f.Run) && !triesAgain(f.Run) {
-				runs, hosts[f.By], last = runs+1, true, f
-				if f.Run.Code != protocol.NoRoom {
-					broken[f.By] = true
-				}
+			if blamesHost(f.Run) {
+				runs, broken[f.By], last = runs+1, true, f
 			}
 			continue
 		}
@@ -454,7 +457,7 @@ func (s *Steward) verdict(k protocol.Key) string {
 			return s.plan.failureMessage(k, f)
 		}
 	}
-	if s.retriesExhausted(k, runs, len(broken), hosts) {
+	if s.retriesExhausted(k, runs, broken) {
 		return s.plan.failureMessage(k, last)
 	}
 	return ""

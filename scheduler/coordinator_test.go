@@ -163,23 +163,6 @@ func TestHostFailuresAreAttempts(t *testing.T) {
 	}
 }
 
-// TestFullDisksDoNotUseUpRetries checks that nodes without space for a task's result do not fail
-// the job while another node may have space.
-func TestFullDisksDoNotUseUpRetries(t *testing.T) {
-	m := simManifest(1, 0, false)
-	s, now := aloneCoordinator(5, m)
-	s.Begin(now)
-	for i, n := range s.nodes {
-		if text := concluded(s.Tick(now)); text != "" {
-			t.Fatalf("failed after %d of %d nodes were full: %s", i, len(s.nodes), text)
-		}
-		failedRun(s, n.ID, protocol.FailHost, protocol.NoRoom)
-	}
-	if concluded(s.Tick(now)) == "" {
-		t.Fatal("all nodes are full, and the job never fails")
-	}
-}
-
 func TestSecondCoordinator(t *testing.T) {
 	s, now := aloneCoordinator(3, simManifest(1, 0, false))
 	second := NewSteward(s.plan, s.Stewards()[1], mathrand.New(mathrand.NewPCG(1, 1)))

@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -46,20 +47,23 @@ func (w *Worker) SetRoom(why string) []Effect {
 // accepts reports whether the worker accepts new tasks.
 func (w *Worker) accepts() bool { return !w.draining && !w.paused && w.full == "" }
 
+func lackedRoom(run *protocol.Failure) bool {
+	return run.Kind == protocol.FailHost && run.Code == protocol.NoRoom
+}
+
+// blamesHost reports whether a failure suggests that its node is broken.
+func blamesHost(run *protocol.Failure) bool {
+	return run.Kind == protocol.FailHost && run.Memory == 0 && !isUnavailable(run) && !triesAgain(run) && !lackedRoom(run)
+}
+
 // retriesExhausted reports whether a task's host failures should fail the job. The task must have
 // used up its retries, either on that many broken nodes or on all nodes that can run it. One broken
-// node does not fail a job while others remain, and a node with a full disk does not count as
-// broken.
-func (s *Steward) retriesExhausted(k protocol.Key, runs, broken int, hosts map[peer.ID]bool) bool {
+// node does not fail a job while others remain. A lack of space is left to findSpace.
+func (s *Steward) retriesExhausted(k protocol.Key, runs int, broken map[peer.ID]bool) bool {
 	most := s.plan.Manifest.Policy.WithDefaults().Retries
 	if runs < most {
 		return false
 	}
-	fresh := 0 // nodes on which it has not failed
-	for _, n := range s.plan.eligible(k, s.capable(k.Stage)) {
-		if !hosts[n.ID] {
-			fresh++
-		}
-	}
-	return broken >= most || fresh == 0
+	untried := func(n Node) bool { return !broken[n.ID] }
+	return len(broken) >= most || !slices.ContainsFunc(s.plan.eligible(k, s.capable(k.Stage)), untried)
 }

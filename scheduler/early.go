@@ -87,7 +87,7 @@ func (u InputUse) NeedCopies() bool { return u == InputsNeeded || u == InputsFor
 // needed, so one that succeeds quickly copies nothing but its result.
 func (p *Plan) InputUse() InputUse {
 	end := p.Ended()
-	switch retryable := p.Manifest.Items > 0 || runsCommands(p.Manifest); {
+	switch retryable := isRetryable(p.Manifest); {
 	case p.Ledger.Fact(protocol.Removed) != nil:
 		return InputsUnused
 	case end != nil && retryable && (p.failedCommands > 0 || end.Kind != protocol.Final):
@@ -99,6 +99,9 @@ func (p *Plan) InputUse() InputUse {
 	}
 	return InputsNeeded
 }
+
+// isRetryable reports whether a new job can run the part of a job that has failed.
+func isRetryable(m *protocol.Manifest) bool { return m.Items > 0 || runsCommands(m) }
 
 // runsCommands reports whether the parts of a job's result are the reports of shell commands.
 func runsCommands(m *protocol.Manifest) bool {

@@ -65,8 +65,9 @@ type Check struct {
 
 // Conclude records that the job has failed.
 type Conclude struct {
-	Job  protocol.CID
-	Text string
+	Job   protocol.CID
+	Text  string
+	Freed bool // see protocol.Fact
 }
 
 // Unknown records that it is unknown whether these at-most-once tasks ran; see [LostText].

@@ -226,6 +226,7 @@ func (s *Steward) Bid(now time.Time, from peer.ID, b *protocol.Bid) []Effect {
 	}
 	o.bids[from] = b
 	delete(s.refused, from)
+	s.space.bid(from, b)
 	var out []Effect
 	switch {
 	case b.Refusal != "":

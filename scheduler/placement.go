@@ -125,17 +125,37 @@ func (p *Placement) Ended() bool { return p.ended }
 // node is discounted only if it is offline or reports a full disk. One that is silent, unreachable
 // or refuses for another reason may just be slow, which must not cost a copy (rule R17).
 func (p *Placement) Copies() int {
-	able := 0
+	roomy := 0
+	var full []*placementNode
 	for _, n := range p.order {
-		if n.counts && !n.offline && (!n.full || n.holdsAll()) {
-			able++
+		switch {
+		case !n.counts || n.offline:
+		case n.full:
+			full = append(full, n)
+		default:
+			roomy++
 		}
 	}
-	return min(p.want, able)
+	if roomy >= p.want {
+		return p.want
+	}
+	return min(p.want, roomy+p.fewestAmong(full))
 }
 
-// holdsAll reports whether the node has reported holding every root.
-func (n *placementNode) holdsAll() bool { return len(n.holds) > 0 && !slices.Contains(n.holds, false) }
+// fewestAmong returns the lowest number of copies of any root that some nodes have reported.
+func (p *Placement) fewestAmong(nodes []*placementNode) int {
+	fewest := len(nodes)
+	for i := 0; i < len(p.roots) && fewest > 0; i++ {
+		copies := 0
+		for _, n := range nodes {
+			if len(n.holds) > 0 && n.holds[i] {
+				copies++
+			}
+		}
+		fewest = min(fewest, copies)
+	}
+	return fewest
+}
 
 // usable reports whether the node's copies count.
 func (n *placementNode) usable() bool { return n.counts && !n.gone }
@@ -297,22 +317,36 @@ func (p *Placement) copy(now time.Time) []Effect {
 		if !n.usable() || n.refused || n.full || n.seen == 0 || n.busy() {
 			continue
 		}
-		var sources []peer.ID
-		var roots []protocol.CID
-		copying := map[int]bool{}
-		for i, c := range p.roots {
-			if coming[i] < copies && !p.reported(n, i) && p.addSource(&sources, i) {
-				coming[i]++
-				copying[i] = true
-				roots = append(roots, c)
-			}
+		// First copies get a request of their own, because they may take space that others may not.
+		a, ok := p.assign(now, n, coming, 1)
+		a.First = ok
+		if !ok {
+			a, ok = p.assign(now, n, coming, copies)
 		}
-		if len(copying) > 0 {
-			n.copying, n.asked, n.until = copying, now, now.Add(hedgeDelay)
-			out = append(out, p.request(n, AskHold, roots, sources))
+		if ok {
+			out = append(out, a)
 		}
 	}
 	return out
+}
+
+// assign asks a node for the roots that have fewer than so many copies, and adds them to coming.
+func (p *Placement) assign(now time.Time, n *placementNode, coming []int, copies int) (a Ask, ok bool) {
+	var sources []peer.ID
+	var roots []protocol.CID
+	copying := map[int]bool{}
+	for i, c := range p.roots {
+		if coming[i] < copies && !p.reported(n, i) && p.addSource(&sources, i) {
+			coming[i]++
+			copying[i] = true
+			roots = append(roots, c)
+		}
+	}
+	if len(roots) == 0 {
+		return Ask{}, false
+	}
+	n.copying, n.asked, n.until = copying, now, now.Add(hedgeDelay)
+	return p.request(n, AskHold, roots, sources), true
 }
 
 // request returns a request of this round about some roots, as DAGs or as single blocks.
@@ -400,14 +434,17 @@ func (p *Placement) inventory(n *placementNode, r Reply) {
 func (p *Placement) copied(n *placementNode, r Reply) {
 	n.copying = nil
 	n.counts, n.full = n.counts && !r.Draining, n.full || r.Full
+	copied := slices.Concat(r.Ask.Roots, r.Ask.Blocks)
 	if !r.ok() {
 		n.refused, p.why = true, fmt.Sprintf("node %s: %s", r.Ask.To, r.why())
+		copied = first(r.Took, copied)
+	}
+	if len(copied) == 0 && !r.ok() {
 		return
 	}
 	if n.boot != r.Boot {
 		n.boot, n.holds = r.Boot, make([]bool, len(p.roots))
 	}
-	copied := slices.Concat(r.Ask.Roots, r.Ask.Blocks)
 	made := make(map[protocol.CID]bool, len(copied)) // a result may have a hundred thousand parts
 	for _, c := range copied {
 		made[c] = true

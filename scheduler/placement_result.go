@@ -25,6 +25,7 @@ type Placed struct {
 	Short  []protocol.CID // all roots with too few copies
 	Why    string         // the last error
 	Made   []Made         // the new copies
+	Full   bool           // some node had no space
 }
 
 // Enough reports whether all roots have enough verified copies.
@@ -36,6 +37,7 @@ func (p *Placement) Result() Placed {
 	out.All = p.ids(func(n *placementNode) bool {
 		return !n.gone && len(n.verified) > 0 && !slices.Contains(n.verified, false)
 	})
+	out.Full = slices.ContainsFunc(p.order, func(n *placementNode) bool { return n.full })
 	sure := p.count(p.verified)
 	for i, c := range p.roots {
 		out.Copies = min(out.Copies, sure[i])

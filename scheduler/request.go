@@ -58,6 +58,7 @@ type Ask struct {
 	Round    int
 	Last     bool // in a Settlement: the request is about the blocks that link the parts
 	Copies   int  // AskCommit: the number of copies that the job runs with
+	First    bool // AskHold: no node whose copies count has the content yet
 
 	// The fields of an Access.
 	Name   protocol.EntryName
@@ -74,6 +75,8 @@ type Reply struct {
 	Draining bool
 	// Full means that the node has no free space.
 	Full bool
+	// Took is the number of roots or blocks, from the first, that a node stored before it refused an AskHold.
+	Took int
 	Told *protocol.Told // the reply to an Access
 	// Refused is the reason that the node rejected the request, and Gone the reason that it could
 	// not be reached. Both are empty on success.

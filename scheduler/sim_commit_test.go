@@ -33,6 +33,9 @@ func newLife(s *sim) *life {
 		l.closure = append(l.closure, protocol.NewCID(protocol.CodecRaw, []byte{byte(i)}))
 	}
 	l.closure = append(l.closure, simSplits)
+	if s.stores != nil {
+		l.small, s.stores.sizes[l.closure[0]] = false, s.m.Bytes
+	}
 	s.m.Created = s.start
 	s.m.RunUntil, s.m.KeepUntil = s.start.Add(time.Hour), s.start.Add(2*time.Hour)
 	return l

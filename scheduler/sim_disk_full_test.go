@@ -39,7 +39,7 @@ func (d *disk) empty() {
 
 // whyFull returns the reason that a node has no space, or "".
 func (n *simNode) whyFull() string {
-	if n.disk.full {
+	if n.isFull() {
 		return "its disk is full"
 	}
 	return ""

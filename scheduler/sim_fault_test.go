@@ -43,6 +43,7 @@ type scenario struct {
 	faulty                   int           // the first nodes, which return wrong results
 	wrongShare               float64       // of their runs
 	link                     *thinLink     // between the submitter and all others; may be nil
+	stores                   *stores       // limits the space of the nodes; may be nil
 	random                   bool          // each run of a task has a new result; see lineage
 
 	faults   []func(*sim)

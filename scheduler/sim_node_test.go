@@ -37,6 +37,7 @@ type simNode struct {
 	lies        time.Duration // the error in the times that it reports
 	ended       bool
 	settling    bool
+	hasShed     bool
 	checking    map[protocol.Key]bool
 	running     map[protocol.Key]bool // false once it was told to stop
 	spans       map[protocol.Key]*simSpan
@@ -99,6 +100,7 @@ func (n *simNode) boot() {
 	n.starts++
 	n.up, n.hangs, n.draining, n.moving, n.paused = true, time.Time{}, false, false, false
 	n.plan, n.coordinator, n.ended, n.settling = nil, nil, false, false
+	n.hasShed = false
 	n.worker, n.courier = NewWorkerWith(n.has(), rand.New(rand.NewPCG(n.s.seed, uint64(n.index)+100*n.starts+50))), NewCourier(1000*n.starts)
 	n.checking, n.running = map[protocol.Key]bool{}, map[protocol.Key]bool{}
 	n.clock, n.spans = NewClock(), map[protocol.Key]*simSpan{}
@@ -167,7 +169,7 @@ func (n *simNode) look() {
 		running, queued := s.nodes[id].worker.Load()
 		n.nodes = append(n.nodes, Node{
 			Boot: s.nodes[id].starts, Load: running + queued, ID: id, Slots: 2, Has: s.nodes[id].has(),
-			Draining: s.nodes[id].draining, Paused: s.nodes[id].paused, Rate: s.knownRate(),
+			Draining: s.nodes[id].draining, Paused: s.nodes[id].paused, Rate: s.knownRate(), Capacity: s.nodes[id].capacity(),
 		})
 	}
 	before := n.coordinator.Stewards()

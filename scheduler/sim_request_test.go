@@ -73,7 +73,7 @@ func (n *simNode) put(a Ask, carry requestHandler, reply func(Reply)) {
 	})
 	x.later(to, func() {
 		carry(x, a, func(r Reply) {
-			r.Ask, r.Boot, r.Draining, r.Full = a, x.starts, x.draining, x.disk.full && s.mutation != hideFull
+			r.Ask, r.Boot, r.Draining, r.Full = a, x.starts, x.draining, (r.Full || x.isFull()) && s.mutation != hideFull
 			if s.net.carries(x.id, n.id) {
 				n.later(back, func() {
 					answered = true
@@ -108,7 +108,17 @@ func (n *simNode) carryBlocks(vouchers map[protocol.CID]protocol.SignedReceipt) 
 			return
 		}
 		x.later(x.download(a)+time.Millisecond+n.s.upTo(2*n.s.delay+10*time.Millisecond), func() {
-			for _, c := range slices.Concat(a.Blocks, a.Roots) {
+			class := protocol.SpaceStandby
+			if a.First {
+				class = protocol.SpaceLast
+			} else if vouchers != nil {
+				class = protocol.SpaceCopy
+			}
+			for i, c := range slices.Concat(a.Blocks, a.Roots) {
+				if !x.admits(class, c) {
+					answer(Reply{Refused: "no room for a copy", Full: true, Took: i})
+					return
+				}
 				if !x.bring(c, a.Sources, vouchers) {
 					answer(Reply{Refused: "nobody gives the block"})
 					return

@@ -85,7 +85,9 @@ func (n *simNode) perform(effects []Effect) {
 				n.state(e.Fact)
 			}
 		case Conclude:
-			n.state(protocol.Fact{Kind: protocol.Failed, Text: e.Text})
+			n.state(protocol.Fact{Kind: protocol.Failed, Text: e.Text, Freed: e.Freed})
+		case Shed:
+			n.shed(e)
 		case Unknown:
 			for _, k := range e.Tasks {
 				inputs, _ := n.plan.InputsDigest(k)
@@ -159,7 +161,10 @@ func (n *simNode) failure(e Start) *protocol.Failure {
 	if s.failing[e.Task] {
 		return &protocol.Failure{Kind: protocol.FailExit, Code: 3}
 	}
-	if n.disk.full || s.rng.Float64() < s.hostFailures {
+	if n.disk.full || !n.hasRoomFor(e.Task) {
+		return &protocol.Failure{Kind: protocol.FailHost, Code: protocol.NoRoom}
+	}
+	if s.rng.Float64() < s.hostFailures {
 		return &protocol.Failure{Kind: protocol.FailHost}
 	}
 	source := s.m.Stages[e.Task.Stage].IsSource()
@@ -211,6 +216,10 @@ func (n *simNode) finish(e Start, took time.Duration) {
 	} else if s.m.Mode == protocol.Provenance {
 		r.Result = protocol.NewCID(protocol.CodecRaw, []byte(fmt.Sprint(r.Result, s.rng.IntN(4))))
 	}
+	if s.stores != nil {
+		r.Size = s.stores.results[e.Task]
+		s.stores.sizes[r.Result] = r.Size
+	}
 	signed := protocol.SignedReceipt{Body: protocol.Encode(r)}
 	s.seen.ran[string(signed.Body)] = true
 	n.disk.blocks[r.Result] = true
@@ -243,7 +252,9 @@ func (n *simNode) place(r protocol.SignedReceipt, targets []peer.ID, copies int,
 		return
 	}
 	n.s.call(n, targets[0], func(ok bool) {
-		if x := n.s.nodes[targets[0]]; ok && !x.draining && !x.disk.full && x.fetch(c, append(n.holders(c), n.id)) && x.hold(c, r) {
+		x := n.s.nodes[targets[0]]
+		takes := ok && !x.draining && !x.disk.full && x.admits(protocol.SpaceStandby, c)
+		if takes && x.fetch(c, append(n.holders(c), n.id)) && x.hold(c, r) {
 			copies--
 		}
 		n.place(r, targets[1:], copies, then)

@@ -30,7 +30,7 @@ func (p *Plan) State() protocol.JobState {
 	st.Ambiguous, st.Distrusted = p.ambiguous || p.rivalRoots(), p.Distrusted()
 	st.Workers, st.Executions, st.Unwell = p.Ledger.workers(), p.Ledger.executions(), p.failedCommands
 	if c := p.Ledger.Fact(protocol.Committed); c != nil {
-		st.Started, st.Copies = c.At, c.Copies
+		st.Started, st.Copies = c.At, min(c.Copies, p.inputCopies())
 	}
 	if f := p.Ledger.Fact(protocol.Started); f != nil {
 		st.Started = f.At
@@ -56,11 +56,22 @@ func (p *Plan) State() protocol.JobState {
 	case protocol.Final:
 		st.State, st.Root, st.Copies = protocol.StateFinal, end.Root, end.Copies
 	case protocol.Failed:
-		st.State = protocol.StateFailed
+		st.State, st.Freed = protocol.StateFailed, end.Freed
 	case protocol.Cancelled, protocol.Removed: // a node may learn of the removal first
 		st.State = protocol.StateCancelled
 	}
 	return st
+}
+
+// inputCopies returns the lowest number of copies that a commit gives for some input of the job.
+func (p *Plan) inputCopies() int {
+	copies := protocol.MaxCopies
+	for _, f := range p.Ledger.facts.job[protocol.Committed] {
+		if f.open.InputCopies > 0 {
+			copies = min(copies, f.open.InputCopies)
+		}
+	}
+	return copies
 }
 
 // itemsDone counts the items of the data stage's finished tasks.

@@ -56,7 +56,8 @@ func (s *Steward) candidates(now time.Time, k protocol.Key, capable []Node) []No
 func (s *Steward) askable(now time.Time, stage int, nodes []Node, held map[peer.ID]int) []Node {
 	asked := s.asked()
 	return slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool {
-		return s.askAfter[n.ID].After(now) || asked[n.ID] || s.room(&n, stage, held) == 0
+		resting := s.askAfter[n.ID].After(now) || s.space.bars(n.ID)
+		return resting || asked[n.ID] || s.room(&n, stage, held) == 0
 	})
 }
 

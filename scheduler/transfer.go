@@ -115,7 +115,9 @@ func survey(s *Steward, now time.Time, k protocol.Key, nodes []Node) *geography 
 		left: m.Stages[k.Stage].Tasks - s.plan.done[k.Stage], took: stage.atHome.mean(), stalled: now.Sub(stage.progressed),
 		shuffle: k.Stage < DataStage(m),
 	}
-	willing := func(n *Node) bool { return s.refused[n.ID] == "" && s.dropped[n.ID] < dropThreshold }
+	willing := func(n *Node) bool {
+		return s.refused[n.ID] == "" && s.dropped[n.ID] < dropThreshold && !s.space.bars(n.ID)
+	}
 	for i := range nodes {
 		if r := g.routes[nodes[i].ID]; willing(&nodes[i]) && r.in+r.back < g.least {
 			g.least, g.homeIn = r.in+r.back, r.in

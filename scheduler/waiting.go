@@ -42,7 +42,7 @@ func (s *Steward) whyIdle(now time.Time) string {
 	if len(capable) == 0 {
 		return s.whyNoNode(keys[0].Stage)
 	}
-	reasons := Reasons(capable, func(n *Node) string { return cmp.Or(s.refused[n.ID], s.tickets.reason(n.ID)) })
+	reasons := Reasons(capable, func(n *Node) string { return cmp.Or(s.refused[n.ID], s.space.reason(n.ID), s.tickets.reason(n.ID)) })
 	if s.plan.Manifest.Policy.Script && s.tickets.place() > 0 {
 		return "queued; " + reasons
 	}

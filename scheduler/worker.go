@@ -117,6 +117,7 @@ func (w *Worker) Offered(now time.Time, from peer.ID, o *protocol.Offer, missing
 		refusal = DrainRefusal
 	}
 	bid := &protocol.Bid{Job: o.Job, Reservation: o.Reservation, Missing: missing, Refusal: refusal, Free: w.Free()}
+	bid.Full = refusal != "" && refusal == w.full
 	d := w.demandOf(jobStage{o.Job, o.Stage}, &o.Needs, &o.Turn)
 	if refusal == "" && len(w.reserved) < maxReservations {
 		ahead, start := w.ahead(now, &o.Turn)

@@ -73,7 +73,7 @@ func (s *Store) putSmall(ctx context.Context, small []Block) error {
 		return err
 	}
 	defer release()
-	again, err := s.writeSmall(small)
+	again, err := s.writeSmall(ctx, small)
 	if err != nil {
 		return fmt.Errorf("writing %d blocks: %w", len(small), wrapFull(err))
 	}
@@ -87,7 +87,7 @@ func (s *Store) putSmall(ctx context.Context, small []Block) error {
 
 // writeSmall writes the blocks that are not stored yet. It returns those that are truncated or
 // being deleted, which the caller must write individually.
-func (s *Store) writeSmall(blocks []Block) (again []Block, err error) {
+func (s *Store) writeSmall(ctx context.Context, blocks []Block) (again []Block, err error) {
 	s.usage.arrivals.RLock() // see writeTracked
 	defer s.usage.arrivals.RUnlock()
 	defer s.lockFor(blocks)()
@@ -113,9 +113,10 @@ func (s *Store) writeSmall(blocks []Block) (again []Block, err error) {
 		}
 	}
 	if len(added) > 0 {
-		if err := s.commitSmall(batch, int64(len(added)), bytes); err != nil {
+		if err := s.account.admit(ctx, bytes, func() error { return s.commit(batch) }); err != nil {
 			return nil, err
 		}
+		s.blocks.Add(int64(len(added)))
 		s.raw.writeCache.put(added)
 	}
 	for _, b := range blocks {
@@ -126,21 +127,6 @@ func (s *Store) writeSmall(blocks []Block) (again []Block, err error) {
 		}
 	}
 	return again, nil
-}
-
-func (s *Store) commitSmall(batch writeBatch, count, bytes int64) error {
-	if err := s.checkSpace(blockReserve); err != nil {
-		return err
-	}
-	if err := s.reserve(bytes); err != nil {
-		return err
-	}
-	if err := s.commit(batch); err != nil {
-		s.bytes.Add(-bytes)
-		return err
-	}
-	s.blocks.Add(count)
-	return nil
 }
 
 // lockFor excludes other writers of the blocks until unlock is called. It locks the stripes in

@@ -216,18 +216,10 @@ func (s *Store) write(ctx context.Context, c protocol.CID, data []byte) (isNew b
 		_, busy = s.usage.note(c)
 		return false, busy, nil
 	}
-	if err := s.checkSpace(blockReserve); err != nil {
-		return false, nil, err
-	}
 	if !absent {
 		s.counted.Store(false)
 	}
-	more := int64(len(data) - size)
-	if err := s.reserve(more); err != nil {
-		return false, nil, err
-	}
-	if err := s.raw.save(ctx, c, data); err != nil {
-		s.bytes.Add(-more)
+	if err := s.account.admit(ctx, int64(len(data)-size), func() error { return s.raw.save(ctx, c, data) }); err != nil {
 		return false, nil, err
 	}
 	if absent {
@@ -308,7 +300,7 @@ func (s *Store) drop(ctx context.Context, c protocol.CID, condition func() (bool
 		return 0, false, nil
 	}
 	s.blocks.Add(-1)
-	s.bytes.Add(-int64(size))
+	s.account.blocks.Add(-int64(size))
 	s.flush.touch()
 	return size, true, nil
 }

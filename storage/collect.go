@@ -38,6 +38,9 @@ type CollectOptions struct {
 	All bool
 	// DryRun counts what would be deleted and changes nothing.
 	DryRun bool
+	// Held first ends the leases on the content that a node keeps for other regions and for drained
+	// nodes. A Store ignores it.
+	Held bool `json:",omitempty"`
 }
 
 // Collected is the result of a collection.
@@ -64,6 +67,12 @@ type Collected struct {
 // is canceled, Collect returns the result so far. It is safe to repeat at any time, including after
 // a crash. It returns ErrUnnamed until Named is true.
 func (s *Store) Collect(ctx context.Context, keep Kept, o CollectOptions) (Collected, error) {
+	return s.CollectFunc(ctx, func() (Kept, error) { return keep, nil }, o)
+}
+
+// CollectFunc is like Collect, but calls keep after the collection has begun. A block that passes from a
+// guard or a hold to one of the caller's roots is then retained, whenever that happens.
+func (s *Store) CollectFunc(ctx context.Context, keep func() (Kept, error), o CollectOptions) (Collected, error) {
 	release, err := s.begin(ctx)
 	if err != nil {
 		return Collected{}, err
@@ -95,21 +104,26 @@ type collection struct {
 	index index
 	alone map[digest]struct{}
 	late  map[digest]struct{} // reached blocks with links that are not in the index
+	// reached, if it is set, is called when a block is first marked.
+	reached func(digest)
 
 	batch    []protocol.CID
 	unmarked bool // completeness marks that deletions could invalidate have been cleared
 	done     Collected
 }
 
-func (r *collection) run(ctx context.Context, keep Kept) (err error) {
+func (r *collection) run(ctx context.Context, kept func() (Kept, error)) (err error) {
 	guarded, asked := r.begin()
 	if !r.options.DryRun {
 		defer func() { r.usage.end(err == nil) }()
 	}
-	if err := r.store.raw.eachBlock(ctx, func(c protocol.CID) error { r.index.add(c); return nil }); err != nil {
+	keep, err := kept()
+	if err != nil {
 		return err
 	}
-	r.index.done()
+	if err := r.list(ctx); err != nil {
+		return err
+	}
 	leased, err := r.store.leased(time.Now(), !r.options.DryRun, keep.IgnoredLeases...)
 	if err != nil {
 		return err
@@ -121,6 +135,15 @@ func (r *collection) run(ctx context.Context, keep Kept) (err error) {
 	}
 	r.retainBlocks(keep.Alone, leased.Alone)
 	return r.sweep(ctx)
+}
+
+// list fills the index with the stored blocks.
+func (r *collection) list(ctx context.Context) error {
+	defer r.index.done()
+	return r.store.raw.eachBlock(ctx, func(c protocol.CID) error {
+		r.index.add(c)
+		return nil
+	})
 }
 
 // begin computes the age threshold and starts tracking the use of blocks.
@@ -191,6 +214,9 @@ func (r *collection) reach(ctx context.Context, c protocol.CID, todo *[]protocol
 		}
 		r.late[d] = struct{}{}
 		first = true
+	}
+	if first && r.reached != nil {
+		r.reached(d)
 	}
 	if first && !leaf {
 		*todo = append(*todo, c)

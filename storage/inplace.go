@@ -52,13 +52,17 @@ var errReleased = errors.New("the hold was released")
 
 // Snapshot stores the leaves that finished imports left in place, after checking them against their
 // CIDs. Their files then no longer matter. It may be called repeatedly, and while the leaves are
-// read. If a leaf was overwritten or truncated, the error wraps ErrChanged.
+// read. If a leaf was overwritten or truncated, the error wraps ErrChanged. If the leaves do not fit in
+// the class of ctx, it stores none.
 func (h *Hold) Snapshot(ctx context.Context) error {
 	h.snapshotting.Lock()
 	defer h.snapshotting.Unlock()
 	refs, open := h.files.Refs()
 	if !open {
 		return errReleased
+	}
+	if err := h.admits(ctx, refs); err != nil {
+		return err
 	}
 	var files []*extent.File
 	buf := make([]byte, min(len(refs), 1)*ChunkSize)
@@ -70,6 +74,19 @@ func (h *Hold) Snapshot(ctx context.Context) error {
 	}
 	h.store.refs.Drop(func(f *extent.File) bool { return slices.Contains(files, f) })
 	return nil
+}
+
+// admits is like Store.Admits for the leaves that are not stored yet.
+func (h *Hold) admits(ctx context.Context, refs []extent.Ref) error {
+	var missing int64
+	seen := map[digest]bool{}
+	for _, ref := range refs {
+		if _, err := h.store.Size(ctx, ref.CID); err != nil && !seen[digestOf(ref.CID)] {
+			missing += int64(ref.Size)
+		}
+		seen[digestOf(ref.CID)] = true
+	}
+	return h.store.Admits(ctx, missing)
 }
 
 func (h *Hold) storeLeaf(ctx context.Context, ref extent.Ref, buf []byte) error {

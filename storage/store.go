@@ -50,15 +50,15 @@ type Store struct {
 
 	entries *Entries
 
-	blocks, bytes atomic.Int64
-	counted       atomic.Bool // blocks and bytes match the disk
-	named         atomic.Bool // see Named
-	readCache     readCache
-	verified      *verifiedCache
+	account   accountant
+	blocks    atomic.Int64
+	counted   atomic.Bool // blocks and the account match the disk
+	named     atomic.Bool // see Named
+	readCache readCache
+	verified  *verifiedCache
 
 	refs           references
-	scratchBytes   atomic.Int64 // they count against the quota
-	scratchMemory  atomic.Int64 // those of scratchBytes that are in memory
+	scratchMemory  atomic.Int64 // the bytes of scratch files that are in memory
 	scratchResults sync.Map     // protocol.CID -> *Scratch
 
 	writing [stripes]sync.Mutex // indexed by the last byte of the CID
@@ -66,10 +66,8 @@ type Store struct {
 	marks completeMarks
 	gaps  gapCache
 
-	quota    atomic.Int64
-	capacity capacity
-	usage    *usage     // for collections
-	leasing  sync.Mutex // serializes changes to leases
+	usage   *usage     // for collections
+	leasing sync.Mutex // serializes changes to leases
 
 	life    sync.Mutex
 	closed  bool           // guarded by life
@@ -101,6 +99,7 @@ func OpenConfig(cfg Config) (*Store, error) {
 func openOn(disk vfs.FS, cfg Config) (*Store, error) {
 	s := &Store{dir: cfg.Dir, raw: rawBlocks{dir: cfg.Dir}, synced: syncMarker{cfg.Dir}, disk: disk, usage: newUsage(), verified: newVerifiedCache()}
 	s.raw.large = s.verified.has
+	s.account.diskFree = func() (int64, error) { return s.freeBeyond(blockReserve) }
 	s.SetQuota(cfg.Quota)
 	if err := s.open(cfg.Volatile); err != nil {
 		_ = s.Close()

@@ -191,6 +191,18 @@ func (u *usage) protected(d digest) bool {
 	if _, touched := u.touched[d]; touched {
 		return true
 	}
+	return u.held(d)
+}
+
+// isHeld reports whether a hold protects a block.
+func (u *usage) isHeld(d digest) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.held(d)
+}
+
+// held is like isHeld. The caller holds mu.
+func (u *usage) held(d digest) bool {
 	for h := range u.holds {
 		if _, held := h.blocks[d]; held || h.everything {
 			return true

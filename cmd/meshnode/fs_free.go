@@ -1,24 +1,44 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
+	"github.com/meshnode/meshnode/protocol"
 )
 
-// diskUsage is one row of df.
+const (
+	// minNoted is the size from which df says how to free something. Removed jobs leave their manifests
+	// until they expire.
+	minNoted = 1 << 20
+	// maxJobsNoted is the number of jobs that df names.
+	maxJobsNoted = 5
+)
+
+// diskUsage is one row of df. The pointers are nil if the node has not reported its owners.
 type diskUsage struct {
 	Name    string `json:"name"`
 	Stored  int64  `json:"stored_bytes"`
 	Free    int64  `json:"free_bytes"`
-	Garbage *int64 `json:"unkept_bytes,omitempty"` // known only for this node
-	Jobs    *int64 `json:"job_bytes,omitempty"`    // likewise
+	Files   *int64 `json:"file_bytes,omitempty"`
+	Held    *int64 `json:"held_bytes,omitempty"`
+	Jobs    *int64 `json:"job_bytes,omitempty"`
+	Writes  *int64 `json:"write_bytes,omitempty"`
+	Garbage *int64 `json:"unkept_bytes,omitempty"`
+	Reserve *int64 `json:"reserve_bytes,omitempty"`
+
+	LargestJobs []protocol.JobBytes `json:"largest_jobs,omitempty"`
 	// Segments counts the node's segments of spread files.
 	Segments int  `json:"segments,omitempty"`
 	unknown  bool // the node has not reported yet
@@ -27,75 +47,144 @@ type diskUsage struct {
 func newFSFree(a *app) *cobra.Command {
 	cmd := a.define(command{
 		use:   "df",
-		short: "Show used and free space on each node",
-		details: `The table covers the live nodes of this region, as they reported in the last few seconds.
-If files are spread, it counts each node's segments, and says how safe those files are.
-It is followed by the space on this node that only jobs use, which meshnode job rm frees,
-and by the amount of garbage, which is collected automatically, or at once by
-meshnode gc --all.`,
+		short: "Show what takes the space on each node, and how to free it",
+		details: `For each live node of this region, df divides what it STORES among FILES and pins, copies
+that are HELD for other regions or drained nodes, JOBS, WRITES in progress, and CACHES and
+garbage. The RESERVE is the part of FREE that only tasks and your own writes may take.
+Below the table, it names the largest jobs and the commands that free each kind.
+If files are spread, it counts each node's segments, and says how safe those files are.`,
 		example: "meshnode fs df",
 		json:    true,
-		onNode: func(x *invocation) error {
-			peers, err := x.node.Peers(x.ctx)
-			if err != nil {
-				return err
-			}
-			unkept, err := route.Collect.Call(x.ctx, x.node, route.CollectOptions{All: true, DryRun: true}, nil)
-			if err != nil {
-				return err
-			}
-			spread, err := route.Spread.Call(x.ctx, x.node, route.None{})
-			if err != nil {
-				fmt.Fprintln(os.Stderr, "meshnode: warning: spread files are not shown:", err)
-			}
-			all := []diskUsage{}
-			for _, p := range peers {
-				if !p.Live() {
-					continue
-				}
-				r := diskUsage{Name: p.Name, Stored: p.Bytes, Free: p.FreeDisk, Segments: spread.Holders[p.ID], unknown: p.Bytes == 0 && p.FreeDisk == 0}
-				if p.Self {
-					r.Garbage, r.Jobs = &unkept.Bytes, &unkept.JobBytes
-				}
-				all = append(all, r)
-			}
-			if x.json {
-				return render.JSON(x.out, all)
-			}
-			if err := x.table(roomRows(all, spread.CopiesWanted > 0)); err != nil {
-				return err
-			}
-			notes := ""
-			if spread.CopiesWanted > 0 {
-				notes = "\nthe least safe of the spread files: " + safetyOf(&spread)
-			}
-			if unkept.JobBytes >= 1<<20 { // removed jobs leave their manifests until they expire
-				notes += fmt.Sprintf("\nthis node holds %s for jobs; remove ended ones with meshnode job rm JOB", quantity.FormatBytes(unkept.JobBytes))
-			}
-			if unkept.Bytes > 0 {
-				notes += fmt.Sprintf("\nthis node holds %s of garbage; it is collected automatically, or now with meshnode gc --all",
-					quantity.FormatBytes(unkept.Bytes))
-			}
-			if notes != "" {
-				_, err = fmt.Fprintln(x.out, notes)
-			}
-			return err
-		},
+		onNode:  showDiskUsage,
 	})
 	acceptUnixFlags(cmd, "human-readable")
 	return cmd
 }
 
-func roomRows(all []diskUsage, withSegments bool) [][]string {
-	rows, stored, free, segments := [][]string{{"NODE", "STORES", "FREE", "SEGMENTS"}}, int64(0), int64(0), 0
-	for _, r := range all {
-		row := []string{r.Name, quantity.FormatBytes(r.Stored), quantity.FormatBytes(r.Free)}
-		if r.unknown {
-			row = []string{r.Name, "?", "?"}
+func showDiskUsage(x *invocation) error {
+	spread, err := route.Spread.Call(x.ctx, x.node, route.None{})
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "meshnode: warning: spread files are not shown:", err)
+	}
+	all, err := fetchDiskUsage(x, spread)
+	if err != nil || x.json {
+		return x.printJSON(all, err)
+	}
+	if err := x.table(roomRows(all, spread.CopiesWanted > 0)); err != nil {
+		return err
+	}
+	notes := roomNotes(all)
+	if spread.CopiesWanted > 0 {
+		notes = slices.Insert(notes, 0, "the least safe of the spread files: "+safetyOf(&spread))
+	}
+	if len(notes) > 0 {
+		_, err = fmt.Fprintf(x.out, "\n%s\n", strings.Join(notes, "\n"))
+	}
+	return err
+}
+
+// fetchDiskUsage returns a row for each live node. One that does not report its owners has the figures of its
+// last load report.
+func fetchDiskUsage(x *invocation, spread api.Segments) ([]diskUsage, error) {
+	peers, err := x.node.Peers(x.ctx)
+	if err != nil {
+		return nil, err
+	}
+	usages, _ := route.Usage.Call(x.ctx, x.node, route.None{}) // an earlier release lacks the route
+	all := []diskUsage{}
+	for _, p := range peers {
+		if !p.Live() {
+			continue
 		}
-		stored, free, segments = stored+r.Stored, free+r.Free, segments+r.Segments
+		r := diskUsage{Name: p.Name, Stored: p.Bytes, Free: p.FreeDisk, Segments: spread.Holders[p.ID]}
+		switch u, reported := usages[p.ID]; {
+		case reported:
+			r.Stored, r.Free, r.Reserve = u.Used(), u.Free, &u.Reserve
+			r.Files, r.Held, r.Writes, r.Garbage = &u.Files, &u.Held, &u.Writes, &u.Caches
+			r.Jobs, r.LargestJobs = &u.Jobs, u.LargestJobs
+		case p.Self:
+			unkept, err := route.Collect.Call(x.ctx, x.node, route.CollectOptions{All: true, DryRun: true}, nil)
+			if err != nil {
+				return nil, err
+			}
+			r.Garbage, r.Jobs = &unkept.Bytes, &unkept.JobBytes
+		default:
+			r.unknown = p.Bytes == 0 && p.FreeDisk == 0
+		}
+		all = append(all, r)
+	}
+	return all, nil
+}
+
+// roomColumn is a column of sizes in df.
+type roomColumn struct {
+	heading string
+	of      func(*diskUsage) *int64
+	remedy  string // how to free it, if it can be
+}
+
+var roomColumns = []roomColumn{
+	{"STORES", func(r *diskUsage) *int64 { return &r.Stored }, ""},
+	{"FREE", func(r *diskUsage) *int64 { return &r.Free }, ""},
+	{"FILES", func(r *diskUsage) *int64 { return r.Files }, "meshnode rm PATH or meshnode unpin CID; meshnode du and meshnode pins list them"},
+	{"HELD", func(r *diskUsage) *int64 { return r.Held }, "meshnode gc --all --held on their node, or wait up to seven days"},
+	{"JOBS", func(r *diskUsage) *int64 { return r.Jobs }, "meshnode job rm JOB, after meshnode job cancel JOB if it has not ended"},
+	{"WRITES", func(r *diskUsage) *int64 { return r.Writes }, "stop the program that writes, and run meshnode gc --all on their node"},
+	{"CACHES", func(r *diskUsage) *int64 { return r.Garbage }, "nothing, because they give way by themselves, or meshnode gc --all on their node"},
+	{"RESERVE", func(r *diskUsage) *int64 { return r.Reserve }, ""},
+}
+
+// sum adds up a column's known sizes.
+func (c roomColumn) sum(all []diskUsage) (sum int64) {
+	for i := range all {
+		if size := c.of(&all[i]); size != nil {
+			sum += *size
+		}
+	}
+	return sum
+}
+
+func roomRows(all []diskUsage, withSegments bool) [][]string {
+	headings, totals := []string{"NODE"}, []string{"all"}
+	for _, c := range roomColumns {
+		headings = append(headings, c.heading)
+		totals = append(totals, quantity.FormatBytes(c.sum(all)))
+	}
+	rows, segments := [][]string{append(headings, "SEGMENTS")}, 0
+	for _, r := range all {
+		row := []string{r.Name}
+		for _, c := range roomColumns {
+			text := "?"
+			if size := c.of(&r); size != nil && !r.unknown {
+				text = quantity.FormatBytes(*size)
+			}
+			row = append(row, text)
+		}
+		segments += r.Segments
 		rows = append(rows, append(row, strconv.Itoa(r.Segments)))
 	}
-	rows = append(rows, []string{"all", quantity.FormatBytes(stored), quantity.FormatBytes(free), strconv.Itoa(segments)})
+	rows = append(rows, append(totals, strconv.Itoa(segments)))
 	return render.LastColumnIf(withSegments, rows)
+}
+
+// roomNotes says how to free each kind that takes space, and names the largest jobs.
+func roomNotes(all []diskUsage) (notes []string) {
+	for _, c := range roomColumns {
+		if c.remedy != "" && c.sum(all) >= minNoted {
+			notes = append(notes, fmt.Sprintf("to free %s: %s", c.heading, c.remedy))
+		}
+	}
+	sizes := map[protocol.CID]int64{}
+	for _, r := range all {
+		for _, j := range r.LargestJobs {
+			sizes[j.Job] += j.Bytes
+		}
+	}
+	jobs := slices.SortedFunc(maps.Keys(sizes), func(a, b protocol.CID) int { return cmp.Or(cmp.Compare(sizes[b], sizes[a]), cmp.Compare(a, b)) })
+	for _, job := range jobs[:min(len(jobs), maxJobsNoted)] {
+		if sizes[job] >= minNoted {
+			notes = append(notes, fmt.Sprintf("job %s takes %s", job, quantity.FormatBytes(sizes[job])))
+		}
+	}
+	return notes
 }

@@ -21,7 +21,7 @@ func newGC(a *app) *cobra.Command {
 		details: `A node collects garbage every few minutes, so run gc only if you need the space now.
 Pinned content, files in the shared tree, data that jobs need and data in use are kept.
 Without --all, a block is removed only after two collections, ten minutes apart, have
-found it unreferenced.`,
+found it unreferenced. meshnode df shows what is kept.`,
 		example: "meshnode gc --dry-run --all\nmeshnode gc --all",
 		json:    true,
 		onNode: func(x *invocation) error {
@@ -42,6 +42,7 @@ found it unreferenced.`,
 		},
 	})
 	cmd.Flags().BoolVar(&o.All, "all", false, "remove unreferenced blocks without the ten-minute grace period")
+	cmd.Flags().BoolVar(&o.Held, "held", false, "also give up the copies that are held for other regions and for drained nodes")
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "only count what would be removed")
 	return cmd
 }

@@ -14,6 +14,7 @@ var (
 	ErrBadModule        = errors.New("a file is not a WASI program")
 	ErrFolderCID        = errors.New("a CID names a folder instead of a file")
 	ErrDrainInterrupted = errors.New("another request has taken over or canceled the drain")
+	ErrNoMemberKnows    = errors.New("every member has answered that it does not know a job")
 )
 
 // Mark returns an error with the text and the chain of err, which also matches the given cause. It

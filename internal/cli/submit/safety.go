@@ -46,7 +46,7 @@ func (s *Safety) Observe(st api.JobStatus) string {
 		return "meshnode: note: the job depends on this node until its inputs are copied; --safe copies them first"
 	case !st.Uncommitted && s.warned:
 		if s.warned = false; st.Copies < 2 {
-			return "meshnode: warning: the job has only one copy of its inputs, because no other node can store them"
+			return "meshnode: warning: the job has only one copy of its inputs, because they were stored so or no other node has room"
 		}
 		return "meshnode: note: the job is now safe from the loss of this node"
 	}

@@ -165,7 +165,8 @@ func warnFewCopies(st api.JobStatus, stderr io.Writer) {
 	if st.Uncommitted || st.Copies < 1 || st.Copies >= st.CopiesWanted {
 		return
 	}
-	fmt.Fprintf(stderr, "meshnode: warning: the job runs with %s instead of %d: its region%s has too few live storage nodes\n",
+	fmt.Fprintf(stderr, "meshnode: warning: the job runs with %s instead of %d: "+
+		"an input has no more, or its region%s has too few live storage nodes with room\n",
 		render.Copies(st.Copies), st.CopiesWanted, regionSuffix(st.Region))
 }
 

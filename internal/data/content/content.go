@@ -72,7 +72,7 @@ func New(cfg Config) *Service {
 }
 
 // Add imports a local file or folder, replicates it, and pins it.
-func (s *Service) Add(ctx context.Context, path string, o api.PinOptions, progress api.Progress) (api.Added, error) {
+func (s *Service) Add(ctx context.Context, path string, o api.PinOptions, progress api.Progress) (_ api.Added, err error) {
 	if err := s.group.Err(); err != nil {
 		return api.Added{}, err
 	}
@@ -81,7 +81,7 @@ func (s *Service) Add(ctx context.Context, path string, o api.PinOptions, progre
 		return api.Added{}, err
 	}
 	u := s.NewUpload(pin.Copies, o.Spread)
-	defer u.Close()
+	defer func() { u.Close(err) }()
 	var imported storage.Imported
 	if err = RefuseKeys(ctx, path); err == nil {
 		imported, err = u.Import(ctx, path, LocalSize(ctx, path), WithoutTotal(progress))
@@ -110,7 +110,7 @@ func (s *Service) Add(ctx context.Context, path string, o api.PinOptions, progre
 func (s *Service) keep(ctx context.Context, root protocol.CID, until time.Time) (copies int, pin api.Pin, err error) {
 	defer s.store.Guard([]protocol.CID{root})()
 	u := s.NewUpload(protocol.DefaultCopies, false)
-	defer u.Close()
+	defer func() { u.Close(err) }()
 	u.Adopt(ctx, root)
 	return s.publish(ctx, u, pins.Pin{CID: root, Copies: protocol.DefaultCopies, Until: until})
 }

@@ -103,7 +103,7 @@ func (s *Service) ExportFileSet(ctx context.Context, root protocol.CID, w io.Wri
 	}
 	prefetch := func(blocks []protocol.CID) {
 		if !get.failed.Load() {
-			_ = s.replicas.FetchBlocks(ctx, blocks, holders...)
+			_ = s.replicas.FetchBlocks(storage.WithClass(ctx, protocol.SpaceCache), blocks, holders...)
 		}
 	}
 	buffered := bufio.NewWriterSize(w, exportBuffer)
@@ -117,8 +117,8 @@ func (s *Service) ExportFileSet(ctx context.Context, root protocol.CID, w io.Wri
 // exportBuffer spares an export several writes for each small file.
 const exportBuffer = 256 << 10
 
-// cachingGetter stores the blocks that it fetches until that fails, as it does if the store is full or the
-// holders are in another region. From then on it only reads them.
+// cachingGetter stores the blocks that it fetches until that fails, as it does if the holders are in
+// another region. From then on it only reads them.
 type cachingGetter struct {
 	storing storage.Getter
 	reader  func() storage.Getter

@@ -23,7 +23,7 @@ func publicPin(p pins.Pin) api.Pin {
 }
 
 // Pin replicates and pins a DAG that is in the mesh. It fails with api.ErrNotFound and api.ErrInput.
-func (s *Service) Pin(ctx context.Context, root protocol.CID, o api.PinOptions) (api.Pin, error) {
+func (s *Service) Pin(ctx context.Context, root protocol.CID, o api.PinOptions) (_ api.Pin, err error) {
 	if err := replica.CheckCID(root); err != nil {
 		return api.Pin{}, err
 	}
@@ -32,7 +32,7 @@ func (s *Service) Pin(ctx context.Context, root protocol.CID, o api.PinOptions) 
 		return api.Pin{}, err
 	}
 	u := s.NewUpload(pin.Copies, o.Spread)
-	defer u.Close()
+	defer func() { u.Close(err) }()
 	u.Adopt(ctx, root)
 	if _, err := u.Place(ctx, root); err != nil {
 		return api.Pin{}, err

@@ -142,6 +142,8 @@ func (w *segmentStream) finish(err error) error {
 	} else {
 		w.cleanups = append(w.cleanups, w.leaves.Release)
 	}
-	w.failed, w.evicted = w.failed || err != nil, w.evicted || w.size > 0 && errors.Is(err, storage.ErrFull)
+	if w.size > 0 && errors.Is(err, storage.ErrFull) {
+		w.evicted = true
+	}
 	return err
 }

@@ -33,7 +33,7 @@ type Upload struct {
 	id       protocol.CID          // the owner of its leases; zero until the first
 	placed   map[protocol.CID]bool // the segments that streams have placed
 	evicted  bool                  // this node has run short of space
-	failed   bool
+	root     protocol.CID          // of whole content, once it is being placed
 }
 
 // NewUpload returns an upload with a valid number of copies. With spread, content of more than one chunk is
@@ -87,10 +87,12 @@ func (u *Upload) Write(ctx context.Context, r io.Reader) (root protocol.CID, siz
 // Place makes the copies of the content under root, and returns the lowest number of any part of it.
 func (u *Upload) Place(ctx context.Context, root protocol.CID) (copies int, err error) {
 	if !u.spread {
+		u.root = root
+		u.cleanups = append(u.cleanups, u.s.replicas.Writing(root))
 		return u.s.replicas.PlacePinned(ctx, []protocol.CID{root}, u.copies)
 	}
 	defer func() {
-		if u.failed = u.failed || err != nil; errors.Is(err, api.ErrNotFound) && len(u.placed) > 0 {
+		if errors.Is(err, api.ErrNotFound) && len(u.placed) > 0 {
 			err = fmt.Errorf("a node went offline with a segment that was already written; write it again: %w", err)
 		}
 	}()
@@ -119,28 +121,37 @@ func (u *Upload) placement() replica.Placement {
 	return replica.Placement{Copies: u.copies, Leases: []protocol.SegmentLease{lease}, Rolling: replica.WriteLease}
 }
 
-// Close ends the protection of the content. If the upload has failed, it frees the space that it took. It
-// must be called once.
-func (u *Upload) Close() {
+// Close ends the protection of the content. It must be called once, with the outcome of the whole write. If
+// that has failed, Close frees the space that it took.
+func (u *Upload) Close(outcome error) {
 	s := u.s
 	u.hold.Release()
 	for _, cleanup := range u.cleanups {
 		cleanup()
 	}
-	if !u.id.Defined() && !u.evicted {
+	if outcome == nil && !u.id.Defined() && !u.evicted {
 		return
 	}
 	ctx, cancel := context.WithTimeout(s.group.Context(), closeWait)
 	defer cancel()
+	if outcome != nil && (u.id.Defined() || s.Weigh(ctx, u.root) > storage.ChunkSize) {
+		s.FreeAbandoned()
+		return
+	}
 	if u.id.Defined() {
 		s.replicas.Renew(ctx, u.id, time.Time{})
 	}
-	switch {
-	case u.failed && u.id.Defined():
-		s.replicas.Reclaim(ctx, s.cluster.Alive()...)
-	case u.evicted: // a cache that nearly fills this node would turn away the copies that belong here
+	if u.evicted { // a cache that nearly fills this node would turn away the copies that belong here
 		s.replicas.Reclaim(ctx, s.cluster.ID())
 	}
+}
+
+// FreeAbandoned makes the live nodes free the copies of the writes that have failed. It is best effort, and
+// each node's next collection does the same.
+func (s *Service) FreeAbandoned() {
+	ctx, cancel := context.WithTimeout(s.group.Context(), closeWait)
+	defer cancel()
+	s.replicas.Reclaim(ctx, s.cluster.Alive()...)
 }
 
 var errNewContent = errors.New("no node has the content's first leaf")

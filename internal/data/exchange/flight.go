@@ -89,7 +89,7 @@ func (x *Exchange) leaveFlight(key string, f *flight) {
 }
 
 // Getter returns a Getter that reads from the store, and first fetches missing blocks into the
-// store from their sources.
+// store from their sources. They are a cache, so it only passes them on if that class has no room.
 func (x *Exchange) Getter(sources func(ctx context.Context, c protocol.CID) []peer.ID) storage.Getter {
 	return &getter{x, sources, true}
 }
@@ -111,20 +111,38 @@ func (g *getter) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
 	if !errors.Is(err, storage.ErrNotFound) || !c.Defined() {
 		return data, err
 	}
-	if !g.stores {
-		came, err := g.x.Pass(ctx, []protocol.CID{c}, protocol.MaxBlock, g.sources(ctx, c))
-		if err != nil {
-			return nil, fmt.Errorf("fetching block %s: %w", c, err)
+	if g.stores {
+		data, err := g.cache(ctx, c)
+		if !errors.Is(err, storage.ErrFull) && !errors.Is(err, errEvicted) {
+			return data, err
 		}
-		return came[c], nil
 	}
-	err = g.x.share(ctx, "block "+string(c), func(ctx context.Context) error {
+	came, err := g.x.Pass(ctx, []protocol.CID{c}, protocol.MaxBlock, g.sources(ctx, c))
+	if err != nil {
+		return nil, fmt.Errorf("fetching block %s: %w", c, err)
+	}
+	return came[c], nil
+}
+
+var errEvicted = errors.New("the block was evicted before it was read")
+
+// cache fetches a block into the store, and returns it.
+func (g *getter) cache(ctx context.Context, c protocol.CID) ([]byte, error) {
+	ctx = storage.WithClass(ctx, protocol.SpaceCache)
+	if err := g.x.store.Admits(ctx, storage.ChunkSize); err != nil { // the block would cross the network twice
+		return nil, err
+	}
+	err := g.x.share(ctx, "block "+string(c), func(ctx context.Context) error {
 		return g.x.FetchBlocks(ctx, []protocol.CID{c}, g.sources(ctx, c))
 	})
 	if err != nil {
 		return nil, err
 	}
-	return g.x.store.Get(ctx, c)
+	data, err := g.x.store.Get(ctx, c)
+	if errors.Is(err, storage.ErrNotFound) {
+		return nil, errEvicted
+	}
+	return data, err
 }
 
 // Pass fetches blocks in one round trip without storing them, up to a total of maxBytes. If it

@@ -103,8 +103,8 @@ func (t *Tree) Link(ctx context.Context, info api.FileInfo) error {
 // Write stores the data from r as a file, and returns the version that it wrote. With wait, it
 // returns once the content is replicated; otherwise that happens in the background, unless the file
 // is spread.
-func (t *Tree) Write(ctx context.Context, info api.FileInfo, r io.Reader, wait bool) (api.FileInfo, error) {
-	info, err := fileInfo(info)
+func (t *Tree) Write(ctx context.Context, info api.FileInfo, r io.Reader, wait bool) (_ api.FileInfo, err error) {
+	info, err = fileInfo(info)
 	if err != nil {
 		return info, err
 	}
@@ -125,7 +125,7 @@ func (t *Tree) Write(ctx context.Context, info api.FileInfo, r io.Reader, wait b
 		}
 	}
 	u := t.cfg.Content.NewUpload(info.Copies, info.Spread)
-	defer u.Close()
+	defer func() { u.Close(err) }()
 	if info.CID, info.Size, err = u.Write(ctx, r); err != nil {
 		return info, pathError("write", info.Path, err)
 	}
@@ -147,6 +147,7 @@ func (t *Tree) Write(ctx context.Context, info api.FileInfo, r io.Reader, wait b
 
 // saveLocal writes the name of content that only this node has so far.
 func (t *Tree) saveLocal(ctx context.Context, s *save) error {
+	defer t.cfg.Replicas.Writing(s.Info.CID)()
 	if err := t.cfg.Content.PlaceLater(s.pin(), s.Info.Size); err != nil {
 		return pathError("write", s.Info.Path, err)
 	}

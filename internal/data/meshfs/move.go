@@ -157,7 +157,7 @@ func (c copier) batch(ctx context.Context, sources []namespace.Entry, folder str
 		}
 		if info.Spread {
 			u := c.t.cfg.Content.NewUpload(info.Copies, true)
-			defer u.Close()
+			defer u.Close(nil) // the source keeps the content
 			u.Adopt(ctx, info.CID)
 			if _, err := u.Place(ctx, info.CID); err != nil {
 				return pathError("copy", e.Info.Path, err)

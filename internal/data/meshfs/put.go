@@ -44,6 +44,9 @@ func (t *Tree) Put(ctx context.Context, local, name string, o api.PutOptions, pr
 	if err = ignore(err, fs.ErrNotExist); err != nil {
 		return api.Transferred{}, pathError("put", clean, err)
 	}
+	if err := t.checkParent(ctx, clean); err != nil { // before what may be a long upload
+		return api.Transferred{}, err
+	}
 	p := upload{t: t, o: o, progress: progress, created: map[string]bool{}}
 	if err = p.scan(ctx, local, clean); err == nil {
 		err = p.run(ctx)

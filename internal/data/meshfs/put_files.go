@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/content"
 	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -28,12 +29,22 @@ type placedBatch struct {
 	files []*pendingFile
 	// The lowest number of copies of any whole file and of any segment. Each is 0 without such content.
 	copies, segmentCopies int
-	releases              []func() // end the protection of the content
+
+	hold       *storage.Hold // of the small files
+	uploads    []*content.Upload
+	endWriting func()
+	wholeBytes int64 // of the whole files, once they are being placed
 }
 
-func (b *placedBatch) release() {
-	for _, release := range b.releases {
-		release()
+// release ends the protection of a batch's content. If the batch has failed, it frees what has no name.
+func (p *upload) release(b *placedBatch, outcome error) {
+	b.hold.Release()
+	b.endWriting()
+	for _, u := range b.uploads {
+		u.Close(outcome)
+	}
+	if outcome != nil && b.wholeBytes > storage.ChunkSize {
+		p.t.cfg.Content.FreeAbandoned()
 	}
 }
 
@@ -61,12 +72,13 @@ func (p *upload) saveFiles(ctx context.Context, sources []source) error {
 		}
 		placed, err := p.place(ctx, files)
 		if err != nil {
-			placed.release()
+			p.release(placed, err)
 			return cmp.Or(naming.Wait(), err) // a failure to name cancels ctx
 		}
 		naming.Go(func() error {
-			defer placed.release()
-			return p.name(ctx, placed)
+			err := p.name(ctx, placed)
+			p.release(placed, err)
+			return err
 		})
 	}
 	return naming.Wait()
@@ -94,9 +106,8 @@ func newPending(sources []source) []*pendingFile {
 // place imports files and replicates their content. It includes the files that name will skip, so
 // putting a file again restores content that was lost. The batch must be released even after an error.
 func (p *upload) place(ctx context.Context, files []*pendingFile) (b *placedBatch, err error) {
-	hold := p.t.cfg.Store.Hold()
-	b = &placedBatch{files: files, releases: []func(){hold.Release}}
-	if err := p.importSmall(ctx, hold, files); err != nil {
+	b = &placedBatch{files: files, hold: p.t.cfg.Store.Hold(), endWriting: func() {}}
+	if err := p.importSmall(ctx, b.hold, files); err != nil {
 		return b, err
 	}
 	var whole []api.FileInfo
@@ -110,7 +121,11 @@ func (p *upload) place(ctx context.Context, files []*pendingFile) (b *placedBatc
 			whole = append(whole, f.Info)
 		}
 	}
+	for _, info := range whole {
+		b.wholeBytes += info.Size
+	}
 	if len(whole) > 0 {
+		b.endWriting = p.t.cfg.Replicas.Writing(rootsOf(whole)...)
 		b.copies, err = p.t.cfg.Replicas.PlacePinned(ctx, rootsOf(whole), p.o.Copies)
 	}
 	return b, err
@@ -139,7 +154,7 @@ func (p *upload) importSmall(ctx context.Context, hold *storage.Hold, files []*p
 // importLarge stores the content of a file of a batch. If the file is spread, it places it too.
 func (p *upload) importLarge(ctx context.Context, b *placedBatch, f *pendingFile) error {
 	u := p.t.cfg.Content.NewUpload(p.o.Copies, p.o.Spread)
-	b.releases = append(b.releases, u.Close)
+	b.uploads = append(b.uploads, u)
 	imported, err := u.Import(ctx, f.local, f.size, p.report)
 	if err != nil {
 		return err

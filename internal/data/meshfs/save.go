@@ -183,14 +183,14 @@ func (t *Tree) spillConflicts(ctx context.Context, conflicts []namespace.Entry) 
 }
 
 // link places the content of a file, if it is one, and writes its name.
-func (t *Tree) link(ctx context.Context, info api.FileInfo) (*save, error) {
+func (t *Tree) link(ctx context.Context, info api.FileInfo) (_ *save, err error) {
 	s := newSave(info)
 	if info.Kind != api.KindFile {
 		return s, t.saveAll(ctx, []*save{s}, nil)
 	}
 	s.Info.Copies = cmp.Or(info.Copies, protocol.DefaultCopies)
 	u := t.cfg.Content.NewUpload(s.Info.Copies, info.Spread)
-	defer u.Close()
+	defer func() { u.Close(err) }()
 	u.Adopt(ctx, info.CID)
 	return s, t.placeAndSave(ctx, u, s)
 }

@@ -66,14 +66,18 @@ type Collector struct {
 	legacy sync.Mutex // serializes ProtectLegacy
 	// unpinned holds since when the pieces of some roots have had no pin. Only wantedCopies uses it.
 	unpinned map[protocol.CID]time.Time
+
+	evicting     sync.Mutex // held throughout Evict
+	lastEviction eviction   // guarded by evicting
 }
 
-// NewCollector returns a Collector and registers its RPC handler. It starts nothing.
+// NewCollector returns a Collector and registers its RPC handlers. It starts nothing.
 func NewCollector(cfg CollectorConfig) *Collector {
 	c := &Collector{cfg: cfg, full: make(chan struct{}, 1)}
-	rpc.Handle(cfg.Cluster.Wire, replica.ReclaimCall, func(ctx context.Context, _ peer.ID, _ *replica.Reclaim) (*protocol.PlainAnswer, error) {
-		_, err := c.Collect(ctx, storage.CollectOptions{All: true})
-		return &protocol.PlainAnswer{}, err
+	rpc.Handle(cfg.Cluster.Wire, replica.ReclaimCall, c.reclaim)
+	rpc.Handle(cfg.Cluster.Wire, usageCall, func(ctx context.Context, _ peer.ID, _ *usageRequest) (*usageAnswer, error) {
+		usage, err := c.localUsage(ctx)
+		return &usageAnswer{Usage: usage}, err
 	})
 	return c
 }
@@ -88,36 +92,35 @@ func (c *Collector) Run(ctx context.Context) {
 	}
 	tick := time.NewTicker(collectEvery)
 	defer tick.Stop()
-	full, rested := c.full, (<-chan time.Time)(nil)
 	for ctx.Err() == nil {
 		select {
 		case <-tick.C:
 			c.collectAndLog(ctx, storage.CollectOptions{})
-		case <-full:
-			began := time.Now()
-			c.collectAndLog(ctx, storage.CollectOptions{All: true}) // no time for a second pass
-			full, rested = nil, time.After(fullRestFactor*time.Since(began))
-		case <-rested:
-			full = c.full
+		case <-c.full:
+			if lifetime.Sleep(ctx, c.restLeft()) {
+				c.Evict(ctx)
+			}
 		case <-ctx.Done():
 		}
 	}
 }
 
-func (c *Collector) collectAndLog(ctx context.Context, o storage.CollectOptions) {
+func (c *Collector) collectAndLog(ctx context.Context, o storage.CollectOptions) storage.Collected {
 	if err := c.cfg.Pins.AdoptLegacy(ctx); err != nil && ctx.Err() == nil {
 		c.cfg.Logger.Info("failed to pin the content of an earlier release; retrying later", "error", err)
 	}
 	if !o.All {
 		c.cfg.Retention.Release(ctx)
 	}
-	switch done, err := c.Collect(ctx, o); {
+	done, err := c.Collect(ctx, o)
+	switch {
 	case ctx.Err() != nil:
 	case err != nil:
 		c.cfg.Logger.Warn("garbage collection failed", "error", err)
 	case done.Blocks > 0:
 		c.cfg.Logger.Info("collected garbage", "blocks", done.Blocks, "bytes", done.Bytes)
 	}
+	return done
 }
 
 func (c *Collector) protectLegacy(ctx context.Context) error {
@@ -128,27 +131,80 @@ func (c *Collector) protectLegacy(ctx context.Context) error {
 
 // Collect runs one collection.
 func (c *Collector) Collect(ctx context.Context, o storage.CollectOptions) (storage.Collected, error) {
+	done, err := c.collect(ctx, o, "", nil)
+	if err != nil || !o.DryRun || !o.All {
+		return done, err
+	}
+	usage, err := c.localUsage(ctx)
+	done.JobBytes = usage.Jobs
+	return done, err
+}
+
+// collect is like Collect, except that a job does not keep the roots that it has shed.
+func (c *Collector) collect(ctx context.Context, o storage.CollectOptions, job protocol.CID, shed map[protocol.CID]bool) (storage.Collected, error) {
 	if err := c.protectLegacy(ctx); err != nil {
 		return storage.Collected{}, err
 	}
 	if !o.DryRun {
-		if err := c.cfg.Pins.ExpirePins(ctx); err != nil && ctx.Err() == nil {
-			c.cfg.Logger.Info("failed to delete expired pins", "error", err)
-		}
-		if o.All { // so that the intermediate results of ended jobs go too
-			c.cfg.Retention.Release(ctx)
-		}
-		err := c.cfg.Replicas.EndAbandonedWrites(ctx)
-		if err == nil {
-			err = c.cfg.Replicas.Segments.Review(func(roots []protocol.CID) map[protocol.CID]int { return c.wantedCopies(ctx, roots) })
-		}
-		if err != nil && !errors.Is(err, storage.ErrFull) { // a full disk must still be collected
+		if err := c.release(ctx, o); err != nil && !errors.Is(err, storage.ErrFull) { // a full disk must still be collected
 			return storage.Collected{}, err
 		}
 	}
-	pinned, err := localPins(ctx, c.cfg.Config)
+	files, _, err := c.fileRoots(ctx, o)
 	if err != nil {
 		return storage.Collected{}, err
+	}
+	// Ledgers are read within the collection, because a receipt takes over from a guard at any time.
+	return c.cfg.Store.CollectFunc(ctx, func() (storage.Kept, error) {
+		kept := storage.Kept{Roots: files}
+		if o.Held && o.DryRun {
+			kept.IgnoredLeases = []string{replica.HeldLeasePrefix, replica.BlockLeasePrefix}
+		}
+		jobs, err := c.cfg.Jobs.IDs()
+		if err != nil {
+			return kept, err
+		}
+		for _, id := range jobs {
+			var own storage.Kept
+			if err := c.cfg.Retention.Keep(ctx, id, &own); err != nil {
+				return kept, err
+			}
+			if id == job {
+				own.Roots = slices.DeleteFunc(own.Roots, func(root protocol.CID) bool { return shed[root] })
+			}
+			kept.Roots = append(kept.Roots, own.Roots...)
+			kept.Alone = append(kept.Alone, own.Alone...)
+		}
+		return kept, ctx.Err() // a manifest may have been skipped
+	}, o)
+}
+
+// release ends the pins and leases that are no longer needed.
+func (c *Collector) release(ctx context.Context, o storage.CollectOptions) error {
+	if err := c.cfg.Pins.ExpirePins(ctx); err != nil && ctx.Err() == nil {
+		c.cfg.Logger.Info("failed to delete expired pins", "error", err)
+	}
+	if o.All { // so that the intermediate results of ended jobs go too
+		c.cfg.Retention.Release(ctx)
+	}
+	if o.Held {
+		if err := c.cfg.Replicas.EndHeldLeases(); err != nil {
+			return err
+		}
+	}
+	unconfirmed, err := c.cfg.Replicas.EndAbandonedWrites(ctx)
+	if err != nil {
+		return err
+	}
+	return c.cfg.Replicas.Segments.Review(func(roots []protocol.CID) map[protocol.CID]int { return c.wantedCopies(ctx, roots, unconfirmed) })
+}
+
+// fileRoots returns the whole content that pins and the shared tree need on this node, and the leased
+// content whose pins may still be on their way.
+func (c *Collector) fileRoots(ctx context.Context, o storage.CollectOptions) (files, awaited []protocol.CID, err error) {
+	pinned, err := localPins(ctx, c.cfg.Config)
+	if err != nil {
+		return nil, nil, err
 	}
 	if o.All {
 		c.dropStalePins(ctx, pinned)
@@ -158,36 +214,13 @@ func (c *Collector) Collect(ctx context.Context, o storage.CollectOptions) (stor
 	maps.DeleteFunc(pinned, func(root protocol.CID, _ int) bool { return surplus[root] })
 	leased, err := c.reviewLeases(ctx, pinned, o)
 	if err != nil {
-		return storage.Collected{}, err
+		return nil, nil, err
 	}
 	named, err := c.cfg.Named(ctx)
 	if err != nil {
-		return storage.Collected{}, err
+		return nil, nil, err
 	}
-	kept := storage.Kept{Roots: slices.AppendSeq(append(named, leased...), maps.Keys(pinned))}
-	withoutJobs := storage.Kept{Roots: slices.Clip(kept.Roots), IgnoredLeases: []string{replica.JobLeasePrefix, replica.CheckpointLeasePrefix}}
-	jobs, err := c.cfg.Jobs.IDs()
-	if err != nil {
-		return storage.Collected{}, err
-	}
-	for _, job := range jobs {
-		if err := c.cfg.Retention.Keep(ctx, job, &kept); err != nil {
-			return storage.Collected{}, err
-		}
-	}
-	if err := ctx.Err(); err != nil { // a manifest may have been skipped
-		return storage.Collected{}, err
-	}
-	done, err := c.cfg.Store.Collect(ctx, kept, o)
-	if err != nil || !o.DryRun || !o.All {
-		return done, err
-	}
-	if err := c.ignoreJobPieces(&withoutJobs); err != nil {
-		return done, err
-	}
-	more, err := c.cfg.Store.Collect(ctx, withoutJobs, o)
-	done.JobBytes = max(0, more.Bytes-done.Bytes)
-	return done, err
+	return slices.AppendSeq(append(named, leased.needed...), maps.Keys(pinned)), leased.awaited, nil
 }
 
 // isPinReplica reports whether this node is one of the members that store the pins of root, and so
@@ -213,52 +246,73 @@ func (c *Collector) dropStalePins(ctx context.Context, pinned map[protocol.CID]i
 	}
 }
 
+// leaseVerdicts sorts the roots that were placed here for a pin that other nodes store.
+type leaseVerdicts struct {
+	needed   []protocol.CID
+	awaited  []protocol.CID // the pin may still be on its way, so the lease runs its course
+	unneeded []protocol.CID
+}
+
 // reviewLeases decides about content that was placed here for a pin that other nodes store. Its
 // lease is renewed until the pin is gone, or until enough higher-ranked nodes confirm their copies.
-// The review covers the leases that end before the next collection, or with o.All every one. It
-// returns the roots that are still needed.
-func (c *Collector) reviewLeases(ctx context.Context, pinnedHere map[protocol.CID]int, o storage.CollectOptions) (needed []protocol.CID, err error) {
-	var roots []protocol.CID
+// The review covers the leases that end before the next collection, or with o.All every one.
+func (c *Collector) reviewLeases(ctx context.Context, pinnedHere map[protocol.CID]int, o storage.CollectOptions) (v leaseVerdicts, err error) {
 	began := map[protocol.CID]time.Time{} // the earliest time at which each lease can have been taken
 	horizon := c.cfg.Cluster.Clock.Now().Add(collectEvery)
 	err = c.cfg.Store.Leases(func(l storage.Lease) error {
 		if strings.HasPrefix(l.Name, replica.PinLeasePrefix) && len(l.Roots) == 1 && pinnedHere[l.Roots[0]] == 0 && (o.All || l.Until.Before(horizon)) {
-			roots, began[l.Roots[0]] = append(roots, l.Roots[0]), l.Until.Add(-replica.PinLease)
+			began[l.Roots[0]] = l.Until.Add(-replica.PinLease)
 		}
 		return ctx.Err()
 	})
-	if err != nil || len(roots) == 0 {
-		return nil, err
+	if err != nil || len(began) == 0 {
+		return v, err
 	}
-	remote, unknown := remotePins(ctx, c.cfg.Config, roots)
+	if o.DryRun {
+		return c.judgeLeases(ctx, began), ctx.Err()
+	}
+	err = c.cfg.Replicas.ReviewPinLeases(func() []protocol.CID {
+		v = c.judgeLeases(ctx, began)
+		return v.unneeded
+	})
+	for i := 0; i < len(v.needed) && err == nil; i++ {
+		err = c.cfg.Replicas.LeaseForPin(v.needed[i])
+	}
+	if err != nil && !errors.Is(err, storage.ErrFull) { // a full disk must still be collected
+		return v, err
+	}
+	return v, ctx.Err()
+}
+
+// judgeLeases sorts some leased roots, given when their leases began.
+func (c *Collector) judgeLeases(ctx context.Context, began map[protocol.CID]time.Time) (v leaseVerdicts) {
+	roots := slices.Sorted(maps.Keys(began))
+	idle := c.cfg.Replicas.NotWriting(ctx, roots) // first, because a write ends after its pin
+	remote, err := remotePins(ctx, c.cfg.Config, roots)
+	if err != nil {
+		return leaseVerdicts{needed: roots}
+	}
 	pinned := slices.DeleteFunc(slices.Clone(roots), func(root protocol.CID) bool { return remote[root].copies == 0 })
 	members := c.cfg.Cluster.Storing()
 	holders := replica.Holders{}
 	if len(pinned) > 0 {
 		holders = c.cfg.Replicas.Find(ctx, replica.Query{Roots: pinned})
 	}
+	allPinsSeen := c.allPinsSeen()
 	for _, root := range roots {
 		state, found := remote[root]
-		wanted := state.copies
-		keep := unknown != nil || wanted > 0 && !scheduler.MayDrop(replica.PinKey(root), wanted, c.cfg.Cluster.ID(), members, holders[root])
-		if keep {
-			needed = append(needed, root)
-		}
+		placedAgain := state.copies == 0 && state.ended.Before(began[root]) && c.isPinReplica(root, members)
+		abandoned := idle[root] && allPinsSeen
 		switch {
-		case o.DryRun:
-		case keep:
-			err = c.cfg.Replicas.LeaseForPin(root)
-		case !found, wanted == 0 && state.ended.Before(began[root]) && c.isPinReplica(root, members):
-			// The pin may still be on its way, so the lease runs its course. That includes content that
-			// was placed here again after its earlier pins had ended.
+		case state.copies > 0 && !scheduler.MayDrop(replica.PinKey(root), state.copies, c.cfg.Cluster.ID(), members, holders[root]):
+			v.needed = append(v.needed, root)
+		case (!found || placedAgain) && !abandoned:
+			v.awaited = append(v.awaited, root)
 		default:
-			err = c.cfg.Replicas.EndPinLease(root)
-		}
-		if err != nil && !errors.Is(err, storage.ErrFull) { // a full disk must still be collected
-			return nil, err
+			v.unneeded = append(v.unneeded, root)
 		}
 	}
-	return needed, ctx.Err()
+	return v
 }
 
 // pinState summarizes the pins of a root.

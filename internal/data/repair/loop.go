@@ -270,6 +270,10 @@ func (l *Loop) batches(ctx context.Context, p scheduler.RepairPlacement) []repli
 	if _, isBucket := l.buckets[p.Key]; !isBucket && !p.Until.IsZero() && p.Owner == "" {
 		request.For = protocol.CID(p.Key)
 	}
+	request.Class = protocol.SpaceStandby
+	if p.Primary {
+		request.Class = protocol.SpaceCopy
+	}
 	size := replica.MaxRoots
 	switch {
 	case p.Owner != "":

@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/data/lease"
-	"github.com/meshnode/meshnode/internal/data/replica"
-	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -92,8 +90,8 @@ func (l *Loop) dropSurplus(ctx context.Context, s *scheduler.Survey) {
 }
 
 // wantedCopies returns the copies that the pieces of some roots need. It leaves out the roots for which that
-// is in doubt; see replica.Segments.Review.
-func (c *Collector) wantedCopies(ctx context.Context, roots []protocol.CID) map[protocol.CID]int {
+// is in doubt; see replica.Segments.Review. Unconfirmed holds the roots whose writes were abandoned.
+func (c *Collector) wantedCopies(ctx context.Context, roots []protocol.CID, unconfirmed map[protocol.CID]bool) map[protocol.CID]int {
 	states, err := remotePins(ctx, c.cfg.Config, roots)
 	open := map[protocol.CID]bool{}
 	if err == nil {
@@ -118,10 +116,10 @@ func (c *Collector) wantedCopies(ctx context.Context, roots []protocol.CID) map[
 			if len(c.cfg.Replicas.HoldersOf(ctx, root)) >= min(state.copies, len(c.cfg.Cluster.Storing())) {
 				wanted[root] = 0
 			}
-		case found:
+		case found, unconfirmed[root] && c.allPinsSeen():
 			wanted[root] = 0
 		default: // the writer died, or the pin was lost and the tree will restore it
-			if unpinned[root] = cmp.Or(c.unpinned[root], time.Now()); time.Since(unpinned[root]) >= unpinnedGrace && !c.anyOffline() {
+			if unpinned[root] = cmp.Or(c.unpinned[root], time.Now()); time.Since(unpinned[root]) >= unpinnedGrace && c.offlineStores() == 0 {
 				wanted[root] = 0
 			}
 		}
@@ -141,24 +139,18 @@ func (c *Collector) wantedCopies(ctx context.Context, roots []protocol.CID) map[
 	return wanted
 }
 
-// ignoreJobPieces makes a collection disregard the leases that jobs have on pieces.
-func (c *Collector) ignoreJobPieces(kept *storage.Kept) error {
-	kept.IgnoredLeases = append(kept.IgnoredLeases, replica.SegmentLeasePrefix)
-	return c.cfg.Replicas.Segments.Each(func(item scheduler.Item) {
-		switch {
-		case replica.ForJob(item):
-		case item.Kind == scheduler.ItemBlock:
-			kept.Alone = append(kept.Alone, item.Root)
-		default:
-			kept.Roots = append(kept.Roots, item.Root)
+// offlineStores returns the number of storing members that are offline.
+func (c *Collector) offlineStores() (n int) {
+	for _, m := range c.cfg.Cluster.Offline() {
+		if c.cfg.Cluster.HasRole(m.ID, protocol.RoleStore) {
+			n++
 		}
-	})
+	}
+	return n
 }
 
-// anyOffline reports whether a storing member is offline.
-func (c *Collector) anyOffline() bool {
-	return slices.ContainsFunc(c.cfg.Cluster.Offline(), func(m view.Member) bool { return c.cfg.Cluster.HasRole(m.ID, protocol.RoleStore) })
-}
+// allPinsSeen reports whether every pin has a live replica. Each was written to a majority of its replicas.
+func (c *Collector) allPinsSeen() bool { return c.offlineStores() <= protocol.DefaultCopies/2 }
 
 // withoutSegments removes from some local roots the segments, and what consists of their leaves. Their
 // leases say which of them must be kept. The others are a cache.

@@ -15,47 +15,91 @@ import (
 	"github.com/meshnode/meshnode/storage"
 )
 
+// safeCopies is the number of copies of a stored input with which a job starts, although it wants more. It
+// does not wait for the others to be restored after a failure.
+const safeCopies = 2
+
 // PlaceInputs places what a job needs in order to run, and leases it until a time. It verifies stored inputs
-// where they are. The bundle goes to the nodes that rank first for key, unless key is empty.
-func (s *Service) PlaceInputs(ctx context.Context, job protocol.CID, m *protocol.Manifest, key string, until time.Time) error {
-	base := Placement{Key: key, Copies: m.Copies, Until: until, For: job, Background: m.Early}
+// where they are, and returns the lowest number of copies of any, or 0 if there are none. The bundle goes
+// to the nodes that rank first for key, unless key is empty.
+func (s *Service) PlaceInputs(ctx context.Context, job protocol.CID, m *protocol.Manifest, key string, until time.Time) (copies int, err error) {
+	base := Placement{Key: key, Copies: m.Copies, Until: until, For: job, Background: m.Early, Class: protocol.SpaceStandby}
 	var all []Placement
 	if base.Roots = m.Bundle(); key != "" && len(base.Roots) > 0 {
 		all = append(all, base)
 	}
 	tables, err := TableBlocks(ctx, s.Streamer(), m)
 	if err != nil {
-		return NotFound(job, err)
+		return 0, NotFound(job, err)
 	}
 	if p := base; len(tables) > 0 {
 		p.Key, p.Roots, p.Shallow = string(job), tables, true // on the job's coordinators
+		p.Class = protocol.SpaceWrite                         // they are small
 		all = append(all, p)
 	}
-	byCopies := map[int][]protocol.CID{}
-	for _, in := range m.Stored {
-		if !in.Spread {
-			byCopies[in.Copies] = append(byCopies[in.Copies], in.Root)
-		} else if err := s.placeSpreadInput(ctx, in, protocol.SegmentLease{Owner: job, Copies: in.Copies, Until: Unix(until)}, m.Early); err != nil {
-			return err
+	if len(m.Stored) > 0 {
+		if copies, err = s.placeStored(ctx, m.Stored, base); err != nil {
+			return 0, err
 		}
 	}
-	for copies, roots := range byCopies {
-		p := base
-		p.Key, p.Roots, p.Copies = PinKey(roots[0]), roots, copies
-		all = append(all, p)
-	}
 	_, err = s.placeAll(ctx, all)
-	return err
+	return copies, err
 }
 
-func (s *Service) placeSpreadInput(ctx context.Context, in protocol.StoredInput, lease protocol.SegmentLease, background bool) error {
+// placeStored places stored inputs as base describes, and returns the lowest number of copies of any.
+func (s *Service) placeStored(ctx context.Context, inputs []protocol.StoredInput, base Placement) (int, error) {
+	fewest := protocol.MaxCopies
+	byCopies := map[int][]protocol.CID{}
+	for _, in := range inputs {
+		if !in.Spread {
+			byCopies[in.Copies] = append(byCopies[in.Copies], in.Root)
+			continue
+		}
+		copies, err := s.placeSpreadInput(ctx, in, base)
+		if err != nil {
+			return 0, err
+		}
+		fewest = min(fewest, copies)
+	}
+	var all []Placement
+	for copies, roots := range byCopies {
+		p := base
+		p.Key, p.Roots, p.Copies = PinKey(roots[0]), roots, s.copiesToLease(ctx, roots, copies)
+		all = append(all, p)
+		fewest = min(fewest, p.Copies)
+	}
+	copies, err := s.placeAll(ctx, all)
+	return min(fewest, copies), err
+}
+
+func (s *Service) placeSpreadInput(ctx context.Context, in protocol.StoredInput, base Placement) (copies int, err error) {
 	hold := s.store.Hold()
 	defer hold.Release()
 	layout, err := s.LayOut(ctx, hold, in.Root)
-	if err == nil {
-		_, err = s.PlacePieces(ctx, layout, Placement{Copies: in.Copies, Leases: []protocol.SegmentLease{lease}, Background: background})
+	if err != nil {
+		return 0, err
 	}
-	return err
+	lease := protocol.SegmentLease{Owner: base.For, Copies: in.Copies, Until: Unix(base.Until)}
+	return s.PlacePieces(ctx, layout, Placement{
+		Copies: s.copiesToLease(ctx, layout.Segments, in.Copies), Leases: []protocol.SegmentLease{lease},
+		Background: base.Background, Class: base.Class,
+	})
+}
+
+// copiesToLease returns the wanted number of copies, or the number that exists of all roots if that is
+// lower and safe.
+func (s *Service) copiesToLease(ctx context.Context, roots []protocol.CID, wanted int) int {
+	if wanted <= safeCopies {
+		return wanted
+	}
+	existing, found := wanted, s.Find(ctx, Query{Roots: roots, Among: s.cluster.Storing()})
+	for _, root := range roots {
+		existing = min(existing, len(found[root]))
+	}
+	if existing < safeCopies {
+		return wanted
+	}
+	return existing
 }
 
 // TableBlocks returns the blocks of a job's shallow split tables: each table, and its pages.

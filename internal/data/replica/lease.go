@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/meshnode/meshnode/protocol"
@@ -22,8 +23,8 @@ const (
 // Prefixes of the names of leases in the store. The root's CID follows.
 const (
 	PinLeasePrefix   = "pin/"
-	heldLeasePrefix  = "held/"
-	blockLeasePrefix = "alone/"
+	HeldLeasePrefix  = "held/"
+	BlockLeasePrefix = "alone/"
 )
 
 // Prefixes of the names of leases that belong to a job. The job's ID and a slash follow, so that jobs
@@ -72,6 +73,7 @@ func (s *Service) PinLeaseEnd() time.Time {
 
 // LeaseForPin keeps a local DAG for PinLease.
 func (s *Service) LeaseForPin(root protocol.CID) error {
+	s.pinLeases.taken(root)
 	return s.store.Lease(PinLeasePrefix+root.String(), []protocol.CID{root}, nil, s.cluster.Clock.Now().Add(PinLease))
 }
 
@@ -80,12 +82,59 @@ func (s *Service) EndPinLease(root protocol.CID) error {
 	return s.store.Unlease(PinLeasePrefix + root.String())
 }
 
+// EndHeldLeases ends the leases that belong to no pin and no job.
+func (s *Service) EndHeldLeases() error {
+	return errors.Join(s.store.UnleasePrefix(HeldLeasePrefix), s.store.UnleasePrefix(BlockLeasePrefix))
+}
+
+// pinLeases records the roots that are leased during a review.
+type pinLeases struct {
+	reviewing sync.Mutex // held throughout ReviewPinLeases
+
+	mu      sync.Mutex
+	renewed map[protocol.CID]bool // nil between reviews
+}
+
+// taken must be called before the roots are leased.
+func (p *pinLeases) taken(roots ...protocol.CID) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, root := range roots {
+		if p.renewed != nil {
+			p.renewed[root] = true
+		}
+	}
+}
+
+// ReviewPinLeases ends the leases on the roots that unneeded returns, except those that were taken again
+// while it ran. It thus never acts on what was true before a write.
+func (s *Service) ReviewPinLeases(unneeded func() []protocol.CID) (err error) {
+	p := &s.pinLeases
+	p.reviewing.Lock()
+	defer p.reviewing.Unlock()
+	p.mu.Lock()
+	p.renewed = map[protocol.CID]bool{}
+	p.mu.Unlock()
+
+	roots := unneeded()
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, root := range roots {
+		if err == nil && !p.renewed[root] {
+			err = s.EndPinLease(root)
+		}
+	}
+	p.renewed = nil
+	return err
+}
+
 // lease keeps the copies that another node placed here. Until is a Unix time, or 0 for the default.
 // The job may be empty.
 func (s *Service) lease(roots, blocks []protocol.CID, until int64, job protocol.CID) error {
 	now := s.cluster.Clock.Now()
 	end := time.Unix(min(until, now.Add(protocol.MaxLife).Unix()), 0)
-	prefix, blockPrefix := heldLeasePrefix, blockLeasePrefix
+	prefix, blockPrefix := HeldLeasePrefix, BlockLeasePrefix
 	switch {
 	case until == 0:
 		end = now.Add(defaultLease)
@@ -93,6 +142,7 @@ func (s *Service) lease(roots, blocks []protocol.CID, until int64, job protocol.
 		prefix, blockPrefix = jobLeases(job)+prefix, jobLeases(job)+blockPrefix
 	case end.Before(now.Add(PinLease + time.Minute)):
 		prefix = PinLeasePrefix
+		s.pinLeases.taken(roots...)
 	}
 	var leases []storage.Lease
 	for _, c := range roots {

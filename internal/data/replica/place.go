@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cause"
 	"github.com/meshnode/meshnode/internal/data/pins"
 	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/internal/net/rpc"
@@ -44,6 +46,9 @@ type Placement struct {
 	Ranked bool
 	// Background makes the transfers yield to those that tasks and readers wait for.
 	Background bool
+	// Class decides how much of a holder's store the copies may take. Unless the placement is in the
+	// background, a copy of something that no storing node has is of protocol.SpaceLast instead.
+	Class protocol.SpaceClass
 	// Until is how long holders keep the copies if nothing else does. Zero leaves it to the holder.
 	Until time.Time
 	// For is the job that needs the copies until then, if any. Its removal frees them.
@@ -59,6 +64,15 @@ type Placement struct {
 	SelfLast bool
 
 	leased []peer.ID // the nodes that get Leases
+	subset bool      // only some of the storing nodes count
+}
+
+// classFor returns the class of the copies in a request.
+func (p *Placement) classFor(a scheduler.Ask) protocol.SpaceClass {
+	if a.First && !p.subset && !p.Background {
+		return protocol.SpaceLast
+	}
+	return p.Class
 }
 
 // leasesFor returns the leases in a request to a node.
@@ -85,7 +99,9 @@ func (s *Service) Replicate(ctx context.Context, p Placement) (scheduler.Placed,
 	if !p.Ranked || p.Copies >= len(storing) {
 		return s.replicateOn(ctx, p, storing)
 	}
-	placed, err := s.replicateOn(ctx, p, scheduler.Rank(p.Key, storing)[:p.Copies])
+	first := p
+	first.subset = true
+	placed, err := s.replicateOn(ctx, first, scheduler.Rank(p.Key, storing)[:p.Copies])
 	if err != nil || placed.Copies >= p.Copies || len(placed.Lost) == len(p.Roots) {
 		return placed, err
 	}
@@ -116,13 +132,15 @@ func (s *Service) replicateOn(ctx context.Context, p Placement, nodes []peer.ID)
 }
 
 // PlacementError returns nil if a placement made enough copies, api.ErrNotFound if no live node has
-// one of its roots, and otherwise an error that gives the reason.
+// one of its roots, storage.ErrFull if none has room, and otherwise an error that gives the reason.
 func PlacementError(p Placement, placed scheduler.Placed) error {
 	switch {
 	case placed.Enough():
 		return nil
 	case len(placed.Lost) > 0:
 		return fmt.Errorf("%w: %s", api.ErrNotFound, placed.Lost[0])
+	case placed.Want == 0 && placed.Full:
+		return cause.Mark(fmt.Errorf("no node has room for %s: %s", p.Roots[0], placed.Why), storage.ErrFull)
 	case placed.Want == 0:
 		return fmt.Errorf("no copy of %s could be made: %s", p.Roots[0], placed.Why)
 	}
@@ -140,7 +158,7 @@ func (s *Service) Place(ctx context.Context, p Placement) (copies int, err error
 }
 
 // PlacePinned places DAGs on the nodes that store their pins, and returns the lowest number of
-// copies of any root. The holders keep them for PinLease while the pins are being written.
+// copies of any root. The holders keep them for PinLease while the pins are being written; see Writing.
 func (s *Service) PlacePinned(ctx context.Context, roots []protocol.CID, copies int) (int, error) {
 	storing := s.cluster.Storing()
 	byHolders := map[string][]protocol.CID{}
@@ -183,7 +201,7 @@ func (s *Service) Asker(p Placement) rpc.RequestFunc {
 	}
 	hold := func(ctx context.Context, a scheduler.Ask, roots, blocks []protocol.CID) (scheduler.Reply, error) {
 		q := &protocol.Hold{
-			Roots: roots, Blocks: blocks, Sources: a.Sources, Job: p.Job,
+			Roots: roots, Blocks: blocks, Sources: a.Sources, Job: p.Job, Class: p.classFor(a),
 			Until: Unix(p.Until), For: p.For, Leases: p.leasesFor(a.To, s.cluster.Clock.Now()), Background: p.Background,
 		}
 		for _, c := range slices.Concat(roots, blocks) {
@@ -195,24 +213,53 @@ func (s *Service) Asker(p Placement) rpc.RequestFunc {
 	}
 	return func(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
 		if a.Question == scheduler.AskHeld {
-			return askInParts(ctx, a, parallelQueries, held)
+			return askInParts(ctx, a, held)
 		}
-		return askInParts(ctx, a, 1, hold)
+		return holdInParts(ctx, a, hold)
+	}
+}
+
+// partAsker sends a question about some of its roots and blocks in one RPC.
+type partAsker func(ctx context.Context, a scheduler.Ask, roots, blocks []protocol.CID) (scheduler.Reply, error)
+
+var errRestarted = errors.New("the node restarted while it was responding")
+
+// holdInParts asks a node for as many copies as it has room for, in order. A node takes all of a request or
+// nothing, so after a refusal for lack of space the requests get smaller.
+func holdInParts(ctx context.Context, a scheduler.Ask, hold partAsker) (scheduler.Reply, error) {
+	all := slices.Concat(a.Roots, a.Blocks)
+	var boot uint64
+	for took, size := 0, MaxRoots; ; {
+		part := all[took:min(took+size, len(all))]
+		roots := min(max(0, len(a.Roots)-took), len(part))
+		r, err := hold(ctx, a, part[:roots], part[roots:])
+		if took > 0 && r.Boot != boot {
+			return r, cmp.Or(err, errRestarted)
+		}
+		boot, r.Took = r.Boot, took
+		switch {
+		case err == nil && took+len(part) == len(all):
+			return r, nil
+		case err == nil:
+			took += len(part)
+		case r.Full && len(part) > 1:
+			size = len(part) / 2
+		default:
+			return r, err
+		}
 	}
 }
 
 // askInParts sends a question in as many RPCs as it needs, and merges the responses.
-func askInParts(
-	ctx context.Context, a scheduler.Ask, parallel int, ask func(ctx context.Context, a scheduler.Ask, roots, blocks []protocol.CID) (scheduler.Reply, error),
-) (scheduler.Reply, error) {
-	replies, err := fanout.Map(ctx, parallel, inCalls(a.Roots, a.Blocks), func(ctx context.Context, part callPart) (scheduler.Reply, error) {
+func askInParts(ctx context.Context, a scheduler.Ask, ask partAsker) (scheduler.Reply, error) {
+	replies, err := fanout.Map(ctx, parallelQueries, inCalls(a.Roots, a.Blocks), func(ctx context.Context, part callPart) (scheduler.Reply, error) {
 		return ask(ctx, a, part.roots, part.blocks)
 	})
 	all := scheduler.Reply{Boot: replies[0].Boot}
 	for _, r := range replies {
 		all.Draining, all.Full, all.Held = all.Draining || r.Draining, all.Full || r.Full, append(all.Held, r.Held...)
 		if err == nil && r.Boot != all.Boot {
-			err = errors.New("the node restarted while it was responding")
+			err = errRestarted
 		}
 	}
 	if err != nil {
@@ -259,7 +306,7 @@ func (s *Service) Offsite(root protocol.CID) {
 		if len(sources) == 0 {
 			return
 		}
-		q := &protocol.Hold{Roots: []protocol.CID{root}, Sources: sources[:min(len(sources), protocol.MaxCopies)]}
+		q := &protocol.Hold{Roots: []protocol.CID{root}, Sources: sources[:min(len(sources), protocol.MaxCopies)], Class: protocol.SpaceCopy}
 		for _, id := range contacts {
 			if !s.cluster.HasRole(id, protocol.RoleStore) {
 				continue

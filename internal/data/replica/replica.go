@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"sync"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -47,23 +46,28 @@ type Config struct {
 type Service struct {
 	Segments *Segments
 
-	cluster  *cluster.Cluster
-	store    *storage.Store
-	exchange *exchange.Exchange
-	index    Index
-	group    *lifetime.Group
-	log      *slog.Logger
-	writes   sync.Map // the IDs of the running writes; see BeginWrite
+	cluster   *cluster.Cluster
+	store     *storage.Store
+	exchange  *exchange.Exchange
+	index     Index
+	group     *lifetime.Group
+	log       *slog.Logger
+	writes    writes
+	shedding  shedding
+	pinLeases pinLeases
 }
 
 // New returns a Service. It starts nothing; see NewServer for the requests of other nodes.
 func New(cfg Config) *Service {
 	segments := &Segments{store: cfg.Store, now: cfg.Cluster.Clock.Now, changed: func(int) {}, dropping: map[string]bool{}}
-	return &Service{segments, cfg.Cluster, cfg.Store, cfg.Exchange, cfg.Index, cfg.Group, cfg.Logger, sync.Map{}}
+	return &Service{
+		Segments: segments, cluster: cfg.Cluster, store: cfg.Store, exchange: cfg.Exchange, index: cfg.Index,
+		group: cfg.Group, log: cfg.Logger,
+	}
 }
 
-// Getter returns a getter that fetches missing blocks, from the preferred nodes first, and stores
-// them on this node.
+// Getter returns a getter that fetches missing blocks, from the preferred nodes first, and caches
+// them on this node if there is room.
 func (s *Service) Getter(preferred ...peer.ID) storage.Getter {
 	return s.exchange.Getter(func(context.Context, protocol.CID) []peer.ID { return s.cluster.Sources(preferred) })
 }

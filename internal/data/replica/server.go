@@ -37,13 +37,14 @@ type Ledgers interface {
 type Server struct {
 	service *Service
 	ledgers Ledgers
+	evict   func(context.Context) bool
 	holds   *semaphore.Weighted
 }
 
 // NewServer returns a Server and registers its RPC handlers. Shortage returns the count that goes
-// with each response to a probe.
-func NewServer(service *Service, ledgers Ledgers, shortage func() *protocol.Short) *Server {
-	s := &Server{service: service, ledgers: ledgers, holds: semaphore.NewWeighted(maxHolds)}
+// with each response to a probe. Evict makes room for a copy, and reports whether it has freed any.
+func NewServer(service *Service, ledgers Ledgers, shortage func() *protocol.Short, evict func(context.Context) bool) *Server {
+	s := &Server{service: service, ledgers: ledgers, evict: evict, holds: semaphore.NewWeighted(maxHolds)}
 	w := service.cluster.Wire
 	rpc.Handle(w, protocol.HoldCall, func(ctx context.Context, _ peer.ID, q *protocol.Hold) (*protocol.PlainAnswer, error) {
 		err := s.hold(ctx, q)
@@ -96,10 +97,11 @@ func (s *Server) hold(ctx context.Context, q *protocol.Hold) error {
 	if err != nil {
 		return err
 	}
-	defer s.service.store.Guard(q.Roots)() // a slow copy outlasts several collections
-	if err := s.fetch(ctx, q); err != nil {
-		return err
+	release, err := s.fetch(ctx, q)
+	if err != nil {
+		return fmt.Errorf("making a copy: %w", err)
 	}
+	defer release()
 	if len(q.Leases) > 0 {
 		return s.service.Segments.add(q.Roots, q.Blocks, q.Leases)
 	}
@@ -109,22 +111,6 @@ func (s *Server) hold(ctx context.Context, q *protocol.Hold) error {
 		}
 	}
 	return storeReceipts()
-}
-
-func (s *Server) fetch(ctx context.Context, q *protocol.Hold) error {
-	if err := s.service.StoreInline(ctx, q.Sent); err != nil {
-		return err
-	}
-	sources := s.service.cluster.Others(q.Sources)
-	if len(q.Leases) > 0 {
-		if err := s.checkSpare(ctx, q, sources); err != nil {
-			return err
-		}
-	}
-	if err := s.service.exchange.FetchCopies(ctx, q.Roots, q.Blocks, sources, q.Background); err != nil {
-		return fmt.Errorf("making a copy: %w", err)
-	}
-	return nil
 }
 
 // held reports which roots and blocks this node holds, and leases them if the query says for how long.
@@ -188,6 +174,7 @@ func (s *Server) check(ctx context.Context, items []itemRef, mustLast bool) ([]b
 		case !item.Root.Defined(), item.Job != "" && !hasReceipt:
 		case inReceipt:
 			held[i] = true
+		case s.service.shedding.denies(item.Root):
 		case item.Kind == scheduler.ItemLedger:
 			held[i] = s.ledgers.HasEnded(ctx, item.Root)
 		case item.Kind == scheduler.ItemBlock:

@@ -12,7 +12,6 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/internal/net/rpc"
-	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -21,12 +20,8 @@ import (
 // MaxPiecesPlaced bounds the pieces in one placement, because a node takes either all of them or none.
 const MaxPiecesPlaced = 8
 
-var (
-	// renewCall moves the end of an owner's segment leases; see Segments.Renew.
-	renewCall = protocol.Call[renewal, protocol.PlainAnswer]{Number: 49, Name: "renew"}
-	// ReclaimCall makes a node remove at once the blocks that nothing keeps, as it does when it is full.
-	ReclaimCall = protocol.Call[Reclaim, protocol.PlainAnswer]{Number: 50, Name: "reclaim"}
-)
+// renewCall moves the end of an owner's segment leases; see Segments.Renew.
+var renewCall = protocol.Call[renewal, protocol.PlainAnswer]{Number: 49, Name: "renew"}
 
 type renewal struct {
 	Owner protocol.CID `cbor:"1,keyasint"`
@@ -35,12 +30,6 @@ type renewal struct {
 
 // Bounded implements protocol.Question.
 func (q renewal) Bounded() bool { return q.Owner.Defined() && q.Until >= 0 }
-
-// Reclaim is the request of ReclaimCall.
-type Reclaim struct{}
-
-// Bounded implements protocol.Question.
-func (Reclaim) Bounded() bool { return true }
 
 // Renew moves the end of an owner's segment leases on all live nodes. The zero time ends them.
 func (s *Service) Renew(ctx context.Context, owner protocol.CID, until time.Time) {
@@ -58,15 +47,6 @@ func (s *Server) renew(_ context.Context, _ peer.ID, q *renewal) (*protocol.Plai
 		until = time.Unix(min(q.Until, s.service.cluster.Clock.Now().Add(protocol.MaxLife).Unix()), 0)
 	}
 	return &protocol.PlainAnswer{}, s.service.Segments.Renew(q.Owner, until)
-}
-
-// Reclaim makes nodes evict their caches and their garbage. It is best effort.
-func (s *Service) Reclaim(ctx context.Context, nodes ...peer.ID) {
-	fanout.Each(len(nodes), nodes, func(_ int, id peer.ID) {
-		if _, err := rpc.Ask(ctx, s.cluster.Wire, id, ReclaimCall, &Reclaim{}, s.waitFor(id, inventoryWait)); err != nil {
-			s.log.Debug("failed to reclaim space", "node", id, "error", err)
-		}
-	})
 }
 
 // LayOut returns the pieces of content that is in this region, and stores the documents of its segments in p.
@@ -111,7 +91,7 @@ func (s *Service) replicatePieces(ctx context.Context, p Placement) (placed sche
 	}
 	var made []scheduler.Made
 	for n := min(p.Copies, len(order)); n <= len(order); n++ {
-		p.leased = order[:n]
+		p.leased, p.subset = order[:n], n < len(order)
 		placed, err = s.replicateOn(ctx, p, p.leased)
 		if made = append(made, placed.Made...); err != nil || placed.Copies >= p.Copies {
 			break
@@ -119,28 +99,6 @@ func (s *Service) replicatePieces(ctx context.Context, p Placement) (placed sche
 	}
 	placed.Made = made
 	return placed, err
-}
-
-// checkSpare fails with storage.ErrFull unless the missing leaves of some segments fit. It stores their
-// documents.
-func (s *Server) checkSpare(ctx context.Context, q *protocol.Hold, sources []peer.ID) error {
-	store, needed := s.service.store, int64(0)
-	if err := s.service.exchange.FetchBlocks(ctx, q.Roots, sources); err != nil {
-		return err
-	}
-	for _, c := range q.Roots {
-		var segment protocol.Segment
-		if err := storage.GetDoc(ctx, store, c, &segment); err != nil {
-			return err
-		}
-		if complete, _ := store.Complete(ctx, c); !complete { // the fetch reports an error
-			needed += min(max(0, segment.Size), protocol.MaxBytes/MaxRoots)
-		}
-	}
-	if spare := store.Space().Spare; needed > spare {
-		return fmt.Errorf("%w: %s is needed and %s is free", storage.ErrFull, quantity.FormatBytes(needed), quantity.FormatBytes(spare))
-	}
-	return nil
 }
 
 // FindSegments describes where the pieces of spread content are, for which some copies were requested.

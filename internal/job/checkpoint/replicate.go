@@ -129,7 +129,7 @@ func (s *Service) keep(ctx context.Context, from peer.ID, q *keepRequest) error 
 			return ctx.Err()
 		}
 		defer s.cfg.Store.Guard([]protocol.CID{r.Root})()
-		if err := s.cfg.Replicas.FetchDAG(ctx, r.Root, from); err != nil {
+		if err := s.cfg.Replicas.FetchCopy(ctx, protocol.SpaceCopy, r.Root, from); err != nil {
 			return err
 		}
 	}

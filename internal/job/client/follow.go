@@ -185,7 +185,7 @@ func (c *Client) fetchResults(ctx context.Context, runs []protocol.TaskRun) []bo
 	}
 	if len(blocks) > 1 {
 		slices.Sort(workers)
-		if err := c.replicas.FetchBlocks(ctx, blocks, slices.Compact(workers)...); err != nil {
+		if err := c.replicas.FetchBlocks(storage.WithClass(ctx, protocol.SpaceCache), blocks, slices.Compact(workers)...); err != nil {
 			c.log.Debug("failed to fetch a batch of results", "error", err)
 		}
 	}
@@ -193,7 +193,7 @@ func (c *Client) fetchResults(ctx context.Context, runs []protocol.TaskRun) []bo
 		if local[i] = local[i] || complete(r.Result); local[i] {
 			return
 		}
-		err := c.replicas.FetchDAG(ctx, r.Result, r.Worker)
+		err := c.replicas.FetchCopy(ctx, protocol.SpaceCache, r.Result, r.Worker)
 		if local[i] = err == nil || errors.Is(err, storage.ErrFull); err != nil {
 			c.log.Debug("failed to fetch a result", "task", r.Task, "error", err)
 		}

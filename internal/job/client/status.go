@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cause"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/cluster"
@@ -59,6 +60,11 @@ func (e *unknownJobError) Error() string {
 }
 
 func (e *unknownJobError) Unwrap() error { return api.ErrUnknownJob }
+
+// Is makes the error match cause.ErrNoMemberKnows if every member has answered.
+func (e *unknownJobError) Is(target error) bool {
+	return target == cause.ErrNoMemberKnows && len(e.offline) == 0 && e.answered == e.asked
+}
 
 // MayReturn reports whether err is for an unknown job that a node which is slow or offline may know.
 func MayReturn(err error) bool {

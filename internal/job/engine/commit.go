@@ -46,8 +46,8 @@ func (e *Engine) admit(ctx context.Context, doc []byte) (protocol.CID, *protocol
 
 // commit makes a submitted job independent of its submitter and starts it (rule R1). It replicates
 // the job's bundle and manifest, and has the other coordinators record the commit. The submitter has
-// verified any stored inputs. It returns the number of copies with which the job runs.
-func (e *Engine) commit(ctx context.Context, doc []byte) (copies int, err error) {
+// verified so many copies of any stored inputs. It returns the number of copies with which the job runs.
+func (e *Engine) commit(ctx context.Context, doc []byte, inputCopies int) (copies int, err error) {
 	id, m, err := e.admit(ctx, doc)
 	if err != nil {
 		return 0, err
@@ -62,7 +62,7 @@ func (e *Engine) commit(ctx context.Context, doc []byte) (copies int, err error)
 		}
 	}
 
-	c := &commit{deps: e.deps, job: id, doc: doc, until: m.InputsUntil(m.Created)}
+	c := &commit{deps: e.deps, job: id, doc: doc, until: m.InputsUntil(m.Created), inputCopies: inputCopies}
 	begin := scheduler.NewCommit
 	if c.inline, c.small = e.Replicas.Inline(ctx, append(m.Bundle(), id)); c.small {
 		begin = scheduler.NewSmallCommit
@@ -97,6 +97,8 @@ type commit struct {
 	inline protocol.Sent // the manifest, if it fits in a request
 	small  bool          // inline also has all inputs
 
+	inputCopies int
+
 	once    sync.Once
 	signed  ledger.Fact
 	signErr error
@@ -105,7 +107,7 @@ type commit struct {
 // fact returns the fact that the job is committed. All coordinators must get the same one.
 func (c *commit) fact(copies int) (ledger.Fact, error) {
 	c.once.Do(func() {
-		f := protocol.Fact{Job: c.job, Kind: protocol.Committed, At: c.Cluster.Clock.Local(), Copies: copies}
+		f := protocol.Fact{Job: c.job, Kind: protocol.Committed, At: c.Cluster.Clock.Local(), Copies: copies, InputCopies: c.inputCopies}
 		c.signed, c.signErr = ledger.SignFact(f, c.Cluster.Key())
 	})
 	return c.signed, c.signErr
@@ -124,7 +126,7 @@ func (c *commit) ask(ctx context.Context, a scheduler.Ask) (scheduler.Reply, err
 		answer, err := rpc.Ask(ctx, c.Cluster.Wire, a.To, protocol.CommitCall, q, rpc.HoldWait) // it may queue behind other jobs' inputs
 		return rpc.ReplyOf(answer), err
 	}
-	return c.Replicas.Asker(replica.Placement{Until: c.until, For: c.job})(ctx, a)
+	return c.Replicas.Asker(replica.Placement{Until: c.until, For: c.job, Class: protocol.SpaceStandby})(ctx, a)
 }
 
 // begin records a commit or an early start, and starts offering the job's tasks. Sources hold all its

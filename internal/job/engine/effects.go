@@ -63,7 +63,9 @@ func (l *loop) perform(now time.Time, effects []scheduler.Effect) {
 		case scheduler.Record:
 			l.publish(now, e.Fact)
 		case scheduler.Conclude:
-			l.publish(now, protocol.Fact{Job: e.Job, Kind: protocol.Failed, Text: e.Text})
+			l.publish(now, protocol.Fact{Job: e.Job, Kind: protocol.Failed, Text: e.Text, Freed: e.Freed})
+		case scheduler.Shed:
+			l.shed(e)
 		case scheduler.Unknown:
 			l.publishLost(now, e)
 		case scheduler.Noted:
@@ -141,7 +143,7 @@ func (l *loop) settle(e scheduler.Settle) {
 	maps.Copy(receipts, more)
 	s := scheduler.NewSettlement(e.Job, parts, last, j.plan.Manifest.Copies, l.Cluster.Alive(), l.Cluster.Storing())
 	l.background(func(ctx context.Context) func(time.Time) {
-		err := l.Cluster.Wire.Drive(ctx, s, l.Replicas.Asker(replica.Placement{Job: e.Job, Receipts: receipts}))
+		err := l.Cluster.Wire.Drive(ctx, s, l.Replicas.Asker(replica.Placement{Job: e.Job, Receipts: receipts, Class: protocol.SpaceCopy}))
 		return func(now time.Time) {
 			j.settling = false
 			switch {
@@ -156,6 +158,20 @@ func (l *loop) settle(e scheduler.Settle) {
 				l.publish(now, protocol.Fact{Job: e.Job, Kind: protocol.Final, Root: e.Root, Copies: s.Copies()})
 			}
 		}
+	})
+}
+
+// shed makes room for a job's tasks (rule R24).
+func (l *loop) shed(e scheduler.Shed) {
+	j := l.jobs[e.Job]
+	if j == nil {
+		return
+	}
+	l.Logger.Info("a job is out of space, and gives up spare copies", "job", e.Job, "inputs", e.Inputs)
+	l.background(func(ctx context.Context) func(time.Time) {
+		l.Cluster.Capacities(ctx) // the coordinator compares the job with them
+		l.Replicas.ReclaimFor(ctx, replica.Reclaim{Job: e.Job, Inputs: e.Inputs}, e.Nodes...)
+		return func(time.Time) { j.coordinator.HasShed() }
 	})
 }
 

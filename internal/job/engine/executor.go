@@ -62,6 +62,23 @@ type outcome struct {
 
 	memoKey *protocol.EntryName // under which to memoize the result, or nil
 	holders []peer.ID           // of a reused result that is not on this node
+
+	unguard func() // ends the protection of the result and the log; may be nil
+}
+
+// guard protects a run's result and log until the ledger has its receipt. A receipt that carries the
+// result needs no block.
+func (x *executor) guard(o *outcome) {
+	if r := &o.receipt; r.Block == nil || r.Log.Defined() {
+		o.unguard = x.Store.Guard([]protocol.CID{r.Result, r.Log})
+	}
+}
+
+// release must be called once an outcome has been published or dropped.
+func (o *outcome) release() {
+	if o.unguard != nil {
+		o.unguard()
+	}
 }
 
 // prefetch fetches the inputs of queued tasks in the background, unless too many prefetches are
@@ -95,6 +112,7 @@ func (x *executor) run(ctx context.Context, w task.Work) outcome {
 		if memo, ok := x.lookUpMemo(ctx, protocol.MemoName(recipe)); ok {
 			o.holders, o.receipt.Took = memo.holders, time.Since(began)
 			o.setResult(memo.Output, memo.log)
+			x.guard(&o)
 			return o
 		}
 	}
@@ -125,6 +143,7 @@ func (x *executor) run(ctx context.Context, w task.Work) outcome {
 	default:
 		o.peak = out.PeakMemory
 		o.setResult(out, x.storeLog(out.Log))
+		x.guard(&o)
 		x.persist(ctx, &o)
 	}
 	x.logs.End(live, err)
@@ -271,8 +290,14 @@ func (x *executor) publish(ctx context.Context, results []outcome, replicate boo
 	for i, o := range results {
 		bodies[i] = o.receipt
 	}
+	release := func() {
+		for i := range results {
+			results[i].release()
+		}
+	}
 	signed, err := protocol.SignReceipts(bodies, x.Cluster.Key())
 	if err != nil {
+		release()
 		x.Logger.Error("failed to sign receipts", "job", job, "error", err)
 		return
 	}
@@ -283,7 +308,10 @@ func (x *executor) publish(ctx context.Context, results []outcome, replicate boo
 			x.replicate(ctx, results[i], signed[i])
 		}
 	}
-	x.loop.post(ctx, func(now time.Time) { x.loop.publishReceipts(now, job, receipts) })
+	x.loop.post(ctx, func(now time.Time) {
+		x.loop.publishReceipts(now, job, receipts)
+		release()
+	})
 }
 
 // replicate copies a result and its log to the nodes that scheduler.CopiesOf selects. It is best
@@ -291,10 +319,10 @@ func (x *executor) publish(ctx context.Context, results []outcome, replicate boo
 func (x *executor) replicate(ctx context.Context, o outcome, receipt protocol.SignedReceipt) {
 	r, m := &o.receipt, o.manifest
 	q := &protocol.Hold{Roots: []protocol.CID{r.Result}, Sources: []peer.ID{x.id}, Job: r.Job, Receipts: []protocol.SignedReceipt{receipt}}
+	q.Class = protocol.SpaceStandby
 	if r.Log.Defined() {
 		q.Roots = append(q.Roots, r.Log)
 	}
-	defer x.Store.Guard(q.Roots)() // the ledger keeps them only once the receipt is published
 	plan := scheduler.CopiesOf(r.Job, m, r.Task, r.Size, r.Took)
 	targets, copies := plan.Targets(x.id, x.Cluster.StoringIn(x.Cluster.Home(m))), plan.Count
 	if o.uncommitted {
@@ -332,7 +360,7 @@ func (t Inputs) Streamer(in []protocol.Input) storage.Getter {
 
 // Prefetch implements task.Inputs.
 func (t Inputs) Prefetch(ctx context.Context, blocks []protocol.CID, in []protocol.Input) {
-	if err := t.Replicas.FetchBlocks(ctx, blocks, namedHolders(in)...); err != nil {
+	if err := t.Replicas.FetchBlocks(storage.WithClass(ctx, protocol.SpaceCache), blocks, namedHolders(in)...); err != nil {
 		t.Logger.Debug("failed to prefetch blocks", "error", err)
 	}
 }

@@ -30,7 +30,7 @@ func (e *Engine) register(w *rpc.Wire) {
 			err = e.Replicas.StoreInline(ctx, q.Sent)
 		}
 		if err == nil {
-			copies, err = e.commit(ctx, q.Manifest)
+			copies, err = e.commit(ctx, q.Manifest, q.InputCopies)
 		}
 		return &protocol.SubmitAnswer{Answerer: e.Replicas.Room(), Copies: copies, NoCapableNode: errors.Is(err, api.ErrNoCapableNode)}, err
 	})

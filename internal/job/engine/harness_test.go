@@ -100,7 +100,7 @@ func newTestNode(t *testing.T, tm *testMesh, m *clustertest.Member) *testNode {
 		Repair: repair, Group: m.Group, Logger: m.Logger, DiskFull: func() {},
 	})
 	must(t, err)
-	replica.NewServer(replicas, e, func() *protocol.Short { return nil })
+	replica.NewServer(replicas, e, func() *protocol.Short { return nil }, func(context.Context) bool { return false })
 	m.Receive = e.Receive
 	m.Run(e.Run)
 	return &testNode{

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"slices"
 	"time"
@@ -260,6 +261,12 @@ func (l *loop) end(now time.Time, j *job) {
 	}
 	l.Logger.Info("job ended", "job", id, "how", fact.Kind, "why", fact.Text)
 	l.broadcast(j, fact.Kind)
+	if fact.Freed && fact.By == l.id { // some nodes have only the job's inputs, and would not hear of its end
+		l.Group.Run(func(ctx context.Context) { l.Replicas.Reclaim(ctx, l.Cluster.Alive()...) })
+	}
+	if fact.Freed {
+		l.DiskFull()
+	}
 
 	// The commit and the settlement verified these copies at some time after the job was created.
 	copies := fact.Copies

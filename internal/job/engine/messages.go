@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"math"
@@ -129,7 +128,8 @@ func (l *loop) onOffer(now time.Time, from peer.ID, o *protocol.Offer, missing i
 		l.send(from, &protocol.Done{Job: o.Job, Facts: j.plan.Ledger.Stated(j.plan.Ended().Kind)})
 	}
 	self := scheduler.Node{ID: l.id, Has: l.Cluster.Capabilities()}
-	l.perform(now, l.worker.Offered(now, from, o, missing, cmp.Or(self.Can(o.Needs), full)))
+	l.perform(now, l.worker.SetRoom(full))
+	l.perform(now, l.worker.Offered(now, from, o, missing, self.Can(o.Needs)))
 }
 
 // acceptTasks sanitizes the tasks that a peer gives to this node, and reports whether the worker

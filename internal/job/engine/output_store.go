@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -89,7 +90,9 @@ func (s *outputStore) beginWait(full error) {
 	if s.deadline = time.Now().Add(s.wait); s.wait == 0 {
 		return
 	}
-	s.DiskFull() // the store may have space for smaller blocks, and so not count as full
+	s.Group.Run(func(ctx context.Context) { // the coordinator takes the run to be well
+		s.Replicas.ReclaimFor(ctx, replica.Reclaim{Job: s.receipt.Job}, s.id)
+	})
 	s.Logger.Warn("a task is waiting for space for its output", "job", s.receipt.Job, "task", s.receipt.Task, "limit", s.wait, "why", full)
 	if s.note != nil {
 		s.note(fmt.Sprintf("waiting up to %s for space for the output on node %s: %v", s.wait, s.Cluster.Name(), full))
@@ -104,6 +107,7 @@ func (x *executor) reportLate(ctx context.Context, o outcome) {
 	case err == nil:
 		x.publish(ctx, []outcome{o}, o.receipt.Log.Defined())
 	case ctx.Err() == nil:
+		o.release()
 		run := x.failure(&o.receipt, fmt.Errorf("storing the output: %w", err))
 		x.loop.post(ctx, func(now time.Time) { x.loop.publishFailure(now, o.receipt.Job, run) })
 	}

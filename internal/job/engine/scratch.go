@@ -37,7 +37,10 @@ func (x *executor) persist(ctx context.Context, o *outcome) {
 		scheduler.IntermediateCopies(r.Size, r.Took) < protocol.IntermediateCopies {
 		return
 	}
-	if err := x.Replicas.FetchDAG(ctx, r.Result); err != nil { // it finds every block on this node
+	if space := x.Store.Space(); space.Free-r.Size < space.Capacity/2 { // no other node could make the job shed it
+		return
+	}
+	if err := x.Replicas.FetchCopy(ctx, protocol.SpaceCache, r.Result); err != nil { // it finds every block on this node
 		x.Logger.Debug("failed to store a shuffle", "job", r.Job, "task", r.Task, "error", err)
 	}
 }

@@ -119,6 +119,7 @@ func (l *loop) collectSpan(now time.Time, s *span) {
 		o.uncommitted = uncommitted
 		switch {
 		case o.canceled:
+			o.release()
 			l.publishInterruption(now, j, o)
 			l.worker.Told(s.job, o.receipt.Task)
 		case o.failure != nil:
@@ -158,7 +159,7 @@ func (l *loop) publishInterruption(now time.Time, j *job, o outcome) {
 	j.resendUntil = now.Add(resendFor) // a grace period can be longer
 	l.publish(now, protocol.Fact{Job: r.Job, Kind: protocol.Interrupted, Text: why, Cut: &protocol.Interruption{Task: r.Task, Took: r.Took, Log: r.Log}})
 	if targets := l.Cluster.Others(j.coordinator.Stewards()); o.manifest.Copies > 1 {
-		q := &protocol.Hold{Roots: []protocol.CID{r.Log}, Sources: []peer.ID{l.id}, Job: r.Job}
+		q := &protocol.Hold{Roots: []protocol.CID{r.Log}, Sources: []peer.ID{l.id}, Job: r.Job, Class: protocol.SpaceCopy}
 		l.Group.Run(func(ctx context.Context) { l.Replicas.Offer(ctx, targets, 1, q) })
 	}
 }

@@ -2,10 +2,12 @@ package retention
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/cause"
 	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -21,6 +23,8 @@ const (
 // applyRemovals acts on the removals that this node was not sent, for example because it was offline.
 // Anti-entropy brings them to the ledgers in a job's region. A node that holds only a job's inputs or
 // logs, or belongs to another region, asks before it collects, as it does for other nodes' pins.
+//
+// It also ends the leases of the jobs that were freed, and of those whose submission was abandoned.
 func (p *Policy) applyRemovals(ctx context.Context) {
 	leasing, _ := p.Replicas.LeasingJobs() // the collection that follows reports these errors
 	jobs, _ := p.IDs()
@@ -32,6 +36,11 @@ func (p *Policy) applyRemovals(ctx context.Context) {
 			p.Logger.Warn("failed to free the data of a removed job", "job", job, "error", err)
 		}
 	}
+	endLeases := func(job protocol.CID) {
+		if err := p.Replicas.EndJobLeases(job); err != nil {
+			p.Logger.Warn("failed to free the inputs of a job", "job", job, "error", err)
+		}
+	}
 	var unknown []protocol.CID
 	for _, job := range jobs {
 		_, leased := slices.BinarySearch(leasing, job)
@@ -39,15 +48,21 @@ func (p *Policy) applyRemovals(ctx context.Context) {
 		switch unreconciled := s == nil && leased || s != nil && !p.Cluster.IsLocal(s.State.Region); {
 		case s.Removed() && leased:
 			apply(job, *s.State.Removal)
+		case isFreed(s) && leased:
+			endLeases(job)
 		case !s.Removed() && unreconciled && len(unknown) < maxLookups:
 			unknown = append(unknown, job)
 		}
 	}
 	asking, cancel := context.WithTimeout(ctx, lookupsWait)
 	defer cancel()
+	idle := p.Replicas.NotWriting(asking, unknown) // first, because a submission ends after its commit
 	fanout.Each(parallelLookups, unknown, func(_ int, job protocol.CID) {
-		if st, err := p.Lookup(asking, job); err == nil && st.Removal != nil {
+		switch st, err := p.Lookup(asking, job); {
+		case err == nil && st.Removal != nil:
 			apply(job, *st.Removal)
+		case err == nil && st.Freed, idle[job] && errors.Is(err, cause.ErrNoMemberKnows):
+			endLeases(job)
 		}
 	})
 }

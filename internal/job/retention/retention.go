@@ -64,8 +64,9 @@ func (p *Policy) Items(ctx context.Context, job protocol.CID) (needed []schedule
 	if err != nil {
 		return nil, nil, err
 	}
+	j := jobData{id: job, manifest: p.manifest(ctx, job), records: records, summary: p.Summary(ctx, job), now: p.Cluster.Clock.Now()}
 	_, released := p.Ledgers.Released(job)
-	j := jobData{id: job, manifest: p.manifest(ctx, job), records: records, summary: p.Summary(ctx, job), released: released, now: p.Cluster.Clock.Now()}
+	j.released = released || isFreed(j.summary)
 	if j.manifest != nil {
 		j.tables, _ = replica.TableBlocks(ctx, p.Store, j.manifest) // a node without a table has nothing of it to keep
 		j.local, j.expired = p.Cluster.IsLocal(j.manifest.Region), scheduler.LifeOf(j.manifest, p.Cluster.Clock.Now()) >= scheduler.Expired
@@ -182,15 +183,18 @@ func keepsFinished(m *protocol.Manifest) bool { return m.Items > 0 || m.Policy.S
 
 // Keep implements repair.Retention. Until a job is released, this node keeps its inputs and all its
 // results. After that, it keeps only the job's outcome and record; but see keepsFinished. Of a removed job
-// only the manifest stays, without which its ledger could not be loaded.
+// only the manifest stays, without which its ledger could not be loaded. Intermediate results go as soon as
+// the job has ended, because they may take the space that the copies of its result need.
 func (p *Policy) Keep(ctx context.Context, job protocol.CID, kept *storage.Kept) error {
-	if p.Summary(ctx, job).Removed() {
+	summary := p.Summary(ctx, job)
+	if summary.Removed() {
 		kept.Alone = append(kept.Alone, job)
 		return nil
 	}
 	records, err := p.Ledgers.Read(ctx, job)
 	kept.Alone, kept.Roots = append(kept.Alone, job), append(kept.Roots, records.Logs()...)
 	outcome, released := p.Ledgers.Released(job)
+	released = released || isFreed(summary)
 	kept.Roots, kept.Alone = append(kept.Roots, outcome.Parts...), append(kept.Alone, outcome.Joins...)
 	m := p.manifest(ctx, job)
 	switch {
@@ -200,13 +204,23 @@ func (p *Policy) Keep(ctx context.Context, job protocol.CID, kept *storage.Kept)
 	case m != nil && m.Record.Defined():
 		kept.Roots = append(kept.Roots, m.Record)
 	}
-	if !released || outcome.Memoized || m != nil && keepsFinished(m) && len(outcome.Parts) == 0 {
-		for _, r := range records.Receipts {
+	if released && !outcome.Memoized && (m == nil || !keepsFinished(m) || len(outcome.Parts) > 0) {
+		return err
+	}
+	firstStage := 0
+	if summary != nil && m != nil && !m.Policy.Memo && !keepsFinished(m) {
+		firstStage = scheduler.DataStage(m)
+	}
+	for _, r := range records.Receipts {
+		if r.Body.Task.Stage >= firstStage {
 			kept.Roots = append(kept.Roots, r.Body.Result)
 		}
 	}
 	return err
 }
+
+// isFreed reports whether a job has failed for lack of space, and keeps no inputs or results.
+func isFreed(s *ledger.Summary) bool { return s != nil && s.State.Freed }
 
 // Release implements repair.Retention (rules R3 and R4).
 func (p *Policy) Release(ctx context.Context) {
@@ -217,7 +231,7 @@ func (p *Policy) Release(ctx context.Context) {
 			continue
 		}
 		s, m := p.Summary(ctx, job), p.manifest(ctx, job)
-		if s == nil || m == nil || s.Removed() {
+		if s == nil || m == nil || s.Removed() || isFreed(s) {
 			continue
 		}
 		for _, outcome := range p.outcomes(ctx, s) {

@@ -71,7 +71,11 @@ func (c *Custodian) start(ctx context.Context, m *protocol.Manifest, doc []byte,
 			uncopied += m.Bytes
 		}
 	}
-	job := c.add(m, doc, hold, spread) // first, so that Resume does not take it for an earlier one
+	spreadBytes := int64(0)
+	if spread {
+		spreadBytes = imported
+	}
+	job := c.add(m, doc, hold, spreadBytes) // first, so that Resume does not take it for an earlier one
 	// A job that has started must have a custodian, even if the caller is gone.
 	if err := c.cfg.Engine.StartEarly(context.WithoutCancel(ctx), doc, sources); err != nil {
 		c.cfg.Engine.Fail(context.WithoutCancel(ctx), job.id, err.Error())
@@ -91,7 +95,7 @@ func (c *Custodian) Resume(ctx context.Context) {
 			continue
 		}
 		if m, err := protocol.OpenManifest(doc); err == nil && c.find(id) == nil {
-			job := c.add(m, doc, c.cfg.Store.Hold(), false)
+			job := c.add(m, doc, c.cfg.Store.Hold(), 0)
 			job.resumed = true
 			c.keep(job, 0)
 		}
@@ -109,7 +113,7 @@ func (c *Custodian) Detach(ctx context.Context, id protocol.CID) error {
 	if use, _ := c.cfg.Engine.InputUse(ctx, id); !use.NeedCopies() {
 		return nil
 	}
-	if job.spread {
+	if job.spread > 0 {
 		return job.await(ctx)
 	}
 	return job.snapshot(ctx)
@@ -138,7 +142,7 @@ func (c *Custodian) CommitAll(ctx context.Context) (failures []error) {
 	return failures
 }
 
-func (c *Custodian) add(m *protocol.Manifest, doc []byte, hold *storage.Hold, spread bool) *custody {
+func (c *Custodian) add(m *protocol.Manifest, doc []byte, hold *storage.Hold, spread int64) *custody {
 	job := &custody{CustodianConfig: &c.cfg, id: protocol.JobID(doc), manifest: m, doc: doc, hold: hold, spread: spread, urgent: make(chan struct{}, 1)}
 	job.next = &attempt{done: make(chan struct{})}
 	c.mu.Lock()

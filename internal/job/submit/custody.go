@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cause"
 	"github.com/meshnode/meshnode/internal/lifetime"
+	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -24,7 +26,7 @@ type custody struct {
 	manifest *protocol.Manifest
 	doc      []byte
 	hold     *storage.Hold // of the inputs, some of which are read in place
-	spread   bool          // those do not fit in this node's store, so they are placed from where they are
+	spread   int64         // the size of those if they do not fit in this node's store, and are placed from where they are
 	resumed  bool          // the node has restarted, so those that were read in place are gone
 	urgent   chan struct{} // asks for an attempt now
 
@@ -97,17 +99,31 @@ func (c *custody) commit(ctx context.Context, changed <-chan struct{}) error {
 		}
 		cancel(errOvertaken)
 	})()
-	var err error
-	if !c.spread {
-		err = c.snapshot(ctx)
-	}
+	err := c.prepare(ctx)
 	if err == nil {
 		err = commit(ctx, c.Cluster, c.Replicas, c.manifest, c.doc)
+	}
+	if c.spread > 0 && errors.Is(err, storage.ErrFull) { // a part of the input would only take the tasks' space
+		c.Replicas.Renew(ctx, c.id, time.Time{})
 	}
 	if err != nil && ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	return err
+}
+
+// prepare stores the inputs that are read in place, unless they are spread. It fails with storage.ErrFull
+// if their copies would leave no room for the job's tasks, which then continue without a commit.
+func (c *custody) prepare(ctx context.Context) error {
+	if c.spread == 0 {
+		return c.snapshot(storage.WithClass(ctx, protocol.SpaceStandby))
+	}
+	needed := c.spread * int64(min(c.manifest.Copies, len(c.Cluster.Storing())))
+	if room := c.Replicas.RoomForCopies(ctx); room < needed {
+		err := fmt.Errorf("their copies take %s, and the storing nodes have room for %s", quantity.FormatBytes(needed), quantity.FormatBytes(room))
+		return cause.Mark(err, storage.ErrFull)
+	}
+	return nil
 }
 
 func (c *custody) snapshot(ctx context.Context) error {

@@ -23,7 +23,7 @@ func (s *Service) Plan(ctx context.Context, spec api.JobSpec, progress api.Progr
 	hold := s.Store.Hold()
 	defer hold.Release()
 	b := s.newBuilder(hold, &spec, progress)
-	defer b.upload.Close()
+	defer b.upload.Close(nil)
 	m, _, err := b.build(ctx)
 	if err != nil {
 		return api.Plan{}, err

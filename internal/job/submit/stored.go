@@ -18,9 +18,6 @@ import (
 const (
 	// minStored is the size of all inputs in the mesh up to which a job simply copies them.
 	minStored = 1 << 20
-	// verifiedCopies bounds the copies of such an input that a job asks for. Its pin has the others, and
-	// the job does not wait for them to be restored after a failure.
-	verifiedCopies = 2
 	// maxInPlace bounds the inputs that are spread from where they are, each through an open file.
 	maxInPlace = 64
 )
@@ -117,7 +114,7 @@ func (b *builder) noteCID(ctx context.Context, root protocol.CID) {
 		return
 	}
 	u := b.Content.NewUpload(b.copies(), false)
-	defer u.Close()
+	defer u.Close(nil)
 	if u.Adopt(ctx, root); u.Spread() {
 		b.stored[root] = storedInput{copies: b.copies(), spread: true, size: size, local: true}
 	}
@@ -142,7 +139,7 @@ func (b *builder) storedInputs(m protocol.Manifest) (out []protocol.StoredInput)
 			continue
 		}
 		if !in.local {
-			in.copies = min(in.copies, m.Copies, verifiedCopies)
+			in.copies = min(in.copies, m.Copies)
 		}
 		size += in.size
 		out = append(out, protocol.StoredInput{Root: root, Copies: in.copies, Spread: in.spread})

@@ -57,12 +57,17 @@ type Service struct {
 
 // Submit submits a job. It fails with api.ErrInput and api.ErrNoCapableNode. If it fails after the
 // job was sent, it also returns the ID, because the job may have started.
-func (s *Service) Submit(ctx context.Context, spec api.JobSpec, progress api.Progress) (protocol.CID, error) {
+func (s *Service) Submit(ctx context.Context, spec api.JobSpec, progress api.Progress) (_ protocol.CID, err error) {
 	hold := s.Store.Hold() // until other nodes have the imported files
 	release := hold.Release
-	defer func() { release() }()
 	b := s.newBuilder(hold, &spec, progress)
-	defer b.upload.Close()
+	defer func() {
+		release()
+		b.upload.Close(err)
+		if err != nil && b.imported > minStored && !b.upload.Spread() {
+			s.Content.FreeAbandoned()
+		}
+	}()
 	m, doc, err := b.build(ctx)
 	if err != nil {
 		return "", err
@@ -119,19 +124,21 @@ func (s *Service) deliver(ctx context.Context, m *protocol.Manifest, doc []byte)
 // commit replicates a job's inputs, or inlines them if they are small, and asks the coordinators in
 // rank order to commit the job. If one is slow it also asks the next: a second commit is harmless.
 func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, m *protocol.Manifest, doc []byte) error {
+	defer replicas.Writing(protocol.JobID(doc))()
 	key := ""
 	inline, small := replicas.Inline(ctx, m.Bundle())
 	if !small {
 		key = placementKey(m)
 	}
-	if err := replicas.PlaceInputs(ctx, protocol.JobID(doc), m, key, m.InputsUntil(m.Created)); err != nil {
+	inputCopies, err := replicas.PlaceInputs(ctx, protocol.JobID(doc), m, key, m.InputsUntil(m.Created))
+	if err != nil {
 		return fmt.Errorf("copying the job's inputs to other nodes: %w", err)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	q, candidates := &protocol.Submit{Manifest: doc, Sent: inline}, m.Copies+replica.MaxHoldFailures
+	q, candidates := &protocol.Submit{Manifest: doc, Sent: inline, InputCopies: inputCopies}, m.Copies+replica.MaxHoldFailures
 	h := scheduler.NewHedge(1, scheduler.Stewards(protocol.JobID(doc), candidates, c.Storing()), candidates)
-	err := c.Wire.Drive(ctx, rpc.Hedged{Hedge: h}, func(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
+	err = c.Wire.Drive(ctx, rpc.Hedged{Hedge: h}, func(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
 		answer, err := rpc.Ask(ctx, c.Wire, a.To, protocol.SubmitCall, q, rpc.HoldWait)
 		if refusal := noCapableNode(answer); refusal != nil { // the others would say the same
 			cancel(refusal)

@@ -5,6 +5,8 @@ import (
 	"io"
 	"net/http"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
@@ -37,6 +39,9 @@ func handleContent(mux *http.ServeMux, n *node.Node) {
 	route.Spread.Handle(mux, func(ctx context.Context, _ route.None) (api.Segments, error) { return n.Spread(ctx) })
 	route.Pins.Handle(mux, func(ctx context.Context, q route.Pinning) ([]api.Pin, error) { return n.Pins(ctx, q.CID) })
 	route.Find.Handle(mux, func(ctx context.Context, q route.Pinning) ([]api.Holder, error) { return n.Find(ctx, q.CID) })
+	route.Usage.Handle(mux, func(ctx context.Context, _ route.None) (map[peer.ID]protocol.StoreUsage, error) {
+		return n.StoreUsage(ctx), ctx.Err()
+	})
 	route.Collect.Handle(mux, func(ctx context.Context, o route.CollectOptions, _ api.Progress) (route.Collected, error) {
 		collected, err := n.Collect(ctx, node.CollectOptions(o))
 		return route.Collected(collected), err

@@ -11,11 +11,11 @@ import (
 var layers = [][]string{
 	{
 		"protocol", "python", "internal/disk", "internal/iofs", "internal/proc", "internal/tailproof",
-		"internal/dataflow/csvfile", "internal/dataflow/record",
+		"internal/quantity", "internal/dataflow/csvfile", "internal/dataflow/record",
 	},
 	{"storage", "scheduler"},
 	{
-		"api", "internal/fanout", "internal/frame", "internal/cause", "internal/lifetime", "internal/quantity",
+		"api", "internal/fanout", "internal/frame", "internal/cause", "internal/lifetime",
 		"internal/spelling", "internal/stream", "internal/testkit",
 	},
 	{"internal/net", "internal/dataflow"},

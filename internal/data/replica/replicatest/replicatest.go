@@ -46,7 +46,7 @@ func Open(t testing.TB, m *clustertest.Member) *Node {
 
 // Serve registers the RPC handlers of a node that has no job ledgers.
 func (n *Node) Serve() *replica.Server {
-	return replica.NewServer(n.Replicas, noLedgers{}, func() *protocol.Short { return nil })
+	return replica.NewServer(n.Replicas, noLedgers{}, func() *protocol.Short { return nil }, func(context.Context) bool { return false })
 }
 
 // Write stores a file on this node only, without a pin or a lease.

@@ -3,6 +3,8 @@ package route
 import (
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -45,7 +47,9 @@ var (
 	Spread = call[None, api.Segments]("GET /v1/spread")
 	// Find returns the nodes that hold `{"cid"}`.
 	Find = call[Pinning, []api.Holder]("POST /v1/find")
-	// Collect takes `{"MinAge", "All", "DryRun"}`, and returns the summary
+	// Usage returns what takes the space of each live node, by peer ID, as `meshnode df --json` shows it.
+	Usage = call[None, map[peer.ID]protocol.StoreUsage]("GET /v1/usage")
+	// Collect takes `{"MinAge", "All", "DryRun", "Held"}`, and returns the summary
 	// `{"Blocks", "Bytes", "Kept", "Waiting"}`.
 	Collect = transfer[CollectOptions, Collected]("POST /v1/collect")
 	// Scrub verifies the node's blocks at `{"rate"}` bytes per second, where 0 is unlimited, and returns
@@ -120,6 +124,7 @@ type (
 	CollectOptions struct {
 		MinAge      time.Duration
 		All, DryRun bool
+		Held        bool `json:",omitempty"`
 	}
 	Collected struct {
 		Blocks, Bytes, Kept, Waiting int64

@@ -1,0 +1,136 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/cause"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// maxShedJobs bounds the jobs of which a node remembers that they have run out of space.
+const maxShedJobs = 256
+
+var errShed = cause.Mark(errors.New("the job needs this node's space for its tasks"), storage.ErrFull)
+
+// shedding is the state of Service.Shed.
+//
+// From before a node asks for the other copies of a root until it has deleted its own, it denies having
+// the root. Two nodes therefore never drop their copies on each other's word.
+type shedding struct {
+	turn sync.Mutex // held throughout Shed
+
+	mu     sync.Mutex
+	denied map[protocol.CID]bool
+	jobs   []protocol.CID // that get no more standby copies here, the latest first
+}
+
+func (s *shedding) denies(root protocol.CID) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.denied[root]
+}
+
+func (s *shedding) hasShed(job protocol.CID) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Contains(s.jobs, job)
+}
+
+func (s *shedding) begin(job protocol.CID, items []scheduler.Item) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !slices.Contains(s.jobs, job) {
+		s.jobs = slices.Insert(s.jobs[:min(len(s.jobs), maxShedJobs-1)], 0, job)
+	}
+	s.denied = map[protocol.CID]bool{}
+	for _, item := range items {
+		s.denied[item.Root] = true
+	}
+}
+
+func (s *shedding) end() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.denied = nil
+}
+
+// Shed gives up this node's copies of a job's items, as far as another node confirms its own. It ends the
+// job's leases on those, and passes them to remove, which must delete them before it returns. The node then
+// refuses standby copies for the job, which would only fill it again.
+func (s *Service) Shed(ctx context.Context, job protocol.CID, items []scheduler.Item, remove func(roots map[protocol.CID]bool) error) error {
+	s.shedding.turn.Lock()
+	defer s.shedding.turn.Unlock()
+	s.shedding.begin(job, items)
+	defer s.shedding.end()
+
+	spare := map[protocol.CID]bool{}
+	for _, id := range s.cluster.Others(s.cluster.Storing()) {
+		var rest []scheduler.Item
+		for i, confirmed := range s.confirm(ctx, id, job, items) {
+			if !confirmed {
+				rest = append(rest, items[i])
+				continue
+			}
+			if err := s.endLease(job, items[i]); err != nil {
+				return err
+			}
+			spare[items[i].Root] = true
+		}
+		items = rest
+	}
+	return remove(spare)
+}
+
+// confirm reports which of a job's items a node keeps. A result is kept by its receipt, and a piece by its
+// lease. Other copies may be only a cache, so they are leased for the job.
+func (s *Service) confirm(ctx context.Context, id peer.ID, job protocol.CID, items []scheduler.Item) []bool {
+	held, err := s.Inventory(ctx, id, items)
+	if err != nil {
+		return make([]bool, len(items))
+	}
+	for i, item := range items {
+		if held[i] && item.Job == "" && item.Owner == "" {
+			lease := s.Asker(Placement{Until: item.Until, For: job})
+			r, err := lease(ctx, scheduler.Ask{To: id, Question: scheduler.AskHeld, Roots: []protocol.CID{item.Root}})
+			held[i] = err == nil && slices.Contains(r.Held, true)
+		}
+	}
+	return held
+}
+
+func (s *Service) endLease(job protocol.CID, item scheduler.Item) error {
+	switch {
+	case item.Owner != "":
+		items := []scheduler.Item{item}
+		return s.Segments.Drop(items, func() []scheduler.Item { return items })
+	case item.Job == "":
+		return s.store.Unlease(jobLeases(job) + HeldLeasePrefix + item.Root.String())
+	}
+	return nil
+}
+
+// LeasedFor returns the DAGs and segments that this node has leased for a job.
+func (s *Service) LeasedFor(job protocol.CID) (items []scheduler.Item, err error) {
+	err = s.store.LeasesUnder(jobLeases(job)+HeldLeasePrefix, func(l storage.Lease) error {
+		for _, root := range l.Roots {
+			items = append(items, scheduler.Item{Root: root, Until: l.Until})
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	err = s.Segments.Each(func(item scheduler.Item) {
+		if item.Owner == job && item.Kind == scheduler.ItemDAG {
+			items = append(items, item)
+		}
+	})
+	return items, err
+}

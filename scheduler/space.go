@@ -1,0 +1,223 @@
+package scheduler
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/quantity"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// A job is out of space if none of its tasks runs, and no node that could run the next has room for it.
+// Its tasks outrank its copies, so it then sheds the spare copies of its results, and after that those of
+// its inputs. If that does not help and its own data is in the way, it fails (rule R24).
+
+const (
+	// ownSpaceWait is how long a job waits for space that its own data takes. It outlasts a disk that
+	// another program fills for a moment.
+	ownSpaceWait = 30 * time.Second
+	// sharedSpaceWait is how long it waits for space that mostly belongs to others. They may be jobs that
+	// wait for this one in turn.
+	sharedSpaceWait = time.Hour
+	// ownSpaceShare is the divisor of the stores' capacity from which a job is in its own way.
+	ownSpaceShare = 8
+	// negligibleSpace is the size of a job whose failure would help nobody. It waits until its deadline.
+	negligibleSpace = 1 << 20
+)
+
+// Shed makes each of Nodes in turn drop its copies of the job's results that another node also has, and
+// evict its caches. With Inputs, the same goes for the job's inputs. The caller then calls
+// [Steward.HasShed].
+type Shed struct {
+	Job    protocol.CID
+	Nodes  []peer.ID
+	Inputs bool
+}
+
+func (Shed) effect() {}
+
+// spaceStep is the last thing that a job has tried for lack of space.
+type spaceStep int
+
+const (
+	triedNothing spaceStep = iota
+	shedResults
+	shedInputs
+	waitedForSpace
+)
+
+// spaceWait tracks a job's lack of space. Any new result resets it.
+//
+// Nodes that have refused a task are asked as usual, which costs nothing. Those on which a run has failed
+// are not, because it would fail again. Each step forgets both kinds, so the job fails only on evidence that
+// is newer than all steps, and a task runs at most once per step on each node.
+type spaceWait struct {
+	short    map[peer.ID]shortNode
+	step     spaceStep
+	since    time.Time // of the first step
+	shedding bool      // a Shed is in progress
+	size     int64     // of the job's inputs and results at the first step
+}
+
+// shortNode is the evidence that a node has no space.
+type shortNode struct {
+	why    string
+	failed bool // a run has failed; otherwise the node has refused an offer
+}
+
+func (w *spaceWait) note(id peer.ID, n shortNode) {
+	if w.short == nil {
+		w.short = map[peer.ID]shortNode{}
+	}
+	w.short[id] = n
+}
+
+func (w *spaceWait) bid(from peer.ID, b *protocol.Bid) {
+	switch {
+	case w.bars(from): // the offer was made before the failure
+	case b.Full:
+		w.note(from, shortNode{why: protocol.Cut(b.Refusal, protocol.MaxName)})
+	default:
+		delete(w.short, from)
+	}
+}
+
+func (w *spaceWait) failed(by peer.ID, run *protocol.Failure) {
+	w.note(by, shortNode{why: run.Text, failed: true})
+}
+
+// bars reports whether a node must not be offered tasks.
+func (w *spaceWait) bars(id peer.ID) bool { return w.short[id].failed }
+
+// reason returns why a node has no space, or "".
+func (w *spaceWait) reason(id peer.ID) string { return w.short[id].why }
+
+// HasShed reports that a [Shed] is complete.
+func (s *Steward) HasShed() {
+	s.space.shedding = false
+	s.forgetShortNodes()
+}
+
+// forgetShortNodes forgets which nodes were short of space, so that they are asked again.
+func (s *Steward) forgetShortNodes() {
+	for id := range s.space.short {
+		delete(s.refused, id)
+	}
+	clear(s.space.short)
+}
+
+// findSpace takes the next step for a job that is out of space.
+func (s *Steward) findSpace(now time.Time) []Effect {
+	w := &s.space
+	short := s.outOfSpace()
+	if len(short) == 0 || w.shedding {
+		return nil
+	}
+	committed := s.plan.Ledger.Fact(protocol.Committed) != nil
+	switch w.step {
+	case triedNothing:
+		w.step, w.since = shedResults, now
+		w.size = s.plan.Manifest.Bytes + s.plan.resultBytes()
+		return s.shed(short, false)
+	case shedResults:
+		w.step = shedInputs
+		return s.shed(short, committed)
+	case shedInputs:
+		wait, ends := s.spaceTimeout(short)
+		if !ends || now.Sub(w.since) < wait || s.mayBePartitioned(now) {
+			return nil
+		}
+		w.step = waitedForSpace
+		return s.shed(short, committed) // nodes with other copies may have returned
+	}
+	return []Effect{s.noSpace(short)}
+}
+
+// outOfSpace returns the nodes that lack space, if they are why the job cannot continue. The results of
+// at-most-once tasks are never shed, and such a task has only one node to wait for.
+func (s *Steward) outOfSpace() (short []Node) {
+	running := len(s.claims.of)+len(s.backups.of) > 0
+	if len(s.space.short) == 0 || running || s.plan.Manifest.Policy.Once {
+		return nil
+	}
+	keys := s.plan.Ready(1, s.plan.closed)
+	if len(keys) == 0 {
+		return nil
+	}
+	failures := s.plan.Ledger.Failures(keys[0])
+	for _, n := range s.plan.eligible(keys[0], s.capable(keys[0].Stage)) {
+		broke := func(f *protocol.Fact) bool { return f.By == n.ID && blamesHost(f.Run) }
+		if _, isShort := s.space.short[n.ID]; isShort {
+			short = append(short, n)
+		} else if s.refused[n.ID] == "" && !slices.ContainsFunc(failures, broke) {
+			return nil
+		}
+	}
+	return short
+}
+
+// shed starts a Shed. The job first stops reporting the copies of its inputs that it is about to lose.
+func (s *Steward) shed(nodes []Node, inputs bool) (out []Effect) {
+	s.space.shedding = true
+	if commit := s.plan.Ledger.Fact(protocol.Committed); inputs && min(commit.Copies, s.plan.inputCopies()) > 1 {
+		out = append(out, Record{protocol.Fact{Job: s.plan.Job, Kind: protocol.Committed, Copies: commit.Copies, InputCopies: 1}})
+	}
+	e := Shed{Job: s.plan.Job, Inputs: inputs}
+	for _, n := range nodes {
+		e.Nodes = append(e.Nodes, n.ID)
+	}
+	return append(out, e)
+}
+
+// spaceTimeout returns how long the job waits for space on some nodes, unless it does so until its deadline.
+func (s *Steward) spaceTimeout(nodes []Node) (wait time.Duration, ends bool) {
+	m, size := s.plan.Manifest, s.space.size
+	switch {
+	case slices.ContainsFunc(slices.Collect(maps.Keys(s.space.short)), s.space.bars):
+		return ownSpaceWait, true // the node has room, but not enough for this job
+	case size < negligibleSpace:
+		return 0, false
+	case size < capacityOf(nodes)/ownSpaceShare:
+		return sharedSpaceWait, true
+	}
+	return max(ownSpaceWait, OutputWait(m, DataStage(m), 0)), true
+}
+
+// noSpace fails the job. Its data is freed, unless a retry would use it.
+func (s *Steward) noSpace(nodes []Node) Conclude {
+	m := s.plan.Manifest
+	text := fmt.Sprintf("not enough space: with %d of %d tasks done, the job's inputs take %s and its results %s, with one copy of each",
+		s.plan.Done(), m.Tasks(), quantity.FormatBytes(m.Bytes), quantity.FormatBytes(s.plan.resultBytes()))
+	if capacity := capacityOf(nodes); capacity > 0 {
+		text += fmt.Sprintf(", and the nodes that can run it store %s in all", quantity.FormatBytes(capacity))
+	}
+	freed := !isRetryable(m) && !m.Policy.Script
+	if freed {
+		text += "; its space is being freed"
+	} else {
+		text += "; what has finished is kept for meshnode job retry, until meshnode job rm"
+	}
+	text += "; meshnode df shows what else takes space\n" + Reasons(nodes, func(n *Node) string { return s.space.reason(n.ID) })
+	return Conclude{Job: s.plan.Job, Text: protocol.Cut(text, protocol.MaxText), Freed: freed}
+}
+
+// resultBytes returns the size of the results that count. Those that only link the parts add nothing.
+func (p *Plan) resultBytes() (sum int64) {
+	p.tasks.each(func(k protocol.Key, t *task) {
+		if k.Stage <= DataStage(p.Manifest) {
+			sum = min(sum+min(t.size, protocol.MaxBytes), protocol.MaxBytes)
+		}
+	})
+	return sum
+}
+
+func capacityOf(nodes []Node) (sum int64) {
+	for i := range nodes {
+		sum += nodes[i].Capacity
+	}
+	return sum
+}
