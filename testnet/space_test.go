@@ -91,9 +91,9 @@ func TestJobNearTheSizeOfTheMesh(t *testing.T) {
 		noError(t, err)
 
 		spec.Map = function("overflows")
-		_, err = net.Node(0).Wait(ctx, mustSubmit(t, ctx, net.Node(0), spec), nil)
-		if err == nil || !strings.Contains(err.Error(), "not enough space") || !strings.Contains(err.Error(), "3.0 MiB") {
-			t.Fatalf("got %v, want a lack of space with the amounts", err)
+		st, err = net.Node(0).Wait(ctx, mustSubmit(t, ctx, net.Node(0), spec), nil)
+		if !strings.HasPrefix(st.Error, "not enough space") || !strings.Contains(st.Error, "3.0 MiB") {
+			t.Fatalf("got %q, %v; want a lack of space with the amounts", st.Error, err)
 		}
 		time.Sleep(15 * time.Second)
 		if stored := storedBytes(net); stored > mib {
@@ -170,37 +170,36 @@ func TestJobKeepsTheCopiesThatItReports(t *testing.T) {
 // TestFailedWritesLeaveNothing fails writes after their copies have been placed.
 func TestFailedWritesLeaveNothing(t *testing.T) {
 	t.Parallel()
-	simulate(t, testnet.Config{Nodes: 4, Funcs: map[string]node.Func{"count": countWords}}, func(t *testing.T, net *testnet.Net) {
-		ctx, tree, content := t.Context(), net.Node(0).Tree(), uniqueLines(17, 3*mib)
-		path := tempFile(t, content)
-		wantNothing := func(what string, err, want error) {
-			t.Helper()
-			if stored := storedBytes(net); !errors.Is(err, want) || stored > mib/16 {
-				t.Errorf("%s: got %v, want %v; %d bytes are left: %+v", what, err, want, stored, usageOf(t, net))
-			}
+	net, ctx := start(t, testnet.Config{Nodes: 4, Funcs: map[string]node.Func{"count": countWords}})
+	tree, content := net.Node(0).Tree(), uniqueLines(17, 3*mib)
+	path := tempFile(t, content)
+	wantNothing := func(what string, err, want error) {
+		t.Helper()
+		if stored := storedBytes(net); !errors.Is(err, want) || stored > mib/16 {
+			t.Errorf("%s: got %v, want %v; %d bytes are left: %+v", what, err, want, stored, usageOf(t, net))
 		}
-		for _, spread := range []bool{false, true} {
-			o := node.PutOptions{Spread: spread}
-			_, err := tree.Put(ctx, path, "/typo/file", o, func(int64, int64) { t.Error("the file is read for a missing folder") })
-			wantNothing("a put into a missing folder", err, fs.ErrNotExist)
+	}
+	for _, spread := range []bool{false, true} {
+		o := node.PutOptions{Spread: spread}
+		_, err := tree.Put(ctx, path, "/typo/file", o, func(int64, int64) { t.Error("the file is read for a missing folder") })
+		wantNothing("a put into a missing folder", err, fs.ErrNotExist)
 
-			noError(t, tree.Mkdir(ctx, "/folder", 0o755, false))
-			_, err = tree.Put(ctx, path, "/folder/file", o, func(int64, int64) { _ = tree.Remove(ctx, "/folder", false) })
-			wantNothing("a put into a folder that is removed", err, fs.ErrNotExist)
+		noError(t, tree.Mkdir(ctx, "/folder", 0o755, false))
+		_, err = tree.Put(ctx, path, "/folder/file", o, func(int64, int64) { _ = tree.Remove(ctx, "/folder", false) })
+		wantNothing("a put into a folder that is removed", err, fs.ErrNotExist)
 
-			noError(t, tree.Mkdir(ctx, "/folder", 0o755, false))
-			remove := readHook(func() { noError(t, tree.Remove(ctx, "/folder", false)) })
-			_, err = tree.Write(ctx, node.FileInfo{Path: "/folder/file", Spread: spread}, io.MultiReader(bytes.NewReader(content), remove))
-			wantNothing("a stream into a folder that is removed", err, fs.ErrNotExist)
-		}
-		spec := node.JobSpec{Map: function("count"), Inputs: []string{path}, Require: protocol.Require{Labels: []string{"absent"}}}
-		_, err := net.Node(0).Submit(ctx, spec, nil)
-		wantNothing("a job that is refused", err, node.ErrNoCapableNode)
+		noError(t, tree.Mkdir(ctx, "/folder", 0o755, false))
+		remove := readHook(func() { noError(t, tree.Remove(ctx, "/folder", false)) })
+		_, err = tree.Write(ctx, node.FileInfo{Path: "/folder/file", Spread: spread}, io.MultiReader(bytes.NewReader(content), remove))
+		wantNothing("a stream into a folder that is removed", err, fs.ErrNotExist)
+	}
+	spec := node.JobSpec{Map: function("count"), Inputs: []string{path}, Require: protocol.Require{Labels: []string{"absent"}}}
+	_, err := net.Node(0).Submit(ctx, spec, nil)
+	wantNothing("a job that is refused", err, node.ErrNoCapableNode)
 
-		_, err = tree.Put(ctx, path, "/kept", node.PutOptions{}, nil)
-		noError(t, err)
-		if u := usageOf(t, net); u.Files < int64(3*len(content)) || u.Writes > 0 {
-			t.Errorf("with three copies of a file, the stores hold %+v", u)
-		}
-	})
+	_, err = tree.Put(ctx, path, "/kept", node.PutOptions{}, nil)
+	noError(t, err)
+	if u := usageOf(t, net); u.Files < int64(3*len(content)) || u.Writes > 0 {
+		t.Errorf("with three copies of a file, the stores hold %+v", u)
+	}
 }

@@ -3,6 +3,7 @@
 package main_test
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -101,6 +102,51 @@ func TestFullDisks(t *testing.T) {
 	}
 	if got := a.must("run", "--map", "exec:cat", "--reduce", "exec:uniq -c", "--in", file); !strings.Contains(got, "50000 fifth") {
 		t.Errorf("a job gives %q", got)
+	}
+}
+
+// TestRepairOnSmallDisks loses a node whose copies the two others have no room for. They keep their reserves,
+// in which a user can still work.
+func TestRepairOnSmallDisks(t *testing.T) {
+	m := newMachine(t)
+	for _, name := range []string{"a", "b", "c"} {
+		m.smallDisk(name, "100m")
+	}
+	a := m.start("a", "--allow-exec")
+	b := m.start("b", "--join", a.invite())
+	c := m.start("c", "--join", a.invite())
+	m.meets(a, b, c)
+	random := func(name string, size int) string {
+		data := make([]byte, size)
+		_, _ = rand.Read(data) // never fails
+		path := filepath.Join(m.dir, name)
+		if err := os.WriteFile(path, data, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	a.must("put", "--spread", "--copies", "2", random("big", 75<<20), "/big")
+	a.must("gc", "--all")
+	c.kill()
+	eventually(t, "repair has filled a disk up to its reserve", func() (filled bool) {
+		var rows []diskUsage
+		a.json(&rows, "df")
+		for _, r := range rows {
+			if r.Reserve == nil {
+				continue
+			}
+			reserve := (r.Stored + r.Free) / 4
+			if r.Free < reserve-1<<20 { // the database grows too
+				t.Fatalf("node %s has %d bytes free, and a reserve of %d", r.Name, r.Free, reserve)
+			}
+			filled = filled || r.Free < reserve+8<<20
+		}
+		return filled
+	})
+	a.must("put", random("small", 5<<20), "/small")
+	want := lines(t, m, 5<<20/10)
+	if got := a.must("run", "--map", "exec:cat", "--in", filepath.Join(m.dir, "lines")); got != want {
+		t.Errorf("the result has %d bytes, want %d", len(got), len(want))
 	}
 }
 

@@ -67,8 +67,8 @@ type Collector struct {
 	// unpinned holds since when the pieces of some roots have had no pin. Only wantedCopies uses it.
 	unpinned map[protocol.CID]time.Time
 
-	evicting     sync.Mutex // held throughout Evict
-	lastEviction eviction   // guarded by evicting
+	evicting     lifetime.Turn // held throughout Evict
+	lastEviction eviction      // guarded by evicting
 }
 
 // NewCollector returns a Collector and registers its RPC handlers. It starts nothing.
@@ -97,7 +97,7 @@ func (c *Collector) Run(ctx context.Context) {
 		case <-tick.C:
 			c.collectAndLog(ctx, storage.CollectOptions{})
 		case <-c.full:
-			if lifetime.Sleep(ctx, c.restLeft()) {
+			if lifetime.Sleep(ctx, c.restLeft(ctx)) {
 				c.Evict(ctx)
 			}
 		case <-ctx.Done():
@@ -196,7 +196,7 @@ func (c *Collector) release(ctx context.Context, o storage.CollectOptions) error
 	if err != nil {
 		return err
 	}
-	return c.cfg.Replicas.Segments.Review(func(roots []protocol.CID) map[protocol.CID]int { return c.wantedCopies(ctx, roots, unconfirmed) })
+	return c.cfg.Replicas.Segments.Review(ctx, func(roots []protocol.CID) map[protocol.CID]int { return c.wantedCopies(ctx, roots, unconfirmed) })
 }
 
 // fileRoots returns the whole content that pins and the shared tree need on this node, and the leased
@@ -271,7 +271,7 @@ func (c *Collector) reviewLeases(ctx context.Context, pinnedHere map[protocol.CI
 	if o.DryRun {
 		return c.judgeLeases(ctx, began), ctx.Err()
 	}
-	err = c.cfg.Replicas.ReviewPinLeases(func() []protocol.CID {
+	err = c.cfg.Replicas.ReviewPinLeases(ctx, func() []protocol.CID {
 		v = c.judgeLeases(ctx, began)
 		return v.unneeded
 	})

@@ -19,8 +19,11 @@ import (
 // anything. While collections rest, it only asks for a later one.
 func (c *Collector) Evict(ctx context.Context) (freed bool) {
 	asked := time.Now()
-	c.evicting.Lock()
-	defer c.evicting.Unlock()
+	release, err := c.evicting.Take(ctx)
+	if err != nil {
+		return false
+	}
+	defer release()
 	switch last := c.lastEviction; {
 	case last.ended.After(asked):
 		return last.freed
@@ -42,9 +45,12 @@ type eviction struct {
 }
 
 // restLeft returns the time until Evict collects again.
-func (c *Collector) restLeft() time.Duration {
-	c.evicting.Lock()
-	defer c.evicting.Unlock()
+func (c *Collector) restLeft(ctx context.Context) time.Duration {
+	release, err := c.evicting.Take(ctx)
+	if err != nil {
+		return 0
+	}
+	defer release()
 	return fullRestFactor*c.lastEviction.took - time.Since(c.lastEviction.ended)
 }
 

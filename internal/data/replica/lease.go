@@ -1,12 +1,14 @@
 package replica
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -89,7 +91,7 @@ func (s *Service) EndHeldLeases() error {
 
 // pinLeases records the roots that are leased during a review.
 type pinLeases struct {
-	reviewing sync.Mutex // held throughout ReviewPinLeases
+	reviewing lifetime.Turn // held throughout ReviewPinLeases
 
 	mu      sync.Mutex
 	renewed map[protocol.CID]bool // nil between reviews
@@ -108,10 +110,13 @@ func (p *pinLeases) taken(roots ...protocol.CID) {
 
 // ReviewPinLeases ends the leases on the roots that unneeded returns, except those that were taken again
 // while it ran. It thus never acts on what was true before a write.
-func (s *Service) ReviewPinLeases(unneeded func() []protocol.CID) (err error) {
+func (s *Service) ReviewPinLeases(ctx context.Context, unneeded func() []protocol.CID) error {
 	p := &s.pinLeases
-	p.reviewing.Lock()
-	defer p.reviewing.Unlock()
+	release, err := p.reviewing.Take(ctx)
+	if err != nil {
+		return err
+	}
+	defer release()
 	p.mu.Lock()
 	p.renewed = map[protocol.CID]bool{}
 	p.mu.Unlock()

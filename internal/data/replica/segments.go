@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -41,7 +43,7 @@ type Segments struct {
 	now     func() time.Time
 	changed func(bucket int)
 
-	reviewing sync.Mutex // held throughout Review
+	reviewing lifetime.Turn // held throughout Review
 
 	mu       sync.Mutex            // serializes the changes, and guards the fields below
 	dropping map[string]bool       // by name; see Drop
@@ -215,15 +217,18 @@ func (s *Segments) Drop(items []scheduler.Item, confirm func() []scheduler.Item)
 // A writer has a lease of its own on each piece until it has written the pin. The review leaves alone the
 // pieces that have such a lease before wanted is called, or get any lease afterward. It thus never acts on
 // the pins as they were before a write.
-func (s *Segments) Review(wanted func(owners []protocol.CID) map[protocol.CID]int) error {
-	s.reviewing.Lock()
-	defer s.reviewing.Unlock()
+func (s *Segments) Review(ctx context.Context, wanted func(owners []protocol.CID) map[protocol.CID]int) error {
+	release, err := s.reviewing.Take(ctx)
+	if err != nil {
+		return err
+	}
+	defer release()
 	s.mu.Lock()
 	s.renewed = map[protocol.CID]bool{}
 	s.mu.Unlock()
 
 	owners, busy := map[protocol.CID]bool{}, map[protocol.CID]bool{}
-	err := s.Each(func(item scheduler.Item) {
+	err = s.Each(func(item scheduler.Item) {
 		if item.Primary {
 			owners[item.Owner] = true
 		} else if !ForJob(item) {

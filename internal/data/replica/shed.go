@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/cause"
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -24,7 +25,7 @@ var errShed = cause.Mark(errors.New("the job needs this node's space for its tas
 // From before a node asks for the other copies of a root until it has deleted its own, it denies having
 // the root. Two nodes therefore never drop their copies on each other's word.
 type shedding struct {
-	turn sync.Mutex // held throughout Shed
+	turn lifetime.Turn // held throughout Shed
 
 	mu     sync.Mutex
 	denied map[protocol.CID]bool
@@ -65,8 +66,11 @@ func (s *shedding) end() {
 // job's leases on those, and passes them to remove, which must delete them before it returns. The node then
 // refuses standby copies for the job, which would only fill it again.
 func (s *Service) Shed(ctx context.Context, job protocol.CID, items []scheduler.Item, remove func(roots map[protocol.CID]bool) error) error {
-	s.shedding.turn.Lock()
-	defer s.shedding.turn.Unlock()
+	release, err := s.shedding.turn.Take(ctx)
+	if err != nil {
+		return err
+	}
+	defer release()
 	s.shedding.begin(job, items)
 	defer s.shedding.end()
 
