@@ -29,7 +29,7 @@ func award(now time.Time, w *Worker, tasks int) []Effect {
 	for i := range tasks {
 		a.Tasks = append(a.Tasks, protocol.Awarded{Task: protocol.Key{Index: i}})
 	}
-	return w.Awarded(now, "coordinator", a, func(protocol.Key) protocol.Needs { return protocol.Needs{} })
+	return w.Awarded(now, "coordinator", a, func(protocol.Key) protocol.Needs { return oneSlot })
 }
 
 func ask(t *testing.T, w *Worker, now time.Time, id uint64, by string) []uint64 {

@@ -203,10 +203,3 @@ func (w *Worker) Waiting() bool { return len(w.waitlist.tickets) > 0 }
 
 // Usage returns the resources that running tasks and pool workers have reserved.
 func (w *Worker) Usage() protocol.Usage { return w.pool.Usage() }
-
-// hasSpareSlot reports whether a built-in task may run although all slots are taken. Every job ends with
-// such a task, which must not wait for hours behind scripts. One at a time may therefore run beside them.
-func hasSpareSlot(running []workItem) bool {
-	return slices.ContainsFunc(running, func(x workItem) bool { return x.turn.Script }) &&
-		!slices.ContainsFunc(running, func(x workItem) bool { return x.isBuiltin() })
-}

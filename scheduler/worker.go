@@ -122,7 +122,7 @@ func (w *Worker) Offered(now time.Time, from peer.ID, o *protocol.Offer, missing
 		ahead, start := w.ahead(now, &o.Turn)
 		room := max(capacity(w.slots, o.Estimate, max(0, o.Wait-bidTTL))-ahead, w.fairShare(&o.Turn, d.cores))
 		bid.Tasks, bid.Ticket = w.admit(now, from, o, d, max(0, min(room/d.cores, o.Tasks)))
-		spare := len(o.Needs.Kinds) == 0 && d.cores == 1 && hasSpareSlot(w.running) && len(w.reserved) == 0
+		spare := len(o.Needs.Kinds) == 0 && !w.isLarge(d) && w.hasSpareSlot() && len(w.reserved) == 0
 		if bid.Start = start; bid.Tasks == 0 && spare {
 			bid.Tasks, bid.Start = 1, leadTime // so that an idle node is preferred
 		} else if bid.Tasks == 0 && bid.Ticket != nil {
@@ -277,20 +277,13 @@ func (w *Worker) tasksOf(job protocol.CID) map[protocol.Key]bool {
 }
 
 // fill starts tasks from the head of the queue while they fit. A task that lacks slots or memory
-// blocks the tasks after it, or it would starve. A task whose GPU or named resource is taken, as
-// after a late award or a steal, goes back to its coordinator.
+// blocks the tasks after it, or it would starve. Only one for the spare slot passes it. A task whose GPU
+// or named resource is taken, as after a late award or a steal, goes back to its coordinator.
 func (w *Worker) fill(now time.Time) []Effect {
 	out := w.grant(now)
 	cores := w.usedSlots()
 	var back returns
 	for len(w.queue) > 0 && len(w.ending) < maxEnding {
-		slots := w.slots
-		if cores >= slots && hasSpareSlot(w.running) {
-			if at := slices.IndexFunc(w.queue, func(x workItem) bool { return x.isBuiltin() }); at >= 0 {
-				builtin := w.queue[at]
-				w.queue, slots = slices.Insert(slices.Delete(w.queue, at, at+1), 0, builtin), cores+1
-			}
-		}
 		next := w.queue[0]
 		d := w.demandOfTask(&next)
 		grant, free := w.pool.Find(d.Request)
@@ -299,8 +292,12 @@ func (w *Worker) fill(now time.Time) []Effect {
 			back.add(next.job, next.task)
 			continue
 		}
-		if !free || cores+d.cores > slots || w.wideCallWaits() {
-			break
+		if !free || cores+d.cores > w.slots || w.wideCallWaits() {
+			if grant, free = w.advanceBuiltin(); !free {
+				break
+			}
+			next = w.queue[0]
+			d = w.demandOfTask(&next)
 		}
 		w.queue = w.queue[1:]
 		if next.needs.Pinned && !w.beginOnce(next.job, next.task) {
