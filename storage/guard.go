@@ -45,8 +45,7 @@ type Hold struct {
 	blocks     map[digest]struct{} // guarded by usage.mu
 	everything bool                // guarded by usage.mu
 
-	files        *extent.Owner // those that it reads in place
-	snapshotting sync.Mutex
+	files *extent.Owner // those that it reads in place
 }
 
 // Hold returns a Putter that protects every block passed to it, new or not, until its Release.

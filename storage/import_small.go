@@ -7,6 +7,7 @@ import (
 	"os"
 	"syscall"
 
+	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -52,7 +53,7 @@ func readSmall(path string) (data []byte, ok bool) {
 	}
 	defer f.Close()
 	info, err := f.Stat()
-	if err != nil || !info.Mode().IsRegular() || info.Size() > smallFile {
+	if err != nil || !info.Mode().IsRegular() || info.Size() > smallFile || !disk.HasTrueSize(path, info) {
 		return nil, false
 	}
 	data = make([]byte, info.Size())

@@ -17,13 +17,14 @@ var ErrChanged = extent.ErrChanged
 // ImportInPlace is like Import, with the same CIDs, but does not store the leaves of files of more
 // than one chunk. The store keeps such a file open and reads its leaves from it, until the Snapshot or
 // Release of h. They can be read with Get, but do not count as stored. The other blocks go to p.
+// So do the leaves of a file that a process serves; see disk.IsServed.
 //
 // Appending to the file, renaming it or removing it has no effect. A leaf that was overwritten or
 // truncated is not found, and fails the hold; see Changed. If that happens during the import, the
 // error wraps ErrChanged.
 func ImportInPlace(ctx context.Context, p Putter, h *Hold, path string, progress func(bytes int64)) (Imported, error) {
 	refer := func(ctx context.Context, f *os.File, leaves []extent.Extent) error {
-		if file := h.files.Adopt(f, maxInPlaceFiles); file != nil {
+		if file := h.files.Adopt(f, affordable(maxInPlaceFiles)); file != nil {
 			for _, leaf := range leaves {
 				h.protect(digestOf(leaf.CID)) // a stored copy is read first, and Snapshot relies on it
 			}
@@ -51,11 +52,9 @@ func ImportInPlace(ctx context.Context, p Putter, h *Hold, path string, progress
 var errReleased = errors.New("the hold was released")
 
 // Snapshot stores the leaves that finished imports left in place, after checking them against their
-// CIDs. Their files then no longer matter. It may be called repeatedly, and while the leaves are
-// read. If a leaf was overwritten or truncated, the error wraps ErrChanged.
+// CIDs. Their files then no longer matter. It may be called concurrently, and while the leaves
+// are read. If a leaf was overwritten or truncated, the error wraps ErrChanged.
 func (h *Hold) Snapshot(ctx context.Context) error {
-	h.snapshotting.Lock()
-	defer h.snapshotting.Unlock()
 	refs, open := h.files.Refs()
 	if !open {
 		return errReleased
@@ -78,6 +77,9 @@ func (h *Hold) storeLeaf(ctx context.Context, ref extent.Ref, buf []byte) error 
 	}
 	data, err := ref.Read(buf)
 	if err != nil {
+		if stored, _ := h.store.Has(ctx, ref.CID); stored { // another snapshot has finished, and closed the file
+			return nil
+		}
 		return err
 	}
 	return h.Put(ctx, ref.CID, data)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -178,6 +179,13 @@ func TestFilesBeyondTheLimitAreStored(t *testing.T) {
 	in := importInPlace(t, s)
 	ok(t, os.Truncate(in.path, 0))
 	ok(t, readsBack(t.Context(), s, in.root))
+}
+
+func TestInputsLeaveDescriptorsForOtherWork(t *testing.T) {
+	const descriptors = 256
+	equal(t, "files in place", shareOf(maxInPlaceFiles, descriptors), descriptors/8)
+	equal(t, "with scratch files", shareOf(maxOpenFiles, descriptors), descriptors/4)
+	equal(t, "without a limit", shareOf(maxOpenFiles, math.MaxUint64), maxOpenFiles)
 }
 
 func TestImportInPlaceHasTheSameCIDs(t *testing.T) {

@@ -5,17 +5,34 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"syscall"
 
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage/internal/extent"
 )
 
 // maxInPlaceFiles limits the files that a store keeps open for imports in place, and maxOpenFiles
-// those together with scratch files. Systems allow a process at least 1,024.
+// those together with scratch files.
 const (
 	maxInPlaceFiles = 256
 	maxOpenFiles    = 512
+	// ampleDescriptors is the number of descriptors from which a process can afford those limits.
+	ampleDescriptors = 2048
 )
+
+// affordable reduces a limit on open files in proportion, if the process may have few descriptors. The
+// database, the connections and the tasks need most of them.
+func affordable(files int) int {
+	var limit syscall.Rlimit
+	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) != nil {
+		return files
+	}
+	return shareOf(files, uint64(limit.Cur)) // it is signed on FreeBSD
+}
+
+func shareOf(files int, descriptors uint64) int {
+	return files * int(min(descriptors, ampleDescriptors)) / ampleDescriptors
+}
 
 // references locates the leaves that are read from files outside the store: those of a Hold that
 // were imported in place, and those of a Scratch.
@@ -23,6 +40,8 @@ const (
 // A reference is not a copy, because its file may change and it does not survive the process. Only
 // Get, Readable, Materialize and HasResult consult references. Has, Complete, Missing, writes,
 // collections and scrubs see stored blocks alone.
+//
+// A read of a user's file may take arbitrarily long, so no lock is held during one.
 type references struct {
 	extent.Index
 	cache readCache // apart from the store's, whose blocks count as stored

@@ -124,7 +124,7 @@ func (s *Scratch) create(inMemory bool) *scratchFile {
 			return nil
 		}
 	}
-	file := s.files.Adopt(f, maxOpenFiles)
+	file := s.files.Adopt(f, affordable(maxOpenFiles))
 	if file == nil {
 		_ = f.Close() // it was never used
 		return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -33,7 +34,7 @@ func (s *Service) mayStartEarly(spec *api.JobSpec) bool {
 // Tasks run in directories of their own, so they reach the file only by a path that has its name after
 // a slash. If a program builds that path in another way, the job fails and says that its input changed.
 func readsInPlace(spec *api.JobSpec, path string) bool {
-	if path == spec.Record || slices.Contains(spec.Content, path) {
+	if path == spec.Record || slices.Contains(spec.Content, path) || disk.IsServed(path) {
 		return false
 	}
 	mention := regexp.MustCompile(`/["']?` + regexp.QuoteMeta(strings.ToValidUTF8(filepath.Base(path), "\uFFFD")) + `($|[^\w.-])`)

@@ -21,6 +21,7 @@ import (
 	"github.com/meshnode/meshnode/internal/server/mount"
 	"github.com/meshnode/meshnode/internal/server/treefs"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
+	"github.com/meshnode/meshnode/storage"
 	"github.com/meshnode/meshnode/testnet"
 )
 
@@ -94,6 +95,27 @@ func start(t *testing.T) *testnet.Net {
 	return net
 }
 
+// notReadInPlace checks that a store does not depend on a file in a mount. It would otherwise answer the
+// mount's request for a block by reading the mount.
+func notReadInPlace(t *testing.T, dir string) {
+	shell(t, dir, `mkdir input; seq 300000 >input/f`)
+	defer shell(t, dir, `rm -r input`)
+	store, err := storage.Open(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close()
+	hold := store.Hold()
+	defer hold.Release()
+	imported, err := storage.ImportInPlace(t.Context(), hold, hold, filepath.Join(dir, "input"), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if stored, err := store.Complete(t.Context(), imported.Root); !stored {
+		t.Errorf("the store reads the file from the mount: %v", err)
+	}
+}
+
 func TestMount(t *testing.T) {
 	net := start(t)
 	tree := net.Node(0).Tree()
@@ -127,6 +149,7 @@ func TestMount(t *testing.T) {
 		}
 	})
 	t.Run("large", func(t *testing.T) { large(t, dir, tree) })
+	t.Run("input", func(t *testing.T) { notReadInPlace(t, dir) })
 	t.Run("errors", func(t *testing.T) { errnos(t, dir) })
 	t.Run("others", func(t *testing.T) {
 		shell(t, dir, `echo seen >seen`)

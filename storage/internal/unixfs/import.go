@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage/internal/dag"
 )
@@ -159,7 +160,10 @@ func (im *importer) scanFile(ctx context.Context, e *entry, path string) error {
 	}
 	im.files++
 	size := info.Size()
-	if im.refer != nil && size > ChunkSize {
+	if size == 0 && !disk.HasTrueSize(path, info) {
+		return fmt.Errorf("importing %s: it has content, although its size is given as 0; copy it to an ordinary file", path)
+	}
+	if im.refer != nil && size > ChunkSize && !disk.IsServed(path) {
 		return im.scanInPlace(ctx, e, path)
 	}
 	open := sync.OnceValues(func() (*os.File, error) { return os.Open(path) }) // by the first worker

@@ -48,6 +48,17 @@ func TestImportsMatchWrite(t *testing.T) {
 	}
 }
 
+func TestGeneratedFileIsNotEmpty(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		needs.NotRun(t, "it reads a file in /proc")
+	}
+	for name, run := range importers {
+		if got, err := run(t.Context(), "/proc/version", nil); err == nil {
+			t.Errorf("%s: got %d bytes, and no error", name, got.Bytes)
+		}
+	}
+}
+
 // TestInterruptedImportClosesItsFile interrupts an import after its first chunk, while later chunks
 // still wait for a worker.
 func TestInterruptedImportClosesItsFile(t *testing.T) {
