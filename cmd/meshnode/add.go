@@ -45,7 +45,7 @@ meshnode run --map 'exec:tr a-z A-Z' --in $(meshnode add docs)`,
 			defer remove()
 			show := progress.New(os.Stderr, "adding")
 			q.Path = x.args[0]
-			added, err := route.Add.Call(x.ctx, x.node, q, show.Bytes)
+			added, err := x.node.AddWith(x.ctx, q, show.Bytes)
 			show.Close()
 			if err != nil {
 				return err

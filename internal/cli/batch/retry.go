@@ -17,7 +17,6 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/submit"
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -41,7 +40,7 @@ func Retry(ctx context.Context, c *localapi.Client, job protocol.CID, o RetryOpt
 	if err != nil {
 		return err
 	}
-	retried, err := route.Retry.Call(ctx, c, route.RetryRequest{Job: job, RetrySpec: spec})
+	retried, err := c.Retry(ctx, job, spec)
 	if errors.Is(err, api.ErrNotFinished) {
 		return clierr.WithHint(err, fmt.Sprintf("wait for it with: meshnode job wait %[1]s, or end it with: meshnode job cancel %[1]s", job))
 	} else if err != nil {
@@ -108,8 +107,7 @@ func replacement(local string) (api.Replacement, error) {
 	if filepath.IsAbs(local) {
 		name = filepath.Base(local)
 	}
-	abs, err := filepath.Abs(local)
-	return api.Replacement{Name: name, Path: abs}, err
+	return api.Replacement{Name: name, Path: local}, nil
 }
 
 // checkCommands fails with the hint unless a job's tasks are shell commands.

@@ -16,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/cli/resolve"
 	"github.com/meshnode/meshnode/internal/disk"
+	"github.com/meshnode/meshnode/internal/localfile"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
 )
@@ -112,7 +113,12 @@ func readHead(path string, n int64) []byte {
 	if info, err := os.Stat(path); path == Stdin || err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
-	head, _ := disk.ReadHead(path, n) // the import reports unreadable files
+	f, err := os.Open(path)
+	if err != nil {
+		return nil // the import reports unreadable files
+	}
+	defer f.Close()
+	head, _ := io.ReadAll(io.NewSectionReader(f, 0, n)) // on BSD, /dev/fd/N shares its offset with N
 	return head
 }
 
@@ -129,7 +135,7 @@ func countLinks(ctx context.Context, tree node.Lister, inputs []string) int {
 		if info, err := os.Stat(in); err != nil || !info.IsDir() || localapi.IsCID(in) {
 			continue
 		}
-		_ = filepath.WalkDir(in+string(filepath.Separator), func(_ string, e fs.DirEntry, err error) error {
+		_ = filepath.WalkDir(localfile.Clean(in)+string(filepath.Separator), func(_ string, e fs.DirEntry, err error) error {
 			if err == nil && e.Type() == fs.ModeSymlink {
 				n++
 			}

@@ -16,6 +16,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/internal/cli/render"
+	"github.com/meshnode/meshnode/internal/disk"
+	"github.com/meshnode/meshnode/internal/localfile"
 )
 
 // The arguments that name standard input and standard output.
@@ -24,8 +26,9 @@ const (
 	Stdout = "-"
 )
 
-// Stage replaces the inputs that the node cannot open by name with temporary files: standard
-// input, pipes, and names that are not UTF-8. The caller calls remove once the job is submitted.
+// Stage replaces some inputs with temporary files, so that all can be measured, read repeatedly and named
+// in a request. These are standard input, pipes, descriptors, files that the kernel generates, and names
+// that are not UTF-8. The caller calls remove once the job is submitted.
 func Stage(ctx context.Context, stdin io.Reader, lists ...*[]string) (remove func(), err error) {
 	dir := ""
 	remove = func() {
@@ -36,12 +39,12 @@ func Stage(ctx context.Context, stdin io.Reader, lists ...*[]string) (remove fun
 	staged := 0
 	for _, inputs := range lists {
 		for i, in := range *inputs {
-			copied, linked, err := stagingOf(in)
+			copied, target, err := stagingOf(in)
 			if err != nil {
 				remove()
 				return nil, err
 			}
-			if !copied && !linked {
+			if !copied && target == "" {
 				continue
 			}
 			if dir == "" {
@@ -50,7 +53,7 @@ func Stage(ctx context.Context, stdin io.Reader, lists ...*[]string) (remove fun
 				}
 			}
 			staged++
-			if (*inputs)[i], err = stageFile(ctx, filepath.Join(dir, strconv.Itoa(staged)), stdin, in, linked); err != nil {
+			if (*inputs)[i], err = stageFile(ctx, filepath.Join(dir, strconv.Itoa(staged)), stdin, in, target); err != nil {
 				remove()
 				return nil, fmt.Errorf("reading %q: %w", in, err)
 			}
@@ -59,25 +62,37 @@ func Stage(ctx context.Context, stdin io.Reader, lists ...*[]string) (remove fun
 	return remove, nil
 }
 
-// stagingOf reports whether an input must be copied because it is not a file, or linked because its name
-// is not UTF-8.
-func stagingOf(in string) (copied, linked bool, err error) {
+// stagingOf reports whether an input must be copied. If only its name is unusable, it returns the target
+// for a link instead.
+func stagingOf(in string) (copied bool, target string, err error) {
 	if in == Stdin {
-		return true, false, nil
+		return true, "", nil
 	}
 	info, err := os.Stat(in)
-	if err != nil || info.IsDir() || info.Mode().IsRegular() {
-		return false, err == nil && !utf8.ValidString(in), nil // later checks report a missing file
+	switch {
+	case err != nil:
+		return false, "", nil // later checks report a missing file
+	case info.Mode()&fs.ModeSocket != 0:
+		return false, "", errors.New("it is a socket; only files, folders and pipes can be read")
+	case !info.IsDir() && !disk.HasTrueSize(in, info):
+		return true, "", nil
 	}
-	if info.Mode()&fs.ModeSocket != 0 {
-		return false, false, errors.New("it is a socket; only files, folders and pipes can be read")
+	path, err := localfile.Abs(in)
+	if err != nil {
+		return false, "", err
 	}
-	return true, false, nil
+	switch public, exists := localfile.Public(path); {
+	case !exists:
+		return !info.IsDir(), "", nil
+	case public != path || !utf8.ValidString(path):
+		return false, public, nil
+	}
+	return false, "", nil
 }
 
-// stageFile creates dir and puts a copy of the input in it, or a link to it. The file keeps the input's name
-// where possible, because programs can see it.
-func stageFile(ctx context.Context, dir string, stdin io.Reader, in string, linked bool) (string, error) {
+// stageFile creates dir and puts a copy of the input in it, or a link to target. The file keeps the input's
+// name where possible, because programs can see it.
+func stageFile(ctx context.Context, dir string, stdin io.Reader, in, target string) (string, error) {
 	name := "stdin"
 	if in != Stdin {
 		name = render.Printable(filepath.Base(in))
@@ -86,12 +101,8 @@ func stageFile(ctx context.Context, dir string, stdin io.Reader, in string, link
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return "", err
 	}
-	if linked {
-		whole, err := filepath.Abs(in)
-		if err != nil {
-			return "", err
-		}
-		return path, os.Symlink(whole, path)
+	if target != "" {
+		return path, os.Symlink(target, path)
 	}
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
@@ -100,7 +111,7 @@ func stageFile(ctx context.Context, dir string, stdin io.Reader, in string, link
 	return Abandon(ctx, func() (string, error) { return path, errors.Join(copyStream(file, stdin, in), file.Close()) })
 }
 
-// copyStream copies standard input or a named pipe. Even opening the latter blocks until it has a writer.
+// copyStream copies standard input or a file. Even opening a named pipe blocks until it has a writer.
 func copyStream(to io.Writer, from io.Reader, in string) error {
 	if in != Stdin {
 		pipe, err := os.Open(in)

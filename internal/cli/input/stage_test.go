@@ -3,11 +3,16 @@ package input
 import (
 	"context"
 	"errors"
+	"fmt"
+	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/meshnode/meshnode/internal/localfile"
 )
 
 // TestPipeWithoutWriter checks that Ctrl-C stops a command that waits for a named pipe's writer.
@@ -33,5 +38,39 @@ func TestPipeWithoutWriter(t *testing.T) {
 	}
 	if fd, err := syscall.Open(pipe, syscall.O_WRONLY|syscall.O_NONBLOCK, 0); err == nil { // unblocks the pending open
 		_ = syscall.Close(fd)
+	}
+}
+
+func TestStagedInputsHaveTheirContentAndSize(t *testing.T) {
+	inputs, want := []string{}, []string{"kept", "removed"}
+	for _, text := range want {
+		path := filepath.Join(t.TempDir(), text)
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		f, err := os.Open(path)
+		if err == nil && text == "removed" {
+			err = os.Remove(path)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer f.Close()
+		inputs = append(inputs, fmt.Sprint("/dev/fd/", f.Fd()))
+	}
+	if runtime.GOOS == "linux" {
+		inputs, want = append(inputs, "/proc/sys/kernel/ostype"), append(want, "Linux\n")
+	}
+	remove, err := Stage(t.Context(), nil, &inputs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer remove()
+	for i, path := range inputs {
+		data, _ := os.ReadFile(path)
+		info, err := os.Stat(path)
+		if err != nil || string(data) != want[i] || info.Size() != int64(len(data)) || localfile.NamesOwnProcess(path) {
+			t.Errorf("%s has %q, %v; want %q", path, data, err, want[i])
+		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/render"
+	"github.com/meshnode/meshnode/internal/localfile"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
 )
@@ -44,7 +45,7 @@ func ExpandDots(ctx context.Context, t *localapi.Tree, args []string) (out []str
 			return nil, nil, err
 		}
 		for _, e := range in {
-			name := filepath.Join(src, e.Name())
+			name := localfile.Join(src, e.Name())
 			out, inside[name] = append(out, name), true
 		}
 	}
@@ -55,7 +56,7 @@ func ExpandDots(ctx context.Context, t *localapi.Tree, args []string) (out []str
 func Download(ctx context.Context, t *localapi.Tree, name, to string, force bool, moved node.Progress) (node.Transferred, error) {
 	base := path.Base(path.Clean(name))
 	if info, err := os.Stat(to); err == nil && info.IsDir() && base != "/" && path.Base(name) != "." {
-		to = filepath.Join(to, base)
+		to = localfile.Join(to, base)
 	}
 	if err := pathcheck.ParentExists(to); err != nil {
 		return node.Transferred{}, err

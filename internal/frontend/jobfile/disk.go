@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/meshnode/meshnode/internal/localfile"
 )
 
 // Disk provides information about local files.
@@ -54,7 +56,7 @@ func isPattern(path string) bool { return strings.ContainsAny(path, "*?[") }
 // path resolves a path relative to the job file's directory.
 func (r *reader) path(text string) string {
 	if filepath.IsAbs(text) {
-		return text
+		return localfile.Clean(text)
 	}
-	return filepath.Join(r.dir, text)
+	return localfile.Join(r.dir, text)
 }

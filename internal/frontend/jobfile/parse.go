@@ -16,6 +16,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/frontend/schema"
+	"github.com/meshnode/meshnode/internal/localfile"
 )
 
 // MaxFile bounds the size of a job file.
@@ -36,7 +37,7 @@ type Options struct {
 // Parse converts the text of a job file to a job. The file's name provides the base of relative
 // paths and the default job name. Errors have the type *Mistakes.
 func Parse(file string, text []byte, o Options) (api.JobSpec, error) {
-	r := &reader{dir: filepath.Dir(file), disk: o.Disk, lister: o.Files, lookup: o.Lookup, parts: o.Partitions}
+	r := &reader{dir: filepath.Dir(localfile.Clean(file)), disk: o.Disk, lister: o.Files, lookup: o.Lookup, parts: o.Partitions}
 	if r.disk == nil {
 		r.disk = osDisk{}
 	}

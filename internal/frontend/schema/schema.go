@@ -20,6 +20,7 @@ import (
 	"github.com/meshnode/meshnode/internal/dataflow/parquetfile"
 	"github.com/meshnode/meshnode/internal/dataflow/table"
 	"github.com/meshnode/meshnode/internal/job/rowgroups"
+	"github.com/meshnode/meshnode/internal/localfile"
 	"github.com/meshnode/meshnode/storage"
 )
 
@@ -36,7 +37,7 @@ type Lister func(input string) ([]File, error)
 
 // Local is the Lister for local files and directories.
 func Local(input string) (files []File, err error) {
-	root, err := filepath.Abs(input)
+	root, err := localfile.Abs(input)
 	if err != nil {
 		return nil, err
 	}

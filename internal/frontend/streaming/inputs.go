@@ -12,6 +12,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/meshfs"
+	"github.com/meshnode/meshnode/internal/localfile"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -91,7 +92,7 @@ func (r *Request) inputsOf(text string) ([]string, error) {
 		}
 		matched := 0
 		for _, one := range braces(pattern) {
-			paths, err := filepath.Glob(one)
+			paths, err := filepath.Glob(localfile.Clean(one))
 			if err != nil {
 				return nil, fmt.Errorf("the pattern %s: %w", one, err)
 			}
@@ -127,11 +128,11 @@ func (r *Request) filesIn(path string) ([]string, error) {
 	if err != nil || !info.IsDir() {
 		return []string{path}, err
 	}
-	whole := true
+	root, whole := localfile.Clean(path), true
 	var files []string
-	err = filepath.WalkDir(path, func(at string, e fs.DirEntry, err error) error {
+	err = filepath.WalkDir(root, func(at string, e fs.DirEntry, err error) error {
 		switch {
-		case err != nil || at == path:
+		case err != nil || at == root:
 			return err
 		case isHidden(at):
 			whole = false

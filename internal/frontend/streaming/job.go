@@ -12,6 +12,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/dataflow/ops"
 	"github.com/meshnode/meshnode/internal/frontend/flow"
+	"github.com/meshnode/meshnode/internal/localfile"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -147,7 +148,7 @@ func (r *Request) environment() ([]string, error) {
 func (r *Request) linkFiles(dir string) ([]string, error) {
 	var out []string
 	for _, f := range r.files {
-		path, err := filepath.Abs(f.path)
+		path, err := localfile.Abs(f.path)
 		if err != nil {
 			return nil, err
 		}

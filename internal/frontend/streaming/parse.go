@@ -3,11 +3,11 @@ package streaming
 import (
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/localfile"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -107,7 +107,7 @@ func (r *Request) check() error {
 	if err != nil {
 		return fmt.Errorf("-output: %w", err)
 	}
-	r.Output = filepath.Clean(path)
+	r.Output = localfile.Clean(path)
 	return r.conf.check(r)
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/job/rowgroups"
+	"github.com/meshnode/meshnode/internal/localfile"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -62,7 +63,7 @@ func (b *builder) split(ctx context.Context, s *api.StageSpec) (SplitTable, erro
 		if err != nil {
 			return SplitTable{}, err
 		}
-		sources, roots = append(sources, b.source(s, name, root)), append(roots, root)
+		sources, roots = append(sources, b.source(s, localfile.Original(name), root)), append(roots, root)
 	}
 	cid, t, err := cutInputs(ctx, b.Replicas.Reader(ctx, roots...), b.hold, sources, cut)
 	if err != nil {

@@ -4,10 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"os"
-	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
@@ -18,53 +17,73 @@ import (
 // Submit makes the node store a job's inputs and commit the job. Relative paths are resolved
 // against the caller's working directory. An input is treated as a CID if IsCID reports true.
 func (c *Client) Submit(ctx context.Context, spec api.JobSpec, report api.Progress) (protocol.CID, error) {
-	own, err := absoluteSpec(spec)
+	own, err := cloneSpec(spec)
 	if err != nil {
 		return "", err
 	}
-	reply, err := route.Submit.Call(ctx, c, route.Submission{JobSpec: own, Early: spec.Attached}, report)
+	var reply route.SubmitReply
+	err = c.withFiles(ctx, localPaths(&own), func() error {
+		reply, err = route.Submit.Call(ctx, c, route.Submission{JobSpec: own, Early: spec.Attached}, report)
+		return err
+	})
 	return reply.Job, err
 }
 
 // Plan stores a job's inputs as Submit does, and returns its plan without running it.
-func (c *Client) Plan(ctx context.Context, spec api.JobSpec, report api.Progress) (api.Plan, error) {
-	own, err := absoluteSpec(spec)
+func (c *Client) Plan(ctx context.Context, spec api.JobSpec, report api.Progress) (plan api.Plan, err error) {
+	own, err := cloneSpec(spec)
 	if err != nil {
 		return api.Plan{}, err
 	}
-	return route.Plan.Call(ctx, c, route.Submission{JobSpec: own}, report)
+	err = c.withFiles(ctx, localPaths(&own), func() error {
+		plan, err = route.Plan.Call(ctx, c, route.Submission{JobSpec: own}, report)
+		return err
+	})
+	return plan, err
 }
 
-// absoluteSpec returns a copy of spec with absolute paths.
-func absoluteSpec(spec api.JobSpec) (api.JobSpec, error) {
-	var failed error
-	abs := func(path string) string {
-		full, err := filepath.Abs(path)
-		if err != nil && failed == nil {
-			failed = fmt.Errorf("finding %s: %w", path, err)
+// Retry submits a job that reruns the failed commands of another.
+func (c *Client) Retry(ctx context.Context, job protocol.CID, spec api.RetrySpec) (retried api.Retried, err error) {
+	var paths []*string
+	spec.Files = slices.Clone(spec.Files)
+	for i := range spec.Files {
+		paths = append(paths, &spec.Files[i].Path)
+	}
+	if spec.Script != nil {
+		spec.Script = new(*spec.Script)
+		paths = append(paths, &spec.Script.Path)
+	}
+	err = c.withFiles(ctx, paths, func() error {
+		retried, err = route.Retry.Call(ctx, c, route.RetryRequest{Job: job, RetrySpec: spec})
+		return err
+	})
+	return retried, err
+}
+
+// localPaths returns pointers to all names of local files in spec.
+func localPaths(spec *api.JobSpec) (paths []*string) {
+	addInput := func(in *string) {
+		if !IsCID(*in) && !strings.HasPrefix(*in, api.TreePrefix) {
+			paths = append(paths, in)
 		}
-		return full
 	}
-	own, err := cloneSpec(spec)
-	if err != nil {
-		return own, err
-	}
-	for _, inputs := range own.AllInputs() {
-		for i, in := range *inputs {
-			if !IsCID(in) && !strings.HasPrefix(in, api.TreePrefix) {
-				(*inputs)[i] = abs(in)
-			}
+	for _, inputs := range append(spec.AllInputs(), &spec.Content) {
+		for i := range *inputs {
+			addInput(&(*inputs)[i])
 		}
 	}
-	for i, path := range own.Files {
-		own.Files[i] = abs(path)
+	if spec.Record != "" {
+		addInput(&spec.Record)
 	}
-	for _, p := range own.Programs() {
+	for i := range spec.Files {
+		paths = append(paths, &spec.Files[i])
+	}
+	for _, p := range spec.Programs() {
 		if p.Path != "" {
-			p.Path = abs(p.Path)
+			paths = append(paths, &p.Path)
 		}
 	}
-	return own, failed
+	return paths
 }
 
 // cloneSpec returns a deep copy of spec. A JSON round trip suffices, because spec is sent as JSON.
@@ -123,6 +142,9 @@ func (c *Client) Parts(ctx context.Context, job protocol.CID) ([]protocol.CID, e
 
 // ResultParts makes the node write the job's result to a new folder at path.
 func (c *Client) ResultParts(ctx context.Context, job protocol.CID, path string) (provisional bool, err error) {
+	if path, err = c.destination(ctx, path); err != nil {
+		return false, err
+	}
 	reply, err := route.ResultParts.Call(ctx, c, route.Export{CID: job, Path: path})
 	return reply.Provisional, err
 }

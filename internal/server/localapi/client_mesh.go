@@ -54,12 +54,25 @@ func (c *Client) Invite(ctx context.Context, o api.InviteOptions) (string, error
 
 // Add imports the file or folder at path, which the node reads.
 func (c *Client) Add(ctx context.Context, path string, report api.Progress) (api.Added, error) {
-	return route.Add.Call(ctx, c, route.Import{Path: path}, report)
+	return c.AddWith(ctx, route.Import{Path: path}, report)
+}
+
+// AddWith is like Add, with options.
+func (c *Client) AddWith(ctx context.Context, q route.Import, report api.Progress) (added api.Added, err error) {
+	err = c.withFiles(ctx, []*string{&q.Path}, func() error {
+		added, err = route.Add.Call(ctx, c, q, report)
+		return err
+	})
+	return added, err
 }
 
 // Get makes the node write the file or folder that id names to path.
 func (c *Client) Get(ctx context.Context, id protocol.CID, path string, report api.Progress) error {
-	_, err := route.Get.Call(ctx, c, route.Export{CID: id, Path: path}, report)
+	path, err := c.destination(ctx, path)
+	if err != nil {
+		return err
+	}
+	_, err = route.Get.Call(ctx, c, route.Export{CID: id, Path: path}, report)
 	return err
 }
 

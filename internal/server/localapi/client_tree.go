@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"io/fs"
+	"os"
 	"time"
 
 	"github.com/meshnode/meshnode/api"
@@ -114,12 +115,25 @@ func (t *Tree) Copied(ctx context.Context, root protocol.CID) error {
 }
 
 // Put makes the node copy a local file or folder into the tree.
-func (t *Tree) Put(ctx context.Context, local, path string, o api.PutOptions, report api.Progress) (api.Transferred, error) {
-	return route.PutPath.Call(ctx, t.c, route.LocalCopy{Path: path, To: local, Put: o}, report)
+func (t *Tree) Put(ctx context.Context, local, path string, o api.PutOptions, report api.Progress) (done api.Transferred, err error) {
+	put := func() error {
+		done, err = route.PutPath.Call(ctx, t.c, route.LocalCopy{Path: path, To: local, Put: o}, report)
+		return err
+	}
+	if _, notLink := os.Readlink(local); o.KeepLink && notLink == nil {
+		err = t.c.withLink(ctx, &local, put)
+	} else {
+		err = t.c.withFiles(ctx, []*string{&local}, put)
+	}
+	return done, err
 }
 
 // Get makes the node copy a file or folder from the tree to a local path.
 func (t *Tree) Get(ctx context.Context, path, local string, force bool, report api.Progress) (api.Transferred, error) {
+	local, err := t.c.destination(ctx, local)
+	if err != nil {
+		return api.Transferred{}, err
+	}
 	return route.GetPath.Call(ctx, t.c, route.LocalCopy{Path: path, To: local, All: force}, report)
 }
 

@@ -10,6 +10,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"path/filepath"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
@@ -23,6 +24,7 @@ import (
 func Listen(n *node.Node, dir string, log *slog.Logger) (*localapi.Server, error) {
 	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	owner := handler(n, log)
+	localapi.HandleLocalFiles(owner, filepath.Join(dir, "tmp"))
 	s, err := localapi.Listen(dir, owner, log)
 	if err == nil && n.Tenants() != nil {
 		confined := tenants{node: n, dir: dir, owner: owner, members: n.Admitted}

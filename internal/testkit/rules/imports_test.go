@@ -10,7 +10,7 @@ import (
 // the longest folder that contains it. It may import its own layer and lower ones.
 var layers = [][]string{
 	{
-		"protocol", "python", "internal/disk", "internal/iofs", "internal/proc", "internal/tailproof",
+		"protocol", "python", "internal/disk", "internal/iofs", "internal/localfile", "internal/proc", "internal/tailproof",
 		"internal/dataflow/csvfile", "internal/dataflow/record",
 	},
 	{"storage", "scheduler"},

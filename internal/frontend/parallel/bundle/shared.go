@@ -1,9 +1,11 @@
 package bundle
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"path"
@@ -11,6 +13,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/fileset"
+	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -89,6 +92,9 @@ func (r *Rules) globTree(name string, files map[string]api.FileInfo, warn func(s
 	return err
 }
 
+// maxGenerated bounds a file such as /proc/cpuinfo, which is read into memory to learn its size.
+const maxGenerated = 64 << 20
+
 // writeTo writes the listed files as a file set.
 func (l *listing) writeTo(w *fileset.TarWriter) error {
 	for _, name := range l.names() {
@@ -112,7 +118,18 @@ func (l *listing) write(w *fileset.TarWriter, name string) error {
 		return err
 	}
 	defer content.Close()
-	return create.Copy(f, content)
+	if disk.HasTrueSize(e.local, e.info) {
+		return create.Copy(f, content)
+	}
+	generated, err := io.ReadAll(io.LimitReader(content, maxGenerated+1))
+	if err != nil {
+		return err
+	}
+	if len(generated) > maxGenerated {
+		return fmt.Errorf("%q has no size, and is too long to be measured; copy it to an ordinary file", e.local)
+	}
+	f.Size = int64(len(generated))
+	return create.Copy(f, bytes.NewReader(generated))
 }
 
 // dropShared removes the entries of a command that the file set provides.

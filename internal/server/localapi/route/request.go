@@ -16,6 +16,7 @@ import (
 	"sync"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/localfile"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -63,11 +64,15 @@ func check(q any) error {
 	return nil
 }
 
-// Absolute fails with api.ErrInput unless all paths are absolute.
+// Absolute fails with api.ErrInput unless all paths are absolute, and none names a descriptor of the
+// process that opens it.
 func Absolute(paths ...string) error {
 	for _, path := range paths {
 		if !filepath.IsAbs(path) {
 			return fmt.Errorf("%w: the path %q is not absolute", api.ErrInput, path)
+		}
+		if localfile.NamesOwnProcess(path) {
+			return fmt.Errorf("%w: %s is another file in the node's process; name the file itself, or update the client", api.ErrInput, path)
 		}
 	}
 	return nil
@@ -95,7 +100,7 @@ func parameters(q any) (all map[string]reflect.Value, body bool) {
 func (r Route) encode(q any) (_ *Request, err error) {
 	if l, ok := q.(localPather); ok {
 		path := *l.localPath()
-		if *l.localPath(), err = filepath.Abs(path); err != nil {
+		if *l.localPath(), err = localfile.Abs(path); err != nil {
 			return nil, fmt.Errorf("finding %s: %w", path, err)
 		}
 	}

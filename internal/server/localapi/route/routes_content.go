@@ -28,6 +28,12 @@ var (
 	Bundle = watch[Content, Root, None]("POST /v1/bundles")
 	// FileSet takes a directory as a tar file, and reports `{"cid"}` once it is stored. It stays open.
 	FileSet = watch[Content, Root, None]("POST /v1/filesets")
+	// Identify takes `{"paths"}`, a list of local paths in base64. For each, it returns the
+	// `"DEVICE:INODE"` of the file that the node finds there, or `""` if it can read none.
+	Identify = call[Paths, []string]("POST /v1/local/identify")
+	// Copies takes local files as a tar file, and reports the `{"path"}` of a folder in which the node
+	// has unpacked them. It stays open, and the folder is removed when it ends.
+	Copies = watch[Content, Folder, None]("POST /v1/local/copies")
 	// ExportFileSet returns a stored directory as a tar file.
 	ExportFileSet = raw[protocol.CID]("GET /v1/filesets/{cid}")
 )
@@ -88,6 +94,14 @@ type (
 	Export struct {
 		CID  protocol.CID `url:"cid" json:"-"`
 		Path string       `json:"path"`
+	}
+	// Paths lists local paths, which need not be UTF-8.
+	Paths struct {
+		Paths [][]byte `json:"paths"`
+	}
+	// Folder names a local folder.
+	Folder struct {
+		Path string `json:"path"`
 	}
 	// Content is a request that has only a raw body.
 	Content struct{ Upload }
