@@ -12,7 +12,7 @@ import time
 from typing import NamedTuple
 
 from .._client import api
-from .._files import contents
+from .._files import contents, local_files
 from .._system.machine import working_directory
 from . import package_digests
 
@@ -100,7 +100,7 @@ class Input(NamedTuple):
 
 def _content(path: str, size: int) -> str:
     if size > _SMALL_FILE:
-        root, name = os.path.split(os.path.abspath(path))
+        root, name = os.path.split(local_files.absolute(path))
         return contents.read(root, [name], package_digests.memos(), name).digest
     return hashlib.sha256(b"".join(contents.Reader().pieces(path))).hexdigest()
 

@@ -36,6 +36,9 @@ _STARTUP_DELAYS = (0.5, 2, 5)
 # A limit in a job's specification that is never reached.
 NO_LIMIT = 1 << 60
 
+# The code of a NodeError if the node lacks the route, because it runs an earlier release.
+NO_ROUTE = "no_route"
+
 T = TypeVar("T")
 
 # Called regularly while the node is silent. It may raise to abandon the request.
@@ -71,6 +74,15 @@ def folder() -> str:
 def call(path: str, body: Any = None, idle: Idle | None = None) -> Any:
     """Returns a JSON response. The request is a POST if it has a body."""
     return json.loads(b"".join(read(path, body, idle)))
+
+
+def has(path: str) -> bool:
+    """Reports whether the node has a route for POST. Asking with GET has no effect."""
+    try:
+        call(path)
+    except NodeError as e:
+        return e.code != NO_ROUTE
+    return True
 
 
 def stream(path: str, idle: Idle | None = None) -> Iterator[dict[str, Any]]:
@@ -249,7 +261,8 @@ class Exchange:
             text = b"".join(pieces).decode(errors="replace")
             if text.startswith("{"):
                 raise _error(json.loads(text))
-            raise NodeError(f"the local node answered {self._route} with {text.strip()!r}: update and restart it")
+            text = f"the local node answered {self._route} with {text.strip()!r}: update and restart it"
+            raise NodeError(text, NO_ROUTE if status == b"404" else "")
         yield from pieces
 
     def _ask(self, request: bytes) -> bytes:

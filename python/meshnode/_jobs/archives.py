@@ -15,7 +15,7 @@ from collections.abc import Iterator, Sequence
 from typing import Callable
 
 from .._client import api
-from .._files import filesets, transfer
+from .._files import filesets, local_files, transfer
 from .._files.contents import Archive, FileSet, MismatchError
 from .._packages import interpreters
 from .._system.machine import cache_directory
@@ -90,7 +90,7 @@ def _add_plain(pieces: Iterator[bytes]) -> str:
     with tempfile.NamedTemporaryFile(prefix="meshnode-") as file:
         file.writelines(pieces)
         file.flush()
-        return str(api.finish("/v1/add", {"path": os.path.abspath(file.name), "keep": _PIN_NS})["cid"])
+        return local_files.add(file.name, _PIN_NS)
 
 
 def _pin(cid: str) -> str:

@@ -18,7 +18,7 @@ from typing import Any, Callable, NamedTuple
 
 from .._caller import launch
 from .._client import api, placement
-from .._files import project_files
+from .._files import local_files, project_files
 from .._files.file_watch import Stamp
 from .._packages import modules, package_source
 from .._system.output import first_few, report
@@ -212,7 +212,7 @@ def submit(
             "keep": _KEEP_DAYS * _DAY_NS,
         }
         try:
-            return str(api.finish("/v1/jobs", spec)["job"]), source.sent
+            return str(local_files.submit("/v1/jobs", spec)["job"]), source.sent
         except api.NodeError as e:
             raise MeshError(f"cannot submit the job: {api.with_names(str(e))}") from None
 

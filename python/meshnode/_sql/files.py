@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 import duckdb
 
+from .._files import local_files
 from .._files.contents import is_key
 from ..errors import QueryError
 from ..fsspec import MeshFileSystem
@@ -96,7 +97,9 @@ def local(name: str) -> File:
     if is_key(name):
         raise QueryError(f"a query must not read {name}, because its readers can impersonate a node")
     status = os.stat(name)
-    return File(name, status.st_size, "", os.path.abspath(name), status.st_mtime_ns)
+    if local_files.size_of(name, status) != status.st_size:
+        raise QueryError(f"the size of {name} is not that of its content: copy its data to an ordinary file")
+    return File(name, status.st_size, "", local_files.absolute(name), status.st_mtime_ns)
 
 
 def store(runner: Runner, files: Iterable[File]) -> tuple[dict[str, Content], set[str]]:

@@ -10,6 +10,7 @@ import tempfile
 import duckdb
 
 from .._client import api
+from .._files import local_files
 from .._system.streams import remove_with
 from ..errors import QueryError
 from ..spark import paths, saving
@@ -85,7 +86,7 @@ class Rows:
     def __init__(self, job: Job) -> None:
         directory = tempfile.mkdtemp(prefix="meshnode-sql-")
         remove_with(self, directory)
-        api.call(f"/v1/jobs/{job.id}/parts", {"path": f"{directory}/parts"})
+        api.call(f"/v1/jobs/{job.id}/parts", {"path": local_files.destination(f"{directory}/parts")})
         parts = sorted((entry.path for entry in os.scandir(f"{directory}/parts")), key=lambda path: (len(path), path))
         self._connection, _ = content.connect(temp_directory=f"{directory}/spill")
         self._query = exchange.described(self._connection, parts)

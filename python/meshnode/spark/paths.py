@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from typing import NamedTuple, Union
 
 from .._client import api
+from .._files import local_files
 
 Path = Union[str, "os.PathLike[str]"]
 
@@ -52,7 +53,7 @@ def locate(path: Path) -> Location:
     if not text:
         raise ValueError("a path must not be empty")
     if scheme is None:
-        return Location(os.path.abspath(text), False)
+        return Location(local_files.absolute(text), False)
     if scheme[2]:
         raise NotImplementedError(
             f"{scheme[0]} paths are not supported: copy the data with meshnode put and use a mesh:// path, "
@@ -94,7 +95,7 @@ def look_up(location: Location) -> Entry | None:
             return None
         if not stat.S_ISDIR(info.st_mode) and not stat.S_ISREG(info.st_mode):
             raise ValueError(f"{location.path} is neither a file nor a directory: copy its data to a file")
-        return Entry(location, stat.S_ISDIR(info.st_mode), info.st_size)
+        return Entry(location, stat.S_ISDIR(info.st_mode), local_files.size_of(location.path, info))
     try:
         return _shared_entry(location, api.call("/v1/fs/stat", {"path": location.path}))
     except api.NodeError as e:

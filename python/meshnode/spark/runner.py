@@ -13,6 +13,7 @@ from collections.abc import Container
 from typing import Any, Callable, NamedTuple
 
 from .._client import api, node as local, placement
+from .._files import local_files
 from .._jobs import lookup
 from .._system.streams import remove_with
 from ..errors import MeshError
@@ -123,7 +124,7 @@ class Runner:
                 continue
             if node.kind is plan.Kind.SOURCE:
                 with api.at(self.folder):
-                    planned = api.finish("/v1/plan", {"stages": [{"name": "read", **node.fields}]})
+                    planned = local_files.submit("/v1/plan", {"stages": [{"name": "read", **node.fields}]})
                 node.partitions = planned["stages"][0]["tasks"]
             else:
                 counts = [parent.partitions for parent in node.parents]
@@ -193,7 +194,7 @@ class Runner:
         try:
             with open(record, "wb") as file:
                 file.write(described.encode())
-            job = api.finish("/v1/jobs?attached=true", spec)["job"]
+            job = local_files.submit("/v1/jobs?attached=true", spec)["job"]
         except api.NodeError as e:
             lost = [node for node in compiled.reused if node.stored is None or node.stored.root in str(e)]
             for node in lost:

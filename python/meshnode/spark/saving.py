@@ -8,6 +8,7 @@ import posixpath
 import tempfile
 
 from .._client import api
+from .._files import local_files
 from . import paths
 from .job import Job
 from .paths import Location
@@ -28,7 +29,7 @@ def save(target: Location, suffix: str, job: Job) -> None:
 
 def _save_local(path: str, suffix: str, job: Job) -> None:
     os.makedirs(os.path.dirname(path), exist_ok=True)
-    api.call(f"/v1/jobs/{job.id}/parts", {"path": path})
+    api.call(f"/v1/jobs/{job.id}/parts", {"path": local_files.destination(path)})
     for name in os.listdir(path) if suffix else ():
         os.rename(os.path.join(path, name), os.path.join(path, name + suffix))
     with open(os.path.join(path, _MARKER), "x"):
@@ -42,4 +43,5 @@ def _save_shared(path: str, suffix: str, job: Job) -> None:
         api.finish("/v1/fs/rename", {"path": part["path"], "to": part["path"] + suffix})
     with tempfile.NamedTemporaryFile() as empty:
         os.chmod(empty.name, 0o644)
-        api.finish("/v1/fs/put", {"path": posixpath.join(path, _MARKER), "to": os.path.abspath(empty.name)})
+        with local_files.readable([empty.name]) as paths:
+            api.finish("/v1/fs/put", {"path": posixpath.join(path, _MARKER), "to": paths[empty.name]})

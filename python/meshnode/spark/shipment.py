@@ -11,7 +11,7 @@ import time
 from collections.abc import Mapping
 
 from .._client import api
-from .._files import project_files
+from .._files import local_files, project_files
 from .._files.contents import Archive, FileSet, is_key, memos, read
 from .._jobs import archives, program as shipping
 from .._packages import package_source
@@ -64,8 +64,7 @@ class Shipment:
         key = path, version
         with self._lock:
             if key not in self._added or not _is_fresh(self._added[key][1]):
-                added = api.finish("/v1/add", {"path": path, "keep": archives.PIN_SECONDS * 10**9})
-                self._added[key] = added["cid"], time.time()
+                self._added[key] = local_files.add(path, archives.PIN_SECONDS * 10**9), time.time()
             return self._added[key][0]
 
     def store(self, path: str) -> Archive:
@@ -97,7 +96,7 @@ def snapshot(source: paths.Entry, directory: str) -> str:
         raise ValueError(f"addFile cannot send {source.location}, which has no name: add its entries")
     target = os.path.join(directory, name)
     if source.location.shared:
-        api.finish("/v1/fs/get", {"path": source.location.path, "to": target})
+        api.finish("/v1/fs/get", {"path": source.location.path, "to": local_files.destination(target)})
     for path in () if source.location.shared else project_files.list_entries(root, name):
         if is_key(full := os.path.join(root, path)):
             raise ValueError(f"addFile must not send {full}, because its readers can impersonate a node")
