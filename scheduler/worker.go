@@ -122,7 +122,8 @@ func (w *Worker) Offered(now time.Time, from peer.ID, o *protocol.Offer, missing
 		ahead, start := w.ahead(now, &o.Turn)
 		room := max(capacity(w.slots, o.Estimate, max(0, o.Wait-bidTTL))-ahead, w.fairShare(&o.Turn, d.cores))
 		bid.Tasks, bid.Ticket = w.admit(now, from, o, d, max(0, min(room/d.cores, o.Tasks)))
-		spare := len(o.Needs.Kinds) == 0 && !w.isLarge(d) && w.hasSpareSlot() && len(w.reserved) == 0
+		smallBuiltin := len(o.Needs.Kinds) == 0 && !w.isLarge(d)
+		spare := smallBuiltin && w.hasSpareSlot() && len(w.reserved) == 0
 		if bid.Start = start; bid.Tasks == 0 && spare {
 			bid.Tasks, bid.Start = 1, leadTime // so that an idle node is preferred
 		} else if bid.Tasks == 0 && bid.Ticket != nil {

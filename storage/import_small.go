@@ -53,7 +53,7 @@ func readSmall(path string) (data []byte, ok bool) {
 	}
 	defer f.Close()
 	info, err := f.Stat()
-	if err != nil || !info.Mode().IsRegular() || info.Size() > smallFile || !disk.HasTrueSize(path, info) {
+	if err != nil || info.Size() > smallFile || !disk.HasTrueSize(path, info) {
 		return nil, false
 	}
 	data = make([]byte, info.Size())

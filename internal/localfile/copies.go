@@ -158,6 +158,7 @@ func unpack(archive *tar.Reader, dir string) error {
 		if err != nil {
 			return err
 		}
+		h.Name = path.Clean(h.Name) // that of a directory may end in a slash
 		if err := unpackEntry(root, h, archive); err != nil {
 			return err
 		}

@@ -54,7 +54,7 @@ func Abs(name string) (string, error) {
 
 // Public returns a path that names the same file as an absolute one, but whose meaning does not depend
 // on the process. That is the path itself, unless it leads through /proc or /dev/fd. Public reports
-// false if there is none, as for a pipe or a removed file.
+// false if no such path exists, as for a pipe or a removed file.
 func Public(path string) (string, bool) {
 	if !isPrivate(path) {
 		return path, true

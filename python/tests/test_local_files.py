@@ -10,6 +10,7 @@ from pathlib import Path
 from unittest import mock
 
 import machines
+
 from meshnode._client import api
 from meshnode._files import local_files
 from meshnode.errors import MeshError

@@ -23,8 +23,7 @@ import (
 // Listen creates the socket of n in dir. It fails as localapi.Listen does. Log may be nil.
 func Listen(n *node.Node, dir string, log *slog.Logger) (*localapi.Server, error) {
 	log = cmp.Or(log, slog.New(slog.DiscardHandler))
-	owner := handler(n, log)
-	localapi.HandleLocalFiles(owner, filepath.Join(dir, "tmp"))
+	owner := handler(n, dir, log)
 	s, err := localapi.Listen(dir, owner, log)
 	if err == nil && n.Tenants() != nil {
 		confined := tenants{node: n, dir: dir, owner: owner, members: n.Admitted}
@@ -33,12 +32,13 @@ func Listen(n *node.Node, dir string, log *slog.Logger) (*localapi.Server, error
 	return s, err
 }
 
-// handler returns the whole API, for the node's owner.
-func handler(n *node.Node, log *slog.Logger) *http.ServeMux {
+// handler returns the whole API, for the owner of the node in dir.
+func handler(n *node.Node, dir string, log *slog.Logger) *http.ServeMux {
 	mux := http.NewServeMux()
 	handleMesh(mux, n)
 	handleJobs(mux, n)
 	handleContent(mux, n)
+	localapi.HandleLocalFiles(mux, filepath.Join(dir, "tmp"))
 	handleIPFS(mux, n)
 	handleTree(mux, n)
 	handleKeys(mux, n)
