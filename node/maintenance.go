@@ -14,7 +14,6 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/repair"
 	"github.com/meshnode/meshnode/internal/lifetime"
-	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
 
@@ -113,9 +112,15 @@ func (n *Node) Collect(ctx context.Context, o CollectOptions) (Collected, error)
 	return n.collector.Collect(ctx, o)
 }
 
+// StoreUsage divides the bytes of a node's store among their owners.
+type StoreUsage = api.StoreUsage
+
+// JobBytes is the space that one job takes.
+type JobBytes = api.JobBytes
+
 // StoreUsage returns what takes the space in the store of each live member of this region. It leaves out
 // those that do not respond, or run an earlier release.
-func (n *Node) StoreUsage(ctx context.Context) map[peer.ID]protocol.StoreUsage {
+func (n *Node) StoreUsage(ctx context.Context) map[peer.ID]StoreUsage {
 	return n.collector.Usage(ctx)
 }
 

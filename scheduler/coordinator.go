@@ -94,11 +94,12 @@ type Steward struct {
 
 // NewSteward returns the coordinator of a plan's job on node self.
 func NewSteward(plan *Plan, self peer.ID, rng *rand.Rand) *Steward {
+	refused := map[peer.ID]string{}
 	return &Steward{
 		plan: plan, self: self, rng: rng, once: newOnceState(), traffic: newTraffic(plan.Manifest),
 		heard: map[peer.ID]time.Time{}, boots: map[peer.ID]uint64{}, runs: map[peer.ID]int{},
 		claims: newClaims(), offers: map[uint64]*offer{},
-		askAfter: map[peer.ID]time.Time{}, refused: map[peer.ID]string{}, unchecked: map[protocol.Key]bool{},
+		askAfter: map[peer.ID]time.Time{}, refused: refused, space: newSpaceWait(plan, refused), unchecked: map[protocol.Key]bool{},
 		took: make([]durations, len(plan.Manifest.Stages)), pace: pace{}, backups: newClaims(),
 		inputRetries: map[protocol.Key]inputBackoff{}, failedAt: map[protocol.Key]time.Time{}, dropped: map[peer.ID]int{},
 	}
@@ -282,8 +283,7 @@ func (s *Steward) Received(now time.Time, r *protocol.Receipt) []Effect {
 	delete(s.askAfter, r.Worker)
 	delete(s.dropped, r.Worker)
 	s.lastFree = r.Worker
-	s.space.step = triedNothing
-	s.forgetShortNodes()
+	s.space.progressed()
 	return s.release(now, r)
 }
 
@@ -294,9 +294,7 @@ func (s *Steward) FailedRun(now time.Time, by peer.ID, run *protocol.Failure) {
 		s.backOff(now, run)
 		s.unchecked[run.Task] = true
 	}
-	if lackedRoom(run) && !s.plan.available(run.Task) && !s.plan.Manifest.Policy.Once {
-		s.space.failed(by, run)
-	}
+	s.space.failed(by, run)
 	s.history.note(now, protocol.Event{Kind: protocol.EventFailed, Tasks: []protocol.Key{run.Task}, Peer: by, Text: protocol.Cut(run.Text, protocol.MaxName)})
 	for _, claims := range []*claims{s.claims, s.backups} {
 		if claims.of[run.Task].by == by && !run.IsWithdrawal() {
@@ -347,7 +345,9 @@ func (s *Steward) Tick(now time.Time) []Effect {
 	out = append(out, s.expire(now)...)
 	out = append(out, s.checkInputs()...)
 	out = append(out, s.closeOffers(now)...)
-	out = append(out, s.findSpace(now)...)
+	if len(s.claims.of)+len(s.backups.of) == 0 {
+		out = append(out, s.space.next(now, s.capable, !s.mayBePartitioned(now))...)
+	}
 	out = append(out, s.offerReady(now)...)
 	out = append(out, takeBack(s, now)...)
 	return append(out, s.speculate(now)...)

@@ -58,7 +58,7 @@ func blamesHost(run *protocol.Failure) bool {
 
 // retriesExhausted reports whether a task's host failures should fail the job. The task must have
 // used up its retries, either on that many broken nodes or on all nodes that can run it. One broken
-// node does not fail a job while others remain. A lack of space is left to findSpace.
+// node does not fail a job while others remain. A lack of space is left to spaceWait.
 func (s *Steward) retriesExhausted(k protocol.Key, runs int, broken map[peer.ID]bool) bool {
 	most := s.plan.Manifest.Policy.WithDefaults().Retries
 	if runs < most {

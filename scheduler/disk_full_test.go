@@ -86,7 +86,7 @@ func TestSpaceTimeout(t *testing.T) {
 	for size, want := range map[int64]time.Duration{1000: 0, 10 << 20: sharedSpaceWait, 100 << 20: ownSpaceWait} {
 		s, _ := aloneCoordinator(2, simManifest(1, 0, false))
 		s.space.size = size
-		if wait, ends := s.spaceTimeout(nodes); wait != want || ends != (want > 0) {
+		if wait, ends := s.space.timeout(nodes); wait != want || ends != (want > 0) {
 			t.Errorf("a job of %d bytes waits %s, and then fails: %v; want %s", size, wait, ends, want)
 		}
 	}

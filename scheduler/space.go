@@ -56,6 +56,9 @@ const (
 // are not, because it would fail again. Each step forgets both kinds, so the job fails only on evidence that
 // is newer than all steps, and a task runs at most once per step on each node.
 type spaceWait struct {
+	plan    *Plan
+	refused map[peer.ID]string // the coordinator's; see Steward.refused
+
 	short    map[peer.ID]shortNode
 	step     spaceStep
 	since    time.Time // of the first step
@@ -69,25 +72,30 @@ type shortNode struct {
 	failed bool // a run has failed; otherwise the node has refused an offer
 }
 
-func (w *spaceWait) note(id peer.ID, n shortNode) {
-	if w.short == nil {
-		w.short = map[peer.ID]shortNode{}
-	}
-	w.short[id] = n
+func newSpaceWait(plan *Plan, refused map[peer.ID]string) spaceWait {
+	return spaceWait{plan: plan, refused: refused, short: map[peer.ID]shortNode{}}
 }
 
 func (w *spaceWait) bid(from peer.ID, b *protocol.Bid) {
 	switch {
 	case w.bars(from): // the offer was made before the failure
 	case b.Full:
-		w.note(from, shortNode{why: protocol.Cut(b.Refusal, protocol.MaxName)})
+		w.short[from] = shortNode{why: protocol.Cut(b.Refusal, protocol.MaxName)}
 	default:
 		delete(w.short, from)
 	}
 }
 
+// failed notes a failed run. An at-most-once task has only one node to wait for, and its result is never shed.
 func (w *spaceWait) failed(by peer.ID, run *protocol.Failure) {
-	w.note(by, shortNode{why: run.Text, failed: true})
+	if lackedRoom(run) && !w.plan.available(run.Task) && !w.plan.Manifest.Policy.Once {
+		w.short[by] = shortNode{why: run.Text, failed: true}
+	}
+}
+
+func (w *spaceWait) progressed() {
+	w.step = triedNothing
+	w.forget()
 }
 
 // bars reports whether a node must not be offered tasks.
@@ -97,63 +105,63 @@ func (w *spaceWait) bars(id peer.ID) bool { return w.short[id].failed }
 func (w *spaceWait) reason(id peer.ID) string { return w.short[id].why }
 
 // HasShed reports that a [Shed] is complete.
-func (s *Steward) HasShed() {
-	s.space.shedding = false
-	s.forgetShortNodes()
+func (s *Steward) HasShed() { s.space.hasShed() }
+
+func (w *spaceWait) hasShed() {
+	w.shedding = false
+	w.forget()
 }
 
-// forgetShortNodes forgets which nodes were short of space, so that they are asked again.
-func (s *Steward) forgetShortNodes() {
-	for id := range s.space.short {
-		delete(s.refused, id)
+// forget forgets which nodes were short of space, so that they are asked again.
+func (w *spaceWait) forget() {
+	for id := range w.short {
+		delete(w.refused, id)
 	}
-	clear(s.space.short)
+	clear(w.short)
 }
 
-// findSpace takes the next step for a job that is out of space.
-func (s *Steward) findSpace(now time.Time) []Effect {
-	w := &s.space
-	short := s.outOfSpace()
+// next takes the next step for a job none of whose tasks runs, if it is out of space. Capable returns the
+// nodes that can run a stage.
+func (w *spaceWait) next(now time.Time, capable func(stage int) []Node, mayFail bool) []Effect {
+	short := w.blockers(capable)
 	if len(short) == 0 || w.shedding {
 		return nil
 	}
-	committed := s.plan.Ledger.Fact(protocol.Committed) != nil
+	committed := w.plan.Ledger.Fact(protocol.Committed) != nil
 	switch w.step {
 	case triedNothing:
 		w.step, w.since = shedResults, now
-		w.size = s.plan.Manifest.Bytes + s.plan.resultBytes()
-		return s.shed(short, false)
+		w.size = w.plan.Manifest.Bytes + w.plan.resultBytes()
+		return w.shed(short, false)
 	case shedResults:
 		w.step = shedInputs
-		return s.shed(short, committed)
+		return w.shed(short, committed)
 	case shedInputs:
-		wait, ends := s.spaceTimeout(short)
-		if !ends || now.Sub(w.since) < wait || s.mayBePartitioned(now) {
+		wait, ends := w.timeout(short)
+		if !ends || now.Sub(w.since) < wait || !mayFail {
 			return nil
 		}
 		w.step = waitedForSpace
-		return s.shed(short, committed) // nodes with other copies may have returned
+		return w.shed(short, committed) // nodes with other copies may have returned
 	}
-	return []Effect{s.noSpace(short)}
+	return []Effect{w.noSpace(short)}
 }
 
-// outOfSpace returns the nodes that lack space, if they are why the job cannot continue. The results of
-// at-most-once tasks are never shed, and such a task has only one node to wait for.
-func (s *Steward) outOfSpace() (short []Node) {
-	running := len(s.claims.of)+len(s.backups.of) > 0
-	if len(s.space.short) == 0 || running || s.plan.Manifest.Policy.Once {
+// blockers returns the nodes that lack space, if they are why the job cannot continue.
+func (w *spaceWait) blockers(capable func(stage int) []Node) (short []Node) {
+	if len(w.short) == 0 || w.plan.Manifest.Policy.Once {
 		return nil
 	}
-	keys := s.plan.Ready(1, s.plan.closed)
+	keys := w.plan.Ready(1, w.plan.closed)
 	if len(keys) == 0 {
 		return nil
 	}
-	failures := s.plan.Ledger.Failures(keys[0])
-	for _, n := range s.plan.eligible(keys[0], s.capable(keys[0].Stage)) {
+	failures := w.plan.Ledger.Failures(keys[0])
+	for _, n := range w.plan.eligible(keys[0], capable(keys[0].Stage)) {
 		broke := func(f *protocol.Fact) bool { return f.By == n.ID && blamesHost(f.Run) }
-		if _, isShort := s.space.short[n.ID]; isShort {
+		if _, isShort := w.short[n.ID]; isShort {
 			short = append(short, n)
-		} else if s.refused[n.ID] == "" && !slices.ContainsFunc(failures, broke) {
+		} else if w.refused[n.ID] == "" && !slices.ContainsFunc(failures, broke) {
 			return nil
 		}
 	}
@@ -161,23 +169,23 @@ func (s *Steward) outOfSpace() (short []Node) {
 }
 
 // shed starts a Shed. The job first stops reporting the copies of its inputs that it is about to lose.
-func (s *Steward) shed(nodes []Node, inputs bool) (out []Effect) {
-	s.space.shedding = true
-	if commit := s.plan.Ledger.Fact(protocol.Committed); inputs && min(commit.Copies, s.plan.inputCopies()) > 1 {
-		out = append(out, Record{protocol.Fact{Job: s.plan.Job, Kind: protocol.Committed, Copies: commit.Copies, InputCopies: 1}})
+func (w *spaceWait) shed(nodes []Node, inputs bool) (out []Effect) {
+	w.shedding = true
+	if commit := w.plan.Ledger.Fact(protocol.Committed); inputs && min(commit.Copies, w.plan.inputCopies()) > 1 {
+		out = append(out, Record{protocol.Fact{Job: w.plan.Job, Kind: protocol.Committed, Copies: commit.Copies, InputCopies: 1}})
 	}
-	e := Shed{Job: s.plan.Job, Inputs: inputs}
+	e := Shed{Job: w.plan.Job, Inputs: inputs}
 	for _, n := range nodes {
 		e.Nodes = append(e.Nodes, n.ID)
 	}
 	return append(out, e)
 }
 
-// spaceTimeout returns how long the job waits for space on some nodes, unless it does so until its deadline.
-func (s *Steward) spaceTimeout(nodes []Node) (wait time.Duration, ends bool) {
-	m, size := s.plan.Manifest, s.space.size
+// timeout returns how long the job waits for space on some nodes, unless it does so until its deadline.
+func (w *spaceWait) timeout(nodes []Node) (wait time.Duration, ends bool) {
+	m, size := w.plan.Manifest, w.size
 	switch {
-	case slices.ContainsFunc(slices.Collect(maps.Keys(s.space.short)), s.space.bars):
+	case slices.ContainsFunc(slices.Collect(maps.Keys(w.short)), w.bars):
 		return ownSpaceWait, true // the node has room, but not enough for this job
 	case size < negligibleSpace:
 		return 0, false
@@ -188,10 +196,10 @@ func (s *Steward) spaceTimeout(nodes []Node) (wait time.Duration, ends bool) {
 }
 
 // noSpace fails the job. Its data is freed, unless a retry would use it.
-func (s *Steward) noSpace(nodes []Node) Conclude {
-	m := s.plan.Manifest
+func (w *spaceWait) noSpace(nodes []Node) Conclude {
+	m := w.plan.Manifest
 	text := fmt.Sprintf("not enough space: with %d of %d tasks done, the job's inputs take %s and its results %s, with one copy of each",
-		s.plan.Done(), m.Tasks(), quantity.FormatBytes(m.Bytes), quantity.FormatBytes(s.plan.resultBytes()))
+		w.plan.Done(), m.Tasks(), quantity.FormatBytes(m.Bytes), quantity.FormatBytes(w.plan.resultBytes()))
 	if capacity := capacityOf(nodes); capacity > 0 {
 		text += fmt.Sprintf(", and the nodes that can run it store %s in all", quantity.FormatBytes(capacity))
 	}
@@ -201,8 +209,8 @@ func (s *Steward) noSpace(nodes []Node) Conclude {
 	} else {
 		text += "; what has finished is kept for meshnode job retry, until meshnode job rm"
 	}
-	text += "; meshnode df shows what else takes space\n" + Reasons(nodes, func(n *Node) string { return s.space.reason(n.ID) })
-	return Conclude{Job: s.plan.Job, Text: protocol.Cut(text, protocol.MaxText), Freed: freed}
+	text += "; meshnode df shows what else takes space\n" + Reasons(nodes, func(n *Node) string { return w.reason(n.ID) })
+	return Conclude{Job: w.plan.Job, Text: protocol.Cut(text, protocol.MaxText), Freed: freed}
 }
 
 // resultBytes returns the size of the results that count. Those that only link the parts add nothing.

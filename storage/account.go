@@ -2,179 +2,98 @@ package storage
 
 import (
 	"context"
-	"fmt"
-	"math/bits"
-	"sync"
-	"sync/atomic"
+	"slices"
 
-	"github.com/meshnode/meshnode/internal/disk/budget"
-	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage/internal/account"
 )
-
-type classKey struct{}
 
 // WithClass returns a context whose writes of blocks belong to a class. The default is
 // protocol.SpaceWrite.
 func WithClass(ctx context.Context, class protocol.SpaceClass) context.Context {
-	return context.WithValue(ctx, classKey{}, class)
+	return account.WithClass(ctx, class)
 }
-
-func classOf(ctx context.Context) protocol.SpaceClass {
-	class, _ := ctx.Value(classKey{}).(protocol.SpaceClass)
-	return class
-}
-
-// accountant admits every block to a store, by the rules of package budget.
-//
-// Admitted bytes count as used at once, and as taken from the disk until they are written. However many
-// writers there are, no class therefore exceeds its limit.
-type accountant struct {
-	// diskFree returns how many bytes of blocks the disk can take, or ErrFull if it is none.
-	diskFree func() (int64, error)
-
-	quota    atomic.Int64
-	blocks   atomic.Int64 // bytes
-	scratch  atomic.Int64 // bytes
-	capacity atomic.Int64 // see Store.Space; 0 until it is first measured
-
-	mu        sync.Mutex // held from measuring the disk until the bytes are admitted
-	unwritten int64
-}
-
-// statement is a balance, with the reason that it has no more free space.
-type statement struct {
-	budget.Balance
-	limit error // matches ErrFull
-}
-
-func (a *accountant) statement() statement {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.measure()
-}
-
-// measure is like statement. The caller holds mu.
-func (a *accountant) measure() statement {
-	free, full := a.diskFree()
-	st := statement{budget.Balance{Used: a.blocks.Load() + a.scratch.Load(), Free: max(0, free-a.unwritten)}, full}
-	if quota := a.quota.Load(); quota > 0 && quota-st.Used <= st.Free {
-		st.Free, st.limit = max(0, quota-st.Used), quotaError{quota}
-	}
-	if st.limit == nil {
-		st.limit = ErrFull
-	}
-	return st
-}
-
-// refusal returns the error for n bytes of a class that do not fit.
-func (st statement) refusal(class protocol.SpaceClass, n int64) error {
-	if class.Background() {
-		return reserveError{n, st.Balance}
-	}
-	return st.limit
-}
-
-// admit calls write if n more bytes fit in the class of ctx, and counts them unless it fails.
-func (a *accountant) admit(ctx context.Context, n int64, write func() error) error {
-	if err := a.take(classOf(ctx), n); err != nil {
-		return err
-	}
-	err := write()
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.unwritten -= n
-	if err != nil {
-		a.blocks.Add(-n)
-	}
-	return err
-}
-
-func (a *accountant) take(class protocol.SpaceClass, n int64) error {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if st := a.measure(); n > st.Limit(class) {
-		return st.refusal(class, n)
-	}
-	a.blocks.Add(n)
-	a.unwritten += n
-	return nil
-}
-
-// quotaError reports that the store's quota is exhausted. It matches ErrFull but has its own
-// message, because the disk itself may have free space.
-type quotaError struct{ quota int64 }
-
-func (e quotaError) Error() string {
-	return fmt.Sprintf("the store's quota of %d bytes is used up: raise --store-quota, "+
-		"or remove files (meshnode rm) or jobs (meshnode job rm) and run meshnode gc --all", e.quota)
-}
-
-// Is makes a quotaError match ErrFull.
-func (quotaError) Is(target error) bool { return target == ErrFull }
-
-// reserveError reports that a background copy would take a part of the reserve.
-type reserveError struct {
-	size    int64
-	balance budget.Balance
-}
-
-func (e reserveError) Error() string {
-	return fmt.Sprintf("no room for a copy of %s: the store has %s free, and reserves %s for tasks and writes",
-		quantity.FormatBytes(e.size), quantity.FormatBytes(e.balance.Free), quantity.FormatBytes(e.balance.Reserve()))
-}
-
-// Is makes a reserveError match ErrFull.
-func (reserveError) Is(target error) bool { return target == ErrFull }
 
 // Quota returns the limit on the total size of blocks and scratch files, or 0 for no limit. Metadata
 // does not count, because a node that cannot write metadata cannot free space either.
-func (s *Store) Quota() int64 { return s.account.quota.Load() }
+func (s *Store) Quota() int64 { return s.account.Quota.Load() }
 
 // SetQuota changes the quota, and 0 removes it. Existing blocks remain even if they exceed it.
-func (s *Store) SetQuota(bytes int64) { s.account.quota.Store(max(bytes, 0)) }
-
-// statement returns the store's balance. A closed store has no free space.
-func (s *Store) statement() statement {
-	release, err := s.use()
-	if err != nil {
-		return statement{limit: err}
-	}
-	defer release()
-	return s.account.statement()
-}
+func (s *Store) SetQuota(bytes int64) { s.account.Quota.Store(max(bytes, 0)) }
 
 // FreeDisk returns how many more bytes the disk and the quota allow the store to accept.
-func (s *Store) FreeDisk() int64 { return s.statement().Free }
+func (s *Store) FreeDisk() int64 { return s.account.Free() }
 
 // Room returns ErrFull if the store has no space for the result of another task. Small blocks may still
 // fit.
-func (s *Store) Room() error {
-	if st := s.statement(); st.Full() {
-		return st.limit
-	}
-	return nil
-}
+func (s *Store) Room() error { return s.account.Room() }
+
+// Space returns the free space of the store. Its capacity is constant while the store is open.
+func (s *Store) Space() protocol.StoreSpace { return s.account.Space() }
 
 // Admits returns ErrFull unless a write of n bytes may begin in the class of ctx. It takes no space.
-func (s *Store) Admits(ctx context.Context, n int64) error {
-	if st, class := s.statement(), classOf(ctx); n > st.Room(class) {
-		return st.refusal(class, n)
+func (s *Store) Admits(ctx context.Context, n int64) error { return s.account.Admits(ctx, n) }
+
+// AdmitsCopies is like Admits for the missing blocks of some DAGs, whose roots should be stored. It
+// goes by the sizes that the stored blocks claim for their links, which not all kinds of blocks do.
+func (s *Store) AdmitsCopies(ctx context.Context, roots []protocol.CID) error {
+	var claimed int64
+	for _, root := range roots {
+		_, sizes := claimsOf(ctx, s, root)
+		for _, size := range sizes {
+			claimed = min(claimed+size, protocol.MaxBytes)
+		}
 	}
-	return nil
+	if claimed == 0 || s.Admits(ctx, claimed) == nil {
+		return nil
+	}
+	return s.Admits(ctx, missingBytes(ctx, s, roots)) // much of it may be here already
 }
 
-// Space returns the free space of the store. Its capacity is what the disk and the quota allowed when
-// Space was first called. That is rounded to four bits, so that a restart seldom changes it.
-func (s *Store) Space() protocol.StoreSpace {
-	st := s.statement()
-	size := uint64(max(1, st.Free+st.Used))
-	low := max(0, bits.Len64(size)-4)
-	s.account.capacity.CompareAndSwap(0, int64(min(size>>low<<low, protocol.MaxBytes)))
-	return protocol.StoreSpace{
-		Capacity: s.account.capacity.Load(),
-		Free:     min(st.Free, protocol.MaxBytes),
-		Spare:    min(max(0, st.Room(protocol.SpaceWrite)-1), protocol.MaxBytes), // the last byte would make it full
-		Reserve:  min(st.Reserve(), st.Free),
+// missingBytes adds up what the stored blocks under roots claim for their missing links.
+func missingBytes(ctx context.Context, s *Store, roots []protocol.CID) (missing int64) {
+	seen := map[digest]bool{}
+	for todo := slices.Clone(roots); len(todo) > 0 && ctx.Err() == nil; {
+		links, sizes := claimsOf(ctx, s, todo[len(todo)-1])
+		todo = todo[:len(todo)-1]
+		for i, link := range links {
+			if seen[digestOf(link)] {
+				continue
+			}
+			seen[digestOf(link)] = true
+			if _, err := s.Size(ctx, link); err == nil {
+				todo = append(todo, link)
+			} else {
+				missing = min(missing+sizes[i], protocol.MaxBytes)
+			}
+		}
 	}
+	return missing
+}
+
+// claimsOf returns the links of a stored block, and the size that it claims for the DAG under each. It
+// returns nothing for a block that is missing or makes no claims.
+func claimsOf(ctx context.Context, g Getter, c protocol.CID) (links []protocol.CID, sizes []int64) {
+	if c.Codec() == protocol.CodecRaw {
+		return nil, nil
+	}
+	data, err := g.Get(ctx, c)
+	if err != nil {
+		return nil, nil
+	}
+	links, err = Links(c, data)
+	if err != nil || len(links) == 0 {
+		return nil, nil
+	}
+	sizes = Sizes(c, data)
+	if segment := (protocol.Segment{}); c.Codec() == protocol.CodecDagCBOR && protocol.Decode(data, &segment) == nil {
+		sizes = slices.Repeat([]int64{segment.Size / int64(len(links))}, len(links))
+	}
+	if len(sizes) != len(links) {
+		return nil, nil
+	}
+	for i, size := range sizes {
+		sizes[i] = min(max(0, size), protocol.MaxBytes)
+	}
+	return links, sizes
 }

@@ -113,7 +113,7 @@ func (s *Store) writeSmall(ctx context.Context, blocks []Block) (again []Block, 
 		}
 	}
 	if len(added) > 0 {
-		if err := s.account.admit(ctx, bytes, func() error { return s.commit(batch) }); err != nil {
+		if err := s.account.Admit(ctx, bytes, func() error { return s.commit(batch) }); err != nil {
 			return nil, err
 		}
 		s.blocks.Add(int64(len(added)))

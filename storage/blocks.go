@@ -219,7 +219,7 @@ func (s *Store) write(ctx context.Context, c protocol.CID, data []byte) (isNew b
 	if !absent {
 		s.counted.Store(false)
 	}
-	if err := s.account.admit(ctx, int64(len(data)-size), func() error { return s.raw.save(ctx, c, data) }); err != nil {
+	if err := s.account.Admit(ctx, int64(len(data)-size), func() error { return s.raw.save(ctx, c, data) }); err != nil {
 		return false, nil, err
 	}
 	if absent {
@@ -300,7 +300,7 @@ func (s *Store) drop(ctx context.Context, c protocol.CID, condition func() (bool
 		return 0, false, nil
 	}
 	s.blocks.Add(-1)
-	s.account.blocks.Add(-int64(size))
+	s.account.Blocks.Add(-int64(size))
 	s.flush.touch()
 	return size, true, nil
 }

@@ -15,7 +15,7 @@ import (
 const countsKey = "sizes"
 
 // Stats returns the number of blocks and their total size, including writes in progress.
-func (s *Store) Stats() (blocks, bytes int64) { return s.blocks.Load(), s.account.blocks.Load() }
+func (s *Store) Stats() (blocks, bytes int64) { return s.blocks.Load(), s.account.Blocks.Load() }
 
 // loadCounts reads the counts that the last Close saved. A crash saves nothing, so then it
 // recounts the blocks.
@@ -27,7 +27,7 @@ func (s *Store) loadCounts() error {
 	switch {
 	case err == nil && len(b) == 16:
 		s.blocks.Store(int64(binary.BigEndian.Uint64(b)))
-		s.account.blocks.Store(int64(binary.BigEndian.Uint64(b[8:])))
+		s.account.Blocks.Store(int64(binary.BigEndian.Uint64(b[8:])))
 		err = s.meta.deleteInternal(countsKey)
 		if err == nil {
 			err = s.meta.logs.sync() // otherwise a power failure could bring back stale counts
@@ -49,7 +49,7 @@ func (s *Store) Doubt() { s.counted.Store(false) }
 
 func (s *Store) saveCounts() error {
 	b := binary.BigEndian.AppendUint64(nil, uint64(s.blocks.Load()))
-	return s.putInternal(countsKey, binary.BigEndian.AppendUint64(b, uint64(s.account.blocks.Load())))
+	return s.putInternal(countsKey, binary.BigEndian.AppendUint64(b, uint64(s.account.Blocks.Load())))
 }
 
 // recoverUnclean restores consistency after an unclean shutdown. A power failure may have lost
@@ -82,7 +82,7 @@ func (s *Store) count() error {
 			s.raw.unsynced.Add(path)
 		}
 		s.blocks.Add(1)
-		s.account.blocks.Add(info.Size())
+		s.account.Blocks.Add(info.Size())
 		return nil
 	}, func(string) {})
 }
@@ -96,7 +96,7 @@ func isDamaged(path string, c protocol.CID) bool {
 func (s *Store) countSmall() error {
 	return s.meta.scan([]byte{smallSpace}, nil, func(_, value []byte) (bool, error) {
 		s.blocks.Add(1)
-		s.account.blocks.Add(int64(len(value)))
+		s.account.Blocks.Add(int64(len(value)))
 		return true, nil
 	})
 }

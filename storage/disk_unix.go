@@ -41,6 +41,16 @@ func (s *Store) freeBeyond(reserve int64) (int64, error) {
 	return space.Free - reserve, nil
 }
 
+// freeForBlocks is like freeBeyond for blocks. A closed store has no space.
+func (s *Store) freeForBlocks() (int64, error) {
+	release, err := s.use()
+	if err != nil {
+		return 0, err
+	}
+	defer release()
+	return s.freeBeyond(blockReserve)
+}
+
 // checkSpace is like freeBeyond for a write that is too small to count.
 func (s *Store) checkSpace(reserve int64) error {
 	_, err := s.freeBeyond(reserve)

@@ -93,7 +93,7 @@ func (s *Scratch) add(codec uint64, data []byte) (protocol.CID, bool) {
 func (s *Scratch) take(n int64) *scratchFile {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.released || s.store.account.scratch.Load()+2*n > s.store.FreeDisk() {
+	if s.released || s.store.account.Scratch.Load()+2*n > s.store.FreeDisk() {
 		return nil
 	}
 	inMemory := s.store.scratchMemory.Load()+n <= maxScratchMemory
@@ -105,7 +105,7 @@ func (s *Scratch) take(n int64) *scratchFile {
 		return nil
 	}
 	s.bytes += n
-	s.store.account.scratch.Add(n)
+	s.store.account.Scratch.Add(n)
 	if inMemory {
 		s.memory += n
 		s.store.scratchMemory.Add(n)
@@ -182,7 +182,7 @@ func (s *Scratch) Release() {
 		s.store.scratchResults.CompareAndDelete(doc, s)
 	}
 	s.files.Close()
-	s.store.account.scratch.Add(-s.bytes)
+	s.store.account.Scratch.Add(-s.bytes)
 	s.store.scratchMemory.Add(-s.memory)
 	s.released, s.bytes, s.memory, s.results = true, 0, 0, nil
 }

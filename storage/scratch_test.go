@@ -71,7 +71,7 @@ func TestShuffleInScratch(t *testing.T) {
 
 		scratch.Release()
 		equal(t, "has the result after Release", is(t, s.HasResult, root), false)
-		equal(t, "bytes after Release", s.account.scratch.Load(), 0)
+		equal(t, "bytes after Release", s.account.Scratch.Load(), 0)
 		equal(t, "memory after Release", s.scratchMemory.Load(), others)
 		writeShuffle(t, scratch, s, sums)
 		equal(t, "a late shuffle is stored", is(t, s.Complete, root), true)
@@ -105,7 +105,7 @@ func TestScratchTakesAtMostHalfOfTheQuota(t *testing.T) {
 	defer scratch.Release()
 	root, doc := writeShuffle(t, scratch, s, protocol.SumChunked)
 	equal(t, "has the result", is(t, s.HasResult, root), true)
-	if used, free := s.account.scratch.Load(), s.FreeDisk(); used == 0 || used > quota/2 || free > quota-doc.Size() {
+	if used, free := s.account.Scratch.Load(), s.FreeDisk(); used == 0 || used > quota/2 || free > quota-doc.Size() {
 		t.Errorf("scratch files take %d bytes and %d are free, with a shuffle of %d", used, free, doc.Size())
 	}
 }

@@ -86,7 +86,7 @@ func TestTruncatedBlockIsRewritten(t *testing.T) {
 		ok(t, os.Truncate(blockFile(t, dir, c), length))
 		s = open(t, dir)
 		s.blocks.Store(0) // as after a crash
-		s.account.blocks.Store(0)
+		s.account.Blocks.Store(0)
 		ok(t, s.recoverUnclean())
 		rawBlock(t, s, 1, 10_000)
 		_, err := s.Get(t.Context(), c)

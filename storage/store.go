@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/meshnode/meshnode/internal/disk"
+	"github.com/meshnode/meshnode/storage/internal/account"
 	"github.com/meshnode/meshnode/storage/internal/extent"
 )
 
@@ -50,7 +51,7 @@ type Store struct {
 
 	entries *Entries
 
-	account   accountant
+	account   account.Accountant
 	blocks    atomic.Int64
 	counted   atomic.Bool // blocks and the account match the disk
 	named     atomic.Bool // see Named
@@ -99,7 +100,7 @@ func OpenConfig(cfg Config) (*Store, error) {
 func openOn(disk vfs.FS, cfg Config) (*Store, error) {
 	s := &Store{dir: cfg.Dir, raw: rawBlocks{dir: cfg.Dir}, synced: syncMarker{cfg.Dir}, disk: disk, usage: newUsage(), verified: newVerifiedCache()}
 	s.raw.large = s.verified.has
-	s.account.diskFree = func() (int64, error) { return s.freeBeyond(blockReserve) }
+	s.account.DiskFree = s.freeForBlocks
 	s.SetQuota(cfg.Quota)
 	if err := s.open(cfg.Volatile); err != nil {
 		_ = s.Close()

@@ -280,7 +280,7 @@ func TestSmallBlocksAreCountedAgain(t *testing.T) {
 	ok(t, s.Put(t.Context(), raw(small), small))
 	ok(t, s.Put(t.Context(), raw(large), large))
 	s.blocks.Store(0)
-	s.account.blocks.Store(0)
+	s.account.Blocks.Store(0)
 	ok(t, s.count())
 	blocks, size := s.Stats()
 	equal(t, "blocks", blocks, 2)

@@ -35,7 +35,7 @@ func expand(times int) node.Func {
 }
 
 // usageOf adds up the use of all stores. It checks that the owners account for every byte.
-func usageOf(t *testing.T, net *testnet.Net) (sum protocol.StoreUsage) {
+func usageOf(t *testing.T, net *testnet.Net) (sum node.StoreUsage) {
 	t.Helper()
 	all := net.Node(net.Alive()[0]).StoreUsage(t.Context())
 	for _, i := range net.Alive() {

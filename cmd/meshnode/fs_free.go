@@ -38,7 +38,7 @@ type diskUsage struct {
 	Garbage *int64 `json:"unkept_bytes,omitempty"`
 	Reserve *int64 `json:"reserve_bytes,omitempty"`
 
-	LargestJobs []protocol.JobBytes `json:"largest_jobs,omitempty"`
+	LargestJobs []api.JobBytes `json:"largest_jobs,omitempty"`
 	// Segments counts the node's segments of spread files.
 	Segments int  `json:"segments,omitempty"`
 	unknown  bool // the node has not reported yet

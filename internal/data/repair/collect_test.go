@@ -75,6 +75,20 @@ func TestLeaseLastsWhilePinsAreUnknown(t *testing.T) {
 	})
 }
 
+func TestLeaseOfAnAbandonedWriteEnds(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		r := start(t, 2)
+		root := r.nodes[0].leased(t, "text")
+		end := r.nodes[1].Replicas.Writing(root)
+		if !r.nodes[0].survives(t, root, collectAll) {
+			t.Fatal("content was collected while another node was writing it")
+		}
+		if end(); r.nodes[0].survives(t, root, collectAll) {
+			t.Error("the content remains although no node will pin it")
+		}
+	})
+}
+
 // TestLeaseAwaitsPin places content whose pin is not written yet. The tombstone of an earlier pin
 // must not end the lease.
 func TestLeaseAwaitsPin(t *testing.T) {
@@ -84,6 +98,7 @@ func TestLeaseAwaitsPin(t *testing.T) {
 		r.pin(cidOf("added again"), 0)
 		time.Sleep(time.Minute)
 		roots := []protocol.CID{n.leased(t, "new"), n.leased(t, "added again")}
+		defer n.Replicas.Writing(roots...)()
 		for i, root := range roots {
 			if !n.survives(t, root, collectAll) {
 				t.Errorf("file %d was collected during its lease", i)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/internal/net/rpc"
@@ -32,7 +33,7 @@ func (usageRequest) Bounded() bool { return true }
 
 type usageAnswer struct {
 	protocol.Answerer
-	Usage protocol.StoreUsage `cbor:"2,keyasint"`
+	Usage api.StoreUsage `cbor:"2,keyasint"`
 }
 
 // Bounded implements protocol.Answer.
@@ -40,9 +41,9 @@ func (a usageAnswer) Bounded() bool { return a.Usage.Bounded() }
 
 // Usage returns what takes the space of each live member. It leaves out those that do not respond, or are
 // of an earlier release.
-func (c *Collector) Usage(ctx context.Context) map[peer.ID]protocol.StoreUsage {
+func (c *Collector) Usage(ctx context.Context) map[peer.ID]api.StoreUsage {
 	var mu sync.Mutex
-	all, alive := map[peer.ID]protocol.StoreUsage{}, c.cfg.Cluster.Alive()
+	all, alive := map[peer.ID]api.StoreUsage{}, c.cfg.Cluster.Alive()
 	fanout.Each(len(alive), alive, func(_ int, id peer.ID) {
 		a, err := rpc.Ask(ctx, c.cfg.Cluster.Wire, id, usageCall, &usageRequest{}, usageWait)
 		if err != nil {
@@ -70,10 +71,10 @@ func (o *owners) job(id protocol.CID) *storage.Kept {
 }
 
 // localUsage measures this node's store. Caches are what a collection with All would remove, but for readers.
-func (c *Collector) localUsage(ctx context.Context) (protocol.StoreUsage, error) {
+func (c *Collector) localUsage(ctx context.Context) (api.StoreUsage, error) {
 	o, err := c.owners(ctx)
 	if err != nil {
-		return protocol.StoreUsage{}, err
+		return api.StoreUsage{}, err
 	}
 	jobs := slices.Sorted(maps.Keys(o.jobs))
 	order := []storage.Kept{o.files, o.held}
@@ -83,21 +84,21 @@ func (c *Collector) localUsage(ctx context.Context) (protocol.StoreUsage, error)
 	}
 	m, err := c.cfg.Store.Measure(ctx, append(order, o.writes))
 	if err != nil {
-		return protocol.StoreUsage{}, err
+		return api.StoreUsage{}, err
 	}
 	space := c.cfg.Store.Space()
-	u := protocol.StoreUsage{
+	u := api.StoreUsage{
 		Files: m.Owned[0], Held: m.Owned[1], Jobs: m.Scratch, Writes: m.Owned[len(order)] + m.Held, Caches: m.Unowned,
 		Free: space.Free, Reserve: space.Reserve,
 	}
 	for i, id := range jobs {
 		if size := m.Owned[firstJob+i]; size > 0 {
 			u.Jobs += size
-			u.LargestJobs = append(u.LargestJobs, protocol.JobBytes{Job: id, Bytes: size})
+			u.LargestJobs = append(u.LargestJobs, api.JobBytes{Job: id, Bytes: size})
 		}
 	}
-	slices.SortStableFunc(u.LargestJobs, func(a, b protocol.JobBytes) int { return cmp.Compare(b.Bytes, a.Bytes) })
-	u.LargestJobs = u.LargestJobs[:min(len(u.LargestJobs), protocol.MaxLargestJobs)]
+	slices.SortStableFunc(u.LargestJobs, func(a, b api.JobBytes) int { return cmp.Compare(b.Bytes, a.Bytes) })
+	u.LargestJobs = u.LargestJobs[:min(len(u.LargestJobs), api.MaxLargestJobs)]
 	return u, nil
 }
 

@@ -282,7 +282,7 @@ func TestExpiredJobIsForgotten(t *testing.T) {
 				}
 				doc, err := n.Store.Get(ctx, job)
 				must(t, err)
-				if _, err := n.commit(ctx, doc); err == nil {
+				if _, err := n.commit(ctx, doc, 0); err == nil {
 					t.Error("the job was committed again")
 				}
 			})

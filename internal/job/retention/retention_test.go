@@ -183,7 +183,7 @@ func TestKeep(t *testing.T) {
 		scenario
 		roots, alone []string
 	}{
-		"final":            {scenario{copies: 3, end: protocol.Final}, []string{"input", "join", "log", "part", "shuffled", "splits"}, []string{"manifest"}},
+		"final":            {scenario{copies: 3, end: protocol.Final}, []string{"input", "join", "log", "part", "splits"}, []string{"manifest"}},
 		"released":         {scenario{copies: 3, end: protocol.Final, released: true}, []string{"log", "part"}, []string{"join", "manifest"}},
 		"failed, released": {scenario{copies: 3, end: protocol.Failed, released: true}, []string{"log"}, []string{"manifest"}},
 		"items": {scenario{copies: 3, items: true},

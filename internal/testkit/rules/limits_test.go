@@ -109,6 +109,11 @@ var limitConstants = map[string]string{
 	"A block, including one imported from IPFS or a CAR file": "protocol.MaxBlock",
 	"Blocks that a node publishes to IPFS":                    "ipfs.MaxBlocks",
 
+	"Wait of a job for space, if a run has failed for lack of it or the job takes an eighth of the stores": "scheduler.ownSpaceWait",
+
+	"Wait of a smaller job for space": "scheduler.sharedSpaceWait scheduler.negligibleSpace",
+	"Reserve of a store":              "budget.minReserve budget.maxReserve",
+
 	"Input files that a node reads in place; it copies the others": "storage.maxInPlaceFiles",
 
 	"A call in the socket protocol":           "protocol.MaxCall",
@@ -144,10 +149,10 @@ var limitConstants = map[string]string{
 
 var (
 	limitRow   = regexp.MustCompile(`(?m)^\| (.+?) \| (.*\d.*) \|$`)
-	limitValue = regexp.MustCompile(`(\d+(?:,\d{3})*)(?: (KiB|MiB|GiB|minutes|hour|days))?`)
+	limitValue = regexp.MustCompile(`(\d+(?:,\d{3})*)(?: (KiB|MiB|GiB|seconds|minutes|hour|days))?`)
 	limitUnits = map[string]int64{
 		"": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30,
-		"minutes": int64(time.Minute), "hour": int64(time.Hour), "days": int64(24 * time.Hour),
+		"seconds": int64(time.Second), "minutes": int64(time.Minute), "hour": int64(time.Hour), "days": int64(24 * time.Hour),
 	}
 )
 

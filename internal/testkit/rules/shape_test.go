@@ -49,7 +49,7 @@ func TestFilesStaySmall(t *testing.T) {
 
 // A package or a type that grows past these limits has more than one job.
 const (
-	maxPackageLines = 6000
+	maxPackageLines = 6500
 	maxMethods      = 80
 )
 

@@ -93,9 +93,9 @@ func (n *Node) handleContent(mux *http.ServeMux) {
 		c := rawCID(nil)
 		return []api.Pin{{CID: c, Copies: 3, By: n.State.ID}, {CID: c, Path: "/data/empty", Copies: 2, By: n.State.ID}}
 	})
-	answer(n, mux, route.Usage, "Usage", func(route.None) map[peer.ID]protocol.StoreUsage {
-		jobs := []protocol.JobBytes{{Job: rawCID([]byte("job")), Bytes: 4 << 20}}
-		return map[peer.ID]protocol.StoreUsage{
+	answer(n, mux, route.Usage, "Usage", func(route.None) map[peer.ID]api.StoreUsage {
+		jobs := []api.JobBytes{{Job: rawCID([]byte("job")), Bytes: 4 << 20}}
+		return map[peer.ID]api.StoreUsage{
 			n.State.ID: {Files: 9 << 20, Held: 2 << 20, Jobs: 5 << 20, Writes: 1 << 20, Caches: 3 << 20, Free: 1 << 30, Reserve: 32 << 20, LargestJobs: jobs},
 		}
 	})

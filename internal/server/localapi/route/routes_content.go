@@ -54,7 +54,7 @@ var (
 	// Find returns the nodes that hold `{"cid"}`.
 	Find = call[Pinning, []api.Holder]("POST /v1/find")
 	// Usage returns what takes the space of each live node, by peer ID, as `meshnode df --json` shows it.
-	Usage = call[None, map[peer.ID]protocol.StoreUsage]("GET /v1/usage")
+	Usage = call[None, map[peer.ID]api.StoreUsage]("GET /v1/usage")
 	// Collect takes `{"MinAge", "All", "DryRun", "Held"}`, and returns the summary
 	// `{"Blocks", "Bytes", "Kept", "Waiting"}`.
 	Collect = transfer[CollectOptions, Collected]("POST /v1/collect")

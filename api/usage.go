@@ -1,0 +1,45 @@
+package api
+
+import (
+	"slices"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// MaxLargestJobs limits StoreUsage.LargestJobs.
+const MaxLargestJobs = 16
+
+// StoreUsage divides the bytes of a node's store among their owners. A block that several need counts
+// for the first, in the order of the fields.
+type StoreUsage struct {
+	Files int64 `cbor:"1,keyasint" json:"file_bytes"` // of the shared tree, and pinned content
+	// Held is content that has no pin here, and is kept for a time for another region or a drained node.
+	Held   int64 `cbor:"2,keyasint" json:"held_bytes"`
+	Jobs   int64 `cbor:"3,keyasint" json:"job_bytes"`
+	Writes int64 `cbor:"4,keyasint" json:"write_bytes"` // in progress, and what running programs have lent
+	Caches int64 `cbor:"5,keyasint" json:"cache_bytes"` // including garbage
+
+	Free int64 `cbor:"6,keyasint" json:"free_bytes"`
+	// Reserve is the part of Free that background copies and caches do not take.
+	Reserve int64 `cbor:"7,keyasint" json:"reserve_bytes"`
+	// LargestJobs are the largest parts of Jobs, in descending order.
+	LargestJobs []JobBytes `cbor:"8,keyasint,omitempty" json:"largest_jobs,omitempty"`
+}
+
+// JobBytes is the space that one job takes.
+type JobBytes struct {
+	Job   protocol.CID `cbor:"1,keyasint" json:"job"`
+	Bytes int64        `cbor:"2,keyasint" json:"bytes"`
+}
+
+// Used returns the bytes of all owners.
+func (u *StoreUsage) Used() int64 { return u.Files + u.Held + u.Jobs + u.Writes + u.Caches }
+
+// Bounded reports whether an honest node could have sent the usage.
+func (u *StoreUsage) Bounded() bool {
+	sizes := []int64{u.Files, u.Held, u.Jobs, u.Writes, u.Caches, u.Free, u.Reserve}
+	for _, j := range u.LargestJobs {
+		sizes = append(sizes, j.Bytes)
+	}
+	return len(u.LargestJobs) <= MaxLargestJobs && slices.Min(sizes) >= 0 && slices.Max(sizes) <= protocol.MaxBytes
+}
