@@ -120,6 +120,20 @@ class RayTest(unittest.TestCase):
         self.path = self.root / self.id()
 
 
+class TestResources(unittest.TestCase):
+    def test_reservations_add_up(self):
+        peer = {"memory": 10, "gpus": [{"memory": 5}] * 2, "resources": [{"name": "license", "total": 2}]}
+        for half in (
+            {"memory": 5},
+            {"milli_gpus": 1000},
+            {"gpu_memory": 5},
+            {"resources": [{"name": "license", "n": 1}]},
+        ):
+            with self.subTest(half):
+                self.assertTrue(ray._resources.adds_up(peer, [half, {}, half]))
+                self.assertFalse(ray._resources.adds_up(peer, [half] * 3))
+
+
 class TestTasks(RayTest):
     """With one worker, a task that waits must give up its slot."""
 
@@ -171,8 +185,35 @@ class TestTasks(RayTest):
             ray.get(box.call.remote(lambda _: time.sleep(0.6)))
             return os.getpid()
 
-        with mock.patch.object(ray._seats, "_STUCK_SECONDS", 0.1):
+        outdated = [{**peer, "free_memory": peer["memory"]}]
+        with contextlib.ExitStack() as stack:
+            stack.enter_context(mock.patch.object(ray._seats, "_STUCK_SECONDS", 0.1))
+            stack.enter_context(mock.patch.object(ray._resources, "peers", return_value=outdated))
+            open_deputy = stack.enter_context(mock.patch.object(ray._teams.Teams, "open_deputy", side_effect=OSError))
             self.assertEqual(len(set(ray.get([large.remote(pause), large.remote(pause)]))), 1)
+        open_deputy.assert_not_called()
+
+    def test_a_task_that_is_evicted_while_it_waits_is_lost(self):
+        (peer,) = ray._resources.peers(ray._session.client().folder)
+        large, rival = (call.options(memory=int(peer["memory"] * share)) for share in (0.6, 0.7))
+        box = Box.remote()
+
+        def wait_for_rival(path):
+            if path.exists():
+                return "again"
+            path.touch()
+            try:
+                return ray.get(rival.remote(abs, -1))
+            except Exception:
+                box.add.remote(1)
+                return "fallback"
+
+        with self.assertRaisesRegex(exceptions.WorkerCrashedError, "stopped to free its memory"):
+            ray.get(large.options(max_retries=0).remote(wait_for_rival, self.path))
+        self.assertEqual(ray.get(box.add.remote(0)), 0)
+        if LONG:
+            self.path.unlink()
+            self.assertEqual(ray.get(large.remote(wait_for_rival, self.path)), "again")
 
     def test_a_waiting_task_frees_the_slot_on_its_node(self):
         self.assertEqual(ray.get(call.remote(ray.cluster_resources))["CPU"], self.workers)

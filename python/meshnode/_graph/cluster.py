@@ -34,6 +34,7 @@ class Exit(NamedTuple):
     node: str
     status: int | None  # or the negated signal; None if its node was lost
     log: str
+    evicted: bool = False  # whether its node has stopped it between shifts, for the sake of its resources
 
     @property
     def crashed(self) -> bool:
@@ -44,6 +45,8 @@ class Exit(NamedTuple):
         """Completes "the worker ..."."""
         if self.status is None:
             return "was lost with its node"
+        if self.evicted:
+            return "was stopped to free its memory, GPUs or resources for other work"
         return f"was killed by signal {-self.status}" if self.status < 0 else f"exited with status {self.status}"
 
 
@@ -174,4 +177,6 @@ class Team:
     def _gone(self, status: int | None, log: str) -> None:
         worker, self._closed = self._closed, None
         if worker is not None:
-            self._cluster.events.put(("left", self, worker, Exit(self._cluster.nodes[worker], status, log)))
+            node = self._cluster.nodes[worker]
+            evicted = status == 0 and self.session.preempted == node
+            self._cluster.events.put(("left", self, worker, Exit(node, status, log, evicted)))

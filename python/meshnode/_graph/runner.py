@@ -7,6 +7,9 @@ Between shifts, the node can give the slot to other work, and the worker only se
 Tasks run one at a time in the main thread, and another thread answers the calls. A task has the
 process to itself until it ends, also while it waits for others. The worker then returns its queue,
 and the shift can end, unless the program lets another process use the slot (see _cover).
+
+Between shifts, the node may stop the worker. It closes the link, which fails all requests, but
+still forwards messages. What a task does after that is no outcome of its own, and is not reported.
 """
 
 from __future__ import annotations
@@ -139,14 +142,19 @@ class Runner:
         try:
             yield
         finally:
-            self.link.post("graph_waiting", self.number, False)
+            self.report("graph_waiting", self.number, False)
             with self._changed:
                 self._waits = False
                 self._activate()
 
     def finish(self, running: Running, reply: bytes) -> None:
         """Reports a task to the program."""
-        self.link.post("graph_finished", self.number, running.report, reply)
+        self.report("graph_finished", self.number, running.report, reply)
+
+    def report(self, kind: str, *args: Any) -> None:
+        """Sends a message on behalf of a task, unless the worker is being stopped. The task then counts as lost."""
+        if not self.link.closed:
+            self.link.post(kind, *args)
 
     def _next(self) -> Order | None:
         with self._changed:
@@ -198,7 +206,7 @@ class Runner:
         if remote:
             loaders.update(self.fetcher.fetch(remote))
         if missing := [source for source in order.inputs if source.number not in loaders]:
-            self.link.post("graph_missed", self.number, order.number, missing)
+            self.report("graph_missed", self.number, order.number, missing)
             return
         if order.generation != self._generation:
             self._generation = order.generation

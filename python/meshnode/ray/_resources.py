@@ -48,6 +48,20 @@ def has_room(peer: Peer, reserve: Mapping[str, Any]) -> bool:
     return all(units.get(amount["name"], 0) >= amount["n"] for amount in reserve.get("resources", ()))
 
 
+def adds_up(peer: Peer, reserves: Iterable[Mapping[str, Any]]) -> bool:
+    """Reports whether the sum of the KEPT parts of reservations is within what a node has, whether free or not."""
+    gpus = peer.get("gpus") or ()
+    memory, milli, gpu_memory = peer["memory"], _WHOLE_GPU * len(gpus), sum(gpu["memory"] for gpu in gpus)
+    units = {resource["name"]: resource["total"] for resource in peer.get("resources") or ()}
+    for reserve in reserves:
+        memory -= reserve.get("memory", 0)
+        milli -= reserve.get("milli_gpus", 0)
+        gpu_memory -= reserve.get("gpu_memory", 0)
+        for amount in reserve.get("resources", ()):
+            units[amount["name"]] = units.get(amount["name"], 0) - amount["n"]
+    return min(memory, milli, gpu_memory, *units.values()) >= 0
+
+
 def describe(found: list[Peer], setup: Setup) -> list[Description]:
     """Returns the nodes' resources by Ray's names. The CPUs add up to at most the num_cpus of init."""
     left = setup.cpus or sum(peer["slots"] for peer in found)

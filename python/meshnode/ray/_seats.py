@@ -10,7 +10,9 @@ The clock decides only when processes start and stop. Only the runtime's thread 
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from time import monotonic
+from typing import Any
 
 from .._graph.cluster import Cluster, Team
 from .._graph.runner import SHIFT_SECONDS
@@ -180,11 +182,25 @@ class Seats:
             self._back_off(seat, e)
 
     def _has_room(self, group: Group, node: str) -> bool:
-        """A deputy must not queue for resources, because the node would free them by stopping a worker that waits."""
+        """A deputy must not queue for resources, because the node would free them by stopping a worker that waits.
+
+        A node's report of what is free may predate any worker, so the program also adds up its own.
+        """
         if not group.reserve.keys() & _resources.KEPT:
             return True
-        peers = _resources.peers(self._folder)
-        return any(peer["name"] == node and _resources.has_room(peer, group.reserve) for peer in peers)
+        peer = next((peer for peer in _resources.peers(self._folder) if peer["name"] == node), None)
+        if peer is None or not _resources.has_room(peer, group.reserve):
+            return False
+        return _resources.adds_up(peer, [group.reserve, *self._reserved_on(node)])
+
+    def _reserved_on(self, node: str) -> Iterator[dict[str, Any]]:
+        """Yields the reservation of each of the program's workers on a node, including deputies that are starting."""
+        for team, group in self._teams.groups.items():
+            yield from (group.reserve for worker in list(team.members) if self._cluster.nodes[worker] == node)
+        for seat in self._seats.values():
+            if self._cluster.nodes[seat.worker] == node:
+                starting = (team for team in seat.deputies if team in self._teams.groups and not team.members)
+                yield from (seat.group.reserve for _ in starting)
 
     def _back_off(self, seat: _Seat, error: BaseException) -> None:
         seat.eager = False

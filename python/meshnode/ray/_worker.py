@@ -56,7 +56,7 @@ class WorkerClient(Client):
     def deliver(self, respond: Respond | None, changes: list[int], kind: str, args: tuple[Any, ...]) -> None:
         with self._running_own_code(0):  # an interrupt could leave half a message
             if respond is None:
-                self.runner.link.post("ray_post", None, self.number, changes, kind, args)
+                self.runner.report("ray_post", None, self.number, changes, kind, args)
             else:
                 self.runner.link.request(respond, "ray_post", self.number, changes, kind, args)
 
