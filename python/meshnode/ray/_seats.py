@@ -184,7 +184,7 @@ class Seats:
     def _has_room(self, group: Group, node: str) -> bool:
         """A deputy must not queue for resources, because the node would free them by stopping a worker that waits.
 
-        A node's report of what is free may predate any worker, so the program also adds up its own.
+        A node's report of its free resources may predate any worker, so the program also adds up its own.
         """
         if not group.reserve.keys() & _resources.KEPT:
             return True
