@@ -114,6 +114,10 @@ class TestNames(PlannerTest):
         query = "SELECT -id AS id, n AS user FROM $o ORDER BY user || '', id + 0 LIMIT 9"
         self.check(self.tables(query), self.SPLIT, divided=True, ordered=True)
 
+    def test_a_filter_goes_to_its_own_side_of_a_partitioned_join(self):
+        query = self.tables("SELECT count(*) FROM $o a JOIN $v b ON a.id = b.id WHERE user = 'bob'")
+        self.check(query, 60, divided=True)  # with larger splits, every task reads one side whole
+
     def test_names_in_doubt_run_whole(self):
         for query in [
             "SELECT struct_pack(o.id)::VARCHAR, struct_pack(v.id)::VARCHAR, count(*) "
