@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"encoding/base32"
 	"errors"
@@ -45,7 +46,7 @@ func (s *Store) has(ctx context.Context, c protocol.CID) (bool, error) {
 	}
 	size, err := s.sizeOf(ctx, c)
 	if errors.Is(err, ErrNotFound) {
-		return false, nil
+		return false, s.noticeMissing(ctx, c)
 	}
 	// A power failure may leave a new file empty.
 	return err == nil && (size > 0 || c.Verify(nil)), err
@@ -73,8 +74,8 @@ func (s *Store) sizeOf(ctx context.Context, c protocol.CID) (int64, error) {
 	return int64(size), nil
 }
 
-// Get returns a block, or ErrNotFound. A block that is corrupt on disk is deleted and reported as
-// not found. Get also returns the leaves that are read in place; see ImportInPlace.
+// Get returns a block, or ErrNotFound. A block that is corrupt on disk is deleted, added to Losses
+// and reported as not found. Get also returns the leaves that are read in place; see ImportInPlace.
 func (s *Store) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
 	release, err := s.begin(ctx)
 	if err != nil {
@@ -93,13 +94,23 @@ func (s *Store) get(ctx context.Context, c protocol.CID) ([]byte, error) {
 	if data := s.readCache.get(c); data != nil {
 		return data, nil
 	}
-	data, err := s.raw.load(ctx, c)
-	if err != nil {
-		return nil, err
-	}
-	if s.verified.verify(c, data) {
+	data, err := s.loadVerified(ctx, c)
+	if err == nil {
 		s.readCache.put(c, data)
+	}
+	return data, err
+}
+
+// loadVerified is like get, but bypasses the cache.
+func (s *Store) loadVerified(ctx context.Context, c protocol.CID) ([]byte, error) {
+	data, err := s.raw.load(ctx, c)
+	switch {
+	case err == nil && s.verified.verify(c, data):
 		return data, nil
+	case errors.Is(err, ErrNotFound):
+		return nil, cmp.Or(s.noticeMissing(ctx, c), err)
+	case err != nil && !errors.Is(err, syscall.EIO):
+		return nil, err
 	}
 	if _, err := s.removeDamaged(ctx, c); err != nil {
 		return nil, fmt.Errorf("block %s is corrupt on disk and cannot be removed: %w", c, err)
@@ -124,12 +135,22 @@ func (u unchecked) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
 	}
 	defer release()
 	u.usage.touch(c)
-	return u.getAnywhere(ctx, c, u.raw.load)
+	return u.getAnywhere(ctx, c, u.load)
+}
+
+// load leaves only a wrong hash for the recipient to find.
+func (u unchecked) load(ctx context.Context, c protocol.CID) ([]byte, error) {
+	data, err := u.raw.load(ctx, c)
+	size, recorded := u.raw.recordedSize(c)
+	if recorded && (err != nil || size != len(data)) {
+		return u.loadVerified(ctx, c)
+	}
+	return data, err
 }
 
 // Add stores a block and returns its CID. Once Add has returned, a crash of the process cannot lose
-// the block. A block that is already stored is not written again. If there is no space, Add returns
-// ErrFull and leaves nothing behind.
+// the block. A block that is already stored is not written again, unless its file is damaged. If
+// there is no space, Add returns ErrFull and leaves nothing behind.
 func (s *Store) Add(ctx context.Context, codec uint64, data []byte) (protocol.CID, error) {
 	c, _, err := s.AddNew(ctx, codec, data)
 	return c, err
@@ -171,6 +192,11 @@ func (s *Store) putVerified(ctx context.Context, c protocol.CID, data []byte) (i
 	}
 	defer release()
 	s.verified.note(c, data)
+	if !IsSmall(len(data)) {
+		if err := s.discardIfDamaged(ctx, c); err != nil {
+			return false, fmt.Errorf("writing block %s: %w", c, err)
+		}
+	}
 	isNew, busy, err := s.writeTracked(ctx, c, data)
 	for busy != nil && err == nil { // the stored copy is being deleted, so write it again
 		<-busy
@@ -178,6 +204,9 @@ func (s *Store) putVerified(ctx context.Context, c protocol.CID, data []byte) (i
 	}
 	if err != nil {
 		return false, fmt.Errorf("writing block %s: %w", c, wrapFull(err))
+	}
+	if isNew && s.losses.remove(c) {
+		return false, nil // the block belongs to older content, so a failed import must not take it back
 	}
 	return isNew, nil
 }
@@ -261,9 +290,11 @@ func (s *Store) removeDamaged(ctx context.Context, c protocol.CID) (gone bool, e
 		case errors.Is(err, ErrNotFound):
 			return false, nil
 		case errors.Is(err, syscall.EIO): // the disk cannot read it
-			return true, nil
+		case err != nil || c.Verify(data):
+			return false, err
 		}
-		return !c.Verify(data), err
+		s.losses.add(c)
+		return true, nil
 	})
 	if gone {
 		s.counted.Store(false) // its size may have changed, so the next Open recounts

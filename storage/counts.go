@@ -14,6 +14,13 @@ import (
 // countsKey holds the block counts after a clean shutdown.
 const countsKey = "sizes"
 
+// The lengths of the value under countsKey. The last byte says that the records of block files are
+// current. Releases that do not maintain them leave it out.
+const (
+	countsWithoutRecords = 16
+	countsWithRecords    = 17
+)
+
 // Stats returns the number of blocks and their total size, including writes in progress.
 func (s *Store) Stats() (blocks, bytes int64) { return s.blocks.Load(), s.bytes.Load() }
 
@@ -25,7 +32,9 @@ func (s *Store) loadCounts() error {
 		b, err = nil, errors.Join(s.meta.deleteInternal(countsKey), s.meta.logs.sync())
 	}
 	switch {
-	case err == nil && len(b) == 16:
+	case err == nil && len(b) == countsWithoutRecords:
+		err = errors.Join(s.meta.deleteInternal(countsKey), s.meta.logs.sync(), s.recoverUnclean())
+	case err == nil && len(b) == countsWithRecords:
 		s.blocks.Store(int64(binary.BigEndian.Uint64(b)))
 		s.bytes.Store(int64(binary.BigEndian.Uint64(b[8:])))
 		err = s.meta.deleteInternal(countsKey)
@@ -49,7 +58,8 @@ func (s *Store) Doubt() { s.counted.Store(false) }
 
 func (s *Store) saveCounts() error {
 	b := binary.BigEndian.AppendUint64(nil, uint64(s.blocks.Load()))
-	return s.putInternal(countsKey, binary.BigEndian.AppendUint64(b, uint64(s.bytes.Load())))
+	b = binary.BigEndian.AppendUint64(b, uint64(s.bytes.Load()))
+	return s.putInternal(countsKey, append(b, 1))
 }
 
 // recoverUnclean restores consistency after an unclean shutdown. A power failure may have lost
@@ -61,12 +71,12 @@ func (s *Store) recoverUnclean() error {
 	return s.count()
 }
 
-// count counts all blocks and deletes the files that a power failure damaged. These are empty
-// files, since small blocks never have a file, and recently written files that do not match their
-// CID.
+// count counts all blocks, records their files, and deletes the files that a power failure damaged.
+// These are empty files, since small blocks never have a file, and recently written files that do
+// not match their CID.
 func (s *Store) count() error {
 	doubtful := s.synced.unsyncedSince()
-	if err := s.countSmall(); err != nil {
+	if err := errors.Join(s.countSmall(), s.raw.clearRecords()); err != nil {
 		return err
 	}
 	return s.raw.eachBlockFile(context.Background(), func(path string, c protocol.CID, d fs.DirEntry) error {
@@ -83,6 +93,7 @@ func (s *Store) count() error {
 		}
 		s.blocks.Add(1)
 		s.bytes.Add(info.Size())
+		s.raw.record(c, info.Size())
 		return nil
 	}, func(string) {})
 }

@@ -97,7 +97,11 @@ func (r *rawBlocks) save(ctx context.Context, c protocol.CID, data []byte) error
 	if len(data) <= smallBlock {
 		return r.meta.Set(smallKey(c), data, pebble.Sync)
 	}
-	return r.unsynced.Change(r.path(c), func() error { return r.data.Put(ctx, blockKey(c), data) })
+	err := r.unsynced.Change(r.path(c), func() error { return r.data.Put(ctx, blockKey(c), data) })
+	if err == nil {
+		r.record(c, int64(len(data)))
+	}
+	return err
 }
 
 func (r *rawBlocks) erase(ctx context.Context, c protocol.CID) error {
@@ -107,6 +111,9 @@ func (r *rawBlocks) erase(ctx context.Context, c protocol.CID) error {
 		err = r.meta.Delete(smallKey(c), pebble.Sync)
 	}
 	if err != nil && !errors.Is(err, ErrNotFound) {
+		return err
+	}
+	if err := r.unrecord(c); err != nil {
 		return err
 	}
 	err = r.unsynced.Change(r.path(c), func() error { return r.data.Delete(ctx, blockKey(c)) })

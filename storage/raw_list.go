@@ -27,15 +27,20 @@ func (r *rawBlocks) eachBlock(ctx context.Context, fn func(c protocol.CID) error
 
 // eachSmallBlock calls fn with the CID of every block in the database.
 func (r *rawBlocks) eachSmallBlock(ctx context.Context, fn func(c protocol.CID) error) error {
-	next := []byte{smallSpace}
+	return r.eachIn(ctx, smallSpace, fn)
+}
+
+// eachIn calls fn for every key of a key space whose keys are CIDs.
+func (r *rawBlocks) eachIn(ctx context.Context, space byte, fn func(c protocol.CID) error) error {
+	next := []byte{space}
 	for next != nil {
 		var page []protocol.CID
-		err := r.meta.scan([]byte{smallSpace}, next, func(key, _ []byte) (bool, error) {
+		err := r.meta.scan([]byte{space}, next, func(key, _ []byte) (bool, error) {
 			page = append(page, protocol.CID(key[1:]))
 			return len(page) < listPageSize, nil
 		})
 		if err != nil {
-			return fmt.Errorf("listing small blocks: %w", err)
+			return fmt.Errorf("listing blocks: %w", err)
 		}
 		next = nil
 		for _, c := range page {
@@ -47,7 +52,7 @@ func (r *rawBlocks) eachSmallBlock(ctx context.Context, fn func(c protocol.CID) 
 			}
 		}
 		if len(page) == listPageSize {
-			next = append(smallKey(page[len(page)-1]), 0)
+			next = append(spaceKey(space, string(page[len(page)-1])), 0)
 		}
 	}
 	return nil

@@ -34,8 +34,9 @@ type Scrubbed struct {
 
 // Scrub reads every block from disk and verifies it against its CID. It deletes each corrupt,
 // truncated or unreadable block and passes it to report, if that is not nil, so that the caller can
-// fetch it from another node. Scrubbing a block does not protect it from collection, and concurrent
-// writes may be skipped. If ctx is canceled, Scrub returns the result so far.
+// fetch it from another node. It adds those blocks to Losses, and also the ones whose files have
+// disappeared. Scrubbing a block does not protect it from collection, and concurrent writes may be
+// skipped. If ctx is canceled, Scrub returns the result so far.
 func (s *Store) Scrub(ctx context.Context, o ScrubOptions, report func(damaged protocol.CID)) (Scrubbed, error) {
 	release, err := s.begin(ctx)
 	if err != nil {
@@ -49,6 +50,9 @@ func (s *Store) Scrub(ctx context.Context, o ScrubOptions, report func(damaged p
 	if err == nil {
 		err = s.raw.eachBlockFile(ctx, func(_ string, c protocol.CID, _ fs.DirEntry) error { return r.check(ctx, c) },
 			func(string) { r.done.Others++ })
+	}
+	if err == nil {
+		err = s.raw.eachRecorded(ctx, func(c protocol.CID) error { return s.noticeMissing(ctx, c) })
 	}
 	if err != nil {
 		err = fmt.Errorf("scrubbing the store in %s: %w", s.dir, err)

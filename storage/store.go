@@ -49,6 +49,7 @@ type Store struct {
 	unclean      bool     // set by open
 
 	entries *Entries
+	losses  *Losses
 
 	blocks, bytes atomic.Int64
 	counted       atomic.Bool // blocks and bytes match the disk
@@ -150,6 +151,9 @@ func (s *Store) open(volatile bool) error {
 		return err
 	}
 	if err := s.loadFormat(); err != nil {
+		return err
+	}
+	if err := s.openLosses(); err != nil {
 		return err
 	}
 	if err := s.loadCounts(); err != nil {
