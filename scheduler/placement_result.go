@@ -25,6 +25,10 @@ type Placed struct {
 	Short  []protocol.CID // all roots with too few copies
 	Why    string         // the last error
 	Made   []Made         // the new copies
+	// Holders lists the nodes whose copies count, for each root.
+	Holders [][]peer.ID
+	// Nodes is the number of live nodes whose copies would count. Unlike Want, it includes the full ones.
+	Nodes int
 }
 
 // Enough reports whether all roots have enough verified copies.
@@ -36,8 +40,10 @@ func (p *Placement) Result() Placed {
 	out.All = p.ids(func(n *placementNode) bool {
 		return !n.gone && len(n.verified) > 0 && !slices.Contains(n.verified, false)
 	})
+	out.Nodes = len(p.ids(func(n *placementNode) bool { return n.counts && !n.offline }))
 	sure := p.count(p.verified)
 	for i, c := range p.roots {
+		out.Holders = append(out.Holders, p.ids(func(n *placementNode) bool { return n.usable() && p.verified(n, i) }))
 		out.Copies = min(out.Copies, sure[i])
 		if sure[i] < out.Want {
 			out.Lacks, out.Short = cmp.Or(out.Lacks, c), append(out.Short, c)

@@ -36,12 +36,6 @@ const (
 	// are replaced. A busy node has not lost them, and copying would only make it busier.
 	silentTries = 4
 	silentPause = 3 * time.Second
-	// The audit finds copies that were lost without a restart, or with a node that left before it was
-	// seen. It visits a group at most every auditEvery, and at most auditBatch groups every auditGap,
-	// so its cost is bounded.
-	auditEvery = 10 * time.Minute
-	auditGap   = 10 * time.Second
-	auditBatch = 4
 )
 
 // RepairPriority separates urgent repairs from routine ones, so that they can run concurrently.
@@ -101,9 +95,7 @@ type Repair struct {
 	groups   map[string]*repairGroup
 	queue    map[string]*repairGroup // the groups that need a survey
 	reviewAt time.Time               // when to evaluate all groups again; zero for never
-	audit    []string                // the keys that the current audit has not reached
-	auditAt  time.Time
-	audited  time.Time // when the current audit began
+	audit    auditState
 }
 
 type repairGroup struct {
@@ -133,7 +125,7 @@ func NewRepair(now time.Time, cfg RepairConfig) *Repair {
 	cfg.Retry = cmp.Or(cfg.Retry, 10*time.Second)
 	cfg.MaxRetry = cmp.Or(cfg.MaxRetry, time.Minute)
 	return &Repair{
-		cfg: cfg, started: now, audited: now, auditAt: now.Add(auditEvery),
+		cfg: cfg, started: now, audit: auditState{at: now.Add(auditEvery), began: now, lacking: map[string]time.Time{}},
 		boots: map[peer.ID]uint64{}, absent: map[peer.ID]time.Time{}, lost: map[peer.ID]time.Time{},
 		groups: map[string]*repairGroup{}, queue: map[string]*repairGroup{},
 	}
@@ -246,6 +238,19 @@ func (r *Repair) Track(now time.Time, desired RepairGroup) {
 func (r *Repair) Forget(key string) {
 	delete(r.groups, key)
 	delete(r.queue, key)
+	delete(r.audit.lacking, key)
+}
+
+// Recount records that a member has lost or restored copies of a group's items without a restart.
+func (r *Repair) Recount(now time.Time, key string) {
+	g := r.groups[key]
+	if g == nil {
+		return
+	}
+	g.stale = true
+	if !g.busy {
+		r.evaluate(g, now.Add(memberDebounce), false)
+	}
 }
 
 // lowerBound returns the copies that every item has if each lost node held one.
@@ -322,22 +327,7 @@ func (r *Repair) advance(now time.Time) {
 			}
 		}
 	}
-	if now.Before(r.auditAt) {
-		return
-	}
-	if len(r.audit) == 0 {
-		r.audit, r.audited = slices.Sorted(maps.Keys(r.groups)), now
-	}
-	for queued := 0; queued < auditBatch && len(r.audit) > 0; r.audit = r.audit[1:] {
-		g := r.groups[r.audit[0]]
-		if g != nil && !g.busy && r.queue[g.Key] == nil && (g.Growing || g.Want > 0 && r.ranking(g.Key).leads(r.cfg.Self)) {
-			r.queue[g.Key], g.dueAt, g.priority, g.fewest = g, now, RepairRoutine, protocol.MaxCopies
-			queued++
-		}
-	}
-	if r.auditAt = now.Add(auditGap); len(r.audit) == 0 && r.auditAt.Before(r.audited.Add(auditEvery)) {
-		r.auditAt = r.audited.Add(auditEvery)
-	}
+	r.advanceAudit(now)
 }
 
 // Next returns the keys of up to limit groups of one priority that are due, fewest copies first.
@@ -365,7 +355,7 @@ func (r *Repair) Next(now time.Time, priority RepairPriority, limit int) []strin
 
 // Wake returns the time at which Next may next return a group of the given priority.
 func (r *Repair) Wake(priority RepairPriority) time.Time {
-	at := r.auditAt
+	at := r.audit.at
 	if !r.reviewAt.IsZero() {
 		at = earliest(at, r.reviewAt)
 	}
@@ -375,6 +365,15 @@ func (r *Repair) Wake(priority RepairPriority) time.Time {
 		}
 	}
 	return at
+}
+
+// Observe records the holders of a group's items before the planned placements, which may take long.
+// Shortage counts the missing copies from then on.
+func (r *Repair) Observe(s Survey) {
+	if g := r.groups[s.Key]; g != nil && g.busy && !s.Incomplete {
+		g.awaited = r.awaited(g)
+		g.observed = r.summarize(s)
+	}
 }
 
 // Done records the holders of a group's items after the planned placements.
@@ -390,6 +389,7 @@ func (r *Repair) Done(now time.Time, s Survey) {
 	}
 	g.awaited = r.awaited(g)
 	g.busy, g.partial, g.unsure, g.observed = false, partial, s.Incomplete, r.summarize(s)
+	r.scheduleRecount(now, g)
 	if !s.Incomplete {
 		g.silent = 0
 	}
@@ -441,7 +441,7 @@ func (r *Repair) Shortage() protocol.Short {
 		order := r.ranking(g.Key)
 		for _, set := range g.observed {
 			holders := r.liveHolders(set)
-			if set.item.counted() && len(holders) < set.item.Copies && r.responsible(order, set.item, holders) {
+			if r.countsAsShort(order, set.item, holders) {
 				short = AddShortage(short, protocol.Short{Roots: set.count, Copies: len(holders)})
 			}
 		}
@@ -455,6 +455,11 @@ func (r *Repair) Shortage() protocol.Short {
 		total = AddShortage(total, short)
 	}
 	return total
+}
+
+// countsAsShort reports whether an item belongs in this node's Shortage.
+func (r *Repair) countsAsShort(order *ranking, item Item, holders []peer.ID) bool {
+	return item.counted() && len(holders) < item.Copies && r.responsible(order, item, holders)
 }
 
 // AddShortage returns the sum of two counts, with the lower number of copies.

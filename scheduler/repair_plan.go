@@ -216,10 +216,15 @@ func (r *Repair) responsible(order *ranking, item Item, holders []peer.ID) bool 
 		return order.leads(r.cfg.Self)
 	}
 	ranked := among(order.all(), holders)
-	if len(ranked) == 0 {
-		return !order.segments
+	switch {
+	case len(ranked) > 0:
+		return ranked[0] == r.cfg.Self
+	case !order.segments:
+		return true
 	}
-	return ranked[0] == r.cfg.Self
+	// Every copy of a piece is damaged, and the nodes with a lease on it do not know of each other. If those
+	// are the designated nodes, the first is among them. Otherwise one of them is not designated.
+	return r.isMember() && (slices.Contains(order.top(1), r.cfg.Self) || r.misplaced(order, item))
 }
 
 // Plan returns the placements that a survey calls for, fewest copies first.

@@ -127,6 +127,7 @@ func (n *repairNode) step(priority RepairPriority) {
 	case !lane.placed:
 		lane.placed = true
 		for _, survey := range lane.surveys {
+			n.machine.Observe(*survey)
 			plan := n.plan(*survey)
 			n.checkPlan(survey, plan)
 			for _, p := range plan {
@@ -334,9 +335,9 @@ func (n *repairNode) mutateMachine() {
 			g.awaited = slices.Sorted(maps.Keys(m.absent))
 		}
 	case auditAll:
-		for !now.Before(m.auditAt) {
-			if m.advance(now); len(m.audit) > 0 {
-				m.auditAt = now
+		for !now.Before(m.audit.at) {
+			if m.advance(now); len(m.audit.keys) > 0 {
+				m.audit.at = now
 			}
 		}
 	}
