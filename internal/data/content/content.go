@@ -82,6 +82,7 @@ func (s *Service) Add(ctx context.Context, path string, o api.PinOptions, progre
 	}
 	u := s.NewUpload(pin.Copies, o.Spread)
 	defer u.Close()
+	u.Verify = true
 	var imported storage.Imported
 	if err = RefuseKeys(ctx, path); err == nil {
 		imported, err = u.Import(ctx, path, LocalSize(ctx, path), WithoutTotal(progress))

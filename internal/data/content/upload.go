@@ -1,6 +1,7 @@
 package content
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,12 @@ const closeWait = 15 * time.Second
 // Whole content is stored on this node first. Spread content streams through: each segment is placed as
 // soon as it is complete, and after that its local copy is only a cache.
 type Upload struct {
+	// Verify makes the holders read their copies, so that the upload replaces damaged ones.
+	Verify bool
+	// Confirm, if it is set, is the lower number of copies that Place makes sure of. It is for content
+	// that is already pinned in the same way, and whose other copies repair maintains.
+	Confirm int
+
 	s      *Service
 	copies int
 	prefer bool // spread it even if it fits whole
@@ -87,7 +94,7 @@ func (u *Upload) Write(ctx context.Context, r io.Reader) (root protocol.CID, siz
 // Place makes the copies of the content under root, and returns the lowest number of any part of it.
 func (u *Upload) Place(ctx context.Context, root protocol.CID) (copies int, err error) {
 	if !u.spread {
-		return u.s.replicas.PlacePinned(ctx, []protocol.CID{root}, u.copies)
+		return u.s.replicas.PlaceForPins(ctx, []protocol.CID{root}, replica.Placement{Copies: cmp.Or(u.Confirm, u.copies), Verify: u.Verify})
 	}
 	defer func() {
 		if u.failed = u.failed || err != nil; errors.Is(err, api.ErrNotFound) && len(u.placed) > 0 {
@@ -104,6 +111,7 @@ func (u *Upload) Place(ctx context.Context, root protocol.CID) (copies int, err 
 	if _, err := u.s.replicas.PlacePieces(ctx, rest, p); err != nil {
 		return 0, err
 	}
+	p.Verify = false // every piece has been
 	p.Leases = append(p.Leases, protocol.SegmentLease{Owner: root, Copies: u.copies})
 	return u.s.replicas.PlacePieces(ctx, layout, p)
 }
@@ -116,7 +124,7 @@ func (u *Upload) placement() replica.Placement {
 		u.id, u.cleanups = id, append(u.cleanups, end)
 	}
 	lease := protocol.SegmentLease{Owner: u.id, Copies: u.copies, Until: s.cluster.Clock.Now().Add(replica.WriteLease).Unix()}
-	return replica.Placement{Copies: u.copies, Leases: []protocol.SegmentLease{lease}, Rolling: replica.WriteLease}
+	return replica.Placement{Copies: cmp.Or(u.Confirm, u.copies), Leases: []protocol.SegmentLease{lease}, Rolling: replica.WriteLease, Verify: u.Verify}
 }
 
 // Close ends the protection of the content. If the upload has failed, it frees the space that it took. It

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/content"
 	"github.com/meshnode/meshnode/internal/data/meshfs/namespace"
 	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/protocol"
@@ -90,11 +91,47 @@ func (c copier) entry(ctx context.Context, e namespace.Entry, dst string, merge 
 	}
 	info := e.Info
 	info.Path = dst
-	s, err := c.t.link(ctx, info)
+	s, err := c.link(ctx, info)
 	if err != nil {
 		return err
 	}
 	return c.leave(ctx, e, s)
+}
+
+// link is like Tree.link for the new name of a file or a link.
+func (c copier) link(ctx context.Context, info api.FileInfo) (*save, error) {
+	if info.Kind != api.KindFile {
+		return c.t.link(ctx, info)
+	}
+	info.Copies = cmp.Or(info.Copies, protocol.DefaultCopies)
+	u := c.adopt(ctx, info)
+	defer u.Close()
+	s := newSave(info)
+	return s, c.t.placeAndSave(ctx, u, s)
+}
+
+// adopt returns the upload that protects a file's content until its new name has a pin.
+func (c copier) adopt(ctx context.Context, info api.FileInfo) *content.Upload {
+	u := c.t.cfg.Content.NewUpload(info.Copies, info.Spread)
+	u.Adopt(ctx, info.CID)
+	if u.Spread() == info.Spread {
+		u.Confirm = c.confirmed(info.Copies, info.Spread)
+	}
+	return u
+}
+
+// confirmed returns the copies of a file's content that must be confirmed before it gets a new name. A move
+// adds no content, so it leaves the copies of offline nodes to repair, which waits for them to return. Only
+// a whole file may still await its first copies.
+func (c copier) confirmed(copies int, spread bool) int {
+	switch {
+	case !c.move:
+		return copies
+	case spread:
+		return 1
+	}
+	const safeCopies = 2
+	return max(copies-len(c.t.cfg.Entries.Offline()), min(copies, safeCopies))
 }
 
 func (c copier) folder(ctx context.Context, src namespace.Entry, dst string, merge bool) error {
@@ -156,9 +193,8 @@ func (c copier) batch(ctx context.Context, sources []namespace.Entry, folder str
 			info.Copies = cmp.Or(info.Copies, protocol.DefaultCopies)
 		}
 		if info.Spread {
-			u := c.t.cfg.Content.NewUpload(info.Copies, true)
+			u := c.adopt(ctx, info)
 			defer u.Close()
-			u.Adopt(ctx, info.CID)
 			if _, err := u.Place(ctx, info.CID); err != nil {
 				return pathError("copy", e.Info.Path, err)
 			}
@@ -170,7 +206,7 @@ func (c copier) batch(ctx context.Context, sources []namespace.Entry, folder str
 		sourceOf[saves[i]] = e
 	}
 	for copies, files := range byCopies {
-		if _, err := c.t.cfg.Replicas.PlacePinned(ctx, rootsOf(files), copies); err != nil {
+		if _, err := c.t.cfg.Replicas.PlacePinned(ctx, rootsOf(files), c.confirmed(copies, false)); err != nil {
 			return pathError("copy", folder, err)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -111,7 +112,7 @@ func (p *upload) place(ctx context.Context, files []*pendingFile) (b *placedBatc
 		}
 	}
 	if len(whole) > 0 {
-		b.copies, err = p.t.cfg.Replicas.PlacePinned(ctx, rootsOf(whole), p.o.Copies)
+		b.copies, err = p.t.cfg.Replicas.PlaceForPins(ctx, rootsOf(whole), replica.Placement{Copies: p.o.Copies, Verify: p.o.Force})
 	}
 	return b, err
 }
@@ -139,6 +140,7 @@ func (p *upload) importSmall(ctx context.Context, hold *storage.Hold, files []*p
 // importLarge stores the content of a file of a batch. If the file is spread, it places it too.
 func (p *upload) importLarge(ctx context.Context, b *placedBatch, f *pendingFile) error {
 	u := p.t.cfg.Content.NewUpload(p.o.Copies, p.o.Spread)
+	u.Verify = p.o.Force
 	b.releases = append(b.releases, u.Close)
 	imported, err := u.Import(ctx, f.local, f.size, p.report)
 	if err != nil {

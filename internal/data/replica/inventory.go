@@ -36,10 +36,15 @@ type itemRef struct {
 
 type inventoryRequest struct {
 	Items []itemRef `cbor:"1,keyasint"`
+	// Verify asks the node to read and hash the items, which are single blocks.
+	Verify bool `cbor:"2,keyasint,omitempty"`
 }
 
 // Bounded implements protocol.Question.
 func (q inventoryRequest) Bounded() bool {
+	if q.Verify && len(q.Items) > maxVerified {
+		return false
+	}
 	return len(q.Items) <= maxInventory && !slices.ContainsFunc(q.Items, func(item itemRef) bool {
 		return !item.Root.Defined() || item.Kind > scheduler.ItemLedger
 	})
@@ -48,12 +53,18 @@ func (q inventoryRequest) Bounded() bool {
 type inventoryResponse struct {
 	protocol.Answerer
 	Held []bool `cbor:"2,keyasint,omitempty"`
+	// Verified confirms the request's Verify, which earlier releases ignore.
+	Verified bool `cbor:"4,keyasint,omitempty"`
 }
 
 // Bounded implements protocol.Answer.
 func (a inventoryResponse) Bounded() bool { return len(a.Held) <= maxInventory }
 
 func (s *Server) inventory(ctx context.Context, _ peer.ID, q *inventoryRequest) (*inventoryResponse, error) {
+	if q.Verify {
+		intact, err := s.verifyBlocks(ctx, q.Items)
+		return &inventoryResponse{Held: intact, Verified: true}, err
+	}
 	held, err := s.check(ctx, q.Items, true)
 	return &inventoryResponse{Held: held}, err
 }

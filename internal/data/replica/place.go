@@ -57,6 +57,10 @@ type Placement struct {
 	Rolling time.Duration
 	// SelfLast moves this node to the end of the rank order of pieces, because it needs its space.
 	SelfLast bool
+	// Verify counts a copy only after all its blocks have been read and hashed, and replaces the damaged
+	// ones. OnVerified, if it is set, is called concurrently with the bytes of each step.
+	Verify     bool
+	OnVerified func(bytes int64)
 
 	leased []peer.ID // the nodes that get Leases
 }
@@ -78,6 +82,9 @@ func (p *Placement) leasesFor(id peer.ID, now time.Time) []protocol.SegmentLease
 // Replicate carries out a placement and verifies it. It fails only if ctx is canceled; see
 // PlacementError for the outcome.
 func (s *Service) Replicate(ctx context.Context, p Placement) (scheduler.Placed, error) {
+	if p.Verify {
+		return s.replicateVerified(ctx, p)
+	}
 	if len(p.Leases) > 0 {
 		return s.replicatePieces(ctx, p)
 	}
@@ -142,15 +149,21 @@ func (s *Service) Place(ctx context.Context, p Placement) (copies int, err error
 // PlacePinned places DAGs on the nodes that store their pins, and returns the lowest number of
 // copies of any root. The holders keep them for PinLease while the pins are being written.
 func (s *Service) PlacePinned(ctx context.Context, roots []protocol.CID, copies int) (int, error) {
+	return s.PlaceForPins(ctx, roots, Placement{Copies: copies})
+}
+
+// PlaceForPins is like PlacePinned, with the copies and the other options of p.
+func (s *Service) PlaceForPins(ctx context.Context, roots []protocol.CID, p Placement) (int, error) {
 	storing := s.cluster.Storing()
 	byHolders := map[string][]protocol.CID{}
 	for _, c := range roots {
-		key := fmt.Sprint(slices.Sorted(slices.Values(pins.Replicas(c, copies, storing))))
+		key := fmt.Sprint(slices.Sorted(slices.Values(pins.Replicas(c, p.Copies, storing))))
 		byHolders[key] = append(byHolders[key], c)
 	}
 	var all []Placement
 	for _, roots := range byHolders {
-		all = append(all, Placement{Key: PinKey(roots[0]), Roots: roots, Copies: copies, Ranked: true, Until: s.PinLeaseEnd()})
+		p.Key, p.Roots, p.Ranked, p.Until = PinKey(roots[0]), roots, true, s.PinLeaseEnd()
+		all = append(all, p)
 	}
 	return s.placeAll(ctx, all)
 }

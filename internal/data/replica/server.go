@@ -171,16 +171,7 @@ func (s *Server) held(ctx context.Context, q *protocol.Held) ([]bool, error) {
 // check reports which items this node holds. A shuffle in scratch files ends with its job, so it
 // counts as the result of a task, but not as content that must last.
 func (s *Server) check(ctx context.Context, items []itemRef, mustLast bool) ([]bool, error) {
-	results := map[protocol.CID][]protocol.CID{}
-	for _, item := range items {
-		if item.Job != "" {
-			results[item.Job] = append(results[item.Job], item.Root)
-		}
-	}
-	vouched := map[protocol.CID]map[protocol.CID]bool{}
-	for job, roots := range results {
-		vouched[job] = s.ledgers.Vouched(ctx, job, roots)
-	}
+	vouched := s.vouched(ctx, items)
 	held := make([]bool, len(items))
 	for i, item := range items {
 		var err error
@@ -205,6 +196,21 @@ func (s *Server) check(ctx context.Context, items []itemRef, mustLast bool) ([]b
 		}
 	}
 	return held, nil
+}
+
+// vouched returns the result of Ledgers.Vouched for each job that some items name.
+func (s *Server) vouched(ctx context.Context, items []itemRef) map[protocol.CID]map[protocol.CID]bool {
+	results := map[protocol.CID][]protocol.CID{}
+	for _, item := range items {
+		if item.Job != "" {
+			results[item.Job] = append(results[item.Job], item.Root)
+		}
+	}
+	vouched := map[protocol.CID]map[protocol.CID]bool{}
+	for job, roots := range results {
+		vouched[job] = s.ledgers.Vouched(ctx, job, roots)
+	}
+	return vouched
 }
 
 // find locates DAGs in this region for a node of another one.

@@ -4,9 +4,11 @@ package replicatest
 
 import (
 	"context"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/meshnode/meshnode/internal/data/exchange"
 	"github.com/meshnode/meshnode/internal/data/replica"
@@ -46,7 +48,7 @@ func Open(t testing.TB, m *clustertest.Member) *Node {
 
 // Serve registers the RPC handlers of a node that has no job ledgers.
 func (n *Node) Serve() *replica.Server {
-	return replica.NewServer(n.Replicas, noLedgers{}, func() *protocol.Short { return nil })
+	return replica.NewServer(n.Replicas, NoLedgers{}, func() *protocol.Short { return nil })
 }
 
 // Write stores a file on this node only, without a pin or a lease.
@@ -57,6 +59,27 @@ func (n *Node) Write(text string) protocol.CID {
 		n.t.Fatal(err)
 	}
 	return root
+}
+
+// Rot changes a byte in each of the node's block files. It waits until the store has forgotten what it
+// read, so call it in virtual time.
+func (n *Node) Rot() {
+	n.t.Helper()
+	files, err := filepath.Glob(filepath.Join(n.Dir, "store", "blocks", "*", "*.data"))
+	if err != nil || len(files) == 0 {
+		n.t.Fatalf("found %d block files: %v", len(files), err)
+	}
+	for _, path := range files {
+		data, err := os.ReadFile(path)
+		if err == nil {
+			data[0]++
+			err = os.WriteFile(path, data, 0o600)
+		}
+		if err != nil {
+			n.t.Fatal(err)
+		}
+	}
+	time.Sleep(2 * time.Second)
 }
 
 // Holds reports whether the node is running and has the whole DAG below root.
@@ -82,14 +105,18 @@ func Copies[N interface{ Holds(protocol.CID) bool }](nodes []N, root protocol.CI
 	return copies
 }
 
-type noLedgers struct{}
+// NoLedgers is the replica.Ledgers of a node without jobs.
+type NoLedgers struct{}
 
-func (noLedgers) CheckReceipts(context.Context, *protocol.Hold) (func() error, error) {
+// CheckReceipts implements replica.Ledgers.
+func (NoLedgers) CheckReceipts(context.Context, *protocol.Hold) (func() error, error) {
 	return func() error { return nil }, nil
 }
 
-func (noLedgers) Vouched(context.Context, protocol.CID, []protocol.CID) map[protocol.CID]bool {
+// Vouched implements replica.Ledgers.
+func (NoLedgers) Vouched(context.Context, protocol.CID, []protocol.CID) map[protocol.CID]bool {
 	return nil
 }
 
-func (noLedgers) HasEnded(context.Context, protocol.CID) bool { return false }
+// HasEnded implements replica.Ledgers.
+func (NoLedgers) HasEnded(context.Context, protocol.CID) bool { return false }
