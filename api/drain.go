@@ -60,6 +60,12 @@ type DrainStatus struct {
 	// Copies is the lowest number of other nodes that hold any of the held roots.
 	Copies int  `json:"copies"`
 	Left   bool `json:"left"` // the node is now leaving the mesh
+	// Verified is the number of bytes that were read and hashed in the copies on other nodes.
+	Verified int64 `json:"verified,omitempty"`
+	// Lacking is the size of the copies that could not be made.
+	Lacking int64 `json:"lacking,omitempty"`
+	// Resumed says that the other nodes have no room for the data, so this one is back in service.
+	Resumed bool `json:"resumed,omitempty"`
 	// Uncommitted counts the attached jobs that cannot continue without this node.
 	Uncommitted int `json:"uncommitted,omitempty"`
 	// Stranded counts the durable actors that lack a majority of their replicas without this node.

@@ -64,7 +64,8 @@ var (
 //
 // If ctx is canceled, the node stays in the mesh and accepts nothing new; call Drain again, or
 // Undrain. If some data cannot be copied, Drain fails with ErrNotDrained and the node stays, unless
-// DrainOptions.Force is set.
+// DrainOptions.Force is set. It returns to service if the other nodes have no room; see
+// DrainStatus.Resumed.
 func (n *Node) Drain(ctx context.Context, o DrainOptions, report func(DrainStatus)) (DrainStatus, error) {
 	return n.drainer.Drain(ctx, o, report)
 }

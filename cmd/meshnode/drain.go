@@ -39,10 +39,12 @@ func newDrain(a *app) *cobra.Command {
 		short: "Move this node's work and data to other nodes, then stop it",
 		details: `Drain a node before you retire its machine or take it offline for a long time. It
 accepts no new work, finishes its running tasks, replicates its data, leaves the mesh and
-exits. It deletes nothing, so you can start it again later.
+exits. It deletes nothing, so you can start it again later. The other nodes read and verify
+every copy that the drain counts.
 
-If some data cannot be moved, the node stays in the mesh and the exit status is 1. After
-that, or after Ctrl-C, drain it again or return it to service with --cancel.`,
+If some data would have too few copies, the node stays in the mesh and the exit status is 1.
+If the other nodes are full, it returns to service. After any other failure, or after Ctrl-C,
+drain it again or return it to service with --cancel.`,
 		example: `# Drain the node and stop it.
 meshnode drain
 # Do not wait for running tasks, and leave after at most five minutes.

@@ -213,6 +213,10 @@ func Drain(home config.Home, st node.DrainStatus, shown, err error) error {
 	if errors.Is(err, cause.ErrDrainInterrupted) {
 		return clierr.WithHint(shown, "see its state with: "+home.Command()+" status")
 	}
+	if st.Resumed {
+		return clierr.WithHint(shown, "the node is back in service; free space on the other nodes ("+home.Command()+" df) or add a node, "+
+			"then drain again; or leave anyway, with fewer copies: "+home.Command()+" drain --force")
+	}
 	remedy := "free space on the node that lacks it, or add a node"
 	if st.Stranded > 0 && st.Short == 0 {
 		remedy = "start the actors' other replicas, or end the actors with ray.kill"

@@ -198,6 +198,9 @@ func drainText(st api.DrainStatus) string {
 			text += fmt.Sprintf(", %s of %s,", quantity.FormatBytes(st.Moved), quantity.FormatBytes(st.Bytes))
 		}
 		text += " held by other nodes"
+		if st.Verified > 0 {
+			text += ", " + quantity.FormatBytes(st.Verified) + " of copies verified"
+		}
 		if st.Short > 0 {
 			text += fmt.Sprintf(", %d cannot be moved", st.Short)
 		}

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -135,8 +136,13 @@ func (d *Drainer) Drain(ctx context.Context, o api.DrainOptions, report func(api
 		defer cancel()
 		ctx = timed
 	}
-	run := &drain{Drainer: d, options: o, report: report, status: api.DrainStatus{Phase: api.DrainTasks}, roots: map[protocol.CID]*drainedRoot{}}
+	run := &drain{
+		Drainer: d, options: o, report: report, reclaimed: make(chan struct{}),
+		status: api.DrainStatus{Phase: api.DrainTasks}, roots: map[protocol.CID]*drainedRoot{},
+	}
+	wasInService := !d.cluster.Leaving()
 	err = run.run(ctx)
+	noRoom := err == nil && run.explainShortage(ctx)
 	failures := d.Submitter.CommitAll(ctx) // after the data, which may have no other copy
 	if run.status.Uncommitted = len(failures); len(failures) > 0 && run.status.Why == "" && ctx.Err() == nil {
 		run.status.Why = failures[0].Error()
@@ -153,6 +159,11 @@ func (d *Drainer) Drain(ctx context.Context, o api.DrainOptions, report func(api
 			return run.status, why
 		}
 		err = fmt.Errorf("%w: %w; %s", api.ErrNotDrained, why, run.status.Undone())
+	}
+	if noRoom && wasInService && !o.Force && !o.Stay && ctx.Err() == nil { // the mesh still needs this node's copies
+		failed := d.resume(ctx)
+		run.status.Resumed = failed == nil
+		return run.status, errors.Join(err, failed)
 	}
 	if errors.Is(err, errDrainCanceled) || err != nil && !o.Force {
 		return run.status, err
@@ -177,6 +188,11 @@ func (d *Drainer) Undrain(ctx context.Context) error {
 			return ctx.Err()
 		}
 	}
+	return d.resume(ctx)
+}
+
+// resume returns the node to service.
+func (d *Drainer) resume(ctx context.Context) error {
 	broadcast := d.cluster.SetDraining(false)
 	if err := d.Worker.Undrain(ctx); err != nil {
 		return fmt.Errorf("returning the node to service: %w", err)
@@ -195,6 +211,10 @@ type drain struct {
 	*Drainer
 	options api.DrainOptions
 	report  func(api.DrainStatus)
+	cached  map[protocol.CID]bool // the roots of the last inventory that nothing keeps
+
+	reclaiming atomic.Bool
+	reclaimed  chan struct{} // closed when reclaim has finished
 
 	mu      sync.Mutex // guards the fields below while copies are made in parallel
 	status  api.DrainStatus

@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -16,7 +15,6 @@ import (
 	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
-	"github.com/meshnode/meshnode/storage"
 )
 
 const (
@@ -31,9 +29,17 @@ const (
 
 // drainedRoot is a root that a drain has dealt with.
 type drainedRoot struct {
-	size    int64
-	held    bool  // by enough other nodes
-	failure error // why it is counted as short, if it is
+	size int64
+	held bool // by enough other nodes
+	shortfall
+}
+
+// shortfall describes a root that has too few copies on other nodes. It is zero for any other.
+type shortfall struct {
+	failure       error
+	holders       []peer.ID
+	lacking       int  // copies
+	refusedAsFull bool // some node reported that it is full
 }
 
 // pinnedRoots returns the requested copies of pinned roots. A full drain asks the region, because
@@ -54,143 +60,6 @@ func (d *drain) pinnedRoots(ctx context.Context) (map[protocol.CID]int, error) {
 		}
 	}
 	return pinned, ctx.Err()
-}
-
-// localPins returns the requested whole copies of the roots whose pins this node stores.
-func localPins(ctx context.Context, cfg Config) (map[protocol.CID]int, error) {
-	pinned := map[protocol.CID]int{}
-	err := pins.Each(ctx, cfg.Store.Entries(), cfg.Cluster.Clock.Now(), func(p pins.Pin) {
-		if !p.Spread {
-			pinned[p.CID] = max(pinned[p.CID], p.Copies)
-		}
-	})
-	return pinned, err
-}
-
-// inventory returns what other nodes must hold if this one leaves: the local data of the given
-// jobs, pinned content, pieces and leased content. With scan, it also includes every other root in the
-// store, such as the content of a write whose pin is still on its way.
-func (l *Loop) inventory(ctx context.Context, jobs []protocol.CID, pinned map[protocol.CID]int, scan bool) ([]*scheduler.Survey, error) {
-	var surveys []*scheduler.Survey
-	ofJob, unneeded, shallow := map[protocol.CID]bool{}, map[protocol.CID]bool{}, map[protocol.CID]bool{}
-	for _, id := range jobs {
-		items, obsolete, err := l.cfg.Jobs.Items(ctx, id)
-		if err != nil {
-			return nil, err
-		}
-		for _, c := range obsolete {
-			unneeded[c] = true
-		}
-		for _, item := range items {
-			ofJob[item.Root], shallow[item.Root] = true, item.Kind == scheduler.ItemBlock
-		}
-		items = slices.DeleteFunc(items, func(item scheduler.Item) bool { return item.Kind == scheduler.ItemLedger })
-		surveys = append(surveys, &scheduler.Survey{Key: string(id), Items: items})
-	}
-
-	others := map[protocol.CID]time.Time{} // with the time that a new holder must keep them
-	if scan {
-		local, err := l.cfg.Store.Roots(ctx, func(c protocol.CID) bool { return shallow[c] })
-		if err != nil {
-			return nil, err
-		}
-		for _, c := range withoutSegments(ctx, l.cfg.Store, local.Whole) {
-			others[c] = time.Time{}
-		}
-	}
-	now := l.cfg.Cluster.Clock.Now()
-	err := l.cfg.Store.Leases(func(held storage.Lease) error {
-		if strings.HasPrefix(held.Name, replica.SegmentLeasePrefix) {
-			return nil
-		}
-		// A pin on another node may need the copy, whatever jobs say, and even if the collector has
-		// not yet renewed the lease.
-		forPin := strings.HasPrefix(held.Name, replica.PinLeasePrefix)
-		for _, c := range held.Roots {
-			if forPin {
-				delete(unneeded, c)
-			}
-			if (forPin || held.Until.After(now)) && held.Until.After(others[c]) {
-				others[c] = held.Until
-			}
-		}
-		return ctx.Err()
-	})
-	if err != nil {
-		return nil, err
-	}
-
-	byKey := map[string]*scheduler.Survey{}
-	add := func(item scheduler.Item) {
-		key := replica.PinKey(item.Root)
-		if item.Owner != "" {
-			key = scheduler.SegmentKey(scheduler.SegmentBucket(item.Root))
-		}
-		if byKey[key] == nil {
-			byKey[key] = &scheduler.Survey{Key: key}
-			surveys = append(surveys, byKey[key])
-		}
-		byKey[key].Items = append(byKey[key].Items, item)
-	}
-	if err := l.cfg.Replicas.Segments.Each(add); err != nil {
-		return nil, err
-	}
-	for c, copies := range pinned {
-		add(pinnedItem(c, copies))
-	}
-	for c, until := range others {
-		if pinned[c] > 0 || ofJob[c] || unneeded[c] {
-			continue
-		}
-		// Rounding lets the roots share placements. A short lease becomes the default one of a pin.
-		item := scheduler.Item{Root: c, Copies: protocol.DefaultCopies}
-		if until.After(now.Add(replica.PinLease)) {
-			item.Until = until.Truncate(24 * time.Hour).Add(24 * time.Hour)
-		}
-		add(item)
-	}
-	for _, s := range surveys {
-		if s.Items, err = l.keepLocal(ctx, s.Items, never); err != nil {
-			return nil, err
-		}
-	}
-	return surveys, nil
-}
-
-// Holdings counts the files and results that this node holds, and their bytes.
-func (l *Loop) Holdings(ctx context.Context) (roots int, size int64, err error) {
-	pinned, err := localPins(ctx, l.cfg)
-	if err != nil {
-		return 0, 0, err
-	}
-	jobs, err := l.cfg.Jobs.IDs()
-	if err != nil {
-		return 0, 0, err
-	}
-	surveys, err := l.inventory(ctx, jobs, pinned, true)
-	seen := map[protocol.CID]bool{}
-	for _, s := range surveys {
-		for _, item := range s.Items {
-			if !seen[item.Root] {
-				seen[item.Root], size = true, size+l.sizeOf(ctx, item.Root, item.Kind)
-			}
-		}
-	}
-	return len(seen), size, cmp.Or(err, ctx.Err())
-}
-
-// sizeOf returns the size of the local blocks that a copy of an item has, or 0 if it is unknown.
-func (l *Loop) sizeOf(ctx context.Context, root protocol.CID, kind scheduler.ItemKind) int64 {
-	weigh := l.cfg.Store.Weigh
-	if kind == scheduler.ItemBlock {
-		weigh = l.cfg.Store.Size
-	}
-	size, err := weigh(ctx, root)
-	if err != nil {
-		l.cfg.Logger.Debug("failed to compute a size", "root", root, "error", err)
-		return 0
-	}
-	return size
 }
 
 // moveData copies this node's data to others. A full drain repeats that until it finds nothing new.
@@ -224,7 +93,8 @@ func (d *drain) inventory(ctx context.Context, pinned map[protocol.CID]int) ([]*
 	if err != nil {
 		return nil, err
 	}
-	surveys, err := d.Loop.inventory(ctx, jobs, pinned, !d.options.Last)
+	surveys, cached, err := d.Loop.inventory(ctx, jobs, pinned, !d.options.Last)
+	d.cached = cached
 	if err != nil || d.status.Short == 0 {
 		return surveys, err
 	}
@@ -241,7 +111,8 @@ func (d *drain) inventory(ctx context.Context, pinned map[protocol.CID]int) ([]*
 		case needed[c]:
 			d.status.Why = max(d.status.Why, root.failure.Error()) // the same one in every pass
 		case root.held: // by another placement
-			root.failure, d.status.Short = nil, d.status.Short-1
+			root.shortfall = shortfall{}
+			d.status.Short--
 		default:
 			delete(d.roots, c)
 			d.status.Roots, d.status.Short, d.status.Bytes = d.status.Roots-1, d.status.Short-1, d.status.Bytes-root.size
@@ -259,6 +130,8 @@ func (d *drain) plan(ctx context.Context, surveys []*scheduler.Survey) []replica
 	}
 	if d.options.Last {
 		d.Loop.survey(ctx, surveys, d.successors(), 1)
+	} else {
+		d.cluster.AwaitCapacities(ctx, protocol.MaxCopies) // a node without one would not count for pieces
 	}
 	d.Loop.refreshMembers()
 	var batches []replica.Placement
@@ -294,62 +167,121 @@ func (d *drain) addRoot(c protocol.CID, root drainedRoot) {
 	}
 }
 
-// move carries out a placement. If some of its roots fail, it tries each of them alone.
+// move carries out a placement. A full drain counts only verified copies. If some roots fail, move makes
+// room on the other nodes, and then tries each of them alone.
 func (d *drain) move(ctx context.Context, batch replica.Placement) error {
+	mayReclaim := !d.options.Last && !d.hasReclaimed()
+	batch.Verify, batch.OnVerified = !d.options.Last, d.recordVerified
 	placed, err := d.Loop.cfg.Replicas.Replicate(ctx, batch)
 	if err != nil {
 		return err
 	}
-	failure := replica.PlacementError(batch, placed)
-	failed := placed.Short
-	if failure != nil && placed.Want == 0 {
-		failed = batch.Roots
+	var failed []int
+	for i, c := range batch.Roots {
+		if required := d.required(c, batch, placed); len(placed.Holders[i]) >= required {
+			d.recordHeld(c, required)
+		} else {
+			failed = append(failed, i)
+		}
 	}
-	d.record(placed, slices.DeleteFunc(slices.Clone(batch.Roots), func(c protocol.CID) bool { return slices.Contains(failed, c) }))
-	for _, c := range failed {
-		if d.retryOrFail(c, len(batch.Roots) > 1, failure) {
-			alone := batch
-			alone.Roots = []protocol.CID{c}
-			if err := d.move(ctx, alone); err != nil {
-				return err
-			}
+	d.recordMade(placed.Made)
+	if len(failed) > 0 && mayReclaim {
+		d.reclaim(ctx)
+		return d.move(ctx, subset(batch, failed...))
+	}
+	for _, i := range failed {
+		if len(batch.Roots) == 1 || !d.mayRetry() {
+			d.recordShort(batch.Roots[i], d.shortfallOf(i, batch, placed))
+		} else if err := d.move(ctx, subset(batch, i)); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// retryOrFail reports whether a failed root should be tried alone, and otherwise counts it as short.
-func (d *drain) retryOrFail(c protocol.CID, mayRetry bool, failure error) bool {
+// subset returns the placement of the roots with the given indexes.
+func subset(batch replica.Placement, indexes ...int) replica.Placement {
+	all := batch.Roots
+	batch.Roots = nil
+	for _, i := range indexes {
+		batch.Roots = append(batch.Roots, all[i])
+	}
+	return batch
+}
+
+// required returns the copies that a root needs on other nodes: as many as were requested, or one on each.
+// A full node does not lower that number, except for a root that nothing keeps.
+func (d *drain) required(c protocol.CID, batch replica.Placement, placed scheduler.Placed) int {
+	if d.cached[c] {
+		return max(1, placed.Want)
+	}
+	return max(1, min(batch.Copies, placed.Nodes))
+}
+
+// shortfallOf describes the failure of the root with index i.
+func (d *drain) shortfallOf(i int, batch replica.Placement, placed scheduler.Placed) shortfall {
+	root, holders := batch.Roots[i], placed.Holders[i]
+	required := d.required(root, batch, placed)
+	full := placed.Want < min(batch.Copies, placed.Nodes)
+	outcome := scheduler.Placed{Copies: len(holders), Want: required, Lacks: root, Why: placed.Why}
+	switch {
+	case placed.Want == 0:
+		outcome.Want = 0
+	case slices.Contains(placed.Lost, root):
+		outcome.Lost = []protocol.CID{root}
+	case full && placed.Why == "":
+		outcome.Why = "the other nodes are full"
+	}
+	failure := replica.PlacementError(subset(batch, i), outcome)
+	return shortfall{failure: failure, holders: holders, lacking: required - len(holders), refusedAsFull: full}
+}
+
+// mayRetry reports whether another root may be tried alone.
+func (d *drain) mayRetry() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if mayRetry && d.retries < maxRetries {
-		d.retries++
-		return true
-	}
+	d.retries++
+	return d.retries <= maxRetries
+}
+
+// recordShort counts a root as short.
+func (d *drain) recordShort(c protocol.CID, s shortfall) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	if d.roots[c].failure == nil { // several jobs may have placed it
 		d.status.Short++
 	}
-	d.roots[c].failure, d.status.Why = failure, failure.Error()
+	d.roots[c].shortfall = s
+	d.status.Why = s.failure.Error()
 	d.report(d.status)
-	return false
 }
 
-// record adds the outcome of a placement to the status.
-func (d *drain) record(placed scheduler.Placed, held []protocol.CID) {
+// recordHeld counts a root as held by at least so many other nodes.
+func (d *drain) recordHeld(c protocol.CID, copies int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, c := range held {
-		if root := d.roots[c]; !root.held {
-			root.held = true
-			d.status.Held++
-			d.status.Moved += root.size
-		}
+	if root := d.roots[c]; !root.held {
+		root.held = true
+		d.status.Held++
+		d.status.Moved += root.size
 	}
-	if len(held) > 0 && (d.status.Copies == 0 || placed.Want < d.status.Copies) {
-		d.status.Copies = placed.Want
-	}
+	d.status.Copies = min(cmp.Or(d.status.Copies, copies), copies)
+}
+
+// recordVerified reports the progress of a placement.
+func (d *drain) recordVerified(bytes int64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.status.Verified += bytes
+	d.report(d.status)
+}
+
+// recordMade reports the end of a placement.
+func (d *drain) recordMade(copies []scheduler.Made) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	if d.options.Last {
-		d.recordHandover(placed.Made)
+		d.recordHandover(copies)
 	}
 	d.report(d.status)
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
+	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -71,8 +72,8 @@ type Config struct {
 	Scale func(time.Duration) time.Duration
 }
 
-// Loop drives a scheduler.Repair. It has three lanes, so that a slow round of one does not delay
-// the others: local writes that await their first copies, last copies, and routine repairs.
+// Loop drives a scheduler.Repair. It has four lanes, so that a slow round of one does not delay the
+// others: local writes that await their first copies, lost blocks, last copies, and routine repairs.
 type Loop struct {
 	cfg     Config
 	buckets map[string]int   // by placement key
@@ -84,7 +85,7 @@ type Loop struct {
 	segments bool            // this node has held a piece of spread content since it started
 }
 
-// NewLoop returns a Loop. It starts nothing.
+// NewLoop returns a Loop and registers its RPC handler. It starts nothing.
 func NewLoop(cfg Config) *Loop {
 	l := &Loop{cfg: cfg, buckets: map[string]int{}, wake: [2]chan struct{}{make(chan struct{}, 1), make(chan struct{}, 1)}}
 	for bucket := range protocol.EntryBuckets {
@@ -93,6 +94,7 @@ func NewLoop(cfg Config) *Loop {
 	l.machine = scheduler.NewRepair(time.Now(), scheduler.RepairConfig{
 		Self: cfg.Cluster.ID(), Grace: cfg.Scale(10 * time.Minute), Retry: cfg.Scale(retryDelay), MaxRetry: cfg.Scale(time.Minute),
 	})
+	rpc.Handle(cfg.Cluster.Wire, recountCall, l.recount)
 	cfg.Replicas.Segments.OnChange(l.segmentsChanged)
 	return l
 }
@@ -157,6 +159,7 @@ func (l *Loop) Run(ctx context.Context) {
 	changed := l.cfg.Cluster.Changed()
 	l.trackSegments()
 	l.refreshMembers()
+	wg.Go(func() { (&restorer{loop: l, verified: map[protocol.CID]bool{}}).run(ctx) })
 	wg.Go(func() { l.lane(ctx, scheduler.RepairLastCopy) })
 	wg.Go(func() {
 		if l.warmUp(ctx) {
@@ -217,18 +220,21 @@ func (l *Loop) round(ctx context.Context, keys []string) {
 		surveys[i] = l.load(ctx, key)
 	}
 	l.survey(ctx, surveys, l.cfg.Cluster.Storing(), protocol.MaxCopies)
+	l.disregardUnpinned(ctx, surveys)
 
 	var placements []scheduler.RepairPlacement
 	var changed []*scheduler.Survey
 	l.read(func(_ time.Time, m *scheduler.Repair) {
+		l.shortage = nil
 		for _, s := range surveys {
+			m.Observe(*s)
 			if plan := m.Plan(*s); len(plan) > 0 {
 				placements, changed = append(placements, plan...), append(changed, s)
 			}
 		}
 	})
 	slices.SortStableFunc(placements, func(a, b scheduler.RepairPlacement) int { return cmp.Compare(a.Have, b.Have) })
-	for _, p := range l.withoutUnpinned(ctx, placements) {
+	for _, p := range placements {
 		l.place(ctx, p)
 	}
 	l.survey(ctx, changed, l.cfg.Cluster.Storing(), protocol.MaxCopies)

@@ -56,19 +56,48 @@ func (l *Loop) refreshCapacities(ctx context.Context) {
 	}
 }
 
-// withoutUnpinned removes the placements of pieces whose pins are gone. Their holders drop them at different
-// times, and would otherwise keep restoring each other's copies.
-func (l *Loop) withoutUnpinned(ctx context.Context, placements []scheduler.RepairPlacement) []scheduler.RepairPlacement {
-	owners := map[protocol.CID]bool{}
-	for _, p := range placements {
-		if p.Owner != "" && p.Primary {
-			owners[p.Owner] = true
+// disregardUnpinned makes surveys ask for no copies of the pieces whose pins are gone. Their holders drop them
+// at different times, and would otherwise keep reporting and restoring each other's copies. The items stay,
+// so that the audit returns to them: the pin may still be on its way.
+func (l *Loop) disregardUnpinned(ctx context.Context, surveys []*scheduler.Survey) {
+	owners := l.unsettledOwners(surveys)
+	states, err := remotePins(ctx, l.cfg, slices.Collect(maps.Keys(owners)))
+	if err != nil {
+		return
+	}
+	for _, s := range surveys {
+		for i, item := range s.Items {
+			pinned := states[item.Owner].copies+states[item.Owner].spread > 0
+			if item.Primary && owners[item.Owner] && !pinned {
+				s.Items[i].Primary = false
+				s.Items[i].Copies = 0
+			}
 		}
 	}
-	states, err := remotePins(ctx, l.cfg, slices.Collect(maps.Keys(owners)))
-	return slices.DeleteFunc(placements, func(p scheduler.RepairPlacement) bool {
-		return err == nil && owners[p.Owner] && states[p.Owner].copies+states[p.Owner].spread == 0
+}
+
+// unsettledOwners returns the pinned roots whose pieces lack copies or must move.
+func (l *Loop) unsettledOwners(surveys []*scheduler.Survey) map[protocol.CID]bool {
+	owners := map[protocol.CID]bool{}
+	note := func(item scheduler.Item) {
+		if item.Owner != "" && item.Primary {
+			owners[item.Owner] = true
+		}
+	}
+	members := len(l.cfg.Cluster.Storing())
+	l.read(func(_ time.Time, m *scheduler.Repair) {
+		for _, s := range surveys {
+			for _, p := range m.Plan(*s) {
+				note(p.Item)
+			}
+			for i, item := range s.Items {
+				if len(s.Holders[i]) < min(item.Copies, members) {
+					note(item)
+				}
+			}
+		}
 	})
+	return owners
 }
 
 // dropSurplus ends the leases on the pieces of a survey that now belong on other nodes, and are there. The
