@@ -30,7 +30,7 @@ type Finding struct {
 type Short struct {
 	Roots   int `json:"roots"`   // files and folders that were added, pinned, or put in the shared tree
 	Results int `json:"results"` // results of finished jobs
-	// Segments counts the pieces of spread content, of which some node still has a copy.
+	// Segments counts the pieces of spread content, that some live node is meant to keep.
 	Segments int `json:"segments,omitempty"`
 	Copies   int `json:"copies"`  // the lowest number of copies among them
 	Keeping  int `json:"keeping"` // live nodes that store copies
@@ -73,8 +73,8 @@ func (s Short) Text() string {
 // Hint suggests how to restore the missing copies.
 func (s Short) Hint() string {
 	switch {
-	case s.Roots+s.Results > 0 && s.Copies == 0:
-		return "restart the nodes that are down (meshnode peer ls)"
+	case s.Roots+s.Results+s.Segments > 0 && s.Copies == 0:
+		return "restart the nodes that are down (meshnode peer ls), or if all copies are damaged, store the file again (meshnode put --force)"
 	case s.Keeping < protocol.DefaultCopies:
 		return fmt.Sprintf("only %s: add a node (meshnode invite), or restart one that is down (meshnode peer ls)", describeStoringNodes(s.Keeping))
 	}

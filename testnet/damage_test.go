@@ -203,3 +203,24 @@ func TestRemovedFileIsNoShortage(t *testing.T) {
 		}
 	})
 }
+
+// TestRemovedJobIsNoShortage has too few nodes for the copies of a result.
+func TestRemovedJobIsNoShortage(t *testing.T) {
+	t.Parallel()
+	simulate(t, testnet.Config{Nodes: 2, Funcs: map[string]node.Func{"slow": slowCopy}}, func(t *testing.T, net *testnet.Net) {
+		ctx, n := t.Context(), net.Node(0)
+		path, _, split := numbers(t, 2)
+		job, err := n.Submit(ctx, node.JobSpec{Map: function("slow"), Inputs: []string{path}, Split: split}, nil)
+		noError(t, err)
+		_, err = n.Wait(ctx, job, nil)
+		noError(t, err)
+		time.Sleep(20 * time.Second)
+		before := n.Short(ctx)
+		_, err = n.RemoveJob(ctx, job)
+		noError(t, err)
+		time.Sleep(10 * time.Second)
+		if after := n.Short(ctx); before.Results != 1 || after.Results != 0 {
+			t.Errorf("the shortage went from %+v to %+v", before, after)
+		}
+	})
+}

@@ -111,7 +111,7 @@ func (u *Upload) Place(ctx context.Context, root protocol.CID) (copies int, err 
 	if _, err := u.s.replicas.PlacePieces(ctx, rest, p); err != nil {
 		return 0, err
 	}
-	p.Verify = false // every piece has been
+	p.Verify = false // the earlier placements have verified every piece
 	p.Leases = append(p.Leases, protocol.SegmentLease{Owner: root, Copies: u.copies})
 	return u.s.replicas.PlacePieces(ctx, layout, p)
 }

@@ -160,7 +160,8 @@ func (d *Drainer) Drain(ctx context.Context, o api.DrainOptions, report func(api
 		}
 		err = fmt.Errorf("%w: %w; %s", api.ErrNotDrained, why, run.status.Undone())
 	}
-	if noRoom && wasInService && !o.Force && !o.Stay && ctx.Err() == nil { // the mesh still needs this node's copies
+	mayResume := wasInService && !o.Force && !o.Stay
+	if noRoom && mayResume && ctx.Err() == nil { // the mesh still needs this node's copies
 		failed := d.resume(ctx)
 		run.status.Resumed = failed == nil
 		return run.status, errors.Join(err, failed)

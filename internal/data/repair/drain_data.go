@@ -189,6 +189,9 @@ func (d *drain) move(ctx context.Context, batch replica.Placement) error {
 		d.reclaim(ctx)
 		return d.move(ctx, subset(batch, failed...))
 	}
+	if len(failed) > 0 && !d.options.Last && !placed.Enough() {
+		d.findHolders(ctx, batch, &placed)
+	}
 	for _, i := range failed {
 		if len(batch.Roots) == 1 || !d.mayRetry() {
 			d.recordShort(batch.Roots[i], d.shortfallOf(i, batch, placed))
@@ -216,6 +219,21 @@ func (d *drain) required(c protocol.CID, batch replica.Placement, placed schedul
 		return max(1, placed.Want)
 	}
 	return max(1, min(batch.Copies, placed.Nodes))
+}
+
+// findHolders adds the unconfirmed copies to the outcome of a placement, for the amounts in its error. A
+// placement that cannot reach its target confirms none.
+func (d *drain) findHolders(ctx context.Context, batch replica.Placement, placed *scheduler.Placed) {
+	q := replica.Query{Roots: batch.Roots, Among: d.successors()}
+	if batch.Shallow {
+		q.Roots, q.Blocks = nil, batch.Roots
+	}
+	found := d.Loop.cfg.Replicas.Find(ctx, q)
+	for i, c := range batch.Roots {
+		if len(found[c]) < d.required(c, batch, *placed) {
+			placed.Holders[i] = found[c]
+		}
+	}
 }
 
 // shortfallOf describes the failure of the root with index i.

@@ -160,9 +160,10 @@ func (s *Service) PlaceForPins(ctx context.Context, roots []protocol.CID, p Plac
 		key := fmt.Sprint(slices.Sorted(slices.Values(pins.Replicas(c, p.Copies, storing))))
 		byHolders[key] = append(byHolders[key], c)
 	}
+	p.Ranked, p.Until = true, s.PinLeaseEnd()
 	var all []Placement
 	for _, roots := range byHolders {
-		p.Key, p.Roots, p.Ranked, p.Until = PinKey(roots[0]), roots, true, s.PinLeaseEnd()
+		p.Key, p.Roots = PinKey(roots[0]), roots
 		all = append(all, p)
 	}
 	return s.placeAll(ctx, all)

@@ -222,6 +222,9 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 		if l.uphold(now, j); was != nil {
 			l.amend(j, was)
 		}
+		if j.plan.Ledger.Fact(protocol.Removed) != nil { // its result no longer lacks copies
+			l.Repair.Track(l.endedGroup(j.plan.Job, j.home, j.plan.Manifest.Copies, 0, time.Time{}))
+		}
 		l.noteVersion(j)
 	}
 	j.noteMilestone()
