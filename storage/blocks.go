@@ -1,12 +1,10 @@
 package storage
 
 import (
-	"cmp"
 	"context"
 	"encoding/base32"
 	"errors"
 	"fmt"
-	"syscall"
 
 	"github.com/ipfs/go-datastore"
 
@@ -46,7 +44,7 @@ func (s *Store) has(ctx context.Context, c protocol.CID) (bool, error) {
 	}
 	size, err := s.sizeOf(ctx, c)
 	if errors.Is(err, ErrNotFound) {
-		return false, s.noticeMissing(ctx, c)
+		return false, s.integrity.noticeMissing(ctx, c)
 	}
 	// A power failure may leave a new file empty.
 	return err == nil && (size > 0 || c.Verify(nil)), err
@@ -74,8 +72,9 @@ func (s *Store) sizeOf(ctx context.Context, c protocol.CID) (int64, error) {
 	return int64(size), nil
 }
 
-// Get returns a block, or ErrNotFound. A block that is corrupt on disk is deleted, added to Losses
-// and reported as not found. Get also returns the leaves that are read in place; see ImportInPlace.
+// Get returns a block, or ErrNotFound. A block that is corrupt on disk is deleted, reported as not
+// found, and listed by Integrity.Lost. Get also returns the leaves that are read in place; see
+// ImportInPlace.
 func (s *Store) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
 	release, err := s.begin(ctx)
 	if err != nil {
@@ -94,28 +93,11 @@ func (s *Store) get(ctx context.Context, c protocol.CID) ([]byte, error) {
 	if data := s.readCache.get(c); data != nil {
 		return data, nil
 	}
-	data, err := s.loadVerified(ctx, c)
+	data, err := s.integrity.loadVerified(ctx, c)
 	if err == nil {
 		s.readCache.put(c, data)
 	}
 	return data, err
-}
-
-// loadVerified is like get, but bypasses the cache.
-func (s *Store) loadVerified(ctx context.Context, c protocol.CID) ([]byte, error) {
-	data, err := s.raw.load(ctx, c)
-	switch {
-	case err == nil && s.verified.verify(c, data):
-		return data, nil
-	case errors.Is(err, ErrNotFound):
-		return nil, cmp.Or(s.noticeMissing(ctx, c), err)
-	case err != nil && !errors.Is(err, syscall.EIO):
-		return nil, err
-	}
-	if _, err := s.removeDamaged(ctx, c); err != nil {
-		return nil, fmt.Errorf("block %s is corrupt on disk and cannot be removed: %w", c, err)
-	}
-	return nil, fmt.Errorf("block %s was corrupt on disk and has been removed: %w", c, ErrNotFound)
 }
 
 // Unchecked returns a Getter that does not verify raw blocks against their CIDs. Use it when the
@@ -143,7 +125,7 @@ func (u unchecked) load(ctx context.Context, c protocol.CID) ([]byte, error) {
 	data, err := u.raw.load(ctx, c)
 	size, recorded := u.raw.recordedSize(c)
 	if recorded && (err != nil || size != len(data)) {
-		return u.loadVerified(ctx, c)
+		return u.integrity.loadVerified(ctx, c)
 	}
 	return data, err
 }
@@ -191,9 +173,9 @@ func (s *Store) putVerified(ctx context.Context, c protocol.CID, data []byte) (i
 		return false, err
 	}
 	defer release()
-	s.verified.note(c, data)
+	s.verified.Note(c, data)
 	if !IsSmall(len(data)) {
-		if err := s.discardIfDamaged(ctx, c); err != nil {
+		if err := s.integrity.discardIfDamaged(ctx, c); err != nil {
 			return false, fmt.Errorf("writing block %s: %w", c, err)
 		}
 	}
@@ -205,7 +187,7 @@ func (s *Store) putVerified(ctx context.Context, c protocol.CID, data []byte) (i
 	if err != nil {
 		return false, fmt.Errorf("writing block %s: %w", c, wrapFull(err))
 	}
-	if isNew && s.losses.remove(c) {
+	if isNew && s.integrity.lost.Remove(c) {
 		return false, nil // the block belongs to older content, so a failed import must not take it back
 	}
 	return isNew, nil
@@ -280,26 +262,6 @@ func (s *Store) Delete(ctx context.Context, c protocol.CID) error {
 		_, err = s.removeIf(ctx, c, nil)
 	}
 	return err
-}
-
-// removeDamaged deletes a block that does not match c, unless it has been rewritten since.
-func (s *Store) removeDamaged(ctx context.Context, c protocol.CID) (gone bool, err error) {
-	gone, err = s.removeIf(ctx, c, func() (bool, error) {
-		data, err := s.raw.load(ctx, c)
-		switch {
-		case errors.Is(err, ErrNotFound):
-			return false, nil
-		case errors.Is(err, syscall.EIO): // the disk cannot read it
-		case err != nil || c.Verify(data):
-			return false, err
-		}
-		s.losses.add(c)
-		return true, nil
-	})
-	if gone {
-		s.counted.Store(false) // its size may have changed, so the next Open recounts
-	}
-	return gone, err
 }
 
 // removeIf deletes a block if condition is nil or returns true. It clears all completeness marks, since

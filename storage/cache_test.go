@@ -2,28 +2,10 @@ package storage
 
 import (
 	"fmt"
-	"strconv"
 	"testing"
-
-	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/dag/dagtest"
 )
 
 // TestVerifiedCacheIsBounded overfills the cache, and verifies a block whose bytes have changed.
-func TestVerifiedCacheIsBounded(t *testing.T) {
-	p := newVerifiedCache()
-	data := dagtest.Noise(1, 2*smallBlock)
-	for i := range maxVerified {
-		p.sums[protocol.CID(strconv.Itoa(i))] = 0
-	}
-	p.note(raw(data), data)
-	equal(t, "remembered", len(p.sums), maxVerified)
-	equal(t, "right", p.verify(raw(data), data), true)
-	data[0] ^= 1
-	equal(t, "changed", p.verify(raw(dagtest.Noise(1, 2*smallBlock)), data), false)
-	equal(t, "right again", p.verify(raw(dagtest.Noise(1, 2*smallBlock)), dagtest.Noise(1, 2*smallBlock)), true)
-}
-
 func smallBlocks(from, n int) []Block {
 	var out []Block
 	for i := range n {

@@ -78,7 +78,7 @@ func TestCountsAreRightAfterDamage(t *testing.T) {
 func TestRewrittenBlockIsNotRemoved(t *testing.T) {
 	s := open(t, t.TempDir())
 	c := rawBlock(t, s, 1, 10_000)
-	gone, err := s.removeDamaged(context.Background(), c)
+	gone, err := s.integrity.removeDamaged(context.Background(), c)
 	ok(t, err)
 	equal(t, "gone", gone, false)
 	wantBlocks(t, s, c)

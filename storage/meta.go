@@ -19,7 +19,7 @@ const (
 	entrySpace    = 'e' // entries, by space and key
 	bucketSpace   = 'f' // their versions, by bucket
 	fileSpace     = 'r' // the records of block files
-	lostSpace     = 'm' // see Losses
+	lostSpace     = 'm' // see Integrity.Lost
 )
 
 // Limits on metadata, which is meant for small records. A manifest or a batch of receipts fits, and

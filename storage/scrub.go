@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"io/fs"
 	"syscall"
-	"time"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage/internal/integrity"
 )
 
 // DefaultScrubRate is the default scrub rate in bytes per second. It barely loads a slow disk, and
@@ -34,7 +34,7 @@ type Scrubbed struct {
 
 // Scrub reads every block from disk and verifies it against its CID. It deletes each corrupt,
 // truncated or unreadable block and passes it to report, if that is not nil, so that the caller can
-// fetch it from another node. It adds those blocks to Losses, and also the ones whose files have
+// fetch it from another node. It adds those blocks to Integrity.Lost, and also the ones whose files have
 // disappeared. Scrubbing a block does not protect it from collection, and concurrent writes may be
 // skipped. If ctx is canceled, Scrub returns the result so far.
 func (s *Store) Scrub(ctx context.Context, o ScrubOptions, report func(damaged protocol.CID)) (Scrubbed, error) {
@@ -45,14 +45,14 @@ func (s *Store) Scrub(ctx context.Context, o ScrubOptions, report func(damaged p
 	defer release()
 	s.readCache.clear() // read from the disk, not from the caches
 	s.raw.writeCache.clear()
-	r := scrubber{store: s, report: report, progress: o.Progress, limiter: newRateLimiter(o.BytesPerSecond)}
+	r := scrubber{store: s, report: report, progress: o.Progress, limiter: integrity.NewLimiter(cmp.Or(o.BytesPerSecond, DefaultScrubRate))}
 	err = s.raw.eachSmallBlock(ctx, func(c protocol.CID) error { return r.check(ctx, c) })
 	if err == nil {
 		err = s.raw.eachBlockFile(ctx, func(_ string, c protocol.CID, _ fs.DirEntry) error { return r.check(ctx, c) },
 			func(string) { r.done.Others++ })
 	}
 	if err == nil {
-		err = s.raw.eachRecorded(ctx, func(c protocol.CID) error { return s.noticeMissing(ctx, c) })
+		err = s.raw.eachRecorded(ctx, func(c protocol.CID) error { return s.integrity.noticeMissing(ctx, c) })
 	}
 	if err != nil {
 		err = fmt.Errorf("scrubbing the store in %s: %w", s.dir, err)
@@ -65,7 +65,7 @@ type scrubber struct {
 	store    *Store
 	report   func(protocol.CID)
 	progress func(int64)
-	limiter  rateLimiter
+	limiter  integrity.Limiter
 	done     Scrubbed
 }
 
@@ -87,11 +87,11 @@ func (r *scrubber) check(ctx context.Context, c protocol.CID) error {
 	if r.progress != nil {
 		r.progress(r.done.Bytes)
 	}
-	return r.limiter.wait(ctx, len(data))
+	return r.limiter.Wait(ctx, len(data))
 }
 
 func (r *scrubber) damaged(ctx context.Context, c protocol.CID) error {
-	gone, err := r.store.removeDamaged(ctx, c)
+	gone, err := r.store.integrity.removeDamaged(ctx, c)
 	if err != nil || !gone {
 		return err
 	}
@@ -100,37 +100,4 @@ func (r *scrubber) damaged(ctx context.Context, c protocol.CID) error {
 		r.report(c)
 	}
 	return nil
-}
-
-// rateLimiter limits a reader's throughput.
-type rateLimiter struct {
-	rate int64     // bytes per second; unlimited if not positive
-	next time.Time // earliest time of the next read
-}
-
-func newRateLimiter(rate int64) rateLimiter {
-	return rateLimiter{rate: cmp.Or(rate, DefaultScrubRate), next: time.Now()}
-}
-
-// rateSlack is how far a reader may run ahead of the rate. Sleeping for each small block would cost
-// more than reading it.
-const rateSlack = 10 * time.Millisecond
-
-// wait accounts for n bytes and sleeps as long as the rate requires.
-func (p *rateLimiter) wait(ctx context.Context, n int) error {
-	if p.rate <= 0 {
-		return ctx.Err()
-	}
-	// Idle time earns no credit, so reads never burst.
-	ahead := max(time.Until(p.next), -rateSlack) + time.Duration(float64(n)/float64(p.rate)*float64(time.Second))
-	p.next = time.Now().Add(ahead)
-	if ahead < rateSlack {
-		return ctx.Err()
-	}
-	select {
-	case <-time.After(ahead):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

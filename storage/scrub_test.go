@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -107,23 +106,4 @@ func TestScrubCancellation(t *testing.T) {
 		t.Fatalf("got %v", err)
 	}
 	equal(t, "read", got.Blocks, 1)
-}
-
-func TestRateLimiter(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		start := time.Now()
-		p := newRateLimiter(1 << 20)
-		for range 5000 {
-			ok(t, p.wait(t.Context(), 1<<10))
-		}
-		if took := time.Since(start); took < 4800*time.Millisecond || took > 5*time.Second {
-			t.Errorf("5000 KiB at 1 MiB/s took %v", took)
-		}
-		time.Sleep(time.Hour)
-		start = time.Now()
-		ok(t, p.wait(t.Context(), 1<<20))
-		if took := time.Since(start); took < 980*time.Millisecond {
-			t.Errorf("after a rest, 1 MiB took %v", took)
-		}
-	})
 }

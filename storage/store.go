@@ -14,6 +14,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/storage/internal/extent"
+	"github.com/meshnode/meshnode/storage/internal/integrity"
 )
 
 // Errors that callers can test for with errors.Is.
@@ -48,14 +49,14 @@ type Store struct {
 	repairedLogs []Mended // set by open
 	unclean      bool     // set by open
 
-	entries *Entries
-	losses  *Losses
+	entries   *Entries
+	integrity *Integrity
 
 	blocks, bytes atomic.Int64
 	counted       atomic.Bool // blocks and bytes match the disk
 	named         atomic.Bool // see Named
 	readCache     readCache
-	verified      *verifiedCache
+	verified      *integrity.Verified
 
 	refs           references
 	scratchBytes   atomic.Int64 // they count against the quota
@@ -100,8 +101,8 @@ func OpenConfig(cfg Config) (*Store, error) {
 
 // openOn is like OpenConfig with a custom file system for the database.
 func openOn(disk vfs.FS, cfg Config) (*Store, error) {
-	s := &Store{dir: cfg.Dir, raw: rawBlocks{dir: cfg.Dir}, synced: syncMarker{cfg.Dir}, disk: disk, usage: newUsage(), verified: newVerifiedCache()}
-	s.raw.large = s.verified.has
+	s := &Store{dir: cfg.Dir, raw: rawBlocks{dir: cfg.Dir}, synced: syncMarker{cfg.Dir}, disk: disk, usage: newUsage(), verified: integrity.NewVerified()}
+	s.raw.large = s.verified.Has
 	s.SetQuota(cfg.Quota)
 	if err := s.open(cfg.Volatile); err != nil {
 		_ = s.Close()
@@ -153,7 +154,7 @@ func (s *Store) open(volatile bool) error {
 	if err := s.loadFormat(); err != nil {
 		return err
 	}
-	if err := s.openLosses(); err != nil {
+	if s.integrity, err = openIntegrity(s); err != nil {
 		return err
 	}
 	if err := s.loadCounts(); err != nil {

@@ -80,7 +80,7 @@ type damage struct {
 // run restores lost blocks until ctx is canceled.
 func (r *restorer) run(ctx context.Context) {
 	cfg := r.loop.cfg
-	losses := cfg.Store.Losses()
+	losses := cfg.Store.Integrity()
 	delay, rest := cfg.Scale(retryDelay), lossDebounce
 	for lifetime.Sleep(ctx, rest) {
 		began := time.Now()
@@ -88,7 +88,7 @@ func (r *restorer) run(ctx context.Context) {
 			cfg.Logger.Warn("failed to restore damaged or missing blocks; retrying later", "error", err)
 		}
 		rest = max(lossDebounce, min(restFactor*time.Since(began), maxRest))
-		if len(losses.List()) == 0 {
+		if len(losses.Lost()) == 0 {
 			delay = cfg.Scale(retryDelay)
 			lifetime.Await(ctx, losses.Changed())
 			continue
@@ -101,7 +101,7 @@ func (r *restorer) run(ctx context.Context) {
 // pass makes one attempt. Whatever it restores or finds changes the store's losses, so another one follows.
 func (r *restorer) pass(ctx context.Context) error {
 	cfg := r.loop.cfg
-	lost := cfg.Store.Losses().List()
+	lost := cfg.Store.Integrity().Lost()
 	if len(lost) == 0 {
 		r.loop.announce(ctx, r.announced)
 		r.announced = nil
@@ -121,7 +121,7 @@ func (r *restorer) pass(ctx context.Context) error {
 	hidesOthers := slices.ContainsFunc(needed, func(c protocol.CID) bool { return c.Codec() != protocol.CodecRaw })
 	for _, c := range lost {
 		if !d.blocks[c] && !hidesOthers {
-			if err := cfg.Store.Losses().Forget(c); err != nil {
+			if err := cfg.Store.Integrity().Forget(c); err != nil {
 				return err
 			}
 		}
@@ -181,7 +181,7 @@ func (r *restorer) assess(ctx context.Context, lost []protocol.CID) (damage, err
 func (r *restorer) missing(ctx context.Context, item scheduler.Item) ([]protocol.CID, error) {
 	store := r.loop.cfg.Store
 	if item.Kind == scheduler.ItemDAG {
-		return store.Missing(ctx, item.Root, storage.MaxLosses)
+		return store.Missing(ctx, item.Root, storage.MaxLost)
 	}
 	if here, err := store.Has(ctx, item.Root); here || err != nil {
 		return nil, err
@@ -209,5 +209,5 @@ func (r *restorer) verify(ctx context.Context, root protocol.CID) error {
 		return nil
 	}
 	r.verified[root] = true
-	return r.loop.cfg.Store.VerifyDAG(ctx, root)
+	return r.loop.cfg.Store.Integrity().VerifyDAG(ctx, root)
 }

@@ -48,7 +48,7 @@ func TestLostBlocksOfJobsAreRestored(t *testing.T) {
 		r.wantCopies("a result", result, 3)
 		r.wantCopies("an input", input, 3)
 		r.wantCopies("a cached file", cached, 2)
-		if lost := r.nodes[1].Store.Losses().List(); len(lost) > 0 || shortage() > 0 {
+		if lost := r.nodes[1].Store.Integrity().Lost(); len(lost) > 0 || shortage() > 0 {
 			t.Errorf("after the repair, the losses are %v and the shortage is %d", lost, shortage())
 		}
 

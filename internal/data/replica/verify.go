@@ -229,7 +229,7 @@ func (s *Server) verifyBlocks(ctx context.Context, items []itemRef) ([]bool, err
 	inReceipt := s.vouched(ctx, items)
 	intact := make([]bool, len(items))
 	for i, item := range items {
-		stored, err := s.service.store.Verify(ctx, item.Root)
+		stored, err := s.service.store.Integrity().Verify(ctx, item.Root)
 		if err != nil {
 			return nil, err
 		}

@@ -39,7 +39,7 @@ func TestVerifiedPlacementReplacesDamage(t *testing.T) {
 				t.Fatalf("old=%t: placed %d copies, %v", old, copies, err)
 			}
 			for _, n := range nodes {
-				must(t, n.Store.VerifyDAG(t.Context(), roots[0]))
+				must(t, n.Store.Integrity().VerifyDAG(t.Context(), roots[0]))
 				if !n.Holds(roots[0]) {
 					t.Errorf("old=%t: the copy on node %d is damaged", old, n.Index)
 				}

@@ -28,7 +28,7 @@ func wantComplete(t *testing.T, s *Store, root protocol.CID, want bool) {
 
 func wantLosses(t *testing.T, s *Store, want ...protocol.CID) {
 	t.Helper()
-	if got := s.Losses().List(); !slices.Equal(got, want) {
+	if got := s.Integrity().Lost(); !slices.Equal(got, want) {
 		t.Fatalf("the losses are %v, want %v", got, want)
 	}
 }
@@ -47,11 +47,11 @@ func TestReadsRecordLosses(t *testing.T) {
 			}
 		},
 		"verify": func(t *testing.T, s *Store, _, leaf protocol.CID) {
-			intact, err := s.Verify(t.Context(), leaf)
+			intact, err := s.Integrity().Verify(t.Context(), leaf)
 			ok(t, err)
 			equal(t, "intact", intact, false)
 		},
-		"verify the DAG": func(t *testing.T, s *Store, root, _ protocol.CID) { ok(t, s.VerifyDAG(t.Context(), root)) },
+		"verify the DAG": func(t *testing.T, s *Store, root, _ protocol.CID) { ok(t, s.Integrity().VerifyDAG(t.Context(), root)) },
 		"scrub":          func(t *testing.T, s *Store, _, _ protocol.CID) { scrub(t, s) },
 	}
 	dir := t.TempDir()
@@ -89,7 +89,7 @@ func TestWriteReplacesDamagedBlock(t *testing.T) {
 		isNew, err := s.PutNew(t.Context(), c, data)
 		ok(t, err)
 		equal(t, kind+" and new", isNew, false)
-		intact, err := s.Verify(t.Context(), c)
+		intact, err := s.Integrity().Verify(t.Context(), c)
 		ok(t, err)
 		equal(t, kind+" and intact", intact, true)
 		wantLosses(t, s)
@@ -119,6 +119,6 @@ func TestOnlyVanishedFilesAreLost(t *testing.T) {
 	wantLosses(t, s, vanished)
 	blocks, bytes := s.Stats()
 	equal(t, "blocks and bytes", [2]int64{blocks, bytes}, [2]int64{})
-	ok(t, s.Losses().Forget(vanished))
+	ok(t, s.Integrity().Forget(vanished))
 	wantLosses(t, s)
 }

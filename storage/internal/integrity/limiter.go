@@ -1,0 +1,40 @@
+package integrity
+
+import (
+	"context"
+	"time"
+)
+
+// Limiter limits a reader's throughput.
+type Limiter struct {
+	rate int64     // bytes per second; unlimited if not positive
+	next time.Time // earliest time of the next read
+}
+
+// NewLimiter returns a Limiter for a rate in bytes per second.
+func NewLimiter(rate int64) Limiter {
+	return Limiter{rate: rate, next: time.Now()}
+}
+
+// rateSlack is how far a reader may run ahead of the rate. Sleeping for each small block would cost
+// more than reading it.
+const rateSlack = 10 * time.Millisecond
+
+// Wait accounts for n bytes and sleeps as long as the rate requires.
+func (p *Limiter) Wait(ctx context.Context, n int) error {
+	if p.rate <= 0 {
+		return ctx.Err()
+	}
+	// Idle time earns no credit, so reads never burst.
+	ahead := max(time.Until(p.next), -rateSlack) + time.Duration(float64(n)/float64(p.rate)*float64(time.Second))
+	p.next = time.Now().Add(ahead)
+	if ahead < rateSlack {
+		return ctx.Err()
+	}
+	select {
+	case <-time.After(ahead):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
