@@ -26,6 +26,10 @@ type Placed struct {
 	Why    string         // the last error
 	Made   []Made         // the new copies
 	Full   bool           // some node had no space
+	// Holders lists the nodes whose copies count, for each root.
+	Holders [][]peer.ID
+	// Nodes is the number of live nodes whose copies would count. Unlike Want, it includes the full ones.
+	Nodes int
 }
 
 // Enough reports whether all roots have enough verified copies.
@@ -38,8 +42,10 @@ func (p *Placement) Result() Placed {
 		return !n.gone && len(n.verified) > 0 && !slices.Contains(n.verified, false)
 	})
 	out.Full = slices.ContainsFunc(p.order, func(n *placementNode) bool { return n.full })
+	out.Nodes = len(p.ids(func(n *placementNode) bool { return n.counts && !n.offline }))
 	sure := p.count(p.verified)
 	for i, c := range p.roots {
+		out.Holders = append(out.Holders, p.ids(func(n *placementNode) bool { return n.usable() && p.verified(n, i) }))
 		out.Copies = min(out.Copies, sure[i])
 		if sure[i] < out.Want {
 			out.Lacks, out.Short = cmp.Or(out.Lacks, c), append(out.Short, c)

@@ -5,7 +5,6 @@ import (
 	"encoding/base32"
 	"errors"
 	"fmt"
-	"syscall"
 
 	"github.com/ipfs/go-datastore"
 
@@ -45,7 +44,7 @@ func (s *Store) has(ctx context.Context, c protocol.CID) (bool, error) {
 	}
 	size, err := s.sizeOf(ctx, c)
 	if errors.Is(err, ErrNotFound) {
-		return false, nil
+		return false, s.integrity.noticeMissing(ctx, c)
 	}
 	// A power failure may leave a new file empty.
 	return err == nil && (size > 0 || c.Verify(nil)), err
@@ -73,8 +72,9 @@ func (s *Store) sizeOf(ctx context.Context, c protocol.CID) (int64, error) {
 	return int64(size), nil
 }
 
-// Get returns a block, or ErrNotFound. A block that is corrupt on disk is deleted and reported as
-// not found. Get also returns the leaves that are read in place; see ImportInPlace.
+// Get returns a block, or ErrNotFound. A block that is corrupt on disk is deleted, reported as not
+// found, and listed by Integrity.Lost. Get also returns the leaves that are read in place; see
+// ImportInPlace.
 func (s *Store) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
 	release, err := s.begin(ctx)
 	if err != nil {
@@ -93,18 +93,11 @@ func (s *Store) get(ctx context.Context, c protocol.CID) ([]byte, error) {
 	if data := s.readCache.get(c); data != nil {
 		return data, nil
 	}
-	data, err := s.raw.load(ctx, c)
-	if err != nil {
-		return nil, err
-	}
-	if s.verified.verify(c, data) {
+	data, err := s.integrity.loadVerified(ctx, c)
+	if err == nil {
 		s.readCache.put(c, data)
-		return data, nil
 	}
-	if _, err := s.removeDamaged(ctx, c); err != nil {
-		return nil, fmt.Errorf("block %s is corrupt on disk and cannot be removed: %w", c, err)
-	}
-	return nil, fmt.Errorf("block %s was corrupt on disk and has been removed: %w", c, ErrNotFound)
+	return data, err
 }
 
 // Unchecked returns a Getter that does not verify raw blocks against their CIDs. Use it when the
@@ -124,12 +117,22 @@ func (u unchecked) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
 	}
 	defer release()
 	u.usage.touch(c)
-	return u.getAnywhere(ctx, c, u.raw.load)
+	return u.getAnywhere(ctx, c, u.load)
+}
+
+// load leaves only a wrong hash for the recipient to find.
+func (u unchecked) load(ctx context.Context, c protocol.CID) ([]byte, error) {
+	data, err := u.raw.load(ctx, c)
+	size, recorded := u.raw.recordedSize(c)
+	if recorded && (err != nil || size != len(data)) {
+		return u.integrity.loadVerified(ctx, c)
+	}
+	return data, err
 }
 
 // Add stores a block and returns its CID. Once Add has returned, a crash of the process cannot lose
-// the block. A block that is already stored is not written again. If there is no space, Add returns
-// ErrFull and leaves nothing behind.
+// the block. A block that is already stored is not written again, unless its file is damaged. If
+// there is no space, Add returns ErrFull and leaves nothing behind.
 func (s *Store) Add(ctx context.Context, codec uint64, data []byte) (protocol.CID, error) {
 	c, _, err := s.AddNew(ctx, codec, data)
 	return c, err
@@ -170,7 +173,12 @@ func (s *Store) putVerified(ctx context.Context, c protocol.CID, data []byte) (i
 		return false, err
 	}
 	defer release()
-	s.verified.note(c, data)
+	s.verified.Note(c, data)
+	if !IsSmall(len(data)) {
+		if err := s.integrity.discardIfDamaged(ctx, c); err != nil {
+			return false, fmt.Errorf("writing block %s: %w", c, err)
+		}
+	}
 	isNew, busy, err := s.writeTracked(ctx, c, data)
 	for busy != nil && err == nil { // the stored copy is being deleted, so write it again
 		<-busy
@@ -178,6 +186,9 @@ func (s *Store) putVerified(ctx context.Context, c protocol.CID, data []byte) (i
 	}
 	if err != nil {
 		return false, fmt.Errorf("writing block %s: %w", c, wrapFull(err))
+	}
+	if isNew && s.integrity.lost.Remove(c) {
+		return false, nil // the block belongs to older content, so a failed import must not take it back
 	}
 	return isNew, nil
 }
@@ -243,24 +254,6 @@ func (s *Store) Delete(ctx context.Context, c protocol.CID) error {
 		_, err = s.removeIf(ctx, c, nil)
 	}
 	return err
-}
-
-// removeDamaged deletes a block that does not match c, unless it has been rewritten since.
-func (s *Store) removeDamaged(ctx context.Context, c protocol.CID) (gone bool, err error) {
-	gone, err = s.removeIf(ctx, c, func() (bool, error) {
-		data, err := s.raw.load(ctx, c)
-		switch {
-		case errors.Is(err, ErrNotFound):
-			return false, nil
-		case errors.Is(err, syscall.EIO): // the disk cannot read it
-			return true, nil
-		}
-		return !c.Verify(data), err
-	})
-	if gone {
-		s.counted.Store(false) // its size may have changed, so the next Open recounts
-	}
-	return gone, err
 }
 
 // removeIf deletes a block if condition is nil or returns true. It clears all completeness marks, since

@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/storage/internal/account"
 	"github.com/meshnode/meshnode/storage/internal/extent"
+	"github.com/meshnode/meshnode/storage/internal/integrity"
 )
 
 // Errors that callers can test for with errors.Is.
@@ -49,14 +50,15 @@ type Store struct {
 	repairedLogs []Mended // set by open
 	unclean      bool     // set by open
 
-	entries *Entries
+	entries   *Entries
+	integrity *Integrity
 
 	account   account.Accountant
 	blocks    atomic.Int64
 	counted   atomic.Bool // blocks and the account match the disk
 	named     atomic.Bool // see Named
 	readCache readCache
-	verified  *verifiedCache
+	verified  *integrity.Verified
 
 	refs           references
 	scratchMemory  atomic.Int64 // the bytes of scratch files that are in memory
@@ -98,8 +100,8 @@ func OpenConfig(cfg Config) (*Store, error) {
 
 // openOn is like OpenConfig with a custom file system for the database.
 func openOn(disk vfs.FS, cfg Config) (*Store, error) {
-	s := &Store{dir: cfg.Dir, raw: rawBlocks{dir: cfg.Dir}, synced: syncMarker{cfg.Dir}, disk: disk, usage: newUsage(), verified: newVerifiedCache()}
-	s.raw.large = s.verified.has
+	s := &Store{dir: cfg.Dir, raw: rawBlocks{dir: cfg.Dir}, synced: syncMarker{cfg.Dir}, disk: disk, usage: newUsage(), verified: integrity.NewVerified()}
+	s.raw.large = s.verified.Has
 	s.account.DiskFree = s.freeForBlocks
 	s.SetQuota(cfg.Quota)
 	if err := s.open(cfg.Volatile); err != nil {
@@ -150,6 +152,9 @@ func (s *Store) open(volatile bool) error {
 		return err
 	}
 	if err := s.loadFormat(); err != nil {
+		return err
+	}
+	if s.integrity, err = openIntegrity(s); err != nil {
 		return err
 	}
 	if err := s.loadCounts(); err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/content"
+	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -126,7 +127,7 @@ func (p *upload) place(ctx context.Context, files []*pendingFile) (b *placedBatc
 	}
 	if len(whole) > 0 {
 		b.endWriting = p.t.cfg.Replicas.Writing(rootsOf(whole)...)
-		b.copies, err = p.t.cfg.Replicas.PlacePinned(ctx, rootsOf(whole), p.o.Copies)
+		b.copies, err = p.t.cfg.Replicas.PlaceForPins(ctx, rootsOf(whole), replica.Placement{Copies: p.o.Copies, Verify: p.o.Force})
 	}
 	return b, err
 }
@@ -154,6 +155,7 @@ func (p *upload) importSmall(ctx context.Context, hold *storage.Hold, files []*p
 // importLarge stores the content of a file of a batch. If the file is spread, it places it too.
 func (p *upload) importLarge(ctx context.Context, b *placedBatch, f *pendingFile) error {
 	u := p.t.cfg.Content.NewUpload(p.o.Copies, p.o.Spread)
+	u.Verify = p.o.Force
 	b.uploads = append(b.uploads, u)
 	imported, err := u.Import(ctx, f.local, f.size, p.report)
 	if err != nil {
