@@ -130,7 +130,8 @@ type Submit struct {
 
 // Bounded implements Question.
 func (s Submit) Bounded() bool {
-	return len(s.Manifest) <= MaxManifest && s.Sent.Bounded() && s.InputCopies >= 0 && s.InputCopies <= MaxCopies
+	validCopies := s.InputCopies >= 0 && s.InputCopies <= MaxCopies
+	return len(s.Manifest) <= MaxManifest && s.Sent.Bounded() && validCopies
 }
 
 // SubmitAnswer reports the replication factor with which the job runs.

@@ -53,7 +53,9 @@ func lackedRoom(run *protocol.Failure) bool {
 
 // blamesHost reports whether a failure suggests that its node is broken.
 func blamesHost(run *protocol.Failure) bool {
-	return run.Kind == protocol.FailHost && run.Memory == 0 && !isUnavailable(run) && !triesAgain(run) && !lackedRoom(run)
+	lackedResources := run.Memory > 0 || lackedRoom(run)
+	byProgram := isUnavailable(run) || triesAgain(run)
+	return run.Kind == protocol.FailHost && !lackedResources && !byProgram
 }
 
 // retriesExhausted reports whether a task's host failures should fail the job. The task must have

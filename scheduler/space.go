@@ -25,7 +25,7 @@ const (
 	sharedSpaceWait = time.Hour
 	// ownSpaceShare is the divisor of the stores' capacity from which a job is in its own way.
 	ownSpaceShare = 8
-	// negligibleSpace is the size of a job whose failure would help nobody. It waits until its deadline.
+	// negligibleSpace is the size of a job whose failure would free too little. It waits until its deadline.
 	negligibleSpace = 1 << 20
 )
 
@@ -207,7 +207,7 @@ func (w *spaceWait) noSpace(nodes []Node) Conclude {
 	if freed {
 		text += "; its space is being freed"
 	} else {
-		text += "; what has finished is kept for meshnode job retry, until meshnode job rm"
+		text += "; its finished tasks are kept for meshnode job retry, until meshnode job rm"
 	}
 	text += "; meshnode df shows what else takes space\n" + Reasons(nodes, func(n *Node) string { return w.reason(n.ID) })
 	return Conclude{Job: w.plan.Job, Text: protocol.Cut(text, protocol.MaxText), Freed: freed}

@@ -30,7 +30,8 @@ func (p *Plan) State() protocol.JobState {
 	st.Ambiguous, st.Distrusted = p.ambiguous || p.rivalRoots(), p.Distrusted()
 	st.Workers, st.Executions, st.Unwell = p.Ledger.workers(), p.Ledger.executions(), p.failedCommands
 	if c := p.Ledger.Fact(protocol.Committed); c != nil {
-		st.Started, st.Copies = c.At, min(c.Copies, p.inputCopies())
+		st.Started = c.At
+		st.Copies = min(c.Copies, p.inputCopies())
 	}
 	if f := p.Ledger.Fact(protocol.Started); f != nil {
 		st.Started = f.At

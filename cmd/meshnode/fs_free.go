@@ -99,7 +99,8 @@ func fetchDiskUsage(x *invocation, spread api.Segments) ([]diskUsage, error) {
 		r := diskUsage{Name: p.Name, Stored: p.Bytes, Free: p.FreeDisk, Segments: spread.Holders[p.ID]}
 		switch u, reported := usages[p.ID]; {
 		case reported:
-			r.Stored, r.Free, r.Reserve = u.Used(), u.Free, &u.Reserve
+			r.Stored = u.Used()
+			r.Free, r.Reserve = u.Free, &u.Reserve
 			r.Files, r.Held, r.Writes, r.Garbage = &u.Files, &u.Held, &u.Writes, &u.Caches
 			r.Jobs, r.LargestJobs = &u.Jobs, u.LargestJobs
 		case p.Self:

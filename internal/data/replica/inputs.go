@@ -20,7 +20,7 @@ import (
 const safeCopies = 2
 
 // PlaceInputs places what a job needs in order to run, and leases it until a time. It verifies stored inputs
-// where they are, and returns the lowest number of copies of any, or 0 if there are none. The bundle goes
+// where they are, and returns the lowest number of copies of any, or 0 without such inputs. The bundle goes
 // to the nodes that rank first for key, unless key is empty.
 func (s *Service) PlaceInputs(ctx context.Context, job protocol.CID, m *protocol.Manifest, key string, until time.Time) (copies int, err error) {
 	base := Placement{Key: key, Copies: m.Copies, Until: until, For: job, Background: m.Early, Class: protocol.SpaceStandby}
@@ -64,7 +64,8 @@ func (s *Service) placeStored(ctx context.Context, inputs []protocol.StoredInput
 	var all []Placement
 	for copies, roots := range byCopies {
 		p := base
-		p.Key, p.Roots, p.Copies = PinKey(roots[0]), roots, s.copiesToLease(ctx, roots, copies)
+		p.Key, p.Roots = PinKey(roots[0]), roots
+		p.Copies = s.copiesToLease(ctx, roots, copies)
 		all = append(all, p)
 		fewest = min(fewest, p.Copies)
 	}

@@ -91,7 +91,8 @@ func (s *Service) replicatePieces(ctx context.Context, p Placement) (placed sche
 	}
 	var made []scheduler.Made
 	for n := min(p.Copies, len(order)); n <= len(order); n++ {
-		p.leased, p.subset = order[:n], n < len(order)
+		p.leased = order[:n]
+		p.subset = n < len(order)
 		placed, err = s.replicateOn(ctx, p, p.leased)
 		if made = append(made, placed.Made...); err != nil || placed.Copies >= p.Copies {
 			break

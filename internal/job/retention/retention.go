@@ -204,11 +204,14 @@ func (p *Policy) Keep(ctx context.Context, job protocol.CID, kept *storage.Kept)
 	case m != nil && m.Record.Defined():
 		kept.Roots = append(kept.Roots, m.Record)
 	}
-	if released && !outcome.Memoized && (m == nil || !keepsFinished(m) || len(outcome.Parts) > 0) {
+	retryable := m != nil && keepsFinished(m)
+	awaitsRetry := retryable && len(outcome.Parts) == 0
+	if released && !outcome.Memoized && !awaitsRetry {
 		return err
 	}
 	firstStage := 0
-	if summary != nil && m != nil && !m.Policy.Memo && !keepsFinished(m) {
+	reusesResults := m == nil || m.Policy.Memo || retryable
+	if summary != nil && !reusesResults {
 		firstStage = scheduler.DataStage(m)
 	}
 	for _, r := range records.Receipts {
@@ -231,7 +234,8 @@ func (p *Policy) Release(ctx context.Context) {
 			continue
 		}
 		s, m := p.Summary(ctx, job), p.manifest(ctx, job)
-		if s == nil || m == nil || s.Removed() || isFreed(s) {
+		keepsNothing := s.Removed() || isFreed(s)
+		if s == nil || m == nil || keepsNothing {
 			continue
 		}
 		for _, outcome := range p.outcomes(ctx, s) {

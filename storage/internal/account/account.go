@@ -35,7 +35,7 @@ func classOf(ctx context.Context) protocol.SpaceClass {
 // Admitted bytes count as used at once, and as taken from the disk until they are written. However many
 // writers there are, no class therefore exceeds its limit.
 type Accountant struct {
-	// DiskFree returns how many bytes of blocks the disk can take, or disk.ErrFull if it is none.
+	// DiskFree returns how many bytes of blocks the disk can take, or disk.ErrFull.
 	DiskFree func() (int64, error)
 
 	Quota    atomic.Int64 // 0 for none
@@ -64,7 +64,8 @@ func (a *Accountant) measure() statement {
 	free, full := a.DiskFree()
 	st := statement{budget.Balance{Used: a.Blocks.Load() + a.Scratch.Load(), Free: max(0, free-a.unwritten)}, full}
 	if quota := a.Quota.Load(); full == nil && quota > 0 && quota-st.Used <= st.Free {
-		st.Free, st.limit = max(0, quota-st.Used), quotaError{quota}
+		st.Free = max(0, quota-st.Used)
+		st.limit = quotaError{quota}
 	}
 	if st.limit == nil {
 		st.limit = disk.ErrFull
