@@ -85,8 +85,10 @@ func (s *DrainStatus) Undone() string {
 		return fmt.Sprintf("messages about jobs that their stewards have not acknowledged: %d", s.Unheard)
 	case s.Phase == DrainLedger:
 		return "no other node has confirmed a copy of this node's names and job records"
+	case s.Stranded > 0 && s.Why != "":
+		return fmt.Sprintf("durable actors that cannot run without this node: %d; their state did not move: %s", s.Stranded, s.Why)
 	case s.Stranded > 0:
-		return fmt.Sprintf("durable actors that cannot run without this node, because their state does not move: %d", s.Stranded)
+		return fmt.Sprintf("durable actors that cannot run without this node: %d", s.Stranded)
 	}
 	return ""
 }

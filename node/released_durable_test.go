@@ -1,11 +1,13 @@
 package node_test
 
 import (
+	"bytes"
 	"context"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -45,6 +47,39 @@ func TestReleasedDurableWork(t *testing.T) {
 		}
 	})
 	t.Run("spread file", func(t *testing.T) { checkReleasedSpreadFile(t, n) })
+}
+
+// TestReleasedActorMoves drains the only node of an actor that release 38942461 created.
+func TestReleasedActorMoves(t *testing.T) {
+	t.Parallel()
+	dir, _ := unpackReleasedStore(t, "38942461.tar.gz")
+	first, stop := startReleasedStore(t, dir, 0) // an invitation needs the real time
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+	key, err := first.KV().Get(ctx, "actors/ledger")
+	must(t, err)
+	id := string(key.Value)
+
+	token, err := first.Invite(node.InviteOptions{})
+	must(t, err)
+	second, err := node.Start(ctx, node.Config{Dir: t.TempDir(), Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Join: token, Testing: true})
+	must(t, err)
+	defer func() { must(t, second.Close()) }()
+	if !lifetime.Poll(ctx, 10*time.Millisecond, func() bool { return first.Status().Peers > 0 }) {
+		t.Fatal("the second node has not joined")
+	}
+	status, err := first.Drain(ctx, node.DrainOptions{Now: true, Stay: true, Force: true}, nil) // its jobs may have expired
+	if err != nil || status.Stranded > 0 {
+		t.Fatalf("the drain ended with %+v, %v", status, err)
+	}
+	stop()
+
+	version, value, err := second.Registers().Read(ctx, id)
+	if err != nil || !bytes.Contains(value, []byte("one")) || !bytes.Contains(value, []byte("two")) {
+		t.Fatalf("the second node reads %q, %v", value, err)
+	}
+	_, err = second.Registers().Swap(ctx, id, version, value)
+	must(t, err)
 }
 
 // checkReleasedSpreadFile collects garbage first, so that it reads only what the segments protect.

@@ -208,7 +208,7 @@ func (n *Node) openData() (err error) {
 		return err
 	}
 	n.entries.Handle(n.wire)
-	n.registers = register.New(n.cluster, n.cfg.path(registersFolder))
+	n.registers = register.New(register.Config{Cluster: n.cluster, Dir: n.cfg.path(registersFolder), Scale: n.cfg.scale, Logger: log})
 	n.pending = repair.NewPending()
 	n.content = content.New(content.Config{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Entries: n.entries, Pending: n.pending, Group: n.group, Logger: log,
@@ -306,7 +306,7 @@ func (n *Node) openJobs() (err error) {
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Engine: n.engine, Group: n.group, Logger: log,
 	})
 	n.drainer = repair.NewDrainer(repair.DrainConfig{
-		Loop: n.repair, Worker: n.engine, Submitter: custodian, Leave: n.stop, Stranded: n.registers.Dependent,
+		Loop: n.repair, Worker: n.engine, Submitter: custodian, Leave: n.stop, Registers: n.registers,
 		Processes: func() int { return n.calls.Processes() }, // n.calls is set below
 		Quiesce:   func(ctx context.Context) error { return cmp.Or(server.Quiesce(ctx), n.content.AdoptLegacy(ctx)) },
 	})
@@ -347,6 +347,7 @@ func (n *Node) startServices() error {
 	n.group.Run(n.batch.Run)
 	n.group.Run(n.checkpoints.Run)
 	n.group.Run(n.leftovers.Run)
+	n.group.Run(n.registers.Run)
 	n.group.Run(func(ctx context.Context) {
 		if lifetime.Await(ctx, n.Ready()) {
 			n.files.Run(ctx)

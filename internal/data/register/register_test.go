@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/register/consensus"
 	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/internal/net/rpc"
@@ -25,14 +26,15 @@ type mesh struct {
 	t        *testing.T
 	services []*Service
 	id       string // of a register that member 0 has created
+	old      []int  // the members that lack registers
 }
 
 // start runs members, of which those in old lack registers.
 func start(t *testing.T, members int, old ...int) *mesh {
-	m := &mesh{t: t, services: make([]*Service, members)}
+	m := &mesh{t: t, services: make([]*Service, members), old: old}
 	m.Mesh = clustertest.New(t, clustertest.Config{Members: members, Setup: func(member *clustertest.Member) {
-		if !slices.Contains(old, member.Index) {
-			m.services[member.Index] = New(member.Cluster, member.Dir+"/registers")
+		if !slices.Contains(m.old, member.Index) {
+			m.boot(member)
 		}
 	}})
 	var err error
@@ -40,6 +42,12 @@ func start(t *testing.T, members int, old ...int) *mesh {
 		t.Fatal(err)
 	}
 	return m
+}
+
+func (m *mesh) boot(member *clustertest.Member) {
+	s := New(Config{Cluster: member.Cluster, Dir: member.Dir + "/registers"})
+	m.services[member.Index] = s
+	member.Run(s.Run)
 }
 
 func (m *mesh) swap(i int, old, value string) string {
@@ -84,38 +92,6 @@ func TestAHolderInTheMinorityIsFenced(t *testing.T) {
 			t.Errorf("a swap by the old holder: %v", err)
 		}
 		m.expect(0, "second", nil)
-	})
-}
-
-func TestOnlyAMinorityMayLeave(t *testing.T) {
-	clustertest.Run(t, func(t *testing.T) {
-		m := start(t, 4) // the creator has no replica
-		expect := func(want ...int) {
-			t.Helper()
-			var got []int
-			for _, s := range m.services {
-				got = append(got, s.Dependent())
-			}
-			if !slices.Equal(got, want) {
-				t.Errorf("the members have %v dependent registers, want %v", got, want)
-			}
-		}
-		m.swap(0, "", "state")
-		time.Sleep(time.Second)
-		expect(0, 0, 0, 0)
-		m.Drain(1, true)
-		expect(0, 0, 1, 1)
-		m.Drain(1, false)
-		m.SetState(3, view.StateDead)
-		if got := m.services[1].Dependent(); got != 1 {
-			t.Errorf("one of the two live replicas has %d dependent registers", got)
-		}
-		m.SetState(3, view.StateAlive)
-		m.Drain(1, true)
-		if err := m.services[0].Delete(t.Context(), m.id); err != nil {
-			t.Fatal(err)
-		}
-		expect(0, 0, 0, 0)
 	})
 }
 
@@ -192,8 +168,8 @@ func TestAPromiseSurvivesARestart(t *testing.T) {
 	clustertest.Run(t, func(t *testing.T) {
 		m := start(t, 1)
 		grants := func(op scheduler.Question, at int64) bool {
-			q := &request{Op: op, Token: m.id[:26], Ballot: at}
-			r, err := rpc.Ask(t.Context(), m.Member(0).Wire, m.ID(0), call, q, callWait)
+			q := &consensus.Request{Op: op, Token: m.id[:26], Ballot: at}
+			r, err := rpc.Ask(t.Context(), m.Member(0).Wire, m.ID(0), q.RPC(), q, callWait)
 			return err == nil && r.Promised.At == at
 		}
 		if !grants(scheduler.AskPromise, 10) || !grants(scheduler.AskPromise, 20) || grants(scheduler.AskPromise, 20) {
@@ -213,7 +189,7 @@ func TestReplicasAndLimits(t *testing.T) {
 			slices.Contains(replicas, m.ID(0).String()) || slices.Contains(replicas, m.ID(1).String()) {
 			t.Errorf("got the replicas %v; want three, without the creator and the old node", replicas)
 		}
-		largest := strings.Repeat("x", maxValue)
+		largest := strings.Repeat("x", consensus.MaxValue)
 		version := m.swap(0, "", largest)
 		m.expect(2, largest, nil)
 		if _, err := m.services[0].Swap(t.Context(), m.id, version, []byte(largest+"x")); !errors.Is(err, api.ErrInput) {
@@ -253,7 +229,7 @@ func TestDeletionFencesAndFrees(t *testing.T) {
 		if _, err := m.services[2].Swap(t.Context(), m.id, version, nil); !errors.Is(err, api.ErrNotFound) {
 			t.Errorf("a swap after the deletion: %v", err)
 		}
-		if left, _ := os.ReadDir(m.services[1].dir); len(left) > 0 {
+		if left, _ := os.ReadDir(m.services[1].records.dir); len(left) > 0 {
 			t.Errorf("%v remains", left)
 		}
 	})

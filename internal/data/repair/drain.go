@@ -64,6 +64,13 @@ type Submitter interface {
 	CommitAll(ctx context.Context) (failures []error)
 }
 
+// Registers holds this node's replicas of the state of durable actors.
+type Registers interface {
+	// HandOver moves them to other nodes. It returns how many actors still lack a majority of their
+	// replicas without this node, and why, if that is known.
+	HandOver(ctx context.Context) (stranded int, why error)
+}
+
 // DrainConfig holds the dependencies of a Drainer. Every field is required.
 type DrainConfig struct {
 	Loop      *Loop
@@ -72,8 +79,7 @@ type DrainConfig struct {
 	// Processes counts the running workers of calls that cannot be repeated on another node. A drain
 	// waits for them as it does for tasks.
 	Processes func() int
-	// Stranded counts the durable actors that lack a majority of their replicas without this node.
-	Stranded func() int
+	Registers Registers
 	// Quiesce waits for incoming copies, and pins legacy content, which other nodes would otherwise
 	// keep only for a time.
 	Quiesce func(context.Context) error
@@ -142,7 +148,7 @@ func (d *Drainer) Drain(ctx context.Context, o api.DrainOptions, report func(api
 		run.status.Why = failures[0].Error()
 	}
 	if !o.Last { // a stopped node is expected back
-		run.status.Stranded = d.Stranded()
+		run.handRegisters(ctx)
 	}
 	run.finishHandover()
 	if err == nil && run.status.Undone() != "" {
@@ -331,6 +337,15 @@ func (d *drain) sendLedgers(ctx context.Context) error {
 		}
 	}
 	return d.awaitAcks(ctx, 0)
+}
+
+// handRegisters moves the replicas of durable actors. Other failures take precedence in the status.
+func (d *drain) handRegisters(ctx context.Context) {
+	var why error
+	d.status.Stranded, why = d.Registers.HandOver(ctx)
+	if why != nil && d.status.Short+d.status.Uncommitted == 0 {
+		d.status.Why = why.Error()
+	}
 }
 
 // handEntries copies names, keys and pins to other nodes. It gives up if none remains, as when all

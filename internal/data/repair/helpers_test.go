@@ -48,6 +48,8 @@ type node struct {
 	drainer   *Drainer
 }
 
+func (r *region) HandOver(context.Context) (int, error) { return r.stranded, nil }
+
 func start(t *testing.T, size int) *region {
 	r := &region{
 		t: t, nodes: make([]*node, size), entries: map[string]*protocol.Entry{}, jobs: map[protocol.CID]job{},
@@ -65,7 +67,7 @@ func start(t *testing.T, size int) *region {
 		})
 		n.drainer = NewDrainer(DrainConfig{
 			Loop: n.loop, Worker: worker{r}, Submitter: noCustody{}, Quiesce: n.Serve().Quiesce, Leave: func() { r.departed = true },
-			Processes: func() int { return 0 }, Stranded: func() int { return r.stranded },
+			Processes: func() int { return 0 }, Registers: r,
 		})
 		m.Run(n.loop.Run)
 		r.nodes[m.Index] = n

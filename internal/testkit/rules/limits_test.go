@@ -128,7 +128,7 @@ var limitConstants = map[string]string{
 	"Clients whose last call a durable actor remembers, and their replies": "- -", // record.MAX_CLIENTS, holder.MAX_REPLIES
 	"Clients connected to a durable actor; further ones take turns":        "-",   // channel._MAX_PIPES
 
-	"Value of a register": "register.maxValue",
+	"Value of a register": "consensus.MaxValue",
 	"Registers, one for each durable actor, with a replica on one node": "register.maxRegisters",
 	"Durable actors on one node that take no slot":                      "scheduler.maxYielded",
 

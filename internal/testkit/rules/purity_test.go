@@ -18,7 +18,8 @@ var (
 func TestSchedulerIsPure(t *testing.T) {
 	for _, s := range sources(t) {
 		namespace := s.dir() == "internal/data/meshfs/namespace"
-		if s.isTest() || !namespace && !strings.HasPrefix(s.name, "scheduler/") {
+		pure := namespace || s.dir() == "internal/data/register/consensus" || strings.HasPrefix(s.name, "scheduler/")
+		if s.isTest() || !pure {
 			continue
 		}
 		for _, path := range s.imports() {
