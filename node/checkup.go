@@ -52,6 +52,7 @@ func (n *Node) Checkup(ctx context.Context) []Finding {
 			f.Waiting = append(f.Waiting, checkup.Waiting{Job: s.Job, Name: s.Name, Why: s.Waiting})
 		}
 	})
+	wg.Go(func() { f.Actors = n.actors.Unavailable(ctx) })
 	f.Clocks = n.engine.SampleClocks(ctx, n.cluster.Sources(nil))
 	f.Future.Names, f.Future.Ahead = n.entries.Future()
 	f.Short = n.Short(ctx)

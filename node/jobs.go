@@ -33,16 +33,18 @@ func (n *Node) Jobs(ctx context.Context) ([]JobStatus, error) { return n.RecentJ
 // RecentJobs is like Jobs, but returns only the newest limit jobs, at a cost that does not depend on
 // the rest. A limit of 0 returns all jobs.
 func (n *Node) RecentJobs(ctx context.Context, limit int) ([]JobStatus, error) {
-	list, err := n.ListJobs(ctx, limit)
+	list, _, err := n.jobs.List(ctx, limit)
 	return list.Jobs, err
 }
 
 // JobList is a list of jobs, with the number of places that may hold others. See [api.JobList].
 type JobList = api.JobList
 
-// ListJobs is like RecentJobs, but also reports how many members the list does not cover.
+// ListJobs is like RecentJobs, but also reports how many members the list does not cover. The job of a
+// durable actor is shown as waiting if its state is unavailable.
 func (n *Node) ListJobs(ctx context.Context, limit int) (JobList, error) {
 	list, _, err := n.jobs.List(ctx, limit)
+	n.actors.Annotate(ctx, list.Jobs)
 	return list, err
 }
 

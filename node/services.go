@@ -23,6 +23,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/register"
 	"github.com/meshnode/meshnode/internal/data/repair"
 	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/doctor/actors"
 	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
@@ -82,6 +83,7 @@ type services struct {
 	replicas  *replica.Service
 	entries   *entries.Entries
 	registers *register.Service
+	actors    *actors.Monitor
 	pending   *repair.Pending
 	content   *content.Service
 	ipfs      *content.Bridge
@@ -209,6 +211,7 @@ func (n *Node) openData() (err error) {
 	}
 	n.entries.Handle(n.wire)
 	n.registers = register.New(register.Config{Cluster: n.cluster, Dir: n.cfg.path(registersFolder), Scale: n.cfg.scale, Logger: log})
+	n.actors = &actors.Monitor{Keys: n.entries, Registers: n.registers}
 	n.pending = repair.NewPending()
 	n.content = content.New(content.Config{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Entries: n.entries, Pending: n.pending, Group: n.group, Logger: log,

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/disk"
+	"github.com/meshnode/meshnode/internal/doctor/actors"
 	"github.com/meshnode/meshnode/internal/doctor/machine"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
@@ -192,4 +194,14 @@ func TestJobsAndRejections(t *testing.T) {
 	if got := jobs(many); len(got) != maxWaiting+1 {
 		t.Errorf("%d lines", len(got))
 	}
+}
+
+func TestOutages(t *testing.T) {
+	a := alive("a")
+	health := mesh.Health{Contacts: []mesh.Contact{a}}
+	many := slices.Repeat([]actors.Outage{{Name: "c", Replicas: 2, Silent: []peer.ID{a.ID}}}, maxWaiting+2)
+	check(t, map[string]expect{
+		"one":  {outages(many[:1], health), Bad, "1 of 2 replicas respond", "start or reconnect " + memberLabel("a", a.ID)},
+		"many": {outages(many, health), Bad, "and 2 more durable actors", "job ls"},
+	})
 }

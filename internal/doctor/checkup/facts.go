@@ -7,6 +7,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/doctor/actors"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/net/mesh"
@@ -41,6 +42,7 @@ type Facts struct {
 	Layers    sandbox.Layers
 	NoLayers  error // why the system cannot confine commands
 	Waiting   []Waiting
+	Actors    []actors.Outage
 	Refused   map[string]int64 // rejected messages, by cause
 	Short     api.Short
 	Pause     *api.Pause // of this node, or nil
@@ -55,6 +57,6 @@ func (f Facts) Findings() []Finding {
 		certificate(f.Mesh.Until, f.Mesh.Roles, f.Now), members(f.Mesh),
 		space(f.Store), copies(f.Short, len(groupPeers(f.Mesh).lost)), files(f.Store), slots(f.Resources), memory(f.Resources),
 		gpus(f.GPUs, f.GPUError), pauses(f.Pause, f.Peers), confinement(f.Sandbox), isolation(f.Exec, f.Guards),
-		kernel(f.Layers, f.NoLayers), jobs(f.waitingWithNames()), refused(f.Refused),
+		kernel(f.Layers, f.NoLayers), jobs(f.waitingWithNames()), outages(f.Actors, f.Mesh), refused(f.Refused),
 	)
 }

@@ -1,0 +1,106 @@
+// Package actors finds the durable actors whose state is unavailable. Such an actor's job keeps running,
+// so nothing else shows that its calls wait.
+//
+// The Python package names an actor's key and job after the actor. All methods are safe for concurrent use.
+package actors
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/register/consensus"
+	"github.com/meshnode/meshnode/internal/fanout"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// The prefixes of the key that holds the ID of an actor's register, and of the name of its job.
+const (
+	KeyPrefix = "actors/"
+	jobPrefix = "actor "
+)
+
+const (
+	// maxWait bounds a check. An actor that has no verdict by then is not reported.
+	maxWait = 2 * time.Second
+	// maxParallel bounds the actors that are checked at once.
+	maxParallel = 32
+)
+
+// Keys lists the mesh's keys.
+type Keys interface {
+	List(ctx context.Context, space protocol.Space, prefix string) (map[string]*protocol.Entry, error)
+}
+
+// Registers checks whether a register can serve.
+type Registers interface {
+	Probe(ctx context.Context, id string) error
+}
+
+// Monitor checks the durable actors of this node's region.
+type Monitor struct {
+	Keys      Keys
+	Registers Registers
+}
+
+// Outage describes an actor that lacks a majority of its replicas.
+type Outage struct {
+	Name     string
+	Replicas int
+	Silent   []peer.ID // the replicas that do not respond
+}
+
+// Reason says why the actor's calls wait.
+func (o Outage) Reason() string {
+	return fmt.Sprintf("its state is unavailable: %d of %d replicas respond", o.Replicas-len(o.Silent), o.Replicas)
+}
+
+// Unavailable returns the outages of all actors, sorted by name.
+func (m *Monitor) Unavailable(ctx context.Context) []Outage {
+	return m.check(ctx, func(string) bool { return true })
+}
+
+// Annotate marks the jobs of unavailable actors as waiting. It sends nothing if no job is an actor's.
+func (m *Monitor) Annotate(ctx context.Context, jobs []api.JobStatus) {
+	byActor := map[string]*api.JobStatus{}
+	for i, job := range jobs {
+		if name, isActor := strings.CutPrefix(job.Name, jobPrefix); isActor && !job.State.Ended() {
+			byActor[name] = &jobs[i]
+		}
+	}
+	if len(byActor) == 0 {
+		return
+	}
+	for _, outage := range m.check(ctx, func(name string) bool { return byActor[name] != nil }) {
+		byActor[outage.Name].Waiting = outage.Reason()
+	}
+}
+
+func (m *Monitor) check(ctx context.Context, wanted func(name string) bool) []Outage {
+	ctx, cancel := context.WithTimeout(ctx, maxWait)
+	defer cancel()
+	entries, err := m.Keys.List(ctx, protocol.SpaceValues, KeyPrefix)
+	if err != nil {
+		return nil // too many members are silent, which doctor and job ls report themselves
+	}
+	keys := slices.Sorted(maps.Keys(entries))
+	outages := make([]Outage, len(keys))
+	fanout.Each(maxParallel, keys, func(i int, key string) {
+		name := strings.TrimPrefix(key, KeyPrefix)
+		if entries[key].Deleted || !wanted(name) {
+			return
+		}
+		err := m.Registers.Probe(ctx, string(entries[key].Value))
+		if lack, ok := errors.AsType[*consensus.NoMajorityError](err); ok && ctx.Err() == nil {
+			outages[i] = Outage{Name: name, Replicas: lack.Replicas, Silent: lack.Silent}
+		}
+	})
+	return slices.DeleteFunc(outages, func(o Outage) bool { return o.Replicas == 0 })
+}
