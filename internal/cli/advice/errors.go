@@ -214,8 +214,12 @@ func Drain(home config.Home, st node.DrainStatus, shown, err error) error {
 		return clierr.WithHint(shown, "see its state with: "+home.Command()+" status")
 	}
 	remedy := "free space on the node that lacks it, or add a node"
-	if st.Stranded > 0 && st.Short == 0 {
-		remedy = "start the actors' other replicas, or end the actors with ray.kill"
+	switch {
+	case st.Phase == node.DrainTasks && st.Running > 0:
+		remedy = "a durable actor never finishes, so move it and all other running tasks with: " + home.Command() +
+			" drain --now; or wait for the tasks"
+	case st.Stranded > 0 && st.Short == 0:
+		remedy = "start or add a storing node, update the nodes of an earlier release, or end the actors with ray.kill"
 	}
 	return clierr.WithHint(shown, remedy+", then drain again; "+
 		"or return it to service with: "+home.Command()+" drain --cancel; or leave anyway with: "+home.Command()+" drain --force")

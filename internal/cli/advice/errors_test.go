@@ -42,3 +42,16 @@ func TestErrorCannotForgeHint(t *testing.T) {
 		t.Errorf("a pipe got %q", got)
 	}
 }
+
+func TestDrainHintFitsTheObstacle(t *testing.T) {
+	for want, status := range map[string]api.DrainStatus{
+		"drain --now":                 {Phase: api.DrainTasks, Running: 1, Stranded: 1},
+		"start or add a storing node": {Phase: api.DrainDone, Stranded: 1},
+		"free space":                  {Phase: api.DrainDone, Short: 1, Stranded: 1},
+	} {
+		err := Drain(config.Home{}, status, api.ErrNotDrained, api.ErrNotDrained)
+		if hint := Hint(config.Home{}, err); !strings.Contains(hint, want) {
+			t.Errorf("%+v gets the hint %q, want it to contain %q", status, hint, want)
+		}
+	}
+}
