@@ -25,6 +25,8 @@ type Admission struct {
 	Until     time.Time `json:"until"`                // protocol.Never if the certificate renews itself
 	InvitedBy peer.ID   `json:"invited_by,omitempty"` // empty for the founder
 	Removed   *Removal  `json:"removed,omitempty"`
+	// FormerRoles are those for which a removed member's jobs are still trusted, unless it was compromised.
+	FormerRoles []string `json:"former_roles,omitempty"`
 }
 
 // Removal describes the removal of a member.

@@ -74,7 +74,15 @@ type Admission = api.Admission
 type Removal = api.Removal
 
 // Admitted returns all known members, online or not, and all removed ones, sorted by ID.
-func (n *Node) Admitted() []Admission { return n.mesh.Admitted() }
+func (n *Node) Admitted() []Admission {
+	members := n.mesh.Admitted()
+	for i, m := range members {
+		if m.Removed != nil {
+			members[i].FormerRoles = n.mesh.SignedRoles(m.ID)
+		}
+	}
+	return members
+}
 
 // RemoveOptions configures the removal of a member. See [api.RemoveOptions].
 type RemoveOptions = api.RemoveOptions

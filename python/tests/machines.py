@@ -86,12 +86,19 @@ def restart(stack: contextlib.ExitStack, home: Path) -> None:
     wait(lambda: _ask(home, "peer", "ls").count("alive") == 1 + len(WORKERS), [home])
 
 
+def join(stack: contextlib.ExitStack, home: Path, flags: Sequence[str]) -> None:
+    """Starts a further node, which sees all files, or starts it again. It waits until that has a peer."""
+    (home / "tmp").mkdir(parents=True, exist_ok=True)
+    _start(stack, home, flags, ready=home)
+    wait(lambda: _ask(home, "peer", "ls").count("alive") > 1, [home])
+
+
 def _ask(home: Path, *args: str) -> str:
     command = [BINARY, "--dir", str(home / ".meshnode"), *args]
     return subprocess.run(command, capture_output=True, text=True).stdout.strip()
 
 
-def _start(stack: contextlib.ExitStack, home: Path, flags: Sequence[str]) -> None:
+def _start(stack: contextlib.ExitStack, home: Path, flags: Sequence[str], ready: Path | None = None) -> None:
     homes = [home.parent / name for name in ("laptop", *WORKERS)]
     command = [BINARY, "start", "--name", home.name, "--listen", "/ip4/127.0.0.1/tcp/0", "--stop-timeout", "0", *flags]
     if home.name in WORKERS and unshare():
@@ -102,7 +109,7 @@ def _start(stack: contextlib.ExitStack, home: Path, flags: Sequence[str]) -> Non
     node = stack.enter_context(subprocess.Popen(command, cwd=home, env=environment, stdout=log, stderr=log))
     stack.callback(node.terminate)
     (home / "pid").write_text(str(node.pid))
-    wait(lambda: bool(_ask(homes[0], "status")), homes)
+    wait(lambda: bool(_ask(ready or homes[0], "status")), homes)
 
 
 def wait(ready: Callable[[], bool], homes: list[Path]) -> None:

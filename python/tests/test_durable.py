@@ -3,23 +3,27 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import os
 import shutil
 import signal
 import subprocess
 import tempfile
 import textwrap
+import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import machines
 from fake_packages import install
 from isolated import MeshTest, ProgramTest
 
-KILLS = 20 if os.environ.get("MESHNODE_TEST_LONG") else 2
+LONG = bool(os.environ.get("MESHNODE_TEST_LONG"))
+KILLS = 20 if LONG else 2
 
 PRELUDE = """
-import dataclasses, functools, threading, time
+import dataclasses, functools, itertools, threading, time
 from meshnode import _durable
 
 def actor(cls):
@@ -67,6 +71,11 @@ class Counter:
 
 def program(source: str) -> str:
     return PRELUDE + textwrap.dedent(source)
+
+
+def _has_value(home: Path) -> bool:
+    """Reports whether a node holds the record of an actor."""
+    return any(b"replies" in file.read_bytes() for file in home.glob(".meshnode/registers/[A-Z2-7]*"))
 
 
 class TestActors(MeshTest):
@@ -376,23 +385,111 @@ class TestOwnMesh(ProgramTest):
         )
         self.assertEqual(output, ["True"])
 
-    def test_a_drain_moves_the_actor_and_keeps_its_majority(self) -> None:
+    def command(self, name: str, *args: str) -> subprocess.CompletedProcess[str]:
+        command = [machines.BINARY, "--dir", str(self.root / name / ".meshnode"), *args]
+        return subprocess.run(command, capture_output=True, text=True, timeout=machines.LIMIT, check=False)
+
+    def succeed(self, name: str, *args: str) -> str:
+        done = self.command(name, *args)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return done.stdout.strip()
+
+    def kill(self, name: str) -> None:
+        os.kill(int((self.root / name / "pid").read_text()), signal.SIGKILL)
+
+    def test_a_drain_moves_the_actor_and_an_outage_is_reported(self) -> None:
         self.start("--allow-exec")
         source = program("""
             call = client(create("c", Counter, get_if_exists=True))
             print(call("add"), call("run", "__import__('os').environ['MESHNODE_NODE']"))
             """)
 
-        def add_and_drain(count):
+        def add(count):
             got, name = self.run_program(source)[0][0].split()
             self.assertEqual(int(got), count)
-            command = [machines.BINARY, "--dir", self.root / name / ".meshnode", "drain", "--now", "--stay"]
-            return subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+            return name
 
-        first, second = add_and_drain(1), add_and_drain(2)
-        self.assertEqual(first.returncode, 0, first.stderr)
-        self.assertEqual(second.returncode, 1, second.stderr)
-        self.assertIn("durable actors that cannot run without this node", second.stderr)
+        first = add(1)
+        self.assertIn("drain --now", self.command(first, "drain", "--stay", "--timeout", "500ms").stderr)
+        self.succeed(first, "drain", "--now", "--stay")
+        second = add(2)
+
+        self.kill(second)
+        reason = "its state is unavailable: 1 of 2 replicas respond"
+        machines.wait(lambda: reason in self.command("laptop", "job", "ls").stdout, [])
+        self.assertRegex(self.command("laptop", "doctor").stdout, rf"{reason}\s.*start or reconnect {second}")
+        machines.restart(self.stack, self.root / second)
+        add(3)
+        self.assertNotIn("unavailable", self.succeed("laptop", "job", "ls"))
+
+    @unittest.skipUnless(LONG, "MESHNODE_TEST_LONG is not set")
+    def test_counter_outlives_all_its_nodes(self) -> None:
+        self.start("--allow-exec")
+        self.run_program(program('create("c", Counter)'))
+        machines.join(
+            self.stack, self.root / "desk", ["--join", self.succeed("laptop", "invite", "--roles", "admin,submit,work")]
+        )
+        self.node_folder = str(self.root / "desk" / ".meshnode")
+        source = program("""
+            counter, calls = _durable.find("c"), []
+
+            def add():
+                call = client(counter)
+                while not os.path.exists("{ROOT}/done"):
+                    began = time.monotonic()
+                    calls.append((call("add"), began, time.monotonic()))
+                    open("{ROOT}/answered", "w").close()
+                    time.sleep(0.01)
+
+            threads = [threading.Thread(target=add) for _ in range(3)]
+            for thread in threads:
+                thread.start()
+            for thread in threads:
+                thread.join()
+            calls.sort()
+            print(len(calls), [count for count, _, _ in calls] == list(range(1, len(calls) + 1)))
+            began = itertools.accumulate((began for _, began, _ in calls), max)
+            print(all(latest <= ended for latest, (_, _, ended) in zip(began, calls)))
+            """).replace("{ROOT}", str(self.root))
+
+        def await_answer():
+            (self.root / "answered").unlink(missing_ok=True)
+            machines.wait(lambda: (self.root / "answered").exists() or running.done(), [])
+
+        def kill_during_move(old, new, victim):
+            """Drains old, and kills victim as soon as new has reserved its place."""
+            flags = ["--allow-exec", "--slots", "2"]
+            machines.join(self.stack, self.root / new, [*flags, "--join", self.succeed(old, "invite")])
+            machines.wait(lambda: new in self.succeed(old, "peer", "ls"), [])
+            drain = threads.submit(self.command, old, "drain", "--now")
+            while not any((self.root / new / ".meshnode").glob("registers/[A-Z2-7]*")) and not drain.done():
+                time.sleep(0.0005)
+            self.kill(victim)
+            drain.result()
+            if victim != old:
+                machines.join(self.stack, self.root / victim, flags)
+
+        with ThreadPoolExecutor() as threads, contextlib.ExitStack() as stack:
+            stack.callback((self.root / "done").touch)
+            running = threads.submit(self.run_program, source)
+            await_answer()
+            for old, new, victim in [("laptop", "new1", "laptop"), ("box1", "new2", "new2"), ("box2", "new3", "new1")]:
+                kill_during_move(old, new, victim)
+                if victim != old:
+                    self.command(old, "drain", "--now")  # if the kill made the first one fail
+                self.succeed("desk", "member", "remove", old)
+                machines.wait(functools.partial(_has_value, self.root / new), [self.root / new])
+                await_answer()
+        output, _ = running.result()
+        count, each_once = output[0].split()
+        self.assertEqual((each_once, output[1]), ("True", "True"))
+
+        self.node_folder = str(self.root / "new3" / ".meshnode")
+        self.kill("new2")
+        source = (
+            'print(client(counter := _durable.find("c"))("add")); _durable.kill(counter); print(_durable.find("c"))'
+        )
+        self.assertEqual(self.run_program(program(source))[0], [str(int(count) + 1), "None"])
 
     def test_counter_survives_its_nodes_and_its_creator(self) -> None:
         self.start("--allow-exec")

@@ -126,16 +126,21 @@ def _look_up(name: str) -> tuple[str, str, Record | None]:
         return "", "", None
     # Any submitter can write the key, and this program is about to unpickle what it leads to.
     creator = register.partition("/")[2].partition("/")[0]
-    trusted = [member["id"] for member in api.call("/v1/members") if "work" in (member["roles"] or ())]
+    trusted = [member["id"] for member in api.call("/v1/members") if "work" in _roles(member)]
     if creator not in trusted and creator != api.call("/v1/status")["id"]:
         raise MeshError(
-            f"the actor {name!r} belongs to a node that was removed or lacks the role work, so only that node finds "
+            f"the actor {name!r} belongs to a node that is compromised or lacks the role work, so only that node finds "
             f"it: to free the name, delete the key {_PREFIX}{name}"
         )
     try:
         return register, *record.read(register)
     except DeadError:
         return register, "", None
+
+
+def _roles(member: dict[str, Any]) -> list[str]:
+    """Returns a member's roles. Those of a removed one still count for its jobs, unless it was compromised."""
+    return member["roles"] or member.get("former_roles", [])
 
 
 def _swap_key(name: str, old: str, new: str) -> bool:
