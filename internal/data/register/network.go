@@ -56,10 +56,10 @@ func (n *network) send(ctx context.Context, call *consensus.Call, wait time.Dura
 		wait = min(wait, rpc.CallWait)
 	}
 	r, err := rpc.Ask(ctx, n.cluster.Wire, call.To, q.RPC(), q, wait)
-	switch {
+	switch refused := r != nil && !isUnsupported(r); {
 	case err == nil:
 		return r
-	case q.Op == consensus.OpStatus && r != nil && !isUnsupported(r) && n.isStranger(q.Config):
+	case refused && q.Op == consensus.OpStatus && n.isStranger(q.Config):
 		return &consensus.Response{} // release 38942461 refuses a stranger, but only if it has the record
 	}
 	return nil
@@ -113,7 +113,8 @@ func (n *network) support(ctx context.Context, q *consensus.Request) *consensus.
 	fanout.Each(maxParallel, n.cluster.Members(), func(_ int, m view.Member) {
 		concerned := m.ID == q.Config.Creator || q.Config.Has(m.ID) || n.cluster.HasRole(m.ID, protocol.RoleWork)
 		boot, known := n.supporting.Load(m.ID)
-		if !concerned || !slices.Contains(alive, m.ID) || known && boot == m.Boot || outdated.Load() {
+		settled := known && boot == m.Boot || outdated.Load()
+		if settled || !concerned || !slices.Contains(alive, m.ID) {
 			return
 		}
 		r, err := rpc.Ask(ctx, n.cluster.Wire, m.ID, q.RPC(), q, rpc.CallWait)

@@ -109,7 +109,7 @@ func (rs *records) admit(from peer.ID, q *consensus.Request, isNew bool) error {
 	return errors.Join(os.MkdirAll(rs.dir, 0o700), disk.SyncDir(filepath.Dir(rs.dir)))
 }
 
-// read returns a record, or nil if there is none.
+// read returns a record, or nil if it does not exist.
 func (rs *records) read(token string) (*consensus.Record, error) {
 	data, err := os.ReadFile(filepath.Join(rs.dir, token))
 	if errors.Is(err, fs.ErrNotExist) {

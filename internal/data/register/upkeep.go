@@ -1,6 +1,7 @@
 package register
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -121,7 +122,7 @@ func (s *Service) upkeep(ctx context.Context, token string, view consensus.View)
 }
 
 // view returns the standing of the records' replicas. A draining node counts as staying, because a
-// node also drains before an orderly stop. If it leaves for good, it calls HandOver.
+// node also drains before an orderly stop. If it leaves permanently, it calls HandOver.
 func (s *Service) view(records map[string]consensus.Record) consensus.View {
 	v := consensus.View{Standings: map[peer.ID]consensus.Standing{}, Storing: s.cluster.Storing()}
 	alive := s.cluster.Alive()
@@ -177,11 +178,20 @@ func (s *Service) HandOver(ctx context.Context) (stranded int, why error) {
 	records := s.records.list()
 	for i, token := range tokens {
 		if s.isNeeded(records[token]) {
-			stranded++
-			why = failures[i]
+			why = cmp.Or(why, failures[i])
 		}
 	}
-	return stranded, why
+	return s.Dependent(), why
+}
+
+// Dependent counts the registers that would lack a majority without this node.
+func (s *Service) Dependent() (count int) {
+	for _, r := range s.records.list() {
+		if s.isNeeded(r) {
+			count++
+		}
+	}
+	return count
 }
 
 func (s *Service) handOver(ctx context.Context, token string) (err error) {

@@ -140,7 +140,7 @@ def _look_up(name: str) -> tuple[str, str, Record | None]:
 
 def _roles(member: dict[str, Any]) -> list[str]:
     """Returns a member's roles. Those of a removed one still count for its jobs, unless it was compromised."""
-    return member["roles"] or member.get("former_roles", [])
+    return list(member["roles"] or member.get("former_roles", []))
 
 
 def _swap_key(name: str, old: str, new: str) -> bool:

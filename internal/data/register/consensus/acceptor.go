@@ -37,8 +37,9 @@ type Acceptor struct {
 // Serve returns the response to a request.
 func (a *Acceptor) Serve(from Sender, q *Request) (*Response, error) {
 	isMove := q.Op == OpReserve || q.Op == OpInstall || q.Op == OpRetire
+	mayMove := from.Stores || from.Works
 	switch {
-	case isMove && (q.Config == nil || !from.Stores && !from.Works):
+	case isMove && (q.Config == nil || !mayMove):
 		return nil, fmt.Errorf("node %s may not move a register", from.ID)
 	case q.Op == OpSupport:
 		return &Response{}, nil
@@ -120,7 +121,8 @@ func (a *Acceptor) serveEpoch(from Sender, q *Request, c Config) (*Response, err
 
 // admit fails unless the sender may read and write the value.
 func (a *Acceptor) admit(from Sender) error {
-	if c := a.Record.Config; from.Works || from.ID == c.Creator || from.Stores && c.Has(from.ID) {
+	isReplica := from.Stores && a.Record.Config.Has(from.ID)
+	if from.Works || from.ID == a.Record.Config.Creator || isReplica {
 		return nil
 	}
 	return fmt.Errorf("node %s did not create the register, and lacks the role work", from.ID)

@@ -62,7 +62,8 @@ func (c Config) equal(other Config) bool {
 }
 
 func (c Config) bounded() bool {
-	return 0 < len(c.Replicas) && len(c.Replicas) <= c.Size && c.Size <= protocol.DefaultCopies && len(c.Base) <= maxVersion
+	hasReplicas := 0 < len(c.Replicas) && len(c.Replicas) <= c.Size
+	return hasReplicas && c.Size <= protocol.DefaultCopies && len(c.Base) <= maxVersion
 }
 
 // An entry holds a version, or sealMark and the next Config. The value travels beside the entry, so

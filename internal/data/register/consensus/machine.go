@@ -95,8 +95,10 @@ func (m *rounds) end(err error) []*Call {
 
 // ask begins a round about the newest epoch.
 func (m *rounds) ask(now time.Time, nodes []peer.ID, q Request, next step) []*Call {
-	q.Token, q.Config = m.Token, new(m.config)
-	m.pending, m.responses, m.next = map[*Call]bool{}, responses{}, next
+	q.Token = m.Token
+	q.Config = new(m.config)
+	m.pending, m.responses = map[*Call]bool{}, responses{}
+	m.next = next
 	if len(nodes) == 0 {
 		return next(now, m.responses)
 	}

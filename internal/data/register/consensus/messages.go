@@ -58,8 +58,8 @@ func (q Request) Bounded() bool {
 	if q.Config != nil && !q.Config.bounded() {
 		return false
 	}
-	return IsToken(q.Token) && len(q.Value) <= MaxValue && len(q.Entry) <= protocol.MaxEntryValue &&
-		len(q.Replicas) <= protocol.DefaultCopies
+	contentFits := len(q.Value) <= MaxValue && len(q.Entry) <= protocol.MaxEntryValue
+	return IsToken(q.Token) && contentFits && len(q.Replicas) <= protocol.DefaultCopies
 }
 
 // RPC returns the call that must carry the request.
@@ -107,7 +107,7 @@ func (r Response) Bounded() bool {
 
 // votes reports whether a response, which may be nil, is from a replica that has installed the epoch.
 func (r *Response) votes() bool {
-	return r != nil && !r.Missing && (r.Verdict == Done || r.Verdict == Sealed)
+	return r.is(Done) || r.is(Sealed)
 }
 
 // is reports whether a response, which may be nil, has a verdict.

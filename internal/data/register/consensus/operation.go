@@ -142,7 +142,8 @@ func (o *Operation) proceed(now time.Time, calls []*Call) []*Call {
 	case o.inDoubt && errors.Is(err, scheduler.ErrNotReached):
 		return o.end(fmt.Errorf("%w: %s", api.ErrMaybe, err.Error()))
 	case err == nil:
-		o.version, o.value = contentOf(entry), o.proposer.valueOf(entry)
+		o.version = contentOf(entry)
+		o.value = o.proposer.valueOf(entry)
 	}
 	return o.end(err)
 }

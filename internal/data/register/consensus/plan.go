@@ -19,7 +19,7 @@ type Standing uint8
 const (
 	Staying Standing = iota // it is online, or its grace period has not ended
 	Overdue                 // it has been offline for the whole grace period
-	Leaving                 // it was removed, or is being drained for good
+	Leaving                 // it was removed, or is being drained
 )
 
 // View is a node's knowledge of the members. It may be wrong without harm to safety.

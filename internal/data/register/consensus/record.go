@@ -87,6 +87,7 @@ func DecodeRecord(data []byte) (*Record, error) {
 	if f.Config == nil || !f.Config.bounded() || f.Role > Tombstone {
 		return nil, errors.New("the record has no valid epoch")
 	}
-	r.Config, r.Role, r.Seat, r.DeletedAt = *f.Config, f.Role, f.Seat, time.Unix(f.DeletedAt, 0)
+	r.Config, r.Role, r.Seat = *f.Config, f.Role, f.Seat
+	r.DeletedAt = time.Unix(f.DeletedAt, 0)
 	return r, nil
 }

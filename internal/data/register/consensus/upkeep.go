@@ -141,7 +141,8 @@ func (u *Upkeep) seal(now time.Time, replicas []Replica) []*Call {
 		}
 		next := u.config
 		next.Epoch++
-		next.Replicas, next.Base = replicas, contentOf(current)
+		next.Replicas = replicas
+		next.Base = contentOf(current)
 		sealed := seal(next)
 		u.sealing.values[contentOf(sealed)] = u.sealing.valueOf(current)
 		return sealed, nil
