@@ -16,10 +16,11 @@ const DrainRefusal = "it is being drained"
 const whyGivenBack = "the node returned them: it is being stopped, drained or paused, or its disk is full, or other work took the resources that they need"
 
 // Drain makes the worker refuse new tasks and return its queued ones. If running is true, it also
-// stops and returns the running tasks. Finished tasks stay claimed until they are reported to Told.
+// stops and returns the running tasks. It always does so with the servers that have yielded their slots,
+// which would never finish. Finished tasks stay claimed until they are reported to Told.
 func (w *Worker) Drain(running bool) []Effect {
 	w.draining = true
-	return w.vacate(func(*workItem) bool { return running })
+	return w.vacate(func(x *workItem) bool { return running || x.yielded })
 }
 
 // vacate returns the queued tasks, and stops and returns the matching ones that have started. A script

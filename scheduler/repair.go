@@ -38,6 +38,9 @@ const (
 	silentPause = 3 * time.Second
 )
 
+// RepairGrace is the default of RepairConfig.Grace.
+const RepairGrace = 10 * time.Minute
+
 // RepairPriority separates urgent repairs from routine ones, so that they can run concurrently.
 type RepairPriority int
 
@@ -121,7 +124,7 @@ type repairGroup struct {
 
 // NewRepair returns a Repair without members or groups.
 func NewRepair(now time.Time, cfg RepairConfig) *Repair {
-	cfg.Grace = cmp.Or(cfg.Grace, 10*time.Minute)
+	cfg.Grace = cmp.Or(cfg.Grace, RepairGrace)
 	cfg.Retry = cmp.Or(cfg.Retry, 10*time.Second)
 	cfg.MaxRetry = cmp.Or(cfg.MaxRetry, time.Minute)
 	return &Repair{

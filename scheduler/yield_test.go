@@ -37,6 +37,15 @@ func TestYieldedTaskDoesNotCompeteForSlots(t *testing.T) {
 	}
 }
 
+func TestDrainMovesOnlyServers(t *testing.T) {
+	w := newSlotWorker(2)
+	award(noon, w, 2)
+	w.Yield(noon, "j", protocol.Key{Index: 1})
+	if back, stops := gaveBack(w.Drain(false)); len(back) != 1 || back[0].Index != 1 || stops != 1 {
+		t.Errorf("%v given back and %d stopped, want only the task without a slot", back, stops)
+	}
+}
+
 func TestYieldIsBounded(t *testing.T) {
 	w := newSlotWorker(1)
 	award(noon, w, maxYielded+2)

@@ -410,8 +410,7 @@ class TestOwnMesh(ProgramTest):
             return name
 
         first = add(1)
-        self.assertIn("drain --now", self.command(first, "drain", "--stay", "--timeout", "500ms").stderr)
-        self.succeed(first, "drain", "--now", "--stay")
+        self.succeed(first, "drain", "--stay")
         second = add(2)
 
         self.kill(second)

@@ -220,8 +220,7 @@ func Drain(home config.Home, st node.DrainStatus, shown, err error) error {
 	remedy := "free space on the node that lacks it, or add a node"
 	switch {
 	case st.Phase == node.DrainTasks && st.Running > 0:
-		remedy = "a durable actor never finishes, so move it and all other running tasks with: " + home.Command() +
-			" drain --now; or wait for the tasks"
+		remedy = "wait for the running tasks, or move them to other nodes with: " + home.Command() + " drain --now"
 	case st.Stranded > 0 && st.Short == 0:
 		remedy = "start or add a storing node, update the nodes of an earlier release, or end the actors with ray.kill"
 	}

@@ -35,8 +35,6 @@ const (
 	callWait = 5 * rpc.CallWait
 	// probeWait bounds each RPC of a Probe, for which a user waits.
 	probeWait = 800 * time.Millisecond
-	// defaultGrace is the grace period of repair.
-	defaultGrace = 10 * time.Minute
 )
 
 // Config holds the dependencies of a Service. Cluster and Dir are required.

@@ -16,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/internal/lifetime"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
 )
 
 const (
@@ -137,7 +138,7 @@ func (s *Service) view(records map[string]consensus.Record) consensus.View {
 			}
 		}
 	}
-	for _, node := range s.absences.overdue(time.Now(), offline, s.scale(defaultGrace)) {
+	for _, node := range s.absences.overdue(time.Now(), offline, s.scale(scheduler.RepairGrace)) {
 		v.Standings[node] = consensus.Overdue
 	}
 	return v

@@ -12,6 +12,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/register/consensus"
 	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
 )
 
 // add starts one more member, and returns its number.
@@ -58,7 +59,7 @@ func TestARegisterOutlivesItsFirstReplicas(t *testing.T) {
 
 		m.add()
 		m.Kill(2)
-		time.Sleep(defaultGrace - time.Minute)
+		time.Sleep(scheduler.RepairGrace - time.Minute)
 		m.expectVoters([]int{3, 4, 5}, 3, 4)
 		time.Sleep(time.Minute)
 		m.expectVoters([]int{3, 4, 5}, 3, 4, 5)

@@ -92,7 +92,7 @@ func NewLoop(cfg Config) *Loop {
 		l.buckets[scheduler.KeepKey(bucket)] = bucket
 	}
 	l.machine = scheduler.NewRepair(time.Now(), scheduler.RepairConfig{
-		Self: cfg.Cluster.ID(), Grace: cfg.Scale(10 * time.Minute), Retry: cfg.Scale(retryDelay), MaxRetry: cfg.Scale(time.Minute),
+		Self: cfg.Cluster.ID(), Grace: cfg.Scale(scheduler.RepairGrace), Retry: cfg.Scale(retryDelay), MaxRetry: cfg.Scale(time.Minute),
 	})
 	rpc.Handle(cfg.Cluster.Wire, recountCall, l.recount)
 	cfg.Replicas.Segments.OnChange(l.segmentsChanged)
