@@ -3,6 +3,8 @@ package api
 import (
 	"slices"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -12,6 +14,8 @@ const MaxLargestJobs = 16
 // StoreUsage divides the bytes of a node's store among their owners. A block that several need counts
 // for the first, in the order of the fields.
 type StoreUsage struct {
+	Node peer.ID `cbor:"-" json:"node"`
+
 	Files int64 `cbor:"1,keyasint" json:"file_bytes"` // of the shared tree, and pinned content
 	// Held is content that has no pin here, and is kept for a time for another region or a drained node.
 	Held   int64 `cbor:"2,keyasint" json:"held_bytes"`

@@ -9,8 +9,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/repair"
 	"github.com/meshnode/meshnode/internal/lifetime"
@@ -113,15 +111,15 @@ func (n *Node) Collect(ctx context.Context, o CollectOptions) (Collected, error)
 	return n.collector.Collect(ctx, o)
 }
 
-// StoreUsage divides the bytes of a node's store among their owners.
+// StoreUsage divides the bytes of a node's store among their owners. See [api.StoreUsage].
 type StoreUsage = api.StoreUsage
 
-// JobBytes is the space that one job takes.
+// JobBytes is the space that one job takes. See [api.JobBytes].
 type JobBytes = api.JobBytes
 
 // StoreUsage returns what takes the space in the store of each live member of this region. It leaves out
 // those that do not respond, or run an earlier release.
-func (n *Node) StoreUsage(ctx context.Context) map[peer.ID]StoreUsage {
+func (n *Node) StoreUsage(ctx context.Context) []StoreUsage {
 	return n.collector.Usage(ctx)
 }
 

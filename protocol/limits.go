@@ -166,6 +166,9 @@ const (
 	EarlyProtocol = "/meshnode/early/1"
 	// SegmentProtocol is never opened either. A node lists it to say that it honors a SegmentLease.
 	SegmentProtocol = "/meshnode/segment/1"
+	// SpaceProtocol is never opened either. A node lists it to say that it honors a SpaceClass, and that a
+	// collection never removes the result of a task that is about to be reported.
+	SpaceProtocol = "/meshnode/space/1"
 	// JobProtocol2 carries the same messages without spans, for nodes that lack JobProtocol.
 	JobProtocol2 = "/meshnode/job/2"
 	// CallProtocol carries RPCs.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -39,8 +40,8 @@ func usageOf(t *testing.T, net *testnet.Net) (sum node.StoreUsage) {
 	t.Helper()
 	all := net.Node(net.Alive()[0]).StoreUsage(t.Context())
 	for _, i := range net.Alive() {
-		u, reported := all[net.Node(i).ID()]
-		if stored := net.Node(i).Status().Bytes; !reported || u.Used() != stored {
+		u := all[slices.IndexFunc(all, func(u node.StoreUsage) bool { return u.Node == net.Node(i).ID() })]
+		if stored := net.Node(i).Status().Bytes; u.Used() != stored {
 			t.Fatalf("node %d stores %d bytes, and explains them as %+v", i, stored, u)
 		}
 		sum.Files += u.Files

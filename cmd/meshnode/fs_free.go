@@ -97,8 +97,9 @@ func fetchDiskUsage(x *invocation, spread api.Segments) ([]diskUsage, error) {
 			continue
 		}
 		r := diskUsage{Name: p.Name, Stored: p.Bytes, Free: p.FreeDisk, Segments: spread.Holders[p.ID]}
-		switch u, reported := usages[p.ID]; {
-		case reported:
+		switch at := slices.IndexFunc(usages, func(u api.StoreUsage) bool { return u.Node == p.ID }); {
+		case at >= 0:
+			u := &usages[at]
 			r.Stored = u.Used()
 			r.Free, r.Reserve = u.Free, &u.Reserve
 			r.Files, r.Held, r.Writes, r.Garbage = &u.Files, &u.Held, &u.Writes, &u.Caches
@@ -131,7 +132,7 @@ var roomColumns = []roomColumn{
 	{"HELD", func(r *diskUsage) *int64 { return r.Held }, "meshnode gc --all --held on their node, or wait up to seven days"},
 	{"JOBS", func(r *diskUsage) *int64 { return r.Jobs }, "meshnode job rm JOB, after meshnode job cancel JOB if it has not ended"},
 	{"WRITES", func(r *diskUsage) *int64 { return r.Writes }, "stop the program that writes, and run meshnode gc --all on their node"},
-	{"CACHES", func(r *diskUsage) *int64 { return r.Garbage }, "nothing, because they give way by themselves, or meshnode gc --all on their node"},
+	{"CACHES", func(r *diskUsage) *int64 { return r.Garbage }, "meshnode gc --all on their node; they also give way to anything else"},
 	{"RESERVE", func(r *diskUsage) *int64 { return r.Reserve }, ""},
 }
 

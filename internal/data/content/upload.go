@@ -35,12 +35,13 @@ type Upload struct {
 	prefer bool // spread it even if it fits whole
 	spread bool
 
-	hold     *storage.Hold         // of everything but the leaves of a stream
-	cleanups []func()              // for Close
-	id       protocol.CID          // the owner of its leases; zero until the first
-	placed   map[protocol.CID]bool // the segments that streams have placed
-	evicted  bool                  // this node has run short of space
-	root     protocol.CID          // of whole content, once it is being placed
+	hold      *storage.Hold         // of everything but the leaves of a stream
+	cleanups  []func()              // for Close
+	id        protocol.CID          // the owner of its leases; zero until the first
+	placed    map[protocol.CID]bool // the segments that streams have placed
+	evicted   bool                  // this node has run short of space
+	endWrites []func(outcome error) // for Close
+	root      protocol.CID          // of whole content, once it is being placed
 }
 
 // NewUpload returns an upload with a valid number of copies. With spread, content of more than one chunk is
@@ -95,7 +96,7 @@ func (u *Upload) Write(ctx context.Context, r io.Reader) (root protocol.CID, siz
 func (u *Upload) Place(ctx context.Context, root protocol.CID) (copies int, err error) {
 	if !u.spread {
 		u.root = root
-		u.cleanups = append(u.cleanups, u.s.replicas.Writing(root))
+		u.endWrites = append(u.endWrites, u.s.replicas.Writing(root))
 		return u.s.replicas.PlaceForPins(ctx, []protocol.CID{root}, replica.Placement{Copies: cmp.Or(u.Confirm, u.copies), Verify: u.Verify})
 	}
 	defer func() {
@@ -131,35 +132,47 @@ func (u *Upload) placement() replica.Placement {
 
 // Close ends the protection of the content. It must be called once, with the outcome of the whole write. If
 // that has failed, Close frees the space that it took.
-func (u *Upload) Close(outcome error) {
-	s := u.s
-	u.hold.Release()
-	for _, cleanup := range u.cleanups {
-		cleanup()
+func (u *Upload) Close(outcome error) { u.s.CloseAll([]*Upload{u}, 0, outcome) }
+
+// CloseAll is like Close for the uploads of one write, which has also placed so many bytes by other means.
+func (s *Service) CloseAll(uploads []*Upload, placed int64, outcome error) {
+	var spread, evicted bool
+	for _, u := range uploads {
+		u.release(outcome)
+		spread = spread || u.id.Defined()
+		evicted = evicted || u.evicted
 	}
-	if outcome == nil && !u.id.Defined() && !u.evicted {
+	if outcome == nil && !spread && !evicted {
 		return
 	}
 	ctx, cancel := context.WithTimeout(s.group.Context(), closeWait)
 	defer cancel()
-	if outcome != nil && (u.id.Defined() || s.Weigh(ctx, u.root) > storage.ChunkSize) {
-		s.FreeAbandoned()
-		return
+	for _, u := range uploads {
+		if outcome != nil {
+			placed += s.Weigh(ctx, u.root)
+		} else if u.id.Defined() {
+			s.replicas.Renew(ctx, u.id, time.Time{})
+		}
 	}
-	if u.id.Defined() {
-		s.replicas.Renew(ctx, u.id, time.Time{})
-	}
-	if u.evicted { // a cache that nearly fills this node would turn away the copies that belong here
+	// After a failure, the holders find the write abandoned when they collect. A small one can wait for that.
+	switch {
+	case outcome != nil && spread:
+		s.replicas.Reclaim(ctx, s.cluster.Alive()...)
+	case outcome != nil && placed > storage.ChunkSize:
+		s.replicas.ReclaimAll(ctx)
+	case evicted: // a cache that nearly fills this node would turn away the copies that belong here
 		s.replicas.Reclaim(ctx, s.cluster.ID())
 	}
 }
 
-// FreeAbandoned makes the live nodes free the copies of the writes that have failed. It is best effort, and
-// each node's next collection does the same.
-func (s *Service) FreeAbandoned() {
-	ctx, cancel := context.WithTimeout(s.group.Context(), closeWait)
-	defer cancel()
-	s.replicas.Reclaim(ctx, s.cluster.Alive()...)
+func (u *Upload) release(outcome error) {
+	u.hold.Release()
+	for _, cleanup := range u.cleanups {
+		cleanup()
+	}
+	for _, end := range u.endWrites {
+		end(outcome)
+	}
 }
 
 var errNewContent = errors.New("no node has the content's first leaf")

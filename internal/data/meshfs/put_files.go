@@ -33,20 +33,15 @@ type placedBatch struct {
 
 	hold       *storage.Hold // of the small files
 	uploads    []*content.Upload
-	endWriting func()
+	endWriting func(outcome error)
 	wholeBytes int64 // of the whole files, once they are being placed
 }
 
 // release ends the protection of a batch's content. If the batch has failed, it frees what has no name.
 func (p *upload) release(b *placedBatch, outcome error) {
 	b.hold.Release()
-	b.endWriting()
-	for _, u := range b.uploads {
-		u.Close(outcome)
-	}
-	if outcome != nil && b.wholeBytes > storage.ChunkSize {
-		p.t.cfg.Content.FreeAbandoned()
-	}
+	b.endWriting(outcome)
+	p.t.cfg.Content.CloseAll(b.uploads, b.wholeBytes, outcome)
 }
 
 // saveFiles replicates and names files in batches. It names earlier batches while it replicates the
@@ -107,7 +102,7 @@ func newPending(sources []source) []*pendingFile {
 // place imports files and replicates their content. It includes the files that name will skip, so
 // putting a file again restores content that was lost. The batch must be released even after an error.
 func (p *upload) place(ctx context.Context, files []*pendingFile) (b *placedBatch, err error) {
-	b = &placedBatch{files: files, hold: p.t.cfg.Store.Hold(), endWriting: func() {}}
+	b = &placedBatch{files: files, hold: p.t.cfg.Store.Hold(), endWriting: func(error) {}}
 	if err := p.importSmall(ctx, b.hold, files); err != nil {
 		return b, err
 	}

@@ -287,7 +287,7 @@ func (c *Collector) reviewLeases(ctx context.Context, pinnedHere map[protocol.CI
 // judgeLeases sorts some leased roots, given when their leases began.
 func (c *Collector) judgeLeases(ctx context.Context, began map[protocol.CID]time.Time) (v leaseVerdicts) {
 	roots := slices.Sorted(maps.Keys(began))
-	idle := c.cfg.Replicas.NotWriting(ctx, roots) // first, because a write ends after its pin
+	writes := c.cfg.Replicas.WriteStates(ctx, roots) // first, because a write ends after its pin
 	remote, err := remotePins(ctx, c.cfg.Config, roots)
 	if err != nil {
 		return leaseVerdicts{needed: roots}
@@ -302,11 +302,11 @@ func (c *Collector) judgeLeases(ctx context.Context, began map[protocol.CID]time
 	for _, root := range roots {
 		state, found := remote[root]
 		placedAgain := state.copies == 0 && state.ended.Before(began[root]) && c.isPinReplica(root, members)
-		abandoned := idle[root] && allPinsSeen
+		abandoned := writes[root].Ended() && allPinsSeen
 		switch {
 		case state.copies > 0 && !scheduler.MayDrop(replica.PinKey(root), state.copies, c.cfg.Cluster.ID(), members, holders[root]):
 			v.needed = append(v.needed, root)
-		case (!found || placedAgain) && !abandoned:
+		case state.copies == 0 && writes[root] == replica.WriteRunning, (!found || placedAgain) && !abandoned:
 			v.awaited = append(v.awaited, root)
 		default:
 			v.unneeded = append(v.unneeded, root)

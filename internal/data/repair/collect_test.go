@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -75,6 +76,20 @@ func TestLeaseLastsWhilePinsAreUnknown(t *testing.T) {
 	})
 }
 
+// TestLeaseAwaitsASilentWriter loses the writer, which may only have stalled before its pin.
+func TestLeaseAwaitsASilentWriter(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		r := start(t, 3)
+		root, failed := r.nodes[0].leased(t, "text"), r.nodes[0].leased(t, "failed")
+		r.nodes[2].Replicas.Writing(root)
+		r.nodes[1].Replicas.Writing(failed)(context.Canceled)
+		r.Kill(2)
+		if !r.nodes[0].survives(t, root, collectAll) || r.nodes[0].Holds(failed) {
+			t.Error("want only the content of the write that is known to have failed to be collected")
+		}
+	})
+}
+
 func TestLeaseOfAnAbandonedWriteEnds(t *testing.T) {
 	clustertest.Run(t, func(t *testing.T) {
 		r := start(t, 2)
@@ -83,7 +98,7 @@ func TestLeaseOfAnAbandonedWriteEnds(t *testing.T) {
 		if !r.nodes[0].survives(t, root, collectAll) {
 			t.Fatal("content was collected while another node was writing it")
 		}
-		if end(); r.nodes[0].survives(t, root, collectAll) {
+		if end(context.Canceled); r.nodes[0].survives(t, root, collectAll) {
 			t.Error("the content remains although no node will pin it")
 		}
 	})
@@ -98,7 +113,7 @@ func TestLeaseAwaitsPin(t *testing.T) {
 		r.pin(cidOf("added again"), 0)
 		time.Sleep(time.Minute)
 		roots := []protocol.CID{n.leased(t, "new"), n.leased(t, "added again")}
-		defer n.Replicas.Writing(roots...)()
+		defer n.Replicas.Writing(roots...)(nil)
 		for i, root := range roots {
 			if !n.survives(t, root, collectAll) {
 				t.Errorf("file %d was collected during its lease", i)

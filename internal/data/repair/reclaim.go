@@ -62,11 +62,8 @@ func (c *Collector) reclaim(ctx context.Context, _ peer.ID, q *replica.Reclaim) 
 	if !q.Job.Defined() {
 		return &protocol.PlainAnswer{}, remove(nil)
 	}
-	items, err := c.sheddable(ctx, q)
-	if err != nil {
-		return nil, err
-	}
-	return &protocol.PlainAnswer{}, c.cfg.Replicas.Shed(ctx, q.Job, items, remove)
+	list := func() ([]scheduler.Item, error) { return c.sheddable(ctx, q) }
+	return &protocol.PlainAnswer{}, c.cfg.Replicas.Shed(ctx, q.Job, list, remove)
 }
 
 // sheddable returns the copies that a job may give up. Once it has ended, it has no task to make room for.

@@ -168,9 +168,9 @@ func (c *Collector) wantedCopies(ctx context.Context, roots []protocol.CID, unco
 	return wanted
 }
 
-// offlineStores returns the number of storing members that are offline.
+// offlineStores returns the number of storing members that are offline or suspected.
 func (c *Collector) offlineStores() (n int) {
-	for _, m := range c.cfg.Cluster.Offline() {
+	for _, m := range c.cfg.Cluster.NotAlive() {
 		if c.cfg.Cluster.HasRole(m.ID, protocol.RoleStore) {
 			n++
 		}

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -41,20 +40,19 @@ func (a usageAnswer) Bounded() bool { return a.Usage.Bounded() }
 
 // Usage returns what takes the space of each live member. It leaves out those that do not respond, or are
 // of an earlier release.
-func (c *Collector) Usage(ctx context.Context) map[peer.ID]api.StoreUsage {
-	var mu sync.Mutex
-	all, alive := map[peer.ID]api.StoreUsage{}, c.cfg.Cluster.Alive()
-	fanout.Each(len(alive), alive, func(_ int, id peer.ID) {
+func (c *Collector) Usage(ctx context.Context) []api.StoreUsage {
+	alive := c.cfg.Cluster.Alive()
+	all := make([]api.StoreUsage, len(alive))
+	fanout.Each(len(alive), alive, func(i int, id peer.ID) {
 		a, err := rpc.Ask(ctx, c.cfg.Cluster.Wire, id, usageCall, &usageRequest{}, usageWait)
 		if err != nil {
 			c.cfg.Logger.Debug("failed to ask for the use of a store", "node", id, "error", err)
 			return
 		}
-		mu.Lock()
-		defer mu.Unlock()
-		all[id] = a.Usage
+		all[i] = a.Usage
+		all[i].Node = id
 	})
-	return all
+	return slices.DeleteFunc(all, func(u api.StoreUsage) bool { return u.Node == "" })
 }
 
 // owners holds what each kind of owner keeps on this node.

@@ -55,6 +55,7 @@ type Service struct {
 	writes    writes
 	shedding  shedding
 	pinLeases pinLeases
+	evict     func(context.Context) bool // see NewServer
 }
 
 // New returns a Service. It starts nothing; see NewServer for the requests of other nodes.
@@ -62,7 +63,7 @@ func New(cfg Config) *Service {
 	segments := &Segments{store: cfg.Store, now: cfg.Cluster.Clock.Now, changed: func(int) {}, dropping: map[string]bool{}}
 	return &Service{
 		Segments: segments, cluster: cfg.Cluster, store: cfg.Store, exchange: cfg.Exchange, index: cfg.Index,
-		group: cfg.Group, log: cfg.Logger,
+		group: cfg.Group, log: cfg.Logger, evict: func(context.Context) bool { return false },
 	}
 }
 

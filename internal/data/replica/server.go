@@ -37,14 +37,14 @@ type Ledgers interface {
 type Server struct {
 	service *Service
 	ledgers Ledgers
-	evict   func(context.Context) bool
 	holds   *semaphore.Weighted
 }
 
 // NewServer returns a Server and registers its RPC handlers. Shortage returns the count that goes
 // with each response to a probe. Evict makes room for a copy, and reports whether it has freed any.
 func NewServer(service *Service, ledgers Ledgers, shortage func() *protocol.Short, evict func(context.Context) bool) *Server {
-	s := &Server{service: service, ledgers: ledgers, evict: evict, holds: semaphore.NewWeighted(maxHolds)}
+	s := &Server{service: service, ledgers: ledgers, holds: semaphore.NewWeighted(maxHolds)}
+	service.evict = evict
 	w := service.cluster.Wire
 	rpc.Handle(w, protocol.HoldCall, func(ctx context.Context, _ peer.ID, q *protocol.Hold) (*protocol.PlainAnswer, error) {
 		err := s.hold(ctx, q)
@@ -62,6 +62,7 @@ func NewServer(service *Service, ledgers Ledgers, shortage func() *protocol.Shor
 	rpc.Handle(w, renewCall, s.renew)
 	rpc.Handle(w, writingCall, s.writing)
 	w.List(protocol.SegmentProtocol)
+	w.List(protocol.SpaceProtocol)
 	return s
 }
 
@@ -165,7 +166,7 @@ func (s *Server) check(ctx context.Context, items []itemRef, mustLast bool) ([]b
 		case !item.Root.Defined(), item.Job != "" && !hasReceipt:
 		case inReceipt:
 			held[i] = true
-		case s.service.shedding.denies(item.Root):
+		case s.service.shedding.denies(item.Root, mustLast):
 		case item.Kind == scheduler.ItemLedger:
 			held[i] = s.ledgers.HasEnded(ctx, item.Root)
 		case item.Kind == scheduler.ItemBlock:

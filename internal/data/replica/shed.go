@@ -22,20 +22,22 @@ var errShed = cause.Mark(errors.New("the job needs this node's space for its tas
 
 // shedding is the state of Service.Shed.
 //
-// From before a node asks for the other copies of a root until it has deleted its own, it denies having
-// the root. Two nodes therefore never drop their copies on each other's word.
+// While a node asks for the other copies of a root, it promises no node that its own will last. Once it has
+// found one, it denies having the root at all. Two nodes therefore never drop their copies on each other's
+// word, and the only copy of a result is never taken for lost.
 type shedding struct {
 	turn lifetime.Turn // held throughout Shed
 
-	mu     sync.Mutex
-	denied map[protocol.CID]bool
-	jobs   []protocol.CID // that get no more standby copies here, the latest first
+	mu       sync.Mutex
+	doubtful map[protocol.CID]bool // the roots whose other copies are being asked for
+	spare    map[protocol.CID]bool // the roots that are being deleted
+	jobs     []protocol.CID        // that get no more standby copies here, the latest first
 }
 
-func (s *shedding) denies(root protocol.CID) bool {
+func (s *shedding) denies(root protocol.CID, mustLast bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.denied[root]
+	return s.spare[root] || mustLast && s.doubtful[root]
 }
 
 func (s *shedding) hasShed(job protocol.CID) bool {
@@ -50,29 +52,34 @@ func (s *shedding) begin(job protocol.CID, items []scheduler.Item) {
 	if !slices.Contains(s.jobs, job) {
 		s.jobs = slices.Insert(s.jobs[:min(len(s.jobs), maxShedJobs-1)], 0, job)
 	}
-	s.denied = map[protocol.CID]bool{}
+	s.doubtful = map[protocol.CID]bool{}
 	for _, item := range items {
-		s.denied[item.Root] = true
+		s.doubtful[item.Root] = true
 	}
 }
 
-func (s *shedding) end() {
+// decide replaces the doubtful roots with the spare ones, which may be nil.
+func (s *shedding) decide(spare map[protocol.CID]bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.denied = nil
+	s.doubtful, s.spare = nil, spare
 }
 
-// Shed gives up this node's copies of a job's items, as far as another node confirms its own. It ends the
+// Shed gives up this node's copies of the items that list returns, as far as another node confirms its own. It ends the
 // job's leases on those, and passes them to remove, which must delete them before it returns. The node then
 // refuses standby copies for the job, which would only fill it again.
-func (s *Service) Shed(ctx context.Context, job protocol.CID, items []scheduler.Item, remove func(roots map[protocol.CID]bool) error) error {
+func (s *Service) Shed(ctx context.Context, job protocol.CID, list func() ([]scheduler.Item, error), remove func(map[protocol.CID]bool) error) error {
 	release, err := s.shedding.turn.Take(ctx)
 	if err != nil {
 		return err
 	}
 	defer release()
+	items, err := list() // only now, because the job may have ended meanwhile
+	if err != nil {
+		return err
+	}
 	s.shedding.begin(job, items)
-	defer s.shedding.end()
+	defer s.shedding.decide(nil)
 
 	spare := map[protocol.CID]bool{}
 	for _, id := range s.cluster.Others(s.cluster.Storing()) {
@@ -89,6 +96,7 @@ func (s *Service) Shed(ctx context.Context, job protocol.CID, items []scheduler.
 		}
 		items = rest
 	}
+	s.shedding.decide(spare)
 	return remove(spare)
 }
 

@@ -32,6 +32,15 @@ func (s *Service) Reclaim(ctx context.Context, nodes ...peer.ID) {
 	fanout.Each(len(nodes), nodes, func(_ int, id peer.ID) { s.reclaim(ctx, id, Reclaim{}) })
 }
 
+// ReclaimAll is like Reclaim for all live nodes, when no write waits for the space. It leaves out earlier
+// releases, whose collections may remove the result of a task that has just ended.
+func (s *Service) ReclaimAll(ctx context.Context) {
+	isEarlier := func(id peer.ID) bool {
+		return id != s.cluster.ID() && !s.cluster.Wire.Lists(id, protocol.SpaceProtocol)
+	}
+	s.Reclaim(ctx, slices.DeleteFunc(slices.Clone(s.cluster.Alive()), isEarlier)...)
+}
+
 // ReclaimFor is like Reclaim, and also makes the nodes shed the copies of a job. They take turns, because
 // two that shed at once would both keep what they share.
 func (s *Service) ReclaimFor(ctx context.Context, q Reclaim, nodes ...peer.ID) {
@@ -75,24 +84,33 @@ func jobsOf(q *protocol.Hold) []protocol.CID {
 	return owners
 }
 
-// fetch stores the copies of a request if their class has room, for which it evicts caches. They are
-// protected until release. The blocks of a copy that fails are garbage, which that eviction removes too.
+// WithRoom calls write, and if that finds no room, calls it again after evicting caches. The blocks of a
+// write that fails must be unprotected when it returns, so that the eviction rolls it back.
+func (s *Service) WithRoom(ctx context.Context, write func() error) error {
+	_, before := s.store.Stats()
+	err := write()
+	if !errors.Is(err, storage.ErrFull) || !s.evict(ctx) {
+		return err
+	}
+	if _, after := s.store.Stats(); after >= before { // only the write's own blocks were removed
+		return err
+	}
+	err = write()
+	if errors.Is(err, storage.ErrFull) {
+		s.evict(ctx)
+	}
+	return err
+}
+
+// fetch stores the copies of a request if their class has room. They are protected until release.
 func (s *Server) fetch(ctx context.Context, q *protocol.Hold) (release func(), err error) {
 	if q.Class == protocol.SpaceStandby && slices.ContainsFunc(jobsOf(q), s.service.shedding.hasShed) {
 		return nil, errShed
 	}
-	_, before := s.service.store.Stats()
-	release, err = s.fetchOnce(ctx, q)
-	if !errors.Is(err, storage.ErrFull) || !s.evict(ctx) {
-		return release, err
-	}
-	if _, after := s.service.store.Stats(); after >= before { // only this copy was removed
-		return nil, err
-	}
-	release, err = s.fetchOnce(ctx, q)
-	if errors.Is(err, storage.ErrFull) {
-		s.evict(ctx)
-	}
+	err = s.service.WithRoom(ctx, func() error {
+		release, err = s.fetchOnce(ctx, q)
+		return err
+	})
 	return release, err
 }
 

@@ -42,44 +42,88 @@ func (q writingRequest) Bounded() bool { return q.ID.Defined() && len(q.Each) <=
 
 type writingAnswer struct {
 	protocol.Answerer
-	Running bool   `cbor:"2,keyasint,omitempty"`
-	Each    []bool `cbor:"4,keyasint,omitempty"`
+	Running bool         `cbor:"2,keyasint,omitempty"`
+	Each    []WriteState `cbor:"4,keyasint,omitempty"`
 }
 
 // Bounded implements protocol.Answer.
 func (a writingAnswer) Bounded() bool { return len(a.Each) <= MaxRoots }
 
-// writes counts a node's running writes of each root, job or ID.
+// WriteState says whether a root or a job is being written. A higher state overrides a lower one.
+type WriteState uint8
+
+// The states of a write. A pin or a commit that is not found after WriteIdle or WriteFailed will not come.
+const (
+	WriteIdle    WriteState = iota // no member is writing it
+	WriteUnknown                   // some member has not said
+	WriteFailed                    // a member has just failed to write it, and no other says that it is writing
+	WriteRunning
+)
+
+// Ended reports whether the write is known to be over.
+func (s WriteState) Ended() bool { return s == WriteIdle || s == WriteFailed }
+
+const (
+	// failureMemory is how long a node reports a failed write. It covers the collections that follow, but
+	// not a second attempt from a node that then falls silent.
+	failureMemory = time.Minute
+	// maxFailedWrites bounds the failures that a node remembers.
+	maxFailedWrites = 1 << 14
+)
+
+// writes tracks a node's writes of each root, job or ID.
 type writes struct {
 	mu      sync.Mutex
 	running map[protocol.CID]int
+	failed  map[protocol.CID]time.Time
 }
 
-func (w *writes) add(ids []protocol.CID, n int) {
+func (w *writes) begin(ids []protocol.CID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.running == nil {
 		w.running = map[protocol.CID]int{}
 	}
 	for _, id := range ids {
-		w.running[id] += n
+		w.running[id]++
+		delete(w.failed, id)
+	}
+}
+
+func (w *writes) end(ids []protocol.CID, outcome error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if outcome != nil && (w.failed == nil || len(w.failed) >= maxFailedWrites) {
+		w.failed = map[protocol.CID]time.Time{}
+	}
+	for _, id := range ids {
+		w.running[id]--
 		if w.running[id] == 0 {
 			delete(w.running, id)
+		}
+		if outcome != nil {
+			w.failed[id] = time.Now()
 		}
 	}
 }
 
-func (w *writes) has(id protocol.CID) bool {
+func (w *writes) state(id protocol.CID) WriteState {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.running[id] > 0
+	switch at, failed := w.failed[id]; {
+	case w.running[id] > 0:
+		return WriteRunning
+	case failed && time.Since(at) < failureMemory:
+		return WriteFailed
+	}
+	return WriteIdle
 }
 
 // Writing marks some roots or jobs as being written. The caller calls it before it places them, and calls
-// end once when their pins or commits have been written, or have failed.
-func (s *Service) Writing(ids ...protocol.CID) (end func()) {
-	s.writes.add(ids, 1)
-	return func() { s.writes.add(ids, -1) }
+// end once, when their pins or commits have been written or have failed.
+func (s *Service) Writing(ids ...protocol.CID) (end func(outcome error)) {
+	s.writes.begin(ids)
+	return func(outcome error) { s.writes.end(ids, outcome) }
 }
 
 func writePrefix(writer peer.ID) string {
@@ -104,39 +148,45 @@ func (s *Service) BeginWrite() (id protocol.CID, end func()) {
 		}
 	})
 	return id, func() {
-		unmark()
+		unmark(nil)
 		close(ended)
 	}
 }
 
 func (s *Server) writing(_ context.Context, _ peer.ID, q *writingRequest) (*writingAnswer, error) {
-	a := &writingAnswer{Running: s.service.writes.has(q.ID)}
+	a := &writingAnswer{Running: s.service.writes.state(q.ID) == WriteRunning}
 	for _, id := range q.Each {
-		a.Each = append(a.Each, s.service.writes.has(id))
+		a.Each = append(a.Each, s.service.writes.state(id))
 	}
 	return a, nil
 }
 
-// NotWriting returns those of some roots or jobs that no live member is writing. It returns none if a
-// member does not say. A pin or commit that is not found afterward has been abandoned.
-func (s *Service) NotWriting(ctx context.Context, ids []protocol.CID) map[protocol.CID]bool {
-	idle := map[protocol.CID]bool{}
+// WriteStates asks all members about some roots or jobs. One that is not alive may be a writer that has only
+// stalled.
+func (s *Service) WriteStates(ctx context.Context, ids []protocol.CID) map[protocol.CID]WriteState {
+	alive, least := s.cluster.Alive(), WriteIdle
+	if len(s.cluster.NotAlive()) > 0 {
+		least = WriteUnknown
+	}
+	states := map[protocol.CID]WriteState{}
 	for some := range slices.Chunk(ids, MaxRoots) {
-		q := &writingRequest{ID: some[0], Each: some}
-		answers, err := fanout.Map(ctx, parallelPlacements, s.cluster.Alive(), func(ctx context.Context, id peer.ID) (*writingAnswer, error) {
-			return rpc.Ask(ctx, s.cluster.Wire, id, writingCall, q, s.waitFor(id, rpc.CallWait))
+		answers := make([][]WriteState, len(alive))
+		fanout.Each(parallelPlacements, alive, func(n int, id peer.ID) {
+			a, err := rpc.Ask(ctx, s.cluster.Wire, id, writingCall, &writingRequest{ID: some[0], Each: some}, s.waitFor(id, rpc.CallWait))
+			if err == nil && len(a.Each) == len(some) {
+				answers[n] = a.Each
+			} else {
+				answers[n] = slices.Repeat([]WriteState{WriteUnknown}, len(some))
+			}
 		})
-		if err != nil {
-			return nil
-		}
 		for i, id := range some {
-			mayBeWriting := func(a *writingAnswer) bool { return len(a.Each) != len(some) || a.Each[i] }
-			if !slices.ContainsFunc(answers, mayBeWriting) {
-				idle[id] = true
+			states[id] = least
+			for _, each := range answers {
+				states[id] = max(states[id], each[i])
 			}
 		}
 	}
-	return idle
+	return states
 }
 
 // EndAbandonedWrites ends this node's leases for the writes that their writers no longer know. It returns

@@ -129,7 +129,8 @@ func (s *Service) keep(ctx context.Context, from peer.ID, q *keepRequest) error 
 			return ctx.Err()
 		}
 		defer s.cfg.Store.Guard([]protocol.CID{r.Root})()
-		if err := s.cfg.Replicas.FetchCopy(ctx, protocol.SpaceCopy, r.Root, from); err != nil {
+		fetch := func() error { return s.cfg.Replicas.FetchCopy(ctx, protocol.SpaceCopy, r.Root, from) }
+		if err := s.cfg.Replicas.WithRoom(ctx, fetch); err != nil {
 			return err
 		}
 	}

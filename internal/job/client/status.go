@@ -141,11 +141,8 @@ func (c *Client) Lookup(ctx context.Context, job protocol.CID) (protocol.JobStat
 // offline returns the sorted names of the region's members that are not alive. It includes suspects,
 // which are not asked either.
 func (c *Client) offline() (names []string) {
-	alive := c.cluster.Alive()
-	for _, m := range slices.Concat(c.cluster.Members(), c.cluster.Away()) {
-		if !slices.Contains(alive, m.ID) {
-			names = append(names, cmp.Or(m.Name, m.ID.String()))
-		}
+	for _, m := range c.cluster.NotAlive() {
+		names = append(names, cmp.Or(m.Name, m.ID.String()))
 	}
 	slices.Sort(names)
 	return names

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"slices"
 	"time"
@@ -265,7 +264,7 @@ func (l *loop) end(now time.Time, j *job) {
 	l.Logger.Info("job ended", "job", id, "how", fact.Kind, "why", fact.Text)
 	l.broadcast(j, fact.Kind)
 	if fact.Freed && fact.By == l.id { // some nodes have only the job's inputs, and would not hear of its end
-		l.Group.Run(func(ctx context.Context) { l.Replicas.Reclaim(ctx, l.Cluster.Alive()...) })
+		l.Group.Run(l.Replicas.ReclaimAll)
 	}
 	if fact.Freed {
 		l.DiskFull()

@@ -90,9 +90,11 @@ func (s *outputStore) beginWait(full error) {
 	if s.deadline = time.Now().Add(s.wait); s.wait == 0 {
 		return
 	}
-	s.Group.Run(func(ctx context.Context) { // the coordinator takes the run to be well
-		s.Replicas.ReclaimFor(ctx, replica.Reclaim{Job: s.receipt.Job}, s.id)
-	})
+	var q replica.Reclaim
+	if !s.manifest.Policy.Once { // its results could not be recomputed
+		q.Job = s.receipt.Job
+	}
+	s.Group.Run(func(ctx context.Context) { s.Replicas.ReclaimFor(ctx, q, s.id) }) // the coordinator takes the run to be well
 	s.Logger.Warn("a task is waiting for space for its output", "job", s.receipt.Job, "task", s.receipt.Task, "limit", s.wait, "why", full)
 	if s.note != nil {
 		s.note(fmt.Sprintf("waiting up to %s for space for the output on node %s: %v", s.wait, s.Cluster.Name(), full))

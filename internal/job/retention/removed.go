@@ -56,12 +56,12 @@ func (p *Policy) applyRemovals(ctx context.Context) {
 	}
 	asking, cancel := context.WithTimeout(ctx, lookupsWait)
 	defer cancel()
-	idle := p.Replicas.NotWriting(asking, unknown) // first, because a submission ends after its commit
+	writes := p.Replicas.WriteStates(asking, unknown) // first, because a submission ends after its commit
 	fanout.Each(parallelLookups, unknown, func(_ int, job protocol.CID) {
 		switch st, err := p.Lookup(asking, job); {
 		case err == nil && st.Removal != nil:
 			apply(job, *st.Removal)
-		case err == nil && st.Freed, idle[job] && errors.Is(err, cause.ErrNoMemberKnows):
+		case err == nil && st.Freed, writes[job].Ended() && errors.Is(err, cause.ErrNoMemberKnows):
 			endLeases(job)
 		}
 	})

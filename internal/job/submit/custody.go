@@ -28,6 +28,7 @@ type custody struct {
 	hold     *storage.Hold // of the inputs, some of which are read in place
 	spread   int64         // the size of those if they do not fit in this node's store, and are placed from where they are
 	resumed  bool          // the node has restarted, so those that were read in place are gone
+	admitted bool          // the mesh had room for the copies of spread inputs; only run uses it
 	urgent   chan struct{} // asks for an attempt now
 
 	mu   sync.Mutex
@@ -103,7 +104,8 @@ func (c *custody) commit(ctx context.Context, changed <-chan struct{}) error {
 	if err == nil {
 		err = commit(ctx, c.Cluster, c.Replicas, c.manifest, c.doc)
 	}
-	if c.spread > 0 && errors.Is(err, storage.ErrFull) { // a part of the input would only take the tasks' space
+	if c.admitted && errors.Is(err, storage.ErrFull) { // a part of the input would only take the tasks' space
+		c.admitted = false
 		c.Replicas.Renew(ctx, c.id, time.Time{})
 	}
 	if err != nil && ctx.Err() != nil {
@@ -116,10 +118,19 @@ func (c *custody) commit(ctx context.Context, changed <-chan struct{}) error {
 // if their copies would leave no room for the job's tasks, which then continue without a commit.
 func (c *custody) prepare(ctx context.Context) error {
 	if c.spread == 0 {
-		return c.snapshot(storage.WithClass(ctx, protocol.SpaceStandby))
+		return c.Replicas.WithRoom(ctx, func() error { return c.snapshot(storage.WithClass(ctx, protocol.SpaceStandby)) })
+	}
+	if c.admitted { // the pieces of earlier attempts take a part of the room
+		return nil
 	}
 	needed := c.spread * int64(min(c.manifest.Copies, len(c.Cluster.Storing())))
-	if room := c.Replicas.RoomForCopies(ctx); room < needed {
+	room := c.Replicas.RoomForCopies(ctx)
+	if room < needed {
+		c.Replicas.ReclaimAll(ctx)
+		room = c.Replicas.RoomForCopies(ctx)
+	}
+	c.admitted = room >= needed
+	if !c.admitted {
 		err := fmt.Errorf("their copies take %s, and the storing nodes have room for %s", quantity.FormatBytes(needed), quantity.FormatBytes(room))
 		return cause.Mark(err, storage.ErrFull)
 	}

@@ -63,10 +63,7 @@ func (s *Service) Submit(ctx context.Context, spec api.JobSpec, progress api.Pro
 	b := s.newBuilder(hold, &spec, progress)
 	defer func() {
 		release()
-		b.upload.Close(err)
-		if err != nil && b.imported > minStored && !b.upload.Spread() {
-			s.Content.FreeAbandoned()
-		}
+		s.Content.CloseAll([]*content.Upload{b.upload}, b.imported, err)
 	}()
 	m, doc, err := b.build(ctx)
 	if err != nil {
@@ -98,6 +95,7 @@ func (s *Service) checkRunnable(ctx context.Context, m *protocol.Manifest) error
 // deliver stores a signed manifest and hands it to the job's coordinators.
 func (s *Service) deliver(ctx context.Context, m *protocol.Manifest, doc []byte) (protocol.CID, error) {
 	id := protocol.JobID(doc)
+	defer s.Replicas.Writing(id)(nil) // a holder also needs every member's word that the job does not exist
 	if m.Policy.WaitForNode {
 		if err := s.checkRunnable(ctx, m); err != nil {
 			return "", err
@@ -124,7 +122,6 @@ func (s *Service) deliver(ctx context.Context, m *protocol.Manifest, doc []byte)
 // commit replicates a job's inputs, or inlines them if they are small, and asks the coordinators in
 // rank order to commit the job. If one is slow it also asks the next: a second commit is harmless.
 func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, m *protocol.Manifest, doc []byte) error {
-	defer replicas.Writing(protocol.JobID(doc))()
 	key := ""
 	inline, small := replicas.Inline(ctx, m.Bundle())
 	if !small {

@@ -163,6 +163,12 @@ func (c *Cluster) Offline() []view.Member {
 	})
 }
 
+// NotAlive returns the members of this region that are offline, or are suspected to be.
+func (c *Cluster) NotAlive() []view.Member {
+	alive := c.Alive()
+	return slices.DeleteFunc(slices.Concat(c.Members(), c.Away()), func(m view.Member) bool { return slices.Contains(alive, m.ID) })
+}
+
 // Refuse counts rejected input from a peer.
 func (c *Cluster) Refuse(cause api.Refusal) { c.cfg.Refused.Refuse(cause) }
 

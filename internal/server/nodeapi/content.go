@@ -5,8 +5,6 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
@@ -39,7 +37,7 @@ func handleContent(mux *http.ServeMux, n *node.Node) {
 	route.Spread.Handle(mux, func(ctx context.Context, _ route.None) (api.Segments, error) { return n.Spread(ctx) })
 	route.Pins.Handle(mux, func(ctx context.Context, q route.Pinning) ([]api.Pin, error) { return n.Pins(ctx, q.CID) })
 	route.Find.Handle(mux, func(ctx context.Context, q route.Pinning) ([]api.Holder, error) { return n.Find(ctx, q.CID) })
-	route.Usage.Handle(mux, func(ctx context.Context, _ route.None) (map[peer.ID]api.StoreUsage, error) {
+	route.Usage.Handle(mux, func(ctx context.Context, _ route.None) ([]api.StoreUsage, error) {
 		return n.StoreUsage(ctx), ctx.Err()
 	})
 	route.Collect.Handle(mux, func(ctx context.Context, o route.CollectOptions, _ api.Progress) (route.Collected, error) {

@@ -10,8 +10,6 @@ import (
 	"os"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cause"
 	"github.com/meshnode/meshnode/internal/data/bundlefile"
@@ -93,10 +91,10 @@ func (n *Node) handleContent(mux *http.ServeMux) {
 		c := rawCID(nil)
 		return []api.Pin{{CID: c, Copies: 3, By: n.State.ID}, {CID: c, Path: "/data/empty", Copies: 2, By: n.State.ID}}
 	})
-	answer(n, mux, route.Usage, "Usage", func(route.None) map[peer.ID]api.StoreUsage {
+	answer(n, mux, route.Usage, "Usage", func(route.None) []api.StoreUsage {
 		jobs := []api.JobBytes{{Job: rawCID([]byte("job")), Bytes: 4 << 20}}
-		return map[peer.ID]api.StoreUsage{
-			n.State.ID: {Files: 9 << 20, Held: 2 << 20, Jobs: 5 << 20, Writes: 1 << 20, Caches: 3 << 20, Free: 1 << 30, Reserve: 32 << 20, LargestJobs: jobs},
+		return []api.StoreUsage{
+			{Node: n.State.ID, Files: 9 << 20, Held: 2 << 20, Jobs: 5 << 20, Writes: 1 << 20, Caches: 3 << 20, Free: 1 << 30, Reserve: 32 << 20, LargestJobs: jobs},
 		}
 	})
 	finish(n, mux, route.Collect, "Collect", func(o route.CollectOptions) route.Collected {

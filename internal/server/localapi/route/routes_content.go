@@ -3,8 +3,6 @@ package route
 import (
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -53,8 +51,9 @@ var (
 	Spread = call[None, api.Segments]("GET /v1/spread")
 	// Find returns the nodes that hold `{"cid"}`.
 	Find = call[Pinning, []api.Holder]("POST /v1/find")
-	// Usage returns what takes the space of each live node, by peer ID, as `meshnode df --json` shows it.
-	Usage = call[None, map[peer.ID]api.StoreUsage]("GET /v1/usage")
+	// Usage returns what takes the space of each live node: a list of `{"node", "file_bytes", "held_bytes",
+	// "job_bytes", "write_bytes", "cache_bytes", "free_bytes", "reserve_bytes", "largest_jobs"}`.
+	Usage = call[None, []api.StoreUsage]("GET /v1/usage")
 	// Collect takes `{"MinAge", "All", "DryRun", "Held"}`, and returns the summary
 	// `{"Blocks", "Bytes", "Kept", "Waiting"}`.
 	Collect = transfer[CollectOptions, Collected]("POST /v1/collect")
