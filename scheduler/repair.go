@@ -108,7 +108,10 @@ type repairGroup struct {
 	// partial says that observed may lack items or copies, because another node has coordinated the
 	// group during or after the last survey.
 	partial bool
-	unsure  bool      // some node did not answer the last survey, so observed may lack its copies
+	// If some node did not answer the last survey, observed may lack its copies. The holders that earlier
+	// surveys found are then in earlier, and unsure says that those surveys do not cover all items.
+	earlier []peer.ID
+	unsure  bool
 	awaited []peer.ID // the nodes that were absent during the last survey and may hold copies
 
 	dueAt    time.Time // valid while the group is in the queue
@@ -391,7 +394,8 @@ func (r *Repair) Done(now time.Time, s Survey) {
 		return
 	}
 	g.awaited = r.awaited(g)
-	g.busy, g.partial, g.unsure, g.observed = false, partial, s.Incomplete, r.summarize(s)
+	g.rememberHolders(s.Incomplete)
+	g.busy, g.partial, g.observed = false, partial, r.summarize(s)
 	r.scheduleRecount(now, g)
 	if !s.Incomplete {
 		g.silent = 0

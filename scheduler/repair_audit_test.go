@@ -116,3 +116,27 @@ func TestPieceWithoutIntactCopyIsReported(t *testing.T) {
 		}
 	}
 }
+
+// TestSilentNodeIsAwaitedOnlyAsAHolder loses a node while a group that lacks a copy is being surveyed.
+func TestSilentNodeIsAwaitedOnlyAsAHolder(t *testing.T) {
+	t.Parallel()
+	ids := Rank("pins", []peer.ID{"a", "b", "c", "d", "e"})
+	for gone, target := range map[peer.ID]int{ids[2]: 3, ids[4]: 4} {
+		s := newSurveyed(ids[0], "pins", Item{Copies: 4, Primary: true}, storingNodes(ids...), ids[:3]...)
+		s.now = s.now.Add(time.Minute)
+		if len(s.Next(s.now, RepairRoutine, 1)) != 1 {
+			t.Fatal("the missing copy is not retried")
+		}
+		without := func(all []peer.ID) []peer.ID {
+			return slices.DeleteFunc(slices.Clone(all), func(id peer.ID) bool { return id == gone })
+		}
+		s.holders = without(s.holders)
+		incomplete := s.survey()
+		incomplete.Incomplete = true
+		s.Done(s.now, incomplete)
+		s.SetMembers(s.now, storingNodes(without(ids)...))
+		if plan := s.Plan(s.survey()); len(plan) != 1 || plan[0].Target != target {
+			t.Errorf("without node %s, the plan is %+v", string(gone), plan)
+		}
+	}
+}

@@ -178,12 +178,31 @@ func (r *Repair) awaited(g *repairGroup) []peer.ID {
 		holds := func(set replicaSet) bool {
 			return slices.ContainsFunc(set.holders, func(h incarnation) bool { return h.id == id })
 		}
-		if g.assumed || g.partial || g.unsure || slices.Contains(g.awaited, id) || slices.ContainsFunc(g.observed, holds) {
+		unknown := g.assumed || g.partial || g.unsure
+		held := slices.Contains(g.earlier, id) || slices.ContainsFunc(g.observed, holds)
+		if unknown || held || slices.Contains(g.awaited, id) {
 			out = append(out, id)
 		}
 	}
 	slices.Sort(out)
 	return out
+}
+
+// rememberHolders keeps what an incomplete survey cannot confirm, before it replaces observed. Otherwise a node
+// that disappears during a survey would be awaited by groups that it has no part in.
+func (g *repairGroup) rememberHolders(incomplete bool) {
+	if !incomplete {
+		g.earlier, g.unsure = nil, false
+		return
+	}
+	g.unsure = g.unsure || g.assumed || g.partial
+	for _, set := range g.observed {
+		for _, h := range set.holders {
+			if !slices.Contains(g.earlier, h.id) {
+				g.earlier = append(g.earlier, h.id)
+			}
+		}
+	}
 }
 
 // target returns the number of copies that this node should bring an item to now, or 0. Each of the

@@ -129,7 +129,12 @@ func TestRepairOnSmallDisks(t *testing.T) {
 	a.must("gc", "--all")
 	c.kill()
 	eventually(t, "repair has filled a disk up to its reserve", func() (filled bool) {
-		var rows []diskUsage
+		var rows []struct {
+			Name    string `json:"name"`
+			Stored  int64  `json:"stored_bytes"`
+			Free    int64  `json:"free_bytes"`
+			Reserve *int64 `json:"reserve_bytes"`
+		}
 		a.json(&rows, "df")
 		for _, r := range rows {
 			if r.Reserve == nil {

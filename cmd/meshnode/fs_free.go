@@ -73,7 +73,8 @@ func showDiskUsage(x *invocation) error {
 	if err := x.table(roomRows(all, spread.CopiesWanted > 0)); err != nil {
 		return err
 	}
-	notes := roomNotes(all)
+	jobs, _ := x.node.Jobs(x.ctx) // only for their names
+	notes := append(roomNotes(all), jobNotes(all, jobs)...)
 	if spread.CopiesWanted > 0 {
 		notes = slices.Insert(notes, 0, "the least safe of the spread files: "+safetyOf(&spread))
 	}
@@ -169,13 +170,18 @@ func roomRows(all []diskUsage, withSegments bool) [][]string {
 	return render.LastColumnIf(withSegments, rows)
 }
 
-// roomNotes says how to free each kind that takes space, and names the largest jobs.
+// roomNotes says how to free each kind that takes space.
 func roomNotes(all []diskUsage) (notes []string) {
 	for _, c := range roomColumns {
 		if c.remedy != "" && c.sum(all) >= minNoted {
 			notes = append(notes, fmt.Sprintf("to free %s: %s", c.heading, c.remedy))
 		}
 	}
+	return notes
+}
+
+// jobNotes names the largest jobs.
+func jobNotes(all []diskUsage, known []api.JobStatus) (notes []string) {
 	sizes := map[protocol.CID]int64{}
 	for _, r := range all {
 		for _, j := range r.LargestJobs {
@@ -184,9 +190,14 @@ func roomNotes(all []diskUsage) (notes []string) {
 	}
 	jobs := slices.SortedFunc(maps.Keys(sizes), func(a, b protocol.CID) int { return cmp.Or(cmp.Compare(sizes[b], sizes[a]), cmp.Compare(a, b)) })
 	for _, job := range jobs[:min(len(jobs), maxJobsNoted)] {
-		if sizes[job] >= minNoted {
-			notes = append(notes, fmt.Sprintf("job %s takes %s", job, quantity.FormatBytes(sizes[job])))
+		if sizes[job] < minNoted {
+			break
 		}
+		note := fmt.Sprintf("job %s takes %s", job, quantity.FormatBytes(sizes[job]))
+		if at := slices.IndexFunc(known, func(st api.JobStatus) bool { return st.Job == job }); at >= 0 {
+			note += fmt.Sprintf(" (%s, %s)", cmp.Or(render.Printable(known[at].Name), "unnamed"), known[at].State)
+		}
+		notes = append(notes, note)
 	}
 	return notes
 }

@@ -12,8 +12,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"unicode/utf8"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/disk"
@@ -70,6 +73,8 @@ func stagingOf(in string) (copied bool, target string, err error) {
 	}
 	info, err := os.Stat(in)
 	switch {
+	case isOwnDescriptor(in):
+		return false, "", fmt.Errorf("%s: the descriptor is not open: %w", in, fs.ErrNotExist)
 	case err != nil:
 		return false, "", nil // later checks report a missing file
 	case info.Mode()&fs.ModeSocket != 0:
@@ -88,6 +93,21 @@ func stagingOf(in string) (copied bool, target string, err error) {
 		return false, public, nil
 	}
 	return false, "", nil
+}
+
+// descriptorPath matches the name of a descriptor.
+var descriptorPath = regexp.MustCompile(`^/(?:dev|proc/self)/fd/(\d+)$`)
+
+// isOwnDescriptor reports whether a path names a descriptor that this program has opened, as Go's runtime
+// does before main. An inherited one is not closed on exec.
+func isOwnDescriptor(path string) bool {
+	match := descriptorPath.FindStringSubmatch(filepath.Clean(path))
+	if match == nil {
+		return false
+	}
+	fd, _ := strconv.Atoi(match[1]) // one that is too large is not open either
+	flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0)
+	return err == nil && flags&unix.FD_CLOEXEC != 0
 }
 
 // stageFile creates dir and puts a copy of the input in it, or a link to target. The file keeps the input's

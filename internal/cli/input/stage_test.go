@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -11,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/meshnode/meshnode/internal/localfile"
 )
@@ -56,7 +59,14 @@ func TestStagedInputsHaveTheirContentAndSize(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer f.Close()
-		inputs = append(inputs, fmt.Sprint("/dev/fd/", f.Fd()))
+		name := fmt.Sprint("/dev/fd/", f.Fd())
+		if _, err := Stage(t.Context(), nil, &[]string{name}); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("a descriptor that was not inherited: %v", err)
+		}
+		if _, err := unix.FcntlInt(f.Fd(), unix.F_SETFD, 0); err != nil {
+			t.Fatal(err)
+		}
+		inputs = append(inputs, name)
 	}
 	if runtime.GOOS == "linux" {
 		inputs, want = append(inputs, "/proc/sys/kernel/ostype"), append(want, "Linux\n")

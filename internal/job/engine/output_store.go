@@ -8,8 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/cause"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/lifetime"
+	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -71,11 +73,13 @@ func (s *outputStore) write(ctx context.Context, size int, put func() (isNew boo
 			return err
 		}
 		if quota := s.Store.Quota(); quota > 0 && s.stored.Load()+int64(size) >= quota {
-			return fmt.Errorf("it is larger than the whole store of node %s: %w", s.Cluster.Name(), err)
+			text := fmt.Sprintf("it is larger than the whole store of node %s, %s, and the output of a task must fit on its node: "+
+				"use smaller splits or more partitions, or raise --store-quota", s.Cluster.Name(), quantity.FormatBytes(quota))
+			return cause.Reword(err, text)
 		}
 		switch s.first.Do(func() { s.beginWait(err) }); {
 		case s.wait == 0:
-			return err
+			return fmt.Errorf("after %s of output, which must all fit on the task's node: %w", quantity.FormatBytes(s.stored.Load()), err)
 		case time.Now().After(s.deadline):
 			return fmt.Errorf("node %s had no space for %s: %w", s.Cluster.Name(), s.wait, err)
 		case !lifetime.Sleep(ctx, roomPoll):

@@ -32,6 +32,7 @@ type builder struct {
 	*Service
 	hold     *storage.Hold
 	upload   *content.Upload // of the local inputs, if they are spread
+	noRoom   error           // why those fit in no way, if they do not
 	spec     *api.JobSpec
 	progress api.Progress
 	slots    int  // of the mesh, fixed for all stages

@@ -3,6 +3,7 @@ package submit
 import (
 	"cmp"
 	"context"
+	"errors"
 	"os"
 	"slices"
 
@@ -45,7 +46,8 @@ func (b *builder) arrange(ctx context.Context) error {
 		}
 	}
 	// Inputs that fit in no way may be in the mesh already, or be needed only in place.
-	if b.upload.Arrange(ctx, size) == nil && b.upload.Spread() {
+	b.noRoom = b.upload.Arrange(ctx, size)
+	if b.noRoom == nil && b.upload.Spread() {
 		b.early = inPlace
 	}
 	return ctx.Err()
@@ -68,6 +70,9 @@ func (b *builder) importInput(ctx context.Context, name string) (imported storag
 		}
 	default:
 		imported, err = b.Content.Import(ctx, b.hold, name, b.progress)
+	}
+	if b.noRoom != nil && errors.Is(err, storage.ErrFull) { // it has the amounts
+		return imported, b.noRoom
 	}
 	if b.imported += imported.Bytes; err == nil && spread && imported.Root.Codec() != protocol.CodecRaw {
 		b.stored[imported.Root] = storedInput{copies: b.copies(), spread: true, size: imported.Bytes, local: true}

@@ -53,7 +53,7 @@ func (m *Mesh) Remove(ctx context.Context, p peer.ID, compromised, withInvited b
 	if out := m.roster.RemovalOf(p); out != nil && !compromised && !withInvited {
 		return api.Removed{}, out
 	}
-	stay := invited
+	stay := invited // one that was removed remains so, but the nodes that it invited depend on it
 	if withInvited {
 		stay = nil
 		if m.invitedThrough(p) {
@@ -68,7 +68,8 @@ func (m *Mesh) Remove(ctx context.Context, p peer.ID, compromised, withInvited b
 		all = append(all, r)
 	}
 	confirmed, live, err := m.publish(ctx, all)
-	return api.Removed{Told: confirmed, Live: live, LetIn: stay}, err
+	remaining := slices.DeleteFunc(slices.Clone(stay), func(id peer.ID) bool { return m.roster.RemovalOf(id) != nil })
+	return api.Removed{Told: confirmed, Live: live, LetIn: remaining}, err
 }
 
 // invitedThrough reports whether p is among the inviters in this node's chain.

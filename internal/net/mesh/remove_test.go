@@ -121,6 +121,23 @@ func TestRemovedWhileAsleep(t *testing.T) {
 	})
 }
 
+// TestInviteeOutlivesItsInviters removes a node's inviter, and then the inviter's own.
+func TestInviteeOutlivesItsInviters(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		nodes := grow(t, 2)
+		founder, admin := nodes[0], nodes[1]
+		inviter := start(t, joining(t, founder))
+		invitee := start(t, joining(t, inviter))
+		awaitAlive(t, 4, founder, admin, inviter, invitee)
+		mustRemove(t, admin, inviter.ID(), false, false)
+		if got := mustRemove(t, admin, founder.ID(), false, false); !slices.Equal(got.LetIn, []peer.ID{admin.ID()}) {
+			t.Errorf("of the founder's invitees, %v remain", got.LetIn)
+		}
+		assertDisconnected(t, inviter.ID(), admin, invitee)
+		awaitAlive(t, 2, admin, invitee)
+	})
+}
+
 // TestFounderRemoved checks that the founder's mesh key no longer admits anyone, and that the
 // founder's invitees stay.
 func TestFounderRemoved(t *testing.T) {

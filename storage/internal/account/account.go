@@ -101,7 +101,7 @@ func (a *Accountant) take(class protocol.SpaceClass, n int64) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if st := a.measure(); n > st.Limit(class) {
-		return st.refusal(class, n)
+		return st.refusal(class, 0) // the size of one block says nothing about its copy
 	}
 	a.Blocks.Add(n)
 	a.unwritten += n
@@ -122,7 +122,7 @@ func (quotaError) Is(target error) bool { return target == disk.ErrFull }
 
 // reserveError reports that a background copy would take a part of the reserve.
 type reserveError struct {
-	size    int64
+	size    int64 // 0 if it is unknown
 	balance budget.Balance
 	quota   bool // the quota is the limit, and not the disk
 }
@@ -132,8 +132,12 @@ func (e reserveError) Error() string {
 	if e.quota {
 		limit = "the store's quota"
 	}
-	return fmt.Sprintf("no room for a copy of %s: %s leaves %s free, and %s is reserved for tasks and writes",
-		quantity.FormatBytes(e.size), limit, quantity.FormatBytes(e.balance.Free), quantity.FormatBytes(e.balance.Reserve()))
+	what := "more copies"
+	if e.size > 0 {
+		what = "a copy of " + quantity.FormatBytes(e.size)
+	}
+	return fmt.Sprintf("no room for %s: %s leaves %s free, and %s is reserved for tasks and writes",
+		what, limit, quantity.FormatBytes(e.balance.Free), quantity.FormatBytes(e.balance.Reserve()))
 }
 
 // Is makes a reserveError match disk.ErrFull.

@@ -55,14 +55,14 @@ func (r *Roster) Expiries() map[peer.ID]time.Time {
 	return out
 }
 
-// InvitedBy returns the known nodes that p invited, whether p founded the mesh, and whether p is
-// known at all.
+// InvitedBy returns the known nodes that p invited, including removed ones, whether p founded the
+// mesh, and whether p is known at all.
 func (r *Roster) InvitedBy(p, mesh peer.ID) (all []peer.ID, founder, known bool) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	for q, e := range r.members {
 		for _, g := range grantsOf(e.chain) {
-			if g.By == p && !slices.Contains(all, g.To) && r.removed.out[g.To] == nil {
+			if g.By == p && !slices.Contains(all, g.To) {
 				all = append(all, g.To)
 			}
 			founder = founder || g.By == mesh && g.To == p
