@@ -26,7 +26,7 @@ type Config struct {
 	Name    string // shown to users; the default is the host name
 	Version string // of the program, shown to users; the default is api.Version
 
-	Listen    []string // multiaddrs; the default is /ip4/0.0.0.0/tcp/0
+	Listen    []string // multiaddrs; the default is one port on all IPv4 and IPv6 addresses
 	Announce  []string // additional addresses at which others reach the node: HOST:PORT or multiaddrs
 	Join      string   // an invitation token; without one, a node whose Dir has no mesh founds one
 	Region    string   // the default is that of the last start, else the inviter's, else "default"
@@ -86,9 +86,6 @@ const (
 func (c Config) withDefaults() Config {
 	if c.Name == "" {
 		c.Name, _ = os.Hostname()
-	}
-	if len(c.Listen) == 0 {
-		c.Listen = []string{"/ip4/0.0.0.0/tcp/0"}
 	}
 	c.Version = cmp.Or(c.Version, api.Version)
 	c.Slots = cmp.Or(c.Slots, runtime.NumCPU())

@@ -11,6 +11,7 @@ import (
 	"github.com/meshnode/meshnode/internal/doctor/checkup"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/net/mesh/dial"
 )
 
@@ -61,13 +62,17 @@ func (n *Node) Regions() []Region {
 	return out
 }
 
-// Meet dials a member at an address that ends in /p2p/ID. It is needed when all members have moved
-// and this node finds none. It fails with ErrInput for a malformed address.
+// Meet dials a node at an address that ends in /p2p/ID, and remembers the address. It is needed when
+// all members have moved, and when a node that joins with a token cannot dial any member. It fails with
+// ErrInput for a malformed address.
 func (n *Node) Meet(ctx context.Context, addr string) error {
 	if _, err := mesh.ParseBootstrap(addr); err != nil {
 		return fmt.Errorf("%w: %w", ErrInput, err)
 	}
 	err := n.mesh.Connect(ctx, addr)
+	if errors.Is(err, auth.ErrSpent) { // either side may have noticed
+		return errors.New("that node's token was already used by another node; create a new token (meshnode invite), and start that node with it")
+	}
 	if unreached := (*dial.UnreachedError)(nil); errors.As(err, &unreached) {
 		text, hint := checkup.Why(unreached.Failure)
 		return fmt.Errorf("that member cannot be reached: %s; %s", text, hint)
@@ -78,6 +83,10 @@ func (n *Node) Meet(ctx context.Context, addr string) error {
 // Seeking returns the addresses, as HOST:PORT, at which a node that has not joined yet is looking for
 // a member. It is empty for any other node.
 func (n *Node) Seeking() []string { return n.mesh.JoinAddrs() }
+
+// Addrs returns the addresses at which others may be able to dial this node, best first, for their
+// [Node.Meet]. It is empty until the node listens, which it does while it waits to be admitted.
+func (n *Node) Addrs() []string { return n.mesh.OfferedAddrs() }
 
 // ForsookMesh reports whether this start abandoned an empty mesh that the node had founded, in order
 // to join another.

@@ -153,6 +153,7 @@ func TestWhy(t *testing.T) {
 		"none":         {nil, "no dial has failed yet", "meshnode doctor"},
 		"refused":      {failed(dial.CauseRefused, "h:1", nil), "nothing listens at h:1", "meshnode start"},
 		"silent":       {failed(dial.CauseSilent, "h:1", nil), "h:1 does not answer", "firewall"},
+		"rejected":     {failed(dial.CauseRejected, "h:1", &auth.RejectedError{Reason: protocol.ErrRemoved}), "does not admit it", "new token"},
 		"no route":     {failed(dial.CauseNoRoute, "h:1", nil), "no route to h:1", "network"},
 		"out of date":  {failed(dial.CauseOutOfDate, "h:1", nil), "this machine's clock", "compare the clocks"},
 		"other node":   {failed(dial.CauseOtherNode, "h:1", nil), "another node answers at h:1", "new address"},

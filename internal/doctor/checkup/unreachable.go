@@ -27,6 +27,10 @@ func Why(f *dial.Failure) (text, hint string) {
 		return "this machine has no route to " + at, "check this machine's network: cable, Wi-Fi, VPN"
 	case dial.CauseTurnedAway:
 		return explainRejection(f.Err)
+	case dial.CauseRejected:
+		if rejected, ok := errors.AsType[*auth.RejectedError](f.Err); ok {
+			return rejected.Error(), "create a new token (meshnode invite) and start that node with it"
+		}
 	case dial.CauseOutOfDate:
 		return "its certificate is not valid by this machine's clock", compareClocksHint
 	case dial.CauseOtherNode:

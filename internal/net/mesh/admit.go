@@ -62,8 +62,9 @@ func (m *Mesh) checkRoom(p peer.ID) error {
 
 // memberUp records the addresses and region of a member that the failure detector reports as up.
 func (m *Mesh) memberUp(p peer.ID, addrs []ma.Multiaddr) {
+	withdrawn := m.book.Add(p, addrs, time.Now())
+	m.host.Peerstore().SetAddrs(p, withdrawn, peerstore.TempAddrTTL) // otherwise they would be dialed forever
 	m.host.Peerstore().AddAddrs(p, addrs, peerstore.PermanentAddrTTL)
-	m.book.Add(p, addrs, time.Now())
 	m.book.SetRegion(p, m.id.Region)
 	m.regions.SetRegion(p, m.id.Region)
 	m.dialer.Check(p)
@@ -110,12 +111,32 @@ func (m *Mesh) disconnected(n network.Network, c network.Conn) {
 // refused handles a member's refusal of this node. A joining node gives up, and an established one
 // continues with the other members.
 func (m *Mesh) refused(err error) {
-	if m.id.Newcomer && !m.joined.Load() && !m.isWrongBootstrap(err) {
+	if m.isJoining() && !m.isWrongBootstrap(err) {
 		m.fail(fmt.Errorf("joining the mesh %s: %w", m.id.Mesh, err))
 		return
 	}
 	m.log.Warn("a member refuses this node", "err", err)
 }
+
+// refusedInbound handles a refusal by a member that dialed this node. An established node ignores it,
+// because it gets the same answer when it dials that member.
+func (m *Mesh) refusedInbound(err error) {
+	if m.isJoining() {
+		m.refused(err)
+	}
+}
+
+// rejectedInbound handles this node's refusal of a peer that dialed it. If that peer has used a joining
+// node's token, it would have refused this node in turn.
+func (m *Mesh) rejectedInbound(p peer.ID, err error) {
+	m.noteRejected(p, err)
+	if errors.Is(err, auth.ErrSpent) {
+		m.refusedInbound(err)
+	}
+}
+
+// isJoining reports whether no member has admitted this node yet.
+func (m *Mesh) isJoining() bool { return m.id.Newcomer && !m.joined.Load() }
 
 // isWrongBootstrap reports whether err came from a node of another mesh at a bootstrap address.
 // That is no reason to give up on the token's mesh.

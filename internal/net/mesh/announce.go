@@ -11,7 +11,6 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
-	"github.com/meshnode/meshnode/protocol"
 )
 
 // maxAnnounce bounds the configured external addresses. It leaves half of the advertised addresses
@@ -110,14 +109,10 @@ func (m *Mesh) JoinAddrs() []string {
 	return out
 }
 
-// tokenAddrs returns the addresses to put in a token: the advertised ones and the router's port
-// mappings. A lone node cannot verify its mappings, but they may be the only way in from outside.
-func (m *Mesh) tokenAddrs() []string {
-	out := m.cfg.announced()
-	for _, a := range slices.Concat(m.nat.Load().Mappings(), m.addrs()) {
-		if len(out) < protocol.MaxTokenAddrs-inviteOthers && !slices.ContainsFunc(out, a.Equal) {
-			out = append(out, a)
-		}
-	}
-	return link.WithID(out, m.id.ID)
+// OfferedAddrs returns the addresses to give to a node that does not know this one yet, best first:
+// the advertised ones and the router's port mappings. A lone node cannot verify its mappings, but they
+// may be the only way in from outside. There are no more than an address book keeps for one peer.
+func (m *Mesh) OfferedAddrs() []string {
+	all := slices.Concat(m.cfg.announced(), m.nat.Load().Mappings(), m.addrs())
+	return link.WithID(link.Fit(all), m.id.ID)
 }

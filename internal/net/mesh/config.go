@@ -31,8 +31,8 @@ type Config struct {
 	Name string
 	// Version is the program's version, for display.
 	Version string
-	// Listen holds TCP multiaddrs. The default is /ip4/0.0.0.0/tcp/0. Port 0 means the port of the
-	// previous run if it is free, and otherwise any port.
+	// Listen holds TCP multiaddrs. The default is all IPv4 and IPv6 addresses. Port 0 means the
+	// port of the previous run if it is free, and otherwise any port.
 	Listen []string
 	// Announce holds addresses to advertise in addition to the detected ones. See ParseAnnounce.
 	Announce []string
@@ -44,7 +44,7 @@ type Config struct {
 	// Nil means no data.
 	Holds func() (string, error)
 	// Bootstrap holds addresses of members, each ending in /p2p/ID, to dial in addition to those in
-	// the token and the address book.
+	// the token and the address book. Later runs dial them too.
 	Bootstrap []string
 	// NoNAT disables reachability probes, port mapping and hole punching. NoRelay disables both
 	// serving as a relay and using one. All of these are also off when every listen address is
@@ -90,6 +90,7 @@ type Config struct {
 	// Logger receives log records. The default discards them.
 	Logger *slog.Logger
 
+	dualStack  bool // the node also listens on anyIPv6, if it can
 	external   bool // the node listens on a real interface other than loopback
 	onLoopback bool // for tests: traverse NATs on loopback too, but leave routers alone
 	// counting lets tests wrap the resource manager, which sees all streams and connections.
@@ -114,7 +115,8 @@ func (c Config) withDefaults() Config {
 	}
 	c.Name, c.Version = protocol.Cut(c.Name, view.MaxName), protocol.Cut(c.Version, view.MaxVersion)
 	if len(c.Listen) == 0 {
-		c.Listen = []string{"/ip4/0.0.0.0/tcp/0"}
+		c.Listen = []string{anyIPv4}
+		c.dualStack = true
 	}
 	c.Slots = cmp.Or(c.Slots, runtime.NumCPU())
 	c.RegionLimit = cmp.Or(c.RegionLimit, protocol.MaxRegionMembers)

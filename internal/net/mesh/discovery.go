@@ -68,9 +68,10 @@ func (f mdnsNotifee) HandlePeerFound(info peer.AddrInfo) {
 // ErrSelf is returned by Connect for this node's own address.
 var ErrSelf = errors.New("that is this node's own address; give the address of another member")
 
-// Connect dials a member at an address that ends in /p2p/ID. It reconnects a mesh whose members have
-// all changed addresses. Shortly after it succeeds, the node learns of all members that the peer
-// knows. It fails with ErrSelf or an *UnreachedError.
+// Connect dials a node at an address that ends in /p2p/ID, and remembers the address. It reconnects a
+// mesh whose members have all changed addresses, and admits a joining node that cannot dial any member.
+// Shortly after it succeeds, the node learns of all members that the peer knows. It fails with ErrSelf
+// or an *UnreachedError.
 func (m *Mesh) Connect(ctx context.Context, addr string) error {
 	info, err := ParseBootstrap(addr)
 	if err != nil {
@@ -79,5 +80,15 @@ func (m *Mesh) Connect(ctx context.Context, addr string) error {
 	if info.ID == m.id.ID {
 		return ErrSelf
 	}
-	return m.dialer.Connect(ctx, info)
+	if err := m.dialer.Connect(ctx, info); err != nil {
+		return err
+	}
+	m.book.SetRegion(info.ID, m.regions.RegionOf(info.ID)) // the book may have had no entry at the handshake
+	if m.regions.IsForeign(info.ID) {
+		// Normally its inviter tells this region that the token is spent, but that may never meet it.
+		for _, e := range m.roster.Entries([]peer.ID{info.ID}) {
+			m.detector.Admitted(e.Peer, e.Chain, false)
+		}
+	}
+	return nil
 }

@@ -67,7 +67,7 @@ func (m *Mesh) Health() Health {
 		Wanted: slices.Clone(m.cfg.Listen), Listen: m.listening(), Accepted: max(m.accepted.Load(), m.inbound()),
 		Until: m.id.Chain.Until(), Roles: m.Roles(m.id.ID), Contacts: m.contacts(time.Now()),
 		Region: m.id.Region, Others: m.regions.Infos(time.Now()), Twin: m.Twin(), Twins: m.duplicates.Others(),
-		Newcomer: m.id.Newcomer && !m.joined.Load(), Score: m.detector.HealthScore(),
+		Newcomer: m.isJoining(), Score: m.detector.HealthScore(),
 	}
 	m.mu.Lock()
 	h.Strays = slices.Clone(m.rejected)
@@ -78,10 +78,7 @@ func (m *Mesh) Health() Health {
 // listening returns the listen addresses as HOST:PORT.
 func (m *Mesh) listening() []string {
 	var out []string
-	for _, a := range m.host.Network().ListenAddresses() {
-		if link.IsRelayed(a) {
-			continue // a relay circuit is not a real listener
-		}
+	for _, a := range m.listeners.ListenAddresses() {
 		out = append(out, link.HostPort(a))
 	}
 	slices.Sort(out)

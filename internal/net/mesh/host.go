@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
-	"syscall"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/control"
@@ -21,7 +19,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/meshnode/meshnode/internal/net/mesh/auth"
-	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
+	"github.com/meshnode/meshnode/internal/net/mesh/dial"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
 	"github.com/meshnode/meshnode/internal/net/mesh/nat"
 	"github.com/meshnode/meshnode/internal/net/tcphost"
@@ -71,6 +69,7 @@ func newHost(cfg Config, id *auth.Identity, t *traffic, g *auth.Gate, spare *nat
 		Addrs: func(own []ma.Multiaddr) []ma.Multiaddr { return append(slices.Clip(own), extra()...) },
 		Swarm: []swarm.Option{
 			swarm.WithMetrics(t), swarm.WithDialTimeout(link.DialTimeout), swarm.WithDialTimeoutLocal(link.DialTimeout),
+			swarm.WithDialRanker(dial.Rank),
 			// After many failed IPv6 dials, libp2p lets only one in a hundred through, so a member
 			// that was offline would be found only after minutes. The dialer's own backoff is
 			// enough.
@@ -152,58 +151,4 @@ func loopbackRates() []rate.PrefixLimit {
 		}
 	}
 	return out
-}
-
-// listen opens the listeners. For port 0 it prefers the port of the previous run, so that other
-// members can find the node again.
-func listen(h host.Host, cfg Config, dir datadir.Dir) error {
-	for _, text := range cfg.Listen {
-		addr, err := parseListen(text)
-		if err != nil {
-			return err
-		}
-		if port, _ := addr.ValueForProtocol(ma.P_TCP); port == "0" && len(cfg.Listen) == 1 {
-			if last := lastPort(dir, addr); last != nil && h.Network().Listen(last) == nil {
-				continue
-			}
-		}
-		if err := h.Network().Listen(addr); err != nil {
-			return listenError(text, err)
-		}
-	}
-	if err := savePort(h, dir); err != nil { // the saved port only speeds up reconnection
-		cfg.Logger.Warn("failed to save the listen port; the next start will use another", "err", err)
-	}
-	return nil
-}
-
-func listenError(text string, err error) error {
-	// The swarm joins errors as text, so errors.Is cannot see through them.
-	if errors.Is(err, syscall.EADDRINUSE) || strings.Contains(err.Error(), syscall.EADDRINUSE.Error()) {
-		return fmt.Errorf("listening on %s: %w: another program, or another meshnode, has this port; "+
-			"choose another with --listen, or let the system choose with /tcp/0", text, syscall.EADDRINUSE)
-	}
-	return fmt.Errorf("listening on %s: %w; choose another address with --listen", text, err)
-}
-
-// lastPort returns addr with the port of the previous run, or nil.
-func lastPort(dir datadir.Dir, addr ma.Multiaddr) ma.Multiaddr {
-	port, err := dir.Port()
-	if port == "" || err != nil { // any port will do, and New has logged the error
-		return nil
-	}
-	last, err := ma.NewMultiaddr("/tcp/" + port)
-	if err != nil {
-		return nil
-	}
-	return addr.Decapsulate(ma.StringCast("/tcp/0")).Encapsulate(last)
-}
-
-func savePort(h host.Host, dir datadir.Dir) error {
-	for _, addr := range h.Network().ListenAddresses() {
-		if port, err := addr.ValueForProtocol(ma.P_TCP); err == nil {
-			return dir.Write(datadir.PortFile, []byte(port+"\n"), true)
-		}
-	}
-	return nil
 }

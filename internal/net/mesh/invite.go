@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/net/mesh/auth"
+	"github.com/meshnode/meshnode/internal/net/mesh/link"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/protocol"
@@ -30,14 +31,15 @@ func (m *Mesh) InviteSeveral(nodes int, roles []string, valid time.Duration) (st
 		roles = m.Roles(m.id.ID)
 	}
 	valid = cmp.Or(valid, defaultInvite)
-	addrs := m.tokenAddrs()
+	addrs := m.OfferedAddrs()
 	if len(m.host.Network().ListenAddresses()) == 0 {
 		return "", errors.New("inviting: this node is not listening yet, so other nodes could not reach it")
 	}
 	others := 0
 	for _, other := range m.Members() {
 		if !other.Self && other.State == view.StateAlive && len(other.Addrs) > 0 && others < inviteOthers {
-			addrs = append(addrs, other.Addrs[0])
+			best := link.FirstOfEachFamily(m.view.AddrsOf(other.ID))
+			addrs = append(addrs, link.WithID(best, other.ID)...)
 			others++
 		}
 	}

@@ -40,11 +40,12 @@ type Mesh struct {
 	gate    *auth.Gate
 	revoker *auth.Revoker
 
-	host     host.Host
-	traffic  *traffic
-	activity swim.Activities
-	spares   nat.SparePorts
-	accepted atomic.Int64 // the number of inbound connections
+	host      host.Host
+	listeners *link.Listeners
+	traffic   *traffic
+	activity  swim.Activities
+	spares    nat.SparePorts
+	accepted  atomic.Int64 // the number of inbound connections
 
 	view       *view.View
 	detector   *swim.Detector
@@ -110,13 +111,15 @@ func New(cfg Config) (*Mesh, error) {
 	}
 	m.gate = &auth.Gate{
 		ID: id.ID, Self: auth.Hello{Mesh: id.Mesh, Chain: id.Chain.Encode(), Region: id.Region, Version: auth.ProtocolVersion},
-		Admit: m.admit, VerifyLegacy: m.verifyLegacy, Refused: m.noteRejected, IsRemoved: m.isRemoved,
+		Admit: m.admit, VerifyLegacy: m.verifyLegacy, Refused: m.rejectedInbound, IsRemoved: m.isRemoved,
+		RefusedBy: m.refusedInbound,
 		Removed:   func(proof []protocol.Signed) { m.revoker.Apply(proof) },
 		Connected: m.isConnected, Wrap: m.activity.Track,
 	}
 	if m.host, err = newHost(cfg, id, m.traffic, m.gate, &m.spares, m.extraAddrs); err != nil {
 		return nil, err
 	}
+	m.listeners = link.NewListeners(m.host.Network().ListenAddresses)
 	m.assemble()
 	return m, nil
 }
@@ -183,16 +186,18 @@ func (m *Mesh) loadState(now time.Time) error {
 		m.log.Warn("a file of the node's directory is damaged; the node starts without it", "err", err)
 	}
 	m.regions = region.NewDirectory(m.id.Region, m.book.Regions())
+	for _, info := range m.id.Hints {
+		if info.ID != m.id.ID {
+			m.book.AddHint(info.ID, link.Fit(info.Addrs), now)
+		}
+	}
 	for _, text := range m.cfg.Bootstrap {
 		info, err := ParseBootstrap(text)
 		if err != nil {
 			return err
 		}
-		m.id.Hints = append(m.id.Hints, info)
-	}
-	for _, info := range m.id.Hints {
 		if info.ID != m.id.ID {
-			m.book.AddHint(info.ID, info.Addrs, now)
+			m.book.AddGiven(info.ID, info.Addrs, now)
 		}
 	}
 	return nil
@@ -214,17 +219,15 @@ func (m *Mesh) MeshID() string { return m.id.Mesh.String() }
 // Boot returns the number that distinguishes this run of the node from others.
 func (m *Mesh) Boot() uint64 { return m.cfg.Boot }
 
-// Addrs returns the node's addresses, each ending in /p2p/ID. It is empty before Run. A wildcard
-// listener yields one address for each interface.
+// Addrs returns the node's current addresses, best first, each ending in /p2p/ID. It is empty before
+// Run.
 func (m *Mesh) Addrs() []string { return link.WithID(m.addrs(), m.id.ID) }
 
 func (m *Mesh) addrs() []ma.Multiaddr {
-	addrs, err := m.host.Network().InterfaceListenAddresses()
+	addrs, err := m.listeners.InterfaceListenAddresses()
 	if err != nil {
 		m.log.Debug("no interface addresses", "err", err)
-		addrs = m.host.Network().ListenAddresses()
 	}
-	addrs = slices.DeleteFunc(link.BestFirst(addrs), link.IsRelayed) // drop the relay client's listener
 	open, relayed := m.nat.Load().ExtraAddrs()
 	return link.JoinAddrs(append(m.cfg.announced(), open...), addrs, relayed)
 }

@@ -63,7 +63,7 @@ func (m *Mesh) Run(ctx context.Context) error {
 func (m *Mesh) serve(ctx context.Context) error {
 	life, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
-	if err := listen(m.host, m.cfg, m.dir); err != nil {
+	if err := listen(m.host.Network(), m.cfg, m.dir); err != nil {
 		return err
 	}
 	table, err := newDHT(m.host, m.isLocal, !m.cfg.NoDHTRefresh)
@@ -93,7 +93,7 @@ func (m *Mesh) serve(ctx context.Context) error {
 	}
 	if m.cfg.external {
 		traversal, err := nat.New(nat.Config{
-			Host: m.host, Members: m.view, IsMember: m.roster.IsMember, HasUnreachable: m.dialer.HasUnreachable,
+			Host: m.host, Listeners: m.listeners, Members: m.view, IsMember: m.roster.IsMember, HasUnreachable: m.dialer.HasUnreachable,
 			Announced: m.cfg.announced(), Spares: &m.spares, Logger: m.log,
 			Traversal: m.cfg.natOn(), Relay: m.cfg.relayOn(), Loopback: m.cfg.onLoopback,
 		})
@@ -173,7 +173,12 @@ func (m *Mesh) maintain(ctx context.Context) {
 				m.log.Warn("failed to save the membership state", "err", err)
 			}
 		}
-		if at := m.addrs(); m.detector.Poked() || !slices.EqualFunc(at, announced, ma.Multiaddr.Equal) {
+		at := m.addrs()
+		moved := !slices.EqualFunc(at, announced, ma.Multiaddr.Equal)
+		if moved {
+			m.dialer.NetworkChanged()
+		}
+		if m.detector.Poked() || moved {
 			announced = at
 			if err := m.detector.Announce(announceTimeout); err != nil {
 				m.log.Debug("failed to announce this node", "err", err)

@@ -36,6 +36,13 @@ func (e *RefusedError) Error() string {
 
 func (e *RefusedError) Unwrap() error { return e.Reason }
 
+// RejectedError reports that this node refused to admit a peer that it had dialed.
+type RejectedError struct{ Reason error }
+
+func (e *RejectedError) Error() string { return "this node does not admit it: " + e.Reason.Error() }
+
+func (e *RejectedError) Unwrap() error { return e.Reason }
+
 const (
 	// handshakeTimeout bounds the handshake: three messages with two signatures each.
 	handshakeTimeout = 10 * time.Second
@@ -95,8 +102,9 @@ func refusal(err error) any {
 	return replyV1{Verdict: verdictOf(err)}
 }
 
-// Gate runs the admission handshake on every new connection. Its exported fields must be set before
-// the first connection and must not change afterward.
+// Gate runs the admission handshake on every new connection. Each side applies the same check to the
+// other, so it does not matter which of them dials. The exported fields must be set before the first
+// connection and must not change afterward.
 type Gate struct {
 	ID           peer.ID
 	Self         Hello
@@ -105,6 +113,9 @@ type Gate struct {
 	Refused      func(p peer.ID, err error)          // called for every inbound peer that is refused
 	IsRemoved    func(p peer.ID) bool                // reports peers that must not be dialed; may be nil
 	Removed      func([]protocol.Signed)             // receives the proof when this node is refused as removed
+	// RefusedBy receives a *RefusedError when a member dials this node and then refuses it. It may
+	// be nil.
+	RefusedBy func(err error)
 	// Connected reports whether p is connected. Unless relayed is set, only direct connections
 	// count.
 	Connected func(p peer.ID, relayed bool) bool
@@ -238,12 +249,14 @@ func (g *Gate) outbound(conn net.Conn, p peer.ID) error {
 			}
 		}()
 	}
-	if werr := writeHandshake(conn, verdictOf(err)); err == nil {
-		err = werr
-	}
-	if errors.Is(err, ErrOlder) {
+	werr := writeHandshake(conn, verdictOf(err))
+	switch {
+	case errors.Is(err, ErrOlder):
 		return &RefusedError{By: p, Reason: ErrOlder, Text: "it runs an earlier release of meshnode: update it there"}
+	case err != nil:
+		return &RejectedError{err}
 	}
+	err = werr // for the deferred function
 	return err
 }
 
@@ -275,11 +288,16 @@ func (g *Gate) inbound(conn net.Conn, p peer.ID) error {
 	if err := readHandshake(conn, &v); err != nil {
 		return err
 	}
-	err := v.err(p)
-	if err == nil && !throughRelay(conn) {
+	if err := v.err(p); err != nil {
+		if g.RefusedBy != nil {
+			g.RefusedBy(err)
+		}
+		return err
+	}
+	if !throughRelay(conn) {
 		g.races.commitInbound(p)
 	}
-	return err
+	return nil
 }
 
 func throughRelay(conn net.Conn) bool {

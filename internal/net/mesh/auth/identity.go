@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
@@ -192,11 +193,18 @@ func (id *Identity) found(h datadir.Dir, now time.Time) error {
 	return h.Write(datadir.CertFile, id.Chain.Encode(), true)
 }
 
-// parseAddrs parses addresses that end in /p2p/ID, skipping invalid ones.
+// parseAddrs parses addresses that end in /p2p/ID, skipping invalid ones. It groups them by peer and
+// keeps their order.
 func parseAddrs(texts []string) []peer.AddrInfo {
 	var out []peer.AddrInfo
 	for _, text := range texts {
-		if info, err := peer.AddrInfoFromString(text); err == nil {
+		info, err := peer.AddrInfoFromString(text)
+		if err != nil {
+			continue
+		}
+		if i := slices.IndexFunc(out, func(known peer.AddrInfo) bool { return known.ID == info.ID }); i >= 0 {
+			out[i].Addrs = append(out[i].Addrs, info.Addrs...)
+		} else {
 			out = append(out, *info)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -30,6 +31,7 @@ const (
 	RemovedFile  = "removed"     // revocations
 	InvitesFile  = "invites"     // tokens issued by this node
 	BookFile     = "peers"       // the address book
+	GivenFile    = "given"       // the addresses of members that the user gave
 	LastSeenFile = "met"         // when each member was last seen
 	PortFile     = "port"        // the port of the previous run
 	RegionFile   = "region"      // the region of the previous run
@@ -57,7 +59,8 @@ func (h Dir) Read(name string) ([]byte, error) {
 	if err != nil {
 		return nil, h.unreadable(name, err)
 	}
-	if len(bytes.Trim(b, "\x00")) == 0 && (name == RosterFile || name == RemovedFile || name == InvitesFile || name == BookFile || name == PortFile) {
+	recoverable := []string{RosterFile, RemovedFile, InvitesFile, BookFile, GivenFile, PortFile}
+	if len(bytes.Trim(b, "\x00")) == 0 && slices.Contains(recoverable, name) {
 		return nil, nil
 	}
 	return b, nil

@@ -48,7 +48,7 @@ func (h Dir) Damaged(name string, err error, format string, args ...any) *FileEr
 		e.Hint = "remove it: this node's tokens can then no longer be listed or revoked, but they still expire"
 	case RegionFile:
 		e.Stops, e.Hint = true, "set the node's region with --region, or remove the file to use the region "+protocol.DefaultRegion
-	case BookFile:
+	case BookFile, GivenFile:
 		e.Hint = "remove it; the node starts anyway; if it finds no member, pass the address of one with --bootstrap"
 	case LastSeenFile:
 		e.Hint = "remove it; the node starts anyway, without the names of offline members"

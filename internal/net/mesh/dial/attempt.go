@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -40,9 +41,14 @@ func (k *Dialer) attempt(ctx context.Context, p peer.ID) {
 	} else if c.failing.IsZero() {
 		c.failing = time.Now()
 	}
+	if !c.failed {
+		c.absent = time.Time{}
+	} else if c.absent.IsZero() {
+		c.absent = time.Now()
+	}
 	// Back off after a success too. The target is dropped once p is connected and in the failure
 	// detector's list, and until then there is something to retry.
-	c.wait = min(max(2*c.wait, minRetryDelay), k.maxDelay(p))
+	c.wait = min(max(2*c.wait, minRetryDelay), max(k.maxDelay(p), k.absenceDelay(p, c, time.Now())))
 	c.next = time.Now().Add(c.wait/2 + rand.N(c.wait/2+1))
 }
 
@@ -63,7 +69,8 @@ func (k *Dialer) introduce(p peer.ID) error {
 	return k.cfg.Detector.PushPull(p)
 }
 
-// maxDelay returns the longest delay between two dials to p. The caller holds k.mu.
+// maxDelay returns the longest delay between two dials to p, unless p has long been absent.
+// The caller holds k.mu.
 func (k *Dialer) maxDelay(p peer.ID) time.Duration {
 	spread := time.Duration(len(k.targets)) * deadDialGap
 	switch state, _ := k.cfg.View.State(p); state {
@@ -80,6 +87,22 @@ func (k *Dialer) maxDelay(p peer.ID) time.Duration {
 		}
 	}
 	return min(maxRetryDelay, max(farRetryDelay, spread))
+}
+
+// absenceDelay returns a delay that grows with the time for which p has not answered. It stays short
+// for a peer that may be unable to dial this node. A peer with only private addresses is either on this
+// node's network, where it dials when it returns, or out of reach. The caller holds k.mu.
+func (k *Dialer) absenceDelay(p peer.ID, c *target, now time.Time) time.Duration {
+	state, _ := k.cfg.View.State(p)
+	isUp := state == view.StateAlive || state == view.StateSuspect
+	if isUp || c.absent.IsZero() || !k.settled {
+		return 0
+	}
+	limit := maxRetryDelay
+	if k.cfg.Book.hasGiven(p) || slices.ContainsFunc(k.cfg.Book.Addrs(p), manet.IsPublicAddr) {
+		limit = farRetryDelay
+	}
+	return min(now.Sub(c.absent)/absenceDivisor, limit)
 }
 
 // connect dials p once.
@@ -203,7 +226,7 @@ func (k *Dialer) Connect(ctx context.Context, info peer.AddrInfo) error {
 	if k.net.Connectedness(info.ID) != network.Connected && err != nil {
 		return &UnreachedError{newFailure(err, time.Now())}
 	}
-	k.cfg.Book.AddHint(info.ID, info.Addrs, time.Now())
+	k.cfg.Book.AddGiven(info.ID, info.Addrs, time.Now())
 	k.Check(info.ID)
 	return nil
 }

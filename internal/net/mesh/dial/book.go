@@ -2,6 +2,7 @@ package dial
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
@@ -34,6 +36,8 @@ type bookEntry struct {
 	// Region is the latest region reported by the peer or a member of its region, or else the first
 	// one reported by anyone. It is empty if unknown.
 	Region string
+
+	given []ma.Multiaddr // see AddGiven; replaced, never modified
 }
 
 // UnmarshalCBOR implements cbor.Unmarshaler. Entries of early releases have no region.
@@ -59,24 +63,48 @@ func readBook(self peer.ID, b []byte) (k *Book, intact bool) {
 	return k, true
 }
 
-// Add replaces the addresses of p. An empty list keeps the old addresses.
-func (k *Book) Add(p peer.ID, addrs []ma.Multiaddr, now time.Time) {
-	encoded := link.EncodeAddrs(addrs)
-	if len(encoded) == 0 {
-		return
+// Add replaces the addresses of p with those that it advertises, and returns the ones that it no longer
+// advertises. An empty list keeps the old addresses. Those that the user gave stay.
+func (k *Book) Add(p peer.ID, addrs []ma.Multiaddr, now time.Time) (withdrawn []ma.Multiaddr) {
+	if len(addrs) == 0 {
+		return nil
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	old := k.entries[p]
-	if old == nil && len(k.entries) >= MaxBook {
-		forgetOldest(k.entries, func(e *bookEntry) int64 { return e.Seen })
+	e := k.entry(p, now)
+	withdrawn = without(link.DecodeAddrs(e.Addrs), addrs)
+	k.setAddrs(e, addrs, now)
+	// p will say when its own addresses are out of date. A given loopback address is one of this
+	// machine, though, and only looks like p's.
+	k.setGiven(e, without(e.given, slices.DeleteFunc(slices.Clone(addrs), manet.IsIPLoopback)))
+	return withdrawn
+}
+
+// entry returns the entry of p, which it creates if necessary. The caller holds k.mu.
+func (k *Book) entry(p peer.ID, now time.Time) *bookEntry {
+	if k.entries[p] == nil {
+		if len(k.entries) >= MaxBook {
+			forgetOldest(k.entries, func(e *bookEntry) int64 { return e.Seen })
+		}
+		k.entries[p] = &bookEntry{Peer: p, Seen: now.Unix()}
+		k.dirty = true
 	}
-	fresh := &bookEntry{Peer: p, Addrs: encoded, Seen: now.Unix()}
-	if old != nil {
-		fresh.Region = old.Region
+	return k.entries[p]
+}
+
+// setAddrs replaces the advertised addresses of an entry. The caller holds k.mu.
+func (k *Book) setAddrs(e *bookEntry, addrs []ma.Multiaddr, now time.Time) {
+	encoded := link.EncodeAddrs(addrs)
+	if !slices.EqualFunc(e.Addrs, encoded, slices.Equal) {
+		k.dirty = true
 	}
-	k.entries[p] = fresh
-	k.dirty = k.dirty || old == nil || !slices.EqualFunc(old.Addrs, encoded, slices.Equal)
+	e.Addrs = encoded
+	e.Seen = now.Unix()
+}
+
+// without returns the addresses that are not in unwanted, as a new slice.
+func without(addrs, unwanted []ma.Multiaddr) []ma.Multiaddr {
+	return slices.DeleteFunc(slices.Clone(addrs), func(a ma.Multiaddr) bool { return slices.ContainsFunc(unwanted, a.Equal) })
 }
 
 // SetRegion records the region of p.
@@ -113,13 +141,13 @@ func (k *Book) Regions() map[peer.ID]string {
 
 // AddHint adds addresses to those already known for p.
 func (k *Book) AddHint(p peer.ID, addrs []ma.Multiaddr, now time.Time) {
-	all := addrs
-	for _, a := range k.Addrs(p) {
-		if !slices.ContainsFunc(addrs, a.Equal) {
-			all = append(slices.Clip(all), a)
-		}
+	if len(addrs) == 0 {
+		return
 	}
-	k.Add(p, all, now)
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	e := k.entry(p, now)
+	k.setAddrs(e, slices.Concat(addrs, without(link.DecodeAddrs(e.Addrs), addrs)), now)
 }
 
 // drop removes p, which turned out to belong to another mesh.
@@ -135,7 +163,8 @@ func (k *Book) Addrs(p peer.ID) []ma.Multiaddr {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if page := k.entries[p]; page != nil {
-		return link.DecodeAddrs(page.Addrs)
+		addrs := link.DecodeAddrs(page.Addrs)
+		return append(addrs, without(page.given, addrs)...)
 	}
 	return nil
 }
@@ -161,7 +190,8 @@ func (k *Book) Save(h datadir.Dir, sync bool) error {
 		return nil
 	}
 	slices.SortFunc(pages, func(a, b bookEntry) int { return cmp.Compare(a.Peer, b.Peer) })
-	if err := h.Write(datadir.BookFile, protocol.Encode(pages), sync); err != nil {
+	err := errors.Join(h.Write(datadir.BookFile, protocol.Encode(pages), sync), saveGiven(h, pages, sync))
+	if err != nil {
 		k.mu.Lock()
 		k.dirty = true
 		k.mu.Unlock()
@@ -178,7 +208,8 @@ func LoadBook(h datadir.Dir, self peer.ID) (*Book, error) {
 	if !intact {
 		err = h.Damaged(datadir.BookFile, nil, "its %d bytes are not a list of addresses", len(b))
 	}
-	return k, err
+	givenErr := k.loadGiven(h, self)
+	return k, cmp.Or(err, givenErr)
 }
 
 // forgetOldest makes room in a full map, by deleting the entry with the earliest time.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -97,4 +98,23 @@ func FuzzReadBook(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestBookKeepsGivenAddresses(t *testing.T) {
+	self, p, now := meshtest.NewID(t), meshtest.NewID(t), time.Now()
+	tunnel, home, office := ma.StringCast("/ip4/127.0.0.1/tcp/1"), ma.StringCast("/ip4/10.0.0.1/tcp/1"), ma.StringCast("/ip4/10.0.0.2/tcp/1")
+	k := newBook(self, nil)
+	k.AddGiven(p, []ma.Multiaddr{tunnel, home}, now)
+	k.Add(p, []ma.Multiaddr{home, tunnel}, now)
+	if withdrawn := k.Add(p, []ma.Multiaddr{office}, now); len(withdrawn) != 2 {
+		t.Errorf("withdrawn: %v", withdrawn)
+	}
+	dir := datadir.Dir(t.TempDir())
+	if err := k.Save(dir, false); err != nil {
+		t.Fatal(err)
+	}
+	again, err := LoadBook(dir, self)
+	if got := again.Addrs(p); err != nil || !slices.EqualFunc(got, []ma.Multiaddr{office, tunnel}, ma.Multiaddr.Equal) {
+		t.Errorf("read back as %v: %v", got, err)
+	}
 }

@@ -64,6 +64,9 @@ const (
 	// machine.
 	deadDialGap   = 500 * time.Millisecond
 	maxRetryDelay = 2 * time.Minute
+	// A peer that has been absent for long is dialed again after that time divided by absenceDivisor,
+	// so backing off lengthens an outage by at most 5%.
+	absenceDivisor = 20
 )
 
 // Dialer keeps this node connected to every member of its region. It redials forever, and
@@ -137,6 +140,7 @@ type target struct {
 	greeting bool
 	failed   bool
 	failing  time.Time // since when all attempts have failed; zero if the last one succeeded
+	absent   time.Time // like failing, but also reset by news of the peer or a change of network
 
 	// yielding is when the peer's head start began, and connected is whether it was connected then.
 	// Events about the peer do not restart the head start, because frequent events would extend it
@@ -158,11 +162,32 @@ func (k *Dialer) Lost(p peer.ID) {
 // Check schedules an immediate check of p, which has joined, died or connected.
 func (k *Dialer) Check(p peer.ID) {
 	k.mu.Lock()
-	if c := k.targets[p]; c != nil && !c.busy {
-		c.next, c.wait = time.Time{}, 0
+	if c := k.targets[p]; c != nil {
+		c.resetBackoff()
 	}
 	k.mu.Unlock()
 	lifetime.Signal(k.wake)
+}
+
+// NetworkChanged schedules an immediate dial of every absent peer, because this node's addresses have
+// changed.
+func (k *Dialer) NetworkChanged() {
+	k.mu.Lock()
+	for _, c := range k.targets {
+		if !c.absent.IsZero() {
+			c.resetBackoff()
+		}
+	}
+	k.mu.Unlock()
+	lifetime.Signal(k.wake)
+}
+
+// resetBackoff makes the next attempt due, unless one is in progress. The caller holds the dialer's lock.
+func (c *target) resetBackoff() {
+	c.absent = time.Time{}
+	if !c.busy {
+		c.next, c.wait = time.Time{}, 0
+	}
 }
 
 // Run dials peers until ctx is done, and returns when all its dials have ended.

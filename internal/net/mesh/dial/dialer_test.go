@@ -16,6 +16,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/meshnode/meshnode/internal/net/mesh/auth"
+	"github.com/meshnode/meshnode/internal/net/mesh/meshtest"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -109,6 +110,58 @@ func TestDeadMembersShareADialBudget(t *testing.T) {
 		}
 		if crowded := k.maxDelay(p); alone != nearRetryDelay || crowded != 100*deadDialGap {
 			t.Errorf("%s member: dialed every %s alone, and every %s among a hundred", string(p), alone, crowded)
+		}
+	}
+}
+
+// TestAbsentPeersAreDialedLessOften checks the delay after an outage of each length, and that a change
+// of network ends it.
+func TestAbsentPeersAreDialedLessOften(t *testing.T) {
+	now := time.Now()
+	k := &Dialer{settled: true, cfg: Config{View: view.New("self", func(peer.ID) bool { return true }), Book: newBook("self", nil)}}
+	private := []ma.Multiaddr{ma.StringCast("/ip4/10.0.0.1/tcp/1")}
+	k.cfg.Book.Add("private", private, now)
+	k.cfg.Book.Add("public", []ma.Multiaddr{ma.StringCast("/ip4/45.10.0.1/tcp/1")}, now)
+	k.cfg.Book.AddGiven("given", private, now)
+	k.cfg.View.MarkUp("alive", view.Meta{}, now)
+	for _, c := range []struct {
+		p            peer.ID
+		absent, want time.Duration
+	}{
+		{"private", time.Minute, 3 * time.Second},
+		{"private", time.Hour, maxRetryDelay},
+		{"public", time.Hour, farRetryDelay},
+		{"given", time.Hour, farRetryDelay},
+		{"alive", time.Hour, 0},
+	} {
+		waiting := &target{absent: now.Add(-c.absent), next: now.Add(c.want), wait: c.want}
+		if got := k.absenceDelay(c.p, waiting, now); got != c.want {
+			t.Errorf("%s, absent for %s: a delay of %s, want %s", string(c.p), c.absent, got, c.want)
+		}
+		k.targets = map[peer.ID]*target{c.p: waiting}
+		k.NetworkChanged()
+		if !waiting.next.IsZero() || k.absenceDelay(c.p, waiting, now) != 0 {
+			t.Errorf("%s still waits after a change of network", string(c.p))
+		}
+	}
+}
+
+func TestIPv4IsDialedFirst(t *testing.T) {
+	const v4, v6 = "/ip4/45.10.0.1/tcp/1", "/ip6/2a00::1/tcp/1"
+	relayed := v4 + "/p2p/" + meshtest.NewID(t).String() + "/p2p-circuit"
+	for _, order := range [][]string{{v4, v6, relayed}, {v6, relayed}} {
+		var addrs []ma.Multiaddr
+		for _, text := range order {
+			addrs = append(addrs, ma.StringCast(text))
+		}
+		delays := map[string]time.Duration{}
+		for _, d := range Rank(addrs) {
+			delays[d.Addr.String()] = d.Delay
+		}
+		for i := 1; i < len(order); i++ {
+			if delays[order[0]] != 0 || delays[order[i]] <= delays[order[i-1]] {
+				t.Errorf("delays: %v", delays)
+			}
 		}
 	}
 }

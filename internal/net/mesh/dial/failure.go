@@ -30,6 +30,7 @@ const (
 	CauseSilent     Cause = "silent"      // the dial timed out
 	CauseNoRoute    Cause = "no_route"    // this machine has no route to the address
 	CauseTurnedAway Cause = "turned_away" // the member refused to admit this node
+	CauseRejected   Cause = "rejected"    // this node refused to admit it
 	CauseOutOfDate  Cause = "out_of_date" // its certificate is not valid by this node's clock
 	CauseOtherNode  Cause = "other_node"  // a node with another key answered
 	CauseStranger   Cause = "stranger"    // a program other than meshnode answered
@@ -69,7 +70,8 @@ func newFailure(err error, now time.Time) *Failure {
 
 // weight ranks causes by how informative they are. Any other has 0.
 var weight = map[Cause]int{
-	CauseTurnedAway: 6, CauseOutOfDate: 6, CauseOtherNode: 5, CauseStranger: 4, CauseRefused: 3, CauseNoRoute: 2, CauseSilent: 1,
+	CauseTurnedAway: 6, CauseRejected: 6, CauseOutOfDate: 6,
+	CauseOtherNode: 5, CauseStranger: 4, CauseRefused: 3, CauseNoRoute: 2, CauseSilent: 1,
 }
 
 // CauseOf classifies the error of one dial. The TLS upgrade returns no distinguishable errors, so
@@ -81,6 +83,8 @@ func CauseOf(err error) Cause {
 		return CauseTurnedAway
 	case errors.Is(err, protocol.ErrExpired):
 		return CauseOutOfDate
+	case errors.As(err, new(*auth.RejectedError)):
+		return CauseRejected
 	case errors.As(err, new(sec.ErrPeerIDMismatch)):
 		return CauseOtherNode
 	case errors.Is(err, ErrNoAddress), errors.Is(err, swarm.ErrNoAddresses):

@@ -40,8 +40,8 @@ func DecodeAddrs(encoded [][]byte) []ma.Multiaddr {
 	return out
 }
 
-// BestFirst moves loopback addresses to the end and drops IPv6 link-local addresses.
-func BestFirst(addrs []ma.Multiaddr) []ma.Multiaddr {
+// loopbackLast moves loopback addresses to the end and drops IPv6 link-local addresses.
+func loopbackLast(addrs []ma.Multiaddr) []ma.Multiaddr {
 	var far, near []ma.Multiaddr
 	for _, a := range addrs {
 		switch {
@@ -65,6 +65,31 @@ func JoinAddrs(open, own, relayed []ma.Multiaddr) []ma.Multiaddr {
 		}
 	}
 	return append(out, relayed...)
+}
+
+// Fit cuts a list to MaxAddrs addresses. It keeps the first ones and those through relays.
+func Fit(addrs []ma.Multiaddr) []ma.Multiaddr {
+	var direct, relayed []ma.Multiaddr
+	for _, a := range addrs {
+		if IsRelayed(a) {
+			relayed = AppendNew(relayed, a)
+		} else {
+			direct = append(direct, a)
+		}
+	}
+	return JoinAddrs(nil, direct, relayed)
+}
+
+// FirstOfEachFamily returns the first address, and the first one of the other IP family that is not
+// loopback.
+func FirstOfEachFamily(addrs []ma.Multiaddr) []ma.Multiaddr {
+	isIPv6 := func(a ma.Multiaddr) bool { return len(a) > 0 && a[0].Code() == ma.P_IP6 }
+	for _, a := range addrs {
+		if isIPv6(a) != isIPv6(addrs[0]) && !manet.IsIPLoopback(a) {
+			return []ma.Multiaddr{addrs[0], a}
+		}
+	}
+	return addrs[:min(len(addrs), 1)]
 }
 
 // AppendNew appends a to list unless it is nil or a duplicate, or list has MaxAddrs entries.

@@ -78,8 +78,9 @@ type Members interface {
 
 // Config configures a Service.
 type Config struct {
-	Host    host.Host
-	Members Members
+	Host      host.Host
+	Listeners *link.Listeners // of Host
+	Members   Members
 	// IsMember reports whether a peer has a valid certificate.
 	IsMember func(peer.ID) bool
 	// HasUnreachable reports whether some live member cannot be dialed.
@@ -101,7 +102,7 @@ func New(cfg Config) (*Service, error) {
 	n := &Service{cfg: cfg, host: cfg.Host, log: cfg.Logger, state: ReachUnknown}
 	if cfg.Traversal {
 		if !cfg.Loopback {
-			n.upnp = &upnpMapper{net: cfg.Host.Network(), search: func() basichost.NATManager { return basichost.NewNATManager(cfg.Host.Network()) }}
+			n.upnp = &upnpMapper{net: cfg.Listeners, search: func() basichost.NATManager { return basichost.NewNATManager(cfg.Host.Network()) }}
 			n.pmp = &pmpMapper{net: cfg.Host.Network(), connect: connectGateway, log: cfg.Logger}
 		}
 		n.dialBack = newDialBack(cfg.Host, cfg.IsMember, n.dialable)
@@ -149,6 +150,7 @@ func (n *Service) Run(ctx context.Context) {
 		now := time.Now()
 		if own := n.candidates(); !slices.EqualFunc(own, lastAddrs, ma.Multiaddr.Equal) {
 			lastAddrs, ask, next = own, minProbeInterval, now
+			n.forgetOpenExcept(own)
 		}
 		if n.cfg.Traversal && !now.Before(next) && n.probe(ctx, lastAddrs) {
 			ask = min(2*ask, n.maxProbeInterval())
@@ -196,12 +198,9 @@ func (n *Service) needsRelay(now time.Time) bool {
 // candidates returns the addresses at which others might reach this node: router mappings, its own
 // addresses, and its observed address, in case a port is forwarded manually.
 func (n *Service) candidates() []ma.Multiaddr {
-	own, err := n.host.Network().InterfaceListenAddresses()
-	if err != nil {
-		own = n.host.Network().ListenAddresses()
-	}
+	own, _ := n.cfg.Listeners.InterfaceListenAddresses() // the other candidates remain
 	out := n.Mappings()
-	for _, a := range slices.Concat(n.cfg.Announced, link.BestFirst(own)) {
+	for _, a := range slices.Concat(n.cfg.Announced, own) {
 		if n.dialable(a) {
 			out = link.AppendNew(out, a)
 		}
@@ -212,6 +211,14 @@ func (n *Service) candidates() []ma.Multiaddr {
 		out = link.AppendNew(out, a)
 	}
 	return out
+}
+
+// forgetOpenExcept drops the verified addresses that the node no longer has. A probe would do that
+// too, but a node that has moved may have no member to ask.
+func (n *Service) forgetOpenExcept(current []ma.Multiaddr) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.open = slices.DeleteFunc(n.open, func(a ma.Multiaddr) bool { return !slices.ContainsFunc(current, a.Equal) })
 }
 
 // dialable reports whether a is plain TCP. In tests it accepts loopback too.
