@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/daemon"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 )
@@ -100,7 +101,7 @@ func (x *invocation) connect() (err error) {
 			x.tree = x.node.Tree()
 		}
 	}
-	return err
+	return daemon.ExplainJoining(err)
 }
 
 // changed reports whether a flag was given.

@@ -110,6 +110,10 @@ func (o *sshOptions) run(x *invocation, invite node.InviteOptions) error {
 		token, err = x.node.Invite(ctx, invite)
 		return token, err
 	}
+	o.Connect = func(ctx context.Context, addrs []string) error {
+		_, errs := meet(ctx, x.node, addrs) // all addresses are of one node
+		return errors.Join(errs...)
+	}
 	remote, err := provision.Run(x.ctx, o.Options)
 	if err := revokeUnused(x.ctx, x.node, token); err != nil {
 		fmt.Fprintf(o.Progress, "warning: the token that was sent to %s may still be valid: "+

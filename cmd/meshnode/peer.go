@@ -1,15 +1,19 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/internal/cli/render"
+	"github.com/meshnode/meshnode/internal/fanout"
 	"github.com/meshnode/meshnode/internal/quantity"
+	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 )
@@ -161,26 +165,51 @@ func resourceUse(p node.Peer) string {
 func newPeerAdd(a *app) *cobra.Command {
 	return a.define(command{
 		use:   "add ADDRESS...",
-		short: "Connect to members at new addresses",
-		details: `Use an address that meshnode status prints on the other machine. Members find each other
-as long as one keeps its address; if all have moved, adding one reconnects the rest. This
-does not admit new nodes, which need a token (meshnode invite).`,
+		short: "Connect to members at new addresses, or to a node that waits to join",
+		details: `Use an address that meshnode status prints on the other machine. This node remembers it.
+Members find each other as long as one keeps its address; if all have moved, adding one
+reconnects the rest.
+
+A new node that cannot reach any member prints this command. It is admitted only if it was
+started with a valid token (meshnode invite).`,
 		example: "meshnode peer add /ip4/192.0.2.7/tcp/4001/p2p/12D3KooWMember",
 		args:    atLeast(1, "ADDRESS"),
 		onNode: func(x *invocation) error {
-			var errs []error
-			for _, addr := range x.args {
-				if err := route.Meet.Call(x.ctx, x.node, route.Address{Addr: addr}); err != nil {
-					errs = append(errs, err)
-				}
-			}
-			if len(errs) == len(x.args) {
+			reached, errs := meet(x.ctx, x.node, x.args)
+			if reached == 0 {
 				return errors.Join(errs...)
 			}
 			for _, err := range errs {
 				fmt.Fprintf(x.stderr, "meshnode: %v\n", err)
 			}
-			return x.printf("reached %s; list the nodes with: %s peer ls\n", render.Count(len(x.args)-len(errs), "member"), x.Command())
+			return x.printf("reached %s; list the nodes with: %s peer ls\n", render.Count(reached, "member"), x.Command())
 		},
 	})
+}
+
+// maxMeetings bounds the addresses that meet dials at once. Each silent one takes seconds.
+const maxMeetings = 16
+
+// meet makes the node dial the addresses. It returns how many members it reached, and the distinct
+// errors for the others. One working address of a member is enough.
+func meet(ctx context.Context, c *localapi.Client, addrs []string) (reached int, errs []error) {
+	results := make([]error, len(addrs))
+	fanout.Each(maxMeetings, addrs, func(i int, addr string) {
+		results[i] = route.Meet.Call(ctx, c, route.Address{Addr: addr})
+	})
+	members := map[string]bool{} // by ID, which ends an address
+	for i, err := range results {
+		if err == nil {
+			members[path.Base(addrs[i])] = true
+		}
+	}
+	for i, err := range results {
+		if members[path.Base(addrs[i])] {
+			continue
+		}
+		if !slices.ContainsFunc(errs, func(listed error) bool { return listed.Error() == err.Error() }) {
+			errs = append(errs, err)
+		}
+	}
+	return len(members), errs
 }

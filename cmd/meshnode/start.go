@@ -20,6 +20,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/input"
 	"github.com/meshnode/meshnode/internal/cli/nodefile"
+	"github.com/meshnode/meshnode/internal/cli/provision"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/server/gateway"
 	"github.com/meshnode/meshnode/node"
@@ -80,6 +81,7 @@ meshnode --dir /tmp/b start --listen /ip4/127.0.0.1/tcp/0 --join TOKEN`,
 				return o.startDetached(ctx, x.Home, given, os.Stdout) // the node records its own exit
 			}
 			if err == nil {
+				o.Unadmitted = provision.Reporter(x.out)
 				err = daemon.Run(ctx, x.Home, &o.Options, x.out)
 			}
 			daemon.RecordExit(x.Home, err)
@@ -108,7 +110,7 @@ func (o *startOptions) addFlags(cmd *cobra.Command) {
 	f.StringVar(&o.Config.Name, "name", "", "display name of this node (default: the host name)")
 	f.StringVar(&o.Config.Region, "region", "",
 		"region to join, with at most "+strconv.Itoa(protocol.MaxRegionMembers)+" nodes (default: the previous one, or the inviter's)")
-	f.StringArrayVar(&o.Config.Listen, "listen", nil, "multiaddr to listen on; may be repeated (default /ip4/0.0.0.0/tcp/0)")
+	f.StringArrayVar(&o.Config.Listen, "listen", nil, "multiaddr to listen on; may be repeated (default: one port on all IPv4 and IPv6 addresses)")
 	f.StringArrayVar(&o.Config.Announce, "announce", nil, "public address of this node, such as 203.0.113.7:4001, if it is not a local one; may be repeated")
 	f.IntVar(&o.Config.Slots, "slots", 0, "number of tasks to run at once (default: the number of cores)")
 	f.Var(flagvalue.Size(&o.Memory), "task-memory", "total memory of all tasks and pool workers (default: the machine's memory)")
@@ -117,7 +119,7 @@ func (o *startOptions) addFlags(cmd *cobra.Command) {
 	f.StringArrayVar(&o.Config.Labels, "label", nil, "label that jobs can require, NAME or NAME=VALUE; may be repeated")
 	f.BoolVar(&o.Config.AllowExec, "allow-exec", false, "let members run native commands here, without a sandbox")
 	o.sandbox.register(f)
-	f.StringArrayVar(&o.Config.Bootstrap, "bootstrap", nil, "additional member address to dial, ending in /p2p/ID; may be repeated")
+	f.StringArrayVar(&o.Config.Bootstrap, "bootstrap", nil, "additional member address to dial and remember, ending in /p2p/ID; may be repeated")
 	f.BoolVar(&o.Config.NoNAT, "no-nat", false, "disable reachability probes, port mapping and hole punching")
 	f.BoolVar(&o.Config.NoRelay, "no-relay", false, "do not act as a relay or use one")
 	f.BoolVar(&o.Config.MDNS, "mdns", false, "discover members on the local network")

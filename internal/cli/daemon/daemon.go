@@ -45,6 +45,9 @@ type Options struct {
 	Settings    *config.Settings // saved once the node is up; may be nil
 	LogFile     string           // replaces standard output and error once the node is up; "" for none
 	Ready       *os.File         // from ReadyPipe; written and closed once the node is up
+	// Unadmitted replaces the warning that a joining node has reached no member. It receives the
+	// addresses at which a member can dial the node instead, and may be nil.
+	Unadmitted func(addrs []string)
 }
 
 // Run runs a node until ctx is done, which is not an error.
@@ -114,7 +117,7 @@ func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) error
 	go trimWhenIdle(chores)
 	ended := make(chan error, 1)
 	go func() {
-		err := serve(ctx, n, o, gate, io.MultiWriter(process, os.Stderr), func() error {
+		err := serve(ctx, n, o, gate, process, func() error {
 			if o.Settings != nil {
 				o.Settings.Save(os.Stderr)
 			}
@@ -192,15 +195,15 @@ func savedName(dir string, log *slog.Logger) string {
 }
 
 // serve runs the node and, once it is ready, its local API and gateway. It returns when ctx is done
-// or one of them fails. The outcome of the handover goes to report.
-func serve(ctx context.Context, n *node.Node, o *Options, gate net.Listener, report io.Writer, ready func() error) error {
+// or one of them fails. It records the wait for admission and the outcome of the handover in process.
+func serve(ctx context.Context, n *node.Node, o *Options, gate net.Listener, process *processLock, ready func() error) error {
 	cfg := &o.Config
 	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	ran := make(chan error, 1)
 	go func() { ran <- n.Run(life) }()
-	late := time.AfterFunc(joinWarningDelay, func() { warnNotAdmitted(n, os.Stderr) })
-	defer late.Stop()
+	stopReporting := o.reportJoining(life, n, process)
+	defer stopReporting()
 	select {
 	case err := <-ran:
 		return err
@@ -208,7 +211,7 @@ func serve(ctx context.Context, n *node.Node, o *Options, gate net.Listener, rep
 		cancel()
 		return <-ran
 	case <-n.Ready():
-		late.Stop()
+		stopReporting()
 	}
 	server, err := nodeapi.Listen(n, cfg.Dir, cfg.Logger)
 	if err != nil {
@@ -226,7 +229,7 @@ func serve(ctx context.Context, n *node.Node, o *Options, gate net.Listener, rep
 			served <- nil
 		case <-ctx.Done():
 			err = server.Close() // aborts any drain in progress
-			handOver(n, o.StopTimeout, report)
+			handOver(n, o.StopTimeout, io.MultiWriter(process, os.Stderr))
 		}
 	}
 	cancel()

@@ -15,7 +15,6 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/config"
 	"github.com/meshnode/meshnode/internal/cli/render"
 	"github.com/meshnode/meshnode/internal/doctor/checkup"
-	"github.com/meshnode/meshnode/internal/quantity"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -32,26 +31,6 @@ func exitText(n *node.Node) string {
 		return "has stopped before a member admitted it; start it again with --join and the token"
 	}
 	return "has stopped"
-}
-
-// joinWarningDelay is how long a joining node waits before it prints a warning. On a good network,
-// joining takes a moment.
-const joinWarningDelay = 3 * time.Second
-
-// maxWarningAddrs bounds the addresses in that warning.
-const maxWarningAddrs = 8
-
-// warnNotAdmitted warns that a joining node has not reached any member.
-func warnNotAdmitted(n *node.Node, stderr io.Writer) {
-	at := n.Seeking()
-	if len(at) == 0 {
-		return // the node is not joining; the machine is just slow
-	}
-	fmt.Fprintf(stderr, `meshnode: no member has admitted this node yet; still trying %s
-hint: check that the node that created the token is running (meshnode status) and that its
-firewall allows its port. If it is behind a router, forward the port, restart that node with
---announce and the router's address and port, and create a new token.
-`, quantity.JoinUpTo(at, ", ", maxWarningAddrs))
 }
 
 // CommandsText says how a node runs native commands.

@@ -31,6 +31,8 @@ type Process struct {
 	Host        string        `json:"host"`
 	StopTimeout time.Duration `json:"stop_timeout"`
 	Supervisor  *Supervisor   `json:"supervisor,omitempty"`
+	// Joining is set while the node waits for a member to admit it.
+	Joining *Joining `json:"joining,omitempty"`
 	// Stopping means that the handover has begun. Another signal would abort it.
 	Stopping bool   `json:"stopping,omitempty"`
 	Report   string `json:"report,omitempty"` // what the node printed about its handover

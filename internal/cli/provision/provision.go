@@ -24,7 +24,9 @@ type Options struct {
 	Flags       []string // of meshnode start
 	Mesh        string   // the ID of the mesh to join
 	// Token returns a token for the node. It is not called if the node is already running.
-	Token    func(ctx context.Context) (string, error)
+	Token func(ctx context.Context) (string, error)
+	// Connect dials the node at its addresses. It is called if the node cannot reach any member.
+	Connect  func(ctx context.Context, addrs []string) error
 	Progress io.Writer // also receives the errors and warnings of ssh and the remote commands
 }
 
@@ -50,7 +52,7 @@ const (
 	// copyScript replaces the program only with one that is complete and runs.
 	copyScript = `new="$bin.$$"; trap 'rm -f "$new"' EXIT; mkdir -p "${bin%/*}" && cat >"$new" && [ $(wc -c <"$new") -eq "$1" ] && ` +
 		`chmod 755 "$new" && "$new" version >/dev/null && mv -f "$new" "$bin" || exit 1; ` + statusScript
-	startScript = `"$bin" start --detach --join=- "$@" >/dev/null || exit; ` + statusScript
+	startScript = reportVariable + `=1 "$bin" start --detach --join=- "$@" || exit; ` + statusScript
 )
 
 // Run copies the program to the machine unless it is there, and starts a node that joins the mesh. It
@@ -61,7 +63,7 @@ func Run(ctx context.Context, o Options) (Result, error) {
 		return Result{}, err
 	}
 	defer program.file.Close()
-	found, err := o.ssh(ctx, "inspecting the machine", nil, probeScript)
+	found, err := o.ssh(ctx, "inspecting the machine", nil, io.Discard, probeScript)
 	if err != nil {
 		return Result{}, err
 	}
@@ -70,7 +72,8 @@ func Run(ctx context.Context, o Options) (Result, error) {
 			return Result{}, err
 		}
 		fmt.Fprintf(o.Progress, "copying meshnode (%s) to %s:%s\n", quantity.FormatBytes(program.size), o.Destination, InstallPath)
-		if found, err = o.ssh(ctx, "copying meshnode", io.NewSectionReader(program.file, 0, program.size), copyScript, fmt.Sprint(program.size)); err != nil {
+		content := io.NewSectionReader(program.file, 0, program.size)
+		if found, err = o.ssh(ctx, "copying meshnode", content, io.Discard, copyScript, fmt.Sprint(program.size)); err != nil {
 			return Result{}, err
 		}
 	}
@@ -82,7 +85,7 @@ func Run(ctx context.Context, o Options) (Result, error) {
 		return Result{}, err
 	}
 	fmt.Fprintf(o.Progress, "starting a node on %s\n", o.Destination)
-	if found, err = o.ssh(ctx, "starting the node", strings.NewReader(token+"\n"), startScript, o.Flags...); err != nil {
+	if found, err = o.start(ctx, token); err != nil {
 		return Result{}, err
 	}
 	return o.result(found["status"], true)

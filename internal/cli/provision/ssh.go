@@ -34,7 +34,8 @@ func CheckDestination(text string) error {
 }
 
 // ssh runs a script on the machine, and returns the values that it reports. The step names it in errors.
-func (o *Options) ssh(ctx context.Context, step string, stdin io.Reader, script string, args ...string) (map[string]string, error) {
+// The script's output is also copied to live as it arrives.
+func (o *Options) ssh(ctx context.Context, step string, stdin io.Reader, live io.Writer, script string, args ...string) (map[string]string, error) {
 	remote := "sh -c"
 	dir := strings.TrimPrefix(o.Dir, "~/") // the remote shell starts in the home directory
 	for _, word := range append([]string{preamble + script, "sh", dir}, args...) {
@@ -43,7 +44,10 @@ func (o *Options) ssh(ctx context.Context, step string, stdin io.Reader, script 
 	// Without -T, a RequestTTY in the configuration would corrupt the program and echo the token.
 	cmd := exec.CommandContext(ctx, "ssh", "-T", "--", o.Destination, remote)
 	out := stream.NewHeadTail(maxOutput)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = stdin, out, o.Progress, outputGrace
+	cmd.Stdin = stdin
+	cmd.Stdout = io.MultiWriter(out, live)
+	cmd.Stderr = o.Progress
+	cmd.WaitDelay = outputGrace
 	err := cmd.Run()
 	var exit *exec.ExitError
 	switch {
@@ -59,6 +63,20 @@ func (o *Options) ssh(ctx context.Context, step string, stdin io.Reader, script 
 	}
 	return nil, clierr.WithHint(fmt.Errorf("%s failed on %s: %w", step, o.Destination, err),
 		"fix the problem reported above and repeat this command; if the machines share a home directory, give each node its own with --remote-dir")
+}
+
+// hostName returns the host name or IP address that ssh connects to, after it has applied the user's
+// configuration, or "" if it does not say.
+func (o *Options) hostName(ctx context.Context) string {
+	cmd := exec.CommandContext(ctx, "ssh", "-G", "--", o.Destination)
+	cmd.WaitDelay = outputGrace
+	settings, _ := cmd.Output() // the node's own addresses may be enough
+	for line := range strings.Lines(string(settings)) {
+		if name, found := strings.CutPrefix(line, "hostname "); found {
+			return strings.TrimSpace(name)
+		}
+	}
+	return ""
 }
 
 // reported returns the values on the marked lines of a script's output.
