@@ -101,6 +101,11 @@ func (w *spaceWait) progressed() {
 // bars reports whether a node must not be offered tasks.
 func (w *spaceWait) bars(id peer.ID) bool { return w.short[id].failed }
 
+// outputDidNotFit reports whether a run has failed for lack of space since the last step.
+func (w *spaceWait) outputDidNotFit() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(w.short)), w.bars)
+}
+
 // reason returns why a node has no space, or "".
 func (w *spaceWait) reason(id peer.ID) string { return w.short[id].why }
 
@@ -185,7 +190,7 @@ func (w *spaceWait) shed(nodes []Node, inputs bool) (out []Effect) {
 func (w *spaceWait) timeout(nodes []Node) (wait time.Duration, ends bool) {
 	m, size := w.plan.Manifest, w.size
 	switch {
-	case slices.ContainsFunc(slices.Collect(maps.Keys(w.short)), w.bars):
+	case w.outputDidNotFit():
 		return ownSpaceWait, true // the node has room, but not enough for this job
 	case size < negligibleSpace:
 		return 0, false
@@ -202,6 +207,9 @@ func (w *spaceWait) noSpace(nodes []Node) Conclude {
 		w.plan.Done(), m.Tasks(), quantity.FormatBytes(m.Bytes), quantity.FormatBytes(w.plan.resultBytes()))
 	if capacity := capacityOf(nodes); capacity > 0 {
 		text += fmt.Sprintf(", and the nodes that can run it store %s in all", quantity.FormatBytes(capacity))
+	}
+	if w.outputDidNotFit() && m.Items == 0 && !m.Policy.Script {
+		text += "; a task's output must fit on one node, and a smaller --split makes it smaller"
 	}
 	freed := !isRetryable(m) && !m.Policy.Script
 	if freed {

@@ -100,6 +100,20 @@ func (i *Integrity) VerifyDAG(ctx context.Context, root protocol.CID) error {
 	})
 }
 
+// FindMissing adds to Lost the blocks whose files something else has deleted. It reads no blocks.
+func (i *Integrity) FindMissing(ctx context.Context) error {
+	release, err := i.store.begin(ctx)
+	if err != nil {
+		return err
+	}
+	defer release()
+	return i.findMissing(ctx)
+}
+
+func (i *Integrity) findMissing(ctx context.Context) error {
+	return i.store.raw.eachRecorded(ctx, func(c protocol.CID) error { return i.noticeMissing(ctx, c) })
+}
+
 // noticeMissing follows a failed lookup. If the store has a record of a file for c, something else has
 // deleted that file, and the block is lost.
 func (i *Integrity) noticeMissing(ctx context.Context, c protocol.CID) error {

@@ -52,7 +52,7 @@ func (s *Store) Scrub(ctx context.Context, o ScrubOptions, report func(damaged p
 			func(string) { r.done.Others++ })
 	}
 	if err == nil {
-		err = s.raw.eachRecorded(ctx, func(c protocol.CID) error { return s.integrity.noticeMissing(ctx, c) })
+		err = s.integrity.findMissing(ctx)
 	}
 	if err != nil {
 		err = fmt.Errorf("scrubbing the store in %s: %w", s.dir, err)

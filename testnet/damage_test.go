@@ -93,6 +93,15 @@ func TestDamageIsRepaired(t *testing.T) {
 			wantFile(t, ctx, net.Node(1), "/file", content)
 			settle("after a read found files missing", false)
 
+			_, err = net.Node(1).Drain(ctx, node.DrainOptions{Last: true}, nil) // a clean stop
+			noError(t, err)
+			time.Sleep(10 * time.Second)
+			for _, path := range d.files(1) {
+				noError(t, os.Remove(path))
+			}
+			noError(t, net.Restart(ctx, 1, testnet.KeepDisk))
+			settle("after files were deleted from a stopped node", false)
+
 			d.rot(0, 1, 2)
 			_, err = net.Node(0).Tree().Put(ctx, local, "/file", o, nil)
 			noError(t, err)
@@ -129,6 +138,30 @@ func TestDrainVerifiesCopies(t *testing.T) {
 			t.Errorf("the drain ended %+v, %v", st, err)
 		}
 		d.wantIntact("after the drain", len(d.files(0)), 1, 2)
+	})
+}
+
+// TestDrainAfterSegmentsHaveMoved leaves the only intact copies on a node that merely caches some of them.
+// The node that joined last has none of the whole file, and may first ask for a damaged copy.
+func TestDrainAfterSegmentsHaveMoved(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	simulate(t, testnet.Config{Nodes: 4, Dir: dir}, func(t *testing.T, net *testnet.Net) {
+		ctx, d := t.Context(), disks{t, dir}
+		net.Kill(3)
+		time.Sleep(time.Minute)
+		for i, size := range []int{mib, 12 * mib} {
+			o := node.PutOptions{Spread: i == 1}
+			_, err := net.Node(0).Tree().Put(ctx, tempFile(t, uniqueLines(14+i, size)), fmt.Sprint("/file", i), o, nil)
+			noError(t, err)
+		}
+		noError(t, net.Restart(ctx, 3, testnet.KeepDisk))
+		time.Sleep(2 * time.Minute)
+		d.rot(1, 2, 3)
+		if st, err := net.Node(0).Drain(ctx, node.DrainOptions{Stay: true}, nil); err != nil {
+			t.Errorf("the drain ended %+v, %v", st, err)
+		}
+		d.wantIntact("after the drain", len(d.files(0)), 1, 2, 3)
 	})
 }
 

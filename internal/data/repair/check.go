@@ -40,8 +40,11 @@ func NewChecker(cfg Config, checkTree func(context.Context) (api.TreeCheck, erro
 	return &Checker{cfg, checkTree}
 }
 
-// Run recovers from an unclean shutdown, and then scrubs periodically until ctx is canceled.
+// Run finds what was lost while the node was down, and then scrubs periodically until ctx is canceled.
 func (c *Checker) Run(ctx context.Context) {
+	if err := c.cfg.Store.Integrity().FindMissing(ctx); err != nil && ctx.Err() == nil {
+		c.cfg.Logger.Warn("failed to look for deleted block files", "error", err)
+	}
 	if c.cfg.Store.Doubted() && lifetime.Await(ctx, c.cfg.Cluster.Ready()) && lifetime.Sleep(ctx, c.cfg.Scale(maxWarmUp)) {
 		c.recoverFromCrash(ctx)
 	}

@@ -218,6 +218,8 @@ type drain struct {
 	*Drainer
 	options api.DrainOptions
 	report  func(api.DrainStatus)
+	pinned  map[protocol.CID]int  // the requested whole copies
+	pieces  []scheduler.Item      // of pinned spread content, that this node holds
 	cached  map[protocol.CID]bool // the roots of the last inventory that nothing keeps
 
 	reclaiming atomic.Bool
@@ -246,8 +248,7 @@ func (d *drain) run(ctx context.Context) error {
 		return err
 	}
 	d.enter(api.DrainLedger)
-	pinned, err := d.pinnedRoots(ctx) // before the pins are handed over
-	if err != nil {
+	if err := d.readPins(ctx); err != nil { // before they are handed over
 		return err
 	}
 	if err := d.sendLedgers(ctx); err != nil {
@@ -260,7 +261,7 @@ func (d *drain) run(ctx context.Context) error {
 	if err := d.Quiesce(ctx); err != nil {
 		return err
 	}
-	if err := d.moveData(ctx, pinned); err != nil {
+	if err := d.moveData(ctx); err != nil {
 		return err
 	}
 	d.enter(api.DrainDone)

@@ -42,30 +42,71 @@ type shortfall struct {
 	refusedAsFull bool // some node reported that it is full
 }
 
-// pinnedRoots returns the requested copies of pinned roots. A full drain asks the region, because
-// this node may hold content whose pins are elsewhere.
-func (d *drain) pinnedRoots(ctx context.Context) (map[protocol.CID]int, error) {
-	pinned, err := localPins(ctx, d.Loop.cfg)
+// readPins finds what is pinned. A full drain asks the region, because this node may hold content whose
+// pins are elsewhere.
+func (d *drain) readPins(ctx context.Context) (err error) {
+	d.pinned, err = localPins(ctx, d.Loop.cfg)
 	if err != nil || d.options.Last {
-		return pinned, err
+		return err
 	}
 	all, err := d.Loop.cfg.Entries.List(ctx, protocol.SpacePins, "")
 	if err != nil {
 		d.Loop.cfg.Logger.Info("failed to list the pins of the region; using the default number of copies", "error", err)
 	}
 	now := d.cluster.Clock.Now()
+	spread := map[protocol.CID]int{}
 	for _, e := range all {
-		if p, ok := pins.Decode(e); ok && !p.Expired(now) && !p.Spread {
-			pinned[p.CID] = max(pinned[p.CID], p.Copies)
+		switch p, ok := pins.Decode(e); {
+		case !ok || p.Expired(now):
+		case p.Spread:
+			spread[p.CID] = max(spread[p.CID], p.Copies)
+		default:
+			d.pinned[p.CID] = max(d.pinned[p.CID], p.Copies)
 		}
 	}
-	return pinned, ctx.Err()
+	return d.findPieces(ctx, spread)
+}
+
+// findPieces finds this node's pieces of spread content, given its requested copies. A piece that is only
+// cached here has no lease that tells of its file, but may be the last intact copy.
+func (d *drain) findPieces(ctx context.Context, spread map[protocol.CID]int) error {
+	for root, copies := range spread {
+		pieces, err := d.Loop.cfg.Replicas.PinnedPieces(ctx, root, copies)
+		if err != nil && ctx.Err() == nil {
+			d.Loop.cfg.Logger.Warn("failed to list the pieces of a file; moving only those that this node must keep", "cid", root, "error", err)
+		}
+		if pieces, err = d.Loop.keepLocal(ctx, pieces, never); err != nil {
+			return err
+		}
+		d.pieces = append(d.pieces, pieces...)
+	}
+	return ctx.Err()
+}
+
+// withCachedPieces adds to an inventory the pieces that it lacks.
+func (d *drain) withCachedPieces(surveys []*scheduler.Survey) []*scheduler.Survey {
+	listed := map[protocol.CID]bool{}
+	for _, s := range surveys {
+		for _, item := range s.Items {
+			listed[item.Root] = true
+		}
+	}
+	buckets := map[int][]scheduler.Item{}
+	for _, piece := range d.pieces {
+		if bucket := scheduler.SegmentBucket(piece.Root); !listed[piece.Root] {
+			buckets[bucket] = append(buckets[bucket], piece)
+		}
+	}
+	for bucket, items := range buckets {
+		surveys = append(surveys, &scheduler.Survey{Key: scheduler.SegmentKey(bucket), Items: items})
+	}
+	return surveys
 }
 
 // moveData copies this node's data to others. A full drain repeats that until it finds nothing new.
-func (d *drain) moveData(ctx context.Context, pinned map[protocol.CID]int) error {
+func (d *drain) moveData(ctx context.Context) error {
 	for {
-		surveys, err := d.inventory(ctx, pinned)
+		surveys, err := d.inventory(ctx)
 		if err != nil {
 			return err
 		}
@@ -79,7 +120,7 @@ func (d *drain) moveData(ctx context.Context, pinned map[protocol.CID]int) error
 		}
 		if d.options.Last {
 			if d.status.Short > 0 { // some may be needed no more
-				_, err = d.inventory(ctx, pinned)
+				_, err = d.inventory(ctx)
 			}
 			return err
 		}
@@ -88,13 +129,14 @@ func (d *drain) moveData(ctx context.Context, pinned map[protocol.CID]int) error
 
 // inventory returns what other nodes must hold now. It forgets the failed roots that are no longer
 // among that, such as the shuffles of a job that ended while they were being copied.
-func (d *drain) inventory(ctx context.Context, pinned map[protocol.CID]int) ([]*scheduler.Survey, error) {
+func (d *drain) inventory(ctx context.Context) ([]*scheduler.Survey, error) {
 	jobs, err := d.jobs()
 	if err != nil {
 		return nil, err
 	}
-	surveys, cached, err := d.Loop.inventory(ctx, jobs, pinned, !d.options.Last)
+	surveys, cached, err := d.Loop.inventory(ctx, jobs, d.pinned, !d.options.Last)
 	d.cached = cached
+	surveys = d.withCachedPieces(surveys)
 	if err != nil || d.status.Short == 0 {
 		return surveys, err
 	}

@@ -70,6 +70,9 @@ func (o *owners) job(id protocol.CID) *storage.Kept {
 
 // localUsage measures this node's store. Caches are what a collection with All would remove, but for readers.
 func (c *Collector) localUsage(ctx context.Context) (api.StoreUsage, error) {
+	if err := c.cfg.Store.Integrity().FindMissing(ctx); err != nil { // they would still count as used
+		return api.StoreUsage{}, err
+	}
 	o, err := c.owners(ctx)
 	if err != nil {
 		return api.StoreUsage{}, err

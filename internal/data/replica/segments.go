@@ -68,6 +68,16 @@ func itemOf(piece protocol.CID, kind scheduler.ItemKind, l protocol.SegmentLease
 	return item
 }
 
+func itemsOf(segments, inner []protocol.CID, l protocol.SegmentLease) (items []scheduler.Item) {
+	for _, c := range segments {
+		items = append(items, itemOf(c, scheduler.ItemDAG, l))
+	}
+	for _, c := range inner {
+		items = append(items, itemOf(c, scheduler.ItemBlock, l))
+	}
+	return items
+}
+
 func bucketPrefix(bucket int) string { return SegmentLeasePrefix + strconv.Itoa(bucket) + "/" }
 
 func leaseName(item scheduler.Item) string {
@@ -134,12 +144,7 @@ func (s *Segments) add(segments, inner []protocol.CID, leases []protocol.Segment
 	var items []scheduler.Item
 	for _, l := range leases {
 		l.Until = min(l.Until, s.now().Add(protocol.MaxLife).Unix())
-		for _, c := range segments {
-			items = append(items, itemOf(c, scheduler.ItemDAG, l))
-		}
-		for _, c := range inner {
-			items = append(items, itemOf(c, scheduler.ItemBlock, l))
-		}
+		items = append(items, itemsOf(segments, inner, l)...)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

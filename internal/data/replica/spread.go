@@ -55,6 +55,15 @@ func (s *Service) LayOut(ctx context.Context, p storage.Putter, root protocol.CI
 	return layout, NotFound(root, err)
 }
 
+// PinnedPieces returns the leases that a spread pin asks for, on whichever nodes.
+func (s *Service) PinnedPieces(ctx context.Context, root protocol.CID, copies int) ([]scheduler.Item, error) {
+	layout, err := s.LayOut(ctx, storage.Discard, root)
+	if err != nil {
+		return nil, err
+	}
+	return itemsOf(layout.Segments, layout.Inner, protocol.SegmentLease{Owner: root, Copies: copies}), nil
+}
+
 // PlacePieces places the pieces of spread content as p describes, each with its own key. It returns the
 // lowest number of copies of any. This node must have the documents of the segments.
 func (s *Service) PlacePieces(ctx context.Context, pieces storage.Layout, p Placement) (int, error) {

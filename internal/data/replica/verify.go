@@ -55,16 +55,35 @@ func (s *Service) replicateVerified(ctx context.Context, p Placement) (placed sc
 		}
 		made = append(made, placed.Made...)
 		failure := v.verify(ctx, placed.Holders)
-		if failure == nil {
+		if failure != nil {
+			v.discount(&placed, failure)
+		}
+		hopeless := failure == nil && (placed.Full || placed.Want == 0 || len(placed.Lost) > 0)
+		if placed.Enough() || hopeless {
 			break
 		}
-		v.discount(&placed, failure)
-		if placed.Enough() {
-			break
+		if failure == nil {
+			v.checkSources(ctx)
 		}
 	}
 	placed.Made = made
 	return placed, ctx.Err()
+}
+
+// checkSources makes the other nodes delete their damaged copies. A placement that has tried to copy one of
+// those fails, and then confirms no holders to verify.
+func (v *verification) checkSources(ctx context.Context) {
+	s, roots := v.service, v.placement.Roots
+	q := Query{Roots: roots, Among: s.cluster.Others(s.cluster.Storing())}
+	if v.placement.Shallow {
+		q.Roots, q.Blocks = nil, roots
+	}
+	found := s.Find(ctx, q)
+	holders := make([][]peer.ID, len(roots))
+	for i, root := range roots {
+		holders[i] = found[root]
+	}
+	_ = v.verify(ctx, holders) // the next round reports what is still wrong
 }
 
 // verify checks the copies that are not known to be intact. It fails if any of them is not.
