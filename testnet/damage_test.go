@@ -83,6 +83,14 @@ func TestDamageIsRepaired(t *testing.T) {
 			}
 			settle("at first", false)
 
+			time.Sleep(time.Minute) // until the store has recorded that its copies are complete
+			net.Kill(1)             // which closes the store cleanly
+			for _, path := range d.files(1) {
+				noError(t, os.Remove(path))
+			}
+			noError(t, net.Restart(ctx, 1, testnet.KeepDisk))
+			settle("after files were deleted from a stopped node", false)
+
 			d.rot(1)
 			wantFile(t, ctx, net.Node(1), "/file", content)
 			settle("after a read found damage", false)
@@ -92,15 +100,6 @@ func TestDamageIsRepaired(t *testing.T) {
 			}
 			wantFile(t, ctx, net.Node(1), "/file", content)
 			settle("after a read found files missing", false)
-
-			_, err = net.Node(1).Drain(ctx, node.DrainOptions{Last: true}, nil) // a clean stop
-			noError(t, err)
-			time.Sleep(10 * time.Second)
-			for _, path := range d.files(1) {
-				noError(t, os.Remove(path))
-			}
-			noError(t, net.Restart(ctx, 1, testnet.KeepDisk))
-			settle("after files were deleted from a stopped node", false)
 
 			d.rot(0, 1, 2)
 			_, err = net.Node(0).Tree().Put(ctx, local, "/file", o, nil)
