@@ -68,7 +68,7 @@ func (d *drain) readPins(ctx context.Context) (err error) {
 }
 
 // findPieces finds this node's pieces of spread content, given its requested copies. A piece that is only
-// cached here has no lease that tells of its file, but may be the last intact copy.
+// cached here has no lease that names its file, but may be the last intact copy.
 func (d *drain) findPieces(ctx context.Context, spread map[protocol.CID]int) error {
 	for root, copies := range spread {
 		pieces, err := d.Loop.cfg.Replicas.PinnedPieces(ctx, root, copies)

@@ -58,13 +58,16 @@ func (s *Service) replicateVerified(ctx context.Context, p Placement) (placed sc
 		if failure != nil {
 			v.discount(&placed, failure)
 		}
-		hopeless := failure == nil && (placed.Full || placed.Want == 0 || len(placed.Lost) > 0)
-		if placed.Enough() || hopeless {
+		if placed.Enough() {
 			break
 		}
-		if failure == nil {
-			v.checkSources(ctx)
+		if failure != nil {
+			continue // the holders have deleted what was damaged
 		}
+		if placed.Full || placed.Want == 0 || len(placed.Lost) > 0 {
+			break // no other source would help
+		}
+		v.checkSources(ctx)
 	}
 	placed.Made = made
 	return placed, ctx.Err()
