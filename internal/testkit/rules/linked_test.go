@@ -27,9 +27,18 @@ var binaries = sync.OnceValues(func() (map[string][]string, error) {
 	return all, nil
 })
 
+// watchImports reads the files on which the output of go list depends. Go's test cache does not see what a
+// child process reads.
+func watchImports(t *testing.T) {
+	t.Helper()
+	sources(t)
+	read(t, "go.mod")
+}
+
 // TestOnlyUsedTransportsAreLinked checks that the program and the tests link only the transports that
 // a node uses. libp2p.New would link all of them; see internal/net/tcphost.
 func TestOnlyUsedTransportsAreLinked(t *testing.T) {
+	watchImports(t)
 	all, err := binaries()
 	if err != nil {
 		t.Fatal(err)
@@ -62,6 +71,7 @@ var heavyLibraries = map[string]string{
 // libp2p's host.
 func TestLightTestsStayLight(t *testing.T) {
 	const list = "internal/testkit/rules/testdata/heavy.txt"
+	watchImports(t)
 	all, err := binaries()
 	if err != nil {
 		t.Fatal(err)
@@ -162,6 +172,7 @@ func TestLightPackagesStayLight(t *testing.T) {
 		"api", "internal/lifetime", "internal/net/rpc", "internal/net/mesh/auth", "internal/data/lease",
 		"internal/pool/calls", "internal/server/treefs", "internal/frontend/flow", "internal/cli/render",
 	}
+	watchImports(t)
 	list := exec.Command("go", "list", "-f", `{{.ImportPath}} {{join .Deps " "}}`)
 	for _, dir := range light {
 		list.Args = append(list.Args, module+"/"+dir)
@@ -172,7 +183,11 @@ func TestLightPackagesStayLight(t *testing.T) {
 	}
 	for line := range strings.Lines(string(out)) {
 		packages := strings.Fields(line)
-		for _, heavy := range []string{module + "/storage", module + "/internal/net/mesh"} {
+		forbidden := []string{module + "/storage", module + "/internal/net/mesh", heavyLibraries["pebble"]}
+		if packages[0] != module+"/internal/net/mesh/auth" { // it is a part of the host's handshake
+			forbidden = append(forbidden, heavyLibraries["host"])
+		}
+		for _, heavy := range forbidden {
 			if slices.Contains(packages[1:], heavy) {
 				t.Errorf("%s depends on %s, directly or not", packages[0], heavy)
 			}
