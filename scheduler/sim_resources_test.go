@@ -47,8 +47,11 @@ func resourceScenario(seed uint64) scenario {
 }
 
 // checkResources adds up what the node's running spans require, and objects if that exceeds what the
-// node has. It does not use the worker's accounting.
-func (n *simNode) checkResources() {
+// node has. It does not use the worker's accounting. A span that starts may take the spare slot, if it is
+// the only built-in one.
+func (n *simNode) checkResources(starting *simSpan) {
+	isBuiltin := func(span *simSpan) bool { return n.s.m.Stages[span.start.Task.Stage].Kind == protocol.ConcatStage }
+	spare := isBuiltin(starting)
 	has, cores, memory, licenses := n.has(), 0, int64(0), 0
 	used := map[string]protocol.GPUUsage{}
 	var seen []*simSpan
@@ -57,6 +60,7 @@ func (n *simNode) checkResources() {
 			continue
 		}
 		seen = append(seen, span)
+		spare = spare && (span == starting || !isBuiltin(span))
 		needs := NeedsOf(n.s.m, span.start.Task.Stage)
 		cores, memory = cores+max(1, needs.Cores), memory+needs.Memory
 		for _, a := range needs.Resources {
@@ -71,6 +75,9 @@ func (n *simNode) checkResources() {
 				n.s.seen.object("on node %s, GPU %s is oversubscribed: %+v", n.id, g.ID, u)
 			}
 		}
+	}
+	if spare {
+		cores--
 	}
 	if cores > has.Cores || memory > has.Memory || licenses > has.Resources[0].N {
 		n.s.seen.object("node %s is oversubscribed: %d slots, %d bytes, %d licenses", n.id, cores, memory, licenses)

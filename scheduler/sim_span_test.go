@@ -41,7 +41,7 @@ func (n *simNode) begin(e Start) {
 		n.spans[t.Task] = span
 	}
 	if n.s.resources {
-		n.checkResources()
+		n.checkResources(span)
 	}
 	n.runNext(span)
 }
