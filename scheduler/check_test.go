@@ -124,6 +124,15 @@ func (j *journal) failed(n *simNode, k protocol.Key, f *protocol.Failure) {
 	j.excuses++
 }
 
+// released excuses the tasks that a coordinator takes back because their large inputs travel too slowly.
+func (j *journal) released(n *simNode, r *protocol.Release) {
+	for _, k := range r.Tasks {
+		if !n.plan.isDone(k) {
+			j.excuses++
+		}
+	}
+}
+
 func (j *journal) posted(s *sim, n *simNode, to peer.ID, d *protocol.Done) {
 	p := post{n.id, n.starts, to, d.Number}
 	if _, before := j.posts[p]; !before {

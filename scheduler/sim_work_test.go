@@ -56,6 +56,9 @@ func (n *simNode) perform(effects []Effect) {
 				n.s.seen.awarded(n, a)
 				n.checkAward(a)
 			}
+			if r, release := e.Message.(*protocol.Release); release && n.s.stores != nil {
+				n.s.seen.released(n, r)
+			}
 			n.s.send(n, e.To, e.Message)
 		case Start:
 			n.begin(e)
