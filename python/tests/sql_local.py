@@ -96,6 +96,7 @@ def _runner():
         stack.enter_context(mock.patch.dict(os.environ, OMP_NUM_THREADS="1"))
         stack.enter_context(mock.patch.object(content, "tree", runner))
         stack.enter_context(mock.patch.object(results, "api", types.SimpleNamespace(call=runner.save_parts)))
+        stack.enter_context(mock.patch.object(results, "local_files", types.SimpleNamespace(destination=str)))
         stack.callback(task._database.cache_clear)
         yield runner
 
