@@ -34,7 +34,7 @@ func beforeInit() {
 	fmt.Println("initializing")
 	if dir := os.Getenv(brokenVar); dir != "" && strings.HasPrefix(os.Args[0], dir) {
 		fmt.Fprintln(os.Stderr, "error while loading shared libraries: libgone.so")
-		os.Exit(127)
+		syscall.Exit(127) // like the loader, it runs none of the exit hooks of Go
 	}
 }
 

@@ -64,7 +64,7 @@ func (s *Session) dispatch() {
 	if waiting := s.queue.calls.Len(); waiting > 0 {
 		soon := 0 // workers that are starting
 		for _, w := range s.workers {
-			if !w.ready && !w.paused {
+			if !w.paused && (!w.ready || s.preparing(w)) {
 				soon++
 			}
 		}

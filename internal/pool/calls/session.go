@@ -108,6 +108,7 @@ type Session struct {
 	removed       int64 // calls that are no longer pending
 	counts        callerCounts
 	queue         callQueue
+	firstCall     []byte // see SetFirstCall
 	workers       []*worker
 	lastWorkerID  uint64 // number of workers ever started
 	memory        int64  // bytes that new workers reserve, because a node ran out of memory

@@ -99,6 +99,7 @@ func (s *Session) readFrames(w *worker, in *bufio.Reader) error {
 			if w.started || !w.retired { // otherwise it is being relocated
 				w.ready, w.started, w.paused = true, true, false
 			}
+			s.assignFirstCall(w)
 			s.dispatch()
 			s.mu.Unlock()
 		case kindReply:
@@ -242,12 +243,12 @@ func (s *Session) requeueCalls(w *worker, why error, crashed bool) (given []*cal
 	if !w.started && !w.retired || s.declines(why) {
 		s.recordStartFailure(w, why)
 	}
-	for i, c := range w.assigned {
+	for _, c := range w.assigned {
 		c.workers = slices.DeleteFunc(c.workers, func(x *worker) bool { return x == w })
-		if i > 0 || c.done || !crashed {
-			continue
-		}
-		if c.deaths++; c.deaths >= maxDeaths || s.o.Now {
+	}
+	if c := s.blamedFor(w); crashed && c != nil && !c.done {
+		c.deaths++
+		if c.deaths >= maxDeaths || s.o.Now {
 			c.done = true
 			given = append(given, c)
 		}
@@ -258,6 +259,18 @@ func (s *Session) requeueCalls(w *worker, why error, crashed bool) (given []*cal
 		s.startWorkers(1)
 	}
 	return given
+}
+
+// blamedFor returns the call that a worker's crash counts against, or nil. If the worker was still
+// preparing itself, that is the call that it would have got, so that workers do not restart forever.
+func (s *Session) blamedFor(w *worker) *call {
+	switch {
+	case len(w.assigned) == 0:
+		return nil
+	case s.preparing(w):
+		return s.queue.peek()
+	}
+	return w.assigned[0]
 }
 
 // statusUnavailable is EX_UNAVAILABLE in sysexits.h.

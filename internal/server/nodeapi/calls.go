@@ -128,6 +128,8 @@ func (c *callClient) listen(session *node.CallSession, in *bufio.Reader) error {
 				}
 				return err
 			}
+		case route.FrameFirst:
+			session.SetFirstCall(body)
 		case route.FrameForget:
 			session.Forget(id)
 		case route.FrameMessage:

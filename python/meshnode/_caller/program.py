@@ -166,6 +166,8 @@ class Program:
         with self._changed:
             self._open_sessions += 1
         session = Session(connection, options, requests, inline, gone, self._session_ended)
+        if self._initial.data:  # as in multiprocessing, a worker takes no task until its initializer has returned
+            session.set_first_call(WARM_UP)
         return session
 
     def largest_barrier(self, call: Packed) -> int:

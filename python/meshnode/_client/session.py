@@ -147,6 +147,11 @@ class Session:
             self._blob_bytes += blob_bytes
         self._try_send(frames.CALL, frames.NUMBER.pack(number), data)
 
+    def set_first_call(self, data: bytes) -> None:
+        """Makes each worker answer this call before it gets any other. It must precede all calls."""
+        if self.version >= 3:  # an earlier release would end the session
+            self._try_send(frames.FIRST, data)
+
     def exclusive(self) -> contextlib.AbstractContextManager[Any]:
         """Returns a context manager in which no other thread sends, so no new worker is welcomed."""
         return self._sending

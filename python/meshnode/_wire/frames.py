@@ -11,7 +11,7 @@ NUMBER = struct.Struct(">Q")
 
 # Frame types; see docs/reference/pool.md.
 OPEN, CALL, END, MESSAGE = b"O", b"C", b"E", b"M"
-PROGRESS = b"P"
+PROGRESS, FIRST = b"P", b"F"
 STARTED = b"H"  # a worker's first frame
 WORKERS, REPLY, GIVEN_UP, LOG, FAILED, GONE = b"W", b"R", b"D", b"L", b"Z", b"G"
 

@@ -35,6 +35,7 @@ const (
 	FrameForget  frame.Kind = 'X' // call ID
 	FrameEnd     frame.Kind = 'E'
 	FrameCounts  frame.Kind = 'P' // CountsFrame
+	FrameFirst   frame.Kind = 'F' // the call that each worker answers first
 	FrameMessage frame.Kind = 'M' // program ID and a message to or from it
 	FrameWorkers frame.Kind = 'W' // WorkersFrame
 	FrameLeft    frame.Kind = 'G' // program ID and a LossFrame
@@ -46,7 +47,8 @@ const (
 
 // CallsVersion tells a client which features the node has, since earlier nodes ignore unknown fields.
 // Version 2 has reservations and FrameCounts, and lets a worker that has started decline its node.
-const CallsVersion = 2
+// Version 3 has FrameFirst.
+const CallsVersion = 3
 
 // The JSON payloads of frames.
 type (
