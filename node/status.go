@@ -2,7 +2,7 @@ package node
 
 import (
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/proc"
+	"github.com/meshnode/meshnode/internal/sys/proc"
 )
 
 // Status describes a node. See [api.Status].

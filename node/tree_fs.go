@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"path"
 
-	"github.com/meshnode/meshnode/internal/iofs"
+	"github.com/meshnode/meshnode/internal/base/iofs"
 	"github.com/meshnode/meshnode/storage"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/lifetime"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 )
 
 // Play executes a plan and returns when its last fault has ended. It returns an error if ctx is

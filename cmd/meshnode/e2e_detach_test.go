@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/cli/daemon"
+	"github.com/meshnode/meshnode/internal/cli/node/daemon"
 )
 
 const onLoopback = "--listen=/ip4/127.0.0.1/tcp/0"

@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/cli/daemon"
+	"github.com/meshnode/meshnode/internal/cli/node/daemon"
 )
 
 // newcomer is a user who has never started a node.

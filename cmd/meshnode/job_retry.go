@@ -5,9 +5,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/internal/cli/batch"
-	"github.com/meshnode/meshnode/internal/cli/flagvalue"
-	"github.com/meshnode/meshnode/internal/cli/pathcheck"
+	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
+	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
+	"github.com/meshnode/meshnode/internal/cli/jobs/batch"
 	"github.com/meshnode/meshnode/protocol"
 )
 

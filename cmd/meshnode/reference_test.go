@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/meshnode/meshnode/internal/cli/config"
+	"github.com/meshnode/meshnode/internal/cli/node/config"
 )
 
 var updateReference = flag.Bool("update-reference", false, "regenerate the pages in docs/reference instead of checking them")

@@ -12,10 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
-	"github.com/meshnode/meshnode/internal/cli/config"
-	"github.com/meshnode/meshnode/internal/cli/flagvalue"
-	"github.com/meshnode/meshnode/internal/cli/pyrun"
+	"github.com/meshnode/meshnode/internal/cli/jobs/pyrun"
+	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/protocol"
 )
 

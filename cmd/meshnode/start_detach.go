@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/internal/cli/config"
-	"github.com/meshnode/meshnode/internal/cli/daemon"
+	"github.com/meshnode/meshnode/internal/cli/node/config"
+	"github.com/meshnode/meshnode/internal/cli/node/daemon"
 )
 
 // backgroundFlags adds the flags for a node that is detached or a service.

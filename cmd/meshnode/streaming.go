@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/internal/cli/pathcheck"
-	"github.com/meshnode/meshnode/internal/cli/render"
-	"github.com/meshnode/meshnode/internal/cli/result"
-	"github.com/meshnode/meshnode/internal/cli/submit"
+	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
+	"github.com/meshnode/meshnode/internal/cli/jobs/result"
+	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/frontend/streaming"
 	"github.com/meshnode/meshnode/node"
 )

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/frame"
+	"github.com/meshnode/meshnode/internal/base/frame"
 	"github.com/meshnode/meshnode/internal/pool/calls"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/meshnode/meshnode/internal/lifetime"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/pool/calls"
 )
 

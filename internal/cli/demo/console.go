@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/lifetime"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 )
 
 // maxSilence is the longest time that the demo goes without printing.

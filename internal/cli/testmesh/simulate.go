@@ -7,7 +7,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/cli/render"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/testnet"
 )
 

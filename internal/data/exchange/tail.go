@@ -5,7 +5,7 @@ import (
 	"context"
 	"io"
 
-	"github.com/meshnode/meshnode/internal/tailproof"
+	"github.com/meshnode/meshnode/internal/base/tailproof"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )

@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/fanout"
+	"github.com/meshnode/meshnode/internal/base/fanout"
 )
 
 const (

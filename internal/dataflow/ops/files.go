@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/dataflow/csvfile"
-	"github.com/meshnode/meshnode/internal/stream"
 )
 
 const byteOrderMark = "\ufeff"

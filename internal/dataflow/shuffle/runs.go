@@ -6,8 +6,8 @@ import (
 	"io"
 	"os"
 
+	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/dataflow/record"
-	"github.com/meshnode/meshnode/internal/stream"
 )
 
 // runs holds a Sorter's sorted runs in one scratch file, in arrival order. When a level has as many

@@ -6,7 +6,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/fanout"
+	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/internal/net/mesh/dial"
 )

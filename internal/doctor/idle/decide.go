@@ -10,7 +10,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/lifetime"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 )
 
 // A pause restarts tasks elsewhere, so a short spike must not cause one, and the gap between the two

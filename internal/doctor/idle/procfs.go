@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/proc"
+	"github.com/meshnode/meshnode/internal/sys/proc"
 )
 
 // linuxSampler reads /proc and /sys.

@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/proc"
+	"github.com/meshnode/meshnode/internal/sys/proc"
 )
 
 // commandTimeout bounds a program that the sampler runs.

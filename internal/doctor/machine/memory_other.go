@@ -2,7 +2,7 @@
 
 package machine
 
-import "github.com/meshnode/meshnode/internal/proc"
+import "github.com/meshnode/meshnode/internal/sys/proc"
 
 // Memory returns the machine's physical memory in bytes, or 0 if unknown. The node then offers 1 GiB
 // per slot.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/meshnode/meshnode/internal/lifetime"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 )
 
 // Var is the environment variable that holds a command's number.

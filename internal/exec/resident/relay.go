@@ -5,7 +5,7 @@ import (
 	"io"
 	"sync"
 
-	"github.com/meshnode/meshnode/internal/lifetime"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 )
 
 // syncMark separates the standard error of consecutive tasks. Standard error has its own pipe, so

@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/frame"
+	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/internal/frame"
-	"github.com/meshnode/meshnode/internal/stream"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/meshnode/meshnode/internal/proc"
+	"github.com/meshnode/meshnode/internal/sys/proc"
 )
 
 // atCWD is AT_FDCWD as an argument.

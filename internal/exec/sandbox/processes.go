@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/meshnode/meshnode/internal/proc"
+	"github.com/meshnode/meshnode/internal/sys/proc"
 )
 
 // maxAncestors limits the depth of a command's process tree that the supervisor follows.

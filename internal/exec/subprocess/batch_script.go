@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
-	"github.com/meshnode/meshnode/internal/quantity"
 )
 
 // batchEnv returns the environment of one command of a batch.

@@ -4,7 +4,7 @@ import (
 	"os"
 	"sync"
 
-	"github.com/meshnode/meshnode/internal/proc"
+	"github.com/meshnode/meshnode/internal/sys/proc"
 )
 
 // preferOOMKill makes the kernel's OOM killer choose this process and its descendants before the

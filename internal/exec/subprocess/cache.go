@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/disk"
+	"github.com/meshnode/meshnode/internal/sys/disk"
 )
 
 // maxCached is the number of compiled modules that are kept on disk. A Go program takes 5 to 10 MB.

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
-	"github.com/meshnode/meshnode/internal/lifetime"
-	"github.com/meshnode/meshnode/internal/stream"
 )
 
 // childVar is the environment variable that makes the binary run as a child. Its value is the

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/internal/sys/disk"
 )
 
 // poolDirs are a pool's directories:

@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/disk"
-	"github.com/meshnode/meshnode/internal/lifetime"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/sys/disk"
 )
 
 const (

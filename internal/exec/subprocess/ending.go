@@ -4,8 +4,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/frame"
-	"github.com/meshnode/meshnode/internal/lifetime"
+	"github.com/meshnode/meshnode/internal/base/frame"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 )
 
 // A run ends in one way, whether it has timed out or its caller has stopped it. The child sends all of the

@@ -5,7 +5,7 @@ import (
 	"io"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/frame"
+	"github.com/meshnode/meshnode/internal/base/frame"
 	_ "github.com/meshnode/meshnode/internal/testkit/needs/needstest"
 	"github.com/meshnode/meshnode/protocol"
 )

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/proc"
+	"github.com/meshnode/meshnode/internal/sys/proc"
 	"github.com/meshnode/meshnode/protocol"
 )
 

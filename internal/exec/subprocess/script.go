@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/frame"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/frame"
 )
 
 // ScriptObserver follows a script in order to save its state. Its methods are called in this order, from

@@ -5,8 +5,8 @@ import (
 	"io"
 	"slices"
 
-	"github.com/meshnode/meshnode/internal/frame"
-	"github.com/meshnode/meshnode/internal/stream"
+	"github.com/meshnode/meshnode/internal/base/frame"
+	"github.com/meshnode/meshnode/internal/base/stream"
 )
 
 // emit sends a frame to the parent.

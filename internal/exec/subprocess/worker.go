@@ -6,8 +6,8 @@ import (
 	"io"
 	"sync"
 
-	"github.com/meshnode/meshnode/internal/frame"
-	"github.com/meshnode/meshnode/internal/stream"
+	"github.com/meshnode/meshnode/internal/base/frame"
+	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/protocol"
 )
 

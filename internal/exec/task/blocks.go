@@ -6,7 +6,7 @@ import (
 	"io"
 	"sync"
 
-	"github.com/meshnode/meshnode/internal/stream"
+	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )

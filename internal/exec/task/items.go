@@ -5,7 +5,7 @@ import (
 	"io"
 	"regexp"
 
-	"github.com/meshnode/meshnode/internal/stream"
+	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/protocol"
 )
 

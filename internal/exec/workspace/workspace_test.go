@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/sys/disk"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 

@@ -8,7 +8,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/quantity"
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/protocol"
 )
 

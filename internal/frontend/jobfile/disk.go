@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/localfile"
+	"github.com/meshnode/meshnode/internal/sys/localfile"
 )
 
 // Disk provides information about local files.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/spelling"
+	"github.com/meshnode/meshnode/internal/base/spelling"
 )
 
 // Mistake is one error in a job file.

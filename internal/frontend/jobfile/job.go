@@ -11,7 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/quantity"
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -16,7 +16,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/frontend/schema"
-	"github.com/meshnode/meshnode/internal/localfile"
+	"github.com/meshnode/meshnode/internal/sys/localfile"
 )
 
 // MaxFile bounds the size of a job file.

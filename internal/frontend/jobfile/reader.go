@@ -11,8 +11,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/frontend/schema"
-	"github.com/meshnode/meshnode/internal/quantity"
 )
 
 // maxItems bounds every list and mapping, because aliases can expand a small file enormously.

@@ -13,10 +13,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/disk"
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/script"
-	"github.com/meshnode/meshnode/internal/quantity"
+	"github.com/meshnode/meshnode/internal/sys/disk"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -20,7 +20,7 @@ import (
 	"github.com/meshnode/meshnode/internal/dataflow/parquetfile"
 	"github.com/meshnode/meshnode/internal/dataflow/table"
 	"github.com/meshnode/meshnode/internal/job/rowgroups"
-	"github.com/meshnode/meshnode/internal/localfile"
+	"github.com/meshnode/meshnode/internal/sys/localfile"
 	"github.com/meshnode/meshnode/storage"
 )
 

@@ -9,8 +9,8 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
+	"github.com/meshnode/meshnode/internal/sys/disk"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/meshfs"
-	"github.com/meshnode/meshnode/internal/localfile"
+	"github.com/meshnode/meshnode/internal/sys/localfile"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/localfile"
+	"github.com/meshnode/meshnode/internal/sys/localfile"
 	"github.com/meshnode/meshnode/protocol"
 )
 

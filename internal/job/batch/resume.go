@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/fanout"
+	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/fanout"
+	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"

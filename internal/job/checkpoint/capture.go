@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/disk"
+	"github.com/meshnode/meshnode/internal/sys/disk"
 )
 
 const (

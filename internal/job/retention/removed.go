@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/cause"
-	"github.com/meshnode/meshnode/internal/fanout"
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/protocol"
 )
 

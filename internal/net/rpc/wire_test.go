@@ -16,8 +16,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/internal/net/tcphost"
+	"github.com/meshnode/meshnode/internal/sys/disk"
 	"github.com/meshnode/meshnode/protocol"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/frame"
+	"github.com/meshnode/meshnode/internal/base/frame"
 )
 
 // This file assigns calls to workers. All of its methods require Session.mu.

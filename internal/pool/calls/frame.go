@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/meshnode/meshnode/internal/frame"
+	"github.com/meshnode/meshnode/internal/base/frame"
 	"github.com/meshnode/meshnode/protocol"
 )
 

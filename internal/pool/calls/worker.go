@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/frame"
-	"github.com/meshnode/meshnode/internal/lifetime"
+	"github.com/meshnode/meshnode/internal/base/frame"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 )
 

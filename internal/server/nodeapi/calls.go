@@ -12,7 +12,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/meshnode/meshnode/internal/frame"
+	"github.com/meshnode/meshnode/internal/base/frame"
 	"github.com/meshnode/meshnode/internal/pool/calls"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"

@@ -8,9 +8,9 @@ import (
 	"net/http"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
-	"github.com/meshnode/meshnode/internal/stream"
 	"github.com/meshnode/meshnode/node"
 )
 

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/lifetime"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 )
 
 // backoffFactor is the minimum pause between polls, as a multiple of the last poll's duration. Some

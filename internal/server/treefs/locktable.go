@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/meshnode/meshnode/internal/lifetime"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 )
 
 // WholeFile is the End of a lock that extends to the end of the file, however it grows.

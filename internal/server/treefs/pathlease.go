@@ -7,8 +7,8 @@ import (
 	"sync"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/data/lease"
-	"github.com/meshnode/meshnode/internal/lifetime"
 )
 
 // renewLockEvery leaves time for several failed renewals before a lock expires.

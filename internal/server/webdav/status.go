@@ -8,8 +8,8 @@ import (
 	"syscall"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/internal/server/loopback"
+	"github.com/meshnode/meshnode/internal/sys/disk"
 )
 
 var (

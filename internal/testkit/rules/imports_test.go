@@ -10,14 +10,11 @@ import (
 // the longest folder that contains it. It may import its own layer and lower ones.
 var layers = [][]string{
 	{
-		"protocol", "python", "internal/disk", "internal/iofs", "internal/localfile", "internal/proc", "internal/tailproof",
-		"internal/quantity", "internal/dataflow/csvfile", "internal/dataflow/record",
+		"protocol", "python", "internal/sys", "internal/base/iofs", "internal/base/tailproof", "internal/base/quantity",
+		"internal/dataflow/csvfile", "internal/dataflow/record",
 	},
 	{"storage", "scheduler"},
-	{
-		"api", "internal/fanout", "internal/frame", "internal/cause", "internal/lifetime",
-		"internal/spelling", "internal/stream", "internal/testkit",
-	},
+	{"api", "internal/base", "internal/testkit"},
 	{"internal/net", "internal/dataflow"},
 	{"internal/data", "internal/exec"},
 	{"internal/job", "internal/doctor"},

@@ -169,8 +169,8 @@ func (s source) reexported(pkg string) []string {
 // database or the DHT, so would the tests of all its importers.
 func TestLightPackagesStayLight(t *testing.T) {
 	light := []string{
-		"api", "internal/lifetime", "internal/net/rpc", "internal/net/mesh/auth", "internal/data/lease",
-		"internal/pool/calls", "internal/server/treefs", "internal/frontend/flow", "internal/cli/render",
+		"api", "internal/base/lifetime", "internal/net/rpc", "internal/net/mesh/auth", "internal/data/lease",
+		"internal/pool/calls", "internal/server/treefs", "internal/frontend/flow", "internal/cli/ui/render",
 	}
 	watchImports(t)
 	list := exec.Command("go", "list", "-f", `{{.ImportPath}} {{join .Deps " "}}`)

@@ -13,7 +13,7 @@ import (
 )
 
 // messageMatchers are the packages that recognize other packages' messages by their text.
-var messageMatchers = []string{"internal/cli/advice", "internal/cli/demo"}
+var messageMatchers = []string{"internal/cli/ui/advice", "internal/cli/demo"}
 
 // TestMatchedMessagesExist checks that every text that a package of messageMatchers looks for
 // occurs in a string literal of another package. Rewording a message would otherwise silently

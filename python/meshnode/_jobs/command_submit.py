@@ -1,4 +1,4 @@
-"""Prepares the environment of --python-env. The Go package internal/cli/pythonenv runs this module.
+"""Prepares the environment of --python-env. The Go package internal/cli/jobs/pythonenv runs this module.
 
 It stores the distributions in the mesh and writes the job's launcher: a shell script, followed by a
 zip archive with this package and the description of the environment (see command_task).

@@ -1,4 +1,4 @@
-"""Runs a module for the meshnode command; see the Go package internal/cli/pyrun."""
+"""Runs a module for the meshnode command; see the Go package internal/cli/jobs/pyrun."""
 
 from __future__ import annotations
 

@@ -8,7 +8,7 @@ import (
 	"sort"
 	"sync"
 
-	"github.com/meshnode/meshnode/internal/tailproof"
+	"github.com/meshnode/meshnode/internal/base/tailproof"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage/internal/dag"
 )

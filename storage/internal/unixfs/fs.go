@@ -8,7 +8,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/iofs"
+	"github.com/meshnode/meshnode/internal/base/iofs"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage/internal/dag"
 )

@@ -3,7 +3,7 @@ package unixfs
 import (
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/disk"
+	"github.com/meshnode/meshnode/internal/sys/disk"
 )
 
 // IsProgram reports whether the file at path starts like a script or an ELF executable. See

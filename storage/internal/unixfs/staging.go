@@ -9,7 +9,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/meshnode/meshnode/internal/disk"
+	"github.com/meshnode/meshnode/internal/sys/disk"
 )
 
 const stagingPrefix = ".meshnode-get-"

@@ -12,7 +12,7 @@ import (
 
 	"github.com/meshnode/meshnode/bench/internal/cluster"
 	"github.com/meshnode/meshnode/bench/internal/squares"
-	"github.com/meshnode/meshnode/internal/lifetime"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"github.com/meshnode/meshnode/bench/internal/cluster"
 	"github.com/meshnode/meshnode/bench/internal/suite"
-	"github.com/meshnode/meshnode/internal/quantity"
+	"github.com/meshnode/meshnode/internal/base/quantity"
 )
 
 // former is a released command that is now a selection of races. It keeps its names of cases, its

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/disk"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/sys/disk"
 )
 
 // returned is one of the paths or patterns that a command returns.

@@ -4,7 +4,7 @@ import (
 	"bufio"
 	"encoding/binary"
 
-	"github.com/meshnode/meshnode/internal/frame"
+	"github.com/meshnode/meshnode/internal/base/frame"
 	"github.com/meshnode/meshnode/protocol"
 )
 

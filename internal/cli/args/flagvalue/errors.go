@@ -1,0 +1,85 @@
+package flagvalue
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/meshnode/meshnode/internal/base/spelling"
+)
+
+// Explain rewords a flag parsing error, and suggests a similar flag for an unknown one.
+func Explain(cmd *cobra.Command, err error) error {
+	if near := similarFlag(cmd, err); near != "" {
+		return fmt.Errorf("%w; did you mean --%s?", err, near)
+	}
+	return Simplify(err)
+}
+
+// Simplify replaces a strconv error with the kind of value that the flag expects.
+func Simplify(err error) error {
+	bad, ok := errors.AsType[*strconv.NumError](err)
+	if !ok {
+		return err
+	}
+	before := strings.TrimSuffix(err.Error(), bad.Error())
+	if bad.Func == "ParseBool" {
+		return errors.New(before + "must be true or false")
+	}
+	return errors.New(before + "must be a whole number")
+}
+
+// Unknown returns the flag that a parsing error reports as unknown, as --NAME or -N, or else "".
+func Unknown(err error) string {
+	unknown, ok := errors.AsType[*pflag.NotExistError](err)
+	switch {
+	case !ok:
+		return ""
+	case unknown.GetSpecifiedShortnames() != "":
+		return "-" + unknown.GetSpecifiedName()
+	}
+	return "--" + unknown.GetSpecifiedName()
+}
+
+// flagName matches the start of a word that could be a long flag.
+var flagName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_-]+`)
+
+// similarFlag returns the flag of cmd that is most like the unknown one in err, or "". That may be
+// --NAME, or -NAME with a missing dash.
+func similarFlag(cmd *cobra.Command, err error) string {
+	word := ""
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
+		word = strings.ToLower(flagName.FindString(cmp.Or(unknown.GetSpecifiedShortnames(), unknown.GetSpecifiedName())))
+	}
+	if word == "" {
+		return ""
+	}
+	near, least := "", 0
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		away, begin := spelling.Distance(word, f.Name), commonPrefix(word, f.Name)
+		const said = 3 // shortest meaningful fragment
+		within := len(word) >= said && strings.Contains(f.Name, word) || len(f.Name) >= said && strings.Contains(word, f.Name)
+		if f.Hidden || !within && begin <= said && away > max(1, len(word)/said) {
+			return
+		}
+		if score := 2*away - begin; near == "" || score < least {
+			near, least = f.Name, score
+		}
+	})
+	return near
+}
+
+// commonPrefix returns the length of the common prefix of a and b.
+func commonPrefix(a, b string) int {
+	n := 0
+	for n < len(a) && n < len(b) && a[n] == b[n] {
+		n++
+	}
+	return n
+}

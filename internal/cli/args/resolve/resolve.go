@@ -1,0 +1,166 @@
+// Package resolve turns what a user types into the ID of a file, job, member or token. It accepts
+// names and the shortened IDs that other commands print.
+//
+// The functions are safe for concurrent use.
+package resolve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/result"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// CID parses the CID of a file or job.
+func CID(text string) (protocol.CID, error) {
+	id, err := protocol.ParseCID(text)
+	if err == nil {
+		return id, nil
+	}
+	if id, is := CIDWithPath(text); is {
+		return "", PathError(text, id)
+	}
+	err = fmt.Errorf("%q is %w", text, protocol.ErrCID)
+	if strings.HasPrefix(text, "/") {
+		return "", clierr.WithHint(err, "for a path in the shared tree, use: meshnode fs cat "+render.ShellQuote(text)+", fs get or fs stat")
+	}
+	return "", err
+}
+
+// CIDWithPath returns the CID in a reference of the form CID/PATH, /ipfs/CID or ipfs://CID, which
+// IPFS tools accept.
+func CIDWithPath(text string) (protocol.CID, bool) {
+	first, _, more := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(text, "ipfs://"), "/ipfs/"), "/")
+	id, err := protocol.ParseCID(first)
+	return id, err == nil && (more || first != text)
+}
+
+// PathError returns the error for a CID that is combined with a path.
+func PathError(text string, id protocol.CID) error {
+	return clierr.WithHint(fmt.Errorf("%q: a CID cannot be combined with a path", text),
+		"download the whole folder with: meshnode get "+id.String()+" -o PATH; or use the file's own CID, which meshnode add FILE prints")
+}
+
+// File resolves text to a file: either a CID or the result of a job.
+func File(ctx context.Context, c *localapi.Client, text string) (protocol.CID, error) {
+	id, err := CID(text)
+	if err == nil && id.Codec() != protocol.CodecDagCBOR { // job IDs use DAG-CBOR
+		return id, nil
+	}
+	if _, inside := CIDWithPath(text); err != nil && inside {
+		return "", err
+	}
+	job, err := Job(ctx, c, text, os.Stderr)
+	if err != nil {
+		return "", clierr.WithHint(err, "use a CID (meshnode add prints one) or a job (list them with: meshnode job ls)")
+	}
+	switch st, err := c.JobStatus(ctx, job); {
+	case err != nil:
+		return "", err
+	case !result.Available(st):
+		return "", clierr.WithHint(fmt.Errorf("job %s is %s and has no result", job, st.State), "wait for it with: meshnode job wait "+job.String())
+	case st.Commands:
+		return "", clierr.WithHint(fmt.Errorf("job %s was run by each, so its result is not a single file", job),
+			"store its output with: meshnode job result "+job.String()+" | meshnode fs put - PATH")
+	default:
+		return st.Root, nil
+	}
+}
+
+// shortJobID is the length of the ID suffix that top and the web page show.
+const shortJobID = 8
+
+// Job resolves text to exactly one job. It accepts an ID, a prefix of one, the suffix that top
+// and the web page show, or a name. A name takes precedence. If several jobs have it, it means the
+// newest, and Job says so on stderr.
+func Job(ctx context.Context, c *localapi.Client, text string, stderr io.Writer) (protocol.CID, error) {
+	if job, err := protocol.ParseCID(text); err == nil {
+		return job, nil
+	}
+	jobs, err := c.Jobs(ctx)
+	if err != nil {
+		return "", err
+	}
+	var named, found []protocol.CID // newest first
+	end := strings.TrimLeft(text, ".…")
+	for _, st := range jobs {
+		id := st.Job.String()
+		if text != "" && st.Name == text {
+			named = append(named, st.Job)
+		} else if text != "" && strings.HasPrefix(id, text) || len(end) >= shortJobID && strings.HasSuffix(id, end) {
+			found = append(found, st.Job)
+		}
+	}
+	if len(named) > 1 {
+		fmt.Fprintf(stderr, "meshnode: %d jobs are named %q; using the newest, %s\n", len(named), text, named[0])
+	}
+	if len(named) > 0 {
+		return named[0], nil
+	}
+	switch len(found) {
+	case 0:
+		if st, err := c.Status(ctx); err == nil && st.Away > 0 {
+			return "", fmt.Errorf("%q matches no job's ID or name on the live nodes; offline nodes (%d) may have it", text, st.Away)
+		}
+		return "", fmt.Errorf("%q matches no job's ID or name", text)
+	case 1:
+		return found[0], nil
+	}
+	return "", fmt.Errorf("%q matches %d jobs; the newest is %s", text, len(found), found[0])
+}
+
+// Member resolves a name, an ID or the end of an ID to exactly one member.
+func Member(text string, all []node.Admission, known render.Names) (peer.ID, error) {
+	var found []peer.ID
+	for _, m := range all {
+		id := m.ID.String()
+		if id == text {
+			return m.ID, nil
+		}
+		name := known[m.ID]
+		if m.Removed != nil {
+			name = "" // another member may use the name now
+		}
+		if name == text || len(text) >= len(render.ShortID(m.ID)) && strings.HasSuffix(id, text) {
+			found = append(found, m.ID)
+		}
+	}
+	switch len(found) {
+	case 0:
+		return "", fmt.Errorf("no member has the name or ID %q", text)
+	case 1:
+		return found[0], nil
+	}
+	return "", errors.New("several members are named " + text + "; use one of these IDs: " + strings.Join(render.Map(found, peer.ID.String), ", "))
+}
+
+// Invitation resolves a token, its ID or the end of its ID to the full ID.
+func Invitation(text string, all []node.Invitation) (peer.ID, error) {
+	key, is := node.TokenID(text)
+	for _, i := range all {
+		if id := i.ID.String(); is && i.ID == key || len(text) >= len(render.ShortID(i.ID)) && strings.HasSuffix(id, text) {
+			return i.ID, nil
+		}
+	}
+	return "", fmt.Errorf("%q is not a valid token of this node", redact(text))
+}
+
+// redact truncates a token so that messages do not reveal it.
+func redact(text string) string {
+	const shown = 16
+	if len(text) > shown {
+		return text[:shown] + "..."
+	}
+	return text
+}

@@ -1,0 +1,183 @@
+package batch
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/result"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/data/fileset"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Variables that a debugging shell gets in addition to the task's.
+const (
+	commandVar = "MESHNODE_COMMAND" // the task's command
+	stdinVar   = "MESHNODE_STDIN"   // a file with its standard input, if it had any
+)
+
+// ShellOptions holds the options of meshnode job shell.
+type ShellOptions struct {
+	Task    string   // STAGE/INDEX, or the number of a command
+	Out     string   // a new directory that is kept; by default a temporary one is used
+	Command []string // runs instead of an interactive shell
+}
+
+// Shell rebuilds a task's directory on this machine, and runs a shell or a command in it with the
+// task's environment. The error has the exit status of that process.
+func Shell(ctx context.Context, c *localapi.Client, job protocol.CID, o ShellOptions, stderr io.Writer) error {
+	if err := checkCommands(ctx, c, job, "see what its tasks printed with: meshnode job logs --failed "+job.String()); err != nil {
+		return err
+	}
+	t, err := route.CommandTask.Call(ctx, c, route.Task{Job: job, Name: o.Task})
+	if err != nil {
+		return err
+	}
+	temp, err := os.MkdirTemp("", "meshnode-shell-")
+	if err != nil {
+		return err
+	}
+	defer workspace.RemoveAll(temp)
+	root, err := filepath.Abs(cmp.Or(o.Out, filepath.Join(temp, "task")))
+	if err == nil {
+		err = pathcheck.IsNew(root)
+	}
+	if err != nil {
+		return err
+	}
+	e, cmd, err := rebuild(ctx, c, job, t, temp, root)
+	if err != nil {
+		return errors.Join(fmt.Errorf("rebuilding task %s: %w", t.Task, err), workspace.RemoveAll(root))
+	}
+	args := o.Command
+	if len(args) == 0 {
+		args = []string{cmp.Or(os.Getenv("SHELL"), "sh")}
+		introduce(stderr, t, e, cmd.Dir, o.Out != "")
+	}
+	// The shell looks the program up in the task's directory and PATH.
+	cmd.Args = append(append(cmd.Args, "-c", `exec "$@"`, "sh"), args...)
+	return runAttached(cmd)
+}
+
+// rebuild fills root, and returns the task's command and a shell without arguments that has the
+// task's working directory and environment. Temp receives files that are not part of the directory.
+func rebuild(ctx context.Context, c *localapi.Client, job protocol.CID, t api.CommandTask, temp, root string) (*shellcmd.Command, *exec.Cmd, error) {
+	run := subprocess.Run{Env: task.WithHome(t.Env), Slots: t.Cores}
+	if t.Script {
+		run.ScriptDir = temp
+	}
+	for i, f := range t.Files {
+		if !shellcmd.Inside(f.Name) {
+			return nil, nil, fmt.Errorf("invalid file name %q", f.Name)
+		}
+		local := filepath.Join(temp, fmt.Sprint("file-", i))
+		if err := result.WriteFile(local, func(w io.Writer) error { return c.Cat(ctx, f.CID, w) }); err != nil {
+			return nil, nil, fmt.Errorf("%s: %w", f.Name, err)
+		}
+		run.Program.Files = append(run.Program.Files, subprocess.File{Name: f.Name, Path: local, Exec: f.Exec})
+	}
+	if t.FileSet.Defined() {
+		run.FileSet = filepath.Join(temp, "set")
+		if err := fetchSet(ctx, c, t.FileSet, run.FileSet); err != nil {
+			return nil, nil, err
+		}
+	}
+	in, stop := result.Pipe(func(w io.Writer) error { return route.TaskInput.Call(ctx, c, route.Task{Job: job, Name: t.Task}, w) })
+	defer stop()
+	e, err := shellcmd.Read(in)
+	if err != nil {
+		return nil, nil, err
+	}
+	e = e.WithSlot(1) // it is the only command here
+	cmd := exec.Command("sh")
+	if cmd.Dir, cmd.Env, err = subprocess.Rebuild(run, e, in, root); err != nil {
+		return nil, nil, err
+	}
+	cmd.Env = append(cmd.Env, commandVar+"="+e.Command, "TERM="+os.Getenv("TERM"))
+	if e.Input > 0 {
+		stdin := filepath.Join(root, ".meshnode-stdin")
+		cmd.Env = append(cmd.Env, stdinVar+"="+stdin)
+		err = result.WriteFile(stdin, func(w io.Writer) error {
+			_, err := io.CopyN(w, in, e.Input)
+			return err
+		})
+	}
+	return e, cmd, err
+}
+
+// fetchSet writes a file set to a new workspace.Source in dir.
+func fetchSet(ctx context.Context, c *localapi.Client, root protocol.CID, dir string) error {
+	source, err := workspace.NewSource(dir)
+	if err != nil {
+		return err
+	}
+	r, stop := result.Pipe(func(w io.Writer) error { return route.ExportFileSet.Call(ctx, c, root, w) })
+	defer stop()
+	if err := fileset.ReadTar(r, func(e fileset.Entry, content io.Reader) error {
+		return shellcmd.CreateFunc(source.Create).Copy(e.File, content)
+	}); err != nil {
+		return err
+	}
+	return source.Save()
+}
+
+// introduce tells the user of an interactive shell how to run the task.
+func introduce(stderr io.Writer, t api.CommandTask, e *shellcmd.Command, dir string, kept bool) {
+	fate, redirect := "which is removed when you exit", ""
+	if kept {
+		fate = "which is kept"
+	}
+	if e.Input > 0 {
+		redirect = ` < "$` + stdinVar + `"`
+	}
+	fmt.Fprintf(stderr, "meshnode: task %s is rebuilt in %s, %s\nmeshnode: its command is: %s\nmeshnode: run it with: %s -c \"$%s\"%s\n",
+		t.Task, render.Printable(dir), fate, render.Printable(shellcmd.Abbreviate(e.Command)), render.Printable(cmp.Or(e.Shell, "sh")), commandVar, redirect)
+}
+
+// runAttached runs a process on this one's standard streams.
+func runAttached(cmd *exec.Cmd) error {
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	defer signal.Stop(signals)
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	exited := make(chan error, 1)
+	go func() { exited <- cmd.Wait() }()
+	for {
+		select {
+		case s := <-signals:
+			if s != os.Interrupt { // the terminal sends Ctrl-C to the process itself
+				_ = cmd.Process.Signal(syscall.SIGHUP) // an interactive shell ignores SIGTERM
+			}
+		case err := <-exited:
+			var exit *exec.ExitError
+			if !errors.As(err, &exit) {
+				return err
+			}
+			status := exit.ExitCode()
+			if s, ok := exit.Sys().(syscall.WaitStatus); ok && s.Signaled() {
+				status = clierr.StatusSignal + int(s.Signal())
+			}
+			return clierr.WithStatus(clierr.Printed(err), status)
+		}
+	}
+}

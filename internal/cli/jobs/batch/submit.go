@@ -1,0 +1,125 @@
+// Package batch is the logic of meshnode submit, meshnode job retry and meshnode job shell.
+//
+// Each function serves one command, and is called once.
+package batch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/meshnode/meshnode/internal/cli/args/input"
+	"github.com/meshnode/meshnode/internal/cli/args/resolve"
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/pythonenv"
+	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
+	"github.com/meshnode/meshnode/internal/cli/node/config"
+	"github.com/meshnode/meshnode/internal/cli/ui/advice"
+	"github.com/meshnode/meshnode/internal/cli/ui/progress"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/frontend/script"
+	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Submission holds the options of meshnode submit.
+type Submission struct {
+	script.Options
+	After     []string // IDs or names of jobs
+	PythonEnv string   // see pythonenv.Prepare
+	Wait      bool
+	JSON      bool
+	Strict    bool // refuse a Slurm script that cannot run as written
+}
+
+// Submit submits a script and prints its job's ID. With Wait, it follows the job instead, and
+// returns an error with the script's exit status if that is not 0.
+func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submission, stdout io.Writer, stderr *os.File) error {
+	slurm, err := translate(ctx, c, &s, stderr)
+	if err != nil {
+		return err
+	}
+	defer slurm.Close()
+	if s.Spec.After, err = resolveAfter(ctx, c, s.After); err != nil {
+		return err
+	}
+	id, job, err := send(ctx, home, c, s, stderr)
+	switch {
+	case err != nil:
+		return err
+	case s.Wait:
+		fmt.Fprintf(stderr, "meshnode: submitted job %s\n", id)
+		return wait(ctx, c, id, job, s, stdout, stderr)
+	}
+	if s.Flat {
+		fmt.Fprintf(stderr, "meshnode: when the job has ended, fetch its files with: meshnode job result %s --files DIR\n", id)
+	}
+	submit.WarnOnlyCopy(ctx, c, id, stderr)
+	return submit.PrintJob(stdout, id, s.JSON)
+}
+
+// send packs the job's files and submits it.
+func send(ctx context.Context, home config.Home, c *localapi.Client, s Submission, stderr *os.File) (protocol.CID, *script.Job, error) {
+	packing := progress.New(stderr, "storing files")
+	storing, release := context.WithCancel(ctx)
+	defer release()
+	s.Sharer = input.NewFileSet(storing, c, packing.Bytes)
+	set, err := input.NewBundle(ctx, c, packing.Bytes)
+	if err != nil {
+		packing.Close()
+		return "", nil, err
+	}
+	defer set.Close()
+	defer context.AfterFunc(ctx, func() { set.Close() })() // interrupts the packing of large files
+	var warnings []string
+	job, err := script.Build(s.Options, set, func(text string) { warnings = append(warnings, text) })
+	packing.Close()
+	for _, text := range warnings {
+		fmt.Fprintln(stderr, "meshnode: warning: "+text)
+	}
+	switch {
+	case ctx.Err() != nil:
+		return "", nil, clierr.WithHint(context.Cause(ctx), "nothing was submitted")
+	case errors.Is(err, script.ErrNoScript):
+		return "", nil, clierr.WithHint(err, "to run a program that is installed on the nodes, put -- before it: "+
+			"meshnode submit -- "+render.ShellQuote(s.Words[0]))
+	case err != nil:
+		return "", nil, err
+	}
+	python, err := pythonenv.Prepare(ctx, home, s.PythonEnv, stderr)
+	if err != nil {
+		return "", nil, err
+	}
+	defer python.Close()
+	if err := python.Apply(&job.Spec); err != nil {
+		return "", nil, err
+	}
+	show := progress.New(stderr, "sending")
+	id, err := c.Submit(ctx, job.Spec, show.Bytes)
+	show.Close()
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return "", nil, clierr.WithHint(err, "the job was probably not accepted; check with: meshnode job ls")
+	case err != nil:
+		return "", nil, advice.Submit(ctx, render.FetchNames(ctx, c).ReplaceInError(err))
+	}
+	return id, job, nil
+}
+
+// resolveAfter resolves the values of --after.
+func resolveAfter(ctx context.Context, c *localapi.Client, texts []string) ([]protocol.CID, error) {
+	var jobs []protocol.CID
+	for _, text := range texts {
+		job, err := resolve.Job(ctx, c, text, os.Stderr)
+		if err == nil {
+			_, err = c.JobStatus(ctx, job)
+		}
+		if err != nil {
+			return nil, clierr.WithHint(fmt.Errorf("--after: %w", err), "list the jobs with: meshnode job ls")
+		}
+		jobs = append(jobs, job)
+	}
+	return jobs, nil
+}

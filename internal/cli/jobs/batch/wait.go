@@ -1,0 +1,230 @@
+package batch
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
+	"github.com/meshnode/meshnode/internal/cli/jobs/result"
+	"github.com/meshnode/meshnode/internal/cli/ui/advice"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/script"
+	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+const (
+	// waitingPoll is how often a waiter asks why the job is not running.
+	waitingPoll = 2 * time.Second
+	// statusTimeout bounds the query for a job's status after an interrupt.
+	statusTimeout = 2 * time.Second
+)
+
+// waiter follows a job of scripts.
+type waiter struct {
+	client  *localapi.Client
+	job     *script.Job
+	indexes []int // of an array
+	names   render.Names
+	hasEnv  bool // the job has a --python-env
+
+	mu       sync.Mutex // guards the fields below
+	stdout   io.Writer
+	stderr   *importWatcher
+	live     map[int]*console // by task
+	finished map[int]bool
+	failed   int
+	first    *shellcmd.Outcome // of the failed task with the lowest index
+	files    receive.Receiver
+	lost     result.LostEffects
+}
+
+// wait prints the output of a job's scripts as they run, and writes the files that they return.
+func wait(ctx context.Context, c *localapi.Client, id protocol.CID, job *script.Job, s Submission, stdout, stderr io.Writer) error {
+	w := &waiter{
+		client: c, job: job, indexes: s.Array.Indexes, names: render.FetchNames(ctx, c), hasEnv: s.PythonEnv != "",
+		stdout: stdout, stderr: &importWatcher{Writer: stderr}, live: map[int]*console{}, finished: map[int]bool{},
+	}
+	stop := lifetime.Start(ctx,
+		// The reports have all the output, and any lasting failure affects them too.
+		func(ctx context.Context) { _, _ = route.Output.Call(ctx, c, id, w.printLive) },
+		func(ctx context.Context) { w.noteWaiting(ctx, id) })
+	st, err := c.Follow(ctx, id, script.Stage, func(d api.TaskDone) error { return w.finish(ctx, d) })
+	stop()
+	w.files.Report(stderr)
+	if err == nil && !st.State.Ended() { // so that a following command finds the job ended
+		st, err = c.Wait(ctx, id, nil)
+	}
+	files := ""
+	if len(job.Returns[0]) > 0 {
+		files = " --files ."
+	}
+	switch {
+	case ctx.Err() != nil:
+		return clierr.WithHint(context.Cause(ctx), interruptedHint(ctx, c, id, files))
+	case advice.IsDisconnected(err):
+		return advice.Disconnected(err, id, files, "")
+	case err != nil:
+		return clierr.WithHint(err, fmt.Sprintf("the job is not affected; get its result with: meshnode job result %s%s", id, files))
+	}
+	return w.summarize(st)
+}
+
+// interruptedHint says what became of a job whose waiter was interrupted. The argument files is
+// appended to "job result".
+func interruptedHint(ctx context.Context, c *localapi.Client, id protocol.CID, files string) string {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), statusTimeout)
+	defer cancel()
+	result := fmt.Sprintf("get its result with: meshnode job result %s%s", id, files)
+	if st, err := c.JobStatus(ctx, id); err == nil && st.State.Ended() {
+		return fmt.Sprintf("job %s had already ended, and is %s\n%s", id, render.JobState(st), result)
+	}
+	return fmt.Sprintf("job %[1]s was not cancelled, and continues in the mesh\n"+
+		"follow it with: meshnode job logs -f %[1]s\n%[2]s\ncancel it with: meshnode job cancel %[1]s", id, result)
+}
+
+// noteWaiting prints why the job is waiting, until ctx is done. A reason must last for two polls,
+// because a script seems to be queued until its node's first heartbeat.
+func (w *waiter) noteWaiting(ctx context.Context, id protocol.CID) {
+	var seen, noted string
+	for lifetime.Sleep(ctx, waitingPoll) {
+		st, err := w.client.JobStatus(ctx, id)
+		if err != nil {
+			continue
+		}
+		if st.Waiting != "" && st.Waiting == seen && seen != noted {
+			noted = seen
+			w.mu.Lock()
+			fmt.Fprintln(w.stderr, "meshnode: the job is pending: "+render.Printable(w.names.Replace(noted)))
+			w.mu.Unlock()
+		}
+		seen = st.Waiting
+	}
+}
+
+// console returns the printer of a task. The caller holds mu.
+func (w *waiter) console(task int) *console {
+	if w.live[task] == nil {
+		prefix := "meshnode: "
+		if len(w.indexes) > 0 {
+			prefix += fmt.Sprintf("index %d: ", w.indexes[task])
+		}
+		note := func(text string) { fmt.Fprintln(w.stderr, prefix+render.Printable(w.names.Replace(text))) }
+		w.live[task] = newConsole(w.stdout, w.stderr, len(w.indexes) > 1, note)
+	}
+	return w.live[task]
+}
+
+func (w *waiter) printLive(c api.OutputChunk) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if c.Index < 0 || c.Index >= len(w.job.Returns) || w.finished[c.Index] {
+		return nil
+	}
+	return w.console(c.Index).live(c)
+}
+
+// finish prints the rest of a task's output, and writes its files.
+func (w *waiter) finish(ctx context.Context, d api.TaskDone) error {
+	if d.Index < 0 || d.Index >= len(w.job.Returns) {
+		return fmt.Errorf("the node reported task %d of %d", d.Index+1, len(w.job.Returns))
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	out := w.console(d.Index)
+	w.finished[d.Index] = true
+	delete(w.live, d.Index)
+	end, err := out.finish(func(to shellcmd.Sink) (*shellcmd.Outcome, error) { return w.readReport(ctx, d.Result, to) }, w.receiver(d.Index))
+	if err != nil {
+		return fmt.Errorf("reading the result: %w", err)
+	}
+	end.Removed = nil // a script's user knows that it works on copies
+	w.lost.Add(end, nil)
+	if end.Failed() {
+		if w.failed++; w.first == nil || end.Seq < w.first.Seq {
+			w.first = end
+		}
+	}
+	return nil
+}
+
+func (w *waiter) readReport(ctx context.Context, report protocol.CID, to shellcmd.Sink) (*shellcmd.Outcome, error) {
+	in, stop := result.Pipe(func(out io.Writer) error { return w.client.Cat(ctx, report, out) })
+	defer stop()
+	return shellcmd.ReadReport(in, to)
+}
+
+// receiver returns the function that opens a task's returned files. It rejects files that were not
+// requested, because the worker chooses the names.
+func (w *waiter) receiver(task int) shellcmd.CreateFunc {
+	return func(f shellcmd.File) (io.WriteCloser, error) {
+		for _, r := range w.job.Returns[task] {
+			if _, ok := r.Admits(f); ok {
+				return w.files.Create(f, filepath.FromSlash(f.Name), w.job.Saw(f.Name))
+			}
+		}
+		return nil, fmt.Errorf("a worker returned %q, which was not requested", f.Name)
+	}
+}
+
+// summarize returns the error for how an ended job went, with the exit status of its first failed
+// script.
+func (w *waiter) summarize(st api.JobStatus) error {
+	w.lost.PrintScript(w.stderr, st.Job)
+	if missing := len(w.job.Returns) - len(w.finished); missing > 0 {
+		st.Error = w.names.Replace(st.Error)
+		if err := advice.JobError(st); err != nil {
+			return err
+		}
+		return clierr.WithHint(fmt.Errorf("the results of %s are out of reach", render.Count(missing, "task")),
+			"try again with: meshnode job result "+st.Job.String())
+	}
+	if w.first == nil {
+		return nil
+	}
+	err := errors.New("the script failed: " + render.Printable(w.first.Text()))
+	if len(w.indexes) > 0 {
+		err = fmt.Errorf("%d of %s failed; the first is index %d: %s",
+			w.failed, render.Count(len(w.indexes), "task"), w.first.Seq, render.Printable(w.first.Text()))
+	}
+	hint := failureHint(st.Job.String(), w.first.Status(), w.stderr.failed && !w.hasEnv)
+	return clierr.WithStatus(clierr.WithHint(err, hint), w.first.Status())
+}
+
+// statusNotFound is the exit status of a shell that cannot find a program.
+const statusNotFound = 127
+
+// importWatcher passes a script's standard error on, and notes whether Python failed to import a
+// module. It misses a message that is split between two writes, which costs only a hint.
+type importWatcher struct {
+	io.Writer
+	failed bool
+}
+
+func (w *importWatcher) Write(p []byte) (int, error) {
+	w.failed = w.failed || bytes.Contains(p, []byte("ModuleNotFoundError"))
+	return w.Writer.Write(p)
+}
+
+// failureHint returns the next step after a script of the job exited with the given status.
+// lacksPackages reports that an import failed in a job without --python-env.
+func failureHint(job string, status int, lacksPackages bool) string {
+	switch {
+	case lacksPackages:
+		return "submit again with --python-env active to send your installed packages, or with --file to send your own modules"
+	case status == statusNotFound:
+		return "the worker probably lacks a program: install it there, or send it with --file and call it as ./NAME"
+	}
+	return "run what failed again, optionally with a fixed script: meshnode job retry " + job + " [SCRIPT]"
+}

@@ -1,0 +1,93 @@
+package each
+
+import (
+	"fmt"
+	"os"
+	"path"
+	"regexp"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/cli/ui/advice"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// maxTail is how much of a command's standard error is kept to diagnose its failure.
+const maxTail = 4 << 10
+
+// tail is a writer that keeps the last bytes written to it.
+type tail struct{ text []byte }
+
+func (t *tail) Write(b []byte) (int, error) {
+	t.text = append(t.text, b[max(0, len(b)-maxTail):]...)
+	if len(t.text) > 2*maxTail {
+		t.text = append(t.text[:0], t.text[len(t.text)-maxTail:]...)
+	}
+	return len(b), nil
+}
+
+// bashSyntaxError matches the errors that a POSIX sh prints for bash syntax.
+var bashSyntaxError = regexp.MustCompile(`(?m)^(sh|/bin/sh): .*(\[\[: not found|Syntax error: ` +
+	`(redirection unexpected|"\(" unexpected)|Bad substitution|shopt: not found|declare: not found|source: not found|let: not found)`)
+
+// missingFile returns a hint for a failed command that needed a local file or bash, or "" if its
+// standard error suggests neither.
+func missingFile(p *plan.Plan, x *outcome) string {
+	if p.Shell == "" && bashSyntaxError.MatchString(x.stderr) {
+		return "commands run in sh, which lacks bash syntax: add --shell bash"
+	}
+	if hint := unsentArgument(p, x.job, x.stderr); hint != "" {
+		return hint
+	}
+	lies := func(name string) bool {
+		_, sent := x.job.Packed.Input(path.Join(x.job.Shell.Dir, name))
+		return sent
+	}
+	for _, word := range advice.WordSeparator.Split(x.job.Shell.Command, -1) {
+		name := strings.TrimPrefix(word, "./")
+		switch missing := name != "" && advice.Mentions(x.stderr, name); {
+		case !missing || !advice.IsLocalFile(name):
+		case !lies(name):
+			call := ""
+			if x.end.Exit == advice.ExitNoCommand && word == name && !strings.Contains(name, "/") {
+				call = ", and call it ./" + name
+			}
+			return fmt.Sprintf("%s is a local file, and commands see only the files sent with them: "+
+				"before the command, add --basefile %s%s", name, render.ShellQuote(name), call)
+		case x.end.Exit == advice.ExitNoCommand && word == name && !strings.Contains(name, "/"):
+			return fmt.Sprintf("the shell does not search the working directory for %s: write ./%s", name, name)
+		case x.end.Exit == advice.ExitNotExecutable:
+			return fmt.Sprintf("%s is not executable: run chmod +x on it first, or name its interpreter, as in: sh %s", name, name)
+		}
+	}
+	return ""
+}
+
+// unsentArgument returns a hint if a command's standard error mentions an argument that names
+// something that was not sent with it, such as a local directory. Otherwise it returns "".
+func unsentArgument(p *plan.Plan, j *plan.Job, stderr string) string {
+	stderr = plainQuotes.Replace(stderr)
+	for _, arg := range j.Args {
+		if inTree, is := strings.CutPrefix(arg, "mesh:/"); is && advice.Mentions(stderr, arg) {
+			return render.Printable(arg) + " is passed as a plain string; to use files of the shared tree, " +
+				"add --basefile " + render.ShellQuote(arg) + ", or run meshnode mount ~/mesh and pass ::: ~/mesh/" + render.ShellQuote(inTree)
+		}
+		info, err := os.Stat(arg)
+		if p.Rules.Args == bundle.SendNone || err != nil || info.Mode().IsRegular() || !advice.Mentions(stderr, strings.TrimRight(arg, "/")) {
+			continue
+		}
+		if !info.IsDir() {
+			return fmt.Sprintf("%s is %s, and only regular files are sent as arguments: use --pipe to pass its contents",
+				render.Printable(arg), storage.KindOf(info.Mode()))
+		}
+		if p.Rules.Args == bundle.SendFiles {
+			return render.Printable(arg) + " is a local directory: add --transfer to send directories"
+		}
+	}
+	return ""
+}
+
+// plainQuotes replaces the quotes that GNU tools print in a UTF-8 locale.
+var plainQuotes = strings.NewReplacer("‘", "'", "’", "'")

@@ -1,0 +1,41 @@
+package each
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/cli/ui/advice"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+const (
+	// pendingPoll is how often a run checks whether its job is stuck, and how long it waits before it
+	// says so.
+	pendingPoll = 5 * time.Second
+	// commitPoll is how often it checks while the job is uncommitted.
+	commitPoll = 500 * time.Millisecond
+)
+
+// watch prints the changes in a job's safety, and why no node takes its commands, such as that all
+// nodes are paused, until stop is called. Commands that are merely queued need no explanation.
+func (r *runner) watch(ctx context.Context, job protocol.CID) (stop func()) {
+	return lifetime.Start(ctx, func(ctx context.Context) {
+		began, noted := time.Now(), ""
+		for delay := time.Duration(0); lifetime.Sleep(ctx, delay); {
+			st, err := r.client.JobStatus(ctx, job)
+			if note := r.safety.Observe(st); note != "" {
+				fmt.Fprintln(r.errout, note)
+			}
+			if delay = pendingPoll; r.safety.Uncommitted() {
+				delay = commitPoll
+			}
+			if err == nil && time.Since(began) >= pendingPoll && st.Running+st.Queued == 0 && st.Waiting != noted && advice.IsStuck(st) {
+				noted = st.Waiting
+				fmt.Fprintln(r.errout, "meshnode: the commands are pending: "+render.Printable(r.names.Replace(noted)))
+			}
+		}
+	})
+}

@@ -1,0 +1,152 @@
+package result
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
+)
+
+// reportReader reads the reports of a job of each: the commands' output, in the order of their
+// arguments, and the files that they returned.
+type reportReader struct {
+	open  openFunc
+	files *receive.Receiver // nil discards the returned files
+
+	lost                     LostEffects
+	commands                 int // in the complete result
+	total, failed, discarded int // commands, failed commands, and discarded files
+	first                    *shellcmd.Outcome
+}
+
+// collectCommands writes the output of a job of each. It returns an error if any command failed.
+func (o Output) collectCommands(ctx context.Context, c *localapi.Client, st api.JobStatus, stdout, stderr io.Writer) error {
+	r := &reportReader{commands: st.Parts}
+	err := o.withReceiver(ctx, c, stderr, func(files *receive.Receiver) error {
+		return o.writePieces(stdout, func(open openFunc) error {
+			r.open, r.files = open, files
+			return r.all(ctx, c, st, stderr)
+		})
+	})
+	if err != nil {
+		return err
+	}
+	return r.summarize(st, stderr)
+}
+
+// all reads all reports, from the result or, if the job has none, from its finished tasks.
+func (r *reportReader) all(ctx context.Context, c *localapi.Client, st api.JobStatus, stderr io.Writer) error {
+	if st.RetryOf.Defined() || !Available(st) && !st.State.Ended() {
+		return r.listed(ctx, c, st)
+	}
+	if Available(st) {
+		return r.stream(func(w io.Writer) error {
+			provisional, err := c.Result(ctx, st.Job, w)
+			warnProvisional(stderr, provisional)
+			return err
+		}, 0)
+	}
+	done, err := finishedTasks(ctx, c, st)
+	for i := 0; err == nil && i < len(done); i++ {
+		err = r.stream(func(w io.Writer) error { return c.Cat(ctx, done[i].Result, w) }, done[i].Index)
+	}
+	return err
+}
+
+// listed reads the reports that the job has now, including those that a retry has kept.
+func (r *reportReader) listed(ctx context.Context, c *localapi.Client, st api.JobStatus) error {
+	var all []api.CommandStatus
+	_, err := route.Commands.Call(ctx, c, st.Job, func(command api.CommandStatus) error {
+		all = append(all, command)
+		return nil
+	})
+	r.commands = len(all)
+	for i := 0; err == nil && i < len(all); i++ {
+		if report := all[i].Report; report.Defined() {
+			err = r.stream(func(w io.Writer) error { return c.Cat(ctx, report, w) }, i)
+		} else if Available(st) {
+			err = fmt.Errorf("no live node knows the result of command %d", i+1)
+		}
+	}
+	return err
+}
+
+// Pipe calls write in a goroutine, and returns a reader of its output and then its error. Stop makes
+// further writes fail.
+func Pipe(write func(io.Writer) error) (r *bufio.Reader, stop func() error) {
+	in, out := io.Pipe()
+	go func() { _ = out.CloseWithError(write(out)) }() // always returns nil
+	return bufio.NewReaderSize(in, 64<<10), in.Close
+}
+
+// stream reads consecutive reports. The first belongs to the command at index.
+func (r *reportReader) stream(write func(io.Writer) error, index int) error {
+	reports, stop := Pipe(write)
+	defer stop()
+	for ; ; index++ {
+		if _, err := reports.Peek(1); err == io.EOF { // bufio does not wrap io.EOF
+			return nil
+		} else if err != nil {
+			return err
+		}
+		to, err := r.open(index)
+		if err != nil {
+			return err
+		}
+		end, err := shellcmd.ReadReport(reports, shellcmd.Sink{Stdout: to, File: r.receive})
+		if err != nil {
+			return fmt.Errorf("reading the result of command %d: %w", index+1, err)
+		}
+		r.total++
+		r.lost.Add(end, nil)
+		if end.Failed() {
+			if r.failed++; r.first == nil {
+				r.first = end
+			}
+		}
+	}
+}
+
+// receive opens the destination of a returned file.
+func (r *reportReader) receive(f shellcmd.File) (io.WriteCloser, error) {
+	if r.files != nil {
+		return createIn(r.files, f)
+	}
+	if !f.Folder {
+		r.discarded++
+	}
+	return nil, nil
+}
+
+// summarize prints warnings, and returns an error if a command failed.
+func (r *reportReader) summarize(st api.JobStatus, stderr io.Writer) error {
+	if r.lost.kept || r.lost.warning != "" { // only scripts have those
+		r.lost.PrintScript(stderr, st.Job)
+	} else {
+		r.lost.Print(stderr)
+	}
+	if r.discarded > 0 {
+		fmt.Fprintf(stderr, "meshnode: note: the commands returned %s; --files DIR saves them\n", render.Count(r.discarded, "file"))
+	}
+	switch missing := r.commands - r.total; {
+	case missing > 0 && !st.State.Ended():
+		return clierr.WithHint(fmt.Errorf("the result is partial: %d of %d commands have finished, of which %d failed", r.total, r.commands, r.failed),
+			"wait for the rest with: meshnode job wait "+st.Job.String())
+	case missing > 0:
+		fmt.Fprintf(stderr, "meshnode: warning: the job %s, and %d of its %s produced no result\n", endedText(st), missing, render.Count(r.commands, "command"))
+	}
+	if r.failed == 0 {
+		return nil
+	}
+	return clierr.WithHint(fmt.Errorf("%d of %d commands failed; the first: %d (%s): %s",
+		r.failed, r.total, r.first.Seq, r.first.Text(), render.Printable(r.first.Command)),
+		"see their standard error with: meshnode job logs "+st.Job.String()+" --failed, and run them again with: meshnode job retry "+st.Job.String())
+}

@@ -1,0 +1,45 @@
+package result
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+)
+
+// TestReturnedFolder checks that a returned folder arrives with its contents.
+func TestReturnedFolder(t *testing.T) {
+	r := &reportReader{files: &receive.Receiver{Dir: t.TempDir()}}
+	long := "out/" + strings.Repeat("n", 255) // the maximum name length
+	for _, f := range []shellcmd.File{
+		{Name: "out", Folder: true}, {Name: "out/empty", Folder: true}, {Name: "out/run", Size: 2, Exec: true}, {Name: long, Size: 2},
+	} {
+		w, err := r.receive(f)
+		if err != nil {
+			t.Fatalf("%s: %v", f.Name, err)
+		}
+		if f.Folder {
+			continue
+		}
+		if _, err := w.Write([]byte("hi")); err != nil {
+			t.Fatal(err)
+		}
+		if err := w.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if info, err := os.Stat(filepath.Join(r.files.Dir, "out/empty")); err != nil || !info.IsDir() {
+		t.Errorf("the empty folder: %v, %v", info, err)
+	}
+	wantFile(t, filepath.Join(r.files.Dir, long), "hi")
+	file := filepath.Join(r.files.Dir, "out/run")
+	if info, err := os.Stat(file); err != nil || info.Mode()&0o100 == 0 {
+		t.Errorf("the program: %v, %v", info, err)
+	}
+	if text, err := os.ReadFile(file); err != nil || string(text) != "hi" {
+		t.Errorf("it has %q, %v", text, err)
+	}
+}

@@ -1,0 +1,84 @@
+package result
+
+import (
+	"fmt"
+	"io"
+	"path"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/parallel"
+	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// LostEffects summarizes the changes to files that commands made only on their workers.
+type LostEffects struct {
+	commands int
+	first    *shellcmd.Outcome // of the command with the lowest number
+	args     []bundle.Path     // its arguments that were sent as files, if known
+	warning  string            // the first of any command
+	kept     bool              // a worker has kept some of the files
+}
+
+// Add records the lost changes of one command, if it has any.
+func (l *LostEffects) Add(end *shellcmd.Outcome, args []bundle.Path) {
+	if l.kept = l.kept || end.Kept; l.warning == "" {
+		l.warning = strings.Join(end.Warnings, "; ")
+	}
+	if end.LostEffects() == "" {
+		return
+	}
+	if l.commands++; l.first == nil || end.Seq < l.first.Seq {
+		l.first, l.args = end, args
+	}
+}
+
+// PrintScript is like Print for the scripts of a job.
+func (l *LostEffects) PrintScript(w io.Writer, job protocol.CID) {
+	if l.warning != "" {
+		fmt.Fprintln(w, "meshnode: warning: "+render.Printable(l.warning))
+	}
+	if l.first == nil || len(l.first.Left) == 0 {
+		return
+	}
+	fmt.Fprintf(w, "meshnode: warning: the script wrote %s only on the worker\n", render.Printable(strings.Join(l.first.Left, ", ")))
+	if fmt.Fprint(w, "hint: name such files with --return"); l.kept {
+		fmt.Fprintf(w, ", or fetch them within three days with: meshnode job result %s --leftovers --files DIR", job)
+	}
+	fmt.Fprintln(w)
+}
+
+// Print writes a warning with a hint if any command lost changes.
+func (l *LostEffects) Print(w io.Writer) {
+	if l.first == nil {
+		return
+	}
+	text := fmt.Sprintf("command %d %s", l.first.Seq, render.Printable(l.first.LostEffects()))
+	if l.commands > 1 {
+		text += fmt.Sprintf(", and %s also changed files there", render.Count(l.commands-1, "more command"))
+	}
+	hint := "commands work on copies, so the files on this machine remain"
+	if len(l.first.Left) > 0 {
+		hint = "commands work on copies; to get such files back, add --return " + render.ShellQuote(returnPattern(l.args, l.first.Left[0]))
+	}
+	fmt.Fprintf(w, "meshnode: warning: %s\nhint: %s\n", text, render.Printable(hint))
+}
+
+// returnPattern generalizes the name of an output file to a value of --return for all commands.
+func returnPattern(args []bundle.Path, name string) string {
+	for _, arg := range args {
+		for _, text := range []string{"{}", "{.}", "{/}", "{/.}"} {
+			t, err := parallel.Parse(text, parallel.Syntax{})
+			if err != nil {
+				continue
+			}
+			part := t.Render(&parallel.Job{Args: []string{path.Clean(arg.Remote)}})
+			if rest, ok := strings.CutPrefix(name, part); ok && part != "" && (rest == "" || strings.ContainsAny(rest[:1], "._-/")) {
+				return text + rest
+			}
+		}
+	}
+	return name
+}

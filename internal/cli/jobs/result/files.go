@@ -1,0 +1,103 @@
+package result
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// withReceiver calls fetch with the receiver for o.Files, or with nil if that is empty. The workers chose
+// the names of the files, so they replace existing ones only with o.Force.
+func (o Output) withReceiver(ctx context.Context, c *localapi.Client, stderr io.Writer, fetch func(*receive.Receiver) error) (err error) {
+	if o.Files == "" {
+		return fetch(nil)
+	}
+	files := &receive.Receiver{Dir: o.Files, Existing: receive.Refuse}
+	if o.Force {
+		files.Existing = receive.Replace
+	}
+	if !bundle.InTree(o.Files) {
+		if err := os.MkdirAll(o.Files, 0o777); err != nil {
+			return err
+		}
+		defer files.Report(stderr)
+		return fetch(files)
+	}
+	if files.Dir, err = os.MkdirTemp("", "meshnode-files-"); err != nil {
+		return err
+	}
+	defer os.RemoveAll(files.Dir)
+	if err := fetch(files); err != nil {
+		return err
+	}
+	var report strings.Builder
+	files.Report(&report)
+	fmt.Fprint(stderr, strings.ReplaceAll(report.String(), files.Dir, render.Printable(strings.TrimRight(o.Files, "/"))))
+	return o.putFiles(ctx, c, files.Dir)
+}
+
+// putFiles copies the entries of a local directory to o.Files in the shared tree.
+func (o Output) putFiles(ctx context.Context, c *localapi.Client, local string) error {
+	dir := strings.TrimPrefix(o.Files, api.TreePrefix)
+	entries, err := os.ReadDir(local)
+	if err == nil {
+		err = c.Tree().Mkdir(ctx, dir, 0o755, true)
+	}
+	for i := 0; err == nil && i < len(entries); i++ {
+		name := entries[i].Name()
+		_, err = c.Tree().Put(ctx, filepath.Join(local, name), path.Join(dir, name), api.PutOptions{Force: o.Force, KeepLink: true}, nil)
+	}
+	if errors.Is(err, fs.ErrExist) {
+		return clierr.WithHint(pathcheck.Simplify(err), "add --force to replace existing files, or name another directory")
+	}
+	return pathcheck.Simplify(err)
+}
+
+func createIn(files *receive.Receiver, f shellcmd.File) (io.WriteCloser, error) {
+	return files.Create(f, filepath.Join(files.Dir, filepath.FromSlash(f.Name)), nil)
+}
+
+// fetchLeftovers writes the files that a job's scripts did not return.
+func fetchLeftovers(ctx context.Context, c *localapi.Client, job protocol.CID, files *receive.Receiver, stderr io.Writer) error {
+	reports, stop := Pipe(func(w io.Writer) error { return route.Leftovers.Call(ctx, c, job, w) })
+	defer stop()
+	count := 0
+	var dropped []string
+	for {
+		end, err := shellcmd.ReadReport(reports, shellcmd.Sink{File: func(f shellcmd.File) (io.WriteCloser, error) {
+			count++
+			return createIn(files, f)
+		}})
+		switch {
+		case err == nil:
+			dropped = append(dropped, end.Left...)
+			continue
+		case err != io.EOF: // ReadReport does not wrap it
+			return render.FetchNames(ctx, c).ReplaceInError(err)
+		case count == 0:
+			return clierr.WithHint(fmt.Errorf("no worker has files that job %s did not return", job),
+				"they are kept for three days after a script of meshnode submit has ended, unless its job has secrets")
+		case len(dropped) > 0:
+			return fmt.Errorf("fetched %s, but the workers could not keep others, such as %s", render.Count(count, "file"), render.Printable(dropped[0]))
+		}
+		fmt.Fprintf(stderr, "meshnode: fetched %s\n", render.Count(count, "file"))
+		return nil
+	}
+}

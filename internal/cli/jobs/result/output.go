@@ -1,0 +1,190 @@
+// Package result writes a job's result to standard output, a file, a folder of parts or the shared
+// tree. It also handles partial results and the reports of meshnode each.
+//
+// An [Output] is safe for concurrent use once it is configured. [LostEffects] is not.
+package result
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"strings"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Output is the destination of a job's result: standard output, a file, or a new folder of parts.
+type Output struct {
+	Path    string // "" for standard output
+	Parts   bool   // write a folder of part-00000, ...
+	Partial bool   // accept the finished tasks of a failed or cancelled job
+	Files   string // directory for the files that commands of each returned; "" discards them
+	Force   bool   // those files replace existing ones
+	// Leftovers selects the files that scripts did not return, instead of the result.
+	Leftovers bool
+}
+
+// PartsIfSlash treats a path that ends in "/" as a new folder of parts.
+func (o *Output) PartsIfSlash() {
+	if path, slash := strings.CutSuffix(o.Path, "/"); slash && path != "" {
+		o.Path, o.Parts = path, true
+	}
+}
+
+// Check validates a local destination, so that a mistake is found before the job runs.
+func (o Output) Check() error {
+	if info, err := os.Stat(o.Files); err == nil && !info.IsDir() {
+		return fmt.Errorf("--files takes a directory, and %s is a file", o.Files)
+	}
+	if _, inTree := o.InTree(); inTree {
+		return nil // checkTree validates it
+	}
+	switch {
+	case o.Path == "":
+		return nil
+	case o.Parts:
+		return pathcheck.IsNew(o.Path)
+	}
+	info, err := os.Stat(o.Path)
+	if err == nil && info.IsDir() {
+		return clierr.WithHint(fmt.Errorf("%s is a folder", o.Path), "name a file; to create a folder of parts, use --out NEW/ or job result --parts")
+	}
+	if err := pathcheck.ParentExists(o.Path); err != nil {
+		return err
+	}
+	return checkWritable(o.Path)
+}
+
+// InTree returns the destination's path in the shared tree, if it is there. A local directory named
+// "mesh:" takes precedence.
+func (o Output) InTree() (name string, is bool) {
+	name, is = strings.CutPrefix(o.Path, api.TreePrefix)
+	return name, is && strings.HasPrefix(name, "/") && pathcheck.ParentExists(o.Path) != nil
+}
+
+// CheckTree validates a destination in the shared tree.
+func (o Output) CheckTree(ctx context.Context, c *localapi.Client) error {
+	name, inTree := o.InTree()
+	if !inTree {
+		return nil
+	}
+	switch info, err := c.Tree().Stat(ctx, name); {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil:
+		return pathcheck.Simplify(err)
+	case o.Parts:
+		return clierr.WithHint(fmt.Errorf("%s already exists", o.Path), "name a new folder; nothing was overwritten")
+	case info.Kind == api.KindFolder:
+		return clierr.WithHint(fmt.Errorf("%s is a folder", o.Path), "name a file in it; to create a folder of parts, use --out NEW/ or job result --parts")
+	default:
+		return nil
+	}
+	info, err := c.Tree().Stat(ctx, path.Dir(name))
+	if err == nil && info.Kind != api.KindFolder {
+		err = &fs.PathError{Op: "open", Path: info.Path, Err: api.ErrNotFolder}
+	}
+	return pathcheck.Simplify(pathcheck.HintMissingParent(err, name))
+}
+
+// Fetch writes the result of any kind of job.
+func (o Output) Fetch(ctx context.Context, c *localapi.Client, job protocol.CID, stdout, stderr io.Writer) error {
+	st, err := c.JobStatus(ctx, job)
+	switch {
+	case err != nil:
+		return err
+	case o.needsPipe(st):
+		return clierr.WithHint(fmt.Errorf("%s: a partial result, or the output of each, cannot be written directly to the shared tree", o.Path),
+			"use a pipe instead of --out: ... | meshnode put - PATH")
+	case o.Files != "" && !st.Commands:
+		return clierr.WithHint(errors.New("only jobs of submit and each return files"), "remove --files")
+	case o.Leftovers:
+		return o.withReceiver(ctx, c, stderr, func(files *receive.Receiver) error { return fetchLeftovers(ctx, c, job, files, stderr) })
+	case st.Commands && (Available(st) || o.Partial && st.State.Ended() || o.takesReady(st)):
+		return o.collectCommands(ctx, c, st, stdout, stderr)
+	case !Available(st) && o.Partial && st.State.Ended():
+		return o.collectPartial(ctx, c, st, stdout, stderr)
+	}
+	err = o.FetchPlain(ctx, c, job, stdout, stderr)
+	if err == nil {
+		err = SkippedTasks(ctx, c, st)
+	}
+	return err
+}
+
+// takesReady reports whether the output takes the finished commands of a running job. A file that
+// holds only some of them could pass for the result, so it needs Partial.
+func (o Output) takesReady(st api.JobStatus) bool {
+	return !st.State.Ended() && (st.CommandsDone > 0 || st.RetryOf.Defined()) && (o.Path == "" || o.Partial)
+}
+
+// needsPipe reports whether the destination is in the shared tree while the result is not a single
+// stored file.
+func (o Output) needsPipe(st api.JobStatus) bool {
+	_, inTree := o.InTree()
+	return inTree && (st.Commands || !Available(st) && o.Partial && st.State.Ended())
+}
+
+// Available reports whether a job has a provisional or final result.
+func Available(st api.JobStatus) bool {
+	return st.State == protocol.StateProvisional || st.State == protocol.StateFinal
+}
+
+// FetchPlain writes the result of an ordinary job.
+func (o Output) FetchPlain(ctx context.Context, c *localapi.Client, job protocol.CID, stdout, stderr io.Writer) error {
+	provisional, err := o.write(ctx, c, job, stdout)
+	switch {
+	case errors.Is(err, api.ErrNotFinished):
+		return clierr.WithHint(err, "wait for it with: meshnode job wait "+job.String())
+	case errors.Is(err, api.ErrJobFailed):
+		return clierr.WithHint(render.FetchNames(ctx, c).ReplaceInError(err), "see what happened with: meshnode job logs "+
+			job.String()+", and get the output of the finished tasks with: meshnode job result "+job.String()+" --partial")
+	case err != nil:
+		return err
+	}
+	warnProvisional(stderr, provisional)
+	return nil
+}
+
+func warnProvisional(stderr io.Writer, provisional bool) {
+	if provisional {
+		fmt.Fprintln(stderr, "meshnode: warning: the result is provisional: it is not fully replicated yet")
+	}
+}
+
+func (o Output) write(ctx context.Context, c *localapi.Client, job protocol.CID, stdout io.Writer) (provisional bool, err error) {
+	name, inTree := o.InTree()
+	switch {
+	case o.Path == "":
+		return c.Result(ctx, job, stdout)
+	case inTree:
+		provisional, err = c.Tree().NameResult(ctx, job, name, o.Parts)
+		return provisional, pathcheck.Simplify(pathcheck.HintMissingParent(err, name))
+	case o.Parts:
+		return c.ResultParts(ctx, job, o.Path)
+	}
+	err = WriteFile(o.Path, func(w io.Writer) error {
+		provisional, err = c.Result(ctx, job, w)
+		return err
+	})
+	return provisional, err
+}
+
+// CheckLocal returns an error unless a local file can be written at path.
+func CheckLocal(path string) error {
+	o := Output{Path: path}
+	if name, inTree := o.InTree(); inTree {
+		return clierr.WithHint(fmt.Errorf("%s: the output must be a local file", path),
+			"to store it in the shared tree, use a pipe: ... | meshnode put - "+render.ShellQuote(name))
+	}
+	return o.Check()
+}

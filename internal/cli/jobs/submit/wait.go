@@ -1,0 +1,57 @@
+package submit
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/ui/advice"
+	"github.com/meshnode/meshnode/internal/cli/ui/progress"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Wait shows a job's progress until it ends. It returns an error if the job did not succeed.
+func Wait(ctx context.Context, c *localapi.Client, job protocol.CID, stderr *os.File) (api.JobStatus, error) {
+	return wait(ctx, c, job, false, nil, stderr)
+}
+
+// wait is like Wait. With provisional, it returns as soon as the job has a result. Safety may
+// be nil.
+func wait(ctx context.Context, c *localapi.Client, job protocol.CID, provisional bool, safety *Safety, stderr *os.File) (api.JobStatus, error) {
+	show := progress.New(stderr, "job")
+	show.Names = render.FetchNames(ctx, c)
+	began := time.Now()
+	waiting, enough := context.WithCancel(ctx)
+	defer enough()
+	var withResult *api.JobStatus
+	st, err := c.Wait(waiting, job, func(st api.JobStatus) {
+		if safety != nil {
+			show.Note(safety.Observe(st))
+		}
+		if provisional && st.State == protocol.StateProvisional && withResult == nil {
+			withResult = &st
+			enough()
+			return
+		}
+		show.Job(st)
+	})
+	if err == nil {
+		show.Job(st)
+	} else if withResult != nil {
+		st, err = *withResult, nil
+	}
+	show.Close()
+	if err != nil && (ctx.Err() != nil || !st.State.Ended()) {
+		return st, err
+	}
+	st.Error = show.Names.Replace(st.Error)
+	if err := advice.JobError(st); err != nil {
+		return st, err
+	}
+	fmt.Fprintln(stderr, progress.Summary(st, time.Since(began)))
+	return st, nil
+}

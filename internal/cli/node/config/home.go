@@ -1,0 +1,88 @@
+// Package config locates a node's directory and connects the flags of meshnode start to the
+// config.yaml in it. Package nodefile handles the file's syntax.
+//
+// A [Home] is safe for concurrent use. [Settings] are not.
+package config
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/data/content"
+	"github.com/meshnode/meshnode/internal/server/localapi"
+)
+
+// DirVariable is the environment variable that overrides the default directory.
+const DirVariable = "MESHNODE_DIR"
+
+// Home selects the node that a command talks to. The zero value selects the default one.
+type Home struct {
+	Dir       string // the value of --dir, or ""
+	Temporary string // the directory of a temporary node that replaces the default one, or ""
+}
+
+// Path returns the absolute path of the node's directory.
+func (h Home) Path() (string, error) {
+	if dir := h.chosen(); dir != "" {
+		return filepath.Abs(dir)
+	}
+	user, err := os.UserHomeDir()
+	if err != nil {
+		return "", clierr.WithHint(fmt.Errorf("finding the home directory: %w", err), "set the node's directory with --dir")
+	}
+	return filepath.Join(user, ".meshnode"), nil
+}
+
+// chosen returns the directory that replaces the default one, or "".
+func (h Home) chosen() string { return cmp.Or(h.Temporary, h.Dir, os.Getenv(DirVariable)) }
+
+// IsUnused reports whether h is the default directory and no node was ever started there.
+func (h Home) IsUnused() bool {
+	dir, err := h.Path()
+	if err != nil || h.chosen() != "" {
+		return false
+	}
+	if _, err := os.Lstat(dir); err == nil {
+		if _, err := os.Stat(dir); err != nil {
+			return false // a link to a disk that is not mounted
+		}
+	}
+	if _, err := os.Lstat(filepath.Join(dir, content.KeyFolder)); !errors.Is(err, fs.ErrNotExist) {
+		return false
+	}
+	c, err := h.Dial() // a testnet keeps only its socket there
+	if err == nil {
+		_ = c.Close()
+	}
+	return errors.As(err, new(*localapi.NotRunningError))
+}
+
+// Command returns the command prefix for hints: "meshnode", with --dir if the user passed it.
+func (h Home) Command() string {
+	if h.Dir == "" {
+		return "meshnode"
+	}
+	return "meshnode --dir " + render.ShellQuote(h.Dir)
+}
+
+// Dial connects to the running node.
+func (h Home) Dial() (*localapi.Client, error) {
+	dir, err := h.Path()
+	if err != nil {
+		return nil, err
+	}
+	return localapi.Dial(dir)
+}
+
+// Localize adds this invocation's --dir flag to the commands in a hint that are meant for this
+// machine. Those commands follow a colon.
+func (h Home) Localize(hint string) string {
+	return strings.ReplaceAll(hint, ": meshnode ", ": "+h.Command()+" ")
+}

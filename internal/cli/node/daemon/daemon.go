@@ -1,0 +1,251 @@
+// Package daemon runs a node as a process, with its local API and optional gateway, and hands its data
+// over to other nodes when it is told to stop. [Detach] and [Stop] start and stop such a process from
+// another one, and [StartTemporary] starts one that lasts for a single command.
+//
+// [Run] adjusts the garbage collector and the output of the whole process, so a process should call it
+// once.
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"runtime/debug"
+	"strings"
+	"syscall"
+	"time"
+	"unicode/utf8"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/node/config"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/doctor/checkup"
+	"github.com/meshnode/meshnode/internal/doctor/machine"
+	"github.com/meshnode/meshnode/internal/exec/gpu"
+	"github.com/meshnode/meshnode/internal/server/nodeapi"
+	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// Options configures the node of a process.
+type Options struct {
+	Config      node.Config   // Run sets Dir, Memory, Logger and Gateway
+	Memory      int64         // limit on task memory; 0 for the machine's memory
+	Gateway     string        // address of the HTTP gateway; "" for none
+	StopTimeout time.Duration // time allowed for the handover after a signal
+	LogLevel    slog.Level
+	Settings    *config.Settings // saved once the node is up; may be nil
+	LogFile     string           // replaces standard output and error once the node is up; "" for none
+	Ready       *os.File         // from ReadyPipe; written and closed once the node is up
+	// Unadmitted replaces the warning that a joining node has reached no member. It receives the
+	// addresses at which a member can dial the node instead, and may be nil.
+	Unadmitted func(addrs []string)
+}
+
+// Run runs a node until ctx is done, which is not an error.
+func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) error {
+	// A node outlives the reader of its output, as in "start --detach | head -1". While SIGPIPE is
+	// caught, a write fails instead. Ignoring the signal would also ignore it in the node's tasks.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+	dir, err := home.Path()
+	if err != nil {
+		return err
+	}
+	o.Config.Dir = dir
+	o.Config.Join = strings.TrimSpace(o.Config.Join)
+	if o.Config.Memory = o.Memory; o.Memory == 0 {
+		o.Config.Memory = machine.Memory() // 0 if unknown, which selects the node's default
+		if os.Getenv("GOGC") == "" {
+			debug.SetGCPercent(gcPercent)
+		}
+	} else {
+		// Keep the heap, including garbage, within the limit. The rest is for the binary itself.
+		debug.SetMemoryLimit(max(o.Config.Memory/5*4, minMemoryLimit))
+	}
+	if o.Memory > 0 && o.Memory < 1<<20 {
+		fmt.Fprintf(os.Stderr, "meshnode: task-memory is %s, which is too little for most tasks; add a unit, as in 8GiB\n", render.Count(int(o.Memory), "byte"))
+	}
+	o.Config.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: o.LogLevel}))
+	if o.Config.GPUs, o.Config.GPUError = gpu.Detect(ctx, os.LookupEnv); o.Config.GPUError != nil {
+		o.Config.Logger.Warn("this node cannot offer all of its GPUs", "offered", len(o.Config.GPUs), "error", o.Config.GPUError)
+	}
+	named := o.Config.Name != ""
+	if !named {
+		o.Config.Name = savedName(dir, o.Config.Logger)
+	}
+	if o.Config.Join != "" { // reject a bad token before creating any state
+		if _, err := protocol.ParseToken(o.Config.Join); err != nil {
+			return startHint(home, o, fmt.Errorf("joining: %w", err))
+		}
+	}
+	gate, err := o.openGateway()
+	if err != nil {
+		return err
+	}
+	if gate != nil {
+		defer gate.Close() // serving may have closed it already
+	}
+	n, err := openNode(o.Config)
+	if err != nil {
+		return startHint(home, o, err)
+	}
+	if named {
+		if err := storage.ReplaceFile(filepath.Join(dir, nameFile), []byte(o.Config.Name), true); err != nil {
+			return errors.Join(fmt.Errorf("saving the node's name: %w", err), n.Close())
+		}
+	}
+	process, err := lockProcess(dir, o.StopTimeout)
+	if err != nil {
+		return startHint(home, o, errors.Join(err, n.Close()))
+	}
+	var log *logFile
+	if o.LogFile != "" {
+		if log, err = openLog(o.LogFile); err != nil {
+			return clierr.WithHint(errors.Join(err, n.Close()), "choose a writable file with --log-file")
+		}
+	}
+	chores, stopChores := context.WithCancel(ctx)
+	defer stopChores()
+	go trimWhenIdle(chores)
+	ended := make(chan error, 1)
+	go func() {
+		err := serve(ctx, n, o, gate, process, func() error {
+			if o.Settings != nil {
+				o.Settings.Save(os.Stderr)
+			}
+			if err := checkup.ClearLastError(dir); err != nil {
+				o.Config.Logger.Warn("failed to clear the previous exit error; doctor will still report it", "err", err)
+			}
+			if err := printBanner(out, home, n, o); err != nil && !errors.Is(err, syscall.EPIPE) {
+				return err
+			}
+			return o.leaveTerminal(chores, log)
+		})
+		ended <- errors.Join(err, n.Close())
+	}()
+	select {
+	case err = <-ended:
+	case <-ctx.Done():
+		process.update(func(p *Process) { p.Stopping = true })
+		err = awaitExit(ended, o.StopTimeout)
+	}
+	if err != nil && !(ctx.Err() != nil && errors.Is(err, context.Canceled)) {
+		process.update(func(p *Process) { p.Error = err.Error() })
+		return startHint(home, o, err)
+	}
+	if ctx.Err() != nil {
+		fmt.Fprintln(os.Stderr, render.Printable(o.Config.Name)+" "+exitText(n))
+	}
+	return nil
+}
+
+// leaveTerminal switches to the log, if there is one, and lets a waiting Detach return. The log is
+// rotated until ctx is done.
+func (o *Options) leaveTerminal(ctx context.Context, log *logFile) error {
+	if log != nil {
+		if err := log.redirect(); err != nil {
+			return err
+		}
+		fmt.Fprintf(os.Stderr, "%s: %s is up as process %d, version %s\n",
+			time.Now().Format(time.RFC3339), render.Printable(o.Config.Name), os.Getpid(), api.Version)
+		go log.run(ctx)
+	}
+	if o.Ready != nil {
+		_, _ = o.Ready.Write([]byte{1}) // the node outlives a command that was killed
+		return o.Ready.Close()
+	}
+	return nil
+}
+
+// minMemoryLimit is the memory that an idle node needs. A lower limit would only cause constant
+// garbage collection.
+const minMemoryLimit = 64 << 20
+
+// gcPercent is the default GOGC. A node's live heap is small, and at Go's default of 100 a busy node
+// spent an eighth of its time on garbage collection.
+const gcPercent = 200
+
+// nameFile stores the name that the node was last given.
+const nameFile = "name"
+
+// savedName returns the saved name. It falls back to the host name if the file is missing or
+// damaged, which must not prevent a start.
+func savedName(dir string, log *slog.Logger) string {
+	path := filepath.Join(dir, nameFile)
+	name, err := os.ReadFile(path)
+	switch {
+	case err == nil && len(name) > 0 && utf8.Valid(name) && render.Printable(string(name)) == string(name):
+		return string(name)
+	case err == nil:
+		err = fmt.Errorf("invalid name %.64q", name)
+	}
+	host, _ := os.Hostname() // an empty name is valid
+	if !errors.Is(err, os.ErrNotExist) {
+		log.Warn("cannot read the node's name; using the host name until --name is given", "path", path, "err", err)
+	}
+	return host
+}
+
+// serve runs the node and, once it is ready, its local API and gateway. It returns when ctx is done
+// or one of them fails. It records the wait for admission and the outcome of the handover in process.
+func serve(ctx context.Context, n *node.Node, o *Options, gate net.Listener, process *processLock, ready func() error) error {
+	cfg := &o.Config
+	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	ran := make(chan error, 1)
+	go func() { ran <- n.Run(life) }()
+	stopReporting := o.reportJoining(life, n, process)
+	defer stopReporting()
+	select {
+	case err := <-ran:
+		return err
+	case <-ctx.Done():
+		cancel()
+		return <-ran
+	case <-n.Ready():
+		stopReporting()
+	}
+	server, err := nodeapi.Listen(n, cfg.Dir, cfg.Logger)
+	if err != nil {
+		cancel()
+		return errors.Join(err, <-ran)
+	}
+	served := make(chan error, 1)
+	go func() { served <- serveWithGateway(life, server, gate, n, cfg.Logger) }()
+	err = ready()
+	if err == nil {
+		select {
+		case err = <-ran:
+			ran <- nil
+		case err = <-served:
+			served <- nil
+		case <-ctx.Done():
+			err = server.Close() // aborts any drain in progress
+			handOver(n, o.StopTimeout, io.MultiWriter(process, os.Stderr))
+		}
+	}
+	cancel()
+	return errors.Join(err, <-served, <-ran, server.Close())
+}
+
+// lockWait is how long a killed node may still hold its directory lock, while the kernel frees its
+// memory.
+const lockWait = 2 * time.Second
+
+// openNode calls node.New, and retries while an exiting node holds the directory.
+func openNode(cfg node.Config) (*node.Node, error) {
+	for began := time.Now(); ; time.Sleep(lockWait / 40) {
+		n, err := node.New(cfg)
+		if !errors.Is(err, node.ErrInUse) || time.Since(began) >= lockWait {
+			return n, err
+		}
+	}
+}

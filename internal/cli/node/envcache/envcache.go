@@ -1,0 +1,241 @@
+// Package envcache lists and removes the Python packages that workers have cached in a node's
+// directory. The workers fill the cache; python/meshnode/_files/package_cache.py describes
+// its layout.
+//
+// A worker holds a shared flock on the directory of each package that it uses. Removal takes an
+// exclusive one, so all functions are safe to call while workers and other commands run.
+//
+// A node with a sandbox has another cache for each tenant. Confined tasks control its entries, so
+// this package follows no symbolic link and waits for no named pipe.
+package envcache
+
+import (
+	"cmp"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/meshnode/meshnode/internal/exec/tenant"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/internal/sys/disk"
+)
+
+const (
+	// partialSuffix marks a directory that is being unpacked or removed.
+	partialSuffix = ".partial"
+	// ShortDigest is the length of the digest prefix that listings show, and of the shortest prefix
+	// that selects a package.
+	ShortDigest = 12
+	// maxDescription limits what is read of a package.json, which lists the package's files.
+	maxDescription = 64 << 20
+)
+
+var (
+	digestPattern = regexp.MustCompile(`^[0-9a-f]{64}$`)
+	separators    = regexp.MustCompile(`[-_.]+`)
+)
+
+// ErrInUse means that a worker is using a package.
+var ErrInUse = errors.New("a worker is using it")
+
+// Package is a cached distribution. The name and version of a damaged one are empty.
+type Package struct {
+	Name     string    `json:"name"`
+	Version  string    `json:"version"`
+	Digest   string    `json:"digest"`
+	Bytes    int64     `json:"bytes"` // excludes the bytecode that Python adds
+	LastUsed time.Time `json:"last_used"`
+	InUse    bool      `json:"in_use"`
+	// Sandbox names the tenant whose cache has the package. It is empty for unconfined workers.
+	Sandbox string `json:"sandbox,omitempty"`
+}
+
+// Matches reports whether selector is the package's name, in any spelling that pip accepts, or a
+// prefix of its digest.
+func (p Package) Matches(selector string) bool {
+	selector = strings.ToLower(selector)
+	return separators.ReplaceAllString(selector, "-") == p.Name ||
+		len(selector) >= ShortDigest && strings.HasPrefix(p.Digest, selector)
+}
+
+// Cache is the package cache of one node, including those of its tenants.
+type Cache struct{ nodeDir string }
+
+// In returns the cache in a node's directory. The cache need not exist.
+func In(nodeDir string) Cache { return Cache{nodeDir} }
+
+// path returns the path of an entry in a tenant's cache, or in the node's own if sandbox is "".
+func (c Cache) path(sandbox, name string) string {
+	if sandbox == "" {
+		return filepath.Join(c.nodeDir, tenant.CacheName, name)
+	}
+	return filepath.Join(c.nodeDir, tenant.Folder, sandbox, tenant.CacheName, name)
+}
+
+// List returns the packages, sorted by name and version.
+func (c Cache) List() ([]Package, error) {
+	entries, err := c.entries()
+	if err != nil {
+		return nil, err
+	}
+	packages := []Package{}
+	for _, e := range entries {
+		if !digestPattern.MatchString(e.name) {
+			continue
+		}
+		switch p, err := c.describe(e); {
+		case err == nil:
+			packages = append(packages, p)
+		case !errors.Is(err, fs.ErrNotExist): // otherwise it has just been evicted
+			return nil, fmt.Errorf("reading the package cache: %w", err)
+		}
+	}
+	slices.SortStableFunc(packages, func(a, b Package) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Version, b.Version))
+	})
+	return packages, nil
+}
+
+// Remove removes a package, or returns ErrInUse. It renames the directory first, so that an
+// interrupted removal leaves no incomplete package.
+func (c Cache) Remove(p Package) error {
+	path := c.path(p.Sandbox, p.Digest)
+	return ifUnused(path, func() error {
+		garbage := path + "." + rand.Text() + partialSuffix
+		if err := os.Rename(path, garbage); err != nil {
+			return err
+		}
+		return workspace.RemoveAll(garbage)
+	})
+}
+
+// Sweep removes what interrupted transfers and removals have left behind.
+func (c Cache) Sweep() error {
+	entries, err := c.entries()
+	for _, e := range entries {
+		if !strings.HasSuffix(e.name, partialSuffix) {
+			continue
+		}
+		path := c.path(e.sandbox, e.name)
+		if failed := ifUnused(path, func() error { return workspace.RemoveAll(path) }); !errors.Is(failed, ErrInUse) {
+			err = errors.Join(err, failed)
+		}
+	}
+	return err
+}
+
+// entry is a name in one of the node's caches.
+type entry struct{ sandbox, name string }
+
+func (c Cache) entries() ([]entry, error) {
+	tenants, err := readNames(filepath.Join(c.nodeDir, tenant.Folder))
+	if err != nil {
+		return nil, err
+	}
+	var entries []entry
+	for _, sandbox := range append([]string{""}, tenants...) {
+		dir := c.path(sandbox, "")
+		names, err := readNames(dir)
+		if sandbox != "" && errors.Is(err, fs.ErrPermission) && os.Chmod(dir, 0o700) == nil { // a task closed it
+			names, err = readNames(dir)
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, name := range names {
+			entries = append(entries, entry{sandbox, name})
+		}
+	}
+	return entries, nil
+}
+
+// readNames lists a directory, which need not exist.
+func readNames(dir string) (names []string, err error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR) {
+		return nil, fmt.Errorf("reading the package cache: %w", err)
+	}
+	for _, e := range entries {
+		names = append(names, e.Name())
+	}
+	return names, nil
+}
+
+func (c Cache) describe(e entry) (Package, error) {
+	path := c.path(e.sandbox, e.name)
+	info, err := os.Lstat(path)
+	if err != nil {
+		return Package{}, err
+	}
+	p := readDescription(path)
+	p.Digest, p.Sandbox, p.LastUsed = e.name, e.sandbox, info.ModTime().UTC()
+	err = ifUnused(path, func() error { return nil })
+	if p.InUse = errors.Is(err, ErrInUse); p.InUse {
+		return p, nil
+	}
+	return p, err
+}
+
+// readDescription returns what it can read of an entry's package.json. A damaged package is still
+// listed, so that it can be removed.
+func readDescription(path string) (p Package) {
+	dir, err := os.OpenFile(path, dirFlags, 0)
+	if err != nil {
+		return p
+	}
+	defer dir.Close()
+	fd, err := unix.Openat(int(dir.Fd()), "package.json", unix.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return p
+	}
+	f := os.NewFile(uintptr(fd), "package.json")
+	defer f.Close()
+	if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
+		_ = json.NewDecoder(io.LimitReader(f, maxDescription)).Decode(&p)
+	}
+	return p
+}
+
+// ifUnused calls f while no worker can use an entry, or returns ErrInUse. It does nothing if the
+// entry is gone.
+func ifUnused(path string, f func() error) error {
+	switch dir, err := lock(path); {
+	case err == nil:
+		defer dir.Close()
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case errors.Is(err, syscall.ENOTDIR), errors.Is(err, syscall.ELOOP), errors.Is(err, fs.ErrPermission):
+		// The entry is too damaged for a worker to use.
+	default:
+		return err
+	}
+	return f()
+}
+
+// dirFlags open a directory, but not a link to one.
+const dirFlags = os.O_RDONLY | syscall.O_DIRECTORY | syscall.O_NOFOLLOW
+
+// lock locks a directory exclusively until the file is closed. It does not wait.
+func lock(path string) (*os.File, error) {
+	dir, err := disk.Lock(path, dirFlags, syscall.LOCK_EX|syscall.LOCK_NB)
+	switch {
+	case errors.Is(err, syscall.EWOULDBLOCK):
+		return nil, ErrInUse
+	case err == nil && !disk.IsAt(dir, path): // another process has moved it since it was opened
+		_ = dir.Close()
+		return nil, fs.ErrNotExist
+	}
+	return dir, err
+}

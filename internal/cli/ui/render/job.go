@@ -1,0 +1,87 @@
+package render
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// JobProgress returns a job's progress in the unit that its user thinks in. A job of each counts
+// commands, which leaves out the tasks that concatenate their reports.
+func JobProgress(st api.JobStatus) (done, total int, unit string) {
+	if st.Commands {
+		return st.CommandsDone, st.Parts, "command"
+	}
+	if st.Items > 0 {
+		return st.ItemsDone, st.Items, "item"
+	}
+	return st.Done, st.Total, "task"
+}
+
+// FailureUnit returns what a job's CommandsFailed counts.
+func FailureUnit(st api.JobStatus) string {
+	if st.Items > 0 {
+		return "item"
+	}
+	return "command"
+}
+
+// JobFraction formats a job's progress for a table.
+func JobFraction(st api.JobStatus) string {
+	done, total, _ := JobProgress(st)
+	return fmt.Sprintf("%d/%d", done, total)
+}
+
+// JobState formats a job's state. A failed command does not fail its job, so the state alone
+// would look like success.
+func JobState(st api.JobStatus) string {
+	if st.CommandsFailed > 0 {
+		return fmt.Sprintf("%s (%s failed)", st.State, Count(st.CommandsFailed, FailureUnit(st)))
+	}
+	return string(st.State)
+}
+
+// Verification describes how a job's results are verified, or returns "" if they are not.
+func Verification(p protocol.Policy) string {
+	switch {
+	case p.Verify > 0:
+		return fmt.Sprintf("%d nodes must agree on each task", p.Verify)
+	case p.SpotCheck > 0:
+		return fmt.Sprintf("a second node must confirm a random %s of the tasks", quantity.FormatPercent(p.SpotCheck))
+	}
+	return ""
+}
+
+// maxNodesShown is the number of a job's nodes that a table names.
+const maxNodesShown = 2
+
+// JobWhere says on which nodes a job runs or ran, or else its place in the queue.
+func JobWhere(st api.JobStatus, names Names) string {
+	if st.Running == 0 && st.Place > 0 {
+		return fmt.Sprintf("queue #%d", st.Place)
+	}
+	return OrDash(quantity.JoinUpTo(slices.Sorted(slices.Values(Map(st.Nodes, names.Short))), ",", maxNodesShown))
+}
+
+// JobRunTime formats how long a job's longest task has run.
+func JobRunTime(st api.JobStatus) string {
+	if st.RunTime == 0 {
+		return "-"
+	}
+	return Duration(st.RunTime)
+}
+
+// Usage formats what scripts have used, or returns "" if that is unknown.
+func Usage(peak int64, cpu time.Duration) string {
+	switch {
+	case peak == 0 && cpu == 0:
+		return ""
+	case peak == 0: // the script ended before its memory was measured
+		return "CPU time " + Duration(cpu)
+	}
+	return fmt.Sprintf("peak memory %s, CPU time %s", quantity.FormatBytes(peak), Duration(cpu))
+}

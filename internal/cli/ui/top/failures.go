@@ -1,0 +1,48 @@
+package top
+
+import (
+	"context"
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+const (
+	// failureShown is how long a job with a failure stays on the screen after it has ended.
+	failureShown = 10 * time.Minute
+	// maxFailedJobs bounds the jobs whose failed commands are fetched.
+	maxFailedJobs = 5
+	// failuresTimeout bounds the time that a refresh spends on them.
+	failuresTimeout = 2 * time.Second
+)
+
+// current reports whether a job is running, or has just ended with a failure.
+func current(j api.JobStatus, now time.Time) bool {
+	failed := j.CommandsFailed > 0 || j.State == protocol.StateFailed
+	return !j.State.Ended() || failed && j.Finished != nil && now.Sub(*j.Finished) < failureShown
+}
+
+// fetchFailures describes the failed commands of the newest jobs that have any. It asks only about
+// jobs whose list in known is incomplete.
+func fetchFailures(
+	ctx context.Context, ask func(context.Context, protocol.CID) ([]api.CommandFailure, error), jobs []api.JobStatus, known map[string][]api.CommandFailure,
+) map[string][]api.CommandFailure {
+	ctx, cancel := context.WithTimeout(ctx, failuresTimeout)
+	defer cancel()
+	all := map[string][]api.CommandFailure{}
+	for _, j := range jobs {
+		if j.CommandsFailed == 0 || j.Items > 0 || len(all) == maxFailedJobs {
+			continue
+		}
+		list := known[j.Job.String()]
+		if len(list) < min(j.CommandsFailed, api.MaxCommandFailures) {
+			if fresh, err := ask(ctx, j.Job); err == nil { // otherwise the job's state still has their number
+				list = fresh
+			}
+		}
+		all[j.Job.String()] = render.NonNil(list)
+	}
+	return all
+}

@@ -1,0 +1,297 @@
+package top
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	tea "charm.land/bubbletea/v2"
+	"github.com/charmbracelet/x/ansi"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+)
+
+// model is the state of the interactive screen.
+type model struct {
+	fetch      func(before *Snapshot) (*Snapshot, error)
+	shown      *Snapshot
+	err        error // error of the last refresh
+	generation int   // generation of the current refresh
+	late       bool  // the current refresh has taken longer than responseTimeout
+
+	width, height int
+	color         bool // failures are red
+	order         int  // index into sortOrders
+	reverse       bool
+	filter        string
+	typing        bool // the user is editing the filter
+	ended         bool // show jobs that have ended
+	skip          int  // scroll position in the jobs
+}
+
+// sortOrders are the columns by which nodes are sorted, busiest first.
+var sortOrders = []struct {
+	name string
+	by   func(p, q api.Peer) int
+}{
+	{"load", func(p, q api.Peer) int { return cmp.Compare(q.Load, p.Load) }},
+	{"running", func(p, q api.Peer) int { return cmp.Compare(q.Running, p.Running) }},
+	{"name", func(p, q api.Peer) int { return cmp.Compare(p.Name, q.Name) }},
+	{"free disk", func(p, q api.Peer) int { return cmp.Compare(p.FreeDisk, q.FreeDisk) }},
+	{"latency", func(p, q api.Peer) int { return cmp.Compare(q.Latency, p.Latency) }},
+}
+
+// Messages: snapshotMsg carries a snapshot, and refreshMsg triggers the next refresh.
+type (
+	snapshotMsg struct {
+		shot *Snapshot
+		err  error
+	}
+	refreshMsg struct{}
+	timeoutMsg struct{ look int } // sent responseTimeout after that refresh began
+)
+
+// responseTimeout is the time after which the screen reports an unresponsive node. The request itself
+// may take much longer to fail.
+const responseTimeout = 3 * time.Second
+
+// Init implements tea.Model.
+func (m *model) Init() tea.Cmd { return m.begin() }
+
+// begin starts a refresh.
+func (m *model) begin() tea.Cmd {
+	m.generation++
+	look := m.generation
+	return tea.Batch(m.refresh, tea.Tick(responseTimeout, func(time.Time) tea.Msg { return timeoutMsg{look} }))
+}
+
+func (m *model) refresh() tea.Msg {
+	s, err := m.fetch(m.shown)
+	return snapshotMsg{s, err}
+}
+
+// Update implements tea.Model.
+func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
+	switch msg := msg.(type) {
+	case tea.WindowSizeMsg:
+		m.width, m.height = msg.Width, msg.Height
+	case snapshotMsg:
+		if m.err = msg.err; msg.err == nil {
+			m.shown = msg.shot
+		}
+		m.late = false
+		m.generation++ // invalidates the pending timeoutMsg
+		return m, tea.Tick(refreshInterval, func(time.Time) tea.Msg { return refreshMsg{} })
+	case refreshMsg:
+		return m, m.begin()
+	case timeoutMsg:
+		m.late = m.late || msg.look == m.generation
+	case tea.KeyPressMsg:
+		if m.typing {
+			m.typed(msg)
+			return m, nil
+		}
+		return m, m.pressed(msg.String())
+	}
+	return m, nil
+}
+
+// typed handles a key while the user edits the filter.
+func (m *model) typed(key tea.KeyPressMsg) {
+	switch key.String() {
+	case "enter":
+		m.typing = false
+	case "esc", "ctrl+c":
+		m.typing, m.filter = false, ""
+	case "backspace":
+		if letters := []rune(m.filter); len(letters) > 0 {
+			m.filter = string(letters[:len(letters)-1])
+		}
+	default:
+		m.filter += key.Text
+	}
+	m.skip = 0
+}
+
+func (m *model) pressed(key string) tea.Cmd {
+	switch key {
+	case "q", "ctrl+c":
+		return tea.Quit
+	case "s":
+		m.order = (m.order + 1) % len(sortOrders)
+	case "r":
+		m.reverse = !m.reverse
+	case "a":
+		m.ended, m.skip = !m.ended, 0
+	case "/":
+		m.typing = true
+	case "esc":
+		m.filter, m.skip = "", 0
+	case "down", "j":
+		m.skip++
+	case "up", "k":
+		m.skip--
+	case "pgdown", "space":
+		m.skip += m.height / 2
+	case "pgup":
+		m.skip -= m.height / 2
+	case "home":
+		m.skip = 0
+	}
+	m.skip = max(0, min(m.skip, len(m.pools())+len(m.jobs())-1))
+	return nil
+}
+
+// View implements tea.Model.
+func (m *model) View() tea.View {
+	lines := []string{"connecting to the node ..."}
+	if m.shown != nil {
+		lines = m.tables(m.height - 1)
+	}
+	for len(lines) < m.height-1 {
+		lines = append(lines, "")
+	}
+	foot := "q quit  s sort: " + sortOrders[m.order].name + "  r reverse  / filter  a ended jobs  arrows scroll"
+	switch {
+	case m.typing:
+		foot = "filter: " + render.Printable(m.filter) + "_   enter applies, esc clears"
+	case m.late && m.shown != nil:
+		foot = "the node is not responding; last update at " + m.shown.At.Format(time.TimeOnly) + "   q quit"
+	case m.err != nil:
+		foot = "update failed: " + render.Printable(m.err.Error()) + "   q quit"
+	case m.filter != "":
+		foot = "filter: " + render.Printable(m.filter) + "; esc clears  " + foot
+	}
+	v := tea.NewView(strings.Join(append(lines, fit(foot, m.width)), "\n"))
+	v.AltScreen = true
+	return v
+}
+
+// tables renders the totals, jobs and nodes in at most height lines, or without a limit if height
+// is -1.
+func (m *model) tables(height int) []string {
+	s := m.shown
+	var slots, running, queued, up int
+	for _, p := range s.Nodes {
+		if !render.Offline(p) && p.State != api.Older {
+			up, slots, running, queued = up+1, slots+p.Slots, running+p.Running, queued+p.Queued
+		}
+	}
+	for _, st := range s.Jobs {
+		if st.Place > 0 { // its tasks wait with their coordinator, so no node counts them
+			queued += max(1, st.Parts-st.CommandsDone-st.Running)
+		}
+	}
+	lines := []string{fit(fmt.Sprintf("%s up, %d of %s busy, %d queued; this node receives %s/s and sends %s/s",
+		render.Count(up, "node"), running, render.Count(slots, "slot"), queued,
+		quantity.FormatBytes(int64(s.ReceivedRate)), quantity.FormatBytes(int64(s.SentRate))), m.width), ""}
+	jobRows, nodeRows := m.jobRows(), m.nodeRows()
+	if len(jobRows) == 1 {
+		jobRows = []row{cells("no running jobs; press a to show ended jobs")}
+	}
+	room := len(nodeRows) + len(jobRows)
+	if height >= 0 {
+		room = height - len(lines) - 1
+	}
+	forNodes := min(len(nodeRows), max(room/2, room-len(jobRows)))
+	lines = append(lines, m.columns(jobRows, room-forNodes)...)
+	return append(append(lines, ""), m.columns(nodeRows, forNodes)...)
+}
+
+// nodes returns the nodes that match the filter, sorted.
+func (m *model) nodes() []api.Peer {
+	out := slices.DeleteFunc(slices.Clone(m.shown.Nodes), func(p api.Peer) bool {
+		return !m.matches(p.Name, p.ID.String(), string(p.State), strings.Join(p.Labels, " "))
+	})
+	slices.SortStableFunc(out, func(p, q api.Peer) int {
+		if render.Offline(p) != render.Offline(q) { // online nodes come first
+			if render.Offline(p) {
+				return 1
+			}
+			return -1
+		}
+		c := sortOrders[m.order].by(p, q)
+		if m.reverse {
+			c = -c
+		}
+		return c
+	})
+	return out
+}
+
+func (m *model) jobs() []api.JobStatus {
+	if m.shown == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(m.shown.Jobs), func(j api.JobStatus) bool {
+		return !m.ended && !current(j, m.shown.At) || !m.matches(j.Job.String(), j.Name, string(j.State))
+	})
+}
+
+func (m *model) pools() []api.Pool {
+	if m.shown == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(m.shown.Pools), func(p api.Pool) bool { return !m.matches("pool", p.Name) })
+}
+
+func (m *model) matches(texts ...string) bool {
+	return strings.Contains(strings.ToLower(strings.Join(texts, "\n")), strings.ToLower(m.filter))
+}
+
+// bar draws a fraction as a bar of ten characters.
+func bar(part, whole int) string {
+	const letters = 10
+	if whole <= 0 {
+		return strings.Repeat(".", letters)
+	}
+	full := min(letters, part*letters/whole)
+	return strings.Repeat("#", full) + strings.Repeat(".", letters-full)
+}
+
+// columns aligns rows and returns at most most lines. If rows are cut, the last line counts them.
+func (m *model) columns(rows []row, most int) []string {
+	if most <= 0 {
+		return nil
+	}
+	left := 0
+	if len(rows) > most {
+		left = len(rows) - most + 1
+		rows = rows[:most-1]
+	}
+	var widths []int
+	for _, r := range rows {
+		for i, cell := range r.cells {
+			r.cells[i] = render.Printable(cell)
+			if i == len(widths) {
+				widths = append(widths, 0)
+			}
+			if len(r.cells) > 1 {
+				widths[i] = max(widths[i], ansi.StringWidth(r.cells[i]))
+			}
+		}
+	}
+	var out []string
+	for _, r := range rows {
+		var b strings.Builder
+		for i, cell := range r.cells {
+			b.WriteString(cell + strings.Repeat(" ", max(0, widths[i]-ansi.StringWidth(cell)+2)))
+		}
+		line := fit(strings.TrimRight(b.String(), " "), m.width)
+		if r.failed && m.color {
+			line = ansi.Style{}.ForegroundColor(ansi.Red).Styled(line)
+		}
+		out = append(out, line)
+	}
+	if left > 0 {
+		out = append(out, fmt.Sprintf("and %d more", left))
+	}
+	return out
+}
+
+// fit truncates a line to the screen's width.
+func fit(line string, width int) string { return ansi.Truncate(line, width, "") }

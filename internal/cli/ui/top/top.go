@@ -1,0 +1,110 @@
+// Package top shows a mesh's jobs, pools and nodes, as an interactive screen ([Run]) or as one snapshot
+// ([Measure] and [Print]).
+//
+// Run takes over the terminal, so only one call may be active at a time.
+package top
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	tea "charm.land/bubbletea/v2"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/server/localapi"
+)
+
+const (
+	// refreshInterval is the refresh interval, and the period over which rates are measured.
+	refreshInterval = time.Second
+	// plainWidth is the line width when the output is not a terminal.
+	plainWidth = 120
+)
+
+// Run shows the interactive screen until the user quits or ctx is done.
+func Run(ctx context.Context, c *localapi.Client) error {
+	m := &model{color: true, fetch: func(before *Snapshot) (*Snapshot, error) { return takeSnapshot(ctx, c, before) }}
+	_, err := tea.NewProgram(m, tea.WithContext(ctx), tea.WithoutSignalHandler()).Run()
+	if errors.Is(err, tea.ErrProgramKilled) && ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return err
+}
+
+// Measure returns one snapshot. It takes refreshInterval to measure the traffic rates.
+func Measure(ctx context.Context, c *localapi.Client) (*Snapshot, error) {
+	before, err := takeSnapshot(ctx, c, nil)
+	if err != nil {
+		return nil, err
+	}
+	if !lifetime.Sleep(ctx, refreshInterval) {
+		return nil, context.Cause(ctx)
+	}
+	return takeSnapshot(ctx, c, before)
+}
+
+// Print writes a snapshot as plain text.
+func Print(w io.Writer, s *Snapshot) error {
+	m := &model{shown: s, width: plainWidth}
+	_, err := fmt.Fprintln(w, strings.Join(m.tables(-1), "\n"))
+	return err
+}
+
+// Snapshot is a node's view of the mesh at one moment.
+type Snapshot struct {
+	At    time.Time       `json:"at"`
+	Nodes []api.Peer      `json:"nodes"`
+	Jobs  []api.JobStatus `json:"jobs"` // newest first
+	api.Activity
+	// Failures holds the first failed commands of the newest jobs that have any, by job.
+	Failures map[string][]api.CommandFailure `json:"failures"`
+	// This node's total traffic, and its rates since the previous snapshot.
+	Received     int64   `json:"received_bytes"`
+	Sent         int64   `json:"sent_bytes"`
+	ReceivedRate float64 `json:"received_bytes_per_second"`
+	SentRate     float64 `json:"sent_bytes_per_second"`
+}
+
+// takeSnapshot takes a snapshot. It computes rates if before is not nil.
+func takeSnapshot(ctx context.Context, c *localapi.Client, before *Snapshot) (*Snapshot, error) {
+	st, err := c.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s := &Snapshot{At: time.Now()}
+	for _, t := range st.Traffic {
+		s.Received, s.Sent = s.Received+t.ReceivedBytes, s.Sent+t.SentBytes
+	}
+	var failures map[string][]api.CommandFailure
+	if before != nil {
+		failures = before.Failures
+		passed := s.At.Sub(before.At).Seconds()
+		s.ReceivedRate, s.SentRate = float64(counterDelta(before.Received, s.Received))/passed, float64(counterDelta(before.Sent, s.Sent))/passed
+	}
+	peers, _, err := c.AllPeers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	jobs, err := c.Jobs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s.Nodes, s.Jobs = render.PeersForJSON(peers), render.NonNil(jobs)
+	s.Failures = fetchFailures(ctx, c.Failures, jobs, failures)
+	s.Activity, err = c.Activity(ctx)
+	return s, err
+}
+
+// counterDelta returns the growth of a counter that resets to 0 when the node restarts.
+func counterDelta(before, after int64) int64 {
+	if after < before {
+		return after
+	}
+	return after - before
+}
