@@ -137,6 +137,9 @@ const (
 	PingEvery = 250 * time.Millisecond
 	// ClaimTTL is the lifetime of a claim. It allows for eight lost pings.
 	ClaimTTL = 2 * time.Second
+	// Grace is how long work that cannot be repeated waits for a node that is out of reach, unless that
+	// node is known to have stopped. It covers an outage of a minute and the time to reconnect.
+	Grace = 70 * time.Second
 	// RankWait is how long a coordinator waits for those that rank before it.
 	RankWait = time.Second
 	// DigestEvery is how often a node announces what it has of a job to the job's current
@@ -189,6 +192,9 @@ const (
 	PoolProtocol = "/meshnode/pool/1"
 	// PipeProtocol carries a byte stream between two programs.
 	PipeProtocol = "/meshnode/pipe/1"
+	// PoolProtocol2 and PipeProtocol2 carry the same bytes in a stream that can continue on a new connection.
+	PoolProtocol2 = "/meshnode/pool/2"
+	PipeProtocol2 = "/meshnode/pipe/2"
 	// DHTPrefix is the prefix of the Kademlia protocol, so that a mesh never
 	// mixes with the public network.
 	DHTPrefix = "/meshnode"

@@ -1,7 +1,12 @@
-// Package pipes connects two programs in a mesh with a byte stream.
+// Package pipes connects nodes, and the programs on them, with byte streams.
 //
-// One node offers a pipe under a random name, and any member may join it once. A program that serves
-// many others then offers the next pipe under the same name. All methods are safe for concurrent use.
+// An [Endpoint] opens and accepts streams that survive an outage or a change of address. Pool sessions
+// use one, and so does a [Service].
+//
+// With a Service, one node offers a pipe under a random name, and any member may join it once. A
+// program that serves many others then offers the next pipe under the same name.
+//
+// All methods are safe for concurrent use.
 package pipes
 
 import (
@@ -13,7 +18,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
@@ -28,13 +32,14 @@ const (
 	// tokenSize is the length of a pipe's token, which is that of rand.Text.
 	tokenSize = 26
 	// tokenWait bounds the time that a joining peer may take to send the token.
-	tokenWait = 10 * time.Second
+	tokenWait = protocol.Grace
 )
 
 // Service holds the pipes that this node offers.
 type Service struct {
-	cluster *cluster.Cluster
-	group   *lifetime.Group
+	cluster  *cluster.Cluster
+	group    *lifetime.Group
+	endpoint *Endpoint
 
 	mu     sync.Mutex
 	offers map[string]chan io.ReadWriteCloser // by token
@@ -43,21 +48,17 @@ type Service struct {
 // New returns a Service and registers its stream handler.
 func New(c *cluster.Cluster, group *lifetime.Group) *Service {
 	s := &Service{cluster: c, group: group, offers: map[string]chan io.ReadWriteCloser{}}
-	c.Wire.Accept(protocol.PipeProtocol, s.accept)
+	s.endpoint = Listen(c, group, Protocols{Resumable: protocol.PipeProtocol2, Plain: protocol.PipeProtocol}, s.accept)
 	return s
 }
 
-func (s *Service) accept(stream network.Stream) {
+func (s *Service) accept(stream Stream) {
 	token := make([]byte, tokenSize)
-	_ = stream.SetReadDeadline(time.Now().Add(tokenWait))
-	if _, err := io.ReadFull(stream, token); err != nil {
-		_ = stream.Reset()
-		return
-	}
-	_ = stream.SetReadDeadline(time.Time{})
-	if end := s.remoteEnd(stream); !s.deliver(string(token), end) {
-		end.stop()
-		_ = stream.Reset()
+	timeout := time.AfterFunc(tokenWait, stream.Abort)
+	_, err := io.ReadFull(stream, token)
+	timeout.Stop()
+	if err != nil || !s.deliver(string(token), stream) {
+		stream.Abort()
 	}
 }
 
@@ -71,26 +72,6 @@ func (s *Service) deliver(token string, end io.ReadWriteCloser) bool {
 		offer <- end
 	}
 	return offer != nil
-}
-
-// remoteEnd is a stream that is reset when either node stops. Close flushes it instead.
-type remoteEnd struct {
-	network.Stream
-	stop func()
-}
-
-func (s *Service) remoteEnd(stream network.Stream) remoteEnd {
-	ctx, cancel := s.cluster.While(s.group.Context(), stream.Conn().RemotePeer())
-	disarm := context.AfterFunc(ctx, func() { _ = stream.Reset() })
-	return remoteEnd{stream, func() {
-		disarm()
-		cancel()
-	}}
-}
-
-func (e remoteEnd) Close() error {
-	defer e.stop()
-	return e.Stream.Close()
 }
 
 // Offer offers a pipe. When a member joins it by name, joined receives this node's end.
@@ -142,12 +123,12 @@ func (s *Service) Join(ctx context.Context, name string) (io.ReadWriteCloser, er
 		}
 		return near, nil
 	}
-	stream, err := s.cluster.Wire.Open(ctx, id, protocol.PipeProtocol)
+	stream, err := s.endpoint.Dial(ctx, id)
 	if err == nil {
 		_, err = stream.Write([]byte(token))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: the other end of the pipe, on node %s: %w", api.ErrNotFound, id, err)
 	}
-	return s.remoteEnd(stream), nil
+	return stream, nil
 }

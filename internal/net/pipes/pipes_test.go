@@ -8,7 +8,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
-	"github.com/meshnode/meshnode/internal/net/mesh/view"
 )
 
 func start(t *testing.T) (services []*Service, c *clustertest.Mesh) {
@@ -52,17 +51,6 @@ func TestPipeCarriesBytesAndIsJoinedOnce(t *testing.T) {
 			if err == nil {
 				t.Errorf("%s: a pipe was joined twice", where)
 			}
-		}
-	})
-}
-
-func TestPipeFailsWhenPeerIsGone(t *testing.T) {
-	clustertest.Run(t, func(t *testing.T) {
-		s, c := start(t)
-		_, near, _ := connect(t, s[0], s[1])
-		c.SetState(1, view.StateDead)
-		if _, err := io.ReadAll(near); err == nil {
-			t.Error("the pipe ended without an error")
 		}
 	})
 }

@@ -14,7 +14,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
@@ -27,6 +26,7 @@ import (
 	"github.com/meshnode/meshnode/internal/job/engine"
 	"github.com/meshnode/meshnode/internal/job/submit"
 	"github.com/meshnode/meshnode/internal/net/cluster"
+	"github.com/meshnode/meshnode/internal/net/pipes"
 	"github.com/meshnode/meshnode/internal/pool/calls"
 	"github.com/meshnode/meshnode/internal/pool/direct"
 	"github.com/meshnode/meshnode/protocol"
@@ -63,6 +63,7 @@ type Config struct {
 // Host runs and opens call sessions. It implements calls.Host.
 type Host struct {
 	cfg       Config
+	endpoint  *pipes.Endpoint
 	processes atomic.Int64 // see Processes
 	pools     poolList
 
@@ -75,26 +76,34 @@ type Host struct {
 // New returns a Host and registers its stream handler.
 func New(cfg Config) *Host {
 	h := &Host{cfg: cfg, slots: map[uint64]*engine.Slot{}, engaged: map[peer.ID]int{}}
-	cfg.Cluster.Wire.Accept(protocol.PoolProtocol, h.serve)
+	protocols := pipes.Protocols{Resumable: protocol.PoolProtocol2, Plain: protocol.PoolProtocol}
+	h.endpoint = pipes.Listen(cfg.Cluster, cfg.Group, protocols, h.serve)
 	return h
 }
 
-func (h *Host) serve(s network.Stream) {
+// serve runs a worker for another node, for as long as its stream lasts.
+func (h *Host) serve(s pipes.Stream) {
 	leave, ok := h.enter()
 	if !ok {
-		_ = s.Reset()
+		s.Abort()
 		return
 	}
 	defer leave()
-	from := s.Conn().RemotePeer()
-	host := &streamHost{Host: h}
-	ctx, stop := h.whileAlive(h.cfg.Group.Context(), from, host.process.Load)
-	defer stop()
-	defer context.AfterFunc(ctx, func() { _ = s.Reset() })()
-	if err := calls.Serve(ctx, s, from, host); err != nil && ctx.Err() == nil {
-		h.cfg.Logger.Debug("a call stream failed", "peer", from, "error", err)
+	ctx := h.cfg.Group.Context()
+	if err := calls.Serve(ctx, s, s.Peer(), h); err != nil && ctx.Err() == nil {
+		h.cfg.Logger.Debug("a call stream has ended", "peer", s.Peer(), "error", err)
 	}
-	_ = s.Close() // a reset could overtake the last message
+	_ = s.Close() // the last message must still arrive
+}
+
+// Processes returns the number of processes that run on this node. A process is the single worker of a
+// session with api.CallSpec.Process.
+func (h *Host) Processes() int { return int(h.processes.Load()) }
+
+// countProcess counts a process until ctx is canceled.
+func (h *Host) countProcess(ctx context.Context) {
+	h.processes.Add(1)
+	context.AfterFunc(ctx, func() { h.processes.Add(-1) })
 }
 
 // enter counts a stream or a session. It fails if there are too many, or if the node is stopping.

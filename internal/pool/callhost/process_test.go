@@ -1,7 +1,6 @@
 package callhost
 
 import (
-	"context"
 	"testing"
 	"time"
 
@@ -10,6 +9,7 @@ import (
 	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/internal/pool/calls"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // discard is a calls.Listener that ignores all events.
@@ -22,45 +22,29 @@ func (discard) Left(uint64, calls.Loss)   {}
 func (discard) Logged(string, []byte)     {}
 func (discard) Staffed(int, []string)     {}
 
-// TestProcessSurvivesSuspectedCaller checks the worker's end of a stream.
-func TestProcessSurvivesSuspectedCaller(t *testing.T) {
+// TestProcessOutlastsASuspicion checks both ends of a process's stream.
+func TestProcessOutlastsASuspicion(t *testing.T) {
 	clustertest.Run(t, func(t *testing.T) {
 		hosts, nodes := startHosts(t, 2)
 		s, err := hosts[0].Open(t.Context(), api.CallSpec{Func: "where", Process: true, Node: "node1"}, discard{})
 		jobtest.Must(t, err)
 		defer s.Close()
-		after := func(state string, d time.Duration, want int) {
-			t.Helper()
-			nodes.SetState(0, state)
-			time.Sleep(d)
-			if got := hosts[1].Processes(); got != want {
-				t.Fatalf("after the caller was %s for %v, %d processes run, want %d", state, d, got, want)
+		time.Sleep(time.Second)
+		for suspect := range 2 {
+			nodes.Net.Hang(suspect)
+			nodes.SetState(suspect, view.StateDead)
+			time.Sleep(20 * time.Second)
+			nodes.Net.Resume(suspect)
+			nodes.SetState(suspect, view.StateAlive)
+			time.Sleep(2 * protocol.Grace)
+			if running := hosts[1].Processes(); running != 1 || s.Err() != nil {
+				t.Fatalf("after member %d hung, %d processes run, and the session has ended with %v", suspect, running, s.Err())
 			}
 		}
-		after(view.StateAlive, time.Second, 1)
-		for range 2 {
-			after(view.StateSuspect, processGrace-time.Second, 1)
-			after(view.StateAlive, time.Minute, 1)
+		nodes.Kill(0)
+		time.Sleep(time.Second)
+		if running := hosts[1].Processes(); running != 0 {
+			t.Errorf("%d processes run after their caller was killed", running)
 		}
-		after(view.StateDead, processGrace+time.Second, 0)
 	})
-}
-
-// TestOnlyProcessesWaitForSuspectedNode checks the caller's end of a stream.
-func TestOnlyProcessesWaitForSuspectedNode(t *testing.T) {
-	for _, process := range []bool{false, true} {
-		clustertest.Run(t, func(t *testing.T) {
-			hosts, nodes := startHosts(t, 2)
-			ctx, cancel := context.WithCancel(t.Context())
-			defer cancel()
-			stream, err := (&sessionMesh{host: hosts[0], cluster: hosts[0].cfg.Cluster, process: process}).Dial(ctx, nodes.ID(1))
-			jobtest.Must(t, err)
-			began := time.Now()
-			nodes.SetState(1, view.StateSuspect)
-			_, err = stream.Read(make([]byte, 1))
-			if waited := time.Since(began); err == nil || (waited >= processGrace) != process {
-				t.Errorf("process=%v: Read returned %v after %v", process, err, waited)
-			}
-		})
-	}
 }

@@ -12,7 +12,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
@@ -21,6 +20,7 @@ import (
 	"github.com/meshnode/meshnode/internal/job/submit"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
+	"github.com/meshnode/meshnode/internal/net/pipes"
 	"github.com/meshnode/meshnode/internal/pool/calls"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -90,7 +90,7 @@ func (h *Host) open(ctx context.Context, hold *storage.Hold, spec api.CallSpec, 
 		return nil, err
 	}
 	m := &sessionMesh{host: h, cluster: h.cfg.Cluster, only: spec.Node, needs: needsOf(program, spec.Reserve),
-		leases: calls.NeedsLease(spec.Reserve), inside: inside, process: spec.Process}
+		leases: calls.NeedsLease(spec.Reserve), inside: inside}
 	m.needs.Labels = slices.Concat(m.needs.Labels, spec.Require)
 	m.needs = withConfinement(m.needs, confinement)
 	h.cfg.Cluster.Discover(ctx)
@@ -159,7 +159,6 @@ type sessionMesh struct {
 	needs   protocol.Needs
 	leases  bool         // a worker needs more than one slot
 	inside  *engine.Slot // the caller's own slot, or nil
-	process bool         // the session's worker is a process
 }
 
 // Places implements calls.Mesh. This node comes first.
@@ -221,6 +220,16 @@ func (m *sessionMesh) acceptsCalls(id peer.ID) bool {
 // Changed implements calls.Mesh.
 func (m *sessionMesh) Changed() <-chan struct{} { return m.cluster.Changed() }
 
+// Suspected implements calls.Mesh.
+func (m *sessionMesh) Suspected(id peer.ID) bool { return m.cluster.Gone(id) }
+
+// Expect implements calls.Mesh.
+func (m *sessionMesh) Expect(id peer.ID) {
+	if id != m.cluster.ID() {
+		m.cluster.Expect(id)
+	}
+}
+
 // Busy implements calls.Mesh.
 func (m *sessionMesh) Busy(busy bool) {
 	if m.inside != nil {
@@ -234,17 +243,17 @@ func (m *sessionMesh) Dial(ctx context.Context, id peer.ID) (io.ReadWriteCloser,
 	if id == m.cluster.ID() {
 		return m.dialSelf(ctx)
 	}
-	s, err := m.cluster.Wire.Open(ctx, id, protocol.PoolProtocol)
+	s, err := m.host.endpoint.Dial(ctx, id)
 	if err != nil {
 		m.host.engage(id, -1)
 		return nil, fmt.Errorf("calling node %s: %w", id, err)
 	}
-	ctx, stop := m.host.whileAlive(ctx, id, func() bool { return m.process })
+	ctx, stop := context.WithCancel(ctx)
 	context.AfterFunc(ctx, func() {
-		_ = s.Reset()
+		s.Abort()
 		m.host.engage(id, -1)
 	})
-	return resetOnClose{s, stop}, nil
+	return abortOnClose{s, stop}, nil
 }
 
 func (m *sessionMesh) dialSelf(ctx context.Context) (io.ReadWriteCloser, error) {
@@ -266,13 +275,13 @@ func (m *sessionMesh) dialSelf(ctx context.Context) (io.ReadWriteCloser, error) 
 	return near, nil
 }
 
-// resetOnClose is a stream whose Close cancels the context that resets it.
-type resetOnClose struct {
-	network.Stream
+// abortOnClose is a stream whose Close cancels the context that aborts it.
+type abortOnClose struct {
+	pipes.Stream
 	cancel context.CancelFunc
 }
 
-func (s resetOnClose) Close() error {
+func (s abortOnClose) Close() error {
 	s.cancel()
 	return nil
 }

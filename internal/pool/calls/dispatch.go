@@ -162,6 +162,8 @@ func (s *Session) pickNode() *Node {
 // rebalance moves calls that would be answered sooner elsewhere. It runs periodically.
 func (s *Session) rebalance(now time.Time) {
 	s.dispatch()
+	s.expectReplies()
+	s.hedge()
 	s.relocate(now)
 	// Calls must not stay queued behind a slow call, even if no other worker is idle yet: the
 	// session starts workers only for calls in its own queue, and the slow call may be waiting for

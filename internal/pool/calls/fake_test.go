@@ -80,6 +80,26 @@ func (m *fakeMesh) Changed() <-chan struct{} {
 	return m.changed
 }
 
+func (m *fakeMesh) Suspected(id peer.ID) bool {
+	h := m.hosts[slices.IndexFunc(m.hosts, func(h *fakeHost) bool { return h.id == id })]
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.gone
+}
+
+func (m *fakeMesh) Expect(peer.ID) {}
+
+// suspect sets whether a node is suspected, which leaves its streams open.
+func (m *fakeMesh) suspect(i int, on bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.hosts[i].mu.Lock()
+	m.hosts[i].gone = on
+	m.hosts[i].mu.Unlock()
+	close(m.changed)
+	m.changed = make(chan struct{})
+}
+
 func (m *fakeMesh) Busy(busy bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

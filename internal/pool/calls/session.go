@@ -37,7 +37,11 @@ type Mesh interface {
 	Places() ([]Node, error)
 	// Changed is closed when Places may have changed.
 	Changed() <-chan struct{}
-	// Dial opens a stream that closes when ctx ends or the node is known to be gone.
+	// Suspected reports whether a node has stopped answering. It may be back in a moment.
+	Suspected(id peer.ID) bool
+	// Expect is called repeatedly for each node that owes replies, so that its silence is noticed soon.
+	Expect(id peer.ID)
+	// Dial opens a stream that closes when ctx ends or the node is lost. It outlasts a suspicion.
 	Dial(ctx context.Context, id peer.ID) (io.ReadWriteCloser, error)
 	// Busy is called with true when the session gets its first pending call, and with false when it
 	// has none left.

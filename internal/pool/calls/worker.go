@@ -28,6 +28,7 @@ type worker struct {
 	paused      bool // is waiting for a slot
 	recalling   bool // was asked to return the calls that have not started
 	retired     bool // its node gets no more calls
+	suspected   bool // its node has stopped answering; see suspect.go
 	evicted     bool // is retired because its node was paused
 	assigned    []*call
 	bytes       int           // total size of the assigned calls
@@ -39,14 +40,29 @@ type worker struct {
 
 // accepts reports whether the worker can be given c, either to start now or pipelined.
 func (w *worker) accepts(now time.Time, c *call) bool {
-	if !w.ready || w.recalling || w.retired || slices.Contains(c.workers, w) {
+	if !w.available() || slices.Contains(c.workers, w) {
 		return false
 	}
 	if len(w.assigned) == 0 {
 		return true
 	}
-	return w.avgDuration > 0 && !w.stuck(now) && len(w.assigned) < min(maxPipelined, 1+int(pipelineTime/w.avgDuration)) && w.bytes+len(c.body) <= pipelineBytes
+	if w.avgDuration == 0 || w.stuck(now) {
+		return false
+	}
+	depth := min(maxPipelined, 1+int(pipelineTime/w.avgDuration))
+	return len(w.assigned) < depth && w.bytes+len(c.body) <= pipelineBytes
 }
+
+// available reports whether the worker may get calls at all.
+func (w *worker) available() bool {
+	if w.retired || w.suspected {
+		return false
+	}
+	return w.ready && !w.recalling
+}
+
+// idle reports whether the worker could start a call now.
+func (w *worker) idle() bool { return w.available() && len(w.assigned) == 0 }
 
 // stuck reports whether the worker's current call has run for longer than stuckAfter.
 func (w *worker) stuck(now time.Time) bool { return now.Sub(w.since) > stuckAfter }
@@ -315,15 +331,7 @@ func (s *Session) monitor() {
 		s.mu.Lock()
 		s.places = places
 		s.leavePaused(paused)
-		for _, w := range s.workers {
-			gone := !slices.ContainsFunc(places, func(p Node) bool { return p.ID == w.place.ID })
-			if gone && !w.retired && w.started {
-				w.retired = true
-				if len(w.assigned) == 0 {
-					w.stop()
-				}
-			}
-		}
+		s.noteAbsent()
 		room := s.capacity()
 		s.mu.Unlock()
 		if !slices.EqualFunc(reported, places, func(a, b Node) bool { return a.ID == b.ID && a.Slots == b.Slots }) || reported == nil {
