@@ -175,7 +175,7 @@ func (n *Node) openNetwork() (err error) {
 	n.exchange = exchange.New(exchange.Config{Host: m.Host(), Store: n.store, Logger: c.Logger, Allow: m.IsMember, While: m.While})
 	n.wire = rpc.New(rpc.Config{
 		Host: m.Host(), Logger: c.Logger, Allow: m.IsMember, Refused: n.refused.Refuse,
-		Alive: m.Alive, Changed: m.Changed, While: m.While, RoundTrip: m.RoundTrip,
+		Alive: m.Alive, Changed: m.Changed, While: m.While, Expect: m.Expect, RoundTrip: m.RoundTrip,
 		HeardFrom: m.HeardFrom, Congested: n.exchange.Congested, Progress: n.exchange.LastReceived,
 		Receive: func(ctx context.Context, from peer.ID, message protocol.Message) {
 			n.engine.Receive(ctx, from, message)

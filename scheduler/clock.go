@@ -12,8 +12,8 @@ const (
 	// maxSkew is the harmless difference between clocks. Expiry is measured in hours, and
 	// synchronized clocks agree to within a second.
 	maxSkew = 30 * time.Second
-	// readingTTL is how long a peer's reported time counts. Every peer is asked once a minute, and
-	// nodes that share work report it four times a second.
+	// readingTTL is how long a peer's reported time counts. A node whose clock is wrong asks every
+	// peer once a minute, and nodes that share work report it four times a second.
 	readingTTL = 10 * time.Minute
 	// overdueWait is how long a coordinator must be active before it may declare its job overdue.
 	// By then the other coordinators have reported their time.
@@ -69,6 +69,14 @@ func (c *Clock) Heard(now time.Time, from peer.ID, claimed time.Time) []Effect {
 	return []Effect{Noted{
 		What: "this node's clock is wrong; using its peers' time for expiry", Peer: from, Why: "offset " + c.offset.Round(time.Second).String(),
 	}}
+}
+
+// Plausible reports whether a peer's time fits its last reading, or this node's clock if there is none.
+// A message that has waited in a queue makes its sender's clock look late. So a time that is not
+// plausible must be confirmed by a request, whose delay is known, before it is passed to Heard.
+func (c *Clock) Plausible(now time.Time, from peer.ID, claimed time.Time) bool {
+	ahead := claimed.Round(0).Sub(now.Add(c.own).Round(0))
+	return claimed.IsZero() || (ahead-c.ahead[from].by).Abs() <= maxSkew/2
 }
 
 // median returns the median offset of the recent readings and the local clock. With an even count,

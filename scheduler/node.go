@@ -29,8 +29,8 @@ type Node struct {
 	// Offline means that the node is absent, and Has is what it last reported. A coordinator uses
 	// it to explain why a job waits.
 	Offline bool
-	// Silent means that an offline node has stopped responding, but its connection is still open. It
-	// may only be stalled or cut off, whereas the connections of a process that exits are closed.
+	// Silent means that an offline node may only be stalled or cut off. There is no evidence that it has
+	// stopped, such as a farewell or a refused connection.
 	Silent bool
 	// Guest means that the node is in another region than the job. It runs the job's programs, but
 	// tasks that only combine results stay in the job's region.

@@ -21,7 +21,7 @@ type timeouts struct {
 // the time that workers need to notice a new coordinator.
 func timeoutsOf(m *protocol.Manifest) timeouts {
 	if m.Policy.Script {
-		return timeouts{claim: 30 * time.Second, award: 10 * time.Second, takeover: 5 * time.Second}
+		return timeouts{claim: protocol.Grace, award: 10 * time.Second, takeover: 5 * time.Second}
 	}
 	return timeouts{claim: protocol.ClaimTTL, award: awardGrace, takeover: takeoverWait}
 }
@@ -34,15 +34,14 @@ func backoff(first time.Duration, n int, limit time.Duration) time.Duration {
 
 // silentHolders returns the offline nodes that keep their claims on scripts until the claims expire.
 // The failure detector gives up on a silent node within seconds, and so short a stall or outage must
-// not restart a script. A node stays in the set even if its connection is closed later, because this
-// node closes a silent connection itself.
+// not restart a script.
 func silentHolders(s *Steward, nodes []Node, alive map[peer.ID]bool) map[peer.ID]bool {
 	if !s.plan.Manifest.Policy.Script {
 		return nil
 	}
 	silent := map[peer.ID]bool{}
 	for i := range nodes {
-		if n := &nodes[i]; !alive[n.ID] && (n.Silent || s.silent[n.ID]) && len(s.claims.by[n.ID]) > 0 {
+		if n := &nodes[i]; !alive[n.ID] && n.Silent && len(s.claims.by[n.ID]) > 0 {
 			silent[n.ID] = true
 		}
 	}

@@ -1,15 +1,12 @@
 package engine
 
 import (
-	"context"
 	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/scheduler"
 )
 
 // heartbeat builds a protocol.Ping within its limits. A peer rejects an oversized one entirely.
@@ -105,7 +102,7 @@ func (l *loop) addCoordinated(now time.Time, out heartbeats) {
 }
 
 func (l *loop) onHeartbeat(now time.Time, from peer.ID, p *protocol.Ping) {
-	l.observeClock(now, from, p.Clock)
+	l.observeHeartbeatClock(now, from, p.Clock)
 	claims := map[protocol.CID]protocol.Claim{}
 	if len(p.Claims) > 0 && l.Cluster.HasRole(from, protocol.RoleWork) {
 		for _, c := range p.Claims {
@@ -126,33 +123,4 @@ func (l *loop) onHeartbeat(now time.Time, from peer.ID, p *protocol.Ping) {
 		c := claims[j.plan.Job]
 		l.perform(now, j.coordinator.Pinged(now, from, p.Boot, c.Tasks, c.Running))
 	}
-}
-
-// maxClockSample bounds the members that are asked for the time. A sample of this size shows what
-// most of a mesh believes.
-const maxClockSample = 64
-
-// observeClock records a peer's time and updates this node's correction.
-func (l *loop) observeClock(now time.Time, from peer.ID, theirs time.Time) {
-	if from == l.id {
-		return
-	}
-	l.clock.SetOwn(l.Cluster.Clock.Error())
-	for _, e := range l.clock.Heard(now, from, theirs) {
-		if note, ok := e.(scheduler.Noted); ok {
-			l.Logger.Warn(note.What, "peer", note.Peer, "why", note.Why)
-		}
-	}
-	l.Cluster.Clock.SetOffset(l.clock.Offset())
-}
-
-// SampleClocks asks members for the time, and returns how the known clocks differ from this one.
-func (e *Engine) SampleClocks(ctx context.Context, ids []peer.ID) (readings []time.Duration) {
-	ids = ids[:min(len(ids), maxClockSample)]
-	e.loop.post(ctx, func(time.Time) { e.loop.clock.SetPeers(len(ids)) })
-	e.Cluster.ProbeEach(ctx, ids, rpc.CallWait, func(id peer.ID, a *protocol.HeldAnswer) {
-		e.loop.do(ctx, func(now time.Time) { e.loop.observeClock(now, id, a.Clock) })
-	})
-	e.loop.do(context.WithoutCancel(ctx), func(now time.Time) { readings = e.loop.clock.Readings(now) })
-	return readings
 }

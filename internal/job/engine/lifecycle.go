@@ -161,8 +161,9 @@ func (e *Engine) loadStrays(ctx context.Context, fetches int) {
 // sweep removes expired jobs until ctx is canceled.
 func (e *Engine) sweep(ctx context.Context) {
 	var searched time.Time
+	var clocks clockSample
 	for delay := firstSweep; lifetime.Sleep(ctx, delay); delay = sweepEvery {
-		e.SampleClocks(ctx, e.Cluster.Neighbors())
+		e.refreshClocks(ctx, &clocks)
 		e.expire(ctx, e.Cluster.Clock.Now())
 		if time.Since(searched) >= strayEvery {
 			searched = time.Now()

@@ -45,6 +45,8 @@ type loop struct {
 	quotas   sync.Map      // peer.ID -> chan struct{}; bounded by the members that the mesh remembers
 	executor *executor
 
+	askingTime sync.Map // peer.ID -> true while a request for its time is in flight
+
 	worker     *scheduler.Worker
 	courier    *scheduler.Courier
 	clock      *scheduler.Clock

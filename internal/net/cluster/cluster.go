@@ -44,6 +44,9 @@ type Membership interface {
 	Connected(peer.ID) bool
 	RoundTrip(peer.ID) time.Duration
 	While(context.Context, peer.ID) (context.Context, context.CancelFunc)
+	Expect(peer.ID)
+	Gone(peer.ID) bool
+	Exited(peer.ID) bool
 
 	Announce(load.Load)
 	Draining(peer.ID) bool

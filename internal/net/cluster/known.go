@@ -84,7 +84,7 @@ func (c *Cluster) Absent() []scheduler.Node {
 			has.Name = m.Name
 			out = append(out, scheduler.Node{
 				ID: m.ID, Slots: has.Cores, Has: has, NoWork: !c.HasRole(m.ID, protocol.RoleWork),
-				Offline: true, Silent: m.State == view.StateDead && c.Connected(m.ID),
+				Offline: true, Silent: m.State != view.StateAway && !c.Exited(m.ID),
 			})
 		}
 	}

@@ -68,6 +68,7 @@ func (m *Mesh) memberUp(p peer.ID, addrs []ma.Multiaddr) {
 	m.book.SetRegion(p, m.id.Region)
 	m.regions.SetRegion(p, m.id.Region)
 	m.dialer.Check(p)
+	m.detector.Connected(p)
 }
 
 // Admitted returns all known current and removed members, sorted by ID. It includes members that
@@ -88,6 +89,8 @@ func (m *Mesh) connected(_ network.Network, c network.Conn) {
 		m.accepted.Add(1)
 	}
 	m.revoker.PeerConnected(p)
+	m.exits.connected(p)
+	m.closeSuperseded(c)
 	if m.regions.IsForeign(p) {
 		m.bridge.PeerConnected(p)
 		return
@@ -95,17 +98,22 @@ func (m *Mesh) connected(_ network.Network, c network.Conn) {
 	m.host.ConnManager().Protect(p, protectTag)
 	m.view.MarkConnected(p, time.Now())
 	m.dialer.Check(p)
+	m.detector.Connected(p)
+	m.gossip.Repeat()
 }
 
 func (m *Mesh) disconnected(n network.Network, c network.Conn) {
 	p := c.RemotePeer()
-	switch {
-	case n.Connectedness(p) == network.Connected:
-	case m.regions.IsForeign(p):
-		m.bridge.PeerDisconnected(p)
-	default:
-		m.dialer.Lost(p)
+	if n.Connectedness(p) == network.Connected {
+		return
 	}
+	m.noteDisconnected(c)
+	if m.regions.IsForeign(p) {
+		m.bridge.PeerDisconnected(p)
+		return
+	}
+	m.dialer.Lost(p)
+	m.detector.Disconnected(p)
 }
 
 // refused handles a member's refusal of this node. A joining node gives up, and an established one

@@ -19,14 +19,18 @@ const (
 	chainRequestWindow = time.Minute
 	// syncFirst and syncAgain are the rounds in which a newly started node does an extra push/pull.
 	syncFirst, syncAgain = 3, 9
+	// syncAfterReturn is how long after a member's return a node does one. It covers all that return
+	// in the meantime.
+	syncAfterReturn = 5 * time.Second
 )
 
 // antiEntropy repairs lost gossip until ctx is done. It asks a neighbor for the certificates of
 // live peers that are not verified yet. It does a push/pull while an admitted member is overdue,
 // and twice soon after the start, because nodes that join together have few connections over which
-// to learn of each other.
+// to learn of each other. It also does one after an outage, in which either side may have missed news.
 func (m *Mesh) antiEntropy(ctx context.Context) {
 	n := 0 // the rounds since a neighbor appeared
+	var synced time.Time
 	for now := range lifetime.Ticks(ctx, antiEntropyInterval) {
 		n++
 		by := m.randomNeighbor()
@@ -34,7 +38,11 @@ func (m *Mesh) antiEntropy(ctx context.Context) {
 			n = 0
 			continue
 		}
-		if n == syncFirst || n == syncAgain || m.detector.Overdue(now) {
+		returned := m.view.FirstReturn(synced)
+		afterOutage := !returned.IsZero() && now.Sub(returned) >= syncAfterReturn
+		afterStart := n == syncFirst || n == syncAgain
+		if afterStart || afterOutage || m.detector.Overdue(now) {
+			synced = now
 			if err := m.detector.PushPull(by); err != nil {
 				m.log.Debug("push/pull failed", "peer", by, "err", err)
 			}

@@ -51,7 +51,7 @@ const (
 // newHost returns a host that does not listen yet. It uses TCP and TLS with admission, and none of
 // libp2p's discovery of relays, gateways or public addresses. extra returns addresses to advertise
 // in addition to those of the interfaces.
-func newHost(cfg Config, id *auth.Identity, t *traffic, g *auth.Gate, spare *nat.SparePorts, extra func() []ma.Multiaddr) (host.Host, error) {
+func newHost(cfg Config, id *auth.Identity, t *traffic, exits *exitLog, g *auth.Gate, spare *nat.SparePorts, extra func() []ma.Multiaddr) (host.Host, error) {
 	resources, err := newResources(cfg.RegionLimit)
 	if err != nil {
 		return nil, fmt.Errorf("making the host: %w", err)
@@ -69,7 +69,7 @@ func newHost(cfg Config, id *auth.Identity, t *traffic, g *auth.Gate, spare *nat
 		Addrs: func(own []ma.Multiaddr) []ma.Multiaddr { return append(slices.Clip(own), extra()...) },
 		Swarm: []swarm.Option{
 			swarm.WithMetrics(t), swarm.WithDialTimeout(link.DialTimeout), swarm.WithDialTimeoutLocal(link.DialTimeout),
-			swarm.WithDialRanker(dial.Rank),
+			swarm.WithDialRanker(dial.Rank), swarm.WithMetricsTracer(exits),
 			// After many failed IPv6 dials, libp2p lets only one in a hundred through, so a member
 			// that was offline would be found only after minutes. The dialer's own backoff is
 			// enough.

@@ -139,16 +139,24 @@ func (m *Mesh) Draining(p peer.ID) bool {
 	return m.draining.Load()
 }
 
-// While returns a child of ctx that is canceled with the cause ErrGone once p is no longer in
-// Alive. A peer that was never seen does not count as gone, because it may be new. This spares a
-// caller from waiting for a hung process, whose connections libp2p keeps for over half a minute.
-// The caller must call the cancel function.
+// While returns a child of ctx that is canceled with the cause ErrGone once p is Gone. It probes p
+// quickly in the meantime, so it is for callers that are waiting for p and can turn elsewhere. The
+// caller must call the cancel function.
 func (m *Mesh) While(ctx context.Context, p peer.ID) (context.Context, context.CancelFunc) {
-	return m.view.While(ctx, func() bool { return m.gone(p) })
+	release := m.detector.Watch(p)
+	ctx, cancel := m.view.While(ctx, func() bool { return m.Gone(p) })
+	return ctx, func() {
+		release()
+		cancel()
+	}
 }
 
-// gone reports whether p was alive in its region and no longer is.
-func (m *Mesh) gone(p peer.ID) bool {
+// Expect probes p quickly for a moment, because it owes this node an answer or a heartbeat.
+func (m *Mesh) Expect(p peer.ID) { m.detector.Expect(p) }
+
+// Gone reports whether p was alive in its region and no longer is. A peer that was never seen does not
+// count as gone, because it may be new. See also Exited.
+func (m *Mesh) Gone(p peer.ID) bool {
 	if m.regions.IsForeign(p) {
 		return m.bridge.Gone(m.regions.RegionOf(p), p)
 	}

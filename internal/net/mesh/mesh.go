@@ -44,6 +44,7 @@ type Mesh struct {
 	listeners *link.Listeners
 	traffic   *traffic
 	activity  swim.Activities
+	exits     exitLog
 	spares    nat.SparePorts
 	accepted  atomic.Int64 // the number of inbound connections
 
@@ -105,6 +106,7 @@ func New(cfg Config) (*Mesh, error) {
 	m.roster.Clock = cfg.Clock
 	m.view = view.New(id.ID, m.roster.IsMember)
 	m.view.Watch = cfg.Watch
+	m.exits.onExit = m.view.Notify
 
 	if err := m.loadState(now); err != nil {
 		return nil, err
@@ -116,7 +118,7 @@ func New(cfg Config) (*Mesh, error) {
 		Removed:   func(proof []protocol.Signed) { m.revoker.Apply(proof) },
 		Connected: m.isConnected, Wrap: m.activity.Track,
 	}
-	if m.host, err = newHost(cfg, id, m.traffic, m.gate, &m.spares, m.extraAddrs); err != nil {
+	if m.host, err = newHost(cfg, id, m.traffic, &m.exits, m.gate, &m.spares, m.extraAddrs); err != nil {
 		return nil, err
 	}
 	m.listeners = link.NewListeners(m.host.Network().ListenAddresses)

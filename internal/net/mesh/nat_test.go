@@ -193,7 +193,7 @@ func openHost(t *testing.T, id *auth.Identity) host.Host {
 		Admit:     func(peer.ID, *auth.Hello) error { return nil },
 		Connected: func(peer.ID, bool) bool { return false }, Refused: func(peer.ID, error) {},
 	}
-	h, err := newHost(outsideConfig(testConfig(t)).withDefaults(), id, &traffic{}, anybody, &nat.SparePorts{}, func() []ma.Multiaddr { return nil })
+	h, err := newHost(outsideConfig(testConfig(t)).withDefaults(), id, &traffic{}, &exitLog{}, anybody, &nat.SparePorts{}, func() []ma.Multiaddr { return nil })
 	if err != nil {
 		t.Fatal(err)
 	}

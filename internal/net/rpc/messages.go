@@ -31,6 +31,9 @@ func (w *Wire) Send(to peer.ID, m protocol.Message) {
 		return
 	}
 	defer leave()
+	if !isHeartbeat(m) { // nobody answers one
+		w.cfg.Expect(to)
+	}
 	frame := protocol.EncodeMessage(m)
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -157,10 +160,19 @@ func (w *Wire) serveMessages(s network.Stream) {
 			return
 		}
 		w.received.Add(protocol.MessageName(frame[0]))
-		if w.allows(from) {
-			w.cfg.Receive(w.group.Context(), from, m)
+		if !w.allows(from) {
+			continue
 		}
+		if isHeartbeat(m) { // the next one is due soon
+			w.cfg.Expect(from)
+		}
+		w.cfg.Receive(w.group.Context(), from, m)
 	}
+}
+
+func isHeartbeat(m protocol.Message) bool {
+	_, ok := m.(*protocol.Ping)
+	return ok
 }
 
 // bypassed reports whether c runs through a relay although its peer is now connected directly. A

@@ -63,6 +63,8 @@ type Config struct {
 	// While returns a context that is also canceled when the peer is known to be gone, so that
 	// callers do not wait for a hung peer.
 	While func(ctx context.Context, p peer.ID) (context.Context, context.CancelFunc)
+	// Expect is called when a peer owes this node an answer or a heartbeat. It must not block.
+	Expect func(p peer.ID)
 	// RoundTrip returns the estimated round trip to a peer.
 	RoundTrip func(p peer.ID) time.Duration
 }
@@ -95,6 +97,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.While == nil {
 		c.While = func(ctx context.Context, _ peer.ID) (context.Context, context.CancelFunc) { return ctx, func() {} }
+	}
+	if c.Expect == nil {
+		c.Expect = func(peer.ID) {}
 	}
 	if c.RoundTrip == nil {
 		c.RoundTrip = func(peer.ID) time.Duration { return 0 }

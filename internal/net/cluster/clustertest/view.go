@@ -93,12 +93,25 @@ func (v *memberView) Connected(id peer.ID) bool {
 	return v.Host().Network().Connectedness(id) == network.Connected
 }
 
+func (v *memberView) Expect(peer.ID) {}
+
+func (v *memberView) Gone(id peer.ID) bool {
+	state := v.lookup(id).State
+	return id != v.ID() && state != "" && state != view.StateAlive
+}
+
+// Exited reports whether a member was killed.
+func (v *memberView) Exited(id peer.ID) bool {
+	current := v.lookup(id).current
+	return current != nil && current.Group.Err() != nil
+}
+
 func (v *memberView) While(ctx context.Context, id peer.ID) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
 		for ctx.Err() == nil {
 			changed := v.Changed()
-			if state := v.lookup(id).State; id != v.ID() && state != "" && state != view.StateAlive {
+			if v.Gone(id) {
 				cancel(view.ErrGone)
 			}
 			select {

@@ -5,5 +5,5 @@
 // and temporarily ignores a peer that forwards what no honest member would.
 //
 // Create a [Gossip] with [New], call Start and then Run, and set the local load with Announce.
-// Announce, Latest and ReceivedBytes are safe for concurrent use at any time.
+// Announce, Repeat, Latest and ReceivedBytes are safe for concurrent use at any time.
 package load

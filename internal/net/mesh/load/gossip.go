@@ -42,6 +42,8 @@ const (
 	maxControl = 4 * maxReport
 	// topicBytes is the length of the hash in the topic name, which is sent with every report.
 	topicBytes = 8
+	// recheckInterval is how soon a node notices a change that does not wake it, such as a new member.
+	recheckInterval = 10 * time.Second
 )
 
 // Members is the part of the membership view that stores load reports.
@@ -77,6 +79,7 @@ type Gossip struct {
 	host      host.Host
 	ctx       context.Context // the lifetime of gossipsub
 	bytes     atomic.Int64    // received, including gossipsub's control messages
+	missed    atomic.Bool     // see Repeat
 	heldMu    sync.Mutex
 	held      map[peer.ID]network.Stream // unread streams of ignored peers
 
@@ -176,6 +179,12 @@ func (g *Gossip) Announce(l Load) {
 	lifetime.Signal(g.wake)
 }
 
+// Repeat makes the node report again soon, because a member has connected and may lack its last report.
+func (g *Gossip) Repeat() {
+	g.missed.Store(true)
+	lifetime.Signal(g.wake)
+}
+
 // ReceivedBytes returns the bytes received, including control messages.
 func (g *Gossip) ReceivedBytes() int64 { return g.bytes.Load() }
 
@@ -216,10 +225,16 @@ func (g *Gossip) Run(ctx context.Context) {
 		if !announced {
 			continue
 		}
+		if g.missed.Swap(false) {
+			p.forgetMembers()
+		}
 		n, a := len(g.cfg.Members.Live()), capabilitiesOf(l)
 		id := string(a.id())
 		whole, news := p.needsCapabilities(id, len(protocol.Encode(a)), n)
 		r := Report{Boot: g.cfg.Boot, Seq: seq + 1, TTL: int(reportTTL(n, 0) / time.Second), Load: l}
+		if p.rests(l, news) {
+			r.TTL = int(maxReportTTL / time.Second)
+		}
 		b := r.encode(a, whole)
 		ok, again := p.due(l, n, len(b), g.cfg.Slots, news, now)
 		if ok {
@@ -228,7 +243,7 @@ func (g *Gossip) Run(ctx context.Context) {
 			p.sent(l, n, len(b), id, whole, rand.Float64(), now)
 			again = now.Add(minReportGap)
 		}
-		timer.Reset(time.Until(again))
+		timer.Reset(min(time.Until(again), recheckInterval))
 	}
 }
 

@@ -27,6 +27,8 @@ const (
 	// loadRepeat is how many intervals may pass before an unchanged report is repeated. A report is
 	// valid for twice as long.
 	loadRepeat = 10
+	// idleRepeat replaces that time once an idle node has repeated its report, in case one was lost.
+	idleRepeat = maxReportTTL/2 - 15*time.Second
 	// capabilitiesRatio is how many report bytes are sent for each byte of repeated capabilities.
 	capabilitiesRatio = 4
 	// overlayWait is how long a new member needs to get neighbors in the overlay. Gossipsub looks
@@ -43,6 +45,7 @@ type pacer struct {
 	started  bool
 	lastLoad Load
 	early    time.Time // when a change that deserves an early report was seen
+	resting  bool      // the last report only repeated that the node is idle
 	jitter   float64   // 0 to 1, redrawn for each report
 
 	capabilitiesID string    // the hash of the capabilities last sent
@@ -65,6 +68,17 @@ func interval(n, size int) time.Duration {
 func reportTTL(n, size int) time.Duration {
 	return min(maxReportTTL, 2*loadRepeat*interval(n, size)+interval(n, maxCapabilities))
 }
+
+// rests reports whether a report of l would only repeat that the node is idle. news is as for due.
+func (p *pacer) rests(l Load, news bool) bool {
+	idle := l.Running+l.Queued == 0
+	sameStore := l.Blocks == p.lastLoad.Blocks && l.Bytes == p.lastLoad.Bytes
+	unchanged := p.started && sameStore && l.Equal(p.lastLoad)
+	return idle && unchanged && !news
+}
+
+// forgetMembers makes every member count as new, because one of them may have missed reports.
+func (p *pacer) forgetMembers() { p.members, p.grown = 0, time.Time{} }
 
 // needsCapabilities reports whether the next report should include the capabilities with the given
 // hash and size. news means that they changed or a member joined. Otherwise they are repeated in
@@ -89,6 +103,8 @@ func (p *pacer) due(l Load, n, size, slots int, news bool, now time.Time) (bool,
 	at := now
 	switch {
 	case !p.started:
+	case p.resting && p.rests(l, news):
+		at = p.last.Add(idleRepeat)
 	case l.Equal(p.lastLoad) && !news:
 		at, p.early = p.last.Add(min(loadRepeat*every, maxReportTTL/2)), time.Time{}
 	case l.Equal(p.lastLoad):
@@ -118,6 +134,7 @@ func later(a, b time.Time) time.Time {
 // the hash id.
 func (p *pacer) sent(l Load, n, size int, id string, whole bool, jitter float64, now time.Time) {
 	p.tokens -= float64(size + loadOverhead)
+	p.resting = p.rests(l, whole && (p.capabilitiesID != id || n > p.members))
 	p.last, p.started, p.lastLoad, p.early, p.jitter = now, true, l, time.Time{}, jitter
 	p.bytesSince += size
 	if whole {

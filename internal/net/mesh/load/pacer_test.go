@@ -51,8 +51,12 @@ func TestPaceWakesInTime(t *testing.T) {
 			l := Load{Running: i * rapid.IntRange(0, 3).Draw(t, "running")}
 			ok, at := p.due(l, n, size, 2, false, now)
 			if !ok {
-				if at.Sub(now) > reportTTL(n, size)/2+2*time.Second {
-					t.Fatalf("the next report is due in %v, and this one is good for %v", at.Sub(now), reportTTL(n, size))
+				ttl := reportTTL(n, size)
+				if p.resting {
+					ttl = maxReportTTL
+				}
+				if at.Sub(now) > ttl/2+2*time.Second {
+					t.Fatalf("the next report is due in %v, and this one is good for %v", at.Sub(now), ttl)
 				}
 				now = at
 				if ok, at = p.due(l, n, size, 2, false, now); !ok {

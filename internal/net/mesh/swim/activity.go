@@ -15,20 +15,58 @@ import (
 // muxer, whose own messages count too. A hung process sends nothing: its kernel acknowledges
 // packets but originates no data.
 
-// rttSlack is how much a sample may exceed twice the retransmission timeout before it is clamped.
-const rttSlack = 10 * time.Millisecond
+const (
+	// rttSlack is how much a sample may exceed twice the retransmission timeout before it is clamped.
+	rttSlack = 10 * time.Millisecond
+	// lossTrips is how many round trips an ack may take when a packet is lost and retransmitted.
+	// maxAckTimeout caps the wait.
+	lossTrips     = 4
+	maxAckTimeout = 3 * time.Second
+	// initialAckTimeout is the wait for a member whose round trip is unknown.
+	initialAckTimeout = 600 * time.Millisecond
+)
 
 // activity holds the time of the last bytes from a member and its round-trip estimate. It is safe
 // for concurrent use.
 type activity struct {
-	lastRead atomic.Int64 // Unix nanoseconds; 0 before the first byte
+	lastRead atomic.Int64  // Unix nanoseconds; 0 before the first byte
+	reads    atomic.Uint64 // unlike a time, it orders a ping and an answer within one tick of the clock
+	// accusedAt is the value of reads when this node last accused the member. The prober's lock guards it.
+	accusedAt uint64
 
 	mu          sync.Mutex
 	rtt, rttVar time.Duration // smoothed; 0 before the first sample
+	seq         uint32        // of the ping that is being timed
+	pinged      time.Time     // when that was sent; zero if there is none
 }
 
 // touch records that bytes arrived.
-func (p *activity) touch(now time.Time) { p.lastRead.Store(now.UnixNano()) }
+func (p *activity) touch(now time.Time) {
+	p.lastRead.Store(now.UnixNano())
+	p.reads.Add(1)
+}
+
+// sentPing begins to time a ping, unless an earlier one may still be answered.
+func (p *activity) sentPing(seq uint32, now time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if now.Sub(p.pinged) > maxAckTimeout {
+		p.seq, p.pinged = seq, now
+	}
+}
+
+// acked measures the round trip of the ping that is being timed. It returns false if the sample was
+// too long to be believed at once, so that another is needed.
+func (p *activity) acked(seq uint32, now time.Time) (settled bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.pinged.IsZero() || seq != p.seq {
+		return true
+	}
+	rtt := now.Sub(p.pinged)
+	p.pinged = time.Time{}
+	return p.addSample(rtt)
+}
 
 // last returns when bytes last arrived, or the zero time.
 func (p *activity) last() time.Time {
@@ -38,20 +76,19 @@ func (p *activity) last() time.Time {
 	return time.Time{}
 }
 
-// addSample updates the estimate as TCP does (RFC 6298), but with twice the weight. There is one
-// sample per second rather than per packet, and a delay caused by a transfer should be forgotten
-// soon. An outlier is clamped, because one side may have been stopped or cut off. It takes several
-// samples to show that the path has become longer.
-func (p *activity) addSample(rtt time.Duration) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+// addSample updates the estimate as TCP does (RFC 6298), but with twice the weight. Samples are rare,
+// and a delay caused by a transfer should be forgotten soon. An outlier is clamped, because one side
+// may have been stopped or cut off, and addSample then returns false. It takes several samples to show
+// that the path has become longer. The caller holds p.mu.
+func (p *activity) addSample(rtt time.Duration) bool {
 	if p.rtt == 0 {
 		p.rtt, p.rttVar = rtt, rtt/2
-		return
+		return true
 	}
-	rtt = min(rtt, 2*(p.rtt+4*p.rttVar)+rttSlack)
-	p.rttVar += ((p.rtt - rtt).Abs() - p.rttVar) / 2
-	p.rtt += (rtt - p.rtt) / 4
+	believed := min(rtt, 2*(p.rtt+4*p.rttVar)+rttSlack)
+	p.rttVar += ((p.rtt - believed).Abs() - p.rttVar) / 2
+	p.rtt += (believed - p.rtt) / 4
+	return believed == rtt
 }
 
 // smoothed returns the round-trip estimate, or 0 if there is no sample.

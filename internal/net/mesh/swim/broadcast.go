@@ -1,6 +1,7 @@
 package swim
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -24,9 +25,10 @@ const (
 	// overdueFor is how long it is expected.
 	overdueAfter = 5 * time.Second
 	overdueFor   = 20 * time.Second
-	// repeatFor is how long a farewell is rebroadcast after each push/pull. Gossip alone sometimes
-	// misses a member, which would then consider the departed node dead.
-	repeatFor = time.Minute
+	// A farewell is rebroadcast every repeatEvery for repeatFor. Gossip sometimes misses a member,
+	// which would then consider the departed node dead.
+	repeatEvery = 15 * time.Second
+	repeatFor   = time.Minute
 	// retransmitMult times log10 of the member count is how often each broadcast is sent.
 	retransmitMult = 3
 	// maxBroadcastBytes is what fits in a packet next to memberlist's own messages. The longest
@@ -163,6 +165,13 @@ func (n *broadcasts) keep(item broadcastItem) {
 	defer n.mu.Unlock()
 	if len(n.left) < maxBroadcasts {
 		n.left = append(n.left, savedFarewell{item, time.Now()})
+	}
+}
+
+// repeatFarewells calls repeat periodically, until ctx is done.
+func (n *broadcasts) repeatFarewells(ctx context.Context) {
+	for now := range lifetime.Ticks(ctx, repeatEvery) {
+		n.repeat(now)
 	}
 }
 

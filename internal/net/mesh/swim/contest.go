@@ -29,14 +29,14 @@ const (
 func (d *Detector) activeUntil(p peer.ID, now time.Time) time.Time {
 	act := d.cfg.Activity.of(p)
 	until := act.last().Add(activityGrace + min(stallTrips*act.rto(), maxStall))
-	if h := d.transport.confirmer; h != nil && !now.Before(until) && d.transport.host.Network().Connectedness(p) == network.Connected {
-		return h.lastChance(p, d.cfg.View.Incarnation(p), now)
+	if !now.Before(until) && d.transport.host.Network().Connectedness(p) == network.Connected {
+		return d.prober.lastChance(p, now)
 	}
 	return until
 }
 
-// Run ends each contest when it expires, until ctx is done.
-func (d *Detector) Run(ctx context.Context) {
+// settleContests ends each contest when it expires, until ctx is done.
+func (d *Detector) settleContests(ctx context.Context) {
 	for wait := time.Duration(0); lifetime.Rest(ctx, wait, d.contests); {
 		wait = time.Hour // a new contest wakes the loop
 		if next := d.expireContests(time.Now()); !next.IsZero() {

@@ -26,7 +26,7 @@ func (d *delegate) GetBroadcasts(overhead, limit int) [][]byte {
 }
 
 // chainsPerSync is how many chains a periodic push/pull carries. A join carries all of them.
-const chainsPerSync = 32
+const chainsPerSync = 8
 
 func (d *delegate) LocalState(join bool) []byte {
 	n := chainsPerSync
@@ -40,9 +40,7 @@ func (d *delegate) MergeRemoteState(b []byte, _ bool) {
 	if _, err := d.cfg.Roster.Merge(b, d.cfg.Roster.Clock()); err != nil {
 		d.cfg.Logger.Debug("failed to merge the roster", "err", err)
 	}
-	now := time.Now()
-	d.cfg.View.Refresh(now)
-	d.broadcasts.repeat(now)
+	d.cfg.View.Refresh(time.Now())
 }
 
 // NotifyAlive refuses members that are malformed or removed, or for which the region has no room.

@@ -10,41 +10,42 @@ import (
 	"github.com/hashicorp/memberlist"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/host"
-	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
 )
 
-// Timing profiles of the failure detector. A death is detected within about probe + suspicion *
-// log10(N) * probe, which is also the time that a suspect has to refute.
+// Timing of memberlist, which is the fallback for members from which nothing is expected. An idle
+// node's traffic consists mostly of these probes.
 //
 // After the probe timeout a node asks others to probe indirectly. Any ack counts until the probe
 // interval ends. Helpers that get no ack send a nack after the same timeout, so the interval must
 // exceed twice the timeout. A node that gets no nacks considers itself unhealthy, probes more
 // slowly and suspects later.
 const (
-	probeLAN        = 200 * time.Millisecond
-	probeTimeoutLAN = 80 * time.Millisecond
-	probeWAN        = 2 * time.Second
-	probeTimeoutWAN = 800 * time.Millisecond
+	probeInterval = 4 * time.Second
+	probeTimeout  = 1600 * time.Millisecond
+	// Nodes that share a process use these for each step of Config.Calm. The prober's times are
+	// multiplied by calmScale.
+	calmProbeInterval = 2 * time.Second
+	calmProbeTimeout  = 800 * time.Millisecond
+	calmScale         = 10
 	// maxAwareness is the largest factor by which an unhealthy node slows down.
 	maxAwareness = 8
 	// indirectChecks is how many members are asked to probe before a silent member is suspected.
 	indirectChecks = 3
-	// The suspicion timeout is a multiple of the probe interval, and up to maxSuspicion times
-	// longer while unconfirmed. Memberlist declares a member dead if it refutes too late, but nodes
-	// that still receive from it contest that.
-	suspicionLAN = 3
-	suspicionWAN = 3
-	maxSuspicion = 4
-	// gossipInterval spreads broadcasts faster than probes alone would.
+	// Memberlist's own suspicion timeout is a multiple of the probe interval, and up to maxSuspicion
+	// times longer while unconfirmed. With less than 3, it would not pass confirmations on.
+	suspicionMult = 3
+	maxSuspicion  = 4
+	// gossipInterval spreads broadcasts faster than probes alone would. It costs nothing without any.
 	gossipInterval = 200 * time.Millisecond
 	// pushPullInterval is how often two members exchange their full state, which repairs lost
-	// gossip.
-	pushPullInterval = 15 * time.Second
+	// gossip. Gossip is lost mostly in outages, after which the mesh asks for an exchange itself.
+	pushPullInterval = 10 * time.Minute
 	// pushPullTimeout bounds that exchange.
 	pushPullTimeout = 5 * time.Second
 	// packetSize is the size up to which memberlist fills a packet, excluding the label.
@@ -58,7 +59,7 @@ const (
 type Config struct {
 	Self   peer.ID
 	Region string
-	// Calm selects this multiple of the WAN timing. Zero selects LAN timing.
+	// Calm, unless it is zero, slows down verdicts for nodes that share a process, the more the larger it is.
 	Calm int
 	// View receives the verdicts, and Roster the certificates that other members send.
 	View   *view.View
@@ -78,11 +79,13 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// Detector runs the SWIM failure detector for one region. Announce, HealthScore and
-// Admitted may be called at any time, and the other methods only after Start has succeeded.
+// Detector runs the SWIM failure detector for one region. Announce, HealthScore, Admitted, Watch,
+// Expect, Connected and Disconnected may be called at any time, and the other methods only after Start has
+// succeeded.
 type Detector struct {
 	cfg        Config
 	broadcasts *broadcasts
+	prober     *prober
 	contests   chan struct{} // signaled when a contest begins
 
 	transport *streamTransport                      // set by Start
@@ -93,6 +96,10 @@ type Detector struct {
 func New(cfg Config) *Detector {
 	return &Detector{
 		cfg: cfg, broadcasts: newBroadcasts(cfg.Self, cfg.Roster, cfg.View, cfg.Logger), contests: make(chan struct{}, 1),
+		prober: &prober{
+			self: cfg.Self.String(), label: cfg.Region, scale: time.Duration(max(1, calmScale*cfg.Calm)),
+			view: cfg.View, activity: cfg.Activity, wake: make(chan struct{}, 1), watches: map[peer.ID]*watch{},
+		},
 	}
 }
 
@@ -105,12 +112,12 @@ func (d *Detector) Start(h host.Host) error {
 	c.Label = d.cfg.Region // packets from other regions are dropped
 	c.Transport, c.RequireNodeNames = w, true
 	w.label = c.Label
-	c.ProbeInterval, c.ProbeTimeout, c.GossipInterval = probeLAN, probeTimeoutLAN, gossipInterval
-	c.SuspicionMult = suspicionLAN
+	c.ProbeInterval, c.ProbeTimeout, c.GossipInterval = probeInterval, probeTimeout, gossipInterval
+	c.SuspicionMult = suspicionMult
 	if slowdown := time.Duration(d.cfg.Calm); slowdown > 0 {
-		c.ProbeInterval, c.ProbeTimeout, c.SuspicionMult = slowdown*probeWAN, slowdown*probeTimeoutWAN, suspicionWAN
+		c.ProbeInterval, c.ProbeTimeout = slowdown*calmProbeInterval, slowdown*calmProbeTimeout
 		c.GossipInterval = slowdown * gossipInterval
-		w.dialDelay = slowDialDelay
+		w.dialDelay, w.idleTimeout = slowDialDelay, sharedIdleTimeout
 	}
 	c.IndirectChecks, c.SuspicionMaxTimeoutMult = indirectChecks, maxSuspicion
 	c.PushPullInterval, c.TCPTimeout = pushPullInterval, pushPullTimeout
@@ -123,22 +130,13 @@ func (d *Detector) Start(h host.Host) error {
 	callbacks := &delegate{d}
 	c.Delegate, c.Events, c.Alive, c.Ping = callbacks, callbacks, callbacks, callbacks
 	w.observe = observeStates(d.cfg.View, c)
-	if d.cfg.Calm == 0 {
-		w.suppressor = newSuppressor(d.cfg.Region, w.deliver, d.cfg.Activity.of, func(p peer.ID) bool {
-			return h.Network().Connectedness(p) == network.Connected
-		})
-		w.confirmer = &confirmer{
-			self: c.Name, label: c.Label, activity: d.cfg.Activity.of, members: d.cfg.View.NumUp,
-			overloaded: w.suppressor.overloaded, silentSince: w.suppressor.silentSince,
-			send: func(p peer.ID, b []byte) {
-				_, _ = w.WriteToAddress(b, memberlist.Address{Addr: dummyAddr, Name: p.String()}) // packets may be lost anyway
-			},
-			inject: func(b []byte) { w.deliver(d.cfg.Self, b) },
-		}
-
-		w.suppressor.onWake = d.cfg.View.RecordWake
-		w.suppressor.onSilence = func(p peer.ID, since time.Time) { w.confirmer.suspect(p, d.cfg.View.Incarnation(p), since) }
+	w.onSend, w.onReceive = d.prober.sent, d.prober.received
+	d.prober.net = h.Network()
+	d.prober.inject = func(packet []byte) { w.deliver(d.cfg.Self, packet) }
+	d.prober.send = func(p peer.ID, packet []byte) {
+		_, _ = w.WriteToAddress(packet, memberlist.Address{Addr: dummyAddr, Name: p.String()}) // packets may be lost anyway
 	}
+	w.serve()
 	ml, err := memberlist.Create(c)
 	if err != nil {
 		_ = w.Shutdown()
@@ -147,6 +145,28 @@ func (d *Detector) Start(h host.Host) error {
 	d.list.Store(ml)
 	return nil
 }
+
+// Run probes the watched members and settles contested verdicts, until ctx is done.
+func (d *Detector) Run(ctx context.Context) {
+	defer lifetime.Start(ctx, d.settleContests, d.broadcasts.repeatFarewells)()
+	d.prober.run(ctx)
+}
+
+// Watch probes p quickly until release is called, because the caller is waiting for it.
+func (d *Detector) Watch(p peer.ID) (release func()) { return d.prober.hold(p, time.Now()) }
+
+// Expect probes p quickly for a moment, because it owes this node an answer or a heartbeat.
+func (d *Detector) Expect(p peer.ID) { d.prober.expect(p, time.Now()) }
+
+// Connected measures the round trip to p, which has a new connection or has come up.
+func (d *Detector) Connected(p peer.ID) {
+	if d.prober.measures() {
+		d.prober.sample(p, rttSamples, time.Now())
+	}
+}
+
+// Disconnected probes p at once, because its last connection has closed.
+func (d *Detector) Disconnected(p peer.ID) { d.prober.sample(p, 1, time.Now()) }
 
 // Close stops memberlist and closes its streams.
 func (d *Detector) Close() error { return d.list.Load().Shutdown() }

@@ -3,7 +3,6 @@ package swim
 import (
 	"log/slog"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
@@ -16,59 +15,6 @@ import (
 	"github.com/meshnode/meshnode/internal/net/mesh/meshtest"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
 )
-
-// TestConfirmSuspicion checks that a node confirms a suspicion only if its own ping goes unanswered
-// and it is not overloaded.
-func TestConfirmSuspicion(t *testing.T) { synctest.Test(t, testConfirmSuspicion) }
-
-func testConfirmSuspicion(t *testing.T) {
-	for name, c := range map[string]struct{ unmet, answers, slow, want bool }{
-		"it is silent":            {want: true},
-		"it answers":              {answers: true},
-		"this node is slow":       {slow: true},
-		"it has never been heard": {unmet: true},
-	} {
-		p, act, told := meshtest.NewID(t), &activity{}, make(chan []byte, 1)
-		if !c.unmet {
-			act.touch(time.Now().Add(-time.Second))
-		}
-		h := &confirmer{
-			self: meshtest.NewID(t).String(), label: "here",
-			activity:    func(peer.ID) *activity { return act },
-			members:     func() int { return confirmers },
-			overloaded:  func(time.Time, time.Time) bool { return c.slow },
-			silentSince: func(peer.ID) time.Time { return time.Time{} },
-			send: func(peer.ID, []byte) {
-				if c.answers {
-					act.touch(time.Now().Add(time.Millisecond))
-				}
-			},
-			inject: func(b []byte) { told <- b },
-		}
-		said := splitPacket(swimPacket(t, "here", stateBody{Incarnation: 4, Node: p.String(), From: meshtest.NewID(t).String()}))
-		h.observe(said, time.Now())
-		h.observe(said, time.Now()) // gossip repeats itself
-		longest := 4 * minConfirmWait
-		if c.want {
-			longest = meshtest.Timeout
-		}
-		var got []byte
-		select {
-		case got = <-told:
-		case <-time.After(longest):
-		}
-		if (got != nil) != c.want {
-			t.Errorf("%s: accused %v, want %v", name, got != nil, c.want)
-		}
-		if got == nil {
-			continue
-		}
-		var s stateBody
-		if list := splitPacket(got); len(list) != 1 || decodeMessage(list[0], &s) != nil || s != (stateBody{4, p.String(), h.self}) {
-			t.Errorf("%s: sent %q", name, got)
-		}
-	}
-}
 
 // TestOneLongRoundTrip checks that one delayed ack barely changes the estimate, and that several
 // do.
@@ -92,7 +38,7 @@ func TestOneLongRoundTrip(t *testing.T) {
 // TestProbeLeavesTimeForNacks checks that indirect probers have time to send a nack. Without nacks
 // a node would consider itself unhealthy whenever another one dies.
 func TestProbeLeavesTimeForNacks(t *testing.T) {
-	for _, p := range []struct{ interval, timeout time.Duration }{{probeLAN, probeTimeoutLAN}, {probeWAN, probeTimeoutWAN}} {
+	for _, p := range []struct{ interval, timeout time.Duration }{{probeInterval, probeTimeout}, {calmProbeInterval, calmProbeTimeout}} {
 		if left := p.interval - 2*p.timeout; left < p.timeout/2 {
 			t.Errorf("with a timeout of %v of %v, %v are left for two more messages", p.timeout, p.interval, left)
 		}
@@ -150,9 +96,9 @@ func TestSuspectRefutes(t *testing.T) {
 		}
 		incarnation := func() uint32 { return d.cfg.View.Incarnation(b.ID()) }
 		meshtest.Await(t, "the member's incarnation", func() bool { return incarnation() > 0 })
-		known, asked, c := incarnation(), time.Now(), d.transport.confirmer
-		c.ping(b.ID(), stateBody{Incarnation: known, Node: b.ID().String(), From: a.ID().String()}, asked)
-		meshtest.Await(t, "an answer", func() bool { return c.unanswered(b.ID()).IsZero() && c.activity(b.ID()).last().After(asked) })
+		known, asked := incarnation(), time.Now()
+		d.prober.confront(b.ID(), stateBody{Incarnation: known, Node: b.ID().String(), From: a.ID().String()})
+		meshtest.Await(t, "an answer", func() bool { return d.cfg.Activity.LastRead(b.ID()).After(asked) })
 		meshtest.Await(t, "the refutation", func() bool { return incarnation() > known })
 	})
 }

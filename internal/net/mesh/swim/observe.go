@@ -16,7 +16,8 @@ import (
 // unless the message was seen recently. It skips anything unexpected.
 func scanStates(list [][]byte, heard *dedupSet, onSuspect, onAlive func(stateBody)) {
 	for _, m := range list {
-		if len(m) < 2 || m[0] != suspectMessage && m[0] != aliveMessage || !heard.add(m) {
+		isState := len(m) > 1 && (m[0] == suspectMessage || m[0] == aliveMessage)
+		if !isState || !heard.add(m) {
 			continue
 		}
 		var s stateBody

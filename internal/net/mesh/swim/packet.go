@@ -55,7 +55,7 @@ func buildPacket(label string, list ...message) []byte {
 	return b
 }
 
-// stateBody holds the relevant fields of a suspect or alive message.
+// stateBody holds the relevant fields of a suspect, alive or dead message.
 type stateBody struct {
 	Incarnation uint32
 	Node        string
@@ -68,6 +68,11 @@ func decodeMessage(m []byte, into any) error {
 		return fmt.Errorf("decoding a message of the failure detector: %w", err)
 	}
 	return nil
+}
+
+// decodeAs decodes m if it is a message of the given type, and reports whether that succeeded.
+func decodeAs(kind byte, m []byte, into any) bool {
+	return len(m) > 1 && m[0] == kind && decodeMessage(m, into) == nil
 }
 
 // splitPacket returns the messages in a packet. A compound packet has a one-byte count, then a
@@ -115,7 +120,7 @@ type ackBody struct {
 	Payload []byte
 }
 
-// syntheticAck is the payload of an ack that a node sends to itself.
+// syntheticAck is the payload of an ack that a node sends to itself when it shuts down.
 const syntheticAck = "excused"
 
 // fullPingBody is a ping with a return address. The address is a dummy, but memberlist needs it to

@@ -85,7 +85,7 @@ func TestMemberlistFormat(t *testing.T) {
 		cfg := memberlist.DefaultLANConfig()
 		cfg.Name, cfg.Label, cfg.Transport, cfg.Ping, cfg.LogOutput = "self", tapLabel, c, c, io.Discard
 		cfg.EnableCompression, cfg.DisableTcpPings, cfg.PushPullInterval = false, true, 0
-		cfg.ProbeInterval, cfg.ProbeTimeout = probeLAN, probeTimeoutLAN
+		cfg.ProbeInterval, cfg.ProbeTimeout = 200*time.Millisecond, 80*time.Millisecond
 		list, err := memberlist.Create(cfg)
 		if err != nil {
 			t.Fatal(err)

@@ -40,7 +40,7 @@ func (u *pingLog) sent(p peer.ID, list [][]byte) bool {
 	}
 	for _, m := range list {
 		var q pingBody
-		if len(m) < 2 || m[0] != pingMessage || decodeMessage(m, &q) != nil {
+		if !decodeAs(pingMessage, m, &q) || q.SeqNo&ownSeqBit != 0 { // the prober waits for no ack
 			continue
 		}
 		if len(u.pings) == maxLoggedPings {

@@ -30,9 +30,11 @@ const (
 	// writeTimeout bounds a write to a stream. Opening the stream may need a dial and gets the full
 	// dial timeout, because aborting would waste half a handshake and add to the load.
 	writeTimeout = time.Second
-	// idleTimeout is how long an unused stream stays open. In a small mesh every member is probed
-	// more often than that. In a large one, idle streams would cost more than reopening them.
-	idleTimeout = 15 * time.Second
+	// idleTimeout is how long an unused stream stays open. In a mesh of up to 40, every member is
+	// probed more often than that, and opening a stream takes more packets than a probe. Nodes that
+	// share a process save memory instead, with sharedIdleTimeout.
+	idleTimeout       = 5 * time.Minute
+	sharedIdleTimeout = 15 * time.Second
 	// dialDelay is how long the peer with the higher ID waits before it dials to send a packet. It
 	// is short because a new member must be probed before most have connected to it. slowDialDelay
 	// applies when probes are rare.
@@ -74,14 +76,15 @@ type streamTransport struct {
 	// observe receives the messages of each outgoing packet. It must be set before memberlist
 	// starts and must not block.
 	observe func([][]byte)
-	// suppressor and confirmer see packets in both directions. They are both set or both nil.
-	suppressor *suppressor
-	confirmer  *confirmer
+	// onSend and onReceive see the messages of each packet, with the peer at the other end.
+	onSend, onReceive func(p peer.ID, list [][]byte, now time.Time)
 	// label is memberlist's label. It must be set before memberlist starts.
 	label string
 	pings pingLog
 	// dialDelay is how long a dial is left to the other side.
 	dialDelay time.Duration
+	// idleTimeout is how long an unused stream stays open.
+	idleTimeout time.Duration
 
 	packets chan *memberlist.Packet
 	streams chan net.Conn
@@ -102,16 +105,20 @@ type outbound struct {
 	used    time.Time
 }
 
-// newTransport returns a transport that runs until Shutdown.
+// newTransport returns a transport that runs from serve until Shutdown.
 func newTransport(h host.Host, member func(peer.ID) bool, heard func(peer.ID), log *slog.Logger) *streamTransport {
 	w := &streamTransport{
-		host: h, isMember: member, onPacket: heard, log: log, dialDelay: dialDelay, group: lifetime.NewGroup(),
+		host: h, isMember: member, onPacket: heard, log: log, dialDelay: dialDelay, idleTimeout: idleTimeout, group: lifetime.NewGroup(),
 		packets: make(chan *memberlist.Packet, inboxSize),
 		streams: make(chan net.Conn),
 		outs:    map[peer.ID]*outbound{},
 	}
-	w.stopServing = link.Handle(h, protocol.GossipProtocol, w.accept)
 	return w
+}
+
+// serve begins to accept streams. The transport's callbacks must be set by then.
+func (w *streamTransport) serve() {
+	w.stopServing = link.Handle(w.host, protocol.GossipProtocol, w.accept)
 }
 
 // WriteToAddress queues a packet. It never fails before Shutdown, because memberlist treats an
@@ -129,9 +136,8 @@ func (w *streamTransport) WriteToAddress(b []byte, addr memberlist.Address) (tim
 	if !w.pings.sent(p, list) {
 		return now, errShutdown
 	}
-	if w.suppressor != nil {
-		w.suppressor.sent(p, addr.Name, list, now)
-		w.confirmer.observe(list, now)
+	if w.onSend != nil {
+		w.onSend(p, list, now)
 	}
 	if w.host.Network().Connectedness(p) != network.Connected && gossipOnly(list) {
 		p = w.substitute(p)
@@ -277,9 +283,8 @@ func (w *streamTransport) receive(s network.Stream, p peer.ID) {
 			return
 		}
 		w.onPacket(p)
-		if list, now := splitPacket(b), time.Now(); w.suppressor != nil {
-			w.suppressor.received(p, list, now)
-			w.confirmer.observe(list, now)
+		if w.onReceive != nil {
+			w.onReceive(p, splitPacket(b), time.Now())
 		}
 		w.deliver(p, b)
 	}
@@ -316,13 +321,13 @@ func (w *streamTransport) DialAddressTimeout(addr memberlist.Address, timeout ti
 	return streamConn{s}, nil
 }
 
-// closeIdle resets streams that have been unused for idleTimeout. It does not wait for any peer. A
+// closeIdle resets streams that have been unused for w.idleTimeout. It does not wait for any peer. A
 // graceful close would wait for the peer's protocol negotiation, which a hung peer never sends.
 func (w *streamTransport) closeIdle(now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for p, out := range w.outs {
-		if out.sending || now.Sub(out.used) <= idleTimeout {
+		if out.sending || now.Sub(out.used) <= w.idleTimeout {
 			continue
 		}
 		delete(w.outs, p)

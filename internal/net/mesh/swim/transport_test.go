@@ -34,6 +34,7 @@ func TestGossipDoesNotDial(t *testing.T) {
 	wires := make([]*streamTransport, 3)
 	for i, h := range hosts {
 		wires[i] = newTransport(h, func(peer.ID) bool { return true }, func(peer.ID) {}, slog.New(slog.DiscardHandler))
+		wires[i].serve()
 		defer func() { _ = wires[i].Shutdown() }()
 	}
 	if _, err := net.ConnectPeers(hosts[0].ID(), hosts[1].ID()); err != nil {
@@ -109,6 +110,7 @@ func TestFlushWaitsUntilItIsRead(t *testing.T) {
 	defer func() { _ = net.Close() }()
 	leaver, late := net.Hosts()[0], net.Hosts()[1]
 	w := newTransport(leaver, func(peer.ID) bool { return true }, func(peer.ID) {}, slog.New(slog.DiscardHandler))
+	w.serve()
 	read := make(chan error, 1)
 	var got []byte
 	late.SetStreamHandler(protocol.GossipProtocol, func(s network.Stream) {
@@ -171,6 +173,7 @@ func TestHungPeerDoesNotBlockTransport(t *testing.T) {
 	defer func() { _ = net.Close() }()
 	ended := make(chan struct{})
 	w := newTransport(hungHost{net.Hosts()[0], ended}, func(peer.ID) bool { return true }, func(peer.ID) {}, slog.New(slog.DiscardHandler))
+	w.serve()
 	to := memberlist.Address{Addr: dummyAddr, Name: net.Hosts()[1].ID().String()}
 	if _, err := w.WriteToAddress([]byte{0, 1}, to); err != nil {
 		t.Fatal(err)

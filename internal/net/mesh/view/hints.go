@@ -125,6 +125,19 @@ func (v *View) JustReturned(name string, now time.Time) bool {
 	return s != nil && now.Sub(s.returned) < returnGrace
 }
 
+// FirstReturn returns the earliest time after since at which a member came back without having
+// restarted, or this node woke up. It returns the zero time if there is none.
+func (v *View) FirstReturn(since time.Time) (first time.Time) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for _, s := range v.known {
+		if s.returned.After(since) && (first.IsZero() || s.returned.Before(first)) {
+			first = s.returned
+		}
+	}
+	return first
+}
+
 // RecordWake records that this node has resumed after a pause.
 func (v *View) RecordWake(now time.Time) {
 	v.mu.Lock()

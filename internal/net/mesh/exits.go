@@ -1,0 +1,133 @@
+package mesh
+
+import (
+	"errors"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/p2p/net/swarm"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/meshnode/meshnode/internal/net/mesh/link"
+	"github.com/meshnode/meshnode/internal/net/mesh/view"
+)
+
+// Silence does not tell a member that has stopped from one that is cut off. A refused dial does, but
+// only at an address that is known to lead to the member's machine. Its private addresses may belong to
+// other machines here, and a router or the end of a tunnel may refuse while the member is running.
+
+// exitLog records the members whose machines refuse connections. It observes the swarm's dials one by
+// one, because a dial to a peer returns only when its slowest address has timed out. It is safe for
+// concurrent use.
+type exitLog struct {
+	onExit func()
+
+	mu     sync.Mutex
+	absent map[peer.ID]*absence // the members without a connection; the roster bounds them
+}
+
+type absence struct {
+	witnesses []ma.Multiaddr // a refusal at one of these shows that the member has stopped
+	exited    bool
+}
+
+// witnesses returns those of a member's own addresses at which it is known to have been reachable,
+// given the remote address of a connection with it.
+func witnesses(own []ma.Multiaddr, remote ma.Multiaddr) []ma.Multiaddr {
+	ip, err := manet.ToIP(remote)
+	if err != nil || link.IsRelayed(remote) {
+		return nil
+	}
+	// A member that listens only on loopback is taken to be on this machine. Any other may be behind a tunnel.
+	mayBeTunnel := ip.IsLoopback() && slices.ContainsFunc(own, func(a ma.Multiaddr) bool { return !manet.IsIPLoopback(a) })
+	var out []ma.Multiaddr
+	for _, a := range own {
+		at, err := manet.ToIP(a)
+		sameMachine := err == nil && at.Equal(ip) && !mayBeTunnel
+		if a.Equal(remote) || sameMachine && !link.IsRelayed(a) {
+			out = append(out, a)
+		}
+	}
+	return out
+}
+
+// disconnected records that p has no connection any more.
+func (l *exitLog) disconnected(p peer.ID, witnesses []ma.Multiaddr) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.absent == nil {
+		l.absent = map[peer.ID]*absence{}
+	}
+	if l.absent[p] == nil {
+		l.absent[p] = &absence{}
+	}
+	for _, a := range witnesses {
+		l.absent[p].witnesses = link.AppendNew(l.absent[p].witnesses, a)
+	}
+}
+
+func (l *exitLog) connected(p peer.ID) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.absent, p)
+}
+
+func (l *exitLog) exited(p peer.ID) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.absent[p] != nil && l.absent[p].exited
+}
+
+// FailedDialing implements swarm.MetricsTracer, whose other methods do nothing.
+func (l *exitLog) FailedDialing(addr ma.Multiaddr, err, _ error) {
+	if !errors.Is(err, syscall.ECONNREFUSED) {
+		return
+	}
+	l.mu.Lock()
+	news := false
+	for _, a := range l.absent {
+		if !a.exited && slices.ContainsFunc(a.witnesses, addr.Equal) {
+			a.exited, news = true, true
+		}
+	}
+	l.mu.Unlock()
+	if news {
+		l.onExit()
+	}
+}
+
+func (*exitLog) OpenedConnection(network.Direction, crypto.PubKey, network.ConnectionState, ma.Multiaddr) {
+}
+func (*exitLog) ClosedConnection(network.Direction, time.Duration, network.ConnectionState, ma.Multiaddr) {
+}
+func (*exitLog) CompletedHandshake(time.Duration, network.ConnectionState, ma.Multiaddr)   {}
+func (*exitLog) DialCompleted(bool, int, time.Duration)                                    {}
+func (*exitLog) DialRankingDelay(time.Duration)                                            {}
+func (*exitLog) UpdatedBlackHoleSuccessCounter(string, swarm.BlackHoleState, int, float64) {}
+
+// noteDisconnected records the closing of p's last connection.
+func (m *Mesh) noteDisconnected(c network.Conn) {
+	p := c.RemotePeer()
+	own := m.view.AddrsOf(p)
+	if m.regions.IsForeign(p) {
+		own = m.host.Peerstore().Addrs(p)
+	}
+	m.exits.disconnected(p, witnesses(own, c.RemoteMultiaddr()))
+}
+
+// Exited reports whether there is evidence that p has stopped: it has said so, was removed, or its
+// machine refuses connections. Changed signals when that becomes true. A member that is merely Gone
+// may be running, and may be back in a moment.
+func (m *Mesh) Exited(p peer.ID) bool {
+	if m.Connected(p) {
+		return false
+	}
+	state, _ := m.view.State(p)
+	return state == view.StateLeft || m.exits.exited(p) || m.isRemoved(p)
+}
