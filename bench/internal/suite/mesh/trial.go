@@ -20,7 +20,8 @@ import (
 const (
 	detectKillNear = 0.5  // seconds: connections close, and a redial fails
 	detectAll      = 6.0  // seconds, p99: the failure detector
-	detectMedian   = 3.5  // seconds, for a hung node
+	hangMedian     = 8.0  // seconds, for a node that hangs while nobody needs it
+	hangAll        = 20.0 // seconds, p99
 	backWithin     = 10.0 // seconds, after a hang or a cut
 
 	idleBytes  = 15_000.0 // bytes per second received by one of 50 nodes

@@ -27,6 +27,8 @@ const (
 	minConfirmers = 3
 	// rttSamples is how many pings measure a new path.
 	rttSamples = 6
+	// sweepGap is the least time between two sweeps.
+	sweepGap = 10 * time.Second
 	// ownSeqBit is set in the sequence numbers of the prober's pings. Memberlist counts from 1.
 	ownSeqBit = 1 << 31
 )
@@ -51,6 +53,7 @@ type prober struct {
 	mu      sync.Mutex
 	watches map[peer.ID]*watch
 	lag     lagMeter
+	swept   time.Time
 }
 
 // watchOf returns the watch of p, which begins now if there is none. The caller holds r.mu.
@@ -155,9 +158,24 @@ func (r *prober) advance(now time.Time, lag time.Duration) (actions []action, wa
 			r.forget(p, w, now)
 		default:
 			actions = append(actions, action{next, p, w.silence.incarnation})
+			if next == stepDeclare && r.net.Connectedness(p) == network.Connected {
+				r.sweep(now)
+			}
 		}
 	}
 	return actions, len(r.watches) > 0
+}
+
+// sweep pings every connected member. When one falls silent, the network may have cut off many, and the
+// slow probes would take minutes to find them all. The caller holds r.mu.
+func (r *prober) sweep(now time.Time) {
+	if now.Sub(r.swept) < r.scale*sweepGap {
+		return
+	}
+	r.swept = now
+	for _, p := range r.net.Peers() {
+		r.watchOf(p, now).until = now.Add(r.scale * expectTime)
+	}
 }
 
 // next returns the next step for one member. The caller holds r.mu.
