@@ -104,8 +104,13 @@ func heal(t *trial) {
 	members, cut := t.mesh.Members, time.Now()
 	t.Must(t.mesh.Network.Cut([]int{1}))
 	t.Sleep(t.away)
+	seesAcross := func(v view) bool { // idle nodes probe rarely, so a short cut is extended
+		return slices.ContainsFunc(members, func(m *cluster.Member) bool {
+			return half(m.Index) != half(v.of.Index) && v.alive(m.ID)
+		})
+	}
 	var lost, back detections
-	for _, v := range t.views(members) {
+	for _, v := range t.awaitViews(members, seesAcross) {
 		for _, m := range members {
 			switch across := half(m.Index) != half(v.of.Index); {
 			case across && v.alive(m.ID):

@@ -116,7 +116,7 @@ func newSuite(checkNamespaces func() error) *suite.Suite {
 	s.Time(&o.churn, "churn", 10*time.Minute, positive, "how long churn lasts")
 	s.Time(&o.overload, "overload", time.Hour, positive, "how long overloaded lasts, in virtual time")
 	s.Time(&o.every, "every", 5*time.Second, positive, "how often churn kills a node and starts one")
-	s.Time(&o.away, "away", 15*time.Second, positive, "how long heal keeps the link down")
+	s.Time(&o.away, "away", 15*time.Second, positive, "least time for which heal keeps the link down")
 	s.Net(&o.net)
 	s.Tall, s.Validate = true, func() error { return cluster.CheckNet(o.net) }
 	checkNamespaces = sync.OnceValue(checkNamespaces)
