@@ -129,7 +129,8 @@ func TestRepairLeavesTheReserve(t *testing.T) {
 		if !copied {
 			t.Error("repair has copied nothing")
 		}
-		if _, err := tree.Put(ctx, tempFile(t, uniqueLines(14, 2*mib)), "/small", node.PutOptions{}, nil); err != nil {
+		// The first write may have filled one node by chance.
+		if _, err := tree.Put(ctx, tempFile(t, uniqueLines(14, 2*mib)), "/small", node.PutOptions{Copies: 2}, nil); err != nil {
 			t.Errorf("a user's write does not get the reserve: %v", err)
 		}
 	})
