@@ -20,7 +20,7 @@ func TestRemovedNodeExitStatus(t *testing.T) {
 	a := m.start("a")
 	b := m.start("b", "--join", a.invite())
 	m.meets(a, b)
-	unit, err := os.ReadFile(filepath.Join("..", "..", "internal", "cli", "service", "systemd.go"))
+	unit, err := os.ReadFile(filepath.Join("..", "..", "internal", "cli", "node", "service", "systemd.go"))
 	if err != nil {
 		t.Fatal(err)
 	}
