@@ -130,9 +130,9 @@ func TestScriptOutlastsAShortOutage(t *testing.T) {
 		boot    uint64 // of the worker after the outage, or 0 if it stays away
 		offered bool
 	}{
-		"the worker returns":      {20 * time.Second, 1, false},
+		"the worker returns":      {time.Minute, 1, false},
 		"the worker has rebooted": {10 * time.Second, 2, true},
-		"the worker stays away":   {29 * time.Second, 0, true},
+		"the worker stays away":   {protocol.Grace - time.Second, 0, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := simManifest(1, 0, false)
@@ -149,8 +149,7 @@ func TestScriptOutlastsAShortOutage(t *testing.T) {
 			}
 			s.Pinged(now, worker.ID, 1, []protocol.Key{{}}, 1)
 			worker.Offline, worker.Silent = true, true
-			s.SetNodes(now, nodes)
-			if worker.Silent = false; offersWithin(c.outage) {
+			if offersWithin(c.outage) {
 				t.Fatal("the script was offered during the outage")
 			}
 			worker.Offline, worker.Boot = c.boot == 0, c.boot
