@@ -147,7 +147,8 @@ func (c *Cluster) unknownMembers() []peer.ID {
 	var ids []peer.ID
 	for _, m := range members {
 		has, partial := c.capabilitiesOf(m)
-		if m.State == view.StateAlive && (partial || has.Cores == 0 && len(members) <= smallRegion) {
+		askEarly := has.Cores == 0 && len(members) <= smallRegion
+		if m.State == view.StateAlive && (partial || askEarly) {
 			ids = append(ids, m.ID)
 		}
 	}

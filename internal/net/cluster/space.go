@@ -97,7 +97,10 @@ func (c *Cluster) WithoutSegments(ctx context.Context) (names []string) {
 		capacity, live := capacities[m.ID]
 		_, reported := c.spaces.Load(m.ID)
 		last, met := c.known.get(m.ID)
-		old := live && reported && capacity == 0 || !live && met && !last.Segments
+		old := met && !last.Segments
+		if live {
+			old = reported && capacity == 0
+		}
 		if old && c.HasRole(m.ID, protocol.RoleStore) {
 			names = append(names, m.Name)
 		}

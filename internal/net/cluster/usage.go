@@ -70,7 +70,8 @@ func (c *Cluster) staleUsage() []peer.ID {
 	var ids []peer.ID
 	for _, m := range c.Members() {
 		has, partial := c.capabilitiesOf(m)
-		if m.Self || m.State != view.StateAlive || !partial && len(has.GPUs)+len(has.Resources) == 0 {
+		mayHaveDevices := partial || len(has.GPUs)+len(has.Resources) > 0
+		if m.Self || m.State != view.StateAlive || !mayHaveDevices {
 			continue
 		}
 		if u, ok := c.usage.Load(m.ID); !ok || time.Since(u.(usage).at) > usageTTL {

@@ -113,7 +113,8 @@ func (c Config) withDefaults() Config {
 	if c.Name == "" {
 		c.Name, _ = os.Hostname()
 	}
-	c.Name, c.Version = protocol.Cut(c.Name, view.MaxName), protocol.Cut(c.Version, view.MaxVersion)
+	c.Name = protocol.Cut(c.Name, view.MaxName)
+	c.Version = protocol.Cut(c.Version, view.MaxVersion)
 	if len(c.Listen) == 0 {
 		c.Listen = []string{anyIPv4}
 		c.dualStack = true
@@ -137,7 +138,9 @@ func (c Config) validate() error {
 	if len(c.Listen) > link.MaxAddrs {
 		return fmt.Errorf("opening a mesh: %d listen addresses, at most %d", len(c.Listen), link.MaxAddrs)
 	}
-	if c.Slots < 0 || c.Slots > view.MaxSlots || c.RegionLimit < 1 || c.RegionLimit > protocol.MaxRegionMembers {
+	validSlots := 0 <= c.Slots && c.Slots <= view.MaxSlots
+	validLimit := 1 <= c.RegionLimit && c.RegionLimit <= protocol.MaxRegionMembers
+	if !validSlots || !validLimit {
 		return fmt.Errorf("opening a mesh: %d slots in a region of %d: at most %d and %d", c.Slots, c.RegionLimit, view.MaxSlots, protocol.MaxRegionMembers)
 	}
 	if c.Region != "" {
@@ -192,7 +195,8 @@ func parseListen(text string) (ma.Multiaddr, error) {
 		return nil, fmt.Errorf("%q is not a multiaddr like /ip4/0.0.0.0/tcp/4001: %w", text, err)
 	}
 	parts := addr.Protocols()
-	if len(parts) != 2 || (parts[0].Code != ma.P_IP4 && parts[0].Code != ma.P_IP6) || parts[1].Code != ma.P_TCP {
+	isTCP := len(parts) == 2 && parts[1].Code == ma.P_TCP
+	if !isTCP || parts[0].Code != ma.P_IP4 && parts[0].Code != ma.P_IP6 {
 		return nil, fmt.Errorf("%q: only TCP is served, at an address like /ip4/0.0.0.0/tcp/4001", text)
 	}
 	return addr, nil

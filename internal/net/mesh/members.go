@@ -58,7 +58,7 @@ func (m *Mesh) Away() []view.Member {
 	}
 	var out []view.Member
 	for _, t := range all {
-		if state, _ := m.view.State(t.Peer); state != "" || len(out) >= maxAway || !m.roster.IsMember(t.Peer) || m.regions.IsForeign(t.Peer) {
+		if state, _ := m.view.State(t.Peer); state != "" || len(out) >= maxAway || !m.isLocal(t.Peer) {
 			continue
 		}
 		seen := time.Unix(t.Seen, 0)
@@ -80,7 +80,8 @@ func (m *Mesh) Storing() (ids []peer.ID, known bool) {
 	single := len(m.regions.Names()) == 0
 	for _, e := range m.roster.Sample(auth.MaxRoster) {
 		region := m.regions.RegionOf(e.Peer)
-		local := e.Peer == m.id.ID || region == m.id.Region || region == "" && single
+		presumed := region == "" && single
+		local := e.Peer == m.id.ID || region == m.id.Region || presumed
 		if local && slices.Contains(m.roster.Roles(e.Peer), protocol.RoleStore) {
 			ids = append(ids, e.Peer)
 		}

@@ -52,7 +52,10 @@ func (r response) Bounded() bool {
 	invalid := func(p pool) bool {
 		return max(len(p.ID), len(p.Name)) > protocol.MaxName || min(int64(p.Age), int64(p.Workers), p.Done, p.Pending, p.Total) < 0
 	}
-	return len(r.Pools) <= maxPools && !slices.ContainsFunc(r.Pools, invalid) && (r.Usage == nil || r.Usage.valid())
+	if r.Usage != nil && !r.Usage.valid() {
+		return false
+	}
+	return len(r.Pools) <= maxPools && !slices.ContainsFunc(r.Pools, invalid)
 }
 
 // Service answers other members, and asks them.

@@ -29,7 +29,9 @@ type usage struct {
 }
 
 func (u *usage) valid() bool {
-	return u.CPUs > 0 && u.Permille >= 0 && u.Permille <= 1000 && u.MemoryUsed >= 0 && u.MemoryUsed <= u.Memory
+	validCPU := u.CPUs > 0 && 0 <= u.Permille && u.Permille <= 1000
+	validMemory := 0 <= u.MemoryUsed && u.MemoryUsed <= u.Memory
+	return validCPU && validMemory
 }
 
 // sample holds the seconds that all processors have spent since the machine started.
@@ -93,6 +95,7 @@ func (m *meter) processors(ctx context.Context) (permille int, ok bool) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.last, m.permille = now, now.permilleSince(from)
+	m.last = now
+	m.permille = now.permilleSince(from)
 	return m.permille, true
 }

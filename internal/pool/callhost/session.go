@@ -80,7 +80,8 @@ func (h *Host) open(ctx context.Context, hold *storage.Hold, spec api.CallSpec, 
 	}
 	if c := h.cfg.Cluster; !c.HasRole(c.ID(), protocol.RoleSubmit) {
 		// Nested work belongs to the submitter of its parent. Other nodes could not verify that, so it stays here.
-		if spec.Inside == "" && confinement.Tenant == "" || spec.Node != "" && spec.Node != c.Name() && spec.Node != c.ID().String() {
+		nested := spec.Inside != "" || confinement.Tenant != ""
+		if !nested || !allows(spec.Node, c.Name(), c.ID()) {
 			return nil, fmt.Errorf("%w: this node's membership lacks the role submit", api.ErrNoCapableNode)
 		}
 		spec.Node = c.ID().String()
@@ -103,6 +104,11 @@ func (h *Host) open(ctx context.Context, hold *storage.Hold, spec api.CallSpec, 
 		err = h.cfg.Cluster.ExplainBuilds(err, m.needs.Funcs)
 	}
 	return s, err
+}
+
+// allows reports whether api.CallSpec.Node permits the node with this name and ID.
+func allows(only, name string, id peer.ID) bool {
+	return only == "" || only == name || only == id.String()
 }
 
 // callerSlot returns the slot of the worker that opens a session. It returns nil if the caller is
@@ -175,7 +181,7 @@ func (m *sessionMesh) Places() ([]calls.Node, error) {
 		why = fmt.Errorf("no live node is named %s", protocol.Cut(strings.Join(m.needs.Nodes, " or "), protocol.MaxName))
 	}
 	for _, member := range members {
-		if !slices.Contains(alive, member.ID) || m.only != "" && m.only != member.Name && m.only != member.ID.String() {
+		if !slices.Contains(alive, member.ID) || !allows(m.only, member.Name, member.ID) {
 			continue
 		}
 		n := m.cluster.Node(member)

@@ -120,7 +120,8 @@ func (c *Client) answer(id uint64, reply []byte, err error) bool {
 func (c *Client) end(why error) {
 	c.mu.Lock()
 	waits := c.waits
-	c.err, c.waits = cmp.Or(c.err, why), nil
+	c.err = cmp.Or(c.err, why)
+	c.waits = nil
 	c.mu.Unlock()
 	for _, done := range waits {
 		done(nil, why)

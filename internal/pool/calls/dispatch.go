@@ -87,7 +87,8 @@ func (s *Session) assign(now time.Time, w *worker, c *call) {
 	if len(w.assigned) == 0 {
 		w.since = now
 	}
-	c.workers, c.since = append(c.workers, w), now
+	c.workers = append(c.workers, w)
+	c.since = now
 	w.assigned = append(w.assigned, c)
 	w.bytes += len(c.body)
 	w.sent++
@@ -148,7 +149,9 @@ func (s *Session) pickNode() *Node {
 	for i := range s.places {
 		p := &s.places[i]
 		has := ours[p.ID]
-		if !s.usable(p.ID) || !s.o.Now && has >= p.Slots || s.failed[p.ID] != nil && now.Before(s.failed[p.ID].retryAt) {
+		full := !s.o.Now && has >= p.Slots
+		backingOff := s.failed[p.ID] != nil && now.Before(s.failed[p.ID].retryAt)
+		if !s.usable(p.ID) || full || backingOff {
 			continue
 		}
 		rank := [2]int{max(0, max(p.Load, has)+1-p.Slots), has}
@@ -184,7 +187,8 @@ func (s *Session) speculate(now time.Time) {
 	var slow *call
 	for _, w := range s.workers {
 		for _, c := range w.assigned {
-			if !c.done && len(c.workers) == 1 && now.Sub(c.since) > speculateAfter+3*w.avgDuration && (slow == nil || c.since.Before(slow.since)) {
+			straggles := !c.done && len(c.workers) == 1 && now.Sub(c.since) > speculateAfter+3*w.avgDuration
+			if straggles && (slow == nil || c.since.Before(slow.since)) {
 				slow = c
 			}
 		}
@@ -199,8 +203,9 @@ func (s *Session) speculate(now time.Time) {
 
 // failIfNoNodes ends the session if no node can run the pending calls.
 func (s *Session) failIfNoNodes(now time.Time, why error) {
-	well := slices.ContainsFunc(s.places, func(p Node) bool { return s.usable(p.ID) })
-	if len(s.calls) == 0 && !s.o.Now || well || s.nodesPaused || len(s.workers) > 0 {
+	needsWorker := len(s.workers) == 0 && (len(s.calls) > 0 || s.o.Now)
+	mayGetOne := s.nodesPaused || slices.ContainsFunc(s.places, func(p Node) bool { return s.usable(p.ID) })
+	if !needsWorker || mayGetOne {
 		s.noNodesSince = time.Time{}
 		return
 	}

@@ -52,11 +52,14 @@ func (p *workerServer) awaitCall(ctx context.Context, program Program, lease Lea
 // session that is at its limit of workers would otherwise never use that node. The caller must hold
 // Session.mu.
 func (s *Session) relocate(now time.Time) {
-	if !NeedsLease(s.o.Reserve) || len(s.workers) < s.capacity() || !s.o.Now && s.queue.peek() == nil {
+	atLimit := len(s.workers) >= s.capacity()
+	hasWork := s.o.Now || s.queue.peek() != nil
+	if !NeedsLease(s.o.Reserve) || !atLimit || !hasWork {
 		return
 	}
 	at := slices.IndexFunc(s.workers, func(w *worker) bool {
-		return w.paused && !w.started && !w.retired && now.Sub(w.created) > relocateAfter
+		waitsToStart := w.paused && !w.started && !w.retired
+		return waitsToStart && now.Sub(w.created) > relocateAfter
 	})
 	if at < 0 {
 		return
@@ -69,5 +72,6 @@ func (s *Session) relocate(now time.Time) {
 
 // NeedsLease reports whether a worker with this reservation needs more than one slot.
 func NeedsLease(r protocol.Require) bool {
-	return r.Cores > 1 || r.Memory > 0 || r.MilliGPUs > 0 || r.GPUMemory > 0 || len(r.Resources) > 0
+	needsDevices := r.MilliGPUs > 0 || r.GPUMemory > 0 || len(r.Resources) > 0
+	return r.Cores > 1 || r.Memory > 0 || needsDevices
 }

@@ -34,7 +34,10 @@ func findPlaces(mesh Mesh) (places, paused []Node, err error) {
 func (s *Session) leavePaused(paused []Node) {
 	s.nodesPaused = len(paused) > 0
 	for _, w := range s.workers {
-		if s.o.Now && w.started || w.evicted || w.stop == nil || !slices.ContainsFunc(paused, func(n Node) bool { return n.ID == w.place.ID }) {
+		onPaused := slices.ContainsFunc(paused, func(n Node) bool { return n.ID == w.place.ID })
+		runningProcess := s.o.Now && w.started
+		evictable := !runningProcess && !w.evicted && w.stop != nil
+		if !onPaused || !evictable {
 			continue
 		}
 		w.retired, w.evicted = true, true
@@ -50,7 +53,8 @@ func (s *Session) leavePaused(paused []Node) {
 // must not hold s.mu.
 func (s *Session) reportPaused(places, paused []Node) {
 	s.mu.Lock()
-	waiting := len(places) == 0 && len(paused) > 0 && (!s.o.Now || len(s.workers) == 0)
+	placedProcess := s.o.Now && len(s.workers) > 0
+	waiting := len(places) == 0 && len(paused) > 0 && !placedProcess
 	report := waiting && !s.pauseReported && len(s.calls) > 0
 	s.pauseReported = waiting && (s.pauseReported || report)
 	s.mu.Unlock()

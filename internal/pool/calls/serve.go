@@ -138,7 +138,8 @@ func exitMessage(err error) protocol.Disengaged {
 	d := protocol.Disengaged{Text: protocol.Cut(err.Error(), protocol.MaxText)}
 	d.Refused = errors.As(err, new(*RefusedError))
 	if ended, ok := errors.AsType[*EndedError](err); ok {
-		d.Log, d.Status = ended.Log[max(0, len(ended.Log)-protocol.MaxTail):], ended.Status
+		d.Log = ended.Log[max(0, len(ended.Log)-protocol.MaxTail):]
+		d.Status = ended.Status
 		d.Preempted, d.Memory = ended.Preempted, ended.Memory
 	}
 	return d

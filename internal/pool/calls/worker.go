@@ -310,7 +310,8 @@ func (s *Session) recordStartFailure(w *worker, why error) {
 		failed = &nodeFailures{}
 		s.failed[w.place.ID] = failed
 	}
-	failed.err, failed.retryAt = why, time.Now().Add(startBackoff)
+	failed.err = why
+	failed.retryAt = time.Now().Add(startBackoff)
 	var ended *EndedError
 	switch {
 	case errors.As(why, new(*RefusedError)):
@@ -353,7 +354,8 @@ func (s *Session) watch(changed <-chan struct{}, why error) {
 	defer tick.Stop()
 	for began := time.Now(); ; {
 		s.mu.Lock()
-		idle := len(s.calls) == 0 && (!s.o.Now || len(s.workers) > 0 && !s.workers[0].paused)
+		unplacedProcess := s.o.Now && (len(s.workers) == 0 || s.workers[0].paused)
+		idle := len(s.calls) == 0 && !unplacedProcess
 		s.mu.Unlock()
 		var due <-chan time.Time
 		if !idle {

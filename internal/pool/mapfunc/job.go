@@ -157,7 +157,8 @@ func writeItems[In any](w io.Writer, items []In) (itemSplits, error) {
 	s, size, offset := itemSplits{items: len(items)}, max(1, total/targetTasks), int64(0)
 	for i, length := range lengths {
 		if i == 0 || s.pieces[len(s.pieces)-1][0][1] >= size {
-			s.first, s.pieces = append(s.first, i), append(s.pieces, []api.Piece{{offset, 0}})
+			s.first = append(s.first, i)
+			s.pieces = append(s.pieces, []api.Piece{{offset, 0}})
 		}
 		s.pieces[len(s.pieces)-1][0][1] += length
 		offset += length
@@ -167,8 +168,10 @@ func writeItems[In any](w io.Writer, items []In) (itemSplits, error) {
 
 // itemsOf returns the range of items whose values a run produced. Later stages only concatenate.
 func (s itemSplits) itemsOf(r protocol.TaskRun) (from, to int) {
-	switch i := r.Task.Index; {
-	case !r.Counts || r.Task.Stage != 0 || i < 0 || i >= len(s.first):
+	i := r.Task.Index
+	isSplit := r.Task.Stage == 0 && 0 <= i && i < len(s.first)
+	switch {
+	case !r.Counts || !isSplit:
 		return 0, 0
 	case i == len(s.first)-1:
 		return s.first[i], s.items

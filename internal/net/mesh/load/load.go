@@ -41,7 +41,9 @@ func (l Load) Clone() Load {
 }
 
 func cloneNeeds(n protocol.Needs) protocol.Needs {
-	n.Kinds, n.Funcs, n.Labels = slices.Clone(n.Kinds), slices.Clone(n.Funcs), slices.Clone(n.Labels)
+	n.Kinds = slices.Clone(n.Kinds)
+	n.Funcs = slices.Clone(n.Funcs)
+	n.Labels = slices.Clone(n.Labels)
 	return n
 }
 
@@ -49,13 +51,16 @@ func cloneNeeds(n protocol.Needs) protocol.Needs {
 // between idle and busy, or a change by as many tasks as the node has slots.
 func (l Load) differs(o Load, slots int) bool {
 	a, b := l.Running+l.Queued, o.Running+o.Queued
-	return (a == 0) != (b == 0) || a-b >= slots || b-a >= slots || !sameNeeds(l.Has, o.Has)
+	switched := (a == 0) != (b == 0)
+	change := max(a-b, b-a)
+	return switched || change >= slots || !sameNeeds(l.Has, o.Has)
 }
 
 // Equal reports whether a report of l would add nothing to a report of o.
 func (l Load) Equal(o Load) bool {
-	return l.Running == o.Running && l.Queued == o.Queued && similar(l.FreeMemory, o.FreeMemory) && similar(l.FreeDisk, o.FreeDisk) &&
-		similar(l.Blocks, o.Blocks) && similar(l.Bytes, o.Bytes) && sameNeeds(l.Has, o.Has)
+	sameWork := l.Running == o.Running && l.Queued == o.Queued && similar(l.FreeMemory, o.FreeMemory)
+	sameStore := similar(l.FreeDisk, o.FreeDisk) && similar(l.Blocks, o.Blocks) && similar(l.Bytes, o.Bytes)
+	return sameWork && sameStore && sameNeeds(l.Has, o.Has)
 }
 
 func similar(a, b int64) bool {
@@ -63,8 +68,10 @@ func similar(a, b int64) bool {
 }
 
 func sameNeeds(a, b protocol.Needs) bool {
-	return a.Cores == b.Cores && a.Memory == b.Memory && slices.Equal(a.Kinds, b.Kinds) &&
-		slices.Equal(a.Funcs, b.Funcs) && slices.Equal(a.Labels, b.Labels) && a.Sandbox == b.Sandbox && a.Network == b.Network
+	sameMachine := a.Cores == b.Cores && a.Memory == b.Memory && slices.Equal(a.Labels, b.Labels)
+	samePrograms := slices.Equal(a.Kinds, b.Kinds) && slices.Equal(a.Funcs, b.Funcs)
+	sameSandbox := a.Sandbox == b.Sandbox && a.Network == b.Network
+	return sameMachine && samePrograms && sameSandbox
 }
 
 // Bounded reports whether l is within the protocol limits.
@@ -74,5 +81,10 @@ func (l Load) Bounded() bool {
 			return false
 		}
 	}
-	return l.Running >= 0 && l.Queued >= 0 && l.Running <= maxReportedTasks && l.Queued <= maxReportedTasks && l.Has.Bounded()
+	for _, n := range []int{l.Running, l.Queued} {
+		if n < 0 || n > maxReportedTasks {
+			return false
+		}
+	}
+	return l.Has.Bounded()
 }

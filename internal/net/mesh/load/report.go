@@ -66,7 +66,8 @@ func (a Capabilities) id() []byte {
 
 // encode encodes the report with the hash of a, and with a itself if whole is set.
 func (r Report) encode(a Capabilities, whole bool) []byte {
-	r.CapabilitiesID, r.Capabilities = a.id(), nil
+	r.CapabilitiesID = a.id()
+	r.Capabilities = nil
 	if whole {
 		r.Capabilities = &a
 	}
@@ -83,9 +84,19 @@ func decodeReport(b []byte) (Report, error) {
 	if err := protocol.Decode(b, &r); err != nil {
 		return r, err
 	}
-	if r.Seq == 0 || r.TTL < 0 || r.TTL > int(maxReportTTL/time.Second) || len(r.CapabilitiesID) != capabilitiesIDSize || !r.Load.Bounded() ||
-		r.Capabilities != nil && (!r.Capabilities.Has.Bounded() || !bytes.Equal(r.Capabilities.id(), r.CapabilitiesID)) {
+	if !r.bounded() {
 		return r, fmt.Errorf("reading a load report: %w", protocol.ErrBounds)
 	}
 	return r, nil
+}
+
+func (r Report) bounded() bool {
+	validTTL := 0 <= r.TTL && r.TTL <= int(maxReportTTL/time.Second)
+	if r.Seq == 0 || !validTTL || !r.Load.Bounded() {
+		return false
+	}
+	if r.Capabilities == nil {
+		return len(r.CapabilitiesID) == capabilitiesIDSize
+	}
+	return r.Capabilities.Has.Bounded() && bytes.Equal(r.Capabilities.id(), r.CapabilitiesID)
 }

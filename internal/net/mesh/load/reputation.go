@@ -99,7 +99,8 @@ func (c *reputation) penalize(p peer.ID, now time.Time) (ignored bool) {
 	defer c.mu.Unlock()
 	r := c.of(p, now)
 	before := c.current(r, now)
-	r.faults, r.at = min(before+1, faultCap), now
+	r.faults = min(before+1, faultCap)
+	r.at = now
 	return before <= maxFaults && r.faults > maxFaults
 }
 

@@ -178,7 +178,8 @@ func (w *streamTransport) send(p peer.ID, out *outbound) {
 		batch := out.queue
 		out.queue = nil
 		if closed := w.group.Err() != nil; len(batch) == 0 || closed {
-			out.sending, out.used = false, time.Now()
+			out.sending = false
+			out.used = time.Now()
 			if out.stream == nil || closed {
 				delete(w.outs, p)
 			}

@@ -60,7 +60,8 @@ func DecodeMeta(b []byte) (Meta, error) {
 
 // Bounded reports whether m is within the limits.
 func (m Meta) Bounded() bool {
-	return len(m.Name) <= MaxName && len(m.Version) <= MaxVersion && len(m.Addrs) <= link.MaxAddrs && m.Slots >= 0 && m.Slots <= MaxSlots
+	short := len(m.Name) <= MaxName && len(m.Version) <= MaxVersion && len(m.Addrs) <= link.MaxAddrs
+	return short && 0 <= m.Slots && m.Slots <= MaxSlots
 }
 
 // Multiaddrs returns the member's addresses, skipping malformed ones.

@@ -147,7 +147,7 @@ func (v *View) MarkUnreachable(p peer.ID) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	s := v.known[p]
-	if s == nil || s.suspect || !s.up || s.left {
+	if s == nil || s.state() != StateAlive {
 		return false
 	}
 	s.suspect = true
@@ -278,7 +278,8 @@ func (v *View) Unverified(after, before time.Time) []peer.ID {
 	defer v.mu.Unlock()
 	var out []peer.ID
 	for p, s := range v.known {
-		if s.up && s.since.After(after) && s.since.Before(before) && !v.isMember(p) {
+		cameUp := s.up && s.since.After(after) && s.since.Before(before)
+		if cameUp && !v.isMember(p) {
 			out = append(out, p)
 		}
 	}
@@ -325,7 +326,8 @@ func (v *View) Members() []Member {
 		}
 		m.State, m.Doubt = s.displayState(time.Now())
 		if m.Self {
-			m.State, m.Doubt, m.LastSeen = StateAlive, "", time.Now()
+			m.State, m.Doubt = StateAlive, ""
+			m.LastSeen = time.Now()
 		}
 		out = append(out, m)
 	}
@@ -360,7 +362,8 @@ func (v *View) Silent(now time.Time, d time.Duration) []peer.ID {
 	defer v.mu.Unlock()
 	var out []peer.ID
 	for p, s := range v.known {
-		if p != v.self && s.state() == StateDead && now.Sub(s.since) > d && now.Sub(s.heard) > d {
+		longDead := s.state() == StateDead && now.Sub(s.since) > d
+		if p != v.self && longDead && now.Sub(s.heard) > d {
 			out = append(out, p)
 		}
 	}
