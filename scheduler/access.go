@@ -309,7 +309,8 @@ func (a *Access) step(now time.Time) []Effect {
 	}
 	count := t.old + t.young
 	enough := len(a.replicas) > 0 && (t.old >= a.quorum() || count == len(a.replicas))
-	if a.fixed && !enough && t.refused > 0 && now.Sub(a.asked) >= hedgeDelay { // a silent replica is never replaced
+	blockedByRefusal := !enough && t.refused > 0
+	if a.fixed && blockedByRefusal && now.Sub(a.asked) >= hedgeDelay { // a silent replica is never replaced
 		a.retry(now)
 		return nil
 	}
@@ -364,10 +365,17 @@ func (a *Access) decide(now time.Time) []Effect {
 	if a.name.Space == protocol.SpaceFiles {
 		if keeps {
 			state := current.FileState() // read repair keeps the dots
-			a.entry.Value, a.entry.File, a.entry.Deleted = nil, &state, len(state.Versions) == 0
+			a.entry.Value = nil
+			a.entry.File = &state
+			a.entry.Deleted = len(state.Versions) == 0
 		}
 		a.entry.Epoch = a.epoch()
-		a.entry.Tentative = len(records) == 0 || len(records) == 1 && (have >= a.quorum() || records[0].Entry.LostTo(a.entry))
+		switch len(records) {
+		case 0:
+			a.entry.Tentative = true
+		case 1:
+			a.entry.Tentative = have >= a.quorum() || records[0].Entry.LostTo(a.entry)
+		}
 	}
 	signed, err := a.sign(a.entry)
 	if err != nil {
@@ -395,7 +403,10 @@ func (a *Access) isMine(current *protocol.Entry) (wrote, known bool) {
 // onlyFullLeft reports whether the only replicas without the entry are full, and no other node
 // could take it. The holders must intersect every quorum, so that every read sees the entry.
 func (a *Access) onlyFullLeft(count int) bool {
-	return a.full > 0 && count+a.full >= len(a.replicas) && count > len(a.replicas)-a.quorum() && len(a.ranked) <= len(a.replicas)
+	restAreFull := a.full > 0 && count+a.full >= len(a.replicas)
+	meetsEveryQuorum := count > len(a.replicas)-a.quorum()
+	noOtherNode := len(a.ranked) <= len(a.replicas)
+	return restAreFull && meetsEveryQuorum && noOtherNode
 }
 
 // accepting waits until enough nodes store the entry. A replica that refused, because the accept
@@ -407,11 +418,12 @@ func (a *Access) accepting(now time.Time, enough bool, count int) []Effect {
 		a.end(a.entry, a.changeErr)
 		return nil
 	}
-	if enough && (a.fixed || count+a.copied >= len(a.replicas) || waited >= replyTimeout) { // no other node is left to ask
-		a.end(a.entry, a.changeErr)
+	if !enough {
 		return nil
 	}
-	if !enough {
+	allStored := count+a.copied >= len(a.replicas)
+	if a.fixed || allStored || waited >= replyTimeout { // no other node is left to ask
+		a.end(a.entry, a.changeErr)
 		return nil
 	}
 	lacks := len(a.replicas) - count - a.copied - a.pending
@@ -420,9 +432,11 @@ func (a *Access) accepting(now time.Time, enough bool, count int) []Effect {
 	}
 	var out []Effect
 	for _, id := range a.ranked {
-		r, answered := a.replies[id]
-		other := !slices.Contains(a.replicas, id)
-		if lacks > 0 && !slices.Contains(a.copying, id) && (answered && r.refused || other && waited >= hedgeDelay) {
+		if lacks <= 0 || slices.Contains(a.copying, id) {
+			continue
+		}
+		standsIn := !slices.Contains(a.replicas, id) && waited >= hedgeDelay
+		if a.replies[id].refused || standsIn {
 			lacks--
 			a.pending++
 			a.copying = append(a.copying, id)

@@ -144,8 +144,11 @@ func (w *Worker) grant(now time.Time) []Effect {
 	if len(w.queue) == 0 {
 		c.owed = false
 	}
+	if c.owed || w.paused {
+		return nil
+	}
 	cores := w.usedSlots()
-	for len(c.waiting) > 0 && cores < w.slots && !c.owed && !w.paused {
+	for len(c.waiting) > 0 && cores < w.slots {
 		has := map[Caller]int{}
 		for _, s := range c.held {
 			has[s.by]++

@@ -125,7 +125,8 @@ func (c *Commit) closurePlaced(now time.Time) {
 		c.sendFact()
 		return
 	}
-	c.step, c.hedge = AskKeep, NewHedge(c.copies-1, c.ranked, len(c.ranked))
+	c.step = AskKeep
+	c.hedge = NewHedge(c.copies-1, c.ranked, len(c.ranked))
 }
 
 // manifestStored moves on to the fact if enough nodes store the manifest.
@@ -141,7 +142,9 @@ func (c *Commit) manifestStored() {
 
 // sendFact starts storing the fact, first on the nodes that have the manifest.
 func (c *Commit) sendFact() {
-	c.step, c.hedge = AskCommit, NewHedge(c.copies-1, appendNew(slices.Clone(c.keep), c.ranked...), len(c.ranked))
+	targets := appendNew(slices.Clone(c.keep), c.ranked...)
+	c.step = AskCommit
+	c.hedge = NewHedge(c.copies-1, targets, len(c.ranked))
 }
 
 // discountFull lowers the number of copies if too few nodes remain that have not reported a full

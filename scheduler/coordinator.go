@@ -139,7 +139,8 @@ func (s *Steward) SetNodes(now time.Time, nodes []Node) []Effect {
 	}
 	s.gone = departed(alive, nodes, known, s.gone)
 	if !slices.Equal(ids, s.members) { // ranking hashes every member, and SetNodes is called every second
-		s.members, s.byRank = ids, Stewards(s.plan.Job, s.plan.Manifest.Copies, ids)
+		s.members = ids
+		s.byRank = Stewards(s.plan.Job, s.plan.Manifest.Copies, ids)
 	}
 	if ranks := s.plan.coordinators(s.byRank, s.nodes); !slices.Equal(ranks, s.coordinators) {
 		s.coordinators, s.ranked = ranks, now
@@ -208,7 +209,11 @@ func (s *Steward) Pinged(now time.Time, from peer.ID, boot uint64, held []protoc
 // served reports whether a node has already delivered task k. It keeps claiming the task until all
 // coordinators have acknowledged the receipt, but has room for other tasks in the meantime.
 func (s *Steward) served(k protocol.Key, by peer.ID) bool {
-	return (s.plan.available(k) || s.plan.distrusted[by]) && s.plan.voted(k, by) || slices.Contains(s.plan.voters[k], by)
+	if slices.Contains(s.plan.voters[k], by) {
+		return true
+	}
+	needsNoSecondRun := s.plan.available(k) || s.plan.distrusted[by]
+	return needsNoSecondRun && s.plan.voted(k, by)
 }
 
 // claimedBy records that a node holds task k, as the primary run or, if another node has that, as
@@ -228,7 +233,8 @@ func (s *Steward) claimedBy(now time.Time, from peer.ID, boot uint64, k protocol
 	if c.by != from {
 		c = claim{by: from}
 	}
-	c.until, c.boot = now.Add(timeoutsOf(s.plan.Manifest).claim), boot
+	c.until = now.Add(timeoutsOf(s.plan.Manifest).claim)
+	c.boot = boot
 	if running {
 		s.ran = now
 	}
@@ -309,7 +315,10 @@ func (s *Steward) FailedRun(now time.Time, by peer.ID, run *protocol.Failure) {
 func (s *Steward) Tick(now time.Time) []Effect {
 	defer noteRest(s, now)
 	out := s.updateRole(now)
-	if !s.acting || now.Before(s.since) || !s.plan.Manifest.Early && !s.plan.mayOffer(s.self) {
+	if !s.acting || now.Before(s.since) {
+		return out
+	}
+	if !s.plan.Manifest.Early && !s.plan.mayOffer(s.self) { // it is not committed yet
 		return out
 	}
 	if s.plan.Ended() != nil {

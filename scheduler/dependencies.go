@@ -76,7 +76,8 @@ func metBy(f *protocol.Fact) []int {
 func (d *Dependencies) apply(f *protocol.Fact) {
 	for _, i := range metBy(f) {
 		if i >= 0 && i < len(d.all) {
-			d.pending, d.unrecorded = without(d.pending, d.all[i]), without(d.unrecorded, d.all[i])
+			d.pending = without(d.pending, d.all[i])
+			d.unrecorded = without(d.unrecorded, d.all[i])
 		}
 	}
 }

@@ -86,15 +86,19 @@ func (u InputUse) NeedCopies() bool { return u == InputsNeeded || u == InputsFor
 // InputUse returns the current use of the job's inputs. An early job is committed only while they are
 // needed, so one that succeeds quickly copies nothing but its result.
 func (p *Plan) InputUse() InputUse {
-	end := p.Ended()
-	switch retryable := isRetryable(p.Manifest); {
-	case p.Ledger.Fact(protocol.Removed) != nil:
+	if p.Ledger.Fact(protocol.Removed) != nil {
 		return InputsUnused
-	case end != nil && retryable && (p.failedCommands > 0 || end.Kind != protocol.Final):
-		return InputsForRetry
-	case end != nil:
+	}
+	retryable := isRetryable(p.Manifest)
+	if end := p.Ended(); end != nil {
+		workRemains := p.failedCommands > 0 || end.Kind != protocol.Final
+		if retryable && workRemains {
+			return InputsForRetry
+		}
 		return InputsUnused
-	case p.complete() && !(retryable && p.failedCommands > 0):
+	}
+	mayBeRetried := retryable && p.failedCommands > 0
+	if p.complete() && !mayBeRetried {
 		return InputsSpare
 	}
 	return InputsNeeded

@@ -95,7 +95,8 @@ func (f *facts) add(signed protocol.Signed, open *protocol.Fact) bool {
 	if !added {
 		return false
 	}
-	f.runs[k], f.failed = list, f.failed+len(list)-before
+	f.runs[k] = list
+	f.failed += len(list) - before
 	return f.failed <= maxFailures || f.dropLast() != s.id
 }
 

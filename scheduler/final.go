@@ -91,8 +91,11 @@ func (s *Steward) Ending() Ending { return Ending{s.plan, slices.Contains(s.coor
 // it is a coordinator, or it may have finished the job with another root.
 func (e Ending) Diverged() bool {
 	f := e.plan.Ledger.Fact(protocol.Final)
-	return f != nil && e.plan.Manifest.Mode != protocol.Strict && f.Root != e.plan.lastResult() &&
-		(e.coordinates || e.plan.rivalRoots())
+	if f == nil || e.plan.Manifest.Mode == protocol.Strict {
+		return false
+	}
+	shouldReachRoot := e.coordinates || e.plan.rivalRoots()
+	return shouldReachRoot && f.Root != e.plan.lastResult()
 }
 
 // Version returns a digest of how the job has ended. Nodes with the same version have nothing to tell
@@ -100,8 +103,8 @@ func (e Ending) Diverged() bool {
 func (e Ending) Version() protocol.Digest {
 	var b []byte
 	for _, kind := range protocol.JobFacts() {
-		if kind == protocol.Started || kind == protocol.Committed || kind == protocol.Cleared || kind == protocol.Sampled ||
-			kind == protocol.Interrupted {
+		switch kind {
+		case protocol.Started, protocol.Committed, protocol.Cleared, protocol.Sampled, protocol.Interrupted:
 			continue // they do not affect how it has ended, and workers often lack them
 		}
 		for _, f := range e.plan.Ledger.facts.job[kind] {

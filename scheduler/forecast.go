@@ -108,7 +108,8 @@ func (f *forecast) serve(t *ticket) (taken int, last alloc.Grant) {
 		f.crowded, f.slotsHeld = true, true
 	case t.holds && f.canHold():
 		_, free := f.pool.Find(t.Request)
-		f.held, f.slotsHeld = f.hold(t), free
+		f.held = f.hold(t)
+		f.slotsHeld = free
 	}
 	return taken, last
 }
@@ -165,7 +166,8 @@ func (f *forecast) describe(t *ticket, place int) *protocol.Ticket {
 	}
 	switch {
 	case t.large && f.canHold():
-		out.CanHold, out.Start = true, min(f.hold(t).at.Sub(f.now), protocol.MaxEstimate)
+		out.CanHold = true
+		out.Start = min(f.hold(t).at.Sub(f.now), protocol.MaxEstimate)
 	case out.Lacks == "" && f.held != nil:
 		out.Behind = f.held.by.of.job
 	}

@@ -87,5 +87,9 @@ func (h *Hedge) Why() string { return h.why }
 
 // Ended reports whether enough nodes have succeeded, or no more can.
 func (h *Hedge) Ended() bool {
-	return len(h.succeeded) >= h.want || len(h.open) == 0 && (len(h.targets) == 0 || h.failed > h.maxRefusals)
+	if len(h.succeeded) >= h.want {
+		return true
+	}
+	mayAskMore := len(h.targets) > 0 && h.failed <= h.maxRefusals
+	return len(h.open) == 0 && !mayAskMore
 }

@@ -32,7 +32,7 @@ func (s *history) note(now time.Time, e protocol.Event) {
 	}
 	for i := range recent {
 		old := &recent[i]
-		if old.Kind == e.Kind && old.Peer == e.Peer && old.Text == e.Text && slices.Equal(old.Tasks, e.Tasks) && slices.Equal(old.Peers, e.Peers) {
+		if isRepeat(old, &e) {
 			old.Times = max(1, old.Times) + 1
 			return
 		}
@@ -41,6 +41,15 @@ func (s *history) note(now time.Time, e protocol.Event) {
 		s.events = slices.Delete(s.events, 0, protocol.MaxStory/4)
 	}
 	s.events = append(s.events, e)
+}
+
+// isRepeat reports whether two events say the same about the same tasks and nodes.
+func isRepeat(a, b *protocol.Event) bool {
+	if a.Kind != b.Kind || a.Text != b.Text {
+		return false
+	}
+	sameNodes := a.Peer == b.Peer && slices.Equal(a.Peers, b.Peers)
+	return sameNodes && slices.Equal(a.Tasks, b.Tasks)
 }
 
 // noteStart records that a node runs task k, unless the task's receipt has overtaken the heartbeat.

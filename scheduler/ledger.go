@@ -125,7 +125,10 @@ func (l *Ledger) excess(r *record, added *protocol.Receipt) int {
 	}
 	worst := -1
 	for i, e := range r.receipts {
-		if (own <= maxReceiptsPerWorker || e.open.Worker == added.Worker) && (worst < 0 || order(e, r.receipts[worst]) >= 0) {
+		if own > maxReceiptsPerWorker && e.open.Worker != added.Worker {
+			continue // a worker that exceeds its limit loses one of its own
+		}
+		if worst < 0 || order(e, r.receipts[worst]) >= 0 {
 			worst = i
 		}
 	}
@@ -150,7 +153,10 @@ func (r *record) find(s *protocol.SignedReceipt) (at int, found bool) {
 
 // AddFact adds a verified fact and reports whether it is new.
 func (l *Ledger) AddFact(signed protocol.Signed, open *protocol.Fact) bool {
-	if open.Run != nil && !l.tasks.contains(open.Run.Task) || open.Loss != nil && !l.tasks.contains(open.Loss.Task) {
+	if open.Run != nil && !l.tasks.contains(open.Run.Task) {
+		return false
+	}
+	if open.Loss != nil && !l.tasks.contains(open.Loss.Task) {
 		return false
 	}
 	return open.Job == l.job && l.facts.add(signed, open)

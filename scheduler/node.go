@@ -74,7 +74,8 @@ func (n *Node) Can(needs protocol.Needs) string {
 	if needs.Sandbox && !n.Has.Sandbox {
 		return "it has no sandbox, which the work of a sandboxed task needs"
 	}
-	if needs.Network && n.Has.Sandbox && !n.Has.Network && slices.Contains(needs.Kinds, protocol.Exec) {
+	commandNeedsNetwork := needs.Network && slices.Contains(needs.Kinds, protocol.Exec)
+	if commandNeedsNetwork && n.Has.Sandbox && !n.Has.Network {
 		return "its sandbox allows no network access (start it with --sandbox-network)"
 	}
 	for _, f := range needs.Funcs {

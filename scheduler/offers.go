@@ -45,11 +45,16 @@ func (s *Steward) offerReady(now time.Time) []Effect {
 	unable := map[peer.ID]bool{}            // chosen nodes of at-most-once tasks that cannot be asked
 	var blocked [][]peer.ID                 // sets of voters beside which no node can be asked now
 	skip := func(k protocol.Key) bool {
-		once := isOnce(s.plan.Manifest, k.Stage)
+		if noCandidates[k] || s.inputRetries[k].until.After(now) {
+			return true
+		}
 		if slices.ContainsFunc(blocked, func(voters []peer.ID) bool { return slices.Equal(voters, s.plan.voters[k]) }) {
 			return true
 		}
-		return noCandidates[k] || s.inputRetries[k].until.After(now) || s.taken(k) || s.plan.closed(k) || once && unable[s.chosen(k).ID]
+		if s.taken(k) || s.plan.closed(k) {
+			return true
+		}
+		return isOnce(s.plan.Manifest, k.Stage) && unable[s.chosen(k).ID]
 	}
 	for len(s.offers) < maxOffers {
 		keys := s.throttle(now, offerable(s, skip))
@@ -257,7 +262,8 @@ func (s *Steward) closeOffers(now time.Time) []Effect {
 		}
 		for _, n := range o.asked {
 			if o.bids[n] == nil {
-				s.askAfter[n], s.refused[n] = now.Add(10*idleWait), "it did not respond"
+				s.askAfter[n] = now.Add(10 * idleWait)
+				s.refused[n] = "it did not respond"
 				s.tickets.forget(n)
 				s.history.note(now, protocol.Event{Kind: protocol.EventSilent, Tasks: o.keys, Peer: n})
 			}
@@ -343,7 +349,9 @@ func (s *Steward) assign(now time.Time, o *offer, h *bidder, keys []protocol.Key
 		if a.Tasks[i].Task = k; a.Common == nil {
 			a.Tasks[i].Inputs = s.inputs(k)
 		}
-		c.until, c.awarded, c.predicted = now.Add(timeoutsOf(s.plan.Manifest).claim), now, h.ends[i]
+		c.awarded = now
+		c.until = now.Add(timeoutsOf(s.plan.Manifest).claim)
+		c.predicted = h.ends[i]
 		claims.set(k, c)
 	}
 	s.history.note(now, protocol.Event{Kind: protocol.EventAwarded, Tasks: keys, Peer: h.id})

@@ -88,7 +88,13 @@ func (s *Steward) isLive(c protocol.Chosen) bool {
 // closed reports whether task k must not be offered again. It was withdrawn, or it is an at-most-once task
 // that failed, was declared lost, or has a result that is lost or outdated.
 func (p *Plan) closed(k protocol.Key) bool {
-	return p.withdrawn(k) || isOnce(p.Manifest, k.Stage) && (len(p.Ledger.Failures(k)) > 0 || p.tasks.get(k).lost || p.outdated(k))
+	if p.withdrawn(k) {
+		return true
+	}
+	if !isOnce(p.Manifest, k.Stage) {
+		return false
+	}
+	return len(p.Ledger.Failures(k)) > 0 || p.tasks.get(k).lost || p.outdated(k)
 }
 
 // outdated reports whether task k has run on inputs that no longer count. An earlier merge may run

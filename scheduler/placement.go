@@ -190,7 +190,8 @@ func (p *Placement) Tick(now time.Time) []Effect {
 	copies := p.Copies()
 	switch {
 	case copies == 0:
-		p.ended, p.why = true, p.whyNoCopies()
+		p.ended = true
+		p.why = p.whyNoCopies()
 		return nil
 	case p.round == 0 && p.from != "":
 		return p.sendInline(now, copies)
@@ -230,7 +231,7 @@ func (p *Placement) sendInline(now time.Time, copies int) []Effect {
 		if !n.doubted {
 			copies--
 		}
-		n.copying, n.asked, n.until = map[int]bool{}, now, now.Add(hedgeDelay)
+		n.startCopying(now, map[int]bool{})
 		for i := range p.roots {
 			n.copying[i] = true
 		}
@@ -238,6 +239,13 @@ func (p *Placement) sendInline(now time.Time, copies int) []Effect {
 		out = append(out, p.request(n, AskHold, p.roots, []peer.ID{p.from}))
 	}
 	return out
+}
+
+// startCopying records that the node has been asked to copy some roots.
+func (n *placementNode) startCopying(now time.Time, roots map[int]bool) {
+	n.copying = roots
+	n.asked = now
+	n.until = now.Add(hedgeDelay)
 }
 
 // afterInline verifies the inline copies once all have succeeded. If a node times out or refuses,
@@ -269,7 +277,8 @@ func (p *Placement) askAll(now time.Time) []Effect {
 // only to holders.
 func (p *Placement) ask(now time.Time) []Effect {
 	if p.round == maxPlacementRounds {
-		p.ended, p.why = true, cmp.Or(p.why, "the holders did not confirm their copies twice in a row")
+		p.ended = true
+		p.why = cmp.Or(p.why, "the holders did not confirm their copies twice in a row")
 		return nil
 	}
 	p.round++
@@ -294,13 +303,20 @@ func (p *Placement) awaits(now time.Time) bool {
 	if p.waited && p.round == 1 {
 		timeout = shortHedgeDelay
 	}
-	return slices.ContainsFunc(p.order, func(n *placementNode) bool { return n.open > 0 && !n.doubted && !n.gone && now.Sub(n.asked) < timeout })
+	return slices.ContainsFunc(p.order, func(n *placementNode) bool {
+		replyExpected := n.open > 0 && !n.doubted && !n.gone
+		return replyExpected && now.Sub(n.asked) < timeout
+	})
 }
 
 // silent reports whether a node is overdue or gone.
 func (p *Placement) silent(now time.Time, id peer.ID) bool {
 	n := p.nodes[id]
-	return n.gone || n.doubted || n.open > 0 && now.Sub(n.asked) >= hedgeDelay || n.late(now)
+	if n.gone || n.doubted {
+		return true
+	}
+	inventoryOverdue := n.open > 0 && now.Sub(n.asked) >= hedgeDelay
+	return inventoryOverdue || n.late(now)
 }
 
 // outstanding reports whether any request is unanswered.
@@ -314,7 +330,9 @@ func (p *Placement) copy(now time.Time) []Effect {
 	var out []Effect
 	copies := p.Copies()
 	for _, n := range p.order {
-		if !n.usable() || n.refused || n.full || n.seen == 0 || n.busy() {
+		takesCopies := n.usable() && !n.refused && !n.full
+		inventoryKnown := n.seen > 0
+		if !takesCopies || !inventoryKnown || n.busy() {
 			continue
 		}
 		// First copies get a request of their own, because they may take space that others may not.
@@ -345,7 +363,7 @@ func (p *Placement) assign(now time.Time, n *placementNode, coming []int, copies
 	if len(roots) == 0 {
 		return Ask{}, false
 	}
-	n.copying, n.asked, n.until = copying, now, now.Add(hedgeDelay)
+	n.startCopying(now, copying)
 	return p.request(n, AskHold, roots, sources), true
 }
 
@@ -403,7 +421,12 @@ func (p *Placement) Answered(now time.Time, r Reply) []Effect {
 		p.unreachable(now, n, r.Gone)
 	case r.Ask.Question == AskHeld:
 		n.heard = now
-		n.counts, n.full = n.counts && !r.Draining, r.Full || n.full && n.refused // it may have room, but not for this
+		if r.Draining {
+			n.counts = false
+		}
+		if r.Full || !n.refused { // after a refusal, it may have room, but not for this
+			n.full = r.Full
+		}
 		p.inventory(n, r)
 	case r.Ask.Question == AskHold && !n.gone:
 		p.copied(n, r)
@@ -418,7 +441,8 @@ func (p *Placement) inventory(n *placementNode, r Reply) {
 		n.open = 0
 	}
 	if r.Refused != "" || len(r.Held) != len(p.roots) {
-		n.refused, p.why = true, fmt.Sprintf("node %s: %s", r.Ask.To, r.why())
+		n.refused = true
+		p.why = fmt.Sprintf("node %s: %s", r.Ask.To, r.why())
 		return
 	}
 	if r.Ask.Round == p.round && p.round > 1 && n.boot == r.Boot {
@@ -433,17 +457,24 @@ func (p *Placement) inventory(n *placementNode, r Reply) {
 // copied records the outcome of a copy request. A successful copy is verified in the next round.
 func (p *Placement) copied(n *placementNode, r Reply) {
 	n.copying = nil
-	n.counts, n.full = n.counts && !r.Draining, n.full || r.Full
+	if r.Draining {
+		n.counts = false
+	}
+	if r.Full {
+		n.full = true
+	}
 	copied := slices.Concat(r.Ask.Roots, r.Ask.Blocks)
 	if !r.ok() {
-		n.refused, p.why = true, fmt.Sprintf("node %s: %s", r.Ask.To, r.why())
+		n.refused = true
+		p.why = fmt.Sprintf("node %s: %s", r.Ask.To, r.why())
 		copied = first(r.Took, copied)
 	}
 	if len(copied) == 0 && !r.ok() {
 		return
 	}
 	if n.boot != r.Boot {
-		n.boot, n.holds = r.Boot, make([]bool, len(p.roots))
+		n.boot = r.Boot
+		n.holds = make([]bool, len(p.roots))
 	}
 	made := make(map[protocol.CID]bool, len(copied)) // a result may have a hundred thousand parts
 	for _, c := range copied {

@@ -48,7 +48,8 @@ func (p *Placement) Result() Placed {
 		out.Holders = append(out.Holders, p.ids(func(n *placementNode) bool { return n.usable() && p.verified(n, i) }))
 		out.Copies = min(out.Copies, sure[i])
 		if sure[i] < out.Want {
-			out.Lacks, out.Short = cmp.Or(out.Lacks, c), append(out.Short, c)
+			out.Lacks = cmp.Or(out.Lacks, c)
+			out.Short = append(out.Short, c)
 		}
 		if p.round > 0 && !slices.ContainsFunc(p.order, func(n *placementNode) bool { return n.seen > 0 && n.holds[i] }) {
 			out.Lost = append(out.Lost, c)

@@ -88,10 +88,12 @@ func (p *Plan) AddReceipt(signed protocol.SignedReceipt, open *protocol.Receipt)
 		return false
 	}
 	if len(p.Manifest.Stages[k.Stage].Steps) > 0 {
-		p.ranOn, p.longest = first(protocol.MaxSources, appendNew(p.ranOn, open.Worker)), max(p.longest, open.Took)
+		p.ranOn = first(protocol.MaxSources, appendNew(p.ranOn, open.Worker))
+		p.longest = max(p.longest, open.Took)
 		if p.Manifest.Policy.Script {
 			used := open.Outcome()
-			p.peak, p.cpu = max(p.peak, used.PeakMemory), max(p.cpu, p.cpu+used.CPUTime)
+			p.peak = max(p.peak, used.PeakMemory)
+			p.cpu = max(p.cpu, p.cpu+used.CPUTime)
 		}
 	}
 	p.derive(k)

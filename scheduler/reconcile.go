@@ -91,7 +91,8 @@ func (r *Reconciler) SetMembers(ids []peer.ID) {
 
 func (r *Reconciler) rankLater(job protocol.CID) {
 	if j := r.jobs[job]; !j.unranked {
-		j.unranked, r.unranked = true, append(r.unranked, job)
+		j.unranked = true
+		r.unranked = append(r.unranked, job)
 	}
 }
 

@@ -96,10 +96,14 @@ func NewReleaseOf(now, at time.Time, m *protocol.Manifest, end protocol.FactKind
 		r.ended = true
 	default:
 		for _, n := range members {
-			if !n.NoStore && !n.Left && (n.Alive || now.Sub(n.Seen) < memberTTL) {
+			if n.NoStore {
+				continue
+			}
+			aliveOrMayReturn := n.Alive || now.Sub(n.Seen) < memberTTL
+			if aliveOrMayReturn && !n.Left {
 				r.want++
 			}
-			if !n.NoStore && n.Alive {
+			if n.Alive {
 				r.ask = append(r.ask, n.ID)
 			}
 		}

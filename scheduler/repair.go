@@ -175,11 +175,17 @@ func (r *Repair) SetMembers(now time.Time, nodes []Node) {
 	for _, id := range latest[min(len(latest), protocol.MaxCopies):] {
 		delete(r.lost, id)
 	}
-	r.boots, r.members = boots, slices.Sorted(maps.Keys(boots))
+	r.boots = boots
+	r.members = slices.Sorted(maps.Keys(boots))
 	r.review(now.Add(memberDebounce))
 	for _, g := range r.groups {
-		g.stale, g.silent, g.failures = g.stale || g.busy, 0, 0
-		g.partial = g.partial || g.Want > 0 && len(g.observed) > 0 && !r.Coordinates(g.Key)
+		g.silent, g.failures = 0, 0
+		if g.busy {
+			g.stale = true
+		}
+		if g.Want > 0 && len(g.observed) > 0 && !r.Coordinates(g.Key) {
+			g.partial = true
+		}
 	}
 }
 
@@ -226,7 +232,12 @@ func (r *Repair) Track(now time.Time, desired RepairGroup) {
 	if g.assumed && !g.Growing && r.lowerBound(g.RepairGroup) < r.lowerBound(desired) { // still true of the older items
 		desired.Copies, desired.Since = g.Copies, g.Since
 	}
-	g.RepairGroup, g.assumed, g.stale, g.changed = desired, true, g.stale || g.busy, cmp.Or(g.changed, now)
+	g.RepairGroup = desired
+	g.assumed = true
+	g.changed = cmp.Or(g.changed, now)
+	if g.busy {
+		g.stale = true
+	}
 	if desired.Ledger && desired.Copies > 0 && len(g.observed) == 0 {
 		ledger := Item{Kind: ItemLedger, Copies: g.Want, Primary: true, Ranked: true}
 		g.observed = r.summarize(Survey{Key: g.Key, Items: []Item{ledger}, Holders: [][]peer.ID{r.ranking(g.Key).top(g.Want)}})
@@ -294,13 +305,14 @@ func (r *Repair) evaluate(g *repairGroup, at time.Time, surveyed bool) {
 	awaited := len(r.awaited(g))
 	for _, set := range g.observed {
 		holders := r.liveHolders(set)
+		lacksCopies := set.item.counted() && len(holders) < set.item.Copies
 		if len(holders) == 0 {
 			if !surveyed { // otherwise there is no source until the members change
 				need(RepairLastCopy, 0)
 			}
 		} else if target, p := r.target(order, set.item, holders, awaited); target > 0 {
 			need(p, len(holders))
-		} else if !surveyed && set.item.counted() && len(holders) < set.item.Copies && order.leads(r.cfg.Self) {
+		} else if !surveyed && lacksCopies && order.leads(r.cfg.Self) {
 			need(RepairRoutine, len(holders)) // the count for Shortage may be out of date
 		} else if r.misplaced(order, set.item) {
 			need(RepairRoutine, protocol.MaxCopies)
@@ -389,13 +401,16 @@ func (r *Repair) Done(now time.Time, s Survey) {
 		return
 	}
 	partial := g.Want > 0 && !r.Coordinates(g.Key)
-	if len(s.Items) == 0 && !partial && !g.stale && !g.Growing && !s.Incomplete {
+	sawEverything := !partial && !g.stale && !s.Incomplete
+	if len(s.Items) == 0 && sawEverything && !g.Growing {
 		r.Forget(s.Key)
 		return
 	}
 	g.awaited = r.awaited(g)
 	g.rememberHolders(s.Incomplete)
-	g.busy, g.partial, g.observed = false, partial, r.summarize(s)
+	g.busy = false
+	g.partial = partial
+	g.observed = r.summarize(s)
 	r.scheduleRecount(now, g)
 	if !s.Incomplete {
 		g.silent = 0
@@ -404,7 +419,9 @@ func (r *Repair) Done(now time.Time, s Survey) {
 		r.evaluate(g, now.Add(memberDebounce), false)
 		return
 	}
-	g.assumed, g.Copies, g.Since = g.Growing, min(safeCopies, len(r.members)), now
+	g.assumed = g.Growing
+	g.Copies = min(safeCopies, len(r.members))
+	g.Since = now
 	delay := backoff(r.cfg.Retry, g.failures, r.cfg.MaxRetry)
 	if s.Incomplete {
 		if g.silent++; g.silent <= silentTries {
@@ -424,7 +441,8 @@ func (r *Repair) Done(now time.Time, s Survey) {
 	}
 	// A lasting failure, such as a full disk, can affect every group. The audit retries those at a
 	// bounded rate.
-	if g.priority == RepairRoutine && g.Want > 0 && !partial && now.Sub(g.failing) >= auditEvery {
+	audited := g.Want > 0 && !partial
+	if g.priority == RepairRoutine && audited && now.Sub(g.failing) >= auditEvery {
 		delete(r.queue, g.Key)
 	}
 }
@@ -433,7 +451,12 @@ func (r *Repair) Done(now time.Time, s Survey) {
 // this node can stop without a survey.
 func (r *Repair) Safe(key string) bool {
 	g := r.groups[key]
-	if g == nil || g.Growing || g.busy || g.stale || r.isMember() || g.assumed && r.lowerBound(g.RepairGroup) < 1 {
+	if g == nil || r.isMember() {
+		return false
+	}
+	mayHaveChanged := g.Growing || g.busy || g.stale
+	mayLackCopy := g.assumed && r.lowerBound(g.RepairGroup) < 1
+	if mayHaveChanged || mayLackCopy {
 		return false
 	}
 	return !slices.ContainsFunc(g.observed, func(set replicaSet) bool { return len(r.liveHolders(set)) == 0 })

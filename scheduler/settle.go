@@ -69,7 +69,8 @@ func (s *Settlement) step(now time.Time, out []Effect) []Effect {
 	p := s.place.Result()
 	switch {
 	case !p.Enough():
-		s.ended, s.lost = true, len(p.Lost) > 0
+		s.ended = true
+		s.lost = len(p.Lost) > 0
 		s.why = fmt.Sprintf("only %d of %d nodes hold %s of the result: %s", p.Copies, p.Want, p.Lacks, p.Why)
 	case s.place.last:
 		s.ended = true

@@ -33,17 +33,25 @@ func (Recall) effect() {}
 // report, and no more than that slot's share of the queue.
 func (w *Worker) spanBehind(x *workItem) []workItem {
 	length := x.turn.Estimate
-	if length <= 0 || length > shortTask || x.needs.Pinned || x.needs.Script || len(w.calls.waiting) > 0 {
+	short := 0 < length && length <= shortTask
+	runsAlone := x.needs.Pinned || x.needs.Script
+	if !short || runsAlone || len(w.calls.waiting) > 0 {
 		return nil
 	}
 	most := min(protocol.MaxReceiptBatch-1, int(spanTime/length), len(w.queue)/w.slots)
 	n := 0
-	for n < most && w.queue[n].job == x.job && w.queue[n].task.Stage == x.task.Stage && w.queue[n].turn.Memory <= x.turn.Memory {
+	for n < most && w.queue[n].canFollow(x) {
 		n++
 	}
 	span := w.queue[:n:n]
 	w.queue = w.queue[n:]
 	return span
+}
+
+// canFollow reports whether x can run in the span of head, on the resources that head reserves.
+func (x *workItem) canFollow(head *workItem) bool {
+	sameStage := x.job == head.job && x.task.Stage == head.task.Stage
+	return sameStage && x.turn.Memory <= head.turn.Memory
 }
 
 // start returns the effect that runs x and the rest of its span.

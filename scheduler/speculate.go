@@ -95,7 +95,7 @@ func (s *Steward) stragglers(now time.Time) []protocol.Key {
 	for _, k := range sortedKeys(s.claims.of) {
 		c := s.claims.of[k]
 		_, second := s.backups.of[k]
-		if !c.running || second || !allowsBackups(s.plan.Manifest, k.Stage) || s.plan.isDone(k) || !s.plan.ready(k) {
+		if !c.running || second || !s.plan.mayBackUp(k) {
 			continue
 		}
 		end := left[k.Stage] < fewLeft && idle
@@ -114,6 +114,11 @@ func (s *Steward) stragglers(now time.Time) []protocol.Key {
 	})
 }
 
+// mayBackUp reports whether a second run of task k is allowed, still useful, and able to start.
+func (p *Plan) mayBackUp(k protocol.Key) bool {
+	return allowsBackups(p.Manifest, k.Stage) && !p.isDone(k) && p.ready(k)
+}
+
 // allowsBackups reports whether a stage's tasks may have backup runs. Shell commands and items often
 // have side effects and differ widely in duration, so their job must opt in.
 func allowsBackups(m *protocol.Manifest, stage int) bool {
@@ -121,7 +126,11 @@ func allowsBackups(m *protocol.Manifest, stage int) bool {
 	if m.Policy.NoBackups && len(m.Stages[stage].Steps) > 0 {
 		return false
 	}
-	return !isOnce(m, stage) && (!commands && m.Items == 0 || m.Policy.Speculate)
+	if isOnce(m, stage) {
+		return false
+	}
+	needsOptIn := commands || m.Items != 0
+	return !needsOptIn || m.Policy.Speculate
 }
 
 // stragglerLimit returns the run time after which a task of the stage is a straggler. The argument
@@ -145,14 +154,20 @@ func (s *Steward) stragglerLimit(stage int, tail bool) (limit time.Duration, kno
 // load.
 func (s *Steward) idleSlot() bool {
 	held := s.claimed()
-	return slices.ContainsFunc(s.nodes, func(n Node) bool { return max(n.Load, held[n.ID]) < n.Slots && !n.NoWork && !n.Draining && !n.Paused })
+	return slices.ContainsFunc(s.nodes, func(n Node) bool {
+		takesWork := !n.NoWork && !n.Draining && !n.Paused
+		return takesWork && max(n.Load, held[n.ID]) < n.Slots
+	})
 }
 
 // release tells the nodes that still hold a finished task that they need not run it.
 func (s *Steward) release(now time.Time, r *protocol.Receipt) []Effect {
+	if !s.acting || !s.plan.isDone(r.Task) {
+		return nil
+	}
 	var out []Effect
 	for _, c := range []claim{s.claims.of[r.Task], s.backups.of[r.Task]} {
-		if !s.acting || c.by == "" || c.by == r.Worker || !s.plan.isDone(r.Task) {
+		if c.by == "" || c.by == r.Worker {
 			continue
 		}
 		s.history.note(now, protocol.Event{Kind: protocol.EventReleased, Tasks: []protocol.Key{r.Task}, Peer: c.by})

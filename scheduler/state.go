@@ -12,23 +12,40 @@ import (
 // State returns the job's state according to the plan and its ledger. Only the coordinator knows
 // which tasks are running or queued; see [Steward.State].
 func (p *Plan) State() protocol.JobState {
+	m := p.Manifest
 	st := protocol.JobState{
-		Job: p.Job, Name: p.Manifest.Name, State: protocol.StatePending,
-		Total: p.Manifest.Tasks(), Done: p.Done(), Root: p.Root(),
-		Submitter: p.Manifest.Submitter, Copies: p.Manifest.Copies,
+		Job:       p.Job,
+		Name:      m.Name,
+		State:     protocol.StatePending,
+		Submitter: m.Submitter,
+		Policy:    m.Policy.WithDefaults(),
+		RunUntil:  m.RunUntil,
+		Copies:    m.Copies,
+
+		Root:      p.Root(),
+		Total:     m.Tasks(),
+		Done:      p.Done(),
+		Parts:     m.Stages[DataStage(m)].Tasks,
+		Errands:   runsCommands(m),
+		Unwell:    p.failedCommands,
+		Items:     m.Items,
+		ItemsDone: p.itemsDone(),
+
+		Workers:    p.Ledger.workers(),
+		Executions: p.Ledger.executions(),
+		Ambiguous:  p.ambiguous || p.rivalRoots(),
+		Distrusted: p.Distrusted(),
+		Nodes:      slices.Sorted(slices.Values(p.ranOn)),
+		RunTime:    p.longest,
+		PeakMemory: p.peak,
+		CPUTime:    p.cpu,
 	}
-	st.Parts, st.Errands = p.Manifest.Stages[DataStage(p.Manifest)].Tasks, runsCommands(p.Manifest)
 	if st.Errands {
-		st.CommandsDone = p.done[DataStage(p.Manifest)]
+		st.CommandsDone = p.done[DataStage(m)]
 	}
-	st.Nodes, st.RunTime, st.PeakMemory, st.CPUTime = slices.Sorted(slices.Values(p.ranOn)), p.longest, p.peak, p.cpu
-	st.Items, st.ItemsDone = p.Manifest.Items, p.itemsDone()
-	if r := p.Manifest.Retry; r != nil {
-		st.RetryOf = r.Job
+	if m.Retry != nil {
+		st.RetryOf = m.Retry.Job
 	}
-	st.Policy, st.RunUntil = p.Manifest.Policy.WithDefaults(), p.Manifest.RunUntil
-	st.Ambiguous, st.Distrusted = p.ambiguous || p.rivalRoots(), p.Distrusted()
-	st.Workers, st.Executions, st.Unwell = p.Ledger.workers(), p.Ledger.executions(), p.failedCommands
 	if c := p.Ledger.Fact(protocol.Committed); c != nil {
 		st.Started = c.At
 		st.Copies = min(c.Copies, p.inputCopies())
@@ -37,7 +54,8 @@ func (p *Plan) State() protocol.JobState {
 		st.Started = f.At
 	}
 	if st.Early = p.Manifest.Early; p.Uncommitted() {
-		st.Uncommitted, st.Copies = p.InputUse() != InputsUnused, 1
+		st.Uncommitted = p.InputUse() != InputsUnused
+		st.Copies = 1
 	}
 	if st.Done > 0 {
 		st.State = protocol.StateRunning
@@ -98,7 +116,8 @@ func (s *Steward) State(now time.Time) protocol.JobState {
 		return st
 	}
 	st.Running, st.Queued = s.held()
-	st.Waiting, st.Place = s.whyIdle(now), s.tickets.place()
+	st.Waiting = s.whyIdle(now)
+	st.Place = s.tickets.place()
 	var nodes []peer.ID
 	for k, c := range s.claims.of {
 		if c.running && !s.plan.isDone(k) && len(s.plan.Manifest.Stages[k.Stage].Steps) > 0 {
@@ -147,7 +166,7 @@ func (p *Plan) Runs() []protocol.TaskRun {
 		result, counted := p.tasks.get(k).result, false
 		for _, e := range t.receipts {
 			r := e.open
-			counts := !counted && result != "" && r.Result == result && p.trusts(r)
+			counts := !counted && result != "" && p.vouchesFor(r, result)
 			counted = counted || counts
 			out = append(out, p.runOf(r, counts))
 		}
@@ -164,6 +183,11 @@ func (p *Plan) Runs() []protocol.TaskRun {
 	return out
 }
 
+// vouchesFor reports whether a receipt has the given result and comes from a trusted worker.
+func (p *Plan) vouchesFor(r *protocol.Receipt, result protocol.CID) bool {
+	return r.Result == result && p.trusts(r)
+}
+
 // runOf describes the run that a receipt records.
 func (p *Plan) runOf(r *protocol.Receipt, counts bool) protocol.TaskRun {
 	return protocol.TaskRun{
@@ -176,7 +200,10 @@ func (p *Plan) runOf(r *protocol.Receipt, counts bool) protocol.TaskRun {
 // have. For at-most-once tasks without a result, it lists the failure. With a spot check it
 // lists nothing until the check has passed, because any result may still be replaced.
 func (p *Plan) NewRuns(stage int, have []byte) []protocol.TaskRun {
-	if stage < 0 || stage >= len(p.Manifest.Stages) || p.Manifest.Policy.SpotCheck > 0 && !p.Root().Defined() {
+	if stage < 0 || stage >= len(p.Manifest.Stages) {
+		return nil
+	}
+	if p.Manifest.Policy.SpotCheck > 0 && !p.Root().Defined() {
 		return nil
 	}
 	name := p.Manifest.Stages[stage].Name
@@ -188,13 +215,17 @@ func (p *Plan) NewRuns(stage int, have []byte) []protocol.TaskRun {
 				continue
 			}
 			receipts := p.Ledger.tasks.get(k).receipts
-			if at := slices.IndexFunc(receipts, func(e entry) bool { return e.open.Result == tasks[i].result && p.trusts(e.open) }); at >= 0 {
+			if at := slices.IndexFunc(receipts, func(e entry) bool { return p.vouchesFor(e.open, tasks[i].result) }); at >= 0 {
 				out = append(out, p.runOf(receipts[at].open, true))
 			}
 		}
 	}
 	for _, k := range p.Ledger.facts.failedTasks() {
-		if k.Stage != stage || hasBit(have, k.Index) || p.isDone(k) || !isOnce(p.Manifest, stage) || !p.closed(k) {
+		if k.Stage != stage || hasBit(have, k.Index) {
+			continue
+		}
+		failedForGood := isOnce(p.Manifest, stage) && !p.isDone(k) && p.closed(k)
+		if !failedForGood {
 			continue
 		}
 		f := p.Ledger.Failures(k)[0].Run

@@ -162,7 +162,11 @@ func (w *Worker) giveHalf(now time.Time, thief peer.ID, number uint64, slots int
 	for i := range w.queue {
 		x := &w.queue[i]
 		movable := !x.needs.Pinned && now.Sub(x.queued) >= x.turn.Transfer
-		if movable && x.turn.Voters&voter == 0 && node.Can(x.needs) == "" && x.turn.Memory <= has.Memory {
+		mayHaveVoted := x.turn.Voters&voter != 0
+		if !movable || mayHaveVoted {
+			continue
+		}
+		if node.Can(x.needs) == "" && x.turn.Memory <= has.Memory {
 			fit = append(fit, i)
 		}
 	}

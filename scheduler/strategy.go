@@ -70,7 +70,8 @@ const distantTrip = 10 * time.Millisecond
 func (s *Steward) runLocally(k protocol.Key, open []Node, held map[peer.ID]int) []Node {
 	stage, strategy := &s.plan.Manifest.Stages[k.Stage], s.plan.Manifest.Policy.WithDefaults().Strategy
 	i := slices.IndexFunc(open, func(n Node) bool { return n.ID == s.self })
-	if i < 0 || open[i].Load+held[s.self] > 0 || strategy != protocol.ByLoad || longestTrip(open) < distantTrip {
+	idleHere := i >= 0 && open[i].Load+held[s.self] <= 0
+	if !idleHere || strategy != protocol.ByLoad || longestTrip(open) < distantTrip {
 		return nil
 	}
 	if stage.Kind == protocol.ConcatStage || stage.Tasks == 1 && slices.Contains(s.near(k), s.self) {
@@ -232,11 +233,14 @@ func (s *Steward) choose(hands []*bidder, estimate time.Duration, guess bool) *b
 	freeOnly := guess && s.plan.Manifest.Policy.WithDefaults().Strategy == protocol.ByLoad && slices.ContainsFunc(hands, free)
 	// The machine that submitted detached commands is often a laptop, which may be closed at any time.
 	m := s.plan.Manifest
-	spared := !m.Early && (runsCommands(m) || m.Items > 0) && slices.ContainsFunc(hands, func(h *bidder) bool { return h.id != m.Submitter && free(h) })
+	detachedCommands := !m.Early && (runsCommands(m) || m.Items > 0)
+	spareSubmitter := detachedCommands && slices.ContainsFunc(hands, func(h *bidder) bool { return h.id != m.Submitter && free(h) })
 	var best *bidder
 	var least float64
 	for _, h := range hands {
-		if h.room == 0 || freeOnly && !free(h) || spared && h.id == m.Submitter {
+		wouldQueue := freeOnly && !free(h)
+		spared := spareSubmitter && h.id == m.Submitter
+		if h.room == 0 || wouldQueue || spared {
 			continue
 		}
 		var score float64

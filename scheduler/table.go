@@ -31,7 +31,10 @@ func tasksOf(m *protocol.Manifest) []int {
 
 // contains reports whether k is a task of the job.
 func (t *table[T]) contains(k protocol.Key) bool {
-	return k.Stage >= 0 && k.Stage < len(t.tasks) && k.Index >= 0 && k.Index < t.tasks[k.Stage]
+	if k.Stage < 0 || k.Stage >= len(t.tasks) {
+		return false
+	}
+	return 0 <= k.Index && k.Index < t.tasks[k.Stage]
 }
 
 // at returns a pointer to the value of task k, for writing.

@@ -21,7 +21,8 @@ func takeBack(s *Steward, now time.Time) (out []Effect) {
 		return nil
 	}
 	moved := s.claims.matching(anyNode, func(k protocol.Key, c claim) bool { return c.moved && allowsBackups(s.plan.Manifest, k.Stage) })
-	s.traffic.reviewed, s.traffic.anyMoved = now, len(moved) > 0
+	s.traffic.reviewed = now
+	s.traffic.anyMoved = len(moved) > 0
 	var g *geography
 	for i, k := range moved {
 		if i == 0 || k.Stage != moved[i-1].Stage {
@@ -29,15 +30,19 @@ func takeBack(s *Steward, now time.Time) (out []Effect) {
 		}
 		c := s.claims.of[k]
 		r, age := g.routes[c.by], now.Sub(c.awarded)
-		if _, twice := s.backups.of[k]; twice || !r.away || s.plan.isDone(k) || !s.plan.ready(k) {
+		if _, twice := s.backups.of[k]; twice || !r.away || !s.plan.mayBackUp(k) {
 			continue
 		}
-		why := fmt.Sprintf("its data travels for about %s", (r.in + r.back).Round(time.Millisecond))
+		transfer := r.in + r.back
+		why := fmt.Sprintf("its data travels for about %s", transfer.Round(time.Millisecond))
+		stillFetching := age < r.in
+		slowerThanExpected := r.measured && transfer > 2*c.transfer
 		overdue := age > r.in+g.took && g.took < minSoloTime // longer tasks are left to speculate
+		homeWouldWin := g.took > 0 && (age < transfer || overdue)
 		switch {
-		case r.measured && age < r.in && r.in+r.back > 2*c.transfer && !g.pays(r, r.in+r.back-g.least-age):
+		case stillFetching && slowerThanExpected && !g.pays(r, transfer-g.least-age):
 			out = append(out, recall(s, now, k, why+", which is longer than was expected"))
-		case g.took > 0 && (age < r.in+r.back || overdue) && len(s.offers) == 0 && len(s.plan.Ready(1, s.taken)) == 0:
+		case homeWouldWin && len(s.offers) == 0 && len(s.plan.Ready(1, s.taken)) == 0:
 			idle := slices.DeleteFunc(s.plan.eligible(k, s.capable(k.Stage)), func(n Node) bool {
 				return !slices.Contains(g.home, n.ID) || g.held[n.ID] >= n.Slots
 			})

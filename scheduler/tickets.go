@@ -56,14 +56,19 @@ func (ts *tickets) note(node peer.ID, t issued) (changed []peer.ID) {
 	if ts.at[node] = t; !t.CanHold || slices.Contains(ts.holders, node) {
 		return nil
 	}
-	patient := t.asOf.Sub(ts.moved) < minHold<<min(ts.moves, 24)
+	tooSoonToMove := t.asOf.Sub(ts.moved) < minHold<<min(ts.moves, 24)
 	for i, id := range ts.holders {
 		old, known := ts.at[id]
-		if !known || old.CanHold && (patient || 2*t.Start >= old.asOf.Add(old.Start).Sub(t.asOf)) {
+		if !known {
 			continue
 		}
 		if old.CanHold {
-			ts.moves, ts.moved = ts.moves+1, t.asOf
+			halvesTheWait := 2*t.Start < old.asOf.Add(old.Start).Sub(t.asOf)
+			if tooSoonToMove || !halvesTheWait {
+				continue
+			}
+			ts.moves++
+			ts.moved = t.asOf
 		}
 		ts.holders[i] = node
 		return []peer.ID{id, node}
@@ -110,7 +115,10 @@ func noteTicket(s *Steward, now time.Time, from peer.ID, b *protocol.Bid) {
 func forgetLostTickets(s *Steward, now time.Time) {
 	for id, t := range s.tickets.at {
 		expired := now.Sub(t.asOf) > ticketLives*renewAfter(s.plan.Manifest.Policy.Script, t.Place)
-		if n, alive := findNode(s.nodes, id); expired || !alive || n.Boot != t.boot || n.Paused || n.Draining {
+		n, alive := findNode(s.nodes, id)
+		goneOrRestarted := !alive || n.Boot != t.boot
+		refusesWork := n.Paused || n.Draining
+		if expired || goneOrRestarted || refusesWork {
 			s.tickets.forget(id)
 			delete(s.askAfter, id)
 		}

@@ -42,7 +42,9 @@ func silentHolders(s *Steward, nodes []Node, alive map[peer.ID]bool) map[peer.ID
 	}
 	silent := map[peer.ID]bool{}
 	for i := range nodes {
-		if n := &nodes[i]; !alive[n.ID] && (n.Silent || s.silent[n.ID]) && len(s.claims.by[n.ID]) > 0 {
+		n := &nodes[i]
+		wentSilent := n.Silent || s.silent[n.ID]
+		if !alive[n.ID] && wentSilent && len(s.claims.by[n.ID]) > 0 {
 			silent[n.ID] = true
 		}
 	}

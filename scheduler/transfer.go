@@ -135,8 +135,10 @@ func survey(s *Steward, now time.Time, k protocol.Key, nodes []Node) *geography 
 		}
 		switch {
 		case away:
-			r.away, g.nearest = true, min(cmp.Or(g.nearest, extra), extra)
-			g.routes[n.ID], g.handling = r, min(cmp.Or(g.handling, r.handling), r.handling)
+			r.away = true
+			g.routes[n.ID] = r
+			g.nearest = min(cmp.Or(g.nearest, extra), extra)
+			g.handling = min(cmp.Or(g.handling, r.handling), r.handling)
 			for other := range s.claims.by[n.ID] {
 				if other.Stage == k.Stage && slices.Equal(s.locality.located(other), holders) {
 					moved++

@@ -108,7 +108,8 @@ func (w *Worker) admit(now time.Time, from peer.ID, o *protocol.Offer, d demand,
 	}
 	// A small task needs a ticket only to get its turn among the others.
 	competes := large || l.scripts > 0 || slices.ContainsFunc(l.tickets, func(x *ticket) bool { return x.large })
-	waits := script && tasks < o.Tasks || tasks == 0 && competes
+	scriptsLeft := script && tasks < o.Tasks
+	waits := scriptsLeft || tasks == 0 && competes
 	if known && !waits {
 		l.remove(func(x *ticket) bool { return x == t })
 	}
@@ -147,7 +148,9 @@ func (w *Worker) serveWaitlist(now time.Time) []Effect {
 		if f.settled() {
 			break
 		}
-		if t.lease == nil && (w.silent[t.coordinator] || !w.accepts() || t.owner.scripts && now.Before(l.opens)) {
+		stillGathering := t.owner.scripts && now.Before(l.opens)
+		passedOver := w.silent[t.coordinator] || !w.accepts() || stillGathering
+		if t.lease == nil && passedOver {
 			continue
 		}
 		switch taken, g := f.serve(t); {

@@ -220,7 +220,8 @@ func (w *Worker) Awarded(now time.Time, from peer.ID, a *protocol.Award, needs f
 	delete(w.reserved, reservation{from, a.Reservation})
 	delete(w.silent, from)
 	w.dropTickets(func(t *ticket) bool { // the ticket of a script stands for the tasks that the bid left out
-		return t.coordinator == from && t.offer == a.Reservation && (len(a.Tasks) == 0 || !t.owner.scripts)
+		ofThisOffer := t.coordinator == from && t.offer == a.Reservation
+		return ofThisOffer && (len(a.Tasks) == 0 || !t.owner.scripts)
 	})
 	if w.waitlist.holder != nil && w.waitlist.holder.of.job == a.Job && len(a.Tasks) > 0 {
 		w.waitlist.holder = nil
@@ -308,7 +309,8 @@ func (w *Worker) fill(now time.Time) []Effect {
 		cores, next.grant = cores+d.cores, grant
 		w.pool.Claim(grant)
 		w.order.serve(next.begin)
-		next.started, next.then = now, w.spanBehind(&next)
+		next.started = now
+		next.then = w.spanBehind(&next)
 		w.running = append(w.running, next)
 		w.calls.owed = false
 		out = append(out, next.start(w.pool.Devices(grant)))
