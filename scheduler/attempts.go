@@ -24,16 +24,16 @@ func triesAgain(run *protocol.Failure) bool {
 // attempts returns how often script k has failed, and whether it may come back after its next failure. If
 // not, its worker makes the remaining attempts. That is so if it is the only node, and before the ledger
 // could overflow and forget the count.
-func attempts(s *Steward, k protocol.Key) (failed int, mayMove bool) {
-	if p := &s.plan.Manifest.Policy; !p.Script || p.Tries < 2 {
+func (a *auction) attempts(k protocol.Key) (failed int, mayMove bool) {
+	if p := &a.plan.Manifest.Policy; !p.Script || p.Tries < 2 {
 		return 0, false
 	}
-	for _, f := range s.plan.Ledger.Failures(k) {
+	for _, f := range a.plan.Ledger.Failures(k) {
 		if triesAgain(f.Run) {
 			failed++
 		}
 	}
-	return min(failed, protocol.MaxRetries), s.plan.Ledger.facts.failed < maxFailures/2 && len(s.capable(k.Stage)) > 1
+	return min(failed, protocol.MaxRetries), a.plan.Ledger.facts.failed < maxFailures/2 && len(a.cluster.capable(k.Stage)) > 1
 }
 
 // withdrawn reports whether a user has canceled task k before it had a result.
@@ -41,23 +41,19 @@ func (p *Plan) withdrawn(k protocol.Key) bool {
 	return slices.ContainsFunc(p.Ledger.facts.runs[k], func(s statement) bool { return s.open.Run.IsWithdrawal() }) && !p.available(k)
 }
 
-// judgeWithdrawn stops the withdrawn tasks that still run, and ends the job if no others remain.
-func judgeWithdrawn(s *Steward, now time.Time) (out []Effect) {
-	withdrawn, stage := 0, DataStage(s.plan.Manifest)
-	for _, k := range s.plan.Ledger.facts.failedTasks() {
-		if k.Stage != stage || !s.plan.withdrawn(k) {
+// stopWithdrawn stops the withdrawn tasks that still run, and ends the job if no others remain.
+func (j *judge) stopWithdrawn(now time.Time) (out []Effect) {
+	withdrawn, stage := 0, DataStage(j.plan.Manifest)
+	for _, k := range j.plan.Ledger.facts.failedTasks() {
+		if k.Stage != stage || !j.plan.withdrawn(k) {
 			continue
 		}
 		withdrawn++
-		if c, held := s.claims.of[k]; held && now.Sub(c.stopped) >= stopEvery {
-			c.stopped = now
-			s.claims.set(k, c)
-			out = append(out, Send{To: c.by, Message: &protocol.Release{Job: s.plan.Job, Tasks: []protocol.Key{k}}})
-		}
+		out = append(out, j.claims.stop(now, k)...)
 	}
-	if tasks := s.plan.Manifest.Stages[stage].Tasks; withdrawn > 0 && len(out) == 0 && s.idleOnce() {
+	if tasks := j.plan.Manifest.Stages[stage].Tasks; withdrawn > 0 && len(out) == 0 && j.claims.nothingLeft() {
 		text := fmt.Sprintf("a user cancelled %d of its %d tasks, and the others have ended", withdrawn, tasks)
-		return []Effect{Conclude{Job: s.plan.Job, Text: text}}
+		return []Effect{Conclude{Job: j.plan.Job, Text: text}}
 	}
 	return out
 }

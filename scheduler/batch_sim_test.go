@@ -284,7 +284,7 @@ func TestWideJobHoldsRoomOnOneNode(t *testing.T) {
 		t.Errorf("%d tasks without a limit started, and the short job ended at %s", len(unlimited.starts), short.ended)
 	}
 	for job, want := range map[*batchJob]string{wide: "reserves what becomes free for this job", unlimited: "for job " + wide.id.String()} {
-		if why := job.steward.tickets.reason("c"); !strings.Contains(why, want) {
+		if why := job.steward.auction.tickets.reason("c"); !strings.Contains(why, want) {
 			t.Errorf("the reason is %q, want %q", why, want)
 		}
 	}

@@ -76,7 +76,7 @@ func (j *journal) object(format string, args ...any) {
 
 func (j *journal) started(n *simNode, k protocol.Key) {
 	j.starts++
-	j.crowded(n, k)
+	j.checkConcurrency(n, k)
 	if j.begun[k]++; j.begun[k] > 1 && isOnce(n.s.m, k.Stage) {
 		j.object("task %s, which begins at most once, begins on node %s for the %d. time", k, n.id, j.begun[k])
 	}
@@ -85,10 +85,10 @@ func (j *journal) started(n *simNode, k protocol.Key) {
 	}
 }
 
-// crowded checks the job's concurrency limit while there is only one active coordinator. It ignores
+// checkConcurrency checks the job's concurrency limit while there is only one active coordinator. It ignores
 // runs that the coordinator cannot know about: those whose claims have expired, and those of a
 // finished task after a duplicated award.
-func (j *journal) crowded(n *simNode, k protocol.Key) {
+func (j *journal) checkConcurrency(n *simNode, k protocol.Key) {
 	s := n.s
 	most := s.m.Policy.AtOnce
 	var acting []*simNode

@@ -40,79 +40,80 @@ const (
 // Steward is a job's coordinator on one node. While that node is the highest-ranked live
 // coordinator, it offers the job's tasks and awards them to bidders. It may be wrong about that,
 // but two active coordinators only cause duplicate work.
+//
+// A Steward passes events to its parts, and calls them in order on each tick. Everything that they
+// hold is a hint that a new coordinator can rebuild; only the plan's ledger is replicated.
 type Steward struct {
-	plan *Plan
-	self peer.ID
-	rng  *rand.Rand
+	plan  *Plan
+	self  peer.ID
+	clock *Clock // for absolute deadlines; nil means the local clock
+	role
 
-	nodes        []Node    // the live nodes, sorted by ID
-	gone         []Node    // the last known state of departed nodes, most recent first
-	members      []peer.ID // the live nodes that may be coordinators
-	byRank       []peer.ID // the first members in the job's rank order
-	coordinators []peer.ID
-	ranked       time.Time // when coordinators last changed
-	awake        time.Time // this node stays passive until then; see Woke
-	heard        map[peer.ID]time.Time
-	boots        map[peer.ID]uint64
-	runs         map[peer.ID]int  // the running tasks in each node's last heartbeat
-	silent       map[peer.ID]bool // offline nodes that keep their claims; see silentHolders
+	// These parts hold what is known about the job and the nodes.
+	history  *history
+	took     runTimes
+	cluster  *cluster
+	backoffs *nodeBackoffs
+	claims   *claimTracker
+	offers   *offerBook
+	retries  *retries
+	space    *spaceWait
+	once     *onceState
 
-	acting    bool
-	since     time.Time // when this node became active, plus takeoverWait
-	claims    *claims
-	offers    map[uint64]*offer
-	askAfter  map[peer.ID]time.Time // the earliest time to ask each node again
-	refused   map[peer.ID]string    // the reasons of the nodes that refused their last offer
-	tickets   tickets
-	unchecked map[protocol.Key]bool // tasks that failed to read an input; see checkInputs
-	settled   time.Time
-	waiting   string
-	took      []durations // by stage
-	lastFree  peer.ID     // the sender of the last receipt, which has a free slot
-	sources   []peer.ID   // the nodes that hold all inputs of the first stage
-	clock     *Clock      // for absolute deadlines; nil means the local clock
-	pace      pace
-	traffic   traffic
-	locality  locality
-	space     spaceWait
+	// These parts decide. Each uses only parts that are listed before it.
+	router     *router
+	selector   *selector
+	auction    *auction
+	speculator *speculator
+	judge      *judge
 
-	inputRetries  map[protocol.Key]inputBackoff // tasks that could not read an input
-	failedAt      map[protocol.Key]time.Time
-	fewSince      time.Time       // since when fewer nodes have been live than the job was committed to
-	dropped       map[peer.ID]int // consecutive claims that a node lost before starting them
-	backups       *claims         // the claims of backup runs
-	speculated    time.Time       // the last search for stragglers
-	history       history
+	waiting       string    // why the last tick found no task that can run
+	waits         bool      // see noteRest
+	settled       time.Time // when the result was last replicated
 	unplacedSince time.Time // since when ready tasks have found no room
-
-	once  onceState
-	begun time.Time // when a task was last awarded
-	ran   time.Time // when a task was last known to run
-	idle  time.Time // since when a stopped job has had no claims
-	waits bool      // see noteRest
 }
 
 // NewSteward returns the coordinator of a plan's job on node self.
 func NewSteward(plan *Plan, self peer.ID, rng *rand.Rand) *Steward {
-	refused := map[peer.ID]string{}
-	return &Steward{
-		plan: plan, self: self, rng: rng, once: newOnceState(), traffic: newTraffic(plan.Manifest),
-		heard: map[peer.ID]time.Time{}, boots: map[peer.ID]uint64{}, runs: map[peer.ID]int{},
-		claims: newClaims(), offers: map[uint64]*offer{},
-		askAfter: map[peer.ID]time.Time{}, refused: refused, space: newSpaceWait(plan, refused), unchecked: map[protocol.Key]bool{},
-		took: make([]durations, len(plan.Manifest.Stages)), pace: pace{}, backups: newClaims(),
-		inputRetries: map[protocol.Key]inputBackoff{}, failedAt: map[protocol.Key]time.Time{}, dropped: map[peer.ID]int{},
+	s := &Steward{plan: plan, self: self, role: newRole(self)}
+	s.history = &history{}
+	s.took = make(runTimes, len(plan.Manifest.Stages))
+	s.cluster = &cluster{plan: plan}
+	s.backoffs = newNodeBackoffs()
+	s.claims = newClaimTracker(plan, s.history, s.backoffs)
+	s.offers = &offerBook{open: map[uint64]*offer{}}
+	s.retries = newRetries(plan, s.cluster)
+	s.space = newSpaceWait(plan, s.backoffs)
+	s.once = newOnceState(plan, s.cluster)
+	s.router = &router{
+		plan: plan, self: self, took: s.took, cluster: s.cluster, backoffs: s.backoffs, claims: s.claims,
+		space: s.space, traffic: newTraffic(plan.Manifest),
 	}
+	s.selector = &selector{
+		plan: plan, self: self, rng: rng, took: s.took, cluster: s.cluster, backoffs: s.backoffs,
+		claims: s.claims, offers: s.offers, retries: s.retries, space: s.space, router: s.router, pace: pace{},
+	}
+	s.auction = &auction{
+		plan: plan, rng: rng, role: &s.role, history: s.history, took: s.took, cluster: s.cluster,
+		backoffs: s.backoffs, claims: s.claims, offers: s.offers, retries: s.retries, space: s.space,
+		once: s.once, router: s.router, selector: s.selector,
+	}
+	s.speculator = &speculator{
+		plan: plan, history: s.history, took: s.took, cluster: s.cluster, claims: s.claims, offers: s.offers,
+		router: s.router, selector: s.selector, auction: s.auction,
+	}
+	s.judge = &judge{plan: plan, cluster: s.cluster, claims: s.claims, once: s.once}
+	return s
 }
 
 // Stewards returns the job's current coordinators, in rank order.
-func (s *Steward) Stewards() []peer.ID { return s.coordinators }
+func (s *Steward) Stewards() []peer.ID { return s.role.coordinators }
 
 // SetSources sets the nodes that hold all inputs of the first stage. Awards pass them on as a hint.
-func (s *Steward) SetSources(ids []peer.ID) { s.sources = first(maxHolders, ids) }
+func (s *Steward) SetSources(ids []peer.ID) { s.router.setSources(ids) }
 
 // Acting reports whether this node is the active coordinator, which offers the job's tasks.
-func (s *Steward) Acting() bool { return s.acting }
+func (s *Steward) Acting() bool { return s.role.acting }
 
 // Waiting returns the reason that no task of the job can run, or "".
 func (s *Steward) Waiting() string { return s.waiting }
@@ -120,43 +121,64 @@ func (s *Steward) Waiting() string { return s.waiting }
 // SetNodes sets the live nodes, and any known ones that are offline. Nodes that are gone or have
 // restarted lose their claims.
 func (s *Steward) SetNodes(now time.Time, nodes []Node) []Effect {
-	known := s.nodes
-	started := map[peer.ID]uint64{} // the boot IDs of nodes that may have restarted
-	s.nodes = slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return n.Offline })
-	slices.SortFunc(s.nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
-	var ids []peer.ID
-	joined, alive := false, make(map[peer.ID]bool, len(s.nodes))
-	for _, n := range s.nodes {
-		alive[n.ID] = true
-		at, there := slices.BinarySearchFunc(known, n.ID, func(k Node, id peer.ID) int { return cmp.Compare(k.ID, id) })
-		joined = joined || !there
-		if there && known[at].Boot != n.Boot || s.silent[n.ID] {
-			started[n.ID] = n.Boot
+	change := s.cluster.update(now, nodes)
+	s.role.setCoordinators(now, s.cluster.coordinators())
+	if change.joined {
+		s.retries.nodeJoined()
+	}
+	s.auction.forgetLostTickets(now)
+	return s.claims.nodesChanged(now, nodes, change)
+}
+
+// cluster is a coordinator's view of the nodes. Only update changes it.
+//
+// Invariants:
+//   - live is sorted by ID, and has no offline node.
+//   - gone has at most maxGone nodes, and none of them is live.
+//   - storing is a subset of live, and byRank is always the ranking of storing.
+type cluster struct {
+	plan *Plan
+
+	live     []Node
+	gone     []Node    // the last known state of departed nodes, most recent first
+	storing  []peer.ID // the live nodes that may be coordinators
+	byRank   []peer.ID // the first of those in the job's rank order
+	fewSince time.Time // since when fewer nodes have been live than the job was committed to
+}
+
+// viewChange describes a view of the nodes, compared with the previous one.
+type viewChange struct {
+	alive     map[peer.ID]bool
+	restarted map[peer.ID]bool // live in both views, with different boot IDs
+	joined    bool             // some node was not live before
+}
+
+// update replaces the view. The nodes may include offline ones.
+func (cl *cluster) update(now time.Time, nodes []Node) viewChange {
+	known := cl.live
+	cl.live = slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return n.Offline })
+	slices.SortFunc(cl.live, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
+	change := viewChange{alive: make(map[peer.ID]bool, len(cl.live)), restarted: map[peer.ID]bool{}}
+	var storing []peer.ID
+	for _, n := range cl.live {
+		change.alive[n.ID] = true
+		at, wasLive := slices.BinarySearchFunc(known, n.ID, func(k Node, id peer.ID) int { return cmp.Compare(k.ID, id) })
+		if !wasLive {
+			change.joined = true
+		} else if known[at].Boot != n.Boot {
+			change.restarted[n.ID] = true
 		}
 		if n.stores() {
-			ids = append(ids, n.ID)
+			storing = append(storing, n.ID)
 		}
 	}
-	s.gone = departed(alive, nodes, known, s.gone)
-	if !slices.Equal(ids, s.members) { // ranking hashes every member, and SetNodes is called every second
-		s.members = ids
-		s.byRank = Stewards(s.plan.Job, s.plan.Manifest.Copies, ids)
+	cl.gone = departed(change.alive, nodes, known, cl.gone)
+	if !slices.Equal(storing, cl.storing) { // ranking hashes every member, and update is called every second
+		cl.storing = storing
+		cl.byRank = Stewards(cl.plan.Job, cl.plan.Manifest.Copies, storing)
 	}
-	if ranks := s.plan.coordinators(s.byRank, s.nodes); !slices.Equal(ranks, s.coordinators) {
-		s.coordinators, s.ranked = ranks, now
-	}
-	if joined {
-		clear(s.inputRetries) // the new node may have a missing input
-	}
-	s.countNodes(now)
-	forgetLostTickets(s, now)
-	s.silent = silentHolders(s, nodes, alive)
-	return append(
-		s.free(now, anyNode, func(_ protocol.Key, c claim) bool { return !alive[c.by] && !s.silent[c.by] }, "its node is offline"),
-		s.free(now, anyNode, func(_ protocol.Key, c claim) bool {
-			boot, anew := started[c.by]
-			return anew && c.boot != boot && now.Sub(c.awarded) > awardGrace/2
-		}, "its node restarted")...)
+	cl.countNodes(now)
+	return change
 }
 
 // departed returns up to maxGone distinct nodes from the lists that are not alive.
@@ -172,60 +194,72 @@ func departed(alive map[peer.ID]bool, lists ...[]Node) []Node {
 	return out
 }
 
+// coordinators returns the job's coordinators in order. The submitter of an early job comes first,
+// but while it drains only for as long as no other node may lead.
+func (cl *cluster) coordinators() []peer.ID {
+	submitter := cl.plan.Manifest.Submitter
+	leads := func(n Node) bool { return n.ID == submitter && (n.stores() || cl.plan.Uncommitted()) }
+	if !cl.plan.Manifest.Early || !slices.ContainsFunc(cl.live, leads) {
+		return cl.byRank
+	}
+	return append([]peer.ID{submitter}, without(cl.byRank, submitter)...)
+}
+
 // Involved returns the nodes that hold or have finished tasks of the job. They must be told how it
 // ended, so that they can forget it.
 func (s *Steward) Involved() []peer.ID {
-	out := slices.Sorted(maps.Keys(s.plan.Ledger.workers()))
-	for _, claims := range []*claims{s.claims, s.backups} {
-		for _, k := range sortedKeys(claims.of) {
-			out = appendNew(out, claims.of[k].by)
-		}
-	}
-	return out
+	workers := slices.Sorted(maps.Keys(s.plan.Ledger.workers()))
+	return appendNew(workers, s.claims.holders()...)
 }
 
 // Fellow records a heartbeat from another coordinator that knows the job.
-func (s *Steward) Fellow(now time.Time, from peer.ID) { s.heard[from] = now }
+func (s *Steward) Fellow(now time.Time, from peer.ID) { s.role.heardFrom(now, from) }
 
 // Pinged handles a worker's heartbeat, which lists the tasks that it holds. Awarded tasks that are
 // not listed become free again, after a grace period for the award to arrive, or at once if the
 // worker has restarted.
 func (s *Steward) Pinged(now time.Time, from peer.ID, boot uint64, held []protocol.Key, running int) []Effect {
-	restarted := s.boots[from] != 0 && s.boots[from] != boot
-	s.boots[from], s.runs[from] = boot, running
+	return s.claims.heartbeat(now, from, boot, held, running)
+}
+
+// heartbeat renews the claims that a node lists, and frees its others. The first running tasks of
+// held are running.
+func (t *claimTracker) heartbeat(now time.Time, from peer.ID, boot uint64, held []protocol.Key, running int) []Effect {
+	restarted := t.boots[from] != 0 && t.boots[from] != boot
+	t.boots[from], t.runs[from] = boot, running
 	holds := make(map[protocol.Key]bool, len(held))
 	for i, k := range held {
-		if !s.plan.tasks.contains(k) || s.served(k, from) || s.claims.outdated(now, k, from) {
+		if !t.plan.tasks.contains(k) || t.served(k, from) || t.primary.outdated(now, k, from) {
 			continue
 		}
 		holds[k] = true
-		s.claimedBy(now, from, boot, k, i < running)
+		t.claimedBy(now, from, boot, k, i < running)
 	}
-	return s.free(now, from, func(k protocol.Key, c claim) bool {
-		return !holds[k] && (restarted || now.Sub(c.awarded) > timeoutsOf(s.plan.Manifest).award)
+	return t.free(now, from, func(k protocol.Key, c claim) bool {
+		return !holds[k] && (restarted || now.Sub(c.awarded) > timeoutsOf(t.plan.Manifest).award)
 	}, "its node no longer holds it")
 }
 
 // served reports whether a node has already delivered task k. It keeps claiming the task until all
 // coordinators have acknowledged the receipt, but has room for other tasks in the meantime.
-func (s *Steward) served(k protocol.Key, by peer.ID) bool {
-	if slices.Contains(s.plan.voters[k], by) {
+func (t *claimTracker) served(k protocol.Key, by peer.ID) bool {
+	if slices.Contains(t.plan.voters[k], by) {
 		return true
 	}
-	needsNoSecondRun := s.plan.available(k) || s.plan.distrusted[by]
-	return needsNoSecondRun && s.plan.voted(k, by)
+	needsNoSecondRun := t.plan.available(k) || t.plan.distrusted[by]
+	return needsNoSecondRun && t.plan.voted(k, by)
 }
 
 // claimedBy records that a node holds task k, as the primary run or, if another node has that, as
 // the backup.
-func (s *Steward) claimedBy(now time.Time, from peer.ID, boot uint64, k protocol.Key, running bool) {
-	claims := s.claims
-	if c, known := s.claims.of[k]; known && c.by != from && c.until.After(now) {
+func (t *claimTracker) claimedBy(now time.Time, from peer.ID, boot uint64, k protocol.Key, running bool) {
+	claims := t.primary
+	if c, known := t.primary.of[k]; known && c.by != from && c.until.After(now) {
 		if slices.Contains(c.from, from) {
 			return // a victim claims a stolen task a little longer, or the run was abandoned
 		}
-		claims = s.backups
-		if c, known := s.backups.of[k]; known && c.by != from && c.until.After(now) {
+		claims = t.backup
+		if c, known := t.backup.of[k]; known && c.by != from && c.until.After(now) {
 			return // a third run is not tracked
 		}
 	}
@@ -233,89 +267,114 @@ func (s *Steward) claimedBy(now time.Time, from peer.ID, boot uint64, k protocol
 	if c.by != from {
 		c = claim{by: from}
 	}
-	c.until = now.Add(timeoutsOf(s.plan.Manifest).claim)
+	c.until = now.Add(timeoutsOf(t.plan.Manifest).claim)
 	c.boot = boot
 	if running {
-		s.ran = now
+		t.ran = now
 	}
 	if running && !c.running {
 		c.running, c.began = true, now
-		s.noteStart(now, k, from)
+		t.noteStart(now, k, from)
 	}
 	claims.set(k, c)
-	if s.backups.of[k].by == s.claims.of[k].by {
-		s.backups.drop(k)
+	if t.backup.of[k].by == t.primary.of[k].by {
+		t.backup.drop(k)
 	}
 }
 
 // Stolen notes that a node has taken tasks from another's queue.
 func (s *Steward) Stolen(now time.Time, by peer.ID, m *protocol.Stolen) {
-	for _, k := range m.Tasks {
-		if !s.plan.tasks.contains(k) || s.plan.isDone(k) {
-			continue
-		}
-		if c, held := s.claims.of[k]; held && c.by != m.From {
-			continue
-		}
-		was := s.claims.of[k]
-		c := claim{by: by, from: append(first(maxHolders, was.from), m.From), until: now.Add(timeoutsOf(s.plan.Manifest).claim), awarded: now}
-		c.transfer, c.moved = was.transfer, was.transfer > 0
-		s.claims.set(k, c)
-		s.traffic.anyMoved = s.traffic.anyMoved || c.moved
-		s.history.note(now, protocol.Event{Kind: protocol.EventStolen, Tasks: []protocol.Key{k}, Peer: by, Peers: []peer.ID{m.From}})
+	if moved := s.claims.stolen(now, by, m); moved {
+		s.router.noteMove()
 	}
+}
+
+// stolen transfers claims from a victim to its thief. It reports whether a task has thereby left its data.
+func (t *claimTracker) stolen(now time.Time, thief peer.ID, m *protocol.Stolen) (moved bool) {
+	for _, k := range m.Tasks {
+		if !t.plan.tasks.contains(k) || t.plan.isDone(k) {
+			continue
+		}
+		was, held := t.primary.of[k]
+		if held && was.by != m.From {
+			continue
+		}
+		c := claim{
+			by:       thief,
+			from:     append(first(maxHolders, was.from), m.From),
+			until:    now.Add(timeoutsOf(t.plan.Manifest).claim),
+			awarded:  now,
+			transfer: was.transfer,
+			moved:    was.transfer > 0,
+		}
+		t.primary.set(k, c)
+		if c.moved {
+			moved = true
+		}
+		t.history.note(now, protocol.Event{Kind: protocol.EventStolen, Tasks: []protocol.Key{k}, Peer: thief, Peers: []peer.ID{m.From}})
+	}
+	return moved
 }
 
 // Received handles a receipt that has just entered the ledger. It ends the task's claim, notes that
 // the worker has room, and tells other nodes that run the task to stop.
 func (s *Steward) Received(now time.Time, r *protocol.Receipt) []Effect {
-	s.locality.count(r.Task, false)
-	s.traffic.finished(now, r, s.claims.of[r.Task].moved && s.claims.of[r.Task].by == r.Worker)
-	for _, claims := range []*claims{s.claims, s.backups} {
-		if c, held := claims.of[r.Task]; held && c.by == r.Worker {
-			if !c.awarded.IsZero() {
-				s.pace.note(r.Worker, c.predicted, now.Sub(c.awarded))
-			}
-			if s.plan.Manifest.Policy.Verifies() {
-				claims.noteVictims(now, r.Task)
-			}
-			claims.drop(r.Task)
-		}
+	s.router.finished(now, r) // before the claim is dropped, because it says whether the task had moved
+	for _, c := range s.claims.finished(now, r) {
+		s.selector.finished(now, c)
 	}
 	s.history.note(now, protocol.Event{
 		Kind: protocol.EventDone, Tasks: []protocol.Key{r.Task}, Peer: r.Worker, Took: r.Took, CommandsFailed: r.Outcome().FailedItems,
 	})
 	s.took[r.Task.Stage].add(r.Took)
-	delete(s.askAfter, r.Worker)
-	delete(s.dropped, r.Worker)
-	s.lastFree = r.Worker
+	s.backoffs.delivered(r.Worker)
 	s.space.progressed()
-	return s.release(now, r)
+	if !s.role.acting {
+		return nil
+	}
+	return s.claims.release(now, r)
+}
+
+// finished drops the claims that a receipt's worker has on its task, and returns them.
+func (t *claimTracker) finished(now time.Time, r *protocol.Receipt) (ended []claim) {
+	for _, claims := range []*claimIndex{t.primary, t.backup} {
+		c, held := claims.of[r.Task]
+		if !held || c.by != r.Worker {
+			continue
+		}
+		if t.plan.Manifest.Policy.Verifies() {
+			claims.noteVictims(now, r.Task)
+		}
+		claims.drop(r.Task)
+		ended = append(ended, c)
+	}
+	return ended
 }
 
 // FailedRun handles a failed run that has just entered the ledger.
 func (s *Steward) FailedRun(now time.Time, by peer.ID, run *protocol.Failure) {
-	s.failedAt[run.Task] = now
-	if run.Kind == protocol.FailInput {
-		s.backOff(now, run)
-		s.unchecked[run.Task] = true
-	}
+	s.retries.failed(now, run)
 	s.space.failed(by, run)
 	s.history.note(now, protocol.Event{Kind: protocol.EventFailed, Tasks: []protocol.Key{run.Task}, Peer: by, Text: protocol.Cut(run.Text, protocol.MaxName)})
-	for _, claims := range []*claims{s.claims, s.backups} {
+	s.claims.failed(by, run)
+}
+
+// failed drops the claim of a failed run. A withdrawn task stays claimed until its node has stopped it.
+func (t *claimTracker) failed(by peer.ID, run *protocol.Failure) {
+	for _, claims := range []*claimIndex{t.primary, t.backup} {
 		if claims.of[run.Task].by == by && !run.IsWithdrawal() {
 			claims.drop(run.Task)
 		}
 	}
-	s.promote()
+	t.promote()
 }
 
 // Tick takes over or steps down, closes offers, decides whether the job has failed, settles the
 // result, and offers ready tasks.
 func (s *Steward) Tick(now time.Time) []Effect {
-	defer noteRest(s, now)
+	defer s.noteRest(now)
 	out := s.updateRole(now)
-	if !s.acting || now.Before(s.since) {
+	if !s.role.inCharge(now) {
 		return out
 	}
 	if !s.plan.Manifest.Early && !s.plan.mayOffer(s.self) { // it is not committed yet
@@ -324,17 +383,20 @@ func (s *Steward) Tick(now time.Time) []Effect {
 	if s.plan.Ended() != nil {
 		s.waiting = ""
 		s.history.shorten()
-		return append(out, s.dropOffers()...)
+		return append(out, s.auction.dropOffers()...)
 	}
 	if !s.plan.mayOffer(s.self) && !s.plan.complete() && !s.overdue(now) { // any coordinator may end the job
 		s.waiting = s.plan.awaitingSubmitter()
 		return out
 	}
-	if effects := s.judge(now); effects != nil {
+	if s.overdue(now) {
+		return append(out, s.judge.missedDeadline())
+	}
+	if effects := s.judge.failure(now); effects != nil {
 		return append(out, effects...)
 	}
-	out = append(out, judgeWithdrawn(s, now)...)
-	out = append(out, s.plan.After.record(s.plan.Job, len(s.claims.of) > 0 || s.plan.Done() > 0)...)
+	out = append(out, s.judge.stopWithdrawn(now)...)
+	out = append(out, s.plan.After.record(s.plan.Job, len(s.claims.primary.of) > 0 || s.plan.Done() > 0)...)
 	switch {
 	case s.plan.complete():
 		if now.Sub(s.settled) < settleEvery {
@@ -351,40 +413,107 @@ func (s *Steward) Tick(now time.Time) []Effect {
 		s.waiting = waiting
 		return append(out, effects...)
 	}
-	out = append(out, s.expire(now)...)
-	out = append(out, s.checkInputs()...)
-	out = append(out, s.closeOffers(now)...)
-	if len(s.claims.of)+len(s.backups.of) == 0 {
-		out = append(out, s.space.next(now, s.capable, !s.mayBePartitioned(now))...)
-	}
-	out = append(out, s.offerReady(now)...)
-	out = append(out, takeBack(s, now)...)
-	return append(out, s.speculate(now)...)
+	return append(out, s.schedule(now)...)
 }
+
+// schedule frees the tasks of silent nodes, and then offers all that can run.
+func (s *Steward) schedule(now time.Time) []Effect {
+	out := s.claims.expire(now)
+	out = append(out, s.retries.checkInputs()...)
+	out = append(out, s.auction.closeOffers(now)...)
+	if s.claims.empty() {
+		out = append(out, s.space.next(now, s.cluster.capable, !s.cluster.mayBePartitioned(now))...)
+	}
+	offers, waiting := s.auction.offerReady(now)
+	s.waiting = waiting
+	out = append(out, offers...)
+	out = append(out, s.speculator.takeBack(now)...)
+	return append(out, s.speculator.speculate(now)...)
+}
+
+// role decides whether this node is the job's active coordinator. There is no election: a coordinator
+// acts while all those that rank before it are silent, so two may act at once.
+//
+// Invariants:
+//   - A coordinator's silence is measured from ranked at the earliest, so a change of the list never
+//     makes this node take over from one that it has had no time to hear.
+//   - After a takeover, this node only collects claims until since.
+type role struct {
+	node         peer.ID               // this node
+	coordinators []peer.ID             // in rank order
+	ranked       time.Time             // when coordinators last changed
+	heard        map[peer.ID]time.Time // the last heartbeat of each other coordinator
+	awake        time.Time             // this node stays passive until then; see Steward.Woke
+	acting       bool
+	since        time.Time // when this node became active, plus takeoverWait
+}
+
+func newRole(self peer.ID) role { return role{node: self, heard: map[peer.ID]time.Time{}} }
+
+func (r *role) setCoordinators(now time.Time, ids []peer.ID) {
+	if !slices.Equal(ids, r.coordinators) {
+		r.coordinators = ids
+		r.ranked = now
+	}
+}
+
+func (r *role) heardFrom(now time.Time, id peer.ID) { r.heard[id] = now }
+
+// hasTurn reports whether this node is a coordinator, and every higher-ranked one has been silent for
+// protocol.RankWait.
+func (r *role) hasTurn(now time.Time) bool {
+	rank := slices.Index(r.coordinators, r.node)
+	if rank < 0 || r.waking(now) {
+		return false
+	}
+	for _, id := range r.coordinators[:rank] {
+		last := r.heard[id]
+		if last.Before(r.ranked) {
+			last = r.ranked
+		}
+		if now.Sub(last) < protocol.RankWait {
+			return false
+		}
+	}
+	return true
+}
+
+// takeOver makes this node active. It collects claims until the given time.
+func (r *role) takeOver(until time.Time) {
+	r.acting = true
+	r.since = until
+}
+
+// skipTakeover ends the wait for claims.
+func (r *role) skipTakeover(now time.Time) { r.since = now }
+
+func (r *role) stepDown() { r.acting = false }
+
+// inCharge reports whether this node is active and has finished taking over.
+func (r *role) inCharge(now time.Time) bool { return r.acting && !now.Before(r.since) }
+
+// woke keeps this node passive until its peers have had time to reconnect.
+func (r *role) woke(now time.Time) {
+	r.awake = now.Add(protocol.RankWait)
+	r.ranked = r.awake // higher-ranked coordinators cannot be heard before then
+}
+
+func (r *role) waking(now time.Time) bool { return now.Before(r.awake) }
 
 // updateRole makes this node active if every higher-ranked coordinator has been silent for
 // protocol.RankWait, and passive otherwise.
 func (s *Steward) updateRole(now time.Time) []Effect {
-	me := slices.Index(s.coordinators, s.self)
-	turn := me >= 0 && !s.Waking(now)
-	for _, before := range first(max(me, 0), s.coordinators) {
-		last := s.heard[before]
-		if last.Before(s.ranked) {
-			last = s.ranked
-		}
-		turn = turn && now.Sub(last) >= protocol.RankWait
-	}
-	if turn == s.acting {
+	turn := s.role.hasTurn(now)
+	if turn == s.role.acting {
 		return nil
 	}
 	if !turn {
 		return s.stepDown(now, "a higher-ranked coordinator is active")
 	}
-	s.acting = true
+	s.role.takeOver(now.Add(timeoutsOf(s.plan.Manifest).takeover))
 	s.history.note(now, protocol.Event{Kind: protocol.EventSteward, Peer: s.self, Text: "offers the tasks from now on"})
-	s.since = now.Add(timeoutsOf(s.plan.Manifest).takeover)
 	out := []Effect{Noted{Job: s.plan.Job, What: "stewardship taken up", Peer: s.self}}
-	for _, id := range s.coordinators {
+	for _, id := range s.role.coordinators {
 		if id != s.self {
 			out = append(out, Send{To: id, Message: s.plan.Ledger.Announce(true, true)})
 		}
@@ -394,40 +523,58 @@ func (s *Steward) updateRole(now time.Time) []Effect {
 
 // stepDown makes this node passive.
 func (s *Steward) stepDown(now time.Time, why string) []Effect {
-	s.acting = false
+	s.role.stepDown()
 	s.history.note(now, protocol.Event{Kind: protocol.EventSteward, Peer: s.self, Text: "steps down: " + why})
-	return append(s.dropOffers(), Noted{Job: s.plan.Job, What: "stewardship given up", Peer: s.self})
+	return append(s.auction.dropOffers(), Noted{Job: s.plan.Job, What: "stewardship given up", Peer: s.self})
 }
 
 // Begin lets the coordinator make offers without waiting for a takeover. The job has just been
 // committed or started early, so there are no claims to collect.
 func (s *Steward) Begin(now time.Time) []Effect {
 	out := s.updateRole(now)
-	s.since = now
+	s.role.skipTakeover(now)
 	return append(out, s.Tick(now)...)
 }
 
-// judge returns the effects that fail the job, if there is a reason to.
-func (s *Steward) judge(now time.Time) []Effect {
-	if until := s.plan.Manifest.RunUntil; s.overdue(now) {
-		return []Effect{Conclude{Job: s.plan.Job, Text: fmt.Sprintf("the job did not end by its deadline, %s", until.Format(time.RFC3339))}}
-	}
-	if s.mayBePartitioned(now) {
+// judge decides when a job ends without a result. It only returns effects: the job has failed once the
+// caller has recorded that in the ledger.
+//
+// Invariants:
+//   - The evidence against a task comes from the ledger alone, so it survives a takeover.
+//   - Failed or disputed runs do not fail the job while this node may be partitioned.
+type judge struct {
+	plan    *Plan
+	cluster *cluster
+	claims  *claimTracker
+	once    *onceState
+
+	idleSince time.Time // since when a stopped job has had no claims
+}
+
+// missedDeadline returns the effect that fails an overdue job.
+func (j *judge) missedDeadline() Effect {
+	deadline := j.plan.Manifest.RunUntil.Format(time.RFC3339)
+	return Conclude{Job: j.plan.Job, Text: "the job did not end by its deadline, " + deadline}
+}
+
+// failure returns the effects that fail the job, if there is a reason to.
+func (j *judge) failure(now time.Time) []Effect {
+	if j.cluster.mayBePartitioned(now) {
 		return nil
 	}
-	if text := s.undecidable(); text != "" {
-		return []Effect{Conclude{Job: s.plan.Job, Text: text}}
+	if text := j.undecidable(); text != "" {
+		return []Effect{Conclude{Job: j.plan.Job, Text: text}}
 	}
-	if s.plan.Manifest.Policy.Once {
-		return s.judgeOnce(now)
+	if j.plan.Manifest.Policy.Once {
+		return j.onceFailure(now)
 	}
-	if text := noNodeAvailable(s); text != "" {
-		return []Effect{Conclude{Job: s.plan.Job, Text: text}}
+	if text := j.noNodeAvailable(); text != "" {
+		return []Effect{Conclude{Job: j.plan.Job, Text: text}}
 	}
-	for _, k := range s.plan.Ledger.facts.failedTasks() {
-		if r, _ := s.plan.Result(k); r == "" {
-			if text := s.verdict(k); text != "" {
-				return []Effect{Conclude{Job: s.plan.Job, Text: text}}
+	for _, k := range j.plan.Ledger.facts.failedTasks() {
+		if r, _ := j.plan.Result(k); r == "" {
+			if text := j.verdict(k); text != "" {
+				return []Effect{Conclude{Job: j.plan.Job, Text: text}}
 			}
 		}
 	}
@@ -436,9 +583,9 @@ func (s *Steward) judge(now time.Time) []Effect {
 
 // verdict returns the reason that task k fails the job, or "". A failure is attributed to the
 // program once two nodes have seen it, or the only node that can run the task.
-func (s *Steward) verdict(k protocol.Key) string {
-	failures := s.plan.Ledger.Failures(k)
-	if digest, known := s.plan.InputsDigest(k); known { // failures on other inputs prove nothing
+func (j *judge) verdict(k protocol.Key) string {
+	failures := j.plan.Ledger.Failures(k)
+	if digest, known := j.plan.InputsDigest(k); known { // failures on other inputs prove nothing
 		failures = slices.DeleteFunc(failures, func(f *protocol.Fact) bool { return f.Run.Inputs != digest })
 	}
 	seen := map[string]map[peer.ID]bool{}
@@ -447,7 +594,7 @@ func (s *Steward) verdict(k protocol.Key) string {
 	for _, f := range failures {
 		if f.Run.Memory > 0 { // the next run reserves more
 			if outOfMemory++; outOfMemory > maxMemoryRetries {
-				return s.plan.failureMessage(k, f)
+				return j.plan.failureMessage(k, f)
 			}
 			continue
 		}
@@ -462,12 +609,12 @@ func (s *Steward) verdict(k protocol.Key) string {
 			seen[evidence] = map[peer.ID]bool{}
 		}
 		seen[evidence][f.By] = true
-		if len(seen[evidence]) >= min(2, max(1, len(s.plan.eligible(k, s.capable(k.Stage))))) {
-			return s.plan.failureMessage(k, f)
+		if len(seen[evidence]) >= min(2, max(1, len(j.plan.eligible(k, j.cluster.capable(k.Stage))))) {
+			return j.plan.failureMessage(k, f)
 		}
 	}
-	if s.retriesExhausted(k, runs, broken) {
-		return s.plan.failureMessage(k, last)
+	if j.retriesExhausted(k, runs, broken) {
+		return j.plan.failureMessage(k, last)
 	}
 	return ""
 }

@@ -78,8 +78,8 @@ func TestOfferBidAward(t *testing.T) {
 	for _, n := range awards(out) {
 		total += n
 	}
-	if total != 2 || len(s.claims.of) != 2 {
-		t.Fatalf("%d tasks awarded, %d claimed, want 2", total, len(s.claims.of))
+	if total != 2 || len(s.claims.primary.of) != 2 {
+		t.Fatalf("%d tasks awarded, %d claimed, want 2", total, len(s.claims.primary.of))
 	}
 }
 
@@ -87,13 +87,13 @@ func TestSilentClaimIsOfferedAgain(t *testing.T) {
 	s, now := aloneCoordinator(3, simManifest(1, 0, false))
 	s.Begin(now)
 	k := protocol.Key{}
-	s.offers = map[uint64]*offer{}
+	s.offers.open = map[uint64]*offer{}
 	s.Pinged(now, "a", 1, []protocol.Key{k}, 1)
-	if effects := s.Tick(now.Add(protocol.ClaimTTL - time.Millisecond)); len(s.offers) > 0 {
+	if effects := s.Tick(now.Add(protocol.ClaimTTL - time.Millisecond)); len(s.offers.open) > 0 {
 		t.Fatalf("a live claim was offered again: %v", effects)
 	}
 	s.Tick(now.Add(protocol.ClaimTTL))
-	if len(s.offers) != 1 {
+	if len(s.offers.open) != 1 {
 		t.Fatal("a silent claim was not offered again")
 	}
 }
@@ -103,7 +103,7 @@ func TestRestartedWorkerLosesItsClaims(t *testing.T) {
 	s.Begin(now)
 	s.Pinged(now, "a", 1, []protocol.Key{{}}, 1)
 	s.Pinged(now, "a", 2, nil, 0)
-	if len(s.claims.of) != 0 {
+	if len(s.claims.primary.of) != 0 {
 		t.Fatal("a node that has forgotten everything kept its claim")
 	}
 }
@@ -166,7 +166,7 @@ func TestHostFailuresAreAttempts(t *testing.T) {
 func TestSecondCoordinator(t *testing.T) {
 	s, now := aloneCoordinator(3, simManifest(1, 0, false))
 	second := NewSteward(s.plan, s.Stewards()[1], mathrand.New(mathrand.NewPCG(1, 1)))
-	second.SetNodes(now, s.nodes)
+	second.SetNodes(now, s.cluster.live)
 	second.Tick(now)
 	if second.Acting() {
 		t.Fatal("the second coordinator is active at once")
@@ -274,10 +274,10 @@ func TestLostPartOfTheRootRunsAgain(t *testing.T) {
 		r := &protocol.Receipt{Job: s.plan.Job, Task: k, Inputs: digest, Result: protocol.NewCID(protocol.CodecRaw, []byte(k.String()))}
 		s.plan.AddReceipt(protocol.SignedReceipt{Body: protocol.Encode(r)}, r)
 	}
-	s.offers = map[uint64]*offer{}
+	s.offers.open = map[uint64]*offer{}
 	s.plan.Lose(protocol.Key{Index: 1})
 	s.Tick(now.Add(protocol.ClaimTTL))
-	if len(s.offers) != 1 {
+	if len(s.offers.open) != 1 {
 		t.Fatal("the lost part was not offered again: the job waits forever")
 	}
 }
@@ -286,7 +286,7 @@ func TestLostPartOfTheRootRunsAgain(t *testing.T) {
 // award keeps its task from running again.
 func TestAwardOmitsFinishedTasks(t *testing.T) {
 	s, now := aloneCoordinator(1, simManifest(3, 0, false))
-	s.nodes[0].Slots = 3
+	s.cluster.live[0].Slots = 3
 	var o *protocol.Offer
 	for _, e := range s.Begin(now) {
 		if send, ok := e.(Send); ok {
@@ -320,7 +320,7 @@ func gave(s *Steward, now time.Time, by peer.ID, k protocol.Key) {
 // offeredStages returns the stages that a coordinator offers when it begins.
 func offeredStages(s *Steward, now time.Time) (stages []int) {
 	s.Begin(now)
-	for _, o := range s.offers {
+	for _, o := range s.offers.open {
 		stages = append(stages, o.keys[0].Stage)
 	}
 	return stages
@@ -339,7 +339,7 @@ func TestServedClaimsTakeNoRoom(t *testing.T) {
 		t.Fatalf("stages %v are offered, not the next one", got)
 	}
 	s.plan.Lose(done[0])
-	if s.Pinged(now, s.self, 1, done[:1], 1); !s.taken(done[0]) {
+	if s.Pinged(now, s.self, 1, done[:1], 1); !s.auction.taken(done[0]) {
 		t.Fatal("the claim on a lost result does not count")
 	}
 }

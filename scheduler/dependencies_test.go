@@ -47,8 +47,8 @@ func TestDependencies(t *testing.T) {
 			s.Begin(now)
 			s.plan.After.Observe(first, &protocol.JobState{State: protocol.StateFinal})
 			s.Tick(now)
-			if pending := s.plan.After.Pending(); len(s.offers) > 0 || !slices.Equal(pending, []protocol.CID{second}) {
-				t.Fatalf("after one of two dependencies: %d offers, and %v pending", len(s.offers), pending)
+			if pending := s.plan.After.Pending(); len(s.offers.open) > 0 || !slices.Equal(pending, []protocol.CID{second}) {
+				t.Fatalf("after one of two dependencies: %d offers, and %v pending", len(s.offers.open), pending)
 			}
 			s.plan.After.Observe(second, c.state)
 			failure := conclusion(s.Tick(now))
@@ -59,8 +59,8 @@ func TestDependencies(t *testing.T) {
 			if !strings.HasSuffix(waiting, c.waiting) || (waiting == "") != (c.waiting == "") {
 				t.Errorf("the job waits with %q, want %q", waiting, c.waiting)
 			}
-			if starts := c.waiting == "" && c.error == ""; starts != (len(s.offers) > 0) {
-				t.Errorf("%d offers", len(s.offers))
+			if starts := c.waiting == "" && c.error == ""; starts != (len(s.offers.open) > 0) {
+				t.Errorf("%d offers", len(s.offers.open))
 			}
 		})
 	}
@@ -107,10 +107,10 @@ func TestScriptRunsAgainOnlyIfItsNodeIsLost(t *testing.T) {
 	m := simManifest(1, 0, false)
 	m.Policy.Script = true
 	s, now := aloneCoordinator(3, m)
-	worker := s.nodes[slices.IndexFunc(s.nodes, func(n Node) bool { return n.ID != s.self })].ID
+	worker := s.cluster.live[slices.IndexFunc(s.cluster.live, func(n Node) bool { return n.ID != s.self })].ID
 	wait := func(d time.Duration, while string) {
 		for end := now.Add(d); now.Before(end); now = now.Add(100 * time.Millisecond) {
-			if s.Tick(now); len(s.offers) > 0 {
+			if s.Tick(now); len(s.offers.open) > 0 {
 				t.Fatalf("the script was offered while %s", while)
 			}
 		}
@@ -118,8 +118,8 @@ func TestScriptRunsAgainOnlyIfItsNodeIsLost(t *testing.T) {
 	wait(3*time.Second, "its worker had not noticed the new coordinator")
 	s.Pinged(now, worker, 1, []protocol.Key{{}}, 1)
 	wait(20*time.Second, "its worker was alive but silent")
-	s.SetNodes(now, slices.DeleteFunc(slices.Clone(s.nodes), func(n Node) bool { return n.ID == worker }))
-	if s.Tick(now); len(s.offers) == 0 {
+	s.SetNodes(now, slices.DeleteFunc(slices.Clone(s.cluster.live), func(n Node) bool { return n.ID == worker }))
+	if s.Tick(now); len(s.offers.open) == 0 {
 		t.Error("the script was not offered when its worker died")
 	}
 }
@@ -138,14 +138,14 @@ func TestScriptOutlastsAShortOutage(t *testing.T) {
 			m := simManifest(1, 0, false)
 			m.Policy.Script = true
 			s, now := aloneCoordinator(3, m)
-			nodes := slices.Clone(s.nodes)
+			nodes := slices.Clone(s.cluster.live)
 			worker := &nodes[slices.IndexFunc(nodes, func(n Node) bool { return n.ID != s.self })]
 			offersWithin := func(d time.Duration) bool {
-				for end := now.Add(d); now.Before(end) && len(s.offers) == 0; now = now.Add(100 * time.Millisecond) {
+				for end := now.Add(d); now.Before(end) && len(s.offers.open) == 0; now = now.Add(100 * time.Millisecond) {
 					s.SetNodes(now, nodes)
 					s.Tick(now)
 				}
-				return len(s.offers) > 0
+				return len(s.offers.open) > 0
 			}
 			s.Pinged(now, worker.ID, 1, []protocol.Key{{}}, 1)
 			worker.Offline, worker.Silent = true, true

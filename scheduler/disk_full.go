@@ -61,11 +61,11 @@ func blamesHost(run *protocol.Failure) bool {
 // retriesExhausted reports whether a task's host failures should fail the job. The task must have
 // used up its retries, either on that many broken nodes or on all nodes that can run it. One broken
 // node does not fail a job while others remain. A lack of space is left to spaceWait.
-func (s *Steward) retriesExhausted(k protocol.Key, runs int, broken map[peer.ID]bool) bool {
-	most := s.plan.Manifest.Policy.WithDefaults().Retries
+func (j *judge) retriesExhausted(k protocol.Key, runs int, broken map[peer.ID]bool) bool {
+	most := j.plan.Manifest.Policy.WithDefaults().Retries
 	if runs < most {
 		return false
 	}
 	untried := func(n Node) bool { return !broken[n.ID] }
-	return len(broken) >= most || !slices.ContainsFunc(s.plan.eligible(k, s.capable(k.Stage)), untried)
+	return len(broken) >= most || !slices.ContainsFunc(j.plan.eligible(k, j.cluster.capable(k.Stage)), untried)
 }

@@ -54,7 +54,7 @@ func TestFullDisksDoNotUseUpRetries(t *testing.T) {
 	s, now := aloneCoordinator(5, simManifest(1, 0, false))
 	s.Begin(now)
 	failEverywhere := func() []Effect {
-		for _, n := range s.nodes {
+		for _, n := range s.cluster.live {
 			if effects := s.Tick(now); concluded(effects) != "" || shedOf(effects) != nil {
 				t.Fatalf("before the task has failed on node %s: %v", n.ID, effects)
 			}

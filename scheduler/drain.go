@@ -1,7 +1,6 @@
 package scheduler
 
 import (
-	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -96,10 +95,5 @@ func (r *returns) effects() []Effect {
 // Returned records that a node has given back tasks, which become ready again. The node is not
 // penalized for failing to start them.
 func (s *Steward) Returned(now time.Time, from peer.ID, m *protocol.Return) []Effect {
-	before := s.dropped[from]
-	out := s.free(now, from, func(k protocol.Key, _ claim) bool { return slices.Contains(m.Tasks, k) }, whyGivenBack)
-	if s.dropped[from] = before; before == 0 {
-		delete(s.dropped, from)
-	}
-	return out
+	return s.claims.returned(now, from, m.Tasks)
 }

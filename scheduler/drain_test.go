@@ -93,8 +93,8 @@ func TestDrainedThief(t *testing.T) {
 func TestReturnedTasksAreOfferedAgain(t *testing.T) {
 	s, now := aloneCoordinator(3, simManifest(2, 0, false))
 	s.Begin(now)
-	for id := range s.offers {
-		for _, who := range slices.Clone(s.offers[id].asked) {
+	for id := range s.offers.open {
+		for _, who := range slices.Clone(s.offers.open[id].asked) {
 			bid := &protocol.Bid{Job: s.plan.Job, Reservation: id}
 			if who == "b" {
 				bid.Tasks = 2
@@ -102,15 +102,15 @@ func TestReturnedTasksAreOfferedAgain(t *testing.T) {
 			s.Bid(now, who, bid)
 		}
 	}
-	if len(s.claims.of) != 2 {
-		t.Fatalf("%d tasks are claimed, want 2", len(s.claims.of))
+	if len(s.claims.primary.of) != 2 {
+		t.Fatalf("%d tasks are claimed, want 2", len(s.claims.primary.of))
 	}
-	back := &protocol.Return{Job: s.plan.Job, Tasks: sortedKeys(s.claims.of)}
-	if s.Returned(now, "c", back); len(s.claims.of) != 2 {
+	back := &protocol.Return{Job: s.plan.Job, Tasks: sortedKeys(s.claims.primary.of)}
+	if s.Returned(now, "c", back); len(s.claims.primary.of) != 2 {
 		t.Fatal("a return from another node freed the claims")
 	}
-	if s.Returned(now, "b", back); len(s.claims.of) != 0 || s.dropped["b"] != 0 {
-		t.Errorf("%d claims are left, and %d held against the node", len(s.claims.of), s.dropped["b"])
+	if s.Returned(now, "b", back); len(s.claims.primary.of) != 0 || s.backoffs.dropped["b"] != 0 {
+		t.Errorf("%d claims are left, and %d held against the node", len(s.claims.primary.of), s.backoffs.dropped["b"])
 	}
 }
 
@@ -119,7 +119,7 @@ func TestReturnedTasksAreOfferedAgain(t *testing.T) {
 func TestDrainingNodeIsGivenNothing(t *testing.T) {
 	s, now := aloneCoordinator(3, simManifest(2, 0, false))
 	s.Begin(now)
-	nodes := slices.Clone(s.nodes)
+	nodes := slices.Clone(s.cluster.live)
 	for i := range nodes {
 		nodes[i].Draining = nodes[i].ID == s.self
 		if why := nodes[i].Can(protocol.Needs{}); (why == DrainRefusal) != nodes[i].Draining {

@@ -40,6 +40,10 @@ type durations struct {
 	sorted []time.Duration // a sorted cache of recent; nil if out of date
 }
 
+// runTimes holds the run times of a job's finished tasks, by stage. Its length never changes, so the
+// parts of a coordinator can share it.
+type runTimes []durations
+
 func (d *durations) add(took time.Duration) {
 	took = min(max(took, 0), protocol.MaxEstimate) // its multiples must not overflow
 	if len(d.recent) < maxDurations {

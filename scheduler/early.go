@@ -2,7 +2,6 @@ package scheduler
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -47,17 +46,6 @@ func (p *Plan) mayOffer(coordinator peer.ID) bool {
 		return coordinator == p.Manifest.Submitter && p.Ledger.Fact(protocol.Started) != nil
 	}
 	return p.Ledger.Fact(protocol.Committed) != nil
-}
-
-// coordinators returns the job's coordinators, given those by rank and the live nodes. A draining
-// submitter leads only for as long as no other node may.
-func (p *Plan) coordinators(ranked []peer.ID, nodes []Node) []peer.ID {
-	submitter := p.Manifest.Submitter
-	leads := func(n Node) bool { return n.ID == submitter && (n.stores() || p.Uncommitted()) }
-	if !p.Manifest.Early || !slices.ContainsFunc(nodes, leads) {
-		return ranked
-	}
-	return append([]peer.ID{submitter}, without(ranked, submitter)...)
 }
 
 // awaitingSubmitter explains why another coordinator does not run an uncommitted job.

@@ -85,7 +85,9 @@ type Ending struct {
 }
 
 // Ending returns this node's current view of the job's end.
-func (s *Steward) Ending() Ending { return Ending{s.plan, slices.Contains(s.coordinators, s.self)} }
+func (s *Steward) Ending() Ending {
+	return Ending{s.plan, slices.Contains(s.role.coordinators, s.self)}
+}
 
 // Diverged reports whether this node's results do not lead to the final root, although they should:
 // it is a coordinator, or it may have finished the job with another root.

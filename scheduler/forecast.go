@@ -24,8 +24,8 @@ type forecast struct {
 
 	starting []tenant // the work that has been accepted or served, but does not run yet
 	held     *heldRoom
-	// crowded means that a small ticket waits. It gets the next free slot, so no later one may hold room.
-	crowded bool
+	// smallWaiting means that a small ticket waits. It gets the next free slot, so no later one may hold room.
+	smallWaiting bool
 	// slotsHeld means that a ticket lacks only slots, which queued tasks would take first.
 	slotsHeld bool
 }
@@ -105,7 +105,7 @@ func (f *forecast) serve(t *ticket) (taken int, last alloc.Grant) {
 	switch {
 	case taken == t.tasks:
 	case !t.large:
-		f.crowded, f.slotsHeld = true, true
+		f.smallWaiting, f.slotsHeld = true, true
 	case t.holds && f.canHold():
 		_, free := f.pool.Find(t.Request)
 		f.held = f.hold(t)
@@ -115,7 +115,7 @@ func (f *forecast) serve(t *ticket) (taken int, last alloc.Grant) {
 }
 
 // canHold reports whether the next ticket could hold room.
-func (f *forecast) canHold() bool { return f.held == nil && !f.crowded }
+func (f *forecast) canHold() bool { return f.held == nil && !f.smallWaiting }
 
 // settled reports whether further tickets can neither start nor change anything.
 func (f *forecast) settled() bool { return f.cores <= 0 && !f.canHold() && f.w.waitlist.leases == 0 }

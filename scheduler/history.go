@@ -53,15 +53,15 @@ func isRepeat(a, b *protocol.Event) bool {
 }
 
 // noteStart records that a node runs task k, unless the task's receipt has overtaken the heartbeat.
-func (s *Steward) noteStart(now time.Time, k protocol.Key, by peer.ID) {
-	if !s.plan.available(k) {
-		s.history.note(now, protocol.Event{Kind: protocol.EventStarted, Tasks: []protocol.Key{k}, Peer: by})
+func (t *claimTracker) noteStart(now time.Time, k protocol.Key, by peer.ID) {
+	if !t.plan.available(k) {
+		t.history.note(now, protocol.Event{Kind: protocol.EventStarted, Tasks: []protocol.Key{k}, Peer: by})
 	}
 }
 
 // Resumed clears the history after a restart. The events so far came from replaying the ledger on
 // disk, so their times are wrong.
-func (s *Steward) Resumed() { s.history = history{} }
+func (s *Steward) Resumed() { s.history.events = nil }
 
 // History returns all the events that Story returns page by page. The caller must not modify them.
 func (s *Steward) History() []protocol.Event { return s.history.events }
@@ -102,7 +102,7 @@ func (s *Steward) Now(now time.Time, task *protocol.Key) protocol.Now {
 		return protocol.Now{State: string(st.State), Text: st.Error}
 	case st.State == protocol.StateProvisional:
 		return protocol.Now{
-			State: string(st.State), Text: fmt.Sprintf("the result is known; its copies are being made on %d nodes", min(s.plan.Manifest.Copies, len(s.nodes))),
+			State: string(st.State), Text: fmt.Sprintf("the result is known; its copies are being made on %d nodes", min(s.plan.Manifest.Copies, len(s.cluster.live))),
 		}
 	case st.Waiting != "":
 		return protocol.Now{State: "waiting", Text: st.Waiting}
@@ -119,13 +119,13 @@ func (s *Steward) taskNow(now time.Time, k protocol.Key) protocol.Now {
 	if end := s.plan.Ended(); end != nil && !s.plan.isDone(k) {
 		return protocol.Now{State: string(end.Kind), Text: "the job has ended: " + end.Text}
 	}
-	c, claimed := s.claims.of[k]
+	c, claimed := s.claims.primary.of[k]
 	switch {
 	case s.plan.available(k):
 		return protocol.Now{State: "done", Text: fmt.Sprintf("by %s", strings.Join(idStrings(s.plan.Holders(k, nil)), ", "))}
 	case claimed && c.running:
 		text := fmt.Sprintf("on %s for %s", c.by, now.Sub(c.began).Round(time.Millisecond))
-		if second, twice := s.backups.of[k]; twice {
+		if second, twice := s.claims.backup.of[k]; twice {
 			text += fmt.Sprintf(", with a backup run on %s", second.by)
 		}
 		return protocol.Now{State: "running", Text: text}
@@ -135,12 +135,12 @@ func (s *Steward) taskNow(now time.Time, k protocol.Key) protocol.Now {
 	if !s.plan.ready(k) {
 		return protocol.Now{State: "waiting", Text: s.plan.describeMissing(k)}
 	}
-	for _, id := range s.offerIDs() {
-		if o := s.offers[id]; slices.Contains(o.keys, k) {
+	for _, id := range s.offers.ids() {
+		if o := s.offers.open[id]; slices.Contains(o.keys, k) {
 			return protocol.Now{State: "offered", Text: "to " + strings.Join(idStrings(o.asked), ", ")}
 		}
 	}
-	if !s.acting {
+	if !s.role.acting {
 		return protocol.Now{State: "ready", Text: "its first coordinator will offer it"}
 	}
 	if why := s.whyNotOffered(now, k); why != "" {
@@ -158,20 +158,20 @@ func (p *Plan) describeMissing(k protocol.Key) string {
 
 // whyNotOffered returns the reason that a ready task is not being offered, or "".
 func (s *Steward) whyNotOffered(now time.Time, k protocol.Key) string {
-	capable := s.capable(k.Stage)
+	capable := s.cluster.capable(k.Stage)
 	if len(capable) == 0 {
-		return s.whyNoNode(k.Stage)
+		return s.cluster.whyNoNode(k.Stage)
 	}
 	if capable = s.plan.eligible(k, capable); len(capable) == 0 {
 		return s.plan.describeNoVoter(k)
 	}
-	resting := 0
+	backingOff := 0
 	for _, n := range capable {
-		if s.askAfter[n.ID].After(now) {
-			resting++
+		if s.backoffs.active(now, n.ID) {
+			backingOff++
 		}
 	}
-	if resting == len(capable) {
+	if backingOff == len(capable) {
 		return fmt.Sprintf("all %d nodes that can run it are full or have just refused; it is offered as soon as one has room", len(capable))
 	}
 	return ""

@@ -42,7 +42,7 @@ type locality struct {
 }
 
 // SetSplits sets the holders of the splits. For a task without any, the sources apply; see SetSources.
-func (s *Steward) SetSplits(splits Splits) { s.locality.reset(splits, s.plan) }
+func (s *Steward) SetSplits(splits Splits) { s.router.setSplits(splits) }
 
 func (l *locality) reset(splits Splits, plan *Plan) {
 	*l = locality{splits, map[int]map[peer.ID]float64{}, map[protocol.Key]bool{}}
@@ -89,8 +89,8 @@ func (l *locality) waiting(stage int, nodes []peer.ID) int {
 }
 
 // split returns what is known of the split of source task k.
-func (s *Steward) split(k protocol.Key) Split {
-	return s.locality.splitOr(k, Split{int64(s.plan.splitSize()), s.sources})
+func (rt *router) split(k protocol.Key) Split {
+	return rt.locality.splitOr(k, Split{int64(rt.plan.splitSize()), rt.sources})
 }
 
 // splitOr returns the split of a task, or a default if its holders are unknown.
@@ -109,17 +109,17 @@ func followsData(m *protocol.Manifest) bool {
 
 // localTasks returns a node that can be asked, and those of some ready tasks whose splits it holds. It
 // returns no tasks if there is no such node.
-func (s *Steward) localTasks(now time.Time, keys []protocol.Key, eligible []Node) ([]protocol.Key, []Node) {
+func (sel *selector) localTasks(now time.Time, keys []protocol.Key, eligible []Node) ([]protocol.Key, []Node) {
 	stage := keys[0].Stage
-	if len(s.locality.splits[stage]) == 0 || !followsData(s.plan.Manifest) || len(s.plan.Ledger.Failures(keys[0])) > 0 {
+	if len(sel.router.locality.splits[stage]) == 0 || !followsData(sel.plan.Manifest) || len(sel.plan.Ledger.Failures(keys[0])) > 0 {
 		return nil, nil
 	}
-	held := s.claimed()
-	open := s.askable(now, stage, eligible, held)
-	s.sortByLoad(open, held)
+	held := sel.claims.perNode()
+	open := sel.askable(now, stage, eligible, held)
+	sel.sortByLoad(open, held)
 	for i, n := range open {
-		local := slices.DeleteFunc(slices.Clone(keys), func(k protocol.Key) bool { return !slices.Contains(s.locality.located(k), n.ID) })
-		if local = s.locality.fewestHolders(local); len(local) > 0 && survey(s, now, local[0], eligible).admits(n.ID) {
+		local := slices.DeleteFunc(slices.Clone(keys), func(k protocol.Key) bool { return !slices.Contains(sel.router.locality.located(k), n.ID) })
+		if local = sel.router.locality.fewestHolders(local); len(local) > 0 && sel.router.survey(now, local[0], eligible).admits(n.ID) {
 			return local, open[i : i+1]
 		}
 	}

@@ -25,14 +25,14 @@ func (Record) effect() {}
 
 // checkInputs asks which inputs are lost, for each needed task that has failed to read one since
 // the last call.
-func (s *Steward) checkInputs() []Effect {
+func (r *retries) checkInputs() []Effect {
 	var out []Effect
-	for _, k := range sortedKeys(s.unchecked) {
-		if deps := s.plan.dependencies(k); len(deps) > 0 && s.plan.needed(k) {
-			out = append(out, Check{Job: s.plan.Job, Task: k, Deps: deps})
+	for _, k := range sortedKeys(r.unchecked) {
+		if deps := r.plan.dependencies(k); len(deps) > 0 && r.plan.needed(k) {
+			out = append(out, Check{Job: r.plan.Job, Task: k, Deps: deps})
 		}
 	}
-	clear(s.unchecked)
+	clear(r.unchecked)
 	return out
 }
 

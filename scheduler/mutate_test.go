@@ -61,14 +61,14 @@ func (n *simNode) mutateTick() {
 		clear(n.worker.begun)
 	case anyoneBegins:
 		st := n.coordinator
-		for _, k := range sortedKeys(st.once.chosen) {
-			x := st.nodes[n.s.rng.IntN(len(st.nodes))]
-			st.once.chosen[k] = protocol.Chosen{ID: x.ID, Boot: x.Boot, Slots: 1}
+		for _, k := range sortedKeys(st.once.cache) {
+			x := st.cluster.live[n.s.rng.IntN(len(st.cluster.live))]
+			st.once.cache[k] = protocol.Chosen{ID: x.ID, Boot: x.Boot, Slots: 1}
 		}
 	case claimsForever:
-		for k, c := range n.coordinator.claims.of {
+		for k, c := range n.coordinator.claims.primary.of {
 			c.until = n.now().Add(time.Hour)
-			n.coordinator.claims.set(k, c)
+			n.coordinator.claims.primary.set(k, c)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package scheduler
 import (
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -22,144 +23,199 @@ type offer struct {
 	closes    time.Time
 }
 
+// offerBook holds the offers that await bids.
+//
+// Invariants:
+//   - At most maxOffers offers are open, and a ready task is in at most one of them.
+//   - An offer has bids only from the nodes that it asked.
+type offerBook struct {
+	open      map[uint64]*offer // by reservation number
+	lastAward time.Time
+}
+
+// has reports whether task k is in an open offer.
+func (b *offerBook) has(k protocol.Key) bool {
+	for _, o := range b.open {
+		if _, found := slices.BinarySearchFunc(o.keys, k, protocol.Key.Compare); found {
+			return true
+		}
+	}
+	return false
+}
+
+func (b *offerBook) add(id uint64, o *offer) { b.open[id] = o }
+
+// close removes an offer in order to award its tasks.
+func (b *offerBook) close(now time.Time, id uint64) *offer {
+	o := b.open[id]
+	delete(b.open, id)
+	b.lastAward = now
+	return o
+}
+
+// clear removes all offers without awarding them.
+func (b *offerBook) clear() { clear(b.open) }
+
+// auction hands out ready tasks: it makes offers, collects the bids, and awards the tasks. The selector
+// decides which nodes are asked and which bids win.
+//
+// Invariants:
+//   - A task is awarded only if it is still wanted when its offer closes, and it is claimed from then on.
+//   - Every bid for tasks is answered with an Award, if only an empty one, which releases the room that
+//     the bidder has reserved.
+type auction struct {
+	plan     *Plan
+	rng      *rand.Rand
+	role     *role
+	history  *history
+	took     runTimes
+	cluster  *cluster
+	backoffs *nodeBackoffs
+	claims   *claimTracker
+	offers   *offerBook
+	retries  *retries
+	space    *spaceWait
+	once     *onceState
+	router   *router
+	selector *selector
+
+	tickets tickets
+}
+
 // capable returns the live nodes that can run a stage's tasks.
-func (s *Steward) capable(stage int) []Node {
-	needs := NeedsOf(s.plan.Manifest, stage)
+func (cl *cluster) capable(stage int) []Node {
+	needs := NeedsOf(cl.plan.Manifest, stage)
 	var out []Node
-	for _, n := range s.nodes {
-		if n.Guest && len(s.plan.Manifest.Stages[stage].Steps) == 0 {
+	for _, n := range cl.live {
+		if n.Guest && len(cl.plan.Manifest.Stages[stage].Steps) == 0 {
 			continue
 		}
-		if n.Can(needs) == "" && !n.Paused && !s.plan.distrusted[n.ID] {
+		if n.Can(needs) == "" && !n.Paused && !cl.plan.distrusted[n.ID] {
 			out = append(out, n)
 		}
 	}
 	return out
 }
 
-// offerReady offers ready tasks until none are left, no node can be asked, or maxOffers are open.
-func (s *Steward) offerReady(now time.Time) []Effect {
-	var out []Effect
-	s.waiting = s.missingInput()
+// offerReady offers ready tasks until none are left, no node can be asked, or maxOffers are open. It
+// also returns the reason that a task cannot run, if it has met one.
+func (a *auction) offerReady(now time.Time) (out []Effect, waiting string) {
+	waiting = a.retries.missingInput()
 	noCandidates := map[protocol.Key]bool{} // tasks for which no node can be asked now
 	unable := map[peer.ID]bool{}            // chosen nodes of at-most-once tasks that cannot be asked
 	var blocked [][]peer.ID                 // sets of voters beside which no node can be asked now
 	skip := func(k protocol.Key) bool {
-		if noCandidates[k] || s.inputRetries[k].until.After(now) {
+		if noCandidates[k] || a.retries.delayed(now, k) {
 			return true
 		}
-		if slices.ContainsFunc(blocked, func(voters []peer.ID) bool { return slices.Equal(voters, s.plan.voters[k]) }) {
+		if slices.ContainsFunc(blocked, func(voters []peer.ID) bool { return slices.Equal(voters, a.plan.voters[k]) }) {
 			return true
 		}
-		if s.taken(k) || s.plan.closed(k) {
+		if a.taken(k) || a.plan.closed(k) {
 			return true
 		}
-		return isOnce(s.plan.Manifest, k.Stage) && unable[s.chosen(k).ID]
+		return isOnce(a.plan.Manifest, k.Stage) && unable[a.once.chosen(k).ID]
 	}
-	for len(s.offers) < maxOffers {
-		keys := s.throttle(now, offerable(s, skip))
-		if initial := len(s.offers) == 0 && len(noCandidates)+len(unable)+len(blocked) == 0; initial && len(keys) == 0 {
-			return returnTickets(s)
-		} else if initial {
-			s.tickets.ready = min(len(keys), len(s.nodes))
-			s.tickets.holders = s.tickets.holders[:min(len(s.tickets.holders), len(keys))]
-		} else if len(keys) == 0 {
+	for len(a.offers.open) < maxOffers {
+		keys := a.throttle(now, a.offerable(skip))
+		noneSkipped := len(noCandidates)+len(unable)+len(blocked) == 0
+		if len(a.offers.open) == 0 && noneSkipped { // keys shows how many tasks wait
+			if len(keys) == 0 {
+				return a.returnTickets(), waiting
+			}
+			a.tickets.setWaiting(len(keys), len(a.cluster.live))
+		}
+		if len(keys) == 0 {
 			break
 		}
-		capable := s.capable(keys[0].Stage)
-		once := isOnce(s.plan.Manifest, keys[0].Stage)
+		capable := a.cluster.capable(keys[0].Stage)
+		once := isOnce(a.plan.Manifest, keys[0].Stage)
 		if once {
-			keys, capable = s.narrowToChosen(keys, capable)
+			keys, capable = a.once.narrowToChosen(keys, capable)
 		}
 		if len(capable) == 0 && once {
-			unable[s.chosen(keys[0]).ID] = true
+			unable[a.once.chosen(keys[0]).ID] = true
 			continue
 		}
 		if len(capable) == 0 {
-			s.waiting = s.whyNoNode(keys[0].Stage)
+			waiting = a.cluster.whyNoNode(keys[0].Stage)
 			break
 		}
-		special := s.plan.Ledger.facts.failedTasks()
+		special := a.plan.Ledger.facts.failedTasks()
 		if len(special) > 0 {
 			keys = isolate(keys, special)
 		}
-		keys = s.plan.sameVoters(keys)
-		eligible := s.plan.eligible(keys[0], capable)
+		keys = a.plan.sameVoters(keys)
+		eligible := a.plan.eligible(keys[0], capable)
 		if len(eligible) == 0 {
-			s.waiting = s.plan.describeNoVoter(keys[0])
+			waiting = a.plan.describeNoVoter(keys[0])
 		}
-		if local, holder := s.localTasks(now, keys, eligible); len(local) > 0 {
-			out = append(out, s.open(now, local[:s.batchSize(local, holder)], holder, "")...)
+		if local, holder := a.selector.localTasks(now, keys, eligible); len(local) > 0 {
+			out = append(out, a.open(now, local[:a.selector.batchSize(local, holder)], holder, "")...)
 			continue
 		}
-		keys = s.locality.sameHolders(keys)
-		ask := s.candidates(now, keys[0], eligible)
+		keys = a.router.locality.sameHolders(keys)
+		ask := a.selector.candidates(now, keys[0], eligible)
 		if len(ask) == 0 && once {
-			unable[s.chosen(keys[0]).ID] = true
+			unable[a.once.chosen(keys[0]).ID] = true
 			continue
 		}
 		if len(ask) == 0 && slices.Contains(special, keys[0]) {
 			noCandidates[keys[0]] = true // other tasks may still have candidates
 			continue
 		}
-		if len(ask) == 0 && len(eligible) < len(capable) && len(s.candidates(now, keys[0], capable)) > 0 {
-			blocked = append(blocked, s.plan.voters[keys[0]]) // only its voters have room, and other tasks can use it
+		if len(ask) == 0 && len(eligible) < len(capable) && len(a.selector.candidates(now, keys[0], capable)) > 0 {
+			blocked = append(blocked, a.plan.voters[keys[0]]) // only its voters have room, and other tasks can use it
 			continue
 		}
 		if len(ask) == 0 {
 			break // all are busy or backing off; retry after a receipt or the next tick
 		}
-		keys = keys[:s.batchSize(keys, ask)]
-		out = append(out, s.open(now, keys, ask, "")...)
+		keys = keys[:a.selector.batchSize(keys, ask)]
+		out = append(out, a.open(now, keys, ask, "")...)
 	}
-	return out
+	return out, waiting
 }
 
 // offerable returns ready tasks of one stage. While no node has room, which is true at most ticks
 // of a large job, it does not search beyond the first.
-func offerable(s *Steward, skip func(protocol.Key) bool) []protocol.Key {
-	keys := s.plan.Ready(1, skip)
+func (a *auction) offerable(skip func(protocol.Key) bool) []protocol.Key {
+	keys := a.plan.Ready(1, skip)
 	if len(keys) == 0 {
 		return nil
 	}
-	held := s.claimed()
-	if !slices.ContainsFunc(s.nodes, func(n Node) bool { return s.room(&n, keys[0].Stage, held) > 0 }) {
+	held := a.claims.perNode()
+	if !slices.ContainsFunc(a.cluster.live, func(n Node) bool { return a.selector.room(&n, keys[0].Stage, held) > 0 }) {
 		return keys
 	}
-	return s.plan.Ready(protocol.MaxOfferBatch, skip)
+	return a.plan.Ready(protocol.MaxOfferBatch, skip)
 }
 
 // batchSize returns the number of ready tasks to put in one offer. It is as many as the candidates
 // have room for, fewer if there are more nodes than tasks, and limited by the inputs that one award
 // may name.
-func (s *Steward) batchSize(keys []protocol.Key, ask []Node) int {
-	room, held := 0, s.claimed()
+func (sel *selector) batchSize(keys []protocol.Key, ask []Node) int {
+	room, held := 0, sel.claims.perNode()
 	for i := range ask {
-		room += s.room(&ask[i], keys[0].Stage, held)
+		room += sel.room(&ask[i], keys[0].Stage, held)
 	}
-	n := max(1, min(len(keys), room, ceilDiv(len(keys)*len(ask), len(s.nodes))))
-	if s.plan.Manifest.Policy.Script { // a bid that got nothing would give its slot to a later job
+	n := max(1, min(len(keys), room, ceilDiv(len(keys)*len(ask), len(sel.cluster.live))))
+	if sel.plan.Manifest.Policy.Script { // a bid that got nothing would give its slot to a later job
 		n = max(n, min(len(keys), room))
 	}
 	inputs := 0
 	for i, k := range keys[:n] {
-		if inputs += 1 + size(s.plan.graph.Dependencies(k)); inputs > protocol.MaxInputs && i > 0 {
+		if inputs += 1 + size(sel.plan.graph.Dependencies(k)); inputs > protocol.MaxInputs && i > 0 {
 			return i
 		}
 	}
 	return n
 }
 
-func (s *Steward) taken(k protocol.Key) bool {
-	if _, held := s.claims.of[k]; held {
-		return true
-	}
-	for _, o := range s.offers {
-		if _, found := slices.BinarySearchFunc(o.keys, k, protocol.Key.Compare); found {
-			return true
-		}
-	}
-	return false
+// taken reports whether task k is claimed or offered.
+func (a *auction) taken(k protocol.Key) bool {
+	_, held := a.claims.primary.of[k]
+	return held || a.offers.has(k)
 }
 
 // isolate gives a task that has failed an offer of its own, because it has fewer candidates than
@@ -171,31 +227,32 @@ func isolate(keys, failed []protocol.Key) []protocol.Key {
 	return without(keys, failed...)
 }
 
-func (s *Steward) open(now time.Time, keys []protocol.Key, ask []Node, backupFor peer.ID) []Effect {
-	id := s.rng.Uint64()
+// open offers tasks to some nodes. For a backup run, backupFor is the node that has the first run.
+func (a *auction) open(now time.Time, keys []protocol.Key, ask []Node, backupFor peer.ID) []Effect {
+	id := a.rng.Uint64()
 	trip := longestTrip(ask)
 	o := &offer{keys: keys, backupFor: backupFor, bids: map[peer.ID]*protocol.Bid{}, closes: now.Add(bidWait + trip)}
-	s.offers[id] = o
+	a.offers.add(id, o)
 	stage := keys[0].Stage
 	message := protocol.Offer{
-		Job: s.plan.Job, Reservation: id, Tasks: len(keys), Stage: stage,
-		Needs: NeedsOf(s.plan.Manifest, stage), Estimate: min(s.roomUnit(stage), protocol.MaxEstimate), Turn: turnFor(s, keys[0]),
+		Job: a.plan.Job, Reservation: id, Tasks: len(keys), Stage: stage,
+		Needs: NeedsOf(a.plan.Manifest, stage), Estimate: min(a.selector.roomUnit(stage), protocol.MaxEstimate), Turn: a.turnFor(keys[0]),
 	}
 	if trip = significantTrip(trip); trip > 0 {
 		message.Wait = bidTTL + trip
 	}
-	share := s.plan.readers(stage)
-	for _, in := range first(protocol.MaxOfferInputs, s.plan.Inputs(keys[0], nil)) {
+	share := a.plan.readers(stage)
+	for _, in := range first(protocol.MaxOfferInputs, a.plan.Inputs(keys[0], nil)) {
 		message.Inputs = append(message.Inputs, protocol.Sized{CID: in.CID, Size: in.Size / share})
 	}
 	var out []Effect
 	for _, n := range ask {
 		o.asked = append(o.asked, n.ID)
 		m := message
-		m.HoldsElsewhere = !s.tickets.holdsOn(n.ID)
+		m.HoldsElsewhere = !a.tickets.holdsOn(n.ID)
 		out = append(out, Send{To: n.ID, Message: &m})
 	}
-	s.history.note(now, protocol.Event{Kind: protocol.EventOffered, Tasks: keys, Peers: o.asked})
+	a.history.note(now, protocol.Event{Kind: protocol.EventOffered, Tasks: keys, Peers: o.asked})
 	return out
 }
 
@@ -220,91 +277,94 @@ func longestTrip(nodes []Node) time.Duration {
 // Bid handles a reply to an offer. After the last reply, it awards the tasks.
 func (s *Steward) Bid(now time.Time, from peer.ID, b *protocol.Bid) []Effect {
 	if b.Wake {
-		return wakeUp(s, now, from, b)
+		return s.wakeUp(now, from, b)
 	}
-	o := s.offers[b.Reservation]
+	return s.auction.bid(now, from, b)
+}
+
+// bid records a reply to an offer, and awards the tasks if it was the last.
+func (a *auction) bid(now time.Time, from peer.ID, b *protocol.Bid) []Effect {
+	o := a.offers.open[b.Reservation]
 	if o == nil || !slices.Contains(o.asked, from) {
 		if b.Tasks > 0 { // the offer has closed, so release the bidder's reservation
-			return []Effect{Send{To: from, Message: &protocol.Award{Job: s.plan.Job, Reservation: b.Reservation}}}
+			return []Effect{Send{To: from, Message: &protocol.Award{Job: a.plan.Job, Reservation: b.Reservation}}}
 		}
 		return nil
 	}
 	o.bids[from] = b
-	delete(s.refused, from)
-	s.space.bid(from, b)
+	a.backoffs.forgetRefusal(from)
+	a.space.bid(from, b)
 	var out []Effect
 	switch {
 	case b.Refusal != "":
-		s.askAfter[from] = now.Add(time.Second)
-		s.refused[from] = protocol.Cut(b.Refusal, protocol.MaxName)
-		s.history.note(now, protocol.Event{Kind: protocol.EventRefused, Tasks: o.keys, Peer: from, Text: s.refused[from]})
-		out = append(out, Noted{Job: s.plan.Job, What: "offer refused", Task: o.keys[0], Peer: from, Why: b.Refusal})
+		why := protocol.Cut(b.Refusal, protocol.MaxName)
+		a.backoffs.refuse(from, why, now.Add(time.Second))
+		a.history.note(now, protocol.Event{Kind: protocol.EventRefused, Tasks: o.keys, Peer: from, Text: why})
+		out = append(out, Noted{Job: a.plan.Job, What: "offer refused", Task: o.keys[0], Peer: from, Why: b.Refusal})
 	case b.Tasks == 0:
-		s.askAfter[from] = now.Add(min(max(b.Start, idleWait), fullWait)) // or until its next receipt
-		s.history.note(now, protocol.Event{Kind: protocol.EventFull, Tasks: o.keys, Peer: from})
+		a.backoffs.start(from, now.Add(min(max(b.Start, idleWait), fullWait))) // or until its next receipt
+		a.history.note(now, protocol.Event{Kind: protocol.EventFull, Tasks: o.keys, Peer: from})
 	default:
-		s.history.note(now, protocol.Event{Kind: protocol.EventBid, Tasks: o.keys, Peer: from, Took: b.Start, Room: b.Tasks})
+		a.history.note(now, protocol.Event{Kind: protocol.EventBid, Tasks: o.keys, Peer: from, Took: b.Start, Room: b.Tasks})
 	}
-	noteTicket(s, now, from, b)
+	a.noteTicket(now, from, b)
 	if len(o.bids) == len(o.asked) {
-		out = append(out, s.award(now, b.Reservation)...)
+		out = append(out, a.award(now, b.Reservation)...)
 	}
 	return out
 }
 
 // closeOffers awards the offers that have timed out, using the bids received so far.
-func (s *Steward) closeOffers(now time.Time) []Effect {
+func (a *auction) closeOffers(now time.Time) []Effect {
 	var out []Effect
-	for _, id := range s.offerIDs() {
-		o := s.offers[id]
+	for _, id := range a.offers.ids() {
+		o := a.offers.open[id]
 		if o.closes.After(now) {
 			continue
 		}
 		for _, n := range o.asked {
 			if o.bids[n] == nil {
-				s.askAfter[n] = now.Add(10 * idleWait)
-				s.refused[n] = "it did not respond"
-				s.tickets.forget(n)
-				s.history.note(now, protocol.Event{Kind: protocol.EventSilent, Tasks: o.keys, Peer: n})
+				a.backoffs.refuse(n, "it did not respond", now.Add(10*idleWait))
+				a.tickets.forget(n)
+				a.history.note(now, protocol.Event{Kind: protocol.EventSilent, Tasks: o.keys, Peer: n})
 			}
 		}
-		out = append(out, s.award(now, id)...)
+		out = append(out, a.award(now, id)...)
 	}
 	return out
 }
 
-func (s *Steward) offerIDs() []uint64 { return slices.Sorted(maps.Keys(s.offers)) }
+func (b *offerBook) ids() []uint64 { return slices.Sorted(maps.Keys(b.open)) }
 
-func (s *Steward) dropOffers() []Effect {
-	out := returnTickets(s)
-	for _, id := range s.offerIDs() {
-		for _, n := range s.offers[id].asked {
-			out = append(out, Send{To: n, Message: &protocol.Award{Job: s.plan.Job, Reservation: id}})
+// dropOffers cancels all offers, and gives up all tickets.
+func (a *auction) dropOffers() []Effect {
+	out := a.returnTickets()
+	for _, id := range a.offers.ids() {
+		for _, n := range a.offers.open[id].asked {
+			out = append(out, Send{To: n, Message: &protocol.Award{Job: a.plan.Job, Reservation: id}})
 		}
 	}
-	s.offers = map[uint64]*offer{}
+	a.offers.clear()
 	return out
 }
 
 // award distributes an offer's tasks among its bidders. It first decides how many each gets, by
 // choosing the best bidder for one task at a time. Each bidder then gets a contiguous range,
 // because adjacent tasks read the same blocks. Unassigned tasks become ready again.
-func (s *Steward) award(now time.Time, id uint64) []Effect {
-	o := s.offers[id]
-	delete(s.offers, id)
-	s.begun = now
-	hands, estimate := s.bidders(o), s.expected(o.keys[0])
+func (a *auction) award(now time.Time, id uint64) []Effect {
+	o := a.offers.close(now, id)
+	bidders, estimate := a.selector.bidders(o), a.selector.expected(o.keys[0])
 	// A task may have been claimed or finished since the offer was made.
-	keys := slices.DeleteFunc(slices.Clone(o.keys), func(k protocol.Key) bool { return !s.wants(k, o.backupFor) })
+	keys := slices.DeleteFunc(slices.Clone(o.keys), func(k protocol.Key) bool { return !a.claims.wants(k, o.backupFor) })
 	var order []*bidder // in the order in which they were first chosen
-	g := survey(s, now, o.keys[0], s.plan.eligible(o.keys[0], s.capable(o.keys[0].Stage)))
+	g := a.router.survey(now, o.keys[0], a.plan.eligible(o.keys[0], a.cluster.capable(o.keys[0].Stage)))
 	for i := range keys {
-		for _, h := range hands {
+		for _, h := range bidders {
 			if i > 0 && !g.admits(h.id) { // each node was admitted for one task when it was asked
 				h.room = 0
 			}
 		}
-		h := s.choose(hands, estimate, s.took[o.keys[0].Stage].n == 0)
+		h := a.selector.choose(bidders, estimate, a.took[o.keys[0].Stage].n == 0)
 		if h == nil {
 			break
 		}
@@ -320,68 +380,63 @@ func (s *Steward) award(now time.Time, id uint64) []Effect {
 		spans[h], keys = keys[:len(h.ends)], keys[len(h.ends):]
 	}
 	var out []Effect
-	for _, h := range hands {
-		a := s.assign(now, o, h, spans[h], g.claim(h.id))
-		a.Reservation = id
-		out = append(out, Send{To: h.id, Message: a})
+	for _, h := range bidders {
+		award := a.assign(now, o, h, spans[h], g.claim(h.id))
+		award.Reservation = id
+		out = append(out, Send{To: h.id, Message: award})
 	}
 	return out
 }
 
 // assign records a bidder's claims, which are based on c, and returns the award to send to it.
-func (s *Steward) assign(now time.Time, o *offer, h *bidder, keys []protocol.Key, c claim) *protocol.Award {
-	stage, claims := o.keys[0].Stage, s.claims
-	if o.backupFor != "" {
-		claims = s.backups
-	}
-	a := &protocol.Award{Job: s.plan.Job, Turn: turnFor(s, o.keys[0])}
+func (a *auction) assign(now time.Time, o *offer, h *bidder, keys []protocol.Key, c claim) *protocol.Award {
+	stage := o.keys[0].Stage
+	award := &protocol.Award{Job: a.plan.Job, Turn: a.turnFor(o.keys[0])}
 	if len(keys) == 0 {
-		return a
+		return award
 	}
-	if a.Turn.Voters = voterFilter(s.plan.voters[keys[0]]...); !c.moved {
-		a.Turn.Transfer = c.transfer
+	if award.Turn.Voters = voterFilter(a.plan.voters[keys[0]]...); !c.moved {
+		award.Turn.Transfer = c.transfer
 	}
-	if s.plan.Manifest.Stages[stage].IsSource() { // all tasks read the same table of splits
-		a.Common = s.inputs(keys[0])
+	if a.plan.Manifest.Stages[stage].IsSource() { // all tasks read the same table of splits
+		award.Common = a.inputs(keys[0])
 	}
-	a.Tasks = make([]protocol.Awarded, len(keys))
+	award.Tasks = make([]protocol.Awarded, len(keys))
 	for i, k := range keys {
-		if a.Tasks[i].Task = k; a.Common == nil {
-			a.Tasks[i].Inputs = s.inputs(k)
+		if award.Tasks[i].Task = k; award.Common == nil {
+			award.Tasks[i].Inputs = a.inputs(k)
 		}
-		c.awarded = now
-		c.until = now.Add(timeoutsOf(s.plan.Manifest).claim)
 		c.predicted = h.ends[i]
-		claims.set(k, c)
+		a.claims.awarded(now, k, c, o.backupFor != "")
 	}
-	s.history.note(now, protocol.Event{Kind: protocol.EventAwarded, Tasks: keys, Peer: h.id})
+	a.history.note(now, protocol.Event{Kind: protocol.EventAwarded, Tasks: keys, Peer: h.id})
 	if h.why.Tasks = keys; h.why.Kind != "" && o.backupFor == "" {
-		s.history.note(now, h.why)
+		a.history.note(now, h.why)
 	}
-	return a
+	return award
 }
 
 // wants reports whether task k should still be awarded, either as a first run or as a backup for
 // node backupFor. Its inputs may have become contested since the offer, and a worker cannot decode
 // an award with an undefined input.
-func (s *Steward) wants(k protocol.Key, backupFor peer.ID) bool {
-	if !s.plan.needed(k) || !s.plan.ready(k) || s.plan.withdrawn(k) {
+func (t *claimTracker) wants(k protocol.Key, backupFor peer.ID) bool {
+	if !t.plan.needed(k) || !t.plan.ready(k) || t.plan.withdrawn(k) {
 		return false
 	}
-	c, held := s.claims.of[k]
+	c, held := t.primary.of[k]
 	if backupFor == "" {
 		return !held
 	}
-	_, twice := s.backups.of[k]
+	_, twice := t.backup.of[k]
 	return held && c.by == backupFor && !twice
 }
 
 // turnFor returns the queueing parameters for an offer that begins with task k. A task that has failed
 // has an offer of its own.
-func turnFor(s *Steward, k protocol.Key) protocol.Turn {
-	t := TurnOf(s.plan.Manifest, k.Stage, s.took[k.Stage].mean())
-	t.Memory = max(t.Memory, s.plan.retryMemory(k))
-	t.Failed, t.MayMove = attempts(s, k)
+func (a *auction) turnFor(k protocol.Key) protocol.Turn {
+	t := TurnOf(a.plan.Manifest, k.Stage, a.took[k.Stage].mean())
+	t.Memory = max(t.Memory, a.plan.retryMemory(k))
+	t.Failed, t.MayMove = a.attempts(k)
 	return t
 }
 
@@ -400,31 +455,31 @@ func TurnOf(m *protocol.Manifest, stage int, estimate time.Duration) protocol.Tu
 }
 
 // inputs returns the inputs of task k and their holders.
-func (s *Steward) inputs(k protocol.Key) []protocol.Input {
-	inputs := s.plan.Inputs(k, s.coordinators)
-	if s.plan.Manifest.Stages[k.Stage].IsSource() {
-		inputs[0].Holders = first(maxHolders, s.split(k).Holders)
+func (a *auction) inputs(k protocol.Key) []protocol.Input {
+	inputs := a.plan.Inputs(k, a.role.coordinators)
+	if a.plan.Manifest.Stages[k.Stage].IsSource() {
+		inputs[0].Holders = first(maxHolders, a.router.split(k).Holders)
 	}
 	return inputs
 }
 
 // whyNoNode explains why no live node can run a stage.
-func (s *Steward) whyNoNode(stage int) string {
-	if why := whyPaused(s.nodes, s.plan.Manifest, stage); why != "" {
+func (cl *cluster) whyNoNode(stage int) string {
+	if why := whyPaused(cl.live, cl.plan.Manifest, stage); why != "" {
 		return why
 	}
-	needs := NeedsOf(s.plan.Manifest, stage)
+	needs := NeedsOf(cl.plan.Manifest, stage)
 	missed := ""
 	could := func(n Node) bool {
-		return n.CanLater(needs) && !s.plan.distrusted[n.ID]
+		return n.CanLater(needs) && !cl.plan.distrusted[n.ID]
 	}
-	if at := slices.IndexFunc(s.nodes, could); at >= 0 {
-		missed = fmt.Sprintf("node %s could run it but accepts no work now (the job continues when it does); ", s.nodes[at].ID)
-	} else if at := slices.IndexFunc(s.gone, could); at >= 0 {
-		missed = fmt.Sprintf("node %s could run it but is offline (the job continues when it returns); ", s.gone[at].ID)
+	if at := slices.IndexFunc(cl.live, could); at >= 0 {
+		missed = fmt.Sprintf("node %s could run it but accepts no work now (the job continues when it does); ", cl.live[at].ID)
+	} else if at := slices.IndexFunc(cl.gone, could); at >= 0 {
+		missed = fmt.Sprintf("node %s could run it but is offline (the job continues when it returns); ", cl.gone[at].ID)
 	}
-	return fmt.Sprintf("no live node can run stage %q: %s%s", s.plan.Manifest.Stages[stage].Name, missed, Reasons(s.nodes, func(n *Node) string {
-		if s.plan.distrusted[n.ID] && n.Can(needs) == "" {
+	return fmt.Sprintf("no live node can run stage %q: %s%s", cl.plan.Manifest.Stages[stage].Name, missed, Reasons(cl.live, func(n *Node) string {
+		if cl.plan.distrusted[n.ID] && n.Can(needs) == "" {
 			return "other nodes disagree with its results"
 		}
 		return n.Can(needs)

@@ -59,29 +59,47 @@ func MayBegin(job protocol.CID, m *protocol.Manifest, k protocol.Key, self peer.
 	return c.ID == self && c.Boot == boot
 }
 
-// onceState is a coordinator's state for at-most-once tasks.
+// onceState tracks the chosen nodes of at-most-once tasks.
+//
+// Invariants:
+//   - cache holds only results of ChosenFor, which never change.
+//   - A node is in away only if noteAbsences has missed its chosen boot at every call since that time.
 type onceState struct {
-	chosen map[protocol.Key]protocol.Chosen
-	away   map[peer.ID]time.Time // when each absent chosen node disappeared
+	plan    *Plan
+	cluster *cluster
+
+	cache map[protocol.Key]protocol.Chosen
+	away  map[peer.ID]time.Time // when each absent chosen node disappeared
 }
 
-func newOnceState() onceState {
-	return onceState{chosen: map[protocol.Key]protocol.Chosen{}, away: map[peer.ID]time.Time{}}
+func newOnceState(plan *Plan, cluster *cluster) *onceState {
+	return &onceState{plan: plan, cluster: cluster, cache: map[protocol.Key]protocol.Chosen{}, away: map[peer.ID]time.Time{}}
+}
+
+// noteAbsences records which chosen nodes have disappeared or returned.
+func (o *onceState) noteAbsences(now time.Time) {
+	for _, c := range o.plan.Manifest.Chosen {
+		if _, noted := o.away[c.ID]; o.cluster.isLive(c) {
+			delete(o.away, c.ID)
+		} else if !noted {
+			o.away[c.ID] = now
+		}
+	}
 }
 
 // chosen returns the only node that may run task k.
-func (s *Steward) chosen(k protocol.Key) protocol.Chosen {
-	c, known := s.once.chosen[k]
+func (o *onceState) chosen(k protocol.Key) protocol.Chosen {
+	c, known := o.cache[k]
 	if !known {
-		c = ChosenFor(s.plan.Job, s.plan.Manifest, k)
-		s.once.chosen[k] = c
+		c = ChosenFor(o.plan.Job, o.plan.Manifest, k)
+		o.cache[k] = c
 	}
 	return c
 }
 
 // isLive reports whether a chosen node is live and has not restarted.
-func (s *Steward) isLive(c protocol.Chosen) bool {
-	n, live := findNode(s.nodes, c.ID)
+func (cl *cluster) isLive(c protocol.Chosen) bool {
+	n, live := findNode(cl.live, c.ID)
 	return live && n.Boot == c.Boot
 }
 
@@ -105,11 +123,11 @@ func (p *Plan) outdated(k protocol.Key) bool {
 
 // narrowToChosen returns the tasks that have the same chosen node as the first, and that node. It
 // returns no node while that node is absent.
-func (s *Steward) narrowToChosen(keys []protocol.Key, capable []Node) ([]protocol.Key, []Node) {
-	c := s.chosen(keys[0])
+func (o *onceState) narrowToChosen(keys []protocol.Key, capable []Node) ([]protocol.Key, []Node) {
+	c := o.chosen(keys[0])
 	var own []protocol.Key
 	for _, k := range keys {
-		if s.chosen(k).ID == c.ID {
+		if o.chosen(k).ID == c.ID {
 			own = append(own, k)
 		}
 	}
@@ -119,32 +137,26 @@ func (s *Steward) narrowToChosen(keys []protocol.Key, capable []Node) ([]protoco
 	return own, nil
 }
 
-// judgeOnce declares tasks lost whose chosen node is gone, and fails the job once all other tasks
+// onceFailure declares tasks lost whose chosen node is gone, and fails the job once all other tasks
 // have ended.
-func (s *Steward) judgeOnce(now time.Time) []Effect {
-	for _, c := range s.plan.Manifest.Chosen {
-		if _, noted := s.once.away[c.ID]; s.isLive(c) {
-			delete(s.once.away, c.ID)
-		} else if !noted {
-			s.once.away[c.ID] = now
-		}
-	}
-	lost := Unknown{Job: s.plan.Job}
+func (j *judge) onceFailure(now time.Time) []Effect {
+	j.once.noteAbsences(now)
+	lost := Unknown{Job: j.plan.Job}
 	open, closed, why := 0, 0, ""
-	for stage := range s.plan.Manifest.Stages {
-		if !isOnce(s.plan.Manifest, stage) {
+	for stage := range j.plan.Manifest.Stages {
+		if !isOnce(j.plan.Manifest, stage) {
 			continue
 		}
-		for i := range s.plan.Manifest.Stages[stage].Tasks {
+		for i := range j.plan.Manifest.Stages[stage].Tasks {
 			k := protocol.Key{Stage: stage, Index: i}
-			since, away := s.once.away[s.chosen(k).ID]
+			since, away := j.once.away[j.once.chosen(k).ID]
 			switch {
-			case !s.plan.needed(k):
-			case s.plan.closed(k):
+			case !j.plan.needed(k):
+			case j.plan.closed(k):
 				if closed++; why == "" {
-					why = s.plan.whyClosed(k)
+					why = j.plan.whyClosed(k)
 				}
-			case s.plan.ready(k):
+			case j.plan.ready(k):
 				if open++; away && now.Sub(since) >= onceTimeout {
 					lost.Tasks = append(lost.Tasks, k)
 				}
@@ -154,19 +166,19 @@ func (s *Steward) judgeOnce(now time.Time) []Effect {
 	switch {
 	case len(lost.Tasks) > 0:
 		return []Effect{lost}
-	case closed > 0 && open == 0 && s.idleOnce():
+	case closed > 0 && open == 0 && j.claims.nothingLeft():
 		return []Effect{Conclude{
-			Job: s.plan.Job, Text: fmt.Sprintf("%d of the at-most-once tasks have no result, and all other tasks that could run have finished: %s",
+			Job: j.plan.Job, Text: fmt.Sprintf("%d of the at-most-once tasks have no result, and all other tasks that could run have finished: %s",
 				closed, why),
 		}}
 	}
 	return nil
 }
 
-// idleOnce reports whether no task is claimed and all ready tasks are closed.
-func (s *Steward) idleOnce() bool {
-	running, queued := s.held()
-	return running+queued == 0 && len(s.plan.Ready(1, s.plan.closed)) == 0
+// nothingLeft reports whether no task is claimed and all ready tasks are closed.
+func (t *claimTracker) nothingLeft() bool {
+	running, queued := t.held()
+	return running+queued == 0 && len(t.plan.Ready(1, t.plan.closed)) == 0
 }
 
 func (p *Plan) whyClosed(k protocol.Key) string {

@@ -20,9 +20,9 @@ func TestHugeRunTimeKeepsEstimatesValid(t *testing.T) {
 	for i := range 2 {
 		receive(s, now, protocol.Key{Index: i}, "a", math.MaxInt64)
 	}
-	s.dropOffers()
-	s.claims = newClaims()
-	clear(s.askAfter)
+	s.auction.dropOffers()
+	s.claims.primary = newClaimIndex()
+	clear(s.backoffs.askAfter)
 	offers := 0
 	for _, e := range s.Tick(now.Add(time.Second)) {
 		if o, ok := e.(Send); ok {
@@ -72,7 +72,7 @@ func TestMissingBytesDoNotOverflow(t *testing.T) {
 	o := &offer{keys: []protocol.Key{{}}, asked: []peer.ID{"a", "b"}, bids: map[peer.ID]*protocol.Bid{
 		"a": {Tasks: 1, Missing: math.MaxInt64}, "b": {Tasks: 1, Missing: 1},
 	}}
-	if h := s.choose(s.bidders(o), time.Second, false); h.id != "b" {
+	if h := s.selector.choose(s.selector.bidders(o), time.Second, false); h.id != "b" {
 		t.Errorf("the task goes to %s", h.id)
 	}
 }
@@ -84,14 +84,14 @@ func TestContestedInputsAreNotAwarded(t *testing.T) {
 	s.Begin(now)
 	say(s.plan, protocol.Key{}, "a", "one")
 	say(s.plan, protocol.Key{Index: 1}, "a", "two")
-	s.dropOffers()
-	s.claims = newClaims()
-	clear(s.askAfter)
+	s.auction.dropOffers()
+	s.claims.primary = newClaimIndex()
+	clear(s.backoffs.askAfter)
 	next := protocol.Key{Stage: 1}
 	s.Tick(now.Add(time.Second))
 	var id uint64
-	for _, n := range s.offerIDs() {
-		if slices.Contains(s.offers[n].keys, next) {
+	for _, n := range s.offers.ids() {
+		if slices.Contains(s.offers.open[n].keys, next) {
 			id = n
 		}
 	}
@@ -100,7 +100,7 @@ func TestContestedInputsAreNotAwarded(t *testing.T) {
 	}
 	say(s.plan, protocol.Key{}, "b", "another")
 	var out []Effect
-	for _, who := range slices.Clone(s.offers[id].asked) {
+	for _, who := range slices.Clone(s.offers.open[id].asked) {
 		out = append(out, s.Bid(now.Add(time.Second), who, &protocol.Bid{Job: s.plan.Job, Reservation: id, Tasks: 1})...)
 	}
 	for who, n := range awards(out) {

@@ -13,18 +13,15 @@ const RestEvery = time.Second
 // tasks. Thousands of those may be queued, and what concerns them arrives as a message. The caller may then
 // tick it every RestEvery, and omit the heartbeats that claim none of its tasks.
 func (s *Steward) Resting() bool {
-	unclaimed := len(s.claims.of) == 0 && len(s.backups.of) == 0
-	return s.waits && unclaimed && len(s.offers) == 0
+	return s.waits && s.claims.empty() && len(s.offers.open) == 0
 }
 
 // noteRest records whether a Tick has left nothing to do until an event arrives.
-func noteRest(s *Steward, now time.Time) {
+func (s *Steward) noteRest(now time.Time) {
 	openScript := s.plan.Manifest.Policy.Script && !s.plan.complete() && s.plan.Ledger.Fact(protocol.Stopped) == nil
-	takenOver := !now.Before(s.since)
-	blocked := takenOver && (s.waiting != "" || len(s.tickets.at) > 0)
-	s.waits = openScript && (!s.acting || blocked)
+	blocked := s.role.inCharge(now) && (s.waiting != "" || len(s.auction.tickets.at) > 0)
+	s.waits = openScript && (!s.role.acting || blocked)
 	if s.Resting() { // without heartbeats, these would be outdated when a task is awarded
-		clear(s.boots)
-		clear(s.runs)
+		s.claims.forgetHeartbeats()
 	}
 }

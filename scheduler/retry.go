@@ -25,22 +25,57 @@ type inputBackoff struct {
 	lost  protocol.CID
 }
 
-func (s *Steward) backOff(now time.Time, run *protocol.Failure) {
-	b := s.inputRetries[run.Task]
-	wait := backoff(minInputBackoff, b.times, maxInputBackoff)
-	s.inputRetries[run.Task] = inputBackoff{b.times + 1, now.Add(wait), run.Lost}
+// retries holds the timing of the next runs of failed tasks. The failures themselves are in the ledger.
+//
+// Invariants:
+//   - A task that cannot read an input is delayed by at most maxInputBackoff, and never given up.
+//   - Failures to read an input lead to at most one Check for each task and tick.
+type retries struct {
+	plan    *Plan
+	cluster *cluster
+
+	failedAt  map[protocol.Key]time.Time    // the last failure of each task
+	inputs    map[protocol.Key]inputBackoff // tasks that could not read an input
+	unchecked map[protocol.Key]bool         // those of them that checkInputs has not seen yet
 }
 
+func newRetries(plan *Plan, cluster *cluster) *retries {
+	return &retries{
+		plan: plan, cluster: cluster,
+		failedAt:  map[protocol.Key]time.Time{},
+		inputs:    map[protocol.Key]inputBackoff{},
+		unchecked: map[protocol.Key]bool{},
+	}
+}
+
+// failed records a failed run.
+func (r *retries) failed(now time.Time, run *protocol.Failure) {
+	r.failedAt[run.Task] = now
+	if run.Kind != protocol.FailInput {
+		return
+	}
+	times := r.inputs[run.Task].times
+	wait := backoff(minInputBackoff, times, maxInputBackoff)
+	r.inputs[run.Task] = inputBackoff{times: times + 1, until: now.Add(wait), lost: run.Lost}
+	r.unchecked[run.Task] = true
+}
+
+// delayed reports whether task k must not be retried yet.
+func (r *retries) delayed(now time.Time, k protocol.Key) bool { return r.inputs[k].until.After(now) }
+
+// nodeJoined ends all delays, because the new node may have a missing input.
+func (r *retries) nodeJoined() { clear(r.inputs) }
+
 // missingInput describes an input that was unavailable at least twice, or returns "".
-func (s *Steward) missingInput() string {
-	for _, k := range sortedKeys(s.inputRetries) {
-		b := s.inputRetries[k]
-		if s.plan.isDone(k) {
-			delete(s.inputRetries, k)
+func (r *retries) missingInput() string {
+	for _, k := range sortedKeys(r.inputs) {
+		b := r.inputs[k]
+		if r.plan.isDone(k) {
+			delete(r.inputs, k)
 		} else if b.times > 1 {
 			return fmt.Sprintf("task %s of stage %q cannot read %s: none of the %d live nodes has a complete copy; "+
 				"the task is being retried, and the job continues when a node that holds it returns",
-				k, s.plan.Manifest.Stages[k.Stage].Name, b.lost, len(s.nodes))
+				k, r.plan.Manifest.Stages[k.Stage].Name, b.lost, len(r.cluster.live))
 		}
 	}
 	return ""
@@ -52,17 +87,17 @@ func (s *Steward) missingInput() string {
 const partitionWait = 30 * time.Second
 
 // countNodes records since when fewer nodes have been visible than the job has copies.
-func (s *Steward) countNodes(now time.Time) {
-	c := s.plan.Ledger.Fact(protocol.Committed)
-	switch few := c != nil && len(s.members) < c.Copies; {
+func (cl *cluster) countNodes(now time.Time) {
+	c := cl.plan.Ledger.Fact(protocol.Committed)
+	switch few := c != nil && len(cl.storing) < c.Copies; {
 	case !few:
-		s.fewSince = time.Time{}
-	case s.fewSince.IsZero():
-		s.fewSince = now
+		cl.fewSince = time.Time{}
+	case cl.fewSince.IsZero():
+		cl.fewSince = now
 	}
 }
 
 // mayBePartitioned reports whether this node may be cut off from the others.
-func (s *Steward) mayBePartitioned(now time.Time) bool {
-	return !s.fewSince.IsZero() && now.Sub(s.fewSince) < partitionWait
+func (cl *cluster) mayBePartitioned(now time.Time) bool {
+	return !cl.fewSince.IsZero() && now.Sub(cl.fewSince) < partitionWait
 }

@@ -18,18 +18,18 @@ func TestLostInputIsWaitedFor(t *testing.T) {
 	k, tries := protocol.Key{}, 0
 	for range 4000 { // 100 s
 		now = now.Add(25 * time.Millisecond)
-		s.askAfter = nil
+		s.backoffs.askAfter = nil
 		if text := concluded(s.Tick(now)); text != "" {
 			t.Fatalf("the job failed: %s", text)
 		}
-		if len(s.offers) > 0 {
+		if len(s.offers.open) > 0 {
 			tries++
-			s.offers = map[uint64]*offer{}
-			s.askAfter = map[peer.ID]time.Time{}
+			s.offers.open = map[uint64]*offer{}
+			s.backoffs.askAfter = map[peer.ID]time.Time{}
 			failedRun(s, "a", protocol.FailInput, tries)
 			s.FailedRun(now, "a", &protocol.Failure{Task: k, Kind: protocol.FailInput, Lost: s.plan.Job})
 		}
-		s.askAfter = map[peer.ID]time.Time{}
+		s.backoffs.askAfter = map[peer.ID]time.Time{}
 	}
 	if tries < 8 || tries > 20 {
 		t.Errorf("tried %d times in 100 s", tries)
@@ -37,9 +37,9 @@ func TestLostInputIsWaitedFor(t *testing.T) {
 	if !strings.Contains(s.Waiting(), s.plan.Job.String()) {
 		t.Errorf("the reason %q does not name the input", s.Waiting())
 	}
-	s.SetNodes(now, append(s.nodes, Node{ID: "zz", Slots: 1, Has: s.nodes[0].Has}))
+	s.SetNodes(now, append(s.cluster.live, Node{ID: "zz", Slots: 1, Has: s.cluster.live[0].Has}))
 	s.Tick(now)
-	if len(s.offers) == 0 {
+	if len(s.offers.open) == 0 {
 		t.Error("the task was not offered after a node joined")
 	}
 }
@@ -51,7 +51,7 @@ func TestPartitionedCoordinatorDoesNotFailJob(t *testing.T) {
 	fact := &protocol.Fact{Job: s.plan.Job, Kind: protocol.Committed, At: now, Copies: 3, Root: ""}
 	s.plan.AddFact(protocol.Signed{Body: protocol.Encode(fact)}, fact)
 	s.plan.Ledger.facts.job[protocol.Committed] = s.plan.Ledger.facts.job[protocol.Committed][1:]
-	s.SetNodes(now, s.nodes)
+	s.SetNodes(now, s.cluster.live)
 	s.Begin(now)
 	failedRun(s, s.self, protocol.FailExit, 3)
 	if text := concluded(s.Tick(now.Add(partitionWait / 2))); text != "" {
@@ -65,19 +65,19 @@ func TestPartitionedCoordinatorDoesNotFailJob(t *testing.T) {
 // TestRestartFreesClaims checks that the tasks of a restarted node are offered again at once.
 func TestRestartFreesClaims(t *testing.T) {
 	s, now := aloneCoordinator(3, simManifest(2, 0, false))
-	for i := range s.nodes {
-		s.nodes[i].Boot = 1
+	for i := range s.cluster.live {
+		s.cluster.live[i].Boot = 1
 	}
 	s.Begin(now)
 	s.Pinged(now, "a", 1, []protocol.Key{{}}, 1)
-	again := append([]Node(nil), s.nodes...)
+	again := append([]Node(nil), s.cluster.live...)
 	for i := range again {
 		if again[i].ID == "a" {
 			again[i].Boot = 2
 		}
 	}
 	s.SetNodes(now.Add(time.Second), again)
-	if _, held := s.claims.of[protocol.Key{}]; held {
+	if _, held := s.claims.primary.of[protocol.Key{}]; held {
 		t.Error("a claim survived the restart")
 	}
 }
@@ -88,15 +88,15 @@ func TestNodeThatStartsNothingBacksOff(t *testing.T) {
 	s, now := aloneCoordinator(3, simManifest(1, 0, false))
 	s.Begin(now)
 	for range dropThreshold {
-		s.claims.set(protocol.Key{}, claim{by: "a", awarded: now, until: now.Add(protocol.ClaimTTL)})
+		s.claims.primary.set(protocol.Key{}, claim{by: "a", awarded: now, until: now.Add(protocol.ClaimTTL)})
 		now = now.Add(2 * awardGrace)
 		s.Pinged(now, "a", 1, nil, 0)
 	}
-	if !s.askAfter["a"].After(now) {
+	if !s.backoffs.askAfter["a"].After(now) {
 		t.Error("it is asked again at once")
 	}
 	receive(s, now, protocol.Key{}, "a", time.Second)
-	if s.askAfter["a"].After(now) {
+	if s.backoffs.askAfter["a"].After(now) {
 		t.Error("the node is still not asked after delivering a result")
 	}
 }

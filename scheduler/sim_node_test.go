@@ -143,7 +143,7 @@ func (n *simNode) inform() {
 	n.perform(n.coordinator.SetNodes(n.now(), n.nodes))
 	if n.s.everyone {
 		others := slices.DeleteFunc(Stewards(n.s.job, len(n.view), n.view), func(id peer.ID) bool { return id == n.id })
-		n.coordinator.coordinators = append([]peer.ID{n.id}, first(n.s.m.Copies-1, others)...)
+		n.coordinator.role.coordinators = append([]peer.ID{n.id}, first(n.s.m.Copies-1, others)...)
 	}
 }
 

@@ -202,7 +202,7 @@ func (s *sim) describe() string {
 		st := n.coordinator
 		text += fmt.Sprintf("\n  %x done=%d/%d committed=%v ended=%v acting=%v claims=%d offers=%d waiting=%q",
 			n.id[2:], n.plan.Done(), s.m.Tasks(), n.plan.Ledger.Fact(protocol.Committed) != nil, n.plan.Ended() != nil,
-			st.Acting(), len(st.claims.of), len(st.offers), st.Waiting())
+			st.Acting(), len(st.claims.primary.of), len(st.offers.open), st.Waiting())
 	})
 	return text
 }

@@ -187,7 +187,7 @@ func TestCheapTasksStay(t *testing.T) {
 // TestLastTaskDoesNotWaitForTransfersAtHome covers tasks that ran faster than their inputs were expected
 // to arrive.
 func TestLastTaskDoesNotWaitForTransfersAtHome(t *testing.T) {
-	g := geography{home: []peer.ID{"home"}, homeSlots: 2, left: 1, homeIn: time.Minute, took: time.Second}
+	g := routeTable{home: []peer.ID{"home"}, homeSlots: 2, left: 1, homeIn: time.Minute, took: time.Second}
 	if wait := g.wait(); wait != 0 {
 		t.Errorf("with a free slot at home, the wait is %s", wait)
 	}

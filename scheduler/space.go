@@ -56,8 +56,8 @@ const (
 // are not, because it would fail again. Each step forgets both kinds, so the job fails only on evidence that
 // is newer than all steps, and a task runs at most once per step on each node.
 type spaceWait struct {
-	plan    *Plan
-	refused map[peer.ID]string // the coordinator's; see Steward.refused
+	plan     *Plan
+	backoffs *nodeBackoffs
 
 	short    map[peer.ID]shortNode
 	step     spaceStep
@@ -72,8 +72,8 @@ type shortNode struct {
 	failed bool // a run has failed; otherwise the node has refused an offer
 }
 
-func newSpaceWait(plan *Plan, refused map[peer.ID]string) spaceWait {
-	return spaceWait{plan: plan, refused: refused, short: map[peer.ID]shortNode{}}
+func newSpaceWait(plan *Plan, backoffs *nodeBackoffs) *spaceWait {
+	return &spaceWait{plan: plan, backoffs: backoffs, short: map[peer.ID]shortNode{}}
 }
 
 func (w *spaceWait) bid(from peer.ID, b *protocol.Bid) {
@@ -120,7 +120,7 @@ func (w *spaceWait) hasShed() {
 // forget forgets which nodes were short of space, so that they are asked again.
 func (w *spaceWait) forget() {
 	for id := range w.short {
-		delete(w.refused, id)
+		w.backoffs.forgetRefusal(id)
 	}
 	clear(w.short)
 }
@@ -166,7 +166,7 @@ func (w *spaceWait) blockers(capable func(stage int) []Node) (short []Node) {
 		broke := func(f *protocol.Fact) bool { return f.By == n.ID && blamesHost(f.Run) }
 		if _, isShort := w.short[n.ID]; isShort {
 			short = append(short, n)
-		} else if w.refused[n.ID] == "" && !slices.ContainsFunc(failures, broke) {
+		} else if w.backoffs.refused[n.ID] == "" && !slices.ContainsFunc(failures, broke) {
 			return nil
 		}
 	}

@@ -29,83 +29,102 @@ const (
 	concatStall = 10 * time.Second
 )
 
+// speculator gives a second chance to claimed tasks that are slow or badly placed.
+//
+// Invariants:
+//   - It offers or recalls only tasks that may run twice; see allowsBackups.
+//   - It offers a backup run only if no ready task waits, and the task has no backup claim yet.
+type speculator struct {
+	plan     *Plan
+	history  *history
+	took     runTimes
+	cluster  *cluster
+	claims   *claimTracker
+	offers   *offerBook
+	router   *router
+	selector *selector
+	auction  *auction
+
+	searched time.Time // the last search for stragglers
+}
+
 // speculate offers stragglers to a second node once no other task is left to offer (the backup
 // tasks of Dean and Ghemawat, 2004). It covers workers that are slow but still send heartbeats. A
 // worker that stops sending them loses its claims instead; see expire.
-func (s *Steward) speculate(now time.Time) []Effect {
-	if now.Sub(s.speculated) < speculateEvery || len(s.offers) > 0 {
+func (sp *speculator) speculate(now time.Time) []Effect {
+	if now.Sub(sp.searched) < speculateEvery || len(sp.offers.open) > 0 {
 		return nil
 	}
-	s.speculated = now
-	if len(s.plan.Ready(1, s.taken)) > 0 {
+	sp.searched = now
+	if len(sp.plan.Ready(1, sp.auction.taken)) > 0 {
 		return nil
 	}
-	s.abandonStuck(now)
+	sp.abandonStuck(now)
 	var out []Effect
-	for _, k := range s.stragglers(now) {
-		if len(s.offers) >= maxOffers || len(s.throttle(now, []protocol.Key{k})) == 0 {
+	for _, k := range sp.stragglers(now) {
+		if len(sp.offers.open) >= maxOffers || len(sp.auction.throttle(now, []protocol.Key{k})) == 0 {
 			break
 		}
-		c := s.claims.of[k]
-		ask := s.candidates(now, k, slices.DeleteFunc(s.plan.eligible(k, s.capable(k.Stage)), func(n Node) bool {
+		c := sp.claims.primary.of[k]
+		ask := sp.selector.candidates(now, k, slices.DeleteFunc(sp.plan.eligible(k, sp.cluster.capable(k.Stage)), func(n Node) bool {
 			return n.ID == c.by || slices.Contains(c.from, n.ID)
 		}))
 		if len(ask) == 0 {
 			continue
 		}
 		why := fmt.Sprintf("it has run for %s; of the %d finished tasks of its stage, 95%% took less than %s",
-			now.Sub(c.began).Round(time.Millisecond), s.took[k.Stage].n, s.took[k.Stage].quantile(0.95).Round(time.Millisecond))
-		out = append(out, offerBackup(s, now, k, ask, why)...)
+			now.Sub(c.began).Round(time.Millisecond), sp.took[k.Stage].n, sp.took[k.Stage].quantile(0.95).Round(time.Millisecond))
+		out = append(out, sp.offerBackup(now, k, ask, why)...)
 	}
 	return out
 }
 
 // offerBackup offers a second run of the claimed task k to some nodes.
-func offerBackup(s *Steward, now time.Time, k protocol.Key, ask []Node, why string) []Effect {
-	holder := s.claims.of[k].by
-	s.history.note(now, protocol.Event{Kind: protocol.EventSpeculate, Tasks: []protocol.Key{k}, Peer: holder, Text: why})
-	noted := Noted{Job: s.plan.Job, What: "slow task offered again", Task: k, Peer: holder, Why: why}
-	return append([]Effect{noted}, s.open(now, []protocol.Key{k}, ask, holder)...)
+func (sp *speculator) offerBackup(now time.Time, k protocol.Key, ask []Node, why string) []Effect {
+	holder := sp.claims.primary.of[k].by
+	sp.history.note(now, protocol.Event{Kind: protocol.EventSpeculate, Tasks: []protocol.Key{k}, Peer: holder, Text: why})
+	noted := Noted{Job: sp.plan.Job, What: "slow task offered again", Task: k, Peer: holder, Why: why}
+	return append([]Effect{noted}, sp.auction.open(now, []protocol.Key{k}, ask, holder)...)
 }
 
 // abandonStuck abandons a task's first run when its backup is also far too slow. Both may be stuck,
 // and this makes room for another backup.
-func (s *Steward) abandonStuck(now time.Time) {
-	for _, k := range sortedKeys(s.backups.of) {
-		c := s.backups.of[k]
-		if limit, known := s.stragglerLimit(k.Stage, true); known && c.running && now.Sub(c.began) >= 2*limit {
-			c.from = append(first(maxHolders, s.claims.of[k].from), s.claims.of[k].by)
-			s.claims.set(k, c)
-			s.backups.drop(k)
+func (sp *speculator) abandonStuck(now time.Time) {
+	for _, k := range sortedKeys(sp.claims.backup.of) {
+		c := sp.claims.backup.of[k]
+		if limit, known := sp.stragglerLimit(k.Stage, true); known && c.running && now.Sub(c.began) >= 2*limit {
+			sp.claims.abandonPrimary(k)
 		}
 	}
 }
 
 // stragglers returns the slow tasks that have no backup run yet, slowest first, up to the budget.
-func (s *Steward) stragglers(now time.Time) []protocol.Key {
+func (sp *speculator) stragglers(now time.Time) []protocol.Key {
 	left, twice := map[int]int{}, map[int]int{}
-	for k := range s.claims.of {
+	for k := range sp.claims.primary.of {
 		left[k.Stage]++
 	}
-	for k := range s.backups.of {
+	for k := range sp.claims.backup.of {
 		twice[k.Stage]++
 	}
-	idle := s.idleSlot()
+	idle := sp.selector.idleSlot()
 	var out []protocol.Key
-	for _, k := range sortedKeys(s.claims.of) {
-		c := s.claims.of[k]
-		_, second := s.backups.of[k]
-		if !c.running || second || !s.plan.mayBackUp(k) {
+	for _, k := range sortedKeys(sp.claims.primary.of) {
+		c := sp.claims.primary.of[k]
+		_, second := sp.claims.backup.of[k]
+		if !c.running || second || !sp.plan.mayBackUp(k) {
 			continue
 		}
 		end := left[k.Stage] < fewLeft && idle
-		if limit, known := s.stragglerLimit(k.Stage, end); known && now.Sub(c.began) >= limit {
+		if limit, known := sp.stragglerLimit(k.Stage, end); known && now.Sub(c.began) >= limit {
 			out = append(out, k)
 		}
 	}
-	slices.SortStableFunc(out, func(a, b protocol.Key) int { return s.claims.of[a].began.Compare(s.claims.of[b].began) })
+	slices.SortStableFunc(out, func(a, b protocol.Key) int {
+		return sp.claims.primary.of[a].began.Compare(sp.claims.primary.of[b].began)
+	})
 	return slices.DeleteFunc(out, func(k protocol.Key) bool {
-		budget := max(1, int(speculateShare*float64(s.plan.Manifest.Stages[k.Stage].Tasks)))
+		budget := max(1, int(speculateShare*float64(sp.plan.Manifest.Stages[k.Stage].Tasks)))
 		if left[k.Stage] < fewLeft && idle {
 			budget = fewLeft
 		}
@@ -136,12 +155,12 @@ func allowsBackups(m *protocol.Manifest, stage int) bool {
 // stragglerLimit returns the run time after which a task of the stage is a straggler. The argument
 // tail means that few tasks are left and a slot is idle. If no task has finished to compare with,
 // known is false and no task is a straggler.
-func (s *Steward) stragglerLimit(stage int, tail bool) (limit time.Duration, known bool) {
-	took := &s.took[stage]
+func (sp *speculator) stragglerLimit(stage int, tail bool) (limit time.Duration, known bool) {
+	took := &sp.took[stage]
 	slow := max(2*took.quantile(0.95), 3*took.quantile(0.5))
 	switch {
 	case took.n == 0:
-		return concatStall, tail && s.plan.Manifest.Stages[stage].Kind == protocol.ConcatStage
+		return concatStall, tail && sp.plan.Manifest.Stages[stage].Kind == protocol.ConcatStage
 	case tail:
 		return max(minSoloTime, min(slow, 3*took.quantile(0.5)/2)), true
 	case took.n < enoughSamples:
@@ -152,26 +171,26 @@ func (s *Steward) stragglerLimit(stage int, tail bool) (limit time.Duration, kno
 
 // idleSlot reports whether some node has a free slot, according to both the claims and its reported
 // load.
-func (s *Steward) idleSlot() bool {
-	held := s.claimed()
-	return slices.ContainsFunc(s.nodes, func(n Node) bool {
+func (sel *selector) idleSlot() bool {
+	held := sel.claims.perNode()
+	return slices.ContainsFunc(sel.cluster.live, func(n Node) bool {
 		takesWork := !n.NoWork && !n.Draining && !n.Paused
 		return takesWork && max(n.Load, held[n.ID]) < n.Slots
 	})
 }
 
 // release tells the nodes that still hold a finished task that they need not run it.
-func (s *Steward) release(now time.Time, r *protocol.Receipt) []Effect {
-	if !s.acting || !s.plan.isDone(r.Task) {
+func (t *claimTracker) release(now time.Time, r *protocol.Receipt) []Effect {
+	if !t.plan.isDone(r.Task) {
 		return nil
 	}
 	var out []Effect
-	for _, c := range []claim{s.claims.of[r.Task], s.backups.of[r.Task]} {
+	for _, c := range []claim{t.primary.of[r.Task], t.backup.of[r.Task]} {
 		if c.by == "" || c.by == r.Worker {
 			continue
 		}
-		s.history.note(now, protocol.Event{Kind: protocol.EventReleased, Tasks: []protocol.Key{r.Task}, Peer: c.by})
-		out = append(out, Send{To: c.by, Message: &protocol.Release{Job: s.plan.Job, Tasks: []protocol.Key{r.Task}}})
+		t.history.note(now, protocol.Event{Kind: protocol.EventReleased, Tasks: []protocol.Key{r.Task}, Peer: c.by})
+		out = append(out, Send{To: c.by, Message: &protocol.Release{Job: t.plan.Job, Tasks: []protocol.Key{r.Task}}})
 	}
 	return out
 }

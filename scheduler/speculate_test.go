@@ -33,16 +33,16 @@ func TestBackupRuns(t *testing.T) {
 			for i := range c.finished {
 				receive(s, now, protocol.Key{Index: i}, "fast", 100*time.Millisecond)
 			}
-			clear(s.offers)
+			clear(s.offers.open)
 			long := []protocol.Key{{Index: c.finished}}
-			for end := now.Add(2 * time.Hour); now.Before(end) && len(s.offers) == 0; now = now.Add(protocol.PingEvery) {
-				s.Pinged(now, s.nodes[0].ID, 1, long, 1)
+			for end := now.Add(2 * time.Hour); now.Before(end) && len(s.offers.open) == 0; now = now.Add(protocol.PingEvery) {
+				s.Pinged(now, s.cluster.live[0].ID, 1, long, 1)
 				s.Tick(now)
 			}
-			if got := len(s.offers) > 0; got != c.want {
+			if got := len(s.offers.open) > 0; got != c.want {
 				t.Fatalf("backup offered: %v, want %v", got, c.want)
 			}
-			if s.Tick(now.Add(protocol.ClaimTTL)); !c.want && len(s.offers) == 0 {
+			if s.Tick(now.Add(protocol.ClaimTTL)); !c.want && len(s.offers.open) == 0 {
 				t.Error("the task of a silent worker was not offered again")
 			}
 		})

@@ -28,7 +28,7 @@ func (s *Steward) Lacks(now time.Time) (protocol.Needs, int) {
 	}
 	stage := keys[0].Stage
 	needs, slots := NeedsOf(s.plan.Manifest, stage), 0
-	for _, n := range s.capable(stage) {
+	for _, n := range s.cluster.capable(stage) {
 		slots += n.Fits(needs, protocol.Usage{})
 	}
 	mean := s.took[stage].mean()
@@ -42,10 +42,10 @@ func (s *Steward) Lacks(now time.Time) (protocol.Needs, int) {
 // unplaced returns ready tasks of one stage that are neither claimed nor offered. It leaves out
 // tasks that only combine results, which stay in the job's region.
 func (s *Steward) unplaced() []protocol.Key {
-	if !s.acting || s.plan.Ended() != nil || !s.plan.mayOffer(s.self) {
+	if !s.role.acting || s.plan.Ended() != nil || !s.plan.mayOffer(s.self) {
 		return nil
 	}
-	keys := s.plan.Ready(maxUnplaced, func(k protocol.Key) bool { return s.taken(k) || s.plan.withdrawn(k) })
+	keys := s.plan.Ready(maxUnplaced, func(k protocol.Key) bool { return s.auction.taken(k) || s.plan.withdrawn(k) })
 	if len(keys) > 0 && len(s.plan.Manifest.Stages[keys[0].Stage].Steps) == 0 {
 		return nil
 	}

@@ -111,15 +111,15 @@ func (p *Plan) itemsDone() int {
 // State returns the job's state as the coordinator sees it.
 func (s *Steward) State(now time.Time) protocol.JobState {
 	st := s.plan.State()
-	st.Stewards = s.coordinators
+	st.Stewards = s.role.coordinators
 	if st.State.Ended() {
 		return st
 	}
-	st.Running, st.Queued = s.held()
+	st.Running, st.Queued = s.claims.held()
 	st.Waiting = s.whyIdle(now)
-	st.Place = s.tickets.place()
+	st.Place = s.auction.tickets.place()
 	var nodes []peer.ID
-	for k, c := range s.claims.of {
+	for k, c := range s.claims.primary.of {
 		if c.running && !s.plan.isDone(k) && len(s.plan.Manifest.Stages[k.Stage].Steps) > 0 {
 			nodes, st.RunTime = append(nodes, c.by), max(st.RunTime, now.Sub(c.began))
 		}
@@ -135,18 +135,18 @@ func (s *Steward) State(now time.Time) protocol.JobState {
 
 // held counts the unfinished claimed tasks that are running and queued. Short tasks start and end
 // between two heartbeats, so a node is assumed to run as many tasks as it last reported.
-func (s *Steward) held() (running, queued int) {
-	for id, keys := range s.claims.by {
+func (t *claimTracker) held() (running, queued int) {
+	for id, keys := range t.primary.by {
 		open, begun := 0, 0
 		for k := range keys {
-			if s.plan.isDone(k) {
+			if t.plan.isDone(k) {
 				continue
 			}
-			if open++; s.claims.of[k].running {
+			if open++; t.primary.of[k].running {
 				begun++
 			}
 		}
-		begun = max(begun, min(open, s.runs[id]))
+		begun = max(begun, min(open, t.runs[id]))
 		running, queued = running+begun, queued+open-begun
 	}
 	return running, queued

@@ -22,7 +22,7 @@ func TestTasksRunBetweenPings(t *testing.T) {
 
 func TestJobNamesTheNodeThatItWaitsFor(t *testing.T) {
 	s, now := aloneCoordinator(3, simManifest(1, 0, false))
-	nodes := slices.Clone(s.nodes)
+	nodes := slices.Clone(s.cluster.live)
 	nodes[0].Has.Kinds, nodes[1].Has.Kinds = nil, nil
 	missed := "node " + nodes[2].ID.String() + " could"
 	for _, inOrder := range []bool{false, true} {
@@ -30,13 +30,13 @@ func TestJobNamesTheNodeThatItWaitsFor(t *testing.T) {
 		s.SetNodes(now, nodes)
 		s.SetNodes(now, nodes[:2])
 		s.SetNodes(now, nodes[:2]) // a node repeats this every second
-		if why := s.whyNoNode(0); !strings.Contains(why, missed) {
+		if why := s.cluster.whyNoNode(0); !strings.Contains(why, missed) {
 			t.Errorf("while it is gone (in order: %t): %s", inOrder, why)
 		}
 	}
 	nodes[2].Has.Kinds, nodes[2].Draining = nil, false
 	s.SetNodes(now, nodes)
-	if why := s.whyNoNode(0); strings.Contains(why, missed) {
+	if why := s.cluster.whyNoNode(0); strings.Contains(why, missed) {
 		t.Errorf("when it is back, and cannot any more: %s", why)
 	}
 }

@@ -139,15 +139,15 @@ func TestCoordinatorFollowsTheft(t *testing.T) {
 	s.Pinged(now, "victim", 1, []protocol.Key{k}, 0)
 	s.Stolen(now, "thief", &protocol.Stolen{From: "victim", Tasks: []protocol.Key{k, {Stage: 60}}})
 	s.Pinged(now, "victim", 1, []protocol.Key{k}, 0)
-	if c := s.claims.of[k]; c.by != "thief" || len(s.backups.of) > 0 {
-		t.Fatalf("claimed by %q, and beside it %v", c.by, s.backups)
+	if c := s.claims.primary.of[k]; c.by != "thief" || len(s.claims.backup.of) > 0 {
+		t.Fatalf("claimed by %q, and beside it %v", c.by, s.claims.backup)
 	}
 	s.Stolen(now, "liar", &protocol.Stolen{From: "somebody", Tasks: []protocol.Key{k}})
-	if c := s.claims.of[k]; c.by != "thief" {
+	if c := s.claims.primary.of[k]; c.by != "thief" {
 		t.Fatalf("claimed by %q, which did not steal it from its holder", c.by)
 	}
 	s.Pinged(now.Add(awardGrace+1), "thief", 1, nil, 0)
-	if _, held := s.claims.of[k]; held {
+	if _, held := s.claims.primary.of[k]; held {
 		t.Fatal("a thief that dropped its stolen tasks keeps the claim")
 	}
 }
@@ -161,35 +161,35 @@ func TestSlowTaskRunsTwice(t *testing.T) {
 	for i := range 29 {
 		receive(s, now, protocol.Key{Index: i}, "fast", 100*time.Millisecond)
 	}
-	s.offers = map[uint64]*offer{}
-	slower := s.nodes[0].ID
-	for at := now.Add(3 * time.Second); now.Before(at) && len(s.offers) == 0; now = now.Add(protocol.PingEvery) {
+	s.offers.open = map[uint64]*offer{}
+	slower := s.cluster.live[0].ID
+	for at := now.Add(3 * time.Second); now.Before(at) && len(s.offers.open) == 0; now = now.Add(protocol.PingEvery) {
 		s.Pinged(now, slower, 1, []protocol.Key{slow}, 1)
 		s.Tick(now)
 	}
 	var o *offer
-	for _, open := range s.offers {
+	for _, open := range s.offers.open {
 		o = open
 	}
 	if o == nil || o.backupFor != slower || len(o.keys) != 1 || o.keys[0] != slow {
-		t.Fatalf("offers %+v", s.offers)
+		t.Fatalf("offers %+v", s.offers.open)
 	}
 	if o.asked[0] == slower {
 		t.Fatal("the slow node itself was asked")
 	}
 	second := o.asked[0]
-	for id := range s.offers {
+	for id := range s.offers.open {
 		for _, who := range o.asked {
 			s.Bid(now, who, &protocol.Bid{Job: s.plan.Job, Reservation: id, Tasks: 1, Start: map[peer.ID]time.Duration{second: 0}[who]})
 		}
 	}
-	if s.backups.of[slow].by == "" || s.claims.of[slow].by != slower {
-		t.Fatalf("claims %+v and %+v", s.claims, s.backups)
+	if s.claims.backup.of[slow].by == "" || s.claims.primary.of[slow].by != slower {
+		t.Fatalf("claims %+v and %+v", s.claims.primary, s.claims.backup)
 	}
-	if len(s.stragglers(now)) > 0 {
+	if len(s.speculator.stragglers(now)) > 0 {
 		t.Fatal("a third run is due")
 	}
-	release := sent[*protocol.Release](t, receive(s, now, slow, s.backups.of[slow].by, 100*time.Millisecond))
+	release := sent[*protocol.Release](t, receive(s, now, slow, s.claims.backup.of[slow].by, 100*time.Millisecond))
 	if release.Tasks[0] != slow {
 		t.Fatalf("released %v", release.Tasks)
 	}

@@ -3,6 +3,7 @@ package scheduler
 import (
 	"cmp"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -11,53 +12,81 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
+// selector applies the job's strategy: it picks the nodes to ask about a task, and the best of their bids.
+//
+// Invariants:
+//   - It changes no claim or offer. The auction carries out its choices.
+//   - It picks no node that is backing off, has an unanswered offer, or is expected to have no room.
+type selector struct {
+	plan     *Plan
+	self     peer.ID
+	rng      *rand.Rand
+	took     runTimes
+	cluster  *cluster
+	backoffs *nodeBackoffs
+	claims   *claimTracker
+	offers   *offerBook
+	retries  *retries
+	space    *spaceWait
+	router   *router
+
+	pace pace
+}
+
+// finished compares the time that a claimed task took with the prediction at its award.
+func (sel *selector) finished(now time.Time, c claim) {
+	if !c.awarded.IsZero() {
+		sel.pace.note(c.by, c.predicted, now.Sub(c.awarded))
+	}
+}
+
 // candidates returns the nodes to ask about task k, according to the job's strategy. It leaves out
 // nodes that were just full or refused, and those that are too far from the task's data. It includes
 // nodes on which the task has failed only after no other was available for a while.
-func (s *Steward) candidates(now time.Time, k protocol.Key, capable []Node) []Node {
+func (sel *selector) candidates(now time.Time, k protocol.Key, capable []Node) []Node {
 	failed := map[peer.ID]bool{}
-	for _, f := range s.plan.Ledger.Failures(k) {
+	for _, f := range sel.plan.Ledger.Failures(k) {
 		if f.Run.Memory == 0 { // otherwise the same node will do, with a larger reservation
 			failed[f.By] = true
 		}
 	}
-	capable = withMemory(capable, s.plan.retryMemory(k))
-	held := s.claimed()
-	open := s.askable(now, k.Stage, capable, held)
+	capable = withMemory(capable, sel.plan.retryMemory(k))
+	held := sel.claims.perNode()
+	open := sel.askable(now, k.Stage, capable, held)
 	if fresh := slices.DeleteFunc(slices.Clone(open), func(n Node) bool { return failed[n.ID] }); len(fresh) > 0 {
 		open = fresh
-	} else if len(failed) < len(capable) && now.Sub(s.failedAt[k]) < elsewhereWait {
+	} else if len(failed) < len(capable) && now.Sub(sel.retries.failedAt[k]) < elsewhereWait {
 		return nil
 	}
 	if len(open) > 0 && len(failed) == 0 {
-		g := survey(s, now, k, capable)
+		g := sel.router.survey(now, k, capable)
 		open = slices.DeleteFunc(open, func(n Node) bool { return !g.admits(n.ID) })
 	}
-	if home := s.runLocally(k, open, held); home != nil {
+	if home := sel.runLocally(k, open, held); home != nil {
 		return home
 	}
-	s.sortByLoad(open, held)
-	switch s.plan.Manifest.Policy.Strategy {
+	sel.sortByLoad(open, held)
+	switch sel.plan.Manifest.Policy.Strategy {
 	case protocol.AtRandom:
-		s.rng.Shuffle(len(open), func(i, j int) { open[i], open[j] = open[j], open[i] })
+		sel.rng.Shuffle(len(open), func(i, j int) { open[i], open[j] = open[j], open[i] })
 	case protocol.ByResource:
 		slices.SortStableFunc(open, func(a, b Node) int {
 			return cmp.Compare(b.Has.Cores-max(b.Load, held[b.ID]), a.Has.Cores-max(a.Load, held[a.ID]))
 		})
 	case protocol.ByLocality:
-		open = nearFirst(open, s.near(k), protocol.OfferFanout)
+		open = nearFirst(open, sel.router.near(k), protocol.OfferFanout)
 	default:
-		open = nearFirst(open, s.near(k), protocol.OfferFanout/2)
+		open = nearFirst(open, sel.router.near(k), protocol.OfferFanout/2)
 	}
 	return first(protocol.OfferFanout, open)
 }
 
 // askable returns the nodes that can be sent an offer now, and are expected to have room.
-func (s *Steward) askable(now time.Time, stage int, nodes []Node, held map[peer.ID]int) []Node {
-	asked := s.asked()
+func (sel *selector) askable(now time.Time, stage int, nodes []Node, held map[peer.ID]int) []Node {
+	asked := sel.offers.awaited()
 	return slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool {
-		resting := s.askAfter[n.ID].After(now) || s.space.bars(n.ID)
-		return resting || asked[n.ID] || s.room(&n, stage, held) == 0
+		backingOff := sel.backoffs.active(now, n.ID) || sel.space.bars(n.ID)
+		return backingOff || asked[n.ID] || sel.room(&n, stage, held) == 0
 	})
 }
 
@@ -67,14 +96,14 @@ const distantTrip = 10 * time.Millisecond
 // runLocally returns just this node if it is idle, the others are distant, and the task is typical
 // of a tiny job: a concatenation, or a stage's only task with its input here. Using another node
 // would cost one round trip for the offer and another for the result.
-func (s *Steward) runLocally(k protocol.Key, open []Node, held map[peer.ID]int) []Node {
-	stage, strategy := &s.plan.Manifest.Stages[k.Stage], s.plan.Manifest.Policy.WithDefaults().Strategy
-	i := slices.IndexFunc(open, func(n Node) bool { return n.ID == s.self })
-	idleHere := i >= 0 && open[i].Load+held[s.self] <= 0
+func (sel *selector) runLocally(k protocol.Key, open []Node, held map[peer.ID]int) []Node {
+	stage, strategy := &sel.plan.Manifest.Stages[k.Stage], sel.plan.Manifest.Policy.WithDefaults().Strategy
+	i := slices.IndexFunc(open, func(n Node) bool { return n.ID == sel.self })
+	idleHere := i >= 0 && open[i].Load+held[sel.self] <= 0
 	if !idleHere || strategy != protocol.ByLoad || longestTrip(open) < distantTrip {
 		return nil
 	}
-	if stage.Kind == protocol.ConcatStage || stage.Tasks == 1 && slices.Contains(s.near(k), s.self) {
+	if stage.Kind == protocol.ConcatStage || stage.Tasks == 1 && slices.Contains(sel.router.near(k), sel.self) {
 		return open[i : i+1]
 	}
 	return nil
@@ -98,22 +127,22 @@ func nearFirst(nodes []Node, near []peer.ID, n int) []Node {
 
 // sortByLoad sorts nodes by ascending load, using their hints and the known claims. It adds jitter,
 // so that many coordinators do not all ask the same nodes.
-func (s *Steward) sortByLoad(nodes []Node, claimed map[peer.ID]int) {
+func (sel *selector) sortByLoad(nodes []Node, claimed map[peer.ID]int) {
 	score := make(map[peer.ID]float64, len(nodes))
 	for _, n := range nodes {
 		load := float64(max(n.Load, claimed[n.ID])) / float64(max(1, n.Slots))
-		if n.ID == s.lastFree {
+		if n.ID == sel.backoffs.lastFree {
 			load -= 0.5
 		}
-		score[n.ID] = load + s.rng.Float64()/2
+		score[n.ID] = load + sel.rng.Float64()/2
 	}
 	slices.SortStableFunc(nodes, func(a, b Node) int { return cmp.Compare(score[a.ID], score[b.ID]) })
 }
 
-// claimed counts the job's tasks that each node is known to hold.
-func (s *Steward) claimed() map[peer.ID]int {
+// perNode counts the job's tasks that each node is known to hold.
+func (t *claimTracker) perNode() map[peer.ID]int {
 	out := map[peer.ID]int{}
-	for _, claims := range []*claims{s.claims, s.backups} {
+	for _, claims := range []*claimIndex{t.primary, t.backup} {
 		for id, tasks := range claims.by {
 			out[id] += len(tasks)
 		}
@@ -121,10 +150,10 @@ func (s *Steward) claimed() map[peer.ID]int {
 	return out
 }
 
-// asked returns the nodes with an unanswered offer. They would give the same reply to a second one.
-func (s *Steward) asked() map[peer.ID]bool {
+// awaited returns the nodes with an unanswered offer. They would give the same reply to a second one.
+func (b *offerBook) awaited() map[peer.ID]bool {
 	out := map[peer.ID]bool{}
-	for _, o := range s.offers {
+	for _, o := range b.open {
 		for _, id := range o.asked {
 			if o.bids[id] == nil {
 				out[id] = true
@@ -136,8 +165,8 @@ func (s *Steward) asked() map[peer.ID]bool {
 
 // room returns how many more tasks of a stage a node is expected to take. It returns 0 until half
 // of the node's queue has been served, so that each message carries many tasks.
-func (s *Steward) room(n *Node, stage int, held map[peer.ID]int) int {
-	estimate, needs := s.roomUnit(stage), NeedsOf(s.plan.Manifest, stage)
+func (sel *selector) room(n *Node, stage int, held map[peer.ID]int) int {
+	estimate, needs := sel.roomUnit(stage), NeedsOf(sel.plan.Manifest, stage)
 	slots, cores := max(1, n.Slots), max(1, needs.Cores)
 	if needs.Script { // even a node that is full with this job must keep its place
 		return slots/cores + 1
@@ -153,28 +182,28 @@ func (s *Steward) room(n *Node, stage int, held map[peer.ID]int) int {
 // roomUnit returns the task length by which a node's room for a stage is measured. Tasks that
 // concatenate the results of short tasks use the length of those. By their own length they would
 // fit only into an empty queue, and would block all other offers until then.
-func (s *Steward) roomUnit(stage int) time.Duration {
-	if data := DataStage(s.plan.Manifest); stage > data {
-		if short := s.took[data].mean(); 0 < short && short <= shortTask {
+func (sel *selector) roomUnit(stage int) time.Duration {
+	if data := DataStage(sel.plan.Manifest); stage > data {
+		if short := sel.took[data].mean(); 0 < short && short <= shortTask {
 			return short
 		}
 	}
-	return s.took[stage].mean()
+	return sel.took[stage].mean()
 }
 
 // maxNearInputs bounds the inputs of a task that are considered for locality.
 const maxNearInputs = 8
 
 // near returns the nodes that hold inputs of task k, those with the most data first.
-func (s *Steward) near(k protocol.Key) []peer.ID {
-	deps := s.plan.dependencies(k)
-	if s.plan.Manifest.Stages[k.Stage].IsSource() && len(deps) == 0 {
-		return s.split(k).Holders
+func (rt *router) near(k protocol.Key) []peer.ID {
+	deps := rt.plan.dependencies(k)
+	if rt.plan.Manifest.Stages[k.Stage].IsSource() && len(deps) == 0 {
+		return rt.split(k).Holders
 	}
 	holds := map[peer.ID]int64{}
 	for _, dep := range first(maxNearInputs, deps) {
-		_, size := s.plan.Result(dep)
-		for _, id := range s.plan.Holders(dep, nil) {
+		_, size := rt.plan.Result(dep)
+		for _, id := range rt.plan.Holders(dep, nil) {
 			holds[id] += 1 + size
 		}
 	}
@@ -195,16 +224,16 @@ type bidder struct {
 // expected estimates the run time of task k as the mean of its stage. Until a task of the stage has
 // finished, it assumes twice the time to fetch all inputs. With less, the node that lacks the least
 // data would get two tasks while others get none.
-func (s *Steward) expected(k protocol.Key) time.Duration {
-	if s.took[k.Stage].n > 0 {
-		return max(s.took[k.Stage].mean(), time.Millisecond)
+func (sel *selector) expected(k protocol.Key) time.Duration {
+	if sel.took[k.Stage].n > 0 {
+		return max(sel.took[k.Stage].mean(), time.Millisecond)
 	}
-	reads, _ := s.plan.whereabouts(k, Split{s.split(k).Bytes, s.members})
+	reads, _ := sel.plan.inputBytes(k, Split{sel.router.split(k).Bytes, sel.cluster.storing})
 	return max(travelTime(2*reads, assumedRate), time.Millisecond)
 }
 
 // bidders returns the nodes that bid for at least one task of an offer.
-func (s *Steward) bidders(o *offer) []*bidder {
+func (sel *selector) bidders(o *offer) []*bidder {
 	var out []*bidder
 	for _, who := range o.asked {
 		b := o.bids[who]
@@ -212,12 +241,12 @@ func (s *Steward) bidders(o *offer) []*bidder {
 			continue
 		}
 		missing := float64(b.Missing)
-		if in := s.split(o.keys[0]); s.plan.Manifest.Stages[o.keys[0].Stage].IsSource() && len(in.Holders) > 0 && !slices.Contains(in.Holders, who) {
+		if in := sel.router.split(o.keys[0]); sel.plan.Manifest.Stages[o.keys[0].Stage].IsSource() && len(in.Holders) > 0 && !slices.Contains(in.Holders, who) {
 			missing += float64(in.Bytes)
 		}
-		link, _ := findNode(s.nodes, who)
+		link, _ := findNode(sel.cluster.live, who)
 		h := &bidder{id: who, bid: b, start: b.Start + travelTime(missing, link.rate()), room: b.Tasks}
-		if s.plan.Manifest.Policy.Strategy == protocol.ByLocality {
+		if sel.plan.Manifest.Policy.Strategy == protocol.ByLocality {
 			h.score = missing * float64(time.Hour) // bytes first, then time
 		}
 		out = append(out, h)
@@ -228,30 +257,30 @@ func (s *Steward) bidders(o *offer) []*bidder {
 // choose picks the bidder for the next task according to the job's strategy, or nil if none has
 // room. While the estimate is a guess, the load strategy fills free slots first: a stage with one
 // task per slot takes twice as long if any slot gets two.
-func (s *Steward) choose(hands []*bidder, estimate time.Duration, guess bool) *bidder {
+func (sel *selector) choose(bidders []*bidder, estimate time.Duration, guess bool) *bidder {
 	free := func(h *bidder) bool { return h.room > 0 && h.bid.Start == 0 && h.bid.Free.Cores > len(h.ends) }
-	freeOnly := guess && s.plan.Manifest.Policy.WithDefaults().Strategy == protocol.ByLoad && slices.ContainsFunc(hands, free)
+	freeOnly := guess && sel.plan.Manifest.Policy.WithDefaults().Strategy == protocol.ByLoad && slices.ContainsFunc(bidders, free)
 	// The machine that submitted detached commands is often a laptop, which may be closed at any time.
-	m := s.plan.Manifest
+	m := sel.plan.Manifest
 	detachedCommands := !m.Early && (runsCommands(m) || m.Items > 0)
-	spareSubmitter := detachedCommands && slices.ContainsFunc(hands, func(h *bidder) bool { return h.id != m.Submitter && free(h) })
+	spareSubmitter := detachedCommands && slices.ContainsFunc(bidders, func(h *bidder) bool { return h.id != m.Submitter && free(h) })
 	var best *bidder
 	var least float64
-	for _, h := range hands {
+	for _, h := range bidders {
 		wouldQueue := freeOnly && !free(h)
 		spared := spareSubmitter && h.id == m.Submitter
 		if h.room == 0 || wouldQueue || spared {
 			continue
 		}
 		var score float64
-		switch s.plan.Manifest.Policy.Strategy {
+		switch sel.plan.Manifest.Policy.Strategy {
 		case protocol.AtRandom:
-			score = s.rng.Float64()
+			score = sel.rng.Float64()
 		case protocol.ByResource:
 			score = -float64(h.bid.Free.Cores-len(h.ends)) - float64(h.bid.Free.Memory)/(1<<50)
 		default:
-			finish := float64(h.start+estimate) * s.pace.of(h.id)
-			score = h.score + finish*(1+0.15*s.rng.Float64())
+			finish := float64(h.start+estimate) * sel.pace.of(h.id)
+			score = h.score + finish*(1+0.15*sel.rng.Float64())
 		}
 		if best == nil || score < least {
 			best, least = h, score

@@ -16,10 +16,10 @@ func bidders(strategy protocol.Strategy) (*Steward, time.Time) {
 	m := simManifest(1, 0, false)
 	m.Policy.Strategy, m.Bytes = strategy, 100<<20
 	s, now := aloneCoordinator(20, m)
-	s.SetSources([]peer.ID{s.nodes[18].ID, s.nodes[19].ID})
-	s.nodes[3].Has.Cores, s.nodes[3].Slots = 64, 64
-	for i := range s.nodes {
-		s.nodes[i].Load = i / 10 // the holders are busier
+	s.SetSources([]peer.ID{s.cluster.live[18].ID, s.cluster.live[19].ID})
+	s.cluster.live[3].Has.Cores, s.cluster.live[3].Slots = 64, 64
+	for i := range s.cluster.live {
+		s.cluster.live[i].Load = i / 10 // the holders are busier
 	}
 	return s, now
 }
@@ -28,13 +28,13 @@ func TestStrategiesChooseWhomToAsk(t *testing.T) {
 	for strategy, want := range map[protocol.Strategy]func(s *Steward, asked []peer.ID) bool{
 		protocol.ByLoad:     func(s *Steward, asked []peer.ID) bool { return holds(s, asked, 18, 19) && len(idle(s, asked)) == 2 },
 		protocol.ByLocality: func(s *Steward, asked []peer.ID) bool { return holds(s, asked, 18, 19) },
-		protocol.ByResource: func(s *Steward, asked []peer.ID) bool { return asked[0] == s.nodes[3].ID },
+		protocol.ByResource: func(s *Steward, asked []peer.ID) bool { return asked[0] == s.cluster.live[3].ID },
 		protocol.AtRandom:   func(s *Steward, asked []peer.ID) bool { return len(asked) == protocol.OfferFanout },
 	} {
 		s, now := bidders(strategy)
 		s.plan.Manifest.Bytes = 100 << 10 // cheap enough to move
 		s.Begin(now)
-		for _, o := range s.offers {
+		for _, o := range s.offers.open {
 			if !want(s, o.asked) || len(o.asked) != protocol.OfferFanout {
 				t.Errorf("%s asked %v", strategy, o.asked)
 			}
@@ -44,7 +44,7 @@ func TestStrategiesChooseWhomToAsk(t *testing.T) {
 
 func holds(s *Steward, asked []peer.ID, nodes ...int) bool {
 	for _, n := range nodes {
-		if !slices.Contains(asked, s.nodes[n].ID) {
+		if !slices.Contains(asked, s.cluster.live[n].ID) {
 			return false
 		}
 	}
@@ -53,7 +53,7 @@ func holds(s *Steward, asked []peer.ID, nodes ...int) bool {
 
 func idle(s *Steward, asked []peer.ID) []peer.ID {
 	return slices.DeleteFunc(slices.Clone(asked), func(id peer.ID) bool {
-		return s.nodes[slices.IndexFunc(s.nodes, func(n Node) bool { return n.ID == id })].Load > 0
+		return s.cluster.live[slices.IndexFunc(s.cluster.live, func(n Node) bool { return n.ID == id })].Load > 0
 	})
 }
 
@@ -69,10 +69,10 @@ func TestStrategiesChooseWhoIsGivenTheTask(t *testing.T) {
 		s, _ := aloneCoordinator(3, m)
 		o := &offer{keys: []protocol.Key{{}}, bids: map[peer.ID]*protocol.Bid{}}
 		for i, b := range bids {
-			o.asked = append(o.asked, s.nodes[i].ID)
-			o.bids[s.nodes[i].ID] = b
+			o.asked = append(o.asked, s.cluster.live[i].ID)
+			o.bids[s.cluster.live[i].ID] = b
 		}
-		if got := s.choose(s.bidders(o), time.Second, false); got.id != s.nodes[want].ID {
+		if got := s.selector.choose(s.selector.bidders(o), time.Second, false); got.id != s.cluster.live[want].ID {
 			t.Errorf("%s chose %+v", strategy, got.bid)
 		}
 	}
@@ -86,11 +86,11 @@ func TestRandomStrategyIsUniform(t *testing.T) {
 	got := map[peer.ID]int{}
 	for range 4000 {
 		o := &offer{keys: []protocol.Key{{}}, bids: map[peer.ID]*protocol.Bid{}}
-		for i, n := range s.nodes {
+		for i, n := range s.cluster.live {
 			o.asked = append(o.asked, n.ID)
 			o.bids[n.ID] = &protocol.Bid{Tasks: 1, Start: time.Duration(i) * time.Hour}
 		}
-		got[s.choose(s.bidders(o), time.Second, false).id]++
+		got[s.selector.choose(s.selector.bidders(o), time.Second, false).id]++
 	}
 	for id, n := range got {
 		if n < 850 || n > 1150 {
@@ -103,13 +103,13 @@ func TestRandomStrategyIsUniform(t *testing.T) {
 // tasks.
 func TestSlowNodesGetFewerTasks(t *testing.T) {
 	s, _ := aloneCoordinator(2, simManifest(1, 0, false))
-	a, b := s.nodes[0].ID, s.nodes[1].ID
+	a, b := s.cluster.live[0].ID, s.cluster.live[1].ID
 	for range 20 {
-		s.pace.note(a, time.Second, 5*time.Second)
-		s.pace.note(b, time.Second, time.Second)
+		s.selector.pace.note(a, time.Second, 5*time.Second)
+		s.selector.pace.note(b, time.Second, time.Second)
 	}
 	o := &offer{keys: []protocol.Key{{}}, asked: []peer.ID{a, b}, bids: map[peer.ID]*protocol.Bid{a: {Tasks: 1}, b: {Tasks: 1, Start: time.Second}}}
-	if got := s.choose(s.bidders(o), time.Second, false); got.id != b {
+	if got := s.selector.choose(s.selector.bidders(o), time.Second, false); got.id != b {
 		t.Error("a node that always starts later than it bids was preferred")
 	}
 }
@@ -118,7 +118,7 @@ func TestHistoryExplainsTask(t *testing.T) {
 	s, now := aloneCoordinator(2, simManifest(2, 0, false))
 	s.Begin(now)
 	k := protocol.Key{Index: 1}
-	for id, o := range s.offers {
+	for id, o := range s.offers.open {
 		for range 3 {
 			s.Bid(now, o.asked[0], &protocol.Bid{Job: s.plan.Job, Reservation: id, Refusal: "it does not allow exec"})
 		}
@@ -134,7 +134,7 @@ func TestHistoryExplainsTask(t *testing.T) {
 		t.Errorf("the history of %s: %s", k, got)
 	}
 	for range 3 * protocol.MaxStory {
-		s.history.note(now, protocol.Event{Kind: protocol.EventLost, Tasks: []protocol.Key{{Index: s.rng.IntN(1000)}}})
+		s.history.note(now, protocol.Event{Kind: protocol.EventLost, Tasks: []protocol.Key{{Index: s.auction.rng.IntN(1000)}}})
 	}
 	if n := len(s.history.events); n > protocol.MaxStory {
 		t.Errorf("the history has %d events", n)
@@ -163,7 +163,7 @@ func TestNowExplainsWaitingTask(t *testing.T) {
 	receive(s, now, k, "a", time.Second)
 	expect(k, "done", "by ")
 	s.plan.Manifest.Stages[0].Steps[0].Kind = protocol.Exec
-	s.claims, s.offers = newClaims(), map[uint64]*offer{}
+	s.claims.primary, s.offers.open = newClaimIndex(), map[uint64]*offer{}
 	expect(protocol.Key{Index: 1}, "ready", "does not allow exec")
 }
 
@@ -174,16 +174,16 @@ func TestIdleNodesEachGetOne(t *testing.T) {
 	m.Bytes = 512 << 10
 	for range 20 { // the choice has a random component
 		s, now := aloneCoordinator(2, m)
-		s.SetSources([]peer.ID{s.nodes[0].ID})
-		s.pace[s.nodes[1].ID] = paceBound
+		s.SetSources([]peer.ID{s.cluster.live[0].ID})
+		s.selector.pace[s.cluster.live[1].ID] = paceBound
 		o := &offer{keys: []protocol.Key{{Index: 0}, {Index: 1}}, bids: map[peer.ID]*protocol.Bid{}}
-		for i := range s.nodes {
-			o.asked = append(o.asked, s.nodes[i].ID)
-			o.bids[s.nodes[i].ID] = &protocol.Bid{Tasks: 2, Free: protocol.Needs{Cores: 1}}
+		for i := range s.cluster.live {
+			o.asked = append(o.asked, s.cluster.live[i].ID)
+			o.bids[s.cluster.live[i].ID] = &protocol.Bid{Tasks: 2, Free: protocol.Needs{Cores: 1}}
 		}
-		s.offers[1] = o
-		s.award(now, 1)
-		if a, b := s.claims.of[o.keys[0]].by, s.claims.of[o.keys[1]].by; a == b || a == "" || b == "" {
+		s.offers.open[1] = o
+		s.auction.award(now, 1)
+		if a, b := s.claims.primary.of[o.keys[0]].by, s.claims.primary.of[o.keys[1]].by; a == b || a == "" || b == "" {
 			t.Fatalf("they went to %q and %q", a, b)
 		}
 	}

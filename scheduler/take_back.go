@@ -5,8 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -16,21 +14,16 @@ const reviewEvery = 20 * time.Millisecond
 // takeBack corrects moves that were based on a wrong rate, for tasks that may run twice. A task that is
 // still waiting for its input is recalled if the link has turned out to be too slow. And once nothing else
 // is left, an idle node at home starts a backup run of a task that it would finish first.
-func takeBack(s *Steward, now time.Time) (out []Effect) {
-	if !s.traffic.anyMoved || now.Sub(s.traffic.reviewed) < reviewEvery {
-		return nil
-	}
-	moved := s.claims.matching(anyNode, func(k protocol.Key, c claim) bool { return c.moved && allowsBackups(s.plan.Manifest, k.Stage) })
-	s.traffic.reviewed = now
-	s.traffic.anyMoved = len(moved) > 0
-	var g *geography
+func (sp *speculator) takeBack(now time.Time) (out []Effect) {
+	moved := sp.router.movesToReview(now)
+	var g *routeTable
 	for i, k := range moved {
 		if i == 0 || k.Stage != moved[i-1].Stage {
-			g = survey(s, now, k, s.plan.eligible(k, s.capable(k.Stage)))
+			g = sp.router.survey(now, k, sp.plan.eligible(k, sp.cluster.capable(k.Stage)))
 		}
-		c := s.claims.of[k]
+		c := sp.claims.primary.of[k]
 		r, age := g.routes[c.by], now.Sub(c.awarded)
-		if _, twice := s.backups.of[k]; twice || !r.away || !s.plan.mayBackUp(k) {
+		if _, twice := sp.claims.backup.of[k]; twice || !r.away || !sp.plan.mayBackUp(k) {
 			continue
 		}
 		transfer := r.in + r.back
@@ -41,13 +34,13 @@ func takeBack(s *Steward, now time.Time) (out []Effect) {
 		homeWouldWin := g.took > 0 && (age < transfer || overdue)
 		switch {
 		case stillFetching && slowerThanExpected && !g.pays(r, transfer-g.least-age):
-			out = append(out, recall(s, now, k, why+", which is longer than was expected"))
-		case homeWouldWin && len(s.offers) == 0 && len(s.plan.Ready(1, s.taken)) == 0:
-			idle := slices.DeleteFunc(s.plan.eligible(k, s.capable(k.Stage)), func(n Node) bool {
+			out = append(out, sp.recall(now, k, why+", which is longer than was expected"))
+		case homeWouldWin && len(sp.offers.open) == 0 && len(sp.plan.Ready(1, sp.auction.taken)) == 0:
+			idle := slices.DeleteFunc(sp.plan.eligible(k, sp.cluster.capable(k.Stage)), func(n Node) bool {
 				return !slices.Contains(g.home, n.ID) || g.held[n.ID] >= n.Slots
 			})
-			if ask := s.candidates(now, k, idle); len(ask) > 0 && len(s.throttle(now, []protocol.Key{k})) > 0 {
-				out = append(out, offerBackup(s, now, k, ask, why+", and a node that has it is idle")...)
+			if ask := sp.selector.candidates(now, k, idle); len(ask) > 0 && len(sp.auction.throttle(now, []protocol.Key{k})) > 0 {
+				out = append(out, sp.offerBackup(now, k, ask, why+", and a node that has it is idle")...)
 			}
 		}
 	}
@@ -55,11 +48,9 @@ func takeBack(s *Steward, now time.Time) (out []Effect) {
 }
 
 // recall takes task k from its holder, so that it is offered again.
-func recall(s *Steward, now time.Time, k protocol.Key, why string) Effect {
-	holder := s.claims.of[k].by
-	s.claims.drop(k)
-	s.claims.victims[k] = claim{from: []peer.ID{holder}, until: now.Add(protocol.ClaimTTL)}
-	s.traffic.busy[holder] = now
-	s.history.note(now, protocol.Event{Kind: protocol.EventRecalled, Tasks: []protocol.Key{k}, Peer: holder, Text: why})
-	return Send{To: holder, Message: &protocol.Release{Job: s.plan.Job, Tasks: []protocol.Key{k}}}
+func (sp *speculator) recall(now time.Time, k protocol.Key, why string) Effect {
+	holder := sp.claims.revoke(now, k)
+	sp.router.cancelTransfers(now, holder)
+	sp.history.note(now, protocol.Event{Kind: protocol.EventRecalled, Tasks: []protocol.Key{k}, Peer: holder, Text: why})
+	return Send{To: holder, Message: &protocol.Release{Job: sp.plan.Job, Tasks: []protocol.Key{k}}}
 }

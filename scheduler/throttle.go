@@ -14,40 +14,40 @@ const stopDelay = awardGrace + protocol.PingEvery
 // concurrency limit, and offers one task at a time if the job requests a delay between tasks. It
 // applies only to tasks that run programs. Two active coordinators, or a worker whose heartbeats
 // are lost, may briefly exceed the limit.
-func (s *Steward) throttle(now time.Time, keys []protocol.Key) []protocol.Key {
-	p := &s.plan.Manifest.Policy
-	if len(keys) == 0 || len(s.plan.Manifest.Stages[keys[0].Stage].Steps) == 0 {
+func (a *auction) throttle(now time.Time, keys []protocol.Key) []protocol.Key {
+	p := &a.plan.Manifest.Policy
+	if len(keys) == 0 || len(a.plan.Manifest.Stages[keys[0].Stage].Steps) == 0 {
 		return keys
 	}
 	if p.Delay > 0 {
-		if now.Sub(s.begun) < p.Delay || len(s.offers) > 0 {
+		if now.Sub(a.offers.lastAward) < p.Delay || len(a.offers.open) > 0 {
 			return nil
 		}
 		keys = keys[:1]
 	}
 	if p.AtOnce > 0 {
-		keys = first(max(0, p.AtOnce-s.busy()), keys)
+		keys = first(max(0, p.AtOnce-a.busy()), keys)
 	}
 	return keys
 }
 
 // busy counts the claimed or offered tasks that run programs.
-func (s *Steward) busy() int {
+func (a *auction) busy() int {
 	n := 0
 	program := func(k protocol.Key) {
-		if len(s.plan.Manifest.Stages[k.Stage].Steps) > 0 {
+		if len(a.plan.Manifest.Stages[k.Stage].Steps) > 0 {
 			n++
 		}
 	}
-	for k := range s.claims.of {
-		if !s.plan.isDone(k) {
+	for k := range a.claims.primary.of {
+		if !a.plan.isDone(k) {
 			program(k)
 		}
 	}
-	for k := range s.backups.of {
+	for k := range a.claims.backup.of {
 		program(k)
 	}
-	for _, o := range s.offers {
+	for _, o := range a.offers.open {
 		for _, k := range o.keys {
 			program(k)
 		}
@@ -55,23 +55,27 @@ func (s *Steward) busy() int {
 	return n
 }
 
-// windDown lets the running tasks of a stopped job finish and starts no more. The job ends after
-// stopDelay without claims.
+// windDown lets the running tasks of a stopped job finish and starts no more.
 func (s *Steward) windDown(now time.Time) []Effect {
 	s.waiting = "it was stopped: running tasks will finish, and no more will start"
-	out := s.dropOffers()
-	out = append(out, s.expire(now)...)
-	if running, queued := s.held(); running+queued > 0 || s.idle.IsZero() {
-		s.idle = now
+	out := s.auction.dropOffers()
+	out = append(out, s.claims.expire(now)...)
+	return append(out, s.judge.endStopped(now)...)
+}
+
+// endStopped ends a stopped job once it has had no claims for stopDelay.
+func (j *judge) endStopped(now time.Time) []Effect {
+	if running, queued := j.claims.held(); running+queued > 0 || j.idleSince.IsZero() {
+		j.idleSince = now
 	}
-	if now.Sub(s.idle) < stopDelay {
-		return out
+	if now.Sub(j.idleSince) < stopDelay {
+		return nil
 	}
 	text := "it was stopped before all of its tasks had run"
-	if why := s.plan.Ledger.Fact(protocol.Stopped).Text; why != "" {
+	if why := j.plan.Ledger.Fact(protocol.Stopped).Text; why != "" {
 		text += ": " + why
 	}
-	return append(out, Conclude{Job: s.plan.Job, Text: text})
+	return []Effect{Conclude{Job: j.plan.Job, Text: text}}
 }
 
 // Unqueue drops a job's queued tasks, so that no more of them start.

@@ -34,6 +34,12 @@ type issued struct {
 	asOf  time.Time
 }
 
+// setWaiting limits the nodes that hold room to one for each waiting task.
+func (ts *tickets) setWaiting(tasks, nodes int) {
+	ts.ready = min(tasks, nodes)
+	ts.holders = first(tasks, ts.holders)
+}
+
 // holdsOn reports whether a node that is about to be asked may hold room.
 func (ts *tickets) holdsOn(node peer.ID) bool {
 	if len(ts.holders) < ts.ready {
@@ -98,55 +104,59 @@ func (ts *tickets) reason(node peer.ID) string {
 }
 
 // noteTicket handles the part of a bid that concerns the bidder's waitlist.
-func noteTicket(s *Steward, now time.Time, from peer.ID, b *protocol.Bid) {
+func (a *auction) noteTicket(now time.Time, from peer.ID, b *protocol.Bid) {
 	if b.Ticket == nil {
-		s.tickets.forget(from)
+		a.tickets.forget(from)
 		return
 	}
-	s.askAfter[from] = now.Add(renewAfter(s.plan.Manifest.Policy.Script, b.Ticket.Place)) // or until it wakes this node
-	n, _ := findNode(s.nodes, from)
-	for _, id := range s.tickets.note(from, issued{*b.Ticket, b.Reservation, n.Boot, now}) {
-		delete(s.askAfter, id)
+	a.backoffs.start(from, now.Add(renewAfter(a.plan.Manifest.Policy.Script, b.Ticket.Place))) // or until it wakes this node
+	n, _ := findNode(a.cluster.live, from)
+	for _, id := range a.tickets.note(from, issued{*b.Ticket, b.Reservation, n.Boot, now}) {
+		a.backoffs.end(id)
 	}
 }
 
 // forgetLostTickets drops the tickets of nodes that have left, restarted or stopped accepting work, and
 // those that were not renewed.
-func forgetLostTickets(s *Steward, now time.Time) {
-	for id, t := range s.tickets.at {
-		expired := now.Sub(t.asOf) > ticketLives*renewAfter(s.plan.Manifest.Policy.Script, t.Place)
-		n, alive := findNode(s.nodes, id)
+func (a *auction) forgetLostTickets(now time.Time) {
+	for id, t := range a.tickets.at {
+		expired := now.Sub(t.asOf) > ticketLives*renewAfter(a.plan.Manifest.Policy.Script, t.Place)
+		n, alive := findNode(a.cluster.live, id)
 		goneOrRestarted := !alive || n.Boot != t.boot
 		refusesWork := n.Paused || n.Draining
 		if expired || goneOrRestarted || refusesWork {
-			s.tickets.forget(id)
-			delete(s.askAfter, id)
+			a.tickets.forget(id)
+			a.backoffs.end(id)
 		}
 	}
 }
 
+// returnTicket gives up the ticket that a node has issued for an offer.
+func (a *auction) returnTicket(node peer.ID, offer uint64) Effect {
+	a.tickets.forget(node)
+	return Send{To: node, Message: &protocol.Award{Job: a.plan.Job, Reservation: offer}}
+}
+
 // returnTickets gives up all tickets, because no task waits any longer.
-func returnTickets(s *Steward) (out []Effect) {
-	if len(s.tickets.at)+len(s.tickets.holders) == 0 {
+func (a *auction) returnTickets() (out []Effect) {
+	if len(a.tickets.at)+len(a.tickets.holders) == 0 {
 		return nil
 	}
-	for _, id := range slices.Sorted(maps.Keys(s.tickets.at)) {
-		delete(s.askAfter, id)
-		out = append(out, Send{To: id, Message: &protocol.Award{Job: s.plan.Job, Reservation: s.tickets.at[id].offer}})
+	for _, id := range slices.Sorted(maps.Keys(a.tickets.at)) {
+		a.backoffs.end(id)
+		out = append(out, Send{To: id, Message: &protocol.Award{Job: a.plan.Job, Reservation: a.tickets.at[id].offer}})
 	}
-	s.tickets = tickets{}
+	a.tickets = tickets{}
 	return out
 }
 
 // wakeUp handles a worker's message that a ticket's turn has come. The coordinator makes an offer at
 // once, or returns the ticket if it has nothing to offer.
-func wakeUp(s *Steward, now time.Time, from peer.ID, b *protocol.Bid) []Effect {
-	delete(s.askAfter, from)
-	s.lastFree = from
+func (s *Steward) wakeUp(now time.Time, from peer.ID, b *protocol.Bid) []Effect {
+	s.backoffs.hasRoom(from)
 	out := s.Tick(now)
-	if len(s.offers) == 0 {
-		s.tickets.forget(from)
-		out = append(out, Send{To: from, Message: &protocol.Award{Job: s.plan.Job, Reservation: b.Reservation}})
+	if len(s.offers.open) == 0 {
+		out = append(out, s.auction.returnTicket(from, b.Reservation))
 	}
 	return out
 }

@@ -36,15 +36,15 @@ func backoff(first time.Duration, n int, limit time.Duration) time.Duration {
 // The failure detector gives up on a silent node within seconds, and so short a stall or outage must
 // not restart a script. A node stays in the set even if its connection is closed later, because this
 // node closes a silent connection itself.
-func silentHolders(s *Steward, nodes []Node, alive map[peer.ID]bool) map[peer.ID]bool {
-	if !s.plan.Manifest.Policy.Script {
+func (t *claimTracker) silentHolders(nodes []Node, alive map[peer.ID]bool) map[peer.ID]bool {
+	if !t.plan.Manifest.Policy.Script {
 		return nil
 	}
 	silent := map[peer.ID]bool{}
 	for i := range nodes {
 		n := &nodes[i]
-		wentSilent := n.Silent || s.silent[n.ID]
-		if !alive[n.ID] && wentSilent && len(s.claims.by[n.ID]) > 0 {
+		wentSilent := n.Silent || t.silent[n.ID]
+		if !alive[n.ID] && wentSilent && len(t.primary.by[n.ID]) > 0 {
 			silent[n.ID] = true
 		}
 	}

@@ -44,6 +44,56 @@ func travelTime(bytes, rate float64) time.Duration {
 	return time.Duration(min(bytes/rate*float64(time.Second), float64(protocol.MaxEstimate)))
 }
 
+// router knows where the data of the job's tasks is, and what it costs to run them elsewhere.
+//
+// Invariants:
+//   - Its figures are estimates. They decide where and when a task runs, never its result.
+//   - traffic.anyMoved is set while a task that may have a backup run is claimed away from its data.
+type router struct {
+	plan     *Plan
+	self     peer.ID
+	took     runTimes
+	cluster  *cluster
+	backoffs *nodeBackoffs
+	claims   *claimTracker
+	space    *spaceWait
+
+	sources  []peer.ID // the nodes that hold all inputs of the first stage
+	locality locality
+	traffic  traffic
+}
+
+func (rt *router) setSources(ids []peer.ID) { rt.sources = first(maxHolders, ids) }
+
+func (rt *router) setSplits(splits Splits) { rt.locality.reset(splits, rt.plan) }
+
+// finished records a receipt whose claim has not been dropped yet.
+func (rt *router) finished(now time.Time, r *protocol.Receipt) {
+	c := rt.claims.primary.of[r.Task]
+	rt.locality.count(r.Task, false)
+	rt.traffic.finished(now, r, c.moved && c.by == r.Worker)
+}
+
+// noteMove records that a task has left its data.
+func (rt *router) noteMove() { rt.traffic.anyMoved = true }
+
+// cancelTransfers records that the link to a node is free again.
+func (rt *router) cancelTransfers(now time.Time, id peer.ID) { rt.traffic.busy[id] = now }
+
+// movesToReview returns the tasks that run away from their data and may have a backup run. It returns
+// them at most every reviewEvery.
+func (rt *router) movesToReview(now time.Time) []protocol.Key {
+	if !rt.traffic.anyMoved || now.Sub(rt.traffic.reviewed) < reviewEvery {
+		return nil
+	}
+	moved := rt.claims.primary.matching(anyNode, func(k protocol.Key, c claim) bool {
+		return c.moved && allowsBackups(rt.plan.Manifest, k.Stage)
+	})
+	rt.traffic.reviewed = now
+	rt.traffic.anyMoved = len(moved) > 0
+	return moved
+}
+
 // traffic is what a coordinator remembers of its job's transfers.
 type traffic struct {
 	stages []stageTraffic
@@ -52,7 +102,7 @@ type traffic struct {
 	busy map[peer.ID]time.Time
 
 	anyMoved bool      // a claim may be that of a moved task
-	reviewed time.Time // see takeBack
+	reviewed time.Time // see movesToReview
 }
 
 type stageTraffic struct {
@@ -83,9 +133,9 @@ type route struct {
 	slots    int  // the tasks that the node runs at once
 }
 
-// geography holds the routes of one task, and decides which of them pay. Tasks that are offered
+// routeTable holds the routes of one task, and decides which of them pay. Tasks that are offered
 // together are taken to be alike.
-type geography struct {
+type routeTable struct {
 	routes    map[peer.ID]route
 	home      []peer.ID
 	homeSlots int
@@ -104,26 +154,26 @@ type geography struct {
 	located bool          // the task's split has holders of its own; see locality
 }
 
-// survey returns the geography of task k among some nodes that can run it.
-func survey(s *Steward, now time.Time, k protocol.Key, nodes []Node) *geography {
-	m, stage := s.plan.Manifest, &s.traffic.stages[k.Stage]
+// survey returns the routeTable of task k among some nodes that can run it.
+func (rt *router) survey(now time.Time, k protocol.Key, nodes []Node) *routeTable {
+	m, stage := rt.plan.Manifest, &rt.traffic.stages[k.Stage]
 	if stage.progressed.IsZero() {
 		stage.progressed = now
 	}
-	g := &geography{
-		routes: routesOf(s, k, nodes), least: math.MaxInt64, now: now, traffic: &s.traffic, held: s.claimed(),
-		left: m.Stages[k.Stage].Tasks - s.plan.done[k.Stage], took: stage.atHome.mean(), stalled: now.Sub(stage.progressed),
+	g := &routeTable{
+		routes: rt.routes(k, nodes), least: math.MaxInt64, now: now, traffic: &rt.traffic, held: rt.claims.perNode(),
+		left: m.Stages[k.Stage].Tasks - rt.plan.done[k.Stage], took: stage.atHome.mean(), stalled: now.Sub(stage.progressed),
 		shuffle: k.Stage < DataStage(m),
 	}
 	willing := func(n *Node) bool {
-		return s.refused[n.ID] == "" && s.dropped[n.ID] < dropThreshold && !s.space.bars(n.ID)
+		return rt.backoffs.willing(n.ID) && !rt.space.bars(n.ID)
 	}
 	for i := range nodes {
 		if r := g.routes[nodes[i].ID]; willing(&nodes[i]) && r.in+r.back < g.least {
 			g.least, g.homeIn = r.in+r.back, r.in
 		}
 	}
-	holders, moved := s.locality.located(k), 0
+	holders, moved := rt.locality.located(k), 0
 	g.located = followsData(m) && slices.ContainsFunc(nodes, func(n Node) bool { return willing(&n) && slices.Contains(holders, n.ID) })
 	for i := range nodes {
 		n := &nodes[i]
@@ -139,8 +189,8 @@ func survey(s *Steward, now time.Time, k protocol.Key, nodes []Node) *geography 
 			g.routes[n.ID] = r
 			g.nearest = min(cmp.Or(g.nearest, extra), extra)
 			g.handling = min(cmp.Or(g.handling, r.handling), r.handling)
-			for other := range s.claims.by[n.ID] {
-				if other.Stage == k.Stage && slices.Equal(s.locality.located(other), holders) {
+			for other := range rt.claims.primary.by[n.ID] {
+				if other.Stage == k.Stage && slices.Equal(rt.locality.located(other), holders) {
 					moved++
 				}
 			}
@@ -150,24 +200,24 @@ func survey(s *Steward, now time.Time, k protocol.Key, nodes []Node) *geography 
 		}
 	}
 	if g.located {
-		g.left = s.locality.waiting(k.Stage, g.home)
+		g.left = rt.locality.waiting(k.Stage, g.home)
 	}
 	g.left -= moved
 	return g
 }
 
-// routesOf returns the routes of task k. The coordinator knows only the rates of its own links, and
+// routes returns the routes of task k. The coordinator knows only the rates of its own links, and
 // takes the slower of two for the link between the other ends.
-func routesOf(s *Steward, k protocol.Key, nodes []Node) map[peer.ID]route {
-	m := s.plan.Manifest
-	total, holds := s.plan.whereabouts(k, s.split(k))
-	output, finished := total, s.took[k.Stage].n
+func (rt *router) routes(k protocol.Key, nodes []Node) map[peer.ID]route {
+	m := rt.plan.Manifest
+	total, holds := rt.plan.inputBytes(k, rt.split(k))
+	output, finished := total, rt.took[k.Stage].n
 	if finished > 0 {
-		output = s.traffic.stages[k.Stage].output / float64(finished)
+		output = rt.traffic.stages[k.Stage].output / float64(finished)
 	}
 	source := 0.0 // the rate of the fastest other node that holds a part of the inputs
-	for i := range s.nodes {
-		if n := &s.nodes[i]; holds[n.ID] > 0 && n.ID == s.self {
+	for i := range rt.cluster.live {
+		if n := &rt.cluster.live[i]; holds[n.ID] > 0 && n.ID == rt.self {
 			source = math.Inf(1)
 		} else if holds[n.ID] > 0 {
 			source = max(source, n.rate())
@@ -178,9 +228,9 @@ func routesOf(s *Steward, k protocol.Key, nodes []Node) map[peer.ID]route {
 		n := &nodes[i]
 		r, rate := route{measured: n.Rate > 0, slots: max(1, n.Slots/cores)}, min(n.rate(), cmp.Or(source, assumedRate))
 		switch {
-		case n.ID == s.self:
-			r.measured, rate = true, slowestHolder(s, holds)
-		case !r.measured && !allowsBackups(m, k.Stage) && holds[s.self] >= measurableBytes:
+		case n.ID == rt.self:
+			r.measured, rate = true, rt.slowestHolder(holds)
+		case !r.measured && !allowsBackups(m, k.Stage) && holds[rt.self] >= measurableBytes:
 			rate = cautiousRate
 		}
 		r.in = travelTime(total-holds[n.ID], rate)
@@ -204,19 +254,19 @@ func rearranges(s *protocol.Stage) bool {
 }
 
 // slowestHolder returns the lowest rate of the other nodes that hold a part of a task's inputs.
-func slowestHolder(s *Steward, holds map[peer.ID]float64) float64 {
+func (rt *router) slowestHolder(holds map[peer.ID]float64) float64 {
 	rate := 0.0
-	for i := range s.nodes {
-		if n := &s.nodes[i]; holds[n.ID] > 0 && n.ID != s.self {
+	for i := range rt.cluster.live {
+		if n := &rt.cluster.live[i]; holds[n.ID] > 0 && n.ID != rt.self {
 			rate = min(cmp.Or(rate, n.rate()), n.rate())
 		}
 	}
 	return cmp.Or(rate, assumedRate)
 }
 
-// whereabouts returns the bytes that task k reads, and how many of them each node holds. A split without
+// inputBytes returns the bytes that task k reads, and how many of them each node holds. A split without
 // holders is left out.
-func (p *Plan) whereabouts(k protocol.Key, split Split) (total float64, holds map[peer.ID]float64) {
+func (p *Plan) inputBytes(k protocol.Key, split Split) (total float64, holds map[peer.ID]float64) {
 	holds = map[peer.ID]float64{}
 	add := func(bytes float64, holders []peer.ID) {
 		total += bytes
@@ -246,7 +296,7 @@ const maxSurveyedInputs = 32
 // wait returns how long the last task would wait for a slot at home. If home has stalled, perhaps on the
 // work of other jobs, it is expected to stall for as long again. Its own transfers do not count, because a
 // move would compete with them.
-func (g *geography) wait() time.Duration {
+func (g *routeTable) wait() time.Duration {
 	rounds := float64(max(0, g.left-1) / max(1, g.homeSlots))
 	fetching := float64(g.homeIn) * float64(max(1, g.homeSlots/max(1, len(g.home))))
 	wait := max(rounds, 1) * (float64(g.stalled) - fetching)
@@ -257,7 +307,7 @@ func (g *geography) wait() time.Duration {
 }
 
 // cost returns how much longer the transfers of one more task would take on a node than at home.
-func (g *geography) cost(id peer.ID) time.Duration {
+func (g *routeTable) cost(id peer.ID) time.Duration {
 	r := g.routes[id]
 	queue := max(0, g.traffic.busy[id].Sub(g.now), g.traffic.busy[anyNode].Sub(g.now))
 	return queue + r.in + r.back - g.least
@@ -265,7 +315,7 @@ func (g *geography) cost(id peer.ID) time.Duration {
 
 // admits reports whether a node should get one more task. The first move over an unmeasured link is also
 // its measurement, so that one need not pay for the way back.
-func (g *geography) admits(id peer.ID) bool {
+func (g *routeTable) admits(id peer.ID) bool {
 	r := g.routes[id]
 	busy, probed := g.traffic.busy[id]
 	switch {
@@ -285,17 +335,17 @@ func (g *geography) admits(id peer.ID) bool {
 }
 
 // isCheap reports whether a task at home takes less time than the handling of its data on a route.
-func (g *geography) isCheap(r route) bool { return max(g.took, g.stalled) < r.handling }
+func (g *routeTable) isCheap(r route) bool { return max(g.took, g.stalled) < r.handling }
 
 // pays reports whether a route that is away is worth a cost. The result of a shuffle travels only when the
 // next stage asks for it. All slots of the reader then wait, which must cost less than the task saves.
-func (g *geography) pays(r route, cost time.Duration) bool {
+func (g *routeTable) pays(r route, cost time.Duration) bool {
 	readerSlots := time.Duration(max(1, g.homeSlots/max(1, len(g.home))))
 	return cost < g.wait() && (!g.shuffle || r.back <= cmp.Or(g.took, g.stalled)/readerSlots)
 }
 
 // assign records that a node gets one more task.
-func (g *geography) assign(id peer.ID) {
+func (g *routeTable) assign(id peer.ID) {
 	r := g.routes[id]
 	if g.held[id]++; !r.away {
 		return
@@ -316,7 +366,7 @@ func (g *geography) assign(id peer.ID) {
 }
 
 // claim returns the part of a claim that describes the route to a node.
-func (g *geography) claim(id peer.ID) claim {
+func (g *routeTable) claim(id peer.ID) claim {
 	if r := g.routes[id]; r.away {
 		return claim{by: id, moved: true, transfer: r.in + r.back}
 	}
@@ -329,7 +379,7 @@ func (g *geography) claim(id peer.ID) claim {
 
 // explain returns the event that says why the next task goes to a node, or no event if transfers play no
 // part in that.
-func (g *geography) explain(id peer.ID) protocol.Event {
+func (g *routeTable) explain(id peer.ID) protocol.Event {
 	e, transfer := protocol.Event{Kind: protocol.EventStayed, Peer: id}, g.nearest
 	if g.routes[id].away {
 		e.Kind, transfer = protocol.EventMoved, g.cost(id)
@@ -345,7 +395,7 @@ func (g *geography) explain(id peer.ID) protocol.Event {
 	return e
 }
 
-func (g *geography) anyAdmitted() bool {
+func (g *routeTable) anyAdmitted() bool {
 	for id, r := range g.routes {
 		if r.away && g.admits(id) {
 			return true

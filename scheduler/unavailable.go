@@ -47,14 +47,14 @@ func (w *Worker) Failed(now time.Time, job protocol.CID, run *protocol.Failure) 
 
 // noNodeAvailable returns the reason to fail a job that no node can run, or "". A job waits instead
 // if it has made progress, or if a node that has not tried it may return.
-func noNodeAvailable(s *Steward) string {
-	if m := s.plan.Manifest; s.plan.Done() > 0 || len(m.Content) == 0 && !m.HasBinary() {
+func (j *judge) noNodeAvailable() string {
+	if m := j.plan.Manifest; j.plan.Done() > 0 || len(m.Content) == 0 && !m.HasBinary() {
 		return ""
 	}
 	tried := map[peer.ID]bool{}
 	var last *protocol.Fact
-	for _, k := range s.plan.Ledger.facts.failedTasks() {
-		for _, f := range s.plan.Ledger.Failures(k) {
+	for _, k := range j.plan.Ledger.facts.failedTasks() {
+		for _, f := range j.plan.Ledger.Failures(k) {
 			if isUnavailable(f.Run) {
 				tried[f.By], last = true, f
 			}
@@ -63,13 +63,13 @@ func noNodeAvailable(s *Steward) string {
 	if last == nil {
 		return ""
 	}
-	needs := NeedsOf(s.plan.Manifest, last.Run.Task.Stage)
+	needs := NeedsOf(j.plan.Manifest, last.Run.Task.Stage)
 	untried := func(n Node) bool {
 		n.Draining = false // a node drains before an orderly stop
 		return !tried[n.ID] && n.Can(needs) == ""
 	}
-	if slices.ContainsFunc(s.nodes, untried) || slices.ContainsFunc(s.gone, untried) {
+	if slices.ContainsFunc(j.cluster.live, untried) || slices.ContainsFunc(j.cluster.gone, untried) {
 		return ""
 	}
-	return protocol.Cut("no node can run the job: "+s.plan.failureMessage(last.Run.Task, last), protocol.MaxText)
+	return protocol.Cut("no node can run the job: "+j.plan.failureMessage(last.Run.Task, last), protocol.MaxText)
 }

@@ -41,7 +41,7 @@ func TestJobFailsOnlyIfNoNodeIsAvailable(t *testing.T) {
 			m.Content = []protocol.CID{"content"}
 			s, now := aloneCoordinator(3, m)
 			s.Begin(now)
-			nodes := slices.Clone(s.nodes)
+			nodes := slices.Clone(s.cluster.live)
 			if i := slices.IndexFunc(nodes, func(n Node) bool { return n.ID == s.self }); i > 0 {
 				nodes[0], nodes[i] = nodes[i], nodes[0] // the coordinator stays online
 			}

@@ -17,7 +17,7 @@ func verifiedCoordinator(nodes, splits int, policy protocol.Policy) (*Steward, t
 	m.Policy = policy
 	s, now := aloneCoordinator(nodes, m)
 	s.Begin(now)
-	s.offers = map[uint64]*offer{}
+	s.offers.open = map[uint64]*offer{}
 	return s, now.Add(time.Second)
 }
 
@@ -31,11 +31,11 @@ func TestOneNodeHasOneVote(t *testing.T) {
 	if p.isDone(k) || len(p.NewRuns(0, nil)) > 0 || p.ready(protocol.Key{Stage: 1}) {
 		t.Fatal("two runs on one node reached a quorum of two")
 	}
-	if s.Tick(now); len(s.offers) != 1 || slices.Contains(s.offers[s.offerIDs()[0]].asked, "a") {
-		t.Fatalf("the offers are %v", s.offers)
+	if s.Tick(now); len(s.offers.open) != 1 || slices.Contains(s.offers.open[s.offers.ids()[0]].asked, "a") {
+		t.Fatalf("the offers are %v", s.offers.open)
 	}
-	s.Bid(now, "b", &protocol.Bid{Reservation: s.offerIDs()[0], Tasks: 1})
-	award := s.Bid(now, "c", &protocol.Bid{Reservation: s.offerIDs()[0]})[0].(Send).Message.(*protocol.Award)
+	s.Bid(now, "b", &protocol.Bid{Reservation: s.offers.ids()[0], Tasks: 1})
+	award := s.Bid(now, "c", &protocol.Bid{Reservation: s.offers.ids()[0]})[0].(Send).Message.(*protocol.Award)
 	w := NewWorker(1, 1<<30, rand.New(rand.NewPCG(1, 1)))
 	w.Awarded(now, "a", &protocol.Award{Job: "other", Tasks: award.Tasks}, simNeeds) // occupies the slot
 	w.Awarded(now, "a", award, simNeeds)
@@ -58,9 +58,9 @@ func TestVerifiedJobExplainsWhyItCannotFinish(t *testing.T) {
 	})
 	t.Run("waits for an offline node to break a tie", func(t *testing.T) {
 		s, now := verifiedCoordinator(3, 1, protocol.Policy{Verify: 2})
-		s.SetNodes(now, slices.DeleteFunc(slices.Clone(s.nodes), func(n Node) bool { return n.ID == s.coordinators[2] }))
-		say(s.plan, k, s.nodes[0].ID, "x")
-		say(s.plan, k, s.nodes[1].ID, "y")
+		s.SetNodes(now, slices.DeleteFunc(slices.Clone(s.cluster.live), func(n Node) bool { return n.ID == s.role.coordinators[2] }))
+		say(s.plan, k, s.cluster.live[0].ID, "x")
+		say(s.plan, k, s.cluster.live[1].ID, "y")
 		if text := concluded(s.Tick(now)); text != "" || !strings.Contains(s.Waiting(), "different results") {
 			t.Fatalf("concluded %q, waiting %q", text, s.Waiting())
 		}
@@ -105,7 +105,7 @@ func TestSpotCheck(t *testing.T) {
 		say(p, k, "a", "wrong")
 	}
 	sampled := draw()
-	if got := p.Ready(10, s.taken); !slices.Equal(got, []protocol.Key{sampled}) || p.Root().Defined() {
+	if got := p.Ready(10, s.auction.taken); !slices.Equal(got, []protocol.Key{sampled}) || p.Root().Defined() {
 		t.Fatalf("after the sample of %s, the ready tasks are %v", sampled, got)
 	}
 	say(p, sampled, "b", "right")

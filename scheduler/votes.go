@@ -162,14 +162,14 @@ func (p *Plan) voted(k protocol.Key, id peer.ID) bool {
 }
 
 // undecidable returns the job's failure message if its votes cannot be decided, or "".
-func (s *Steward) undecidable() string {
-	p, policy := s.plan, &s.plan.Manifest.Policy
+func (j *judge) undecidable() string {
+	p, policy := j.plan, &j.plan.Manifest.Policy
 	for _, k := range sortedKeys(p.contested) {
-		capable := append(s.capable(k.Stage), pausedFor(s.nodes, NeedsOf(p.Manifest, k.Stage))...)
+		capable := append(j.cluster.capable(k.Stage), pausedFor(j.cluster.live, NeedsOf(p.Manifest, k.Stage))...)
 		switch voters := len(p.voters[k]); {
 		case policy.Verifies() && voters > 2*policy.Quorum(): // otherwise the task would run on every node
 			return p.describeDispute(k, fmt.Sprintf("%d nodes ran it without a majority", voters))
-		case len(p.eligible(k, capable)) == 0 && !(policy.Verifies() && p.hasAbsentVoter(k, s.nodes, s.gone)):
+		case len(p.eligible(k, capable)) == 0 && !(policy.Verifies() && p.hasAbsentVoter(k, j.cluster.live, j.cluster.gone)):
 			return p.describeDispute(k, "no other node is available to decide")
 		}
 	}
@@ -177,7 +177,7 @@ func (s *Steward) undecidable() string {
 		return ""
 	}
 	// The nodes that won votes have lost others. A program with few possible results does that.
-	if k := sortedKeys(p.disputed)[0]; len(s.capable(k.Stage)) < policy.Quorum() {
+	if k := sortedKeys(p.disputed)[0]; len(j.cluster.capable(k.Stage)) < policy.Quorum() {
 		return p.describeDispute(k, fmt.Sprintf("%d nodes have outvoted each other", len(p.distrusted)))
 	}
 	return ""

@@ -36,10 +36,10 @@ func TestMajorityDecides(t *testing.T) {
 	if r, _ := s.plan.Result(k); r != "" || !s.plan.contested[k] {
 		t.Fatal("one of two results counts")
 	}
-	s.offers, s.claims = map[uint64]*offer{}, newClaims()
+	s.offers.open, s.claims.primary = map[uint64]*offer{}, newClaimIndex()
 	s.Tick(now.Add(time.Second))
 	asked := 0
-	for _, o := range s.offers {
+	for _, o := range s.offers.open {
 		if slices.Contains(o.keys, k) {
 			asked++
 			if slices.Contains(o.asked, "a") || slices.Contains(o.asked, "b") || len(o.keys) > 1 {
@@ -60,7 +60,7 @@ func TestMajorityDecides(t *testing.T) {
 	if s.plan.isDone(other) {
 		t.Fatal("the outvoted node's other results still count")
 	}
-	if slices.ContainsFunc(s.capable(0), func(n Node) bool { return n.ID == "a" }) {
+	if slices.ContainsFunc(s.cluster.capable(0), func(n Node) bool { return n.ID == "a" }) {
 		t.Fatal("the liar is still asked")
 	}
 	say(s.plan, other, "b", "right")

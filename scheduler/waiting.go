@@ -13,13 +13,13 @@ const idleDelay = time.Second
 // whyIdle returns the reason that none of the job's tasks is running, or "". Only the active
 // coordinator knows it. The others return "", so that users never see conflicting reasons.
 func (s *Steward) whyIdle(now time.Time) string {
-	switch quiet := now.Sub(s.ran) >= idleDelay && now.Sub(s.since) >= idleDelay; {
-	case !s.acting || s.plan.Ended() != nil:
+	switch quiet := now.Sub(s.claims.ran) >= idleDelay && now.Sub(s.role.since) >= idleDelay; {
+	case !s.role.acting || s.plan.Ended() != nil:
 		return ""
 	case s.waiting != "" || !quiet:
 		return s.waiting
 	}
-	if running, queued := s.held(); running > 0 {
+	if running, queued := s.claims.held(); running > 0 {
 		return ""
 	} else if queued > 0 {
 		return "its tasks are queued: their nodes are full with other work"
@@ -29,21 +29,23 @@ func (s *Steward) whyIdle(now time.Time) string {
 		return "" // copies are being made
 	}
 	stage := &s.plan.Manifest.Stages[keys[0].Stage]
-	if next := s.begun.Add(s.plan.Manifest.Policy.Delay); len(stage.Steps) > 0 && next.After(now) {
+	if next := s.offers.lastAward.Add(s.plan.Manifest.Policy.Delay); len(stage.Steps) > 0 && next.After(now) {
 		return fmt.Sprintf("it waits %s between tasks; the next one starts at %s", s.plan.Manifest.Policy.Delay, next.UTC().Format(time.RFC3339))
 	}
 	if isOnce(s.plan.Manifest, keys[0].Stage) {
-		_, chosen := s.narrowToChosen(keys, s.nodes)
+		_, chosen := s.once.narrowToChosen(keys, s.cluster.live)
 		if why := whyPaused(chosen, s.plan.Manifest, keys[0].Stage); why != "" {
 			return why
 		}
 	}
-	capable := s.capable(keys[0].Stage)
+	capable := s.cluster.capable(keys[0].Stage)
 	if len(capable) == 0 {
-		return s.whyNoNode(keys[0].Stage)
+		return s.cluster.whyNoNode(keys[0].Stage)
 	}
-	reasons := Reasons(capable, func(n *Node) string { return cmp.Or(s.refused[n.ID], s.space.reason(n.ID), s.tickets.reason(n.ID)) })
-	if s.plan.Manifest.Policy.Script && s.tickets.place() > 0 {
+	reasons := Reasons(capable, func(n *Node) string {
+		return cmp.Or(s.backoffs.refused[n.ID], s.space.reason(n.ID), s.auction.tickets.reason(n.ID))
+	})
+	if s.plan.Manifest.Policy.Script && s.auction.tickets.place() > 0 {
 		return "queued; " + reasons
 	}
 	return fmt.Sprintf("no live node accepts tasks of stage %q now: %s", stage.Name, reasons)

@@ -14,16 +14,16 @@ func TestWhyNothingRuns(t *testing.T) {
 	s, now := aloneCoordinator(3, simManifest(1, 0, false))
 	s.Begin(now)
 	for range 100 { // 2.5 s
-		for _, id := range s.offerIDs() {
-			for _, n := range s.offers[id].asked {
+		for _, id := range s.offers.ids() {
+			for _, n := range s.offers.open[id].asked {
 				bid := &protocol.Bid{Job: s.plan.Job, Reservation: id}
-				if n == s.nodes[1].ID {
+				if n == s.cluster.live[1].ID {
 					bid.Refusal = "its disk is full"
 				}
 				s.Bid(now, n, bid)
 			}
 		}
-		if why := s.State(now).Waiting; why != "" && now.Sub(s.since) < idleDelay {
+		if why := s.State(now).Waiting; why != "" && now.Sub(s.role.since) < idleDelay {
 			t.Fatalf("a reason was reported too early: %s", why)
 		}
 		now = now.Add(25 * time.Millisecond)
@@ -33,7 +33,7 @@ func TestWhyNothingRuns(t *testing.T) {
 	if strings.Count(why, "it is full") != 2 || !strings.Contains(why, "its disk is full") {
 		t.Errorf("the reason is %q", why)
 	}
-	s.acting = false
+	s.role.acting = false
 	if s.State(now).Waiting != "" {
 		t.Error("a passive coordinator reports a reason")
 	}
