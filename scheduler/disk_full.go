@@ -1,10 +1,7 @@
 package scheduler
 
 import (
-	"slices"
 	"time"
-
-	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -56,16 +53,4 @@ func blamesHost(run *protocol.Failure) bool {
 	lackedResources := run.Memory > 0 || lackedRoom(run)
 	byProgram := isUnavailable(run) || triesAgain(run)
 	return run.Kind == protocol.FailHost && !lackedResources && !byProgram
-}
-
-// retriesExhausted reports whether a task's host failures should fail the job. The task must have
-// used up its retries, either on that many broken nodes or on all nodes that can run it. One broken
-// node does not fail a job while others remain. A lack of space is left to spaceWait.
-func (j *judge) retriesExhausted(k protocol.Key, runs int, broken map[peer.ID]bool) bool {
-	most := j.plan.Manifest.Policy.WithDefaults().Retries
-	if runs < most {
-		return false
-	}
-	untried := func(n Node) bool { return !broken[n.ID] }
-	return len(broken) >= most || !slices.ContainsFunc(j.plan.eligible(k, j.cluster.capable(k.Stage)), untried)
 }

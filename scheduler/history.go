@@ -52,13 +52,6 @@ func isRepeat(a, b *protocol.Event) bool {
 	return sameNodes && slices.Equal(a.Tasks, b.Tasks)
 }
 
-// noteStart records that a node runs task k, unless the task's receipt has overtaken the heartbeat.
-func (t *claimTracker) noteStart(now time.Time, k protocol.Key, by peer.ID) {
-	if !t.plan.available(k) {
-		t.history.note(now, protocol.Event{Kind: protocol.EventStarted, Tasks: []protocol.Key{k}, Peer: by})
-	}
-}
-
 // Resumed clears the history after a restart. The events so far came from replaying the ledger on
 // disk, so their times are wrong.
 func (s *Steward) Resumed() { s.history.events = nil }

@@ -88,11 +88,6 @@ func (l *locality) waiting(stage int, nodes []peer.ID) int {
 	return int(math.Round(sum))
 }
 
-// split returns what is known of the split of source task k.
-func (rt *router) split(k protocol.Key) Split {
-	return rt.locality.splitOr(k, Split{int64(rt.plan.splitSize()), rt.sources})
-}
-
 // splitOr returns the split of a task, or a default if its holders are unknown.
 func (l *locality) splitOr(k protocol.Key, unknown Split) Split {
 	if all := l.splits[k.Stage]; k.Index < len(all) && len(all[k.Index].Holders) > 0 {

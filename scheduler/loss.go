@@ -23,19 +23,6 @@ type Record struct{ Fact protocol.Fact }
 
 func (Record) effect() {}
 
-// checkInputs asks which inputs are lost, for each needed task that has failed to read one since
-// the last call.
-func (r *retries) checkInputs() []Effect {
-	var out []Effect
-	for _, k := range sortedKeys(r.unchecked) {
-		if deps := r.plan.dependencies(k); len(deps) > 0 && r.plan.needed(k) {
-			out = append(out, Check{Job: r.plan.Job, Task: k, Deps: deps})
-		}
-	}
-	clear(r.unchecked)
-	return out
-}
-
 // Checked handles the outcome of a Check for one task: whether any node holds the given result. It
 // does nothing if that result no longer counts.
 func (p *Plan) Checked(k protocol.Key, result protocol.CID, held bool) []Effect {

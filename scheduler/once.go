@@ -97,12 +97,6 @@ func (o *onceState) chosen(k protocol.Key) protocol.Chosen {
 	return c
 }
 
-// isLive reports whether a chosen node is live and has not restarted.
-func (cl *cluster) isLive(c protocol.Chosen) bool {
-	n, live := findNode(cl.live, c.ID)
-	return live && n.Boot == c.Boot
-}
-
 // closed reports whether task k must not be offered again. It was withdrawn, or it is an at-most-once task
 // that failed, was declared lost, or has a result that is lost or outdated.
 func (p *Plan) closed(k protocol.Key) bool {
@@ -173,12 +167,6 @@ func (j *judge) onceFailure(now time.Time) []Effect {
 		}}
 	}
 	return nil
-}
-
-// nothingLeft reports whether no task is claimed and all ready tasks are closed.
-func (t *claimTracker) nothingLeft() bool {
-	running, queued := t.held()
-	return running+queued == 0 && len(t.plan.Ready(1, t.plan.closed)) == 0
 }
 
 func (p *Plan) whyClosed(k protocol.Key) string {

@@ -81,23 +81,15 @@ func (r *retries) missingInput() string {
 	return ""
 }
 
-// partitionWait is how long a coordinator refrains from failing a job after it sees fewer nodes
-// than the job was committed to. It may be partitioned, and a failure that it recorded would end
-// the job everywhere once the partition heals.
-const partitionWait = 30 * time.Second
-
-// countNodes records since when fewer nodes have been visible than the job has copies.
-func (cl *cluster) countNodes(now time.Time) {
-	c := cl.plan.Ledger.Fact(protocol.Committed)
-	switch few := c != nil && len(cl.storing) < c.Copies; {
-	case !few:
-		cl.fewSince = time.Time{}
-	case cl.fewSince.IsZero():
-		cl.fewSince = now
+// checkInputs asks which inputs are lost, for each needed task that has failed to read one since
+// the last call.
+func (r *retries) checkInputs() []Effect {
+	var out []Effect
+	for _, k := range sortedKeys(r.unchecked) {
+		if deps := r.plan.dependencies(k); len(deps) > 0 && r.plan.needed(k) {
+			out = append(out, Check{Job: r.plan.Job, Task: k, Deps: deps})
+		}
 	}
-}
-
-// mayBePartitioned reports whether this node may be cut off from the others.
-func (cl *cluster) mayBePartitioned(now time.Time) bool {
-	return !cl.fewSince.IsZero() && now.Sub(cl.fewSince) < partitionWait
+	clear(r.unchecked)
+	return out
 }

@@ -1,12 +1,9 @@
 package scheduler
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
-
-	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -168,50 +165,3 @@ func (sp *speculator) stragglerLimit(stage int, tail bool) (limit time.Duration,
 	}
 	return slow, true
 }
-
-// idleSlot reports whether some node has a free slot, according to both the claims and its reported
-// load.
-func (sel *selector) idleSlot() bool {
-	held := sel.claims.perNode()
-	return slices.ContainsFunc(sel.cluster.live, func(n Node) bool {
-		takesWork := !n.NoWork && !n.Draining && !n.Paused
-		return takesWork && max(n.Load, held[n.ID]) < n.Slots
-	})
-}
-
-// release tells the nodes that still hold a finished task that they need not run it.
-func (t *claimTracker) release(now time.Time, r *protocol.Receipt) []Effect {
-	if !t.plan.isDone(r.Task) {
-		return nil
-	}
-	var out []Effect
-	for _, c := range []claim{t.primary.of[r.Task], t.backup.of[r.Task]} {
-		if c.by == "" || c.by == r.Worker {
-			continue
-		}
-		t.history.note(now, protocol.Event{Kind: protocol.EventReleased, Tasks: []protocol.Key{r.Task}, Peer: c.by})
-		out = append(out, Send{To: c.by, Message: &protocol.Release{Job: t.plan.Job, Tasks: []protocol.Key{r.Task}}})
-	}
-	return out
-}
-
-// pace is, for each node, a moving average of the ratio of actual to predicted time.
-type pace map[peer.ID]float64
-
-const (
-	// paceWeight is the weight of the latest task in that average.
-	paceWeight = 0.2
-	// paceBound is the largest factor by which a node is assumed to be slower or faster than it
-	// predicts.
-	paceBound = 4.0
-)
-
-func (p pace) note(id peer.ID, predicted, actual time.Duration) {
-	if predicted < time.Millisecond {
-		return
-	}
-	ratio := min(max(float64(actual)/float64(predicted), 1/paceBound), paceBound)
-	p[id] = (1-paceWeight)*p.of(id) + paceWeight*ratio
-}
-
-func (p pace) of(id peer.ID) float64 { return cmp.Or(p[id], 1) }

@@ -133,25 +133,6 @@ func (s *Steward) State(now time.Time) protocol.JobState {
 	return st
 }
 
-// held counts the unfinished claimed tasks that are running and queued. Short tasks start and end
-// between two heartbeats, so a node is assumed to run as many tasks as it last reported.
-func (t *claimTracker) held() (running, queued int) {
-	for id, keys := range t.primary.by {
-		open, begun := 0, 0
-		for k := range keys {
-			if t.plan.isDone(k) {
-				continue
-			}
-			if open++; t.primary.of[k].running {
-				begun++
-			}
-		}
-		begun = max(begun, min(open, t.runs[id]))
-		running, queued = running+begun, queued+open-begun
-	}
-	return running, queued
-}
-
 // Runs lists all finished runs, sorted by task. Among the runs that produced the result that
 // counts, the first has Counts set.
 func (p *Plan) Runs() []protocol.TaskRun {

@@ -2,7 +2,6 @@ package scheduler
 
 import (
 	"cmp"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -139,30 +138,6 @@ func (sel *selector) sortByLoad(nodes []Node, claimed map[peer.ID]int) {
 	slices.SortStableFunc(nodes, func(a, b Node) int { return cmp.Compare(score[a.ID], score[b.ID]) })
 }
 
-// perNode counts the job's tasks that each node is known to hold.
-func (t *claimTracker) perNode() map[peer.ID]int {
-	out := map[peer.ID]int{}
-	for _, claims := range []*claimIndex{t.primary, t.backup} {
-		for id, tasks := range claims.by {
-			out[id] += len(tasks)
-		}
-	}
-	return out
-}
-
-// awaited returns the nodes with an unanswered offer. They would give the same reply to a second one.
-func (b *offerBook) awaited() map[peer.ID]bool {
-	out := map[peer.ID]bool{}
-	for _, o := range b.open {
-		for _, id := range o.asked {
-			if o.bids[id] == nil {
-				out[id] = true
-			}
-		}
-	}
-	return out
-}
-
 // room returns how many more tasks of a stage a node is expected to take. It returns 0 until half
 // of the node's queue has been served, so that each message carries many tasks.
 func (sel *selector) room(n *Node, stage int, held map[peer.ID]int) int {
@@ -189,25 +164,6 @@ func (sel *selector) roomUnit(stage int) time.Duration {
 		}
 	}
 	return sel.took[stage].mean()
-}
-
-// maxNearInputs bounds the inputs of a task that are considered for locality.
-const maxNearInputs = 8
-
-// near returns the nodes that hold inputs of task k, those with the most data first.
-func (rt *router) near(k protocol.Key) []peer.ID {
-	deps := rt.plan.dependencies(k)
-	if rt.plan.Manifest.Stages[k.Stage].IsSource() && len(deps) == 0 {
-		return rt.split(k).Holders
-	}
-	holds := map[peer.ID]int64{}
-	for _, dep := range first(maxNearInputs, deps) {
-		_, size := rt.plan.Result(dep)
-		for _, id := range rt.plan.Holders(dep, nil) {
-			holds[id] += 1 + size
-		}
-	}
-	return slices.SortedFunc(maps.Keys(holds), func(a, b peer.ID) int { return cmp.Or(cmp.Compare(holds[b], holds[a]), cmp.Compare(a, b)) })
 }
 
 // bidder is the state of one bid while tasks are being distributed.
@@ -288,3 +244,55 @@ func (sel *selector) choose(bidders []*bidder, estimate time.Duration, guess boo
 	}
 	return best
 }
+
+// batchSize returns the number of ready tasks to put in one offer. It is as many as the candidates
+// have room for, fewer if there are more nodes than tasks, and limited by the inputs that one award
+// may name.
+func (sel *selector) batchSize(keys []protocol.Key, ask []Node) int {
+	room, held := 0, sel.claims.perNode()
+	for i := range ask {
+		room += sel.room(&ask[i], keys[0].Stage, held)
+	}
+	n := max(1, min(len(keys), room, ceilDiv(len(keys)*len(ask), len(sel.cluster.live))))
+	if sel.plan.Manifest.Policy.Script { // a bid that got nothing would give its slot to a later job
+		n = max(n, min(len(keys), room))
+	}
+	inputs := 0
+	for i, k := range keys[:n] {
+		if inputs += 1 + size(sel.plan.graph.Dependencies(k)); inputs > protocol.MaxInputs && i > 0 {
+			return i
+		}
+	}
+	return n
+}
+
+// idleSlot reports whether some node has a free slot, according to both the claims and its reported
+// load.
+func (sel *selector) idleSlot() bool {
+	held := sel.claims.perNode()
+	return slices.ContainsFunc(sel.cluster.live, func(n Node) bool {
+		takesWork := !n.NoWork && !n.Draining && !n.Paused
+		return takesWork && max(n.Load, held[n.ID]) < n.Slots
+	})
+}
+
+// pace is, for each node, a moving average of the ratio of actual to predicted time.
+type pace map[peer.ID]float64
+
+const (
+	// paceWeight is the weight of the latest task in that average.
+	paceWeight = 0.2
+	// paceBound is the largest factor by which a node is assumed to be slower or faster than it
+	// predicts.
+	paceBound = 4.0
+)
+
+func (p pace) note(id peer.ID, predicted, actual time.Duration) {
+	if predicted < time.Millisecond {
+		return
+	}
+	ratio := min(max(float64(actual)/float64(predicted), 1/paceBound), paceBound)
+	p[id] = (1-paceWeight)*p.of(id) + paceWeight*ratio
+}
+
+func (p pace) of(id peer.ID) float64 { return cmp.Or(p[id], 1) }

@@ -6,10 +6,6 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// stopDelay is how long a stopped job must have no claims before it ends. An award in flight
-// appears as a claim within that time.
-const stopDelay = awardGrace + protocol.PingEvery
-
 // throttle returns those ready tasks of one stage that may be offered now. It enforces the job's
 // concurrency limit, and offers one task at a time if the job requests a delay between tasks. It
 // applies only to tasks that run programs. Two active coordinators, or a worker whose heartbeats
@@ -61,21 +57,6 @@ func (s *Steward) windDown(now time.Time) []Effect {
 	out := s.auction.dropOffers()
 	out = append(out, s.claims.expire(now)...)
 	return append(out, s.judge.endStopped(now)...)
-}
-
-// endStopped ends a stopped job once it has had no claims for stopDelay.
-func (j *judge) endStopped(now time.Time) []Effect {
-	if running, queued := j.claims.held(); running+queued > 0 || j.idleSince.IsZero() {
-		j.idleSince = now
-	}
-	if now.Sub(j.idleSince) < stopDelay {
-		return nil
-	}
-	text := "it was stopped before all of its tasks had run"
-	if why := j.plan.Ledger.Fact(protocol.Stopped).Text; why != "" {
-		text += ": " + why
-	}
-	return []Effect{Conclude{Job: j.plan.Job, Text: text}}
 }
 
 // Unqueue drops a job's queued tasks, so that no more of them start.

@@ -44,56 +44,6 @@ func travelTime(bytes, rate float64) time.Duration {
 	return time.Duration(min(bytes/rate*float64(time.Second), float64(protocol.MaxEstimate)))
 }
 
-// router knows where the data of the job's tasks is, and what it costs to run them elsewhere.
-//
-// Invariants:
-//   - Its figures are estimates. They decide where and when a task runs, never its result.
-//   - traffic.anyMoved is set while a task that may have a backup run is claimed away from its data.
-type router struct {
-	plan     *Plan
-	self     peer.ID
-	took     runTimes
-	cluster  *cluster
-	backoffs *nodeBackoffs
-	claims   *claimTracker
-	space    *spaceWait
-
-	sources  []peer.ID // the nodes that hold all inputs of the first stage
-	locality locality
-	traffic  traffic
-}
-
-func (rt *router) setSources(ids []peer.ID) { rt.sources = first(maxHolders, ids) }
-
-func (rt *router) setSplits(splits Splits) { rt.locality.reset(splits, rt.plan) }
-
-// finished records a receipt whose claim has not been dropped yet.
-func (rt *router) finished(now time.Time, r *protocol.Receipt) {
-	c := rt.claims.primary.of[r.Task]
-	rt.locality.count(r.Task, false)
-	rt.traffic.finished(now, r, c.moved && c.by == r.Worker)
-}
-
-// noteMove records that a task has left its data.
-func (rt *router) noteMove() { rt.traffic.anyMoved = true }
-
-// cancelTransfers records that the link to a node is free again.
-func (rt *router) cancelTransfers(now time.Time, id peer.ID) { rt.traffic.busy[id] = now }
-
-// movesToReview returns the tasks that run away from their data and may have a backup run. It returns
-// them at most every reviewEvery.
-func (rt *router) movesToReview(now time.Time) []protocol.Key {
-	if !rt.traffic.anyMoved || now.Sub(rt.traffic.reviewed) < reviewEvery {
-		return nil
-	}
-	moved := rt.claims.primary.matching(anyNode, func(k protocol.Key, c claim) bool {
-		return c.moved && allowsBackups(rt.plan.Manifest, k.Stage)
-	})
-	rt.traffic.reviewed = now
-	rt.traffic.anyMoved = len(moved) > 0
-	return moved
-}
-
 // traffic is what a coordinator remembers of its job's transfers.
 type traffic struct {
 	stages []stageTraffic

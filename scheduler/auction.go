@@ -1,0 +1,225 @@
+package scheduler
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// auction hands out ready tasks: it makes offers, collects the bids, and awards the tasks. The selector
+// decides which nodes are asked and which bids win.
+//
+// Invariants:
+//   - A task is awarded only if it is still wanted when its offer closes, and it is claimed from then on.
+//   - Every bid for tasks is answered with an Award, if only an empty one, which releases the room that
+//     the bidder has reserved.
+type auction struct {
+	plan     *Plan
+	rng      *rand.Rand
+	role     *role
+	history  *history
+	took     runTimes
+	cluster  *cluster
+	backoffs *nodeBackoffs
+	claims   *claimTracker
+	offers   *offerBook
+	retries  *retries
+	space    *spaceWait
+	once     *onceState
+	router   *router
+	selector *selector
+
+	tickets tickets
+}
+
+// offerReady offers ready tasks until none are left, no node can be asked, or maxOffers are open. It
+// also returns the reason that a task cannot run, if it has met one.
+func (a *auction) offerReady(now time.Time) (out []Effect, waiting string) {
+	waiting = a.retries.missingInput()
+	noCandidates := map[protocol.Key]bool{} // tasks for which no node can be asked now
+	unable := map[peer.ID]bool{}            // chosen nodes of at-most-once tasks that cannot be asked
+	var blocked [][]peer.ID                 // sets of voters beside which no node can be asked now
+	skip := func(k protocol.Key) bool {
+		if noCandidates[k] || a.retries.delayed(now, k) {
+			return true
+		}
+		if slices.ContainsFunc(blocked, func(voters []peer.ID) bool { return slices.Equal(voters, a.plan.voters[k]) }) {
+			return true
+		}
+		if a.taken(k) || a.plan.closed(k) {
+			return true
+		}
+		return isOnce(a.plan.Manifest, k.Stage) && unable[a.once.chosen(k).ID]
+	}
+	for len(a.offers.open) < maxOffers {
+		keys := a.throttle(now, a.offerable(skip))
+		noneSkipped := len(noCandidates)+len(unable)+len(blocked) == 0
+		if len(a.offers.open) == 0 && noneSkipped { // keys shows how many tasks wait
+			if len(keys) == 0 {
+				return a.returnTickets(), waiting
+			}
+			a.tickets.setWaiting(len(keys), len(a.cluster.live))
+		}
+		if len(keys) == 0 {
+			break
+		}
+		capable := a.cluster.capable(keys[0].Stage)
+		once := isOnce(a.plan.Manifest, keys[0].Stage)
+		if once {
+			keys, capable = a.once.narrowToChosen(keys, capable)
+		}
+		if len(capable) == 0 && once {
+			unable[a.once.chosen(keys[0]).ID] = true
+			continue
+		}
+		if len(capable) == 0 {
+			waiting = a.cluster.whyNoNode(keys[0].Stage)
+			break
+		}
+		special := a.plan.Ledger.facts.failedTasks()
+		if len(special) > 0 {
+			keys = isolate(keys, special)
+		}
+		keys = a.plan.sameVoters(keys)
+		eligible := a.plan.eligible(keys[0], capable)
+		if len(eligible) == 0 {
+			waiting = a.plan.describeNoVoter(keys[0])
+		}
+		if local, holder := a.selector.localTasks(now, keys, eligible); len(local) > 0 {
+			out = append(out, a.open(now, local[:a.selector.batchSize(local, holder)], holder, "")...)
+			continue
+		}
+		keys = a.router.locality.sameHolders(keys)
+		ask := a.selector.candidates(now, keys[0], eligible)
+		if len(ask) == 0 && once {
+			unable[a.once.chosen(keys[0]).ID] = true
+			continue
+		}
+		if len(ask) == 0 && slices.Contains(special, keys[0]) {
+			noCandidates[keys[0]] = true // other tasks may still have candidates
+			continue
+		}
+		if len(ask) == 0 && len(eligible) < len(capable) && len(a.selector.candidates(now, keys[0], capable)) > 0 {
+			blocked = append(blocked, a.plan.voters[keys[0]]) // only its voters have room, and other tasks can use it
+			continue
+		}
+		if len(ask) == 0 {
+			break // all are busy or backing off; retry after a receipt or the next tick
+		}
+		keys = keys[:a.selector.batchSize(keys, ask)]
+		out = append(out, a.open(now, keys, ask, "")...)
+	}
+	return out, waiting
+}
+
+// offerable returns ready tasks of one stage. While no node has room, which is true at most ticks
+// of a large job, it does not search beyond the first.
+func (a *auction) offerable(skip func(protocol.Key) bool) []protocol.Key {
+	keys := a.plan.Ready(1, skip)
+	if len(keys) == 0 {
+		return nil
+	}
+	held := a.claims.perNode()
+	if !slices.ContainsFunc(a.cluster.live, func(n Node) bool { return a.selector.room(&n, keys[0].Stage, held) > 0 }) {
+		return keys
+	}
+	return a.plan.Ready(protocol.MaxOfferBatch, skip)
+}
+
+// taken reports whether task k is claimed or offered.
+func (a *auction) taken(k protocol.Key) bool {
+	_, held := a.claims.primary.of[k]
+	return held || a.offers.has(k)
+}
+
+// isolate gives a task that has failed an offer of its own, because it has fewer candidates than
+// other tasks.
+func isolate(keys, failed []protocol.Key) []protocol.Key {
+	if slices.Contains(failed, keys[0]) {
+		return keys[:1]
+	}
+	return without(keys, failed...)
+}
+
+// open offers tasks to some nodes. For a backup run, backupFor is the node that has the first run.
+func (a *auction) open(now time.Time, keys []protocol.Key, ask []Node, backupFor peer.ID) []Effect {
+	id := a.rng.Uint64()
+	trip := longestTrip(ask)
+	o := &offer{keys: keys, backupFor: backupFor, bids: map[peer.ID]*protocol.Bid{}, closes: now.Add(bidWait + trip)}
+	a.offers.add(id, o)
+	stage := keys[0].Stage
+	message := protocol.Offer{
+		Job: a.plan.Job, Reservation: id, Tasks: len(keys), Stage: stage,
+		Needs: NeedsOf(a.plan.Manifest, stage), Estimate: min(a.selector.roomUnit(stage), protocol.MaxEstimate), Turn: a.turnFor(keys[0]),
+	}
+	if trip = significantTrip(trip); trip > 0 {
+		message.Wait = bidTTL + trip
+	}
+	share := a.plan.readers(stage)
+	for _, in := range first(protocol.MaxOfferInputs, a.plan.Inputs(keys[0], nil)) {
+		message.Inputs = append(message.Inputs, protocol.Sized{CID: in.CID, Size: in.Size / share})
+	}
+	var out []Effect
+	for _, n := range ask {
+		o.asked = append(o.asked, n.ID)
+		m := message
+		m.HoldsElsewhere = !a.tickets.holdsOn(n.ID)
+		out = append(out, Send{To: n.ID, Message: &m})
+	}
+	a.history.note(now, protocol.Event{Kind: protocol.EventOffered, Tasks: keys, Peers: o.asked})
+	return out
+}
+
+// significantTrip returns a round-trip time, or 0 if it is so short that a worker's normal queue
+// covers it.
+func significantTrip(trip time.Duration) time.Duration {
+	if trip < distantTrip {
+		return 0
+	}
+	return min(trip, maxTrip)
+}
+
+// longestTrip returns the longest round-trip time to any of the nodes.
+func longestTrip(nodes []Node) time.Duration {
+	longest := time.Duration(0)
+	for i := range nodes {
+		longest = max(longest, min(nodes[i].Trip, maxTrip))
+	}
+	return longest
+}
+
+// closeOffers awards the offers that have timed out, using the bids received so far.
+func (a *auction) closeOffers(now time.Time) []Effect {
+	var out []Effect
+	for _, id := range a.offers.ids() {
+		o := a.offers.open[id]
+		if o.closes.After(now) {
+			continue
+		}
+		for _, n := range o.asked {
+			if o.bids[n] == nil {
+				a.backoffs.refuse(n, "it did not respond", now.Add(10*idleWait))
+				a.tickets.forget(n)
+				a.history.note(now, protocol.Event{Kind: protocol.EventSilent, Tasks: o.keys, Peer: n})
+			}
+		}
+		out = append(out, a.award(now, id)...)
+	}
+	return out
+}
+
+// dropOffers cancels all offers, and gives up all tickets.
+func (a *auction) dropOffers() []Effect {
+	out := a.returnTickets()
+	for _, id := range a.offers.ids() {
+		for _, n := range a.offers.open[id].asked {
+			out = append(out, Send{To: n, Message: &protocol.Award{Job: a.plan.Job, Reservation: id}})
+		}
+	}
+	a.offers.clear()
+	return out
+}

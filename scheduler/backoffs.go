@@ -1,0 +1,82 @@
+package scheduler
+
+import (
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+)
+
+// A node that bids but never starts its tasks, for example because its disk is full, is asked with
+// exponential backoff until it delivers a result.
+const (
+	dropThreshold  = 2
+	minDropBackoff = 500 * time.Millisecond
+	maxDropBackoff = 5 * time.Second
+)
+
+// nodeBackoffs remembers how nodes have responded to the job's offers, and when each may be asked again.
+//
+// Invariants:
+//   - Every backoff ends at a fixed time, so no node is excluded for good.
+//   - A node's receipt ends its backoff at once, and resets its count of dropped claims.
+type nodeBackoffs struct {
+	askAfter map[peer.ID]time.Time // the earliest time to ask each node again
+	refused  map[peer.ID]string    // the reasons of the nodes that refused their last offer
+	dropped  map[peer.ID]int       // consecutive claims that a node lost before starting them
+	lastFree peer.ID               // the sender of the last receipt or wake-up, which has a free slot
+}
+
+func newNodeBackoffs() *nodeBackoffs {
+	return &nodeBackoffs{askAfter: map[peer.ID]time.Time{}, refused: map[peer.ID]string{}, dropped: map[peer.ID]int{}}
+}
+
+// active reports whether a node must not be asked yet.
+func (nb *nodeBackoffs) active(now time.Time, id peer.ID) bool { return nb.askAfter[id].After(now) }
+
+// willing reports whether a node is expected to accept tasks and start them.
+func (nb *nodeBackoffs) willing(id peer.ID) bool {
+	return nb.refused[id] == "" && nb.dropped[id] < dropThreshold
+}
+
+// start begins a node's backoff, in place of any other.
+func (nb *nodeBackoffs) start(id peer.ID, until time.Time) { nb.askAfter[id] = until }
+
+// end lets a node be asked at once.
+func (nb *nodeBackoffs) end(id peer.ID) { delete(nb.askAfter, id) }
+
+// refuse records that a node has refused or ignored an offer, and begins its backoff.
+func (nb *nodeBackoffs) refuse(id peer.ID, why string, until time.Time) {
+	nb.refused[id] = why
+	nb.start(id, until)
+}
+
+func (nb *nodeBackoffs) forgetRefusal(id peer.ID) { delete(nb.refused, id) }
+
+// hasRoom records that a node has a free slot.
+func (nb *nodeBackoffs) hasRoom(id peer.ID) {
+	nb.end(id)
+	nb.lastFree = id
+}
+
+// delivered records a node's receipt.
+func (nb *nodeBackoffs) delivered(id peer.ID) {
+	nb.hasRoom(id)
+	delete(nb.dropped, id)
+}
+
+// droppedClaim records that a node has lost tasks before it started them.
+func (nb *nodeBackoffs) droppedClaim(now time.Time, id peer.ID) {
+	nb.dropped[id]++
+	if n := nb.dropped[id]; n >= dropThreshold {
+		nb.start(id, now.Add(backoff(minDropBackoff, n, maxDropBackoff)))
+	}
+}
+
+// resetDropped restores an earlier count of a node's dropped claims.
+func (nb *nodeBackoffs) resetDropped(id peer.ID, count int) {
+	if count == 0 {
+		delete(nb.dropped, id)
+	} else {
+		nb.dropped[id] = count
+	}
+}

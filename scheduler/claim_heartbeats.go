@@ -1,0 +1,139 @@
+package scheduler
+
+import (
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// heartbeat renews the claims that a node lists, and frees its others. The first running tasks of
+// held are running.
+func (t *claimTracker) heartbeat(now time.Time, from peer.ID, boot uint64, held []protocol.Key, running int) []Effect {
+	restarted := t.boots[from] != 0 && t.boots[from] != boot
+	t.boots[from], t.runs[from] = boot, running
+	holds := make(map[protocol.Key]bool, len(held))
+	for i, k := range held {
+		if !t.plan.tasks.contains(k) || t.served(k, from) || t.primary.outdated(now, k, from) {
+			continue
+		}
+		holds[k] = true
+		t.claimedBy(now, from, boot, k, i < running)
+	}
+	return t.free(now, from, func(k protocol.Key, c claim) bool {
+		return !holds[k] && (restarted || now.Sub(c.awarded) > timeoutsOf(t.plan.Manifest).award)
+	}, "its node no longer holds it")
+}
+
+// served reports whether a node has already delivered task k. It keeps claiming the task until all
+// coordinators have acknowledged the receipt, but has room for other tasks in the meantime.
+func (t *claimTracker) served(k protocol.Key, by peer.ID) bool {
+	if slices.Contains(t.plan.voters[k], by) {
+		return true
+	}
+	needsNoSecondRun := t.plan.available(k) || t.plan.distrusted[by]
+	return needsNoSecondRun && t.plan.voted(k, by)
+}
+
+// claimedBy records that a node holds task k, as the primary run or, if another node has that, as
+// the backup.
+func (t *claimTracker) claimedBy(now time.Time, from peer.ID, boot uint64, k protocol.Key, running bool) {
+	claims := t.primary
+	if c, known := t.primary.of[k]; known && c.by != from && c.until.After(now) {
+		if slices.Contains(c.from, from) {
+			return // a victim claims a stolen task a little longer, or the run was abandoned
+		}
+		claims = t.backup
+		if c, known := t.backup.of[k]; known && c.by != from && c.until.After(now) {
+			return // a third run is not tracked
+		}
+	}
+	c := claims.of[k]
+	if c.by != from {
+		c = claim{by: from}
+	}
+	c.until = now.Add(timeoutsOf(t.plan.Manifest).claim)
+	c.boot = boot
+	if running {
+		t.ran = now
+	}
+	if running && !c.running {
+		c.running, c.began = true, now
+		t.noteStart(now, k, from)
+	}
+	claims.set(k, c)
+	if t.backup.of[k].by == t.primary.of[k].by {
+		t.backup.drop(k)
+	}
+}
+
+// noteStart records that a node runs task k, unless the task's receipt has overtaken the heartbeat.
+func (t *claimTracker) noteStart(now time.Time, k protocol.Key, by peer.ID) {
+	if !t.plan.available(k) {
+		t.history.note(now, protocol.Event{Kind: protocol.EventStarted, Tasks: []protocol.Key{k}, Peer: by})
+	}
+}
+
+// stolen transfers claims from a victim to its thief. It reports whether a task has thereby left its data.
+func (t *claimTracker) stolen(now time.Time, thief peer.ID, m *protocol.Stolen) (moved bool) {
+	for _, k := range m.Tasks {
+		if !t.plan.tasks.contains(k) || t.plan.isDone(k) {
+			continue
+		}
+		was, held := t.primary.of[k]
+		if held && was.by != m.From {
+			continue
+		}
+		c := claim{
+			by:       thief,
+			from:     append(first(maxHolders, was.from), m.From),
+			until:    now.Add(timeoutsOf(t.plan.Manifest).claim),
+			awarded:  now,
+			transfer: was.transfer,
+			moved:    was.transfer > 0,
+		}
+		t.primary.set(k, c)
+		if c.moved {
+			moved = true
+		}
+		t.history.note(now, protocol.Event{Kind: protocol.EventStolen, Tasks: []protocol.Key{k}, Peer: thief, Peers: []peer.ID{m.From}})
+	}
+	return moved
+}
+
+// expire drops the expired claims.
+func (t *claimTracker) expire(now time.Time) []Effect {
+	if !t.primary.anyExpired(now) && !t.backup.anyExpired(now) {
+		t.promote()
+		return nil
+	}
+	return t.free(now, anyNode, func(_ protocol.Key, c claim) bool { return !c.until.After(now) }, "its node stopped sending heartbeats")
+}
+
+// nodesChanged frees the claims of nodes that are offline or have restarted.
+func (t *claimTracker) nodesChanged(now time.Time, nodes []Node, change viewChange) []Effect {
+	boots := map[peer.ID]uint64{} // of the nodes that may have restarted
+	for i := range nodes {
+		n := &nodes[i]
+		returned := t.silent[n.ID] && change.alive[n.ID]
+		if returned || change.restarted[n.ID] {
+			boots[n.ID] = n.Boot
+		}
+	}
+	t.silent = t.silentHolders(nodes, change.alive)
+	offline := func(_ protocol.Key, c claim) bool { return !change.alive[c.by] && !t.silent[c.by] }
+	restarted := func(_ protocol.Key, c claim) bool {
+		boot, mayHave := boots[c.by]
+		return mayHave && c.boot != boot && now.Sub(c.awarded) > awardGrace/2
+	}
+	out := t.free(now, anyNode, offline, "its node is offline")
+	return append(out, t.free(now, anyNode, restarted, "its node restarted")...)
+}
+
+// forgetHeartbeats drops what the nodes' last heartbeats said about the nodes themselves.
+func (t *claimTracker) forgetHeartbeats() {
+	clear(t.boots)
+	clear(t.runs)
+}

@@ -1,0 +1,174 @@
+package scheduler
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// cluster is a coordinator's view of the nodes. Only update changes it.
+//
+// Invariants:
+//   - live is sorted by ID, and has no offline node.
+//   - gone has at most maxGone nodes, and none of them is live.
+//   - storing is a subset of live, and byRank is always the ranking of storing.
+type cluster struct {
+	plan *Plan
+
+	live     []Node
+	gone     []Node    // the last known state of departed nodes, most recent first
+	storing  []peer.ID // the live nodes that may be coordinators
+	byRank   []peer.ID // the first of those in the job's rank order
+	fewSince time.Time // since when fewer nodes have been live than the job was committed to
+}
+
+// viewChange describes a view of the nodes, compared with the previous one.
+type viewChange struct {
+	alive     map[peer.ID]bool
+	restarted map[peer.ID]bool // live in both views, with different boot IDs
+	joined    bool             // some node was not live before
+}
+
+// update replaces the view. The nodes may include offline ones.
+func (cl *cluster) update(now time.Time, nodes []Node) viewChange {
+	known := cl.live
+	cl.live = slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return n.Offline })
+	slices.SortFunc(cl.live, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
+	change := viewChange{alive: make(map[peer.ID]bool, len(cl.live)), restarted: map[peer.ID]bool{}}
+	var storing []peer.ID
+	for _, n := range cl.live {
+		change.alive[n.ID] = true
+		at, wasLive := slices.BinarySearchFunc(known, n.ID, func(k Node, id peer.ID) int { return cmp.Compare(k.ID, id) })
+		if !wasLive {
+			change.joined = true
+		} else if known[at].Boot != n.Boot {
+			change.restarted[n.ID] = true
+		}
+		if n.stores() {
+			storing = append(storing, n.ID)
+		}
+	}
+	cl.gone = departed(change.alive, nodes, known, cl.gone)
+	if !slices.Equal(storing, cl.storing) { // ranking hashes every member, and update is called every second
+		cl.storing = storing
+		cl.byRank = Stewards(cl.plan.Job, cl.plan.Manifest.Copies, storing)
+	}
+	cl.countNodes(now)
+	return change
+}
+
+// departed returns up to maxGone distinct nodes from the lists that are not alive.
+func departed(alive map[peer.ID]bool, lists ...[]Node) []Node {
+	var out []Node
+	for _, list := range lists {
+		for _, n := range list {
+			if !alive[n.ID] && len(out) < maxGone && !slices.ContainsFunc(out, func(o Node) bool { return o.ID == n.ID }) {
+				out = append(out, n)
+			}
+		}
+	}
+	return out
+}
+
+// coordinators returns the job's coordinators in order. The submitter of an early job comes first,
+// but while it drains only for as long as no other node may lead.
+func (cl *cluster) coordinators() []peer.ID {
+	submitter := cl.plan.Manifest.Submitter
+	leads := func(n Node) bool { return n.ID == submitter && (n.stores() || cl.plan.Uncommitted()) }
+	if !cl.plan.Manifest.Early || !slices.ContainsFunc(cl.live, leads) {
+		return cl.byRank
+	}
+	return append([]peer.ID{submitter}, without(cl.byRank, submitter)...)
+}
+
+// isLive reports whether a chosen node is live and has not restarted.
+func (cl *cluster) isLive(c protocol.Chosen) bool {
+	n, live := findNode(cl.live, c.ID)
+	return live && n.Boot == c.Boot
+}
+
+// capable returns the live nodes that can run a stage's tasks.
+func (cl *cluster) capable(stage int) []Node {
+	needs := NeedsOf(cl.plan.Manifest, stage)
+	var out []Node
+	for _, n := range cl.live {
+		if n.Guest && len(cl.plan.Manifest.Stages[stage].Steps) == 0 {
+			continue
+		}
+		if n.Can(needs) == "" && !n.Paused && !cl.plan.distrusted[n.ID] {
+			out = append(out, n)
+		}
+	}
+	return out
+}
+
+// whyNoNode explains why no live node can run a stage.
+func (cl *cluster) whyNoNode(stage int) string {
+	if why := whyPaused(cl.live, cl.plan.Manifest, stage); why != "" {
+		return why
+	}
+	needs := NeedsOf(cl.plan.Manifest, stage)
+	missed := ""
+	could := func(n Node) bool {
+		return n.CanLater(needs) && !cl.plan.distrusted[n.ID]
+	}
+	if at := slices.IndexFunc(cl.live, could); at >= 0 {
+		missed = fmt.Sprintf("node %s could run it but accepts no work now (the job continues when it does); ", cl.live[at].ID)
+	} else if at := slices.IndexFunc(cl.gone, could); at >= 0 {
+		missed = fmt.Sprintf("node %s could run it but is offline (the job continues when it returns); ", cl.gone[at].ID)
+	}
+	return fmt.Sprintf("no live node can run stage %q: %s%s", cl.plan.Manifest.Stages[stage].Name, missed, Reasons(cl.live, func(n *Node) string {
+		if cl.plan.distrusted[n.ID] && n.Can(needs) == "" {
+			return "other nodes disagree with its results"
+		}
+		return n.Can(needs)
+	}))
+}
+
+// maxReasons is the number of nodes that Reasons lists.
+const maxReasons = 3
+
+// Reasons lists the first few nodes, each with the reason that it cannot run a task.
+func Reasons(nodes []Node, why func(*Node) string) string {
+	if len(nodes) == 0 {
+		return "no live node is known"
+	}
+	var parts []string
+	for i := range nodes[:min(len(nodes), maxReasons)] {
+		parts = append(parts, fmt.Sprintf("node %s: %s", nodes[i].ID, why(&nodes[i])))
+	}
+	switch more := len(nodes) - maxReasons; {
+	case more == 1:
+		parts = append(parts, "and 1 more node")
+	case more > 1:
+		parts = append(parts, fmt.Sprintf("and %d more nodes", more))
+	}
+	return strings.Join(parts, "; ")
+}
+
+// partitionWait is how long a coordinator refrains from failing a job after it sees fewer nodes
+// than the job was committed to. It may be partitioned, and a failure that it recorded would end
+// the job everywhere once the partition heals.
+const partitionWait = 30 * time.Second
+
+// countNodes records since when fewer nodes have been visible than the job has copies.
+func (cl *cluster) countNodes(now time.Time) {
+	c := cl.plan.Ledger.Fact(protocol.Committed)
+	switch few := c != nil && len(cl.storing) < c.Copies; {
+	case !few:
+		cl.fewSince = time.Time{}
+	case cl.fewSince.IsZero():
+		cl.fewSince = now
+	}
+}
+
+// mayBePartitioned reports whether this node may be cut off from the others.
+func (cl *cluster) mayBePartitioned(now time.Time) bool {
+	return !cl.fewSince.IsZero() && now.Sub(cl.fewSince) < partitionWait
+}

@@ -1,0 +1,143 @@
+package scheduler
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// judge decides when a job ends without a result. It only returns effects: the job has failed once the
+// caller has recorded that in the ledger.
+//
+// Invariants:
+//   - The evidence against a task comes from the ledger alone, so it survives a takeover.
+//   - Failed or disputed runs do not fail the job while this node may be partitioned.
+type judge struct {
+	plan    *Plan
+	cluster *cluster
+	claims  *claimTracker
+	once    *onceState
+
+	idleSince time.Time // since when a stopped job has had no claims
+}
+
+// missedDeadline returns the effect that fails an overdue job.
+func (j *judge) missedDeadline() Effect {
+	deadline := j.plan.Manifest.RunUntil.Format(time.RFC3339)
+	return Conclude{Job: j.plan.Job, Text: "the job did not end by its deadline, " + deadline}
+}
+
+// failure returns the effects that fail the job, if there is a reason to.
+func (j *judge) failure(now time.Time) []Effect {
+	if j.cluster.mayBePartitioned(now) {
+		return nil
+	}
+	if text := j.undecidable(); text != "" {
+		return []Effect{Conclude{Job: j.plan.Job, Text: text}}
+	}
+	if j.plan.Manifest.Policy.Once {
+		return j.onceFailure(now)
+	}
+	if text := j.noNodeAvailable(); text != "" {
+		return []Effect{Conclude{Job: j.plan.Job, Text: text}}
+	}
+	for _, k := range j.plan.Ledger.facts.failedTasks() {
+		if r, _ := j.plan.Result(k); r == "" {
+			if text := j.verdict(k); text != "" {
+				return []Effect{Conclude{Job: j.plan.Job, Text: text}}
+			}
+		}
+	}
+	return nil
+}
+
+// verdict returns the reason that task k fails the job, or "". A failure is attributed to the
+// program once two nodes have seen it, or the only node that can run the task.
+func (j *judge) verdict(k protocol.Key) string {
+	failures := j.plan.Ledger.Failures(k)
+	if digest, known := j.plan.InputsDigest(k); known { // failures on other inputs prove nothing
+		failures = slices.DeleteFunc(failures, func(f *protocol.Fact) bool { return f.Run.Inputs != digest })
+	}
+	seen := map[string]map[peer.ID]bool{}
+	runs, broken, last := 0, map[peer.ID]bool{}, (*protocol.Fact)(nil)
+	outOfMemory := 0
+	for _, f := range failures {
+		if f.Run.Memory > 0 { // the next run reserves more
+			if outOfMemory++; outOfMemory > maxMemoryRetries {
+				return j.plan.failureMessage(k, f)
+			}
+			continue
+		}
+		if !f.Run.Kind.Deterministic() {
+			if blamesHost(f.Run) {
+				runs, broken[f.By], last = runs+1, true, f
+			}
+			continue
+		}
+		evidence := fmt.Sprint(f.Run.Kind, f.Run.Code)
+		if seen[evidence] == nil {
+			seen[evidence] = map[peer.ID]bool{}
+		}
+		seen[evidence][f.By] = true
+		if len(seen[evidence]) >= min(2, max(1, len(j.plan.eligible(k, j.cluster.capable(k.Stage))))) {
+			return j.plan.failureMessage(k, f)
+		}
+	}
+	if j.retriesExhausted(k, runs, broken) {
+		return j.plan.failureMessage(k, last)
+	}
+	return ""
+}
+
+// retriesExhausted reports whether a task's host failures should fail the job. The task must have
+// used up its retries, either on that many broken nodes or on all nodes that can run it. One broken
+// node does not fail a job while others remain. A lack of space is left to spaceWait.
+func (j *judge) retriesExhausted(k protocol.Key, runs int, broken map[peer.ID]bool) bool {
+	most := j.plan.Manifest.Policy.WithDefaults().Retries
+	if runs < most {
+		return false
+	}
+	untried := func(n Node) bool { return !broken[n.ID] }
+	return len(broken) >= most || !slices.ContainsFunc(j.plan.eligible(k, j.cluster.capable(k.Stage)), untried)
+}
+
+// failureMessage formats the message for a task that fails the job. If the task read only one file, the
+// message starts with that file's name.
+func (p *Plan) failureMessage(k protocol.Key, f *protocol.Fact) string {
+	stage := p.Manifest.Stages[k.Stage]
+	input, why := "", strings.TrimPrefix(f.Run.Text, fmt.Sprintf("%s task %s", stage.Kind, k)) // the run's message names the task too
+	if over, found := strings.CutPrefix(why, " over "); found {
+		if name, rest, found := strings.Cut(over, ": "); found {
+			input, why = name+": ", rest
+		}
+	}
+	text := fmt.Sprintf("%stask %s of stage %q failed on node %s: %s", input, k, stage.Name, f.By, strings.TrimPrefix(why, ": "))
+	if len(f.Run.Tail) > 0 {
+		text += "\n" + string(f.Run.Tail)
+	}
+	return protocol.Cut(text, protocol.MaxText)
+}
+
+// stopDelay is how long a stopped job must have no claims before it ends. An award in flight
+// appears as a claim within that time.
+const stopDelay = awardGrace + protocol.PingEvery
+
+// endStopped ends a stopped job once it has had no claims for stopDelay.
+func (j *judge) endStopped(now time.Time) []Effect {
+	if running, queued := j.claims.held(); running+queued > 0 || j.idleSince.IsZero() {
+		j.idleSince = now
+	}
+	if now.Sub(j.idleSince) < stopDelay {
+		return nil
+	}
+	text := "it was stopped before all of its tasks had run"
+	if why := j.plan.Ledger.Fact(protocol.Stopped).Text; why != "" {
+		text += ": " + why
+	}
+	return []Effect{Conclude{Job: j.plan.Job, Text: text}}
+}

@@ -1,0 +1,79 @@
+package scheduler
+
+import (
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// role decides whether this node is the job's active coordinator. There is no election: a coordinator
+// acts while all those that rank before it are silent, so two may act at once.
+//
+// Invariants:
+//   - A coordinator's silence is measured from ranked at the earliest, so a change of the list never
+//     makes this node take over from one that it has had no time to hear.
+//   - After a takeover, this node only collects claims until since.
+type role struct {
+	node         peer.ID               // this node
+	coordinators []peer.ID             // in rank order
+	ranked       time.Time             // when coordinators last changed
+	heard        map[peer.ID]time.Time // the last heartbeat of each other coordinator
+	awake        time.Time             // this node stays passive until then; see Steward.Woke
+	acting       bool
+	since        time.Time // when this node became active, plus takeoverWait
+}
+
+func newRole(self peer.ID) role { return role{node: self, heard: map[peer.ID]time.Time{}} }
+
+func (r *role) setCoordinators(now time.Time, ids []peer.ID) {
+	if !slices.Equal(ids, r.coordinators) {
+		r.coordinators = ids
+		r.ranked = now
+	}
+}
+
+func (r *role) heardFrom(now time.Time, id peer.ID) { r.heard[id] = now }
+
+// hasTurn reports whether this node is a coordinator, and every higher-ranked one has been silent for
+// protocol.RankWait.
+func (r *role) hasTurn(now time.Time) bool {
+	rank := slices.Index(r.coordinators, r.node)
+	if rank < 0 || r.waking(now) {
+		return false
+	}
+	for _, id := range r.coordinators[:rank] {
+		last := r.heard[id]
+		if last.Before(r.ranked) {
+			last = r.ranked
+		}
+		if now.Sub(last) < protocol.RankWait {
+			return false
+		}
+	}
+	return true
+}
+
+// takeOver makes this node active. It collects claims until the given time.
+func (r *role) takeOver(until time.Time) {
+	r.acting = true
+	r.since = until
+}
+
+// skipTakeover ends the wait for claims.
+func (r *role) skipTakeover(now time.Time) { r.since = now }
+
+func (r *role) stepDown() { r.acting = false }
+
+// inCharge reports whether this node is active and has finished taking over.
+func (r *role) inCharge(now time.Time) bool { return r.acting && !now.Before(r.since) }
+
+// woke keeps this node passive until its peers have had time to reconnect.
+func (r *role) woke(now time.Time) {
+	r.awake = now.Add(protocol.RankWait)
+	r.ranked = r.awake // higher-ranked coordinators cannot be heard before then
+}
+
+func (r *role) waking(now time.Time) bool { return now.Before(r.awake) }
