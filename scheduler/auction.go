@@ -47,7 +47,7 @@ func (a *auction) offerReady(now time.Time) (out []Effect, waiting string) {
 		if noCandidates[k] || a.retries.delayed(now, k) {
 			return true
 		}
-		if slices.ContainsFunc(blocked, func(voters []peer.ID) bool { return slices.Equal(voters, a.plan.voters[k]) }) {
+		if slices.ContainsFunc(blocked, func(voters []peer.ID) bool { return slices.Equal(voters, a.plan.votes.voters[k]) }) {
 			return true
 		}
 		if a.taken(k) || a.plan.closed(k) {
@@ -84,10 +84,10 @@ func (a *auction) offerReady(now time.Time) (out []Effect, waiting string) {
 		if len(special) > 0 {
 			keys = isolate(keys, special)
 		}
-		keys = a.plan.sameVoters(keys)
-		eligible := a.plan.eligible(keys[0], capable)
+		keys = a.plan.votes.sameVoters(keys)
+		eligible := a.plan.votes.eligible(keys[0], capable)
 		if len(eligible) == 0 {
-			waiting = a.plan.describeNoVoter(keys[0])
+			waiting = a.plan.votes.describeNoVoter(keys[0])
 		}
 		if local, holder := a.selector.localTasks(now, keys, eligible); len(local) > 0 {
 			out = append(out, a.open(now, local[:a.selector.batchSize(local, holder)], holder, "")...)
@@ -104,7 +104,7 @@ func (a *auction) offerReady(now time.Time) (out []Effect, waiting string) {
 			continue
 		}
 		if len(ask) == 0 && len(eligible) < len(capable) && len(a.selector.candidates(now, keys[0], capable)) > 0 {
-			blocked = append(blocked, a.plan.voters[keys[0]]) // only its voters have room, and other tasks can use it
+			blocked = append(blocked, a.plan.votes.voters[keys[0]]) // only its voters have room, and other tasks can use it
 			continue
 		}
 		if len(ask) == 0 {

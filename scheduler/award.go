@@ -58,7 +58,7 @@ func (a *auction) award(now time.Time, id uint64) []Effect {
 	// A task may have been claimed or finished since the offer was made.
 	keys := slices.DeleteFunc(slices.Clone(o.keys), func(k protocol.Key) bool { return !a.claims.wants(k, o.backupFor) })
 	var order []*bidder // in the order in which they were first chosen
-	g := a.router.survey(now, o.keys[0], a.plan.eligible(o.keys[0], a.cluster.capable(o.keys[0].Stage)))
+	g := a.router.survey(now, o.keys[0], a.plan.votes.eligible(o.keys[0], a.cluster.capable(o.keys[0].Stage)))
 	for i := range keys {
 		for _, h := range bidders {
 			if i > 0 && !g.admits(h.id) { // each node was admitted for one task when it was asked
@@ -96,7 +96,7 @@ func (a *auction) assign(now time.Time, o *offer, h *bidder, keys []protocol.Key
 	if len(keys) == 0 {
 		return award
 	}
-	if award.Turn.Voters = voterFilter(a.plan.voters[keys[0]]...); !c.moved {
+	if award.Turn.Voters = voterFilter(a.plan.votes.voters[keys[0]]...); !c.moved {
 		award.Turn.Transfer = c.transfer
 	}
 	if a.plan.Manifest.Stages[stage].IsSource() { // all tasks read the same table of splits

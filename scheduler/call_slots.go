@@ -19,6 +19,11 @@ const (
 )
 
 // callSlots tracks the handlers that hold a slot or wait for one.
+//
+// Invariants:
+//   - A request is in either held or waiting, and together they have at most maxCallSlots.
+//   - waiting is in order of arrival.
+//   - No slot is granted while one is owed to a task.
 type callSlots struct {
 	held    []callSlot
 	waiting []callSlot
@@ -50,39 +55,31 @@ func (Granted) effect() {}
 // AskSlot requests a slot for a call handler, under an id that must be new. A Granted effect
 // follows when a slot is free. AskSlot returns false if there are too many requests.
 func (w *Worker) AskSlot(now time.Time, id uint64, by Caller) ([]Effect, bool) {
-	if len(w.calls.waiting)+len(w.calls.held) >= maxCallSlots {
+	if !w.calls.enqueue(callSlot{id: id, by: by, cores: w.slotSize(id)}) {
 		return nil, false
 	}
-	w.calls.waiting = append(w.calls.waiting, callSlot{id: id, by: by, cores: w.slotSize(id)})
 	return w.fill(now), true
 }
 
 // TakeSlot is like AskSlot, but grants the slot at once, even if that oversubscribes the node.
 // Nothing else starts until the excess has ended.
 func (w *Worker) TakeSlot(now time.Time, id uint64, by Caller) ([]Effect, bool) {
-	if len(w.calls.waiting)+len(w.calls.held) >= maxCallSlots {
+	if !w.calls.hold(callSlot{id: id, by: by, since: now, cores: w.slotSize(id), fixed: true}) {
 		return nil, false
 	}
-	w.calls.held = append(w.calls.held, callSlot{id: id, by: by, since: now, cores: w.slotSize(id), fixed: true})
 	return []Effect{Granted{id}}, true
 }
 
 // GiveSlot releases a slot, or cancels the request for it.
 func (w *Worker) GiveSlot(now time.Time, id uint64) []Effect {
-	is := func(s callSlot) bool { return s.id == id }
-	w.calls.waiting = slices.DeleteFunc(w.calls.waiting, is)
-	w.calls.held = slices.DeleteFunc(w.calls.held, is)
+	w.calls.remove(id)
 	return w.fill(now)
 }
 
 // LendSlot lets others use a slot while its handler waits for calls of its own. With lent false,
 // the handler takes the slot back and continues at once.
 func (w *Worker) LendSlot(now time.Time, id uint64, lent bool) []Effect {
-	for i := range w.calls.held {
-		if s := &w.calls.held[i]; s.id == id {
-			s.lent = lent
-		}
-	}
+	w.calls.lend(id, lent)
 	return w.fill(now)
 }
 
@@ -105,14 +102,65 @@ func (w *Worker) SlotWanted(now time.Time, id uint64) bool {
 	if len(w.queue) == 0 || had < w.took.mean() {
 		return false
 	}
-	w.calls.owed = true
+	w.calls.setOwed(true)
 	return true
 }
 
 // CallSlots returns the number of slots that call handlers are using.
-func (w *Worker) CallSlots() int {
+func (w *Worker) CallSlots() int { return w.calls.used() }
+
+// grant gives free slots to waiting handlers.
+func (w *Worker) grant(now time.Time) []Effect {
+	if len(w.queue) == 0 {
+		w.calls.setOwed(false)
+	}
+	if w.paused {
+		return nil
+	}
+	return w.calls.grant(now, w.slots-w.usedSlots())
+}
+
+func (c *callSlots) full() bool { return len(c.waiting)+len(c.held) >= maxCallSlots }
+
+// enqueue adds a request, and reports whether there was room for it.
+func (c *callSlots) enqueue(s callSlot) bool {
+	if c.full() {
+		return false
+	}
+	c.waiting = append(c.waiting, s)
+	return true
+}
+
+// hold is like enqueue, but grants the request at once.
+func (c *callSlots) hold(s callSlot) bool {
+	if c.full() {
+		return false
+	}
+	c.held = append(c.held, s)
+	return true
+}
+
+func (c *callSlots) remove(id uint64) {
+	is := func(s callSlot) bool { return s.id == id }
+	c.waiting = slices.DeleteFunc(c.waiting, is)
+	c.held = slices.DeleteFunc(c.held, is)
+}
+
+func (c *callSlots) lend(id uint64, lent bool) {
+	for i := range c.held {
+		if s := &c.held[i]; s.id == id {
+			s.lent = lent
+		}
+	}
+}
+
+// setOwed sets whether the next free slot goes to a task.
+func (c *callSlots) setOwed(owed bool) { c.owed = owed }
+
+// used returns the number of slots that are held and not lent.
+func (c *callSlots) used() int {
 	n := 0
-	for _, s := range w.calls.held {
+	for _, s := range c.held {
 		if !s.lent {
 			n += s.cores
 		}
@@ -120,10 +168,10 @@ func (w *Worker) CallSlots() int {
 	return n
 }
 
-// processSlots returns the part of CallSlots that is never yielded.
-func (w *Worker) processSlots() int {
+// usedByProcesses returns the part of used that is never yielded.
+func (c *callSlots) usedByProcesses() int {
 	n := 0
-	for _, s := range w.calls.held {
+	for _, s := range c.held {
 		if s.fixed && !s.lent {
 			n += s.cores
 		}
@@ -132,23 +180,15 @@ func (w *Worker) processSlots() int {
 }
 
 // wideCallWaits reports whether free slots are being collected for a handler that needs several.
-func (w *Worker) wideCallWaits() bool {
-	return !w.calls.owed && slices.ContainsFunc(w.calls.waiting, func(s callSlot) bool { return s.cores > 1 })
+func (c *callSlots) wideCallWaits() bool {
+	return !c.owed && slices.ContainsFunc(c.waiting, func(s callSlot) bool { return s.cores > 1 })
 }
 
 // grant gives free slots to waiting handlers. Each goes to the caller with the fewest slots, and
 // among those to the oldest request.
-func (w *Worker) grant(now time.Time) []Effect {
+func (c *callSlots) grant(now time.Time, free int) []Effect {
 	var out []Effect
-	c := &w.calls
-	if len(w.queue) == 0 {
-		c.owed = false
-	}
-	if c.owed || w.paused {
-		return nil
-	}
-	cores := w.usedSlots()
-	for len(c.waiting) > 0 && cores < w.slots {
+	for len(c.waiting) > 0 && free > 0 && !c.owed {
 		has := map[Caller]int{}
 		for _, s := range c.held {
 			has[s.by]++
@@ -160,21 +200,21 @@ func (w *Worker) grant(now time.Time) []Effect {
 			}
 		}
 		s := c.waiting[next]
-		if cores+s.cores > w.slots {
+		if s.cores > free {
 			break
 		}
 		c.waiting = slices.Delete(c.waiting, next, next+1)
 		s.since = now
 		c.held = append(c.held, s)
 		out = append(out, Granted{s.id})
-		cores += s.cores
+		free -= s.cores
 	}
 	return out
 }
 
 // callers adds the peers whose calls hold slots here.
-func (w *Worker) callers(to map[peer.ID]bool) {
-	for _, s := range w.calls.held {
+func (c *callSlots) callers(to map[peer.ID]bool) {
+	for _, s := range c.held {
 		to[s.by.Peer] = true
 	}
 }

@@ -30,11 +30,11 @@ func (t *claimTracker) heartbeat(now time.Time, from peer.ID, boot uint64, held 
 // served reports whether a node has already delivered task k. It keeps claiming the task until all
 // coordinators have acknowledged the receipt, but has room for other tasks in the meantime.
 func (t *claimTracker) served(k protocol.Key, by peer.ID) bool {
-	if slices.Contains(t.plan.voters[k], by) {
+	if slices.Contains(t.plan.votes.voters[k], by) {
 		return true
 	}
-	needsNoSecondRun := t.plan.available(k) || t.plan.distrusted[by]
-	return needsNoSecondRun && t.plan.voted(k, by)
+	needsNoSecondRun := t.plan.available(k) || t.plan.votes.distrusted[by]
+	return needsNoSecondRun && t.plan.votes.voted(k, by)
 }
 
 // claimedBy records that a node holds task k, as the primary run or, if another node has that, as

@@ -101,7 +101,7 @@ func (cl *cluster) capable(stage int) []Node {
 		if n.Guest && len(cl.plan.Manifest.Stages[stage].Steps) == 0 {
 			continue
 		}
-		if n.Can(needs) == "" && !n.Paused && !cl.plan.distrusted[n.ID] {
+		if n.Can(needs) == "" && !n.Paused && !cl.plan.votes.distrusted[n.ID] {
 			out = append(out, n)
 		}
 	}
@@ -116,7 +116,7 @@ func (cl *cluster) whyNoNode(stage int) string {
 	needs := NeedsOf(cl.plan.Manifest, stage)
 	missed := ""
 	could := func(n Node) bool {
-		return n.CanLater(needs) && !cl.plan.distrusted[n.ID]
+		return n.CanLater(needs) && !cl.plan.votes.distrusted[n.ID]
 	}
 	if at := slices.IndexFunc(cl.live, could); at >= 0 {
 		missed = fmt.Sprintf("node %s could run it but accepts no work now (the job continues when it does); ", cl.live[at].ID)
@@ -124,7 +124,7 @@ func (cl *cluster) whyNoNode(stage int) string {
 		missed = fmt.Sprintf("node %s could run it but is offline (the job continues when it returns); ", cl.gone[at].ID)
 	}
 	return fmt.Sprintf("no live node can run stage %q: %s%s", cl.plan.Manifest.Stages[stage].Name, missed, Reasons(cl.live, func(n *Node) string {
-		if cl.plan.distrusted[n.ID] && n.Can(needs) == "" {
+		if cl.plan.votes.distrusted[n.ID] && n.Can(needs) == "" {
 			return "other nodes disagree with its results"
 		}
 		return n.Can(needs)

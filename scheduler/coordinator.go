@@ -215,7 +215,7 @@ func (s *Steward) Tick(now time.Time) []Effect {
 		return append(out, s.plan.settle())
 	case s.plan.Ledger.Fact(protocol.Stopped) != nil:
 		return append(out, s.windDown(now)...)
-	case s.plan.quorums.awaitsSample(s.plan.lastResult()):
+	case s.plan.votes.quorums.awaitsSample(s.plan.lastResult()):
 		return append(out, s.plan.drawSample())
 	case len(s.plan.After.pending) > 0:
 		waiting, effects := s.plan.After.decide(s.plan.Job)

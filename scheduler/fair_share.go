@@ -15,7 +15,7 @@ import (
 // decides.
 func (w *Worker) fairShare(t *protocol.Turn, cores int) int {
 	others := map[peer.ID]bool{}
-	w.callers(others)
+	w.calls.callers(others)
 	for i := range w.running {
 		if x := &w.running[i]; !x.yielded {
 			others[x.turn.Submitter] = true

@@ -48,12 +48,12 @@ type heldRoom struct {
 // forecast subtracts the running tasks, the queue and the open bids. The slots of pool calls count
 // as free, because calls yield to a queued task.
 func (w *Worker) forecast(now time.Time) *forecast {
-	f := &forecast{w: w, now: now, pool: w.pool.Clone(), cores: w.slots - w.processSlots()}
+	f := &forecast{w: w, now: now, pool: w.pool.Clone(), cores: w.slots - w.calls.usedByProcesses()}
 	for i := range w.running {
 		f.cores -= w.running[i].cores(w.slots)
 	}
 	for i := range w.queue {
-		f.accept(w.demandOfTask(&w.queue[i]), w.queue[i].turn.Limit)
+		f.accept(w.sizer.demandOfTask(&w.queue[i]), w.queue[i].turn.Limit)
 	}
 	byNumber := func(a, b reservation) int { return cmp.Or(cmp.Compare(a.id, b.id), cmp.Compare(a.by, b.by)) }
 	for _, id := range slices.SortedFunc(maps.Keys(w.reserved), byNumber) {
@@ -153,7 +153,7 @@ func (f *forecast) tenants() []tenant {
 	for _, id := range slices.Sorted(maps.Keys(w.leases)) {
 		out = append(out, tenant{grant: w.leases[id].grant, ends: f.now})
 	}
-	out = append(out, tenant{demand: demand{cores: w.processSlots()}, ends: f.now})
+	out = append(out, tenant{demand: demand{cores: w.calls.usedByProcesses()}, ends: f.now})
 	slices.SortStableFunc(out, func(a, b tenant) int { return b.ends.Compare(a.ends) })
 	return out
 }

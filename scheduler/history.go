@@ -155,8 +155,8 @@ func (s *Steward) whyNotOffered(now time.Time, k protocol.Key) string {
 	if len(capable) == 0 {
 		return s.cluster.whyNoNode(k.Stage)
 	}
-	if capable = s.plan.eligible(k, capable); len(capable) == 0 {
-		return s.plan.describeNoVoter(k)
+	if capable = s.plan.votes.eligible(k, capable); len(capable) == 0 {
+		return s.plan.votes.describeNoVoter(k)
 	}
 	backingOff := 0
 	for _, n := range capable {

@@ -84,7 +84,7 @@ func (j *judge) verdict(k protocol.Key) string {
 			seen[evidence] = map[peer.ID]bool{}
 		}
 		seen[evidence][f.By] = true
-		if len(seen[evidence]) >= min(2, max(1, len(j.plan.eligible(k, j.cluster.capable(k.Stage))))) {
+		if len(seen[evidence]) >= min(2, max(1, len(j.plan.votes.eligible(k, j.cluster.capable(k.Stage))))) {
 			return j.plan.failureMessage(k, f)
 		}
 	}
@@ -103,7 +103,7 @@ func (j *judge) retriesExhausted(k protocol.Key, runs int, broken map[peer.ID]bo
 		return false
 	}
 	untried := func(n Node) bool { return !broken[n.ID] }
-	return len(broken) >= most || !slices.ContainsFunc(j.plan.eligible(k, j.cluster.capable(k.Stage)), untried)
+	return len(broken) >= most || !slices.ContainsFunc(j.plan.votes.eligible(k, j.cluster.capable(k.Stage)), untried)
 }
 
 // failureMessage formats the message for a task that fails the job. If the task read only one file, the

@@ -74,7 +74,7 @@ func (w *Worker) LeaseWanted(now time.Time, id uint64, idle bool) bool {
 	if l == nil || !l.held() || now.Sub(l.since) < turn {
 		return false
 	}
-	if len(w.queue) > 0 && w.pool.Blocks(l.grant, w.demandOfTask(&w.queue[0]).Request) {
+	if len(w.queue) > 0 && w.pool.Blocks(l.grant, w.sizer.demandOfTask(&w.queue[0]).Request) {
 		return true
 	}
 	return slices.ContainsFunc(w.waitlist.tickets, func(t *ticket) bool {

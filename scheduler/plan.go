@@ -2,7 +2,6 @@ package scheduler
 
 import (
 	"slices"
-	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -25,24 +24,12 @@ type Plan struct {
 	done  []int   // the number of finished tasks, by stage
 	low   [][]int // by stage and page: all tasks below this offset are done and not lost
 
-	failedCommands int // in the results that count
+	failedCommands int  // in the results that count
+	ambiguous      bool // a task of a provenance job produced different results
 
-	// These describe the finished runs of programs: see the fields of protocol.JobState from Nodes on.
-	ranOn   []peer.ID
-	longest time.Duration
-	peak    int64
-	cpu     time.Duration
-
-	disputed   map[protocol.Key]bool // tasks with conflicting results
-	contested  map[protocol.Key]bool // disputed tasks without a majority
-	distrusted map[peer.ID]bool      // outvoted nodes
-	ambiguous  bool                  // a task of a provenance job produced different results
-
-	seal    seal
-	quorums quorums
-	// voters holds, for each task that has receipts for its current inputs but no result, the trusted
-	// nodes that signed them, sorted.
-	voters map[protocol.Key][]peer.ID
+	votes election
+	seal  seal
+	stats runStats
 }
 
 type task struct {
@@ -58,9 +45,8 @@ func NewPlan(job protocol.CID, m *protocol.Manifest) *Plan {
 	p := &Plan{
 		Job: job, Manifest: m, After: newDependencies(m), Ledger: newLedger(job, tasks), graph: protocol.GraphOf(m),
 		tasks: newTable[task](tasks), done: make([]int, len(tasks)), low: make([][]int, len(tasks)),
-		disputed: map[protocol.Key]bool{}, contested: map[protocol.Key]bool{}, distrusted: map[peer.ID]bool{},
-		quorums: quorums{policy: &m.Policy, tasks: tasks}, voters: map[protocol.Key][]peer.ID{},
 	}
+	p.votes = newElection(m, p.Ledger)
 	if m.Policy.Verifies() {
 		p.Ledger.decided = p.isDone
 	}
@@ -88,16 +74,12 @@ func (p *Plan) AddReceipt(signed protocol.SignedReceipt, open *protocol.Receipt)
 		return false
 	}
 	if len(p.Manifest.Stages[k.Stage].Steps) > 0 {
-		p.ranOn = first(protocol.MaxSources, appendNew(p.ranOn, open.Worker))
-		p.longest = max(p.longest, open.Took)
-		if p.Manifest.Policy.Script {
-			used := open.Outcome()
-			p.peak = max(p.peak, used.PeakMemory)
-			p.cpu = max(p.cpu, p.cpu+used.CPUTime)
-		}
+		p.stats.add(open, p.Manifest.Policy.Script)
 	}
 	p.derive(k)
-	p.updateDistrust(k)
+	if p.votes.updateDistrust(k) {
+		p.Ledger.tasks.each(func(k protocol.Key, _ *record) { p.derive(k) })
+	}
 	p.updateSeal()
 	return true
 }
@@ -108,7 +90,7 @@ func (p *Plan) AddFact(signed protocol.Signed, open *protocol.Fact) bool {
 		return false
 	}
 	if open.Kind == protocol.Sampled && p.Manifest.Policy.SpotCheck > 0 {
-		for _, k := range p.quorums.resample(p.Ledger.facts.job[protocol.Sampled]) {
+		for _, k := range p.votes.quorums.resample(p.Ledger.facts.job[protocol.Sampled]) {
 			p.derive(k)
 		}
 	}
@@ -184,8 +166,7 @@ func (p *Plan) countFailed(k protocol.Key, result protocol.CID) {
 
 // counted returns the result of task k that counts, or the zero CID.
 func (p *Plan) counted(k protocol.Key) (result protocol.CID, size int64) {
-	delete(p.contested, k)
-	delete(p.voters, k)
+	p.votes.reopen(k)
 	receipts := p.Ledger.tasks.get(k).receipts
 	if len(receipts) == 0 {
 		return "", 0
@@ -196,9 +177,9 @@ func (p *Plan) counted(k protocol.Key) (result protocol.CID, size int64) {
 	}
 	counts := func(r *protocol.Receipt) bool { return r.Inputs == digest }
 	if p.Manifest.Mode == protocol.Strict {
-		return p.elect(k, counts)
+		return p.votes.elect(k, counts)
 	}
-	result, size, others := p.lowest(k, counts)
+	result, size, others := p.votes.lowest(k, counts)
 	if others {
 		p.ambiguous = true
 		best := slices.MinFunc(receipts, p.preference(k)).open
@@ -287,7 +268,7 @@ func (p *Plan) Find(k protocol.Key) {
 
 // Root returns the job's root, or the zero CID if it is not known yet or awaits a spot check.
 func (p *Plan) Root() protocol.CID {
-	if root := p.lastResult(); !p.quorums.awaitsSample(root) {
+	if root := p.lastResult(); !p.votes.quorums.awaitsSample(root) {
 		return root
 	}
 	return ""

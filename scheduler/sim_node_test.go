@@ -125,7 +125,7 @@ func (n *simNode) know() {
 	}
 	n.plan = NewPlan(n.s.job, n.s.m)
 	if n.s.mutation == noQuorum {
-		n.plan.quorums.policy = &protocol.Policy{}
+		n.plan.votes.quorums.policy = &protocol.Policy{}
 	}
 	if n.s.mutation == keepLowest {
 		n.plan.Ledger.preference = nil

@@ -93,12 +93,12 @@ func (j *journal) spotChecked(n *simNode, root protocol.CID) {
 		j.object("I13: node %x accepts a root that has no sample", n.id)
 		return
 	}
-	for _, k := range n.plan.quorums.sample(facts[at].open.Seed) {
+	for _, k := range n.plan.votes.quorums.sample(facts[at].open.Seed) {
 		if result, _ := n.plan.Result(k); j.wrong[result] || !confirmed(n.plan, k) {
 			j.object("I13: node %x accepts a root although the sampled task %s is not confirmed", n.id, k)
 		}
 	}
-	if len(n.plan.distrusted) > 0 && root != sequentialRoot(n.s.m) {
+	if len(n.plan.votes.distrusted) > 0 && root != sequentialRoot(n.s.m) {
 		j.object("I13: node %x accepts a wrong root although the faulty node was outvoted", n.id)
 	}
 }
@@ -115,7 +115,7 @@ func runVerified(c scenario) (*sim, error) {
 			return s, fmt.Errorf("the honest node %x was outvoted", id)
 		}
 	}
-	want := c.m.Tasks()*max(1, c.m.Policy.Verify) + len(all.quorums.sampled)
+	want := c.m.Tasks()*max(1, c.m.Policy.Verify) + len(all.votes.quorums.sampled)
 	if c.class == "quiet" && len(s.seen.wrong) == 0 && s.seen.starts != want {
 		return s, fmt.Errorf("I10: %d runs without any fault, want %d", s.seen.starts, want)
 	}

@@ -162,7 +162,7 @@ func (w *spaceWait) blockers(capable func(stage int) []Node) (short []Node) {
 		return nil
 	}
 	failures := w.plan.Ledger.Failures(keys[0])
-	for _, n := range w.plan.eligible(keys[0], capable(keys[0].Stage)) {
+	for _, n := range w.plan.votes.eligible(keys[0], capable(keys[0].Stage)) {
 		broke := func(f *protocol.Fact) bool { return f.By == n.ID && blamesHost(f.Run) }
 		if _, isShort := w.short[n.ID]; isShort {
 			short = append(short, n)

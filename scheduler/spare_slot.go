@@ -31,7 +31,7 @@ func (w *Worker) advanceBuiltin() (alloc.Grant, bool) {
 		if !w.queue[i].isBuiltin() {
 			continue
 		}
-		if grant, free := w.pool.Find(w.demandOfTask(&w.queue[i]).Request); free {
+		if grant, free := w.pool.Find(w.sizer.demandOfTask(&w.queue[i]).Request); free {
 			builtin := w.queue[i]
 			w.queue = slices.Insert(slices.Delete(w.queue, i, i+1), 0, builtin)
 			return grant, true

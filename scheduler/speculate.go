@@ -63,7 +63,7 @@ func (sp *speculator) speculate(now time.Time) []Effect {
 			break
 		}
 		c := sp.claims.primary.of[k]
-		ask := sp.selector.candidates(now, k, slices.DeleteFunc(sp.plan.eligible(k, sp.cluster.capable(k.Stage)), func(n Node) bool {
+		ask := sp.selector.candidates(now, k, slices.DeleteFunc(sp.plan.votes.eligible(k, sp.cluster.capable(k.Stage)), func(n Node) bool {
 			return n.ID == c.by || slices.Contains(c.from, n.ID)
 		}))
 		if len(ask) == 0 {

@@ -35,10 +35,10 @@ func (p *Plan) State() protocol.JobState {
 		Executions: p.Ledger.executions(),
 		Ambiguous:  p.ambiguous || p.rivalRoots(),
 		Distrusted: p.Distrusted(),
-		Nodes:      slices.Sorted(slices.Values(p.ranOn)),
-		RunTime:    p.longest,
-		PeakMemory: p.peak,
-		CPUTime:    p.cpu,
+		Nodes:      slices.Sorted(slices.Values(p.stats.ranOn)),
+		RunTime:    p.stats.longest,
+		PeakMemory: p.stats.peak,
+		CPUTime:    p.stats.cpu,
 	}
 	if st.Errands {
 		st.CommandsDone = p.done[DataStage(m)]
@@ -80,6 +80,26 @@ func (p *Plan) State() protocol.JobState {
 		st.State = protocol.StateCancelled
 	}
 	return st
+}
+
+// runStats describes the finished runs of a job's programs, whether or not their results count. No figure
+// ever falls, and none affects a decision. See the fields of protocol.JobState from Nodes on.
+type runStats struct {
+	ranOn   []peer.ID
+	longest time.Duration
+	peak    int64
+	cpu     time.Duration
+}
+
+// add adds a run. Only scripts report their memory and processor time.
+func (s *runStats) add(r *protocol.Receipt, script bool) {
+	s.ranOn = first(protocol.MaxSources, appendNew(s.ranOn, r.Worker))
+	s.longest = max(s.longest, r.Took)
+	if script {
+		used := r.Outcome()
+		s.peak = max(s.peak, used.PeakMemory)
+		s.cpu = max(s.cpu, s.cpu+used.CPUTime) // the sum may overflow
+	}
 }
 
 // inputCopies returns the lowest number of copies that a commit gives for some input of the job.
@@ -147,7 +167,7 @@ func (p *Plan) Runs() []protocol.TaskRun {
 		result, counted := p.tasks.get(k).result, false
 		for _, e := range t.receipts {
 			r := e.open
-			counts := !counted && result != "" && p.vouchesFor(r, result)
+			counts := !counted && result != "" && p.votes.vouchesFor(r, result)
 			counted = counted || counts
 			out = append(out, p.runOf(r, counts))
 		}
@@ -162,11 +182,6 @@ func (p *Plan) Runs() []protocol.TaskRun {
 	}
 	slices.SortStableFunc(out, func(a, b protocol.TaskRun) int { return a.Task.Compare(b.Task) })
 	return out
-}
-
-// vouchesFor reports whether a receipt has the given result and comes from a trusted worker.
-func (p *Plan) vouchesFor(r *protocol.Receipt, result protocol.CID) bool {
-	return r.Result == result && p.trusts(r)
 }
 
 // runOf describes the run that a receipt records.
@@ -196,7 +211,7 @@ func (p *Plan) NewRuns(stage int, have []byte) []protocol.TaskRun {
 				continue
 			}
 			receipts := p.Ledger.tasks.get(k).receipts
-			if at := slices.IndexFunc(receipts, func(e entry) bool { return p.vouchesFor(e.open, tasks[i].result) }); at >= 0 {
+			if at := slices.IndexFunc(receipts, func(e entry) bool { return p.votes.vouchesFor(e.open, tasks[i].result) }); at >= 0 {
 				out = append(out, p.runOf(receipts[at].open, true))
 			}
 		}

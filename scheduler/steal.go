@@ -3,6 +3,7 @@ package scheduler
 import (
 	"cmp"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -34,15 +35,67 @@ const (
 	stolenClaimTTL = 2 * protocol.PingEvery
 )
 
-// stealState is the state of this worker as a thief.
-type stealState struct {
-	number    uint64
-	victim    peer.ID
-	until     time.Time // when the open request times out
-	open      bool
-	failures  int
+// thief is the side of a worker that asks other nodes for tasks.
+//
+// Invariants:
+//   - At most one request is open, and at most maxLifelines lifelines are remembered.
+//   - It accepts only tasks that answer the open request or an unexpired lifeline.
+type thief struct {
+	rng *rand.Rand
+
+	open      bool                 // a request is unanswered
+	number    uint64               // of the last request
+	victim    peer.ID              // of the last request
+	until     time.Time            // when the open request times out
+	failures  int                  // consecutive requests that brought nothing
 	retryAt   time.Time            // the earliest time of the next request
 	lifelines map[uint64]time.Time // the expiry of each lifeline
+}
+
+// expire gives up on a request that has timed out.
+func (t *thief) expire(now time.Time) {
+	if t.open && !now.Before(t.until) {
+		t.failed(now)
+	}
+}
+
+// mayAsk reports whether the next request is due.
+func (t *thief) mayAsk(now time.Time) bool { return !t.open && !now.Before(t.retryAt) }
+
+// ask opens a request for tasks that fill some free slots.
+func (t *thief) ask(now time.Time, victim *Node, slots int, has protocol.Needs) Effect {
+	t.open = true
+	t.number = t.rng.Uint64()
+	t.victim = victim.ID
+	t.until = now.Add(stealWait + min(victim.Trip, maxTrip))
+	t.retryAt = time.Time{}
+	m := &protocol.Steal{Number: t.number, Slots: slots, Has: has, Lifeline: t.failures >= lifelineAfter}
+	if m.Lifeline {
+		t.addLifeline(now, t.number)
+	}
+	return Send{To: victim.ID, Message: m}
+}
+
+// answered handles a victim's message, and reports whether it has tasks that were requested.
+func (t *thief) answered(now time.Time, from peer.ID, m *protocol.Loot) bool {
+	asked := t.open && t.number == m.Number && t.victim == from
+	if !asked && !t.lifelines[m.Number].After(now) {
+		return false
+	}
+	if len(m.Tasks) == 0 {
+		if asked {
+			t.failed(now)
+		}
+		return false
+	}
+	t.failures = 0
+	if asked && m.Last {
+		t.open = false
+	}
+	if m.Last {
+		delete(t.lifelines, m.Number)
+	}
+	return true
 }
 
 // lifeline is a thief that has registered here.
@@ -56,10 +109,10 @@ type lifeline struct {
 
 // idle reports whether the queue is empty and a slot is free that no ticket has set aside.
 func (w *Worker) idle() bool {
-	if len(w.queue) > 0 || w.usedSlots() >= w.slots || w.reservedSlots() > 0 {
+	if len(w.queue) > 0 || w.usedSlots() >= w.slots || w.reserved.slots() > 0 {
 		return false
 	}
-	return !w.slotsHeld
+	return !w.waitlist.slotsHeld
 }
 
 // Tick starts tasks that were held back while results were being copied, recalls overrunning spans,
@@ -67,35 +120,23 @@ func (w *Worker) idle() bool {
 // describes what this node can run.
 func (w *Worker) Tick(now time.Time, self peer.ID, nodes []Node, has protocol.Needs) []Effect {
 	w.expire(now)
-	t := &w.steal
-	if t.open && !now.Before(t.until) {
-		w.stealFailed(now)
-	}
+	w.thief.expire(now)
 	out := append(w.fill(now), w.recall(func(x *workItem) bool { return now.Sub(x.started) >= spanTimeout })...)
 	if !w.accepts() || len(w.declined) > 0 { // a thief cannot choose the jobs that it gets
 		return out
 	}
-	if t.open || now.Before(t.retryAt) || !w.idle() {
+	if !w.thief.mayAsk(now) || !w.idle() {
 		return out
 	}
-	victim := w.victim(self, nodes)
+	victim := w.thief.chooseVictim(self, nodes)
 	if victim == nil {
 		return out
 	}
-	*t = stealState{
-		number: w.rng.Uint64(), victim: victim.ID, until: now.Add(stealWait + min(victim.Trip, maxTrip)),
-		open: true, failures: t.failures, lifelines: t.lifelines,
-	}
-	m := &protocol.Steal{Number: t.number, Slots: w.slots - w.usedSlots(), Has: has, Lifeline: t.failures >= lifelineAfter}
-	if m.Lifeline {
-		w.addLifeline(now, t.number)
-	}
-	return append(out, Send{To: victim.ID, Message: m})
+	return append(out, w.thief.ask(now, victim, w.slots-w.usedSlots(), has))
 }
 
 // addLifeline records that this worker has registered with a victim.
-func (w *Worker) addLifeline(now time.Time, number uint64) {
-	t := &w.steal
+func (t *thief) addLifeline(now time.Time, number uint64) {
 	maps.DeleteFunc(t.lifelines, func(_ uint64, until time.Time) bool { return !until.After(now) })
 	if t.lifelines == nil {
 		t.lifelines = map[uint64]time.Time{}
@@ -105,15 +146,15 @@ func (w *Worker) addLifeline(now time.Time, number uint64) {
 	}
 }
 
-// victim returns the node with the longest queue among a few random busy ones, or nil.
-func (w *Worker) victim(self peer.ID, nodes []Node) *Node {
+// chooseVictim returns the node with the longest queue among a few random busy ones, or nil.
+func (t *thief) chooseVictim(self peer.ID, nodes []Node) *Node {
 	var busy []Node
 	for _, n := range nodes {
 		if n.ID != self && n.Load > n.Slots {
 			busy = append(busy, n)
 		}
 	}
-	w.rng.Shuffle(len(busy), func(i, j int) { busy[i], busy[j] = busy[j], busy[i] })
+	t.rng.Shuffle(len(busy), func(i, j int) { busy[i], busy[j] = busy[j], busy[i] })
 	if busy = first(stealDraw, busy); len(busy) == 0 {
 		return nil
 	}
@@ -121,8 +162,7 @@ func (w *Worker) victim(self peer.ID, nodes []Node) *Node {
 	return &most
 }
 
-func (w *Worker) stealFailed(now time.Time) {
-	t := &w.steal
+func (t *thief) failed(now time.Time) {
 	t.open = false
 	t.retryAt = now.Add(backoff(minStealBackoff, t.failures, maxStealBackoff))
 	t.failures++
@@ -216,23 +256,8 @@ func (w *Worker) giveHalf(now time.Time, thief peer.ID, number uint64, slots int
 // Looted queues the tasks that a victim has sent. It ignores tasks that it did not request, which
 // their coordinators will offer again.
 func (w *Worker) Looted(now time.Time, from peer.ID, m *protocol.Loot, needs func(protocol.Key) protocol.Needs) []Effect {
-	t := &w.steal
-	asked := t.open && t.number == m.Number && t.victim == from
-	if !asked && !t.lifelines[m.Number].After(now) {
+	if !w.thief.answered(now, from, m) {
 		return nil
-	}
-	if len(m.Tasks) == 0 {
-		if asked {
-			w.stealFailed(now)
-		}
-		return nil
-	}
-	t.failures = 0
-	if asked && m.Last {
-		t.open = false
-	}
-	if m.Last {
-		delete(t.lifelines, m.Number)
 	}
 	stolen := Stole{Job: m.Job, From: from}
 	here := w.tasksOf(m.Job)

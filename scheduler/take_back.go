@@ -19,7 +19,7 @@ func (sp *speculator) takeBack(now time.Time) (out []Effect) {
 	var g *routeTable
 	for i, k := range moved {
 		if i == 0 || k.Stage != moved[i-1].Stage {
-			g = sp.router.survey(now, k, sp.plan.eligible(k, sp.cluster.capable(k.Stage)))
+			g = sp.router.survey(now, k, sp.plan.votes.eligible(k, sp.cluster.capable(k.Stage)))
 		}
 		c := sp.claims.primary.of[k]
 		r, age := g.routes[c.by], now.Sub(c.awarded)
@@ -36,7 +36,7 @@ func (sp *speculator) takeBack(now time.Time) (out []Effect) {
 		case stillFetching && slowerThanExpected && !g.pays(r, transfer-g.least-age):
 			out = append(out, sp.recall(now, k, why+", which is longer than was expected"))
 		case homeWouldWin && len(sp.offers.open) == 0 && len(sp.plan.Ready(1, sp.auction.taken)) == 0:
-			idle := slices.DeleteFunc(sp.plan.eligible(k, sp.cluster.capable(k.Stage)), func(n Node) bool {
+			idle := slices.DeleteFunc(sp.plan.votes.eligible(k, sp.cluster.capable(k.Stage)), func(n Node) bool {
 				return !slices.Contains(g.home, n.ID) || g.held[n.ID] >= n.Slots
 			})
 			if ask := sp.selector.candidates(now, k, idle); len(ask) > 0 && len(sp.auction.throttle(now, []protocol.Key{k})) > 0 {

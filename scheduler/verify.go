@@ -107,21 +107,21 @@ func (p *Plan) drawSample() Effect {
 }
 
 // eligible returns those of the nodes whose run of task k would add a vote.
-func (p *Plan) eligible(k protocol.Key, nodes []Node) []Node {
-	if len(p.voters[k]) == 0 {
+func (v *election) eligible(k protocol.Key, nodes []Node) []Node {
+	if len(v.voters[k]) == 0 {
 		return nodes
 	}
-	return slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return slices.Contains(p.voters[k], n.ID) })
+	return slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return slices.Contains(v.voters[k], n.ID) })
 }
 
 // sameVoters returns the tasks that have the same voters as the first, and can therefore be offered
 // to the same nodes.
-func (p *Plan) sameVoters(keys []protocol.Key) []protocol.Key {
-	if len(p.voters) == 0 {
+func (v *election) sameVoters(keys []protocol.Key) []protocol.Key {
+	if len(v.voters) == 0 {
 		return keys
 	}
-	voters := p.voters[keys[0]]
-	return slices.DeleteFunc(keys, func(k protocol.Key) bool { return !slices.Equal(p.voters[k], voters) })
+	voters := v.voters[keys[0]]
+	return slices.DeleteFunc(keys, func(k protocol.Key) bool { return !slices.Equal(v.voters[k], voters) })
 }
 
 // voterFilter returns the value of protocol.Turn.Voters for some nodes. A peer ID ends in a public
@@ -136,11 +136,11 @@ func voterFilter(ids ...peer.ID) (filter uint64) {
 }
 
 // describeNoVoter explains why a task that lacks votes cannot run.
-func (p *Plan) describeNoVoter(k protocol.Key) string {
-	why := fmt.Sprintf("needs %d nodes to agree on its result", p.quorums.of(k))
-	if p.contested[k] {
+func (v *election) describeNoVoter(k protocol.Key) string {
+	why := fmt.Sprintf("needs %d nodes to agree on its result", v.quorums.of(k))
+	if v.contested[k] {
 		why = "has different results"
 	}
 	return fmt.Sprintf("task %s of stage %q %s, and every live node that may run it already has; the job continues when another such node joins or returns",
-		k, p.Manifest.Stages[k.Stage].Name, why)
+		k, v.manifest.Stages[k.Stage].Name, why)
 }

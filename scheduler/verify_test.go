@@ -99,7 +99,7 @@ func TestSpotCheck(t *testing.T) {
 		}
 		f := &protocol.Fact{Job: p.Job, Kind: protocol.Sampled, Root: effects[len(effects)-1].(Sample).Root}
 		p.AddFact(protocol.Signed{Body: protocol.Encode(f)}, f)
-		return p.quorums.sample(f.Seed)[0]
+		return p.votes.quorums.sample(f.Seed)[0]
 	}
 	for _, k := range all {
 		say(p, k, "a", "wrong")

@@ -82,10 +82,44 @@ func (r *record) disputed() bool {
 	return slices.ContainsFunc(r.receipts, func(e entry) bool { return voteOf(e.open) != voteOf(r.receipts[0].open) })
 }
 
+// election counts the votes in a ledger's receipts. Only strict jobs have disputes, and only verified ones
+// have quorums above one.
+//
+// Invariants:
+//   - distrusted is derived from the receipts of the disputed tasks. When it changes, the plan derives
+//     all results again.
+//   - contested is a subset of the tasks in voters, and none of those has a result.
+type election struct {
+	manifest *protocol.Manifest
+	ledger   *Ledger
+
+	quorums    quorums
+	disputed   map[protocol.Key]bool // tasks with conflicting results
+	contested  map[protocol.Key]bool // disputed tasks without a majority
+	distrusted map[peer.ID]bool      // outvoted nodes
+	// voters holds, for each task that has receipts for its current inputs but no result, the trusted
+	// nodes that signed them, sorted.
+	voters map[protocol.Key][]peer.ID
+}
+
+func newElection(m *protocol.Manifest, ledger *Ledger) election {
+	return election{
+		manifest: m, ledger: ledger, quorums: quorums{policy: &m.Policy, tasks: tasksOf(m)},
+		disputed: map[protocol.Key]bool{}, contested: map[protocol.Key]bool{},
+		distrusted: map[peer.ID]bool{}, voters: map[protocol.Key][]peer.ID{},
+	}
+}
+
+// reopen forgets the count for task k, before its result is derived again.
+func (v *election) reopen(k protocol.Key) {
+	delete(v.contested, k)
+	delete(v.voters, k)
+}
+
 // lowest returns the lowest result among the receipts that count, and whether there are others.
-func (p *Plan) lowest(k protocol.Key, counts func(*protocol.Receipt) bool) (result protocol.CID, size int64, others bool) {
-	for _, e := range p.Ledger.tasks.get(k).receipts {
-		if !counts(e.open) || !p.trusts(e.open) {
+func (v *election) lowest(k protocol.Key, counts func(*protocol.Receipt) bool) (result protocol.CID, size int64, others bool) {
+	for _, e := range v.ledger.tasks.get(k).receipts {
+		if !counts(e.open) || !v.trusts(e.open) {
 			continue
 		}
 		others = others || result != "" && voteOf(e.open) != vote{result, size}
@@ -98,96 +132,99 @@ func (p *Plan) lowest(k protocol.Key, counts func(*protocol.Receipt) bool) (resu
 
 // elect returns the result that counts for a task of a strict job: the one on which all trusted
 // workers, or a majority of them, agree. They must also reach the task's quorum.
-func (p *Plan) elect(k protocol.Key, counts func(*protocol.Receipt) bool) (protocol.CID, int64) {
-	result, size, others := p.lowest(k, counts)
-	quorum := p.quorums.of(k)
+func (v *election) elect(k protocol.Key, counts func(*protocol.Receipt) bool) (protocol.CID, int64) {
+	result, size, others := v.lowest(k, counts)
+	quorum := v.quorums.of(k)
 	if result == "" || !others && quorum == 1 {
 		return result, size
 	}
 	b := ballot{}
-	for _, e := range p.Ledger.tasks.get(k).receipts {
-		if counts(e.open) && p.trusts(e.open) {
+	for _, e := range v.ledger.tasks.get(k).receipts {
+		if counts(e.open) && v.trusts(e.open) {
 			b.cast(e.open)
 		}
 	}
 	if winner := b.winner(quorum); winner.result != "" {
 		return winner.result, winner.size
 	}
-	p.voters[k] = slices.Sorted(maps.Keys(b))
+	v.voters[k] = slices.Sorted(maps.Keys(b))
 	if others {
-		p.contested[k] = true
+		v.contested[k] = true
 	}
 	return "", 0
 }
 
-// updateDistrust recomputes the outvoted nodes after a receipt for task k was added. If they have
-// changed, it derives the results of all tasks again.
-func (p *Plan) updateDistrust(k protocol.Key) {
-	if p.Manifest.Mode != protocol.Strict {
-		return
+// updateDistrust recomputes the outvoted nodes after a receipt for task k was added, and reports
+// whether they have changed.
+func (v *election) updateDistrust(k protocol.Key) bool {
+	if v.manifest.Mode != protocol.Strict {
+		return false
 	}
-	r := p.Ledger.tasks.get(k)
-	if !r.disputed() && !p.disputed[k] {
-		return
+	r := v.ledger.tasks.get(k)
+	if !r.disputed() && !v.disputed[k] {
+		return false
 	}
-	p.disputed[k] = true
-	before := p.distrusted
-	p.distrusted = map[peer.ID]bool{}
-	for _, d := range sortedKeys(p.disputed) {
-		rec := p.Ledger.tasks.get(d)
+	v.disputed[k] = true
+	before := v.distrusted
+	v.distrusted = map[peer.ID]bool{}
+	for _, d := range sortedKeys(v.disputed) {
+		rec := v.ledger.tasks.get(d)
 		for _, b := range rec.ballots() {
-			for _, id := range b.losers(p.Manifest.Policy.Quorum()) {
-				p.distrusted[id] = true
+			for _, id := range b.losers(v.manifest.Policy.Quorum()) {
+				v.distrusted[id] = true
 			}
 		}
 	}
-	if !maps.Equal(p.distrusted, before) {
-		p.Ledger.tasks.each(func(k protocol.Key, _ *record) { p.derive(k) })
-	}
+	return !maps.Equal(v.distrusted, before)
 }
 
 // Distrusted returns the outvoted nodes, sorted.
 func (p *Plan) Distrusted() []peer.ID {
-	out := slices.AppendSeq([]peer.ID{}, maps.Keys(p.distrusted))
+	out := slices.AppendSeq([]peer.ID{}, maps.Keys(p.votes.distrusted))
 	slices.Sort(out)
 	return out
 }
 
 // trusts reports whether a receipt may count.
-func (p *Plan) trusts(r *protocol.Receipt) bool { return !p.distrusted[r.Worker] }
+func (v *election) trusts(r *protocol.Receipt) bool { return !v.distrusted[r.Worker] }
+
+// vouchesFor reports whether a receipt has the given result and comes from a trusted worker.
+func (v *election) vouchesFor(r *protocol.Receipt, result protocol.CID) bool {
+	return r.Result == result && v.trusts(r)
+}
 
 // voted reports whether a node has produced a result for task k.
-func (p *Plan) voted(k protocol.Key, id peer.ID) bool {
-	return slices.ContainsFunc(p.Ledger.tasks.get(k).receipts, func(e entry) bool { return e.open.Worker == id })
+func (v *election) voted(k protocol.Key, id peer.ID) bool {
+	return slices.ContainsFunc(v.ledger.tasks.get(k).receipts, func(e entry) bool { return e.open.Worker == id })
 }
 
 // undecidable returns the job's failure message if its votes cannot be decided, or "".
 func (j *judge) undecidable() string {
 	p, policy := j.plan, &j.plan.Manifest.Policy
-	for _, k := range sortedKeys(p.contested) {
+	for _, k := range sortedKeys(p.votes.contested) {
 		capable := append(j.cluster.capable(k.Stage), pausedFor(j.cluster.live, NeedsOf(p.Manifest, k.Stage))...)
-		switch voters := len(p.voters[k]); {
+		switch voters := len(p.votes.voters[k]); {
 		case policy.Verifies() && voters > 2*policy.Quorum(): // otherwise the task would run on every node
-			return p.describeDispute(k, fmt.Sprintf("%d nodes ran it without a majority", voters))
-		case len(p.eligible(k, capable)) == 0 && !(policy.Verifies() && p.hasAbsentVoter(k, j.cluster.live, j.cluster.gone)):
-			return p.describeDispute(k, "no other node is available to decide")
+			return p.votes.describeDispute(k, fmt.Sprintf("%d nodes ran it without a majority", voters))
+		case len(p.votes.eligible(k, capable)) == 0 && !(policy.Verifies() && p.votes.hasAbsentVoter(k, j.cluster.live, j.cluster.gone)):
+			return p.votes.describeDispute(k, "no other node is available to decide")
 		}
 	}
-	if !policy.Verifies() || len(p.distrusted) < 2 || p.trustedInDisputes() >= policy.Quorum() {
+	if !policy.Verifies() || len(p.votes.distrusted) < 2 || p.votes.trustedInDisputes() >= policy.Quorum() {
 		return ""
 	}
 	// The nodes that won votes have lost others. A program with few possible results does that.
-	if k := sortedKeys(p.disputed)[0]; len(j.cluster.capable(k.Stage)) < policy.Quorum() {
-		return p.describeDispute(k, fmt.Sprintf("%d nodes have outvoted each other", len(p.distrusted)))
+	if k := sortedKeys(p.votes.disputed)[0]; len(j.cluster.capable(k.Stage)) < policy.Quorum() {
+		return p.votes.describeDispute(k, fmt.Sprintf("%d nodes have outvoted each other", len(p.votes.distrusted)))
 	}
 	return ""
 }
 
 // hasAbsentVoter reports whether a node that is offline or paused could still vote on task k. It
 // considers the nodes that have left the view, and those that have worked on the job.
-func (p *Plan) hasAbsentVoter(k protocol.Key, live, gone []Node) bool {
-	absent, needs := map[peer.ID]bool{}, NeedsOf(p.Manifest, k.Stage)
-	for id := range p.Ledger.signed {
+func (v *election) hasAbsentVoter(k protocol.Key, live, gone []Node) bool {
+	absent, needs := map[peer.ID]bool{}, NeedsOf(v.manifest, k.Stage)
+	for id := range v.ledger.signed {
 		absent[id] = true
 	}
 	for _, n := range slices.Concat(gone, live) { // no live node is eligible now
@@ -195,7 +232,7 @@ func (p *Plan) hasAbsentVoter(k protocol.Key, live, gone []Node) bool {
 		absent[n.ID] = n.Can(needs) == "" && !n.Guest
 	}
 	for id, could := range absent {
-		if could && !p.distrusted[id] && !slices.Contains(p.voters[k], id) {
+		if could && !v.distrusted[id] && !slices.Contains(v.voters[k], id) {
 			return true
 		}
 	}
@@ -203,11 +240,11 @@ func (p *Plan) hasAbsentVoter(k protocol.Key, live, gone []Node) bool {
 }
 
 // trustedInDisputes counts the nodes that ran a disputed task and have not been outvoted.
-func (p *Plan) trustedInDisputes() int {
+func (v *election) trustedInDisputes() int {
 	trusted := map[peer.ID]bool{}
-	for k := range p.disputed {
-		for _, e := range p.Ledger.tasks.get(k).receipts {
-			if p.trusts(e.open) {
+	for k := range v.disputed {
+		for _, e := range v.ledger.tasks.get(k).receipts {
+			if v.trusts(e.open) {
 				trusted[e.open.Worker] = true
 			}
 		}
@@ -215,10 +252,10 @@ func (p *Plan) trustedInDisputes() int {
 	return len(trusted)
 }
 
-func (p *Plan) describeDispute(k protocol.Key, why string) string {
+func (v *election) describeDispute(k protocol.Key, why string) string {
 	text := fmt.Sprintf("task %s of stage %q is not deterministic although the job declares it to be, or a node is broken, and %s:",
-		k, p.Manifest.Stages[k.Stage].Name, why)
-	for _, e := range p.Ledger.tasks.get(k).receipts {
+		k, v.manifest.Stages[k.Stage].Name, why)
+	for _, e := range v.ledger.tasks.get(k).receipts {
 		text += fmt.Sprintf(" node %s gave %s;", e.open.Worker, e.open.Result)
 	}
 	return text[:min(len(text), protocol.MaxText)-1]

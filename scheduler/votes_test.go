@@ -33,7 +33,7 @@ func TestMajorityDecides(t *testing.T) {
 		t.Fatal("the only result does not count")
 	}
 	say(s.plan, k, "b", "right")
-	if r, _ := s.plan.Result(k); r != "" || !s.plan.contested[k] {
+	if r, _ := s.plan.Result(k); r != "" || !s.plan.votes.contested[k] {
 		t.Fatal("one of two results counts")
 	}
 	s.offers.open, s.claims.primary = map[uint64]*offer{}, newClaimIndex()
@@ -139,8 +139,8 @@ func TestVotesDoNotDependOnOrder(t *testing.T) {
 		if !same(a.Ledger, b.Ledger) || !reflect.DeepEqual(results(a), results(b)) {
 			t.Fatalf("results %v and %v", results(a), results(b))
 		}
-		if fmt.Sprint(a.Distrusted(), sortedKeys(a.contested)) != fmt.Sprint(b.Distrusted(), sortedKeys(b.contested)) {
-			t.Fatalf("distrusted %v, contested %v; in another order %v, %v", a.Distrusted(), sortedKeys(a.contested), b.Distrusted(), sortedKeys(b.contested))
+		if fmt.Sprint(a.Distrusted(), sortedKeys(a.votes.contested)) != fmt.Sprint(b.Distrusted(), sortedKeys(b.votes.contested)) {
+			t.Fatalf("distrusted %v, contested %v; in another order %v, %v", a.Distrusted(), sortedKeys(a.votes.contested), b.Distrusted(), sortedKeys(b.votes.contested))
 		}
 		a.Ledger.tasks.each(func(k protocol.Key, r *record) {
 			of := map[peer.ID]int{}

@@ -53,18 +53,6 @@ type jobStage struct {
 	stage int
 }
 
-// demandOf returns what a task of a stage takes. It reserves at least the memory that the stage's
-// tasks were seen to use, and at most all of the node's.
-func (w *Worker) demandOf(of jobStage, needs *protocol.Needs, t *protocol.Turn) demand {
-	d := demand{min(max(1, t.Cores), w.slots), alloc.RequestOf(needs)}
-	d.Memory = min(max(t.Memory, w.peaks[of]), w.memory)
-	return d
-}
-
-func (w *Worker) demandOfTask(x *workItem) demand {
-	return w.demandOf(jobStage{x.job, x.task.Stage}, &x.needs, &x.turn)
-}
-
 // isLarge reports whether a task needs more than the next free slot.
 func (w *Worker) isLarge(d demand) bool {
 	return d.cores > 1 || d.Exclusive() || d.Memory > min(w.memory/int64(w.slots), w.pool.FreeMemory())
@@ -81,14 +69,14 @@ func (w *Worker) admit(now time.Time, from peer.ID, o *protocol.Offer, d demand,
 		l.opens = now.Add(gatherFor)
 	}
 	l.gathered = l.gathered || script
-	t, known := w.ticketFor(now, from, o)
+	t, known := l.ticketFor(now, from, o)
 	if t.demand, t.large = d, large; t == l.holder && !(large && t.holds) {
 		l.holder = nil
 	}
 	l.rank(now, w.running, w.slots)
 	at, f := l.placeOf(t), w.forecast(now)
 	for i := 0; i < at && !f.settled(); i++ {
-		if !w.silent[l.tickets[i].coordinator] {
+		if !l.silent[l.tickets[i].coordinator] {
 			f.serve(l.tickets[i])
 		}
 	}
@@ -123,11 +111,11 @@ func (w *Worker) admit(now time.Time, from peer.ID, o *protocol.Offer, d demand,
 }
 
 // ticketFor returns the ticket of an offer's stage, and whether it is on the waitlist already.
-func (w *Worker) ticketFor(now time.Time, from peer.ID, o *protocol.Offer) (t *ticket, known bool) {
+func (l *waitlist) ticketFor(now time.Time, from peer.ID, o *protocol.Offer) (t *ticket, known bool) {
 	of := jobStage{o.Job, o.Stage}
-	if t, known = w.waitlist.byStage[of]; !known {
+	if t, known = l.byStage[of]; !known {
 		t = &ticket{of: of, tasks: 1, owner: ownerOf(&o.Turn), due: now.Add(policyOffset(&o.Turn))}
-		if t.share = w.waitlist.shareOf(t.owner); o.Turn.Script {
+		if t.share = l.shareOf(t.owner); o.Turn.Script {
 			t.priority, t.due = o.Turn.Priority, o.Turn.Submitted
 		}
 	}
@@ -138,7 +126,7 @@ func (w *Worker) ticketFor(now time.Time, from peer.ID, o *protocol.Offer) (t *t
 // serveWaitlist wakes the coordinators, and grants the leases, whose turn has come.
 func (w *Worker) serveWaitlist(now time.Time) []Effect {
 	l := &w.waitlist
-	if w.slotsHeld = false; len(l.tickets) == 0 || w.paused {
+	if l.slotsHeld = false; len(l.tickets) == 0 || w.paused {
 		return nil
 	}
 	l.rank(now, w.running, w.slots)
@@ -149,7 +137,7 @@ func (w *Worker) serveWaitlist(now time.Time) []Effect {
 			break
 		}
 		stillGathering := t.owner.scripts && now.Before(l.opens)
-		passedOver := w.silent[t.coordinator] || !w.accepts() || stillGathering
+		passedOver := l.silent[t.coordinator] || !w.accepts() || stillGathering
 		if t.lease == nil && passedOver {
 			continue
 		}
@@ -168,7 +156,7 @@ func (w *Worker) serveWaitlist(now time.Time) []Effect {
 		}
 	}
 	// Until the accepted tasks run, their owners rank too high.
-	if w.slotsHeld = f.slotsHeld || f.cores <= 0; f.held != nil && len(f.starting) == 0 {
+	if l.slotsHeld = f.slotsHeld || f.cores <= 0; f.held != nil && len(f.starting) == 0 {
 		l.holder = f.held.by
 	}
 	if granted {
@@ -177,27 +165,42 @@ func (w *Worker) serveWaitlist(now time.Time) []Effect {
 	return out
 }
 
-// expireTickets drops the tickets that were not renewed. If a coordinator has ignored a wake-up, its other
+// expire drops the tickets that were not renewed. If a coordinator has ignored a wake-up, its other
 // tickets are passed over until it is heard from, or each would keep a slot idle in turn.
-func (w *Worker) expireTickets(now time.Time) {
-	if now.Sub(w.waitlist.expired) < time.Duration(len(w.waitlist.tickets))*expirePerTicket {
+func (l *waitlist) expire(now time.Time) {
+	if now.Sub(l.expired) < time.Duration(len(l.tickets))*expirePerTicket {
 		return
 	}
-	w.waitlist.expired = now
-	w.dropTickets(func(t *ticket) bool {
+	l.expired = now
+	l.dropTickets(func(t *ticket) bool {
 		if !t.until.After(now) && !t.woken.IsZero() {
-			w.silent[t.coordinator] = true
+			l.silent[t.coordinator] = true
 		}
 		return !t.until.After(now)
 	})
-	if w.waitlist.forgetIdle(); len(w.waitlist.tickets) == 0 {
-		clear(w.silent)
+	if l.forgetIdle(); len(l.tickets) == 0 {
+		clear(l.silent)
+	}
+}
+
+// heardFrom records a message from a coordinator, whose tickets are then served again.
+func (l *waitlist) heardFrom(coordinator peer.ID) { delete(l.silent, coordinator) }
+
+// awarded removes the ticket of the offer that an award answers.
+func (l *waitlist) awarded(from peer.ID, a *protocol.Award) {
+	l.heardFrom(from)
+	l.dropTickets(func(t *ticket) bool { // the ticket of a script stands for the tasks that the bid left out
+		ofThisOffer := t.coordinator == from && t.offer == a.Reservation
+		return ofThisOffer && (len(a.Tasks) == 0 || !t.owner.scripts)
+	})
+	if l.holder != nil && l.holder.of.job == a.Job && len(a.Tasks) > 0 {
+		l.holder = nil
 	}
 }
 
 // dropTickets removes the matching tickets of jobs.
-func (w *Worker) dropTickets(match func(*ticket) bool) {
-	w.waitlist.remove(func(t *ticket) bool { return t.lease == nil && match(t) })
+func (l *waitlist) dropTickets(match func(*ticket) bool) {
+	l.remove(func(t *ticket) bool { return t.lease == nil && match(t) })
 }
 
 // Waiting reports whether the waitlist has tickets. The caller must then call Tick regularly, even

@@ -60,7 +60,10 @@ type share struct {
 // waitlist keeps tickets in the order in which they are served: by priority, then by fair share, then by
 // their due times. Only scripts have a priority. Other tickets compete with the most urgent scripts.
 //
-// The order depends on the ranks of the shares and on top. Only rank changes those, and it sorts again.
+// Invariants:
+//   - The order depends on the ranks of the shares and on top. Only rank changes those, and it sorts again.
+//   - A stage has at most one ticket, and byStage has exactly the tickets of stages.
+//   - scripts, leases and each share's tickets count the tickets in the list.
 type waitlist struct {
 	tickets []*ticket
 	byStage map[jobStage]*ticket
@@ -77,10 +80,13 @@ type waitlist struct {
 	// holder is the ticket that holds room. Its owner stays first until it starts, or the room that it has
 	// collected would go to whichever owner had just given that up.
 	holder *ticket
+
+	silent    map[peer.ID]bool // coordinators that have ignored a wake-up
+	slotsHeld bool             // the tickets have a use for all free slots
 }
 
 func newWaitlist() waitlist {
-	return waitlist{byStage: map[jobStage]*ticket{}, shares: map[owner]*share{}}
+	return waitlist{byStage: map[jobStage]*ticket{}, shares: map[owner]*share{}, silent: map[peer.ID]bool{}}
 }
 
 func (l *waitlist) shareOf(o owner) *share {

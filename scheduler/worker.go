@@ -42,33 +42,34 @@ const (
 
 // Worker decides which tasks run on this node, and when. It steals from other nodes when it is
 // idle, and lets them steal from its own queue.
+//
+// A task that it accepts moves from queue to running to ending, or from queue to stolen. The node's
+// heartbeats claim the tasks in all four lists, except those that it has returned.
 type Worker struct {
-	slots     int
-	memory    int64 // the bytes that tasks may reserve
-	pool      *alloc.Pool
-	peaks     map[jobStage]int64 // the memory that tasks reserve because of earlier ones; see Measured
-	waitlist  waitlist
-	silent    map[peer.ID]bool // coordinators that have ignored a wake-up
-	slotsHeld bool             // the waitlist has a use for all free slots
-	leases    map[uint64]*lease
-	rng       *rand.Rand
-	reserved  map[reservation]room
-	order     fairQueue
-	queue     []workItem // by due time
-	running   []workItem
-	ending    []workItem // finished, but not yet reported to a coordinator
-	stolen    []workItem // stolen by a thief that may not have told the coordinators yet
-	took      average    // the run times of the tasks that ended here
-	steal     stealState
-	lifeline  []lifeline
-	calls     callSlots
-	declined  declinedJobs
-	draining  bool   // it accepts no more tasks
-	paused    bool   // it accepts no tasks or calls until Resume
-	full      string // the reason that there is no space for results, or ""
-	// begun holds the at-most-once tasks that have started here, by job. Memory suffices, because a
-	// restart changes the node's boot ID.
-	begun map[protocol.CID]map[protocol.Key]bool
+	slots  int
+	memory int64 // the bytes that tasks may reserve
+	pool   *alloc.Pool
+	sizer  sizer
+
+	order   fairQueue
+	queue   []workItem // by due time
+	running []workItem
+	ending  []workItem // finished, but not yet reported to a coordinator
+	stolen  []workItem // stolen by a thief that may not have told the coordinators yet
+	took    average    // the run times of the tasks that ended here
+	begun   begunTasks
+
+	reserved reservations
+	waitlist waitlist
+	calls    callSlots
+	leases   map[uint64]*lease
+	thief    thief
+	lifeline []lifeline
+
+	declined declinedJobs
+	draining bool   // it accepts no more tasks
+	paused   bool   // it accepts no tasks or calls until Resume
+	full     string // the reason that there is no space for results, or ""
 }
 
 type reservation struct {
@@ -85,6 +86,23 @@ type room struct {
 	until     time.Time
 }
 
+// reservations holds the room that a worker has promised in its open bids. There are at most
+// maxReservations, and each ends with its award or expires.
+type reservations map[reservation]room
+
+// slots returns the slots that the bids reserve.
+func (rs reservations) slots() int {
+	n := 0
+	for _, r := range rs {
+		n += r.cores
+	}
+	return n
+}
+
+func (rs reservations) expire(now time.Time) {
+	maps.DeleteFunc(rs, func(_ reservation, r room) bool { return !r.until.After(now) })
+}
+
 // NewWorker returns a Worker with the given number of slots and bytes of memory for tasks.
 func NewWorker(slots int, memory int64, rng *rand.Rand) *Worker {
 	return NewWorkerWith(protocol.Needs{Cores: slots, Memory: memory}, rng)
@@ -93,9 +111,9 @@ func NewWorker(slots int, memory int64, rng *rand.Rand) *Worker {
 // NewWorkerWith returns a Worker for a node with the given slots, memory, GPUs and named resources.
 func NewWorkerWith(has protocol.Needs, rng *rand.Rand) *Worker {
 	return &Worker{
-		slots: has.Cores, memory: has.Memory, pool: alloc.New(has), peaks: map[jobStage]int64{}, leases: map[uint64]*lease{},
-		waitlist: newWaitlist(), silent: map[peer.ID]bool{},
-		rng: rng, reserved: map[reservation]room{}, order: newFairQueue(has.Cores), begun: map[protocol.CID]map[protocol.Key]bool{},
+		slots: has.Cores, memory: has.Memory, pool: alloc.New(has), sizer: newSizer(has),
+		order: newFairQueue(has.Cores), begun: begunTasks{},
+		reserved: reservations{}, waitlist: newWaitlist(), leases: map[uint64]*lease{}, thief: thief{rng: rng},
 	}
 }
 
@@ -103,7 +121,7 @@ func NewWorkerWith(has protocol.Needs, rng *rand.Rand) *Worker {
 // this node lacks, and refusal, if set, is the reason that it cannot run the tasks.
 func (w *Worker) Offered(now time.Time, from peer.ID, o *protocol.Offer, missing int64, refusal string) []Effect {
 	w.expire(now)
-	delete(w.silent, from)
+	w.waitlist.heardFrom(from)
 	if d, ok := w.declined[o.Job]; ok {
 		refusal = d.why
 	}
@@ -118,7 +136,7 @@ func (w *Worker) Offered(now time.Time, from peer.ID, o *protocol.Offer, missing
 	}
 	bid := &protocol.Bid{Job: o.Job, Reservation: o.Reservation, Missing: missing, Refusal: refusal, Free: w.Free()}
 	bid.Full = refusal != "" && refusal == w.full
-	d := w.demandOf(jobStage{o.Job, o.Stage}, &o.Needs, &o.Turn)
+	d := w.sizer.demandOf(jobStage{o.Job, o.Stage}, &o.Needs, &o.Turn)
 	if refusal == "" && len(w.reserved) < maxReservations {
 		ahead, start := w.ahead(now, &o.Turn)
 		room := max(capacity(w.slots, o.Estimate, max(0, o.Wait-bidTTL))-ahead, w.fairShare(&o.Turn, d.cores))
@@ -131,7 +149,7 @@ func (w *Worker) Offered(now time.Time, from peer.ID, o *protocol.Offer, missing
 			bid.Start = max(start, fullWait) // the coordinator need not ask sooner, because it will be woken
 		}
 	} else if refusal != "" {
-		w.dropTickets(func(t *ticket) bool { return t.of.job == o.Job })
+		w.waitlist.dropTickets(func(t *ticket) bool { return t.of.job == o.Job })
 	}
 	if bid.Tasks > 0 {
 		w.reserved[reservation{from, o.Reservation}] = room{
@@ -175,7 +193,7 @@ func (w *Worker) ahead(now time.Time, t *protocol.Turn) (cores int, start time.D
 			busy += float64(cmp.Or(x.turn.Estimate, mean)) * float64(x.cores(w.slots))
 		}
 	}
-	held := w.reservedSlots() + w.CallSlots()
+	held := w.reserved.slots() + w.CallSlots()
 	cores += held
 	busy += float64(mean) * float64(held)
 	if cores < w.slots {
@@ -197,19 +215,10 @@ func (w *Worker) usedSlots() int {
 	return cores
 }
 
-// reservedSlots returns the slots that open bids reserve.
-func (w *Worker) reservedSlots() int {
-	n := 0
-	for _, r := range w.reserved {
-		n += r.cores
-	}
-	return n
-}
-
 func (w *Worker) expire(now time.Time) {
-	maps.DeleteFunc(w.reserved, func(_ reservation, r room) bool { return !r.until.After(now) })
+	w.reserved.expire(now)
 	w.declined.expire(now)
-	w.expireTickets(now)
+	w.waitlist.expire(now)
 	w.stolen = slices.DeleteFunc(w.stolen, func(x workItem) bool { return !x.until.After(now) })
 	w.lifeline = slices.DeleteFunc(w.lifeline, func(l lifeline) bool { return !l.until.After(now) })
 }
@@ -218,14 +227,7 @@ func (w *Worker) expire(now time.Time) {
 // would only delay them. The function needs returns a task's requirements, which a thief must meet.
 func (w *Worker) Awarded(now time.Time, from peer.ID, a *protocol.Award, needs func(protocol.Key) protocol.Needs) []Effect {
 	delete(w.reserved, reservation{from, a.Reservation})
-	delete(w.silent, from)
-	w.dropTickets(func(t *ticket) bool { // the ticket of a script stands for the tasks that the bid left out
-		ofThisOffer := t.coordinator == from && t.offer == a.Reservation
-		return ofThisOffer && (len(a.Tasks) == 0 || !t.owner.scripts)
-	})
-	if w.waitlist.holder != nil && w.waitlist.holder.of.job == a.Job && len(a.Tasks) > 0 {
-		w.waitlist.holder = nil
-	}
+	w.waitlist.awarded(from, a)
 	if !w.accepts() {
 		return w.returned(a.Job, a.Tasks)
 	}
@@ -288,22 +290,22 @@ func (w *Worker) fill(now time.Time) []Effect {
 	var back returns
 	for len(w.queue) > 0 && len(w.ending) < maxEnding {
 		next := w.queue[0]
-		d := w.demandOfTask(&next)
+		d := w.sizer.demandOfTask(&next)
 		grant, free := w.pool.Find(d.Request)
 		if !free && d.Exclusive() {
 			w.queue = w.queue[1:]
 			back.add(next.job, next.task)
 			continue
 		}
-		if !free || cores+d.cores > w.slots || w.wideCallWaits() {
+		if !free || cores+d.cores > w.slots || w.calls.wideCallWaits() {
 			if grant, free = w.advanceBuiltin(); !free {
 				break
 			}
 			next = w.queue[0]
-			d = w.demandOfTask(&next)
+			d = w.sizer.demandOfTask(&next)
 		}
 		w.queue = w.queue[1:]
-		if next.needs.Pinned && !w.beginOnce(next.job, next.task) {
+		if next.needs.Pinned && !w.begun.add(next.job, next.task) {
 			continue
 		}
 		cores, next.grant = cores+d.cores, grant
@@ -312,7 +314,7 @@ func (w *Worker) fill(now time.Time) []Effect {
 		next.started = now
 		next.then = w.spanBehind(&next)
 		w.running = append(w.running, next)
-		w.calls.owed = false
+		w.calls.setOwed(false)
 		out = append(out, next.start(w.pool.Devices(grant)))
 	}
 	out = append(out, w.grant(now)...)
@@ -359,8 +361,8 @@ func (w *Worker) Told(job protocol.CID, tasks ...protocol.Key) {
 
 // Drop removes the queued tasks of an ended job and stops its running ones.
 func (w *Worker) Drop(job protocol.CID) []Effect {
-	w.dropTickets(func(t *ticket) bool { return t.of.job == job })
-	w.forgetPeaks(job)
+	w.waitlist.dropTickets(func(t *ticket) bool { return t.of.job == job })
+	w.sizer.forget(job)
 	return w.drop(func(x workItem) bool { return x.job == job })
 }
 
