@@ -42,6 +42,8 @@ type Retention struct {
 
 // Bounded implements protocol.Question.
 func (r Retention) Bounded() bool {
-	return r.Holder != "" && len(r.Holder) <= MaxHolder && len(r.Roots) <= protocol.MaxRoots &&
-		!slices.Contains(r.Roots, "")
+	if r.Holder == "" || len(r.Holder) > MaxHolder {
+		return false
+	}
+	return len(r.Roots) <= protocol.MaxRoots && !slices.Contains(r.Roots, "")
 }

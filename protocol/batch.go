@@ -31,7 +31,8 @@ func (m *Manifest) FirstCheckpoint(k Key) CID {
 
 // usesBatch reports whether m sets a field of batch jobs, all of which require ManifestExtended.
 func (m *Manifest) usesBatch() bool {
-	return m.Policy.Script || m.Policy.Tries > 1 || len(m.After) > 0 || m.Retry != nil
+	retries := m.Policy.Tries > 1 || m.Retry != nil
+	return m.Policy.Script || retries || len(m.After) > 0
 }
 
 func (m *Manifest) checkBatch() error {

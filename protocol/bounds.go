@@ -13,23 +13,43 @@ import (
 var ErrBounds = errors.New("out of bounds")
 
 func (m *Offer) bounded() bool {
-	return m.Job.Defined() && m.Tasks > 0 && m.Tasks <= MaxOfferBatch && m.Estimate >= 0 &&
-		m.Estimate <= MaxEstimate && m.Wait >= 0 && m.Stage >= 0 && m.Stage < MaxStages &&
-		len(m.Inputs) <= MaxOfferInputs && allSized(m.Inputs) && m.Needs.Bounded() && m.Turn.bounded()
+	if !m.Job.Defined() || !inRange(m.Stage, 0, MaxStages-1) || !inRange(m.Tasks, 1, MaxOfferBatch) {
+		return false
+	}
+	if !inRange(m.Estimate, 0, MaxEstimate) || m.Wait < 0 {
+		return false
+	}
+	if len(m.Inputs) > MaxOfferInputs || !allSized(m.Inputs) {
+		return false
+	}
+	return m.Needs.Bounded() && m.Turn.bounded()
 }
 
 func (t *Turn) bounded() bool {
-	return t.Queue.known() && t.Priority >= -MaxPriority && t.Priority <= MaxPriority && t.Estimate >= 0 && t.Estimate <= MaxEstimate &&
-		t.Cores >= 0 && t.Cores <= MaxCores && t.Memory >= 0 && t.Transfer >= 0 && t.Limit >= 0 && t.Limit <= MaxLife &&
-		t.Failed >= 0 && t.Failed <= MaxRetries
+	order := t.Queue.known() && inRange(t.Priority, -MaxPriority, MaxPriority)
+	times := inRange(t.Estimate, 0, MaxEstimate) && inRange(t.Limit, 0, MaxLife) && t.Transfer >= 0
+	resources := inRange(t.Cores, 0, MaxCores) && t.Memory >= 0
+	if !order || !times || !resources {
+		return false
+	}
+	return inRange(t.Failed, 0, MaxRetries)
 }
 
 // Bounded reports whether n is within the protocol's limits.
 func (n Needs) Bounded() bool {
-	return len(n.Funcs) <= MaxFuncs && all(n.Funcs, func(f *string) bool { return len(*f) <= MaxName }) &&
-		len(n.Kinds) <= MaxFuncs && n.Cores >= 0 && n.Cores <= MaxCores && n.Memory >= 0 && labelsBounded(n.Labels) &&
-		amountsBounded(n.Resources) && milliGPUsBounded(n.MilliGPUs) && n.GPUMemory >= 0 && labelsBounded(n.Nodes) &&
-		len(n.Name) <= MaxName && gpusBounded(n.GPUs)
+	if len(n.Kinds) > MaxFuncs || len(n.Funcs) > MaxFuncs {
+		return false
+	}
+	if !all(n.Funcs, func(f *string) bool { return len(*f) <= MaxName }) {
+		return false
+	}
+	if !inRange(n.Cores, 0, MaxCores) || n.Memory < 0 || !amountsBounded(n.Resources) {
+		return false
+	}
+	if !milliGPUsBounded(n.MilliGPUs) || n.GPUMemory < 0 || !gpusBounded(n.GPUs) {
+		return false
+	}
+	return len(n.Name) <= MaxName && labelsBounded(n.Labels) && labelsBounded(n.Nodes)
 }
 
 func labelsBounded(labels []string) bool {
@@ -37,14 +57,26 @@ func labelsBounded(labels []string) bool {
 }
 
 func (m *Bid) bounded() bool {
-	t := m.Ticket
-	return m.Job.Defined() && m.Tasks >= 0 && m.Tasks <= MaxOfferBatch && m.Start >= 0 && m.Start <= MaxEstimate &&
-		m.Missing >= 0 && len(m.Refusal) <= MaxText && m.Free.Bounded() &&
-		(t == nil || t.Place > 0 && len(t.Lacks) <= MaxName && t.Start >= 0 && t.Start <= MaxEstimate)
+	if !m.Job.Defined() || len(m.Refusal) > MaxText {
+		return false
+	}
+	if !inRange(m.Tasks, 0, MaxOfferBatch) || !inRange(m.Start, 0, MaxEstimate) || m.Missing < 0 {
+		return false
+	}
+	return m.Free.Bounded() && m.Ticket.bounded()
+}
+
+// bounded accepts nil, because a bid need not have a ticket.
+func (t *Ticket) bounded() bool {
+	if t == nil {
+		return true
+	}
+	return t.Place > 0 && len(t.Lacks) <= MaxName && inRange(t.Start, 0, MaxEstimate)
 }
 
 func (m *Award) bounded() bool {
-	return m.Job.Defined() && len(m.Tasks) <= MaxOfferBatch && awardedBounded(m.Tasks, m.Common) && m.Turn.bounded()
+	tasksBounded := len(m.Tasks) <= MaxOfferBatch && awardedBounded(m.Tasks, m.Common)
+	return m.Job.Defined() && tasksBounded && m.Turn.bounded()
 }
 
 func awardedBounded(tasks []Awarded, common []Input) bool {
@@ -59,8 +91,8 @@ func awardedBounded(tasks []Awarded, common []Input) bool {
 }
 
 func inputsBounded(list []Input) bool {
-	return !slices.ContainsFunc(list, func(in Input) bool {
-		return !in.CID.Defined() || in.Size < 0 || len(in.Holders) > MaxCopies || !allNamed(in.Holders)
+	return all(list, func(in *Input) bool {
+		return in.CID.Defined() && in.Size >= 0 && peersBounded(in.Holders, MaxCopies)
 	})
 }
 
@@ -68,7 +100,7 @@ func (m *Ping) bounded() bool {
 	n := 0
 	for _, c := range m.Claims {
 		n += 1 + len(c.Tasks)
-		if !c.Job.Defined() || c.Running < 0 || c.Running > len(c.Tasks) || !keysBounded(c.Tasks) {
+		if !c.Job.Defined() || !inRange(c.Running, 0, len(c.Tasks)) || !keysBounded(c.Tasks) {
 			return false
 		}
 	}
@@ -82,14 +114,17 @@ func (m *Done) bounded() bool {
 func (m *Ack) bounded() bool { return m.Job.Defined() && len(m.Numbers) <= MaxAcks }
 
 func (m *Announce) bounded() bool {
-	return m.Job.Defined() && len(m.Have) <= MaxStages && all(m.Have, func(b *[]byte) bool { return len(*b) <= MaxTasks/8 }) &&
-		len(m.Facts)+len(m.Extensions) <= MaxFacts
+	bitmapsBounded := len(m.Have) <= MaxStages && all(m.Have, func(b *[]byte) bool { return len(*b) <= MaxTasks/8 })
+	return m.Job.Defined() && bitmapsBounded && len(m.Facts)+len(m.Extensions) <= MaxFacts
 }
 
 func (m *Steal) bounded() bool { return m.Slots >= 0 && m.Slots <= MaxCores && m.Has.Bounded() }
 
 func (m *Loot) bounded() bool {
-	return (m.Job.Defined() || len(m.Tasks) == 0) && len(m.Tasks) <= MaxClaims && awardedBounded(m.Tasks, m.Common) && m.Turn.bounded()
+	if len(m.Tasks) > 0 && !m.Job.Defined() {
+		return false
+	}
+	return len(m.Tasks) <= MaxClaims && awardedBounded(m.Tasks, m.Common) && m.Turn.bounded()
 }
 
 func (m *Stolen) bounded() bool  { return m.Job.Defined() && m.From != "" && keysBounded(m.Tasks) }
@@ -110,6 +145,17 @@ func timeBounded(t time.Time) bool { return t.Year() >= 0 && t.Year() < 9999 }
 
 // allNamed reports whether no ID is empty. An empty ID can be decoded but cannot be forwarded to
 // another peer.
+// inRange reports whether x is between low and high, inclusive.
+func inRange[T ~int | ~int64](x, low, high T) bool { return low <= x && x <= high }
+
+// peersBounded reports whether a list has at most limit IDs, and none is empty.
+func peersBounded(ids []peer.ID, limit int) bool { return len(ids) <= limit && allNamed(ids) }
+
+// rootsBounded reports whether a request names at most MaxRoots DAGs and single blocks, all defined.
+func rootsBounded(roots, blocks []CID) bool {
+	return len(roots)+len(blocks) <= MaxRoots && allDefined(roots) && allDefined(blocks)
+}
+
 func allNamed(ids []peer.ID) bool { return !slices.Contains(ids, "") }
 
 func allDefined(cids []CID) bool { return !slices.Contains(cids, "") }

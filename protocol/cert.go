@@ -198,7 +198,8 @@ func (c *Chain) extend(key crypto.PrivKey, cert Cert) (*Chain, error) {
 	}
 	var serial [8]byte
 	rand.Read(serial[:]) // never fails
-	cert.Issuer, cert.Serial = issuer, binary.BigEndian.Uint64(serial[:])
+	cert.Issuer = issuer
+	cert.Serial = binary.BigEndian.Uint64(serial[:])
 	if err := cert.check(); err != nil {
 		return nil, fmt.Errorf("signing a certificate: %w", err)
 	}
@@ -311,7 +312,7 @@ func (c *Cert) check() error {
 	switch {
 	case !validID(c.Mesh) || !validID(c.Subject) || !validID(c.Issuer):
 		return fmt.Errorf("%w: a malformed peer ID", ErrNotMember)
-	case c.Nodes < 0 || c.Nodes > MaxInvited || c.Nodes > 0 && !c.Invite:
+	case !inRange(c.Nodes, 0, MaxInvited), c.Nodes > 0 && !c.Invite:
 		return fmt.Errorf("%w: invalid node count %d", ErrNotMember, c.Nodes)
 	case len(c.Roles) == 0 || !slices.Equal(c.Roles, sortedRoles(c.Roles)):
 		return fmt.Errorf("%w: invalid roles %q", ErrNotMember, c.Roles)

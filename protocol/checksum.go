@@ -94,12 +94,18 @@ func (h *Hasher) Write(p []byte) (int, error) {
 // hash a block that is exactly one chunk.
 func (h *Hasher) WriteBlock(p []byte, c CID) {
 	n := int64(len(p))
-	if h.kind != SumWhole && h.hashed == 0 && n > 0 && n == min(h.left, SumChunk) && c != "" && c.hashCodec() == h.kind.Codec() {
-		h.chunks, h.left = append(h.chunks, c.digest()...), h.left-n
+	atChunkStart := h.kind != SumWhole && h.hashed == 0
+	fillsChunk := n > 0 && n == min(h.left, SumChunk)
+	if atChunkStart && fillsChunk && h.canReuse(c) {
+		h.chunks = append(h.chunks, c.digest()...)
+		h.left -= n
 		return
 	}
 	_, _ = h.Write(p) // it never fails
 }
+
+// canReuse reports whether c contains a digest of the kind that h computes.
+func (h *Hasher) canReuse(c CID) bool { return c != "" && c.hashCodec() == h.kind.Codec() }
 
 // end finishes a chunk.
 func (h *Hasher) end() {

@@ -227,8 +227,17 @@ func (e *Entry) check() error {
 	case e.Deleted && len(e.Value) > 0, e.Stamp.By == "", e.Stamp.At <= 0, len(e.Saw) > MaxSaw,
 		slices.ContainsFunc(e.Saw, func(s Stamp) bool { return s.By == "" || s.At > e.Stamp.At }):
 		return fmt.Errorf("%w: malformed", ErrEntry)
-	case e.File != nil && (e.Space != SpaceFiles || len(e.Value) > 0 || e.Deleted != (len(e.File.Versions) == 0) || !e.File.wellFormed()):
+	case e.File != nil && !e.fileStateValid():
 		return fmt.Errorf("%w: malformed file state", ErrEntry)
 	}
 	return nil
+}
+
+// fileStateValid reports whether e may have a file state, and agrees with the one that it has.
+func (e *Entry) fileStateValid() bool {
+	if e.Space != SpaceFiles || len(e.Value) > 0 {
+		return false
+	}
+	empty := len(e.File.Versions) == 0
+	return e.Deleted == empty && e.File.wellFormed()
 }

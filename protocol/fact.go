@@ -179,7 +179,8 @@ func SignFact(f Fact, key crypto.PrivKey) (Signed, error) {
 	if err != nil {
 		return Signed{}, fmt.Errorf("signing a fact: %w", err)
 	}
-	f.By, f.Text = id, validUTF8(f.Text)
+	f.By = id
+	f.Text = validUTF8(f.Text)
 	if f.Run != nil {
 		run := *f.Run
 		run.Text = validUTF8(run.Text)
@@ -213,18 +214,20 @@ func (f *Fact) check() error {
 	if !f.Kind.known() {
 		return fmt.Errorf("%w: a fact of an unknown kind", ErrReceipt)
 	}
-	if !f.Job.Defined() || len(f.Text) > MaxText || f.Copies < 0 || f.Copies > MaxCopies || !timeBounded(f.At) ||
-		(f.Kind == FailedRun) != (f.Run != nil) || (f.Kind == Final || f.Kind == Sampled) != f.Root.Defined() {
+	bounded := len(f.Text) <= MaxText && inRange(f.Copies, 0, MaxCopies) && timeBounded(f.At)
+	needsRun := f.Kind == FailedRun
+	needsRoot := f.Kind == Final || f.Kind == Sampled
+	fitsKind := needsRun == (f.Run != nil) && needsRoot == f.Root.Defined()
+	if !f.Job.Defined() || !bounded || !fitsKind {
 		return fmt.Errorf("%w: a malformed %q", ErrReceipt, f.Kind)
 	}
 	if f.InputCopies < 0 || f.InputCopies > MaxCopies {
 		return fmt.Errorf("%w: a malformed number of copies", ErrReceipt)
 	}
-	if r := f.Run; r != nil && (len(r.Tail) > MaxTail || len(r.Text) > MaxText || !r.Kind.known() || !r.Task.valid() ||
-		r.Memory < 0 || !r.Item.bounded()) {
+	if f.Run != nil && !f.Run.bounded() {
 		return fmt.Errorf("%w: a malformed failure", ErrReceipt)
 	}
-	if l := f.Loss; (f.Kind == Lost) != (l != nil) || l != nil && (!l.Task.valid() || l.Round < 1 || len(l.Receipts) > MaxLostReceipts) {
+	if (f.Kind == Lost) != (f.Loss != nil) || f.Loss != nil && !f.Loss.bounded() {
 		return fmt.Errorf("%w: a malformed loss", ErrReceipt)
 	}
 	if (f.Kind == Interrupted) != (f.Cut != nil) || f.Cut != nil && !f.Cut.Task.valid() {
@@ -234,4 +237,15 @@ func (f *Fact) check() error {
 		return fmt.Errorf("%w: a malformed list of dependencies", ErrReceipt)
 	}
 	return nil
+}
+
+func (r *Failure) bounded() bool {
+	if !r.Kind.known() || !r.Task.valid() || !r.Item.bounded() {
+		return false
+	}
+	return len(r.Tail) <= MaxTail && len(r.Text) <= MaxText && r.Memory >= 0
+}
+
+func (l *Loss) bounded() bool {
+	return l.Task.valid() && l.Round >= 1 && len(l.Receipts) <= MaxLostReceipts
 }

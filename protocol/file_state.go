@@ -173,12 +173,14 @@ const maxDotTime = 1 << 62
 // wellFormed checks the order and the bounds that the methods rely on.
 func (s FileState) wellFormed() bool {
 	for i, d := range s.Seen {
-		if d.At <= 0 || d.At > maxDotTime || i > 0 && s.Seen[i-1].Actor >= d.Actor {
+		inOrder := i == 0 || s.Seen[i-1].Actor < d.Actor
+		if !inOrder || !inRange(d.At, 1, maxDotTime) {
 			return false
 		}
 	}
 	for i, v := range s.Versions {
-		if v.By == "" || !s.Covers(v.Dot) || i > 0 && s.Versions[i-1].Dot.Compare(v.Dot) <= 0 {
+		inOrder := i == 0 || s.Versions[i-1].Dot.Compare(v.Dot) > 0
+		if !inOrder || v.By == "" || !s.Covers(v.Dot) {
 			return false
 		}
 	}

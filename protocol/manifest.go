@@ -240,7 +240,7 @@ func (m *Manifest) check() error {
 		return fmt.Errorf("%d copies, 1 to %d", m.Copies, MaxCopies)
 	case m.Mode != Strict && m.Mode != Provenance:
 		return fmt.Errorf("mode %q", m.Mode)
-	case m.Limits.Memory < 1 || m.Limits.Log < 0 || m.Limits.Output < 0 || m.Limits.Timeout < 1:
+	case !m.Limits.valid():
 		return fmt.Errorf("limits %+v", m.Limits)
 	case (m.Limits.Idle > 0 || m.Policy.Memo) && slices.ContainsFunc(m.Stages, func(s Stage) bool { return s.hasResident() }):
 		return errors.New("a resident command cannot have an idle timeout or memoized results")
@@ -258,6 +258,12 @@ func (m *Manifest) check() error {
 	return checkStages(m.Stages)
 }
 
+// valid reports whether a task gets some memory and time, and no size is negative.
+func (l Limits) valid() bool {
+	canRun := l.Memory >= 1 && l.Timeout >= 1
+	return canRun && l.Log >= 0 && l.Output >= 0
+}
+
 // checkChosen checks that an at-most-once job has nodes to run on, and that one coordinator can
 // track all its tasks. Only that coordinator can tell when none is left.
 func (m *Manifest) checkChosen() error {
@@ -266,7 +272,8 @@ func (m *Manifest) checkChosen() error {
 	}
 	seen := map[peer.ID]bool{}
 	for _, c := range m.Chosen {
-		if c.ID == "" || c.Boot == 0 || c.Slots < 1 || c.Slots > MaxCores || seen[c.ID] {
+		identified := c.ID != "" && c.Boot != 0
+		if !identified || seen[c.ID] || !inRange(c.Slots, 1, MaxCores) {
 			return errors.New("a chosen node is malformed")
 		}
 		seen[c.ID] = true

@@ -141,7 +141,7 @@ func (p Policy) check() error {
 		return fmt.Errorf("unknown queue policy %q", p.Queue)
 	case p.Priority < -MaxPriority || p.Priority > MaxPriority:
 		return fmt.Errorf("priority %d, %d to %d", p.Priority, -MaxPriority, MaxPriority)
-	case p.AtOnce < 0 || p.AtOnce > MaxTasks || p.Delay < 0 || p.Delay > MaxEstimate:
+	case !inRange(p.AtOnce, 0, MaxTasks) || !inRange(p.Delay, 0, MaxEstimate):
 		return fmt.Errorf("%d tasks at once, %v between them", p.AtOnce, p.Delay)
 	case p.TimeLimit < 0 || p.TimeLimit > MaxLife:
 		return fmt.Errorf("a time limit of %v, at most %v", p.TimeLimit, MaxLife)

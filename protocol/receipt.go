@@ -67,7 +67,8 @@ func countersBounded(list []Counter) bool {
 		return false
 	}
 	for i, c := range list {
-		if len(c.Group) > MaxCounterName || len(c.Name) > MaxCounterName || i > 0 && compareCounters(list[i-1], c) >= 0 {
+		inOrder := i == 0 || compareCounters(list[i-1], c) < 0
+		if !inOrder || len(c.Group) > MaxCounterName || len(c.Name) > MaxCounterName {
 			return false
 		}
 	}
@@ -273,7 +274,9 @@ func (o *decodedReport) receipt(s *SignedReceipt) (*Receipt, error) {
 
 // check validates a receipt's bounds and that its block matches its result.
 func (r *Receipt) check() error {
-	if !r.Job.Defined() || !r.Result.Defined() || r.Size < 0 || r.Took < 0 || !r.Task.valid() || !countersBounded(r.Counters) || len(r.Block) > MaxInline {
+	identified := r.Job.Defined() && r.Task.valid() && r.Result.Defined()
+	figuresBounded := r.Size >= 0 && r.Took >= 0 && countersBounded(r.Counters)
+	if !identified || !figuresBounded || len(r.Block) > MaxInline {
 		return fmt.Errorf("%w: out of bounds", ErrReceipt)
 	}
 	if r.Block != nil && !r.Result.Verify(r.Block) {
@@ -283,5 +286,5 @@ func (r *Receipt) check() error {
 }
 
 func (k Key) valid() bool {
-	return k.Stage >= 0 && k.Stage < MaxStages && k.Index >= 0 && k.Index < MaxTasks
+	return inRange(k.Stage, 0, MaxStages-1) && inRange(k.Index, 0, MaxTasks-1)
 }

@@ -40,7 +40,8 @@ func (r Receipts) MarshalCBOR() ([]byte, error) {
 			b.Reports = append(b.Reports, reportPart{Body: s.Body, Sig: s.Sig})
 		}
 		p := &b.Reports[len(b.Reports)-1]
-		p.Runs, p.Blocks = append(p.Runs, s.Index), append(p.Blocks, s.Block)
+		p.Runs = append(p.Runs, s.Index)
+		p.Blocks = append(p.Blocks, s.Block)
 	}
 	return encoding.Marshal(b)
 }

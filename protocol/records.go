@@ -69,7 +69,10 @@ func (rs Records) Entry() *Entry {
 	for _, r := range rs[1:] {
 		state = state.Join(r.Entry.FileState())
 	}
-	joined.Value, joined.File, joined.Deleted, joined.Tentative = nil, &state, len(state.Versions) == 0, false
+	joined.Value = nil
+	joined.File = &state
+	joined.Deleted = len(state.Versions) == 0
+	joined.Tentative = false
 	return &joined
 }
 
@@ -81,5 +84,7 @@ func (rs Records) Entry() *Entry {
 // would turn ordinary contention into conflict files.
 func (e *Entry) LostTo(later *Entry) bool {
 	age := later.Stamp.At - e.Stamp.At
-	return e.Tentative && e.Epoch == later.Epoch && e.Stamp.Compare(later.Stamp) < 0 && age < roundWindow.Microseconds()
+	sameReplicas := e.Epoch == later.Epoch
+	justBefore := e.Stamp.Compare(later.Stamp) < 0 && age < roundWindow.Microseconds()
+	return e.Tentative && sameReplicas && justBefore
 }

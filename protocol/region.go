@@ -23,7 +23,9 @@ func CheckRegion(name string) error {
 	}
 	for _, r := range name {
 		switch {
-		case 'a' <= r && r <= 'z', 'A' <= r && r <= 'Z', '0' <= r && r <= '9', r == '-', r == '_', r == '.':
+		case 'a' <= r && r <= 'z', 'A' <= r && r <= 'Z':
+		case '0' <= r && r <= '9':
+		case r == '-', r == '_', r == '.':
 		default:
 			return fmt.Errorf("a region name may contain only letters, digits and - _ ., not %q", r)
 		}

@@ -95,7 +95,7 @@ func (r *Removal) check(seen *Seen, mesh peer.ID) error {
 	switch {
 	case r.Mesh != mesh:
 		return fmt.Errorf("%w: a removal from %s", ErrWrongMesh, r.Mesh)
-	case !validID(r.Subject) || !validID(r.By) || r.Subject == r.By || r.At < 0 || len(r.Name) > MaxRemovedName || len(r.ByName) > MaxRemovedName:
+	case !r.wellFormed():
 		return fmt.Errorf("%w: a malformed removal", ErrNotMember)
 	case len(r.Stay) > MaxStay || slices.ContainsFunc(r.Stay, func(p peer.ID) bool { return !validID(p) }):
 		return fmt.Errorf("%w: a removal that names %d members, at most %d", ErrNotMember, len(r.Stay), MaxStay)
@@ -115,6 +115,14 @@ func (r *Removal) check(seen *Seen, mesh peer.ID) error {
 		return ErrNotAdmin
 	}
 	return nil
+}
+
+// wellFormed reports whether one valid member removes another, at a valid time and with bounded names.
+func (r *Removal) wellFormed() bool {
+	if !validID(r.Subject) || !validID(r.By) || r.Subject == r.By {
+		return false
+	}
+	return r.At >= 0 && len(r.Name) <= MaxRemovedName && len(r.ByName) <= MaxRemovedName
 }
 
 // Grant is one step of a chain: a member, its inviter and the key that admitted it.

@@ -44,7 +44,8 @@ type Amount struct {
 
 // extended reports whether r sets a field that requires ManifestExtended.
 func (r Require) extended() bool {
-	return r.MilliGPUs != 0 || r.GPUMemory != 0 || len(r.Resources) > 0 || len(r.Nodes) > 0
+	needsGPU := r.MilliGPUs != 0 || r.GPUMemory != 0
+	return needsGPU || len(r.Resources) > 0 || len(r.Nodes) > 0
 }
 
 // Needs returns what a node must offer to meet r.
@@ -55,7 +56,7 @@ func (r Require) Needs() Needs {
 // Check returns an error if r is malformed or exceeds a limit.
 func (r Require) Check() error {
 	switch {
-	case r.Cores < 0 || r.Cores > MaxCores || r.Memory < 0 || !labelsBounded(r.Labels):
+	case !inRange(r.Cores, 0, MaxCores) || r.Memory < 0 || !labelsBounded(r.Labels):
 		return errors.New("a requirement out of bounds")
 	case !milliGPUsBounded(r.MilliGPUs) || r.GPUMemory < 0:
 		return errors.New("a GPU requirement must be a number of whole devices, or a fraction of one")

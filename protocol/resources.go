@@ -27,14 +27,20 @@ type GPUUsage struct {
 }
 
 func (u *Usage) bounded() bool {
-	badGPU := func(g GPUUsage) bool { return g.Milli < 0 || g.Milli > WholeGPU || g.Memory < 0 }
-	return u.Memory >= 0 && len(u.GPUs) <= MaxGPUs && !slices.ContainsFunc(u.GPUs, badGPU) &&
-		len(u.Resources) <= MaxResources && !slices.ContainsFunc(u.Resources, func(n int) bool { return n < 0 })
+	badGPU := func(g GPUUsage) bool { return !inRange(g.Milli, 0, WholeGPU) || g.Memory < 0 }
+	if len(u.GPUs) > MaxGPUs || slices.ContainsFunc(u.GPUs, badGPU) {
+		return false
+	}
+	if len(u.Resources) > MaxResources || slices.ContainsFunc(u.Resources, func(n int) bool { return n < 0 }) {
+		return false
+	}
+	return u.Memory >= 0
 }
 
 func gpusBounded(gpus []GPU) bool {
 	return len(gpus) <= MaxGPUs && !slices.ContainsFunc(gpus, func(g GPU) bool {
-		return g.ID == "" || max(len(g.ID), len(g.Name), len(g.Variable)) > MaxName || g.Memory < 0 || g.Memory > MaxBytes
+		longest := max(len(g.ID), len(g.Name), len(g.Variable))
+		return g.ID == "" || longest > MaxName || !inRange(g.Memory, 0, MaxBytes)
 	})
 }
 
@@ -45,7 +51,7 @@ func amountsBounded(amounts []Amount) bool {
 	}
 	for i, a := range amounts {
 		repeated := slices.ContainsFunc(amounts[:i], func(b Amount) bool { return b.Name == a.Name })
-		if repeated || a.Name == "" || len(a.Name) > MaxResourceName || a.N < 1 || a.N > MaxAmount {
+		if repeated || !inRange(len(a.Name), 1, MaxResourceName) || !inRange(a.N, 1, MaxAmount) {
 			return false
 		}
 	}
@@ -53,5 +59,7 @@ func amountsBounded(amounts []Amount) bool {
 }
 
 func milliGPUsBounded(milli int) bool {
-	return milli >= 0 && milli <= MaxGPUs*WholeGPU && (milli <= WholeGPU || milli%WholeGPU == 0)
+	fractionOfOne := milli <= WholeGPU
+	wholeDevices := milli%WholeGPU == 0
+	return inRange(milli, 0, MaxGPUs*WholeGPU) && (fractionOfOne || wholeDevices)
 }

@@ -7,31 +7,78 @@ import (
 )
 
 func (s *JobState) bounded() bool {
-	return s.State.known() && len(s.Name) <= MaxName && len(s.Error) <= MaxText && len(s.Waiting) <= MaxText && s.Policy.check() == nil &&
-		noneNegative(s.Total, s.Done, s.Running, s.Queued, s.Executions, s.Parts, s.CommandsDone) && s.Bytes >= 0 && s.BytesDone >= 0 &&
-		timeBounded(s.Started) && timeBounded(s.Finished) && timeBounded(s.RunUntil) && noneNegative(s.Items, s.ItemsDone) &&
-		s.Copies >= 0 && s.Copies <= MaxCopies && s.Wanted >= 0 && s.Wanted <= MaxCopies && len(s.Mode) <= MaxName && s.Require.Check() == nil &&
-		len(s.Region) <= MaxRegion && len(s.Stewards) <= MaxSources && allNamed(s.Stewards) &&
-		len(s.Distrusted) <= MaxSources && allNamed(s.Distrusted) && countsBounded(s.Workers) &&
-		s.Place >= 0 && s.RunTime >= 0 && len(s.Nodes) <= MaxSources && allNamed(s.Nodes) &&
-		(s.Removal == nil || len(s.Removal.Body)+len(s.Removal.Sig) <= 4*MaxText)
+	if !s.State.known() || s.Policy.check() != nil || s.Require.Check() != nil {
+		return false
+	}
+	if s.Removal != nil && len(s.Removal.Body)+len(s.Removal.Sig) > 4*MaxText {
+		return false
+	}
+	if !s.stringsBounded() || !s.countsBounded() {
+		return false
+	}
+	return s.timesBounded() && s.nodesBounded()
+}
+
+func (s *JobState) stringsBounded() bool {
+	names := len(s.Name) <= MaxName && len(s.Mode) <= MaxName && len(s.Region) <= MaxRegion
+	return names && len(s.Error) <= MaxText && len(s.Waiting) <= MaxText
+}
+
+func (s *JobState) countsBounded() bool {
+	if !noneNegative(s.Total, s.Done, s.Running, s.Queued, s.Executions, s.Parts, s.CommandsDone, s.Items, s.ItemsDone, s.Place) {
+		return false
+	}
+	if s.Bytes < 0 || s.BytesDone < 0 {
+		return false
+	}
+	return inRange(s.Copies, 0, MaxCopies) && inRange(s.Wanted, 0, MaxCopies)
+}
+
+func (s *JobState) timesBounded() bool {
+	if s.RunTime < 0 {
+		return false
+	}
+	return timeBounded(s.Started) && timeBounded(s.Finished) && timeBounded(s.RunUntil)
+}
+
+func (s *JobState) nodesBounded() bool {
+	for _, ids := range [][]peer.ID{s.Stewards, s.Distrusted, s.Nodes} {
+		if !peersBounded(ids, MaxSources) {
+			return false
+		}
+	}
+	return countsBounded(s.Workers)
 }
 
 // known also accepts the zero value, which is the state of a job that is known only by its ID.
 func (s State) known() bool {
-	return s == "" || s == StatePending || s == StateRunning || s == StateProvisional || s.Ended()
+	switch s {
+	case "", StatePending, StateRunning, StateProvisional:
+		return true
+	}
+	return s.Ended()
 }
 
 func (h *Holders) bounded() bool { return len(h.Peers) <= MaxCopies && allNamed(h.Peers) }
 
 func (r *TaskRun) bounded() bool {
-	return r.Task.valid() && r.Worker != "" && len(r.Stage) <= MaxName && r.Took >= 0 && len(r.Failed) <= MaxText &&
-		len(r.Tail) <= MaxTail && r.Size >= 0 && countersBounded(r.Counters) && r.Item.bounded()
+	if !r.Task.valid() || r.Worker == "" || !r.Item.bounded() {
+		return false
+	}
+	if len(r.Stage) > MaxName || len(r.Failed) > MaxText || len(r.Tail) > MaxTail {
+		return false
+	}
+	return r.Took >= 0 && r.Size >= 0 && countersBounded(r.Counters)
 }
 
 func (e *Event) bounded() bool {
-	return len(e.Kind) <= MaxName && timeBounded(e.At) && keysBounded(e.Tasks) && len(e.Peers) <= MaxSources && allNamed(e.Peers) && e.Took >= 0 &&
-		noneNegative(e.Room, e.Times, e.CommandsFailed) && len(e.Text) <= MaxText
+	if len(e.Kind) > MaxName || len(e.Text) > MaxText {
+		return false
+	}
+	if !keysBounded(e.Tasks) || !peersBounded(e.Peers, MaxSources) {
+		return false
+	}
+	return timeBounded(e.At) && e.Took >= 0 && noneNegative(e.Room, e.Times, e.CommandsFailed)
 }
 
 func noneNegative(counts ...int) bool { return slices.Min(counts) >= 0 }

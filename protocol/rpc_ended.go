@@ -29,5 +29,8 @@ type Comparison struct {
 }
 
 func (c *Comparison) bounded() bool {
-	return c == nil || len(c.Different)+len(c.Unknown) <= MaxEndedJobs && allDefined(c.Different) && allDefined(c.Unknown)
+	if c == nil {
+		return true
+	}
+	return len(c.Different)+len(c.Unknown) <= MaxEndedJobs && allDefined(c.Different) && allDefined(c.Unknown)
 }

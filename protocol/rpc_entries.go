@@ -51,7 +51,10 @@ type Keep struct {
 
 // Bounded implements Question.
 func (k Keep) Bounded() bool {
-	return len(k.Entries) > 0 && len(k.Entries) <= MaxEntries && (!k.Accept || len(k.Entries) == 1)
+	if k.Accept {
+		return len(k.Entries) == 1
+	}
+	return inRange(len(k.Entries), 1, MaxEntries)
 }
 
 // MaxSeveral limits the parts of a Several. Larger batches save little, and every part waits for
@@ -69,8 +72,10 @@ type Several struct {
 // Bounded implements Question.
 func (s Several) Bounded() bool {
 	parts := len(s.Looks) + len(s.Promises) + len(s.Accepts)
-	return parts > 0 && parts <= MaxSeveral && !slices.ContainsFunc(s.Looks, func(n EntryName) bool { return !n.bounded() }) &&
-		!slices.ContainsFunc(s.Promises, func(p Promise) bool { return !p.Bounded() })
+	if !inRange(parts, 1, MaxSeveral) {
+		return false
+	}
+	return all(s.Looks, (*EntryName).bounded) && all(s.Promises, (*Promise).Bounded)
 }
 
 // List asks for the entries of a space whose keys begin with Prefix and sort after After, in order.
@@ -84,8 +89,11 @@ type List struct {
 
 // Bounded implements Question.
 func (l List) Bounded() bool {
-	return l.Space.known() && len(l.Prefix) <= MaxEntryKey && len(l.After) <= MaxEntryKey &&
-		(!l.InFolder || l.Space == SpaceFiles && strings.HasSuffix(l.Prefix, "/"))
+	namesDirectory := l.Space == SpaceFiles && strings.HasSuffix(l.Prefix, "/")
+	if l.InFolder && !namesDirectory {
+		return false
+	}
+	return l.Space.known() && len(l.Prefix) <= MaxEntryKey && len(l.After) <= MaxEntryKey
 }
 
 // Compare sends the caller's bucket checksums and asks which buckets differ.
@@ -171,7 +179,14 @@ type SeveralAnswer struct {
 
 // Bounded implements Answer.
 func (a SeveralAnswer) Bounded() bool {
-	return len(a.Each) <= MaxSeveral && !slices.ContainsFunc(a.Each, func(p Part) bool { return len(p.Error) > MaxText || p.Told != nil && !p.Told.bounded() })
+	return len(a.Each) <= MaxSeveral && all(a.Each, (*Part).bounded)
+}
+
+func (p *Part) bounded() bool {
+	if p.Told != nil && !p.Told.bounded() {
+		return false
+	}
+	return len(p.Error) <= MaxText
 }
 
 // Part answers one part of a Several.
@@ -212,9 +227,16 @@ func bucketsBounded(buckets []int) bool {
 }
 
 func (t *Told) bounded() bool {
-	return len(t.Entries) <= MaxEntries && bucketsBounded(t.Buckets) && bucketsBounded(t.Incomplete) &&
-		len(t.Versions) <= MaxVersions && !slices.ContainsFunc(t.Versions, func(v Version) bool { return !v.Name.bounded() || !v.Stamp.bounded() }) &&
-		(t.Promised == nil || t.Promised.bounded())
+	if len(t.Entries) > MaxEntries || len(t.Versions) > MaxVersions {
+		return false
+	}
+	if !bucketsBounded(t.Buckets) || !bucketsBounded(t.Incomplete) {
+		return false
+	}
+	if t.Promised != nil && !t.Promised.bounded() {
+		return false
+	}
+	return all(t.Versions, func(v *Version) bool { return v.Name.bounded() && v.Stamp.bounded() })
 }
 
 // MaxVersions limits the versions in one response. With keys of maximum length they fill a message.

@@ -79,8 +79,13 @@ func (s Sent) Bounded() bool {
 
 // Bounded implements Question.
 func (h Hold) Bounded() bool {
-	return h.Sent.Bounded() && len(h.Roots)+len(h.Blocks) <= MaxRoots && allDefined(h.Roots) && leasesBounded(h.Leases) &&
-		allDefined(h.Blocks) && len(h.Sources) <= MaxSources && allNamed(h.Sources) && len(h.Receipts) <= 4*MaxReceiptBatch && h.Until >= 0
+	if !rootsBounded(h.Roots, h.Blocks) || !peersBounded(h.Sources, MaxSources) {
+		return false
+	}
+	if !h.Sent.Bounded() || len(h.Receipts) > 4*MaxReceiptBatch {
+		return false
+	}
+	return h.Until >= 0 && leasesBounded(h.Leases)
 }
 
 // Held asks which of the Roots the receiver stores completely, and which of the Blocks it stores,
@@ -98,7 +103,7 @@ type Held struct {
 
 // Bounded implements Question.
 func (h Held) Bounded() bool {
-	return len(h.Roots)+len(h.Blocks) <= MaxRoots && allDefined(h.Roots) && allDefined(h.Blocks) && h.Until >= 0 && leasesBounded(h.Leases)
+	return rootsBounded(h.Roots, h.Blocks) && h.Until >= 0 && leasesBounded(h.Leases)
 }
 
 // HeldAnswer is the response to Held.
@@ -116,8 +121,16 @@ type HeldAnswer struct {
 
 // Bounded implements Answer.
 func (a HeldAnswer) Bounded() bool {
-	return len(a.Held) <= MaxRoots && (a.Can == nil || a.Can.Bounded()) && (a.InUse == nil || a.InUse.bounded()) &&
-		(a.Short == nil || noneNegative(a.Short.Roots, a.Short.Copies, a.Short.Results, a.Short.Segments)) && a.Space.bounded()
+	if a.Can != nil && !a.Can.Bounded() {
+		return false
+	}
+	if a.InUse != nil && !a.InUse.bounded() {
+		return false
+	}
+	if s := a.Short; s != nil && !noneNegative(s.Roots, s.Copies, s.Results, s.Segments) {
+		return false
+	}
+	return len(a.Held) <= MaxRoots && a.Space.bounded()
 }
 
 // Submit hands a job to one of its coordinators, which commits or rejects it.
@@ -177,8 +190,16 @@ type JobRef struct {
 
 // Bounded implements Question.
 func (j JobRef) Bounded() bool {
-	return j.Job.Defined() && j.From >= 0 && j.Patience >= 0 && j.Patience <= MaxPatience && j.Ended.bounded() &&
-		(j.New == nil || j.New.Stage >= 0 && j.New.Stage < MaxStages && len(j.New.Have) <= MaxTasks/8)
+	if !j.Job.Defined() || !j.Ended.bounded() {
+		return false
+	}
+	if j.From < 0 || !inRange(j.Patience, 0, MaxPatience) {
+		return false
+	}
+	if j.New == nil {
+		return true
+	}
+	return inRange(j.New.Stage, 0, MaxStages-1) && len(j.New.Have) <= MaxTasks/8
 }
 
 // StatusAnswer reports a job's progress. Status is nil if the job is unknown.
@@ -267,7 +288,10 @@ type Lent struct {
 }
 
 func (l *Lent) bounded() bool {
-	return l.Peer != "" && l.Slots >= 0 && l.Slots <= MaxCores && l.Load >= 0 && l.Has.Bounded()
+	if l.Peer == "" || !l.Has.Bounded() {
+		return false
+	}
+	return inRange(l.Slots, 0, MaxCores) && l.Load >= 0
 }
 
 // Explain asks for the receiver's history of a job or one of its tasks, and for what it is
@@ -280,7 +304,10 @@ type Explain struct {
 
 // Bounded implements Question.
 func (e Explain) Bounded() bool {
-	return e.Job.Defined() && (e.Task == nil || e.Task.valid()) && e.From >= 0
+	if e.Task != nil && !e.Task.valid() {
+		return false
+	}
+	return e.Job.Defined() && e.From >= 0
 }
 
 // ExplainAnswer is one page of the history.
@@ -292,7 +319,10 @@ type ExplainAnswer struct {
 
 // Bounded implements Answer.
 func (a ExplainAnswer) Bounded() bool {
-	return len(a.Story) <= MaxStoryPage && all(a.Story, (*Event).bounded) && (a.Now == nil || len(a.Now.State) <= MaxName && len(a.Now.Text) <= MaxText)
+	if a.Now != nil && (len(a.Now.State) > MaxName || len(a.Now.Text) > MaxText) {
+		return false
+	}
+	return len(a.Story) <= MaxStoryPage && all(a.Story, (*Event).bounded)
 }
 
 // EventKind is the type of an Event.

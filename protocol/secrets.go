@@ -34,8 +34,9 @@ func (s *Secrets) check() error {
 	if s == nil {
 		return nil
 	}
-	if len(s.Names) == 0 || len(s.Names) > MaxSecrets || !s.Envelope.Defined() ||
-		len(s.Recipients) == 0 || len(s.Recipients) > MaxRecipients || !allNamed(s.Recipients) {
+	namesBounded := inRange(len(s.Names), 1, MaxSecrets)
+	recipientsBounded := len(s.Recipients) > 0 && peersBounded(s.Recipients, MaxRecipients)
+	if !s.Envelope.Defined() || !namesBounded || !recipientsBounded {
 		return errors.New("the description of the job's secrets is out of bounds")
 	}
 	for _, name := range s.Names {

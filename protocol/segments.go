@@ -29,7 +29,7 @@ func (l SegmentLease) Pinned() bool { return l.Until == 0 }
 
 // Bounded reports whether an honest node could have sent the lease.
 func (l SegmentLease) Bounded() bool {
-	return l.Owner.Defined() && l.Copies >= 1 && l.Copies <= MaxCopies && l.Until >= 0
+	return l.Owner.Defined() && inRange(l.Copies, 1, MaxCopies) && l.Until >= 0
 }
 
 // maxSegmentLeases limits the leases in one request.

@@ -57,7 +57,8 @@ func fold(m Message) Message {
 		c := *m
 		c.Claims = slices.Clone(c.Claims)
 		for i, claim := range c.Claims {
-			c.Claims[i].Tasks, c.Claims[i].Spans = nil, SpansOf(claim.Tasks)
+			c.Claims[i].Spans = SpansOf(claim.Tasks)
+			c.Claims[i].Tasks = nil
 		}
 		return &c
 	case *Stolen:

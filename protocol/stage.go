@@ -231,12 +231,15 @@ func (s *Stage) reads(i, list int, stages []Stage) (tasks, most int, err error) 
 	case ReduceStage:
 		return first.Partitions, list, nil
 	case MergeStage:
-		if len(s.From) > 1 || s.Partitions != first.Partitions || s.By != first.By || s.Pairs != first.Pairs {
+		samePartitioning := s.Partitions == first.Partitions && s.By == first.By && s.Pairs == first.Pairs
+		if len(s.From) > 1 || !samePartitioning {
 			return 0, 0, errors.New("a merge stage must keep the partitioning of its one input")
 		}
 		return ceilDiv(list, MergeArity), min(MergeArity, list), nil
 	case ConcatStage:
-		if len(s.From) > 1 || s.From[0] != i-1 || i+1 < len(stages) && stages[i+1].Kind != ConcatStage {
+		readsPrevious := len(s.From) == 1 && s.From[0] == i-1
+		otherKindFollows := i+1 < len(stages) && stages[i+1].Kind != ConcatStage
+		if !readsPrevious || otherKindFollows {
 			return 0, 0, errors.New("concat stages must come last")
 		}
 		return ceilDiv(list, ConcatWidth), min(ConcatWidth, list), nil
@@ -248,6 +251,8 @@ func (s *Stage) reads(i, list int, stages []Stage) (tasks, most int, err error) 
 func (s *Stage) checkOutput() error {
 	moves := s.Kind == MergeStage || s.Kind == ConcatStage
 	ranged := s.By == ByRange || s.By == BySpread
+	shuffles := s.By != ByHash || s.Packed || s.Combine != nil
+	unranged := s.By == ByHash || s.By == ByTurns || s.By == ByIndex
 	switch {
 	case moves && (len(s.Steps) > 0 || len(s.Beside) > 0):
 		return fmt.Errorf("a %s stage with programs", s.Kind)
@@ -255,9 +260,9 @@ func (s *Stage) checkOutput() error {
 		return errors.New("a zip stage without a program")
 	case s.Kind == ConcatStage && s.Partitions > 0:
 		return errors.New("a concat stage is not partitioned")
-	case s.Partitions == 0 && (s.By != ByHash || s.Packed || s.Combine != nil):
+	case shuffles && s.Partitions == 0:
 		return errors.New("a shuffle without partitions")
-	case s.By != ByHash && s.By != ByTurns && s.By != ByIndex && !ranged:
+	case !ranged && !unranged:
 		return fmt.Errorf("unknown partitioner %q", s.By)
 	case ranged && s.Kind != MergeStage && len(s.Beside) == 0:
 		return errors.New("partitions by range without splitters")
@@ -282,7 +287,7 @@ func (p *Program) check() error {
 	case p.Kind == Exec && p.Command != "" && len(p.Command) <= 64<<10:
 	case p.Kind == Binary && (!p.Module.Defined() || !platformPattern.MatchString(p.Platform)):
 		return fmt.Errorf("a program of kind %q needs an executable and a platform such as linux/amd64", p.Kind)
-	case (p.Kind == Func || p.Kind == Builtin || p.Kind == Binary) && p.Func != "" && len(p.Func) <= MaxName && len(p.Args) <= MaxArgs:
+	case p.callsFunction():
 	default:
 		return fmt.Errorf("a program of kind %q without its content", p.Kind)
 	}
@@ -302,9 +307,18 @@ func (p *Program) check() error {
 	return nil
 }
 
+// callsFunction reports whether p is of a kind that calls a named function, and has a valid name and
+// arguments.
+func (p *Program) callsFunction() bool {
+	if p.Kind != Func && p.Kind != Builtin && p.Kind != Binary {
+		return false
+	}
+	return inRange(len(p.Func), 1, MaxName) && len(p.Args) <= MaxArgs
+}
+
 // validName reports whether name is a base name that cannot escape its directory.
 func validName(name string) bool {
-	if name == "" || name == "." || name == ".." || len(name) > 255 {
+	if name == "." || name == ".." || !inRange(len(name), 1, 255) {
 		return false
 	}
 	return !strings.ContainsAny(name, "/\\\x00")

@@ -91,7 +91,8 @@ func (t *Token) UnmarshalCBOR(b []byte) error {
 
 // check validates a token's bounds and that its parts are consistent.
 func (t *Token) check(b []byte) error {
-	if len(t.Seed) != ed25519.SeedSize || len(t.Addrs) > MaxTokenAddrs || !validID(t.Mesh) || !bytes.Equal(Encode(t), b) {
+	bounded := len(t.Seed) == ed25519.SeedSize && len(t.Addrs) <= MaxTokenAddrs
+	if !bounded || !validID(t.Mesh) || !bytes.Equal(Encode(t), b) {
 		return fmt.Errorf("%w: its parts are malformed", ErrToken)
 	}
 	if err := CheckRegion(t.Region); err != nil {
@@ -108,7 +109,8 @@ func (t *Token) check(b []byte) error {
 	}
 	last := certs[len(certs)-1]
 	key, err := t.key()
-	if err != nil || !last.Invite || last.Subject != key || last.Mesh != t.Mesh {
+	invitesKey := err == nil && last.Invite && last.Subject == key
+	if !invitesKey || last.Mesh != t.Mesh {
 		return fmt.Errorf("%w: its parts do not belong together", ErrToken)
 	}
 	return nil
