@@ -53,7 +53,9 @@ func (b *ballast) release() bool {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.intact, b.next, b.err = false, time.Now().Add(ballastRetryDelay), ErrFull
+	b.intact = false
+	b.err = ErrFull
+	b.next = time.Now().Add(ballastRetryDelay)
 	for i := range ballastFiles {
 		if b.disk.Remove(b.path(i)) == nil {
 			return true
@@ -71,7 +73,8 @@ func (b *ballast) restore() error {
 	defer b.mu.Unlock()
 	if !b.intact && !time.Now().Before(b.next) {
 		b.err = b.fill()
-		b.intact, b.next = b.err == nil, time.Now().Add(ballastRetryDelay)
+		b.intact = b.err == nil
+		b.next = time.Now().Add(ballastRetryDelay)
 	}
 	if b.err == nil {
 		b.spent = 0

@@ -104,7 +104,9 @@ func (f *writeCache) put(blocks []Block) {
 	defer f.mu.Unlock()
 	for _, b := range blocks {
 		if f.young == nil || f.bytes >= writeCacheBytes {
-			f.young, f.old, f.bytes = make(map[protocol.CID]string, len(f.young)), f.young, 0
+			f.old = f.young
+			f.young = make(map[protocol.CID]string, len(f.old))
+			f.bytes = 0
 		}
 		f.young[b.CID] = string(b.Data)
 		f.bytes += writeCacheOverhead + len(b.Data)

@@ -158,7 +158,8 @@ func (s *Store) leased(now time.Time, remove bool, ignored ...string) (k Kept, e
 			return nil
 		}
 		if l.Until.After(now) {
-			k.Roots, k.Alone = append(k.Roots, l.Roots...), append(k.Alone, l.Alone...)
+			k.Roots = append(k.Roots, l.Roots...)
+			k.Alone = append(k.Alone, l.Alone...)
 			return nil
 		}
 		if !remove {

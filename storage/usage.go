@@ -233,7 +233,8 @@ func (u *usage) wouldBeDue(d digest, since time.Duration) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	found, before := u.candidates[d]
-	return !u.protected(d) && (before && found <= since || since == always)
+	oldEnough := since == always || before && found <= since
+	return oldEnough && !u.protected(d)
 }
 
 // forget removes a block from the candidates because it is reachable or deleted.
@@ -259,7 +260,8 @@ func (u *usage) claim(batch []protocol.CID, reached func(digest) bool) (picked, 
 		first, u.pending = u.pending, nil
 		return nil, first, nil
 	}
-	u.claimed, u.swept = map[digest]struct{}{}, make(chan struct{})
+	u.claimed = map[digest]struct{}{}
+	u.swept = make(chan struct{})
 	for _, c := range batch {
 		if d := digestOf(c); !u.protected(d) && !reached(d) {
 			u.claimed[d] = struct{}{}

@@ -119,7 +119,9 @@ func (in *carReader) inner() error {
 		return truncated(err)
 	}
 	offset, size := binary.LittleEndian.Uint64(b[16:]), binary.LittleEndian.Uint64(b[24:])
-	if offset < car2Pragma+car2Header || size == 0 || offset > math.MaxInt64-size || size > math.MaxInt64 {
+	overlapsHeader := offset < car2Pragma+car2Header
+	endOverflows := size > math.MaxInt64 || offset > math.MaxInt64-size
+	if size == 0 || overlapsHeader || endOverflows {
 		return invalid("invalid data offset %d or size %d", offset, size)
 	}
 	skipped, err := io.CopyN(io.Discard, in.r, int64(offset)-in.at)

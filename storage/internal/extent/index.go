@@ -158,7 +158,8 @@ func (f *File) Add(extents ...Extent) {
 	}
 	for _, e := range extents {
 		if known := x.blocks[e.CID]; !slices.ContainsFunc(known, f.has) {
-			x.blocks[e.CID], f.extents = append(known, Ref{f, e}), append(f.extents, e)
+			x.blocks[e.CID] = append(known, Ref{f, e})
+			f.extents = append(f.extents, e)
 		}
 	}
 }

@@ -28,7 +28,9 @@ func isCompressed(r *bufio.Reader, how protocol.Pack) bool {
 		return bytes.HasPrefix(head, []byte("BZh"))
 	}
 	// A Zstandard frame or a skippable frame; see https://www.rfc-editor.org/rfc/rfc8878.
-	return bytes.Equal(head, []byte("\x28\xb5\x2f\xfd")) || len(head) == 4 && head[0]&0xf0 == 0x50 && bytes.Equal(head[1:], []byte("\x2a\x4d\x18"))
+	isFrame := bytes.Equal(head, []byte("\x28\xb5\x2f\xfd"))
+	isSkippable := len(head) == 4 && head[0]&0xf0 == 0x50 && bytes.Equal(head[1:], []byte("\x2a\x4d\x18"))
+	return isFrame || isSkippable
 }
 
 // decompress returns a reader of the decompressed content of r, which may have several members.

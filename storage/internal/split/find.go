@@ -110,7 +110,8 @@ func (s *Splits) Find(ctx context.Context, g dag.Getter, table protocol.CID, ind
 		return Split{}, fmt.Errorf("reading split %d: %w", index, err)
 	}
 	page := index / protocol.SplitsPerPage
-	if index < 0 || index >= t.Count || page >= len(t.Pages) || t.Record < protocol.WholeFiles {
+	inTable := 0 <= index && index < t.Count && page < len(t.Pages)
+	if !inTable || t.Record < protocol.WholeFiles {
 		return Split{}, fmt.Errorf("reading split %d of %s: it has %d", index, table, t.Count)
 	}
 	splits, err := cachedDoc(ctx, s.pages, g, t.Pages[page])
@@ -120,7 +121,7 @@ func (s *Splits) Find(ctx context.Context, g dag.Getter, table protocol.CID, ind
 	if at := index % protocol.SplitsPerPage; at < len(splits.Splits) {
 		ranges := splits.Splits[at]
 		for _, r := range ranges {
-			if !r.File.Defined() || r.Offset < 0 || r.Length < 0 || r.Offset > r.Size || r.Length > r.Size-r.Offset || r.Pack > protocol.Bzip2 {
+			if !validRange(r) {
 				return Split{}, fmt.Errorf("reading split %d: %w", index, dag.Malformed("a range of bytes %d+%d of %d", r.Offset, r.Length, r.Size))
 			}
 		}
@@ -131,4 +132,15 @@ func (s *Splits) Find(ctx context.Context, g dag.Getter, table protocol.CID, ind
 		return out, nil
 	}
 	return Split{}, fmt.Errorf("reading split %d: %w", index, dag.Malformed("its page holds %d", len(splits.Splits)))
+}
+
+// validRange reports whether r lies within a file of a known compression format.
+func validRange(r protocol.Range) bool {
+	if !r.File.Defined() || r.Pack > protocol.Bzip2 {
+		return false
+	}
+	if r.Offset < 0 || r.Offset > r.Size {
+		return false
+	}
+	return 0 <= r.Length && r.Length <= r.Size-r.Offset
 }

@@ -65,7 +65,8 @@ func IsBinary(head []byte) bool {
 
 // isControl reports whether r is a control character that terminal text never contains.
 func isControl(r rune) bool {
-	return r < ' ' && (r < '\a' || r > '\r') && r != '\x1b'
+	usedByTerminals := '\a' <= r && r <= '\r' || r == '\x1b'
+	return r < ' ' && !usedByTerminals
 }
 
 // WholeLetters returns head without an incomplete UTF-8 sequence at its end.

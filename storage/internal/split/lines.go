@@ -34,9 +34,11 @@ func sniff(ctx context.Context, g dag.Getter, files []inputFile, cut Cut, size i
 	for i := range files {
 		f := &files[i]
 		ending := strings.ToLower(path.Ext(f.path))
-		f.quoted = cut.Quoted || f.Length <= maxQuoteScan && (ending == ".csv" || ending == ".tsv")
+		isTable := ending == ".csv" || ending == ".tsv"
+		f.quoted = cut.Quoted || isTable && f.Length <= maxQuoteScan
 		uncut := f.Length <= size && !f.segmented()
-		if f.Pack != protocol.Plain || uncut && (f.alone || slices.Contains(textExtensions, ending)) { // its reader examines it
+		readerExamines := uncut && (f.alone || slices.Contains(textExtensions, ending))
+		if f.Pack != protocol.Plain || readerExamines {
 			continue
 		}
 		group.Go(func() error {

@@ -27,21 +27,28 @@ func PlanRanges(ctx context.Context, p dag.Adder, ranges []NamedRange, size int6
 			return "", t, fmt.Errorf("the path %.200q must be UTF-8 of at most %d bytes", r.Name, protocol.MaxFileName)
 		}
 		n := len(pl.split)
-		if n > 0 && (weight+r.Weight > size || n == rangesPerSplit || nameBytes+len(r.Name) > nameBudget) {
+		full := weight+r.Weight > size || n == rangesPerSplit || nameBytes+len(r.Name) > nameBudget
+		if n > 0 && full {
 			if err := pl.closeSplit(ctx); err != nil {
 				return "", t, err
 			}
 			n, weight, nameBytes = 0, 0, 0
 		}
-		weight, pl.table.Bytes = weight+r.Weight, pl.table.Bytes+r.Length
-		if n > 0 && pl.names[n-1] == r.Name && pl.split[n-1].File == r.File && pl.split[n-1].Offset+pl.split[n-1].Length == r.Offset {
+		weight += r.Weight
+		pl.table.Bytes += r.Length
+		if n > 0 && pl.names[n-1] == r.Name && adjoins(pl.split[n-1], r.Range) {
 			pl.split[n-1].Length += r.Length
 			continue
 		}
-		pl.split, pl.names, nameBytes = append(pl.split, r.Range), append(pl.names, r.Name), nameBytes+len(r.Name)
+		pl.split = append(pl.split, r.Range)
+		pl.names = append(pl.names, r.Name)
+		nameBytes += len(r.Name)
 	}
 	return pl.store(ctx)
 }
+
+// adjoins reports whether b begins where a ends, in the same file.
+func adjoins(a, b protocol.Range) bool { return a.File == b.File && a.Offset+a.Length == b.Offset }
 
 // OpenText returns the lines of a file as a task reads them. See storage.OpenText for details.
 func OpenText(name string, r io.Reader) (io.ReadCloser, error) {

@@ -47,7 +47,8 @@ func (pl *planner) followPlacement(ctx context.Context, files []inputFile, locat
 			byOffset := func(a, b unixfs.Start) int { return cmp.Compare(a.Offset, b.Offset) }
 			f.starts = slices.Compact(slices.SortedFunc(slices.Values(layouts[root].Starts[f.File]), byOffset))
 		}
-		f.alone = (f.source.Scattered || f.source.Spread) && f.File == f.source.Root && (gathers || f.Length >= minAlone)
+		hasOwnHolders := (f.source.Scattered || f.source.Spread) && f.File == f.source.Root
+		f.alone = hasOwnHolders && (gathers || f.Length >= minAlone)
 		if f.alone && len(f.starts) == 0 {
 			f.starts = []unixfs.Start{{Leaf: f.File}}
 		}
@@ -56,7 +57,9 @@ func (pl *planner) followPlacement(ctx context.Context, files []inputFile, locat
 		}
 	}
 	if gathers && len(blocks) > 0 {
-		pl.places, pl.parked = locator.Places(ctx, slices.Compact(slices.Sorted(slices.Values(blocks)))), map[string]openSplit{}
+		slices.Sort(blocks)
+		pl.places = locator.Places(ctx, slices.Compact(blocks))
+		pl.parked = map[string]openSplit{}
 	}
 	return nil
 }
@@ -108,7 +111,8 @@ func (pl *planner) cutAtSegments(ctx context.Context, f inputFile) error {
 		for end -= end % unit; from < end; {
 			r := f.Range
 			parts := max(1, (end-from-pl.size/tailShare+pl.size-1)/pl.size)
-			r.Offset, r.Length = from, max(1, (end-from)/parts/unit)*unit
+			r.Offset = from
+			r.Length = max(1, (end-from)/parts/unit) * unit
 			from += r.Length
 			if err := pl.add(ctx, r); err != nil {
 				return err

@@ -58,7 +58,8 @@ func (pl *planner) files(ctx context.Context, files []inputFile) error {
 		if len(f.starts) > 0 && f.starts[0].Offset == 0 {
 			first = f.starts[0].Leaf
 		}
-		if pl.apart || first.Defined() || i > 0 && files[i-1].alone {
+		previousAlone := i > 0 && files[i-1].alone
+		if pl.apart || first.Defined() || previousAlone {
 			if err := pl.moveTo(ctx, first); err != nil {
 				return err
 			}
@@ -76,6 +77,8 @@ func (pl *planner) cut(ctx context.Context, f inputFile) error {
 	pl.table.Bytes += f.Length
 	size := pl.size
 	whole := f.compressed() || pl.record == protocol.WholeFiles || !f.format.splittable()
+	byLines := !pl.even && pl.record == 0 && !pl.table.ZeroTerminated
+	needsExactCuts := f.quoted || size < exactBelow
 	switch {
 	case pl.text && (f.compressed() || f.format == binaryData):
 		return pl.addAlone(ctx, f.Range)
@@ -83,7 +86,7 @@ func (pl *planner) cut(ctx context.Context, f inputFile) error {
 		size = max(size, f.Length)
 	case f.segmented() && !f.quoted:
 		return pl.cutAtSegments(ctx, f)
-	case !pl.even && f.Length > size && pl.record == 0 && !pl.table.ZeroTerminated && (f.quoted || size < exactBelow):
+	case f.Length > size && byLines && needsExactCuts:
 		return pl.cutLines(ctx, f)
 	}
 	if int64(pl.table.Count)+f.Length/size > protocol.MaxTasks {
@@ -168,7 +171,8 @@ func (pl *planner) add(ctx context.Context, r protocol.Range) error {
 	} else if pl.name != pl.file {
 		pl.name = ""
 	}
-	pl.split, pl.names = append(pl.split, r), append(pl.names, pl.file)
+	pl.split = append(pl.split, r)
+	pl.names = append(pl.names, pl.file)
 	pl.bytes += r.Length
 	return nil
 }
@@ -206,7 +210,8 @@ func (pl *planner) closeSplit(ctx context.Context) error {
 	if pl.apart || pl.text {
 		pl.page.Names = append(pl.page.Names, pl.name)
 	}
-	if pl.keepNames || pl.text && pl.name == "" && len(pl.names) > 1 {
+	severalFiles := pl.name == "" && len(pl.names) > 1
+	if pl.keepNames || pl.text && severalFiles {
 		if pl.page.Files == nil {
 			pl.page.Files = map[int][]string{}
 		}

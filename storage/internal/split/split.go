@@ -71,7 +71,8 @@ func (s Split) Part(i int) Split { return s.with(i, s.Ranges[i]) }
 func (s Split) Head(i int, n int64) Split {
 	r := s.Ranges[i]
 	if r.Length < r.Size { // a whole file may be compressed or in UTF-16, so it cannot be cut
-		r.Offset, r.Length = 0, min(n, r.Size)
+		r.Offset = 0
+		r.Length = min(n, r.Size)
 	}
 	return s.with(i, r)
 }

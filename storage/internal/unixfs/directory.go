@@ -163,7 +163,11 @@ const MaxEntries = 1 << 22
 
 // validName reports whether name is a valid file name on every supported system.
 func validName(name string) bool {
-	return name != "" && name != "." && name != ".." && len(name) <= 255 && !strings.ContainsAny(name, "/\x00")
+	switch name {
+	case "", ".", "..":
+		return false
+	}
+	return len(name) <= 255 && !strings.ContainsAny(name, "/\x00")
 }
 
 // lookup returns the named entry of directory n, or fs.ErrNotExist. In a sharded directory it reads

@@ -138,7 +138,8 @@ func (n *Node) entry(name string, c protocol.CID) Entry {
 	case n.isDir():
 		e.Mode |= fs.ModeDir
 	case !n.isFile():
-		e.Mode, e.Target = fs.ModeSymlink, string(n.Data)
+		e.Mode = fs.ModeSymlink
+		e.Target = string(n.Data)
 	case len(n.Links) == 1 && len(n.Data) == 0:
 		e.Size, e.Content = n.Size, n.Links[0].CID
 	case n.Size > 0:

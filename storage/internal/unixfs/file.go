@@ -269,7 +269,11 @@ type TailGetter interface {
 func (f *File) tail(c protocol.CID, start, size, offset int64) *leaf {
 	g, able := f.get.(TailGetter)
 	from := (offset - start) / tailproof.Align * tailproof.Align
-	if !able || c.Codec() != protocol.CodecRaw || from < MaxTail || size-from > MaxTail {
+	if !able || c.Codec() != protocol.CodecRaw {
+		return nil
+	}
+	skipsEnough := from >= MaxTail
+	if !skipsEnough || size-from > MaxTail {
 		return nil
 	}
 	if data := g.GetTail(f.ctx, c, from); int64(len(data)) == size-from {

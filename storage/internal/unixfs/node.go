@@ -150,7 +150,9 @@ func (n *Node) check() error {
 		}
 		n.Size = sum
 	case KindHAMT:
-		if n.hash != hashMurmur3 || n.fanout < 8 || n.fanout > nodeWidth || n.fanout&(n.fanout-1) != 0 {
+		powerOfTwo := n.fanout&(n.fanout-1) == 0
+		validWidth := powerOfTwo && 8 <= n.fanout && n.fanout <= nodeWidth
+		if n.hash != hashMurmur3 || !validWidth {
 			return dag.Malformed("a sharded folder with hash %#x and width %d", n.hash, n.fanout)
 		}
 	case KindDirectory, KindSymlink:

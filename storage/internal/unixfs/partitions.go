@@ -60,7 +60,8 @@ func NewPartitions(ctx context.Context, p dag.Adder, sums protocol.SumKind) *Par
 func (w *Partitions) ownBlocks() bool { return w.sums != protocol.SumWhole }
 
 func (w *Partitions) next() {
-	w.begin, w.length, w.blocks = len(w.held), 0, 0
+	w.begin = len(w.held)
+	w.length, w.blocks = 0, 0
 	if !w.ownBlocks() {
 		w.hash = protocol.NewHasher(0, w.sums)
 	}

@@ -36,7 +36,8 @@ type Segmenter struct {
 
 // Add appends a leaf, and reports whether that completes a segment, which Cut must then take.
 func (s *Segmenter) Add(leaf protocol.CID, size int64) (complete bool) {
-	s.open.Leaves, s.open.Size = append(s.open.Leaves, leaf), s.open.Size+size
+	s.open.Leaves = append(s.open.Leaves, leaf)
+	s.open.Size += size
 	return s.open.Size >= SegmentSize(s.start) || len(s.open.Leaves) == maxSegmentLeaves
 }
 

@@ -15,7 +15,8 @@ const maxTarget = 4 << 10
 // staysInside reports whether a symbolic link in a directory depth levels below the root points
 // inside the root. It rejects ".." after a name, because that name may be another link.
 func staysInside(target string, depth int) bool {
-	if target == "" || len(target) > maxTarget || strings.ContainsRune(target, 0) || filepath.IsAbs(target) {
+	malformed := target == "" || len(target) > maxTarget || strings.ContainsRune(target, 0)
+	if malformed || filepath.IsAbs(target) {
 		return false
 	}
 	named := false

@@ -147,7 +147,9 @@ func Leaves(ctx context.Context, g dag.Getter, root protocol.CID, offset, length
 		if err != nil {
 			return err
 		}
-		if !n.isFile() || len(n.Data) > 0 || depth > maxFileDepth || offset < 0 || length > n.Size-offset {
+		onlyLinks := n.isFile() && len(n.Data) == 0
+		inFile := offset >= 0 && length <= n.Size-offset
+		if !onlyLinks || !inFile || depth > maxFileDepth {
 			return dag.Malformed("%s has no raw leaves for bytes %d+%d", c, offset, length)
 		}
 		for end := offset + length; offset < end && err == nil; offset += length {
