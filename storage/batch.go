@@ -116,7 +116,7 @@ func (s *Store) writeSmall(ctx context.Context, blocks []Block) (again []Block, 
 		if err := s.account.Admit(ctx, bytes, func() error { return s.commit(batch) }); err != nil {
 			return nil, err
 		}
-		s.blocks.Add(int64(len(added)))
+		s.counts.blocks.Add(int64(len(added)))
 		s.raw.writeCache.put(added)
 	}
 	for _, b := range blocks {

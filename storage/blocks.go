@@ -228,13 +228,13 @@ func (s *Store) write(ctx context.Context, c protocol.CID, data []byte) (isNew b
 		return false, busy, nil
 	}
 	if !absent {
-		s.counted.Store(false)
+		s.counts.exact.Store(false)
 	}
 	if err := s.account.Admit(ctx, int64(len(data)-size), func() error { return s.raw.save(ctx, c, data) }); err != nil {
 		return false, nil, err
 	}
 	if absent {
-		s.blocks.Add(1)
+		s.counts.blocks.Add(1)
 	}
 	s.flush.touch()
 	_, busy = s.usage.note(c)
@@ -292,7 +292,7 @@ func (s *Store) drop(ctx context.Context, c protocol.CID, condition func() (bool
 	if !remove {
 		return 0, false, nil
 	}
-	s.blocks.Add(-1)
+	s.counts.blocks.Add(-1)
 	s.account.Blocks.Add(-int64(size))
 	s.flush.touch()
 	return size, true, nil

@@ -81,10 +81,7 @@ func (s *Store) findMissing(ctx context.Context, root protocol.CID, limit int, f
 
 // walkMissing is like findMissing but does not protect the DAG from garbage collection.
 func (s *Store) walkMissing(ctx context.Context, root protocol.CID, limit int, fromEnd bool) (missing []protocol.CID, err error) {
-	s.marks.mu.Lock()
-	generation := s.marks.generation
-	s.marks.mu.Unlock()
-
+	generation := s.marks.current()
 	err = dag.Traverse(ctx, root, func(c protocol.CID) ([]protocol.CID, error) {
 		links, here, err := s.children(ctx, c)
 		switch {
@@ -115,7 +112,7 @@ func (s *Store) children(ctx context.Context, c protocol.CID) (links []protocol.
 		here, err = s.has(ctx, c)
 		return nil, here, err
 	}
-	if _, err := s.meta.read(spaceKey(completeSpace, string(c))); err == nil {
+	if s.marks.has(c) {
 		return nil, true, nil
 	}
 	data, err := s.get(ctx, c)
@@ -131,6 +128,10 @@ func (s *Store) children(ctx context.Context, c protocol.CID) (links []protocol.
 
 // completeMarks records in the database which DAGs are known to be complete, and keeps that record
 // consistent with deletions.
+//
+// Invariants:
+//   - A DAG's mark is durably cleared before any of its blocks is deleted.
+//   - A walk's result is recorded only if no removal has overlapped the walk.
 type completeMarks struct {
 	meta *database
 
@@ -145,12 +146,30 @@ func (s *Store) mark(root protocol.CID, generation uint64) error {
 	if root.Codec() == protocol.CodecRaw || s.checkSpace(metaReserve) != nil {
 		return nil
 	}
-	s.marks.mu.Lock()
-	defer s.marks.mu.Unlock()
-	if s.marks.generation != generation || s.marks.removing > 0 {
+	return s.marks.set(root, generation)
+}
+
+// current returns the generation that a walk which begins now must pass to set.
+func (m *completeMarks) current() uint64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.generation
+}
+
+// has reports whether the DAG under root is marked.
+func (m *completeMarks) has(root protocol.CID) bool {
+	_, err := m.meta.read(spaceKey(completeSpace, string(root)))
+	return err == nil
+}
+
+// set marks the DAG under root, unless a removal is in progress or has happened since generation.
+func (m *completeMarks) set(root protocol.CID, generation uint64) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.generation != generation || m.removing > 0 {
 		return nil
 	}
-	if err := s.meta.Set(spaceKey(completeSpace, string(root)), nil, pebble.Sync); err != nil {
+	if err := m.meta.Set(spaceKey(completeSpace, string(root)), nil, pebble.Sync); err != nil {
 		return fmt.Errorf("recording that %s is complete: %w", root, wrapFull(err))
 	}
 	return nil

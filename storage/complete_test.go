@@ -46,7 +46,7 @@ func TestLostBlockIsMissedAfterACrash(t *testing.T) {
 	whole, err := s.Complete(t.Context(), root)
 	ok(t, err)
 	equal(t, "complete", whole, true)
-	s.counted.Store(false) // no counts are saved, as when the process dies
+	s.counts.exact.Store(false) // no counts are saved, as when the process dies
 	ok(t, s.Close())
 	ok(t, os.Remove(blockFile(t, dir, low)))
 	s = open(t, dir)

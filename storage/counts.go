@@ -7,8 +7,11 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"sync/atomic"
+	"time"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage/internal/account"
 )
 
 // countsKey holds the block counts after a clean shutdown.
@@ -21,8 +24,38 @@ const (
 	countsWithRecords    = 17
 )
 
+// blockCounts is the number of stored blocks. It keeps their total size in the store's account.
+//
+// Invariants:
+//   - The counts are saved only at Close, and only if they are exact.
+//   - Open durably deletes the saved counts, so a crash always leads to a recount.
+type blockCounts struct {
+	account *account.Accountant
+	blocks  atomic.Int64
+	exact   atomic.Bool // blocks and the account match the disk
+}
+
+// add counts a block that was found on disk.
+func (n *blockCounts) add(size int64) {
+	n.blocks.Add(1)
+	n.account.Blocks.Add(size)
+}
+
+// encode returns the value to store under countsKey.
+func (n *blockCounts) encode() []byte {
+	b := binary.BigEndian.AppendUint64(nil, uint64(n.blocks.Load()))
+	b = binary.BigEndian.AppendUint64(b, uint64(n.account.Blocks.Load()))
+	return append(b, 1)
+}
+
+// decode sets the counts from a value of length countsWithRecords.
+func (n *blockCounts) decode(b []byte) {
+	n.blocks.Store(int64(binary.BigEndian.Uint64(b)))
+	n.account.Blocks.Store(int64(binary.BigEndian.Uint64(b[8:])))
+}
+
 // Stats returns the number of blocks and their total size, including writes in progress.
-func (s *Store) Stats() (blocks, bytes int64) { return s.blocks.Load(), s.account.Blocks.Load() }
+func (s *Store) Stats() (blocks, bytes int64) { return s.counts.blocks.Load(), s.account.Blocks.Load() }
 
 // loadCounts reads the counts that the last Close saved. A crash saves nothing, so then it
 // recounts the blocks.
@@ -35,8 +68,7 @@ func (s *Store) loadCounts() error {
 	case err == nil && len(b) == countsWithoutRecords:
 		err = errors.Join(s.meta.deleteInternal(countsKey), s.meta.logs.sync(), s.recoverUnclean())
 	case err == nil && len(b) == countsWithRecords:
-		s.blocks.Store(int64(binary.BigEndian.Uint64(b)))
-		s.account.Blocks.Store(int64(binary.BigEndian.Uint64(b[8:])))
+		s.counts.decode(b)
 		err = s.meta.deleteInternal(countsKey)
 		if err == nil {
 			err = s.meta.logs.sync() // otherwise a power failure could bring back stale counts
@@ -45,7 +77,7 @@ func (s *Store) loadCounts() error {
 		s.unclean = true
 		err = s.recoverUnclean()
 	}
-	s.counted.Store(err == nil)
+	s.counts.exact.Store(err == nil)
 	return err
 }
 
@@ -54,13 +86,7 @@ func (s *Store) loadCounts() error {
 func (s *Store) Doubted() bool { return s.unclean }
 
 // Doubt makes the next Open treat the store as if it had not been closed cleanly.
-func (s *Store) Doubt() { s.counted.Store(false) }
-
-func (s *Store) saveCounts() error {
-	b := binary.BigEndian.AppendUint64(nil, uint64(s.blocks.Load()))
-	b = binary.BigEndian.AppendUint64(b, uint64(s.account.Blocks.Load()))
-	return s.putInternal(countsKey, append(b, 1))
-}
+func (s *Store) Doubt() { s.counts.exact.Store(false) }
 
 // recoverUnclean restores consistency after an unclean shutdown. A power failure may have lost
 // blocks of complete DAGs, so each DAG is checked again on its next use.
@@ -68,32 +94,30 @@ func (s *Store) recoverUnclean() error {
 	if _, err := s.marks.unmark(nil); err != nil {
 		return fmt.Errorf("clearing completeness marks: %w", err)
 	}
-	return s.count()
+	return s.counts.recount(&s.raw, s.synced.unsyncedSince())
 }
 
-// count counts all blocks, records their files, and deletes the files that a power failure damaged.
-// These are empty files, since small blocks never have a file, and recently written files that do
-// not match their CID.
-func (s *Store) count() error {
-	doubtful := s.synced.unsyncedSince()
-	if err := errors.Join(s.countSmall(), s.raw.clearRecords()); err != nil {
+// recount counts all blocks, records their files, and deletes the files that a power failure damaged.
+// These are empty files, since small blocks never have a file, and files written after doubtful that
+// do not match their CID.
+func (n *blockCounts) recount(raw *rawBlocks, doubtful time.Time) error {
+	if err := errors.Join(n.countSmall(raw.meta), raw.clearRecords()); err != nil {
 		return err
 	}
-	return s.raw.eachBlockFile(context.Background(), func(path string, c protocol.CID, d fs.DirEntry) error {
+	return raw.eachBlockFile(context.Background(), func(path string, c protocol.CID, d fs.DirEntry) error {
 		info, err := d.Info()
 		if err != nil {
 			return err
 		}
 		recent := info.ModTime().After(doubtful)
 		if info.Size() == 0 || recent && isDamaged(path, c) {
-			return s.raw.unsynced.Change(path, func() error { return os.Remove(path) })
+			return raw.unsynced.Change(path, func() error { return os.Remove(path) })
 		}
 		if recent { // after a crash of the process, it may still be only in the page cache
-			s.raw.unsynced.Add(path)
+			raw.unsynced.Add(path)
 		}
-		s.blocks.Add(1)
-		s.account.Blocks.Add(info.Size())
-		s.raw.record(c, info.Size())
+		n.add(info.Size())
+		raw.record(c, info.Size())
 		return nil
 	}, func(string) {})
 }
@@ -104,10 +128,9 @@ func isDamaged(path string, c protocol.CID) bool {
 }
 
 // countSmall adds the small blocks to the counts.
-func (s *Store) countSmall() error {
-	return s.meta.scan([]byte{smallSpace}, nil, func(_, value []byte) (bool, error) {
-		s.blocks.Add(1)
-		s.account.Blocks.Add(int64(len(value)))
+func (n *blockCounts) countSmall(meta *database) error {
+	return meta.scan([]byte{smallSpace}, nil, func(_, value []byte) (bool, error) {
+		n.add(int64(len(value)))
 		return true, nil
 	})
 }

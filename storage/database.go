@@ -187,7 +187,7 @@ func (s *Store) syncAll() {
 	began := time.Now()
 	if err := errors.Join(s.meta.logs.sync(), s.raw.unsynced.Sync()); err != nil {
 		// Make the next Open treat the shutdown as unclean.
-		s.counted.Store(false)
+		s.counts.exact.Store(false)
 		return
 	}
 	s.synced.advance(began)

@@ -137,7 +137,7 @@ func (i *Integrity) noticeMissing(ctx context.Context, c protocol.CID) error {
 	if err := s.raw.erase(ctx, c); err != nil {
 		return fmt.Errorf("recording the loss of block %s: %w", c, err)
 	}
-	s.blocks.Add(-1)
+	s.counts.blocks.Add(-1)
 	s.account.Blocks.Add(-int64(size))
 	s.flush.touch()
 	return nil
@@ -188,7 +188,7 @@ func (i *Integrity) removeDamaged(ctx context.Context, c protocol.CID) (gone boo
 		return true, nil
 	})
 	if gone {
-		s.counted.Store(false) // its size may have changed, so the next Open recounts
+		s.counts.exact.Store(false) // its size may have changed, so the next Open recounts
 	}
 	return gone, err
 }

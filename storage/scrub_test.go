@@ -84,7 +84,7 @@ func TestTruncatedBlockIsRewritten(t *testing.T) {
 		ok(t, s.Close())
 		ok(t, os.Truncate(blockFile(t, dir, c), length))
 		s = open(t, dir)
-		s.blocks.Store(0) // as after a crash
+		s.counts.blocks.Store(0) // as after a crash
 		s.account.Blocks.Store(0)
 		ok(t, s.recoverUnclean())
 		rawBlock(t, s, 1, 10_000)

@@ -54,8 +54,7 @@ type Store struct {
 	integrity *Integrity
 
 	account   account.Accountant
-	blocks    atomic.Int64
-	counted   atomic.Bool // blocks and the account match the disk
+	counts    blockCounts
 	named     atomic.Bool // see Named
 	readCache readCache
 	verified  *integrity.Verified
@@ -72,9 +71,7 @@ type Store struct {
 	usage   *usage     // for collections
 	leasing sync.Mutex // serializes changes to leases
 
-	life    sync.Mutex
-	closed  bool           // guarded by life
-	uses    sync.WaitGroup // calls in progress; grows only under life, before closed is set
+	gate    gate
 	closing sync.Once
 	result  error // the result of Close
 }
@@ -143,7 +140,9 @@ func (s *Store) open(volatile bool) error {
 	if err := s.openRepairing(volatile); err != nil {
 		return err
 	}
-	s.raw.meta, s.marks.meta = s.meta, s.meta
+	s.raw.meta = s.meta
+	s.marks.meta = s.meta
+	s.counts.account = &s.account
 	s.flush = newFlusher(s.syncAll)
 	if volatile {
 		s.flush.stop()
@@ -160,7 +159,7 @@ func (s *Store) open(volatile bool) error {
 	if err := s.loadCounts(); err != nil {
 		return err
 	}
-	if isNew && s.blocks.Load() == 0 { // a new store was never closed, but has lost nothing
+	if isNew && s.counts.blocks.Load() == 0 { // a new store was never closed, but has lost nothing
 		s.unclean = false
 	}
 	s.raw.unsynced.Add(filepath.Join(s.dir, metaDir)) // existing data may not be on disk yet
@@ -179,17 +178,14 @@ func (s *Store) Close() error {
 }
 
 func (s *Store) close() error {
-	s.life.Lock()
-	s.closed = true
-	s.life.Unlock()
-	s.uses.Wait()
+	s.gate.shut()
 	s.refs.Drop(func(*extent.File) bool { return true })
 	var errs []error
 	if s.flush != nil {
 		s.flush.stop()
 	}
-	if s.counted.Load() {
-		errs = append(errs, s.saveCounts())
+	if s.counts.exact.Load() {
+		errs = append(errs, s.putInternal(countsKey, s.counts.encode()))
 	}
 	if s.meta != nil {
 		errs = append(errs, s.meta.Close())
@@ -219,12 +215,4 @@ func (s *Store) begin(ctx context.Context) (release func(), err error) {
 }
 
 // use keeps the store open until release is called. Uses may nest.
-func (s *Store) use() (release func(), err error) {
-	s.life.Lock()
-	defer s.life.Unlock()
-	if s.closed {
-		return nil, ErrClosed
-	}
-	s.uses.Add(1)
-	return s.uses.Done, nil
-}
+func (s *Store) use() (release func(), err error) { return s.gate.enter() }
