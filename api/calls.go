@@ -15,7 +15,7 @@ type CallSpec struct {
 	// Command is run by sh -c on the nodes that get calls, and keeps running until the session
 	// ends. docs/reference/pool.md describes its protocol.
 	Command string `json:"command"`
-	// Files maps names in the command's folder to the paths of local files to copy there.
+	// Files maps names in the command's directory to the paths of local files to copy there.
 	Files map[string]string `json:"files"`
 	Func  string            `json:"func"` // the name of a registered function
 	// Name identifies the session to users, as a script's name does. The default is Func or Command.

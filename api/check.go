@@ -25,7 +25,7 @@ type Checked struct {
 	Tree *TreeCheck `json:"tree,omitempty"`
 }
 
-// Lack is a file, a folder, or a job's input or result that has missing blocks.
+// Lack is a file, a directory, or a job's input or result that has missing blocks.
 type Lack struct {
 	CID protocol.CID `json:"cid"`
 	For string       `json:"for"` // a path in the shared tree, "pinned", or "job" and its ID

@@ -6,7 +6,7 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// Added is the result of adding a file or folder.
+// Added is the result of adding a file or directory.
 type Added struct {
 	CID    protocol.CID `json:"cid"`
 	Bytes  int64        `json:"bytes"`
@@ -16,7 +16,7 @@ type Added struct {
 	CopiesWanted int `json:"copies_wanted"`
 	// Segments is set if the content was spread. It then needs no whole copies, and CopiesWanted is 0.
 	Segments *Segments `json:"segments,omitempty"`
-	// LinksLeft counts the symbolic links that were skipped because they point outside the folder.
+	// LinksLeft counts the symbolic links that were skipped because they point outside the directory.
 	LinksLeft int `json:"links_left,omitempty"`
 	// Until is when the content is released automatically, if it was added for a limited time.
 	Until time.Time `json:"until,omitzero"`

@@ -8,7 +8,7 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// TreePrefix marks a job input as a path in the shared tree. The path may name a file, a folder
+// TreePrefix marks a job input as a path in the shared tree. The path may name a file, a directory
 // (every file below it) or a path.Match pattern.
 const TreePrefix = "mesh:"
 
@@ -22,7 +22,7 @@ const (
 	KindLink   FileKind = "link" // a symbolic link, which is stored but not followed
 )
 
-// FileInfo describes a file, folder or symbolic link in the shared tree.
+// FileInfo describes a file, directory or symbolic link in the shared tree.
 type FileInfo struct {
 	Path    string       `json:"path"`
 	Kind    FileKind     `json:"kind"`
@@ -59,8 +59,8 @@ type FileInfo struct {
 // Base identifies the version of a file that an edit began from.
 //
 // If the file has different content when the edit is saved, both versions are kept: the saved one
-// takes the path, and the other becomes a conflict file next to it. If the file or its folder was
-// removed in the meantime, the save creates it again. If the path has become a folder, the saved
+// takes the path, and the other becomes a conflict file next to it. If the file or its directory was
+// removed in the meantime, the save creates it again. If the path has become a directory, the saved
 // version becomes the conflict file.
 type Base struct {
 	// CID is the content that the edit began from. The zero value means that the file did not
@@ -78,8 +78,8 @@ type Base struct {
 // PutOptions configures Tree.Put.
 type PutOptions struct {
 	Copies int  `json:"copies,omitempty"` // copies of each file; 0 means the default
-	Force  bool `json:"force,omitempty"`  // replace existing files and merge folders
-	// KeepLink stores the source itself as a symbolic link if it is one. Links inside a folder are
+	Force  bool `json:"force,omitempty"`  // replace existing files and merge directories
+	// KeepLink stores the source itself as a symbolic link if it is one. Links inside a directory are
 	// always stored as links.
 	KeepLink bool `json:"keep_link,omitempty"`
 	// Spread places files of more than 1 MiB by segment, even if they would fit on one node.
@@ -108,9 +108,9 @@ type Progress func(done, total int64)
 
 // TreeCheck is the result of checking the shared tree.
 type TreeCheck struct {
-	// Names is the number of files, folders and links that were checked.
+	// Names is the number of files, directories and links that were checked.
 	Names int `json:"names"`
-	// Folders lists the removed folders that were restored because they contain live entries.
+	// Folders lists the removed directories that were restored because they contain live entries.
 	Folders []string `json:"restored_folders"`
 	// Recovered lists the conflict files that were created for content that had lost its name.
 	Recovered []string `json:"recovered"`

@@ -28,7 +28,7 @@ type Finding struct {
 
 // Short summarizes the content that has fewer copies than requested.
 type Short struct {
-	Roots   int `json:"roots"`   // files and folders that were added, pinned, or put in the shared tree
+	Roots   int `json:"roots"`   // files and directories that were added, pinned, or put in the shared tree
 	Results int `json:"results"` // results of finished jobs
 	// Segments counts the pieces of spread content, that some live node is meant to keep.
 	Segments int `json:"segments,omitempty"`

@@ -14,7 +14,7 @@ type JobSpec struct {
 	Map     ProgramSpec  `json:"map,omitzero"`
 	Reduce  *ProgramSpec `json:"reduce,omitempty"`
 	Combine *ProgramSpec `json:"combine,omitempty"`
-	// Inputs lists paths on this node or CIDs. A folder stands for every file below it, in byte
+	// Inputs lists paths on this node or CIDs. A directory stands for every file below it, in byte
 	// order of their paths.
 	Inputs []string `json:"inputs,omitempty"`
 	// Files lists paths on this node that are placed in each task's working directory.

@@ -57,7 +57,7 @@ func (c SegmentCounts) MarshalJSON() ([]byte, error) {
 	return json.Marshal(byText)
 }
 
-// Holder is a live node that has a file, a folder or a result.
+// Holder is a live node that has a file, a directory or a result.
 type Holder struct {
 	ID     peer.ID `json:"id"`
 	Region string  `json:"region"`

@@ -17,7 +17,7 @@ type StageSpec struct {
 	// The default is reduce if a From stage has partitions, and map otherwise.
 	Kind protocol.StageKind `json:"kind,omitempty"`
 
-	// Inputs lists paths on this node or CIDs, for a stage that reads no other stage. A folder
+	// Inputs lists paths on this node or CIDs, for a stage that reads no other stage. A directory
 	// stands for every file below it, in byte order of their paths. Files whose names end in .gz,
 	// .zst or .bz2 are decompressed.
 	Inputs []string `json:"inputs,omitempty"`
@@ -43,7 +43,7 @@ type StageSpec struct {
 	// ZeroTerminated declares that input lines end with a NUL byte instead of a newline. It turns
 	// Text off.
 	ZeroTerminated bool `json:"zero_terminated,omitempty"`
-	// SkipHidden leaves out the files and folders inside an input folder whose names begin with a
+	// SkipHidden leaves out the files and directories inside an input directory whose names begin with a
 	// dot or an underscore, as Hadoop does.
 	SkipHidden bool `json:"skip_hidden,omitempty"`
 	// PortableSplits makes the default split size depend only on the size of the inputs, so that

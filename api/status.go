@@ -34,7 +34,7 @@ type Status struct {
 	// 0 unless most of its peers disagree with that clock.
 	ClockOffset float64 `json:"clock_offset"`
 
-	// Twin is another running node with this one's identity, as after its folder was copied. It is
+	// Twin is another running node with this one's identity, as after its directory was copied. It is
 	// normally nil.
 	Twin *Twin `json:"twin"`
 

@@ -72,7 +72,7 @@ func (n EntryName) bounded() bool {
 	return n.Space.known() && n.Key != "" && len(n.Key) <= MaxEntryKey
 }
 
-// Bucket returns the entry's bucket. The names in one folder share a bucket, so that one request
+// Bucket returns the entry's bucket. The names in one directory share a bucket, so that one request
 // can list it. So do the pins of one CID.
 func (n EntryName) Bucket() int {
 	group := n.Key

@@ -109,7 +109,7 @@ func TestEntryCausality(t *testing.T) {
 	}
 }
 
-// TestBuckets checks that the names in one folder share a bucket, as do the pins of one CID, and
+// TestBuckets checks that the names in one directory share a bucket, as do the pins of one CID, and
 // that other names do not.
 func TestBuckets(t *testing.T) {
 	in := func(space Space, key string) int { return EntryName{Space: space, Key: key}.Bucket() }

@@ -30,7 +30,7 @@ func (d Dot) Compare(o Dot) int {
 	return cmp.Or(cmp.Compare(d.At, o.At), cmp.Compare(d.Actor, o.Actor))
 }
 
-// FileVersion is one version of a file, folder or symbolic link.
+// FileVersion is one version of a file, directory or symbolic link.
 type FileVersion struct {
 	Dot    Dot     `cbor:"1,keyasint"`
 	By     peer.ID `cbor:"2,keyasint"`

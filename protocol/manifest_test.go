@@ -176,7 +176,7 @@ func TestBadManifestsAreRefused(t *testing.T) {
 	}
 }
 
-func TestFileNamesStayInTheirFolder(t *testing.T) {
+func TestFileNamesStayInTheirDirectory(t *testing.T) {
 	for name, want := range map[string]bool{
 		"a": true, "a b.txt": true, ".profile": true, "...": true, "ü": true, strings.Repeat("x", 255): true,
 		"": false, ".": false, "..": false, "a/b": false, "/a": false, `a\b`: false, "a\x00": false, strings.Repeat("x", 256): false,

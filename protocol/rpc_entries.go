@@ -79,7 +79,7 @@ func (s Several) Bounded() bool {
 }
 
 // List asks for the entries of a space whose keys begin with Prefix and sort after After, in order.
-// With InFolder, Prefix is a folder's path ending in "/", and only its direct children are listed.
+// With InFolder, Prefix is a directory's path ending in "/", and only its direct children are listed.
 type List struct {
 	Space    Space  `cbor:"1,keyasint"`
 	Prefix   string `cbor:"2,keyasint"`

@@ -29,10 +29,10 @@ func TestFirstReleaseAPI(t *testing.T) {
 	root, _, err := Write(t.Context(), s, strings.NewReader(text))
 	ok(t, err)
 	equal(t, "blocks that were put", s.puts, 1)
-	folder, err := unixfs.PutDirectory(t.Context(), s, []dag.Link{{CID: root, Name: "not packed.gz", Total: uint64(len(text))}})
+	directory, err := unixfs.PutDirectory(t.Context(), s, []dag.Link{{CID: root, Name: "not packed.gz", Total: uint64(len(text))}})
 	ok(t, err)
 
-	table, doc, err := PlanSplits(t.Context(), s, s, []protocol.CID{folder.CID}, 50)
+	table, doc, err := PlanSplits(t.Context(), s, s, []protocol.CID{directory.CID}, 50)
 	ok(t, err)
 	equal(t, "splits", doc.Count, 4)
 	var got strings.Builder
@@ -47,7 +47,7 @@ func TestFirstReleaseAPI(t *testing.T) {
 		t.Error("splits of no size were planned")
 	}
 
-	ok(t, s.MarkComplete(folder.CID))
+	ok(t, s.MarkComplete(directory.CID))
 	f, err := s.Spool()
 	ok(t, err)
 	ok(t, f.Close())

@@ -110,9 +110,9 @@ func (e *Entries) List(space protocol.Space, prefix, behind string, fn func(prot
 	return e.Scan(protocol.List{Space: space, Prefix: prefix, After: behind}, heads(fn))
 }
 
-// ListFolder is like List for the paths directly inside a folder, which must end in "/".
-func (e *Entries) ListFolder(folder, behind string, fn func(protocol.Signed, *protocol.Entry) (bool, error)) error {
-	return e.Scan(protocol.List{Space: protocol.SpaceFiles, Prefix: folder, After: behind, InFolder: true}, heads(fn))
+// ListFolder is like List for the paths directly inside a directory, which must end in "/".
+func (e *Entries) ListFolder(directory, behind string, fn func(protocol.Signed, *protocol.Entry) (bool, error)) error {
+	return e.Scan(protocol.List{Space: protocol.SpaceFiles, Prefix: directory, After: behind, InFolder: true}, heads(fn))
 }
 
 func heads(fn func(protocol.Signed, *protocol.Entry) (bool, error)) func(protocol.Records) (bool, error) {
@@ -127,7 +127,7 @@ func (e *Entries) Scan(q protocol.List, fn func(protocol.Records) (bool, error))
 	}
 	defer release()
 	if q.InFolder {
-		return e.scanFolder(q.Prefix, q.After, fn)
+		return e.scanDirectory(q.Prefix, q.After, fn)
 	}
 	lower := entryKey(protocol.EntryName{Space: q.Space, Key: q.Prefix})
 	from := keyAfter(lower, entryKey(protocol.EntryName{Space: q.Space, Key: q.After}))
@@ -140,13 +140,13 @@ func (e *Entries) Scan(q protocol.List, fn func(protocol.Records) (bool, error))
 	})
 }
 
-// scanFolder uses the bucket index, because the names in a folder share a bucket.
-func (e *Entries) scanFolder(folder, after string, fn func(protocol.Records) (bool, error)) error {
-	lower := bucketKey(protocol.EntryName{Space: protocol.SpaceFiles, Key: folder})
+// scanDirectory uses the bucket index, because the names in a directory share a bucket.
+func (e *Entries) scanDirectory(directory, after string, fn func(protocol.Records) (bool, error)) error {
+	lower := bucketKey(protocol.EntryName{Space: protocol.SpaceFiles, Key: directory})
 	from := keyAfter(lower, append(bucketPrefix(int(lower[1]), protocol.SpaceFiles), after...))
 	return e.eachVersion(lower, from, func(v protocol.Version) (bool, error) {
-		if base := v.Name.Key[len(folder):]; base == "" || strings.Contains(base, "/") {
-			return true, nil // the root itself, or a name in a subfolder that shares the bucket
+		if base := v.Name.Key[len(directory):]; base == "" || strings.Contains(base, "/") {
+			return true, nil // the root itself, or a name in a subdirectory that shares the bucket
 		}
 		records, err := e.records(v.Name)
 		if err != nil || len(records) == 0 { // it was dropped during the scan

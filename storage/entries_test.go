@@ -134,11 +134,11 @@ func TestMergeReturnsPreviousValue(t *testing.T) {
 	}
 }
 
-// TestListFolderReturnsDirectChildren checks that a listing omits the names in subfolders and in
-// other folders of the same bucket.
-func TestListFolderReturnsDirectChildren(t *testing.T) {
+// TestListDirectoryReturnsDirectChildren checks that a listing omits the names in subdirectories and in
+// other directories of the same bucket.
+func TestListDirectoryReturnsDirectChildren(t *testing.T) {
 	s, w := open(t, t.TempDir()), newWriter(t, 1)
-	for i := range 300 { // some share a bucket with the listed folder
+	for i := range 300 { // some share a bucket with the listed directory
 		signed, _ := w.entry(t, protocol.SpaceFiles, fmt.Sprintf("/a/%03d/x", i), "", 1)
 		merge(t, s.Entries(), signed)
 	}

@@ -71,16 +71,16 @@ func TestTops(t *testing.T) {
 	s := open(t, t.TempDir())
 	dir := t.TempDir()
 	write(t, dir, map[string]string{"folder/a": "some text", "folder/b": string(dagtest.Noise(1, 10_000))})
-	folder, err := Import(t.Context(), s, filepath.Join(dir, "folder"), nil)
+	directory, err := Import(t.Context(), s, filepath.Join(dir, "folder"), nil)
 	ok(t, err)
 	loose, written, half := rawBlock(t, s, 2, 5000), rawBlock(t, s, 3, 5000), rawBlock(t, s, 4, 5000)
 	_, _, err = PutDoc(t.Context(), s, protocol.Shuffle{File: written})
 	ok(t, err)
-	putTree(t, s, "of a job", folder.Root, half)
+	putTree(t, s, "of a job", directory.Root, half)
 
 	got, err := s.Tops(t.Context())
 	ok(t, err)
-	sameRoots(t, "tops", got.All, []protocol.CID{folder.Root, loose, written, half})
+	sameRoots(t, "tops", got.All, []protocol.CID{directory.Root, loose, written, half})
 	if len(got.Shuffled) != 1 || !got.Shuffled[written] {
 		t.Errorf("written for others: %v", got.Shuffled)
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/meshnode/meshnode/storage/internal/dag/dagtest"
 )
 
-// TestFolderRoundTrip imports and exports a directory with links, unusual names and scripts.
-func TestFolderRoundTrip(t *testing.T) {
+// TestDirectoryRoundTrip imports and exports a directory with links, unusual names and scripts.
+func TestDirectoryRoundTrip(t *testing.T) {
 	src, m := t.TempDir(), newMemory()
 	files := map[string]string{"a/run.sh": "#!/bin/sh\n", "a/data": "x", `b\c`: "y", "caf\xe9": "z", "#": "#"}
 	write(t, src, files)

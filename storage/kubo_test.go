@@ -83,7 +83,7 @@ func kuboCases() []kuboCase {
 			ok(t, os.WriteFile(path, dagtest.Noise(uint64(size), size), 0o600))
 		}})
 	}
-	folder := func(name string, files map[string]string) kuboCase {
+	directory := func(name string, files map[string]string) kuboCase {
 		return kuboCase{name, func(t *testing.T, path string) {
 			ok(t, os.Mkdir(path, 0o700))
 			write(t, path, files)
@@ -94,9 +94,9 @@ func kuboCases() []kuboCase {
 		many[fmt.Sprintf("a name of some length %05d", i)] = fmt.Sprint(i)
 	}
 	return append(cases,
-		folder("an empty folder", nil),
-		folder("nested folders", map[string]string{"a/b/c": "deep", "a/é": "other", "z": "", "large": string(dagtest.Noise(9, ChunkSize+9))}),
-		folder("a folder of 6,000 names", many),
+		directory("an empty folder", nil),
+		directory("nested folders", map[string]string{"a/b/c": "deep", "a/é": "other", "z": "", "large": string(dagtest.Noise(9, ChunkSize+9))}),
+		directory("a folder of 6,000 names", many),
 	)
 }
 

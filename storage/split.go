@@ -39,7 +39,7 @@ type Cut struct {
 	TextOnly bool
 	// ZeroTerminated means that lines end with a NUL byte instead of a newline. It turns Text off.
 	ZeroTerminated bool
-	// SkipHidden leaves out the files of a folder whose paths satisfy IsHidden.
+	// SkipHidden leaves out the files of a directory whose paths satisfy IsHidden.
 	SkipHidden bool
 	// Quoted means that a newline inside quotes does not end a line, as in CSV. It applies to Text,
 	// and is assumed for .csv and .tsv files up to 256 MiB.

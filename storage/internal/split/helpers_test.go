@@ -27,8 +27,8 @@ func (m *memory) add(t testing.TB, data []byte) protocol.CID {
 	return c
 }
 
-// folder stores files by name and returns the root.
-func (m *memory) folder(t testing.TB, files map[string][]byte) protocol.CID {
+// directory stores files by name and returns the root.
+func (m *memory) directory(t testing.TB, files map[string][]byte) protocol.CID {
 	t.Helper()
 	var links []dag.Link
 	for name, data := range files {

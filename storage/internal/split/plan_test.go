@@ -90,7 +90,7 @@ func TestPlanPacksAndCuts(t *testing.T) {
 	for i := range 600 {
 		files[fmt.Sprintf("small-%04d", i)] = []byte{byte(i), byte(i >> 8), '\n'}
 	}
-	root := m.folder(t, files)
+	root := m.directory(t, files)
 	table, doc, err := CutInputs(t.Context(), m, m, sources(root), Cut{Size: 100})
 	ok(t, err)
 	equal(t, "bytes", doc.Bytes, 250+600*3)
@@ -127,7 +127,7 @@ func TestPlanMergesAShortTail(t *testing.T) {
 
 func TestPlanOfNothingIsOneEmptySplit(t *testing.T) {
 	m := newMemory()
-	for _, inputs := range [][]protocol.CID{nil, {m.add(t, nil)}, {m.folder(t, map[string][]byte{"a": nil})}} {
+	for _, inputs := range [][]protocol.CID{nil, {m.add(t, nil)}, {m.directory(t, map[string][]byte{"a": nil})}} {
 		table, doc, err := CutInputs(t.Context(), m, m, sources(inputs...), Cut{Size: 10})
 		ok(t, err)
 		equal(t, "splits", doc.Count, 1)
@@ -144,11 +144,11 @@ func TestPlanRefusesTooManySplits(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "131073 splits") || !strings.Contains(err.Error(), "--split") {
 		t.Fatalf("got %v", err)
 	}
-	small := m.folder(t, map[string][]byte{"a": bytes.Repeat([]byte("\n"), protocol.MaxTasks-1), "b": {1}, "c": {1}})
+	small := m.directory(t, map[string][]byte{"a": bytes.Repeat([]byte("\n"), protocol.MaxTasks-1), "b": {1}, "c": {1}})
 	if _, _, err := CutInputs(t.Context(), m, m, sources(small), Cut{Size: 1}); err == nil {
 		t.Fatal("planned one split too many")
 	}
-	most := m.folder(t, map[string][]byte{"a": bytes.Repeat([]byte("\n"), protocol.MaxTasks-1), "b": {1}})
+	most := m.directory(t, map[string][]byte{"a": bytes.Repeat([]byte("\n"), protocol.MaxTasks-1), "b": {1}})
 	_, doc, err := CutInputs(t.Context(), m, m, sources(most), Cut{Size: 1})
 	ok(t, err)
 	equal(t, "splits", doc.Count, protocol.MaxTasks)
@@ -211,7 +211,7 @@ func TestRecordsAndCompressedFiles(t *testing.T) {
 	}
 
 	files := map[string][]byte{"a": dagtest.Noise(3, 50), "b.gz": dagtest.Noise(4, 70)}
-	table, doc, err = CutInputs(t.Context(), m, m, sources(m.folder(t, files)), Cut{Size: 1, Record: protocol.WholeFiles})
+	table, doc, err = CutInputs(t.Context(), m, m, sources(m.directory(t, files)), Cut{Size: 1, Record: protocol.WholeFiles})
 	ok(t, err)
 	equal(t, "whole files", doc.Count, 2)
 	equal(t, "as they are", string(m.records(t, table, doc.Count)), string(files["a"])+string(files["b.gz"]))
@@ -224,7 +224,7 @@ func TestRecordsAndCompressedFiles(t *testing.T) {
 	ok(t, err)
 	_, err = z.Write([]byte("three\n"))
 	ok(t, errors.Join(err, z.Close()))
-	root := m.folder(t, map[string][]byte{"a.gz": gz.Bytes(), "b.zst": zst.Bytes(), "c": []byte("four")})
+	root := m.directory(t, map[string][]byte{"a.gz": gz.Bytes(), "b.zst": zst.Bytes(), "c": []byte("four")})
 	table, doc, err = CutInputs(t.Context(), m, m, sources(root), Cut{Size: 5})
 	ok(t, err)
 	equal(t, "splits", doc.Count, 3)
@@ -286,7 +286,7 @@ func TestSample(t *testing.T) {
 // TestPlanApart checks that each split is within one file and is named after it.
 func TestPlanApart(t *testing.T) {
 	m := newMemory()
-	root := m.folder(t, map[string][]byte{"a": bytes.Repeat([]byte("123456789\n"), 25), "empty": nil, "b": []byte("x\n")})
+	root := m.directory(t, map[string][]byte{"a": bytes.Repeat([]byte("123456789\n"), 25), "empty": nil, "b": []byte("x\n")})
 	one := chunked(t, m, []byte("y\n"), 5)
 	inputs := []Source{{Root: root, Name: "/in"}, {Root: one, Name: "/c"}, {Root: one, Name: strings.Repeat("long", 2000)}}
 	table, doc, err := CutInputs(t.Context(), m, m, inputs, Cut{Size: 100, Apart: true})

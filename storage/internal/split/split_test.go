@@ -13,7 +13,7 @@ import (
 
 func TestSplitNamesItsFiles(t *testing.T) {
 	m := newMemory()
-	root := m.folder(t, map[string][]byte{"a.txt": []byte("1\n"), "b.txt": []byte("2\n3")})
+	root := m.directory(t, map[string][]byte{"a.txt": []byte("1\n"), "b.txt": []byte("2\n3")})
 	table, _, err := CutInputs(t.Context(), m, m, sources(root), Cut{Text: true})
 	ok(t, err)
 	split, err := FindSplit(t.Context(), m, table, 0)
@@ -44,7 +44,7 @@ func TestPageWithLongNamesFitsABlock(t *testing.T) {
 
 func TestZeroTerminatedSplits(t *testing.T) {
 	m := newMemory()
-	root := m.folder(t, map[string][]byte{"a": []byte("one\ntwo\x00\x00three"), "b": []byte("four\n\x00")})
+	root := m.directory(t, map[string][]byte{"a": []byte("one\ntwo\x00\x00three"), "b": []byte("four\n\x00")})
 	for size := range int64(20) {
 		splits := m.tasks(t, sources(root), Cut{ZeroTerminated: true, Size: size + 1})
 		cut := slices.ContainsFunc(splits, func(s string) bool { return s != "" && s[len(s)-1] != 0 })
@@ -56,7 +56,7 @@ func TestZeroTerminatedSplits(t *testing.T) {
 
 func TestSkipHiddenAndTextOnly(t *testing.T) {
 	m := newMemory()
-	root := m.folder(t, map[string][]byte{"part-0": []byte("a\n"), ".part-0.crc": []byte("crc\x00"), "_SUCCESS": []byte("b\n")})
+	root := m.directory(t, map[string][]byte{"part-0": []byte("a\n"), ".part-0.crc": []byte("crc\x00"), "_SUCCESS": []byte("b\n")})
 	if got := m.tasks(t, sources(root), Cut{Text: true, TextOnly: true, SkipHidden: true}); !slices.Equal(got, []string{"a\n"}) {
 		t.Errorf("got %q", got)
 	}

@@ -129,7 +129,7 @@ func TestTreesOfManyLeavesHaveKubosCIDs(t *testing.T) {
 	}
 }
 
-func TestFoldersHaveKubosCIDs(t *testing.T) {
+func TestDirectoriesHaveKubosCIDs(t *testing.T) {
 	// 256 KiB are about 2,900 entries with names of this length.
 	for _, count := range []int{0, 1, 5, 2700, 2800, 2850, 2900, 2950, 3000, 6000, 20000} {
 		m := newMemory()

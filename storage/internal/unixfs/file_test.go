@@ -129,11 +129,11 @@ func TestInconsistentFilesFail(t *testing.T) {
 		n.Links[0].CID = tooDeep
 		tooDeep = m.node(t, n)
 	}
-	folder := m.node(t, &Node{Kind: KindDirectory})
-	overFolder := file(0, 0, 5)
-	overFolder.Links[0].CID, overFolder.Size = folder, 5
-	overFolder.Sizes[0] = 3
-	overFolder.Size = 8
+	directory := m.node(t, &Node{Kind: KindDirectory})
+	overDirectory := file(0, 0, 5)
+	overDirectory.Links[0].CID, overDirectory.Size = directory, 5
+	overDirectory.Sizes[0] = 3
+	overDirectory.Size = 8
 	few := file(5, 5)
 	few.Sizes = nil
 	for name, c := range map[string]protocol.CID{
@@ -143,8 +143,8 @@ func TestInconsistentFilesFail(t *testing.T) {
 		"sizes that overflow":      m.node(t, file(5, math.MaxInt64, math.MaxInt64, 7)),
 		"links without sizes":      m.node(t, few),
 		"too deep":                 tooDeep,
-		"a folder inside":          m.node(t, overFolder),
-		"a folder":                 folder,
+		"a folder inside":          m.node(t, overDirectory),
+		"a folder":                 directory,
 		"a symbolic link":          m.node(t, &Node{Kind: KindSymlink}),
 		"an unknown kind":          m.node(t, &Node{Kind: 9}),
 		"a missing block":          raw([]byte("missing")),

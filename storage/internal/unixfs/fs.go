@@ -17,12 +17,12 @@ import (
 // them.
 var errSymlink = errors.New("it is a symbolic link, which is not followed: it could lead anywhere")
 
-// errFolder is returned for reading the bytes of a directory.
-var errFolder = errors.New("it is a folder")
+// errDirectory is returned for reading the bytes of a directory.
+var errDirectory = errors.New("it is a folder")
 
-// maxFolder limits the entries in a directory listing. It exceeds the number of parts in a job's
+// maxDirectory limits the entries in a directory listing. It exceeds the number of parts in a job's
 // result.
-const maxFolder = 1 << 18
+const maxDirectory = 1 << 18
 
 // FS presents the DAG under a root as a read-only file system. See storage.FS for details.
 type FS struct {
@@ -50,7 +50,7 @@ func (f *FS) Open(name string) (fs.File, error) {
 	case err != nil:
 		return nil, err
 	case n.isDir():
-		return f.openFolder(name, info, n), nil
+		return f.openDirectory(name, info, n), nil
 	case !n.isFile():
 		return nil, &fs.PathError{Op: "open", Path: name, Err: errSymlink}
 	}
@@ -73,7 +73,7 @@ func (f *FS) ReadDir(name string) ([]fs.DirEntry, error) {
 	if err != nil {
 		return nil, err
 	}
-	return f.openFolder(name, info, n).ReadDir(-1)
+	return f.openDirectory(name, info, n).ReadDir(-1)
 }
 
 // find resolves name and wraps any error in an fs.PathError.
@@ -123,9 +123,9 @@ func (f *FS) entryInfo(l dag.Link) (iofs.Info, error) {
 
 // The modes of the entries in an FS.
 const (
-	fileMode   fs.FileMode = 0o444
-	folderMode             = fs.ModeDir | 0o555
-	linkMode               = fs.ModeSymlink | 0o777
+	fileMode      fs.FileMode = 0o444
+	directoryMode             = fs.ModeDir | 0o555
+	linkMode                  = fs.ModeSymlink | 0o777
 )
 
 // infoOf describes a node, which may be nil.
@@ -134,7 +134,7 @@ func infoOf(name string, c protocol.CID, n *Node) iofs.Info {
 	switch {
 	case n == nil:
 	case n.isDir():
-		info.Bits = folderMode
+		info.Bits = directoryMode
 	case n.isFile():
 		info.Bits, info.Bytes = fileMode, n.Size
 	default:
@@ -158,8 +158,8 @@ func (f *openFile) Close() error {
 	return nil
 }
 
-// openFolder opens the directory n.
-func (f *FS) openFolder(name string, info iofs.Info, n *Node) fs.ReadDirFile {
+// openDirectory opens the directory n.
+func (f *FS) openDirectory(name string, info iofs.Info, n *Node) fs.ReadDirFile {
 	failed := func(name string, err error) error {
 		if err == nil {
 			return nil
@@ -167,9 +167,9 @@ func (f *FS) openFolder(name string, info iofs.Info, n *Node) fs.ReadDirFile {
 		return &fs.PathError{Op: "readdir", Path: name, Err: err}
 	}
 	return &iofs.Dir[dag.Link]{
-		Self: info, ReadErr: &fs.PathError{Op: "read", Path: name, Err: errFolder},
+		Self: info, ReadErr: &fs.PathError{Op: "read", Path: name, Err: errDirectory},
 		List: func() ([]dag.Link, error) {
-			links, err := n.entries(f.ctx, f.get, new(maxFolder))
+			links, err := n.entries(f.ctx, f.get, new(maxDirectory))
 			return links, failed(name, err)
 		},
 		Describe: func(l dag.Link) (iofs.Info, error) {

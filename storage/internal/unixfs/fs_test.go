@@ -49,7 +49,7 @@ func TestFS(t *testing.T) {
 	ok(t, fstest.TestFS(NewFS(t.Context(), m, im.Root), "empty", "one.txt", "large", "a/b/c/deep", "a/b.txt", "a/é ü.txt"))
 }
 
-func TestFSOfShardedFolder(t *testing.T) {
+func TestFSOfShardedDirectory(t *testing.T) {
 	m := newMemory()
 	root, files := tree(t, m)
 	f := NewFS(t.Context(), m, root)

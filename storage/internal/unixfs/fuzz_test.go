@@ -17,7 +17,7 @@ import (
 // accept, and find as many links.
 func FuzzLinks(f *testing.F) {
 	m := newMemory()
-	dir := m.folder(f, map[string][]byte{"a": nil, "b": []byte("x")})
+	dir := m.directory(f, map[string][]byte{"a": nil, "b": []byte("x")})
 	f.Add(m.Blocks[dir])
 	f.Add(m.Blocks[chunked(f, m, dagtest.Noise(1, 100), 10)])
 	f.Add(protocol.Encode(map[string]protocol.CID{"x": dir}))

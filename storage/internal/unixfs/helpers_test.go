@@ -36,8 +36,8 @@ func (m *memory) node(t testing.TB, n *Node) protocol.CID {
 	return l.CID
 }
 
-// folder stores files by name and returns the root.
-func (m *memory) folder(t testing.TB, files map[string][]byte) protocol.CID {
+// directory stores files by name and returns the root.
+func (m *memory) directory(t testing.TB, files map[string][]byte) protocol.CID {
 	t.Helper()
 	var links []dag.Link
 	for name, data := range files {

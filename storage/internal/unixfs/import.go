@@ -99,7 +99,7 @@ func (im *importer) scan(ctx context.Context, path string, d fs.DirEntry, depth 
 		if depth > dag.MaxNesting {
 			return nil, fmt.Errorf("importing %s: folders nested deeper than %d", ShortPath(path), dag.MaxNesting)
 		}
-		return e, im.scanFolder(ctx, e, path, depth)
+		return e, im.scanDirectory(ctx, e, path, depth)
 	case d.Type().IsRegular():
 		return e, im.scanFile(ctx, e, path)
 	case d.Type() == fs.ModeSymlink:
@@ -130,7 +130,7 @@ func KindOf(t fs.FileMode) string {
 	return "of an unknown kind"
 }
 
-func (im *importer) scanFolder(ctx context.Context, e *entry, path string, depth int) error {
+func (im *importer) scanDirectory(ctx context.Context, e *entry, path string, depth int) error {
 	children, err := os.ReadDir(path) // sorted by name
 	if err != nil {
 		return err
@@ -266,7 +266,7 @@ func (im *importer) build(ctx context.Context, e *entry) (dag.Link, error) {
 			return dag.Link{}, err
 		}
 	}
-	folder, err := PutDirectory(ctx, im.put, links)
-	folder.Name = e.name
-	return folder, err
+	directory, err := PutDirectory(ctx, im.put, links)
+	directory.Name = e.name
+	return directory, err
 }

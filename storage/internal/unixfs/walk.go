@@ -66,10 +66,10 @@ func (w *fileWalk) walk(ctx context.Context, path string, link dag.Link, depth i
 	if !c.dir {
 		return w.visit(path, link.CID, c.size)
 	}
-	return w.folder(ctx, path, n, depth)
+	return w.directory(ctx, path, n, depth)
 }
 
-func (w *fileWalk) folder(ctx context.Context, path string, n *Node, depth int) error {
+func (w *fileWalk) directory(ctx context.Context, path string, n *Node, depth int) error {
 	if depth > dag.MaxNesting {
 		return dag.Malformed("folders nested deeper than %d", dag.MaxNesting)
 	}

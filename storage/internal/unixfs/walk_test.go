@@ -15,7 +15,7 @@ import (
 func TestFilesComeInByteOrderOfPaths(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		m := newMemory()
-		root, paths := drawFolder(r, t, m, "", 3)
+		root, paths := drawDirectory(r, t, m, "", 3)
 		slices.Sort(paths)
 		var got []string
 		ok(t, Files(t.Context(), m, root.CID, func(path string, _ protocol.CID, size int64) error {
@@ -29,7 +29,7 @@ func TestFilesComeInByteOrderOfPaths(t *testing.T) {
 	})
 }
 
-func drawFolder(r *rapid.T, t *testing.T, m *memory, path string, depth int) (dag.Link, []string) {
+func drawDirectory(r *rapid.T, t *testing.T, m *memory, path string, depth int) (dag.Link, []string) {
 	names := rapid.SliceOfNDistinct(rapid.StringMatching(`[a-c\-.0é]{1,3}`), 0, 5, rapid.ID[string]).Draw(r, "names")
 	var links []dag.Link
 	var paths []string
@@ -40,7 +40,7 @@ func drawFolder(r *rapid.T, t *testing.T, m *memory, path string, depth int) (da
 		var link dag.Link
 		if depth > 0 && rapid.Bool().Draw(r, "folder") {
 			var below []string
-			link, below = drawFolder(r, t, m, path+name+"/", depth-1)
+			link, below = drawDirectory(r, t, m, path+name+"/", depth-1)
 			paths = append(paths, below...)
 		} else {
 			leaf, err := PutLeaf(t.Context(), m, []byte("x"))
@@ -56,8 +56,8 @@ func drawFolder(r *rapid.T, t *testing.T, m *memory, path string, depth int) (da
 	return dir, paths
 }
 
-// TestFolderBombEnds lists a few blocks that span 100^20 files.
-func TestFolderBombEnds(t *testing.T) {
+// TestDirectoryBombEnds lists a few blocks that span 100^20 files.
+func TestDirectoryBombEnds(t *testing.T) {
 	m := newMemory()
 	leaf, err := PutLeaf(t.Context(), m, nil)
 	ok(t, err)
