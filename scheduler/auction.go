@@ -145,7 +145,7 @@ func isolate(keys, failed []protocol.Key) []protocol.Key {
 	return without(keys, failed...)
 }
 
-// open offers tasks to some nodes. For a backup run, backupFor is the node that has the first run.
+// open offers tasks to some nodes. For a backup run, backupFor is the first run's node.
 func (a *auction) open(now time.Time, keys []protocol.Key, ask []Node, backupFor peer.ID) []Effect {
 	id := a.rng.Uint64()
 	trip := longestTrip(ask)

@@ -17,7 +17,7 @@ const (
 // nodeBackoffs remembers how nodes have responded to the job's offers, and when each may be asked again.
 //
 // Invariants:
-//   - Every backoff ends at a fixed time, so no node is excluded for good.
+//   - Every backoff ends at a fixed time, so no node is excluded permanently.
 //   - A node's receipt ends its backoff at once, and resets its count of dropped claims.
 type nodeBackoffs struct {
 	askAfter map[peer.ID]time.Time // the earliest time to ask each node again

@@ -23,7 +23,7 @@ const (
 // Invariants:
 //   - A request is in either held or waiting, and together they have at most maxCallSlots.
 //   - waiting is in order of arrival.
-//   - No slot is granted while one is owed to a task.
+//   - No waiting request is granted while a slot is owed to a task.
 type callSlots struct {
 	held    []callSlot
 	waiting []callSlot

@@ -39,7 +39,7 @@ const (
 // but two active coordinators only cause duplicate work.
 //
 // A Steward passes events to its parts, and calls them in order on each tick. Everything that they
-// hold is a hint that a new coordinator can rebuild; only the plan's ledger is replicated.
+// hold is soft state, which a new coordinator does without; only the plan's ledger is replicated.
 type Steward struct {
 	plan  *Plan
 	self  peer.ID

@@ -15,8 +15,8 @@ import (
 // caller has recorded that in the ledger.
 //
 // Invariants:
-//   - The evidence against a task comes from the ledger alone, so it survives a takeover.
-//   - Failed or disputed runs do not fail the job while this node may be partitioned.
+//   - Failed runs and votes are read from the ledger, so a takeover loses no evidence.
+//   - failure finds no reason to fail the job while this node may be partitioned.
 type judge struct {
 	plan    *Plan
 	cluster *cluster

@@ -15,22 +15,22 @@ import (
 // parts of the result, each as a whole DAG, and then the blocks that link them. No node has to hold
 // the entire result.
 type Settlement struct {
-	last  []protocol.CID
-	want  int
-	alive []peer.ID
-	keeps []peer.ID
-	key   string
-	place *Placement // for the parts, and then for the linking blocks
-	parts int        // the target for the parts, once it has been reached
-	ended bool
-	why   string
-	lost  bool
+	last    []protocol.CID
+	want    int
+	alive   []peer.ID
+	storing []peer.ID
+	key     string
+	place   *Placement // for the parts, and then for the linking blocks
+	parts   int        // the target for the parts, once it has been reached
+	ended   bool
+	why     string
+	lost    bool
 }
 
 // NewSettlement returns the settlement of a job's parts, and of the blocks in last that link them,
 // on want nodes. Existing holders count first, followed by the storing nodes in the job's rank order.
 func NewSettlement(job protocol.CID, parts, last []protocol.CID, want int, alive, storing []peer.ID) *Settlement {
-	s := &Settlement{last: last, want: want, alive: alive, keeps: storing, key: string(job)}
+	s := &Settlement{last: last, want: want, alive: alive, storing: storing, key: string(job)}
 	if slices.Equal(parts, last) { // the concatenation of one file is that file
 		s.place = NewGathering(s.key, last, want, alive, storing)
 		s.place.last = true
@@ -76,7 +76,7 @@ func (s *Settlement) step(now time.Time, out []Effect) []Effect {
 		s.ended = true
 	default: // the linking blocks are stored singly
 		s.parts = p.Want
-		s.place = NewJoining(s.key, s.last, s.want, s.alive, s.keeps)
+		s.place = NewJoining(s.key, s.last, s.want, s.alive, s.storing)
 		s.place.last = true
 		out = append(out, s.place.Tick(now)...)
 	}

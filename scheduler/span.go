@@ -29,9 +29,9 @@ type Recall struct {
 
 func (Recall) effect() {}
 
-// spanBehind dequeues the tasks that will follow x in its slot. It takes no more than fit in one
+// dequeueSpan dequeues the tasks that will follow x in its slot. It takes no more than fit in one
 // report, and no more than that slot's share of the queue.
-func (w *Worker) spanBehind(x *workItem) []workItem {
+func (w *Worker) dequeueSpan(x *workItem) []workItem {
 	length := x.turn.Estimate
 	short := 0 < length && length <= shortTask
 	runsAlone := x.needs.Pinned || x.needs.Script

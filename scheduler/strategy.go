@@ -15,7 +15,7 @@ import (
 //
 // Invariants:
 //   - It changes no claim or offer. The auction carries out its choices.
-//   - It picks no node that is backing off, has an unanswered offer, or is expected to have no room.
+//   - A candidate is not backing off, has no unanswered offer, and is expected to have room.
 type selector struct {
 	plan     *Plan
 	self     peer.ID

@@ -312,7 +312,7 @@ func (w *Worker) fill(now time.Time) []Effect {
 		w.pool.Claim(grant)
 		w.order.serve(next.begin)
 		next.started = now
-		next.then = w.spanBehind(&next)
+		next.then = w.dequeueSpan(&next)
 		w.running = append(w.running, next)
 		w.calls.setOwed(false)
 		out = append(out, next.start(w.pool.Devices(grant)))

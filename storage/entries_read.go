@@ -78,9 +78,9 @@ func (e *Entries) records(name protocol.EntryName) (protocol.Records, error) {
 	return decodeRecords(data)
 }
 
-// Versions calls fn for each name in a bucket that sorts after behind, in order, until fn returns
+// Versions calls fn for each name in a bucket that follows the given one, in order, until fn returns
 // false.
-func (e *Entries) Versions(bucket int, behind protocol.EntryName, fn func(protocol.Version) (bool, error)) error {
+func (e *Entries) Versions(bucket int, after protocol.EntryName, fn func(protocol.Version) (bool, error)) error {
 	release, err := e.store.use()
 	if err != nil {
 		return err
@@ -88,8 +88,8 @@ func (e *Entries) Versions(bucket int, behind protocol.EntryName, fn func(protoc
 	defer release()
 	prefix := []byte{bucketSpace, byte(bucket)}
 	from := prefix
-	if behind.Key != "" {
-		from = append(bucketPrefix(bucket, behind.Space), behind.Key+"\x00"...)
+	if after.Key != "" {
+		from = append(bucketPrefix(bucket, after.Space), after.Key+"\x00"...)
 	}
 	return e.eachVersion(prefix, from, fn)
 }
@@ -105,14 +105,14 @@ func (e *Entries) eachVersion(prefix, from []byte, fn func(protocol.Version) (bo
 }
 
 // List calls fn with the head record and the value of each name in a space whose key begins with
-// prefix and sorts after behind, in order, until fn returns false.
-func (e *Entries) List(space protocol.Space, prefix, behind string, fn func(protocol.Signed, *protocol.Entry) (bool, error)) error {
-	return e.Scan(protocol.List{Space: space, Prefix: prefix, After: behind}, heads(fn))
+// prefix and is greater than after, in order, until fn returns false.
+func (e *Entries) List(space protocol.Space, prefix, after string, fn func(protocol.Signed, *protocol.Entry) (bool, error)) error {
+	return e.Scan(protocol.List{Space: space, Prefix: prefix, After: after}, heads(fn))
 }
 
 // ListFolder is like List for the paths directly inside a directory, which must end in "/".
-func (e *Entries) ListFolder(directory, behind string, fn func(protocol.Signed, *protocol.Entry) (bool, error)) error {
-	return e.Scan(protocol.List{Space: protocol.SpaceFiles, Prefix: directory, After: behind, InFolder: true}, heads(fn))
+func (e *Entries) ListFolder(directory, after string, fn func(protocol.Signed, *protocol.Entry) (bool, error)) error {
+	return e.Scan(protocol.List{Space: protocol.SpaceFiles, Prefix: directory, After: after, InFolder: true}, heads(fn))
 }
 
 func heads(fn func(protocol.Signed, *protocol.Entry) (bool, error)) func(protocol.Records) (bool, error) {

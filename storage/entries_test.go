@@ -104,10 +104,10 @@ func TestEntriesJoin(t *testing.T) {
 	}
 }
 
-func listed(t testing.TB, e *Entries, behind string) []string {
+func listed(t testing.TB, e *Entries, after string) []string {
 	t.Helper()
 	var out []string
-	if err := e.List(protocol.SpaceValues, "", behind, func(_ protocol.Signed, e *protocol.Entry) (bool, error) {
+	if err := e.List(protocol.SpaceValues, "", after, func(_ protocol.Signed, e *protocol.Entry) (bool, error) {
 		out = append(out, e.Key+"="+string(e.Value))
 		return true, nil
 	}); err != nil {
@@ -134,9 +134,9 @@ func TestMergeReturnsPreviousValue(t *testing.T) {
 	}
 }
 
-// TestListDirectoryReturnsDirectChildren checks that a listing omits the names in subdirectories and in
+// TestListFolderReturnsDirectChildren checks that a listing omits the names in subdirectories and in
 // other directories of the same bucket.
-func TestListDirectoryReturnsDirectChildren(t *testing.T) {
+func TestListFolderReturnsDirectChildren(t *testing.T) {
 	s, w := open(t, t.TempDir()), newWriter(t, 1)
 	for i := range 300 { // some share a bucket with the listed directory
 		signed, _ := w.entry(t, protocol.SpaceFiles, fmt.Sprintf("/a/%03d/x", i), "", 1)
@@ -149,12 +149,12 @@ func TestListDirectoryReturnsDirectChildren(t *testing.T) {
 		want = append(want, e.Key)
 	}
 	var got []string
-	behind := ""
+	after := ""
 	for { // in pages
 		n := 0
-		if err := s.Entries().ListFolder("/a/", behind, func(_ protocol.Signed, e *protocol.Entry) (bool, error) {
+		if err := s.Entries().ListFolder("/a/", after, func(_ protocol.Signed, e *protocol.Entry) (bool, error) {
 			got = append(got, e.Key)
-			behind = e.Key
+			after = e.Key
 			n++
 			return n < 7, nil
 		}); err != nil {
