@@ -30,7 +30,7 @@ func (d Dot) Compare(o Dot) int {
 	return cmp.Or(cmp.Compare(d.At, o.At), cmp.Compare(d.Actor, o.Actor))
 }
 
-// FileVersion is one version of a file, folder or symbolic link.
+// FileVersion is one version of a file, directory or symbolic link.
 type FileVersion struct {
 	Dot    Dot     `cbor:"1,keyasint"`
 	By     peer.ID `cbor:"2,keyasint"`
@@ -173,12 +173,14 @@ const maxDotTime = 1 << 62
 // wellFormed checks the order and the bounds that the methods rely on.
 func (s FileState) wellFormed() bool {
 	for i, d := range s.Seen {
-		if d.At <= 0 || d.At > maxDotTime || i > 0 && s.Seen[i-1].Actor >= d.Actor {
+		inOrder := i == 0 || s.Seen[i-1].Actor < d.Actor
+		if !inOrder || !inRange(d.At, 1, maxDotTime) {
 			return false
 		}
 	}
 	for i, v := range s.Versions {
-		if v.By == "" || !s.Covers(v.Dot) || i > 0 && s.Versions[i-1].Dot.Compare(v.Dot) <= 0 {
+		inOrder := i == 0 || s.Versions[i-1].Dot.Compare(v.Dot) > 0
+		if !inOrder || v.By == "" || !s.Covers(v.Dot) {
 			return false
 		}
 	}

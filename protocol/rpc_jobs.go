@@ -79,8 +79,13 @@ func (s Sent) Bounded() bool {
 
 // Bounded implements Question.
 func (h Hold) Bounded() bool {
-	return h.Sent.Bounded() && len(h.Roots)+len(h.Blocks) <= MaxRoots && allDefined(h.Roots) && leasesBounded(h.Leases) &&
-		allDefined(h.Blocks) && len(h.Sources) <= MaxSources && allNamed(h.Sources) && len(h.Receipts) <= 4*MaxReceiptBatch && h.Until >= 0
+	if !rootsBounded(h.Roots, h.Blocks) || !peersBounded(h.Sources, MaxSources) {
+		return false
+	}
+	if !h.Sent.Bounded() || len(h.Receipts) > 4*MaxReceiptBatch {
+		return false
+	}
+	return h.Until >= 0 && leasesBounded(h.Leases)
 }
 
 // Held asks which of the Roots the receiver stores completely, and which of the Blocks it stores,
@@ -98,7 +103,7 @@ type Held struct {
 
 // Bounded implements Question.
 func (h Held) Bounded() bool {
-	return len(h.Roots)+len(h.Blocks) <= MaxRoots && allDefined(h.Roots) && allDefined(h.Blocks) && h.Until >= 0 && leasesBounded(h.Leases)
+	return rootsBounded(h.Roots, h.Blocks) && h.Until >= 0 && leasesBounded(h.Leases)
 }
 
 // HeldAnswer is the response to Held.
@@ -116,8 +121,16 @@ type HeldAnswer struct {
 
 // Bounded implements Answer.
 func (a HeldAnswer) Bounded() bool {
-	return len(a.Held) <= MaxRoots && (a.Can == nil || a.Can.Bounded()) && (a.InUse == nil || a.InUse.bounded()) &&
-		(a.Short == nil || noneNegative(a.Short.Roots, a.Short.Copies, a.Short.Results, a.Short.Segments)) && a.Space.bounded()
+	if a.Can != nil && !a.Can.Bounded() {
+		return false
+	}
+	if a.InUse != nil && !a.InUse.bounded() {
+		return false
+	}
+	if s := a.Short; s != nil && !noneNegative(s.Roots, s.Copies, s.Results, s.Segments) {
+		return false
+	}
+	return len(a.Held) <= MaxRoots && a.Space.bounded()
 }
 
 // Submit hands a job to one of its coordinators, which commits or rejects it.
@@ -177,8 +190,16 @@ type JobRef struct {
 
 // Bounded implements Question.
 func (j JobRef) Bounded() bool {
-	return j.Job.Defined() && j.From >= 0 && j.Patience >= 0 && j.Patience <= MaxPatience && j.Ended.bounded() &&
-		(j.New == nil || j.New.Stage >= 0 && j.New.Stage < MaxStages && len(j.New.Have) <= MaxTasks/8)
+	if !j.Job.Defined() || !j.Ended.bounded() {
+		return false
+	}
+	if j.From < 0 || !inRange(j.Patience, 0, MaxPatience) {
+		return false
+	}
+	if j.New == nil {
+		return true
+	}
+	return inRange(j.New.Stage, 0, MaxStages-1) && len(j.New.Have) <= MaxTasks/8
 }
 
 // StatusAnswer reports a job's progress. Status is nil if the job is unknown.
@@ -267,77 +288,10 @@ type Lent struct {
 }
 
 func (l *Lent) bounded() bool {
-	return l.Peer != "" && l.Slots >= 0 && l.Slots <= MaxCores && l.Load >= 0 && l.Has.Bounded()
-}
-
-// Explain asks for the receiver's history of a job or one of its tasks, and for what it is
-// currently waiting on. From is the index of the first event to return.
-type Explain struct {
-	Job  CID  `cbor:"1,keyasint"`
-	Task *Key `cbor:"3,keyasint,omitempty"`
-	From int  `cbor:"4,keyasint"`
-}
-
-// Bounded implements Question.
-func (e Explain) Bounded() bool {
-	return e.Job.Defined() && (e.Task == nil || e.Task.valid()) && e.From >= 0
-}
-
-// ExplainAnswer is one page of the history.
-type ExplainAnswer struct {
-	Answerer
-	Story []Event `cbor:"10,keyasint,omitempty"`
-	Now   *Now    `cbor:"11,keyasint,omitempty"` // of the named task, or of the job
-}
-
-// Bounded implements Answer.
-func (a ExplainAnswer) Bounded() bool {
-	return len(a.Story) <= MaxStoryPage && all(a.Story, (*Event).bounded) && (a.Now == nil || len(a.Now.State) <= MaxName && len(a.Now.Text) <= MaxText)
-}
-
-// EventKind is the type of an Event.
-type EventKind string
-
-const (
-	EventOffered   EventKind = "offered"     // to Peers
-	EventBid       EventKind = "bid"         // Peer could start after Took, with up to Tasks
-	EventRefused   EventKind = "refused"     // Peer, for the reason Text
-	EventFull      EventKind = "full"        // Peer has no free capacity
-	EventSilent    EventKind = "silent"      // Peer did not respond
-	EventAwarded   EventKind = "awarded"     // to Peer
-	EventStayed    EventKind = "stayed"      // on Peer, near its data, for the reason Text
-	EventMoved     EventKind = "moved"       // to Peer, away from its data, for the reason Text
-	EventRecalled  EventKind = "recalled"    // from Peer, which was still waiting for its data: Text
-	EventStarted   EventKind = "started"     // on Peer
-	EventStolen    EventKind = "stolen"      // by Peer, from the first of Peers
-	EventLost      EventKind = "lost"        // Peer no longer holds the task, for the reason Text
-	EventSpeculate EventKind = "speculated"  // offered as a backup for Peer, for the reason Text
-	EventReleased  EventKind = "released"    // Peer was told that the task finished elsewhere
-	EventDone      EventKind = "done"        // by Peer, in Took
-	EventFailed    EventKind = "failed"      // on Peer: Text
-	EventResult    EventKind = "result lost" // no node has the result, so the task runs again
-	EventSteward   EventKind = "steward"     // Peer started or stopped coordinating: Text
-)
-
-// Event is an entry in the history of some tasks, or of the job if Tasks is empty.
-type Event struct {
-	At    time.Time     `cbor:"1,keyasint"`
-	Kind  EventKind     `cbor:"2,keyasint"`
-	Tasks []Key         `cbor:"3,keyasint,omitempty"`
-	Peer  peer.ID       `cbor:"4,keyasint,omitempty"`
-	Peers []peer.ID     `cbor:"5,keyasint,omitempty"`
-	Took  time.Duration `cbor:"6,keyasint,omitempty"`
-	Room  int           `cbor:"7,keyasint,omitempty"`
-	Text  string        `cbor:"8,keyasint,omitempty"`
-	Times int           `cbor:"9,keyasint,omitempty"` // the number of consecutive repeats, if more than one
-	// CommandsFailed counts the failed shell commands of a task that is done.
-	CommandsFailed int `cbor:"10,keyasint,omitempty"`
-}
-
-// Now describes the current state of a task or job and what it is waiting on.
-type Now struct {
-	State string `cbor:"1,keyasint"` // done, running, queued, offered, ready, waiting, failed
-	Text  string `cbor:"2,keyasint"`
+	if l.Peer == "" || !l.Has.Bounded() {
+		return false
+	}
+	return inRange(l.Slots, 0, MaxCores) && l.Load >= 0
 }
 
 // JobList asks for the jobs that the receiver knows, newest first.

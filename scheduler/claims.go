@@ -25,20 +25,20 @@ type claim struct {
 	stopped   time.Time // when its node was last told to stop it
 }
 
-// claims indexes claims by task and by node. A large mesh holds tens of thousands of short tasks,
+// claimIndex indexes claims by task and by node. A large mesh holds tens of thousands of short tasks,
 // so a heartbeat or a receipt must not scan them all.
-type claims struct {
+type claimIndex struct {
 	of      map[protocol.Key]claim // modified only by set and drop
 	by      map[peer.ID]map[protocol.Key]struct{}
 	soonest time.Time              // no claim expires before this time
 	victims map[protocol.Key]claim // see noteVictims
 }
 
-func newClaims() *claims {
-	return &claims{of: map[protocol.Key]claim{}, by: map[peer.ID]map[protocol.Key]struct{}{}, victims: map[protocol.Key]claim{}}
+func newClaimIndex() *claimIndex {
+	return &claimIndex{of: map[protocol.Key]claim{}, by: map[peer.ID]map[protocol.Key]struct{}{}, victims: map[protocol.Key]claim{}}
 }
 
-func (cs *claims) set(k protocol.Key, c claim) {
+func (cs *claimIndex) set(k protocol.Key, c claim) {
 	if old, held := cs.of[k]; !held || old.by != c.by {
 		cs.drop(k)
 		if cs.by[c.by] == nil {
@@ -52,7 +52,7 @@ func (cs *claims) set(k protocol.Key, c claim) {
 	}
 }
 
-func (cs *claims) drop(k protocol.Key) {
+func (cs *claimIndex) drop(k protocol.Key) {
 	c, held := cs.of[k]
 	if !held {
 		return
@@ -65,14 +65,14 @@ func (cs *claims) drop(k protocol.Key) {
 
 // noteVictims records the nodes from which a finished run's task was stolen. They claim the task a
 // little longer, which must not delay its next run in a verified job.
-func (cs *claims) noteVictims(now time.Time, k protocol.Key) {
+func (cs *claimIndex) noteVictims(now time.Time, k protocol.Key) {
 	if from := cs.of[k].from; len(from) > 0 {
 		cs.victims[k] = claim{from: slices.Concat(from, first(maxHolders, cs.victims[k].from)), until: now.Add(stolenClaimTTL + protocol.PingEvery)}
 	}
 }
 
 // outdated reports whether a node claims task k only because the task was stolen from it.
-func (cs *claims) outdated(now time.Time, k protocol.Key, by peer.ID) bool {
+func (cs *claimIndex) outdated(now time.Time, k protocol.Key, by peer.ID) bool {
 	v, noted := cs.victims[k]
 	if noted && !v.until.After(now) {
 		delete(cs.victims, k)
@@ -85,7 +85,7 @@ func (cs *claims) outdated(now time.Time, k protocol.Key, by peer.ID) bool {
 const anyNode peer.ID = ""
 
 // matching returns the sorted tasks whose claims belong to a node and satisfy match.
-func (cs *claims) matching(of peer.ID, match func(protocol.Key, claim) bool) []protocol.Key {
+func (cs *claimIndex) matching(of peer.ID, match func(protocol.Key, claim) bool) []protocol.Key {
 	keys := maps.Keys(cs.by[of])
 	if of == anyNode {
 		keys = maps.Keys(cs.of)
@@ -101,7 +101,7 @@ func (cs *claims) matching(of peer.ID, match func(protocol.Key, claim) bool) []p
 }
 
 // anyExpired reports whether any claim has expired.
-func (cs *claims) anyExpired(now time.Time) bool {
+func (cs *claimIndex) anyExpired(now time.Time) bool {
 	if cs.soonest.After(now) {
 		return false
 	}
@@ -112,60 +112,4 @@ func (cs *claims) anyExpired(now time.Time) bool {
 		}
 	}
 	return !cs.soonest.After(now)
-}
-
-// expire drops the expired claims.
-func (s *Steward) expire(now time.Time) []Effect {
-	if !s.claims.anyExpired(now) && !s.backups.anyExpired(now) {
-		s.promote()
-		return nil
-	}
-	return s.free(now, anyNode, func(_ protocol.Key, c claim) bool { return !c.until.After(now) }, "its node stopped sending heartbeats")
-}
-
-// free drops a node's matching claims. If such a task has a backup run, that run becomes the
-// primary.
-func (s *Steward) free(now time.Time, of peer.ID, match func(protocol.Key, claim) bool, why string) []Effect {
-	var out []Effect
-	never := map[peer.ID]bool{} // nodes that lost a task before starting it
-	for _, claims := range []*claims{s.backups, s.claims} {
-		for _, k := range claims.matching(of, match) {
-			c := claims.of[k]
-			claims.drop(k)
-			if !c.running && !c.awarded.IsZero() {
-				never[c.by] = true
-			}
-			if s.plan.available(k) {
-				continue
-			}
-			s.history.note(now, protocol.Event{Kind: protocol.EventLost, Tasks: []protocol.Key{k}, Peer: c.by, Text: why})
-			out = append(out, Noted{Job: s.plan.Job, What: "claim lost", Task: k, Peer: c.by, Why: why})
-		}
-	}
-	for id := range never {
-		s.dropped[id]++
-		if n := s.dropped[id]; n >= dropThreshold {
-			s.askAfter[id] = now.Add(backoff(minDropBackoff, n, maxDropBackoff))
-		}
-	}
-	s.promote()
-	return out
-}
-
-// A node that bids but never starts its tasks, for example because its disk is full, is asked with
-// exponential backoff until it delivers a result.
-const (
-	dropThreshold  = 2
-	minDropBackoff = 500 * time.Millisecond
-	maxDropBackoff = 5 * time.Second
-)
-
-// promote turns backup runs into primary runs where the primary is gone.
-func (s *Steward) promote() {
-	for _, k := range sortedKeys(s.backups.of) {
-		if _, held := s.claims.of[k]; !held {
-			s.claims.set(k, s.backups.of[k])
-			s.backups.drop(k)
-		}
-	}
 }

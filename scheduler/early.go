@@ -2,7 +2,6 @@ package scheduler
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -49,17 +48,6 @@ func (p *Plan) mayOffer(coordinator peer.ID) bool {
 	return p.Ledger.Fact(protocol.Committed) != nil
 }
 
-// coordinators returns the job's coordinators, given those by rank and the live nodes. A draining
-// submitter leads only for as long as no other node may.
-func (p *Plan) coordinators(ranked []peer.ID, nodes []Node) []peer.ID {
-	submitter := p.Manifest.Submitter
-	leads := func(n Node) bool { return n.ID == submitter && (n.stores() || p.Uncommitted()) }
-	if !p.Manifest.Early || !slices.ContainsFunc(nodes, leads) {
-		return ranked
-	}
-	return append([]peer.ID{submitter}, without(ranked, submitter)...)
-}
-
 // awaitingSubmitter explains why another coordinator does not run an uncommitted job.
 func (p *Plan) awaitingSubmitter() string {
 	return fmt.Sprintf("its submitter, node %s, went offline before the job's inputs or result were copied, and some of its tasks may have run; "+
@@ -86,15 +74,19 @@ func (u InputUse) NeedCopies() bool { return u == InputsNeeded || u == InputsFor
 // InputUse returns the current use of the job's inputs. An early job is committed only while they are
 // needed, so one that succeeds quickly copies nothing but its result.
 func (p *Plan) InputUse() InputUse {
-	end := p.Ended()
-	switch retryable := isRetryable(p.Manifest); {
-	case p.Ledger.Fact(protocol.Removed) != nil:
+	if p.Ledger.Fact(protocol.Removed) != nil {
 		return InputsUnused
-	case end != nil && retryable && (p.failedCommands > 0 || end.Kind != protocol.Final):
-		return InputsForRetry
-	case end != nil:
+	}
+	retryable := isRetryable(p.Manifest)
+	if end := p.Ended(); end != nil {
+		workRemains := p.failedCommands > 0 || end.Kind != protocol.Final
+		if retryable && workRemains {
+			return InputsForRetry
+		}
 		return InputsUnused
-	case p.complete() && !(retryable && p.failedCommands > 0):
+	}
+	mayBeRetried := retryable && p.failedCommands > 0
+	if p.complete() && !mayBeRetried {
 		return InputsSpare
 	}
 	return InputsNeeded

@@ -85,14 +85,19 @@ type Ending struct {
 }
 
 // Ending returns this node's current view of the job's end.
-func (s *Steward) Ending() Ending { return Ending{s.plan, slices.Contains(s.coordinators, s.self)} }
+func (s *Steward) Ending() Ending {
+	return Ending{s.plan, slices.Contains(s.role.coordinators, s.self)}
+}
 
 // Diverged reports whether this node's results do not lead to the final root, although they should:
 // it is a coordinator, or it may have finished the job with another root.
 func (e Ending) Diverged() bool {
 	f := e.plan.Ledger.Fact(protocol.Final)
-	return f != nil && e.plan.Manifest.Mode != protocol.Strict && f.Root != e.plan.lastResult() &&
-		(e.coordinates || e.plan.rivalRoots())
+	if f == nil || e.plan.Manifest.Mode == protocol.Strict {
+		return false
+	}
+	shouldReachRoot := e.coordinates || e.plan.rivalRoots()
+	return shouldReachRoot && f.Root != e.plan.lastResult()
 }
 
 // Version returns a digest of how the job has ended. Nodes with the same version have nothing to tell
@@ -100,8 +105,8 @@ func (e Ending) Diverged() bool {
 func (e Ending) Version() protocol.Digest {
 	var b []byte
 	for _, kind := range protocol.JobFacts() {
-		if kind == protocol.Started || kind == protocol.Committed || kind == protocol.Cleared || kind == protocol.Sampled ||
-			kind == protocol.Interrupted {
+		switch kind {
+		case protocol.Started, protocol.Committed, protocol.Cleared, protocol.Sampled, protocol.Interrupted:
 			continue // they do not affect how it has ended, and workers often lack them
 		}
 		for _, f := range e.plan.Ledger.facts.job[kind] {

@@ -24,8 +24,8 @@ type forecast struct {
 
 	starting []tenant // the work that has been accepted or served, but does not run yet
 	held     *heldRoom
-	// crowded means that a small ticket waits. It gets the next free slot, so no later one may hold room.
-	crowded bool
+	// smallWaiting means that a small ticket waits. It gets the next free slot, so no later one may hold room.
+	smallWaiting bool
 	// slotsHeld means that a ticket lacks only slots, which queued tasks would take first.
 	slotsHeld bool
 }
@@ -48,12 +48,12 @@ type heldRoom struct {
 // forecast subtracts the running tasks, the queue and the open bids. The slots of pool calls count
 // as free, because calls yield to a queued task.
 func (w *Worker) forecast(now time.Time) *forecast {
-	f := &forecast{w: w, now: now, pool: w.pool.Clone(), cores: w.slots - w.processSlots()}
+	f := &forecast{w: w, now: now, pool: w.pool.Clone(), cores: w.slots - w.calls.usedByProcesses()}
 	for i := range w.running {
 		f.cores -= w.running[i].cores(w.slots)
 	}
 	for i := range w.queue {
-		f.accept(w.demandOfTask(&w.queue[i]), w.queue[i].turn.Limit)
+		f.accept(w.sizer.demandOfTask(&w.queue[i]), w.queue[i].turn.Limit)
 	}
 	byNumber := func(a, b reservation) int { return cmp.Or(cmp.Compare(a.id, b.id), cmp.Compare(a.by, b.by)) }
 	for _, id := range slices.SortedFunc(maps.Keys(w.reserved), byNumber) {
@@ -105,16 +105,17 @@ func (f *forecast) serve(t *ticket) (taken int, last alloc.Grant) {
 	switch {
 	case taken == t.tasks:
 	case !t.large:
-		f.crowded, f.slotsHeld = true, true
+		f.smallWaiting, f.slotsHeld = true, true
 	case t.holds && f.canHold():
 		_, free := f.pool.Find(t.Request)
-		f.held, f.slotsHeld = f.hold(t), free
+		f.held = f.hold(t)
+		f.slotsHeld = free
 	}
 	return taken, last
 }
 
 // canHold reports whether the next ticket could hold room.
-func (f *forecast) canHold() bool { return f.held == nil && !f.crowded }
+func (f *forecast) canHold() bool { return f.held == nil && !f.smallWaiting }
 
 // settled reports whether further tickets can neither start nor change anything.
 func (f *forecast) settled() bool { return f.cores <= 0 && !f.canHold() && f.w.waitlist.leases == 0 }
@@ -152,7 +153,7 @@ func (f *forecast) tenants() []tenant {
 	for _, id := range slices.Sorted(maps.Keys(w.leases)) {
 		out = append(out, tenant{grant: w.leases[id].grant, ends: f.now})
 	}
-	out = append(out, tenant{demand: demand{cores: w.processSlots()}, ends: f.now})
+	out = append(out, tenant{demand: demand{cores: w.calls.usedByProcesses()}, ends: f.now})
 	slices.SortStableFunc(out, func(a, b tenant) int { return b.ends.Compare(a.ends) })
 	return out
 }
@@ -165,7 +166,8 @@ func (f *forecast) describe(t *ticket, place int) *protocol.Ticket {
 	}
 	switch {
 	case t.large && f.canHold():
-		out.CanHold, out.Start = true, min(f.hold(t).at.Sub(f.now), protocol.MaxEstimate)
+		out.CanHold = true
+		out.Start = min(f.hold(t).at.Sub(f.now), protocol.MaxEstimate)
 	case out.Lacks == "" && f.held != nil:
 		out.Behind = f.held.by.of.job
 	}

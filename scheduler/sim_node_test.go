@@ -125,7 +125,7 @@ func (n *simNode) know() {
 	}
 	n.plan = NewPlan(n.s.job, n.s.m)
 	if n.s.mutation == noQuorum {
-		n.plan.quorums.policy = &protocol.Policy{}
+		n.plan.votes.quorums.policy = &protocol.Policy{}
 	}
 	if n.s.mutation == keepLowest {
 		n.plan.Ledger.preference = nil
@@ -143,7 +143,7 @@ func (n *simNode) inform() {
 	n.perform(n.coordinator.SetNodes(n.now(), n.nodes))
 	if n.s.everyone {
 		others := slices.DeleteFunc(Stewards(n.s.job, len(n.view), n.view), func(id peer.ID) bool { return id == n.id })
-		n.coordinator.coordinators = append([]peer.ID{n.id}, first(n.s.m.Copies-1, others)...)
+		n.coordinator.role.coordinators = append([]peer.ID{n.id}, first(n.s.m.Copies-1, others)...)
 	}
 }
 

@@ -12,23 +12,40 @@ import (
 // State returns the job's state according to the plan and its ledger. Only the coordinator knows
 // which tasks are running or queued; see [Steward.State].
 func (p *Plan) State() protocol.JobState {
+	m := p.Manifest
 	st := protocol.JobState{
-		Job: p.Job, Name: p.Manifest.Name, State: protocol.StatePending,
-		Total: p.Manifest.Tasks(), Done: p.Done(), Root: p.Root(),
-		Submitter: p.Manifest.Submitter, Copies: p.Manifest.Copies,
+		Job:       p.Job,
+		Name:      m.Name,
+		State:     protocol.StatePending,
+		Submitter: m.Submitter,
+		Policy:    m.Policy.WithDefaults(),
+		RunUntil:  m.RunUntil,
+		Copies:    m.Copies,
+
+		Root:      p.Root(),
+		Total:     m.Tasks(),
+		Done:      p.Done(),
+		Parts:     m.Stages[DataStage(m)].Tasks,
+		Errands:   runsCommands(m),
+		Unwell:    p.failedCommands,
+		Items:     m.Items,
+		ItemsDone: p.itemsDone(),
+
+		Workers:    p.Ledger.workers(),
+		Executions: p.Ledger.executions(),
+		Ambiguous:  p.ambiguous || p.rivalRoots(),
+		Distrusted: p.Distrusted(),
+		Nodes:      slices.Sorted(slices.Values(p.stats.ranOn)),
+		RunTime:    p.stats.longest,
+		PeakMemory: p.stats.peak,
+		CPUTime:    p.stats.cpu,
 	}
-	st.Parts, st.Errands = p.Manifest.Stages[DataStage(p.Manifest)].Tasks, runsCommands(p.Manifest)
 	if st.Errands {
-		st.CommandsDone = p.done[DataStage(p.Manifest)]
+		st.CommandsDone = p.done[DataStage(m)]
 	}
-	st.Nodes, st.RunTime, st.PeakMemory, st.CPUTime = slices.Sorted(slices.Values(p.ranOn)), p.longest, p.peak, p.cpu
-	st.Items, st.ItemsDone = p.Manifest.Items, p.itemsDone()
-	if r := p.Manifest.Retry; r != nil {
-		st.RetryOf = r.Job
+	if m.Retry != nil {
+		st.RetryOf = m.Retry.Job
 	}
-	st.Policy, st.RunUntil = p.Manifest.Policy.WithDefaults(), p.Manifest.RunUntil
-	st.Ambiguous, st.Distrusted = p.ambiguous || p.rivalRoots(), p.Distrusted()
-	st.Workers, st.Executions, st.Unwell = p.Ledger.workers(), p.Ledger.executions(), p.failedCommands
 	if c := p.Ledger.Fact(protocol.Committed); c != nil {
 		st.Started = c.At
 		st.Copies = min(c.Copies, p.inputCopies())
@@ -37,7 +54,8 @@ func (p *Plan) State() protocol.JobState {
 		st.Started = f.At
 	}
 	if st.Early = p.Manifest.Early; p.Uncommitted() {
-		st.Uncommitted, st.Copies = p.InputUse() != InputsUnused, 1
+		st.Uncommitted = p.InputUse() != InputsUnused
+		st.Copies = 1
 	}
 	if st.Done > 0 {
 		st.State = protocol.StateRunning
@@ -62,6 +80,26 @@ func (p *Plan) State() protocol.JobState {
 		st.State = protocol.StateCancelled
 	}
 	return st
+}
+
+// runStats describes the finished runs of a job's programs, whether or not their results count. No figure
+// ever falls, and none affects a decision. See the fields of protocol.JobState from Nodes on.
+type runStats struct {
+	ranOn   []peer.ID
+	longest time.Duration
+	peak    int64
+	cpu     time.Duration
+}
+
+// add adds a run. Only scripts report their memory and processor time.
+func (s *runStats) add(r *protocol.Receipt, script bool) {
+	s.ranOn = first(protocol.MaxSources, appendNew(s.ranOn, r.Worker))
+	s.longest = max(s.longest, r.Took)
+	if script {
+		used := r.Outcome()
+		s.peak = max(s.peak, used.PeakMemory)
+		s.cpu = max(s.cpu, s.cpu+used.CPUTime) // the sum may overflow
+	}
 }
 
 // inputCopies returns the lowest number of copies that a commit gives for some input of the job.
@@ -93,14 +131,15 @@ func (p *Plan) itemsDone() int {
 // State returns the job's state as the coordinator sees it.
 func (s *Steward) State(now time.Time) protocol.JobState {
 	st := s.plan.State()
-	st.Stewards = s.coordinators
+	st.Stewards = s.role.coordinators
 	if st.State.Ended() {
 		return st
 	}
-	st.Running, st.Queued = s.held()
-	st.Waiting, st.Place = s.whyIdle(now), s.tickets.place()
+	st.Running, st.Queued = s.claims.held()
+	st.Waiting = s.whyIdle(now)
+	st.Place = s.auction.tickets.place()
 	var nodes []peer.ID
-	for k, c := range s.claims.of {
+	for k, c := range s.claims.primary.of {
 		if c.running && !s.plan.isDone(k) && len(s.plan.Manifest.Stages[k.Stage].Steps) > 0 {
 			nodes, st.RunTime = append(nodes, c.by), max(st.RunTime, now.Sub(c.began))
 		}
@@ -112,25 +151,6 @@ func (s *Steward) State(now time.Time) protocol.JobState {
 		st.State = protocol.StateRunning
 	}
 	return st
-}
-
-// held counts the unfinished claimed tasks that are running and queued. Short tasks start and end
-// between two heartbeats, so a node is assumed to run as many tasks as it last reported.
-func (s *Steward) held() (running, queued int) {
-	for id, keys := range s.claims.by {
-		open, begun := 0, 0
-		for k := range keys {
-			if s.plan.isDone(k) {
-				continue
-			}
-			if open++; s.claims.of[k].running {
-				begun++
-			}
-		}
-		begun = max(begun, min(open, s.runs[id]))
-		running, queued = running+begun, queued+open-begun
-	}
-	return running, queued
 }
 
 // Runs lists all finished runs, sorted by task. Among the runs that produced the result that
@@ -147,7 +167,7 @@ func (p *Plan) Runs() []protocol.TaskRun {
 		result, counted := p.tasks.get(k).result, false
 		for _, e := range t.receipts {
 			r := e.open
-			counts := !counted && result != "" && r.Result == result && p.trusts(r)
+			counts := !counted && result != "" && p.votes.vouchesFor(r, result)
 			counted = counted || counts
 			out = append(out, p.runOf(r, counts))
 		}
@@ -176,7 +196,10 @@ func (p *Plan) runOf(r *protocol.Receipt, counts bool) protocol.TaskRun {
 // have. For at-most-once tasks without a result, it lists the failure. With a spot check it
 // lists nothing until the check has passed, because any result may still be replaced.
 func (p *Plan) NewRuns(stage int, have []byte) []protocol.TaskRun {
-	if stage < 0 || stage >= len(p.Manifest.Stages) || p.Manifest.Policy.SpotCheck > 0 && !p.Root().Defined() {
+	if stage < 0 || stage >= len(p.Manifest.Stages) {
+		return nil
+	}
+	if p.Manifest.Policy.SpotCheck > 0 && !p.Root().Defined() {
 		return nil
 	}
 	name := p.Manifest.Stages[stage].Name
@@ -188,13 +211,17 @@ func (p *Plan) NewRuns(stage int, have []byte) []protocol.TaskRun {
 				continue
 			}
 			receipts := p.Ledger.tasks.get(k).receipts
-			if at := slices.IndexFunc(receipts, func(e entry) bool { return e.open.Result == tasks[i].result && p.trusts(e.open) }); at >= 0 {
+			if at := slices.IndexFunc(receipts, func(e entry) bool { return p.votes.vouchesFor(e.open, tasks[i].result) }); at >= 0 {
 				out = append(out, p.runOf(receipts[at].open, true))
 			}
 		}
 	}
 	for _, k := range p.Ledger.facts.failedTasks() {
-		if k.Stage != stage || hasBit(have, k.Index) || p.isDone(k) || !isOnce(p.Manifest, stage) || !p.closed(k) {
+		if k.Stage != stage || hasBit(have, k.Index) {
+			continue
+		}
+		failedForGood := isOnce(p.Manifest, stage) && !p.isDone(k) && p.closed(k)
+		if !failedForGood {
 			continue
 		}
 		f := p.Ledger.Failures(k)[0].Run

@@ -2,7 +2,7 @@ package scheduler
 
 import (
 	"cmp"
-	"maps"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -11,53 +11,81 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
+// selector applies the job's strategy: it picks the nodes to ask about a task, and the best of their bids.
+//
+// Invariants:
+//   - It changes no claim or offer. The auction carries out its choices.
+//   - A candidate is not backing off, has no unanswered offer, and is expected to have room.
+type selector struct {
+	plan     *Plan
+	self     peer.ID
+	rng      *rand.Rand
+	took     runTimes
+	cluster  *cluster
+	backoffs *nodeBackoffs
+	claims   *claimTracker
+	offers   *offerBook
+	retries  *retries
+	space    *spaceWait
+	router   *router
+
+	pace pace
+}
+
+// finished compares the time that a claimed task took with the prediction at its award.
+func (sel *selector) finished(now time.Time, c claim) {
+	if !c.awarded.IsZero() {
+		sel.pace.note(c.by, c.predicted, now.Sub(c.awarded))
+	}
+}
+
 // candidates returns the nodes to ask about task k, according to the job's strategy. It leaves out
 // nodes that were just full or refused, and those that are too far from the task's data. It includes
 // nodes on which the task has failed only after no other was available for a while.
-func (s *Steward) candidates(now time.Time, k protocol.Key, capable []Node) []Node {
+func (sel *selector) candidates(now time.Time, k protocol.Key, capable []Node) []Node {
 	failed := map[peer.ID]bool{}
-	for _, f := range s.plan.Ledger.Failures(k) {
+	for _, f := range sel.plan.Ledger.Failures(k) {
 		if f.Run.Memory == 0 { // otherwise the same node will do, with a larger reservation
 			failed[f.By] = true
 		}
 	}
-	capable = withMemory(capable, s.plan.retryMemory(k))
-	held := s.claimed()
-	open := s.askable(now, k.Stage, capable, held)
+	capable = withMemory(capable, sel.plan.retryMemory(k))
+	held := sel.claims.perNode()
+	open := sel.askable(now, k.Stage, capable, held)
 	if fresh := slices.DeleteFunc(slices.Clone(open), func(n Node) bool { return failed[n.ID] }); len(fresh) > 0 {
 		open = fresh
-	} else if len(failed) < len(capable) && now.Sub(s.failedAt[k]) < elsewhereWait {
+	} else if len(failed) < len(capable) && now.Sub(sel.retries.failedAt[k]) < elsewhereWait {
 		return nil
 	}
 	if len(open) > 0 && len(failed) == 0 {
-		g := survey(s, now, k, capable)
+		g := sel.router.survey(now, k, capable)
 		open = slices.DeleteFunc(open, func(n Node) bool { return !g.admits(n.ID) })
 	}
-	if home := s.runLocally(k, open, held); home != nil {
+	if home := sel.runLocally(k, open, held); home != nil {
 		return home
 	}
-	s.sortByLoad(open, held)
-	switch s.plan.Manifest.Policy.Strategy {
+	sel.sortByLoad(open, held)
+	switch sel.plan.Manifest.Policy.Strategy {
 	case protocol.AtRandom:
-		s.rng.Shuffle(len(open), func(i, j int) { open[i], open[j] = open[j], open[i] })
+		sel.rng.Shuffle(len(open), func(i, j int) { open[i], open[j] = open[j], open[i] })
 	case protocol.ByResource:
 		slices.SortStableFunc(open, func(a, b Node) int {
 			return cmp.Compare(b.Has.Cores-max(b.Load, held[b.ID]), a.Has.Cores-max(a.Load, held[a.ID]))
 		})
 	case protocol.ByLocality:
-		open = nearFirst(open, s.near(k), protocol.OfferFanout)
+		open = nearFirst(open, sel.router.near(k), protocol.OfferFanout)
 	default:
-		open = nearFirst(open, s.near(k), protocol.OfferFanout/2)
+		open = nearFirst(open, sel.router.near(k), protocol.OfferFanout/2)
 	}
 	return first(protocol.OfferFanout, open)
 }
 
 // askable returns the nodes that can be sent an offer now, and are expected to have room.
-func (s *Steward) askable(now time.Time, stage int, nodes []Node, held map[peer.ID]int) []Node {
-	asked := s.asked()
+func (sel *selector) askable(now time.Time, stage int, nodes []Node, held map[peer.ID]int) []Node {
+	asked := sel.offers.awaited()
 	return slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool {
-		resting := s.askAfter[n.ID].After(now) || s.space.bars(n.ID)
-		return resting || asked[n.ID] || s.room(&n, stage, held) == 0
+		backingOff := sel.backoffs.active(now, n.ID) || sel.space.bars(n.ID)
+		return backingOff || asked[n.ID] || sel.room(&n, stage, held) == 0
 	})
 }
 
@@ -67,13 +95,14 @@ const distantTrip = 10 * time.Millisecond
 // runLocally returns just this node if it is idle, the others are distant, and the task is typical
 // of a tiny job: a concatenation, or a stage's only task with its input here. Using another node
 // would cost one round trip for the offer and another for the result.
-func (s *Steward) runLocally(k protocol.Key, open []Node, held map[peer.ID]int) []Node {
-	stage, strategy := &s.plan.Manifest.Stages[k.Stage], s.plan.Manifest.Policy.WithDefaults().Strategy
-	i := slices.IndexFunc(open, func(n Node) bool { return n.ID == s.self })
-	if i < 0 || open[i].Load+held[s.self] > 0 || strategy != protocol.ByLoad || longestTrip(open) < distantTrip {
+func (sel *selector) runLocally(k protocol.Key, open []Node, held map[peer.ID]int) []Node {
+	stage, strategy := &sel.plan.Manifest.Stages[k.Stage], sel.plan.Manifest.Policy.WithDefaults().Strategy
+	i := slices.IndexFunc(open, func(n Node) bool { return n.ID == sel.self })
+	idleHere := i >= 0 && open[i].Load+held[sel.self] <= 0
+	if !idleHere || strategy != protocol.ByLoad || longestTrip(open) < distantTrip {
 		return nil
 	}
-	if stage.Kind == protocol.ConcatStage || stage.Tasks == 1 && slices.Contains(s.near(k), s.self) {
+	if stage.Kind == protocol.ConcatStage || stage.Tasks == 1 && slices.Contains(sel.router.near(k), sel.self) {
 		return open[i : i+1]
 	}
 	return nil
@@ -97,46 +126,22 @@ func nearFirst(nodes []Node, near []peer.ID, n int) []Node {
 
 // sortByLoad sorts nodes by ascending load, using their hints and the known claims. It adds jitter,
 // so that many coordinators do not all ask the same nodes.
-func (s *Steward) sortByLoad(nodes []Node, claimed map[peer.ID]int) {
+func (sel *selector) sortByLoad(nodes []Node, claimed map[peer.ID]int) {
 	score := make(map[peer.ID]float64, len(nodes))
 	for _, n := range nodes {
 		load := float64(max(n.Load, claimed[n.ID])) / float64(max(1, n.Slots))
-		if n.ID == s.lastFree {
+		if n.ID == sel.backoffs.lastFree {
 			load -= 0.5
 		}
-		score[n.ID] = load + s.rng.Float64()/2
+		score[n.ID] = load + sel.rng.Float64()/2
 	}
 	slices.SortStableFunc(nodes, func(a, b Node) int { return cmp.Compare(score[a.ID], score[b.ID]) })
 }
 
-// claimed counts the job's tasks that each node is known to hold.
-func (s *Steward) claimed() map[peer.ID]int {
-	out := map[peer.ID]int{}
-	for _, claims := range []*claims{s.claims, s.backups} {
-		for id, tasks := range claims.by {
-			out[id] += len(tasks)
-		}
-	}
-	return out
-}
-
-// asked returns the nodes with an unanswered offer. They would give the same reply to a second one.
-func (s *Steward) asked() map[peer.ID]bool {
-	out := map[peer.ID]bool{}
-	for _, o := range s.offers {
-		for _, id := range o.asked {
-			if o.bids[id] == nil {
-				out[id] = true
-			}
-		}
-	}
-	return out
-}
-
 // room returns how many more tasks of a stage a node is expected to take. It returns 0 until half
 // of the node's queue has been served, so that each message carries many tasks.
-func (s *Steward) room(n *Node, stage int, held map[peer.ID]int) int {
-	estimate, needs := s.roomUnit(stage), NeedsOf(s.plan.Manifest, stage)
+func (sel *selector) room(n *Node, stage int, held map[peer.ID]int) int {
+	estimate, needs := sel.roomUnit(stage), NeedsOf(sel.plan.Manifest, stage)
 	slots, cores := max(1, n.Slots), max(1, needs.Cores)
 	if needs.Script { // even a node that is full with this job must keep its place
 		return slots/cores + 1
@@ -152,32 +157,13 @@ func (s *Steward) room(n *Node, stage int, held map[peer.ID]int) int {
 // roomUnit returns the task length by which a node's room for a stage is measured. Tasks that
 // concatenate the results of short tasks use the length of those. By their own length they would
 // fit only into an empty queue, and would block all other offers until then.
-func (s *Steward) roomUnit(stage int) time.Duration {
-	if data := DataStage(s.plan.Manifest); stage > data {
-		if short := s.took[data].mean(); 0 < short && short <= shortTask {
+func (sel *selector) roomUnit(stage int) time.Duration {
+	if data := DataStage(sel.plan.Manifest); stage > data {
+		if short := sel.took[data].mean(); 0 < short && short <= shortTask {
 			return short
 		}
 	}
-	return s.took[stage].mean()
-}
-
-// maxNearInputs bounds the inputs of a task that are considered for locality.
-const maxNearInputs = 8
-
-// near returns the nodes that hold inputs of task k, those with the most data first.
-func (s *Steward) near(k protocol.Key) []peer.ID {
-	deps := s.plan.dependencies(k)
-	if s.plan.Manifest.Stages[k.Stage].IsSource() && len(deps) == 0 {
-		return s.split(k).Holders
-	}
-	holds := map[peer.ID]int64{}
-	for _, dep := range first(maxNearInputs, deps) {
-		_, size := s.plan.Result(dep)
-		for _, id := range s.plan.Holders(dep, nil) {
-			holds[id] += 1 + size
-		}
-	}
-	return slices.SortedFunc(maps.Keys(holds), func(a, b peer.ID) int { return cmp.Or(cmp.Compare(holds[b], holds[a]), cmp.Compare(a, b)) })
+	return sel.took[stage].mean()
 }
 
 // bidder is the state of one bid while tasks are being distributed.
@@ -194,16 +180,16 @@ type bidder struct {
 // expected estimates the run time of task k as the mean of its stage. Until a task of the stage has
 // finished, it assumes twice the time to fetch all inputs. With less, the node that lacks the least
 // data would get two tasks while others get none.
-func (s *Steward) expected(k protocol.Key) time.Duration {
-	if s.took[k.Stage].n > 0 {
-		return max(s.took[k.Stage].mean(), time.Millisecond)
+func (sel *selector) expected(k protocol.Key) time.Duration {
+	if sel.took[k.Stage].n > 0 {
+		return max(sel.took[k.Stage].mean(), time.Millisecond)
 	}
-	reads, _ := s.plan.whereabouts(k, Split{s.split(k).Bytes, s.members})
+	reads, _ := sel.plan.inputBytes(k, Split{sel.router.split(k).Bytes, sel.cluster.storing})
 	return max(travelTime(2*reads, assumedRate), time.Millisecond)
 }
 
 // bidders returns the nodes that bid for at least one task of an offer.
-func (s *Steward) bidders(o *offer) []*bidder {
+func (sel *selector) bidders(o *offer) []*bidder {
 	var out []*bidder
 	for _, who := range o.asked {
 		b := o.bids[who]
@@ -211,12 +197,12 @@ func (s *Steward) bidders(o *offer) []*bidder {
 			continue
 		}
 		missing := float64(b.Missing)
-		if in := s.split(o.keys[0]); s.plan.Manifest.Stages[o.keys[0].Stage].IsSource() && len(in.Holders) > 0 && !slices.Contains(in.Holders, who) {
+		if in := sel.router.split(o.keys[0]); sel.plan.Manifest.Stages[o.keys[0].Stage].IsSource() && len(in.Holders) > 0 && !slices.Contains(in.Holders, who) {
 			missing += float64(in.Bytes)
 		}
-		link, _ := findNode(s.nodes, who)
+		link, _ := findNode(sel.cluster.live, who)
 		h := &bidder{id: who, bid: b, start: b.Start + travelTime(missing, link.rate()), room: b.Tasks}
-		if s.plan.Manifest.Policy.Strategy == protocol.ByLocality {
+		if sel.plan.Manifest.Policy.Strategy == protocol.ByLocality {
 			h.score = missing * float64(time.Hour) // bytes first, then time
 		}
 		out = append(out, h)
@@ -227,27 +213,30 @@ func (s *Steward) bidders(o *offer) []*bidder {
 // choose picks the bidder for the next task according to the job's strategy, or nil if none has
 // room. While the estimate is a guess, the load strategy fills free slots first: a stage with one
 // task per slot takes twice as long if any slot gets two.
-func (s *Steward) choose(hands []*bidder, estimate time.Duration, guess bool) *bidder {
+func (sel *selector) choose(bidders []*bidder, estimate time.Duration, guess bool) *bidder {
 	free := func(h *bidder) bool { return h.room > 0 && h.bid.Start == 0 && h.bid.Free.Cores > len(h.ends) }
-	freeOnly := guess && s.plan.Manifest.Policy.WithDefaults().Strategy == protocol.ByLoad && slices.ContainsFunc(hands, free)
+	freeOnly := guess && sel.plan.Manifest.Policy.WithDefaults().Strategy == protocol.ByLoad && slices.ContainsFunc(bidders, free)
 	// The machine that submitted detached commands is often a laptop, which may be closed at any time.
-	m := s.plan.Manifest
-	spared := !m.Early && (runsCommands(m) || m.Items > 0) && slices.ContainsFunc(hands, func(h *bidder) bool { return h.id != m.Submitter && free(h) })
+	m := sel.plan.Manifest
+	detachedCommands := !m.Early && (runsCommands(m) || m.Items > 0)
+	spareSubmitter := detachedCommands && slices.ContainsFunc(bidders, func(h *bidder) bool { return h.id != m.Submitter && free(h) })
 	var best *bidder
 	var least float64
-	for _, h := range hands {
-		if h.room == 0 || freeOnly && !free(h) || spared && h.id == m.Submitter {
+	for _, h := range bidders {
+		wouldQueue := freeOnly && !free(h)
+		spared := spareSubmitter && h.id == m.Submitter
+		if h.room == 0 || wouldQueue || spared {
 			continue
 		}
 		var score float64
-		switch s.plan.Manifest.Policy.Strategy {
+		switch sel.plan.Manifest.Policy.Strategy {
 		case protocol.AtRandom:
-			score = s.rng.Float64()
+			score = sel.rng.Float64()
 		case protocol.ByResource:
 			score = -float64(h.bid.Free.Cores-len(h.ends)) - float64(h.bid.Free.Memory)/(1<<50)
 		default:
-			finish := float64(h.start+estimate) * s.pace.of(h.id)
-			score = h.score + finish*(1+0.15*s.rng.Float64())
+			finish := float64(h.start+estimate) * sel.pace.of(h.id)
+			score = h.score + finish*(1+0.15*sel.rng.Float64())
 		}
 		if best == nil || score < least {
 			best, least = h, score
@@ -255,3 +244,55 @@ func (s *Steward) choose(hands []*bidder, estimate time.Duration, guess bool) *b
 	}
 	return best
 }
+
+// batchSize returns the number of ready tasks to put in one offer. It is as many as the candidates
+// have room for, fewer if there are more nodes than tasks, and limited by the inputs that one award
+// may name.
+func (sel *selector) batchSize(keys []protocol.Key, ask []Node) int {
+	room, held := 0, sel.claims.perNode()
+	for i := range ask {
+		room += sel.room(&ask[i], keys[0].Stage, held)
+	}
+	n := max(1, min(len(keys), room, ceilDiv(len(keys)*len(ask), len(sel.cluster.live))))
+	if sel.plan.Manifest.Policy.Script { // a bid that got nothing would give its slot to a later job
+		n = max(n, min(len(keys), room))
+	}
+	inputs := 0
+	for i, k := range keys[:n] {
+		if inputs += 1 + size(sel.plan.graph.Dependencies(k)); inputs > protocol.MaxInputs && i > 0 {
+			return i
+		}
+	}
+	return n
+}
+
+// idleSlot reports whether some node has a free slot, according to both the claims and its reported
+// load.
+func (sel *selector) idleSlot() bool {
+	held := sel.claims.perNode()
+	return slices.ContainsFunc(sel.cluster.live, func(n Node) bool {
+		takesWork := !n.NoWork && !n.Draining && !n.Paused
+		return takesWork && max(n.Load, held[n.ID]) < n.Slots
+	})
+}
+
+// pace is, for each node, a moving average of the ratio of actual to predicted time.
+type pace map[peer.ID]float64
+
+const (
+	// paceWeight is the weight of the latest task in that average.
+	paceWeight = 0.2
+	// paceBound is the largest factor by which a node is assumed to be slower or faster than it
+	// predicts.
+	paceBound = 4.0
+)
+
+func (p pace) note(id peer.ID, predicted, actual time.Duration) {
+	if predicted < time.Millisecond {
+		return
+	}
+	ratio := min(max(float64(actual)/float64(predicted), 1/paceBound), paceBound)
+	p[id] = (1-paceWeight)*p.of(id) + paceWeight*ratio
+}
+
+func (p pace) of(id peer.ID) float64 { return cmp.Or(p[id], 1) }

@@ -35,13 +35,13 @@ func backoff(first time.Duration, n int, limit time.Duration) time.Duration {
 // silentHolders returns the offline nodes that keep their claims on scripts until the claims expire.
 // The failure detector gives up on a silent node within seconds, and so short a stall or outage must
 // not restart a script.
-func silentHolders(s *Steward, nodes []Node, alive map[peer.ID]bool) map[peer.ID]bool {
-	if !s.plan.Manifest.Policy.Script {
+func (t *claimTracker) silentHolders(nodes []Node, alive map[peer.ID]bool) map[peer.ID]bool {
+	if !t.plan.Manifest.Policy.Script {
 		return nil
 	}
 	silent := map[peer.ID]bool{}
 	for i := range nodes {
-		if n := &nodes[i]; !alive[n.ID] && n.Silent && len(s.claims.by[n.ID]) > 0 {
+		if n := &nodes[i]; !alive[n.ID] && n.Silent && len(t.primary.by[n.ID]) > 0 {
 			silent[n.ID] = true
 		}
 	}

@@ -52,7 +52,7 @@ type traffic struct {
 	busy map[peer.ID]time.Time
 
 	anyMoved bool      // a claim may be that of a moved task
-	reviewed time.Time // see takeBack
+	reviewed time.Time // see movesToReview
 }
 
 type stageTraffic struct {
@@ -83,9 +83,9 @@ type route struct {
 	slots    int  // the tasks that the node runs at once
 }
 
-// geography holds the routes of one task, and decides which of them pay. Tasks that are offered
+// routeTable holds the routes of one task, and decides which of them pay. Tasks that are offered
 // together are taken to be alike.
-type geography struct {
+type routeTable struct {
 	routes    map[peer.ID]route
 	home      []peer.ID
 	homeSlots int
@@ -104,26 +104,26 @@ type geography struct {
 	located bool          // the task's split has holders of its own; see locality
 }
 
-// survey returns the geography of task k among some nodes that can run it.
-func survey(s *Steward, now time.Time, k protocol.Key, nodes []Node) *geography {
-	m, stage := s.plan.Manifest, &s.traffic.stages[k.Stage]
+// survey returns the routeTable of task k among some nodes that can run it.
+func (rt *router) survey(now time.Time, k protocol.Key, nodes []Node) *routeTable {
+	m, stage := rt.plan.Manifest, &rt.traffic.stages[k.Stage]
 	if stage.progressed.IsZero() {
 		stage.progressed = now
 	}
-	g := &geography{
-		routes: routesOf(s, k, nodes), least: math.MaxInt64, now: now, traffic: &s.traffic, held: s.claimed(),
-		left: m.Stages[k.Stage].Tasks - s.plan.done[k.Stage], took: stage.atHome.mean(), stalled: now.Sub(stage.progressed),
+	g := &routeTable{
+		routes: rt.routes(k, nodes), least: math.MaxInt64, now: now, traffic: &rt.traffic, held: rt.claims.perNode(),
+		left: m.Stages[k.Stage].Tasks - rt.plan.done[k.Stage], took: stage.atHome.mean(), stalled: now.Sub(stage.progressed),
 		shuffle: k.Stage < DataStage(m),
 	}
 	willing := func(n *Node) bool {
-		return s.refused[n.ID] == "" && s.dropped[n.ID] < dropThreshold && !s.space.bars(n.ID)
+		return rt.backoffs.willing(n.ID) && !rt.space.bars(n.ID)
 	}
 	for i := range nodes {
 		if r := g.routes[nodes[i].ID]; willing(&nodes[i]) && r.in+r.back < g.least {
 			g.least, g.homeIn = r.in+r.back, r.in
 		}
 	}
-	holders, moved := s.locality.located(k), 0
+	holders, moved := rt.locality.located(k), 0
 	g.located = followsData(m) && slices.ContainsFunc(nodes, func(n Node) bool { return willing(&n) && slices.Contains(holders, n.ID) })
 	for i := range nodes {
 		n := &nodes[i]
@@ -135,10 +135,12 @@ func survey(s *Steward, now time.Time, k protocol.Key, nodes []Node) *geography 
 		}
 		switch {
 		case away:
-			r.away, g.nearest = true, min(cmp.Or(g.nearest, extra), extra)
-			g.routes[n.ID], g.handling = r, min(cmp.Or(g.handling, r.handling), r.handling)
-			for other := range s.claims.by[n.ID] {
-				if other.Stage == k.Stage && slices.Equal(s.locality.located(other), holders) {
+			r.away = true
+			g.routes[n.ID] = r
+			g.nearest = min(cmp.Or(g.nearest, extra), extra)
+			g.handling = min(cmp.Or(g.handling, r.handling), r.handling)
+			for other := range rt.claims.primary.by[n.ID] {
+				if other.Stage == k.Stage && slices.Equal(rt.locality.located(other), holders) {
 					moved++
 				}
 			}
@@ -148,24 +150,24 @@ func survey(s *Steward, now time.Time, k protocol.Key, nodes []Node) *geography 
 		}
 	}
 	if g.located {
-		g.left = s.locality.waiting(k.Stage, g.home)
+		g.left = rt.locality.waiting(k.Stage, g.home)
 	}
 	g.left -= moved
 	return g
 }
 
-// routesOf returns the routes of task k. The coordinator knows only the rates of its own links, and
+// routes returns the routes of task k. The coordinator knows only the rates of its own links, and
 // takes the slower of two for the link between the other ends.
-func routesOf(s *Steward, k protocol.Key, nodes []Node) map[peer.ID]route {
-	m := s.plan.Manifest
-	total, holds := s.plan.whereabouts(k, s.split(k))
-	output, finished := total, s.took[k.Stage].n
+func (rt *router) routes(k protocol.Key, nodes []Node) map[peer.ID]route {
+	m := rt.plan.Manifest
+	total, holds := rt.plan.inputBytes(k, rt.split(k))
+	output, finished := total, rt.took[k.Stage].n
 	if finished > 0 {
-		output = s.traffic.stages[k.Stage].output / float64(finished)
+		output = rt.traffic.stages[k.Stage].output / float64(finished)
 	}
 	source := 0.0 // the rate of the fastest other node that holds a part of the inputs
-	for i := range s.nodes {
-		if n := &s.nodes[i]; holds[n.ID] > 0 && n.ID == s.self {
+	for i := range rt.cluster.live {
+		if n := &rt.cluster.live[i]; holds[n.ID] > 0 && n.ID == rt.self {
 			source = math.Inf(1)
 		} else if holds[n.ID] > 0 {
 			source = max(source, n.rate())
@@ -176,9 +178,9 @@ func routesOf(s *Steward, k protocol.Key, nodes []Node) map[peer.ID]route {
 		n := &nodes[i]
 		r, rate := route{measured: n.Rate > 0, slots: max(1, n.Slots/cores)}, min(n.rate(), cmp.Or(source, assumedRate))
 		switch {
-		case n.ID == s.self:
-			r.measured, rate = true, slowestHolder(s, holds)
-		case !r.measured && !allowsBackups(m, k.Stage) && holds[s.self] >= measurableBytes:
+		case n.ID == rt.self:
+			r.measured, rate = true, rt.slowestHolder(holds)
+		case !r.measured && !allowsBackups(m, k.Stage) && holds[rt.self] >= measurableBytes:
 			rate = cautiousRate
 		}
 		r.in = travelTime(total-holds[n.ID], rate)
@@ -202,19 +204,19 @@ func rearranges(s *protocol.Stage) bool {
 }
 
 // slowestHolder returns the lowest rate of the other nodes that hold a part of a task's inputs.
-func slowestHolder(s *Steward, holds map[peer.ID]float64) float64 {
+func (rt *router) slowestHolder(holds map[peer.ID]float64) float64 {
 	rate := 0.0
-	for i := range s.nodes {
-		if n := &s.nodes[i]; holds[n.ID] > 0 && n.ID != s.self {
+	for i := range rt.cluster.live {
+		if n := &rt.cluster.live[i]; holds[n.ID] > 0 && n.ID != rt.self {
 			rate = min(cmp.Or(rate, n.rate()), n.rate())
 		}
 	}
 	return cmp.Or(rate, assumedRate)
 }
 
-// whereabouts returns the bytes that task k reads, and how many of them each node holds. A split without
+// inputBytes returns the bytes that task k reads, and how many of them each node holds. A split without
 // holders is left out.
-func (p *Plan) whereabouts(k protocol.Key, split Split) (total float64, holds map[peer.ID]float64) {
+func (p *Plan) inputBytes(k protocol.Key, split Split) (total float64, holds map[peer.ID]float64) {
 	holds = map[peer.ID]float64{}
 	add := func(bytes float64, holders []peer.ID) {
 		total += bytes
@@ -244,7 +246,7 @@ const maxSurveyedInputs = 32
 // wait returns how long the last task would wait for a slot at home. If home has stalled, perhaps on the
 // work of other jobs, it is expected to stall for as long again. Its own transfers do not count, because a
 // move would compete with them.
-func (g *geography) wait() time.Duration {
+func (g *routeTable) wait() time.Duration {
 	rounds := float64(max(0, g.left-1) / max(1, g.homeSlots))
 	fetching := float64(g.homeIn) * float64(max(1, g.homeSlots/max(1, len(g.home))))
 	wait := max(rounds, 1) * (float64(g.stalled) - fetching)
@@ -255,7 +257,7 @@ func (g *geography) wait() time.Duration {
 }
 
 // cost returns how much longer the transfers of one more task would take on a node than at home.
-func (g *geography) cost(id peer.ID) time.Duration {
+func (g *routeTable) cost(id peer.ID) time.Duration {
 	r := g.routes[id]
 	queue := max(0, g.traffic.busy[id].Sub(g.now), g.traffic.busy[anyNode].Sub(g.now))
 	return queue + r.in + r.back - g.least
@@ -263,7 +265,7 @@ func (g *geography) cost(id peer.ID) time.Duration {
 
 // admits reports whether a node should get one more task. The first move over an unmeasured link is also
 // its measurement, so that one need not pay for the way back.
-func (g *geography) admits(id peer.ID) bool {
+func (g *routeTable) admits(id peer.ID) bool {
 	r := g.routes[id]
 	busy, probed := g.traffic.busy[id]
 	switch {
@@ -283,17 +285,17 @@ func (g *geography) admits(id peer.ID) bool {
 }
 
 // isCheap reports whether a task at home takes less time than the handling of its data on a route.
-func (g *geography) isCheap(r route) bool { return max(g.took, g.stalled) < r.handling }
+func (g *routeTable) isCheap(r route) bool { return max(g.took, g.stalled) < r.handling }
 
 // pays reports whether a route that is away is worth a cost. The result of a shuffle travels only when the
 // next stage asks for it. All slots of the reader then wait, which must cost less than the task saves.
-func (g *geography) pays(r route, cost time.Duration) bool {
+func (g *routeTable) pays(r route, cost time.Duration) bool {
 	readerSlots := time.Duration(max(1, g.homeSlots/max(1, len(g.home))))
 	return cost < g.wait() && (!g.shuffle || r.back <= cmp.Or(g.took, g.stalled)/readerSlots)
 }
 
 // assign records that a node gets one more task.
-func (g *geography) assign(id peer.ID) {
+func (g *routeTable) assign(id peer.ID) {
 	r := g.routes[id]
 	if g.held[id]++; !r.away {
 		return
@@ -314,7 +316,7 @@ func (g *geography) assign(id peer.ID) {
 }
 
 // claim returns the part of a claim that describes the route to a node.
-func (g *geography) claim(id peer.ID) claim {
+func (g *routeTable) claim(id peer.ID) claim {
 	if r := g.routes[id]; r.away {
 		return claim{by: id, moved: true, transfer: r.in + r.back}
 	}
@@ -327,7 +329,7 @@ func (g *geography) claim(id peer.ID) claim {
 
 // explain returns the event that says why the next task goes to a node, or no event if transfers play no
 // part in that.
-func (g *geography) explain(id peer.ID) protocol.Event {
+func (g *routeTable) explain(id peer.ID) protocol.Event {
 	e, transfer := protocol.Event{Kind: protocol.EventStayed, Peer: id}, g.nearest
 	if g.routes[id].away {
 		e.Kind, transfer = protocol.EventMoved, g.cost(id)
@@ -343,7 +345,7 @@ func (g *geography) explain(id peer.ID) protocol.Event {
 	return e
 }
 
-func (g *geography) anyAdmitted() bool {
+func (g *routeTable) anyAdmitted() bool {
 	for id, r := range g.routes {
 		if r.away && g.admits(id) {
 			return true

@@ -78,9 +78,9 @@ func (e *Entries) records(name protocol.EntryName) (protocol.Records, error) {
 	return decodeRecords(data)
 }
 
-// Versions calls fn for each name in a bucket that sorts after behind, in order, until fn returns
+// Versions calls fn for each name in a bucket that follows the given one, in order, until fn returns
 // false.
-func (e *Entries) Versions(bucket int, behind protocol.EntryName, fn func(protocol.Version) (bool, error)) error {
+func (e *Entries) Versions(bucket int, after protocol.EntryName, fn func(protocol.Version) (bool, error)) error {
 	release, err := e.store.use()
 	if err != nil {
 		return err
@@ -88,8 +88,8 @@ func (e *Entries) Versions(bucket int, behind protocol.EntryName, fn func(protoc
 	defer release()
 	prefix := []byte{bucketSpace, byte(bucket)}
 	from := prefix
-	if behind.Key != "" {
-		from = append(bucketPrefix(bucket, behind.Space), behind.Key+"\x00"...)
+	if after.Key != "" {
+		from = append(bucketPrefix(bucket, after.Space), after.Key+"\x00"...)
 	}
 	return e.eachVersion(prefix, from, fn)
 }
@@ -105,14 +105,14 @@ func (e *Entries) eachVersion(prefix, from []byte, fn func(protocol.Version) (bo
 }
 
 // List calls fn with the head record and the value of each name in a space whose key begins with
-// prefix and sorts after behind, in order, until fn returns false.
-func (e *Entries) List(space protocol.Space, prefix, behind string, fn func(protocol.Signed, *protocol.Entry) (bool, error)) error {
-	return e.Scan(protocol.List{Space: space, Prefix: prefix, After: behind}, heads(fn))
+// prefix and is greater than after, in order, until fn returns false.
+func (e *Entries) List(space protocol.Space, prefix, after string, fn func(protocol.Signed, *protocol.Entry) (bool, error)) error {
+	return e.Scan(protocol.List{Space: space, Prefix: prefix, After: after}, heads(fn))
 }
 
-// ListFolder is like List for the paths directly inside a folder, which must end in "/".
-func (e *Entries) ListFolder(folder, behind string, fn func(protocol.Signed, *protocol.Entry) (bool, error)) error {
-	return e.Scan(protocol.List{Space: protocol.SpaceFiles, Prefix: folder, After: behind, InFolder: true}, heads(fn))
+// ListFolder is like List for the paths directly inside a directory, which must end in "/".
+func (e *Entries) ListFolder(directory, after string, fn func(protocol.Signed, *protocol.Entry) (bool, error)) error {
+	return e.Scan(protocol.List{Space: protocol.SpaceFiles, Prefix: directory, After: after, InFolder: true}, heads(fn))
 }
 
 func heads(fn func(protocol.Signed, *protocol.Entry) (bool, error)) func(protocol.Records) (bool, error) {
@@ -127,7 +127,7 @@ func (e *Entries) Scan(q protocol.List, fn func(protocol.Records) (bool, error))
 	}
 	defer release()
 	if q.InFolder {
-		return e.scanFolder(q.Prefix, q.After, fn)
+		return e.scanDirectory(q.Prefix, q.After, fn)
 	}
 	lower := entryKey(protocol.EntryName{Space: q.Space, Key: q.Prefix})
 	from := keyAfter(lower, entryKey(protocol.EntryName{Space: q.Space, Key: q.After}))
@@ -140,13 +140,13 @@ func (e *Entries) Scan(q protocol.List, fn func(protocol.Records) (bool, error))
 	})
 }
 
-// scanFolder uses the bucket index, because the names in a folder share a bucket.
-func (e *Entries) scanFolder(folder, after string, fn func(protocol.Records) (bool, error)) error {
-	lower := bucketKey(protocol.EntryName{Space: protocol.SpaceFiles, Key: folder})
+// scanDirectory uses the bucket index, because the names in a directory share a bucket.
+func (e *Entries) scanDirectory(directory, after string, fn func(protocol.Records) (bool, error)) error {
+	lower := bucketKey(protocol.EntryName{Space: protocol.SpaceFiles, Key: directory})
 	from := keyAfter(lower, append(bucketPrefix(int(lower[1]), protocol.SpaceFiles), after...))
 	return e.eachVersion(lower, from, func(v protocol.Version) (bool, error) {
-		if base := v.Name.Key[len(folder):]; base == "" || strings.Contains(base, "/") {
-			return true, nil // the root itself, or a name in a subfolder that shares the bucket
+		if base := v.Name.Key[len(directory):]; base == "" || strings.Contains(base, "/") {
+			return true, nil // the root itself, or a name in a subdirectory that shares the bucket
 		}
 		records, err := e.records(v.Name)
 		if err != nil || len(records) == 0 { // it was dropped during the scan

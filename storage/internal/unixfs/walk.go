@@ -66,10 +66,10 @@ func (w *fileWalk) walk(ctx context.Context, path string, link dag.Link, depth i
 	if !c.dir {
 		return w.visit(path, link.CID, c.size)
 	}
-	return w.folder(ctx, path, n, depth)
+	return w.directory(ctx, path, n, depth)
 }
 
-func (w *fileWalk) folder(ctx context.Context, path string, n *Node, depth int) error {
+func (w *fileWalk) directory(ctx context.Context, path string, n *Node, depth int) error {
 	if depth > dag.MaxNesting {
 		return dag.Malformed("folders nested deeper than %d", dag.MaxNesting)
 	}
@@ -147,7 +147,9 @@ func Leaves(ctx context.Context, g dag.Getter, root protocol.CID, offset, length
 		if err != nil {
 			return err
 		}
-		if !n.isFile() || len(n.Data) > 0 || depth > maxFileDepth || offset < 0 || length > n.Size-offset {
+		onlyLinks := n.isFile() && len(n.Data) == 0
+		inFile := offset >= 0 && length <= n.Size-offset
+		if !onlyLinks || !inFile || depth > maxFileDepth {
 			return dag.Malformed("%s has no raw leaves for bytes %d+%d", c, offset, length)
 		}
 		for end := offset + length; offset < end && err == nil; offset += length {
