@@ -143,8 +143,6 @@ func allSized(list []Sized) bool {
 // 9999.
 func timeBounded(t time.Time) bool { return t.Year() >= 0 && t.Year() < 9999 }
 
-// allNamed reports whether no ID is empty. An empty ID can be decoded but cannot be forwarded to
-// another peer.
 // inRange reports whether x is between low and high, inclusive.
 func inRange[T ~int | ~int64](x, low, high T) bool { return low <= x && x <= high }
 
@@ -156,6 +154,8 @@ func rootsBounded(roots, blocks []CID) bool {
 	return len(roots)+len(blocks) <= MaxRoots && allDefined(roots) && allDefined(blocks)
 }
 
+// allNamed reports whether no ID is empty. An empty ID can be decoded but cannot be forwarded to
+// another peer.
 func allNamed(ids []peer.ID) bool { return !slices.Contains(ids, "") }
 
 func allDefined(cids []CID) bool { return !slices.Contains(cids, "") }

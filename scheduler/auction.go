@@ -14,7 +14,7 @@ import (
 // decides which nodes are asked and which bids win.
 //
 // Invariants:
-//   - A task is awarded only if it is still wanted when its offer closes, and it is claimed from then on.
+//   - A task is awarded only if it is still wanted when its offer closes, and the award creates a claim.
 //   - Every bid for tasks is answered with an Award, if only an empty one, which releases the room that
 //     the bidder has reserved.
 type auction struct {

@@ -96,7 +96,8 @@ func (a *auction) assign(now time.Time, o *offer, h *bidder, keys []protocol.Key
 	if len(keys) == 0 {
 		return award
 	}
-	if award.Turn.Voters = voterFilter(a.plan.votes.voters[keys[0]]...); !c.moved {
+	award.Turn.Voters = voterFilter(a.plan.votes.voters[keys[0]]...)
+	if !c.moved {
 		award.Turn.Transfer = c.transfer
 	}
 	if a.plan.Manifest.Stages[stage].IsSource() { // all tasks read the same table of splits
@@ -104,14 +105,16 @@ func (a *auction) assign(now time.Time, o *offer, h *bidder, keys []protocol.Key
 	}
 	award.Tasks = make([]protocol.Awarded, len(keys))
 	for i, k := range keys {
-		if award.Tasks[i].Task = k; award.Common == nil {
+		award.Tasks[i].Task = k
+		if award.Common == nil {
 			award.Tasks[i].Inputs = a.inputs(k)
 		}
 		c.predicted = h.ends[i]
 		a.claims.awarded(now, k, c, o.backupFor != "")
 	}
 	a.history.note(now, protocol.Event{Kind: protocol.EventAwarded, Tasks: keys, Peer: h.id})
-	if h.why.Tasks = keys; h.why.Kind != "" && o.backupFor == "" {
+	h.why.Tasks = keys
+	if h.why.Kind != "" && o.backupFor == "" {
 		a.history.note(now, h.why)
 	}
 	return award

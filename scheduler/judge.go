@@ -75,7 +75,9 @@ func (j *judge) verdict(k protocol.Key) string {
 		}
 		if !f.Run.Kind.Deterministic() {
 			if blamesHost(f.Run) {
-				runs, broken[f.By], last = runs+1, true, f
+				runs++
+				broken[f.By] = true
+				last = f
 			}
 			continue
 		}

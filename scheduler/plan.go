@@ -27,7 +27,7 @@ type Plan struct {
 	failedCommands int  // in the results that count
 	ambiguous      bool // a task of a provenance job produced different results
 
-	votes election
+	votes voteCounter
 	seal  seal
 	stats runStats
 }
@@ -46,7 +46,7 @@ func NewPlan(job protocol.CID, m *protocol.Manifest) *Plan {
 		Job: job, Manifest: m, After: newDependencies(m), Ledger: newLedger(job, tasks), graph: protocol.GraphOf(m),
 		tasks: newTable[task](tasks), done: make([]int, len(tasks)), low: make([][]int, len(tasks)),
 	}
-	p.votes = newElection(m, p.Ledger)
+	p.votes = newVoteCounter(m, p.Ledger)
 	if m.Policy.Verifies() {
 		p.Ledger.decided = p.isDone
 	}

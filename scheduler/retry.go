@@ -36,7 +36,7 @@ type retries struct {
 
 	failedAt  map[protocol.Key]time.Time    // the last failure of each task
 	inputs    map[protocol.Key]inputBackoff // tasks that could not read an input
-	unchecked map[protocol.Key]bool         // those of them that checkInputs has not seen yet
+	unchecked map[protocol.Key]bool         // such failures that checkInputs has not seen yet
 }
 
 func newRetries(plan *Plan, cluster *cluster) *retries {

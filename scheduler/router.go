@@ -15,7 +15,8 @@ import (
 //
 // Invariants:
 //   - Its figures are estimates. They decide where and when a task runs, never its result.
-//   - traffic.anyMoved is set while a task that may have a backup run is claimed away from its data.
+//   - traffic.anyMoved is set when a task moves away from its data, and cleared when a review finds no
+//     such primary run.
 type router struct {
 	plan     *Plan
 	self     peer.ID

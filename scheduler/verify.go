@@ -107,7 +107,7 @@ func (p *Plan) drawSample() Effect {
 }
 
 // eligible returns those of the nodes whose run of task k would add a vote.
-func (v *election) eligible(k protocol.Key, nodes []Node) []Node {
+func (v *voteCounter) eligible(k protocol.Key, nodes []Node) []Node {
 	if len(v.voters[k]) == 0 {
 		return nodes
 	}
@@ -116,7 +116,7 @@ func (v *election) eligible(k protocol.Key, nodes []Node) []Node {
 
 // sameVoters returns the tasks that have the same voters as the first, and can therefore be offered
 // to the same nodes.
-func (v *election) sameVoters(keys []protocol.Key) []protocol.Key {
+func (v *voteCounter) sameVoters(keys []protocol.Key) []protocol.Key {
 	if len(v.voters) == 0 {
 		return keys
 	}
@@ -136,7 +136,7 @@ func voterFilter(ids ...peer.ID) (filter uint64) {
 }
 
 // describeNoVoter explains why a task that lacks votes cannot run.
-func (v *election) describeNoVoter(k protocol.Key) string {
+func (v *voteCounter) describeNoVoter(k protocol.Key) string {
 	why := fmt.Sprintf("needs %d nodes to agree on its result", v.quorums.of(k))
 	if v.contested[k] {
 		why = "has different results"

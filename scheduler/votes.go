@@ -82,14 +82,14 @@ func (r *record) disputed() bool {
 	return slices.ContainsFunc(r.receipts, func(e entry) bool { return voteOf(e.open) != voteOf(r.receipts[0].open) })
 }
 
-// election counts the votes in a ledger's receipts. Only strict jobs have disputes, and only verified ones
+// voteCounter counts the votes in a ledger's receipts. Only strict jobs have disputes, and only verified ones
 // have quorums above one.
 //
 // Invariants:
 //   - distrusted is derived from the receipts of the disputed tasks. When it changes, the plan derives
 //     all results again.
 //   - contested is a subset of the tasks in voters, and none of those has a result.
-type election struct {
+type voteCounter struct {
 	manifest *protocol.Manifest
 	ledger   *Ledger
 
@@ -102,8 +102,8 @@ type election struct {
 	voters map[protocol.Key][]peer.ID
 }
 
-func newElection(m *protocol.Manifest, ledger *Ledger) election {
-	return election{
+func newVoteCounter(m *protocol.Manifest, ledger *Ledger) voteCounter {
+	return voteCounter{
 		manifest: m, ledger: ledger, quorums: quorums{policy: &m.Policy, tasks: tasksOf(m)},
 		disputed: map[protocol.Key]bool{}, contested: map[protocol.Key]bool{},
 		distrusted: map[peer.ID]bool{}, voters: map[protocol.Key][]peer.ID{},
@@ -111,13 +111,13 @@ func newElection(m *protocol.Manifest, ledger *Ledger) election {
 }
 
 // reopen forgets the count for task k, before its result is derived again.
-func (v *election) reopen(k protocol.Key) {
+func (v *voteCounter) reopen(k protocol.Key) {
 	delete(v.contested, k)
 	delete(v.voters, k)
 }
 
 // lowest returns the lowest result among the receipts that count, and whether there are others.
-func (v *election) lowest(k protocol.Key, counts func(*protocol.Receipt) bool) (result protocol.CID, size int64, others bool) {
+func (v *voteCounter) lowest(k protocol.Key, counts func(*protocol.Receipt) bool) (result protocol.CID, size int64, others bool) {
 	for _, e := range v.ledger.tasks.get(k).receipts {
 		if !counts(e.open) || !v.trusts(e.open) {
 			continue
@@ -132,7 +132,7 @@ func (v *election) lowest(k protocol.Key, counts func(*protocol.Receipt) bool) (
 
 // elect returns the result that counts for a task of a strict job: the one on which all trusted
 // workers, or a majority of them, agree. They must also reach the task's quorum.
-func (v *election) elect(k protocol.Key, counts func(*protocol.Receipt) bool) (protocol.CID, int64) {
+func (v *voteCounter) elect(k protocol.Key, counts func(*protocol.Receipt) bool) (protocol.CID, int64) {
 	result, size, others := v.lowest(k, counts)
 	quorum := v.quorums.of(k)
 	if result == "" || !others && quorum == 1 {
@@ -156,7 +156,7 @@ func (v *election) elect(k protocol.Key, counts func(*protocol.Receipt) bool) (p
 
 // updateDistrust recomputes the outvoted nodes after a receipt for task k was added, and reports
 // whether they have changed.
-func (v *election) updateDistrust(k protocol.Key) bool {
+func (v *voteCounter) updateDistrust(k protocol.Key) bool {
 	if v.manifest.Mode != protocol.Strict {
 		return false
 	}
@@ -186,15 +186,15 @@ func (p *Plan) Distrusted() []peer.ID {
 }
 
 // trusts reports whether a receipt may count.
-func (v *election) trusts(r *protocol.Receipt) bool { return !v.distrusted[r.Worker] }
+func (v *voteCounter) trusts(r *protocol.Receipt) bool { return !v.distrusted[r.Worker] }
 
 // vouchesFor reports whether a receipt has the given result and comes from a trusted worker.
-func (v *election) vouchesFor(r *protocol.Receipt, result protocol.CID) bool {
+func (v *voteCounter) vouchesFor(r *protocol.Receipt, result protocol.CID) bool {
 	return r.Result == result && v.trusts(r)
 }
 
 // voted reports whether a node has produced a result for task k.
-func (v *election) voted(k protocol.Key, id peer.ID) bool {
+func (v *voteCounter) voted(k protocol.Key, id peer.ID) bool {
 	return slices.ContainsFunc(v.ledger.tasks.get(k).receipts, func(e entry) bool { return e.open.Worker == id })
 }
 
@@ -222,7 +222,7 @@ func (j *judge) undecidable() string {
 
 // hasAbsentVoter reports whether a node that is offline or paused could still vote on task k. It
 // considers the nodes that have left the view, and those that have worked on the job.
-func (v *election) hasAbsentVoter(k protocol.Key, live, gone []Node) bool {
+func (v *voteCounter) hasAbsentVoter(k protocol.Key, live, gone []Node) bool {
 	absent, needs := map[peer.ID]bool{}, NeedsOf(v.manifest, k.Stage)
 	for id := range v.ledger.signed {
 		absent[id] = true
@@ -240,7 +240,7 @@ func (v *election) hasAbsentVoter(k protocol.Key, live, gone []Node) bool {
 }
 
 // trustedInDisputes counts the nodes that ran a disputed task and have not been outvoted.
-func (v *election) trustedInDisputes() int {
+func (v *voteCounter) trustedInDisputes() int {
 	trusted := map[peer.ID]bool{}
 	for k := range v.disputed {
 		for _, e := range v.ledger.tasks.get(k).receipts {
@@ -252,7 +252,7 @@ func (v *election) trustedInDisputes() int {
 	return len(trusted)
 }
 
-func (v *election) describeDispute(k protocol.Key, why string) string {
+func (v *voteCounter) describeDispute(k protocol.Key, why string) string {
 	text := fmt.Sprintf("task %s of stage %q is not deterministic although the job declares it to be, or a node is broken, and %s:",
 		k, v.manifest.Stages[k.Stage].Name, why)
 	for _, e := range v.ledger.tasks.get(k).receipts {

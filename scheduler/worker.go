@@ -43,8 +43,9 @@ const (
 // Worker decides which tasks run on this node, and when. It steals from other nodes when it is
 // idle, and lets them steal from its own queue.
 //
-// A task that it accepts moves from queue to running to ending, or from queue to stolen. The node's
-// heartbeats claim the tasks in all four lists, except those that it has returned.
+// A task that it accepts moves from queue to running to ending, or from queue to stolen. The later
+// tasks of a span wait with the running one, and return to the queue if they are recalled. The node's
+// heartbeats claim all of these, except those that it has returned.
 type Worker struct {
 	slots  int
 	memory int64 // the bytes that tasks may reserve

@@ -130,7 +130,8 @@ func (s *Store) children(ctx context.Context, c protocol.CID) (links []protocol.
 // consistent with deletions.
 //
 // Invariants:
-//   - A DAG's mark is durably cleared before any of its blocks is deleted.
+//   - A DAG's mark is durably cleared before any of its blocks is deleted. Recovery does not wait for the
+//     disk, because another crash repeats it.
 //   - A walk's result is recorded only if no removal has overlapped the walk.
 type completeMarks struct {
 	meta *database
