@@ -90,7 +90,6 @@ func (m *Mesh) connected(_ network.Network, c network.Conn) {
 	}
 	m.revoker.PeerConnected(p)
 	m.exits.connected(p)
-	m.closeSuperseded(c)
 	if m.regions.IsForeign(p) {
 		m.bridge.PeerConnected(p)
 		return

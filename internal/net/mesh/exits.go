@@ -26,7 +26,8 @@ import (
 // one, because a dial to a peer returns only when its slowest address has timed out. It is safe for
 // concurrent use.
 type exitLog struct {
-	onExit func()
+	ownAddrs func() []ma.Multiaddr // of this machine's interfaces, now
+	onExit   func()
 
 	mu     sync.Mutex
 	absent map[peer.ID]*absence // the members without a connection; the roster bounds them
@@ -34,41 +35,44 @@ type exitLog struct {
 
 type absence struct {
 	witnesses []ma.Multiaddr // a refusal at one of these shows that the member has stopped
+	from      ma.Multiaddr   // this node's end of the last connection
 	exited    bool
 }
 
-// witnesses returns those of a member's own addresses at which it is known to have been reachable,
-// given the remote address of a connection with it.
-func witnesses(own []ma.Multiaddr, remote ma.Multiaddr) []ma.Multiaddr {
-	ip, err := manet.ToIP(remote)
-	if err != nil || link.IsRelayed(remote) {
+// witnesses returns those of a member's addresses at which its machine is known to have been reachable,
+// given the remote address of a connection with it, and this node's own addresses.
+func witnesses(theirs []ma.Multiaddr, remote ma.Multiaddr, ours []ma.Multiaddr) []ma.Multiaddr {
+	if link.IsRelayed(remote) {
 		return nil
 	}
-	// A member that listens only on loopback is taken to be on this machine. Any other may be behind a tunnel.
-	mayBeTunnel := ip.IsLoopback() && slices.ContainsFunc(own, func(a ma.Multiaddr) bool { return !manet.IsIPLoopback(a) })
-	var out []ma.Multiaddr
-	for _, a := range own {
-		at, err := manet.ToIP(a)
-		sameMachine := err == nil && at.Equal(ip) && !mayBeTunnel
-		if a.Equal(remote) || sameMachine && !link.IsRelayed(a) {
-			out = append(out, a)
+	if manet.IsIPLoopback(remote) {
+		best := slices.IndexFunc(theirs, func(a ma.Multiaddr) bool { return !manet.IsIPLoopback(a) })
+		if best >= 0 && len(withIPOf(theirs[best], ours)) == 0 {
+			return nil // it runs on another machine, at the far end of a tunnel
+		}
+	}
+	return withIPOf(remote, theirs)
+}
+
+// withIPOf returns the direct addresses in list that have the IP address of a.
+func withIPOf(a ma.Multiaddr, list []ma.Multiaddr) (out []ma.Multiaddr) {
+	for _, other := range list {
+		if len(other) > 0 && other[0].Equal(&a[0]) && !link.IsRelayed(other) {
+			out = append(out, other)
 		}
 	}
 	return out
 }
 
 // disconnected records that p has no connection any more.
-func (l *exitLog) disconnected(p peer.ID, witnesses []ma.Multiaddr) {
+func (l *exitLog) disconnected(p peer.ID, a absence) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.absent == nil {
 		l.absent = map[peer.ID]*absence{}
 	}
-	if l.absent[p] == nil {
-		l.absent[p] = &absence{}
-	}
-	for _, a := range witnesses {
-		l.absent[p].witnesses = link.AppendNew(l.absent[p].witnesses, a)
+	if l.absent[p] == nil || len(a.witnesses) > 0 { // several connections may close at once
+		l.absent[p] = &a
 	}
 }
 
@@ -92,7 +96,11 @@ func (l *exitLog) FailedDialing(addr ma.Multiaddr, err, _ error) {
 	l.mu.Lock()
 	news := false
 	for _, a := range l.absent {
-		if !a.exited && slices.ContainsFunc(a.witnesses, addr.Equal) {
+		if a.exited || !slices.ContainsFunc(a.witnesses, addr.Equal) {
+			continue
+		}
+		// On another network, a private address belongs to a stranger.
+		if manet.IsPublicAddr(addr) || manet.IsIPLoopback(addr) || len(withIPOf(a.from, l.ownAddrs())) > 0 {
 			a.exited, news = true, true
 		}
 	}
@@ -114,11 +122,20 @@ func (*exitLog) UpdatedBlackHoleSuccessCounter(string, swarm.BlackHoleState, int
 // noteDisconnected records the closing of p's last connection.
 func (m *Mesh) noteDisconnected(c network.Conn) {
 	p := c.RemotePeer()
-	own := m.view.AddrsOf(p)
+	theirs := m.view.AddrsOf(p)
 	if m.regions.IsForeign(p) {
-		own = m.host.Peerstore().Addrs(p)
+		theirs = m.host.Peerstore().Addrs(p)
 	}
-	m.exits.disconnected(p, witnesses(own, c.RemoteMultiaddr()))
+	m.exits.disconnected(p, absence{witnesses: witnesses(theirs, c.RemoteMultiaddr(), m.machineAddrs()), from: c.LocalMultiaddr()})
+}
+
+// machineAddrs returns addresses with the IP addresses that this node has now.
+func (m *Mesh) machineAddrs() []ma.Multiaddr {
+	if m.cfg.Transport != nil {
+		return m.listeners.ListenAddresses()
+	}
+	addrs, _ := manet.InterfaceMultiaddrs() // without them, fewer refusals count
+	return addrs
 }
 
 // Exited reports whether there is evidence that p has stopped: it has said so, was removed, or its

@@ -3,6 +3,7 @@ package mesh
 import (
 	"fmt"
 	"strings"
+	"syscall"
 	"testing"
 
 	ma "github.com/multiformats/go-multiaddr"
@@ -20,13 +21,25 @@ func TestWhichRefusalsAreEvidence(t *testing.T) {
 	for name, c := range map[string]struct{ own, remote, want string }{
 		"a server":              {"203.0.113.7:4001 10.0.0.2:4001 127.0.0.1:4001", "203.0.113.7:51000", "203.0.113.7:4001"},
 		"behind a router":       {"192.168.1.20:4001 127.0.0.1:4001", "203.0.113.7:4001", ""},
-		"through a tunnel":      {"10.0.0.2:4001 127.0.0.1:4001", "127.0.0.1:51000", ""},
-		"on this machine":       {"10.0.0.2:4001 127.0.0.1:4001", "127.0.0.1:4001", "127.0.0.1:4001"},
+		"through a tunnel":      {"10.0.0.2:4001 127.0.0.1:4001", "127.0.0.1:4001", ""},
+		"on this machine":       {"10.0.0.1:4001 127.0.0.1:4001", "127.0.0.1:51000", "127.0.0.1:4001"},
 		"listening on loopback": {"127.0.0.1:4001", "127.0.0.1:51000", "127.0.0.1:4001"},
 		"through a relay":       {"203.0.113.7:4002", "203.0.113.7:4001/p2p-circuit", ""},
 	} {
-		if got := witnesses(parse(c.own), parse(c.remote)[0]); fmt.Sprint(got) != fmt.Sprint(parse(c.want)) {
+		if got := witnesses(parse(c.own), parse(c.remote)[0], parse("10.0.0.1:1")); fmt.Sprint(got) != fmt.Sprint(parse(c.want)) {
 			t.Errorf("%s: %v, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestRefusalOnAnotherNetworkIsNoEvidence(t *testing.T) {
+	theirs, home, cafe := ma.StringCast("/ip4/192.168.1.5/tcp/4001"), ma.StringCast("/ip4/192.168.1.20"), ma.StringCast("/ip4/192.168.1.77")
+	for _, now := range []ma.Multiaddr{home, cafe} {
+		l := &exitLog{ownAddrs: func() []ma.Multiaddr { return []ma.Multiaddr{now} }, onExit: func() {}}
+		l.disconnected("member", absence{witnesses: []ma.Multiaddr{theirs}, from: home})
+		l.FailedDialing(theirs, syscall.ECONNREFUSED, nil)
+		if got := l.exited("member"); got != now.Equal(home) {
+			t.Errorf("a refusal seen from %s is evidence: %v", now, got)
 		}
 	}
 }

@@ -14,7 +14,7 @@ func (s *Session) SetFirstCall(body []byte) {
 }
 
 // preparing reports whether a worker has yet to answer the first call. The caller must hold s.mu.
-func (s *Session) preparing(w *worker) bool { return s.firstCall != nil && w.replies == 0 }
+func (s *Session) preparing(w *worker) bool { return s.firstCall != nil && !w.prepared }
 
 // assignFirstCall gives the first call to a worker that has become ready, unless it has answered that
 // call before. The caller must hold s.mu.

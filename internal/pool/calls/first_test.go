@@ -37,3 +37,19 @@ func TestWorkersThatCrashWhilePreparingFailTheCalls(t *testing.T) {
 		h.wantAll(t, 2, 0, 1)
 	})
 }
+
+func TestCallThatEndsPreparedWorkersFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMesh(1, func(_ *fakeProgram, call string) (string, error) {
+			if call == "prepare" {
+				return "", nil
+			}
+			return "", &EndedError{Text: "it exited with status 0"}
+		})
+		s, h := open(t, m, Options{Once: true})
+		s.SetFirstCall([]byte("prepare"))
+		callAll(t, s, 1)
+		<-s.Ended()
+		h.wantAll(t, 1, 0)
+	})
+}

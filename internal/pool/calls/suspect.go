@@ -8,8 +8,9 @@ import "slices"
 //
 // All methods in this file require Session.mu.
 
-// noteAbsent handles the workers whose nodes are no longer among the places.
-func (s *Session) noteAbsent() {
+// noteAbsent handles the workers whose nodes are no longer among the places. changed is closed if
+// those are outdated.
+func (s *Session) noteAbsent(changed <-chan struct{}) {
 	for _, w := range s.workers {
 		listed := slices.ContainsFunc(s.places, func(p Node) bool { return p.ID == w.place.ID })
 		w.suspected = !listed && s.mesh.Suspected(w.place.ID)
@@ -20,6 +21,7 @@ func (s *Session) noteAbsent() {
 			if starting && s.pickNode() != nil { // it has nothing to lose, even as a process
 				s.abandon(w)
 			}
+		case isClosed(changed): // its node may have just returned
 		case w.started: // its node is draining or paused
 			w.retired = true
 			if len(w.assigned) == 0 {
@@ -29,7 +31,16 @@ func (s *Session) noteAbsent() {
 	}
 }
 
-// hedge gives up one suspected worker whose calls or whose share of the pool another node can take now.
+func isClosed(ch <-chan struct{}) bool {
+	select {
+	case <-ch:
+		return true
+	default:
+		return false
+	}
+}
+
+// hedge gives up one suspected worker whose calls or whose share of the pool another node can take.
 // The worker of a process has no substitute.
 func (s *Session) hedge() {
 	if s.o.Now {
@@ -45,7 +56,7 @@ func (s *Session) hedge() {
 
 func (s *Session) hasSubstitute(w *worker) bool {
 	owes := len(w.assigned) > 0
-	if owes && slices.ContainsFunc(s.workers, (*worker).idle) {
+	if owes && slices.ContainsFunc(s.workers, (*worker).available) {
 		return true
 	}
 	needed := owes || s.queue.peek() != nil

@@ -25,6 +25,7 @@ type worker struct {
 
 	ready       bool // accepts calls
 	started     bool // has been ready at least once
+	prepared    bool // has answered the session's first call
 	paused      bool // is waiting for a slot
 	recalling   bool // was asked to return the calls that have not started
 	retired     bool // its node gets no more calls
@@ -60,9 +61,6 @@ func (w *worker) available() bool {
 	}
 	return w.ready && !w.recalling
 }
-
-// idle reports whether the worker could start a call now.
-func (w *worker) idle() bool { return w.available() && len(w.assigned) == 0 }
 
 // stuck reports whether the worker's current call has run for longer than stuckAfter.
 func (w *worker) stuck(now time.Time) bool { return now.Sub(w.since) > stuckAfter }
@@ -154,11 +152,12 @@ func (s *Session) replied(w *worker, reply []byte) error {
 	w.assigned[0] = nil
 	w.assigned = w.assigned[1:]
 	w.bytes -= len(c.body)
-	w.replies++
-	took := now.Sub(w.since)
+	if s.preparing(w) {
+		w.prepared = true
+	} else {
+		w.countReply(now.Sub(w.since))
+	}
 	w.since = now
-	w.avgDuration = cmp.Or(w.avgDuration, took)
-	w.avgDuration = max(1, (3*w.avgDuration+took)/4)
 	first := !c.done
 	c.done = true
 	if w.retired && len(w.assigned) == 0 {
@@ -174,6 +173,13 @@ func (s *Session) replied(w *worker, reply []byte) error {
 	defer s.mu.Unlock()
 	s.remove(c)
 	return nil
+}
+
+// countReply records a reply to one of the caller's calls.
+func (w *worker) countReply(took time.Duration) {
+	w.replies++
+	w.avgDuration = cmp.Or(w.avgDuration, took)
+	w.avgDuration = max(1, (3*w.avgDuration+took)/4)
 }
 
 // returned requeues the calls that a worker has not started.
@@ -262,7 +268,7 @@ func (s *Session) requeueCalls(w *worker, why error, crashed bool) (given []*cal
 	for _, c := range w.assigned {
 		c.workers = slices.DeleteFunc(c.workers, func(x *worker) bool { return x == w })
 	}
-	if c := s.blamedFor(w); crashed && c != nil && !c.done {
+	if c := s.blamedFor(w, why); crashed && c != nil && !c.done {
 		c.deaths++
 		if c.deaths >= maxDeaths || s.o.Now {
 			c.done = true
@@ -279,14 +285,16 @@ func (s *Session) requeueCalls(w *worker, why error, crashed bool) (given []*cal
 
 // blamedFor returns the call that a worker's crash counts against, or nil. If the worker was still
 // preparing itself, that is the call that it would have got, so that workers do not restart forever.
-func (s *Session) blamedFor(w *worker) *call {
+func (s *Session) blamedFor(w *worker, why error) *call {
 	switch {
 	case len(w.assigned) == 0:
 		return nil
-	case s.preparing(w):
+	case !s.preparing(w):
+		return w.assigned[0]
+	case errors.As(why, new(*EndedError)):
 		return s.queue.peek()
 	}
-	return w.assigned[0]
+	return nil // its node was lost
 }
 
 // statusUnavailable is EX_UNAVAILABLE in sysexits.h.
@@ -332,7 +340,7 @@ func (s *Session) monitor() {
 		s.mu.Lock()
 		s.places = places
 		s.leavePaused(paused)
-		s.noteAbsent()
+		s.noteAbsent(changed)
 		room := s.capacity()
 		s.mu.Unlock()
 		if !slices.EqualFunc(reported, places, func(a, b Node) bool { return a.ID == b.ID && a.Slots == b.Slots }) || reported == nil {

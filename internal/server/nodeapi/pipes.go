@@ -73,12 +73,17 @@ func splice(ctx context.Context, conn net.Conn, in io.Reader, end io.ReadWriteCl
 	})
 	defer context.AfterFunc(ctx, closeBoth)()
 	forward := func(dst io.Writer, src io.Reader) {
-		defer closeBoth()
 		// The wrappers hide WriteTo and ReadFrom, which would use smaller buffers.
 		_, _ = io.CopyBuffer(struct{ io.Writer }{dst}, struct{ io.Reader }{src}, make([]byte, pipeBuffer))
 	}
 	var sending sync.WaitGroup
-	sending.Go(func() { forward(end, in) })
+	sending.Go(func() {
+		defer closeBoth()
+		forward(end, in)
+		// The other program may have closed its end, and this one must still get what it wrote before that.
+		forward(io.Discard, in)
+	})
 	forward(conn, end)
+	closeBoth()
 	sending.Wait()
 }

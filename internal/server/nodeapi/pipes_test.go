@@ -3,8 +3,10 @@ package nodeapi
 import (
 	"bytes"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
+	"strings"
 	"testing"
 
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
@@ -45,5 +47,24 @@ func TestPipesOverTheSocket(t *testing.T) {
 	}()
 	if got, err = io.ReadAll(near); err != nil || !bytes.Equal(got, answer) {
 		t.Errorf("read %d of %d bytes: %v", len(got), len(answer), err)
+	}
+}
+
+// closedEnd is a pipe whose other program has written some bytes and then closed it.
+type closedEnd struct{ io.Reader }
+
+func (closedEnd) Write([]byte) (int, error) { return 0, io.ErrClosedPipe }
+func (closedEnd) Close() error              { return nil }
+
+func TestWritingToAClosedPipeLosesNoUnreadBytes(t *testing.T) {
+	program, node := net.Pipe()
+	go splice(t.Context(), node, node, closedEnd{strings.NewReader("last words")})
+	for range 2 {
+		if _, err := program.Write([]byte("x")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, err := io.ReadAll(program); string(got) != "last words" || err != nil {
+		t.Errorf("read %q, %v", got, err)
 	}
 }
