@@ -14,7 +14,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/released"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/protocol"
@@ -63,7 +63,7 @@ type Config struct {
 
 	// Guests is a pool of child processes to share with other nodes in this process. A machine needs
 	// only one, sized for its cores. If it is nil, the node starts and stops its own.
-	Guests *subprocess.Pool
+	Guests *released.Pool
 	// Faults connects the node to a simulated network and injects failures.
 	//
 	// Deprecated: Use package testnet, which sets it.

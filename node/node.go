@@ -10,7 +10,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/wasm"
 )
 
 // Node is one peer of a mesh.
@@ -134,4 +136,4 @@ func (n *Node) ID() peer.ID { return n.mesh.ID() }
 
 // ServeChild serves tasks and never returns if this process was started as the child of a node.
 // Otherwise it returns at once. Call it at the start of main.
-func ServeChild() { subprocess.ServeIfChild() }
+func ServeChild() { subprocess.ServeIfChild(wasm.Kind, command.Kind) }

@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 
+	"github.com/meshnode/meshnode/internal/exec/released"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
 )
@@ -35,4 +36,4 @@ func (n *Node) openSandbox() (err error) {
 
 // Tenants returns the members whose commands this node confines, or nil if it has no sandbox. It is
 // for the module's own socket server.
-func (n *Node) Tenants() *tenant.Set { return n.tenants }
+func (n *Node) Tenants() *released.Set { return (*released.Set)(n.tenants) }

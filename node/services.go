@@ -25,6 +25,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/repair"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/doctor/actors"
+	"github.com/meshnode/meshnode/internal/exec/resource"
 	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
@@ -277,12 +278,16 @@ func (n *Node) openJobs() (err error) {
 	returned := func(ctx context.Context, jobs []protocol.CID, to *workspace.Source) error {
 		return n.batch.Returned(ctx, jobs, to)
 	}
+	children := n.children
+	if c.Guests != nil {
+		children = c.Guests.Pool
+	}
 	n.runner = task.NewRunner(task.Config{
 		Checkpoints: n.checkpoints, Returned: returned, Leftovers: n.leftovers, Residents: n.children,
-		Store: n.store, Subprocesses: cmp.Or(c.Guests, n.children), Tenants: n.tenants, Funcs: funcs, Dir: c.path(tasksFolder), Key: n.cluster.Key(),
+		Store: n.store, Subprocesses: children, Tenants: n.tenants, Funcs: funcs, Dir: c.path(tasksFolder), Key: n.cluster.Key(),
 		Inputs: engine.Inputs{Replicas: n.replicas, Logger: log}, SortMemory: c.sortMemory(),
 		Host:   task.Host{Dir: c.Dir, Name: n.cluster.Name(), Memory: c.Memory},
-		Memory: subprocess.NewBudget(c.Memory), Disk: c.TaskDisk,
+		Memory: resource.NewBudget(c.Memory), Disk: c.TaskDisk,
 	})
 
 	// Repair reads the state of jobs, and the engine tells repair when that changes.

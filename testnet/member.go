@@ -14,6 +14,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/exec/released"
 	"github.com/meshnode/meshnode/internal/net/simnet"
 	"github.com/meshnode/meshnode/node"
 )
@@ -81,7 +82,7 @@ func (t *Net) launch(ctx context.Context, m *member, token string) error {
 func (t *Net) nodeConfig(m *member, token string) node.Config {
 	cfg := node.Config{
 		Dir: m.dir, Name: m.name, Listen: []string{m.host.Listen()}, Join: token, Region: t.Region(m.num), Slots: t.cfg.Slots,
-		Labels: t.cfg.Labels[m.num], AllowExec: t.cfg.AllowExec, Funcs: t.cfg.Funcs, Guests: t.subprocesses, Testing: true, Quota: t.cfg.Quotas[m.num],
+		Labels: t.cfg.Labels[m.num], AllowExec: t.cfg.AllowExec, Funcs: t.cfg.Funcs, Guests: &released.Pool{Pool: t.subprocesses}, Testing: true, Quota: t.cfg.Quotas[m.num],
 		GPUs: t.cfg.GPUs[m.num],
 		Faults: &node.Faults{
 			Transport: m.host.Transport, Brisk: t.cfg.Brisk, Crowd: t.crowd(), GreetRest: t.greetInterval(),

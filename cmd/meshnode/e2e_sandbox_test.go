@@ -15,7 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
-// TestSandbox checks nodes with --sandbox. Package subprocess tests each system call.
+// TestSandbox checks nodes with --sandbox. Package command tests each system call.
 func TestSandbox(t *testing.T) {
 	needsSandbox(t)
 	needs.Tools(t, "python3")

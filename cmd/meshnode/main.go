@@ -27,11 +27,11 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/node/daemon"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/node"
 )
 
 func main() {
-	subprocess.ServeIfChild()
+	node.ServeChild()
 	os.Exit(run())
 }
 

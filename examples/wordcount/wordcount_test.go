@@ -17,13 +17,14 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/wasm"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
-	"github.com/meshnode/meshnode/protocol"
 )
 
 func TestMain(m *testing.M) {
-	subprocess.ServeIfChild()
+	subprocess.ServeIfChild(wasm.Kind, command.Kind)
 	goleak.VerifyTestMain(m)
 }
 
@@ -130,7 +131,7 @@ func moduleFile(t testing.TB, name string, module []byte) subprocess.Program {
 	if err := os.WriteFile(path, module, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return subprocess.Program{Kind: protocol.Wasm, Module: path}
+	return wasm.Module{Path: path}
 }
 
 // script returns a Python program that is shipped with its task.
@@ -140,7 +141,8 @@ func script(t testing.TB, name string) subprocess.Program {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return subprocess.Program{Kind: protocol.Exec, Command: "python3 " + name, Files: []subprocess.File{{Name: name, Path: path}}}
+	files := command.Files{Shipped: []subprocess.File{{Name: name, Path: path}}}
+	return command.Single{Setup: command.Setup{Files: files}, Text: "python3 " + name}
 }
 
 func newPool(t testing.TB) *subprocess.Pool {
@@ -171,7 +173,7 @@ func cModule(t testing.TB, name string) subprocess.Program {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return subprocess.Program{Kind: protocol.Wasm, Module: path}
+	return wasm.Module{Path: path}
 }
 
 // TestPrograms checks the Go, C and Python mappers, combiners and reducers against Count.

@@ -183,3 +183,13 @@ func Start(ctx context.Context, funcs ...func(context.Context)) (stop func()) {
 		wg.Wait()
 	}
 }
+
+// IsClosed reports whether c is closed. Nothing must ever be sent on c.
+func IsClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}

@@ -15,6 +15,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -22,7 +23,7 @@ import (
 const workerVar = "TEST_WORKER"
 
 func TestMain(m *testing.M) {
-	subprocess.ServeIfChild()
+	subprocess.ServeIfChild(command.Kind)
 	if os.Getenv(workerVar) != "" {
 		panic(Serve(os.Stdin, os.Stdout, os.Stderr, handle))
 	}
@@ -68,7 +69,7 @@ func caller(t *testing.T) func(name string, streams ...io.Reader) (string, error
 		}
 	})
 	start := func(ctx context.Context, r subprocess.Run) (subprocess.Report, error) {
-		r.Program, r.Env = subprocess.Program{Kind: protocol.Exec, Command: `exec "$` + workerVar + `"`}, []string{workerVar + "=" + self}
+		r.Program, r.Env = command.Single{Text: `exec "$` + workerVar + `"`}, []string{workerVar + "=" + self}
 		return pool.Run(ctx, r)
 	}
 	side := func(int) io.Reader { return strings.NewReader("side") }

@@ -2,25 +2,15 @@ package subprocess
 
 import (
 	"cmp"
-	"encoding/hex"
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
-	"syscall"
-	"time"
-
-	"github.com/meshnode/meshnode/internal/sys/disk"
 )
 
 // maxCached is the number of compiled modules that are kept on disk. A Go program takes 5 to 10 MB.
 const maxCached = 128
-
-// maxCompileWait limits how long a child waits for another that is compiling the same module, in case that
-// one hangs.
-const maxCompileWait = time.Minute
 
 // openCache creates the directory of compiled modules. Compiling takes seconds, so all of a user's
 // nodes share one under the user's cache directory. If that is missing or read-only, dir is used.
@@ -48,28 +38,6 @@ func usable(cache string) bool {
 		return false
 	}
 	return os.Remove(f.Name()) == nil && f.Close() == nil
-}
-
-// lockModule waits until no other process is compiling the module, by which time it may be cached. It
-// returns a function that releases the lock.
-func lockModule(cache string, key moduleKey) (done func()) {
-	path := filepath.Join(cache, hex.EncodeToString(key[:])+".lock")
-	for deadline := time.Now().Add(maxCompileWait); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-		lock, err := lockFile(path, false)
-		switch {
-		case errors.Is(err, syscall.EWOULDBLOCK):
-		case err != nil: // for example, the disk is full; the cache is optional
-			return func() {}
-		case disk.IsAt(lock, path):
-			return func() {
-				_ = os.Remove(path) // waiters will find the module in the cache
-				_ = lock.Close()
-			}
-		default: // the previous holder has removed the file
-			_ = lock.Close()
-		}
-	}
-	return func() {}
 }
 
 // trimCache removes the oldest compiled modules beyond maxCached.

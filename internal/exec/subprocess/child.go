@@ -20,8 +20,12 @@ import (
 // directory of compiled modules.
 const childVar = "MESHNODE_GUEST_CHILD"
 
-// interpretVar tells a child to interpret wasm.
-const interpretVar = "MESHNODE_GUEST_INTERPRET"
+// DirVar is the variable that names a task's directory to processes whose HOME does not. The pool
+// finds them by it if their child has been killed.
+const DirVar = "MESHNODE_FOLDER"
+
+// MaxModules is how many compiled modules a child keeps.
+const MaxModules = 8
 
 const (
 	// helloTimeout limits a child's startup, which usually takes tens of milliseconds but much
@@ -32,8 +36,6 @@ const (
 	endGrace = 5 * time.Second
 	// killWait is how long to wait for a killed child.
 	killWait = time.Second
-	// maxModules is how many compiled modules a child keeps.
-	maxModules = 8
 )
 
 var errNoChild = errors.New("did not answer as a subprocess: its main must call ServeIfChild first")
@@ -54,7 +56,7 @@ type child struct {
 
 	modules []string // the modules that it has compiled, most recently used last
 	// The directory of its last command, and the key of the files that it keeps there.
-	folder, files string
+	dir, files string
 	// If it confines commands, their domain and the parent of their directories.
 	domain, own string
 }
@@ -85,14 +87,14 @@ func startChild(cfg Config, dirs *poolDirs, policy *sandbox.Policy) (*child, err
 		closeAll([]*os.File{theirIn, in, out, theirOut})
 		return nil, err
 	}
-	GrowPipe(in, pipeSize)
-	GrowPipe(out, pipeSize)
+	GrowPipe(in, PipeSize)
+	GrowPipe(out, PipeSize)
 	c := &child{conn: newConn(out, in), in: in, out: out, fds: fds, dirs: dirs,
 		stderr: stream.NewHeadTail(16 << 10), done: make(chan struct{}),
-		received: make([]byte, maxOutputFrame), unsent: make([]byte, chunkSize)}
+		received: make([]byte, maxOutputFrame), unsent: make([]byte, ChunkSize)}
 	c.cmd = exec.Command(exe)
 	c.cmd.Args = []string{name, "guest-process"} // what ps shows
-	c.cmd.Env = childEnv(dirs.cache, cfg.Interpret)
+	c.cmd.Env = childEnv(dirs.cache)
 	c.cmd.Stderr = c.stderr
 	c.cmd.ExtraFiles = []*os.File{theirIn, theirOut, theirFDs}
 	c.cmd.WaitDelay = endGrace
@@ -122,7 +124,8 @@ func startChild(cfg Config, dirs *poolDirs, policy *sandbox.Policy) (*child, err
 	if err = c.hello(); err != nil {
 		err = fmt.Errorf("%s %w", name, err)
 	} else if policy != nil {
-		c.domain, c.own = policy.Domain(), dirs.next("")
+		c.domain = policy.Domain()
+		c.own = dirs.next("")
 		err = os.Mkdir(c.own, 0o700)
 	}
 	if err != nil {
@@ -134,11 +137,8 @@ func startChild(cfg Config, dirs *poolDirs, policy *sandbox.Policy) (*child, err
 }
 
 // childEnv returns the part of the node's environment that a child needs. A task gets even less.
-func childEnv(cache string, interpret bool) []string {
+func childEnv(cache string) []string {
 	env := []string{childVar + "=" + cache}
-	if interpret {
-		env = append(env, interpretVar+"=1")
-	}
 	for _, kv := range os.Environ() {
 		name, _, _ := strings.Cut(kv, "=")
 		switch name {
@@ -181,7 +181,7 @@ func (c *child) end() {
 	c.out.Close()
 	c.fds.Close()
 	if c.files != "" { // a child that was killed has not removed them
-		c.removeDirs(c.folder)
+		c.removeDirs(c.dir)
 	} else {
 		c.removeDirs()
 	}
@@ -207,7 +207,7 @@ func (c *child) suits(module string) bool {
 func (c *child) used(module string) {
 	if i := slices.Index(c.modules, module); i >= 0 {
 		c.modules = slices.Delete(c.modules, i, i+1)
-	} else if len(c.modules) >= maxModules {
+	} else if len(c.modules) >= MaxModules {
 		c.modules = slices.Delete(c.modules, 0, 1)
 	}
 	c.modules = append(c.modules, module)
@@ -225,4 +225,12 @@ func (c *child) exitDescription() string {
 		return how
 	}
 	return how + ": " + first[:min(len(first), 300)]
+}
+
+func closeAll(files []*os.File) {
+	for _, f := range files {
+		if f != nil {
+			f.Close()
+		}
+	}
 }

@@ -6,8 +6,6 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
-
-	"github.com/meshnode/meshnode/protocol"
 )
 
 func TestLiveDirsAreKept(t *testing.T) {
@@ -66,26 +64,4 @@ func TestCacheIsTrimmed(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(cache, "4")); len(left) != maxCached || err == nil {
 		t.Errorf("%d files left, want the %d newest", len(left), maxCached)
 	}
-}
-
-// TestBadConfiguration checks that an unusable configuration gives an error instead of hanging.
-func TestBadConfiguration(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "file")
-	if err := os.WriteFile(file, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	for name, cfg := range map[string]Config{
-		"no folder":     {Dir: filepath.Join(file, "x")},
-		"no executable": {Executable: filepath.Join(t.TempDir(), "none")},
-		"not our child": {Executable: "/bin/sh"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			p := newTestPool(t, cfg)
-			for range 2 {
-				wantKind(t, runShell(t, p, "true", ""), protocol.FailHost)
-			}
-		})
-	}
-	p := newTestPool(t, Config{})
-	wantKind(t, runWith(t, p, Run{Program: Program{Kind: protocol.Func}}, ""), protocol.FailHost)
 }

@@ -13,14 +13,14 @@ import (
 
 // feed sends the program as much input as it consumes, and then the end of input. It reports
 // whether the end was sent.
-func (t *task) feed() bool {
+func (t *running) feed() bool {
 	select {
 	case <-t.started:
 	case <-t.done:
 	}
-	switch p := t.run.Program; {
+	switch {
 	case t.begun.IsZero():
-	case p.Kind == protocol.Exec && !p.Errands:
+	case t.plan.Input == InputPipe:
 		t.fillPipe()
 	case t.run.In != nil:
 		t.sendFrames(t.child.unsent)
@@ -30,10 +30,10 @@ func (t *task) feed() bool {
 
 // fillPipe writes the input to a command. It receives the pipe even if the command has exited,
 // because the next command's pipe is queued after it.
-func (t *task) fillPipe() {
+func (t *running) fillPipe() {
 	pipe, err := t.child.fds.receiveFile()
 	if err != nil {
-		t.stop(failure(protocol.FailHost, "opening the command's standard input: %v", err))
+		t.stop(Errorf(protocol.FailHost, "opening the command's standard input: %v", err))
 		return
 	}
 	defer pipe.Close()
@@ -63,7 +63,7 @@ func (t *task) fillPipe() {
 var errInputClosed = errors.New("the command has closed its input")
 
 // sendFrames sends the input in frames, for tasks whose input the child reads itself.
-func (t *task) sendFrames(buf []byte) {
+func (t *running) sendFrames(buf []byte) {
 	for {
 		select {
 		case <-t.credits:
@@ -89,4 +89,4 @@ func (t *task) sendFrames(buf []byte) {
 }
 
 // credit allows one more input frame. It ignores credits beyond the window.
-func (t *task) credit() { lifetime.Signal(t.credits) }
+func (t *running) credit() { lifetime.Signal(t.credits) }

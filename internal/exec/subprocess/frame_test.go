@@ -14,16 +14,16 @@ import (
 // could.
 func FuzzListen(f *testing.F) {
 	f.Add(encodeFrames(frameStarted, nil, frameOutput, []byte("a\t1\n"), frameLog, []byte("log"), frameCredit,
-		nil, frameResult, protocol.Encode(taskResult{Peak: 1})))
+		nil, frameResult, protocol.Encode(Result{Peak: 1})))
 	f.Add(encodeFrames(frameStarted, nil, frameStarted, nil))
-	f.Add(encodeFrames(frameResult, protocol.Encode(taskResult{Kind: protocol.FailExit, Code: 3, Text: "status 3"})))
+	f.Add(encodeFrames(frameEventPart, []byte("a"), frameCall, []byte("b"), frameGrace, protocol.Encode(1)))
+	f.Add(encodeFrames(frameResult, protocol.Encode(Result{Kind: protocol.FailExit, Code: 3, Text: "status 3"})))
 	f.Add(encodeFrames(frameOutput, bytes.Repeat([]byte("x"), 300)))
 	f.Fuzz(func(t *testing.T, wire []byte) {
 		const limit = 200
 		var out bytes.Buffer
 		run := Run{Out: &out, Limits: Limits{Output: limit, Log: limit}}
-		task := newTask(&child{conn: newConn(bytes.NewReader(wire), io.Discard)}, run, "", nil)
-		task.run.Program.Kind = protocol.Exec // a command is asked to stop before it is killed
+		task := newRunning(&child{dirs: &poolDirs{}, conn: newConn(bytes.NewReader(wire), io.Discard)}, run, Plan{}, nil)
 		task.listen()
 		close(task.done)
 		task.enforcer.Wait()

@@ -28,8 +28,7 @@ type Config struct {
 	Executable string        // must call ServeIfChild first; default: os.Executable()
 	Idle       time.Duration // idle time after which a child or worker exits; default: 30 s
 	Logger     *slog.Logger  // default: discard
-	Interpret  bool          // interpret modules even where wazero can compile them
-	Confined   bool          // refuse commands without Run.Sandbox
+	Confined   bool          // refuse commands without a sandbox
 }
 
 func (c Config) withDefaults() Config {
@@ -63,8 +62,10 @@ type Pool struct {
 func NewPool(cfg Config) *Pool {
 	cfg = cfg.withDefaults()
 	p := &Pool{cfg: cfg, group: lifetime.NewGroup(), turns: make(chan struct{}, cfg.Size)}
-	p.children.timeout, p.children.stop = cfg.Idle, func(c *child) { p.group.Go(c.end) }
-	p.workers.timeout, p.workers.stop = cfg.Idle, func(w *Worker) { w.Stop(nil) }
+	p.children.timeout = cfg.Idle
+	p.children.stop = func(c *child) { p.group.Go(c.end) }
+	p.workers.timeout = cfg.Idle
+	p.workers.stop = func(w *Worker) { w.Stop(nil) }
 	return p
 }
 
@@ -98,14 +99,15 @@ func (p *Pool) Close() error {
 // All processes that a command started are killed when its task ends. Run waits for any Read or
 // Write in progress, so an In or Out that can block must honor ctx itself.
 func (p *Pool) Run(ctx context.Context, r Run) (Report, error) {
-	if err := r.Program.check(); err != nil {
+	if r.Program == nil {
+		return Report{}, Errorf(protocol.FailHost, "the run has no program")
+	}
+	plan, err := r.Program.Plan()
+	if err != nil {
 		return Report{}, err
 	}
-	if p.cfg.Confined && r.Program.Kind == protocol.Exec && r.Sandbox == nil {
-		return Report{}, failure(protocol.FailHost, "this node runs commands only in a sandbox")
-	}
-	if len(r.Batch) > MaxBatch || len(r.Batch) > 0 && !r.Program.Errands {
-		return Report{}, failure(protocol.FailHost, "a batch must have at most %d bytes, and a program that runs commands", MaxBatch)
+	if p.cfg.Confined && !plan.isModule() && plan.Sandbox == nil {
+		return Report{}, Errorf(protocol.FailHost, "this node runs commands only in a sandbox")
 	}
 	if err := ctx.Err(); err != nil {
 		return Report{}, err
@@ -126,13 +128,12 @@ func (p *Pool) Run(ctx context.Context, r Run) (Report, error) {
 		}
 	}
 	r.Limits = WithDefaults(r.Limits)
-	key := r.filesKey()
 	for again := true; ; again = false {
-		c, err := p.acquire(&r, key)
+		c, err := p.acquire(&plan)
 		if err != nil {
 			return Report{}, err
 		}
-		t := newTask(c, r, key, p.group.Context().Done())
+		t := newRunning(c, r, plan, p.group.Context().Done())
 		report, err := t.execute(ctx)
 		if t.reusable {
 			p.children.put(c)
@@ -149,7 +150,7 @@ func (p *Pool) Run(ctx context.Context, r Run) (Report, error) {
 func (p *Pool) awaitTurn(ctx context.Context) error {
 	defer p.waiting.Add(-1)
 	if p.waiting.Add(1) > maxWaiting {
-		return failure(protocol.FailHost, "%d programs are already waiting for a subprocess", maxWaiting)
+		return Errorf(protocol.FailHost, "%d programs are already waiting for a subprocess", maxWaiting)
 	}
 	select {
 	case p.turns <- struct{}{}:
@@ -163,10 +164,10 @@ func (p *Pool) awaitTurn(ctx context.Context) error {
 
 // acquire returns an idle child of the run's domain, preferably one that has the files or suits the module, or
 // else starts one.
-func (p *Pool) acquire(r *Run, files string) (*child, error) {
-	module, domain := r.Program.Module, r.Sandbox.Domain()
+func (p *Pool) acquire(plan *Plan) (*child, error) {
+	module, domain := plan.Module, plan.Sandbox.Domain()
 	for p.group.Err() == nil {
-		c, ok := p.children.take(func(c *child) bool { return c.domain == domain && c.files == files && c.suits(module) })
+		c, ok := p.children.take(func(c *child) bool { return c.domain == domain && c.files == plan.Files && c.suits(module) })
 		if !ok {
 			c, ok = p.children.take(func(c *child) bool { return c.domain == domain && c.suits(module) })
 		}
@@ -176,8 +177,8 @@ func (p *Pool) acquire(r *Run, files string) (*child, error) {
 		switch {
 		case !ok:
 			p.children.trim(workersPerSlot * p.cfg.Size) // these serve other domains
-			return p.start(r.Sandbox)
-		case !isClosed(c.done):
+			return p.start(plan.Sandbox)
+		case !lifetime.IsClosed(c.done):
 			return c, nil
 		}
 		c.end()
@@ -191,7 +192,7 @@ func (p *Pool) start(policy *sandbox.Policy) (c *child, err error) {
 		c, err = startChild(p.cfg, dirs, policy)
 	}
 	if err != nil {
-		return nil, failure(protocol.FailHost, "starting a subprocess: %v", err)
+		return nil, Errorf(protocol.FailHost, "starting a subprocess: %v", err)
 	}
 	return c, nil
 }

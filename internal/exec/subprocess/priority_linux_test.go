@@ -1,4 +1,4 @@
-package subprocess
+package subprocess_test
 
 import (
 	"strconv"
@@ -7,7 +7,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/internal/exec/command"
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
 )
 
 // TestProgramsHaveLowPriority checks that commands, and all threads of the child that runs modules,
@@ -17,13 +18,14 @@ func TestProgramsHaveLowPriority(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := strconv.Itoa(min(priorityBase-priority+niceness, 19))
-	p := newTestPool(t, Config{Size: 1})
+	const priorityBase = 20 // getpriority returns 20 minus the niceness
+	want := strconv.Itoa(min(priorityBase-priority+subprocess.SystemGuards().Nice, 19))
+	p := newTestPool(t, subprocess.Config{Size: 1})
 	for range 2 { // the second time the child has more threads
-		r := runWith(t, p, Run{Program: Program{Kind: protocol.Exec, Command: "nice; cut -d ' ' -f 19 /proc/$PPID/task/*/stat"}}, "")
-		levels := strings.Fields(r.out)
-		if r.err != nil || len(levels) < 3 {
-			t.Fatalf("%v, printed %q", r.err, r.out)
+		r := runWith(t, p, subprocess.Run{Program: command.Single{Text: "nice; cut -d ' ' -f 19 /proc/$PPID/task/*/stat"}}, "")
+		levels := strings.Fields(r.Out)
+		if r.Err != nil || len(levels) < 3 {
+			t.Fatalf("%v, printed %q", r.Err, r.Out)
 		}
 		for _, level := range levels {
 			if level != want {

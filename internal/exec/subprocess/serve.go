@@ -1,30 +1,48 @@
 package subprocess
 
 import (
-	"bufio"
 	"fmt"
 	"io"
 	"os"
 	"os/signal"
-	"sync"
 	"syscall"
 
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/stream"
-	"github.com/meshnode/meshnode/internal/exec/sandbox"
-	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// ServeIfChild runs tasks and exits if a pool started this process as a child. Otherwise it returns
-// immediately. It must be the first call in main and TestMain, before anything is opened or
-// started.
-func ServeIfChild() {
+// Kind is a kind of task that a child can run.
+type Kind struct {
+	Name string
+	// NewHandler is called once in each child, with the directory in which all children cache
+	// compiled code. It must be cheap, because the child may never get such a task.
+	NewHandler func(cache string) Handler
+}
+
+// Handler runs the tasks of one kind in a child.
+type Handler interface {
+	// Run runs a task. A child runs one task at a time, always on the same goroutine.
+	Run(t *Task) Result
+	// Shutdown kills the processes of the running task and removes its files. It may be called at
+	// any time from any goroutine, and the child exits when it returns.
+	Shutdown()
+}
+
+// ServeIfChild runs tasks of the given kinds and exits if a pool started this process as a child.
+// Otherwise it returns immediately. It must be the first call in main and TestMain, before anything is
+// opened or started.
+func ServeIfChild(kinds ...Kind) {
 	cache := os.Getenv(childVar)
 	if cache == "" {
 		return
 	}
 	os.Unsetenv(childVar)
-	os.Exit(serve(cache))
+	handlers := map[string]Handler{}
+	for _, k := range kinds {
+		handlers[k.Name] = k.NewHandler(cache)
+	}
+	os.Exit(serve(handlers))
 }
 
 // server is the child's side of the protocol. One goroutine reads from the parent, and another runs
@@ -33,36 +51,13 @@ type server struct {
 	*conn
 	stdout, stderr io.Writer // the output and the log of the current task
 
-	fds   fdSocket
-	cache string
-	tasks chan *childTask
-	free  chan []byte // input buffers for reuse
-
-	// These are owned by the goroutine that runs tasks.
-	wasm    *wasmRunner
-	dir     taskDir
-	batch   *bufio.Reader      // reads the input of a batch
-	outputs [2][chunkSize]byte // buffers for a command's standard output and standard error
-
-	mu       sync.Mutex   // guards the fields below
-	folder   string       // the running command's directory, or the one kept for the next
-	group    int          // its process group
-	box      *sandbox.Box // its sandbox, if it has one
-	helper   sandbox.Helper
-	usedNode bool // see Report.UsedNode
+	fds      fdSocket
+	handlers map[string]Handler
+	tasks    chan *Task
+	free     chan []byte // input buffers for reuse
 }
 
-// childTask is a task and its pending input.
-type childTask struct {
-	spec  taskSpec
-	input chan []byte   // closed at the end of input
-	stop  chan struct{} // closed when the parent stops the task
-	kill  chan struct{} // closed when it does so again, which ends the grace period
-	saved chan struct{} // receives a token when the parent is done with a script's directory
-	ended bool          // owned by listen: input is closed
-}
-
-func serve(cache string) int {
+func serve(handlers map[string]Handler) int {
 	lowerPriority()
 	preferOOMKill()
 	adoptOrphans()
@@ -73,15 +68,15 @@ func serve(cache string) int {
 		fmt.Fprintf(os.Stderr, "%s is set, but no pool started this process: unset it\n", childVar)
 		return 1
 	}
-	s := &server{fds: fds, cache: cache, batch: bufio.NewReaderSize(nil, chunkSize),
-		tasks: make(chan *childTask, 1), free: make(chan []byte, window+1)}
+	s := &server{fds: fds, handlers: handlers, tasks: make(chan *Task, 1), free: make(chan []byte, window+1)}
 	s.conn = newConn(in, stream.Sink(func(frames []byte) error {
 		if _, err := out.Write(frames); err != nil {
 			s.shutdown()
 		}
 		return nil
 	}))
-	s.stdout, s.stderr = s.writer(frameOutput), s.writer(frameLog)
+	s.stdout = s.writer(frameOutput)
+	s.stderr = s.writer(frameLog)
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
 	go func() {
@@ -91,11 +86,7 @@ func serve(cache string) int {
 	s.emit(frameHello, []byte(helloVersion))
 	go s.listen()
 	for t := range s.tasks {
-		result := s.run(t)
-		s.mu.Lock()
-		result.UsedNode, s.usedNode = s.usedNode, false
-		s.mu.Unlock()
-		s.emit(frameResult, protocol.Encode(result))
+		s.emit(frameResult, protocol.Encode(s.run(t)))
 	}
 	return 0
 }
@@ -112,7 +103,7 @@ func childPipe(fd int) *os.File {
 // the protocol, the child exits.
 func (s *server) listen() {
 	defer s.shutdown()
-	var t *childTask
+	var t *Task
 	for {
 		kind, content, err := s.receive(s.buffer())
 		if err != nil {
@@ -120,9 +111,7 @@ func (s *server) listen() {
 		}
 		switch {
 		case kind == frameTask:
-			t = &childTask{input: make(chan []byte, window), stop: make(chan struct{})}
-			t.kill, t.saved = make(chan struct{}), make(chan struct{}, 1)
-			if protocol.Decode(content, &t.spec) != nil {
+			if t, err = s.newTask(content); err != nil {
 				return
 			}
 			s.tasks <- t
@@ -134,14 +123,14 @@ func (s *server) listen() {
 		case kind == frameInputEnd && !t.ended:
 			t.ended = true
 			close(t.input)
-		case kind == frameStop && !isClosed(t.stop):
+		case kind == frameStop && !lifetime.IsClosed(t.stop):
 			close(t.stop)
 		case kind == frameStop:
-			if !isClosed(t.kill) {
+			if !lifetime.IsClosed(t.kill) {
 				close(t.kill)
 			}
-		case kind == frameSaved && len(t.saved) == 0:
-			t.saved <- struct{}{}
+		case kind == frameReturn && len(t.returned) == 0:
+			t.returned <- struct{}{}
 		default:
 			return
 		}
@@ -149,33 +138,18 @@ func (s *server) listen() {
 	}
 }
 
-func (s *server) run(t *childTask) taskResult {
-	switch {
-	case t.spec.Commands:
-		return s.runBatch(t)
-	case t.spec.Kind == protocol.Exec:
-		return s.runExec(t)
+func (s *server) run(t *Task) Result {
+	h := s.handlers[t.kind]
+	if h == nil {
+		return Failure(protocol.FailHost, "this program's subprocesses cannot run tasks of the kind %q", t.kind)
 	}
-	if s.wasm == nil {
-		w, err := newWasmRunner(s.cache, wasmEngine(os.Getenv(interpretVar) != ""))
-		if err != nil {
-			return failed(protocol.FailHost, "starting the wasm runtime: %v", err)
-		}
-		s.wasm = w
-	}
-	return s.runWasm(t)
-}
-
-func failed(kind protocol.FailKind, format string, args ...any) taskResult {
-	return taskResult{Kind: kind, Text: fmt.Sprintf(format, args...)}
+	return h.Run(t)
 }
 
 // shutdown kills the task's processes, removes its directory and exits.
 func (s *server) shutdown() {
-	s.mu.Lock() // never unlocked, so that nothing else can start
-	killAll(s.group)
-	if s.closeBox(); s.folder != "" {
-		_ = workspace.RemoveAll(s.folder) // the pool tries again when it closes
+	for _, h := range s.handlers {
+		h.Shutdown()
 	}
 	os.Exit(0)
 }

@@ -12,8 +12,7 @@ import (
 // emit sends a frame to the parent.
 func (s *server) emit(kind frame.Kind, content []byte) { _ = s.Send(kind, content) }
 
-// writer returns a writer that sends frames of one type. It does not buffer, so what a program has
-// printed survives if the child is killed.
+// writer returns a writer that sends frames of one type.
 func (s *server) writer(kind frame.Kind) io.Writer {
 	return stream.Sink(func(p []byte) error {
 		for chunk := range slices.Chunk(p, maxOutputFrame) {
@@ -23,14 +22,14 @@ func (s *server) writer(kind frame.Kind) io.Writer {
 	})
 }
 
-// errStopped is returned by reads of a task's input once the task is stopped.
-var errStopped = errors.New("the task was stopped")
+// ErrStopped is returned by reads of a task's input once the task is stopped.
+var ErrStopped = errors.New("the task was stopped")
 
-// input reads the input frames of a module or a batch. Each consumed frame earns the parent one
+// input reads the input frames of a task. Each consumed frame earns the parent one
 // credit.
 type input struct {
 	s     *server
-	t     *childTask
+	t     *Task
 	idle  func() error // if set, is called before waiting
 	frame []byte       // the current frame
 	rest  []byte       // its unread part
@@ -50,7 +49,7 @@ func (in *input) Read(p []byte) (int, error) {
 			}
 			in.frame, in.rest = content, content
 		case <-in.t.stop:
-			return 0, errStopped
+			return 0, ErrStopped
 		}
 	}
 	n := copy(p, in.rest)
@@ -66,12 +65,12 @@ func (s *server) buffer() []byte {
 	case b := <-s.free:
 		return b
 	default:
-		return make([]byte, chunkSize)
+		return make([]byte, ChunkSize)
 	}
 }
 
 func (s *server) recycle(b []byte) {
-	if cap(b) != chunkSize {
+	if cap(b) != ChunkSize {
 		return
 	}
 	select {

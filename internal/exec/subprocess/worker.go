@@ -76,7 +76,7 @@ func (w *Worker) Write(p []byte) (int, error) { return w.explain(w.in.Write(p)) 
 func (w *Worker) explain(n int, err error) (int, error) {
 	if err != nil {
 		if _, err = w.Wait(); err == nil {
-			err = failure(protocol.FailTrap, "the command exited before it had finished its task")
+			err = Errorf(protocol.FailTrap, "the command exited before it had finished its task")
 		}
 	}
 	return n, err

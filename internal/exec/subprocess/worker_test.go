@@ -1,4 +1,4 @@
-package subprocess
+package subprocess_test
 
 import (
 	"context"
@@ -10,21 +10,24 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/command"
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/subprocess/subprocesstest"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // shellWorker returns how to start a script as a worker.
-func shellWorker(p *Pool, script string) Runner {
-	return func(ctx context.Context, r Run) (Report, error) {
-		r.Program = Program{Kind: protocol.Exec, Command: script}
+func shellWorker(p *subprocesstest.Pool, script string) subprocess.Runner {
+	return func(ctx context.Context, r subprocess.Run) (subprocess.Report, error) {
+		r.Program = command.Single{Text: script}
 		return p.Run(ctx, r)
 	}
 }
 
 func TestWorkerExplainsItsExit(t *testing.T) {
-	p := newTestPool(t, Config{Size: 1})
+	p := newTestPool(t, subprocess.Config{Size: 1})
 	var log strings.Builder
-	w := StartWorker(t.Context(), shellWorker(p, "cat; echo why >&2; exit 3"), &log)
+	w := subprocess.StartWorker(t.Context(), shellWorker(p, "cat; echo why >&2; exit 3"), &log)
 	if _, err := io.WriteString(w, "last words"); err != nil {
 		t.Fatal(err)
 	}
@@ -33,12 +36,12 @@ func TestWorkerExplainsItsExit(t *testing.T) {
 	out, readErr := io.ReadAll(w.Out)
 	_, writeErr := w.Write([]byte("x"))
 	report, err := w.Wait()
-	wantKind(t, result{err: err}, protocol.FailExit)
+	wantKind(t, subprocesstest.Result{Err: err}, protocol.FailExit)
 	if string(out) != "last words" || readErr != err || writeErr != err || string(report.Log) != "why\n" || log.String() != "why\n" {
 		t.Errorf("read %q, %v; a write gave %v; the logs are %q and %q", out, readErr, writeErr, report.Log, &log)
 	}
 
-	w = StartWorker(t.Context(), shellWorker(p, "yes"), nil)
+	w = subprocess.StartWorker(t.Context(), shellWorker(p, "yes"), nil)
 	cause := errors.New("enough")
 	_, _ = w.Out.ReadByte()
 	w.Stop(cause)
@@ -50,13 +53,13 @@ func TestWorkerExplainsItsExit(t *testing.T) {
 // TestBorrowedWorkers checks which workers stay warm, and for how long.
 func TestBorrowedWorkers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := NewPool(Config{Size: 1, Idle: time.Minute})
+		p := subprocess.NewPool(subprocess.Config{Size: 1, Idle: time.Minute})
 		var running atomic.Int64
-		start := func(ctx context.Context, _ Run) (Report, error) {
+		start := func(ctx context.Context, _ subprocess.Run) (subprocess.Report, error) {
 			running.Add(1)
 			defer running.Add(-1)
 			<-ctx.Done()
-			return Report{}, ctx.Err()
+			return subprocess.Report{}, ctx.Err()
 		}
 		for i, step := range []struct {
 			after            time.Duration
@@ -86,16 +89,16 @@ func TestBorrowedWorkers(t *testing.T) {
 		if err := p.Close(); err != nil || running.Load() != 0 {
 			t.Errorf("%d workers run after Close: %v", running.Load(), err)
 		}
-		if _, _, err := p.Borrow("a", start, nil); !errors.Is(err, ErrClosed) {
+		if _, _, err := p.Borrow("a", start, nil); !errors.Is(err, subprocess.ErrClosed) {
 			t.Errorf("a closed pool gave %v", err)
 		}
 	})
 }
 
 func TestWaitingRunsAreLimited(t *testing.T) {
-	p := newTestPool(t, Config{Size: 1})
-	p.waiting.Store(maxWaiting)
+	p := newTestPool(t, subprocess.Config{Size: 1})
+	p.AddWaiting(subprocess.MaxWaiting)
 	wantKind(t, runShell(t, p, "true", ""), protocol.FailHost)
-	p.waiting.Add(-1)
+	p.AddWaiting(-1)
 	wantKind(t, runShell(t, p, "true", ""), "")
 }

@@ -7,8 +7,8 @@ import (
 	"os"
 
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
+	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/secret"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
 )
 
 // Environment variables that identify the task to its programs. Their values are the same in every
@@ -84,6 +84,6 @@ func Getenv(ctx context.Context, name string) string {
 	if v := Of(ctx); v != nil && v.t != nil {
 		env = append(v.t.env(), env...)
 	}
-	value, _ := subprocess.LookupEnv(env, name)
+	value, _ := command.LookupEnv(env, name)
 	return value
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/internal/data/fileset"
+	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
@@ -44,27 +45,27 @@ func (r *Runner) fetchFiles(ctx context.Context, get *tracker, files []protocol.
 	return local, release, nil
 }
 
-// shareFiles gives a run the files that all commands of its job share: the job's file set, and what the
-// jobs before a script returned. They stay on the disk until release is called.
-func (t *running) shareFiles(ctx context.Context, p *protocol.Program, r *subprocess.Run) (release func(), err error) {
+// shareFiles adds to shipped the files that all commands of its job share: the job's file set, and
+// what the jobs before a script returned. They stay on the disk until release is called.
+func (t *running) shareFiles(ctx context.Context, p *protocol.Program, shipped []subprocess.File) (files command.Files, release func(), err error) {
 	m, releaseSet, releaseAfter := t.w.Manifest, func() {}, func() {}
-	r.Owner = fmt.Sprint(tenant.Of(m.Submitter, m.Require.Network))
+	files = command.Files{Shipped: shipped, Owner: fmt.Sprint(tenant.Of(m.Submitter, m.Require.Network))}
 	if at := slices.IndexFunc(p.Files, func(f protocol.File) bool { return f.Name == protocol.FileSetName }); at >= 0 {
 		root := p.Files[at].CID
-		r.FileSet, releaseSet, err = t.r.sets.fetchSource(ctx, root, func(to *workspace.Source) error { return t.extractSet(ctx, root, to) })
+		files.Set, releaseSet, err = t.r.sets.fetchSource(ctx, root, func(to *workspace.Source) error { return t.extractSet(ctx, root, to) })
 		if err != nil {
-			return nil, err
+			return files, nil, err
 		}
 	}
 	if m.Policy.Script && len(m.After) > 0 && t.r.cfg.Returned != nil {
 		key := protocol.NewCID(protocol.CodecRaw, protocol.Encode(m.After))
-		r.After, releaseAfter, err = t.r.sets.fetchSource(ctx, key, func(to *workspace.Source) error { return t.r.cfg.Returned(ctx, m.After, to) })
+		files.After, releaseAfter, err = t.r.sets.fetchSource(ctx, key, func(to *workspace.Source) error { return t.r.cfg.Returned(ctx, m.After, to) })
 		if err != nil {
 			releaseSet()
-			return nil, err
+			return files, nil, err
 		}
 	}
-	return func() { releaseSet(); releaseAfter() }, nil
+	return files, func() { releaseSet(); releaseAfter() }, nil
 }
 
 func (t *running) extractSet(ctx context.Context, root protocol.CID, to *workspace.Source) error {

@@ -12,6 +12,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	_ "github.com/meshnode/meshnode/internal/testkit/needs/needstest"
 	"github.com/meshnode/meshnode/protocol"
@@ -212,7 +213,7 @@ func TestSideInputIsAFile(t *testing.T) {
 	b := newBlocks()
 	seen := ""
 	r := NewRunner(Config{Store: b, Inputs: b, Dir: t.TempDir(), Subprocesses: poolFunc(func(r subprocess.Run) error {
-		f := r.Program.Files[0]
+		f := r.Program.(command.Single).Files.Shipped[0]
 		text, err := os.ReadFile(f.Path)
 		seen = f.Name + ": " + string(text)
 		return err

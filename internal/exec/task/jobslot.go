@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/jobslot"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
@@ -31,9 +32,10 @@ func (t *running) withJobSlot(ctx context.Context, p *protocol.Program, env []st
 	return append(slices.Clip(env), entry), release, err
 }
 
-// CommandBatch returns p as a program that runs shell commands outside a job, as a task would.
-func CommandBatch(p subprocess.Program) subprocess.Program {
-	p.Errands = true
-	asStreaming(&p)
-	return p
+// CommandBatch returns a program that runs shell commands with the setup of p outside a job, as a
+// task would.
+func CommandBatch(p subprocess.Program) command.Batch {
+	setup, _ := command.SetupOf(p)
+	setup.Linger = lingerEach
+	return command.Batch{Setup: setup}
 }

@@ -14,13 +14,15 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/wasm"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
 
 func TestMain(m *testing.M) {
-	subprocess.ServeIfChild()
+	subprocess.ServeIfChild(wasm.Kind, command.Kind)
 	goleak.VerifyTestMain(m)
 }
 

@@ -2,8 +2,6 @@ package task
 
 import (
 	"bufio"
-	"bytes"
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -11,7 +9,6 @@ import (
 	"io"
 	"slices"
 
-	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -35,9 +32,6 @@ func (t *running) inputBuffer() int {
 	}
 	return int(min(max(size, minBuffer), programBuffer))
 }
-
-// errNoSubprocesses is returned if the node has no subprocess pool.
-var errNoSubprocesses = errors.New("this node runs neither wasm modules nor commands")
 
 // seedInputs identifies the input of a program run. Runs of the same program on the same input get
 // the same seed, in any job.
@@ -115,70 +109,7 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 	if p.Resident {
 		return nil, t.runResident(ctx, p, streams, out)
 	}
-	if t.r.cfg.Subprocesses == nil {
-		return nil, errNoSubprocesses
-	}
-	program, release, err := t.prepare(ctx, p)
-	if err != nil {
-		return nil, err
-	}
-	defer release()
-	env, in, done, err := t.chooseLocale(p, t.env(), streams[0])
-	if err != nil {
-		return nil, err
-	}
-	defer done()
-	env, freeSlot, err := t.withJobSlot(ctx, p, env)
-	if err != nil {
-		return nil, err
-	}
-	defer freeSlot()
-	if p.Kind == protocol.Exec && t.w.Manifest.Streaming() {
-		asStreaming(&program)
-		env = WithHome(env)
-	}
-	batch, in, err := t.smallBatch(p, in)
-	if err != nil {
-		return nil, err
-	}
-	run := t.r.Confine(subprocess.Run{
-		Program: program,
-		Limits:  t.w.Manifest.Limits,
-		Seed:    seed(p, from),
-		Env:     t.withHost(env),
-		Redact:  secret.Values(t.secrets),
-		Slots:   t.w.Manifest.Require.Cores,
-		In:      in,
-		Batch:   batch,
-		Out:     out,
-		Err:     cmp.Or(t.w.LiveLog, io.Discard),
-		RawErr:  t.counters.writer(secret.Values(t.secrets)...),
-		Abort:   cmp.Or(t.w.Lasting, ctx).Done(),
-	}, t.w.Grant)
-	t.watchYield(&run)
-	unshare, err := t.shareFiles(ctx, p, &run)
-	if err != nil {
-		return nil, err
-	}
-	defer unshare()
-	report, err := runWatched(ctx, t.runSubprocess, run)
-	t.peak.Store(max(t.peak.Load(), report.PeakMemory))
-	t.cpu.Add(int64(report.CPUTime))
-	t.failedItems.Add(int64(report.FailedCommands))
-	return report.Log, t.orUnavailable(err)
-}
-
-// smallBatch reads the input of a program that runs shell commands, if it is small enough for
-// subprocess.Run.Batch. Otherwise it returns a reader of the whole input.
-func (t *running) smallBatch(p *protocol.Program, in io.Reader) ([]byte, io.Reader, error) {
-	if !p.Errands || t.w.Manifest.Limits.Idle > 0 { // the first read starts the idle timer
-		return nil, in, nil
-	}
-	head, err := io.ReadAll(io.LimitReader(in, subprocess.MaxBatch+1))
-	if len(head) > subprocess.MaxBatch {
-		return nil, io.MultiReader(bytes.NewReader(head), in), err
-	}
-	return head, in, err
+	return t.startSubprocess(ctx, p, from, streams[0], out)
 }
 
 // stderrWriter returns the writer that receives a function's log as it is written.
@@ -187,30 +118,4 @@ func (t *running) stderrWriter() io.Writer {
 		return t.counters.writer()
 	}
 	return io.MultiWriter(t.counters.writer(), t.w.LiveLog)
-}
-
-// prepare fetches the program's module and files to the local disk. They stay until release is
-// called.
-func (t *running) prepare(ctx context.Context, p *protocol.Program) (out subprocess.Program, release func(), err error) {
-	out = subprocess.Program{Kind: p.Kind, Command: p.Command, Errands: p.Errands}
-	files := make([]protocol.File, len(t.sideInputs))
-	for i, list := range t.sideInputs {
-		files[i].Name = t.w.Manifest.Stages[t.stage.Beside[i]].Name
-		if files[i].CID, _, err = t.join(ctx, list); err != nil {
-			return out, nil, err
-		}
-	}
-	releaseModule := func() {}
-	if p.Kind == protocol.Wasm {
-		if out.Module, releaseModule, err = t.r.modules.fetch(ctx, t.get, p.Module); err != nil {
-			return out, nil, err
-		}
-	}
-	local, releaseFiles, err := t.r.fetchFiles(ctx, t.get, append(files, p.Files...))
-	if err != nil {
-		releaseModule()
-		return out, nil, err
-	}
-	out.Files = local
-	return out, func() { releaseModule(); releaseFiles() }, nil
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/wasm"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -64,10 +65,10 @@ func TestModule(t *testing.T) {
 	if _, err := r.Run(t.Context(), Work{Manifest: m}); err != nil {
 		t.Fatal(err)
 	}
-	got := pool.runs[0].Program
-	module, err := os.ReadFile(got.Module)
-	if err != nil || string(module) != "a module" || filepath.Ext(got.Module) != ".wasm" {
-		t.Errorf("the module %s holds %q, %v", got.Module, module, err)
+	got := pool.runs[0].Program.(wasm.Module)
+	module, err := os.ReadFile(got.Path)
+	if err != nil || string(module) != "a module" || filepath.Ext(got.Path) != ".wasm" {
+		t.Errorf("the module %s holds %q, %v", got.Path, module, err)
 	}
 	if len(got.Files) != 1 || got.Files[0].Name != "data" || !got.Files[0].Exec {
 		t.Fatalf("the files are %v", got.Files)
@@ -82,13 +83,13 @@ func TestSeeds(t *testing.T) {
 	b := newBlocks()
 	pool := &fakePool{}
 	r := NewRunner(Config{Store: b, Inputs: b, Subprocesses: pool, Dir: t.TempDir()})
-	run := func(file, command string) [32]byte {
-		m := b.job(t, []string{file}, 100, protocol.Stage{Kind: protocol.MapStage, Steps: steps(&protocol.Program{Kind: protocol.Exec, Command: command})})
+	run := func(file, module string) [32]byte {
+		m := b.job(t, []string{file}, 100, protocol.Stage{Kind: protocol.MapStage, Steps: steps(&protocol.Program{Kind: protocol.Wasm, Module: b.add(t, module)})})
 		m.Name = fmt.Sprint(len(pool.runs))
 		if _, err := r.Run(t.Context(), Work{Manifest: m, Job: b.add(t, m.Name)}); err != nil {
 			t.Fatal(err)
 		}
-		return pool.runs[len(pool.runs)-1].Seed
+		return pool.runs[len(pool.runs)-1].Program.(wasm.Module).Seed
 	}
 	first := run("a\n", "x")
 	if run("a\n", "x") != first {

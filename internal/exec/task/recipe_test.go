@@ -5,7 +5,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -14,11 +14,11 @@ import (
 func TestRecipe(t *testing.T) {
 	b := newBlocks()
 	r := NewRunner(Config{Store: b, Inputs: b, Dir: t.TempDir()})
-	command := func(text string) *protocol.Program { return &protocol.Program{Kind: protocol.Exec, Command: text} }
+	shell := func(text string) *protocol.Program { return &protocol.Program{Kind: protocol.Exec, Command: text} }
 	all := func(files []string, k protocol.Key, change func(m *protocol.Manifest)) []protocol.Digest {
 		t.Helper()
-		m := b.job(t, files, 100, protocol.Stage{Name: "map", Kind: protocol.MapStage, Steps: steps(command("x")), Partitions: 2},
-			protocol.Stage{Name: "reduce", Kind: protocol.ReduceStage, Tasks: 2, Steps: steps(command("y"))})
+		m := b.job(t, files, 100, protocol.Stage{Name: "map", Kind: protocol.MapStage, Steps: steps(shell("x")), Partitions: 2},
+			protocol.Stage{Name: "reduce", Kind: protocol.ReduceStage, Tasks: 2, Steps: steps(shell("y"))})
 		var sources []storage.Source
 		for _, root := range m.Inputs {
 			sources = append(sources, storage.Source{Root: root, Name: "file"})
@@ -58,8 +58,8 @@ func TestRecipe(t *testing.T) {
 	for name, other := range map[string]protocol.Digest{
 		"another file":      of([]string{"x\n", "b\n", "c\n"}, protocol.Key{}, same),
 		"another task":      of(files, protocol.Key{Index: 1}, same),
-		"another program":   of(files, protocol.Key{}, func(m *protocol.Manifest) { m.Stages[0].Steps = steps(command("z")) }),
-		"a combiner":        of(files, protocol.Key{}, func(m *protocol.Manifest) { m.Stages[0].Combine = command("y") }),
+		"another program":   of(files, protocol.Key{}, func(m *protocol.Manifest) { m.Stages[0].Steps = steps(shell("z")) }),
+		"a combiner":        of(files, protocol.Key{}, func(m *protocol.Manifest) { m.Stages[0].Combine = shell("y") }),
 		"an environment":    of(files, protocol.Key{}, func(m *protocol.Manifest) { m.Env = []string{"A=1"} }),
 		"another partition": of(files, protocol.Key{Stage: 1, Index: 1}, same),
 		"another result":    of([]string{"a\n", "x\n", "c\n"}, protocol.Key{Stage: 1}, same),
@@ -77,7 +77,7 @@ func TestRecipe(t *testing.T) {
 	if ann, bob := by("ann"), by("bob"); len(ann) != 2 || ann[0] != bob[0] || ann[1] == bob[1] {
 		t.Errorf("two submitters have the recipes %x and %x; want a shared one, and then one each", ann, bob)
 	}
-	launcher := protocol.File{Name: subprocess.Launcher}
+	launcher := protocol.File{Name: command.Launcher}
 	if ann, bob := by("ann", launcher), by("bob", launcher); len(ann) != 1 || ann[0] == bob[0] {
 		t.Errorf("with an environment, two submitters have the recipes %x and %x; want one each", ann, bob)
 	}
@@ -85,14 +85,14 @@ func TestRecipe(t *testing.T) {
 
 // TestOpsRevision checks that only tasks with built-in operations depend on their revision.
 func TestOpsRevision(t *testing.T) {
-	command, sum := &protocol.Program{Kind: protocol.Exec, Command: "x"}, &protocol.Program{Kind: protocol.Builtin, Func: "sum"}
+	shell, sum := &protocol.Program{Kind: protocol.Exec, Command: "x"}, &protocol.Program{Kind: protocol.Builtin, Func: "sum"}
 	for _, c := range []struct {
 		stage protocol.Stage
 		want  bool
 	}{
-		{protocol.Stage{Steps: steps(command)}, false},
-		{protocol.Stage{Steps: steps(command, sum)}, true},
-		{protocol.Stage{Steps: steps(command), Combine: sum}, true},
+		{protocol.Stage{Steps: steps(shell)}, false},
+		{protocol.Stage{Steps: steps(shell, sum)}, true},
+		{protocol.Stage{Steps: steps(shell), Combine: sum}, true},
 	} {
 		if got := len((&running{stage: &c.stage}).opsRevision()) > 0; got != c.want {
 			t.Errorf("%+v depends on the revision: %v, want %v", c.stage, got, c.want)

@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/redact"
 	"github.com/meshnode/meshnode/internal/exec/resident"
 	"github.com/meshnode/meshnode/internal/exec/secret"
@@ -77,8 +78,9 @@ func (t *running) residentWorker(p *protocol.Program, env []string, readable ...
 			return subprocess.Report{}, err
 		}
 		defer release()
-		r.Program = subprocess.Program{Kind: p.Kind, Command: p.Command, Files: files}
-		r.Limits, r.Env, r.Slots = limits, env, m.Require.Cores
+		setup := command.Setup{Files: command.Files{Shipped: files}, Slots: m.Require.Cores}
+		r.Program = command.Single{Setup: setup, Text: p.Command}
+		r.Limits, r.Env = limits, env
 		return runner.cfg.Tenants.Guard(runner.cfg.Residents.Run, owner, readable...)(ctx, runner.Confine(r, grant))
 	}
 }

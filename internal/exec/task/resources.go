@@ -5,7 +5,9 @@ import (
 	"os"
 	"slices"
 
+	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/gpu"
+	"github.com/meshnode/meshnode/internal/exec/resource"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -20,10 +22,11 @@ type Grant struct {
 
 // Confine restricts a run to a grant and to the node's limits on memory and disk space.
 func (r *Runner) Confine(run subprocess.Run, g Grant) subprocess.Run {
-	run.Share = subprocess.Share{Budget: r.cfg.Memory, Reserved: g.Memory, Ceiling: g.MemoryCeiling}
-	run.Disk = r.cfg.Disk
-	if run.Program.Kind == protocol.Exec { // a module must see the same environment on every node
-		run.GPUs = gpu.IDs(g.GPUs)
+	run.Share = resource.Share{Budget: r.cfg.Memory, Reserved: g.Memory, Ceiling: g.MemoryCeiling}
+	if setup, ok := command.SetupOf(run.Program); ok { // a module must see the same environment on every node
+		setup.Disk = r.cfg.Disk
+		setup.GPUs = gpu.IDs(g.GPUs)
+		run.Program = command.WithSetup(run.Program, setup)
 		run.Env = slices.Concat(gpu.Inherited(os.LookupEnv), run.Env, gpu.Env(g.GPUs)) // the last value of a name counts
 	}
 	return run

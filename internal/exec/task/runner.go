@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
 	"github.com/meshnode/meshnode/internal/exec/jobslot"
+	"github.com/meshnode/meshnode/internal/exec/resource"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
@@ -44,7 +45,7 @@ type Config struct {
 	SortMemory int64
 	Host       Host // for the commands of jobs with content
 	// Memory, if not nil, limits the total memory of the node's subprocesses.
-	Memory *subprocess.Budget
+	Memory *resource.Budget
 	// Disk limits the bytes in a command's directory. Zero means half of the free space.
 	Disk int64
 	// Tenants confines commands. If it is nil, they run without a sandbox.

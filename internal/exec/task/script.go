@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
@@ -31,17 +32,17 @@ type Checkpointer interface {
 	// Restored returns the standard output of the earlier runs, up to the restored checkpoint.
 	Restored() *io.SectionReader
 	// Watch saves the checkpoint whenever it changes, until ctx is done.
-	Watch(ctx context.Context, start subprocess.ScriptStart)
+	Watch(ctx context.Context, start command.ScriptStart)
 	// Finish saves the last checkpoint after Watch has returned. Terminated means that the script was alive
 	// until then.
-	Finish(ctx context.Context, terminated bool, exit subprocess.ScriptExit)
+	Finish(ctx context.Context, terminated bool, exit command.ScriptExit)
 	Close()
 }
 
 // Leftovers keeps the files that scripts do not return; see package leftover.
 type Leftovers interface {
 	// Prepare returns where a run may write them. The caller must call done after the run.
-	Prepare(w Work) (to subprocess.Leftovers, done func())
+	Prepare(w Work) (to command.Leftovers, done func())
 }
 
 // runTries runs a task again while its command fails, up to Policy.Tries times in all. Each attempt
@@ -87,16 +88,21 @@ func noteLine(text string) string { return "meshnode: " + text + "\n" }
 func (t *running) runSubprocess(ctx context.Context, r subprocess.Run) (subprocess.Report, error) {
 	m := t.w.Manifest
 	owner := tenant.Of(m.Submitter, m.Require.Network)
-	owner.Sealed = m.Policy.Memo && t.r.cfg.Tenants.CanSeal() && !owner.Network && !m.Policy.Script && !t.hasEnvironment()
+	if m.Policy.Memo && t.r.cfg.Tenants.CanSeal() {
+		needsOutside := owner.Network || m.Policy.Script || t.hasEnvironment()
+		owner.Sealed = !needsOutside
+	}
+	_, isCommand := command.SetupOf(r.Program)
+	sandboxed := isCommand && t.r.cfg.Tenants != nil
 	guarded := t.r.cfg.Tenants.Guard(t.r.cfg.Subprocesses.Run, owner)
 	run := func(ctx context.Context, r subprocess.Run) (subprocess.Report, error) {
 		report, err := guarded(ctx, r)
-		if t.r.cfg.Tenants != nil && r.Program.Kind == protocol.Exec && (!owner.Sealed || report.UsedNode) {
+		if sandboxed && (!owner.Sealed || report.UsedNode) {
 			t.personal.Store(true)
 		}
 		return report, err
 	}
-	if !m.Policy.Script || r.Program.Kind != protocol.Exec {
+	if !m.Policy.Script || !isCommand {
 		return run(ctx, r)
 	}
 	if t.r.cfg.Checkpoints == nil {
@@ -106,11 +112,12 @@ func (t *running) runSubprocess(ctx context.Context, r subprocess.Run) (subproce
 }
 
 func (t *running) runScript(ctx context.Context, run subprocess.Runner, r subprocess.Run) (none subprocess.Report, err error) {
-	if r.ScriptDir, err = filepath.Abs(filepath.Join(t.r.scratch, "script-"+rand.Text())); err != nil {
+	script := &command.Script{}
+	if script.Saved, err = filepath.Abs(filepath.Join(t.r.scratch, "script-"+rand.Text())); err != nil {
 		return none, err
 	}
-	defer workspace.RemoveAll(r.ScriptDir)
-	restored, err := workspace.NewSource(r.ScriptDir)
+	defer workspace.RemoveAll(script.Saved)
+	restored, err := workspace.NewSource(script.Saved)
 	if err != nil {
 		return none, err
 	}
@@ -122,19 +129,23 @@ func (t *running) runScript(ctx context.Context, run subprocess.Runner, r subpro
 	if err := restored.Save(); err != nil {
 		return none, err
 	}
-	if r.Program.Errands {
+	if batch, ok := r.Program.(command.Batch); ok {
 		if r.Out, err = t.resumeReport(saver, r.Out); err != nil {
 			return none, err
 		}
 		if t.r.cfg.Leftovers != nil {
 			var done func()
-			r.Leftovers, done = t.r.cfg.Leftovers.Prepare(t.w)
+			batch.Leftovers, done = t.r.cfg.Leftovers.Prepare(t.w)
 			defer done()
+			r.Program = batch
 		}
 	}
 	watcher := &scriptWatcher{ctx: cmp.Or(t.w.Lasting, ctx), saver: saver}
 	defer watcher.Ending(false)
-	r.Script = watcher
+	script.Observer = watcher
+	setup, _ := command.SetupOf(r.Program)
+	setup.Script = script
+	r.Program = command.WithSetup(r.Program, setup)
 	return run(ctx, r)
 }
 
@@ -152,7 +163,7 @@ func (t *running) resumeReport(saver Checkpointer, report io.Writer) (io.Writer,
 	return io.MultiWriter(shellcmd.StdoutCopy(saver), report), err
 }
 
-// scriptWatcher implements subprocess.ScriptObserver.
+// scriptWatcher implements command.ScriptObserver.
 type scriptWatcher struct {
 	ctx        context.Context // stored because the observer's methods take none
 	saver      Checkpointer
@@ -160,7 +171,7 @@ type scriptWatcher struct {
 	terminated bool
 }
 
-func (w *scriptWatcher) Starting(start subprocess.ScriptStart) {
+func (w *scriptWatcher) Starting(start command.ScriptStart) {
 	w.stop = lifetime.Start(w.ctx, func(ctx context.Context) { w.saver.Watch(ctx, start) })
 }
 
@@ -171,7 +182,7 @@ func (w *scriptWatcher) Ending(terminated bool) {
 	}
 }
 
-func (w *scriptWatcher) Exited(exit subprocess.ScriptExit) {
+func (w *scriptWatcher) Exited(exit command.ScriptExit) {
 	if w.Ending(false); !exit.Succeeded { // for the next run or attempt, or for a retry of the job
 		w.saver.Finish(w.ctx, w.terminated, exit)
 	}

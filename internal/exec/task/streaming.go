@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -24,14 +23,6 @@ const (
 	// all.
 	lingerEach = 2 * time.Second
 )
-
-// asStreaming puts a command's files on its PATH, as Hadoop does, and waits for late output.
-func asStreaming(p *subprocess.Program) {
-	p.InPath, p.Linger = !p.Errands, linger
-	if p.Errands {
-		p.Linger = lingerEach
-	}
-}
 
 // WithHome adds the node user's HOME to env, unless env sets it. The command's working directory
 // remains private to the task.

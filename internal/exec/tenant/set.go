@@ -10,9 +10,9 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/protocol"
 )
 
 // Names in the node's directory and in a tenant's.
@@ -87,9 +87,10 @@ func (s *Set) Serve(listen ListenFunc) {
 }
 
 // Confine makes r run in a sandbox, as one of t's commands. The caller must call release after the
-// run. Programs that are not commands are left as they are.
-func (s *Set) Confine(r *subprocess.Run, t Tenant) (release func(), err error) {
-	if s == nil || r.Program.Kind != protocol.Exec {
+// run. The command may also read the given paths. Programs that are not commands are left as they are.
+func (s *Set) Confine(r *subprocess.Run, t Tenant, readable ...string) (release func(), err error) {
+	setup, isCommand := command.SetupOf(r.Program)
+	if s == nil || !isCommand {
 		return func() {}, nil
 	}
 	if t.Network && !s.network {
@@ -109,13 +110,15 @@ func (s *Set) Confine(r *subprocess.Run, t Tenant) (release func(), err error) {
 	if !t.Sealed {
 		p.Write = append(p.Write, filepath.Join(dir, CacheName))
 	}
-	r.Sandbox = p
+	setup.Sandbox = p
+	r.Program = command.WithSetup(r.Program, setup)
 	home, _ := os.UserHomeDir()
 	r.Env = slices.DeleteFunc(slices.Clone(r.Env), func(v string) bool { return v == "HOME="+home })
 	r.Env = append(r.Env, "MESHNODE_DIR="+dir)
-	if len(r.GPUs) > 0 {
-		r.Env = append(r.Env, p.AllowGPUs(r.GPUs)...)
+	if len(setup.GPUs) > 0 {
+		r.Env = append(r.Env, p.AllowGPUs(setup.GPUs)...)
 	}
+	p.Read = append(p.Read, readable...)
 	return sync.OnceFunc(func() { s.leave(t) }), nil
 }
 
@@ -123,14 +126,11 @@ func (s *Set) Confine(r *subprocess.Run, t Tenant) (release func(), err error) {
 // also lets the command read the given paths.
 func (s *Set) Guard(run subprocess.Runner, t Tenant, readable ...string) subprocess.Runner {
 	return func(ctx context.Context, r subprocess.Run) (subprocess.Report, error) {
-		release, err := s.Confine(&r, t)
+		release, err := s.Confine(&r, t, readable...)
 		if err != nil {
 			return subprocess.Report{}, err
 		}
 		defer release()
-		if r.Sandbox != nil {
-			r.Sandbox.Read = append(r.Sandbox.Read, readable...)
-		}
 		return run(ctx, r)
 	}
 }

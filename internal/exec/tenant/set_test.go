@@ -12,10 +12,10 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
-	"github.com/meshnode/meshnode/protocol"
 )
 
 func newSet(t *testing.T, network bool) *Set {
@@ -28,34 +28,34 @@ func newSet(t *testing.T, network bool) *Set {
 	return s
 }
 
-func command() *subprocess.Run {
-	return &subprocess.Run{Program: subprocess.Program{Kind: protocol.Exec}}
-}
+func newRun() *subprocess.Run { return &subprocess.Run{Program: command.Single{}} }
+
+func policyOf(r *subprocess.Run) *sandbox.Policy { return r.Program.(command.Single).Sandbox }
 
 func TestTenantsShareNoWritablePath(t *testing.T) {
 	s := newSet(t, true)
 	ann := Of("ann", false)
 	var seen []string
 	for _, tenant := range []Tenant{ann, Of("ann", true), Of("bob", false), ann.Via("bob"), ann.Via("cat"), ann.Via("bob").Via("cat")} {
-		r := command()
+		r := newRun()
 		if _, err := s.Confine(r, tenant); err != nil {
 			t.Fatal(err)
 		}
-		if p := r.Sandbox; len(p.Write) != 1 || slices.Contains(seen, p.Write[0]) || p.Network != tenant.Network {
+		if p := policyOf(r); len(p.Write) != 1 || slices.Contains(seen, p.Write[0]) || p.Network != tenant.Network {
 			t.Errorf("%v may write %q, with network %t", tenant, p.Write, p.Network)
 		}
-		seen = append(seen, r.Sandbox.Write...)
+		seen = append(seen, policyOf(r).Write...)
 	}
 }
 
 func TestSealedCommandsShareNothingWithOthers(t *testing.T) {
-	s, ordinary, sealed := newSet(t, false), command(), command()
+	s, ordinary, sealed := newSet(t, false), newRun(), newRun()
 	for r, tenant := range map[*subprocess.Run]Tenant{ordinary: {Name: "ann"}, sealed: {Name: "ann", Sealed: true}} {
 		if _, err := s.Confine(r, tenant); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if p := sealed.Sandbox; len(p.Write) > 0 || slices.Contains(p.Read, filepath.Dir(ordinary.Sandbox.Write[0])) || p.Domain() == ordinary.Sandbox.Domain() {
+	if p := policyOf(sealed); len(p.Write) > 0 || slices.Contains(p.Read, filepath.Dir(policyOf(ordinary).Write[0])) || p.Domain() == policyOf(ordinary).Domain() {
 		t.Errorf("the sealed command has the policy %+v", p)
 	}
 }
@@ -83,7 +83,7 @@ func TestClaimedNamesStayShortAndSafe(t *testing.T) {
 }
 
 func TestOwnerDecidesAboutNetwork(t *testing.T) {
-	if _, err := newSet(t, false).Confine(command(), Of("ann", true)); !errors.Is(err, ErrNoNetwork) {
+	if _, err := newSet(t, false).Confine(newRun(), Of("ann", true)); !errors.Is(err, ErrNoNetwork) {
 		t.Errorf("got %v, want ErrNoNetwork", err)
 	}
 }
@@ -113,7 +113,7 @@ func TestIdleSocketsAreClosed(t *testing.T) {
 		return closer(func() { delete(open, t.Name) }), nil
 	})
 	for i := range 2 * maxIdle {
-		release, err := s.Confine(command(), Tenant{Name: strconv.Itoa(i)})
+		release, err := s.Confine(newRun(), Tenant{Name: strconv.Itoa(i)})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -134,7 +134,7 @@ func TestDeletedDirectoryGetsANewSocket(t *testing.T) {
 		return closer(func() { closed++ }), nil
 	})
 	run := func() {
-		release, err := s.Confine(command(), Tenant{Name: "ann"})
+		release, err := s.Confine(newRun(), Tenant{Name: "ann"})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/data/fileset"
+	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/internal/sys/disk"
 )
@@ -72,12 +72,12 @@ func (l listing) size() (n int64) {
 // scriptDir is the directory of a running script.
 type scriptDir struct {
 	*os.Root
-	subprocess.ScriptStart
+	command.ScriptStart
 	physical string // Dir without symbolic links, as the script's getcwd returns it
 	inputs   map[string]*inputDir
 }
 
-func openScriptDir(start subprocess.ScriptStart) (*scriptDir, error) {
+func openScriptDir(start command.ScriptStart) (*scriptDir, error) {
 	physical, err := filepath.EvalSymlinks(start.Dir)
 	if err != nil {
 		return nil, err

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
 )
 
@@ -83,7 +83,7 @@ func (v *saver) Close() {
 }
 
 // Watch implements task.Checkpointer.
-func (v *saver) Watch(ctx context.Context, start subprocess.ScriptStart) {
+func (v *saver) Watch(ctx context.Context, start command.ScriptStart) {
 	dir, err := openScriptDir(start)
 	if err != nil {
 		v.note("warning: checkpoints cannot be saved: " + err.Error())
@@ -272,7 +272,7 @@ func (v *saver) complete(ctx context.Context, s snapshot) (r record, err error) 
 
 // Finish implements task.Checkpointer. A checkpoint counts if it was complete while the script was alive,
 // or if the script wrote it and was not killed.
-func (v *saver) Finish(ctx context.Context, terminated bool, exit subprocess.ScriptExit) {
+func (v *saver) Finish(ctx context.Context, terminated bool, exit command.ScriptExit) {
 	if v.dir == nil {
 		return
 	}

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/job/jobtest"
 	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
@@ -59,7 +59,7 @@ func (s *script) look() (err error) {
 	return err
 }
 
-func (s *script) terminate() { s.Finish(s.t.Context(), true, subprocess.ScriptExit{}) }
+func (s *script) terminate() { s.Finish(s.t.Context(), true, command.ScriptExit{}) }
 
 func (s *script) want(checkpoint, rows string, warns bool) {
 	s.t.Helper()

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/internal/job/jobtest"
@@ -101,7 +101,7 @@ func (f *fixture) start(member int) (*script, error) {
 	s := &script{v.(*saver), f.t, dir.Path(), source.Warnings}
 	done, cancel := context.WithCancel(f.t.Context())
 	cancel()
-	v.Watch(done, subprocess.ScriptStart{Dir: s.dir, Returns: []shellcmd.Return{{Base: "rows"}}}) // only opens the directory
+	v.Watch(done, command.ScriptStart{Dir: s.dir, Returns: []shellcmd.Return{{Base: "rows"}}}) // only opens the directory
 	return s, nil
 }
 
@@ -116,7 +116,7 @@ func (s *script) checkpoint(text string) {
 }
 
 // exit lets the script fail by itself.
-func (s *script) exit() { s.Finish(s.t.Context(), false, subprocess.ScriptExit{Intact: true}) }
+func (s *script) exit() { s.Finish(s.t.Context(), false, command.ScriptExit{Intact: true}) }
 
 // run starts the script on a member. It returns the restored state, and saves the next ones.
 func (f *fixture) run(member int, next ...string) (restored string, err error) {

@@ -26,7 +26,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/rpc"
@@ -98,11 +98,11 @@ func New(cfg Config) *Service {
 }
 
 // Prepare implements task.Leftovers. A job with secrets keeps nothing, because any file may hold one.
-func (s *Service) Prepare(w task.Work) (to subprocess.Leftovers, done func()) {
+func (s *Service) Prepare(w task.Work) (to command.Leftovers, done func()) {
 	if w.Manifest.Secrets != nil || os.MkdirAll(s.cfg.Dir, 0o700) != nil {
 		return to, func() {}
 	}
-	to = subprocess.Leftovers{Path: filepath.Join(s.cfg.Dir, newPrefix+rand.Text()), Limit: min(MaxRun, s.room())}
+	to = command.Leftovers{Path: filepath.Join(s.cfg.Dir, newPrefix+rand.Text()), Limit: min(MaxRun, s.room())}
 	return to, func() {
 		name := fmt.Sprintf("%s.%s.%d", w.Job, w.Manifest.Submitter, w.Task.Index)
 		if os.Rename(to.Path, filepath.Join(s.cfg.Dir, name)) == nil { // most runs leave nothing

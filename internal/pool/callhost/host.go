@@ -20,6 +20,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
@@ -181,10 +182,11 @@ func (h *Host) Start(ctx context.Context, from peer.ID, e *protocol.Engage, gran
 	if err != nil {
 		return nil, fmt.Errorf("fetching the program's files: %w", err)
 	}
+	setup := command.Setup{Files: command.Files{Shipped: files}, Slots: e.Reserve.Cores}
 	run := h.cfg.Runner.Confine(subprocess.Run{
-		Program: subprocess.Program{Kind: protocol.Exec, Command: e.Program.Command, Files: files},
-		Limits:  protocol.Limits{Memory: c.Capabilities().Memory, Elastic: true}, Slots: e.Reserve.Cores,
-		Env: append(h.environment(slot, e), secret.Env(e.Secrets)...), Redact: secret.Values(e.Secrets),
+		Program: command.Single{Setup: setup, Text: e.Program.Command},
+		Limits:  protocol.Limits{Memory: c.Capabilities().Memory, Elastic: true},
+		Env:     append(h.environment(slot, e), secret.Env(e.Secrets)...), Redact: secret.Values(e.Secrets),
 	}, grant)
 	runner := h.runnerFor(from, e)
 	if e.Program.Errands {

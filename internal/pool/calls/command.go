@@ -14,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/frame"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/stream"
+	native "github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -56,7 +57,12 @@ type command struct {
 // if the command exits first. The command is stopped when ctx ends. StartCommand overrides the
 // streams of r and its limits on time and output.
 func StartCommand(ctx context.Context, run subprocess.Runner, r subprocess.Run, to Observer) (Program, error) {
-	r.Limits.Timeout, r.Limits.Output, r.Program.Stopped = forever, math.MaxInt64/2, maxStopped
+	r.Limits.Timeout = forever
+	r.Limits.Output = math.MaxInt64 / 2
+	if single, ok := r.Program.(native.Single); ok {
+		single.MaxStopped = maxStopped
+		r.Program = single
+	}
 	start := func(ctx context.Context, w subprocess.Run) (subprocess.Report, error) {
 		r.In, r.Out, r.Err, r.Ended, r.Immediate = w.In, w.Out, w.Err, w.Ended, w.Immediate
 		return run(ctx, r)

@@ -78,7 +78,7 @@ var limitConstants = map[string]string{
 	"Standard output in a checkpoint":                                        "checkpoint.MaxStdout",
 	"Files that all tasks of `each` or `submit` share":                       "fileset.MaxEntries",
 	"Leftovers of one run, and of one node":                                  "leftover.MaxRun leftover.MaxNode",
-	"Files in the leftovers of one run, and runs with leftovers on one node": "subprocess.maxLeftovers leftover.maxReports",
+	"Files in the leftovers of one run, and runs with leftovers on one node": "command.maxLeftovers leftover.maxReports",
 	"`--log-limit` of `submit`":                                              "main.maxScriptLog",
 	"Interrupted runs of one job whose logs are kept":                        "scheduler.maxInterruptions",
 	"Checkpoints from which one `job retry` resumes":                         "batch.maxResumed",

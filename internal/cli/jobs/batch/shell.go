@@ -18,6 +18,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/data/fileset"
+	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
@@ -79,9 +80,9 @@ func Shell(ctx context.Context, c *localapi.Client, job protocol.CID, o ShellOpt
 // rebuild fills root, and returns the task's command and a shell without arguments that has the
 // task's working directory and environment. Temp receives files that are not part of the directory.
 func rebuild(ctx context.Context, c *localapi.Client, job protocol.CID, t api.CommandTask, temp, root string) (*shellcmd.Command, *exec.Cmd, error) {
-	run := subprocess.Run{Env: task.WithHome(t.Env), Slots: t.Cores}
+	setup := command.Setup{Slots: t.Cores}
 	if t.Script {
-		run.ScriptDir = temp
+		setup.Script = &command.Script{Saved: temp}
 	}
 	for i, f := range t.Files {
 		if !shellcmd.Inside(f.Name) {
@@ -91,11 +92,11 @@ func rebuild(ctx context.Context, c *localapi.Client, job protocol.CID, t api.Co
 		if err := result.WriteFile(local, func(w io.Writer) error { return c.Cat(ctx, f.CID, w) }); err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", f.Name, err)
 		}
-		run.Program.Files = append(run.Program.Files, subprocess.File{Name: f.Name, Path: local, Exec: f.Exec})
+		setup.Files.Shipped = append(setup.Files.Shipped, subprocess.File{Name: f.Name, Path: local, Exec: f.Exec})
 	}
 	if t.FileSet.Defined() {
-		run.FileSet = filepath.Join(temp, "set")
-		if err := fetchSet(ctx, c, t.FileSet, run.FileSet); err != nil {
+		setup.Files.Set = filepath.Join(temp, "set")
+		if err := fetchSet(ctx, c, t.FileSet, setup.Files.Set); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -107,7 +108,7 @@ func rebuild(ctx context.Context, c *localapi.Client, job protocol.CID, t api.Co
 	}
 	e = e.WithSlot(1) // it is the only command here
 	cmd := exec.Command("sh")
-	if cmd.Dir, cmd.Env, err = subprocess.Rebuild(run, e, in, root); err != nil {
+	if cmd.Dir, cmd.Env, err = command.Rebuild(setup, task.WithHome(t.Env), e, in, root); err != nil {
 		return nil, nil, err
 	}
 	cmd.Env = append(cmd.Env, commandVar+"="+e.Command, "TERM="+os.Getenv("TERM"))

@@ -22,7 +22,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/pyrun"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
-	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -111,7 +111,7 @@ func (e *Env) Apply(spec *api.JobSpec) error {
 	if !slices.ContainsFunc(spec.Programs(), func(p *api.ProgramSpec) bool { return p.Kind == protocol.Exec }) {
 		return errors.New("--python-env applies to commands, and this job has none")
 	}
-	launcher := filepath.Join(e.dir, subprocess.Launcher)
+	launcher := filepath.Join(e.dir, command.Launcher)
 	spec.Files = append(slices.Clip(spec.Files), launcher)
 	// The launcher is content too, because only a job with content can reach its nodes' caches.
 	spec.Content = slices.Concat(spec.Content, []string{launcher}, e.content)

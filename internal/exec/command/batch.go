@@ -1,0 +1,245 @@
+package command
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/base/stream"
+	"github.com/meshnode/meshnode/internal/exec/jobslot"
+	"github.com/meshnode/meshnode/internal/exec/redact"
+	"github.com/meshnode/meshnode/internal/exec/resource"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// seqVar holds a command's sequence number, as in GNU parallel.
+const seqVar = "PARALLEL_SEQ"
+
+// signalStatus plus the number of a signal is a shell's status for a child that the signal killed.
+const signalStatus = 128
+
+// runBatch runs the commands in a task's input one at a time, each in a directory that has only its files.
+func (h *handler) runBatch(t *task) subprocess.Result {
+	// The shell's parent-death signal is tied to this thread.
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	in := h.batch
+	if len(t.Batch.Inline) > 0 {
+		in.Reset(bytes.NewReader(t.Batch.Inline))
+	} else {
+		in.Reset(t.Input(nil))
+		t.Start()
+	}
+	w := shellcmd.NewReportWriter(t.Stdout)
+	var all subprocess.Result
+	for {
+		if t.Stopped() {
+			return subprocess.Result{Kind: protocol.FailHost, Text: subprocess.ErrStopped.Error(), Peak: all.Peak, Retire: all.Retire}
+		}
+		e, err := shellcmd.Read(in)
+		if err == io.EOF { // Read does not wrap it
+			return all
+		}
+		if err != nil {
+			return subprocess.Failure(protocol.FailLoad, "%v", err)
+		}
+		r := h.runBatchCommand(t, e, in, w)
+		all.CPU += r.CPU
+		all.Peak, all.Retire, all.FailedCommands = max(all.Peak, r.Peak), all.Retire || r.Retire, all.FailedCommands+r.FailedCommands
+		all.OverMemory = all.OverMemory || r.OverMemory
+		if r.Kind != "" {
+			r.Peak, r.Retire = all.Peak, all.Retire
+			return r
+		}
+	}
+}
+
+// runBatchCommand runs one command, whose files and input it reads from in, and writes its report. The
+// result is a failure only if this machine is at fault; a failed command is part of the report.
+func (h *handler) runBatchCommand(t *task, e *shellcmd.Command, in *bufio.Reader, w *shellcmd.ReportWriter) subprocess.Result {
+	clean := false
+	defer func() { h.releaseTaskDir(t, clean) }()
+	root, slot := t.Dir, jobslot.Number(t.Env)
+	e = e.WithSlot(slot)
+	end := shellcmd.Outcome{Seq: e.Seq, Slot: slot, Command: shellcmd.Abbreviate(e.Command)}
+	if err := h.prepareCommand(t, e, in, &end); err != nil {
+		return subprocess.Failure(protocol.FailHost, "filling the task's directory: %v", err)
+	}
+	dir := workDir(e, root)
+	if filepath.IsAbs(e.Dir) { // a directory of the node, where the command's changes persist
+		root = dir
+	}
+	end.Started = time.Now()
+	log := &shellcmd.Transcript{W: t.Stderr, Command: e.Command}
+	var r subprocess.Result
+	var terminated time.Time
+	why := h.cannotRun(t, e, dir)
+	files, err := h.openLogFiles(e)
+	if err != nil {
+		files, why = &logFiles{}, "cannot create its output file: "+strings.ToValidUTF8(err.Error(), "?")
+	}
+	if why != "" {
+		end.Exit, end.Reason = 1, why
+		if _, err := io.CopyN(io.Discard, in, e.Input); err != nil {
+			r = subprocess.Failure(protocol.FailHost, "reading the input: %v", err)
+		}
+	} else {
+		r, terminated = h.runShell(t, e, dir, in, w, log, files, &end)
+	}
+	if err := files.close(); err != nil && r.Kind == "" {
+		return subprocess.Failure(protocol.FailHost, "writing the command's output file: %v", err)
+	}
+	if r.Kind != "" {
+		return r
+	}
+	var returned map[string]bool
+	if !t.Stopped() { // otherwise the parent discards the report
+		if err := h.asCommand(t, func() (err error) {
+			returned, err = returnFiles(e, root, &h.dir.Dir, w, &end)
+			return err
+		}); err != nil {
+			return subprocess.Failure(protocol.FailHost, "reading the files to return: %v", err)
+		}
+	}
+	if t.isScript() {
+		t.endScript(&end, terminated)
+	}
+	if clean = !r.Retire; root == t.Dir && !t.Stopped() {
+		h.noteEffects(t, e, returned, &end)
+	}
+	redactNames(&end, t.Redact)
+	if end.Failed() {
+		r.FailedCommands = 1
+	}
+	if len(t.Batch.Inline) > 0 && in.Buffered() == 0 { // it fits into the buffer, so this is the last command
+		w = shellcmd.NewReportWriter(t.LastOutput()) // the result follows
+	}
+	if !t.Stopped() { // otherwise the node says why it stopped the command
+		log.End(&end)
+	}
+	if w.End(&end) != nil {
+		t.Exit()
+	}
+	return r
+}
+
+// prepareCommand fills the directory of a command.
+func (h *handler) prepareCommand(t *task, e *shellcmd.Command, in io.Reader, end *shellcmd.Outcome) error {
+	if err := h.openTaskDir(t, e, in); err != nil {
+		return err
+	}
+	if !t.isScript() {
+		return h.dir.Seal()
+	}
+	start, err := h.startScript(t, e, end)
+	if err == nil {
+		err = h.dir.Seal()
+	}
+	if err == nil {
+		start.Inputs = h.dir.Inputs()
+		t.Notify(event{Kind: eventStarting, Start: start}.encode())
+	}
+	return err
+}
+
+// cannotRun returns the reason why a command cannot run on this machine, or "".
+func (h *handler) cannotRun(t *task, e *shellcmd.Command, dir string) (why string) {
+	check := func() error {
+		if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+			why = fmt.Sprintf("the directory %s does not exist on this node", dir)
+		} else if _, err := findShell(e.Shell); err != nil {
+			why = fmt.Sprintf("the shell %s is not installed on this node", e.Shell)
+		}
+		return nil
+	}
+	if t.Sandbox == nil || !filepath.IsAbs(e.Dir) && e.Shell == "" {
+		_ = check()
+	} else if h.asCommand(t, check) == nil && why != "" { // starting the command reports an error
+		why += ", or is outside its sandbox"
+	}
+	return why
+}
+
+// runShell runs a command and records in end how it exited. For the time, see process.terminated.
+func (h *handler) runShell(t *task, e *shellcmd.Command, dir string, in io.Reader, w *shellcmd.ReportWriter,
+	log io.Writer, files *logFiles, end *shellcmd.Outcome) (subprocess.Result, time.Time) {
+	var printed atomic.Int64
+	var over sync.Once
+	full := make(chan struct{})
+	write := func(to io.Writer) stream.Sink {
+		return func(b []byte) error {
+			if e.Limit > 0 && printed.Add(int64(len(b))) > e.Limit {
+				over.Do(func() { close(full) })
+				return nil
+			}
+			_, err := to.Write(b)
+			return err
+		}
+	}
+	stdout := w.Stdout()
+	if len(e.Tag) > 0 {
+		stdout = &shellcmd.Tagged{W: stdout, Tag: string(e.Tag)}
+	}
+	if t.isScript() { // a script's output is a log, which is also shown live
+		outLines, errLines := &lineWriter{w: log}, &lineWriter{w: log}
+		defer outLines.flush()
+		defer errLines.flush()
+		logged := redact.NewWriter(io.MultiWriter(stdout, files[0].beside(outLines)), t.Redact)
+		defer logged.Flush()
+		stdout, log = logged, files[1].beside(errLines)
+	}
+	stderr := redact.NewWriter(io.MultiWriter(w.Stderr(), log), t.Redact)
+	defer stderr.Flush()
+	var feed func(*process)
+	if e.Input > 0 {
+		feed = func(c *process) {
+			stdin := io.LimitReader(in, e.Input)
+			_, _ = io.Copy(c.in, stdin) // the command may close its input early
+			c.in.Close()
+			_, _ = io.Copy(io.Discard, stdin) // the next command follows in the stream
+		}
+	}
+	c, err := h.startCommand(t, shell{
+		name: e.Shell, text: e.Command, dir: dir, limit: e.Timeout, full: full, linger: t.Linger,
+		mayBeDirect: true, grace: cmp.Or(e.Grace, defaultGrace),
+		env: batchEnv(t, e), input: feed, outputs: [2]io.Writer{write(stdout), write(stderr)},
+	})
+	if err != nil {
+		return subprocess.Failure(protocol.FailHost, "starting sh: %v", err), time.Time{}
+	}
+	state, clean, err := h.finish(c)
+	end.Duration = time.Since(end.Started)
+	if err != nil {
+		return subprocess.Failure(protocol.FailHost, "waiting for sh: %v", err), time.Time{}
+	}
+	status, _ := state.Sys().(syscall.WaitStatus)
+	switch {
+	case c.killed.Kind == protocol.FailTime:
+		end.Exit, end.Signal, end.Reason = -1, int(syscall.SIGTERM), c.killed.Text
+	case c.killed.Kind != "":
+		end.Exit, end.Signal, end.Reason = -1, int(syscall.SIGKILL), c.killed.Text
+	case lifetime.IsClosed(full): // even if it exited before it could be killed
+		end.Exit, end.Signal, end.Reason = -1, int(syscall.SIGKILL), "it printed more than its limit of "+resource.FormatBytes(e.Limit)
+	case status.Signaled() && c.direct && !t.Stopped():
+		end.Exit = signalStatus + int(status.Signal())
+		fmt.Fprint(c.outputs[1], signalMessage(status))
+	case status.Signaled():
+		end.Signal = int(status.Signal())
+	default:
+		end.Exit = status.ExitStatus()
+	}
+	return subprocess.Result{Peak: c.peak, CPU: state.UserTime() + state.SystemTime(), Retire: !clean, OverMemory: c.killed.Kind == protocol.FailMemory}, c.terminated
+}

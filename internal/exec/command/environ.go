@@ -1,0 +1,59 @@
+package command
+
+import (
+	"cmp"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
+)
+
+// threadVars set the number of threads that OpenMP and the common numeric libraries start. Each
+// library prefers its own variable and falls back to OMP_NUM_THREADS.
+var threadVars = []string{
+	"OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS", "MKL_NUM_THREADS", "BLIS_NUM_THREADS",
+	"VECLIB_MAXIMUM_THREADS", "NUMBA_NUM_THREADS", "NUMEXPR_NUM_THREADS",
+}
+
+// commandEnv returns the environment of a command. If a name appears twice, the last value wins.
+func commandEnv(t *task) []string {
+	path := cmp.Or(os.Getenv("PATH"), sandbox.DefaultPath)
+	if t.Sandbox != nil {
+		path = t.Sandbox.Path
+	}
+	if t.Single != nil && t.Single.InPath {
+		path = t.Dir + ":" + path
+	}
+	// The locale is fixed so that tools such as sort give the same output on every node.
+	env := []string{"PATH=" + path, "HOME=" + t.Dir, "LANG=C.UTF-8"}
+	// These libraries would otherwise start a thread per core in every task.
+	// A default for any of them would override the user's OMP_NUM_THREADS.
+	if _, set := LookupEnv(t.Env, "OMP_NUM_THREADS"); !set {
+		for _, name := range threadVars {
+			env = append(env, name+"="+strconv.Itoa(max(1, t.Slots)))
+		}
+	}
+	env = append(env, t.Env...)
+	if _, set := LookupEnv(t.Env, "HOME"); set {
+		env = append(env, subprocess.DirVar+"="+t.Dir)
+	}
+	if t.isScript() {
+		env = append(env, shellcmd.CheckpointVar+"="+filepath.Join(t.Dir, shellcmd.CheckpointPath))
+	}
+	return env
+}
+
+// LookupEnv returns the value that a list of NAME=VALUE entries gives a variable. The last one wins.
+func LookupEnv(env []string, name string) (value string, ok bool) {
+	for _, e := range slices.Backward(env) {
+		if key, value, _ := strings.Cut(e, "="); key == name {
+			return value, true
+		}
+	}
+	return "", false
+}

@@ -1,0 +1,81 @@
+package command
+
+import (
+	"bufio"
+	"sync"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+const kindName = "command"
+
+// Kind lets a child run commands; see subprocess.ServeIfChild.
+var Kind = subprocess.Kind{Name: kindName, NewHandler: newHandler}
+
+// spec is what the handler receives. Exactly one of Single and Batch is set.
+type spec struct {
+	Single   *Single
+	Batch    *Batch
+	FilesKey string // see Files.key
+}
+
+// task is a Single or a Batch that runs in this child.
+type task struct {
+	*subprocess.Task
+	spec
+	*Setup // that of the Single or the Batch
+}
+
+func (t *task) isScript() bool { return t.Script != nil }
+
+// handler runs commands in a child.
+type handler struct {
+	// These are owned by the goroutine that runs tasks.
+	dir     taskDir
+	batch   *bufio.Reader                 // reads the input of a batch
+	outputs [2][subprocess.ChunkSize]byte // buffers for a command's standard output and standard error
+
+	mu       sync.Mutex   // guards the fields below against Shutdown
+	root     string       // the running command's directory, or the one kept for the next
+	group    int          // its process group
+	box      *sandbox.Box // its sandbox, if it has one
+	helper   sandbox.Helper
+	usedNode bool // see subprocess.Report.UsedNode
+}
+
+func newHandler(string) subprocess.Handler {
+	return &handler{batch: bufio.NewReaderSize(nil, subprocess.ChunkSize)}
+}
+
+// Run implements subprocess.Handler.
+func (h *handler) Run(from *subprocess.Task) (result subprocess.Result) {
+	t := &task{Task: from}
+	if err := from.Decode(&t.spec); err != nil {
+		return subprocess.Failure(protocol.FailHost, "decoding the task: %v", err)
+	}
+	if t.Batch != nil {
+		t.Setup = &t.Batch.Setup
+		result = h.runBatch(t)
+	} else {
+		t.Setup = &t.Single.Setup
+		result = h.runSingle(t)
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	result.UsedNode = h.usedNode
+	h.usedNode = false
+	return result
+}
+
+// Shutdown implements subprocess.Handler.
+func (h *handler) Shutdown() {
+	h.mu.Lock() // never unlocked, so that nothing else can start
+	killAll(h.group)
+	h.closeBox()
+	if h.root != "" {
+		_ = workspace.RemoveAll(h.root) // the pool tries again when it closes
+	}
+}

@@ -1,0 +1,40 @@
+package command
+
+import (
+	"cmp"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
+)
+
+// Launcher is the name of a job's file that starts each of its commands. It is a script for sh,
+// which prepares an environment and then executes its arguments. The command's own text, which
+// users see in logs and reports, stays as it is.
+const Launcher = ".meshnode-launcher"
+
+func hasLauncher(t *task) bool {
+	return slices.ContainsFunc(t.Files.Shipped, func(f subprocess.File) bool { return f.Name == Launcher })
+}
+
+// shellCommand returns the shell that runs a command of a task.
+func shellCommand(t *task, what *shell) *exec.Cmd {
+	args := []string{cmp.Or(what.name, "sh"), "-c", what.text}
+	if hasLauncher(t) {
+		args = append([]string{"sh", filepath.Join(t.Dir, Launcher)}, args...)
+	}
+	path, err := findShell(args[0])
+	return &exec.Cmd{Path: path, Err: err, Args: args, Dir: what.dir, Env: what.env, SysProcAttr: dieWithThread()}
+}
+
+// findShell returns the path of a shell; "" means sh. It searches for sh only once.
+func findShell(name string) (string, error) {
+	if name == "" || name == "sh" {
+		return findSh()
+	}
+	return exec.LookPath(name)
+}
+
+var findSh = sync.OnceValues(func() (string, error) { return exec.LookPath("sh") })

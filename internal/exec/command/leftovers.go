@@ -1,0 +1,117 @@
+package command
+
+import (
+	"bufio"
+	"cmp"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/exec/redact"
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
+)
+
+const (
+	// maxEffects bounds the files that a report names for each kind of lost effect.
+	maxEffects = 3
+	// maxLeftovers bounds the files that are kept of one run.
+	maxLeftovers = 10_000
+)
+
+// leftover is a file that a command created or changed, and did not return.
+type leftover struct {
+	local string
+	name  string // as the command would write it
+}
+
+// noteEffects records in end what the command changed, apart from the files that it has returned. It
+// keeps those files if the run asks for that.
+func (h *handler) noteEffects(t *task, e *shellcmd.Command, returned map[string]bool, end *shellcmd.Outcome) {
+	limit := maxEffects
+	if t.Batch.Leftovers.Path != "" {
+		limit = maxLeftovers
+	}
+	var left []leftover
+	changed, complete := h.dir.Changed(returned, limit)
+	for _, name := range changed {
+		left = append(left, leftover{filepath.Join(t.Dir, name), fromWorkDir(e, name)})
+	}
+	if home := sandbox.HomeDir(t.Dir); t.Sandbox != nil {
+		created, all := workspace.Created(home, limit)
+		complete = complete && all
+		for _, name := range created {
+			left = append(left, leftover{filepath.Join(home, name), "~/" + name})
+		}
+	}
+	end.Left = shownNames(left)
+	for _, name := range h.dir.Removed(maxEffects) {
+		end.Removed = append(end.Removed, strings.ToValidUTF8(fromWorkDir(e, name), "?"))
+	}
+	if len(left) > 0 && t.Batch.Leftovers.Path != "" {
+		end.Kept = h.keepLeftovers(t, e, left, complete)
+	}
+}
+
+// fromWorkDir returns the path from the working directory to an entry of the task's directory.
+func fromWorkDir(e *shellcmd.Command, name string) string {
+	rel, _ := filepath.Rel(e.WorkDir(), name) // both are relative
+	return filepath.ToSlash(rel)
+}
+
+func shownNames(files []leftover) (names []string) {
+	for _, f := range files[:min(len(files), maxEffects)] {
+		names = append(names, strings.ToValidUTF8(f.name, "?"))
+	}
+	return names
+}
+
+// keepLeftovers writes a report with the files that fit, and reports whether there are any. The report's
+// outcome names the first of the others. Complete means that left lists all that there are.
+func (h *handler) keepLeftovers(t *task, e *shellcmd.Command, left []leftover, complete bool) (kept bool) {
+	to := t.Batch.Leftovers
+	file, err := os.OpenFile(to.Path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	if err != nil {
+		return false
+	}
+	buffered := bufio.NewWriter(file)
+	r := &returner{w: shellcmd.NewReportWriter(buffered), sent: map[string]bool{}}
+	var dropped []leftover
+	err = h.asCommand(t, func() error {
+		for _, f := range left {
+			info, err := os.Stat(f.local)
+			if err != nil || !info.IsDir() && (!info.Mode().IsRegular() || info.Size() > to.Limit) {
+				dropped = append(dropped, f)
+				continue
+			}
+			name := path.Join(e.TaskDir(), strings.NewReplacer("../", "_/", "~/", "_home/").Replace(f.name))
+			if _, err := r.entry(shellcmd.Return{}, shellcmd.Describe(name, info), f.local, info); err != nil {
+				return err
+			}
+			if to.Limit -= info.Size(); !r.sent[f.local] {
+				dropped = append(dropped, f)
+			}
+		}
+		if !complete {
+			dropped = append(dropped, leftover{name: "those after " + left[len(left)-1].name})
+		}
+		return r.w.End(&shellcmd.Outcome{Seq: e.Seq, Left: shownNames(dropped)})
+	})
+	if cmp.Or(err, buffered.Flush(), file.Close()) != nil || len(r.sent) == 0 {
+		_ = os.Remove(to.Path) // the outcome still names the files
+		return false
+	}
+	return true
+}
+
+// redactNames removes secrets from the names that the command chose. For example, wget names a file
+// after its URL, including a token in the query.
+func redactNames(end *shellcmd.Outcome, secrets []string) {
+	for _, names := range [][]string{end.Left, end.Missing, end.Warnings} {
+		for i, name := range names {
+			names[i] = redact.String(name, secrets)
+		}
+	}
+}

@@ -1,0 +1,73 @@
+package command
+
+import (
+	"syscall"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/exec/resource"
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+const (
+	// sampleInterval is the interval between samples of a command's memory, and firstSample is the
+	// delay before the first one.
+	sampleInterval = 100 * time.Millisecond
+	firstSample    = 20 * time.Millisecond
+)
+
+// watch kills the command when the parent stops it or it exceeds a limit.
+func (c *process) watch() {
+	c.killed = c.awaitLimit()
+	if c.grace > 0 && !lifetime.IsClosed(c.over) && (c.killed.Kind == protocol.FailTime || c.t.Stopped()) {
+		c.terminate()
+	}
+	if !lifetime.IsClosed(c.over) { // otherwise supervise is about to do that
+		killAll(c.cmd.Process.Pid)
+	}
+}
+
+// awaitLimit returns the limit that the command has exceeded. The result is empty if the command is
+// over, or if whatever stops it knows the reason.
+func (c *process) awaitLimit() (killed subprocess.Result) {
+	t := c.t
+	timer := time.NewTimer(firstSample - time.Since(c.started))
+	defer timer.Stop()
+	var late <-chan time.Time
+	if c.limit > 0 {
+		late = time.After(c.limit - time.Since(c.started))
+	}
+	overDisk := resource.WatchDisk(t.ownDir(), t.Disk, c.over)
+	var still time.Duration // counted in samples, because this process may have been stopped too
+	for {
+		select {
+		case <-c.over:
+			return killed
+		case <-t.Stopping():
+			return killed
+		case <-c.full:
+			return killed
+		case why := <-overDisk:
+			return subprocess.Failure(protocol.FailOutput, "%s", why)
+		case <-late:
+			return subprocess.Failure(protocol.FailTime, "it ran longer than its time limit of %v", c.limit)
+		case <-timer.C:
+		}
+		timer.Reset(sampleInterval)
+		used, stopped := sample(c.cmd.Process.Pid, t.Memory)
+		if c.peak = max(c.peak, used); used > t.Memory {
+			return subprocess.Failure(protocol.FailMemory, "the command's processes need more memory than its limit of %s%s",
+				resource.FormatBytes(t.Memory), t.MemoryHint)
+		}
+		if still += sampleInterval; !stopped {
+			still = 0
+		}
+		if c.maxStopped > 0 && still >= c.maxStopped {
+			killed = subprocess.Failure(protocol.FailTrap,
+				"the command was killed because one of its processes was stopped by a signal for %v", c.maxStopped)
+			killed.Signal = int(syscall.SIGKILL)
+			return killed
+		}
+	}
+}

@@ -1,0 +1,74 @@
+package command
+
+import (
+	"bytes"
+	"encoding/gob"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+)
+
+// ScriptObserver follows a script in order to save its state. Its methods are called in this order, from
+// the goroutine of subprocess.Pool.Run. If the child dies, the later calls are missing.
+type ScriptObserver interface {
+	// Starting is called when the script's directory is ready.
+	Starting(ScriptStart)
+	// Ending is called before the script gets SIGTERM, if it does, and when its first process has exited.
+	Ending(terminated bool)
+	// Exited is called when all of the script's processes are gone. Its directory stays until this returns.
+	Exited(ScriptExit)
+}
+
+// ScriptStart describes the directory of a script.
+type ScriptStart struct {
+	Dir     string
+	Returns []shellcmd.Return // the outputs in it
+	Placed  time.Time         // only the inputs have last changed before this
+	Inputs  []string          // their names
+}
+
+// ScriptExit describes how a script has ended.
+type ScriptExit struct {
+	Succeeded bool
+	// Intact means that no process was killed while it wrote a file that has changed since the given
+	// time, which may be zero.
+	Intact bool
+	Since  time.Time
+}
+
+// event carries one call of a ScriptObserver from the child to the node.
+type event struct {
+	Kind       eventKind
+	Start      ScriptStart // of eventStarting
+	Terminated bool        // of eventEnding
+	Exit       ScriptExit  // of eventExited
+}
+
+type eventKind int
+
+const (
+	eventStarting eventKind = iota + 1
+	eventEnding
+	eventExited
+)
+
+// encode uses gob, which unlike CBOR allows any bytes in a name.
+func (e event) encode() []byte {
+	var b bytes.Buffer
+	_ = gob.NewEncoder(&b).Encode(e) // the types are all encodable
+	return b.Bytes()
+}
+
+// observe passes an encoded event to the script's observer.
+func (s *Script) observe(encoded []byte) {
+	var e event
+	_ = gob.NewDecoder(bytes.NewReader(encoded)).Decode(&e) // the child is this binary
+	switch e.Kind {
+	case eventStarting:
+		s.Observer.Starting(e.Start)
+	case eventEnding:
+		s.Observer.Ending(e.Terminated)
+	case eventExited:
+		s.Observer.Exited(e.Exit)
+	}
+}

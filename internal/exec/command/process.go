@@ -1,0 +1,192 @@
+package command
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
+)
+
+// shell specifies a command: its text, its directory and its streams.
+type shell struct {
+	name        string // the shell to use; "" means sh
+	text        string
+	dir         string
+	env         []string
+	mayBeDirect bool          // the shell may be skipped if the command does not need it
+	limit       time.Duration // timeout; 0 means none
+	grace       time.Duration // between SIGTERM and SIGKILL; 0 means only SIGKILL
+	full        chan struct{} // if set, closed when the output limit is exceeded
+	// linger is how long background processes may keep printing after the shell exits.
+	linger time.Duration
+	// maxStopped is how long a process may stay stopped by a signal; 0 means no limit.
+	maxStopped time.Duration
+	// input writes the command's standard input and closes it. It must return once the command and
+	// all of its descendants have exited. If it is nil, the input is empty.
+	input   func(c *process)
+	outputs [2]io.Writer // receive its standard output and standard error
+}
+
+// process is a running command and its descendants.
+type process struct {
+	shell
+	t    *task
+	cmd  *exec.Cmd
+	in   *os.File // this process's ends of the pipes
+	outs [2]*os.File
+	done chan struct{} // closed when the shell has exited
+	over chan struct{} // closed when lingering has ended too
+
+	started time.Time
+	direct  bool     // the program was started without the shell
+	denials *denials // nil without a sandbox
+
+	// These are valid after finish.
+	peak       int64
+	killed     subprocess.Result // the limit that it exceeded, if any
+	outputHeld bool              // a descendant still held its output after linger
+	// terminated is when it got SIGTERM, if all of its processes then exited in time.
+	terminated time.Time
+}
+
+// startCommand starts a command in its own process group. The caller must call finish.
+func (h *handler) startCommand(t *task, what shell) (*process, error) {
+	c := &process{shell: what, t: t, done: make(chan struct{}), over: make(chan struct{})}
+	theirs, err := c.pipes()
+	defer closeAll(theirs[:])
+	if err != nil {
+		c.closePipes()
+		return nil, fmt.Errorf("creating a pipe: %w", err)
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	launch := func(cmd *exec.Cmd) error {
+		c.cmd = cmd
+		cmd.Stdin, cmd.Stdout, cmd.Stderr = theirs[0], theirs[1], theirs[2]
+		return h.launch(c)
+	}
+	if what.mayBeDirect {
+		cmd := directCommand(t, &what)
+		c.direct = cmd != nil && launch(cmd) == nil
+	}
+	if !c.direct {
+		if err := launch(shellCommand(t, &what)); err != nil {
+			c.closePipes()
+			return nil, err
+		}
+	}
+	h.group = c.cmd.Process.Pid
+	c.started = time.Now()
+	return c, nil
+}
+
+// pipes creates the three standard streams and returns the command's ends.
+func (c *process) pipes() (theirs [3]*os.File, err error) {
+	if c.input == nil {
+		var w *os.File
+		if theirs[0], w, err = newPipe(); err == nil {
+			w.Close()
+		}
+	} else if theirs[0], c.in, err = os.Pipe(); err == nil { // closing it must interrupt a write
+		subprocess.GrowPipe(c.in, subprocess.PipeSize)
+	}
+	for i := 0; i < len(c.outs) && err == nil; i++ {
+		c.outs[i], theirs[i+1], err = newPipe()
+	}
+	return theirs, err
+}
+
+func (c *process) closePipes() { closeAll([]*os.File{c.in, c.outs[0], c.outs[1]}) }
+
+// finish copies the streams until the shell exits, and kills any remaining descendants. It returns
+// the shell's state, and whether all descendants are gone.
+func (h *handler) finish(c *process) (state *os.ProcessState, clean bool, err error) {
+	// No limit but the timeout is checked before the first sample.
+	unwatched := firstSample
+	if c.limit > 0 {
+		unwatched = min(unwatched, c.limit)
+	}
+	if c.input == nil && h.finishQuickly(c, c.started.Add(unwatched)) {
+		state, err = c.cmd.Process.Wait()
+		clean = killAll(c.cmd.Process.Pid)
+	} else {
+		state, clean, err = h.supervise(c)
+	}
+	c.closePipes()
+	if err != nil {
+		return nil, clean, err
+	}
+	c.denials.explain(state)
+	// A process inherits the peak of its parent, so only a higher one says anything about the command.
+	var own syscall.Rusage
+	if usage, ok := state.SysUsage().(*syscall.Rusage); ok && syscall.Getrusage(syscall.RUSAGE_SELF, &own) == nil && usage.Maxrss > own.Maxrss {
+		c.peak = max(c.peak, maxResident(usage))
+	}
+	return state, clean, nil
+}
+
+// supervise copies a command's streams and enforces its limits until all of its processes are gone.
+func (h *handler) supervise(c *process) (state *os.ProcessState, clean bool, err error) {
+	subprocess.GrowPipe(c.outs[0], subprocess.PipeSize)
+	var streams, watcher sync.WaitGroup
+	silent := make(chan struct{}) // closed at the end of standard output
+	if c.input != nil {
+		streams.Go(func() { c.input(c) })
+	}
+	streams.Go(func() {
+		h.copyOutput(c, 0)
+		close(silent)
+	})
+	streams.Go(func() { h.copyOutput(c, 1) })
+	watcher.Go(func() { c.watch() })
+
+	state, err = c.cmd.Process.Wait()
+	close(c.done)
+	if c.t.isScript() {
+		c.t.Notify(event{Kind: eventEnding}.encode())
+	}
+	if err == nil && state.Success() {
+		c.await(silent)
+	}
+	close(c.over)
+	watcher.Wait()
+	clean = killAll(c.cmd.Process.Pid)
+	streams.Wait()
+	return state, clean, err
+}
+
+// copyOutput copies c.outs[i] to its end.
+func (h *handler) copyOutput(c *process, i int) {
+	for h.copyChunk(c, i) {
+	}
+}
+
+// copyChunk copies what one read of c.outs[i] returns, and reports whether more may follow.
+func (h *handler) copyChunk(c *process, i int) bool {
+	buf := h.outputs[i][:]
+	n, err := c.outs[i].Read(buf)
+	if n > 0 {
+		_, _ = c.outputs[i].Write(buf[:n]) // see subprocess.Task
+	}
+	return err == nil
+}
+
+func closeAll(files []*os.File) {
+	for _, f := range files {
+		if f != nil {
+			f.Close()
+		}
+	}
+}
+
+// await waits up to linger for the end of standard output. That can come after the shell's exit,
+// because a shell waits for neither process substitutions nor background jobs.
+func (c *process) await(silent <-chan struct{}) {
+	c.outputHeld = c.linger > 0 && !lifetime.Within(c.linger, silent)
+}

@@ -1,0 +1,144 @@
+package command
+
+import (
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
+)
+
+// maxMissing bounds the missing files that a report names, so that its ending fits into one part.
+const maxMissing = 16
+
+// returner adds a command's files to its report.
+type returner struct {
+	root string // the directory that the names are relative to
+	// untouched reports whether the command has left an entry as it was.
+	untouched func(name string, info fs.FileInfo) bool
+	links     bool // the report may hold links
+	w         *shellcmd.ReportWriter
+	sent      map[string]bool // by name in root
+	missing   []string
+}
+
+// returnFiles adds the requested files below root to the report, and notes those that are missing. It
+// returns the names of those that it has added.
+func returnFiles(e *shellcmd.Command, root string, dir *workspace.Dir, w *shellcmd.ReportWriter, end *shellcmd.Outcome) (map[string]bool, error) {
+	r := &returner{root: root, untouched: dir.Untouched, links: e.Patterns, w: w, sent: map[string]bool{}}
+	if root != dir.Path() { // a directory of the node
+		r.untouched = func(_ string, info fs.FileInfo) bool { return workspace.ChangedBefore(info, end.Started) }
+	}
+	for i, name := range e.Returns {
+		from, as := e.Return(i), e.ReportedAs(i).Base
+		info, err := os.Stat(r.local(name))
+		found := false
+		switch {
+		case err == nil:
+			found, err = r.tree(shellcmd.Return{Base: name}, as+from.Glob, name, info)
+		case from.Glob != "":
+			found, err = r.entries(from, as, from.Root())
+		default:
+			err = nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		if !found && from.Glob != shellcmd.Everything {
+			r.miss(name)
+		}
+	}
+	end.Missing = r.missing
+	return r.sent, nil
+}
+
+func (r *returner) local(name string) string { return filepath.Join(r.root, filepath.FromSlash(name)) }
+
+func (r *returner) miss(name string) {
+	if len(r.missing) < maxMissing {
+		r.missing = append(r.missing, strings.ToValidUTF8(name, "?"))
+	}
+}
+
+// tree reports whatever from selects of an entry and its descendants, with as in place of from.Base. A
+// pattern selects only what the command has created or changed.
+func (r *returner) tree(from shellcmd.Return, as, name string, info fs.FileInfo) (found bool, err error) {
+	rest, selected := from.Match(name)
+	if from.Glob != "" {
+		if workspace.IsCache(name) && !strings.HasPrefix(from.Glob, path.Base(name)[:1]) {
+			return false, nil
+		}
+		selected = selected && !r.untouched(name, info)
+	}
+	if selected {
+		if found, err = r.entry(from, shellcmd.Describe(as+rest, info), name, info); err != nil {
+			return false, err
+		}
+	}
+	if info.IsDir() {
+		below, err := r.entries(from, as, name)
+		return found || below, err
+	}
+	return found, nil
+}
+
+// entries calls tree for the entries of a directory.
+func (r *returner) entries(from shellcmd.Return, as, dir string) (found bool, err error) {
+	list, err := os.ReadDir(r.local(dir))
+	if _, selected := from.Match(dir); err != nil && selected {
+		r.miss("a readable " + dir)
+	}
+	for _, d := range list {
+		if info, err := d.Info(); err == nil { // otherwise it has just been removed
+			below, err := r.tree(from, as, path.Join(dir, d.Name()), info)
+			if err != nil {
+				return false, err
+			}
+			found = found || below
+		}
+	}
+	return found, nil
+}
+
+// entry reports one file, directory or link as f. A link stays one if its target is returned with it, and
+// is otherwise replaced by the file that it leads to.
+func (r *returner) entry(from shellcmd.Return, f shellcmd.File, name string, info fs.FileInfo) (found bool, err error) {
+	if info.Mode()&fs.ModeSymlink != 0 {
+		target, _ := os.Readlink(r.local(name))
+		if to := path.Join(path.Dir(name), target); r.links && target != "" && !path.IsAbs(target) && r.goesWith(from, to) {
+			r.sent[name] = true
+			return true, r.w.File(shellcmd.File{Name: f.Name, Link: path.Clean(target)}, nil)
+		}
+		if info, err = os.Stat(r.local(name)); err != nil || info.IsDir() { // a directory could form a cycle
+			return false, nil
+		}
+		f = shellcmd.Describe(f.Name, info)
+	}
+	var content *os.File
+	switch {
+	case info.Mode().IsRegular():
+		// In a shared directory, another command may have replaced the file with a named pipe.
+		if content, err = os.OpenFile(r.local(name), os.O_RDONLY|syscall.O_NONBLOCK, 0); err != nil {
+			r.miss("a readable " + name)
+			return true, nil
+		}
+		defer content.Close()
+	case !info.IsDir():
+		return false, nil
+	}
+	r.sent[name] = true
+	return true, r.w.File(f, content)
+}
+
+// goesWith reports whether from returns the target of a link.
+func (r *returner) goesWith(from shellcmd.Return, target string) bool {
+	if _, selected := from.Match(target); !selected || !shellcmd.Inside(target) {
+		return false
+	}
+	info, err := os.Lstat(r.local(target))
+	return from.Glob == "" || err == nil && !r.untouched(target, info)
+}

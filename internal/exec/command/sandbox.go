@@ -1,0 +1,118 @@
+package command
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/base/stream"
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
+)
+
+// A child that runs confined commands serves one sandbox.Policy.Domain. It has a directory of its own, which
+// holds the directory of its current command and that command's other directories.
+
+// hintWindow is how much of a confined command's standard error is searched for denials.
+const hintWindow = 16 << 10
+
+// openBox returns the sandbox of the current command, which releaseTaskDir closes. The caller must
+// hold h.mu.
+func (h *handler) openBox(t *task) (_ *sandbox.Box, err error) {
+	if h.box == nil {
+		if h.box, err = h.helper.Open(t.Sandbox, h.root); err != nil {
+			h.box = nil
+			removeSiblings(h.root)
+			return nil, fmt.Errorf("preparing the sandbox: %w", err)
+		}
+	}
+	return h.box, nil
+}
+
+// closeBox closes the current command's sandbox, if it has one. The caller must hold h.mu.
+func (h *handler) closeBox() {
+	if h.box != nil {
+		h.usedNode = h.usedNode || h.box.UsedNode()
+		h.box.Close()
+		h.box = nil
+		removeSiblings(h.root)
+	}
+}
+
+// removeSiblings removes everything beside a confined command's directory. The pool tries again
+// when the child exits.
+func removeSiblings(dir string) {
+	parent := filepath.Dir(dir)
+	_ = os.Chmod(parent, 0o700) // the command may have changed that
+	entries, _ := os.ReadDir(parent)
+	for _, e := range entries {
+		if e.Name() != filepath.Base(dir) {
+			_ = workspace.RemoveAll(filepath.Join(parent, e.Name()))
+		}
+	}
+}
+
+// ownDir returns the directory that holds all files of a task.
+func (t *task) ownDir() string {
+	if t.Sandbox != nil {
+		return filepath.Dir(t.Dir)
+	}
+	return t.Dir
+}
+
+// launch starts a command, in a sandbox if its task has one. The caller must hold h.mu.
+func (h *handler) launch(c *process) error {
+	t := c.t
+	if t.Sandbox == nil {
+		return c.cmd.Start()
+	}
+	box, err := h.openBox(t)
+	if err != nil {
+		return err
+	}
+	for _, variable := range box.Env() {
+		name, _, _ := strings.Cut(variable, "=")
+		if _, set := LookupEnv(t.Env, name); !set {
+			c.cmd.Env = append(c.cmd.Env, variable)
+		}
+	}
+	c.cmd.Env = append(c.cmd.Env, subprocess.DirVar+"="+t.Dir)
+	c.denials = &denials{box: box, to: c.outputs[1], printed: stream.NewHeadTail(hintWindow)}
+	c.outputs[1] = io.MultiWriter(c.denials.printed, c.outputs[1])
+	return box.Start(c.cmd)
+}
+
+// asCommand calls f with no more access to files than the current command has. Whatever reads the
+// command's files must use it, because they may be links to the node's.
+func (h *handler) asCommand(t *task, f func() error) error {
+	if t.Sandbox == nil {
+		return f()
+	}
+	h.mu.Lock()
+	box, err := h.openBox(t)
+	h.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	return box.Do(f)
+}
+
+// denials keeps a confined command's standard error, in which it may report that the sandbox stopped it.
+type denials struct {
+	box     *sandbox.Box
+	printed *stream.HeadTail
+	to      io.Writer
+}
+
+// explain adds hints if the command failed after a denial. A nil d does nothing.
+func (d *denials) explain(state *os.ProcessState) {
+	if d == nil || state.Success() {
+		return
+	}
+	if hints := d.box.Hints(string(d.printed.Bytes())); hints != "" {
+		fmt.Fprint(d.to, hints)
+	}
+}

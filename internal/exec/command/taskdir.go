@@ -1,0 +1,133 @@
+package command
+
+import (
+	"fmt"
+	"io"
+	"path"
+	"path/filepath"
+	"slices"
+
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// taskDir is a child's workspace, and what the sources of its files have to report.
+type taskDir struct {
+	workspace.Dir
+	warnings []string        // of the shared files
+	after    map[string]bool // the names of those that earlier jobs returned
+}
+
+// fill provides the directory of a command with its files. It reads those that the command lists from in.
+// The command of a Single is empty.
+func (d *taskDir) fill(t *task, e *shellcmd.Command, in io.Reader) error {
+	if err := d.Share(func() ([]workspace.File, error) { return d.list(t, e) }); err != nil {
+		return err
+	}
+	if err := d.Add(shellcmd.File{Name: e.WorkDir(), Folder: true}, nil); err != nil {
+		return err
+	}
+	for _, f := range e.Files {
+		var err error
+		if d.after[f.Name] {
+			_, err = io.CopyN(io.Discard, in, f.Size)
+		} else {
+			err = d.Add(f, in)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// list returns the files that a command shares with the others of its job.
+func (d *taskDir) list(t *task, e *shellcmd.Command) ([]workspace.File, error) {
+	var files []workspace.File
+	for _, f := range t.Files.Shipped {
+		file := shellcmd.File{Name: path.Join(e.WorkDir(), f.Name), Exec: f.Exec}
+		if f.Name == Launcher {
+			file.Name = Launcher
+		}
+		if at := slices.IndexFunc(e.Shared, func(s shellcmd.File) bool { return s.Name == f.Name }); at >= 0 {
+			file.Attrs = e.Shared[at].Attrs
+		}
+		files = append(files, workspace.File{File: file, Path: f.Path})
+	}
+	set, err := workspace.ReadSource(t.Files.Set, e.SetDir())
+	if err != nil {
+		return nil, err
+	}
+	after, err := workspace.ReadSource(t.Files.After, e.WorkDir())
+	if err != nil {
+		return nil, err
+	}
+	d.warnings, d.after = after.Warnings, nil
+	if len(after.Files) > 0 {
+		d.after = map[string]bool{}
+	}
+	for _, f := range after.Files {
+		d.after[f.Name] = true
+	}
+	return slices.Concat(files, set.Files, after.Files), nil
+}
+
+// openTaskDir provides a filled directory for a command. It blocks forever if the child is exiting.
+func (h *handler) openTaskDir(t *task, e *shellcmd.Command, in io.Reader) error {
+	key := t.FilesKey
+	if key != "" {
+		key += fmt.Sprintf("%q %d %x", e.WorkDir(), e.SetDepth, protocol.Encode(e.Shared))
+	}
+	h.mu.Lock()
+	err := h.dir.Open(t.Dir, key)
+	h.root = h.dir.Path()
+	h.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	return h.dir.fill(t, e, in)
+}
+
+// releaseTaskDir prepares the task's directory for the next, or removes it. Clean means that no process is
+// left in it. An empty directory is worth keeping only between short commands.
+func (h *handler) releaseTaskDir(t *task, clean bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.closeBox()
+	shortCommands := t.Batch != nil && t.Sandbox == nil
+	if clean && (t.FilesKey != "" || shortCommands) {
+		h.dir.Reset()
+	} else {
+		h.dir.Remove()
+	}
+	h.group = 0
+	h.root = h.dir.Path()
+}
+
+// workDir returns the command's working directory.
+func workDir(e *shellcmd.Command, root string) string {
+	if filepath.IsAbs(e.Dir) {
+		return e.Dir
+	}
+	return filepath.Join(root, filepath.FromSlash(e.Dir))
+}
+
+// Rebuild creates the directory root as a worker does before it runs the command e with the given
+// setup and variables. It reads the contents of the command's files from in, and returns the command's
+// working directory and environment.
+func Rebuild(setup Setup, vars []string, e *shellcmd.Command, in io.Reader, root string) (dir string, env []string, err error) {
+	t := &task{Task: &subprocess.Task{Settings: subprocess.Settings{Dir: root, Env: vars}}, Setup: &setup}
+	var d taskDir
+	if err = d.Open(root, ""); err == nil {
+		err = d.fill(t, e, in)
+	}
+	if err == nil && t.isScript() {
+		err = d.Add(shellcmd.File{Name: shellcmd.CheckpointDir, Folder: true}, nil)
+	}
+	if err == nil {
+		err = d.Seal()
+	}
+	return workDir(e, root), batchEnv(t, e), err
+}

@@ -1,0 +1,60 @@
+package resource
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestVictim(t *testing.T) {
+	run := func(reserved, ceiling int64) *budgetRun {
+		return &budgetRun{Share: Share{Reserved: reserved, Ceiling: ceiling}, limit: 100}
+	}
+	a, b, reserved, once := run(0, 100), run(0, 100), run(80, 100), run(0, 0)
+	for name, c := range map[string]struct {
+		used  map[*budgetRun]int64
+		floor int64
+		want  *budgetRun
+	}{
+		"the largest":                 {map[*budgetRun]int64{a: 50, b: 60}, 0, b},
+		"not within its reservation":  {map[*budgetRun]int64{a: 30, reserved: 80}, 0, a},
+		"one that can be retried":     {map[*budgetRun]int64{a: 40, once: 70}, 0, a},
+		"not a tiny one instead":      {map[*budgetRun]int64{a: 2, once: 99}, 0, once},
+		"none while a child will act": {map[*budgetRun]int64{a: 101, b: 10}, 0, nil},
+		"none below the floor":        {map[*budgetRun]int64{a: 50}, 50, nil},
+	} {
+		if got := victim(c.used, c.floor); got != c.want {
+			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}
+
+func TestEvictionsEnd(t *testing.T) {
+	const limit = 1 << 30
+	s := Share{Ceiling: limit}
+	for runs := 1; ; runs++ {
+		e := s.eviction(max(1<<20, s.Reserved+1), limit)
+		if e.Next == 0 {
+			if s.Reserved != limit {
+				t.Errorf("with %d bytes reserved: %+v", s.Reserved, e)
+			}
+			return
+		}
+		if s.Reserved = e.Next; runs > 11 {
+			t.Fatalf("%d runs reserve only %d bytes", runs, s.Reserved)
+		}
+	}
+}
+
+func TestDiskExcess(t *testing.T) {
+	const gib = 1 << 30
+	for _, c := range []struct {
+		size, limit, free int64
+		over              bool
+	}{
+		{11, 10, gib, true}, {10, 10, 0, false}, {3 * gib, 0, 2 * gib, true}, {3 * gib, 0, 4 * gib, false}, {gib, 0, 0, false}, {3 * gib, 0, -1, false},
+	} {
+		if why := diskExcess(c.size, c.limit, c.free); strings.Contains(why, "--task-disk") != c.over {
+			t.Errorf("%+v: %q", c, why)
+		}
+	}
+}
