@@ -1,25 +1,43 @@
 package task
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"io"
-	"regexp"
 
 	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// failedItem matches the start of the output line of a failed item in a durable Python job.
-var failedItem = regexp.MustCompile(`^\{"item":\d+,"error"`)
+// maxRecordHead is how much of an output record is decoded. A result can be very large, but the fields
+// that classify a record come first.
+const maxRecordHead = 128
 
 // itemWriter returns a writer that counts the failed items in a program's output. Unlike standard
 // error, the output is closed to what the items print.
 func (t *running) itemWriter() io.Writer {
-	return &stream.Lines{Limit: maxCounterLine, Each: func(line []byte) {
-		if failedItem.Match(line) {
+	return &stream.Lines{Limit: maxRecordHead, Each: func(line []byte) {
+		if isFailedItem(line) {
 			t.failedItems.Add(1)
 		}
 	}}
+}
+
+// isFailedItem reports whether head begins the JSON record of a failed item of a durable Python job. The
+// first field of an item's record is its index, and the second is its result or its error; see
+// docs/reference/python-jobs.md.
+func isFailedItem(head []byte) bool {
+	d := json.NewDecoder(bytes.NewReader(head))
+	next := func() json.Token {
+		token, _ := d.Token() // nil if the line is not JSON
+		return token
+	}
+	if next() != json.Delim('{') || next() != "item" {
+		return false
+	}
+	_, hasIndex := next().(float64)
+	return hasIndex && next() == "error"
 }
 
 // BlameItem records that the function that received ctx is about to fail on an item, so that the
