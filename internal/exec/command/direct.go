@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"mvdan.cc/sh/v3/syntax"
 )
 
 // Starting sh costs as much as starting a short program. Like make, a child therefore starts a
@@ -83,43 +85,75 @@ var shellNames = strings.Fields(`. : [ alias bg break cd chdir command continue 
 // splitWords returns the arguments of a command that only runs one program with literal arguments.
 // It returns nil if the shell might do anything else.
 func splitWords(text string) []string {
-	var words []string
-	for text = strings.TrimLeft(text, " "); text != ""; text = strings.TrimLeft(text, " ") {
-		word, rest, ok := cutWord(text)
-		if !ok {
-			return nil
-		}
-		words, text = append(words, word), rest
-	}
-	if len(words) == 0 {
+	call := simpleCommand(text)
+	if call == nil {
 		return nil
 	}
-	// The shell would take a leading sign as one of its own options.
-	name := words[0]
-	if name == "" || name[0] == '-' || name[0] == '+' || strings.Contains(name, "=") || slices.Contains(shellNames, name) {
+	words := make([]string, len(call.Args))
+	for i, word := range call.Args {
+		for _, part := range word.Parts {
+			value, ok := literal(part)
+			if !ok {
+				return nil
+			}
+			words[i] += value
+		}
+	}
+	if !isProgramName(words[0]) {
 		return nil
 	}
 	return words
 }
 
-// cutWord returns the first word of text without its quotes, and whether the word is literal.
-func cutWord(text string) (word, rest string, ok bool) {
-	var b strings.Builder
-	for text != "" && text[0] != ' ' {
-		switch c := text[0]; {
-		case c == '\'' || c == '"':
-			quoted, after, closed := strings.Cut(text[1:], text[:1])
-			if !closed || c == '"' && strings.ContainsAny(quoted, "$`\\") {
-				return "", "", false
-			}
-			b.WriteString(quoted)
-			text = after
-		case '0' <= c && c <= '9', 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', strings.IndexByte("_-+./,:=@", c) >= 0:
-			b.WriteByte(c)
-			text = text[1:]
-		default:
-			return "", "", false
-		}
+// simpleCommand returns the call that is all of text, without an assignment, a redirection, an operator
+// or a comment. It returns nil for any other text, and for one that is not UTF-8.
+func simpleCommand(text string) *syntax.CallExpr {
+	if strings.ContainsAny(text, "\r\x00") { // the parser drops some of these, but sh does not
+		return nil
 	}
-	return b.String(), text, true
+	text = strings.Trim(text, " ")
+	file, err := syntax.NewParser(syntax.Variant(syntax.LangPOSIX)).Parse(strings.NewReader(text), "")
+	if err != nil || len(file.Stmts) != 1 || len(file.Stmts[0].Redirs) > 0 {
+		return nil
+	}
+	call, ok := file.Stmts[0].Cmd.(*syntax.CallExpr)
+	if !ok || len(call.Assigns) > 0 {
+		return nil
+	}
+	if call.Pos().Offset() > 0 || int(call.End().Offset()) < len(text) {
+		return nil
+	}
+	return call
+}
+
+// plainCharacters need no quotes in any shell.
+const plainCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+./,:=@"
+
+// literal returns a part of a word without its quotes, and whether the shell would leave it as it is.
+func literal(part syntax.WordPart) (value string, ok bool) {
+	switch part := part.(type) {
+	case *syntax.Lit:
+		return part.Value, strings.Trim(part.Value, plainCharacters) == ""
+	case *syntax.SglQuoted:
+		return part.Value, true
+	case *syntax.DblQuoted:
+		for _, inner := range part.Parts {
+			text, ok := inner.(*syntax.Lit)
+			if !ok || strings.ContainsAny(text.Value, `$\`) {
+				return "", false
+			}
+			value += text.Value
+		}
+		return value, true
+	}
+	return "", false
+}
+
+// isProgramName reports whether the shell would look for a program of that name.
+func isProgramName(name string) bool {
+	if name == "" || slices.Contains(shellNames, name) {
+		return false
+	}
+	isOption := name[0] == '-' || name[0] == '+' // of the shell itself
+	return !isOption && !strings.Contains(name, "=")
 }

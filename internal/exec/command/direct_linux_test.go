@@ -3,6 +3,7 @@ package command
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -15,10 +16,10 @@ import (
 
 func TestSplitWords(t *testing.T) {
 	for text, want := range map[string][]string{
-		"/bin/true 1":              {"/bin/true", "1"},
-		`  gzip -9 'a b' '' x=y `:  {"gzip", "-9", "a b", "", "x=y"},
-		`cat 'it'"'"'s $HOME *'`:   {"cat", "it's $HOME *"},
-		"cat 'caf\xe9\n' \"a 'b\"": {"cat", "caf\xe9\n", "a 'b"},
+		"/bin/true 1":             {"/bin/true", "1"},
+		`  gzip -9 'a b' '' x=y `: {"gzip", "-9", "a b", "", "x=y"},
+		`cat 'it'"'"'s $HOME *'`:  {"cat", "it's $HOME *"},
+		"cat 'café\n' \"a 'b\"":   {"cat", "café\n", "a 'b"},
 	} {
 		if got := splitWords(text); !slices.Equal(got, want) {
 			t.Errorf("splitWords(%q) = %q, want %q", text, got, want)
@@ -27,6 +28,7 @@ func TestSplitWords(t *testing.T) {
 	for _, text := range []string{
 		"", " ", "''", "-x", "+x", "A=1 ls", "echo a", "'echo' a", "time ls", ". ./x", "! ls", "ls 'a", `ls "$A"`, "ls \"`a`\"",
 		`ls "\\"`, `ls \a`, "ls *", "ls ?", "ls [a]", "ls ~", "ls $A", "ls #a", "ls;ls", "ls&", "ls|ls", "ls>a", "ls<a", "ls\nls", "(ls)",
+		"ls;", "ls >a b", "ls $'a'", "ls {a,b}", "ls 'a\r\nb'", "ls 'caf\xe9'",
 	} {
 		if got := splitWords(text); got != nil {
 			t.Errorf("splitWords(%q) = %q, but the command needs a shell", text, got)
@@ -127,4 +129,24 @@ func TestDirectSetsid(t *testing.T) {
 			t.Errorf("%s: %+v", e.Command, got)
 		}
 	}
+}
+
+// FuzzSplitWords compares the arguments of a direct start with those that sh would pass.
+func FuzzSplitWords(f *testing.F) {
+	for _, text := range []string{"a 'b c'\"d\" ''", "a 'b\\\nc'", "a \"b\\\nc\"", "a b\\\nc", "a \\\n b", "a\tb", "a '\\'", "a 'b\r\n'", "a 'é'"} {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		words := splitWords(text)
+		if words == nil || len(text) > maxText {
+			return
+		}
+		sh := exec.Command("sh", "-c", `printf '%s\0' `+text)
+		sh.Dir = t.TempDir() // in case the text is not as harmless as splitWords says
+		sh.Env = []string{"PATH=" + sh.Dir}
+		got, err := sh.Output()
+		if want := strings.Join(words, "\x00") + "\x00"; err != nil || string(got) != want {
+			t.Errorf("%q: sh passes %q, %v; want %q", text, got, err, want)
+		}
+	})
 }
