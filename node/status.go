@@ -1,6 +1,8 @@
 package node
 
 import (
+	"os"
+
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/sys/proc"
 )
@@ -62,7 +64,7 @@ func (n *Node) Status() Status {
 	if err := n.store.Room(); err != nil {
 		st.Full = err.Error()
 	}
-	st.RSSBytes, _ = proc.Field("/proc/self/status", "VmRSS") // 0 if unknown
+	st.RSSBytes, _ = proc.RSS(os.Getpid()) // 0 if unknown
 	st.Blocks, st.Bytes = n.store.Stats()
 	st.Running, st.Queued = n.engine.Load(n.group.Context())
 	return st

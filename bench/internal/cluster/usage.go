@@ -20,7 +20,7 @@ func ReadUsage(pid int) (Usage, error) {
 	p, err := proc.Read(pid)
 	u := Usage{CPU: p.CPU, RSS: p.Resident}
 	if err == nil {
-		u.Reads, err = proc.Field(proc.Path(pid, "io"), "rchar")
+		u.Reads, _, err = proc.IO(pid)
 	}
 	if err != nil {
 		return u, fmt.Errorf("reading the resource usage of process %d (this needs Linux): %w", pid, err)
@@ -36,7 +36,7 @@ func CPUSeconds(pid int) float64 {
 
 // PeakRSS returns the peak resident size of a process in bytes, or 0 if that is unknown.
 func PeakRSS(pid int) int64 {
-	peak, _ := proc.Field(proc.Path(pid, "status"), "VmHWM")
+	_, peak := proc.RSS(pid)
 	return peak
 }
 
@@ -64,7 +64,7 @@ func (c *Cluster) FamilyCPUSeconds() float64 {
 // The kernel counts a page when it becomes dirty. Without Linux, the result is 0.
 func (m *Member) Written() (sum int64) {
 	for _, p := range m.family() {
-		n, _ := proc.Field(proc.Path(p.PID, "io"), "write_bytes") // the count of an exited process passes to its parent
+		_, n, _ := proc.IO(p.PID) // the count of an exited process passes to its parent
 		sum += n
 	}
 	return sum

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"github.com/meshnode/meshnode/internal/sys/proc"
 )
 
 // Group holds the cgroup limits of this process. Zero means unlimited or unknown.
@@ -49,16 +51,6 @@ func parseMemoryMax(text string) int64 {
 	return n
 }
 
-// groupPath returns the cgroup v2 path from the contents of /proc/self/cgroup.
-func groupPath(text string) (path string, found bool) {
-	for line := range strings.Lines(text) {
-		if rest, ok := strings.CutPrefix(line, "0::/"); ok {
-			return "/" + strings.TrimSpace(rest), true
-		}
-	}
-	return "", false
-}
-
 // groupRoot is the standard cgroup mount point.
 const groupRoot = "/sys/fs/cgroup"
 
@@ -91,7 +83,7 @@ func OwnGroup() Group {
 // ownGroupDir returns the cgroup v2 directory of this process, or "". In a container the path may
 // refer to the host's hierarchy, in which case the mounted root is the process's group.
 func ownGroupDir() string {
-	path, found := groupPath(readText("/proc/self", "cgroup"))
+	path, found := proc.OwnCgroup()
 	if !found {
 		return ""
 	}

@@ -29,19 +29,6 @@ func TestCgroupLimits(t *testing.T) {
 	}
 }
 
-func TestGroupPath(t *testing.T) {
-	for text, want := range map[string]string{
-		"0::/\n":                                  "/",
-		"12:cpu:/x\n0::/user.slice/a.service\n":   "/user.slice/a.service",
-		"12:cpu:/x\n1:name=systemd:/user.slice\n": "",
-		"": "",
-	} {
-		if got, found := groupPath(text); got != want || found != (want != "") {
-			t.Errorf("%q: %q, %v", text, got, found)
-		}
-	}
-}
-
 func TestDisk(t *testing.T) {
 	dir := t.TempDir()
 	d, err := disk.SpaceOf(dir)

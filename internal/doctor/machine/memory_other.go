@@ -7,6 +7,6 @@ import "github.com/meshnode/meshnode/internal/sys/proc"
 // Memory returns the machine's physical memory in bytes, or 0 if unknown. The node then offers 1 GiB
 // per slot.
 func Memory() int64 {
-	total, _ := proc.Field("/proc/meminfo", "MemTotal")
-	return total
+	m, _ := proc.MachineMemory()
+	return m.Total
 }

@@ -36,8 +36,7 @@ func TotalMemory(pid int, all []proc.Process, exactAbove int64) (used int64) {
 // totalPSS returns the total proportional set size (PSS) of processes; see proc_pid_smaps(5).
 func totalPSS(all []proc.Process) (sum int64) {
 	for _, p := range all {
-		pss, _ := proc.Field(proc.Path(p.PID, "smaps_rollup"), "Pss") // 0 if it has exited
-		sum += pss
+		sum += proc.PSS(p.PID) // 0 if it has exited
 	}
 	return sum
 }
@@ -50,6 +49,6 @@ var hasPSS = sync.OnceValue(func() bool {
 
 // availableMemory returns the bytes that the machine can provide without swapping.
 func availableMemory() (bytes int64, known bool) {
-	bytes, err := proc.Field("/proc/meminfo", "MemAvailable")
-	return bytes, err == nil
+	m, err := proc.MachineMemory()
+	return m.Available, err == nil && m.Available >= 0
 }

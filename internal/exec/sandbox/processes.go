@@ -25,7 +25,7 @@ var terminating = []unix.Signal{unix.SIGKILL, unix.SIGTERM, unix.SIGINT, unix.SI
 // the supervisor terminates a child itself and answers once it has exited.
 func (s *supervisor) kill(c *call) error {
 	pid := c.int(0)
-	parent, err := statusField(pid, "PPid")
+	parent, err := proc.StatusField(pid, "PPid")
 	if err != nil || parent != int(c.thread) || !slices.Contains(terminating, unix.Signal(c.int(1))) {
 		return checkTarget(pid)
 	}
@@ -71,7 +71,7 @@ func checkProcess(pid int) error {
 	}
 	// An ancestor that exits breaks the chain, and its children move to the helper.
 	for range 3 {
-		if _, err := statusField(pid, "PPid"); err != nil {
+		if _, err := proc.StatusField(pid, "PPid"); err != nil {
 			return unix.ESRCH
 		}
 		if own, err := descendsFromHelper(pid); err == nil && own {
@@ -85,7 +85,7 @@ func checkProcess(pid int) error {
 
 func descendsFromHelper(pid int) (own bool, err error) {
 	for range maxAncestors {
-		if pid, err = statusField(pid, "PPid"); err != nil || pid == 0 {
+		if pid, err = proc.StatusField(pid, "PPid"); err != nil || pid == 0 {
 			return false, err
 		}
 		if pid == os.Getpid() {
@@ -115,10 +115,4 @@ func checkGroup(group int) error {
 }
 
 // processOf returns the process that a thread belongs to.
-func processOf(thread int) (int, error) { return statusField(thread, "Tgid") }
-
-// statusField returns a number from /proc/PID/status.
-func statusField(pid int, name string) (int, error) {
-	n, err := proc.Field(proc.Path(pid, "status"), name)
-	return int(n), err
-}
+func processOf(thread int) (int, error) { return proc.StatusField(thread, "Tgid") }

@@ -6,12 +6,13 @@
 package proc
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/prometheus/procfs"
 )
 
 // Tick is the unit of CPU time in /proc on every Linux platform that Go supports.
@@ -32,52 +33,44 @@ func Path(pid int, name string) string { return "/proc/" + strconv.Itoa(pid) + "
 
 // Read returns the state of a process. It fails if the process has been reaped.
 func Read(pid int) (Process, error) {
-	stat, err := os.ReadFile(Path(pid, "stat"))
+	stat, err := read(pid, procfs.Proc.Stat)
 	if err != nil {
 		return Process{}, err
 	}
-	return parseStat(pid, string(stat))
+	return fromStat(stat), nil
 }
 
-// parseStat parses proc_pid_stat(5). The name, in parentheses, may contain anything, so the fields are
-// counted from its end.
-func parseStat(pid int, stat string) (p Process, err error) {
-	const state, parent, group, user, system, reapedUser, reapedSystem, virtual, pages = 0, 1, 2, 11, 12, 13, 14, 20, 21
-	fields := strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])
-	if len(fields) <= pages {
-		return p, fmt.Errorf("too few fields in %q", stat)
+func fromStat(s procfs.ProcStat) Process {
+	return Process{
+		PID:      s.PID,
+		Parent:   s.PPID,
+		Group:    s.PGRP,
+		Zombie:   s.State == "Z" || s.State == "X",
+		Stopped:  s.State == "T",
+		CPU:      time.Duration(s.UTime+s.STime) * Tick,
+		Reaped:   time.Duration(s.CUTime+s.CSTime) * Tick,
+		Virtual:  int64(s.VSize),
+		Resident: int64(s.RSS) * int64(os.Getpagesize()),
 	}
-	number := func(i int) int64 {
-		n, invalid := strconv.ParseInt(fields[i], 10, 64)
-		err = errors.Join(err, invalid)
-		return n
-	}
-	p = Process{
-		PID: pid, Parent: int(number(parent)), Group: int(number(group)),
-		Zombie: fields[state] == "Z" || fields[state] == "X", Stopped: fields[state] == "T",
-		CPU:     time.Duration(number(user)+number(system)) * Tick,
-		Reaped:  time.Duration(number(reapedUser)+number(reapedSystem)) * Tick,
-		Virtual: number(virtual), Resident: number(pages) * int64(os.Getpagesize()),
-	}
-	return p, err
 }
 
-// Field returns the number in a line such as "PPid: 1" or "Pss: 4 kB" of a file. It converts kB to
-// bytes. The kernel escapes newlines in the name of a process, so a process cannot forge a line.
-func Field(path, name string) (int64, error) {
-	text, err := os.ReadFile(path)
+// StatusField returns the number in a line such as "PPid: 1" of proc_pid_status(5). The sandbox needs
+// that for a system call that waits, and procfs omits PPid. The kernel escapes newlines in the name of
+// a process, so a process cannot forge a line.
+func StatusField(pid int, name string) (int, error) {
+	status, err := os.ReadFile(Path(pid, "status"))
 	if err != nil {
 		return 0, err
 	}
-	_, rest, _ := strings.Cut("\n"+string(text), "\n"+name+":")
+	return parseStatusField(string(status), name)
+}
+
+func parseStatusField(status, name string) (int, error) {
+	_, rest, _ := strings.Cut("\n"+status, "\n"+name+":")
 	line, _, _ := strings.Cut(rest, "\n")
-	digits, inKB := strings.CutSuffix(line, " kB")
-	n, err := strconv.ParseInt(strings.TrimSpace(digits), 10, 64)
+	n, err := strconv.Atoi(strings.TrimSpace(line))
 	if err != nil || n < 0 {
-		return 0, fmt.Errorf("%s has no valid %s", path, name)
-	}
-	if inKB {
-		n <<= 10
+		return 0, fmt.Errorf("the status of the process has no valid %s", name)
 	}
 	return n, nil
 }

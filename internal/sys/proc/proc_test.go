@@ -2,46 +2,48 @@ package proc
 
 import (
 	"os"
-	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/prometheus/procfs"
 )
 
-func TestParseStat(t *testing.T) {
-	const rest = " 1 2 0 0 0 0 0 0 0 0 3 4 5 6 20 0 1 0 0 8192 2 0\n"
+func TestFromStat(t *testing.T) {
+	stat := procfs.ProcStat{PID: 9, PPID: 1, PGRP: 2, UTime: 3, STime: 4, CUTime: 5, CSTime: 6, VSize: 8192, RSS: 2}
 	for state, want := range map[string]Process{"R": {}, "Z": {Zombie: true}, "X": {Zombie: true}, "T": {Stopped: true}} {
 		want.PID, want.Parent, want.Group, want.CPU, want.Reaped = 9, 1, 2, 7*Tick, 11*Tick
 		want.Virtual, want.Resident = 8192, 2*int64(os.Getpagesize())
-		if got, err := parseStat(9, "9 (a) Z 7) "+state+rest); got != want || err != nil {
-			t.Errorf("state %s: got %+v, %v; want %+v", state, got, err, want)
-		}
-	}
-	for _, stat := range []string{"", "9 (a) R 1 2", "9 (a) R x" + rest} {
-		if got, err := parseStat(9, stat); err == nil {
-			t.Errorf("%q: got %+v, want an error", stat, got)
+		stat.State = state
+		if got := fromStat(stat); got != want {
+			t.Errorf("state %s: got %+v, want %+v", state, got, want)
 		}
 	}
 }
 
-func TestField(t *testing.T) {
+func TestStatusField(t *testing.T) {
 	const invalid = -1
-	path := filepath.Join(t.TempDir(), "status")
-	for text, want := range map[string]int64{
-		"Pss:       16384 kB\nRss:  1 kB\n": 16 << 20,
-		"SwapPss: 1 kB\nPss: 2 kB":          2 << 10,
-		"Pss_Anon: 1 kB\nPss:\t0\n":         0,
-		"Name:\tPss: 1\nPss:\t7\n":          7,
-		"Rss: 1 kB\n":                       invalid,
-		"Pss: lots\n":                       invalid,
-		"Pss: -5 kB\n":                      invalid,
-		"":                                  invalid,
+	for text, want := range map[string]int{
+		"PPid:\t16\nPid:\t1\n":       16,
+		"TracerPPid: 1\nPPid: 2":     2,
+		"Name:\tPPid: 1\nPPid:\t7\n": 7,
+		"Pid: 1\n":                   invalid,
+		"PPid: many\n":               invalid,
+		"PPid: -5\n":                 invalid,
+		"":                           invalid,
 	} {
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if got, err := Field(path, "Pss"); got != max(want, 0) || (err != nil) != (want == invalid) {
+		if got, err := parseStatusField(text, "PPid"); got != max(want, 0) || (err != nil) != (want == invalid) {
 			t.Errorf("%q: got %d, %v; want %d", text, got, err, want)
 		}
+	}
+}
+
+func TestUnifiedPath(t *testing.T) {
+	v1, v2 := procfs.Cgroup{HierarchyID: 12, Path: "/x"}, procfs.Cgroup{Path: "/user.slice/a.service"}
+	if path, found := unifiedPath([]procfs.Cgroup{v1, v2}); path != v2.Path || !found {
+		t.Errorf("with both versions: %q, %t", path, found)
+	}
+	if path, found := unifiedPath([]procfs.Cgroup{v1}); found {
+		t.Errorf("with only version 1: %q", path)
 	}
 }
 
