@@ -11,7 +11,9 @@ import (
 func ParsePercent(text string) (float64, error) {
 	number, hasSign := strings.CutSuffix(text, "%")
 	percent, err := strconv.ParseFloat(number, 64)
-	if share := percent / 100; hasSign && err == nil && share > 0 && share <= 1 {
+	share := percent / 100
+	inRange := share > 0 && share <= 1
+	if hasSign && err == nil && inRange {
 		return share, nil
 	}
 	return 0, fmt.Errorf("%.32q is not a percentage above 0%% and up to 100%%, such as 5%%", text)

@@ -21,8 +21,10 @@ func Bytes(text string) (int64, error) {
 	digits := strings.TrimRight(strings.ToLower(text), "kmgtib")
 	number, err := strconv.ParseFloat(digits, 64)
 	unit, known := byteUnit(strings.ToLower(text)[len(digits):])
+	isDecimal := err == nil && !strings.ContainsAny(digits, "ex_pn+") // ParseFloat accepts more forms
 	size := number * unit
-	if err != nil || !known || !(size >= 1) || size >= math.MaxInt64 || strings.ContainsAny(digits, "ex_pn+") {
+	inRange := size >= 1 && size < math.MaxInt64
+	if !isDecimal || !known || !inRange {
 		return 0, ErrBytes
 	}
 	if unit == 1 { // a float64 cannot represent every large integer
@@ -69,7 +71,11 @@ func Period(text string) (time.Duration, error) {
 	var d time.Duration
 	if rest != "" || parts[0] == "" {
 		var err error
-		if d, err = time.ParseDuration(rest); err != nil || parts[0] != "" && (d < 0 || rest[0] == '+') {
+		if d, err = time.ParseDuration(rest); err != nil {
+			return 0, ErrPeriod
+		}
+		signed := d < 0 || rest[0] == '+'
+		if signed && parts[0] != "" { // no sign may follow weeks or days
 			return 0, ErrPeriod
 		}
 	}

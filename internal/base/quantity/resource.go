@@ -15,7 +15,9 @@ import (
 // thousandths. A fraction is rounded down, so that three tasks of 0.3333 fit on one device.
 func GPUs(text string) (int, error) {
 	n, err := strconv.ParseFloat(text, 64)
-	if err != nil || !(n >= 1.0/protocol.WholeGPU && n <= protocol.MaxGPUs) || n > 1 && n != math.Trunc(n) {
+	inRange := n >= 1.0/protocol.WholeGPU && n <= protocol.MaxGPUs
+	wholeOrPartOfOne := n <= 1 || n == math.Trunc(n)
+	if err != nil || !inRange || !wholeOrPartOfOne {
 		return 0, fmt.Errorf("must be a number of GPUs from 1 to %d, or a fraction of one such as 0.5, not %q", protocol.MaxGPUs, text)
 	}
 	return int(n*protocol.WholeGPU + 1e-6), nil

@@ -45,7 +45,10 @@ func Distance(a, b string) int {
 				cost = 0
 			}
 			row[j] = min(last[j]+1, row[j-1]+1, last[j-1]+cost)
-			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
+			if i < 2 || j < 2 {
+				continue
+			}
+			if swapped := a[i-1] == b[j-2] && a[i-2] == b[j-1]; swapped {
 				row[j] = min(row[j], before[j-2]+1)
 			}
 		}

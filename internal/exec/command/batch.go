@@ -58,7 +58,9 @@ func (h *handler) runBatch(t *task) subprocess.Result {
 		}
 		r := h.runBatchCommand(t, e, in, w)
 		all.CPU += r.CPU
-		all.Peak, all.Retire, all.FailedCommands = max(all.Peak, r.Peak), all.Retire || r.Retire, all.FailedCommands+r.FailedCommands
+		all.FailedCommands += r.FailedCommands
+		all.Peak = max(all.Peak, r.Peak)
+		all.Retire = all.Retire || r.Retire
 		all.OverMemory = all.OverMemory || r.OverMemory
 		if r.Kind != "" {
 			r.Peak, r.Retire = all.Peak, all.Retire
@@ -117,7 +119,8 @@ func (h *handler) runBatchCommand(t *task, e *shellcmd.Command, in *bufio.Reader
 	if t.isScript() {
 		t.endScript(&end, terminated)
 	}
-	if clean = !r.Retire; root == t.Dir && !t.Stopped() {
+	clean = !r.Retire
+	if root == t.Dir && !t.Stopped() {
 		h.noteEffects(t, e, returned, &end)
 	}
 	redactNames(&end, t.Redact)
@@ -228,11 +231,11 @@ func (h *handler) runShell(t *task, e *shellcmd.Command, dir string, in io.Reade
 	status, _ := state.Sys().(syscall.WaitStatus)
 	switch {
 	case c.killed.Kind == protocol.FailTime:
-		end.Exit, end.Signal, end.Reason = -1, int(syscall.SIGTERM), c.killed.Text
+		markKilled(end, syscall.SIGTERM, c.killed.Text)
 	case c.killed.Kind != "":
-		end.Exit, end.Signal, end.Reason = -1, int(syscall.SIGKILL), c.killed.Text
+		markKilled(end, syscall.SIGKILL, c.killed.Text)
 	case lifetime.IsClosed(full): // even if it exited before it could be killed
-		end.Exit, end.Signal, end.Reason = -1, int(syscall.SIGKILL), "it printed more than its limit of "+resource.FormatBytes(e.Limit)
+		markKilled(end, syscall.SIGKILL, "it printed more than its limit of "+resource.FormatBytes(e.Limit))
 	case status.Signaled() && c.direct && !t.Stopped():
 		end.Exit = signalStatus + int(status.Signal())
 		fmt.Fprint(c.outputs[1], signalMessage(status))
@@ -241,5 +244,17 @@ func (h *handler) runShell(t *task, e *shellcmd.Command, dir string, in io.Reade
 	default:
 		end.Exit = status.ExitStatus()
 	}
-	return subprocess.Result{Peak: c.peak, CPU: state.UserTime() + state.SystemTime(), Retire: !clean, OverMemory: c.killed.Kind == protocol.FailMemory}, c.terminated
+	return subprocess.Result{
+		Peak:       c.peak,
+		CPU:        state.UserTime() + state.SystemTime(),
+		Retire:     !clean,
+		OverMemory: c.killed.Kind == protocol.FailMemory,
+	}, c.terminated
+}
+
+// markKilled records that a command was killed because it exceeded a limit.
+func markKilled(end *shellcmd.Outcome, signal syscall.Signal, reason string) {
+	end.Exit = -1
+	end.Signal = int(signal)
+	end.Reason = reason
 }

@@ -3,6 +3,7 @@ package command
 import (
 	"bufio"
 	"cmp"
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -82,7 +83,7 @@ func (h *handler) keepLeftovers(t *task, e *shellcmd.Command, left []leftover, c
 	err = h.asCommand(t, func() error {
 		for _, f := range left {
 			info, err := os.Stat(f.local)
-			if err != nil || !info.IsDir() && (!info.Mode().IsRegular() || info.Size() > to.Limit) {
+			if err != nil || !fits(info, to.Limit) {
 				dropped = append(dropped, f)
 				continue
 			}
@@ -104,6 +105,11 @@ func (h *handler) keepLeftovers(t *task, e *shellcmd.Command, left []leftover, c
 		return false
 	}
 	return true
+}
+
+// fits reports whether an entry can be kept in the given number of bytes.
+func fits(info fs.FileInfo, room int64) bool {
+	return info.IsDir() || info.Mode().IsRegular() && info.Size() <= room
 }
 
 // redactNames removes secrets from the names that the command chose. For example, wget names a file

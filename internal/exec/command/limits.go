@@ -20,7 +20,8 @@ const (
 // watch kills the command when the parent stops it or it exceeds a limit.
 func (c *process) watch() {
 	c.killed = c.awaitLimit()
-	if c.grace > 0 && !lifetime.IsClosed(c.over) && (c.killed.Kind == protocol.FailTime || c.t.Stopped()) {
+	deservesGrace := c.killed.Kind == protocol.FailTime || c.t.Stopped()
+	if deservesGrace && c.grace > 0 && !lifetime.IsClosed(c.over) {
 		c.terminate()
 	}
 	if !lifetime.IsClosed(c.over) { // otherwise supervise is about to do that

@@ -125,7 +125,8 @@ func (h *handler) finish(c *process) (state *os.ProcessState, clean bool, err er
 	c.denials.explain(state)
 	// A process inherits the peak of its parent, so only a higher one says anything about the command.
 	var own syscall.Rusage
-	if usage, ok := state.SysUsage().(*syscall.Rusage); ok && syscall.Getrusage(syscall.RUSAGE_SELF, &own) == nil && usage.Maxrss > own.Maxrss {
+	usage, ok := state.SysUsage().(*syscall.Rusage)
+	if ok && syscall.Getrusage(syscall.RUSAGE_SELF, &own) == nil && usage.Maxrss > own.Maxrss {
 		c.peak = max(c.peak, maxResident(usage))
 	}
 	return state, clean, nil

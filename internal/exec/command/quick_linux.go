@@ -47,7 +47,11 @@ func (h *handler) finishQuickly(c *process, deadline time.Time) (ended bool) {
 				return
 			}
 			for i, fd := range fds {
-				if fd.Revents != 0 && (i == exit || fd.Revents&unix.POLLIN == 0 || !h.copyChunk(c, i)) {
+				if fd.Revents == 0 {
+					continue
+				}
+				hasOutput := i != exit && fd.Revents&unix.POLLIN != 0
+				if !hasOutput || !h.copyChunk(c, i) {
 					fds[i].Fd = closed
 				}
 			}

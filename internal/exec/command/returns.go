@@ -109,7 +109,8 @@ func (r *returner) entries(from shellcmd.Return, as, dir string) (found bool, er
 func (r *returner) entry(from shellcmd.Return, f shellcmd.File, name string, info fs.FileInfo) (found bool, err error) {
 	if info.Mode()&fs.ModeSymlink != 0 {
 		target, _ := os.Readlink(r.local(name))
-		if to := path.Join(path.Dir(name), target); r.links && target != "" && !path.IsAbs(target) && r.goesWith(from, to) {
+		isRelative := target != "" && !path.IsAbs(target)
+		if r.links && isRelative && r.goesWith(from, path.Join(path.Dir(name), target)) {
 			r.sent[name] = true
 			return true, r.w.File(shellcmd.File{Name: f.Name, Link: path.Clean(target)}, nil)
 		}

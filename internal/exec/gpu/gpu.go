@@ -139,8 +139,7 @@ func parseVisible(value string) []string {
 	var ids []string
 	for id := range strings.SplitSeq(strings.ToValidUTF8(value, "?"), ",") {
 		id = strings.TrimSpace(id)
-		_, err := strconv.ParseUint(id, 10, 16)
-		if err != nil && !strings.HasPrefix(id, "GPU-") && !strings.HasPrefix(id, "MIG-") || len(id) > protocol.MaxName || len(ids) == protocol.MaxGPUs {
+		if !isDeviceID(id) || len(ids) == protocol.MaxGPUs {
 			break
 		}
 		if !slices.Contains(ids, id) {
@@ -150,12 +149,23 @@ func parseVisible(value string) []string {
 	return ids
 }
 
+// isDeviceID reports whether id has the form of an index or of a UUID.
+func isDeviceID(id string) bool {
+	if len(id) > protocol.MaxName {
+		return false
+	}
+	_, err := strconv.ParseUint(id, 10, 16)
+	return err == nil || strings.HasPrefix(id, "GPU-") || strings.HasPrefix(id, "MIG-")
+}
+
 // selectVisible returns the devices that ids name by index or by a prefix of their UUID. As in CUDA, an
 // unknown one ends the list, which the error reports.
 func selectVisible(devices []device, ids []string) (selected []device, err error) {
 	for _, id := range ids {
 		named := slices.DeleteFunc(slices.Clone(devices), func(d device) bool {
-			return d.card != id && !strings.HasPrefix(d.uuid, id) && !(strings.HasPrefix(id, "MIG-") && strings.HasPrefix(d.ID, id))
+			isCard := d.card == id || strings.HasPrefix(d.uuid, id)
+			isPartition := strings.HasPrefix(id, "MIG-") && strings.HasPrefix(d.ID, id)
+			return !isCard && !isPartition
 		})
 		if len(named) == 0 && strings.HasPrefix(id, "MIG-") { // drivers accept two forms of a name, and list one
 			named = []device{{GPU: protocol.GPU{ID: id}}}

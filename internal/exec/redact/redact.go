@@ -124,7 +124,8 @@ func (w *Writer) release(n int) error {
 		}
 		w.marked = i < w.covered
 	}
-	w.held, w.covered = slices.Delete(w.held, 0, n), max(0, w.covered-n)
+	w.held = slices.Delete(w.held, 0, n)
+	w.covered = max(0, w.covered-n)
 	if len(out) == 0 {
 		return nil
 	}

@@ -39,7 +39,8 @@ func (c *Call) SideInput(i int) (io.Reader, error) {
 	}
 	number := len(c.Streams) + i
 	if earlier := c.sides[i]; earlier != nil {
-		earlier.rest, earlier.err = nil, errors.New("the side input was opened again")
+		earlier.rest = nil
+		earlier.err = errors.New("the side input was opened again")
 		c.client.send(frameReopen, binary.BigEndian.AppendUint32(nil, uint32(number)))
 	}
 	c.sides[i] = &clientInput{client: c.client, number: number}

@@ -35,7 +35,8 @@ func Run(ctx context.Context, p *subprocess.Pool, key string, start subprocess.R
 		err = s.run(ctx)
 		p.Return(w, s.reusable)
 		// An idle worker may have been killed, for example to free memory.
-		if err == nil || !reused || t.Begun || ctx.Err() != nil {
+		diedWhileIdle := err != nil && reused && !t.Begun
+		if !diedWhileIdle || ctx.Err() != nil {
 			return err
 		}
 	}

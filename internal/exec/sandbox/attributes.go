@@ -66,10 +66,15 @@ func (s *supervisor) chmod(t target, mode uint64) error {
 func (s *supervisor) chown(t target, user, group int) error {
 	defer t.close()
 	st, err := s.changeable(t)
-	if err == nil && os.Geteuid() != 0 && (user != -1 && uint32(user) != st.Uid || group != -1 && uint32(group) != st.Gid) {
+	if err != nil || os.Geteuid() == 0 {
+		return err
+	}
+	changesUser := user != -1 && uint32(user) != st.Uid
+	changesGroup := group != -1 && uint32(group) != st.Gid
+	if changesUser || changesGroup {
 		return unix.EPERM
 	}
-	return err
+	return nil
 }
 
 // setTimes answers utimensat.

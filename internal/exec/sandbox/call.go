@@ -125,8 +125,11 @@ func (t target) within(paths []string) bool {
 	if err != nil || !withinAny(path, paths) || unix.Fstat(t.fd, &opened) != nil {
 		return false
 	}
+	if opened.Nlink == 0 { // it has been removed, so there is no name to compare
+		return true
+	}
 	// The same path can name another file in another mount namespace.
-	return opened.Nlink == 0 || unix.Lstat(path, &named) == nil && opened.Dev == named.Dev && opened.Ino == named.Ino
+	return unix.Lstat(path, &named) == nil && opened.Dev == named.Dev && opened.Ino == named.Ino
 }
 
 // descriptor opens the file of the descriptor in an argument.

@@ -29,7 +29,8 @@ func (p *Policy) refuse(closed []Closed, dir string) error {
 	if len(closed) == 0 {
 		return os.RemoveAll(filepath.Dir(dir))
 	}
-	p.Read, p.Path = append(p.Read, dir), dir+string(filepath.ListSeparator)+p.Path
+	p.Read = append(p.Read, dir)
+	p.Path = dir + string(filepath.ListSeparator) + p.Path
 	errs := []error{os.MkdirAll(dir, 0o700)}
 	wanted := map[string]bool{}
 	for _, c := range closed {

@@ -59,7 +59,10 @@ func traceAll(paths ...string) (found []string) {
 // within reports whether path is dir or is below it. Both must be clean.
 func within(path, dir string) bool {
 	rest, ok := strings.CutPrefix(path, dir)
-	return ok && (rest == "" || rest[0] == '/' || dir == "/")
+	if !ok {
+		return false
+	}
+	return rest == "" || rest[0] == '/' || dir == "/"
 }
 
 func withinAny(path string, dirs []string) bool {

@@ -33,7 +33,10 @@ type Policy struct {
 // Clone returns a copy of p that can be extended.
 func (p *Policy) Clone() *Policy {
 	c := *p
-	c.Read, c.Write, c.Sockets, c.GPUs = slices.Clip(c.Read), slices.Clip(c.Write), slices.Clip(c.Sockets), slices.Clip(c.GPUs)
+	c.Read = slices.Clip(c.Read)
+	c.Write = slices.Clip(c.Write)
+	c.Sockets = slices.Clip(c.Sockets)
+	c.GPUs = slices.Clip(c.GPUs)
 	return &c
 }
 

@@ -33,7 +33,8 @@ type addFD struct {
 func (s *supervisor) sharedPath(c *call, i int) string {
 	path, _ := c.path(i)
 	name, ok := strings.CutPrefix(path, "/dev/shm/")
-	if !ok || name == "" || name == "." || name == ".." || strings.Contains(name, "/") {
+	isSpecial := name == "" || name == "." || name == ".."
+	if !ok || isSpecial || strings.Contains(name, "/") {
 		return ""
 	}
 	return filepath.Join(s.box.shm, name)

@@ -54,13 +54,16 @@ func (s *supervisor) connectTo(c *call, fd int, address []byte) error {
 		return unix.EACCES
 	}
 	_, _, errno := unix.Syscall(unix.SYS_CONNECT, uintptr(fd), uintptr(unsafe.Pointer(&address[0])), uintptr(len(address)))
-	if p.ownNetwork() && (family == unix.AF_INET || family == unix.AF_INET6) && len(address) >= familySize+portSize {
+	isIP := family == unix.AF_INET || family == unix.AF_INET6
+	if p.ownNetwork() && isIP && len(address) >= familySize+portSize {
 		// The loopback interface answers at once, so a socket that does not block has its error by now.
 		state := []unix.PollFd{{Fd: int32(fd)}}
 		_, _ = unix.Poll(state, 0)
-		failed := errno != 0 && errno != unix.EINPROGRESS && errno != unix.EISCONN || state[0].Revents&unix.POLLERR != 0
+		failedAtOnce := errno != 0 && errno != unix.EINPROGRESS && errno != unix.EISCONN
+		failed := failedAtOnce || state[0].Revents&unix.POLLERR != 0
 		if port := binary.BigEndian.Uint16(address[familySize:]); port != 0 { // getaddrinfo only tries routes
-			noServer := failed && port != dnsPort && (errno == unix.ECONNREFUSED || errno == unix.EINPROGRESS)
+			reachedLoopback := errno == unix.ECONNREFUSED || errno == unix.EINPROGRESS
+			noServer := failed && reachedLoopback && port != dnsPort
 			s.noServer.Store(noServer)
 			s.networkRefused.Store(failed && !noServer || port == dnsPort)
 		}

@@ -150,8 +150,11 @@ func ownHome() string {
 	if err == nil {
 		home, err = Resolve(home)
 	}
+	if err != nil || home == "/" {
+		return ""
+	}
 	var st syscall.Stat_t
-	if err != nil || home == "/" || syscall.Stat(home, &st) != nil || int(st.Uid) != os.Geteuid() {
+	if syscall.Stat(home, &st) != nil || int(st.Uid) != os.Geteuid() {
 		return ""
 	}
 	return home

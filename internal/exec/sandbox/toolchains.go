@@ -182,7 +182,8 @@ func (t *toolchains) addInstallation(dir string) {
 	// Without its variable, a version manager would look for its versions in the command's own home.
 	if shims := matching(prefix, "shims/*"); len(shims) > 0 && isProgram(shims[0]) && !withinAny(shims[0], t.untrusted) {
 		if m := shimRoot.FindStringSubmatch(string(head(shims[0]))); m != nil && !t.seen[m[1]] {
-			t.seen[m[1]], t.env = true, append(t.env, m[1]+"="+m[2])
+			t.seen[m[1]] = true
+			t.env = append(t.env, m[1]+"="+m[2])
 		}
 	}
 	// The interpreter of a virtual environment may be a copy instead of a link.
@@ -206,7 +207,8 @@ func (t *toolchains) addRustup() {
 	home, _ := os.UserHomeDir()
 	dir := cmp.Or(os.Getenv("RUSTUP_HOME"), filepath.Join(home, ".rustup"))
 	if parts := matching(dir, rustupParts...); filepath.IsAbs(dir) && len(parts) > 0 && !t.seen[dir] {
-		t.seen[dir], t.env = true, append(t.env, "RUSTUP_HOME="+dir)
+		t.seen[dir] = true
+		t.env = append(t.env, "RUSTUP_HOME="+dir)
 		t.add(traceAll(parts...))
 	}
 }

@@ -23,7 +23,8 @@ func NewAttrs(mode fs.FileMode, t time.Time) *Attrs {
 func Describe(name string, info fs.FileInfo) File {
 	f := File{Name: name, Folder: info.IsDir(), Attrs: NewAttrs(info.Mode(), info.ModTime())}
 	if !f.Folder {
-		f.Size, f.Exec = info.Size(), info.Mode()&0o111 != 0
+		f.Size = info.Size()
+		f.Exec = info.Mode()&0o111 != 0
 	}
 	return f
 }

@@ -89,7 +89,13 @@ type File struct {
 
 // valid reports whether the name stays inside its directory, and only a regular file has content.
 func (f File) valid() bool {
-	return Inside(f.Name) && f.Size >= 0 && (f.Size == 0 || f.IsRegular()) && !(f.Folder && f.Link != "")
+	switch {
+	case !Inside(f.Name), f.Folder && f.Link != "":
+		return false
+	case f.IsRegular():
+		return f.Size >= 0
+	}
+	return f.Size == 0
 }
 
 // IsRegular reports whether f is neither a directory nor a link.
@@ -163,9 +169,9 @@ func (e *Command) Check() error {
 		return fmt.Errorf("invalid shell name %q", e.Shell)
 	case e.Nested() && !Inside(e.Dir):
 		return fmt.Errorf("the working directory %q is outside the task's directory", e.Dir)
-	case e.SetDepth < 0 || e.SetDepth > 0 && (!e.Nested() || e.SetDepth > strings.Count(e.Dir, "/")+1):
+	case e.SetDepth < 0 || e.SetDepth > e.depth():
 		return errors.New("the job's file set is outside the task's directory")
-	case e.Stdout != "" && !Inside(e.Stdout) || e.Stderr != "" && !Inside(e.Stderr):
+	case !emptyOrInside(e.Stdout) || !emptyOrInside(e.Stderr):
 		return errors.New("an output file is outside the task's directory")
 	case e.Grace < 0 || e.Grace > MaxGrace:
 		return fmt.Errorf("the grace period must be from 0 to %v", MaxGrace)
@@ -208,11 +214,22 @@ func Inside(name string) bool {
 		return false
 	}
 	for part := range strings.SplitSeq(name, "/") {
-		if part == "" || part == "." || part == ".." || len(part) > 255 {
+		isSpecial := part == "" || part == "." || part == ".."
+		if isSpecial || len(part) > 255 {
 			return false
 		}
 	}
 	return true
+}
+
+func emptyOrInside(name string) bool { return name == "" || Inside(name) }
+
+// depth returns how many levels the working directory is below the task's directory.
+func (e *Command) depth() int {
+	if !e.Nested() {
+		return 0
+	}
+	return strings.Count(e.Dir, "/") + 1
 }
 
 // Identity returns a digest that two commands share only if they run the same text on the same
@@ -223,7 +240,8 @@ func Identity(e *Command, contents [][32]byte, input [32]byte, context string) s
 	own := *e
 	own.Seq, own.Timeout, own.Limit, own.Tag = 0, 0, 0, nil
 	own.Label, own.SetDepth, own.Grace, own.Patterns = "", 0, 0, false
-	own.Files, own.Shared = slices.Clone(e.Files), nil
+	own.Shared = nil
+	own.Files = slices.Clone(e.Files)
 	for i := range own.Files {
 		own.Files[i].Attrs = nil
 	}

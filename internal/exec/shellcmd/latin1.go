@@ -53,7 +53,8 @@ func (e *Command) narrowed() *Command {
 
 func (e *Command) renamed(as func(string) string) *Command {
 	out := *e
-	out.Command, out.Files, out.Returns = as(e.Command), nil, nil
+	out.Command = as(e.Command)
+	out.Files, out.Returns = nil, nil
 	if e.Nested() {
 		out.Dir = as(e.Dir)
 	}
@@ -70,7 +71,9 @@ func (e *Command) renamed(as func(string) string) *Command {
 // widened returns the wire form of f.
 func (f File) widened() File {
 	if !utf8.ValidString(f.Name) || !utf8.ValidString(f.Link) {
-		f.Name, f.Link, f.Wide = wide(f.Name), wide(f.Link), true
+		f.Name = wide(f.Name)
+		f.Link = wide(f.Link)
+		f.Wide = true
 	}
 	return f
 }
@@ -78,7 +81,9 @@ func (f File) widened() File {
 // narrowed reverses widened.
 func (f File) narrowed() File {
 	if f.Wide {
-		f.Name, f.Link, f.Wide = narrow(f.Name), narrow(f.Link), false
+		f.Name = narrow(f.Name)
+		f.Link = narrow(f.Link)
+		f.Wide = false
 	}
 	return f
 }

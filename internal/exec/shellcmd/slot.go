@@ -23,7 +23,8 @@ func (e *Command) WithSlot(number int) *Command {
 		from = at + len(SlotMark)
 	}
 	out := *e
-	out.Command, out.SlotAt = text.String()+e.Command[from:], nil
+	out.Command = text.String() + e.Command[from:]
+	out.SlotAt = nil
 	return &out
 }
 

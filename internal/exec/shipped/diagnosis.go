@@ -38,20 +38,26 @@ type Diagnosis struct {
 // NewDiagnosis returns a Diagnosis that has read nothing.
 func NewDiagnosis() *Diagnosis {
 	d := &Diagnosis{}
-	d.Limit, d.Each = maxLine, func(text []byte) {
-		line := string(bytes.TrimSpace(text))
-		if d.last = cmp.Or(line, d.last); strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") {
-			d.crash = line
-		}
-	}
+	d.Lines = stream.Lines{Limit: maxLine, Each: d.read}
 	return d
+}
+
+func (d *Diagnosis) read(text []byte) {
+	line := string(bytes.TrimSpace(text))
+	d.last = cmp.Or(line, d.last)
+	if strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") {
+		d.crash = line
+	}
 }
 
 // Explain returns the failure of a task, given the error of resident.Run. An executable that
 // exits before it has begun a task makes its node unavailable for the job.
 func (d *Diagnosis) Explain(err error, begun bool) error {
 	exit, ok := errors.AsType[*subprocess.Error](err)
-	if !ok || exit.Reported || exit.Kind != protocol.FailExit && exit.Kind != protocol.FailTrap {
+	if !ok || exit.Reported {
+		return err
+	}
+	if exit.Kind != protocol.FailExit && exit.Kind != protocol.FailTrap {
 		return err
 	}
 	fmt.Fprintln(d) // ends the last line

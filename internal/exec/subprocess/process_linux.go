@@ -85,8 +85,11 @@ func killByDir(dir string) {
 				bare = true
 			}
 		}
-		now := time.Now()
-		if found && now.After(killed) || !found && (!bare || now.After(giveUp)) {
+		deadline := giveUp
+		if found {
+			deadline = killed
+		}
+		if nothingLeft := !found && !bare; nothingLeft || time.Now().After(deadline) {
 			return
 		}
 		time.Sleep(pause)

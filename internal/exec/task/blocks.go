@@ -114,7 +114,8 @@ func (k *inlinePutter) Add(ctx context.Context, codec uint64, data []byte) (prot
 	c, err := storage.AddBlock(ctx, k.Putter, codec, data)
 	if err == nil && len(data) <= protocol.MaxInline {
 		k.mu.Lock()
-		k.name, k.data = c, append([]byte{}, data...)
+		k.name = c
+		k.data = append([]byte{}, data...)
 		k.mu.Unlock()
 	}
 	return c, err
@@ -124,7 +125,8 @@ func (k *inlinePutter) Add(ctx context.Context, codec uint64, data []byte) (prot
 func (k *inlinePutter) inline(data []byte) protocol.CID {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.name, k.data = protocol.NewCID(protocol.CodecRaw, data), append([]byte{}, data...) // non-nil even if data is empty
+	k.name = protocol.NewCID(protocol.CodecRaw, data)
+	k.data = append([]byte{}, data...) // non-nil even if data is empty
 	return k.name
 }
 

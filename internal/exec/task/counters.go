@@ -57,7 +57,10 @@ func (c *counters) add(line []byte, secrets []string) {
 		return
 	}
 	fields := strings.Split(string(rest), ",")
-	if len(fields) != 3 || !utf8.Valid(rest) || len(fields[0]) > protocol.MaxCounterName || len(fields[1]) > protocol.MaxCounterName {
+	if len(fields) != 3 || !utf8.Valid(rest) {
+		return
+	}
+	if len(fields[0]) > protocol.MaxCounterName || len(fields[1]) > protocol.MaxCounterName {
 		return
 	}
 	n, err := strconv.ParseInt(strings.TrimSpace(fields[2]), 10, 64)

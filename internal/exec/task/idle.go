@@ -22,7 +22,9 @@ func runWatched(ctx context.Context, run subprocess.Runner, r subprocess.Run) (s
 	w := &watchdog{limit: r.Limits.Idle, timer: time.AfterFunc(r.Limits.Idle, func() { cancel(idle) })}
 	w.timer.Stop() // the first I/O starts it, so waiting for a free subprocess does not count
 	defer w.timer.Stop()
-	r.In, r.Out, r.Err = w.watch(r.In.Read), w.watch(r.Out.Write), w.watch(r.Err.Write)
+	r.In = w.watch(r.In.Read)
+	r.Out = w.watch(r.Out.Write)
+	r.Err = w.watch(r.Err.Write)
 	report, err := run(ctx, r)
 	if err != nil && context.Cause(ctx) == error(idle) {
 		err = idle

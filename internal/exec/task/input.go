@@ -98,7 +98,8 @@ func smallFiles(ranges []protocol.Range) []protocol.CID {
 // several streams, each input stage is merged separately.
 func (t *running) openPartition(ctx context.Context, in *taskInput) error {
 	p := t.w.Task.Index
-	in.from.Inputs, in.from.Partition = cidsOf(t.list...), p
+	in.from.Inputs = cidsOf(t.list...)
+	in.from.Partition = p
 	var pieces []piece
 	var ends []int // end index of each stage's pieces
 	for _, list := range t.list {
@@ -125,7 +126,8 @@ func (t *running) openPartition(ctx context.Context, in *taskInput) error {
 		if err != nil {
 			return err
 		}
-		in.closers, in.streams = append(in.closers, m), append(in.streams, m)
+		in.closers = append(in.closers, m)
+		in.streams = append(in.streams, m)
 		begin = end
 	}
 	return nil

@@ -25,7 +25,9 @@ type inputFiles struct {
 // its row groups.
 func (f *inputFiles) list(ctx context.Context, p *protocol.Program) []ops.File {
 	t, split := f.t, f.t.split
-	if !t.stage.IsSource() || split.Record != 0 && p.Func != ops.ParquetOp || len(t.stage.Steps) == 0 || p != &t.stage.Steps[0] {
+	isFirstStep := len(t.stage.Steps) > 0 && p == &t.stage.Steps[0]
+	readsLinesOrRowGroups := split.Record == 0 || p.Func == ops.ParquetOp
+	if !t.stage.IsSource() || !isFirstStep || !readsLinesOrRowGroups {
 		return nil
 	}
 	files := make([]ops.File, len(split.Ranges))

@@ -14,7 +14,11 @@ const sniffLen = 8 << 10
 // output of the last task is left unchanged.
 func (t *running) isFollowed() bool {
 	s := t.stage
-	return len(s.Steps) > 0 && !s.Pairs && t.w.Task.Index+1 < s.Tasks && t.isStreaming(&s.Steps[len(s.Steps)-1])
+	isLastTask := t.w.Task.Index+1 >= s.Tasks
+	if isLastTask || s.Pairs || len(s.Steps) == 0 {
+		return false
+	}
+	return t.isStreaming(&s.Steps[len(s.Steps)-1])
 }
 
 // lastLine records the first bytes and the last byte of an output.

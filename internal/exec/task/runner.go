@@ -168,8 +168,8 @@ func NewRunner(cfg Config) *Runner {
 // the output has only the log.
 func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 	begin := time.Now()
-	if k := w.Task; k.Stage < 0 || k.Stage >= len(w.Manifest.Stages) || k.Index < 0 || k.Index >= w.Manifest.Stages[k.Stage].Tasks {
-		return Output{}, &Failed{Kind: protocol.FailHost, Text: fmt.Sprintf("the job has no task %s", k)}
+	if !hasTask(w.Manifest, w.Task) {
+		return Output{}, &Failed{Kind: protocol.FailHost, Text: fmt.Sprintf("the job has no task %s", w.Task)}
 	}
 	t := &running{
 		r: r, w: w,
@@ -182,10 +182,15 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 	if err == nil {
 		out.Outcome = protocol.Outcome{FailedItems: int(t.failedItems.Load()), Skipped: t.skipped, Read: t.bytesRead()}
 		if w.Manifest.Policy.Script && len(t.stage.Steps) > 0 { // they would make the receipts of short tasks much larger
-			out.Outcome.PeakMemory, out.Outcome.CPUTime = t.peak.Load(), time.Duration(t.cpu.Load())
+			out.Outcome.PeakMemory = t.peak.Load()
+			out.Outcome.CPUTime = time.Duration(t.cpu.Load())
 		}
-		out.Block, out.PeakMemory, out.Personal = t.put.block(out.Result), t.peak.Load(), t.personal.Load()
-		out.Log, out.Took, out.Counters = t.log.Bytes(), time.Since(begin), t.counters.all()
+		out.Block = t.put.block(out.Result)
+		out.PeakMemory = t.peak.Load()
+		out.Personal = t.personal.Load()
+		out.Log = t.log.Bytes()
+		out.Took = time.Since(begin)
+		out.Counters = t.counters.all()
 		return out, nil
 	}
 	if ctx.Err() != nil {
@@ -193,11 +198,19 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 	}
 	failed := *failedIn("", err)
 	failed.Text = oneLine(fmt.Sprintf("%s: %s", t, t.redact(failed.Text)))
-	failed.Log, failed.Item = t.log.Bytes(), t.blamed.Load()
+	failed.Log = t.log.Bytes()
+	failed.Item = t.blamed.Load()
 	if failed.Kind == protocol.FailHost && failed.Code == protocol.Unavailable {
 		failed.Log = withoutUnavailable(failed.Log)
 	}
 	return Output{}, &failed
+}
+
+func hasTask(m *protocol.Manifest, k protocol.Key) bool {
+	if k.Stage < 0 || k.Stage >= len(m.Stages) {
+		return false
+	}
+	return k.Index >= 0 && k.Index < m.Stages[k.Stage].Tasks
 }
 
 // Prefetch fetches the data that the given tasks read first: their splits and the small files in
@@ -325,7 +338,9 @@ func (t *running) assignInputs() error {
 		}
 		return out
 	}
-	t.spans, t.list, t.sideInputs = list, deal(list), deal(beside)
+	t.spans = list
+	t.list = deal(list)
+	t.sideInputs = deal(beside)
 	return nil
 }
 

@@ -19,7 +19,11 @@ const (
 // empty output instead, and records the failure in its log and in its outcome.
 func (t *running) runOrSkip(ctx context.Context) (Output, error) {
 	out, err := t.runWithTabs(ctx, t.compute)
-	if err == nil || ctx.Err() != nil || !t.w.Manifest.Policy.KeepGoing || !t.stage.IsSource() || !failedOnInput(err) {
+	if err == nil || ctx.Err() != nil {
+		return out, err
+	}
+	maySkip := t.w.Manifest.Policy.KeepGoing && t.stage.IsSource()
+	if !maySkip || !failedOnInput(err) {
 		return out, err
 	}
 	t.skipped = true

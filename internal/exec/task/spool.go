@@ -45,19 +45,23 @@ func (t *running) document(ctx context.Context, in protocol.Input) (protocol.Shu
 		return protocol.Shuffle{}, lost(in.CID, err)
 	}
 	want := t.w.Manifest.Stages[t.stage.From[0]].Partitions
-	ok := len(doc.Parts) == want
-	var at int64
-	for _, p := range doc.Parts {
-		ok = ok && p.Offset == at && p.Length >= 0 && p.Length < maxSpool-at
-		if !ok {
-			break
-		}
-		at += p.Length
-	}
-	if !ok || (at > 0) != doc.File.Defined() {
+	if len(doc.Parts) != want || !isContiguous(doc) {
 		return protocol.Shuffle{}, lost(in.CID, fmt.Errorf("it is not a shuffle document of %d partitions", want))
 	}
 	return doc, nil
+}
+
+// isContiguous reports whether the partitions follow each other without gaps and within maxSpool, and
+// the document has a file exactly if one of them has content.
+func isContiguous(doc protocol.Shuffle) bool {
+	var end int64
+	for _, p := range doc.Parts {
+		if p.Offset != end || p.Length < 0 || p.Length >= maxSpool-end {
+			return false
+		}
+		end += p.Length
+	}
+	return (end > 0) == doc.File.Defined()
 }
 
 // spool holds fetched pieces until they are merged. Merging directly from the network would block a
@@ -91,7 +95,9 @@ func (t *running) spool(ctx context.Context, pieces []piece) (*spool, error) {
 		if r, local := t.w.Scratch.Section(ctx, p.file, p.part.Offset, p.part.Length); local {
 			s.pieces[i] = stream.MapError(r.Read, func(err error) error { return lost(p.in.CID, err) })
 		} else {
-			remote, at[i], size = append(remote, i), size, size+p.part.Length
+			remote = append(remote, i)
+			at[i] = size
+			size += p.part.Length
 		}
 	}
 	if size <= t.sortMemory() {

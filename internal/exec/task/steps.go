@@ -12,7 +12,13 @@ import (
 
 // takesStreams reports whether a program reads several streams in parallel.
 func takesStreams(p *protocol.Program) bool {
-	return p.Resident || p.Kind == protocol.Builtin || p.Kind == protocol.Binary || p.Kind == protocol.Func && len(p.Args) > 0
+	switch p.Kind {
+	case protocol.Builtin, protocol.Binary:
+		return true
+	case protocol.Func:
+		return p.Resident || len(p.Args) > 0
+	}
+	return p.Resident
 }
 
 // isSubprocess reports whether a program occupies one of the node's limited subprocesses.

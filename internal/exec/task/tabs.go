@@ -22,7 +22,8 @@ const tabsNote = "meshnode: the program failed after reading lines without a TAB
 // there. Other programs, such as uniq, need the lines unchanged.
 func (t *running) runWithTabs(ctx context.Context, run func(context.Context) (Output, error)) (Output, error) {
 	out, err := run(ctx)
-	if err == nil || !t.tabs.bare.Load() || !exited(err) || ctx.Err() != nil {
+	mayNeedTabs := exited(err) && t.tabs.bare.Load()
+	if !mayNeedTabs || ctx.Err() != nil {
 		return out, err
 	}
 	_, _ = t.log.Write([]byte(tabsNote)) // never fails

@@ -37,7 +37,8 @@ func (u *upload) Write(p []byte) (int, error) {
 
 func (u *upload) begin() {
 	r, w := io.Pipe()
-	u.pipe, u.done = w, make(chan struct{})
+	u.pipe = w
+	u.done = make(chan struct{})
 	go func() {
 		defer close(u.done)
 		u.root, u.size, u.err = storage.Write(u.ctx, u.put, io.MultiReader(bytes.NewReader(u.held), r))

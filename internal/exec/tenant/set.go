@@ -104,7 +104,8 @@ func (s *Set) Confine(r *subprocess.Run, t Tenant, readable ...string) (release 
 	if err != nil {
 		return nil, fmt.Errorf("preparing the sandbox: %w", err)
 	}
-	p.Tenant, p.Network = t.dirName(), t.Network
+	p.Tenant = t.dirName()
+	p.Network = t.Network
 	p.Read = append(p.Read, dir)
 	p.Sockets = append(p.Sockets, filepath.Join(dir, SocketName))
 	if !t.Sealed {

@@ -51,7 +51,8 @@ func readSegments(b []byte) (all []segment, ok bool) {
 	d := &decoder{rest: b}
 	for n := d.number(); n > 0; n-- {
 		memory, first, at, last, data := d.byte(), d.byte(), d.signed(), d.byte(), d.vector()
-		if d.bad || memory != 0 || first != constant || last != end {
+		hasConstantOffset := first == constant && last == end
+		if d.bad || memory != 0 || !hasConstantOffset {
 			return nil, false
 		}
 		all = append(all, segment{uint32(at), data})
@@ -95,7 +96,11 @@ func appendSigned(b []byte, v int32) []byte {
 	for {
 		c := byte(v & 0x7f)
 		v >>= 7
-		if v == 0 && c&0x40 == 0 || v == -1 && c&0x40 != 0 {
+		signExtension := int32(0) // what a decoder would add if c were the last byte
+		if c&0x40 != 0 {
+			signExtension = -1
+		}
+		if v == signExtension {
 			return append(b, c)
 		}
 		b = append(b, c|0x80)

@@ -51,7 +51,8 @@ func ChangedBefore(info fs.FileInfo, t time.Time) bool {
 // IsCache reports whether an entry of a task's directory or home is likely a tool's own state. The two
 // are often the same, and tools keep hidden files there.
 func IsCache(name string) bool {
-	return path.Base(name) == "__pycache__" || strings.HasPrefix(name, ".") && name != "." && !strings.Contains(name, "/")
+	isTopLevel := name != "." && !strings.Contains(name, "/")
+	return isTopLevel && strings.HasPrefix(name, ".") || path.Base(name) == "__pycache__"
 }
 
 // Changed returns the first entries that the task created or changed, except for those that are in
@@ -74,7 +75,9 @@ func (d *Dir) Changed(returned map[string]bool, limit int) (names []string, comp
 			return nil
 		}
 		if info, err := entry.Info(); err == nil && !d.Untouched(name, info) {
-			if examined++; !entry.IsDir() || d.entries[name] != nil && d.entries[name].role != restored || isEmpty(local) {
+			examined++
+			wasInput := d.entries[name] != nil && d.entries[name].role != restored
+			if !entry.IsDir() || wasInput || isEmpty(local) {
 				names = append(names, name)
 			}
 		}

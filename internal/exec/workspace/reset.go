@@ -70,7 +70,12 @@ func (d *Dir) reset(dir *entry, reuse bool) bool {
 	for _, name := range names {
 		name = path.Join(dir.Name, name)
 		if e := d.entries[name]; reuse && e != nil && e.role == shared {
-			if e.kept = e.Folder && d.reset(e, reuse) || !e.Folder && d.intact(e); e.kept {
+			if e.Folder {
+				e.kept = d.reset(e, reuse)
+			} else {
+				e.kept = d.intact(e)
+			}
+			if e.kept {
 				continue
 			}
 		}

@@ -81,7 +81,8 @@ func ReadSource(dir, under string) (*Source, error) {
 	err = gob.NewDecoder(index).Decode(s)
 	for i := range s.Files {
 		f := &s.Files[i]
-		f.Name, f.Path = path.Join(under, f.Name), filepath.Join(dir, f.Path)
+		f.Name = path.Join(under, f.Name)
+		f.Path = filepath.Join(dir, f.Path)
 	}
 	return s, err
 }

@@ -11,7 +11,10 @@ import (
 // SameVersion reports whether two descriptions are of one file with the same size, mode and
 // modification time.
 func SameVersion(a, b fs.FileInfo) bool {
-	return os.SameFile(a, b) && a.Size() == b.Size() && a.Mode() == b.Mode() && a.ModTime().Equal(b.ModTime())
+	if !os.SameFile(a, b) {
+		return false
+	}
+	return a.Size() == b.Size() && a.Mode() == b.Mode() && a.ModTime().Equal(b.ModTime())
 }
 
 // SameContent reports whether two paths are regular files with equal bytes, or links with one target.
@@ -22,7 +25,10 @@ func SameContent(a, b string) bool {
 	}
 	infoA, errA := os.Lstat(a)
 	infoB, errB := os.Lstat(b)
-	if errA != nil || errB != nil || !infoB.Mode().IsRegular() || infoA.Size() != infoB.Size() {
+	if errA != nil || errB != nil {
+		return false
+	}
+	if !infoB.Mode().IsRegular() || infoA.Size() != infoB.Size() {
 		return false
 	}
 	sumA, errA := sumOf(a)

@@ -46,7 +46,8 @@ type Result struct {
 func Run(t testing.TB, p *Pool, r subprocess.Run, in string) Result {
 	t.Helper()
 	var out bytes.Buffer
-	r.In, r.Out = strings.NewReader(in), &out
+	r.In = strings.NewReader(in)
+	r.Out = &out
 	report, err := p.Run(t.Context(), r)
 	return Result{report, out.String(), err}
 }
