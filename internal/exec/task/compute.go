@@ -21,7 +21,7 @@ const absorberShare = 4
 // compute runs the task's input through its steps. It stores the output as a plain file, or sorted
 // and partitioned if the stage shuffles.
 func (t *running) compute(ctx context.Context) (Output, error) {
-	in, err := t.open(ctx)
+	in, err := t.inputs.open(ctx)
 	if err != nil {
 		return Output{}, err
 	}
@@ -29,7 +29,7 @@ func (t *running) compute(ctx context.Context) (Output, error) {
 	if t.stage.Partitions == 0 {
 		return t.store(ctx, in)
 	}
-	deal, err := t.partitioner(ctx)
+	deal, err := t.inputs.partitioner(ctx)
 	if err != nil {
 		return Output{}, err
 	}
@@ -50,9 +50,9 @@ func (t *running) compute(ctx context.Context) (Output, error) {
 }
 
 // shuffleConfig returns the framing and sort settings for the stage's records.
-func (t *running) shuffleConfig() shuffle.Config {
+func (a *assignment) shuffleConfig() shuffle.Config {
 	return shuffle.Config{
-		Format: formatOf(t.stage), Partitions: t.stage.Partitions, Unsorted: t.stage.By == protocol.ByTurns, Memory: t.sortMemory(),
+		Format: formatOf(a.stage), Partitions: a.stage.Partitions, Unsorted: a.stage.By == protocol.ByTurns, Memory: a.sortMemory(),
 	}
 }
 
@@ -142,8 +142,8 @@ func (t *running) partition(ctx context.Context, from seedInputs, records io.Rea
 
 // merge merges the task's input shuffle files, partition by partition.
 func (t *running) merge(ctx context.Context) (Output, error) {
-	list := t.list[0]
-	docs, err := t.documents(ctx, list)
+	list := t.inputs.list[0]
+	docs, err := t.inputs.documents(ctx, list)
 	if err != nil {
 		return Output{}, err
 	}
@@ -153,16 +153,16 @@ func (t *running) merge(ctx context.Context) (Output, error) {
 			pieces = append(pieces, pieceOf(list[i], doc, p))
 		}
 	}
-	s, err := t.spool(ctx, pieces)
+	s, err := t.inputs.spool(ctx, pieces)
 	if err != nil {
 		return Output{}, err
 	}
 	defer s.Close() // scratch files are unlinked, so an error leaks nothing
-	from := seedInputs{Inputs: cidsOf(t.list...)}
+	from := seedInputs{Inputs: cidsOf(t.inputs.list...)}
 	return t.shuffle(ctx, from, func(yield func(int, io.Reader) bool) {
 		n := len(docs)
 		for p := range t.stage.Partitions {
-			m, err := t.merger(s.readers(p*n, (p+1)*n))
+			m, err := t.inputs.merger(s.readers(p*n, (p+1)*n))
 			if err != nil {
 				yield(p, stream.Fail(err))
 				return

@@ -13,11 +13,11 @@ import (
 
 // concat builds one file that links to its inputs. It reads only the first block of each.
 func (t *running) concat(ctx context.Context) (Output, error) {
-	root, size, err := t.join(ctx, t.list[0])
+	root, size, err := t.join(ctx, t.inputs.list[0])
 	if err != nil {
 		return Output{}, err
 	}
-	if len(t.list[0]) == 1 && size <= protocol.MaxInline && root.Codec() == protocol.CodecRaw {
+	if len(t.inputs.list[0]) == 1 && size <= protocol.MaxInline && root.Codec() == protocol.CodecRaw {
 		// The result is the input itself, and it is small. The node that reports a result should
 		// hold it, so store a copy.
 		data, err := t.get.Get(ctx, root)
@@ -36,7 +36,7 @@ func (t *running) concat(ctx context.Context) (Output, error) {
 // node sign a wrong root with no way to tell who caused it.
 func (t *running) join(ctx context.Context, list []protocol.Input) (root protocol.CID, size int64, err error) {
 	t.r.cfg.Inputs.Prefetch(ctx, cidsOf(slices.DeleteFunc(slices.Clone(list), isLargeLeaf)), list) // avoids a round trip per input
-	parts, err := fanout.Map(ctx, fetchers, list, t.measure)
+	parts, err := fanout.Map(ctx, fetchers, list, t.inputs.measure)
 	if err != nil {
 		return "", 0, err
 	}
@@ -53,10 +53,11 @@ func isLargeLeaf(in protocol.Input) bool {
 
 // measure returns an input with its verified size. A large leaf proves that with its last bytes, so that a
 // result of many such parts is not gathered on this node.
-func (t *running) measure(ctx context.Context, in protocol.Input) (storage.Part, error) {
-	var get storage.Getter = t.get
+func (src *inputs) measure(ctx context.Context, in protocol.Input) (storage.Part, error) {
+	var get storage.Getter = src.get
 	if isLargeLeaf(in) {
-		leaves, from := leafStreamer{t.get, t.r.cfg.Inputs.Streamer([]protocol.Input{in})}, (in.Size-1)/tailproof.Align*tailproof.Align
+		leaves := leafStreamer{src.get, src.r.cfg.Inputs.Streamer([]protocol.Input{in})}
+		from := (in.Size - 1) / tailproof.Align * tailproof.Align
 		if tail := leaves.GetTail(ctx, in.CID, from); tail != nil {
 			return storage.Part{CID: in.CID, Size: from + int64(len(tail))}, nil
 		}

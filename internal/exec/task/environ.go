@@ -35,16 +35,19 @@ func (t *running) env() []string {
 	} else {
 		env = append(env, jobVar+"="+t.w.Job.String(), stageVar+"="+t.stage.Name, taskVar+"="+t.w.Task.String())
 	}
-	if t.split.Name == "" || len(t.split.Ranges) == 0 {
+	if t.inputs.split.Name == "" || len(t.inputs.split.Ranges) == 0 {
 		return env
 	}
-	part := t.split.Ranges[0]
-	return append(env, inputVar+"="+t.split.Name,
+	part := t.inputs.split.Ranges[0]
+	return append(env, inputVar+"="+t.inputs.split.Name,
 		fmt.Sprintf("%s=%d", inputStartVar, part.Offset), fmt.Sprintf("%s=%d", inputLengthVar, part.Length))
 }
 
 // Env returns the environment of a task's programs, without the variables that describe its input.
-func Env(w Work) []string { return (&running{w: w, stage: &w.Manifest.Stages[w.Task.Stage]}).env() }
+func Env(w Work) []string {
+	t := &running{assignment: &assignment{w: w, stage: &w.Manifest.Stages[w.Task.Stage]}, inputs: &inputs{}}
+	return t.env()
+}
 
 // Invocation describes the task in which a function runs. See [Of].
 type Invocation struct {
@@ -57,7 +60,7 @@ type Invocation struct {
 
 // Beside opens the concatenated results of the stage's i-th side input.
 func (v *Invocation) Beside(ctx context.Context, i int) (io.ReadCloser, error) {
-	return v.t.openSideInput(ctx, i)
+	return v.t.inputs.openSideInput(ctx, i)
 }
 
 // Scratch creates a temporary file for data that does not fit in memory. Closing the file removes

@@ -22,7 +22,7 @@ func FuzzShuffleIndex(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := &running{w: Work{Manifest: m, Task: protocol.Key{Stage: 1}}, stage: &m.Stages[1], get: &tracker{Getter: b}}
+		r := &inputs{assignment: new(Runner).assign(Work{Manifest: m, Task: protocol.Key{Stage: 1}}), get: &tracker{Getter: b}}
 		doc, err := r.document(t.Context(), protocol.Input{CID: c})
 		if err != nil {
 			return

@@ -47,11 +47,11 @@ func (t *running) watchYield(run *subprocess.Run) {
 }
 
 // withHost adds the variables that describe the node to env, if the job has content.
-func (t *running) withHost(env []string) []string {
-	if len(t.w.Manifest.Content) == 0 {
+func (a *assignment) withHost(env []string) []string {
+	if len(a.w.Manifest.Content) == 0 {
 		return env
 	}
-	h := t.r.cfg.Host
+	h := a.r.cfg.Host
 	if dir, err := filepath.Abs(h.Dir); err == nil {
 		h.Dir = dir
 	}

@@ -15,7 +15,7 @@ import (
 
 // inputFiles gives a built-in operation access to the individual files of the task's split.
 type inputFiles struct {
-	t *running
+	in *inputs
 	// fault is the first read error. It takes precedence over the operation's own error, because
 	// a lost input must not be reported as a failure of the program.
 	fault atomic.Pointer[error]
@@ -24,10 +24,10 @@ type inputFiles struct {
 // list returns the files that p reads, or nil if p reads neither the lines of a split directly nor
 // its row groups.
 func (f *inputFiles) list(ctx context.Context, p *protocol.Program) []ops.File {
-	t, split := f.t, f.t.split
-	isFirstStep := len(t.stage.Steps) > 0 && p == &t.stage.Steps[0]
+	stage, split := f.in.stage, f.in.split
+	isFirstStep := len(stage.Steps) > 0 && p == &stage.Steps[0]
 	readsLinesOrRowGroups := split.Record == 0 || p.Func == ops.ParquetOp
-	if !t.stage.IsSource() || !isFirstStep || !readsLinesOrRowGroups {
+	if !stage.IsSource() || !isFirstStep || !readsLinesOrRowGroups {
 		return nil
 	}
 	files := make([]ops.File, len(split.Ranges))
@@ -48,13 +48,13 @@ func (f *inputFiles) list(ctx context.Context, p *protocol.Program) []ops.File {
 }
 
 func (f *inputFiles) open(ctx context.Context, part storage.Split) io.ReadCloser {
-	r := f.t.readSplit(ctx, part)
+	r := f.in.readSplit(ctx, part)
 	return stream.WithCloser(stream.MapError(r.Read, func(err error) error { return f.failure(part.Ranges[0].File, err) }), r)
 }
 
 // failure converts an error from reading a file to a task failure, and records it.
 func (f *inputFiles) failure(file protocol.CID, err error) error {
-	err = f.t.get.failure(file, err)
+	err = f.in.get.failure(file, err)
 	f.fault.CompareAndSwap(nil, &err)
 	return err
 }
@@ -69,7 +69,7 @@ type rawFile struct {
 
 func (r *rawFile) ReadAt(p []byte, offset int64) (n int, err error) {
 	if r.file == nil {
-		r.file, err = storage.NewFile(r.ctx, r.files.t.get, r.cid)
+		r.file, err = storage.NewFile(r.ctx, r.files.in.get, r.cid)
 	}
 	if err == nil {
 		n, err = r.file.ReadAt(p, offset)

@@ -12,13 +12,13 @@ const sniffLen = 8 << 10
 // isFollowed reports whether the task's output is program text that precedes another task's output.
 // Its last line must then end in a newline, or it would merge with the next task's first line. The
 // output of the last task is left unchanged.
-func (t *running) isFollowed() bool {
-	s := t.stage
-	isLastTask := t.w.Task.Index+1 >= s.Tasks
+func (a *assignment) isFollowed() bool {
+	s := a.stage
+	isLastTask := a.w.Task.Index+1 >= s.Tasks
 	if isLastTask || s.Pairs || len(s.Steps) == 0 {
 		return false
 	}
-	return t.isStreaming(&s.Steps[len(s.Steps)-1])
+	return a.isStreaming(&s.Steps[len(s.Steps)-1])
 }
 
 // lastLine records the first bytes and the last byte of an output.

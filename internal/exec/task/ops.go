@@ -16,8 +16,8 @@ func (t *running) operation(p *protocol.Program, from seedInputs, streams []io.R
 			Streams: streams, Files: files.list(ctx, p), Memory: t.sortMemory(), Dir: t.r.scratch,
 			Report: t.counters.addFinding,
 		}
-		for i := range t.stepSideInputs() {
-			task.Beside = append(task.Beside, func() (io.ReadCloser, error) { return t.openSideInput(ctx, i) })
+		for i := range t.inputs.stepSideInputs() {
+			task.Beside = append(task.Beside, func() (io.ReadCloser, error) { return t.inputs.openSideInput(ctx, i) })
 		}
 		return ops.Run(ctx, p.Func, p.Args, task, out, log)
 	}
@@ -25,11 +25,11 @@ func (t *running) operation(p *protocol.Program, from seedInputs, streams []io.R
 
 // stepSideInputs returns the number of side inputs available to the steps. A range partitioner
 // takes the last one for its splitters.
-func (t *running) stepSideInputs() int {
-	if t.stage.By == protocol.ByRange || t.stage.By == protocol.BySpread {
-		return len(t.sideInputs) - 1
+func (src *inputs) stepSideInputs() int {
+	if src.stage.By == protocol.ByRange || src.stage.By == protocol.BySpread {
+		return len(src.sideInputs) - 1
 	}
-	return len(t.sideInputs)
+	return len(src.sideInputs)
 }
 
 // readSplitters reads the range boundaries for the given number of partitions.

@@ -24,7 +24,7 @@ const (
 // thousands of tiny tasks would otherwise spend their time zeroing memory.
 func (t *running) inputBuffer() int {
 	size := int64(0)
-	for _, r := range t.split.Ranges {
+	for _, r := range t.inputs.split.Ranges {
 		size += r.Length
 	}
 	if size == 0 {
@@ -99,7 +99,7 @@ func (t *running) start(ctx context.Context, p *protocol.Program, from seedInput
 	case protocol.Binary:
 		return nil, t.runBinary(ctx, p, streams, out)
 	case protocol.Builtin:
-		files := &inputFiles{t: t}
+		files := &inputFiles{in: t.inputs}
 		log, err := runFunc(ctx, &t.r.abandoned, p.Func, t.operation(p, from, streams, files), t.w.Manifest.Limits, t.stderrWriter(), streams[0], out)
 		if fault := files.fault.Load(); fault != nil && ctx.Err() == nil && exitedWithError(err) {
 			err = *fault

@@ -46,14 +46,16 @@ type source struct {
 // the task runs commands. There are none for a concat task, and if the task's split is unreadable; Run then
 // reports the error.
 func (r *Runner) Recipes(ctx context.Context, w Work) []protocol.Digest {
-	t := &running{r: r, w: w, stage: &w.Manifest.Stages[w.Task.Stage]}
-	if t.stage.Kind == protocol.ConcatStage || t.assignInputs() != nil {
+	t := &inputs{assignment: r.assign(w)}
+	if t.stage.Kind == protocol.ConcatStage || t.group() != nil {
 		return nil
 	}
 	out := recipe{Version: recipeVersion, Manifest: w.Manifest.Version, Stage: *t.stage, Env: w.Manifest.Env,
 		Inputs: cidsOf(slices.Concat(t.list, t.sideInputs)...)}
 	out.Inputs = append(out.Inputs, w.Manifest.Content...)
-	out.Stage.Tasks, out.Stage.Splits, out.Stage.From, out.Stage.Beside, out.Stage.Width = 0, "", nil, nil, 0
+	out.Stage.Tasks, out.Stage.Width = 0, 0
+	out.Stage.Splits = ""
+	out.Stage.From, out.Stage.Beside = nil, nil
 	out.Followed = t.stage.Partitions == 0 && t.isFollowed()
 	if t.dependsOnIndex() {
 		out.Index, out.Tasks = w.Task.Index, t.stage.Tasks
@@ -83,32 +85,32 @@ func (r *Runner) Recipes(ctx context.Context, w Work) []protocol.Digest {
 
 // hasEnvironment reports whether the task's commands run in an environment from the cache of packages, which
 // their submitter can write.
-func (t *running) hasEnvironment() bool {
-	return slices.ContainsFunc(t.stage.Programs(), func(p *protocol.Program) bool {
+func (a *assignment) hasEnvironment() bool {
+	return slices.ContainsFunc(a.stage.Programs(), func(p *protocol.Program) bool {
 		return slices.ContainsFunc(p.Files, func(f protocol.File) bool { return f.Name == command.Launcher })
 	})
 }
 
 // opsRevision returns a suffix for the recipe of a task that runs built-in operations, so that a
 // correction to them invalidates their memoized results and no others.
-func (t *running) opsRevision() []byte {
-	if slices.ContainsFunc(t.stage.Programs(), func(p *protocol.Program) bool { return p.Kind == protocol.Builtin }) {
+func (a *assignment) opsRevision() []byte {
+	if slices.ContainsFunc(a.stage.Programs(), func(p *protocol.Program) bool { return p.Kind == protocol.Builtin }) {
 		return protocol.Encode(ops.Revision)
 	}
 	return nil
 }
 
-func (t *running) source(stage int, name string, results int) source {
-	s := &t.w.Manifest.Stages[stage]
+func (a *assignment) source(stage int, name string, results int) source {
+	s := &a.w.Manifest.Stages[stage]
 	return source{Name: name, Results: results, Pairs: s.Pairs, Packed: s.Packed, By: s.By, Partitions: s.Partitions}
 }
 
 // dependsOnIndex reports whether the task's result depends on its index in the stage.
-func (t *running) dependsOnIndex() bool {
-	if t.stage.Kind == protocol.ReduceStage || t.stage.By == protocol.ByTurns || t.stage.By == protocol.BySpread {
+func (a *assignment) dependsOnIndex() bool {
+	if a.stage.Kind == protocol.ReduceStage || a.stage.By == protocol.ByTurns || a.stage.By == protocol.BySpread {
 		return true
 	}
-	for _, p := range t.stage.Programs() {
+	for _, p := range a.stage.Programs() {
 		if p.Kind == protocol.Func || p.Kind == protocol.Builtin || p.Kind == protocol.Binary {
 			return true
 		}

@@ -94,7 +94,7 @@ func TestOpsRevision(t *testing.T) {
 		{protocol.Stage{Steps: steps(shell, sum)}, true},
 		{protocol.Stage{Steps: steps(shell), Combine: sum}, true},
 	} {
-		if got := len((&running{stage: &c.stage}).opsRevision()) > 0; got != c.want {
+		if got := len((&assignment{stage: &c.stage}).opsRevision()) > 0; got != c.want {
 			t.Errorf("%+v depends on the revision: %v, want %v", c.stage, got, c.want)
 		}
 	}

@@ -34,9 +34,9 @@ func (t *running) jobEnv() []string { return slices.Concat(t.w.Manifest.Env, sec
 // residentTask describes the task to a worker. The caller must call end after running it.
 func (t *running) residentTask(ctx context.Context, streams []io.Reader, out io.Writer) (task *resident.Task, end func()) {
 	m, secrets := t.w.Manifest, secret.Values(t.secrets)
-	side := func(i int) io.Reader { return t.files(ctx, t.stage.Beside[i], t.sideInputs[i]) }
+	side := func(i int) io.Reader { return t.inputs.files(ctx, t.stage.Beside[i], t.inputs.sideInputs[i]) }
 	inputs := slices.Clone(streams)
-	for i := range t.sideInputs {
+	for i := range t.inputs.sideInputs {
 		inputs = append(inputs, side(i))
 	}
 	var logs io.Writer = t.log
@@ -46,7 +46,7 @@ func (t *running) residentTask(ctx context.Context, streams []io.Reader, out io.
 	log := redact.NewWriter(logs, secrets)
 	task = &resident.Task{
 		Header: resident.Header{
-			Index: t.w.Task.Index, Tasks: t.stage.Tasks, Beside: len(t.sideInputs), Record: m.Record,
+			Index: t.w.Task.Index, Tasks: t.stage.Tasks, Beside: len(t.inputs.sideInputs), Record: m.Record,
 			Env: t.env()[len(t.jobEnv()):],
 		},
 		Inputs: inputs, Reopen: side, Out: out, Log: io.MultiWriter(t.counters.writer(secrets...), log),

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -171,16 +170,18 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 	if !hasTask(w.Manifest, w.Task) {
 		return Output{}, &Failed{Kind: protocol.FailHost, Text: fmt.Sprintf("the job has no task %s", w.Task)}
 	}
+	a := r.assign(w)
+	get := &tracker{Getter: r.cfg.Inputs.Getter(w.Inputs)}
 	t := &running{
-		r: r, w: w,
-		stage: &w.Manifest.Stages[w.Task.Stage],
-		get:   &tracker{Getter: r.cfg.Inputs.Getter(w.Inputs)},
-		put:   &inlinePutter{Putter: cmp.Or(w.Store, r.cfg.Store)},
-		log:   stream.NewHeadTail(subprocess.WithDefaults(w.Manifest.Limits).Log),
+		assignment: a,
+		inputs:     &inputs{assignment: a, get: get},
+		get:        get,
+		put:        &inlinePutter{Putter: cmp.Or(w.Store, r.cfg.Store)},
+		log:        stream.NewHeadTail(subprocess.WithDefaults(w.Manifest.Limits).Log),
 	}
 	out, err := t.runAndWait(WithGPUs(ctx, w.Grant.GPUs))
 	if err == nil {
-		out.Outcome = protocol.Outcome{FailedItems: int(t.failedItems.Load()), Skipped: t.skipped, Read: t.bytesRead()}
+		out.Outcome = protocol.Outcome{FailedItems: int(t.failedItems.Load()), Skipped: t.skipped, Read: t.inputs.bytesRead()}
 		if w.Manifest.Policy.Script && len(t.stage.Steps) > 0 { // they would make the receipts of short tasks much larger
 			out.Outcome.PeakMemory = t.peak.Load()
 			out.Outcome.CPUTime = time.Duration(t.cpu.Load())
@@ -248,14 +249,13 @@ func (r *Runner) Prefetch(ctx context.Context, m *protocol.Manifest, tasks []pro
 	r.cfg.Inputs.Prefetch(ctx, blocks, from)
 }
 
-// running is the state of a running task.
+// running is the state of a running task: its programs, and what they have produced so far.
 type running struct {
-	r     *Runner
-	w     Work
-	stage *protocol.Stage
-	get   *tracker
-	put   *inlinePutter
-	log   *stream.HeadTail
+	*assignment
+	inputs *inputs
+	get    *tracker // that of inputs
+	put    *inlinePutter
+	log    *stream.HeadTail
 
 	secrets  []protocol.Secret
 	peak     atomic.Int64 // see Output.PeakMemory
@@ -263,17 +263,11 @@ type running struct {
 	personal atomic.Bool  // see Output.Personal
 	counters counters
 	tabs     tabs
-	attempt  int           // from 1; see runTries
-	split    storage.Split // empty unless the task reads a split
-	spooled  int64         // bytes of fetched partitions
-	skipped  bool          // the program failed, and the task produces empty output
+	attempt  int  // from 1; see runTries
+	skipped  bool // the program failed, and the task produces empty output
 
 	failedItems atomic.Int64                        // see protocol.Outcome
 	blamed      atomic.Pointer[protocol.FailedItem] // see BlameItem
-
-	spans      []protocol.Span    // the tasks whose results are read
-	list       [][]protocol.Input // their results, by span
-	sideInputs [][]protocol.Input // the side inputs, by stage
 }
 
 // runAndWait runs the task, then cancels its read-ahead and waits for it.
@@ -287,18 +281,18 @@ func (t *running) runAndWait(ctx context.Context) (Output, error) {
 // String describes the task for messages, including its input if that is a single file.
 func (t *running) String() string {
 	text := fmt.Sprintf("%s task %s", t.stage.Kind, t.w.Task)
-	if t.split.Name == "" || len(t.split.Ranges) == 0 {
+	if t.inputs.split.Name == "" || len(t.inputs.split.Ranges) == 0 {
 		return text
 	}
-	text += " over " + t.split.Name
-	if part := t.split.Ranges[0]; part.Length < part.Size {
+	text += " over " + t.inputs.split.Name
+	if part := t.inputs.split.Ranges[0]; part.Length < part.Size {
 		text += fmt.Sprintf(", from byte %d", part.Offset)
 	}
 	return text
 }
 
 func (t *running) run(ctx context.Context) (Output, error) {
-	if err := t.assignInputs(); err != nil {
+	if err := t.inputs.group(); err != nil {
 		return Output{}, err
 	}
 	if err := t.openSecrets(ctx); err != nil {
@@ -314,55 +308,3 @@ func (t *running) run(ctx context.Context) (Output, error) {
 	}
 	return Output{}, &Failed{Kind: protocol.FailLoad, Text: fmt.Sprintf("stages of kind %q are unknown to this version", t.stage.Kind)}
 }
-
-// assignInputs groups the task's inputs by span and side input. It rejects a wrong number of
-// inputs, which would produce a wrong result.
-func (t *running) assignInputs() error {
-	list, beside := protocol.Reads(t.w.Manifest.Stages, t.w.Task)
-	rest, want := t.w.Inputs, 0
-	if t.stage.IsSource() && len(rest) > 0 {
-		rest, want = rest[1:], 1
-	}
-	for _, spans := range [][]protocol.Span{list, beside} {
-		for _, s := range spans {
-			want += s.Count
-		}
-	}
-	if len(t.w.Inputs) != want {
-		return fmt.Errorf("received %d inputs but expected %d", len(t.w.Inputs), want)
-	}
-	deal := func(spans []protocol.Span) (out [][]protocol.Input) {
-		for _, s := range spans {
-			out = append(out, rest[:s.Count])
-			rest = rest[s.Count:]
-		}
-		return out
-	}
-	t.spans = list
-	t.list = deal(list)
-	t.sideInputs = deal(beside)
-	return nil
-}
-
-// bytesRead returns the size of the task's input. A concat task reads none of its inputs.
-func (t *running) bytesRead() int64 {
-	n, whole := t.spooled, t.sideInputs
-	if t.stage.Kind == protocol.MapStage || t.stage.Kind == protocol.ZipStage {
-		whole = slices.Concat(t.list, t.sideInputs)
-	}
-	for _, r := range t.split.Ranges {
-		n += r.Length
-	}
-	for _, in := range slices.Concat(whole...) {
-		n += in.Size
-	}
-	return n
-}
-
-// sortMemory returns how many bytes the task may use for sorting and merging.
-func (t *running) sortMemory() int64 {
-	return max(minSort, min(t.r.cfg.SortMemory, t.w.Manifest.Limits.Memory/2))
-}
-
-// minSort is the least memory with which merge buffers are effective.
-const minSort = 1 << 20

@@ -34,17 +34,17 @@ func pieceOf(in protocol.Input, doc protocol.Shuffle, p int) piece {
 }
 
 // documents reads the shuffle documents of the inputs.
-func (t *running) documents(ctx context.Context, list []protocol.Input) ([]protocol.Shuffle, error) {
-	return fanout.Map(ctx, fetchers, list, t.document)
+func (src *inputs) documents(ctx context.Context, list []protocol.Input) ([]protocol.Shuffle, error) {
+	return fanout.Map(ctx, fetchers, list, src.document)
 }
 
 // document reads and validates the shuffle document of an input.
-func (t *running) document(ctx context.Context, in protocol.Input) (protocol.Shuffle, error) {
+func (src *inputs) document(ctx context.Context, in protocol.Input) (protocol.Shuffle, error) {
 	var doc protocol.Shuffle
-	if err := storage.GetDoc(ctx, t.get, in.CID, &doc); err != nil {
+	if err := storage.GetDoc(ctx, src.get, in.CID, &doc); err != nil {
 		return protocol.Shuffle{}, lost(in.CID, err)
 	}
-	want := t.w.Manifest.Stages[t.stage.From[0]].Partitions
+	want := src.w.Manifest.Stages[src.stage.From[0]].Partitions
 	if len(doc.Parts) != want || !isContiguous(doc) {
 		return protocol.Shuffle{}, lost(in.CID, fmt.Errorf("it is not a shuffle document of %d partitions", want))
 	}
@@ -80,19 +80,19 @@ type spool struct {
 }
 
 // spool fetches the pieces into memory if they fit, and otherwise into a scratch file.
-func (t *running) spool(ctx context.Context, pieces []piece) (*spool, error) {
-	s := &spool{pieces: make([]io.Reader, len(pieces)), packed: t.w.Manifest.Stages[t.stage.From[0]].Packed}
+func (src *inputs) spool(ctx context.Context, pieces []piece) (*spool, error) {
+	s := &spool{pieces: make([]io.Reader, len(pieces)), packed: src.w.Manifest.Stages[src.stage.From[0]].Packed}
 	var remote []int                                 // the pieces to fetch
 	at, size := make([]int64, len(pieces)), int64(0) // their offsets in s.data
-	t.spooled = 0
+	src.spooled = 0
 	for i, p := range pieces {
-		if t.spooled += p.part.Length; t.spooled > maxSpool {
+		if src.spooled += p.part.Length; src.spooled > maxSpool {
 			return nil, fmt.Errorf("%d inputs are too large to merge: more than %d bytes", len(pieces), int64(maxSpool))
 		}
 		if p.part.Length == 0 {
 			continue
 		}
-		if r, local := t.w.Scratch.Section(ctx, p.file, p.part.Offset, p.part.Length); local {
+		if r, local := src.w.Scratch.Section(ctx, p.file, p.part.Offset, p.part.Length); local {
 			s.pieces[i] = stream.MapError(r.Read, func(err error) error { return lost(p.in.CID, err) })
 		} else {
 			remote = append(remote, i)
@@ -100,10 +100,10 @@ func (t *running) spool(ctx context.Context, pieces []piece) (*spool, error) {
 			size += p.part.Length
 		}
 	}
-	if size <= t.sortMemory() {
+	if size <= src.sortMemory() {
 		s.data = shuffle.NewMemoryFile(size)
 	} else {
-		f, err := shuffle.Scratch(t.r.scratch)
+		f, err := shuffle.Scratch(src.r.scratch)
 		if err != nil {
 			return nil, err
 		}
@@ -111,7 +111,7 @@ func (t *running) spool(ctx context.Context, pieces []piece) (*spool, error) {
 	}
 	_, err := fanout.Map(ctx, fetchers, remote, func(ctx context.Context, i int) (struct{}, error) {
 		s.pieces[i] = io.NewSectionReader(s.data, at[i], pieces[i].part.Length)
-		return struct{}{}, t.fetch(ctx, pieces[i], io.NewOffsetWriter(s.data, at[i]))
+		return struct{}{}, src.fetch(ctx, pieces[i], io.NewOffsetWriter(s.data, at[i]))
 	})
 	if err != nil {
 		_ = s.Close() // the file is unlinked, so an error leaks nothing
@@ -121,9 +121,9 @@ func (t *running) spool(ctx context.Context, pieces []piece) (*spool, error) {
 }
 
 // fetch writes one piece to w.
-func (t *running) fetch(ctx context.Context, p piece, w io.WriterAt) error {
+func (src *inputs) fetch(ctx context.Context, p piece, w io.WriterAt) error {
 	to := &boundedWriter{w: w, size: p.part.Length}
-	err := t.r.cfg.Inputs.Range(ctx, p.file, p.part.Offset, p.part.Length, protocol.Sum{Digest: p.part.Sum, Kind: t.w.Manifest.Sums()}, p.in, to)
+	err := src.r.cfg.Inputs.Range(ctx, p.file, p.part.Offset, p.part.Length, protocol.Sum{Digest: p.part.Sum, Kind: src.w.Manifest.Sums()}, p.in, to)
 	if to.err != nil {
 		return fmt.Errorf("buffering a fetched input: %w", to.err)
 	}

@@ -42,8 +42,8 @@ func setsAny(env []string, variables ...string) bool {
 }
 
 // isStreaming reports whether p runs with Hadoop Streaming semantics.
-func (t *running) isStreaming(p *protocol.Program) bool {
-	return t.w.Manifest.Streaming() && isSubprocess(p) && !p.Errands
+func (a *assignment) isStreaming(p *protocol.Program) bool {
+	return a.w.Manifest.Streaming() && isSubprocess(p) && !p.Errands
 }
 
 // exited reports whether err is a non-zero exit of the program itself.

@@ -75,8 +75,8 @@ func (t *running) startSubprocess(ctx context.Context, p *protocol.Program, from
 }
 
 // commandProgram returns the program for a command, and the input that the program does not contain.
-func (t *running) commandProgram(p *protocol.Program, files command.Files, in io.Reader) (subprocess.Program, io.Reader, error) {
-	m := t.w.Manifest
+func (a *assignment) commandProgram(p *protocol.Program, files command.Files, in io.Reader) (subprocess.Program, io.Reader, error) {
+	m := a.w.Manifest
 	setup := command.Setup{Files: files, Slots: m.Require.Cores}
 	if !p.Errands {
 		single := command.Single{Setup: setup, Text: p.Command}
@@ -110,8 +110,8 @@ type localProgram struct {
 // prepare fetches the program's module and files to the local disk. They stay until release is
 // called.
 func (t *running) prepare(ctx context.Context, p *protocol.Program) (out localProgram, release func(), err error) {
-	files := make([]protocol.File, len(t.sideInputs))
-	for i, list := range t.sideInputs {
+	files := make([]protocol.File, len(t.inputs.sideInputs))
+	for i, list := range t.inputs.sideInputs {
 		files[i].Name = t.w.Manifest.Stages[t.stage.Beside[i]].Name
 		if files[i].CID, _, err = t.join(ctx, list); err != nil {
 			return out, nil, err
