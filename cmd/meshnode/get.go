@@ -43,7 +43,7 @@ func newCat(a *app) *cobra.Command {
 				return err
 			}
 			err = x.node.Cat(x.ctx, id, x.out)
-			if errors.Is(err, cause.ErrFolderCID) {
+			if errors.Is(err, cause.ErrDirectoryCID) {
 				return clierr.WithHint(fmt.Errorf("%s is a folder, not a file", id), "download it with: "+x.Command()+" get "+id.String()+" -o PATH")
 			}
 			if err != nil && id.Codec() == protocol.CodecDagCBOR {

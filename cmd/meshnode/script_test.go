@@ -175,7 +175,7 @@ func scenario(ts *testscript.TestScript, name string) *localtest.Node {
 		n.Stories = explanations(first, second, running, st)
 	case "ended":
 		n.Errs["Cancel"] = fmt.Errorf("%w: it is final, and stays so", node.ErrEnded)
-		n.Errs["Cat"] = cause.Mark(fmt.Errorf("%w: %s is a folder; fetch it with get", node.ErrInput, localtest.Job()), cause.ErrFolderCID)
+		n.Errs["Cat"] = cause.Mark(fmt.Errorf("%w: %s is a folder; fetch it with get", node.ErrInput, localtest.Job()), cause.ErrDirectoryCID)
 		n.Members[1].State, n.State.Away = node.Dead, 1
 	case "no admin":
 		n.Errs["Invite"] = fmt.Errorf("%w; no live member of its region default may", node.ErrNotAdmin)

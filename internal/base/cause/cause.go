@@ -12,7 +12,7 @@ var (
 	ErrNoSecret         = errors.New("the node has no such secret")
 	ErrCompile          = errors.New("a Go program does not compile")
 	ErrBadModule        = errors.New("a file is not a WASI program")
-	ErrFolderCID        = errors.New("a CID names a folder instead of a file")
+	ErrDirectoryCID     = errors.New("a CID names a folder instead of a file")
 	ErrDrainInterrupted = errors.New("another request has taken over or canceled the drain")
 	ErrNoMemberKnows    = errors.New("every member has answered that it does not know a job")
 )

@@ -140,7 +140,7 @@ func (s *Service) Cat(ctx context.Context, c protocol.CID, w io.Writer) error {
 		return err
 	}
 	if stat.Dir {
-		return cause.Mark(fmt.Errorf("%w: %s is a folder; fetch it with get", api.ErrInput, c), cause.ErrFolderCID)
+		return cause.Mark(fmt.Errorf("%w: %s is a folder; fetch it with get", api.ErrInput, c), cause.ErrDirectoryCID)
 	}
 	file, err := storage.NewFile(ctx, get, c)
 	if err == nil {

@@ -42,7 +42,7 @@ func TestCommand(t *testing.T) {
 		{name: "more environment", command: `echo "$A,$B,$LANG,$MESHNODE_TASK"; [ -n "$PATH" ]`,
 			env: []string{"A=1 2", "B=x=y", "LANG=C", "MESHNODE_TASK=0/3"}, out: "1 2,x=y,C,0/3\n"},
 		{name: "another home", command: `setsid sleep 1000 & echo $HOME`, env: []string{"HOME=/none"}, out: "/none\n"},
-		{name: "home is the folder", command: `[ "$HOME" = "$PWD" ] && ls -A && stat -c %a .`, out: "700\n"},
+		{name: "home is the directory", command: `[ "$HOME" = "$PWD" ] && ls -A && stat -c %a .`, out: "700\n"},
 		{name: "no descriptor leaks", command: "exec ls /proc/self/fd", out: "0\n1\n2\n3\n"},
 		{name: "leaves a process", command: "sleep 1000 & echo started", out: "started\n"},
 		{name: "leaves a session", command: "setsid sh -c 'sleep 1000 & sleep 1000' & echo started", out: "started\n"},

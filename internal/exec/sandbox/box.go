@@ -17,7 +17,7 @@ type Box struct {
 	policy *Policy
 	// The command's directories are in parent. With namespaces, scratch and shm appear as scratchPaths and
 	// shmPath.
-	parent, folder, home, tmp, scratch, shm string
+	parent, workDir, home, tmp, scratch, shm string
 
 	view       *view         // nil without namespaces
 	ownMounts  []uint64      // the IDs of the view's mounts that hold only the command's files
@@ -26,20 +26,20 @@ type Box struct {
 	closed     chan struct{} // closed by Close
 }
 
-// Open prepares a sandbox for a command that runs in folder, which must be the only entry of its parent.
+// Open prepares a sandbox for a command that runs in dir, which must be the only entry of its parent.
 // Once the command's processes have exited, the caller must call Close and remove the other entries.
-func (h *Helper) Open(p *Policy, folder string) (_ *Box, err error) {
+func (h *Helper) Open(p *Policy, dir string) (_ *Box, err error) {
 	// The thread that starts the command is in the command's Landlock domain, and shares its memory
 	// with the rest of this process. This keeps the command from reading or writing that memory.
 	if err := unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0); err != nil {
 		return nil, fmt.Errorf("protecting the helper's memory: %w", err)
 	}
-	if folder, err = Resolve(folder); err != nil {
+	if dir, err = Resolve(dir); err != nil {
 		return nil, err
 	}
-	parent := filepath.Dir(folder)
+	parent := filepath.Dir(dir)
 	b := &Box{
-		policy: p, closed: make(chan struct{}), parent: parent, folder: folder, home: HomeDir(folder),
+		policy: p, closed: make(chan struct{}), parent: parent, workDir: dir, home: HomeDir(dir),
 		tmp: filepath.Join(parent, "tmp"), scratch: filepath.Join(parent, "scratch"), shm: filepath.Join(parent, "shm"),
 	}
 	defer func() {
@@ -84,12 +84,12 @@ func (h *Helper) Open(p *Policy, folder string) (_ *Box, err error) {
 	return b, err
 }
 
-// own returns the directories that the command can write, starting with its folder.
+// own returns the directories that the command can write, starting with its working directory.
 func (b *Box) own() []string {
 	if b.policy.Layers.Namespaces {
-		return []string{b.folder, b.home, b.tmp, b.scratch, b.shm}
+		return []string{b.workDir, b.home, b.tmp, b.scratch, b.shm}
 	}
-	return []string{b.folder, b.home, b.tmp}
+	return []string{b.workDir, b.home, b.tmp}
 }
 
 // owns reports whether a file is in the command's directories. With namespaces, its path proves nothing,

@@ -159,7 +159,7 @@ func (h *Helper) mountsOf(b *Box) ([]mount, error) {
 	// Files cannot be renamed across mounts, so the command's directories are in one. This process and the node
 	// use their paths, so the command must not replace them with links. The kernel refuses that for a directory
 	// on which something is mounted, even if another mount covers it.
-	for _, dir := range []string{b.parent, b.folder, b.home, b.parent} {
+	for _, dir := range []string{b.parent, b.workDir, b.home, b.parent} {
 		mounts = append(mounts, mount{source: dir, target: dir})
 	}
 	return mounts, nil

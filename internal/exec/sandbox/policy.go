@@ -66,8 +66,8 @@ func (p *Policy) readable(path string) bool {
 	})
 }
 
-// A confined command runs in a folder whose parent belongs to its helper. The command's other directories
+// A confined command runs in a directory whose parent belongs to its helper. Its other directories
 // are in that parent too, so that it can move files between them.
 
-// HomeDir returns the home directory of a confined command that runs in folder.
-func HomeDir(folder string) string { return filepath.Join(filepath.Dir(folder), "home") }
+// HomeDir returns the home directory of a confined command that runs in dir.
+func HomeDir(dir string) string { return filepath.Join(filepath.Dir(dir), "home") }

@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// Folder is the sandbox's directory in that of the node.
-const Folder = "sandbox"
+// DirName is the sandbox's directory in that of the node.
+const DirName = "sandbox"
 
 const (
 	// maxPaths limits the paths that the owner adds, because each costs time for every command.
@@ -166,7 +166,7 @@ func (s *Survey) Policy() (*Policy, error) {
 	defer s.mu.Unlock()
 	if began := time.Now(); began.After(s.due) || s.watch.changed(s.write) {
 		policy, closed := s.survey()
-		if err := policy.refuse(closed, filepath.Join(s.cfg.NodeDir, Folder, "closed", "bin")); err != nil {
+		if err := policy.refuse(closed, filepath.Join(s.cfg.NodeDir, DirName, "closed", "bin")); err != nil {
 			s.due = time.Time{} // the watchlist is newer than the policy
 			return nil, fmt.Errorf("preparing the sandbox's search path: %w", err)
 		}

@@ -36,13 +36,13 @@ func TestCommandRoundTrip(t *testing.T) {
 
 func TestInvalidCommands(t *testing.T) {
 	for name, e := range map[string]*Command{
-		"a file above its folder": {Files: []File{{Name: "../x"}}},
-		"an absolute file":        {Files: []File{{Name: "/x"}}},
-		"a file of no size":       {Files: []File{{Name: "x", Size: -1}}},
-		"a return above":          {Returns: []string{"a/../../x"}},
-		"a long command":          {Command: strings.Repeat("x", MaxCommand+1)},
-		"a NUL":                   {Command: "a\x00b"},
-		"endless files":           {Files: []File{{Name: "x", Size: 1 << 62}, {Name: "y", Size: 1 << 62}}},
+		"a file above its directory": {Files: []File{{Name: "../x"}}},
+		"an absolute file":           {Files: []File{{Name: "/x"}}},
+		"a file of no size":          {Files: []File{{Name: "x", Size: -1}}},
+		"a return above":             {Returns: []string{"a/../../x"}},
+		"a long command":             {Command: strings.Repeat("x", MaxCommand+1)},
+		"a NUL":                      {Command: "a\x00b"},
+		"endless files":              {Files: []File{{Name: "x", Size: 1 << 62}, {Name: "y", Size: 1 << 62}}},
 	} {
 		if got, err := Read(bufio.NewReader(bytes.NewReader(Append(nil, e)))); !errors.Is(err, ErrMalformed) {
 			t.Errorf("%s: %+v, %v", name, got, err)
@@ -66,12 +66,12 @@ func TestIdentity(t *testing.T) {
 		t.Error("its number, a limit or a tag changes the identity")
 	}
 	for name, got := range map[string]string{
-		"the command": id(func(e *Command) { e.Command = "wc  x" }, "a", "", ""),
-		"a file":      id(same, "b", "", ""),
-		"its name":    id(func(e *Command) { e.Files = []File{{Name: "y", Size: 1}} }, "a", "", ""),
-		"the input":   id(same, "a", "x", ""),
-		"the folder":  id(func(e *Command) { e.Dir = "/" }, "a", "", ""),
-		"the context": id(same, "a", "", "HOME=/"),
+		"the command":   id(func(e *Command) { e.Command = "wc  x" }, "a", "", ""),
+		"a file":        id(same, "b", "", ""),
+		"its name":      id(func(e *Command) { e.Files = []File{{Name: "y", Size: 1}} }, "a", "", ""),
+		"the input":     id(same, "a", "x", ""),
+		"the directory": id(func(e *Command) { e.Dir = "/" }, "a", "", ""),
+		"the context":   id(same, "a", "", "HOME=/"),
 	} {
 		if got == want {
 			t.Errorf("%s does not change the identity", name)

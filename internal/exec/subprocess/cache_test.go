@@ -15,7 +15,7 @@ func TestCacheIsPerUser(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := openCache(dir); err != nil || got != filepath.Join(user, "meshnode", "modules") {
-		t.Errorf("compiled modules are in %s, %v; want the user's cache folder", got, err)
+		t.Errorf("compiled modules are in %s, %v; want the user's cache directory", got, err)
 	}
 	file := filepath.Join(home, "file")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
@@ -24,6 +24,6 @@ func TestCacheIsPerUser(t *testing.T) {
 	t.Setenv("HOME", file)
 	t.Setenv("XDG_CACHE_HOME", file)
 	if got, err := openCache(dir); err != nil || got != filepath.Join(dir, "cache") {
-		t.Errorf("compiled modules are in %s, %v; want a folder of the pool's", got, err)
+		t.Errorf("compiled modules are in %s, %v; want a directory of the pool's", got, err)
 	}
 }

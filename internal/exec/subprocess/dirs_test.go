@@ -19,7 +19,7 @@ func TestLiveDirsAreKept(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(first.own); err != nil {
-		t.Errorf("the second pool removed the first one's folder: %v", err)
+		t.Errorf("the second pool removed the first one's directory: %v", err)
 	}
 	for _, f := range []*poolDirs{first, second} {
 		if err := f.close(); err != nil {
@@ -43,7 +43,7 @@ func TestStaleDirsAreRemoved(t *testing.T) {
 	}
 	defer f.close()
 	if _, err := os.Stat(filepath.Join(dir, "tasks", "old")); !os.IsNotExist(err) {
-		t.Errorf("the folder of a pool that is gone is still there: %v", err)
+		t.Errorf("the directory of a pool that is gone is still there: %v", err)
 	}
 }
 

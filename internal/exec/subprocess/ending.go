@@ -10,11 +10,13 @@ import (
 // command's processes SIGTERM, waits up to the grace period for them to exit, and kills those that remain.
 // The parent kills a child that takes much longer than that.
 
-// maxSpared bounds the time for which a child may wait for its parent.
-const maxSpared = 24 * time.Hour
+// maxCallWait bounds the time for which a child may wait for its parent.
+const maxCallWait = 24 * time.Hour
 
-// spare gives a stopped child more time than endGrace from now.
-func (t *running) spare(extra time.Duration) { t.spared.Store(new(time.Now().Add(endGrace + extra))) }
+// postponeKill gives a stopped child more time than endGrace from now.
+func (t *running) postponeKill(extra time.Duration) {
+	t.killAfter.Store(new(time.Now().Add(endGrace + extra)))
+}
 
 // tell sends the child a frame without content, or kills it if it does not read.
 func (t *running) tell(kind frame.Kind) {
@@ -34,8 +36,8 @@ func (t *running) enforceStop() {
 		case <-abort:
 		case <-closing:
 		case <-time.After(min(wait, endGrace)):
-			if wait = 0; !hurried && t.spared.Load() != nil {
-				wait = time.Until(*t.spared.Load())
+			if wait = 0; !hurried && t.killAfter.Load() != nil {
+				wait = time.Until(*t.killAfter.Load())
 			}
 			continue
 		}

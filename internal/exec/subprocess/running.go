@@ -39,11 +39,11 @@ type running struct {
 	done    chan struct{} // closed when the child has sent its last frame
 	credits chan struct{} // one token per input frame that may be sent
 
-	stopOnce sync.Once
-	stopped  chan struct{} // closed by stop
-	cause    error         // why it was stopped; valid once stopped is closed
-	enforcer sync.WaitGroup
-	spared   atomic.Pointer[time.Time] // until when a stopped child is not killed
+	stopOnce  sync.Once
+	stopped   chan struct{} // closed by stop
+	cause     error         // why it was stopped; valid once stopped is closed
+	enforcer  sync.WaitGroup
+	killAfter atomic.Pointer[time.Time] // until when a stopped child is not killed
 
 	log      *stream.HeadTail
 	stderr   *redact.Writer // writes to log and to run.Err
@@ -229,7 +229,7 @@ func (t *running) listen() {
 		case frameGrace:
 			var grace time.Duration
 			if protocol.Decode(content, &grace) == nil {
-				t.spare(grace)
+				t.postponeKill(grace)
 			}
 		case frameEventPart:
 			t.event = append(t.event, content...)
@@ -257,9 +257,9 @@ func (t *running) deliver(last []byte) {
 
 // answer delivers an event for which the child waits. It is not killed meanwhile.
 func (t *running) answer(last []byte) {
-	t.spare(maxSpared)
+	t.postponeKill(maxCallWait)
 	t.deliver(last)
-	t.spare(0)
+	t.postponeKill(0)
 	t.answered = true
 	t.tell(frameReturn)
 }

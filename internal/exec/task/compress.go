@@ -13,8 +13,8 @@ const zstdWindow = 256 << 10
 // off.
 type compressor struct{ enc *zstd.Encoder }
 
-func newCompressor(packed bool) *compressor {
-	if !packed {
+func newCompressor(enabled bool) *compressor {
+	if !enabled {
 		return &compressor{}
 	}
 	enc, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(zstdWindow))

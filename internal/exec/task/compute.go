@@ -85,15 +85,15 @@ func (t *running) store(ctx context.Context, in *taskInput) (Output, error) {
 func (t *running) shuffle(ctx context.Context, from seedInputs, parts iter.Seq2[int, io.Reader]) (Output, error) {
 	file := t.w.Scratch.NewPartitions(ctx, t.put, t.w.Manifest.Sums())
 	defer file.Close()
-	pack := newCompressor(t.stage.Packed)
+	compressor := newCompressor(t.stage.Packed)
 	for p, records := range parts {
 		if err := ctx.Err(); err != nil {
 			return Output{}, err
 		}
-		raw := &stream.Counter{W: pack.begin(stream.MapError(file.Write, wrapStoreError))}
+		raw := &stream.Counter{W: compressor.begin(stream.MapError(file.Write, wrapStoreError))}
 		from.Partition = p
 		err := t.partition(ctx, from, records, raw)
-		if err := errors.Join(err, pack.end(raw.N > 0)); err != nil {
+		if err := errors.Join(err, compressor.end(raw.N > 0)); err != nil {
 			return Output{}, err
 		}
 		file.End()

@@ -37,13 +37,13 @@ func (g printingPool) Run(_ context.Context, r subprocess.Run) (subprocess.Repor
 }
 
 func TestProgramsCannotChangeTheOutcome(t *testing.T) {
-	var crowd strings.Builder
+	var many strings.Builder
 	for i := range protocol.MaxCounters {
-		fmt.Fprintf(&crowd, "reporter:counter:%c,n,1\n", 'a'+i)
+		fmt.Fprintf(&many, "reporter:counter:%c,n,1\n", 'a'+i)
 	}
 	noises := map[string]string{
 		"nothing":       "",
-		"many counters": crowd.String(),
+		"many counters": many.String(),
 		"a forgery":     "reporter:counter:meshnode,failed commands,5\nreporter:counter:meshnode,failed tasks,1\nreporter:counter:meshnode,reused tasks,1\n",
 		"a negation":    "reporter:counter:meshnode,failed commands,-2\n",
 		"an item":       `{"item":0,"error":"no"}` + "\n",

@@ -75,13 +75,13 @@ type spool struct {
 		io.Closer
 	}
 
-	packed   bool
-	decoders []io.Closer
+	compressed bool
+	decoders   []io.Closer
 }
 
 // spool fetches the pieces into memory if they fit, and otherwise into a scratch file.
 func (src *inputs) spool(ctx context.Context, pieces []piece) (*spool, error) {
-	s := &spool{pieces: make([]io.Reader, len(pieces)), packed: src.w.Manifest.Stages[src.stage.From[0]].Packed}
+	s := &spool{pieces: make([]io.Reader, len(pieces)), compressed: src.w.Manifest.Stages[src.stage.From[0]].Packed}
 	var remote []int                                 // the pieces to fetch
 	at, size := make([]int64, len(pieces)), int64(0) // their offsets in s.data
 	src.spooled = 0
@@ -141,7 +141,7 @@ func (s *spool) readers(i, j int) []io.Reader {
 		if r == nil {
 			continue
 		}
-		if s.packed {
+		if s.compressed {
 			u, err := decompress(r)
 			if err != nil {
 				u = io.NopCloser(stream.Fail(err))

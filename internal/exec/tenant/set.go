@@ -17,8 +17,8 @@ import (
 
 // Names in the node's directory and in a tenant's.
 const (
-	// Folder holds the tenants' directories.
-	Folder = sandbox.Folder
+	// DirName holds the tenants' directories.
+	DirName = sandbox.DirName
 	// SocketName is the name under which clients look for a node's socket.
 	SocketName = "meshnode.sock"
 	// CacheName is the directory in which workers cache Python packages.
@@ -54,14 +54,14 @@ type entry struct {
 
 // New returns an empty Set. It fails with sandbox.ErrUnsupported and sandbox.ErrPath.
 func New(cfg sandbox.Config) (*Set, error) {
-	if err := os.MkdirAll(filepath.Join(cfg.NodeDir, Folder), 0o700); err != nil {
+	if err := os.MkdirAll(filepath.Join(cfg.NodeDir, DirName), 0o700); err != nil {
 		return nil, err
 	}
 	survey, err := sandbox.NewSurvey(cfg)
 	if err != nil {
 		return nil, err
 	}
-	root, err := sandbox.Resolve(filepath.Join(cfg.NodeDir, Folder))
+	root, err := sandbox.Resolve(filepath.Join(cfg.NodeDir, DirName))
 	if err != nil {
 		return nil, err
 	}

@@ -75,7 +75,7 @@ func TestCompileGoErrors(t *testing.T) {
 				}
 			}
 			if strings.Contains(err.Error(), "compile-go-") {
-				t.Errorf("the error shows our own folder: %q", err)
+				t.Errorf("the error shows our own directory: %q", err)
 			}
 		})
 	}
@@ -130,7 +130,7 @@ func TestCheck(t *testing.T) {
 		})
 	}
 	if err := Check(t.TempDir()); err == nil {
-		t.Error("a folder passed")
+		t.Error("a directory passed")
 	}
 	if err := Check(filepath.Join(t.TempDir(), "none")); err == nil {
 		t.Error("a missing file passed")

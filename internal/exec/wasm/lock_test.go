@@ -30,7 +30,7 @@ func TestModuleLock(t *testing.T) {
 		after(20*time.Second+maxCompileWait, "the turn behind one that hangs")
 		second()
 		lockModule(filepath.Join(cache, "missing"), moduleKey{1})()
-		after(20*time.Second+maxCompileWait, "the turn in a folder that is gone")
+		after(20*time.Second+maxCompileWait, "the turn in a directory that is gone")
 	})
 	if left, err := os.ReadDir(cache); len(left) > 0 || err != nil {
 		t.Errorf("leftover locks: %v, %v", left, err)

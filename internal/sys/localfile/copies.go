@@ -18,7 +18,7 @@ import (
 	"github.com/meshnode/meshnode/internal/sys/disk"
 )
 
-// copiesPrefix begins the name of a folder that Unpack creates.
+// copiesPrefix begins the name of a directory that Unpack creates.
 const copiesPrefix = "meshnode-copies-"
 
 // copyPrefix matches what CopyOf puts before the original path.
@@ -127,8 +127,8 @@ func packFile(archive *tar.Writer, h *tar.Header, local string, info fs.FileInfo
 	return err
 }
 
-// Unpack reads a tar file into a new folder in parent, and returns the folder's absolute path. It writes
-// nothing outside that folder. Unless it fails, the caller must call Remove.
+// Unpack reads a tar file into a new directory in parent, and returns the directory's absolute path. It writes
+// nothing outside that directory. Unless it fails, the caller must call Remove.
 func Unpack(r io.Reader, parent string) (dir string, err error) {
 	if parent, err = Abs(parent); err != nil {
 		return "", err
@@ -203,7 +203,7 @@ func setAttributes(root *os.Root, h *tar.Header) error {
 	return cmp.Or(root.Chmod(h.Name, mode), root.Chtimes(h.Name, time.Time{}, h.ModTime))
 }
 
-// Remove removes a folder of Unpack, even if it has read-only directories. It is a temporary folder, so
+// Remove removes a directory of Unpack, even if it has read-only directories. It is a temporary directory, so
 // errors are ignored.
 func Remove(dir string) {
 	_ = filepath.WalkDir(dir, func(at string, e fs.DirEntry, err error) error {

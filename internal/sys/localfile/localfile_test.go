@@ -99,7 +99,7 @@ func TestCopiesKeepContentAndAttributes(t *testing.T) {
 	}
 }
 
-func TestUnpackStaysInItsFolder(t *testing.T) {
+func TestUnpackStaysInItsDirectory(t *testing.T) {
 	parent := t.TempDir()
 	for name, headers := range map[string][]tar.Header{
 		"a parent": {{Name: "../out"}},

@@ -81,7 +81,7 @@ func (c Cache) path(sandbox, name string) string {
 	if sandbox == "" {
 		return filepath.Join(c.nodeDir, tenant.CacheName, name)
 	}
-	return filepath.Join(c.nodeDir, tenant.Folder, sandbox, tenant.CacheName, name)
+	return filepath.Join(c.nodeDir, tenant.DirName, sandbox, tenant.CacheName, name)
 }
 
 // List returns the packages, sorted by name and version.
@@ -140,7 +140,7 @@ func (c Cache) Sweep() error {
 type entry struct{ sandbox, name string }
 
 func (c Cache) entries() ([]entry, error) {
-	tenants, err := readNames(filepath.Join(c.nodeDir, tenant.Folder))
+	tenants, err := readNames(filepath.Join(c.nodeDir, tenant.DirName))
 	if err != nil {
 		return nil, err
 	}

@@ -77,7 +77,7 @@ var errorCauses = []errorKind{
 	{code: "no_secret", sentinel: cause.ErrNoSecret},
 	{code: "compile_failed", sentinel: cause.ErrCompile},
 	{code: "bad_module", sentinel: cause.ErrBadModule},
-	{code: "folder_cid", sentinel: cause.ErrFolderCID},
+	{code: "folder_cid", sentinel: cause.ErrDirectoryCID},
 	{code: "drain_interrupted", sentinel: cause.ErrDrainInterrupted},
 	{code: "nowhere_to_drain", sentinel: api.ErrNowhere},
 	{code: "no_space", sentinel: syscall.ENOSPC},
