@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// Folder is the sandbox's directory in that of the node.
-const Folder = "sandbox"
+// DirName is the sandbox's directory in that of the node.
+const DirName = "sandbox"
 
 const (
 	// maxPaths limits the paths that the owner adds, because each costs time for every command.
@@ -150,8 +150,11 @@ func ownHome() string {
 	if err == nil {
 		home, err = Resolve(home)
 	}
+	if err != nil || home == "/" {
+		return ""
+	}
 	var st syscall.Stat_t
-	if err != nil || home == "/" || syscall.Stat(home, &st) != nil || int(st.Uid) != os.Geteuid() {
+	if syscall.Stat(home, &st) != nil || int(st.Uid) != os.Geteuid() {
 		return ""
 	}
 	return home
@@ -163,7 +166,7 @@ func (s *Survey) Policy() (*Policy, error) {
 	defer s.mu.Unlock()
 	if began := time.Now(); began.After(s.due) || s.watch.changed(s.write) {
 		policy, closed := s.survey()
-		if err := policy.refuse(closed, filepath.Join(s.cfg.NodeDir, Folder, "closed", "bin")); err != nil {
+		if err := policy.refuse(closed, filepath.Join(s.cfg.NodeDir, DirName, "closed", "bin")); err != nil {
 			s.due = time.Time{} // the watchlist is newer than the policy
 			return nil, fmt.Errorf("preparing the sandbox's search path: %w", err)
 		}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
 	"github.com/meshnode/meshnode/internal/exec/jobslot"
+	"github.com/meshnode/meshnode/internal/exec/resource"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
@@ -44,7 +44,7 @@ type Config struct {
 	SortMemory int64
 	Host       Host // for the commands of jobs with content
 	// Memory, if not nil, limits the total memory of the node's subprocesses.
-	Memory *subprocess.Budget
+	Memory *resource.Budget
 	// Disk limits the bytes in a command's directory. Zero means half of the free space.
 	Disk int64
 	// Tenants confines commands. If it is nil, they run without a sandbox.
@@ -167,24 +167,31 @@ func NewRunner(cfg Config) *Runner {
 // the output has only the log.
 func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 	begin := time.Now()
-	if k := w.Task; k.Stage < 0 || k.Stage >= len(w.Manifest.Stages) || k.Index < 0 || k.Index >= w.Manifest.Stages[k.Stage].Tasks {
-		return Output{}, &Failed{Kind: protocol.FailHost, Text: fmt.Sprintf("the job has no task %s", k)}
+	if !hasTask(w.Manifest, w.Task) {
+		return Output{}, &Failed{Kind: protocol.FailHost, Text: fmt.Sprintf("the job has no task %s", w.Task)}
 	}
+	a := r.assign(w)
+	get := &tracker{Getter: r.cfg.Inputs.Getter(w.Inputs)}
 	t := &running{
-		r: r, w: w,
-		stage: &w.Manifest.Stages[w.Task.Stage],
-		get:   &tracker{Getter: r.cfg.Inputs.Getter(w.Inputs)},
-		put:   &inlinePutter{Putter: cmp.Or(w.Store, r.cfg.Store)},
-		log:   stream.NewHeadTail(subprocess.WithDefaults(w.Manifest.Limits).Log),
+		assignment: a,
+		inputs:     &inputs{assignment: a, get: get},
+		get:        get,
+		put:        &inlinePutter{Putter: cmp.Or(w.Store, r.cfg.Store)},
+		log:        stream.NewHeadTail(subprocess.WithDefaults(w.Manifest.Limits).Log),
 	}
 	out, err := t.runAndWait(WithGPUs(ctx, w.Grant.GPUs))
 	if err == nil {
-		out.Outcome = protocol.Outcome{FailedItems: int(t.failedItems.Load()), Skipped: t.skipped, Read: t.bytesRead()}
+		out.Outcome = protocol.Outcome{FailedItems: int(t.failedItems.Load()), Skipped: t.skipped, Read: t.inputs.bytesRead()}
 		if w.Manifest.Policy.Script && len(t.stage.Steps) > 0 { // they would make the receipts of short tasks much larger
-			out.Outcome.PeakMemory, out.Outcome.CPUTime = t.peak.Load(), time.Duration(t.cpu.Load())
+			out.Outcome.PeakMemory = t.peak.Load()
+			out.Outcome.CPUTime = time.Duration(t.cpu.Load())
 		}
-		out.Block, out.PeakMemory, out.Personal = t.put.block(out.Result), t.peak.Load(), t.personal.Load()
-		out.Log, out.Took, out.Counters = t.log.Bytes(), time.Since(begin), t.counters.all()
+		out.Block = t.put.block(out.Result)
+		out.PeakMemory = t.peak.Load()
+		out.Personal = t.personal.Load()
+		out.Log = t.log.Bytes()
+		out.Took = time.Since(begin)
+		out.Counters = t.counters.all()
 		return out, nil
 	}
 	if ctx.Err() != nil {
@@ -192,11 +199,19 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 	}
 	failed := *failedIn("", err)
 	failed.Text = oneLine(fmt.Sprintf("%s: %s", t, t.redact(failed.Text)))
-	failed.Log, failed.Item = t.log.Bytes(), t.blamed.Load()
+	failed.Log = t.log.Bytes()
+	failed.Item = t.blamed.Load()
 	if failed.Kind == protocol.FailHost && failed.Code == protocol.Unavailable {
 		failed.Log = withoutUnavailable(failed.Log)
 	}
 	return Output{}, &failed
+}
+
+func hasTask(m *protocol.Manifest, k protocol.Key) bool {
+	if k.Stage < 0 || k.Stage >= len(m.Stages) {
+		return false
+	}
+	return k.Index >= 0 && k.Index < m.Stages[k.Stage].Tasks
 }
 
 // Prefetch fetches the data that the given tasks read first: their splits and the small files in
@@ -234,14 +249,13 @@ func (r *Runner) Prefetch(ctx context.Context, m *protocol.Manifest, tasks []pro
 	r.cfg.Inputs.Prefetch(ctx, blocks, from)
 }
 
-// running is the state of a running task.
+// running is the state of a running task: its programs, and what they have produced so far.
 type running struct {
-	r     *Runner
-	w     Work
-	stage *protocol.Stage
-	get   *tracker
-	put   *inlinePutter
-	log   *stream.HeadTail
+	*assignment
+	inputs *inputs
+	get    *tracker // that of inputs
+	put    *inlinePutter
+	log    *stream.HeadTail
 
 	secrets  []protocol.Secret
 	peak     atomic.Int64 // see Output.PeakMemory
@@ -249,17 +263,11 @@ type running struct {
 	personal atomic.Bool  // see Output.Personal
 	counters counters
 	tabs     tabs
-	attempt  int           // from 1; see runTries
-	split    storage.Split // empty unless the task reads a split
-	spooled  int64         // bytes of fetched partitions
-	skipped  bool          // the program failed, and the task produces empty output
+	attempt  int  // from 1; see runTries
+	skipped  bool // the program failed, and the task produces empty output
 
 	failedItems atomic.Int64                        // see protocol.Outcome
 	blamed      atomic.Pointer[protocol.FailedItem] // see BlameItem
-
-	spans      []protocol.Span    // the tasks whose results are read
-	list       [][]protocol.Input // their results, by span
-	sideInputs [][]protocol.Input // the side inputs, by stage
 }
 
 // runAndWait runs the task, then cancels its read-ahead and waits for it.
@@ -273,18 +281,18 @@ func (t *running) runAndWait(ctx context.Context) (Output, error) {
 // String describes the task for messages, including its input if that is a single file.
 func (t *running) String() string {
 	text := fmt.Sprintf("%s task %s", t.stage.Kind, t.w.Task)
-	if t.split.Name == "" || len(t.split.Ranges) == 0 {
+	if t.inputs.split.Name == "" || len(t.inputs.split.Ranges) == 0 {
 		return text
 	}
-	text += " over " + t.split.Name
-	if part := t.split.Ranges[0]; part.Length < part.Size {
+	text += " over " + t.inputs.split.Name
+	if part := t.inputs.split.Ranges[0]; part.Length < part.Size {
 		text += fmt.Sprintf(", from byte %d", part.Offset)
 	}
 	return text
 }
 
 func (t *running) run(ctx context.Context) (Output, error) {
-	if err := t.assignInputs(); err != nil {
+	if err := t.inputs.group(); err != nil {
 		return Output{}, err
 	}
 	if err := t.openSecrets(ctx); err != nil {
@@ -300,53 +308,3 @@ func (t *running) run(ctx context.Context) (Output, error) {
 	}
 	return Output{}, &Failed{Kind: protocol.FailLoad, Text: fmt.Sprintf("stages of kind %q are unknown to this version", t.stage.Kind)}
 }
-
-// assignInputs groups the task's inputs by span and side input. It rejects a wrong number of
-// inputs, which would produce a wrong result.
-func (t *running) assignInputs() error {
-	list, beside := protocol.Reads(t.w.Manifest.Stages, t.w.Task)
-	rest, want := t.w.Inputs, 0
-	if t.stage.IsSource() && len(rest) > 0 {
-		rest, want = rest[1:], 1
-	}
-	for _, spans := range [][]protocol.Span{list, beside} {
-		for _, s := range spans {
-			want += s.Count
-		}
-	}
-	if len(t.w.Inputs) != want {
-		return fmt.Errorf("received %d inputs but expected %d", len(t.w.Inputs), want)
-	}
-	deal := func(spans []protocol.Span) (out [][]protocol.Input) {
-		for _, s := range spans {
-			out = append(out, rest[:s.Count])
-			rest = rest[s.Count:]
-		}
-		return out
-	}
-	t.spans, t.list, t.sideInputs = list, deal(list), deal(beside)
-	return nil
-}
-
-// bytesRead returns the size of the task's input. A concat task reads none of its inputs.
-func (t *running) bytesRead() int64 {
-	n, whole := t.spooled, t.sideInputs
-	if t.stage.Kind == protocol.MapStage || t.stage.Kind == protocol.ZipStage {
-		whole = slices.Concat(t.list, t.sideInputs)
-	}
-	for _, r := range t.split.Ranges {
-		n += r.Length
-	}
-	for _, in := range slices.Concat(whole...) {
-		n += in.Size
-	}
-	return n
-}
-
-// sortMemory returns how many bytes the task may use for sorting and merging.
-func (t *running) sortMemory() int64 {
-	return max(minSort, min(t.r.cfg.SortMemory, t.w.Manifest.Limits.Memory/2))
-}
-
-// minSort is the least memory with which merge buffers are effective.
-const minSort = 1 << 20

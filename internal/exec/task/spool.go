@@ -34,30 +34,34 @@ func pieceOf(in protocol.Input, doc protocol.Shuffle, p int) piece {
 }
 
 // documents reads the shuffle documents of the inputs.
-func (t *running) documents(ctx context.Context, list []protocol.Input) ([]protocol.Shuffle, error) {
-	return fanout.Map(ctx, fetchers, list, t.document)
+func (src *inputs) documents(ctx context.Context, list []protocol.Input) ([]protocol.Shuffle, error) {
+	return fanout.Map(ctx, fetchers, list, src.document)
 }
 
 // document reads and validates the shuffle document of an input.
-func (t *running) document(ctx context.Context, in protocol.Input) (protocol.Shuffle, error) {
+func (src *inputs) document(ctx context.Context, in protocol.Input) (protocol.Shuffle, error) {
 	var doc protocol.Shuffle
-	if err := storage.GetDoc(ctx, t.get, in.CID, &doc); err != nil {
+	if err := storage.GetDoc(ctx, src.get, in.CID, &doc); err != nil {
 		return protocol.Shuffle{}, lost(in.CID, err)
 	}
-	want := t.w.Manifest.Stages[t.stage.From[0]].Partitions
-	ok := len(doc.Parts) == want
-	var at int64
-	for _, p := range doc.Parts {
-		ok = ok && p.Offset == at && p.Length >= 0 && p.Length < maxSpool-at
-		if !ok {
-			break
-		}
-		at += p.Length
-	}
-	if !ok || (at > 0) != doc.File.Defined() {
+	want := src.w.Manifest.Stages[src.stage.From[0]].Partitions
+	if len(doc.Parts) != want || !isContiguous(doc) {
 		return protocol.Shuffle{}, lost(in.CID, fmt.Errorf("it is not a shuffle document of %d partitions", want))
 	}
 	return doc, nil
+}
+
+// isContiguous reports whether the partitions follow each other without gaps and within maxSpool, and
+// the document has a file exactly if one of them has content.
+func isContiguous(doc protocol.Shuffle) bool {
+	var end int64
+	for _, p := range doc.Parts {
+		if p.Offset != end || p.Length < 0 || p.Length >= maxSpool-end {
+			return false
+		}
+		end += p.Length
+	}
+	return (end > 0) == doc.File.Defined()
 }
 
 // spool holds fetched pieces until they are merged. Merging directly from the network would block a
@@ -71,33 +75,35 @@ type spool struct {
 		io.Closer
 	}
 
-	packed   bool
-	decoders []io.Closer
+	compressed bool
+	decoders   []io.Closer
 }
 
 // spool fetches the pieces into memory if they fit, and otherwise into a scratch file.
-func (t *running) spool(ctx context.Context, pieces []piece) (*spool, error) {
-	s := &spool{pieces: make([]io.Reader, len(pieces)), packed: t.w.Manifest.Stages[t.stage.From[0]].Packed}
+func (src *inputs) spool(ctx context.Context, pieces []piece) (*spool, error) {
+	s := &spool{pieces: make([]io.Reader, len(pieces)), compressed: src.w.Manifest.Stages[src.stage.From[0]].Packed}
 	var remote []int                                 // the pieces to fetch
 	at, size := make([]int64, len(pieces)), int64(0) // their offsets in s.data
-	t.spooled = 0
+	src.spooled = 0
 	for i, p := range pieces {
-		if t.spooled += p.part.Length; t.spooled > maxSpool {
+		if src.spooled += p.part.Length; src.spooled > maxSpool {
 			return nil, fmt.Errorf("%d inputs are too large to merge: more than %d bytes", len(pieces), int64(maxSpool))
 		}
 		if p.part.Length == 0 {
 			continue
 		}
-		if r, local := t.w.Scratch.Section(ctx, p.file, p.part.Offset, p.part.Length); local {
+		if r, local := src.w.Scratch.Section(ctx, p.file, p.part.Offset, p.part.Length); local {
 			s.pieces[i] = stream.MapError(r.Read, func(err error) error { return lost(p.in.CID, err) })
 		} else {
-			remote, at[i], size = append(remote, i), size, size+p.part.Length
+			remote = append(remote, i)
+			at[i] = size
+			size += p.part.Length
 		}
 	}
-	if size <= t.sortMemory() {
+	if size <= src.sortMemory() {
 		s.data = shuffle.NewMemoryFile(size)
 	} else {
-		f, err := shuffle.Scratch(t.r.scratch)
+		f, err := shuffle.Scratch(src.r.scratch)
 		if err != nil {
 			return nil, err
 		}
@@ -105,7 +111,7 @@ func (t *running) spool(ctx context.Context, pieces []piece) (*spool, error) {
 	}
 	_, err := fanout.Map(ctx, fetchers, remote, func(ctx context.Context, i int) (struct{}, error) {
 		s.pieces[i] = io.NewSectionReader(s.data, at[i], pieces[i].part.Length)
-		return struct{}{}, t.fetch(ctx, pieces[i], io.NewOffsetWriter(s.data, at[i]))
+		return struct{}{}, src.fetch(ctx, pieces[i], io.NewOffsetWriter(s.data, at[i]))
 	})
 	if err != nil {
 		_ = s.Close() // the file is unlinked, so an error leaks nothing
@@ -115,9 +121,9 @@ func (t *running) spool(ctx context.Context, pieces []piece) (*spool, error) {
 }
 
 // fetch writes one piece to w.
-func (t *running) fetch(ctx context.Context, p piece, w io.WriterAt) error {
+func (src *inputs) fetch(ctx context.Context, p piece, w io.WriterAt) error {
 	to := &boundedWriter{w: w, size: p.part.Length}
-	err := t.r.cfg.Inputs.Range(ctx, p.file, p.part.Offset, p.part.Length, protocol.Sum{Digest: p.part.Sum, Kind: t.w.Manifest.Sums()}, p.in, to)
+	err := src.r.cfg.Inputs.Range(ctx, p.file, p.part.Offset, p.part.Length, protocol.Sum{Digest: p.part.Sum, Kind: src.w.Manifest.Sums()}, p.in, to)
 	if to.err != nil {
 		return fmt.Errorf("buffering a fetched input: %w", to.err)
 	}
@@ -135,7 +141,7 @@ func (s *spool) readers(i, j int) []io.Reader {
 		if r == nil {
 			continue
 		}
-		if s.packed {
+		if s.compressed {
 			u, err := decompress(r)
 			if err != nil {
 				u = io.NopCloser(stream.Fail(err))

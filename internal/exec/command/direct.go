@@ -1,0 +1,159 @@
+package command
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"mvdan.cc/sh/v3/syntax"
+)
+
+// Starting sh costs as much as starting a short program. Like make, a child therefore starts a
+// command itself if it has no shell syntax and names no builtin. The shell runs everything else.
+
+// directCommand returns the process for a command, or nil if the command needs the shell. If the
+// process fails to start, the caller must run the shell, which either knows what to do or reports
+// the error.
+func directCommand(t *task, what *shell) *exec.Cmd {
+	if what.name != "" || t.Sandbox != nil || hasLauncher(t) {
+		return nil
+	}
+	args := splitWords(what.text)
+	if args == nil || directGroup() == 0 {
+		return nil
+	}
+	path := findProgram(args[0], what.env)
+	pwd, err := what.dir, error(nil)
+	if pwd != t.Dir { // which has no links
+		pwd, err = filepath.EvalSymlinks(pwd) // as sh does
+	}
+	if path == "" || err != nil {
+		return nil
+	}
+	attr := dieWithThread()
+	attr.Pgid = directGroup()
+	return &exec.Cmd{Path: path, Args: args, Dir: what.dir, Env: append(slices.Clip(what.env), "PWD="+pwd), SysProcAttr: attr}
+}
+
+// findProgram returns the first file of that name in the PATH of env, or "" if the shell must search.
+func findProgram(name string, env []string) string {
+	if strings.Contains(name, "/") {
+		return name
+	}
+	path, _ := LookupEnv(env, "PATH")
+	for dir := range strings.SplitSeq(path, ":") {
+		if !filepath.IsAbs(dir) {
+			return ""
+		}
+		file := dir + "/" + name // not cleaned, because a script sees it as $0
+		if info, err := os.Stat(file); err == nil && info.Mode().IsRegular() {
+			return file
+		}
+	}
+	return ""
+}
+
+// signalMessage returns the line that sh would print for a program that a signal killed.
+func signalMessage(status syscall.WaitStatus) string {
+	const firstRealTime = 34 // SIGRTMIN in glibc
+	text := status.Signal().String()
+	switch n := status.Signal(); {
+	case n == syscall.SIGINT || n == syscall.SIGPIPE:
+		return ""
+	case n >= firstRealTime:
+		text = fmt.Sprintf("real-time signal %d", n-firstRealTime)
+	case n > syscall.SIGSYS:
+		text = "unknown " + text
+	}
+	if status.CoreDump() {
+		text += " (core dumped)"
+	}
+	return strings.ToUpper(text[:1]) + text[1:] + "\n"
+}
+
+// shellNames are the builtins and reserved words of sh. Programs of the same names differ from them.
+// A builtin that only some shells have is not found as a program, and so reaches the shell too.
+var shellNames = strings.Fields(`. : [ alias bg break cd chdir command continue echo eval exec exit
+	export false fc fg getopts hash jobs kill local printf pwd read readonly return set shift test
+	times trap true type ulimit umask unalias unset wait
+	case do done elif else esac fi for if in then time until while`)
+
+// splitWords returns the arguments of a command that only runs one program with literal arguments.
+// It returns nil if the shell might do anything else.
+func splitWords(text string) []string {
+	call := simpleCommand(text)
+	if call == nil {
+		return nil
+	}
+	words := make([]string, len(call.Args))
+	for i, word := range call.Args {
+		for _, part := range word.Parts {
+			value, ok := literal(part)
+			if !ok {
+				return nil
+			}
+			words[i] += value
+		}
+	}
+	if !isProgramName(words[0]) {
+		return nil
+	}
+	return words
+}
+
+// simpleCommand returns the call that is all of text, without an assignment, a redirection, an operator
+// or a comment. It returns nil for any other text, and for one that is not UTF-8.
+func simpleCommand(text string) *syntax.CallExpr {
+	if strings.ContainsAny(text, "\r\x00") { // the parser drops some of these, but sh does not
+		return nil
+	}
+	text = strings.Trim(text, " ")
+	file, err := syntax.NewParser(syntax.Variant(syntax.LangPOSIX)).Parse(strings.NewReader(text), "")
+	if err != nil || len(file.Stmts) != 1 || len(file.Stmts[0].Redirs) > 0 {
+		return nil
+	}
+	call, ok := file.Stmts[0].Cmd.(*syntax.CallExpr)
+	if !ok || len(call.Assigns) > 0 {
+		return nil
+	}
+	if call.Pos().Offset() > 0 || int(call.End().Offset()) < len(text) {
+		return nil
+	}
+	return call
+}
+
+// plainCharacters need no quotes in any shell.
+const plainCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+./,:=@"
+
+// literal returns a part of a word without its quotes, and whether the shell would leave it as it is.
+func literal(part syntax.WordPart) (value string, ok bool) {
+	switch part := part.(type) {
+	case *syntax.Lit:
+		return part.Value, strings.Trim(part.Value, plainCharacters) == ""
+	case *syntax.SglQuoted:
+		return part.Value, true
+	case *syntax.DblQuoted:
+		for _, inner := range part.Parts {
+			text, ok := inner.(*syntax.Lit)
+			if !ok || strings.ContainsAny(text.Value, `$\`) {
+				return "", false
+			}
+			value += text.Value
+		}
+		return value, true
+	}
+	return "", false
+}
+
+// isProgramName reports whether the shell would look for a program of that name.
+func isProgramName(name string) bool {
+	if name == "" || slices.Contains(shellNames, name) {
+		return false
+	}
+	isOption := name[0] == '-' || name[0] == '+' // of the shell itself
+	return !isOption && !strings.Contains(name, "=")
+}
