@@ -37,7 +37,8 @@ func (s *Service) Pin(ctx context.Context, root protocol.CID, o api.PinOptions) 
 	if _, err := u.Place(ctx, root); err != nil {
 		return api.Pin{}, err
 	}
-	pin.CID, pin.Spread = root, u.Spread()
+	pin.CID = root
+	pin.Spread = u.Spread()
 	return s.writePin(ctx, pin)
 }
 
@@ -67,7 +68,7 @@ func (s *Service) pinEnd(keep time.Duration) (time.Time, error) {
 func (s *Service) writePin(ctx context.Context, p pins.Pin) (api.Pin, error) {
 	e, err := s.entries.Change(ctx, p.Name(), func(current *protocol.Entry) (*protocol.Entry, error) {
 		next := p
-		if old, ok := pins.Decode(current); ok && !p.Until.IsZero() && (old.Until.IsZero() || old.Until.After(p.Until)) {
+		if old, pinned := pins.Decode(current); pinned && expiresBefore(p, old) {
 			next.Until = old.Until
 		}
 		return &protocol.Entry{Value: next.Encode()}, nil
@@ -81,6 +82,14 @@ func (s *Service) writePin(ctx context.Context, p pins.Pin) (api.Pin, error) {
 		stored = p
 	}
 	return publicPin(stored), nil
+}
+
+// expiresBefore reports whether a ends before b. A pin without an end lasts forever.
+func expiresBefore(a, b pins.Pin) bool {
+	if a.Until.IsZero() {
+		return false
+	}
+	return b.Until.IsZero() || a.Until.Before(b.Until)
 }
 
 // Unpin removes a user's pin. It fails with api.ErrNotPinned.
@@ -178,8 +187,11 @@ func (s *Service) ExpirePins(ctx context.Context) error {
 	})
 	for _, name := range expired {
 		_, failed := s.entries.Change(ctx, name, func(current *protocol.Entry) (*protocol.Entry, error) {
-			if p, ok := pins.Decode(current); current == nil || current.Deleted || ok && !p.Expired(now) {
-				return nil, api.ErrNotPinned // removed or renewed in the meantime
+			p, ok := pins.Decode(current)
+			removed := current == nil || current.Deleted
+			renewed := ok && !p.Expired(now)
+			if removed || renewed { // since it was listed
+				return nil, api.ErrNotPinned
 			}
 			return &protocol.Entry{Deleted: true}, nil
 		})

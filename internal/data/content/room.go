@@ -93,8 +93,11 @@ func (u *Upload) arrange(ctx context.Context, size, stored int64) error {
 	for reclaimed := false; ; reclaimed = true {
 		r := measure(s.cluster.Space(ctx), size, u.copies, map[peer.ID]int64{self: stored})
 		local := s.store.FreeDisk()+stored >= size
+		fitsSpread := r.wanted > 0 && r.spread >= r.wanted
+		fitsWhole := local && r.whole >= r.wanted
+		betterSpread := u.prefersSpread(size) || !fitsWhole
 		switch {
-		case unsupported == nil && r.wanted > 0 && r.spread >= r.wanted && (u.prefersSpread(size) || !local || r.whole < r.wanted):
+		case unsupported == nil && fitsSpread && betterSpread:
 			u.spread = true
 			return nil
 		case local && r.whole >= min(1, r.wanted):
@@ -150,7 +153,8 @@ func (u *Upload) Adopt(ctx context.Context, root protocol.CID) {
 		stored[id] = size
 	}
 	r := measure(s.cluster.Space(ctx), size, u.copies, stored)
-	better := u.prefersSpread(size) || r.whole == 0 || r.whole < r.wanted && r.spread >= r.wanted
+	fitsOnlySpread := r.whole < r.wanted && r.spread >= r.wanted
+	better := u.prefersSpread(size) || r.whole == 0 || fitsOnlySpread
 	u.spread = better && s.CheckSpread(ctx) == nil
 }
 

@@ -72,7 +72,8 @@ func (w *segmentStream) Add(ctx context.Context, codec uint64, data []byte) (pro
 	if err != nil {
 		return "", err
 	}
-	w.size, w.backlog = w.size+int64(len(data)), append(w.backlog, storage.Part{CID: c, Size: int64(len(data))})
+	w.size = w.size + int64(len(data))
+	w.backlog = append(w.backlog, storage.Part{CID: c, Size: int64(len(data))})
 	if w.spread {
 		err = w.advance()
 	}
@@ -122,7 +123,8 @@ func (w *segmentStream) makeRoom() {
 	if w.crowded = short(); w.crowded {
 		_ = w.placing.Wait() // failures cancel ctx
 		w.s.replicas.Reclaim(w.ctx, w.s.cluster.ID())
-		w.crowded, w.evicted = short(), true
+		w.crowded = short()
+		w.evicted = true
 	}
 }
 

@@ -124,7 +124,8 @@ func (u *Upload) placement() replica.Placement {
 	s := u.s
 	if !u.id.Defined() {
 		id, end := s.replicas.BeginWrite()
-		u.id, u.cleanups = id, append(u.cleanups, end)
+		u.id = id
+		u.cleanups = append(u.cleanups, end)
 	}
 	lease := protocol.SegmentLease{Owner: u.id, Copies: u.copies, Until: s.cluster.Clock.Now().Add(replica.WriteLease).Unix()}
 	return replica.Placement{Copies: cmp.Or(u.Confirm, u.copies), Leases: []protocol.SegmentLease{lease}, Rolling: replica.WriteLease, Verify: u.Verify}

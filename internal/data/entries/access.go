@@ -84,7 +84,9 @@ func (e *Entries) retry(ctx context.Context, try func() error) error {
 			return err
 		}
 		offline := e.Offline()
-		if waited := time.Since(began); waited > retryFor || waited > retryOfflineFor && len(offline) > 0 && errors.Is(err, scheduler.ErrIncomplete) {
+		waited := time.Since(began)
+		needsOfflineNode := len(offline) > 0 && errors.Is(err, scheduler.ErrIncomplete)
+		if waited > retryFor || needsOfflineNode && waited > retryOfflineFor {
 			return e.nameOffline(err, offline)
 		}
 		if !lifetime.Sleep(ctx, retryEvery) {
@@ -162,8 +164,10 @@ func (e *Entries) sendUnbatched(ctx context.Context, a scheduler.Ask) (scheduler
 		q := &protocol.Keep{Entries: []protocol.Signed{a.Entry}, Accept: a.Question == scheduler.AskAccept}
 		answer, err = askEntries(ctx, e, a.To, protocol.KeepCall, q, rpc.CallWait)
 	}
-	if err == nil && a.Question == scheduler.AskCopy && (answer.Told.Promised == nil || *answer.Told.Promised != a.Ballot) {
-		err = rpc.RemoteError("the node has promised a higher ballot")
+	if err == nil && a.Question == scheduler.AskCopy {
+		if promised := answer.Told.Promised; promised == nil || *promised != a.Ballot {
+			err = rpc.RemoteError("the node has promised a higher ballot")
+		}
 	}
 	r := rpc.ReplyOf(answer)
 	if answer != nil {

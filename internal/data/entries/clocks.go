@@ -121,7 +121,10 @@ func (e *Entries) restampOwn(ctx context.Context, m membership) {
 			return true
 		}
 		theirs, _, err := e.lookAt(ctx, v.Name, others)
-		if err != nil || e.ClocksDiffer() || len(theirs) > 0 && e.inFuture(theirs[0].Entry.Stamp) {
+		if err != nil || e.ClocksDiffer() {
+			return false
+		}
+		if len(theirs) > 0 && e.inFuture(theirs[0].Entry.Stamp) {
 			return false // a peer that has one of them is about to receive the rest
 		}
 		err = e.restamp(v, theirs)
@@ -137,12 +140,17 @@ func (e *Entries) restamp(v protocol.Version, theirs protocol.Records) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	records, err := e.store.Records(v.Name)
-	busy := k.promises.Held(time.Now(), v.Name).At > v.Stamp.At // a write is building on the original
-	if err != nil || busy || len(records) == 0 || storage.VersionOf(records) != v {
+	if err != nil {
 		return err
 	}
+	busy := k.promises.Held(time.Now(), v.Name).At > v.Stamp.At // a write is building on the original
+	replaced := len(records) == 0 || storage.VersionOf(records) != v
+	if busy || replaced {
+		return nil
+	}
 	entry := *records.Entry()
-	entry.Stamp.At, entry.Tentative = e.cfg.Clock().UnixMicro(), false
+	entry.Stamp.At = e.cfg.Clock().UnixMicro()
+	entry.Tentative = false
 	if len(theirs) > 0 {
 		entry.Stamp.At = max(entry.Stamp.At, theirs[0].Entry.Stamp.At+1)
 	}

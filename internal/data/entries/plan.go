@@ -61,16 +61,21 @@ func (m membership) plan(s shard, ranked []peer.ID, is shardState) *task {
 		t.retain = s.namespace && m.small() // a draining node may start alone next time
 	}
 	incomplete := s.namespace && !is.complete
-	t.idle = is.empty && !(t.holder && is.wanted && (!is.settled || incomplete))
+	mayLackEntries := !is.settled || incomplete
+	mustCatchUp := t.holder && is.wanted && mayLackEntries
+	t.idle = is.empty && !mustCatchUp
+	newHolder := t.holder && incomplete
 	switch {
 	case t.idle && is.complete:
 		t.peers = slices.DeleteFunc(t.peers, func(id peer.ID) bool { return id == m.self || slices.Contains(is.confirmed, id) })
 		if (t.holder || t.retain) && len(t.peers) == 0 {
 			return nil
 		}
-	case t.idle && !(incomplete && t.holder && m.small()):
+	case t.idle && !newHolder:
+		return nil
+	case t.idle && !m.small():
 		return nil // in a large region, the complete holders call on the new ones
-	case t.holder && incomplete:
+	case newHolder:
 		t.peers = append(t.peers, m.online...)
 	case t.holder && !is.settled:
 		t.peers = append(t.peers, ranked...)

@@ -171,7 +171,8 @@ func (e *Entries) round(ctx context.Context) time.Duration {
 	e.expirePromises()
 	if expire {
 		// If all members have identical copies, each has seen every tombstone.
-		if m.small() && m.isEveryone(m.live) && !slices.ContainsFunc(shards, func(o *outcome) bool { return o.failed || o.namespace && o.differed }) {
+		allCompared := m.small() && m.isEveryone(m.live)
+		if allCompared && !slices.ContainsFunc(shards, (*outcome).mayDiffer) {
 			e.warn(e.coverage.advance(horizon))
 		}
 		e.rounds.expiredAt = time.Now()
@@ -180,16 +181,22 @@ func (e *Entries) round(ctx context.Context) time.Duration {
 	return next
 }
 
+// mayDiffer reports whether the round failed to show that all copies of the namespace were identical.
+func (o *outcome) mayDiffer() bool { return o.failed || o.namespace && o.differed }
+
 // planRound returns the work of a round. With everything, it also compares empty namespace shards.
 func (e *Entries) planRound(m membership, everything bool) (shards []*outcome) {
 	for bucket, ranked := range e.rounds.ranking.Of(m.live, formerRanks) {
 		for _, s := range []shard{{bucket, true}, {bucket, false}} {
 			_, count := e.store.PartSum(bucket, s.namespace)
 			f := e.freshness(s)
+			compareIfEmpty := everything && s.namespace && m.small()
 			t := m.plan(s, ranked, shardState{
-				empty:    count == 0 && !(everything && s.namespace && m.small()),
-				complete: s.namespace && e.coverage.has(bucket),
-				settled:  f.settled.Load(), wanted: f.wanted.Load(), confirmed: e.rounds.confirmed[bucket],
+				empty:     count == 0 && !compareIfEmpty,
+				complete:  s.namespace && e.coverage.has(bucket),
+				settled:   f.settled.Load(),
+				wanted:    f.wanted.Load(),
+				confirmed: e.rounds.confirmed[bucket],
 			})
 			if t == nil {
 				delete(e.rounds.leaving, s)
@@ -235,7 +242,12 @@ func (e *Entries) syncAll(ctx context.Context, shards []*outcome) {
 		defer mu.Unlock()
 		for i, x := range results {
 			o := some[i]
-			o.failed, o.differed = o.failed || x.err != nil, o.differed || x.differed
+			if x.err != nil {
+				o.failed = true
+			}
+			if x.differed {
+				o.differed = true
+			}
 			if x.err == nil && x.complete {
 				o.sources = append(o.sources, to.id)
 			}
@@ -258,11 +270,12 @@ func (e *Entries) conclude(m membership, shards []*outcome, stable bool) time.Du
 			})
 			e.rounds.confirmed[o.bucket] = append(confirmed, o.sources...)
 		}
-		if o.namespace && o.holder && (len(o.sources) > 0 || !o.failed && m.isEveryone(o.peers)) {
+		if o.namespace && o.holder && o.receivedEverything(m) {
 			completed = append(completed, o.bucket)
 		}
+		holdersInDoubt := !stable || o.namespace && !m.known
 		switch f := e.freshness(o.shard); {
-		case o.failed || !stable || o.namespace && !m.known:
+		case o.failed || holdersInDoubt:
 			next = min(next, roundRetry)
 		case o.holder:
 			if o.isReplica && !o.idle {
@@ -280,6 +293,12 @@ func (e *Entries) conclude(m membership, shards []*outcome, stable bool) time.Du
 	}
 	e.warn(e.coverage.set(completed, true))
 	return next
+}
+
+// receivedEverything reports whether the shard was synchronized with a complete copy, or with every
+// storing member.
+func (o *outcome) receivedEverything(m membership) bool {
+	return len(o.sources) > 0 || !o.failed && m.isEveryone(o.peers)
 }
 
 // handOver drops a shard some time after its holders have received it.

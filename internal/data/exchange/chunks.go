@@ -107,7 +107,8 @@ func (w *chunkWriter) writeChunk(p []byte) (int, error) {
 	}
 	h.Size = len(chunk)
 	if estimate.at.After(w.reported) { // repeating an old estimate would keep it from expiring
-		h.Rate, w.reported = uint64(rate), estimate.at
+		h.Rate = uint64(rate)
+		w.reported = estimate.at
 	}
 
 	buf := chunkBuffers.Get().(*bytes.Buffer)

@@ -170,7 +170,10 @@ func (x *Exchange) drain(ctx context.Context, source peer.ID, w fetchSpec, guess
 		}
 		received := 0
 		for _, req := range requestsFor(w.kind, wanted) {
-			req.Checked, req.Shared, req.Purpose, req.Guess = checked, w.stores && !checked, w.why, guess
+			req.Checked = checked
+			req.Shared = w.stores && !checked
+			req.Purpose = w.why
+			req.Guess = guess
 			received, err = x.download(ctx, source, req, w.sink)
 			var others *redirectError
 			if errors.As(err, &others) {

@@ -69,7 +69,8 @@ func (m *meter) acked(now time.Time, n int) {
 	if now.Sub(m.estimate.at) > rateTTL {
 		weight, m.estimate = 0, estimate{}
 	}
-	m.bytes, m.seconds = m.bytes*weight+float64(n), m.seconds*weight+elapsed
+	m.bytes = m.bytes*weight + float64(n)
+	m.seconds = m.seconds*weight + elapsed
 	m.estimate.at = now
 	if m.seconds > 0 && (m.bytes >= minSampleBytes || m.seconds >= minSampleTime.Seconds()) {
 		m.estimate.rate = m.bytes / m.seconds

@@ -83,7 +83,8 @@ func (t *trees) enter(keys []protocol.CID, p peer.ID, now time.Time) (joined *tr
 		return !b.active && (b.id == p || now.Sub(b.since) > childTTL)
 	})
 	known := slices.ContainsFunc(here.children, func(b child) bool { return b.id == p })
-	if !t.chain && here.active < fanout || known || len(here.children) == 0 {
+	hasRoom := !t.chain && here.active < fanout
+	if hasRoom || known || len(here.children) == 0 {
 		for _, c := range keys[:min(len(keys), maxKeys-len(t.by))] {
 			t.by[c] = here
 		}
@@ -137,7 +138,8 @@ func (x *Exchange) shared(ctx context.Context, req request, from peer.ID) bool {
 		return false
 	}
 	first := req.CIDs[0]
-	if req.Kind == reqDAG && (len(req.CIDs) > 1 || first.Codec() != protocol.CodecRaw) || x.incoming(first, from, req.Purpose) != nil {
+	manyBlocks := req.Kind == reqDAG && (len(req.CIDs) > 1 || first.Codec() != protocol.CodecRaw)
+	if manyBlocks || x.incoming(first, from, req.Purpose) != nil {
 		return true
 	}
 	var total int64
@@ -166,9 +168,15 @@ func (x *Exchange) followRedirects(ctx context.Context, source peer.ID, req requ
 	}
 	asked := map[peer.ID]bool{source: true, x.host.ID(): true}
 	var todo []stop
+	worthAsking := func(p peer.ID) bool {
+		return p.Validate() == nil && x.allow(p) && !x.muchSlower(p, source)
+	}
 	push := func(peers []peer.ID, hops int) {
+		if hops > maxHops {
+			return
+		}
 		for i := min(len(peers), maxHints) - 1; i >= 0; i-- {
-			if p := peers[i]; !asked[p] && hops <= maxHops && p.Validate() == nil && x.allow(p) && !x.muchSlower(p, source) {
+			if p := peers[i]; !asked[p] && worthAsking(p) {
 				asked[p] = true
 				todo = append(todo, stop{p, hops})
 			}
@@ -219,7 +227,8 @@ func (x *Exchange) incoming(c protocol.CID, p peer.ID, why purpose) *download {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for d := range x.downloads {
-		if d.source != p && (!d.background || why == forBackground) && d.awaits(c) {
+		tooSlow := d.background && why != forBackground
+		if d.source != p && !tooSlow && d.awaits(c) {
 			return d
 		}
 	}
@@ -236,7 +245,9 @@ func (x *Exchange) getOrWait(ctx context.Context, from storage.Getter, c protoco
 	}
 	for failed := false; ; {
 		changed, begun, timeout := d.progress(c, time.Now())
-		if changed == nil || timeout <= 0 || req.Guess && !begun {
+		over := changed == nil || timeout <= 0
+		mayNeverCome := req.Guess && !begun
+		if over || mayNeverCome {
 			return from.Get(ctx, c)
 		}
 		if begun && !failed {

@@ -64,7 +64,9 @@ func (r *request) check() error {
 	switch r.Kind {
 	case reqDAG, reqBlocks:
 	case reqRange, reqTail:
-		if len(r.CIDs) != 1 || r.Offset < 0 || r.Length < 0 || r.Offset+r.Length < 0 {
+		negative := r.Offset < 0 || r.Length < 0
+		overflows := r.Offset+r.Length < 0
+		if len(r.CIDs) != 1 || negative || overflows {
 			return fmt.Errorf("a request for the range %d+%d", r.Offset, r.Length)
 		}
 	default:

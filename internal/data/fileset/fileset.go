@@ -53,7 +53,8 @@ func (b *Builder) Link(f shellcmd.File, content protocol.CID) error {
 	}
 	e := storage.DirEntry{Name: f.Name, Size: f.Size, Content: content, Target: f.Link}
 	if f.Attrs != nil {
-		e.Mode, e.ModTime = f.Attrs.Mode(), f.Attrs.ModTime()
+		e.Mode = f.Attrs.Mode()
+		e.ModTime = f.Attrs.ModTime()
 	}
 	switch {
 	case f.Folder:
@@ -83,7 +84,8 @@ func List(ctx context.Context, get storage.Getter, root protocol.CID) ([]Entry, 
 	for i, e := range stored {
 		f := shellcmd.File{Name: e.Name, Size: e.Size, Folder: e.Mode.IsDir(), Link: e.Target}
 		if !e.ModTime.IsZero() {
-			f.Attrs, f.Exec = shellcmd.NewAttrs(e.Mode, e.ModTime), e.Mode.IsRegular() && e.Mode&0o111 != 0
+			f.Attrs = shellcmd.NewAttrs(e.Mode, e.ModTime)
+			f.Exec = e.Mode.IsRegular() && e.Mode&0o111 != 0
 		}
 		entries[i] = Entry{f, e.Content}
 	}

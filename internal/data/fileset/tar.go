@@ -36,7 +36,8 @@ func (w *TarWriter) Create(f shellcmd.File) (io.WriteCloser, error) {
 // Link adds a file whose content is in the mesh.
 func (w *TarWriter) Link(f shellcmd.File, content protocol.CID) error {
 	h := header(f)
-	h.Size, h.PAXRecords = 0, map[string]string{recordContent: content.String(), recordSize: strconv.FormatInt(f.Size, 10)}
+	h.Size = 0
+	h.PAXRecords = map[string]string{recordContent: content.String(), recordSize: strconv.FormatInt(f.Size, 10)}
 	return w.archive.WriteHeader(h)
 }
 
@@ -53,7 +54,8 @@ const plainFolder = 0o755
 func header(f shellcmd.File) *tar.Header {
 	h := &tar.Header{Typeflag: tar.TypeReg, Name: f.Name, Size: f.Size, Linkname: f.Link, Format: tar.FormatPAX}
 	if f.Attrs != nil {
-		h.Mode, h.ModTime = int64(f.Attrs.Mode()), f.Attrs.ModTime()
+		h.Mode = int64(f.Attrs.Mode())
+		h.ModTime = f.Attrs.ModTime()
 	} else if f.Folder {
 		h.Mode = plainFolder
 	}
@@ -92,7 +94,8 @@ func ReadTar(r io.Reader, each func(Entry, io.Reader) error) error {
 
 func entryOf(h *tar.Header) (e Entry, err error) {
 	e.File = shellcmd.Describe(strings.TrimSuffix(h.Name, "/"), h.FileInfo())
-	if (h.Mode == 0 || e.Folder && h.Mode == plainFolder) && h.ModTime.Unix() == 0 { // as header writes an entry without attributes
+	defaultMode := h.Mode == 0 || e.Folder && h.Mode == plainFolder
+	if defaultMode && h.ModTime.Unix() == 0 { // as header writes an entry without attributes
 		e.Attrs = nil
 	}
 	switch stored, linked := h.PAXRecords[recordContent]; {

@@ -25,9 +25,12 @@ const (
 )
 
 func validate(q api.LockRequest) error {
-	switch {
-	case q.Op != api.LockAcquire && q.Op != api.LockQueue && q.Op != api.LockRenew && q.Op != api.LockRelease && q.Op != api.LockTest:
+	switch q.Op {
+	case api.LockAcquire, api.LockQueue, api.LockRenew, api.LockRelease, api.LockTest:
+	default:
 		return fmt.Errorf("%w: unknown lock operation %.20q", api.ErrInput, q.Op)
+	}
+	switch {
 	case q.Path == "" || len(q.Path) > protocol.MaxEntryKey:
 		return fmt.Errorf("%w: the path must have 1 to %d bytes", api.ErrInput, protocol.MaxEntryKey)
 	case q.Holder == "" || len(q.Holder) > api.MaxHolder:
@@ -64,13 +67,15 @@ func (s lockState) apply(q api.LockRequest, now time.Time, held, queued time.Dur
 		}
 		return s, true
 	case mine, q.Op != api.LockRenew && !taken && !reserved:
-		s.Holder, s.Expires = q.Holder, now.Add(LockTTL).UnixMilli()
+		s.Holder = q.Holder
+		s.Expires = now.Add(LockTTL).UnixMilli()
 		if !reserved {
 			s.Next, s.NextExpires = "", 0
 		}
 		return s, true
 	case q.Op == api.LockQueue && !reserved && queued < queueTTL/2:
-		s.Next, s.NextExpires = q.Holder, now.Add(queueTTL).UnixMilli()
+		s.Next = q.Holder
+		s.NextExpires = now.Add(queueTTL).UnixMilli()
 	}
 	return s, false
 }

@@ -117,7 +117,8 @@ func (r *retained) add(name string, q *api.Retention) error {
 		r.holders[name] = a
 	}
 	a.expiry.Reset(RetentionTTL)
-	a.guards, a.roots = append(a.guards, guard{q.Epoch, len(q.Roots), release}), a.roots+len(q.Roots)
+	a.guards = append(a.guards, guard{q.Epoch, len(q.Roots), release})
+	a.roots += len(q.Roots)
 	return nil
 }
 

@@ -148,10 +148,12 @@ func (t *Tree) recoverEdit(ctx context.Context, pin pins.Pin) (name string, err 
 	if err != nil {
 		return "", err
 	}
-	if slices.ContainsFunc(siblings, func(e namespace.Entry) bool {
+	showsEdit := func(e namespace.Entry) bool {
 		of, _ := namespace.ConflictOf(e.Info.Path)
-		return e.Info.CID == pin.CID && original != "" && (e.Info.Path == original || cmp.Or(e.Info.ConflictOf, of) == original)
-	}) {
+		sameFile := e.Info.Path == original || cmp.Or(e.Info.ConflictOf, of) == original
+		return sameFile && e.Info.CID == pin.CID
+	}
+	if original != "" && slices.ContainsFunc(siblings, showsEdit) {
 		return "", t.cfg.Content.UnpinFile(ctx, pin)
 	}
 	probe, cancel := context.WithCancel(ctx)

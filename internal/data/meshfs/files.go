@@ -132,7 +132,10 @@ func (t *Tree) Write(ctx context.Context, info api.FileInfo, r io.Reader, wait b
 	if info.ModTime.IsZero() {
 		info.ModTime = time.Now()
 	}
-	s.Info.CID, s.Info.Size, s.Info.ModTime, s.Info.Spread = info.CID, info.Size, info.ModTime, u.Spread()
+	s.Info.CID = info.CID
+	s.Info.Size = info.Size
+	s.Info.ModTime = info.ModTime
+	s.Info.Spread = u.Spread()
 	if wait || u.Spread() {
 		err = t.placeAndSave(ctx, u, s)
 	} else {
@@ -181,7 +184,8 @@ func (t *Tree) Symlink(ctx context.Context, target, name string) error {
 
 func linkInfo(target, name string) (api.FileInfo, error) {
 	clean, err := namespace.Clean(name)
-	if err == nil && (target == "" || len(target) > namespace.MaxTarget || !utf8.ValidString(target)) {
+	validTarget := target != "" && len(target) <= namespace.MaxTarget && utf8.ValidString(target)
+	if err == nil && !validTarget {
 		err = fmt.Errorf("%w: the target of a link must be 1 to %d bytes of UTF-8", api.ErrInput, namespace.MaxTarget)
 	}
 	return api.FileInfo{Path: clean, Kind: api.KindLink, Mode: 0o777, ModTime: time.Now(), Target: target}, err
@@ -233,7 +237,8 @@ func (t *Tree) withoutHolder(ctx context.Context, all []api.FileInfo) ([]api.Fil
 			return nil, err
 		}
 		for i, f := range found {
-			if f.Kind == api.KindFile && len(f.Holders) == 0 && (f.Segments == nil || f.Segments.Copies == 0) {
+			heldInSegments := f.Segments != nil && f.Segments.Copies != 0
+			if f.Kind == api.KindFile && len(f.Holders) == 0 && !heldInSegments {
 				missing = append(missing, some[i])
 			}
 		}

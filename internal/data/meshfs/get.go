@@ -191,12 +191,17 @@ func (d *download) one(ctx context.Context, info api.FileInfo, open opener) erro
 			_ = os.Remove(to) // if this fails, so does Symlink
 		}
 		return os.Symlink(info.Target, to)
-	case exists && d.force && existing.Mode().IsRegular() && existing.Size() == info.Size &&
-		existing.ModTime().Sub(info.ModTime).Abs() < time.Microsecond: // the precision of store formats 2 and 3
+	case exists && d.force && upToDate(existing, info):
 		d.locked(func() { d.done.Skipped++ })
 		return nil
 	}
 	return d.file(ctx, info, to, open)
+}
+
+// upToDate reports whether a local file has the size and the time of a file in the tree.
+func upToDate(local fs.FileInfo, info api.FileInfo) bool {
+	sameTime := local.ModTime().Sub(info.ModTime).Abs() < time.Microsecond // the precision of store formats 2 and 3
+	return local.Mode().IsRegular() && local.Size() == info.Size && sameTime
 }
 
 // file downloads to a temporary name and renames it, so that a partial file is never visible.

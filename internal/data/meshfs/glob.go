@@ -120,7 +120,8 @@ func matchIn(ctx context.Context, t Lister, folders []match, part string, named 
 			continue
 		}
 		at, err := Resolve(ctx, t, folder.name)
-		if !named && (dangling(err) || err == nil && at.Kind != api.KindFolder) {
+		notADirectory := dangling(err) || err == nil && at.Kind != api.KindFolder
+		if notADirectory && !named {
 			continue
 		}
 		if err != nil {

@@ -205,7 +205,9 @@ func (p *upload) name(ctx context.Context, batch *placedBatch) error {
 // resumes an interrupted one.
 func changed(files []*pendingFile) (saves []*save) {
 	for _, f := range files {
-		if was, is := f.before, f.Info; was.CID != is.CID || was.Copies != is.Copies || was.Spread != is.Spread || was.Mode != is.Mode {
+		was, is := f.before, f.Info
+		samePlacement := was.Copies == is.Copies && was.Spread == is.Spread
+		if was.CID != is.CID || was.Mode != is.Mode || !samePlacement {
 			saves = append(saves, f.save)
 		}
 	}

@@ -70,8 +70,13 @@ func (t *Tree) pinnedLocally(pin pins.Pin) bool {
 // a pin that was never seen is assumed to be on a node that is not.
 func (t *Tree) restorePin(ctx context.Context, pin pins.Pin, whole bool) (restored bool, err error) {
 	stored, err := t.cfg.Entries.Read(ctx, pin.Name())
-	if _, live := pins.Decode(stored); err != nil || live || stored == nil && !whole {
+	if err != nil {
 		return false, err
+	}
+	_, live := pins.Decode(stored)
+	mayBeOffline := stored == nil && !whole
+	if live || mayBeOffline {
+		return false, nil
 	}
 	// A name is removed before its pin, so the name must be read after the pin.
 	name, err := t.cfg.Entries.Survey(ctx, entryName(pin.Path))
@@ -86,7 +91,10 @@ func (t *Tree) restorePin(ctx context.Context, pin pins.Pin, whole bool) (restor
 // because that member may have the version, and while the pin's name may still be on its way.
 func (t *Tree) unneeded(ctx context.Context, pin pins.Pin) (bool, error) {
 	recent := pin.ID != 0 && pin.At.After(t.cfg.Clock().Add(-pinGrace))
-	if pin.Path == "" || recent || needs(t.localState(pin.Path), pin) || len(t.cfg.Entries.Offline()) > 0 {
+	if pin.Path == "" || recent {
+		return false, nil
+	}
+	if needs(t.localState(pin.Path), pin) || len(t.cfg.Entries.Offline()) > 0 {
 		return false, nil
 	}
 	name, err := t.cfg.Entries.Survey(ctx, entryName(pin.Path))

@@ -41,7 +41,8 @@ type save struct {
 func newSave(info api.FileInfo) *save {
 	s := &save{Write: namespace.Write{Info: info}}
 	if info.Kind == api.KindFile {
-		s.Pin, s.Edit = rand.Uint64()|1, info.Base != nil && !info.Base.Strict && !info.New
+		s.Pin = rand.Uint64() | 1 // never 0
+		s.Edit = info.Base != nil && !info.Base.Strict && !info.New
 	}
 	return s
 }
@@ -117,7 +118,9 @@ func (t *Tree) saveOne(ctx context.Context, s *save) (err error) {
 		attempted = true
 		before, conflicts := namespace.View(key, state)
 		current, after := namespace.View(key, next)
-		s.entry, s.conflicts, s.replaced = *current, after, before != nil || s.Shown != nil
+		s.entry = *current
+		s.conflicts = after
+		s.replaced = before != nil || s.Shown != nil
 		if i := slices.IndexFunc(after, func(e namespace.Entry) bool { return e.Has(next.Versions[0].Dot) }); i >= 0 {
 			s.entry = after[i] // the path has become a folder
 		}

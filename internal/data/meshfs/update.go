@@ -51,7 +51,12 @@ func (t *Tree) update(ctx context.Context, key string, decide decision) error {
 func (t *Tree) unpinGone(ctx context.Context, key string, versions []protocol.FileVersion, state protocol.FileState) {
 	var done []pins.Pin
 	for _, v := range versions {
-		if pin := pinOf(key, v); v.Root.Defined() && state.Covers(v.Dot) && !needs(state, pin) && !slices.Contains(done, pin) {
+		if !v.Root.Defined() {
+			continue // it has no pin
+		}
+		pin := pinOf(key, v)
+		superseded := state.Covers(v.Dot) && !needs(state, pin)
+		if superseded && !slices.Contains(done, pin) {
 			t.unpin(ctx, pin)
 			done = append(done, pin)
 		}

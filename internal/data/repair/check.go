@@ -214,7 +214,8 @@ func (c *Checker) incomplete(ctx context.Context) (incomplete []api.Lack, absent
 		for _, item := range items {
 			// A node has the document of each shuffle that it reads, or that it keeps in scratch files.
 			shuffle := item.Job != "" && item.Root.Codec() == protocol.CodecDagCBOR
-			if seen[item.Root] || item.Kind != scheduler.ItemDAG || item.Root.Codec() == protocol.CodecRaw || shuffle {
+			hasChildren := item.Kind == scheduler.ItemDAG && item.Root.Codec() != protocol.CodecRaw
+			if seen[item.Root] || !hasChildren || shuffle {
 				continue
 			}
 			seen[item.Root] = true

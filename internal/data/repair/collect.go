@@ -260,7 +260,9 @@ func (c *Collector) reviewLeases(ctx context.Context, pinnedHere map[protocol.CI
 	began := map[protocol.CID]time.Time{} // the earliest time at which each lease can have been taken
 	horizon := c.cfg.Cluster.Clock.Now().Add(collectEvery)
 	err = c.cfg.Store.Leases(func(l storage.Lease) error {
-		if strings.HasPrefix(l.Name, replica.PinLeasePrefix) && len(l.Roots) == 1 && pinnedHere[l.Roots[0]] == 0 && (o.All || l.Until.Before(horizon)) {
+		forPin := strings.HasPrefix(l.Name, replica.PinLeasePrefix) && len(l.Roots) == 1
+		due := o.All || l.Until.Before(horizon)
+		if forPin && due && pinnedHere[l.Roots[0]] == 0 {
 			began[l.Roots[0]] = l.Until.Add(-replica.PinLease)
 		}
 		return ctx.Err()
@@ -303,10 +305,12 @@ func (c *Collector) judgeLeases(ctx context.Context, began map[protocol.CID]time
 		state, found := remote[root]
 		placedAgain := state.copies == 0 && state.ended.Before(began[root]) && c.isPinReplica(root, members)
 		abandoned := writes[root].Ended() && allPinsSeen
+		beingWritten := state.copies == 0 && writes[root] == replica.WriteRunning
+		pinMayFollow := (!found || placedAgain) && !abandoned
 		switch {
 		case state.copies > 0 && !scheduler.MayDrop(replica.PinKey(root), state.copies, c.cfg.Cluster.ID(), members, holders[root]):
 			v.needed = append(v.needed, root)
-		case state.copies == 0 && writes[root] == replica.WriteRunning, (!found || placedAgain) && !abandoned:
+		case beingWritten || pinMayFollow:
 			v.awaited = append(v.awaited, root)
 		default:
 			v.unneeded = append(v.unneeded, root)

@@ -134,7 +134,9 @@ func (d *Drainer) Drain(ctx context.Context, o api.DrainOptions, report func(api
 		return api.DrainStatus{}, err
 	}
 	defer end()
-	if blocks, _ := d.Loop.cfg.Store.Stats(); !o.Force && (blocks > 0 || d.Loop.cfg.Entries.Count() > 0) && len(d.successors()) == 0 {
+	blocks, _ := d.Loop.cfg.Store.Stats()
+	hasData := blocks > 0 || d.Loop.cfg.Entries.Count() > 0
+	if !o.Force && hasData && len(d.successors()) == 0 {
 		return api.DrainStatus{}, fmt.Errorf("%w: %w", api.ErrNotDrained, api.ErrNowhere)
 	}
 	if o.Timeout > 0 {

@@ -376,7 +376,8 @@ func (d *drain) finishHandover() {
 	only := slices.DeleteFunc(slices.Sorted(maps.Keys(d.roots)), func(c protocol.CID) bool { return d.roots[c].held })
 	slices.SortStableFunc(only, func(a, b protocol.CID) int { return cmp.Compare(d.roots[b].size, d.roots[a].size) })
 	h := d.status.Handover
-	h.Count, h.Only = len(only), only[:min(len(only), maxListed)]
+	h.Count = len(only)
+	h.Only = only[:min(len(only), maxListed)]
 	for _, c := range only {
 		h.Bytes += d.roots[c].size
 	}

@@ -138,7 +138,9 @@ func (b *batcher) batchLocked(at position, wanted func(protocol.CID) bool) []pro
 		if size > smallBlock || total+size > maxBatchBytes {
 			break
 		}
-		if _, cached := b.cache[c]; cached || b.inFlight[c] != nil || slices.Contains(out, c) || !wanted(c) {
+		_, cached := b.cache[c]
+		requested := b.inFlight[c] != nil || slices.Contains(out, c)
+		if cached || requested || !wanted(c) {
 			continue
 		}
 		out, total = append(out, c), total+size

@@ -33,8 +33,10 @@ func (s *Service) PlaceInputs(ctx context.Context, job protocol.CID, m *protocol
 		return 0, NotFound(job, err)
 	}
 	if p := base; len(tables) > 0 {
-		p.Key, p.Roots, p.Shallow = string(job), tables, true // on the job's coordinators
-		p.Class = protocol.SpaceWrite                         // they are small
+		p.Key = string(job) // on the job's coordinators
+		p.Roots = tables
+		p.Shallow = true
+		p.Class = protocol.SpaceWrite // they are small
 		all = append(all, p)
 	}
 	if len(m.Stored) > 0 {
@@ -64,7 +66,8 @@ func (s *Service) placeStored(ctx context.Context, inputs []protocol.StoredInput
 	var all []Placement
 	for copies, roots := range byCopies {
 		p := base
-		p.Key, p.Roots = PinKey(roots[0]), roots
+		p.Key = PinKey(roots[0])
+		p.Roots = roots
 		p.Copies = s.copiesToLease(ctx, roots, copies)
 		all = append(all, p)
 		fewest = min(fewest, p.Copies)

@@ -132,10 +132,13 @@ func (s *Service) replicateOn(ctx context.Context, p Placement, nodes []peer.ID)
 		return run(scheduler.NewJoining)
 	}
 	placed, err := run(scheduler.NewPlacement)
-	if err == nil && len(placed.Lost) > 0 && p.Job == "" && s.Exist(ctx, placed.Lost) {
+	if err != nil || len(placed.Lost) == 0 {
+		return placed, err
+	}
+	if p.Job == "" && s.Exist(ctx, placed.Lost) {
 		return run(scheduler.NewGathering)
 	}
-	return placed, err
+	return placed, nil
 }
 
 // PlacementError returns nil if a placement made enough copies, api.ErrNotFound if no live node has
@@ -178,10 +181,12 @@ func (s *Service) PlaceForPins(ctx context.Context, roots []protocol.CID, p Plac
 		key := fmt.Sprint(slices.Sorted(slices.Values(pins.Replicas(c, p.Copies, storing))))
 		byHolders[key] = append(byHolders[key], c)
 	}
-	p.Ranked, p.Until = true, s.PinLeaseEnd()
+	p.Ranked = true
+	p.Until = s.PinLeaseEnd()
 	var all []Placement
 	for _, roots := range byHolders {
-		p.Key, p.Roots = PinKey(roots[0]), roots
+		p.Key = PinKey(roots[0])
+		p.Roots = roots
 		all = append(all, p)
 	}
 	return s.placeAll(ctx, all)
@@ -271,7 +276,9 @@ func askInParts(ctx context.Context, a scheduler.Ask, ask partAsker) (scheduler.
 	})
 	all := scheduler.Reply{Boot: replies[0].Boot}
 	for _, r := range replies {
-		all.Draining, all.Full, all.Held = all.Draining || r.Draining, all.Full || r.Full, append(all.Held, r.Held...)
+		all.Draining = all.Draining || r.Draining
+		all.Full = all.Full || r.Full
+		all.Held = append(all.Held, r.Held...)
 		if err == nil && r.Boot != all.Boot {
 			err = errRestarted
 		}

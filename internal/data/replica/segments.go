@@ -245,7 +245,9 @@ func (s *Segments) Review(ctx context.Context, wanted func(owners []protocol.CID
 	if err == nil && len(owners) > 0 {
 		copies = wanted(slices.Collect(maps.Keys(owners)))
 		err = s.Each(func(item scheduler.Item) {
-			if n, sure := copies[item.Owner]; sure && item.Primary && n != item.Copies && !busy[item.Root] {
+			n, sure := copies[item.Owner]
+			outdated := item.Primary && sure && n != item.Copies
+			if outdated && !busy[item.Root] {
 				stale = append(stale, item)
 			}
 		})

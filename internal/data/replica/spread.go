@@ -121,7 +121,8 @@ func (s *Service) FindSegments(ctx context.Context, root protocol.CID, copies in
 		return nil, err
 	}
 	found := s.Find(ctx, Query{Roots: layout.Segments, Blocks: layout.Inner})
-	out.Count, out.Copies = len(layout.Segments), len(s.cluster.Alive())
+	out.Count = len(layout.Segments)
+	out.Copies = len(s.cluster.Alive()) // lowered to that of the rarest piece
 	for _, c := range slices.Concat(layout.Segments, layout.Inner) {
 		out.Copies = min(out.Copies, len(found[c]))
 	}

@@ -40,9 +40,21 @@ func ValidTime(t time.Time) bool { return t.Year() >= 0 && t.Year() < 9999 }
 
 // wellFormed reports whether a version, which any member may have signed, is safe to show.
 func wellFormed(v protocol.FileVersion) bool {
-	kind := api.FileKind(v.Kind)
-	return (kind == api.KindFile || kind == api.KindFolder || kind == api.KindLink) && (kind == api.KindFile) == v.Root.Defined() &&
-		v.Size >= 0 && v.Copies >= 0 && v.Copies <= protocol.MaxCopies && ValidTime(v.ModTime()) && ValidTime(time.Unix(v.Label, 0))
+	switch api.FileKind(v.Kind) {
+	case api.KindFile:
+		if !v.Root.Defined() {
+			return false
+		}
+	case api.KindFolder, api.KindLink:
+		if v.Root.Defined() {
+			return false
+		}
+	default:
+		return false
+	}
+	validCopies := v.Copies >= 0 && v.Copies <= protocol.MaxCopies
+	validTimes := ValidTime(v.ModTime()) && ValidTime(time.Unix(v.Label, 0))
+	return v.Size >= 0 && validCopies && validTimes
 }
 
 // View returns the entries that the state of a path shows. The newest version that was never a

@@ -37,7 +37,9 @@ func (a Author) dot(s protocol.FileState) protocol.Dot {
 
 // add returns s with v as its newest version.
 func (a Author) add(s protocol.FileState, v protocol.FileVersion) protocol.FileState {
-	v.Dot, v.By, v.Label = a.dot(s), a.ID, a.Now.Unix()
+	v.Dot = a.dot(s)
+	v.By = a.ID
+	v.Label = a.Now.Unix()
 	for _, other := range s.Versions {
 		if other.By == a.ID { // conflict files of one writer need distinct names
 			v.Label = max(v.Label, other.Label+1)
@@ -80,8 +82,9 @@ func (w Write) version() protocol.FileVersion {
 // check returns an error if the write may not go to a path that shows current, which may be nil.
 func (w Write) check(current *Entry) error {
 	base := w.Info.Base
+	mustExist := base != nil && base.Strict && base.CID.Defined()
 	switch {
-	case current == nil && base != nil && base.Strict && base.CID.Defined():
+	case current == nil && mustExist:
 		return api.ErrChanged
 	case current == nil:
 		return nil
@@ -99,8 +102,12 @@ func (w Write) check(current *Entry) error {
 
 // BeganFrom reports whether the write may replace e: it names no base, or e is its base.
 func (w Write) BeganFrom(e *Entry) bool {
-	return w.Info.Base == nil || e.Info.Kind == api.KindFile && e.Info.CID == w.Info.Base.CID ||
-		w.baseTarget != "" && e.Info.Target == w.baseTarget
+	if w.Info.Base == nil {
+		return true
+	}
+	sameFile := e.Info.Kind == api.KindFile && e.Info.CID == w.Info.Base.CID
+	sameLink := w.baseTarget != "" && e.Info.Target == w.baseTarget
+	return sameFile || sameLink
 }
 
 // Apply returns the state after the write. The new version replaces the one that the write began
@@ -114,7 +121,9 @@ func (w Write) Apply(s protocol.FileState, author Author) (protocol.FileState, e
 		return s, err
 	}
 	v := w.version()
-	if base := w.Info.Base; base != nil && base.KeepMode && shown != nil && shown.Info.Kind == api.KindFile {
+	keepsMode := w.Info.Base != nil && w.Info.Base.KeepMode
+	replacesFile := shown != nil && shown.Info.Kind == api.KindFile
+	if keepsMode && replacesFile {
 		v.Mode = shown.Info.Mode
 	}
 	isBase := func(e Entry) bool { return w.BeganFrom(&e) }
@@ -132,7 +141,8 @@ func (w Write) Apply(s protocol.FileState, author Author) (protocol.FileState, e
 		s = keepOnly(s, conflicts)
 	}
 	s.Versions = slices.DeleteFunc(s.Versions, func(o protocol.FileVersion) bool { return w.Pin != 0 && o.Pin == w.Pin }) // an earlier attempt
-	v.ModeAt, v.TimeAt = author.Now.UnixMicro(), author.Now.UnixMicro()
+	v.ModeAt = author.Now.UnixMicro()
+	v.TimeAt = v.ModeAt
 	return author.add(s, v), nil
 }
 
@@ -192,7 +202,8 @@ func SetAttributes(s protocol.FileState, e Entry, mode *fs.FileMode, modTime *ti
 	for i := range s.Versions {
 		v := &s.Versions[i]
 		if e.Has(v.Dot) && mode != nil {
-			v.Mode, v.ModeAt = uint32(mode.Perm()), at
+			v.Mode = uint32(mode.Perm())
+			v.ModeAt = at
 		}
 		if e.Has(v.Dot) && modTime != nil {
 			v.SetModTime(*modTime)
