@@ -61,7 +61,8 @@ func (f Format) Detect(head func(n int64) ([]byte, error)) (Layout, error) {
 			data = data[:bytes.LastIndexAny(data, "\r\n")+1]
 		}
 		layout, err := f.detect(data)
-		if whole || layout.First != nil || err != nil && !errors.Is(err, errUnclosed) {
+		invalid := err != nil && !errors.Is(err, errUnclosed) // more data may close a quote
+		if whole || layout.First != nil || invalid {
 			return layout, err
 		}
 	}
@@ -69,7 +70,8 @@ func (f Format) Detect(head func(n int64) ([]byte, error)) (Layout, error) {
 
 func (f Format) detect(data []byte) (Layout, error) {
 	if comma, ok := declaredSeparator(data); ok {
-		f.Comma, f.Skip = cmp.Or(f.Comma, comma), max(1, f.Skip)
+		f.Comma = cmp.Or(f.Comma, comma)
+		f.Skip = max(1, f.Skip)
 	}
 	candidates := strings.Split(separators, "")
 	if f.Comma != "" {
@@ -81,8 +83,10 @@ func (f Format) detect(data []byte) (Layout, error) {
 		if best.fit == fitsNames {
 			break
 		}
-		switch next := f.try(data, comma); {
-		case comma == "|" && next.fit < fitsNames && (best.fit > fitsNothing || !f.Header):
+		next := f.try(data, comma)
+		barNeedsNames := best.fit > fitsNothing || !f.Header
+		switch {
+		case comma == "|" && barNeedsNames && next.fit < fitsNames:
 			// A bar is common in data, so only a header can establish it as the separator.
 		case next.fit > best.fit:
 			best, rival = next, ""
@@ -93,7 +97,8 @@ func (f Format) detect(data []byte) (Layout, error) {
 	if rival != "" {
 		best.err = &LineError{Line: best.Line, Err: fmt.Errorf("the separator could be %q or %q: choose one with the option comma", best.Comma, rival)}
 	}
-	if f.Header && f.Names != nil && !f.Trim && isPadded(best.First) && !slices.ContainsFunc(f.Names, startsWithSpace) {
+	namesUnpadded := f.Header && f.Names != nil && !slices.ContainsFunc(f.Names, startsWithSpace)
+	if namesUnpadded && !f.Trim && isPadded(best.First) {
 		f.Trim = true // the names match only without their padding, so the data is padded too
 		return f.detect(data)
 	}
@@ -165,7 +170,8 @@ func (f Format) sample(data []byte) trial {
 		}
 		return t
 	}
-	t.First, t.Line = toStrings(row), rows.Line()
+	t.First = toStrings(row)
+	t.Line = rows.Line()
 	narrowest, widest, filled := len(row), len(row), 0
 	for range sampleRows {
 		if row, t.stop = rows.Next(); t.stop != nil { // the task that reads a bad row reports it
@@ -175,8 +181,11 @@ func (f Format) sample(data []byte) trial {
 		filled = max(filled, Named(toStrings(row)))
 	}
 	t.fit = f.rank(t.First, narrowest, widest, rows.strays)
-	t.tidy = narrowest == widest && rows.strays == 0 && (t.stop == nil || t.stop == io.EOF)
-	if f.Header && f.Names == nil && Named(t.First) == 1 && t.First[0] != "" && filled > 1 {
+	noBadRow := t.stop == nil || t.stop == io.EOF
+	t.tidy = narrowest == widest && rows.strays == 0 && noBadRow
+	takesNamesFromFile := f.Header && f.Names == nil
+	onlyFirstField := Named(t.First) == 1 && t.First[0] != ""
+	if takesNamesFromFile && onlyFirstField && filled > 1 {
 		t.err = &LineError{Line: t.Line, Err: fmt.Errorf("%.60q looks like a title, not a header: "+
 			"set skip to the number of lines above the header", t.First[0])}
 	}

@@ -28,7 +28,8 @@ type Projection struct {
 // width, one that may be blank or a header, and one for which Keep fails. The caller must then
 // call Next.
 func (r *Reader) Project(dst []byte, p Projection) []byte {
-	if r.trim || r.page != nil || len(r.comma) > 1 || !r.findRun() {
+	plainDialect := !r.trim && r.page == nil && len(r.comma) <= 1
+	if !plainDialect || !r.findRun() {
 		return dst
 	}
 	for len(r.run) > 0 {
@@ -53,7 +54,8 @@ func (r *Reader) Project(dst []byte, p Projection) []byte {
 				dst = dst[:start]
 			}
 		}
-		r.run, r.read = r.run[len(line)+1:], r.read+1
+		r.run = r.run[len(line)+1:]
+		r.read++
 	}
 	return dst
 }

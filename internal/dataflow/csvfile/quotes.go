@@ -91,8 +91,8 @@ func (r *Reader) quotedFields(line []byte) ([][]byte, error) {
 func (r *Reader) quotedRow(line []byte) (err error) {
 	r.text, r.ends, r.backslash, r.flaw = r.text[:0], r.ends[:0], false, nil
 	for more := true; more; {
-		for r.trim && len(line) > 0 && isBlank(line[0]) && line[0] != r.comma[0] {
-			line = line[1:]
+		if r.trim {
+			line = r.skipPadding(line)
 		}
 		quoted, first := len(line) > 0 && line[0] == '"', r.read
 		if quoted {
@@ -111,6 +111,14 @@ func (r *Reader) quotedRow(line []byte) (err error) {
 		}
 	}
 	return nil
+}
+
+// skipPadding removes the blanks before a field. A blank that is the separator stays.
+func (r *Reader) skipPadding(line []byte) []byte {
+	for len(line) > 0 && isBlank(line[0]) && line[0] != r.comma[0] {
+		line = line[1:]
+	}
+	return line
 }
 
 // quotedText consumes a field through its closing quote, and returns the rest of that line.
@@ -164,7 +172,10 @@ func (r *Reader) appendQuoted(text []byte) (escapes bool) {
 func (r *Reader) bareText(text []byte, afterQuote, multiline bool) {
 	core := trimBlanks(text)
 	if afterQuote && len(core) > 0 || bytes.IndexByte(core, '"') >= 0 {
-		r.strays, r.stripped = r.strays+1, r.stripped || afterQuote
+		r.strays++
+		if afterQuote {
+			r.stripped = true
+		}
 		switch {
 		case multiline:
 			r.flaw = cmp.Or(r.flaw, errRunaway)

@@ -84,7 +84,9 @@ func NewReader(r io.Reader, d Dialect) *Reader {
 	rows.lines.Buffer(make([]byte, 0, runBytes), record.Max)
 	rows.lines.Split(func(data []byte, atEOF bool) (int, []byte, error) {
 		n, line := rows.splitLine(data, atEOF)
-		rows.size, rows.toLF, rows.toCR = rows.size+int64(n), max(0, rows.toLF-n), max(0, rows.toCR-n)
+		rows.size += int64(n)
+		rows.toLF = max(0, rows.toLF-n)
+		rows.toCR = max(0, rows.toCR-n)
 		return n, line, nil
 	})
 	return rows
@@ -99,7 +101,8 @@ func (r *Reader) splitLine(data []byte, atEOF bool) (advance int, line []byte) {
 		line = plainLines(data, r.comma[0])
 		return len(line), line
 	}
-	r.toLF, r.ending = indexFrom(data, r.toLF, '\n'), '\n'
+	r.toLF = indexFrom(data, r.toLF, '\n')
+	r.ending = '\n'
 	if int64(r.toLF) < min(r.bulk, int64(len(data))) {
 		line = data[:min(r.bulk, int64(len(data)))]
 		if n := bytes.LastIndexByte(line[:indexFrom(line, 0, '"')], '\n') + 1; n > 0 {
@@ -154,7 +157,8 @@ func (r *Reader) decode(line []byte) []byte {
 		r.decoded = utf8.AppendRune(r.decoded, r.page.DecodeByte(c))
 	}
 	if len(r.decoded) > len(line) && !r.notUTF8 {
-		r.notASCII, r.notUTF8 = true, !utf8.Valid(line)
+		r.notASCII = true
+		r.notUTF8 = !utf8.Valid(line)
 	}
 	return r.decoded
 }

@@ -39,7 +39,8 @@ func parse(text []byte) (n number, ok bool) {
 			break
 		}
 	}
-	if end == 0 || end == 1 && point == 0 || end > MaxDigits {
+	onlyPoint := end == 1 && point == 0
+	if end == 0 || onlyPoint || end > MaxDigits {
 		return n, false
 	}
 	if point < 0 {

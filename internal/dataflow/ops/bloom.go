@@ -40,7 +40,9 @@ func NewBloom(capacity int64, rate float64) (func() Sketch, error) {
 }
 
 func parseBloom(size uint32, body []byte) (Sketch, error) {
-	if size < 1 || size > maxProbes || len(body) == 0 || len(body)%8 != 0 {
+	validProbes := size >= 1 && size <= maxProbes
+	wholeWords := len(body) > 0 && len(body)%8 == 0
+	if !validProbes || !wholeWords {
 		return nil, errSketch
 	}
 	return &Bloom{int(size), readWords(body)}, nil

@@ -26,7 +26,8 @@ const (
 // the default.
 func NewCountMin(width, depth int) (func() Sketch, error) {
 	width, depth = cmp.Or(width, defaultWidth), cmp.Or(depth, defaultDepth)
-	if width < 1 || depth < 1 || depth > maxDepth || width > maxSketch/8/depth {
+	validDepth := depth >= 1 && depth <= maxDepth
+	if !validDepth || width < 1 || width > maxSketch/8/depth {
 		return nil, fmt.Errorf("width is %d and depth is %d: "+
 			"both must be positive, depth must be at most %d, and width*depth 8-byte counters must fit in %d MiB",
 			width, depth, maxDepth, maxSketch>>20)
@@ -35,7 +36,10 @@ func NewCountMin(width, depth int) (func() Sketch, error) {
 }
 
 func parseCountMin(size uint32, body []byte) (Sketch, error) {
-	if size < 1 || size > maxDepth || len(body) == 0 || len(body)%(8*int(size)) != 0 {
+	if size < 1 || size > maxDepth {
+		return nil, errSketch
+	}
+	if columnBytes := 8 * int(size); len(body) == 0 || len(body)%columnBytes != 0 {
 		return nil, errSketch
 	}
 	return &CountMin{int(size), readWords(body)}, nil

@@ -65,11 +65,10 @@ func (c *csvRows) check() error {
 			return err
 		}
 	}
-	comma, size := utf8.DecodeRuneInString(c.Comma)
 	switch {
 	case c.To != "json" && c.To != "tsv":
 		return fmt.Errorf("to is %q: it must be json or tsv", c.To)
-	case c.Comma != "" && (size != len(c.Comma) || comma == utf8.RuneError || comma == '"' || comma == '\r' || comma == '\n'):
+	case c.Comma != "" && !validSeparator(c.Comma):
 		return fmt.Errorf("comma is %q: it must be one character other than a quote or newline", c.Comma)
 	case c.Escape && c.To == "json":
 		return errors.New("escape applies only to tsv output")
@@ -87,6 +86,16 @@ func (c *csvRows) check() error {
 	}
 	_, err := csvfile.Select(c.Header.names, c.Columns)
 	return err
+}
+
+// validSeparator reports whether text is one character that can separate fields.
+func validSeparator(text string) bool {
+	c, size := utf8.DecodeRuneInString(text)
+	switch c {
+	case utf8.RuneError, '"', '\r', '\n':
+		return false
+	}
+	return size == len(text)
 }
 
 func (c *csvRows) Warnings() []table.Warning {
@@ -161,7 +170,9 @@ func (c *csvRows) readFiles(t Task, w *csvWriter) error {
 			return err
 		}
 		// In a table of one column, such as a list of words, a value may equal the column's name.
-		if c.scan != nil && c.Header.first && len(layout.First) == 1 && layout.Line == layout.Skip+1 {
+		oneColumnTable := c.scan != nil && len(layout.First) == 1
+		headerComesFirst := c.Header.first && layout.Line == layout.Skip+1
+		if oneColumnTable && headerComesFirst {
 			w.headerLine = cmp.Or(skip+1, -1)
 		}
 		r := f.Open()

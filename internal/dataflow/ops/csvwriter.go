@@ -44,11 +44,14 @@ func (w *csvWriter) begin(layout csvfile.Layout) error {
 	}
 	w.columns = csvfile.NewHeader(names)
 	err := w.choose(names, w.names)
-	if w.Header.first && w.Columns == nil && (err != nil || csvfile.Named(names) != csvfile.Named(w.names)) && !slices.Equal(names, w.names) {
+	differs := err != nil || csvfile.Named(names) != csvfile.Named(w.names)
+	wantsAllColumns := w.Header.first && w.Columns == nil
+	switch {
+	case differs && wantsAllColumns && !slices.Equal(names, w.names):
 		err = fmt.Errorf("the header %.200q differs from the first file's, %.200q: list the wanted columns in columns", names, w.names)
-	} else if w.scan != nil && w.scan.Complete && (err != nil || csvfile.Named(names) != csvfile.Named(w.names)) {
+	case differs && w.scan != nil && w.scan.Complete:
 		err = fmt.Errorf("the header %.200q differs from the first file's, %.200q: read only the columns that all files have", names, w.names)
-	} else if errors.Is(err, csvfile.ErrNoColumn) {
+	case errors.Is(err, csvfile.ErrNoColumn):
 		err = fmt.Errorf("%w; if this row is not the header, set skip to the number of lines above the header, or list the names in header", err)
 	}
 	if err != nil {
@@ -62,7 +65,8 @@ func (w *csvWriter) choose(names, wanted []string) (err error) {
 	if wanted == nil {
 		wanted = names
 	}
-	w.width, w.keys = len(names), nil
+	w.width = len(names)
+	w.keys = nil
 	for i := range w.casts {
 		at, err := csvfile.Select(names, []string{w.casts[i].Column})
 		if err != nil {
@@ -96,8 +100,9 @@ func (w *csvWriter) copy(r io.Reader, layout csvfile.Layout, skip int64) error {
 	if w.scan != nil {
 		plain.Keep = w.scan.keepText
 	}
+	verbatim := w.To == "tsv" && w.casts == nil && w.Nulls == nil // no field is converted
 	for err == nil {
-		if w.To == "tsv" && w.columns != nil && w.casts == nil && w.Nulls == nil {
+		if verbatim && w.columns != nil {
 			w.buf = rows.Project(w.buf, plain)
 		}
 		var row [][]byte
@@ -109,7 +114,8 @@ func (w *csvWriter) copy(r io.Reader, layout csvfile.Layout, skip int64) error {
 		}
 		err = w.drain()
 	}
-	w.stripped, w.recoded = w.stripped || rows.Stripped(), w.recoded || rows.Recoded()
+	w.stripped = w.stripped || rows.Stripped()
+	w.recoded = w.recoded || rows.Recoded()
 	w.skippedNulls = w.skippedNulls || w.columns != nil && rows.Skipped(w.width)
 	if err == io.EOF {
 		return nil
@@ -123,8 +129,9 @@ func (w *csvWriter) write(row [][]byte, line int64) (err error) {
 			return err
 		}
 	}
-	if len(row) == 1 && len(row[0]) == 0 && w.width > 1 && w.Quote == csvfile.Escaped {
-		return nil // an empty line
+	emptyLine := len(row) == 1 && len(row[0]) == 0
+	if emptyLine && w.width > 1 && w.Quote == csvfile.Escaped {
+		return nil
 	}
 	if len(row) != w.width {
 		if row, err = w.fit(row); err != nil {
@@ -200,7 +207,9 @@ func (w *csvWriter) text(field []byte) []byte {
 func (w *csvWriter) fit(row [][]byte) ([][]byte, error) {
 	if w.columns == nil {
 		for _, name := range w.Columns {
-			if n, err := strconv.Atoi(name); err == nil && w.Ragged && n > len(row) && n <= maxColumns {
+			n, err := strconv.Atoi(name)
+			pastEnd := err == nil && n > len(row) && n <= maxColumns
+			if pastEnd && w.Ragged {
 				row = append(row, make([][]byte, n-len(row))...)
 			}
 		}

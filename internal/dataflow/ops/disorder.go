@@ -34,10 +34,15 @@ func (d *disorder) check() (err error) {
 
 // accept reports whether line may follow the line of the previous call.
 func (d *disorder) accept(line []byte) bool {
-	d.previous, d.key = d.key, d.sort.Append(d.previous[:0], line)
-	c, first := bytes.Compare(d.previous, d.key), !d.started
-	d.started = true
-	return first || c < 0 || c == 0 && !d.sort.Unique()
+	spare := d.previous[:0]
+	d.previous = d.key
+	d.key = d.sort.Append(spare, line)
+	if !d.started {
+		d.started = true
+		return true
+	}
+	c := bytes.Compare(d.previous, d.key)
+	return c < 0 || c == 0 && !d.sort.Unique()
 }
 
 func (d *disorder) run(t Task, out *output, _ io.Writer) error {

@@ -29,7 +29,9 @@ type Hadoop struct {
 }
 
 func (h *Hadoop) check() (err error) {
-	h.Separator, h.Between, h.Within = cmp.Or(h.Separator, "\t"), cmp.Or(h.Between, "\t"), cmp.Or(h.Within, "\t")
+	h.Separator = cmp.Or(h.Separator, "\t")
+	h.Between = cmp.Or(h.Between, "\t")
+	h.Within = cmp.Or(h.Within, "\t")
 	h.Fields = max(1, h.Fields)
 	if err := checkPartitions(h.Partitions); err != nil {
 		return err

@@ -193,7 +193,8 @@ func (m *mergeJoin) group() error {
 		}
 	}
 	return m.sides[0].take(m.key, func(value []byte) error {
-		m.row, m.form.values[0] = append(m.row[:0], value...), value
+		m.row = append(m.row[:0], value...)
+		m.form.values[0] = value
 		return m.combine(1)
 	})
 }
@@ -235,7 +236,7 @@ func (m *mergeJoin) write() error {
 // unmatched writes the rows of a key that is missing from some side.
 func (m *mergeJoin) unmatched() error {
 	for i, s := range m.sides {
-		wanted := m.How == outer || m.How == left && i == 0 || m.How == right && i == 1
+		wanted := m.keepsUnmatched(i)
 		err := s.take(m.key, func(value []byte) error {
 			if !wanted {
 				return nil
@@ -253,4 +254,15 @@ func (m *mergeJoin) unmatched() error {
 		}
 	}
 	return nil
+}
+
+// keepsUnmatched reports whether the rows of a side are written even if they have no match.
+func (m *mergeJoin) keepsUnmatched(side int) bool {
+	switch m.How {
+	case left:
+		return side == 0
+	case right:
+		return side == 1
+	}
+	return m.How == outer
 }

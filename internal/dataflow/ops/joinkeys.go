@@ -63,7 +63,8 @@ func (j *JoinKeys) run(t Task, out *output, log io.Writer) error {
 	var quotes quoteDetector
 	quotes.watch(outputSeparator(j.Separator))
 	for _, f := range files {
-		header := j.Header && f.Offset == 0 && (t.Files != nil || t.Index == 0)
+		beginsFile := f.Offset == 0 && (t.Files != nil || t.Index == 0)
+		header := j.Header && beginsFile
 		r := f.Open()
 		err := splitLines(r, terminator(j.Zero), func(line []byte) error {
 			if j.OnlyHeader && !header {

@@ -65,7 +65,9 @@ func parseRowForm(form string) ([]column, error) {
 		}
 		side, number, _ := strings.Cut(text, ".")
 		n, err := strconv.Atoi(number)
-		if side != "1" && side != "2" || err != nil || n < 1 {
+		validSide := side == "1" || side == "2"
+		validField := err == nil && n >= 1
+		if !validSide || !validField {
 			return nil, fmt.Errorf("invalid field %q: use 0 for the join field, or FILE.FIELD such as 1.2", text)
 		}
 		out = append(out, column{int(side[0] - '0'), n})
@@ -128,7 +130,8 @@ func (r *row) addHeader(side int, value []byte) error {
 	if r.present[side] && !bytes.Equal(r.values[side], value) {
 		return fmt.Errorf("the files of input %d have different headers: to match columns by name, use a job file with format: csv", side+1)
 	}
-	r.values[side], r.present[side] = bytes.Clone(value), true
+	r.values[side] = bytes.Clone(value)
+	r.present[side] = true
 	return nil
 }
 

@@ -222,6 +222,9 @@ func (f *SketchFilter) run(t Task, out *output, _ io.Writer) error {
 		return fmt.Errorf("the side data is a %s sketch, but only bloom can filter keys", kind)
 	}
 	return t.filter(f.Format, out, func(key []byte) (bool, error) {
-		return f.KeepEmpty && len(key) == 0 || set != nil && set.Has(key), nil
+		if f.KeepEmpty && len(key) == 0 {
+			return true, nil
+		}
+		return set != nil && set.Has(key), nil
 	})
 }

@@ -45,7 +45,8 @@ func (h *spillBuffer) add(value []byte) error {
 		if err != nil {
 			return err
 		}
-		h.file, h.to = file, bufio.NewWriterSize(io.NewOffsetWriter(file, 0), pieceSize)
+		h.file = file
+		h.to = bufio.NewWriterSize(io.NewOffsetWriter(file, 0), pieceSize)
 	}
 	n, err := h.to.Write(h.frame)
 	h.size += int64(n)

@@ -86,7 +86,8 @@ func (m *MergeGroups) run(t Task, out *output, _ io.Writer) error {
 		}
 		return unplaced(group.Add(r.Key, r.Value))
 	})
-	if err == nil && (keys.started || m.Final && len(m.By) == 0) { // without a key, even an empty table has one row
+	totalsOnly := m.Final && len(m.By) == 0 // then even an empty table has one row
+	if err == nil && (keys.started || totalsOnly) {
 		return write()
 	}
 	return err

@@ -82,8 +82,12 @@ func (p *packRows) warnings(counted Counted) (out []string) {
 	for _, label := range p.Labels {
 		has := func(right bool, s string) bool { return counted(spellingGroup, spellingCounter(label, right, s)) > 0 }
 		for _, pair := range rivalSpellings {
+			if !has(p.Right, pair[0]) || !has(!p.Right, pair[1]) {
+				continue
+			}
 			// Both sides may pad, as in 09 and 10. A column that has both 1.0 and 1 is never consistent.
-			if has(p.Right, pair[0]) && has(!p.Right, pair[1]) && (!has(!p.Right, pair[0]) || pair == rivalSpellings[0]) {
+			consistent := has(!p.Right, pair[0]) && pair != rivalSpellings[0]
+			if !consistent {
 				out = append(out, fmt.Sprintf("the join on %s has keys such as %s on one side and %s on the other, "+
 					"which do not match because keys compare as text: write both columns in the same way, "+
 					"or give numbers and dates a type, as in format: {csv: {types: {id: number}}}", label, pair[0], pair[1]))

@@ -148,7 +148,8 @@ type quoteDetector struct {
 // watch enables detection if separator is typical of CSV. Quotes have no such meaning in most text
 // that is separated by blanks.
 func (q *quoteDetector) watch(separator byte) {
-	q.separator, q.active = separator, strings.IndexByte(",;|", separator) >= 0
+	q.separator = separator
+	q.active = strings.IndexByte(",;|", separator) >= 0
 }
 
 func (q *quoteDetector) scan(line []byte) {

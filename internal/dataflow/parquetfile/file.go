@@ -205,7 +205,9 @@ func (f *File) findRowGroups() error {
 			}
 			start, end = min(start, offset), max(end, offset+length)
 		}
-		if n := len(f.groups); g.NumRows < 0 || end <= start || n > 0 && start < f.groups[n-1].Offset+f.groups[n-1].Length {
+		n := len(f.groups)
+		overlaps := n > 0 && start < f.groups[n-1].Offset+f.groups[n-1].Length
+		if g.NumRows < 0 || end <= start || overlaps {
 			return fmt.Errorf("the Parquet file is corrupt: row group %d has no data, or overlaps the previous one", i+1)
 		}
 		f.groups = append(f.groups, RowGroup{Offset: start, Length: end - start, FirstRow: rows, Rows: g.NumRows, index: i})

@@ -191,7 +191,9 @@ func (c *cursor) fill() (err error) {
 	} else if err != nil {
 		return err
 	}
-	c.page, c.values, c.batch = page, page.Values(), slices.Grow(c.batch, batchValues)
+	c.page = page
+	c.values = page.Values()
+	c.batch = slices.Grow(c.batch, batchValues)
 	return nil
 }
 

@@ -87,7 +87,9 @@ func (r *Reader) Frame() ([]byte, error) {
 // fill reads more data. It first makes room for a record of the given size, which is 0 if unknown.
 func (r *Reader) fill(size int) {
 	if r.at > 0 {
-		r.buf, r.at = r.buf[:copy(r.buf, r.buf[r.at:])], 0
+		unread := copy(r.buf, r.buf[r.at:])
+		r.buf = r.buf[:unread]
+		r.at = 0
 	}
 	if size > cap(r.buf) || len(r.buf) == cap(r.buf) {
 		r.buf = append(make([]byte, 0, max(readSize, cmp.Or(size, 2*cap(r.buf)))), r.buf...)

@@ -72,7 +72,8 @@ func (c *Checker) pass(data []byte) error {
 			return ErrPartition
 		}
 		c.started = true
-		c.last.Key, c.last.Order = append(c.last.Key[:0], key...), append(c.last.Order[:0], order...)
+		c.last.Key = append(c.last.Key[:0], key...)
+		c.last.Order = append(c.last.Order[:0], order...)
 	}
 	_, err := c.w.Write(data)
 	return err

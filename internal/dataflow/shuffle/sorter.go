@@ -233,10 +233,12 @@ func (s *Sorter) finish() error {
 		s.err = s.cut.end(s.offer)
 	}
 	if s.err == nil && s.cfg.Absorber != nil {
-		s.err, s.cfg.Absorber = s.cfg.Absorber.Drain(s.add), nil
+		s.err = s.cfg.Absorber.Drain(s.add)
+		s.cfg.Absorber = nil
 	}
 	n := len(s.runs.list)
-	if s.err == nil && n > 0 && s.held > 0 && s.memory()+s.runs.cost(n) > s.cfg.Memory {
+	holdsBoth := n > 0 && s.held > 0 // runs on disk, and records in memory
+	if s.err == nil && holdsBoth && s.memory()+s.runs.cost(n) > s.cfg.Memory {
 		s.err = s.spill() // make room for the runs' read buffers
 	}
 	for n := s.runs.surplus(); n > 0 && s.err == nil; n = s.runs.surplus() {

@@ -64,8 +64,7 @@ func AppendText(dst, text []byte) []byte {
 // uppercase (-f), and keeps only letters, digits and blanks (-d) or printable characters (-i).
 func (o order) appendFiltered(dst, text []byte, raw bool) []byte {
 	for _, c := range text {
-		switch { // as in GNU sort, -d overrides -i
-		case o.dictionary && !isAlnum(c) && !isBlank(c), o.printing && !o.dictionary && (c < ' ' || c > '~'):
+		if o.ignores(c) {
 			continue
 		}
 		if o.fold && 'a' <= c && c <= 'z' {
@@ -80,6 +79,14 @@ func (o order) appendFiltered(dst, text []byte, raw bool) []byte {
 		return dst
 	}
 	return append(dst, 0, 1)
+}
+
+// ignores reports whether -d or -i leaves a byte out of comparisons. As in GNU sort, -d overrides -i.
+func (o order) ignores(c byte) bool {
+	if o.dictionary {
+		return !isAlnum(c) && !isBlank(c)
+	}
+	return o.printing && (c < ' ' || c > '~')
 }
 
 // appendNumber encodes the number at the start of text: optional blanks, an optional minus sign,
@@ -126,7 +133,8 @@ func appendUnit(dst, text []byte, fold bool) []byte {
 		return append(dst, noUnit)
 	}
 	suffix := rest[0]
-	if suffix == 'k' || fold && 'a' <= suffix && suffix <= 'z' {
+	lowercase := 'a' <= suffix && suffix <= 'z'
+	if suffix == 'k' || fold && lowercase {
 		suffix -= 'a' - 'A'
 	}
 	rank := strings.IndexByte(units, suffix) + 1

@@ -157,7 +157,8 @@ func (p *parser) argument(c byte, value string) error {
 	if p.given && p.keys.separator != int(value[0]) {
 		return fmt.Errorf("two separators, %q and %q: give the sort option -t only once", byte(p.keys.separator), value[0])
 	}
-	p.given, p.keys.separator = true, int(value[0])
+	p.given = true
+	p.keys.separator = int(value[0])
 	return nil
 }
 

@@ -68,7 +68,9 @@ func trimExtensions(text []byte) []byte {
 		for i > 0 && (isAlnum(text[i-1]) || text[i-1] == '~') {
 			i--
 		}
-		if i == 0 || i == len(text) || text[i-1] != '.' || isDigit(text[i]) {
+		afterDot := i > 0 && text[i-1] == '.'
+		validStart := i < len(text) && !isDigit(text[i])
+		if !afterDot || !validStart {
 			return text
 		}
 		text = text[:i-1]

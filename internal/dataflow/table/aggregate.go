@@ -95,7 +95,8 @@ func (c *accumulator) add(a *Aggregate, s *state, field []byte, n int64) error {
 	switch a.Func {
 	case Sum, Mean:
 		if s.sum == nil {
-			s.sum, c.grown = new(decimal.Sum), c.grown+sumSize
+			s.sum = new(decimal.Sum)
+			c.grown += sumSize
 		}
 		if err := s.sum.Add(field); err != nil && decimal.Valid(field) {
 			return fmt.Errorf("column %q: %w", a.Column, err)
@@ -126,7 +127,8 @@ func (c *accumulator) offer(a *Aggregate, s *state, field []byte) error {
 		}
 	}
 	c.grown -= int64(cap(s.best))
-	s.best, s.field = append(s.best[:0], c.key...), len(c.key)-len(field)
+	s.best = append(s.best[:0], c.key...)
+	s.field = len(c.key) - len(field)
 	c.grown += int64(cap(s.best))
 	return nil
 }

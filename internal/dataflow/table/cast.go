@@ -80,10 +80,13 @@ func ParseCast(column, text string) (Cast, error) {
 	name, format, _ := strings.Cut(text, " ")
 	c := Cast{Column: column, Type: Type(name), format: format}
 	lacks := func(part string) bool { return !strings.Contains(format, part) }
+	knownType := c.Type == Text || examples[c.Type] != ""
 	switch {
-	case format == "" && (c.Type == Text || examples[c.Type] != ""), c.Type == Number && numberFormats[format] != nil:
+	case knownType && format == "":
+	case c.Type == Number && numberFormats[format] != nil:
 	case c.Type.Dated() && dateFormat.MatchString(format) && !slices.ContainsFunc([]string{"YYYY", "MM", "DD"}, lacks):
-		c.layout, c.fixed = dateLayout.Replace(format), adjacentNumbers.MatchString(format)
+		c.layout = dateLayout.Replace(format)
+		c.fixed = adjacentNumbers.MatchString(format)
 	default:
 		return c, fmt.Errorf("the type of column %q is %.40q: it must be text, number, boolean, date, time or timestamp, or have a format, "+
 			`as in "number 1.234,5", "number 1,234.5", "date DD/MM/YYYY" or "timestamp MM/DD/YYYY hh:mm:ss"`, column, text)

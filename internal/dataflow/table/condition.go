@@ -59,15 +59,16 @@ func (c Condition) Bind(s Schema) (Condition, error) {
 	if err != nil {
 		return c, err
 	}
-	c.Field, c.Values = field, slices.Clone(c.Values)
+	c.Field = field
+	c.Values = slices.Clone(c.Values)
 	for i, v := range c.Values {
 		if v.bare && !v.Number {
 			if err := s.refuseExpression(v.Text, c.Op); err != nil {
 				return c, err
 			}
 		}
-		if text := []byte(v.Text); column.Type == Untyped && c.orders() && v.bare &&
-			!v.Number && looksNumeric(text) && !sortsAsText(text) {
+		ordersUntyped := column.Type == Untyped && c.orders()
+		if ordersUntyped && v.malformed() {
 			return c, fmt.Errorf("%s is neither a number such as -1234.5 nor a date such as 2024-12-31: to compare it as text, write '%[1]s'", v.Text)
 		}
 		if c.Values[i], err = v.as(column.Type); err != nil {
@@ -76,6 +77,15 @@ func (c Condition) Bind(s Schema) (Condition, error) {
 		c.Untyped = column.Type == Untyped && c.ordersText() && looksNumeric([]byte(v.Text))
 	}
 	return c, nil
+}
+
+// malformed reports whether an unquoted literal looks like a number or a date, but is neither.
+func (v Literal) malformed() bool {
+	if !v.bare || v.Number {
+		return false
+	}
+	text := []byte(v.Text)
+	return looksNumeric(text) && !sortsAsText(text)
 }
 
 var (

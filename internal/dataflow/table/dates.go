@@ -22,7 +22,12 @@ var farDate = regexp.MustCompile(`^(-\d{4,}|\d{5,})-\d\d-\d\d( |$)`)
 
 // isDate reports whether text begins with a date such as 2024-12-31.
 func isDate(text []byte) bool {
-	return len(text) >= len(DateLayout) && text[4] == '-' && text[7] == '-' && len(bytes.TrimLeft(text[:len(DateLayout)], "0123456789-")) == 0
+	if len(text) < len(DateLayout) {
+		return false
+	}
+	date := text[:len(DateLayout)]
+	hasDashes := date[4] == '-' && date[7] == '-'
+	return hasDashes && len(bytes.TrimLeft(date, "0123456789-")) == 0
 }
 
 // cutZone splits text for which isDate holds before its time zone, if it has one.

@@ -181,11 +181,14 @@ func (f *Filter) test(c *Condition) (bool, error) {
 	case "=", "in", "!=", "not in":
 		found := slices.ContainsFunc(c.Values, func(v Literal) bool {
 			order, ok := f.compare(c, text, &v)
-			if len(text) > len(v.Text) && string(bytes.TrimSpace(text)) == v.Text {
+			switch {
+			case len(text) > len(v.Text) && string(bytes.TrimSpace(text)) == v.Text:
 				c.padded = true
-			} else if !ok || v.Boolean || v.Instant && !isDate(text) {
+			case !ok, v.Boolean:
 				c.doubt(text)
-			} else if order != 0 && v.accented && !c.decomposed {
+			case v.Instant && !isDate(text):
+				c.doubt(text)
+			case order != 0 && v.accented && !c.decomposed:
 				c.decomposed = norm.NFC.String(v.Text) == string(norm.NFC.Bytes(text))
 			}
 			return ok && order == 0

@@ -127,7 +127,8 @@ func matchKeys(inputs [2]JoinInput) (sides [2]JoinSide, err error) {
 			names[i], columns[i], sides[i].Keys = in.Name+"."+c.Name, c, append(sides[i].Keys, field)
 		}
 		a, b, common := columns[0].Type, columns[1].Type, CommonType(columns[0], columns[1])
-		if a != b && common == Untyped && a != Untyped && b != Untyped {
+		bothTyped := a != Untyped && b != Untyped
+		if bothTyped && a != b && common == Untyped {
 			return sides, fmt.Errorf("%s is a %s and %s is a %s, so no keys would match: write both columns with one type",
 				names[0], a, names[1], b)
 		}
@@ -163,14 +164,17 @@ func PlanJoin(inputs [2]JoinInput, how string) (Join, error) {
 	j.Result.Widths[0] = next
 	for i, in := range inputs {
 		side := sides[i]
-		side.Width, side.Right, side.Unmatched = in.Schema.Width(), i == 1, how == "outer" || how == []string{"left", "right"}[i]
+		side.Width = in.Schema.Width()
+		side.Right = i == 1
+		side.Unmatched = how == "outer" || how == []string{"left", "right"}[i]
 		field := 0
 		for _, c := range in.Schema {
 			key := -1
 			if !c.Unread {
 				key = slices.Index(side.Keys, field)
 				converted := slices.ContainsFunc(side.Casts, func(c Cast) bool { return c.Field == field })
-				if converted && i == 0 && how != "right" && how != "outer" {
+				alwaysHasLeft := how != "right" && how != "outer"
+				if converted && i == 0 && alwaysHasLeft {
 					key = -1 // every row has a left side, whose spelling it keeps
 				} else if converted && c.Type == Date {
 					c.Type = Timestamp

@@ -126,7 +126,11 @@ func (s Schema) SortKey(text string) (k SortKey, err error) {
 // For returns the key adjusted to the type of its column.
 func (k SortKey) For(c Column) SortKey {
 	k.Dated = c.Type.Dated()
-	if k.Text = k.Text || c.Type == Text; c.Type == Untyped && !k.Text && k.Letters == "" {
+	if c.Type == Text {
+		k.Text = true
+	}
+	defaultOrder := !k.Text && k.Letters == ""
+	if c.Type == Untyped && defaultOrder {
 		k.Untyped = c.Name
 	}
 	return k

@@ -124,7 +124,8 @@ func (r Row) AppendCSV(dst []byte, comma string) []byte {
 			dst = append(dst, comma...)
 		}
 		text := Unescape(&buf, field)
-		if !needsQuotes(text, comma) && string(field) != EmptyString && (i > 0 || !blank) {
+		beginsBlankRow := i == 0 && blank
+		if !needsQuotes(text, comma) && string(field) != EmptyString && !beginsBlankRow {
 			dst = append(dst, text...)
 			continue
 		}
@@ -141,7 +142,10 @@ func (r Row) AppendCSV(dst []byte, comma string) []byte {
 
 func needsQuotes(text []byte, comma string) bool {
 	for i, c := range text {
-		if c == '"' || c == '\n' || c == '\r' || c == comma[0] && bytes.HasPrefix(text[i:], []byte(comma)) {
+		if c == '"' || c == '\n' || c == '\r' {
+			return true
+		}
+		if c == comma[0] && bytes.HasPrefix(text[i:], []byte(comma)) {
 			return true
 		}
 	}
