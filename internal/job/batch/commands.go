@@ -60,7 +60,10 @@ func (s *Service) commands(ctx context.Context, j *job) ([]command, error) {
 		c := command{api.CommandStatus{Index: i, State: api.CommandSucceeded, Report: part.CID, Size: part.Size}, -1}
 		if !part.CID.Defined() {
 			r, finished := runs[next]
-			c.task, c.Task, c.Report, c.Size = next.Index, next.String(), r.Result, r.Size
+			c.task = next.Index
+			c.Task = next.String()
+			c.Report = r.Result
+			c.Size = r.Size
 			if !finished {
 				c.State = api.CommandUnfinished
 			} else if r.Outcome().FailedItems > 0 {
@@ -136,7 +139,9 @@ func (s *Service) TaskInput(ctx context.Context, id protocol.CID, text string, w
 func (j *job) find(ctx context.Context, text string) (protocol.Key, error) {
 	if stage, index, ok := strings.Cut(text, "/"); ok {
 		i, err := strconv.Atoi(index)
-		if err != nil || i < 0 || i >= j.stage.Tasks || stage != "0" && stage != j.stage.Name {
+		validStage := stage == "0" || stage == j.stage.Name
+		validIndex := err == nil && i >= 0 && i < j.stage.Tasks
+		if !validStage || !validIndex {
 			return protocol.Key{}, fmt.Errorf("%w: %q; the job's commands are the tasks 0/0 to 0/%d", api.ErrUnknownTask, text, j.stage.Tasks-1)
 		}
 		return protocol.Key{Index: i}, nil

@@ -144,7 +144,8 @@ func (e *edit) program() protocol.Program {
 		if f.Name == protocol.FileSetName {
 			p.Files[i].CID = cmp.Or(e.set, f.CID)
 		} else if r := e.files[f.Name]; r != nil {
-			p.Files[i].CID, p.Files[i].Exec = r.CID, f.Exec || r.exec
+			p.Files[i].CID = r.CID
+			p.Files[i].Exec = f.Exec || r.exec
 		}
 	}
 	return p
@@ -229,7 +230,8 @@ func (e *edit) apply(in *input) (body []storage.Piece) {
 // describe updates the description of a file that r replaces. A file stays executable, and counts
 // as modified now, so that tools do not prefer what they derived from the old version.
 func (r *replacement) describe(f *shellcmd.File) {
-	f.Size, f.Exec = r.Size, f.Exec || r.exec
+	f.Size = r.Size
+	f.Exec = f.Exec || r.exec
 	if f.Attrs == nil {
 		return
 	}

@@ -23,7 +23,9 @@ func (s *Service) resume(ctx context.Context, j *job, tasks []int, choice *bool,
 		return func() {}, nil
 	}
 	saved, err := s.withCheckpoints(ctx, j, tasks)
-	out.Checkpoints, out.Resumed = len(saved), len(saved) > 0 && (choice != nil || len(out.Replaced) == 0)
+	out.Checkpoints = len(saved)
+	wanted := choice != nil || len(out.Replaced) == 0 // by default, a job resumes unless its files were replaced
+	out.Resumed = wanted && len(saved) > 0
 	switch {
 	case err != nil:
 		return nil, err

@@ -70,7 +70,8 @@ func (s *Service) retry(ctx context.Context, j *job, spec api.RetrySpec) (api.Re
 	if err != nil {
 		return api.Retried{}, err
 	}
-	m.Inputs, m.Name = append(m.Inputs, m.Retry.Kept), retryName(m.Name, recent.Jobs)
+	m.Inputs = append(m.Inputs, m.Retry.Kept)
+	m.Name = retryName(m.Name, recent.Jobs)
 	var gone []protocol.CID
 	if m.After = spec.After; len(m.After) == 0 {
 		m.After, gone = s.remainingDependencies(ctx, j)

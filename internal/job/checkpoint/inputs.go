@@ -37,7 +37,8 @@ func groupInputs(names []string) map[string]*inputDir {
 func (d *scriptDir) removedInputs() (names []string) {
 	for name, dir := range d.inputs {
 		if info, err := d.Stat(name); err != nil || !workspace.ChangedBefore(info, dir.listed) {
-			dir.listed, dir.removed = time.Now(), d.absent(name, dir.inputs)
+			dir.listed = time.Now()
+			dir.removed = d.absent(name, dir.inputs)
 		}
 		names = append(names, dir.removed...)
 	}

@@ -42,10 +42,17 @@ type entry struct {
 
 // same reports whether two entries are one version of a file.
 func (e entry) same(o entry) bool {
-	if e.Name != o.Name || e.Folder != o.Folder || e.Link != o.Link || e.Size != o.Size {
+	sameKind := e.Folder == o.Folder && e.Link == o.Link
+	if e.Name != o.Name || !sameKind || e.Size != o.Size {
 		return false
 	}
-	return !e.IsRegular() || e.Attrs != nil && *e.Attrs == *o.Attrs && (e.info == nil || os.SameFile(e.info, o.info))
+	if !e.IsRegular() {
+		return true
+	}
+	if e.Attrs == nil || *e.Attrs != *o.Attrs {
+		return false
+	}
+	return e.info == nil || os.SameFile(e.info, o.info)
 }
 
 // listing lists entries, with directories before their own.
@@ -90,10 +97,13 @@ func openScriptDir(start subprocess.ScriptStart) (*scriptDir, error) {
 // files, and what disappears meanwhile.
 func (d *scriptDir) walk(name string, visit func(entry) (descend bool, err error)) error {
 	info, err := d.Lstat(name)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || err == nil && info.Mode()&fs.ModeType&^(fs.ModeDir|fs.ModeSymlink) != 0 {
+	switch {
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
 		return nil
-	} else if err != nil {
+	case err != nil:
 		return err
+	case info.Mode().Type()&^(fs.ModeDir|fs.ModeSymlink) != 0:
+		return nil // a special file
 	}
 	e := entry{shellcmd.Describe(name, info), info}
 	if info.Mode()&fs.ModeSymlink != 0 {
@@ -161,8 +171,9 @@ func (d *scriptDir) state() (files listing, temporary bool, err error) {
 // outputs lists what the script has written of the files that it returns, and of those that they link to.
 func (d *scriptDir) outputs() (files listing, err error) {
 	add := func(r shellcmd.Return) error {
+		skipsCaches := r.Glob != "" && r.Glob[0] != '.'
 		return d.walk(r.Root(), func(e entry) (bool, error) {
-			if e.Name == shellcmd.CheckpointDir || r.Glob != "" && r.Glob[0] != '.' && workspace.IsCache(e.Name) {
+			if e.Name == shellcmd.CheckpointDir || skipsCaches && workspace.IsCache(e.Name) {
 				return false, nil
 			}
 			if _, selected := r.Match(e.Name); selected && d.isWritten(e) {
@@ -189,7 +200,11 @@ func (d *scriptDir) outputs() (files listing, err error) {
 // target returns what a link leads to, and whether that is in the script's directory but not its checkpoint.
 func (e entry) target() (name string, inside bool) {
 	name = path.Join(path.Dir(e.Name), e.Link)
-	return name, e.Link != "" && !path.IsAbs(e.Link) && shellcmd.Inside(name) && !strings.HasPrefix(name+"/", shellcmd.CheckpointDir+"/")
+	if e.Link == "" || path.IsAbs(e.Link) {
+		return name, false
+	}
+	inCheckpoint := strings.HasPrefix(name+"/", shellcmd.CheckpointDir+"/")
+	return name, shellcmd.Inside(name) && !inCheckpoint
 }
 
 // isWritten reports whether an entry may be more than an input.

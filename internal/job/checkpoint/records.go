@@ -32,7 +32,8 @@ type record struct {
 const maxVersion = 1 << 53
 
 func (r record) bounded() bool {
-	return r.Job.Defined() && r.Root.Defined() && r.Version > 0 && r.Version < maxVersion
+	validVersion := r.Version > 0 && r.Version < maxVersion
+	return r.Job.Defined() && r.Root.Defined() && validVersion
 }
 
 // compare orders the records of one task, oldest first. Two runs on opposite sides of a partition

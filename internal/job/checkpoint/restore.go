@@ -107,8 +107,10 @@ func (v *saver) extract(ctx context.Context, root protocol.CID, to *workspace.So
 		err = fileset.Extract(ctx, v.cfg.Store, root, create)
 	}
 	isNUL := func(r rune) bool { return r == 0 }
-	v.doubts, to.Removed = strings.FieldsFunc(doubts.String(), isNUL), strings.FieldsFunc(removed.String(), isNUL)
-	v.restored, v.resumed = v.spool.size(), true
+	v.doubts = strings.FieldsFunc(doubts.String(), isNUL)
+	to.Removed = strings.FieldsFunc(removed.String(), isNUL)
+	v.restored = v.spool.size()
+	v.resumed = true
 	return cmp.Or(err, v.spool.failure())
 }
 

@@ -102,10 +102,13 @@ func (v *saver) Watch(ctx context.Context, start subprocess.ScriptStart) {
 			committed, failed = v.advance(ctx)
 			err = cmp.Or(failed, err)
 		}
-		if failure = cmp.Or(err, failure); committed || err == nil && v.pending == nil && v.staged == nil || v.isResting() {
+		failure = cmp.Or(err, failure)
+		nothingToSave := err == nil && v.pending == nil && v.staged == nil
+		if committed || nothingToSave || v.isResting() {
 			safe, failure = time.Now(), nil
 		}
-		if ctx.Err() == nil && !warned && (time.Since(safe) >= warnAfter || errors.Is(err, errTooLarge)) {
+		atRisk := time.Since(safe) >= warnAfter || errors.Is(err, errTooLarge)
+		if atRisk && !warned && ctx.Err() == nil {
 			v.note("warning: the latest checkpoint is not safe yet: " + cmp.Or(failure, errBusy).Error())
 			warned = true
 		}
@@ -133,7 +136,8 @@ func (v *saver) observe() error {
 	case c == nil || !c.state.sameState(state) || v.hasClosed(c):
 		stdout := v.spool.size()
 		if v.pending, err = v.dir.capture(state, temporary, v.stored); err == nil {
-			v.pending.stdoutBefore, v.pending.stdoutAhead = stdout, v.spool.wroteAfter(state.changed().Add(quietFile))
+			v.pending.stdoutBefore = stdout
+			v.pending.stdoutAhead = v.spool.wroteAfter(state.changed().Add(quietFile))
 		}
 	case c.settled.IsZero():
 		err = v.dir.settle(c)
@@ -182,10 +186,18 @@ func (v *saver) advance(ctx context.Context) (committed bool, err error) {
 		err = v.commit(ctx)
 		v.rest(began, s)
 		return err == nil, err
-	case s == nil && c != nil && !c.settled.IsZero() && began.After(v.rested) && v.isWanted(c) && len(v.awaited(c)) == 0:
+	case s == nil && c != nil && v.mayStage(c, began):
 		return false, v.stage(ctx)
 	}
 	return false, nil
+}
+
+// mayStage reports whether it is time to store a capture.
+func (v *saver) mayStage(c *capture, now time.Time) bool {
+	if c.settled.IsZero() || !now.After(v.rested) {
+		return false
+	}
+	return v.isWanted(c) && len(v.awaited(c)) == 0
 }
 
 // rest delays the next snapshot after work on s that began at the given time.
@@ -206,7 +218,9 @@ func (v *saver) stage(ctx context.Context) error {
 		return err
 	}
 	v.unstage()
-	v.staged, v.pending, s.took = s, nil, time.Since(began)
+	v.staged = s
+	v.pending = nil
+	s.took = time.Since(began)
 	return nil
 }
 
@@ -286,7 +300,9 @@ func (v *saver) Finish(ctx context.Context, terminated bool, exit subprocess.Scr
 	err := v.observe()
 	if c := v.pending; c != nil {
 		c.stdout = max(c.stdout, c.stdoutBefore)
-		if exit.Intact && c.state.changed().After(exit.Since) || c == settled && v.isWanted(c) {
+		writtenByScript := exit.Intact && c.state.changed().After(exit.Since)
+		settledInTime := c == settled
+		if writtenByScript || settledInTime && v.isWanted(c) {
 			err = v.stage(ctx)
 		}
 	}

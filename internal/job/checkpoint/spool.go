@@ -39,7 +39,8 @@ func (s *spool) Write(p []byte) (int, error) {
 	if s.err == nil {
 		var n int
 		n, s.err = s.file.Write(p)
-		s.written, s.last = s.written+int64(n), time.Now()
+		s.written += int64(n)
+		s.last = time.Now()
 	}
 	return len(p), nil
 }

@@ -86,7 +86,9 @@ func (c *Client) Explain(ctx context.Context, job protocol.CID, k *protocol.Key)
 		out.Stages, out.Workers = shares(m, runs)
 	}
 	if k != nil {
-		out.Task, out.Runs, out.Workers = k.String(), runsOf(*k, runs), []api.WorkerShare{}
+		out.Task = k.String()
+		out.Runs = runsOf(*k, runs)
+		out.Workers = []api.WorkerShare{}
 	}
 	c.addHistory(ctx, &out, s, k)
 	return out, nil

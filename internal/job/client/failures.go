@@ -30,7 +30,9 @@ func (c *Client) Failures(ctx context.Context, job protocol.CID) ([]api.CommandF
 		f := api.CommandFailure{Task: r.Task.String(), Worker: r.Worker}
 		full := ""
 		if cmd, err := c.commandOf(ctx, splits, m, r); err == nil { // otherwise the task's name must do
-			full, f.Args, f.Command = cmd.Command, shellcmd.Abbreviate(cmd.Label), shellcmd.Abbreviate(cmd.Command)
+			full = cmd.Command
+			f.Args = shellcmd.Abbreviate(cmd.Label)
+			f.Command = shellcmd.Abbreviate(cmd.Command)
 		}
 		f.Reason, f.Stderr = shellcmd.Excerpt(c.Log(ctx, r), full)
 		out = append(out, f)

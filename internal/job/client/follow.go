@@ -136,10 +136,7 @@ func (f *follower) poll(ctx context.Context, all bool) []protocol.TaskRun {
 // deliver fetches the results of runs and passes them to each. A result that is unavailable is left
 // for a later poll: if it is lost, its task runs again.
 func (f *follower) deliver(ctx context.Context, runs []protocol.TaskRun, each func(api.TaskDone) error) error {
-	runs = slices.DeleteFunc(runs, func(r protocol.TaskRun) bool {
-		return r.Task.Stage != f.stage || r.Task.Index >= f.tasks || !r.Result.Defined() && r.Failed == "" ||
-			f.delivered[r.Task.Index/8]&(1<<(r.Task.Index%8)) != 0
-	})
+	runs = slices.DeleteFunc(runs, func(r protocol.TaskRun) bool { return !f.awaits(r) })
 	var readable []bool
 	if f.fetch {
 		readable = f.fetchResults(ctx, runs)
@@ -149,7 +146,8 @@ func (f *follower) deliver(ctx context.Context, runs []protocol.TaskRun, each fu
 			continue
 		}
 		d := api.TaskDone{Task: r.Task.String(), Index: r.Task.Index, Worker: r.Worker, Took: r.Took, Result: r.Result, Size: r.Size, Failed: r.Failed}
-		if f.fetch && r.Failed == "" && r.Size <= maxInlineContent && r.Result.Codec() == protocol.CodecRaw {
+		inline := r.Failed == "" && r.Size <= maxInlineContent && r.Result.Codec() == protocol.CodecRaw
+		if f.fetch && inline {
 			var err error
 			if d.Content, err = f.store.Get(ctx, r.Result); err != nil {
 				d.Content, err = f.replicas.Streamer(r.Worker).Get(ctx, r.Result)
@@ -159,12 +157,24 @@ func (f *follower) deliver(ctx context.Context, runs []protocol.TaskRun, each fu
 			}
 		}
 		f.delivered[r.Task.Index/8] |= 1 << (r.Task.Index % 8)
-		f.remaining, f.progressed = f.remaining-1, time.Now()
+		f.remaining--
+		f.progressed = time.Now()
 		if err := each(d); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// awaits reports whether a run has finished a task of the followed stage that is not yet delivered.
+func (f *follower) awaits(r protocol.TaskRun) bool {
+	if r.Task.Stage != f.stage || r.Task.Index >= f.tasks {
+		return false
+	}
+	if finished := r.Result.Defined() || r.Failed != ""; !finished {
+		return false
+	}
+	return f.delivered[r.Task.Index/8]&(1<<(r.Task.Index%8)) == 0
 }
 
 // fetchResults stores the results of runs on this node, single blocks in one batch, and reports

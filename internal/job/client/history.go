@@ -45,9 +45,13 @@ func mergeHistories(all []history) (events []api.StoryEvent, dropped int) {
 
 // validEvent checks the bounds of a peer's event, which is shown to users and programs.
 func validEvent(e protocol.Event) bool {
-	return validPeerID(e.Peer) && !slices.ContainsFunc(e.Peers, func(id peer.ID) bool { return !validPeerID(id) }) &&
-		len(e.Peers) <= protocol.MaxSources && len(e.Tasks) <= protocol.MaxClaims && len(e.Kind) <= protocol.MaxName &&
-		len(e.Text) <= protocol.MaxText && e.Took >= 0 && e.Room >= 0 && e.Times >= 0
+	if !validPeerID(e.Peer) || slices.ContainsFunc(e.Peers, func(id peer.ID) bool { return !validPeerID(id) }) {
+		return false
+	}
+	listsFit := len(e.Peers) <= protocol.MaxSources && len(e.Tasks) <= protocol.MaxClaims
+	stringsFit := len(e.Kind) <= protocol.MaxName && len(e.Text) <= protocol.MaxText
+	nonNegative := e.Took >= 0 && e.Room >= 0 && e.Times >= 0
+	return listsFit && stringsFit && nonNegative
 }
 
 // validPeerID reports whether id is empty or survives encoding as text.
@@ -82,7 +86,9 @@ func (m *merger) add(e api.StoryEvent) {
 	content := eventContent(e)
 	if i, seen := m.last[content]; seen {
 		before := &m.events[i]
-		if before.At.Equal(e.At) || before.By != e.By && (e.Kind == protocol.EventDone || e.At.Sub(before.At) <= sameEventWithin) {
+		sameOccasion := e.Kind == protocol.EventDone || e.At.Sub(before.At) <= sameEventWithin
+		seenByAnother := before.By != e.By && sameOccasion
+		if before.At.Equal(e.At) || seenByAnother {
 			before.Times = max(before.Times, e.Times)
 			return
 		}

@@ -60,7 +60,8 @@ func collect(limit int, ask func(*protocol.JobList) (answers []*protocol.JobsAns
 			if len(a.Jobs) > 0 {
 				set.total = max(set.total, from+len(a.Jobs)+a.More)
 			}
-			if len(a.Jobs) > 0 && a.More > 0 && (step == 0 || len(a.Jobs) < step) {
+			hasMore := len(a.Jobs) > 0 && a.More > 0
+			if hasMore && (step == 0 || len(a.Jobs) < step) {
 				step = len(a.Jobs)
 			}
 		}
@@ -95,7 +96,9 @@ func (c *Client) List(ctx context.Context, limit int) (list api.JobList, older i
 		seen := len(newest)
 		states = slices.DeleteFunc(newest, func(st protocol.JobState) bool { return st.Removal != nil })
 		total = known - (seen - len(states))
-		if len(states) == seen || len(states) > limit || seen < asked || asked == 0 {
+		enough := len(states) == seen || len(states) > limit // none was removed, or enough remain
+		listedAll := asked == 0 || seen < asked
+		if enough || listedAll {
 			break
 		}
 	}

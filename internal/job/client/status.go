@@ -168,7 +168,11 @@ func (c *Client) askCoordinators(ctx context.Context, region string, job protoco
 		return local
 	}
 	s, _ := c.ask(ctx, asked, job, coordinatorsWait)
-	if s != nil && s.Early && !slices.Contains(asked, s.Submitter) && slices.Contains(c.cluster.Alive(), s.Submitter) {
+	if s == nil || !s.Early {
+		return s
+	}
+	// The submitter of an early job coordinates it too.
+	if !slices.Contains(asked, s.Submitter) && slices.Contains(c.cluster.Alive(), s.Submitter) {
 		if first, _ := c.ask(ctx, []peer.ID{s.Submitter}, job, coordinatorsWait); first != nil {
 			s = merge(first, s)
 		}
@@ -336,8 +340,11 @@ func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.Job
 // progressed reports whether a waiter receives the change from one status to another. It gets every
 // status of an uncommitted job, so that it can warn if that lasts.
 func progressed(a, b api.JobStatus) bool {
-	return a.State != b.State || a.Done != b.Done || a.Running != b.Running || a.Queued != b.Queued ||
-		a.Waiting != b.Waiting || a.Uncommitted || b.Uncommitted
+	if a.Uncommitted || b.Uncommitted {
+		return true
+	}
+	countsChanged := a.Done != b.Done || a.Running != b.Running || a.Queued != b.Queued
+	return countsChanged || a.State != b.State || a.Waiting != b.Waiting
 }
 
 // longPoll waits for the delay. It returns early if the first coordinator reports a result that is not

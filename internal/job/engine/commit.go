@@ -146,12 +146,17 @@ func (e *Engine) begin(ctx context.Context, m *protocol.Manifest, fact ledger.Fa
 		}
 		// Another coordinator may have sent this very fact back already.
 		known := cmp.Or(j.plan.Ledger.Fact(protocol.Started), j.plan.Ledger.Fact(protocol.Committed))
-		first := known == nil || known.Kind == fact.Body.Kind && known.By == e.id && known.At.Unix() == fact.Body.At.Unix()
+		first := known == nil || e.isOwnCopy(known, fact.Body)
 		e.loop.add(now, j, ledger.Batch{Facts: []ledger.Fact{fact}})
 		if first {
 			e.loop.perform(now, j.coordinator.Begin(now))
 		}
 	})
+}
+
+// isOwnCopy reports whether a fact in a ledger is the one that this node has just signed.
+func (e *Engine) isOwnCopy(known, own *protocol.Fact) bool {
+	return known.By == e.id && known.Kind == own.Kind && known.At.Unix() == own.At.Unix()
 }
 
 // acceptCommit stores the manifest and the commit of a job that another coordinator is starting.

@@ -110,7 +110,8 @@ func (x *executor) run(ctx context.Context, w task.Work) outcome {
 	recipes := x.recipes(ctx, w)
 	for _, recipe := range recipes {
 		if memo, ok := x.lookUpMemo(ctx, protocol.MemoName(recipe)); ok {
-			o.holders, o.receipt.Took = memo.holders, time.Since(began)
+			o.holders = memo.holders
+			o.receipt.Took = time.Since(began)
 			o.setResult(memo.Output, memo.log)
 			x.guard(&o)
 			return o
@@ -120,7 +121,9 @@ func (x *executor) run(ctx context.Context, w task.Work) outcome {
 	// Nothing else refers to the output before the run ends, which may be many collections away.
 	store, live := x.newOutputStore(&o, began), x.logs.Begin(w.Job, w.Task)
 	defer store.Release()
-	w.Store, w.LiveLog, w.Lasting = store, live, x.Group.Context()
+	w.Store = store
+	w.LiveLog = live
+	w.Lasting = x.Group.Context()
 	endScript := x.prepareScript(&w)
 	defer func() { endScript(o.receipt.Result.Defined()) }()
 	store.note = w.Note
@@ -130,7 +133,8 @@ func (x *executor) run(ctx context.Context, w task.Work) outcome {
 		out.Size = int64(len(out.Block))
 		out.Result, err = x.Store.Add(ctx, protocol.CodecRaw, out.Block)
 	}
-	o.receipt.Took, o.memoKey = time.Since(began), memoKey(recipes, out)
+	o.receipt.Took = time.Since(began)
+	o.memoKey = memoKey(recipes, out)
 	switch {
 	case ctx.Err() != nil:
 		err = nil // a canceled run has not failed

@@ -79,7 +79,8 @@ func (e *Engine) explain(ctx context.Context, _ peer.ID, q *protocol.Explain) (*
 	a := &protocol.ExplainAnswer{}
 	e.withJob(ctx, q.Job, func(now time.Time, j *job) {
 		if q.Task == nil || ledger.HasTask(j.plan.Manifest, *q.Task) {
-			a.Story, a.Now = j.coordinator.Story(q.Task, q.From), new(j.coordinator.Now(now, q.Task))
+			a.Story = j.coordinator.Story(q.Task, q.From)
+			a.Now = new(j.coordinator.Now(now, q.Task))
 		}
 	})
 	return a, nil

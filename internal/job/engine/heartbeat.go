@@ -27,12 +27,14 @@ func (h *heartbeat) claim(c protocol.Claim) {
 		return
 	}
 	if len(c.Tasks) > room {
-		c.Tasks, c.Running = c.Tasks[:room], min(c.Running, room)
+		c.Tasks = c.Tasks[:room]
+		c.Running = min(c.Running, room)
 	}
 	h.size += len(c.Tasks)
 	if known {
 		old := &h.Claims[at]
-		old.Tasks, old.Running = slices.Insert(old.Tasks, old.Running, c.Tasks...), old.Running+c.Running
+		old.Tasks = slices.Insert(old.Tasks, old.Running, c.Tasks...)
+		old.Running += c.Running
 		return
 	}
 	h.size++
@@ -76,7 +78,8 @@ func (l *loop) sendHeartbeats(now time.Time) {
 	}
 	l.addCoordinated(now, out)
 	for id, h := range out {
-		h.Boot, h.Clock = l.Cluster.Boot(), l.Cluster.Clock.Local()
+		h.Boot = l.Cluster.Boot()
+		h.Clock = l.Cluster.Clock.Local()
 		l.send(id, &h.Ping)
 	}
 }

@@ -202,7 +202,10 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 	if f := cmp.Or(j.plan.Ledger.Fact(protocol.Started), j.plan.Ledger.Fact(protocol.Committed)); f != nil {
 		j.started = f.At
 	}
-	j.used, j.hasLogs = now, j.hasLogs || len(added.Logs()) > 0
+	j.used = now
+	if !j.hasLogs {
+		j.hasLogs = len(added.Logs()) > 0
+	}
 	if fromDisk {
 		j.coordinator.Resumed()
 	} else {
@@ -241,7 +244,8 @@ func (l *loop) write(j *job, b ledger.Batch) {
 	}
 	l.unarchive(j) // first, so that a crash cannot leave a stale summary
 	if len(j.unwritten) > 0 || !l.Ledgers.Write(records...) {
-		j.unwritten, l.unwritten = append(j.unwritten, records...), true
+		j.unwritten = append(j.unwritten, records...)
+		l.unwritten = true
 	}
 }
 
@@ -254,7 +258,8 @@ func (l *loop) durable(j *job, kind protocol.FactKind) bool {
 func (l *loop) end(now time.Time, j *job) {
 	id, m, fact := j.plan.Job, j.plan.Manifest, j.plan.Ended()
 	l.tickJob(now, j) // frees reservations
-	j.ended, j.resendUntil = true, now.Add(resendFor)
+	j.ended = true
+	j.resendUntil = now.Add(resendFor)
 	l.open.remove(j)
 	l.perform(now, l.worker.Drop(id))
 	l.freeScratch(j)
@@ -309,7 +314,8 @@ func (l *loop) evict(now time.Time) {
 func (l *loop) evictOldest(now time.Time, idle time.Duration) bool {
 	var oldest *job
 	for _, j := range l.jobs {
-		if j.ended && len(j.unwritten) == 0 && now.Sub(j.used) >= idle && (oldest == nil || j.used.Before(oldest.used)) {
+		evictable := j.ended && len(j.unwritten) == 0 && now.Sub(j.used) >= idle
+		if evictable && (oldest == nil || j.used.Before(oldest.used)) {
 			oldest = j
 		}
 	}

@@ -54,7 +54,9 @@ func (s *loans) current(now time.Time) []scheduler.Node {
 			n.Has = has
 		}
 		n.Slots = max(n.Slots, n.Has.Cores)
-		n.NoWork, n.NoStore, n.Guest = !c.HasRole(id, protocol.RoleWork), true, true
+		n.NoWork = !c.HasRole(id, protocol.RoleWork)
+		n.NoStore = true
+		n.Guest = true
 		nodes = append(nodes, n)
 	}
 	return nodes
@@ -72,7 +74,8 @@ func (s *loans) renew(now time.Time, from peer.ID, boot uint64) {
 		s.workers[from] = b
 		defer s.loop.refresh(now)
 	}
-	b.until, b.connected = now.Add(loanTerm), true
+	b.until = now.Add(loanTerm)
+	b.connected = true
 }
 
 // borrow asks other regions for workers if tasks are waiting that no local node has room for.

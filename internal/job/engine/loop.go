@@ -208,7 +208,8 @@ func (l *loop) now() time.Time {
 
 // busy reports whether a timeout may expire soon.
 func (l *loop) busy() bool {
-	return len(l.open.byID) > 0 || len(l.acks.owed) > 0 || l.courier.Waiting() > 0 || l.worker.Waiting()
+	messagesPending := len(l.acks.owed) > 0 || l.courier.Waiting() > 0
+	return len(l.open.byID) > 0 || messagesPending || l.worker.Waiting()
 }
 
 // tick does everything that is due.

@@ -67,7 +67,8 @@ func (x *executor) lookUpMemo(ctx context.Context, key protocol.EntryName) (memo
 		return memoized{}, false
 	}
 	out := memoized{Output: task.Output{Result: memo.Result, Size: memo.Size, Block: memo.Block}, log: memo.Log}
-	out.Counters, out.Reused = slices.Clone(memo.Counters), true
+	out.Counters = slices.Clone(memo.Counters)
+	out.Reused = true
 	var roots []protocol.CID
 	if memo.Block == nil {
 		roots = append(roots, memo.Result)

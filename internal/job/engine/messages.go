@@ -147,8 +147,11 @@ func (l *loop) acceptTasks(id protocol.CID, tasks *[]protocol.Awarded, turn *pro
 	given := *turn
 	if *turn = (protocol.Turn{}); len(*tasks) > 0 {
 		*turn = scheduler.TurnOf(j.plan.Manifest, (*tasks)[0].Task.Stage, given.Estimate)
-		turn.Memory, turn.Voters, turn.Transfer = max(turn.Memory, given.Memory), given.Voters, given.Transfer
-		turn.Failed, turn.MayMove = given.Failed, given.MayMove && turn.Script
+		turn.Memory = max(turn.Memory, given.Memory)
+		turn.Voters = given.Voters
+		turn.Transfer = given.Transfer
+		turn.Failed = given.Failed
+		turn.MayMove = given.MayMove && turn.Script
 	}
 	return func(k protocol.Key) protocol.Needs { return scheduler.NeedsOf(j.plan.Manifest, k.Stage) }, true
 }

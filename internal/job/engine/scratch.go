@@ -16,7 +16,9 @@ const persistAfter = 10 * time.Second
 // scratchOf returns the place for the shuffles of a job's local tasks. It returns nil if they must
 // be stored: a memo outlives its job, and a task that runs only once cannot be recomputed.
 func (l *loop) scratchOf(j *job) *storage.Scratch {
-	if p := j.plan.Manifest.Policy; j.scratch == nil && !j.ended && !p.Memo && !p.Once {
+	policy := j.plan.Manifest.Policy
+	mustStore := policy.Memo || policy.Once
+	if j.scratch == nil && !j.ended && !mustStore {
 		j.scratch = l.Store.Scratch()
 	}
 	return j.scratch

@@ -42,7 +42,8 @@ type jobTask struct {
 func (s *span) advance(o outcome) *startedTask {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.done, s.todo = append(s.done, o), s.todo[1:]
+	s.done = append(s.done, o)
+	s.todo = s.todo[1:]
 	if len(s.todo) == 0 {
 		return nil
 	}
@@ -55,7 +56,8 @@ func (s *span) cut() (done []outcome, todo []startedTask) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	done, todo = s.done, s.todo
-	s.done, s.todo = nil, s.todo[:min(1, len(s.todo))]
+	s.done = nil
+	s.todo = s.todo[:min(1, len(s.todo))]
 	return done, todo
 }
 

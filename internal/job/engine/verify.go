@@ -132,7 +132,11 @@ func (v verifier) allowsFact(m *protocol.Manifest, f *protocol.Fact) bool {
 
 // byUser reports whether a fact is a user's request, whose signer must pass mayCancel.
 func byUser(f *protocol.Fact) bool {
-	return f.Kind == protocol.Cancelled || f.Kind == protocol.Stopped || f.Kind == protocol.Removed || f.Run.IsWithdrawal()
+	switch f.Kind {
+	case protocol.Cancelled, protocol.Stopped, protocol.Removed:
+		return true
+	}
+	return f.Run.IsWithdrawal()
 }
 
 func (v verifier) mayCancel(by peer.ID, m *protocol.Manifest) bool {

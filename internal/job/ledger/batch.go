@@ -101,5 +101,8 @@ func (b Batch) Logs() []protocol.CID {
 
 // HasTask reports whether a job has a task.
 func HasTask(m *protocol.Manifest, k protocol.Key) bool {
-	return k.Stage >= 0 && k.Stage < len(m.Stages) && k.Index >= 0 && k.Index < m.Stages[k.Stage].Tasks
+	if k.Stage < 0 || k.Stage >= len(m.Stages) {
+		return false
+	}
+	return k.Index >= 0 && k.Index < m.Stages[k.Stage].Tasks
 }

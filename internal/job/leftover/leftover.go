@@ -137,7 +137,10 @@ func (s *Service) evict() {
 	defer s.mu.Unlock()
 	room := s.room()
 	for i, info := range s.reports() {
-		if room -= info.Size(); i > 0 && room < 0 || i >= maxReports || time.Since(info.ModTime()) > KeepFor {
+		room -= info.Size()
+		tooLarge := room < 0 && i > 0 // the newest report stays whatever its size
+		expired := time.Since(info.ModTime()) > KeepFor
+		if tooLarge || expired || i >= maxReports {
 			_ = os.Remove(filepath.Join(s.cfg.Dir, info.Name())) // the next sweep tries again
 		}
 	}
@@ -200,8 +203,9 @@ func (s *Service) Fetch(ctx context.Context, st protocol.JobState, workers []pee
 	for _, worker := range workers {
 		for q := (readRequest{Job: st.Job}); ; {
 			a, err := rpc.Ask(ctx, s.cfg.Cluster.Wire, worker, readCall, &q, rpc.HoldWait)
+			continues := err == nil && a.Task == q.Task && len(a.Data) > 0
 			switch {
-			case q.Offset > 0 && (err != nil || a.Task != q.Task || len(a.Data) == 0):
+			case q.Offset > 0 && !continues:
 				return fmt.Errorf("%w: node %s stopped sending the files of task 0/%d", api.ErrUnreachable, worker, q.Task)
 			case err != nil && !errors.As(err, new(rpc.RemoteError)): // a node of an earlier release keeps nothing
 				missed = fmt.Errorf("%w: node %s ran a task of the job, and may have kept its files: %v", api.ErrUnreachable, worker, err)

@@ -45,7 +45,9 @@ func (b *Buffer) from(offset int64) Chunk {
 	defer b.mu.Unlock()
 	c := b.chunk(max(offset, b.dropped+int64(len(b.tail)-b.limit)), b.limit)
 	if lines := bytes.LastIndexByte(c.Text, '\n') + 1; !b.ended.IsZero() {
-		c.Ended, c.Failed, c.Took = true, b.failed, b.ended.Sub(b.began)
+		c.Ended = true
+		c.Failed = b.failed
+		c.Took = b.ended.Sub(b.began)
 	} else if len(c.Text)-lines < longLine {
 		c.Text = c.Text[:lines]
 	}
@@ -57,7 +59,8 @@ func (b *Buffer) exact(offset int64, size int) (c Chunk, more bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	c = b.chunk(offset, size)
-	b.served, b.polled = c.Offset+int64(len(c.Text)), time.Now()
+	b.served = c.Offset + int64(len(c.Text))
+	b.polled = time.Now()
 	return c, b.served < b.dropped+int64(len(b.tail))
 }
 

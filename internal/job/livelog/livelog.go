@@ -108,7 +108,9 @@ func (s *Buffers) End(run *Buffer, err error) {
 			continue
 		}
 		count, total = count+1, total+size
-		if b == run && empty || now.Sub(ended) > keepEnded || count > maxEnded || total > maxEndedBytes {
+		nothingToShow := b == run && empty
+		overLimit := count > maxEnded || total > maxEndedBytes
+		if nothingToShow || overLimit || now.Sub(ended) > keepEnded {
 			s.all = slices.Delete(s.all, i, i+1)
 		}
 	}

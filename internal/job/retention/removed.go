@@ -45,7 +45,10 @@ func (p *Policy) applyRemovals(ctx context.Context) {
 	for _, job := range jobs {
 		_, leased := slices.BinarySearch(leasing, job)
 		s := p.Summary(ctx, job)
-		switch unreconciled := s == nil && leased || s != nil && !p.Cluster.IsLocal(s.State.Region); {
+		onlyLeased := s == nil && leased
+		remote := s != nil && !p.Cluster.IsLocal(s.State.Region)
+		unreconciled := onlyLeased || remote
+		switch {
 		case s.Removed() && leased:
 			apply(job, *s.State.Removal)
 		case isFreed(s) && leased:

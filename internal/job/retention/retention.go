@@ -69,7 +69,8 @@ func (p *Policy) Items(ctx context.Context, job protocol.CID) (needed []schedule
 	j.released = released || isFreed(j.summary)
 	if j.manifest != nil {
 		j.tables, _ = replica.TableBlocks(ctx, p.Store, j.manifest) // a node without a table has nothing of it to keep
-		j.local, j.expired = p.Cluster.IsLocal(j.manifest.Region), scheduler.LifeOf(j.manifest, p.Cluster.Clock.Now()) >= scheduler.Expired
+		j.local = p.Cluster.IsLocal(j.manifest.Region)
+		j.expired = scheduler.LifeOf(j.manifest, p.Cluster.Clock.Now()) >= scheduler.Expired
 	}
 	needed, obsolete = j.items()
 	return needed, obsolete, ctx.Err()
@@ -192,15 +193,18 @@ func (p *Policy) Keep(ctx context.Context, job protocol.CID, kept *storage.Kept)
 		return nil
 	}
 	records, err := p.Ledgers.Read(ctx, job)
-	kept.Alone, kept.Roots = append(kept.Alone, job), append(kept.Roots, records.Logs()...)
+	kept.Alone = append(kept.Alone, job)
+	kept.Roots = append(kept.Roots, records.Logs()...)
 	outcome, released := p.Ledgers.Released(job)
 	released = released || isFreed(summary)
-	kept.Roots, kept.Alone = append(kept.Roots, outcome.Parts...), append(kept.Alone, outcome.Joins...)
+	kept.Roots = append(kept.Roots, outcome.Parts...)
+	kept.Alone = append(kept.Alone, outcome.Joins...)
 	m := p.manifest(ctx, job)
 	switch {
 	case m != nil && !released:
-		tables, _ := replica.TableBlocks(ctx, p.Store, m)                                         // as in Items
-		kept.Roots, kept.Alone = append(kept.Roots, m.Bundle()...), append(kept.Alone, tables...) // leases keep the stored inputs
+		tables, _ := replica.TableBlocks(ctx, p.Store, m) // as in Items
+		kept.Roots = append(kept.Roots, m.Bundle()...)    // leases keep the stored inputs
+		kept.Alone = append(kept.Alone, tables...)
 	case m != nil && m.Record.Defined():
 		kept.Roots = append(kept.Roots, m.Record)
 	}

@@ -91,7 +91,10 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 		return nil, nil, fmt.Errorf("%w: results can be reused only if the job's commands and functions are deterministic; "+
 			"if they are, use the mode strict (--mode strict)", api.ErrInput)
 	}
-	m.Inputs, m.Bytes, m.Submitter, m.Region = b.roots, b.bytes, b.Cluster.ID(), b.Cluster.Region()
+	m.Inputs = b.roots
+	m.Bytes = b.bytes
+	m.Submitter = b.Cluster.ID()
+	m.Region = b.Cluster.Region()
 	if err := b.storeContent(ctx, m); err != nil {
 		return nil, nil, err
 	}
@@ -223,7 +226,11 @@ func (b *builder) needsFileSets() bool {
 	isCurrent := func(n scheduler.Node) bool {
 		return slices.Contains(n.Has.Kinds, protocol.Exec) && slices.Contains(n.Has.Labels, protocol.LabelFileSets)
 	}
-	return b.spec.FileSet.Defined() || b.spec.Policy.Script && len(b.spec.After) > 0 && slices.ContainsFunc(b.Cluster.Nodes(), isCurrent)
+	if b.spec.FileSet.Defined() {
+		return true
+	}
+	followsJobs := b.spec.Policy.Script && len(b.spec.After) > 0
+	return followsJobs && slices.ContainsFunc(b.Cluster.Nodes(), isCurrent)
 }
 
 // StoreFile stores a regular file that is to appear in a program's folder under the given name.
@@ -248,7 +255,8 @@ func (b *builder) program(ctx context.Context, spec *api.ProgramSpec) (p *protoc
 	p = &protocol.Program{Kind: spec.Kind}
 	switch spec.Kind {
 	case protocol.Builtin:
-		p.Func, p.Args = spec.Func, []byte(spec.Args)
+		p.Func = spec.Func
+		p.Args = []byte(spec.Args)
 		if err = ops.Check(p.Func, p.Args); err != nil {
 			err = fmt.Errorf("%w: %w", api.ErrInput, err)
 		}

@@ -21,7 +21,8 @@ const maxScript = 256 << 10
 // it, and all others must know that it does. A job that may not repeat a task, or that is expected
 // to outlive the caller, gains too little to risk it.
 func (s *Service) mayStartEarly(spec *api.JobSpec) bool {
-	if !spec.Attached || spec.Policy.Once || spec.Policy.Script || len(spec.After) > 0 {
+	outlivesCaller := !spec.Attached || spec.Policy.Script || len(spec.After) > 0
+	if spec.Policy.Once || outlivesCaller {
 		return false
 	}
 	return slices.Contains(s.Cluster.Storing(), s.Cluster.ID()) &&

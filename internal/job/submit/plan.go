@@ -32,7 +32,8 @@ func (s *Service) Plan(ctx context.Context, spec api.JobSpec, progress api.Progr
 	if p.Inputs, err = b.plannedInputs(ctx); err != nil {
 		return api.Plan{}, err
 	}
-	p.Held, p.Stages = holdings(p.Inputs), b.plannedStages(m.Stages, p.Inputs)
+	p.Held = holdings(p.Inputs)
+	p.Stages = b.plannedStages(m.Stages, p.Inputs)
 	s.Cluster.Discover(ctx)
 	switch err := s.Runnable(ctx, m); {
 	case errors.Is(err, api.ErrNoCapableNode):

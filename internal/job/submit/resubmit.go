@@ -27,10 +27,17 @@ func (s *Service) Resubmit(ctx context.Context, m protocol.Manifest) (protocol.C
 	}
 	now := s.Cluster.Clock.Local()
 	life := min(m.KeepUntil.Sub(m.Created), protocol.MaxLife)
-	m.RunUntil, m.KeepUntil = now.Add(min(m.RunUntil.Sub(m.Created), life)), now.Add(life)
-	m.Created, m.Version, m.Nonce = now, manifestVersion(), make([]byte, 16)
+	runTime := min(m.RunUntil.Sub(m.Created), life)
+	m.Created = now
+	m.RunUntil = now.Add(runTime)
+	m.KeepUntil = now.Add(life)
+	m.Version = manifestVersion()
+	m.Nonce = make([]byte, 16)
 	_, _ = rand.Read(m.Nonce) // never fails
-	m.Submitter, m.Region, m.Chosen, m.Early = s.Cluster.ID(), s.Cluster.Region(), nil, false
+	m.Submitter = s.Cluster.ID()
+	m.Region = s.Cluster.Region()
+	m.Chosen = nil
+	m.Early = false
 	hold := s.Store.Hold() // until other nodes have the envelope
 	defer hold.Release()
 	if err := s.bind(ctx, hold, &m, secrets); err != nil {

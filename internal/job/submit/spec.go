@@ -86,9 +86,10 @@ func orDefault[T int64 | time.Duration](v, fallback T) T {
 
 // stagesOf returns the job's explicit stages, or derives them from its map and reduce programs.
 func stagesOf(s *api.JobSpec) ([]api.StageSpec, error) {
-	simple := s.Map.Kind != "" || s.Reduce != nil || s.Combine != nil || len(s.Inputs) > 0 || s.Partitions > 0
+	hasMap := s.Map.Kind != "" || len(s.Inputs) > 0
+	hasReduce := s.Reduce != nil || s.Combine != nil || s.Partitions > 0
 	switch {
-	case len(s.Stages) > 0 && simple:
+	case len(s.Stages) > 0 && (hasMap || hasReduce):
 		return nil, fmt.Errorf("%w: a job must have either stages or a map, not both", api.ErrInput)
 	case len(s.Stages) > 0:
 		return s.Stages, nil
@@ -106,7 +107,8 @@ func stagesOf(s *api.JobSpec) ([]api.StageSpec, error) {
 	if s.Reduce == nil {
 		return []api.StageSpec{read}, nil
 	}
-	read.Partitions, read.Combine = max(1, s.Partitions), s.Combine
+	read.Partitions = max(1, s.Partitions)
+	read.Combine = s.Combine
 	read.Unordered = true // a reducer can rely only on the order of the keys
 	return []api.StageSpec{read, {Name: "reduce", Kind: protocol.ReduceStage, From: []string{"map"}, Steps: []api.ProgramSpec{*s.Reduce}}}, nil
 }

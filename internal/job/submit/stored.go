@@ -41,7 +41,10 @@ func (b *builder) arrange(ctx context.Context) error {
 		for _, name := range *list {
 			if info, err := os.Stat(name); err == nil && b.isData(name) && !slices.Contains(paths, name) {
 				paths, size = append(paths, name), size+content.LocalSize(ctx, name)
-				inPlace = inPlace && info.Mode().IsRegular() && readsInPlace(b.spec, name) && len(paths) <= maxInPlace
+				if !info.Mode().IsRegular() || len(paths) > maxInPlace {
+					inPlace = false
+				}
+				inPlace = inPlace && readsInPlace(b.spec, name)
 			}
 		}
 	}
@@ -129,7 +132,8 @@ func (b *builder) noteCID(ctx context.Context, root protocol.CID) {
 // every mesh.
 func (b *builder) source(s *api.StageSpec, name string, root protocol.CID) storage.Source {
 	in, stored := b.stored[root]
-	follows := stored && !s.PortableSplits && !b.spec.Policy.Memo && in.copies < len(b.Cluster.Storing())
+	portable := s.PortableSplits || b.spec.Policy.Memo
+	follows := stored && !portable && in.copies < len(b.Cluster.Storing())
 	return storage.Source{Root: root, Name: name, Scattered: follows, Spread: follows && in.spread}
 }
 

@@ -203,8 +203,12 @@ func (s *Service) chooseWorkers(ctx context.Context, m *protocol.Manifest) error
 	nodes, needs := s.Cluster.Nodes(), m.Require.Needs()
 	anyActive := slices.ContainsFunc(nodes, func(n scheduler.Node) bool { return !n.Paused && whyNot(&n) == "" })
 	for _, n := range nodes {
-		if whyNot(&n) == "" && !(n.Paused && anyActive) && len(m.Chosen) < protocol.MaxChosen {
-			m.Chosen = append(m.Chosen, protocol.Chosen{ID: n.ID, Boot: n.Boot, Slots: min(max(1, n.Fits(needs, protocol.Usage{})), protocol.MaxCores)})
+		if whyNot(&n) != "" || n.Paused && anyActive {
+			continue
+		}
+		if len(m.Chosen) < protocol.MaxChosen {
+			slots := min(max(1, n.Fits(needs, protocol.Usage{})), protocol.MaxCores)
+			m.Chosen = append(m.Chosen, protocol.Chosen{ID: n.ID, Boot: n.Boot, Slots: slots})
 		}
 	}
 	if len(m.Chosen) > 0 {
