@@ -60,8 +60,8 @@ func (e *Entries) write(ctx context.Context, name protocol.EntryName, change sch
 
 func (e *Entries) access(ctx context.Context, name protocol.EntryName, change scheduler.Change, evidence bool) (entry *protocol.Entry, err error) {
 	select {
-	case e.batcher.accesses <- struct{}{}:
-		defer func() { <-e.batcher.accesses }()
+	case e.client.batcher.accesses <- struct{}{}:
+		defer func() { <-e.client.batcher.accesses }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -83,7 +83,7 @@ func (e *Entries) retry(ctx context.Context, try func() error) error {
 		if !errors.Is(err, scheduler.ErrNotReached) {
 			return err
 		}
-		offline := e.Offline()
+		offline := e.cfg.offline()
 		waited := time.Since(began)
 		needsOfflineNode := len(offline) > 0 && errors.Is(err, scheduler.ErrIncomplete)
 		if waited > retryFor || needsOfflineNode && waited > retryOfflineFor {
@@ -113,21 +113,21 @@ func (e *Entries) nameOffline(err error, offline []peer.ID) error {
 func (e *Entries) accessOnce(ctx context.Context, name protocol.EntryName, change scheduler.Change, evidence bool) (*protocol.Entry, error) {
 	bucket := name.Bucket()
 	ranked := scheduler.Keepers(bucket, e.cfg.Keepers())
-	a := scheduler.NewAccess(name, entryCopies, e.cfg.ID, ranked, change, e.sign, e.cfg.Clock, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
+	a := scheduler.NewAccess(name, entryCopies, e.cfg.ID, ranked, change, e.verifier.sign, e.cfg.Clock, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
 	if evidence {
 		a.RequireEvidence()
 	}
 	// Including a record that the replicas lack makes a read repair them, which needs the right to
 	// write. A sole replica's reply is the local copy anyway.
 	if name.Space.IsNamespace() && len(ranked) > 1 && e.cfg.MayWrite(name.Space) == nil {
-		complete := e.coverage.has(bucket)
+		complete := e.local.coverage.has(bucket)
 		local, err := e.store.Records(name)
 		if err != nil {
 			return nil, err
 		}
-		a.Include(local, complete && e.coverage.has(bucket))
+		a.Include(local, complete && e.local.coverage.has(bucket))
 	}
-	if err := e.cfg.Wire.DriveQueued(ctx, a, e.enqueue, e.sendUnbatched); err != nil {
+	if err := e.cfg.Wire.DriveQueued(ctx, a, e.client.enqueue, e.client.sendUnbatched); err != nil {
 		return nil, err
 	}
 	for _, free := range a.Free() {
@@ -137,43 +137,6 @@ func (e *Entries) accessOnce(ctx context.Context, name protocol.EntryName, chang
 		e.forward(record, ranked)
 	}
 	return a.Result()
-}
-
-func (e *Entries) sign(entry *protocol.Entry) (protocol.Signed, error) {
-	signed, err := protocol.SignEntry(entry, e.cfg.Mesh.Key())
-	if err == nil {
-		e.verified.add(signed)
-	}
-	return signed, err
-}
-
-// sendUnbatched sends one request of an access in an RPC of its own.
-func (e *Entries) sendUnbatched(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
-	if err := e.batcher.unbatched.Acquire(ctx, 1); err != nil {
-		return scheduler.Reply{}, err
-	}
-	defer e.batcher.unbatched.Release(1)
-	var answer *protocol.EntryAnswer
-	var err error
-	switch a.Question {
-	case scheduler.AskLook:
-		answer, err = askEntries(ctx, e, a.To, protocol.LookCall, &protocol.Look{Names: []protocol.EntryName{a.Name}}, rpc.CallWait)
-	case scheduler.AskPromise:
-		answer, err = askEntries(ctx, e, a.To, protocol.PromiseCall, &protocol.Promise{Name: a.Name, Ballot: a.Ballot}, rpc.CallWait)
-	default:
-		q := &protocol.Keep{Entries: []protocol.Signed{a.Entry}, Accept: a.Question == scheduler.AskAccept}
-		answer, err = askEntries(ctx, e, a.To, protocol.KeepCall, q, rpc.CallWait)
-	}
-	if err == nil && a.Question == scheduler.AskCopy {
-		if promised := answer.Told.Promised; promised == nil || *promised != a.Ballot {
-			err = rpc.RemoteError("the node has promised a higher ballot")
-		}
-	}
-	r := rpc.ReplyOf(answer)
-	if answer != nil {
-		r.Told = answer.Told
-	}
-	return r, err
 }
 
 // replicasOf returns the replicas of a bucket among members.

@@ -70,20 +70,20 @@ type request struct {
 
 // enqueue adds a request of an access to a batch, if other accesses are in progress. It is an
 // rpc.QueueFunc.
-func (e *Entries) enqueue(ctx context.Context, a scheduler.Ask, done func(scheduler.Reply, error)) bool {
-	if a.Question == scheduler.AskCopy || len(e.batcher.accesses) < 2 || e.batcher.refusesBatches(a.To) {
+func (c *client) enqueue(ctx context.Context, a scheduler.Ask, done func(scheduler.Reply, error)) bool {
+	if a.Question == scheduler.AskCopy || len(c.batcher.accesses) < 2 || c.batcher.refusesBatches(a.To) {
 		return false
 	}
-	e.batcher.add(&request{ctx, a, done}, e.sendBatch)
+	c.batcher.add(&request{ctx, a, done}, c.sendBatch)
 	return true
 }
 
 // ask sends a request to a node, in a batch if possible, and waits for the reply.
-func (e *Entries) ask(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
+func (c *client) ask(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
 	var reply scheduler.Reply
 	done := make(chan error, 1)
-	if !e.enqueue(ctx, a, func(r scheduler.Reply, err error) { reply = r; done <- err }) {
-		return e.sendUnbatched(ctx, a)
+	if !c.enqueue(ctx, a, func(r scheduler.Reply, err error) { reply = r; done <- err }) {
+		return c.sendUnbatched(ctx, a)
 	}
 	select {
 	case err := <-done:
@@ -158,9 +158,9 @@ func (g *batcher) finished(to peer.ID) {
 }
 
 // sendBatch sends requests to one node. It waits for the answer until all their callers give up.
-func (e *Entries) sendBatch(all []*request) {
+func (c *client) sendBatch(all []*request) {
 	if len(all) == 1 {
-		all[0].complete(e.sendUnbatched(all[0].ctx, all[0].ask))
+		all[0].complete(c.sendUnbatched(all[0].ctx, all[0].ask))
 		return
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(all[0].ctx))
@@ -176,18 +176,18 @@ func (e *Entries) sendBatch(all []*request) {
 	}
 	to := all[0].ask.To
 	several, order := encodeBatch(all)
-	answer, err := rpc.Ask(ctx, e.cfg.Wire, to, protocol.SeveralCall, several, batchTimeout)
+	answer, err := rpc.Ask(ctx, c.cfg.Wire, to, protocol.SeveralCall, several, batchTimeout)
 	if err == nil {
-		e.noteClock(to, answer.Clock)
+		c.clocks.note(to, answer.Clock)
 	}
 	var refused rpc.RemoteError
 	if err == nil && len(answer.Each) != len(order) {
 		err = errors.New("the answer does not match the batch")
 	}
 	if errors.As(err, &refused) {
-		e.batcher.suspendBatches(to)
+		c.batcher.suspendBatches(to)
 		for _, q := range order {
-			go func() { q.complete(e.sendUnbatched(q.ctx, q.ask)) }() // ends with its access
+			go func() { q.complete(c.sendUnbatched(q.ctx, q.ask)) }() // ends with its access
 		}
 		return
 	}
@@ -196,9 +196,9 @@ func (e *Entries) sendBatch(all []*request) {
 		case err != nil:
 			q.complete(rpc.ReplyOf(answer), err)
 		case answer.Each[i].Later: // never true for the first request, so every batch makes progress
-			e.batcher.add(q, e.sendBatch)
+			c.batcher.add(q, c.sendBatch)
 		default:
-			q.complete(e.replyOf(ctx, q.ask, rpc.ReplyOf(answer), &answer.Each[i]))
+			q.complete(c.replyOf(ctx, q.ask, rpc.ReplyOf(answer), &answer.Each[i]))
 		}
 	}
 }
@@ -221,12 +221,12 @@ func encodeBatch(all []*request) (*protocol.Several, []*request) {
 }
 
 // replyOf verifies one part of a batch's answer. Common holds the fields that all parts share.
-func (e *Entries) replyOf(ctx context.Context, a scheduler.Ask, common scheduler.Reply, p *protocol.Part) (scheduler.Reply, error) {
+func (c *client) replyOf(ctx context.Context, a scheduler.Ask, common scheduler.Reply, p *protocol.Part) (scheduler.Reply, error) {
 	common.Full = common.Full || p.Full
 	if p.Error != "" {
 		return common, rpc.RemoteError(p.Error)
 	}
-	if err := e.verifyAnswer(ctx, a.To, p.Told); err != nil {
+	if err := c.verifier.verifyAnswer(ctx, a.To, p.Told); err != nil {
 		return scheduler.Reply{}, err
 	}
 	common.Told = p.Told

@@ -17,9 +17,9 @@ import (
 // node of an earlier release, which refuses batches, must get the requests one by one.
 func TestBatching(t *testing.T) {
 	older := func(e *Entries, w *rpc.Wire) {
-		rpc.Handle(w, protocol.LookCall, answering(e.look))
-		rpc.Handle(w, protocol.PromiseCall, answering(e.promise))
-		rpc.Handle(w, protocol.KeepCall, answering(e.keep))
+		rpc.Handle(w, protocol.LookCall, answering(e.server.look))
+		rpc.Handle(w, protocol.PromiseCall, answering(e.server.promise))
+		rpc.Handle(w, protocol.KeepCall, answering(e.server.keep))
 	}
 	for _, c := range []struct {
 		name   string

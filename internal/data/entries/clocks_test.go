@@ -24,7 +24,7 @@ func TestRestamp(t *testing.T) {
 			must(t, eachVersion(writer.store, func(v protocol.Version) error {
 				signed, entry, err := writer.store.Get(v.Name)
 				must(t, err)
-				_, err = other.mergeAll([]storage.Merging{{Signed: signed, Entry: entry}}, false)
+				_, err = other.local.mergeAll([]storage.Merging{{Signed: signed, Entry: entry}}, false)
 				return err
 			}))
 		}, false},
@@ -44,7 +44,7 @@ func TestRestamp(t *testing.T) {
 			store(t, other, &protocol.Entry{EntryName: key("k"), Value: []byte("old"), Stamp: protocol.Stamp{At: time.Now().Add(futureAfter / 2).UnixMicro()}})
 			c.prepare(t, writer, other, region)
 
-			writer.round(t.Context())
+			writer.antiEntropy.round(t.Context())
 			for i, e := range nodes[:2] {
 				if names, _ := e.Future(); names == 0 != c.restamped {
 					t.Errorf("node %d has %d names in the future", i, names)

@@ -2,10 +2,10 @@ package entries
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
@@ -76,116 +76,69 @@ type Config struct {
 	HandedOver func(*protocol.Entry)
 }
 
-// Entries is this node's replica, and its client for the replicas of other nodes.
-type Entries struct {
-	cfg      Config
-	store    *storage.Entries
-	buckets  [protocol.EntryBuckets]acceptor
-	coverage *coverage
-	started  time.Time
-	writing  lifetime.Locks[protocol.EntryName] // serializes this node's writes to a name, which Access requires
-	batcher  batcher
-	verified signatureCache
-	changes  changeLog
-	watches  *semaphore.Weighted
-	clocks   clocks
-	rounds   rounds
-	outbox   outbox
+func (c *Config) stores(id peer.ID) bool {
+	return slices.Contains(c.Mesh.Roles(id), protocol.RoleStore)
 }
 
-// acceptor is this node's Paxos state for a bucket.
-type acceptor struct {
-	mu               sync.Mutex // orders promises and stores
-	promises         *scheduler.Promises
-	namespace, other freshness
-}
-
-// shard is the unit of anti-entropy: either the namespace entries of a bucket, or its other ones.
-type shard struct {
-	bucket    int
-	namespace bool
-}
-
-func shardOf(name protocol.EntryName) shard { return shard{name.Bucket(), name.Space.IsNamespace()} }
-
-// freshness is what this run of the node knows about a shard.
-type freshness struct {
-	settled atomic.Bool // synchronized with its current and previous holders since this node holds it
-	wanted  atomic.Bool // requested while it was unsettled or incomplete
-}
-
-func (e *Entries) freshness(s shard) *freshness {
-	if s.namespace {
-		return &e.buckets[s.bucket].namespace
+func (c *Config) warn(err error) {
+	if err != nil && !errors.Is(err, context.Canceled) {
+		c.Logger.Warn("failed to update the local replica of entries", "error", err)
 	}
-	return &e.buckets[s.bucket].other
+}
+
+func (c *Config) offline() []peer.ID {
+	storing, _ := c.Region.Storing()
+	alive := c.Region.Alive()
+	return slices.DeleteFunc(storing, func(id peer.ID) bool { return id == c.ID || slices.Contains(alive, id) })
+}
+
+// Entries reads and writes the entries of a region, and connects the parts that replicate them.
+type Entries struct {
+	cfg     *Config
+	store   *storage.Entries
+	writing lifetime.Locks[protocol.EntryName] // serializes this node's writes to a name, which Access requires
+	outbox  outbox
+
+	clocks      *clocks
+	verifier    *verifier
+	local       *localReplica
+	client      *client
+	server      *server
+	antiEntropy *antiEntropy
 }
 
 // New loads the state of the replica. It sends and serves nothing before Handle and Run.
 func New(cfg Config) (*Entries, error) {
-	e := &Entries{
-		cfg: cfg, store: cfg.Store, started: time.Now(), batcher: newBatcher(), verified: newSignatureCache(),
-		watches: semaphore.NewWeighted(maxWatches), rounds: newRounds(), outbox: newOutbox(),
-	}
-	for i := range e.buckets {
-		e.buckets[i].promises = scheduler.NewPromises()
-	}
+	e := &Entries{cfg: &cfg, store: cfg.Store, outbox: newOutbox()}
+	e.clocks = &clocks{cfg: e.cfg, store: e.store}
 	var err error
-	e.coverage, err = openCoverage(cfg, e.Count() > 0)
-	return e, err
+	if e.local, err = openReplica(e.cfg, e.clocks); err != nil {
+		return nil, err
+	}
+	e.verifier = &verifier{cfg: e.cfg, store: e.store, clocks: e.clocks, verified: newSignatureCache()}
+	e.client = &client{cfg: e.cfg, clocks: e.clocks, verifier: e.verifier, batcher: newBatcher()}
+	e.server = &server{
+		cfg: e.cfg, store: e.store, local: e.local, clocks: e.clocks, verifier: e.verifier,
+		watches: semaphore.NewWeighted(maxWatches),
+	}
+	e.antiEntropy = &antiEntropy{
+		cfg: e.cfg, store: e.store, local: e.local, clocks: e.clocks, verifier: e.verifier, client: e.client,
+		requested: make(chan chan bool), ranking: scheduler.NewKeeping(), leaving: map[shard]time.Time{},
+	}
+	return e, nil
 }
 
 // Run replicates entries until ctx is canceled.
 func (e *Entries) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { e.runOutbox(ctx) })
-	e.runRounds(ctx)
+	e.antiEntropy.run(ctx)
 	wg.Wait()
 }
 
-// young reports whether this node may lack recent entries of a shard or may have forgotten its
-// promises. A young replica counts toward a quorum only if all replicas respond.
-func (e *Entries) young(s shard) bool {
-	if !e.freshness(s).settled.Load() {
-		e.want(s)
-		return true
-	}
-	return time.Since(e.started) < scheduler.PromiseFor
-}
-
-// incomplete reports whether a shard of the namespace may lack entries of any age.
-func (e *Entries) incomplete(s shard) bool {
-	if !s.namespace || e.coverage.has(s.bucket) {
-		return false
-	}
-	e.want(s)
-	return true
-}
-
-// want schedules a round that synchronizes s even if it is empty here.
-func (e *Entries) want(s shard) {
-	if !e.freshness(s).wanted.Swap(true) {
-		e.rounds.wake()
-	}
-}
-
-func (e *Entries) stores(id peer.ID) bool {
-	return slices.Contains(e.cfg.Mesh.Roles(id), protocol.RoleStore)
-}
-
 // Count returns the number of names stored here, including tombstones.
-func (e *Entries) Count() (n int) {
-	for bucket := range e.buckets {
-		_, in := e.store.Sum(bucket)
-		n += in
-	}
-	return n
-}
+func (e *Entries) Count() int { return e.local.count() }
 
 // Offline returns the storing members that are not alive. While there are any, this node's view of
 // the region may lack their writes.
-func (e *Entries) Offline() []peer.ID {
-	storing, _ := e.cfg.Region.Storing()
-	alive := e.cfg.Region.Alive()
-	return slices.DeleteFunc(storing, func(id peer.ID) bool { return id == e.cfg.ID || slices.Contains(alive, id) })
-}
+func (e *Entries) Offline() []peer.ID { return e.cfg.offline() }

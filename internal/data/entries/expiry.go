@@ -20,20 +20,20 @@ const (
 )
 
 // latestHorizon returns the furthest that the horizon may advance now.
-func (e *Entries) latestHorizon() int64 { return e.cfg.Clock().Add(-backupAge).UnixMicro() }
+func (r *localReplica) latestHorizon() int64 { return r.cfg.Clock().Add(-backupAge).UnixMicro() }
 
 // expired reports whether an entry may be dropped.
-func (e *Entries) expired(entry *protocol.Entry) bool {
+func (r *localReplica) expired(entry *protocol.Entry) bool {
 	if entry.Space.IsNamespace() || pins.IsUserPin(entry.EntryName) {
-		return entry.Deleted && entry.Stamp.At < e.coverage.horizon()
+		return entry.Deleted && entry.Stamp.At < r.coverage.horizon()
 	}
-	return (entry.Deleted || entry.Space != protocol.SpacePins) && entry.Stamp.At < e.cfg.Clock().Add(-forgetAfter).UnixMicro()
+	return (entry.Deleted || entry.Space != protocol.SpacePins) && entry.Stamp.At < r.cfg.Clock().Add(-forgetAfter).UnixMicro()
 }
 
 // expirePromises frees the promises of buckets that are no longer written.
-func (e *Entries) expirePromises() {
-	for i := range e.buckets {
-		k := &e.buckets[i]
+func (r *localReplica) expirePromises() {
+	for i := range r.buckets {
+		k := &r.buckets[i]
 		k.mu.Lock()
 		k.promises.Expire(time.Now())
 		k.mu.Unlock()
@@ -41,16 +41,16 @@ func (e *Entries) expirePromises() {
 }
 
 // dropExpired drops the expired entries.
-func (e *Entries) dropExpired() {
+func (r *localReplica) dropExpired() {
 	for _, space := range protocol.Spaces() {
-		err := e.store.Scan(protocol.List{Space: space}, func(records protocol.Records) (bool, error) {
-			if !e.expired(records.Entry()) {
+		err := r.store.Scan(protocol.List{Space: space}, func(records protocol.Records) (bool, error) {
+			if !r.expired(records.Entry()) {
 				return true, nil
 			}
-			return true, e.store.Drop(storage.VersionOf(records))
+			return true, r.store.Drop(storage.VersionOf(records))
 		})
 		if err != nil {
-			e.cfg.Logger.Warn("failed to drop expired entries", "space", space, "error", err)
+			r.cfg.Logger.Warn("failed to drop expired entries", "space", space, "error", err)
 		}
 	}
 }

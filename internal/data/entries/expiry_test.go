@@ -19,8 +19,8 @@ func TestRemovedPinStaysRemoved(t *testing.T) {
 		region.alive = region.storing[:online]
 		for range 3 {
 			for _, e := range nodes[:online] {
-				e.rounds.expiredAt = time.Time{}
-				e.round(t.Context())
+				e.antiEntropy.expiredAt = time.Time{}
+				e.antiEntropy.round(t.Context())
 			}
 		}
 	}

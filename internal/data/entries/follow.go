@@ -71,14 +71,14 @@ const followRetry = time.Second
 func (f *follower) follow(ctx context.Context, id peer.ID) {
 	w := &protocol.Watch{Space: f.space, Prefix: f.prefix}
 	for ctx.Err() == nil {
-		answer, err := askEntries(ctx, f.e, id, protocol.WatchCall, w, watchWait+rpc.CallWait)
+		answer, err := askEntries(ctx, f.e.client, id, protocol.WatchCall, w, watchWait+rpc.CallWait)
 		switch {
 		case err != nil:
 			w.Boot = 0 // the node may have restarted
 			lifetime.Sleep(ctx, followRetry)
 		case answer.Told.Gap:
 			w.Boot, w.Mark = answer.Boot, answer.Told.Mark
-			all := f.e.gather(ctx, protocol.List{Space: f.space, Prefix: f.prefix}, []peer.ID{id}).entries()
+			all := f.e.client.gather(ctx, protocol.List{Space: f.space, Prefix: f.prefix}, []peer.ID{id}).entries()
 			for _, key := range slices.Sorted(maps.Keys(all)) {
 				f.deliver(all[key])
 			}
@@ -98,7 +98,7 @@ func (f *follower) deliver(entry *protocol.Entry) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	last, delivered := f.seen[entry.Key]
-	restamped := f.e.inFuture(last) && f.e.ahead(entry.Stamp).Abs() < futureAfter
+	restamped := f.e.clocks.inFuture(last) && f.e.clocks.ahead(entry.Stamp).Abs() < futureAfter
 	if last.Compare(entry.Stamp) >= 0 && !restamped {
 		return
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -71,8 +70,8 @@ func (e *Entries) forward(r protocol.Record, ranked []peer.ID) {
 	}
 	replicas := ranked[:min(entryCopies, len(ranked))]
 	ok := true
-	if !slices.Contains(replicas, e.cfg.ID) && e.stores(e.cfg.ID) {
-		_, err := e.mergeAll([]storage.Merging{storage.Merging(r)}, false)
+	if !slices.Contains(replicas, e.cfg.ID) && e.cfg.stores(e.cfg.ID) {
+		_, err := e.local.mergeAll([]storage.Merging{storage.Merging(r)}, false)
 		ok = err == nil
 	}
 	for _, id := range ranked[len(replicas):] {
@@ -81,7 +80,7 @@ func (e *Entries) forward(r protocol.Record, ranked []peer.ID) {
 		}
 	}
 	if !ok {
-		e.rounds.wake()
+		e.local.wakeRounds()
 	}
 }
 
@@ -90,24 +89,11 @@ func (e *Entries) runOutbox(ctx context.Context) {
 		pages := e.outbox.take()
 		fanout.Each(len(pages), slices.Collect(maps.Keys(pages)), func(_ int, to peer.ID) {
 			for _, p := range pages[to] {
-				if e.send(ctx, to, p) != nil {
-					e.rounds.wake()
+				if e.client.send(ctx, to, p) != nil {
+					e.local.wakeRounds()
 					return
 				}
 			}
 		})
 	}
 }
-
-// send asks a node to store a page of records.
-func (e *Entries) send(ctx context.Context, to peer.ID, p *page) error {
-	answer, err := askEntries(ctx, e, to, protocol.KeepCall, &protocol.Keep{Entries: p.entries}, pageWait)
-	if err == nil && answer.Told.Deferred {
-		return errDeferred
-	}
-	return err
-}
-
-// pageWait bounds an RPC that carries a page of entries, whose signatures a busy node may need
-// seconds to verify.
-const pageWait = 5 * rpc.CallWait

@@ -26,12 +26,12 @@ type listing struct {
 type listed struct{ young, incomplete []int }
 
 // gather asks nodes for the entries that q selects.
-func (e *Entries) gather(ctx context.Context, q protocol.List, ask []peer.ID) *listing {
+func (c *client) gather(ctx context.Context, q protocol.List, ask []peer.ID) *listing {
 	l := &listing{records: map[string]protocol.Records{}, answered: map[peer.ID]listed{}}
 	fanout.Each(len(ask), ask, func(_ int, id peer.ID) {
 		var gaps listed
 		for q := q; ; {
-			answer, err := askEntries(ctx, e, id, protocol.ListCall, &q, rpc.CallWait)
+			answer, err := askEntries(ctx, c, id, protocol.ListCall, &q, rpc.CallWait)
 			if err != nil {
 				return
 			}
@@ -103,10 +103,10 @@ func (e *Entries) listAll(ctx context.Context, q protocol.List, replicas func(me
 	err = e.retry(ctx, func() error {
 		members := e.cfg.Keepers()
 		ask := slices.Clone(replicas(members))
-		if e.stores(e.cfg.ID) && !slices.Contains(ask, e.cfg.ID) {
+		if e.cfg.stores(e.cfg.ID) && !slices.Contains(ask, e.cfg.ID) {
 			ask = append(ask, e.cfg.ID)
 		}
-		l := e.gather(ctx, q, ask)
+		l := e.client.gather(ctx, q, ask)
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -135,7 +135,7 @@ func (e *Entries) Folder(ctx context.Context, path string) (map[string]*protocol
 }
 
 // HoldsNamespace reports whether this node has a complete copy of the whole namespace.
-func (e *Entries) HoldsNamespace() bool { return e.coverage.hasAll() }
+func (e *Entries) HoldsNamespace() bool { return e.local.coverage.hasAll() }
 
 // Survey returns the value of a name merged from every live node that may hold it, not only from a
 // quorum of its replicas. It sees writes that a rejoining node has not yet passed on, so repairs use
@@ -145,21 +145,21 @@ func (e *Entries) Survey(ctx context.Context, name protocol.EntryName) (*protoco
 	if len(nodes) > SmallRegion {
 		nodes = nodes[:min(formerRanks, len(nodes))]
 	}
-	records, complete, err := e.lookAt(ctx, name, nodes)
+	records, complete, err := e.client.lookAt(ctx, name, nodes)
 	if err != nil {
 		return nil, err
 	}
 	if len(records) == 0 && !complete {
-		return nil, e.nameOffline(scheduler.ErrIncomplete, e.Offline())
+		return nil, e.nameOffline(scheduler.ErrIncomplete, e.cfg.offline())
 	}
 	return records.Entry(), nil
 }
 
 // lookAt merges the records that nodes have of a name, and reports whether any has a complete copy of
 // its bucket. It fails with scheduler.ErrNotReached unless all respond.
-func (e *Entries) lookAt(ctx context.Context, name protocol.EntryName, nodes []peer.ID) (records protocol.Records, complete bool, err error) {
+func (c *client) lookAt(ctx context.Context, name protocol.EntryName, nodes []peer.ID) (records protocol.Records, complete bool, err error) {
 	replies, err := fanout.Map(ctx, len(nodes), nodes, func(ctx context.Context, id peer.ID) (scheduler.Reply, error) {
-		return e.ask(ctx, scheduler.Ask{To: id, Question: scheduler.AskLook, Name: name})
+		return c.ask(ctx, scheduler.Ask{To: id, Question: scheduler.AskLook, Name: name})
 	})
 	if err != nil {
 		return nil, false, fmt.Errorf("%w: %w", scheduler.ErrNotReached, err)

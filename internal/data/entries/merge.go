@@ -9,10 +9,10 @@ import (
 
 // mergeAll stores verified entries, and reports for each whether it, or a record that supersedes
 // it, is now stored. With accept, an entry is stored only if its ballot was promised.
-func (e *Entries) mergeAll(all []storage.Merging, accept bool) (kept []bool, err error) {
+func (r *localReplica) mergeAll(all []storage.Merging, accept bool) (kept []bool, err error) {
 	for len(all) > 0 {
 		n := distinctPrefix(all)
-		some, err := e.mergeDistinct(all[:n], accept)
+		some, err := r.mergeDistinct(all[:n], accept)
 		if err != nil {
 			return nil, err
 		}
@@ -33,28 +33,28 @@ func distinctPrefix(all []storage.Merging) int {
 	return len(all)
 }
 
-func (e *Entries) mergeDistinct(all []storage.Merging, accept bool) ([]bool, error) {
+func (r *localReplica) mergeDistinct(all []storage.Merging, accept bool) ([]bool, error) {
 	kept := make([]bool, len(all))
 	var taken []storage.Merging
-	unlock := e.lockFor(all)
+	unlock := r.lockFor(all)
 	for i, m := range all {
-		if kept[i] = e.expired(m.Entry) && e.head(m.Entry.EntryName).IsZero(); kept[i] {
+		if kept[i] = r.expired(m.Entry) && r.head(m.Entry.EntryName).IsZero(); kept[i] {
 			continue // a replica that has not dropped it yet must not bring it back
 		}
-		if kept[i] = e.admits(m.Entry, accept); kept[i] {
+		if kept[i] = r.admits(m.Entry, accept); kept[i] {
 			taken = append(taken, m)
 		}
 	}
-	merged, err := e.store.MergeAll(taken)
+	merged, err := r.store.MergeAll(taken)
 	unlock()
 	if err != nil {
 		return nil, err
 	}
 	for i, m := range taken {
 		if merged[i].Taken {
-			e.clocks.stored(m.Entry.Stamp)
-			e.changes.add(m.Entry.EntryName)
-			e.cfg.Stored(merged[i].Other, m.Entry)
+			r.clocks.stored(m.Entry.Stamp)
+			r.changes.add(m.Entry.EntryName)
+			r.cfg.Stored(merged[i].Other, m.Entry)
 		}
 	}
 	return kept, nil
@@ -63,14 +63,14 @@ func (e *Entries) mergeDistinct(all []storage.Merging, accept bool) ([]bool, err
 // admits reports whether this node's promises allow storing an entry. Promises protect only the
 // head, so a concurrent record from another partition gets in even while the name is busy. The
 // caller holds the bucket's lock.
-func (e *Entries) admits(entry *protocol.Entry, accept bool) bool {
-	return e.buckets[entry.Bucket()].promises.Takes(time.Now(), entry.EntryName, entry.Stamp, accept) ||
-		!accept && entry.Stamp.Compare(e.head(entry.EntryName)) <= 0
+func (r *localReplica) admits(entry *protocol.Entry, accept bool) bool {
+	return r.buckets[entry.Bucket()].promises.Takes(time.Now(), entry.EntryName, entry.Stamp, accept) ||
+		!accept && entry.Stamp.Compare(r.head(entry.EntryName)) <= 0
 }
 
 // head returns the highest stamp stored under a name, or the zero stamp.
-func (e *Entries) head(name protocol.EntryName) protocol.Stamp {
-	_, entry, err := e.store.Get(name)
+func (r *localReplica) head(name protocol.EntryName) protocol.Stamp {
+	_, entry, err := r.store.Get(name)
 	if err != nil {
 		return protocol.Stamp{}
 	}
@@ -78,14 +78,14 @@ func (e *Entries) head(name protocol.EntryName) protocol.Stamp {
 }
 
 // lockFor locks the buckets of the entries, in ascending order to avoid deadlock.
-func (e *Entries) lockFor(all []storage.Merging) (unlock func()) {
+func (r *localReplica) lockFor(all []storage.Merging) (unlock func()) {
 	buckets := storage.BucketsOf(all)
 	for _, i := range buckets {
-		e.buckets[i].mu.Lock()
+		r.buckets[i].mu.Lock()
 	}
 	return func() {
 		for _, i := range buckets {
-			e.buckets[i].mu.Unlock()
+			r.buckets[i].mu.Unlock()
 		}
 	}
 }

@@ -2,7 +2,6 @@ package entries
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -15,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
+	"github.com/meshnode/meshnode/storage"
 )
 
 const (
@@ -31,9 +31,20 @@ const (
 	roundPeers = 8
 )
 
-// rounds is the state of anti-entropy. Apart from the channels, only runRounds uses it.
-type rounds struct {
-	soon      chan struct{}
+// antiEntropy synchronizes the local replica with the other holders of its shards, in rounds. Only the
+// goroutine in run uses its state; others send to requested.
+//
+// It drops a shard only after a round in which all holders received it, and at least handOverAfter
+// after the first such round. It advances the horizon of tombstones only after a round in which all
+// storing members had identical copies.
+type antiEntropy struct {
+	cfg      *Config
+	store    *storage.Entries
+	local    *localReplica
+	clocks   *clocks
+	verifier *verifier
+	client   *client
+
 	requested chan chan bool // asks for a round now; the reply says whether nothing is left to send
 	ranking   *scheduler.Keeping
 	leaving   map[shard]time.Time              // shards that others hold now, and since when
@@ -41,49 +52,43 @@ type rounds struct {
 	expiredAt time.Time                        // when expired entries were last dropped
 }
 
-func newRounds() rounds {
-	return rounds{soon: make(chan struct{}, 1), requested: make(chan chan bool), ranking: scheduler.NewKeeping(), leaving: map[shard]time.Time{}}
-}
-
-func (r *rounds) wake() { lifetime.Signal(r.soon) }
-
-func (e *Entries) runRounds(ctx context.Context) {
+func (ae *antiEntropy) run(ctx context.Context) {
 	timer := time.NewTimer(roundEvery)
 	defer timer.Stop()
-	changed := e.cfg.Mesh.Changed()
+	changed := ae.cfg.Mesh.Changed()
 	backoff := roundRetry
-	e.rounds.wake()
+	ae.local.wakeRounds()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-changed:
-			changed = e.cfg.Mesh.Changed()
-			e.unsettle()
+			changed = ae.cfg.Mesh.Changed()
+			ae.unsettle()
 			backoff = roundRetry
-			switch small := len(e.cfg.Keepers()) <= SmallRegion; {
-			case e.Count() > 0:
-				e.rounds.wake()
+			switch small := len(ae.cfg.Keepers()) <= SmallRegion; {
+			case ae.local.count() > 0:
+				ae.local.wakeRounds()
 			case !small: // a large mesh may still be forming, and there is nothing to lose
 				timer.Reset(roundRetry)
-			case e.coverage.hasAll():
-				e.rounds.wake()
+			case ae.local.coverage.hasAll():
+				ae.local.wakeRounds()
 			default: // this node has just joined, and its inviter may leave at any moment
-				timer.Reset(e.round(ctx))
+				timer.Reset(ae.round(ctx))
 			}
 			continue
-		case done := <-e.rounds.requested:
-			next := e.round(ctx)
+		case done := <-ae.requested:
+			next := ae.round(ctx)
 			timer.Reset(next)
 			done <- next > roundRetry
 			continue
-		case <-e.rounds.soon:
+		case <-ae.local.needsRound:
 		case <-timer.C:
 		}
 		if !lifetime.Sleep(ctx, roundDelay) {
 			return
 		}
-		next := e.round(ctx)
+		next := ae.round(ctx)
 		if next == roundRetry { // a peer that keeps failing, say with a full disk, must not keep this node busy
 			next, backoff = backoff, min(backoff+roundRetry, roundEvery)
 		} else {
@@ -99,7 +104,7 @@ func (e *Entries) HandAll(ctx context.Context) error {
 	for {
 		done := make(chan bool, 1)
 		select {
-		case e.rounds.requested <- done:
+		case e.antiEntropy.requested <- done:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -117,28 +122,28 @@ func (e *Entries) HandAll(ctx context.Context) error {
 	}
 }
 
-func (e *Entries) membership() membership {
-	m := membership{self: e.cfg.ID, live: e.cfg.Keepers()}
-	m.storing, m.known = e.cfg.Region.Storing()
-	alive := e.cfg.Region.Alive()
+func (ae *antiEntropy) membership() membership {
+	m := membership{self: ae.cfg.ID, live: ae.cfg.Keepers()}
+	m.storing, m.known = ae.cfg.Region.Storing()
+	alive := ae.cfg.Region.Alive()
 	m.online = slices.DeleteFunc(slices.Clone(m.storing), func(id peer.ID) bool { return !slices.Contains(alive, id) })
 	return m
 }
 
 // unsettle notes the shards for which this node is no longer a replica, because it misses their
 // latest writes from now on.
-func (e *Entries) unsettle() {
+func (ae *antiEntropy) unsettle() {
 	settled := false
-	for i := range e.buckets {
-		settled = settled || e.buckets[i].namespace.settled.Load() || e.buckets[i].other.settled.Load()
+	for i := range ae.local.buckets {
+		settled = settled || ae.local.buckets[i].namespace.settled.Load() || ae.local.buckets[i].other.settled.Load()
 	}
 	if !settled {
 		return
 	}
-	for bucket, replicas := range e.rounds.ranking.Of(e.cfg.Keepers(), entryCopies) {
-		if !slices.Contains(replicas, e.cfg.ID) {
-			e.buckets[bucket].namespace.settled.Store(false)
-			e.buckets[bucket].other.settled.Store(false)
+	for bucket, replicas := range ae.ranking.Of(ae.cfg.Keepers(), entryCopies) {
+		if !slices.Contains(replicas, ae.cfg.ID) {
+			ae.local.buckets[bucket].namespace.settled.Store(false)
+			ae.local.buckets[bucket].other.settled.Store(false)
 		}
 	}
 }
@@ -154,29 +159,29 @@ type outcome struct {
 }
 
 // round synchronizes every shard with its other holders, and returns the delay until the next round.
-func (e *Entries) round(ctx context.Context) time.Duration {
-	changed, m := e.cfg.Mesh.Changed(), e.membership()
-	e.restampOwn(ctx, m)
-	horizon := e.latestHorizon()
-	expire := time.Since(e.rounds.expiredAt) > expireEvery && e.Count() > 0
-	shards := e.planRound(m, expire)
-	e.syncAll(ctx, shards)
+func (ae *antiEntropy) round(ctx context.Context) time.Duration {
+	changed, m := ae.cfg.Mesh.Changed(), ae.membership()
+	ae.restampOwn(ctx, m)
+	horizon := ae.local.latestHorizon()
+	expire := time.Since(ae.expiredAt) > expireEvery && ae.local.count() > 0
+	shards := ae.planRound(m, expire)
+	ae.syncAll(ctx, shards)
 	stable := true
 	select {
 	case <-changed: // the holders may be others by now
 		stable = false
 	default:
 	}
-	next := e.conclude(m, shards, stable)
-	e.expirePromises()
+	next := ae.conclude(m, shards, stable)
+	ae.local.expirePromises()
 	if expire {
 		// If all members have identical copies, each has seen every tombstone.
 		allCompared := m.small() && m.isEveryone(m.live)
 		if allCompared && !slices.ContainsFunc(shards, (*outcome).mayDiffer) {
-			e.warn(e.coverage.advance(horizon))
+			ae.cfg.warn(ae.local.coverage.advance(horizon))
 		}
-		e.rounds.expiredAt = time.Now()
-		e.dropExpired()
+		ae.expiredAt = time.Now()
+		ae.local.dropExpired()
 	}
 	return next
 }
@@ -185,26 +190,26 @@ func (e *Entries) round(ctx context.Context) time.Duration {
 func (o *outcome) mayDiffer() bool { return o.failed || o.namespace && o.differed }
 
 // planRound returns the work of a round. With everything, it also compares empty namespace shards.
-func (e *Entries) planRound(m membership, everything bool) (shards []*outcome) {
-	for bucket, ranked := range e.rounds.ranking.Of(m.live, formerRanks) {
+func (ae *antiEntropy) planRound(m membership, everything bool) (shards []*outcome) {
+	for bucket, ranked := range ae.ranking.Of(m.live, formerRanks) {
 		for _, s := range []shard{{bucket, true}, {bucket, false}} {
-			_, count := e.store.PartSum(bucket, s.namespace)
-			f := e.freshness(s)
+			_, count := ae.store.PartSum(bucket, s.namespace)
+			f := ae.local.freshness(s)
 			compareIfEmpty := everything && s.namespace && m.small()
 			t := m.plan(s, ranked, shardState{
 				empty:     count == 0 && !compareIfEmpty,
-				complete:  s.namespace && e.coverage.has(bucket),
+				complete:  s.namespace && ae.local.coverage.has(bucket),
 				settled:   f.settled.Load(),
 				wanted:    f.wanted.Load(),
-				confirmed: e.rounds.confirmed[bucket],
+				confirmed: ae.confirmed[bucket],
 			})
 			if t == nil {
-				delete(e.rounds.leaving, s)
+				delete(ae.leaving, s)
 				continue
 			}
 			o := &outcome{task: t, isReplica: slices.Contains(ranked[:min(entryCopies, len(ranked))], m.self)}
 			if !t.holder && !t.retain {
-				o.failed = e.eachVersion(s, protocol.EntryName{}, func(v protocol.Version) bool {
+				o.failed = ae.local.eachVersion(s, protocol.EntryName{}, func(v protocol.Version) bool {
 					o.had = append(o.had, v)
 					return true
 				}) != nil
@@ -216,7 +221,7 @@ func (e *Entries) planRound(m membership, everything bool) (shards []*outcome) {
 }
 
 // syncAll synchronizes the shards with their peers and records the outcomes.
-func (e *Entries) syncAll(ctx context.Context, shards []*outcome) {
+func (ae *antiEntropy) syncAll(ctx context.Context, shards []*outcome) {
 	type target struct {
 		id        peer.ID
 		namespace bool
@@ -237,7 +242,7 @@ func (e *Entries) syncAll(ctx context.Context, shards []*outcome) {
 		if !slices.ContainsFunc(tasks, func(t *task) bool { return !t.idle }) {
 			ctx = network.WithNoDial(ctx, "an empty shard is not worth a relayed connection")
 		}
-		results := e.syncPeer(ctx, to.id, tasks)
+		results := ae.syncPeer(ctx, to.id, tasks)
 		mu.Lock()
 		defer mu.Unlock()
 		for i, x := range results {
@@ -252,7 +257,7 @@ func (e *Entries) syncAll(ctx context.Context, shards []*outcome) {
 				o.sources = append(o.sources, to.id)
 			}
 			if x.err != nil && x.differed {
-				e.cfg.Logger.Debug("failed to synchronize a bucket", "bucket", o.bucket, "peer", to.id, "error", x.err)
+				ae.cfg.Logger.Debug("failed to synchronize a bucket", "bucket", o.bucket, "peer", to.id, "error", x.err)
 			}
 		}
 	})
@@ -260,21 +265,21 @@ func (e *Entries) syncAll(ctx context.Context, shards []*outcome) {
 
 // conclude applies the outcomes of a round and returns the delay until the next one. Stable
 // reports that the membership did not change during the round.
-func (e *Entries) conclude(m membership, shards []*outcome, stable bool) time.Duration {
+func (ae *antiEntropy) conclude(m membership, shards []*outcome, stable bool) time.Duration {
 	next := roundEvery
 	var completed []int
 	for _, o := range shards {
 		if o.namespace {
-			confirmed := slices.DeleteFunc(e.rounds.confirmed[o.bucket], func(id peer.ID) bool {
+			confirmed := slices.DeleteFunc(ae.confirmed[o.bucket], func(id peer.ID) bool {
 				return !slices.Contains(m.live, id) || slices.Contains(o.peers, id)
 			})
-			e.rounds.confirmed[o.bucket] = append(confirmed, o.sources...)
+			ae.confirmed[o.bucket] = append(confirmed, o.sources...)
 		}
 		if o.namespace && o.holder && o.receivedEverything(m) {
 			completed = append(completed, o.bucket)
 		}
 		holdersInDoubt := !stable || o.namespace && !m.known
-		switch f := e.freshness(o.shard); {
+		switch f := ae.local.freshness(o.shard); {
 		case o.failed || holdersInDoubt:
 			next = min(next, roundRetry)
 		case o.holder:
@@ -282,16 +287,16 @@ func (e *Entries) conclude(m membership, shards []*outcome, stable bool) time.Du
 				f.settled.Store(true)
 				f.wanted.Store(false)
 			}
-			delete(e.rounds.leaving, o.shard)
+			delete(ae.leaving, o.shard)
 		case len(m.live) == 0:
 			if !o.idle {
 				next = min(next, roundRetry)
 			}
 		case !o.retain:
-			next = min(next, e.handOver(o))
+			next = min(next, ae.handOver(o))
 		}
 	}
-	e.warn(e.coverage.set(completed, true))
+	ae.cfg.warn(ae.local.coverage.set(completed, true))
 	return next
 }
 
@@ -302,10 +307,10 @@ func (o *outcome) receivedEverything(m membership) bool {
 }
 
 // handOver drops a shard some time after its holders have received it.
-func (e *Entries) handOver(o *outcome) time.Duration {
-	since, waiting := e.rounds.leaving[o.shard]
+func (ae *antiEntropy) handOver(o *outcome) time.Duration {
+	since, waiting := ae.leaving[o.shard]
 	if !waiting {
-		e.rounds.leaving[o.shard] = time.Now()
+		ae.leaving[o.shard] = time.Now()
 		return handOverAfter
 	}
 	if left := handOverAfter - time.Since(since); left > 0 {
@@ -313,25 +318,19 @@ func (e *Entries) handOver(o *outcome) time.Duration {
 	}
 	var err error
 	if o.namespace {
-		err = e.coverage.set([]int{o.bucket}, false)
-		e.rounds.confirmed[o.bucket] = nil
+		err = ae.local.coverage.set([]int{o.bucket}, false)
+		ae.confirmed[o.bucket] = nil
 	}
 	for _, v := range o.had {
 		if err != nil {
 			break
 		}
-		if _, entry, missing := e.store.Get(v.Name); missing == nil && !entry.Deleted {
-			e.cfg.HandedOver(entry)
+		if _, entry, missing := ae.store.Get(v.Name); missing == nil && !entry.Deleted {
+			ae.cfg.HandedOver(entry)
 		}
-		err = e.store.Drop(v)
+		err = ae.store.Drop(v)
 	}
-	e.warn(err)
-	delete(e.rounds.leaving, o.shard)
+	ae.cfg.warn(err)
+	delete(ae.leaving, o.shard)
 	return roundEvery
-}
-
-func (e *Entries) warn(err error) {
-	if err != nil && !errors.Is(err, context.Canceled) {
-		e.cfg.Logger.Warn("failed to update the local replica of entries", "error", err)
-	}
 }

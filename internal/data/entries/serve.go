@@ -7,22 +7,36 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
 
+// server answers the RPCs of this package from the local replica. It is safe for concurrent use.
+//
+// It stores only entries that it has verified. An answer names each shard that was young or incomplete
+// while it was read, so that the caller does not take a missing entry for an absent name.
+type server struct {
+	cfg      *Config
+	store    *storage.Entries
+	local    *localReplica
+	clocks   *clocks
+	verifier *verifier
+	watches  *semaphore.Weighted
+}
+
 // Handle registers the RPCs of this package.
 func (e *Entries) Handle(w *rpc.Wire) {
-	rpc.Handle(w, protocol.LookCall, answering(e.look))
-	rpc.Handle(w, protocol.PromiseCall, answering(e.promise))
-	rpc.Handle(w, protocol.KeepCall, answering(e.keep))
-	rpc.Handle(w, protocol.ListCall, answering(e.list))
-	rpc.Handle(w, protocol.CompareCall, answering(e.compare))
-	rpc.Handle(w, protocol.VersionsCall, answering(e.versions))
-	rpc.Handle(w, protocol.WatchCall, answering(e.watch))
-	rpc.Handle(w, protocol.SeveralCall, e.serveBatch)
+	rpc.Handle(w, protocol.LookCall, answering(e.server.look))
+	rpc.Handle(w, protocol.PromiseCall, answering(e.server.promise))
+	rpc.Handle(w, protocol.KeepCall, answering(e.server.keep))
+	rpc.Handle(w, protocol.ListCall, answering(e.server.list))
+	rpc.Handle(w, protocol.CompareCall, answering(e.server.compare))
+	rpc.Handle(w, protocol.VersionsCall, answering(e.server.versions))
+	rpc.Handle(w, protocol.WatchCall, answering(e.server.watch))
+	rpc.Handle(w, protocol.SeveralCall, e.server.serveBatch)
 }
 
 // answering adapts a handler to the answer type that the RPCs share.
@@ -59,10 +73,10 @@ func (p *page) add(records protocol.Records) bool {
 
 // reportCoverage runs read and lists in payload the shards that were not complete throughout. It checks
 // twice because a bucket is marked after its entries arrive and unmarked before they are dropped.
-func (e *Entries) reportCoverage(payload *protocol.Told, shards []shard, read func() error) error {
+func (srv *server) reportCoverage(payload *protocol.Told, shards []shard, read func() error) error {
 	note := func() {
 		for _, s := range shards {
-			if e.incomplete(s) && !slices.Contains(payload.Incomplete, s.bucket) {
+			if srv.local.incomplete(s) && !slices.Contains(payload.Incomplete, s.bucket) {
 				payload.Incomplete = append(payload.Incomplete, s.bucket)
 			}
 		}
@@ -73,16 +87,16 @@ func (e *Entries) reportCoverage(payload *protocol.Told, shards []shard, read fu
 }
 
 // look returns the records of as many of the names as fit in a page.
-func (e *Entries) look(_ context.Context, _ peer.ID, l *protocol.Look) (*protocol.Told, error) {
+func (srv *server) look(_ context.Context, _ peer.ID, l *protocol.Look) (*protocol.Told, error) {
 	payload, shards := &protocol.Told{}, make([]shard, len(l.Names))
 	for i, name := range l.Names {
 		shards[i] = shardOf(name)
-		payload.Young = e.young(shards[i]) || payload.Young
+		payload.Young = srv.local.young(shards[i]) || payload.Young
 	}
 	var p page
-	err := e.reportCoverage(payload, shards, func() error {
+	err := srv.reportCoverage(payload, shards, func() error {
 		for _, name := range l.Names {
-			records, err := e.store.Records(name)
+			records, err := srv.store.Records(name)
 			if err != nil {
 				return err
 			}
@@ -97,25 +111,25 @@ func (e *Entries) look(_ context.Context, _ peer.ID, l *protocol.Look) (*protoco
 }
 
 // promise serves the first phase of Paxos, or releases a promise.
-func (e *Entries) promise(_ context.Context, from peer.ID, p *protocol.Promise) (*protocol.Told, error) {
+func (srv *server) promise(_ context.Context, from peer.ID, p *protocol.Promise) (*protocol.Told, error) {
 	if p.Ballot.By != from {
 		return nil, errors.New("the ballot belongs to another node")
 	}
-	if err := e.checkStamp(p.Ballot); err != nil {
+	if err := srv.clocks.checkStamp(p.Ballot); err != nil {
 		return nil, err
 	}
 	s := shardOf(p.Name)
-	k := &e.buckets[s.bucket]
+	k := &srv.local.buckets[s.bucket]
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if p.Over {
 		k.promises.Free(p.Name, p.Ballot)
 		return &protocol.Told{}, nil
 	}
-	payload := &protocol.Told{Young: e.young(s)}
+	payload := &protocol.Told{Young: srv.local.young(s)}
 	var current protocol.Stamp
-	err := e.reportCoverage(payload, []shard{s}, func() error {
-		records, err := e.store.Records(p.Name)
+	err := srv.reportCoverage(payload, []shard{s}, func() error {
+		records, err := srv.store.Records(p.Name)
 		if len(records) > 0 {
 			var all page
 			all.add(records)
@@ -135,34 +149,34 @@ func (e *Entries) promise(_ context.Context, from peer.ID, p *protocol.Promise) 
 }
 
 // storeFrom verifies and stores entries from a peer. Kept and accept are as for mergeAll.
-func (e *Entries) storeFrom(ctx context.Context, from peer.ID, signed []protocol.Signed, accept bool) (opened []storage.Merging, kept []bool, err error) {
-	if !e.stores(e.cfg.ID) {
+func (srv *server) storeFrom(ctx context.Context, from peer.ID, signed []protocol.Signed, accept bool) (opened []storage.Merging, kept []bool, err error) {
+	if !srv.cfg.stores(srv.cfg.ID) {
 		return nil, nil, errors.New("this node does not have the store role")
 	}
-	if opened, err = e.open(ctx, from, signed, nil); err == nil {
-		kept, err = e.mergeAll(opened, accept)
+	if opened, err = srv.verifier.open(ctx, from, signed, nil); err == nil {
+		kept, err = srv.local.mergeAll(opened, accept)
 	}
 	return opened, kept, err
 }
 
 // keep serves the second phase of Paxos, or stores entries that another replica has.
-func (e *Entries) keep(ctx context.Context, from peer.ID, k *protocol.Keep) (*protocol.Told, error) {
-	opened, kept, err := e.storeFrom(ctx, from, k.Entries, k.Accept)
+func (srv *server) keep(ctx context.Context, from peer.ID, k *protocol.Keep) (*protocol.Told, error) {
+	opened, kept, err := srv.storeFrom(ctx, from, k.Entries, k.Accept)
 	if err != nil {
 		return nil, err
 	}
 	if len(opened) == 1 { // an access may be waiting for this answer
-		return e.acceptReply(opened[0].Entry, kept[0]), nil
+		return srv.acceptReply(opened[0].Entry, kept[0]), nil
 	}
 	return &protocol.Told{Deferred: slices.Contains(kept, false)}, nil
 }
 
 // acceptReply tells the writer of an entry that it was stored, or which promise prevented that.
-func (e *Entries) acceptReply(entry *protocol.Entry, kept bool) *protocol.Told {
+func (srv *server) acceptReply(entry *protocol.Entry, kept bool) *protocol.Told {
 	s := shardOf(entry.EntryName)
-	payload, held := &protocol.Told{Young: e.young(s), Deferred: !kept}, entry.Stamp
+	payload, held := &protocol.Told{Young: srv.local.young(s), Deferred: !kept}, entry.Stamp
 	if !kept {
-		k := &e.buckets[s.bucket]
+		k := &srv.local.buckets[s.bucket]
 		k.mu.Lock()
 		held = k.promises.Held(time.Now(), entry.EntryName)
 		k.mu.Unlock()
@@ -186,16 +200,16 @@ func shardsOf(q protocol.List) []shard {
 }
 
 // list returns one page of a listing.
-func (e *Entries) list(_ context.Context, _ peer.ID, q *protocol.List) (*protocol.Told, error) {
+func (srv *server) list(_ context.Context, _ peer.ID, q *protocol.List) (*protocol.Told, error) {
 	payload, shards := &protocol.Told{}, shardsOf(*q)
 	for _, s := range shards {
-		if e.young(s) {
+		if srv.local.young(s) {
 			payload.Buckets = append(payload.Buckets, s.bucket)
 		}
 	}
 	var p page
-	err := e.reportCoverage(payload, shards, func() error {
-		return e.store.Scan(*q, func(records protocol.Records) (bool, error) {
+	err := srv.reportCoverage(payload, shards, func() error {
+		return srv.store.Scan(*q, func(records protocol.Records) (bool, error) {
 			payload.More = !p.add(records)
 			return !payload.More, nil
 		})
@@ -206,11 +220,11 @@ func (e *Entries) list(_ context.Context, _ peer.ID, q *protocol.List) (*protoco
 
 // compare reports which shards differ from a peer's, and records those that the peer has made
 // complete here.
-func (e *Entries) compare(_ context.Context, from peer.ID, c *protocol.Compare) (*protocol.Told, error) {
+func (srv *server) compare(_ context.Context, from peer.ID, c *protocol.Compare) (*protocol.Told, error) {
 	payload, completed := &protocol.Told{}, slices.Clone(c.Delivered)
-	before := e.coverage.state.Load()
+	before := srv.local.coverage.state.Load()
 	for _, s := range c.Sums {
-		if sum, _ := e.store.PartSum(s.Bucket, c.Namespace); sum != s.Sum {
+		if sum, _ := srv.store.PartSum(s.Bucket, c.Namespace); sum != s.Sum {
 			payload.Buckets = append(payload.Buckets, s.Bucket)
 		} else if slices.Contains(c.Complete, s.Bucket) {
 			completed = append(completed, s.Bucket)
@@ -219,8 +233,8 @@ func (e *Entries) compare(_ context.Context, from peer.ID, c *protocol.Compare) 
 	if !c.Namespace {
 		return payload, nil
 	}
-	if e.stores(from) && e.stores(e.cfg.ID) {
-		if err := errors.Join(e.coverage.set(completed, true), e.coverage.advance(min(c.Horizon, e.latestHorizon()))); err != nil {
+	if srv.cfg.stores(from) && srv.cfg.stores(srv.cfg.ID) {
+		if err := errors.Join(srv.local.coverage.set(completed, true), srv.local.coverage.advance(min(c.Horizon, srv.local.latestHorizon()))); err != nil {
 			return nil, err
 		}
 	} else {
@@ -235,21 +249,14 @@ func (e *Entries) compare(_ context.Context, from peer.ID, c *protocol.Compare) 
 }
 
 // versions returns one page of the versions in a shard.
-func (e *Entries) versions(_ context.Context, _ peer.ID, q *protocol.Versions) (*protocol.Told, error) {
+func (srv *server) versions(_ context.Context, _ peer.ID, q *protocol.Versions) (*protocol.Told, error) {
 	payload, s := &protocol.Told{}, shard{q.Bucket, q.Namespace}
-	return payload, e.reportCoverage(payload, []shard{s}, func() error {
-		return e.eachVersion(s, q.After, func(v protocol.Version) bool {
+	return payload, srv.reportCoverage(payload, []shard{s}, func() error {
+		return srv.local.eachVersion(s, q.After, func(v protocol.Version) bool {
 			if payload.More = len(payload.Versions) == protocol.MaxVersions; !payload.More {
 				payload.Versions = append(payload.Versions, v)
 			}
 			return !payload.More
 		})
-	})
-}
-
-// eachVersion calls fn for each local name of a shard after the given one, until fn returns false.
-func (e *Entries) eachVersion(s shard, after protocol.EntryName, fn func(protocol.Version) bool) error {
-	return e.store.Versions(s.bucket, after, func(v protocol.Version) (bool, error) {
-		return v.Name.Space.IsNamespace() != s.namespace || fn(v), nil
 	})
 }

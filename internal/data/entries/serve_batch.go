@@ -11,7 +11,7 @@ import (
 )
 
 // serveBatch answers a batch of requests. It stores the accepted entries in one disk write.
-func (e *Entries) serveBatch(ctx context.Context, from peer.ID, q *protocol.Several) (*protocol.SeveralAnswer, error) {
+func (srv *server) serveBatch(ctx context.Context, from peer.ID, q *protocol.Several) (*protocol.SeveralAnswer, error) {
 	a, size := &protocol.SeveralAnswer{}, 0
 	add := func(payload *protocol.Told, err error) {
 		part := protocol.Part{Told: payload}
@@ -27,20 +27,20 @@ func (e *Entries) serveBatch(ctx context.Context, from peer.ID, q *protocol.Seve
 		a.Each = append(a.Each, part)
 	}
 	for _, name := range q.Looks {
-		add(e.look(ctx, from, &protocol.Look{Names: []protocol.EntryName{name}}))
+		add(srv.look(ctx, from, &protocol.Look{Names: []protocol.EntryName{name}}))
 	}
 	for i := range q.Promises {
-		add(e.promise(ctx, from, &q.Promises[i]))
+		add(srv.promise(ctx, from, &q.Promises[i]))
 	}
 	if len(q.Accepts) == 0 {
 		return a, nil
 	}
-	opened, kept, err := e.storeFrom(ctx, from, q.Accepts, true)
+	opened, kept, err := srv.storeFrom(ctx, from, q.Accepts, true)
 	for i := range q.Accepts {
 		if err == nil {
-			add(e.acceptReply(opened[i].Entry, kept[i]), nil)
+			add(srv.acceptReply(opened[i].Entry, kept[i]), nil)
 		} else { // try them one by one, so that each gets its own error
-			add(e.keep(ctx, from, &protocol.Keep{Entries: q.Accepts[i : i+1], Accept: true}))
+			add(srv.keep(ctx, from, &protocol.Keep{Entries: q.Accepts[i : i+1], Accept: true}))
 		}
 	}
 	return a, nil

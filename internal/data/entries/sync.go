@@ -27,20 +27,20 @@ type exchange struct {
 }
 
 // syncPeer synchronizes shards, which must all be of the same kind, with a peer.
-func (e *Entries) syncPeer(ctx context.Context, id peer.ID, tasks []*task) []exchange {
+func (ae *antiEntropy) syncPeer(ctx context.Context, id peer.ID, tasks []*task) []exchange {
 	q := &protocol.Compare{Namespace: tasks[0].namespace}
 	for _, t := range tasks {
-		sum, _ := e.store.PartSum(t.bucket, t.namespace)
+		sum, _ := ae.store.PartSum(t.bucket, t.namespace)
 		q.Sums = append(q.Sums, protocol.BucketSum{Bucket: t.bucket, Sum: sum})
 		if t.complete {
 			q.Complete = append(q.Complete, t.bucket)
 		}
 	}
 	if q.Namespace {
-		q.Horizon = e.coverage.horizon()
+		q.Horizon = ae.local.coverage.horizon()
 	}
 	out := make([]exchange, len(tasks))
-	answer, err := askEntries(ctx, e, id, protocol.CompareCall, q, rpc.CallWait)
+	answer, err := askEntries(ctx, ae.client, id, protocol.CompareCall, q, rpc.CallWait)
 	var delivered []int
 	for i, t := range tasks {
 		x := &out[i]
@@ -49,14 +49,14 @@ func (e *Entries) syncPeer(ctx context.Context, id peer.ID, tasks []*task) []exc
 		}
 		x.complete = t.namespace && !slices.Contains(answer.Told.Incomplete, t.bucket)
 		if x.differed = slices.Contains(answer.Told.Buckets, t.bucket); x.differed {
-			x.complete, x.err = e.syncShard(ctx, id, t.shard, t.holder)
+			x.complete, x.err = ae.syncShard(ctx, id, t.shard, t.holder)
 		}
 		if x.err == nil && t.complete && !x.complete {
 			delivered = append(delivered, t.bucket)
 		}
 	}
 	if len(delivered) > 0 {
-		_, err := askEntries(ctx, e, id, protocol.CompareCall, &protocol.Compare{Namespace: true, Delivered: delivered}, rpc.CallWait)
+		_, err := askEntries(ctx, ae.client, id, protocol.CompareCall, &protocol.Compare{Namespace: true, Delivered: delivered}, rpc.CallWait)
 		for i, t := range tasks {
 			if slices.Contains(delivered, t.bucket) {
 				out[i].complete, out[i].err = err == nil, err
@@ -69,12 +69,12 @@ func (e *Entries) syncPeer(ctx context.Context, id peer.ID, tasks []*task) []exc
 // syncShard sends a peer the records that it lacks and, with pull, fetches those that this node
 // lacks. It walks both copies a page at a time, so memory does not grow with the shard. It reports
 // whether the peer's copy was complete throughout.
-func (e *Entries) syncShard(ctx context.Context, id peer.ID, s shard, pull bool) (complete bool, err error) {
+func (ae *antiEntropy) syncShard(ctx context.Context, id peer.ID, s shard, pull bool) (complete bool, err error) {
 	complete = s.namespace
 	q := &protocol.Versions{Bucket: s.bucket, Namespace: s.namespace}
 	var deferred error
 	for seen := 0; seen <= maxShard; seen += protocol.MaxVersions {
-		answer, err := askEntries(ctx, e, id, protocol.VersionsCall, q, rpc.CallWait)
+		answer, err := askEntries(ctx, ae.client, id, protocol.VersionsCall, q, rpc.CallWait)
 		if err != nil {
 			return false, err
 		}
@@ -83,9 +83,9 @@ func (e *Entries) syncShard(ctx context.Context, id peer.ID, s shard, pull bool)
 			return false, rpc.WithCause(api.RefusedBounds, err)
 		}
 		complete = complete && len(answer.Told.Incomplete) == 0
-		wanted, err := e.pushPage(ctx, id, s, q.After, theirs, more)
+		wanted, err := ae.pushPage(ctx, id, s, q.After, theirs, more)
 		if pull && (err == nil || errors.Is(err, errDeferred)) {
-			err = errors.Join(err, e.pull(ctx, id, wanted))
+			err = errors.Join(err, ae.pull(ctx, id, wanted))
 		}
 		if errors.Is(err, errDeferred) {
 			deferred = err // one busy name must not hold up the rest
@@ -119,20 +119,20 @@ func supersedes(a, b protocol.Version) bool {
 
 // pushPage compares a page of a peer's versions with the same range of the local shard. It sends
 // what the peer needs and returns the names that this node needs.
-func (e *Entries) pushPage(
+func (ae *antiEntropy) pushPage(
 	ctx context.Context, id peer.ID, s shard, after protocol.EntryName, theirs []protocol.Version, more bool,
 ) (wanted []protocol.EntryName, err error) {
 	out := &page{}
 	var failed, deferred error
 	flush := func() {
-		if err := e.send(ctx, id, out); errors.Is(err, errDeferred) {
+		if err := ae.client.send(ctx, id, out); errors.Is(err, errDeferred) {
 			deferred = err
 		} else {
 			failed = err
 		}
 		out = &page{}
 	}
-	err = e.eachVersion(s, after, func(mine protocol.Version) bool {
+	err = ae.local.eachVersion(s, after, func(mine protocol.Version) bool {
 		for len(theirs) > 0 && theirs[0].Name.Compare(mine.Name) < 0 {
 			wanted, theirs = append(wanted, theirs[0].Name), theirs[1:]
 		}
@@ -149,7 +149,7 @@ func (e *Entries) pushPage(
 			}
 		}
 		var records protocol.Records
-		if records, failed = e.store.Records(mine.Name); failed == nil && !out.add(records) {
+		if records, failed = ae.store.Records(mine.Name); failed == nil && !out.add(records) {
 			flush()
 			out.add(records)
 		}
@@ -168,9 +168,9 @@ func (e *Entries) pushPage(
 }
 
 // pull fetches the records of names, which must be sorted, from a peer.
-func (e *Entries) pull(ctx context.Context, id peer.ID, names []protocol.EntryName) (deferred error) {
+func (ae *antiEntropy) pull(ctx context.Context, id peer.ID, names []protocol.EntryName) (deferred error) {
 	for len(names) > 0 {
-		answer, err := askEntries(ctx, e, id, protocol.LookCall, &protocol.Look{Names: names}, pageWait)
+		answer, err := askEntries(ctx, ae.client, id, protocol.LookCall, &protocol.Look{Names: names}, pageWait)
 		if err != nil {
 			return err
 		}
@@ -183,7 +183,7 @@ func (e *Entries) pull(ctx context.Context, id peer.ID, names []protocol.EntryNa
 			}
 			all, last = append(all, storage.Merging{Signed: signed, Entry: entry}), entry.EntryName
 		}
-		kept, err := e.mergeAll(all, false)
+		kept, err := ae.local.mergeAll(all, false)
 		if err != nil {
 			return err
 		}

@@ -120,11 +120,11 @@ func store(t *testing.T, e *Entries, entries ...*protocol.Entry) {
 	var all []storage.Merging
 	for _, entry := range entries {
 		entry.Stamp = protocol.Stamp{At: cmp.Or(entry.Stamp.At, e.cfg.Clock().UnixMicro()), By: e.cfg.ID}
-		signed, err := e.sign(entry)
+		signed, err := e.verifier.sign(entry)
 		must(t, err)
 		all = append(all, storage.Merging{Signed: signed, Entry: entry})
 	}
-	_, err := e.mergeAll(all, false)
+	_, err := e.local.mergeAll(all, false)
 	must(t, err)
 }
 
@@ -151,7 +151,7 @@ func TestSyncAcrossPages(t *testing.T) {
 		}
 		store(t, e, all...)
 	}
-	nodes[0].round(t.Context())
+	nodes[0].antiEntropy.round(t.Context())
 	for i, e := range nodes {
 		seen := 0
 		must(t, e.store.List(protocol.SpaceFiles, "", "", func(_ protocol.Signed, entry *protocol.Entry) (bool, error) {
@@ -173,7 +173,7 @@ func TestAbsenceNeedsEvidence(t *testing.T) {
 	ctx, lost := t.Context(), nodes[2].cfg.ID
 	store(t, nodes[1], &protocol.Entry{EntryName: key("present"), Value: []byte("x")})
 	region.alive = region.alive[:2]
-	nodes[0].round(ctx)
+	nodes[0].antiEntropy.round(ctx)
 	if e, err := nodes[0].Read(ctx, key("present")); err != nil || e == nil {
 		t.Errorf("a name that a replica has: %v, %v", e, err)
 	}
@@ -200,14 +200,14 @@ func TestAbsenceNeedsEvidence(t *testing.T) {
 	wg.Wait()
 
 	region.storing = region.storing[:2] // the lost member is removed
-	nodes[0].round(ctx)
+	nodes[0].antiEntropy.round(ctx)
 	for name, op := range operations {
 		if err := op(); err != nil {
 			t.Errorf("%s after the removal: %v", name, err)
 		}
 	}
-	nodes[0].round(ctx)
-	reopened, err := New(nodes[1].cfg)
+	nodes[0].antiEntropy.round(ctx)
+	reopened, err := New(*nodes[1].cfg)
 	must(t, err)
 	if !reopened.HoldsNamespace() {
 		t.Error("completeness did not reach the other replica, or did not survive its restart")
@@ -217,12 +217,12 @@ func TestAbsenceNeedsEvidence(t *testing.T) {
 // TestUpgradedCoverage opens a store that has entries but no record of complete buckets.
 func TestUpgradedCoverage(t *testing.T) {
 	nodes, region := newRegion(t, 5)
-	cfg := nodes[0].cfg
+	cfg := *nodes[0].cfg
 	old, err := storage.Open(t.TempDir())
 	must(t, err)
 	defer old.Close()
 	entry := &protocol.Entry{EntryName: key("k"), Stamp: protocol.Stamp{At: 1, By: cfg.ID}}
-	signed, err := nodes[0].sign(entry)
+	signed, err := nodes[0].verifier.sign(entry)
 	must(t, err)
 	_, err = old.Entries().Merge(signed, entry)
 	must(t, err)
@@ -230,7 +230,7 @@ func TestUpgradedCoverage(t *testing.T) {
 	e, err := New(cfg)
 	must(t, err)
 	for bucket := range protocol.EntryBuckets {
-		if want := slices.Contains(replicasOf(bucket, region.storing), cfg.ID); e.coverage.has(bucket) != want {
+		if want := slices.Contains(replicasOf(bucket, region.storing), cfg.ID); e.local.coverage.has(bucket) != want {
 			t.Fatalf("bucket %d: complete is %v, want %v", bucket, !want, want)
 		}
 	}
@@ -251,8 +251,8 @@ func TestExpiry(t *testing.T) {
 		t.Helper()
 		for range 3 {
 			for _, e := range nodes {
-				e.rounds.expiredAt = time.Time{}
-				e.round(t.Context())
+				e.antiEntropy.expiredAt = time.Time{}
+				e.antiEntropy.round(t.Context())
 			}
 		}
 		for i, e := range nodes {

@@ -19,18 +19,18 @@ func TestStoredRecordsAreNotVerifiedAgain(t *testing.T) {
 			EntryName: protocol.EntryName{Space: protocol.SpaceValues, Key: "k"}, Value: []byte(value),
 			Stamp: protocol.Stamp{At: time.Now().UnixMicro(), By: there.cfg.ID},
 		}
-		signed, err := there.sign(entry)
+		signed, err := there.verifier.sign(entry)
 		must(t, err)
 		return signed, entry
 	}
 	verify := func(s protocol.Signed) error {
-		return here.verifyAnswer(t.Context(), there.cfg.ID, &protocol.Told{Entries: []protocol.Signed{s}})
+		return here.verifier.verifyAnswer(t.Context(), there.cfg.ID, &protocol.Told{Entries: []protocol.Signed{s}})
 	}
 	stored, entry := sign("stored")
 	_, err := here.store.Merge(stored, entry)
 	must(t, err)
 	must(t, verify(stored))
-	if here.verified.sums.Len() != 0 {
+	if here.verifier.verified.sums.Len() != 0 {
 		t.Error("the signature of a stored record was verified")
 	}
 

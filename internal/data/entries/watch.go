@@ -66,21 +66,21 @@ func (c *changeLog) since(space protocol.Space, prefix string, mark uint64) (nam
 }
 
 // watch waits for changes under a prefix, and returns the changed entries.
-func (e *Entries) watch(ctx context.Context, from peer.ID, w *protocol.Watch) (*protocol.Told, error) {
-	if !e.watches.TryAcquire(1) {
+func (srv *server) watch(ctx context.Context, from peer.ID, w *protocol.Watch) (*protocol.Told, error) {
+	if !srv.watches.TryAcquire(1) {
 		return nil, errTooManyWatches
 	}
-	defer e.watches.Release(1)
+	defer srv.watches.Release(1)
 	timer := time.NewTimer(watchWait)
 	defer timer.Stop()
 	mark := w.Mark
 	for {
-		names, upTo, wake, known := e.changes.since(w.Space, w.Prefix, mark)
+		names, upTo, wake, known := srv.local.changes.since(w.Space, w.Prefix, mark)
 		switch {
-		case w.Boot != e.cfg.Boot || !known:
+		case w.Boot != srv.cfg.Boot || !known:
 			return &protocol.Told{Gap: true, Mark: upTo}, nil
 		case len(names) > 0:
-			payload, err := e.look(ctx, from, &protocol.Look{Names: names})
+			payload, err := srv.look(ctx, from, &protocol.Look{Names: names})
 			if err != nil {
 				return nil, err
 			}
