@@ -11,12 +11,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
@@ -24,7 +20,6 @@ import (
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
 )
 
@@ -58,17 +53,19 @@ type Client struct {
 	group    *lifetime.Group
 	log      *slog.Logger
 
-	lastFinal atomic.Pointer[finalJob]
+	finder *finder
+	lister *lister
 
-	mu      sync.Mutex
-	regions map[protocol.CID]string // of remote jobs that were queried here
+	lastFinal atomic.Pointer[finalJob]
 }
 
 // New returns a Client, and registers the handlers for other nodes' status and list queries.
 func New(cfg Config) *Client {
 	c := &Client{cluster: cfg.Cluster, store: cfg.Store, replicas: cfg.Replicas, local: cfg.Local, group: cfg.Group, log: cfg.Logger}
-	rpc.Handle(cfg.Cluster.Wire, protocol.StatusCall, c.serveStatus)
-	rpc.Handle(cfg.Cluster.Wire, protocol.JobsCall, c.serveList)
+	c.finder = &finder{cluster: cfg.Cluster, local: cfg.Local, log: cfg.Logger}
+	c.lister = &lister{cluster: cfg.Cluster, local: cfg.Local, group: cfg.Group}
+	rpc.Handle(cfg.Cluster.Wire, protocol.StatusCall, c.finder.serveStatus)
+	rpc.Handle(cfg.Cluster.Wire, protocol.JobsCall, c.lister.serveList)
 	return c
 }
 
@@ -140,29 +137,6 @@ func (c *Client) Inputs(ctx context.Context, job protocol.CID) ([]protocol.CID, 
 func (c *Client) manifest(ctx context.Context, s protocol.JobState) (*protocol.Manifest, error) {
 	m, err := c.replicas.Manifest(ctx, s.Job, c.cluster.Sources(s.Stewards))
 	return m, replica.NotFound(s.Job, err)
-}
-
-// coordinators returns the nodes that should coordinate a job.
-func (c *Client) coordinators(region string, job protocol.CID) []peer.ID {
-	return scheduler.Stewards(job, protocol.DefaultCopies, c.cluster.StoringIn(region))
-}
-
-// coordinatorsOf is like coordinators, but puts the live submitter of an early job first.
-func (c *Client) coordinatorsOf(s protocol.JobState) []peer.ID {
-	ranked := c.coordinators(s.Region, s.Job)
-	switch {
-	case c.leads(&s):
-		return []peer.ID{s.Submitter}
-	case !s.Early || !slices.Contains(c.cluster.Alive(), s.Submitter):
-		return ranked
-	}
-	return append([]peer.ID{s.Submitter}, slices.DeleteFunc(ranked, func(id peer.ID) bool { return id == s.Submitter })...)
-}
-
-// leads reports whether this node is the only one that may run a job. The others then know nothing
-// more about it, and asking them would take long on a busy link.
-func (c *Client) leads(s *protocol.JobState) bool {
-	return s != nil && s.Uncommitted && s.Submitter == c.cluster.ID()
 }
 
 // detailWait returns the timeout of a query for a job's runs or history. The node may first have to

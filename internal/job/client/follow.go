@@ -105,7 +105,7 @@ func (c *Client) newFollower(ctx context.Context, job protocol.CID, stage string
 // poll returns new runs from the first coordinator that responds, preferably this node. With all, it
 // asks every coordinator, and after the job's end every node, until it has all remaining tasks.
 func (f *follower) poll(ctx context.Context, all bool) []protocol.TaskRun {
-	nodes := f.coordinatorsOf(f.state)
+	nodes := f.finder.coordinatorsOf(f.state)
 	if self := slices.Index(nodes, f.cluster.ID()); self > 0 && !f.state.Early {
 		nodes[0], nodes[self] = nodes[self], nodes[0]
 	}

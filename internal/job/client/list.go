@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
@@ -87,7 +88,7 @@ func (c *Client) List(ctx context.Context, limit int) (list api.JobList, older i
 	var states []protocol.JobState
 	var total int
 	for asked := limit; ; asked *= 2 {
-		set, other = c.listRegions(ctx, asked)
+		set, other = c.lister.listRegions(ctx, asked)
 		known := max(len(set.states), set.total, other.total)
 		newest := set.sorted()
 		if asked > 0 { // beyond these, the node that knows of a removal may not have listed the job
@@ -113,27 +114,35 @@ func (c *Client) List(ctx context.Context, limit int) (list api.JobList, older i
 	return list, total - len(states), nil
 }
 
+// lister gathers pages of jobs from the nodes of all regions, and serves this node's pages. It keeps no
+// state between calls, and each page that it serves fits in one message.
+type lister struct {
+	cluster *cluster.Cluster
+	local   Local
+	group   *lifetime.Group
+}
+
 // listRegions returns the newest limit jobs of each node in all regions, and apart from these the
 // jobs of the other regions.
-func (c *Client) listRegions(ctx context.Context, limit int) (set, other *jobSet) {
+func (l *lister) listRegions(ctx context.Context, limit int) (set, other *jobSet) {
 	remote := make(chan *jobSet, 1)
-	c.group.Go(func() {
+	l.group.Go(func() {
 		remote <- collect(limit, func(q *protocol.JobList) ([]*protocol.JobsAnswer, int) {
 			q.Wide = true
-			return slices.Collect(maps.Values(cluster.AskRegions(ctx, c.cluster, protocol.JobsCall, q))), len(c.cluster.RegionContacts())
+			return slices.Collect(maps.Values(cluster.AskRegions(ctx, l.cluster, protocol.JobsCall, q))), len(l.cluster.RegionContacts())
 		})
 	})
-	set, other = c.listRegion(ctx, limit), <-remote
+	set, other = l.listRegion(ctx, limit), <-remote
 	for _, st := range other.states {
 		set.add(st)
 	}
 	return set, other
 }
 
-func (c *Client) listRegion(ctx context.Context, limit int) *jobSet {
+func (l *lister) listRegion(ctx context.Context, limit int) *jobSet {
 	return collect(limit, func(q *protocol.JobList) ([]*protocol.JobsAnswer, int) {
-		alive := c.cluster.Alive()
-		return cluster.AskAll(ctx, c.cluster, alive, protocol.JobsCall, q, cluster.BroadcastWait, func(*protocol.JobsAnswer) bool { return true }), len(alive)
+		alive := l.cluster.Alive()
+		return cluster.AskAll(ctx, l.cluster, alive, protocol.JobsCall, q, cluster.BroadcastWait, func(*protocol.JobsAnswer) bool { return true }), len(alive)
 	})
 }
 
@@ -151,24 +160,24 @@ func (c *Client) Stalled(ctx context.Context) []protocol.JobState {
 }
 
 // serveList returns one page of this node's jobs, or for a node of another region those of the region.
-func (c *Client) serveList(ctx context.Context, _ peer.ID, q *protocol.JobList) (*protocol.JobsAnswer, error) {
+func (l *lister) serveList(ctx context.Context, _ peer.ID, q *protocol.JobList) (*protocol.JobsAnswer, error) {
 	size := min(cmp.Or(q.Limit, protocol.MaxJobsListed), protocol.MaxJobsListed)
 	var page []protocol.JobState
 	var total int
 	switch {
 	case q.Idle:
-		page = c.local.Stalled(ctx)
+		page = l.local.Stalled(ctx)
 		page, total = page[min(q.From, len(page)):], len(page)
 	case q.Wide:
 		limit := 0
 		if q.Limit > 0 {
 			limit = min(q.From, maxListPages*protocol.MaxJobsListed) + size
 		}
-		set := c.listRegion(ctx, limit)
+		set := l.listRegion(ctx, limit)
 		page = set.sorted()
 		page, total = page[min(q.From, len(page)):], max(len(page), set.total)
 	default:
-		page, total = c.local.List(ctx, q.From, size)
+		page, total = l.local.List(ctx, q.From, size)
 	}
 	page = fit(page[:min(size, len(page))])
 	return &protocol.JobsAnswer{Jobs: page, More: max(0, total-q.From-len(page))}, nil

@@ -57,7 +57,7 @@ func startClients(t *testing.T, region func(int) string, locals ...fakeLocal) (c
 
 func TestListPageFitsInOneMessage(t *testing.T) {
 	const jobs = protocol.MaxJobsListed
-	c := &Client{local: numbered(0, jobs, 1, protocol.StateFailed, strings.Repeat("x", protocol.MaxText))}
+	c := &lister{local: numbered(0, jobs, 1, protocol.StateFailed, strings.Repeat("x", protocol.MaxText))}
 	a, err := c.serveList(t.Context(), "", &protocol.JobList{})
 	jobtest.Must(t, err)
 	if size := len(protocol.Encode(a)); size > protocol.MaxMessage {

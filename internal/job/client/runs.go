@@ -28,7 +28,7 @@ const (
 // Runs returns the finished runs of a job's tasks from the coordinator that knows the most, or from
 // any node if the coordinators know none.
 func (c *Client) Runs(ctx context.Context, s protocol.JobState) []protocol.TaskRun {
-	if runs := c.longestRuns(ctx, c.coordinatorsOf(s), s); len(runs) > 0 {
+	if runs := c.longestRuns(ctx, c.finder.coordinatorsOf(s), s); len(runs) > 0 {
 		return runs
 	}
 	return c.longestRuns(ctx, c.cluster.Witnesses(s.Region, s.Job), s)

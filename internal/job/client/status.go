@@ -120,15 +120,15 @@ func (c *Client) Lookup(ctx context.Context, job protocol.CID) (protocol.JobStat
 	if err := c.local.AwaitResumed(ctx); err != nil {
 		return protocol.JobState{}, err
 	}
-	region := c.regionOf(job)
-	if s := c.askCoordinators(ctx, region, job); s != nil {
+	region := c.finder.regionOf(job)
+	if s := c.finder.askCoordinators(ctx, region, job); s != nil {
 		c.rememberIfFinal(*s)
 		return *s, nil
 	}
 	remote := make(chan *protocol.JobState, 1)
-	c.group.Go(func() { remote <- c.askRegions(ctx, job) })
+	c.group.Go(func() { remote <- c.finder.askRegions(ctx, job) })
 	asked := slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.cluster.Witnesses(region, job), c.cluster.Alive()))))
-	s, answered := c.ask(ctx, asked, job, cluster.BroadcastWait)
+	s, answered := c.finder.ask(ctx, asked, job, cluster.BroadcastWait)
 	if s == nil || !c.cluster.IsLocal(s.Region) { // a borrowed worker knows little about the job
 		s = cmp.Or(<-remote, s)
 	}
@@ -146,90 +146,6 @@ func (c *Client) offline() (names []string) {
 	}
 	slices.Sort(names)
 	return names
-}
-
-// regionOf returns a job's region, or "" for the local region if it is unknown.
-func (c *Client) regionOf(job protocol.CID) string {
-	if region, known := c.local.Home(job); known {
-		return region
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.regions[job]
-}
-
-// askCoordinators returns nil if the job's coordinators in a region do not know it.
-func (c *Client) askCoordinators(ctx context.Context, region string, job protocol.CID) *protocol.JobState {
-	if err := c.cluster.LearnRegion(ctx, region); err != nil {
-		return nil
-	}
-	local, asked := c.local.State(ctx, job), c.coordinators(region, job)
-	if c.leads(local) {
-		return local
-	}
-	s, _ := c.ask(ctx, asked, job, coordinatorsWait)
-	if s == nil || !s.Early {
-		return s
-	}
-	// The submitter of an early job coordinates it too.
-	if !slices.Contains(asked, s.Submitter) && slices.Contains(c.cluster.Alive(), s.Submitter) {
-		if first, _ := c.ask(ctx, []peer.ID{s.Submitter}, job, coordinatorsWait); first != nil {
-			s = merge(first, s)
-		}
-	}
-	return s
-}
-
-// askRegions asks the other regions for a job, and remembers which one has it.
-func (c *Client) askRegions(ctx context.Context, job protocol.CID) *protocol.JobState {
-	var best *protocol.JobState
-	for _, a := range cluster.AskRegions(ctx, c.cluster, protocol.StatusCall, &protocol.JobRef{Job: job, Wide: true}) {
-		if a.Status != nil && a.Status.Job == job {
-			best = merge(best, a.Status)
-		}
-	}
-	if best == nil || c.cluster.IsLocal(best.Region) || protocol.CheckRegion(best.Region) != nil {
-		return best
-	}
-	c.mu.Lock()
-	if c.regions == nil || len(c.regions) >= maxRemoteJobs {
-		c.regions = map[protocol.CID]string{}
-	}
-	c.regions[job] = best.Region
-	c.mu.Unlock()
-	if err := c.cluster.LearnRegion(ctx, best.Region); err != nil {
-		c.log.Debug("failed to reach a job's region", "job", job, "region", best.Region, "error", err)
-	}
-	return best
-}
-
-// ask returns the merged state of a job on some nodes, or nil, and the number that responded.
-func (c *Client) ask(ctx context.Context, nodes []peer.ID, job protocol.CID, wait time.Duration) (best *protocol.JobState, answered int) {
-	knows := func(a *protocol.StatusAnswer) bool { return a.Status != nil && a.Status.Job == job }
-	answers := cluster.AskAll(ctx, c.cluster, nodes, protocol.StatusCall, &protocol.JobRef{Job: job}, wait, knows)
-	for _, a := range answers {
-		if knows(a) {
-			best = merge(best, a.Status)
-		}
-	}
-	return best, len(answers)
-}
-
-// serveStatus returns this node's view of a job, or for a node of another region that of the region.
-func (c *Client) serveStatus(ctx context.Context, _ peer.ID, q *protocol.JobRef) (*protocol.StatusAnswer, error) {
-	if q.Ended != nil {
-		compared, err := c.local.Compare(ctx, q.Ended.Jobs)
-		return &protocol.StatusAnswer{Compared: compared}, err
-	}
-	c.local.AwaitMilestone(ctx, q.Job, q.UntilResult, q.Patience)
-	if !q.Wide {
-		return &protocol.StatusAnswer{Status: c.local.State(ctx, q.Job)}, nil
-	}
-	s := c.askCoordinators(ctx, "", q.Job)
-	if s == nil {
-		s, _ = c.ask(ctx, c.cluster.Alive(), q.Job, cluster.BroadcastWait)
-	}
-	return &protocol.StatusAnswer{Status: s}, nil
 }
 
 // merge combines two views of a job, of which the first may be nil. The more advanced view wins,
