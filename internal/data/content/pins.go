@@ -207,7 +207,7 @@ func (s *Service) PinDeleted(name protocol.EntryName) {
 	text, _, _ := strings.Cut(name.Key, "/")
 	root, err := protocol.ParseCID(text)
 	if err == nil {
-		err = s.replicas.EndPinLease(root)
+		err = s.replicas.Leases.EndPin(root)
 	}
 	if err != nil {
 		s.log.Warn("failed to end the lease of unpinned content", "cid", text, "error", err)
@@ -224,7 +224,7 @@ func (s *Service) HandedOver(e *protocol.Entry) {
 	if _, absent := s.store.Size(s.group.Context(), pin.CID); !ok || pin.Spread || absent != nil {
 		return
 	}
-	if err := s.replicas.LeaseForPin(pin.CID); err != nil {
+	if err := s.replicas.Leases.TakeForPin(pin.CID); err != nil {
 		s.log.Warn("failed to lease content whose pin was handed over", "cid", pin.CID, "error", err)
 	}
 }

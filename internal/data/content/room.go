@@ -71,7 +71,7 @@ func (s *Service) surelyFits(size int64, copies int) bool {
 // MakeRoom evicts this node's cache unless there is room for so many more bytes.
 func (s *Service) MakeRoom(ctx context.Context, size int64) {
 	if s.store.Space().Spare < size {
-		s.replicas.Reclaim(ctx, s.cluster.ID())
+		s.replicas.Space.Reclaim(ctx, s.cluster.ID())
 	}
 }
 
@@ -105,7 +105,7 @@ func (u *Upload) arrange(ctx context.Context, size, stored int64) error {
 		case reclaimed:
 			return cmp.Or(ctx.Err(), noRoom(size, r, unsupported))
 		}
-		s.replicas.Reclaim(ctx, s.cluster.Alive()...)
+		s.replicas.Space.Reclaim(ctx, s.cluster.Alive()...)
 	}
 }
 

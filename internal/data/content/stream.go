@@ -122,7 +122,7 @@ func (w *segmentStream) makeRoom() {
 	short := func() bool { return w.s.store.Space().Spare < windowSegments*storage.SegmentSize(w.size) }
 	if w.crowded = short(); w.crowded {
 		_ = w.placing.Wait() // failures cancel ctx
-		w.s.replicas.Reclaim(w.ctx, w.s.cluster.ID())
+		w.s.replicas.Space.Reclaim(w.ctx, w.s.cluster.ID())
 		w.crowded = short()
 		w.evicted = true
 	}

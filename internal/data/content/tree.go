@@ -10,7 +10,7 @@ import (
 // PlaceLater protects the local content of a file's pin, and copies it in the background until it has
 // enough copies or the pin is removed.
 func (s *Service) PlaceLater(pin pins.Pin, size int64) error {
-	if err := s.replicas.LeaseForPin(pin.CID); err != nil { // in case this node restarts before there are copies
+	if err := s.replicas.Leases.TakeForPin(pin.CID); err != nil { // in case this node restarts before there are copies
 		return err
 	}
 	s.pending.Add(pin, size, s.store.Guard([]protocol.CID{pin.CID}))

@@ -96,7 +96,7 @@ func (u *Upload) Write(ctx context.Context, r io.Reader) (root protocol.CID, siz
 func (u *Upload) Place(ctx context.Context, root protocol.CID) (copies int, err error) {
 	if !u.spread {
 		u.root = root
-		u.endWrites = append(u.endWrites, u.s.replicas.Writing(root))
+		u.endWrites = append(u.endWrites, u.s.replicas.Writes.Mark(root))
 		return u.s.replicas.PlaceForPins(ctx, []protocol.CID{root}, replica.Placement{Copies: cmp.Or(u.Confirm, u.copies), Verify: u.Verify})
 	}
 	defer func() {
@@ -123,7 +123,7 @@ func (u *Upload) Place(ctx context.Context, root protocol.CID) (copies int, err 
 func (u *Upload) placement() replica.Placement {
 	s := u.s
 	if !u.id.Defined() {
-		id, end := s.replicas.BeginWrite()
+		id, end := s.replicas.Writes.Begin()
 		u.id = id
 		u.cleanups = append(u.cleanups, end)
 	}
@@ -158,11 +158,11 @@ func (s *Service) CloseAll(uploads []*Upload, placed int64, outcome error) {
 	// After a failure, the holders find the write abandoned when they collect. A small one can wait for that.
 	switch {
 	case outcome != nil && spread:
-		s.replicas.Reclaim(ctx, s.cluster.Alive()...)
+		s.replicas.Space.Reclaim(ctx, s.cluster.Alive()...)
 	case outcome != nil && placed > storage.ChunkSize:
-		s.replicas.ReclaimAll(ctx)
+		s.replicas.Space.ReclaimAll(ctx)
 	case evicted: // a cache that nearly fills this node would turn away the copies that belong here
-		s.replicas.Reclaim(ctx, s.cluster.ID())
+		s.replicas.Space.Reclaim(ctx, s.cluster.ID())
 	}
 }
 

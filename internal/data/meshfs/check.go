@@ -19,17 +19,27 @@ import (
 // name to edits that an earlier release dropped, and lists the files whose content no live node has.
 // If it fails, the report covers what it did until then.
 func (t *Tree) Check(ctx context.Context) (api.TreeCheck, error) {
-	report := api.TreeCheck{Folders: []string{}, Recovered: []string{}, Repinned: []string{}, Missing: []api.FileInfo{}}
-	scan, err := t.scanAll(ctx)
-	if err != nil {
-		return report, err
+	c := &treeCheck{tree: t, cfg: &t.cfg}
+	c.report = api.TreeCheck{Folders: []string{}, Recovered: []string{}, Repinned: []string{}, Missing: []api.FileInfo{}}
+	var err error
+	if c.scan, err = t.scanAll(ctx); err != nil {
+		return c.report, err
 	}
-	for _, step := range []func(context.Context, scanFunc, *api.TreeCheck) error{t.checkContent, t.checkFolders, t.checkPins, t.recoverEdits} {
-		if err := step(ctx, scan, &report); err != nil {
-			return report, err
+	for _, step := range []func(context.Context) error{c.checkContent, c.checkFolders, c.checkPins, c.recoverEdits} {
+		if err := step(ctx); err != nil {
+			return c.report, err
 		}
 	}
-	return report, nil
+	return c.report, nil
+}
+
+// treeCheck is one run of Tree.Check, in one goroutine. Its steps only add to the report, so the report
+// is true of what was done even if a step fails.
+type treeCheck struct {
+	tree   *Tree
+	cfg    *Config
+	scan   scanFunc // of every path in the tree
+	report api.TreeCheck
 }
 
 // scanAll returns a scanFunc for every path in the tree.
@@ -51,20 +61,20 @@ func (t *Tree) scanAll(ctx context.Context) (scanFunc, error) {
 	}, err
 }
 
-func (t *Tree) checkContent(ctx context.Context, scan scanFunc, report *api.TreeCheck) error {
+func (c *treeCheck) checkContent(ctx context.Context) error {
 	var batch, suspect []api.FileInfo
 	flush := func() error {
-		missing, err := t.withoutHolder(ctx, batch)
+		missing, err := c.tree.withoutHolder(ctx, batch)
 		batch, suspect = nil, append(suspect, missing...)
 		return err
 	}
-	err := scan(ctx, func(key string, s protocol.FileState) error {
+	err := c.scan(ctx, func(key string, s protocol.FileState) error {
 		current, entries := namespace.View(key, s)
 		if current != nil {
 			entries = append(entries, *current)
 		}
 		for _, e := range entries {
-			report.Names++
+			c.report.Names++
 			batch = append(batch, e.Info)
 		}
 		if len(batch) < batchSize {
@@ -76,41 +86,41 @@ func (t *Tree) checkContent(ctx context.Context, scan scanFunc, report *api.Tree
 		return err
 	}
 	// Ask again: a busy holder may have been late, and a file may have been replaced since the scan.
-	if suspect, err = t.withoutHolder(ctx, suspect); err != nil {
+	if suspect, err = c.tree.withoutHolder(ctx, suspect); err != nil {
 		return err
 	}
 	for _, info := range suspect {
-		e, err := t.lookup(ctx, info.Path)
+		e, err := c.tree.lookup(ctx, info.Path)
 		if err = ignore(err, fs.ErrNotExist); err != nil {
 			return err
 		}
 		if e.Info.CID == info.CID {
-			report.Missing = append(report.Missing, info)
+			c.report.Missing = append(c.report.Missing, info)
 		}
 	}
 	return nil
 }
 
-func (t *Tree) checkFolders(ctx context.Context, scan scanFunc, report *api.TreeCheck) error {
-	folders, err := parentsOf(ctx, scan)
+func (c *treeCheck) checkFolders(ctx context.Context) error {
+	folders, err := parentsOf(ctx, c.scan)
 	if err != nil {
 		return err
 	}
-	restored, _, err := t.repairFolders(ctx, folders)
-	report.Folders = append(report.Folders, restored...)
+	restored, _, err := c.tree.orphans.repairFolders(ctx, folders)
+	c.report.Folders = append(c.report.Folders, restored...)
 	return err
 }
 
-func (t *Tree) checkPins(ctx context.Context, scan scanFunc, report *api.TreeCheck) error {
-	restored, err := t.restorePins(ctx, scan)
-	report.Repinned = append(report.Repinned, restored...)
+func (c *treeCheck) checkPins(ctx context.Context) error {
+	restored, err := c.tree.pins.restoreAll(ctx, c.scan)
+	c.report.Repinned = append(c.report.Repinned, restored...)
 	return err
 }
 
 // recoverEdits looks for pins from store formats 2 and 3 that no name needs. Those releases dropped
 // an edit that was concurrent with the removal of its folder, and left only its pin.
-func (t *Tree) recoverEdits(ctx context.Context, _ scanFunc, report *api.TreeCheck) error {
-	stored, err := t.cfg.Entries.List(ctx, protocol.SpacePins, "")
+func (c *treeCheck) recoverEdits(ctx context.Context) error {
+	stored, err := c.cfg.Entries.List(ctx, protocol.SpacePins, "")
 	if err != nil {
 		return err
 	}
@@ -119,19 +129,19 @@ func (t *Tree) recoverEdits(ctx context.Context, _ scanFunc, report *api.TreeChe
 		if !ok || pin.ID != 0 || !namespace.IsClean(pin.Path) {
 			continue
 		}
-		stale, err := t.unneeded(ctx, pin)
+		stale, err := c.tree.pins.unneeded(ctx, pin)
 		if err != nil {
 			return err
 		}
 		if !stale {
 			continue
 		}
-		name, err := t.recoverEdit(ctx, pin)
+		name, err := c.recoverEdit(ctx, pin)
 		if err = ignore(err, api.ErrNotFound); err != nil {
 			return pathError("recover", pin.Path, err)
 		}
 		if name != "" {
-			report.Recovered = append(report.Recovered, name)
+			c.report.Recovered = append(c.report.Recovered, name)
 		}
 	}
 	return nil
@@ -139,12 +149,12 @@ func (t *Tree) recoverEdits(ctx context.Context, _ scanFunc, report *api.TreeChe
 
 // recoverEdit names the content of a pin as a conflict file, unless a version of the same file
 // already shows it, and then removes the pin. It returns the new name, if any.
-func (t *Tree) recoverEdit(ctx context.Context, pin pins.Pin) (name string, err error) {
+func (c *treeCheck) recoverEdit(ctx context.Context, pin pins.Pin) (name string, err error) {
 	original, isConflict := namespace.ConflictOf(pin.Path)
 	if name = pin.Path; !isConflict {
 		original, name = pin.Path, namespace.ConflictPath(pin.Path, pin.At, pin.By)
 	}
-	siblings, err := t.children(ctx, path.Dir(name))
+	siblings, err := c.tree.children(ctx, path.Dir(name))
 	if err != nil {
 		return "", err
 	}
@@ -154,21 +164,21 @@ func (t *Tree) recoverEdit(ctx context.Context, pin pins.Pin) (name string, err 
 		return sameFile && e.Info.CID == pin.CID
 	}
 	if original != "" && slices.ContainsFunc(siblings, showsEdit) {
-		return "", t.cfg.Content.UnpinFile(ctx, pin)
+		return "", c.cfg.Content.UnpinFile(ctx, pin)
 	}
 	probe, cancel := context.WithCancel(ctx)
 	defer cancel()
-	f, err := t.cfg.Replicas.Open(probe, pin.CID)
+	f, err := c.cfg.Replicas.Open(probe, pin.CID)
 	if err != nil {
 		return "", err
 	}
-	if _, err := t.revive(ctx, path.Dir(name)); err != nil {
+	if _, err := c.tree.revive(ctx, path.Dir(name)); err != nil {
 		return "", err
 	}
 	// With an empty base, a file that already has this name is kept too.
 	info := api.FileInfo{Path: name, CID: pin.CID, Size: f.Size(), Mode: 0o644, ModTime: pin.At, Copies: pin.Copies, Base: &api.Base{}}
-	if err := t.Link(ctx, info); err != nil {
+	if err := c.tree.Link(ctx, info); err != nil {
 		return "", err
 	}
-	return name, t.cfg.Content.UnpinFile(ctx, pin)
+	return name, c.cfg.Content.UnpinFile(ctx, pin)
 }

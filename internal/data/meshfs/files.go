@@ -150,7 +150,7 @@ func (t *Tree) Write(ctx context.Context, info api.FileInfo, r io.Reader, wait b
 
 // saveLocal writes the name of content that only this node has so far.
 func (t *Tree) saveLocal(ctx context.Context, s *save) error {
-	defer t.cfg.Replicas.Writing(s.Info.CID)(nil) // no other node has a copy to free
+	defer t.cfg.Replicas.Writes.Mark(s.Info.CID)(nil) // no other node has a copy to free
 	if err := t.cfg.Content.PlaceLater(s.pin(), s.Info.Size); err != nil {
 		return pathError("write", s.Info.Path, err)
 	}

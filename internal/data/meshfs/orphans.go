@@ -53,10 +53,10 @@ func (s *suspects) take() (folders map[string]bool, overflow bool) {
 // value before that, or nil. Observe does not block.
 func (t *Tree) Observe(previous, record *protocol.Entry) {
 	if parent := path.Dir(record.Key); !record.Deleted && parent != "/" {
-		t.suspects.add(parent)
+		t.orphans.suspects.add(parent)
 	}
 	if namespace.IsFolder(previous.FileState()) && !namespace.IsFolder(record.FileState()) {
-		t.suspects.add(record.Key)
+		t.orphans.suspects.add(record.Key)
 	}
 }
 
@@ -88,24 +88,50 @@ func parentsOf(ctx context.Context, scan scanFunc) (map[string]bool, error) {
 	})
 }
 
-// adoptOrphans makes a path a folder again if it has live entries. It returns the folders that it
+// orphanRepair restores the folders of orphans. It is safe for concurrent use.
+//
+// It never removes an entry. It restores a folder only after a survey of the replicas has shown a live
+// entry in it. A folder that the background repair fails to check is queued again.
+type orphanRepair struct {
+	tree     *Tree
+	cfg      *Config
+	suspects suspects
+}
+
+// repair restores the folders that have orphans, and queues those again that it could not check.
+func (o *orphanRepair) repair(ctx context.Context, folders map[string]bool) {
+	if o.cfg.MayWrite() != nil {
+		return
+	}
+	_, failed, err := o.repairFolders(ctx, folders)
+	if err == nil {
+		return
+	}
+	o.cfg.Logger.Debug("failed to check folders for orphans", "error", err)
+	lifetime.Sleep(ctx, repairRetry)
+	for _, folder := range failed {
+		o.suspects.add(folder)
+	}
+}
+
+// adopt makes a path a folder again if it has live entries. It returns the folders that it
 // restored.
-func (t *Tree) adoptOrphans(ctx context.Context, folder string) (restored []string, err error) {
-	if err := t.checkFolder(ctx, folder); !notAFolder(err) {
+func (o *orphanRepair) adopt(ctx context.Context, folder string) (restored []string, err error) {
+	if err := o.tree.checkFolder(ctx, folder); !notAFolder(err) {
 		return nil, err
 	}
-	children, err := t.children(ctx, folder)
+	children, err := o.tree.children(ctx, folder)
 	if err != nil {
 		return nil, err
 	}
 	// A rejoining node may so far have passed on the removal of a folder, but not of its contents.
 	for _, child := range children {
-		stored, err := t.cfg.Entries.Survey(ctx, entryName(child.Key))
+		stored, err := o.cfg.Entries.Survey(ctx, entryName(child.Key))
 		if err != nil {
 			return nil, err
 		}
 		if current, conflicts := namespace.View(child.Key, stored.FileState()); current != nil || len(conflicts) > 0 {
-			return t.revive(ctx, folder)
+			return o.tree.revive(ctx, folder)
 		}
 	}
 	return nil, nil
@@ -138,18 +164,18 @@ func (t *Tree) revive(ctx context.Context, folder string) (restored []string, er
 	return restored, nil
 }
 
-// repairFolders runs adoptOrphans on those of the folders that this node's copy does not show as
+// repairFolders runs adopt on those of the folders that this node's copy does not show as
 // folders. It returns the folders that it restored, and those that it failed to check.
-func (t *Tree) repairFolders(ctx context.Context, folders map[string]bool) (restored, failed []string, err error) {
+func (o *orphanRepair) repairFolders(ctx context.Context, folders map[string]bool) (restored, failed []string, err error) {
 	var suspect []string
 	for folder := range folders {
-		if namespace.IsClean(folder) && folder != "/" && !namespace.IsFolder(t.localState(folder)) {
+		if namespace.IsClean(folder) && folder != "/" && !namespace.IsFolder(o.tree.localState(folder)) {
 			suspect = append(suspect, folder)
 		}
 	}
 	slices.Sort(suspect)
 	for i, folder := range suspect {
-		some, err := t.adoptOrphans(ctx, folder)
+		some, err := o.adopt(ctx, folder)
 		restored = append(restored, some...)
 		if err != nil {
 			return restored, suspect[i:], err

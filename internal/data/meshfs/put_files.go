@@ -121,7 +121,7 @@ func (p *upload) place(ctx context.Context, files []*pendingFile) (b *placedBatc
 		b.wholeBytes += info.Size
 	}
 	if len(whole) > 0 {
-		b.endWriting = p.t.cfg.Replicas.Writing(rootsOf(whole)...)
+		b.endWriting = p.t.cfg.Replicas.Writes.Mark(rootsOf(whole)...)
 		b.copies, err = p.t.cfg.Replicas.PlaceForPins(ctx, rootsOf(whole), replica.Placement{Copies: p.o.Copies, Verify: p.o.Force})
 	}
 	return b, err

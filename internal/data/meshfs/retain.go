@@ -16,7 +16,7 @@ func (t *Tree) Retained(ctx context.Context) ([]protocol.CID, error) {
 	copies := map[protocol.CID]int{}
 	err := t.scanLocal(ctx, func(key string, s protocol.FileState) error {
 		for _, v := range s.Versions {
-			if !v.Root.Defined() || v.Spread || t.pinnedLocally(pinOf(key, v)) {
+			if !v.Root.Defined() || v.Spread || t.pins.pinnedLocally(pinOf(key, v)) {
 				continue
 			}
 			switch _, err := t.cfg.Store.Size(ctx, v.Root); { // unlike Has, Size does not count as a use

@@ -2,11 +2,9 @@ package meshfs
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/protocol"
 )
 
 const (
@@ -41,61 +39,25 @@ func (t *Tree) Run(ctx context.Context) {
 		case <-changed:
 			changed = t.cfg.Changed()
 			sweepSoon()
-		case <-t.suspects.added:
+		case <-t.orphans.suspects.added:
 			lifetime.Sleep(ctx, repairDelay)
-			folders, overflow := t.suspects.take()
+			folders, overflow := t.orphans.suspects.take()
 			if overflow {
 				sweepSoon()
 			}
-			t.repair(ctx, folders)
+			t.orphans.repair(ctx, folders)
 		case <-sweep.C:
 			began := time.Now()
 			folders, err := parentsOf(ctx, t.scanLocal)
 			t.logFailure(ctx, "failed to look for orphans", err)
 			rested = time.Now().Add(sweepShare * time.Since(began))
-			t.repair(ctx, folders)
+			t.orphans.repair(ctx, folders)
 			sweep.Reset(sweepEvery)
 		case <-repin.C:
-			t.logFailure(ctx, "failed to compare pins with names", t.reconcilePins(ctx))
+			t.logFailure(ctx, "failed to compare pins with names", t.pins.reconcile(ctx))
 			repin.Reset(repinEvery)
 		}
 	}
-}
-
-// repair restores the folders that have orphans, and queues those again that it could not check.
-func (t *Tree) repair(ctx context.Context, folders map[string]bool) {
-	if t.cfg.MayWrite() != nil {
-		return
-	}
-	_, failed, err := t.repairFolders(ctx, folders)
-	if err == nil {
-		return
-	}
-	t.cfg.Logger.Debug("failed to check folders for orphans", "error", err)
-	lifetime.Sleep(ctx, repairRetry)
-	for _, folder := range failed {
-		t.suspects.add(folder)
-	}
-}
-
-// reconcilePins restores and releases the pins that this node is responsible for.
-func (t *Tree) reconcilePins(ctx context.Context) error {
-	if t.cfg.MayWrite() != nil {
-		return nil
-	}
-	owned := t.owned()
-	restored, err := t.restorePins(ctx, func(ctx context.Context, fn func(string, protocol.FileState) error) error {
-		return t.scanLocal(ctx, func(key string, s protocol.FileState) error {
-			if !owned(entryName(key).Bucket()) {
-				return nil
-			}
-			return fn(key, s)
-		})
-	})
-	if len(restored) > 0 {
-		t.cfg.Logger.Info("restored the pins of files", "files", len(restored), "first", restored[0])
-	}
-	return errors.Join(err, t.releasePins(ctx))
 }
 
 func (t *Tree) logFailure(ctx context.Context, message string, err error) {

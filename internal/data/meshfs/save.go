@@ -166,7 +166,7 @@ func (t *Tree) confirmFolder(ctx context.Context, folder string, saves []*save, 
 		}
 	}
 	if slices.ContainsFunc(saves, func(s *save) bool { return s.done }) {
-		_, err := t.adoptOrphans(ctx, folder)
+		_, err := t.orphans.adopt(ctx, folder)
 		failed = cmp.Or(failed, err)
 	}
 	return failed

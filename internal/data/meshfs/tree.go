@@ -51,15 +51,19 @@ type Config struct {
 
 // Tree is a node's access to the shared tree.
 type Tree struct {
-	cfg      Config
-	chains   dotCache // the last dot issued for each path; never stored
-	suspects suspects
+	cfg     Config
+	chains  dotCache // the last dot issued for each path; never stored
+	orphans *orphanRepair
+	pins    *pinRepair
 }
 
 // New returns a Tree. It starts nothing.
 func New(cfg Config) *Tree {
 	chains, _ := lru.New[string, protocol.Dot](maxChains) // fails only for a size below one
-	return &Tree{cfg: cfg, chains: chains, suspects: suspects{added: make(chan struct{}, 1)}}
+	t := &Tree{cfg: cfg, chains: chains}
+	t.orphans = &orphanRepair{tree: t, cfg: &t.cfg, suspects: suspects{added: make(chan struct{}, 1)}}
+	t.pins = &pinRepair{tree: t, cfg: &t.cfg}
+	return t
 }
 
 func entryName(path string) protocol.EntryName {

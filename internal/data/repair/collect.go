@@ -188,11 +188,11 @@ func (c *Collector) release(ctx context.Context, o storage.CollectOptions) error
 		c.cfg.Retention.Release(ctx)
 	}
 	if o.Held {
-		if err := c.cfg.Replicas.EndHeldLeases(); err != nil {
+		if err := c.cfg.Replicas.Leases.EndHeld(); err != nil {
 			return err
 		}
 	}
-	unconfirmed, err := c.cfg.Replicas.EndAbandonedWrites(ctx)
+	unconfirmed, err := c.cfg.Replicas.Writes.EndAbandoned(ctx)
 	if err != nil {
 		return err
 	}
@@ -273,12 +273,12 @@ func (c *Collector) reviewLeases(ctx context.Context, pinnedHere map[protocol.CI
 	if o.DryRun {
 		return c.judgeLeases(ctx, began), ctx.Err()
 	}
-	err = c.cfg.Replicas.ReviewPinLeases(ctx, func() []protocol.CID {
+	err = c.cfg.Replicas.Leases.ReviewPins(ctx, func() []protocol.CID {
 		v = c.judgeLeases(ctx, began)
 		return v.unneeded
 	})
 	for i := 0; i < len(v.needed) && err == nil; i++ {
-		err = c.cfg.Replicas.LeaseForPin(v.needed[i])
+		err = c.cfg.Replicas.Leases.TakeForPin(v.needed[i])
 	}
 	if err != nil && !errors.Is(err, storage.ErrFull) { // a full disk must still be collected
 		return v, err
@@ -289,7 +289,7 @@ func (c *Collector) reviewLeases(ctx context.Context, pinnedHere map[protocol.CI
 // judgeLeases sorts some leased roots, given when their leases began.
 func (c *Collector) judgeLeases(ctx context.Context, began map[protocol.CID]time.Time) (v leaseVerdicts) {
 	roots := slices.Sorted(maps.Keys(began))
-	writes := c.cfg.Replicas.WriteStates(ctx, roots) // first, because a write ends after its pin
+	writes := c.cfg.Replicas.Writes.States(ctx, roots) // first, because a write ends after its pin
 	remote, err := remotePins(ctx, c.cfg.Config, roots)
 	if err != nil {
 		return leaseVerdicts{needed: roots}

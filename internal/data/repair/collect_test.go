@@ -27,7 +27,7 @@ func (n *node) survives(t *testing.T, root protocol.CID, o storage.CollectOption
 func (n *node) leased(t *testing.T, text string) protocol.CID {
 	t.Helper()
 	root := n.Write(text)
-	must(t, n.Replicas.LeaseForPin(root))
+	must(t, n.Replicas.Leases.TakeForPin(root))
 	return root
 }
 
@@ -81,8 +81,8 @@ func TestLeaseAwaitsASilentWriter(t *testing.T) {
 	clustertest.Run(t, func(t *testing.T) {
 		r := start(t, 3)
 		root, failed := r.nodes[0].leased(t, "text"), r.nodes[0].leased(t, "failed")
-		r.nodes[2].Replicas.Writing(root)
-		r.nodes[1].Replicas.Writing(failed)(context.Canceled)
+		r.nodes[2].Replicas.Writes.Mark(root)
+		r.nodes[1].Replicas.Writes.Mark(failed)(context.Canceled)
 		r.Kill(2)
 		if !r.nodes[0].survives(t, root, collectAll) || r.nodes[0].Holds(failed) {
 			t.Error("want only the content of the write that is known to have failed to be collected")
@@ -94,7 +94,7 @@ func TestLeaseOfAnAbandonedWriteEnds(t *testing.T) {
 	clustertest.Run(t, func(t *testing.T) {
 		r := start(t, 2)
 		root := r.nodes[0].leased(t, "text")
-		end := r.nodes[1].Replicas.Writing(root)
+		end := r.nodes[1].Replicas.Writes.Mark(root)
 		if !r.nodes[0].survives(t, root, collectAll) {
 			t.Fatal("content was collected while another node was writing it")
 		}
@@ -113,7 +113,7 @@ func TestLeaseAwaitsPin(t *testing.T) {
 		r.pin(cidOf("added again"), 0)
 		time.Sleep(time.Minute)
 		roots := []protocol.CID{n.leased(t, "new"), n.leased(t, "added again")}
-		defer n.Replicas.Writing(roots...)(nil)
+		defer n.Replicas.Writes.Mark(roots...)(nil)
 		for i, root := range roots {
 			if !n.survives(t, root, collectAll) {
 				t.Errorf("file %d was collected during its lease", i)

@@ -18,7 +18,7 @@ const maxNamed = 4
 // reclaim makes the other nodes evict their caches. It does so once, and all callers wait for it.
 func (d *drain) reclaim(ctx context.Context) {
 	if d.reclaiming.CompareAndSwap(false, true) {
-		d.Loop.cfg.Replicas.Reclaim(ctx, d.successors()...)
+		d.Loop.cfg.Replicas.Space.Reclaim(ctx, d.successors()...)
 		close(d.reclaimed)
 	}
 	<-d.reclaimed

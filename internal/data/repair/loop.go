@@ -288,7 +288,7 @@ func (l *Loop) batches(ctx context.Context, p scheduler.RepairPlacement) []repli
 	case p.Job != "":
 		request.Receipts = l.cfg.Jobs.Receipts(ctx, p.Job)
 	case p.Until.IsZero():
-		request.Until = l.cfg.Replicas.PinLeaseEnd()
+		request.Until = l.cfg.Replicas.Leases.PinEnd()
 	}
 	var out []replica.Placement
 	for request.Roots = range slices.Chunk(p.Roots, size) {

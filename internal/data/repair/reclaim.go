@@ -63,7 +63,7 @@ func (c *Collector) reclaim(ctx context.Context, _ peer.ID, q *replica.Reclaim) 
 		return &protocol.PlainAnswer{}, remove(nil)
 	}
 	list := func() ([]scheduler.Item, error) { return c.sheddable(ctx, q) }
-	return &protocol.PlainAnswer{}, c.cfg.Replicas.Shed(ctx, q.Job, list, remove)
+	return &protocol.PlainAnswer{}, c.cfg.Replicas.Shedder.Shed(ctx, q.Job, list, remove)
 }
 
 // sheddable returns the copies that a job may give up. Once it has ended, it has no task to make room for.
@@ -74,7 +74,7 @@ func (c *Collector) sheddable(ctx context.Context, q *replica.Reclaim) ([]schedu
 		return nil, err
 	}
 	if q.Inputs {
-		leased, err := c.cfg.Replicas.LeasedFor(q.Job)
+		leased, err := c.cfg.Replicas.Leases.OfJob(q.Job)
 		if err != nil {
 			return nil, err
 		}

@@ -72,7 +72,7 @@ func (s *Server) inventory(ctx context.Context, _ peer.ID, q *inventoryRequest) 
 // Inventory asks a node, which may be this one, which of the items it holds. The copies of another
 // node do not count while it is draining.
 func (s *Service) Inventory(ctx context.Context, id peer.ID, items []scheduler.Item) ([]bool, error) {
-	self, wait := id == s.cluster.ID(), s.waitFor(id, inventoryWait)
+	self, wait := id == s.cluster.ID(), waitFor(s.cluster, id, inventoryWait)
 	held := make([]bool, 0, len(items))
 	for some := range slices.Chunk(items, maxInventory) {
 		q := &inventoryRequest{Items: make([]itemRef, len(some))}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -38,8 +39,20 @@ const (
 
 func jobLeases(job protocol.CID) string { return JobLeasePrefix + job.String() + "/" }
 
-// LeasingJobs returns the jobs for which other nodes have placed content here; see Placement.For.
-func (s *Service) LeasingJobs() (jobs []protocol.CID, err error) {
+// Leases keeps the copies that were placed on this node until their pin or their job no longer needs
+// them. It sends no messages, and is safe for concurrent use.
+//
+// The name of a lease says whom it serves, so ending the leases of one job or pin leaves those of others
+// on the same content. A review never ends a lease that was taken while it ran.
+type Leases struct {
+	cluster   *cluster.Cluster
+	store     *storage.Store
+	segments  *Segments
+	pinLeases pinLeases
+}
+
+// Jobs returns the jobs for which other nodes have placed content here; see Placement.For.
+func (s *Leases) Jobs() (jobs []protocol.CID, err error) {
 	last := ""
 	err = s.store.Leases(func(l storage.Lease) error {
 		rest, ofJob := strings.CutPrefix(l.Name, JobLeasePrefix)
@@ -54,7 +67,7 @@ func (s *Service) LeasingJobs() (jobs []protocol.CID, err error) {
 	if err != nil {
 		return nil, err
 	}
-	err = s.Segments.Each(func(item scheduler.Item) {
+	err = s.segments.Each(func(item scheduler.Item) {
 		if ForJob(item) && !slices.Contains(jobs, item.Owner) {
 			jobs = append(jobs, item.Owner)
 		}
@@ -62,36 +75,67 @@ func (s *Service) LeasingJobs() (jobs []protocol.CID, err error) {
 	return jobs, err
 }
 
-// EndJobLeases ends the leases on the content that was placed here for a job.
-func (s *Service) EndJobLeases(job protocol.CID) error {
-	return errors.Join(s.store.UnleasePrefix(jobLeases(job)), s.Segments.Renew(job, time.Time{}))
+// endItem ends a job's lease on one item. A result has none.
+func (s *Leases) endItem(job protocol.CID, item scheduler.Item) error {
+	switch {
+	case item.Owner != "":
+		items := []scheduler.Item{item}
+		return s.segments.Drop(items, func() []scheduler.Item { return items })
+	case item.Job == "":
+		return s.store.Unlease(jobLeases(job) + HeldLeasePrefix + item.Root.String())
+	}
+	return nil
 }
 
-// PinLeaseEnd returns the end of a new lease for pinned content. It is rounded so that repeated
+// OfJob returns the DAGs and segments that this node has leased for a job.
+func (s *Leases) OfJob(job protocol.CID) (items []scheduler.Item, err error) {
+	err = s.store.LeasesUnder(jobLeases(job)+HeldLeasePrefix, func(l storage.Lease) error {
+		for _, root := range l.Roots {
+			items = append(items, scheduler.Item{Root: root, Until: l.Until})
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	err = s.segments.Each(func(item scheduler.Item) {
+		if item.Owner == job && item.Kind == scheduler.ItemDAG {
+			items = append(items, item)
+		}
+	})
+	return items, err
+}
+
+// EndJob ends the leases on the content that was placed here for a job.
+func (s *Leases) EndJob(job protocol.CID) error {
+	return errors.Join(s.store.UnleasePrefix(jobLeases(job)), s.segments.Renew(job, time.Time{}))
+}
+
+// PinEnd returns the end of a new lease for pinned content. It is rounded so that repeated
 // placements seldom rewrite a lease.
-func (s *Service) PinLeaseEnd() time.Time {
+func (s *Leases) PinEnd() time.Time {
 	return s.cluster.Clock.Now().Add(PinLease).Truncate(PinLease / 6)
 }
 
-// LeaseForPin keeps a local DAG for PinLease.
-func (s *Service) LeaseForPin(root protocol.CID) error {
+// TakeForPin keeps a local DAG for PinLease.
+func (s *Leases) TakeForPin(root protocol.CID) error {
 	s.pinLeases.taken(root)
 	return s.store.Lease(PinLeasePrefix+root.String(), []protocol.CID{root}, nil, s.cluster.Clock.Now().Add(PinLease))
 }
 
-// EndPinLease ends the lease of LeaseForPin. Any remaining pin keeps the DAG without it.
-func (s *Service) EndPinLease(root protocol.CID) error {
+// EndPin ends the lease of TakeForPin. Any remaining pin keeps the DAG without it.
+func (s *Leases) EndPin(root protocol.CID) error {
 	return s.store.Unlease(PinLeasePrefix + root.String())
 }
 
-// EndHeldLeases ends the leases that belong to no pin and no job.
-func (s *Service) EndHeldLeases() error {
+// EndHeld ends the leases that belong to no pin and no job.
+func (s *Leases) EndHeld() error {
 	return errors.Join(s.store.UnleasePrefix(HeldLeasePrefix), s.store.UnleasePrefix(BlockLeasePrefix))
 }
 
 // pinLeases records the roots that are leased during a review.
 type pinLeases struct {
-	reviewing lifetime.Turn // held throughout ReviewPinLeases
+	reviewing lifetime.Turn // held throughout ReviewPins
 
 	mu      sync.Mutex
 	renewed map[protocol.CID]bool // nil between reviews
@@ -108,9 +152,9 @@ func (p *pinLeases) taken(roots ...protocol.CID) {
 	}
 }
 
-// ReviewPinLeases ends the leases on the roots that unneeded returns, except those that were taken again
+// ReviewPins ends the leases on the roots that unneeded returns, except those that were taken again
 // while it ran. It thus never acts on what was true before a write.
-func (s *Service) ReviewPinLeases(ctx context.Context, unneeded func() []protocol.CID) error {
+func (s *Leases) ReviewPins(ctx context.Context, unneeded func() []protocol.CID) error {
 	p := &s.pinLeases
 	release, err := p.reviewing.Take(ctx)
 	if err != nil {
@@ -127,16 +171,16 @@ func (s *Service) ReviewPinLeases(ctx context.Context, unneeded func() []protoco
 	defer p.mu.Unlock()
 	for _, root := range roots {
 		if err == nil && !p.renewed[root] {
-			err = s.EndPinLease(root)
+			err = s.EndPin(root)
 		}
 	}
 	p.renewed = nil
 	return err
 }
 
-// lease keeps the copies that another node placed here. Until is a Unix time, or 0 for the default.
+// take keeps the copies that another node placed here. Until is a Unix time, or 0 for the default.
 // The job may be empty.
-func (s *Service) lease(roots, blocks []protocol.CID, until int64, job protocol.CID) error {
+func (s *Leases) take(roots, blocks []protocol.CID, until int64, job protocol.CID) error {
 	now := s.cluster.Clock.Now()
 	end := time.Unix(min(until, now.Add(protocol.MaxLife).Unix()), 0)
 	prefix, blockPrefix := HeldLeasePrefix, BlockLeasePrefix

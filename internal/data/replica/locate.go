@@ -61,7 +61,7 @@ func (s *Service) Find(ctx context.Context, q Query) Holders {
 	}
 	held := make([][]protocol.CID, len(q.Among))
 	fanout.Each(len(q.Among), q.Among, func(n int, id peer.ID) {
-		wait := s.waitFor(id, cmp.Or(q.Wait, rpc.CallWait))
+		wait := waitFor(s.cluster, id, cmp.Or(q.Wait, rpc.CallWait))
 		for _, part := range inCalls(q.Roots, q.Blocks) {
 			asked := slices.Concat(part.roots, part.blocks)
 			a, err := rpc.Ask(ctx, s.cluster.Wire, id, protocol.HeldCall, &protocol.Held{Roots: part.roots, Blocks: part.blocks}, wait)
@@ -119,8 +119,8 @@ func (s *Service) Surplus(ctx context.Context, copies map[protocol.CID]int) map[
 
 // waitFor returns the timeout of a query to a node. That of a query to this node is long, because a
 // slow disk must not hide its own content.
-func (s *Service) waitFor(id peer.ID, usual time.Duration) time.Duration {
-	if id == s.cluster.ID() {
+func waitFor(c *cluster.Cluster, id peer.ID, usual time.Duration) time.Duration {
+	if id == c.ID() {
 		return rpc.HoldWait
 	}
 	return usual
@@ -189,7 +189,7 @@ func (s *Service) Exist(ctx context.Context, roots []protocol.CID) bool {
 	for _, root := range roots {
 		h := scheduler.NewHedge(1, alive, len(alive))
 		err := s.cluster.Wire.Drive(ctx, rpc.Hedged{Hedge: h}, func(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
-			answer, err := rpc.Ask(ctx, s.cluster.Wire, a.To, protocol.HeldCall, &protocol.Held{Blocks: []protocol.CID{root}}, s.waitFor(a.To, rpc.CallWait))
+			answer, err := rpc.Ask(ctx, s.cluster.Wire, a.To, protocol.HeldCall, &protocol.Held{Blocks: []protocol.CID{root}}, waitFor(s.cluster, a.To, rpc.CallWait))
 			if err == nil && !slices.Contains(answer.Held, true) {
 				err = rpc.RemoteError("the node does not hold " + root.String())
 			}

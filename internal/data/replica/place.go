@@ -182,7 +182,7 @@ func (s *Service) PlaceForPins(ctx context.Context, roots []protocol.CID, p Plac
 		byHolders[key] = append(byHolders[key], c)
 	}
 	p.Ranked = true
-	p.Until = s.PinLeaseEnd()
+	p.Until = s.Leases.PinEnd()
 	var all []Placement
 	for _, roots := range byHolders {
 		p.Key = PinKey(roots[0])

@@ -42,29 +42,32 @@ type Config struct {
 	Logger   *slog.Logger
 }
 
-// Service is a node's access to the content of its region.
+// Service locates, reads and places the content of a region. Its exported fields manage the copies that
+// have been placed.
 type Service struct {
+	Leases   *Leases
 	Segments *Segments
+	Shedder  *Shedder
+	Space    *Space
+	Writes   *Writes
 
-	cluster   *cluster.Cluster
-	store     *storage.Store
-	exchange  *exchange.Exchange
-	index     Index
-	group     *lifetime.Group
-	log       *slog.Logger
-	writes    writes
-	shedding  shedding
-	pinLeases pinLeases
-	evict     func(context.Context) bool // see NewServer
+	cluster  *cluster.Cluster
+	store    *storage.Store
+	exchange *exchange.Exchange
+	index    Index
+	group    *lifetime.Group
+	log      *slog.Logger
 }
 
 // New returns a Service. It starts nothing; see NewServer for the requests of other nodes.
 func New(cfg Config) *Service {
-	segments := &Segments{store: cfg.Store, now: cfg.Cluster.Clock.Now, changed: func(int) {}, dropping: map[string]bool{}}
-	return &Service{
-		Segments: segments, cluster: cfg.Cluster, store: cfg.Store, exchange: cfg.Exchange, index: cfg.Index,
-		group: cfg.Group, log: cfg.Logger, evict: func(context.Context) bool { return false },
-	}
+	s := &Service{cluster: cfg.Cluster, store: cfg.Store, exchange: cfg.Exchange, index: cfg.Index, group: cfg.Group, log: cfg.Logger}
+	s.Segments = &Segments{store: cfg.Store, now: cfg.Cluster.Clock.Now, changed: func(int) {}, dropping: map[string]bool{}}
+	s.Leases = &Leases{cluster: cfg.Cluster, store: cfg.Store, segments: s.Segments}
+	s.Shedder = &Shedder{service: s, cluster: cfg.Cluster}
+	s.Space = &Space{cluster: cfg.Cluster, store: cfg.Store, log: cfg.Logger, evict: func(context.Context) bool { return false }}
+	s.Writes = &Writes{service: s, cluster: cfg.Cluster, segments: s.Segments, group: cfg.Group}
+	return s
 }
 
 // Getter returns a getter that fetches missing blocks, from the preferred nodes first, and caches

@@ -44,7 +44,7 @@ type Server struct {
 // with each response to a probe. Evict makes room for a copy, and reports whether it has freed any.
 func NewServer(service *Service, ledgers Ledgers, shortage func() *protocol.Short, evict func(context.Context) bool) *Server {
 	s := &Server{service: service, ledgers: ledgers, holds: semaphore.NewWeighted(maxHolds)}
-	service.evict = evict
+	service.Space.evict = evict
 	w := service.cluster.Wire
 	rpc.Handle(w, protocol.HoldCall, func(ctx context.Context, _ peer.ID, q *protocol.Hold) (*protocol.PlainAnswer, error) {
 		err := s.hold(ctx, q)
@@ -107,7 +107,7 @@ func (s *Server) hold(ctx context.Context, q *protocol.Hold) error {
 		return s.service.Segments.add(q.Roots, q.Blocks, q.Leases)
 	}
 	if q.Until != 0 || len(q.Receipts) == 0 { // otherwise the ledger keeps the copies
-		if err := s.service.lease(q.Roots, q.Blocks, q.Until, q.For); err != nil {
+		if err := s.service.Leases.take(q.Roots, q.Blocks, q.Until, q.For); err != nil {
 			return err
 		}
 	}
@@ -143,7 +143,7 @@ func (s *Server) held(ctx context.Context, q *protocol.Held) ([]bool, error) {
 	if len(q.Leases) > 0 {
 		err = s.service.Segments.add(roots, blocks, q.Leases)
 	} else {
-		err = s.service.lease(roots, blocks, q.Until, q.For)
+		err = s.service.Leases.take(roots, blocks, q.Until, q.For)
 	}
 	if err != nil {
 		return nil, err
@@ -166,7 +166,7 @@ func (s *Server) check(ctx context.Context, items []itemRef, mustLast bool) ([]b
 		case !item.Root.Defined(), item.Job != "" && !hasReceipt:
 		case inReceipt:
 			held[i] = true
-		case s.service.shedding.denies(item.Root, mustLast):
+		case s.service.Shedder.denies(item.Root, mustLast):
 		case item.Kind == scheduler.ItemLedger:
 			held[i] = s.ledgers.HasEnded(ctx, item.Root)
 		case item.Kind == scheduler.ItemBlock:

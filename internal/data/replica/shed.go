@@ -10,6 +10,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -20,13 +21,16 @@ const maxShedJobs = 256
 
 var errShed = cause.Mark(errors.New("the job needs this node's space for its tasks"), storage.ErrFull)
 
-// shedding is the state of Service.Shed.
+// Shedder gives up this node's spare copies for a job that has run out of space. It is safe for
+// concurrent use.
 //
 // While a node asks for the other copies of a root, it promises no node that its own will last. Once it has
 // found one, it denies having the root at all. Two nodes therefore never drop their copies on each other's
 // word, and the only copy of a result is never taken for lost.
-type shedding struct {
-	turn lifetime.Turn // held throughout Shed
+type Shedder struct {
+	service *Service
+	cluster *cluster.Cluster
+	turn    lifetime.Turn // held throughout Shed
 
 	mu       sync.Mutex
 	doubtful map[protocol.CID]bool // the roots whose other copies are being asked for
@@ -34,19 +38,19 @@ type shedding struct {
 	jobs     []protocol.CID        // that get no more standby copies here, the latest first
 }
 
-func (s *shedding) denies(root protocol.CID, mustLast bool) bool {
+func (s *Shedder) denies(root protocol.CID, mustLast bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.spare[root] || mustLast && s.doubtful[root]
 }
 
-func (s *shedding) hasShed(job protocol.CID) bool {
+func (s *Shedder) hasShed(job protocol.CID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Contains(s.jobs, job)
 }
 
-func (s *shedding) begin(job protocol.CID, items []scheduler.Item) {
+func (s *Shedder) begin(job protocol.CID, items []scheduler.Item) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !slices.Contains(s.jobs, job) {
@@ -59,7 +63,7 @@ func (s *shedding) begin(job protocol.CID, items []scheduler.Item) {
 }
 
 // decide replaces the doubtful roots with the spare ones, which may be nil.
-func (s *shedding) decide(spare map[protocol.CID]bool) {
+func (s *Shedder) decide(spare map[protocol.CID]bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.doubtful, s.spare = nil, spare
@@ -68,8 +72,8 @@ func (s *shedding) decide(spare map[protocol.CID]bool) {
 // Shed gives up this node's copies of the items that list returns, as far as another node confirms its own. It ends the
 // job's leases on those, and passes them to remove, which must delete them before it returns. The node then
 // refuses standby copies for the job, which would only fill it again.
-func (s *Service) Shed(ctx context.Context, job protocol.CID, list func() ([]scheduler.Item, error), remove func(map[protocol.CID]bool) error) error {
-	release, err := s.shedding.turn.Take(ctx)
+func (s *Shedder) Shed(ctx context.Context, job protocol.CID, list func() ([]scheduler.Item, error), remove func(map[protocol.CID]bool) error) error {
+	release, err := s.turn.Take(ctx)
 	if err != nil {
 		return err
 	}
@@ -78,8 +82,8 @@ func (s *Service) Shed(ctx context.Context, job protocol.CID, list func() ([]sch
 	if err != nil {
 		return err
 	}
-	s.shedding.begin(job, items)
-	defer s.shedding.decide(nil)
+	s.begin(job, items)
+	defer s.decide(nil)
 
 	spare := map[protocol.CID]bool{}
 	for _, id := range s.cluster.Others(s.cluster.Storing()) {
@@ -89,60 +93,30 @@ func (s *Service) Shed(ctx context.Context, job protocol.CID, list func() ([]sch
 				rest = append(rest, items[i])
 				continue
 			}
-			if err := s.endLease(job, items[i]); err != nil {
+			if err := s.service.Leases.endItem(job, items[i]); err != nil {
 				return err
 			}
 			spare[items[i].Root] = true
 		}
 		items = rest
 	}
-	s.shedding.decide(spare)
+	s.decide(spare)
 	return remove(spare)
 }
 
 // confirm reports which of a job's items a node keeps. A result is kept by its receipt, and a piece by its
 // lease. Other copies may be only a cache, so they are leased for the job.
-func (s *Service) confirm(ctx context.Context, id peer.ID, job protocol.CID, items []scheduler.Item) []bool {
-	held, err := s.Inventory(ctx, id, items)
+func (s *Shedder) confirm(ctx context.Context, id peer.ID, job protocol.CID, items []scheduler.Item) []bool {
+	held, err := s.service.Inventory(ctx, id, items)
 	if err != nil {
 		return make([]bool, len(items))
 	}
 	for i, item := range items {
 		if held[i] && item.Job == "" && item.Owner == "" {
-			lease := s.Asker(Placement{Until: item.Until, For: job})
+			lease := s.service.Asker(Placement{Until: item.Until, For: job})
 			r, err := lease(ctx, scheduler.Ask{To: id, Question: scheduler.AskHeld, Roots: []protocol.CID{item.Root}})
 			held[i] = err == nil && slices.Contains(r.Held, true)
 		}
 	}
 	return held
-}
-
-func (s *Service) endLease(job protocol.CID, item scheduler.Item) error {
-	switch {
-	case item.Owner != "":
-		items := []scheduler.Item{item}
-		return s.Segments.Drop(items, func() []scheduler.Item { return items })
-	case item.Job == "":
-		return s.store.Unlease(jobLeases(job) + HeldLeasePrefix + item.Root.String())
-	}
-	return nil
-}
-
-// LeasedFor returns the DAGs and segments that this node has leased for a job.
-func (s *Service) LeasedFor(job protocol.CID) (items []scheduler.Item, err error) {
-	err = s.store.LeasesUnder(jobLeases(job)+HeldLeasePrefix, func(l storage.Lease) error {
-		for _, root := range l.Roots {
-			items = append(items, scheduler.Item{Root: root, Until: l.Until})
-		}
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	err = s.Segments.Each(func(item scheduler.Item) {
-		if item.Owner == job && item.Kind == scheduler.ItemDAG {
-			items = append(items, item)
-		}
-	})
-	return items, err
 }

@@ -3,11 +3,13 @@ package replica
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/base/fanout"
+	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -19,7 +21,7 @@ var ReclaimCall = protocol.Call[Reclaim, protocol.PlainAnswer]{Number: 50, Name:
 // Reclaim is the request of ReclaimCall. Earlier releases ignore its fields.
 type Reclaim struct {
 	// Job, if it is set, sheds the copies of its results, and with Inputs those of its inputs too. See
-	// Service.Shed.
+	// Shedder.Shed.
 	Job    protocol.CID `cbor:"1,keyasint,omitzero"`
 	Inputs bool         `cbor:"2,keyasint,omitempty"`
 }
@@ -27,14 +29,23 @@ type Reclaim struct {
 // Bounded implements protocol.Question.
 func (Reclaim) Bounded() bool { return true }
 
+// Space makes room in the stores of this node and of others. It removes only what nothing keeps, or what
+// another node has confirmed. It is safe for concurrent use.
+type Space struct {
+	cluster *cluster.Cluster
+	store   *storage.Store
+	log     *slog.Logger
+	evict   func(context.Context) bool // see NewServer
+}
+
 // Reclaim makes nodes evict their caches and their garbage. It is best effort.
-func (s *Service) Reclaim(ctx context.Context, nodes ...peer.ID) {
+func (s *Space) Reclaim(ctx context.Context, nodes ...peer.ID) {
 	fanout.Each(len(nodes), nodes, func(_ int, id peer.ID) { s.reclaim(ctx, id, Reclaim{}) })
 }
 
 // ReclaimAll is like Reclaim for all live nodes, when no write waits for the space. It leaves out earlier
 // releases, whose collections may remove the result of a task that has just ended.
-func (s *Service) ReclaimAll(ctx context.Context) {
+func (s *Space) ReclaimAll(ctx context.Context) {
 	isEarlier := func(id peer.ID) bool {
 		return id != s.cluster.ID() && !s.cluster.Wire.Lists(id, protocol.SpaceProtocol)
 	}
@@ -43,14 +54,14 @@ func (s *Service) ReclaimAll(ctx context.Context) {
 
 // ReclaimFor is like Reclaim, and also makes the nodes shed the copies of a job. They take turns, because
 // two that shed at once would both keep what they share.
-func (s *Service) ReclaimFor(ctx context.Context, q Reclaim, nodes ...peer.ID) {
+func (s *Space) ReclaimFor(ctx context.Context, q Reclaim, nodes ...peer.ID) {
 	for _, id := range nodes {
 		s.reclaim(ctx, id, q)
 	}
 }
 
-func (s *Service) reclaim(ctx context.Context, id peer.ID, q Reclaim) {
-	wait := s.waitFor(id, inventoryWait)
+func (s *Space) reclaim(ctx context.Context, id peer.ID, q Reclaim) {
+	wait := waitFor(s.cluster, id, inventoryWait)
 	if q.Job.Defined() { // the job fails if it does not wait long enough
 		wait = rpc.HoldWait
 	}
@@ -60,7 +71,7 @@ func (s *Service) reclaim(ctx context.Context, id peer.ID, q Reclaim) {
 }
 
 // RoomForCopies returns how many bytes of background copies the storing nodes can take in all.
-func (s *Service) RoomForCopies(ctx context.Context) (room int64) {
+func (s *Space) RoomForCopies(ctx context.Context) (room int64) {
 	for _, space := range s.cluster.Space(ctx) {
 		room += space.Free - space.Reserve
 	}
@@ -86,7 +97,7 @@ func jobsOf(q *protocol.Hold) []protocol.CID {
 
 // WithRoom calls write, and if that finds no room, calls it again after evicting caches. The blocks of a
 // write that fails must be unprotected when it returns, so that the eviction rolls it back.
-func (s *Service) WithRoom(ctx context.Context, write func() error) error {
+func (s *Space) WithRoom(ctx context.Context, write func() error) error {
 	_, before := s.store.Stats()
 	err := write()
 	if !errors.Is(err, storage.ErrFull) || !s.evict(ctx) {
@@ -104,10 +115,10 @@ func (s *Service) WithRoom(ctx context.Context, write func() error) error {
 
 // fetch stores the copies of a request if their class has room. They are protected until release.
 func (s *Server) fetch(ctx context.Context, q *protocol.Hold) (release func(), err error) {
-	if q.Class == protocol.SpaceStandby && slices.ContainsFunc(jobsOf(q), s.service.shedding.hasShed) {
+	if q.Class == protocol.SpaceStandby && slices.ContainsFunc(jobsOf(q), s.service.Shedder.hasShed) {
 		return nil, errShed
 	}
-	err = s.service.WithRoom(ctx, func() error {
+	err = s.service.Space.WithRoom(ctx, func() error {
 		release, err = s.fetchOnce(ctx, q)
 		return err
 	})

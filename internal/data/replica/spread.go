@@ -35,7 +35,7 @@ func (q renewal) Bounded() bool { return q.Owner.Defined() && q.Until >= 0 }
 func (s *Service) Renew(ctx context.Context, owner protocol.CID, until time.Time) {
 	alive := s.cluster.Alive()
 	fanout.Each(len(alive), alive, func(_ int, id peer.ID) {
-		if _, err := rpc.Ask(ctx, s.cluster.Wire, id, renewCall, &renewal{owner, Unix(until)}, s.waitFor(id, rpc.CallWait)); err != nil {
+		if _, err := rpc.Ask(ctx, s.cluster.Wire, id, renewCall, &renewal{owner, Unix(until)}, waitFor(s.cluster, id, rpc.CallWait)); err != nil {
 			s.log.Debug("failed to renew or end leases", "node", id, "error", err)
 		}
 	})

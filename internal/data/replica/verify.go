@@ -204,7 +204,7 @@ func (s *Service) findDamaged(ctx context.Context, id peer.ID, job protocol.CID,
 	for _, b := range blocks {
 		q.Items = append(q.Items, itemRef{Root: b.cid, Job: job, Kind: scheduler.ItemBlock})
 	}
-	a, err := rpc.Ask(ctx, s.cluster.Wire, id, inventoryCall, q, s.waitFor(id, verifyWait))
+	a, err := rpc.Ask(ctx, s.cluster.Wire, id, inventoryCall, q, waitFor(s.cluster, id, verifyWait))
 	switch {
 	case err != nil:
 		return nil, err

@@ -11,6 +11,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/base/fanout"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -71,14 +73,14 @@ const (
 	maxFailedWrites = 1 << 14
 )
 
-// writes tracks a node's writes of each root, job or ID.
-type writes struct {
+// writeTracker counts a node's writes of each root, job or ID.
+type writeTracker struct {
 	mu      sync.Mutex
 	running map[protocol.CID]int
 	failed  map[protocol.CID]time.Time
 }
 
-func (w *writes) begin(ids []protocol.CID) {
+func (w *writeTracker) begin(ids []protocol.CID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.running == nil {
@@ -90,7 +92,7 @@ func (w *writes) begin(ids []protocol.CID) {
 	}
 }
 
-func (w *writes) end(ids []protocol.CID, outcome error) {
+func (w *writeTracker) end(ids []protocol.CID, outcome error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if outcome != nil && (w.failed == nil || len(w.failed) >= maxFailedWrites) {
@@ -107,7 +109,7 @@ func (w *writes) end(ids []protocol.CID, outcome error) {
 	}
 }
 
-func (w *writes) state(id protocol.CID) WriteState {
+func (w *writeTracker) state(id protocol.CID) WriteState {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch at, failed := w.failed[id]; {
@@ -119,11 +121,24 @@ func (w *writes) state(id protocol.CID) WriteState {
 	return WriteIdle
 }
 
-// Writing marks some roots or jobs as being written. The caller calls it before it places them, and calls
+// Writes announces this node's running writes, and asks about those of other nodes. It is safe for
+// concurrent use.
+//
+// A write counts as running from before its first copy is placed until its pin or commit is written. A
+// member that does not answer counts as a possible writer, so a running write is never reported as idle.
+type Writes struct {
+	service  *Service
+	cluster  *cluster.Cluster
+	segments *Segments
+	group    *lifetime.Group
+	tracker  writeTracker
+}
+
+// Mark marks some roots or jobs as being written. The caller calls it before it places them, and calls
 // end once, when their pins or commits have been written or have failed.
-func (s *Service) Writing(ids ...protocol.CID) (end func(outcome error)) {
-	s.writes.begin(ids)
-	return func(outcome error) { s.writes.end(ids, outcome) }
+func (w *Writes) Mark(ids ...protocol.CID) (end func(outcome error)) {
+	w.tracker.begin(ids)
+	return func(outcome error) { w.tracker.end(ids, outcome) }
 }
 
 func writePrefix(writer peer.ID) string {
@@ -131,15 +146,15 @@ func writePrefix(writer peer.ID) string {
 	return string(c[:len(c)-writeNonce])
 }
 
-// BeginWrite returns the ID of a new write, and renews its leases until the caller calls end.
-func (s *Service) BeginWrite() (id protocol.CID, end func()) {
-	id, ended := protocol.CID(writePrefix(s.cluster.ID())+rand.Text()[:writeNonce]), make(chan struct{})
-	unmark := s.Writing(id)
-	s.group.Run(func(ctx context.Context) {
+// Begin returns the ID of a new write, and renews its leases until the caller calls end.
+func (w *Writes) Begin() (id protocol.CID, end func()) {
+	id, ended := protocol.CID(writePrefix(w.cluster.ID())+rand.Text()[:writeNonce]), make(chan struct{})
+	unmark := w.Mark(id)
+	w.group.Run(func(ctx context.Context) {
 		for tick := time.Tick(WriteLease / 3); ; {
 			select {
 			case <-tick:
-				s.Renew(ctx, id, s.cluster.Clock.Now().Add(WriteLease))
+				w.service.Renew(ctx, id, w.cluster.Clock.Now().Add(WriteLease))
 			case <-ended:
 				return
 			case <-ctx.Done():
@@ -154,25 +169,25 @@ func (s *Service) BeginWrite() (id protocol.CID, end func()) {
 }
 
 func (s *Server) writing(_ context.Context, _ peer.ID, q *writingRequest) (*writingAnswer, error) {
-	a := &writingAnswer{Running: s.service.writes.state(q.ID) == WriteRunning}
+	a := &writingAnswer{Running: s.service.Writes.tracker.state(q.ID) == WriteRunning}
 	for _, id := range q.Each {
-		a.Each = append(a.Each, s.service.writes.state(id))
+		a.Each = append(a.Each, s.service.Writes.tracker.state(id))
 	}
 	return a, nil
 }
 
-// WriteStates asks all members about some roots or jobs. One that is not alive may be a writer that has only
+// States asks all members about some roots or jobs. One that is not alive may be a writer that has only
 // stalled.
-func (s *Service) WriteStates(ctx context.Context, ids []protocol.CID) map[protocol.CID]WriteState {
-	alive, least := s.cluster.Alive(), WriteIdle
-	if len(s.cluster.NotAlive()) > 0 {
+func (w *Writes) States(ctx context.Context, ids []protocol.CID) map[protocol.CID]WriteState {
+	alive, least := w.cluster.Alive(), WriteIdle
+	if len(w.cluster.NotAlive()) > 0 {
 		least = WriteUnknown
 	}
 	states := map[protocol.CID]WriteState{}
 	for some := range slices.Chunk(ids, MaxRoots) {
 		answers := make([][]WriteState, len(alive))
 		fanout.Each(parallelPlacements, alive, func(n int, id peer.ID) {
-			a, err := rpc.Ask(ctx, s.cluster.Wire, id, writingCall, &writingRequest{ID: some[0], Each: some}, s.waitFor(id, rpc.CallWait))
+			a, err := rpc.Ask(ctx, w.cluster.Wire, id, writingCall, &writingRequest{ID: some[0], Each: some}, waitFor(w.cluster, id, rpc.CallWait))
 			if err == nil && len(a.Each) == len(some) {
 				answers[n] = a.Each
 			} else {
@@ -189,11 +204,11 @@ func (s *Service) WriteStates(ctx context.Context, ids []protocol.CID) map[proto
 	return states
 }
 
-// EndAbandonedWrites ends this node's leases for the writes that their writers no longer know. It returns
+// EndAbandoned ends this node's leases for the writes that their writers no longer know. It returns
 // the roots that have pinned leases on the same pieces, because those writes may never have pinned them.
-func (s *Service) EndAbandonedWrites(ctx context.Context) (unconfirmed map[protocol.CID]bool, err error) {
+func (w *Writes) EndAbandoned(ctx context.Context) (unconfirmed map[protocol.CID]bool, err error) {
 	pieces := map[protocol.CID][]protocol.CID{} // by write
-	err = s.Segments.Each(func(item scheduler.Item) {
+	err = w.segments.Each(func(item scheduler.Item) {
 		if !item.Primary && !ForJob(item) {
 			pieces[item.Owner] = append(pieces[item.Owner], item.Root)
 		}
@@ -203,15 +218,15 @@ func (s *Service) EndAbandonedWrites(ctx context.Context) (unconfirmed map[proto
 	}
 	var mu sync.Mutex
 	abandoned := map[protocol.CID]bool{} // pieces
-	err = fanout.Do(ctx, parallelPlacements, s.cluster.Alive(), func(ctx context.Context, writer peer.ID) error {
+	err = fanout.Do(ctx, parallelPlacements, w.cluster.Alive(), func(ctx context.Context, writer peer.ID) error {
 		for id := range pieces {
 			if !strings.HasPrefix(string(id), writePrefix(writer)) {
 				continue
 			}
-			if a, err := rpc.Ask(ctx, s.cluster.Wire, writer, writingCall, &writingRequest{ID: id}, rpc.CallWait); err != nil || a.Running {
+			if a, err := rpc.Ask(ctx, w.cluster.Wire, writer, writingCall, &writingRequest{ID: id}, rpc.CallWait); err != nil || a.Running {
 				continue
 			}
-			if err := s.Segments.Renew(id, time.Time{}); err != nil {
+			if err := w.segments.Renew(id, time.Time{}); err != nil {
 				return err
 			}
 			mu.Lock()
@@ -226,7 +241,7 @@ func (s *Service) EndAbandonedWrites(ctx context.Context) (unconfirmed map[proto
 		return nil, err
 	}
 	unconfirmed = map[protocol.CID]bool{}
-	err = s.Segments.Each(func(item scheduler.Item) {
+	err = w.segments.Each(func(item scheduler.Item) {
 		if item.Primary && abandoned[item.Root] {
 			unconfirmed[item.Owner] = true
 		}

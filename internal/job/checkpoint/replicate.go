@@ -130,7 +130,7 @@ func (s *Service) keep(ctx context.Context, from peer.ID, q *keepRequest) error 
 		}
 		defer s.cfg.Store.Guard([]protocol.CID{r.Root})()
 		fetch := func() error { return s.cfg.Replicas.FetchCopy(ctx, protocol.SpaceCopy, r.Root, from) }
-		if err := s.cfg.Replicas.WithRoom(ctx, fetch); err != nil {
+		if err := s.cfg.Replicas.Space.WithRoom(ctx, fetch); err != nil {
 			return err
 		}
 	}

@@ -170,7 +170,7 @@ func (l *loop) shed(e scheduler.Shed) {
 	l.Logger.Info("a job is out of space, and gives up spare copies", "job", e.Job, "inputs", e.Inputs)
 	l.background(func(ctx context.Context) func(time.Time) {
 		l.Cluster.Capacities(ctx) // the coordinator compares the job with them
-		l.Replicas.ReclaimFor(ctx, replica.Reclaim{Job: e.Job, Inputs: e.Inputs}, e.Nodes...)
+		l.Replicas.Space.ReclaimFor(ctx, replica.Reclaim{Job: e.Job, Inputs: e.Inputs}, e.Nodes...)
 		return func(time.Time) { j.coordinator.HasShed() }
 	})
 }

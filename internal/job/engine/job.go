@@ -269,7 +269,7 @@ func (l *loop) end(now time.Time, j *job) {
 	l.Logger.Info("job ended", "job", id, "how", fact.Kind, "why", fact.Text)
 	l.broadcast(j, fact.Kind)
 	if fact.Freed && fact.By == l.id { // some nodes have only the job's inputs, and would not hear of its end
-		l.Group.Run(l.Replicas.ReclaimAll)
+		l.Group.Run(l.Replicas.Space.ReclaimAll)
 	}
 	if fact.Freed {
 		l.DiskFull()

@@ -98,7 +98,7 @@ func (s *outputStore) beginWait(full error) {
 	if !s.manifest.Policy.Once { // its results could not be recomputed
 		q.Job = s.receipt.Job
 	}
-	s.Group.Run(func(ctx context.Context) { s.Replicas.ReclaimFor(ctx, q, s.id) }) // the coordinator takes the run to be well
+	s.Group.Run(func(ctx context.Context) { s.Replicas.Space.ReclaimFor(ctx, q, s.id) }) // the coordinator takes the run to be well
 	s.Logger.Warn("a task is waiting for space for its output", "job", s.receipt.Job, "task", s.receipt.Task, "limit", s.wait, "why", full)
 	if s.note != nil {
 		s.note(fmt.Sprintf("waiting up to %s for space for the output on node %s: %v", s.wait, s.Cluster.Name(), full))

@@ -21,7 +21,7 @@ func (e *Engine) ApplyRemoval(ctx context.Context, job protocol.CID, fact protoc
 // endLeases frees the inputs and logs that were placed here for a removed job. Such a node need not
 // have the job's ledger, and gets none.
 func (e *Engine) endLeases(ctx context.Context, removal *protocol.Fact) error {
-	jobs, err := e.Replicas.LeasingJobs()
+	jobs, err := e.Replicas.Leases.Jobs()
 	if err != nil || !slices.Contains(jobs, removal.Job) {
 		return err
 	}
@@ -32,5 +32,5 @@ func (e *Engine) endLeases(ctx context.Context, removal *protocol.Fact) error {
 	if !e.verify.mayCancel(removal.By, m) {
 		return errMayNotCancel
 	}
-	return e.Replicas.EndJobLeases(removal.Job)
+	return e.Replicas.Leases.EndJob(removal.Job)
 }

@@ -19,7 +19,7 @@ func TestRemovalEndsLeasesOfUnknownJob(t *testing.T) {
 		for _, role := range []string{protocol.RoleSubmit, protocol.RoleAdmin} {
 			p := n.addPeer(role)
 			failure := call(t, p, protocol.CancelCall, &protocol.Cancel{Job: job, Fact: p.fact(t, protocol.Fact{Job: job, Kind: protocol.Removed})})
-			jobs, err := n.Replicas.LeasingJobs()
+			jobs, err := n.Replicas.Leases.Jobs()
 			must(t, err)
 			if leased, allowed := slices.Contains(jobs, job), role == protocol.RoleAdmin; leased == allowed || (failure == "") != allowed {
 				t.Errorf("after a removal with the role %s: leased=%v, %q", role, leased, failure)

@@ -26,7 +26,7 @@ const (
 //
 // It also ends the leases of the jobs that were freed, and of those whose submission was abandoned.
 func (p *Policy) applyRemovals(ctx context.Context) {
-	leasing, _ := p.Replicas.LeasingJobs() // the collection that follows reports these errors
+	leasing, _ := p.Replicas.Leases.Jobs() // the collection that follows reports these errors
 	jobs, _ := p.IDs()
 	slices.Sort(leasing)
 	jobs = slices.Compact(slices.Sorted(slices.Values(append(jobs, leasing...))))
@@ -37,7 +37,7 @@ func (p *Policy) applyRemovals(ctx context.Context) {
 		}
 	}
 	endLeases := func(job protocol.CID) {
-		if err := p.Replicas.EndJobLeases(job); err != nil {
+		if err := p.Replicas.Leases.EndJob(job); err != nil {
 			p.Logger.Warn("failed to free the inputs of a job", "job", job, "error", err)
 		}
 	}
@@ -59,7 +59,7 @@ func (p *Policy) applyRemovals(ctx context.Context) {
 	}
 	asking, cancel := context.WithTimeout(ctx, lookupsWait)
 	defer cancel()
-	writes := p.Replicas.WriteStates(asking, unknown) // first, because a submission ends after its commit
+	writes := p.Replicas.Writes.States(asking, unknown) // first, because a submission ends after its commit
 	fanout.Each(parallelLookups, unknown, func(_ int, job protocol.CID) {
 		switch st, err := p.Lookup(asking, job); {
 		case err == nil && st.Removal != nil:

@@ -118,16 +118,16 @@ func (c *custody) commit(ctx context.Context, changed <-chan struct{}) error {
 // if their copies would leave no room for the job's tasks, which then continue without a commit.
 func (c *custody) prepare(ctx context.Context) error {
 	if c.spread == 0 {
-		return c.Replicas.WithRoom(ctx, func() error { return c.snapshot(storage.WithClass(ctx, protocol.SpaceStandby)) })
+		return c.Replicas.Space.WithRoom(ctx, func() error { return c.snapshot(storage.WithClass(ctx, protocol.SpaceStandby)) })
 	}
 	if c.admitted { // the pieces of earlier attempts take a part of the room
 		return nil
 	}
 	needed := c.spread * int64(min(c.manifest.Copies, len(c.Cluster.Storing())))
-	room := c.Replicas.RoomForCopies(ctx)
+	room := c.Replicas.Space.RoomForCopies(ctx)
 	if room < needed {
-		c.Replicas.ReclaimAll(ctx)
-		room = c.Replicas.RoomForCopies(ctx)
+		c.Replicas.Space.ReclaimAll(ctx)
+		room = c.Replicas.Space.RoomForCopies(ctx)
 	}
 	c.admitted = room >= needed
 	if !c.admitted {

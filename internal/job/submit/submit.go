@@ -95,7 +95,7 @@ func (s *Service) checkRunnable(ctx context.Context, m *protocol.Manifest) error
 // deliver stores a signed manifest and hands it to the job's coordinators.
 func (s *Service) deliver(ctx context.Context, m *protocol.Manifest, doc []byte) (protocol.CID, error) {
 	id := protocol.JobID(doc)
-	defer s.Replicas.Writing(id)(nil) // a holder also needs every member's word that the job does not exist
+	defer s.Replicas.Writes.Mark(id)(nil) // a holder also needs every member's word that the job does not exist
 	if m.Policy.WaitForNode {
 		if err := s.checkRunnable(ctx, m); err != nil {
 			return "", err
