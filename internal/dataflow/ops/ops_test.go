@@ -17,6 +17,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/meshnode/meshnode/internal/dataflow/record"
+	"github.com/meshnode/meshnode/internal/dataflow/sketch"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -173,7 +174,7 @@ var (
 	}
 	// exampleSketch is a small Bloom filter that contains the key 1.
 	exampleSketch = func() string {
-		empty, err := NewBloom(10, 0.1)
+		empty, err := sketch.NewBloom(10, 0.1)
 		if err != nil {
 			panic(err) // the arguments are valid
 		}

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/meshnode/meshnode/internal/dataflow/record"
+	"github.com/meshnode/meshnode/internal/dataflow/sketch"
 )
 
 var sketchArguments = []string{
@@ -125,8 +126,13 @@ func TestCountMin(t *testing.T) {
 	if high > n/100 {
 		t.Errorf("%d of %d counts are higher than they should be", high, n)
 	}
-	if saturatingAdd(math.MaxUint64, 2) != math.MaxUint64 || saturatingAdd(2, 3) != 5 {
-		t.Error("counters wrap")
+	full, err := sketch.Parse([]byte("\x01\x03\x00\x00\x00\x01" + strings.Repeat("\xff", 8))) // one counter, at its limit
+	if err != nil {
+		t.Fatal(err)
+	}
+	full.Add([]byte("k"))
+	if got := full.(*sketch.CountMin).Count([]byte("k")); got != math.MaxUint64 {
+		t.Errorf("a full counter wrapped to %d", got)
 	}
 }
 
@@ -172,7 +178,7 @@ func FuzzSketch(f *testing.F) {
 		f.Add(parsed(f, record.Pairs, run(f, "sketch", args, task("a\nb\n")))[0].Value)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		s, err := ParseSketch(data)
+		s, err := sketch.Parse(data)
 		if err != nil {
 			return
 		}
@@ -182,7 +188,9 @@ func FuzzSketch(f *testing.F) {
 		if d, ok := s.(interface{ Distinct() (uint64, error) }); ok {
 			_, _ = d.Distinct()
 		}
-		s.merge(s)
+		if err := sketch.Merge(s, s); err != nil {
+			t.Fatal(err)
+		}
 		s.Add(data)
 	})
 }
