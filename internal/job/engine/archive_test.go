@@ -28,7 +28,7 @@ func (n *testNode) endJobs(t *testing.T, like protocol.CID, count int) {
 			q.Facts = append(q.Facts, jobtest.Fact(t, n.Cluster.Key(), protocol.Fact{Job: protocol.JobID(doc), Kind: kind, Copies: 1}))
 		}
 		time.Sleep(time.Millisecond) // so that it is newer than all others
-		must(t, n.acceptCommit(t.Context(), q))
+		must(t, n.committer.acceptCommit(t.Context(), q))
 	}
 	time.Sleep(evictAfter + 2*idleTickEvery)
 }
@@ -260,11 +260,11 @@ func TestExpiredJobIsForgotten(t *testing.T) {
 					return slices.Compact(keys)
 				}
 				const life = protocol.RunFor + protocol.KeepFor
-				n.expire(ctx, time.Now().Add(life+time.Minute))
+				n.sweeper.expire(ctx, time.Now().Add(life+time.Minute))
 				if got := remembered(); len(got) != map[bool]int{false: 3, true: 5}[archived] {
 					t.Fatalf("only %q remain right after the expiry, when other nodes may still be late", got)
 				}
-				n.expire(ctx, time.Now().Add(life+11*time.Minute))
+				n.sweeper.expire(ctx, time.Now().Add(life+11*time.Minute))
 				if got := remembered(); len(got) != 0 {
 					t.Fatalf("%q remain", got)
 				}
@@ -276,13 +276,13 @@ func TestExpiredJobIsForgotten(t *testing.T) {
 				}
 				n.Receive(ctx, n.id, &protocol.Done{Job: job, Facts: []protocol.Signed{old.Facts[0].Signed}})
 				n.Receive(ctx, n.id, &protocol.Announce{Job: job})
-				n.loadStrays(ctx, maxStrays)
+				n.sweeper.loadStrays(ctx, maxStrays)
 				if got := remembered(); len(got) != 0 {
 					t.Errorf("a late message brought back %q", got)
 				}
 				doc, err := n.Store.Get(ctx, job)
 				must(t, err)
-				if _, err := n.commit(ctx, doc, 0); err == nil {
+				if _, err := n.committer.commit(ctx, doc, 0); err == nil {
 					t.Error("the job was committed again")
 				}
 			})

@@ -5,24 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/protocol"
 )
-
-// prepareScript adds what a script needs to w, and returns the function that releases it.
-func (x *executor) prepareScript(w *task.Work) (release func(hasResult bool)) {
-	if !w.Manifest.Policy.Script {
-		return func(bool) {}
-	}
-	live := x.outputs.Begin(w.Job, w.Task)
-	w.LiveOutput = live
-	return func(hasResult bool) {
-		if !hasResult {
-			x.outputs.Drain(x.Group.Context(), live)
-		}
-		x.outputs.End(live)
-	}
-}
 
 // Dependencies returns the jobs that this node's actively coordinated jobs wait for.
 func (e *Engine) Dependencies(ctx context.Context) (jobs []protocol.CID) {

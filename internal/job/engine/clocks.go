@@ -78,16 +78,16 @@ type clockSample struct {
 }
 
 // refreshClocks compares clocks, unless the last comparison found this node's clock right and still holds.
-func (e *Engine) refreshClocks(ctx context.Context, last *clockSample) {
-	neighbors := e.Cluster.Neighbors()
-	now := clockSample{time.Now(), e.Cluster.Clock.Local().Round(0), slices.Sorted(slices.Values(neighbors))}
+func (s *sweeper) refreshClocks(ctx context.Context, last *clockSample) {
+	neighbors := s.Cluster.Neighbors()
+	now := clockSample{time.Now(), s.Cluster.Clock.Local().Round(0), slices.Sorted(slices.Values(neighbors))}
 	passed := now.at.Sub(last.at)
 	jumped := (now.local.Sub(last.local) - passed).Abs() > clockJump
 	holds := passed < resampleEvery && !jumped && slices.Equal(now.peers, last.peers)
-	if holds && e.Cluster.Clock.Offset() == 0 {
+	if holds && s.Cluster.Clock.Offset() == 0 {
 		return
 	}
-	if answers := len(e.SampleClocks(ctx, neighbors)); 2*answers >= min(len(neighbors), maxClockSample) {
+	if answers := len(s.sampleClocks(ctx, neighbors)); 2*answers >= min(len(neighbors), maxClockSample) {
 		*last = now
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/internal/net/rpc"
@@ -20,25 +19,27 @@ import (
 	"github.com/meshnode/meshnode/scheduler"
 )
 
-// capableWait is how long a coordinator waits for members that have just started to report their
-// capabilities, before it concludes that none can run a job.
-const capableWait = time.Second
+// committer admits new jobs, and records their commits and early starts. It is safe for concurrent use.
+//
+// It reports success only once the manifest and the fact are on this node's disk, so a job that it has
+// accepted survives a restart.
+type committer struct{ *loader }
 
 // admit checks that a new job may run, and stores its manifest.
-func (e *Engine) admit(ctx context.Context, doc []byte) (protocol.CID, *protocol.Manifest, error) {
+func (cm *committer) admit(ctx context.Context, doc []byte) (protocol.CID, *protocol.Manifest, error) {
 	m, err := protocol.OpenManifest(doc)
 	if err != nil {
 		return "", nil, err
 	}
 	id := protocol.JobID(doc)
-	if e.life(m) != scheduler.Running {
+	if cm.life(m) != scheduler.Running {
 		err := fmt.Errorf("job %s had to finish by %s; submit the work again as a new job", id, m.RunUntil.Format(time.RFC3339))
 		return "", nil, rpc.WithCause(api.RefusedExpired, err)
 	}
-	if err := e.Cluster.MaySubmit(m.Submitter); err != nil {
+	if err := cm.Cluster.MaySubmit(m.Submitter); err != nil {
 		return "", nil, err
 	}
-	if err := e.Store.Put(ctx, id, doc); err != nil {
+	if err := cm.Store.Put(ctx, id, doc); err != nil {
 		return "", nil, fmt.Errorf("storing the manifest: %w", err)
 	}
 	return id, m, nil
@@ -47,31 +48,31 @@ func (e *Engine) admit(ctx context.Context, doc []byte) (protocol.CID, *protocol
 // commit makes a submitted job independent of its submitter and starts it (rule R1). It replicates
 // the job's bundle and manifest, and has the other coordinators record the commit. The submitter has
 // verified so many copies of any stored inputs. It returns the number of copies with which the job runs.
-func (e *Engine) commit(ctx context.Context, doc []byte, inputCopies int) (copies int, err error) {
-	id, m, err := e.admit(ctx, doc)
+func (cm *committer) commit(ctx context.Context, doc []byte, inputCopies int) (copies int, err error) {
+	id, m, err := cm.admit(ctx, doc)
 	if err != nil {
 		return 0, err
 	}
 	// The submitter has already asked the nodes that rank before this one, without success.
-	ranked := scheduler.Rank(string(id), e.Cluster.Storing())
-	silent := slices.Clone(ranked[:max(0, slices.Index(ranked, e.id))])
-	silent = append(silent, e.Cluster.Discover(ctx, silent...)...)
+	ranked := scheduler.Rank(string(id), cm.Cluster.Storing())
+	silent := slices.Clone(ranked[:max(0, slices.Index(ranked, cm.id))])
+	silent = append(silent, cm.Cluster.Discover(ctx, silent...)...)
 	if !m.Policy.WaitForNode && !m.Early { // otherwise the submitter has checked, and may know other absent nodes
-		if err := e.Runnable(ctx, m); err != nil {
+		if err := cm.runnable(ctx, m); err != nil {
 			return 0, err
 		}
 	}
 
-	c := &commit{deps: e.deps, job: id, doc: doc, until: m.InputsUntil(m.Created), inputCopies: inputCopies}
+	c := &commit{deps: cm.deps, job: id, doc: doc, until: m.InputsUntil(m.Created), inputCopies: inputCopies}
 	begin := scheduler.NewCommit
-	if c.inline, c.small = e.Replicas.Inline(ctx, append(m.Bundle(), id)); c.small {
+	if c.inline, c.small = cm.Replicas.Inline(ctx, append(m.Bundle(), id)); c.small {
 		begin = scheduler.NewSmallCommit
 	} else if len(doc) <= protocol.MaxSent {
 		c.inline = protocol.Sent{{CID: id, Data: doc}}
 	}
-	machine := begin(id, m.Bundle(), m.Copies, e.id, e.Cluster.Alive(), e.Cluster.Storing())
+	machine := begin(id, m.Bundle(), m.Copies, cm.id, cm.Cluster.Alive(), cm.Cluster.Storing())
 	machine.Doubt(silent)
-	if err := e.Cluster.Wire.Drive(ctx, machine, c.ask); err != nil {
+	if err := cm.Cluster.Wire.Drive(ctx, machine, c.ask); err != nil {
 		return 0, err
 	}
 	if why := machine.Failed(); why != "" {
@@ -79,12 +80,12 @@ func (e *Engine) commit(ctx context.Context, doc []byte, inputCopies int) (copie
 	}
 	fact, err := c.fact(machine.Copies())
 	if err == nil {
-		err = e.begin(ctx, m, fact, machine.Holders())
+		err = cm.begin(ctx, m, fact, machine.Holders())
 	}
 	if err != nil {
 		return 0, err
 	}
-	e.Logger.Info("job committed", "job", id, "submitter", m.Submitter, "copies", machine.Copies())
+	cm.Logger.Info("job committed", "job", id, "submitter", m.Submitter, "copies", machine.Copies())
 	return machine.Copies(), nil
 }
 
@@ -131,12 +132,12 @@ func (c *commit) ask(ctx context.Context, a scheduler.Ask) (scheduler.Reply, err
 
 // begin records a commit or an early start, and starts offering the job's tasks. Sources hold all its
 // inputs, except the stored ones.
-func (e *Engine) begin(ctx context.Context, m *protocol.Manifest, fact ledger.Fact, sources []peer.ID) error {
+func (cm *committer) begin(ctx context.Context, m *protocol.Manifest, fact ledger.Fact, sources []peer.ID) error {
 	var splits scheduler.Splits
 	if len(m.Stored) > 0 && (!m.Early || fact.Body.Kind == protocol.Started) {
-		splits = e.Replicas.FindSplits(ctx, m)
+		splits = cm.Replicas.FindSplits(ctx, m)
 	}
-	return e.record(ctx, fact.Body.Job, fact.Body.Kind, func(now time.Time, j *job) {
+	return cm.record(ctx, fact.Body.Job, fact.Body.Kind, func(now time.Time, j *job) {
 		j.located = now
 		if len(m.Stored) == 0 || !m.Early || splits != nil { // the bundle's holders have no input that is read in place
 			j.coordinator.SetSources(sources)
@@ -146,21 +147,21 @@ func (e *Engine) begin(ctx context.Context, m *protocol.Manifest, fact ledger.Fa
 		}
 		// Another coordinator may have sent this very fact back already.
 		known := cmp.Or(j.plan.Ledger.Fact(protocol.Started), j.plan.Ledger.Fact(protocol.Committed))
-		first := known == nil || e.isOwnCopy(known, fact.Body)
-		e.loop.add(now, j, ledger.Batch{Facts: []ledger.Fact{fact}})
+		first := known == nil || cm.isOwnCopy(known, fact.Body)
+		cm.loop.add(now, j, ledger.Batch{Facts: []ledger.Fact{fact}})
 		if first {
-			e.loop.perform(now, j.coordinator.Begin(now))
+			cm.loop.perform(now, j.coordinator.Begin(now))
 		}
 	})
 }
 
 // isOwnCopy reports whether a fact in a ledger is the one that this node has just signed.
-func (e *Engine) isOwnCopy(known, own *protocol.Fact) bool {
-	return known.By == e.id && known.Kind == own.Kind && known.At.Unix() == own.At.Unix()
+func (cm *committer) isOwnCopy(known, own *protocol.Fact) bool {
+	return known.By == cm.id && known.Kind == own.Kind && known.At.Unix() == own.At.Unix()
 }
 
 // acceptCommit stores the manifest and the commit of a job that another coordinator is starting.
-func (e *Engine) acceptCommit(ctx context.Context, q *protocol.Commit) error {
+func (cm *committer) acceptCommit(ctx context.Context, q *protocol.Commit) error {
 	id := protocol.JobID(q.Manifest)
 	if _, err := protocol.OpenManifest(q.Manifest); err != nil {
 		return err
@@ -168,29 +169,29 @@ func (e *Engine) acceptCommit(ctx context.Context, q *protocol.Commit) error {
 	if len(q.Facts) > protocol.MaxReceiptBatch {
 		return errors.New("the request has too many facts")
 	}
-	if err := e.Store.Put(ctx, id, q.Manifest); err != nil {
+	if err := cm.Store.Put(ctx, id, q.Manifest); err != nil {
 		return fmt.Errorf("storing the manifest: %w", err)
 	}
-	if err := e.ensureJob(ctx, id, e.id); err != nil {
+	if err := cm.ensureJob(ctx, id, cm.id); err != nil {
 		return err
 	}
-	b, err := e.verify.open(ctx, &protocol.Done{Job: id, Facts: q.Facts})
+	b, err := cm.verify.open(ctx, &protocol.Done{Job: id, Facts: q.Facts})
 	if err != nil {
 		return err
 	}
-	return e.record(ctx, id, protocol.Committed, func(now time.Time, j *job) { e.loop.add(now, j, b) })
+	return cm.record(ctx, id, protocol.Committed, func(now time.Time, j *job) { cm.loop.add(now, j, b) })
 }
 
 // record calls add in the loop, and fails unless a fact of the given kind is then on disk. Otherwise
 // the job would not survive a restart.
-func (e *Engine) record(ctx context.Context, id protocol.CID, kind protocol.FactKind, add func(time.Time, *job)) error {
-	if err := e.ensureJob(ctx, id, e.id); err != nil {
+func (cm *committer) record(ctx context.Context, id protocol.CID, kind protocol.FactKind, add func(time.Time, *job)) error {
+	if err := cm.ensureJob(ctx, id, cm.id); err != nil {
 		return err
 	}
 	err := fmt.Errorf("job %s was not accepted: it has expired, or this node is stopping", id)
-	e.withJob(ctx, id, func(now time.Time, j *job) {
+	cm.withJob(ctx, id, func(now time.Time, j *job) {
 		add(now, j)
-		if err = nil; !e.loop.durable(j, kind) {
+		if err = nil; !cm.loop.writer.durable(j, kind) {
 			err = errNotWritten("the start", id)
 		}
 	})
@@ -199,69 +200,4 @@ func (e *Engine) record(ctx context.Context, id protocol.CID, kind protocol.Fact
 
 func errNotWritten(what string, job protocol.CID) error {
 	return fmt.Errorf("%s of job %s could not be written to this node's disk; free some space there, or use another node", what, job)
-}
-
-// Runnable fails with api.ErrNoCapableNode unless a live node, in any region, can run each stage.
-// If the job waits for nodes, one that is known but absent or paused suffices.
-// A verified job needs its quorum of such nodes in this region.
-func (e *Engine) Runnable(ctx context.Context, m *protocol.Manifest) error {
-	for deadline := time.Now().Add(capableWait); ; {
-		nodes := e.Cluster.Nodes()
-		e.Cluster.DiscoverLater(nodes)
-		if m.Policy.WaitForNode {
-			nodes = append(nodes, e.Cluster.Absent()...)
-		}
-		var blocked []int
-		for stage := range m.Stages {
-			needs := scheduler.NeedsOf(m, stage)
-			if len(nodes)-len(unable(m, nodes, needs)) < m.Policy.Quorum() {
-				blocked = append(blocked, stage)
-			}
-		}
-		if len(blocked) == 0 {
-			return nil
-		}
-		if time.Now().After(deadline) {
-			if m.Policy.Verifies() {
-				return errNoQuorum(m, nodes, blocked[0])
-			}
-			return e.runnableRemotely(ctx, m, nodes, blocked)
-		}
-		if !lifetime.Sleep(ctx, 100*time.Millisecond) {
-			return ctx.Err()
-		}
-	}
-}
-
-// unable returns the nodes that cannot run a task of a job.
-func unable(m *protocol.Manifest, nodes []scheduler.Node, needs protocol.Needs) []scheduler.Node {
-	return slices.DeleteFunc(slices.Clone(nodes), func(n scheduler.Node) bool {
-		return n.Can(needs) == "" || m.Policy.WaitForNode && n.CanLater(needs)
-	})
-}
-
-// errNoQuorum reports that too few nodes can run a stage of a verified job.
-func errNoQuorum(m *protocol.Manifest, nodes []scheduler.Node, stage int) error {
-	needs := scheduler.NeedsOf(m, stage)
-	others, why := unable(m, nodes, needs), "start more nodes"
-	if len(others) > 0 {
-		why = scheduler.Reasons(others, func(n *scheduler.Node) string { return n.Can(needs) })
-	}
-	return fmt.Errorf("%w: stage %q needs %d different nodes to verify its results, but only %d can run it: %s",
-		api.ErrNoCapableNode, m.Stages[stage].Name, m.Policy.Quorum(), len(nodes)-len(others), why)
-}
-
-// runnableRemotely fails unless other regions can run the stages that no local node can.
-func (e *Engine) runnableRemotely(ctx context.Context, m *protocol.Manifest, local []scheduler.Node, stages []int) error {
-	for _, stage := range stages {
-		needs := scheduler.NeedsOf(m, stage)
-		if len(m.Stages[stage].Steps) == 0 || len(e.requestLoans(ctx, protocol.Lend{Needs: needs, Slots: 1})) == 0 {
-			why := scheduler.Reasons(local, func(n *scheduler.Node) string { return n.Can(needs) })
-			if largest := scheduler.LargestOffer(local, needs); largest != "" {
-				why += "; " + largest
-			}
-			return fmt.Errorf("%w: stage %q: %s", api.ErrNoCapableNode, m.Stages[stage].Name, why)
-		}
-	}
-	return nil
 }

@@ -17,7 +17,7 @@ import (
 // counts as uncommitted until EndCustody, even if a coordinator has recorded the commit here, because
 // the others may not have it yet.
 func (e *Engine) StartEarly(ctx context.Context, doc []byte, sources []peer.ID) error {
-	id, m, err := e.admit(ctx, doc)
+	id, m, err := e.committer.admit(ctx, doc)
 	if err != nil {
 		return err
 	}
@@ -25,7 +25,7 @@ func (e *Engine) StartEarly(ctx context.Context, doc []byte, sources []peer.ID) 
 	if err != nil {
 		return err
 	}
-	if err := e.begin(ctx, m, fact, sources); err != nil {
+	if err := e.committer.begin(ctx, m, fact, sources); err != nil {
 		return err
 	}
 	e.withJob(ctx, id, func(now time.Time, j *job) {

@@ -13,12 +13,6 @@ import (
 	"github.com/meshnode/meshnode/scheduler"
 )
 
-// Bounds of prefetching the inputs of queued tasks.
-const (
-	maxPrefetches = 8
-	prefetchWait  = time.Minute
-)
-
 // perform carries out the effects that the state machines return.
 func (l *loop) perform(now time.Time, effects []scheduler.Effect) {
 	for _, e := range effects {
@@ -26,18 +20,18 @@ func (l *loop) perform(now time.Time, effects []scheduler.Effect) {
 		case scheduler.Send:
 			l.send(e.To, e.Message)
 		case scheduler.Start:
-			l.startSpan(now, e)
+			l.spans.start(now, e)
 		case scheduler.Fetch:
 			if j := l.jobs[e.Job]; j != nil {
-				l.executor.prefetch(j.plan.Manifest, e)
+				l.spans.executor.Prefetch(j.plan.Manifest, e)
 			}
 		case scheduler.Stop:
-			if t := l.running[jobTask{e.Job, e.Task}]; t != nil {
+			if t := l.spans.running[jobTask{e.Job, e.Task}]; t != nil {
 				t.cancel()
 			}
 		case scheduler.Recall:
-			if t := l.running[jobTask{e.Job, e.Task}]; t != nil {
-				l.collectSpan(now, t.span)
+			if t := l.spans.running[jobTask{e.Job, e.Task}]; t != nil {
+				l.spans.collect(now, t.span)
 			}
 		case scheduler.Granted:
 			if granted := l.granted[e.Slot]; granted != nil {

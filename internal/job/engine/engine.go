@@ -1,5 +1,5 @@
 // Package engine runs jobs on a node. It drives the state machines of package scheduler: a coordinator
-// (coordinator) for each job that the node knows, and the node's one worker.
+// for each job that the node knows, and the node's one worker. Package executor runs the worker's tasks.
 //
 // A single goroutine, the loop, owns those machines. Other goroutines verify signatures, read the
 // disk and run tasks, and pass closures to the loop. No closure crosses the package's boundary, and
@@ -22,6 +22,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/job/executor"
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/protocol"
@@ -35,12 +36,6 @@ type Repair interface {
 	Forget(job protocol.CID)
 }
 
-// Memos is the replicated store of memoized results.
-type Memos interface {
-	Read(ctx context.Context, name protocol.EntryName) (*protocol.Entry, error)
-	Change(ctx context.Context, name protocol.EntryName, change scheduler.Change) (*protocol.Entry, error)
-}
-
 // Config holds the dependencies of an Engine. Every field but Lies is required.
 type Config struct {
 	Cluster  *cluster.Cluster
@@ -48,7 +43,7 @@ type Config struct {
 	Ledgers  *ledger.Store
 	Replicas *replica.Service
 	Runner   *task.Runner
-	Memos    Memos
+	Memos    executor.Memos
 	Repair   Repair
 	Group    *lifetime.Group
 	Logger   *slog.Logger
@@ -87,14 +82,10 @@ func (d *deps) diskFull() string {
 
 // Engine runs the jobs of one node.
 type Engine struct {
-	*deps
-	loop    *loop
-	verify  verifier
-	resumed chan struct{} // closed when the open jobs on disk have been loaded
+	*loader
+	committer *committer
+	sweeper   *sweeper
 }
-
-// errStopping is returned when the loop exits before it has handled a request.
-var errStopping = fmt.Errorf("the node is stopping: %w", context.Canceled)
 
 // New returns an Engine and registers its RPC handlers. It starts nothing.
 func New(cfg Config) (*Engine, error) {
@@ -103,7 +94,9 @@ func New(cfg Config) (*Engine, error) {
 		return nil, fmt.Errorf("reading the list of ended jobs: %w", err)
 	}
 	d := &deps{Config: cfg, id: cfg.Cluster.ID(), archive: archive}
-	e := &Engine{deps: d, loop: newLoop(d), verify: verifier{d}, resumed: make(chan struct{})}
+	ld := &loader{deps: d, loop: newLoop(d), verify: verifier{d}}
+	e := &Engine{loader: ld, committer: &committer{ld}}
+	e.sweeper = &sweeper{loader: ld, sampleClocks: e.SampleClocks, resumed: make(chan struct{})}
 	cfg.Cluster.OnCapabilities(func(ctx context.Context) { e.loop.post(ctx, e.loop.refresh) })
 	e.register(cfg.Cluster.Wire)
 	return e, nil
@@ -113,18 +106,18 @@ func New(cfg Config) (*Engine, error) {
 func (e *Engine) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	wg.Go(func() { e.loop.executor.report(ctx) })
+	wg.Go(func() { e.loop.spans.executor.Report(ctx) })
 	wg.Go(func() { e.reconcile(ctx) })
 	wg.Go(func() {
-		e.resume(ctx)
-		e.sweep(ctx)
+		e.sweeper.resume(ctx)
+		e.sweeper.run(ctx)
 	})
 	e.loop.run(ctx)
 }
 
 // AwaitResumed waits until the jobs on this node's disk can be queried.
 func (e *Engine) AwaitResumed(ctx context.Context) error {
-	if !lifetime.Await(ctx, e.resumed) {
+	if !lifetime.Await(ctx, e.sweeper.resumed) {
 		return ctx.Err()
 	}
 	return nil
@@ -137,14 +130,6 @@ func (e *Engine) Load(ctx context.Context) (running, queued int) {
 		running += e.loop.worker.Yielded() // peers need not know of these, but a pause waits for them
 	})
 	return running, queued
-}
-
-// do runs f in the loop, and fails if the loop or ctx ends first.
-func (e *Engine) do(ctx context.Context, f func(now time.Time)) error {
-	if !e.loop.do(ctx, f) {
-		return cmp.Or(ctx.Err(), errStopping)
-	}
-	return nil
 }
 
 // Drain makes the worker return its queued tasks, and with all its running ones too. The node must
@@ -190,7 +175,7 @@ func (e *Engine) SendLedger(ctx context.Context, id protocol.CID) error {
 func (e *Engine) SyncLedger(ctx context.Context, id protocol.CID) {
 	e.withJob(ctx, id, func(now time.Time, j *job) {
 		e.loop.refreshIfStale(now)
-		e.loop.perform(now, j.coordinator.SetNodes(now, e.loop.candidates(j)))
+		e.loop.perform(now, j.coordinator.SetNodes(now, e.loop.members.candidates(j)))
 		e.loop.announce(j)
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/job/executor"
 	"github.com/meshnode/meshnode/internal/job/jobtest"
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
@@ -23,13 +24,13 @@ func TestTail(t *testing.T) {
 	for i := range 100 {
 		fmt.Fprintf(&long, "line %d\n", i)
 	}
-	if got := tail([]byte(long.String())); !bytes.HasPrefix(got, []byte("line 80\n")) || bytes.Count(got, []byte("\n")) != tailLines {
+	if got := executor.LogTail([]byte(long.String())); !bytes.HasPrefix(got, []byte("line 80\n")) || bytes.Count(got, []byte("\n")) != executor.TailLines {
 		t.Errorf("the tail is %q", got)
 	}
-	if got := tail([]byte("one\ntwo")); string(got) != "one\ntwo" {
+	if got := executor.LogTail([]byte("one\ntwo")); string(got) != "one\ntwo" {
 		t.Errorf("the tail is %q", got)
 	}
-	if got := tail(bytes.Repeat([]byte("x"), 3*protocol.MaxTail)); len(got) != protocol.MaxTail {
+	if got := executor.LogTail(bytes.Repeat([]byte("x"), 3*protocol.MaxTail)); len(got) != protocol.MaxTail {
 		t.Errorf("the tail has %d bytes", len(got))
 	}
 }
@@ -42,7 +43,7 @@ func TestRepeatedAnnouncementsGetReceiptsOnce(t *testing.T) {
 		n.inLoop(t, func(now time.Time, l *loop) {
 			for i, after := range []time.Duration{0, replyEvery - 1, replyEvery} {
 				for range 100 { // from the node itself, so that the replies land in its inbox
-					l.onAnnounce(now.Add(after), n.id, &protocol.Announce{Job: job, Want: true})
+					l.dispatcher.onAnnounce(now.Add(after), n.id, &protocol.Announce{Job: job, Want: true})
 				}
 				for _, m := range l.inbox {
 					facts[i] += len(m.(*protocol.Done).Facts)
@@ -123,11 +124,11 @@ func TestAcknowledgedCommitIsOnDisk(t *testing.T) {
 		}
 		key := ledger.FactRecord(job, b.Facts[0].Signed).Key
 		must(t, n.Store.DeleteMeta(key))
-		must(t, n.acceptCommit(t.Context(), &protocol.Commit{Manifest: doc, Facts: []protocol.Signed{b.Facts[0].Signed}}))
+		must(t, n.committer.acceptCommit(t.Context(), &protocol.Commit{Manifest: doc, Facts: []protocol.Signed{b.Facts[0].Signed}}))
 		if _, err := n.Store.GetMeta(key); err != nil {
 			t.Errorf("the acknowledged commit is not on disk: %v", err)
 		}
-		if err := n.acceptCommit(t.Context(), &protocol.Commit{Manifest: doc}); err != nil {
+		if err := n.committer.acceptCommit(t.Context(), &protocol.Commit{Manifest: doc}); err != nil {
 			t.Errorf("a commit that is on disk was not acknowledged again: %v", err)
 		}
 	})
@@ -141,7 +142,7 @@ func TestFailedWritesAreNotAcknowledged(t *testing.T) {
 		commit, err := ledger.SignFact(protocol.Fact{Job: job, Kind: protocol.Committed, At: time.Now(), Copies: 1}, key)
 		must(t, err)
 		must(t, n.Store.Close())
-		if n.begin(t.Context(), jobtest.Manifest(1), commit, nil) == nil {
+		if n.committer.begin(t.Context(), jobtest.Manifest(1), commit, nil) == nil {
 			t.Error("a commit was acknowledged")
 		}
 		if n.hold(t, &protocol.Hold{Job: job, Receipts: receipts}) == nil {

@@ -14,7 +14,7 @@ import (
 )
 
 func TestEachPeerHasItsOwnQuota(t *testing.T) {
-	l := &loop{events: make(chan func(time.Time), maxEvents), done: make(chan struct{})}
+	l := newEventQueue()
 	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
 	handled := 0

@@ -30,14 +30,14 @@ func (e *Engine) register(w *rpc.Wire) {
 			err = e.Replicas.StoreInline(ctx, q.Sent)
 		}
 		if err == nil {
-			copies, err = e.commit(ctx, q.Manifest, q.InputCopies)
+			copies, err = e.committer.commit(ctx, q.Manifest, q.InputCopies)
 		}
 		return &protocol.SubmitAnswer{Answerer: e.Replicas.Room(), Copies: copies, NoCapableNode: errors.Is(err, api.ErrNoCapableNode)}, err
 	})
 	rpc.Handle(w, protocol.CommitCall, func(ctx context.Context, _ peer.ID, q *protocol.Commit) (*protocol.PlainAnswer, error) {
 		err := replica.ErrDraining
 		if !e.Cluster.Leaving() {
-			err = e.acceptCommit(ctx, q)
+			err = e.committer.acceptCommit(ctx, q)
 		}
 		return &protocol.PlainAnswer{Answerer: e.Replicas.Room()}, err
 	})
@@ -46,8 +46,8 @@ func (e *Engine) register(w *rpc.Wire) {
 	rpc.Handle(w, protocol.ExplainCall, e.explain)
 	rpc.Handle(w, protocol.CancelCall, e.cancel)
 	rpc.Handle(w, protocol.LendCall, e.lend)
-	rpc.Handle(w, livelog.Call, e.loop.executor.logs.Serve)
-	rpc.Handle(w, livelog.OutputCall, e.loop.executor.outputs.Serve)
+	rpc.Handle(w, livelog.Call, e.loop.spans.executor.Logs.Serve)
+	rpc.Handle(w, livelog.OutputCall, e.loop.spans.executor.Outputs.Serve)
 }
 
 // runs returns one page of a job's finished runs.
@@ -101,7 +101,7 @@ func (e *Engine) cancel(ctx context.Context, _ peer.ID, q *protocol.Cancel) (*pr
 		e.loop.add(now, j, b)
 		e.loop.forward(now, j, b)
 		// A full disk refuses the record of a removal until the removal has freed some space.
-		durable := fact.Run != nil && len(j.unwritten) == 0 || e.loop.durable(j, fact.Kind)
+		durable := fact.Run != nil && len(j.unwritten) == 0 || e.loop.writer.durable(j, fact.Kind)
 		if !durable && fact.Kind != protocol.Removed {
 			err = errNotWritten("the cancellation", q.Job)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/job/client"
+	"github.com/meshnode/meshnode/internal/job/executor"
 	"github.com/meshnode/meshnode/internal/job/jobtest"
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/internal/job/submit"
@@ -93,7 +94,7 @@ func startMesh(t *testing.T, nodes int) *testMesh {
 
 func newTestNode(t *testing.T, tm *testMesh, m *clustertest.Member) *testNode {
 	store, replicas := jobtest.Storage(t, m)
-	runner := task.NewRunner(task.Config{Store: store, Funcs: testFuncs, Dir: m.Dir, Inputs: Inputs{Replicas: replicas, Logger: m.Logger}})
+	runner := task.NewRunner(task.Config{Store: store, Funcs: testFuncs, Dir: m.Dir, Inputs: executor.Inputs{Replicas: replicas, Logger: m.Logger}})
 	repair := &fakeRepair{}
 	e, err := New(Config{
 		Cluster: m.Cluster, Store: store, Ledgers: ledger.NewStore(store, m.Logger), Replicas: replicas, Runner: runner,

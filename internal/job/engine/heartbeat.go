@@ -6,6 +6,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/net/mesh/load"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -61,69 +62,94 @@ func (all heartbeats) to(id peer.ID) *heartbeat {
 	return all[id]
 }
 
-// sendHeartbeats tells the coordinators of this node's tasks, and its fellow coordinators, that it
+// heartbeater sends this node's heartbeats and its load, and passes the heartbeats of others to the
+// coordinators. The loop owns it.
+//
+// A recipient gets one heartbeat in each round, within the protocol's limits. If the jobs do not all
+// fit, they take turns.
+type heartbeater struct {
+	*deps
+	loop     *loop
+	sent     time.Time // of the last round
+	firstJob int       // the index of the job with which the next round begins
+}
+
+// sendAll tells the coordinators of this node's tasks, and its fellow coordinators, that it
 // is alive and what it holds.
-func (l *loop) sendHeartbeats(now time.Time) {
+func (hb *heartbeater) sendAll(now time.Time) {
 	out := heartbeats{}
-	claims := l.worker.Claims(now)
+	claims := hb.loop.worker.Claims(now)
 	for _, c := range claims { // running tasks of all jobs go before queued ones
-		for _, id := range l.coordinatorsOf(c.Job) {
+		for _, id := range hb.loop.coordinatorsOf(c.Job) {
 			out.to(id).claim(protocol.Claim{Job: c.Job, Tasks: slices.Clone(c.Tasks[:c.Running]), Running: c.Running})
 		}
 	}
 	for _, c := range claims {
-		for _, id := range l.coordinatorsOf(c.Job) {
+		for _, id := range hb.loop.coordinatorsOf(c.Job) {
 			out.to(id).claim(protocol.Claim{Job: c.Job, Tasks: c.Tasks[c.Running:]})
 		}
 	}
-	l.addCoordinated(now, out)
+	hb.addCoordinated(now, out)
 	for id, h := range out {
-		h.Boot = l.Cluster.Boot()
-		h.Clock = l.Cluster.Clock.Local()
-		l.send(id, &h.Ping)
+		h.Boot = hb.Cluster.Boot()
+		h.Clock = hb.Cluster.Clock.Local()
+		hb.loop.send(id, &h.Ping)
 	}
 }
 
 // addCoordinated names the jobs that this node coordinates to their other coordinators. The next
 // round begins with the first job that did not fit in this one.
-func (l *loop) addCoordinated(now time.Time, out heartbeats) {
-	jobs := slices.Collect(l.open.all())
-	first, overflowed := min(l.pingFrom, len(jobs)), false
-	l.pingFrom = 0
+func (hb *heartbeater) addCoordinated(now time.Time, out heartbeats) {
+	jobs := slices.Collect(hb.loop.open.all())
+	first, overflowed := min(hb.firstJob, len(jobs)), false
+	hb.firstJob = 0
 	for i := range jobs {
 		at := (first + i) % len(jobs)
 		coordinators := jobs[at].coordinator.Stewards()
-		if !slices.Contains(coordinators, l.id) || jobs[at].coordinator.Waking(now) {
+		if !slices.Contains(coordinators, hb.id) || jobs[at].coordinator.Waking(now) {
 			continue
 		}
 		for _, id := range coordinators {
-			if id != l.id && !out.to(id).coordinates(jobs[at].plan.Job) && !overflowed {
-				l.pingFrom, overflowed = at, true
+			if id != hb.id && !out.to(id).coordinates(jobs[at].plan.Job) && !overflowed {
+				hb.firstJob, overflowed = at, true
 			}
 		}
 	}
 }
 
-func (l *loop) onHeartbeat(now time.Time, from peer.ID, p *protocol.Ping) {
-	l.observeHeartbeatClock(now, from, p.Clock)
+// announceLoad gossips this node's load and capabilities.
+func (hb *heartbeater) announceLoad() {
+	bounded := func(n int64) int64 { return min(max(0, n), protocol.MaxBytes) } // peers reject other values
+	running, queued := hb.loop.load()
+	blocks, size := hb.Store.Stats()
+	hb.Cluster.SetUsage(hb.loop.worker.Usage())
+	hb.Cluster.Announce(load.Load{
+		Running: running, Queued: queued, Has: hb.Cluster.Capabilities(),
+		FreeMemory: bounded(hb.loop.worker.Free().Memory), FreeDisk: bounded(hb.Store.FreeDisk()),
+		Blocks: bounded(blocks), Bytes: bounded(size),
+	})
+}
+
+func (hb *heartbeater) receive(now time.Time, from peer.ID, p *protocol.Ping) {
+	hb.loop.observeHeartbeatClock(now, from, p.Clock)
 	claims := map[protocol.CID]protocol.Claim{}
-	if len(p.Claims) > 0 && l.Cluster.HasRole(from, protocol.RoleWork) {
+	if len(p.Claims) > 0 && hb.Cluster.HasRole(from, protocol.RoleWork) {
 		for _, c := range p.Claims {
-			if j := l.open.byID[c.Job]; j != nil {
-				claims[c.Job], l.open.awake[c.Job] = c, j
+			if j := hb.loop.open.byID[c.Job]; j != nil {
+				claims[c.Job], hb.loop.open.awake[c.Job] = c, j
 			}
 		}
-		if l.Cluster.IsRemote(from) {
-			l.loans.renew(now, from, p.Boot)
+		if hb.Cluster.IsRemote(from) {
+			hb.loop.loans.renew(now, from, p.Boot)
 		}
 	}
 	for _, id := range p.Jobs {
-		if j := l.jobs[id]; j != nil {
+		if j := hb.loop.jobs[id]; j != nil {
 			j.coordinator.Fellow(now, from)
 		}
 	}
-	for j := range l.open.active() {
+	for j := range hb.loop.open.active() {
 		c := claims[j.plan.Job]
-		l.perform(now, j.coordinator.Pinged(now, from, p.Boot, c.Tasks, c.Running))
+		hb.loop.perform(now, j.coordinator.Pinged(now, from, p.Boot, c.Tasks, c.Running))
 	}
 }

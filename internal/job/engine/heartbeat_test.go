@@ -44,11 +44,11 @@ func TestHeartbeatsRotateThroughJobs(t *testing.T) {
 			l.fill(now, job)
 			fellow := scheduler.Node{ID: "fellow"}
 			for _, j := range l.jobs {
-				j.coordinator.SetNodes(now, append([]scheduler.Node{fellow}, l.nodes...))
+				j.coordinator.SetNodes(now, append([]scheduler.Node{fellow}, l.members.nodes...))
 			}
 			for range rounds {
 				out := heartbeats{}
-				l.addCoordinated(now, out)
+				l.heartbeater.addCoordinated(now, out)
 				for _, job := range out.to(fellow.ID).Jobs {
 					named[job] = true
 				}
@@ -67,9 +67,9 @@ func TestSuspendedNodeDoesNotCoordinateAtOnce(t *testing.T) {
 		for _, n := range nodes {
 			before, after, acting := heartbeats{}, heartbeats{}, false
 			n.inLoop(t, func(now time.Time, l *loop) {
-				l.addCoordinated(now, before)
+				l.heartbeater.addCoordinated(now, before)
 				l.stepped = l.stepped.Add(-suspendedAfter)
-				l.addCoordinated(l.now(), after)
+				l.heartbeater.addCoordinated(l.now(), after)
 				acting = l.jobs[job].coordinator.Acting()
 			})
 			if len(before) != 1 || len(after) != 0 || acting {

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 	"time"
 
@@ -102,10 +101,10 @@ func (l *loop) newJob(now time.Time, id protocol.CID, m *protocol.Manifest) *job
 	l.jobs[id] = j
 	l.open.add(j)
 	l.manifests.Store(id, m)
-	if !l.Cluster.IsLocal(j.home) && l.remote[j.home] == nil {
-		l.refreshRemote()
+	if !l.Cluster.IsLocal(j.home) && l.members.remote[j.home] == nil {
+		l.members.refreshRemote()
 	}
-	l.perform(now, j.coordinator.SetNodes(now, l.candidates(j)))
+	l.perform(now, j.coordinator.SetNodes(now, l.members.candidates(j)))
 	return j
 }
 
@@ -130,28 +129,17 @@ func (l *loop) loadJob(now time.Time, id protocol.CID, m *protocol.Manifest, sto
 	case j.ended && len(history) > 0:
 		j.coordinator.SetHistory(history)
 	case !j.ended:
-		l.unarchive(j) // in case the record of its end was lost
-		l.Cluster.DiscoverLater(l.nodes)
+		l.writer.unarchive(j) // in case the record of its end was lost
+		l.Cluster.DiscoverLater(l.members.nodes)
 		l.Repair.Track(scheduler.RepairGroup{Key: string(id), Copies: min(2, len(l.Cluster.Storing())), Since: now, Growing: true})
 	}
 	return true
 }
 
-// candidates returns the nodes that may coordinate and run a job.
-func (l *loop) candidates(j *job) []scheduler.Node {
-	switch {
-	case !l.Cluster.IsLocal(j.home):
-		return l.remote[j.home]
-	case j.plan.Manifest.Policy.WaitForNode:
-		return slices.Concat(l.nodes, l.absent)
-	}
-	return l.nodes
-}
-
 // reassign updates a job's view of the nodes, and announces the job if its coordinators change.
 func (l *loop) reassign(now time.Time, j *job) {
 	before := j.coordinator.Stewards()
-	l.perform(now, j.coordinator.SetNodes(now, l.candidates(j)))
+	l.perform(now, j.coordinator.SetNodes(now, l.members.candidates(j)))
 	if !slices.Equal(before, j.coordinator.Stewards()) {
 		l.announce(j)
 	}
@@ -209,7 +197,7 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 	if fromDisk {
 		j.coordinator.Resumed()
 	} else {
-		l.write(j, added)
+		l.writer.write(j, added)
 	}
 	if stopped && !j.ended {
 		l.perform(now, l.worker.Unqueue(j.plan.Job))
@@ -231,27 +219,6 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 		l.noteVersion(j)
 	}
 	j.noteMilestone()
-}
-
-// write stores new records, or queues them in order if the disk refuses.
-func (l *loop) write(j *job, b ledger.Batch) {
-	records := ledger.ReceiptRecords(j.plan.Job, b.Receipts)
-	for _, f := range b.Facts {
-		records = append(records, ledger.FactRecord(j.plan.Job, f.Signed))
-	}
-	if len(records) == 0 {
-		return
-	}
-	l.unarchive(j) // first, so that a crash cannot leave a stale summary
-	if len(j.unwritten) > 0 || !l.Ledgers.Write(records...) {
-		j.unwritten = append(j.unwritten, records...)
-		l.unwritten = true
-	}
-}
-
-// durable reports whether a fact of the given kind is on disk. It retries a write that failed.
-func (l *loop) durable(j *job, kind protocol.FactKind) bool {
-	return l.Ledgers.WriteAny(j.plan.Job, j.plan.Ledger.Stated(kind))
 }
 
 // end stops a job's local tasks, tells its workers, and hands its data over to repair.
@@ -319,34 +286,11 @@ func (l *loop) evictOldest(now time.Time, idle time.Duration) bool {
 			oldest = j
 		}
 	}
-	if oldest == nil || !l.archiveJob(oldest) {
+	if oldest == nil || !l.writer.archiveJob(oldest) {
 		return false
 	}
 	l.remove(oldest.plan.Job)
 	return true
-}
-
-// archiveJob stores the summary of an ended job whose ledger is on disk, and reports whether it did.
-func (l *loop) archiveJob(j *job) bool {
-	if j.archived || len(j.unwritten) > 0 {
-		return j.archived
-	}
-	err := l.archive.Put(j.summary(), j.coordinator.History())
-	if err != nil && !errors.Is(err, storage.ErrFull) {
-		l.Logger.Warn("failed to archive an ended job", "error", err)
-	}
-	j.archived = err == nil
-	return j.archived
-}
-
-func (l *loop) unarchive(j *job) {
-	if !j.archived {
-		return
-	}
-	j.archived = false
-	if err := l.archive.Remove(j.plan.Job); err != nil {
-		l.Logger.Warn("failed to remove an outdated summary", "job", j.plan.Job, "error", err)
-	}
 }
 
 func (l *loop) remove(id protocol.CID) {

@@ -48,11 +48,11 @@ func (s *Slot) Grant() (g task.Grant) {
 }
 
 // grantOf returns what the worker has reserved for a span of tasks.
-func (l *loop) grantOf(j *job, e scheduler.Start) task.Grant {
+func (sr *spanRunner) grantOf(j *job, e scheduler.Start) task.Grant {
 	m := j.plan.Manifest
 	g := task.Grant{GPUs: e.GPUs, Memory: e.Memory}
 	if !m.Policy.Once { // this node may be borrowed, and then is not among the candidates
-		g.MemoryCeiling = max(l.Cluster.Capabilities().Memory, scheduler.MemoryCeiling(m, e.Task.Stage, l.candidates(j)))
+		g.MemoryCeiling = max(sr.Cluster.Capabilities().Memory, scheduler.MemoryCeiling(m, e.Task.Stage, sr.loop.members.candidates(j)))
 	}
 	return g
 }

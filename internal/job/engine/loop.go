@@ -10,7 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/data/replica"
-	"github.com/meshnode/meshnode/internal/net/mesh/load"
+	"github.com/meshnode/meshnode/internal/job/executor"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
@@ -21,12 +21,6 @@ const (
 	idleTickEvery = time.Second
 	// refreshEvery is how old the loop's view of the members may get while jobs run.
 	refreshEvery = time.Second
-	// maxEvents bounds the loop's queue. Senders block when it is full.
-	maxEvents = 1024
-	// maxPeerEvents bounds the queued messages of one peer: enough to keep the loop busy, and few
-	// enough not to delay other peers. A faster peer blocks, its stream fills up, and its own outbox
-	// drops the rest.
-	maxPeerEvents = 16
 	// locateEvery is how often an acting coordinator looks up the holders of its job's inputs.
 	locateEvery = 10 * time.Second
 	// restingFactor stretches the intervals of lookups and digests for a queued script.
@@ -36,14 +30,11 @@ const (
 	suspendedAfter = 5 * time.Second
 )
 
-// loop owns the state machines. Only the goroutine in run may call its methods, except for do, post
-// and postFrom.
+// loop owns the state machines and the jobs in memory. Only the goroutine in run may call its methods
+// and those of its parts. Other goroutines use the eventQueue.
 type loop struct {
 	*deps
-	events   chan func(now time.Time)
-	done     chan struct{} // closed when run has returned
-	quotas   sync.Map      // peer.ID -> chan struct{}; bounded by the members that the mesh remembers
-	executor *executor
+	*eventQueue
 
 	askingTime sync.Map // peer.ID -> true while a request for its time is in flight
 
@@ -54,35 +45,38 @@ type loop struct {
 
 	jobs    map[protocol.CID]*job
 	open    openJobs
-	running map[jobTask]*startedTask
 	granted map[uint64]chan struct{} // by the call slots that are waiting
+	inbox   []protocol.Message       // from this node to itself
 
-	nodes   []scheduler.Node            // of this region, and borrowed workers
-	absent  []scheduler.Node            // members of this region that are offline
-	remote  map[string][]scheduler.Node // of other regions whose jobs have tasks here
-	loans   loans
-	acks    ackQueue
-	replies replyLimiter
-	inbox   []protocol.Message // from this node to itself
+	members     memberView
+	loans       loans
+	dispatcher  dispatcher
+	heartbeater heartbeater
+	spans       spanRunner
+	writer      ledgerWriter
 
-	stepped   time.Time // the wall-clock time of the last step
-	refreshed time.Time
-	pinged    time.Time
-	pingFrom  int    // the index of the job with which the next round of heartbeats begins
-	full      string // why the disk was full at the last tick, or ""
-	unwritten bool   // a job may have records that the disk refused
+	stepped time.Time // the wall-clock time of the last step
+	full    string    // why the disk was full at the last tick, or ""
 }
 
 func newLoop(d *deps) *loop {
 	l := &loop{
-		deps: d, events: make(chan func(time.Time), maxEvents), done: make(chan struct{}),
+		deps: d, eventQueue: newEventQueue(),
 		worker:  scheduler.NewWorkerWith(d.Cluster.Capabilities(), newRand()),
 		courier: scheduler.NewCourier(rand.Uint64() >> 1), clock: scheduler.NewClock(), reconciler: scheduler.NewReconciler(d.id),
 		jobs: map[protocol.CID]*job{}, open: newOpenJobs(),
-		running: map[jobTask]*startedTask{}, granted: map[uint64]chan struct{}{},
+		granted: map[uint64]chan struct{}{},
 	}
 	l.loans = loans{loop: l, workers: map[peer.ID]*borrowed{}}
-	l.executor = newExecutor(l)
+	l.members = memberView{deps: d, open: &l.open}
+	l.dispatcher = dispatcher{deps: d, loop: l}
+	l.heartbeater = heartbeater{deps: d, loop: l}
+	l.writer = ledgerWriter{deps: d}
+	l.spans = spanRunner{deps: d, loop: l, running: map[jobTask]*startedTask{}}
+	l.spans.executor = executor.New(executor.Config{
+		Cluster: d.Cluster, Store: d.Store, Replicas: d.Replicas, Runner: d.Runner, Memos: d.Memos,
+		Reporter: &l.spans, Group: d.Group, Logger: d.Logger, Lies: d.Lies,
+	})
 	for _, entry := range d.archive.Entries() {
 		if d.Cluster.IsLocal(entry.Region) {
 			l.reconciler.Set(entry.Job, entry.Copies, entry.Version)
@@ -92,54 +86,6 @@ func newLoop(d *deps) *loop {
 }
 
 func newRand() *rand.Rand { return rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())) }
-
-// do runs f in the loop and waits for it. It returns false if f did not run.
-func (l *loop) do(ctx context.Context, f func(now time.Time)) bool {
-	ran := make(chan struct{})
-	if !l.post(ctx, func(now time.Time) { f(now); close(ran) }) {
-		return false
-	}
-	select {
-	case <-ran:
-		return true
-	case <-l.done:
-		return false
-	}
-}
-
-// post queues f without waiting for it to run.
-func (l *loop) post(ctx context.Context, f func(now time.Time)) bool {
-	select {
-	case l.events <- f:
-		return true
-	case <-ctx.Done():
-		return false
-	case <-l.done:
-		return false
-	}
-}
-
-// postFrom is like post for a peer's message. It blocks while that peer has too many in the queue,
-// so a flood delays only its sender.
-func (l *loop) postFrom(ctx context.Context, from peer.ID, f func(now time.Time)) bool {
-	entry, known := l.quotas.Load(from)
-	if !known {
-		entry, _ = l.quotas.LoadOrStore(from, make(chan struct{}, maxPeerEvents))
-	}
-	quota := entry.(chan struct{})
-	select {
-	case quota <- struct{}{}:
-	case <-ctx.Done():
-		return false
-	case <-l.done:
-		return false
-	}
-	ok := l.post(ctx, func(now time.Time) { <-quota; f(now) })
-	if !ok {
-		<-quota
-	}
-	return ok
-}
 
 // background runs work outside the loop, and then the function that it returns inside.
 func (l *loop) background(work func(ctx context.Context) (then func(now time.Time))) {
@@ -166,7 +112,7 @@ func (l *loop) run(ctx context.Context) {
 			continue
 		case <-changed:
 			changed = l.Cluster.Changed()
-			if l.refreshed = (time.Time{}); len(l.open.byID) > 0 {
+			if l.members.refreshed = (time.Time{}); len(l.open.byID) > 0 {
 				l.refresh(l.now())
 			}
 		case <-timer.C:
@@ -183,12 +129,12 @@ func (l *loop) run(ctx context.Context) {
 // shutDown cancels the running tasks, and archives the ended jobs so that the next start need not
 // load them.
 func (l *loop) shutDown() {
-	for _, t := range l.running {
+	for _, t := range l.spans.running {
 		t.cancel()
 	}
 	for _, j := range l.jobs {
 		if j.ended {
-			l.archiveJob(j)
+			l.writer.archiveJob(j)
 		}
 	}
 }
@@ -208,7 +154,7 @@ func (l *loop) now() time.Time {
 
 // busy reports whether a timeout may expire soon.
 func (l *loop) busy() bool {
-	messagesPending := len(l.acks.owed) > 0 || l.courier.Waiting() > 0
+	messagesPending := len(l.dispatcher.acks.owed) > 0 || l.courier.Waiting() > 0
 	return len(l.open.byID) > 0 || messagesPending || l.worker.Waiting()
 }
 
@@ -234,20 +180,20 @@ func (l *loop) tick(now time.Time) {
 	}
 	l.locateInputs(now, unlocated)
 	if active || l.worker.Waiting() {
-		l.perform(now, l.worker.Tick(now, l.id, l.nodes, l.Cluster.Capabilities()))
+		l.perform(now, l.worker.Tick(now, l.id, l.members.nodes, l.Cluster.Capabilities()))
 	}
 	l.resend(now)
-	if now.Sub(l.pinged) >= protocol.PingEvery {
-		l.pinged = now
-		l.sendHeartbeats(now)
-		l.announceLoad()
+	if now.Sub(l.heartbeater.sent) >= protocol.PingEvery {
+		l.heartbeater.sent = now
+		l.heartbeater.sendAll(now)
+		l.heartbeater.announceLoad()
 		l.evict(now)
 	}
 	if active {
 		l.refreshIfStale(now)
 		l.loans.borrow(now)
 	}
-	l.acks.flush(now, l.send)
+	l.dispatcher.acks.flush(now, l.send)
 	l.flushInbox(now)
 }
 
@@ -282,15 +228,8 @@ func (l *loop) checkDisk(now time.Time) {
 	}
 	l.full = full
 	l.perform(now, l.worker.SetRoom(full))
-	if full != "" || !l.unwritten {
-		return
-	}
-	l.unwritten = false
-	for _, j := range l.jobs {
-		for len(j.unwritten) > 0 && l.Ledgers.Write(j.unwritten[0]) {
-			j.unwritten = j.unwritten[1:]
-		}
-		l.unwritten = l.unwritten || len(j.unwritten) > 0
+	if full == "" {
+		l.writer.retry(l.jobs)
 	}
 }
 
@@ -338,12 +277,9 @@ func (l *loop) locateSplits(began time.Time, j *job) {
 
 // refresh tells the coordinator of each open job which nodes are alive and how loaded they are.
 func (l *loop) refresh(now time.Time) {
-	l.refreshed = now
-	l.nodes = append(l.Cluster.Nodes(), l.loans.current(now)...)
-	l.absent = l.Cluster.Absent()
-	l.refreshRemote()
+	l.members.refresh(now, l.loans.current(now))
 	if len(l.open.byID) > 0 {
-		l.Cluster.DiscoverLater(l.nodes)
+		l.Cluster.DiscoverLater(l.members.nodes)
 	}
 	for j := range l.open.all() {
 		l.reassign(now, j)
@@ -351,46 +287,14 @@ func (l *loop) refresh(now time.Time) {
 }
 
 func (l *loop) refreshIfStale(now time.Time) {
-	if now.Sub(l.refreshed) >= refreshEvery {
+	if now.Sub(l.members.refreshed) >= refreshEvery {
 		l.refresh(now)
 	}
-}
-
-// refreshRemote updates the members of the other regions whose jobs have tasks here.
-func (l *loop) refreshRemote() {
-	remote := map[string][]scheduler.Node{}
-	for _, j := range l.open.byID {
-		if _, done := remote[j.home]; done || l.Cluster.IsLocal(j.home) {
-			continue
-		}
-		nodes := l.remote[j.home] // the last known state
-		if members, known := l.Cluster.WatchRegion(j.home); known {
-			nodes = nil
-			for _, m := range members {
-				nodes = append(nodes, l.Cluster.Node(m))
-			}
-		}
-		remote[j.home] = nodes
-	}
-	l.remote = remote
 }
 
 func (l *loop) load() (running, queued int) {
 	running, queued = l.worker.Load()
 	return running + l.worker.CallSlots(), queued
-}
-
-// announceLoad gossips this node's load and capabilities.
-func (l *loop) announceLoad() {
-	bounded := func(n int64) int64 { return min(max(0, n), protocol.MaxBytes) } // peers reject other values
-	running, queued := l.load()
-	blocks, size := l.Store.Stats()
-	l.Cluster.SetUsage(l.worker.Usage())
-	l.Cluster.Announce(load.Load{
-		Running: running, Queued: queued, Has: l.Cluster.Capabilities(),
-		FreeMemory: bounded(l.worker.Free().Memory), FreeDisk: bounded(l.Store.FreeDisk()),
-		Blocks: bounded(blocks), Bytes: bounded(size),
-	})
 }
 
 func (l *loop) send(to peer.ID, m protocol.Message) {
@@ -406,6 +310,6 @@ func (l *loop) flushInbox(now time.Time) {
 	for len(l.inbox) > 0 {
 		m := l.inbox[0]
 		l.inbox = l.inbox[1:]
-		l.handle(now, l.id, m)
+		l.dispatcher.handle(now, l.id, m)
 	}
 }

@@ -27,12 +27,12 @@ func (e *Engine) Receive(ctx context.Context, from peer.ID, m protocol.Message) 
 		}
 		return err == nil
 	}
-	handle := func(now time.Time) { e.loop.handle(now, from, m) }
+	handle := func(now time.Time) { e.loop.dispatcher.handle(now, from, m) }
 	switch m := m.(type) {
 	case *protocol.Offer:
 		e.loadArchived(ctx, m.Job) // so that the sender learns of its end
 		missing, full := e.missingBytes(ctx, m.Inputs), e.diskFull()
-		handle = func(now time.Time) { e.loop.onOffer(now, from, m, missing, full) }
+		handle = func(now time.Time) { e.loop.dispatcher.onOffer(now, from, m, missing, full) }
 	case *protocol.Award:
 		if len(m.Tasks) > 0 && !known(m.Job) {
 			return // the coordinator offers the tasks again when it sees no claim
@@ -60,7 +60,7 @@ func (e *Engine) Receive(ctx context.Context, from peer.ID, m protocol.Message) 
 			e.Logger.Warn("dropped invalid receipts", "peer", from, "job", m.Job, "error", err)
 			return
 		}
-		handle = func(now time.Time) { e.loop.onDone(now, from, m, b) }
+		handle = func(now time.Time) { e.loop.dispatcher.onDone(now, from, m, b) }
 	}
 	e.loop.postFrom(ctx, from, handle)
 }
@@ -76,73 +76,84 @@ func (e *Engine) missingBytes(ctx context.Context, inputs []protocol.Sized) int6
 	return missing
 }
 
+// dispatcher passes messages to the state machines, and sends the replies. The loop owns it.
+//
+// It acknowledges records only while all records of their job are on disk. The worker gets only tasks
+// that the manifest has. A peer gets the receipts of a job at most once in replyEvery.
+type dispatcher struct {
+	*deps
+	loop    *loop
+	acks    ackQueue
+	replies replyLimiter
+}
+
 // handle handles a message that Receive has checked, or that this node sent to itself.
-func (l *loop) handle(now time.Time, from peer.ID, m protocol.Message) {
+func (in *dispatcher) handle(now time.Time, from peer.ID, m protocol.Message) {
 	switch m := m.(type) {
 	case *protocol.Offer:
-		l.onOffer(now, from, m, 0, l.diskFull())
+		in.onOffer(now, from, m, 0, in.diskFull())
 	case *protocol.Bid:
-		if m.Wake && l.open.byID[m.Job] == nil { // return the worker's ticket
-			l.send(from, &protocol.Award{Job: m.Job, Reservation: m.Reservation})
-		} else if j := l.jobs[m.Job]; j == nil {
-			l.Cluster.Refuse(api.RefusedJob)
+		if m.Wake && in.loop.open.byID[m.Job] == nil { // return the worker's ticket
+			in.loop.send(from, &protocol.Award{Job: m.Job, Reservation: m.Reservation})
+		} else if j := in.loop.jobs[m.Job]; j == nil {
+			in.Cluster.Refuse(api.RefusedJob)
 		} else if !j.ended {
-			l.perform(now, j.coordinator.Bid(now, from, m))
-			l.open.update(j)
+			in.loop.perform(now, j.coordinator.Bid(now, from, m))
+			in.loop.open.update(j)
 		}
 	case *protocol.Award:
-		if needs, ok := l.acceptTasks(m.Job, &m.Tasks, &m.Turn); ok {
-			l.perform(now, l.worker.Awarded(now, from, m, needs))
+		if needs, ok := in.acceptTasks(m.Job, &m.Tasks, &m.Turn); ok {
+			in.loop.perform(now, in.loop.worker.Awarded(now, from, m, needs))
 		}
 	case *protocol.Loot:
-		if needs, ok := l.acceptTasks(m.Job, &m.Tasks, &m.Turn); ok {
-			l.perform(now, l.worker.Looted(now, from, m, needs))
+		if needs, ok := in.acceptTasks(m.Job, &m.Tasks, &m.Turn); ok {
+			in.loop.perform(now, in.loop.worker.Looted(now, from, m, needs))
 		}
 	case *protocol.Ping:
-		l.onHeartbeat(now, from, m)
+		in.loop.heartbeater.receive(now, from, m)
 	case *protocol.Ack:
-		l.courier.Acked(from, m)
+		in.loop.courier.Acked(from, m)
 	case *protocol.Announce:
-		l.onAnnounce(now, from, m)
+		in.onAnnounce(now, from, m)
 	case *protocol.Steal:
-		l.perform(now, l.worker.Asked(now, from, m))
+		in.loop.perform(now, in.loop.worker.Asked(now, from, m))
 	case *protocol.Stolen:
-		if j := l.open.byID[m.Job]; j != nil {
+		if j := in.loop.open.byID[m.Job]; j != nil {
 			j.coordinator.Stolen(now, from, m)
-			l.open.update(j)
+			in.loop.open.update(j)
 		}
 	case *protocol.Return:
-		if j := l.open.byID[m.Job]; j != nil {
-			l.perform(now, j.coordinator.Returned(now, from, m))
-			l.tickJob(now, j)
+		if j := in.loop.open.byID[m.Job]; j != nil {
+			in.loop.perform(now, j.coordinator.Returned(now, from, m))
+			in.loop.tickJob(now, j)
 		}
 	case *protocol.Release: // only a coordinator may cancel tasks
-		if j := l.jobs[m.Job]; j != nil && slices.Contains(j.coordinator.Stewards(), from) {
-			l.perform(now, l.worker.Released(m))
+		if j := in.loop.jobs[m.Job]; j != nil && slices.Contains(j.coordinator.Stewards(), from) {
+			in.loop.perform(now, in.loop.worker.Released(m))
 		}
 	}
 }
 
-func (l *loop) onOffer(now time.Time, from peer.ID, o *protocol.Offer, missing int64, full string) {
-	if j := l.jobs[o.Job]; j != nil && j.ended { // the sender was suspended, and would run the rest again
-		l.send(from, &protocol.Done{Job: o.Job, Facts: j.plan.Ledger.Stated(j.plan.Ended().Kind)})
+func (in *dispatcher) onOffer(now time.Time, from peer.ID, o *protocol.Offer, missing int64, full string) {
+	if j := in.loop.jobs[o.Job]; j != nil && j.ended { // the sender was suspended, and would run the rest again
+		in.loop.send(from, &protocol.Done{Job: o.Job, Facts: j.plan.Ledger.Stated(j.plan.Ended().Kind)})
 	}
-	self := scheduler.Node{ID: l.id, Has: l.Cluster.Capabilities()}
-	l.perform(now, l.worker.SetRoom(full))
-	l.perform(now, l.worker.Offered(now, from, o, missing, self.Can(o.Needs)))
+	self := scheduler.Node{ID: in.id, Has: in.Cluster.Capabilities()}
+	in.loop.perform(now, in.loop.worker.SetRoom(full))
+	in.loop.perform(now, in.loop.worker.Offered(now, from, o, missing, self.Can(o.Needs)))
 }
 
 // acceptTasks sanitizes the tasks that a peer gives to this node, and reports whether the worker
 // may take them. It drops tasks that the job does not have or that only another node may run. Of
 // the peer's turn it keeps only the estimates, the voters, the attempts and a larger memory reservation; the rest
 // comes from the manifest.
-func (l *loop) acceptTasks(id protocol.CID, tasks *[]protocol.Awarded, turn *protocol.Turn) (needs func(protocol.Key) protocol.Needs, ok bool) {
-	j := l.open.byID[id]
+func (in *dispatcher) acceptTasks(id protocol.CID, tasks *[]protocol.Awarded, turn *protocol.Turn) (needs func(protocol.Key) protocol.Needs, ok bool) {
+	j := in.loop.open.byID[id]
 	if len(*tasks) > 0 && (j == nil || j.plan.Ledger.Fact(protocol.Stopped) != nil) {
 		return nil, false
 	}
 	*tasks = slices.DeleteFunc(*tasks, func(t protocol.Awarded) bool {
-		return !verifier{l.deps}.hasTask(j.plan.Manifest, t.Task) || !scheduler.MayBegin(id, j.plan.Manifest, t.Task, l.id, l.Cluster.Boot())
+		return !verifier{in.deps}.hasTask(j.plan.Manifest, t.Task) || !scheduler.MayBegin(id, j.plan.Manifest, t.Task, in.id, in.Cluster.Boot())
 	})
 	given := *turn
 	if *turn = (protocol.Turn{}); len(*tasks) > 0 {
@@ -156,16 +167,16 @@ func (l *loop) acceptTasks(id protocol.CID, tasks *[]protocol.Awarded, turn *pro
 	return func(k protocol.Key) protocol.Needs { return scheduler.NeedsOf(j.plan.Manifest, k.Stage) }, true
 }
 
-func (l *loop) onDone(now time.Time, from peer.ID, d *protocol.Done, b ledger.Batch) {
-	j := l.jobs[d.Job]
+func (in *dispatcher) onDone(now time.Time, from peer.ID, d *protocol.Done, b ledger.Batch) {
+	j := in.loop.jobs[d.Job]
 	if j == nil {
 		return
 	}
-	l.add(now, j, b)
+	in.loop.add(now, j, b)
 	if d.Number > 0 && len(j.unwritten) == 0 { // an acknowledgment promises that the records are on disk
 		// While the job runs, the loop ticks often enough to batch acknowledgments.
-		if ack := l.acks.add(peerJob{from, d.Job}, d.Number, !j.ended); ack != nil {
-			l.send(from, ack)
+		if ack := in.acks.add(peerJob{from, d.Job}, d.Number, !j.ended); ack != nil {
+			in.loop.send(from, ack)
 		}
 	}
 }
@@ -173,28 +184,28 @@ func (l *loop) onDone(now time.Time, from peer.ID, d *protocol.Done, b ledger.Ba
 // onAnnounce compares ledgers. It sends the announcer the records that it lacks, and requests those
 // that this node lacks. Receipts are rate-limited, because one small message could make this node
 // encode thousands.
-func (l *loop) onAnnounce(now time.Time, from peer.ID, a *protocol.Announce) {
-	j := l.jobs[a.Job]
+func (in *dispatcher) onAnnounce(now time.Time, from peer.ID, a *protocol.Announce) {
+	j := in.loop.jobs[a.Job]
 	if j == nil {
 		return
 	}
 	j.used = now
 	to := peerJob{from, a.Job}
-	allowed := l.replies.allow(now, to)
+	allowed := in.replies.allow(now, to)
 	a.Want = a.Want && allowed
 	for _, d := range j.plan.Ledger.LackedBy(a) {
 		if len(d.Receipts) > 0 {
-			l.replies.record(now, to)
+			in.replies.record(now, to)
 		}
-		l.send(from, d)
+		in.loop.send(from, d)
 	}
 	switch {
 	case !a.Reply:
 	case allowed && j.coordinator.Ending().Diverged():
-		l.replies.record(now, to)
-		l.perform(now, j.coordinator.Ending().Announce(from, true, false))
+		in.replies.record(now, to)
+		in.loop.perform(now, j.coordinator.Ending().Announce(from, true, false))
 	case j.plan.Ledger.Lacks(a):
-		l.send(from, j.plan.Ledger.Announce(true, false))
+		in.loop.send(from, j.plan.Ledger.Announce(true, false))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/job/executor"
 	"github.com/meshnode/meshnode/internal/job/jobtest"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -73,15 +74,15 @@ func TestOutputWaitEnds(t *testing.T) {
 		n.Store.SetQuota(1000)
 		_, err := n.Store.Add(t.Context(), protocol.CodecRaw, make([]byte, 900))
 		must(t, err)
-		o := outcome{manifest: jobtest.Manifest(1)}
-		o.manifest.Policy.NoBackups = true
+		o := executor.Outcome{Manifest: jobtest.Manifest(1)}
+		o.Manifest.Policy.NoBackups = true
 		began, notes := time.Now(), 0
-		store := n.loop.executor.newOutputStore(&o, began)
+		store := n.loop.spans.executor.NewOutputStore(&o, began)
 		defer store.Release()
-		store.note = func(string) { notes++ }
+		store.Note = func(string) { notes++ }
 		_, err = store.Add(t.Context(), protocol.CodecRaw, make([]byte, 500))
-		want := scheduler.OutputWait(o.manifest, 0, 0)
-		if took := time.Since(began); n.loop.executor.failure(&o.receipt, err).Code != protocol.NoRoom || took.Round(time.Minute) != want || notes != 1 {
+		want := scheduler.OutputWait(o.Manifest, 0, 0)
+		if took := time.Since(began); n.loop.spans.executor.Failure(&o.Receipt, err).Code != protocol.NoRoom || took.Round(time.Minute) != want || notes != 1 {
 			t.Errorf("after %s and %d notes: %v; want a full store after %s and one note", took, notes, err, want)
 		}
 	})
@@ -89,10 +90,8 @@ func TestOutputWaitEnds(t *testing.T) {
 
 func TestLogThatDoesNotFitKeepsItsEnd(t *testing.T) {
 	withNode(t, func(t *testing.T, n *testNode) {
-		var x *executor
-		n.inLoop(t, func(_ time.Time, l *loop) { x = l.executor })
 		n.Store.SetQuota(256 << 10)
-		got, err := n.Store.Get(t.Context(), x.storeLog([]byte(strings.Repeat("a line\n", 100_000)+"the end\n")))
+		got, err := n.Store.Get(t.Context(), n.loop.spans.executor.StoreLog([]byte(strings.Repeat("a line\n", 100_000)+"the end\n")))
 		must(t, err)
 		if text := string(got); !strings.Contains(text, "were left out") || !strings.HasSuffix(text, "a line\nthe end\n") {
 			t.Errorf("the stored log is %q", text)

@@ -61,7 +61,7 @@ func (e *Engine) compareWith(ctx context.Context, id peer.ID, versions []protoco
 // exchange starts to merge the ledger of an ended job with a coordinator's.
 func (l *loop) exchange(now time.Time, j *job, with peer.ID) {
 	l.refreshIfStale(now)
-	l.perform(now, j.coordinator.SetNodes(now, l.candidates(j)))
+	l.perform(now, j.coordinator.SetNodes(now, l.members.candidates(j)))
 	l.noteVersion(j)
 	l.perform(now, j.coordinator.Ending().Announce(with, slices.Contains(j.coordinator.Stewards(), l.id), true))
 }
@@ -90,7 +90,7 @@ func (l *loop) noteVersion(j *job) {
 	}
 	version := j.coordinator.Ending().Version()
 	if entry, _ := l.archive.Lookup(j.plan.Job); entry.Version != version {
-		l.unarchive(j)
+		l.writer.unarchive(j)
 	}
 	l.reconciler.Set(j.plan.Job, j.plan.Manifest.Copies, version)
 }

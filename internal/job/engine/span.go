@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/job/executor"
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -20,8 +21,8 @@ type span struct {
 	manifest *protocol.Manifest
 
 	mu   sync.Mutex
-	todo []startedTask // the first is running
-	done []outcome     // not yet collected by the loop
+	todo []startedTask      // the first is running
+	done []executor.Outcome // not yet collected by the loop
 }
 
 // startedTask is a task in a span.
@@ -39,7 +40,7 @@ type jobTask struct {
 }
 
 // advance records the outcome of the running task, and returns the next task or nil.
-func (s *span) advance(o outcome) *startedTask {
+func (s *span) advance(o executor.Outcome) *startedTask {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.done = append(s.done, o)
@@ -52,7 +53,7 @@ func (s *span) advance(o outcome) *startedTask {
 
 // cut prevents further tasks from beginning. It returns the outcomes so far and the remaining
 // tasks, of which the first is running.
-func (s *span) cut() (done []outcome, todo []startedTask) {
+func (s *span) cut() (done []executor.Outcome, todo []startedTask) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	done, todo = s.done, s.todo
@@ -61,91 +62,116 @@ func (s *span) cut() (done []outcome, todo []startedTask) {
 	return done, todo
 }
 
-func (l *loop) startSpan(now time.Time, e scheduler.Start) {
+// spanRunner gives the worker's spans to the executor, and returns their outcomes to the worker and the
+// ledger. The loop owns it, but the executor calls the Report methods from its own goroutines.
+//
+// A task is in running from the start of its span until it is collected. The worker is told of a
+// receipt or a failure only after the job's ledger has it, and claims the task until then.
+type spanRunner struct {
+	*deps
+	loop     *loop
+	executor *executor.Executor
+	running  map[jobTask]*startedTask
+}
+
+func (sr *spanRunner) start(now time.Time, e scheduler.Start) {
 	tasks := append([]protocol.Awarded{{Task: e.Task, Inputs: e.Inputs}}, e.Then...)
-	j := l.jobs[e.Job]
-	if j == nil || l.life(j.plan.Manifest) != scheduler.Running {
-		l.perform(now, l.worker.Drop(e.Job))
+	j := sr.loop.jobs[e.Job]
+	if j == nil || sr.life(j.plan.Manifest) != scheduler.Running {
+		sr.loop.perform(now, sr.loop.worker.Drop(e.Job))
 		for _, t := range tasks {
-			l.perform(now, l.worker.Ended(now, e.Job, t.Task, 0))
+			sr.loop.perform(now, sr.loop.worker.Ended(now, e.Job, t.Task, 0))
 		}
-		l.worker.Told(e.Job, protocol.AwardedKeys(tasks)...)
+		sr.loop.worker.Told(e.Job, protocol.AwardedKeys(tasks)...)
 		return
 	}
-	s := &span{job: e.Job, manifest: j.plan.Manifest, todo: make([]startedTask, len(tasks)), done: make([]outcome, 0, len(tasks))}
+	s := &span{job: e.Job, manifest: j.plan.Manifest, todo: make([]startedTask, len(tasks)), done: make([]executor.Outcome, 0, len(tasks))}
 	for i, t := range tasks {
-		ctx, cancel := context.WithCancel(l.Group.Context())
+		ctx, cancel := context.WithCancel(sr.Group.Context())
 		s.todo[i] = startedTask{t, s, ctx, cancel}
-		l.running[jobTask{e.Job, t.Task}] = &s.todo[i]
+		sr.running[jobTask{e.Job, t.Task}] = &s.todo[i]
 	}
-	first, w := &s.todo[0], task.Work{Job: s.job, Manifest: s.manifest, Grant: l.grantOf(j, e), Scratch: l.scratchOf(j)}
+	first, w := &s.todo[0], task.Work{Job: s.job, Manifest: s.manifest, Grant: sr.grantOf(j, e), Scratch: sr.scratchOf(j)}
 	w.Failed, w.MayMove = e.Failed, e.MayMove
 	w.Yield = func(k protocol.Key) {
-		l.post(l.Group.Context(), func(now time.Time) { l.perform(now, l.worker.Yield(now, s.job, k)) })
+		sr.loop.post(sr.Group.Context(), func(now time.Time) { sr.loop.perform(now, sr.loop.worker.Yield(now, s.job, k)) })
 	}
-	l.background(func(context.Context) func(time.Time) {
+	sr.loop.background(func(context.Context) func(time.Time) {
 		for t := first; t != nil; {
 			w.Task, w.Inputs = t.Task, t.Inputs
-			t = s.advance(l.executor.run(t.ctx, w))
+			t = s.advance(sr.executor.Run(t.ctx, w))
 		}
-		return func(now time.Time) { l.collectSpan(now, s) }
+		return func(now time.Time) { sr.collect(now, s) }
 	})
 }
 
-// collectSpan takes back the tasks of a span that have not begun, publishes its failures, and
+// collect takes back the tasks of a span that have not begun, publishes its failures, and
 // passes its results to the executor to be reported.
-func (l *loop) collectSpan(now time.Time, s *span) {
+func (sr *spanRunner) collect(now time.Time, s *span) {
 	forget := func(k protocol.Key) (canceled bool) {
-		t := l.running[jobTask{s.job, k}]
-		delete(l.running, jobTask{s.job, k})
+		t := sr.running[jobTask{s.job, k}]
+		delete(sr.running, jobTask{s.job, k})
 		defer t.cancel()
 		return t.ctx.Err() != nil
 	}
 	done, todo := s.cut()
 	for i := range done {
 		o := &done[i]
-		if o.canceled = forget(o.receipt.Task); o.peak > 0 && !o.canceled {
-			l.worker.Measured(s.job, o.receipt.Task, o.peak)
+		if o.Canceled = forget(o.Receipt.Task); o.Peak > 0 && !o.Canceled {
+			sr.loop.worker.Measured(s.job, o.Receipt.Task, o.Peak)
 		}
-		l.perform(now, l.worker.Ended(now, s.job, o.receipt.Task, o.receipt.Took))
+		sr.loop.perform(now, sr.loop.worker.Ended(now, s.job, o.Receipt.Task, o.Receipt.Took))
 	}
 	if len(todo) > 1 {
 		for _, t := range todo[1:] {
 			forget(t.Task)
 		}
-		l.perform(now, l.worker.Recalled(now, s.job, todo[0].Task))
+		sr.loop.perform(now, sr.loop.worker.Recalled(now, s.job, todo[0].Task))
 	}
-	j := l.jobs[s.job]
-	results, uncommitted := done[:0], j != nil && j.plan.Uncommitted() && l.Cluster.IsLocal(j.home)
+	j := sr.loop.jobs[s.job]
+	results, uncommitted := done[:0], j != nil && j.plan.Uncommitted() && sr.Cluster.IsLocal(j.home)
 	for _, o := range done {
-		o.uncommitted = uncommitted
+		o.Uncommitted = uncommitted
 		switch {
-		case o.canceled:
-			o.release()
-			l.publishInterruption(now, j, o)
-			l.worker.Told(s.job, o.receipt.Task)
-		case o.failure != nil:
-			l.worker.Failed(now, s.job, o.failure)
-			l.publishFailure(now, s.job, o.failure)
+		case o.Canceled:
+			o.Release()
+			sr.publishInterruption(now, j, o)
+			sr.loop.worker.Told(s.job, o.Receipt.Task)
+		case o.Failure != nil:
+			sr.loop.worker.Failed(now, s.job, o.Failure)
+			sr.publishFailure(now, s.job, o.Failure)
 		default:
 			results = append(results, o)
 		}
 	}
 	if len(results) > 0 {
-		results[len(results)-1].last = len(l.running) == 0
-		l.executor.enqueue(results)
+		results[len(results)-1].Last = len(sr.running) == 0
+		sr.executor.Enqueue(results)
 	}
 }
 
-func (l *loop) publishFailure(now time.Time, job protocol.CID, run *protocol.Failure) {
-	l.Logger.Info("task failed", "job", job, "task", run.Task, "kind", run.Kind, "error", run.Text)
-	l.publish(now, protocol.Fact{Job: job, Kind: protocol.FailedRun, Run: run})
-	l.worker.Told(job, run.Task)
+// ReportReceipts implements executor.Reporter.
+func (sr *spanRunner) ReportReceipts(ctx context.Context, job protocol.CID, receipts []ledger.Receipt, recorded func()) {
+	sr.loop.post(ctx, func(now time.Time) {
+		sr.publishReceipts(now, job, receipts)
+		recorded()
+	})
+}
+
+// ReportFailure implements executor.Reporter.
+func (sr *spanRunner) ReportFailure(ctx context.Context, job protocol.CID, run *protocol.Failure) {
+	sr.loop.post(ctx, func(now time.Time) { sr.publishFailure(now, job, run) })
+}
+
+func (sr *spanRunner) publishFailure(now time.Time, job protocol.CID, run *protocol.Failure) {
+	sr.Logger.Info("task failed", "job", job, "task", run.Task, "kind", run.Kind, "error", run.Text)
+	sr.loop.publish(now, protocol.Fact{Job: job, Kind: protocol.FailedRun, Run: run})
+	sr.loop.worker.Told(job, run.Task)
 }
 
 // publishInterruption records the log of a run that was stopped, unless it merely lost against another.
-func (l *loop) publishInterruption(now time.Time, j *job, o outcome) {
-	r := &o.receipt
+func (sr *spanRunner) publishInterruption(now time.Time, j *job, o executor.Outcome) {
+	r := &o.Receipt
 	if j == nil || !r.Log.Defined() || j.plan.HasResult(r.Task) {
 		return
 	}
@@ -153,33 +179,33 @@ func (l *loop) publishInterruption(now time.Time, j *job, o outcome) {
 	switch fact := j.plan.Ended(); {
 	case fact != nil && fact.Kind == protocol.Cancelled:
 		why = "the job was cancelled"
-	case l.life(o.manifest) > scheduler.Running:
+	case sr.life(o.Manifest) > scheduler.Running:
 		why = "the job expired"
 	case fact != nil:
 		why = "the job ended"
 	}
 	j.resendUntil = now.Add(resendFor) // a grace period can be longer
-	l.publish(now, protocol.Fact{Job: r.Job, Kind: protocol.Interrupted, Text: why, Cut: &protocol.Interruption{Task: r.Task, Took: r.Took, Log: r.Log}})
-	if targets := l.Cluster.Others(j.coordinator.Stewards()); o.manifest.Copies > 1 {
-		q := &protocol.Hold{Roots: []protocol.CID{r.Log}, Sources: []peer.ID{l.id}, Job: r.Job, Class: protocol.SpaceCopy}
-		l.Group.Run(func(ctx context.Context) { l.Replicas.Offer(ctx, targets, 1, q) })
+	sr.loop.publish(now, protocol.Fact{Job: r.Job, Kind: protocol.Interrupted, Text: why, Cut: &protocol.Interruption{Task: r.Task, Took: r.Took, Log: r.Log}})
+	if targets := sr.Cluster.Others(j.coordinator.Stewards()); o.Manifest.Copies > 1 {
+		q := &protocol.Hold{Roots: []protocol.CID{r.Log}, Sources: []peer.ID{sr.id}, Job: r.Job, Class: protocol.SpaceCopy}
+		sr.Group.Run(func(ctx context.Context) { sr.Replicas.Offer(ctx, targets, 1, q) })
 	}
 }
 
 // publishReceipts adds this node's receipts to the ledger and sends them to the coordinators.
-func (l *loop) publishReceipts(now time.Time, id protocol.CID, receipts []ledger.Receipt) {
-	j, b := l.jobs[id], ledger.Batch{Receipts: receipts}
+func (sr *spanRunner) publishReceipts(now time.Time, id protocol.CID, receipts []ledger.Receipt) {
+	j, b := sr.loop.jobs[id], ledger.Batch{Receipts: receipts}
 	if j != nil {
-		if l.add(now, j, b); j.plan.Ledger.Overflowed() { // this node holds the results, so it keeps their receipts
-			l.write(j, b)
+		if sr.loop.add(now, j, b); j.plan.Ledger.Overflowed() { // this node holds the results, so it keeps their receipts
+			sr.loop.writer.write(j, b)
 		}
 	}
 	tasks := make([]protocol.Key, len(receipts))
 	for i, r := range receipts {
 		tasks[i] = r.Body.Task
 	}
-	l.worker.Told(id, tasks...) // even if the job has been removed
+	sr.loop.worker.Told(id, tasks...) // even if the job has been removed
 	if j != nil {
-		l.forward(now, j, b)
+		sr.loop.forward(now, j, b)
 	}
 }

@@ -1,4 +1,4 @@
-package engine
+package executor
 
 import (
 	"context"
@@ -35,7 +35,7 @@ type memoized struct {
 }
 
 // recipes returns the digests under which a task may be memoized. Tasks of other regions have none.
-func (x *executor) recipes(ctx context.Context, w task.Work) []protocol.Digest {
+func (x *Executor) recipes(ctx context.Context, w task.Work) []protocol.Digest {
 	if !w.Manifest.Policy.Memo || !x.Cluster.IsLocal(w.Manifest.Region) {
 		return nil
 	}
@@ -54,7 +54,7 @@ func memoKey(recipes []protocol.Digest, out task.Output) *protocol.EntryName {
 }
 
 // lookUpMemo returns a memoized result if some node still holds it.
-func (x *executor) lookUpMemo(ctx context.Context, key protocol.EntryName) (memoized, bool) {
+func (x *Executor) lookUpMemo(ctx context.Context, key protocol.EntryName) (memoized, bool) {
 	ctx, cancel := context.WithTimeout(ctx, memoReadWait)
 	defer cancel()
 	entry, err := x.Memos.Read(ctx, key)
@@ -94,14 +94,14 @@ func (x *executor) lookUpMemo(ctx context.Context, key protocol.EntryName) (memo
 
 // memoize writes the memos of results. It runs before their receipts are published, so that a job
 // that is submitted after this one ends finds them all.
-func (x *executor) memoize(ctx context.Context, results []outcome) {
+func (x *Executor) memoize(ctx context.Context, results []Outcome) {
 	ctx, cancel := context.WithTimeout(ctx, memoWriteWait)
 	defer cancel()
-	fanout.Each(parallelMemos, results, func(_ int, o outcome) {
-		if o.memoKey == nil || o.receipt.Outcome().Skipped {
+	fanout.Each(parallelMemos, results, func(_ int, o Outcome) {
+		if o.memoKey == nil || o.Receipt.Outcome().Skipped {
 			return
 		}
-		r := &o.receipt
+		r := &o.Receipt
 		value := protocol.Encode(protocol.Memo{Result: r.Result, Size: r.Size, Log: r.Log, Counters: r.Counters, Block: r.Block})
 		_, err := x.Memos.Change(ctx, *o.memoKey, func(*protocol.Entry) (*protocol.Entry, error) { return &protocol.Entry{Value: value}, nil })
 		if err != nil && !errors.Is(err, context.Canceled) {

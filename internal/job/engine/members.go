@@ -1,0 +1,60 @@
+package engine
+
+import (
+	"slices"
+	"time"
+
+	"github.com/meshnode/meshnode/scheduler"
+)
+
+// memberView is the loop's snapshot of the nodes that may coordinate and run its jobs. The loop owns it.
+//
+// A refresh replaces the slices and never modifies them, so coordinators may keep them. A remote region
+// that cannot be watched keeps its last known members for as long as one of its jobs is open here.
+type memberView struct {
+	*deps
+	open *openJobs
+
+	nodes     []scheduler.Node            // of this region, and borrowed workers
+	absent    []scheduler.Node            // members of this region that are offline
+	remote    map[string][]scheduler.Node // of other regions whose jobs have tasks here
+	refreshed time.Time
+}
+
+// refresh takes a new snapshot, which includes the borrowed workers.
+func (v *memberView) refresh(now time.Time, borrowed []scheduler.Node) {
+	v.refreshed = now
+	v.nodes = append(v.Cluster.Nodes(), borrowed...)
+	v.absent = v.Cluster.Absent()
+	v.refreshRemote()
+}
+
+// refreshRemote updates the members of the other regions whose jobs have tasks here.
+func (v *memberView) refreshRemote() {
+	remote := map[string][]scheduler.Node{}
+	for _, j := range v.open.byID {
+		if _, done := remote[j.home]; done || v.Cluster.IsLocal(j.home) {
+			continue
+		}
+		nodes := v.remote[j.home] // the last known state
+		if members, known := v.Cluster.WatchRegion(j.home); known {
+			nodes = nil
+			for _, m := range members {
+				nodes = append(nodes, v.Cluster.Node(m))
+			}
+		}
+		remote[j.home] = nodes
+	}
+	v.remote = remote
+}
+
+// candidates returns the nodes that may coordinate and run a job.
+func (v *memberView) candidates(j *job) []scheduler.Node {
+	switch {
+	case !v.Cluster.IsLocal(j.home):
+		return v.remote[j.home]
+	case j.plan.Manifest.Policy.WaitForNode:
+		return slices.Concat(v.nodes, v.absent)
+	}
+	return v.nodes
+}

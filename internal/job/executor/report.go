@@ -1,0 +1,158 @@
+package executor
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/job/ledger"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// Enqueue passes results to Report. It does not block, because Report may be waiting for the caller.
+func (x *Executor) Enqueue(results []Outcome) {
+	x.Group.Run(func(ctx context.Context) {
+		select {
+		case x.finished <- results:
+		case <-ctx.Done():
+		}
+	})
+}
+
+// Report reports results in batches until ctx is canceled.
+func (x *Executor) Report(ctx context.Context) {
+	var batch []Outcome
+	var deadline <-chan time.Time // of the oldest result in the batch
+	for {
+		flush := true
+		select {
+		case more := <-x.finished:
+			batch, flush = append(batch, more...), more[len(more)-1].Last
+		case <-deadline:
+		case <-ctx.Done():
+			return
+		}
+		for len(batch) >= protocol.MaxReceiptBatch || flush && len(batch) > 0 {
+			size := min(len(batch), protocol.MaxReceiptBatch)
+			x.reportBatch(ctx, batch[:size])
+			batch, deadline = slices.Delete(batch, 0, size), nil
+		}
+		if len(batch) > 0 && deadline == nil {
+			deadline = time.After(protocol.DoneFlush)
+		}
+	}
+}
+
+// reportBatch signs the small results of each job together. A large result is reported by itself,
+// after it has been copied to other nodes.
+func (x *Executor) reportBatch(ctx context.Context, batch []Outcome) {
+	var inlined []storage.Block
+	for _, o := range batch {
+		if o.Receipt.Block != nil {
+			inlined = append(inlined, storage.Block{CID: o.Receipt.Result, Data: o.Receipt.Block})
+		}
+	}
+	if err := x.Store.PutBlocks(ctx, inlined); err != nil {
+		batch = slices.DeleteFunc(slices.Clone(batch), func(o Outcome) bool {
+			if o.Receipt.Block != nil {
+				x.Group.Go(func() { x.reportLate(ctx, o) })
+			}
+			return o.Receipt.Block != nil
+		})
+	}
+	byJob := map[protocol.CID][]Outcome{}
+	for _, o := range batch {
+		// A concatenation is cheap to recompute, and is copied during the settlement. Copying it now
+		// would bring along its parts without their receipts.
+		if o.Receipt.Block != nil && !o.Receipt.Log.Defined() || o.Manifest.Stages[o.Receipt.Task.Stage].Kind == protocol.ConcatStage {
+			byJob[o.Receipt.Job] = append(byJob[o.Receipt.Job], o)
+			continue
+		}
+		x.Group.Go(func() { x.publish(ctx, []Outcome{o}, true) })
+	}
+	for _, results := range byJob {
+		if results[0].Manifest.Policy.Memo {
+			x.Group.Go(func() { x.publish(ctx, results, false) })
+		} else {
+			x.publish(ctx, results, false)
+		}
+	}
+}
+
+// publish memoizes and signs results of one job, optionally copies them, and passes their receipts
+// to the Reporter.
+func (x *Executor) publish(ctx context.Context, results []Outcome, replicate bool) {
+	job := results[0].Receipt.Job
+	if results[0].Manifest.Policy.Memo {
+		x.memoize(ctx, results)
+	}
+	bodies := make([]protocol.Receipt, len(results))
+	for i, o := range results {
+		bodies[i] = o.Receipt
+	}
+	release := func() {
+		for i := range results {
+			results[i].Release()
+		}
+	}
+	signed, err := protocol.SignReceipts(bodies, x.Cluster.Key())
+	if err != nil {
+		release()
+		x.Logger.Error("failed to sign receipts", "job", job, "error", err)
+		return
+	}
+	receipts := make([]ledger.Receipt, len(results))
+	for i := range results {
+		receipts[i] = ledger.Receipt{Signed: signed[i], Body: &bodies[i]}
+		if replicate {
+			x.replicate(ctx, results[i], signed[i])
+		}
+	}
+	x.Reporter.ReportReceipts(ctx, job, receipts, release)
+}
+
+// replicate copies a result and its log to the nodes that scheduler.CopiesOf selects. It is best
+// effort, because a lost result can be recomputed.
+func (x *Executor) replicate(ctx context.Context, o Outcome, receipt protocol.SignedReceipt) {
+	r, m := &o.Receipt, o.Manifest
+	q := &protocol.Hold{Roots: []protocol.CID{r.Result}, Sources: []peer.ID{x.id}, Job: r.Job, Receipts: []protocol.SignedReceipt{receipt}}
+	q.Class = protocol.SpaceStandby
+	if r.Log.Defined() {
+		q.Roots = append(q.Roots, r.Log)
+	}
+	plan := scheduler.CopiesOf(r.Job, m, r.Task, r.Size, r.Took)
+	targets, copies := plan.Targets(x.id, x.Cluster.StoringIn(x.Cluster.Home(m))), plan.Count
+	if o.Uncommitted {
+		copies = 0
+	}
+	if len(o.holders) > 0 { // a reused result stays where it is, and this node has no copy to count
+		targets = append(slices.Clone(o.holders), slices.DeleteFunc(targets, func(id peer.ID) bool { return slices.Contains(o.holders, id) })...)
+		q.Sources = append(q.Sources, o.holders[:min(len(o.holders), protocol.MaxCopies)]...)
+		copies++
+	}
+	if copies == 0 && m.Copies > 1 && r.Log.Defined() { // a rerun would not reproduce the log
+		copies, q.Roots, q.Receipts = 1, []protocol.CID{r.Log}, nil
+	}
+	if copies > 0 {
+		x.Replicas.Offer(ctx, targets, copies, q)
+	}
+}
+
+// reportLate stores and reports an inline result that did not fit in the store with its batch.
+func (x *Executor) reportLate(ctx context.Context, o Outcome) {
+	store := x.NewOutputStore(&o, time.Now().Add(-o.Receipt.Took))
+	defer store.Release()
+	switch err := store.Put(ctx, o.Receipt.Result, o.Receipt.Block); {
+	case err == nil:
+		x.publish(ctx, []Outcome{o}, o.Receipt.Log.Defined())
+	case ctx.Err() == nil:
+		o.Release()
+		run := x.Failure(&o.Receipt, fmt.Errorf("storing the output: %w", err))
+		x.Reporter.ReportFailure(ctx, o.Receipt.Job, run)
+	}
+}
