@@ -49,7 +49,7 @@ func measure(space map[peer.ID]protocol.StoreSpace, size int64, copies int, stor
 // CheckSpread fails with api.ErrInput if content cannot be spread, because of a member's release.
 func (s *Service) CheckSpread(ctx context.Context) error {
 	if old := s.cluster.WithoutSegments(ctx); len(old) > 0 {
-		return fmt.Errorf("%w: content can be spread only when all storing nodes support that; update or remove %s", api.ErrInput, strings.Join(old, ", "))
+		return cause.WithDetail(api.ErrInput, "content can be spread only when all storing nodes support that; update or remove "+strings.Join(old, ", "))
 	}
 	return nil
 }
@@ -126,7 +126,7 @@ func noRoom(size int64, r room, unsupported error) error {
 	}
 	switch {
 	case unsupported != nil:
-		text += "; it does not fit whole, and " + strings.TrimPrefix(unsupported.Error(), api.ErrInput.Error()+": ")
+		text += "; it does not fit whole, and " + cause.Detail(unsupported)
 	case r.spread > 0:
 		text += fmt.Sprintf("; it would fit with --copies %d", r.spread)
 	}

@@ -68,11 +68,12 @@ func Open(path string, data io.ReaderAt, size int64) (f *File, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := checkFooter(data, footer, size-footer); err != nil {
+	encrypted, err := checkFooter(data, footer, size-footer)
+	if err != nil {
 		return nil, fmt.Errorf("the Parquet footer cannot be read: %w", err)
 	}
 	file, err := parquet.OpenFile(data, size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true), parquet.ReadBufferSize(readBuffer))
-	if err != nil && strings.Contains(err.Error(), "DecryptionConfig") {
+	if err != nil && encrypted {
 		return nil, errEncrypted
 	} else if err != nil {
 		return nil, fmt.Errorf("the Parquet footer cannot be read: %w", err)

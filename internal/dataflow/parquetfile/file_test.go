@@ -107,6 +107,7 @@ func TestValues(t *testing.T) {
 
 func TestRefusals(t *testing.T) {
 	data := write(t, typedRows())
+	plainFooter := parquet.WithEncryption(&parquet.EncryptionConfig{FooterKey: make([]byte, 16)})
 	for _, c := range []struct {
 		data         []byte
 		column, want string
@@ -117,6 +118,7 @@ func TestRefusals(t *testing.T) {
 		{nil, "text", "it has only 0 bytes"},
 		{[]byte("city,amount\nOslo,1\n"), "city", "not a Parquet file"},
 		{append([]byte("PARE"), data[4:]...), "text", "encrypted"},
+		{write(t, typedRows(), plainFooter), "text", "it is an encrypted Parquet file"},
 	} {
 		if _, _, err := read("run=1/sales/x.parquet", c.data, c.column); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("got %v, want an error with %q", err, c.want)

@@ -52,9 +52,14 @@ func (b boundedThrift) ReadList() (thrift.List, error) {
 	return list, b.check(int64(list.Size), err)
 }
 
-// checkFooter checks that the footer holds all the elements that it declares, without keeping any.
-func checkFooter(data io.ReaderAt, offset, length int64) error {
-	return decodeThrift(bufio.NewReaderSize(io.NewSectionReader(data, offset, length), readBuffer), length, &struct{}{})
+// checkFooter checks that the footer holds all the elements that it declares, without keeping any. It
+// reports whether the footer names an encryption algorithm.
+func checkFooter(data io.ReaderAt, offset, length int64) (encrypted bool, err error) {
+	var footer struct {
+		Encryption *struct{} `thrift:"8,optional"` // format.FileMetaData.EncryptionAlgorithm
+	}
+	err = decodeThrift(bufio.NewReaderSize(io.NewSectionReader(data, offset, length), readBuffer), length, &footer)
+	return footer.Encryption != nil, err
 }
 
 // checkPage checks that a page is no larger than the column chunk that contains it.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -66,8 +67,9 @@ func errNoQuorum(m *protocol.Manifest, nodes []scheduler.Node, stage int) error 
 	if len(others) > 0 {
 		why = scheduler.Reasons(others, func(n *scheduler.Node) string { return n.Can(needs) })
 	}
-	return fmt.Errorf("%w: stage %q needs %d different nodes to verify its results, but only %d can run it: %s",
-		api.ErrNoCapableNode, m.Stages[stage].Name, m.Policy.Quorum(), len(nodes)-len(others), why)
+	detail := fmt.Sprintf("stage %q needs %d different nodes to verify its results, but only %d can run it: %s",
+		m.Stages[stage].Name, m.Policy.Quorum(), len(nodes)-len(others), why)
+	return cause.WithDetail(api.ErrNoCapableNode, detail)
 }
 
 // runnableRemotely fails unless other regions can run the stages that no local node can.
@@ -79,7 +81,7 @@ func (cm *committer) runnableRemotely(ctx context.Context, m *protocol.Manifest,
 			if largest := scheduler.LargestOffer(local, needs); largest != "" {
 				why += "; " + largest
 			}
-			return fmt.Errorf("%w: stage %q: %s", api.ErrNoCapableNode, m.Stages[stage].Name, why)
+			return cause.WithDetail(api.ErrNoCapableNode, fmt.Sprintf("stage %q: %s", m.Stages[stage].Name, why))
 		}
 	}
 	return nil

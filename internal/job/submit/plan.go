@@ -7,11 +7,11 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -37,7 +37,7 @@ func (s *Service) Plan(ctx context.Context, spec api.JobSpec, progress api.Progr
 	s.Cluster.Discover(ctx)
 	switch err := s.Runnable(ctx, m); {
 	case errors.Is(err, api.ErrNoCapableNode):
-		p.Unable = strings.TrimPrefix(err.Error(), api.ErrNoCapableNode.Error()+": ")
+		p.Unable = cause.Detail(err)
 	case err != nil:
 		return api.Plan{}, err
 	}
