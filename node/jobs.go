@@ -18,7 +18,7 @@ func (n *Node) Submit(ctx context.Context, spec JobSpec, progress Progress) (pro
 // Detach returns when an attached job of this node no longer reads its local input files, so that they
 // may change. The node then commits the job without further delay. Detach does nothing for other jobs.
 func (n *Node) Detach(ctx context.Context, job protocol.CID) error {
-	return n.submit.Custodian.Detach(ctx, job)
+	return n.submit.EarlyJobs.Detach(ctx, job)
 }
 
 // Plan prepares a job as Submit does, including its inputs, and describes it without submitting it.

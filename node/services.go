@@ -54,7 +54,7 @@ import (
 // Folders in a node's directory.
 const (
 	storeFolder     = "store"
-	meshFolder      = content.KeyFolder
+	meshFolder      = content.KeyDir
 	scratchFolder   = "tmp"
 	leftoversFolder = "leftovers"
 	registersFolder = "registers"
@@ -204,7 +204,7 @@ func (n *Node) openData() (err error) {
 	n.replicas = replica.New(replica.Config{Cluster: n.cluster, Store: n.store, Exchange: n.exchange, Index: n.mesh, Group: n.group, Logger: log})
 	n.entries, err = entries.New(entries.Config{
 		ID: n.ID(), Boot: n.mesh.Boot(), Mesh: n.mesh, Region: n.mesh, Wire: n.wire, Store: n.store.Entries(), Logger: log,
-		Keepers: n.cluster.Storing, Clock: n.clock.Now, Over: n.group.Err, MayWrite: n.mayWrite, Refused: n.refused.Refuse,
+		Storing: n.cluster.Storing, Clock: n.clock.Now, Over: n.group.Err, MayWrite: n.mayWrite, Refused: n.refused.Refuse,
 		Stored: n.entryStored, HandedOver: func(e *protocol.Entry) { n.content.HandedOver(e) },
 	})
 	if err != nil {
@@ -306,11 +306,11 @@ func (n *Node) openJobs() (err error) {
 	}
 	policy.Engine = n.engine
 	server := replica.NewServer(n.replicas, n.engine, n.repair.LocalShortage, n.collector.Evict)
-	custodian := submit.NewCustodian(submit.CustodianConfig{
+	early := submit.NewEarlyJobs(submit.EarlyConfig{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Engine: n.engine, Group: n.group, Logger: log,
 	})
 	n.drainer = repair.NewDrainer(repair.DrainConfig{
-		Loop: n.repair, Worker: n.engine, Submitter: custodian, Leave: n.stop, Registers: n.registers,
+		Loop: n.repair, Worker: n.engine, Submitter: early, Leave: n.stop, Registers: n.registers,
 		Processes: func() int { return n.calls.Processes() }, // n.calls is set below
 		Quiesce:   func(ctx context.Context) error { return cmp.Or(server.Quiesce(ctx), n.content.AdoptLegacy(ctx)) },
 	})
@@ -318,7 +318,7 @@ func (n *Node) openJobs() (err error) {
 	n.jobs = client.New(client.Config{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Local: n.engine, Group: n.group, Logger: log})
 	n.submit = &submit.Service{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Content: n.content, Runnable: n.engine.Runnable, Scratch: c.path(scratchFolder), Logger: log,
-		Secrets: n.secrets, JobState: jobState, Custodian: custodian,
+		Secrets: n.secrets, JobState: jobState, EarlyJobs: early,
 		Glob: func(ctx context.Context, pattern string) ([]FileInfo, error) {
 			files, _, err := meshfs.Glob(ctx, n.files, pattern)
 			return files, err
@@ -347,7 +347,7 @@ func (n *Node) startServices() error {
 	for _, service := range []func(context.Context){n.engine.Run, n.entries.Run, n.repair.Run, n.collector.Run, n.checker.Run, n.pause.Run} {
 		n.group.Run(service)
 	}
-	n.group.Run(n.submit.Custodian.Resume)
+	n.group.Run(n.submit.EarlyJobs.Resume)
 	n.group.Run(n.batch.Run)
 	n.group.Run(n.checkpoints.Run)
 	n.group.Run(n.leftovers.Run)

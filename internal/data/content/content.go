@@ -71,7 +71,7 @@ func New(cfg Config) *Service {
 	return &Service{cfg.Cluster, cfg.Store, cfg.Replicas, cfg.Entries, cfg.Pending, cfg.Group, cfg.Logger, cfg.SpreadAbove}
 }
 
-// Add imports a local file or folder, replicates it, and pins it.
+// Add imports a local file or directory, replicates it, and pins it.
 func (s *Service) Add(ctx context.Context, path string, o api.PinOptions, progress api.Progress) (_ api.Added, err error) {
 	if err := s.group.Err(); err != nil {
 		return api.Added{}, err
@@ -133,7 +133,7 @@ func (s *Service) publish(ctx context.Context, u *Upload, p pins.Pin) (copies in
 	return copies, pin, nil
 }
 
-// Cat writes a file to w. It fails with api.ErrNotFound, and with api.ErrInput for a folder.
+// Cat writes a file to w. It fails with api.ErrNotFound, and with api.ErrInput for a directory.
 func (s *Service) Cat(ctx context.Context, c protocol.CID, w io.Writer) error {
 	get, stat, err := s.stat(ctx, c)
 	if err != nil {
@@ -149,7 +149,7 @@ func (s *Service) Cat(ctx context.Context, c protocol.CID, w io.Writer) error {
 	return replica.NotFound(c, err)
 }
 
-// Size returns the size of a file, or of all files in a folder. It fails with api.ErrNotFound.
+// Size returns the size of a file, or of all files in a directory. It fails with api.ErrNotFound.
 func (s *Service) Size(ctx context.Context, c protocol.CID) (int64, error) {
 	_, stat, err := s.stat(ctx, c)
 	return stat.Size, err
@@ -164,7 +164,7 @@ func (s *Service) stat(ctx context.Context, c protocol.CID) (storage.Getter, sto
 	return get, stat, replica.NotFound(c, err)
 }
 
-// Get writes a file or folder to a local path that must not exist. It fails with api.ErrNotFound.
+// Get writes a file or directory to a local path that must not exist. It fails with api.ErrNotFound.
 func (s *Service) Get(ctx context.Context, c protocol.CID, path string, progress api.Progress) error {
 	if err := replica.CheckCID(c); err != nil {
 		return err

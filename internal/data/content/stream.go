@@ -32,7 +32,7 @@ type segmentStream struct {
 	backlog   []storage.Part // those leaves, while the content is whole
 	segmenter storage.Segmenter
 	placing   errgroup.Group
-	crowded   bool // this node has no room for the window, even without its cache
+	outOfRoom bool // this node has no room for the window, even without its cache
 }
 
 func (u *Upload) newStream(ctx context.Context) *segmentStream {
@@ -106,7 +106,7 @@ func (w *segmentStream) cut() error {
 	}
 	w.placed[c] = true
 	release, p := w.s.store.Guard([]protocol.CID{c}), w.placement()
-	p.SelfLast = w.crowded
+	p.SelfLast = w.outOfRoom
 	w.placing.Go(func() error {
 		defer release()
 		if _, err := w.s.replicas.PlacePieces(w.ctx, storage.Layout{Segments: []protocol.CID{c}}, p); err != nil {
@@ -120,10 +120,10 @@ func (w *segmentStream) cut() error {
 // makeRoom evicts the segments that have been placed, if the next ones might not fit.
 func (w *segmentStream) makeRoom() {
 	short := func() bool { return w.s.store.Space().Spare < windowSegments*storage.SegmentSize(w.size) }
-	if w.crowded = short(); w.crowded {
+	if w.outOfRoom = short(); w.outOfRoom {
 		_ = w.placing.Wait() // failures cancel ctx
 		w.s.replicas.Space.Reclaim(w.ctx, w.s.cluster.ID())
-		w.crowded = short()
+		w.outOfRoom = short()
 		w.evicted = true
 	}
 }

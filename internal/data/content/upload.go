@@ -53,7 +53,7 @@ func (s *Service) NewUpload(copies int, spread bool) *Upload {
 // Spread reports whether the content is placed by segment.
 func (u *Upload) Spread() bool { return u.spread }
 
-// Import stores a local file or folder of about the given size, which has passed CheckImport. It calls
+// Import stores a local file or directory of about the given size, which has passed CheckImport. It calls
 // Arrange, unless that has chosen to spread. Progress may be nil.
 func (u *Upload) Import(ctx context.Context, path string, size int64, progress func(bytes int64)) (storage.Imported, error) {
 	if !u.spread {

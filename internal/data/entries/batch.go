@@ -16,7 +16,7 @@ import (
 )
 
 // An RPC costs more than the request that it carries, and a disk write costs more than one entry.
-// Concurrent requests to the same node are therefore batched, so putting a folder of many files
+// Concurrent requests to the same node are therefore batched, so putting a directory of many files
 // takes few RPCs.
 
 const (

@@ -55,7 +55,7 @@ func withReplicaAndRPCs(t *testing.T, replica *peer.ID, handle func(*Entries, *r
 	t.Helper()
 	h := newHost(t)
 	e := newReplica(t, h, &fixedRegion{storing: []peer.ID{h.ID()}}, handle)
-	e.cfg.Keepers = func() []peer.ID { return []peer.ID{*replica} }
+	e.cfg.Storing = func() []peer.ID { return []peer.ID{*replica} }
 	return e, h
 }
 
@@ -74,7 +74,7 @@ func newReplica(t *testing.T, h host.Host, region *fixedRegion, handle func(*Ent
 	w := rpc.New(rpc.Config{Host: h, About: func() protocol.Answerer { return protocol.Answerer{Clock: time.Now()} }})
 	e, err := New(Config{
 		ID: h.ID(), Boot: 1, Mesh: fixedMesh{h}, Region: region, Wire: w, Store: store.Entries(), Logger: slog.New(slog.DiscardHandler),
-		Keepers: region.Alive, Clock: time.Now, Over: func() error { return nil }, MayWrite: func(protocol.Space) error { return nil },
+		Storing: region.Alive, Clock: time.Now, Over: func() error { return nil }, MayWrite: func(protocol.Space) error { return nil },
 		Refused: func(api.Refusal) {}, Stored: func(_, _ *protocol.Entry) {}, HandedOver: func(*protocol.Entry) {},
 	})
 	must(t, err)
@@ -183,7 +183,7 @@ func TestAbsenceNeedsEvidence(t *testing.T) {
 	operations := map[string]func() error{
 		"read":   func() error { _, err := nodes[0].Read(ctx, key("absent")); return err },
 		"list":   func() error { _, err := nodes[0].List(ctx, protocol.SpaceValues, ""); return err },
-		"folder": func() error { _, err := nodes[0].Folder(ctx, "/"); return err },
+		"folder": func() error { _, err := nodes[0].ListDir(ctx, "/"); return err },
 		"create": func() error {
 			_, err := nodes[0].Change(ctx, key("new"), func(*protocol.Entry) (*protocol.Entry, error) { return &protocol.Entry{}, nil })
 			return err

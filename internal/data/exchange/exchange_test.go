@@ -90,7 +90,7 @@ func TestFetchDAGCombinesSources(t *testing.T) {
 	}
 }
 
-func TestFetchDAGOfAFolder(t *testing.T) {
+func TestFetchDAGOfADirectory(t *testing.T) {
 	t.Parallel()
 	a, b := newNode(t), newNode(t)
 	var leaves []protocol.CID

@@ -48,8 +48,8 @@ type tarContent struct{ *tar.Writer }
 
 func (c tarContent) Close() error { return c.Flush() }
 
-// plainFolder is the mode of a directory without attributes. With 0, tar(1) could not fill it.
-const plainFolder = 0o755
+// plainDir is the mode of a directory without attributes. With 0, tar(1) could not fill it.
+const plainDir = 0o755
 
 func header(f shellcmd.File) *tar.Header {
 	h := &tar.Header{Typeflag: tar.TypeReg, Name: f.Name, Size: f.Size, Linkname: f.Link, Format: tar.FormatPAX}
@@ -57,7 +57,7 @@ func header(f shellcmd.File) *tar.Header {
 		h.Mode = int64(f.Attrs.Mode())
 		h.ModTime = f.Attrs.ModTime()
 	} else if f.Folder {
-		h.Mode = plainFolder
+		h.Mode = plainDir
 	}
 	switch {
 	case f.Folder:
@@ -94,7 +94,7 @@ func ReadTar(r io.Reader, each func(Entry, io.Reader) error) error {
 
 func entryOf(h *tar.Header) (e Entry, err error) {
 	e.File = shellcmd.Describe(strings.TrimSuffix(h.Name, "/"), h.FileInfo())
-	defaultMode := h.Mode == 0 || e.Folder && h.Mode == plainFolder
+	defaultMode := h.Mode == 0 || e.Folder && h.Mode == plainDir
 	if defaultMode && h.ModTime.Unix() == 0 { // as header writes an entry without attributes
 		e.Attrs = nil
 	}

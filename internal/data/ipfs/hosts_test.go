@@ -128,8 +128,8 @@ func connected(t *testing.T) (a, b *Host, first, second *memory) {
 	return a, b, first, second
 }
 
-// folder imports a folder with a large file, a small one in a folder, and an empty one.
-func folder(t *testing.T, m *memory) (dir string, root protocol.CID) {
+// sampleDir imports a directory with a large file, a small one in a directory, and an empty one.
+func sampleDir(t *testing.T, m *memory) (dir string, root protocol.CID) {
 	t.Helper()
 	dir = filepath.Join(t.TempDir(), "folder")
 	ok(t, os.MkdirAll(filepath.Join(dir, "inner"), 0o700))
@@ -143,8 +143,8 @@ func folder(t *testing.T, m *memory) (dir string, root protocol.CID) {
 	return dir, im.Root
 }
 
-// sameFolder checks that a DAG in memory matches the folder.
-func sameFolder(t *testing.T, m *memory, root protocol.CID, dir string) {
+// sameDir checks that a DAG in memory matches the directory.
+func sameDir(t *testing.T, m *memory, root protocol.CID, dir string) {
 	t.Helper()
 	out := filepath.Join(t.TempDir(), "out")
 	ok(t, storage.Export(t.Context(), m, root, out, func(int64) {}))

@@ -17,11 +17,11 @@ import (
 	"github.com/meshnode/meshnode/storage"
 )
 
-// TestHostsExchange publishes a folder and a file at one host, and fetches them with
+// TestHostsExchange publishes a directory and a file at one host, and fetches them with
 // another of the same network.
 func TestHostsExchange(t *testing.T) {
 	a, b, first, second := connected(t)
-	dir, root := folder(t, first)
+	dir, root := sampleDir(t, first)
 	file, err := storage.Import(t.Context(), first, filepath.Join(dir, "large"), nil)
 	ok(t, err)
 	p, err := a.Publish(t.Context(), root)
@@ -41,7 +41,7 @@ func TestHostsExchange(t *testing.T) {
 	if done.Blocks != p.Blocks || done.Bytes != p.Bytes {
 		t.Errorf("fetched %+v of %+v", done, p)
 	}
-	sameFolder(t, second, root, dir)
+	sameDir(t, second, root, dir)
 	if len(second.blocks) != p.Blocks {
 		t.Errorf("%d blocks came", len(second.blocks))
 	}
@@ -51,7 +51,7 @@ func TestHostsExchange(t *testing.T) {
 // unpublished.
 func TestUnpublishedIsNotServed(t *testing.T) {
 	a, b, first, second := connected(t)
-	_, root := folder(t, first)
+	_, root := sampleDir(t, first)
 	secret, err := first.Add(t.Context(), protocol.CodecRaw, []byte("nobody else's business"))
 	ok(t, err)
 	fails(t, b.Fetch(t.Context(), secret, second, brief, nil), api.ErrNotOnIPFS)
@@ -75,7 +75,7 @@ func TestUnpublishedIsNotServed(t *testing.T) {
 // TestSharedBlocks unpublishes one of two DAGs that share blocks.
 func TestSharedBlocks(t *testing.T) {
 	a, b, first, second := connected(t)
-	dir, root := folder(t, first)
+	dir, root := sampleDir(t, first)
 	file, err := storage.Import(t.Context(), first, filepath.Join(dir, "large"), nil)
 	ok(t, err)
 	for _, c := range []protocol.CID{file.Root, root} {
@@ -110,7 +110,7 @@ func TestOtherKey(t *testing.T) {
 func TestPublicationsSurviveRestart(t *testing.T) {
 	key, dir, m := swarmKey(t), t.TempDir(), newMemory()
 	a := start(t, m, key, dir)
-	folder, root := folder(t, m)
+	dir, root := sampleDir(t, m)
 	_, err := a.Publish(t.Context(), root)
 	ok(t, err)
 	id, list := a.ID(), a.Published()
@@ -127,7 +127,7 @@ func TestPublicationsSurviveRestart(t *testing.T) {
 	b := start(t, second, key, t.TempDir())
 	ok(t, b.Connect(t.Context(), again.Addrs()[0]))
 	ok(t, b.Fetch(t.Context(), root, second, 0, nil))
-	sameFolder(t, second, root, folder)
+	sameDir(t, second, root, dir)
 }
 
 // TestLostBlocks removes a block from a published DAG, and publishes an incomplete DAG.
@@ -201,7 +201,7 @@ func TestProtocols(t *testing.T) {
 func TestCIDv0Alias(t *testing.T) {
 	m := newMemory()
 	a := start(t, m, swarmKey(t), t.TempDir())
-	_, root := folder(t, m)
+	_, root := sampleDir(t, m)
 	_, err := a.Publish(t.Context(), root)
 	ok(t, err)
 	old := cid.NewCidV0(root.Cid().Hash())

@@ -26,7 +26,7 @@ const (
 	kuboTimeout = 2 * time.Minute
 )
 
-// TestWithKubo exchanges a file and a folder with a real Kubo, if $IPFS_BINARY names one or ipfs is
+// TestWithKubo exchanges a file and a directory with a real Kubo, if $IPFS_BINARY names one or ipfs is
 // in PATH.
 func TestWithKubo(t *testing.T) {
 	needs.Time(t, "it starts Kubo")
@@ -39,7 +39,7 @@ func TestWithKubo(t *testing.T) {
 	k := startKubo(t, bin, key)
 	k.must("swarm", "connect", h.Addrs()[0])
 
-	dir, root := folder(t, m)
+	dir, root := sampleDir(t, m)
 	file, err := storage.Import(t.Context(), m, filepath.Join(dir, "inner"), nil)
 	ok(t, err)
 	hidden, err := m.Add(t.Context(), protocol.CodecRaw, []byte("nobody else's business"))
@@ -58,13 +58,13 @@ func TestWithKubo(t *testing.T) {
 		t.Errorf("Kubo got what is not published: %q", got)
 	}
 
-	theirs, _ := folder(t, newMemory())
+	theirs, _ := sampleDir(t, newMemory())
 	added := strings.TrimSpace(k.must("add", "-r", "-Q", "--cid-version=1", "--raw-leaves", theirs))
 	c, err := protocol.ParseCID(added)
 	ok(t, err)
 	into := newMemory()
 	ok(t, h.Fetch(t.Context(), c, into, 0, nil))
-	sameFolder(t, into, c, theirs)
+	sameDir(t, into, c, theirs)
 	absent := protocol.NewCID(protocol.CodecRaw, []byte("nobody has this"))
 	fails(t, h.Fetch(t.Context(), absent, into, brief, nil), api.ErrNotOnIPFS)
 
@@ -73,7 +73,7 @@ func TestWithKubo(t *testing.T) {
 	other := start(t, second, key, t.TempDir())
 	ok(t, other.Connect(t.Context(), k.addr()))
 	ok(t, other.Fetch(t.Context(), root, second, 0, nil)) // Kubo has it now
-	sameFolder(t, second, root, dir)
+	sameDir(t, second, root, dir)
 	stranger := start(t, newMemory(), swarmKey(t), t.TempDir())
 	fails(t, stranger.Connect(t.Context(), k.addr()), api.ErrNoIPFSPeer)
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// Check examines the whole tree. It restores the folders of orphans and the pins of files, gives a
+// Check examines the whole tree. It restores the directories of orphans and the pins of files, gives a
 // name to edits that an earlier release dropped, and lists the files whose content no live node has.
 // If it fails, the report covers what it did until then.
 func (t *Tree) Check(ctx context.Context) (api.TreeCheck, error) {
@@ -25,7 +25,7 @@ func (t *Tree) Check(ctx context.Context) (api.TreeCheck, error) {
 	if c.scan, err = t.scanAll(ctx); err != nil {
 		return c.report, err
 	}
-	for _, step := range []func(context.Context) error{c.checkContent, c.checkFolders, c.checkPins, c.recoverEdits} {
+	for _, step := range []func(context.Context) error{c.checkContent, c.checkDirs, c.checkPins, c.recoverEdits} {
 		if err := step(ctx); err != nil {
 			return c.report, err
 		}
@@ -34,7 +34,7 @@ func (t *Tree) Check(ctx context.Context) (api.TreeCheck, error) {
 }
 
 // treeCheck is one run of Tree.Check, in one goroutine. Its steps only add to the report, so the report
-// is true of what was done even if a step fails.
+// stays valid if a step fails.
 type treeCheck struct {
 	tree   *Tree
 	cfg    *Config
@@ -101,12 +101,12 @@ func (c *treeCheck) checkContent(ctx context.Context) error {
 	return nil
 }
 
-func (c *treeCheck) checkFolders(ctx context.Context) error {
-	folders, err := parentsOf(ctx, c.scan)
+func (c *treeCheck) checkDirs(ctx context.Context) error {
+	dirs, err := parentsOf(ctx, c.scan)
 	if err != nil {
 		return err
 	}
-	restored, _, err := c.tree.orphans.repairFolders(ctx, folders)
+	restored, _, err := c.tree.orphans.repairDirs(ctx, dirs)
 	c.report.Folders = append(c.report.Folders, restored...)
 	return err
 }
@@ -118,7 +118,7 @@ func (c *treeCheck) checkPins(ctx context.Context) error {
 }
 
 // recoverEdits looks for pins from store formats 2 and 3 that no name needs. Those releases dropped
-// an edit that was concurrent with the removal of its folder, and left only its pin.
+// an edit that was concurrent with the removal of its directory, and left only its pin.
 func (c *treeCheck) recoverEdits(ctx context.Context) error {
 	stored, err := c.cfg.Entries.List(ctx, protocol.SpacePins, "")
 	if err != nil {

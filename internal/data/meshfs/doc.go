@@ -1,4 +1,4 @@
-// Package meshfs implements the shared tree: the folders, files and symbolic links that all nodes of
+// Package meshfs implements the shared tree: the directories, files and symbolic links that all nodes of
 // a region see.
 //
 // Each path is a replicated entry whose state is a set of versions (protocol.FileState). Package
@@ -8,11 +8,11 @@
 //   - A name holds its content. Content is replicated and pinned before it is named, and unpinned
 //     only after its version is gone (save.go). A node also keeps content that a name it stores
 //     refers to (retain.go), and lost pins are restored (repin.go).
-//   - A live entry keeps its folders alive. If a merge leaves one without a parent, the parent is
+//   - A live entry keeps its directories alive. If a merge leaves one without a parent, the parent is
 //     created again (orphans.go).
 //   - Concurrent versions are never discarded. They appear as conflict files.
 //
-// Operations on several names, such as moving a folder, are not atomic.
+// Operations on several names, such as moving a directory, are not atomic.
 //
 // Create a [Tree] with [New] and call [Tree.Run] once for the background repairs. All methods are
 // safe for concurrent use. Type node.Tree documents the operations for users.

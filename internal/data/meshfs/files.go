@@ -88,7 +88,7 @@ func (t *Tree) Link(ctx context.Context, info api.FileInfo) error {
 		return fmt.Errorf("%w: a file must have a CID and a size", api.ErrInput)
 	}
 	probe, cancel := context.WithCancel(ctx)
-	_, err = t.Open(probe, info) // a name for the CID of a folder could not be read
+	_, err = t.Open(probe, info) // a name for the CID of a directory could not be read
 	cancel()
 	if err != nil {
 		return pathError("write", info.Path, err)

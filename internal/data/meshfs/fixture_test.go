@@ -44,7 +44,7 @@ func newTree(t *testing.T) (tree *Tree) {
 		n.Serve()
 		names, err := entries.New(entries.Config{
 			ID: m.ID, Boot: mesh.Boot(), Mesh: mesh, Region: mesh, Wire: m.Wire, Store: n.Store.Entries(), Logger: m.Logger,
-			Keepers: m.Cluster.Storing, Clock: time.Now, Over: m.Group.Err, Refused: m.Refused.Refuse,
+			Storing: m.Cluster.Storing, Clock: time.Now, Over: m.Group.Err, Refused: m.Refused.Refuse,
 			MayWrite:   func(protocol.Space) error { return nil },
 			HandedOver: func(*protocol.Entry) {},
 			Stored: func(previous, record *protocol.Entry) {
@@ -75,15 +75,15 @@ func check(t rapid.TB, err error) {
 	}
 }
 
-// write stores a file in a folder that exists.
+// write stores a file in a directory that exists.
 func write(tree *Tree, name, text string, base *api.Base) (api.FileInfo, error) {
 	return tree.Write(context.Background(), api.FileInfo{Path: name, Mode: 0o644, Base: base}, strings.NewReader(text), true)
 }
 
-// folder stands for a folder in a snapshot.
-const folder = "(folder)"
+// dir stands for a directory in a snapshot.
+const dir = "(folder)"
 
-// snapshot maps each path below root to its content, its link target or the constant folder.
+// snapshot maps each path below root to its content, its link target or the constant directory.
 func snapshot(t rapid.TB, tree *Tree, root string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
@@ -91,7 +91,7 @@ func snapshot(t rapid.TB, tree *Tree, root string) map[string]string {
 		var text strings.Builder
 		switch info.Kind {
 		case api.KindFolder:
-			text.WriteString(folder)
+			text.WriteString(dir)
 		case api.KindLink:
 			text.WriteString("-> " + info.Target)
 		default:
@@ -103,11 +103,11 @@ func snapshot(t rapid.TB, tree *Tree, root string) map[string]string {
 	return all
 }
 
-// contents returns the sorted values of a snapshot of the whole tree, without folders.
+// contents returns the sorted values of a snapshot of the whole tree, without directories.
 func contents(t rapid.TB, tree *Tree) string {
 	t.Helper()
 	all := slices.Sorted(maps.Values(snapshot(t, tree, "/")))
-	return strings.Join(slices.DeleteFunc(all, func(text string) bool { return text == folder }), " ")
+	return strings.Join(slices.DeleteFunc(all, func(text string) bool { return text == dir }), " ")
 }
 
 // livePins returns the pins of the tree's node, sorted by path.

@@ -31,7 +31,7 @@ const (
 	parallelBatches = 4
 )
 
-// Get copies a file, a link or a folder from the tree to a local path. If the content of some files
+// Get copies a file, a link or a directory from the tree to a local path. If the content of some files
 // is out of reach, it copies the others and then fails with an error that names them.
 func (t *Tree) Get(ctx context.Context, name, local string, force bool, progress api.Progress) (api.Transferred, error) {
 	all, err := listTree(ctx, t, name)
@@ -62,7 +62,7 @@ type download struct {
 	local    string
 	force    bool
 	progress api.Progress
-	all      []api.FileInfo // folders precede their contents
+	all      []api.FileInfo // directories precede their contents
 	total    int64
 
 	mu      sync.Mutex
@@ -80,18 +80,18 @@ func (d *download) target(info api.FileInfo) string {
 }
 
 func (d *download) run(ctx context.Context) error {
-	var folders, small, others []api.FileInfo
+	var dirs, small, others []api.FileInfo
 	for _, info := range d.all {
 		switch {
 		case info.Kind == api.KindFolder:
-			folders = append(folders, info)
+			dirs = append(dirs, info)
 		case info.Kind == api.KindFile && info.Size <= smallFile && info.CID.Check() == nil:
 			small = append(small, info)
 		default:
 			others = append(others, info)
 		}
 	}
-	if err := d.each(ctx, folders, nil); err != nil {
+	if err := d.each(ctx, dirs, nil); err != nil {
 		return err
 	}
 	if err := fanout.Do(ctx, parallelBatches, slices.Collect(slices.Chunk(small, batchSize)), d.batch); err != nil {
@@ -100,7 +100,7 @@ func (d *download) run(ctx context.Context) error {
 	if err := d.each(ctx, others, d.t.Open); err != nil {
 		return err
 	}
-	for _, info := range slices.Backward(d.all) { // last, because writing into a folder changes its time
+	for _, info := range slices.Backward(d.all) { // last, because writing into a directory changes its time
 		if info.Kind == api.KindFolder && info.Path != "/" {
 			_ = os.Chtimes(d.target(info), info.ModTime, info.ModTime)
 		}
@@ -160,13 +160,13 @@ func listPaths(all []api.FileInfo) string {
 	return quantity.JoinUpTo(paths, ", ", maxListed)
 }
 
-// checkKind fails if a folder would replace a local file, or a file a local folder.
+// checkKind fails if a directory would replace a local file, or a file a local directory.
 func checkKind(info api.FileInfo, to string) error {
 	existing, err := os.Lstat(to)
-	switch folder := info.Kind == api.KindFolder; {
-	case err != nil, existing.IsDir() == folder:
+	switch dir := info.Kind == api.KindFolder; {
+	case err != nil, existing.IsDir() == dir:
 		return nil // writing will report any other problem
-	case folder:
+	case dir:
 		return fmt.Errorf("%w: %s is a folder, but the local %s is not; move it away first", api.ErrInput, info.Path, to)
 	}
 	return fmt.Errorf("%w: the local %s is a folder, but %s is not; move it away first", api.ErrInput, to, info.Path)

@@ -19,7 +19,7 @@ func isPattern(name string) bool { return strings.ContainsAny(name, `*?[\`) }
 // it, or "" if that has not been looked up.
 type match struct{ name, at string }
 
-// Match returns the sorted paths of the files, folders and links that a path.Match pattern selects.
+// Match returns the sorted paths of the files, directories and links that a path.Match pattern selects.
 // An element of the pattern that is the literal name of an entry selects only that entry, because
 // browsers name files like "photo [1].jpg".
 func Match(ctx context.Context, t Lister, pattern string) ([]string, error) {
@@ -67,9 +67,9 @@ func matchTree(ctx context.Context, t Lister, pattern string) ([]match, error) {
 	return matches, nil
 }
 
-// Glob returns the files that a path or pattern selects, including those below selected folders,
+// Glob returns the files that a path or pattern selects, including those below selected directories,
 // sorted by path. It follows the symbolic links that the pattern selects. It only counts the links
-// inside folders, whose targets are either listed under their own names or are outside the tree.
+// inside directories, whose targets are either listed under their own names or are outside the tree.
 func Glob(ctx context.Context, t Lister, pattern string) (files []api.FileInfo, links int, err error) {
 	matches, err := matchTree(ctx, t, pattern)
 	if err != nil {
@@ -111,15 +111,15 @@ func Glob(ctx context.Context, t Lister, pattern string) (files []api.FileInfo, 
 
 func dangling(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(err, api.ErrInput) }
 
-// matchIn applies one element of a pattern to the folders that the previous elements selected.
-func matchIn(ctx context.Context, t Lister, folders []match, part string, named bool) ([]match, error) {
+// matchIn applies one element of a pattern to the directories that the previous elements selected.
+func matchIn(ctx context.Context, t Lister, dirs []match, part string, named bool) ([]match, error) {
 	var out []match
-	for _, folder := range folders {
+	for _, dir := range dirs {
 		if !isPattern(part) {
-			out = append(out, match{name: path.Join(folder.name, part)})
+			out = append(out, match{name: path.Join(dir.name, part)})
 			continue
 		}
-		at, err := Resolve(ctx, t, folder.name)
+		at, err := Resolve(ctx, t, dir.name)
 		notADirectory := dangling(err) || err == nil && at.Kind != api.KindFolder
 		if notADirectory && !named {
 			continue
@@ -132,7 +132,7 @@ func matchIn(ctx context.Context, t Lister, folders []match, part string, named 
 			return nil, err
 		}
 		if i := slices.IndexFunc(in, func(i api.FileInfo) bool { return path.Base(i.Path) == part }); i >= 0 {
-			out = append(out, match{path.Join(folder.name, part), in[i].Path})
+			out = append(out, match{path.Join(dir.name, part), in[i].Path})
 			continue
 		}
 		for _, i := range in {
@@ -140,7 +140,7 @@ func matchIn(ctx context.Context, t Lister, folders []match, part string, named 
 			case err != nil:
 				return nil, err
 			case fits:
-				out = append(out, match{path.Join(folder.name, path.Base(i.Path)), i.Path})
+				out = append(out, match{path.Join(dir.name, path.Base(i.Path)), i.Path})
 			}
 		}
 	}

@@ -57,13 +57,13 @@ func (t *Tree) conflictAt(ctx context.Context, clean string) (*namespace.Entry, 
 	return nil, err
 }
 
-// List returns the contents of a folder, sorted by name.
+// List returns the contents of a directory, sorted by name.
 func (t *Tree) List(ctx context.Context, name string) ([]api.FileInfo, error) {
 	clean, err := namespace.Clean(name)
 	if err != nil {
 		return nil, err
 	}
-	if err := t.checkFolder(ctx, clean); err != nil {
+	if err := t.checkDir(ctx, clean); err != nil {
 		return nil, pathError("list", clean, err)
 	}
 	all, err := t.children(ctx, clean)
@@ -74,9 +74,9 @@ func (t *Tree) List(ctx context.Context, name string) ([]api.FileInfo, error) {
 	return infos, err
 }
 
-// children returns the entries directly below a path, whether or not it is a folder.
+// children returns the entries directly below a path, whether or not it is a directory.
 func (t *Tree) children(ctx context.Context, clean string) ([]namespace.Entry, error) {
-	stored, err := t.cfg.Entries.Folder(ctx, folderPrefix(clean))
+	stored, err := t.cfg.Entries.ListDir(ctx, dirPrefix(clean))
 	if err != nil {
 		return nil, pathError("list", clean, err)
 	}
@@ -86,13 +86,13 @@ func (t *Tree) children(ctx context.Context, clean string) ([]namespace.Entry, e
 			states[key] = e.FileState()
 		}
 	}
-	return namespace.Folder(states), nil
+	return namespace.Dir(states), nil
 }
 
-func folderPrefix(clean string) string { return strings.TrimSuffix(clean, "/") + "/" }
+func dirPrefix(clean string) string { return strings.TrimSuffix(clean, "/") + "/" }
 
-// checkFolder fails with fs.ErrNotExist or api.ErrNotFolder unless a path is a folder.
-func (t *Tree) checkFolder(ctx context.Context, clean string) error {
+// checkDir fails with fs.ErrNotExist or api.ErrNotFolder unless a path is a directory.
+func (t *Tree) checkDir(ctx context.Context, clean string) error {
 	if clean == "/" {
 		return nil
 	}
@@ -103,13 +103,13 @@ func (t *Tree) checkFolder(ctx context.Context, clean string) error {
 	return err
 }
 
-// checkParent is checkFolder for the folder that contains a path. The error names that folder.
+// checkParent is checkDir for the directory that contains a path. The error names that directory.
 func (t *Tree) checkParent(ctx context.Context, clean string) error {
 	parent := path.Dir(clean)
-	return pathError("open", parent, t.checkFolder(ctx, parent))
+	return pathError("open", parent, t.checkDir(ctx, parent))
 }
 
-// notAFolder reports whether err is a definite answer of checkFolder.
-func notAFolder(err error) bool {
+// notADir reports whether err is a definite answer of checkDir.
+func notADir(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, api.ErrNotFolder)
 }

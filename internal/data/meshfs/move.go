@@ -23,7 +23,7 @@ type CopyOptions struct {
 	NoReplace bool // fail with fs.ErrExist instead of replacing a file
 }
 
-// Copy copies or moves a file, a link, or a folder with its contents. Some live node must have the
+// Copy copies or moves a file, a link, or a directory with its contents. Some live node must have the
 // content of each file, so that the new name is never left without it.
 func (t *Tree) Copy(ctx context.Context, from, to string, o CopyOptions) error {
 	src, err := namespace.Clean(from)
@@ -59,13 +59,13 @@ func (t *Tree) Copy(ctx context.Context, from, to string, o CopyOptions) error {
 	return nil
 }
 
-// checkCopy fails if a folder could be copied only in part: because a path would be too long, or
+// checkCopy fails if a directory could be copied only in part: because a path would be too long, or
 // because a listing or some content is on nodes that are offline.
-func (t *Tree) checkCopy(ctx context.Context, folder api.FileInfo, dst string) error {
+func (t *Tree) checkCopy(ctx context.Context, dir api.FileInfo, dst string) error {
 	var all []api.FileInfo
-	err := walkFrom(ctx, t, folder, func(info api.FileInfo) error {
+	err := walkFrom(ctx, t, dir, func(info api.FileInfo) error {
 		all = append(all, info)
-		_, err := namespace.Clean(dst + info.Path[len(folder.Path):])
+		_, err := namespace.Clean(dst + info.Path[len(dir.Path):])
 		return pathError("copy", info.Path, err)
 	})
 	if err != nil || len(t.cfg.Entries.Offline()) == 0 {
@@ -84,10 +84,10 @@ type copier struct {
 	move bool
 }
 
-// entry copies e to dst. With merge, a folder at dst is not an error.
+// entry copies e to dst. With merge, a directory at dst is not an error.
 func (c copier) entry(ctx context.Context, e namespace.Entry, dst string, merge bool) error {
 	if e.Info.Kind == api.KindFolder {
-		return c.folder(ctx, e, dst, merge)
+		return c.dir(ctx, e, dst, merge)
 	}
 	info := e.Info
 	info.Path = dst
@@ -134,7 +134,7 @@ func (c copier) confirmed(copies int, spread bool) int {
 	return max(copies-len(c.t.cfg.Entries.Offline()), min(copies, safeCopies))
 }
 
-func (c copier) folder(ctx context.Context, src namespace.Entry, dst string, merge bool) error {
+func (c copier) dir(ctx context.Context, src namespace.Entry, dst string, merge bool) error {
 	t := c.t
 	if err := t.Mkdir(ctx, dst, fs.FileMode(src.Info.Mode), merge); err != nil {
 		return err
@@ -158,16 +158,16 @@ func (c copier) folder(ctx context.Context, src namespace.Entry, dst string, mer
 	return t.SetAttributes(ctx, dst, nil, &src.Info.ModTime)
 }
 
-// contents copies the entries of one folder into another, and returns how many it found.
+// contents copies the entries of one directory into another, and returns how many it found.
 func (c copier) contents(ctx context.Context, src, dst string, merge bool) (int, error) {
 	children, err := c.t.children(ctx, src)
 	if err != nil {
 		return 0, err
 	}
-	var folders, others []namespace.Entry
+	var dirs, others []namespace.Entry
 	for _, e := range children {
 		if e.Info.Kind == api.KindFolder {
-			folders = append(folders, e)
+			dirs = append(dirs, e)
 		} else {
 			others = append(others, e)
 		}
@@ -177,18 +177,18 @@ func (c copier) contents(ctx context.Context, src, dst string, merge bool) (int,
 			return 0, err
 		}
 	}
-	return len(children), fanout.Do(ctx, parallelNames, folders, func(ctx context.Context, e namespace.Entry) error {
-		return c.ignoreVanished(c.folder(ctx, e, path.Join(dst, path.Base(e.Info.Path)), merge))
+	return len(children), fanout.Do(ctx, parallelNames, dirs, func(ctx context.Context, e namespace.Entry) error {
+		return c.ignoreVanished(c.dir(ctx, e, path.Join(dst, path.Base(e.Info.Path)), merge))
 	})
 }
 
-// batch copies files and links into a folder.
-func (c copier) batch(ctx context.Context, sources []namespace.Entry, folder string) error {
+// batch copies files and links into a directory.
+func (c copier) batch(ctx context.Context, sources []namespace.Entry, dir string) error {
 	saves, byCopies := make([]*save, len(sources)), map[int][]api.FileInfo{}
 	sourceOf := make(map[*save]namespace.Entry, len(sources))
 	for i, e := range sources {
 		info := e.Info
-		info.Path = path.Join(folder, path.Base(info.Path))
+		info.Path = path.Join(dir, path.Base(info.Path))
 		if info.Kind == api.KindFile {
 			info.Copies = cmp.Or(info.Copies, protocol.DefaultCopies)
 		}
@@ -207,7 +207,7 @@ func (c copier) batch(ctx context.Context, sources []namespace.Entry, folder str
 	}
 	for copies, files := range byCopies {
 		if _, err := c.t.cfg.Replicas.PlacePinned(ctx, rootsOf(files), c.confirmed(copies, false)); err != nil {
-			return pathError("copy", folder, err)
+			return pathError("copy", dir, err)
 		}
 	}
 	if err := c.t.saveAll(ctx, saves, func(string) bool { return true }); err != nil {
@@ -218,7 +218,7 @@ func (c copier) batch(ctx context.Context, sources []namespace.Entry, folder str
 	})
 }
 
-// ignoreVanished ignores that another operation removed or moved a source during a folder's move.
+// ignoreVanished ignores that another operation removed or moved a source during a directory's move.
 func (copier) ignoreVanished(err error) error {
 	var at *fs.PathError
 	if errors.As(err, &at) && at.Op == "move" {

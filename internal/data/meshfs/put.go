@@ -21,7 +21,7 @@ import (
 	"github.com/meshnode/meshnode/storage"
 )
 
-// Put copies a local file or folder into the tree.
+// Put copies a local file or directory into the tree.
 func (t *Tree) Put(ctx context.Context, local, name string, o api.PutOptions, progress api.Progress) (api.Transferred, error) {
 	clean, err := namespace.Clean(name)
 	if err != nil {
@@ -60,7 +60,7 @@ type upload struct {
 	o        api.PutOptions
 	progress api.Progress
 	sources  []source
-	created  map[string]bool // folders that this upload made
+	created  map[string]bool // directories that this upload made
 	total    int64           // bytes
 	imported int64           // bytes
 
@@ -68,7 +68,7 @@ type upload struct {
 	done api.Transferred
 }
 
-// source is a local file, folder or link.
+// source is a local file, directory or link.
 type source struct {
 	local string
 	info  api.FileInfo // as it will be in the tree, without its content
@@ -117,7 +117,7 @@ func (p *upload) describe(at string, d fs.DirEntry, to string) (api.FileInfo, er
 	}
 	switch kind := stat.Mode().Type(); kind {
 	case fs.ModeDir:
-		return folderInfo(to, stat.Mode()), nil
+		return dirInfo(to, stat.Mode()), nil
 	case fs.ModeSymlink:
 		target, err := os.Readlink(at)
 		if err != nil {
@@ -134,10 +134,10 @@ func (p *upload) describe(at string, d fs.DirEntry, to string) (api.FileInfo, er
 	}
 }
 
-func (p *upload) isCreated(folder string) bool { return p.created[folder] }
+func (p *upload) isCreated(dir string) bool { return p.created[dir] }
 
 func (p *upload) run(ctx context.Context) error {
-	var levels [][]api.FileInfo // the folders, by depth
+	var levels [][]api.FileInfo // the directories, by depth
 	var links []api.FileInfo
 	files := p.sources[:0]
 	for _, s := range p.sources {
@@ -153,8 +153,8 @@ func (p *upload) run(ctx context.Context) error {
 			files = append(files, s)
 		}
 	}
-	for _, folders := range levels {
-		if err := p.createFolders(ctx, folders); err != nil {
+	for _, dirs := range levels {
+		if err := p.createDirs(ctx, dirs); err != nil {
 			return err
 		}
 	}
@@ -167,14 +167,14 @@ func (p *upload) run(ctx context.Context) error {
 	return p.saveFiles(ctx, files)
 }
 
-// createFolders creates folders whose parents exist.
-func (p *upload) createFolders(ctx context.Context, folders []api.FileInfo) error {
+// createDirs creates directories whose parents exist.
+func (p *upload) createDirs(ctx context.Context, dirs []api.FileInfo) error {
 	var mu sync.Mutex
 	var created []string
-	err := fanout.Do(ctx, parallelNames, folders, func(ctx context.Context, info api.FileInfo) error {
+	err := fanout.Do(ctx, parallelNames, dirs, func(ctx context.Context, info api.FileInfo) error {
 		err := p.t.create(ctx, info, p.isCreated)
 		if errors.Is(err, fs.ErrExist) {
-			err = p.t.checkFolder(ctx, info.Path)
+			err = p.t.checkDir(ctx, info.Path)
 		} else if err == nil {
 			mu.Lock()
 			defer mu.Unlock()
@@ -182,11 +182,11 @@ func (p *upload) createFolders(ctx context.Context, folders []api.FileInfo) erro
 		}
 		return pathError("put", info.Path, err)
 	})
-	for _, folder := range created {
-		p.created[folder] = true
+	for _, dir := range created {
+		p.created[dir] = true
 	}
 	if err == nil {
-		p.done.Folders += len(folders)
+		p.done.Folders += len(dirs)
 	}
 	return err
 }

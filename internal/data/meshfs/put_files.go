@@ -14,7 +14,7 @@ import (
 )
 
 // namingBatches is the number of batches that are named at once. With one, nothing would be sent while
-// a batch waits for its last name and checks its folders.
+// a batch waits for its last name and checks its directories.
 const namingBatches = 2
 
 // pendingFile is a local file that is about to be saved.

@@ -25,7 +25,7 @@ const (
 	maxRaces = 20
 )
 
-// Remove removes a file, a link or an empty folder. With all, it also removes a folder's contents.
+// Remove removes a file, a link or an empty directory. With all, it also removes a directory's contents.
 func (t *Tree) Remove(ctx context.Context, name string, all bool) error {
 	clean, err := namespace.Clean(name)
 	if err != nil {
@@ -44,10 +44,10 @@ func (t *Tree) Remove(ctx context.Context, name string, all bool) error {
 	return pathError("remove", clean, err)
 }
 
-// touchParent updates the time of the folder from which a name was removed. The removal stands even
+// touchParent updates the time of the directory from which a name was removed. The removal stands even
 // if that fails.
 func (t *Tree) touchParent(ctx context.Context, clean string) {
-	if err := t.touch(ctx, path.Dir(clean)); err != nil && !notAFolder(err) {
+	if err := t.touch(ctx, path.Dir(clean)); err != nil && !notADir(err) {
 		t.cfg.Logger.Debug("failed to update the time of a folder", "path", path.Dir(clean), "error", err)
 	}
 }
@@ -56,7 +56,7 @@ func (t *Tree) touchParent(ctx context.Context, clean string) {
 func (t *Tree) remove(ctx context.Context, e namespace.Entry, all bool) (err error) {
 	for range maxRaces {
 		if e.Info.Kind == api.KindFolder {
-			err = t.removeFolder(ctx, e, all)
+			err = t.removeDir(ctx, e, all)
 		} else {
 			err = t.forget(ctx, e, false)
 		}
@@ -70,24 +70,24 @@ func (t *Tree) remove(ctx context.Context, e namespace.Entry, all bool) (err err
 	return api.ErrChanged
 }
 
-func (t *Tree) removeFolder(ctx context.Context, folder namespace.Entry, all bool) error {
-	if err := t.empty(ctx, folder.Key, all); err != nil {
+func (t *Tree) removeDir(ctx context.Context, dir namespace.Entry, all bool) error {
+	if err := t.empty(ctx, dir.Key, all); err != nil {
 		return err
 	}
-	if err := t.forget(ctx, folder, false); err != nil {
+	if err := t.forget(ctx, dir, false); err != nil {
 		return err
 	}
-	// A concurrent write may have found the folder still in place; see saveAll.
-	err := t.empty(ctx, folder.Key, all)
+	// A concurrent write may have found the directory still in place; see saveAll.
+	err := t.empty(ctx, dir.Key, all)
 	if errors.Is(err, api.ErrNotEmpty) {
-		return cmp.Or(ignore(t.create(ctx, folder.Info, nil), fs.ErrExist), err)
+		return cmp.Or(ignore(t.create(ctx, dir.Info, nil), fs.ErrExist), err)
 	}
 	return err
 }
 
-// empty removes the contents of a folder. Without all, it fails with api.ErrNotEmpty if there are any.
-func (t *Tree) empty(ctx context.Context, folder string, all bool) error {
-	children, err := t.children(ctx, folder)
+// empty removes the contents of a directory. Without all, it fails with api.ErrNotEmpty if there are any.
+func (t *Tree) empty(ctx context.Context, dir string, all bool) error {
+	children, err := t.children(ctx, dir)
 	if err != nil {
 		return err
 	}

@@ -8,12 +8,12 @@ import (
 )
 
 const (
-	// repairDelay lets the entries of one merge arrive before folders are checked.
+	// repairDelay lets the entries of one merge arrive before directories are checked.
 	repairDelay = time.Second
 	// repairRetry is the delay after a repair has failed.
 	repairRetry = 5 * time.Second
 	// sweepEvery is how often all local entries are checked for orphans. In a large region, the
-	// replicas of an orphan do not see the removal of its folder.
+	// replicas of an orphan do not see the removal of its directory.
 	sweepEvery = 10 * time.Minute
 	// sweepAfterChange is the delay from a change of membership to a sweep.
 	sweepAfterChange = 5 * time.Second
@@ -41,17 +41,17 @@ func (t *Tree) Run(ctx context.Context) {
 			sweepSoon()
 		case <-t.orphans.suspects.added:
 			lifetime.Sleep(ctx, repairDelay)
-			folders, overflow := t.orphans.suspects.take()
+			dirs, overflow := t.orphans.suspects.take()
 			if overflow {
 				sweepSoon()
 			}
-			t.orphans.repair(ctx, folders)
+			t.orphans.repair(ctx, dirs)
 		case <-sweep.C:
 			began := time.Now()
-			folders, err := parentsOf(ctx, t.scanLocal)
+			dirs, err := parentsOf(ctx, t.scanLocal)
 			t.logFailure(ctx, "failed to look for orphans", err)
 			rested = time.Now().Add(sweepShare * time.Since(began))
-			t.orphans.repair(ctx, folders)
+			t.orphans.repair(ctx, dirs)
 			sweep.Reset(sweepEvery)
 		case <-repin.C:
 			t.logFailure(ctx, "failed to compare pins with names", t.pins.reconcile(ctx))

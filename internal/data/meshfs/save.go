@@ -35,7 +35,7 @@ type save struct {
 	entry     namespace.Entry   // what was written
 	replaced  bool              // the path existed before
 	conflicts []namespace.Entry // of the path, after the write
-	listed    bool              // the write changed the names in its folder
+	listed    bool              // the write changed the names in its directory
 }
 
 func newSave(info api.FileInfo) *save {
@@ -54,24 +54,24 @@ func (s *save) pin() pins.Pin {
 // saveAll writes names whose content has been placed. When one fails, no further one is started,
 // and those that were written stay.
 //
-// It checks each folder before and after the writes. An operation that removes a folder lists it once
-// more afterwards, so one of the two sees the other, and no name is left without a folder. Created
-// reports the folders that the calling operation made itself, whose time needs no update; it may be
+// It checks each directory before and after the writes. An operation that removes a directory lists it once
+// more afterwards, so one of the two sees the other, and no name is left without a directory. Created
+// reports the directories that the calling operation made itself, whose time needs no update; it may be
 // nil.
-func (t *Tree) saveAll(ctx context.Context, saves []*save, created func(folder string) bool) error {
-	byFolder := map[string][]*save{}
+func (t *Tree) saveAll(ctx context.Context, saves []*save, created func(dir string) bool) error {
+	byDir := map[string][]*save{}
 	for _, s := range saves {
 		if s.Info.Path == "/" {
 			return pathError("write", "/", fs.ErrExist)
 		}
-		byFolder[path.Dir(s.Info.Path)] = append(byFolder[path.Dir(s.Info.Path)], s)
+		byDir[path.Dir(s.Info.Path)] = append(byDir[path.Dir(s.Info.Path)], s)
 	}
-	folders := slices.Sorted(maps.Keys(byFolder))
-	if err := fanout.Do(ctx, parallelNames, folders, func(ctx context.Context, folder string) error {
-		if !slices.ContainsFunc(byFolder[folder], func(s *save) bool { return !s.Edit }) {
-			return nil // confirmFolder restores the folder of an edit
+	dirs := slices.Sorted(maps.Keys(byDir))
+	if err := fanout.Do(ctx, parallelNames, dirs, func(ctx context.Context, dir string) error {
+		if !slices.ContainsFunc(byDir[dir], func(s *save) bool { return !s.Edit }) {
+			return nil // confirmDir restores the directory of an edit
 		}
-		return pathError("open", folder, t.checkFolder(ctx, folder))
+		return pathError("open", dir, t.checkDir(ctx, dir))
 	}); err != nil {
 		return err
 	}
@@ -83,8 +83,8 @@ func (t *Tree) saveAll(ctx context.Context, saves []*save, created func(folder s
 		}
 		return pathError("write", s.Info.Path, t.saveOne(finishing, s))
 	})
-	return cmp.Or(failed, fanout.Do(finishing, parallelNames, folders, func(_ context.Context, folder string) error {
-		return t.confirmFolder(finishing, folder, byFolder[folder], created != nil && created(folder))
+	return cmp.Or(failed, fanout.Do(finishing, parallelNames, dirs, func(_ context.Context, dir string) error {
+		return t.confirmDir(finishing, dir, byDir[dir], created != nil && created(dir))
 	}))
 }
 
@@ -122,7 +122,7 @@ func (t *Tree) saveOne(ctx context.Context, s *save) (err error) {
 		s.conflicts = after
 		s.replaced = before != nil || s.Shown != nil
 		if i := slices.IndexFunc(after, func(e namespace.Entry) bool { return e.Has(next.Versions[0].Dot) }); i >= 0 {
-			s.entry = after[i] // the path has become a folder
+			s.entry = after[i] // the path has become a directory
 		}
 		s.listed = !s.replaced || len(after) != len(conflicts)
 		return next, nil
@@ -140,33 +140,33 @@ func (t *Tree) saveOne(ctx context.Context, s *save) (err error) {
 	return nil
 }
 
-// confirmFolder checks that a folder still exists after names were written into it, and updates its
+// confirmDir checks that a directory still exists after names were written into it, and updates its
 // time. If it was removed in the meantime, the new names are withdrawn and their writes fail. An
-// edit, or a write that replaced a file, cannot be withdrawn, so it brings the folder back.
-func (t *Tree) confirmFolder(ctx context.Context, folder string, saves []*save, created bool) error {
-	check := t.checkFolder
+// edit, or a write that replaced a file, cannot be withdrawn, so it brings the directory back.
+func (t *Tree) confirmDir(ctx context.Context, dir string, saves []*save, created bool) error {
+	check := t.checkDir
 	if !created && slices.ContainsFunc(saves, func(s *save) bool { return s.done && s.listed }) {
 		check = t.touch
 	}
-	gone := check(ctx, folder)
-	if !notAFolder(gone) {
+	gone := check(ctx, dir)
+	if !notADir(gone) {
 		return nil // if the check itself failed, the names are written and repairs cover the rest
 	}
 	if slices.ContainsFunc(saves, func(s *save) bool { return s.done && s.Edit }) {
-		_, err := t.revive(ctx, folder)
+		_, err := t.revive(ctx, dir)
 		return err
 	}
 	var failed error
 	for _, s := range saves {
 		if s.done && !s.replaced {
-			s.done, failed = false, pathError("open", folder, gone)
+			s.done, failed = false, pathError("open", dir, gone)
 			if err := ignore(t.forget(ctx, s.entry, false), fs.ErrNotExist, api.ErrChanged); err != nil {
 				return pathError("write", s.Info.Path, err)
 			}
 		}
 	}
 	if slices.ContainsFunc(saves, func(s *save) bool { return s.done }) {
-		_, err := t.orphans.adopt(ctx, folder)
+		_, err := t.orphans.adopt(ctx, dir)
 		failed = cmp.Or(failed, err)
 	}
 	return failed
@@ -216,35 +216,35 @@ func (t *Tree) beginSave(ctx context.Context, s *save) (api.FileInfo, error) {
 	return e.Info, ignore(err, fs.ErrNotExist)
 }
 
-// create writes a folder or a link at a path that must not exist.
+// create writes a directory or a link at a path that must not exist.
 func (t *Tree) create(ctx context.Context, info api.FileInfo, created func(string) bool) error {
 	s := newSave(info)
 	s.Exclusive = true
 	return t.saveAll(ctx, []*save{s}, created)
 }
 
-// Mkdir creates a folder. With parents, it also creates the missing folders above it, and an
-// existing folder is not an error.
+// Mkdir creates a directory. With parents, it also creates the missing directories above it, and an
+// existing directory is not an error.
 func (t *Tree) Mkdir(ctx context.Context, name string, mode fs.FileMode, parents bool) error {
 	clean, err := namespace.Clean(name)
 	if err != nil {
 		return err
 	}
 	if parents {
-		if err := t.checkFolder(ctx, clean); !errors.Is(err, fs.ErrNotExist) {
+		if err := t.checkDir(ctx, clean); !errors.Is(err, fs.ErrNotExist) {
 			return pathError("mkdir", clean, err)
 		}
 		if err := t.Mkdir(ctx, path.Dir(clean), mode, true); err != nil {
 			return err
 		}
 	}
-	err = t.create(ctx, folderInfo(clean, mode), nil)
+	err = t.create(ctx, dirInfo(clean, mode), nil)
 	if parents && errors.Is(err, fs.ErrExist) {
-		err = t.checkFolder(ctx, clean)
+		err = t.checkDir(ctx, clean)
 	}
 	return pathError("mkdir", clean, err)
 }
 
-func folderInfo(clean string, mode fs.FileMode) api.FileInfo {
+func dirInfo(clean string, mode fs.FileMode) api.FileInfo {
 	return api.FileInfo{Path: clean, Kind: api.KindFolder, Mode: uint32(mode.Perm()), ModTime: time.Now()}
 }

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// parallelNames bounds the names that one operation works on at once in a folder. Their
+	// parallelNames bounds the names that one operation works on at once in a directory. Their
 	// requests are batched into few RPCs.
 	parallelNames = 128
 	// batchSize bounds the files whose content is replicated together.

@@ -35,8 +35,8 @@ func (m model) below(name string) (names []string) {
 }
 
 func (m model) create(name, text string) bool {
-	taken := m[name] == folder || m[name] != "" && text == folder
-	if taken || m[path.Dir(name)] != folder {
+	taken := m[name] == dir || m[name] != "" && text == dir
+	if taken || m[path.Dir(name)] != dir {
 		return false
 	}
 	m[name] = text
@@ -80,7 +80,7 @@ func TestOperationsFollowAModel(t *testing.T) {
 			var allowed bool
 			switch rapid.SampledFrom([]string{"mkdir", "copy", "write", "remove"}).Draw(t, "operation") {
 			case "mkdir":
-				allowed, err = want.create(name, folder), tree.Mkdir(ctx, name, 0o755, false)
+				allowed, err = want.create(name, dir), tree.Mkdir(ctx, name, 0o755, false)
 			case "write":
 				allowed = want.create(name, fmt.Sprint(name, flag))
 				_, err = write(tree, name, fmt.Sprint(name, flag), nil)
@@ -101,7 +101,7 @@ func TestOperationsFollowAModel(t *testing.T) {
 		for _, pin := range livePins(t, tree) {
 			pinned = append(pinned, pin.Path)
 		}
-		files := slices.DeleteFunc(slices.Sorted(maps.Keys(want)), func(name string) bool { return want[name] == folder })
+		files := slices.DeleteFunc(slices.Sorted(maps.Keys(want)), func(name string) bool { return want[name] == dir })
 		if !slices.Equal(pinned, files) {
 			t.Fatalf("the pins are for %q, but the files are %q", pinned, files)
 		}
@@ -163,7 +163,7 @@ func TestConcurrentEditsAreKept(t *testing.T) {
 	}
 }
 
-func TestEditRestoresItsFolder(t *testing.T) {
+func TestEditRestoresItsDirectory(t *testing.T) {
 	tree := newTree(t)
 	check(t, tree.Mkdir(t.Context(), "/a/b", 0o755, true))
 	base, err := write(tree, "/a/b/file", "base", nil)
@@ -216,7 +216,7 @@ func TestPutAndGet(t *testing.T) {
 	}
 }
 
-// damage leaves the tree as crashes and merges can: /a/orphan has no folder, /unpinned has no pin, and
+// damage leaves the tree as crashes and merges can: /a/orphan has no directory, /unpinned has no pin, and
 // a pin for /unnamed has no name.
 func damage(t *testing.T, tree *Tree) {
 	ctx := t.Context()

@@ -63,7 +63,7 @@ func (t *Tree) unpinGone(ctx context.Context, key string, versions []protocol.Fi
 	}
 }
 
-// unpin removes a pin. A failure only wastes space until releasePins finds the pin.
+// unpin removes a pin. A failure only wastes space until pinRepair finds the pin.
 func (t *Tree) unpin(ctx context.Context, pin pins.Pin) {
 	if err := t.cfg.Content.UnpinFile(ctx, pin); err != nil {
 		t.cfg.Logger.Info("failed to unpin the old content of a file", "path", pin.Path, "cid", pin.CID, "error", err)
@@ -122,16 +122,16 @@ func checkTime(t time.Time) error {
 	return nil
 }
 
-// touch sets the time of a folder whose entries have just changed. Like checkFolder, it fails if the
-// path is not a folder.
-func (t *Tree) touch(ctx context.Context, folder string) error {
+// touch sets the time of a directory whose entries have just changed. Like checkDir, it fails if the
+// path is not a directory.
+func (t *Tree) touch(ctx context.Context, dir string) error {
 	changed := time.Now()
-	return t.update(ctx, folder, func(s protocol.FileState, a namespace.Author) (protocol.FileState, error) {
-		current, _ := namespace.View(folder, s)
+	return t.update(ctx, dir, func(s protocol.FileState, a namespace.Author) (protocol.FileState, error) {
+		current, _ := namespace.View(dir, s)
 		now := time.Now()
 		switch {
-		case current == nil && folder == "/":
-			return namespace.Revive(folder, s, a), nil
+		case current == nil && dir == "/":
+			return namespace.Revive(dir, s, a), nil
 		case current == nil:
 			return s, fs.ErrNotExist
 		case current.Info.Kind != api.KindFolder:

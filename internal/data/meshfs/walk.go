@@ -17,7 +17,7 @@ import (
 const (
 	// maxHops bounds the symbolic links followed to reach one file, as in Linux.
 	maxHops = 40
-	// parallelListings bounds the folders that are listed at once. Each takes an RPC to every replica.
+	// parallelListings bounds the directories that are listed at once. Each takes an RPC to every replica.
 	parallelListings = 8
 )
 
@@ -27,7 +27,7 @@ type Lister interface {
 	List(ctx context.Context, name string) ([]api.FileInfo, error)
 }
 
-// Walk calls fn for a path and everything below it: folders before their contents, in name order.
+// Walk calls fn for a path and everything below it: directories before their contents, in name order.
 func Walk(ctx context.Context, t Lister, name string, fn func(api.FileInfo) error) error {
 	info, err := t.Stat(ctx, name)
 	if err != nil {
@@ -52,7 +52,7 @@ func walkFrom(ctx context.Context, t Lister, info api.FileInfo, fn func(api.File
 	return nil
 }
 
-// listTree returns what Walk visits, in the same order. It lists several folders at once.
+// listTree returns what Walk visits, in the same order. It lists several directories at once.
 func listTree(ctx context.Context, t Lister, name string) ([]api.FileInfo, error) {
 	root, err := t.Stat(ctx, name)
 	if err != nil {
@@ -61,13 +61,13 @@ func listTree(ctx context.Context, t Lister, name string) ([]api.FileInfo, error
 	var mu sync.Mutex
 	children := map[string][]api.FileInfo{}
 	for level := []api.FileInfo{root}; len(level) > 0; {
-		folders := slices.DeleteFunc(level, func(info api.FileInfo) bool { return info.Kind != api.KindFolder })
+		dirs := slices.DeleteFunc(level, func(info api.FileInfo) bool { return info.Kind != api.KindFolder })
 		level = nil
-		if err := fanout.Do(ctx, parallelListings, folders, func(ctx context.Context, folder api.FileInfo) error {
-			list, err := t.List(ctx, folder.Path)
+		if err := fanout.Do(ctx, parallelListings, dirs, func(ctx context.Context, dir api.FileInfo) error {
+			list, err := t.List(ctx, dir.Path)
 			mu.Lock()
 			defer mu.Unlock()
-			children[folder.Path], level = list, append(level, list...)
+			children[dir.Path], level = list, append(level, list...)
 			return ignore(err, fs.ErrNotExist) // it was removed during the walk
 		}); err != nil {
 			return nil, err

@@ -12,13 +12,13 @@ import (
 	"github.com/meshnode/meshnode/api"
 )
 
-// fakeTree maps paths to link targets. A path that ends in a slash is a folder, and any other path
+// fakeTree maps paths to link targets. A path that ends in a slash is a directory, and any other path
 // without a target is a file.
 type fakeTree map[string]string
 
 func (t fakeTree) Stat(_ context.Context, name string) (api.FileInfo, error) {
 	name = path.Clean(name)
-	if _, folder := t[strings.TrimSuffix(name, "/")+"/"]; folder || name == "/" {
+	if _, dir := t[strings.TrimSuffix(name, "/")+"/"]; dir || name == "/" {
 		return api.FileInfo{Path: name, Kind: api.KindFolder}, nil
 	}
 	target, found := t[name]
@@ -31,10 +31,10 @@ func (t fakeTree) Stat(_ context.Context, name string) (api.FileInfo, error) {
 	return api.FileInfo{Path: name, Kind: api.KindFile}, nil
 }
 
-func (t fakeTree) List(ctx context.Context, folder string) ([]api.FileInfo, error) {
+func (t fakeTree) List(ctx context.Context, dir string) ([]api.FileInfo, error) {
 	var out []api.FileInfo
 	for name := range t {
-		if name = strings.TrimSuffix(name, "/"); name != "" && path.Dir(name) == path.Clean(folder) {
+		if name = strings.TrimSuffix(name, "/"); name != "" && path.Dir(name) == path.Clean(dir) {
 			info, err := t.Stat(ctx, name)
 			if err != nil {
 				return nil, err

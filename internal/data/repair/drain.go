@@ -57,7 +57,7 @@ type Entries interface {
 	HandAll(ctx context.Context) error
 }
 
-// Submitter has custody of the jobs that this node has started before their commit.
+// Submitter keeps the inputs of the jobs that this node has started before their commit.
 type Submitter interface {
 	// DetachAll copies their input files into the store, so that a restart can continue them.
 	DetachAll(ctx context.Context)

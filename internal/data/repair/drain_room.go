@@ -42,7 +42,7 @@ func (d *drain) explainShortage(ctx context.Context) (noRoom bool) {
 	}
 	space, others := d.cluster.Space(ctx), d.successors()
 	room := func(id peer.ID) int64 { return space[id].Free - space[id].Reserve }
-	crowded := map[peer.ID]bool{}
+	tooFull := map[peer.ID]bool{}
 	for _, root := range d.roots {
 		if root.failure == nil {
 			continue
@@ -51,14 +51,14 @@ func (d *drain) explainShortage(ctx context.Context) (noRoom bool) {
 		for _, id := range others {
 			tooSmall := root.refusedAsFull || room(id) < root.size
 			if tooSmall && !slices.Contains(root.holders, id) {
-				crowded[id] = true
+				tooFull[id] = true
 			}
 		}
 	}
-	if len(crowded) == 0 {
+	if len(tooFull) == 0 {
 		return false
 	}
-	others = slices.DeleteFunc(others, func(id peer.ID) bool { return !crowded[id] })
+	others = slices.DeleteFunc(others, func(id peer.ID) bool { return !tooFull[id] })
 	slices.SortFunc(others, func(a, b peer.ID) int { return cmp.Or(cmp.Compare(room(b), room(a)), cmp.Compare(a, b)) })
 	var rooms []string
 	for _, id := range others[:min(len(others), maxNamed)] {

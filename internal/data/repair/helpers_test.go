@@ -66,7 +66,7 @@ func start(t *testing.T, size int) *region {
 			Config: cfg, Retention: idle{}, Pins: idle{}, Named: func(context.Context) ([]protocol.CID, error) { return nil, nil },
 		})
 		n.drainer = NewDrainer(DrainConfig{
-			Loop: n.loop, Worker: worker{r}, Submitter: noCustody{}, Quiesce: n.Serve().Quiesce, Leave: func() { r.departed = true },
+			Loop: n.loop, Worker: worker{r}, Submitter: noEarlyJobs{}, Quiesce: n.Serve().Quiesce, Leave: func() { r.departed = true },
 			Processes: func() int { return 0 }, Registers: r,
 		})
 		m.Run(n.loop.Run)
@@ -191,8 +191,8 @@ func (idle) ProtectLegacy(context.Context, func(context.Context, map[protocol.CI
 	return nil
 }
 
-// noCustody is a Submitter without early jobs.
-type noCustody struct{}
+// noEarlyJobs is a Submitter without early jobs.
+type noEarlyJobs struct{}
 
-func (noCustody) DetachAll(context.Context)         {}
-func (noCustody) CommitAll(context.Context) []error { return nil }
+func (noEarlyJobs) DetachAll(context.Context)         {}
+func (noEarlyJobs) CommitAll(context.Context) []error { return nil }

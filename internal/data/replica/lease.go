@@ -42,7 +42,7 @@ func jobLeases(job protocol.CID) string { return JobLeasePrefix + job.String() +
 // Leases keeps the copies that were placed on this node until their pin or their job no longer needs
 // them. It sends no messages, and is safe for concurrent use.
 //
-// The name of a lease says whom it serves, so ending the leases of one job or pin leaves those of others
+// The name of a lease includes its owner, so ending the leases of one job or pin leaves those of others
 // on the same content. A review never ends a lease that was taken while it ran.
 type Leases struct {
 	cluster   *cluster.Cluster

@@ -90,7 +90,7 @@ func (c *Client) Parts(ctx context.Context, job protocol.CID) ([]protocol.CID, e
 // PartName returns the file name of a part of a result, as in Hadoop.
 func PartName(index int) string { return fmt.Sprintf("part-%05d", index) }
 
-// ResultParts writes the parts of a job's result to a new folder, which appears atomically.
+// ResultParts writes the parts of a job's result to a new directory, which appears atomically.
 func (c *Client) ResultParts(ctx context.Context, job protocol.CID, dir string) (provisional bool, err error) {
 	s, err := c.Finished(ctx, job)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 // This file has the engine's part in the early jobs that this node submits; see submit.Engine.
 
 // StartEarly starts one of this node's jobs without a commit. Sources hold all its inputs. The job
-// counts as uncommitted until EndCustody, even if a coordinator has recorded the commit here, because
+// counts as uncommitted until EndEarly, even if a coordinator has recorded the commit here, because
 // the others may not have it yet.
 func (e *Engine) StartEarly(ctx context.Context, doc []byte, sources []peer.ID) error {
 	id, m, err := e.committer.admit(ctx, doc)
@@ -29,39 +29,39 @@ func (e *Engine) StartEarly(ctx context.Context, doc []byte, sources []peer.ID) 
 		return err
 	}
 	e.withJob(ctx, id, func(now time.Time, j *job) {
-		j.inCustody = true
+		j.awaitsCommit = true
 		e.loop.forward(now, j, ledger.Batch{Facts: []ledger.Fact{fact}})
 	})
 	e.Logger.Info("job started before its commit", "job", id)
 	return nil
 }
 
-// ResumeCustody returns this node's uncommitted jobs that may still need their inputs, once those on
+// ResumeEarly returns this node's uncommitted jobs that may still need their inputs, once those on
 // disk are loaded.
-func (e *Engine) ResumeCustody(ctx context.Context) (jobs []protocol.CID, err error) {
+func (e *Engine) ResumeEarly(ctx context.Context) (jobs []protocol.CID, err error) {
 	if err := e.AwaitResumed(ctx); err != nil {
 		return nil, err
 	}
 	err = e.do(ctx, func(time.Time) {
 		for _, j := range e.loop.jobs {
 			if j.plan.Uncommitted() && j.plan.Manifest.Submitter == e.id && j.plan.InputUse() != scheduler.InputsUnused {
-				j.inCustody, jobs = true, append(jobs, j.plan.Job)
+				j.awaitsCommit, jobs = true, append(jobs, j.plan.Job)
 			}
 		}
 	})
 	return jobs, err
 }
 
-// EndCustody records that a job is committed, or needs no commit.
-func (e *Engine) EndCustody(ctx context.Context, id protocol.CID) {
+// EndEarly records that a job is committed, or needs no commit.
+func (e *Engine) EndEarly(ctx context.Context, id protocol.CID) {
 	e.withJob(ctx, id, func(_ time.Time, j *job) {
-		j.inCustody, j.located = false, time.Time{}
+		j.awaitsCommit, j.located = false, time.Time{}
 		e.loop.announce(j) // the reply has the commit, if this node was not asked to record it
 		j.noteMilestone()
 	})
 }
 
-// CommitFailed records why an attempt to commit a job in custody failed, for the job's status.
+// CommitFailed records why an attempt to commit an early job failed, for the job's status.
 func (e *Engine) CommitFailed(ctx context.Context, id protocol.CID, why string) {
 	e.withJob(ctx, id, func(_ time.Time, j *job) { j.commitError = protocol.Cut(why, protocol.MaxText) })
 }
@@ -88,14 +88,14 @@ func (e *Engine) Fail(ctx context.Context, id protocol.CID, why string) {
 
 // milestone is the part of a job's state that waiters react to at once.
 type milestone struct {
-	hasResult, ended, inCustody bool
-	use                         scheduler.InputUse
-	next                        chan struct{} // closed when one of the other fields changes
+	hasResult, ended, awaitsCommit bool
+	use                            scheduler.InputUse
+	next                           chan struct{} // closed when one of the other fields changes
 }
 
 // noteMilestone wakes the job's waiters if it has reached another milestone.
 func (j *job) noteMilestone() {
-	now := milestone{j.plan.Root().Defined(), j.ended, j.inCustody, j.plan.InputUse(), j.milestone.next}
+	now := milestone{j.plan.Root().Defined(), j.ended, j.awaitsCommit, j.plan.InputUse(), j.milestone.next}
 	if now != j.milestone {
 		close(now.next)
 		now.next = make(chan struct{})

@@ -42,9 +42,9 @@ type job struct {
 	checking  map[protocol.Key]bool
 	scratch   *storage.Scratch // see scratchOf
 
-	inCustody   bool   // this node has started the job early, and its commit has not returned
-	commitError string // why the last attempt to commit it failed
-	milestone   milestone
+	awaitsCommit bool   // this node has started the job early, and its commit has not returned
+	commitError  string // why the last attempt to commit it failed
+	milestone    milestone
 
 	closed      bool // it has left the loop's open jobs
 	ended       bool
@@ -58,7 +58,7 @@ func (j *job) state(now time.Time) protocol.JobState {
 	st, m := j.coordinator.State(now), j.plan.Manifest
 	st.Bytes, st.Policy, st.RunUntil = m.Bytes, m.Policy, m.RunUntil
 	st.Wanted, st.Mode, st.Require, st.Region = m.Copies, m.Mode, m.Require, j.home
-	st.Uncommitted = st.Uncommitted || j.inCustody && j.plan.InputUse() != scheduler.InputsUnused
+	st.Uncommitted = st.Uncommitted || j.awaitsCommit && j.plan.InputUse() != scheduler.InputsUnused
 	if st.Uncommitted {
 		st.CommitError = j.commitError
 	}

@@ -174,7 +174,7 @@ func (l *loop) tick(now time.Time) {
 			j.announced = now
 			l.announce(j)
 		}
-		if j.coordinator.Acting() && !j.inCustody && now.Sub(j.located) >= slower*locateEvery {
+		if j.coordinator.Acting() && !j.awaitsCommit && now.Sub(j.located) >= slower*locateEvery {
 			unlocated = append(unlocated, j)
 		}
 	}

@@ -65,8 +65,8 @@ func (s *span) cut() (done []executor.Outcome, todo []startedTask) {
 // spanRunner gives the worker's spans to the executor, and returns their outcomes to the worker and the
 // ledger. The loop owns it, but the executor calls the Report methods from its own goroutines.
 //
-// A task is in running from the start of its span until it is collected. The worker is told of a
-// receipt or a failure only after the job's ledger has it, and claims the task until then.
+// A task is in running from the start of its span until it is collected. The worker claims it
+// until its receipt or failure has been passed to the job's ledger.
 type spanRunner struct {
 	*deps
 	loop     *loop

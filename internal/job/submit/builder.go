@@ -233,7 +233,7 @@ func (b *builder) needsFileSets() bool {
 	return followsJobs && slices.ContainsFunc(b.Cluster.Nodes(), isCurrent)
 }
 
-// StoreFile stores a regular file that is to appear in a program's folder under the given name.
+// StoreFile stores a regular file that is to appear in a program's directory under the given name.
 func StoreFile(ctx context.Context, importer FileImporter, hold *storage.Hold, name, local string) (protocol.File, error) {
 	info, err := os.Stat(local)
 	if err != nil {

@@ -1,8 +1,8 @@
 // Package submit turns a job spec into a signed manifest and hands it to the job's coordinators.
 //
 // It stores the job's programs and inputs, divides the inputs into splits, and replicates all of it,
-// so that the job no longer needs the submitter. An attached job starts before that, and is in this
-// node's custody meanwhile. All methods are safe for concurrent use.
+// so that the job no longer needs the submitter. An attached job starts before that, and
+// EarlyJobs keeps its inputs meanwhile. All methods are safe for concurrent use.
 package submit
 
 import (
@@ -50,8 +50,8 @@ type Service struct {
 	JobState func(context.Context, protocol.CID) (protocol.JobState, error)
 	// Runnable fails with api.ErrNoCapableNode if no live node can run one of a job's stages.
 	Runnable  func(context.Context, *protocol.Manifest) error
-	Custodian *Custodian
-	Scratch   string // a folder for temporary files
+	EarlyJobs *EarlyJobs
+	Scratch   string // a directory for temporary files
 	Logger    *slog.Logger
 }
 
@@ -79,7 +79,7 @@ func (s *Service) Submit(ctx context.Context, spec api.JobSpec, progress api.Pro
 		return "", err
 	}
 	release = func() {}
-	return protocol.JobID(doc), s.Custodian.start(ctx, m, doc, hold, b.imported, b.upload.Spread())
+	return protocol.JobID(doc), s.EarlyJobs.start(ctx, m, doc, hold, b.imported, b.upload.Spread())
 }
 
 // checkRunnable makes the check that the coordinators leave out for a job that is early or waits for

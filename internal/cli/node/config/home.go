@@ -54,7 +54,7 @@ func (h Home) IsUnused() bool {
 			return false // a link to a disk that is not mounted
 		}
 	}
-	if _, err := os.Lstat(filepath.Join(dir, content.KeyFolder)); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Lstat(filepath.Join(dir, content.KeyDir)); !errors.Is(err, fs.ErrNotExist) {
 		return false
 	}
 	c, err := h.Dial() // a testnet keeps only its socket there

@@ -92,7 +92,7 @@ func TestMerges(t *testing.T) {
 	mode := fs.FileMode(0o600)
 	chmod := SetAttributes(old, current(old), &mode, nil, b.author.Now.Add(time.Hour))
 	base := &api.Base{CID: cid("old")}
-	folder := Revive(key, removed, b.author)
+	dir := Revive(key, removed, b.author)
 
 	for name, c := range map[string]struct {
 		got  protocol.FileState
@@ -112,7 +112,7 @@ func TestMerges(t *testing.T) {
 		"an overwrite keeps conflict files":       {newWriter(t, "f").put(both, "new", nil), "new+edited"},
 		"a removal keeps conflict files":          {Remove(both, current(both)).Join(edited), "-+edited"},
 		"a removed conflict file stays removed":   {Remove(both, conflicts[0]).Join(edited), "other"},
-		"a folder takes the name from a file":     {folder.Join(edited), "folder+edited"},
+		"a folder takes the name from a file":     {dir.Join(edited), "folder+edited"},
 		"a revived folder demotes a file":         {Revive(key, edited, b.author), "folder+edited"},
 	} {
 		if got := show(c.got); got != c.want {
@@ -156,11 +156,11 @@ func TestConflictNamesAreStable(t *testing.T) {
 		s = w.put(s, fmt.Sprint(i), &api.Base{})
 	}
 	names := map[string]protocol.CID{}
-	all := Folder(map[string]protocol.FileState{key: s})
+	all := Dir(map[string]protocol.FileState{key: s})
 	for _, e := range all {
 		names[e.Info.Path] = e.Info.CID
 	}
-	rest := Folder(map[string]protocol.FileState{key: Remove(s, all[0])})
+	rest := Dir(map[string]protocol.FileState{key: Remove(s, all[0])})
 	if len(names) != 5 || len(rest) != 4 {
 		t.Fatalf("%d names before and %d after", len(names), len(rest))
 	}
@@ -170,7 +170,7 @@ func TestConflictNamesAreStable(t *testing.T) {
 		}
 	}
 	real := w.put(protocol.FileState{}, "real", nil)
-	if got := Folder(map[string]protocol.FileState{key: s, all[0].Info.Path: real}); len(got) != 6 || got[0].Info.Path == got[1].Info.Path {
+	if got := Dir(map[string]protocol.FileState{key: s, all[0].Info.Path: real}); len(got) != 6 || got[0].Info.Path == got[1].Info.Path {
 		t.Errorf("a file with the name of a conflict file hides it: %+v", got)
 	}
 }

@@ -59,8 +59,8 @@ func ConflictPath(name string, written time.Time, by peer.ID) string {
 	dir, base := path.Split(name)
 	id := by.String()
 	mark := fmt.Sprintf(".conflict-%s-%s", written.UTC().Format("20060102T150405"), id[max(0, len(id)-8):])
-	// In a folder close to the path limit, even the mark alone exceeds it. Such a conflict file is
-	// listed, and becomes accessible when the folder is moved to a shorter path.
+	// In a directory close to the path limit, even the mark alone exceeds it. Such a conflict file is
+	// listed, and becomes accessible when the directory is moved to a shorter path.
 	room := max(0, min(MaxName, protocol.MaxEntryKey-len(dir))-len(mark))
 	ext := path.Ext(base)
 	if ext == base || len(ext) > room || strings.HasPrefix(ext, ".conflict-") { // these are not extensions

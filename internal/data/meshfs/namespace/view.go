@@ -29,7 +29,7 @@ func (e Entry) Has(d protocol.Dot) bool {
 	return slices.ContainsFunc(e.Versions, func(v protocol.FileVersion) bool { return v.Dot == d })
 }
 
-func isFolder(v protocol.FileVersion) bool { return v.Kind == string(api.KindFolder) }
+func isDir(v protocol.FileVersion) bool { return v.Kind == string(api.KindFolder) }
 
 func sameContent(a, b protocol.FileVersion) bool {
 	return a.Kind == b.Kind && a.Root == b.Root && a.Target == b.Target
@@ -58,7 +58,7 @@ func wellFormed(v protocol.FileVersion) bool {
 }
 
 // View returns the entries that the state of a path shows. The newest version that was never a
-// conflict file is current, except that a folder always is, so that its contents stay reachable.
+// conflict file is current, except that a directory always is, so that its contents stay reachable.
 // Current is nil if the path does not exist.
 func View(key string, s protocol.FileState) (current *Entry, conflicts []Entry) {
 	rest := slices.DeleteFunc(slices.Clone(s.Versions), func(v protocol.FileVersion) bool { return !wellFormed(v) })
@@ -71,12 +71,12 @@ func View(key string, s protocol.FileState) (current *Entry, conflicts []Entry) 
 		})
 		return group
 	}
-	if folders := take(isFolder); len(folders) > 0 {
-		merged := folders[0]
-		for _, v := range folders[1:] {
+	if dirs := take(isDir); len(dirs) > 0 {
+		merged := dirs[0]
+		for _, v := range dirs[1:] {
 			merged = merged.MergeAttributes(v)
 		}
-		current = &Entry{infoOf(key, merged), key, folders}
+		current = &Entry{infoOf(key, merged), key, dirs}
 	} else if i := slices.IndexFunc(rest, func(v protocol.FileVersion) bool { return !v.Demoted }); i >= 0 {
 		winner := rest[i]
 		current = &Entry{infoOf(key, winner), key, take(func(v protocol.FileVersion) bool { return !v.Demoted && sameContent(v, winner) })}
@@ -97,9 +97,9 @@ func infoOf(name string, v protocol.FileVersion) api.FileInfo {
 	}
 }
 
-// Folder returns the entries that the states of the paths in one folder show, sorted by path. A
+// Dir returns the entries that the states of the paths in one directory show, sorted by path. A
 // conflict file whose name is taken gets the name of the next free second.
-func Folder(states map[string]protocol.FileState) []Entry {
+func Dir(states map[string]protocol.FileState) []Entry {
 	var all, conflicts []Entry
 	taken := map[string]bool{}
 	for _, key := range slices.Sorted(maps.Keys(states)) {

@@ -48,7 +48,7 @@ func (a Author) add(s protocol.FileState, v protocol.FileVersion) protocol.FileS
 	return s.With(v)
 }
 
-// Write is a request to store a file, folder or link at Info.Path.
+// Write is a request to store a file, directory or link at Info.Path.
 type Write struct {
 	Info api.FileInfo
 	// Pin identifies the pin of a file's content. It is unique, so it also identifies the write.
@@ -58,7 +58,7 @@ type Write struct {
 	// Shown is the conflict file that appears at the path, if any. It stands in for the current
 	// version when the conditions of the write are checked.
 	Shown *Entry
-	// Edit marks a save that must be kept even if the path has become a folder.
+	// Edit marks a save that must be kept even if the path has become a directory.
 	Edit bool
 
 	baseTarget string // set if the write began from a symbolic link
@@ -111,7 +111,7 @@ func (w Write) BeganFrom(e *Entry) bool {
 }
 
 // Apply returns the state after the write. The new version replaces the one that the write began
-// from. Every other version survives as a conflict file. If the path has become a folder, the new
+// from. Every other version survives as a conflict file. If the path has become a directory, the new
 // version is a conflict file itself.
 func (w Write) Apply(s protocol.FileState, author Author) (protocol.FileState, error) {
 	current, conflicts := View(w.Info.Path, s)
@@ -213,13 +213,13 @@ func SetAttributes(s protocol.FileState, e Entry, mode *fs.FileMode, modTime *ti
 	return s
 }
 
-// IsFolder reports whether a path with state s is a folder.
-func IsFolder(s protocol.FileState) bool {
-	return slices.ContainsFunc(s.Versions, func(v protocol.FileVersion) bool { return isFolder(v) && wellFormed(v) })
+// IsDir reports whether a path with state s is a directory.
+func IsDir(s protocol.FileState) bool {
+	return slices.ContainsFunc(s.Versions, func(v protocol.FileVersion) bool { return isDir(v) && wellFormed(v) })
 }
 
-// Revive returns s, which must not be a folder, as a folder. A file that took the folder's place
-// becomes a conflict file. The attributes lose to those of any other version of the folder.
+// Revive returns s, which must not be a directory, as a directory. A file that took the directory's place
+// becomes a conflict file. The attributes lose to those of any other version of the directory.
 func Revive(key string, s protocol.FileState, author Author) protocol.FileState {
 	current, conflicts := View(key, s)
 	if current != nil {

@@ -63,12 +63,12 @@ func (p *proposer) answered(now time.Time, c *Call, r *Response) []*Call {
 	if !r.is(Done) {
 		return nil
 	}
-	told := &protocol.Told{Promised: r.Promised}
+	payload := &protocol.Told{Promised: r.Promised}
 	if entry := readEntry(r.Entry); entry != nil {
-		told.Entries = []protocol.Signed{{Body: r.Entry}}
+		payload.Entries = []protocol.Signed{{Body: r.Entry}}
 		p.values[contentOf(entry)] = r.Value
 	}
-	return p.translate(p.access.Answered(now, scheduler.Reply{Ask: c.ask, Told: told}))
+	return p.translate(p.access.Answered(now, scheduler.Reply{Ask: c.ask, Told: payload}))
 }
 
 func (p *proposer) translate(effects []scheduler.Effect) []*Call {

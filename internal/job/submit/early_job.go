@@ -19,9 +19,9 @@ import (
 // maxCommitBackoff bounds the delay between two attempts to commit an early job.
 const maxCommitBackoff = time.Minute
 
-// custody is the state of one early job.
-type custody struct {
-	*CustodianConfig
+// earlyJob is the state of one early job.
+type earlyJob struct {
+	*EarlyConfig
 	id       protocol.CID
 	manifest *protocol.Manifest
 	doc      []byte
@@ -35,7 +35,7 @@ type custody struct {
 	next *attempt
 }
 
-// attempt is the outcome of an attempt to commit, or of the whole custody.
+// attempt is the outcome of an attempt to commit, or of the last one.
 type attempt struct {
 	done chan struct{} // closed when err is set
 	err  error
@@ -43,31 +43,31 @@ type attempt struct {
 
 // run returns when the job is committed, or needs no commit. It makes the first attempt after the delay,
 // or when the job has ended with something to retry, because no task competes for the link then.
-func (c *custody) run(ctx context.Context, delay time.Duration) {
+func (j *earlyJob) run(ctx context.Context, delay time.Duration) {
 	timer := time.NewTimer(delay)
 	defer timer.Stop()
-	inputChanged := c.hold.Changed()
+	inputChanged := j.hold.Changed()
 	for due, tried, backoff := false, false, retryDelay; ; {
-		use, changed := c.Engine.InputUse(ctx, c.id)
+		use, changed := j.Engine.InputUse(ctx, j.id)
 		switch {
 		case use == scheduler.InputsUnused:
 			return
 		case use == scheduler.InputsSpare: // the user has the result, and is free to change the files
-		case c.hold.Err() != nil:
-			c.Engine.Fail(ctx, c.id, c.hold.Err().Error())
+		case j.hold.Err() != nil:
+			j.Engine.Fail(ctx, j.id, j.hold.Err().Error())
 			return
 		case due || use == scheduler.InputsForRetry && !tried:
-			switch err := c.commit(ctx, changed); {
+			switch err := j.commit(ctx, changed); {
 			case err == nil:
 				return
-			case c.resumed && errors.Is(err, api.ErrNotFound):
-				c.Engine.Fail(ctx, c.id, "its submitter restarted before the job's inputs were copied; "+
+			case j.resumed && errors.Is(err, api.ErrNotFound):
+				j.Engine.Fail(ctx, j.id, "its submitter restarted before the job's inputs were copied; "+
 					"some of its tasks or commands may have run; submit it again")
 				return
 			case !errors.Is(err, errOvertaken):
-				c.Logger.Warn("failed to commit a running job", "job", c.id, "retry", backoff, "error", err)
-				c.Engine.CommitFailed(ctx, c.id, err.Error())
-				c.report(err, false)
+				j.Logger.Warn("failed to commit a running job", "job", j.id, "retry", backoff, "error", err)
+				j.Engine.CommitFailed(ctx, j.id, err.Error())
+				j.report(err, false)
 				timer.Reset(backoff)
 				due, tried, backoff = false, true, min(2*backoff, maxCommitBackoff)
 			}
@@ -76,7 +76,7 @@ func (c *custody) run(ctx context.Context, delay time.Duration) {
 		select {
 		case <-timer.C:
 			due = true
-		case <-c.urgent:
+		case <-j.urgent:
 			due = true
 		case <-inputChanged:
 			inputChanged = nil
@@ -92,21 +92,21 @@ var errOvertaken = errors.New("the job no longer needs its inputs")
 
 // commit makes one attempt to commit the job. It gives up if the job stops needing its inputs, which
 // leaves the link to the result.
-func (c *custody) commit(ctx context.Context, changed <-chan struct{}) error {
+func (j *earlyJob) commit(ctx context.Context, changed <-chan struct{}) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer lifetime.Start(ctx, func(ctx context.Context) {
 		for use := scheduler.InputsNeeded; use.NeedCopies() && lifetime.Await(ctx, changed); {
-			use, changed = c.Engine.InputUse(ctx, c.id)
+			use, changed = j.Engine.InputUse(ctx, j.id)
 		}
 		cancel(errOvertaken)
 	})()
-	err := c.prepare(ctx)
+	err := j.prepare(ctx)
 	if err == nil {
-		err = commit(ctx, c.Cluster, c.Replicas, c.manifest, c.doc)
+		err = commit(ctx, j.Cluster, j.Replicas, j.manifest, j.doc)
 	}
-	if c.admitted && errors.Is(err, storage.ErrFull) { // a part of the input would only take the tasks' space
-		c.admitted = false
-		c.Replicas.Renew(ctx, c.id, time.Time{})
+	if j.admitted && errors.Is(err, storage.ErrFull) { // a part of the input would only take the tasks' space
+		j.admitted = false
+		j.Replicas.Renew(ctx, j.id, time.Time{})
 	}
 	if err != nil && ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -116,55 +116,55 @@ func (c *custody) commit(ctx context.Context, changed <-chan struct{}) error {
 
 // prepare stores the inputs that are read in place, unless they are spread. It fails with storage.ErrFull
 // if their copies would leave no room for the job's tasks, which then continue without a commit.
-func (c *custody) prepare(ctx context.Context) error {
-	if c.spread == 0 {
-		return c.Replicas.Space.WithRoom(ctx, func() error { return c.snapshot(storage.WithClass(ctx, protocol.SpaceStandby)) })
+func (j *earlyJob) prepare(ctx context.Context) error {
+	if j.spread == 0 {
+		return j.Replicas.Space.WithRoom(ctx, func() error { return j.snapshot(storage.WithClass(ctx, protocol.SpaceStandby)) })
 	}
-	if c.admitted { // the pieces of earlier attempts take a part of the room
+	if j.admitted { // the pieces of earlier attempts take a part of the room
 		return nil
 	}
-	needed := c.spread * int64(min(c.manifest.Copies, len(c.Cluster.Storing())))
-	room := c.Replicas.Space.RoomForCopies(ctx)
+	needed := j.spread * int64(min(j.manifest.Copies, len(j.Cluster.Storing())))
+	room := j.Replicas.Space.RoomForCopies(ctx)
 	if room < needed {
-		c.Replicas.Space.ReclaimAll(ctx)
-		room = c.Replicas.Space.RoomForCopies(ctx)
+		j.Replicas.Space.ReclaimAll(ctx)
+		room = j.Replicas.Space.RoomForCopies(ctx)
 	}
-	c.admitted = room >= needed
-	if !c.admitted {
+	j.admitted = room >= needed
+	if !j.admitted {
 		err := fmt.Errorf("their copies take %s, and the storing nodes have room for %s", quantity.FormatBytes(needed), quantity.FormatBytes(room))
 		return cause.Mark(err, storage.ErrFull)
 	}
 	return nil
 }
 
-func (c *custody) snapshot(ctx context.Context) error {
-	if err := c.hold.Snapshot(ctx); err != nil {
-		return fmt.Errorf("storing the inputs of job %s: %w", c.id, err)
+func (j *earlyJob) snapshot(ctx context.Context) error {
+	if err := j.hold.Snapshot(ctx); err != nil {
+		return fmt.Errorf("storing the inputs of job %s: %w", j.id, err)
 	}
 	return nil
 }
 
 // hurry asks for the commit without further delay.
-func (c *custody) hurry() { lifetime.Signal(c.urgent) }
+func (j *earlyJob) hurry() { lifetime.Signal(j.urgent) }
 
-// await hurries the commit, and returns when an attempt has failed or the custody has ended.
-func (c *custody) await(ctx context.Context) error {
-	c.mu.Lock()
-	a := c.next
-	c.mu.Unlock()
-	if c.hurry(); !lifetime.Await(ctx, a.done) {
+// await hurries the commit, and returns when an attempt has failed or the job is no longer tracked.
+func (j *earlyJob) await(ctx context.Context) error {
+	j.mu.Lock()
+	a := j.next
+	j.mu.Unlock()
+	if j.hurry(); !lifetime.Await(ctx, a.done) {
 		return ctx.Err()
 	}
 	return a.err
 }
 
 // report passes an outcome to those who await it. Later callers get the last one too.
-func (c *custody) report(err error, last bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.next.err = err
-	close(c.next.done)
+func (j *earlyJob) report(err error, last bool) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.next.err = err
+	close(j.next.done)
 	if !last {
-		c.next = &attempt{done: make(chan struct{})}
+		j.next = &attempt{done: make(chan struct{})}
 	}
 }
