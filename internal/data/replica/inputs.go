@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/base/fanout"
+	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -19,16 +20,26 @@ import (
 // does not wait for the others to be restored after a failure.
 const safeCopies = 2
 
-// PlaceInputs places what a job needs in order to run, and leases it until a time. It verifies stored inputs
+// JobInputs places and finds the inputs that a job's manifest names. It keeps no state, and is safe for
+// concurrent use.
+//
+// Every copy that it places is leased for the job, so ending the job's leases frees them all.
+type JobInputs struct {
+	service *Service
+	cluster *cluster.Cluster
+	store   *storage.Store
+}
+
+// Place places what a job needs in order to run, and leases it until a time. It verifies stored inputs
 // where they are, and returns the lowest number of copies of any, or 0 without such inputs. The bundle goes
 // to the nodes that rank first for key, unless key is empty.
-func (s *Service) PlaceInputs(ctx context.Context, job protocol.CID, m *protocol.Manifest, key string, until time.Time) (copies int, err error) {
+func (j *JobInputs) Place(ctx context.Context, job protocol.CID, m *protocol.Manifest, key string, until time.Time) (copies int, err error) {
 	base := Placement{Key: key, Copies: m.Copies, Until: until, For: job, Background: m.Early, Class: protocol.SpaceStandby}
 	var all []Placement
 	if base.Roots = m.Bundle(); key != "" && len(base.Roots) > 0 {
 		all = append(all, base)
 	}
-	tables, err := TableBlocks(ctx, s.Streamer(), m)
+	tables, err := TableBlocks(ctx, j.service.Streamer(), m)
 	if err != nil {
 		return 0, NotFound(job, err)
 	}
@@ -40,16 +51,16 @@ func (s *Service) PlaceInputs(ctx context.Context, job protocol.CID, m *protocol
 		all = append(all, p)
 	}
 	if len(m.Stored) > 0 {
-		if copies, err = s.placeStored(ctx, m.Stored, base); err != nil {
+		if copies, err = j.placeStored(ctx, m.Stored, base); err != nil {
 			return 0, err
 		}
 	}
-	_, err = s.placeAll(ctx, all)
+	_, err = j.service.placeAll(ctx, all)
 	return copies, err
 }
 
 // placeStored places stored inputs as base describes, and returns the lowest number of copies of any.
-func (s *Service) placeStored(ctx context.Context, inputs []protocol.StoredInput, base Placement) (int, error) {
+func (j *JobInputs) placeStored(ctx context.Context, inputs []protocol.StoredInput, base Placement) (int, error) {
 	fewest := protocol.MaxCopies
 	byCopies := map[int][]protocol.CID{}
 	for _, in := range inputs {
@@ -57,7 +68,7 @@ func (s *Service) placeStored(ctx context.Context, inputs []protocol.StoredInput
 			byCopies[in.Copies] = append(byCopies[in.Copies], in.Root)
 			continue
 		}
-		copies, err := s.placeSpreadInput(ctx, in, base)
+		copies, err := j.placeSpreadInput(ctx, in, base)
 		if err != nil {
 			return 0, err
 		}
@@ -68,35 +79,35 @@ func (s *Service) placeStored(ctx context.Context, inputs []protocol.StoredInput
 		p := base
 		p.Key = PinKey(roots[0])
 		p.Roots = roots
-		p.Copies = s.copiesToLease(ctx, roots, copies)
+		p.Copies = j.copiesToLease(ctx, roots, copies)
 		all = append(all, p)
 		fewest = min(fewest, p.Copies)
 	}
-	copies, err := s.placeAll(ctx, all)
+	copies, err := j.service.placeAll(ctx, all)
 	return min(fewest, copies), err
 }
 
-func (s *Service) placeSpreadInput(ctx context.Context, in protocol.StoredInput, base Placement) (copies int, err error) {
-	hold := s.store.Hold()
+func (j *JobInputs) placeSpreadInput(ctx context.Context, in protocol.StoredInput, base Placement) (copies int, err error) {
+	hold := j.store.Hold()
 	defer hold.Release()
-	layout, err := s.LayOut(ctx, hold, in.Root)
+	layout, err := j.service.LayOut(ctx, hold, in.Root)
 	if err != nil {
 		return 0, err
 	}
 	lease := protocol.SegmentLease{Owner: base.For, Copies: in.Copies, Until: Unix(base.Until)}
-	return s.PlacePieces(ctx, layout, Placement{
-		Copies: s.copiesToLease(ctx, layout.Segments, in.Copies), Leases: []protocol.SegmentLease{lease},
+	return j.service.PlacePieces(ctx, layout, Placement{
+		Copies: j.copiesToLease(ctx, layout.Segments, in.Copies), Leases: []protocol.SegmentLease{lease},
 		Background: base.Background, Class: base.Class,
 	})
 }
 
 // copiesToLease returns the wanted number of copies, or the number that exists of all roots if that is
 // lower and safe.
-func (s *Service) copiesToLease(ctx context.Context, roots []protocol.CID, wanted int) int {
+func (j *JobInputs) copiesToLease(ctx context.Context, roots []protocol.CID, wanted int) int {
 	if wanted <= safeCopies {
 		return wanted
 	}
-	existing, found := wanted, s.Find(ctx, Query{Roots: roots, Among: s.cluster.Storing()})
+	existing, found := wanted, j.service.Find(ctx, Query{Roots: roots, Among: j.cluster.Storing()})
 	for _, root := range roots {
 		existing = min(existing, len(found[root]))
 	}
@@ -138,23 +149,23 @@ func (s *Service) Places(ctx context.Context, blocks []protocol.CID) map[protoco
 
 // FindSplits returns the holders of the splits of a job with stored inputs. They are only a hint, so it
 // leaves out the splits that it cannot read.
-func (s *Service) FindSplits(ctx context.Context, m *protocol.Manifest) scheduler.Splits {
+func (j *JobInputs) FindSplits(ctx context.Context, m *protocol.Manifest) scheduler.Splits {
 	out, byTable := scheduler.Splits{}, map[protocol.CID][]scheduler.Split{}
 	for i, stage := range m.Stages {
 		if !stage.IsSource() || len(m.Stored) == 0 {
 			continue
 		}
 		if byTable[stage.Splits] == nil {
-			byTable[stage.Splits] = s.findSplitsOf(ctx, stage.Splits, stage.Tasks)
+			byTable[stage.Splits] = j.findSplitsOf(ctx, stage.Splits, stage.Tasks)
 		}
 		out[i] = byTable[stage.Splits]
 	}
 	return out
 }
 
-func (s *Service) findSplitsOf(ctx context.Context, table protocol.CID, tasks int) []scheduler.Split {
+func (j *JobInputs) findSplitsOf(ctx context.Context, table protocol.CID, tasks int) []scheduler.Split {
 	splits, leaves := make([]scheduler.Split, tasks), make([][]protocol.CID, tasks)
-	cache, get := storage.NewSplits(), s.Getter()
+	cache, get := storage.NewSplits(), j.service.Getter()
 	fanout.Each(parallelSamples, splits, func(i int, _ scheduler.Split) {
 		split, err := cache.Find(ctx, get, table, i)
 		if err != nil {
@@ -165,7 +176,7 @@ func (s *Service) findSplitsOf(ctx context.Context, table protocol.CID, tasks in
 		}
 		leaves[i], _ = cache.Samples(ctx, get, split, min(max(1, maxSamples/tasks), splitSamples))
 	})
-	found := s.Find(ctx, Query{Blocks: slices.Compact(slices.Sorted(slices.Values(slices.Concat(leaves...))))})
+	found := j.service.Find(ctx, Query{Blocks: slices.Compact(slices.Sorted(slices.Values(slices.Concat(leaves...))))})
 	for i := range splits {
 		has, most := map[peer.ID]int{}, 0
 		for _, leaf := range leaves[i] {

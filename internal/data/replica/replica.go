@@ -45,11 +45,12 @@ type Config struct {
 // Service locates, reads and places the content of a region. Its exported fields manage the copies that
 // have been placed.
 type Service struct {
-	Leases   *Leases
-	Segments *Segments
-	Shedder  *Shedder
-	Space    *Space
-	Writes   *Writes
+	JobInputs *JobInputs
+	Leases    *Leases
+	Segments  *Segments
+	Shedder   *Shedder
+	Space     *Space
+	Writes    *Writes
 
 	cluster  *cluster.Cluster
 	store    *storage.Store
@@ -63,6 +64,7 @@ type Service struct {
 func New(cfg Config) *Service {
 	s := &Service{cluster: cfg.Cluster, store: cfg.Store, exchange: cfg.Exchange, index: cfg.Index, group: cfg.Group, log: cfg.Logger}
 	s.Segments = &Segments{store: cfg.Store, now: cfg.Cluster.Clock.Now, changed: func(int) {}, dropping: map[string]bool{}}
+	s.JobInputs = &JobInputs{service: s, cluster: cfg.Cluster, store: cfg.Store}
 	s.Leases = &Leases{cluster: cfg.Cluster, store: cfg.Store, segments: s.Segments}
 	s.Shedder = &Shedder{service: s, cluster: cfg.Cluster}
 	s.Space = &Space{cluster: cfg.Cluster, store: cfg.Store, log: cfg.Logger, evict: func(context.Context) bool { return false }}

@@ -43,7 +43,7 @@ func (s *Service) renewInputs(ctx context.Context, before map[protocol.CID]time.
 	for job, m := range s.Coordinators.Scripts(ctx) {
 		until := m.InputsUntil(s.Cluster.Clock.Now())
 		if until.After(before[job]) && until.After(m.InputsUntil(m.Created)) {
-			if _, err := s.Replicas.PlaceInputs(ctx, job, m, string(m.Closure()[0]), until); err != nil {
+			if _, err := s.Replicas.JobInputs.Place(ctx, job, m, string(m.Closure()[0]), until); err != nil {
 				s.Logger.Info("failed to renew the lease on a job's inputs; retrying later", "job", job, "error", err)
 				continue
 			}

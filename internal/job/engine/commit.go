@@ -135,7 +135,7 @@ func (c *commit) ask(ctx context.Context, a scheduler.Ask) (scheduler.Reply, err
 func (cm *committer) begin(ctx context.Context, m *protocol.Manifest, fact ledger.Fact, sources []peer.ID) error {
 	var splits scheduler.Splits
 	if len(m.Stored) > 0 && (!m.Early || fact.Body.Kind == protocol.Started) {
-		splits = cm.Replicas.FindSplits(ctx, m)
+		splits = cm.Replicas.JobInputs.FindSplits(ctx, m)
 	}
 	return cm.record(ctx, fact.Body.Job, fact.Body.Kind, func(now time.Time, j *job) {
 		j.located = now

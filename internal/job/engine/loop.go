@@ -267,7 +267,7 @@ func (l *loop) locateSplits(began time.Time, j *job) {
 	m := j.plan.Manifest
 	j.located = m.RunUntil // not before this lookup has ended
 	l.background(func(ctx context.Context) func(time.Time) {
-		splits := l.Replicas.FindSplits(ctx, m)
+		splits := l.Replicas.JobInputs.FindSplits(ctx, m)
 		return func(now time.Time) {
 			j.located = now.Add(restFactor * now.Sub(began))
 			j.coordinator.SetSplits(splits)

@@ -127,7 +127,7 @@ func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, 
 	if !small {
 		key = placementKey(m)
 	}
-	inputCopies, err := replicas.PlaceInputs(ctx, protocol.JobID(doc), m, key, m.InputsUntil(m.Created))
+	inputCopies, err := replicas.JobInputs.Place(ctx, protocol.JobID(doc), m, key, m.InputsUntil(m.Created))
 	if err != nil {
 		return fmt.Errorf("copying the job's inputs to other nodes: %w", err)
 	}
