@@ -204,7 +204,7 @@ func (n *Node) openData() (err error) {
 	n.replicas = replica.New(replica.Config{Cluster: n.cluster, Store: n.store, Exchange: n.exchange, Index: n.mesh, Group: n.group, Logger: log})
 	n.entries, err = entries.New(entries.Config{
 		ID: n.ID(), Boot: n.mesh.Boot(), Mesh: n.mesh, Region: n.mesh, Wire: n.wire, Store: n.store.Entries(), Logger: log,
-		Storing: n.cluster.Storing, Clock: n.clock.Now, Over: n.group.Err, MayWrite: n.mayWrite, Refused: n.refused.Refuse,
+		Live: n.cluster.Storing, Clock: n.clock.Now, Over: n.group.Err, MayWrite: n.mayWrite, Refused: n.refused.Refuse,
 		Stored: n.entryStored, HandedOver: func(e *protocol.Entry) { n.content.HandedOver(e) },
 	})
 	if err != nil {

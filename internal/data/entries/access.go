@@ -112,7 +112,7 @@ func (e *Entries) nameOffline(err error, offline []peer.ID) error {
 
 func (e *Entries) accessOnce(ctx context.Context, name protocol.EntryName, change scheduler.Change, evidence bool) (*protocol.Entry, error) {
 	bucket := name.Bucket()
-	ranked := scheduler.Keepers(bucket, e.cfg.Storing())
+	ranked := scheduler.Keepers(bucket, e.cfg.Live())
 	a := scheduler.NewAccess(name, entryCopies, e.cfg.ID, ranked, change, e.verifier.sign, e.cfg.Clock, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
 	if evidence {
 		a.RequireEvidence()

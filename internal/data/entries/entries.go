@@ -59,8 +59,8 @@ type Config struct {
 	Wire   *rpc.Wire
 	Store  *storage.Entries
 	Logger *slog.Logger
-	// Storing returns the live storing nodes that are not draining.
-	Storing func() []peer.ID
+	// Live returns the live storing nodes that are not draining.
+	Live func() []peer.ID
 	// Clock returns the time that stamps are based on.
 	Clock func() time.Time
 	// Over fails once the node has stopped.

@@ -29,7 +29,7 @@ func (e *Entries) Follow(ctx context.Context, space protocol.Space, prefix strin
 	following := map[peer.ID]context.CancelFunc{}
 	for {
 		changed := e.cfg.Mesh.Changed()
-		members := e.cfg.Storing()
+		members := e.cfg.Live()
 		for id, stop := range following {
 			if !slices.Contains(members, id) {
 				stop()

@@ -101,7 +101,7 @@ func (l *listing) covers(s shard, members []peer.ID) error {
 // listAll runs a listing on the nodes that replicas picks from the live members, and on this node.
 func (e *Entries) listAll(ctx context.Context, q protocol.List, replicas func(members []peer.ID) []peer.ID) (all map[string]*protocol.Entry, err error) {
 	err = e.retry(ctx, func() error {
-		members := e.cfg.Storing()
+		members := e.cfg.Live()
 		ask := slices.Clone(replicas(members))
 		if e.cfg.stores(e.cfg.ID) && !slices.Contains(ask, e.cfg.ID) {
 			ask = append(ask, e.cfg.ID)
@@ -141,7 +141,7 @@ func (e *Entries) HoldsNamespace() bool { return e.local.coverage.hasAll() }
 // quorum of its replicas. It sees writes that a rejoining node has not yet passed on, so repairs use
 // it to confirm what they are about to do. It fails with scheduler.ErrNotReached unless all respond.
 func (e *Entries) Survey(ctx context.Context, name protocol.EntryName) (*protocol.Entry, error) {
-	nodes := scheduler.Keepers(name.Bucket(), e.cfg.Storing())
+	nodes := scheduler.Keepers(name.Bucket(), e.cfg.Live())
 	if len(nodes) > SmallRegion {
 		nodes = nodes[:min(formerRanks, len(nodes))]
 	}

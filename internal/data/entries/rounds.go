@@ -66,7 +66,7 @@ func (ae *antiEntropy) run(ctx context.Context) {
 			changed = ae.cfg.Mesh.Changed()
 			ae.unsettle()
 			backoff = roundRetry
-			switch small := len(ae.cfg.Storing()) <= SmallRegion; {
+			switch small := len(ae.cfg.Live()) <= SmallRegion; {
 			case ae.local.count() > 0:
 				ae.local.wakeRounds()
 			case !small: // a large mesh may still be forming, and there is nothing to lose
@@ -123,7 +123,7 @@ func (e *Entries) HandAll(ctx context.Context) error {
 }
 
 func (ae *antiEntropy) membership() membership {
-	m := membership{self: ae.cfg.ID, live: ae.cfg.Storing()}
+	m := membership{self: ae.cfg.ID, live: ae.cfg.Live()}
 	m.storing, m.known = ae.cfg.Region.Storing()
 	alive := ae.cfg.Region.Alive()
 	m.online = slices.DeleteFunc(slices.Clone(m.storing), func(id peer.ID) bool { return !slices.Contains(alive, id) })
@@ -140,7 +140,7 @@ func (ae *antiEntropy) unsettle() {
 	if !settled {
 		return
 	}
-	for bucket, replicas := range ae.ranking.Of(ae.cfg.Storing(), entryCopies) {
+	for bucket, replicas := range ae.ranking.Of(ae.cfg.Live(), entryCopies) {
 		if !slices.Contains(replicas, ae.cfg.ID) {
 			ae.local.buckets[bucket].namespace.settled.Store(false)
 			ae.local.buckets[bucket].other.settled.Store(false)

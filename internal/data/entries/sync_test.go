@@ -55,7 +55,7 @@ func withReplicaAndRPCs(t *testing.T, replica *peer.ID, handle func(*Entries, *r
 	t.Helper()
 	h := newHost(t)
 	e := newReplica(t, h, &fixedRegion{storing: []peer.ID{h.ID()}}, handle)
-	e.cfg.Storing = func() []peer.ID { return []peer.ID{*replica} }
+	e.cfg.Live = func() []peer.ID { return []peer.ID{*replica} }
 	return e, h
 }
 
@@ -74,7 +74,7 @@ func newReplica(t *testing.T, h host.Host, region *fixedRegion, handle func(*Ent
 	w := rpc.New(rpc.Config{Host: h, About: func() protocol.Answerer { return protocol.Answerer{Clock: time.Now()} }})
 	e, err := New(Config{
 		ID: h.ID(), Boot: 1, Mesh: fixedMesh{h}, Region: region, Wire: w, Store: store.Entries(), Logger: slog.New(slog.DiscardHandler),
-		Storing: region.Alive, Clock: time.Now, Over: func() error { return nil }, MayWrite: func(protocol.Space) error { return nil },
+		Live: region.Alive, Clock: time.Now, Over: func() error { return nil }, MayWrite: func(protocol.Space) error { return nil },
 		Refused: func(api.Refusal) {}, Stored: func(_, _ *protocol.Entry) {}, HandedOver: func(*protocol.Entry) {},
 	})
 	must(t, err)

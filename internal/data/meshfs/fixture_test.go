@@ -44,7 +44,7 @@ func newTree(t *testing.T) (tree *Tree) {
 		n.Serve()
 		names, err := entries.New(entries.Config{
 			ID: m.ID, Boot: mesh.Boot(), Mesh: mesh, Region: mesh, Wire: m.Wire, Store: n.Store.Entries(), Logger: m.Logger,
-			Storing: m.Cluster.Storing, Clock: time.Now, Over: m.Group.Err, Refused: m.Refused.Refuse,
+			Live: m.Cluster.Storing, Clock: time.Now, Over: m.Group.Err, Refused: m.Refused.Refuse,
 			MayWrite:   func(protocol.Space) error { return nil },
 			HandedOver: func(*protocol.Entry) {},
 			Stored: func(previous, record *protocol.Entry) {

@@ -48,7 +48,7 @@ type EarlyJobs struct {
 	jobs map[protocol.CID]*earlyJob
 }
 
-// NewEarlyJobs returns an empty set and registers its RPC handler. It starts nothing.
+// NewEarlyJobs returns an EarlyJobs and registers its RPC handler. It starts nothing.
 func NewEarlyJobs(cfg EarlyConfig) *EarlyJobs {
 	e := &EarlyJobs{cfg: cfg, jobs: map[protocol.CID]*earlyJob{}}
 	rpc.Handle(cfg.Cluster.Wire, protocol.SecureCall, func(ctx context.Context, _ peer.ID, q *protocol.JobRef) (*protocol.PlainAnswer, error) {

@@ -23,7 +23,7 @@ func startAlone(t testing.TB) (tree *meshfs.Tree) {
 		n.Serve()
 		names, err := entries.New(entries.Config{
 			ID: m.ID, Boot: mesh.Boot(), Mesh: mesh, Region: mesh, Wire: m.Wire, Store: n.Store.Entries(), Logger: m.Logger,
-			Storing: m.Cluster.Storing, Clock: time.Now, Over: m.Group.Err, Refused: m.Refused.Refuse,
+			Live: m.Cluster.Storing, Clock: time.Now, Over: m.Group.Err, Refused: m.Refused.Refuse,
 			MayWrite: func(protocol.Space) error { return nil },
 			Stored:   func(_, _ *protocol.Entry) {}, HandedOver: func(*protocol.Entry) {},
 		})
