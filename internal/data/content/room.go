@@ -49,7 +49,7 @@ func measure(space map[peer.ID]protocol.StoreSpace, size int64, copies int, stor
 // CheckSpread fails with api.ErrInput if content cannot be spread, because of a member's release.
 func (s *Service) CheckSpread(ctx context.Context) error {
 	if old := s.cluster.WithoutSegments(ctx); len(old) > 0 {
-		return fmt.Errorf("%w: content can be spread only when all storing nodes support that; update or remove %s", api.ErrInput, strings.Join(old, ", "))
+		return cause.WithDetail(api.ErrInput, "content can be spread only when all storing nodes support that; update or remove "+strings.Join(old, ", "))
 	}
 	return nil
 }
@@ -71,7 +71,7 @@ func (s *Service) surelyFits(size int64, copies int) bool {
 // MakeRoom evicts this node's cache unless there is room for so many more bytes.
 func (s *Service) MakeRoom(ctx context.Context, size int64) {
 	if s.store.Space().Spare < size {
-		s.replicas.Reclaim(ctx, s.cluster.ID())
+		s.replicas.Space.Reclaim(ctx, s.cluster.ID())
 	}
 }
 
@@ -93,8 +93,11 @@ func (u *Upload) arrange(ctx context.Context, size, stored int64) error {
 	for reclaimed := false; ; reclaimed = true {
 		r := measure(s.cluster.Space(ctx), size, u.copies, map[peer.ID]int64{self: stored})
 		local := s.store.FreeDisk()+stored >= size
+		fitsSpread := r.wanted > 0 && r.spread >= r.wanted
+		fitsWhole := local && r.whole >= r.wanted
+		betterSpread := u.prefersSpread(size) || !fitsWhole
 		switch {
-		case unsupported == nil && r.wanted > 0 && r.spread >= r.wanted && (u.prefersSpread(size) || !local || r.whole < r.wanted):
+		case unsupported == nil && fitsSpread && betterSpread:
 			u.spread = true
 			return nil
 		case local && r.whole >= min(1, r.wanted):
@@ -102,7 +105,7 @@ func (u *Upload) arrange(ctx context.Context, size, stored int64) error {
 		case reclaimed:
 			return cmp.Or(ctx.Err(), noRoom(size, r, unsupported))
 		}
-		s.replicas.Reclaim(ctx, s.cluster.Alive()...)
+		s.replicas.Space.Reclaim(ctx, s.cluster.Alive()...)
 	}
 }
 
@@ -123,7 +126,7 @@ func noRoom(size int64, r room, unsupported error) error {
 	}
 	switch {
 	case unsupported != nil:
-		text += "; it does not fit whole, and " + strings.TrimPrefix(unsupported.Error(), api.ErrInput.Error()+": ")
+		text += "; it does not fit whole, and " + cause.Detail(unsupported)
 	case r.spread > 0:
 		text += fmt.Sprintf("; it would fit with --copies %d", r.spread)
 	}
@@ -150,7 +153,8 @@ func (u *Upload) Adopt(ctx context.Context, root protocol.CID) {
 		stored[id] = size
 	}
 	r := measure(s.cluster.Space(ctx), size, u.copies, stored)
-	better := u.prefersSpread(size) || r.whole == 0 || r.whole < r.wanted && r.spread >= r.wanted
+	fitsOnlySpread := r.whole < r.wanted && r.spread >= r.wanted
+	better := u.prefersSpread(size) || r.whole == 0 || fitsOnlySpread
 	u.spread = better && s.CheckSpread(ctx) == nil
 }
 

@@ -32,7 +32,7 @@ type segmentStream struct {
 	backlog   []storage.Part // those leaves, while the content is whole
 	segmenter storage.Segmenter
 	placing   errgroup.Group
-	crowded   bool // this node has no room for the window, even without its cache
+	outOfRoom bool // this node has no room for the window, even without its cache
 }
 
 func (u *Upload) newStream(ctx context.Context) *segmentStream {
@@ -72,7 +72,8 @@ func (w *segmentStream) Add(ctx context.Context, codec uint64, data []byte) (pro
 	if err != nil {
 		return "", err
 	}
-	w.size, w.backlog = w.size+int64(len(data)), append(w.backlog, storage.Part{CID: c, Size: int64(len(data))})
+	w.size = w.size + int64(len(data))
+	w.backlog = append(w.backlog, storage.Part{CID: c, Size: int64(len(data))})
 	if w.spread {
 		err = w.advance()
 	}
@@ -105,7 +106,7 @@ func (w *segmentStream) cut() error {
 	}
 	w.placed[c] = true
 	release, p := w.s.store.Guard([]protocol.CID{c}), w.placement()
-	p.SelfLast = w.crowded
+	p.SelfLast = w.outOfRoom
 	w.placing.Go(func() error {
 		defer release()
 		if _, err := w.s.replicas.PlacePieces(w.ctx, storage.Layout{Segments: []protocol.CID{c}}, p); err != nil {
@@ -119,10 +120,11 @@ func (w *segmentStream) cut() error {
 // makeRoom evicts the segments that have been placed, if the next ones might not fit.
 func (w *segmentStream) makeRoom() {
 	short := func() bool { return w.s.store.Space().Spare < windowSegments*storage.SegmentSize(w.size) }
-	if w.crowded = short(); w.crowded {
+	if w.outOfRoom = short(); w.outOfRoom {
 		_ = w.placing.Wait() // failures cancel ctx
-		w.s.replicas.Reclaim(w.ctx, w.s.cluster.ID())
-		w.crowded, w.evicted = short(), true
+		w.s.replicas.Space.Reclaim(w.ctx, w.s.cluster.ID())
+		w.outOfRoom = short()
+		w.evicted = true
 	}
 }
 

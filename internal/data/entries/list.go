@@ -26,12 +26,12 @@ type listing struct {
 type listed struct{ young, incomplete []int }
 
 // gather asks nodes for the entries that q selects.
-func (e *Entries) gather(ctx context.Context, q protocol.List, ask []peer.ID) *listing {
+func (c *client) gather(ctx context.Context, q protocol.List, ask []peer.ID) *listing {
 	l := &listing{records: map[string]protocol.Records{}, answered: map[peer.ID]listed{}}
 	fanout.Each(len(ask), ask, func(_ int, id peer.ID) {
 		var gaps listed
 		for q := q; ; {
-			answer, err := askEntries(ctx, e, id, protocol.ListCall, &q, rpc.CallWait)
+			answer, err := askEntries(ctx, c, id, protocol.ListCall, &q, rpc.CallWait)
 			if err != nil {
 				return
 			}
@@ -101,12 +101,12 @@ func (l *listing) covers(s shard, members []peer.ID) error {
 // listAll runs a listing on the nodes that replicas picks from the live members, and on this node.
 func (e *Entries) listAll(ctx context.Context, q protocol.List, replicas func(members []peer.ID) []peer.ID) (all map[string]*protocol.Entry, err error) {
 	err = e.retry(ctx, func() error {
-		members := e.cfg.Keepers()
+		members := e.cfg.Live()
 		ask := slices.Clone(replicas(members))
-		if e.stores(e.cfg.ID) && !slices.Contains(ask, e.cfg.ID) {
+		if e.cfg.stores(e.cfg.ID) && !slices.Contains(ask, e.cfg.ID) {
 			ask = append(ask, e.cfg.ID)
 		}
-		l := e.gather(ctx, q, ask)
+		l := e.client.gather(ctx, q, ask)
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -128,38 +128,38 @@ func (e *Entries) List(ctx context.Context, space protocol.Space, prefix string)
 	return e.listAll(ctx, protocol.List{Space: space, Prefix: prefix}, func(members []peer.ID) []peer.ID { return members })
 }
 
-// Folder is like List for the paths directly inside a folder, which must end in "/".
-func (e *Entries) Folder(ctx context.Context, path string) (map[string]*protocol.Entry, error) {
+// ListDir is like List for the paths directly inside a directory, which must end in "/".
+func (e *Entries) ListDir(ctx context.Context, path string) (map[string]*protocol.Entry, error) {
 	q := protocol.List{Space: protocol.SpaceFiles, Prefix: path, InFolder: true}
 	return e.listAll(ctx, q, func(members []peer.ID) []peer.ID { return replicasOf(shardsOf(q)[0].bucket, members) })
 }
 
 // HoldsNamespace reports whether this node has a complete copy of the whole namespace.
-func (e *Entries) HoldsNamespace() bool { return e.coverage.hasAll() }
+func (e *Entries) HoldsNamespace() bool { return e.local.coverage.hasAll() }
 
 // Survey returns the value of a name merged from every live node that may hold it, not only from a
 // quorum of its replicas. It sees writes that a rejoining node has not yet passed on, so repairs use
 // it to confirm what they are about to do. It fails with scheduler.ErrNotReached unless all respond.
 func (e *Entries) Survey(ctx context.Context, name protocol.EntryName) (*protocol.Entry, error) {
-	nodes := scheduler.Keepers(name.Bucket(), e.cfg.Keepers())
+	nodes := scheduler.Keepers(name.Bucket(), e.cfg.Live())
 	if len(nodes) > SmallRegion {
 		nodes = nodes[:min(formerRanks, len(nodes))]
 	}
-	records, complete, err := e.lookAt(ctx, name, nodes)
+	records, complete, err := e.client.lookAt(ctx, name, nodes)
 	if err != nil {
 		return nil, err
 	}
 	if len(records) == 0 && !complete {
-		return nil, e.nameOffline(scheduler.ErrIncomplete, e.Offline())
+		return nil, e.nameOffline(scheduler.ErrIncomplete, e.cfg.offline())
 	}
 	return records.Entry(), nil
 }
 
 // lookAt merges the records that nodes have of a name, and reports whether any has a complete copy of
 // its bucket. It fails with scheduler.ErrNotReached unless all respond.
-func (e *Entries) lookAt(ctx context.Context, name protocol.EntryName, nodes []peer.ID) (records protocol.Records, complete bool, err error) {
+func (c *client) lookAt(ctx context.Context, name protocol.EntryName, nodes []peer.ID) (records protocol.Records, complete bool, err error) {
 	replies, err := fanout.Map(ctx, len(nodes), nodes, func(ctx context.Context, id peer.ID) (scheduler.Reply, error) {
-		return e.ask(ctx, scheduler.Ask{To: id, Question: scheduler.AskLook, Name: name})
+		return c.ask(ctx, scheduler.Ask{To: id, Question: scheduler.AskLook, Name: name})
 	})
 	if err != nil {
 		return nil, false, fmt.Errorf("%w: %w", scheduler.ErrNotReached, err)

@@ -55,7 +55,7 @@ func withReplicaAndRPCs(t *testing.T, replica *peer.ID, handle func(*Entries, *r
 	t.Helper()
 	h := newHost(t)
 	e := newReplica(t, h, &fixedRegion{storing: []peer.ID{h.ID()}}, handle)
-	e.cfg.Keepers = func() []peer.ID { return []peer.ID{*replica} }
+	e.cfg.Live = func() []peer.ID { return []peer.ID{*replica} }
 	return e, h
 }
 
@@ -74,7 +74,7 @@ func newReplica(t *testing.T, h host.Host, region *fixedRegion, handle func(*Ent
 	w := rpc.New(rpc.Config{Host: h, About: func() protocol.Answerer { return protocol.Answerer{Clock: time.Now()} }})
 	e, err := New(Config{
 		ID: h.ID(), Boot: 1, Mesh: fixedMesh{h}, Region: region, Wire: w, Store: store.Entries(), Logger: slog.New(slog.DiscardHandler),
-		Keepers: region.Alive, Clock: time.Now, Over: func() error { return nil }, MayWrite: func(protocol.Space) error { return nil },
+		Live: region.Alive, Clock: time.Now, Over: func() error { return nil }, MayWrite: func(protocol.Space) error { return nil },
 		Refused: func(api.Refusal) {}, Stored: func(_, _ *protocol.Entry) {}, HandedOver: func(*protocol.Entry) {},
 	})
 	must(t, err)
@@ -120,11 +120,11 @@ func store(t *testing.T, e *Entries, entries ...*protocol.Entry) {
 	var all []storage.Merging
 	for _, entry := range entries {
 		entry.Stamp = protocol.Stamp{At: cmp.Or(entry.Stamp.At, e.cfg.Clock().UnixMicro()), By: e.cfg.ID}
-		signed, err := e.sign(entry)
+		signed, err := e.verifier.sign(entry)
 		must(t, err)
 		all = append(all, storage.Merging{Signed: signed, Entry: entry})
 	}
-	_, err := e.mergeAll(all, false)
+	_, err := e.local.mergeAll(all, false)
 	must(t, err)
 }
 
@@ -151,7 +151,7 @@ func TestSyncAcrossPages(t *testing.T) {
 		}
 		store(t, e, all...)
 	}
-	nodes[0].round(t.Context())
+	nodes[0].antiEntropy.round(t.Context())
 	for i, e := range nodes {
 		seen := 0
 		must(t, e.store.List(protocol.SpaceFiles, "", "", func(_ protocol.Signed, entry *protocol.Entry) (bool, error) {
@@ -173,7 +173,7 @@ func TestAbsenceNeedsEvidence(t *testing.T) {
 	ctx, lost := t.Context(), nodes[2].cfg.ID
 	store(t, nodes[1], &protocol.Entry{EntryName: key("present"), Value: []byte("x")})
 	region.alive = region.alive[:2]
-	nodes[0].round(ctx)
+	nodes[0].antiEntropy.round(ctx)
 	if e, err := nodes[0].Read(ctx, key("present")); err != nil || e == nil {
 		t.Errorf("a name that a replica has: %v, %v", e, err)
 	}
@@ -183,7 +183,7 @@ func TestAbsenceNeedsEvidence(t *testing.T) {
 	operations := map[string]func() error{
 		"read":   func() error { _, err := nodes[0].Read(ctx, key("absent")); return err },
 		"list":   func() error { _, err := nodes[0].List(ctx, protocol.SpaceValues, ""); return err },
-		"folder": func() error { _, err := nodes[0].Folder(ctx, "/"); return err },
+		"folder": func() error { _, err := nodes[0].ListDir(ctx, "/"); return err },
 		"create": func() error {
 			_, err := nodes[0].Change(ctx, key("new"), func(*protocol.Entry) (*protocol.Entry, error) { return &protocol.Entry{}, nil })
 			return err
@@ -200,14 +200,14 @@ func TestAbsenceNeedsEvidence(t *testing.T) {
 	wg.Wait()
 
 	region.storing = region.storing[:2] // the lost member is removed
-	nodes[0].round(ctx)
+	nodes[0].antiEntropy.round(ctx)
 	for name, op := range operations {
 		if err := op(); err != nil {
 			t.Errorf("%s after the removal: %v", name, err)
 		}
 	}
-	nodes[0].round(ctx)
-	reopened, err := New(nodes[1].cfg)
+	nodes[0].antiEntropy.round(ctx)
+	reopened, err := New(*nodes[1].cfg)
 	must(t, err)
 	if !reopened.HoldsNamespace() {
 		t.Error("completeness did not reach the other replica, or did not survive its restart")
@@ -217,12 +217,12 @@ func TestAbsenceNeedsEvidence(t *testing.T) {
 // TestUpgradedCoverage opens a store that has entries but no record of complete buckets.
 func TestUpgradedCoverage(t *testing.T) {
 	nodes, region := newRegion(t, 5)
-	cfg := nodes[0].cfg
+	cfg := *nodes[0].cfg
 	old, err := storage.Open(t.TempDir())
 	must(t, err)
 	defer old.Close()
 	entry := &protocol.Entry{EntryName: key("k"), Stamp: protocol.Stamp{At: 1, By: cfg.ID}}
-	signed, err := nodes[0].sign(entry)
+	signed, err := nodes[0].verifier.sign(entry)
 	must(t, err)
 	_, err = old.Entries().Merge(signed, entry)
 	must(t, err)
@@ -230,7 +230,7 @@ func TestUpgradedCoverage(t *testing.T) {
 	e, err := New(cfg)
 	must(t, err)
 	for bucket := range protocol.EntryBuckets {
-		if want := slices.Contains(replicasOf(bucket, region.storing), cfg.ID); e.coverage.has(bucket) != want {
+		if want := slices.Contains(replicasOf(bucket, region.storing), cfg.ID); e.local.coverage.has(bucket) != want {
 			t.Fatalf("bucket %d: complete is %v, want %v", bucket, !want, want)
 		}
 	}
@@ -251,8 +251,8 @@ func TestExpiry(t *testing.T) {
 		t.Helper()
 		for range 3 {
 			for _, e := range nodes {
-				e.rounds.expiredAt = time.Time{}
-				e.round(t.Context())
+				e.antiEntropy.expiredAt = time.Time{}
+				e.antiEntropy.round(t.Context())
 			}
 		}
 		for i, e := range nodes {

@@ -14,7 +14,7 @@ import (
 )
 
 // namingBatches is the number of batches that are named at once. With one, nothing would be sent while
-// a batch waits for its last name and checks its folders.
+// a batch waits for its last name and checks its directories.
 const namingBatches = 2
 
 // pendingFile is a local file that is about to be saved.
@@ -121,7 +121,7 @@ func (p *upload) place(ctx context.Context, files []*pendingFile) (b *placedBatc
 		b.wholeBytes += info.Size
 	}
 	if len(whole) > 0 {
-		b.endWriting = p.t.cfg.Replicas.Writing(rootsOf(whole)...)
+		b.endWriting = p.t.cfg.Replicas.Writes.Mark(rootsOf(whole)...)
 		b.copies, err = p.t.cfg.Replicas.PlaceForPins(ctx, rootsOf(whole), replica.Placement{Copies: p.o.Copies, Verify: p.o.Force})
 	}
 	return b, err
@@ -205,7 +205,9 @@ func (p *upload) name(ctx context.Context, batch *placedBatch) error {
 // resumes an interrupted one.
 func changed(files []*pendingFile) (saves []*save) {
 	for _, f := range files {
-		if was, is := f.before, f.Info; was.CID != is.CID || was.Copies != is.Copies || was.Spread != is.Spread || was.Mode != is.Mode {
+		was, is := f.before, f.Info
+		samePlacement := was.Copies == is.Copies && was.Spread == is.Spread
+		if was.CID != is.CID || was.Mode != is.Mode || !samePlacement {
 			saves = append(saves, f.save)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// parallelNames bounds the names that one operation works on at once in a folder. Their
+	// parallelNames bounds the names that one operation works on at once in a directory. Their
 	// requests are batched into few RPCs.
 	parallelNames = 128
 	// batchSize bounds the files whose content is replicated together.
@@ -51,15 +51,19 @@ type Config struct {
 
 // Tree is a node's access to the shared tree.
 type Tree struct {
-	cfg      Config
-	chains   dotCache // the last dot issued for each path; never stored
-	suspects suspects
+	cfg     Config
+	chains  dotCache // the last dot issued for each path; never stored
+	orphans *orphanRepair
+	pins    *pinRepair
 }
 
 // New returns a Tree. It starts nothing.
 func New(cfg Config) *Tree {
 	chains, _ := lru.New[string, protocol.Dot](maxChains) // fails only for a size below one
-	return &Tree{cfg: cfg, chains: chains, suspects: suspects{added: make(chan struct{}, 1)}}
+	t := &Tree{cfg: cfg, chains: chains}
+	t.orphans = &orphanRepair{tree: t, cfg: &t.cfg, suspects: suspects{added: make(chan struct{}, 1)}}
+	t.pins = &pinRepair{tree: t, cfg: &t.cfg}
+	return t
 }
 
 func entryName(path string) protocol.EntryName {

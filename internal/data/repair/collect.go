@@ -188,11 +188,11 @@ func (c *Collector) release(ctx context.Context, o storage.CollectOptions) error
 		c.cfg.Retention.Release(ctx)
 	}
 	if o.Held {
-		if err := c.cfg.Replicas.EndHeldLeases(); err != nil {
+		if err := c.cfg.Replicas.Leases.EndHeld(); err != nil {
 			return err
 		}
 	}
-	unconfirmed, err := c.cfg.Replicas.EndAbandonedWrites(ctx)
+	unconfirmed, err := c.cfg.Replicas.Writes.EndAbandoned(ctx)
 	if err != nil {
 		return err
 	}
@@ -260,7 +260,9 @@ func (c *Collector) reviewLeases(ctx context.Context, pinnedHere map[protocol.CI
 	began := map[protocol.CID]time.Time{} // the earliest time at which each lease can have been taken
 	horizon := c.cfg.Cluster.Clock.Now().Add(collectEvery)
 	err = c.cfg.Store.Leases(func(l storage.Lease) error {
-		if strings.HasPrefix(l.Name, replica.PinLeasePrefix) && len(l.Roots) == 1 && pinnedHere[l.Roots[0]] == 0 && (o.All || l.Until.Before(horizon)) {
+		forPin := strings.HasPrefix(l.Name, replica.PinLeasePrefix) && len(l.Roots) == 1
+		due := o.All || l.Until.Before(horizon)
+		if forPin && due && pinnedHere[l.Roots[0]] == 0 {
 			began[l.Roots[0]] = l.Until.Add(-replica.PinLease)
 		}
 		return ctx.Err()
@@ -271,12 +273,12 @@ func (c *Collector) reviewLeases(ctx context.Context, pinnedHere map[protocol.CI
 	if o.DryRun {
 		return c.judgeLeases(ctx, began), ctx.Err()
 	}
-	err = c.cfg.Replicas.ReviewPinLeases(ctx, func() []protocol.CID {
+	err = c.cfg.Replicas.Leases.ReviewPins(ctx, func() []protocol.CID {
 		v = c.judgeLeases(ctx, began)
 		return v.unneeded
 	})
 	for i := 0; i < len(v.needed) && err == nil; i++ {
-		err = c.cfg.Replicas.LeaseForPin(v.needed[i])
+		err = c.cfg.Replicas.Leases.TakeForPin(v.needed[i])
 	}
 	if err != nil && !errors.Is(err, storage.ErrFull) { // a full disk must still be collected
 		return v, err
@@ -287,7 +289,7 @@ func (c *Collector) reviewLeases(ctx context.Context, pinnedHere map[protocol.CI
 // judgeLeases sorts some leased roots, given when their leases began.
 func (c *Collector) judgeLeases(ctx context.Context, began map[protocol.CID]time.Time) (v leaseVerdicts) {
 	roots := slices.Sorted(maps.Keys(began))
-	writes := c.cfg.Replicas.WriteStates(ctx, roots) // first, because a write ends after its pin
+	writes := c.cfg.Replicas.Writes.States(ctx, roots) // first, because a write ends after its pin
 	remote, err := remotePins(ctx, c.cfg.Config, roots)
 	if err != nil {
 		return leaseVerdicts{needed: roots}
@@ -303,10 +305,12 @@ func (c *Collector) judgeLeases(ctx context.Context, began map[protocol.CID]time
 		state, found := remote[root]
 		placedAgain := state.copies == 0 && state.ended.Before(began[root]) && c.isPinReplica(root, members)
 		abandoned := writes[root].Ended() && allPinsSeen
+		beingWritten := state.copies == 0 && writes[root] == replica.WriteRunning
+		pinMayFollow := (!found || placedAgain) && !abandoned
 		switch {
 		case state.copies > 0 && !scheduler.MayDrop(replica.PinKey(root), state.copies, c.cfg.Cluster.ID(), members, holders[root]):
 			v.needed = append(v.needed, root)
-		case state.copies == 0 && writes[root] == replica.WriteRunning, (!found || placedAgain) && !abandoned:
+		case beingWritten || pinMayFollow:
 			v.awaited = append(v.awaited, root)
 		default:
 			v.unneeded = append(v.unneeded, root)

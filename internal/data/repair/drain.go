@@ -57,7 +57,7 @@ type Entries interface {
 	HandAll(ctx context.Context) error
 }
 
-// Submitter has custody of the jobs that this node has started before their commit.
+// Submitter keeps the inputs of the jobs that this node has started before their commit.
 type Submitter interface {
 	// DetachAll copies their input files into the store, so that a restart can continue them.
 	DetachAll(ctx context.Context)
@@ -134,7 +134,9 @@ func (d *Drainer) Drain(ctx context.Context, o api.DrainOptions, report func(api
 		return api.DrainStatus{}, err
 	}
 	defer end()
-	if blocks, _ := d.Loop.cfg.Store.Stats(); !o.Force && (blocks > 0 || d.Loop.cfg.Entries.Count() > 0) && len(d.successors()) == 0 {
+	blocks, _ := d.Loop.cfg.Store.Stats()
+	hasData := blocks > 0 || d.Loop.cfg.Entries.Count() > 0
+	if !o.Force && hasData && len(d.successors()) == 0 {
 		return api.DrainStatus{}, fmt.Errorf("%w: %w", api.ErrNotDrained, api.ErrNowhere)
 	}
 	if o.Timeout > 0 {

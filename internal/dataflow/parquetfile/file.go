@@ -68,11 +68,12 @@ func Open(path string, data io.ReaderAt, size int64) (f *File, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := checkFooter(data, footer, size-footer); err != nil {
+	encrypted, err := checkFooter(data, footer, size-footer)
+	if err != nil {
 		return nil, fmt.Errorf("the Parquet footer cannot be read: %w", err)
 	}
 	file, err := parquet.OpenFile(data, size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true), parquet.ReadBufferSize(readBuffer))
-	if err != nil && strings.Contains(err.Error(), "DecryptionConfig") {
+	if err != nil && encrypted {
 		return nil, errEncrypted
 	} else if err != nil {
 		return nil, fmt.Errorf("the Parquet footer cannot be read: %w", err)
@@ -205,7 +206,9 @@ func (f *File) findRowGroups() error {
 			}
 			start, end = min(start, offset), max(end, offset+length)
 		}
-		if n := len(f.groups); g.NumRows < 0 || end <= start || n > 0 && start < f.groups[n-1].Offset+f.groups[n-1].Length {
+		n := len(f.groups)
+		overlaps := n > 0 && start < f.groups[n-1].Offset+f.groups[n-1].Length
+		if g.NumRows < 0 || end <= start || overlaps {
 			return fmt.Errorf("the Parquet file is corrupt: row group %d has no data, or overlaps the previous one", i+1)
 		}
 		f.groups = append(f.groups, RowGroup{Offset: start, Length: end - start, FirstRow: rows, Rows: g.NumRows, index: i})

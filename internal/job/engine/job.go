@@ -2,7 +2,6 @@ package engine
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 	"time"
 
@@ -43,9 +42,9 @@ type job struct {
 	checking  map[protocol.Key]bool
 	scratch   *storage.Scratch // see scratchOf
 
-	inCustody   bool   // this node has started the job early, and its commit has not returned
-	commitError string // why the last attempt to commit it failed
-	milestone   milestone
+	awaitsCommit bool   // this node has started the job early, and its commit has not returned
+	commitError  string // why the last attempt to commit it failed
+	milestone    milestone
 
 	closed      bool // it has left the loop's open jobs
 	ended       bool
@@ -59,7 +58,7 @@ func (j *job) state(now time.Time) protocol.JobState {
 	st, m := j.coordinator.State(now), j.plan.Manifest
 	st.Bytes, st.Policy, st.RunUntil = m.Bytes, m.Policy, m.RunUntil
 	st.Wanted, st.Mode, st.Require, st.Region = m.Copies, m.Mode, m.Require, j.home
-	st.Uncommitted = st.Uncommitted || j.inCustody && j.plan.InputUse() != scheduler.InputsUnused
+	st.Uncommitted = st.Uncommitted || j.awaitsCommit && j.plan.InputUse() != scheduler.InputsUnused
 	if st.Uncommitted {
 		st.CommitError = j.commitError
 	}
@@ -102,10 +101,10 @@ func (l *loop) newJob(now time.Time, id protocol.CID, m *protocol.Manifest) *job
 	l.jobs[id] = j
 	l.open.add(j)
 	l.manifests.Store(id, m)
-	if !l.Cluster.IsLocal(j.home) && l.remote[j.home] == nil {
-		l.refreshRemote()
+	if !l.Cluster.IsLocal(j.home) && l.members.remote[j.home] == nil {
+		l.members.refreshRemote()
 	}
-	l.perform(now, j.coordinator.SetNodes(now, l.candidates(j)))
+	l.perform(now, j.coordinator.SetNodes(now, l.members.candidates(j)))
 	return j
 }
 
@@ -130,28 +129,17 @@ func (l *loop) loadJob(now time.Time, id protocol.CID, m *protocol.Manifest, sto
 	case j.ended && len(history) > 0:
 		j.coordinator.SetHistory(history)
 	case !j.ended:
-		l.unarchive(j) // in case the record of its end was lost
-		l.Cluster.DiscoverLater(l.nodes)
+		l.writer.unarchive(j) // in case the record of its end was lost
+		l.Cluster.DiscoverLater(l.members.nodes)
 		l.Repair.Track(scheduler.RepairGroup{Key: string(id), Copies: min(2, len(l.Cluster.Storing())), Since: now, Growing: true})
 	}
 	return true
 }
 
-// candidates returns the nodes that may coordinate and run a job.
-func (l *loop) candidates(j *job) []scheduler.Node {
-	switch {
-	case !l.Cluster.IsLocal(j.home):
-		return l.remote[j.home]
-	case j.plan.Manifest.Policy.WaitForNode:
-		return slices.Concat(l.nodes, l.absent)
-	}
-	return l.nodes
-}
-
 // reassign updates a job's view of the nodes, and announces the job if its coordinators change.
 func (l *loop) reassign(now time.Time, j *job) {
 	before := j.coordinator.Stewards()
-	l.perform(now, j.coordinator.SetNodes(now, l.candidates(j)))
+	l.perform(now, j.coordinator.SetNodes(now, l.members.candidates(j)))
 	if !slices.Equal(before, j.coordinator.Stewards()) {
 		l.announce(j)
 	}
@@ -202,11 +190,14 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 	if f := cmp.Or(j.plan.Ledger.Fact(protocol.Started), j.plan.Ledger.Fact(protocol.Committed)); f != nil {
 		j.started = f.At
 	}
-	j.used, j.hasLogs = now, j.hasLogs || len(added.Logs()) > 0
+	j.used = now
+	if !j.hasLogs {
+		j.hasLogs = len(added.Logs()) > 0
+	}
 	if fromDisk {
 		j.coordinator.Resumed()
 	} else {
-		l.write(j, added)
+		l.writer.write(j, added)
 	}
 	if stopped && !j.ended {
 		l.perform(now, l.worker.Unqueue(j.plan.Job))
@@ -230,31 +221,12 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 	j.noteMilestone()
 }
 
-// write stores new records, or queues them in order if the disk refuses.
-func (l *loop) write(j *job, b ledger.Batch) {
-	records := ledger.ReceiptRecords(j.plan.Job, b.Receipts)
-	for _, f := range b.Facts {
-		records = append(records, ledger.FactRecord(j.plan.Job, f.Signed))
-	}
-	if len(records) == 0 {
-		return
-	}
-	l.unarchive(j) // first, so that a crash cannot leave a stale summary
-	if len(j.unwritten) > 0 || !l.Ledgers.Write(records...) {
-		j.unwritten, l.unwritten = append(j.unwritten, records...), true
-	}
-}
-
-// durable reports whether a fact of the given kind is on disk. It retries a write that failed.
-func (l *loop) durable(j *job, kind protocol.FactKind) bool {
-	return l.Ledgers.WriteAny(j.plan.Job, j.plan.Ledger.Stated(kind))
-}
-
 // end stops a job's local tasks, tells its workers, and hands its data over to repair.
 func (l *loop) end(now time.Time, j *job) {
 	id, m, fact := j.plan.Job, j.plan.Manifest, j.plan.Ended()
 	l.tickJob(now, j) // frees reservations
-	j.ended, j.resendUntil = true, now.Add(resendFor)
+	j.ended = true
+	j.resendUntil = now.Add(resendFor)
 	l.open.remove(j)
 	l.perform(now, l.worker.Drop(id))
 	l.freeScratch(j)
@@ -264,7 +236,7 @@ func (l *loop) end(now time.Time, j *job) {
 	l.Logger.Info("job ended", "job", id, "how", fact.Kind, "why", fact.Text)
 	l.broadcast(j, fact.Kind)
 	if fact.Freed && fact.By == l.id { // some nodes have only the job's inputs, and would not hear of its end
-		l.Group.Run(l.Replicas.ReclaimAll)
+		l.Group.Run(l.Replicas.Space.ReclaimAll)
 	}
 	if fact.Freed {
 		l.DiskFull()
@@ -309,38 +281,16 @@ func (l *loop) evict(now time.Time) {
 func (l *loop) evictOldest(now time.Time, idle time.Duration) bool {
 	var oldest *job
 	for _, j := range l.jobs {
-		if j.ended && len(j.unwritten) == 0 && now.Sub(j.used) >= idle && (oldest == nil || j.used.Before(oldest.used)) {
+		evictable := j.ended && len(j.unwritten) == 0 && now.Sub(j.used) >= idle
+		if evictable && (oldest == nil || j.used.Before(oldest.used)) {
 			oldest = j
 		}
 	}
-	if oldest == nil || !l.archiveJob(oldest) {
+	if oldest == nil || !l.writer.archiveJob(oldest) {
 		return false
 	}
 	l.remove(oldest.plan.Job)
 	return true
-}
-
-// archiveJob stores the summary of an ended job whose ledger is on disk, and reports whether it did.
-func (l *loop) archiveJob(j *job) bool {
-	if j.archived || len(j.unwritten) > 0 {
-		return j.archived
-	}
-	err := l.archive.Put(j.summary(), j.coordinator.History())
-	if err != nil && !errors.Is(err, storage.ErrFull) {
-		l.Logger.Warn("failed to archive an ended job", "error", err)
-	}
-	j.archived = err == nil
-	return j.archived
-}
-
-func (l *loop) unarchive(j *job) {
-	if !j.archived {
-		return
-	}
-	j.archived = false
-	if err := l.archive.Remove(j.plan.Job); err != nil {
-		l.Logger.Warn("failed to remove an outdated summary", "job", j.plan.Job, "error", err)
-	}
 }
 
 func (l *loop) remove(id protocol.CID) {

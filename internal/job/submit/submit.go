@@ -1,8 +1,8 @@
 // Package submit turns a job spec into a signed manifest and hands it to the job's coordinators.
 //
 // It stores the job's programs and inputs, divides the inputs into splits, and replicates all of it,
-// so that the job no longer needs the submitter. An attached job starts before that, and is in this
-// node's custody meanwhile. All methods are safe for concurrent use.
+// so that the job no longer needs the submitter. An attached job starts before that, and
+// EarlyJobs keeps its inputs meanwhile. All methods are safe for concurrent use.
 package submit
 
 import (
@@ -50,8 +50,8 @@ type Service struct {
 	JobState func(context.Context, protocol.CID) (protocol.JobState, error)
 	// Runnable fails with api.ErrNoCapableNode if no live node can run one of a job's stages.
 	Runnable  func(context.Context, *protocol.Manifest) error
-	Custodian *Custodian
-	Scratch   string // a folder for temporary files
+	EarlyJobs *EarlyJobs
+	Scratch   string // a directory for temporary files
 	Logger    *slog.Logger
 }
 
@@ -79,7 +79,7 @@ func (s *Service) Submit(ctx context.Context, spec api.JobSpec, progress api.Pro
 		return "", err
 	}
 	release = func() {}
-	return protocol.JobID(doc), s.Custodian.start(ctx, m, doc, hold, b.imported, b.upload.Spread())
+	return protocol.JobID(doc), s.EarlyJobs.start(ctx, m, doc, hold, b.imported, b.upload.Spread())
 }
 
 // checkRunnable makes the check that the coordinators leave out for a job that is early or waits for
@@ -95,7 +95,7 @@ func (s *Service) checkRunnable(ctx context.Context, m *protocol.Manifest) error
 // deliver stores a signed manifest and hands it to the job's coordinators.
 func (s *Service) deliver(ctx context.Context, m *protocol.Manifest, doc []byte) (protocol.CID, error) {
 	id := protocol.JobID(doc)
-	defer s.Replicas.Writing(id)(nil) // a holder also needs every member's word that the job does not exist
+	defer s.Replicas.Writes.Mark(id)(nil) // a holder also needs every member's word that the job does not exist
 	if m.Policy.WaitForNode {
 		if err := s.checkRunnable(ctx, m); err != nil {
 			return "", err
@@ -127,7 +127,7 @@ func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, 
 	if !small {
 		key = placementKey(m)
 	}
-	inputCopies, err := replicas.PlaceInputs(ctx, protocol.JobID(doc), m, key, m.InputsUntil(m.Created))
+	inputCopies, err := replicas.JobInputs.Place(ctx, protocol.JobID(doc), m, key, m.InputsUntil(m.Created))
 	if err != nil {
 		return fmt.Errorf("copying the job's inputs to other nodes: %w", err)
 	}
@@ -203,8 +203,12 @@ func (s *Service) chooseWorkers(ctx context.Context, m *protocol.Manifest) error
 	nodes, needs := s.Cluster.Nodes(), m.Require.Needs()
 	anyActive := slices.ContainsFunc(nodes, func(n scheduler.Node) bool { return !n.Paused && whyNot(&n) == "" })
 	for _, n := range nodes {
-		if whyNot(&n) == "" && !(n.Paused && anyActive) && len(m.Chosen) < protocol.MaxChosen {
-			m.Chosen = append(m.Chosen, protocol.Chosen{ID: n.ID, Boot: n.Boot, Slots: min(max(1, n.Fits(needs, protocol.Usage{})), protocol.MaxCores)})
+		if whyNot(&n) != "" || n.Paused && anyActive {
+			continue
+		}
+		if len(m.Chosen) < protocol.MaxChosen {
+			slots := min(max(1, n.Fits(needs, protocol.Usage{})), protocol.MaxCores)
+			m.Chosen = append(m.Chosen, protocol.Chosen{ID: n.ID, Boot: n.Boot, Slots: slots})
 		}
 	}
 	if len(m.Chosen) > 0 {

@@ -37,7 +37,9 @@ func (a Author) dot(s protocol.FileState) protocol.Dot {
 
 // add returns s with v as its newest version.
 func (a Author) add(s protocol.FileState, v protocol.FileVersion) protocol.FileState {
-	v.Dot, v.By, v.Label = a.dot(s), a.ID, a.Now.Unix()
+	v.Dot = a.dot(s)
+	v.By = a.ID
+	v.Label = a.Now.Unix()
 	for _, other := range s.Versions {
 		if other.By == a.ID { // conflict files of one writer need distinct names
 			v.Label = max(v.Label, other.Label+1)
@@ -46,7 +48,7 @@ func (a Author) add(s protocol.FileState, v protocol.FileVersion) protocol.FileS
 	return s.With(v)
 }
 
-// Write is a request to store a file, folder or link at Info.Path.
+// Write is a request to store a file, directory or link at Info.Path.
 type Write struct {
 	Info api.FileInfo
 	// Pin identifies the pin of a file's content. It is unique, so it also identifies the write.
@@ -56,7 +58,7 @@ type Write struct {
 	// Shown is the conflict file that appears at the path, if any. It stands in for the current
 	// version when the conditions of the write are checked.
 	Shown *Entry
-	// Edit marks a save that must be kept even if the path has become a folder.
+	// Edit marks a save that must be kept even if the path has become a directory.
 	Edit bool
 
 	baseTarget string // set if the write began from a symbolic link
@@ -80,8 +82,9 @@ func (w Write) version() protocol.FileVersion {
 // check returns an error if the write may not go to a path that shows current, which may be nil.
 func (w Write) check(current *Entry) error {
 	base := w.Info.Base
+	mustExist := base != nil && base.Strict && base.CID.Defined()
 	switch {
-	case current == nil && base != nil && base.Strict && base.CID.Defined():
+	case current == nil && mustExist:
 		return api.ErrChanged
 	case current == nil:
 		return nil
@@ -99,12 +102,16 @@ func (w Write) check(current *Entry) error {
 
 // BeganFrom reports whether the write may replace e: it names no base, or e is its base.
 func (w Write) BeganFrom(e *Entry) bool {
-	return w.Info.Base == nil || e.Info.Kind == api.KindFile && e.Info.CID == w.Info.Base.CID ||
-		w.baseTarget != "" && e.Info.Target == w.baseTarget
+	if w.Info.Base == nil {
+		return true
+	}
+	sameFile := e.Info.Kind == api.KindFile && e.Info.CID == w.Info.Base.CID
+	sameLink := w.baseTarget != "" && e.Info.Target == w.baseTarget
+	return sameFile || sameLink
 }
 
 // Apply returns the state after the write. The new version replaces the one that the write began
-// from. Every other version survives as a conflict file. If the path has become a folder, the new
+// from. Every other version survives as a conflict file. If the path has become a directory, the new
 // version is a conflict file itself.
 func (w Write) Apply(s protocol.FileState, author Author) (protocol.FileState, error) {
 	current, conflicts := View(w.Info.Path, s)
@@ -114,7 +121,9 @@ func (w Write) Apply(s protocol.FileState, author Author) (protocol.FileState, e
 		return s, err
 	}
 	v := w.version()
-	if base := w.Info.Base; base != nil && base.KeepMode && shown != nil && shown.Info.Kind == api.KindFile {
+	keepsMode := w.Info.Base != nil && w.Info.Base.KeepMode
+	replacesFile := shown != nil && shown.Info.Kind == api.KindFile
+	if keepsMode && replacesFile {
 		v.Mode = shown.Info.Mode
 	}
 	isBase := func(e Entry) bool { return w.BeganFrom(&e) }
@@ -132,7 +141,8 @@ func (w Write) Apply(s protocol.FileState, author Author) (protocol.FileState, e
 		s = keepOnly(s, conflicts)
 	}
 	s.Versions = slices.DeleteFunc(s.Versions, func(o protocol.FileVersion) bool { return w.Pin != 0 && o.Pin == w.Pin }) // an earlier attempt
-	v.ModeAt, v.TimeAt = author.Now.UnixMicro(), author.Now.UnixMicro()
+	v.ModeAt = author.Now.UnixMicro()
+	v.TimeAt = v.ModeAt
 	return author.add(s, v), nil
 }
 
@@ -192,7 +202,8 @@ func SetAttributes(s protocol.FileState, e Entry, mode *fs.FileMode, modTime *ti
 	for i := range s.Versions {
 		v := &s.Versions[i]
 		if e.Has(v.Dot) && mode != nil {
-			v.Mode, v.ModeAt = uint32(mode.Perm()), at
+			v.Mode = uint32(mode.Perm())
+			v.ModeAt = at
 		}
 		if e.Has(v.Dot) && modTime != nil {
 			v.SetModTime(*modTime)
@@ -202,13 +213,13 @@ func SetAttributes(s protocol.FileState, e Entry, mode *fs.FileMode, modTime *ti
 	return s
 }
 
-// IsFolder reports whether a path with state s is a folder.
-func IsFolder(s protocol.FileState) bool {
-	return slices.ContainsFunc(s.Versions, func(v protocol.FileVersion) bool { return isFolder(v) && wellFormed(v) })
+// IsDir reports whether a path with state s is a directory.
+func IsDir(s protocol.FileState) bool {
+	return slices.ContainsFunc(s.Versions, func(v protocol.FileVersion) bool { return isDir(v) && wellFormed(v) })
 }
 
-// Revive returns s, which must not be a folder, as a folder. A file that took the folder's place
-// becomes a conflict file. The attributes lose to those of any other version of the folder.
+// Revive returns s, which must not be a directory, as a directory. A file that took the directory's place
+// becomes a conflict file. The attributes lose to those of any other version of the directory.
 func Revive(key string, s protocol.FileState, author Author) protocol.FileState {
 	current, conflicts := View(key, s)
 	if current != nil {
