@@ -192,7 +192,8 @@ class Hasher:
         if installed:
             return _join("installed " + label)
         self._names[label] += 1
-        label += f" ({self._names[label]})" * (self._names[label] > 1)
+        if self._names[label] > 1:
+            label += f" ({self._names[label]})"
         self._waiting.append((label, value, self._ignore))
         return _join("defined " + label)
 

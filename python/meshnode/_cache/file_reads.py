@@ -198,11 +198,16 @@ def _observe(kind: str, name: Any, flags: int = 0, depth: int = 2) -> None:
         for reads in (_own_calls.get() or list(_running)) if direct else ():
             reads.spawned = True
         return
-    elif not (name := _path(name, direct)) or (kind == inputs.LINK and not direct and not os.path.islink(name)):
-        return
+    else:
+        name = _path(name, direct)
+        if not name:
+            return
+        if kind == inputs.LINK and not direct and not os.path.islink(name):
+            return
     if flags & (os.O_TRUNC | os.O_EXCL | os.O_WRONLY):
         for reads in _own_calls.get():
-            reads.written.update([name] * (Input(FILE, name) not in reads.stamps))
+            if Input(FILE, name) not in reads.stamps:
+                reads.written.add(name)
     else:
         record(Input(kind, name), [f.f_code for f in stack if _is_own(f) and f.f_code.co_name != "<module>"])
 

@@ -58,9 +58,11 @@ class Grouper:
             if kind != self._kind:
                 self._kind, self._seconds, self._size, self._open = kind, None, 0, None
             group, small = self._open, len(data) <= MAX_TASK_BYTES
-            if small and group is not None and group.session is session and len(group.tasks) < self._size:
-                group.tasks.append((data, answered))
-                return
+            if small and group is not None:
+                has_room = len(group.tasks) < self._size
+                if has_room and group.session is session:
+                    group.tasks.append((data, answered))
+                    return
             self._open = None
             number = next(self._numbers)
             grouped = small and self._size > 1 and session.busy

@@ -87,7 +87,9 @@ def command(overrides: Mapping[str, str], python: Offer | None = None, alone: Ar
 def _prefer(executable: str) -> list[str]:
     """Returns commands that set $own to this interpreter, or in a sandbox to one that the worker may read."""
     base = os.path.realpath(getattr(sys, "_base_executable", None) or executable)
-    needed = [executable] + [os.path.join(sys.prefix, "pyvenv.cfg")] * (sys.prefix != sys.base_prefix)
+    needed = [executable]
+    if sys.prefix != sys.base_prefix:
+        needed.append(os.path.join(sys.prefix, "pyvenv.cfg"))
 
     def readable(paths: list[str]) -> str:  # test -r does not see a sandbox's rules
         return "{ " + " && ".join(f"true <{shlex.quote(path)}" for path in paths) + "; } 2>/dev/null"

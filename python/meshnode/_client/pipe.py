@@ -28,7 +28,9 @@ class Pipe:
 
     def __init__(self, name: str = "", join: bool = False, folder: str = "") -> None:
         connection = Connection(folder or node.folder())
-        path = "/v1/pipes" + "/join" * join + f"?name={urllib.parse.quote(name)}" * bool(name)
+        path = "/v1/pipes/join" if join else "/v1/pipes"
+        if name:
+            path += f"?name={urllib.parse.quote(name)}"
         try:
             head = connection.upgrade(path, "meshnode-pipe/1", "connect workers")
         except BaseException:

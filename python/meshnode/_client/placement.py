@@ -86,7 +86,8 @@ def parse_size(keyword: str, size: Size, least: int = _MIN_SIZE) -> int:
         if match is None:
             raise ValueError(problem)
         power = "kmgt".index(match[2]) + 1 if match[2] else 0
-        size = float(match[1]) * (1000 if match[3] == "b" else 1024) ** power
+        base = 1000 if match[3] == "b" else 1024
+        size = float(match[1]) * base**power
     elif not _is_number(size):
         raise TypeError(problem)
     if not 1 <= size < 2**63:

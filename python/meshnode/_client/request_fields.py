@@ -74,7 +74,8 @@ def _ignored(owner: str, value: Any, first: bool) -> str:
     if not isinstance(value, dict):
         return next(filter(None, (_ignored(owner, element, first) for element in value)), "")
     for key, field in value.items():
-        if _is_set(field) and key not in known and (first or f"+{key}" not in known):
+        understood = key in known or (not first and f"+{key}" in known)
+        if _is_set(field) and not understood:
             return str(key)
         if name := _ignored(key, field, first):
             return f"{key}.{name}"

@@ -170,7 +170,10 @@ def _await_start(actor: Descriptor, job: str) -> None:
             wait.pause(_reason_to_wait(found))
         return
     except DeadError as e:
-        error = e.__cause__ or (record.job_end(job) and jobs.Job([Attempt(job)]).errors().get(0)) or e
+        error = e.__cause__
+        if not error and record.job_end(job):
+            error = jobs.Job([Attempt(job)]).errors().get(0)
+        error = error or e
     raise error
 
 

@@ -94,6 +94,7 @@ class Receiver:
     def _apply(self, writer: Writer, update: Update) -> None:
         action, path = update.action, update.path
         target = self._resolve(path, follow=action not in (REMOVE, RMDIR))
+        is_whole = update.last and writer.receiving != path
         if action == MKDIR:
             os.makedirs(target, exist_ok=True)
             writer.seen[path] = None
@@ -105,7 +106,7 @@ class Receiver:
                 self._back_up(writer, path, target, "")
                 os.unlink(target)
             writer.seen[path] = None
-        elif action == APPEND and update.last and writer.receiving != path and os.path.isfile(target):
+        elif action == APPEND and is_whole and os.path.isfile(target):
             self._append(writer, update, target, iter([update.data]))
         else:
             self._receive(writer, update, target)
@@ -191,7 +192,8 @@ class Receiver:
         complete = writer.has_seen(path, before) and after is not None and after.size == start + size
         writer.seen[path] = after if complete else None
         self.authors.pop(path, None)
-        if update.read and not complete and start and path not in self._diverged:
+        read_stale_copy = update.read and start > 0 and not complete
+        if read_stale_copy and path not in self._diverged:
             self._diverged.add(path)
             report(
                 f"warning: a task on {writer.node} read and appended to its own copy of {path}, which lacked what "

@@ -68,7 +68,9 @@ def settle(path: str, exact: bool = False) -> Stamp | None:
     back by a nanosecond, to a value that the clock does not produce.
     """
     found = stamp(path, exact=exact)
-    if found is None or not (found.is_file or found.is_directory) or abs(time.time_ns() - found.modified) > _RECENT_NS:
+    if found is None or not (found.is_file or found.is_directory):
+        return found
+    if abs(time.time_ns() - found.modified) > _RECENT_NS:
         return found
     with contextlib.suppress(OSError):  # another user owns it
         os.utime(path, ns=(found.modified, found.modified - 1))
@@ -105,7 +107,10 @@ class Tree:
             for directory in self._names:
                 self._watch(directory)
         found: list[Change] = []
-        for path in sorted(self._stamps if suspects is None else suspects) or [""] * (not self._stamps):
+        paths = sorted(self._stamps if suspects is None else suspects)
+        if not paths and not self._stamps:
+            paths = [""]  # the first check starts at the root
+        for path in paths:
             if not path or path.rpartition("/")[0] in self._names:
                 self._check(path, found)
         return found

@@ -115,7 +115,8 @@ class Lookups:
     def _miss(self, name: str) -> None:
         if not any(name[: end + 1] in self.placed for end, character in enumerate(name) if character == "/"):
             for missed in list(collectors.values()):
-                missed.update([name] * (len(missed) < MAX_MISSED))
+                if len(missed) < MAX_MISSED:
+                    missed.add(name)
 
     def _name(self, path: Any) -> str:
         """Returns what the program would call a path, or "" if it does not concern the program."""
@@ -123,7 +124,9 @@ class Lookups:
             full = os.path.join(os.path.abspath(given := os.fsdecode(path)), "")
         except (TypeError, OSError):  # it is a descriptor, or the working directory has been removed
             return ""
-        if not given or NO_PATH.search(given) or (given.endswith(CODE) and not full.startswith(self._home)):
+        if not given or NO_PATH.search(given):
+            return ""
+        if given.endswith(CODE) and not full.startswith(self._home):
             return ""
         if full.startswith(self._home):
             return full[len(self._home) : -1] or os.curdir
@@ -148,7 +151,8 @@ def wrap_stat(observer: Callable[[Any, str], None], always: bool = False) -> Non
         if hasattr(accessor, name):
             setattr(accessor, name, wrapper)
         for functions in supports:
-            functions.update([wrapper] * (wrapper.__wrapped__ in functions))
+            if wrapper.__wrapped__ in functions:
+                functions.add(wrapper)
 
 
 class Wrapper:

@@ -207,10 +207,12 @@ class Source:
         current = [(c, p) for c, p in current if c.stamps[p] == _stamp(p)]
         for name, changes in self._changes.items():
             if full in changes.stamps:
-                self._outdated.update([name] * (version is not None and action in (WRITE, APPEND, REMOVE)))
+                if version is not None and action in (WRITE, APPEND, REMOVE):
+                    self._outdated.add(name)
             elif expected[0] in changes.stamps or fnmatch.fnmatchcase(path, name.replace("**/", "*")):
                 current.append((changes, full))  # the program may change a task's new file too
-        if action in (WRITE, REMOVE) and version and path not in self._originals and os.path.isfile(full):
+        replaces_sent_file = version and action in (WRITE, REMOVE)
+        if replaces_sent_file and path not in self._originals and os.path.isfile(full):
             self._scratch = self._scratch or tempfile.TemporaryDirectory(prefix=".meshnode-", dir=self.root)
             original = os.path.join(self._scratch.name, os.urandom(8).hex())
             is_unchanged = version == _stamp(full)

@@ -81,7 +81,8 @@ class Watcher:
                     if entry.path in self._skipped:
                         continue
                     if entry.is_dir(follow_symlinks=False):
-                        directories += [entry.path] * (entry.name != "__pycache__")
+                        if entry.name != "__pycache__":
+                            directories.append(entry.path)
                     elif entry.path not in self._ignored:
                         files.append(entry.path)
         except OSError:

@@ -64,7 +64,9 @@ class Progress:
 
     def _text(self) -> str:
         done, failed, waiting = self._state
-        parts = [f"{self._name}: {done:,} of {self._total:,} {self._unit}", *[f"{failed:,} failed"] * bool(failed)]
+        parts = [f"{self._name}: {done:,} of {self._total:,} {self._unit}"]
+        if failed:
+            parts.append(f"{failed:,} failed")
         if waiting and done < self._total:
             parts.append("waiting: " + "".join(c if c.isprintable() else " " for c in waiting))
         elif self._first is not None and self._first[1] < done < self._total:

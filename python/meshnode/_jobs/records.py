@@ -178,4 +178,6 @@ def _is_plain_scalar(value: Any, kind: type) -> bool:
         return value.isascii() or not re.search("[\ud800-\udfff]", value)
     if kind is int:
         return bool(abs(value) <= 1 << 53)  # other tools read numbers as doubles
-    return value is None or kind is bool or (kind is float and math.isfinite(value))
+    if kind is float:
+        return math.isfinite(value)
+    return value is None or kind is bool

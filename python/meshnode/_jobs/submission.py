@@ -150,7 +150,8 @@ def submit(
         definitions, offsets = [], [0]
         for line in items.lines:
             if records.peek(line) is None:
-                definitions += [line] * bool(line)
+                if line:
+                    definitions.append(line)
             elif len(offsets) > MAX_ITEMS:
                 raise ValueError(f"a job may have at most {MAX_ITEMS:,} items: make each item a batch")
             else:
@@ -186,7 +187,7 @@ def submit(
             start = record.write(head) + record.write(b"".join(definitions))
             body.seek(0)
             shutil.copyfileobj(body, record)
-        shared = [[len(head), start - len(head)]] * bool(definitions)
+        shared = [[len(head), start - len(head)]] if definitions else []
         pieces = [[*shared, [start + offsets[a], offsets[b] - offsets[a]]] for a, b in zip(bounds, bounds[1:])]
         stage = {
             "name": "items",

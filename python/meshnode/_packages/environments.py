@@ -74,8 +74,11 @@ class Environment:
         with os.scandir(source) as entries:
             for entry in entries:
                 path = os.path.join(target, entry.name)
-                shared = entry.name in present and entry.name != _BYTECODE and entry.is_dir() and os.path.isdir(path)
-                if shared or (entry.name not in present and entry.is_dir() and (self._lasting or entry.path in real)):
+                if entry.name in present:
+                    merges = entry.name != _BYTECODE and entry.is_dir() and os.path.isdir(path)
+                else:
+                    merges = entry.is_dir() and (self._lasting or entry.path in real)
+                if merges:
                     self._make_real(path)
                     self._merge(entry.path, path, real)
                 elif entry.name not in present:  # several distributions can have the same file

@@ -85,7 +85,9 @@ def own_names() -> tuple[list[str], list[str]]:
             modules |= _in_archive(place)
     for name, module in list(sys.modules.items()):
         path = getattr(module, "__file__", None)
-        if "." not in name and isinstance(path, str) and os.path.isfile(path) and not installed(path):
+        if "." in name or not isinstance(path, str):
+            continue
+        if os.path.isfile(path) and not installed(path):
             modules.add(name)  # includes those that only an import hook finds, such as editable installs
     modules -= {"__main__", "__mp_main__", *BUNDLED}
     return sorted(modules), sorted(folders - modules)

@@ -46,9 +46,10 @@ def choose(
         return Choice(SOURCE)
     if local is None:
         return Choice(MISSING, obstacle) if obstacle else Choice(COPY)
-    same_version = local.version == wanted.version
-    if same_version and (obstacle or (local.kind == WHEEL and identical())):
-        return Choice(NODE, "", local.version)
+    if local.version == wanted.version:
+        prefers_own = obstacle or (local.kind == WHEEL and identical())
+        if prefers_own:
+            return Choice(NODE, "", local.version)
     reason = obstacle
     if not reason and loaded:
         reason = "the worker had already imported the node's copy"
@@ -93,11 +94,8 @@ def reconcile(
             if own is None or own.version == installed[name].version:
                 continue
             requires = installed[name].requires
-            linked = (
-                n
-                for n in deviating
-                if requires.get(n) or (n in requires and chosen[n].source == MISSING) or _restricts(local(n), name)
-            )
+            unmet = {n for n in requires if n in deviating and (requires[n] or chosen[n].source == MISSING)}
+            linked = (n for n in deviating if n in unmet or _restricts(local(n), name))
             if (other := next(linked, None)) is not None:
                 new[name] = Choice(NODE, f"it must match {other}, which is not copied", own.version)
                 break

@@ -320,20 +320,24 @@ class Definitions:
         value, known = main[name], self._entries.get(name)
         settled = known is not None and (optional or not known.provisional)
         changed = known is not None and known.value is _OUTDATED and self._follows
-        if known is not None and settled and not changed and (known.value is value or not is_code(known.value)):
-            return known
+        if known is not None and settled and not changed:
+            redefined = known.value is not value and is_code(known.value)
+            if not redefined:
+                return known
         self._defining.add(name)
         try:
             # Workers must create related classes in the program's order, which __subclasses__ shows.
             for relative in itertools.takewhile(lambda other: other != name, _family(main, value)):
                 if relative not in self._defining and relative not in self._entries:
                     self._entry(main, relative, True)
-            replaces = self._replace or (not changed and (known is not None or is_code(value)))
+            rebinds = known is not None or is_code(value)
+            replaces = self._replace or (rebinds and not changed)
             yields = changed and (self._mutated[name] or _is_self_assigned(main, name))
             entry = self._describe(main, Definition(name, replaces, yields=yields), optional)
         finally:
             self._defining.discard(name)
-        if changed and known is not None and entry.definition.fault and not (known.definition.fault or optional):
+        keeps_earlier = changed and entry.definition.fault and not optional
+        if keeps_earlier and known is not None and not known.definition.fault:
             text = f"warning: workers keep the earlier value of {name}, because the new one cannot be sent"
             report_once(("global", name), f"{text} ({entry.definition.fault})")
             entry = _Entry(value, known.definition, known.uses)

@@ -42,10 +42,14 @@ def singletons(kind: type) -> dict[int, Home]:
     if module is None or kind.__module__ in (unpickling.MAIN, "builtins"):
         return {}
     own = is_own(module)
+
+    def is_library_constant(name: str) -> bool:
+        return not own and not name.startswith("_")
+
     return {
         id(value): (kind.__module__, name)
         for name, value in _attributes(module)
-        if type(value) is kind and (_is_stateless(value) or not (own or name.startswith("_")))
+        if type(value) is kind and (_is_stateless(value) or is_library_constant(name))
     }
 
 

@@ -20,7 +20,8 @@ def reduce(packer: Any, obj: Any) -> Any:
     root = obj
     while getattr(root, "base", None) is not None and not isinstance(root.base, mmap.mmap):
         root = root.base
-    if not isinstance(root, numpy.memmap) or root.base is None or root.mode not in ("r+", "w+") or not obj.size:
+    is_mapped = isinstance(root, numpy.memmap) and root.base is not None
+    if not is_mapped or root.mode not in ("r+", "w+") or not obj.size:
         return NotImplemented  # a copy behaves the same
     if root.filename is None or not os.path.isfile(root.filename):
         raise pickle.PicklingError("cannot share a writable memmap whose file has no name")

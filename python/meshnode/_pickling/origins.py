@@ -208,7 +208,9 @@ def discover() -> None:
         known.pop(name, None)
         edits.forget(name)
     for name, module in list(sys.modules.items()):
-        if name not in known and name != "__main__" and type(module) is types.ModuleType and modules.is_own(module):
+        if name in known or name == "__main__":
+            continue
+        if type(module) is types.ModuleType and modules.is_own(module):
             spec = module.__spec__
             ready = spec and spec.name == name == module.__name__ and not getattr(spec, "_initializing", False)
             if ready and (source := _read(module)) is not None:

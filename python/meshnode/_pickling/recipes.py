@@ -29,7 +29,8 @@ def recipe(name: str) -> types.CodeType | None:
     chosen: list[ast.stmt] = []
     for statement in _unguarded(tree):
         bound = set(_bound(statement))
-        if name in bound or (chosen and not isinstance(statement, _DEFINITIONS) and related & _mentioned(statement)):
+        acts_on_it = chosen and not isinstance(statement, _DEFINITIONS) and related & _mentioned(statement)
+        if name in bound or acts_on_it:
             chosen.append(statement)
             related |= bound
     if not chosen:

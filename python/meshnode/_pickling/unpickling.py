@@ -121,7 +121,9 @@ class Received:
             main = vars(sys.modules[MAIN])
             for d in bundle.definitions:
                 follows = d.replaces or (bundle.changes is not None and d.name not in self.pinned)
-                if follows and d.yields and self.versions.get(d.name, d) != d and d.name in main:
+                differs = self.versions.get(d.name, d) != d
+                may_yield = d.yields and d.name in main
+                if follows and differs and may_yield:
                     follows = not self._has_changed(d.name, main[d.name])
                 if replaced := follows and self.versions.get(d.name, d) != d:
                     self._taken.clear()

@@ -217,7 +217,9 @@ def _describe(module: str, name: str, value: Any, mark: bytes | None) -> _Sent:
             report_once(("attribute", module, name), f"{text}: pass it as an argument, or set it in an initializer")
         return _Sent(value, mark, None)
     in_place = origins.known[module].values.get(name) is value
-    yields = in_place or (("." in name or name in _self_assigned(module)) and not fingerprints.is_blank(value))
+    yields = in_place
+    if not in_place and ("." in name or name in _self_assigned(module)):
+        yields = not fingerprints.is_blank(value)
     return _Sent(value, mark, Attribute(file.getvalue(), in_place, yields), tuple(packer.uses))
 
 

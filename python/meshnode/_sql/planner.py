@@ -174,7 +174,7 @@ class Planner:
         for table, path in joins.leaves(select["from_table"], []):
             if table["type"] == "BASE_TABLE":
                 (use,) = self._stages.uses(table).values()
-                division = [table["schema_name"]] * self._is_large(use.source)
+                division = [table["schema_name"]] if self._is_large(use.source) else []
             elif table["type"] == "SUBQUERY" and self._binder.binds(table["subquery"]["node"]):
                 division = self._divide(table["subquery"]["node"])
             else:
@@ -246,7 +246,8 @@ class Planner:
         if division:
             first, size = inner, None
             bounds = [syntax.integer(limit[part]) for part in ("limit", "offset") if limit[part]] if limit else []
-            if limit and limit["limit"] and limit["limit_type"] == "ROW_COUNT" and None not in bounds:
+            limits_rows = limit and limit["limit"] and limit["limit_type"] == "ROW_COUNT"
+            if limits_rows and None not in bounds:
                 most = binder.parse(f"SELECT 1 LIMIT {sum(filter(None, bounds))}")["modifiers"]
                 first, size = {**outer(inner, width), "modifiers": copy.deepcopy(last[:-1]) + most}, 0
             inner = self._stages.everything(

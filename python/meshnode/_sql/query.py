@@ -45,7 +45,8 @@ def sql(
     """
     if not isinstance(query, str):
         raise TypeError(f"the query must be a string, not {type(query).__name__}")
-    if not isinstance(tables or {}, Mapping) or any(isinstance(table, Query) for table in (tables or {}).values()):
+    given = tables or {}
+    if not isinstance(given, Mapping) or any(isinstance(table, Query) for table in given.values()):
         raise TypeError("tables must map names to paths, or to pandas or Arrow tables such as query.arrow() returns")
     needs = placement.check(cpus=cpus, memory=memory, require=require)
     size = None if split is None else placement.parse_size("split", split, least=1)

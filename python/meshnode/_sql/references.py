@@ -170,7 +170,10 @@ def _use(data: bytes, tokens: list[_Token], i: int) -> tuple[Use, int] | None:
     while tokens[end + 1].text == ".":  # as in FROM sales.csv
         end += 2
     path = ".".join(_unquoted(token.text) for token in tokens[i : end + 1 : 2])
-    if tokens[end + 1].text == ":" or not (format_of(path) or "/" in path or first.text.startswith("'")):
+    if tokens[end + 1].text == ":":
+        return None
+    names_file = format_of(path) or "/" in path or first.text.startswith("'")
+    if not names_file:
         return None
     name = path.rstrip("/").rpartition("/")[2]
     alias = path if re.search(r"[*?[]", path) else next(filter(None, name.split(".")), path)

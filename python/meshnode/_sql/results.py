@@ -50,7 +50,8 @@ class Target:
 
     @property
     def output(self) -> Output:
-        return Output(", ".join(self._options), ", HEADER false" * (self.format == "csv" and not self.is_directory))
+        is_one_csv_file = self.format == "csv" and not self.is_directory
+        return Output(", ".join(self._options), ", HEADER false" if is_one_csv_file else "")
 
     def check(self) -> None:
         """Raises OSError if the result could not be written."""

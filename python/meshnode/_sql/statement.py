@@ -41,9 +41,12 @@ class Plan(NamedTuple):
             divided = [describe(stage.uses[schema].source) for schema in stage.division]
             whole = {describe(use.source): None for schema, use in stage.uses.items() if schema not in stage.division}
             lines.append(f"{number}. {stage.purpose.capitalize()}, in {_counted(stage.tasks, 'task')}")
-            lines += [f"   divides {' and '.join(divided)}"] * bool(divided)
-            lines += [f"   reads all of {', '.join(whole)}"] * bool(whole)
-            lines += [f"   sends its rows to {_counted(stage.partitions, 'partition')} by hash"] * bool(stage.keys)
+            if divided:
+                lines.append(f"   divides {' and '.join(divided)}")
+            if whole:
+                lines.append(f"   reads all of {', '.join(whole)}")
+            if stage.keys:
+                lines.append(f"   sends its rows to {_counted(stage.partitions, 'partition')} by hash")
         return "\n".join(lines)
 
 

@@ -206,4 +206,6 @@ def _between(low: tuple[int, int], high: tuple[int, int]) -> list[str]:
     conditions = [f"file_index = {first} AND file_row_number >= {start}"] if start else []
     if (whole := first + bool(start)) < last:
         conditions.append(f"file_index >= {whole} AND file_index < {last}")
-    return conditions + [f"file_index = {last} AND file_row_number < {end}"] * bool(end)
+    if end:
+        conditions.append(f"file_index = {last} AND file_row_number < {end}")
+    return conditions

@@ -121,7 +121,10 @@ class RemoteConnection(_Connection):  # type: ignore[misc]
     def _send_bytes(self, buffer: Any) -> None:
         with self._sending:
             sent = self._unconfirmed
-            while sent and (sent[0][0].done or len(sent) >= WINDOW_MESSAGES or sum(n for _, n in sent) > WINDOW):
+            while sent:
+                window_is_full = len(sent) >= WINDOW_MESSAGES or sum(size for _, size in sent) > WINDOW
+                if not sent[0][0].done and not window_is_full:
+                    break
                 while not sent[0][0].wait(0.05):
                     pass
                 _confirm(sent.popleft()[0])

@@ -96,7 +96,8 @@ class PipeHost(Hosted):
     def client_exited(self, process: str, dropped: list[Request]) -> None:
         gone = [handle for handle, holder in self._handles.items() if holder and descends(holder, process)]
         orphaned = any(self._handles[handle] != process for handle in gone)
-        if orphaned and self._report_orphans and not self.closed and self._write_error is None:
+        writable = not self.closed and self._write_error is None
+        if orphaned and self._report_orphans and writable:
             self._accepted += 1
             self._enqueue(_framed(ORPHANED))
         for handle in gone:

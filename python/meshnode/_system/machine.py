@@ -83,5 +83,7 @@ def writable_cache() -> str:
 
 def interpreter_options() -> list[str]:
     """Returns the options of this interpreter that change how a program behaves."""
-    options = ["-O"] * sys.flags.optimize + ["-B"] * bool(sys.dont_write_bytecode)
+    options = ["-O"] * sys.flags.optimize
+    if sys.dont_write_bytecode:
+        options.append("-B")
     return options + [f"-W{option}" for option in sys.warnoptions]

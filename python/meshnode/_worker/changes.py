@@ -61,7 +61,9 @@ class Follower:
         with self.importing():
             for name, source in sorted(changes.sources.items(), key=lambda item: item[1].number):
                 origin, reloaded = origins.known.get(name), before.sources.get(name, source).number != source.number
-                if origin is not None and name in sys.modules and (reloaded or origin.digest != source.digest):
+                if origin is None or name not in sys.modules:
+                    continue
+                if reloaded or origin.digest != source.digest:
                     self._applied = {key: found for key, found in self._applied.items() if key[0] != name}
                     self._given = {key: found for key, found in self._given.items() if key[0] != name}
                     self._updated = {key: found for key, found in self._updated.items() if key[0] != name}

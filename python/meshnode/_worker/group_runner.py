@@ -49,7 +49,8 @@ class Runner:
             with run.lock:
                 run.replies.append(reply)
                 # The other thread misses the deadline if a task holds the interpreter lock.
-                if run.stopped or count == len(tasks) or size > _MAX_REPLY_BYTES or monotonic() > deadline:
+                must_reply = size > _MAX_REPLY_BYTES or monotonic() > deadline
+                if run.stopped or count == len(tasks) or must_reply:
                     run.stopped = True
                     break
         run.finished.set()

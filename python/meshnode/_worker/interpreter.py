@@ -33,7 +33,9 @@ def restart_if_needed(version: str, problem: str) -> None:
     offer = interpreters.received()
     if offer is not None and not offer.fits():
         offer = None
-    if not (is_outdated(offer) or (problem and (offer or "MESHNODE_UV" in os.environ))):
+    has_alternative = offer or "MESHNODE_UV" in os.environ
+    needs_other = is_outdated(offer) or (problem and has_alternative)
+    if not needs_other:
         return
     cache = Cache.of_node()
     try:

@@ -87,8 +87,9 @@ class Finder:
             return spec if roots else None
         wanted, locations = self._replaced.get(spec.origin), spec.submodule_search_locations
         # Several distributions can install files into one package.
-        shared = locations is not None and (path is None or len(roots) > 1 or wanted is not None)
-        if shared and (directories := _directories(roots, name)):
+        is_package = locations is not None
+        may_be_shared = path is None or len(roots) > 1 or wanted is not None
+        if is_package and may_be_shared and (directories := _directories(roots, name)):
             if wanted is not None:  # only the node's version has an __init__.py
                 spec = ModuleSpec(name, None, is_package=True)
             spec.submodule_search_locations = list(dict.fromkeys([*directories, *(locations or ())]))
@@ -180,7 +181,8 @@ class Finder:
     def _needs_build(self, name: str) -> bool:
         """Reports whether only a build for this platform can give the worker the program's version."""
         wanted = self._installed[name]
-        if not self._offers_builds or name in self._choices or name in self._builds or name in self._no_build:
+        decided = name in self._choices or name in self._builds or name in self._no_build
+        if decided or not self._offers_builds:
             return False
         if wanted.kind != distributions.WHEEL or not package_choice.obstacle(wanted, *self._platforms):
             return False

@@ -37,7 +37,7 @@ class Generation:
 
 
 class Cluster(cluster.Cluster):
-    """A cluster of one team. Each event names a method of Computation."""
+    """A cluster of one team. Computation handles its events."""
 
     def __init__(self, options: Options) -> None:
         super().__init__()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 import time
 from collections.abc import Iterable
-from typing import Any
+from typing import Any, Callable
 
 from .._graph.cluster import Exit, Team
 from .._graph.scheduler import MAX_DEATHS, MAX_MISSES
@@ -143,8 +143,16 @@ class Computation:
         return task
 
     def _handle_events(self, timeout: float) -> None:
+        handlers: dict[str, Callable[..., None]] = {
+            "shift_began": self._on_shift_began,
+            "shift_ended": self._on_shift_ended,
+            "finished": self._on_finished,
+            "stalled": self._on_stalled,
+            "missed": self._on_missed,
+            "left": self._on_left,
+        }
         for name, *args in self._cluster.take_events(timeout):
-            getattr(self, f"_on_{name}")(*args)
+            handlers[name](*args)
 
     def _fail(self, error: BaseException, note: str = "") -> None:
         if self.failure is None:

@@ -188,7 +188,8 @@ class Listing(AbstractFileSystem):  # type: ignore[misc]
             else:
                 matches = {one: {}}
             for name, info in matches.items():
-                if recursive and depth != 0 and info["type"] == "directory" and (depth or name not in found):
+                descends = recursive and depth != 0 and info["type"] == "directory"
+                if descends and (depth or name not in found):
                     found.update(self.find(name, depth, withdirs=True, detail=True, follow_links=follow_links))
                 found[name] = info
         if must_exist and not found and path != []:

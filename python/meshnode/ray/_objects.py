@@ -112,7 +112,8 @@ class Objects:
         waiters, found.waiters = found.waiters, []
         for waiter in waiters:
             waiter.lacking -= 1
-            if waiter.lacking == 0 or (waiter.values and output.small is not None and output.small.failed):
+            failed = output.small is not None and output.small.failed
+            if waiter.lacking == 0 or (waiter.values and failed):
                 self.answer(waiter.key)
 
     def wait(self, key: tuple[int, int], numbers: list[int], count: int, values: bool, respond: Respond) -> None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import weakref
-from typing import Any
+from typing import Any, Callable
 
 from .._caller.program import Settings
 from .._graph.cluster import Cluster, Exit, Team
@@ -50,6 +50,33 @@ class Runtime:
         self._actors = Actors(cluster.scheduler, self._tasks, self._teams)
         self._seats = Seats(cluster, self._tasks, self._teams, folder)
         self._groups: dict[Any, Group] = {}  # by their needs, or by the number of an actor
+        self._requests: dict[str, Callable[..., None]] = {
+            "submit": self._submit,
+            "promise": self._promise,
+            "fulfill": self._fulfill,
+            "unanswered": self._unanswered,
+            "wait": self._wait,
+            "stop_waiting": self._stop_waiting,
+            "lost": self._lost,
+            "cancel": self._cancel,
+            "create": self._create,
+            "find": self._find,
+            "kill": self._kill,
+            "quit": self._quit,
+            "is_dead": self._is_dead,
+        }
+        self._events: dict[str, Callable[..., None]] = {
+            "request": self._on_request,
+            "shift_began": self._on_shift_began,
+            "shift_ended": self._on_shift_ended,
+            "ended": self._on_ended,
+            "finished": self._on_finished,
+            "stalled": self._on_stalled,
+            "waiting": self._on_waiting,
+            "missed": self._on_missed,
+            "left": self._on_left,
+            "unused": self._on_unused,
+        }
 
     def run(self) -> None:
         """Handles events until the event stop. It then stops the workers, and fails all waits."""
@@ -71,7 +98,7 @@ class Runtime:
         for name, *args in self._cluster.take_events(self._seats.timeout):
             if name == "stop":
                 return False
-            getattr(self, f"_on_{name}")(*args)
+            self._events[name](*args)
         return True
 
     def _dispatch(self) -> None:
@@ -134,8 +161,12 @@ class Runtime:
     def _on_request(self, respond: Respond | None, process: int, changes: list[int], kind: str, args: Any) -> None:
         if changes:
             self._objects.count(process, changes)
-        if kind != "nothing":
-            getattr(self, f"_{kind}")(process, *args, *[respond] * (respond is not None))
+        if kind == "nothing":
+            return
+        if respond is None:
+            self._requests[kind](process, *args)
+        else:
+            self._requests[kind](process, *args, respond)
 
     def _submit(self, process: int, submission: Submission) -> None:
         actor = self._groups.get(submission.actor)
@@ -178,7 +209,8 @@ class Runtime:
         for task in tasks:
             if not isinstance(call := task.step, Call) or not self._scheduler.is_active(task):
                 continue
-            tasks += call.children * recursive
+            if recursive:
+                tasks += call.children
             if call.worker is not None and isinstance(call.group, Actor):
                 continue  # an interrupt could leave its state half changed
             if call.worker is not None:

@@ -62,12 +62,18 @@ def locate(path: Path) -> Location:
     return Location(posixpath.normpath("/" + text[scheme.end() :]), scheme[1] == "mesh")
 
 
+def _split_list(text: str) -> list[str]:
+    """Splits a list of patterns at its commas, unless it is the name of a local file."""
+    if "," not in text:
+        return [text]
+    if not _SCHEME.match(text) and os.path.exists(text):
+        return [text]
+    return _SEPARATOR.split(text)
+
+
 def match(paths: Path) -> list[Entry]:
     """Returns the files and directories that a comma-separated list of patterns selects."""
-    if isinstance(paths, os.PathLike) or "," not in paths or (not _SCHEME.match(paths) and os.path.exists(paths)):
-        patterns = [os.fspath(paths)]
-    else:
-        patterns = _SEPARATOR.split(paths)
+    patterns = [os.fspath(paths)] if isinstance(paths, os.PathLike) else _split_list(paths)
     found = []
     for pattern in patterns:
         matches = [entry for variant in _variants(pattern) for entry in _glob(locate(variant))]

@@ -150,7 +150,8 @@ def worth_storing(root: Node) -> list[Node]:
     unsettled: set[Node] = set()  # those that may vary even when the chosen ones are stored
     for node in unstored(root):
         varying = (node.closure is not None and node.closure.needs.varies) or not unsettled.isdisjoint(node.inputs())
-        if (node in repeated and (node.cached or node.computed)) or (varying and node.kind is Kind.SHUFFLE):
+        reused = node in repeated and (node.cached or node.computed)
+        if reused or (varying and node.kind is Kind.SHUFFLE):
             chosen.append(node)
         elif varying:
             unsettled.add(node)

@@ -174,7 +174,7 @@ class Runner:
         record = self.scratch()
         spec = {
             "name": name or _UNNAMED,
-            "stages": [{**spec, "steps": [step] * (spec["name"] in compiled.stages)} for spec in compiled.specs],
+            "stages": [{**spec, "steps": [step] if spec["name"] in compiled.stages else []} for spec in compiled.specs],
             "files": shipped.files,
             "content": [
                 *shipped.content,

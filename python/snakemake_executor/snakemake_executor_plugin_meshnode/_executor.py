@@ -91,8 +91,12 @@ class Executor(RemoteExecutor):
 
     def _environment(self) -> list[str]:
         settings = self.executor_settings
-        flags = [f"--env={name}" for name in self.envvars()] + ["--network"] * settings.network
-        return flags + [f"--python-env={settings.python_env}"] * (settings.python_env != "none")
+        flags = [f"--env={name}" for name in self.envvars()]
+        if settings.network:
+            flags.append("--network")
+        if settings.python_env != "none":
+            flags.append(f"--python-env={settings.python_env}")
+        return flags
 
     async def check_active_jobs(self, active_jobs: list[SubmittedJobInfo]) -> AsyncIterator[SubmittedJobInfo]:
         for info in active_jobs:

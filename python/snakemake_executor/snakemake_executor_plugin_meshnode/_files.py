@@ -29,7 +29,10 @@ def inputs(job: Any) -> list[str]:
 def clear_outputs(job: Any) -> None:
     """Removes what an earlier run of a job has left, as Snakemake does before it runs one locally."""
     for member in _members(job):
-        for path in (*member.output, *member.log, *[member.benchmark] * bool(member.benchmark)):
+        paths = [*member.output, *member.log]
+        if member.benchmark:
+            paths.append(member.benchmark)
+        for path in paths:
             if path.is_storage:
                 continue
             if os.path.isabs(path) or os.path.normpath(path).partition("/")[0] == os.pardir:
