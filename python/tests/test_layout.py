@@ -42,6 +42,13 @@ LAYERS = [
 ]
 LAYER_OF = {part: number for number, parts in enumerate(LAYERS) for part in parts}
 
+# PySpark's public classes return each other, so the annotations of the modules that define them have to
+# form cycles. No other module may be part of one.
+MUTUAL_TYPES = [
+    {f"spark.{name}" for name in ("context", "rdd", "lineage", "transformations", "pairs")},
+    {f"spark.sql.{name}" for name in ("session", "readwriter", "_frame", "_actions", "_groups", "_gaps")},
+]
+
 # The source of each module, by its name below meshnode.
 SOURCES = {
     ".".join(path.relative_to(ROOT).with_suffix("").parts).removesuffix("__init__").rstrip("."): path
@@ -49,19 +56,21 @@ SOURCES = {
 }
 
 
-def statements(node: ast.AST) -> Iterator[ast.Import | ast.ImportFrom]:
-    """Yields the imports that can run, including those in functions."""
+def statements(node: ast.AST, types: bool) -> Iterator[ast.Import | ast.ImportFrom]:
+    """Yields the imports that can run, including those in functions. With types, it adds those for annotations."""
     if isinstance(node, (ast.Import, ast.ImportFrom)):
         yield node
-    only_types = isinstance(node, ast.If) and ast.unparse(node.test) == "TYPE_CHECKING"
-    for child in node.orelse if isinstance(node, ast.If) and only_types else ast.iter_child_nodes(node):
-        yield from statements(child)
+    children = [*ast.iter_child_nodes(node)]
+    if not types and isinstance(node, ast.If) and ast.unparse(node.test) == "TYPE_CHECKING":
+        children = [*node.orelse]
+    for child in children:
+        yield from statements(child, types)
 
 
-def imports(source: str, package: list[str]) -> set[str]:
+def imports(source: str, package: list[str], types: bool = False) -> set[str]:
     """Returns the modules of this package that a module in one of its subpackages imports."""
     found = set()
-    for statement in statements(ast.parse(source)):
+    for statement in statements(ast.parse(source), types):
         start: list[str] = []
         if isinstance(statement, ast.ImportFrom):
             start = ["meshnode", *package][: len(package) + 2 - statement.level] if statement.level else []
@@ -73,8 +82,10 @@ def imports(source: str, package: list[str]) -> set[str]:
     return found
 
 
-def graph() -> dict[str, set[str]]:
-    return {name: imports(path.read_text(), [*path.parent.relative_to(ROOT).parts]) for name, path in SOURCES.items()}
+def graph(types: bool = False) -> dict[str, set[str]]:
+    return {
+        name: imports(path.read_text(), [*path.parent.relative_to(ROOT).parts], types) for name, path in SOURCES.items()
+    }
 
 
 def part_of(module: str) -> str:
@@ -98,6 +109,14 @@ class TestLayers(unittest.TestCase):
 
     def test_no_cycles(self) -> None:
         graphlib.TopologicalSorter(graph()).prepare()  # its CycleError lists the modules
+
+    def test_annotations_add_no_cycles(self) -> None:
+        merged = {module: min(group) for group in MUTUAL_TYPES for module in group}
+        edges: graphlib.TopologicalSorter[str] = graphlib.TopologicalSorter()
+        for module, others in graph(types=True).items():
+            start = merged.get(module, module)
+            edges.add(start, *{merged.get(other, other) for other in others} - {start})
+        edges.prepare()
 
     def test_every_form_of_import_is_seen(self) -> None:
         for source, want in [

@@ -5,7 +5,7 @@ from __future__ import annotations
 import decimal
 import re
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any, Callable
+from typing import Any, Callable
 
 from ...errors import QueryError
 from .. import unsupported
@@ -17,10 +17,8 @@ from ._query import Query
 from ._relations import Relation
 from ._values import DOUBLE, LOCAL, STRING, Value, is_decimal, spark_name
 from .readwriter import DataFrameWriter
+from .session import SparkSession
 from .types import Row
-
-if TYPE_CHECKING:
-    from .session import SparkSession
 
 # show writes these characters as escapes.
 _ESCAPES = str.maketrans({"\n": "\\n", "\r": "\\r", "\t": "\\t", "\f": "\\f", "\b": "\\b", "\v": "\\v", "\a": "\\a"})

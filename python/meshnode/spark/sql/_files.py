@@ -9,7 +9,7 @@ import posixpath
 import re
 import zlib
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import duckdb
 
@@ -21,10 +21,8 @@ from . import _checked, _directories, _json, _records, _schemas
 from ._casts import convert, parse
 from ._query import Query
 from ._records import INTEGERS, ZONED, Shape
+from ._settings import Session
 from ._values import BOOLEAN, DATE, DOUBLE, INT, LOCAL, LONG, STRING, Value, decimal_type, error, is_decimal, make
-
-if TYPE_CHECKING:
-    from .session import SparkSession
 
 # The types that inferSchema tries, in order, with the text that it takes for each.
 _INFERRED = {
@@ -42,7 +40,7 @@ _HEAD = 1 << 20
 _GZIP = 16 + zlib.MAX_WBITS
 
 
-def read(spark: SparkSession, kind: str, patterns: list[str], schema: Any, options: Mapping[str, str]) -> Query:
+def read(spark: Session, kind: str, patterns: list[str], schema: Any, options: Mapping[str, str]) -> Query:
     """Lists files, and settles their schema. That takes a job for JSON, and for CSV with inferSchema."""
     with Query(spark, "").engine.errors():
         found = [(root, entry) for p in patterns for root in paths.match(p) for entry in paths.files([root])]
@@ -73,7 +71,7 @@ def read(spark: SparkSession, kind: str, patterns: list[str], schema: Any, optio
 
 
 def _parquet(
-    spark: SparkSession, names: list[str], shapes: Any, options: Mapping[str, str], hive: dict[str, str]
+    spark: Session, names: list[str], shapes: Any, options: Mapping[str, str], hive: dict[str, str]
 ) -> tuple[str, list[Value]]:
     """Returns what every reader does: a FROM clause, and the values of its rows."""
     merged = {"union_by_name": "true"} if flag(options, "mergeschema") else {}
@@ -97,7 +95,7 @@ def _parquet(
     ]
 
 
-def _int96_columns(spark: SparkSession, name: str) -> set[str]:
+def _int96_columns(spark: Session, name: str) -> set[str]:
     """Returns the columns with Spark's old kind of timestamp. They are instants, which DuckDB reads without a zone."""
     with Query(spark, "").engine.errors(), duckdb.connect() as connection:
         connection.register_filesystem(MeshFileSystem())
@@ -106,7 +104,7 @@ def _int96_columns(spark: SparkSession, name: str) -> set[str]:
 
 
 def _json_lines(
-    spark: SparkSession, names: list[str], shapes: Any, options: Mapping[str, str], hive: dict[str, str]
+    spark: Session, names: list[str], shapes: Any, options: Mapping[str, str], hive: dict[str, str]
 ) -> tuple[str, list[Value]]:
     layout = {"format": "'auto'" if flag(options, "multiline") else "'newline_delimited'"}
     if shapes is not None:  # DuckDB would convert values of other types, where Spark gives null
@@ -130,7 +128,7 @@ def _json_lines(
 
 
 def _csv(
-    spark: SparkSession, names: list[str], shapes: Any, options: Mapping[str, str], hive: dict[str, str]
+    spark: Session, names: list[str], shapes: Any, options: Mapping[str, str], hive: dict[str, str]
 ) -> tuple[str, list[Value]]:
     """Reads every field as a string, and converts it afterwards. As in Spark, one that does not fit is null."""
     dialect = {"header": str(flag(options, "header")), **dialect_of(options)}
@@ -158,7 +156,7 @@ def _csv(
     return table, [_parsed(field, shape)._replace(name=name) for field, (name, shape) in zip(fields, shapes.items())]
 
 
-def _head(spark: SparkSession, name: str) -> str:
+def _head(spark: Session, name: str) -> str:
     """Returns the start of a file's text, or "" if Python cannot decompress it."""
     if name.endswith(".zst"):
         return ""
@@ -202,7 +200,7 @@ def _headers(head: str, detected: list[str], options: Mapping[str, str]) -> list
     ]
 
 
-def _infer(spark: SparkSession, table: str, fields: list[Value]) -> list[str]:
+def _infer(spark: Session, table: str, fields: list[Value]) -> list[str]:
     """Returns for each field the first type that fits all its values."""
     counts = []
     for field in fields:

@@ -6,7 +6,7 @@ import dataclasses
 import functools
 import os
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ..._sql import content
 from ..._sql.engine import Engine
@@ -15,10 +15,8 @@ from ..._sql.stages import Stage
 from ..._sql.statement import Statement
 from ..rdd import RDD
 from . import _records
+from ._settings import Session
 from .types import Row
-
-if TYPE_CHECKING:
-    from .session import SparkSession
 
 # The bytes that the planner expects in a partition of an RDD.
 _PARTITION = 64 << 20
@@ -28,7 +26,7 @@ _PARTITION = 64 << 20
 class Query:
     """A query in DuckDB's dialect."""
 
-    spark: SparkSession
+    spark: Session
     text: str
     names: list[str] = dataclasses.field(default_factory=list)  # of the columns, if those of the text differ
     stages: dict[str, Stage] = dataclasses.field(default_factory=dict)  # the RDDs that it reads, by table name
@@ -92,7 +90,7 @@ def _stage(columns: list[Column], count: int, purpose: str) -> tuple[Stage, str]
     return Stage("", columns, {}, [], [], count, count * _PARTITION, purpose), f"_rdd{os.urandom(8).hex()}"
 
 
-def of_rdd(spark: SparkSession, rows: RDD[Any], schema: list[tuple[str, Any]], names: Sequence[str] = ()) -> Query:
+def of_rdd(spark: Session, rows: RDD[Any], schema: list[tuple[str, Any]], names: Sequence[str] = ()) -> Query:
     """Returns a query whose first tasks convert the partitions of an RDD."""
     columns = _records.columns((f"c{i}", shape) for i, (_, shape) in enumerate(schema))
     stage, table = _stage(columns, rows.getNumPartitions(), "the rows of an RDD")

@@ -6,19 +6,17 @@ import dataclasses
 import functools
 import math
 from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple, Protocol
 
 from ..._sql.stages import Stage
 from ...errors import QueryError
-from ._nodes import Binding
-from ._plans import Clause, Plan, Project, Source, Writer, mentioned, new_column, number
+from ._aggregates import Group
+from ._nodes import Binding, Node
+from ._plans import Aggregate, Clause, Plan, Project, Source, Writer, mentioned, new_column, number
 from ._query import Query
 from ._records import Shape, type_of
-from ._values import Value
-
-if TYPE_CHECKING:
-    from ._scopes import Grouping
-    from .session import SparkSession
+from ._settings import Session
+from ._values import Value, typed
 
 
 class Attribute(NamedTuple):
@@ -42,6 +40,36 @@ class Attribute(NamedTuple):
 
 def attribute(name: str, kind: Shape) -> Attribute:
     return Attribute(new_column(), kind, name, number())
+
+
+class Compiler(Protocol):
+    """Compiles expressions over a relation, and adds the steps that they need to plan. Scope implements it."""
+
+    relation: Relation
+    plan: Plan
+
+    def compile(self, node: Node) -> Value: ...
+    def predicate(self, node: Node) -> str: ...
+    def ordering(self, node: Node) -> str: ...
+    def attribute(self, node: Node) -> tuple[Attribute, Sequence[str]] | None: ...
+    def apply(self, node: Node, group: Group | None = None) -> Value: ...
+
+
+class Grouping:
+    """The groups of a relation. keys has the column of the groups for the SQL of each key."""
+
+    def __init__(self, rows: Compiler, keys: Sequence[Value], sets: Sequence[Sequence[int]] | None) -> None:
+        self.rows = rows
+        self.keys = {key.sql: new_column() for key in keys}
+        rows.plan = Project(rows.plan, {self.keys[key.sql]: typed(key) for key in keys})
+        columns = None if sets is None else [[self.keys[keys[i].sql] for i in chosen] for chosen in sets]
+        self.plan = Aggregate(rows.plan, list(self.keys.values()), columns)
+
+    def column(self, text: str) -> str:
+        self.plan.input = self.rows.plan
+        name = next((name for name, known in self.plan.values.items() if known == text), new_column())
+        self.plan.values[name] = text
+        return name
 
 
 @dataclasses.dataclass(frozen=True)
@@ -109,7 +137,7 @@ class Relation:
             plan=Clause(self.plan, " ".join(clauses)), grouping=None, arbitrary=self.arbitrary or count is not None
         )
 
-    def query(self, spark: SparkSession, values: Iterable[Value] | None = None) -> Query:
+    def query(self, spark: Session, values: Iterable[Value] | None = None) -> Query:
         """Returns the query for the rows, or for some values of each."""
         values = [a.value for a in self.attributes] if values is None else list(values)
         items = [f"CAST({value.sql} AS {type_of(value.type)}) AS c{i}" for i, value in enumerate(values)]
@@ -120,7 +148,7 @@ class Relation:
         names, types = [value.name for value in values], [value.type for value in values]
         return Query(spark, text, names, {**self.stages, **writer.stages}, self.single, types)
 
-    def stored(self, spark: SparkSession) -> Relation:
+    def stored(self, spark: Session) -> Relation:
         """Returns a relation whose rows the first action stores on the mesh, so that all actions see the same."""
         columns = sorted({a.column for a in (*self.attributes, *self.shadowed)} | mentioned(self.order))
 

@@ -29,7 +29,7 @@ from . import (
 from ._aggregates import Group
 from ._casts import convert, unify
 from ._nodes import Call, Node
-from ._plans import Aggregate, Plan, Project, Writer, mentioned, new_column
+from ._plans import Plan, Project, Writer, mentioned, new_column
 from ._relations import Attribute, Relation, find, find_bound
 from ._rules import AGGREGATE, GENERATOR, RULES, VOLATILE, WINDOW, Lambda, NotCovered, accept, mismatch, refuse
 from ._unchecked import kind_of
@@ -37,23 +37,6 @@ from ._values import BOOLEAN, LONG, Value, constant, is_nested, make, may_fail, 
 
 # Importing these modules registers their rules.
 _LIBRARIES = (_aggregates, _collections, _json, _lambdas, _numbers, _operators, _regexes, _strings, _times)
-
-
-class Grouping:
-    """The groups of a relation. keys has the column of the groups for the SQL of each key."""
-
-    def __init__(self, rows: Scope, keys: Sequence[Value], sets: Sequence[Sequence[int]] | None) -> None:
-        self.rows = rows
-        self.keys = {key.sql: new_column() for key in keys}
-        rows.plan = Project(rows.plan, {self.keys[key.sql]: typed(key) for key in keys})
-        columns = None if sets is None else [[self.keys[keys[i].sql] for i in chosen] for chosen in sets]
-        self.plan = Aggregate(rows.plan, list(self.keys.values()), columns)
-
-    def column(self, text: str) -> str:
-        self.plan.input = self.rows.plan
-        name = next((name for name, known in self.plan.values.items() if known == text), new_column())
-        self.plan.values[name] = text
-        return name
 
 
 class Scope:

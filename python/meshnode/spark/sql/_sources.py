@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 import functools
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ..._sql import content, exchange
 from ..rdd import RDD
 from . import _files, _query, _records, _schemas, _statements
 from ._frame import DataFrame, over
 from ._query import Query
-
-if TYPE_CHECKING:
-    from .session import SparkSession
+from .session import SparkSession
 
 # The rows of an RDD that show its schema.
 _SAMPLE = 100

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import sqlglot
 from sqlglot import exp
@@ -19,10 +19,8 @@ from ._query import Query
 from ._relations import Relation, attribute
 from ._rules import GENERATOR, NotCovered
 from ._scopes import Scope, has_aggregate
+from ._settings import Session
 from ._values import LONG, typed
-
-if TYPE_CHECKING:
-    from .session import SparkSession
 
 _ENDING = ("with_", "order", "limit", "offset")
 _CLAUSES = (
@@ -40,7 +38,7 @@ _CLAUSES = (
 )
 
 
-def statement(spark: SparkSession, text: str, args: Any) -> Relation:
+def statement(spark: Session, text: str, args: Any) -> Relation:
     """Implements SparkSession.sql."""
     tree = _parser.parse(text)
     if not isinstance(tree, (exp.Query, exp.Values)):
@@ -58,7 +56,7 @@ def statement(spark: SparkSession, text: str, args: Any) -> Relation:
         return _relations.source(_unchecked.query(spark, tree, e.form)).but(volatile=bool(tree.find(exp.Rand)))
 
 
-def expression(spark: SparkSession | None, text: str) -> Node:
+def expression(spark: Session | None, text: str) -> Node:
     """Implements expr."""
     select = _parser.parse(f"SELECT {text}\n")
     if not isinstance(select, exp.Select) or len(select.expressions) != 1 or select.args.get("from_"):

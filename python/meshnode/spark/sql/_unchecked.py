@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import re
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import duckdb
 import sqlglot
@@ -23,10 +23,8 @@ from ._nodes import Call, Node
 from ._query import Query
 from ._records import shape_of, type_of
 from ._rules import AGGREGATE, RULES, SCALAR, VOLATILE, Lambda, refuse
+from ._settings import Session
 from ._values import VARIES, Value
-
-if TYPE_CHECKING:
-    from .session import SparkSession
 
 # DuckDB has functions of these names, with other results.
 DIFFERENT = {
@@ -160,7 +158,7 @@ def apply(node: Node, arguments: Sequence[Value], group: Group | None, form: str
     return Value(f"CAST({filled(text)} AS {type_of(kind)})", kind, title)
 
 
-def query(spark: SparkSession, tree: Any, reason: str) -> Query:
+def query(spark: Session, tree: Any, reason: str) -> Query:
     """Translates a whole query, of which _statements does not know some part."""
     views: dict[str, Query] = {}
     for scope in traverse_scope(tree):

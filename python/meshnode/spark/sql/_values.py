@@ -17,7 +17,7 @@ from ..._sql.exchange import literal, quoted
 from ...errors import QueryError
 from . import _checked
 from ._records import INTEGERS, ZONED, Shape, type_of
-from .session import SparkSession
+from ._settings import active_session
 
 STRING, BINARY, BOOLEAN, DATE, LOCAL = "VARCHAR", "BLOB", "BOOLEAN", "DATE", "TIMESTAMP"
 INT, LONG, FLOAT, DOUBLE = "INTEGER", "BIGINT", "FLOAT", "DOUBLE"
@@ -114,7 +114,7 @@ def typed(value: Value) -> str:
 
 
 def is_ansi() -> bool:
-    session = SparkSession.getActiveSession()
+    session = active_session()
     return session is None or session.conf.get("spark.sql.ansi.enabled").lower() != "false"
 
 

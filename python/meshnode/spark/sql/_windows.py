@@ -3,23 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from ...errors import QueryError
 from ._aggregates import Group
 from ._nodes import Frame, Node
 from ._plans import Project, new_column
+from ._relations import Compiler
 from ._rules import AGGREGATE, WINDOW
 from ._unchecked import kind_of
 from ._values import DATE, LONG, Value, is_interval, typed
 
-if TYPE_CHECKING:
-    from ._scopes import Scope
-
 _WHOLE = "ROWS BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING"
 
 
-def compile_window(scope: Scope, node: Node) -> Value:
+def compile_window(scope: Compiler, node: Node) -> Value:
     function, *rest = node.arguments
     kind, sorts = kind_of(function), [item for item in rest if item.kind == "sort"]
     if kind not in (AGGREGATE, WINDOW) or function.data.distinct:
@@ -47,7 +44,7 @@ def compile_window(scope: Scope, node: Node) -> Value:
     return value._replace(name=f"{value.name} OVER ({title})")
 
 
-def _frame(scope: Scope, frame: Frame, sorted_by: list[Value]) -> tuple[str, str]:
+def _frame(scope: Compiler, frame: Frame, sorted_by: list[Value]) -> tuple[str, str]:
     """Returns the text of a frame for DuckDB, and for the column's name."""
     texts, names = [], []
     for bound, unlimited in ((frame.start, "UNBOUNDED PRECEDING"), (frame.end, "UNBOUNDED FOLLOWING")):
@@ -65,7 +62,7 @@ def _frame(scope: Scope, frame: Frame, sorted_by: list[Value]) -> tuple[str, str
     return f"{frame.unit} BETWEEN {' AND '.join(texts)}", f"{frame.unit} BETWEEN {' AND '.join(names)}"
 
 
-def _default_name(scope: Scope, function: Node) -> str:
+def _default_name(scope: Compiler, function: Node) -> str:
     """Returns the frame that Spark names for a sorted window without one."""
     name = function.data.name
     if name in ("lag", "lead"):

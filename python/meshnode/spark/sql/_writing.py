@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import posixpath
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
 
 import fsspec
 
@@ -20,13 +19,11 @@ from ._casts import text
 from ._files import dialect_of, flag
 from ._records import ZONED
 from ._relations import Relation
+from ._settings import Session
 from ._values import LOCAL, STRING, Value, is_nested, make, pack
 
-if TYPE_CHECKING:
-    from .session import SparkSession
 
-
-def write(spark: SparkSession, relation: Relation, path: str, kind: str, mode: str, options: Mapping[str, str]) -> None:
+def write(spark: Session, relation: Relation, path: str, kind: str, mode: str, options: Mapping[str, str]) -> None:
     """Writes a directory. What is at the path stays until the job has succeeded, so the query may read it."""
     query = relation.query(spark, _written(relation, kind))
     location, engine, token = paths.locate(path), query.engine, os.urandom(6).hex()

@@ -2,19 +2,18 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import TYPE_CHECKING, Any, cast
 
 from .. import unsupported
 from ..conf import SparkConf
 from ..context import SparkContext
 from ..rdd import RDD
 from . import _extra
+from ._settings import RuntimeConfig as RuntimeConfig, activate, active_session
 from .readwriter import DataFrameReader
 
 if TYPE_CHECKING:
     from ._frame import DataFrame
-
-_DEFAULTS = {"spark.sql.ansi.enabled": "true", "spark.sql.shuffle.partitions": "200"}
 
 
 class Builder:
@@ -43,41 +42,22 @@ class Builder:
         return session
 
 
-class RuntimeConfig:
-    """The settings of a session. Those of its SparkContext have no effect once that has started."""
-
-    def __init__(self, conf: SparkConf) -> None:
-        self._values = dict(conf.getAll())
-
-    def set(self, key: str, value: Any) -> None:
-        self._values[key] = str(value).lower() if isinstance(value, bool) else str(value)
-
-    def get(self, key: str, default: Any = ...) -> Any:
-        """Returns a setting. It raises KeyError if there is neither a value nor a default."""
-        return {**_DEFAULTS, **self._values}[key] if default is ... else self._values.get(key, default)
-
-    def unset(self, key: str) -> None:
-        self._values.pop(key, None)
-
-
 class SparkSession:
     """Creates DataFrames, whose actions run with its SparkContext. Get one from SparkSession.builder.getOrCreate()."""
 
     builder = Builder({})
     version = SparkContext.version
 
-    _active: ClassVar[SparkSession | None] = None
-
     def __init__(self, sparkContext: SparkContext) -> None:
         self.sparkContext = sparkContext
         self.conf = RuntimeConfig(sparkContext.getConf())
         self._views: dict[str, DataFrame] = {}  # by lowercase name
-        SparkSession._active = self
+        activate(self)
         RDD.toDF = _to_frame  # type: ignore[attr-defined]  # as in PySpark, a session adds it
 
     @classmethod
     def getActiveSession(cls) -> SparkSession | None:
-        return cls._active if cls._active and cls._active.sparkContext is SparkContext._active else None
+        return cast("SparkSession | None", active_session())
 
     @property
     def read(self) -> DataFrameReader:
