@@ -19,6 +19,11 @@ def _into(package: str, modules: str, earlier: str = "") -> dict[str, str]:
     return {earlier + name: f"{package}.{name}" for name in modules.split()}
 
 
+def _made_private(package: str, modules: str) -> dict[str, str]:
+    """Returns the rows for modules of a package whose names got a leading underscore."""
+    return {f"{package}.{name}": f"{package}._{name}" for name in modules.split()}
+
+
 # The current path of each module that has moved, by its first path. Both omit _PREFIX.
 _MOVED = {
     **_into("_cache", "array_digests digests file_reads package_digests references"),
@@ -37,6 +42,9 @@ _MOVED = {
     **_into("_system", "machine output sandbox"),
     **_into("_wire", "frames link"),
     **_into("_worker", "forks group_runner importer package_finder package_metadata signals"),
+    **_made_private("spark", "batches channel closures combining formats grouping hashing lineage memory pairs"),
+    **_made_private("spark", "paths plan program runner saving shipment shuffle sorting sources stages steps"),
+    **_made_private("spark", "summaries transformations unsupported worker"),
     "jobs.client": "_client.api",
     "jobs.job": "jobs",
     "worker": "_worker.loop",

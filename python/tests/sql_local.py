@@ -16,8 +16,8 @@ from meshnode._sql import content, results, task
 from meshnode._sql.engine import Engine
 from meshnode._sql.statement import Statement
 from meshnode.spark import taskcontext
+from meshnode.spark._plan import Kind
 from meshnode.spark.job import TaskFailedError
-from meshnode.spark.plan import Kind
 
 
 class Runner:

@@ -13,6 +13,7 @@ from pathlib import Path
 import meshnode
 from meshnode import _aliases, jobs
 from meshnode._cache import digests
+from meshnode.spark import _program
 
 ROOT = Path(meshnode.__file__).parent
 
@@ -45,7 +46,7 @@ LAYER_OF = {part: number for number, parts in enumerate(LAYERS) for part in part
 # PySpark's public classes return each other, so the annotations of the modules that define them have to
 # form cycles. No other module may be part of one.
 MUTUAL_TYPES = [
-    {f"spark.{name}" for name in ("context", "rdd", "lineage", "transformations", "pairs")},
+    {f"spark.{name}" for name in ("context", "rdd", "_lineage", "_transformations", "_pairs")},
     {f"spark.sql.{name}" for name in ("session", "readwriter", "_frame", "_actions", "_groups", "_gaps")},
 ]
 
@@ -157,6 +158,12 @@ class TestMovedModules(unittest.TestCase):
         stored = pickle.dumps(meshnode.put(7))
         self.assertNotIn(b"meshnode", stored)
         self.assertEqual(pickle.loads(stored), 7)
+
+    def test_spark_record_names_the_first_path(self) -> None:
+        stage = _program.Stage(_program.Call(b"", (_program.Read(0),)), "collect")
+        record = _program.Program({"only": stage}, {}, {}, {}, False, None, None)
+        self.assertNotIn(b"._program", record.encode())
+        self.assertEqual(_program.decode(record.encode()), record)
 
     def test_cache_keys_name_the_first_path(self) -> None:
         released = digests._join("installed meshnode.jobs.job.submit")

@@ -175,7 +175,7 @@ def is_internal(owner: str, attribute: str) -> bool:
 
 def is_refusal(value: object) -> bool:
     """Reports whether a value stands in for a part of PySpark that is missing. It may get any signature later."""
-    return getattr(value, "__module__", "") == "meshnode.spark.unsupported"
+    return getattr(value, "__module__", "") in ("meshnode.spark.unsupported", "meshnode.spark._unsupported")
 
 
 def describe_interface(name: str, cls: type) -> Iterator[str]:

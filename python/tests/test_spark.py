@@ -26,7 +26,7 @@ import spark_model
 
 from meshnode._client import api
 from meshnode.errors import NotRunningError
-from meshnode.spark import RDD, AccumulatorParam, SparkConf, SparkContext, SparkException, SparkFiles, batches, stages
+from meshnode.spark import RDD, AccumulatorParam, SparkConf, SparkContext, SparkException, SparkFiles, _batches, _stages
 
 LONG = bool(os.environ.get("MESHNODE_TEST_LONG"))
 
@@ -171,21 +171,21 @@ class TestRDD(ContextTest):
         self.assertEqual(cached.sum(), 10)
 
     def test_unpersist_keeps_the_variables_of_earlier_rounds(self) -> None:
-        rounds, chain = (400, stages._MAX_CHAIN) if LONG else (5, 2)
+        rounds, chain = (400, _stages._MAX_CHAIN) if LONG else (5, 2)
         current = self.sc.parallelize([0], 1)
         for i in range(rounds):
             previous, current = current, current.map(lambda x: x + i).cache()  # noqa: B023
             previous.unpersist()
-        with mock.patch.object(stages, "_MAX_CHAIN", chain):
+        with mock.patch.object(_stages, "_MAX_CHAIN", chain):
             self.assertEqual(current.unpersist().map(str).collect(), [str(sum(range(rounds)))])
 
     def test_the_most_shuffles_of_a_job_compile(self) -> None:
         pairs = self.sc.parallelize([(0, 1)], 1)
-        for _ in range(stages._BUDGET):
+        for _ in range(_stages._BUDGET):
             pairs = pairs.map(tuple).reduceByKey(add, 1)
-        compiled = stages.Compiler()
-        compiled.finish(pairs._to_node(), "collect", batches.encode, None)
-        self.assertEqual(len(compiled.specs), stages._BUDGET + 1)
+        compiled = _stages.Compiler()
+        compiled.finish(pairs._to_node(), "collect", _batches.encode, None)
+        self.assertEqual(len(compiled.specs), _stages._BUDGET + 1)
 
     def test_splits_of_a_random_order_are_disjoint(self) -> None:
         train, test = self.sc.range(100, numSlices=2).sortBy(lambda _: random.random()).randomSplit([1, 1])
@@ -201,11 +201,11 @@ class TestRDD(ContextTest):
         self.assertEqual(printed.getvalue().count("the local node has stopped"), 1)
 
     def test_a_loop_of_more_stages_than_a_job_may_have(self) -> None:
-        rounds, budget = (400, stages._BUDGET) if LONG else (12, 8)
+        rounds, budget = (400, _stages._BUDGET) if LONG else (12, 8)
         total = base = self.sc.parallelize([(0, 0), (1, 0)], 1)
         for i in range(rounds):  # a shuffle fixes the value of i, as in PySpark
             total = total.join(base, 1).map(lambda row: (1 - row[0], row[1][0] + i)).reduceByKey(add)  # noqa: B023
-        with mock.patch.object(stages, "_BUDGET", budget):
+        with mock.patch.object(_stages, "_BUDGET", budget):
             self.assertEqual(total.collectAsMap(), dict.fromkeys((0, 1), sum(range(rounds))))
 
     def test_files(self) -> None:

@@ -12,9 +12,9 @@ import duckdb
 from .._client import api
 from .._system.output import report
 from ..errors import QueryError
+from ..spark._plan import Node
+from ..spark._runner import Action, Runner
 from ..spark.job import Finish, Job, TaskFailedError
-from ..spark.plan import Node
-from ..spark.runner import Action, Runner
 from . import execution, stages, task
 from .results import Rows, Target
 from .statement import Plan, Statement

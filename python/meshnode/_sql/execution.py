@@ -7,9 +7,9 @@ import itertools
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from ..spark import plan
-from ..spark.plan import Kind, Node
-from ..spark.runner import Runner
+from ..spark import _plan
+from ..spark._plan import Kind, Node
+from ..spark._runner import Runner
 from . import exchange, files, stages, task
 from .content import SHARED, Content
 from .scans import Part
@@ -70,7 +70,7 @@ def _inputs(
         else:
             views.append(View(schema, name, source.columns, [], len(parents), source.name))
             # A union ends the earlier stage, whose tasks would otherwise run again for each of its readers.
-            parents.append(nodes[source] if source.keys else plan.union(site, [nodes[source]]))
+            parents.append(nodes[source] if source.keys else _plan.union(site, [nodes[source]]))
     others = {schema: use for schema, use in stage.uses.items() if schema not in stage.division}
     tables = {use.source: use.source.whole() for use in others.values() if isinstance(use.source, Table)}
     if not parents and (tables or not others):
@@ -93,14 +93,14 @@ def _placed(site: str, parts: list[Part], contents: Mapping[str, Content]) -> No
     for part in parts:
         shared = [(contents[url], offset, length) for url, offset, length in part.ranges if url.startswith(SHARED)]
         chosen = []
-        for content, offset, length in _largest(shared, min(_MAX_PLACES, plan.MAX_INPUTS // len(parts))):
+        for content, offset, length in _largest(shared, min(_MAX_PLACES, _plan.MAX_INPUTS // len(parts))):
             if content.cid not in offsets:
                 offsets[content.cid], end = end, end + content.size
             offset = min(offset, content.size)
             chosen.append([offsets[content.cid] + offset, min(length, content.size - offset)])
         pieces.append(chosen)
     fields: dict[str, Any] = {"inputs": list(offsets), "pieces": pieces} if offsets else {"tasks": len(parts)}
-    return plan.source(site, fields, None, len(parts))
+    return _plan.source(site, fields, None, len(parts))
 
 
 def _largest(ranges: Iterable[tuple[Content, int, int]], count: int) -> list[tuple[Content, int, int]]:

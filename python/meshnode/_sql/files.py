@@ -14,7 +14,7 @@ from .._files import local_files
 from .._files.contents import is_key
 from ..errors import QueryError
 from ..fsspec import MeshFileSystem
-from ..spark.runner import Runner
+from ..spark._runner import Runner
 from . import references
 from .content import LOCAL, SHARED, Content
 from .exchange import literal

@@ -8,9 +8,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from .._client import node, placement
-from ..spark import paths
+from ..spark import _paths
+from ..spark._runner import Runner
 from ..spark.conf import SparkConf
-from ..spark.runner import Runner
 from .engine import Engine
 from .results import Rows, Target
 from .statement import Statement
@@ -95,7 +95,7 @@ class Query:
         """Returns the result as a pandas.DataFrame."""
         return self._rows.relation.df()
 
-    def write(self, path: paths.Path, format: str | None = None) -> None:
+    def write(self, path: _paths.Path, format: str | None = None) -> None:
         """Runs the query, and writes its result to a local path or a mesh:// URL.
 
         The format is csv, json or parquet, and by default follows the name. A file is replaced. A path

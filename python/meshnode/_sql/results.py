@@ -13,9 +13,9 @@ from .._client import api
 from .._files import local_files
 from .._system.streams import remove_with
 from ..errors import QueryError
-from ..spark import paths, saving
+from ..spark import _paths, _saving
+from ..spark._paths import Location
 from ..spark.job import Job
-from ..spark.paths import Location
 from . import content, exchange, references
 from .exchange import literal
 from .task import Output
@@ -27,9 +27,9 @@ _COMPRESSIONS = {".gz": "gzip", ".zst": "zstd"}
 class Target:
     """A file or a directory to which a query writes. options are further options of COPY."""
 
-    def __init__(self, path: paths.Path, kind: str | None = None, options: str = "") -> None:
+    def __init__(self, path: _paths.Path, kind: str | None = None, options: str = "") -> None:
         text = os.fspath(path)
-        self.location: Location = paths.locate(text)
+        self.location: Location = _paths.locate(text)
         self.is_directory = text.endswith("/")
         self.format = kind or references.format_of(text) or ("parquet" if self.is_directory else "")
         if self.format not in _OPTIONS:
@@ -56,8 +56,8 @@ class Target:
     def check(self) -> None:
         """Raises OSError if the result could not be written."""
         if self.is_directory:
-            saving.check_absent(self.location)
-        elif (entry := paths.look_up(self.location)) and entry.is_directory:
+            _saving.check_absent(self.location)
+        elif (entry := _paths.look_up(self.location)) and entry.is_directory:
             raise IsADirectoryError(f"{self.location} is a directory: name a file, or a new directory that ends with /")
         elif not self.location.shared and os.path.exists(self.location.path) and not os.path.isfile(self.location.path):
             raise QueryError(f"{self.location} is not a regular file: print the result instead")
@@ -66,7 +66,7 @@ class Target:
         """Writes the result of a job. A file is replaced at once."""
         path = self.location.path
         if self.is_directory:
-            saving.save(self.location, f".{self.format}", job)
+            _saving.save(self.location, f".{self.format}", job)
         elif self.location.shared:
             api.finish("/v1/fs/mkdir", {"path": posixpath.dirname(path), "mode": 0o755, "all": True})
             api.finish("/v1/fs/result", {"job": job.id, "path": path})

@@ -12,7 +12,7 @@ import os
 from collections.abc import Container, Iterator
 from typing import Any, NamedTuple, Union
 
-from ..spark.plan import Node as Lineage
+from ..spark._plan import Node as Lineage
 from . import syntax
 from .binder import Binder
 from .exchange import Column, quoted

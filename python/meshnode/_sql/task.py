@@ -17,7 +17,7 @@ import duckdb
 from .._files.stray_files import SCRATCH
 from .._system.streams import read_pieces
 from ..errors import QueryError
-from ..spark import batches, taskcontext
+from ..spark import _batches, taskcontext
 from . import binder, content, exchange
 from .content import Content, FileSystem
 from .exchange import Column, literal, literals
@@ -93,7 +93,7 @@ def run(work: Work, *inputs: Iterable[Chunk]) -> Iterator[Any]:
 
 def route(pairs: Iterable[tuple[int, Chunk]]) -> Iterator[bytes]:
     """Is the map side of a shuffle."""
-    return (batches.record(batches.ROWS, batches.dumps([chunk]), partition) for partition, chunk in pairs)
+    return (_batches.record(_batches.ROWS, _batches.dumps([chunk]), partition) for partition, chunk in pairs)
 
 
 def files(stage: str, path: str) -> Iterator[Chunk]:

@@ -6,8 +6,9 @@
     words = sc.textFile("books").flatMap(str.split)
     print(words.map(lambda word: (word, 1)).reduceByKey(lambda a, b: a + b).take(10))
 
-An RDD (rdd, pairs, transformations, lineage) builds a plan, which stages compiles and runner submits
-as a job. Each slot keeps one worker, which runs steps, shuffle, combining, grouping and sorting.
+The public modules have PySpark's names, except job. An RDD (rdd, _pairs, _transformations, _lineage)
+builds a _plan, which _stages compiles and _runner submits as a job. Each slot keeps one _worker, which
+runs _steps, _shuffle, _combining, _grouping and _sorting.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ import importlib
 import sys
 from typing import TYPE_CHECKING, Any
 
-from . import unsupported
+from . import _unsupported
 
 if TYPE_CHECKING:
     from .accumulators import Accumulator as Accumulator, AccumulatorParam as AccumulatorParam
@@ -48,12 +49,12 @@ _HOMES = {name: module for module, names in _EXPORTS.items() for name in names.s
 if not TYPE_CHECKING:  # type checkers cannot evaluate this, and use the imports above
     __all__ = sorted(_HOMES)
 
-sys.meta_path.append(unsupported.Finder())
+sys.meta_path.append(_unsupported.Finder())
 
 
 def __getattr__(name: str) -> Any:
-    if name in unsupported.NAMES:
-        return unsupported.missing(name, unsupported.NAMES[name])
+    if name in _unsupported.NAMES:
+        return _unsupported.missing(name, _unsupported.NAMES[name])
     if name not in _HOMES:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
     return getattr(importlib.import_module(_HOMES[name], __name__), name)

@@ -18,14 +18,14 @@ from typing import Any, Callable, ClassVar, NoReturn, TypeVar
 from .._client import api
 from .._system.output import report
 from .._system.streams import remove_with
-from . import closures, files, paths, plan, shipment, sources, unsupported
+from . import _closures, _paths, _plan, _shipment, _sources, _unsupported, files
+from ._lineage import check_count
+from ._runner import Runner
 from .accumulators import Accumulator, AccumulatorParam, AddingAccumulatorParam
 from .broadcast import Broadcast
 from .conf import SparkConf
 from .files import ARCHIVES, SparkFiles
-from .lineage import check_count
 from .rdd import RDD
-from .runner import Runner
 from .taskcontext import TaskContext
 
 T = TypeVar("T")
@@ -121,11 +121,11 @@ class SparkContext:
 
     def parallelize(self, c: Iterable[T], numSlices: int | None = None) -> RDD[T]:
         """Returns an RDD of a collection's items, in numSlices partitions."""
-        site = closures.call_site()
-        count = self.defaultParallelism if numSlices is None else check_count(numSlices, plan.MAX_TASKS)
+        site = _closures.call_site()
+        count = self.defaultParallelism if numSlices is None else check_count(numSlices, _plan.MAX_TASKS)
         if isinstance(c, range):
-            return RDD(self, sources.numbers(site, c, count))
-        return RDD(self, sources.local_data(site, self.runner.scratch(), sources.slices(list(c), count)))
+            return RDD(self, _sources.numbers(site, c, count))
+        return RDD(self, _sources.local_data(site, self.runner.scratch(), _sources.slices(list(c), count)))
 
     def range(self, start: int, end: int | None = None, step: int = 1, numSlices: int | None = None) -> RDD[int]:
         """Returns an RDD of the integers that the built-in range would yield."""
@@ -135,31 +135,31 @@ class SparkContext:
         """Returns an RDD without elements."""
         return self.parallelize(range(0), 1)
 
-    def textFile(self, name: paths.Path, minPartitions: int | None = None, use_unicode: bool = True) -> RDD[str]:
+    def textFile(self, name: _paths.Path, minPartitions: int | None = None, use_unicode: bool = True) -> RDD[str]:
         """Reads the lines of files, directories and patterns, which are separated by commas."""
-        return self._read(sources.text, name, self._least(minPartitions), self._slots(), use_unicode)
+        return self._read(_sources.text, name, self._least(minPartitions), self._slots(), use_unicode)
 
     def wholeTextFiles(
-        self, path: paths.Path, minPartitions: int | None = None, use_unicode: bool = True
+        self, path: _paths.Path, minPartitions: int | None = None, use_unicode: bool = True
     ) -> RDD[tuple[str, str]]:
         """Returns a pair of the name and the text of each file."""
         least = self._least(minPartitions)
-        return self._read(sources.whole_files, self.runner.scratch(), path, least, self._slots(), use_unicode)
+        return self._read(_sources.whole_files, self.runner.scratch(), path, least, self._slots(), use_unicode)
 
-    def binaryFiles(self, path: paths.Path, minPartitions: int | None = None) -> RDD[tuple[str, bytes]]:
+    def binaryFiles(self, path: _paths.Path, minPartitions: int | None = None) -> RDD[tuple[str, bytes]]:
         """Returns a pair of the name and the bytes of each file."""
         least = self._least(minPartitions)
-        return self._read(sources.whole_files, self.runner.scratch(), path, least, self._slots(), None)
+        return self._read(_sources.whole_files, self.runner.scratch(), path, least, self._slots(), None)
 
-    def binaryRecords(self, path: paths.Path, recordLength: int) -> RDD[bytes]:
+    def binaryRecords(self, path: _paths.Path, recordLength: int) -> RDD[bytes]:
         """Reads files as records of recordLength bytes."""
         if operator.index(recordLength) < 1:
             raise ValueError(f"recordLength must be at least 1, not {recordLength}")
-        return self._read(sources.records, path, recordLength, self._slots())
+        return self._read(_sources.records, path, recordLength, self._slots())
 
-    def pickleFile(self, name: paths.Path, minPartitions: int | None = None) -> RDD[Any]:
+    def pickleFile(self, name: _paths.Path, minPartitions: int | None = None) -> RDD[Any]:
         """Reads the output of this package's saveAsPickleFile, with a partition for each file."""
-        return self._read(sources.pickles, name)
+        return self._read(_sources.pickles, name)
 
     def union(self, rdds: Sequence[RDD[T]]) -> RDD[T]:
         """Returns the elements of all the RDDs, including duplicates."""
@@ -167,7 +167,7 @@ class SparkContext:
 
     def broadcast(self, value: T) -> Broadcast[T]:
         """Takes a snapshot of a value, which is sent to workers apart from the functions that use it."""
-        needs, path = closures.Needs(), self.runner.scratch()
+        needs, path = _closures.Needs(), self.runner.scratch()
         with open(path, "wb") as file:
             file.write(needs.dumps(value))
         broadcast: Broadcast[T] = Broadcast(os.urandom(8).hex(), path, needs)
@@ -183,32 +183,32 @@ class SparkContext:
             accum_param = AddingAccumulatorParam(kind())
         return Accumulator(value, accum_param)
 
-    def addFile(self, path: paths.Path, recursive: bool = False) -> None:
+    def addFile(self, path: _paths.Path, recursive: bool = False) -> None:
         """Sends the files of a path or a pattern to every worker, where SparkFiles.get finds them by their names.
 
         With recursive, it also sends directories.
         """
         self._add_files(path, recursive)
 
-    def _add_files(self, path: paths.Path, recursive: bool) -> list[str]:
+    def _add_files(self, path: _paths.Path, recursive: bool) -> list[str]:
         """Implements addFile, and returns the names of the files."""
         with api.at(self.runner.folder):
-            literal = paths.look_up(paths.locate(path))
-            entries: dict[str, paths.Entry] = {}
-            for entry in [literal] if literal else paths.match(path):
+            literal = _paths.look_up(_paths.locate(path))
+            entries: dict[str, _paths.Entry] = {}
+            for entry in [literal] if literal else _paths.match(path):
                 if entry.is_directory and not recursive:
                     raise ValueError(f"{entry.location} is a directory: pass recursive=True to send it")
                 if (other := entries.setdefault(os.path.basename(entry.location.path), entry)) != entry:
                     raise ValueError(f"{other.location} and {entry.location} have one name: add their directory")
             for name, entry in entries.items():
                 os.mkdir(directory := self.runner.scratch() + ".d")
-                snapshot = shipment.snapshot(entry, directory)
+                snapshot = _shipment.snapshot(entry, directory)
                 files.remove(name)
                 (shutil.copytree if entry.is_directory else shutil.copy)(snapshot, SparkFiles.get(name))
                 self.runner.files[name] = snapshot
         return list(entries)
 
-    def addPyFile(self, path: paths.Path) -> None:
+    def addPyFile(self, path: _paths.Path) -> None:
         """Makes a module, or the modules in an archive, importable in the driver and in tasks."""
         earlier = dict(self.runner.files)
         for name in self._add_files(path, False):
@@ -274,15 +274,15 @@ class SparkContext:
     def sparkUser(self) -> str:
         return getpass.getuser()
 
-    def _read(self, source: Callable[..., plan.Node], *arguments: Any) -> RDD[Any]:
+    def _read(self, source: Callable[..., _plan.Node], *arguments: Any) -> RDD[Any]:
         with api.at(self.runner.folder):
-            return RDD(self, source(closures.call_site(), *arguments))
+            return RDD(self, source(_closures.call_site(), *arguments))
 
     def _least(self, partitions: int | None) -> int:
-        return check_count(partitions, plan.MAX_TASKS) if partitions else self.defaultMinPartitions
+        return check_count(partitions, _plan.MAX_TASKS) if partitions else self.defaultMinPartitions
 
     def _slots(self) -> int:
         return max(1, self.runner.slots())
 
 
-unsupported.add_stubs(SparkContext, unsupported.CONTEXT)
+_unsupported.add_stubs(SparkContext, _unsupported.CONTEXT)

@@ -16,10 +16,10 @@ from .._files import stray_files
 from .._jobs.progress import Progress
 from .._system.output import show
 from ..errors import MeshError, NotRunningError, UnknownJobError
-from . import batches, closures, program
+from . import _batches, _closures, _program
 
 _TRACEBACK = "Traceback (most recent call last):"
-_FILES = re.compile(f"\n{re.escape(program.FILES)}({{.*}})\n")
+_FILES = re.compile(f"\n{re.escape(_program.FILES)}({{.*}})\n")
 
 # How long a driver waits for its node to return, and the pause between its attempts, in seconds.
 _RESTART_SECONDS, _RETRY_SECONDS = 60, 0.25
@@ -43,7 +43,7 @@ class TaskFailedError(SparkException):
 class Job:
     """The job of one action. It runs on the mesh whether or not a program waits for it."""
 
-    def __init__(self, job: str, name: str, described: program.Program, folder: str | None = None) -> None:
+    def __init__(self, job: str, name: str, described: _program.Program, folder: str | None = None) -> None:
         self.id = job
         self.name = name
         self.folder = folder  # of the private node, if there is one
@@ -62,7 +62,7 @@ class Job:
             )
         self.wait()
         with api.at(self.folder):
-            return closures.loads(self._program.finish)(self)
+            return _closures.loads(self._program.finish)(self)
 
     def cancel(self) -> None:
         """Stops the job, unless it has already ended."""
@@ -96,7 +96,7 @@ class Job:
         with api.at(self.folder):
             chunks = api.read(f"/v1/jobs/{self.id}/result")
             first = next(chunks, b"")  # the request starts here
-        return self._complete(batches.partitions(itertools.chain([first], chunks), closures.loads))
+        return self._complete(_batches.partitions(itertools.chain([first], chunks), _closures.loads))
 
     def elements(self) -> Iterator[Any]:
         return itertools.chain.from_iterable(self.partitions())
@@ -111,12 +111,12 @@ class Job:
                 continue
             text = run["log"]
             if self._program.accumulates and run["stage"] in tasks:
-                text, found, line = text.rpartition("\n" + program.UPDATES)
+                text, found, line = text.rpartition("\n" + _program.UPDATES)
                 if not found:
                     continue  # another run may have its log
                 count, data = line.split()[:2]
                 tasks[run["stage"]] = int(count)
-                updates[run["stage"], int(run["task"].partition("/")[2])] = closures.loads(base64.b64decode(data))
+                updates[run["stage"], int(run["task"].partition("/")[2])] = _closures.loads(base64.b64decode(data))
             seen.add(run["task"])
             for fields in map(json.loads, _FILES.findall(text)):
                 files.update(None, "", fields["lost"], [])
@@ -182,7 +182,7 @@ def attach(name: str) -> Job:
     for job in api.call("/v1/jobs"):  # newest first
         if name in (job["name"], job["job"]):
             with contextlib.suppress(api.NodeError, ValueError):
-                described = program.decode(b"".join(api.read(f"/v1/jobs/{job['job']}/record")))
+                described = _program.decode(b"".join(api.read(f"/v1/jobs/{job['job']}/record")))
                 return Job(job["job"], job["name"], described)
             raise UnknownJobError(
                 f"the job {name!r} has expired, or was not submitted by this version of meshnode.spark"

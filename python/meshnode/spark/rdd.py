@@ -15,15 +15,15 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Callable, TypeVar
 
 from .._client import api
-from . import batches, closures, formats, paths, plan, saving, stages, steps, summaries, unsupported
-from .combining import Combiner
-from .hashing import portable_hash as portable_hash
+from . import _batches, _closures, _formats, _paths, _plan, _saving, _stages, _steps, _summaries, _unsupported
+from ._combining import Combiner
+from ._hashing import portable_hash as portable_hash
+from ._lineage import Partitioner as Partitioner
+from ._pairs import Binary, PairTransformations
+from ._runner import Action
+from ._transformations import choose_seed
 from .job import Job
-from .lineage import Partitioner as Partitioner
-from .pairs import Binary, PairTransformations
-from .runner import Action
 from .statcounter import StatCounter
-from .transformations import choose_seed
 
 T = TypeVar("T")
 U = TypeVar("U")
@@ -57,7 +57,7 @@ class RDD(PairTransformations[T]):
 
     def submit(self, name: str) -> Job:
         """Starts collect as one job, and returns without waiting. meshnode.spark.attach(name) finds the job."""
-        return self.ctx.runner.submit(self._to_node(), Action(closures.call_site(), _collect), name)
+        return self.ctx.runner.submit(self._to_node(), Action(_closures.call_site(), _collect), name)
 
     def toLocalIterator(self, prefetchPartitions: bool = False) -> Iterator[T]:
         """Returns all elements. It computes partitions as it gets to them, unless that would repeat a shuffle."""
@@ -83,7 +83,7 @@ class RDD(PairTransformations[T]):
 
     def count(self) -> int:
         """Returns the number of elements."""
-        return int(self._summarize(steps.counted, sum))
+        return int(self._summarize(_steps.counted, sum))
 
     def sum(self) -> Any:
         """Returns the sum of the elements."""
@@ -91,7 +91,7 @@ class RDD(PairTransformations[T]):
 
     def reduce(self, f: Callable[[T, T], T]) -> T:
         """Combines the elements with an associative function. It raises ValueError if there are none."""
-        return self._only(functools.partial(summaries.reduced, f))
+        return self._only(functools.partial(_summaries.reduced, f))
 
     def fold(self, zeroValue: T, op: Callable[[T, T], T]) -> T:
         """Is like reduce, but starts from zeroValue in each partition, and again to merge their results."""
@@ -99,26 +99,26 @@ class RDD(PairTransformations[T]):
 
     def aggregate(self, zeroValue: U, seqOp: Callable[[U, T], U], combOp: Callable[[U, U], U]) -> U:
         """Folds each partition into zeroValue with seqOp, and merges the results with combOp."""
-        merge: Callable[[Iterator[U]], U] = functools.partial(summaries.folded, zeroValue, combOp)
-        return self._summarize(lambda elements: [summaries.folded(zeroValue, seqOp, elements)], merge)
+        merge: Callable[[Iterator[U]], U] = functools.partial(_summaries.folded, zeroValue, combOp)
+        return self._summarize(lambda elements: [_summaries.folded(zeroValue, seqOp, elements)], merge)
 
     def treeReduce(self, f: Callable[[T, T], T], depth: int = 2) -> T:
         """Is like reduce, but merges the results of partitions in up to depth rounds."""
-        totals: RDD[T] = self._then(summaries.reduced, f)
+        totals: RDD[T] = self._then(_summaries.reduced, f)
         return totals._narrowed(f, depth).reduce(f)
 
     def treeAggregate(self, zeroValue: U, seqOp: Callable[[U, T], U], combOp: Callable[[U, U], U], depth: int = 2) -> U:
         """Is like aggregate, but merges the results of partitions in up to depth rounds."""
-        totals: RDD[U] = self._then(lambda elements: [summaries.folded(zeroValue, seqOp, elements)])
+        totals: RDD[U] = self._then(lambda elements: [_summaries.folded(zeroValue, seqOp, elements)])
         return totals._narrowed(combOp, depth).reduce(combOp)
 
     def max(self, key: Callable[[T], Any] | None = None) -> T:
         """Returns the largest element. It raises ValueError if there are none."""
-        return self._only(functools.partial(summaries.extreme, max, key))
+        return self._only(functools.partial(_summaries.extreme, max, key))
 
     def min(self, key: Callable[[T], Any] | None = None) -> T:
         """Returns the smallest element. It raises ValueError if there are none."""
-        return self._only(functools.partial(summaries.extreme, min, key))
+        return self._only(functools.partial(_summaries.extreme, min, key))
 
     def stats(self) -> StatCounter:
         """Returns the count, mean, variance and range of the elements, from one job."""
@@ -149,25 +149,25 @@ class RDD(PairTransformations[T]):
         if isinstance(buckets, int):
             if buckets < 1:
                 raise ValueError(f"a histogram needs at least one bucket, not {buckets}")
-            ranges = self.filter(summaries.is_present).map(lambda x: (x, x))
-            low, high = ranges._only(functools.partial(summaries.reduced, _widest), False)
-            edges: Sequence[Any] = summaries.even_edges(low, high, buckets)
+            ranges = self.filter(_summaries.is_present).map(lambda x: (x, x))
+            low, high = ranges._only(functools.partial(_summaries.reduced, _widest), False)
+            edges: Sequence[Any] = _summaries.even_edges(low, high, buckets)
         elif not isinstance(buckets, (list, tuple)):
             raise TypeError(f"buckets must be a number or a list of edges, not {buckets!r}")
         elif (
-            len(edges := buckets) < 2 or not all(map(summaries.is_present, edges)) or sorted(set(edges)) != list(edges)
+            len(edges := buckets) < 2 or not all(map(_summaries.is_present, edges)) or sorted(set(edges)) != list(edges)
         ):
             raise ValueError(f"a histogram needs two or more increasing edges, not {buckets!r}")
         return self._summarize(
-            lambda elements: [summaries.histogram(edges, elements)], lambda parts: (edges, list(map(sum, zip(*parts))))
+            lambda elements: [_summaries.histogram(edges, elements)], lambda parts: (edges, list(map(sum, zip(*parts))))
         )
 
     def countByValue(self) -> dict[T, int]:
         """Returns how often each element occurs."""
-        site = closures.call_site()
-        merge = functools.partial(summaries.table, Combiner(None, operator.add, operator.add, site))
+        site = _closures.call_site()
+        merge = functools.partial(_summaries.table, Combiner(None, operator.add, operator.add, site))
         return self._summarize(
-            functools.partial(summaries.tally, site), lambda pairs: collections.defaultdict(int, merge(pairs))
+            functools.partial(_summaries.tally, site), lambda pairs: collections.defaultdict(int, merge(pairs))
         )
 
     def countByKey(self) -> dict[Any, int]:
@@ -179,12 +179,12 @@ class RDD(PairTransformations[T]):
         bits = max(_MIN_BITS, math.ceil(2 * math.log2(1.054 / relativeSD))) if relativeSD > 0 else math.inf
         if bits > _MAX_BITS:
             raise ValueError(f"relativeSD must be at least 0.0003, not {relativeSD}: use distinct().count()")
-        sketch = functools.partial(summaries.registers, closures.call_site(), int(bits))
-        return int(self._summarize(lambda elements: [sketch(elements)], summaries.cardinality))
+        sketch = functools.partial(_summaries.registers, _closures.call_site(), int(bits))
+        return int(self._summarize(lambda elements: [sketch(elements)], _summaries.cardinality))
 
     def reduceByKeyLocally(self, func: Binary) -> dict[Any, Any]:
         """Is like reduceByKey, but returns a dictionary and needs no shuffle."""
-        merge = functools.partial(summaries.table, Combiner(None, func, func, closures.call_site()))
+        merge = functools.partial(_summaries.table, Combiner(None, func, func, _closures.call_site()))
         return self._summarize(lambda pairs: merge(pairs).items(), merge)
 
     def lookup(self, key: Any) -> list[Any]:
@@ -228,42 +228,42 @@ class RDD(PairTransformations[T]):
         if num < 0:
             raise ValueError(f"num must not be negative, not {num}")
         seed = choose_seed(seed)
-        lowest = functools.partial(summaries.ordered, num, operator.itemgetter(0), False)
-        drawn = [pair[1] for pair in lowest(self._then(steps.with_draws, seed)._then(lowest).run().elements())]
+        lowest = functools.partial(_summaries.ordered, num, operator.itemgetter(0), False)
+        drawn = [pair[1] for pair in lowest(self._then(_steps.with_draws, seed)._then(lowest).run().elements())]
         if not withReplacement or not drawn:
             return drawn
         # Each draw repeats an earlier element as often as a uniform draw would, or else takes the next new one.
-        total, generator, used, sample = sum(self._then(steps.counted).run().elements()), random.Random(seed), 0, []
+        total, generator, used, sample = sum(self._then(_steps.counted).run().elements()), random.Random(seed), 0, []
         for _ in range(num):
             index = min(generator.randrange(total), used, len(drawn) - 1)
             used += index == used
             sample.append(drawn[index])
         return sample
 
-    def saveAsTextFile(self, path: paths.Path, compressionCodecClass: str | None = None) -> None:
+    def saveAsTextFile(self, path: _paths.Path, compressionCodecClass: str | None = None) -> None:
         """Writes a line for each element into a new local or mesh:// directory, with a file for each partition."""
         if compressionCodecClass not in (None, _GZIP):
-            unsupported.refuse(f"the codec {compressionCodecClass}", f"use {_GZIP}")
-        self._save(path, *((formats.write_gzip, ".gz") if compressionCodecClass else (formats.write_lines, "")))
+            _unsupported.refuse(f"the codec {compressionCodecClass}", f"use {_GZIP}")
+        self._save(path, *((_formats.write_gzip, ".gz") if compressionCodecClass else (_formats.write_lines, "")))
 
-    def saveAsPickleFile(self, path: paths.Path, batchSize: int = 10) -> None:
+    def saveAsPickleFile(self, path: _paths.Path, batchSize: int = 10) -> None:
         """Saves the elements for SparkContext.pickleFile. Spark itself cannot read the files."""
-        self._save(path, batches.encode, "")
+        self._save(path, _batches.encode, "")
 
     def _in_rounds(self, finish: Callable[[Job], Any]) -> Iterator[Job]:
         """Runs jobs for more and more of the partitions. If one job must compute them all, it gets finish."""
         node = self._to_node()
-        if node.partitions == 1 or not plan.is_separable(node) or stages.overflow(node) is not None:
+        if node.partitions == 1 or not _plan.is_separable(node) or _stages.overflow(node) is not None:
             return iter([self.run(finish)])
-        count, site = self.ctx.runner.count_partitions(node), closures.call_site()
+        count, site = self.ctx.runner.count_partitions(node), _closures.call_site()
         ends = [*itertools.takewhile(count.__gt__, (_GROWTH**power for power in itertools.count())), count]
         return (self.ctx.runner.run(node, Action(site, only=range(*pair))) for pair in zip([0, *ends], ends))
 
-    def _save(self, path: paths.Path, write: Callable[..., Any], suffix: str) -> None:
-        target = paths.locate(path)
+    def _save(self, path: _paths.Path, write: Callable[..., Any], suffix: str) -> None:
+        target = _paths.locate(path)
         with api.at(self.ctx.runner.folder):
-            saving.check_absent(target)
-        self._act(functools.partial(saving.save, target, suffix), write)
+            _saving.check_absent(target)
+        self._act(functools.partial(_saving.save, target, suffix), write)
 
     def _summarize(self, each: Callable[[Iterator[T]], Iterable[Any]], merge: Callable[[Iterator[Any]], U]) -> U:
         """Returns merge of the concatenated results of each, which gets one partition."""
@@ -271,7 +271,7 @@ class RDD(PairTransformations[T]):
 
     def _only(self, reduce: Callable[[Iterable[Any]], list[T]], final: bool = True) -> T:
         """Applies a function that returns at most one element to each partition, and then to their results."""
-        site = closures.call_site()
+        site = _closures.call_site()
 
         def finish(job: Job) -> T:
             for result in reduce(job.elements()):
@@ -281,11 +281,11 @@ class RDD(PairTransformations[T]):
         return finish(self._then(reduce).run(finish if final else None))
 
     def _ordered(self, count: int, key: Any, largest: bool) -> list[T]:
-        select = functools.partial(summaries.ordered, count, key, largest)
+        select = functools.partial(_summaries.ordered, count, key, largest)
         return self._summarize(select, select)
 
     def _statistic(self, get: Callable[[StatCounter], U]) -> U:
-        merge = functools.partial(summaries.folded, StatCounter(), StatCounter.mergeStats)
+        merge = functools.partial(_summaries.folded, StatCounter(), StatCounter.mergeStats)
         return self._summarize(lambda elements: [StatCounter(elements)], lambda counters: get(merge(counters)))
 
     def _narrowed(self, f: Binary, depth: int) -> RDD[T]:
@@ -295,8 +295,8 @@ class RDD(PairTransformations[T]):
         rdd, count = self, self._estimate()
         fan_in = max(math.ceil(count ** (1 / depth)), _MIN_FAN_IN)
         while count > 2 * fan_in:
-            count = min(-(-count // fan_in), plan.MAX_PARTITIONS)
-            rdd = rdd.coalesce(count)._then(summaries.reduced, f)
+            count = min(-(-count // fan_in), _plan.MAX_PARTITIONS)
+            rdd = rdd.coalesce(count)._then(_summaries.reduced, f)
         return rdd
 
 
@@ -308,4 +308,4 @@ def _widest(a: tuple[Any, Any], b: tuple[Any, Any]) -> tuple[Any, Any]:
     return min(a[0], b[0]), max(a[1], b[1])
 
 
-unsupported.add_stubs(RDD, unsupported.RDD)
+_unsupported.add_stubs(RDD, _unsupported.RDD)

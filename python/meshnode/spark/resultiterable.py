@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, Union
 
 if TYPE_CHECKING:
-    from .memory import Spill
+    from ._memory import Spill
 
 # A pickled list of values, or its extent in a scratch file.
 Segment = Union[bytes, tuple[int, int]]

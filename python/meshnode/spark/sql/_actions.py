@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import Any, Callable
 
 from ...errors import QueryError
-from .. import unsupported
+from .. import _unsupported
 from ..rdd import RDD
 from . import _checked, _plans, _records, _schemas, _steps
 from ._casts import convert, text
@@ -196,7 +196,7 @@ class Actions:
 
     def show(self, n: int = 20, truncate: bool | int = True, vertical: bool = False) -> None:
         if vertical:
-            unsupported.refuse("show(vertical=True)", "print the rows of take")
+            _unsupported.refuse("show(vertical=True)", "print the rows of take")
         texts = (text(a.value, pretty=True) for a in self._relation.attributes)
         rows = list(self._relation.limited(n + 1).query(self._spark, texts).rows())
         limit = 20 if truncate is True else int(truncate)

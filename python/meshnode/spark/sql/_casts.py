@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 from ..._sql.exchange import literal
 from ...errors import QueryError
-from .. import unsupported
+from .. import _unsupported
 from . import _checked
 from ._records import INTEGERS, ZONED, Shape, type_of
 from ._values import (
@@ -183,7 +183,7 @@ def parse(value: Value, kind: Shape, truncates: bool = False) -> Value:
     if kind not in TIMES:
         raise _impossible(STRING, kind)
     if str(value.constant).strip().lower() in ("epoch", "now", "today", "yesterday", "tomorrow"):
-        unsupported.refuse(f"the time {value.constant!r}", f"use current_date, {_checked.REAL_SPARK}")
+        _unsupported.refuse(f"the time {value.constant!r}", f"use current_date, {_checked.REAL_SPARK}")
     day = "@0['y'] || '-' || coalesce(nullif(@0['m'], ''), '1') || '-' || coalesce(nullif(@0['d'], ''), '1')"
     if kind == DATE:
         parts = fill(f"regexp_extract(@0, '{_DATE}', ['y', 'm', 'd'])", value)

@@ -8,7 +8,7 @@ from typing import Any, Callable, NoReturn
 
 from sqlglot import exp
 
-from .. import unsupported
+from .. import _unsupported
 from . import _checked, _nodes, _schemas
 from ._casts import convert
 from ._nodes import Frame, Node, call
@@ -86,7 +86,7 @@ class Column:
         raise ValueError("a column has no truth value: use &, | and ~ for and, or and not, with parentheses")
 
     def __call__(self, *args: Any, **kwargs: Any) -> NoReturn:
-        unsupported.refuse("this method of a column", f"check its name, {_checked.REAL_SPARK}")
+        _unsupported.refuse("this method of a column", f"check its name, {_checked.REAL_SPARK}")
 
     def __iter__(self) -> NoReturn:
         raise TypeError("a column is not iterable: use isin, contains or explode")
@@ -193,4 +193,4 @@ class Window:
     rowsBetween, rangeBetween = WindowSpec().rowsBetween, WindowSpec().rangeBetween
 
 
-unsupported.add_stubs(Column, dict.fromkeys(("withField", "dropFields"), "build a new struct"))
+_unsupported.add_stubs(Column, dict.fromkeys(("withField", "dropFields"), "build a new struct"))

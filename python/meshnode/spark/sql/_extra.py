@@ -6,7 +6,7 @@ import importlib
 from collections.abc import Container
 from typing import Any, Callable
 
-from .. import unsupported
+from .. import _unsupported
 
 
 def load(module: str) -> Any:
@@ -24,7 +24,7 @@ def get(module: str, name: str) -> Any:
     try:
         return getattr(load(module), name)
     except ImportError:
-        return unsupported.placeholder(name, lambda: load(module))
+        return _unsupported.placeholder(name, lambda: load(module))
 
 
 def exports(public: str, names: Container[str], module: str = "_frame") -> Callable[[str], Any]:

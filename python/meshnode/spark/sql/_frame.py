@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import Any, Callable
 
 from ...errors import QueryError
-from .. import unsupported
+from .. import _unsupported
 from ..rdd import RDD
 from . import _checked, _nodes, _query, _relations, _statements, _steps, _structs
 from ._actions import Actions
@@ -302,7 +302,7 @@ class DataFrame(Actions):
         return DataFrame(self.sparkSession, new.but(attributes=attributes))
 
 
-unsupported.add_stubs(DataFrame, _MISSING)
+_unsupported.add_stubs(DataFrame, _MISSING)
 
 
 def over(query: Query, nullable: bool = True) -> DataFrame:

@@ -7,7 +7,7 @@ import functools
 import inspect
 from typing import Any, Callable
 
-from .. import unsupported
+from .. import _unsupported
 from . import _checked, _nodes, _plans, _schemas, _statements, _unchecked
 from ._columns import Column, column_of, columns_of, flattened, value_of
 from ._nodes import Call, Node, call
@@ -155,7 +155,8 @@ _SPECIAL: dict[str, Callable[..., Any]] = {
 FUNCTIONS: dict[str, Any] = {
     **{name: functools.wraps(f)(functools.partial(_foreign, name)) for name, f in _unchecked.FUNCTIONS.items()},
     **{
-        name: unsupported.missing(name, f"{hint}, {_checked.REAL_SPARK}") for name, hint in _unchecked.DIFFERENT.items()
+        name: _unsupported.missing(name, f"{hint}, {_checked.REAL_SPARK}")
+        for name, hint in _unchecked.DIFFERENT.items()
     },
     **{name: _checked.noted(name, _generic(name, parameters)) for name, parameters in _checked.SIGNATURES.items()},
     **{name: _checked.noted(name, function) for name, function in _SPECIAL.items()},

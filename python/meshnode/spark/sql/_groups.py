@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from ...errors import QueryError
-from .. import unsupported
+from .. import _unsupported
 from . import _checked, _nodes, _steps
 from ._columns import column_of, columns_of, flattened
 from ._nodes import Node, call
@@ -108,4 +108,4 @@ def _label(value: Any) -> str:
     return str(value)
 
 
-unsupported.add_stubs(GroupedData, dict.fromkeys(("applyInPandas", "applyInArrow", "cogroup"), "use df.rdd.groupBy"))
+_unsupported.add_stubs(GroupedData, dict.fromkeys(("applyInPandas", "applyInArrow", "cogroup"), "use df.rdd.groupBy"))

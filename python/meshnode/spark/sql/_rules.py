@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from typing import Any, Callable, NamedTuple, NoReturn, TypeVar
 
 from ...errors import QueryError
-from .. import unsupported
+from .. import _unsupported
 from . import _checked
 from ._casts import convert
 from ._records import INTEGERS, ZONED, Shape
@@ -126,7 +126,7 @@ def call(name: str, *arguments: Value) -> Value:
 
 
 def refuse(what: str, alternative: str = "use other functions") -> NoReturn:
-    unsupported.refuse(what, f"{alternative}, {_checked.REAL_SPARK}")
+    _unsupported.refuse(what, f"{alternative}, {_checked.REAL_SPARK}")
 
 
 def mismatch(name: str, *arguments: Value) -> QueryError:

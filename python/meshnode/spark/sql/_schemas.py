@@ -10,7 +10,7 @@ from sqlframe.base import types
 from sqlglot import exp
 
 from ...errors import QueryError
-from .. import unsupported
+from .. import _unsupported
 from . import _records
 from ._records import Shape
 
@@ -62,7 +62,7 @@ def parse(schema: Any) -> Shape:
     if isinstance(schema, types.StructType):
         shape = {field.name: parse(field.dataType) for field in schema}
         if len({name.lower() for name in shape}) < len(schema):
-            unsupported.refuse("fields of the same name in a schema", "rename one")
+            _unsupported.refuse("fields of the same name in a schema", "rename one")
         return shape
     if isinstance(schema, _OtherType):
         return schema.shape
@@ -101,7 +101,7 @@ def from_tree(kind: Any) -> Shape:
         return f"DECIMAL({','.join([*given, *('10', '0')[len(given) :]])})"
     name = kind.this.name
     if name not in _PARSED:
-        unsupported.refuse(f"the type {kind.sql('spark')}", "use another")
+        _unsupported.refuse(f"the type {kind.sql('spark')}", "use another")
     return _PARSED[name]
 
 
@@ -115,7 +115,7 @@ def to_spark(shape: Shape) -> Any:
     if shape.startswith("DECIMAL"):
         return types.DecimalType(*map(int, shape[len("DECIMAL(") : -1].split(",")))
     if shape not in _SIMPLE:
-        unsupported.refuse(f"the type {shape} in a schema", "cast the column")
+        _unsupported.refuse(f"the type {shape} in a schema", "cast the column")
     return getattr(types, f"{_SIMPLE[shape]}Type")()
 
 

@@ -10,7 +10,7 @@ import sqlglot
 from sqlglot import exp
 
 from ...errors import QueryError
-from .. import unsupported
+from .. import _unsupported
 from . import _nodes, _parser, _relations, _steps, _unchecked
 from ._casts import unify
 from ._nodes import Node
@@ -42,14 +42,14 @@ def statement(spark: Session, text: str, args: Any) -> Relation:
     """Implements SparkSession.sql."""
     tree = _parser.parse(text)
     if not isinstance(tree, (exp.Query, exp.Values)):
-        unsupported.refuse("statements other than queries", "use createOrReplaceTempView and df.write")
+        _unsupported.refuse("statements other than queries", "use createOrReplaceTempView and df.write")
     for placeholder, value in _parameters(tree, args):
         placeholder.meta["node"] = getattr(value, "_node", None) or _nodes.literal(value)
     try:
         return Queries(spark, {}).relation(tree, None)
     except NotCovered as e:
         if args and not isinstance(args, Mapping):
-            unsupported.refuse(f"? parameters in a query with {e.form}", "name them, as in :low")
+            _unsupported.refuse(f"? parameters in a query with {e.form}", "name them, as in :low")
         tree = sqlglot.parse_one(text, "spark")
         for placeholder, value in _parameters(tree, args):
             placeholder.replace(exp.convert(value))

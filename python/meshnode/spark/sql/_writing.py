@@ -13,7 +13,7 @@ from ..._sql.results import Target
 from ..._sql.task import Output
 from ...errors import QueryError
 from ...fsspec import MeshFileSystem
-from .. import paths
+from .. import _paths
 from . import _json, _patterns
 from ._casts import text
 from ._files import dialect_of, flag
@@ -26,9 +26,9 @@ from ._values import LOCAL, STRING, Value, is_nested, make, pack
 def write(spark: Session, relation: Relation, path: str, kind: str, mode: str, options: Mapping[str, str]) -> None:
     """Writes a directory. What is at the path stays until the job has succeeded, so the query may read it."""
     query = relation.query(spark, _written(relation, kind))
-    location, engine, token = paths.locate(path), query.engine, os.urandom(6).hex()
+    location, engine, token = _paths.locate(path), query.engine, os.urandom(6).hex()
     with engine.errors():
-        existing = paths.look_up(location)
+        existing = _paths.look_up(location)
     if existing and mode == "ignore":
         return
     if len({name.lower() for name in relation.names}) < len(relation.names):
@@ -49,7 +49,7 @@ def write(spark: Session, relation: Relation, path: str, kind: str, mode: str, o
             tree.mv(location.path, f"{fresh.path}-old", recursive=True)
             tree.mv(fresh.path, location.path, recursive=True)
         else:
-            for part in paths.files([paths.Entry(fresh, True, 0)]):
+            for part in _paths.files([_paths.Entry(fresh, True, 0)]):
                 name = posixpath.basename(part.location.path).replace(".", f"-{token}.")
                 tree.mv(part.location.path, location.child(name).path)
         tree.rm(f"{fresh.path}-old" if mode == "overwrite" else fresh.path, recursive=True)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from .. import unsupported
+from .. import _unsupported
 from . import _checked, _extra
 
 _PYTHON = "use other built-in functions, expr with SQL text, or df.rdd.map(...).toDF()"
@@ -20,7 +20,7 @@ def __getattr__(name: str) -> Any:
         return [] if name == "__all__" else _extra.get("_functions", name)
     if name == "__all__":
         return [*known, *_UDFS]
-    return known.get(name) or unsupported.missing(f"sql.functions.{name}", _alternative(name))
+    return known.get(name) or _unsupported.missing(f"sql.functions.{name}", _alternative(name))
 
 
 def _alternative(name: str) -> str:

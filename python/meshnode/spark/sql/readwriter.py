@@ -6,7 +6,7 @@ import functools
 import os
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
-from .. import unsupported
+from .. import _unsupported
 from ..rdd import RDD
 from . import _extra
 from .types import named_row
@@ -45,15 +45,15 @@ class _Options:
     def _check(self, source: str | None, options: dict[str, Any], known: dict[str, Any]) -> None:
         self.format(source or self._format).options(**options)
         if self._format not in known:
-            unsupported.refuse(f"the format {self._format} here", f"use {', '.join(known)}, or an RDD")
+            _unsupported.refuse(f"the format {self._format} here", f"use {', '.join(known)}, or an RDD")
         for key in sorted(self._options.keys() - known[self._format]):
             supported = ", ".join(known[self._format]) or "none"
-            unsupported.refuse(f"the {self._format} option {key}", f"use an RDD, or these options: {supported}")
+            _unsupported.refuse(f"the {self._format} option {key}", f"use an RDD, or these options: {supported}")
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_"):
             raise AttributeError(name)
-        unsupported.refuse(f"{type(self).__name__}.{name}", "use a directory of CSV, JSON or Parquet files")
+        _unsupported.refuse(f"{type(self).__name__}.{name}", "use a directory of CSV, JSON or Parquet files")
 
 
 class DataFrameReader(_Options):
@@ -129,7 +129,7 @@ class DataFrameWriter(_Options):
         return self
 
     def partitionBy(self, *cols: Any) -> DataFrameWriter:
-        unsupported.refuse("partitionBy", "filter the rows of each value, and write them to path/column=value")
+        _unsupported.refuse("partitionBy", "filter the rows of each value, and write them to path/column=value")
 
     def save(self, path: Any, format: str | None = None, mode: str | None = None, **options: Any) -> None:
         self.mode(mode)._check(format, options, _WRITE)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, cast
 
-from .. import unsupported
+from .. import _unsupported
 from ..conf import SparkConf
 from ..context import SparkContext
 from ..rdd import RDD
@@ -78,7 +78,7 @@ class SparkSession:
     def sql(self, sqlQuery: str, args: Any = None, **kwargs: Any) -> DataFrame:
         """Returns the result of a query in Spark's dialect. args has the values of :name or ? parameters."""
         if kwargs:
-            unsupported.refuse("keywords in SparkSession.sql", "use args for values, and temporary views for tables")
+            _unsupported.refuse("keywords in SparkSession.sql", "use args for values, and temporary views for tables")
         frame: DataFrame = _extra.load("_sources").select(self, sqlQuery, args)
         return frame
 
@@ -98,7 +98,7 @@ class SparkSession:
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_"):
             raise AttributeError(name)
-        unsupported.refuse(f"SparkSession.{name}", "use files, temporary views and RDDs")
+        _unsupported.refuse(f"SparkSession.{name}", "use files, temporary views and RDDs")
 
 
 def _to_frame(rdd: RDD[Any], schema: Any = None, sampleRatio: float | None = None) -> DataFrame:

@@ -10,8 +10,8 @@ import math
 from collections.abc import Iterable, Sequence
 from typing import Any, Callable
 
-from . import combining, hashing
-from .combining import Combiner
+from . import _combining, _hashing
+from ._combining import Combiner
 
 _MASK = (1 << 64) - 1
 
@@ -43,7 +43,7 @@ def ordered(count: int, key: Any, largest: bool, elements: Iterable[Any]) -> lis
 
 def table(combiner: Combiner, pairs: Iterable[Any]) -> dict[Any, Any]:
     totals: dict[Any, Any] = {}
-    combining.fill(totals, combiner, pairs)
+    _combining.fill(totals, combiner, pairs)
     return totals
 
 
@@ -54,7 +54,7 @@ def tally(site: str, elements: Iterable[Any]) -> Iterable[tuple[Any, int]]:
         for element in elements:
             counts[element] += 1
     except TypeError:
-        hashing.check_key(element, site)
+        _hashing.check_key(element, site)
         raise
     return counts.items()
 
@@ -89,9 +89,9 @@ def registers(site: str, bits: int, elements: Iterable[Any]) -> bytearray:
     ranks = bytearray(1 << bits)
     for element in elements:
         try:
-            code = hashing.portable_hash(element) & _MASK
+            code = _hashing.portable_hash(element) & _MASK
         except TypeError:
-            hashing.check_key(element, site)
+            _hashing.check_key(element, site)
             raise
         for shift, factor in ((30, 0xBF58476D1CE4E5B9), (27, 0x94D049BB133111EB), (31, 1)):  # SplitMix64's finalizer
             code = (code ^ code >> shift) * factor & _MASK

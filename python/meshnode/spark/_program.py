@@ -6,6 +6,8 @@ import pickle
 from collections.abc import Container
 from typing import Any, NamedTuple, Union
 
+from .._aliases import first_path
+
 # Starts a record. The number is the version of the format.
 MAGIC = b"meshnode.spark 1\n"
 
@@ -53,6 +55,11 @@ class Program(NamedTuple):
 
     def encode(self) -> bytes:
         return MAGIC + pickle.dumps(self, pickle.HIGHEST_PROTOCOL)
+
+
+# Records name these classes by their first path, so that earlier releases can attach to a job.
+for _stored in (Read, Call, Stage, Program):
+    _stored.__module__ = first_path(__name__)
 
 
 def decode(data: bytes) -> Program:

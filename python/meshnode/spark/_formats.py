@@ -9,10 +9,10 @@ import zlib
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Any
 
-from . import batches
+from . import _batches
 
 if TYPE_CHECKING:
-    from .channel import Input
+    from ._channel import Input
 
 _GZIP_WINDOW = 16 + zlib.MAX_WBITS
 
@@ -64,7 +64,7 @@ def write_lines(elements: Iterable[Any]) -> Iterator[bytes]:
         lines = [x.decode(errors="replace") if isinstance(x, bytes) else str(x) for x in batch]
         return "\n".join((*lines, "")).encode()
 
-    return batches.in_batches(join, elements)
+    return _batches.in_batches(join, elements)
 
 
 def write_gzip(elements: Iterable[Any]) -> Iterator[bytes]:

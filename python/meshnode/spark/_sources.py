@@ -9,9 +9,9 @@ from typing import Any
 
 from .._client import api
 from .._system.streams import remove_with
-from . import batches, closures, formats, paths, plan, taskcontext
-from .paths import Entry
-from .plan import Node
+from . import _batches, _closures, _formats, _paths, _plan, taskcontext
+from ._paths import Entry
+from ._plan import Node
 
 # The bounds of the default size of a split. Between them, every slot gets a split.
 _MIN_SPLIT, _MAX_SPLIT = 1 << 20, 32 << 20
@@ -28,13 +28,13 @@ _MAX_GROUP = 1024
 
 def local_data(site: str, path: str, partitions: Iterable[Iterable[Any]]) -> Node:
     """Writes partitions to a file, and returns a node that reads them."""
-    needs, offsets = closures.Needs(), [0]
+    needs, offsets = _closures.Needs(), [0]
     with open(path, "wb") as file:
         for partition in partitions:
-            file.writelines(batches.encode(partition, needs.dumps))
+            file.writelines(_batches.encode(partition, needs.dumps))
             offsets.append(file.tell())
     pieces = [[[start, end - start]] for start, end in zip(offsets, offsets[1:])]
-    node = plan.source(site, {"inputs": [path], "pieces": pieces}, None, len(pieces))
+    node = _plan.source(site, {"inputs": [path], "pieces": pieces}, None, len(pieces))
     node.needs = needs
     remove_with(node, path)
     return node
@@ -48,7 +48,7 @@ def slices(elements: Sequence[Any], count: int) -> Iterator[Sequence[Any]]:
 
 
 def numbers(site: str, values: range, count: int) -> Node:
-    return plan.source(site, {"tasks": count}, functools.partial(_part_of_range, values), count)
+    return _plan.source(site, {"tasks": count}, functools.partial(_part_of_range, values), count)
 
 
 def _part_of_range(values: range, nothing: object) -> range:
@@ -56,10 +56,10 @@ def _part_of_range(values: range, nothing: object) -> range:
     return values[task.index * len(values) // task.tasks : (task.index + 1) * len(values) // task.tasks]
 
 
-def text(site: str, path: paths.Path, least: int, slots: int, unicode: bool) -> Node:
-    matches = paths.match(path)
-    _check_text(site, found := list(paths.files(matches)), _UNREADABLE, "plain, .gz, .bz2 or .zst")
-    reader = functools.partial(formats.read_lines, unicode)
+def text(site: str, path: _paths.Path, least: int, slots: int, unicode: bool) -> Node:
+    matches = _paths.match(path)
+    _check_text(site, found := list(_paths.files(matches)), _UNREADABLE, "plain, .gz, .bz2 or .zst")
+    reader = functools.partial(_formats.read_lines, unicode)
     return _split(site, matches, found, {"text": True}, reader, least, slots)
 
 
@@ -72,16 +72,16 @@ def _check_text(site: str, found: list[Entry], unreadable: tuple[str, ...], read
             )
 
 
-def records(site: str, path: paths.Path, length: int, slots: int) -> Node:
-    matches, reader = paths.match(path), functools.partial(formats.read_records, length)
-    return _split(site, matches, list(paths.files(matches)), {"record": length}, reader, 1, slots)
+def records(site: str, path: _paths.Path, length: int, slots: int) -> Node:
+    matches, reader = _paths.match(path), functools.partial(_formats.read_records, length)
+    return _split(site, matches, list(_paths.files(matches)), {"record": length}, reader, 1, slots)
 
 
-def pickles(site: str, path: paths.Path) -> Node:
-    matches = paths.match(path)
-    found = list(paths.files(matches))
+def pickles(site: str, path: _paths.Path) -> Node:
+    matches = _paths.match(path)
+    found = list(_paths.files(matches))
     fields = {**_inputs(matches, found), "record": -1, "apart": True}
-    return plan.source(site, fields, iter, len(found), estimated=True) if found else numbers(site, range(0), 1)
+    return _plan.source(site, fields, iter, len(found), estimated=True) if found else numbers(site, range(0), 1)
 
 
 def _split(
@@ -92,10 +92,10 @@ def _split(
         return numbers(site, range(0), 1)
     rounds = -(-total // (_MAX_SPLIT * slots))  # so that all slots finish together
     size = -(-total // max(least, min(rounds * slots, total // _MIN_SPLIT)))
-    apart = len(found) <= plan.MAX_PARTITIONS
+    apart = len(found) <= _plan.MAX_PARTITIONS
     count = sum(_count_splits(entry, size) for entry in found) if apart else -(-total // size)
     fields = {**fields, **_inputs(matches, found), "split": size, "apart": apart}
-    return plan.source(site, fields, reader, count, estimated=True)
+    return _plan.source(site, fields, reader, count, estimated=True)
 
 
 def _count_splits(entry: Entry, size: int) -> int:
@@ -105,14 +105,14 @@ def _count_splits(entry: Entry, size: int) -> int:
 
 
 def _inputs(matches: list[Entry], found: list[Entry]) -> dict[str, Any]:
-    if len(found) <= plan.MAX_INPUTS:
+    if len(found) <= _plan.MAX_INPUTS:
         return {"inputs": [entry.location.as_input() for entry in found]}
     return {"inputs": [entry.location.as_input() for entry in matches], "skip_hidden": True}
 
 
-def whole_files(site: str, scratch: str, path: paths.Path, least: int, slots: int, unicode: bool | None) -> Node:
+def whole_files(site: str, scratch: str, path: _paths.Path, least: int, slots: int, unicode: bool | None) -> Node:
     """Returns a node with the name and the content of each file. If unicode is None, that is not text."""
-    found = list(paths.files(paths.match(path)))
+    found = list(_paths.files(_paths.match(path)))
     if unicode is not None:
         _check_text(site, found, (*_UNREADABLE, ".zst"), "plain, .gz or .bz2")
     total = sum(entry.size + 1 for entry in found)
@@ -121,7 +121,7 @@ def whole_files(site: str, scratch: str, path: paths.Path, least: int, slots: in
     groups = itertools.groupby(zip(found, starts), lambda pair: pair[1] * count // total)
     partitions = ((_reference(entry) for entry, _ in group) for _, group in groups)
     node = local_data(site, scratch, partitions if found else [()])
-    return Node(plan.Kind.NARROW, site, [node], functools.partial(_contents, unicode))
+    return Node(_plan.Kind.NARROW, site, [node], functools.partial(_contents, unicode))
 
 
 def _reference(entry: Entry) -> tuple[str, str | bytes]:
@@ -135,4 +135,4 @@ def _reference(entry: Entry) -> tuple[str, str | bytes]:
 def _contents(unicode: bool | None, references: Iterable[tuple[str, str | bytes]]) -> Iterator[tuple[str, str | bytes]]:
     for name, reference in references:
         data = reference if isinstance(reference, bytes) else b"".join(api.read(f"/v1/files/{reference}"))
-        yield name, data if unicode is None else formats.read_whole(unicode, name, data)
+        yield name, data if unicode is None else _formats.read_whole(unicode, name, data)

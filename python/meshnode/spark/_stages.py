@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Container
 from typing import Any, Callable, NamedTuple
 
-from . import batches, closures, plan, program
-from .plan import Kind, Node
-from .program import Call, Expression, Read
+from . import _batches, _closures, _plan, _program
+from ._plan import Kind, Node
+from ._program import Call, Expression, Read
 
 # A job has at most 256 stages. This budget for the cost of its nodes leaves room for those that the mesh adds.
 _BUDGET = 180
@@ -37,20 +37,20 @@ class _Open(NamedTuple):
 class Compiler:
     def __init__(self) -> None:
         self.specs: list[dict[str, Any]] = []
-        self.stages: dict[str, program.Stage] = {}
-        self.needs = closures.Needs()
+        self.stages: dict[str, _program.Stage] = {}
+        self.needs = _closures.Needs()
         # For each stage that leads to a shuffle: the nearest one, and the node that the stage computes.
         self.shuffles: dict[str, tuple[Node, Node]] = {}
         self._enclosing: list[Node] = []  # the shuffles that are being compiled
         self.reused: list[Node] = []  # the stored nodes that the job reads
         self._names: dict[tuple[Node, bool | range], str] = {}  # by node, and whether it is a shuffle's or partial
         self._only: range | None = None  # the wanted partitions of the node that is being compiled
-        self._encode = self.needs.dumps(batches.encode)
+        self._encode = self.needs.dumps(_batches.encode)
 
     def finish(self, node: Node, site: str, write: Callable[..., Any], only: Container[int] | None) -> None:
         """Adds the last stage. write converts the elements of a partition to bytes."""
         self._only = only if isinstance(only, range) else None
-        for earlier in plan.unstored(node):  # in order, because recursion through all of them would be too deep
+        for earlier in _plan.unstored(node):  # in order, because recursion through all of them would be too deep
             if earlier.kind is Kind.SHUFFLE:
                 self._shuffle(earlier)
         stage = self._compute(node) if node.stored is None else self._open(node)
@@ -129,7 +129,7 @@ class Compiler:
         name = f"{len(self.specs):02}-{site.partition(' ')[0].strip('_<>')}"
         self.specs.append({"name": name, **stage.fields, "beside": stage.beside, "pairs": True})
         if runs:
-            self.stages[name] = program.Stage(stage.expression, site, only)
+            self.stages[name] = _program.Stage(stage.expression, site, only)
         return name
 
 
@@ -137,7 +137,7 @@ def overflow(root: Node) -> Node | None:
     """Returns a node to store first if root needs too many stages for one job, and otherwise None."""
     spent, last = 0, None
     chains: dict[Node, int] = {}  # the number of narrow nodes in a row that end at each
-    for node in plan.unstored(root):
+    for node in _plan.unstored(root):
         if node.kind is Kind.NARROW:
             longest = max(node.parents, key=lambda parent: chains.get(parent, 0))
             chains[node] = chains.get(longest, 0) + 1

@@ -20,7 +20,7 @@ from .._files.file_return import Sender
 from .._jobs import environment
 from .._jobs.program import Loaded
 from ..errors import MeshError
-from . import batches, channel, files, hashing, memory, program, taskcontext
+from . import _batches, _channel, _hashing, _memory, _program, files, taskcontext
 from .files import SparkFiles
 
 # By default, an operation may hold this share of a slot's memory. A task has at most a few that hold any.
@@ -39,13 +39,13 @@ _MAX_NAMED = 100
 
 class Worker:
     def __init__(self) -> None:
-        self._channel = channel.Channel()
+        self._channel = _channel.Channel()
         self._directory = os.getcwd()
         self._record = ""  # the CID of self._program
         self._broadcasts: dict[str, Any] = {}  # values by ID
         self._files: dict[str, str] = {}  # digests by name
         self._first = True
-        if fault := hashing.interpreter_fault():
+        if fault := _hashing.interpreter_fault():
             self._give_up(fault)
         self._loaded = Loaded(self._give_up)
         self._home, _ = self._loaded.place_files(os.path.join(self._directory, environment.WORK))
@@ -59,7 +59,7 @@ class Worker:
 
     def serve(self) -> None:
         while header := self._channel.next_task():
-            before = memory.resident()
+            before = _memory.resident()
             try:
                 task = self._run(header)
             except BaseException as e:
@@ -67,9 +67,9 @@ class Worker:
                 return
             taskcontext.enter(None)
             # Memory that a task leaves behind would hide the growth of the next one from its gauges.
-            bloated = task.spilled or (not self._first and memory.resident() > before + task.memory // 2)
+            bloated = task.spilled or (not self._first and _memory.resident() > before + task.memory // 2)
             self._first = False
-            self._channel.end_task(channel.LAST if bloated else channel.DONE)
+            self._channel.end_task(_channel.LAST if bloated else _channel.DONE)
 
     def _run(self, header: dict[str, Any]) -> taskcontext.TaskContext:
         header["variables"] = dict(variable.split("=", 1) for variable in header["env"])
@@ -86,7 +86,7 @@ class Worker:
         if stage.only is None or task.index in stage.only:
             output = self._evaluate(stage.output, header["inputs"] - header["beside"])
         else:
-            output = batches.encode(())
+            output = _batches.encode(())
         for data in output:
             self._channel.write(data)
         self._report_files()
@@ -94,15 +94,15 @@ class Worker:
             self._report(task)
         return task
 
-    def _evaluate(self, expression: program.Expression, first_beside: int) -> Iterable[Any]:
-        if isinstance(expression, program.Read):
+    def _evaluate(self, expression: _program.Expression, first_beside: int) -> Iterable[Any]:
+        if isinstance(expression, _program.Read):
             return self._channel.input(expression.number + first_beside * expression.beside)
         arguments = [self._evaluate(argument, first_beside) for argument in expression.arguments]
         result: Iterable[Any] = pickle.loads(expression.function)(*arguments)
         return result
 
     def _load(self, record: str) -> None:
-        self._program, self._record = program.decode(self._fetch(record)), record
+        self._program, self._record = _program.decode(self._fetch(record)), record
         self._broadcasts = {key: value for key, value in self._broadcasts.items() if key in self._program.broadcasts}
         linecache.cache.update({path: (0, None, lines, path) for path, lines in self._program.sources.items()})
 
@@ -133,22 +133,22 @@ class Worker:
         lost = self._written.pending(lambda path: self._files.pop(path.partition("/")[0], None))
         lost += (self._strays.changes() or [[]])[0]
         if any((fields := {"lost": lost[:_MAX_NAMED], "missed": self._lookups.take()}).values()):
-            self._channel.log.write(f"\n{program.FILES}{json.dumps(fields)}\n")
+            self._channel.log.write(f"\n{_program.FILES}{json.dumps(fields)}\n")
 
     def _report(self, task: taskcontext.TaskContext) -> None:
-        data = batches.dumps(task.updates)
-        if len(data) > program.MAX_UPDATES:
+        data = _batches.dumps(task.updates)
+        if len(data) > _program.MAX_UPDATES:
             raise ValueError(
-                f"a task may add at most {program.MAX_UPDATES >> 20} MiB to accumulators: use aggregate instead"
+                f"a task may add at most {_program.MAX_UPDATES >> 20} MiB to accumulators: use aggregate instead"
             )
-        self._channel.log.write(f"\n{program.UPDATES}{task.tasks} {base64.b64encode(data).decode()}\n")
+        self._channel.log.write(f"\n{_program.UPDATES}{task.tasks} {base64.b64encode(data).decode()}\n")
 
     def _fail(self, error: BaseException) -> None:
         report = traceback.TracebackException.from_exception(error)
         report.stack[:] = [frame for frame in report.stack if "meshnode/spark/" not in frame.filename]
         self._channel.log.write("\n" + "".join(report.format()))
         reason = "".join(report.format_exception_only())[-_MAX_REASON:]
-        self._channel.end_task(channel.FAILED, reason.encode(errors="replace"))
+        self._channel.end_task(_channel.FAILED, reason.encode(errors="replace"))
 
     def _give_up(self, reason: str) -> NoReturn:
         environment.unavailable(reason)

@@ -17,11 +17,11 @@ from .._files import local_files
 from .._jobs import lookup
 from .._system.streams import remove_with
 from ..errors import MeshError
-from . import accumulators, batches, closures, plan, program, stages
+from . import _batches, _closures, _plan, _program, _stages, accumulators
+from ._plan import Node
+from ._shipment import Shipment
 from .conf import SparkConf
 from .job import Finish, Job, SparkException
-from .plan import Node
-from .shipment import Shipment
 
 _DAY = 24 * 3600
 _SECOND_NS = 10**9
@@ -37,7 +37,7 @@ class Action(NamedTuple):
 
     site: str
     finish: Finish | None = None  # None if the job only prepares an action
-    write: Callable[..., Any] = batches.encode  # converts a partition to bytes
+    write: Callable[..., Any] = _batches.encode  # converts a partition to bytes
     only: Container[int] | None = None  # the partitions to compute; a range requires plan.is_separable
     name: str | None = None  # of the job, in place of the context's
     cores: int = 0  # for each task, unless the context has a setting
@@ -99,7 +99,7 @@ class Runner:
             while True:
                 try:
                     with self._storing:
-                        for earlier in () if isinstance(action.only, range) else plan.worth_storing(node):
+                        for earlier in () if isinstance(action.only, range) else _plan.worth_storing(node):
                             self._store(earlier)
                     return self._run(node, action, _KEEP_READ)
                 except _CacheLostError:
@@ -109,7 +109,7 @@ class Runner:
         """Starts one job that computes a node, and does not wait for it."""
         if self.folder is not None:
             raise MeshError("a submitted job needs a node that outlives this program: start one with meshnode start")
-        if stages.overflow(node) is not None:
+        if _stages.overflow(node) is not None:
             raise ValueError(
                 f"{action.site}: the RDD needs too many stages for one job: cache and count an earlier one"
             )
@@ -119,16 +119,16 @@ class Runner:
 
     def count_partitions(self, root: Node) -> int:
         """Returns the exact number of a node's partitions. For files, it asks the node how it splits them."""
-        for node in plan.ancestry(root, lambda node: not node.estimated):
+        for node in _plan.ancestry(root, lambda node: not node.estimated):
             if not node.estimated:
                 continue
-            if node.kind is plan.Kind.SOURCE:
+            if node.kind is _plan.Kind.SOURCE:
                 with api.at(self.folder):
                     planned = local_files.submit("/v1/plan", {"stages": [{"name": "read", **node.fields}]})
                 node.partitions = planned["stages"][0]["tasks"]
             else:
                 counts = [parent.partitions for parent in node.parents]
-                node.partitions = sum(counts) if node.kind is plan.Kind.UNION else counts[0]
+                node.partitions = sum(counts) if node.kind is _plan.Kind.UNION else counts[0]
             node.estimated = False
         return root.partitions
 
@@ -137,11 +137,11 @@ class Runner:
             until = time.time() + self._life
             job = self._run(node, Action(node.site), _KEEP_CACHED)
             sizes = [api.call(f"/v1/files/{part}/size")["bytes"] for part in api.call(f"/v1/jobs/{job.id}/parts")]
-            node.stored = plan.Stored(job.root, sizes, until)
+            node.stored = _plan.Stored(job.root, sizes, until)
 
     def _run(self, node: Node, action: Action, keep: int) -> Job:
         with self._storing:
-            while (earlier := stages.overflow(node)) is not None:
+            while (earlier := _stages.overflow(node)) is not None:
                 self._store(earlier)
         job, compiled = self._submit(node, action, action.name or self._name, keep)
         self._running.add(job)
@@ -164,9 +164,9 @@ class Runner:
             shuffle.computed = True
         return job
 
-    def _submit(self, node: Node, action: Action, name: str | None, keep: int) -> tuple[Job, stages.Compiler]:
+    def _submit(self, node: Node, action: Action, name: str | None, keep: int) -> tuple[Job, _stages.Compiler]:
         self._check_open()
-        compiled = stages.Compiler()
+        compiled = _stages.Compiler()
         compiled.finish(node, action.site, action.write, action.only)
         described = self._describe(compiled, action.finish if name else None)
         shipped = self.shipment.program(compiled.needs.modules)
@@ -185,7 +185,7 @@ class Runner:
             "record": record,
             "require": {"cores": action.cores, **self.require} if action.cores > 1 else self.require,
             "policy": {"wait_for_node": True, "no_backups": not self._speculates},
-            "log_limit": program.LOG_LIMIT if described.accumulates else 0,
+            "log_limit": _program.LOG_LIMIT if described.accumulates else 0,
             "output": api.NO_LIMIT,
             "timeout": self._life * _SECOND_NS,
             "expire": self._life * _SECOND_NS,
@@ -206,18 +206,18 @@ class Runner:
             os.remove(record)
         return Job(job, name or _UNNAMED, described, self.folder), compiled
 
-    def _describe(self, compiled: stages.Compiler, finish: Finish | None) -> program.Program:
+    def _describe(self, compiled: _stages.Compiler, finish: Finish | None) -> _program.Program:
         needs = compiled.needs
         if any(broadcast.destroyed for broadcast in needs.broadcasts.values()):
             raise SparkException("the job uses a broadcast variable that has been destroyed")
-        return program.Program(
+        return _program.Program(
             stages=compiled.stages,
             broadcasts={key: self.shipment.add(str(broadcast.path)) for key, broadcast in needs.broadcasts.items()},
             files={name: (*self.shipment.store(path),) for name, path in self.files.items()},
             sources={path: linecache.getlines(path) for path in needs.sources},
             accumulates=needs.accumulates,
             memory=self._memory,
-            finish=None if finish is None else closures.Needs().dumps(finish),
+            finish=None if finish is None else _closures.Needs().dumps(finish),
         )
 
     def _check_open(self) -> None:

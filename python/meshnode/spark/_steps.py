@@ -16,7 +16,7 @@ import threading
 from collections.abc import Iterable, Iterator, Sequence
 from typing import IO, Any, Callable
 
-from . import hashing, taskcontext
+from . import _hashing, taskcontext
 
 Function = Callable[[Any], Any]
 Step = Callable[..., Iterable[Any]]
@@ -57,7 +57,7 @@ def as_pairs(site: str, elements: Iterable[Any]) -> Iterator[Any]:
         try:
             pair = element[0], element[1]
         except (TypeError, LookupError):
-            hashing.check_pair(element, site)
+            _hashing.check_pair(element, site)
             raise
         yield pair
 

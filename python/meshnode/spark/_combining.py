@@ -8,8 +8,8 @@ from collections.abc import Iterable, Iterator
 from typing import Any, Callable, NamedTuple
 
 from .._system.streams import Extent
-from . import hashing
-from .memory import Gauge, Spill
+from . import _hashing
+from ._memory import Gauge, Spill
 
 # A spill divides the keys among this many buckets. A bucket that is too large is divided again.
 _BUCKETS = 64
@@ -66,7 +66,7 @@ def fill(table: dict[Any, Any], combiner: Combiner, pairs: Pairs) -> None:
             else:
                 table[key] = value if create is None else create(value)
     except (TypeError, ValueError):
-        hashing.check_pair(pair, combiner.site)
+        _hashing.check_pair(pair, combiner.site)
         raise
 
 

@@ -8,13 +8,13 @@ import operator
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Callable, TypeVar
 
-from . import closures, combining, grouping, plan, shuffle, sorting, steps
-from .combining import Combiner
-from .hashing import portable_hash
-from .lineage import Partitioner, check_count
-from .plan import Kind, Node
-from .sorting import KeyFunction
-from .transformations import Transformations, check_fraction, choose_seed
+from . import _closures, _combining, _grouping, _plan, _shuffle, _sorting, _steps
+from ._combining import Combiner
+from ._hashing import portable_hash
+from ._lineage import Partitioner, check_count
+from ._plan import Kind, Node
+from ._sorting import KeyFunction
+from ._transformations import Transformations, check_fraction, choose_seed
 
 if TYPE_CHECKING:
     from .rdd import RDD
@@ -34,26 +34,26 @@ _MAX_GROWTH = 8
 class PairTransformations(Transformations[T]):
     def keys(self) -> RDD[Any]:
         """Returns the key of each pair."""
-        return self._then(steps.mapped, operator.itemgetter(0))
+        return self._then(_steps.mapped, operator.itemgetter(0))
 
     def values(self) -> RDD[Any]:
         """Returns the value of each pair."""
-        return self._then(steps.mapped, operator.itemgetter(1))
+        return self._then(_steps.mapped, operator.itemgetter(1))
 
     def mapValues(self, f: Unary) -> Pairs:
         """Replaces each pair's value with f(value)."""
-        return self._then(steps.values_mapped, f, keeps_keys=True)
+        return self._then(_steps.values_mapped, f, keeps_keys=True)
 
     def flatMapValues(self, f: Callable[[Any], Iterable[Any]]) -> Pairs:
         """Returns a pair with the same key for each item of f(value)."""
-        return self._then(steps.values_flat_mapped, f, keeps_keys=True)
+        return self._then(_steps.values_flat_mapped, f, keeps_keys=True)
 
     def sampleByKey(self, withReplacement: bool, fractions: Mapping[Any, float], seed: int | None = None) -> RDD[T]:
         """Is like sample, with a fraction for each key."""
         for fraction in fractions.values():
             check_fraction(fraction)
         seed = choose_seed(seed)
-        return self._then(steps.sampled, lambda pair: fractions[pair[0]], withReplacement, seed, keeps_keys=True)
+        return self._then(_steps.sampled, lambda pair: fractions[pair[0]], withReplacement, seed, keeps_keys=True)
 
     def partitionBy(self, numPartitions: int | None, partitionFunc: Hash = portable_hash) -> Pairs:
         """Moves each pair to the partition partitionFunc(key) % numPartitions."""
@@ -72,13 +72,13 @@ class PairTransformations(Transformations[T]):
         createCombiner makes a summary of one value, mergeValue adds a value to a summary, and
         mergeCombiners merges two summaries.
         """
-        combiner = Combiner(createCombiner, mergeValue, mergeCombiners, closures.call_site())
+        combiner = Combiner(createCombiner, mergeValue, mergeCombiners, _closures.call_site())
         partitioner = self._partitioner(numPartitions, partitionFunc)
         if partitioner == self.partitioner:
-            return self._then(combining.combine, combiner, keeps_keys=True)
-        divide = functools.partial(shuffle.combined, combiner, *partitioner)
+            return self._then(_combining.combine, combiner, keeps_keys=True)
+        divide = functools.partial(_shuffle.combined, combiner, *partitioner)
         shuffled = self._shuffled(divide, partitioner.numPartitions, partitioner)
-        return shuffled._then(combining.combine, combiner.merging(), keeps_keys=True)
+        return shuffled._then(_combining.combine, combiner.merging(), keeps_keys=True)
 
     def reduceByKey(self, func: Binary, numPartitions: int | None = None, partitionFunc: Hash = portable_hash) -> Pairs:
         """Returns a pair for each key, whose values are combined with an associative and commutative function."""
@@ -108,7 +108,7 @@ class PairTransformations(Transformations[T]):
     def groupByKey(self, numPartitions: int | None = None, partitionFunc: Hash = portable_hash) -> Pairs:
         """Returns each key with an iterable of its values, which need not fit in memory."""
         return self.partitionBy(numPartitions, partitionFunc)._then(
-            grouping.group, closures.call_site(), keeps_keys=True
+            _grouping.group, _closures.call_site(), keeps_keys=True
         )
 
     def groupBy(
@@ -123,32 +123,32 @@ class PairTransformations(Transformations[T]):
 
     def cogroup(self, other: RDD[Any], numPartitions: int | None = None) -> Pairs:
         """Returns (key, (values here, values in other)) for each key of either RDD."""
-        return self._together([other], numPartitions, grouping.cogroup)
+        return self._together([other], numPartitions, _grouping.cogroup)
 
     def groupWith(self, other: RDD[Any], *others: RDD[Any]) -> Pairs:
         """Is like cogroup, for any number of RDDs."""
-        return self._together([other, *others], None, grouping.cogroup)
+        return self._together([other, *others], None, _grouping.cogroup)
 
     def join(self, other: RDD[Any], numPartitions: int | None = None) -> Pairs:
         """Returns (key, (value, other value)) for every two pairs with equal keys."""
-        return self._together([other], numPartitions, grouping.join, False, False)
+        return self._together([other], numPartitions, _grouping.join, False, False)
 
     def leftOuterJoin(self, other: RDD[Any], numPartitions: int | None = None) -> Pairs:
         """Is like join, but keeps the keys that other lacks, with None as its value."""
-        return self._together([other], numPartitions, grouping.join, True, False)
+        return self._together([other], numPartitions, _grouping.join, True, False)
 
     def rightOuterJoin(self, other: RDD[Any], numPartitions: int | None = None) -> Pairs:
         """Is like join, but keeps the keys that only other has, with None as the first value."""
-        return self._together([other], numPartitions, grouping.join, False, True)
+        return self._together([other], numPartitions, _grouping.join, False, True)
 
     def fullOuterJoin(self, other: RDD[Any], numPartitions: int | None = None) -> Pairs:
         """Is like join, but keeps the keys that either side lacks, with None as that side's value."""
-        return self._together([other], numPartitions, grouping.join, True, True)
+        return self._together([other], numPartitions, _grouping.join, True, True)
 
     def subtractByKey(self, other: RDD[Any], numPartitions: int | None = None) -> RDD[T]:
         """Returns the pairs whose keys other lacks."""
         groups = self.cogroup(other.mapValues(lambda _: None), numPartitions)
-        return groups._then(steps.values_flat_mapped, lambda sides: () if sides[1] else sides[0], keeps_keys=True)
+        return groups._then(_steps.values_flat_mapped, lambda sides: () if sides[1] else sides[0], keeps_keys=True)
 
     def subtract(self, other: RDD[Any], numPartitions: int | None = None) -> RDD[T]:
         """Returns the elements that other lacks."""
@@ -162,16 +162,16 @@ class PairTransformations(Transformations[T]):
         self, ascending: bool | None = True, numPartitions: int | None = None, keyfunc: KeyFunction = None
     ) -> RDD[T]:
         """Sorts the pairs by key, or by keyfunc(key)."""
-        count, site, ascending = self._count(numPartitions), closures.call_site(), bool(ascending)
+        count, site, ascending = self._count(numPartitions), _closures.call_site(), bool(ascending)
         if count == 1:
-            ranges = self._shuffled(functools.partial(shuffle.in_order, 1), 1)
+            ranges = self._shuffled(functools.partial(_shuffle.in_order, 1), 1)
         else:
             source = self._once()
-            samples = source._then(sorting.sample, keyfunc, count)._to_node()
-            boundaries = Node(Kind.GATHER, site, [samples], functools.partial(sorting.boundaries, count), 1)
-            divide = functools.partial(shuffle.by_range, site, count, keyfunc, ascending)
+            samples = source._then(_sorting.sample, keyfunc, count)._to_node()
+            boundaries = Node(Kind.GATHER, site, [samples], functools.partial(_sorting.boundaries, count), 1)
+            divide = functools.partial(_shuffle.by_range, site, count, keyfunc, ascending)
             ranges = source._shuffled(divide, count, beside=boundaries)
-        return ranges._then(sorting.sort, keyfunc, ascending)
+        return ranges._then(_sorting.sort, keyfunc, ascending)
 
     def sortBy(self, keyfunc: Callable[[T], Any], ascending: bool = True, numPartitions: int | None = None) -> RDD[T]:
         """Sorts the elements by keyfunc(element)."""
@@ -185,7 +185,7 @@ class PairTransformations(Transformations[T]):
         keyfunc: KeyFunction = None,
     ) -> RDD[T]:
         """Is like partitionBy, and sorts each partition by key."""
-        return self.partitionBy(numPartitions, partitionFunc)._then(sorting.sort, keyfunc, ascending, keeps_keys=True)
+        return self.partitionBy(numPartitions, partitionFunc)._then(_sorting.sort, keyfunc, ascending, keeps_keys=True)
 
     def _as_keys(self) -> Pairs:
         return self._then(lambda elements: ((element, 0) for element in elements))
@@ -194,7 +194,7 @@ class PairTransformations(Transformations[T]):
         """Returns the number of partitions after a shuffle."""
         if count is not None:
             return check_count(count)
-        return min(self.ctx.parallelism or default or self._estimate(), plan.MAX_PARTITIONS)
+        return min(self.ctx.parallelism or default or self._estimate(), _plan.MAX_PARTITIONS)
 
     def _partitioner(self, count: int | None, function: Hash) -> Partitioner:
         return Partitioner(self._count(count), portable_hash if function is hash else function)
@@ -202,20 +202,20 @@ class PairTransformations(Transformations[T]):
     def _partitioned(self, partitioner: Partitioner) -> Pairs:
         if partitioner == self.partitioner:
             return self._then(iter, keeps_keys=True)
-        divide = functools.partial(shuffle.by_key, closures.call_site(), *partitioner)
+        divide = functools.partial(_shuffle.by_key, _closures.call_site(), *partitioner)
         return self._shuffled(divide, partitioner.numPartitions, partitioner)
 
     def _together(
         self, others: Sequence[RDD[Any]], count: int | None, function: Callable[..., Any], *flags: bool
     ) -> Pairs:
         """Partitions RDDs alike, and passes their partitions to a function. One that already is does not move."""
-        rdds, site = [self, *others], closures.call_site()
+        rdds, site = [self, *others], _closures.call_site()
         known = [rdd.partitioner for rdd in rdds if rdd.partitioner and count in (None, rdd.partitioner.numPartitions)]
-        most = max(_MAX_GROWTH, self.ctx.defaultParallelism, plan.width([rdd._pending()[0] for rdd in rdds]))
+        most = max(_MAX_GROWTH, self.ctx.defaultParallelism, _plan.width([rdd._pending()[0] for rdd in rdds]))
         default = Partitioner(self._count(count, min(most, sum(rdd._estimate() for rdd in rdds))), portable_hash)
         partitioner = max(known, key=operator.itemgetter(0), default=default)
         inputs = [
-            rdd if rdd.partitioner == partitioner else rdd._then(steps.as_pairs, site)._partitioned(partitioner)
+            rdd if rdd.partitioner == partitioner else rdd._then(_steps.as_pairs, site)._partitioned(partitioner)
             for rdd in rdds
         ]
         return self._zipped(inputs, functools.partial(function, site, *flags), partitioner)

@@ -14,7 +14,7 @@ from typing import Any
 import cloudpickle
 
 from .._system.streams import Extent, ScratchFile
-from . import batches, taskcontext
+from . import _batches, taskcontext
 
 # A gauge checks the memory about this often, and at least once per _MAX_RUN elements.
 _RUN_SECONDS = 0.002
@@ -78,8 +78,8 @@ class Spill(ScratchFile):
     def __init__(self) -> None:
         super().__init__(taskcontext.current().directory)
 
-    def write(self, elements: Iterable[Any], size: int = batches.BATCH_BYTES) -> list[Extent]:
-        return [self.append(data) for data in batches.in_batches(dumps, elements, size)]
+    def write(self, elements: Iterable[Any], size: int = _batches.BATCH_BYTES) -> list[Extent]:
+        return [self.append(data) for data in _batches.in_batches(dumps, elements, size)]
 
     def load(self, extent: Extent) -> Any:
         return pickle.loads(self.read(extent))

@@ -9,8 +9,8 @@ import operator
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from . import hashing, memory
-from .combining import Buckets, Pairs
+from . import _hashing, _memory
+from ._combining import Buckets, Pairs
 from .resultiterable import ResultIterable, Segment, SpilledIterable
 
 # Spilled values are pickled in segments of this many. A segment of more bytes stays on disk until
@@ -26,7 +26,7 @@ class _Groups:
         self.tables: list[dict[Any, ResultIterable]] = [collections.defaultdict(ResultIterable) for _ in range(sides)]
         self.buckets: Buckets | None = None  # set once the groups have spilled
         self._site = site
-        self._gauge = memory.Gauge()
+        self._gauge = _memory.Gauge()
 
     def add(self, side: int, pairs: Pairs) -> None:
         table, pair = self.tables[side], (None, None)
@@ -38,7 +38,7 @@ class _Groups:
                 if self._gauge.full():
                     self._spill()
         except (TypeError, ValueError):
-            hashing.check_pair(pair, self._site)
+            _hashing.check_pair(pair, self._site)
             raise
 
     def items(self) -> Iterator[tuple[Any, tuple[Any, ...]]]:
@@ -56,12 +56,12 @@ class _Groups:
             table.clear()
         self._gauge.emptied()
 
-    def _parts(self, spill: memory.Spill, side: int, key: Any) -> list[tuple[int, int, Segment]]:
+    def _parts(self, spill: _memory.Spill, side: int, key: Any) -> list[tuple[int, int, Segment]]:
         """Returns the side, the length and the segment of each part of a key's values."""
         values, parts = self.tables[side][key], []
         for start in range(0, len(values), _SEGMENT_LENGTH):
             part = values[start : start + _SEGMENT_LENGTH]
-            data = memory.dumps(part)
+            data = _memory.dumps(part)
             segment: Segment = data if len(data) <= _MAX_INLINE else spill.append(data)
             parts.append((side, len(part), segment))
         return parts

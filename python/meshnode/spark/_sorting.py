@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator
 from typing import Any, Callable, Optional
 
 from . import taskcontext
-from .memory import Gauge, Spill
+from ._memory import Gauge, Spill
 
 # The keys that are sampled for each sorted partition, and the fewest that a task contributes.
 _SAMPLES_PER_PARTITION = 100

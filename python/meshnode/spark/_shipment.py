@@ -16,7 +16,7 @@ from .._files.contents import Archive, FileSet, is_key, memos, read
 from .._jobs import archives, program as shipping
 from .._packages import package_source
 from .._pickling import versions
-from . import paths
+from . import _paths
 
 # Content is sent again well before its pin expires.
 _FRESH_SECONDS = archives.PIN_SECONDS // 2
@@ -49,7 +49,7 @@ class Shipment:
             if self._shipped is None or not current:
                 self._shipped = shipping.ship(
                     self._value,
-                    f"{__package__}.worker",
+                    f"{__package__}._worker",
                     tempfile.mkdtemp(dir=self._directory),
                     env=self._env,
                     packages=self._packages,
@@ -89,7 +89,7 @@ class Shipment:
         return (self._modules | loaded).difference(getattr(sys, "stdlib_module_names", ()))  # new in Python 3.10
 
 
-def snapshot(source: paths.Entry, directory: str) -> str:
+def snapshot(source: _paths.Entry, directory: str) -> str:
     """Copies a file or a directory into a local directory, and returns the copy's path."""
     root, name = os.path.split(source.location.path)
     if not name:

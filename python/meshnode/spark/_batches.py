@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator
 from typing import Any, Callable
 
 from ..errors import MeshError
-from . import hashing
+from . import _hashing
 
 # A list of elements; a list of keys and one of values; a fragment of the next batch; the end of a partition.
 ROWS, COLUMNS, _FRAGMENT, _END = b"r", b"c", b"+", b"."
@@ -91,7 +91,7 @@ def _load(kind: bytes, data: bytes) -> Iterable[Any]:
         return rows
     keys, values, hashes = pickle.loads(data)
     if hashes is not None:
-        hashing.verify(keys, hashes)
+        _hashing.verify(keys, hashes)
     return zip(keys, values)
 
 

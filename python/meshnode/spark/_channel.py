@@ -12,7 +12,7 @@ from typing import Any
 
 from .._system.streams import take_standard_streams, text_stream, write_all
 from .._wire import frames
-from . import batches
+from . import _batches
 
 TASK, DATA, READ, OUTPUT, LOG, DONE, LAST, FAILED = b"T", b"D", b"R", b"O", b"L", b"E", b"X", b"F"
 
@@ -92,4 +92,4 @@ class Input:
         self.chunks = chunks
 
     def __iter__(self) -> Iterator[Any]:
-        return batches.elements(self.chunks)
+        return _batches.elements(self.chunks)

@@ -9,10 +9,10 @@ from collections.abc import Container, Sequence
 from typing import TYPE_CHECKING, Any, Callable, Generic, NamedTuple, NoReturn, TypeVar, cast
 
 from .._client import api
-from . import batches, closures, plan, steps
+from . import _batches, _closures, _plan, _steps
+from ._plan import Kind, Node
+from ._runner import Action
 from .job import Finish, Job
-from .plan import Kind, Node
-from .runner import Action
 from .storagelevel import StorageLevel
 
 if TYPE_CHECKING:
@@ -32,7 +32,7 @@ class Partitioner(NamedTuple):
     partitionFunc: Callable[[Any], int]
 
 
-def check_count(count: int, limit: int = plan.MAX_PARTITIONS) -> int:
+def check_count(count: int, limit: int = _plan.MAX_PARTITIONS) -> int:
     count = int(count) if isinstance(count, float) else operator.index(count)
     if not 1 <= count <= limit:
         raise ValueError(f"the number of partitions must be from 1 to {limit:,}, not {count}")
@@ -50,7 +50,7 @@ class Lineage(Generic[T]):
         self,
         ctx: SparkContext,
         origin: Node | Lineage[Any],
-        step: steps.Step | None = None,
+        step: _steps.Step | None = None,
         partitioner: Partitioner | None = None,
     ) -> None:
         self.ctx = ctx
@@ -58,7 +58,7 @@ class Lineage(Generic[T]):
         self._node = origin if isinstance(origin, Node) else None
         self._parent = None if isinstance(origin, Node) else origin
         self._step = step
-        self._site = closures.call_site()
+        self._site = _closures.call_site()
         self._id = next(_ids)
         self._name: str | None = None
         self._level = StorageLevel.NONE
@@ -94,7 +94,7 @@ class Lineage(Generic[T]):
 
     def toDebugString(self) -> bytes:
         """Describes the steps that compute this RDD, a line for each."""
-        nodes = reversed(plan.ancestry(self._to_node(), lambda node: node.stored is not None))
+        nodes = reversed(_plan.ancestry(self._to_node(), lambda node: node.stored is not None))
         lines = (f"({n.partitions}) {n.kind.value}: {n.site}{' [stored]' if n.stored else ''}" for n in nodes)
         return "\n".join(lines).encode()
 
@@ -144,11 +144,11 @@ class Lineage(Generic[T]):
     def run(
         self,
         finish: Finish | None = None,
-        write: Callable[..., Any] = batches.encode,
+        write: Callable[..., Any] = _batches.encode,
         only: Container[int] | None = None,
     ) -> Job:
         """Computes this RDD, and returns the finished job. It is not part of PySpark's interface."""
-        return self.ctx.runner.run(self._to_node(), Action(closures.call_site(), finish, write, only))
+        return self.ctx.runner.run(self._to_node(), Action(_closures.call_site(), finish, write, only))
 
     def concatenated(self, others: Sequence[Lineage[T]]) -> RDD[T]:
         """Returns the union of this RDD and others. It is not part of PySpark's interface."""
@@ -158,11 +158,11 @@ class Lineage(Generic[T]):
         nodes = []
         for node in (rdd._to_node() for rdd in everyone):  # a loop of unions must not copy its data in every round
             nodes += node.members if node.members and not node.cached and node.stored is None else [node]
-        union = plan.union(closures.call_site(), nodes)
+        union = _plan.union(_closures.call_site(), nodes)
         union.members = nodes
         return self._new(union)
 
-    def _act(self, finish: Callable[[Job], U], write: Callable[..., Any] = batches.encode) -> U:
+    def _act(self, finish: Callable[[Job], U], write: Callable[..., Any] = _batches.encode) -> U:
         """Runs an action. finish must be picklable, so that another program can attach to the job."""
         job = self.run(finish, write)
         with api.at(job.folder):
@@ -180,7 +180,7 @@ class Lineage(Generic[T]):
         self, divide: Callable[..., Any], count: int, partitioner: Partitioner | None = None, beside: Node | None = None
     ) -> RDD[Any]:
         return self._new(
-            Node(Kind.SHUFFLE, closures.call_site(), [self._to_node()], divide, count, beside), partitioner
+            Node(Kind.SHUFFLE, _closures.call_site(), [self._to_node()], divide, count, beside), partitioner
         )
 
     def _zipped(
@@ -188,7 +188,7 @@ class Lineage(Generic[T]):
     ) -> RDD[Any]:
         """Returns an RDD whose partitions are a function of the same partition of several RDDs."""
         return self._new(
-            Node(Kind.NARROW, closures.call_site(), [rdd._to_node() for rdd in rdds], function), partitioner
+            Node(Kind.NARROW, _closures.call_site(), [rdd._to_node() for rdd in rdds], function), partitioner
         )
 
     def _estimate(self) -> int:
@@ -199,7 +199,7 @@ class Lineage(Generic[T]):
         """Makes later RDDs start from this one's node, so that its functions keep their variables after unpersist."""
         self._parent = self._step = None
 
-    def _pending(self) -> tuple[Node, list[steps.Step]]:
+    def _pending(self) -> tuple[Node, list[_steps.Step]]:
         """Returns the nearest node that this RDD must start from, and the steps after it."""
         rdd: Lineage[Any] = self
         later = []
@@ -212,5 +212,5 @@ class Lineage(Generic[T]):
     def _to_node(self) -> Node:
         start, later = self._pending()
         if self._node is None or (later and self._node.parents[0] is not start):  # an ancestor has been cached since
-            self._node = Node(Kind.NARROW, self._site, [start], functools.partial(steps.fused, later))
+            self._node = Node(Kind.NARROW, self._site, [start], functools.partial(_steps.fused, later))
         return self._node

@@ -9,15 +9,15 @@ import tempfile
 
 from .._client import api
 from .._files import local_files
-from . import paths
+from . import _paths
+from ._paths import Location
 from .job import Job
-from .paths import Location
 
 _MARKER = "_SUCCESS"
 
 
 def check_absent(target: Location) -> None:
-    if paths.look_up(target) is not None:
+    if _paths.look_up(target) is not None:
         raise FileExistsError(errno.EEXIST, "the output directory already exists: remove it first", str(target))
 
 

@@ -8,7 +8,7 @@ import time
 from collections.abc import Sequence
 from typing import Any, Callable, NamedTuple
 
-from . import closures
+from . import _closures
 
 # These limits are those of the Go package protocol.
 MAX_PARTITIONS = 4096
@@ -56,12 +56,12 @@ class Node:
         self.site = site
         self.parents = parents
         self.beside = beside
-        self.closure = None if function is None else closures.capture(function, site)
+        self.closure = None if function is None else _closures.capture(function, site)
         # If the lineage starts at files, only the node knows the exact number; see Runner.count_partitions.
         self.partitions: int = parents[0].partitions if partitions is None else partitions
         self.estimated: bool = kind in (Kind.NARROW, Kind.UNION) and any(parent.estimated for parent in parents)
         self.fields: dict[str, Any] = {}  # of a source's stage
-        self.needs = closures.Needs()  # of a source's data
+        self.needs = _closures.Needs()  # of a source's data
         self.members: list[Node] = []  # of a union, however many nodes it takes to join them
         self.cached = False
         self.computed = False  # whether a job has run this shuffle

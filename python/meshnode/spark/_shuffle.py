@@ -9,9 +9,9 @@ import operator
 from collections.abc import Iterable, Iterator
 from typing import Any, Callable
 
-from . import batches, combining, hashing, taskcontext
-from .combining import Combiner, Pairs
-from .sorting import KeyFunction
+from . import _batches, _combining, _hashing, taskcontext
+from ._combining import Combiner, Pairs
+from ._sorting import KeyFunction
 
 # A task divides about this many bytes at a time.
 _ROUND_BYTES = 4 << 20
@@ -25,11 +25,11 @@ def by_key(site: str, count: int, function: Callable[[Any], int], pairs: Pairs) 
             keys, values = [key for key, _ in batch], [value for _, value in batch]
         except (TypeError, ValueError):
             for pair in batch:
-                hashing.check_pair(pair, site)
+                _hashing.check_pair(pair, site)
             raise
         return _divide(site, count, function, keys, values)
 
-    return batches.in_batches(divide, pairs, _ROUND_BYTES)
+    return _batches.in_batches(divide, pairs, _ROUND_BYTES)
 
 
 def combined(combiner: Combiner, count: int, function: Callable[[Any], int], pairs: Pairs) -> Iterator[bytes]:
@@ -38,8 +38,8 @@ def combined(combiner: Combiner, count: int, function: Callable[[Any], int], pai
     def divide(values: Iterator[Any], keys: list[Any]) -> bytes:
         return _divide(combiner.site, count, function, keys, list(itertools.islice(values, len(keys))))
 
-    for table in combining.tables(combiner, pairs):
-        yield from batches.in_batches(functools.partial(divide, iter(table.values())), table, _ROUND_BYTES)
+    for table in _combining.tables(combiner, pairs):
+        yield from _batches.in_batches(functools.partial(divide, iter(table.values())), table, _ROUND_BYTES)
 
 
 def by_range(
@@ -63,34 +63,34 @@ def in_turn(count: int, elements: Iterable[Any]) -> Iterator[bytes]:
     def deal(batch: list[Any]) -> bytes:
         nonlocal turn
         data = b"".join(
-            batches.record(batches.ROWS, batches.dumps(batch[i::count]), (turn + i) % count)
+            _batches.record(_batches.ROWS, _batches.dumps(batch[i::count]), (turn + i) % count)
             for i in range(min(count, len(batch)))
         )
         turn += len(batch)
         return data
 
-    return batches.in_batches(deal, elements, _ROUND_BYTES)
+    return _batches.in_batches(deal, elements, _ROUND_BYTES)
 
 
 def in_order(count: int, elements: Iterable[Any]) -> Iterator[bytes]:
     """Sends all elements to one partition, which neighboring tasks share."""
     task = taskcontext.current()
     partition = ((task.index + 1) * count - 1) // task.tasks
-    return (batches.record(batches.ROWS, data, partition) for data in batches.in_batches(batches.dumps, elements))
+    return (_batches.record(_batches.ROWS, data, partition) for data in _batches.in_batches(_batches.dumps, elements))
 
 
 def _divide(site: str, count: int, function: Callable[[Any], int], keys: list[Any], values: list[Any]) -> bytes:
     witnessed = False
-    if function is not hashing.portable_hash:
+    if function is not _hashing.portable_hash:
         hashes = [operator.index(function(key)) for key in keys]
-    elif hashing.is_plain(keys):
+    elif _hashing.is_plain(keys):
         hashes = list(map(hash, keys))
     else:
         try:
             hashes = list(map(function, keys))
         except TypeError:
             for key in keys:
-                hashing.check_key(key, site)
+                _hashing.check_key(key, site)
             raise
         witnessed = count > 1  # the receiver checks that it computes the same hashes
     positions: list[list[int]] = [[] for _ in range(count)]
@@ -105,5 +105,5 @@ def _divide(site: str, count: int, function: Callable[[Any], int], keys: list[An
                 else operator.itemgetter(slice(chosen[0], chosen[0] + 1))
             )
             columns = pick(keys), pick(values), pick(hashes) if witnessed else None
-            records.append(batches.record(batches.COLUMNS, batches.dumps(columns), partition))
+            records.append(_batches.record(_batches.COLUMNS, _batches.dumps(columns), partition))
     return b"".join(records)
