@@ -24,7 +24,7 @@ def _made_private(package: str, modules: str) -> dict[str, str]:
     return {f"{package}.{name}": f"{package}._{name}" for name in modules.split()}
 
 
-# The current path of each module that has moved, by its first path. Both omit _PREFIX.
+# The current path of each module that has moved, by its earlier paths, the oldest first. All omit _PREFIX.
 _MOVED = {
     **_into("_cache", "array_digests digests file_reads package_digests references"),
     **_into("_caller", "groups launch other_platforms program uv_builds worker_file worker_group"),
@@ -37,7 +37,7 @@ _MOVED = {
     **_into("_jobs", "supervisor task written", earlier="jobs."),
     **_into("_packages", "distributions modules package_choice package_source wheel_tags"),
     **_into("_pickling", "blob_cache blob_store blobs classes definitions imported large_results memmaps messages"),
-    **_into("_pickling", "parcels recipes snapshots standard unpickling usage values"),
+    **_into("_pickling", "recipes snapshots standard unpickling usage values"),
     **_into("_sync", "hosted pipe_host shares sync_hosts"),
     **_into("_system", "machine output sandbox"),
     **_into("_wire", "frames link"),
@@ -47,13 +47,15 @@ _MOVED = {
     **_made_private("spark", "summaries transformations unsupported worker"),
     "jobs.client": "_client.api",
     "jobs.job": "jobs",
+    "parcels": "_pickling.split_pickles",
+    "_pickling.parcels": "_pickling.split_pickles",
     "worker": "_worker.loop",
     "worker_output": "_worker.output",
     "worker_python": "_worker.interpreter",
     "worker_setup": "_worker.startup",
 }
 _CURRENT = {_PREFIX + first: _PREFIX + current for first, current in _MOVED.items()}
-_FIRST = {current: first for first, current in _CURRENT.items()}
+_FIRST = {current: first for first, current in reversed(_CURRENT.items())}
 
 
 def first_path(module: str) -> str:

@@ -8,7 +8,7 @@ from typing import Any, Generic, TypeVar
 from ._pickling import blob_cache, messages
 from ._pickling.blob_store import store
 from ._pickling.blobs import Blob
-from ._pickling.parcels import Parcel, Writer
+from ._pickling.split_pickles import SplitPickle, Writer
 from ._pickling.values import Packer
 
 T = TypeVar("T")
@@ -22,15 +22,15 @@ class Handle(Generic[T]):
 
     def __init__(self, value: T) -> None:
         writer = Writer(store.add)
-        packer = Packer(writer, messages.carrier_of, buffer_callback=writer.buffer)
+        packer = Packer(writer, messages.resource_reducer_for, buffer_callback=writer.buffer)
         packer.dump(value)
         data = writer.finish(_MIN_SHARED)
-        self._parcel = Parcel(data, [], []) if isinstance(data, bytes) else data
+        self._split = SplitPickle(data, [], []) if isinstance(data, bytes) else data
         self._uses, self._dynamic, self._held, self._here = packer.uses, packer.dynamic, packer.held, packer.here
 
     def get(self) -> T:
         """Returns a new copy of the value."""
-        value: T = self._parcel.map(Blob.copy).load()
+        value: T = self._split.map(Blob.copy).load()
         return value
 
     def __reduce__(self) -> Any:
@@ -43,15 +43,15 @@ class Handle(Generic[T]):
     def __deepcopy__(self, memo: Any) -> Handle[T]:
         return self
 
-    def _carry(self, packer: Any) -> Any:
+    def _reduce_resource(self, packer: Any) -> Any:
         if packer.blobs is None:
             return self.__reduce__()
-        packer.blobs += self._parcel.references()
+        packer.blobs += self._split.references()
         packer.uses.update(self._uses)
         packer.held += self._held
         packer.dynamic = packer.dynamic or self._dynamic
         packer.here = packer.here or self._here
-        return blob_cache.load, (self._parcel,)
+        return blob_cache.load, (self._split,)
 
 
 def put(value: T) -> Handle[T]:
@@ -66,4 +66,4 @@ def put(value: T) -> Handle[T]:
     return Handle(value)
 
 
-messages.carriers[Handle] = lambda packer, handle: handle._carry(packer)
+messages.resource_reducers[Handle] = lambda packer, handle: handle._reduce_resource(packer)

@@ -112,4 +112,4 @@ def _reduce_name(packer: Any, name: BlockName) -> Any:
     return BlockName, (str(name),)
 
 
-messages.carriers[BlockName] = _reduce_name
+messages.resource_reducers[BlockName] = _reduce_name

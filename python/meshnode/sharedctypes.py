@@ -252,7 +252,7 @@ def _share(kind: Any, *args: Any) -> Any:
 def _shared_type(kind: Any) -> Any:
     """Returns a subclass of a ctypes type whose instances are pickled as references."""
     shared = type(kind)(kind.__name__, (kind,), {"__module__": __name__})
-    messages.carriers[shared] = _reduce
+    messages.resource_reducers[shared] = _reduce
     return shared
 
 

@@ -23,7 +23,7 @@ from meshnode.spark.job import TaskFailedError
 class Runner:
     """Stands for the runner of meshnode.spark. A CID is the index of some stored bytes."""
 
-    folder = None
+    node_directory = None
 
     def __init__(self, directory):
         self.require = {"memory": 1 << 30}

@@ -39,9 +39,9 @@ class TestStore(unittest.TestCase):
             self.store.make_room()
         self.assertEqual([reference() is None for reference in references], [True] * 4)
         for number in range(4):
-            parcel = self.store.encoded(number)
-            assert parcel is not None
-            for value in (parcel.load(), self.load(number)):
+            split = self.store.encoded(number)
+            assert split is not None
+            for value in (split.load(), self.load(number)):
                 self.assertEqual((value["array"].sum(), len(value["text"])), (number * MIB, number * MIB))
                 self.assertTrue(value["array"].flags.writeable)
         self.store.drop(range(4))

@@ -23,7 +23,7 @@ from standin import StandIn
 
 import meshnode
 from meshnode import Pool
-from meshnode._pickling import blob_store, blobs, parcels
+from meshnode._pickling import blob_store, blobs, split_pickles
 
 try:
     import numpy
@@ -31,7 +31,7 @@ except ImportError:
     numpy = None  # type: ignore[assignment]
 
 LIMIT = 60
-SIZE = 2 * parcels.LARGE + 24
+SIZE = 2 * split_pickles.LARGE + 24
 
 
 class Buffer:
@@ -204,7 +204,7 @@ class TestOneMachine(unittest.TestCase):
             self.check_round_trip(self.pool)
 
     def test_few_descriptors(self) -> None:
-        buffers = [Buffer(bytearray([i]) * parcels.LARGE) for i in range(40)]
+        buffers = [Buffer(bytearray([i]) * split_pickles.LARGE) for i in range(40)]
         with limited(resource.RLIMIT_NOFILE, len(os.listdir("/dev/fd")) + 25):
             results = self.pool.map(tasks.same, buffers, 1)
             os.close(os.dup(0))

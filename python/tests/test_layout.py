@@ -13,6 +13,7 @@ from pathlib import Path
 import meshnode
 from meshnode import _aliases, jobs
 from meshnode._cache import digests
+from meshnode._pickling import split_pickles
 from meshnode.spark import _program
 
 ROOT = Path(meshnode.__file__).parent
@@ -153,6 +154,12 @@ class TestMovedModules(unittest.TestCase):
         )
         self.assertEqual(pickle.loads(handle), 7)
         self.assertEqual(repr(pickle.loads(status)), repr(jobs.Status("finished", 3, 2, 1, 0, "")))
+
+    def test_renamed_class_loads(self) -> None:
+        for module in ("meshnode.parcels", "meshnode._pickling.parcels"):
+            with self.subTest(module):
+                self.assertIs(pickle.loads(f"c{module}\nParcel\n.".encode()), split_pickles.SplitPickle)
+        self.assertEqual(_aliases.first_path(split_pickles.__name__), "meshnode.parcels")
 
     def test_handle_is_stored_in_a_form_that_the_release_loads(self) -> None:
         stored = pickle.dumps(meshnode.put(7))

@@ -18,7 +18,7 @@ from meshnode import Pool, Process, node
 
 if __name__ == "__main__":
     with Pool(3) as pool:
-        print(pool.map(abs, [-1, 2]), len(pool._pool), node._private[0].folder, flush=True)
+        print(pool.map(abs, [-1, 2]), len(pool._pool), node._private[0].directory, flush=True)
     if len(sys.argv) > 1:
         os.kill(os.getpid(), signal.SIGKILL)
     Process(target=print, args=("printed at the end",)).start()
@@ -60,7 +60,7 @@ with Pool(1) as pool:
 own = node._private[0]
 node._STOP_SECONDS = 1
 os.kill(own._process.pid, signal.SIGSTOP)
-print(own.folder)
+print(own.directory)
 """
 
 # HOME belongs to another user. The error is simulated, because root can read any directory.

@@ -89,7 +89,7 @@ def once(path, then):
 
 def slots():
     """Returns those of the private node, which has more than num_cpus."""
-    return api.slots(ray._resources.peers(ray._session.client().folder))
+    return api.slots(ray._resources.peers(ray._session.client().directory))
 
 
 def wait_until(ready):
@@ -153,7 +153,7 @@ class TestTasks(RayTest):
         self.assertEqual(len(set(pids)), 6)
         self.assertEqual(list(numbers), [random.Random(depth).random() for depth in range(6)])
         self.assertEqual(set(threads), {"MainThread"})
-        with mock.patch.object(ray._seats, "_IDLE_SECONDS", 0):
+        with mock.patch.object(ray._shared_slots, "_IDLE_SECONDS", 0):
             wait_until(lambda: all(map(is_gone, pids[:-1])))
 
     def test_a_result_outlives_the_wait_during_which_it_was_made(self):
@@ -161,7 +161,7 @@ class TestTasks(RayTest):
             large, small = call.remote(lambda: [ray.put(bytes(1 << 20))]), call.remote(lambda: None)
             return ray.get([large, small])[0]
 
-        with mock.patch.object(ray._seats, "_IDLE_SECONDS", 0):
+        with mock.patch.object(ray._shared_slots, "_IDLE_SECONDS", 0):
             (ref,) = ray.get(call.remote(parent))
             ray.get(call.remote(time.sleep, 0.3))
             self.assertEqual(len(ray.get(ref)), 1 << 20)
@@ -176,7 +176,7 @@ class TestTasks(RayTest):
         self.assertEqual(ray.get([call.remote(arrive, box, [gate]) for _ in range(6)]), [None] * 6)
 
     def test_a_waiting_task_keeps_its_memory(self):
-        (peer,) = ray._resources.peers(ray._session.client().folder)
+        (peer,) = ray._resources.peers(ray._session.client().directory)
         small, large = (call.options(memory=int(peer["memory"] * share), max_retries=0) for share in (0.01, 0.6))
         self.assertEqual(ray.get(small.remote(lambda: ray.get(small.remote(abs, -1)))), 1)
         box = Box.remote()
@@ -187,14 +187,16 @@ class TestTasks(RayTest):
 
         outdated = [{**peer, "free_memory": peer["memory"]}]
         with contextlib.ExitStack() as stack:
-            stack.enter_context(mock.patch.object(ray._seats, "_STUCK_SECONDS", 0.1))
+            stack.enter_context(mock.patch.object(ray._shared_slots, "_STUCK_SECONDS", 0.1))
             stack.enter_context(mock.patch.object(ray._resources, "peers", return_value=outdated))
-            open_deputy = stack.enter_context(mock.patch.object(ray._teams.Teams, "open_deputy", side_effect=OSError))
+            open_extra_worker = stack.enter_context(
+                mock.patch.object(ray._teams.WorkerPools, "open_extra_worker", side_effect=OSError)
+            )
             self.assertEqual(len(set(ray.get([large.remote(pause), large.remote(pause)]))), 1)
-        open_deputy.assert_not_called()
+        open_extra_worker.assert_not_called()
 
     def test_a_task_that_is_evicted_while_it_waits_is_lost(self):
-        (peer,) = ray._resources.peers(ray._session.client().folder)
+        (peer,) = ray._resources.peers(ray._session.client().directory)
         large, rival = (call.options(memory=int(peer["memory"] * share)) for share in (0.6, 0.7))
         box = Box.remote()
 
@@ -224,7 +226,7 @@ class TestTasks(RayTest):
         box = Box.options(num_cpus=1).remote()
         ray.get(box.add.remote(1))
         ray.cancel(call.options(num_cpus=slots(), memory=65 << 20).remote(abs, 1))
-        with api.at(ray._session.client().folder):
+        with api.at(ray._session.client().directory):
             self.assertEqual(ray.get(call.remote(abs, -1), timeout=machines.LIMIT), 1)
             wait_until(lambda: not any(pool["pending"] for pool in api.call("/v1/activity")["pools"]))
 
@@ -424,7 +426,7 @@ class TestActors(RayTest):
     def test_an_actor_ends_with_its_last_handle_and_result(self):
         box = Box.options(name="box", num_cpus=1).remote()
         self.assertRaises(ValueError, Box.options(name="box").remote)
-        with api.at(ray._session.client().folder):
+        with api.at(ray._session.client().directory):
             wait_until(lambda: any("actor Box of " in pool["name"] for pool in api.call("/v1/activity")["pools"]))
         self.assertEqual(Box.options(name="box", get_if_exists=True).remote(), box)
         pid, large = ray.get(box.call.remote(lambda _: os.getpid())), box.call.remote(lambda _: bytes(1 << 20))

@@ -44,7 +44,7 @@ def local_session(folder: Path) -> Iterator[SparkSession]:
         with engine.translated():
             return types.SimpleNamespace(columns=exchange.columns_of(connection.sql(query.text)))
 
-    runner = types.SimpleNamespace(folder=None, scratch=lambda: str(folder / uuid.uuid4().hex))
+    runner = types.SimpleNamespace(node_directory=None, scratch=lambda: str(folder / uuid.uuid4().hex))
     context: Any = types.SimpleNamespace(runner=runner, getConf=SparkConf)
     with connection, mock.patch.multiple(Query, run=run, statement=statement, stored=lambda query: query):
         with mock.patch.object(SparkContext, "_active", context), mock.patch.object(RDD, "toDF"):  # a session sets it

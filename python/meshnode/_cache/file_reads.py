@@ -107,11 +107,11 @@ class Reads:
         opened = [name for kind, name in self.stamps if kind == FILE and Input(FILE, name) not in self._named]
         opened += self.written
         unseen = (name for name in named if name.strip("./") and not any(p.startswith(name + "/") for p in opened))
-        folders = [name for name in unseen if os.path.isdir(name) and _path(name + "/x", False)]
-        for folder in folders:
-            self.add(found := Input(inputs.TREE, folder), found.stamp())
+        directories = [name for name in unseen if os.path.isdir(name) and _path(name + "/x", False)]
+        for directory in directories:
+            self.add(found := Input(inputs.TREE, directory), found.stamp())
         words = (text for text in self._texts if " " not in text)  # unlike documentation
-        for suffix in () if folders else {m[0] for word in words for m in _NATIVE_FILE.finditer(word)}:
+        for suffix in () if directories else {m[0] for word in words for m in _NATIVE_FILE.finditer(word)}:
             if not any(suffix in path for path in seen):
                 raise ValueError(f"a compiled library may have read a {suffix} file: {remedy}")
 

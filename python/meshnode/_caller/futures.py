@@ -116,7 +116,7 @@ def _replace(args: Any, kwds: Any, kind: type, substitute: Callable[[Any], Any])
     return tuple(map(argument, args)), {name: argument(value) for name, value in kwds.items()}
 
 
-def _carry(packer: Any, call: Deferred) -> Any:
+def _reduce_resource(packer: Any, call: Deferred) -> Any:
     packed = call.packed
     packer.held += [*packed.held, packed.prepared]
     packer.blobs += packed.blobs
@@ -128,5 +128,5 @@ def _refuse(packer: Any, future: Future[Any]) -> NoReturn:
     raise TypeError("a future can be sent only as an argument of Executor.submit, or directly in a list, tuple or dict")
 
 
-messages.carriers[Deferred] = _carry
-messages.carriers[Future] = _refuse
+messages.resource_reducers[Deferred] = _reduce_resource
+messages.resource_reducers[Future] = _refuse

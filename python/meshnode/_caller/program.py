@@ -162,7 +162,7 @@ class Program:
             **settings.inline,
         }
         connection = node.connect(slots or workers)  # last, since the node closes a connection that stays unused
-        self._sender.folder = connection.folder
+        self._sender.directory = connection.directory
         with self._changed:
             self._open_sessions += 1
         session = Session(connection, options, requests, inline, gone, self._session_ended)
@@ -283,16 +283,16 @@ class Program:
         return self._packages.catalog()._replace(builds=True)
 
     def _local(self) -> Local:
-        folder = working_directory()
+        directory = working_directory()
         environment = {name: value for name, value in os.environ.items() if not name.startswith("MESHNODE_")}
         environment.update(self._environment)
         for name in self._settings.secrets:  # a variable of the same name must not replace the secret
             environment.pop(name, None)
         if self._settings.reserve.keys() & {"milli_gpus", "gpu_memory"}:  # the node has chosen the worker's devices
             environment = {name: value for name, value in environment.items() if name not in GPU_VARIABLES}
-        path = [entry or folder for entry in sys.path if isinstance(entry, str)]
+        path = [entry or directory for entry in sys.path if isinstance(entry, str)]
         authkey = bytes(multiprocessing.current_process().authkey)
-        return Local(folder, identity(folder), environment, sys.prefix, path, authkey)
+        return Local(directory, identity(directory), environment, sys.prefix, path, authkey)
 
     def _print(self, link: Link, stream: int, data: bytes) -> None:
         if link not in self._relays:

@@ -57,18 +57,18 @@ class NodeError(MeshError):
 
 
 @contextlib.contextmanager
-def at(folder: str | None) -> Iterator[None]:
+def at(directory: str | None) -> Iterator[None]:
     """Sends the requests that start within the block to the node in a directory. None means the user's node."""
-    token = _chosen.set(folder)
+    token = _chosen.set(directory)
     try:
         yield
     finally:
         _chosen.reset(token)
 
 
-def folder() -> str:
+def directory() -> str:
     """Returns the directory of the node to which requests go."""
-    return _chosen.get() or node.folder()
+    return _chosen.get() or node.directory()
 
 
 def call(path: str, body: Any = None, idle: Idle | None = None) -> Any:
@@ -152,7 +152,7 @@ def connect() -> socket.socket:
     connection = node.connect_running(_chosen.get())
     if connection is None:
         raise NotRunningError(
-            f"no node is running in {folder()}, and a job needs one that outlives this program: "
+            f"no node is running in {directory()}, and a job needs one that outlives this program: "
             "start it with meshnode start, or use a Pool"
         )
     return connection.socket
@@ -328,10 +328,10 @@ class Exchange:
 
 def _probe(alive: float, warn: bool) -> tuple[float, float]:
     """Tells a slow request from a frozen node. Returns when the node last answered, and the current time."""
-    answered, now = answers(folder()), time.monotonic()
+    answered, now = answers(directory()), time.monotonic()
     if answered:
         return now, now
-    text = f"the node in {folder()} has not answered for {now - alive:.0f} seconds"
+    text = f"the node in {directory()} has not answered for {now - alive:.0f} seconds"
     if now > alive + _FROZEN_SECONDS:
         raise NotRunningError(f"{text}: restart it; submitted jobs are not affected")
     if warn:

@@ -20,9 +20,13 @@ def find() -> str:
         if not _is_program(named):
             raise NotRunningError(f"MESHNODE_BIN is {named}, which is not an executable file")
         return named
-    folders = [sysconfig.get_path("scripts"), os.path.dirname(sys.executable), str(Path(__file__).parents[2] / "bin")]
-    for folder in folders:  # pip install --target uses the last one
-        program = os.path.join(folder, "meshnode")
+    directories = [
+        sysconfig.get_path("scripts"),
+        os.path.dirname(sys.executable),
+        str(Path(__file__).parents[2] / "bin"),
+    ]
+    for directory in directories:  # pip install --target uses the last one
+        program = os.path.join(directory, "meshnode")
         if _is_program(program):
             return program
     found = shutil.which("meshnode")

@@ -25,9 +25,9 @@ _ATTEMPTS = 3
 class Connection:
     """A connection to the node in a directory. own says that it is this program's private node."""
 
-    def __init__(self, folder: str, own: bool = False) -> None:
-        self.socket = _connect(folder)
-        self.folder = folder
+    def __init__(self, directory: str, own: bool = False) -> None:
+        self.socket = _connect(directory)
+        self.directory = directory
         self._own = own
 
     def upgrade(self, path: str = "/v1/calls", protocol: str = "meshnode-calls/1", purpose: str = "run pools") -> bytes:
@@ -58,10 +58,10 @@ class Connection:
             except ConnectionError:
                 self.socket.close()
             try:
-                self.socket = _connect(self.folder)
+                self.socket = _connect(self.directory)
             except OSError as e:
                 raise self.lost() from e
-        raise NotRunningError(f"the node in {self.folder} closed {_ATTEMPTS} connections without an answer")
+        raise NotRunningError(f"the node in {self.directory} closed {_ATTEMPTS} connections without an answer")
 
     def _request_upgrade(self, request: bytes) -> bytes:
         """Returns the header of the node's response."""
@@ -87,7 +87,7 @@ class Connection:
 
     def answers(self) -> bool:
         """Reports whether the node answers on a new connection."""
-        return answers(self.folder)
+        return answers(self.directory)
 
     def lost(self) -> NotRunningError:
         """Returns the error for a session that the node closed unexpectedly."""
@@ -96,13 +96,13 @@ class Connection:
         return NotRunningError("the local node went away: restart it with meshnode start")
 
     def _silent(self, seconds: int) -> str:
-        return f"the node in {self.folder} has not answered for {seconds} seconds"
+        return f"the node in {self.directory} has not answered for {seconds} seconds"
 
 
-def answers(folder: str) -> bool:
+def answers(directory: str) -> bool:
     """Reports whether the node in a directory serves requests."""
     try:
-        with _connect(folder) as connection:
+        with _connect(directory) as connection:
             connection.settimeout(WARN_SECONDS)
             connection.sendall(b"GET /v1/status HTTP/1.0\r\nHost: meshnode\r\n\r\n")
             return connection.recv(5) == b"HTTP/"
@@ -117,31 +117,31 @@ def format_error(error: dict[str, Any]) -> str:
     return f"{text}: {hint}" if hint else text
 
 
-def _connect(folder: str) -> socket.socket:
+def _connect(directory: str) -> socket.socket:
     """Connects to the node in a directory."""
-    path = os.path.join(folder, "meshnode.sock")
+    path = os.path.join(directory, "meshnode.sock")
     connection = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     try:
         if len(os.fsencode(path)) < 100 or not sys.platform.startswith("linux"):
             connection.connect(path)
         else:  # the path is too long for a socket address, so go through the directory's descriptor
-            at = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+            at = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
             try:
                 connection.connect(f"/proc/self/fd/{at}/meshnode.sock")
             finally:
                 os.close(at)
-        _check_owner(connection, folder)
+        _check_owner(connection, directory)
     except BaseException:
         connection.close()
         raise
     return connection
 
 
-def _check_owner(connection: socket.socket, folder: str) -> None:
+def _check_owner(connection: socket.socket, directory: str) -> None:
     """Refuses another user's node, because that user could read everything that the program sends."""
     if not hasattr(socket, "SO_PEERCRED"):
         return
     credentials = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)
     owner = int.from_bytes(credentials[4:8], sys.byteorder)
     if owner not in (0, os.getuid()) and os.getuid() != 0:
-        raise PermissionError(f"the node in {folder} belongs to another user ({owner})")
+        raise PermissionError(f"the node in {directory} belongs to another user ({owner})")

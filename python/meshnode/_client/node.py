@@ -27,32 +27,32 @@ _STOP_SECONDS = 15
 # A shell script that stops the node when its standard input closes, which happens however this
 # process exits. A node that hangs ignores SIGTERM, so SIGKILL follows.
 _SUPERVISOR = """
-folder=$1
+directory=$1
 shift
 exec 3<&0
 "$@" </dev/null 3<&- &
 node=$!
-{ read -r _ <&3; : >"$folder/over"; kill "$node"; sleep 5; kill -9 "$node"; } >/dev/null 2>&1 &
+{ read -r _ <&3; : >"$directory/over"; kill "$node"; sleep 5; kill -9 "$node"; } >/dev/null 2>&1 &
 supervisor=$!
 wait "$node"
 kill "$supervisor"
-if [ -e "$folder/over" ]; then rm -rf "$folder"; fi
+if [ -e "$directory/over" ]; then rm -rf "$directory"; fi
 """
 
 
-def folder() -> str:
+def directory() -> str:
     """Returns the directory of the user's node."""
     return os.environ.get("MESHNODE_DIR") or str(Path.home() / ".meshnode")
 
 
-def connect_running(directory: str | None = None) -> Connection | None:
-    """Returns a connection to this machine's node, or to the one in a directory, or None if it is not running."""
+def connect_running(other: str | None = None) -> Connection | None:
+    """Connects to this machine's node, or to the one in the directory other. Returns None if it is not running."""
     try:
-        return Connection(directory or folder())
+        return Connection(other or directory())
     except (FileNotFoundError, ConnectionRefusedError, NotADirectoryError):
         pass
     except PermissionError:
-        if os.environ.get("MESHNODE_DIR") or os.access(folder(), os.X_OK):
+        if os.environ.get("MESHNODE_DIR") or os.access(directory(), os.X_OK):
             raise
         # Otherwise HOME belongs to another user, as it does after su.
     return None
@@ -68,10 +68,10 @@ def is_running() -> bool:
 def connect(slots: int = 0) -> Connection:
     """Returns a connection to this machine's node, or to a private one with at least slots slots."""
     connection = connect_running()
-    return connection or Connection(private_folder(slots), own=True)
+    return connection or Connection(private_directory(slots), own=True)
 
 
-def private_folder(slots: int = 0) -> str:
+def private_directory(slots: int = 0) -> str:
     """Returns the directory of a private node with at least slots slots, which it starts if necessary."""
     with _starting:
         for private in _private:
@@ -80,7 +80,7 @@ def private_folder(slots: int = 0) -> str:
         else:
             private = _PrivateNode(max(slots, os.cpu_count() or 1))
             _private.append(private)
-    return private.folder
+    return private.directory
 
 
 class _PrivateNode:
@@ -89,13 +89,13 @@ class _PrivateNode:
     def __init__(self, slots: int) -> None:
         program = binary.find()
         self.slots = slots
-        self.folder = tempfile.mkdtemp(prefix="meshnode-")
-        self._log = os.path.join(self.folder, "log")
-        command = [program, "--dir", self.folder, "start", "--name", "own", "--listen", "/ip4/127.0.0.1/tcp/0"]
+        self.directory = tempfile.mkdtemp(prefix="meshnode-")
+        self._log = os.path.join(self.directory, "log")
+        command = [program, "--dir", self.directory, "start", "--name", "own", "--listen", "/ip4/127.0.0.1/tcp/0"]
         command += ["--slots", str(slots), "--allow-exec", "--stop-timeout", "0"]
         with open(self._log, "wb") as log:
             self._process = subprocess.Popen(
-                ["sh", "-c", _SUPERVISOR, "meshnode", self.folder, *command],
+                ["sh", "-c", _SUPERVISOR, "meshnode", self.directory, *command],
                 stdin=subprocess.PIPE,
                 stdout=log,
                 stderr=log,
@@ -121,13 +121,13 @@ class _PrivateNode:
         except subprocess.TimeoutExpired:  # the supervisor was killed or stopped
             os.killpg(self._process.pid, signal.SIGKILL)
             self._process.wait()
-        shutil.rmtree(self.folder, ignore_errors=True)
+        shutil.rmtree(self.directory, ignore_errors=True)
 
     def _wait(self) -> None:
         start = time.monotonic()
         warned = False
         while self.runs() and time.monotonic() < start + _START_SECONDS:
-            if answers(self.folder):  # the socket appears before the node serves requests
+            if answers(self.directory):  # the socket appears before the node serves requests
                 return
             if not warned and time.monotonic() > start + WARN_SECONDS:
                 warned = True

@@ -23,11 +23,11 @@ _BUFFER = 64 << 10
 class Pipe:
     """One end of a pipe. Unless it joins one, it offers a pipe, under a new name or an earlier one.
 
-    folder is the directory of this process's node, if it is not the usual one.
+    directory is that of this process's node, if it is not the usual one.
     """
 
-    def __init__(self, name: str = "", join: bool = False, folder: str = "") -> None:
-        connection = Connection(folder or node.folder())
+    def __init__(self, name: str = "", join: bool = False, directory: str = "") -> None:
+        connection = Connection(directory or node.directory())
         path = "/v1/pipes/join" if join else "/v1/pipes"
         if name:
             path += f"?name={urllib.parse.quote(name)}"

@@ -109,10 +109,10 @@ def is_key(path: str) -> bool:
     return False
 
 
-def read(root: str, paths: Iterable[str], folder: str, key: str, moved: Mapping[str, str] = {}) -> Contents:
+def read(root: str, paths: Iterable[str], memo_dir: str, key: str, moved: Mapping[str, str] = {}) -> Contents:
     """Returns the contents of those paths under root that are regular files, or directories that end with a slash.
 
-    The digest is remembered under key in the directory folder. It is computed again only if the
+    The digest is remembered under key in memo_dir. It is computed again only if the
     size, inode or timestamps of a file have changed. See FileSet for moved.
     """
     files, stamps, newest, now = [], hashlib.sha256(), 0, time.time_ns()
@@ -128,7 +128,7 @@ def read(root: str, paths: Iterable[str], folder: str, key: str, moved: Mapping[
         elif path.endswith("/"):
             files.append(File(path, 0, False))
             stamps.update(files[-1].header())
-    memo = os.path.join(folder, hashlib.sha256(os.fsencode(f"{root}\0{key}")).hexdigest()[:32])
+    memo = os.path.join(memo_dir, hashlib.sha256(os.fsencode(f"{root}\0{key}")).hexdigest()[:32])
     with contextlib.suppress(OSError, ValueError), open(memo) as file:
         stamp, digest = file.read().split()
         if stamp == stamps.hexdigest() and len(digest) == len(stamp):  # a memo may be incomplete

@@ -67,10 +67,10 @@ _stat_observers: list[tuple[Callable[[Any, str], None], bool]] = []
 
 
 class Lookups:
-    """Observes this process, whose tasks run in home, below the temporary directory folder."""
+    """Observes this process, whose tasks run in home, below a temporary directory."""
 
-    def __init__(self, folder: str, home: str, mirror: str) -> None:
-        self._folder, self._home, self._mirror = (os.path.join(path, "") for path in (folder, home, mirror))
+    def __init__(self, directory: str, home: str, mirror: str) -> None:
+        self._directory, self._home, self._mirror = (os.path.join(path, "") for path in (directory, home, mirror))
         self._user = os.path.join(os.path.expanduser("~"), "")
         self._own = (*SYSTEM, *(p + "/" for p in (sys.prefix, sys.base_prefix, os.environ["MESHNODE_DIR"])))
         self.placed: set[str] = set()  # the entries of the files argument, with a slash after each directory
@@ -132,9 +132,9 @@ class Lookups:
             return full[len(self._home) : -1] or os.curdir
         if full.startswith(self._mirror):  # next to one of the program's modules
             return full[len(self._mirror) - 1 : -1]
-        if full.startswith(self._folder + ENVIRONMENT):
+        if full.startswith(self._directory + ENVIRONMENT):
             return ""
-        if full.startswith(self._folder) or not os.path.isabs(given):
+        if full.startswith(self._directory) or not os.path.isabs(given):
             return os.path.relpath(full, self._home)
         if full.startswith((*self._own, self._user + ".")):
             return ""

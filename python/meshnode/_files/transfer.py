@@ -75,7 +75,7 @@ class Sender:
     """Serves the sets of one pool. A worker's own pool passes requests for other sets on to parent."""
 
     def __init__(self, parent: Link | None = None) -> None:
-        self.folder: str | None = None  # of the pool's node
+        self.directory: str | None = None  # of the pool's node
         self._parent = parent
         self._offers: dict[str, _Offer] = {}  # by digest
         self._latest: dict[tuple[str, str], str] = {}  # the digest of each title and root
@@ -102,7 +102,7 @@ class Sender:
 
     def _handle(self, kind: str, handler: Callable[..., Any], link: Link, digest: str, *args: Any) -> Any:
         if (offer := self._offers.get(digest)) is not None:
-            with api.at(self.folder):
+            with api.at(self.directory):
                 return handler(link, offer, *args)
         if self._parent is None:
             raise MismatchError

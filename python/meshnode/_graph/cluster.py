@@ -105,7 +105,7 @@ class Cluster:
             respond(False, LinkClosedError("the holder has exited"))
 
 
-class Team:
+class WorkerPool:
     """One pool session of a cluster. Its workers serve a placement, and each call of theirs is shift."""
 
     def __init__(
@@ -121,7 +121,7 @@ class Team:
         self.placement = placement
         self.members: set[int] = set()  # the workers whose exit has not been reported
         self.on_shift: set[int] = set()
-        self.covering: set[int] = set()  # those in whose slot a worker of another team runs a task
+        self.covering: set[int] = set()  # those in whose slot a worker of another pool runs a task
         self.shifts = 0  # the unanswered calls
         self.abandoned = 0  # the shifts that the node has given up since a task last finished
         self._cluster = cluster
@@ -156,7 +156,7 @@ class Team:
         self.program.call(self.session, self._shift, functools.partial(self.relay("shift_ended", self), None))
 
     def end_shift(self, ok: bool, value: Any) -> bool:
-        """Records the answer to a call. Returns False if that is an error with which the team cannot continue."""
+        """Records the answer to a call. Returns False if that is an error with which the pool cannot continue."""
         self.shifts -= 1
         if ok:
             self.on_shift.discard(value)

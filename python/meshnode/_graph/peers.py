@@ -13,7 +13,7 @@ import threading
 from typing import Any, Callable, NoReturn
 
 from .._client.pipe import BROKEN, Pipe
-from .._pickling.parcels import Parcel
+from .._pickling.split_pickles import SplitPickle
 from .._system.machine import node_name
 from .._wire.link import Respond
 from .store import Store
@@ -32,13 +32,13 @@ Loader = Callable[[], Any]
 class Fetcher:
     """Fetches results from their holders. It is thread-safe.
 
-    connect makes a holder join a pipe, and returns the number of workers on this node. folder is the
+    connect makes a holder join a pipe, and returns the number of workers on this node. directory is the
     directory of this process's node, if it is not the usual one.
     """
 
-    def __init__(self, connect: Callable[[int, str], int], folder: str = "") -> None:
+    def __init__(self, connect: Callable[[int, str], int], directory: str = "") -> None:
         self._connect = connect
-        self._folder = folder
+        self._directory = directory
         self._lock = threading.Lock()
         self._pipes: dict[int, Pipe] = {}  # by holder, least recently used first
         self._limit = 1  # of those; it rises once the number of workers on this node is known
@@ -80,7 +80,7 @@ class Fetcher:
             try:
                 for number in numbers if holder in self._pipes else ():
                     answer = self._pipes[holder].receive()
-                    if isinstance(answer, Parcel):
+                    if isinstance(answer, SplitPickle):
                         found[number] = answer.map(self._pipes[holder].read).load
                     elif answer is not None:
                         found[number] = functools.partial(_fail, answer)
@@ -89,7 +89,7 @@ class Fetcher:
 
     def _pipe(self, holder: int) -> Pipe:
         known = self._pipes.pop(holder, None)
-        pipe = self._pipes[holder] = known or Pipe(folder=self._folder)
+        pipe = self._pipes[holder] = known or Pipe(directory=self._directory)
         if known is None:
             neighbors = self._connect(holder, pipe.name)
             self._limit = max(1, min(_MAX_PIPES, _MAX_NODE_PIPES // neighbors))
@@ -100,14 +100,14 @@ class Fetcher:
             pipe.close()
 
 
-def join(store: Store, folder: str, respond: Respond, name: str) -> None:
+def join(store: Store, directory: str, respond: Respond, name: str) -> None:
     """Handles the program's request to serve results on a pipe."""
-    threading.Thread(target=_serve, args=(store, folder, respond, name), name="meshnode-peer", daemon=True).start()
+    threading.Thread(target=_serve, args=(store, directory, respond, name), name="meshnode-peer", daemon=True).start()
 
 
-def _serve(store: Store, folder: str, respond: Respond, name: str) -> None:
+def _serve(store: Store, directory: str, respond: Respond, name: str) -> None:
     try:
-        pipe = Pipe(name, True, folder)
+        pipe = Pipe(name, True, directory)
     except BROKEN as e:
         respond(False, e)
         return
@@ -121,16 +121,16 @@ def _serve(store: Store, folder: str, respond: Respond, name: str) -> None:
 def _answer(store: Store, pipe: Pipe, number: int) -> None:
     """Sends a result, None if the worker lacks it, or the reason why it cannot be pickled."""
     try:
-        parcel = store.encoded(number)
+        split = store.encoded(number)
     except Exception as e:
         pipe.send(f"{node_name()} ({type(e).__name__}: {e})")
         return
-    if parcel is None:
+    if split is None:
         pipe.send(None)
         return
-    parcel = parcel._replace(stream=memoryview(parcel.stream))
-    pipe.send(parcel.map(len))
-    for part in parcel.references():
+    split = split._replace(stream=memoryview(split.stream))
+    pipe.send(split.map(len))
+    for part in split.references():
         pipe.write(part)
 
 

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from typing import Any, Callable, NamedTuple
 
 from .._pickling import messages
-from .._pickling.parcels import Parcel
+from .._pickling.split_pickles import SplitPickle
 from .._system.machine import node_name
 from .._system.streams import ScratchFile
 
@@ -28,17 +28,17 @@ _FILE_BYTES = 64 << 20
 _FILE_SHARE = 1 / 128
 
 
-def encode(value: Any) -> Parcel:
-    """Pickles a value. The parcel's references are views of the value's memory."""
+def encode(value: Any) -> SplitPickle:
+    """Pickles a value. The split pickle's references are views of the value's memory."""
     data = messages.dumps_apart(value)
-    return Parcel(data, [], []) if isinstance(data, bytes) else data
+    return SplitPickle(data, [], []) if isinstance(data, bytes) else data
 
 
 class _Spilled(NamedTuple):
     file: ScratchFile
-    extents: Parcel
+    extents: SplitPickle
 
-    def read(self) -> Parcel:
+    def read(self) -> SplitPickle:
         return self.extents.map(self.file.read)
 
 
@@ -76,7 +76,7 @@ class Store:
             return lambda: held[0]
         return None if spilled is None else functools.partial(self._load, number, spilled)
 
-    def encoded(self, number: int) -> Parcel | None:
+    def encoded(self, number: int) -> SplitPickle | None:
         """Returns the pickle of a result, or None if there is no such result."""
         with self._lock:
             held = self._values.get(number) or self._unpicklable.get(number)
@@ -122,8 +122,8 @@ class Store:
         return held
 
     def _load(self, number: int, spilled: _Spilled) -> Any:
-        parcel = spilled.read()
-        value, size = parcel.load(), sum(map(len, parcel.references()))
+        split = spilled.read()
+        value, size = split.load(), sum(map(len, split.references()))
         with self._lock:
             if number in self._spilled and number not in self._values:  # later tasks may need it too
                 self._values[number] = value, size
@@ -133,7 +133,7 @@ class Store:
     def _write(self, value: Any) -> _Spilled | None:
         """Returns None if the value cannot be pickled. It can still serve the tasks of this worker."""
         try:
-            parcel = encode(value)
+            split = encode(value)
         except Exception:
             return None
         file = self._file()
@@ -142,7 +142,7 @@ class Store:
                 file = ScratchFile(self._directory)
                 self._files.add(file)
                 self._file = weakref.ref(file)
-            return _Spilled(file, parcel._replace(stream=memoryview(parcel.stream)).map(file.append))
+            return _Spilled(file, split._replace(stream=memoryview(split.stream)).map(file.append))
         except OSError as e:
             place = f"{self._directory} on {node_name()}"
             raise OSError(e.errno, f"cannot spill results to {place}: {e.strerror}; free space, or add nodes") from e

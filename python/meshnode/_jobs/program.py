@@ -62,7 +62,7 @@ class _Setup(NamedTuple):
 def ship(
     value: Any,
     entry: str,
-    folder: str,
+    directory: str,
     *,
     env: str = package_source.CALLER,
     files: Source | None = None,
@@ -74,7 +74,7 @@ def ship(
 ) -> Shipped:
     """Prepares a program whose tasks call work() in the module entry.
 
-    folder must exist until the job is submitted. packages and optional are passed to imports.select.
+    directory must exist until the job is submitted. packages and optional are passed to imports.select.
     """
     from .._caller import launch
     from .._caller.worker_file import worker_file
@@ -113,7 +113,7 @@ def ship(
     own = list(selection.modules)
     answers["setup", None] = _Setup(packed.data, captured, own, left_out, modules.describe_main(), sys.argv)
 
-    paths = [os.path.join(os.path.abspath(folder), name) for name in (ANSWERS, "worker.pyz")]
+    paths = [os.path.join(os.path.abspath(directory), name) for name in (ANSWERS, "worker.pyz")]
     _write(paths[0], answers)
     with open(worker_file(), "rb") as source, open(paths[1], "wb") as target:
         target.write(source.read())

@@ -146,7 +146,7 @@ def submit(
     """
     check_function(function)
     slots, source = _slots(), project_files.Source(options.files)
-    with tempfile.TemporaryDirectory(prefix="meshnode-") as folder, tempfile.TemporaryFile() as body:
+    with tempfile.TemporaryDirectory(prefix="meshnode-") as directory, tempfile.TemporaryFile() as body:
         definitions, offsets = [], [0]
         for line in items.lines:
             if records.peek(line) is None:
@@ -168,7 +168,7 @@ def submit(
         shipped = program.ship(
             (function, list(items.used.values())),
             task.__name__,
-            folder,
+            directory,
             env=options.env,
             files=source,
             packages=options.packages,
@@ -182,7 +182,7 @@ def submit(
             text = f"warning: the retry lacks packages that the previous attempt had ({first_few(lacking)})"
             report(f"{text}: if its items need them, install them here and retry again")
         head = records.line({"python_job": FORMAT, **header, "count": count, "sent": shipped.names})
-        path = os.path.join(os.path.abspath(folder), "items")
+        path = os.path.join(os.path.abspath(directory), "items")
         with open(path, "wb") as record:
             start = record.write(head) + record.write(b"".join(definitions))
             body.seek(0)

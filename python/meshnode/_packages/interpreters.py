@@ -96,7 +96,9 @@ def alone() -> FileSet:
 def standalone_set(root: str) -> FileSet:
     """Returns the files of one of uv's interpreters."""
     walk = os.walk(os.path.join(root, "lib"))
-    paths = [os.path.relpath(f"{parent}/{name}", root) for parent, folders, files in walk for name in folders + files]
+    paths = [
+        os.path.relpath(f"{parent}/{name}", root) for parent, directories, files in walk for name in directories + files
+    ]
     needed = (path for path in [EXECUTABLE, *paths] if "/site-packages/" not in path and not _FOR_COMPILERS.match(path))
     return _file_set(f"Python {VERSION}", root, needed, "")
 

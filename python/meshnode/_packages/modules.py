@@ -74,13 +74,13 @@ def _library_directories() -> tuple[str, ...]:
 
 def own_names() -> tuple[list[str], list[str]]:
     """Returns the program's top-level modules, and the directories that may be namespace packages."""
-    modules, folders = set(inherited[0]), set(inherited[1])
+    modules, directories = set(inherited[0]), set(inherited[1])
     for place in dict.fromkeys(sys.path):
         place = place or working_directory()
         if os.path.isdir(place) and not installed(os.path.join(place, "x")):
-            found, open_ones = _in_folder(place)
+            found, open_ones = _in_directory(place)
             modules |= found
-            folders |= open_ones
+            directories |= open_ones
         elif os.path.isfile(place) and not installed(place):
             modules |= _in_archive(place)
     for name, module in list(sys.modules.items()):
@@ -90,12 +90,12 @@ def own_names() -> tuple[list[str], list[str]]:
         if os.path.isfile(path) and not installed(path):
             modules.add(name)  # includes those that only an import hook finds, such as editable installs
     modules -= {"__main__", "__mp_main__", *BUNDLED}
-    return sorted(modules), sorted(folders - modules)
+    return sorted(modules), sorted(directories - modules)
 
 
-def _in_folder(place: str) -> tuple[set[str], set[str]]:
+def _in_directory(place: str) -> tuple[set[str], set[str]]:
     modules: set[str] = set()
-    folders: set[str] = set()
+    directories: set[str] = set()
     with contextlib.suppress(OSError), os.scandir(place) as entries:  # an unreadable directory has nothing to import
         for entry in itertools.islice(entries, _MAX_ENTRIES):
             name, dot, ending = entry.name.partition(".")
@@ -103,10 +103,10 @@ def _in_folder(place: str) -> tuple[set[str], set[str]]:
                 continue
             if not dot and entry.is_dir():
                 initial = os.path.join(entry.path, "__init__.py")
-                (modules if os.path.isfile(initial) else folders).add(name)
+                (modules if os.path.isfile(initial) else directories).add(name)
             elif "." + ending in importlib.machinery.all_suffixes():
                 modules.add(name)
-    return modules, folders
+    return modules, directories
 
 
 def _in_archive(place: str) -> set[str]:
@@ -197,9 +197,9 @@ def data(path: str) -> bytes:
         if isinstance(loader, zipimport.zipimporter) and path.startswith(loader.archive + os.sep):
             return loader.get_data(path)
     files = [getattr(module, "__file__", None) for module in list(sys.modules.values())]
-    folders = [os.path.dirname(os.path.realpath(f)) for f in files if isinstance(f, str) and not installed(f)]
+    directories = [os.path.dirname(os.path.realpath(f)) for f in files if isinstance(f, str) and not installed(f)]
     real = os.path.realpath(path)
-    if not any(real.startswith(folder + os.sep) for folder in folders):
+    if not any(real.startswith(directory + os.sep) for directory in directories):
         raise FileNotFoundError(f"{path} is not next to a module of the calling program")
     with open(real, "rb") as file:
         return file.read()

@@ -13,7 +13,7 @@ from .._sync import shares
 from .._system.machine import machine
 from .._wire.link import Link
 from .blobs import PIECE, Address, Blob, pipelined
-from .parcels import Parcel
+from .split_pickles import SplitPickle
 
 # Limits on the blobs that a worker keeps for later calls. The latest may exceed them.
 MAX_BYTES = 1 << 30
@@ -23,14 +23,14 @@ _lock = threading.Lock()
 _blobs: dict[str, Blob] = {}  # least recently used first
 
 
-def load(parcel: Parcel) -> Any:
-    """Returns the value in a parcel of addresses. Pickles call it."""
-    return fetch(parcel).load()
+def load(split: SplitPickle) -> Any:
+    """Returns the value in a split pickle of addresses. Pickles call it."""
+    return fetch(split).load()
 
 
-def fetch(parcel: Parcel) -> Parcel:
-    """Replaces each address in a parcel with a writable copy of its blob."""
-    return parcel.map(lambda address: (Blob.open(address) or _cached(address)).copy())
+def fetch(split: SplitPickle) -> SplitPickle:
+    """Replaces each address in a split pickle with a writable copy of its blob."""
+    return split.map(lambda address: (Blob.open(address) or _cached(address)).copy())
 
 
 def _cached(address: Address) -> Blob:

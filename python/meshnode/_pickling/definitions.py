@@ -32,9 +32,9 @@ from . import blob_cache, constants, fingerprints, imported, recipes, unpickling
 from .baselines import Baseline
 from .blob_store import store
 from .blobs import Blob
-from .messages import carrier_of
-from .parcels import Parcel, Writer
+from .messages import resource_reducer_for
 from .snapshots import ClassFirstError, NotNeededError, Snapshots
+from .split_pickles import SplitPickle, Writer
 from .standard import RefusedError
 from .unpickling import BUNDLE, INTRINSIC, MAIN, Bundle, Changes, Definition
 from .values import Call, Packer, Reducer, is_code
@@ -131,7 +131,9 @@ class Definitions:
         """Pickles a value for unpickling.unpack, and takes snapshots of the globals that it uses."""
         version = version or versions.current()
         writer = Writer(self._snapshots.keep)
-        packer = Packer(writer, carrier_of, self._snapshots.single_use, None, self._snapshots.reducer, writer.buffer)
+        packer = Packer(
+            writer, resource_reducer_for, self._snapshots.single_use, None, self._snapshots.reducer, writer.buffer
+        )
         blobs: list[Blob] = []
         packer.blobs = blobs if self._snapshots.keep else None
         packer.dump(value)
@@ -153,11 +155,11 @@ class Definitions:
         changes = Changes(known, {}, {}, {}, ()) if changes is not None and changes.number == known else changes
         return found.bundle._replace(changes=changes, alive=frozenset(self._snapshots.taken))
 
-    def snapshot(self, number: int) -> bytes | Parcel | None:
+    def snapshot(self, number: int) -> bytes | SplitPickle | None:
         found = self._snapshots.taken.get(number)
         return None if found is None else found.data
 
-    def snapshots(self) -> dict[int, bytes | Parcel]:
+    def snapshots(self) -> dict[int, bytes | SplitPickle]:
         """Returns all snapshots that have been taken, by number."""
         return {number: snapshot.data for number, snapshot in self._snapshots.taken.items()}
 
@@ -195,8 +197,8 @@ class Definitions:
             self._entries[name] = entry._replace(baseline=None)
         taken = self._snapshots.taken
         for number, snapshot in list(taken.items()):
-            if isinstance(snapshot.data, Parcel):
-                taken[number] = snapshot._replace(data=Parcel(b"", [], []))
+            if isinstance(snapshot.data, SplitPickle):
+                taken[number] = snapshot._replace(data=SplitPickle(b"", [], []))
         self._snapshots.held.clear()
 
     def _prepare(self, uses: tuple[str, ...], dynamic: bool, version: Version) -> _Prepared:

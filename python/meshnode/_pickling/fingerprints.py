@@ -11,7 +11,7 @@ import types
 from typing import TYPE_CHECKING, Any, Callable
 
 from .._packages.modules import is_own
-from .parcels import LARGE
+from .split_pickles import LARGE
 
 if TYPE_CHECKING:
     from .blobs import Blob

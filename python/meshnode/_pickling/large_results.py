@@ -14,7 +14,7 @@ from .._sync import shares
 from .._wire.link import Link
 from . import messages
 from .blobs import PIECE, Address, Blob, new_key, pipelined
-from .parcels import LARGE, Call, Parcel
+from .split_pickles import LARGE, Call, SplitPickle
 
 # In a program: the parts that await their replies, by worker and key.
 _arrived: dict[Link, dict[str, memoryview]] = {}
@@ -23,18 +23,18 @@ _arrived: dict[Link, dict[str, memoryview]] = {}
 def dumps(value: Any, local: bool) -> bytes:
     """Returns a small pickle of a value for the program. local says that it is on this machine."""
     data = messages.dumps_apart(value)
-    return data if isinstance(data, bytes) else _send_parcel(data, local)
+    return data if isinstance(data, bytes) else _send_split(data, local)
 
 
 def shrink(data: bytes, local: bool) -> bytes:
     """Returns a small pickle of the same value as data."""
     if len(data) < LARGE:
         return data
-    return _send_parcel(Parcel(memoryview(data), [], []), local)
+    return _send_split(SplitPickle(memoryview(data), [], []), local)
 
 
-def _send_parcel(parcel: Parcel, local: bool) -> bytes:
-    return pickle.dumps(Call(_load, parcel.map(functools.partial(_send, local))), pickle.HIGHEST_PROTOCOL)
+def _send_split(split: SplitPickle, local: bool) -> bytes:
+    return pickle.dumps(Call(_load, split.map(functools.partial(_send, local))), pickle.HIGHEST_PROTOCOL)
 
 
 def _send(local: bool, data: memoryview) -> str:
@@ -77,8 +77,8 @@ def _take(key: str) -> memoryview:
     return next(parts for parts in list(_arrived.values()) if key in parts).pop(key)
 
 
-def _load(parcel: Parcel) -> Any:
-    return parcel.map(_take).load()
+def _load(split: SplitPickle) -> Any:
+    return split.map(_take).load()
 
 
 requests: dict[str, Callable[..., Any]] = {"result_open": _open, "result_piece": _piece}

@@ -11,21 +11,21 @@ import pickle
 from typing import Any, Callable, cast
 
 from .._sync import shares
-from .carrying import Carrier, Carrying
-from .parcels import Parcel, Writer
+from .pickler_state import PicklerState, ResourceReducer
+from .split_pickles import SplitPickle, Writer
 from .unpickling import MAIN, received
 
-# The module that defines such a type adds its carrier.
-carriers: dict[type, Carrier] = {shares.Ref: shares.reduce_ref}
+# The module that defines such a type adds its reducer.
+resource_reducers: dict[type, ResourceReducer] = {shares.Ref: shares.reduce_ref}
 
 # Shared objects that were sent in a message. The receiver may use them at any time.
 _pinned: dict[tuple[str, int], shares.Ref] = {}
 
 
-def carrier_of(kind: type) -> Carrier | None:
-    """Returns the carrier for a type, if it has one."""
-    if kind in carriers:
-        return carriers[kind]
+def resource_reducer_for(kind: type) -> ResourceReducer | None:
+    """Returns the reducer for a type, if it has one."""
+    if kind in resource_reducers:
+        return resource_reducers[kind]
     if hasattr(kind, "recv_bytes_into") and any(b.__module__ == "multiprocessing.connection" for b in kind.__mro__):
         from .._sync import pipe_ends
 
@@ -33,15 +33,15 @@ def carrier_of(kind: type) -> Carrier | None:
     return None
 
 
-class _Plain(pickle.Pickler, Carrying):
+class _Plain(pickle.Pickler, PicklerState):
     def __init__(self, writer: Writer) -> None:
         pickle.Pickler.__init__(self, writer, pickle.HIGHEST_PROTOCOL, buffer_callback=writer.buffer)
-        Carrying.__init__(self, single_use=True)
+        PicklerState.__init__(self, single_use=True)
 
     def reducer_override(self, obj: Any) -> Any:
-        carrier = carrier_of(type(obj))
-        if carrier is not None:
-            return carrier(self, obj)
+        reduce = resource_reducer_for(type(obj))
+        if reduce is not None:
+            return reduce(self, obj)
         if type(obj).__module__.startswith("multiprocessing.") and hasattr(obj, "_authkey"):
             raise pickle.PicklingError("a manager's proxy needs its key")
         name = getattr(obj, "__qualname__", "") if callable(obj) else ""
@@ -57,8 +57,8 @@ def dumps(value: Any) -> bytes:
 
 def dumps_apart(
     value: Any, keep: Callable[[memoryview], Any] | None = memoryview, claim: Callable[[Any], bool] | None = None
-) -> bytes | Parcel:
-    """Like dumps, but returns a parcel of views of the value's memory if it has large parts. See Writer for keep.
+) -> bytes | SplitPickle:
+    """Like dumps, but returns a split pickle of views of the value's memory if it has large parts. See Writer for keep.
 
     claim receives each carried object, and reports whether the caller keeps it available.
     """
@@ -73,7 +73,7 @@ def dumps_apart(
     if held is None:
         from . import values
 
-        data, held = values.pack_message(value, carrier_of)
+        data, held = values.pack_message(value, resource_reducer_for)
         writer = Writer(keep)
         writer.write(data)
     for item in held:  # what the message refers to must stay available to its receiver

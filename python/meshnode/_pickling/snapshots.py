@@ -18,8 +18,8 @@ import weakref
 from typing import Any, Callable, NamedTuple
 
 from . import fingerprints, imported, unpickling
-from .messages import carrier_of
-from .parcels import Parcel, Writer
+from .messages import resource_reducer_for
+from .split_pickles import SplitPickle, Writer
 from .values import CODE_TYPES, Call, Packer, Reducer, name_in_main
 
 _numbers = itertools.count(1)
@@ -34,7 +34,7 @@ _BY_NAME = (*CODE_TYPES, types.BuiltinFunctionType)
 
 
 class Snapshot(NamedTuple):
-    data: bytes | Parcel
+    data: bytes | SplitPickle
     uses: tuple[str, ...]  # the globals that its code uses
     dynamic: bool  # whether its code may use any global
     refers: frozenset[int]  # the earlier snapshots that it refers to
@@ -53,7 +53,7 @@ class ClassFirstError(Exception):
 
 
 class Snapshots:
-    """The snapshots taken for one set of workers. See parcels.Writer for keep."""
+    """The snapshots taken for one set of workers. See split_pickles.Writer for keep."""
 
     def __init__(self, single_use: bool, reducer: Reducer, keep: Callable[[memoryview], Any] | None) -> None:
         self.keep = keep
@@ -121,7 +121,7 @@ class _SnapshotPacker(Packer):
         self.defined: set[int] = set()  # the functions and classes that this snapshot contains
         self.refers: set[int] = set()
         buffer_callback = file.buffer if isinstance(file, Writer) else None
-        super().__init__(file, carrier_of, snapshots.single_use, None, snapshots.reducer, buffer_callback)
+        super().__init__(file, resource_reducer_for, snapshots.single_use, None, snapshots.reducer, buffer_callback)
 
     def persistent_id(self, obj: Any) -> Any:
         """Returns a list for an object of an earlier snapshot, and a tuple for one of a module.
@@ -199,10 +199,10 @@ class _SnapshotPacker(Packer):
             self.uses[name.partition(".")[0]] = None  # so that results can refer to it by name
         return reduced
 
-    def carry(self, carrier: Callable[[Any, Any], Any], obj: Any) -> Any:
+    def reduce_resource(self, reduce: Callable[[Any, Any], Any], obj: Any) -> Any:
         if self._optional and hasattr(obj, "recv_bytes_into"):
             raise NotNeededError("it contains a pipe end")
-        return carrier(self, obj)
+        return reduce(self, obj)
 
     def open_file(self, file: Any) -> Any:
         return NotImplemented  # cloudpickle sends the contents of a file that is open for reading
@@ -212,7 +212,7 @@ class _SnapshotPacker(Packer):
         if type(obj) is object or imported.is_generator(obj):
             return Call(unpickling.in_module, *home)
         file = fingerprints.Limited(1 << 20 if self._optional else math.inf)
-        packer = Packer(file, carrier_of, self.single_use, reducer=self._snapshots.reducer)
+        packer = Packer(file, resource_reducer_for, self.single_use, reducer=self._snapshots.reducer)
         try:
             packer.dump(obj)
         except (NotNeededError, fingerprints.TooLargeError):

@@ -205,8 +205,8 @@ class Received:
             if isinstance(data, bytes):
                 unpickler = _Unpickler(io.BytesIO(data))
             else:
-                parcel = blob_cache.fetch(data)
-                unpickler = _Unpickler(parcel.open(), buffers=parcel.buffers)
+                split = blob_cache.fetch(data)
+                unpickler = _Unpickler(split.open(), buffers=split.buffers)
             value = unpickler.load()
             memo = unpickler.memo.copy()
             self._loaded[number] = value, {i: obj for i, obj in memo.items() if type(obj) not in UNSHARED}

@@ -21,8 +21,8 @@ from typing import Any, Callable, Optional
 import cloudpickle
 
 from . import classes, imported, standard, unpickling, usage
-from .carrying import Carrier, Carrying
-from .parcels import Call as Call
+from .pickler_state import PicklerState, ResourceReducer
+from .split_pickles import Call as Call
 from .unpickling import INTRINSIC, MAIN, received
 from .usage import CACHED, DISPATCHER
 
@@ -35,8 +35,8 @@ _IN_EVERY_CALL = frozenset({unpickling.in_main, unpickling.mapped, unpickling.st
 # Receives the pickler and an object, and returns a reduce value or NotImplemented.
 Reducer = Optional[Callable[[Any, Any], Any]]
 
-# Returns the carrier for a type, if it has one.
-CarrierOf = Callable[[type], Optional[Carrier]]
+# Returns the reducer for a type, if it has one.
+ResourceReducerFor = Callable[[type], Optional[ResourceReducer]]
 
 # The files whose code this process has sent. Workers may request their source for tracebacks.
 sent_files: set[str] = set()
@@ -45,27 +45,27 @@ sent_files: set[str] = set()
 sent_code: weakref.WeakSet[types.CodeType] = weakref.WeakSet()
 
 
-class Packer(cloudpickle.Pickler, Carrying):  # type: ignore[misc]
+class Packer(cloudpickle.Pickler, PicklerState):  # type: ignore[misc]
     """Pickles one value and records the globals of the main module that it uses.
 
-    carrier_of is messages.carrier_of, which this module cannot import because messages falls back on it.
+    resource_reducer_for comes from messages, which this module cannot import because messages falls back on it.
     known holds the globals that the receiver can get by name, or is None if it can get them all.
     """
 
     def __init__(
         self,
         file: Any,
-        carrier_of: CarrierOf,
+        resource_reducer_for: ResourceReducerFor,
         single_use: bool = False,
         known: Container[str] | None = None,
         reducer: Reducer = None,
         buffer_callback: Callable[[Any], bool] | None = None,
     ) -> None:
         cloudpickle.Pickler.__init__(self, file, pickle.HIGHEST_PROTOCOL, buffer_callback)
-        Carrying.__init__(self, single_use)
+        PicklerState.__init__(self, single_use)
         self.uses: dict[str, None] = {}
         self.dynamic = False  # whether the value may use any global
-        self._carrier_of = carrier_of
+        self._resource_reducer_for = resource_reducer_for
         self._known = known
         self._reducer = reducer
         self._cells: set[int] = set()
@@ -93,9 +93,9 @@ class Packer(cloudpickle.Pickler, Carrying):  # type: ignore[misc]
             return unpickling.cell, ()  # the function fills it, which allows for recursion
         if kind is types.MethodType or kind is types.BuiltinMethodType:
             return imported.reduce_method(obj)
-        carrier = self._carrier_of(kind)
-        if carrier is not None:
-            return self.carry(carrier, obj)
+        reduce = self._resource_reducer_for(kind)
+        if reduce is not None:
+            return self.reduce_resource(reduce, obj)
         if kind is io.TextIOWrapper and obj not in (sys.stdout, sys.stderr):
             return self.open_file(obj)
         reduced = self._reducer(self, obj) if self._reducer else NotImplemented
@@ -118,8 +118,8 @@ class Packer(cloudpickle.Pickler, Carrying):  # type: ignore[misc]
             return unpickling.dispatcher, (obj.__wrapped__,), state, None, None, unpickling.fill_dispatcher
         return self._function(obj)
 
-    def carry(self, carrier: Carrier, obj: Any) -> Any:
-        return carrier(self, obj)
+    def reduce_resource(self, reduce: ResourceReducer, obj: Any) -> Any:
+        return reduce(self, obj)
 
     def open_file(self, file: Any) -> Any:
         # cloudpickle would send a copy of its contents.
@@ -182,11 +182,11 @@ class _Generation:
 generation = _Generation()
 
 
-def pack_message(value: Any, carrier_of: CarrierOf) -> tuple[bytes, list[Any]]:
+def pack_message(value: Any, resource_reducer_for: ResourceReducerFor) -> tuple[bytes, list[Any]]:
     """Pickles a value whose receiver requests the globals that it lacks. See messages.dumps."""
     file = io.BytesIO()
     in_worker = received.ask is not None
-    packer = Packer(file, carrier_of, single_use=True, known=received.versions if in_worker else None)
+    packer = Packer(file, resource_reducer_for, single_use=True, known=received.versions if in_worker else None)
     packer.dump(value)
     data = file.getvalue()
     if uses := packer.present_uses():

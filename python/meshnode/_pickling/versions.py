@@ -21,7 +21,7 @@ from .._system import search_time, variables
 from .._system.output import first_few, report_once
 from . import edits, fingerprints, imported, origins, usage
 from .baselines import Baseline
-from .messages import carrier_of
+from .messages import resource_reducer_for
 from .unpickling import MAIN, Attribute, Changes, Source
 from .values import Packer, generation, is_code
 
@@ -173,7 +173,7 @@ class _Tracker:
 
 class _AttributePacker(Packer):
     def __init__(self, file: io.BytesIO, module: str, name: str) -> None:
-        super().__init__(file, carrier_of)
+        super().__init__(file, resource_reducer_for)
         self._home = module, name
         self._private = name.rpartition(".")[2].startswith("_")
 

@@ -66,7 +66,7 @@ class Engine:
     @contextlib.contextmanager
     def errors(self) -> Iterator[None]:
         """Directs requests to the runner's node, and reports the errors of DuckDB and of tasks as QueryError."""
-        with api.at(self.runner.folder), translated():
+        with api.at(self.runner.node_directory), translated():
             yield
 
     def _run(self, statement: Statement, plan: Plan, target: Target | None, name: str | None) -> Any:

@@ -114,7 +114,7 @@ _runners: dict[tuple[int, str, str], Runner] = {}
 
 def _runner(needs: dict[str, Any]) -> Runner:
     """Returns a runner that this process keeps, so that later queries find their workers warm."""
-    key = os.getpid(), node.folder() if node.is_running() else "", repr(needs)
+    key = os.getpid(), node.directory() if node.is_running() else "", repr(needs)
     if key not in _runners:
         _runners[key] = Runner(SparkConf(), needs)
     return _runners[key]

@@ -120,10 +120,10 @@ def _write(connection: duckdb.DuckDBPyConnection, work: Work, path: str, index: 
     elif not work.partitioned:
         yield from files(work.name, path) if copy(exchange.OPTIONS) else ()
     elif copy(f"{exchange.OPTIONS}, PARTITION_BY _partition"):
-        for folder in os.scandir(path):
-            for name in sorted(os.listdir(folder)):
-                partition = int(folder.name.partition("=")[2])
-                yield from ((partition, chunk) for chunk in files(work.name, f"{folder.path}/{name}"))
+        for directory in os.scandir(path):
+            for name in sorted(os.listdir(directory)):
+                partition = int(directory.name.partition("=")[2])
+                yield from ((partition, chunk) for chunk in files(work.name, f"{directory.path}/{name}"))
 
 
 def _receive(chunks: Iterable[Chunk], prefix: str) -> dict[str, list[str]]:

@@ -70,12 +70,12 @@ def writable_cache() -> str:
     import shutil
     import tempfile
 
-    for folder in (cache_directory(), os.path.join(tempfile.gettempdir(), f"meshnode-{os.getuid()}")):
+    for directory in (cache_directory(), os.path.join(tempfile.gettempdir(), f"meshnode-{os.getuid()}")):
         with contextlib.suppress(OSError):  # the home directory is missing or read-only
-            if not folder.startswith("~"):
-                os.makedirs(folder, mode=0o700, exist_ok=True)
-                if os.lstat(folder).st_uid == os.getuid() and os.access(folder, os.W_OK):
-                    return folder
+            if not directory.startswith("~"):
+                os.makedirs(directory, mode=0o700, exist_ok=True)
+                if os.lstat(directory).st_uid == os.getuid() and os.access(directory, os.W_OK):
+                    return directory
     own = tempfile.mkdtemp(prefix="meshnode-")
     multiprocessing.util.Finalize(None, shutil.rmtree, args=(own, True), exitpriority=-20)  # after the node has stopped
     return own

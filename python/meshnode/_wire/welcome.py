@@ -11,8 +11,8 @@ if TYPE_CHECKING:
 class Local(NamedTuple):
     """What only a worker on the program's own machine receives."""
 
-    folder: str
-    folder_identity: Any
+    directory: str
+    directory_identity: Any
     environment: dict[str, str]
     prefix: str  # sys.prefix
     path: list[str]  # sys.path

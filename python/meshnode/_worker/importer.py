@@ -167,11 +167,11 @@ class _Loader(origins.Loader):
             super().exec_module(module)
 
 
-def install(mirror: Mirror, names: list[str], folders: list[str]) -> None:
+def install(mirror: Mirror, names: list[str], directories: list[str]) -> None:
     """Makes this process import the program's modules, and follow its versions. See modules.own_names."""
-    modules.inherited = names, folders
+    modules.inherited = names, directories
     sys.meta_path.insert(0, finder := Finder(names, mirror))
-    sys.meta_path += Finder(folders, mirror), _LateFinder(finder, mirror.ask)
+    sys.meta_path += Finder(directories, mirror), _LateFinder(finder, mirror.ask)
     received.follow, received.update = finder.follow, follower.update
 
     def offer_script(spawn: Any) -> None:

@@ -14,7 +14,7 @@ from typing import Any, Callable, NoReturn
 
 from .._files import file_return, lookups, stray_files
 from .._pickling import blob_cache, large_results, messages, unpickling
-from .._pickling.parcels import Call
+from .._pickling.split_pickles import Call
 from .._pickling.unpickling import Exit
 from .._sync import shares
 from .._system import sandbox

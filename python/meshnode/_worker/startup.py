@@ -99,8 +99,8 @@ def _use_packages(link: Link, catalog: Catalog, directory: str) -> list[str]:
 def _enter(local: Local) -> None:
     os.environ.update(local.environment)
     origins.first_variables.update(local.environment)  # they must not pass for changes, which travel
-    if local.folder and identity(local.folder) == local.folder_identity:
-        os.chdir(local.folder)
+    if local.directory and identity(local.directory) == local.directory_identity:
+        os.chdir(local.directory)
     if local.prefix == sys.prefix:
         sys.path += [entry for entry in local.path if entry not in sys.path]
 

@@ -37,7 +37,7 @@ class Generation:
 
 
 class Cluster(cluster.Cluster):
-    """A cluster of one team. Computation handles its events."""
+    """A cluster of one pool. Computation handles its events."""
 
     def __init__(self, options: Options) -> None:
         super().__init__()
@@ -51,8 +51,8 @@ class Cluster(cluster.Cluster):
             "define": lambda link, names: self.definitions.define(names),
         }
         settings = options.settings._replace(requests=requests)
-        self.team = cluster.Team(self, self.scheduler.placement, settings, executor.shift, options.workers)
-        self.program, self.session = self.team.program, self.team.session
+        self.pool = cluster.WorkerPool(self, self.scheduler.placement, settings, executor.shift, options.workers)
+        self.program, self.session = self.pool.program, self.pool.session
 
 
 def _reduce(found: list[Any], spanning: dict[str, locks.SpanningLock], packer: Any, obj: Any) -> Any:

@@ -7,7 +7,7 @@ import time
 from collections.abc import Iterable
 from typing import Any, Callable
 
-from .._graph.cluster import Exit, Team
+from .._graph.cluster import Exit, WorkerPool
 from .._graph.scheduler import MAX_DEATHS, MAX_MISSES
 from .._graph.tasks import Input, Order, Report, Result, Task
 from .._pickling.blob_store import store
@@ -51,7 +51,7 @@ class Computation:
         self._config = options.for_tasks()
         self._configured: set[int] = set()
         self._done = 0
-        cluster.team.abandoned = 0
+        cluster.pool.abandoned = 0
 
     def run(self, deliver: Iterable[Task], hold: Iterable[Result]) -> bool:
         """Sets values or failure, and returns whether the workers are idle and can be used again."""
@@ -107,7 +107,7 @@ class Computation:
                 self._configured.add(worker)
                 self._cluster.post(worker, "dask_configure", self._config)
             self._cluster.post(worker, "graph_run", batch)
-        self._cluster.team.request_shifts()
+        self._cluster.pool.request_shifts()
 
     def _pack(self, task: Task) -> bytes:
         work: Work = task.step
@@ -161,12 +161,12 @@ class Computation:
                 error.add_note(note)
         self._scheduler.cancel()
 
-    def _on_shift_began(self, team: Team, worker: int) -> None:
-        team.on_shift.add(worker)
+    def _on_shift_began(self, pool: WorkerPool, worker: int) -> None:
+        pool.on_shift.add(worker)
         self._scheduler.joined(worker)
 
-    def _on_shift_ended(self, team: Team, ok: bool, value: Any) -> None:
-        if not team.end_shift(ok, value):
+    def _on_shift_ended(self, pool: WorkerPool, ok: bool, value: Any) -> None:
+        if not pool.end_shift(ok, value):
             self._fail(value)
 
     def _on_finished(self, worker: int, report: Report, ok: bool, value: Any) -> None:
@@ -182,7 +182,7 @@ class Computation:
         self._scheduler.finished(worker, task, report.seconds, report.sizes, report.copies)
         if self.failure is not None:
             return
-        self._done, self._cluster.team.abandoned = self._done + 1, 0
+        self._done, self._cluster.pool.abandoned = self._done + 1, 0
         if work.step is not None and work.packed is not None:
             if work.packed.blobs:
                 store.linger(work.packed.blobs)
@@ -208,8 +208,8 @@ class Computation:
                 )
             )
 
-    def _on_left(self, team: Team, worker: int, end: Exit) -> None:
-        team.on_shift.discard(worker)
+    def _on_left(self, pool: WorkerPool, worker: int, end: Exit) -> None:
+        pool.on_shift.discard(worker)
         if (task := self._scheduler.left(worker, end.crashed)) is not None:
             text = (
                 f"{MAX_DEATHS} workers died while running the Dask task {task.step.key!r}. The last one, "

@@ -74,10 +74,10 @@ def _check_schema(path: Any, found: Any, expected: Any, columns: Any, partitions
     """Accepts the types that have a common wider one, such as integers and floats."""
     import pyarrow
 
-    from_folders = {partition.name for partition in partitions or ()}
+    from_directories = {partition.name for partition in partitions or ()}
     wanted, got = (dict(zip(schema.names, schema.types)) for schema in (expected, found))
     for name in columns:
-        if name in from_folders or name not in wanted or got.get(name) == wanted[name]:
+        if name in from_directories or name not in wanted or got.get(name) == wanted[name]:
             continue
         if name not in got:
             raise ValueError(f"the Parquet file {path} lacks the column {name!r}, which the dataset's first file has")

@@ -18,7 +18,7 @@ from fsspec import AbstractFileSystem
 from fsspec.implementations.local import LocalFileSystem
 
 from .._pickling.blobs import PIECE, pipelined
-from .._pickling.parcels import Call
+from .._pickling.split_pickles import Call
 from .._system.machine import node_name
 from .._wire.link import Link
 from ..errors import MeshError

@@ -77,7 +77,7 @@ class MeshFileSystem(Listing):
 
     def get(self, rpath: Any, lpath: Any, recursive: bool = False, *args: Any, **kwargs: Any) -> None:
         if isinstance(rpath, str) and not self._is_pattern(rpath) and self.isfile(rpath):
-            # fsspec would treat the target as a folder if the name had a pattern's characters.
+            # fsspec would treat the target as a directory if the name had a pattern's characters.
             target = os.path.expanduser(stringify_path(lpath))
             if target.endswith("/") or os.path.isdir(target):
                 target = os.path.join(target, posixpath.basename(self._strip_protocol(rpath)))
@@ -117,10 +117,10 @@ class MeshFileSystem(Listing):
         tree.change("remove", path)
 
     def rm(self, path: Any, recursive: bool = False, maxdepth: int | None = None) -> None:
-        whole = recursive and maxdepth is None  # the node then removes each folder in one request
+        whole = recursive and maxdepth is None  # the node then removes each directory in one request
         found = self._expand(path, recursive and not whole, maxdepth, follow_links=False)
-        if not recursive and (folders := _folders(found)):
-            raise tree.error(errno.EISDIR, folders[0], "Is a directory; pass recursive=True")
+        if not recursive and (directories := _directories(found)):
+            raise tree.error(errno.EISDIR, directories[0], "Is a directory; pass recursive=True")
         for name in reversed(found):
             with contextlib.suppress(FileNotFoundError):  # another process was faster
                 tree.change("remove", name, all=whole)
@@ -138,7 +138,7 @@ class MeshFileSystem(Listing):
         **kwargs: Any,
     ) -> None:
         """Gives content more names, without reading it. on_error="ignore" skips sources that have vanished."""
-        if recursive and maxdepth is None and self._transfer_folder("copy", path1, path2):
+        if recursive and maxdepth is None and self._transfer_directory("copy", path1, path2):
             return
         for source, target in self._pairs(path1, path2, recursive, maxdepth):
             try:
@@ -148,12 +148,12 @@ class MeshFileSystem(Listing):
                     raise
 
     def mv(self, path1: Any, path2: Any, recursive: bool = False, maxdepth: int | None = None, **kwargs: Any) -> None:
-        """Renames files without reading them. A source folder stays if something is left in it."""
+        """Renames files without reading them. A source directory stays if something is left in it."""
         if self._strip_protocol(path1) == self._strip_protocol(path2):
             return
         if not recursive and isinstance(path1, str) and self._type(path1, follow_links=False) == "directory":
             recursive = True  # as in a local filesystem
-        if maxdepth is None and self._transfer_folder("rename", path1, path2):
+        if maxdepth is None and self._transfer_directory("rename", path1, path2):
             return
         pairs = self._pairs(path1, path2, recursive, maxdepth)
         targets = collections.Counter(target for source, target in pairs if source["type"] != "directory")
@@ -179,7 +179,7 @@ class MeshFileSystem(Listing):
         found = self._expand(sources, recursive, maxdepth, follow_links=False)
         single, target = not isinstance(sources, list), self._strip_protocol(targets)
         if single and (not recursive or maxdepth is not None):
-            for name in _folders(found):
+            for name in _directories(found):
                 del found[name]
         if not found:
             return []
@@ -197,13 +197,13 @@ class MeshFileSystem(Listing):
         return pairs
 
     def _transfer(self, route: str, source: Info, target: str) -> None:
-        """Copies or renames a file or link. For a folder, it only creates the target."""
+        """Copies or renames a file or link. For a directory, it only creates the target."""
         if source["type"] == "directory":
             return self.makedirs(target, exist_ok=True)
         _rename_or_copy(route, source["name"], target)
 
-    def _transfer_folder(self, route: str, source: Any, target: Any) -> bool:
-        """Copies or renames a folder to a new path in one request, and reports whether that case applied."""
+    def _transfer_directory(self, route: str, source: Any, target: Any) -> bool:
+        """Copies or renames a directory to a new path in one request, and reports whether that case applied."""
         if isinstance(source, list) or isinstance(target, list) or stringify_path(target).endswith("/"):
             return False
         if self._type(source, follow_links=False) != "directory" or self.lexists(target):
@@ -216,7 +216,7 @@ def _rename_or_copy(route: str, source: str, target: str) -> None:
     try:
         tree.change(route, source, to=target)
     except FileNotFoundError:
-        tree.stat(source)  # if the source exists, the target's folder is missing
+        tree.stat(source)  # if the source exists, the target's directory is missing
         tree.make_parents(target)
         tree.change(route, source, to=target)
 
@@ -230,5 +230,5 @@ def _file(path: str) -> tree.Entry:
     return entry
 
 
-def _folders(found: dict[str, Info]) -> list[str]:
+def _directories(found: dict[str, Info]) -> list[str]:
     return [name for name, info in found.items() if info["type"] == "directory"]

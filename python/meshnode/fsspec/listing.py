@@ -58,8 +58,8 @@ def _followed(entry: tree.Entry) -> tree.Entry:
         return entry
 
 
-def _describe_child(entry: tree.Entry, folder: str, follow_links: bool) -> Info:
-    name = f"{folder.rstrip('/')}/{entry['path'].rpartition('/')[2]}"
+def _describe_child(entry: tree.Entry, directory: str, follow_links: bool) -> Info:
+    name = f"{directory.rstrip('/')}/{entry['path'].rpartition('/')[2]}"
     if entry["kind"] in _TYPES or not follow_links:
         return describe(entry, name)
     return {**describe(_followed(entry), name), "islink": True, "target": entry["target"]}
@@ -117,32 +117,32 @@ class Listing(AbstractFileSystem):  # type: ignore[misc]
     def walk(
         self, path: Any, maxdepth: int | None = None, topdown: bool = True, on_error: Any = None, **kwargs: Any
     ) -> Iterator[tuple[str, Any, Any]]:
-        """Is like os.walk. Unless on_error says otherwise, it skips missing folders and raises other errors."""
+        """Is like os.walk. Unless on_error says otherwise, it skips missing directories and raises other errors."""
         if maxdepth is not None and maxdepth < 1:
             raise ValueError("maxdepth must be at least 1")
 
-        def visit(folder: str, above: tuple[str, ...]) -> Iterator[tuple[str, Any, Any]]:
+        def visit(directory: str, above: tuple[str, ...]) -> Iterator[tuple[str, Any, Any]]:
             try:
-                real, infos = self._list(folder, kwargs.get("follow_links", True))
+                real, infos = self._list(directory, kwargs.get("follow_links", True))
             except OSError as e:
                 if callable(on_error):
                     on_error(e)
                 elif on_error == "raise" or (on_error is None and not isinstance(e, tree.MISSING)):
                     raise
                 return
-            if real in above:  # a link leads back to a folder that is being walked
+            if real in above:  # a link leads back to a directory that is being walked
                 return
             groups: tuple[Info, Info] = {}, {}
             for info in infos:
-                groups[info["type"] != "directory"][info["name"][len(folder) :].lstrip("/")] = info
-            folders, files = groups if kwargs.get("detail") else map(list, groups)
+                groups[info["type"] != "directory"][info["name"][len(directory) :].lstrip("/")] = info
+            directories, files = groups if kwargs.get("detail") else map(list, groups)
             if topdown:
-                yield folder, folders, files
+                yield directory, directories, files
             if maxdepth is None or len(above) + 1 < maxdepth:
-                for name in folders:
-                    yield from visit(f"{folder.rstrip('/')}/{name}", (*above, real))
+                for name in directories:
+                    yield from visit(f"{directory.rstrip('/')}/{name}", (*above, real))
             if not topdown:
-                yield folder, folders, files
+                yield directory, directories, files
 
         return visit(self._strip_protocol(path), ())
 
@@ -156,8 +156,10 @@ class Listing(AbstractFileSystem):  # type: ignore[misc]
             return {} if detail else []
         found = {root: top} if withdirs or top["type"] != "directory" else {}
         if top["type"] == "directory":
-            for _, folders, files in self.walk(root, maxdepth, detail=True, **kwargs):
-                found.update((info["name"], info) for info in ({**files, **folders} if withdirs else files).values())
+            for _, directories, files in self.walk(root, maxdepth, detail=True, **kwargs):
+                found.update(
+                    (info["name"], info) for info in ({**files, **directories} if withdirs else files).values()
+                )
         if not detail:
             return sorted(found)
         # pyarrow makes this call, and rejects keys that do not start with the path as it spelled it.
@@ -165,7 +167,7 @@ class Listing(AbstractFileSystem):  # type: ignore[misc]
         return {spelled + name[len(root) :]: found[name] for name in sorted(found)}
 
     def expand_path(self, path: Any, recursive: bool = False, maxdepth: int | None = None, **kwargs: Any) -> list[str]:
-        """Expands patterns and folders. A path that exists is never treated as a pattern."""
+        """Expands patterns and directories. A path that exists is never treated as a pattern."""
         found = self._expand(path, recursive, maxdepth, must_exist=False)
         if not found:
             raise FileNotFoundError(errno.ENOENT, "No file matches", str(path))
@@ -206,7 +208,7 @@ class Listing(AbstractFileSystem):  # type: ignore[misc]
             return None
 
     def _list(self, path: str, follow_links: bool) -> tuple[str, list[Info]]:
-        """Returns a folder's path without links, and its entries. A file is its own only entry."""
+        """Returns a directory's path without links, and its entries. A file is its own only entry."""
         try:
             real, entries = path, tree.children(path)
         except tree.MISSING:

@@ -18,7 +18,7 @@ from .._client import api, node
 from .._files import lookups
 from ..errors import MeshError, NotRunningError
 
-# A file, folder or link, as in the response of /v1/fs/stat.
+# A file, directory or link, as in the response of /v1/fs/stat.
 Entry = dict[str, Any]
 
 # The errors that mean that a path does not exist.
@@ -139,9 +139,9 @@ def _request(route: str, **body: Any) -> Iterator[bytes]:
 
 def _connect() -> socket.socket:
     def attempt() -> socket.socket:
-        if (connection := node.connect_running(api.folder())) is None:
+        if (connection := node.connect_running(api.directory())) is None:
             raise NotRunningError(
-                f"mesh:// needs a node, and none runs in {api.folder()}: start it with meshnode start"
+                f"mesh:// needs a node, and none runs in {api.directory()}: start it with meshnode start"
             )
         return connection.socket
 

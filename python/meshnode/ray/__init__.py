@@ -9,7 +9,7 @@
     print(ray.get(double.remote(double.remote(1))))
 
 The program and each worker have a client (_client, _driver, _worker), which sends its calls (_remote)
-to the program's runtime (_runtime, with _tasks, _actors, _teams, _seats, _objects and _groups). That runs
+to the program's runtime (_runtime, with _tasks, _actors, _pools, _shared_slots, _objects and _groups). That runs
 them with the package _graph.
 """
 
@@ -167,7 +167,7 @@ def nodes() -> list[dict[str, Any]]:
 
 def _describe() -> list[_resources.Description]:
     client = _session.client()
-    return _resources.describe(_resources.peers(getattr(client, "folder", None)), client.setup)
+    return _resources.describe(_resources.peers(getattr(client, "directory", None)), client.setup)
 
 
 def __getattr__(name: str) -> Any:

@@ -8,17 +8,17 @@ from .._graph.scheduler import Scheduler
 from .._system.output import report
 from ._groups import Actor
 from ._messages import Submission
+from ._pools import WorkerPools
 from ._refs import Sealed, failure
 from ._tasks import NOTHING, Tasks
-from ._teams import Teams
 from .exceptions import ActorDiedError
 
 
 class Actors:
     """Turns what happens to an actor into tasks. Only the runtime's thread uses it."""
 
-    def __init__(self, scheduler: Scheduler, tasks: Tasks, teams: Teams) -> None:
-        self._scheduler, self._tasks, self._teams = scheduler, tasks, teams
+    def __init__(self, scheduler: Scheduler, tasks: Tasks, pools: WorkerPools) -> None:
+        self._scheduler, self._tasks, self._pools = scheduler, tasks, pools
         self.named: dict[str, Actor] = {}
         self._own_numbers = itertools.count(1 << 62)
 
@@ -55,7 +55,7 @@ class Actors:
             return
         error = ActorDiedError(f"the actor {actor.creation.name} {how}")
         restarts = may_restart and actor.restarts != 0
-        for task, call in self._teams.close(actor):
+        for task, call in self._pools.close(actor):
             self._tasks.retry(task, call, error)
         if not restarts:
             actor.death, actor.arguments = failure(error), []

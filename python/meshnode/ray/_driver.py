@@ -40,11 +40,11 @@ class Driver(Client):
         workers, options = setup.cpus, setup.options
         connection = node.connect(workers)
         connection.socket.close()
-        self.folder = connection.folder
+        self.directory = connection.directory
         self._scratch = tempfile.mkdtemp(prefix="meshnode-objects-")
         store = Store(os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE"), self._scratch)
-        self._cluster = Cluster(functools.partial(peers.join, store, self.folder))
-        super().__init__(setup, PROGRAM, store, peers.Fetcher(self._connect, self.folder))
+        self._cluster = Cluster(functools.partial(peers.join, store, self.directory))
+        super().__init__(setup, PROGRAM, store, peers.Fetcher(self._connect, self.directory))
         self._definitions = definitions = Definitions(apart=True, secrets=options["secrets"])
         self._drift = Drift(definitions)
         requests: dict[str, Any] = {
@@ -56,7 +56,7 @@ class Driver(Client):
         }
         inline = {"ray_post": lambda link, *args: self._cluster.events.put(("request", *args))}
         settings = Settings(title="MeshTaskWorker", requests=requests, inline=inline, **options)
-        runtime = Runtime(self._cluster, store, settings, workers, self.folder)
+        runtime = Runtime(self._cluster, store, settings, workers, self.directory)
         self._thread = threading.Thread(target=self._run, args=(runtime,), name="meshnode-runtime", daemon=True)
         self._thread.start()
         self._finalizer = multiprocessing.util.Finalize(None, self._stop, exitpriority=15)  # before a private node

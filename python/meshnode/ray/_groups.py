@@ -6,7 +6,7 @@ import json
 import weakref
 from typing import Any
 
-from .._graph.cluster import Team
+from .._graph.cluster import WorkerPool
 from .._graph.placement import Placement
 from .._graph.tasks import Task
 from .._system.output import report_once
@@ -23,15 +23,15 @@ class Group:
 
     def __init__(self, placement: Placement, submission: Submission) -> None:
         self.placement, self.reserve, self.here = placement, json.loads(submission.reserve), submission.here
-        self.team: Team | None = None
-        self.teams: dict[int, Team] = {}  # of each worker that has joined, including the deputies
+        self.pool: WorkerPool | None = None
+        self.pools: dict[int, WorkerPool] = {}  # of each worker that has joined, including the extra workers
         self.submitted = self.done = 0
         self.name = submission.name
         self.starved = 0  # for how many seconds it has waited for a worker
 
-    def counts(self, team: Team) -> tuple[int, int]:
+    def counts(self, pool: WorkerPool) -> tuple[int, int]:
         """Returns the progress, and tells the user of a long wait. Another thread calls it every second."""
-        self.starved = self.starved + 1 if team.shifts and not team.on_shift else 0
+        self.starved = self.starved + 1 if pool.shifts and not pool.on_shift else 0
         if self.starved == STARVED_SECONDS:
             report_once(("starved", self.name), f"{self.name} waits for a free slot or resources: see meshnode top")
         return self.done, self.submitted

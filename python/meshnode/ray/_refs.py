@@ -7,7 +7,7 @@ import pickle
 from typing import Any, NamedTuple, NoReturn
 
 from .._pickling import messages
-from .._pickling.parcels import Parcel
+from .._pickling.split_pickles import SplitPickle
 from . import _unsupported
 from .exceptions import ObjectLostError, RayError
 
@@ -81,18 +81,18 @@ def _restore(token: bytes, number: int) -> ObjectRef:
     return ObjectRef(holdings, number)
 
 
-def _carry(packer: Any, ref: ObjectRef) -> Any:
+def _reduce_resource(packer: Any, ref: ObjectRef) -> Any:
     packer.held.append(ref)
     return ref.__reduce__()
 
 
-messages.carriers[ObjectRef] = _carry
+messages.resource_reducers[ObjectRef] = _reduce_resource
 
 
 class Sealed(NamedTuple):
     """The pickle of a value or an error. It shares no memory with the original."""
 
-    data: bytes | Parcel
+    data: bytes | SplitPickle
     failed: bool = False
 
     @property

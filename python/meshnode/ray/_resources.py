@@ -27,9 +27,9 @@ class Description(NamedTuple):
     free: Amounts
 
 
-def peers(folder: str | None) -> list[Peer]:
+def peers(directory: str | None) -> list[Peer]:
     """Returns the live nodes that run commands, as the node in a directory knows them."""
-    with api.at(folder):
+    with api.at(directory):
         return api.workers(api.call("/v1/peers"))
 
 

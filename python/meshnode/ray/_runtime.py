@@ -11,7 +11,7 @@ import weakref
 from typing import Any, Callable
 
 from .._caller.program import Settings
-from .._graph.cluster import Cluster, Exit, Team
+from .._graph.cluster import Cluster, Exit, WorkerPool
 from .._graph.scheduler import MAX_MISSES
 from .._graph.store import Store
 from .._graph.tasks import PROGRAM, Input, Order, Report, Task
@@ -20,10 +20,10 @@ from ..errors import WorkerDiedError
 from ._actors import Actors
 from ._groups import Actor, Call, Group
 from ._messages import Output, Submission
+from ._pools import WorkerPools
 from ._refs import failure
-from ._seats import Seats
+from ._shared_slots import SharedSlots
 from ._tasks import FREED, NOTHING, Tasks, output_of
-from ._teams import Teams
 from ._unread import report_unfinished
 from .exceptions import (
     ObjectLostError,
@@ -39,16 +39,16 @@ _CANCELED = failure(TaskCancelledError("the task was canceled"))
 class Runtime:
     """settings apply to all workers, and workers limits those of each group.
 
-    store holds the program's values, and folder is the directory of its node.
+    store holds the program's values, and directory is that of its node.
     """
 
-    def __init__(self, cluster: Cluster, store: Store, settings: Settings, workers: int, folder: str) -> None:
+    def __init__(self, cluster: Cluster, store: Store, settings: Settings, workers: int, directory: str) -> None:
         self._cluster, self._store, self._scheduler = cluster, store, cluster.scheduler
         self._tasks = Tasks(cluster.scheduler, store)
         self._objects = self._tasks.objects
-        self._teams = Teams(cluster, self._tasks, settings, workers)
-        self._actors = Actors(cluster.scheduler, self._tasks, self._teams)
-        self._seats = Seats(cluster, self._tasks, self._teams, folder)
+        self._pools = WorkerPools(cluster, self._tasks, settings, workers)
+        self._actors = Actors(cluster.scheduler, self._tasks, self._pools)
+        self._shared_slots = SharedSlots(cluster, self._tasks, self._pools, directory)
         self._groups: dict[Any, Group] = {}  # by their needs, or by the number of an actor
         self._requests: dict[str, Callable[..., None]] = {
             "submit": self._submit,
@@ -89,13 +89,13 @@ class Runtime:
             raise
         finally:
             self._objects.fail_waits(error)
-            for team in self._teams.groups:
-                team.session.close()
+            for pool in self._pools.groups:
+                pool.session.close()
             self._objects.unread.close()
             report_unfinished(task.group for task in self._scheduler.active_tasks() if task.group)
 
     def _handle_events(self) -> bool:
-        for name, *args in self._cluster.take_events(self._seats.timeout):
+        for name, *args in self._cluster.take_events(self._shared_slots.timeout):
             if name == "stop":
                 return False
             self._events[name](*args)
@@ -103,7 +103,7 @@ class Runtime:
 
     def _dispatch(self) -> None:
         orders: dict[int, list[Order]] = {}
-        self._seats.choose_workers()
+        self._shared_slots.choose_workers()
         while assignments := self._scheduler.assign():
             for worker, task, inputs in assignments:
                 if worker == PROGRAM:
@@ -117,23 +117,23 @@ class Runtime:
         self._store.drop(self._cluster.send_releases())
         for worker, batch in orders.items():
             self._cluster.post(worker, "graph_run", batch)
-        self._seats.update()
+        self._shared_slots.update()
         for group in list(self._groups.values()):
-            if group.team is None and (group.birth if isinstance(group, Actor) else group.placement).queued:
+            if group.pool is None and (group.birth if isinstance(group, Actor) else group.placement).queued:
                 self._open(group)
-            if group.team is None or isinstance(group, Actor):
+            if group.pool is None or isinstance(group, Actor):
                 continue
-            has_workers = group.team.members or group.teams
+            has_workers = group.pool.members or group.pools
             has_tasks = group.placement.queued or group.done < group.submitted
             if not (has_workers or has_tasks):
-                self._teams.close(group)  # its tasks were canceled, and its request for slots may hold up other work
+                self._pools.close(group)  # its tasks were canceled, and its request for slots may hold up other work
             else:
                 with contextlib.suppress(Exception):  # the session has ended, and an event says so
-                    group.team.request_shifts()
+                    group.pool.request_shifts()
 
     def _order_for(self, worker: int, task: Task, inputs: list[Input]) -> Order:
         call: Call = task.step
-        files = call.group.teams[worker].program.files_version(idle=not self._tasks.sent)
+        files = call.group.pools[worker].program.files_version(idle=not self._tasks.sent)
         call.worker, self._tasks.sent[task.number] = worker, (task, call)
         values = {i.number: small for i in inputs if i.holder == PROGRAM and (small := self._objects.small(i.number))}
         for number in values:
@@ -142,7 +142,7 @@ class Runtime:
 
     def _open(self, group: Group) -> None:
         try:
-            self._teams.open(group)
+            self._pools.open(group)
         except Exception as e:
             self._broke(group, e)
             self._cluster.events.put(("request", None, PROGRAM, [], "nothing", ()))  # others may depend on its tasks
@@ -150,9 +150,9 @@ class Runtime:
     def _broke(self, group: Group, error: BaseException) -> None:
         """Fails the tasks of a group whose session cannot run them. A later task opens a new one."""
         if isinstance(group, Actor):
-            self._actors.died(group, f"cannot run: {error}", isinstance(error, WorkerDiedError), bool(group.team))
+            self._actors.died(group, f"cannot run: {error}", isinstance(error, WorkerDiedError), bool(group.pool))
             return
-        self._teams.close(group)
+        self._pools.close(group)
         for task in self._scheduler.active_in(group.placement):
             self._tasks.settle(task, failure(RayError(f"cannot run {task.step.name}(): {error}")))
 
@@ -258,33 +258,33 @@ class Runtime:
 
     # Events of the workers.
 
-    def _on_shift_began(self, team: Team, worker: int) -> None:
-        if team in self._teams.groups:
-            team.on_shift.add(worker)
-            self._teams.groups[team].teams[worker] = team
-            self._scheduler.joined(worker, team.placement)
-            self._seats.shift_began(worker)
+    def _on_shift_began(self, pool: WorkerPool, worker: int) -> None:
+        if pool in self._pools.groups:
+            pool.on_shift.add(worker)
+            self._pools.groups[pool].pools[worker] = pool
+            self._scheduler.joined(worker, pool.placement)
+            self._shared_slots.shift_began(worker)
 
-    def _on_shift_ended(self, team: Team, ok: bool, value: Any) -> None:
-        can_continue = team.end_shift(ok, value)
-        if (group := self._teams.groups.get(team)) is None:
+    def _on_shift_ended(self, pool: WorkerPool, ok: bool, value: Any) -> None:
+        can_continue = pool.end_shift(ok, value)
+        if (group := self._pools.groups.get(pool)) is None:
             return
-        if team is not group.team and not ok:
-            self._seats.failed(team, value)
+        if pool is not group.pool and not ok:
+            self._shared_slots.failed(pool, value)
         elif not can_continue:
             self._broke(group, value)
 
     def _on_ended(self, group: Group) -> None:
-        if group.team is not None and group.team.session.error is not None:
-            self._broke(group, group.team.session.error)
+        if group.pool is not None and group.pool.session.error is not None:
+            self._broke(group, group.pool.session.error)
 
     def _on_finished(self, worker: int, done: Report, ok: bool, value: Any) -> None:
         if (sent := self._tasks.take(worker, done.number)) is None:
             return
         task, call = sent
         group = call.group
-        assert group.team is not None
-        group.team.abandoned = 0
+        assert group.pool is not None
+        group.pool.abandoned = 0
         seconds, outputs = value if ok else (0.0, [output_of(failure(raised(call.name, value)))] * len(task.outputs))
         if not self._scheduler.is_active(task):  # it has been canceled
             self._scheduler.finished(worker, task, seconds, (), done.copies)
@@ -313,25 +313,25 @@ class Runtime:
 
     def _on_waiting(self, worker: int, waiting: bool) -> None:
         if (task := self._scheduler.started(worker)) is not None:
-            self._seats.waiting(self._tasks.sent[task.number][1].group, worker, waiting)
+            self._shared_slots.waiting(self._tasks.sent[task.number][1].group, worker, waiting)
 
     def _on_missed(self, worker: int, number: int, inputs: list[Input]) -> None:
         if (sent := self._tasks.take(worker, number)) is not None and self._scheduler.missed(worker, sent[0], inputs):
             text = f"{sent[1].name}() could not fetch its arguments {MAX_MISSES} times: see meshnode doctor"
             self._tasks.settle(sent[0], failure(ObjectLostError(text)))
 
-    def _on_left(self, team: Team, worker: int, end: Exit) -> None:
-        if (group := self._teams.groups.get(team)) is None:
+    def _on_left(self, pool: WorkerPool, worker: int, end: Exit) -> None:
+        if (group := self._pools.groups.get(pool)) is None:
             return
         how = f"on {end.node} {end.how}\n{end.log}".strip()
         if isinstance(group, Actor):
             self._actors.died(group, how, True)
             return
-        for task, call in self._teams.remove(team, worker, end.status is None):
+        for task, call in self._pools.remove(pool, worker, end.status is None):
             error = WorkerCrashedError(f"{call.name}() has no retries left, and its worker {how}")
             self._tasks.retry(task, call, error)
-        if team is not group.team:  # a deputy's session has no other worker
-            self._teams.close_team(team)
+        if pool is not group.pool:  # an extra worker's session has no other worker
+            self._pools.close_pool(pool)
 
     def _on_unused(self, number: int) -> None:
         self._kill(PROGRAM, number, False)

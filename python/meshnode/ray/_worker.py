@@ -162,8 +162,8 @@ def shift() -> int:
     return _client().runner.shift()
 
 
-def serve_deputy() -> int:
-    """Starts to run tasks in the slot of another worker; see _seats."""
+def serve_extra_worker() -> int:
+    """Starts to run tasks in the slot of another worker; see _shared_slots."""
     runner = _client(shifts=False).runner
     runner.link.post("graph_shift", runner.number)
     runner.host.move_calls(runner.work)

@@ -57,11 +57,11 @@ class Runner:
             require=conf.names("spark.meshnode.require") or None,
             network=conf.flag("spark.meshnode.network"),
         )
-        self.folder = None if local.is_running() else local.private_folder()
+        self.node_directory = None if local.is_running() else local.private_directory()
         self.directory = tempfile.mkdtemp(prefix="meshnode-spark-")
         self._remove = remove_with(self, self.directory)
         packages = conf.names("spark.meshnode.packages")
-        self.shipment = Shipment(self.directory, self.folder is not None, packages, conf.environment())
+        self.shipment = Shipment(self.directory, self.node_directory is not None, packages, conf.environment())
         self.files: dict[str, str] = {}  # the paths of added files, by name
         self._numbers = itertools.count()
         self._running: set[Job] = set()
@@ -69,12 +69,12 @@ class Runner:
 
     def slots(self) -> int:
         """Returns the slots of the live nodes that run commands."""
-        with api.at(self.folder):
+        with api.at(self.node_directory):
             return api.slots(api.call("/v1/peers"))
 
     def free_slots(self) -> int:
         """Returns how many slots each of those nodes has free."""
-        with api.at(self.folder):
+        with api.at(self.node_directory):
             peers = api.workers(api.call("/v1/peers"))
         return min((peer["slots"] - peer["running"] for peer in peers if peer["slots"]), default=0)
 
@@ -95,7 +95,7 @@ class Runner:
 
     def run(self, node: Node, action: Action) -> Job:
         """Computes a node, and returns its finished job."""
-        with api.at(self.folder):
+        with api.at(self.node_directory):
             while True:
                 try:
                     with self._storing:
@@ -107,7 +107,7 @@ class Runner:
 
     def submit(self, node: Node, action: Action, name: str) -> Job:
         """Starts one job that computes a node, and does not wait for it."""
-        if self.folder is not None:
+        if self.node_directory is not None:
             raise MeshError("a submitted job needs a node that outlives this program: start one with meshnode start")
         if _stages.overflow(node) is not None:
             raise ValueError(
@@ -123,7 +123,7 @@ class Runner:
             if not node.estimated:
                 continue
             if node.kind is _plan.Kind.SOURCE:
-                with api.at(self.folder):
+                with api.at(self.node_directory):
                     planned = local_files.submit("/v1/plan", {"stages": [{"name": "read", **node.fields}]})
                 node.partitions = planned["stages"][0]["tasks"]
             else:
@@ -204,7 +204,7 @@ class Runner:
             raise SparkException(f"{action.site}: cannot submit the job: {api.with_names(str(e))}") from None
         finally:
             os.remove(record)
-        return Job(job, name or _UNNAMED, described, self.folder), compiled
+        return Job(job, name or _UNNAMED, described, self.node_directory), compiled
 
     def _describe(self, compiled: _stages.Compiler, finish: Finish | None) -> _program.Program:
         needs = compiled.needs

@@ -192,7 +192,7 @@ class SparkContext:
 
     def _add_files(self, path: _paths.Path, recursive: bool) -> list[str]:
         """Implements addFile, and returns the names of the files."""
-        with api.at(self.runner.folder):
+        with api.at(self.runner.node_directory):
             literal = _paths.look_up(_paths.locate(path))
             entries: dict[str, _paths.Entry] = {}
             for entry in [literal] if literal else _paths.match(path):
@@ -275,7 +275,7 @@ class SparkContext:
         return getpass.getuser()
 
     def _read(self, source: Callable[..., _plan.Node], *arguments: Any) -> RDD[Any]:
-        with api.at(self.runner.folder):
+        with api.at(self.runner.node_directory):
             return RDD(self, source(_closures.call_site(), *arguments))
 
     def _least(self, partitions: int | None) -> int:

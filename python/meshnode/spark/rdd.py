@@ -261,7 +261,7 @@ class RDD(PairTransformations[T]):
 
     def _save(self, path: _paths.Path, write: Callable[..., Any], suffix: str) -> None:
         target = _paths.locate(path)
-        with api.at(self.ctx.runner.folder):
+        with api.at(self.ctx.runner.node_directory):
             _saving.check_absent(target)
         self._act(functools.partial(_saving.save, target, suffix), write)
 

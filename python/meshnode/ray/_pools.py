@@ -7,7 +7,7 @@ import functools
 from .._caller import uv_builds
 from .._caller.program import Settings
 from .._client import progress
-from .._graph.cluster import Cluster, Team
+from .._graph.cluster import Cluster, WorkerPool
 from .._graph.tasks import Task
 from . import _worker
 from ._groups import Actor, Call, Group
@@ -16,13 +16,13 @@ from ._tasks import Tasks
 from .exceptions import ObjectLostError
 
 
-class Teams:
+class WorkerPools:
     """The open sessions. settings apply to all workers, and workers limits those of each group."""
 
     def __init__(self, cluster: Cluster, tasks: Tasks, settings: Settings, workers: int) -> None:
         self._cluster, self._scheduler, self._tasks = cluster, cluster.scheduler, tasks
         self._settings, self._workers = settings, workers
-        self.groups: dict[Team, Group] = {}
+        self.groups: dict[WorkerPool, Group] = {}
 
     def open(self, group: Group) -> None:
         """Opens a session for a group. It raises if the node refuses it."""
@@ -34,42 +34,42 @@ class Teams:
             # A process waits for no slot.
             settings = settings._replace(process=group.reserve.get("cores") != 1, name=name)
             serve = functools.partial(_worker.serve_actor, bool(group.reserve.keys() - {"labels", "nodes", "network"}))
-            team = Team(self._cluster, group.birth, settings, serve, 1, **options)
-            team.call()
+            pool = WorkerPool(self._cluster, group.birth, settings, serve, 1, **options)
+            pool.call()
         else:
-            team = Team(self._cluster, group.placement, settings, _worker.shift, self._workers, **options)
-        group.team, self.groups[team] = team, group
-        progress.report(functools.partial(group.counts, team), team.session.send_progress, team.session.ended)
+            pool = WorkerPool(self._cluster, group.placement, settings, _worker.shift, self._workers, **options)
+        group.pool, self.groups[pool] = pool, group
+        progress.report(functools.partial(group.counts, pool), pool.session.send_progress, pool.session.ended)
 
-    def open_deputy(self, group: Group, node: str) -> Team:
+    def open_extra_worker(self, group: Group, node: str) -> WorkerPool:
         """Starts one more worker for a group's tasks, which takes no slot. It raises if the node refuses it."""
         environment = {"MESHNODE_UV": "1"} if uv_builds.available() else {}  # as for the group's other workers
         reserve = {**group.reserve, "nodes": [node]}
         settings = self._settings._replace(reserve=reserve, process=True, environment=environment)
         options = {"here": group.here, "slots": self._workers}
-        team = Team(self._cluster, group.placement, settings, _worker.serve_deputy, 1, **options)
-        team.call()
-        self.groups[team] = group
-        return team
+        pool = WorkerPool(self._cluster, group.placement, settings, _worker.serve_extra_worker, 1, **options)
+        pool.call()
+        self.groups[pool] = group
+        return pool
 
     def close(self, group: Group) -> list[tuple[Task, Call]]:
         """Stops a group's workers, and returns the tasks that they may have started."""
-        group.team = None
-        teams = [team for team, owner in self.groups.items() if owner is group]
-        return [sent for team in teams for sent in self.close_team(team)]
+        group.pool = None
+        pools = [pool for pool, owner in self.groups.items() if owner is group]
+        return [sent for pool in pools for sent in self.close_pool(pool)]
 
-    def close_team(self, team: Team) -> list[tuple[Task, Call]]:
-        team.session.close()
-        started = [sent for worker in list(team.members) for sent in self.remove(team, worker, True)]
-        del self.groups[team]
+    def close_pool(self, pool: WorkerPool) -> list[tuple[Task, Call]]:
+        pool.session.close()
+        started = [sent for worker in list(pool.members) for sent in self.remove(pool, worker, True)]
+        del self.groups[pool]
         return started
 
-    def remove(self, team: Team, worker: int, silent: bool) -> list[tuple[Task, Call]]:
+    def remove(self, pool: WorkerPool, worker: int, silent: bool) -> list[tuple[Task, Call]]:
         """Returns the tasks that a worker may have started. With silent, its last reports may be missing."""
-        team.members.discard(worker)
-        team.on_shift.discard(worker)
-        team.covering.discard(worker)
-        self.groups[team].teams.pop(worker, None)
+        pool.members.discard(worker)
+        pool.on_shift.discard(worker)
+        pool.covering.discard(worker)
+        self.groups[pool].pools.pop(worker, None)
         started = self._scheduler.started(worker)
         numbers = [number for number, (_, call) in self._tasks.sent.items() if call.worker == worker]
         taken = [sent for number in numbers if (sent := self._tasks.take(worker, number))]

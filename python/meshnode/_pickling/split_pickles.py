@@ -16,7 +16,7 @@ from .._system.streams import Joined
 LARGE = 1 << 20
 
 
-class Parcel(NamedTuple):
+class SplitPickle(NamedTuple):
     """A pickle in parts. Each large part is a reference, whose type is up to the sender."""
 
     stream: Any  # the pickle without its inserts, as bytes or as a reference
@@ -27,25 +27,28 @@ class Parcel(NamedTuple):
         own = [] if isinstance(self.stream, bytes) else [self.stream]
         return [*own, *(reference for _, reference in self.inserts), *self.buffers]
 
-    def map(self, convert: Callable[[Any], Any]) -> Parcel:
-        """Returns a parcel in which each reference is converted."""
+    def map(self, convert: Callable[[Any], Any]) -> SplitPickle:
+        """Returns a split pickle in which each reference is converted."""
         stream = self.stream if isinstance(self.stream, bytes) else convert(self.stream)
         inserts = [(offset, convert(reference)) for offset, reference in self.inserts]
-        return Parcel(stream, inserts, [convert(reference) for reference in self.buffers])
+        return SplitPickle(stream, inserts, [convert(reference) for reference in self.buffers])
 
     def load(self) -> Any:
-        """Unpickles a parcel whose references are memoryviews. The value keeps the buffers."""
+        """Unpickles a split pickle whose references are memoryviews. The value keeps the buffers."""
         if self.inserts:
             return pickle.load(self.open(), buffers=self.buffers)
         return pickle.loads(self.stream, buffers=self.buffers)
 
     def open(self) -> io.BufferedReader:
-        """Returns the whole pickle of such a parcel as a file."""
+        """Returns the whole pickle, whose references must be memoryviews, as a file."""
         stream, parts, start = memoryview(self.stream), [], 0
         for offset, insert in self.inserts:
             parts += [stream[start:offset], insert]
             start = offset
         return io.BufferedReader(Joined([*parts, stream[start:]]))
+
+
+Parcel = SplitPickle  # its name in the pickles of earlier releases
 
 
 class Writer:
@@ -75,12 +78,12 @@ class Writer:
         self._buffers.append(self._keep(view))
         return False
 
-    def finish(self, large: int = LARGE) -> bytes | Parcel:
-        """Returns the pickle, or a parcel if it has large parts or at least large bytes."""
+    def finish(self, large: int = LARGE) -> bytes | SplitPickle:
+        """Returns the pickle, or a split pickle if it has large parts or at least large bytes."""
         data = self._stream.getvalue()
         if len(data) >= large and self._keep is not None:
-            return Parcel(self._keep(memoryview(data)), self._inserts, self._buffers)
-        return Parcel(data, self._inserts, self._buffers) if self._inserts or self._buffers else data
+            return SplitPickle(self._keep(memoryview(data)), self._inserts, self._buffers)
+        return SplitPickle(data, self._inserts, self._buffers) if self._inserts or self._buffers else data
 
 
 class Call:

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Any, Callable
 
-# Reduces one such object. It receives the pickler, which is a Carrying, and the object.
-Carrier = Callable[[Any, Any], Any]
+# Reduces one such object. It receives the pickler, which is a PicklerState, and the object.
+ResourceReducer = Callable[[Any, Any], Any]
 
 
-class Carrying:
+class PicklerState:
     """What a pickler records about the objects that it has seen."""
 
     def __init__(self, single_use: bool) -> None:
