@@ -74,8 +74,10 @@ meshnode drain --cancel`,
 }
 
 func (o *drainOptions) check(x *invocation) error {
+	changesDrain := o.Stay || o.Now || o.Force
+	otherFlags := changesDrain || x.json || x.changed("timeout")
 	switch {
-	case o.cancel && (o.Stay || o.Now || o.Force || x.json || x.changed("timeout")):
+	case o.cancel && otherFlags:
 		return errors.New("--cancel cannot be combined with other flags")
 	case x.changed("timeout") && o.Timeout <= 0:
 		return errors.New("--timeout must be positive, such as 10m")

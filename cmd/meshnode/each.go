@@ -61,7 +61,8 @@ func (o *eachFlags) run(x *invocation) error {
 		return x.usage(err)
 	}
 	// Without -j N, -m and -X divide the arguments by the number of slots, even in a dry run.
-	if !o.DryRun || (o.Multi || o.ContextMulti) && p.Concurrency.Fixed() == 0 {
+	dividesBySlots := (o.Multi || o.ContextMulti) && p.Concurrency.Fixed() == 0
+	if !o.DryRun || dividesBySlots {
 		if err := x.ensureNode(lastingInEach(&o.Options), p.Concurrency.Fixed()); err != nil {
 			return err
 		}

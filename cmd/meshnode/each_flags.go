@@ -135,11 +135,12 @@ func (o *eachFlags) runFlags(f *pflag.FlagSet) {
 
 // checkDetach rejects the flags that --detach replaces with another command.
 func (o *eachFlags) checkDetach() error {
+	showsProgress := o.Progress || o.ETA || o.Bar
 	switch {
 	case o.Detach && o.Results != "":
 		return clierr.WithHint(errors.New("--detach returns before there is output for --results"),
 			"collect one file for each command with: meshnode job result JOB --parts --out DIR")
-	case o.Detach && (o.Progress || o.ETA || o.Bar):
+	case o.Detach && showsProgress:
 		return clierr.WithHint(errors.New("--detach returns before there is progress to show"), "see it with: meshnode job wait JOB")
 	}
 	return nil

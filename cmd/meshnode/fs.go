@@ -213,8 +213,8 @@ func placeIn(x *invocation, args []string, command string, place treeops.PlaceFu
 			return treeops.Merge(x.ctx, x.tree, folder, target, place, done)
 		}
 		err := place(src, dst)
-		if err != nil && !errors.Is(err, os.ErrExist) && !errors.Is(err, node.ErrInput) &&
-			treeops.IsFolder(x.ctx, x.tree, src) && treeops.IsFolder(x.ctx, x.tree, dst) {
+		interrupted := err != nil && !errors.Is(err, os.ErrExist) && !errors.Is(err, node.ErrInput)
+		if interrupted && treeops.IsFolder(x.ctx, x.tree, src) && treeops.IsFolder(x.ctx, x.tree, dst) {
 			treeops.PrintResumeHint(command, src+"/.", dst)
 		}
 		return err

@@ -276,7 +276,8 @@ func newFSFind(a *app) *cobra.Command {
 				if name != "" {
 					fits, _ = path.Match(name, path.Base(i.Path)) // the pattern was validated above
 				}
-				if fits && (want == "" || i.Kind == want) && i.Size >= larger {
+				rightKind := want == "" || i.Kind == want
+				if fits && rightKind && i.Size >= larger {
 					return x.println(render.Printable(i.Path))
 				}
 				return nil

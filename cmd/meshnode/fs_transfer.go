@@ -169,10 +169,14 @@ size and time, so it also resumes an interrupted download.`,
 
 // addMoved adds one transfer to a total.
 func addMoved(all *node.Transferred, one node.Transferred) {
-	all.Files, all.Folders, all.Links = all.Files+one.Files, all.Folders+one.Folders, all.Links+one.Links
-	all.Bytes, all.Skipped = all.Bytes+one.Bytes, all.Skipped+one.Skipped
+	all.Files += one.Files
+	all.Folders += one.Folders
+	all.Links += one.Links
+	all.Bytes += one.Bytes
+	all.Skipped += one.Skipped
 	if one.Spread > 0 {
-		all.Spread, all.SegmentCopies = all.Spread+one.Spread, min(cmp.Or(all.SegmentCopies, one.SegmentCopies), one.SegmentCopies)
+		all.Spread += one.Spread
+		all.SegmentCopies = min(cmp.Or(all.SegmentCopies, one.SegmentCopies), one.SegmentCopies)
 	}
 }
 

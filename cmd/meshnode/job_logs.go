@@ -89,10 +89,12 @@ func printLogs(ctx context.Context, c *localapi.Client, job protocol.CID, p logP
 		}
 	}
 	note := "no task has finished or printed anything yet; follow the running tasks with: meshnode job logs -f " + job.String()
-	switch st, err := c.JobStatus(ctx, job); {
+	st, err := c.JobStatus(ctx, job)
+	ended := err == nil && st.State.Ended()
+	switch {
 	case p.task != "" && !p.failed:
 		return fmt.Errorf("task %s has no finished run", p.task)
-	case err == nil && st.State.Ended() && st.Executions == 0 && st.Error != "":
+	case ended && st.Executions == 0 && st.Error != "":
 		note = "the job ended before a task had finished: " + render.Printable(st.Error)
 	case p.failed:
 		note = "no run has failed"

@@ -28,7 +28,8 @@ meshnode job result "$(meshnode job retry --wait JOB fixed.sh)"
 meshnode job retry JOB --file config.yaml --timeout 2h`,
 		args: between(1, 2, "a job and optionally a script"),
 		onNode: onJob(func(x *invocation, job protocol.CID) error {
-			o.Script, o.JSON = firstOr(x.args[1:], ""), x.json
+			o.Script = firstOr(x.args[1:], "")
+			o.JSON = x.json
 			if x.changed("resume") {
 				o.Spec.Resume = &resume
 			}

@@ -64,7 +64,8 @@ end.`,
 func awaitVacated(ctx context.Context, c *localapi.Client) (node.Status, error) {
 	for began := time.Now(); ; lifetime.Sleep(ctx, vacatePoll) {
 		st, err := c.Status(ctx)
-		if err != nil || st.Running == 0 || st.Paused == nil || time.Since(began) >= vacateWithin {
+		stillVacating := st.Running != 0 && st.Paused != nil
+		if err != nil || !stillVacating || time.Since(began) >= vacateWithin {
 			return st, err
 		}
 	}

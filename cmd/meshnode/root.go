@@ -117,10 +117,13 @@ func newHelp() *cobra.Command {
 // create a new mesh. The each command is exempt, because empty values are meaningful in GNU
 // parallel.
 func emptyFlag(cmd *cobra.Command) error {
+	if cmd.Name() == "each" {
+		return nil
+	}
 	var err error
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		text := strings.Trim(f.Value.String(), `[]"`)
-		if err == nil && text == "" && strings.HasPrefix(f.Value.Type(), "string") && cmd.Name() != "each" {
+		if err == nil && text == "" && strings.HasPrefix(f.Value.Type(), "string") {
 			err = fmt.Errorf("--%s is empty: omit the flag, or check for an unset variable", f.Name)
 		}
 	})
@@ -131,7 +134,9 @@ func emptyFlag(cmd *cobra.Command) error {
 // the current directory. The kv, each and submit commands are exempt.
 func emptyArgument(cmd *cobra.Command, args []string) error {
 	at := slices.Index(args, "")
-	if at < 0 || cmd.Name() == "each" || cmd.Name() == "submit" || cmd.HasParent() && cmd.Parent().Name() == "kv" {
+	isKV := cmd.HasParent() && cmd.Parent().Name() == "kv"
+	exempt := isKV || cmd.Name() == "each" || cmd.Name() == "submit"
+	if at < 0 || exempt {
 		return nil
 	}
 	return fmt.Errorf("argument %d is empty: omit it, or check for an unset variable", at+1)

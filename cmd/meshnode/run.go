@@ -95,8 +95,9 @@ func (o *runOptions) describe(x *invocation) error {
 		args = append(args, o.jobFile)
 	}
 	var err error
+	lacksInputs := o.mapText != "" && len(o.Spec.Inputs) == 0
 	switch {
-	case len(args) > 0 && o.mapText != "" && len(o.Spec.Inputs) == 0 && !isJobFile(args[0]):
+	case lacksInputs && len(args) > 0 && !isJobFile(args[0]):
 		return x.usagef("inputs must follow --in, as in: --in %s", render.ShellQuote(args[0]))
 	case len(args) > 1:
 		return x.usagef("%s takes one job file, not %s", x.cmd.CommandPath(), render.Count(len(args), "argument"))

@@ -76,10 +76,11 @@ meshnode sql --explain - < report.sql`,
 }
 
 func (o *sqlOptions) check(x *invocation) error {
+	submitFlags := o.Out != "" || o.Explain || o.Detach
 	switch {
 	case (o.Attach == "") == (len(x.args) == 0):
 		return errors.New("pass either a query or --attach")
-	case o.Attach != "" && (o.Out != "" || o.Explain || o.Detach):
+	case o.Attach != "" && submitFlags:
 		return errors.New("--attach cannot be combined with --out, --explain or --detach")
 	case o.Format == "parquet" && o.Out == "":
 		return errors.New("--format parquet needs --out")

@@ -115,7 +115,8 @@ func (o *filterOptions) runOver(x *invocation, lines bool, plan func(*invocation
 	if err = cmp.Or(err, o.Out.Check()); err != nil {
 		return err
 	}
-	o.Spec.Name, o.PrintReads = cmp.Or(o.Spec.Name, x.cmd.Name()), true
+	o.Spec.Name = cmp.Or(o.Spec.Name, x.cmd.Name())
+	o.PrintReads = true
 	return o.withInputs(x, []*[]string{&o.inputs}, func() error {
 		if err := plan(x); err != nil {
 			return err

@@ -102,7 +102,8 @@ func (o *submitFlags) warnMisplaced(x *invocation) {
 
 // check validates the flags, and parses those that are kept as text.
 func (o *submitFlags) check(x *invocation) (err error) {
-	o.Words, o.IsCommand = x.args, x.cmd.ArgsLenAtDash() == 0
+	o.Words = x.args
+	o.IsCommand = x.cmd.ArgsLenAtDash() == 0
 	switch p := o.Spec.Policy; {
 	case p.Tries < 1 || p.Tries > protocol.MaxRetries:
 		return fmt.Errorf("--retries is the number of tries and must be from 1 to %d", protocol.MaxRetries)

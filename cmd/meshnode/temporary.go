@@ -34,7 +34,8 @@ func (x *invocation) ensureNode(lasting string, slots int) error {
 	} else if err != nil {
 		return clierr.WithHint(err, "set TMPDIR to a writable directory with free space, or start a node with: "+advice.StartNode)
 	}
-	x.ownNode, x.Temporary = t, t.Dir()
+	x.ownNode = t
+	x.Temporary = t.Dir()
 	x.ctx = t.UntilFull(x.ctx)
 	fmt.Fprintf(x.stderr, "meshnode: note: no node was started, so this runs on a temporary one in %s\n", render.Printable(t.Root()))
 	return os.Setenv("TMPDIR", t.Scratch()) // staged inputs then go with the node, even if this process is killed

@@ -51,7 +51,8 @@ func readInput(dir string) (*input, error) {
 		}
 		info, err := e.Info()
 		if err == nil {
-			in.files, in.size = append(in.files, path), in.size+info.Size()
+			in.files = append(in.files, path)
+			in.size += info.Size()
 		}
 		return err
 	})

@@ -38,7 +38,7 @@ func (o *Options) Check() error {
 		return fmt.Errorf("--nodes must be from 1 to %d, and --slots must be positive", testnet.MaxNodes)
 	case o.Regions > o.Nodes:
 		return fmt.Errorf("--regions %d exceeds --nodes %d", o.Regions, o.Nodes)
-	case o.Regions < 0 || o.Regions > protocol.MaxRegions || o.Regions*testnet.MaxRegionNodes < o.Nodes && o.Regions > 0:
+	case !o.regionsFit():
 		return fmt.Errorf("--regions must leave at most %d nodes in each region, and be at most %d", testnet.MaxRegionNodes, protocol.MaxRegions)
 	case o.Bad < 0 || o.Bad >= o.Nodes:
 		return fmt.Errorf("--bad must be from 0 to %d, one less than --nodes", o.Nodes-1)
@@ -58,6 +58,15 @@ func (o *Options) Check() error {
 		o.Length = defaultSimulation
 	}
 	return nil
+}
+
+// regionsFit reports whether the number of regions is allowed, and they have room for all nodes. Zero
+// selects the default.
+func (o *Options) regionsFit() bool {
+	if o.Regions < 0 || o.Regions > protocol.MaxRegions {
+		return false
+	}
+	return o.Regions == 0 || o.Regions*testnet.MaxRegionNodes >= o.Nodes
 }
 
 // config returns the testnet's configuration, without a directory.

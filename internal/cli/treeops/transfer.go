@@ -55,7 +55,8 @@ func ExpandDots(ctx context.Context, t *localapi.Tree, args []string) (out []str
 // Download downloads name to the local path to, or into it if it is a directory.
 func Download(ctx context.Context, t *localapi.Tree, name, to string, force bool, moved node.Progress) (node.Transferred, error) {
 	base := path.Base(path.Clean(name))
-	if info, err := os.Stat(to); err == nil && info.IsDir() && base != "/" && path.Base(name) != "." {
+	keepsName := base != "/" && path.Base(name) != "."
+	if keepsName && isLocalDir(to) {
 		to = localfile.Join(to, base)
 	}
 	if err := pathcheck.ParentExists(to); err != nil {
@@ -65,10 +66,16 @@ func Download(ctx context.Context, t *localapi.Tree, name, to string, force bool
 	if errors.Is(err, fs.ErrExist) {
 		return done, clierr.WithHint(fmt.Errorf("%s: already exists", to), "nothing was changed; --force replaces files and resumes an interrupted get")
 	}
-	if info, gone := os.Stat(to); err != nil && !errors.Is(err, node.ErrInput) && gone == nil && info.IsDir() {
+	interrupted := err != nil && !errors.Is(err, node.ErrInput)
+	if interrupted && isLocalDir(to) {
 		PrintResumeHint("get", strings.TrimSuffix(name, "/.")+"/.", to)
 	}
 	return done, err
+}
+
+func isLocalDir(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && info.IsDir()
 }
 
 // PrintResumeHint prints the command that completes a partly transferred folder. Repeating the

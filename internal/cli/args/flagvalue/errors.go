@@ -63,9 +63,11 @@ func similarFlag(cmd *cobra.Command, err error) string {
 	near, least := "", 0
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		away, begin := spelling.Distance(word, f.Name), commonPrefix(word, f.Name)
-		const said = 3 // shortest meaningful fragment
-		within := len(word) >= said && strings.Contains(f.Name, word) || len(f.Name) >= said && strings.Contains(word, f.Name)
-		if f.Hidden || !within && begin <= said && away > max(1, len(word)/said) {
+		const fragment = 3 // the shortest that means something
+		contains := func(whole, part string) bool { return len(part) >= fragment && strings.Contains(whole, part) }
+		overlaps := contains(f.Name, word) || contains(word, f.Name) || begin > fragment
+		misspelled := away <= max(1, len(word)/fragment)
+		if f.Hidden || !overlaps && !misspelled {
 			return
 		}
 		if score := 2*away - begin; near == "" || score < least {

@@ -102,7 +102,8 @@ func parseBlockSize(text string) (int64, error) {
 	number := strings.TrimRight(text, "kmgKMG")
 	unit := map[string]int64{"": 1, "k": 1e3, "m": 1e6, "g": 1e9, "K": 1 << 10, "M": 1 << 20, "G": 1 << 30}[text[len(number):]]
 	n, err := strconv.ParseInt(number, 10, 64)
-	if err != nil || unit == 0 || n < 1 || n > maxBlockSize/unit {
+	wellFormed := err == nil && unit != 0
+	if !wellFormed || n < 1 || n > maxBlockSize/unit {
 		return 0, errors.New("must be a size from 1 to 1G, such as 4096, 64k or 10M")
 	}
 	return n * unit, nil

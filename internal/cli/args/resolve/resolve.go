@@ -96,9 +96,11 @@ func Job(ctx context.Context, c *localapi.Client, text string, stderr io.Writer)
 	end := strings.TrimLeft(text, ".…")
 	for _, st := range jobs {
 		id := st.Job.String()
+		startsID := text != "" && strings.HasPrefix(id, text)
+		endsID := len(end) >= shortJobID && strings.HasSuffix(id, end)
 		if text != "" && st.Name == text {
 			named = append(named, st.Job)
-		} else if text != "" && strings.HasPrefix(id, text) || len(end) >= shortJobID && strings.HasSuffix(id, end) {
+		} else if startsID || endsID {
 			found = append(found, st.Job)
 		}
 	}
@@ -147,9 +149,10 @@ func Member(text string, all []node.Admission, known render.Names) (peer.ID, err
 
 // Invitation resolves a token, its ID or the end of its ID to the full ID.
 func Invitation(text string, all []node.Invitation) (peer.ID, error) {
-	key, is := node.TokenID(text)
+	key, isToken := node.TokenID(text)
 	for _, i := range all {
-		if id := i.ID.String(); is && i.ID == key || len(text) >= len(render.ShortID(i.ID)) && strings.HasSuffix(id, text) {
+		endsID := len(text) >= len(render.ShortID(i.ID)) && strings.HasSuffix(i.ID.String(), text)
+		if endsID || isToken && i.ID == key {
 			return i.ID, nil
 		}
 	}

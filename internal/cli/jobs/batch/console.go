@@ -122,10 +122,12 @@ type stream struct {
 func (s *stream) Write(p []byte) (int, error) {
 	skipped := min(s.skip, int64(len(p)))
 	rest := p[skipped:]
-	s.skip, s.size = s.skip-skipped, s.size+int64(len(rest))
+	s.skip -= skipped
+	s.size += int64(len(rest))
 	s.sum.Write(rest)
 	muted := min(s.mute, int64(len(rest)))
-	s.line, s.mute = append(s.line, rest[muted:]...), s.mute-muted
+	s.line = append(s.line, rest[muted:]...)
+	s.mute -= muted
 	ready := len(s.line)
 	if whole := bytes.LastIndexByte(s.line, '\n') + 1; s.lines && ready-whole < maxLine {
 		ready = whole

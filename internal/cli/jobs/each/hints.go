@@ -74,8 +74,11 @@ func unsentArgument(p *plan.Plan, j *plan.Job, stderr string) string {
 			return render.Printable(arg) + " is passed as a plain string; to use files of the shared tree, " +
 				"add --basefile " + render.ShellQuote(arg) + ", or run meshnode mount ~/mesh and pass ::: ~/mesh/" + render.ShellQuote(inTree)
 		}
+		if p.Rules.Args == bundle.SendNone || !advice.Mentions(stderr, strings.TrimRight(arg, "/")) {
+			continue
+		}
 		info, err := os.Stat(arg)
-		if p.Rules.Args == bundle.SendNone || err != nil || info.Mode().IsRegular() || !advice.Mentions(stderr, strings.TrimRight(arg, "/")) {
+		if err != nil || info.Mode().IsRegular() {
 			continue
 		}
 		if !info.IsDir() {

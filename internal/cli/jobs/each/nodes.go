@@ -111,7 +111,8 @@ func newSelection(peers []api.Peer, names, labels []string) (*selection, error) 
 // list with commas. A live node hides offline ones of the same name, which it has replaced.
 func findNodes(peers []api.Peer, name string) ([]api.Peer, error) {
 	found := slices.DeleteFunc(slices.Clone(peers), func(p api.Peer) bool {
-		return name == "" || name != p.Name && name != p.ID.String() && name != render.ShortID(p.ID)
+		named := name == p.Name || name == p.ID.String() || name == render.ShortID(p.ID)
+		return name == "" || !named
 	})
 	if slices.ContainsFunc(found, api.Peer.Live) {
 		found = slices.DeleteFunc(found, render.Offline)

@@ -87,7 +87,8 @@ func (r *runner) onEveryNode(ctx context.Context, s *selection, jobs []*plan.Job
 // prepare returns the pending commands of each node.
 func (b *broadcast) prepare(jobs []*plan.Job) [][]*plan.Job {
 	r := b.runner
-	r.names, r.tally.Total = distinctNames(b.selection.nodes), 0
+	r.names = distinctNames(b.selection.nodes)
+	r.tally.Total = 0
 	var queues [][]*plan.Job
 	for _, n := range b.selection.nodes {
 		copies := make([]*plan.Job, len(jobs))
@@ -240,7 +241,8 @@ func (b *broadcast) miss(n api.Peer, why string, left []*plan.Job) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	name := cmp.Or(render.Printable(b.runner.names[n.ID]), nodeName(n))
-	b.missed, b.skipped = append(b.missed, name), b.skipped+len(left)
+	b.missed = append(b.missed, name)
+	b.skipped += len(left)
 	fmt.Fprintf(b.runner.errout, "meshnode: %s %s\n", name, why)
 }
 

@@ -32,7 +32,11 @@ func (r *runner) watch(ctx context.Context, job protocol.CID) (stop func()) {
 			if delay = pendingPoll; r.safety.Uncommitted() {
 				delay = commitPoll
 			}
-			if err == nil && time.Since(began) >= pendingPoll && st.Running+st.Queued == 0 && st.Waiting != noted && advice.IsStuck(st) {
+			if err != nil || time.Since(began) < pendingPoll {
+				continue
+			}
+			stuck := st.Running+st.Queued == 0 && advice.IsStuck(st)
+			if stuck && st.Waiting != noted {
 				noted = st.Waiting
 				fmt.Fprintln(r.errout, "meshnode: the commands are pending: "+render.Printable(r.names.Replace(noted)))
 			}

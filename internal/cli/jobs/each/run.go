@@ -326,7 +326,8 @@ func (r *runner) submit(ctx context.Context, jobs []*plan.Job) (protocol.CID, er
 		Policy: protocol.Policy{Priority: o.Priority, AtOnce: r.atOnce, Delay: o.Delay, Once: o.Once, Speculate: o.Speculate},
 	}
 	spec.Policy.Verify, spec.Policy.SpotCheck = o.Verify, o.SpotCheck
-	spec.Policy.JobSlots, spec.Policy.WaitForNode = r.plan.UsesSlot(), o.Detach
+	spec.Policy.JobSlots = r.plan.UsesSlot()
+	spec.Policy.WaitForNode = o.Detach
 	if o.Detach && o.Retries > 1 { // otherwise this process submits the retries
 		spec.Policy.Tries = o.Retries
 	}
@@ -378,7 +379,9 @@ func concurrency(ctx context.Context, home config.Home, p *plan.Plan) (int, erro
 	if n := p.Concurrency.Fixed(); n > 0 {
 		return n, nil
 	}
-	if !p.Options.Multi && !p.Options.ContextMulti && (p.Options.DryRun || p.Concurrency == parallel.Concurrency{}) {
+	dividesBySlots := p.Options.Multi || p.Options.ContextMulti
+	limitsBySlots := !p.Options.DryRun && p.Concurrency != parallel.Concurrency{}
+	if !dividesBySlots && !limitsBySlots {
 		return 0, nil
 	}
 	c, err := home.Dial()
@@ -424,7 +427,8 @@ func noteTransfers(stderr io.Writer, p *plan.Plan, jobs []*plan.Job) {
 			}
 		}
 	}
-	if len(seen) == 0 || !p.Options.DryRun && (total < largeTransfer || p.Rules.Args == bundle.SendAll) {
+	surprising := total >= largeTransfer && p.Rules.Args != bundle.SendAll
+	if len(seen) == 0 || !p.Options.DryRun && !surprising {
 		return
 	}
 	fmt.Fprintf(stderr, "meshnode: note: sending %s (%s) as files, unless you pass --transfer=false: %s\n",

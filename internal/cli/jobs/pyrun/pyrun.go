@@ -56,7 +56,8 @@ func (c Call) Run(ctx context.Context) error {
 	cmd := exec.CommandContext(ctx, c.Interpreter, filepath.Join(sources, scriptFile), c.Module, c.Dir)
 	cmd.Env = append(os.Environ(), c.Env...)
 	cmd.Stdout, cmd.Stderr = c.Stdout, c.Stderr
-	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(os.Interrupt) }, interruptGrace
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	cmd.WaitDelay = interruptGrace
 	// A query can be longer than one argument may be.
 	if err := os.WriteFile(filepath.Join(c.Dir, "argument"), []byte(c.Argument), 0o600); err != nil {
 		return err

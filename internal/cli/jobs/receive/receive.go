@@ -156,9 +156,10 @@ func (p *pendingFile) Close() error {
 func (p *pendingFile) commit(err error) error {
 	r, name := p.r, filepath.Clean(p.to)
 	old, missing := os.Lstat(p.to)
+	mayReplace := func() bool { return r.Existing == Replace || p.saw != nil && p.saw(old) }
 	switch {
 	case err != nil || missing != nil:
-	case !r.written[name] && (r.Existing == Replace || p.saw != nil && p.saw(old)):
+	case !r.written[name] && mayReplace():
 	case disk.SameContent(p.temp, p.to):
 	case r.written[name]:
 		err = r.backUp(p.to, &r.repeated)

@@ -42,7 +42,10 @@ type Early struct {
 // local file and the job is large. The caller must call Close.
 func (o Output) WriteEarly(ctx context.Context, c *localapi.Client, st api.JobStatus) *Early {
 	_, inTree := o.InTree()
-	if o.Path == "" || o.Parts || inTree || st.Commands || st.InputBytes < minEarlyInput || st.Parts < 2 || st.Parts > protocol.ConcatWidth {
+	toLocalFile := o.Path != "" && !o.Parts && !inTree
+	large := st.InputBytes >= minEarlyInput && st.Parts >= 2
+	joinedAtOnce := !st.Commands && st.Parts <= protocol.ConcatWidth
+	if !toLocalFile || !large || !joinedAtOnce {
 		return nil
 	}
 	to, err := resolve(o.Path)

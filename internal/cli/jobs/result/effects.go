@@ -75,7 +75,9 @@ func returnPattern(args []bundle.Path, name string) string {
 				continue
 			}
 			part := t.Render(&parallel.Job{Args: []string{path.Clean(arg.Remote)}})
-			if rest, ok := strings.CutPrefix(name, part); ok && part != "" && (rest == "" || strings.ContainsAny(rest[:1], "._-/")) {
+			rest, ok := strings.CutPrefix(name, part)
+			atBoundary := rest == "" || strings.ContainsAny(rest[:1], "._-/")
+			if ok && part != "" && atBoundary {
 				return text + rest
 			}
 		}

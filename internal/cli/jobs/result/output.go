@@ -109,9 +109,9 @@ func (o Output) Fetch(ctx context.Context, c *localapi.Client, job protocol.CID,
 		return clierr.WithHint(errors.New("only jobs of submit and each return files"), "remove --files")
 	case o.Leftovers:
 		return o.withReceiver(ctx, c, stderr, func(files *receive.Receiver) error { return fetchLeftovers(ctx, c, job, files, stderr) })
-	case st.Commands && (Available(st) || o.Partial && st.State.Ended() || o.takesReady(st)):
+	case st.Commands && (Available(st) || o.takesPartial(st) || o.takesReady(st)):
 		return o.collectCommands(ctx, c, st, stdout, stderr)
-	case !Available(st) && o.Partial && st.State.Ended():
+	case o.takesPartial(st):
 		return o.collectPartial(ctx, c, st, stdout, stderr)
 	}
 	err = o.FetchPlain(ctx, c, job, stdout, stderr)
@@ -124,14 +124,23 @@ func (o Output) Fetch(ctx context.Context, c *localapi.Client, job protocol.CID,
 // takesReady reports whether the output takes the finished commands of a running job. A file that
 // holds only some of them could pass for the result, so it needs Partial.
 func (o Output) takesReady(st api.JobStatus) bool {
-	return !st.State.Ended() && (st.CommandsDone > 0 || st.RetryOf.Defined()) && (o.Path == "" || o.Partial)
+	if st.State.Ended() {
+		return false
+	}
+	someDone := st.CommandsDone > 0 || st.RetryOf.Defined()
+	return someDone && (o.Path == "" || o.Partial)
+}
+
+// takesPartial reports whether the output takes what is left of a job that ended without a result.
+func (o Output) takesPartial(st api.JobStatus) bool {
+	return o.Partial && st.State.Ended() && !Available(st)
 }
 
 // needsPipe reports whether the destination is in the shared tree while the result is not a single
 // stored file.
 func (o Output) needsPipe(st api.JobStatus) bool {
 	_, inTree := o.InTree()
-	return inTree && (st.Commands || !Available(st) && o.Partial && st.State.Ended())
+	return inTree && (st.Commands || o.takesPartial(st))
 }
 
 // Available reports whether a job has a provisional or final result.

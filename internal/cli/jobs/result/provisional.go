@@ -31,7 +31,8 @@ func (o Output) FetchProvisional(ctx context.Context, source resultSource, st ap
 	fill := func(w io.Writer) error {
 		out, first := &resumer{w: w}, st.Root
 		err := source.Cat(ctx, first, out)
-		if err == nil || out.failed || ctx.Err() != nil || st.State.Ended() {
+		sourceFailed := err != nil && !out.failed && ctx.Err() == nil
+		if !sourceFailed || st.State.Ended() {
 			return err
 		}
 		if st, err = awaitFinal(); err != nil {
@@ -67,6 +68,7 @@ func (r *resumer) Write(p []byte) (int, error) {
 	dropped := int(min(r.skip, int64(len(p))))
 	r.skip -= int64(dropped)
 	n, err := r.w.Write(p[dropped:])
-	r.written, r.failed = r.written+int64(n), err != nil
+	r.written += int64(n)
+	r.failed = err != nil
 	return dropped + n, err
 }

@@ -26,7 +26,8 @@ func Override(job, flags api.JobSpec) api.JobSpec {
 	job.Policy.Retries = cmp.Or(flags.Policy.Retries, job.Policy.Retries)
 	job.Policy.Memo = cmp.Or(flags.Policy.Memo, job.Policy.Memo)
 	if flags.Policy.KeepGoing {
-		job.Policy.KeepGoing, job.Stages = true, slices.Clone(job.Stages)
+		job.Policy.KeepGoing = true
+		job.Stages = slices.Clone(job.Stages)
 		for i, s := range job.Stages { // so that a bad file does not fail others
 			job.Stages[i].Apart = s.Apart || len(s.Inputs) > 0 && s.Sample == 0
 		}

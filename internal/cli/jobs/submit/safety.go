@@ -37,11 +37,13 @@ func (s *Safety) Observe(st api.JobStatus) string {
 	if !s.uncommitted.Swap(st.Uncommitted) {
 		s.since = time.Now()
 	}
+	hasOtherNodes := len(st.Stewards) > 1
+	overdue := st.Uncommitted && time.Since(s.since) >= warnAfter
 	switch {
-	case st.CommitError != "" && !s.explained && len(st.Stewards) > 1:
+	case st.CommitError != "" && !s.explained && hasOtherNodes:
 		s.warned, s.explained = true, true
 		return "meshnode: warning: the job depends on this node, because its inputs cannot be copied yet: " + render.Printable(st.CommitError)
-	case st.Uncommitted && !s.warned && len(st.Stewards) > 1 && time.Since(s.since) >= warnAfter:
+	case overdue && !s.warned && hasOtherNodes:
 		s.warned = true
 		return "meshnode: note: the job depends on this node until its inputs are copied; --safe copies them first"
 	case !st.Uncommitted && s.warned:

@@ -173,8 +173,11 @@ func warnFewCopies(st api.JobStatus, stderr io.Writer) {
 // WarnOnlyCopy warns if a job that the user is about to leave is stored on a single node.
 func WarnOnlyCopy(ctx context.Context, c *localapi.Client, job protocol.CID, stderr io.Writer) {
 	st, err := c.JobStatus(ctx, job)
-	if err != nil || st.Copies != 1 || st.CopiesWanted == 1 || len(st.Stewards) == 0 {
+	if err != nil {
 		return // the job was accepted, so an error must not fail the command
+	}
+	if st.Copies != 1 || st.CopiesWanted == 1 || len(st.Stewards) == 0 {
+		return
 	}
 	fmt.Fprintf(stderr, "meshnode: warning: %s has the only copy of the job, so keep it running; add a node with: meshnode invite\n",
 		render.Printable(render.FetchNames(ctx, c).Of(st.Stewards[0])))

@@ -115,7 +115,8 @@ func warnParquet(spec *api.JobSpec, out string, stderr io.Writer) {
 	}
 	for _, s := range spec.Stages {
 		// Only sort and join read raw lines. A job file detects Parquet, or refuses it.
-		if at := slices.IndexFunc(s.Inputs, isParquet); at >= 0 && len(s.Steps) > 0 && s.Steps[0].Func == "keys" && !s.Text {
+		readsRawLines := len(s.Steps) > 0 && s.Steps[0].Func == "keys" && !s.Text
+		if at := slices.IndexFunc(s.Inputs, isParquet); at >= 0 && readsRawLines {
 			fmt.Fprintf(stderr, "meshnode: warning: %s is read as lines of text; add --csv to read its rows\n", render.Printable(s.Inputs[at]))
 			return
 		}

@@ -181,8 +181,9 @@ const nameFile = "name"
 func savedName(dir string, log *slog.Logger) string {
 	path := filepath.Join(dir, nameFile)
 	name, err := os.ReadFile(path)
+	valid := len(name) > 0 && utf8.Valid(name) && render.Printable(string(name)) == string(name)
 	switch {
-	case err == nil && len(name) > 0 && utf8.Valid(name) && render.Printable(string(name)) == string(name):
+	case err == nil && valid:
 		return string(name)
 	case err == nil:
 		err = fmt.Errorf("invalid name %.64q", name)

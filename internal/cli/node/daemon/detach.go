@@ -52,7 +52,8 @@ func selfCommand(args ...string) (*exec.Cmd, error) {
 		return nil, fmt.Errorf("starting the node in the background: %w", err)
 	}
 	cmd := exec.Command(self, args...)
-	cmd.Env, cmd.Stderr = append(os.Environ(), detachedVariable+"=1"), os.Stderr
+	cmd.Env = append(os.Environ(), detachedVariable+"=1")
+	cmd.Stderr = os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	return cmd, nil
 }

@@ -145,7 +145,8 @@ func startHint(home config.Home, o *Options, err error) error {
 // directory and a removed node by itself.
 func RecordExit(home config.Home, err error) {
 	dir, pathErr := home.Path()
-	if err == nil || pathErr != nil || errors.Is(err, node.ErrInUse) || errors.Is(err, node.ErrRemoved) {
+	doctorDetects := errors.Is(err, node.ErrInUse) || errors.Is(err, node.ErrRemoved)
+	if err == nil || pathErr != nil || doctorDetects {
 		return
 	}
 	hint := strings.ReplaceAll(advice.Hint(home, err), home.Command()+" ", "meshnode ") // doctor adds its own --dir

@@ -180,7 +180,8 @@ func (c Cache) describe(e entry) (Package, error) {
 		return Package{}, err
 	}
 	p := readDescription(path)
-	p.Digest, p.Sandbox, p.LastUsed = e.name, e.sandbox, info.ModTime().UTC()
+	p.Digest, p.Sandbox = e.name, e.sandbox
+	p.LastUsed = info.ModTime().UTC()
 	err = ifUnused(path, func() error { return nil })
 	if p.InUse = errors.Is(err, ErrInUse); p.InUse {
 		return p, nil

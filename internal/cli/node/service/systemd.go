@@ -64,7 +64,9 @@ func unitQuote(word string) string {
 			out = append(out, '\\', b)
 		case b == '%':
 			out = append(out, "%%"...)
-		case b < ' ' || b == 0x7f || b >= utf8.RuneSelf && !valid:
+		case b < ' ' || b == 0x7f: // a control character
+			out = fmt.Appendf(out, `\x%02x`, b)
+		case b >= utf8.RuneSelf && !valid:
 			out = fmt.Appendf(out, `\x%02x`, b)
 		default:
 			out = append(out, b)

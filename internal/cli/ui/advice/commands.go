@@ -44,8 +44,9 @@ func failedCommand(spec node.JobSpec, failed string) string {
 		name := strings.TrimPrefix(word, "./")
 		shipped := slices.ContainsFunc(spec.Files, func(path string) bool { return filepath.Base(path) == name })
 		missing := Mentions(log, name)
+		notSearched := status == ExitNoCommand && word == name
 		switch {
-		case shipped && status == ExitNoCommand && word == name && missing:
+		case shipped && missing && notSearched:
 			return fmt.Sprintf("the shell does not search the task's directory for commands: write ./%s instead of %s", name, name)
 		case shipped && status == ExitNotExecutable && missing:
 			return fmt.Sprintf("%s is not executable: run chmod +x on it first, or name its interpreter, as in: exec:sh %s", name, name)
@@ -55,7 +56,7 @@ func failedCommand(spec node.JobSpec, failed string) string {
 				call = ", and call it ./" + name
 			}
 			return fmt.Sprintf("%s is a local file, and tasks see only the files sent with the job: add --file %s%s", name, name, call)
-		case status == exitNoMatch && (name == "grep" || name == "egrep" || name == "fgrep" || name == "zgrep"):
+		case status == exitNoMatch && slices.Contains([]string{"grep", "egrep", "fgrep", "zgrep"}, name):
 			return fmt.Sprintf("%s exits with status 1 when nothing matches, which fails the task; to allow that, write exec:%s WORD || [ $? = 1 ]", name, name)
 		}
 	}

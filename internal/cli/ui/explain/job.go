@@ -226,7 +226,8 @@ func mergeSteals(events []api.StoryEvent) []api.StoryEvent {
 		pair := fmt.Sprint(e.Peer, e.Peers)
 		i, known := first[pair]
 		if !known {
-			e.Tasks, e.Times = slices.Clone(e.Tasks), 0
+			e.Tasks = slices.Clone(e.Tasks)
+			e.Times = 0
 			first[pair] = len(out)
 			out = append(out, e)
 			continue

@@ -108,7 +108,11 @@ func (l *lines) draw(now time.Time, text, state string, done, total int64) {
 		tenths = int64(float64(done) / float64(total) * 100 / decile)
 	}
 	since := now.Sub(l.last)
-	if state == l.state && (since < lineEvery || tenths == l.tenths && since < idleEvery) {
+	interval := lineEvery
+	if tenths == l.tenths {
+		interval = idleEvery
+	}
+	if state == l.state && since < interval {
 		return
 	}
 	l.last, l.tenths, l.state = now, tenths, state

@@ -20,8 +20,13 @@ func Offline(p api.Peer) bool {
 func PeersForJSON(peers []api.Peer) []api.Peer {
 	all := make([]api.Peer, 0, len(peers))
 	for _, p := range peers {
-		p.Addrs, p.Labels, p.Funcs = NonNil(p.Addrs), NonNil(p.Labels), NonNil(p.Funcs)
-		p.Kinds, p.Platform, p.GPUs, p.Resources = NonNil(p.Kinds), NonNil(p.Platform), NonNil(p.GPUs), NonNil(p.Resources)
+		p.Addrs = NonNil(p.Addrs)
+		p.Labels = NonNil(p.Labels)
+		p.Funcs = NonNil(p.Funcs)
+		p.Kinds = NonNil(p.Kinds)
+		p.Platform = NonNil(p.Platform)
+		p.GPUs = NonNil(p.GPUs)
+		p.Resources = NonNil(p.Resources)
 		all = append(all, p)
 	}
 	return all

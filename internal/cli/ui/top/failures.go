@@ -20,8 +20,11 @@ const (
 
 // current reports whether a job is running, or has just ended with a failure.
 func current(j api.JobStatus, now time.Time) bool {
+	if !j.State.Ended() {
+		return true
+	}
 	failed := j.CommandsFailed > 0 || j.State == protocol.StateFailed
-	return !j.State.Ended() || failed && j.Finished != nil && now.Sub(*j.Finished) < failureShown
+	return failed && j.Finished != nil && now.Sub(*j.Finished) < failureShown
 }
 
 // fetchFailures describes the failed commands of the newest jobs that have any. It asks only about

@@ -85,7 +85,8 @@ func takeSnapshot(ctx context.Context, c *localapi.Client, before *Snapshot) (*S
 	if before != nil {
 		failures = before.Failures
 		passed := s.At.Sub(before.At).Seconds()
-		s.ReceivedRate, s.SentRate = float64(counterDelta(before.Received, s.Received))/passed, float64(counterDelta(before.Sent, s.Sent))/passed
+		s.ReceivedRate = float64(counterDelta(before.Received, s.Received)) / passed
+		s.SentRate = float64(counterDelta(before.Sent, s.Sent)) / passed
 	}
 	peers, _, err := c.AllPeers(ctx)
 	if err != nil {
@@ -95,7 +96,8 @@ func takeSnapshot(ctx context.Context, c *localapi.Client, before *Snapshot) (*S
 	if err != nil {
 		return nil, err
 	}
-	s.Nodes, s.Jobs = render.PeersForJSON(peers), render.NonNil(jobs)
+	s.Nodes = render.PeersForJSON(peers)
+	s.Jobs = render.NonNil(jobs)
 	s.Failures = fetchFailures(ctx, c.Failures, jobs, failures)
 	s.Activity, err = c.Activity(ctx)
 	return s, err
