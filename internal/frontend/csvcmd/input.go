@@ -38,7 +38,8 @@ func Open(list schema.Lister, inputs []string, comma string) (Table, error) {
 	if err != nil {
 		return t, err
 	}
-	t.columns, t.comma = table.NewSchema(layout.First...), layout.Comma
+	t.columns = table.NewSchema(layout.First...)
+	t.comma = layout.Comma
 	args := map[string]any{"header": true, "columns": layout.First, "comma": comma, "complete": true}
 	t.source.Steps = []api.ProgramSpec{flow.Op("table-csv", args)}
 	return t, table.CheckFields(len(t.columns))
@@ -47,7 +48,10 @@ func Open(list schema.Lister, inputs []string, comma string) (Table, error) {
 // find returns the index of a column that is given by its name, or else by its number.
 func find(columns table.Schema, text string) (int, error) {
 	i, err := columns.Index(text)
-	if n, notNumber := strconv.Atoi(text); err != nil && notNumber == nil && n >= 1 && n <= len(columns) {
+	if err == nil {
+		return i, nil
+	}
+	if n, notNumber := strconv.Atoi(text); notNumber == nil && n >= 1 && n <= len(columns) {
 		return n - 1, nil
 	}
 	return i, err

@@ -71,7 +71,8 @@ func (j *Joining) filter(side int) []api.StageSpec {
 		return nil
 	}
 	keys := j.source(1 - side)
-	keys.Split, keys.Steps = splitFor(other.Bytes), append(slices.Clip(keys.Steps), Op("joinkeys", j.keys(1-side)))
+	keys.Split = splitFor(other.Bytes)
+	keys.Steps = append(slices.Clip(keys.Steps), Op("joinkeys", j.keys(1-side)))
 	args := map[string]any{"kind": "bloom", "format": record.Pairs, "capacity": min(max(other.Bytes/keyBytes, 1<<10), maxFilterKeys)}
 	return Sketch(fmt.Sprintf("%s-keys%d", j.Name, 2-side), keys, args, false, nil)
 }

@@ -47,7 +47,8 @@ type Grouping struct {
 func Group(name string, source api.StageSpec, g Grouping) []api.StageSpec {
 	r := Reducing{Program: Op("group", ops.Group{Separator: g.Separator, Lossy: g.Lossy}), Partitions: g.Partitions}
 	if len(g.Order) > 0 {
-		r.Options, r.Keys = KeyThen(g.Order), 1
+		r.Options = KeyThen(g.Order)
+		r.Keys = 1
 	}
 	return Reduce(name, source, r)
 }

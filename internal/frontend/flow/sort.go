@@ -57,7 +57,8 @@ const (
 // order.
 func Sort(s Sorting) []api.StageSpec {
 	out := func(suffix string, from api.StageSpec) api.StageSpec {
-		from.Name, from.Steps = s.Name+suffix, slices.Concat(from.Steps, s.Keys)
+		from.Name = s.Name + suffix
+		from.Steps = slices.Concat(from.Steps, s.Keys)
 		return from
 	}
 	if s.Source.Split == 0 && len(s.Source.Inputs) > 0 {
@@ -74,12 +75,14 @@ func Sort(s Sorting) []api.StageSpec {
 	}
 	sample := out("-sample", s.Source)
 	if len(sample.Inputs) > 0 {
-		sample.Sample, sample.Split = max(minSample, s.Bytes/sampleShare), sampleSplit
+		sample.Sample = max(minSample, s.Bytes/sampleShare)
+		sample.Split = sampleSplit
 	}
 	sample.Pairs = true
 	sample.Steps = append(sample.Steps, pick(s.perTask(&sample)))
 	splitters := divide(s.Name, s.Partitions, sample.Name)
-	mapStage.Beside, mapStage.By = append(slices.Clone(mapStage.Beside), splitters.Name), protocol.BySpread
+	mapStage.Beside = append(slices.Clone(mapStage.Beside), splitters.Name)
+	mapStage.By = protocol.BySpread
 	if s.Together {
 		mapStage.By = protocol.ByRange
 	}

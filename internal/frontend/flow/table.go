@@ -25,7 +25,8 @@ func SortRows(s Sorting, keys ops.RowKeys, unique bool) []api.StageSpec {
 	s.Values = []api.ProgramSpec{rowValues}
 	if unique {
 		keys.By = table.Exact(keys.By)
-		s.Values, s.Together = slices.Insert(s.Values, 0, distinctPairs), true
+		s.Values = slices.Insert(s.Values, 0, distinctPairs)
+		s.Together = true
 	}
 	s.Keys = []api.ProgramSpec{Op("table-keys", keys)}
 	return Sort(s)

@@ -142,7 +142,8 @@ func (c *compiler) addSteps(d *decl, p *pipe, steps []step, wides int) {
 			c.source(p, w.twice())
 		}
 		p.by = cmp.Or(p.by, s.name)
-		c.after, p.escaped = s.after, p.hasEscapes()
+		c.after = s.after
+		p.escaped = p.hasEscapes()
 		var stages []api.StageSpec
 		var err error
 		if !is {
@@ -156,7 +157,8 @@ func (c *compiler) addSteps(d *decl, p *pipe, steps []step, wides int) {
 			p.broken = true
 			return
 		}
-		p.tabs, p.columns = writesTabs(s, p.tabs), columnsAfter(s, p.columns)
+		p.tabs = writesTabs(s, p.tabs)
+		p.columns = columnsAfter(s, p.columns)
 	}
 }
 
@@ -211,8 +213,11 @@ func (c *compiler) open(d *decl) pipe {
 		case i > 0 && one.form != p.form:
 			c.r.fail(ref.node, "the stage %s produces other records than %s: %s", ref.text, d.from[0].text, one.describe())
 		}
-		p.form, p.tabs, p.broken = one.form, p.tabs && one.tabs, p.broken || one.broken
-		p.escaped, tables = p.escaped || one.hasEscapes(), append(tables, one.columns)
+		p.form = one.form
+		p.tabs = p.tabs && one.tabs
+		p.broken = p.broken || one.broken
+		p.escaped = p.escaped || one.hasEscapes()
+		tables = append(tables, one.columns)
 	}
 	if p.form == fixed || p.form == whole {
 		p.form = lines // the error has been reported
@@ -237,7 +242,8 @@ func (p *pipe) concatenate(tables []table.Schema) {
 		}
 	}
 	if args.Casts != nil {
-		p.by, p.spec.Steps = "union", []api.ProgramSpec{flow.Op("table-select", args)}
+		p.by = "union"
+		p.spec.Steps = []api.ProgramSpec{flow.Op("table-select", args)}
 	}
 }
 
@@ -255,7 +261,9 @@ func (c *compiler) reopen(name string, v verb) (pipe, bool) {
 	p := c.compiled[name]
 	_, samples := v.(*sortVerb) // its first of two passes reads only a sample of input files
 	_, filters := v.(*whereVerb)
-	continues := is && (!w.twice() || len(p.spec.Inputs) > 0 && samples) || filters && p.endsInScan()
+	samplesFiles := samples && len(p.spec.Inputs) > 0
+	readsOnce := is && (!w.twice() || samplesFiles)
+	continues := readsOnce || filters && p.endsInScan()
 	at := slices.IndexFunc(c.out, func(s api.StageSpec) bool { return s.Name == name })
 	if !continues || c.readers[name] != 1 || at < 0 {
 		return pipe{}, false

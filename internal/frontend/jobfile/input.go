@@ -154,7 +154,8 @@ func (r *reader) formatOf(in *input, at *yaml.Node, name string, options *yaml.N
 			r.fail(at, "format: fixed requires the record size, as in: format: fixed 100")
 			return
 		}
-		in.form, in.record = fixed, r.number(options, "the size of a record", 1, sortkey.MaxSize)
+		in.form = fixed
+		in.record = r.number(options, "the size of a record", 1, sortkey.MaxSize)
 	case "lines", "whole":
 		if given && !isNull(options) && options.Value != "" {
 			r.fail(options, "format: %s has no options", name)

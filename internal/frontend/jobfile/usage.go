@@ -25,7 +25,13 @@ func byName(names ...string) usage { return usage{named: true, parsed: true, nam
 // and returns the usage of a stream with two readers.
 func (u usage) and(v usage) usage {
 	names := slices.Compact(slices.Sorted(slices.Values(slices.Concat(u.names, v.names))))
-	return usage{named: u.named || v.named, names: names, all: u.all || v.all, raw: u.raw || v.raw, parsed: u.parsed || v.parsed}
+	return usage{
+		names:  names,
+		named:  u.named || v.named,
+		all:    u.all || v.all,
+		raw:    u.raw || v.raw,
+		parsed: u.parsed || v.parsed,
+	}
 }
 
 // with returns the usage before a step that reads the given columns and passes all on.

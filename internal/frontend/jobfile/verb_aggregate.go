@@ -37,7 +37,8 @@ func readAggregate(r *reader, n *yaml.Node, name string) verb {
 	of := func(f table.Func) func(*yaml.Node) {
 		return func(n *yaml.Node) {
 			columns := []alias{{column: allRows}}
-			if f != table.Count || !isNull(n) && (follow(n).ShortTag() != "!!bool" || follow(n).Value != "true") {
+			countsRows := f == table.Count && (isNull(n) || isTrue(n))
+			if !countsRows {
 				columns = r.aliases(n, string(f))
 			}
 			for _, a := range columns {
@@ -64,6 +65,11 @@ func readAggregate(r *reader, n *yaml.Node, name string) verb {
 		tree.Combine = &tree.Program // the program must accept its own output
 	}
 	return tree
+}
+
+func isTrue(n *yaml.Node) bool {
+	n = follow(n)
+	return n.ShortTag() == "!!bool" && n.Value == "true"
 }
 
 // columns returns the columns that the verb may read.
@@ -119,7 +125,9 @@ func (f function) bind(s table.Schema) (table.Aggregate, table.Column, error) {
 	if a.Text {
 		out.Type = table.Text
 	} else if compares {
-		out.Type, out.Float, a.Untyped, a.Dated = in.Type, in.Float, in.Type == table.Untyped, in.Type.Dated()
+		out.Type, out.Float = in.Type, in.Float
+		a.Untyped = in.Type == table.Untyped
+		a.Dated = in.Type.Dated()
 	}
 	return a, out, err
 }

@@ -133,7 +133,7 @@ func isRemote(input string) bool {
 // The output of a stage has no file boundaries, so it cannot be parsed file by file.
 func (c *compiler) readFilesDirectly(p *pipe) {
 	s := &p.spec
-	if len(s.From) == 0 || len(s.Steps) > 0 || s.Kind == protocol.ReduceStage || s.Width != 0 {
+	if len(s.From) == 0 || !passesOn(s) {
 		return
 	}
 	files, ok := c.passedFiles(s.From)
@@ -145,12 +145,17 @@ func (c *compiler) readFilesDirectly(p *pipe) {
 	p.spec = files
 }
 
+// passesOn reports whether a stage leaves what it reads as it is.
+func passesOn(s *api.StageSpec) bool {
+	return len(s.Steps) == 0 && s.Kind != protocol.ReduceStage && s.Width == 0
+}
+
 // passedFiles returns one stage that reads the same files as the named stages, if those stages do
 // nothing else.
 func (c *compiler) passedFiles(names []string) (all api.StageSpec, ok bool) {
 	for i, name := range names {
 		one := c.compiled[name].spec
-		if one.Name == "" || len(one.Steps) > 0 || one.Kind == protocol.ReduceStage || one.Width != 0 {
+		if one.Name == "" || !passesOn(&one) {
 			return all, false
 		}
 		if len(one.From) > 0 {
@@ -164,7 +169,8 @@ func (c *compiler) passedFiles(names []string) (all api.StageSpec, ok bool) {
 		if i == 0 {
 			all = one
 		} else {
-			all.Inputs, all.TextOnly = slices.Concat(all.Inputs, one.Inputs), all.TextOnly && one.TextOnly
+			all.Inputs = slices.Concat(all.Inputs, one.Inputs)
+			all.TextOnly = all.TextOnly && one.TextOnly
 		}
 		if len(all.Inputs) > protocol.MaxInputs {
 			return all, false

@@ -60,11 +60,12 @@ func (c *compiler) joinStage(d *decl, v *joinVerb) {
 			return
 		}
 	}
+	plainInner := !v.broadcast && (v.how == "" || v.how == "inner")
 	switch {
 	case len(d.from) < 2:
 		c.r.fail(at, "join: from: must name two or more stages")
 		return
-	case len(d.from) > 2 && v.broadcast, len(d.from) > 2 && v.how != "" && v.how != "inner":
+	case len(d.from) > 2 && !plainInner:
 		c.r.fail(at, "join: %d stages can only be joined with how: inner, and without broadcast", len(d.from))
 		return
 	}
@@ -112,7 +113,8 @@ func (v *joinVerb) lookup(c *compiler, from []item, plan table.Join) []api.Stage
 		return flow.Lookup("", fromStage(from[0].text), from[1].text, v.how, v.absent)
 	}
 	small := fromStage(from[1].text)
-	small.Name, small.Width = c.label("table"), -1
+	small.Name = c.label("table")
+	small.Width = -1
 	return flow.LookupRows(fromStage(from[0].text), small, plan, v.how)
 }
 

@@ -39,7 +39,8 @@ func readReduce(r *reader, n *yaml.Node, name string) verb {
 	if at := seen["combine"]; at != nil {
 		r.fail(at, "combine cannot be used with key: or order:")
 	}
-	v.Options, v.Keys = flow.KeyThen(order), 1
+	v.Options = flow.KeyThen(order)
+	v.Keys = 1
 	switch {
 	case key != nil:
 		v.Options = slices.Concat(separatedBy(separator), key, order)
@@ -184,7 +185,7 @@ func readCoalesce(r *reader, n *yaml.Node, name string) verb {
 func (*coalesceVerb) takes() []form { return []form{lines} }
 
 func (v *coalesceVerb) compile(c *compiler, p *pipe) error {
-	if s := &p.spec; len(s.Steps) > 0 || len(s.Inputs) > 0 || s.Kind == protocol.ReduceStage || s.Width != 0 {
+	if len(p.spec.Inputs) > 0 || !passesOn(&p.spec) {
 		c.cut(p)
 	}
 	p.spec.Width, p.by = -v.parts, "coalesce"

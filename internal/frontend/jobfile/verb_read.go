@@ -21,7 +21,8 @@ func (c *compiler) inputSteps(d *decl, p *pipe) []step {
 	in, u := d.in, d.usage
 	steps := slices.Clone(in.steps)
 	parquetNames := !slices.ContainsFunc(in.paths, func(path string) bool { return !strings.HasSuffix(path, ".parquet") })
-	if !in.formatted && !u.raw && (u.named || u.parsed && parquetNames) {
+	wantsColumns := u.named || u.parsed && parquetNames
+	if !in.formatted && !u.raw && wantsColumns {
 		isParquet, err := c.r.lister.IsParquet(in.paths)
 		switch {
 		case err != nil:
@@ -148,8 +149,10 @@ func (*jsonVerb) takes() []form { return []form{lines} }
 
 func (v *jsonVerb) compile(c *compiler, p *pipe) error {
 	args := *v
-	if p.columns, p.escaped = nil, v.Escape; c.after.named {
-		args.Escape, p.columns = true, table.NewSchema(v.Fields...)
+	p.columns, p.escaped = nil, v.Escape
+	if c.after.named {
+		args.Escape = true
+		p.columns = table.NewSchema(v.Fields...)
 	}
 	return c.operation(p, flow.Op("json", args))
 }

@@ -37,7 +37,8 @@ func ParseCommand(words []string, syntax Syntax) (*Command, error) {
 		}
 		c.words = append(c.words, t)
 	}
-	if len(words) == 0 || !syntax.Pipe && !syntax.NoArgs && !slices.ContainsFunc(c.words, (*Template).Uses) {
+	takesArgs := !syntax.Pipe && !syntax.NoArgs
+	if len(words) == 0 || takesArgs && !slices.ContainsFunc(c.words, (*Template).Uses) {
 		c.words = append(c.words, AllArgs())
 	}
 	c.naming = namingOf(c.words[0].words[0])

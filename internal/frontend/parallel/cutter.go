@@ -49,7 +49,8 @@ func (c *Cutter) Next() ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		c.how, c.header = how, bytes.Clone(header)
+		c.header = bytes.Clone(header)
+		c.how = how
 		c.how.Header = 0
 	}
 	block, err := c.cut()

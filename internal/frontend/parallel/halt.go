@@ -40,7 +40,9 @@ func ParseHalt(text string) (Halt, error) {
 	when, rest, _ := strings.Cut(text, ",")
 	what, n, _ := strings.Cut(rest, "=")
 	h := Halt{When: When(when), What: what}
-	if h.When != Soon && h.When != Now || what != "fail" && what != "success" && what != "done" {
+	knownWhen := h.When == Soon || h.When == Now
+	knownWhat := what == "fail" || what == "success" || what == "done"
+	if !knownWhen || !knownWhat {
 		return Halt{}, wrong
 	}
 	var err error

@@ -191,7 +191,12 @@ func (l *Log) Close() error {
 // job that may or may not have run counts as done, because it must not start again.
 func (l *Log) Done(identities []string, again, once bool) []bool {
 	ok := func(e *Entry) bool {
-		return !again || e.Exit == 0 && e.Signal == 0 || once && e.Exit < 0 && e.Signal == 0
+		succeeded := e.Exit == 0 && e.Signal == 0
+		mayHaveRun := e.Exit < 0 && e.Signal == 0
+		if once && mayHaveRun {
+			return true
+		}
+		return succeeded || !again
 	}
 	done, ran := make([]bool, len(identities)), make([]bool, len(identities))
 	left := map[string][]Entry{} // entries that match no job by number

@@ -151,7 +151,8 @@ func Quote(word string) string {
 	return strings.TrimSuffix(strings.TrimPrefix(quoted, "''"), "''")
 }
 
+// plain lists the characters that no shell interprets.
+const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.+/"
+
 // unsafe reports whether a shell may interpret a character.
-func unsafe(r rune) bool {
-	return !('0' <= r && r <= '9' || 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || strings.ContainsRune("-_.+/", r))
-}
+func unsafe(r rune) bool { return !strings.ContainsRune(plain, r) }

@@ -132,7 +132,8 @@ func (in Input) readSource(i int, r io.Reader, t *Table) ([]Record, error) {
 		return nil, err
 	}
 	// A paired source may be longer than the limit, because the shortest source ends the pairing.
-	paired := !in.Link && (in.Sources[i].Linked || i+1 < len(in.Sources) && in.Sources[i+1].Linked)
+	nextIsLinked := i+1 < len(in.Sources) && in.Sources[i+1].Linked
+	paired := !in.Link && (in.Sources[i].Linked || nextIsLinked)
 	if l.n > in.Limit && !paired {
 		return nil, in.tooMany()
 	}

@@ -150,7 +150,10 @@ var leadingNumber = regexp.MustCompile(`^\{(-?[0-9]+)\s*`)
 // -I {x}, the first argument is {1x}.
 func customPositional(text, whole string) (found, number string) {
 	rest, braced := strings.CutPrefix(whole, "{")
-	if m := leadingNumber.FindStringSubmatch(text); braced && rest != "" && m != nil && strings.HasPrefix(text[len(m[0]):], rest) {
+	if !braced || rest == "" {
+		return "", ""
+	}
+	if m := leadingNumber.FindStringSubmatch(text); m != nil && strings.HasPrefix(text[len(m[0]):], rest) {
 		return m[0] + rest, m[1]
 	}
 	return "", ""

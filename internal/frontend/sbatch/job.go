@@ -110,7 +110,8 @@ func (t *Translation) install(j *job, o *script.Options) (err error) {
 		return err
 	}
 	o.Files = append(slices.Clip(o.Files), t.shims+"/./"+shimDir)
-	o.Spec.Env, o.Adapt = withDefaults(o.Spec.Env, append(j.env, "USER="+j.user)...), j.adapt
+	o.Spec.Env = withDefaults(o.Spec.Env, append(j.env, "USER="+j.user)...)
+	o.Adapt = j.adapt
 	return nil
 }
 

@@ -79,7 +79,9 @@ func Translate(o *script.Options, nodes func() ([]Node, error)) (*Translation, e
 	if len(o.Array.Indexes) == 0 {
 		o.Array = r.array
 	}
-	o.Spec.Name, o.Timeout, t.After = cmp.Or(o.Spec.Name, r.name), cmp.Or(o.Timeout, r.timeout), r.after
+	o.Spec.Name = cmp.Or(o.Spec.Name, r.name)
+	o.Timeout = cmp.Or(o.Timeout, r.timeout)
+	t.After = r.after
 	t.export(r, o)
 	j := newJob(r, o)
 	if len(directives) > 0 {
@@ -191,7 +193,9 @@ func (t *Translation) checkText(text string, j *job, env []string) {
 	seen := map[string]bool{}
 	for _, m := range variable.FindAllStringSubmatch(code, -1) {
 		name := m[1]
-		if _, isSet := os.LookupEnv(name); isSet && !seen[name] && !provided.MatchString(name) && !has(env, name) && !strings.Contains(code, name+"=") {
+		_, isSet := os.LookupEnv(name)
+		taskHasIt := provided.MatchString(name) || has(env, name) || strings.Contains(code, name+"=")
+		if isSet && !taskHasIt && !seen[name] {
 			t.problemf("the script uses $%[1]s, but your environment is not sent; add --env %[1]s", name)
 		}
 		seen[name] = true

@@ -42,8 +42,9 @@ func Local(input string) (files []File, err error) {
 		return nil, err
 	}
 	info, err := os.Stat(root)
+	isSpecial := err == nil && !info.IsDir() && !info.Mode().IsRegular()
 	switch {
-	case input == "-" || err == nil && !info.IsDir() && !info.Mode().IsRegular():
+	case input == "-" || isSpecial:
 		return nil, fmt.Errorf("%s is a pipe, whose columns cannot be read in advance: list them, as in format: {csv: {columns: [city, amount]}}", input)
 	case err != nil:
 		return nil, err

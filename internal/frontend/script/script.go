@@ -119,7 +119,8 @@ func Build(o Options, set bundlefile.Writer, warn func(string)) (*Job, error) {
 	}
 	job := &Job{Spec: jobSpec(o, e.Command), packed: packed, dir: e.Dir}
 	stage := &job.Spec.Stages[0]
-	job.Spec.FileSet, job.Spec.Policy.TimeLimit = b.FileSet, e.TimeLimit(o.Spec.Policy.Tries, MaxRunTime)
+	job.Spec.FileSet = b.FileSet
+	job.Spec.Policy.TimeLimit = e.TimeLimit(o.Spec.Policy.Tries, MaxRunTime)
 	for i := range max(1, len(o.Array.Indexes)) {
 		own := task(o, e, i)
 		if err := cmp.Or(own.Check(), b.Seal(&own, packed)); err != nil {
@@ -135,7 +136,8 @@ func Build(o Options, set bundlefile.Writer, warn func(string)) (*Job, error) {
 		if i == 0 && own.Stdout+own.Stderr != "" && !b.FileSet.Defined() {
 			warn("a worker runs an earlier release, which writes no output files; the output of its tasks is only in their logs")
 		}
-		stage.Pieces, job.Returns = append(stage.Pieces, slices.Clone(packed.Pieces)), append(job.Returns, returns)
+		stage.Pieces = append(stage.Pieces, slices.Clone(packed.Pieces))
+		job.Returns = append(job.Returns, returns)
 	}
 	input, err := set.Finish()
 	stage.Inputs = []string{input}
@@ -145,14 +147,22 @@ func Build(o Options, set bundlefile.Writer, warn func(string)) (*Job, error) {
 func checkReturns(o Options) error {
 	for _, name := range o.Returns {
 		switch {
-		case name == "" || path.Clean(name) != "." && !shellcmd.Inside(path.Clean(name)) ||
-			!utf8.ValidString(name) || slices.Contains(strings.Split(name, "/"), ".."):
+		case !isReturnable(name):
 			return fmt.Errorf("--return must name a file or a directory below the working directory, not %q", name)
 		case strings.Contains(name, placeholder) && len(o.Array.Indexes) == 0:
 			return fmt.Errorf("--return %s: %s stands for the index of a task, so it needs --array", name, placeholder)
 		}
 	}
 	return nil
+}
+
+// isReturnable reports whether a name is that of the working directory, or of something below it.
+func isReturnable(name string) bool {
+	if name == "" || !utf8.ValidString(name) || slices.Contains(strings.Split(name, "/"), "..") {
+		return false
+	}
+	clean := path.Clean(name)
+	return clean == "." || shellcmd.Inside(clean)
 }
 
 // task returns the command of the i-th task. The returned files of an array go into a directory for
@@ -178,13 +188,15 @@ func task(o Options, e shellcmd.Command, i int) shellcmd.Command {
 			names = append(names, strings.TrimPrefix(log, e.Dir+"/"))
 		}
 	}
-	e.Returns, e.Patterns = nil, len(names) > 0
+	e.Returns = nil
+	e.Patterns = len(names) > 0
 	for _, name := range names {
 		if name = strings.ReplaceAll(name, placeholder, index); path.Clean(name) == "." {
 			name = shellcmd.Everything
 		}
 		if as := path.Join(dir, name); !slices.Contains(e.ReturnAs, as) {
-			e.Returns, e.ReturnAs = append(e.Returns, path.Join(e.Dir, name)), append(e.ReturnAs, as)
+			e.Returns = append(e.Returns, path.Join(e.Dir, name))
+			e.ReturnAs = append(e.ReturnAs, as)
 		}
 	}
 	return e
@@ -293,7 +305,10 @@ func marked(name string) (local, remote string) {
 func warnUnsent(o Options, e *shellcmd.Command, packed *bundle.Packed, warn func(string)) {
 	for _, word := range o.Words[1:] {
 		name := path.Clean(word)
-		if info, err := os.Stat(word); err != nil || !info.IsDir() || path.IsAbs(name) || name == "." {
+		if path.IsAbs(name) || name == "." {
+			continue
+		}
+		if info, err := os.Stat(word); err != nil || !info.IsDir() {
 			continue
 		}
 		mentions := func(other string) bool { return strings.HasPrefix(path.Clean(other)+"/", name+"/") }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -151,7 +153,7 @@ func (r *Request) note(format string, args ...any) {
 // variable returns the name of the environment variable for a property.
 func variable(name string) string {
 	return strings.Map(func(c rune) rune {
-		if '0' <= c && c <= '9' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' {
+		if c < utf8.RuneSelf && (unicode.IsLetter(c) || unicode.IsDigit(c)) {
 			return c
 		}
 		return '_'

@@ -67,7 +67,8 @@ func (r *Request) Notes() []string { return r.notes }
 // their first tab.
 func (c *conf) byFields() bool {
 	other := func(separator string) bool { return separator != "" && separator != "\t" }
-	return c.mapKeyFields > 1 || other(c.mapSeparator) || other(c.reduceSeparator) || c.fieldComparator || c.partitionOptions != ""
+	otherKey := c.mapKeyFields > 1 || other(c.mapSeparator) || other(c.reduceSeparator)
+	return otherKey || c.fieldComparator || c.partitionOptions != ""
 }
 
 // byFields adds the hadoop operation, which partitions and sorts by key fields.

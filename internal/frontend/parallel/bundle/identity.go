@@ -19,8 +19,11 @@ import (
 
 // isContext reports whether a base file is part of the context.
 func isContext(p Path) bool {
+	if strings.Contains(p.Local, "/") || !utf8.ValidString(p.Local) {
+		return false
+	}
 	info, err := os.Stat(p.Local)
-	return err == nil && info.Mode().IsRegular() && !strings.Contains(p.Local, "/") && utf8.ValidString(p.Local)
+	return err == nil && info.Mode().IsRegular()
 }
 
 // setContext completes what all commands depend on.
@@ -33,7 +36,8 @@ func (b *Bundle) setContext(env []string) error {
 		if err != nil {
 			return err
 		}
-		b.context, b.contextFiles = append(b.context, fmt.Sprintf("%q %x", p.Local, sum)), append(b.contextFiles, p.Remote)
+		b.context = append(b.context, fmt.Sprintf("%q %x", p.Local, sum))
+		b.contextFiles = append(b.contextFiles, p.Remote)
 	}
 	slices.Sort(b.context)
 	b.context = append(b.context, slices.Sorted(slices.Values(env))...)

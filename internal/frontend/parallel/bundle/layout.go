@@ -105,7 +105,10 @@ func (r *Rules) Sends(arg string) (bool, error) {
 	if err != nil && r.Args == SendAll {
 		return false, fmt.Errorf("--transfer needs every argument to be a file or a directory (without it, only those that name files are sent): %w", err)
 	}
-	return err == nil && (info.Mode().IsRegular() || r.Args == SendAll && info.IsDir()), nil
+	if err != nil {
+		return false, nil
+	}
+	return info.Mode().IsRegular() || r.Args == SendAll && info.IsDir(), nil
 }
 
 // remoteArg returns what the command gets for an argument that is sent. A relative path stays as

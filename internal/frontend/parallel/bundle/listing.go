@@ -122,7 +122,9 @@ func (l *listing) addTree(name string, e entry, below string) error {
 	switch {
 	case old.info != nil && !os.SameFile(old.info, e.info):
 		return errClash(old.local, e.local)
-	case old.info != nil && e.link != "" || l.links && l.isBehindLink(name): // it is there already
+	case old.info != nil && e.link != "": // it is there already
+		return nil
+	case l.links && l.isBehindLink(name): // a link leads to it
 		return nil
 	case e.link != "" && e.info.IsDir():
 		maps.DeleteFunc(l.entries, func(other string, _ entry) bool { return strings.HasPrefix(other, name+"/") })
@@ -149,7 +151,9 @@ func (l *listing) addTree(name string, e entry, below string) error {
 			child.link = innerLink(child.local, below)
 		}
 		switch {
-		case err != nil || child.link == "" && !d.IsDir() && !child.info.Mode().IsRegular():
+		case err != nil:
+			l.skipped(child.local, d.Type())
+		case child.link == "" && !d.IsDir() && !child.info.Mode().IsRegular(): // a device, a pipe or a socket
 			l.skipped(child.local, d.Type())
 		case os.SameFile(child.info, l.bundle) || d.Name() == BackupDir: // copying the bundle into itself would never end
 		default:

@@ -34,7 +34,8 @@ func (p *Packed) addReturns(e *shellcmd.Command, l *Layout, list *listing) error
 		}
 		switch at := slices.Index(e.Returns, name); {
 		case at < 0:
-			p.returns, e.Returns = append(p.returns, own), append(e.Returns, name)
+			p.returns = append(p.returns, own)
+			e.Returns = append(e.Returns, name)
 		case path.Clean(p.returns[at].local) != path.Clean(own.local):
 			return fmt.Errorf("--return: the command would see %q and %q under one name", p.returns[at].local+own.Glob, local)
 		}
@@ -114,7 +115,10 @@ func (p *Packed) Input(name string) (_ shellcmd.File, sent bool) {
 func (p *Packed) Saw(name string) func(fs.FileInfo) bool {
 	return func(local fs.FileInfo) bool {
 		sent, _ := p.Input(name)
-		return sent.IsRegular() && sent.Attrs != nil && sent.Size == local.Size() && sent.Attrs.ModTime().Equal(local.ModTime()) &&
-			disk.ChangeTime(local).Before(p.at)
+		if !sent.IsRegular() || sent.Attrs == nil {
+			return false
+		}
+		looksSame := sent.Size == local.Size() && sent.Attrs.ModTime().Equal(local.ModTime())
+		return looksSame && disk.ChangeTime(local).Before(p.at)
 	}
 }

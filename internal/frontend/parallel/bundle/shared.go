@@ -140,9 +140,12 @@ func (b *Bundle) dropShared(e *shellcmd.Command, list *listing) error {
 	for name, own := range list.entries {
 		inSet, ok := setName(e, name)
 		shared, known := b.shared.entries[inSet]
+		if !ok || own.info == nil {
+			continue
+		}
+		isOtherFile := shared.stored != nil || shared.info != nil && !os.SameFile(shared.info, own.info)
 		switch {
-		case !ok || own.info == nil:
-		case known && (shared.stored != nil || shared.info != nil && !os.SameFile(shared.info, own.info)):
+		case known && isOtherFile:
 			return errClash(cmp.Or(shared.local, inSet), own.local)
 		case known && shared.info != nil || b.shared.isBehindLink(inSet):
 			delete(list.entries, name)

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // queueFlags describe how commands wait in a job. They have no meaning for commands that start at
@@ -20,7 +21,8 @@ func (o *Options) OnEveryNode() bool { return o.OnAll || o.NonAll }
 
 // TagsByNode reports whether output lines start with the name of their node.
 func (o *Options) TagsByNode() bool {
-	return (o.OnEveryNode() || len(o.On) > 0) && (o.Tag || !o.Given("tag"))
+	selectsNodes := o.OnEveryNode() || len(o.On) > 0
+	return selectsNodes && (o.Tag || !o.Given("tag"))
 }
 
 // resolveNodeFlags decides whether the run has no arguments, and rejects the flags that do not
@@ -30,7 +32,8 @@ func (o *Options) TagsByNode() bool {
 // If its command has no place for arguments, it runs once on each of the nodes instead.
 func (o *Options) resolveNodeFlags(words []string, sources []parallel.Source, stdin io.Reader) error {
 	noSources := len(sources) == 0 && len(o.Files) == 0 && !o.Pipe
-	if len(o.On) > 0 && !o.OnEveryNode() && noSources && isDevice(stdin) {
+	onlyOn := len(o.On) > 0 && !o.OnEveryNode()
+	if onlyOn && noSources && isDevice(stdin) {
 		bare, err := parallel.ParseCommand(words, parallel.Syntax{Whole: o.Replace, NoArgs: true})
 		o.NonAll = err == nil && !bare.UsesArgs() // the plan reports the error
 	}
@@ -47,10 +50,17 @@ func (o *Options) resolveNodeFlags(words []string, sources []parallel.Source, st
 	case queued >= 0:
 		return fmt.Errorf("--%s needs a job, and commands for every node start at once without one; to queue a command, use: "+
 			"meshnode submit --require node=NAME", queueFlags[queued])
-	case r.Cores > 0 || r.Memory > 0 || r.MilliGPUs > 0 || r.GPUMemory > 0 || len(r.Resources) > 0:
+	case reserves(r):
 		return errors.New("commands for every node start at once and reserve nothing; select nodes with --on NAME or --require label=NAME")
 	}
 	return nil
+}
+
+// reserves reports whether a requirement takes resources, rather than only selecting nodes.
+func reserves(r protocol.Require) bool {
+	usesGPUs := r.MilliGPUs > 0 || r.GPUMemory > 0
+	usesMachine := r.Cores > 0 || r.Memory > 0
+	return usesMachine || usesGPUs || len(r.Resources) > 0
 }
 
 // isDevice reports whether r is a terminal or /dev/null.

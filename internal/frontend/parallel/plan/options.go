@@ -66,18 +66,21 @@ func (o *Options) Resumes() bool { return o.Resume || o.ResumeFailed }
 // checkInput rejects input flags that contradict each other.
 func (o *Options) checkInput() error {
 	given := o.Given
+	anyGiven := func(flags ...string) bool { return slices.ContainsFunc(flags, given) }
+	readsArgs := o.Link || o.NoEmpty || o.Null
+	shapesArgs := o.fills() || anyGiven("colsep", "max-args", "delimiter", "trim")
 	switch {
 	case given("max-args") && given("max-replace-args"):
 		return errors.New("-n and -N cannot be combined")
-	case given("max-lines") && !o.Pipe && (given("max-args") || given("max-replace-args")):
+	case given("max-lines") && !o.Pipe && anyGiven("max-args", "max-replace-args"):
 		return errors.New("-L cannot be combined with -n or -N")
 	case o.MaxArgs < 0 || o.MaxReplace < 0 || o.MaxLines < 1:
 		return errors.New("-n and -N must be at least 0, and -L at least 1")
 	case o.fills() && o.perJob() == 0:
 		return errors.New("-X, -m and --xargs cannot be combined with -n0 or -N0")
-	case !o.Pipe && (given("block") || given("recstart") || given("recend")):
+	case !o.Pipe && anyGiven("block", "recstart", "recend"):
 		return errors.New("--block, --recstart and --recend describe blocks of standard input: add --pipe")
-	case o.Pipe && (o.Link || o.NoEmpty || o.Null || o.fills() || slices.ContainsFunc([]string{"colsep", "max-args", "delimiter", "trim"}, given)):
+	case o.Pipe && (readsArgs || shapesArgs):
 		return errors.New("--pipe passes no arguments, so it cannot be combined with -0, -d, -C, -n, -r, -m, -X, --xargs, --link or --trim")
 	case o.Pipe && o.MaxReplace == 0:
 		return errors.New("with --pipe, -N is the number of records in a block and must be at least 1")
@@ -107,7 +110,7 @@ func (o *Options) checkRun() error {
 		return errors.New("--tag and --tagstring cannot be combined")
 	case o.Retries < 1:
 		return errors.New("--retries is the number of tries and must be at least 1")
-	case o.Detach && (o.Given("halt") || o.Joblog != "" || o.Verbose || o.ShowCommand):
+	case o.Detach && o.watchesCommands():
 		return errors.New("--detach waits for no command, so it cannot be combined with --halt, --joblog, --verbose or -v")
 	case o.Detach && o.Retries > protocol.MaxRetries:
 		return fmt.Errorf("with --detach, --retries must be at most %d", protocol.MaxRetries)
@@ -127,6 +130,12 @@ func (o *Options) checkRun() error {
 		return errors.New("--transfer sends arguments, and --pipe has none; name files with --transferfile or --basefile")
 	}
 	return verification.CheckVerification()
+}
+
+// watchesCommands reports whether a flag needs this process to see each command start or end.
+func (o *Options) watchesCommands() bool {
+	prints := o.Verbose || o.ShowCommand
+	return prints || o.Given("halt") || o.Joblog != ""
 }
 
 // perJob returns the maximum number of records for one command.

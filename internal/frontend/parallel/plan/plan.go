@@ -201,7 +201,10 @@ func (p *Plan) fits(records []parallel.Record) func(*parallel.Job) bool {
 		slices.ContainsFunc(records, func(r parallel.Record) bool { return slices.ContainsFunc(r, sent) })
 	return func(j *parallel.Job) bool {
 		text, _, _ := p.command.RenderMarked(j) // job reports the error
-		return len(text) <= shellcmd.MaxCommand && len(j.Args) <= shellcmd.MaxCommand && (!hasFiles || len(j.Args) <= maxFileArgs)
+		if hasFiles && len(j.Args) > maxFileArgs {
+			return false
+		}
+		return len(text) <= shellcmd.MaxCommand && len(j.Args) <= shellcmd.MaxCommand
 	}
 }
 
