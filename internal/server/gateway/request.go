@@ -136,7 +136,8 @@ func (h *handler) resolve(ctx context.Context, q *query) (*resolved, error) {
 	if q.format == asContent && info.Mode()&fs.ModeSymlink != 0 {
 		return nil, loopback.Errorf(http.StatusForbidden, "%s is a symbolic link; the gateway does not follow links", q.name)
 	}
-	out.fs, out.ancestors = storage.NewFS(ctx, read.Getter, q.root), read.cids
+	out.fs = storage.NewFS(ctx, read.Getter, q.root)
+	out.ancestors = read.cids
 	out.cid = info.Sys().(protocol.CID)
 	return out, nil
 }

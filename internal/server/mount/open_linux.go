@@ -68,7 +68,8 @@ func (e *entry) attach(current *treefs.Handle, flags int, retry bool) (h *handle
 	open := len(e.handles) > 0
 	switch {
 	case current != nil && open && e.handles[0].SameVersion(current):
-	case current != nil && !open && (retry || e.size == current.Stat().Size):
+	case current != nil && !open && retry:
+	case current != nil && !open && e.size == current.Stat().Size:
 	case open && retry:
 		// Either the retry's lookup has just found this version to be current, or the caller
 		// reopens a descriptor through /proc.
@@ -106,7 +107,8 @@ func (e *entry) Create(kernel context.Context, name string, flags, mode uint32, 
 	if errno != fs.OK {
 		return nil, nil, 0, errno
 	}
-	h.e, h.createdIn = e.newChild(kernel, syscall.S_IFREG, 0), e
+	h.e = e.newChild(kernel, syscall.S_IFREG, 0)
+	h.createdIn = e
 	h.e.handles = []*handle{h}
 	h.e.fill(&out.Attr, h.Stat())
 	return h.e.EmbeddedInode(), h, 0, fs.OK

@@ -125,7 +125,8 @@ func New(tree Tree, o Options) (*FS, error) {
 		tree: tree, leases: o.Leases, root: path.Join("/", o.Root), readOnly: o.ReadOnly, spool: spool, log: o.Log,
 		group: lifetime.NewGroup(), open: map[string]*openPath{},
 	}
-	t.blocks, t.retainer = newBlockCache(tree, t.group), newRetainer(t)
+	t.blocks = newBlockCache(tree, t.group)
+	t.retainer = newRetainer(t)
 	return t, nil
 }
 

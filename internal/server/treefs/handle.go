@@ -109,7 +109,8 @@ func (h *Handle) ReadAt(ctx context.Context, p []byte, off int64) (int, error) {
 	defer h.mu.RUnlock()
 	index := off / blockSize
 	last := h.block.Swap(index)
-	if info, spool := h.f.state(); spool == nil && off > 0 && (index == last || index == last+1) {
+	sequential := off > 0 && (index == last || index == last+1)
+	if info, spool := h.f.state(); spool == nil && sequential {
 		h.t.blocks.fetchAhead(info, index)
 	}
 	return h.f.readAt(ctx, p, off)

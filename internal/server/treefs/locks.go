@@ -40,8 +40,11 @@ func (h *Handle) Lock(ctx context.Context, l Lock, wait bool) (revalidated bool,
 		if !errors.Is(err, ErrLocked) {
 			return revalidated, err
 		}
-		if !wait && (time.Since(began) > releaseGrace || !l.Flock && locks.count() > 0) {
-			return false, err
+		if !wait {
+			releaseMayBeUnderway := l.Flock || locks.count() == 0
+			if !releaseMayBeUnderway || time.Since(began) > releaseGrace {
+				return false, err
+			}
 		}
 		if !lifetime.Rest(ctx, delay, changed) {
 			if !wait {

@@ -28,8 +28,10 @@ func (l Lock) sameOwner(other Lock) bool { return l.Owner == other.Owner && l.Fl
 func (l Lock) overlaps(start, end uint64) bool { return l.Start <= end && start <= l.End }
 
 func (l Lock) conflicts(other Lock) bool {
-	return l.Flock == other.Flock && l.Owner != other.Owner && (l.Exclusive || other.Exclusive) &&
-		l.overlaps(other.Start, other.End)
+	if l.Flock != other.Flock || l.Owner == other.Owner {
+		return false
+	}
+	return (l.Exclusive || other.Exclusive) && l.overlaps(other.Start, other.End)
 }
 
 type heldLock struct {

@@ -48,7 +48,8 @@ func (t *FS) Open(ctx context.Context, name string, flags int, mode fs.FileMode)
 		return nil, pathError("open", name, err)
 	}
 	h := &Handle{t: t, at: f.at, f: f, write: write}
-	if write && flags&os.O_TRUNC != 0 && !exclusive && !(f.isNew() && h.Stat().Size == 0) {
+	truncates := write && flags&os.O_TRUNC != 0 && !exclusive
+	if truncates && !(f.isNew() && h.Stat().Size == 0) {
 		if err := h.Truncate(ctx, 0); err != nil {
 			h.release(true)
 			return nil, err
@@ -124,7 +125,9 @@ func (t *FS) addFile(p *openPath, info api.FileInfo) error {
 		t.retainer.add(f.opened)
 	}
 	t.openFiles++
-	t.open[p.path], p.current, p.files = p, f, append(p.files, f)
+	t.open[p.path] = p
+	p.current = f
+	p.files = append(p.files, f)
 	return nil
 }
 

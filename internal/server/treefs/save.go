@@ -133,7 +133,8 @@ func (f *file) setAttributes(ctx context.Context, mode *fs.FileMode, modTime *ti
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if mode != nil {
-		f.info.Mode, f.modeSet = uint32(mode.Perm()), deferred
+		f.info.Mode = uint32(mode.Perm())
+		f.modeSet = deferred
 	}
 	if modTime != nil {
 		f.info.ModTime = *modTime

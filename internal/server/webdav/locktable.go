@@ -55,14 +55,17 @@ func (t *lockTable) create(l davLock) (davLock, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, held := range t.live() {
-		if (held.covers(l.root) || l.covers(held.root)) && !(held.shared && l.shared) {
+		overlap := held.covers(l.root) || l.covers(held.root)
+		bothShared := held.shared && l.shared
+		if overlap && !bothShared {
 			return l, errLocked
 		}
 	}
 	if len(t.locks) >= maxLocks {
 		return l, loopback.Errorf(http.StatusServiceUnavailable, "the limit of %d locks is reached; try again", maxLocks)
 	}
-	l.token, l.expires = newToken(), time.Now().Add(l.timeout)
+	l.token = newToken()
+	l.expires = time.Now().Add(l.timeout)
 	t.locks[l.token] = new(l)
 	return l, nil
 }
@@ -82,7 +85,8 @@ func (t *lockTable) refresh(name string, tokens []string, timeout time.Duration)
 	live := t.live()
 	for _, token := range tokens {
 		if l := live[token]; l != nil && l.covers(name) {
-			l.timeout, l.expires = timeout, time.Now().Add(timeout)
+			l.timeout = timeout
+			l.expires = time.Now().Add(timeout)
 			return *l, nil
 		}
 	}

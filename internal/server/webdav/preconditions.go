@@ -45,7 +45,10 @@ func preconditionsHold(h http.Header, info api.FileInfo) bool {
 func matchesAny(tags string, info api.FileInfo) bool {
 	for tag := range strings.SplitSeq(tags, ",") {
 		tag = strings.TrimSpace(tag)
-		if tag == "*" && exists(info) || tag != "" && tag == etag(info) {
+		if tag == "*" && exists(info) {
+			return true
+		}
+		if tag != "" && tag == etag(info) {
 			return true
 		}
 	}

@@ -33,10 +33,12 @@ func (h *handler) propfind(w http.ResponseWriter, r *request) error {
 		return errNotFound
 	}
 	var body propfindBody
-	switch present, err := readXML(r, &body); {
+	present, err := readXML(r, &body)
+	asksNothing := body.AllProp == nil && body.PropName == nil && body.Prop == nil
+	switch {
 	case err != nil:
 		return err
-	case present && body.AllProp == nil && body.PropName == nil && body.Prop == nil:
+	case present && asksNothing:
 		return loopback.Errorf(http.StatusBadRequest, "propfind must contain allprop, propname or prop")
 	}
 	responses := []string{h.describe(r.name, r.info, body)}

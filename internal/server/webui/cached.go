@@ -63,7 +63,8 @@ type cached[T any] struct {
 func (w *cached[T]) latest(ctx context.Context, a *querier) (value T, known bool, err error) {
 	w.mu.Lock()
 	if w.busy == nil && !time.Now().Before(w.next) {
-		w.busy, w.began = make(chan struct{}), time.Now()
+		w.busy = make(chan struct{})
+		w.began = time.Now()
 		a.start(w.refresh)
 	}
 	busy := w.busy

@@ -143,7 +143,9 @@ func (s *server) logs(r *http.Request, id protocol.CID) (any, error) {
 	v, size := logsView{Logs: []api.LogEntry{}}, 0
 	failed := r.URL.Query().Get("failed") != ""
 	err := s.node.Logs(r.Context(), id, func(e api.LogEntry) error {
-		if e.Failed == "" && (failed && e.CommandsFailed == 0 || e.Log == "") {
+		wanted := !failed || e.CommandsFailed != 0
+		shown := e.Failed != "" || wanted && e.Log != ""
+		if !shown {
 			return nil
 		}
 		if len(v.Logs) == maxLogs || size > maxLogBytes {

@@ -127,7 +127,8 @@ func (r Route) encode(q any) (_ *Request, err error) {
 		out.URL += "?" + query.Encode()
 	}
 	if up, ok := q.(uploader); ok {
-		out.Body, out.Size = &uploadReader{r: up.upload().Body}, up.upload().Size
+		out.Body = &uploadReader{r: up.upload().Body}
+		out.Size = up.upload().Size
 	} else if body {
 		out.JSON, err = json.Marshal(q)
 		out.Body = bytes.NewReader(out.JSON)
