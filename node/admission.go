@@ -24,7 +24,9 @@ func (n *Node) Invite(o InviteOptions) (string, error) {
 	if err := n.group.Err(); err != nil {
 		return "", err
 	}
-	if o.Nodes < 0 || o.Nodes > protocol.MaxInvited || o.For < 0 || o.For > protocol.MaxInviteValidity {
+	nodesFit := o.Nodes >= 0 && o.Nodes <= protocol.MaxInvited
+	validityFits := o.For >= 0 && o.For <= protocol.MaxInviteValidity
+	if !nodesFit || !validityFits {
 		return "", fmt.Errorf("%w: a token for %d nodes and %s: at most %d and %s", ErrInput, o.Nodes, o.For, protocol.MaxInvited, protocol.MaxInviteValidity)
 	}
 	for _, role := range o.Roles {

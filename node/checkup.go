@@ -58,14 +58,18 @@ func (n *Node) Checkup(ctx context.Context) []Finding {
 	f.Short = n.Short(ctx)
 	wg.Wait()
 
-	f.Now, f.Mesh, f.Refused, f.Reach = time.Now(), n.mesh.Health(), n.refused.All(), checkup.ReachUnknown
+	f.Now = time.Now()
+	f.Mesh = n.mesh.Health()
+	f.Refused = n.refused.All()
+	f.Reach = checkup.ReachUnknown
 	switch n.mesh.Reachability().State {
 	case nat.ReachPublic:
 		f.Reach = checkup.ReachPublic
 	case nat.ReachPrivate:
 		f.Reach = checkup.ReachPrivate
 	}
-	f.Pause, f.Peers = n.pause.State(), n.Peers()
+	f.Pause = n.pause.State()
+	f.Peers = n.Peers()
 	f.Store = checkup.InspectStore(n.cfg.Dir)
 	f.Store.Blocks, f.Store.Bytes = n.store.Stats()
 	f.Store.Full = n.store.Room()

@@ -39,7 +39,8 @@ func New(cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{cfg: cfg, group: lifetime.NewGroup(), leave: make(chan struct{}), ended: make(chan struct{})}
-	n.stop, n.release = sync.OnceFunc(func() { close(n.leave) }), sync.OnceValue(n.closeServices)
+	n.stop = sync.OnceFunc(func() { close(n.leave) })
+	n.release = sync.OnceValue(n.closeServices)
 	if err := n.openServices(); err != nil {
 		return nil, err
 	}

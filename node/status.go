@@ -74,8 +74,11 @@ type Reachability = api.Reachability
 // Reachability reports whether other members can dial this node.
 func (n *Node) Reachability() Reachability {
 	r := n.mesh.Reachability()
-	r.Open, r.Mapped, r.Observed = nonNil(r.Open), nonNil(r.Mapped), nonNil(r.Observed)
-	r.Relays, r.Relayed = nonNil(r.Relays), nonNil(r.Relayed)
+	r.Open = nonNil(r.Open)
+	r.Mapped = nonNil(r.Mapped)
+	r.Observed = nonNil(r.Observed)
+	r.Relays = nonNil(r.Relays)
+	r.Relayed = nonNil(r.Relayed)
 	return r
 }
 

@@ -37,7 +37,11 @@ const (
 
 // Sight reports whether k records a change in one node's view of another.
 func (k EventKind) Sight() bool {
-	return k == SawAlive || k == SawSuspect || k == SawDead || k == SawLeft
+	switch k {
+	case SawAlive, SawSuspect, SawDead, SawLeft:
+		return true
+	}
+	return false
 }
 
 // Nobody is the node index that means no node.

@@ -31,7 +31,11 @@ func FaultKinds() []FaultKind {
 
 // takesDown reports whether a fault of this kind makes its node unavailable.
 func (k FaultKind) takesDown() bool {
-	return k == FaultKill || k == FaultWipe || k == FaultPower || k == FaultHang
+	switch k {
+	case FaultKill, FaultWipe, FaultPower, FaultHang:
+		return true
+	}
+	return false
 }
 
 // nodes returns the least number of nodes that a fault of this kind names.
@@ -87,8 +91,10 @@ type Faults struct {
 }
 
 func (f Faults) withDefaults() Faults {
-	f.For, f.Every = cmp.Or(f.For, time.Minute), cmp.Or(f.Every, 5*time.Second)
-	f.Down, f.Last = cmp.Or(f.Down, 2), cmp.Or(f.Last, 30*time.Second)
+	f.For = cmp.Or(f.For, time.Minute)
+	f.Every = cmp.Or(f.Every, 5*time.Second)
+	f.Down = cmp.Or(f.Down, 2)
+	f.Last = cmp.Or(f.Last, 30*time.Second)
 	if f.Kinds == nil {
 		f.Kinds = FaultKinds()
 	}

@@ -106,7 +106,9 @@ type Config struct {
 type Link = simnet.Link
 
 func (c Config) withDefaults() Config {
-	c.Nodes, c.Regions, c.Slots = cmp.Or(c.Nodes, 5), cmp.Or(c.Regions, 1), cmp.Or(c.Slots, 1)
+	c.Nodes = cmp.Or(c.Nodes, 5)
+	c.Regions = cmp.Or(c.Regions, 1)
+	c.Slots = cmp.Or(c.Slots, 1)
 	if c.Simulated && c.Link == (Link{}) {
 		c.Link = Link{Latency: 500 * time.Microsecond, Jitter: 200 * time.Microsecond}
 	}

@@ -61,7 +61,9 @@ func writeCombined[K, V, A any](s Set[Pair[K, V]], o *op, k keyCodec[K], a codec
 				return nil
 			}
 			key, bytes := c.index.put(p.Key, len(c.keys))
-			c.keys, c.all, c.bytes = append(c.keys, key), append(c.all, first(p.Value)), c.bytes+bytes
+			c.keys = append(c.keys, key)
+			c.all = append(c.all, first(p.Value))
+			c.bytes += bytes
 			if c.full() {
 				return flush()
 			}

@@ -104,14 +104,16 @@ func (c *compiler) begin(o *op, itself bool) *stage {
 	s := &stage{end: o}
 	for at := o; ; at = at.parents[0] {
 		if !itself && (at.cached || c.shared[at]) {
-			s.kind, s.width, s.reads, s.from = protocol.MapStage, 1, at, []*stage{c.store(at)}
+			s.kind, s.width, s.reads = protocol.MapStage, 1, at
+			s.from = []*stage{c.store(at)}
 			break
 		}
 		itself = false
 		s.fused = append(s.fused, at)
 		for _, b := range at.beside {
 			if !slices.Contains(s.besideOps, b) {
-				s.beside, s.besideOps = append(s.beside, c.store(b)), append(s.besideOps, b)
+				s.beside = append(s.beside, c.store(b))
+				s.besideOps = append(s.besideOps, b)
 			}
 		}
 		if at.kind != narrow {

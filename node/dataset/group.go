@@ -254,7 +254,8 @@ func Repartition[T any](s Set[T], opts ...Option) Set[T] {
 	if err := s.op.needCode(); err != nil {
 		o.flow.fail("%s: %w", o, err)
 	}
-	o.exchange.by, o.exchange.write = protocol.ByTurns, []func(*run) error{s.op.write}
+	o.exchange.by = protocol.ByTurns
+	o.exchange.write = []func(*run) error{s.op.write}
 	return setOf(o, eachStored[T])
 }
 

@@ -232,7 +232,8 @@ func (t *textParts) begin(partition int) error {
 		if err != nil {
 			return err
 		}
-		t.file, t.w = f, bufio.NewWriter(f)
+		t.file = f
+		t.w = bufio.NewWriter(f)
 		t.next++
 	}
 	return nil

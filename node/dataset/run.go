@@ -46,7 +46,8 @@ func (r *run) tick() error {
 
 // runStage runs one task of a stage, or the stage's combiner.
 func (r *run) runStage(s *stage, combine bool, out io.Writer) (err error) {
-	r.stage, r.out = s, record.NewWriter(record.Pairs, out)
+	r.stage = s
+	r.out = record.NewWriter(record.Pairs, out)
 	defer func() {
 		if p := recover(); p != nil {
 			err = r.panicked(p)

@@ -37,7 +37,9 @@ func SortBy[T, K any](s Set[T], key func(T) K, opts ...Option) Set[T] {
 		return err
 	})}
 	if o.parts > 1 {
-		o.exchange.by, o.exchange.sample, o.uses = protocol.BySpread, writer(s, o, rank), 2
+		o.exchange.sample = writer(s, o, rank)
+		o.exchange.by = protocol.BySpread
+		o.uses = 2
 	}
 	return setOf(o, valueRecords(c).each)
 }

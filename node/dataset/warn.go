@@ -35,7 +35,9 @@ func (m *Mesh) warnOfPlatforms(ctx context.Context) {
 func otherPlatforms(peers []node.Peer) (others []string) {
 	for _, p := range peers {
 		theirs := strings.NewReplacer("os=", "", "arch=", "").Replace(strings.Join(p.Platform, "/"))
-		if p.Live() && slices.Contains(p.Kinds, protocol.Exec) && theirs != "" && theirs != platform && isNew(p.ID) {
+		runsCommands := p.Live() && slices.Contains(p.Kinds, protocol.Exec)
+		differs := theirs != "" && theirs != platform
+		if runsCommands && differs && isNew(p.ID) {
 			others = append(others, fmt.Sprintf("%s (%s)", p.Name, theirs))
 		}
 	}

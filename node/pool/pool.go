@@ -49,7 +49,8 @@ type Pool[In, Out any] struct {
 // node.MapFunc with the same types. It returns node.ErrNoCapableNode if fewer than Options.Nodes
 // nodes have the function, and node.ErrInput for invalid arguments. The caller must close the pool.
 func New[In, Out any](n *node.Node, name string, o Options) (*Pool[In, Out], error) {
-	if n == nil || name == "" || o.Nodes < 0 || o.Chunk < 0 || o.Limit < 0 {
+	negative := o.Nodes < 0 || o.Chunk < 0 || o.Limit < 0
+	if n == nil || name == "" || negative {
 		return nil, fmt.Errorf("%w: a pool needs a node, a function name and options that are not negative", node.ErrInput)
 	}
 	spec := node.CallSpec{Func: name, Workers: o.Workers, Once: o.Once}

@@ -39,7 +39,8 @@ type Message[T any] struct {
 // OpenQueue opens the named queue, which need not exist yet. It returns node.ErrInput for an
 // invalid name. The caller must close the queue.
 func OpenQueue[T any](n *node.Node, name string) (*Queue[T], error) {
-	if n == nil || name == "" || len(name) > maxQueueName || strings.ContainsAny(name, "/\x00") {
+	validName := name != "" && len(name) <= maxQueueName && !strings.ContainsAny(name, "/\x00")
+	if n == nil || !validName {
 		return nil, fmt.Errorf("%w: a queue needs a node, and a name of up to %d bytes without a slash", node.ErrInput, maxQueueName)
 	}
 	return &Queue[T]{name, newHandle(n, name)}, nil
