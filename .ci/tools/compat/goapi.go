@@ -181,8 +181,11 @@ func (c *comparison) pairTuples(old, cur *types.Tuple) {
 
 func (c *comparison) pairNamed(old, cur *types.Named) {
 	name, from, to := old.Obj().Name(), c.dirs[old.Obj().Pkg()], c.dirs[cur.Obj().Pkg()]
-	if from == "" || to == "" || name != cur.Obj().Name() && from != to {
-		return // outside the module, or a different type, which apidiff reports
+	if from == "" || to == "" {
+		return // outside the module
+	}
+	if name != cur.Obj().Name() && from != to {
+		return // a different type, which apidiff reports
 	}
 	if first, seen := c.successors[old]; seen {
 		if first != cur {

@@ -65,7 +65,9 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	c.Slots, c.Level, c.Hosts = cmp.Or(c.Slots, 1), cmp.Or(c.Level, "warn"), cmp.Or(c.Hosts, c.Nodes)
+	c.Slots = cmp.Or(c.Slots, 1)
+	c.Level = cmp.Or(c.Level, "warn")
+	c.Hosts = cmp.Or(c.Hosts, c.Nodes)
 	if c.Place == nil {
 		c.Place = func(i int) int { return i % c.Hosts }
 	}
@@ -156,12 +158,14 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 
 func (c *Cluster) startTestnet(ctx context.Context) (err error) {
 	cfg := *c.cfg.Testnet
-	cfg.Nodes, cfg.Slots, cfg.Dir = c.cfg.Nodes-len(c.cfg.Others), c.cfg.Slots, c.cfg.Dir
+	cfg.Nodes = c.cfg.Nodes - len(c.cfg.Others)
+	cfg.Slots, cfg.Dir = c.cfg.Slots, c.cfg.Dir
 	if c.Testnet, err = testnet.Start(ctx, cfg); err != nil || len(c.cfg.Others) == 0 {
 		return err
 	}
 	for _, other := range c.cfg.Others {
-		other.Dir, other.Testing = filepath.Join(c.cfg.Dir, other.Name), true
+		other.Dir = filepath.Join(c.cfg.Dir, other.Name)
+		other.Testing = true
 		if err := c.embed(ctx, other); err != nil {
 			return err
 		}

@@ -154,7 +154,9 @@ func (n *namespaces) Traffic() (received, sent int64, err error) {
 			name, numbers, ok := strings.Cut(line, ":")
 			fields := strings.Fields(numbers)
 			const bytesReceived, bytesSent = 0, 8 // columns
-			if name = strings.TrimSpace(name); !ok || (name != hostInterface && name != "lo") || len(fields) <= bytesSent {
+			name = strings.TrimSpace(name)
+			counted := name == hostInterface || name == "lo"
+			if !ok || !counted || len(fields) <= bytesSent {
 				continue
 			}
 			in, err1 := strconv.ParseInt(fields[bytesReceived], 10, 64)

@@ -36,7 +36,9 @@ func (f *Figure) Limit(limit float64) *Figure {
 
 // Meets reports whether a value meets the figure's target.
 func (f *Figure) Meets(value float64) bool {
-	return (f.Most == nil || value <= *f.Most) && (f.Least == 0 || value >= f.Least)
+	lowEnough := f.Most == nil || value <= *f.Most
+	highEnough := f.Least == 0 || value >= f.Least
+	return lowEnough && highEnough
 }
 
 // target describes the target, or returns "" if there is none.

@@ -123,7 +123,8 @@ func (t *Trial) complete(cfg cluster.Config) cluster.Config {
 	if cfg.Program == nil && cfg.Testnet == nil {
 		cfg.Bin = t.Binary()
 	}
-	cfg.Dir, cfg.Level = cmp.Or(cfg.Dir, t.Dir), t.level
+	cfg.Dir = cmp.Or(cfg.Dir, t.Dir)
+	cfg.Level = t.level
 	return cfg
 }
 

@@ -79,7 +79,8 @@ func runTrial(t *suite.Trial, o options, e experiment) {
 	waiters.Wait()
 	r.Waited = time.Since(began).Seconds()
 	sent, cpu := counters(t, mesh)
-	r.Messages, r.CPU = since(sentBefore, sent), cpu-cpuBefore
+	r.Messages = since(sentBefore, sent)
+	r.CPU = cpu - cpuBefore
 	r.summarize(began, jobs, e.mesh.nodes)
 	r.record(t, e)
 	for _, j := range jobs {
@@ -96,7 +97,8 @@ func newJob(t *suite.Trial, b batch) *job {
 	t.Must(err)
 	j.Spec.Policy, j.Spec.Require = b.policy, b.require
 	if t.Bin != "" { // every binary has this operation
-		j.Spec.Map, j.Want = flow.Op("cat", nil), j.Input
+		j.Spec.Map = flow.Op("cat", nil)
+		j.Want = j.Input
 	}
 	return &job{Job: j}
 }
@@ -130,7 +132,8 @@ func (r *result) summarize(began time.Time, jobs []*job, nodes int) {
 	did := map[peer.ID]int{}
 	for i, j := range jobs {
 		if finished := j.end.Finished; finished != nil {
-			r.Makespan, r.Turns[i] = max(r.Makespan, finished.Sub(began).Seconds()), finished.Sub(j.submitted).Seconds()
+			r.Makespan = max(r.Makespan, finished.Sub(began).Seconds())
+			r.Turns[i] = finished.Sub(j.submitted).Seconds()
 		}
 		r.Extra += j.end.Executions - j.end.Total
 		for id, n := range j.end.Workers {

@@ -20,7 +20,8 @@ func (t *trial) injectAll() bool {
 	}
 	rounds := t.victims(t.roles())
 	t.faultTime = time.Now()
-	r.FaultAt, r.DoneAt = t.faultTime.Sub(t.began).Seconds(), r.End.Done
+	r.FaultAt = t.faultTime.Sub(t.began).Seconds()
+	r.DoneAt = r.End.Done
 	switch {
 	case t.fault == noFault:
 		r.Noticed = 0
@@ -69,7 +70,8 @@ func (t *trial) inject(victims []int) {
 		if id == t.res.End.Submitter {
 			name += " submitter"
 		}
-		t.faulted, t.res.Victims = append(t.faulted, i), append(t.res.Victims, name)
+		t.faulted = append(t.faulted, i)
+		t.res.Victims = append(t.res.Victims, name)
 	}
 	switch t.fault {
 	case killed:

@@ -90,7 +90,8 @@ func (t *trial) submit() {
 	}
 	t.Must(err)
 	t.began = time.Now()
-	t.peakTime, t.res.Submit = t.began, t.began.Sub(began).Seconds()
+	t.peakTime = t.began
+	t.res.Submit = t.began.Sub(began).Seconds()
 	st, err := submitter.Client.JobStatus(t.Context(), t.job)
 	t.Must(err)
 	i := slices.IndexFunc(t.mesh.Members, func(m *cluster.Member) bool { return !slices.Contains(st.Stewards, m.ID) })
@@ -124,11 +125,14 @@ func (t *trial) poll() {
 	r, asked := t.res, time.Now()
 	st, err := t.observer.Client.JobStatus(ctx, t.job)
 	now := time.Now()
-	if r.Slowest, t.statusErr = max(r.Slowest, now.Sub(asked).Seconds()), err; err != nil {
+	r.Slowest = max(r.Slowest, now.Sub(asked).Seconds())
+	t.statusErr = err
+	if err != nil {
 		r.Unanswered++
 		return
 	}
-	r.End, r.Fell = st, max(r.Fell, t.peak-st.Done)
+	r.End = st
+	r.Fell = max(r.Fell, t.peak-st.Done)
 	if st.Done > t.peak {
 		if !t.faultTime.IsZero() {
 			if r.Next == never {
@@ -139,7 +143,8 @@ func (t *trial) poll() {
 		t.peak, t.peakTime = st.Done, now
 	}
 	if st.State.Ended() {
-		r.Makespan, r.Tail = now.Sub(t.began).Seconds(), now.Sub(t.peakTime).Seconds()
+		r.Makespan = now.Sub(t.began).Seconds()
+		r.Tail = now.Sub(t.peakTime).Seconds()
 	} else if !t.faultTime.IsZero() && r.Noticed == never {
 		if alive, err := t.alive(); err == nil && !overlap(alive, t.faulted) {
 			r.Noticed = time.Since(t.faultTime).Seconds()
@@ -172,7 +177,11 @@ func (t *trial) conclude() {
 		r.Outcome = outcomeRight
 	case r.Finished:
 		r.Outcome = outcomeWrong
-	case st.State.Ended() && st.Error != "", !st.State.Ended() && st.Waiting != "", t.statusErr != nil && st.Job.Defined():
+	case st.State.Ended() && st.Error != "":
+		r.Outcome = outcomeExplained
+	case !st.State.Ended() && st.Waiting != "":
+		r.Outcome = outcomeExplained
+	case t.statusErr != nil && st.Job.Defined():
 		r.Outcome = outcomeExplained
 	default:
 		r.Outcome = outcomeSilent
@@ -184,7 +193,8 @@ func (t *trial) conclude() {
 	log, err := os.ReadFile(t.runs)
 	t.Error(err)
 	r.Extra, r.Again, r.Redone = countRuns(string(log))
-	r.Extra, r.Lost = r.Extra-t.tasks, min(r.Fell, r.Redone)
+	r.Extra -= t.tasks
+	r.Lost = min(r.Fell, r.Redone)
 	t.Note = fmt.Sprintf("%s: %s %d/%d", r.Outcome, cmp.Or(st.State, "unknown"), st.Done, st.Total)
 	t.Add("makespan", "s", positive(r.Makespan))
 }

@@ -127,10 +127,13 @@ func (t *trial) measureIdle(pids []int) (c idleCost) {
 	last := t.snapshot(pids)
 	for i, u := range last.usage {
 		share := 100 * (u.CPU - first.usage[i].CPU).Seconds() / seconds
-		c.cpu, c.mostCPU, c.rss = c.cpu+share, max(c.mostCPU, share), c.rss+float64(u.RSS)/mib
+		c.cpu += share
+		c.mostCPU = max(c.mostCPU, share)
+		c.rss += float64(u.RSS) / mib
 		c.reads += float64(u.Reads-first.usage[i].Reads) / seconds
 	}
-	c.received, c.sent = float64(last.received-first.received)/seconds, float64(last.sent-first.sent)/seconds
+	c.received = float64(last.received-first.received) / seconds
+	c.sent = float64(last.sent-first.sent) / seconds
 	record := func(suffix string, received, sent int64) {
 		t.Add("streams, received"+suffix, "B/s", float64(received)/seconds/float64(t.nodes))
 		t.Add("streams, sent"+suffix, "B/s", float64(sent)/seconds/float64(t.nodes))

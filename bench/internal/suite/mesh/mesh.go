@@ -118,7 +118,8 @@ func newSuite(checkNamespaces func() error) *suite.Suite {
 	s.Time(&o.every, "every", 5*time.Second, positive, "how often churn kills a node and starts one")
 	s.Time(&o.away, "away", 15*time.Second, positive, "how long heal keeps the link down")
 	s.Net(&o.net)
-	s.Tall, s.Validate = true, func() error { return cluster.CheckNet(o.net) }
+	s.Tall = true
+	s.Validate = func() error { return cluster.CheckNet(o.net) }
 	checkNamespaces = sync.OnceValue(checkNamespaces)
 	s.Cases = func() (cases []suite.Case) {
 		for _, c := range scenarios(o.victims) {

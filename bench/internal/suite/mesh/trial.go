@@ -53,7 +53,8 @@ type trial struct {
 
 // runTrial runs one case on a new mesh.
 func runTrial(t *suite.Trial, o options, s scenario) {
-	t.Detail, t.Note = s.nodes, fmt.Sprint(s.nodes, " nodes")
+	t.Detail = s.nodes
+	t.Note = fmt.Sprint(s.nodes, " nodes")
 	t.Timeout(o.settle + o.idle + o.busy + o.churn + o.away + timeoutMargin)
 	if s.networked {
 		o.net = cluster.InNamespaces
@@ -63,7 +64,8 @@ func runTrial(t *suite.Trial, o options, s scenario) {
 
 // start starts the processes and lets them settle. It returns the seconds until all were up.
 func (t *trial) start(cfg cluster.Config) (seconds float64) {
-	cfg.Nodes, cfg.Net, cfg.Hosts = t.nodes, t.net, cmp.Or(cfg.Hosts, min(t.nodes, cluster.MaxHosts))
+	cfg.Nodes, cfg.Net = t.nodes, t.net
+	cfg.Hosts = cmp.Or(cfg.Hosts, min(t.nodes, cluster.MaxHosts))
 	t.mesh, seconds = t.Start(cfg)
 	t.Add("all up after", "s", seconds)
 	t.Sleep(t.settle)

@@ -55,7 +55,8 @@ func (w *watch) compare(h rosterEntry, v view) {
 		k, p := pair{h.Member, o.Member}, v.peers[o.ID]
 		switch began, was := w.since[k]; {
 		case !o.killed.IsZero():
-			if !w.gone[k] && o.killed.After(h.ready) && p.ID != "" && !v.alive(o.ID) {
+			seenDead := p.ID != "" && !v.alive(o.ID)
+			if seenDead && !w.gone[k] && o.killed.After(h.ready) {
 				w.gone[k] = true
 				w.detection.add(max(0, p.Turned.Sub(o.killed)))
 			}

@@ -71,21 +71,24 @@ func newHeat(t *suite.Trial, o options, r race) *heat {
 	}
 	o.nodes = cmp.Or(o.testnet, o.nodes, r.nodes, 2)
 	h := &heat{Trial: t, options: o, race: r, in: filepath.Join(t.Dir, "in"), seed: rand.Uint64()}
-	h.size, h.verify = max(1, int(float64(r.size)*o.scale)), func(string) error { return nil }
+	h.size = max(1, int(float64(r.size)*o.scale))
+	h.verify = func(string) error { return nil }
 	return h
 }
 
 // entrants returns the entrants beside meshnode.
 func (h *heat) entrants() []entrant {
 	rivals := slices.DeleteFunc(slices.Clone(h.race.rivals), func(e entrant) bool {
-		dropped := h.alone || h.scaling || e.optional && !slices.Contains(suite.Names(h.rivals), e.name)
+		unwanted := e.optional && !slices.Contains(suite.Names(h.rivals), e.name)
+		dropped := h.alone || h.scaling || unwanted
 		return dropped && !e.reference
 	})
 	one := h.race.ours
 	one.name, one.nodes = oneNodeName, 1
+	linkKeepsUp := h.link == 0 || h.race.cpuBound && h.link >= cluster.Gbit
 	switch {
 	case h.alone:
-	case h.scaling && (h.link == 0 || h.race.cpuBound && h.link >= cluster.Gbit):
+	case h.scaling && linkKeepsUp:
 		one.target = 1 / (scalingEfficiency * float64(h.nodes))
 		return append(rivals, one)
 	case h.link > 0:
@@ -219,7 +222,8 @@ func (l *lap) counters() counters {
 		for _, traffic := range st.Traffic {
 			c.sent += traffic.SentBytes
 		}
-		c.cpu, c.written = c.cpu+l.mesh.FamilyCPUSeconds(), c.written+m.Written()
+		c.cpu += l.mesh.FamilyCPUSeconds()
+		c.written += m.Written()
 	}
 	return c
 }
@@ -262,7 +266,8 @@ func (l *lap) recordCosts(before counters, seconds float64) {
 func (l *lap) await(job protocol.CID, watch func(node.JobStatus)) node.JobStatus {
 	st, err := cluster.AwaitFinal(l.Context(), l.mesh.Founder(), job, func(st node.JobStatus) {
 		watch(st)
-		if l.kill && l.victim == nil && st.Total > 0 && !st.State.Ended() && 10*st.Done >= 4*st.Total {
+		due := st.Total > 0 && !st.State.Ended() && 10*st.Done >= 4*st.Total
+		if l.kill && l.victim == nil && due {
 			l.victim = l.mesh.KillNext()
 		}
 	})

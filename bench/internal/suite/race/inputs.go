@@ -131,7 +131,8 @@ func checkTotals(want map[string]int64, unit float64) check {
 			key, text, _ := bytes.Cut(line, []byte("\t"))
 			got, err := strconv.ParseFloat(string(text), 64)
 			total, known := want[string(key)]
-			if err != nil || !known || seen[string(key)] || int64(math.Round(got*unit)) != total {
+			right := err == nil && known && int64(math.Round(got*unit)) == total
+			if !right || seen[string(key)] {
 				return fmt.Errorf("the line %q is wrong or repeated", line)
 			}
 			seen[string(key)] = true

@@ -105,12 +105,17 @@ func (o *options) validate() error {
 		return errors.New("--scale must be positive")
 	case o.scaling && o.alone:
 		return errors.New("--scaling and --alone cannot be combined")
-	case o.kill && (o.nodes == 1 || o.nodes == 2 || o.testnet > 0):
+	case o.kill && !o.canLoseProcess():
 		return errors.New("--kill needs at least 3 processes; with --testnet, use --churn instead")
 	case o.churn != 0 && (o.testnet < 8 || o.churn < time.Second):
 		return errors.New("--churn must be at least 1s and needs a --testnet of at least 8 nodes")
 	}
 	return nil
+}
+
+// canLoseProcess reports whether the nodes are processes, and a majority of them outlives one.
+func (o *options) canLoseProcess() bool {
+	return o.testnet <= 0 && o.nodes != 1 && o.nodes != 2
 }
 
 func allRaces() []race {
