@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Sequence
-from typing import Any, Callable
+from typing import Any, Callable, cast
 
 from ...errors import QueryError
 from .. import _unsupported
@@ -27,6 +27,7 @@ from ._nodes import Binding, Node, alias, call, literal
 from ._query import Query
 from ._scopes import Scope
 from ._values import STRING
+from .session import SparkSession
 from .types import Row
 
 _JOINS = {
@@ -307,7 +308,7 @@ _unsupported.add_stubs(DataFrame, _MISSING)
 
 def over(query: Query, nullable: bool = True) -> DataFrame:
     """Returns a DataFrame with the rows of a query. nullable says whether Spark would allow nulls everywhere."""
-    return DataFrame(query.spark, _relations.source(query, nullable))
+    return DataFrame(cast(SparkSession, query.spark), _relations.source(query, nullable))
 
 
 def _note_seed(seed: Any) -> None:
