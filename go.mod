@@ -45,6 +45,7 @@ require (
 	github.com/parquet-go/parquet-go v0.32.1
 	github.com/shirou/gopsutil/v4 v4.26.10
 	golang.org/x/term v0.46.0
+	mvdan.cc/sh/v3 v3.14.1
 )
 
 require (

@@ -267,7 +267,7 @@ func scalar[T any](r *reader, n *yaml.Node, what string, parse func(string) (T, 
 	return v
 }
 
-// splitWords splits text into words as a shell does, without expansions.
+// splitWords splits text at blanks outside quotes. Unlike in a shell, no other character is special.
 func splitWords(text string) (words []string, err error) {
 	var word []rune
 	var quote rune

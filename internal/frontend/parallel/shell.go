@@ -7,50 +7,29 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-)
 
-// bashOnly lists bash syntax that a POSIX sh accepts with a different meaning, so that a command
-// can go wrong and still exit with status 0.
-var bashOnly = []struct {
-	name    string
-	pattern *regexp.Regexp
-}{
-	{"&>", regexp.MustCompile(`&>`)},
-	{"[[", regexp.MustCompile(`(^|[\s;&|(!])\[\[\s`)},
-	{"((", regexp.MustCompile(`(^|[\s;&|!])\(\(`)},
-	{"$'...'", regexp.MustCompile(`\$'`)},
-	{"brace expansion", regexp.MustCompile(`(^|[^$])\{([^\s{}]*,[^\s{}]*|\w+\.\.\w+)\}`)},
-}
+	"github.com/meshnode/meshnode/internal/frontend/shelltext"
+)
 
 // Warnings returns likely mistakes in the command. The argument plainSh means that sh runs it.
 func (c *Command) Warnings(plainSh bool) []string {
 	if c.syntax.Quoted {
 		return nil
 	}
-	const marker = "\x01"
-	code, quoted := separateQuoted(c.masked(marker))
+	const marker = "_meshnode_argument_" // valid wherever a word or a name is
+	script := shelltext.Parse(c.masked(marker))
 	var warnings []string
-	if strings.Contains(quoted, marker) {
+	if script.Quotes(marker) {
 		warnings = append(warnings, fmt.Sprintf("a replacement string such as %s is inside quotes, "+
 			"where an argument can run as shell code; remove the quotes, because arguments are quoted automatically",
 			cmp.Or(c.syntax.Whole, "{}")))
 	}
-	for _, syntax := range BashOnly(code) {
+	for _, syntax := range script.BashOnly() {
 		if plainSh {
 			warnings = append(warnings, "commands run under sh, where "+syntax+" does not mean what it does in bash; add --shell bash")
 		}
 	}
 	return warnings
-}
-
-// BashOnly names the syntax in unquoted shell code that sh would misread.
-func BashOnly(code string) (names []string) {
-	for _, b := range bashOnly {
-		if b.pattern.MatchString(code) {
-			names = append(names, b.name)
-		}
-	}
-	return names
 }
 
 // masked returns the command with marker in place of every argument.
@@ -68,38 +47,6 @@ func (c *Command) masked(marker string) string {
 		}
 	}
 	return strings.Join(words, " ")
-}
-
-// separateQuoted divides shell code into the text outside quotes, which keeps the opening quote
-// marks, and the text inside them. A command substitution starts outside quotes again.
-func separateQuoted(text string) (code, quoted string) {
-	var outside, inside []byte
-	open := []byte{0} // stack of the characters that close the enclosing constructs
-	for i := 0; i < len(text); i++ {
-		c, closer := text[i], open[len(open)-1]
-		inQuotes := closer == '\'' || closer == '"'
-		switch {
-		case c == closer && len(open) > 1:
-			open = open[:len(open)-1]
-			if inQuotes {
-				continue
-			}
-		case closer == '\'':
-		case c == '\\':
-			i++
-			continue
-		case c == '(' && (!inQuotes || text[i-1] == '$'):
-			open = append(open, ')')
-		case c == '`', !inQuotes && (c == '\'' || c == '"'):
-			open = append(open, c)
-		}
-		if inQuotes {
-			inside = append(inside, c)
-		} else {
-			outside = append(outside, c)
-		}
-	}
-	return string(outside), string(inside)
 }
 
 var (

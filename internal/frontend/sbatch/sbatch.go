@@ -16,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/script"
+	"github.com/meshnode/meshnode/internal/frontend/shelltext"
 	"github.com/meshnode/meshnode/internal/sys/disk"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -169,35 +170,34 @@ func has(env []string, name string) bool {
 	return slices.ContainsFunc(env, func(pair string) bool { return strings.HasPrefix(pair, name+"=") })
 }
 
-var (
-	comment     = regexp.MustCompile(`(?m)(^|\s)#.*`)
-	usesModules = regexp.MustCompile(`(?m)(^|[;&|(]|\bthen|\bdo)\s*(module\s+(load|add)|ml)\s`)
-	usesSrun    = regexp.MustCompile(`\bsrun\s`)
-	variable    = regexp.MustCompile(`\$\{?([A-Za-z_]\w*)`)
-	// provided matches the variables that a task or its shell has anyway.
-	provided = regexp.MustCompile(`^(PATH|HOME|PWD|OLDPWD|USER|LANG|SHELL|SHLVL|TMPDIR|HOSTNAME|_|(SLURM|MESHNODE|CUDA|OMP)_.*)$`)
-)
+// provided matches the variables that a task or its shell has anyway.
+var provided = regexp.MustCompile(`^(PATH|HOME|PWD|OLDPWD|USER|LANG|SHELL|SHLVL|TMPDIR|HOSTNAME|_|(SLURM|MESHNODE|CUDA|OMP)_.*)$`)
 
 // checkText looks for commands and variables that a cluster has and a node may lack.
 func (t *Translation) checkText(text string, j *job, env []string) {
-	code := comment.ReplaceAllString(text, "")
-	if usesModules.MatchString(code) {
+	code := shelltext.Parse(text)
+	if slices.ContainsFunc(code.Commands(), loadsModules) {
 		t.problemf("the script loads environment modules, which works only on nodes that have them; for Python, use --python-env")
 	}
-	if strings.Contains(code, "\r\n") {
+	if strings.Contains(text, "\r\n") {
 		t.problemf("the script has Windows line endings, which Slurm refuses and which become part of its words; convert it with dos2unix")
 	}
-	if usesSrun.MatchString(code) && j.tasks > 1 {
+	if code.Mentions("srun") && j.tasks > 1 {
 		t.problemf("srun starts up to %d independent processes, which cannot form an MPI job; use mpirun for that", j.tasks)
 	}
-	seen := map[string]bool{}
-	for _, m := range variable.FindAllStringSubmatch(code, -1) {
-		name := m[1]
+	for _, name := range code.Inherited() {
 		_, isSet := os.LookupEnv(name)
-		taskHasIt := provided.MatchString(name) || has(env, name) || strings.Contains(code, name+"=")
-		if isSet && !taskHasIt && !seen[name] {
+		taskHasIt := provided.MatchString(name) || has(env, name)
+		if isSet && !taskHasIt {
 			t.problemf("the script uses $%[1]s, but your environment is not sent; add --env %[1]s", name)
 		}
-		seen[name] = true
 	}
+}
+
+// loadsModules reports whether a command is "module load", "module add" or Lmod's short form of them.
+func loadsModules(words []string) bool {
+	if words[0] == "module" && len(words) > 1 {
+		return words[1] == "load" || words[1] == "add"
+	}
+	return words[0] == "ml"
 }

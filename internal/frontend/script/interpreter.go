@@ -6,10 +6,9 @@ import (
 	"fmt"
 	"os"
 	"path"
-	"regexp"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/frontend/parallel"
+	"github.com/meshnode/meshnode/internal/frontend/shelltext"
 	"github.com/meshnode/meshnode/internal/sys/disk"
 )
 
@@ -56,8 +55,6 @@ func interpreterOf(script string) (string, error) {
 	return interpreter, nil
 }
 
-var comments = regexp.MustCompile(`(?m)(^|\s)#.*|'[^'\n]*'`)
-
 // warnBashOnly warns about bash syntax in a script that sh will run because it has no #! line.
 func warnBashOnly(script string, warn func(string)) {
 	const maxChecked = 1 << 20
@@ -65,7 +62,7 @@ func warnBashOnly(script string, warn func(string)) {
 	if interpreters[path.Ext(script)] != "" || bytes.HasPrefix(text, []byte("#!")) || bytes.IndexByte(text, 0) >= 0 {
 		return
 	}
-	for _, syntax := range parallel.BashOnly(comments.ReplaceAllString(string(text), "$1")) {
+	for _, syntax := range shelltext.Parse(string(text)).BashOnly() {
 		warn(fmt.Sprintf("%s runs under sh, where %s does not mean what it does in bash; start it with the line #!/bin/bash", script, syntax))
 	}
 }

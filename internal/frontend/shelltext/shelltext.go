@@ -1,0 +1,144 @@
+// Package shelltext inspects shell code for likely mistakes, without running it.
+//
+// A [Script] does not change after [Parse], and is safe for concurrent use.
+package shelltext
+
+import (
+	"iter"
+	"path"
+	"slices"
+	"strings"
+
+	"mvdan.cc/sh/v3/syntax"
+)
+
+// Script is parsed shell code.
+type Script struct {
+	statements []*syntax.Stmt
+}
+
+// Parse reads code as bash does. The script ends before the first statement with a syntax error, which the
+// shell will report by itself.
+func Parse(code string) *Script {
+	s := &Script{}
+	text := strings.NewReader(strings.ToValidUTF8(code, "?")) // a shell accepts any bytes, and the parser does not
+	for statement, err := range syntax.NewParser().StmtsSeq(text) {
+		if err != nil {
+			break
+		}
+		s.statements = append(s.statements, statement)
+	}
+	return s
+}
+
+// nodes yields the whole syntax tree, in the order of the text.
+func (s *Script) nodes() iter.Seq[syntax.Node] {
+	return func(yield func(syntax.Node) bool) {
+		for _, statement := range s.statements {
+			for node := range syntax.Preorder(statement) {
+				if !yield(node) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Commands returns the words of each simple command. A word with quotes or expansions is empty.
+func (s *Script) Commands() (commands [][]string) {
+	for node := range s.nodes() {
+		call, ok := node.(*syntax.CallExpr)
+		if !ok || len(call.Args) == 0 {
+			continue
+		}
+		var words []string
+		for _, word := range call.Args {
+			words = append(words, word.Lit())
+		}
+		commands = append(commands, words)
+	}
+	return commands
+}
+
+// Mentions reports whether a program is named anywhere outside comments, even in a string.
+func (s *Script) Mentions(program string) bool {
+	isProgram := func(word string) bool { return path.Base(word) == program }
+	for node := range s.nodes() {
+		if slices.ContainsFunc(strings.Fields(literal(node)), isProgram) {
+			return true
+		}
+	}
+	return false
+}
+
+// literal returns the text of a node that the shell takes as it is, or "".
+func literal(node syntax.Node) string {
+	switch node := node.(type) {
+	case *syntax.Lit:
+		return node.Value
+	case *syntax.SglQuoted:
+		return node.Value
+	}
+	return ""
+}
+
+// Quotes reports whether text appears inside quotes. A command substitution starts outside quotes again.
+func (s *Script) Quotes(text string) bool {
+	found := false
+	search := func(node syntax.Node) bool {
+		switch node.(type) {
+		case *syntax.CmdSubst, *syntax.ArithmExp:
+			return false
+		}
+		if strings.Contains(literal(node), text) {
+			found = true
+		}
+		return true
+	}
+	for node := range s.nodes() {
+		switch node.(type) {
+		case *syntax.SglQuoted, *syntax.DblQuoted:
+			syntax.Walk(node, search)
+		}
+	}
+	return found
+}
+
+// Inherited returns the variables that the script reads and never sets, in the order of their first use. It
+// treats text in single quotes as code too, because that is how a script passes code to sh -c.
+func (s *Script) Inherited() []string {
+	read, set := s.variables()
+	var names []string
+	for _, name := range read {
+		if syntax.ValidName(name) && !slices.Contains(set, name) && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func (s *Script) variables() (read, set []string) {
+	for node := range s.nodes() {
+		switch node := node.(type) {
+		case *syntax.ParamExp:
+			if node.Param != nil {
+				read = append(read, node.Param.Value)
+			}
+		case *syntax.Assign:
+			if node.Name != nil && !node.Naked { // export NAME sets nothing
+				set = append(set, node.Name.Value)
+			}
+		case *syntax.WordIter:
+			set = append(set, node.Name.Value)
+		case *syntax.Lit: // as in env NAME=VALUE
+			if name, _, assigns := strings.Cut(node.Value, "="); assigns {
+				set = append(set, name)
+			}
+		case *syntax.SglQuoted:
+			innerRead, innerSet := Parse(node.Value).variables()
+			read = append(read, innerRead...)
+			set = append(set, innerSet...)
+		}
+	}
+	return read, set
+}

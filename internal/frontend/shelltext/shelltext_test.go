@@ -1,0 +1,64 @@
+package shelltext
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestBashOnly(t *testing.T) {
+	for code, want := range map[string]string{
+		"make &> log":                           "&>",
+		"x=$(make &>> log)":                     "&>",
+		"if [[ -f x ]]; then (( n++ )); fi":     "[[ ((",
+		"for ((i = 0; i < 2; i++)); do :; done": "((",
+		`printf $'a\tb'`:                        "$'...'",
+		"for i in {1..3}; do :; done":           "brace expansion",
+		"cp caf\xe9.{a,b}":                      "brace expansion",
+		"make &> log\nfi\n[[ -f x ]]":           "&>",
+		`echo "&> [[ x" '{a,b}' # (( n ))`:      "",
+		"cat <<END\n[[ x ]] {a,b}\nEND\n":       "",
+		`find . -exec rm {} \; ${x,} $((1))`:    "",
+		`grep 'x$' \{a,b\}`:                     "",
+	} {
+		if got := strings.Join(Parse(code).BashOnly(), " "); got != want {
+			t.Errorf("%q: got %q, want %q", code, got, want)
+		}
+	}
+}
+
+func TestQuotes(t *testing.T) {
+	for code, want := range map[string]bool{
+		`cat "a X"`: true, `cat 'X'`: true, `cat "${a:-X}"`: true, `echo "$(cat "X")"`: true,
+		`cat X "a"`: false, "echo \"`cat X`\"": false, `echo "$((X + 1))"`: false, `cat \"X\" # "X"`: false,
+	} {
+		if got := Parse(code).Quotes("X"); got != want {
+			t.Errorf("%s: got %v, want %v", code, got, want)
+		}
+	}
+}
+
+func TestInherited(t *testing.T) {
+	for code, want := range map[string]string{
+		`echo $B "${A:-x}" $B $1 $? \$C # $D`: "B A",
+		`A=1; export B=2 C; echo $A $B $C`:    "C",
+		`XA=1; echo $A`:                       "A",
+		`for A in $B; do echo $A; done`:       "B",
+		`env A=1 sh -c 'echo $A $B'`:          "B",
+		"cat <<END\n$A\nEND\n":                "A",
+	} {
+		if got := strings.Join(Parse(code).Inherited(), " "); got != want {
+			t.Errorf("%q: got %q, want %q", code, got, want)
+		}
+	}
+}
+
+func TestCommands(t *testing.T) {
+	s := Parse("A=1 # mpirun\nif true; then B=2 module load \"$x\"; fi; run='/bin/srun -n 2'")
+	if got, want := fmt.Sprintf("%q", s.Commands()), `[["true"] ["module" "load" ""]]`; got != want {
+		t.Errorf("Commands = %s, want %s", got, want)
+	}
+	if !s.Mentions("srun") || s.Mentions("mpirun") {
+		t.Errorf("Mentions finds srun: %v, and mpirun: %v; want only srun", s.Mentions("srun"), s.Mentions("mpirun"))
+	}
+}
