@@ -19,6 +19,8 @@ type Plan struct {
 	Held []Holding `json:"held"`
 	// Unable explains why no live node can run one of the stages. It is normally empty.
 	Unable string `json:"unable"`
+	// Lacks says what the nodes in Unable lack.
+	Lacks []protocol.Lack `json:"lacks,omitempty"`
 }
 
 // PlannedStage is a stage of a job. The mesh adds stages that merge and concatenate results.

@@ -77,6 +77,11 @@ type JobStatus struct {
 	// PeakMemory is the largest of the job's ended scripts, and CPUTime their sum; see LogEntry.
 	PeakMemory int64         `json:"peak_memory,omitempty"`
 	CPUTime    time.Duration `json:"cpu_time_ns,omitempty"`
+
+	// Cause classifies Error or, until the job ends, Waiting. It may be empty, and always is if the
+	// coordinator runs an earlier release. ExitStatus goes with protocol.CauseExit.
+	Cause      protocol.Cause `json:"cause,omitempty"`
+	ExitStatus int            `json:"exit_status,omitempty"`
 }
 
 // Peer IDs need custom JSON encoding for two reasons. An empty ID can be encoded but not decoded.

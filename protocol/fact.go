@@ -111,6 +111,8 @@ type Failure struct {
 	Memory int64 `cbor:"9,keyasint,omitempty"`
 	// Item is the item on which the program failed, if it named one.
 	Item *FailedItem `cbor:"10,keyasint,omitempty"`
+	// Cause classifies Text.
+	Cause Cause `cbor:"11,keyasint,omitempty"`
 }
 
 // FailedItem is an item that failed its whole run, as in a map without partial results.
@@ -163,6 +165,9 @@ type Fact struct {
 	// Freed, in a Failed fact, means that the job ran out of space, and that nodes keep none of its inputs
 	// and results.
 	Freed bool `cbor:"14,keyasint,omitempty"`
+	// Cause, in a Failed fact, classifies Text. ExitStatus goes with CauseExit.
+	Cause      Cause `cbor:"15,keyasint,omitempty"`
+	ExitStatus int   `cbor:"16,keyasint,omitempty"`
 }
 
 // Interruption describes a run that ended before its program did.
@@ -219,6 +224,9 @@ func (f *Fact) check() error {
 	}
 	if f.InputCopies < 0 || f.InputCopies > MaxCopies {
 		return fmt.Errorf("%w: a malformed number of copies", ErrReceipt)
+	}
+	if len(f.Cause) > MaxName || f.Run != nil && len(f.Run.Cause) > MaxName {
+		return fmt.Errorf("%w: a malformed cause", ErrReceipt)
 	}
 	if r := f.Run; r != nil && (len(r.Tail) > MaxTail || len(r.Text) > MaxText || !r.Kind.known() || !r.Task.valid() ||
 		r.Memory < 0 || !r.Item.bounded()) {

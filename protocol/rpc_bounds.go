@@ -7,6 +7,9 @@ import (
 )
 
 func (s *JobState) bounded() bool {
+	if len(s.Cause) > MaxName {
+		return false
+	}
 	return s.State.known() && len(s.Name) <= MaxName && len(s.Error) <= MaxText && len(s.Waiting) <= MaxText && s.Policy.check() == nil &&
 		noneNegative(s.Total, s.Done, s.Running, s.Queued, s.Executions, s.Parts, s.CommandsDone) && s.Bytes >= 0 && s.BytesDone >= 0 &&
 		timeBounded(s.Started) && timeBounded(s.Finished) && timeBounded(s.RunUntil) && noneNegative(s.Items, s.ItemsDone) &&

@@ -140,10 +140,14 @@ type SubmitAnswer struct {
 	Copies int `cbor:"4,keyasint,omitempty"`
 	// NoCapableNode means that the job was refused because no node can run it. Earlier releases omit it.
 	NoCapableNode bool `cbor:"5,keyasint,omitempty"`
+	// Lacks then says what the nodes lack. Earlier releases omit it.
+	Lacks []Lack `cbor:"6,keyasint,omitempty"`
 }
 
 // Bounded implements Answer.
-func (a SubmitAnswer) Bounded() bool { return a.Copies >= 0 && a.Copies <= MaxCopies }
+func (a SubmitAnswer) Bounded() bool {
+	return a.Copies >= 0 && a.Copies <= MaxCopies && lacksBounded(a.Lacks)
+}
 
 // Commit tells a coordinator that the job is about to run. The coordinator stores the manifest and
 // the fact, and responds with its boot ID.
@@ -456,6 +460,9 @@ type JobState struct {
 	CPUTime    time.Duration `cbor:"68,keyasint,omitempty"`
 	// Freed is that of the job's Failed fact.
 	Freed bool `cbor:"69,keyasint,omitempty"`
+	// Cause classifies Error or, until the job ends, Waiting. ExitStatus goes with CauseExit.
+	Cause      Cause `cbor:"70,keyasint,omitempty"`
+	ExitStatus int   `cbor:"71,keyasint,omitempty"`
 }
 
 // TaskRun describes one run of a task, for the job's log.

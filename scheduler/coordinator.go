@@ -417,17 +417,17 @@ func (s *Steward) judge(now time.Time) []Effect {
 	}
 	for _, k := range s.plan.Ledger.facts.failedTasks() {
 		if r, _ := s.plan.Result(k); r == "" {
-			if text := s.verdict(k); text != "" {
-				return []Effect{Conclude{Job: s.plan.Job, Text: text}}
+			if failure := s.verdict(k); failure != nil {
+				return []Effect{s.plan.failedBy(k, failure)}
 			}
 		}
 	}
 	return nil
 }
 
-// verdict returns the reason that task k fails the job, or "". A failure is attributed to the
+// verdict returns the run with which task k fails the job, or nil. A failure is attributed to the
 // program once two nodes have seen it, or the only node that can run the task.
-func (s *Steward) verdict(k protocol.Key) string {
+func (s *Steward) verdict(k protocol.Key) *protocol.Fact {
 	failures := s.plan.Ledger.Failures(k)
 	if digest, known := s.plan.InputsDigest(k); known { // failures on other inputs prove nothing
 		failures = slices.DeleteFunc(failures, func(f *protocol.Fact) bool { return f.Run.Inputs != digest })
@@ -438,7 +438,7 @@ func (s *Steward) verdict(k protocol.Key) string {
 	for _, f := range failures {
 		if f.Run.Memory > 0 { // the next run reserves more
 			if outOfMemory++; outOfMemory > maxMemoryRetries {
-				return s.plan.failureMessage(k, f)
+				return f
 			}
 			continue
 		}
@@ -454,13 +454,13 @@ func (s *Steward) verdict(k protocol.Key) string {
 		}
 		seen[evidence][f.By] = true
 		if len(seen[evidence]) >= min(2, max(1, len(s.plan.eligible(k, s.capable(k.Stage))))) {
-			return s.plan.failureMessage(k, f)
+			return f
 		}
 	}
 	if s.retriesExhausted(k, runs, broken) {
-		return s.plan.failureMessage(k, last)
+		return last
 	}
-	return ""
+	return nil
 }
 
 // failureMessage formats the message for a task that fails the job. If the task read only one file, the

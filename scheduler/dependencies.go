@@ -104,7 +104,7 @@ func (d *Dependencies) record(job protocol.CID, started bool) []Effect {
 // decide returns what a blocked job waits for, or the effect that ends it.
 func (d *Dependencies) decide(job protocol.CID) (waiting string, effects []Effect) {
 	if d.failure != "" {
-		return "", []Effect{Conclude{Job: job, Text: DependencyFailed + d.failure}}
+		return "", []Effect{Conclude{Job: job, Text: DependencyFailed + d.failure, Cause: protocol.CauseDependency}}
 	}
 	first, known := d.waiting[d.pending[0]]
 	if !known {

@@ -68,6 +68,9 @@ type Conclude struct {
 	Job   protocol.CID
 	Text  string
 	Freed bool // see protocol.Fact
+
+	Cause      protocol.Cause // may be empty
+	ExitStatus int
 }
 
 // Unknown records that it is unknown whether these at-most-once tasks ran; see [LostText].

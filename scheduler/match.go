@@ -11,22 +11,22 @@ import (
 )
 
 // lacks returns the reason that the node's name, GPUs or named resources rule out a task, or "".
-func (n *Node) lacks(needs *protocol.Needs) string {
+func (n *Node) lacks(needs *protocol.Needs) (protocol.Lack, string) {
 	if !n.isAmong(needs.Nodes) {
-		return "it is not among the required nodes (" + protocol.Cut(strings.Join(needs.Nodes, ", "), protocol.MaxName) + ")"
+		return protocol.LackName, "it is not among the required nodes (" + protocol.Cut(strings.Join(needs.Nodes, ", "), protocol.MaxName) + ")"
 	}
 	switch want := alloc.RequestOf(needs).GPUs(); {
 	case len(n.Has.GPUs) < want:
-		return fmt.Sprintf("it has %s, the task needs %d", countGPUs(len(n.Has.GPUs)), want)
+		return protocol.LackGPU, fmt.Sprintf("it has %s, the task needs %d", countGPUs(len(n.Has.GPUs)), want)
 	case want > 0 && n.gpuMemory(want) < needs.GPUMemory:
-		return fmt.Sprintf("it has %d MiB of GPU memory per device, the task needs %d MiB", n.gpuMemory(want)>>20, needs.GPUMemory>>20)
+		return protocol.LackGPU, fmt.Sprintf("it has %d MiB of GPU memory per device, the task needs %d MiB", n.gpuMemory(want)>>20, needs.GPUMemory>>20)
 	}
 	for _, a := range needs.Resources {
 		if has := alloc.AmountOf(n.Has.Resources, a.Name); has < a.N {
-			return fmt.Sprintf("it has %d of the resource %q, the task needs %d", has, a.Name, a.N)
+			return protocol.LackResource, fmt.Sprintf("it has %d of the resource %q, the task needs %d", has, a.Name, a.N)
 		}
 	}
-	return ""
+	return "", ""
 }
 
 // isAmong reports whether a list of names and IDs is empty or includes the node.

@@ -54,50 +54,56 @@ func findNode(nodes []Node, id peer.ID) (Node, bool) {
 
 // Can returns the reason that the node cannot run a task with these needs, or "" if it can.
 func (n *Node) Can(needs protocol.Needs) string {
+	_, why := n.obstacle(needs)
+	return why
+}
+
+// obstacle is like Can, and also classifies the reason.
+func (n *Node) obstacle(needs protocol.Needs) (protocol.Lack, string) {
 	if n.Draining {
-		return DrainRefusal
+		return protocol.LackOther, DrainRefusal
 	}
 	if n.NoWork {
-		return "its membership lacks the role work"
+		return protocol.LackWorkRole, "its membership lacks the role work"
 	}
 	if needs.Recipients != nil && !slices.Contains(needs.Recipients, n.ID) {
-		return "the job's secrets were not encrypted to it (submit the job again to include it)"
+		return protocol.LackOther, "the job's secrets were not encrypted to it (submit the job again to include it)"
 	}
 	for _, k := range needs.Kinds {
 		if !slices.Contains(n.Has.Kinds, k) {
 			if k == protocol.Exec {
-				return "it does not allow exec (start it with --sandbox or --allow-exec)"
+				return protocol.LackExec, "it does not allow exec (start it with --sandbox or --allow-exec)"
 			}
-			return fmt.Sprintf("it runs no %s programs", k)
+			return protocol.LackOther, fmt.Sprintf("it runs no %s programs", k)
 		}
 	}
 	if needs.Sandbox && !n.Has.Sandbox {
-		return "it has no sandbox, which the work of a sandboxed task needs"
+		return protocol.LackOther, "it has no sandbox, which the work of a sandboxed task needs"
 	}
 	if needs.Network && n.Has.Sandbox && !n.Has.Network && slices.Contains(needs.Kinds, protocol.Exec) {
-		return "its sandbox allows no network access (start it with --sandbox-network)"
+		return protocol.LackNetwork, "its sandbox allows no network access (start it with --sandbox-network)"
 	}
 	for _, f := range needs.Funcs {
 		if !slices.Contains(n.Has.Funcs, f) {
-			return fmt.Sprintf("it has no function %q registered", f)
+			return protocol.LackFunction, fmt.Sprintf("it has no function %q registered", f)
 		}
 	}
 	for _, l := range needs.Labels {
 		if !slices.Contains(n.Has.Labels, l) {
 			if l == protocol.LabelResident || l == protocol.LabelFileSets {
-				return "it runs an earlier release (update it)"
+				return protocol.LackOther, "it runs an earlier release (update it)"
 			}
 			if strings.HasPrefix(l, "os=") || strings.HasPrefix(l, "arch=") {
-				return fmt.Sprintf("it lacks the label %q (it is of another platform)", l)
+				return protocol.LackLabel, fmt.Sprintf("it lacks the label %q (it is of another platform)", l)
 			}
-			return fmt.Sprintf("it lacks the label %q (start it with --label)", l)
+			return protocol.LackLabel, fmt.Sprintf("it lacks the label %q (start it with --label)", l)
 		}
 	}
 	switch {
 	case needs.Cores > n.Has.Cores:
-		return fmt.Sprintf("it has %d slots, the task needs %d", n.Has.Cores, needs.Cores)
+		return protocol.LackSlots, fmt.Sprintf("it has %d slots, the task needs %d", n.Has.Cores, needs.Cores)
 	case needs.Memory > n.Has.Memory:
-		return fmt.Sprintf("it gives tasks %d MiB of memory, the task needs %d MiB", n.Has.Memory>>20, needs.Memory>>20)
+		return protocol.LackMemory, fmt.Sprintf("it gives tasks %d MiB of memory, the task needs %d MiB", n.Has.Memory>>20, needs.Memory>>20)
 	}
 	return n.lacks(&needs)
 }

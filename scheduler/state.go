@@ -58,6 +58,7 @@ func (p *Plan) State() protocol.JobState {
 		st.State, st.Root, st.Copies = protocol.StateFinal, end.Root, end.Copies
 	case protocol.Failed:
 		st.State, st.Freed = protocol.StateFailed, end.Freed
+		st.Cause, st.ExitStatus = end.Cause, end.ExitStatus
 	case protocol.Cancelled, protocol.Removed: // a node may learn of the removal first
 		st.State = protocol.StateCancelled
 	}
@@ -98,7 +99,8 @@ func (s *Steward) State(now time.Time) protocol.JobState {
 		return st
 	}
 	st.Running, st.Queued = s.held()
-	st.Waiting, st.Place = s.whyIdle(now), s.tickets.place()
+	st.Waiting, st.Cause = s.whyIdle(now)
+	st.Place = s.tickets.place()
 	var nodes []peer.ID
 	for k, c := range s.claims.of {
 		if c.running && !s.plan.isDone(k) && len(s.plan.Manifest.Stages[k.Stage].Steps) > 0 {

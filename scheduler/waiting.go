@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"time"
+
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // idleDelay is how long no task must have run before a job is reported as waiting. There is always
@@ -11,40 +13,50 @@ import (
 const idleDelay = time.Second
 
 // whyIdle returns the reason that none of the job's tasks is running, or "". Only the active
-// coordinator knows it. The others return "", so that users never see conflicting reasons.
-func (s *Steward) whyIdle(now time.Time) string {
+// coordinator knows it. The others return "", "", so that users never see conflicting reasons.
+func (s *Steward) whyIdle(now time.Time) (string, protocol.Cause) {
 	switch quiet := now.Sub(s.ran) >= idleDelay && now.Sub(s.since) >= idleDelay; {
 	case !s.acting || s.plan.Ended() != nil:
-		return ""
-	case s.waiting != "" || !quiet:
-		return s.waiting
+		return "", ""
+	case s.waiting != "" && s.lacksNode():
+		return s.waiting, protocol.CauseNoNode
+	case s.waiting != "":
+		return s.waiting, protocol.CauseOther
+	case !quiet:
+		return "", ""
 	}
 	if running, queued := s.held(); running > 0 {
-		return ""
+		return "", ""
 	} else if queued > 0 {
-		return "its tasks are queued: their nodes are full with other work"
+		return "its tasks are queued: their nodes are full with other work", protocol.CauseOther
 	}
 	keys := s.plan.Ready(1, s.plan.closed)
 	if len(keys) == 0 {
-		return "" // copies are being made
+		return "", "" // copies are being made
 	}
 	stage := &s.plan.Manifest.Stages[keys[0].Stage]
 	if next := s.begun.Add(s.plan.Manifest.Policy.Delay); len(stage.Steps) > 0 && next.After(now) {
-		return fmt.Sprintf("it waits %s between tasks; the next one starts at %s", s.plan.Manifest.Policy.Delay, next.UTC().Format(time.RFC3339))
+		return fmt.Sprintf("it waits %s between tasks; the next one starts at %s", s.plan.Manifest.Policy.Delay, next.UTC().Format(time.RFC3339)), protocol.CauseOther
 	}
 	if isOnce(s.plan.Manifest, keys[0].Stage) {
 		_, chosen := s.narrowToChosen(keys, s.nodes)
 		if why := whyPaused(chosen, s.plan.Manifest, keys[0].Stage); why != "" {
-			return why
+			return why, protocol.CauseNoNode
 		}
 	}
 	capable := s.capable(keys[0].Stage)
 	if len(capable) == 0 {
-		return s.whyNoNode(keys[0].Stage)
+		return s.whyNoNode(keys[0].Stage), protocol.CauseNoNode
 	}
 	reasons := Reasons(capable, func(n *Node) string { return cmp.Or(s.refused[n.ID], s.space.reason(n.ID), s.tickets.reason(n.ID)) })
 	if s.plan.Manifest.Policy.Script && s.tickets.place() > 0 {
-		return "queued; " + reasons
+		return "queued; " + reasons, protocol.CauseOther
 	}
-	return fmt.Sprintf("no live node accepts tasks of stage %q now: %s", stage.Name, reasons)
+	return fmt.Sprintf("no live node accepts tasks of stage %q now: %s", stage.Name, reasons), protocol.CauseNoNode
+}
+
+// lacksNode reports whether no node can run the job's next task.
+func (s *Steward) lacksNode() bool {
+	keys := s.plan.Ready(1, s.plan.closed)
+	return len(keys) > 0 && len(s.capable(keys[0].Stage)) == 0
 }

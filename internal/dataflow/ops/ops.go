@@ -20,6 +20,9 @@ import (
 // ErrUnknown is returned for an operation that this node does not know. A newer node may have it.
 var ErrUnknown = errors.New("unknown operation")
 
+// ErrArguments is returned for arguments that an operation does not accept. A newer node may accept them.
+var ErrArguments = errors.New("invalid arguments for operation")
+
 // Revision is part of the memoization key of every task that runs an operation. Raise it whenever
 // an operation produces a different result, or other findings, from the same input and arguments.
 const Revision = 3
@@ -140,7 +143,7 @@ func parse(name string, args []byte) (step, error) {
 		err = c.check()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("invalid arguments for operation %s: %w", name, err)
+		return nil, fmt.Errorf("%w %s: %w", ErrArguments, name, err)
 	}
 	return s, nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
@@ -38,7 +39,8 @@ func runFunc(ctx context.Context, strays *abandonedFuncs, name string, f Func, l
 		var panicked *subprocess.Error
 		var failed *Failed // such as a lost side input, which is not the function's fault
 		if !errors.As(err, &panicked) && !errors.As(err, &failed) {
-			err = &subprocess.Error{Kind: protocol.FailExit, Code: 1, Text: "returned an error: " + err.Error()}
+			exit := &subprocess.Error{Kind: protocol.FailExit, Code: 1, Text: "returned an error: " + err.Error()}
+			err = cause.Mark(exit, classifyReturned(err))
 		}
 	}
 	return log.Bytes(), err

@@ -252,6 +252,7 @@ func merge(a, b *protocol.JobState) *protocol.JobState {
 	}
 	out := *a
 	out.Waiting, out.Running, out.Queued = b.Waiting, b.Running, b.Queued
+	out.Cause = b.Cause
 	if a.Done == 0 { // only claims distinguish pending from running
 		out.State = b.State
 	}
@@ -286,6 +287,7 @@ func statusOf(s protocol.JobState) api.JobStatus {
 		Commands: s.Errands, RetryOf: s.RetryOf, CommandsFailed: s.Unwell, CommandsDone: s.CommandsDone,
 		Items: s.Items, ItemsDone: s.ItemsDone, Uncommitted: s.Uncommitted, CommitError: s.CommitError,
 		Place: s.Place, Nodes: s.Nodes, RunTime: s.RunTime, PeakMemory: s.PeakMemory, CPUTime: s.CPUTime,
+		Cause: s.Cause, ExitStatus: s.ExitStatus,
 		Started: optional(s.Started), Finished: optional(s.Finished), RunUntil: optional(s.RunUntil),
 	}
 	if s.Errands && s.CommandsDone == 0 { // coordinators of earlier releases do not report it

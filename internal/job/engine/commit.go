@@ -242,8 +242,9 @@ func errNoQuorum(m *protocol.Manifest, nodes []scheduler.Node, stage int) error 
 	if len(others) > 0 {
 		why = scheduler.Reasons(others, func(n *scheduler.Node) string { return n.Can(needs) })
 	}
-	return fmt.Errorf("%w: stage %q needs %d different nodes to verify its results, but only %d can run it: %s",
+	err := fmt.Errorf("%w: stage %q needs %d different nodes to verify its results, but only %d can run it: %s",
 		api.ErrNoCapableNode, m.Stages[stage].Name, m.Policy.Quorum(), len(nodes)-len(others), why)
+	return protocol.WithLacks(err, scheduler.Lacks(others, m, stage)...)
 }
 
 // runnableRemotely fails unless other regions can run the stages that no local node can.
@@ -255,7 +256,8 @@ func (e *Engine) runnableRemotely(ctx context.Context, m *protocol.Manifest, loc
 			if largest := scheduler.LargestOffer(local, needs); largest != "" {
 				why += "; " + largest
 			}
-			return fmt.Errorf("%w: stage %q: %s", api.ErrNoCapableNode, m.Stages[stage].Name, why)
+			err := fmt.Errorf("%w: stage %q: %s", api.ErrNoCapableNode, m.Stages[stage].Name, why)
+			return protocol.WithLacks(err, scheduler.Lacks(local, m, stage)...)
 		}
 	}
 	return nil

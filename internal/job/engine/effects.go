@@ -63,7 +63,9 @@ func (l *loop) perform(now time.Time, effects []scheduler.Effect) {
 		case scheduler.Record:
 			l.publish(now, e.Fact)
 		case scheduler.Conclude:
-			l.publish(now, protocol.Fact{Job: e.Job, Kind: protocol.Failed, Text: e.Text, Freed: e.Freed})
+			l.publish(now, protocol.Fact{
+				Job: e.Job, Kind: protocol.Failed, Text: e.Text, Freed: e.Freed, Cause: e.Cause, ExitStatus: e.ExitStatus,
+			})
 		case scheduler.Shed:
 			l.shed(e)
 		case scheduler.Unknown:

@@ -187,7 +187,7 @@ func (x *executor) failure(r *protocol.Receipt, err error) *protocol.Failure {
 	}
 	run := &protocol.Failure{
 		Task: r.Task, Inputs: r.Inputs, Kind: f.Kind, Code: f.Code, Lost: f.Lost, Memory: f.Memory, Item: f.Item,
-		Text: protocol.Cut(f.Text, protocol.MaxText/2), Tail: tail(f.Log), Log: x.storeLog(f.Log),
+		Text: protocol.Cut(f.Text, protocol.MaxText/2), Tail: tail(f.Log), Log: x.storeLog(f.Log), Cause: f.Cause(),
 	}
 	if run.Kind == protocol.FailHost && errors.Is(err, storage.ErrFull) {
 		run.Code = protocol.NoRoom

@@ -32,7 +32,10 @@ func (e *Engine) register(w *rpc.Wire) {
 		if err == nil {
 			copies, err = e.commit(ctx, q.Manifest, q.InputCopies)
 		}
-		return &protocol.SubmitAnswer{Answerer: e.Replicas.Room(), Copies: copies, NoCapableNode: errors.Is(err, api.ErrNoCapableNode)}, err
+		return &protocol.SubmitAnswer{
+			Answerer: e.Replicas.Room(), Copies: copies,
+			NoCapableNode: errors.Is(err, api.ErrNoCapableNode), Lacks: protocol.LacksOf(err),
+		}, err
 	})
 	rpc.Handle(w, protocol.CommitCall, func(ctx context.Context, _ peer.ID, q *protocol.Commit) (*protocol.PlainAnswer, error) {
 		err := replica.ErrDraining

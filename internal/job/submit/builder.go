@@ -257,6 +257,9 @@ func (b *builder) program(ctx context.Context, spec *api.ProgramSpec) (p *protoc
 	case protocol.Func:
 		p.Args = []byte(spec.Args)
 		p.Func, err = b.Cluster.ResolveFunc(spec.Func)
+		if errors.Is(err, api.ErrNoCapableNode) {
+			err = protocol.WithLacks(err, protocol.LackFunction)
+		}
 	case protocol.Binary:
 		p, err = b.storeBinary(ctx, spec)
 	case protocol.Wasm:

@@ -37,6 +37,7 @@ func (s *Service) Plan(ctx context.Context, spec api.JobSpec, progress api.Progr
 	switch err := s.Runnable(ctx, m); {
 	case errors.Is(err, api.ErrNoCapableNode):
 		p.Unable = strings.TrimPrefix(err.Error(), api.ErrNoCapableNode.Error()+": ")
+		p.Lacks = protocol.LacksOf(err)
 	case err != nil:
 		return api.Plan{}, err
 	}

@@ -97,6 +97,7 @@ func (s *Service) recipients(ctx context.Context, m *protocol.Manifest) ([]peer.
 	}
 	if len(ids) == 0 {
 		err := fmt.Errorf("%w: none in this region can run all of its programs: %s", api.ErrNoCapableNode, scheduler.Reasons(nodes, whyNot))
+		err = protocol.WithLacks(err, scheduler.Lacks(nodes, m)...)
 		return nil, s.Cluster.ExplainBuilds(err, funcsOf(m))
 	}
 	return ids, nil

@@ -161,7 +161,7 @@ func noCapableNode(a *protocol.SubmitAnswer) error {
 	if !a.NoCapableNode && !worded {
 		return nil
 	}
-	return fmt.Errorf("%w: %s", api.ErrNoCapableNode, why)
+	return protocol.WithLacks(fmt.Errorf("%w: %s", api.ErrNoCapableNode, why), a.Lacks...)
 }
 
 // placementKey returns the key that ranks the nodes for a job's inputs. The same input goes to the same
@@ -211,6 +211,7 @@ func (s *Service) chooseWorkers(ctx context.Context, m *protocol.Manifest) error
 		return nil
 	}
 	err := fmt.Errorf("%w: none can run all of its programs: %s", api.ErrNoCapableNode, scheduler.Reasons(nodes, whyNot))
+	err = protocol.WithLacks(err, scheduler.Lacks(nodes, m)...)
 	if largest := scheduler.LargestOffer(nodes, needs); largest != "" {
 		err = fmt.Errorf("%w; %s", err, largest)
 	}

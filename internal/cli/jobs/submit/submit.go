@@ -207,7 +207,7 @@ func (o *Request) advise(err error, st api.JobStatus) error {
 	if st.State != protocol.StateFailed || !errors.As(err, &given) {
 		return err
 	}
-	return clierr.WithHint(err, advice.FailedTask(o.Spec, st.Error, given.Hint))
+	return clierr.WithHint(err, advice.FailedTask(o.Spec, st, given.Hint))
 }
 
 // MaxTitle bounds the length of a command in job names and messages.

@@ -12,7 +12,8 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// WordSeparator splits a shell command into words, well enough to find file names.
+// WordSeparator splits a shell command into words, well enough to find file names. Unlike a parser, it
+// also finds those inside quotes, as in sh -c 'python3 m.py'.
 var WordSeparator = regexp.MustCompile("[\\s;|&()<>'\"`]+")
 
 // Exit statuses of shell commands.
@@ -22,24 +23,25 @@ const (
 	ExitNoCommand     = 127
 )
 
-// FailedTask returns the hint for a job that failed with the given error. It extends the general hint if it
-// finds a likely cause.
-func FailedTask(spec node.JobSpec, failed, general string) string {
-	if lacksOperation(failed) {
+// FailedTask returns the hint for a failed job. It extends the general hint if it finds a likely cause.
+func FailedTask(spec node.JobSpec, st node.JobStatus, general string) string {
+	st = withCause(st)
+	if st.Cause == protocol.CauseOperation {
 		return "that node runs an older release: update meshnode there and restart it; meshnode peer ls shows each node's version"
 	}
-	if text := failedCommand(spec, failed); text != "" {
+	if text := failedCommand(spec, st); text != "" {
 		return text + "; " + general
 	}
 	return general
 }
 
 // failedCommand returns the likely cause of a failure in a job's native commands, or "" if it finds none.
-func failedCommand(spec node.JobSpec, failed string) string {
-	status, log, ok := exitOf(failed)
-	if !ok {
+func failedCommand(spec node.JobSpec, st node.JobStatus) string {
+	if st.Cause != protocol.CauseExit {
 		return ""
 	}
+	status := st.ExitStatus
+	_, log, _ := strings.Cut(st.Error, "\n") // the end of the task's log follows a message of one line
 	for _, word := range commandWords(spec) {
 		name := strings.TrimPrefix(word, "./")
 		shipped := slices.ContainsFunc(spec.Files, func(path string) bool { return filepath.Base(path) == name })

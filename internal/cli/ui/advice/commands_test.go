@@ -37,7 +37,7 @@ func TestCommandAdvice(t *testing.T) {
 		if c.shipped != "" {
 			spec.Files = []string{c.shipped}
 		}
-		if got := failedCommand(spec, c.failed); c.want == "" && got != "" || !strings.Contains(got, c.want) {
+		if got := failedCommand(spec, withCause(node.JobStatus{Error: c.failed})); c.want == "" && got != "" || !strings.Contains(got, c.want) {
 			t.Errorf("%q fails with %q: %q, want %q", c.command, c.failed, got, c.want)
 		}
 	}
@@ -50,7 +50,7 @@ func TestFailedTask(t *testing.T) {
 		"ended with exit status 1":     "[ $? = 1 ]; general",
 		"took too long":                "general",
 	} {
-		if got := FailedTask(spec, failed, "general"); !strings.HasSuffix(got, want) {
+		if got := FailedTask(spec, node.JobStatus{Error: failed}, "general"); !strings.HasSuffix(got, want) {
 			t.Errorf("%q: %q, want it to end with %q", failed, got, want)
 		}
 	}

@@ -20,7 +20,7 @@ func Submit(ctx context.Context, err error) error {
 	case ctx.Err() != nil:
 		return clierr.WithHint(err, "the job was not accepted yet; run the command again")
 	case errors.Is(err, node.ErrNoCapableNode):
-		return clierr.WithHint(err, NoCapableNode(err.Error()))
+		return clierr.WithHint(err, NoCapableNode(protocol.LacksOf(err), err.Error()))
 	}
 	return err
 }
@@ -34,7 +34,7 @@ func JobError(st node.JobStatus) error {
 	switch st.State {
 	case protocol.StateFailed:
 		err := fmt.Errorf("%s failed\n%s", what, st.Error)
-		if dependencyFailed(st) {
+		if withCause(st).Cause == protocol.CauseDependency {
 			return clierr.WithHint(err, "retry the dependency, and then this job with: meshnode job retry "+st.Job.String()+" --after NEW")
 		}
 		if st.RunUntil != nil && st.Finished != nil && !st.Finished.Before(*st.RunUntil) {

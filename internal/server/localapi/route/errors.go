@@ -101,6 +101,8 @@ type ErrorBody struct {
 	Cause string `json:"cause,omitempty"`
 	Op    string `json:"op,omitempty"`   // set for a *fs.PathError
 	Path  string `json:"path,omitempty"` // set for a *fs.PathError
+
+	Lacks []protocol.Lack `json:"lacks,omitempty"` // may be set for no_capable_node
 }
 
 // Fail writes an error response.
@@ -123,7 +125,7 @@ func EncodeError(call context.Context, err error) (*ErrorBody, int) {
 	}
 	matches := func(k errorKind) bool { return errors.Is(err, k.sentinel) }
 	kind, why := find(errorKinds, matches), find(errorCauses, matches)
-	body := &ErrorBody{Text: text, Code: cmp.Or(kind.code, why.code, codeInternal), Cause: why.code}
+	body := &ErrorBody{Text: text, Code: cmp.Or(kind.code, why.code, codeInternal), Cause: why.code, Lacks: protocol.LacksOf(err)}
 	if at, ok := errors.AsType[*fs.PathError](err); ok && len(at.Path) <= maxErrorPath {
 		body.Op, body.Path = at.Op, at.Path
 	}
@@ -145,6 +147,7 @@ func (b *ErrorBody) Decode() error {
 	if why := find(errorCauses, func(k errorKind) bool { return k.code == b.Cause }).sentinel; why != nil {
 		kind = cause.Mark(cmp.Or(kind, why), why)
 	}
+	kind = protocol.WithLacks(kind, b.Lacks...)
 	if b.Path == "" {
 		return cause.Reword(kind, b.Text)
 	}

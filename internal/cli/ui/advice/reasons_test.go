@@ -1,0 +1,65 @@
+package advice
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+func TestIsStuck(t *testing.T) {
+	for _, c := range []struct {
+		cause   protocol.Cause
+		waiting string
+		want    bool
+	}{
+		{protocol.CauseNoNode, "any words", true},
+		{protocol.CauseOther, `it waits for job "it is paused"`, false},
+		{"", `no live node can run stage "map"`, true},
+		{"", `stage "map" waits for a node to resume: node a: it is paused`, true},
+		{"", "its tasks are queued", false},
+	} {
+		if got := IsStuck(node.JobStatus{Cause: c.cause, Waiting: c.waiting}); got != c.want {
+			t.Errorf("%q with the cause %q: got %v, want %v", c.waiting, c.cause, got, c.want)
+		}
+	}
+}
+
+func TestCauseOverridesText(t *testing.T) {
+	spec := node.JobSpec{Map: node.ProgramSpec{Kind: protocol.Exec, Command: "grep x"}}
+	const misleading = "any words\nunknown operation ended with exit status 1"
+	for _, c := range []struct {
+		cause  protocol.Cause
+		status int
+		want   string
+	}{
+		{protocol.CauseOperation, 0, "that node runs an older release"},
+		{protocol.CauseExit, 1, "grep exits with status 1"},
+		{protocol.CauseExit, 2, "general"},
+		{protocol.CauseOther, 0, "general"},
+		{"of a later release", 0, "general"},
+	} {
+		st := node.JobStatus{Cause: c.cause, ExitStatus: c.status, Error: misleading}
+		if got := FailedTask(spec, st, "general"); !strings.HasPrefix(got, c.want) {
+			t.Errorf("%s %d: got %q, want %q", c.cause, c.status, got, c.want)
+		}
+	}
+}
+
+func TestNoCapableNode(t *testing.T) {
+	const text = `stage "exec": node a: it has 2 slots, the task needs 4`
+	for _, c := range []struct {
+		lacks []protocol.Lack
+		want  string
+	}{
+		{[]protocol.Lack{protocol.LackExec}, "native commands run"},
+		{[]protocol.Lack{protocol.LackMemory, protocol.LackExec}, "ask for less with --memory"},
+		{[]protocol.Lack{protocol.LackOther}, "list the live nodes"},
+		{nil, "ask for less with --cpus"},
+	} {
+		if got := NoCapableNode(c.lacks, text); !strings.HasPrefix(got, c.want) {
+			t.Errorf("%q: got %q, want %q", c.lacks, got, c.want)
+		}
+	}
+}
