@@ -12,7 +12,7 @@ import (
 	"github.com/meshnode/meshnode/storage"
 )
 
-// TestCARBetweenMeshes exports a folder from a node that does not hold it, and imports it into another
+// TestCARBetweenMeshes exports a directory from a node that does not hold it, and imports it into another
 // mesh.
 func TestCARBetweenMeshes(t *testing.T) {
 	first := startNode(t, nil, Config{})

@@ -79,13 +79,13 @@ func (n *Node) Checkup(ctx context.Context) []Finding {
 // CheckupDir checks the directory of a node that is not responding: why it may fail to start, and
 // whether the members that it remembers are reachable. It takes up to about ten seconds.
 func CheckupDir(ctx context.Context, dir string) []Finding {
-	return checkup.Offline(ctx, checkup.Home{Dir: dir, Mesh: filepath.Join(dir, meshFolder), Store: filepath.Join(dir, storeFolder)}, time.Now())
+	return checkup.Offline(ctx, checkup.Home{Dir: dir, Mesh: filepath.Join(dir, meshDir), Store: filepath.Join(dir, storeDir)}, time.Now())
 }
 
 // RemovalOf returns an error that wraps ErrRemoved and names the remover if the node of a directory
 // was removed from its mesh. Otherwise it returns nil.
 func RemovalOf(dir string) error {
-	if state := mesh.Inspect(filepath.Join(dir, meshFolder), time.Now()); errors.Is(state.CertErr, ErrRemoved) {
+	if state := mesh.Inspect(filepath.Join(dir, meshDir), time.Now()); errors.Is(state.CertErr, ErrRemoved) {
 		return state.CertErr
 	}
 	return nil

@@ -14,7 +14,7 @@ import (
 
 // Types of content.
 type (
-	// Added is the result of adding a file or folder. See [api.Added].
+	// Added is the result of adding a file or directory. See [api.Added].
 	Added = api.Added
 	// Pin is a reason to keep a DAG. See [api.Pin].
 	Pin = api.Pin
@@ -22,7 +22,7 @@ type (
 	PinOptions = api.PinOptions
 	// Segments describes the copies of spread content. See [api.Segments].
 	Segments = api.Segments
-	// Holder is a live node that has a file, a folder or a result. See [api.Holder].
+	// Holder is a live node that has a file, a directory or a result. See [api.Holder].
 	Holder = api.Holder
 	// Copying summarizes the files that were written on a node and are not yet replicated. See [api.Copying].
 	Copying = api.Copying
@@ -30,7 +30,7 @@ type (
 	ImportedCAR = api.ImportedCAR
 )
 
-// Add imports a local file or folder and pins it. It returns when three nodes, or all live storing
+// Add imports a local file or directory and pins it. It returns when three nodes, or all live storing
 // nodes if there are fewer, hold every block. Content that does not fit on one node is spread.
 // Progress may be nil.
 func (n *Node) Add(ctx context.Context, path string, progress Progress) (Added, error) {
@@ -54,17 +54,17 @@ func (n *Node) Lend(ctx context.Context, r io.Reader) (c protocol.CID, release f
 }
 
 // Cat writes a file to w, from whichever nodes have it. It fails with ErrNotFound, and with ErrInput
-// for a folder.
+// for a directory.
 func (n *Node) Cat(ctx context.Context, c protocol.CID, w io.Writer) error {
 	return n.content.Cat(ctx, c, w)
 }
 
-// Size returns the size of a file, or of all files in a folder. It fails with ErrNotFound.
+// Size returns the size of a file, or of all files in a directory. It fails with ErrNotFound.
 func (n *Node) Size(ctx context.Context, c protocol.CID) (int64, error) {
 	return n.content.Size(ctx, c)
 }
 
-// Get writes a file or folder to a local path that must not exist. It fails with ErrNotFound.
+// Get writes a file or directory to a local path that must not exist. It fails with ErrNotFound.
 func (n *Node) Get(ctx context.Context, c protocol.CID, path string, progress Progress) error {
 	return n.content.Get(ctx, c, path, progress)
 }

@@ -91,7 +91,7 @@ func (n *Node) Parts(ctx context.Context, job protocol.CID) ([]protocol.CID, err
 	return n.jobs.Parts(ctx, job)
 }
 
-// ResultParts writes those files to a new folder as part-00000, part-00001 and so on. It fails as
+// ResultParts writes those files to a new directory as part-00000, part-00001 and so on. It fails as
 // Result does.
 func (n *Node) ResultParts(ctx context.Context, job protocol.CID, path string) (provisional bool, err error) {
 	return n.jobs.ResultParts(ctx, job, path)

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// TestKeysAreNotStored checks that every way to store a folder refuses the directory of a node,
+// TestKeysAreNotStored checks that every way to store a directory refuses the directory of a node,
 // whether this one or another.
 func TestKeysAreNotStored(t *testing.T) {
 	t.Parallel()

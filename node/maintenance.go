@@ -141,7 +141,7 @@ func (n *Node) Check(ctx context.Context, rate int64, progress Progress) (Checke
 // which the node fetches again when it starts, and rebuilds a database that cannot be opened. It fails
 // with ErrInUse if the node is running, and with fs.ErrNotExist if there is no store.
 func CheckDir(ctx context.Context, dir string, rate int64, progress Progress) (Checked, error) {
-	store := filepath.Join(dir, storeFolder)
+	store := filepath.Join(dir, storeDir)
 	if _, err := os.Stat(store); errors.Is(err, fs.ErrNotExist) {
 		return Checked{Stopped: true}, fmt.Errorf("%s: no node has stored anything there: %w", dir, fs.ErrNotExist)
 	}

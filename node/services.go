@@ -50,15 +50,15 @@ import (
 	"github.com/meshnode/meshnode/storage"
 )
 
-// Folders in a node's directory.
+// Directories in a node's directory.
 const (
-	storeFolder     = "store"
-	meshFolder      = content.KeyFolder
-	scratchFolder   = "tmp"
-	leftoversFolder = "leftovers"
-	registersFolder = "registers"
-	tasksFolder     = "tasks"
-	workersFolder   = "guests"
+	storeDir     = "store"
+	meshDir      = content.KeyFolder
+	scratchDir   = "tmp"
+	leftoversDir = "leftovers"
+	registersDir = "registers"
+	tasksDir     = "tasks"
+	workersDir   = "guests"
 )
 
 const (
@@ -139,7 +139,7 @@ func (n *Node) openServices() (err error) {
 }
 
 func (n *Node) openStore() (err error) {
-	n.store, err = storage.OpenConfig(storage.Config{Dir: n.cfg.path(storeFolder), Volatile: n.cfg.Testing, Quota: n.cfg.Quota})
+	n.store, err = storage.OpenConfig(storage.Config{Dir: n.cfg.path(storeDir), Volatile: n.cfg.Testing, Quota: n.cfg.Quota})
 	if errors.Is(err, storage.ErrInUse) {
 		return fmt.Errorf("%w: %s", ErrInUse, n.cfg.Dir)
 	} else if err != nil {
@@ -150,7 +150,7 @@ func (n *Node) openStore() (err error) {
 			"run meshnode scrub to fetch missing blocks from other nodes",
 			"bytes", m.Bytes, "kept_aside", m.Aside)
 	}
-	for _, dir := range []string{n.cfg.path(scratchFolder), n.cfg.path(tasksFolder)} { // left by an earlier run
+	for _, dir := range []string{n.cfg.path(scratchDir), n.cfg.path(tasksDir)} { // left by an earlier run
 		if err := errors.Join(workspace.RemoveAll(dir), os.MkdirAll(dir, 0o700)); err != nil {
 			return errors.Join(fmt.Errorf("clearing temporary files: %w", err), n.store.Close())
 		}
@@ -163,7 +163,7 @@ func (n *Node) openNetwork() (err error) {
 	c, faults, boot := n.cfg, n.cfg.faults(), rand.Uint64()|1
 	n.clock.Skew = faults.Skew
 	n.mesh, err = mesh.New(mesh.Config{
-		Dir: c.path(meshFolder), Name: c.Name, Version: c.Version, Listen: c.Listen, Announce: c.Announce, Join: c.Join, Region: c.Region,
+		Dir: c.path(meshDir), Name: c.Name, Version: c.Version, Listen: c.Listen, Announce: c.Announce, Join: c.Join, Region: c.Region,
 		Holds: n.describeData, Bootstrap: c.Bootstrap, NoNAT: c.NoNAT, NoRelay: c.NoRelay, MDNS: c.MDNS,
 		Refused: n.refused.Refuse, Boot: boot, Slots: c.Slots, NoDHTRefresh: c.Testing, Volatile: c.Testing, Calm: c.detectorSlowdown(),
 		GreetGap: faults.GreetRest, Seen: faults.Seen, Clock: n.clock.Local, Transport: faults.Transport, Watch: faults.watch(), Logger: c.Logger,
@@ -188,7 +188,7 @@ func (n *Node) openNetwork() (err error) {
 		Membership: m, Wire: n.wire, Clock: &n.clock, Refused: &n.refused, Group: n.group, Logger: c.Logger,
 		Name: c.Name, Capabilities: c.capabilities(), Funcs: c.funcIDs(), Rate: n.exchange.Rate,
 	})
-	n.cluster.LoadKnown(c.path(meshFolder))
+	n.cluster.LoadKnown(c.path(meshDir))
 	n.pipes = pipes.New(n.cluster, n.group)
 	return nil
 }
@@ -210,7 +210,7 @@ func (n *Node) openData() (err error) {
 		return err
 	}
 	n.entries.Handle(n.wire)
-	n.registers = register.New(register.Config{Cluster: n.cluster, Dir: n.cfg.path(registersFolder), Scale: n.cfg.scale, Logger: log})
+	n.registers = register.New(register.Config{Cluster: n.cluster, Dir: n.cfg.path(registersDir), Scale: n.cfg.scale, Logger: log})
 	n.actors = &actors.Monitor{Keys: n.entries, Registers: n.registers}
 	n.pending = repair.NewPending()
 	n.content = content.New(content.Config{
@@ -257,7 +257,7 @@ func (n *Node) mayWrite(space protocol.Space) error {
 // openJobs creates the job services, and the repair services that depend on them.
 func (n *Node) openJobs() (err error) {
 	c, log := n.cfg, n.cfg.Logger
-	n.children = subprocess.NewPool(subprocess.Config{Size: c.Slots, Dir: c.path(workersFolder), Logger: log, Confined: n.tenants != nil})
+	n.children = subprocess.NewPool(subprocess.Config{Size: c.Slots, Dir: c.path(workersDir), Logger: log, Confined: n.tenants != nil})
 	n.secrets = secret.NewStore(c.path(secretsFile), n.cluster.Key())
 	funcs := map[string]task.Func{}
 	for name, id := range c.funcIDs() {
@@ -268,18 +268,18 @@ func (n *Node) openJobs() (err error) {
 	runs := func(ctx context.Context, st protocol.JobState) []protocol.TaskRun { return n.jobs.Runs(ctx, st) }
 	n.checkpoints, err = checkpoint.New(checkpoint.Config{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, JobState: lookup, Runs: runs, Logger: log,
-		Scratch: c.path(scratchFolder),
+		Scratch: c.path(scratchDir),
 	})
 	if err != nil {
 		return err
 	}
-	n.leftovers = leftover.New(leftover.Config{Cluster: n.cluster, Dir: c.path(leftoversFolder), Lookup: lookup})
+	n.leftovers = leftover.New(leftover.Config{Cluster: n.cluster, Dir: c.path(leftoversDir), Lookup: lookup})
 	returned := func(ctx context.Context, jobs []protocol.CID, to *workspace.Source) error {
 		return n.batch.Returned(ctx, jobs, to)
 	}
 	n.runner = task.NewRunner(task.Config{
 		Checkpoints: n.checkpoints, Returned: returned, Leftovers: n.leftovers, Residents: n.children,
-		Store: n.store, Subprocesses: cmp.Or(c.Guests, n.children), Tenants: n.tenants, Funcs: funcs, Dir: c.path(tasksFolder), Key: n.cluster.Key(),
+		Store: n.store, Subprocesses: cmp.Or(c.Guests, n.children), Tenants: n.tenants, Funcs: funcs, Dir: c.path(tasksDir), Key: n.cluster.Key(),
 		Inputs: engine.Inputs{Replicas: n.replicas, Logger: log}, SortMemory: c.sortMemory(),
 		Host:   task.Host{Dir: c.Dir, Name: n.cluster.Name(), Memory: c.Memory},
 		Memory: subprocess.NewBudget(c.Memory), Disk: c.TaskDisk,
@@ -316,7 +316,7 @@ func (n *Node) openJobs() (err error) {
 
 	n.jobs = client.New(client.Config{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Local: n.engine, Group: n.group, Logger: log})
 	n.submit = &submit.Service{
-		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Content: n.content, Runnable: n.engine.Runnable, Scratch: c.path(scratchFolder), Logger: log,
+		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Content: n.content, Runnable: n.engine.Runnable, Scratch: c.path(scratchDir), Logger: log,
 		Secrets: n.secrets, JobState: jobState, Custodian: custodian,
 		Glob: func(ctx context.Context, pattern string) ([]FileInfo, error) {
 			files, _, err := meshfs.Glob(ctx, n.files, pattern)
@@ -334,7 +334,7 @@ func (n *Node) openJobs() (err error) {
 	n.activity = activity.New(n.cluster, n.calls.Pools)
 	n.maps = &mapfunc.Mesh{
 		Resolve: n.cluster.ResolveFunc, Open: n.calls.Open, Submit: n.submit.Submit, Jobs: n.jobs,
-		Group: n.group, Scratch: c.path(scratchFolder), Logger: log,
+		Group: n.group, Scratch: c.path(scratchDir), Logger: log,
 	}
 	return nil
 }
@@ -358,7 +358,7 @@ func (n *Node) startServices() error {
 	})
 	n.group.Run(func(ctx context.Context) {
 		if lifetime.Await(ctx, n.Ready()) {
-			n.cluster.RememberKnown(ctx, n.cfg.path(meshFolder))
+			n.cluster.RememberKnown(ctx, n.cfg.path(meshDir))
 		}
 	})
 	n.group.Run(func(ctx context.Context) { n.cluster.WatchBuilds(ctx, n.cfg.scale(buildGrace)) })

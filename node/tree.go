@@ -13,13 +13,13 @@ import (
 	"github.com/meshnode/meshnode/storage"
 )
 
-// Tree is the shared tree of a node's region: its folders, files and symbolic links.
+// Tree is the shared tree of a node's region: its directories, files and symbolic links.
 //
 // While nodes agree on who is alive, the operations on one name are linearizable. Nodes that are out
 // of contact keep working, and no acknowledged write is lost when they meet again. If both wrote a
 // file, the later version keeps the name and the other appears next to it as a conflict file; see
-// ConflictOf. An edit survives a concurrent removal of the file or of its folder. Operations on
-// several names, such as moving a folder, are not atomic.
+// ConflictOf. An edit survives a concurrent removal of the file or of its directory. Operations on
+// several names, such as moving a directory, are not atomic.
 //
 // Paths are absolute, with names of up to 255 bytes of UTF-8; other paths fail with ErrInput. Any
 // method may fail with ErrUnreachable, which it returns rather than answer from an incomplete view
@@ -37,13 +37,13 @@ func (t *Tree) Stat(ctx context.Context, name string) (FileInfo, error) {
 	return t.n.files.Stat(ctx, name)
 }
 
-// List returns the contents of a folder, sorted by name. It fails with fs.ErrNotExist and
+// List returns the contents of a directory, sorted by name. It fails with fs.ErrNotExist and
 // ErrNotFolder.
 func (t *Tree) List(ctx context.Context, name string) ([]FileInfo, error) {
 	return t.n.files.List(ctx, name)
 }
 
-// Walk calls each for a path and everything below it: folders before their contents, in name order.
+// Walk calls each for a path and everything below it: directories before their contents, in name order.
 // It fails with fs.ErrNotExist and with the error of each.
 func (t *Tree) Walk(ctx context.Context, name string, each func(FileInfo) error) error {
 	return meshfs.Walk(ctx, t, name, each)
@@ -54,8 +54,8 @@ func (t *Tree) FindCopies(ctx context.Context, all []FileInfo) error {
 	return t.n.files.FindCopies(ctx, all)
 }
 
-// Mkdir creates a folder. With parents, it also creates the missing folders above it, and an
-// existing folder is not an error. It fails with fs.ErrExist, fs.ErrNotExist and ErrNotFolder.
+// Mkdir creates a directory. With parents, it also creates the missing directories above it, and an
+// existing directory is not an error. It fails with fs.ErrExist, fs.ErrNotExist and ErrNotFolder.
 func (t *Tree) Mkdir(ctx context.Context, name string, mode fs.FileMode, parents bool) error {
 	return t.n.files.Mkdir(ctx, name, mode, parents)
 }
@@ -71,13 +71,13 @@ func (t *Tree) SetAttributes(ctx context.Context, name string, mode *fs.FileMode
 	return t.n.files.SetAttributes(ctx, name, mode, modTime)
 }
 
-// Remove removes a file, a link or an empty folder. With all, it also removes a folder's contents.
+// Remove removes a file, a link or an empty directory. With all, it also removes a directory's contents.
 // It fails with fs.ErrNotExist and ErrNotEmpty.
 func (t *Tree) Remove(ctx context.Context, name string, all bool) error {
 	return t.n.files.Remove(ctx, name, all)
 }
 
-// Copy copies a file, a link, or a folder with its contents. The target must not exist, except that
+// Copy copies a file, a link, or a directory with its contents. The target must not exist, except that
 // a file may replace a file. Content is transferred only to nodes that must now hold it. Copy fails
 // with fs.ErrNotExist, fs.ErrExist and ErrIsFolder, and with ErrNotFound if no live node has the
 // content of a file.
@@ -87,7 +87,7 @@ func (t *Tree) Copy(ctx context.Context, from, to string) error {
 
 // Rename is like Copy, but removes each source name once its copy exists. A concurrent reader may
 // see both names, but never neither. A concurrent write to the source moves too. Of two concurrent
-// moves of one file, one fails and leaves nothing behind; two moves of one folder divide its files
+// moves of one file, one fails and leaves nothing behind; two moves of one directory divide its files
 // between their targets.
 func (t *Tree) Rename(ctx context.Context, from, to string) error {
 	return t.n.files.Copy(ctx, from, to, meshfs.CopyOptions{Move: true})
@@ -155,15 +155,15 @@ func (t *Tree) Copied(ctx context.Context, root protocol.CID) error {
 // with ErrNotFound.
 func (t *Tree) Link(ctx context.Context, info FileInfo) error { return t.n.files.Link(ctx, info) }
 
-// Put copies a local file or folder to a path that must not exist. With o.Force it replaces files
-// and merges folders, and skips files that are already stored, so it resumes an interrupted Put.
-// Symbolic links inside a folder are stored as links. Put fails as Link does, and with ErrInput.
+// Put copies a local file or directory to a path that must not exist. With o.Force it replaces files
+// and merges directories, and skips files that are already stored, so it resumes an interrupted Put.
+// Symbolic links inside a directory are stored as links. Put fails as Link does, and with ErrInput.
 func (t *Tree) Put(ctx context.Context, local, name string, o PutOptions, progress Progress) (Transferred, error) {
 	return t.n.files.Put(ctx, local, name, o, progress)
 }
 
-// Get copies a file, a link or a folder to a local path that must not exist. With force it replaces
-// files and merges folders, and skips files that have the same size and time, so it resumes an
+// Get copies a file, a link or a directory to a local path that must not exist. With force it replaces
+// files and merges directories, and skips files that have the same size and time, so it resumes an
 // interrupted Get. It fails with fs.ErrNotExist and fs.ErrExist. If no live node has the content of
 // some files, it copies the others and then fails with ErrNotFound.
 func (t *Tree) Get(ctx context.Context, name, local string, force bool, progress Progress) (Transferred, error) {
@@ -187,15 +187,15 @@ func ResolveTree(ctx context.Context, t Lister, name string) (FileInfo, error) {
 	return meshfs.Resolve(ctx, t, name)
 }
 
-// MatchTree returns the sorted paths of the files, folders and links that a path.Match pattern
+// MatchTree returns the sorted paths of the files, directories and links that a path.Match pattern
 // selects. An element of the pattern that is the literal name of an entry selects only that entry.
 func MatchTree(ctx context.Context, t Lister, pattern string) ([]string, error) {
 	return meshfs.Match(ctx, t, pattern)
 }
 
 // GlobTree returns the files that a path or pattern selects as in MatchTree, including those below
-// selected folders, sorted by path. It follows the symbolic links that the pattern selects, and only
-// counts the links inside folders.
+// selected directories, sorted by path. It follows the symbolic links that the pattern selects, and only
+// counts the links inside directories.
 func GlobTree(ctx context.Context, t Lister, pattern string) (files []FileInfo, links int, err error) {
 	return meshfs.Glob(ctx, t, pattern)
 }

@@ -20,7 +20,7 @@ import (
 // write a file, use Tree.Create.
 //
 // Methods fail with a *fs.PathError that wraps fs.ErrNotExist, fs.ErrInvalid or an error of Tree. A
-// TreeFS is safe for concurrent use. Its open files and folders are not, except for ReadAt.
+// TreeFS is safe for concurrent use. Its open files and directories are not, except for ReadAt.
 type TreeFS struct {
 	ctx  context.Context // the caller's, because the methods of io/fs take none
 	tree *Tree
@@ -67,7 +67,7 @@ func (f *TreeFS) Open(name string) (fs.File, error) {
 		return nil, err
 	}
 	if info.Kind == KindFolder {
-		return f.openFolder(name, info), nil
+		return f.openDir(name, info), nil
 	}
 	ctx, cancel := context.WithCancel(f.ctx)
 	file, err := f.tree.n.files.Open(ctx, info)
@@ -93,7 +93,7 @@ func (f *TreeFS) ReadDir(name string) ([]fs.DirEntry, error) {
 	if err != nil {
 		return nil, err
 	}
-	return f.openFolder(name, info).ReadDir(-1)
+	return f.openDir(name, info).ReadDir(-1)
 }
 
 // ReadFile implements fs.ReadFileFS. It grows its buffer as data arrives, because the recorded size
@@ -165,8 +165,8 @@ func (f *openFile) Close() error {
 	return nil
 }
 
-// openFolder opens the folder to which a name resolves.
-func (f *TreeFS) openFolder(name string, info FileInfo) fs.ReadDirFile {
+// openDir opens the directory to which a name resolves.
+func (f *TreeFS) openDir(name string, info FileInfo) fs.ReadDirFile {
 	return &iofs.Dir[FileInfo]{
 		Self: fsInfo(name, info), ReadErr: fsError("read", name, ErrIsFolder),
 		List: func() ([]FileInfo, error) {

@@ -9,8 +9,8 @@ import (
 	"github.com/meshnode/meshnode/node"
 )
 
-// TestGetKeepsLocalFileOfOtherKind checks that Get replaces neither a local file with a folder nor a
-// folder with a file, and that it finds the conflict before it writes anything.
+// TestGetKeepsLocalFileOfOtherKind checks that Get replaces neither a local file with a directory nor a
+// directory with a file, and that it finds the conflict before it writes anything.
 func TestGetKeepsLocalFileOfOtherKind(t *testing.T) {
 	t.Parallel()
 	net, ctx, dir := mesh(t), t.Context(), t.TempDir()
@@ -18,7 +18,7 @@ func TestGetKeepsLocalFileOfOtherKind(t *testing.T) {
 	must(t, tree.Mkdir(ctx, "/x/n", 0o755, true))
 	must(t, create(ctx, tree, "/x/a", "text"))
 	must(t, create(ctx, tree, "/x/z", "text"))
-	file, folder := filepath.Join(dir, "n"), filepath.Join(dir, "z")
+	file, directory := filepath.Join(dir, "n"), filepath.Join(dir, "z")
 	must(t, os.WriteFile(file, []byte("precious"), 0o600))
 	for range 2 {
 		if _, err := tree.Get(ctx, "/x", dir, true, nil); !errors.Is(err, node.ErrInput) {
@@ -30,13 +30,13 @@ func TestGetKeepsLocalFileOfOtherKind(t *testing.T) {
 		if _, err := os.Stat(filepath.Join(dir, "a")); err == nil {
 			t.Error("others were written")
 		}
-		must(t, os.MkdirAll(folder, 0o755))
+		must(t, os.MkdirAll(directory, 0o755))
 	}
 	must(t, os.Remove(file))
 	if _, err := tree.Get(ctx, "/x", dir, true, nil); !errors.Is(err, node.ErrInput) {
 		t.Errorf("get: %v", err)
 	}
-	must(t, os.Remove(folder))
+	must(t, os.Remove(directory))
 	_, err := tree.Get(ctx, "/x", dir, true, nil)
 	must(t, err)
 }

@@ -74,9 +74,9 @@ func TestConcurrentMoves(t *testing.T) {
 	}
 }
 
-// TestFolderMoveLosesNoWrite creates and replaces files in a folder while another node moves it. Every
+// TestDirectoryMoveLosesNoWrite creates and replaces files in a directory while another node moves it. Every
 // acknowledged write must be visible afterward.
-func TestFolderMoveLosesNoWrite(t *testing.T) {
+func TestDirectoryMoveLosesNoWrite(t *testing.T) {
 	t.Parallel()
 	net, ctx := mesh(t), t.Context()
 	tree := net.Node(0).Tree()
@@ -94,7 +94,7 @@ func TestFolderMoveLosesNoWrite(t *testing.T) {
 		wg.Go(func() {
 			name := fmt.Sprintf("%s%02d", []string{"", "below/"}[i%2], i*3)
 			if err := create(ctx, net.Node(1).Tree(), "/from/"+name, "new"); err != nil {
-				return // the folder is gone, and the writer got an error
+				return // the directory is gone, and the writer got an error
 			}
 			mu.Lock()
 			defer mu.Unlock()

@@ -15,7 +15,7 @@ import (
 )
 
 // TestFailedWriteLeavesNoPin checks that a write to an invalid path pins nothing, and that Link
-// refuses a folder's CID.
+// refuses a directory's CID.
 func TestFailedWriteLeavesNoPin(t *testing.T) {
 	t.Parallel()
 	net, ctx := mesh(t), t.Context()

@@ -16,9 +16,9 @@ import (
 const parallelParts = 64
 
 // NameResult puts the result of a job in the tree. It creates or replaces a file, or with parts
-// creates a folder of part-00000, part-00001 and so on. Content is transferred only to nodes that must
+// creates a directory of part-00000, part-00001 and so on. Content is transferred only to nodes that must
 // now hold it. NameResult fails as Node.Result does, and with fs.ErrNotExist, ErrIsFolder and, if the
-// folder exists, fs.ErrExist.
+// directory exists, fs.ErrExist.
 func (t *Tree) NameResult(ctx context.Context, job protocol.CID, name string, parts bool) (provisional bool, err error) {
 	clean, err := namespace.Clean(name)
 	if err != nil {

@@ -6,7 +6,7 @@ import "github.com/meshnode/meshnode/api"
 type (
 	// FileKind is the type of an entry in the shared tree. See [api.FileKind].
 	FileKind = api.FileKind
-	// FileInfo describes a file, folder or symbolic link in the shared tree. See [api.FileInfo].
+	// FileInfo describes a file, directory or symbolic link in the shared tree. See [api.FileInfo].
 	FileInfo = api.FileInfo
 	// Base identifies the version of a file that an edit began from. See [api.Base].
 	Base = api.Base
@@ -27,7 +27,7 @@ const (
 	KindLink   = api.KindLink // a symbolic link, which is stored but not followed
 )
 
-// TreePrefix marks a job input as a path in the shared tree. The path may name a file, a folder
+// TreePrefix marks a job input as a path in the shared tree. The path may name a file, a directory
 // (every file below it) or a pattern; see GlobTree.
 const TreePrefix = api.TreePrefix
 

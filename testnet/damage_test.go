@@ -184,7 +184,7 @@ func TestDrainOntoFullNodes(t *testing.T) {
 	})
 }
 
-// TestMoveCopiesNothing renames files and their folder while a holder is off.
+// TestMoveCopiesNothing renames files and their directory while a holder is off.
 func TestMoveCopiesNothing(t *testing.T) {
 	t.Parallel()
 	simulate(t, withQuotas(4, 64*mib), func(t *testing.T, net *testnet.Net) {

@@ -50,12 +50,12 @@ func TestFileChurn(t *testing.T) {
 			}
 			victim := b % net.Len()
 			user, reader := net.Node((victim+1)%net.Len()), net.Node((victim+2)%net.Len())
-			folder := fmt.Sprint("/", b)
-			if _, err := user.Tree().Put(ctx, from, folder, node.PutOptions{}, nil); err != nil {
+			directory := fmt.Sprint("/", b)
+			if _, err := user.Tree().Put(ctx, from, directory, node.PutOptions{}, nil); err != nil {
 				t.Fatalf("batch %d: %v", b, err)
 			}
 			job, err := reader.Submit(ctx, node.JobSpec{
-				Map: function("copy"), Inputs: []string{node.TreePrefix + folder}, Keep: time.Minute, Expire: 5 * time.Minute,
+				Map: function("copy"), Inputs: []string{node.TreePrefix + directory}, Keep: time.Minute, Expire: 5 * time.Minute,
 			}, nil)
 			if err != nil {
 				t.Fatalf("batch %d: %v", b, err)
@@ -65,7 +65,7 @@ func TestFileChurn(t *testing.T) {
 				t.Fatalf("batch %d: a job reads %d bytes of %d", b, len(text), all.Len())
 			}
 			for i := stays; i < batch; i++ {
-				if err := user.Tree().Remove(ctx, fmt.Sprintf("%s/%02d", folder, i), false); err != nil {
+				if err := user.Tree().Remove(ctx, fmt.Sprintf("%s/%02d", directory, i), false); err != nil {
 					t.Fatalf("batch %d: %v", b, err)
 				}
 			}

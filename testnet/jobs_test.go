@@ -300,7 +300,7 @@ func TestMapOutlivesNodes(t *testing.T) {
 	}
 }
 
-// TestFilesFromAnyNode adds a folder on one node and reads it on another after the first has died.
+// TestFilesFromAnyNode adds a directory on one node and reads it on another after the first has died.
 func TestFilesFromAnyNode(t *testing.T) {
 	t.Parallel()
 	net, ctx := start(t, testnet.Config{Nodes: 5})

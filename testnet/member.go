@@ -84,7 +84,7 @@ func (t *Net) nodeConfig(m *member, token string) node.Config {
 		Labels: t.cfg.Labels[m.num], AllowExec: t.cfg.AllowExec, Funcs: t.cfg.Funcs, Guests: t.subprocesses, Testing: true, Quota: t.cfg.Quotas[m.num],
 		GPUs: t.cfg.GPUs[m.num],
 		Faults: &node.Faults{
-			Transport: m.host.Transport, Brisk: t.cfg.Brisk, Crowd: t.crowd(), GreetRest: t.greetInterval(),
+			Transport: m.host.Transport, Brisk: t.cfg.Brisk, Crowd: t.competingNodes(), GreetRest: t.greetInterval(),
 			Seen: &t.seen, Lies: m.lies, LieShare: t.cfg.BadShare, Build: t.cfg.Builds[m.num], Patient: t.cfg.Simulated,
 			Skew:  func() time.Duration { return time.Duration(m.skew.Load()) },
 			Watch: func(id peer.ID, s node.PeerState) { t.events.observe(m.num, id, s) },

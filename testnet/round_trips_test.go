@@ -116,7 +116,7 @@ func TestManyTasksFarApart(t *testing.T) {
 	})
 }
 
-// TestSmallFilesAreBatched downloads a folder of small files from distant nodes, and checks that
+// TestSmallFilesAreBatched downloads a directory of small files from distant nodes, and checks that
 // each round trip fetches many of them.
 func TestSmallFilesAreBatched(t *testing.T) {
 	t.Parallel()

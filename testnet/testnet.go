@@ -152,8 +152,8 @@ func SpareGC(nodes int) (restore func()) {
 	}
 }
 
-// crowd returns the number of nodes that compete for real CPU time.
-func (t *Net) crowd() int {
+// competingNodes returns the number of nodes that compete for real CPU time.
+func (t *Net) competingNodes() int {
 	if t.cfg.Simulated {
 		return 0
 	}
@@ -164,11 +164,11 @@ func (t *Net) crowd() int {
 // every 50 nodes beyond the first 50, up to 5 s.
 func (t *Net) greetInterval() time.Duration {
 	const (
-		crowd = 50
+		batch = 50
 		each  = 1500 * time.Millisecond
 		most  = 5 * time.Second
 	)
-	return min(most, time.Duration(max(0, t.cfg.Nodes/crowd-1))*each)
+	return min(most, time.Duration(max(0, t.cfg.Nodes/batch-1))*each)
 }
 
 func ceilDiv(a, b int) int { return (a + b - 1) / b }

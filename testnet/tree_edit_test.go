@@ -32,8 +32,8 @@ func (m offline) edit(files *treefs.FS, name, text string) *treefs.Handle {
 	return h
 }
 
-// TestOpenFilesSurviveTheirFolder is TestEditsSurviveTheirFolder for connected nodes.
-func TestOpenFilesSurviveTheirFolder(t *testing.T) {
+// TestOpenFilesSurviveTheirDirectory is TestEditsSurviveTheirDirectory for connected nodes.
+func TestOpenFilesSurviveTheirDirectory(t *testing.T) {
 	runOffline(t, 2, func(m offline) {
 		ctx, files, other := m.t.Context(), m.mount(0), m.tree(1)
 		var open []*treefs.Handle

@@ -15,7 +15,7 @@ import (
 // reader must fetch most of them from other nodes.
 func TestManySmallFiles(t *testing.T) {
 	t.Parallel()
-	const files, folders = 600, 1 + 5 + 5*7
+	const files, directories = 600, 1 + 5 + 5*7
 	net, ctx := start(t, testnet.Config{Nodes: 3})
 	check := func(err error) {
 		t.Helper()
@@ -47,7 +47,7 @@ func TestManySmallFiles(t *testing.T) {
 	}
 	wantAll := func(what string, got node.Transferred, err error) {
 		t.Helper()
-		if err != nil || got.Files != files || got.Folders != folders || got.Bytes != total || reported != total {
+		if err != nil || got.Files != files || got.Folders != directories || got.Bytes != total || reported != total {
 			t.Fatalf("%s: %+v, %v, with progress up to %d of %d bytes", what, got, err, reported, total)
 		}
 		reported = 0

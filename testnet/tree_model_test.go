@@ -307,9 +307,9 @@ func (m *treeModel) read(i int, info node.FileInfo) {
 
 // treeView is what a node shows.
 type treeView struct {
-	files    []node.FileInfo
-	folders  []string
-	versions versions
+	files       []node.FileInfo
+	directories []string
+	versions    versions
 }
 
 // list walks the tree on a node. Ok is false if a node that may lack the tree refuses.
@@ -317,7 +317,7 @@ func (m *treeModel) list(i int) (view treeView, ok bool) {
 	view.versions = versions{}
 	err := m.net.Node(i).Tree().Walk(m.t.Context(), "/", func(info node.FileInfo) error {
 		if info.Kind == node.KindFolder {
-			view.folders = append(view.folders, info.Path)
+			view.directories = append(view.directories, info.Path)
 		} else {
 			view.files, view.versions[versionOf(info)] = append(view.files, info), true
 		}
@@ -413,11 +413,11 @@ func (m *treeModel) apply(i int, before treeView, e effect) {
 }
 
 // operate runs one random operation. Names come from a small set, so that the sides of a partition
-// collide: on files, on folders, and with a file against a folder.
+// collide: on files, on directories, and with a file against a directory.
 func (m *treeModel) operate(i int, view treeView) effect {
 	ctx, tree := m.t.Context(), m.net.Node(i).Tree()
 	m.serial++
-	name := path.Join(pick(m.rnd, view.folders), pick(m.rnd, []string{"a", "b", "c"}))
+	name := path.Join(pick(m.rnd, view.directories), pick(m.rnd, []string{"a", "b", "c"}))
 	choice := m.rnd.IntN(20)
 	switch {
 	case choice < 2 && strings.Count(name, "/") < 3:
@@ -445,7 +445,7 @@ func (m *treeModel) operate(i int, view treeView) effect {
 		return effect{what: "chmod " + file.Path, err: tree.SetAttributes(ctx, file.Path, &mode, nil)}
 	case choice < 16:
 		return effect{what: "rm " + file.Path, err: tree.Remove(ctx, file.Path, false), removes: []version{old}}
-	case choice < 18 || len(view.folders) == 1:
+	case choice < 18 || len(view.directories) == 1:
 		if m.ever[version{name, file.CID}] {
 			name = fmt.Sprintf("%s%d", name, m.serial)
 		}
@@ -455,22 +455,22 @@ func (m *treeModel) operate(i int, view treeView) effect {
 		}
 		return e
 	}
-	return m.operateOnFolder(i, view, choice == 18)
+	return m.operateOnDir(i, view, choice == 18)
 }
 
-func (m *treeModel) operateOnFolder(i int, view treeView, remove bool) (e effect) {
+func (m *treeModel) operateOnDir(i int, view treeView, remove bool) (e effect) {
 	ctx, tree := m.t.Context(), m.net.Node(i).Tree()
-	folder, to := pick(m.rnd, view.folders[1:]), fmt.Sprint("/moved", m.serial)
+	directory, to := pick(m.rnd, view.directories[1:]), fmt.Sprint("/moved", m.serial)
 	for _, f := range view.files {
-		if below, inside := strings.CutPrefix(f.Path, folder+"/"); inside {
+		if below, inside := strings.CutPrefix(f.Path, directory+"/"); inside {
 			e.removes = append(e.removes, versionOf(f))
 			e.adds = append(e.adds, versionOf(node.FileInfo{Path: to + "/" + below, CID: f.CID}))
 		}
 	}
 	if remove {
-		return effect{what: "rm -r " + folder, err: tree.Remove(ctx, folder, true), removes: e.removes}
+		return effect{what: "rm -r " + directory, err: tree.Remove(ctx, directory, true), removes: e.removes}
 	}
-	e.what, e.err = "mv "+folder+" "+to, tree.Rename(ctx, folder, to)
+	e.what, e.err = "mv "+directory+" "+to, tree.Rename(ctx, directory, to)
 	return e
 }
 

@@ -164,8 +164,8 @@ func TestPartialViewIsAnError(t *testing.T) {
 	})
 }
 
-// TestEditsSurviveTheirFolder edits inside folders that the other node renames, removes or replaces.
-func TestEditsSurviveTheirFolder(t *testing.T) {
+// TestEditsSurviveTheirDirectory edits inside directories that the other node renames, removes or replaces.
+func TestEditsSurviveTheirDirectory(t *testing.T) {
 	runOffline(t, 2, func(m offline) {
 		ctx := m.t.Context()
 		for _, name := range []string{"/draft/plan", "/gone/sub/old", "/kind/old"} {
@@ -288,7 +288,7 @@ func TestContendedSaves(t *testing.T) {
 	})
 }
 
-func TestFolderTimes(t *testing.T) {
+func TestDirectoryTimes(t *testing.T) {
 	runOffline(t, 2, func(m offline) {
 		t, ctx := m.t, m.t.Context()
 		timeOf := func(name string) time.Time {
@@ -298,17 +298,17 @@ func TestFolderTimes(t *testing.T) {
 		}
 		m.put(0, "/d/sub/f", "x")
 		for _, c := range []struct {
-			what, folder string
-			change       func() error
+			what, directory string
+			change          func() error
 		}{
 			{"creating", "/d", func() error { return m.tree(0).Symlink(ctx, "x", "/d/l") }},
 			{"moving out", "/d", func() error { return m.tree(0).Rename(ctx, "/d/l", "/l") }},
 			{"removing", "/", func() error { return m.tree(0).Remove(ctx, "/l", false) }},
 		} {
-			before := timeOf(c.folder)
+			before := timeOf(c.directory)
 			time.Sleep(time.Second)
-			if m.must(c.change()); !timeOf(c.folder).After(before) {
-				t.Errorf("%s a name left the time of %s at %v", c.what, c.folder, before)
+			if m.must(c.change()); !timeOf(c.directory).After(before) {
+				t.Errorf("%s a name left the time of %s at %v", c.what, c.directory, before)
 			}
 		}
 		exact := time.Date(2020, 6, 1, 1, 2, 3, 123456789, time.UTC)

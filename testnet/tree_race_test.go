@@ -12,9 +12,9 @@ import (
 	"github.com/meshnode/meshnode/testnet"
 )
 
-// TestRemoveFolderDuringWrites removes a folder while other nodes write files into it. Each write
-// must fail or be removed with the folder, so that no orphan remains.
-func TestRemoveFolderDuringWrites(t *testing.T) {
+// TestRemoveDirectoryDuringWrites removes a directory while other nodes write files into it. Each write
+// must fail or be removed with the directory, so that no orphan remains.
+func TestRemoveDirectoryDuringWrites(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(repetitions(20)) {
 		simulate(t, testnet.Config{Nodes: 4, Seed: seed, Link: testnet.Link{Latency: 2 * time.Millisecond}}, func(t *testing.T, net *testnet.Net) {

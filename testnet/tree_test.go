@@ -112,9 +112,9 @@ func TestTree(t *testing.T) {
 	}
 }
 
-// TestPutAndGetFolder puts a folder through one node, kills two nodes, and gets the folder through
+// TestPutAndGetDirectory puts a directory through one node, kills two nodes, and gets the directory through
 // another. It also repeats both transfers, with and without force.
-func TestPutAndGetFolder(t *testing.T) {
+func TestPutAndGetDirectory(t *testing.T) {
 	t.Parallel()
 	net, ctx := start(t, testnet.Config{Nodes: 7})
 	dir := t.TempDir()
@@ -190,7 +190,7 @@ func TestPutAndGetFolder(t *testing.T) {
 	}
 }
 
-// TestJobReadsTree uses files, folders and patterns of the shared tree as inputs, and checks that
+// TestJobReadsTree uses files, directories and patterns of the shared tree as inputs, and checks that
 // an input which selects nothing is rejected.
 func TestJobReadsTree(t *testing.T) {
 	t.Parallel()
@@ -231,9 +231,9 @@ func TestJobReadsTree(t *testing.T) {
 	}
 }
 
-// TestTooDeepFolder checks that putting a folder with overlong paths writes nothing and returns a
+// TestTooDeepDirectory checks that putting a directory with overlong paths writes nothing and returns a
 // short error.
-func TestTooDeepFolder(t *testing.T) {
+func TestTooDeepDirectory(t *testing.T) {
 	t.Parallel()
 	net, ctx := start(t, testnet.Config{Nodes: 1})
 	dir := t.TempDir()

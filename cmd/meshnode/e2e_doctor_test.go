@@ -119,11 +119,11 @@ func occupyPort(t *testing.T, addr string) (stop func()) {
 func TestCertificateOutlastsItsTerm(t *testing.T) {
 	m := newMachine(t)
 	p := &process{t: t, name: "old", bin: m.bin, home: filepath.Join(m.dir, "old")}
-	folder := filepath.Join(p.home, "mesh")
-	if err := os.MkdirAll(folder, 0o700); err != nil {
+	directory := filepath.Join(p.home, "mesh")
+	if err := os.MkdirAll(directory, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	meshKey, key := newKey(t, filepath.Join(folder, "mesh.key")), newKey(t, filepath.Join(folder, "identity.key"))
+	meshKey, key := newKey(t, filepath.Join(directory, "mesh.key")), newKey(t, filepath.Join(directory, "identity.key"))
 	id, err := peer.IDFromPrivateKey(key)
 	if err != nil {
 		t.Fatal(err)
@@ -133,7 +133,7 @@ func TestCertificateOutlastsItsTerm(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(folder, "member.cert"), chain.Encode(), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(directory, "member.cert"), chain.Encode(), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	m.start("old").says(0, "renews itself, for all roles")

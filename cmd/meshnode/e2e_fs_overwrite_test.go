@@ -53,7 +53,7 @@ func TestSourcesWithTheSameName(t *testing.T) {
 		t.Errorf("a refused get left %v, %v", got, err)
 	}
 
-	// Folders with different contents still merge, and a source may be repeated.
+	// Directories with different contents still merge, and a source may be repeated.
 	a.must("put", "-f", local("jan/notes"), local("feb/notes"), "/all")
 	a.must("cp", "-f", "/other", "/other", "/all")
 	if got := a.must("fs", "cat", "/all/notes/1", "/all/notes/2", "/all/other"); got != "jan/notes/1feb/notes/2other" {
@@ -62,7 +62,7 @@ func TestSourcesWithTheSameName(t *testing.T) {
 	a.interrupt()
 }
 
-// TestConflictFiles lists and resolves the conflict files of a file and of a folder.
+// TestConflictFiles lists and resolves the conflict files of a file and of a directory.
 func TestConflictFiles(t *testing.T) {
 	const mark = ".conflict-20260102T030405-7kPZ3jQ2"
 	m := newMachine(t)

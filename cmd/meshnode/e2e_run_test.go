@@ -52,7 +52,7 @@ func TestRunOnRealFiles(t *testing.T) {
 	t.Run("failures", func(t *testing.T) { checkFailures(&workspace{node, t, a.dir}, in) })
 	t.Run("programs", func(t *testing.T) { checkPrograms(&workspace{node, t, a.dir}, in) })
 	t.Run("inputs", func(t *testing.T) { checkInputs(&workspace{node, t, a.dir}, in) })
-	t.Run("folders", func(t *testing.T) { checkFolders(&workspace{node, t, a.dir}) })
+	t.Run("folders", func(t *testing.T) { checkDirs(&workspace{node, t, a.dir}) })
 	node.interrupt()
 }
 
@@ -159,7 +159,7 @@ func checkInputs(a *workspace, in string) {
 	}
 }
 
-func checkFolders(a *workspace) {
+func checkDirs(a *workspace) {
 	a.file("dir/run.sh", "#!/bin/sh\necho ran\n")
 	odd := a.file("dir/caf\xe9 \\ x", "odd\n")
 	for name, target := range map[string]string{"latest": "run.sh", "out": "/etc/passwd"} {

@@ -53,7 +53,7 @@ func onTree(run func(*invocation) error) func(*invocation) error {
 }
 
 // forEachSource calls do with each source in args and its destination. The last argument is the
-// target, which must be a folder if there are several sources.
+// target, which must be a directory if there are several sources.
 func forEachSource(x *invocation, args []string, do func(src, dst string) error) error {
 	sources, dst := args[:len(args)-1], args[len(args)-1]
 	if len(sources) > 1 && !strings.HasSuffix(dst, "/") {
@@ -117,7 +117,7 @@ moved. A source of the form PATH/. merges the folder's contents into TARGET.`,
 					return x.tree.CopyNew(x.ctx, src, dst, true)
 				}
 				return x.tree.Rename(x.ctx, src, dst)
-			}, func(folder string) error { return x.tree.Remove(x.ctx, folder, false) })
+			}, func(directory string) error { return x.tree.Remove(x.ctx, directory, false) })
 		}),
 	})
 	cmd.Flags().BoolVarP(&force, "force", "f", false, "replace existing files")
@@ -202,19 +202,19 @@ func onMatches(run func(*invocation) error) func(*invocation) error {
 }
 
 // placeIn calls place for each source in args. A source that ends in "/." is merged into the
-// target. If a folder fails partway, placeIn prints how to resume.
-func placeIn(x *invocation, args []string, command string, place treeops.PlaceFunc, done func(folder string) error) error {
+// target. If a directory fails partway, placeIn prints how to resume.
+func placeIn(x *invocation, args []string, command string, place treeops.PlaceFunc, done func(directory string) error) error {
 	target := args[len(args)-1]
 	if err := treeops.CheckCollisions(args[:len(args)-1], treeops.ListTree(x.ctx, x.tree)); err != nil {
 		return err
 	}
 	return forEachSource(x, args, func(src, dst string) error {
-		if folder, contents := strings.CutSuffix(src, "/."); contents {
-			return treeops.Merge(x.ctx, x.tree, folder, target, place, done)
+		if directory, contents := strings.CutSuffix(src, "/."); contents {
+			return treeops.Merge(x.ctx, x.tree, directory, target, place, done)
 		}
 		err := place(src, dst)
 		interrupted := err != nil && !errors.Is(err, os.ErrExist) && !errors.Is(err, node.ErrInput)
-		if interrupted && treeops.IsFolder(x.ctx, x.tree, src) && treeops.IsFolder(x.ctx, x.tree, dst) {
+		if interrupted && treeops.IsDir(x.ctx, x.tree, src) && treeops.IsDir(x.ctx, x.tree, dst) {
 			treeops.PrintResumeHint(command, src+"/.", dst)
 		}
 		return err

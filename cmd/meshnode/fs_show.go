@@ -37,7 +37,7 @@ func printRows(x *invocation, rows [][]string, err error) error {
 	return errors.Join(x.table(rows), err)
 }
 
-// shownName returns name with a suffix that marks folders and links.
+// shownName returns name with a suffix that marks directories and links.
 func shownName(name string, i node.FileInfo) string {
 	switch name = render.Printable(name); {
 	case i.Kind == node.KindFolder && name != "/":
@@ -179,20 +179,20 @@ func newFSTree(a *app) *cobra.Command {
 					return err
 				}
 			}
-			return x.printf("\n%s, %s, %s\n", render.Count(d.folders, "folder"), render.Count(d.files, "file"), quantity.FormatBytes(d.bytes))
+			return x.printf("\n%s, %s, %s\n", render.Count(d.directories, "folder"), render.Count(d.files, "file"), quantity.FormatBytes(d.bytes))
 		}),
 	})
 }
 
-// treePrinter prints a folder recursively and totals its contents.
+// treePrinter prints a directory recursively and totals its contents.
 type treePrinter struct {
 	*invocation
-	folders, files int
-	bytes          int64
+	directories, files int
+	bytes              int64
 }
 
-func (d *treePrinter) draw(folder, margin string) error {
-	in, err := d.tree.List(d.ctx, folder)
+func (d *treePrinter) draw(directory, margin string) error {
+	in, err := d.tree.List(d.ctx, directory)
 	if err != nil {
 		return err
 	}
@@ -207,7 +207,7 @@ func (d *treePrinter) draw(folder, margin string) error {
 			d.bytes += i.Size
 			continue
 		}
-		d.folders++
+		d.directories++
 		if err := d.draw(i.Path, margin+below); err != nil {
 			return err
 		}

@@ -75,7 +75,7 @@ skips files with the same content, so it also resumes an interrupted upload.`,
 					return clierr.WithHint(pathcheck.Simplify(err), "nothing was changed; --force replaces files and resumes an interrupted put")
 				}
 				if info, gone := os.Stat(src); err != nil && !errors.Is(err, node.ErrInput) &&
-					gone == nil && info.IsDir() && treeops.IsFolder(x.ctx, x.tree, dst) {
+					gone == nil && info.IsDir() && treeops.IsDir(x.ctx, x.tree, dst) {
 					treeops.PrintResumeHint("put", src+"/.", dst)
 				}
 				return err

@@ -146,8 +146,8 @@ func TestBothHaveMoved(t *testing.T) {
 	}
 }
 
-// TestCopiedFolder checks that two nodes with the same identity both report it, with a remedy.
-func TestCopiedFolder(t *testing.T) {
+// TestCopiedDirectory checks that two nodes with the same identity both report it, with a remedy.
+func TestCopiedDirectory(t *testing.T) {
 	m := newMachine(t)
 	a := m.start("a")
 	b := m.start("b", "--join", a.invite())

@@ -60,7 +60,7 @@ func (o *submission) fill(x *invocation) error {
 	return o.fillPolicy(x)
 }
 
-// checkPartitions validates --partitions. If the flag is set, --out names a folder.
+// checkPartitions validates --partitions. If the flag is set, --out names a directory.
 func (o *submission) checkPartitions(x *invocation, n int) error {
 	if !x.changed("partitions") {
 		return nil

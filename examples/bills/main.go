@@ -32,9 +32,9 @@ func bill(ctx context.Context, order int) (string, error) {
 	return fmt.Sprintf("order %d: %d EUR", order, 5*order), nil
 }
 
-func run(ctx context.Context, folder, token string) error {
+func run(ctx context.Context, directory, token string) error {
 	n, err := node.Start(ctx, node.Config{
-		Dir: folder, Join: token, // an empty token creates a new mesh
+		Dir: directory, Join: token, // an empty token creates a new mesh
 		Funcs: map[string]node.Func{"bill@1": node.MapFunc(bill)}, // @1 is the function's version
 	})
 	if err != nil {

@@ -69,7 +69,7 @@ func (c *Client) Resume(ctx context.Context) error {
 	return route.Resume.Call(ctx, c, route.None{})
 }
 
-// AddFor imports a file or folder, and keeps it for a while.
+// AddFor imports a file or directory, and keeps it for a while.
 func (c *Client) AddFor(ctx context.Context, path string, keep time.Duration, report api.Progress) (api.Added, error) {
 	return route.Add.Call(ctx, c, route.Import{Path: path, Keep: keep}, report)
 }

@@ -57,9 +57,9 @@ func (o *Options) simulateVirtual(interrupted func() error, out io.Writer) (verd
 	if err := alongside(ctx, wait, func(ctx context.Context) { _ = net.Play(ctx, o.Plan()) }, tell.run); err != nil {
 		return "", err
 	}
-	told := tell.states()
+	printErr := tell.states()
 	verdict, err = o.summary(ctx, tell)
-	return verdict, errors.Join(interrupted(), told, err)
+	return verdict, errors.Join(interrupted(), printErr, err)
 }
 
 // summary prints the counts of membership observations and waits for the nodes to converge.

@@ -15,8 +15,8 @@ import (
 	"github.com/meshnode/meshnode/node"
 )
 
-// ListFunc reports whether name is a folder, and if so returns the paths of its entries.
-type ListFunc func(name string) (entries []string, isFolder bool, err error)
+// ListFunc reports whether name is a directory, and if so returns the paths of its entries.
+type ListFunc func(name string) (entries []string, isDir bool, err error)
 
 // ListTree returns a ListFunc for the shared tree.
 func ListTree(ctx context.Context, t *localapi.Tree) ListFunc {
@@ -41,7 +41,7 @@ func ListLocal(name string) ([]string, bool, error) {
 }
 
 // CheckCollisions returns an error if one source would overwrite another when all are placed in the
-// same folder. Folders of the same name collide only if their contents do. A source of the form
+// same directory. Directories of the same name collide only if their contents do. A source of the form
 // "DIR/." stands for its contents. Missing sources are left for the command to report.
 func CheckCollisions(sources []string, list ListFunc) error {
 	if len(sources) < 2 {
@@ -95,18 +95,18 @@ func checkGroup(group []string, list ListFunc) error {
 	}
 	var first string
 	var contents []string
-	allFolders := true
+	allDirs := true
 	for _, src := range group {
-		entries, isFolder, err := list(src)
+		entries, isDir, err := list(src)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		} else if err != nil {
 			return err
 		}
-		allFolders = allFolders && isFolder
+		allDirs = allDirs && isDir
 		if first == "" {
 			first = src
-		} else if !allFolders {
+		} else if !allDirs {
 			return clierr.WithHint(fmt.Errorf("%s would overwrite %s: both have the same destination", render.Printable(src), render.Printable(first)),
 				"nothing was changed; give each a different target, in separate commands")
 		}
@@ -115,8 +115,8 @@ func checkGroup(group []string, list ListFunc) error {
 	return CheckCollisions(contents, list)
 }
 
-// CheckConflictTarget returns an error if a source is a conflict file of the folder target. Moving
-// it "over the original" would put it inside the folder instead. A target that ends in "/" asks for
+// CheckConflictTarget returns an error if a source is a conflict file of the directory target. Moving
+// it "over the original" would put it inside the directory instead. A target that ends in "/" asks for
 // exactly that, and is accepted.
 func CheckConflictTarget(ctx context.Context, t *localapi.Tree, sources []string, target string) error {
 	if _, base := path.Split(target); base == "" || base == "." {

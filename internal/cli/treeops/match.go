@@ -1,5 +1,5 @@
 // Package treeops adds the conventions of cp, mv and the shell to the shared tree: patterns,
-// copying into a folder, and merging with "DIR/.".
+// copying into a directory, and merging with "DIR/.".
 //
 // The functions are safe for concurrent use, but none is atomic with respect to other writers.
 package treeops
@@ -86,7 +86,7 @@ func expand(ctx context.Context, t *localapi.Tree, arg string) (found []string, 
 	return []string{arg}, false, nil
 }
 
-// match is like node.MatchTree, but a missing folder or a malformed pattern matches nothing.
+// match is like node.MatchTree, but a missing directory or a malformed pattern matches nothing.
 func match(ctx context.Context, t *localapi.Tree, pattern string) ([]string, error) {
 	found, err := node.MatchTree(ctx, t, pattern)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, path.ErrBadPattern) {

@@ -14,7 +14,7 @@ import (
 	"github.com/meshnode/meshnode/node"
 )
 
-// Destination returns the destination path for a source named base: inside dst if dst is a folder or ends
+// Destination returns the destination path for a source named base: inside dst if dst is a directory or ends
 // in "/", and otherwise dst itself.
 func Destination(ctx context.Context, t *localapi.Tree, dst, base string) (string, error) {
 	if strings.HasSuffix(dst, "/") { // path.Join would hide a ".."
@@ -45,8 +45,8 @@ func CheckAbsent(ctx context.Context, t *localapi.Tree, name string, force bool)
 	}
 }
 
-// IsFolder reports whether name is a folder in the tree. It works even after an interruption.
-func IsFolder(ctx context.Context, t *localapi.Tree, name string) bool {
+// IsDir reports whether name is a directory in the tree. It works even after an interruption.
+func IsDir(ctx context.Context, t *localapi.Tree, name string) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
 	defer cancel()
 	info, err := t.Stat(ctx, name)
@@ -56,9 +56,9 @@ func IsFolder(ctx context.Context, t *localapi.Tree, name string) bool {
 // PlaceFunc copies or moves src to the path dst within the tree.
 type PlaceFunc func(src, dst string) error
 
-// Merge places the contents of folder in target, and calls done for each completed folder.
-func Merge(ctx context.Context, t *localapi.Tree, folder, target string, place PlaceFunc, done func(folder string) error) error {
-	in, err := t.List(ctx, folder)
+// Merge places the contents of directory in target, and calls done for each completed directory.
+func Merge(ctx context.Context, t *localapi.Tree, directory, target string, place PlaceFunc, done func(directory string) error) error {
+	in, err := t.List(ctx, directory)
 	if err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func Merge(ctx context.Context, t *localapi.Tree, folder, target string, place P
 	}
 	for _, i := range in {
 		to := path.Join(target, path.Base(i.Path))
-		if i.Kind == node.KindFolder && IsFolder(ctx, t, to) {
+		if i.Kind == node.KindFolder && IsDir(ctx, t, to) {
 			err = Merge(ctx, t, i.Path, to, place, done)
 		} else {
 			err = place(i.Path, to)
@@ -76,10 +76,10 @@ func Merge(ctx context.Context, t *localapi.Tree, folder, target string, place P
 			return err
 		}
 	}
-	return done(folder)
+	return done(directory)
 }
 
-// Remove removes a file, or with recursive also a folder.
+// Remove removes a file, or with recursive also a directory.
 func Remove(ctx context.Context, t *localapi.Tree, name string, recursive bool) error {
 	info, err := t.Stat(ctx, name)
 	switch {

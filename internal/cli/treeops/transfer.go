@@ -20,7 +20,7 @@ import (
 )
 
 // ExpandDots expands the sources "." and ".." to their contents, as cp -r does, because they cannot
-// be names in the target folder. If the target does not exist, a single source becomes the target.
+// be names in the target directory. If the target does not exist, a single source becomes the target.
 // The expanded paths are marked in inside.
 func ExpandDots(ctx context.Context, t *localapi.Tree, args []string) (out []string, inside map[string]bool, err error) {
 	isDots := func(src string) bool { return slices.Contains([]string{".", ".."}, path.Base(filepath.ToSlash(src))) }
@@ -78,8 +78,8 @@ func isLocalDir(name string) bool {
 	return err == nil && info.IsDir()
 }
 
-// PrintResumeHint prints the command that completes a partly transferred folder. Repeating the
-// original command would nest the source inside the folder, which now exists.
+// PrintResumeHint prints the command that completes a partly transferred directory. Repeating the
+// original command would nest the source inside the directory, which now exists.
 func PrintResumeHint(command, from, to string) {
 	fmt.Fprintf(os.Stderr, "meshnode: the files transferred so far are in %s; resume with: meshnode fs %s --force %s %s\n",
 		render.Printable(to), command, render.ShellQuote(from), render.ShellQuote(to))

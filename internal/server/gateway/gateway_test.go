@@ -81,8 +81,8 @@ func (s *memSource) Put(ctx context.Context, c protocol.CID, data []byte) error 
 // files maps paths to contents.
 type files map[string]string
 
-// folder stores files and returns the CID of their root directory.
-func (s *memSource) folder(t *testing.T, f files) protocol.CID {
+// directory stores files and returns the CID of their root directory.
+func (s *memSource) directory(t *testing.T, f files) protocol.CID {
 	t.Helper()
 	dir := t.TempDir()
 	for name, text := range f {
@@ -127,7 +127,7 @@ var large = strings.Repeat("0123456789", 250_000)
 // site returns a gateway for a directory with many kinds of files.
 func site(t *testing.T) (*memSource, http.Handler, protocol.CID) {
 	s := newMemSource()
-	root := s.folder(t, files{
+	root := s.directory(t, files{
 		"a.txt": "some text", "page/index.html": "<p>hello", "page/x.css": "p{}", "plain": "<html>sniffed",
 		"large.bin": large, `odd/"<b>:&.txt`: "odd", "odd/javascript:x": "x", "odd/per%cent?": "y", "deep/er/file": "z",
 	})
@@ -177,7 +177,7 @@ func TestRanges(t *testing.T) {
 	equal(t, "beyond the end", request(t, h, "GET", at, "Range", "bytes=9999999-").StatusCode, 416)
 }
 
-func TestFolders(t *testing.T) {
+func TestDirectories(t *testing.T) {
 	s, h, root := site(t)
 	at := "/ipfs/" + root.String()
 	r := request(t, h, "GET", at+"?x=y")
@@ -211,7 +211,7 @@ func TestManyEntries(t *testing.T) {
 	for i := range 3 * maxListed {
 		f[fmt.Sprintf("%s-%05d", strings.Repeat("n", 60), i)] = "x"
 	}
-	root := s.folder(t, f)
+	root := s.directory(t, f)
 	text := body(t, request(t, New(s, nil), "GET", "/ipfs/"+root.String()+"/"))
 	equal(t, "entries shown", strings.Count(text, "<tr>"), maxListed)
 	equal(t, "truncation notice", strings.Contains(text, "more entries"), true)

@@ -60,8 +60,8 @@ var page = template.Must(template.New("folder").Parse(`<!DOCTYPE html>
 `))
 
 // serveListing writes an HTML directory listing.
-func serveListing(w http.ResponseWriter, r *http.Request, q *query, c protocol.CID, folder fs.ReadDirFile) error {
-	entries, err := folder.ReadDir(maxListed)
+func serveListing(w http.ResponseWriter, r *http.Request, q *query, c protocol.CID, directory fs.ReadDirFile) error {
+	entries, err := directory.ReadDir(maxListed)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
@@ -74,7 +74,7 @@ func serveListing(w http.ResponseWriter, r *http.Request, q *query, c protocol.C
 		l.Rows = append(l.Rows, rowOf(info))
 	}
 	if len(entries) == maxListed {
-		_, err := folder.ReadDir(1)
+		_, err := directory.ReadDir(1)
 		l.More = !errors.Is(err, io.EOF)
 	}
 	var html bytes.Buffer

@@ -34,7 +34,7 @@ type query struct {
 	escapedPath string // the full path, escaped
 	root        protocol.CID
 	name        string // the path under root, in io/fs form
-	folder      bool   // the path ends in a slash
+	directory   bool   // the path ends in a slash
 	format      format
 	scope       dagScope // for CAR files only
 }
@@ -50,7 +50,7 @@ func parse(r *http.Request) (*query, error) {
 	if err != nil {
 		return nil, loopback.Errorf(http.StatusBadRequest, "%.200q is %v", text, protocol.ErrCID)
 	}
-	q := &query{escapedPath: (&url.URL{Path: r.URL.Path}).EscapedPath(), root: root, folder: strings.HasSuffix(rest, "/")}
+	q := &query{escapedPath: (&url.URL{Path: r.URL.Path}).EscapedPath(), root: root, directory: strings.HasSuffix(rest, "/")}
 	if q.name = strings.TrimSuffix(name, "/"); q.name == "" {
 		q.name = "."
 	} else if !fs.ValidPath(q.name) || q.name == "." {

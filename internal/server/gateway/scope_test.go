@@ -28,7 +28,7 @@ func TestEntityScope(t *testing.T) {
 	big := s.cid(t, root, "large.bin")
 	leaves, err := storage.Links(big, s.blocks[big])
 	ok(t, err)
-	empty := s.folder(t, files{})
+	empty := s.directory(t, files{})
 	link, err := s.Add(t.Context(), protocol.CodecDagPB, []byte("\x0a\x05\x08\x04\x12\x01x"))
 	ok(t, err)
 	doc, _, err := storage.PutDoc(t.Context(), s, protocol.Shuffle{File: file})
@@ -54,14 +54,14 @@ func TestEntityScope(t *testing.T) {
 	equal(t, "folder with an unavailable entry", fmt.Sprint(fetchEntity(t, s, deep.String()).order), fmt.Sprint([]protocol.CID{deep}))
 }
 
-// TestEntityScopeOfShardedFolder checks that the response has every shard and no file content, and
+// TestEntityScopeOfShardedDirectory checks that the response has every shard and no file content, and
 // that a missing shard is an error.
-func TestEntityScopeOfShardedFolder(t *testing.T) {
+func TestEntityScopeOfShardedDirectory(t *testing.T) {
 	s, f := newMemSource(), files{}
 	for i := range 1500 {
 		f[fmt.Sprintf("%s-%04d", strings.Repeat("n", 200), i)] = "x"
 	}
-	root := s.folder(t, f)
+	root := s.directory(t, f)
 
 	got := fetchEntity(t, s, root.String())
 	if len(got.order) < 2 {

@@ -102,13 +102,13 @@ func serveContent(w http.ResponseWriter, r *http.Request, q *query, f *resolved)
 		return err
 	}
 	defer file.Close()
-	folder, is := file.(fs.ReadDirFile)
+	directory, is := file.(fs.ReadDirFile)
 	switch {
-	case !is && q.folder:
+	case !is && q.directory:
 		return loopback.Errorf(http.StatusNotFound, "%s is a file, not a folder", strings.TrimSuffix(q.escapedPath, "/"))
 	case !is:
 		return serveFile(w, r, q.name, file)
-	case !q.folder: // relative links in a page are resolved from the last slash
+	case !q.directory: // relative links in a page are resolved from the last slash
 		target := q.escapedPath + "/"
 		if r.URL.RawQuery != "" {
 			target += "?" + r.URL.RawQuery
@@ -116,15 +116,15 @@ func serveContent(w http.ResponseWriter, r *http.Request, q *query, f *resolved)
 		http.Redirect(w, r, target, http.StatusMovedPermanently)
 		return nil
 	}
-	return serveFolder(w, r, q, f, folder)
+	return serveDir(w, r, q, f, directory)
 }
 
-// serveFolder writes the directory's index file, or a listing if it has none.
-func serveFolder(w http.ResponseWriter, r *http.Request, q *query, f *resolved, folder fs.ReadDirFile) error {
+// serveDir writes the directory's index file, or a listing if it has none.
+func serveDir(w http.ResponseWriter, r *http.Request, q *query, f *resolved, directory fs.ReadDirFile) error {
 	name := path.Join(q.name, indexName)
 	info, err := f.fs.Stat(name)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && !info.Mode().IsRegular() {
-		return serveListing(w, r, q, f.cid, folder)
+		return serveListing(w, r, q, f.cid, directory)
 	}
 	if err != nil {
 		return err

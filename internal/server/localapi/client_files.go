@@ -56,7 +56,7 @@ func (c *Client) withFiles(ctx context.Context, names []*string, call func() err
 
 // withLink is like withFiles for a symbolic link that the node is not to follow.
 func (c *Client) withLink(ctx context.Context, name *string, call func() error) error {
-	path, same, err := c.inSameFolder(ctx, *name)
+	path, same, err := c.inSameDir(ctx, *name)
 	if err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func (c *Client) withLink(ctx context.Context, name *string, call func() error) 
 
 // destination returns the path at which the node must write, so that the client finds the result at name.
 func (c *Client) destination(ctx context.Context, name string) (string, error) {
-	path, same, err := c.inSameFolder(ctx, name)
+	path, same, err := c.inSameDir(ctx, name)
 	if err != nil {
 		return "", err
 	}
@@ -84,8 +84,8 @@ func (c *Client) destination(ctx context.Context, name string) (string, error) {
 	return path, nil
 }
 
-// inSameFolder returns an absolute path for name, and whether the node finds the same folder above it.
-func (c *Client) inSameFolder(ctx context.Context, name string) (path string, same bool, err error) {
+// inSameDir returns an absolute path for name, and whether the node finds the same directory above it.
+func (c *Client) inSameDir(ctx context.Context, name string) (path string, same bool, err error) {
 	if path, err = localfile.Abs(name); err != nil {
 		return "", false, fmt.Errorf("finding %s: %w", name, err)
 	}
@@ -160,7 +160,7 @@ func (c *Client) withCopies(ctx context.Context, names []*string, keepLinks bool
 	return nil
 }
 
-// sendCopies copies sources to a folder that the node can read, and that exists until release is called.
+// sendCopies copies sources to a directory that the node can read, and that exists until release is called.
 func (c *Client) sendCopies(ctx context.Context, sources []localfile.Source) (dir string, release func(), err error) {
 	accepted, err := c.Has(ctx, route.Copies.Route)
 	if err != nil {
@@ -170,14 +170,14 @@ func (c *Client) sendCopies(ctx context.Context, sources []localfile.Source) (di
 	body, w := io.Pipe()
 	context.AfterFunc(ctx, func() { body.CloseWithError(context.Cause(ctx)) })
 	go func() { w.CloseWithError(localfile.Pack(w, sources)) }() // not awaited, because a read of a pipe cannot be interrupted
-	if !accepted {                                               // a node of an earlier release is assumed to share the temporary folder
+	if !accepted {                                               // a node of an earlier release is assumed to share the temporary directory
 		defer cancel()
 		dir, err := localfile.Unpack(body, os.TempDir())
 		return dir, func() { localfile.Remove(dir) }, err
 	}
 	stored, ended := make(chan string, 1), make(chan error, 1)
 	go func() {
-		_, err := route.Copies.Call(ctx, c, route.Content{Upload: route.Upload{Body: body}}, func(f route.Folder) { stored <- f.Path })
+		_, err := route.Copies.Call(ctx, c, route.Content{Upload: route.Upload{Body: body}}, func(f route.Directory) { stored <- f.Path })
 		ended <- cmp.Or(err, ErrGone)
 	}()
 	select {

@@ -140,7 +140,7 @@ func (c *Client) Parts(ctx context.Context, job protocol.CID) ([]protocol.CID, e
 	return route.Parts.Call(ctx, c, job)
 }
 
-// ResultParts makes the node write the job's result to a new folder at path.
+// ResultParts makes the node write the job's result to a new directory at path.
 func (c *Client) ResultParts(ctx context.Context, job protocol.CID, path string) (provisional bool, err error) {
 	if path, err = c.destination(ctx, path); err != nil {
 		return false, err

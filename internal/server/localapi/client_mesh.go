@@ -52,7 +52,7 @@ func (c *Client) Invite(ctx context.Context, o api.InviteOptions) (string, error
 	return reply.Token, err
 }
 
-// Add imports the file or folder at path, which the node reads.
+// Add imports the file or directory at path, which the node reads.
 func (c *Client) Add(ctx context.Context, path string, report api.Progress) (api.Added, error) {
 	return c.AddWith(ctx, route.Import{Path: path}, report)
 }
@@ -66,7 +66,7 @@ func (c *Client) AddWith(ctx context.Context, q route.Import, report api.Progres
 	return added, err
 }
 
-// Get makes the node write the file or folder that id names to path.
+// Get makes the node write the file or directory that id names to path.
 func (c *Client) Get(ctx context.Context, id protocol.CID, path string, report api.Progress) error {
 	path, err := c.destination(ctx, path)
 	if err != nil {
@@ -81,7 +81,7 @@ func (c *Client) Cat(ctx context.Context, id protocol.CID, w io.Writer) error {
 	return route.Cat.Call(ctx, c, id, w)
 }
 
-// Size returns the size of the file, or the total size of the folder, that id names.
+// Size returns the size of the file, or the total size of the directory, that id names.
 func (c *Client) Size(ctx context.Context, id protocol.CID) (int64, error) {
 	reply, err := route.Size.Call(ctx, c, id)
 	return reply.Bytes, err

@@ -29,7 +29,7 @@ func (t *Tree) Stat(ctx context.Context, path string) (api.FileInfo, error) {
 	return route.Stat.Call(ctx, t.c, route.Name{Path: path})
 }
 
-// List returns the entries of a folder, sorted by name.
+// List returns the entries of a directory, sorted by name.
 func (t *Tree) List(ctx context.Context, path string) ([]api.FileInfo, error) {
 	return route.List.Call(ctx, t.c, route.Name{Path: path})
 }
@@ -44,7 +44,7 @@ func (t *Tree) ListHolders(ctx context.Context, path string) ([]api.FileInfo, er
 	return route.List.Call(ctx, t.c, route.Name{Path: path, Holders: true})
 }
 
-// Mkdir creates a folder.
+// Mkdir creates a directory.
 func (t *Tree) Mkdir(ctx context.Context, path string, mode fs.FileMode, parents bool) error {
 	return change(ctx, t, route.Mkdir, route.Name{Path: path, Mode: &mode, All: parents})
 }
@@ -54,27 +54,27 @@ func (t *Tree) Symlink(ctx context.Context, target, path string) error {
 	return change(ctx, t, route.Symlink, route.Name{Path: path, To: target})
 }
 
-// SetAttributes changes the mode and modification time of a file or folder.
+// SetAttributes changes the mode and modification time of a file or directory.
 func (t *Tree) SetAttributes(ctx context.Context, path string, mode *fs.FileMode, modTime *time.Time) error {
 	return change(ctx, t, route.SetAttributes, route.Name{Path: path, Mode: mode, ModTime: modTime})
 }
 
-// Remove removes a file, link or folder.
+// Remove removes a file, link or directory.
 func (t *Tree) Remove(ctx context.Context, path string, all bool) error {
 	return change(ctx, t, route.Remove, route.Name{Path: path, All: all})
 }
 
-// Copy copies a file, link or folder.
+// Copy copies a file, link or directory.
 func (t *Tree) Copy(ctx context.Context, from, to string) error {
 	return change(ctx, t, route.Copy, route.Name{Path: from, To: to})
 }
 
-// Rename moves a file, link or folder.
+// Rename moves a file, link or directory.
 func (t *Tree) Rename(ctx context.Context, from, to string) error {
 	return change(ctx, t, route.Rename, route.Name{Path: from, To: to})
 }
 
-// CopyNew copies or moves a file, link or folder to a path that must not exist.
+// CopyNew copies or moves a file, link or directory to a path that must not exist.
 func (t *Tree) CopyNew(ctx context.Context, from, to string, move bool) error {
 	r := route.Copy
 	if move {
@@ -114,7 +114,7 @@ func (t *Tree) Copied(ctx context.Context, root protocol.CID) error {
 	return change(ctx, t, route.Copied, route.Entry{Info: &api.FileInfo{CID: root}})
 }
 
-// Put makes the node copy a local file or folder into the tree.
+// Put makes the node copy a local file or directory into the tree.
 func (t *Tree) Put(ctx context.Context, local, path string, o api.PutOptions, report api.Progress) (done api.Transferred, err error) {
 	put := func() error {
 		done, err = route.PutPath.Call(ctx, t.c, route.LocalCopy{Path: path, To: local, Put: o}, report)
@@ -128,7 +128,7 @@ func (t *Tree) Put(ctx context.Context, local, path string, o api.PutOptions, re
 	return done, err
 }
 
-// Get makes the node copy a file or folder from the tree to a local path.
+// Get makes the node copy a file or directory from the tree to a local path.
 func (t *Tree) Get(ctx context.Context, path, local string, force bool, report api.Progress) (api.Transferred, error) {
 	local, err := t.c.destination(ctx, local)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 )
 
 // HandleLocalFiles serves the routes with which a client makes sure that the node reads the files that
-// the client means. Copies go to the folder tmp. Only the node's owner may reach mux.
+// the client means. Copies go to the directory tmp. Only the node's owner may reach mux.
 func HandleLocalFiles(mux *http.ServeMux, tmp string) {
 	route.Identify.Handle(mux, func(_ context.Context, q route.Paths) ([]string, error) {
 		found := make([]string, len(q.Paths))
@@ -21,7 +21,7 @@ func HandleLocalFiles(mux *http.ServeMux, tmp string) {
 		}
 		return found, nil
 	})
-	route.Copies.Handle(mux, func(ctx context.Context, q route.Content, report func(route.Folder)) (route.None, error) {
+	route.Copies.Handle(mux, func(ctx context.Context, q route.Content, report func(route.Directory)) (route.None, error) {
 		if err := os.MkdirAll(tmp, 0o700); err != nil {
 			return route.None{}, err
 		}
@@ -34,7 +34,7 @@ func HandleLocalFiles(mux *http.ServeMux, tmp string) {
 		if _, err := io.Copy(io.Discard, q.Body); err != nil {
 			return route.None{}, err
 		}
-		report(route.Folder{Path: dir})
+		report(route.Directory{Path: dir})
 		<-ctx.Done()
 		return route.None{}, ctx.Err()
 	})

@@ -26,7 +26,7 @@ const (
 	grace = time.Second
 )
 
-// entry is a kernel inode: a file, folder or link. go-fuse tracks its name across renames.
+// entry is a kernel inode: a file, directory or link. go-fuse tracks its name across renames.
 type entry struct {
 	fs.Inode
 	m *mounted
@@ -106,7 +106,7 @@ func (e *entry) fill(out *fuse.Attr, info api.FileInfo) {
 	out.Blocks, out.Blksize = (out.Size+sector-1)/sector, blockSize
 	at := info.ModTime
 	if at.IsZero() {
-		at = e.m.since // the root folder may have no time
+		at = e.m.since // the root directory may have no time
 	}
 	out.SetTimes(&at, &at, &at)
 	out.Uid, out.Gid = e.m.uid, e.m.gid

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// change runs an operation on a name in a folder.
+// change runs an operation on a name in a directory.
 func (e *entry) change(kernel context.Context, name string, do func(ctx context.Context, at string) error) syscall.Errno {
 	ctx, done := e.m.request(kernel)
 	defer done()
@@ -68,7 +68,7 @@ func (e *entry) Rmdir(kernel context.Context, name string) syscall.Errno {
 	return e.Unlink(kernel, name)
 }
 
-// Rename has no time limit, because moving a large folder takes long.
+// Rename has no time limit, because moving a large directory takes long.
 func (e *entry) Rename(_ context.Context, name string, to fs.InodeEmbedder, newName string, flags uint32) syscall.Errno {
 	parent, ok := to.(*entry)
 	if !ok || flags&^unix.RENAME_NOREPLACE != 0 {
@@ -89,11 +89,11 @@ func (e *entry) Rename(_ context.Context, name string, to fs.InodeEmbedder, newN
 	return e.m.errno(err)
 }
 
-// listing is an open folder. go-fuse serializes the calls to it.
+// listing is an open directory. go-fuse serializes the calls to it.
 type listing struct {
-	folder  *entry
-	entries []fuse.DirEntry // nil until the first read
-	next    uint64
+	directory *entry
+	entries   []fuse.DirEntry // nil until the first read
+	next      uint64
 }
 
 var _ interface {
@@ -104,13 +104,13 @@ var _ interface {
 } = (*listing)(nil)
 
 func (e *entry) OpendirHandle(context.Context, uint32) (fs.FileHandle, uint32, syscall.Errno) {
-	return &listing{folder: e}, 0, fs.OK
+	return &listing{directory: e}, 0, fs.OK
 }
 
 func (l *listing) Readdirent(kernel context.Context) (*fuse.DirEntry, syscall.Errno) {
 	if l.entries == nil {
 		if err := l.load(kernel); err != nil {
-			return nil, l.folder.m.errno(err)
+			return nil, l.directory.m.errno(err)
 		}
 	}
 	if l.next >= uint64(len(l.entries)) {
@@ -121,27 +121,27 @@ func (l *listing) Readdirent(kernel context.Context) (*fuse.DirEntry, syscall.Er
 }
 
 func (l *listing) load(kernel context.Context) error {
-	ctx, done := l.folder.m.request(kernel)
+	ctx, done := l.directory.m.request(kernel)
 	defer done()
-	at, err := l.folder.path("")
+	at, err := l.directory.path("")
 	if err != nil {
 		return err
 	}
-	all, err := l.folder.m.files.List(ctx, at)
+	all, err := l.directory.m.files.List(ctx, at)
 	if err != nil {
 		return err
 	}
 	l.entries = make([]fuse.DirEntry, len(all))
 	for i, info := range all {
 		l.entries[i] = fuse.DirEntry{Name: path.Base(info.Path), Mode: typeOf(info.Kind), Off: uint64(i + 1)}
-		if known := l.folder.GetChild(l.entries[i].Name); known != nil {
+		if known := l.directory.GetChild(l.entries[i].Name); known != nil {
 			l.entries[i].Ino = known.StableAttr().Ino
 		}
 	}
 	return nil
 }
 
-// Seekdir lists the folder again after a rewind, as rewinddir(3) requires.
+// Seekdir lists the directory again after a rewind, as rewinddir(3) requires.
 func (l *listing) Seekdir(_ context.Context, off uint64) syscall.Errno {
 	if l.next = off; off == 0 {
 		l.entries = nil
@@ -151,8 +151,8 @@ func (l *listing) Seekdir(_ context.Context, off uint64) syscall.Errno {
 
 // Lookup serves READDIRPLUS from the attributes that the listing has just cached.
 func (l *listing) Lookup(kernel context.Context, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
-	return l.folder.lookup(kernel, name, l.folder.m.files.Stat, out)
+	return l.directory.lookup(kernel, name, l.directory.m.files.Stat, out)
 }
 
-// Fsyncdir has nothing to do: changes to a folder are synchronous.
+// Fsyncdir has nothing to do: changes to a directory are synchronous.
 func (l *listing) Fsyncdir(context.Context, uint32) syscall.Errno { return fs.OK }

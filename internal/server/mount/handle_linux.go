@@ -18,7 +18,7 @@ type handle struct {
 	*treefs.Handle
 	e *entry
 
-	createdIn *entry // the folder, if this handle created the file
+	createdIn *entry // the directory, if this handle created the file
 	announce  sync.Once
 }
 
@@ -55,7 +55,7 @@ func (h *handle) Write(kernel context.Context, data []byte, off int64) (uint32, 
 func (h *handle) Flush(context.Context) syscall.Errno {
 	err := h.Handle.Flush(h.e.m.life)
 	if err == nil && h.createdIn != nil {
-		// The tree updates the folder's time only now, when the file is first saved.
+		// The tree updates the directory's time only now, when the file is first saved.
 		h.announce.Do(h.createdIn.dropAttributes)
 	}
 	return h.e.m.errno(err)

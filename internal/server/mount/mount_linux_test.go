@@ -25,7 +25,7 @@ import (
 	"github.com/meshnode/meshnode/testnet"
 )
 
-// mounted mounts a tree on a temporary folder and returns the folder.
+// mounted mounts a tree on a temporary directory and returns the directory.
 func mounted(t *testing.T, tree treefs.Tree, o treefs.Options) string {
 	t.Helper()
 	files, err := treefs.New(tree, o)
@@ -121,7 +121,7 @@ func TestMount(t *testing.T) {
 	tree := net.Node(0).Tree()
 	dir := mounted(t, tree, treefs.Options{})
 	t.Run("folder", func(t *testing.T) {
-		source, err := filepath.Abs("../treefs") // about 20 files and a subfolder
+		source, err := filepath.Abs("../treefs") // about 20 files and a subdirectory
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -229,7 +229,7 @@ func errnos(t *testing.T, dir string) {
 
 func second[T any](_ T, err error) error { return err }
 
-// TestReadOnly mounts one folder of the tree read-only.
+// TestReadOnly mounts one directory of the tree read-only.
 func TestReadOnly(t *testing.T) {
 	net := start(t)
 	tree := net.Node(0).Tree()
@@ -248,7 +248,7 @@ func TestReadOnly(t *testing.T) {
 	}
 }
 
-// TestUnmountInUse stops a mount while a file is open, and mounts on the same folder again.
+// TestUnmountInUse stops a mount while a file is open, and mounts on the same directory again.
 func TestUnmountInUse(t *testing.T) {
 	net := start(t)
 	files, err := treefs.New(net.Node(0).Tree(), treefs.Options{})

@@ -35,7 +35,7 @@ const (
 	fsName = "meshnode"
 )
 
-// Run mounts the tree and serves it until ctx is canceled or the folder is unmounted. It then saves
+// Run mounts the tree and serves it until ctx is canceled or the directory is unmounted. It then saves
 // the files that are still open. It fails with ErrUnsupported, ErrNoFUSE, ErrNoHelper and
 // ErrMountpoint.
 func Run(ctx context.Context, c Config) error {
@@ -130,7 +130,7 @@ func (m *mounted) save(ctx context.Context) error {
 	return nil
 }
 
-// stop unmounts the folder even if it is in use, and unblocks the processes that wait for it.
+// stop unmounts the directory even if it is in use, and unblocks the processes that wait for it.
 func (m *mounted) stop(dir string, device uint64, stop func(), served <-chan struct{}) {
 	detach(dir, m.log)
 	if lifetime.Within(stopTimeout, served) {

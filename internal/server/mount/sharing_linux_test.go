@@ -400,21 +400,21 @@ func TestTimesAreExact(t *testing.T) {
 			t.Errorf("%s: the mount shows %v and the tree has %v; want %v", name, shown.ModTime(), stored.ModTime, want)
 		}
 	}
-	folder, file := filepath.Join(dir, "d"), filepath.Join(dir, "d", "f")
-	must(t, os.Mkdir(folder, 0o755))
+	directory, file := filepath.Join(dir, "d"), filepath.Join(dir, "d", "f")
+	must(t, os.Mkdir(directory, 0o755))
 	check("d", time.Time{})
 	f := openFile(t, file, os.O_WRONLY|os.O_CREATE)
 	old := time.Unix(1e9, 1)
-	must(t, errors.Join(second(f.WriteString("x")), os.Chtimes(folder, old, old)))
+	must(t, errors.Join(second(f.WriteString("x")), os.Chtimes(directory, old, old)))
 	check("d", old)
-	must(t, f.Close()) // the tree updates the folder's time when the new file is saved
+	must(t, f.Close()) // the tree updates the directory's time when the new file is saved
 	check("d", time.Time{})
 	if saved, err := tree.Stat(t.Context(), "/d"); err != nil || !saved.ModTime.After(old) {
 		t.Errorf("after the save, the folder has the time %v (%v)", saved.ModTime, err)
 	}
 	check("d/f", time.Time{})
 	for _, at := range []time.Time{time.Unix(1e9, 123456789), time.Unix(0, 0), time.Unix(-1e8, 999999999)} {
-		must(t, errors.Join(os.Chtimes(file, at, at), os.Chtimes(folder, at, at)))
+		must(t, errors.Join(os.Chtimes(file, at, at), os.Chtimes(directory, at, at)))
 		check("d/f", at)
 		check("d", at)
 	}

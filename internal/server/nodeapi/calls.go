@@ -38,7 +38,7 @@ func handleCalls(mux *http.ServeMux, n *node.Node, decode specDecoder) {
 			return err
 		}
 		defer conn.Close()
-		c := &callClient{out: frame.NewOutbox(), staffed: make(chan struct{})}
+		c := &callClient{out: frame.NewOutbox(), workersSent: make(chan struct{})}
 		var writing sync.WaitGroup
 		defer writing.Wait()
 		ctx, cancel := context.WithCancel(r.Context())
@@ -79,7 +79,7 @@ func (c *callClient) serve(r *http.Request, n *node.Node, decode specDecoder, in
 	}
 	defer session.Close()
 	select {
-	case <-c.staffed: // the workers frame must be the first that the client receives
+	case <-c.workersSent: // the workers frame must be the first that the client receives
 	case <-session.Ended():
 	}
 	clientErr := make(chan error, 1)
@@ -101,9 +101,9 @@ func (c *callClient) serve(r *http.Request, n *node.Node, decode specDecoder, in
 
 // callClient is the client side of a session's connection. It implements node.CallListener.
 type callClient struct {
-	out     *frame.Outbox
-	once    sync.Once
-	staffed chan struct{}
+	out         *frame.Outbox
+	once        sync.Once
+	workersSent chan struct{}
 }
 
 // listen handles the client's frames until it disconnects or violates the protocol.
@@ -185,5 +185,5 @@ func (c *callClient) Logged(name string, text []byte) {
 // Staffed implements node.CallListener.
 func (c *callClient) Staffed(workers int, nodes []string) {
 	c.sendJSON(route.FrameWorkers, nil, route.WorkersFrame{Workers: workers, Nodes: nodes, Version: route.CallsVersion})
-	c.once.Do(func() { close(c.staffed) })
+	c.once.Do(func() { close(c.workersSent) })
 }

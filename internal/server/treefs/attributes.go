@@ -91,7 +91,7 @@ func (a *attributeCache) unchangedLocked(asked uint64, full string) bool {
 	return a.floor <= asked && a.changed[full] <= asked
 }
 
-// invalidate records a local change to a path, which may also have changed its folder's time. The
+// invalidate records a local change to a path, which may also have changed its directory's time. The
 // empty string stands for all paths.
 func (a *attributeCache) invalidate(full string) {
 	a.mu.Lock()

@@ -116,7 +116,7 @@ func (f *file) spooled(ctx context.Context, size int64) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("creating a spool file: %w", err)
 	}
-	_ = os.Remove(spool.Name()) // if this fails, it is removed with its folder
+	_ = os.Remove(spool.Name()) // if this fails, it is removed with its directory
 	size = min(size, info.Size)
 	if size > 0 {
 		err = f.t.tree.Read(ctx, info, 0, size, io.NewOffsetWriter(spool, 0))

@@ -85,7 +85,7 @@ func (noLeases) Retain(context.Context, api.Retention) error         { return ni
 
 // Options configures an FS. The zero value of a field selects its default.
 type Options struct {
-	Root     string // folder of the tree that appears as "/"; default "/"
+	Root     string // directory of the tree that appears as "/"; default "/"
 	ReadOnly bool
 	Leases   Leases // without it, locks are local to the FS and content is not retained
 	Log      *slog.Logger
@@ -97,7 +97,7 @@ type FS struct {
 	leases   Leases
 	root     string
 	readOnly bool
-	spool    string // a temporary folder, which Close removes
+	spool    string // a temporary directory, which Close removes
 	log      *slog.Logger
 	attrs    attributeCache
 	blocks   *blockCache
@@ -130,7 +130,7 @@ func New(tree Tree, o Options) (*FS, error) {
 	return t, nil
 }
 
-// Spool returns the folder of the spool files. Its free space limits the size of a written file.
+// Spool returns the directory of the spool files. Its free space limits the size of a written file.
 func (t *FS) Spool() string { return t.spool }
 
 // ReadOnly reports whether the file system refuses changes.

@@ -21,7 +21,7 @@ func holdFiles(files []*file) (undo func()) {
 	}
 }
 
-// forgetEntry drops the cached attributes of an entry, including those of a folder's members.
+// forgetEntry drops the cached attributes of an entry, including those of a directory's members.
 func (t *FS) forgetEntry(full string, kind api.FileKind) {
 	if kind == api.KindFolder {
 		full = ""
@@ -29,7 +29,7 @@ func (t *FS) forgetEntry(full string, kind api.FileKind) {
 	t.attrs.invalidate(full)
 }
 
-// Remove removes a file, link or empty folder, and if all is set also a folder's contents. Open
+// Remove removes a file, link or empty directory, and if all is set also a directory's contents. Open
 // files stay usable. It fails with fs.ErrNotExist and api.ErrNotEmpty.
 func (t *FS) Remove(ctx context.Context, name string, all bool) error {
 	full, err := t.changing(name)
@@ -69,8 +69,8 @@ func (t *FS) remove(ctx context.Context, full string, kind api.FileKind, all boo
 	return t.detachBelow(full), nil
 }
 
-// Rename moves a file, link or folder. If replace is set, it replaces a file or link, or an empty
-// folder with a folder. It fails with fs.ErrNotExist, fs.ErrExist, api.ErrIsFolder,
+// Rename moves a file, link or directory. If replace is set, it replaces a file or link, or an empty
+// directory with a directory. It fails with fs.ErrNotExist, fs.ErrExist, api.ErrIsFolder,
 // api.ErrNotFolder and api.ErrNotEmpty.
 func (t *FS) Rename(ctx context.Context, from, to string, replace bool) error {
 	src, err := t.changing(from)
@@ -97,7 +97,7 @@ func (t *FS) Rename(ctx context.Context, from, to string, replace bool) error {
 	case exists:
 		err = replaceable(info, old)
 	case errors.Is(err, fs.ErrNotExist):
-		err = t.mustBeFolder(ctx, path.Dir(dst))
+		err = t.mustBeDir(ctx, path.Dir(dst))
 	}
 	if err != nil {
 		return pathError("rename", to, err)
@@ -114,10 +114,10 @@ func (t *FS) Rename(ctx context.Context, from, to string, replace bool) error {
 
 // replaceable fails unless info may take the place of old.
 func replaceable(info, old api.FileInfo) error {
-	switch folder := info.Kind == api.KindFolder; {
-	case folder && old.Kind != api.KindFolder:
+	switch directory := info.Kind == api.KindFolder; {
+	case directory && old.Kind != api.KindFolder:
 		return api.ErrNotFolder
-	case !folder && old.Kind == api.KindFolder:
+	case !directory && old.Kind == api.KindFolder:
 		return api.ErrIsFolder
 	}
 	return nil

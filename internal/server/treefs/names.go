@@ -56,8 +56,8 @@ func (t *FS) refresh(ctx context.Context, full string) (api.FileInfo, error) {
 	return info, err
 }
 
-// mustBeFolder fails unless the path is a folder.
-func (t *FS) mustBeFolder(ctx context.Context, full string) error {
+// mustBeDir fails unless the path is a directory.
+func (t *FS) mustBeDir(ctx context.Context, full string) error {
 	info, err := t.stat(ctx, full)
 	if err == nil && info.Kind != api.KindFolder {
 		err = api.ErrNotFolder
@@ -65,7 +65,7 @@ func (t *FS) mustBeFolder(ctx context.Context, full string) error {
 	return err
 }
 
-// List returns the entries of a folder, sorted by name. It fails with fs.ErrNotExist and
+// List returns the entries of a directory, sorted by name. It fails with fs.ErrNotExist and
 // api.ErrNotFolder.
 func (t *FS) List(ctx context.Context, name string) ([]api.FileInfo, error) {
 	full, err := t.full(name)
@@ -98,7 +98,7 @@ func with(all []api.FileInfo, info api.FileInfo) []api.FileInfo {
 	return slices.Insert(all, at, info)
 }
 
-// Mkdir makes a folder. It fails with fs.ErrExist, fs.ErrNotExist and api.ErrNotFolder.
+// Mkdir makes a directory. It fails with fs.ErrExist, fs.ErrNotExist and api.ErrNotFolder.
 func (t *FS) Mkdir(ctx context.Context, name string, mode fs.FileMode) error {
 	return t.create("mkdir", name, func(full string) error { return t.tree.Mkdir(ctx, full, mode, false) })
 }

@@ -70,7 +70,7 @@ func (t *FS) openCurrent(ctx context.Context, full string, create *api.FileInfo,
 		case err == nil && info.Kind != api.KindFile:
 			err = api.ErrInput
 		case errors.Is(err, fs.ErrNotExist) && create != nil:
-			info, err = *create, t.mustBeFolder(ctx, path.Dir(full))
+			info, err = *create, t.mustBeDir(ctx, path.Dir(full))
 		}
 		if err != nil {
 			return nil, err

@@ -81,13 +81,13 @@ func (t *FS) pending(full string) (api.FileInfo, bool) {
 	return api.FileInfo{}, false
 }
 
-// pendingIn returns the attributes of the files in a folder that have unsaved changes.
-func (t *FS) pendingIn(folder string) []api.FileInfo {
+// pendingIn returns the attributes of the files in a directory that have unsaved changes.
+func (t *FS) pendingIn(directory string) []api.FileInfo {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var out []api.FileInfo
 	for name, p := range t.open {
-		if p.current != nil && path.Dir(name) == folder {
+		if p.current != nil && path.Dir(name) == directory {
 			if info, ok := p.current.pending(); ok {
 				out = append(out, info)
 			}

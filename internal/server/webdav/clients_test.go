@@ -144,7 +144,7 @@ func TestLockedSaveKeepsConcurrentEdit(t *testing.T) {
 	}
 }
 
-func TestLockedMemberProtectsFolder(t *testing.T) {
+func TestLockedMemberProtectsDirectory(t *testing.T) {
 	c := newClient(t)
 	c.do(201, "MKCOL", "/d", "")
 	token := c.lock(201, "/d/x")

@@ -18,14 +18,14 @@ import (
 	"github.com/meshnode/meshnode/internal/server/treefs"
 )
 
-// Modes of new files and folders.
+// Modes of new files and directories.
 const (
-	fileMode   = 0o644
-	folderMode = 0o755
+	fileMode = 0o644
+	dirMode  = 0o755
 )
 
-// folderText is shown when a browser opens the address of a folder.
-const folderText = "This is a folder, which browsers cannot show. Open its address as a network folder in a file manager, or with rclone. " +
+// dirText is shown when a browser opens the address of a directory.
+const dirText = "This is a folder, which browsers cannot show. Open its address as a network folder in a file manager, or with rclone. " +
 	"For a browser, run: meshnode ui"
 
 func (h *handler) get(w http.ResponseWriter, r *request) error {
@@ -33,7 +33,7 @@ func (h *handler) get(w http.ResponseWriter, r *request) error {
 	case !visible(r.info):
 		return errNotFound
 	case r.info.Kind == api.KindFolder:
-		return loopback.Errorf(http.StatusMethodNotAllowed, folderText)
+		return loopback.Errorf(http.StatusMethodNotAllowed, dirText)
 	}
 	file, err := h.tree.Open(r.Context(), r.name, os.O_RDONLY, 0)
 	if err != nil {
@@ -126,7 +126,7 @@ func parseUnixTime(text string) (time.Time, bool) {
 	return time.Unix(seconds, 0), err == nil && strings.Trim(fraction, "0123456789") == ""
 }
 
-// modTime returns the modification time of a resource. The root folder may have none.
+// modTime returns the modification time of a resource. The root directory may have none.
 func modTime(info api.FileInfo) time.Time {
 	if info.ModTime.IsZero() {
 		return time.Unix(0, 0)

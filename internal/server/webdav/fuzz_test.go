@@ -74,8 +74,8 @@ func FuzzHeaders(f *testing.F) {
 	})
 }
 
-// servedFolder returns a tree, and a file system for its folder /served.
-func servedFolder(f *testing.F) (*treefstest.Tree, *treefs.FS) {
+// servedDir returns a tree, and a file system for its directory /served.
+func servedDir(f *testing.F) (*treefstest.Tree, *treefs.FS) {
 	tree := treefstest.New(f)
 	if err := tree.Mkdir(f.Context(), "/served", 0o755, false); err != nil {
 		f.Fatal(err)
@@ -113,7 +113,7 @@ func FuzzBody(f *testing.F) {
 	} {
 		f.Add(body)
 	}
-	_, files := servedFolder(f)
+	_, files := servedDir(f)
 	if w := call(files, "PUT", "/file", "content"); w.Code != http.StatusCreated {
 		f.Fatal(w.Code, w.Body)
 	}
@@ -132,12 +132,12 @@ func FuzzBody(f *testing.F) {
 	})
 }
 
-// FuzzPath checks that a file stays inside the served folder, and that its href leads back to it.
+// FuzzPath checks that a file stays inside the served directory, and that its href leads back to it.
 func FuzzPath(f *testing.F) {
 	for _, name := range []string{"/a b&<c>%2f?#", "/../out", "a/../../out", "//a/.", "/", "/a/b", "/\x00", "/\xff", "/mesh:/x", "/\x01\n"} {
 		f.Add(name)
 	}
-	tree, files := servedFolder(f)
+	tree, files := servedDir(f)
 	f.Fuzz(func(t *testing.T, name string) {
 		if w := call(files, "PUT", name, "content"); w.Code/100 == 4 {
 			return

@@ -22,7 +22,7 @@ func (h *handler) mkcol(w http.ResponseWriter, r *request) error {
 	if err := h.locks.mayWrite(r.name, exists(r.info), r.tokens); err != nil {
 		return err
 	}
-	if err := h.tree.Mkdir(r.Context(), r.name, folderMode); err != nil {
+	if err := h.tree.Mkdir(r.Context(), r.name, dirMode); err != nil {
 		return creating(err)
 	}
 	return writeStatus(w, http.StatusCreated)
@@ -47,7 +47,7 @@ type target struct {
 	name      string
 	exists    bool
 	overwrite bool
-	staged    bool // the tree cannot replace it in one step, because a folder is involved
+	staged    bool // the tree cannot replace it in one step, because a directory is involved
 }
 
 // destination returns the clean path in the Destination header.
@@ -140,7 +140,7 @@ func (h *handler) copy(w http.ResponseWriter, r *request) error {
 	}
 	err = h.transfer(r.Context(), to, func(ctx context.Context, name string) error {
 		if r.info.Kind == api.KindFolder {
-			return h.copyFolder(ctx, r.name, name, fs.FileMode(r.info.Mode), recursive)
+			return h.copyDir(ctx, r.name, name, fs.FileMode(r.info.Mode), recursive)
 		}
 		return h.copyFile(ctx, r.name, name, to.overwrite, modified)
 	}, func(ctx context.Context, name string) error { return h.tree.Remove(ctx, name, true) })
@@ -172,7 +172,7 @@ func (h *handler) copyFile(ctx context.Context, from, to string, overwrite bool,
 	return err
 }
 
-func (h *handler) copyFolder(ctx context.Context, from, to string, mode fs.FileMode, recursive bool) error {
+func (h *handler) copyDir(ctx context.Context, from, to string, mode fs.FileMode, recursive bool) error {
 	if err := h.tree.Mkdir(ctx, to, mode); err != nil || !recursive {
 		return err
 	}
@@ -184,7 +184,7 @@ func (h *handler) copyFolder(ctx context.Context, from, to string, mode fs.FileM
 		name := path.Base(child.Path)
 		switch child.Kind {
 		case api.KindFolder:
-			err = h.copyFolder(ctx, path.Join(from, name), path.Join(to, name), fs.FileMode(child.Mode), true)
+			err = h.copyDir(ctx, path.Join(from, name), path.Join(to, name), fs.FileMode(child.Mode), true)
 		case api.KindFile:
 			err = h.copyFile(ctx, path.Join(from, name), path.Join(to, name), true, time.Time{})
 		}

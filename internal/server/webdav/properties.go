@@ -22,7 +22,7 @@ type propfindBody struct {
 	Prop     *propList `xml:"DAV: prop"`
 }
 
-// propfind lists a folder completely before it sends the status. Synchronizing clients delete
+// propfind lists a directory completely before it sends the status. Synchronizing clients delete
 // their copies of the files that a successful listing omits.
 func (h *handler) propfind(w http.ResponseWriter, r *request) error {
 	depth := r.Header.Get("Depth")

@@ -158,16 +158,16 @@ func (f *failingTree) Read(ctx context.Context, info api.FileInfo, offset, lengt
 	return f.unlessNth(func() error { return f.Tree.Read(ctx, info, offset, length, w) })
 }
 
-// TestFailedTransferKeepsTheDestination fails each step of replacing a folder in turn.
+// TestFailedTransferKeepsTheDestination fails each step of replacing a directory in turn.
 func TestFailedTransferKeepsTheDestination(t *testing.T) {
 	const steps = 3
 	for _, method := range []string{"COPY", "MOVE"} {
 		for n := range int32(steps + 1) {
 			tree := &failingTree{Tree: treefstest.New(t)}
 			at := serve(t, tree, treefs.Options{})
-			for _, folder := range []string{"/src", "/dst"} {
-				ask(t, "MKCOL", at+folder, "")
-				store(t, tree.Tree, folder+"/f", folder)
+			for _, directory := range []string{"/src", "/dst"} {
+				ask(t, "MKCOL", at+directory, "")
+				store(t, tree.Tree, directory+"/f", directory)
 			}
 			tree.n.Store(n + 1)
 			wantStatus, want, names := 503, "/dst", 2

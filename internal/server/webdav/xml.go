@@ -91,8 +91,8 @@ func dav(local string, inner ...string) string {
 	return "<D:" + local + ">" + strings.Join(inner, "") + "</D:" + local + ">"
 }
 
-func href(name string, folder bool) string {
-	if folder && name != "/" {
+func href(name string, directory bool) string {
+	if directory && name != "/" {
 		name += "/"
 	}
 	return dav("href", escape((&url.URL{Path: name}).EscapedPath()))

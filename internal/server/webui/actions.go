@@ -24,8 +24,8 @@ import (
 type Doer interface {
 	Submit(ctx context.Context, spec api.JobSpec, report api.Progress) (protocol.CID, error)
 	Cancel(ctx context.Context, job protocol.CID) error
-	// Files lists a folder of the shared tree, including the holders of each file.
-	Files(ctx context.Context, folder string) ([]api.FileInfo, error)
+	// Files lists a directory of the shared tree, including the holders of each file.
+	Files(ctx context.Context, directory string) ([]api.FileInfo, error)
 	// Store writes a file to the shared tree.
 	Store(ctx context.Context, file string, r io.Reader) error
 	// Find looks up a file in the shared tree, and Fetch writes its content to w.
@@ -36,7 +36,7 @@ type Doer interface {
 const (
 	// maxRequest limits the size of a job submitted from the page.
 	maxRequest = 64 << 10
-	// maxFiles limits the entries in a folder listing.
+	// maxFiles limits the entries in a directory listing.
 	maxFiles = 2000
 )
 

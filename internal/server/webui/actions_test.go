@@ -35,8 +35,8 @@ func (d *doer) Cancel(_ context.Context, id protocol.CID) error {
 	return nil
 }
 
-func (d *doer) Files(_ context.Context, folder string) ([]node.FileInfo, error) {
-	if folder != "/" {
+func (d *doer) Files(_ context.Context, directory string) ([]node.FileInfo, error) {
+	if directory != "/" {
 		return nil, errors.New("no such folder")
 	}
 	return []node.FileInfo{{Path: "/" + hostile[1], Kind: node.KindFile, CopiesWanted: 3}}, nil

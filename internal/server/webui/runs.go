@@ -19,11 +19,11 @@ const (
 
 // Values of Run.How.
 const (
-	howDone   = "done"
-	howFailed = "failed"
-	howLost   = "lost"  // its node died or gave it up, so another node runs it
-	howSpare  = "spare" // another node finished first, or the job ended
-	howRuns   = "running"
+	howDone      = "done"
+	howFailed    = "failed"
+	howLost      = "lost"  // its node died or gave it up, so another node runs it
+	howRedundant = "spare" // another node finished first, or the job ended
+	howRuns      = "running"
 )
 
 // Run is one execution of a task on a node. Times are Unix milliseconds.
@@ -90,7 +90,7 @@ func (r *runs) update(e api.Explanation) {
 			last, over = end.UnixMilli(), true
 		}
 		if over && from <= last {
-			r.addBroken(started, at, last, howSpare)
+			r.addBroken(started, at, last, howRedundant)
 			continue
 		}
 		if e.Job.State.Ended() {
@@ -121,7 +121,7 @@ func (r *runs) event(started map[assignment]int64, v api.StoryEvent, task string
 	case protocol.EventLost:
 		r.addBroken(started, who, at, howLost)
 	case protocol.EventReleased:
-		r.addBroken(started, who, at, howSpare)
+		r.addBroken(started, who, at, howRedundant)
 	case protocol.EventStolen: // usually from a queue
 		if len(v.Peers) > 0 {
 			delete(started, assignment{task, v.Peers[0]})
@@ -163,7 +163,7 @@ func (r *runs) add(run Run) {
 
 // since returns a copy of the finished runs after the first n ever recorded, and the total ever
 // recorded. The slice is never nil, so that it encodes as [] rather than null.
-func (r *runs) since(n int) (news []Run, heard int) {
+func (r *runs) since(n int) (news []Run, total int) {
 	from := min(max(n-r.dropped, 0), len(r.ended))
 	return append([]Run{}, r.ended[from:]...), r.dropped + len(r.ended)
 }

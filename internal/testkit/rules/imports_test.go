@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// layers lists the folders of the module from the lowest layer to the highest. A package belongs to
-// the longest folder that contains it. It may import its own layer and lower ones.
+// layers lists the directories of the module from the lowest layer to the highest. A package belongs to
+// the longest directory that contains it. It may import its own layer and lower ones.
 var layers = [][]string{
 	{
 		"protocol", "python", "internal/sys", "internal/base/iofs", "internal/base/tailproof", "internal/base/quantity",
@@ -28,10 +28,10 @@ var layers = [][]string{
 // layerOf returns the index of a package's layer, or -1 if it has none.
 func layerOf(dir string) int {
 	layer, longest := -1, 0
-	for i, folders := range layers {
-		for _, folder := range folders {
-			if under(dir, folder) && len(folder) > longest {
-				layer, longest = i, len(folder)
+	for i, directories := range layers {
+		for _, directory := range directories {
+			if under(dir, directory) && len(directory) > longest {
+				layer, longest = i, len(directory)
 			}
 		}
 	}

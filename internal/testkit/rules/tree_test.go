@@ -46,7 +46,7 @@ func (s source) at(n ast.Node) token.Position {
 }
 
 // alone reports whether the file is a standalone program that a build constraint excludes from its
-// folder's package.
+// directory's package.
 func (s source) alone() bool {
 	for _, line := range strings.Split(s.text, "\n") {
 		if strings.HasPrefix(line, "package ") {
@@ -103,7 +103,7 @@ func tracked(t *testing.T) map[string]bool {
 }
 
 // files returns the tracked files that have one of the extensions, relative to the root. It skips
-// hidden folders, test data and other modules.
+// hidden directories, test data and other modules.
 func files(t *testing.T, extensions ...string) []string {
 	t.Helper()
 	var out []string
@@ -137,7 +137,7 @@ func files(t *testing.T, extensions ...string) []string {
 	return out
 }
 
-// foreign reports whether a folder is outside the module's packages.
+// foreign reports whether a directory is outside the module's packages.
 func foreign(name, base string) bool {
 	if strings.HasPrefix(base, ".") || strings.HasPrefix(base, "_") || base == "testdata" {
 		return true

@@ -80,8 +80,8 @@ func (t *trial) submitAttached(submitter *cluster.Member) (protocol.CID, error) 
 	stderr, err := cmd.StderrPipe()
 	t.Must(err)
 	t.Must(cmd.Start())
-	var said []string
-	for lines := bufio.NewScanner(stderr); lines.Scan(); said = append(said, lines.Text()) {
+	var printed []string
+	for lines := bufio.NewScanner(stderr); lines.Scan(); printed = append(printed, lines.Text()) {
 		if strings.Contains(lines.Text(), safeNotice) {
 			jobs, err := submitter.Client.Jobs(ctx)
 			if t.Must(err); len(jobs) != 1 {
@@ -90,7 +90,7 @@ func (t *trial) submitAttached(submitter *cluster.Member) (protocol.CID, error) 
 			return jobs[0].Job, os.WriteFile(gate, nil, 0o600)
 		}
 	}
-	return "", fmt.Errorf("meshnode run did not say %q, only %q", safeNotice, said)
+	return "", fmt.Errorf("meshnode run did not say %q, only %q", safeNotice, printed)
 }
 
 // probe submits a job of one task at a node, and waits for it to end. It returns the seconds until the

@@ -122,7 +122,7 @@ func readHead(path string, n int64) []byte {
 	return head
 }
 
-// countLinks counts the symbolic links in local and shared input folders. Jobs skip them: a link's
+// countLinks counts the symbolic links in local and shared input directories. Jobs skip them: a link's
 // target is either read under its own name or is outside the input.
 func countLinks(ctx context.Context, tree node.Lister, inputs []string) int {
 	n := 0

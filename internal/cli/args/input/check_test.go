@@ -33,7 +33,7 @@ func TestParseProgram(t *testing.T) {
 	}
 }
 
-// TestCheckEncoding checks that UTF-16 text is rejected, including inside folders.
+// TestCheckEncoding checks that UTF-16 text is rejected, including inside directories.
 func TestCheckEncoding(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string) {

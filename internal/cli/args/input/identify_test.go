@@ -11,7 +11,7 @@ import (
 	"github.com/meshnode/meshnode/storage"
 )
 
-// TestNameInError checks that a failure is traced to the right file in a folder.
+// TestNameInError checks that a failure is traced to the right file in a directory.
 func TestNameInError(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{"one", "two", "three"} {

@@ -84,12 +84,12 @@ func Simplify(err error) error {
 	return cause.Reword(err, at.Path+": "+why)
 }
 
-// HintMissingParent adds a hint to err if the parent folder of dst is missing.
+// HintMissingParent adds a hint to err if the parent directory of dst is missing.
 func HintMissingParent(err error, dst string) error {
-	folder := path.Dir(path.Clean("/" + strings.TrimPrefix(dst, api.TreePrefix)))
+	directory := path.Dir(path.Clean("/" + strings.TrimPrefix(dst, api.TreePrefix)))
 	var at *fs.PathError
-	if !errors.Is(err, fs.ErrNotExist) || !errors.As(err, &at) || at.Path != folder {
+	if !errors.Is(err, fs.ErrNotExist) || !errors.As(err, &at) || at.Path != directory {
 		return err
 	}
-	return clierr.WithHint(Simplify(err), "create the folder first: meshnode fs mkdir -p "+render.ShellQuote(folder))
+	return clierr.WithHint(Simplify(err), "create the folder first: meshnode fs mkdir -p "+render.ShellQuote(directory))
 }

@@ -41,7 +41,7 @@ func missingFile(p *plan.Plan, x *outcome) string {
 	if hint := unsentArgument(p, x.job, x.stderr); hint != "" {
 		return hint
 	}
-	lies := func(name string) bool {
+	wasSent := func(name string) bool {
 		_, sent := x.job.Packed.Input(path.Join(x.job.Shell.Dir, name))
 		return sent
 	}
@@ -49,7 +49,7 @@ func missingFile(p *plan.Plan, x *outcome) string {
 		name := strings.TrimPrefix(word, "./")
 		switch missing := name != "" && advice.Mentions(x.stderr, name); {
 		case !missing || !advice.IsLocalFile(name):
-		case !lies(name):
+		case !wasSent(name):
 			call := ""
 			if x.end.Exit == advice.ExitNoCommand && word == name && !strings.Contains(name, "/") {
 				call = ", and call it ./" + name

@@ -10,8 +10,8 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
 
-// TestReturnedFolder checks that a returned folder arrives with its contents.
-func TestReturnedFolder(t *testing.T) {
+// TestReturnedDirectory checks that a returned directory arrives with its contents.
+func TestReturnedDirectory(t *testing.T) {
 	r := &reportReader{files: &receive.Receiver{Dir: t.TempDir()}}
 	long := "out/" + strings.Repeat("n", 255) // the maximum name length
 	for _, f := range []shellcmd.File{

@@ -1,4 +1,4 @@
-// Package result writes a job's result to standard output, a file, a folder of parts or the shared
+// Package result writes a job's result to standard output, a file, a directory of parts or the shared
 // tree. It also handles partial results and the reports of meshnode each.
 //
 // An [Output] is safe for concurrent use once it is configured. [LostEffects] is not.
@@ -23,10 +23,10 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// Output is the destination of a job's result: standard output, a file, or a new folder of parts.
+// Output is the destination of a job's result: standard output, a file, or a new directory of parts.
 type Output struct {
 	Path    string // "" for standard output
-	Parts   bool   // write a folder of part-00000, ...
+	Parts   bool   // write a directory of part-00000, ...
 	Partial bool   // accept the finished tasks of a failed or cancelled job
 	Files   string // directory for the files that commands of each returned; "" discards them
 	Force   bool   // those files replace existing ones
@@ -34,7 +34,7 @@ type Output struct {
 	Leftovers bool
 }
 
-// PartsIfSlash treats a path that ends in "/" as a new folder of parts.
+// PartsIfSlash treats a path that ends in "/" as a new directory of parts.
 func (o *Output) PartsIfSlash() {
 	if path, slash := strings.CutSuffix(o.Path, "/"); slash && path != "" {
 		o.Path, o.Parts = path, true

@@ -63,7 +63,7 @@ func endedText(st api.JobStatus) string {
 // openFunc returns the writer for the output of a task or command. It ends the previous one.
 type openFunc func(index int) (io.Writer, error)
 
-// writePieces calls write to fill the destination: with one file for each piece if it is a folder of parts,
+// writePieces calls write to fill the destination: with one file for each piece if it is a directory of parts,
 // and otherwise with one piece after another.
 func (o Output) writePieces(stdout io.Writer, write func(openFunc) error) error {
 	concat := func(w io.Writer) error { return write(func(int) (io.Writer, error) { return w, nil }) }
@@ -73,7 +73,7 @@ func (o Output) writePieces(stdout io.Writer, write func(openFunc) error) error 
 	case !o.Parts:
 		return WriteFile(o.Path, concat)
 	}
-	return makeFolder(o.Path, func(dir string) error {
+	return makeDir(o.Path, func(dir string) error {
 		var last *os.File
 		closeLast := func() error {
 			if last == nil {
@@ -91,8 +91,8 @@ func (o Output) writePieces(stdout io.Writer, write func(openFunc) error) error 
 	})
 }
 
-// makeFolder creates a directory atomically with the contents that fill writes.
-func makeFolder(path string, fill func(dir string) error) error {
+// makeDir creates a directory atomically with the contents that fill writes.
+func makeDir(path string, fill func(dir string) error) error {
 	dir, err := os.MkdirTemp(filepath.Dir(path), ".meshnode-result-")
 	if err != nil {
 		return err

@@ -55,12 +55,12 @@ func failureReasons(ctx context.Context, c *localapi.Client, job protocol.CID) (
 	var why []string
 	named := map[string]bool{} // a task may have run twice
 	err := c.Logs(ctx, job, func(e api.LogEntry) error {
-		_, told, found := strings.Cut("\n"+e.Log, "\n"+protocol.SkippedMark)
+		_, afterMark, found := strings.Cut("\n"+e.Log, "\n"+protocol.SkippedMark)
 		if !found || named[e.Task] || len(why) == maxReasons {
 			return nil
 		}
 		named[e.Task] = true
-		line, _, _ := strings.Cut(told, "\n")
+		line, _, _ := strings.Cut(afterMark, "\n")
 		why = append(why, line)
 		return nil
 	})

@@ -52,8 +52,8 @@ func run(ctx context.Context, args ...string) (string, error) {
 	cmd.WaitDelay = time.Second // a killed sudo may leave its command behind
 	cmd.Stderr = &stderr        // sudo asks for its password on the terminal itself
 	out, err := cmd.Output()
-	if said := strings.TrimSpace(stderr.String()); err != nil && said != "" {
-		err = errors.New(said)
+	if message := strings.TrimSpace(stderr.String()); err != nil && message != "" {
+		err = errors.New(message)
 	}
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", strings.Join(args, " "), err)

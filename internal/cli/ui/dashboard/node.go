@@ -41,8 +41,8 @@ func (s *readOnlyNode) Checkup(ctx context.Context) ([]api.Finding, error) {
 // writableNode also lets the page make changes.
 type writableNode struct{ readOnlyNode }
 
-func (d *writableNode) Files(ctx context.Context, folder string) ([]api.FileInfo, error) {
-	return d.Tree().ListHolders(ctx, folder)
+func (d *writableNode) Files(ctx context.Context, directory string) ([]api.FileInfo, error) {
+	return d.Tree().ListHolders(ctx, directory)
 }
 
 func (d *writableNode) Find(ctx context.Context, file string) (api.FileInfo, error) {

@@ -9,15 +9,15 @@ import (
 
 // The routes of content by CID.
 var (
-	// Add imports the local file or folder `{"path", "keep", "copies", "spread"}`. It reports
+	// Add imports the local file or directory `{"path", "keep", "copies", "spread"}`. It reports
 	// `{"done", "total"}` bytes, and returns the added content. Without `keep`, the content stays until
 	// it is unpinned.
 	Add = transfer[Import, api.Added]("POST /v1/add")
 	// Cat returns the file.
 	Cat = raw[protocol.CID]("GET /v1/files/{cid}")
-	// Size returns the `{"bytes"}` of the file, or of all files in the folder.
+	// Size returns the `{"bytes"}` of the file, or of all files in the directory.
 	Size = call[protocol.CID, SizeReply]("GET /v1/files/{cid}/size")
-	// Get writes the file or folder to the new local `{"path"}`, and reports `{"done", "total"}` bytes.
+	// Get writes the file or directory to the new local `{"path"}`, and reports `{"done", "total"}` bytes.
 	Get = transfer[Export, None]("POST /v1/files/{cid}/get")
 	// ExportCAR returns a CAR file with all blocks.
 	ExportCAR = raw[protocol.CID]("GET /v1/files/{cid}/car")
@@ -31,9 +31,9 @@ var (
 	// Identify takes `{"paths"}`, a list of local paths in base64. For each, it returns the
 	// `"DEVICE:INODE"` of the file that the node finds there, or `""` if it can read none.
 	Identify = call[Paths, []string]("POST /v1/local/identify")
-	// Copies takes local files as a tar file, and reports the `{"path"}` of a folder in which the node
-	// has unpacked them. It stays open, and the folder is removed when it ends.
-	Copies = watch[Content, Folder, None]("POST /v1/local/copies")
+	// Copies takes local files as a tar file, and reports the `{"path"}` of a directory in which the node
+	// has unpacked them. It stays open, and the directory is removed when it ends.
+	Copies = watch[Content, Directory, None]("POST /v1/local/copies")
 	// ExportFileSet returns a stored directory as a tar file.
 	ExportFileSet = raw[protocol.CID]("GET /v1/filesets/{cid}")
 )
@@ -86,7 +86,7 @@ var (
 var Block = raw[BlockRequest]("GET /ipfs/{cid}")
 
 type (
-	// Import names a local file or folder to store.
+	// Import names a local file or directory to store.
 	Import struct {
 		Path   string        `json:"path"`
 		Keep   time.Duration `json:"keep,omitempty"` // zero means forever
@@ -102,8 +102,8 @@ type (
 	Paths struct {
 		Paths [][]byte `json:"paths"`
 	}
-	// Folder names a local folder.
-	Folder struct {
+	// Directory names a local directory.
+	Directory struct {
 		Path string `json:"path"`
 	}
 	// Content is a request that has only a raw body.

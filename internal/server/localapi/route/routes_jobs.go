@@ -29,7 +29,7 @@ var (
 	Result = raw[protocol.CID]("GET /v1/jobs/{cid}/result")
 	// Parts returns the CIDs of the files that the result concatenates, in order.
 	Parts = call[protocol.CID, []protocol.CID]("GET /v1/jobs/{cid}/parts")
-	// ResultParts writes each part of the result to a file in the new local folder `{"path"}`, and
+	// ResultParts writes each part of the result to a file in the new local directory `{"path"}`, and
 	// returns `{"provisional"}`.
 	ResultParts = call[Export, PartsReply]("POST /v1/jobs/{cid}/parts")
 	// Logs reports each task run with its standard error.

@@ -15,7 +15,7 @@ var (
 	// Stat returns the entry at `{"path", "holders", "follow"}`. With `"holders": true`, it lists the
 	// nodes that hold the file. With `"follow": true`, it follows the symbolic links in the path.
 	Stat = call[Name, api.FileInfo]("POST /v1/fs/stat")
-	// List returns the entries of the folder `{"path", "holders"}`, sorted by name.
+	// List returns the entries of the directory `{"path", "holders"}`, sorted by name.
 	List = call[Name, []api.FileInfo]("POST /v1/fs/list")
 	// Select returns the `files` that the path or pattern `{"path"}` gives to a task, by the names that
 	// the task sees, and a `warning` if it has left out symbolic links.
@@ -36,18 +36,18 @@ var (
 	// GetPath takes `{"path", "to", "all"}`, copies `path` to the local path `to`, and returns a summary.
 	// `"all": true` overwrites existing files.
 	GetPath = transfer[LocalCopy, api.Transferred]("POST /v1/fs/get")
-	// Mkdir creates the folder `{"path", "mode", "all"}`. `"all": true` also creates the parents.
+	// Mkdir creates the directory `{"path", "mode", "all"}`. `"all": true` also creates the parents.
 	Mkdir = transfer[Name, None]("POST /v1/fs/mkdir")
 	// Symlink creates the symbolic link `{"path", "to"}`.
 	Symlink = transfer[Name, None]("POST /v1/fs/symlink")
 	// Link creates the file `{"info"}`, with a `cid` that the mesh holds.
 	Link = transfer[Entry, None]("POST /v1/fs/link")
 	// NameResult takes `{"job", "path", "all"}`, and stores the job's result as a file, or with
-	// `"all": true` as a new folder of `part-00000`, and so on. It returns `{"provisional"}`.
+	// `"all": true` as a new directory of `part-00000`, and so on. It returns `{"provisional"}`.
 	NameResult = transfer[Name, PartsReply]("POST /v1/fs/result")
 	// SetAttributes changes the attributes `{"path", "mode", "mod_time"}`.
 	SetAttributes = transfer[Name, None]("POST /v1/fs/set")
-	// Remove removes `{"path", "all"}`. `"all": true` removes a folder recursively.
+	// Remove removes `{"path", "all"}`. `"all": true` removes a directory recursively.
 	Remove = transfer[Name, None]("POST /v1/fs/remove")
 	// Copy copies `{"path", "to", "new"}`. `"new": true` never replaces an existing file.
 	Copy = transfer[Name, None]("POST /v1/fs/copy")
