@@ -109,7 +109,7 @@ func (o Output) Fetch(ctx context.Context, c *localapi.Client, job protocol.CID,
 		return clierr.WithHint(errors.New("only jobs of submit and each return files"), "remove --files")
 	case o.Leftovers:
 		return o.withReceiver(ctx, c, stderr, func(files *receive.Receiver) error { return fetchLeftovers(ctx, c, job, files, stderr) })
-	case st.Commands && (Available(st) || o.takesPartial(st) || o.takesReady(st)):
+	case st.Commands && o.takesCommands(st):
 		return o.collectCommands(ctx, c, st, stdout, stderr)
 	case o.takesPartial(st):
 		return o.collectPartial(ctx, c, st, stdout, stderr)
@@ -119,6 +119,11 @@ func (o Output) Fetch(ctx context.Context, c *localapi.Client, job protocol.CID,
 		err = SkippedTasks(ctx, c, st)
 	}
 	return err
+}
+
+// takesCommands reports whether a job of commands has anything that the output takes.
+func (o Output) takesCommands(st api.JobStatus) bool {
+	return Available(st) || o.takesPartial(st) || o.takesReady(st)
 }
 
 // takesReady reports whether the output takes the finished commands of a running job. A file that
