@@ -190,7 +190,7 @@ class TestTasks(RayTest):
             stack.enter_context(mock.patch.object(ray._shared_slots, "_STUCK_SECONDS", 0.1))
             stack.enter_context(mock.patch.object(ray._resources, "peers", return_value=outdated))
             open_extra_worker = stack.enter_context(
-                mock.patch.object(ray._teams.WorkerPools, "open_extra_worker", side_effect=OSError)
+                mock.patch.object(ray._pools.WorkerPools, "open_extra_worker", side_effect=OSError)
             )
             self.assertEqual(len(set(ray.get([large.remote(pause), large.remote(pause)]))), 1)
         open_extra_worker.assert_not_called()
