@@ -12,15 +12,16 @@ import (
 // a short gap between two tasks.
 const idleDelay = time.Second
 
-// whyIdle returns the reason that none of the job's tasks is running, or "". Only the active
+// whyIdle returns the reason that none of the job's tasks is running and its cause, or "". Only the active
 // coordinator knows it. The others return "", "", so that users never see conflicting reasons.
 func (s *Steward) whyIdle(now time.Time) (string, protocol.Cause) {
 	switch quiet := now.Sub(s.ran) >= idleDelay && now.Sub(s.since) >= idleDelay; {
 	case !s.acting || s.plan.Ended() != nil:
 		return "", ""
-	case s.waiting != "" && s.lacksNode():
-		return s.waiting, protocol.CauseNoNode
 	case s.waiting != "":
+		if next := s.plan.Ready(1, s.plan.closed); len(next) > 0 && len(s.capable(next[0].Stage)) == 0 {
+			return s.waiting, protocol.CauseNoNode
+		}
 		return s.waiting, protocol.CauseOther
 	case !quiet:
 		return "", ""
@@ -53,10 +54,4 @@ func (s *Steward) whyIdle(now time.Time) (string, protocol.Cause) {
 		return "queued; " + reasons, protocol.CauseOther
 	}
 	return fmt.Sprintf("no live node accepts tasks of stage %q now: %s", stage.Name, reasons), protocol.CauseNoNode
-}
-
-// lacksNode reports whether no node can run the job's next task.
-func (s *Steward) lacksNode() bool {
-	keys := s.plan.Ready(1, s.plan.closed)
-	return len(keys) > 0 && len(s.capable(keys[0].Stage)) == 0
 }

@@ -114,6 +114,13 @@ func TestFailures(t *testing.T) {
 			if err != nil || st.State != protocol.StateFailed {
 				t.Fatalf("the job ended %+v, %v", st, err)
 			}
+			cause, status := protocol.CauseOther, map[string]int{"exit": 3, "reduce": 9}[name]
+			if status != 0 {
+				cause = protocol.CauseExit
+			}
+			if st.Cause != cause || st.ExitStatus != status {
+				t.Errorf("the cause is %q with status %d, want %q and %d", st.Cause, st.ExitStatus, cause, status)
+			}
 			for _, want := range c.wants {
 				if !strings.Contains(st.Error, want) {
 					t.Errorf("the error %q does not contain %q", st.Error, want)
@@ -155,6 +162,10 @@ func TestRefusals(t *testing.T) {
 			_, err := net.Node(0).Submit(ctx, c.spec, nil)
 			if !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.says) {
 				t.Fatalf("got %v, want %v containing %s", err, c.want, c.says)
+			}
+			lacks := map[string][]protocol.Lack{"exec not allowed": {protocol.LackExec}, "unknown function": {protocol.LackFunction}}
+			if got := protocol.LacksOf(err); !slices.Equal(got, lacks[name]) {
+				t.Errorf("the nodes lack %q, want %q", got, lacks[name])
 			}
 		})
 	}

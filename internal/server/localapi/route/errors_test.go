@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // TestPathErrorKeepsItsReason checks the part of an error that commands print after the path.
@@ -48,5 +49,13 @@ func TestErrorsKeepTheirIdentity(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestErrorKeepsWhatNodesLack(t *testing.T) {
+	lacks := []protocol.Lack{protocol.LackGPU, protocol.LackLabel}
+	body, _ := EncodeError(t.Context(), protocol.WithLacks(api.ErrNoCapableNode, lacks...))
+	if got := body.Decode(); !errors.Is(got, api.ErrNoCapableNode) || !slices.Equal(protocol.LacksOf(got), lacks) {
+		t.Errorf("%q arrives with %q, want %q", got, protocol.LacksOf(got), lacks)
 	}
 }

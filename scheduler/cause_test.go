@@ -1,0 +1,43 @@
+package scheduler
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+func TestWaitingJobHasCause(t *testing.T) {
+	s, now := aloneCoordinator(3, simManifest(1, 0, false))
+	nodes := slices.Clone(s.nodes)
+	for i := range nodes {
+		nodes[i].NoWork = true
+	}
+	s.SetNodes(now, nodes)
+	s.Begin(now)
+	now = now.Add(2 * idleDelay)
+	s.Tick(now)
+	if st := s.State(now); st.Cause != protocol.CauseNoNode {
+		t.Errorf("the job waits with %q and the cause %q, want %q", st.Waiting, st.Cause, protocol.CauseNoNode)
+	}
+	if got := Lacks(nodes, s.plan.Manifest); !slices.Equal(got, []protocol.Lack{protocol.LackWorkRole}) {
+		t.Errorf("the nodes lack %q, want only the work role", got)
+	}
+}
+
+func TestFailedDependencyIsCause(t *testing.T) {
+	dependency := protocol.NewCID(protocol.CodecDagCBOR, []byte("failed"))
+	s, now := dependentCoordinator(dependency)
+	s.Begin(now)
+	if st := s.State(now); st.Cause != protocol.CauseOther {
+		t.Errorf("the job waits with %q and the cause %q, want %q", st.Waiting, st.Cause, protocol.CauseOther)
+	}
+	s.plan.After.Observe(dependency, &protocol.JobState{State: protocol.StateFailed})
+	effects := s.Tick(now)
+	if !slices.ContainsFunc(effects, func(e Effect) bool {
+		end, ok := e.(Conclude)
+		return ok && end.Cause == protocol.CauseDependency
+	}) {
+		t.Errorf("the effects are %+v, want the job to fail because of its dependency", effects)
+	}
+}
