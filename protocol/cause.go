@@ -40,8 +40,14 @@ const (
 // maxLacks leaves room for those of later releases.
 const maxLacks = 64
 
-func lacksBounded(lacks []Lack) bool {
-	return len(lacks) <= maxLacks && !slices.ContainsFunc(lacks, func(l Lack) bool { return len(l) > MaxName })
+// Unmet lists what the nodes lack for a job that is refused.
+type Unmet struct {
+	Lacks []Lack `cbor:"1,keyasint"`
+}
+
+func (u *Unmet) bounded() bool {
+	tooLong := func(l Lack) bool { return len(l) > MaxName }
+	return u == nil || len(u.Lacks) <= maxLacks && !slices.ContainsFunc(u.Lacks, tooLong)
 }
 
 // WithLacks returns an error with the text and the chain of err, which also says what the nodes lack.

@@ -140,13 +140,13 @@ type SubmitAnswer struct {
 	Copies int `cbor:"4,keyasint,omitempty"`
 	// NoCapableNode means that the job was refused because no node can run it. Earlier releases omit it.
 	NoCapableNode bool `cbor:"5,keyasint,omitempty"`
-	// Lacks then says what the nodes lack. Earlier releases omit it.
-	Lacks []Lack `cbor:"6,keyasint,omitempty"`
+	// Unmet then says what the nodes lack. Earlier releases omit it.
+	Unmet *Unmet `cbor:"6,keyasint,omitempty"`
 }
 
 // Bounded implements Answer.
 func (a SubmitAnswer) Bounded() bool {
-	return a.Copies >= 0 && a.Copies <= MaxCopies && lacksBounded(a.Lacks)
+	return a.Copies >= 0 && a.Copies <= MaxCopies && a.Unmet.bounded()
 }
 
 // Commit tells a coordinator that the job is about to run. The coordinator stores the manifest and

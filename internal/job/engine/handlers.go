@@ -32,10 +32,12 @@ func (e *Engine) register(w *rpc.Wire) {
 		if err == nil {
 			copies, err = e.commit(ctx, q.Manifest, q.InputCopies)
 		}
-		return &protocol.SubmitAnswer{
-			Answerer: e.Replicas.Room(), Copies: copies,
-			NoCapableNode: errors.Is(err, api.ErrNoCapableNode), Lacks: protocol.LacksOf(err),
-		}, err
+		answer := &protocol.SubmitAnswer{Answerer: e.Replicas.Room(), Copies: copies}
+		if errors.Is(err, api.ErrNoCapableNode) {
+			answer.NoCapableNode = true
+			answer.Unmet = &protocol.Unmet{Lacks: protocol.LacksOf(err)}
+		}
+		return answer, err
 	})
 	rpc.Handle(w, protocol.CommitCall, func(ctx context.Context, _ peer.ID, q *protocol.Commit) (*protocol.PlainAnswer, error) {
 		err := replica.ErrDraining

@@ -161,7 +161,11 @@ func noCapableNode(a *protocol.SubmitAnswer) error {
 	if !a.NoCapableNode && !worded {
 		return nil
 	}
-	return protocol.WithLacks(fmt.Errorf("%w: %s", api.ErrNoCapableNode, why), a.Lacks...)
+	err := fmt.Errorf("%w: %s", api.ErrNoCapableNode, why)
+	if a.Unmet == nil {
+		return err
+	}
+	return protocol.WithLacks(err, a.Unmet.Lacks...)
 }
 
 // placementKey returns the key that ranks the nodes for a job's inputs. The same input goes to the same
