@@ -21,7 +21,8 @@ func (s *JobState) bounded() bool {
 
 func (s *JobState) stringsBounded() bool {
 	names := len(s.Name) <= MaxName && len(s.Mode) <= MaxName && len(s.Region) <= MaxRegion
-	return names && len(s.Error) <= MaxText && len(s.Waiting) <= MaxText
+	reasons := len(s.Error) <= MaxText && len(s.Waiting) <= MaxText && len(s.Cause) <= MaxName
+	return names && reasons
 }
 
 func (s *JobState) countsBounded() bool {

@@ -48,17 +48,17 @@ func (j *judge) failure(now time.Time) []Effect {
 	}
 	for _, k := range j.plan.Ledger.facts.failedTasks() {
 		if r, _ := j.plan.Result(k); r == "" {
-			if text := j.verdict(k); text != "" {
-				return []Effect{Conclude{Job: j.plan.Job, Text: text}}
+			if failure := j.verdict(k); failure != nil {
+				return []Effect{j.plan.failedBy(k, failure)}
 			}
 		}
 	}
 	return nil
 }
 
-// verdict returns the reason that task k fails the job, or "". A failure is attributed to the
+// verdict returns the run with which task k fails the job, or nil. A failure is attributed to the
 // program once two nodes have seen it, or the only node that can run the task.
-func (j *judge) verdict(k protocol.Key) string {
+func (j *judge) verdict(k protocol.Key) *protocol.Fact {
 	failures := j.plan.Ledger.Failures(k)
 	if digest, known := j.plan.InputsDigest(k); known { // failures on other inputs prove nothing
 		failures = slices.DeleteFunc(failures, func(f *protocol.Fact) bool { return f.Run.Inputs != digest })
@@ -69,7 +69,7 @@ func (j *judge) verdict(k protocol.Key) string {
 	for _, f := range failures {
 		if f.Run.Memory > 0 { // the next run reserves more
 			if outOfMemory++; outOfMemory > maxMemoryRetries {
-				return j.plan.failureMessage(k, f)
+				return f
 			}
 			continue
 		}
@@ -87,13 +87,13 @@ func (j *judge) verdict(k protocol.Key) string {
 		}
 		seen[evidence][f.By] = true
 		if len(seen[evidence]) >= min(2, max(1, len(j.plan.votes.eligible(k, j.cluster.capable(k.Stage))))) {
-			return j.plan.failureMessage(k, f)
+			return f
 		}
 	}
 	if j.retriesExhausted(k, runs, broken) {
-		return j.plan.failureMessage(k, last)
+		return last
 	}
-	return ""
+	return nil
 }
 
 // retriesExhausted reports whether a task's host failures should fail the job. The task must have

@@ -76,6 +76,7 @@ func (p *Plan) State() protocol.JobState {
 		st.State, st.Root, st.Copies = protocol.StateFinal, end.Root, end.Copies
 	case protocol.Failed:
 		st.State, st.Freed = protocol.StateFailed, end.Freed
+		st.Cause, st.ExitStatus = end.Cause, end.ExitStatus
 	case protocol.Cancelled, protocol.Removed: // a node may learn of the removal first
 		st.State = protocol.StateCancelled
 	}
@@ -136,7 +137,7 @@ func (s *Steward) State(now time.Time) protocol.JobState {
 		return st
 	}
 	st.Running, st.Queued = s.claims.held()
-	st.Waiting = s.whyIdle(now)
+	st.Waiting, st.Cause = s.whyIdle(now)
 	st.Place = s.auction.tickets.place()
 	var nodes []peer.ID
 	for k, c := range s.claims.primary.of {

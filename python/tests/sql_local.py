@@ -16,14 +16,14 @@ from meshnode._sql import content, results, task
 from meshnode._sql.engine import Engine
 from meshnode._sql.statement import Statement
 from meshnode.spark import taskcontext
+from meshnode.spark._plan import Kind
 from meshnode.spark.job import TaskFailedError
-from meshnode.spark.plan import Kind
 
 
 class Runner:
     """Stands for the runner of meshnode.spark. A CID is the index of some stored bytes."""
 
-    folder = None
+    node_directory = None
 
     def __init__(self, directory):
         self.require = {"memory": 1 << 30}

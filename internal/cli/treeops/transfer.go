@@ -20,7 +20,7 @@ import (
 )
 
 // ExpandDots expands the sources "." and ".." to their contents, as cp -r does, because they cannot
-// be names in the target folder. If the target does not exist, a single source becomes the target.
+// be names in the target directory. If the target does not exist, a single source becomes the target.
 // The expanded paths are marked in inside.
 func ExpandDots(ctx context.Context, t *localapi.Tree, args []string) (out []string, inside map[string]bool, err error) {
 	isDots := func(src string) bool { return slices.Contains([]string{".", ".."}, path.Base(filepath.ToSlash(src))) }
@@ -55,7 +55,8 @@ func ExpandDots(ctx context.Context, t *localapi.Tree, args []string) (out []str
 // Download downloads name to the local path to, or into it if it is a directory.
 func Download(ctx context.Context, t *localapi.Tree, name, to string, force bool, moved node.Progress) (node.Transferred, error) {
 	base := path.Base(path.Clean(name))
-	if info, err := os.Stat(to); err == nil && info.IsDir() && base != "/" && path.Base(name) != "." {
+	keepsName := base != "/" && path.Base(name) != "."
+	if keepsName && isLocalDir(to) {
 		to = localfile.Join(to, base)
 	}
 	if err := pathcheck.ParentExists(to); err != nil {
@@ -65,14 +66,20 @@ func Download(ctx context.Context, t *localapi.Tree, name, to string, force bool
 	if errors.Is(err, fs.ErrExist) {
 		return done, clierr.WithHint(fmt.Errorf("%s: already exists", to), "nothing was changed; --force replaces files and resumes an interrupted get")
 	}
-	if info, gone := os.Stat(to); err != nil && !errors.Is(err, node.ErrInput) && gone == nil && info.IsDir() {
+	interrupted := err != nil && !errors.Is(err, node.ErrInput)
+	if interrupted && isLocalDir(to) {
 		PrintResumeHint("get", strings.TrimSuffix(name, "/.")+"/.", to)
 	}
 	return done, err
 }
 
-// PrintResumeHint prints the command that completes a partly transferred folder. Repeating the
-// original command would nest the source inside the folder, which now exists.
+func isLocalDir(name string) bool {
+	info, err := os.Stat(name)
+	return err == nil && info.IsDir()
+}
+
+// PrintResumeHint prints the command that completes a partly transferred directory. Repeating the
+// original command would nest the source inside the directory, which now exists.
 func PrintResumeHint(command, from, to string) {
 	fmt.Fprintf(os.Stderr, "meshnode: the files transferred so far are in %s; resume with: meshnode fs %s --force %s %s\n",
 		render.Printable(to), command, render.ShellQuote(from), render.ShellQuote(to))

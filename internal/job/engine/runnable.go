@@ -69,7 +69,7 @@ func errNoQuorum(m *protocol.Manifest, nodes []scheduler.Node, stage int) error 
 	}
 	detail := fmt.Sprintf("stage %q needs %d different nodes to verify its results, but only %d can run it: %s",
 		m.Stages[stage].Name, m.Policy.Quorum(), len(nodes)-len(others), why)
-	return cause.WithDetail(api.ErrNoCapableNode, detail)
+	return protocol.WithLacks(cause.WithDetail(api.ErrNoCapableNode, detail), scheduler.Lacks(others, m, stage)...)
 }
 
 // runnableRemotely fails unless other regions can run the stages that no local node can.
@@ -81,7 +81,8 @@ func (cm *committer) runnableRemotely(ctx context.Context, m *protocol.Manifest,
 			if largest := scheduler.LargestOffer(local, needs); largest != "" {
 				why += "; " + largest
 			}
-			return cause.WithDetail(api.ErrNoCapableNode, fmt.Sprintf("stage %q: %s", m.Stages[stage].Name, why))
+			err := cause.WithDetail(api.ErrNoCapableNode, fmt.Sprintf("stage %q: %s", m.Stages[stage].Name, why))
+			return protocol.WithLacks(err, scheduler.Lacks(local, m, stage)...)
 		}
 	}
 	return nil

@@ -38,6 +38,7 @@ func (s *Service) Plan(ctx context.Context, spec api.JobSpec, progress api.Progr
 	switch err := s.Runnable(ctx, m); {
 	case errors.Is(err, api.ErrNoCapableNode):
 		p.Unable = cause.Detail(err)
+		p.Lacks = protocol.LacksOf(err)
 	case err != nil:
 		return api.Plan{}, err
 	}

@@ -107,11 +107,11 @@ class Reads:
         opened = [name for kind, name in self.stamps if kind == FILE and Input(FILE, name) not in self._named]
         opened += self.written
         unseen = (name for name in named if name.strip("./") and not any(p.startswith(name + "/") for p in opened))
-        folders = [name for name in unseen if os.path.isdir(name) and _path(name + "/x", False)]
-        for folder in folders:
-            self.add(found := Input(inputs.TREE, folder), found.stamp())
+        directories = [name for name in unseen if os.path.isdir(name) and _path(name + "/x", False)]
+        for directory in directories:
+            self.add(found := Input(inputs.TREE, directory), found.stamp())
         words = (text for text in self._texts if " " not in text)  # unlike documentation
-        for suffix in () if folders else {m[0] for word in words for m in _NATIVE_FILE.finditer(word)}:
+        for suffix in () if directories else {m[0] for word in words for m in _NATIVE_FILE.finditer(word)}:
             if not any(suffix in path for path in seen):
                 raise ValueError(f"a compiled library may have read a {suffix} file: {remedy}")
 
@@ -198,11 +198,16 @@ def _observe(kind: str, name: Any, flags: int = 0, depth: int = 2) -> None:
         for reads in (_own_calls.get() or list(_running)) if direct else ():
             reads.spawned = True
         return
-    elif not (name := _path(name, direct)) or (kind == inputs.LINK and not direct and not os.path.islink(name)):
-        return
+    else:
+        name = _path(name, direct)
+        if not name:
+            return
+        if kind == inputs.LINK and not direct and not os.path.islink(name):
+            return
     if flags & (os.O_TRUNC | os.O_EXCL | os.O_WRONLY):
         for reads in _own_calls.get():
-            reads.written.update([name] * (Input(FILE, name) not in reads.stamps))
+            if Input(FILE, name) not in reads.stamps:
+                reads.written.add(name)
     else:
         record(Input(kind, name), [f.f_code for f in stack if _is_own(f) and f.f_code.co_name != "<module>"])
 

@@ -67,10 +67,10 @@ _stat_observers: list[tuple[Callable[[Any, str], None], bool]] = []
 
 
 class Lookups:
-    """Observes this process, whose tasks run in home, below the temporary directory folder."""
+    """Observes this process, whose tasks run in home, below a temporary directory."""
 
-    def __init__(self, folder: str, home: str, mirror: str) -> None:
-        self._folder, self._home, self._mirror = (os.path.join(path, "") for path in (folder, home, mirror))
+    def __init__(self, directory: str, home: str, mirror: str) -> None:
+        self._directory, self._home, self._mirror = (os.path.join(path, "") for path in (directory, home, mirror))
         self._user = os.path.join(os.path.expanduser("~"), "")
         self._own = (*SYSTEM, *(p + "/" for p in (sys.prefix, sys.base_prefix, os.environ["MESHNODE_DIR"])))
         self.placed: set[str] = set()  # the entries of the files argument, with a slash after each directory
@@ -115,7 +115,8 @@ class Lookups:
     def _miss(self, name: str) -> None:
         if not any(name[: end + 1] in self.placed for end, character in enumerate(name) if character == "/"):
             for missed in list(collectors.values()):
-                missed.update([name] * (len(missed) < MAX_MISSED))
+                if len(missed) < MAX_MISSED:
+                    missed.add(name)
 
     def _name(self, path: Any) -> str:
         """Returns what the program would call a path, or "" if it does not concern the program."""
@@ -123,15 +124,17 @@ class Lookups:
             full = os.path.join(os.path.abspath(given := os.fsdecode(path)), "")
         except (TypeError, OSError):  # it is a descriptor, or the working directory has been removed
             return ""
-        if not given or NO_PATH.search(given) or (given.endswith(CODE) and not full.startswith(self._home)):
+        if not given or NO_PATH.search(given):
+            return ""
+        if given.endswith(CODE) and not full.startswith(self._home):
             return ""
         if full.startswith(self._home):
             return full[len(self._home) : -1] or os.curdir
         if full.startswith(self._mirror):  # next to one of the program's modules
             return full[len(self._mirror) - 1 : -1]
-        if full.startswith(self._folder + ENVIRONMENT):
+        if full.startswith(self._directory + ENVIRONMENT):
             return ""
-        if full.startswith(self._folder) or not os.path.isabs(given):
+        if full.startswith(self._directory) or not os.path.isabs(given):
             return os.path.relpath(full, self._home)
         if full.startswith((*self._own, self._user + ".")):
             return ""
@@ -148,7 +151,8 @@ def wrap_stat(observer: Callable[[Any, str], None], always: bool = False) -> Non
         if hasattr(accessor, name):
             setattr(accessor, name, wrapper)
         for functions in supports:
-            functions.update([wrapper] * (wrapper.__wrapped__ in functions))
+            if wrapper.__wrapped__ in functions:
+                functions.add(wrapper)
 
 
 class Wrapper:

@@ -32,9 +32,9 @@ from . import blob_cache, constants, fingerprints, imported, recipes, unpickling
 from .baselines import Baseline
 from .blob_store import store
 from .blobs import Blob
-from .messages import carrier_of
-from .parcels import Parcel, Writer
+from .messages import resource_reducer_for
 from .snapshots import ClassFirstError, NotNeededError, Snapshots
+from .split_pickles import SplitPickle, Writer
 from .standard import RefusedError
 from .unpickling import BUNDLE, INTRINSIC, MAIN, Bundle, Changes, Definition
 from .values import Call, Packer, Reducer, is_code
@@ -131,7 +131,9 @@ class Definitions:
         """Pickles a value for unpickling.unpack, and takes snapshots of the globals that it uses."""
         version = version or versions.current()
         writer = Writer(self._snapshots.keep)
-        packer = Packer(writer, carrier_of, self._snapshots.single_use, None, self._snapshots.reducer, writer.buffer)
+        packer = Packer(
+            writer, resource_reducer_for, self._snapshots.single_use, None, self._snapshots.reducer, writer.buffer
+        )
         blobs: list[Blob] = []
         packer.blobs = blobs if self._snapshots.keep else None
         packer.dump(value)
@@ -153,11 +155,11 @@ class Definitions:
         changes = Changes(known, {}, {}, {}, ()) if changes is not None and changes.number == known else changes
         return found.bundle._replace(changes=changes, alive=frozenset(self._snapshots.taken))
 
-    def snapshot(self, number: int) -> bytes | Parcel | None:
+    def snapshot(self, number: int) -> bytes | SplitPickle | None:
         found = self._snapshots.taken.get(number)
         return None if found is None else found.data
 
-    def snapshots(self) -> dict[int, bytes | Parcel]:
+    def snapshots(self) -> dict[int, bytes | SplitPickle]:
         """Returns all snapshots that have been taken, by number."""
         return {number: snapshot.data for number, snapshot in self._snapshots.taken.items()}
 
@@ -195,8 +197,8 @@ class Definitions:
             self._entries[name] = entry._replace(baseline=None)
         taken = self._snapshots.taken
         for number, snapshot in list(taken.items()):
-            if isinstance(snapshot.data, Parcel):
-                taken[number] = snapshot._replace(data=Parcel(b"", [], []))
+            if isinstance(snapshot.data, SplitPickle):
+                taken[number] = snapshot._replace(data=SplitPickle(b"", [], []))
         self._snapshots.held.clear()
 
     def _prepare(self, uses: tuple[str, ...], dynamic: bool, version: Version) -> _Prepared:
@@ -320,20 +322,24 @@ class Definitions:
         value, known = main[name], self._entries.get(name)
         settled = known is not None and (optional or not known.provisional)
         changed = known is not None and known.value is _OUTDATED and self._follows
-        if known is not None and settled and not changed and (known.value is value or not is_code(known.value)):
-            return known
+        if known is not None and settled and not changed:
+            redefined = known.value is not value and is_code(known.value)
+            if not redefined:
+                return known
         self._defining.add(name)
         try:
             # Workers must create related classes in the program's order, which __subclasses__ shows.
             for relative in itertools.takewhile(lambda other: other != name, _family(main, value)):
                 if relative not in self._defining and relative not in self._entries:
                     self._entry(main, relative, True)
-            replaces = self._replace or (not changed and (known is not None or is_code(value)))
+            rebinds = known is not None or is_code(value)
+            replaces = self._replace or (rebinds and not changed)
             yields = changed and (self._mutated[name] or _is_self_assigned(main, name))
             entry = self._describe(main, Definition(name, replaces, yields=yields), optional)
         finally:
             self._defining.discard(name)
-        if changed and known is not None and entry.definition.fault and not (known.definition.fault or optional):
+        keeps_earlier = changed and entry.definition.fault and not optional
+        if keeps_earlier and known is not None and not known.definition.fault:
             text = f"warning: workers keep the earlier value of {name}, because the new one cannot be sent"
             report_once(("global", name), f"{text} ({entry.definition.fault})")
             entry = _Entry(value, known.definition, known.uses)

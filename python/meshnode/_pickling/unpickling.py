@@ -121,7 +121,9 @@ class Received:
             main = vars(sys.modules[MAIN])
             for d in bundle.definitions:
                 follows = d.replaces or (bundle.changes is not None and d.name not in self.pinned)
-                if follows and d.yields and self.versions.get(d.name, d) != d and d.name in main:
+                differs = self.versions.get(d.name, d) != d
+                may_yield = d.yields and d.name in main
+                if follows and differs and may_yield:
                     follows = not self._has_changed(d.name, main[d.name])
                 if replaced := follows and self.versions.get(d.name, d) != d:
                     self._taken.clear()
@@ -203,8 +205,8 @@ class Received:
             if isinstance(data, bytes):
                 unpickler = _Unpickler(io.BytesIO(data))
             else:
-                parcel = blob_cache.fetch(data)
-                unpickler = _Unpickler(parcel.open(), buffers=parcel.buffers)
+                split = blob_cache.fetch(data)
+                unpickler = _Unpickler(split.open(), buffers=split.buffers)
             value = unpickler.load()
             memo = unpickler.memo.copy()
             self._loaded[number] = value, {i: obj for i, obj in memo.items() if type(obj) not in UNSHARED}

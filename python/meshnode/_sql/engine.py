@@ -12,9 +12,9 @@ import duckdb
 from .._client import api
 from .._system.output import report
 from ..errors import QueryError
+from ..spark._plan import Node
+from ..spark._runner import Action, Runner
 from ..spark.job import Finish, Job, TaskFailedError
-from ..spark.plan import Node
-from ..spark.runner import Action, Runner
 from . import execution, stages, task
 from .results import Rows, Target
 from .statement import Plan, Statement
@@ -66,7 +66,7 @@ class Engine:
     @contextlib.contextmanager
     def errors(self) -> Iterator[None]:
         """Directs requests to the runner's node, and reports the errors of DuckDB and of tasks as QueryError."""
-        with api.at(self.runner.folder), translated():
+        with api.at(self.runner.node_directory), translated():
             yield
 
     def _run(self, statement: Statement, plan: Plan, target: Target | None, name: str | None) -> Any:

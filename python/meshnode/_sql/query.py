@@ -8,9 +8,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from .._client import node, placement
-from ..spark import paths
+from ..spark import _paths
+from ..spark._runner import Runner
 from ..spark.conf import SparkConf
-from ..spark.runner import Runner
 from .engine import Engine
 from .results import Rows, Target
 from .statement import Statement
@@ -45,7 +45,8 @@ def sql(
     """
     if not isinstance(query, str):
         raise TypeError(f"the query must be a string, not {type(query).__name__}")
-    if not isinstance(tables or {}, Mapping) or any(isinstance(table, Query) for table in (tables or {}).values()):
+    given = tables or {}
+    if not isinstance(given, Mapping) or any(isinstance(table, Query) for table in given.values()):
         raise TypeError("tables must map names to paths, or to pandas or Arrow tables such as query.arrow() returns")
     needs = placement.check(cpus=cpus, memory=memory, require=require)
     size = None if split is None else placement.parse_size("split", split, least=1)
@@ -94,7 +95,7 @@ class Query:
         """Returns the result as a pandas.DataFrame."""
         return self._rows.relation.df()
 
-    def write(self, path: paths.Path, format: str | None = None) -> None:
+    def write(self, path: _paths.Path, format: str | None = None) -> None:
         """Runs the query, and writes its result to a local path or a mesh:// URL.
 
         The format is csv, json or parquet, and by default follows the name. A file is replaced. A path
@@ -113,7 +114,7 @@ _runners: dict[tuple[int, str, str], Runner] = {}
 
 def _runner(needs: dict[str, Any]) -> Runner:
     """Returns a runner that this process keeps, so that later queries find their workers warm."""
-    key = os.getpid(), node.folder() if node.is_running() else "", repr(needs)
+    key = os.getpid(), node.directory() if node.is_running() else "", repr(needs)
     if key not in _runners:
         _runners[key] = Runner(SparkConf(), needs)
     return _runners[key]

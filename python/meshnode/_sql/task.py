@@ -17,7 +17,7 @@ import duckdb
 from .._files.stray_files import SCRATCH
 from .._system.streams import read_pieces
 from ..errors import QueryError
-from ..spark import batches, taskcontext
+from ..spark import _batches, taskcontext
 from . import binder, content, exchange
 from .content import Content, FileSystem
 from .exchange import Column, literal, literals
@@ -93,7 +93,7 @@ def run(work: Work, *inputs: Iterable[Chunk]) -> Iterator[Any]:
 
 def route(pairs: Iterable[tuple[int, Chunk]]) -> Iterator[bytes]:
     """Is the map side of a shuffle."""
-    return (batches.record(batches.ROWS, batches.dumps([chunk]), partition) for partition, chunk in pairs)
+    return (_batches.record(_batches.ROWS, _batches.dumps([chunk]), partition) for partition, chunk in pairs)
 
 
 def files(stage: str, path: str) -> Iterator[Chunk]:
@@ -120,10 +120,10 @@ def _write(connection: duckdb.DuckDBPyConnection, work: Work, path: str, index: 
     elif not work.partitioned:
         yield from files(work.name, path) if copy(exchange.OPTIONS) else ()
     elif copy(f"{exchange.OPTIONS}, PARTITION_BY _partition"):
-        for folder in os.scandir(path):
-            for name in sorted(os.listdir(folder)):
-                partition = int(folder.name.partition("=")[2])
-                yield from ((partition, chunk) for chunk in files(work.name, f"{folder.path}/{name}"))
+        for directory in os.scandir(path):
+            for name in sorted(os.listdir(directory)):
+                partition = int(directory.name.partition("=")[2])
+                yield from ((partition, chunk) for chunk in files(work.name, f"{directory.path}/{name}"))
 
 
 def _receive(chunks: Iterable[Chunk], prefix: str) -> dict[str, list[str]]:

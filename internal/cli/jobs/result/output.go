@@ -1,4 +1,4 @@
-// Package result writes a job's result to standard output, a file, a folder of parts or the shared
+// Package result writes a job's result to standard output, a file, a directory of parts or the shared
 // tree. It also handles partial results and the reports of meshnode each.
 //
 // An [Output] is safe for concurrent use once it is configured. [LostEffects] is not.
@@ -23,10 +23,10 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// Output is the destination of a job's result: standard output, a file, or a new folder of parts.
+// Output is the destination of a job's result: standard output, a file, or a new directory of parts.
 type Output struct {
 	Path    string // "" for standard output
-	Parts   bool   // write a folder of part-00000, ...
+	Parts   bool   // write a directory of part-00000, ...
 	Partial bool   // accept the finished tasks of a failed or cancelled job
 	Files   string // directory for the files that commands of each returned; "" discards them
 	Force   bool   // those files replace existing ones
@@ -34,7 +34,7 @@ type Output struct {
 	Leftovers bool
 }
 
-// PartsIfSlash treats a path that ends in "/" as a new folder of parts.
+// PartsIfSlash treats a path that ends in "/" as a new directory of parts.
 func (o *Output) PartsIfSlash() {
 	if path, slash := strings.CutSuffix(o.Path, "/"); slash && path != "" {
 		o.Path, o.Parts = path, true
@@ -109,9 +109,9 @@ func (o Output) Fetch(ctx context.Context, c *localapi.Client, job protocol.CID,
 		return clierr.WithHint(errors.New("only jobs of submit and each return files"), "remove --files")
 	case o.Leftovers:
 		return o.withReceiver(ctx, c, stderr, func(files *receive.Receiver) error { return fetchLeftovers(ctx, c, job, files, stderr) })
-	case st.Commands && (Available(st) || o.Partial && st.State.Ended() || o.takesReady(st)):
+	case st.Commands && o.takesCommands(st):
 		return o.collectCommands(ctx, c, st, stdout, stderr)
-	case !Available(st) && o.Partial && st.State.Ended():
+	case o.takesPartial(st):
 		return o.collectPartial(ctx, c, st, stdout, stderr)
 	}
 	err = o.FetchPlain(ctx, c, job, stdout, stderr)
@@ -121,17 +121,31 @@ func (o Output) Fetch(ctx context.Context, c *localapi.Client, job protocol.CID,
 	return err
 }
 
+// takesCommands reports whether a job of commands has anything that the output takes.
+func (o Output) takesCommands(st api.JobStatus) bool {
+	return Available(st) || o.takesPartial(st) || o.takesReady(st)
+}
+
 // takesReady reports whether the output takes the finished commands of a running job. A file that
 // holds only some of them could pass for the result, so it needs Partial.
 func (o Output) takesReady(st api.JobStatus) bool {
-	return !st.State.Ended() && (st.CommandsDone > 0 || st.RetryOf.Defined()) && (o.Path == "" || o.Partial)
+	if st.State.Ended() {
+		return false
+	}
+	someDone := st.CommandsDone > 0 || st.RetryOf.Defined()
+	return someDone && (o.Path == "" || o.Partial)
+}
+
+// takesPartial reports whether the output takes what is left of a job that ended without a result.
+func (o Output) takesPartial(st api.JobStatus) bool {
+	return o.Partial && st.State.Ended() && !Available(st)
 }
 
 // needsPipe reports whether the destination is in the shared tree while the result is not a single
 // stored file.
 func (o Output) needsPipe(st api.JobStatus) bool {
 	_, inTree := o.InTree()
-	return inTree && (st.Commands || !Available(st) && o.Partial && st.State.Ended())
+	return inTree && (st.Commands || o.takesPartial(st))
 }
 
 // Available reports whether a job has a provisional or final result.

@@ -12,7 +12,8 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// WordSeparator splits a shell command into words, well enough to find file names.
+// WordSeparator splits a shell command into words, well enough to find file names. Unlike a parser, it
+// also finds those inside quotes, as in sh -c 'python3 m.py'.
 var WordSeparator = regexp.MustCompile("[\\s;|&()<>'\"`]+")
 
 // Exit statuses of shell commands.
@@ -22,30 +23,32 @@ const (
 	ExitNoCommand     = 127
 )
 
-// FailedTask returns the hint for a job that failed with the given error. It extends the general hint if it
-// finds a likely cause.
-func FailedTask(spec node.JobSpec, failed, general string) string {
-	if lacksOperation(failed) {
+// FailedTask returns the hint for a failed job. It extends the general hint if it finds a likely cause.
+func FailedTask(spec node.JobSpec, st node.JobStatus, general string) string {
+	st = withCause(st)
+	if st.Cause == protocol.CauseOperation {
 		return "that node runs an older release: update meshnode there and restart it; meshnode peer ls shows each node's version"
 	}
-	if text := failedCommand(spec, failed); text != "" {
+	if text := failedCommand(spec, st); text != "" {
 		return text + "; " + general
 	}
 	return general
 }
 
 // failedCommand returns the likely cause of a failure in a job's native commands, or "" if it finds none.
-func failedCommand(spec node.JobSpec, failed string) string {
-	status, log, ok := exitOf(failed)
-	if !ok {
+func failedCommand(spec node.JobSpec, st node.JobStatus) string {
+	if st.Cause != protocol.CauseExit {
 		return ""
 	}
+	status := st.ExitStatus
+	_, log, _ := strings.Cut(st.Error, "\n") // the end of the task's log follows a message of one line
 	for _, word := range commandWords(spec) {
 		name := strings.TrimPrefix(word, "./")
 		shipped := slices.ContainsFunc(spec.Files, func(path string) bool { return filepath.Base(path) == name })
 		missing := Mentions(log, name)
+		notSearched := status == ExitNoCommand && word == name
 		switch {
-		case shipped && status == ExitNoCommand && word == name && missing:
+		case shipped && missing && notSearched:
 			return fmt.Sprintf("the shell does not search the task's directory for commands: write ./%s instead of %s", name, name)
 		case shipped && status == ExitNotExecutable && missing:
 			return fmt.Sprintf("%s is not executable: run chmod +x on it first, or name its interpreter, as in: exec:sh %s", name, name)
@@ -55,7 +58,7 @@ func failedCommand(spec node.JobSpec, failed string) string {
 				call = ", and call it ./" + name
 			}
 			return fmt.Sprintf("%s is a local file, and tasks see only the files sent with the job: add --file %s%s", name, name, call)
-		case status == exitNoMatch && (name == "grep" || name == "egrep" || name == "fgrep" || name == "zgrep"):
+		case status == exitNoMatch && slices.Contains([]string{"grep", "egrep", "fgrep", "zgrep"}, name):
 			return fmt.Sprintf("%s exits with status 1 when nothing matches, which fails the task; to allow that, write exec:%s WORD || [ $? = 1 ]", name, name)
 		}
 	}

@@ -5,10 +5,10 @@ from __future__ import annotations
 import decimal
 import re
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any, Callable
+from typing import Any, Callable
 
 from ...errors import QueryError
-from .. import unsupported
+from .. import _unsupported
 from ..rdd import RDD
 from . import _checked, _plans, _records, _schemas, _steps
 from ._casts import convert, text
@@ -17,10 +17,8 @@ from ._query import Query
 from ._relations import Relation
 from ._values import DOUBLE, LOCAL, STRING, Value, is_decimal, spark_name
 from .readwriter import DataFrameWriter
+from .session import SparkSession
 from .types import Row
-
-if TYPE_CHECKING:
-    from .session import SparkSession
 
 # show writes these characters as escapes.
 _ESCAPES = str.maketrans({"\n": "\\n", "\r": "\\r", "\t": "\\t", "\f": "\\f", "\b": "\\b", "\v": "\\v", "\a": "\\a"})
@@ -198,7 +196,7 @@ class Actions:
 
     def show(self, n: int = 20, truncate: bool | int = True, vertical: bool = False) -> None:
         if vertical:
-            unsupported.refuse("show(vertical=True)", "print the rows of take")
+            _unsupported.refuse("show(vertical=True)", "print the rows of take")
         texts = (text(a.value, pretty=True) for a in self._relation.attributes)
         rows = list(self._relation.limited(n + 1).query(self._spark, texts).rows())
         limit = 20 if truncate is True else int(truncate)

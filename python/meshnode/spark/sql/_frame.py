@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Sequence
-from typing import Any, Callable
+from typing import Any, Callable, cast
 
 from ...errors import QueryError
-from .. import unsupported
+from .. import _unsupported
 from ..rdd import RDD
 from . import _checked, _nodes, _query, _relations, _statements, _steps, _structs
 from ._actions import Actions
@@ -27,6 +27,7 @@ from ._nodes import Binding, Node, alias, call, literal
 from ._query import Query
 from ._scopes import Scope
 from ._values import STRING
+from .session import SparkSession
 from .types import Row
 
 _JOINS = {
@@ -302,12 +303,12 @@ class DataFrame(Actions):
         return DataFrame(self.sparkSession, new.but(attributes=attributes))
 
 
-unsupported.add_stubs(DataFrame, _MISSING)
+_unsupported.add_stubs(DataFrame, _MISSING)
 
 
 def over(query: Query, nullable: bool = True) -> DataFrame:
     """Returns a DataFrame with the rows of a query. nullable says whether Spark would allow nulls everywhere."""
-    return DataFrame(query.spark, _relations.source(query, nullable))
+    return DataFrame(cast(SparkSession, query.spark), _relations.source(query, nullable))
 
 
 def _note_seed(seed: Any) -> None:

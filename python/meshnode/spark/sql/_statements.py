@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import sqlglot
 from sqlglot import exp
 
 from ...errors import QueryError
-from .. import unsupported
+from .. import _unsupported
 from . import _nodes, _parser, _relations, _steps, _unchecked
 from ._casts import unify
 from ._nodes import Node
@@ -19,10 +19,8 @@ from ._query import Query
 from ._relations import Relation, attribute
 from ._rules import GENERATOR, NotCovered
 from ._scopes import Scope, has_aggregate
+from ._settings import Session
 from ._values import LONG, typed
-
-if TYPE_CHECKING:
-    from .session import SparkSession
 
 _ENDING = ("with_", "order", "limit", "offset")
 _CLAUSES = (
@@ -40,25 +38,25 @@ _CLAUSES = (
 )
 
 
-def statement(spark: SparkSession, text: str, args: Any) -> Relation:
+def statement(spark: Session, text: str, args: Any) -> Relation:
     """Implements SparkSession.sql."""
     tree = _parser.parse(text)
     if not isinstance(tree, (exp.Query, exp.Values)):
-        unsupported.refuse("statements other than queries", "use createOrReplaceTempView and df.write")
+        _unsupported.refuse("statements other than queries", "use createOrReplaceTempView and df.write")
     for placeholder, value in _parameters(tree, args):
         placeholder.meta["node"] = getattr(value, "_node", None) or _nodes.literal(value)
     try:
         return Queries(spark, {}).relation(tree, None)
     except NotCovered as e:
         if args and not isinstance(args, Mapping):
-            unsupported.refuse(f"? parameters in a query with {e.form}", "name them, as in :low")
+            _unsupported.refuse(f"? parameters in a query with {e.form}", "name them, as in :low")
         tree = sqlglot.parse_one(text, "spark")
         for placeholder, value in _parameters(tree, args):
             placeholder.replace(exp.convert(value))
         return _relations.source(_unchecked.query(spark, tree, e.form)).but(volatile=bool(tree.find(exp.Rand)))
 
 
-def expression(spark: SparkSession | None, text: str) -> Node:
+def expression(spark: Session | None, text: str) -> Node:
     """Implements expr."""
     select = _parser.parse(f"SELECT {text}\n")
     if not isinstance(select, exp.Select) or len(select.expressions) != 1 or select.args.get("from_"):
