@@ -36,6 +36,7 @@ type Detector struct {
 	IsMember, IsLocal func(peer.ID) bool
 
 	registry registry
+	holding  sync.Map // peer.ID -> the network.Stream of its last report
 
 	mu        sync.Mutex
 	duplicate api.Twin
@@ -58,12 +59,20 @@ func (d *Detector) Twin() *api.Twin {
 	return &duplicate
 }
 
-// Run reports this node's presence and learns of duplicates, until ctx is done.
+// Run reports this node's presence and learns of duplicates, until ctx is done. It does not report
+// to a member that holds the stream of the last report open; see Serve.
 func (d *Detector) Run(ctx context.Context) {
-	for wait := fastPresenceInterval; lifetime.Sleep(ctx, wait); {
+	var holding sync.WaitGroup
+	defer holding.Wait()
+	var held sync.Map // peer.ID -> struct{}
+	wake := make(chan struct{}, 1)
+	for wait := fastPresenceInterval; lifetime.Rest(ctx, wait, wake); {
 		wait = presenceInterval * time.Duration(1+d.Calm)
 		for _, p := range d.registrars() {
-			answer, err := d.sendPresence(ctx, p)
+			if _, isHeld := held.Load(p); isHeld {
+				continue
+			}
+			answer, s, err := d.sendPresence(ctx, p)
 			if err != nil {
 				d.Logger.Debug("failed to send presence", "peer", p, "err", err)
 				continue
@@ -74,8 +83,26 @@ func (d *Detector) Run(ctx context.Context) {
 			if len(answer.Others) > 0 {
 				d.noteDuplicate(answer.Others[0])
 			}
+			held.Store(p, struct{}{})
+			holding.Go(func() {
+				lasted := awaitEnd(ctx, s)
+				held.Delete(p)
+				if lasted >= fastPresenceInterval {
+					lifetime.Signal(wake)
+				}
+			})
 		}
 	}
+}
+
+// awaitEnd waits until either side ends s or ctx is done, and returns how long that took.
+func awaitEnd(ctx context.Context, s network.Stream) time.Duration {
+	began := time.Now()
+	defer func() { _ = s.Reset() }()
+	defer context.AfterFunc(ctx, func() { _ = s.Reset() })()
+	_ = s.SetDeadline(time.Time{})
+	_, _ = s.Read(make([]byte, 1)) // no data is expected
+	return time.Since(began)
 }
 
 // registrars returns the connected members whose IDs hash lowest with this node's ID.
@@ -89,16 +116,24 @@ func (d *Detector) registrars() []peer.ID {
 	return near[:min(len(near), maxRegistrars)]
 }
 
-// sendPresence reports this run to p.
-func (d *Detector) sendPresence(ctx context.Context, p peer.ID) (*presenceReply, error) {
-	var answer presenceReply
-	err := link.Exchange(ctx, d.Host, p, protocol.RollProtocol, presenceTimeout, func(s network.Stream) error {
-		return link.Ask(s, d.presence(), &answer)
-	})
-	if err == nil && (len(answer.Others) > maxBoots || slices.ContainsFunc(answer.Others, func(o presence) bool { return !o.bounded() })) {
-		err = errors.New("the answer is out of bounds")
+// sendPresence reports this run to p. Unless it fails, it leaves the stream open.
+func (d *Detector) sendPresence(ctx context.Context, p peer.ID) (*presenceReply, network.Stream, error) {
+	ctx, cancel := context.WithTimeout(network.WithNoDial(ctx, "presence"), presenceTimeout)
+	defer cancel()
+	s, err := d.Host.NewStream(ctx, p, protocol.RollProtocol)
+	if err != nil {
+		return nil, nil, err
 	}
-	return &answer, err
+	keep := context.AfterFunc(ctx, func() { _ = s.Reset() }) // every early return resets the stream
+	var answer presenceReply
+	if err := link.Ask(s, d.presence(), &answer); err != nil {
+		return nil, nil, err
+	}
+	if len(answer.Others) > maxBoots || slices.ContainsFunc(answer.Others, func(o presence) bool { return !o.bounded() }) {
+		return nil, nil, errors.New("the answer is out of bounds")
+	}
+	keep()
+	return &answer, s, nil
 }
 
 // noteDuplicate records that another node runs with this node's identity.
@@ -114,12 +149,17 @@ func (d *Detector) noteDuplicate(other presence) {
 	d.at, d.duplicate = now, other.duplicate(d.Host.ID())
 }
 
-// Serve is the stream handler for protocol.RollProtocol.
+// Serve is the stream handler for protocol.RollProtocol. If the member has only one run, Serve holds the
+// stream open, which spares that run further reports. The next report under the same identity ends the
+// stream, and so prompts the first run to report again.
 func (d *Detector) Serve(s network.Stream) {
 	defer func() { _ = s.Reset() }() // a no-op after Close
 	p := s.Conn().RemotePeer()
 	var current presence
-	if !d.IsMember(p) || s.SetDeadline(time.Now().Add(presenceTimeout)) != nil || link.ReadMessage(s, &current) != nil || !current.bounded() {
+	if !d.IsMember(p) || s.SetDeadline(time.Now().Add(presenceTimeout)) != nil {
+		return
+	}
+	if link.ReadMessage(s, &current) != nil || !current.bounded() {
 		return
 	}
 	if s.Conn().IsClosed() {
@@ -129,9 +169,18 @@ func (d *Detector) Serve(s network.Stream) {
 	if isNew {
 		d.Logger.Warn("two nodes run with the identity of one member, probably from a copied folder; notifying both", "peer", p, "name", current.Name)
 	}
-	if link.WriteMessage(s, answer) == nil {
-		_ = s.Close()
+	if previous, ok := d.holding.Swap(p, s); ok {
+		_ = previous.(network.Stream).CloseWrite()
 	}
+	defer d.holding.CompareAndDelete(p, s)
+	if link.WriteMessage(s, answer) != nil {
+		return
+	}
+	if answer.Soon {
+		_ = s.Close()
+		return
+	}
+	awaitEnd(context.Background(), s)
 }
 
 // Others returns the runs of each other member that is known to run more than once.

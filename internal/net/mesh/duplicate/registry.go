@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	// presenceInterval is how often a node sends its presence. It uses fastPresenceInterval when a
-	// member has recently heard from another run of it, which is usually just the previous run.
+	// presenceInterval is how often a node sends its presence to a member that does not hold its stream
+	// open. It uses fastPresenceInterval when a member has recently heard from another run of it, which
+	// is usually just the previous run.
 	presenceInterval     = 10 * time.Second
 	fastPresenceInterval = 2 * time.Second
 	// presenceTTL is how long a silent run is remembered.
