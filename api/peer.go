@@ -74,13 +74,33 @@ type Peer struct {
 	Paused bool `json:"paused"`
 	// LastSeen is the time of the last contact. It is nil for members of other regions.
 	LastSeen *time.Time `json:"last_seen"`
-	Conns    int        `json:"conns"`  // open connections to the member
+	Conns    int        `json:"conns"` // open connections to the member
+	Link     Link       `json:"link"`
 	Since    time.Time  `json:"since"`  // when State last changed
 	Turned   time.Time  `json:"turned"` // when the member last became, or stopped being, alive
 	// Suspected counts how often this node began to suspect the member, and Died how often the
 	// failure detector declared it dead. Both last as long as this node remembers the member.
 	Suspected int `json:"suspected"`
 	Died      int `json:"died"`
+}
+
+// LinkKind says how a connection to a member is made.
+type LinkKind string
+
+// The kinds of links.
+const (
+	LinkNone    LinkKind = "none" // there is no connection
+	LinkDirect  LinkKind = "direct"
+	LinkRelayed LinkKind = "relayed" // through another member
+	LinkProxied LinkKind = "proxied" // this node dialed it through an HTTP or SOCKS proxy
+)
+
+// Link describes this node's connection to a member.
+type Link struct {
+	Kind   LinkKind  `json:"kind"`
+	Relays []peer.ID `json:"relays,omitempty"` // nearest first, as far as this node can see
+	Proxy  string    `json:"proxy,omitempty"`  // HOST:PORT
+	Cause  string    `json:"cause,omitempty"`  // why the last dial failed, if there is no connection
 }
 
 // GPU is a member's device, and the part of it that tasks and pool workers have reserved.

@@ -181,6 +181,8 @@ const (
 	RegionProtocol = "/meshnode/region/1"
 	// ReachProtocol asks a member to dial the caller back.
 	ReachProtocol = "/meshnode/reach/1"
+	// RouteProtocol asks a member whether it can relay to another.
+	RouteProtocol = "/meshnode/route/1"
 	// RollProtocol tells a member this node's boot ID, to detect duplicate identities.
 	RollProtocol = "/meshnode/roll/1"
 	// RemovalProtocol distributes removals from the mesh.

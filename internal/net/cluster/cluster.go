@@ -42,6 +42,7 @@ type Membership interface {
 	LegacyMembers() map[peer.ID]time.Time
 	Changed() <-chan struct{}
 	Connected(peer.ID) bool
+	Link(peer.ID) api.Link
 	RoundTrip(peer.ID) time.Duration
 	While(context.Context, peer.ID) (context.Context, context.CancelFunc)
 

@@ -88,6 +88,7 @@ func (m *Mesh) connected(_ network.Network, c network.Conn) {
 		m.accepted.Add(1)
 	}
 	m.revoker.PeerConnected(p)
+	m.dialer.Connected(c)
 	if m.regions.IsForeign(p) {
 		m.bridge.PeerConnected(p)
 		return
@@ -103,8 +104,11 @@ func (m *Mesh) disconnected(n network.Network, c network.Conn) {
 	case n.Connectedness(p) == network.Connected:
 	case m.regions.IsForeign(p):
 		m.bridge.PeerDisconnected(p)
+		if m.bridge.IsLastContact(p) {
+			m.dialer.Lost(c)
+		}
 	default:
-		m.dialer.Lost(p)
+		m.dialer.Lost(c)
 	}
 }
 

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/p2p/discovery/mdns"
+	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/meshnode/meshnode/internal/net/mesh/dial"
@@ -27,6 +29,11 @@ func (m *Mesh) lookup(ctx context.Context, p peer.ID) ([]peer.AddrInfo, error) {
 		return nil, fmt.Errorf("looking for %s: %w", p, err)
 	}
 	return []peer.AddrInfo{info}, nil
+}
+
+// knownAddrs returns the addresses that p advertises, and those in the address book.
+func (m *Mesh) knownAddrs(p peer.ID) []ma.Multiaddr {
+	return slices.Concat(m.view.AddrsOf(p), m.book.Addrs(p))
 }
 
 // newMDNS starts discovery of members on the local network. It returns nil if every listen address

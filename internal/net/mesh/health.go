@@ -32,6 +32,7 @@ type Health struct {
 	// this node was too slow adds one.
 	Score    int
 	Contacts []Contact              // all other known members of the region, sorted by ID
+	Links    []PeerLink             // the connected members of all regions, sorted by ID
 	Strays   []RejectedPeer         // recently refused peers, oldest first
 	Twin     *api.Twin              // another node that runs with this node's identity, or nil
 	Twins    map[peer.ID][]api.Twin // members known to run more than once
@@ -45,6 +46,7 @@ type Contact struct {
 	Since     time.Time // when the member came up or went down
 	Version   string
 	Connected bool
+	Link      api.Link
 	// Foreign is set if the member is connected but runs another major version of the protocols.
 	Foreign bool
 	Expired bool          // its certificate has expired
@@ -67,7 +69,7 @@ func (m *Mesh) Health() Health {
 		Wanted: slices.Clone(m.cfg.Listen), Listen: m.listening(), Accepted: max(m.accepted.Load(), m.inbound()),
 		Until: m.id.Chain.Until(), Roles: m.Roles(m.id.ID), Contacts: m.contacts(time.Now()),
 		Region: m.id.Region, Others: m.regions.Infos(time.Now()), Twin: m.Twin(), Twins: m.duplicates.Others(),
-		Newcomer: m.isJoining(), Score: m.detector.HealthScore(),
+		Newcomer: m.isJoining(), Score: m.detector.HealthScore(), Links: m.links(),
 	}
 	m.mu.Lock()
 	h.Strays = slices.Clone(m.rejected)
@@ -132,6 +134,7 @@ func (m *Mesh) contacts(now time.Time) []Contact {
 		c.Failure = m.dialer.LastFailure(p)
 		_, c.Since = m.view.State(p)
 		c.Connected = m.Connected(p)
+		c.Link = m.Link(p)
 		c.Foreign = c.Connected && m.incompatible(p)
 		out = append(out, *c)
 	}

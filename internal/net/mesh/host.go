@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
 	"slices"
 	"time"
 
@@ -11,10 +12,10 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/peerstore"
 	rcmgr "github.com/libp2p/go-libp2p/p2p/host/resource-manager"
 	"github.com/libp2p/go-libp2p/p2p/net/connmgr"
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
-	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
 	"github.com/libp2p/go-libp2p/x/rate"
 	ma "github.com/multiformats/go-multiaddr"
 
@@ -22,6 +23,7 @@ import (
 	"github.com/meshnode/meshnode/internal/net/mesh/dial"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
 	"github.com/meshnode/meshnode/internal/net/mesh/nat"
+	"github.com/meshnode/meshnode/internal/net/mesh/relay"
 	"github.com/meshnode/meshnode/internal/net/tcphost"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -63,9 +65,14 @@ func newHost(cfg Config, id *auth.Identity, t *traffic, g *auth.Gate, spare *nat
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("making the host: %w", err), resources.Close())
 	}
+	gater := &dialGater{gate: g}
+	var circuits tcphost.Circuits
+	if cfg.relayOn() {
+		circuits = relay.NewTransport
+	}
 	h, err := tcphost.New(tcphost.Config{
 		Key: id.Key, Resources: resources, Conns: conns, Transport: chooseTransport(cfg, spare), Security: auth.NewAdmission(g),
-		Muxer: &muxer{sharedProcess: cfg.Calm > 0}, Gater: dialGater{g}, Relay: cfg.relayOn(), UserAgent: "meshnode/" + cfg.Version,
+		Muxer: &muxer{sharedProcess: cfg.Calm > 0}, Gater: gater, Circuits: circuits, UserAgent: "meshnode/" + cfg.Version,
 		Addrs: func(own []ma.Multiaddr) []ma.Multiaddr { return append(slices.Clip(own), extra()...) },
 		Swarm: []swarm.Option{
 			swarm.WithMetrics(t), swarm.WithDialTimeout(link.DialTimeout), swarm.WithDialTimeoutLocal(link.DialTimeout),
@@ -79,16 +86,30 @@ func newHost(cfg Config, id *auth.Identity, t *traffic, g *auth.Gate, spare *nat
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("making the host: %w", err), conns.Close(), resources.Close())
 	}
+	if cfg.relayOn() {
+		gater.addrs = h.Peerstore()
+	}
 	return h, nil
 }
 
-// dialGater blocks dials to removed members from any part of the node or of libp2p. Inbound
-// connections are checked by the admission handshake.
-type dialGater struct{ gate *auth.Gate }
+// dialGater sees every dial, from any part of the node or of libp2p, before its addresses are looked up.
+// It blocks dials to removed members, and lets the others fall back to a relay. Inbound connections are
+// checked by the admission handshake.
+type dialGater struct {
+	gate  *auth.Gate
+	addrs peerstore.AddrBook // nil if no relay is used
+}
 
 func (d dialGater) InterceptPeerDial(p peer.ID) bool {
-	return d.gate.IsRemoved == nil || !d.gate.IsRemoved(p)
+	if d.gate.IsRemoved != nil && d.gate.IsRemoved(p) {
+		return false
+	}
+	if d.addrs != nil {
+		d.addrs.AddAddr(p, link.AnyRelay, peerstore.TempAddrTTL)
+	}
+	return true
 }
+
 func (dialGater) InterceptAddrDial(peer.ID, ma.Multiaddr) bool                    { return true }
 func (dialGater) InterceptAccept(network.ConnMultiaddrs) bool                     { return true }
 func (dialGater) InterceptUpgraded(network.Conn) (bool, control.DisconnectReason) { return true, 0 }
@@ -98,13 +119,14 @@ func (dialGater) InterceptSecured(network.Direction, peer.ID, network.ConnMultia
 
 // chooseTransport returns TCP, or a testnet's replacement for it.
 func chooseTransport(cfg Config, spare *nat.SparePorts) tcphost.Transport {
-	switch {
-	case cfg.Transport != nil:
+	if cfg.Transport != nil {
 		return tcphost.Transport(cfg.Transport)
-	case cfg.natOn():
-		return nat.NewTransport(spare)
 	}
-	return tcphost.TCP(tcp.WithConnectionTimeout(link.ConnectTimeout))
+	tcp := tcphost.TCPConfig{Fallback: tcphost.ProxyFrom(os.Getenv)}
+	if cfg.natOn() {
+		tcp.Sockets = nat.NewSockets(spare)
+	}
+	return tcphost.TCP(tcp)
 }
 
 // newResources limits the resources of connections. libp2p's default limits per address (8

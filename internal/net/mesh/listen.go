@@ -6,10 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"syscall"
 
-	"github.com/libp2p/go-libp2p/core/network"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
@@ -23,9 +21,16 @@ const (
 	anyIPv6 = "/ip6/::/tcp/0"
 )
 
+// listener is the part of libp2p's swarm that opens listeners. Its method Listen is not used, because it
+// turns their errors into text.
+type listener interface {
+	AddListenAddr(ma.Multiaddr) error
+	ListenAddresses() []ma.Multiaddr
+}
+
 // listen opens the listeners. Those with port 0 share one port, so that a firewall needs one rule. It
 // is the port of the previous run if that is free, so that other members can find the node again.
-func listen(net network.Network, cfg Config, dir datadir.Dir) error {
+func listen(net listener, cfg Config, dir datadir.Dir) error {
 	var automatic []ma.Multiaddr
 	var port int // the one to save
 	for _, text := range cfg.Listen {
@@ -37,7 +42,7 @@ func listen(net network.Network, cfg Config, dir datadir.Dir) error {
 			automatic = append(automatic, addr) // it must not take a port that a later address names
 			continue
 		}
-		if err := net.Listen(addr); err != nil {
+		if err := net.AddListenAddr(addr); err != nil {
 			return listenError(addr, err)
 		}
 		port = cmp.Or(port, portOf(addr))
@@ -67,15 +72,15 @@ func listen(net network.Network, cfg Config, dir datadir.Dir) error {
 // bind listens on the host of addr, whose port is 0, and returns the port. It takes the first free one
 // of count ports that begin at preferred, so that listeners which cannot share a port still get the
 // same ones at every start. If none is free or preferred is 0, the system chooses.
-func bind(net network.Network, addr ma.Multiaddr, preferred, count int) (int, error) {
+func bind(net listener, addr ma.Multiaddr, preferred, count int) (int, error) {
 	for port := preferred; preferred != 0 && port < preferred+count; port++ {
 		tcp, err := ma.NewComponent("tcp", strconv.Itoa(port))
-		if err == nil && net.Listen(ma.Multiaddr{addr[0], *tcp}) == nil {
+		if err == nil && net.AddListenAddr(ma.Multiaddr{addr[0], *tcp}) == nil {
 			return port, nil
 		}
 	}
 	before := net.ListenAddresses()
-	if err := net.Listen(addr); err != nil {
+	if err := net.AddListenAddr(addr); err != nil {
 		return 0, err
 	}
 	for _, a := range net.ListenAddresses() {
@@ -101,8 +106,7 @@ func lastPort(dir datadir.Dir) int {
 }
 
 func listenError(addr ma.Multiaddr, err error) error {
-	// The swarm joins errors as text, so errors.Is cannot see through them.
-	if errors.Is(err, syscall.EADDRINUSE) || strings.Contains(err.Error(), syscall.EADDRINUSE.Error()) {
+	if errors.Is(err, syscall.EADDRINUSE) {
 		return fmt.Errorf("listening on %s: %w: another program, or another meshnode, has this port; "+
 			"choose another with --listen, or let the system choose with /tcp/0", addr, syscall.EADDRINUSE)
 	}

@@ -14,15 +14,19 @@ import (
 
 // Yamux grows stream windows based on its last round-trip measurement. If the path gets longer, as
 // when a laptop on a VPN leaves the office, a stream carries only 128 KiB per round trip until the
-// next measurement. But each measurement wakes two idle nodes, so only a few connections of a node
-// measure often. In a small mesh that is all of them.
+// next measurement. But each measurement costs two idle nodes three packets, so only a few connections
+// of a node measure often. In a small mesh that is all of them.
 const (
 	frequentRTTConns    = 8
-	frequentRTTInterval = 10 * time.Second
+	frequentRTTInterval = time.Minute
 	rareRTTInterval     = 10 * time.Minute
 )
 
-// muxer is libp2p's yamux with a short send queue, and adjusted intervals for round-trip measurement.
+// keepaliveInterval is how long a connection may be silent before it is tested. NATs forget an idle
+// connection after four minutes at the earliest.
+const keepaliveInterval = 2 * time.Minute
+
+// muxer is libp2p's yamux with a short send queue, and longer intervals for its own messages.
 type muxer struct {
 	sharedProcess bool // no connection measures often, because many nodes share this process
 
@@ -40,6 +44,7 @@ func (m *muxer) newYamux(c net.Conn, server bool, scope network.PeerScope) (netw
 	defer m.mu.Unlock() // yamux has no handshake, so nothing here waits for the peer
 	m.frequent = slices.DeleteFunc(m.frequent, network.MuxedConn.IsClosed)
 	t := *yamux.DefaultTransport
+	t.KeepAliveInterval = keepaliveInterval
 	if m.sharedProcess || len(m.frequent) == frequentRTTConns {
 		t.MeasureRTTInterval = rareRTTInterval
 		return t.NewConn(c, server, scope)

@@ -61,7 +61,7 @@ func TestTraversalDisabled(t *testing.T) {
 	}
 }
 
-// TestMembersDialBack checks that two nodes find each other reachable and offer to relay.
+// TestMembersDialBack checks that two nodes find each other reachable and use no relay.
 func TestMembersDialBack(t *testing.T) {
 	t.Parallel()
 	a := start(t, outsideConfig(testConfig(t)))
@@ -69,7 +69,7 @@ func TestMembersDialBack(t *testing.T) {
 	for _, r := range []*testNode{a, b} {
 		meshtest.Await(t, "reached", func() bool {
 			got := r.Reachability()
-			return got.State == nat.ReachPublic && got.Serving && len(got.Open) > 0 && len(got.Relays) == 0
+			return got.State == nat.ReachPublic && !got.Serving && len(got.Open) > 0 && len(got.Relays) == 0
 		})
 	}
 

@@ -3,12 +3,14 @@ package mesh
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/mesh/dial"
 	"github.com/meshnode/meshnode/internal/net/mesh/region"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
@@ -58,6 +60,23 @@ func (m *Mesh) FetchRegion(ctx context.Context, region string) ([]view.Member, e
 // Connected reports whether there is a connection to p.
 func (m *Mesh) Connected(p peer.ID) bool {
 	return m.host.Network().Connectedness(p) == network.Connected
+}
+
+// Link describes the connection to p, or why there is none.
+func (m *Mesh) Link(p peer.ID) api.Link { return m.dialer.Link(p) }
+
+// PeerLink is the link to a connected member.
+type PeerLink struct {
+	Peer peer.ID
+	api.Link
+}
+
+func (m *Mesh) links() []PeerLink {
+	var out []PeerLink
+	for _, p := range slices.Sorted(slices.Values(m.host.Network().Peers())) {
+		out = append(out, PeerLink{Peer: p, Link: m.Link(p)})
+	}
+	return out
 }
 
 // learnContact handles a member of this region that another region knows as a contact.

@@ -63,7 +63,7 @@ func (m *Mesh) Run(ctx context.Context) error {
 func (m *Mesh) serve(ctx context.Context) error {
 	life, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
-	if err := listen(m.host.Network(), m.cfg, m.dir); err != nil {
+	if err := listen(m.host.Network().(listener), m.cfg, m.dir); err != nil {
 		return err
 	}
 	table, err := newDHT(m.host, m.isLocal, !m.cfg.NoDHTRefresh)
@@ -92,17 +92,14 @@ func (m *Mesh) serve(ctx context.Context) error {
 		m.awaitReady, m.antiEntropy, m.maintain,
 	}
 	if m.cfg.external {
-		traversal, err := nat.New(nat.Config{
-			Host: m.host, Listeners: m.listeners, Members: m.view, IsMember: m.roster.IsMember, HasUnreachable: m.dialer.HasUnreachable,
-			Announced: m.cfg.announced(), Spares: &m.spares, Logger: m.log,
+		traversal := nat.New(nat.Config{
+			Host: m.host, Listeners: m.listeners, AddrsOf: m.knownAddrs, IsMember: m.roster.IsMember, IsForeign: m.regions.IsForeign,
+			HasUnreachable: m.dialer.HasUnreachable, Announced: m.cfg.announced(), Spares: &m.spares, Logger: m.log,
 			Traversal: m.cfg.natOn(), Relay: m.cfg.relayOn(), Loopback: m.cfg.onLoopback,
 		})
-		if err != nil {
-			return err
-		}
 		defer traversal.Close()
 		m.nat.Store(traversal)
-		children = append(children, traversal.Run)
+		children = append(children, traversal.Run, m.dialer.WatchInterfaces)
 	}
 	if m.cfg.MDNS {
 		discovery, err := newMDNS(m)

@@ -125,7 +125,7 @@ func (h *Host) dial(ctx context.Context, addr ma.Multiaddr) (manet.Conn, error) 
 // awaitRoundTrip waits until the link is open, and then for one round trip.
 func (h *Host) awaitRoundTrip(ctx context.Context, to int) error {
 	for {
-		changed, cut := h.net.changedUnless(func(l *links) bool { return !l.isCut(h.num, to) && !l.isCut(to, h.num) })
+		changed, cut := h.net.changedUnless(func(l *links) bool { return l.canDial(h.num, to) })
 		if !cut {
 			break
 		}

@@ -23,10 +23,11 @@ type links struct {
 	base   Link
 	shaped map[pair]Link // links that differ from base
 	cut    map[pair]bool
-	group  map[int]int           // partition groups, which cannot reach each other; the default is 0
-	off    map[int]bool          // unplugged hosts, all of whose links are cut
-	hung   map[int]bool          // hosts whose kernel answers but whose process is stopped
-	slow   map[int]time.Duration // the maximum random delay of a host's input
+	group  map[int]int             // partition groups, which cannot reach each other; the default is 0
+	off    map[int]bool            // unplugged hosts, all of whose links are cut
+	hung   map[int]bool            // hosts whose kernel answers but whose process is stopped
+	slow   map[int]time.Duration   // the maximum random delay of a host's input
+	allows func(from, to int) bool // the dials that firewalls let through; nil for all
 }
 
 func newLinks(base Link) *links {
@@ -39,7 +40,7 @@ func newLinks(base Link) *links {
 func (l *links) clone() *links {
 	return &links{
 		base: l.base, shaped: maps.Clone(l.shaped), cut: maps.Clone(l.cut), group: maps.Clone(l.group),
-		off: maps.Clone(l.off), hung: maps.Clone(l.hung), slow: maps.Clone(l.slow),
+		off: maps.Clone(l.off), hung: maps.Clone(l.hung), slow: maps.Clone(l.slow), allows: l.allows,
 	}
 }
 
@@ -49,6 +50,14 @@ func (l *links) isCut(from, to int) bool {
 		return false
 	}
 	return l.off[from] || l.off[to] || l.group[from] != l.group[to] || l.cut[pair{from, to}]
+}
+
+// canDial reports whether a dial gets an answer.
+func (l *links) canDial(from, to int) bool {
+	if l.isCut(from, to) || l.isCut(to, from) {
+		return false
+	}
+	return l.allows == nil || l.allows(from, to)
 }
 
 // isStopped reports whether data is held for any reason. A hung host still accepts connections,

@@ -93,6 +93,12 @@ func (n *Net) ResetLink(from, to int) {
 // Cut stops the link from one host to another, until Heal.
 func (n *Net) Cut(from, to int) { n.change(func(s *links) { s.cut[pair{from, to}] = true }) }
 
+// SetFirewall makes dials hang unless allows returns true for them. Connections carry data in both
+// directions, as through a NAT or a tunnel. allows must be safe for concurrent use, and nil allows all.
+func (n *Net) SetFirewall(allows func(from, to int) bool) {
+	n.change(func(s *links) { s.allows = allows })
+}
+
 // Partition cuts all links between hosts of two groups, and replaces an earlier
 // partition. Hosts that are in no group are with the first one.
 func (n *Net) Partition(groups ...[]int) { n.change(func(s *links) { s.partition(groups) }) }

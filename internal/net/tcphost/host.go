@@ -5,7 +5,8 @@
 // order without them. It starts the host's background services, and the host is safe for concurrent
 // use.
 //
-// [Coalesce] and [ShortQueue] tune a connection for bulk data that shares it with messages.
+// [TCP] is the transport, which can fall back to a [Proxy]. [Coalesce] and [ShortQueue] tune a
+// connection for bulk data that shares it with messages.
 package tcphost
 
 import (
@@ -31,7 +32,6 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/upgrader"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
 	libp2ptls "github.com/libp2p/go-libp2p/p2p/security/tls"
-	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
 	ma "github.com/multiformats/go-multiaddr"
 )
 
@@ -40,6 +40,10 @@ type Transport func(transport.Upgrader, network.ResourceManager) (transport.Tran
 
 // Security constructs the security transport, which is [TLS] or a wrapper around it.
 type Security func(protocol.ID, crypto.PrivKey, []upgrader.StreamMuxer) (sec.SecureTransport, error)
+
+// Circuits constructs the transport for relayed connections, which is libp2p's client or a wrapper
+// around it.
+type Circuits func(host.Host, *client.Client) transport.Transport
 
 // Config lists a host's parts. Key is required. Closing the host closes Resources and Conns.
 type Config struct {
@@ -51,7 +55,7 @@ type Config struct {
 	Muxer     network.Multiplexer     // default: yamux with libp2p's settings
 	SwarmKey  pnet.PSK                // the key of a private network, if any
 	Gater     connmgr.ConnectionGater
-	Relay     bool // enables the relay client
+	Circuits  Circuits // default: no relay is used
 	UserAgent string
 	// Addrs maps the detected addresses to the advertised ones.
 	Addrs func([]ma.Multiaddr) []ma.Multiaddr
@@ -66,7 +70,7 @@ func (c Config) withDefaults() Config {
 		c.Conns = connmgr.NullConnMgr{}
 	}
 	if c.Transport == nil {
-		c.Transport = TCP()
+		c.Transport = TCP(TCPConfig{})
 	}
 	if c.Security == nil {
 		c.Security = TLS
@@ -75,14 +79,6 @@ func (c Config) withDefaults() Config {
 		c.Muxer = yamux.DefaultTransport
 	}
 	return c
-}
-
-// TCP returns the TCP transport with libp2p's port reuse disabled. With it, two nodes could listen
-// on one port without an error.
-func TCP(options ...tcp.Option) Transport {
-	return func(u transport.Upgrader, r network.ResourceManager) (transport.Transport, error) {
-		return tcp.NewTCPTransport(u, r, nil, append(slices.Clip(options), tcp.DisableReuseport())...)
-	}
 }
 
 // closingHost closes the network first, as libp2p's hosts do.
@@ -165,8 +161,8 @@ func (c Config) connect(h *closingHost) error {
 	if err := h.swarm.AddTransport(base); err != nil {
 		return err
 	}
-	if c.Relay {
-		if err := client.AddTransport(h, up); err != nil {
+	if c.Circuits != nil {
+		if err := c.addCircuits(h, up); err != nil {
 			return err
 		}
 	}
@@ -176,5 +172,21 @@ func (c Config) connect(h *closingHost) error {
 		return err
 	}
 	h.SetAutoNat(dialable)
+	return nil
+}
+
+// addCircuits lets a host dial and accept relayed connections.
+func (c Config) addCircuits(h *closingHost, up transport.Upgrader) error {
+	relayClient, err := client.New(h, up)
+	if err != nil {
+		return err
+	}
+	if err := h.swarm.AddTransport(c.Circuits(h, relayClient)); err != nil {
+		return err
+	}
+	if err := h.swarm.Listen(ma.StringCast("/p2p-circuit")); err != nil {
+		return err
+	}
+	relayClient.Start()
 	return nil
 }

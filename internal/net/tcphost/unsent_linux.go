@@ -33,3 +33,14 @@ func (s linuxSocket) minRTT() (rtt time.Duration) {
 	})
 	return rtt
 }
+
+// setAckTimeout makes the kernel close a connection whose data stays unacknowledged for d.
+func setAckTimeout(c *net.TCPConn, d time.Duration) {
+	raw, err := c.SyscallConn()
+	if err != nil {
+		return
+	}
+	_ = raw.Control(func(fd uintptr) {
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(d.Milliseconds()))
+	})
+}

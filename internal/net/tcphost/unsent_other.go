@@ -2,7 +2,13 @@
 
 package tcphost
 
-import "net"
+import (
+	"net"
+	"time"
+)
 
 // limitUnsent returns c, because the limit is implemented only on Linux.
 func limitUnsent(c net.Conn) net.Conn { return c }
+
+// setAckTimeout does nothing. The mesh closes a silent connection once its peer is declared dead.
+func setAckTimeout(*net.TCPConn, time.Duration) {}

@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/mesh/load"
 	"github.com/meshnode/meshnode/internal/net/mesh/region"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
@@ -88,6 +89,13 @@ func ids(members []view.Member) (out []peer.ID) {
 }
 
 func (v *memberView) Changed() <-chan struct{} { return v.mesh.changed.Next() }
+
+func (v *memberView) Link(id peer.ID) api.Link {
+	if v.Connected(id) {
+		return api.Link{Kind: api.LinkDirect}
+	}
+	return api.Link{Kind: api.LinkNone}
+}
 
 func (v *memberView) Connected(id peer.ID) bool {
 	return v.Host().Network().Connectedness(id) == network.Connected

@@ -32,7 +32,7 @@ const (
 	// exchangeRetry. A node also syncs with a random neighbor every exchangeInterval.
 	exchangeTimeout  = 3 * time.Second
 	exchangeRetry    = 2 * time.Second
-	exchangeInterval = time.Minute
+	exchangeInterval = 5 * time.Minute
 	// exchangePoll is how often the due peers are checked.
 	exchangePoll = 250 * time.Millisecond
 	// maxExchanges bounds the concurrent outbound exchanges.

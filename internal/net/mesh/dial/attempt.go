@@ -10,9 +10,10 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/p2p/net/swarm"
+	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
@@ -21,6 +22,12 @@ import (
 
 // attempt dials p, or syncs with it if it is connected, and schedules the next attempt.
 func (k *Dialer) attempt(ctx context.Context, p peer.ID) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	k.mu.Lock()
+	c := k.targets[p] // a busy target is never dropped
+	c.cancel = cancel
+	k.mu.Unlock()
 	var err error
 	if k.net.Connectedness(p) == network.Connected {
 		err = k.introduce(p)
@@ -34,8 +41,11 @@ func (k *Dialer) attempt(ctx context.Context, p peer.ID) {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	c := k.targets[p] // a busy target is never dropped
 	k.end(c, time.Now())
+	if errors.Is(context.Cause(ctx), errRestarted) {
+		c.resetBackoff()
+		return
+	}
 	if c.failed = err != nil; !c.failed {
 		c.failing = time.Time{}
 	} else if c.failing.IsZero() {
@@ -49,6 +59,9 @@ func (k *Dialer) attempt(ctx context.Context, p peer.ID) {
 	// Back off after a success too. The target is dropped once p is connected and in the failure
 	// detector's list, and until then there is something to retry.
 	c.wait = min(max(2*c.wait, minRetryDelay), max(k.maxDelay(p), k.absenceDelay(p, c, time.Now())))
+	if c.failed && c.inOutage(time.Now()) {
+		c.wait = min(c.wait, outageRetryDelay)
+	}
 	c.next = time.Now().Add(c.wait/2 + rand.N(c.wait/2+1))
 }
 
@@ -93,16 +106,16 @@ func (k *Dialer) maxDelay(p peer.ID) time.Duration {
 // for a peer that may be unable to dial this node. A peer with only private addresses is either on this
 // node's network, where it dials when it returns, or out of reach. The caller holds k.mu.
 func (k *Dialer) absenceDelay(p peer.ID, c *target, now time.Time) time.Duration {
-	state, _ := k.cfg.View.State(p)
-	isUp := state == view.StateAlive || state == view.StateSuspect
-	if isUp || c.absent.IsZero() || !k.settled {
+	if c.absent.IsZero() || !k.settled {
 		return 0
 	}
-	limit := maxRetryDelay
-	if k.cfg.Book.hasGiven(p) || slices.ContainsFunc(k.cfg.Book.Addrs(p), manet.IsPublicAddr) {
-		limit = farRetryDelay
+	absence := now.Sub(c.absent)
+	delay := min(absence/absenceDivisor, maxRetryDelay)
+	isPublic := func(a ma.Multiaddr) bool { return manet.IsPublicAddr(a) && !link.IsRelayed(a) }
+	if k.cfg.Book.hasGiven(p) || slices.ContainsFunc(k.cfg.Book.Addrs(p), isPublic) {
+		return min(delay, max(farRetryDelay, absence/farAbsenceDivisor))
 	}
-	return min(now.Sub(c.absent)/absenceDivisor, limit)
+	return delay
 }
 
 // connect dials p once.
@@ -120,9 +133,7 @@ func (k *Dialer) connect(ctx context.Context, p peer.ID) error {
 			info.Addrs = append(info.Addrs, f.Addrs...)
 		}
 	}
-	if s, ok := k.net.(*swarm.Swarm); ok {
-		s.Backoff().Clear(p) // the dialer has its own backoff
-	}
+	k.clearBackoff(p) // the dialer has its own
 	err := k.cfg.Host.Connect(ctx, info)
 	k.record(p, err)
 	if k.net.Connectedness(p) == network.Connected {
@@ -180,7 +191,7 @@ func (k *Dialer) HasUnreachable() bool {
 	defer k.mu.Unlock()
 	for p, c := range k.targets {
 		state, _ := k.cfg.View.State(p)
-		if !c.failing.IsZero() && time.Since(c.failing) > unreachableAfter && (state == view.StateAlive || state == view.StateSuspect) {
+		if !c.failing.IsZero() && time.Since(c.failing) > unreachableAfter && isUp(state) {
 			return true
 		}
 	}
@@ -217,14 +228,12 @@ func (e *UnreachedError) Unwrap() error { return e.Failure.Err }
 // Connect dials a peer at addresses that the user supplied, and remembers them if they work. It
 // fails with an *UnreachedError.
 func (k *Dialer) Connect(ctx context.Context, info peer.AddrInfo) error {
-	ctx, cancel := context.WithTimeout(ctx, link.DialTimeout)
+	ctx, cancel := context.WithTimeout(ctx, link.DialTimeout+time.Second) // let each address report its own failure
 	defer cancel()
-	if s, ok := k.net.(*swarm.Swarm); ok {
-		s.Backoff().Clear(info.ID)
-	}
+	k.clearBackoff(info.ID)
 	err := k.cfg.Host.Connect(ctx, info)
 	if k.net.Connectedness(info.ID) != network.Connected && err != nil {
-		return &UnreachedError{newFailure(err, time.Now())}
+		return &UnreachedError{newFailure(err, api.LinkNone, time.Now())}
 	}
 	k.cfg.Book.AddGiven(info.ID, info.Addrs, time.Now())
 	k.Check(info.ID)

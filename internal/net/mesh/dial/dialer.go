@@ -13,7 +13,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/net/mesh/link"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
 )
 
@@ -67,22 +69,27 @@ const (
 	// A peer that has been absent for long is dialed again after that time divided by absenceDivisor,
 	// so backing off lengthens an outage by at most 5%.
 	absenceDivisor = 20
+	// A peer that may be unable to dial this node is dialed every farRetryDelay, until it has been
+	// absent for farAbsenceDivisor times as long.
+	farAbsenceDivisor = 200
 )
 
 // Dialer keeps this node connected to every member of its region. It redials forever, and
 // introduces connected peers to the failure detector if that does not list them. A dropped
 // connection or a partition therefore always heals.
 type Dialer struct {
-	cfg   Config
-	self  peer.ID
-	net   network.Network
-	dials dialLog
-	wake  chan struct{}
+	cfg    Config
+	self   peer.ID
+	net    network.Network
+	dials  dialLog
+	wake   chan struct{}
+	checks *lifetime.Group // the goroutines of checkOlder
 
 	mu           sync.Mutex
 	targets      map[peer.ID]*target
 	dialing      int
 	syncing      int
+	redialing    int       // dials during an outage; see target.inOutage
 	greeting     int       // the part of dialing that is greetings
 	nextGreeting time.Time // the earliest time for the next greeting
 	settled      bool      // the node is ready, so it now gives peers a head start
@@ -122,6 +129,7 @@ type Syncer interface {
 // New returns a Dialer that does nothing until Run.
 func New(cfg Config) *Dialer {
 	k := &Dialer{cfg: cfg, self: cfg.Host.ID(), net: cfg.Host.Network(), wake: make(chan struct{}, 1), targets: map[peer.ID]*target{}}
+	k.checks = lifetime.NewGroup()
 	if cfg.Joining {
 		k.lastWarning = time.Now()
 	}
@@ -136,11 +144,18 @@ type target struct {
 	pokes    int
 	busy     bool
 	began    time.Time
-	syncing  bool // the current attempt is a sync with a connected peer
+	slots    *int                    // the count of attempts that includes the current one
+	cancel   context.CancelCauseFunc // ends the current dial; nil if there is none
 	greeting bool
 	failed   bool
 	failing  time.Time // since when all attempts have failed; zero if the last one succeeded
 	absent   time.Time // like failing, but also reset by news of the peer or a change of network
+
+	// These describe the last connection, if there was one in this run.
+	lastLink  api.LinkKind
+	lostAt    time.Time
+	dialedOut bool // this node had dialed it, and not through a relay
+	refused   bool // the peer has refused a dial since
 
 	// yielding is when the peer's head start began, and connected is whether it was connected then.
 	// Events about the peer do not restart the head start, because frequent events would extend it
@@ -149,12 +164,19 @@ type target struct {
 	connected bool
 }
 
-// Lost schedules an immediate redial of p, whose connection has closed.
-func (k *Dialer) Lost(p peer.ID) {
+// Lost schedules an immediate redial of the peer of conn, which was its last connection.
+func (k *Dialer) Lost(conn network.Conn) {
+	p := conn.RemotePeer()
 	k.mu.Lock()
-	if k.targets[p] == nil {
-		k.targets[p] = &target{known: true}
+	c := k.targets[p]
+	if c == nil {
+		c = &target{known: true}
+		k.targets[p] = c
 	}
+	c.lastLink = LinkOf(conn).Kind
+	c.lostAt = time.Now()
+	c.dialedOut = conn.Stat().Direction == network.DirOutbound && !link.IsRelayed(conn.RemoteMultiaddr())
+	c.refused = false
 	k.mu.Unlock()
 	k.Check(p)
 }
@@ -194,6 +216,8 @@ func (c *target) resetBackoff() {
 func (k *Dialer) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
+	defer k.checks.Wait()
+	defer k.checks.Stop()
 	var due []peer.ID
 	for next := time.Now(); lifetime.Rest(ctx, time.Until(next), k.wake); {
 		began := time.Now()
@@ -226,13 +250,19 @@ func (k *Dialer) plan(now time.Time) (due []peer.ID, next time.Time) {
 	next = now.Add(farRetryDelay)
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	for p, c := range k.targets {
+		if c.inOutage(now) && k.net.Connectedness(p) != network.Connected {
+			peers[p] = true // even a contact in another region
+		}
+	}
 	maps.DeleteFunc(k.targets, func(p peer.ID, c *target) bool { return !peers[p] && !c.busy })
 	for _, p := range k.order(peers) {
 		other := peers[p]
 		state, _ := k.cfg.View.State(p)
 		connected := k.net.Connectedness(p) == network.Connected
 		c := k.targets[p]
-		if !other || (connected && (state == view.StateAlive || state == view.StateSuspect) && !k.cfg.View.Contested(p)) {
+		inOrder := connected && isUp(state) && !k.cfg.View.Contested(p)
+		if !other || inOrder {
 			if c != nil && !c.busy {
 				delete(k.targets, p) // nothing is left to do
 			}
@@ -263,14 +293,18 @@ func (k *Dialer) plan(now time.Time) (due []peer.ID, next time.Time) {
 
 // begin takes a slot for an attempt on c, if one is free. The caller holds k.mu.
 func (k *Dialer) begin(c *target, sync, greeting bool, now time.Time) bool {
-	slots := &k.dialing
-	if sync {
+	slots, limit := &k.dialing, maxDials
+	switch {
+	case sync:
 		slots = &k.syncing
+	case c.inOutage(now):
+		slots, limit = &k.redialing, maxRedials
 	}
-	if *slots >= maxDials || (greeting && (k.greeting >= maxGreetings || k.nextGreeting.After(now))) {
+	mayGreet := k.greeting < maxGreetings && !k.nextGreeting.After(now)
+	if *slots >= limit || greeting && !mayGreet {
 		return false // the end of another attempt wakes the dialer
 	}
-	c.busy, c.syncing, c.greeting, c.began = true, sync, greeting, now
+	c.busy, c.slots, c.greeting, c.began = true, slots, greeting, now
 	*slots++
 	if greeting {
 		k.greeting++
@@ -280,11 +314,8 @@ func (k *Dialer) begin(c *target, sync, greeting bool, now time.Time) bool {
 
 // end frees the slot of c. The caller holds k.mu.
 func (k *Dialer) end(c *target, now time.Time) {
-	if c.syncing {
-		k.syncing--
-	} else {
-		k.dialing--
-	}
+	*c.slots--
+	c.cancel = nil
 	if c.greeting {
 		k.greeting--
 		k.nextGreeting = now.Add(max(k.cfg.GreetGap, min(maxGreetGap, greetGapFactor*now.Sub(c.began))))
@@ -307,6 +338,8 @@ func (k *Dialer) headStart(p peer.ID, connected, known bool) time.Duration {
 	}
 	return 0
 }
+
+func isUp(state string) bool { return state == view.StateAlive || state == view.StateSuspect }
 
 func earlier(a, b time.Time) time.Time {
 	if b.Before(a) {

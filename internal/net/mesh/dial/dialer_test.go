@@ -15,9 +15,11 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/net/mesh/meshtest"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
+	"github.com/meshnode/meshnode/internal/net/tcphost"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -51,9 +53,42 @@ func TestDialFailurePicksTheMostSpecificCause(t *testing.T) {
 		"no address": {fmt.Errorf("looking: %w", ErrNoAddress), CauseNoAddress, ""},
 		"other":      {errors.New("who knows"), CauseOther, ""},
 	} {
-		f := newFailure(c.err, time.Now())
+		f := newFailure(c.err, api.LinkNone, time.Now())
 		if f.Cause != c.cause || f.Addr != c.addr {
 			t.Errorf("%s: %s at %q, want %s at %q", name, f.Cause, f.Addr, c.cause, c.addr)
+		}
+	}
+}
+
+// TestRefusalIsEvidenceOnlyOnAWorkingRoute checks the cause of a failure by the kind of the last link.
+func TestRefusalIsEvidenceOnlyOnAWorkingRoute(t *testing.T) {
+	const addr = "/ip4/10.0.0.1/tcp/5"
+	at := func(addr string, err error) swarm.TransportError {
+		return swarm.TransportError{Address: ma.StringCast(addr), Cause: err}
+	}
+	refused, silent := at(addr, syscall.ECONNREFUSED), at(addr, context.DeadlineExceeded)
+	noRelay := at("/p2p-circuit", errors.New("no relay"))
+	relayRefused := at("/ip4/45.0.0.1/tcp/1/p2p/"+meshtest.NewID(t).String()+"/p2p-circuit", syscall.ECONNREFUSED)
+	proxyRefused := at(addr, &tcphost.ProxyError{Direct: context.DeadlineExceeded, Err: syscall.ECONNREFUSED})
+	bothRefused := at(addr, &tcphost.ProxyError{Direct: syscall.ECONNREFUSED, Err: syscall.ECONNREFUSED})
+	type failed = []swarm.TransportError
+	for name, c := range map[string]struct {
+		last   api.LinkKind
+		failed failed
+		want   Cause
+	}{
+		"killed":                  {api.LinkDirect, failed{refused, noRelay, relayRefused}, CauseRefused},
+		"killed, with a proxy":    {api.LinkDirect, failed{bothRefused}, CauseRefused},
+		"silent":                  {api.LinkDirect, failed{silent, noRelay}, CauseSilent},
+		"its relay refuses":       {api.LinkDirect, failed{silent, relayRefused}, CauseNoRelay},
+		"the proxy refuses":       {api.LinkDirect, failed{proxyRefused}, CauseProxy},
+		"a NAT rejects":           {api.LinkRelayed, failed{refused, noRelay}, CauseNoRelay},
+		"a firewall rejects":      {api.LinkProxied, failed{bothRefused}, CauseProxy},
+		"one family has no route": {api.LinkNone, failed{silent, at("/ip6/2a00::1/tcp/5", syscall.ENETUNREACH)}, CauseSilent},
+		"large packets are lost":  {api.LinkNone, failed{at(addr, &tcphost.StallError{Err: context.DeadlineExceeded})}, CauseStalled},
+	} {
+		if f := newFailure(&swarm.DialError{DialErrors: c.failed}, c.last, time.Now()); f.Cause != c.want {
+			t.Errorf("%s: %s, want %s", name, f.Cause, c.want)
 		}
 	}
 }
@@ -62,12 +97,12 @@ func TestDialLogIsBounded(t *testing.T) {
 	var d dialLog
 	now := time.Now()
 	for i := range MaxBook + 5 {
-		d.note(peer.ID(fmt.Sprint(i)), io.EOF, now.Add(time.Duration(i)))
+		d.note(peer.ID(fmt.Sprint(i)), &Failure{At: now.Add(time.Duration(i))})
 	}
 	if len(d.failed) != MaxBook || d.last("4") != nil || d.last("5") == nil {
 		t.Errorf("it keeps %d failures", len(d.failed))
 	}
-	if d.note("5", nil, now); d.last("5") != nil {
+	if d.note("5", nil); d.last("5") != nil {
 		t.Error("a failure outlives the dial that did not fail")
 	}
 }
@@ -108,8 +143,8 @@ func TestDeadMembersShareADialBudget(t *testing.T) {
 		for i := range 100 {
 			k.targets[peer.ID(rune(i))] = &target{}
 		}
-		if crowded := k.maxDelay(p); alone != nearRetryDelay || crowded != 100*deadDialGap {
-			t.Errorf("%s member: dialed every %s alone, and every %s among a hundred", string(p), alone, crowded)
+		if amongMany := k.maxDelay(p); alone != nearRetryDelay || amongMany != 100*deadDialGap {
+			t.Errorf("%s member: dialed every %s alone, and every %s among a hundred", string(p), alone, amongMany)
 		}
 	}
 }
@@ -132,7 +167,8 @@ func TestAbsentPeersAreDialedLessOften(t *testing.T) {
 		{"private", time.Hour, maxRetryDelay},
 		{"public", time.Hour, farRetryDelay},
 		{"given", time.Hour, farRetryDelay},
-		{"alive", time.Hour, 0},
+		{"public", 24 * time.Hour, maxRetryDelay},
+		{"alive", time.Hour, maxRetryDelay},
 	} {
 		waiting := &target{absent: now.Add(-c.absent), next: now.Add(c.want), wait: c.want}
 		if got := k.absenceDelay(c.p, waiting, now); got != c.want {

@@ -17,8 +17,10 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
+	"github.com/meshnode/meshnode/internal/net/tcphost"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -26,7 +28,7 @@ import (
 type Cause string
 
 const (
-	CauseRefused    Cause = "refused"     // nothing listens at the address
+	CauseRefused    Cause = "refused"     // nothing listens at the address; never a refusal by a proxy or a relay
 	CauseSilent     Cause = "silent"      // the dial timed out
 	CauseNoRoute    Cause = "no_route"    // this machine has no route to the address
 	CauseTurnedAway Cause = "turned_away" // the member refused to admit this node
@@ -34,6 +36,9 @@ const (
 	CauseOutOfDate  Cause = "out_of_date" // its certificate is not valid by this node's clock
 	CauseOtherNode  Cause = "other_node"  // a node with another key answered
 	CauseStranger   Cause = "stranger"    // a program other than meshnode answered
+	CauseProxy      Cause = "proxy"       // the direct dial failed, and so did the one through the proxy
+	CauseStalled    Cause = "stalled"     // the handshake began and then stalled, as on a path that drops large packets
+	CauseNoRelay    Cause = "no_relay"    // it needs a relay, and no member reaches both ends
 	CauseNoAddress  Cause = "no_address"  // no address is known
 	CauseOther      Cause = "other"       // see the error's text
 )
@@ -41,37 +46,78 @@ const (
 // Failure describes a failed attempt to reach a member.
 type Failure struct {
 	Cause Cause
-	Addr  string // the address that failed, or "" if the cause is not specific to one
+	Addr  string              // the address that failed, or "" if the cause is not specific to one
+	Proxy *tcphost.ProxyError // set if the address was tried through a proxy too
 	At    time.Time
 	Err   error
 }
 
-// newFailure picks the most informative part of a dial error: the address that came closest to
-// a handshake. Loopback addresses are ignored if others were tried too.
-func newFailure(err error, now time.Time) *Failure {
+// newFailure explains a dial error. last is the kind of the previous connection to the peer, if any.
+//
+// A refusal shows that the peer is not running only on a route that works while it is. A peer that
+// needed a proxy or a relay was refusing direct dials all along, or something in between was.
+func newFailure(err error, last api.LinkKind, now time.Time) *Failure {
 	f := &Failure{Cause: CauseOf(err), At: now, Err: err}
 	var dial *swarm.DialError
 	if f.Cause == CauseTurnedAway || !errors.As(err, &dial) {
 		return f
 	}
-	best, outside := -1, false
+	var direct []swarm.TransportError
+	needsRelay := last == api.LinkRelayed
 	for _, e := range dial.DialErrors {
-		outside = outside || !manet.IsIPLoopback(e.Address)
-	}
-	for _, e := range dial.DialErrors {
-		cause := CauseOf(e.Cause)
-		if outside && manet.IsIPLoopback(e.Address) || weight[cause] <= best {
-			continue
+		switch {
+		case !link.IsRelayed(e.Address):
+			direct = append(direct, e)
+		case weight[CauseOf(e.Cause)] == weightAdmission:
+			f.Cause = CauseOf(e.Cause) // the peer itself answered
+			return f
+		case len(link.RelaysOf(e.Address)) > 0:
+			needsRelay = true
 		}
-		best, f.Cause, f.Addr = weight[cause], cause, link.HostPort(e.Address)
+	}
+	f.pick(direct)
+	refusedDirectly := f.Cause == CauseRefused || f.Proxy != nil && errors.Is(f.Proxy.Direct, syscall.ECONNREFUSED)
+	switch {
+	case refusedDirectly && last == api.LinkDirect:
+		f.Cause = CauseRefused
+	case f.Cause == CauseRefused && last == api.LinkProxied:
+		f.Cause = CauseProxy // another address, which is exempt from the proxy
+	case needsRelay && weight[f.Cause] <= weight[CauseRefused]:
+		f.Cause = CauseNoRelay
 	}
 	return f
 }
 
-// weight ranks causes by how informative they are. Any other has 0.
+// pick takes the cause from the address that came closest to a handshake. Loopback addresses are
+// ignored if others were tried too.
+func (f *Failure) pick(failed []swarm.TransportError) {
+	outside := slices.ContainsFunc(failed, func(e swarm.TransportError) bool { return !manet.IsIPLoopback(e.Address) })
+	best := -1
+	for _, e := range failed {
+		if outside && manet.IsIPLoopback(e.Address) {
+			continue
+		}
+		cause := CauseOf(e.Cause)
+		proxy, _ := errors.AsType[*tcphost.ProxyError](e.Cause)
+		w := weight[cause]
+		if proxy != nil && errors.Is(proxy.Direct, syscall.ECONNREFUSED) {
+			w = weight[CauseRefused]
+		}
+		if w > best {
+			best = w
+			f.Cause, f.Proxy = cause, proxy
+			f.Addr = link.HostPort(e.Address)
+		}
+	}
+}
+
+const weightAdmission = 8
+
+// weight ranks causes by how informative they are. Any other has 0. Most machines lack a route to some
+// address, such as one of IPv6, so that matters only if there is nothing else.
 var weight = map[Cause]int{
-	CauseTurnedAway: 6, CauseRejected: 6, CauseOutOfDate: 6,
-	CauseOtherNode: 5, CauseStranger: 4, CauseRefused: 3, CauseNoRoute: 2, CauseSilent: 1,
+	CauseTurnedAway: weightAdmission, CauseRejected: weightAdmission, CauseOutOfDate: weightAdmission,
+	CauseStalled: 7, CauseOtherNode: 6, CauseStranger: 5, CauseRefused: 4, CauseProxy: 3, CauseSilent: 2, CauseNoRoute: 1,
 }
 
 // CauseOf classifies the error of one dial. The TLS upgrade returns no distinguishable errors, so
@@ -87,6 +133,10 @@ func CauseOf(err error) Cause {
 		return CauseRejected
 	case errors.As(err, new(sec.ErrPeerIDMismatch)):
 		return CauseOtherNode
+	case errors.As(err, new(*tcphost.StallError)):
+		return CauseStalled
+	case errors.As(err, new(*tcphost.ProxyError)):
+		return CauseProxy
 	case errors.Is(err, ErrNoAddress), errors.Is(err, swarm.ErrNoAddresses):
 		return CauseNoAddress
 	case errors.Is(err, syscall.ECONNREFUSED):
@@ -109,11 +159,11 @@ type dialLog struct {
 	failed map[peer.ID]*Failure // at most MaxBook entries
 }
 
-// note records the result of a dial.
-func (d *dialLog) note(p peer.ID, err error, now time.Time) {
+// note records the result of a dial. f is nil for a success.
+func (d *dialLog) note(p peer.ID, f *Failure) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if err == nil {
+	if f == nil {
 		delete(d.failed, p)
 		return
 	}
@@ -123,7 +173,7 @@ func (d *dialLog) note(p peer.ID, err error, now time.Time) {
 	if _, known := d.failed[p]; !known && len(d.failed) >= MaxBook {
 		forgetOldest(d.failed, func(f *Failure) int64 { return f.At.UnixNano() })
 	}
-	d.failed[p] = newFailure(err, now)
+	d.failed[p] = f
 }
 
 // last returns the failure of the last dial to p, or nil.
@@ -145,9 +195,20 @@ func (k *Dialer) record(p peer.ID, err error) {
 	case errors.Is(err, context.Canceled):
 	case err == nil && !ours:
 	case err != nil && len(conns) > 0 && !isConclusive(CauseOf(err)):
+	case err == nil:
+		k.dials.note(p, nil)
 	default:
-		k.dials.note(p, err, time.Now())
+		k.recordFailure(p, err)
 	}
+}
+
+func (k *Dialer) recordFailure(p peer.ID, err error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	c := k.targets[p] // a busy target is never dropped
+	f := newFailure(err, c.lastLink, time.Now())
+	c.refused = weight[f.Cause] >= weight[CauseRefused] && f.Cause != CauseStalled
+	k.dials.note(p, f)
 }
 
 // isConclusive reports whether c cannot be the result of an overtaken dial.

@@ -15,12 +15,19 @@ import (
 // ipv6Delay is the head start of IPv4, as in RFC 8305 with the families exchanged.
 const ipv6Delay = 250 * time.Millisecond
 
+// searchDelay is the head start of all other addresses before members are asked to relay. It ends early
+// if they have all failed.
+const searchDelay = time.Second
+
 // Rank schedules the dials to one peer's addresses. Unlike libp2p's default it prefers IPv4, because
 // only a connection over IPv4 reveals the NAT's address, which hole punching needs. Relays come last.
 func Rank(addrs []ma.Multiaddr) []network.AddrDelay {
 	var ipv6, others []ma.Multiaddr
+	var search []network.AddrDelay
 	for _, a := range addrs {
-		if len(a) > 0 && a[0].Code() == ma.P_IP6 && !link.IsRelayed(a) {
+		if a.Equal(link.AnyRelay) {
+			search = []network.AddrDelay{{Addr: a, Delay: searchDelay}}
+		} else if len(a) > 0 && a[0].Code() == ma.P_IP6 && !link.IsRelayed(a) {
 			ipv6 = append(ipv6, a)
 		} else {
 			others = append(others, a)
@@ -40,5 +47,5 @@ func Rank(addrs []ma.Multiaddr) []network.AddrDelay {
 		}
 		out = append(out, d)
 	}
-	return out
+	return append(out, search...)
 }

@@ -115,6 +115,25 @@ func IsRelayed(a ma.Multiaddr) bool {
 	return err == nil
 }
 
+// AnyRelay is the address of any peer through a relay that is chosen when it is dialed.
+var AnyRelay = ma.StringCast("/p2p-circuit")
+
+// Through returns the address of any peer through the given relay.
+func Through(relay peer.ID) ma.Multiaddr {
+	return ma.StringCast("/p2p/" + relay.String() + "/p2p-circuit")
+}
+
+// RelaysOf returns the relays that an address names, nearest first.
+func RelaysOf(a ma.Multiaddr) []peer.ID {
+	var out []peer.ID
+	for i := 1; i < len(a); i++ {
+		if a[i].Code() == ma.P_CIRCUIT && a[i-1].Code() == ma.P_P2P {
+			out = append(out, peer.ID(a[i-1].RawValue()))
+		}
+	}
+	return out
+}
+
 // PlainTCP reports whether a is a TCP address with a global unicast IP, private ranges included.
 // Members may ask each other to dial only such addresses.
 func PlainTCP(a ma.Multiaddr) bool {

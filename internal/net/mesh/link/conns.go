@@ -1,6 +1,8 @@
 package link
 
 import (
+	"context"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -12,11 +14,9 @@ import (
 )
 
 const (
-	// ConnectTimeout bounds the TCP connect, which takes milliseconds on a LAN and half a second
-	// across the world. DialTimeout also covers the handshakes. They take seconds on an overloaded
-	// machine, and aborting one halfway only adds to the load.
-	ConnectTimeout = 5 * time.Second
-	DialTimeout    = 15 * time.Second
+	// DialTimeout bounds a dial and its handshakes. They take seconds on an overloaded machine, and
+	// aborting one halfway only adds to the load.
+	DialTimeout = 15 * time.Second
 
 	// GossipsubPrefix is the prefix of the gossipsub protocol IDs.
 	GossipsubPrefix = "/meshsub/"
@@ -31,10 +31,13 @@ func HasWork(c network.Conn) bool {
 }
 
 // isBackground reports whether a protocol keeps its streams open for as long as the connection
-// lasts and reopens them when they break: the failure detector, gossipsub and the DHT.
+// lasts and reopens them when they break: the failure detector, the duplicate detector, gossipsub and
+// the DHT.
 func isBackground(id string) bool {
-	return id == protocol.GossipProtocol || strings.HasPrefix(id, GossipsubPrefix) ||
-		strings.HasPrefix(id, protocol.DHTPrefix+"/kad/")
+	if id == protocol.GossipProtocol || id == protocol.RollProtocol {
+		return true
+	}
+	return strings.HasPrefix(id, GossipsubPrefix) || strings.HasPrefix(id, protocol.DHTPrefix+"/kad/")
 }
 
 // DirectConn returns an open connection to p that is not relayed, or nil.
@@ -45,4 +48,31 @@ func DirectConn(net network.Network, p peer.ID) network.Conn {
 		}
 	}
 	return nil
+}
+
+// ShortestConn returns the open connection to p that has the fewest relays, or nil.
+func ShortestConn(net network.Network, p peer.ID) network.Conn {
+	open := slices.DeleteFunc(net.ConnsToPeer(p), network.Conn.IsClosed)
+	if len(open) == 0 {
+		return nil
+	}
+	return slices.MinFunc(open, func(a, b network.Conn) int {
+		return len(RelaysOf(a.RemoteMultiaddr())) - len(RelaysOf(b.RemoteMultiaddr()))
+	})
+}
+
+// RoundTrip returns once the peer has received everything written to c, and has answered. The muxer
+// preserves order, so the first byte of the peer's protocol negotiation on a new stream proves that.
+func RoundTrip(ctx context.Context, c network.Conn, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	s, err := c.NewStream(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = s.Reset() }()
+	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
+	defer stop()
+	_, err = io.ReadFull(s, make([]byte, 1))
+	return err
 }

@@ -25,7 +25,7 @@ type Listeners struct {
 	bound func() []ma.Multiaddr
 
 	mu       sync.Mutex
-	present  []string     // the machine's addresses when they were ranked
+	present  []netip.Addr // the machine's addresses when they were ranked
 	ranked   []netip.Addr // best first
 	rankedAt time.Time
 }
@@ -49,7 +49,7 @@ func (l *Listeners) InterfaceListenAddresses() ([]ma.Multiaddr, error) {
 	if !slices.ContainsFunc(bound, manet.IsIPUnspecified) {
 		return expand(bound, nil), nil
 	}
-	ips, err := l.machineIPs()
+	ips, err := l.rankedIPs()
 	return expand(bound, ips), err
 }
 
@@ -71,15 +71,11 @@ func expand(bound []ma.Multiaddr, ips []netip.Addr) []ma.Multiaddr {
 	return loopbackLast(out)
 }
 
-// machineIPs returns the machine's current IP addresses, best first.
-func (l *Listeners) machineIPs() ([]netip.Addr, error) {
-	addrs, err := net.InterfaceAddrs()
+// rankedIPs returns the machine's current IP addresses, best first.
+func (l *Listeners) rankedIPs() ([]netip.Addr, error) {
+	present, err := MachineIPs()
 	if err != nil {
-		return nil, fmt.Errorf("listing this machine's addresses: %w", err)
-	}
-	var present []string
-	for _, a := range addrs {
-		present = append(present, a.String())
+		return nil, err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -94,6 +90,24 @@ func (l *Listeners) machineIPs() ([]netip.Addr, error) {
 	l.ranked = rank(interfaces, defaultSources())
 	l.rankedAt = time.Now()
 	return l.ranked, nil
+}
+
+// MachineIPs returns the machine's current IP addresses, sorted. It omits the link-local ones of IPv6,
+// which come and go with every container.
+func MachineIPs() ([]netip.Addr, error) {
+	addrs, err := net.InterfaceAddrs()
+	if err != nil {
+		return nil, fmt.Errorf("listing this machine's addresses: %w", err)
+	}
+	var ips []netip.Addr
+	for _, a := range addrs {
+		prefix, err := netip.ParsePrefix(a.String())
+		if ip := prefix.Addr(); err == nil && (ip.Is4() || !ip.IsLinkLocalUnicast()) {
+			ips = append(ips, ip)
+		}
+	}
+	slices.SortFunc(ips, netip.Addr.Compare)
+	return ips, nil
 }
 
 // netInterface is a network interface of this machine.

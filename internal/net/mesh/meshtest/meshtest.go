@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/transport"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/relay"
 	ma "github.com/multiformats/go-multiaddr"
@@ -81,7 +82,8 @@ func (n *Net) NewHost() host.Host {
 	n.t.Helper()
 	key, _ := NewKey(n.t)
 	machine := n.NextMachine()
-	h, err := tcphost.New(tcphost.Config{Key: key, Transport: machine.Transport, Relay: true})
+	plain := func(_ host.Host, c *client.Client) transport.Transport { return c }
+	h, err := tcphost.New(tcphost.Config{Key: key, Transport: machine.Transport, Circuits: plain})
 	n.check(err)
 	n.t.Cleanup(func() { _ = h.Close() })
 	n.check(h.Network().Listen(ma.StringCast(machine.Listen())))

@@ -6,12 +6,15 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
+	"github.com/meshnode/meshnode/internal/net/mesh/relay"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // dialBackResult is one member's answer to a dial-back request.
@@ -19,14 +22,62 @@ type dialBackResult struct {
 	open    []bool
 	seen    ma.Multiaddr // this node's address as the member sees it
 	local   ma.Multiaddr // this node's end of the same connection
+	network netip.Prefix // the member's
 	foreign bool         // the member is on another network
 }
 
-// probe asks one member of each network to dial this node. It returns false if no member answered.
-func (n *Service) probe(ctx context.Context, addrs []ma.Multiaddr) bool {
+// probeSchedule decides when to probe. The zero value is due at once.
+type probeSchedule struct {
+	interval   time.Duration
+	last, next time.Time
+}
+
+// isDue reports whether to probe now. newest is when the most recent network became connected, or
+// zero if there is no member to ask.
+func (s *probeSchedule) isDue(now, newest time.Time) bool {
+	if newest.IsZero() {
+		return false
+	}
+	if newest.After(s.last) && now.Sub(s.last) >= newNetworkGap {
+		return true
+	}
+	return !now.Before(s.next)
+}
+
+// advance records a probe, and doubles the interval up to limit.
+func (s *probeSchedule) advance(now time.Time, limit time.Duration) {
+	s.interval = min(2*max(s.interval, minProbeInterval), limit)
+	s.last = now
+	s.next = now.Add(s.interval/2 + rand.N(s.interval/2))
+}
+
+// newestNetwork returns when this node last gained its only direct connection to some network, or zero
+// if it has none.
+func (n *Service) newestNetwork() time.Time {
+	oldest := map[netip.Prefix]time.Time{}
+	for _, c := range n.host.Network().Conns() {
+		if link.IsRelayed(c.RemoteMultiaddr()) {
+			continue
+		}
+		from, opened := networkOf(c.RemoteMultiaddr()), c.Stat().Opened
+		if at, known := oldest[from]; !known || opened.Before(at) {
+			oldest[from] = opened
+		}
+	}
+	var newest time.Time
+	for _, at := range oldest {
+		if at.After(newest) {
+			newest = at
+		}
+	}
+	return newest
+}
+
+// probe asks one member of each network to dial this node, and records the answers.
+func (n *Service) probe(ctx context.Context, addrs []ma.Multiaddr) {
 	probers, own := n.chooseProbers()
 	if len(probers) == 0 || len(addrs) == 0 {
-		return false
+		return
 	}
 	var mu sync.Mutex
 	var got []dialBackResult
@@ -40,15 +91,13 @@ func (n *Service) probe(ctx context.Context, addrs []ma.Multiaddr) bool {
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			got = append(got, dialBackResult{open: open, seen: seen, local: local, foreign: !own[network]})
+			got = append(got, dialBackResult{open: open, seen: seen, local: local, network: network, foreign: !own[network]})
 		})
 	}
 	wg.Wait()
-	if len(got) == 0 {
-		return false
+	if len(got) > 0 {
+		n.conclude(got, addrs)
 	}
-	n.conclude(got, addrs)
-	return true
 }
 
 // chooseProbers picks one member for each network, and also returns this machine's own networks.
@@ -56,9 +105,9 @@ func (n *Service) chooseProbers() (map[netip.Prefix]peer.ID, map[netip.Prefix]bo
 	own := ownNetworks()
 	var near, far []netip.Prefix
 	of := map[netip.Prefix][]peer.ID{}
-	for _, p := range n.cfg.Members.Live() {
+	for _, p := range n.host.Network().Peers() {
 		c := link.DirectConn(n.host.Network(), p)
-		if p == n.host.ID() || c == nil {
+		if c == nil || !relay.Supports(n.host, p, protocol.ReachProtocol) {
 			continue
 		}
 		from := networkOf(c.RemoteMultiaddr())
@@ -79,21 +128,27 @@ func (n *Service) chooseProbers() (map[netip.Prefix]peer.ID, map[netip.Prefix]bo
 	return out, own
 }
 
-// conclude updates the reachability from the answers. A node behind a NAT is still reachable from
-// its own network, so it counts as private once half of the networks fail to reach it. A public
-// node becomes private only after two such rounds in a row.
+// conclude updates the reachability from the answers. The node is public if a member on another network
+// reached it at a public address, or if every member reached it. A public node becomes private only
+// after two rounds in a row without that.
 func (n *Service) conclude(got []dialBackResult, addrs []ma.Multiaddr) {
 	reached := make([]bool, len(addrs))
-	yes, no := 0, 0
+	blocked := map[netip.Prefix]bool{}
+	fromOutside := false
 	var observed, external []ma.Multiaddr
 	for _, a := range got {
-		if slices.Contains(a.open, true) {
-			yes++
-		} else {
-			no++
+		if !slices.Contains(a.open, true) {
+			blocked[a.network] = true
 		}
 		for i, open := range a.open {
-			reached[i] = reached[i] || (open && (a.foreign || len(got) == 1 || !isPrivate(addrs[i])))
+			// That a neighbor reaches a private address says nothing, unless it is the only witness.
+			informative := a.foreign || len(got) == 1 || !isPrivate(addrs[i])
+			if open && informative {
+				reached[i] = true
+			}
+			if open && a.foreign && !isPrivate(addrs[i]) {
+				fromOutside = true
+			}
 		}
 		if a.foreign {
 			observed = link.AppendNew(observed, a.seen)
@@ -109,14 +164,15 @@ func (n *Service) conclude(got []dialBackResult, addrs []ma.Multiaddr) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.open, n.observed, n.external = open, observed, external
+	n.blocked = blocked
 	was := n.state
-	if no < yes {
+	if fromOutside || len(blocked) == 0 {
 		n.state, n.failures = ReachPublic, 0
 	} else if n.failures++; n.state != ReachPublic || n.failures > 1 {
 		n.state = ReachPrivate
 	}
 	if was != n.state {
-		n.log.Info("reachability changed", "state", n.state, "reachable_from_networks", yes, "unreachable_from_networks", no)
+		n.log.Info("reachability changed", "state", n.state, "networks_asked", len(got), "networks_failed", len(blocked))
 	}
 }
 

@@ -5,16 +5,19 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	mocknet "github.com/libp2p/go-libp2p/p2p/net/mock"
+	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
 	"github.com/meshnode/meshnode/internal/net/mesh/meshtest"
+	"github.com/meshnode/meshnode/internal/net/mesh/relay"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -44,6 +47,8 @@ func TestReachabilityConclusions(t *testing.T) {
 		{"a port is forwarded", ReachPrivate, []dialBackResult{says(true, true, false)}, ReachPublic, 1},
 		{"one of three probers fails", ReachUnknown, []dialBackResult{says(true, true, false), says(true, true, false), says(true, false, false)},
 			ReachPublic, 1},
+		{"most networks are behind the same NAT", ReachUnknown,
+			[]dialBackResult{says(true, false, true), says(true, false, true), says(true, false, false)}, ReachPrivate, 1},
 		{"one failure is no proof", ReachPublic, []dialBackResult{says(true, false, false)}, ReachPublic, 0},
 	} {
 
@@ -52,19 +57,6 @@ func TestReachabilityConclusions(t *testing.T) {
 		if n.state != c.want || len(n.open) != c.open {
 			t.Errorf("%s: %s, reached at %v", c.name, n.state, n.open)
 		}
-	}
-}
-
-// TestRelaysServeMembersOnly checks that a non-member that is somehow connected cannot use the
-// relay.
-func TestRelaysServeMembersOnly(t *testing.T) {
-	one, other := peer.ID("one"), peer.ID("other")
-	acl := membersOnly(func(p peer.ID) bool { return p == one })
-	if !acl.AllowReserve(one, nil) || acl.AllowReserve(other, nil) {
-		t.Error("places")
-	}
-	if !acl.AllowConnect(one, nil, one) || acl.AllowConnect(one, nil, other) || acl.AllowConnect(other, nil, one) {
-		t.Error("circuits")
 	}
 }
 
@@ -147,6 +139,39 @@ func FuzzDialBackMessages(f *testing.F) {
 		var response dialBackResponse
 		if err := link.ReadMessage(bytes.NewReader(b), &response); err == nil && len(response.Open) > link.MaxMessageBytes {
 			t.Fatal("too many results")
+		}
+	})
+}
+
+// TestRelaysServeMembersOnly checks a relay with libp2p's own client, which release 38942461 uses. A
+// circuit needs no reservation, but both ends must be members.
+func TestRelaysServeMembersOnly(t *testing.T) {
+	meshtest.Simulate(t, func(t *testing.T, sim *meshtest.Net) {
+		middle, a, b, stranger := sim.NewHost(), sim.NewHost(), sim.NewHost(), sim.NewHost()
+		var hidden atomic.Bool
+		server := relay.NewServer(relay.ServerConfig{
+			Host: middle, IsMember: func(p peer.ID) bool { return p != stranger.ID() }, IsHidden: hidden.Load,
+		})
+		defer server.Close()
+		for _, h := range []host.Host{a, b, stranger} {
+			sim.ConnectDirectly(h, middle)
+		}
+		connects := func(from, to host.Host) bool {
+			return from.Connect(t.Context(), peer.AddrInfo{ID: to.ID(), Addrs: []ma.Multiaddr{link.Through(middle.ID())}}) == nil
+		}
+		reserves := func(h host.Host) bool {
+			_, err := client.Reserve(t.Context(), h, peer.AddrInfo{ID: middle.ID()})
+			return err == nil
+		}
+		if connects(stranger, a) || connects(a, stranger) || reserves(stranger) {
+			t.Error("a stranger is served")
+		}
+		if !connects(a, b) || !reserves(a) || !server.InUse() {
+			t.Error("members are not served")
+		}
+		hidden.Store(true)
+		if reserves(b) {
+			t.Error("a hidden relay accepts a reservation of the earlier release")
 		}
 	})
 }

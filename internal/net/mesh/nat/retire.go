@@ -2,7 +2,6 @@ package nat
 
 import (
 	"context"
-	"io"
 	"log/slog"
 	"math/rand/v2"
 	"sync"
@@ -58,7 +57,7 @@ func (r *retirer) replaced(c network.Conn) bool {
 // retire closes c once it is idle. It gives up if the direct connection is lost.
 func (r *retirer) retire(ctx context.Context, c network.Conn) {
 	for !c.IsClosed() && r.replaced(c) {
-		if !link.HasWork(c) && flushConn(ctx, c) == nil && !link.HasWork(c) && r.replaced(c) {
+		if isDrained(ctx, c) && r.replaced(c) {
 			r.log.Debug("closing an idle relayed connection in favor of a direct one", "peer", c.RemotePeer())
 			_ = c.Close()
 			return
@@ -70,20 +69,11 @@ func (r *retirer) retire(ctx context.Context, c network.Conn) {
 	}
 }
 
-// flushConn returns once the peer has received everything written to c. A stream that is closed
-// locally may still have data in flight, and closing a relayed connection discards that data. The
-// muxer preserves order, so the first byte of the peer's protocol negotiation on a new stream
-// proves that all earlier data has arrived.
-func flushConn(ctx context.Context, c network.Conn) error {
-	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
-	defer cancel()
-	s, err := c.NewStream(ctx)
-	if err != nil {
-		return err
+// isDrained reports whether c has no work and no data in flight. A stream that is closed locally may
+// still have some, and closing a relayed connection discards it.
+func isDrained(ctx context.Context, c network.Conn) bool {
+	if link.HasWork(c) || link.RoundTrip(ctx, c, flushTimeout) != nil {
+		return false
 	}
-	defer func() { _ = s.Reset() }()
-	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
-	defer stop()
-	_, err = io.ReadFull(s, make([]byte, 1))
-	return err
+	return !link.HasWork(c)
 }

@@ -3,44 +3,46 @@ package nat
 import (
 	"context"
 	"log/slog"
-	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	basichost "github.com/libp2p/go-libp2p/p2p/host/basic"
-	"github.com/libp2p/go-libp2p/p2p/protocol/holepunch"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
+	"github.com/meshnode/meshnode/internal/net/mesh/relay"
 )
 
 // Reachability states.
 const (
 	ReachUnknown = "unknown" // no member has answered yet, or probing is disabled
-	ReachPublic  = "public"  // members on other networks can dial this node, or all members can
-	ReachPrivate = "private" // they cannot, so the node needs relays
+	ReachPublic  = "public"  // a member on another network has dialed a public address, or all members can dial it
+	ReachPrivate = "private" // neither is the case
 )
 
 const (
 	// pollInterval is how often the state is reviewed. Probes are rarer: their interval doubles
-	// from minProbeInterval up to privateProbeInterval or publicProbeInterval.
+	// from minProbeInterval up to privateProbeInterval or publicProbeInterval. A probe costs a
+	// handshake for each address that works, and a change of address or network prompts one anyway.
 	pollInterval         = time.Second
 	minProbeInterval     = 2 * time.Second
-	privateProbeInterval = time.Minute
-	publicProbeInterval  = 5 * time.Minute
+	privateProbeInterval = 15 * time.Minute
+	publicProbeInterval  = time.Hour
+	// newNetworkGap is the minimum time before a newly connected network prompts a probe.
+	newNetworkGap = 5 * time.Second
 	// maxProbers bounds the members asked in one probe. Each is on a different network, because
 	// members on one network give the same answer.
 	maxProbers = 5
 
-	// relayHoldTime is how long reservations are kept after a member was unreachable. Connections
-	// through a relay depend on the reservation.
+	// relayHoldTime is how long relays are advertised after a member was unreachable.
 	relayHoldTime = time.Hour
 )
 
@@ -51,10 +53,11 @@ type Service struct {
 	cfg      Config
 	host     host.Host
 	log      *slog.Logger
-	upnp     *upnpMapper        // nil if disabled
-	pmp      *pmpMapper         // nil if disabled
-	dialBack *dialBack          // nil if disabled
-	punch    *holepunch.Service // nil unless both traversal and relays are enabled
+	upnp     *upnpMapper   // nil if disabled
+	pmp      *pmpMapper    // nil if disabled
+	dialBack *dialBack     // nil if disabled
+	punch    *puncher      // nil unless both traversal and relays are enabled
+	server   *relay.Server // nil unless relays are enabled
 	relays   *relays
 	upgrader *connUpgrader
 	retirer  *retirer
@@ -63,31 +66,27 @@ type Service struct {
 	state      string
 	open       []ma.Multiaddr
 	observed   []ma.Multiaddr
-	external   []ma.Multiaddr // the addresses to offer for hole punching
-	failures   int            // consecutive probes that failed
-	relayUntil time.Time      // how long relays are kept for members that cannot dial this node
-}
-
-// Members is the part of the membership view that NAT traversal uses.
-type Members interface {
-	// Live returns the live members of the region, including this node.
-	Live() []peer.ID
-	// AddrsOf returns the addresses that a member advertises.
-	AddrsOf(p peer.ID) []ma.Multiaddr
+	external   []ma.Multiaddr        // the addresses to offer for hole punching
+	blocked    map[netip.Prefix]bool // the networks that failed to dial this node in the last probe; replaced, never modified
+	failures   int                   // consecutive probes that failed
+	relayUntil time.Time             // how long relays are kept for members that cannot dial this node
 }
 
 // Config configures a Service.
 type Config struct {
 	Host      host.Host
 	Listeners *link.Listeners // of Host
-	Members   Members
+	// AddrsOf returns the known addresses of a member, as a new slice.
+	AddrsOf func(peer.ID) []ma.Multiaddr
+	// IsForeign reports whether a member is in another region.
+	IsForeign func(peer.ID) bool
 	// IsMember reports whether a peer has a valid certificate.
 	IsMember func(peer.ID) bool
 	// HasUnreachable reports whether some live member cannot be dialed.
 	HasUnreachable func() bool
 	// Announced holds the external addresses that the user configured.
 	Announced []ma.Multiaddr
-	// Spares must be shared with the host's transport; see NewTransport.
+	// Spares must be shared with the host's sockets; see NewSockets.
 	Spares *SparePorts
 	// Traversal enables reachability probes and port mapping, and Relay enables relays. Hole
 	// punching needs both.
@@ -97,8 +96,9 @@ type Config struct {
 	Logger   *slog.Logger
 }
 
-// New registers the stream handlers for dial-back and hole punching. The caller must call Close.
-func New(cfg Config) (*Service, error) {
+// New registers the stream handlers for dial-back, relaying and hole punching. The caller must call
+// Close.
+func New(cfg Config) *Service {
 	n := &Service{cfg: cfg, host: cfg.Host, log: cfg.Logger, state: ReachUnknown}
 	if cfg.Traversal {
 		if !cfg.Loopback {
@@ -108,31 +108,32 @@ func New(cfg Config) (*Service, error) {
 		n.dialBack = newDialBack(cfg.Host, cfg.IsMember, n.dialable)
 	}
 	n.relays = &relays{
-		host: cfg.Host, view: cfg.Members, member: cfg.IsMember, dialable: n.dialable, log: cfg.Logger,
-		used: map[peer.ID]*reservation{}, next: map[peer.ID]time.Time{},
+		host: cfg.Host, addrsOf: cfg.AddrsOf, dialable: n.dialable, isOutside: n.isOutside, log: cfg.Logger,
+		next: map[peer.ID]time.Time{},
 	}
-	n.upgrader = newConnUpgrader(cfg.Host, cfg.Members, cfg.Logger)
+	n.upgrader = &connUpgrader{host: cfg.Host, addrsOf: cfg.AddrsOf, log: cfg.Logger}
 	n.retirer = &retirer{net: cfg.Host.Network(), log: cfg.Logger}
-	if cfg.Traversal && cfg.Relay {
-		var err error
-		if n.punch, err = newPuncher(cfg.Host, n, cfg.Spares); err != nil {
-			n.Close()
-			return nil, err
-		}
-		n.upgrader.punch = func(p peer.ID) error { return punchHole(n.host, n.punch, p) }
+	if cfg.Relay {
+		n.server = relay.NewServer(relay.ServerConfig{Host: cfg.Host, IsMember: cfg.IsMember, IsHidden: n.isHidden})
 	}
-	return n, nil
+	if cfg.Traversal && cfg.Relay {
+		n.punch = newPuncher(cfg.Host, cfg.Spares, n.externalAddrs)
+		n.upgrader.punch = n.punch.punch
+	}
+	return n
 }
 
-// Close removes the stream handlers and stops the relay service. Run must have returned.
+// Close removes the stream handlers and ends the circuits of other members. Run must have returned.
 func (n *Service) Close() {
 	if n.punch != nil {
-		_ = n.punch.Close()
+		n.punch.close()
 	}
 	if n.dialBack != nil {
 		n.dialBack.close()
 	}
-	n.relays.close()
+	if n.server != nil {
+		n.server.Close()
+	}
 }
 
 // Run keeps the state up to date until ctx is done.
@@ -144,20 +145,27 @@ func (n *Service) Run(ctx context.Context) {
 		start(n.pmp.run)
 		start(n.upnp.run)
 	}
-	var ask, next = minProbeInterval, time.Now()
-	var lastAddrs []ma.Multiaddr
+	var schedule probeSchedule
+	var lastPlace []ma.Multiaddr
 	for range lifetime.Ticks(ctx, pollInterval) {
 		now := time.Now()
-		if own := n.candidates(); !slices.EqualFunc(own, lastAddrs, ma.Multiaddr.Equal) {
-			lastAddrs, ask, next = own, minProbeInterval, now
-			n.forgetOpenExcept(own)
+		candidates, external := n.ownAddrs(), n.externalAddrs()
+		// Many NATs show each member another port, so only the external host counts as a change.
+		place := slices.Concat(candidates, hostsOf(external))
+		for _, a := range external {
+			candidates = link.AppendNew(candidates, a)
 		}
-		if n.cfg.Traversal && !now.Before(next) && n.probe(ctx, lastAddrs) {
-			ask = min(2*ask, n.maxProbeInterval())
-			next = time.Now().Add(ask/2 + rand.N(ask/2))
+		if !slices.EqualFunc(place, lastPlace, ma.Multiaddr.Equal) {
+			lastPlace = place
+			schedule = probeSchedule{}
+			n.upgrader.reset(now)
+			n.forgetOpenExcept(candidates)
+		}
+		if n.cfg.Traversal && schedule.isDue(now, n.newestNetwork()) {
+			n.probe(ctx, candidates)
+			schedule.advance(now, n.maxProbeInterval())
 		}
 		if n.cfg.Relay {
-			n.relays.serve(n.shouldServeRelay())
 			n.relays.maintain(ctx, n.needsRelay(now), now)
 			n.retirer.scan(start)
 			n.upgrader.maintain(time.Now(), start)
@@ -166,38 +174,57 @@ func (n *Service) Run(ctx context.Context) {
 }
 
 func (n *Service) maxProbeInterval() time.Duration {
-	if n.is(ReachPublic) {
-		return publicProbeInterval
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	switch {
+	case n.state != ReachPublic:
+		return privateProbeInterval
+	case n.failures > 0:
+		return minProbeInterval // the next probe decides
 	}
-	return privateProbeInterval
+	return publicProbeInterval
 }
 
-func (n *Service) is(state string) bool {
+// isHidden reports whether members have tried to dial this node, and have found no way in from
+// outside.
+func (n *Service) isHidden() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.state == state
+	return n.state == ReachPrivate && len(n.blocked) > 0
 }
 
-// shouldServeRelay reports whether others can reach this node, as far as it knows.
-func (n *Service) shouldServeRelay() bool {
-	return n.is(ReachPublic) || (!n.cfg.Traversal && !n.cfg.HasUnreachable())
+// isOutside reports whether the member at the other end of c is beyond this node's NAT or region.
+func (n *Service) isOutside(c network.Conn) bool {
+	remote := c.RemoteMultiaddr()
+	if manet.IsPublicAddr(remote) || n.cfg.IsForeign(c.RemotePeer()) {
+		return true
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.blocked[networkOf(remote)]
 }
 
-// needsRelay reports whether this node must be reachable through relays. That includes the case
-// where only some members cannot dial it, as between two networks that a third one joins.
+// needsRelay reports whether some member may be unable to dial this node. One such member is enough,
+// however many others can.
 func (n *Service) needsRelay(now time.Time) bool {
-	needy := n.cfg.HasUnreachable()
+	net := n.host.Network()
+	unreachable := n.cfg.HasUnreachable() || len(relay.Carriers(net)) > 0
+	// Most members of other regions have never tried, so only a public address shows that they can.
+	hasRegions := slices.ContainsFunc(net.Peers(), n.cfg.IsForeign)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if needy {
+	if unreachable {
 		n.relayUntil = now.Add(relayHoldTime)
 	}
-	return n.state == ReachPrivate || now.Before(n.relayUntil)
+	if hasRegions && !slices.ContainsFunc(n.open, manet.IsPublicAddr) {
+		return true
+	}
+	return len(n.blocked) > 0 || now.Before(n.relayUntil)
 }
 
-// candidates returns the addresses at which others might reach this node: router mappings, its own
-// addresses, and its observed address, in case a port is forwarded manually.
-func (n *Service) candidates() []ma.Multiaddr {
+// ownAddrs returns the dialable addresses of router mappings, of the configuration and of the
+// interfaces.
+func (n *Service) ownAddrs() []ma.Multiaddr {
 	own, _ := n.cfg.Listeners.InterfaceListenAddresses() // the other candidates remain
 	out := n.Mappings()
 	for _, a := range slices.Concat(n.cfg.Announced, own) {
@@ -205,12 +232,24 @@ func (n *Service) candidates() []ma.Multiaddr {
 			out = link.AppendNew(out, a)
 		}
 	}
+	return out
+}
+
+// externalAddrs returns the addresses of this node's NAT as others see them. A port may have been
+// forwarded there.
+func (n *Service) externalAddrs() []ma.Multiaddr {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for _, a := range n.external {
-		out = link.AppendNew(out, a)
+	return slices.Clone(n.external)
+}
+
+// hostsOf returns the distinct IP addresses of addrs, sorted.
+func hostsOf(addrs []ma.Multiaddr) []ma.Multiaddr {
+	var out []ma.Multiaddr
+	for _, a := range addrs {
+		out = append(out, a[:1])
 	}
-	return out
+	return ma.Unique(out)
 }
 
 // forgetOpenExcept drops the verified addresses that the node no longer has. A probe would do that
@@ -257,7 +296,8 @@ func (n *Service) Reachability() api.Reachability {
 		return api.Reachability{State: ReachUnknown}
 	}
 	r := api.Reachability{Outside: true, NAT: n.cfg.Traversal, Relay: n.cfg.Relay, Mapped: addrStrings(n.Mappings())}
-	r.Relays, r.Serving = n.relays.state()
+	r.Relays = n.relays.advertised()
+	r.Serving = n.server != nil && n.server.InUse()
 	for _, p := range n.host.Network().Peers() {
 		if link.DirectConn(n.host.Network(), p) == nil {
 			r.Relayed = append(r.Relayed, p)

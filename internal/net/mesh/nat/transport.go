@@ -7,47 +7,29 @@ import (
 	"sync"
 
 	"github.com/libp2p/go-libp2p/core/network"
-	"github.com/libp2p/go-libp2p/core/transport"
-	"github.com/libp2p/go-libp2p/p2p/transport/tcp"
-	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
-	"github.com/meshnode/meshnode/internal/net/mesh/link"
 	"github.com/meshnode/meshnode/internal/net/tcphost"
 )
 
-// portTransport is a TCP transport that can dial from its listening port. Hole punching requires
-// that, and only such a dial reveals the external port that the NAT assigns to the listener.
+// portDialer opens sockets that can dial from the listening port. Hole punching requires that, and only
+// such a dial reveals the external port that the NAT assigns to the listener.
 //
 // libp2p enables port sharing before it binds, so two programs can listen on one port without an
 // error. Here the listener binds exclusively, and only then lets this user's sockets share the
 // port. Another listener, which also binds exclusively, still finds the port taken.
-type portTransport struct {
-	*tcp.TcpTransport
-	upgrader transport.Upgrader
-	ports    *portDialer
+type portDialer struct {
+	spares *SparePorts
+
+	mu     sync.Mutex
+	listen []*net.TCPAddr
 }
 
-// NewTransport returns the constructor of a transport that dials from its listening port or
-// from one of the spare ports.
-func NewTransport(spares *SparePorts) tcphost.Transport {
-	p := &portDialer{spares: spares}
-	return func(u transport.Upgrader, r network.ResourceManager) (transport.Transport, error) {
-		t, err := tcp.NewTCPTransport(u, r, nil, tcp.DisableReuseport(), tcp.WithConnectionTimeout(link.ConnectTimeout),
-			tcp.WithDialerForAddr(func(ma.Multiaddr) (tcp.ContextDialer, error) { return p, nil }))
-		if err != nil {
-			return nil, err
-		}
-		return &portTransport{TcpTransport: t, upgrader: u, ports: p}, nil
-	}
-}
+// NewSockets returns sockets that dial from their listening port or from one of the spare ports.
+func NewSockets(spares *SparePorts) tcphost.Sockets { return &portDialer{spares: spares} }
 
-func (t *portTransport) Listen(addr ma.Multiaddr) (transport.Listener, error) {
-	family, host, err := manet.DialArgs(addr)
-	if err != nil {
-		return nil, err
-	}
-	l, err := net.Listen(family, host)
+func (p *portDialer) Listen(family, addr string) (net.Listener, error) {
+	l, err := net.Listen(family, addr)
 	if err != nil {
 		return nil, err
 	}
@@ -55,37 +37,12 @@ func (t *portTransport) Listen(addr ma.Multiaddr) (transport.Listener, error) {
 	if err == nil {
 		err = sharePort(raw)
 	}
-	var wrapped manet.Listener
-	if err == nil {
-		wrapped, err = manet.WrapNetListener(resetListener{l})
-	}
 	if err != nil {
 		_ = l.Close()
 		return nil, err
 	}
-	t.ports.add(l.Addr().(*net.TCPAddr))
-	return t.upgrader.UpgradeGatedMaListener(t, t.upgrader.GateMaListener(wrapped)), nil
-}
-
-// resetListener makes its connections close with a reset, as libp2p's transport does, so that no
-// port stays in TIME_WAIT.
-type resetListener struct{ net.Listener }
-
-func (l resetListener) Accept() (net.Conn, error) {
-	c, err := l.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
-	_ = c.(*net.TCPConn).SetLinger(0) // a failure only leaves a port in TIME_WAIT
-	return c, nil
-}
-
-// portDialer dials from the listening ports.
-type portDialer struct {
-	spares *SparePorts
-
-	mu     sync.Mutex
-	listen []*net.TCPAddr
+	p.add(l.Addr().(*net.TCPAddr))
+	return l, nil
 }
 
 func (p *portDialer) add(a *net.TCPAddr) {

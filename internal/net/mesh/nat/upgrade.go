@@ -3,13 +3,14 @@ package nat
 import (
 	"context"
 	"log/slog"
+	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
@@ -17,26 +18,24 @@ import (
 
 const (
 	// A member that is connected through a relay is dialed directly after a delay that doubles from
-	// minUpgradeDelay to maxUpgradeDelay. The delay resets when its addresses change.
+	// minUpgradeDelay to maxUpgradeDelay. The delay resets when either side's addresses change.
 	minUpgradeDelay = 2 * time.Second
-	maxUpgradeDelay = 2 * time.Minute
-	// punchTimeout bounds how long hole punching holds the dial slot. libp2p makes up to four
-	// dials of 10 s each.
-	punchTimeout = 45 * time.Second
+	maxUpgradeDelay = 30 * time.Minute
+	// maxUpgrades bounds the concurrent attempts.
+	maxUpgrades = 8
 )
 
-// connUpgrader looks for direct routes to members that are connected through a relay. Without it, a
-// member that connected before its router mapped a port would stay behind the relay. So would two
-// nodes whose first hole punches failed because one was busy: libp2p tries only three times.
+// connUpgrader looks for direct routes to members that are connected through a relay. It keeps trying,
+// because a router may map a port later, and a hole punch may fail only because one side was busy.
+// Only one goroutine may call its methods, except for dial.
 type connUpgrader struct {
-	host  host.Host
-	view  Members
-	log   *slog.Logger
-	punch func(peer.ID) error // nil if hole punching is disabled
+	host    host.Host
+	addrsOf func(peer.ID) []ma.Multiaddr
+	log     *slog.Logger
+	punch   func(context.Context, peer.ID) error // nil if hole punching is disabled
 
-	// Only maintain uses tried, from a single goroutine.
-	tried map[peer.ID]upgradeAttempt
-	busy  chan struct{} // the slot for the one dial in progress
+	tried   map[peer.ID]*upgradeAttempt
+	running atomic.Int32
 }
 
 // upgradeAttempt is the backoff state for one member.
@@ -44,63 +43,76 @@ type upgradeAttempt struct {
 	addrs []ma.Multiaddr
 	wait  time.Duration
 	next  time.Time
+	busy  atomic.Bool
 }
 
-func newConnUpgrader(h host.Host, v Members, log *slog.Logger) *connUpgrader {
-	return &connUpgrader{host: h, view: v, log: log, tried: map[peer.ID]upgradeAttempt{}, busy: make(chan struct{}, 1)}
+// reset makes every member due soon, because this node's addresses have changed.
+func (s *connUpgrader) reset(now time.Time) {
+	for _, a := range s.tried {
+		a.reset(now)
+	}
 }
 
-// maintain uses start to dial the next member that is due, unless a dial is in progress.
+func (a *upgradeAttempt) reset(now time.Time) {
+	a.wait = minUpgradeDelay
+	a.next = now.Add(minUpgradeDelay)
+}
+
+// maintain uses start to dial the members that are due.
 func (s *connUpgrader) maintain(now time.Time, start func(dial func(context.Context))) {
-	net, tried := s.host.Network(), map[peer.ID]upgradeAttempt{}
+	net := s.host.Network()
+	tried := map[peer.ID]*upgradeAttempt{}
 	for _, p := range net.Peers() {
 		if link.DirectConn(net, p) != nil {
 			continue
 		}
-		addrs := slices.DeleteFunc(s.view.AddrsOf(p), func(a ma.Multiaddr) bool { return !link.PlainTCP(a) })
-		if len(addrs) == 0 {
+		a := s.attemptFor(p, now)
+		tried[p] = a
+		if now.Before(a.next) || a.busy.Load() || s.running.Load() >= maxUpgrades {
 			continue
 		}
-		d, known := s.tried[p]
-		if !known || !slices.EqualFunc(d.addrs, addrs, ma.Multiaddr.Equal) {
-			d = upgradeAttempt{addrs: addrs, wait: minUpgradeDelay, next: now.Add(minUpgradeDelay)}
-		}
-		if !now.Before(d.next) {
-			select {
-			case s.busy <- struct{}{}:
-				d.wait = min(2*d.wait, maxUpgradeDelay)
-				d.next = now.Add(d.wait)
-				start(func(ctx context.Context) { s.dial(ctx, peer.AddrInfo{ID: p, Addrs: addrs}) })
-			default: // try again on a later call
-			}
-		}
-		tried[p] = d
+		a.wait = min(2*a.wait, maxUpgradeDelay)
+		a.next = now.Add(a.wait/2 + rand.N(a.wait/2))
+		a.busy.Store(true)
+		s.running.Add(1)
+		to := peer.AddrInfo{ID: p, Addrs: a.addrs}
+		start(func(ctx context.Context) {
+			defer s.running.Add(-1)
+			defer a.busy.Store(false)
+			s.dial(ctx, to)
+		})
 	}
 	s.tried = tried
 }
 
+// attemptFor returns the state for p, with its current addresses.
+func (s *connUpgrader) attemptFor(p peer.ID, now time.Time) *upgradeAttempt {
+	addrs := ma.Unique(slices.DeleteFunc(s.addrsOf(p), link.IsRelayed)) // sorted
+	a, known := s.tried[p]
+	if !known {
+		a = &upgradeAttempt{}
+	}
+	if !known || !slices.EqualFunc(a.addrs, addrs, ma.Multiaddr.Equal) {
+		a.addrs = addrs
+		a.reset(now)
+	}
+	return a
+}
+
+// dial punches a hole to a peer if that is this side's turn, and dials it directly if not or if that
+// fails.
 func (s *connUpgrader) dial(ctx context.Context, to peer.AddrInfo) {
-	defer func() { <-s.busy }()
-	stopped := ctx.Done()
+	if s.punch != nil && s.wasDialedBy(to.ID) {
+		err := s.punch(ctx, to.ID)
+		s.log.Debug("hole punching finished", "peer", to.ID, "err", err)
+		if err == nil {
+			return
+		}
+	}
 	ctx, cancel := context.WithTimeout(network.WithForceDirectDial(ctx, "it is connected through a relay"), link.DialTimeout)
 	defer cancel()
-	if w, ok := s.host.Network().(*swarm.Swarm); ok {
-		w.Backoff().Clear(to.ID) // maintain has its own backoff
-	}
-	err := s.host.Connect(ctx, to)
+	err := s.host.Connect(ctx, to) // a forced dial ignores libp2p's backoff
 	s.log.Debug("dialed a member that is connected through a relay", "peer", to.ID, "err", err)
-	if err == nil || s.punch == nil || !s.wasDialedBy(to.ID) {
-		return
-	}
-	punched := make(chan error, 1)
-	go func() { punched <- s.punch(to.ID) }() // ends when the service closes, at the latest
-	select {
-	case err := <-punched:
-		s.log.Debug("hole punching finished", "peer", to.ID, "err", err)
-	case <-time.After(punchTimeout):
-		s.log.Debug("hole punching timed out", "peer", to.ID)
-	case <-stopped:
-	}
 }
 
 // wasDialedBy reports whether this node may ask p to punch a hole. In DCUtR only the side that

@@ -4,12 +4,18 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/p2p/protocol/holepunch"
+	"github.com/libp2p/go-libp2p/p2p/protocol/identify"
+	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/meshnode/meshnode/internal/net/mesh/link"
 	"github.com/meshnode/meshnode/internal/net/mesh/meshtest"
 	"github.com/meshnode/meshnode/internal/net/tcphost"
 )
@@ -42,9 +48,8 @@ func TestAcceptingSidePunches(t *testing.T) {
 		meshtest.Await(t, "both know of the connection", func() bool { return len(hosts[1].Network().Conns()) > 0 })
 		var punched [2]bool
 		for i, h := range hosts {
-			s := newConnUpgrader(undialableHost{h}, nil, slog.New(slog.DiscardHandler))
-			s.punch = func(peer.ID) error { punched[i] = true; return nil }
-			s.busy <- struct{}{}
+			s := &connUpgrader{host: undialableHost{h}, log: slog.New(slog.DiscardHandler)}
+			s.punch = func(context.Context, peer.ID) error { punched[i] = true; return nil }
 			s.dial(t.Context(), *host.InfoFromHost(hosts[1-i]))
 		}
 		if punched != [2]bool{false, true} {
@@ -53,35 +58,71 @@ func TestAcceptingSidePunches(t *testing.T) {
 	}
 }
 
-func TestStuckPunchFreesTheDialSlot(t *testing.T) {
+func directAddrs(h host.Host) func() []ma.Multiaddr {
+	return func() []ma.Multiaddr { return slices.DeleteFunc(h.Network().ListenAddresses(), link.IsRelayed) }
+}
+
+func TestPunchEnds(t *testing.T) {
 	meshtest.Simulate(t, func(t *testing.T, sim *meshtest.Net) {
 		a, b, _ := sim.RelayedPair()
-		s := newConnUpgrader(undialableHost{b}, nil, slog.New(slog.DiscardHandler))
-		s.punch = func(peer.ID) error { <-t.Context().Done(); return nil }
-		s.busy <- struct{}{}
+		a.SetStreamHandler(punchProtocol, func(network.Stream) {})
+		p := newPuncher(b, &SparePorts{}, func() []ma.Multiaddr { return nil })
+		defer p.close()
+		if err := p.punch(t.Context(), a.ID()); !errors.Is(err, errNoExternalAddr) {
+			t.Errorf("got %v, want %v", err, errNoExternalAddr)
+		}
+		p.external = directAddrs(b)
 		began := time.Now()
-		s.dial(t.Context(), peer.AddrInfo{ID: a.ID()})
-		if took := time.Since(began); took != punchTimeout || len(s.busy) != 0 {
-			t.Errorf("the dial took %s and left %d slots taken", took, len(s.busy))
+		if err := p.punch(t.Context(), a.ID()); err == nil || time.Since(began) != punchTimeout {
+			t.Errorf("with a silent peer: %v after %s", err, time.Since(began))
 		}
 	})
 }
 
-func TestPunchWithoutExternalAddressFailsAtOnce(t *testing.T) {
-	meshtest.Simulate(t, func(t *testing.T, sim *meshtest.Net) {
-		a, b, _ := sim.RelayedPair()
-		n := &Service{}
-		service, err := newPuncher(b, n, &SparePorts{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer service.Close()
-		if err := punchHole(b, service, a.ID()); !errors.Is(err, errNoExternalAddr) {
-			t.Errorf("got %v, want %v", err, errNoExternalAddr)
-		}
-		n.mu.Lock()
-		n.external = b.Addrs()
-		n.mu.Unlock()
-		meshtest.Await(t, "hole punching to start", func() bool { return !errors.Is(punchHole(b, service, a.ID()), errNoExternalAddr) })
-	})
+// TestPunchSpeaksDCUtR checks each side of the exchange against libp2p's service, which release 38942461
+// runs. The initiator must get as far as dialing the address that the other side offers.
+func TestPunchSpeaksDCUtR(t *testing.T) {
+	for _, initiates := range []bool{true, false} {
+		meshtest.Simulate(t, func(t *testing.T, sim *meshtest.Net) {
+			dialer, acceptor, _ := sim.RelayedPair()
+			ours, theirs := dialer, acceptor
+			if initiates {
+				ours, theirs = acceptor, dialer
+			}
+			spy := &dialSpy{Host: ours, dialed: make(chan peer.AddrInfo, 8)}
+			p := newPuncher(spy, &SparePorts{}, directAddrs(ours))
+			defer p.close()
+			ids := theirs.(interface{ IDService() identify.IDService }).IDService()
+			service, err := holepunch.NewService(undialableHost{theirs}, ids, directAddrs(theirs))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer service.Close()
+			time.Sleep(time.Second) // the service starts in the background
+			if initiates {
+				_ = p.punch(t.Context(), theirs.ID())
+			} else {
+				_ = service.DirectConnect(ours.ID())
+			}
+			select {
+			case to := <-spy.dialed:
+				if !slices.EqualFunc(to.Addrs, directAddrs(theirs)(), ma.Multiaddr.Equal) {
+					t.Errorf("initiates %v: dialed %v", initiates, to)
+				}
+			case <-time.After(time.Minute):
+				t.Errorf("initiates %v: nothing was dialed", initiates)
+			}
+		})
+	}
+}
+
+// dialSpy is a host that records its dials, and fails them.
+type dialSpy struct {
+	host.Host
+	dialed chan peer.AddrInfo
+}
+
+func (h *dialSpy) Connect(_ context.Context, to peer.AddrInfo) error {
+	h.dialed <- to
+	return errors.New("no route")
 }

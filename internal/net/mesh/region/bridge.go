@@ -70,14 +70,15 @@ type Bridge struct {
 	local *localRegion
 	wake  chan struct{}
 
-	mu         sync.Mutex
-	contactFor map[string]peer.ID    // the contact in use for each region
-	backoffs   map[string]backoff    // for regions whose contacts were all full
-	clients    map[peer.ID]time.Time // when each client last sent a request
-	queried    int                   // local members that have answered, up to initialQueries
-	forwarded  map[peer.ID]time.Time // when each peer was last sent summaries of third regions
-	contacted  bool                  // a member of another region has answered
-	watched    map[string]*watchedRegion
+	mu          sync.Mutex
+	contactFor  map[string]peer.ID    // the contact in use for each region
+	lastContact map[string]peer.ID    // like contactFor, but kept after a failure
+	backoffs    map[string]backoff    // for regions whose contacts were all full
+	clients     map[peer.ID]time.Time // when each client last sent a request
+	queried     int                   // local members that have answered, up to initialQueries
+	forwarded   map[peer.ID]time.Time // when each peer was last sent summaries of third regions
+	contacted   bool                  // a member of another region has answered
+	watched     map[string]*watchedRegion
 }
 
 // AddressBook stores the addresses and regions of peers across restarts.
@@ -110,7 +111,7 @@ func NewBridge(cfg Config) *Bridge {
 		self: cfg.Host.ID(), host: cfg.Host, dir: cfg.Directory, book: cfg.Book, log: cfg.Logger,
 		local: &localRegion{cfg}, wake: make(chan struct{}, 1),
 		contactFor: map[string]peer.ID{}, forwarded: map[peer.ID]time.Time{}, watched: map[string]*watchedRegion{},
-		backoffs: map[string]backoff{}, clients: map[peer.ID]time.Time{},
+		lastContact: map[string]peer.ID{}, backoffs: map[string]backoff{}, clients: map[peer.ID]time.Time{},
 	}
 }
 

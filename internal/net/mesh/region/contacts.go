@@ -88,6 +88,7 @@ func (b *Bridge) setContact(region string, p peer.ID) {
 	b.mu.Lock()
 	old := b.contactFor[region]
 	b.contactFor[region], b.contacted = p, true
+	b.lastContact[region] = p
 	delete(b.backoffs, region)
 	b.mu.Unlock()
 	if old != p {
@@ -117,6 +118,13 @@ func (b *Bridge) inUse(p peer.ID) bool {
 	defer b.mu.Unlock()
 	_, isClient := b.clients[p]
 	return isClient || b.contactFor[b.dir.RegionOf(p)] == p
+}
+
+// IsLastContact reports whether p is the contact that answered last for its region.
+func (b *Bridge) IsLastContact(p peer.ID) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.lastContact[b.dir.RegionOf(p)] == p
 }
 
 // HasContact reports whether a member of another region has ever answered.
