@@ -36,7 +36,10 @@ func newPeerList(a *app) *cobra.Command {
 		details: `The local node is marked with *. STATE is alive, suspect, dead, left, or away (offline for
 more than ten minutes). LOAD shows running and queued tasks over slots, as in 3+5/4.
 EXEC shows how native commands run: sandbox, sandbox+net (with the network on request),
-full (--allow-exec) or no. REGION and LABELS appear only when they are in use.`,
+full (--allow-exec) or no. REGION and LABELS appear only when they are in use.
+
+LINK shows whether the connection is direct, relayed by a member or through a proxy, or why
+there is none. It appears with --wide, and whenever some link is not direct.`,
 		example: "meshnode peer ls\nmeshnode peer ls --wide\nmeshnode peer ls --json | jq -r '.[] | select(.state == \"alive\") | .name'",
 		json:    true,
 		onNode: func(x *invocation) error {
@@ -60,7 +63,7 @@ full (--allow-exec) or no. REGION and LABELS appear only when they are in use.`,
 			return nil
 		},
 	})
-	cmd.Flags().BoolVar(&wide, "wide", false, "also show program kinds, free memory and disk, and addresses")
+	cmd.Flags().BoolVar(&wide, "wide", false, "also show links, program kinds, free memory and disk, and addresses")
 	return cmd
 }
 
@@ -112,6 +115,9 @@ func peerRows(peers []node.Peer, wide bool) [][]string {
 	columns := peerColumns(labelled, wide)
 	if wide && slices.ContainsFunc(peers, func(p node.Peer) bool { return len(p.Platform) > 0 }) {
 		columns = append(columns, peerColumn{"PLATFORM", func(p node.Peer) string { return render.OrDash(strings.Join(p.Platform, ",")) }})
+	}
+	if wide || slices.ContainsFunc(peers, render.UnusualLink) {
+		columns = slices.Insert(columns, 5, peerColumn{"LINK", func(p node.Peer) string { return render.Link(p, peers) }})
 	}
 	if slices.ContainsFunc(peers, func(p node.Peer) bool { return len(p.GPUs)+len(p.Resources) > 0 }) {
 		columns = slices.Insert(columns, 4, peerColumn{"RESOURCES", resourceUse})

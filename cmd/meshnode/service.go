@@ -85,6 +85,10 @@ func (o *installOptions) run(x *invocation) error {
 	if err != nil {
 		return err
 	}
+	for _, name := range command.Withheld {
+		fmt.Fprintf(x.stderr, "warning: %s holds credentials, so it is not copied to the service's definition, which every user can read; "+
+			"set it there as the manual's chapter on networks shows\n", name)
+	}
 	if o.print {
 		text, err := s.Definition(command)
 		if err == nil {

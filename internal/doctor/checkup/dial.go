@@ -2,13 +2,15 @@ package checkup
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"net"
+	"os"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/internal/net/mesh/dial"
+	"github.com/meshnode/meshnode/internal/net/tcphost"
 )
 
 // Limits on the members that are dialed while the node is not running.
@@ -40,14 +42,14 @@ func dialMembers(ctx context.Context, known []mesh.KnownPeer) []dialResult {
 
 func dialMember(ctx context.Context, member mesh.KnownPeer) dialResult {
 	a := dialResult{member: member, failed: &dial.Failure{Cause: dial.CauseNoAddress}}
-	dialer := net.Dialer{Timeout: dialTimeout}
+	proxy := tcphost.ProxyFrom(os.Getenv)
 	for _, addr := range member.Addrs[:min(len(member.Addrs), maxDialAddrs)] {
-		conn, err := dialer.DialContext(ctx, "tcp", addr)
+		err := proxy.Probe(ctx, addr, dialTimeout)
 		if err == nil {
-			_ = conn.Close()
 			return dialResult{member: member, addr: addr}
 		}
 		a.failed = &dial.Failure{Cause: dial.CauseOf(err), Addr: addr, Err: err}
+		a.failed.Proxy, _ = errors.AsType[*tcphost.ProxyError](err)
 	}
 	return a
 }

@@ -53,6 +53,8 @@ func groupPeers(h mesh.Health) (m peerGroups) {
 			m.lost = append(m.lost, c)
 		case failed && !c.Connected:
 			m.unreachable = append(m.unreachable, c)
+		case c.Link.Kind == api.LinkRelayed, failed && c.Failure.Cause == dial.CauseNoRelay: // behind a NAT, and connected
+			m.alive++
 		case failed && c.Failure.At.After(c.Since): // older failures predate the member's return
 			m.oneWay = append(m.oneWay, c)
 			m.alive++
@@ -78,6 +80,9 @@ func peers(h mesh.Health, now time.Time) []Finding {
 				return
 			}
 			reason, hint := Why(c.Failure)
+			if c.Connected && c.Failure != nil && c.Failure.Cause == dial.CauseNoRoute {
+				hint = "it is on another network, probably behind a NAT; that does no harm while it can dial this node"
+			}
 			out = append(out, problem("peers", level, memberLabel(c.Name, c.ID)+" "+what(c)+reason, hint))
 		}
 	}
@@ -182,7 +187,8 @@ const slowScore = 3
 // other nodes.
 func timing(h mesh.Health) []Finding {
 	score, m := h.Score, groupPeers(h)
-	if score < slowScore || m.alive == 0 || len(m.lost) > 0 || h.Twin != nil {
+	reflectsOthers := m.alive == 0 || len(m.lost) > 0 || h.Twin != nil
+	if score < slowScore || reflectsOthers {
 		return nil
 	}
 	return []Finding{problem("timing", Warn, fmt.Sprintf("this node is slow to send and answer probes: its health score is %d (0 is best, 7 is worst)", score),

@@ -3,11 +3,14 @@ package checkup
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"net"
 	"strings"
+	"syscall"
 
 	"github.com/meshnode/meshnode/internal/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/net/mesh/dial"
+	"github.com/meshnode/meshnode/internal/net/tcphost"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -19,11 +22,25 @@ func Why(f *dial.Failure) (text, hint string) {
 	at := cmp.Or(f.Addr, "its address")
 	switch f.Cause {
 	case dial.CauseRefused:
-		return "nothing listens at " + at + " (connection refused)", "is meshnode running there? (meshnode start)"
+		return "nothing listens at " + at + " (connection refused)",
+			"is meshnode running there? (meshnode start); if it is, a firewall rejects tcp port " + portOf(f.Addr)
+	case dial.CauseProxy:
+		return explainProxy(at, f.Proxy)
+	case dial.CauseStalled:
+		return "the connection to " + at + " opens and then stalls on large packets",
+			"the path's MTU is probably too small, as through some VPNs: lower the interface's MTU " +
+				"(ip link set DEVICE mtu 1280) or let the router clamp the MSS; an overloaded machine can look the same"
+	case dial.CauseNoRelay:
+		return "it cannot be dialed directly, and no member that both ends can reach relays for it",
+			"check that it is running; then start a member that both can dial, without --no-relay, or forward a port to either end"
 	case dial.CauseSilent:
 		return at + " does not answer (timed out)", "check that the machine is on and still has that address, " +
 			"and that firewalls allow tcp port " + portOf(f.Addr)
 	case dial.CauseNoRoute:
+		if errors.Is(f.Err, syscall.EHOSTUNREACH) { // the network was reached
+			return "no machine answers at " + at + " (host unreachable)", "check that the machine is on and still on that network, " +
+				"and that firewalls allow tcp port " + portOf(f.Addr)
+		}
 		return "this machine has no route to " + at, "check this machine's network: cable, Wi-Fi, VPN"
 	case dial.CauseTurnedAway:
 		return explainRejection(f.Err)
@@ -44,6 +61,19 @@ func Why(f *dial.Failure) (text, hint string) {
 	}
 	text, _, _ = strings.Cut(f.Err.Error(), "\n")
 	return text, "compare the address with what meshnode status prints there"
+}
+
+// explainProxy explains why an address is unreachable through a proxy too. err may be nil.
+func explainProxy(at string, err *tcphost.ProxyError) (text, hint string) {
+	hint = "check the proxy's address and credentials in HTTPS_PROXY or ALL_PROXY, that the node is running, " +
+		"and that the proxy allows tcp port " + portOf(at) + "; many allow only 443"
+	switch {
+	case err == nil:
+		return at + " cannot be dialed directly or through the proxy", hint
+	case err.Proxy == "":
+		return at + " cannot be dialed directly, and the proxy is unusable", err.Err.Error()
+	}
+	return fmt.Sprintf("%s cannot be dialed directly or through the proxy %s: %v", at, err.Proxy, err.Err), hint
 }
 
 // portOf returns the port of addr, or a placeholder if it has none.

@@ -19,15 +19,21 @@ const exitAllowance = 22 * time.Second
 // that the owner had withheld.
 var deviceVariables = []string{"CUDA_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES"}
 
+// proxyVariables name the proxy through which a node dials, in uppercase or lowercase.
+var proxyVariables = []string{"HTTPS_PROXY", "ALL_PROXY", "NO_PROXY", "https_proxy", "all_proxy", "no_proxy"}
+
 // Command is how a service runs its node.
 type Command struct {
 	Program     string   // absolute
 	Flags       []string // of meshnode start
 	Env         []string // NAME=VALUE
 	StopTimeout time.Duration
+	// Withheld names the variables that were left out of Env because they hold credentials. Every user
+	// can read a service's definition.
+	Withheld []string
 }
 
-// NewCommand returns a command that runs this program, with this process's PATH.
+// NewCommand returns a command that runs this program, with this process's PATH, devices and proxy.
 func NewCommand(flags []string, stopTimeout time.Duration) (Command, error) {
 	program, err := stablePath()
 	if err != nil {
@@ -40,6 +46,14 @@ func NewCommand(flags []string, stopTimeout time.Duration) (Command, error) {
 	}
 	for _, name := range deviceVariables {
 		if value, set := os.LookupEnv(name); set {
+			c.Env = append(c.Env, name+"="+value)
+		}
+	}
+	for _, name := range proxyVariables {
+		value := os.Getenv(name)
+		if strings.Contains(value, "@") {
+			c.Withheld = append(c.Withheld, name)
+		} else if value != "" {
 			c.Env = append(c.Env, name+"="+value)
 		}
 	}
