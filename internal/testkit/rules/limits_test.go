@@ -30,8 +30,8 @@ var limitConstants = map[string]string{
 	"Length of a label":                   "protocol.MaxName",
 	"Lifetime of a token":                 "protocol.MaxInviteValidity",
 	"Nodes that one token admits":         "protocol.MaxInvited",
-	"Relays that a private node uses":     "-",
-	"Nodes that one relay serves":         "-",
+	"Relays that a node advertises":     "-",
+	"Connections of one member through one relay":         "-",
 
 	"Paths of `--sandbox-read` and `--sandbox-write`":     "sandbox.maxPaths",
 	"Private entries in one path that a sandbox opens":    "sandbox.maxHidden",
