@@ -162,7 +162,7 @@ func TestCopiedFolder(t *testing.T) {
 		p.tells("runs with this node's identity", "meshnode --dir NEW start --join TOKEN")
 		mentions(t, p.must("status"), "also used by the node \""+other+"\"")
 		found, _, status := p.run("doctor")
-		if mentions(t, found, "another node runs with this node's identity, \""+other+"\"", "stop the node that runs from the copied folder"); status != 1 {
+		if mentions(t, found, "another node runs with this node's identity, \""+other+"\"", "stop the node that runs from the copied directory"); status != 1 {
 			t.Errorf("doctor ends with status %d", status)
 		}
 	}

@@ -85,9 +85,9 @@ func TestCertificate(t *testing.T) {
 func TestIdentities(t *testing.T) {
 	duplicate := api.Twin{Name: "copy", Addrs: []string{"/ip4/10.0.0.7/tcp/4001/p2p/x"}}
 	check(t, map[string]expect{
-		"own":       {identities(mesh.Health{Twin: &duplicate}), Bad, `identity, "copy" at /ip4/10.0.0.7/tcp/4001`, "in a new folder"},
+		"own":       {identities(mesh.Health{Twin: &duplicate}), Bad, `identity, "copy" at /ip4/10.0.0.7/tcp/4001`, "in a new directory"},
 		"its peers": {peers(mesh.Health{Twin: &duplicate, Contacts: []mesh.Contact{dead("b", nil)}}, noon), Warn, "go to the other node", "stop the duplicate"},
-		"a member":  {identities(mesh.Health{Twins: map[peer.ID][]api.Twin{"a": {duplicate, {Name: "b"}}}}), Warn, `and "b"`, "in a new folder"},
+		"a member":  {identities(mesh.Health{Twins: map[peer.ID][]api.Twin{"a": {duplicate, {Name: "b"}}}}), Warn, `and "b"`, "in a new directory"},
 	})
 	if got := identities(mesh.Health{}); got != nil {
 		t.Errorf("%s", list(got))

@@ -55,7 +55,7 @@ func checkProcess(h Home, now time.Time) (f Finding, runs bool) {
 	used, err := storage.InUse(h.Store)
 	switch {
 	case errors.Is(err, syscall.ENOTDIR):
-		return problem("node", Bad, fmt.Sprintf("%q should be the node's block store, but is not a folder", h.Store),
+		return problem("node", Bad, fmt.Sprintf("%q should be the node's block store, but is not a directory", h.Store),
 			"move it away, or choose another --dir"), false
 	case err != nil:
 		return problem("node", Bad, err.Error(), "run this as the user who runs the node, or choose another --dir"), false

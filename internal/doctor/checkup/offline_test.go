@@ -59,7 +59,7 @@ func TestOfflineWithoutANode(t *testing.T) {
 	wantFinding(t, got, Warn, "no node was ever started", "meshnode start --join TOKEN")
 	wantFinding(t, got, OK, "free", "")
 	if _, err := os.Stat(h.Dir); err == nil {
-		t.Error("Offline created the folder")
+		t.Error("Offline created the directory")
 	}
 }
 
@@ -201,11 +201,11 @@ func TestOfflineDamage(t *testing.T) {
 		t.Run(c.file, func(t *testing.T) {
 			path := filepath.Join(h.Mesh, c.file)
 			whole, _ := os.ReadFile(path) // some files do not exist yet
-			damage := func(folder bool) {
+			damage := func(asDir bool) {
 				if err := os.RemoveAll(path); err != nil {
 					t.Fatal(err)
 				}
-				if folder {
+				if asDir {
 					if err := os.Mkdir(path, 0o700); err != nil {
 						t.Fatal(err)
 					}
@@ -229,7 +229,7 @@ func TestOfflineDamage(t *testing.T) {
 				}
 			}
 			damage(true)
-			expect("it is a folder", "")
+			expect("it is a directory", "")
 			damage(false)
 			expect(c.says, c.hint)
 			if err := os.RemoveAll(path); err != nil {

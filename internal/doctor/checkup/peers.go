@@ -196,8 +196,8 @@ func timing(h mesh.Health) []Finding {
 }
 
 // duplicateHint is the fix for a duplicate identity. Only the user knows which node is the copy.
-const duplicateHint = "stop the node that runs from the copied folder, " +
-	"get a token from a member (meshnode invite), and join in a new folder (meshnode --dir NEW start --join TOKEN)"
+const duplicateHint = "stop the node that runs from the copied directory, " +
+	"get a token from a member (meshnode invite), and join in a new directory (meshnode --dir NEW start --join TOKEN)"
 
 // identities reports duplicates of this node's identity and of other members' identities.
 func identities(h mesh.Health) (out []Finding) {

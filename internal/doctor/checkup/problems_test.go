@@ -33,7 +33,7 @@ func TestCommonProblems(t *testing.T) {
 		"a certificate expires tomorrow": {certificate(noon.Add(24*time.Hour), protocol.AllRoles(), noon), Warn, "expires in 24 hours", "meshnode invite"},
 		"another version":                {versions(mesh.Health{Contacts: []mesh.Contact{newer}}, "v1"), Warn, "kitchen (", "install the same"},
 		"two machines with one identity": {
-			identities(mesh.Health{Twin: &api.Twin{Name: "copy"}}), Bad, "another node runs with this node's identity", "in a new folder",
+			identities(mesh.Health{Twin: &api.Twin{Name: "copy"}}), Bad, "another node runs with this node's identity", "in a new directory",
 		},
 		"a token of another mesh": {
 			peers(mesh.Health{Newcomer: true, Contacts: []mesh.Contact{dead("kitchen", otherMesh)}}, noon), Bad, "a member of another mesh", "--dir",

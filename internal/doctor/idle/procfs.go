@@ -37,7 +37,8 @@ func (l *linuxSampler) Sample(context.Context) (Sample, error) {
 	// The own time shrinks if a descendant exits without being waited for, which voids the sample.
 	if last != nil && now.total > last.total && now.own >= last.own {
 		others := now.programs - last.programs - (now.own - last.own)
-		s.Load, s.HasLoad = min(1, max(0, others/(now.total-last.total))), true
+		s.Load = min(1, max(0, others/(now.total-last.total)))
+		s.HasLoad = true
 	}
 	return s, nil
 }

@@ -34,7 +34,11 @@ func parseCPUMax(text string) float64 {
 	}
 	quota, err := strconv.ParseFloat(fields[0], 64)
 	period, err2 := strconv.ParseFloat(fields[1], 64)
-	if err != nil || err2 != nil || !(quota > 0) || !(period > 0) || math.IsInf(quota, 0) {
+	if err != nil || err2 != nil {
+		return 0
+	}
+	isLimit := quota > 0 && period > 0 && !math.IsInf(quota, 0) // false for NaN
+	if !isLimit {
 		return 0
 	}
 	return quota / period

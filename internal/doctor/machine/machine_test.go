@@ -56,10 +56,10 @@ func TestDisk(t *testing.T) {
 	}
 	none := filepath.Join(dir, "none")
 	if err := Writable(none); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("a folder that is not there: %v", err)
+		t.Errorf("a missing directory: %v", err)
 	}
 	if _, err := disk.SpaceOf(none); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("a folder that is not there: %v", err)
+		t.Errorf("a missing directory: %v", err)
 	}
 	if n, err := MaxFiles(); err != nil || n < 16 {
 		t.Errorf("%d files, %v", n, err)

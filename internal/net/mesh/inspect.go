@@ -55,7 +55,8 @@ func Inspect(dir string, now time.Time) DirState {
 	newcomer := chain == nil && err == nil
 	if r.CertErr = err; chain != nil {
 		r.Until = chain.Until()
-		if r.Mesh, r.CertErr = chain.Mesh(); r.CertErr == nil && r.KeyErr == nil {
+		r.Mesh, r.CertErr = chain.Mesh()
+		if r.CertErr == nil && r.KeyErr == nil {
 			r.Roles, r.CertErr = chain.Verify(r.Mesh, r.ID, now)
 		}
 	}

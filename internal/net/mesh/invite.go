@@ -37,7 +37,8 @@ func (m *Mesh) InviteSeveral(nodes int, roles []string, valid time.Duration) (st
 	}
 	others := 0
 	for _, other := range m.Members() {
-		if !other.Self && other.State == view.StateAlive && len(other.Addrs) > 0 && others < inviteOthers {
+		dialable := other.State == view.StateAlive && len(other.Addrs) > 0
+		if !other.Self && dialable && others < inviteOthers {
 			best := link.FirstOfEachFamily(m.view.AddrsOf(other.ID))
 			addrs = append(addrs, link.WithID(best, other.ID)...)
 			others++

@@ -49,7 +49,8 @@ func (l *links) isCut(from, to int) bool {
 	if from == outside || to == outside || from == to {
 		return false
 	}
-	return l.off[from] || l.off[to] || l.group[from] != l.group[to] || l.cut[pair{from, to}]
+	unplugged := l.off[from] || l.off[to]
+	return unplugged || l.group[from] != l.group[to] || l.cut[pair{from, to}]
 }
 
 // canDial reports whether a dial gets an answer.
@@ -67,8 +68,11 @@ func (l *links) isStopped(from, to int) bool {
 }
 
 // isPlain reports whether data passes in both directions without delay.
-func (l *links) isPlain(a, b int) bool {
-	return !l.isStopped(a, b) && !l.isStopped(b, a) && l.link(a, b) == (Link{}) && l.link(b, a) == (Link{}) && l.slow[a] <= 0 && l.slow[b] <= 0
+func (l *links) isPlain(a, b int) bool { return l.isInstant(a, b) && l.isInstant(b, a) }
+
+// isInstant reports whether data passes in one direction without delay.
+func (l *links) isInstant(from, to int) bool {
+	return !l.isStopped(from, to) && l.link(from, to) == (Link{}) && l.slow[to] <= 0
 }
 
 // link returns the properties of the path between two hosts.

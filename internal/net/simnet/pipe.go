@@ -151,8 +151,11 @@ func (p *pipe) take(b []byte, stopped bool, now time.Time) (n int, due time.Time
 	case stopped || len(p.queue) == 0:
 		return 0, due, nil
 	}
-	for len(p.queue) > 0 && n < len(b) && !p.queue[0].at.After(now) && !p.queue[0].end {
+	for len(p.queue) > 0 && n < len(b) {
 		head := &p.queue[0]
+		if head.at.After(now) || head.end {
+			break
+		}
 		copied := copy(b[n:], head.data)
 		n, p.size, head.data = n+copied, p.size-copied, head.data[copied:]
 		if len(head.data) == 0 {

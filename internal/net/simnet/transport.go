@@ -60,8 +60,10 @@ func (t *transport) Listen(addr ma.Multiaddr) (libp2ptransport.Listener, error) 
 }
 
 func (t *transport) CanDial(addr ma.Multiaddr) bool {
-	p := addr.Protocols()
-	return len(p) == 2 && (p[0].Code == ma.P_IP4 || p[0].Code == ma.P_IP6) && p[1].Code == ma.P_TCP
+	if len(addr) != 2 || addr[1].Code() != ma.P_TCP {
+		return false
+	}
+	return addr[0].Code() == ma.P_IP4 || addr[0].Code() == ma.P_IP6
 }
 
 func (t *transport) Protocols() []int { return []int{ma.P_TCP} }

@@ -47,7 +47,8 @@ func TLS(id protocol.ID, key crypto.PrivKey, muxers []upgrader.StreamMuxer) (sec
 
 // makeTimeless gives a certificate dates that are valid at any time.
 func makeTimeless(c *x509.Certificate) {
-	c.NotBefore, c.NotAfter = time.Unix(0, 0), time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
+	c.NotBefore = time.Unix(0, 0)
+	c.NotAfter = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
 }
 
 type tlsTransport struct {

@@ -42,7 +42,9 @@ func (c *unsentConn) Write(p []byte) (int, error) {
 		if limit != c.limit {
 			c.socket.setUnsentLimit(limit)
 		}
-		c.limit, c.written, c.since = limit, 0, time.Now()
+		c.limit = limit
+		c.written = 0
+		c.since = time.Now()
 	}
 	c.written += len(p)
 	return c.Conn.Write(p)

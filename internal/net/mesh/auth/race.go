@@ -66,7 +66,9 @@ func (c *dialRaces) track(u *attempts, p peer.ID) (end func()) {
 func (c *dialRaces) beginInbound(p peer.ID, lesser bool, connected func() bool) (end func(), ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if lesser && c.outbound.has(p) || c.upgrading.has(p) || c.recent.has(p) && connected() {
+	ownDialWins := lesser && c.outbound.has(p)
+	justDialed := c.recent.has(p) && connected()
+	if ownDialWins || justDialed || c.upgrading.has(p) {
 		return nil, false
 	}
 	return c.track(&c.inbound, p), true
@@ -76,7 +78,8 @@ func (c *dialRaces) beginInbound(p peer.ID, lesser bool, connected func() bool) 
 func (c *dialRaces) commitOutbound(p peer.ID, lesser bool, connected func() bool) (fail func(), ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.upgrading.has(p) || connected() || !lesser && c.inbound.has(p) {
+	peerDialWins := !lesser && c.inbound.has(p)
+	if peerDialWins || c.upgrading.has(p) || connected() {
 		return nil, false
 	}
 	return c.beginUpgrade(p, true), true
@@ -92,13 +95,14 @@ func (c *dialRaces) commitInbound(p peer.ID) {
 // beginUpgrade records that a connection to p was admitted, and whether this node dialed it.
 // Calling fail withdraws the record. The caller holds c.mu.
 func (c *dialRaces) beginUpgrade(p peer.ID, dialed bool) (fail func()) {
-	landed, late := c.track(&c.upgrading, p), func() {}
+	endUpgrade := c.track(&c.upgrading, p)
+	endRecent := func() {}
 	if dialed {
-		late = c.track(&c.recent, p)
+		endRecent = c.track(&c.recent, p)
 	}
 	fail = func() {
-		landed()
-		late()
+		endUpgrade()
+		endRecent()
 	}
 	time.AfterFunc(upgradeTimeout, fail)
 	return fail

@@ -52,6 +52,6 @@ func (id *Identity) checkMayFound(h datadir.Dir, made bool, holds func() (string
 		Path: h.Path(datadir.CertFile), Stops: true,
 		What: "it is missing, so the node cannot prove its membership in its mesh, where it has " + has,
 		Hint: fmt.Sprintf("ask a member of that mesh for a token (meshnode invite) and start this node with --join TOKEN to rejoin with all its data; "+
-			"to found a new mesh with this data, move the folder %s away and start again", h),
+			"to found a new mesh with this data, move the directory %s away and start again", h),
 	}
 }

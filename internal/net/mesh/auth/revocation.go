@@ -124,7 +124,10 @@ func (r *removals) evaluate() {
 			o = &revocation{at: rec.open.At}
 			r.out[rec.open.Subject] = o
 		}
-		o.last, o.compromised = rec, o.compromised || rec.open.Compromised
+		o.last = rec
+		if rec.open.Compromised {
+			o.compromised = true
+		}
 		o.stay = map[peer.ID]struct{}{}
 		for _, p := range rec.open.Stay {
 			o.stay[p] = struct{}{}

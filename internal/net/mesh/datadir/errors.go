@@ -69,7 +69,7 @@ func (h Dir) unreadable(name string, err error) *FileError {
 	case errors.Is(err, fs.ErrPermission):
 		e.Hint = "run this as the user who runs the node, or choose another --dir"
 	case errors.Is(err, syscall.EISDIR):
-		e.What = "it is a folder, and should be a file"
+		e.What = "it is a directory, and should be a file"
 		e.Hint = strings.Replace(e.Hint, "remove it", "move it away", 1)
 	}
 	return e

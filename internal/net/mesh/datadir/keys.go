@@ -8,7 +8,7 @@ import (
 
 // FindKey returns the first file at or below path that holds a node key or a mesh key, or "" if
 // no such file exists. Such a key lets its reader impersonate the node or admit others. FindKey reads
-// only files that have a key's name. It skips folders that it cannot list, leaving the error to the
+// only files that have a key's name. It skips directories that it cannot list, leaving the error to the
 // caller's own walk.
 func FindKey(ctx context.Context, path string) (found string, err error) {
 	if followed, err := filepath.EvalSymlinks(path); err == nil {

@@ -73,7 +73,8 @@ func (k *Dialer) introduce(p peer.ID) error {
 	if ask {
 		c.pokes++
 	} else {
-		c.pokes, k.nextPushPull = 0, now.Add(pushPullGap)
+		c.pokes = 0
+		k.nextPushPull = now.Add(pushPullGap)
 	}
 	k.mu.Unlock()
 	if ask {
@@ -177,7 +178,10 @@ func (k *Dialer) Isolated() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, p := range peers {
-		if c := k.targets[p]; p != k.self && !k.cfg.Skip(p) && (c == nil || !c.failed) {
+		if p == k.self || k.cfg.Skip(p) {
+			continue
+		}
+		if c := k.targets[p]; c == nil || !c.failed {
 			return false
 		}
 	}

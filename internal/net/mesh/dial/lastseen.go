@@ -41,7 +41,8 @@ func LoadLastSeen(h datadir.Dir) (*LastSeen, error) {
 	m := &LastSeen{known: map[peer.ID]sighting{}}
 	all, err := datadir.ReadList[sighting](h, datadir.LastSeenFile, "members")
 	for _, t := range all[:min(len(all), MaxBook)] {
-		t.Name, t.Version = protocol.Cut(t.Name, view.MaxName), protocol.Cut(t.Version, view.MaxVersion)
+		t.Name = protocol.Cut(t.Name, view.MaxName)
+		t.Version = protocol.Cut(t.Version, view.MaxVersion)
 		m.known[t.Peer] = t
 	}
 	return m, err

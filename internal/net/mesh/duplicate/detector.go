@@ -142,11 +142,12 @@ func (d *Detector) noteDuplicate(other presence) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if now.Sub(d.at) > presenceTTL {
-		d.Logger.Warn("another node runs with this node's identity: its folder was copied, and members cannot tell the two apart; "+
-			"on the machine with the copy, stop the node and join as a new one, in a new folder: meshnode --dir NEW start --join TOKEN",
+		d.Logger.Warn("another node runs with this node's identity: its directory was copied, and members cannot tell the two apart; "+
+			"on the machine with the copy, stop the node and join as a new one, in a new directory: meshnode --dir NEW start --join TOKEN",
 			"other_name", other.Name, "other_addresses", link.WithID(link.DecodeAddrs(other.Addrs), d.Host.ID()))
 	}
-	d.at, d.duplicate = now, other.duplicate(d.Host.ID())
+	d.at = now
+	d.duplicate = other.duplicate(d.Host.ID())
 }
 
 // Serve is the stream handler for protocol.RollProtocol. If the member has only one run, Serve holds the
@@ -167,7 +168,7 @@ func (d *Detector) Serve(s network.Stream) {
 	}
 	answer, isNew := d.registry.record(p, current, time.Now())
 	if isNew {
-		d.Logger.Warn("two nodes run with the identity of one member, probably from a copied folder; notifying both", "peer", p, "name", current.Name)
+		d.Logger.Warn("two nodes run with the identity of one member, probably from a copied directory; notifying both", "peer", p, "name", current.Name)
 	}
 	if previous, ok := d.holding.Swap(p, s); ok {
 		_ = previous.(network.Stream).CloseWrite()

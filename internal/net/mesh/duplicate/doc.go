@@ -1,5 +1,5 @@
 // Package duplicate detects two nodes that run with one identity, which happens when a node's
-// folder is copied and both copies are started.
+// directory is copied and both copies are started.
 //
 // Members treat such nodes as one, so a message reaches either of them. Neither node notices,
 // because no node connects to its own ID. But each run has its own boot ID. Every node therefore

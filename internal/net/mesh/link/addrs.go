@@ -137,8 +137,10 @@ func RelaysOf(a ma.Multiaddr) []peer.ID {
 // PlainTCP reports whether a is a TCP address with a global unicast IP, private ranges included.
 // Members may ask each other to dial only such addresses.
 func PlainTCP(a ma.Multiaddr) bool {
-	parts := a.Protocols()
-	if len(parts) != 2 || (parts[0].Code != ma.P_IP4 && parts[0].Code != ma.P_IP6) || parts[1].Code != ma.P_TCP {
+	if len(a) != 2 || a[1].Code() != ma.P_TCP {
+		return false
+	}
+	if a[0].Code() != ma.P_IP4 && a[0].Code() != ma.P_IP6 {
 		return false
 	}
 	ip, err := manet.ToIP(a)

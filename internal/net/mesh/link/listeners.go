@@ -159,16 +159,16 @@ const (
 	tierDefault tier = iota // the source of a default route
 	tierFirst               // the first address of its family on an interface
 	tierExtra               // a further one, such as a temporary IPv6 address
-	tierLocal               // link-local, or on an interface that is down or leads only to local guests
+	tierLocal               // link-local, or on an interface that is down or leads only to containers or virtual machines
 )
 
-// guestBridges are the prefixes of interfaces that lead to this machine's containers and virtual
+// localBridges are the prefixes of interfaces that lead to this machine's containers and virtual
 // machines.
-var guestBridges = []string{"docker", "br-", "veth", "virbr", "lxcbr", "lxdbr", "incusbr", "podman", "cni", "vboxnet", "vmnet"}
+var localBridges = []string{"docker", "br-", "veth", "virbr", "lxcbr", "lxdbr", "incusbr", "podman", "cni", "vboxnet", "vmnet"}
 
 // isLocal reports whether other machines are unlikely to reach the interface.
 func (i netInterface) isLocal() bool {
-	return !i.running || slices.ContainsFunc(guestBridges, func(prefix string) bool { return strings.HasPrefix(i.name, prefix) })
+	return !i.running || slices.ContainsFunc(localBridges, func(prefix string) bool { return strings.HasPrefix(i.name, prefix) })
 }
 
 // rank sorts the addresses of the interfaces by tier, and then public before private and IPv4 before

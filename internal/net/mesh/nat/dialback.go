@@ -98,7 +98,8 @@ func (d *dialBack) serve(s network.Stream) {
 		return
 	}
 	if !answer.Busy {
-		answer.Open, answer.Seen = d.dialAll(p, ask.Addrs), s.Conn().RemoteMultiaddr().Bytes()
+		answer.Open = d.dialAll(p, ask.Addrs)
+		answer.Seen = s.Conn().RemoteMultiaddr().Bytes()
 	}
 	if err := link.WriteMessage(s, answer); err != nil {
 		_ = s.Reset()

@@ -68,7 +68,8 @@ func (p *pmpMapper) renew() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(mapped) > 0 {
-		p.mapped, p.expires = mapped, sent.Add(granted)
+		p.mapped = mapped
+		p.expires = sent.Add(granted)
 	}
 	if left := time.Until(p.expires); left > 0 {
 		return max(left, time.Second) / pmpRenewals

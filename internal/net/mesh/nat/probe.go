@@ -33,7 +33,7 @@ type probeSchedule struct {
 }
 
 // isDue reports whether to probe now. newest is when the most recent network became connected, or
-// zero if there is no member to ask.
+// zero if no member can be asked.
 func (s *probeSchedule) isDue(now, newest time.Time) bool {
 	if newest.IsZero() {
 		return false

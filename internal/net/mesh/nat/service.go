@@ -262,7 +262,10 @@ func (n *Service) forgetOpenExcept(current []ma.Multiaddr) {
 
 // dialable reports whether a is plain TCP. In tests it accepts loopback too.
 func (n *Service) dialable(a ma.Multiaddr) bool {
-	return link.PlainTCP(a) || (n.cfg.Loopback && manet.IsIPLoopback(a) && !link.IsRelayed(a))
+	if n.cfg.Loopback && manet.IsIPLoopback(a) {
+		return !link.IsRelayed(a)
+	}
+	return link.PlainTCP(a)
 }
 
 // Mappings returns the addresses that a router maps to this node's ports.
@@ -308,7 +311,9 @@ func (n *Service) Reachability() api.Reachability {
 	slices.Sort(r.Relayed)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	r.State, r.Open, r.Observed = n.state, addrStrings(n.open), addrStrings(n.observed)
+	r.State = n.state
+	r.Open = addrStrings(n.open)
+	r.Observed = addrStrings(n.observed)
 	return r
 }
 
