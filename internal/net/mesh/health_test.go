@@ -119,7 +119,7 @@ func TestLook(t *testing.T) {
 		t.Errorf("nothing there: %+v", r)
 	}
 	if _, err := os.Stat(empty); err == nil {
-		t.Error("looking made a folder")
+		t.Error("looking made a directory")
 	}
 	a, b := pair(t)
 	port := b.Health().Listen[0]

@@ -136,6 +136,24 @@ func homes(regions ...string) (*topology, []int) {
 	return w, make([]int, len(regions))
 }
 
+// TestDetourIsReplaced checks a chain in which no member reaches both ends, until a tunnel opens.
+func TestDetourIsReplaced(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		w, _ := homes("r", "r", "r", "r")
+		w.closed[3] = true
+		w.tunnels = map[[2]int]bool{{3, 2}: true}
+		nodes := startAll(t, w, []int{0, 0, 0, 2})
+		end := nodes[3]
+		meshtest.Await(t, "a detour", func() bool { return reaches(end, nodes[1]) })
+		time.Sleep(5 * time.Second)
+		simulated(t).SetFirewall(func(from, to int) bool { return to == 0 || w.allows(from, to) })
+		time.Sleep(2 * time.Minute)
+		if l := end.Link(nodes[1].ID()); !reaches(end, nodes[1]) || len(l.Relays) != 1 {
+			t.Errorf("the link is %+v", l)
+		}
+	})
+}
+
 // TestOutageEndsQuickly checks that a node behind a NAT regains its direct and relayed links within five
 // seconds of its network's return, whether or not the relay is in its region.
 func TestOutageEndsQuickly(t *testing.T) {

@@ -30,6 +30,8 @@ const (
 	dialBackGap  = 500 * time.Millisecond
 )
 
+var errBusy = errors.New("the member is busy")
+
 // dialBackRequest asks the receiver to dial the sender at these addresses.
 type dialBackRequest struct {
 	_     struct{} `cbor:",toarray"`
@@ -157,11 +159,11 @@ func requestDialBack(ctx context.Context, h host.Host, p peer.ID, addrs []ma.Mul
 	switch {
 	case err != nil:
 	case d.Busy:
-		err = errors.New("the member is busy")
+		err = errBusy
 	case len(d.Open) != len(addrs):
 		err = fmt.Errorf("%d answers to %d addresses", len(d.Open), len(addrs))
 	default:
-		seen, err = ma.NewMultiaddrBytes(d.Seen[:min(len(d.Seen), link.MaxAddrBytes)])
+		seen, err = ma.NewMultiaddrBytes(d.Seen[:min(len(d.Seen), link.MaxAddrBytes)]) // never empty without an error
 	}
 	if err != nil {
 		return nil, nil, nil, fmt.Errorf("asking %s to dial back: %w", p, err)

@@ -2,10 +2,12 @@ package nat
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -73,18 +75,23 @@ func (n *Service) newestNetwork() time.Time {
 	return newest
 }
 
-// probe asks one member of each network to dial this node, and records the answers.
-func (n *Service) probe(ctx context.Context, addrs []ma.Multiaddr) {
+// probe asks one member of each network to dial this node, and records the answers. If one is busy, its
+// answer may be the one that matters, so the others are discarded and probe returns false.
+func (n *Service) probe(ctx context.Context, addrs []ma.Multiaddr) (complete bool) {
 	probers, own := n.chooseProbers()
 	if len(probers) == 0 || len(addrs) == 0 {
-		return
+		return true
 	}
+	var busy atomic.Bool
 	var mu sync.Mutex
 	var got []dialBackResult
 	var wg sync.WaitGroup
 	for network, p := range probers {
 		wg.Go(func() {
 			open, seen, local, err := requestDialBack(ctx, n.host, p, addrs)
+			if errors.Is(err, errBusy) {
+				busy.Store(true)
+			}
 			if err != nil {
 				n.log.Debug("reachability probe failed", "err", err)
 				return
@@ -95,9 +102,13 @@ func (n *Service) probe(ctx context.Context, addrs []ma.Multiaddr) {
 		})
 	}
 	wg.Wait()
+	if busy.Load() {
+		return false
+	}
 	if len(got) > 0 {
 		n.conclude(got, addrs)
 	}
+	return true
 }
 
 // chooseProbers picks one member for each network, and also returns this machine's own networks.
@@ -152,6 +163,10 @@ func (n *Service) conclude(got []dialBackResult, addrs []ma.Multiaddr) {
 		}
 		if a.foreign {
 			observed = link.AppendNew(observed, a.seen)
+		}
+		// A member that sees this node's own private address is behind the same NAT.
+		sameSide := isPrivate(a.seen) && a.seen[:1].Equal(a.local[:1])
+		if a.foreign && !sameSide {
 			external = link.AppendNew(external, n.externalAddr(a))
 		}
 	}

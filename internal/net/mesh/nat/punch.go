@@ -128,10 +128,14 @@ func (p *puncher) serve(s network.Stream) {
 	_ = p.dial(network.WithSimultaneousConnect(ctx, true, "punch"), id, theirs)
 }
 
-// dial dials the addresses that a peer has offered.
+// dial dials the addresses that a peer has offered, and then forgets them. They work only now, and
+// would hold up later dials, because libp2p dials only a few addresses at once.
 func (p *puncher) dial(ctx context.Context, id peer.ID, addrs []ma.Multiaddr) error {
-	stale := p.spares.accept(id, addrs)
-	p.host.Peerstore().SetAddrs(id, stale, 0) // only a few addresses are dialed at once
+	p.spares.accept(id, addrs)
+	book := p.host.Peerstore()
+	known := book.Addrs(id)
+	added := slices.DeleteFunc(slices.Clone(addrs), func(a ma.Multiaddr) bool { return ma.Contains(known, a) })
+	defer book.SetAddrs(id, added, 0)
 	return p.host.Connect(network.WithForceDirectDial(ctx, "punch"), peer.AddrInfo{ID: id, Addrs: addrs})
 }
 

@@ -4,10 +4,12 @@ import (
 	"context"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
@@ -48,10 +50,15 @@ func (r *retirer) scan(start func(func(context.Context))) {
 	}
 }
 
-// replaced reports whether the peer of c has had a direct connection for retireAfter.
+// replaced reports whether a shorter route than that of c has existed for retireAfter: a direct
+// connection to its peer, or to a relay that c reaches through another. In the second case the peer is
+// dialed again when c has closed.
 func (r *retirer) replaced(c network.Conn) bool {
-	direct := link.DirectConn(r.net, c.RemotePeer())
-	return direct != nil && time.Since(direct.Stat().Opened) > retireAfter
+	beyondFirstRelay := append(link.RelaysOf(c.RemoteMultiaddr()), c.RemotePeer())[1:]
+	return slices.ContainsFunc(beyondFirstRelay, func(p peer.ID) bool {
+		direct := link.DirectConn(r.net, p)
+		return direct != nil && time.Since(direct.Stat().Opened) > retireAfter
+	})
 }
 
 // retire closes c once it is idle. It gives up if the direct connection is lost.

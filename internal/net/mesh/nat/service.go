@@ -36,6 +36,8 @@ const (
 	minProbeInterval     = 2 * time.Second
 	privateProbeInterval = 15 * time.Minute
 	publicProbeInterval  = time.Hour
+	// busyProbeInterval replaces them while a member is too busy to dial back.
+	busyProbeInterval = 20 * time.Second
 	// newNetworkGap is the minimum time before a newly connected network prompts a probe.
 	newNetworkGap = 5 * time.Second
 	// maxProbers bounds the members asked in one probe. Each is on a different network, because
@@ -162,8 +164,11 @@ func (n *Service) Run(ctx context.Context) {
 			n.forgetOpenExcept(candidates)
 		}
 		if n.cfg.Traversal && schedule.isDue(now, n.newestNetwork()) {
-			n.probe(ctx, candidates)
-			schedule.advance(now, n.maxProbeInterval())
+			limit := busyProbeInterval
+			if n.probe(ctx, candidates) {
+				limit = n.maxProbeInterval()
+			}
+			schedule.advance(now, limit)
 		}
 		if n.cfg.Relay {
 			n.relays.maintain(ctx, n.needsRelay(now), now)

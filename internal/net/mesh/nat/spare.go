@@ -57,23 +57,21 @@ func (s *SparePorts) offer(p peer.ID, outer []ma.Multiaddr) []ma.Multiaddr {
 	return outer
 }
 
-// accept records the spare port among the addresses that p offered. It must follow offer. It
-// returns the spare port of the previous attempt, which is now useless.
-func (s *SparePorts) accept(p peer.ID, addrs []ma.Multiaddr) (stale []ma.Multiaddr) {
+// accept records the spare port among the addresses that p offered. It must follow offer.
+func (s *SparePorts) accept(p peer.ID, addrs []ma.Multiaddr) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	pair, offered := s.of[p]
 	if !offered {
-		return nil
+		return
 	}
-	stale, pair.remote = multiaddrsOf(pair.remote), netip.AddrPort{}
+	pair.remote = netip.AddrPort{}
 	if len(addrs) > 1 {
 		if last := addrPortOf(addrs[len(addrs)-1]); last.Addr() == addrPortOf(addrs[0]).Addr() {
 			pair.remote = last
 		}
 	}
 	s.of[p] = pair
-	return stale
 }
 
 // portFor returns the local spare port from which to dial to, or 0 if to is not a spare port.

@@ -1,7 +1,6 @@
 package nat
 
 import (
-	"slices"
 	"testing"
 
 	ma "github.com/multiformats/go-multiaddr"
@@ -14,17 +13,13 @@ func TestSparePortsDialEachOther(t *testing.T) {
 		t.Fatalf("the first try names %v, want the listening port alone", first)
 	}
 	c.offer("a", outerC)
-	var before []ma.Multiaddr
 	for range 3 {
 		ofA, ofC := a.offer("c", outerA), c.offer("a", outerC)
 		if len(ofA) != 2 || len(ofC) != 2 {
 			t.Fatalf("a later try names %v and %v, want a spare port each", ofA, ofC)
 		}
 		c.accept("a", ofA)
-		if stale := a.accept("c", ofC); !slices.EqualFunc(stale, before, ma.Multiaddr.Equal) {
-			t.Errorf("%v is given up, want %v", stale, before)
-		}
-		before = ofC[1:]
+		a.accept("c", ofC)
 		spareA, spareC := addrPortOf(ofA[1]), addrPortOf(ofC[1])
 		if a.portFor(spareC) != int(spareA.Port()) || c.portFor(spareA) != int(spareC.Port()) {
 			t.Errorf("%v and %v are dialed from the ports %d and %d", spareC, spareA, a.portFor(spareC), c.portFor(spareA))

@@ -99,20 +99,18 @@ func (s *connUpgrader) attemptFor(p peer.ID, now time.Time) *upgradeAttempt {
 	return a
 }
 
-// dial punches a hole to a peer if that is this side's turn, and dials it directly if not or if that
-// fails.
+// dial dials a peer directly, and punches a hole if that fails and it is this side's turn. The order
+// matters: a punch that reaches a listener has both sides wait for the other to begin the handshake.
 func (s *connUpgrader) dial(ctx context.Context, to peer.AddrInfo) {
-	if s.punch != nil && s.wasDialedBy(to.ID) {
-		err := s.punch(ctx, to.ID)
-		s.log.Debug("hole punching finished", "peer", to.ID, "err", err)
-		if err == nil {
-			return
-		}
-	}
-	ctx, cancel := context.WithTimeout(network.WithForceDirectDial(ctx, "it is connected through a relay"), link.DialTimeout)
+	direct, cancel := context.WithTimeout(network.WithForceDirectDial(ctx, "it is connected through a relay"), link.DialTimeout)
 	defer cancel()
-	err := s.host.Connect(ctx, to) // a forced dial ignores libp2p's backoff
+	err := s.host.Connect(direct, to) // a forced dial ignores libp2p's backoff
 	s.log.Debug("dialed a member that is connected through a relay", "peer", to.ID, "err", err)
+	if err == nil || s.punch == nil || !s.wasDialedBy(to.ID) {
+		return
+	}
+	err = s.punch(ctx, to.ID)
+	s.log.Debug("hole punching finished", "peer", to.ID, "err", err)
 }
 
 // wasDialedBy reports whether this node may ask p to punch a hole. In DCUtR only the side that
