@@ -10,6 +10,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/internal/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/net/mesh/dial"
@@ -153,6 +154,9 @@ func TestWhy(t *testing.T) {
 		"none":         {nil, "no dial has failed yet", "meshnode doctor"},
 		"refused":      {failed(dial.CauseRefused, "h:1", nil), "nothing listens at h:1", "meshnode start"},
 		"silent":       {failed(dial.CauseSilent, "h:1", nil), "h:1 does not answer", "firewall"},
+		"stalled":      {failed(dial.CauseStalled, "h:1", nil), "stalls on large packets", "MTU"},
+		"no relay":     {failed(dial.CauseNoRelay, "h:1", nil), "no member that both ends can reach", "forward a port"},
+		"proxy":        {failed(dial.CauseProxy, "h:1", nil), "through the proxy", "HTTPS_PROXY"},
 		"rejected":     {failed(dial.CauseRejected, "h:1", &auth.RejectedError{Reason: protocol.ErrRemoved}), "does not admit it", "new token"},
 		"no route":     {failed(dial.CauseNoRoute, "h:1", nil), "no route to h:1", "network"},
 		"out of date":  {failed(dial.CauseOutOfDate, "h:1", nil), "this machine's clock", "compare the clocks"},
@@ -235,4 +239,19 @@ func TestAdmissionAndTiming(t *testing.T) {
 			t.Errorf("%s: %s", name, list(got))
 		}
 	}
+}
+
+// TestLinksAreNamed checks that a relayed member is no problem, although it cannot be dialed.
+func TestLinksAreNamed(t *testing.T) {
+	relayed := api.Link{Kind: api.LinkRelayed, Relays: []peer.ID{"s"}}
+	h := mesh.Health{
+		Contacts: []mesh.Contact{
+			{ID: "s", Name: "server", State: view.StateAlive, Connected: true},
+			{ID: "l", Name: "lab", State: view.StateAlive, Connected: true, Link: relayed, Failure: failed(dial.CauseNoRoute, "h:1", nil)},
+		},
+		Links: []mesh.PeerLink{{Peer: "l", Link: relayed}, {Peer: "s", Link: api.Link{Kind: api.LinkProxied, Proxy: "p:3128"}}},
+	}
+	wantWorst(t, append(peers(h, noon), links(h)...), OK)
+	wantFinding(t, links(h), OK, "is relayed through server", "")
+	wantFinding(t, links(h), OK, "through the proxy p:3128", "")
 }
