@@ -39,7 +39,7 @@ EXEC shows how native commands run: sandbox, sandbox+net (with the network on re
 full (--allow-exec) or no. REGION and LABELS appear only when they are in use.
 
 LINK shows whether the connection is direct, relayed by a member or through a proxy, or why
-there is none. It appears with --wide, and whenever some link is not direct.`,
+it is missing. It appears with --wide, and whenever some link is not direct.`,
 		example: "meshnode peer ls\nmeshnode peer ls --wide\nmeshnode peer ls --json | jq -r '.[] | select(.state == \"alive\") | .name'",
 		json:    true,
 		onNode: func(x *invocation) error {

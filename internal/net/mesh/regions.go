@@ -62,7 +62,7 @@ func (m *Mesh) Connected(p peer.ID) bool {
 	return m.host.Network().Connectedness(p) == network.Connected
 }
 
-// Link describes the connection to p, or why there is none.
+// Link describes the connection to p, or why it is missing.
 func (m *Mesh) Link(p peer.ID) api.Link { return m.dialer.Link(p) }
 
 // PeerLink is the link to a connected member.

@@ -145,7 +145,7 @@ type target struct {
 	busy     bool
 	began    time.Time
 	slots    *int                    // the count of attempts that includes the current one
-	cancel   context.CancelCauseFunc // ends the current dial; nil if there is none
+	cancel   context.CancelCauseFunc // ends the current dial; nil between dials
 	greeting bool
 	failed   bool
 	failing  time.Time // since when all attempts have failed; zero if the last one succeeded

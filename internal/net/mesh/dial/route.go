@@ -23,7 +23,7 @@ func LinkOf(c network.Conn) api.Link {
 	return api.Link{Kind: api.LinkDirect}
 }
 
-// Link describes this node's connection to p, or why there is none.
+// Link describes this node's connection to p, or why it is missing.
 func (k *Dialer) Link(p peer.ID) api.Link {
 	l := LinkOf(link.ShortestConn(k.net, p))
 	if f := k.LastFailure(p); f != nil && l.Kind == api.LinkNone {

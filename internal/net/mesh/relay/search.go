@@ -25,7 +25,7 @@ const (
 // candidate is a member that might relay.
 type candidate struct {
 	id      peer.ID
-	since   time.Time // when the connection to it opened; zero if there is none
+	since   time.Time // when the connection to it opened
 	direct  bool      // that connection is not relayed
 	carrier bool      // it relays another connection of this node
 	public  bool      // it is connected at a public address

@@ -27,7 +27,7 @@ const maxSearches = 512
 // ErrNoRelay means that none of the members that were asked is connected to the target.
 var ErrNoRelay = errors.New("no member that this node is connected to reaches it")
 
-// errAlone means that there is no member to ask.
+// errAlone means that no member can be asked.
 var errAlone = errors.New("this node is not connected to any relay")
 
 // circuits is libp2p's relay client with a choice of relay.
