@@ -64,7 +64,8 @@ type Steward struct {
 	speculator *speculator
 	judge      *judge
 
-	waiting       string    // why the last tick found no task that can run
+	waiting       string // why the last tick found no task that can run
+	waitingCause  protocol.Cause
 	waits         bool      // see noteRest
 	settled       time.Time // when the result was last replicated
 	unplacedSince time.Time // since when ready tasks have found no room
@@ -196,6 +197,7 @@ func (s *Steward) Tick(now time.Time) []Effect {
 	}
 	if !s.plan.mayOffer(s.self) && !s.plan.complete() && !s.overdue(now) { // any coordinator may end the job
 		s.waiting = s.plan.awaitingSubmitter()
+		s.waitingCause = protocol.CauseOther
 		return out
 	}
 	if s.overdue(now) {
@@ -219,7 +221,7 @@ func (s *Steward) Tick(now time.Time) []Effect {
 		return append(out, s.plan.drawSample())
 	case len(s.plan.After.pending) > 0:
 		waiting, effects := s.plan.After.decide(s.plan.Job)
-		s.waiting = waiting
+		s.waiting, s.waitingCause = waiting, protocol.CauseOther
 		return append(out, effects...)
 	}
 	return append(out, s.schedule(now)...)
@@ -234,7 +236,7 @@ func (s *Steward) schedule(now time.Time) []Effect {
 		out = append(out, s.space.next(now, s.cluster.capable, !s.cluster.mayBePartitioned(now))...)
 	}
 	offers, waiting := s.auction.offerReady(now)
-	s.waiting = waiting
+	s.waiting, s.waitingCause = waiting, protocol.CauseNoNode
 	out = append(out, offers...)
 	out = append(out, s.speculator.takeBack(now)...)
 	return append(out, s.speculator.speculate(now)...)

@@ -54,6 +54,7 @@ func (a *auction) busy() int {
 // windDown lets the running tasks of a stopped job finish and starts no more.
 func (s *Steward) windDown(now time.Time) []Effect {
 	s.waiting = "it was stopped: running tasks will finish, and no more will start"
+	s.waitingCause = protocol.CauseOther
 	out := s.auction.dropOffers()
 	out = append(out, s.claims.expire(now)...)
 	return append(out, s.judge.endStopped(now)...)

@@ -13,16 +13,13 @@ import (
 const idleDelay = time.Second
 
 // whyIdle returns the reason that none of the job's tasks is running and its cause, or "". Only the active
-// coordinator knows it. The others return "", "", so that users never see conflicting reasons.
+// coordinator knows it. The others return "", so that users never see conflicting reasons.
 func (s *Steward) whyIdle(now time.Time) (string, protocol.Cause) {
 	switch quiet := now.Sub(s.claims.ran) >= idleDelay && now.Sub(s.role.since) >= idleDelay; {
 	case !s.role.acting || s.plan.Ended() != nil:
 		return "", ""
 	case s.waiting != "":
-		if next := s.plan.Ready(1, s.plan.closed); len(next) > 0 && len(s.cluster.capable(next[0].Stage)) == 0 {
-			return s.waiting, protocol.CauseNoNode
-		}
-		return s.waiting, protocol.CauseOther
+		return s.waiting, s.waitingCause
 	case !quiet:
 		return "", ""
 	}

@@ -16,7 +16,7 @@ import (
 
 // server answers the RPCs of this package from the local replica. It is safe for concurrent use.
 //
-// It stores only entries that it has verified. An answer names each shard that was young or incomplete
+// It stores only entries that it has verified. A listing names each shard that was young or incomplete
 // while it was read, so that the caller does not take a missing entry for an absent name.
 type server struct {
 	cfg      *Config

@@ -227,8 +227,8 @@ func (x *Exchange) incoming(c protocol.CID, p peer.ID, why purpose) *download {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for d := range x.downloads {
-		tooSlow := d.background && why != forBackground
-		if d.source != p && !tooSlow && d.awaits(c) {
+		lowerPriority := d.background && why != forBackground
+		if d.source != p && !lowerPriority && d.awaits(c) {
 			return d
 		}
 	}

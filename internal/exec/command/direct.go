@@ -105,9 +105,15 @@ func splitWords(text string) []string {
 	return words
 }
 
+// maxNesting bounds the brackets of a command that is parsed, because the parser recurses on them.
+const maxNesting = 100
+
 // simpleCommand returns the call that is all of text, without an assignment, a redirection, an operator
 // or a comment. It returns nil for any other text, and for one that is not UTF-8.
 func simpleCommand(text string) *syntax.CallExpr {
+	if strings.Count(text, "(")+strings.Count(text, "{") > maxNesting {
+		return nil
+	}
 	if strings.ContainsAny(text, "\r\x00") { // the parser drops some of these, but sh does not
 		return nil
 	}

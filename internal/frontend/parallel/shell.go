@@ -32,15 +32,19 @@ func (c *Command) Warnings(plainSh bool) []string {
 	return warnings
 }
 
-// masked returns the command with marker in place of every argument.
+// masked returns the command with marker in place of every argument, and 1 for every number.
 func (c *Command) masked(marker string) string {
 	var words []string
 	for _, t := range c.words {
 		for _, word := range t.words {
 			text := ""
 			for _, p := range word {
-				if text += p.text; p.kind == allArgs || p.kind == oneArg {
+				text += p.text
+				switch p.kind {
+				case allArgs, oneArg:
 					text += marker
+				case sequence, slot:
+					text += "1"
 				}
 			}
 			words = append(words, text)

@@ -4,6 +4,7 @@
 package shelltext
 
 import (
+	"errors"
 	"iter"
 	"path"
 	"slices"
@@ -17,18 +18,38 @@ type Script struct {
 	statements []*syntax.Stmt
 }
 
-// Parse reads code as bash does. The script ends before the first statement with a syntax error, which the
-// shell will report by itself.
+// maxErrors bounds the syntax errors that Parse skips. Finding one may take a pass over the rest of the code.
+const maxErrors = 100
+
+// Parse reads code as bash does. After a syntax error it continues on the next line, because the code may be
+// meant for another shell.
 func Parse(code string) *Script {
 	s := &Script{}
-	text := strings.NewReader(strings.ToValidUTF8(code, "?")) // a shell accepts any bytes, and the parser does not
-	for statement, err := range syntax.NewParser().StmtsSeq(text) {
-		if err != nil {
+	code = strings.ToValidUTF8(code, "?") // a shell accepts any bytes, and the parser does not
+	for range maxErrors {
+		at, failed := s.parseUntilError(code)
+		if !failed {
 			break
 		}
-		s.statements = append(s.statements, statement)
+		_, code, _ = strings.Cut(code[min(at, len(code)):], "\n")
 	}
 	return s
+}
+
+// parseUntilError adds the statements that precede the first error, and returns its offset.
+func (s *Script) parseUntilError(code string) (at int, failed bool) {
+	for statement, err := range syntax.NewParser().StmtsSeq(strings.NewReader(code)) {
+		if invalid, ok := errors.AsType[syntax.ParseError](err); ok {
+			return int(invalid.Pos.Offset()), true
+		}
+		if foreign, ok := errors.AsType[syntax.LangError](err); ok {
+			return int(foreign.Pos.Offset()), true
+		}
+		if err == nil {
+			s.statements = append(s.statements, statement)
+		}
+	}
+	return 0, false
 }
 
 // nodes yields the whole syntax tree, in the order of the text.

@@ -15,7 +15,7 @@ func TestBashOnly(t *testing.T) {
 		`printf $'a\tb'`:                        "$'...'",
 		"for i in {1..3}; do :; done":           "brace expansion",
 		"cp caf\xe9.{a,b}":                      "brace expansion",
-		"make &> log\nfi\n[[ -f x ]]":           "&>",
+		"make &> log\nfi\n[[ -f x ]]":           "&> [[",
 		`echo "&> [[ x" '{a,b}' # (( n ))`:      "",
 		"cat <<END\n[[ x ]] {a,b}\nEND\n":       "",
 		`find . -exec rm {} \; ${x,} $((1))`:    "",

@@ -30,7 +30,7 @@ const (
 // that have expired. One goroutine calls resume and then run.
 //
 // A ledger whose manifest is unknown is never deleted, because its expiry is unknown too. Clocks are
-// checked before each sweep, so that expiry follows the mesh's time.
+// compared before a sweep if the last sample is stale, so that expiry follows the mesh's time.
 type sweeper struct {
 	*loader
 	sampleClocks func(context.Context, []peer.ID) []time.Duration

@@ -18,7 +18,7 @@ import (
 // is safe for concurrent use.
 //
 // A job enters the loop only if its submitter may submit and it has not expired, and with the records
-// that the disk has of it. The disk and the network are read in the caller's goroutine, never in the loop.
+// that the disk has of it. The manifest and the ledger are read in the caller's goroutine.
 type loader struct {
 	*deps
 	loop   *loop

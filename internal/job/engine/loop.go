@@ -31,7 +31,7 @@ const (
 )
 
 // loop owns the state machines and the jobs in memory. Only the goroutine in run may call its methods
-// and those of its parts. Other goroutines use the eventQueue.
+// and those of its parts. Other goroutines use the eventQueue, or methods such as askTime that post to it.
 type loop struct {
 	*deps
 	*eventQueue

@@ -12,7 +12,7 @@ import (
 //
 // Records that a full disk refuses wait with their job, and are retried in order. A job's summary is
 // removed before a new record is written, and no summary is stored while records wait. A summary on
-// disk is therefore never behind its ledger.
+// disk is therefore never behind its ledger, unless its removal has failed.
 type ledgerWriter struct {
 	*deps
 	unwritten bool // a job may have records that the disk refused

@@ -69,7 +69,9 @@ func (x *Executor) reportBatch(ctx context.Context, batch []Outcome) {
 	for _, o := range batch {
 		// A concatenation is cheap to recompute, and is copied during the settlement. Copying it now
 		// would bring along its parts without their receipts.
-		if o.Receipt.Block != nil && !o.Receipt.Log.Defined() || o.Manifest.Stages[o.Receipt.Task.Stage].Kind == protocol.ConcatStage {
+		concatenates := o.Manifest.Stages[o.Receipt.Task.Stage].Kind == protocol.ConcatStage
+		selfContained := o.Receipt.Block != nil && !o.Receipt.Log.Defined()
+		if selfContained || concatenates {
 			byJob[o.Receipt.Job] = append(byJob[o.Receipt.Job], o)
 			continue
 		}

@@ -90,6 +90,7 @@ func (m *Mesh) connected(_ network.Network, c network.Conn) {
 	}
 	m.revoker.PeerConnected(p)
 	m.exits.connected(p)
+	m.dialer.Connected(c)
 	if m.regions.IsForeign(p) {
 		m.bridge.PeerConnected(p)
 		return
@@ -109,9 +110,12 @@ func (m *Mesh) disconnected(n network.Network, c network.Conn) {
 	m.noteDisconnected(c)
 	if m.regions.IsForeign(p) {
 		m.bridge.PeerDisconnected(p)
+		if m.bridge.IsLastContact(p) {
+			m.dialer.Lost(c)
+		}
 		return
 	}
-	m.dialer.Lost(p)
+	m.dialer.Lost(c)
 	m.detector.Disconnected(p)
 }
 

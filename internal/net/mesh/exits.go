@@ -16,6 +16,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
+	"github.com/meshnode/meshnode/internal/net/tcphost"
 )
 
 // Silence does not tell a member that has stopped from one that is cut off. A refused dial does, but
@@ -90,6 +91,9 @@ func (l *exitLog) exited(p peer.ID) bool {
 
 // FailedDialing implements swarm.MetricsTracer, whose other methods do nothing.
 func (l *exitLog) FailedDialing(addr ma.Multiaddr, err, _ error) {
+	if both, ok := errors.AsType[*tcphost.ProxyError](err); ok {
+		err = both.Direct // a witness was reached without the proxy
+	}
 	if !errors.Is(err, syscall.ECONNREFUSED) {
 		return
 	}
@@ -122,6 +126,9 @@ func (*exitLog) UpdatedBlackHoleSuccessCounter(string, swarm.BlackHoleState, int
 // noteDisconnected records the closing of p's last connection.
 func (m *Mesh) noteDisconnected(c network.Conn) {
 	p := c.RemotePeer()
+	if tcphost.ProxyOf(c) != "" {
+		return // a firewall refuses direct dials, or the proxy would not have been used
+	}
 	theirs := m.view.AddrsOf(p)
 	if m.regions.IsForeign(p) {
 		theirs = m.host.Peerstore().Addrs(p)

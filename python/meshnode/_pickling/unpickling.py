@@ -125,7 +125,7 @@ class Received:
                 may_yield = d.yields and d.name in main
                 if follows and differs and may_yield:
                     follows = not self._has_changed(d.name, main[d.name])
-                if replaced := follows and self.versions.get(d.name, d) != d:
+                if replaced := follows and differs:
                     self._taken.clear()
                 if replaced or d.name not in main:
                     self._pending[d.name] = d

@@ -57,7 +57,8 @@ class Program(NamedTuple):
         return MAGIC + pickle.dumps(self, pickle.HIGHEST_PROTOCOL)
 
 
-# Records name these classes by their first path, so that earlier releases can attach to a job.
+# Records name these classes by their first path, so that earlier releases can read them. Only a release
+# that has the modules named in finish can fetch the result.
 for _stored in (Read, Call, Stage, Program):
     _stored.__module__ = first_path(__name__)
 

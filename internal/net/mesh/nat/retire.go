@@ -2,13 +2,14 @@ package nat
 
 import (
 	"context"
-	"io"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
@@ -49,16 +50,21 @@ func (r *retirer) scan(start func(func(context.Context))) {
 	}
 }
 
-// replaced reports whether the peer of c has had a direct connection for retireAfter.
+// replaced reports whether a shorter route than that of c has existed for retireAfter: a direct
+// connection to its peer, or to a relay that c reaches through another. In the second case the peer is
+// dialed again when c has closed.
 func (r *retirer) replaced(c network.Conn) bool {
-	direct := link.DirectConn(r.net, c.RemotePeer())
-	return direct != nil && time.Since(direct.Stat().Opened) > retireAfter
+	beyondFirstRelay := append(link.RelaysOf(c.RemoteMultiaddr()), c.RemotePeer())[1:]
+	return slices.ContainsFunc(beyondFirstRelay, func(p peer.ID) bool {
+		direct := link.DirectConn(r.net, p)
+		return direct != nil && time.Since(direct.Stat().Opened) > retireAfter
+	})
 }
 
 // retire closes c once it is idle. It gives up if the direct connection is lost.
 func (r *retirer) retire(ctx context.Context, c network.Conn) {
 	for !c.IsClosed() && r.replaced(c) {
-		if !link.HasWork(c) && flushConn(ctx, c) == nil && !link.HasWork(c) && r.replaced(c) {
+		if isDrained(ctx, c) && r.replaced(c) {
 			r.log.Debug("closing an idle relayed connection in favor of a direct one", "peer", c.RemotePeer())
 			_ = c.Close()
 			return
@@ -70,20 +76,11 @@ func (r *retirer) retire(ctx context.Context, c network.Conn) {
 	}
 }
 
-// flushConn returns once the peer has received everything written to c. A stream that is closed
-// locally may still have data in flight, and closing a relayed connection discards that data. The
-// muxer preserves order, so the first byte of the peer's protocol negotiation on a new stream
-// proves that all earlier data has arrived.
-func flushConn(ctx context.Context, c network.Conn) error {
-	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
-	defer cancel()
-	s, err := c.NewStream(ctx)
-	if err != nil {
-		return err
+// isDrained reports whether c has no work and no data in flight. A stream that is closed locally may
+// still have some, and closing a relayed connection discards it.
+func isDrained(ctx context.Context, c network.Conn) bool {
+	if link.HasWork(c) || link.RoundTrip(ctx, c, flushTimeout) != nil {
+		return false
 	}
-	defer func() { _ = s.Reset() }()
-	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
-	defer stop()
-	_, err = io.ReadFull(s, make([]byte, 1))
-	return err
+	return !link.HasWork(c)
 }
