@@ -110,7 +110,7 @@ func TestOtherKey(t *testing.T) {
 func TestPublicationsSurviveRestart(t *testing.T) {
 	key, dir, m := swarmKey(t), t.TempDir(), newMemory()
 	a := start(t, m, key, dir)
-	dir, root := sampleDir(t, m)
+	published, root := sampleDir(t, m)
 	_, err := a.Publish(t.Context(), root)
 	ok(t, err)
 	id, list := a.ID(), a.Published()
@@ -127,7 +127,7 @@ func TestPublicationsSurviveRestart(t *testing.T) {
 	b := start(t, second, key, t.TempDir())
 	ok(t, b.Connect(t.Context(), again.Addrs()[0]))
 	ok(t, b.Fetch(t.Context(), root, second, 0, nil))
-	sameDir(t, second, root, dir)
+	sameDir(t, second, root, published)
 }
 
 // TestLostBlocks removes a block from a published DAG, and publishes an incomplete DAG.
