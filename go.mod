@@ -191,5 +191,4 @@ require (
 	golang.org/x/tools v0.50.0 // indirect
 	gonum.org/v1/gonum v0.17.0 // indirect
 	lukechampine.com/blake3 v1.4.1
-	mvdan.cc/sh/v3 v3.14.1
 )

@@ -9,7 +9,7 @@ import (
 
 func TestWaitingJobHasCause(t *testing.T) {
 	s, now := aloneCoordinator(3, simManifest(1, 0, false))
-	nodes := slices.Clone(s.nodes)
+	nodes := slices.Clone(s.cluster.live)
 	for i := range nodes {
 		nodes[i].NoWork = true
 	}

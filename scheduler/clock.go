@@ -71,7 +71,7 @@ func (c *Clock) Heard(now time.Time, from peer.ID, claimed time.Time) []Effect {
 	}}
 }
 
-// Plausible reports whether a peer's time fits its last reading, or this node's clock if there is none.
+// Plausible reports whether a peer's time fits its last reading, or without one, this node's clock.
 // A message that has waited in a queue makes its sender's clock look late. So a time that is not
 // plausible must be confirmed by a request, whose delay is known, before it is passed to Heard.
 func (c *Clock) Plausible(now time.Time, from peer.ID, claimed time.Time) bool {

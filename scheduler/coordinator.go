@@ -236,7 +236,10 @@ func (s *Steward) schedule(now time.Time) []Effect {
 		out = append(out, s.space.next(now, s.cluster.capable, !s.cluster.mayBePartitioned(now))...)
 	}
 	offers, waiting := s.auction.offerReady(now)
-	s.waiting, s.waitingCause = waiting, protocol.CauseNoNode
+	s.waiting, s.waitingCause = waiting, protocol.CauseOther
+	if waiting != "" && s.lacksCapableNode() {
+		s.waitingCause = protocol.CauseNoNode
+	}
 	out = append(out, offers...)
 	out = append(out, s.speculator.takeBack(now)...)
 	return append(out, s.speculator.speculate(now)...)

@@ -54,3 +54,9 @@ func (s *Steward) whyIdle(now time.Time) (string, protocol.Cause) {
 	}
 	return fmt.Sprintf("no live node accepts tasks of stage %q now: %s", stage.Name, reasons), protocol.CauseNoNode
 }
+
+// lacksCapableNode reports whether no live node can run the next ready task.
+func (s *Steward) lacksCapableNode() bool {
+	next := s.plan.Ready(1, s.plan.closed)
+	return len(next) > 0 && len(s.cluster.capable(next[0].Stage)) == 0
+}

@@ -31,7 +31,7 @@ func (w *Wire) Send(to peer.ID, m protocol.Message) {
 		return
 	}
 	defer leave()
-	if !isHeartbeat(m) { // nobody answers one
+	if !isHeartbeat(m) { // heartbeats get no answer
 		w.cfg.Expect(to)
 	}
 	frame := protocol.EncodeMessage(m)

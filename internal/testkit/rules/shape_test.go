@@ -49,8 +49,9 @@ func TestFilesStaySmall(t *testing.T) {
 
 // A package or a type that grows past these limits has more than one job.
 const (
-	maxPackageLines = 6500
-	maxMethods      = 80
+	maxPackageLines  = 6500
+	maxInternalLines = 4500
+	maxMethods       = 80
 )
 
 func TestPackagesStaySmall(t *testing.T) {
@@ -62,8 +63,12 @@ func TestPackagesStaySmall(t *testing.T) {
 	}
 	for dir, n := range lines {
 		// The scheduler's machines share their types, and the commands are one flat list.
-		if n > maxPackageLines && dir != "scheduler" && dir != "cmd/meshnode" {
-			t.Errorf("%s has %d lines of source; the limit is %d", dir, n, maxPackageLines)
+		limit := maxPackageLines
+		if under(dir, "internal") {
+			limit = maxInternalLines
+		}
+		if n > limit && dir != "scheduler" && dir != "cmd/meshnode" {
+			t.Errorf("%s has %d lines of source; the limit is %d", dir, n, limit)
 		}
 	}
 }

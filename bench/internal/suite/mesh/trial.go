@@ -20,7 +20,7 @@ import (
 const (
 	detectKillNear = 0.5  // seconds: connections close, and a redial fails
 	detectAll      = 6.0  // seconds, p99: the failure detector
-	hangMedian     = 8.0  // seconds, for a node that hangs while nobody needs it
+	hangMedian     = 8.0  // seconds, for a node that hangs while the mesh is idle
 	hangAll        = 20.0 // seconds, p99
 	backWithin     = 10.0 // seconds, after a hang or a cut
 

@@ -37,7 +37,7 @@ type activity struct {
 	mu          sync.Mutex
 	rtt, rttVar time.Duration // smoothed; 0 before the first sample
 	seq         uint32        // of the ping that is being timed
-	pinged      time.Time     // when that was sent; zero if there is none
+	pinged      time.Time     // when that was sent; zero if no ping is timed
 }
 
 // touch records that bytes arrived.

@@ -56,7 +56,7 @@ type prober struct {
 	swept   time.Time
 }
 
-// watchOf returns the watch of p, which begins now if there is none. The caller holds r.mu.
+// watchOf returns the watch of p, and creates it if necessary. The caller holds r.mu.
 func (r *prober) watchOf(p peer.ID, now time.Time) *watch {
 	w := r.watches[p]
 	if w != nil {

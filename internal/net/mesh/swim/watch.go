@@ -53,7 +53,7 @@ type evidence struct {
 // watch is the prober's state for one member. It does no I/O and reads no clock.
 //
 // Any byte from the member ends a silence, whichever stage it has reached. A silence passes through
-// its stages in order, so nobody is accused without a ping, or declared dead without an accusation.
+// its stages in order, so no member is accused without a ping, or declared dead without an accusation.
 type watch struct {
 	began   time.Time // quiet before this time does not count
 	holds   int       // callers that are waiting for the member

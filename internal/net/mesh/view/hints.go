@@ -126,7 +126,7 @@ func (v *View) JustReturned(name string, now time.Time) bool {
 }
 
 // FirstReturn returns the earliest time after since at which a member came back without having
-// restarted, or this node woke up. It returns the zero time if there is none.
+// restarted, or this node woke up. It returns the zero time if neither has happened.
 func (v *View) FirstReturn(since time.Time) (first time.Time) {
 	v.mu.Lock()
 	defer v.mu.Unlock()

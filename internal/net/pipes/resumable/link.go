@@ -11,7 +11,7 @@ import (
 
 // A frame has a kind of one byte, an offset of eight and a length of four, in big-endian order.
 const (
-	kindData  = 'd' // length bytes follow, the first of which has the offset
+	kindData  = 'd' // length bytes follow, starting at the offset
 	kindAck   = 'a' // all bytes before the offset have arrived, and length more are accepted
 	kindEnd   = 'e' // the sender's bytes end at the offset
 	kindClose = 'c' // the sender neither reads nor writes any more; the receiver answers with the same
