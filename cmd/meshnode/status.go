@@ -146,8 +146,8 @@ func inRegion(st node.Status) string {
 }
 
 // staleReport is the age at which a region's summary is shown with its age. Regions report every few
-// seconds, or every minute when the report is relayed.
-const staleReport = 30 * time.Second
+// seconds, or every minute when nothing changes.
+const staleReport = 90 * time.Second
 
 // otherRegion summarizes another region.
 func otherRegion(r node.Region, now time.Time) string {

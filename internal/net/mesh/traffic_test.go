@@ -2,7 +2,9 @@ package mesh
 
 import (
 	"testing"
+	"time"
 
+	"github.com/meshnode/meshnode/internal/net/mesh/load"
 	"github.com/meshnode/meshnode/internal/net/mesh/meshtest"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -22,4 +24,32 @@ func TestTraffic(t *testing.T) {
 			return now.SentBytes > before.SentBytes && now.ReceivedBytes > before.ReceivedBytes
 		})
 	})
+}
+
+// TestIdleNodesSendLittle bounds the bytes of streams. Headers and acknowledgments make them about three
+// times as many on the wire.
+func TestIdleNodesSendLittle(t *testing.T) {
+	const minutes, perMinute = 20, 2500
+	for _, region := range []string{protocol.DefaultRegion, "attic"} {
+		simulate(t, func(t *testing.T) {
+			a := start(t, testConfig(t))
+			cfg := joining(t, a)
+			cfg.Region = region
+			b := start(t, cfg)
+			a.Announce(load.Load{})
+			b.Announce(load.Load{})
+			sent := func() (sum int64) {
+				for _, traffic := range b.Traffic() {
+					sum += traffic.SentBytes
+				}
+				return sum
+			}
+			time.Sleep(3 * time.Minute)
+			before := sent()
+			time.Sleep(minutes * time.Minute)
+			if got := (sent() - before) / minutes; got == 0 || got > perMinute {
+				t.Errorf("a node in the region %s sends %d bytes a minute, want at most %d: %v", region, got, perMinute, b.Traffic())
+			}
+		})
+	}
 }

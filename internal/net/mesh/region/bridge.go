@@ -33,13 +33,17 @@ const (
 	// clientTTL is how long a silent client keeps its slot. When a large region looks for a small
 	// one, many nodes find every contact full. They retry after a delay that doubles from
 	// minBackoff to maxBackoff, and get updates from their own region meanwhile.
-	clientTTL  = 3 * summaryInterval
+	clientTTL  = 3 * quietInterval
 	minBackoff = time.Minute
 	maxBackoff = 16 * time.Minute
 	// summaryInterval is how often regions exchange summaries. A region also pushes its summary
 	// when its member count has changed and then been stable for countSettleTime.
 	summaryInterval = 5 * time.Second
 	countSettleTime = time.Second
+	// quietInterval replaces summaryInterval once no region has changed for quietAfter. The first
+	// change after that is pushed.
+	quietInterval = time.Minute
+	quietAfter    = 2 * time.Minute
 	// forwardInterval is how often an update for another region includes summaries of third
 	// regions. It includes at most maxForwarded.
 	forwardInterval = time.Minute
@@ -133,6 +137,7 @@ func (b *Bridge) Run(ctx context.Context) {
 	defer timer.Stop()
 	var lastSync time.Time
 	var pop memberCount
+	var news newsWatch
 	for {
 		woken := false
 		select {
@@ -144,7 +149,12 @@ func (b *Bridge) Run(ctx context.Context) {
 		}
 		now := time.Now()
 		var round sync.WaitGroup
-		if woken || now.Sub(lastSync) >= summaryInterval || b.isStarting() {
+		stirred := news.observe(b.Regions(), now)
+		if woken { // a contact has come or gone
+			news.changed = now
+		}
+		querying := b.isStarting() && len(b.local.View.Live()) > 1
+		if woken || querying || now.Sub(lastSync) >= news.interval(now) {
 			lastSync = now
 			for _, region := range b.targets() {
 				if b.backingOff(region, now) {
@@ -155,7 +165,7 @@ func (b *Bridge) Run(ctx context.Context) {
 			round.Go(func() { b.syncLocal(ctx) })
 			b.trim()
 		}
-		if pop.settled(len(b.local.View.Live()), now) {
+		if pop.settled(len(b.local.View.Live()), now) || stirred {
 			round.Go(func() { b.push(ctx) })
 		}
 		for _, region := range b.watchedRegions(now) {
@@ -166,6 +176,35 @@ func (b *Bridge) Run(ctx context.Context) {
 		// bridgeTries dials.
 		timer.Reset(watchInterval/2 + rand.N(watchInterval/2))
 	}
+}
+
+// newsWatch tracks when the figures of any region last changed.
+type newsWatch struct {
+	regions []Info
+	changed time.Time
+}
+
+// observe records the current figures, and reports whether they end a quiet period.
+func (w *newsWatch) observe(regions []Info, now time.Time) (stirred bool) {
+	for i := range regions {
+		regions[i].Heard = time.Time{}
+	}
+	if slices.Equal(regions, w.regions) {
+		return false
+	}
+	stirred = w.isQuiet(now)
+	w.regions, w.changed = regions, now
+	return stirred
+}
+
+func (w *newsWatch) isQuiet(now time.Time) bool { return now.Sub(w.changed) >= quietAfter }
+
+// interval returns the time between two exchanges of summaries.
+func (w *newsWatch) interval(now time.Time) time.Duration {
+	if w.isQuiet(now) {
+		return quietInterval
+	}
+	return summaryInterval
 }
 
 // memberCount tracks the number of live local members and when it last changed.

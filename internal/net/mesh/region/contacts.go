@@ -177,6 +177,7 @@ func (b *Bridge) PeerDisconnected(p peer.ID) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.forwarded, p)
+	delete(b.clients, p)
 	for _, at := range b.contactFor {
 		if at == p {
 			lifetime.Signal(b.wake)
