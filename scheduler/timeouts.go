@@ -41,7 +41,9 @@ func (t *claimTracker) silentHolders(nodes []Node, alive map[peer.ID]bool) map[p
 	}
 	silent := map[peer.ID]bool{}
 	for i := range nodes {
-		if n := &nodes[i]; !alive[n.ID] && n.Silent && len(t.primary.by[n.ID]) > 0 {
+		n := &nodes[i]
+		holdsClaims := len(t.primary.by[n.ID]) > 0
+		if !alive[n.ID] && n.Silent && holdsClaims {
 			silent[n.ID] = true
 		}
 	}

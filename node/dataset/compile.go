@@ -104,7 +104,9 @@ func (c *compiler) begin(o *op, itself bool) *stage {
 	s := &stage{end: o}
 	for at := o; ; at = at.parents[0] {
 		if !itself && (at.cached || c.shared[at]) {
-			s.kind, s.width, s.reads = protocol.MapStage, 1, at
+			s.kind = protocol.MapStage
+			s.width = 1
+			s.reads = at
 			s.from = []*stage{c.store(at)}
 			break
 		}

@@ -84,9 +84,10 @@ func (f Format) detect(data []byte) (Layout, error) {
 			break
 		}
 		next := f.try(data, comma)
-		barNeedsNames := best.fit > fitsNothing || !f.Header
+		lastResort := best.fit <= fitsNothing && f.Header
+		barIsPlausible := next.fit >= fitsNames || lastResort
 		switch {
-		case comma == "|" && barNeedsNames && next.fit < fitsNames:
+		case comma == "|" && !barIsPlausible:
 			// A bar is common in data, so only a header can establish it as the separator.
 		case next.fit > best.fit:
 			best, rival = next, ""

@@ -126,7 +126,8 @@ class Lookups:
             return ""
         if not given or NO_PATH.search(given):
             return ""
-        if given.endswith(CODE) and not full.startswith(self._home):
+        is_code_outside_home = given.endswith(CODE) and not full.startswith(self._home)
+        if is_code_outside_home:
             return ""
         if full.startswith(self._home):
             return full[len(self._home) : -1] or os.curdir

@@ -43,13 +43,13 @@ def singletons(kind: type) -> dict[int, Home]:
         return {}
     own = is_own(module)
 
-    def is_library_constant(name: str) -> bool:
+    def is_public_in_library(name: str) -> bool:
         return not own and not name.startswith("_")
 
     return {
         id(value): (kind.__module__, name)
         for name, value in _attributes(module)
-        if type(value) is kind and (_is_stateless(value) or is_library_constant(name))
+        if type(value) is kind and (_is_stateless(value) or is_public_in_library(name))
     }
 
 

@@ -79,8 +79,8 @@ func newHeat(t *suite.Trial, o options, r race) *heat {
 // entrants returns the entrants beside meshnode.
 func (h *heat) entrants() []entrant {
 	rivals := slices.DeleteFunc(slices.Clone(h.race.rivals), func(e entrant) bool {
-		unwanted := e.optional && !slices.Contains(suite.Names(h.rivals), e.name)
-		dropped := h.alone || h.scaling || unwanted
+		notRequested := e.optional && !slices.Contains(suite.Names(h.rivals), e.name)
+		dropped := h.alone || h.scaling || notRequested
 		return dropped && !e.reference
 	})
 	one := h.race.ours
