@@ -84,6 +84,18 @@ func (n *Node) Meet(ctx context.Context, addr string) error {
 // a member. It is empty for any other node.
 func (n *Node) Seeking() []string { return n.mesh.JoinAddrs() }
 
+// SeekingProblem says why the last dial to one of those addresses failed, or returns "".
+func (n *Node) SeekingProblem() string {
+	var texts []string
+	for _, c := range n.mesh.Health().Contacts {
+		if c.Failure != nil {
+			text, _ := checkup.Why(c.Failure)
+			texts = append(texts, text)
+		}
+	}
+	return strings.Join(texts, "; ")
+}
+
 // Addrs returns the addresses at which others may be able to dial this node, best first, for their
 // [Node.Meet]. It is empty until the node listens, which it does while it waits to be admitted.
 func (n *Node) Addrs() []string { return n.mesh.OfferedAddrs() }

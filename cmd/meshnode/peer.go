@@ -34,7 +34,8 @@ func newPeerList(a *app) *cobra.Command {
 		aliases: []string{"list"},
 		short:   "List nodes and their load",
 		details: `The local node is marked with *. STATE is alive, suspect, dead, left, or away (offline for
-more than ten minutes). LOAD shows running and queued tasks over slots, as in 3+5/4.
+over ten minutes, or since this node started). LOAD shows running and queued tasks over
+slots, as in 3+5/4.
 EXEC shows how native commands run: sandbox, sandbox+net (with the network on request),
 full (--allow-exec) or no. REGION and LABELS appear only when they are in use.
 

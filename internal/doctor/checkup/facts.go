@@ -52,7 +52,7 @@ type Facts struct {
 // Findings runs all checks.
 func (f Facts) Findings() []Finding {
 	return slices.Concat(
-		identities(f.Mesh), peers(f.Mesh, f.Now), links(f.Mesh), admission(f.Mesh, f.Now), timing(f.Mesh),
+		identities(f.Mesh), peers(f.Mesh, f.Now), regions(f.Mesh), links(f.Mesh), admission(f.Mesh, f.Now), timing(f.Mesh),
 		port(f.Mesh, f.Reach), clock(f.Now, f.Clocks), future(f.Future), versions(f.Mesh, f.Version),
 		certificate(f.Mesh.Until, f.Mesh.Roles, f.Now), members(f.Mesh),
 		space(f.Store), copies(f.Short, len(groupPeers(f.Mesh).lost)), files(f.Store), slots(f.Resources), memory(f.Resources),

@@ -1,6 +1,8 @@
 package checkup
 
 import (
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -8,6 +10,21 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/mesh"
 )
+
+// regions reports the other regions that this node cannot reach.
+func regions(h mesh.Health) (out []Finding) {
+	for _, name := range slices.Sorted(maps.Keys(h.Unreached)) {
+		text := "no member of the region " + name + " can be reached"
+		hint := "check that one is running, and that both sites can reach some member"
+		if f := h.Unreached[name].Failure; f != nil {
+			var reason string
+			reason, hint = Why(f)
+			text += ": " + reason
+		}
+		out = append(out, problem("peers", Warn, text, hint))
+	}
+	return out
+}
 
 // links reports how this node is connected to the members of its region, and to those of others.
 func links(h mesh.Health) []Finding {

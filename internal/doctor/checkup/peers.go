@@ -137,7 +137,11 @@ func (m peerGroups) summary(h mesh.Health) Finding {
 				"if one is running at a new address, take the address from its status and add it with: meshnode peer add ADDRESS")
 	case m.left > 0:
 		return problem("peers", Warn, fmt.Sprintf("this node is alone: %s left", count(m.left, "other member")),
-			"members rejoin when they restart; add another machine with: meshnode invite")
+			"members rejoin when they restart; if one has a new address or port, run: meshnode peer add ADDRESS; "+
+				"add another machine with: meshnode invite")
+	}
+	if len(h.Unreached) > 0 { // their figures are stale, and regions reports them
+		return ok("peers", "this node is the only member of the region %s", h.Region)
 	}
 	if far := otherRegions(h.Others); far != "" {
 		return ok("peers", "this node is the only member of the region %s; %s", h.Region, far)

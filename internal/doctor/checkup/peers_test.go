@@ -255,3 +255,11 @@ func TestLinksAreNamed(t *testing.T) {
 	wantFinding(t, links(h), OK, "is relayed through server", "")
 	wantFinding(t, links(h), OK, "through the proxy p:3128", "")
 }
+
+func TestUnreachedRegionIsAWarning(t *testing.T) {
+	h := mesh.Health{Region: "home", Unreached: map[string]mesh.Contact{"lab": {Failure: &dial.Failure{Cause: dial.CauseNoRelay}}}}
+	found := regions(h)
+	if len(found) != 1 || found[0].Level != Warn || !strings.Contains(found[0].Text, "region lab") || !strings.Contains(found[0].Text, "both ends") {
+		t.Errorf("found %+v", found)
+	}
+}

@@ -30,12 +30,14 @@ type Health struct {
 	Others   []region.Info // the other regions of the mesh
 	// Score is the failure detector's awareness score. Zero is healthy, and each probe for which
 	// this node was too slow adds one.
-	Score    int
-	Contacts []Contact              // all other known members of the region, sorted by ID
-	Links    []PeerLink             // the connected members of all regions, sorted by ID
-	Strays   []RejectedPeer         // recently refused peers, oldest first
-	Twin     *api.Twin              // another node that runs with this node's identity, or nil
-	Twins    map[peer.ID][]api.Twin // members known to run more than once
+	Score int
+	// Unreached has a member of each other region to which this node has no connection, by region.
+	Unreached map[string]Contact
+	Contacts  []Contact              // all other known members of the region, sorted by ID
+	Links     []PeerLink             // the connected members of all regions, sorted by ID
+	Strays    []RejectedPeer         // recently refused peers, oldest first
+	Twin      *api.Twin              // another node that runs with this node's identity, or nil
+	Twins     map[peer.ID][]api.Twin // members known to run more than once
 }
 
 // Contact describes this node's connection to another member.
@@ -71,10 +73,24 @@ func (m *Mesh) Health() Health {
 		Region: m.id.Region, Others: m.regions.Infos(time.Now()), Twin: m.Twin(), Twins: m.duplicates.Others(),
 		Newcomer: m.isJoining(), Score: m.detector.HealthScore(), Links: m.links(),
 	}
+	h.Unreached = m.unreachedRegions()
 	m.mu.Lock()
 	h.Strays = slices.Clone(m.rejected)
 	m.mu.Unlock()
 	return h
+}
+
+// unreachedRegions leaves out the regions whose known members have all been removed.
+func (m *Mesh) unreachedRegions() map[string]Contact {
+	out := map[string]Contact{}
+	for name, contacts := range m.bridge.Unreached() {
+		for _, p := range slices.DeleteFunc(contacts, m.isRemoved) {
+			if out[name].Failure == nil {
+				out[name] = Contact{ID: p, Failure: m.dialer.LastFailure(p)}
+			}
+		}
+	}
+	return out
 }
 
 // listening returns the listen addresses as HOST:PORT.

@@ -7,7 +7,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/net/mesh/auth"
@@ -44,6 +47,7 @@ func (m *Mesh) InviteSeveral(nodes int, roles []string, valid time.Duration) (st
 			others++
 		}
 	}
+	addrs = append(addrs, m.publicContact(addrs)...)
 	now := time.Now()
 	token, err := protocol.NewTokenFor(nodes, m.id.Chain, m.id.Key, addrs, roles, now, now.Add(valid))
 	if errors.Is(err, protocol.ErrNotAdmin) {
@@ -57,6 +61,21 @@ func (m *Mesh) InviteSeveral(nodes int, roles []string, valid time.Duration) (st
 		return "", fmt.Errorf("inviting: %w", err)
 	}
 	return token.String(), nil
+}
+
+// publicContact returns the public address of a member in any region that this node has dialed, unless
+// listed has it. That may be the only way in if this node's whole site is behind a NAT.
+func (m *Mesh) publicContact(listed []string) []string {
+	for _, c := range m.host.Network().Conns() {
+		at := c.RemoteMultiaddr()
+		dialed := c.Stat().Direction == network.DirOutbound && !link.IsRelayed(at)
+		advertised := slices.ContainsFunc(m.host.Peerstore().Addrs(c.RemotePeer()), at.Equal) // a punched hole is not
+		if !dialed || !advertised || !manet.IsPublicAddr(at) {
+			continue
+		}
+		return slices.DeleteFunc(link.WithID([]ma.Multiaddr{at}, c.RemotePeer()), func(a string) bool { return slices.Contains(listed, a) })
+	}
+	return nil
 }
 
 // describeAdmins names the known live members that may invite.

@@ -29,27 +29,29 @@ func TestTraffic(t *testing.T) {
 // TestIdleNodesSendLittle bounds the bytes of streams. Headers and acknowledgments make them about three
 // times as many on the wire.
 func TestIdleNodesSendLittle(t *testing.T) {
-	const minutes, perMinute = 20, 2500
 	for _, region := range []string{protocol.DefaultRegion, "attic"} {
-		simulate(t, func(t *testing.T) {
-			a := start(t, testConfig(t))
-			cfg := joining(t, a)
-			cfg.Region = region
-			b := start(t, cfg)
-			a.Announce(load.Load{})
-			b.Announce(load.Load{})
-			sent := func() (sum int64) {
-				for _, traffic := range b.Traffic() {
-					sum += traffic.SentBytes
-				}
-				return sum
-			}
-			time.Sleep(3 * time.Minute)
-			before := sent()
-			time.Sleep(minutes * time.Minute)
-			if got := (sent() - before) / minutes; got == 0 || got > perMinute {
-				t.Errorf("a node in the region %s sends %d bytes a minute, want at most %d: %v", region, got, perMinute, b.Traffic())
-			}
-		})
+		t.Run(region, func(t *testing.T) { simulate(t, func(t *testing.T) { checkIdleTraffic(t, region) }) })
+	}
+}
+
+func checkIdleTraffic(t *testing.T, region string) {
+	const minutes, perMinute = 20, 2500
+	a := start(t, testConfig(t))
+	cfg := joining(t, a)
+	cfg.Region = region
+	b := start(t, cfg)
+	a.Announce(load.Load{})
+	b.Announce(load.Load{})
+	sent := func() (sum int64) {
+		for _, traffic := range b.Traffic() {
+			sum += traffic.SentBytes
+		}
+		return sum
+	}
+	time.Sleep(3 * time.Minute)
+	before := sent()
+	time.Sleep(minutes * time.Minute)
+	if got := (sent() - before) / minutes; got == 0 || got > perMinute {
+		t.Errorf("a node in the region %s sends %d bytes a minute, want at most %d: %v", region, got, perMinute, b.Traffic())
 	}
 }

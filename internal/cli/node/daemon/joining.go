@@ -35,17 +35,22 @@ const (
 
 // Joining describes a node that no member has admitted yet.
 type Joining struct {
-	Trying []string `json:"trying"` // where it looks for a member, as HOST:PORT
-	Addrs  []string `json:"addrs"`  // where a member can dial it, best first
+	Trying  []string `json:"trying"`            // where it looks for a member, as HOST:PORT
+	Addrs   []string `json:"addrs"`             // where a member can dial it, best first
+	Problem string   `json:"problem,omitempty"` // why the last dials failed
 }
 
 func (j Joining) equal(other Joining) bool {
-	return slices.Equal(j.Trying, other.Trying) && slices.Equal(j.Addrs, other.Addrs)
+	return slices.Equal(j.Trying, other.Trying) && slices.Equal(j.Addrs, other.Addrs) && j.Problem == other.Problem
 }
 
 // text says what the node is waiting for.
 func (j Joining) text() string {
-	return "no member has admitted this node yet; still trying " + render.Printable(quantity.JoinUpTo(j.Trying, ", ", maxWarningAddrs))
+	text := "no member has admitted this node yet; still trying " + quantity.JoinUpTo(j.Trying, ", ", maxWarningAddrs)
+	if j.Problem != "" {
+		text += " (" + j.Problem + ")"
+	}
+	return render.Printable(text)
 }
 
 // hint says how to end the wait.
@@ -76,25 +81,42 @@ func (o *Options) reportJoining(ctx context.Context, n *node.Node, process *proc
 	wg.Go(func() {
 		defer process.update(func(p *Process) { p.Joining = nil })
 		var last Joining
-		warn := sync.OnceFunc(func() { o.warnNotAdmitted(last) })
+		warn := o.joinWarner()
 		began := time.Now()
 		for range lifetime.Ticks(ctx, joinPoll) {
 			now := Joining{Trying: n.Seeking(), Addrs: withoutLoopback(n.Addrs())}
 			if len(now.Trying) == 0 || len(now.Addrs) == 0 {
 				continue // the node is not joining, or does not listen yet
 			}
+			now.Problem = n.SeekingProblem()
 			if !now.equal(last) {
 				last = now
 				process.update(func(p *Process) { p.Joining = &now })
 			}
 			if time.Since(began) >= joinWarningDelay {
-				warn()
+				warn(now)
 			}
 		}
 	})
 	return func() {
 		cancel()
 		wg.Wait()
+	}
+}
+
+// joinWarner returns a function that warns at its first call. A dial may take longer than that to fail, so it
+// reports the first problem later if necessary.
+func (o *Options) joinWarner() func(Joining) {
+	warned, explained := false, false
+	return func(j Joining) {
+		switch {
+		case !warned:
+			o.warnNotAdmitted(j)
+		case !explained && j.Problem != "" && o.Unadmitted == nil:
+			fmt.Fprintf(os.Stderr, "meshnode: %s\n", render.Printable(j.Problem))
+		}
+		warned = true
+		explained = explained || j.Problem != ""
 	}
 }
 

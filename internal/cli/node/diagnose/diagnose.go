@@ -12,6 +12,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
+	"github.com/meshnode/meshnode/internal/cli/node/daemon"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -99,6 +100,9 @@ func Findings(ctx context.Context, home config.Home) ([]node.Finding, error) {
 		found := node.CheckupDir(ctx, dir)
 		if silent, ok := errors.AsType[*localapi.SilentError](err); ok && len(found) > 0 { // the first finding describes the process
 			found[0].Text, found[0].Hint = silent.Error(), advice.Unresponsive(silent)
+		}
+		if waiting, ok := errors.AsType[*clierr.HintError](daemon.ExplainJoining(err)); ok && len(found) > 0 {
+			found[0].Text, found[0].Hint = waiting.Error(), waiting.Hint
 		}
 		return found, context.Cause(ctx)
 	}

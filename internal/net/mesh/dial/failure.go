@@ -20,6 +20,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/mesh/auth"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
+	"github.com/meshnode/meshnode/internal/net/mesh/relay"
 	"github.com/meshnode/meshnode/internal/net/tcphost"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -64,7 +65,9 @@ func newFailure(err error, last api.LinkKind, now time.Time) *Failure {
 	}
 	var direct []swarm.TransportError
 	needsRelay := last == api.LinkRelayed
+	askedMembers := false
 	for _, e := range dial.DialErrors {
+		askedMembers = askedMembers || errors.Is(e.Cause, relay.ErrNoRelay)
 		switch {
 		case !link.IsRelayed(e.Address):
 			direct = append(direct, e)
@@ -82,6 +85,7 @@ func newFailure(err error, last api.LinkKind, now time.Time) *Failure {
 		f.Cause = CauseRefused
 	case f.Cause == CauseRefused && last == api.LinkProxied:
 		f.Cause = CauseProxy // another address, which is exempt from the proxy
+	case f.Cause == CauseProxy && !askedMembers: // the proxy keeps this node from every relay too
 	case needsRelay && weight[f.Cause] <= weight[CauseRefused]:
 		f.Cause = CauseNoRelay
 	}

@@ -127,6 +127,18 @@ func (b *Bridge) IsLastContact(p peer.ID) bool {
 	return b.lastContact[b.dir.RegionOf(p)] == p
 }
 
+// Unreached returns the other regions that this node is trying to reach, with the contacts that it tries.
+func (b *Bridge) Unreached() map[string][]peer.ID {
+	out := map[string][]peer.ID{}
+	for _, region := range b.targets() {
+		contacts := b.dir.contacts(region)
+		if !slices.ContainsFunc(contacts, b.connected) && !b.backingOff(region, time.Now()) {
+			out[region] = contacts
+		}
+	}
+	return out
+}
+
 // HasContact reports whether a member of another region has ever answered.
 func (b *Bridge) HasContact() bool {
 	b.mu.Lock()
