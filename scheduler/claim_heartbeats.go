@@ -109,6 +109,7 @@ func (t *claimTracker) expire(now time.Time) []Effect {
 		t.promote()
 		return nil
 	}
+	t.doubted = t.plan.Manifest.Policy.Script
 	return t.free(now, anyNode, func(_ protocol.Key, c claim) bool { return !c.until.After(now) }, "its node stopped sending heartbeats")
 }
 

@@ -27,7 +27,10 @@ type claimTracker struct {
 	boots   map[peer.ID]uint64 // the boot ID in each node's last heartbeat
 	runs    map[peer.ID]int    // the running tasks in each node's last heartbeat
 	silent  map[peer.ID]bool   // offline nodes that keep their claims
-	ran     time.Time          // when a task was last known to run
+	// doubted means that a script's claim has expired since a node last joined. This coordinator may have
+	// been the one that was cut off.
+	doubted bool
+	ran     time.Time // when a task was last known to run
 }
 
 func newClaimTracker(plan *Plan, history *history, backoffs *nodeBackoffs) *claimTracker {

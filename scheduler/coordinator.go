@@ -124,6 +124,10 @@ func (s *Steward) SetNodes(now time.Time, nodes []Node) []Effect {
 	if change.joined {
 		s.retries.nodeJoined()
 	}
+	if change.joined && s.claims.doubted { // the scripts may still be running
+		s.claims.doubted = false
+		s.role.collectClaims(now.Add(timeoutsOf(s.plan.Manifest).takeover))
+	}
 	s.auction.forgetLostTickets(now)
 	return s.claims.nodesChanged(now, nodes, change)
 }

@@ -159,3 +159,28 @@ func TestScriptOutlastsAShortOutage(t *testing.T) {
 		})
 	}
 }
+
+func TestCoordinatorThatWasCutOffCollectsClaimsFirst(t *testing.T) {
+	m := simManifest(1, 0, false)
+	m.Policy.Script, m.Policy.WaitForNode = true, true
+	s, now := aloneCoordinator(3, m)
+	nodes := slices.Clone(s.cluster.live)
+	worker := nodes[slices.IndexFunc(nodes, func(n Node) bool { return n.ID != s.self })].ID
+	run := func(d time.Duration, cutOff bool) {
+		for i := range nodes {
+			self := nodes[i].ID == s.self
+			nodes[i].Paused, nodes[i].Offline, nodes[i].Silent = self, cutOff && !self, cutOff && !self
+		}
+		for end := now.Add(d); now.Before(end); now = now.Add(100 * time.Millisecond) {
+			s.SetNodes(now, nodes)
+			if s.Tick(now); len(s.offers.open) > 0 {
+				t.Fatalf("the script was offered again; cut off: %v", cutOff)
+			}
+		}
+	}
+	s.Pinged(now, worker, 1, []protocol.Key{{}}, 1)
+	run(2*protocol.Grace, true)
+	run(3*time.Second, false)
+	s.Pinged(now, worker, 1, []protocol.Key{{}}, 1)
+	run(10*time.Second, false)
+}

@@ -62,6 +62,9 @@ func (r *role) takeOver(until time.Time) {
 	r.since = until
 }
 
+// collectClaims makes this node wait for claims again, as after a takeover.
+func (r *role) collectClaims(until time.Time) { r.since = until }
+
 // skipTakeover ends the wait for claims.
 func (r *role) skipTakeover(now time.Time) { r.since = now }
 

@@ -115,7 +115,7 @@ func TestLatencyIncrease(t *testing.T) {
 		for i := range nodes {
 			net.SlowLink(i, (i+1)%nodes, testnet.Link{Latency: trip / 2, Bandwidth: 50 << 20})
 		}
-		time.Sleep(15 * time.Second)
+		time.Sleep(65 * time.Second) // the muxer measures its round trip once a minute
 		began := time.Now()
 		addReplicated(t, net, 24<<20)
 		if trips := time.Since(began) / trip; trips > 50 {

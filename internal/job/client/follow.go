@@ -29,6 +29,8 @@ const (
 	maxInlineContent = 64 << 10
 	// parallelFetches bounds the results that are fetched at once.
 	parallelFetches = 8
+	// reconnectTime is how long a follower keeps trying after an outage has ended.
+	reconnectTime = 10 * time.Second
 )
 
 // Follow calls each once for every task of a stage, as the tasks finish and their results arrive on
@@ -54,7 +56,7 @@ func (c *Client) follow(ctx context.Context, job protocol.CID, stage string, fet
 		if err := cmp.Or(f.deliver(ctx, f.poll(ctx, askAll || ended), each), ctx.Err()); err != nil {
 			return statusOf(f.state), err
 		}
-		if ended || f.remaining == 0 {
+		if f.remaining == 0 || ended && !f.mayReachMore(time.Now()) {
 			break
 		}
 		if !lifetime.Sleep(ctx, min(max(minFollowPoll, time.Since(f.progressed)/8), maxFollowPoll)) {
@@ -80,6 +82,27 @@ type follower struct {
 	delivered  []byte // a bit for each task
 	remaining  int
 	progressed time.Time
+	unfetched  bool // the result of a finished task could not be read
+
+	silentSince time.Time // since when some member has been silent; zero if all answer
+	silentUntil time.Time // when one last was
+}
+
+// mayReachMore reports whether the missing results of a job that has ended may only be behind an outage.
+// It gives that up after protocol.Grace.
+func (f *follower) mayReachMore(now time.Time) bool {
+	if !f.unfetched && f.state.State != protocol.StateFinal {
+		return false // those tasks have no results
+	}
+	if !slices.ContainsFunc(f.cluster.Absent(), func(n scheduler.Node) bool { return n.Silent }) {
+		f.silentSince = time.Time{}
+		return now.Sub(f.silentUntil) < reconnectTime
+	}
+	if f.silentSince.IsZero() {
+		f.silentSince = now
+	}
+	f.silentUntil = now
+	return now.Sub(f.silentSince) < protocol.Grace
 }
 
 func (c *Client) newFollower(ctx context.Context, job protocol.CID, stage string) (*follower, error) {
@@ -143,6 +166,7 @@ func (f *follower) deliver(ctx context.Context, runs []protocol.TaskRun, each fu
 	}
 	for i, r := range runs {
 		if f.fetch && !readable[i] {
+			f.unfetched = true
 			continue
 		}
 		d := api.TaskDone{Task: r.Task.String(), Index: r.Task.Index, Worker: r.Worker, Took: r.Took, Result: r.Result, Size: r.Size, Failed: r.Failed}

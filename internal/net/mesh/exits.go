@@ -19,9 +19,10 @@ import (
 	"github.com/meshnode/meshnode/internal/net/tcphost"
 )
 
-// Silence does not tell a member that has stopped from one that is cut off. A refused dial does, but
-// only at an address that is known to lead to the member's machine. Its private addresses may belong to
-// other machines here, and a router or the end of a tunnel may refuse while the member is running.
+// Silence does not tell a member that has stopped from one that is cut off. A refused dial does, but only
+// after the member's connection has closed without warning, and only at an address that is known to lead
+// to its machine. Its private addresses may belong to other machines here, and a router or the end of a
+// tunnel may refuse while the member is running.
 
 // exitLog records the members whose machines refuse connections. It observes the swarm's dials one by
 // one, because a dial to a peer returns only when its slowest address has timed out. It is safe for
@@ -103,8 +104,8 @@ func (l *exitLog) FailedDialing(addr ma.Multiaddr, err, _ error) {
 		if a.exited || !slices.ContainsFunc(a.witnesses, addr.Equal) {
 			continue
 		}
-		// On another network, a private address belongs to a stranger.
-		if manet.IsPublicAddr(addr) || manet.IsIPLoopback(addr) || len(withIPOf(a.from, l.ownAddrs())) > 0 {
+		// On another network, the refusal may come from a stranger or a captive portal.
+		if manet.IsIPLoopback(addr) || len(withIPOf(a.from, l.ownAddrs())) > 0 {
 			a.exited, news = true, true
 		}
 	}
@@ -129,11 +130,19 @@ func (m *Mesh) noteDisconnected(c network.Conn) {
 	if tcphost.ProxyOf(c) != "" {
 		return // a firewall refuses direct dials, or the proxy would not have been used
 	}
+	if m.detector.Suspects(p) || m.isDead(p) {
+		return // a node that exits closes its connections at once, and a firewall that rejects dials does not
+	}
 	theirs := m.view.AddrsOf(p)
 	if m.regions.IsForeign(p) {
 		theirs = m.host.Peerstore().Addrs(p)
 	}
 	m.exits.disconnected(p, absence{witnesses: witnesses(theirs, c.RemoteMultiaddr(), m.machineAddrs()), from: c.LocalMultiaddr()})
+}
+
+func (m *Mesh) isDead(p peer.ID) bool {
+	state, _ := m.view.State(p)
+	return state == view.StateDead
 }
 
 // machineAddrs returns addresses with the IP addresses that this node has now.

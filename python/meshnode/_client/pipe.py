@@ -65,8 +65,12 @@ class Pipe:
             raise EOFError("the pipe was closed")
         return memoryview(data)
 
-    def close(self) -> None:
+    def interrupt(self) -> None:
+        """Breaks the pipe, which wakes any thread that is using it."""
         with contextlib.suppress(OSError):
-            self._socket.shutdown(socket.SHUT_RDWR)  # wakes a thread that receives
+            self._socket.shutdown(socket.SHUT_RDWR)
+
+    def close(self) -> None:
+        self.interrupt()
         self._in.close()
         self._socket.close()

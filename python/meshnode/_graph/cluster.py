@@ -83,6 +83,11 @@ class Cluster:
             self.post(worker, "graph_release", numbers)
         return releases.get(PROGRAM, [])
 
+    def announce_loss(self, holder: int) -> None:
+        """Keeps the other workers from waiting for the results of one whose node is out of reach."""
+        for worker in list(self._links):
+            self.post(worker, "graph_lost", holder)
+
     def add(self, link: Link, node: str) -> int:
         """Returns the number of a new worker. Any thread may call it."""
         worker = next(self._numbers)
@@ -178,5 +183,7 @@ class WorkerPool:
         worker, self._closed = self._closed, None
         if worker is not None:
             node = self._cluster.nodes[worker]
+            if status is None:
+                self._cluster.announce_loss(worker)
             evicted = status == 0 and self.session.preempted == node
             self._cluster.events.put(("left", self, worker, Exit(node, status, log, evicted)))

@@ -52,6 +52,11 @@ class Fetcher:
                 self.close()
                 raise
 
+    def give_up(self, holder: int) -> None:
+        """Ends any wait for a holder that the pool has lost. The pipe itself would wait for its node to return."""
+        if (pipe := self._pipes.get(holder)) is not None:  # without the lock, which the waiting thread holds
+            pipe.interrupt()
+
     def close(self) -> None:
         for holder in list(self._pipes):
             self._close(holder)

@@ -83,18 +83,19 @@ class Runner:
         self._waits = False  # whether a task waits; the queue is then empty
         self._covers = False  # whether another process uses the slot
         self._rested = 0.0  # when the slot was last in use
+        self.fetcher = peers.Fetcher(lambda holder, pipe: link.ask("graph_connect", self.number, holder, pipe))
         link.handle(
             {
                 "graph_run": self._enqueue,
                 "graph_recall": self._recall,
                 "graph_cover": self._cover,
                 "graph_release": lambda link, numbers: self.store.drop(numbers),
+                "graph_lost": lambda link, holder: self.fetcher.give_up(holder),
                 "graph_join": lambda link, respond, name: peers.join(self.store, "", respond, name),
             }
         )
         link.on_close(lambda: self._enqueue(link, []))
         self.number: int = link.ask("graph_hello", node_name())
-        self.fetcher = peers.Fetcher(functools.partial(link.ask, "graph_connect", self.number))
         if not ordered:
             threading.Thread(target=self._watch, name="meshnode-graph-watch", daemon=True).start()
 

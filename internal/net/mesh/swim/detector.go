@@ -80,7 +80,7 @@ type Config struct {
 }
 
 // Detector runs the SWIM failure detector for one region. Announce, HealthScore, Admitted, Watch,
-// Expect, Connected and Disconnected may be called at any time, and the other methods only after Start has
+// Expect, Suspects, Connected and Disconnected may be called at any time, and the other methods only after Start has
 // succeeded.
 type Detector struct {
 	cfg        Config
@@ -157,6 +157,14 @@ func (d *Detector) Watch(p peer.ID) (release func()) { return d.prober.hold(p, t
 
 // Expect probes p quickly for a moment, because it owes this node an answer or a heartbeat.
 func (d *Detector) Expect(p peer.ID) { d.prober.expect(p, time.Now()) }
+
+// Suspects reports whether this node has accused p, and has received nothing from it since.
+func (d *Detector) Suspects(p peer.ID) bool {
+	act := d.cfg.Activity.of(p)
+	d.prober.mu.Lock()
+	defer d.prober.mu.Unlock()
+	return act.accusedAt != 0 && act.accusedAt == act.reads.Load()
+}
 
 // Connected measures the round trip to p, which has a new connection or has come up.
 func (d *Detector) Connected(p peer.ID) {
