@@ -172,6 +172,8 @@ const (
 	// SpaceProtocol is never opened either. A node lists it to say that it honors a SpaceClass, and that a
 	// collection never removes the result of a task that is about to be reported.
 	SpaceProtocol = "/meshnode/space/1"
+	// LastingLoadProtocol has no streams. A node lists it to say that it keeps an idle member's load report.
+	LastingLoadProtocol = "/meshnode/load/1"
 	// JobProtocol2 carries the same messages without spans, for nodes that lack JobProtocol.
 	JobProtocol2 = "/meshnode/job/2"
 	// CallProtocol carries RPCs.

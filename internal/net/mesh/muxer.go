@@ -17,7 +17,7 @@ import (
 // next measurement. But each measurement costs two idle nodes three packets, so only a few connections
 // of a node measure often. In a small mesh that is all of them.
 const (
-	frequentRTTConns    = 8
+	frequentRTTConns    = 4
 	frequentRTTInterval = time.Minute
 	rareRTTInterval     = 10 * time.Minute
 )

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -110,6 +111,7 @@ func loadTopic(mesh peer.ID, parts ...string) string {
 func (g *Gossip) Start(ctx context.Context, h host.Host, mesh peer.ID, region string, near func(peer.ID) bool) error {
 	name := loadTopic(mesh, region)
 	g.host, g.ctx, g.topicName = h, ctx, name
+	h.SetStreamHandler(protocol.LastingLoadProtocol, func(s network.Stream) { _ = s.Reset() })
 	ps, err := pubsub.NewGossipSub(ctx, guardedHost{Host: h, gossip: g}, g.options(name, near)...)
 	if err != nil {
 		return fmt.Errorf("starting gossip: %w", err)
@@ -228,7 +230,9 @@ func (g *Gossip) Run(ctx context.Context) {
 		if g.missed.Swap(false) {
 			p.forgetMembers()
 		}
-		n, a := len(g.cfg.Members.Live()), capabilitiesOf(l)
+		live, a := g.cfg.Members.Live(), capabilitiesOf(l)
+		n := len(live)
+		p.lasting = p.resting && !slices.ContainsFunc(live, g.forgetsReports)
 		id := string(a.id())
 		whole, news := p.needsCapabilities(id, len(protocol.Encode(a)), n)
 		r := Report{Boot: g.cfg.Boot, Seq: seq + 1, TTL: int(reportTTL(n, 0) / time.Second), Load: l}
@@ -245,6 +249,12 @@ func (g *Gossip) Run(ctx context.Context) {
 		}
 		timer.Reset(min(time.Until(again), recheckInterval))
 	}
+}
+
+// forgetsReports reports whether a member may run a release in which every report expires.
+func (g *Gossip) forgetsReports(p peer.ID) bool {
+	listed, _ := g.host.Peerstore().SupportsProtocols(p, protocol.LastingLoadProtocol)
+	return p != g.cfg.Self && len(listed) == 0
 }
 
 func (g *Gossip) publish(ctx context.Context, seq uint64, b []byte) {

@@ -28,7 +28,9 @@ const (
 	// valid for twice as long.
 	loadRepeat = 10
 	// idleRepeat replaces that time once an idle node has repeated its report, in case one was lost.
-	idleRepeat = maxReportTTL/2 - 15*time.Second
+	// lastingRepeat replaces it if every member knows that such a report lasts; see Report.Lasts.
+	idleRepeat    = maxReportTTL/2 - 15*time.Second
+	lastingRepeat = time.Hour
 	// capabilitiesRatio is how many report bytes are sent for each byte of repeated capabilities.
 	capabilitiesRatio = 4
 	// overlayWait is how long a new member needs to get neighbors in the overlay. Gossipsub looks
@@ -46,6 +48,7 @@ type pacer struct {
 	lastLoad Load
 	early    time.Time // when a change that deserves an early report was seen
 	resting  bool      // the last report only repeated that the node is idle
+	lasting  bool      // every member keeps such a report until it is replaced; set by the caller
 	jitter   float64   // 0 to 1, redrawn for each report
 
 	capabilitiesID string    // the hash of the capabilities last sent
@@ -105,6 +108,9 @@ func (p *pacer) due(l Load, n, size, slots int, news bool, now time.Time) (bool,
 	case !p.started:
 	case p.resting && p.rests(l, news):
 		at = p.last.Add(idleRepeat)
+		if p.lasting {
+			at = p.last.Add(lastingRepeat)
+		}
 	case l.Equal(p.lastLoad) && !news:
 		at, p.early = p.last.Add(min(loadRepeat*every, maxReportTTL/2)), time.Time{}
 	case l.Equal(p.lastLoad):

@@ -34,6 +34,10 @@ type Report struct {
 	Capabilities   *Capabilities
 }
 
+// Lasts reports whether the report holds for as long as its author is up, or until it is replaced. Earlier
+// releases let it expire.
+func (r Report) Lasts() bool { return r.TTL == int(maxReportTTL/time.Second) }
+
 // Capabilities is the wire form of what a node can run.
 type Capabilities struct {
 	_       struct{} `cbor:",toarray"`

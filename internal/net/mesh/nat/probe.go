@@ -46,9 +46,12 @@ func (s *probeSchedule) isDue(now, newest time.Time) bool {
 	return !now.Before(s.next)
 }
 
-// advance records a probe, and doubles the interval up to limit.
+// advance records a probe. The interval doubles while a network may still be settling, and is limit after that.
 func (s *probeSchedule) advance(now time.Time, limit time.Duration) {
 	s.interval = min(2*max(s.interval, minProbeInterval), limit)
+	if s.interval > settledProbeInterval {
+		s.interval = limit
+	}
 	s.last = now
 	s.next = now.Add(s.interval/2 + rand.N(s.interval/2))
 }

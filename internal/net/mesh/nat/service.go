@@ -30,10 +30,11 @@ const (
 
 const (
 	// pollInterval is how often the state is reviewed. Probes are rarer: their interval doubles
-	// from minProbeInterval up to privateProbeInterval or publicProbeInterval. A probe costs a
+	// from minProbeInterval to settledProbeInterval, and is then one of the other two. A probe costs a
 	// handshake for each address that works, and a change of address or network prompts one anyway.
 	pollInterval         = time.Second
 	minProbeInterval     = 2 * time.Second
+	settledProbeInterval = 16 * time.Second
 	privateProbeInterval = 15 * time.Minute
 	publicProbeInterval  = time.Hour
 	// busyProbeInterval replaces them while a member is too busy to dial back.

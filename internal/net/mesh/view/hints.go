@@ -30,6 +30,7 @@ type memberHints struct {
 	seq            uint64
 	since          time.Time // when the report arrived
 	end            time.Time // when the report expires
+	lasts          bool      // it does not while the member is up
 	capabilitiesID []byte    // the hash of load.Has
 
 	incarnation  uint32    // the highest known incarnation
@@ -38,8 +39,8 @@ type memberHints struct {
 }
 
 // expire drops an expired report.
-func (h *memberHints) expire(now time.Time) {
-	if now.After(h.end) {
+func (h *memberHints) expire(now time.Time, up bool) {
+	if now.After(h.end) && !(h.lasts && up) {
 		h.load, h.capabilitiesID = load.Load{}, nil
 	}
 }
@@ -49,6 +50,7 @@ func (h *memberHints) apply(r load.Report, now time.Time) {
 	known := h.load
 	h.load, h.seq, h.since = r.Load, r.Seq, now
 	h.end = now.Add(time.Duration(r.TTL) * time.Second)
+	h.lasts = r.Lasts()
 	switch {
 	case r.Capabilities != nil:
 		h.load.Has, h.load.Partial = r.Capabilities.Has, r.Capabilities.Partial

@@ -227,7 +227,7 @@ func (v *View) Refresh(now time.Time) {
 			delete(v.known, p)
 		}
 		if p != v.self {
-			s.hints.expire(now)
+			s.hints.expire(now, s.up)
 		}
 	}
 	v.update()
