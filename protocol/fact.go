@@ -247,11 +247,11 @@ func (f *Fact) check() error {
 	return nil
 }
 
-func (r *Failure) bounded() bool {
-	if !r.Kind.known() || !r.Task.valid() || !r.Item.bounded() {
+func (f *Failure) bounded() bool {
+	if !f.Kind.known() || !f.Task.valid() || !f.Item.bounded() {
 		return false
 	}
-	return len(r.Tail) <= MaxTail && len(r.Text) <= MaxText && r.Memory >= 0
+	return len(f.Tail) <= MaxTail && len(f.Text) <= MaxText && f.Memory >= 0
 }
 
 func (l *Loss) bounded() bool {
