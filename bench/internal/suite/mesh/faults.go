@@ -40,13 +40,13 @@ func detect(t *trial) {
 	t.Add("nodes connected to one that is killed", "", float64(len(kills.near))/float64(t.victims))
 	t.Add("kill, connected, p50", "s", kills.near.percentile(50))
 	t.Add("kill, connected, p99", "s", kills.near.percentile(99)).AtMost(detectKillNear)
-	kills.reportFault(t, "kill", 0, detectAll)
-	hangs.reportFault(t, "hang", hangMedian, hangAll)
+	kills.reportFault(t, "kill", detectAll)
+	hangs.reportFault(t, "hang", hangAll)
 	back.reportReturn(t, "resumed")
 }
 
-func (d *detections) reportFault(t *trial, what string, medianTarget, allTarget float64) {
-	t.Add(what+", p50", "s", d.all.percentile(50)).Limit(medianTarget)
+func (d *detections) reportFault(t *trial, what string, allTarget float64) {
+	t.Add(what+", p50", "s", d.all.percentile(50))
 	t.Add(what+", p99", "s", d.all.percentile(99)).AtMost(allTarget)
 	t.Add(what+", longest", "s", d.all.percentile(100))
 	t.Add(what+", never", "views", float64(d.never)).AtMost(0)

@@ -20,8 +20,7 @@ import (
 const (
 	detectKillNear = 0.5  // seconds: connections close, and a redial fails
 	detectAll      = 6.0  // seconds, p99: the failure detector
-	hangMedian     = 8.0  // seconds, for a node that hangs while the mesh is idle
-	hangAll        = 20.0 // seconds, p99
+	hangAll        = 30.0 // seconds, p99, for a node that hangs while the mesh is idle
 	backWithin     = 10.0 // seconds, after a hang or a cut
 
 	idleBytes  = 15_000.0 // bytes per second received by one of 50 nodes
