@@ -16,7 +16,9 @@ func TestHangIsNoticedInTime(t *testing.T) {
 	t.Parallel()
 	const (
 		nodes, faulty, hangs = 8, 5, 12
-		mostly, always       = 6 * time.Second, 20 * time.Second // until all nodes have noticed
+		// Until all nodes have noticed. Each probes the others in a random order, one every 4 s, so a third of
+		// the hangs outlast each interval, but none outlasts two full rounds.
+		mostly, always = 18 * time.Second, 2 * (nodes - 1) * 4 * time.Second
 	)
 	simulate(t, testnet.Config{Nodes: nodes, Brisk: true, Link: testnet.Link{Latency: time.Millisecond / 2}}, func(t *testing.T, net *testnet.Net) {
 		var took []time.Duration
