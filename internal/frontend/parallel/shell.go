@@ -20,8 +20,8 @@ func (c *Command) Warnings(plainSh bool) []string {
 	script := shelltext.Parse(c.masked(marker))
 	var warnings []string
 	if script.Quotes(marker) {
-		warnings = append(warnings, fmt.Sprintf("a replacement string such as %s is inside quotes, "+
-			"where an argument can run as shell code; remove the quotes, because arguments are quoted automatically",
+		warnings = append(warnings, fmt.Sprintf("a replacement string such as %s is inside quotes or a here-document, "+
+			"where an argument can run as shell code; move it outside, because arguments are quoted automatically",
 			cmp.Or(c.syntax.Whole, "{}")))
 	}
 	for _, syntax := range script.BashOnly() {

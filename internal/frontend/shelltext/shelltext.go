@@ -27,7 +27,14 @@ func Parse(code string) *Script {
 	s := &Script{}
 	code = strings.ToValidUTF8(code, "?") // a shell accepts any bytes, and the parser does not
 	for range maxErrors {
-		at, failed := s.parseUntilError(code)
+		statements, at, failed := parseUntilError(code)
+		if failed {
+			if nested, found := asSubshells(code, at); found {
+				code = nested
+				continue
+			}
+		}
+		s.statements = append(s.statements, statements...)
 		if !failed {
 			break
 		}
@@ -36,20 +43,34 @@ func Parse(code string) *Script {
 	return s
 }
 
-// parseUntilError adds the statements that precede the first error, and returns its offset.
-func (s *Script) parseUntilError(code string) (at int, failed bool) {
+// parseUntilError returns the statements that precede the first error, and its offset.
+func parseUntilError(code string) (statements []*syntax.Stmt, at int, failed bool) {
 	for statement, err := range syntax.NewParser().StmtsSeq(strings.NewReader(code)) {
 		if invalid, ok := errors.AsType[syntax.ParseError](err); ok {
-			return int(invalid.Pos.Offset()), true
+			return statements, int(invalid.Pos.Offset()), true
 		}
 		if foreign, ok := errors.AsType[syntax.LangError](err); ok {
-			return int(foreign.Pos.Offset()), true
+			return statements, int(foreign.Pos.Offset()), true
 		}
 		if err == nil {
-			s.statements = append(s.statements, statement)
+			statements = append(statements, statement)
 		}
 	}
-	return 0, false
+	return statements, 0, false
+}
+
+// asSubshells separates the last "((" that precedes an error on its line. Shells read that as two
+// subshells if it starts no arithmetic, and the parser does not.
+func asSubshells(code string, errorAt int) (nested string, found bool) {
+	const opening = "(("
+	lineStart := strings.LastIndexByte(code[:min(errorAt, len(code))], '\n') + 1
+	end := min(errorAt+len(opening), len(code))
+	i := strings.LastIndex(code[lineStart:end], opening)
+	if i < 0 {
+		return code, false
+	}
+	between := lineStart + i + 1
+	return code[:between] + " " + code[between:], true
 }
 
 // nodes yields the whole syntax tree, in the order of the text.
@@ -103,7 +124,8 @@ func literal(node syntax.Node) string {
 	return ""
 }
 
-// Quotes reports whether text appears inside quotes. A command substitution starts outside quotes again.
+// Quotes reports whether text appears inside quotes or a here-document. A command substitution starts
+// outside them again.
 func (s *Script) Quotes(text string) bool {
 	found := false
 	search := func(node syntax.Node) bool {
@@ -117,9 +139,13 @@ func (s *Script) Quotes(text string) bool {
 		return true
 	}
 	for node := range s.nodes() {
-		switch node.(type) {
+		switch node := node.(type) {
 		case *syntax.SglQuoted, *syntax.DblQuoted:
 			syntax.Walk(node, search)
+		case *syntax.Redirect:
+			if node.Hdoc != nil {
+				syntax.Walk(node.Hdoc, search)
+			}
 		}
 	}
 	return found

@@ -31,6 +31,8 @@ func TestQuotes(t *testing.T) {
 	for code, want := range map[string]bool{
 		`cat "a X"`: true, `cat 'X'`: true, `cat "${a:-X}"`: true, `echo "$(cat "X")"`: true,
 		`cat X "a"`: false, "echo \"`cat X`\"": false, `echo "$((X + 1))"`: false, `cat \"X\" # "X"`: false,
+		`((echo "X"); echo b) &>log`: true, `a=$((echo "X") | cat)`: true, `((echo X); echo b)`: false,
+		"cat <<END\nX\nEND": true, "cat <<'END'\nX\nEND": true, "cat <<END\n$(cat X)\nEND": false,
 	} {
 		if got := Parse(code).Quotes("X"); got != want {
 			t.Errorf("%s: got %v, want %v", code, got, want)
