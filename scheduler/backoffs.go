@@ -9,9 +9,9 @@ import (
 // A node that bids but never starts its tasks, for example because its disk is full, is asked with
 // exponential backoff until it delivers a result.
 const (
-	dropThreshold  = 2
-	minDropBackoff = 500 * time.Millisecond
-	maxDropBackoff = 5 * time.Second
+	dropThreshold   = 2
+	dropBackoffUnit = 500 * time.Millisecond // doubled for each dropped claim, so the first wait is 2 s
+	maxDropBackoff  = 5 * time.Second
 )
 
 // nodeBackoffs remembers how nodes have responded to the job's offers, and when each may be asked again.
@@ -68,7 +68,7 @@ func (nb *nodeBackoffs) delivered(id peer.ID) {
 func (nb *nodeBackoffs) droppedClaim(now time.Time, id peer.ID) {
 	nb.dropped[id]++
 	if n := nb.dropped[id]; n >= dropThreshold {
-		nb.start(id, now.Add(backoff(minDropBackoff, n, maxDropBackoff)))
+		nb.start(id, now.Add(backoff(dropBackoffUnit, n, maxDropBackoff)))
 	}
 }
 

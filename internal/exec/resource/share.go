@@ -43,11 +43,11 @@ func (s Share) Limit(limits protocol.Limits, wasm bool) MemoryLimit {
 	}
 	boundByNode := limits.Elastic || limits.Memory > s.Budget.limit
 	switch {
-	case wasm && limits.Elastic:
+	case wasm && limits.Elastic: // a module's memory is sized when it starts, so it grows only by running again
 		l.Bytes = max(limits.Memory, s.Reserved)
 		l.Hint = "; set another limit with --memory"
 		l.grows = true
-	case !wasm && boundByNode:
+	case !wasm && boundByNode: // a command may use what is free, and the budget evicts it in a shortage
 		l.Bytes = s.Budget.limit
 		l.Hint = ", which is all that this node gives to tasks; start a node with more --task-memory"
 		l.grows = true
