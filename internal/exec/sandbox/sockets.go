@@ -49,6 +49,8 @@ func (s *supervisor) connectTo(c *call, fd int, address []byte) error {
 		return s.box.inView(func() error { return s.connectToPath(c, fd, path) })
 	case family == unix.AF_UNIX && !p.ownNetwork(): // an abstract name, which could be any process's
 		return unix.EACCES
+	case family == unix.AF_NETLINK && !isKernel(address): // this process may have the capability that it takes
+		return unix.EPERM
 	case p.noNetwork():
 		s.networkRefused.Store(true)
 		return unix.EACCES
@@ -69,6 +71,12 @@ func (s *supervisor) connectTo(c *call, fd int, address []byte) error {
 		}
 	}
 	return errorOf(errno)
+}
+
+// isKernel reports whether a netlink address names neither a process nor a multicast group.
+func isKernel(address []byte) bool {
+	const portOffset = 4 // the groups follow the port
+	return len(address) >= unix.SizeofSockaddrNetlink && binary.NativeEndian.Uint64(address[portOffset:]) == 0
 }
 
 func (s *supervisor) connectToPath(c *call, fd int, path string) error {

@@ -165,9 +165,10 @@ func (f *filter) socketRules(p *Policy) {
 		}
 		clauses = append(clauses, when(notify, family)) // the supervisor notes the attempt and refuses it
 	}
-	if p.ownNetwork() { // lists the interfaces
+	if !p.noNetwork() { // lists the interfaces; a change would take a capability
 		clauses = append(clauses, when(allow, equals(0, unix.AF_NETLINK), equals(2, unix.NETLINK_ROUTE)))
-	} else {
+	}
+	if !p.ownNetwork() {
 		f.always(p.supervisedOr(allow), unix.SYS_LISTEN)
 	}
 	f.rule(unix.SYS_SOCKET, fail(unix.EACCES), clauses...)
