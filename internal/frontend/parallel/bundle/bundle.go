@@ -37,6 +37,7 @@ type Bundle struct {
 	base    []Path
 	shared  *listing // the entries of FileSet; nil if each command gets base itself
 	skipped map[string]bool
+	private map[privateKind][]string // the local paths that warnPrivate has named
 	warn    func(string)
 
 	// These are used for the commands' identities.
@@ -66,9 +67,10 @@ func (p *Packed) Size() int64 {
 }
 
 // New returns a bundle that adds to set. The argument env is the commands' environment. The bundle
-// calls warn for each entry of a directory that it cannot send.
+// calls warn for each entry of a directory that it cannot send, or that is probably private.
 func New(set bundlefile.Adder, r *Rules, env []string, warn func(string)) (*Bundle, error) {
-	b := &Bundle{set: set, stored: map[string]api.Piece{}, dir: r.Dir, skipped: map[string]bool{}, warn: warn}
+	b := &Bundle{set: set, stored: map[string]api.Piece{}, dir: r.Dir, warn: warn}
+	b.skipped, b.private = map[string]bool{}, map[privateKind][]string{}
 	if dir, err := filepath.EvalSymlinks(r.Dir); err == nil { // ".." follows the physical path
 		b.dir = dir
 	}
@@ -167,7 +169,7 @@ func (b *Bundle) list(e *shellcmd.Command, l *Layout) (*listing, error) {
 }
 
 func (b *Bundle) newListing(dir string, limit int) *listing {
-	return &listing{dir: dir, limit: limit, entries: map[string]entry{}, skipped: b.skip, bundle: b.self, script: b.script}
+	return &listing{dir: dir, limit: limit, entries: map[string]entry{}, skipped: b.skip, private: b.warnPrivate, bundle: b.self, script: b.script}
 }
 
 func (b *Bundle) skip(local string, mode fs.FileMode) {

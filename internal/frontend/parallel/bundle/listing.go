@@ -39,6 +39,7 @@ type listing struct {
 	links   bool        // links that stay inside a named directory remain links
 	entries map[string]entry
 	skipped func(local string, mode fs.FileMode)
+	private func(local string, kind privateKind)
 }
 
 func (l *listing) name(remote string) string { return path.Join(l.dir, remote) }
@@ -131,6 +132,10 @@ func (l *listing) addTree(name string, e entry, below string) error {
 	}
 	if l.entries[name] = e; len(l.entries) > l.limit {
 		return fmt.Errorf("with %q, the command has more than %d files; put them into an archive", e.local, l.limit)
+	}
+	// A user who names .env or .git means it, but a named environment still fails to work.
+	if kind := privateKindOf(e.local, e.info); kind == environment || kind != "" && below != "." {
+		l.private(e.local, kind)
 	}
 	if !e.info.IsDir() || e.link != "" {
 		return refuseKey(e.local) // before any file is read, since those of a running node come and go

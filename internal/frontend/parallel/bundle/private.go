@@ -1,0 +1,61 @@
+package bundle
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// privateKind is a kind of entry that a directory often holds and that its owner rarely means to send. Its
+// value says what the entry is, and what to do about it.
+type privateKind string
+
+const (
+	secretsFile privateKind = "which often holds secrets; name only the files that are needed, and pass secrets with --secret"
+	gitHistory  privateKind = "which holds the history of a repository; name only the files that are needed"
+	environment privateKind = "an environment that will not work as a plain copy; name only the files that are needed, and use --python-env"
+)
+
+// maxPrivateWarnings bounds the warnings about each kind.
+const maxPrivateWarnings = 5
+
+// privateKindOf returns the kind of a local entry, or "" for an ordinary one.
+func privateKindOf(local string, info fs.FileInfo) privateKind {
+	switch name := filepath.Base(local); {
+	case name == ".git":
+		return gitHistory
+	case info.IsDir() && IsEnvironment(local):
+		return environment
+	case !info.IsDir() && isSecretsFile(name):
+		return secretsFile
+	}
+	return ""
+}
+
+// isSecretsFile reports whether a name is .env, or a variant such as .env.local that is not a template.
+func isSecretsFile(name string) bool {
+	isTemplate := slices.Contains([]string{".example", ".sample", ".template", ".dist"}, path.Ext(name))
+	return name == ".env" || strings.HasPrefix(name, ".env.") && !isTemplate
+}
+
+// IsEnvironment reports whether a directory is a virtual environment or one of conda.
+func IsEnvironment(dir string) bool {
+	return slices.ContainsFunc([]string{"pyvenv.cfg", "conda-meta"}, func(mark string) bool {
+		_, err := os.Lstat(dir + string(filepath.Separator) + mark)
+		return err == nil
+	})
+}
+
+// warnPrivate warns about an entry that is sent.
+func (b *Bundle) warnPrivate(local string, kind privateKind) {
+	local = filepath.Clean(local)
+	if slices.Contains(b.private[kind], local) || len(b.private[kind]) == maxPrivateWarnings {
+		return
+	}
+	b.private[kind] = append(b.private[kind], local)
+	b.warn(fmt.Sprintf("every member of the mesh can read the files that are sent, including %q, %s", local, kind))
+}
