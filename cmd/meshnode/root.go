@@ -147,7 +147,13 @@ func emptyArgument(cmd *cobra.Command, args []string) error {
 func guard(cmd *cobra.Command, failed *error) {
 	if args := cmd.Args; args != nil {
 		cmd.Args = func(cmd *cobra.Command, given []string) error {
-			return clierr.Usage(cmd, cmp.Or(args(cmd, given), emptyFlag(cmd), emptyArgument(cmd, given)))
+			if err := cmp.Or(args(cmd, given), emptyFlag(cmd), emptyArgument(cmd, given)); err != nil {
+				return clierr.Usage(cmd, err)
+			}
+			if err := checkLocations(cmd, given); err != nil {
+				return cmd.FlagErrorFunc()(cmd, err) // which knows the command's exit status
+			}
+			return nil
 		}
 	}
 	if run := cmd.RunE; run != nil {

@@ -201,7 +201,9 @@ func (o *startOptions) readSettings(x *invocation) error {
 	if err != nil {
 		return err
 	}
-	o.Settings, err = config.LoadSettings(dir, x.cmd.LocalNonPersistentFlags(), func() error { return o.check(x) })
+	o.Settings, err = config.LoadSettings(dir, x.cmd.LocalNonPersistentFlags(), func() error {
+		return cmp.Or(checkLocations(x.cmd, nil), o.check(x))
+	})
 	if wrong := new(nodefile.Error); errors.As(err, &wrong) {
 		// A usage error keeps a service manager from restarting the node in a loop.
 		return clierr.WithHint(x.usage(err), "fix that line, or remove it to use the default; the keys are the flags in: meshnode start --help")

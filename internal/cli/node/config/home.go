@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/data/content"
@@ -31,6 +32,9 @@ type Home struct {
 // Path returns the absolute path of the node's directory.
 func (h Home) Path() (string, error) {
 	if dir := h.chosen(); dir != "" {
+		if err := location.Check(dir); err != nil {
+			return "", fmt.Errorf("the node's directory: %w", err)
+		}
 		return filepath.Abs(dir)
 	}
 	user, err := os.UserHomeDir()
