@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -96,6 +97,10 @@ func (r *reader) expand(i item, what string) []string {
 	path := r.path(i.text)
 	if i.text == "" {
 		r.fail(i.node, "an item of %s is empty", what)
+		return nil
+	}
+	if err := location.Check(i.text); err != nil {
+		r.fail(i.node, "%s: %v", what, err)
 		return nil
 	}
 	if _, err := r.disk.Size(path); err == nil || !isPattern(i.text) {

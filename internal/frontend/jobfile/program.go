@@ -7,6 +7,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -42,6 +43,10 @@ func (r *reader) program(n *yaml.Node, what string) (p api.ProgramSpec) {
 		return p
 	}
 	if p.Path == "" {
+		return p
+	}
+	if err := location.Check(p.Path); err != nil {
+		r.fail(n, "%s: %v", what, err)
 		return p
 	}
 	p.Path = r.path(p.Path)

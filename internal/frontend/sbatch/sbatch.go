@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/script"
@@ -69,6 +70,9 @@ func Translate(o *script.Options, nodes func() ([]Node, error)) (*Translation, e
 		return t, nil
 	}
 	r := t.read(directives)
+	if err := cmp.Or(location.Check(r.stdout), location.Check(r.stderr)); err != nil {
+		return nil, fmt.Errorf("%s: %w", marker, err)
+	}
 	for _, line := range late {
 		t.problemf("%s follows a command, so it is ignored, as it is by Slurm", line)
 	}

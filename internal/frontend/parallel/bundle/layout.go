@@ -12,6 +12,7 @@ import (
 
 	"github.com/bmatcuk/doublestar/v4"
 
+	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
@@ -141,6 +142,9 @@ func resolve(patterns []Pattern, local, remote *parallel.Job) ([]Path, error) {
 	for _, p := range patterns {
 		locals := p.template.Paths(local)
 		for i, text := range p.template.Paths(remote) {
+			if err := location.Check(locals[i]); err != nil {
+				return nil, err
+			}
 			name, err := remotePath(text, p.marked)
 			if err != nil {
 				return nil, err

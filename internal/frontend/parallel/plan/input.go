@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 )
 
@@ -100,6 +101,9 @@ func (o *Options) blocks() (parallel.Blocks, error) {
 func (p *Plan) open(name string) (io.ReadCloser, error) {
 	if name == "-" {
 		return io.NopCloser(p.stdin), nil
+	}
+	if err := location.Check(name); err != nil {
+		return nil, err
 	}
 	return os.Open(name)
 }
