@@ -48,6 +48,7 @@ SCENARIOS = [
     Scenario(["old"], "echo more >>old", returns={"old": "old\nmore\n"}),
     Scenario([], "echo new >old", returns={"old": "new\n", ".meshnode-backup/*/old": "old\n"}, names="backup"),
     Scenario(["../data/a.csv"], "mkdir -p ../data; echo 42 >../data/answer", names="data/answer"),
+    Scenario([], '[ -z "$MESHNODE_SANDBOX" ] || { mkdir -p ~/.cache/library; echo 1 >~/.cache/library/index; }'),
 ]
 
 

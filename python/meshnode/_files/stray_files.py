@@ -30,8 +30,9 @@ _TIMESTAMP_NS = 50_000_000
 class Watcher:
     """Finds the files that tasks create in this process's directory root, except in its present subdirectories.
 
-    In a sandbox, that includes their home directory. Files are named relative to working,
-    and those under mirror by their paths on the program's machine.
+    In a sandbox, that includes their home directory. Hidden entries at the top of either are the state of
+    tools, and do not count. Files are named relative to working, and those under mirror by their paths on the
+    program's machine.
     """
 
     def __init__(self, root: str, working: str, mirror: str, ignored: Container[str]) -> None:
@@ -78,7 +79,8 @@ class Watcher:
             settled = time.time_ns() - modified > _TIMESTAMP_NS
             with os.scandir(directory) as entries:
                 for entry in entries:
-                    if entry.path in self._skipped:
+                    is_cache = entry.name.startswith(".") and directory in self._roots
+                    if is_cache or entry.path in self._skipped:
                         continue
                     if entry.is_dir(follow_symlinks=False):
                         if entry.name != "__pycache__":
@@ -108,7 +110,7 @@ class Report:
         workers, self._files = list(self._files.values()), {}
         for node in sorted({node for node, paths in workers if paths}):
             found = [paths for name, paths in workers if name == node]
-            paths = sorted(set().union(*found), key=lambda path: (os.sep + "." in path, path))  # caches come last
+            paths = sorted(set().union(*found))
             bound = "at least " if any(len(own) >= MAX_FILES for own in found) else ""
             more = f" and {bound}{len(paths) - _MAX_NAMED} more" if len(paths) > _MAX_NAMED else ""
             where = f" on {node}" if node else ""
