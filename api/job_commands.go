@@ -25,6 +25,9 @@ type CommandStatus struct {
 	Task   string       `json:"task,omitempty"`
 	Report protocol.CID `json:"report,omitempty"` // the command's output, files and exit status
 	Size   int64        `json:"size,omitempty"`   // of Report
+	// Stopped is like Report for an unfinished script that a cancellation or the end of its job has stopped.
+	// Its files may be incomplete.
+	Stopped protocol.CID `json:"stopped,omitempty"`
 }
 
 // CommandTask describes a task that runs a command, apart from its input.

@@ -37,7 +37,7 @@ const (
 	Lost FactKind = "lost"
 	// Cleared means that the author saw some of the jobs in the manifest's After succeed.
 	Cleared FactKind = "cleared"
-	// Interrupted means that the author stopped its run of a task. It only records the run's log.
+	// Interrupted means that the author stopped its run of a task. It only records what the run left.
 	Interrupted FactKind = "interrupted"
 )
 
@@ -175,6 +175,8 @@ type Interruption struct {
 	Task Key           `cbor:"1,keyasint"`
 	Took time.Duration `cbor:"2,keyasint"`
 	Log  CID           `cbor:"3,keyasint"`
+	// Report has the files of a script that will not run again, as the run left them. It is never a result.
+	Report CID `cbor:"4,keyasint,omitempty"`
 }
 
 // SignFact sets f.By from the key and signs f. The fact's text may quote arbitrary program output,

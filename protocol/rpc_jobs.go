@@ -222,6 +222,8 @@ func (a StatusAnswer) Bounded() bool {
 type RunsAnswer struct {
 	Answerer
 	Runs []TaskRun `cbor:"7,keyasint,omitempty"`
+	// Busy means that the answering node itself has runs of the job that have not ended.
+	Busy bool `cbor:"40,keyasint,omitempty"`
 }
 
 // Bounded implements Answer.
@@ -438,4 +440,5 @@ type TaskRun struct {
 	// Unavailable means that the failure has the code [Unavailable]. Those coordinators omit it too.
 	Unavailable bool   `cbor:"13,keyasint,omitempty"`
 	Interrupted string `cbor:"14,keyasint,omitempty"` // why the worker stopped the run, which then has no result
+	Stopped     CID    `cbor:"15,keyasint,omitempty"` // see Interruption.Report
 }

@@ -97,3 +97,14 @@ func (r *returns) effects() []Effect {
 func (s *Steward) Returned(now time.Time, from peer.ID, m *protocol.Return) []Effect {
 	return s.claims.returned(now, from, m.Tasks)
 }
+
+// Dropped reports whether a started task was stopped because its job no longer needs it. Any other task
+// that is stopped runs again.
+func (w *Worker) Dropped(job protocol.CID, k protocol.Key) (dropped bool) {
+	w.eachStarted(func(x *workItem) {
+		if x.job == job && x.task == k && x.dropped {
+			dropped = true
+		}
+	})
+	return dropped
+}

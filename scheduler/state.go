@@ -161,7 +161,9 @@ func (p *Plan) Runs() []protocol.TaskRun {
 	for _, s := range slices.Backward(p.Ledger.facts.job[protocol.Interrupted]) {
 		if f := s.open; f.Cut.Task.Stage < len(p.Manifest.Stages) {
 			stage := p.Manifest.Stages[f.Cut.Task.Stage].Name
-			out = append(out, protocol.TaskRun{Task: f.Cut.Task, Stage: stage, Worker: f.By, Took: f.Cut.Took, Log: f.Cut.Log, Interrupted: f.Text})
+			out = append(out, protocol.TaskRun{
+				Task: f.Cut.Task, Stage: stage, Worker: f.By, Took: f.Cut.Took, Log: f.Cut.Log, Interrupted: f.Text, Stopped: f.Cut.Report,
+			})
 		}
 	}
 	p.Ledger.tasks.each(func(k protocol.Key, t *record) {

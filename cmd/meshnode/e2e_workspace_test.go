@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -24,6 +25,7 @@ func TestWorkspace(t *testing.T) {
 			filesTravel(t, a)
 			sharedFilesAreReused(t, a)
 			scriptsPassFiles(t, a)
+			stoppedScriptsReturnFiles(t, a)
 		})
 	}
 }
@@ -108,6 +110,43 @@ func scriptsPassFiles(t *testing.T, a *process) {
 	a.expect(dir, 0, "fetched 1 file", "job", "result", "train", "--leftovers", "--files", "rest")
 	wantContent(t, filepath.Join(dir, "rest", "notes"), "forgotten\n")
 	a.expect(dir, 0, "data is a local directory", "submit", "--", "echo", "data")
+}
+
+// stoppedScriptsReturnFiles checks that a script's files come back however it is stopped, and never with status 0.
+func stoppedScriptsReturnFiles(t *testing.T, a *process) {
+	// The large file is not stored with the first block of the report. The handler takes longer than the client.
+	const script = `head -c 3000000 /dev/zero >large; echo 1 >notes; trap 'sleep 0.5; echo last >best; exit 0' TERM; echo ready; sleep 1000 & wait`
+	submit := func(name string, flags ...string) []string {
+		return slices.Concat([]string{"submit", "--name", name, "--return", "best", "--return", "large"}, flags, []string{"--", script})
+	}
+	cancel := func(name string, flags ...string) {
+		eventually(t, name+" is ready", func() bool {
+			logs, _, _ := a.run("job", "logs", name) // the job may not exist yet
+			return strings.Contains(logs, "ready\n")
+		})
+		a.must(append([]string{"job", "cancel", name}, flags...)...)
+	}
+	dir := t.TempDir()
+	a.expect(dir, 0, "", submit("whole")...)
+	cancel("whole")
+	a.expect(dir, 1, "may be incomplete", "job", "result", "whole", "--files", "whole")
+	wantContent(t, filepath.Join(dir, "whole", "best"), "last\n")
+	a.must("gc", "--all")
+	a.expect(dir, 1, "was cancelled", "job", "result", "whole", "--partial", "--files", "again")
+	wantContent(t, filepath.Join(dir, "again", "large"), string(make([]byte, 3000000)))
+	a.expect(dir, 0, "fetched 1 file", "job", "result", "whole", "--leftovers", "--files", "rest")
+
+	var waiter sync.WaitGroup
+	waiter.Go(func() { a.expect(dir, 1, "may be incomplete", submit("one", "--wait", "--array", "7")...) })
+	cancel("one", "--task", "7")
+	waiter.Wait()
+	wantContent(t, filepath.Join(dir, "task-7", "best"), "last\n")
+
+	if os.Getenv("MESHNODE_TEST_LONG") != "" {
+		dir = t.TempDir()
+		a.expect(dir, 1, "may be incomplete", submit("expires", "--wait", "--expire", "5s")...)
+		wantContent(t, filepath.Join(dir, "best"), "last\n")
+	}
 }
 
 // TestScriptIsInterrupted ends the runs of a script in every way. None may lose its log or a row.

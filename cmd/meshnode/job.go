@@ -146,7 +146,8 @@ func newJobCancel(a *app) *cobra.Command {
 		short: "Cancel jobs, or one task",
 		details: `The job's submitter and any admin may cancel it. A job with a final result is not
 affected. The finished tasks of an array stay available to job result --partial and job
-retry. If one job cannot be cancelled, the others still are, and the exit status is 1.`,
+retry, and job result --files fetches what a stopped script had written. If one job
+cannot be cancelled, the others still are, and the exit status is 1.`,
 		example: "meshnode job cancel JOB\nmeshnode job cancel train evaluate\nmeshnode job cancel sweep --task 17",
 		args:    atLeast(1, "one or more jobs"),
 		onNode: func(x *invocation) error {

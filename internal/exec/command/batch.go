@@ -47,7 +47,9 @@ func (h *handler) runBatch(t *task) subprocess.Result {
 	var all subprocess.Result
 	for {
 		if t.Stopped() {
-			return subprocess.Result{Kind: protocol.FailHost, Text: subprocess.ErrStopped.Error(), Peak: all.Peak, Retire: all.Retire}
+			stopped := subprocess.Failure(protocol.FailHost, "%v", subprocess.ErrStopped)
+			stopped.Peak, stopped.Retire, stopped.Commands = all.Peak, all.Retire, all.Commands
+			return stopped
 		}
 		e, err := shellcmd.Read(in)
 		if err == io.EOF { // Read does not wrap it
@@ -66,6 +68,7 @@ func (h *handler) runBatch(t *task) subprocess.Result {
 			r.Peak, r.Retire = all.Peak, all.Retire
 			return r
 		}
+		all.Commands++
 	}
 }
 
@@ -107,22 +110,10 @@ func (h *handler) runBatchCommand(t *task, e *shellcmd.Command, in *bufio.Reader
 	if r.Kind != "" {
 		return r
 	}
-	var returned map[string]bool
-	if !t.Stopped() { // otherwise the parent discards the report
-		if err := h.asCommand(t, func() (err error) {
-			returned, err = returnFiles(e, root, &h.dir.Dir, w, &end)
-			return err
-		}); err != nil {
-			return subprocess.Failure(protocol.FailHost, "reading the files to return: %v", err)
-		}
-	}
-	if t.isScript() {
-		t.endScript(&end, terminated)
+	if err := h.endCommand(t, e, root, terminated, w, &end); err != nil {
+		return subprocess.Failure(protocol.FailHost, "reading the files to return: %v", err)
 	}
 	clean = !r.Retire
-	if root == t.Dir && !t.Stopped() {
-		h.noteEffects(t, e, returned, &end)
-	}
 	redactNames(&end, t.Redact)
 	if end.Failed() {
 		r.FailedCommands = 1

@@ -59,8 +59,9 @@ func (e event) encode() []byte {
 	return b.Bytes()
 }
 
-// observe passes an encoded event to the script's observer.
-func (s *Script) observe(encoded []byte) {
+// observe passes an encoded event to the script's observer. The reply to eventExited is empty unless the
+// script was dropped.
+func (s *Script) observe(encoded []byte) (reply []byte) {
 	var e event
 	_ = gob.NewDecoder(bytes.NewReader(encoded)).Decode(&e) // the child is this binary
 	switch e.Kind {
@@ -70,5 +71,9 @@ func (s *Script) observe(encoded []byte) {
 		s.Observer.Ending(e.Terminated)
 	case eventExited:
 		s.Observer.Exited(e.Exit)
+		if s.Dropped != nil && s.Dropped() {
+			return []byte{1}
+		}
 	}
+	return nil
 }

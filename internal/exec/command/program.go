@@ -59,6 +59,9 @@ type Script struct {
 	// are moved into the task's directory.
 	Saved    string
 	Observer ScriptObserver `cbor:"-"` // may be nil
+	// Dropped, if set, reports whether a script that was stopped will not run again. Only then does the report
+	// of a Batch have its files. It needs an Observer.
+	Dropped func() bool `cbor:"-"`
 }
 
 // Single is a subprocess.Program that runs one command. The run fails if the command does.

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
@@ -14,6 +15,39 @@ import (
 
 // maxMissing bounds the missing files that a report names, so that its ending fits into one part.
 const maxMissing = 16
+
+// returnTime is how long a script that is stopped may take to return its files.
+const returnTime = time.Hour
+
+// endCommand handles what a command has left below root, however it has ended. The parent discards the report
+// of a command that it has stopped, unless that is a script which will not run again.
+func (h *handler) endCommand(t *task, e *shellcmd.Command, root string, terminated time.Time, w *shellcmd.ReportWriter, end *shellcmd.Outcome) error {
+	stopped := t.Stopped()
+	if stopped {
+		if !t.isScript() || !t.endScript(end, terminated) {
+			return nil
+		}
+		markKilled(end, syscall.SIGTERM, "it was stopped before it had finished") // even if it has exited with status 0
+	}
+	if t.isScript() {
+		t.BeginGrace(returnTime)
+	}
+	var returned map[string]bool
+	err := h.asCommand(t, func() (err error) {
+		returned, err = returnFiles(e, root, &h.dir.Dir, w, end)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if t.isScript() && !stopped {
+		t.endScript(end, terminated)
+	}
+	if root == t.Dir {
+		h.noteEffects(t, e, returned, end)
+	}
+	return nil
+}
 
 // returner adds a command's files to its report.
 type returner struct {

@@ -111,13 +111,14 @@ func (h *handler) describeRestored(saved *workspace.Source) error {
 	return cmp.Or(add("files", names), add("warnings", saved.Warnings))
 }
 
-// endScript waits until the node has saved what it needs of a script's directory.
-func (t *task) endScript(end *shellcmd.Outcome, terminated time.Time) {
+// endScript waits until the node has saved what it needs of a script's directory. For the result, see
+// Script.Dropped.
+func (t *task) endScript(end *shellcmd.Outcome, terminated time.Time) (dropped bool) {
 	exit := ScriptExit{Succeeded: !end.Failed() && !t.Stopped()}
 	if !terminated.IsZero() {
 		exit.Intact, exit.Since = true, terminated
 	} else if !t.Stopped() {
 		exit.Intact = end.Signal == 0 && end.Reason == "" && end.Exit <= signalStatus
 	}
-	t.Call(event{Kind: eventExited, Exit: exit}.encode())
+	return len(t.Call(event{Kind: eventExited, Exit: exit}.encode())) > 0
 }

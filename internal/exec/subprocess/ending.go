@@ -18,10 +18,10 @@ func (t *running) postponeKill(extra time.Duration) {
 	t.killAfter.Store(new(time.Now().Add(endGrace + extra)))
 }
 
-// tell sends the child a frame without content, or kills it if it does not read.
-func (t *running) tell(kind frame.Kind) {
+// tell sends the child a small frame, or kills it if it does not read.
+func (t *running) tell(kind frame.Kind, content ...byte) {
 	_ = t.child.in.SetWriteDeadline(time.Now().Add(endGrace))
-	if t.child.Send(kind, nil) != nil {
+	if t.child.Send(kind, content) != nil {
 		t.child.kill()
 	}
 }

@@ -34,7 +34,8 @@ type Plan struct {
 	KillIfEvicted bool
 	// OnEvent, if set, receives what the handler passes to Task.Notify and Task.Call, on the goroutine
 	// of Pool.Run. Output is then forwarded even after a stop, because later events may refer to it.
-	OnEvent func(event []byte)
+	// Call returns its reply, which has at most ChunkSize bytes.
+	OnEvent func(event []byte) (reply []byte)
 }
 
 func (p *Plan) isModule() bool { return p.Module != "" }

@@ -60,6 +60,8 @@ type Report struct {
 	Took       time.Duration // run time, excluding loading
 	PeakMemory int64         // bytes; for a command, the largest sample
 	CPUTime    time.Duration // of shellcmd commands and the processes that they waited for
+	// Commands counts the shellcmd commands whose reports are whole, even in a run that was stopped.
+	Commands int
 	// FailedCommands counts the shellcmd commands that failed. They do not fail the run.
 	FailedCommands int
 	// UsedNode means that a confined command may have connected to one of the sockets of its policy.

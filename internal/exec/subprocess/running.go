@@ -108,6 +108,7 @@ func (t *running) execute(ctx context.Context) (Report, error) {
 	if t.result != nil {
 		report.PeakMemory = t.result.Peak
 		report.CPUTime = t.result.CPU
+		report.Commands = t.result.Commands
 		report.FailedCommands = t.result.FailedCommands
 		report.UsedNode = t.result.UsedNode
 	}
@@ -248,20 +249,21 @@ func (t *running) listen() {
 }
 
 // deliver passes on the event that ends with last.
-func (t *running) deliver(last []byte) {
+func (t *running) deliver(last []byte) (reply []byte) {
 	if t.plan.OnEvent != nil {
-		t.plan.OnEvent(slices.Concat(t.event, last))
+		reply = t.plan.OnEvent(slices.Concat(t.event, last))
 	}
 	t.event = nil
+	return reply
 }
 
 // answer delivers an event for which the child waits. It is not killed meanwhile.
 func (t *running) answer(last []byte) {
 	t.postponeKill(maxCallWait)
-	t.deliver(last)
+	reply := t.deliver(last)
 	t.postponeKill(0)
 	t.answered = true
-	t.tell(frameReturn)
+	t.tell(frameReturn, reply...)
 }
 
 // write forwards output, up to the limit.

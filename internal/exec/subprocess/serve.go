@@ -1,6 +1,7 @@
 package subprocess
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"os"
@@ -130,7 +131,7 @@ func (s *server) listen() {
 				close(t.kill)
 			}
 		case kind == frameReturn && len(t.returned) == 0:
-			t.returned <- struct{}{}
+			t.returned <- bytes.Clone(content)
 		default:
 			return
 		}

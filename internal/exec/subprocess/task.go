@@ -34,7 +34,7 @@ type Task struct {
 	input    chan []byte   // closed at the end of input
 	stop     chan struct{} // closed when the parent stops the task
 	kill     chan struct{} // closed when it does so again
-	returned chan struct{} // receives a token when the parent has handled a call
+	returned chan []byte   // receives the reply when the parent has handled a call
 	ended    bool          // owned by listen: input is closed
 }
 
@@ -46,7 +46,7 @@ func (s *server) newTask(content []byte) (*Task, error) {
 	}
 	return &Task{
 		Settings: f.Settings, Stdout: s.stdout, Stderr: s.stderr, server: s, kind: f.Kind, spec: f.Spec,
-		input: make(chan []byte, window), returned: make(chan struct{}, 1),
+		input: make(chan []byte, window), returned: make(chan []byte, 1),
 		stop: make(chan struct{}), kill: make(chan struct{}),
 	}, nil
 }
@@ -99,10 +99,10 @@ func (t *Task) BeginGrace(grace time.Duration) (aborted <-chan struct{}) {
 // their events have at most ChunkSize bytes.
 func (t *Task) Notify(event []byte) { t.sendEvent(frameEvent, event) }
 
-// Call is like Notify, and waits until Plan.OnEvent has returned.
-func (t *Task) Call(event []byte) {
+// Call is like Notify, and returns the reply of Plan.OnEvent.
+func (t *Task) Call(event []byte) (reply []byte) {
 	t.sendEvent(frameCall, event)
-	<-t.returned
+	return <-t.returned
 }
 
 func (t *Task) sendEvent(last frame.Kind, event []byte) {
@@ -128,6 +128,7 @@ type Result struct {
 	OverMemory     bool              `cbor:"14,keyasint,omitempty"` // one of them exceeded the memory limit
 	CPU            time.Duration     `cbor:"15,keyasint,omitempty"` // their processor time
 	UsedNode       bool              `cbor:"16,keyasint,omitempty"` // see Report.UsedNode
+	Commands       int               `cbor:"20,keyasint,omitempty"` // see Report.Commands
 }
 
 // Failure returns the result of a failed task.

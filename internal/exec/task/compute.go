@@ -2,6 +2,7 @@ package task
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -66,10 +67,14 @@ func formatOf(s *protocol.Stage) record.Format {
 // store runs the steps and stores their output as a file.
 func (t *running) store(ctx context.Context, in *taskInput) (Output, error) {
 	up := &upload{ctx: ctx, put: t.put}
+	if t.w.Manifest.Policy.Script { // it writes the rest of its report after it is canceled
+		up.ctx = cmp.Or(t.w.Lasting, ctx)
+		t.reported = false
+	}
 	defer up.abort()
 	to := &lastLine{w: up}
 	if err := t.steps(ctx, in, to); err != nil {
-		return Output{}, err
+		return t.stoppedReport(ctx, up), err
 	}
 	if t.isFollowed() {
 		if err := to.end(); err != nil {

@@ -164,7 +164,7 @@ func NewRunner(cfg Config) *Runner {
 }
 
 // Run runs a task to completion. The error is a *Failed, or wraps the error of ctx. In that case,
-// the output has only the log.
+// the output has only the log, and the report of a script that was canceled with ErrDropped.
 func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 	begin := time.Now()
 	if !hasTask(w.Manifest, w.Task) {
@@ -195,7 +195,8 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 		return out, nil
 	}
 	if ctx.Err() != nil {
-		return Output{Log: t.log.Bytes()}, fmt.Errorf("running %s: %w", t, ctx.Err())
+		out.Log = t.log.Bytes()
+		return out, fmt.Errorf("running %s: %w", t, ctx.Err())
 	}
 	failed := *failedIn("", err)
 	failed.Text = oneLine(fmt.Sprintf("%s: %s", t, t.redact(failed.Text)))
@@ -263,6 +264,7 @@ type running struct {
 	personal atomic.Bool  // see Output.Personal
 	counters counters
 	tabs     tabs
+	reported bool // the latest program has written the whole report of a command
 	attempt  int  // from 1; see runTries
 	skipped  bool // the program failed, and the task produces empty output
 

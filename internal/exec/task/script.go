@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -16,6 +17,26 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/protocol"
 )
+
+// ErrDropped is the cause with which to cancel a script that will not run again. It then returns its files
+// as it has left them.
+var ErrDropped = fmt.Errorf("the job no longer needs the task: %w", context.Canceled)
+
+// IsDropped reports whether ctx was canceled with ErrDropped.
+func IsDropped(ctx context.Context) bool { return errors.Is(context.Cause(ctx), ErrDropped) }
+
+// stoppedReport completes the upload of a dropped script's report. The output is empty if there is none.
+func (t *running) stoppedReport(ctx context.Context, up *upload) Output {
+	if !t.reported || !IsDropped(ctx) {
+		return Output{}
+	}
+	root, size, err := up.result()
+	if err != nil {
+		t.note("the script's files are lost: " + err.Error())
+		return Output{}
+	}
+	return Output{Result: root, Size: size, Block: t.put.block(root)}
+}
 
 // Checkpoints stores the checkpoints of scripts; see protocol.Policy.Script.
 type Checkpoints interface {
@@ -112,7 +133,7 @@ func (t *running) runSubprocess(ctx context.Context, r subprocess.Run) (subproce
 }
 
 func (t *running) runScript(ctx context.Context, run subprocess.Runner, r subprocess.Run) (none subprocess.Report, err error) {
-	script := &command.Script{}
+	script := &command.Script{Dropped: func() bool { return IsDropped(ctx) }}
 	if script.Saved, err = filepath.Abs(filepath.Join(t.r.scratch, "script-"+rand.Text())); err != nil {
 		return none, err
 	}

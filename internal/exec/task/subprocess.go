@@ -71,6 +71,9 @@ func (t *running) startSubprocess(ctx context.Context, p *protocol.Program, from
 	t.peak.Store(max(t.peak.Load(), report.PeakMemory))
 	t.cpu.Add(int64(report.CPUTime))
 	t.failedItems.Add(int64(report.FailedCommands))
+	if t.w.Manifest.Policy.Script {
+		t.reported = report.Commands > 0
+	}
 	return report.Log, t.orUnavailable(err)
 }
 

@@ -130,8 +130,9 @@ func (s *Service) FetchLeftovers(ctx context.Context, id protocol.CID, w io.Writ
 		return err
 	}
 	var workers []peer.ID
-	for _, r := range s.Jobs.Runs(ctx, j.state) {
-		if r.Counts && r.Task.Stage == 0 && !slices.Contains(workers, r.Worker) {
+	for _, r := range slices.Concat(s.stoppedRuns(ctx, j), s.Jobs.Runs(ctx, j.state)) {
+		mayHaveLeft := r.Counts || r.Stopped.Defined()
+		if mayHaveLeft && r.Task.Stage == 0 && !slices.Contains(workers, r.Worker) {
 			workers = append(workers, r.Worker)
 		}
 	}

@@ -34,6 +34,7 @@ type Jobs interface {
 	Lookup(ctx context.Context, job protocol.CID) (protocol.JobState, error)
 	Refresh(ctx context.Context, s *protocol.JobState) error
 	Runs(ctx context.Context, s protocol.JobState) []protocol.TaskRun
+	StoppedRuns(ctx context.Context, s protocol.JobState) []protocol.TaskRun
 	List(ctx context.Context, limit int) (list api.JobList, older int, err error)
 	Withdraw(ctx context.Context, job protocol.CID, k protocol.Key) error
 }

@@ -2,6 +2,7 @@ package batch
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -32,11 +33,34 @@ func (s *Service) Commands(ctx context.Context, id protocol.CID) ([]api.CommandS
 		return nil, err
 	}
 	all, err := s.commands(ctx, j)
+	if err != nil {
+		return nil, err
+	}
+	stopped := map[int]protocol.CID{}
+	if slices.ContainsFunc(all, func(c command) bool { return c.State == api.CommandUnfinished }) {
+		for _, r := range s.stoppedRuns(ctx, j) {
+			stopped[r.Task.Index] = r.Stopped
+		}
+	}
 	out := make([]api.CommandStatus, len(all))
 	for i, c := range all {
+		if c.State == api.CommandUnfinished {
+			c.Stopped = stopped[c.task]
+		}
 		out[i] = c.CommandStatus
 	}
-	return out, err
+	return out, ctx.Err()
+}
+
+// stoppedRuns returns the runs of a job's scripts that were stopped for good. Of those of one task, the one
+// that ran longest comes last.
+func (s *Service) stoppedRuns(ctx context.Context, j *job) []protocol.TaskRun {
+	if !j.manifest.Policy.Script || j.state.State == protocol.StateFinal {
+		return nil
+	}
+	runs := s.Jobs.StoppedRuns(ctx, j.state)
+	slices.SortFunc(runs, func(a, b protocol.TaskRun) int { return cmp.Compare(a.Took, b.Took) })
+	return runs
 }
 
 // commands merges the reports of a job's own tasks with those that it kept from an earlier job.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/fanout"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -23,6 +24,8 @@ const (
 	maxLog = 256 << 20
 	// maxCounters bounds the counters of a job. Each task has few, but they need not be the same.
 	maxCounters = 10_000
+	// idlePoll is how often a worker is asked whether it has stopped its runs.
+	idlePoll = 200 * time.Millisecond
 )
 
 // Runs returns the finished runs of a job's tasks from the coordinator that knows the most, or from
@@ -32,6 +35,36 @@ func (c *Client) Runs(ctx context.Context, s protocol.JobState) []protocol.TaskR
 		return runs
 	}
 	return c.longestRuns(ctx, c.cluster.Witnesses(s.Region, s.Job), s)
+}
+
+// StoppedRuns returns the runs of a job's scripts that were stopped for good and left a report. A job ends before
+// its scripts have used their grace period, so for an ended job it first waits for every worker that answers.
+func (c *Client) StoppedRuns(ctx context.Context, s protocol.JobState) []protocol.TaskRun {
+	nodes := c.finder.coordinatorsOf(s)
+	if s.State.Ended() {
+		nodes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(nodes, c.cluster.Witnesses(s.Region, s.Job)))))
+	}
+	lists := make([][]protocol.TaskRun, len(nodes))
+	fanout.Each(len(nodes), nodes, func(i int, id peer.ID) {
+		if s.State.Ended() && !c.awaitIdle(ctx, id, s) {
+			return
+		}
+		runs, _ := c.runsAt(ctx, id, protocol.JobRef{Job: s.Job}, detailWait(s)) // another node may know the rest
+		lists[i] = slices.DeleteFunc(runs, func(r protocol.TaskRun) bool { return !r.Stopped.Defined() })
+	})
+	return distinctRuns(slices.Concat(lists...))
+}
+
+// awaitIdle waits until a node's own runs of a job have ended. It reports false if the node does not answer.
+func (c *Client) awaitIdle(ctx context.Context, id peer.ID, s protocol.JobState) bool {
+	afterLastRun := &protocol.JobRef{Job: s.Job, From: protocol.MaxTasks - 1}
+	for pause := time.Duration(0); lifetime.Sleep(ctx, pause); pause = idlePoll {
+		a, err := rpc.Ask(ctx, c.cluster.Wire, id, protocol.RunsCall, afterLastRun, detailWait(s))
+		if err != nil || !a.Busy {
+			return err == nil
+		}
+	}
+	return false
 }
 
 func (c *Client) longestRuns(ctx context.Context, nodes []peer.ID, s protocol.JobState) []protocol.TaskRun {

@@ -26,9 +26,7 @@ func (l *loop) perform(now time.Time, effects []scheduler.Effect) {
 				l.spans.executor.Prefetch(j.plan.Manifest, e)
 			}
 		case scheduler.Stop:
-			if t := l.spans.running[jobTask{e.Job, e.Task}]; t != nil {
-				t.cancel()
-			}
+			l.spans.stop(e)
 		case scheduler.Recall:
 			if t := l.spans.running[jobTask{e.Job, e.Task}]; t != nil {
 				l.spans.collect(now, t.span)

@@ -59,6 +59,7 @@ func (e *Engine) register(w *rpc.Wire) {
 func (e *Engine) runs(ctx context.Context, _ peer.ID, q *protocol.JobRef) (*protocol.RunsAnswer, error) {
 	a := &protocol.RunsAnswer{}
 	e.withJob(ctx, q.Job, func(_ time.Time, j *job) {
+		a.Busy = e.loop.spans.isBusy(q.Job)
 		var runs []protocol.TaskRun
 		if q.New != nil {
 			runs = j.plan.NewRuns(q.New.Stage, q.New.Have)

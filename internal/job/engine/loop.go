@@ -130,7 +130,7 @@ func (l *loop) run(ctx context.Context) {
 // load them.
 func (l *loop) shutDown() {
 	for _, t := range l.spans.running {
-		t.cancel()
+		t.cancel(nil)
 	}
 	for _, j := range l.jobs {
 		if j.ended {

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -30,7 +31,7 @@ type startedTask struct {
 	protocol.Awarded
 	span   *span
 	ctx    context.Context // lets the loop cancel the task, even before it begins
-	cancel context.CancelFunc
+	cancel context.CancelCauseFunc
 }
 
 // jobTask identifies a task among those of all jobs.
@@ -87,7 +88,7 @@ func (sr *spanRunner) start(now time.Time, e scheduler.Start) {
 	}
 	s := &span{job: e.Job, manifest: j.plan.Manifest, todo: make([]startedTask, len(tasks)), done: make([]executor.Outcome, 0, len(tasks))}
 	for i, t := range tasks {
-		ctx, cancel := context.WithCancel(sr.Group.Context())
+		ctx, cancel := context.WithCancelCause(sr.Group.Context())
 		s.todo[i] = startedTask{t, s, ctx, cancel}
 		sr.running[jobTask{e.Job, t.Task}] = &s.todo[i]
 	}
@@ -105,18 +106,42 @@ func (sr *spanRunner) start(now time.Time, e scheduler.Start) {
 	})
 }
 
+// stop cancels a task, and tells it whether it will run again.
+func (sr *spanRunner) stop(e scheduler.Stop) {
+	switch t := sr.running[jobTask{e.Job, e.Task}]; {
+	case t == nil:
+	case t.span.manifest.Policy.Script && sr.loop.worker.Dropped(e.Job, e.Task):
+		t.cancel(task.ErrDropped)
+	default:
+		t.cancel(nil)
+	}
+}
+
+// isBusy reports whether a run of a job has not been collected yet.
+func (sr *spanRunner) isBusy(job protocol.CID) bool {
+	for t := range sr.running {
+		if t.job == job {
+			return true
+		}
+	}
+	return false
+}
+
 // collect takes back the tasks of a span that have not begun, publishes its failures, and
 // passes its results to the executor to be reported.
 func (sr *spanRunner) collect(now time.Time, s *span) {
 	forget := func(k protocol.Key) (canceled bool) {
 		t := sr.running[jobTask{s.job, k}]
 		delete(sr.running, jobTask{s.job, k})
-		defer t.cancel()
+		defer t.cancel(nil)
 		return t.ctx.Err() != nil
 	}
 	done, todo := s.cut()
 	for i := range done {
 		o := &done[i]
+		if !task.IsDropped(sr.running[jobTask{s.job, o.Receipt.Task}].ctx) {
+			o.Report = ""
+		}
 		if o.Canceled = forget(o.Receipt.Task); o.Peak > 0 && !o.Canceled {
 			sr.loop.worker.Measured(s.job, o.Receipt.Task, o.Peak)
 		}
@@ -134,8 +159,8 @@ func (sr *spanRunner) collect(now time.Time, s *span) {
 		o.Uncommitted = uncommitted
 		switch {
 		case o.Canceled:
-			o.Release()
 			sr.publishInterruption(now, j, o)
+			o.Release()
 			sr.loop.worker.Told(s.job, o.Receipt.Task)
 		case o.Failure != nil:
 			sr.loop.worker.Failed(now, s.job, o.Failure)
@@ -169,10 +194,12 @@ func (sr *spanRunner) publishFailure(now time.Time, job protocol.CID, run *proto
 	sr.loop.worker.Told(job, run.Task)
 }
 
-// publishInterruption records the log of a run that was stopped, unless it merely lost against another.
+// publishInterruption records the log and the report of a run that was stopped, unless it merely lost
+// against another.
 func (sr *spanRunner) publishInterruption(now time.Time, j *job, o executor.Outcome) {
 	r := &o.Receipt
-	if j == nil || !r.Log.Defined() || j.plan.HasResult(r.Task) {
+	left := slices.DeleteFunc([]protocol.CID{r.Log, o.Report}, func(c protocol.CID) bool { return !c.Defined() })
+	if j == nil || len(left) == 0 || j.plan.HasResult(r.Task) {
 		return
 	}
 	why := "its node was paused, drained or stopped"
@@ -183,11 +210,14 @@ func (sr *spanRunner) publishInterruption(now time.Time, j *job, o executor.Outc
 		why = "the job expired"
 	case fact != nil:
 		why = "the job ended"
+	case o.Report.Defined():
+		why = "the task was cancelled"
 	}
 	j.resendUntil = now.Add(resendFor) // a grace period can be longer
-	sr.loop.publish(now, protocol.Fact{Job: r.Job, Kind: protocol.Interrupted, Text: why, Cut: &protocol.Interruption{Task: r.Task, Took: r.Took, Log: r.Log}})
+	cut := &protocol.Interruption{Task: r.Task, Took: r.Took, Log: r.Log, Report: o.Report}
+	sr.loop.publish(now, protocol.Fact{Job: r.Job, Kind: protocol.Interrupted, Text: why, Cut: cut})
 	if targets := sr.Cluster.Others(j.coordinator.Stewards()); o.Manifest.Copies > 1 {
-		q := &protocol.Hold{Roots: []protocol.CID{r.Log}, Sources: []peer.ID{sr.id}, Job: r.Job, Class: protocol.SpaceCopy}
+		q := &protocol.Hold{Roots: left, Sources: []peer.ID{sr.id}, Job: r.Job, Class: protocol.SpaceCopy}
 		sr.Group.Run(func(ctx context.Context) { sr.Replicas.Offer(ctx, targets, 1, q) })
 	}
 }

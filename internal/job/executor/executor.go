@@ -94,6 +94,8 @@ type Outcome struct {
 	Manifest *protocol.Manifest
 	Failure  *protocol.Failure // nil unless the run failed
 	Peak     int64             // the memory that the run used, or needed
+	// Report is the stored report of a script, even of one that was canceled with task.ErrDropped.
+	Report protocol.CID
 
 	// The caller sets these fields.
 	Canceled bool
@@ -110,8 +112,8 @@ type Outcome struct {
 // guard protects a run's result and log until the ledger has its receipt. A receipt that carries the
 // result needs no block.
 func (x *Executor) guard(o *Outcome) {
-	if r := &o.Receipt; r.Block == nil || r.Log.Defined() {
-		o.unguard = x.Store.Guard([]protocol.CID{r.Result, r.Log})
+	if r := &o.Receipt; r.Block == nil || r.Log.Defined() || o.Report.Defined() {
+		o.unguard = x.Store.Guard([]protocol.CID{r.Result, r.Log, o.Report})
 	}
 }
 
@@ -174,6 +176,7 @@ func (x *Executor) Run(ctx context.Context, w task.Work) Outcome {
 	endScript := x.prepareScript(&w)
 	defer func() { endScript(o.Receipt.Result.Defined()) }()
 	store.Note = w.Note
+	store.Canceled = ctx.Done()
 	out, err := x.Runner.Run(ctx, w)
 	if err == nil && x.Lies > 0 && rand.Float64() < x.Lies {
 		out.Block = fmt.Appendf(nil, "a lie of %s about task %s\n", x.Cluster.Name(), w.Task)
@@ -182,12 +185,16 @@ func (x *Executor) Run(ctx context.Context, w task.Work) Outcome {
 	}
 	o.Receipt.Took = time.Since(began)
 	o.memoKey = memoKey(recipes, out)
+	if w.Manifest.Policy.Script {
+		o.Report = x.storeReport(store, out)
+	}
 	switch {
 	case ctx.Err() != nil:
 		err = nil // a canceled run has not failed
 		if o.Receipt.Log = x.StoreLog(out.Log); w.Manifest.Policy.Script {
 			fmt.Fprintln(live, "meshnode: the node ended this run, because it is paused or stopping, or because the job no longer needs the run")
 		}
+		x.guard(&o)
 	case err != nil:
 		o.Failure = x.Failure(&o.Receipt, err)
 		o.Peak = o.Failure.Memory
@@ -199,6 +206,15 @@ func (x *Executor) Run(ctx context.Context, w task.Work) Outcome {
 	}
 	x.Logs.End(live, err)
 	return o
+}
+
+// storeReport makes sure that a script's report is in the store, where it is needed if the run is canceled
+// before it has a receipt. It returns the zero CID if there is none, or no space for it.
+func (x *Executor) storeReport(store *OutputStore, out task.Output) protocol.CID {
+	if out.Block != nil && store.hold.Put(x.Group.Context(), out.Result, out.Block) != nil {
+		return ""
+	}
+	return out.Result
 }
 
 // persistAfter is the age from which a job's costly shuffles are stored. A younger job loses little

@@ -25,6 +25,8 @@ const roomPoll = time.Second
 // output meanwhile stays with the program. An OutputStore is safe for concurrent use.
 type OutputStore struct {
 	Note func(string) // tells the user who follows the run; may be nil
+	// Canceled, if set, is closed when the run is canceled. It then no longer waits for space.
+	Canceled <-chan struct{}
 
 	cfg      *Config
 	hold     *storage.Hold
@@ -70,7 +72,7 @@ func (s *OutputStore) write(ctx context.Context, size int, put func() (isNew boo
 		if err == nil && isNew {
 			s.stored.Add(int64(size))
 		}
-		if !errors.Is(err, storage.ErrFull) {
+		if !errors.Is(err, storage.ErrFull) || lifetime.IsClosed(s.Canceled) {
 			return err
 		}
 		if quota := s.cfg.Store.Quota(); quota > 0 && s.stored.Load()+int64(size) >= quota {

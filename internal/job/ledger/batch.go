@@ -80,7 +80,8 @@ func SignFact(f protocol.Fact, key crypto.PrivKey) (Fact, error) {
 	return Fact{signed, body}, err
 }
 
-// Logs returns the stored logs of the runs in a batch.
+// Logs returns the stored logs of the runs in a batch, and the reports of stopped scripts, which are kept
+// in the same way.
 func (b Batch) Logs() []protocol.CID {
 	var logs []protocol.CID
 	for _, r := range b.Receipts {
@@ -94,6 +95,9 @@ func (b Batch) Logs() []protocol.CID {
 		}
 		if f.Body.Cut != nil && f.Body.Cut.Log.Defined() {
 			logs = append(logs, f.Body.Cut.Log)
+		}
+		if f.Body.Cut != nil && f.Body.Cut.Report.Defined() {
+			logs = append(logs, f.Body.Cut.Report)
 		}
 	}
 	return logs

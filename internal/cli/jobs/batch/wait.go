@@ -44,6 +44,7 @@ type waiter struct {
 	stderr   *importWatcher
 	live     map[int]*console // by task
 	finished map[int]bool
+	stopped  int // of those
 	failed   int
 	first    *shellcmd.Outcome // of the failed task with the lowest index
 	files    receive.Receiver
@@ -62,10 +63,13 @@ func wait(ctx context.Context, c *localapi.Client, id protocol.CID, job *script.
 		func(ctx context.Context) { w.noteWaiting(ctx, id) })
 	st, err := c.Follow(ctx, id, script.Stage, func(d api.TaskDone) error { return w.finish(ctx, d) })
 	stop()
-	w.files.Report(stderr)
 	if err == nil && !st.State.Ended() { // so that a following command finds the job ended
 		st, err = c.Wait(ctx, id, nil)
 	}
+	if err == nil && len(w.finished) < len(job.Returns) {
+		err = w.finishStopped(ctx, id)
+	}
+	w.files.Report(stderr)
 	files := ""
 	if len(job.Returns[0]) > 0 {
 		files = " --files ."
@@ -159,6 +163,24 @@ func (w *waiter) finish(ctx context.Context, d api.TaskDone) error {
 	return nil
 }
 
+// finishStopped is like finish for the scripts that a cancellation or the end of the job has stopped.
+func (w *waiter) finishStopped(ctx context.Context, id protocol.CID) error {
+	stopped, err := result.Stopped(ctx, w.client, id)
+	if err != nil {
+		return err
+	}
+	for _, command := range stopped {
+		if err := w.finish(ctx, api.TaskDone{Index: command.Index, Result: command.Stopped}); err != nil {
+			return err
+		}
+		w.stopped++
+	}
+	if len(w.job.Returns[0]) > 0 {
+		result.WarnStopped(w.stderr, w.stopped)
+	}
+	return nil
+}
+
 func (w *waiter) readReport(ctx context.Context, report protocol.CID, to shellcmd.Sink) (*shellcmd.Outcome, error) {
 	in, stop := result.Pipe(func(out io.Writer) error { return w.client.Cat(ctx, report, out) })
 	defer stop()
@@ -182,7 +204,7 @@ func (w *waiter) receiver(task int) shellcmd.CreateFunc {
 // script.
 func (w *waiter) summarize(st api.JobStatus) error {
 	w.lost.PrintScript(w.stderr, st.Job)
-	if missing := len(w.job.Returns) - len(w.finished); missing > 0 {
+	if missing := len(w.job.Returns) - len(w.finished) + w.stopped; missing > 0 {
 		st.Error = w.names.Replace(st.Error)
 		if err := advice.JobError(st); err != nil {
 			return err

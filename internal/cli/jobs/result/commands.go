@@ -13,6 +13,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // reportReader reads the reports of a job of each: the commands' output, in the order of their
@@ -24,6 +25,7 @@ type reportReader struct {
 	lost                     LostEffects
 	commands                 int // in the complete result
 	total, failed, discarded int // commands, failed commands, and discarded files
+	stopped                  int // unfinished scripts whose files were written
 	first                    *shellcmd.Outcome
 }
 
@@ -33,13 +35,67 @@ func (o Output) collectCommands(ctx context.Context, c *localapi.Client, st api.
 	err := o.withReceiver(ctx, c, stderr, func(files *receive.Receiver) error {
 		return o.writePieces(stdout, func(open openFunc) error {
 			r.open, r.files = open, files
-			return r.all(ctx, c, st, stderr)
+			if err := r.all(ctx, c, st, stderr); err != nil || files == nil || r.total == r.commands {
+				return err
+			}
+			return r.readStopped(ctx, c, st.Job)
 		})
 	})
 	if err != nil {
 		return err
 	}
-	return r.summarize(st, stderr)
+	if err := r.summarize(st, stderr); err != nil || Available(st) || o.Partial && r.stopped == 0 {
+		return err
+	}
+	return incomplete(st, render.FetchNames(ctx, c))
+}
+
+// incomplete returns the error for the files of a job that has no result.
+func incomplete(st api.JobStatus, names render.Names) error {
+	err := fmt.Errorf("the result is incomplete: the job %s", endedText(st))
+	if st.State == protocol.StateFailed {
+		err = fmt.Errorf("%w: %s", err, render.Printable(names.Replace(st.Error)))
+	}
+	return clierr.WithHint(err, "run what is missing with: meshnode job retry "+st.Job.String())
+}
+
+// Stopped returns the commands of a job that were stopped and have left a report. If the job has ended, it
+// waits until its scripts have exited.
+func Stopped(ctx context.Context, c *localapi.Client, job protocol.CID) (stopped []api.CommandStatus, err error) {
+	_, err = route.Commands.Call(ctx, c, job, func(command api.CommandStatus) error {
+		if command.Stopped.Defined() {
+			stopped = append(stopped, command)
+		}
+		return nil
+	})
+	return stopped, err
+}
+
+// WarnStopped says that count scripts were stopped, and that their files were written all the same.
+func WarnStopped(w io.Writer, count int) {
+	if count > 0 {
+		fmt.Fprintf(w, "meshnode: warning: the files of %s that did not finish may be incomplete\n", render.Count(count, "script"))
+	}
+}
+
+// readStopped writes the files of the stopped scripts. Their output is only in their logs, because it is no
+// part of a result.
+func (r *reportReader) readStopped(ctx context.Context, c *localapi.Client, job protocol.CID) error {
+	stopped, err := Stopped(ctx, c, job)
+	if err != nil {
+		return err
+	}
+	for _, command := range stopped {
+		report, stop := Pipe(func(w io.Writer) error { return c.Cat(ctx, command.Stopped, w) })
+		end, err := shellcmd.ReadReport(report, shellcmd.Sink{File: r.receive})
+		_ = stop() // always returns nil
+		if err != nil {
+			return fmt.Errorf("reading the files of command %d: %w", command.Index+1, err)
+		}
+		r.lost.Add(end, nil)
+		r.stopped++
+	}
+	return nil
 }
 
 // all reads all reports, from the result or, if the job has none, from its finished tasks.
@@ -133,6 +189,7 @@ func (r *reportReader) summarize(st api.JobStatus, stderr io.Writer) error {
 	} else {
 		r.lost.Print(stderr)
 	}
+	WarnStopped(stderr, r.stopped)
 	if r.discarded > 0 {
 		fmt.Fprintf(stderr, "meshnode: note: the commands returned %s; --files DIR saves them\n", render.Count(r.discarded, "file"))
 	}

@@ -123,7 +123,13 @@ func (o Output) Fetch(ctx context.Context, c *localapi.Client, job protocol.CID,
 
 // takesCommands reports whether a job of commands has anything that the output takes.
 func (o Output) takesCommands(st api.JobStatus) bool {
-	return Available(st) || o.takesPartial(st) || o.takesReady(st)
+	return Available(st) || o.takesPartial(st) || o.takesReady(st) || o.takesStopped(st)
+}
+
+// takesStopped reports whether the output takes the files of a job that ended without a result. As for
+// takesReady, a file for the output needs Partial.
+func (o Output) takesStopped(st api.JobStatus) bool {
+	return o.Files != "" && o.Path == "" && st.State.Ended()
 }
 
 // takesReady reports whether the output takes the finished commands of a running job. A file that
@@ -132,7 +138,7 @@ func (o Output) takesReady(st api.JobStatus) bool {
 	if st.State.Ended() {
 		return false
 	}
-	someDone := st.CommandsDone > 0 || st.RetryOf.Defined()
+	someDone := st.CommandsDone > 0 || st.RetryOf.Defined() || o.Files != "" && st.Parts > 1
 	return someDone && (o.Path == "" || o.Partial)
 }
 
