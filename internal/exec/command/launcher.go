@@ -2,8 +2,10 @@ package command
 
 import (
 	"cmp"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"sync"
 
@@ -14,6 +16,18 @@ import (
 // which prepares an environment and then executes its arguments. The command's own text, which
 // users see in logs and reports, stays as it is.
 const Launcher = ".meshnode-launcher"
+
+// ProgramVar tells a launcher where the node's meshnode command is, which need not be in PATH.
+const ProgramVar = "MESHNODE_PROGRAM"
+
+// OwnProgram returns the path of this program if it is the meshnode command, and "" if it only embeds a node.
+var OwnProgram = sync.OnceValue(func() string {
+	if info, ok := debug.ReadBuildInfo(); !ok || info.Path != "github.com/meshnode/meshnode/cmd/meshnode" {
+		return ""
+	}
+	path, _ := os.Executable() // without it, a launcher reports that the node cannot run its job
+	return path
+})
 
 func hasLauncher(t *task) bool {
 	return slices.ContainsFunc(t.Files.Shipped, func(f subprocess.File) bool { return f.Name == Launcher })

@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/meshnode/meshnode/internal/base/stream"
+	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/redact"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
@@ -55,7 +56,8 @@ func (a *assignment) withHost(env []string) []string {
 	if dir, err := filepath.Abs(h.Dir); err == nil {
 		h.Dir = dir
 	}
-	return append(slices.Clip(env), "MESHNODE_DIR="+h.Dir, "MESHNODE_NODE="+h.Name, "MESHNODE_TASK_MEMORY="+strconv.FormatInt(h.Memory, 10))
+	env = append(slices.Clip(env), command.ProgramVar+"="+command.OwnProgram())
+	return append(env, "MESHNODE_DIR="+h.Dir, "MESHNODE_NODE="+h.Name, "MESHNODE_TASK_MEMORY="+strconv.FormatInt(h.Memory, 10))
 }
 
 func (c *counters) noteUnavailable(line []byte, secrets []string) {

@@ -107,6 +107,9 @@ func (s *Set) Confine(r *subprocess.Run, t Tenant, readable ...string) (release 
 	p.Tenant = t.dirName()
 	p.Network = t.Network
 	p.Read = append(p.Read, dir)
+	if _, named := command.LookupEnv(r.Env, command.ProgramVar); named && command.OwnProgram() != "" {
+		p.Read = append(p.Read, command.OwnProgram())
+	}
 	p.Sockets = append(p.Sockets, filepath.Join(dir, SocketName))
 	if !t.Sealed {
 		p.Write = append(p.Write, filepath.Join(dir, CacheName))
