@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/pythonenv"
 	"github.com/meshnode/meshnode/internal/cli/node/envcache"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
@@ -24,7 +26,7 @@ func newEnv(a *app) *cobra.Command {
 them for later runs, and removes the least recently used ones when the cache is full. Listing
 and removing them needs no running node.`,
 		example:     "meshnode env ls\nmeshnode env rm --all",
-		subcommands: []*cobra.Command{newEnvList(a), newEnvRemove(a), newEnvExport(a)},
+		subcommands: []*cobra.Command{newEnvList(a), newEnvRemove(a), newEnvExport(a), newEnvRun(a)},
 	})
 }
 
@@ -109,6 +111,19 @@ func newEnvExport(a *app) *cobra.Command {
 				return err
 			}
 			return route.ExportFileSet.Call(x.ctx, x.node, root, x.out)
+		},
+	})
+}
+
+func newEnvRun(a *app) *cobra.Command {
+	return a.define(command{
+		use:     "run DESCRIPTION -- COMMAND...",
+		short:   "Unpack a stored conda environment, and run a command",
+		details: "A task runs this command to get a conda environment that has no Python.",
+		example: `meshnode env run "$description" -- samtools --version`,
+		args:    cobra.MinimumNArgs(2),
+		run: func(x *invocation) error {
+			return pythonenv.Run(x.ctx, x.Home, x.args[0], x.args[1:], os.Stderr)
 		},
 	})
 }

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import importlib
 import itertools
+import json
 import os
 import subprocess
 import sys
@@ -29,6 +30,13 @@ SCRIPT = """# /// script
 import app, base
 print(app.version, base.version)
 """
+
+
+def write(path: Path, text: str) -> None:
+    """Writes an executable file."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(text)
+    path.chmod(0o755)
 
 
 @unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
@@ -115,6 +123,45 @@ class TestCommands(unittest.TestCase):
             "each", "--python-env", "requirements.txt", "true", ":::", "a", status=255, PATH=path
         )
         self.assertRegex(errors, "(?s)nothing-of-this-name.*uv could not install it")
+
+    def test_files_beside_the_packages(self) -> None:
+        venv = self.home / "venv"
+        outside = {"../../../share/app/kernel.json": f"{venv}/bin/python\n", "../../../etc/app.conf": "setting\n"}
+        install(self.site, "app", files=outside)
+        write(venv / "bin" / "plain", f"#!{venv}/bin/python\nimport by_hand; print(by_hand.value)\n")
+        write(self.site / "by_hand.py", "value = 7")
+        (venv / "bin" / "alias").symlink_to("plain")
+        (venv / "share" / "data").symlink_to(self.laptop / "tmp")
+        (self.site / "elsewhere.pth").write_text(f"{self.laptop}/tmp\n")
+        command = 'cd "$VIRTUAL_ENV" && cat etc/app.conf && bin/alias && "$(cat share/app/kernel.json)" bin/plain'
+        output, errors = self.run_command("submit", "--wait", "--python-env", "active", "--", command)
+        self.assertEqual(output, "setting\n7\n7\n")
+        self.assertIn("not sent: share/data (a link to the directory", errors)
+        self.assertIn(f"lie outside the environment ({self.laptop}/tmp)", errors)
+
+    def create_conda(self) -> Path:
+        """Creates a conda environment of tools, one of which the nodes have too."""
+        prefix = self.home / "envs" / "tools"
+        write(prefix / "conda-meta" / "state", json.dumps({"env_vars": {"DATA": f"{prefix}/lib/R/by hand"}}))
+        write(prefix / "bin" / "gzip", f"#!/bin/sh\ncat '{prefix}/lib/R/by hand' \"$DATA\"; echo $ACTIVATED\n")
+        write(prefix / "lib" / "R" / "by hand", "mine\n")
+        write(
+            prefix / "etc" / "conda" / "activate.d" / "a.sh", "[[ -d $CONDA_PREFIX ]] && export ACTIVATED=yes; echo x"
+        )
+        return prefix
+
+    def test_conda_without_python(self) -> None:
+        prefix = str(self.create_conda())
+        nothing = {"VIRTUAL_ENV": "", "PATH": f"{prefix}/bin"}
+        for source, active in (("active", prefix), ("envs/tools", "")):
+            output, _ = self.run_command(
+                "submit", "--wait", "--python-env", source, "--", "gzip", CONDA_PREFIX=active, **nothing
+            )
+            self.assertEqual(output, "mine\nmine\nyes\n")
+        install(self.site, "app")
+        command = "gzip; python -c 'import app' && echo"
+        output, _ = self.run_command("each", "--python-env", "active", command, ":::", "a", CONDA_PREFIX=prefix)
+        self.assertEqual(output, "mine\nmine\nyes\na\n")
 
     def test_errors(self) -> None:
         _, errors = self.run_command("each", "--python-env", "missing.txt", "true", ":::", "a", status=255)

@@ -41,9 +41,10 @@ _NEVER = ("PYTHONINSPECT", "PYTHONSTARTUP")
 
 # Sets $p to a copy of the program's interpreter on a node that has none, which the node's own program unpacks.
 _BOOTSTRAP = """p="$MESHNODE_DIR/envs/{digest}/site-packages/{executable}"
-if [ "$(uname -sm)" = {platform} ] && ! "$p" -c '' 2>/dev/null </dev/null && command -v meshnode >/dev/null; then
+m="${{MESHNODE_PROGRAM:-meshnode}}"
+if [ "$(uname -sm)" = {platform} ] && ! "$p" -c '' 2>/dev/null </dev/null && command -v "$m" >/dev/null; then
     p="$PWD/{directory}/{executable}"
-    mkdir {directory} && meshnode env export {cid} </dev/null | tar -x -f - -C {directory} &&
+    mkdir {directory} && "$m" env export {cid} </dev/null | tar -x -f - -C {directory} &&
         (cd {directory} && tail -n +2 {links} | while read -r to && read -r at; do ln -s "$to" "$at"; done) 2>/dev/null
 fi
 "$p" -c '' 2>/dev/null </dev/null && exec "$p" {arguments}"""

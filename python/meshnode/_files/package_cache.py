@@ -75,10 +75,14 @@ class Cache:
             files = _unpack(site, entries)
             _write_record(site, label.info, files)
             if label.name in INTERPRETERS:
-                relocate(site, files, os.path.join(os.path.abspath(self.root), digest, _SITE))
+                relocate(site, files, self.location(digest))
             return files
 
         return self._obtain(label, digest, fill)
+
+    def location(self, digest: str) -> str:
+        """Returns the directory in which an entry has its files, or will have them."""
+        return os.path.join(os.path.abspath(self.root), digest, _SITE)
 
     def find(self, digest: str) -> str:
         """Is like provide, but returns "" if the cache lacks the entry."""

@@ -31,7 +31,8 @@ def relocate(root: str, files: Iterable[File], final: str) -> None:
         if not is_inside(name) or not is_inside(os.path.normpath(os.path.join(os.path.dirname(name), target))):
             raise ValueError(f"the link {name!r} leads out of the cache")
         os.makedirs(os.path.dirname(path := os.path.join(root, name)), exist_ok=True)
-        os.symlink(target, path)
+        if not os.path.lexists(path):
+            os.symlink(target, path)
 
 
 def _rewrite(path: str, old: bytes, new: bytes) -> None:

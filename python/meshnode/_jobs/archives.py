@@ -45,6 +45,10 @@ class Archiver:
             raise self._refusal
         return self._keep(sets, _add_set, True)
 
+    def stores_sets(self) -> bool:
+        """Reports whether all nodes can store a set."""
+        return self._refusal is None
+
     @functools.cached_property
     def _refusal(self) -> api.NodeError | None:
         """Asks with an empty set, because a remembered one may predate a node of an earlier release."""

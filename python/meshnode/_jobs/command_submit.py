@@ -1,11 +1,12 @@
 """Prepares the environment of --python-env. The Go package internal/cli/jobs/pythonenv runs this module.
 
-It stores the distributions in the mesh and writes the job's launcher: a shell script, followed by a
+It stores the distributions in the mesh and writes the end of the job's launcher: a shell script, followed by a
 zip archive with this package and the description of the environment (see command_task).
 """
 
 from __future__ import annotations
 
+import json
 import os
 import pickle
 import shlex
@@ -22,11 +23,8 @@ from .._packages.distributions import EDITABLE, WHEEL, Distribution
 from .._packages.interpreters import VERSION
 from .._packages.package_source import Catalog, file_set
 from .._system.output import first_few, report
-from . import archives, requirements
+from . import archives, command_tree, requirements
 from .environment import Environment
-
-# The node runs the job's file of this name in place of each command.
-_LAUNCHER = ".meshnode-launcher"
 
 # The shell never reads past the exit, where the archive starts.
 _SCRIPT = """export {variable}={offer}
@@ -42,16 +40,32 @@ exit 69
 _MAIN = b"from meshnode._jobs.command_task import main\nmain(__loader__)\n"
 
 
-def main(directory: Path, source: str) -> None:
-    """Writes the launcher and the file content into a directory. source is a file of requirements, or ""."""
+def main(directory: Path, argument: str) -> None:
+    """Writes the files provider and report into a directory. See request and report in the Go package."""
+    request = json.loads(argument)
+    source = request["requirements"]
     sites = [requirements.install(source, str(directory))] if source else modules.sites()
-    python = archives.store_interpreter()
-    if python is not None and source:  # requirements get the interpreter alone
-        python = python._replace(prefix="", sets=python.sets[:1])
-    environment = _capture(sorted(distributions.read_all(sites).values()), bool(python and python.prefix))
-    _write_launcher(directory / _LAUNCHER, environment, python)
-    stored = [archive.cid for archive in (python.archives() if python else ())]
-    (directory / "content").write_text("\n".join([*environment.content, *stored]))
+    found = sorted(distributions.read_all(sites).values())
+    python = interpreters.offer()
+    in_conda = bool(python and python.prefix and not source)
+    if source:
+        tree = command_tree.of_target(sites[0])
+    elif in_conda and request["whole"] and archives.Archiver().stores_sets():
+        tree = command_tree.of_conda(found)
+    else:
+        tree = command_tree.of_virtual_environment(found)
+    if in_conda and not tree.conda:
+        report(f"warning: no worker can run all of {sys.prefix}, so they may get only the packages that pip installed")
+        python = archives.store_interpreter()
+    elif python is not None:
+        alone = archives.Archiver().store(interpreters.alone())
+        python = python._replace(prefix=python.prefix if tree.conda else "", sets=[alone])
+    if not source:
+        command_tree.warn_unsent(tree, sites, found)
+    environment = _capture([d for d in found if not tree.includes(d)], in_conda)
+    _write_provider(directory / "provider", environment, python)
+    content = [*environment.content, *(archive.cid for archive in (python.archives() if python else ()))]
+    (directory / "report").write_text(json.dumps({"content": content, **tree._asdict()}))
 
 
 def _capture(found: list[Distribution], sends_conda: bool) -> Environment:
@@ -86,7 +100,7 @@ def _files(distribution: Distribution) -> FileSet | None:
     return FileSet(str(distribution), distribution.root, found, moved)
 
 
-def _write_launcher(path: Path, environment: Environment, python: interpreters.Offer | None) -> None:
+def _write_provider(path: Path, environment: Environment, python: interpreters.Offer | None) -> None:
     pythons = shlex.join([f"python{VERSION}", "python3", "python", os.path.realpath(sys.executable)])
     fields = {
         "variable": interpreters.VARIABLE,

@@ -106,10 +106,12 @@ class Provider:
     task, because the task's own code could catch an exception and continue without the package.
     """
 
-    def __init__(self, environment: Environment, give_up: Callable[[str], NoReturn]) -> None:
+    def __init__(
+        self, environment: Environment, give_up: Callable[[str], NoReturn], cache: Cache | None = None
+    ) -> None:
         self._environment = environment
         self._give_up = give_up
-        self._cache = Cache.of_node()
+        self._cache = cache or Cache.of_node()
 
     def install(self, directory: str) -> package_finder.Finder:
         """Makes the distributions importable. Each is unpacked when it is first imported on this node."""

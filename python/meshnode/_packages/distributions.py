@@ -125,14 +125,23 @@ def read_text(directory: str, name: str) -> str | None:
 
 def recorded(info: str) -> list[str]:
     """Returns the paths in a distribution's RECORD, except bytecode caches and those outside its root."""
+    return sorted(filter(is_inside, _record(info)))
+
+
+def recorded_outside(info: str) -> list[str]:
+    """Returns the absolute paths of what a distribution has installed outside its root."""
+    return sorted(os.path.normpath(os.path.join(info, "..", path)) for path in _record(info) if not is_inside(path))
+
+
+def _record(info: str) -> set[str]:
     paths = set()
     for line in (read_text(info, "RECORD") or "").splitlines():
         path = line.rsplit(",", 2)[0]
         if path.startswith('"'):
             path = path[1:-1].replace('""', '"')
-        if "__pycache__/" not in path and is_inside(path := os.path.normpath(path)):
-            paths.add(path)
-    return sorted(paths)
+        if path and "__pycache__/" not in path:
+            paths.add(os.path.normpath(path))
+    return paths
 
 
 def read_contents(distribution: Distribution, memos: str) -> Contents:
@@ -142,6 +151,18 @@ def read_contents(distribution: Distribution, memos: str) -> Contents:
     if not paths:
         raise FileNotFoundError(f"{distribution.info} has been removed")
     return contents.read(distribution.root, paths, memos, distribution.name)
+
+
+def is_system(path: str) -> bool:
+    """Reports whether the system's package manager owns a path."""
+    return path.startswith(_SYSTEM_PREFIXES)
+
+
+def added_directories(pth: str) -> list[str]:
+    """Returns the directories that a .pth file adds to sys.path."""
+    lines = (read_text(*os.path.split(pth)) or "").splitlines()
+    paths = (os.path.normpath(os.path.join(pth, "..", line.rstrip())) for line in lines if line.strip())
+    return [path for path in paths if os.path.isdir(path)]
 
 
 def _name(info: str) -> str:
@@ -168,6 +189,6 @@ def _kind(info: str, has_record: bool) -> str:
     installer = (read_text(info, "INSTALLER") or "").strip()
     if installer == "conda":
         return CONDA
-    if not has_record or installer in ("debian", "dpkg", "rpm") or info.startswith(_SYSTEM_PREFIXES):
+    if not has_record or installer in ("debian", "dpkg", "rpm") or is_system(info):
         return SYSTEM
     return WHEEL

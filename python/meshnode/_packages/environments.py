@@ -64,7 +64,7 @@ class Environment:
         )
         real = {os.path.join(copy, *parts[:end]) for parts in libraries for end in range(1, len(parts))}
         self._merge(copy, self.site, real)
-        for name, module, function in (script for info in infos for script in _console_scripts(info)):
+        for name, module, function in (script for info in infos for script in console_scripts(info)):
             if not os.path.lexists(path := os.path.join(self.scripts, name)):
                 write(path, _SCRIPT.format(module=module, name=function.partition(".")[0], function=function))
                 os.chmod(path, 0o755)
@@ -106,7 +106,7 @@ class Environment:
             shutil.copy(source, target)
 
 
-def _console_scripts(info: str) -> list[tuple[str, str, str]]:
+def console_scripts(info: str) -> list[tuple[str, str, str]]:
     """Returns the name, module and function of each script that a distribution declares."""
     found, section = [], ""
     for line in map(str.strip, (distributions.read_text(info, "entry_points.txt") or "").splitlines()):

@@ -1,12 +1,12 @@
-// Package envcache lists and removes the Python packages that workers have cached in a node's
-// directory. The workers fill the cache; python/meshnode/_files/package_cache.py describes
-// its layout.
+// Package envcache manages the Python packages and environments that workers have cached in a node's
+// directory. Python workers fill the cache themselves, and other tasks call [Cache.Provide].
+// python/meshnode/_files/package_cache.py describes its layout.
 //
 // A worker holds a shared flock on the directory of each package that it uses. Removal takes an
 // exclusive one, so all functions are safe to call while workers and other commands run.
 //
 // A node with a sandbox has another cache for each tenant. Confined tasks control its entries, so
-// this package follows no symbolic link and waits for no named pipe.
+// listing and removal follow no symbolic link and wait for no named pipe.
 package envcache
 
 import (

@@ -1,0 +1,77 @@
+package pythonenv
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/meshnode/meshnode/internal/cli/node/envtree"
+)
+
+// besideBase lists what conda keeps in the directory of its base environment without being part of that.
+var besideBase = []string{"pkgs", "envs", "conda-bld"}
+
+// sendTools sends a conda environment without Python.
+func (s *sender) sendTools(ctx context.Context, prefix string) (err error) {
+	if prefix, err = filepath.Abs(prefix); err != nil {
+		return err
+	}
+	s.launcher.Tools, err = s.sendConda(ctx, prefix, nil, nil)
+	return err
+}
+
+// sendConda sends a conda environment, except for the covered files.
+func (s *sender) sendConda(ctx context.Context, prefix string, covered []string, added map[string]string) (_ *envtree.Tree, err error) {
+	s.launcher.Conda = prefix
+	if s.launcher.Variables, err = condaVariables(prefix); err != nil {
+		return nil, err
+	}
+	return s.storeTree(ctx, envtree.Selection{Root: prefix, Skip: oneOf(besideBase, covered), Added: added})
+}
+
+// condaVariables returns the variables that conda sets for an environment: those of its packages, and then
+// those of "conda env config vars".
+func condaVariables(prefix string) (map[string]string, error) {
+	variables := map[string]string{}
+	dir := filepath.Join(prefix, "etc", "conda", "env_vars.d")
+	files, _ := os.ReadDir(dir) // most environments have none
+	for _, file := range files {
+		if err := readJSON(filepath.Join(dir, file.Name()), &variables); err != nil {
+			return nil, err
+		}
+	}
+	state := struct {
+		Variables map[string]string `json:"env_vars"`
+	}{variables}
+	if file := filepath.Join(prefix, "conda-meta", "state"); exists(file) {
+		if err := readJSON(file, &state); err != nil {
+			return nil, err
+		}
+	}
+	maps.DeleteFunc(variables, func(_, value string) bool { return value == "***unset***" })
+	return variables, nil
+}
+
+func readJSON(path string, value any) error {
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(data, value); err != nil {
+		return fmt.Errorf("reading %s: %w", path, err)
+	}
+	return nil
+}
+
+// oneOf returns a function that reports whether a name is in one of the lists.
+func oneOf(lists ...[]string) func(string) bool {
+	names := map[string]bool{}
+	for _, name := range slices.Concat(lists...) {
+		names[name] = true
+	}
+	return func(name string) bool { return names[name] }
+}

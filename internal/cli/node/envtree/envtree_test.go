@@ -1,0 +1,148 @@
+package envtree
+
+import (
+	"archive/tar"
+	"bytes"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+)
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func write(t *testing.T, root string, files map[string]string) {
+	t.Helper()
+	for name, text := range files {
+		check(t, os.MkdirAll(filepath.Dir(filepath.Join(root, name)), 0o755))
+		check(t, os.WriteFile(filepath.Join(root, name), []byte(text), 0o755))
+	}
+}
+
+func scan(t *testing.T, root string) *Listing {
+	t.Helper()
+	listing, err := Scan(Selection{Root: root, Skip: func(name string) bool { return name == "pkgs" }, Added: map[string]string{"added": "new"}})
+	check(t, err)
+	return listing
+}
+
+type flusher struct{ *tar.Writer }
+
+func (f flusher) Close() error { return f.Flush() }
+
+// transfer unpacks a listing into a new directory, for the path final.
+func transfer(t *testing.T, listing *Listing, final string) *os.Root {
+	t.Helper()
+	dir, err := os.OpenRoot(t.TempDir())
+	check(t, err)
+	t.Cleanup(func() { dir.Close() })
+	for _, part := range listing.Parts {
+		var b bytes.Buffer
+		archive := tar.NewWriter(&b)
+		check(t, part.Write(func(f shellcmd.File) (io.WriteCloser, error) {
+			h := &tar.Header{Name: f.Name, Size: f.Size, Mode: int64(f.Attrs.Mode()), Typeflag: tar.TypeReg}
+			if f.Folder {
+				h.Typeflag = tar.TypeDir
+			}
+			return flusher{archive}, archive.WriteHeader(h)
+		}))
+		check(t, Unpack(dir, &b))
+	}
+	check(t, Relocate(dir, final))
+	return dir
+}
+
+func TestCopyWorksAtAnotherPath(t *testing.T) {
+	root, outside := t.TempDir(), t.TempDir()
+	binary := func(prefix string) string {
+		padded := prefix + "/ssl:" + prefix + "/etc"
+		padded += strings.Repeat("\x00", 2*placeholder+10-len(padded))
+		return "\x7fELF\x00" + padded + "next\x00" + root + "\x00last\x00"
+	}
+	write(t, outside, map[string]string{"file": "outside"})
+	write(t, root, map[string]string{
+		"bin/tool": "#!" + root + "/bin/perl\n" + root + "2\n", "lib/libx.so.1": binary(root),
+		"pkgs/cached": "x", "lib/__pycache__/x.pyc": "x",
+	})
+	check(t, os.Mkdir(root+"/empty", 0o755))
+	check(t, syscall.Mkfifo(root+"/pipe", 0o600))
+	for name, target := range map[string]string{
+		"lib/libx.so": root + "/lib/libx.so.1", "lib64": "lib", "file": outside + "/file", "data": outside, "broken": "nothing",
+	} {
+		check(t, os.Symlink(target, filepath.Join(root, name)))
+	}
+	listing := scan(t, root)
+	if len(listing.Omitted) != 2 || !strings.HasPrefix(listing.Omitted[0], "data (a link") || listing.Omitted[1] != "pipe (not a regular file)" {
+		t.Errorf("omitted %q, want data and pipe", listing.Omitted)
+	}
+	for _, final := range []string{"/e", "/cache/" + strings.Repeat("long", 50)} {
+		dir := transfer(t, listing, final)
+		for name, want := range map[string]string{
+			"bin/tool": "#!" + final + "/bin/perl\n" + root + "2\n", "lib64/libx.so": binary(final), "file": "outside", "added": "new",
+		} {
+			if got, err := dir.ReadFile(name); string(got) != want {
+				t.Errorf("%s has %q (%v), want %q", name, got, err, want)
+			}
+		}
+		for name, want := range map[string]bool{"empty": true, "pkgs": false, "lib/__pycache__": false} {
+			if _, err := dir.Stat(name); (err == nil) != want {
+				t.Errorf("%s exists: %t, want %t", name, err == nil, want)
+			}
+		}
+		if info, err := dir.Stat("bin/tool"); err != nil || info.Mode()&0o100 == 0 {
+			t.Errorf("bin/tool is not executable: %v", err)
+		}
+	}
+}
+
+func TestRootMayLeadThroughALink(t *testing.T) {
+	parent, err := filepath.EvalSymlinks(t.TempDir())
+	check(t, err)
+	check(t, os.Symlink("real", parent+"/link"))
+	for _, recorded := range []string{"real", "link"} {
+		write(t, parent+"/real", map[string]string{"bin/tool": parent + "/" + recorded + "/lib"})
+		if got, _ := transfer(t, scan(t, parent+"/link"), "/e").ReadFile("bin/tool"); string(got) != "/e/lib" {
+			t.Errorf("an environment that was installed as %s has %q", recorded, got)
+		}
+	}
+}
+
+func TestStampFollowsTheFiles(t *testing.T) {
+	root, start := t.TempDir(), time.Now()
+	var stamps []string
+	for _, files := range []map[string]string{{"a": "1"}, {"a": "22"}, {"b": ""}} {
+		write(t, root, files)
+		later := time.Now().Add(time.Second)
+		stamp := scan(t, root).Parts[0].Stamp(later)
+		if slices.Contains(stamps, stamp) || stamp != scan(t, root).Parts[0].Stamp(later) {
+			t.Errorf("after writing %v, the stamp %q is old or unstable", files, stamp)
+		}
+		stamps = append(stamps, stamp)
+	}
+	if stamp := scan(t, root).Parts[0].Stamp(start); stamp != "" {
+		t.Errorf("new files have the stamp %q", stamp)
+	}
+}
+
+func TestLinksStayInside(t *testing.T) {
+	for _, target := range []string{"../../x", "/etc"} {
+		dir, err := os.OpenRoot(t.TempDir())
+		check(t, err)
+		check(t, dir.WriteFile(manifestName, []byte("\n"+target+"\nbin/x\n"), 0o644))
+		if Relocate(dir, "/e") == nil {
+			t.Errorf("a link to %s was accepted", target)
+		}
+		dir.Close()
+	}
+}

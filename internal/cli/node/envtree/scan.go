@@ -1,0 +1,254 @@
+// Package envtree turns the directory of an environment into file sets, and those into a copy that
+// works at another path.
+//
+// A set has no symbolic links. The last one has a manifest instead, whose first line is the path to
+// replace in the files. Each further pair of lines is a link's target and its name.
+// python/meshnode/_files/relocation.py reads the same format.
+//
+// A [Listing] does not change after [Scan], and is safe for concurrent use.
+package envtree
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/sys/disk"
+)
+
+const (
+	manifestName = ".meshnode-links"
+	// partFiles keeps a set, with the directories above its files, below fileset.MaxEntries.
+	partFiles = 20_000
+	// timestampStep is how long a file can change again without getting a newer timestamp.
+	timestampStep = 50 * time.Millisecond
+)
+
+// modified is the time of all files, so that equal files form equal sets.
+var modified = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// Selection says which files make up an environment. Names are relative to Root.
+type Selection struct {
+	Root  string                 // absolute
+	Skip  func(name string) bool // reports the files and directories that are not part of it
+	Added map[string]string      // further files, with their contents
+	// Temporary means that no file mentions Root, so that the sets need not depend on it.
+	Temporary bool
+}
+
+// Listing describes the files of an environment.
+type Listing struct {
+	Parts []Part
+	Size  int64
+	// Omitted names each file that cannot travel, with the reason.
+	Omitted []string
+}
+
+// Part is the content of one file set.
+type Part []entry
+
+type entry struct {
+	name string
+	path string      // of the local file
+	info fs.FileInfo // nil for an added file
+	text string      // the content of an added file
+}
+
+type scanner struct {
+	Selection
+	real    string // Root without links
+	entries []entry
+	links   strings.Builder
+	listing Listing
+}
+
+// Scan lists an environment, without Python's caches of bytecode.
+func Scan(selection Selection) (*Listing, error) {
+	real, err := filepath.EvalSymlinks(selection.Root)
+	if err != nil {
+		return nil, err
+	}
+	s := &scanner{Selection: selection, real: real}
+	if err := s.addDirectory(""); err != nil {
+		return nil, err
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.Added)) {
+		s.entries = append(s.entries, entry{name: name, text: s.Added[name]})
+	}
+	s.entries = append(s.entries, entry{name: manifestName, text: s.installedAt() + "\n" + s.links.String()})
+	for part := range slices.Chunk(s.entries, partFiles) {
+		s.listing.Parts = append(s.listing.Parts, part)
+	}
+	return &s.listing, nil
+}
+
+func (s *scanner) addDirectory(dir string) error {
+	children, err := os.ReadDir(filepath.Join(s.real, dir))
+	if err != nil {
+		return err
+	}
+	if len(children) == 0 && dir != "" {
+		return s.addFile(dir)
+	}
+	for _, child := range children {
+		name := filepath.Join(dir, child.Name())
+		_, replaced := s.Added[name]
+		generated := child.Name() == "__pycache__" || name == manifestName
+		if replaced || generated || s.Skip(name) {
+			continue
+		}
+		if err := s.add(name, child.Type()); err != nil {
+			s.listing.Omitted = append(s.listing.Omitted, fmt.Sprintf("%s (%v)", name, cmp.Or(errors.Unwrap(err), err)))
+		}
+	}
+	return nil
+}
+
+func (s *scanner) add(name string, kind fs.FileMode) error {
+	switch {
+	case strings.Contains(name, "\n"):
+		return errors.New("its name has a line break")
+	case kind.IsDir():
+		return s.addDirectory(name)
+	case kind&fs.ModeSymlink != 0:
+		return s.addLink(name)
+	}
+	return s.addFile(name)
+}
+
+// addLink keeps a link to a part of the environment, and replaces a link to another file with that file.
+func (s *scanner) addLink(name string) error {
+	path := filepath.Join(s.real, name)
+	target, err := filepath.EvalSymlinks(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil // it leads nowhere here either
+	}
+	if err != nil {
+		return err
+	}
+	inside, _ := filepath.Rel(s.real, target) // both are absolute
+	if shellcmd.Inside(inside) && inside != "." && !strings.Contains(inside, "\n") {
+		relative, _ := filepath.Rel(filepath.Dir(path), target)
+		fmt.Fprintf(&s.links, "%s\n%s\n", relative, name)
+		return nil
+	}
+	if info, err := os.Stat(target); err == nil && info.IsDir() {
+		return fmt.Errorf("a link to the directory %s", target)
+	}
+	return s.addFile(name)
+}
+
+// addFile adds a regular file or an empty directory.
+func (s *scanner) addFile(name string) error {
+	path := filepath.Join(s.real, name)
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	if !info.IsDir() && !info.Mode().IsRegular() {
+		return errors.New("not a regular file")
+	}
+	if err := unix.Access(path, unix.R_OK); err != nil {
+		return err
+	}
+	s.entries = append(s.entries, entry{name: name, path: path, info: info})
+	if !info.IsDir() {
+		s.listing.Size += info.Size()
+	}
+	return nil
+}
+
+// installedAt returns the path by which the files name their environment. If Root leads through a link,
+// the installer may have used either path.
+func (s *scanner) installedAt() string {
+	const searched = 4 << 10
+	if s.Temporary {
+		return ""
+	}
+	mentionsRoot := func(e entry) bool {
+		if filepath.Dir(e.name) != "bin" {
+			return false
+		}
+		head, _ := disk.ReadHead(e.path, searched) // Write reports a file that cannot be read
+		return bytes.Contains(head, []byte(s.Root))
+	}
+	if s.Root == s.real || slices.ContainsFunc(s.entries, mentionsRoot) {
+		return s.Root
+	}
+	return s.real
+}
+
+// Stamp returns a digest that changes whenever a file of the part does. It returns "" if a file is too
+// new to tell.
+func (p Part) Stamp(now time.Time) string {
+	digest := sha256.New()
+	for _, e := range p {
+		fmt.Fprintf(digest, "%q %q %q", e.name, e.path, e.text)
+		if e.info == nil {
+			continue
+		}
+		changed := disk.ChangeTime(e.info)
+		if now.Sub(changed) < timestampStep {
+			return ""
+		}
+		fmt.Fprintln(digest, e.info.Size(), e.info.Mode(), e.info.ModTime().UnixNano(), changed.UnixNano())
+	}
+	return hex.EncodeToString(digest.Sum(nil))
+}
+
+// Write passes the part's files to create.
+func (p Part) Write(create func(shellcmd.File) (io.WriteCloser, error)) error {
+	for _, e := range p {
+		w, err := create(e.file())
+		if err != nil {
+			return err
+		}
+		if err := cmp.Or(e.copyTo(w), w.Close()); err != nil {
+			return fmt.Errorf("sending %s: %w", e.name, err)
+		}
+	}
+	return nil
+}
+
+func (e entry) file() shellcmd.File {
+	f := shellcmd.File{Name: e.name, Size: int64(len(e.text))}
+	if e.info != nil {
+		f = shellcmd.Describe(e.name, e.info)
+	}
+	f.Attrs = shellcmd.NewAttrs(0o644, modified)
+	if f.Exec || f.Folder {
+		f.Attrs = shellcmd.NewAttrs(0o755, modified)
+	}
+	return f
+}
+
+func (e entry) copyTo(w io.Writer) error {
+	if e.info == nil || e.info.IsDir() {
+		_, err := io.Copy(w, strings.NewReader(e.text))
+		return err
+	}
+	f, err := os.Open(e.path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	_, err = io.CopyN(w, f, e.info.Size())
+	if now, statErr := f.Stat(); statErr == nil && !disk.SameVersion(now, e.info) {
+		return errors.New("it changed while it was being sent; submit again")
+	}
+	return err
+}
