@@ -39,6 +39,8 @@ type Peer struct {
 	Labels  []string  `json:"labels"` // labels that jobs may require, as far as this node knows them
 	// Platform lists the automatic labels, os=NAME and arch=NAME, which jobs may require too.
 	Platform []string `json:"platform"`
+	// Capabilities lists the automatic labels that say which features the member's release has.
+	Capabilities []string `json:"capabilities,omitempty"`
 	// GPUs and Resources are what the member offers to tasks. For a member that is offline, they are
 	// what it last reported.
 	GPUs      []GPU      `json:"gpus"`

@@ -1,6 +1,9 @@
 package protocol
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // LabelResident is an automatic label of the nodes that know resident commands and Binary programs.
 // Jobs that have such programs require it. An earlier release would bid for their tasks, and run a
@@ -9,6 +12,13 @@ const LabelResident = "meshnode/resident"
 
 // LabelFileSets is like LabelResident for the nodes that know FileSetName.
 const LabelFileSets = "meshnode/filesets"
+
+// LabelPlaces is an automatic label of the nodes that can give a command its submitter's paths. No job requires
+// it, but the submitter warns if a worker lacks it.
+const LabelPlaces = "meshnode/places"
+
+// IsCapability reports whether a label is one that nodes give themselves, such as LabelResident.
+func IsCapability(label string) bool { return strings.HasPrefix(label, "meshnode/") }
 
 // FileSetName names the file of a program that is a directory, whose entries the program gets instead.
 const FileSetName = ".meshnode-files"

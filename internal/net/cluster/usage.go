@@ -84,6 +84,7 @@ func (c *Cluster) staleUsage() []peer.ID {
 // describeResources fills in a peer's labels, GPUs and named resources.
 func describeResources(p *api.Peer, has protocol.Needs, used protocol.Usage) {
 	p.Labels, p.Platform = splitLabels(has.Labels)
+	p.Capabilities = slices.DeleteFunc(slices.Clone(has.Labels), func(l string) bool { return !protocol.IsCapability(l) })
 	for i, g := range has.GPUs {
 		var u protocol.GPUUsage
 		if i < len(used.GPUs) {
@@ -106,6 +107,9 @@ func WithPlatform(labels []string, os, arch string) []string {
 		return labels
 	}
 	labels = slices.Clone(labels)
+	if len(labels)+5 <= protocol.MaxLabels {
+		labels = append(labels, protocol.LabelPlaces)
+	}
 	if len(labels)+4 <= protocol.MaxLabels {
 		labels = append(labels, protocol.LabelFileSets)
 	}
@@ -122,7 +126,7 @@ func splitLabels(labels []string) (own, platform []string) {
 		return labels, nil
 	}
 	platform = labels[n:]
-	for n > 0 && (labels[n-1] == protocol.LabelResident || labels[n-1] == protocol.LabelFileSets) {
+	for n > 0 && protocol.IsCapability(labels[n-1]) {
 		n--
 	}
 	if n == 0 {
