@@ -70,6 +70,9 @@ type JobSpec struct {
 	// Secrets names secrets of this node, which the job's programs receive as environment variables.
 	// They are encrypted to the live nodes that can run the job, and only those run its programs.
 	Secrets []string `json:"secrets,omitempty"`
+	// SealedEnv lists variables, as NAME=VALUE, that are encrypted like Secrets. Logs omit only the
+	// values that look like credentials. Env and Secrets override them.
+	SealedEnv []string `json:"sealed_env,omitempty"`
 	// After lists jobs that must succeed before this one starts. If one of them fails, is cancelled or
 	// has failed commands, this job fails.
 	After []protocol.CID `json:"after,omitempty"`

@@ -19,7 +19,16 @@ const (
 	MaxSecrets = 32
 	// MaxRecipients limits the nodes to which a job's secrets are encrypted. It allows a whole region.
 	MaxRecipients = 256
+	// MaxSealedEnv limits the sealed variables of a job. They may be a shell's whole environment.
+	MaxSealedEnv = 256 << 10
 )
+
+// LabelSealedEnv is like LabelResident for the nodes that know Secrets.Env.
+const LabelSealedEnv = "meshnode/sealed-env"
+
+// NoSecret is the only name of a job that has sealed variables and no secrets, because earlier
+// releases refuse a manifest without a name.
+const NoSecret = "_MESHNODE_NO_SECRET"
 
 // Secrets describes the secrets of a job. Their values are not part of the manifest.
 type Secrets struct {
@@ -28,7 +37,23 @@ type Secrets struct {
 	Envelope CID `cbor:"2,keyasint"`
 	// Recipients lists the only nodes that may run the job's programs.
 	Recipients []peer.ID `cbor:"3,keyasint"`
+	// Env means that the envelope also holds variables, whose names are not in the manifest. The job
+	// then requires LabelSealedEnv.
+	Env bool `cbor:"4,keyasint,omitempty"`
+	// Ordinary means that the envelope holds only variables that do not look like credentials.
+	Ordinary bool `cbor:"5,keyasint,omitempty"`
 }
+
+// Stored returns the names of the submitter's stored secrets that the job uses.
+func (s *Secrets) Stored() []string {
+	if s.Env && slices.Equal(s.Names, []string{NoSecret}) {
+		return nil
+	}
+	return s.Names
+}
+
+// HasCredentials reports whether the job's programs get a value that must not leak. The receiver may be nil.
+func (s *Secrets) HasCredentials() bool { return s != nil && !s.Ordinary }
 
 func (s *Secrets) check() error {
 	if s == nil {
@@ -92,6 +117,26 @@ func CheckSecrets(secrets []Secret) error {
 		case size > MaxEnvBytes:
 			return fmt.Errorf("the values of the secrets exceed the limit of %d KiB in total", MaxEnvBytes>>10)
 		}
+	}
+	return nil
+}
+
+// CheckSealedEnv returns an error unless env can be the sealed variables of a job. The error quotes
+// no value.
+func CheckSealedEnv(env []string) error {
+	size := 0
+	for _, pair := range env {
+		name, value, hasValue := strings.Cut(pair, "=")
+		if !hasValue || CheckSecretName(name) != nil {
+			return errors.New("a sealed variable must be NAME=VALUE, with a name that a secret could have")
+		}
+		if len(value) > MaxSecret || !utf8.ValidString(value) || strings.ContainsRune(value, 0) {
+			return fmt.Errorf("the value of %s must be UTF-8 text of at most %d KiB", name, MaxSecret>>10)
+		}
+		size += len(pair)
+	}
+	if size > MaxSealedEnv {
+		return fmt.Errorf("the sealed variables exceed the limit of %d KiB in total", MaxSealedEnv>>10)
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package secret
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -23,12 +24,48 @@ type envelope struct {
 	Submitter peer.ID           `cbor:"1,keyasint"`
 	Nonce     []byte            `cbor:"2,keyasint"`
 	Secrets   []protocol.Secret `cbor:"3,keyasint"`
+	Env       []string          `cbor:"4,keyasint,omitempty"`
+}
+
+// Contents is what a job gets from its envelope.
+type Contents struct {
+	Secrets []protocol.Secret
+	Env     []string // NAME=VALUE
+}
+
+// IsEmpty reports whether there is nothing to seal.
+func (c Contents) IsEmpty() bool { return len(c.Secrets)+len(c.Env) == 0 }
+
+// Redacted returns the values that logs must not show.
+func (c Contents) Redacted() []string {
+	values := Values(c.Secrets)
+	for _, pair := range c.Env {
+		values = append(values, redactedParts(pair)...)
+	}
+	return values
+}
+
+// Describe returns what a manifest says about the contents, without their envelope and recipients.
+func (c Contents) Describe() *protocol.Secrets {
+	s := &protocol.Secrets{Env: len(c.Env) > 0}
+	for _, one := range c.Secrets {
+		s.Names = append(s.Names, one.Name)
+	}
+	if len(c.Secrets) == 0 {
+		s.Names = []string{protocol.NoSecret}
+		s.Ordinary = !slices.ContainsFunc(c.Env, IsCredential)
+	}
+	return s
 }
 
 // Seal encrypts secrets to the recipients, for use in only the job that m describes. The manifest
-// must already have its submitter and nonce.
-func Seal(m *protocol.Manifest, secrets []protocol.Secret, recipients []peer.ID) ([]byte, error) {
-	sealed, err := encrypt(envelope{m.Submitter, m.Nonce, secrets}, recipients...)
+// must already have its submitter and nonce. The submitter can open an envelope with variables too,
+// because a retry has no other source for them.
+func Seal(m *protocol.Manifest, c Contents, recipients []peer.ID) ([]byte, error) {
+	if len(c.Env) > 0 && !slices.Contains(recipients, m.Submitter) {
+		recipients = append(slices.Clip(recipients), m.Submitter)
+	}
+	sealed, err := encrypt(envelope{m.Submitter, m.Nonce, c.Secrets, c.Env}, recipients...)
 	if err != nil {
 		return nil, fmt.Errorf("encrypting the job's secrets: %w", err)
 	}
@@ -37,17 +74,17 @@ func Seal(m *protocol.Manifest, secrets []protocol.Secret, recipients []peer.ID)
 
 // Open decrypts a job's secrets with a recipient's key. The manifest's signature must have been
 // verified. It fails with ErrForeign.
-func Open(m *protocol.Manifest, sealed []byte, key crypto.PrivKey) ([]protocol.Secret, error) {
+func Open(m *protocol.Manifest, sealed []byte, key crypto.PrivKey) (Contents, error) {
 	var e envelope
 	if err := decrypt(sealed, key, &e); err != nil {
-		return nil, fmt.Errorf("decrypting the job's secrets: %w", err)
+		return Contents{}, fmt.Errorf("decrypting the job's secrets: %w", err)
 	}
 	named := func(s protocol.Secret, name string) bool { return s.Name == name }
-	if e.Submitter != m.Submitter || !bytes.Equal(e.Nonce, m.Nonce) || !slices.EqualFunc(e.Secrets, m.Secrets.Names, named) {
-		return nil, ErrForeign
+	if e.Submitter != m.Submitter || !bytes.Equal(e.Nonce, m.Nonce) || !slices.EqualFunc(e.Secrets, m.Secrets.Stored(), named) {
+		return Contents{}, ErrForeign
 	}
-	if err := protocol.CheckSecrets(e.Secrets); err != nil {
-		return nil, err
+	if err := cmp.Or(protocol.CheckSecrets(e.Secrets), protocol.CheckSealedEnv(e.Env)); err != nil {
+		return Contents{}, err
 	}
-	return e.Secrets, nil
+	return Contents{e.Secrets, e.Env}, nil
 }

@@ -44,11 +44,11 @@ func TestEnvelopeIsBoundToItsJob(t *testing.T) {
 	}
 	m := protocol.Manifest{Submitter: submitter, Nonce: []byte("nonce"), Secrets: &protocol.Secrets{Names: []string{"TOKEN"}}}
 	secrets := []protocol.Secret{{Name: "TOKEN", Value: value}}
-	sealed, err := Seal(&m, secrets, recipients)
+	sealed, err := Seal(&m, Contents{Secrets: secrets}, recipients)
 	if err != nil || bytes.Contains(sealed, []byte(value)) {
 		t.Fatalf("Seal failed or left the value readable: %v", err)
 	}
-	if got, err := Open(&m, sealed, workerKey); err != nil || !slices.Equal(got, secrets) {
+	if got, err := Open(&m, sealed, workerKey); err != nil || !slices.Equal(got.Secrets, secrets) {
 		t.Errorf("a recipient got %v, %v", got, err)
 	}
 	if _, err := Open(&m, sealed, otherKey); err == nil {
@@ -61,13 +61,53 @@ func TestEnvelopeIsBoundToItsJob(t *testing.T) {
 	} {
 		copied := m
 		edit(&copied)
-		if got, err := Open(&copied, sealed, workerKey); !errors.Is(err, ErrForeign) || got != nil {
+		if got, err := Open(&copied, sealed, workerKey); !errors.Is(err, ErrForeign) || !got.IsEmpty() {
 			t.Errorf("%s: got %v, %v", name, got, err)
 		}
 	}
 	sealed[len(sealed)-1] ^= 1
 	if _, err := Open(&m, sealed, workerKey); err == nil {
 		t.Error("a modified envelope was opened")
+	}
+}
+
+func TestSealedVariables(t *testing.T) {
+	submitterKey, submitter := newNode(t)
+	workerKey, worker := newNode(t)
+	otherKey, _ := newNode(t)
+	c := Contents{Env: []string{"RATE=1", "EMPTY="}}
+	m := protocol.Manifest{Submitter: submitter, Nonce: []byte("nonce"), Secrets: c.Describe()}
+	if m.Secrets.HasCredentials() || len(m.Secrets.Stored()) > 0 || len(m.Secrets.Names) == 0 {
+		t.Errorf("the manifest says %+v", m.Secrets)
+	}
+	sealed, err := Seal(&m, c, []peer.ID{worker})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, key := range []crypto.PrivKey{workerKey, submitterKey} {
+		if got, err := Open(&m, sealed, key); err != nil || !slices.Equal(got.Env, c.Env) {
+			t.Errorf("got %q, %v", got.Env, err)
+		}
+	}
+	if _, err := Open(&m, sealed, otherKey); err == nil {
+		t.Error("a node that is not a recipient opened the envelope")
+	}
+}
+
+func TestOnlyCredentialsAreRedacted(t *testing.T) {
+	for _, name := range strings.Fields("HF_TOKEN AWS_SECRET_ACCESS_KEY AWS_ACCESS_KEY_ID PGPASSWORD MYSQL_PWD WANDB_KEY db_pass") {
+		c := Contents{Env: []string{name + "=" + value}}
+		if !slices.Equal(c.Redacted(), []string{value}) || !c.Describe().HasCredentials() {
+			t.Errorf("%s is not treated as a credential", name)
+		}
+	}
+	for pair, want := range map[string]int{
+		"RATE=1": 0, "USE_AUTH=false": 0, "MAX_TOKENS=1000000": 0, "TOKENIZER=wordpiece": 0, "TOKEN_FILE=/run/token": 0,
+		"URL=https://example.org:8080/a@b": 0, "DB=postgres://ann:" + value + "@db/x": 2, "X=hf_abcdefghijklmnopqrstuvwxyz": 1,
+	} {
+		if got := (Contents{Env: []string{pair}}).Redacted(); len(got) != want {
+			t.Errorf("%s: %q are redacted, want %d values", pair, got, want)
+		}
 	}
 }
 

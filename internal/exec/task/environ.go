@@ -8,7 +8,6 @@ import (
 
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
 	"github.com/meshnode/meshnode/internal/exec/command"
-	"github.com/meshnode/meshnode/internal/exec/secret"
 )
 
 // Environment variables that identify the task to its programs. Their values are the same in every
@@ -28,8 +27,7 @@ const (
 // env returns the environment of the task's programs: the job's variables and secrets, followed by
 // the variables that identify the task.
 func (t *running) env() []string {
-	given := t.w.Manifest.Env
-	env := append(given[:len(given):len(given)], secret.Env(t.secrets)...)
+	env := t.jobEnv()
 	if t.w.Manifest.Policy.Memo { // other jobs may reuse the result, so it must not depend on the job or index
 		env = append(env, stageVar+"="+t.stage.Name)
 	} else {

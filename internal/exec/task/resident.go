@@ -29,11 +29,13 @@ func (t *running) runResident(ctx context.Context, p *protocol.Program, streams 
 }
 
 // jobEnv returns the variables that all tasks of the job share.
-func (t *running) jobEnv() []string { return slices.Concat(t.w.Manifest.Env, secret.Env(t.secrets)) }
+func (t *running) jobEnv() []string {
+	return slices.Concat(t.secrets.Env, t.w.Manifest.Env, secret.Env(t.secrets.Secrets))
+}
 
 // residentTask describes the task to a worker. The caller must call end after running it.
 func (t *running) residentTask(ctx context.Context, streams []io.Reader, out io.Writer) (task *resident.Task, end func()) {
-	m, secrets := t.w.Manifest, secret.Values(t.secrets)
+	m, secrets := t.w.Manifest, t.secrets.Redacted()
 	side := func(i int) io.Reader { return t.inputs.files(ctx, t.stage.Beside[i], t.inputs.sideInputs[i]) }
 	inputs := slices.Clone(streams)
 	for i := range t.inputs.sideInputs {

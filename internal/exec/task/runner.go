@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
 	"github.com/meshnode/meshnode/internal/exec/jobslot"
 	"github.com/meshnode/meshnode/internal/exec/resource"
+	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
@@ -257,7 +258,7 @@ type running struct {
 	put    *inlinePutter
 	log    *stream.HeadTail
 
-	secrets  []protocol.Secret
+	secrets  secret.Contents
 	peak     atomic.Int64 // see Output.PeakMemory
 	cpu      atomic.Int64 // see protocol.Outcome.CPUTime
 	personal atomic.Bool  // see Output.Personal

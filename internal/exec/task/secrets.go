@@ -33,11 +33,11 @@ func (t *running) openSecrets(ctx context.Context) error {
 
 // redacted returns f with the task's secrets removed from its log.
 func (t *running) redacted(f Func) Func {
-	if len(t.secrets) == 0 {
+	if t.secrets.IsEmpty() {
 		return f
 	}
 	return func(ctx context.Context, in io.Reader, out, log io.Writer) error {
-		w := redact.NewWriter(log, secret.Values(t.secrets))
+		w := redact.NewWriter(log, t.secrets.Redacted())
 		defer w.Flush()
 		return callRecovering(ctx, f, in, out, w) // a panic is logged too
 	}
@@ -45,4 +45,4 @@ func (t *running) redacted(f Func) Func {
 
 // redact removes the task's secrets from text that did not pass through a program's log writer, such
 // as a function's error.
-func (t *running) redact(text string) string { return redact.String(text, secret.Values(t.secrets)) }
+func (t *running) redact(text string) string { return redact.String(text, t.secrets.Redacted()) }

@@ -8,7 +8,6 @@ import (
 	"io"
 
 	"github.com/meshnode/meshnode/internal/exec/command"
-	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/wasm"
 	"github.com/meshnode/meshnode/protocol"
@@ -43,11 +42,11 @@ func (t *running) startSubprocess(ctx context.Context, p *protocol.Program, from
 	run := subprocess.Run{
 		Limits: t.w.Manifest.Limits,
 		Env:    t.withHost(env),
-		Redact: secret.Values(t.secrets),
+		Redact: t.secrets.Redacted(),
 		In:     in,
 		Out:    out,
 		Err:    cmp.Or(t.w.LiveLog, io.Discard),
-		RawErr: t.counters.writer(secret.Values(t.secrets)...),
+		RawErr: t.counters.writer(t.secrets.Redacted()...),
 		Abort:  cmp.Or(t.w.Lasting, ctx).Done(),
 	}
 	switch p.Kind {

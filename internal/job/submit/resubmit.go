@@ -21,7 +21,7 @@ func (s *Service) Resubmit(ctx context.Context, m protocol.Manifest) (protocol.C
 	if err := s.checkDependencies(ctx, m.After); err != nil {
 		return "", err
 	}
-	secrets, err := s.inheritSecrets(&m)
+	secrets, err := s.inheritSecrets(ctx, &m)
 	if err != nil {
 		return "", err
 	}

@@ -16,43 +16,65 @@ import (
 	"github.com/meshnode/meshnode/storage"
 )
 
-// lookUpSecrets returns the secrets that the spec names. It fails with api.ErrInput.
-func (b *builder) lookUpSecrets() ([]protocol.Secret, error) {
+// lookUpSecrets returns the secrets that the spec names, and its sealed variables. It fails with api.ErrInput.
+func (b *builder) lookUpSecrets() (c secret.Contents, err error) {
 	spec := b.spec
-	if len(spec.Secrets) == 0 {
-		return nil, nil
+	if len(spec.Secrets)+len(spec.SealedEnv) == 0 {
+		return c, nil
 	}
 	if spec.Policy.Memo {
-		return nil, fmt.Errorf("%w: --secret cannot be combined with --memo, because other members' jobs could reuse results that depend on the secret",
+		return c, fmt.Errorf("%w: --secret cannot be combined with --memo, because other members' jobs could reuse results that depend on the secret",
 			api.ErrInput)
 	}
 	if !slices.ContainsFunc(spec.Programs(), func(p *api.ProgramSpec) bool { return p.Kind != protocol.Builtin }) {
-		return nil, fmt.Errorf("%w: the job runs only built-in operations, which read no secrets", api.ErrInput)
+		return c, fmt.Errorf("%w: the job runs only built-in operations, which read no secrets", api.ErrInput)
 	}
 	for _, e := range spec.Env {
 		if name, _, _ := strings.Cut(e, "="); slices.Contains(spec.Secrets, name) {
-			return nil, fmt.Errorf("%w: %s is both a secret and an environment variable, which every member can read; remove the variable", api.ErrInput, name)
+			return c, fmt.Errorf("%w: %s is both a secret and an environment variable, which every member can read; remove the variable", api.ErrInput, name)
 		}
 	}
-	return b.Secrets.Lookup(spec.Secrets)
+	if err := protocol.CheckSealedEnv(spec.SealedEnv); err != nil {
+		return c, fmt.Errorf("%w: %w", api.ErrInput, err)
+	}
+	c.Env = spec.SealedEnv
+	c.Secrets, err = b.Secrets.Lookup(spec.Secrets)
+	return c, err
 }
 
-// inheritSecrets returns the current values of the secrets that an earlier job used. It fails with
-// api.ErrInput if another node submitted that job, whose programs would then get this node's secrets.
-func (s *Service) inheritSecrets(earlier *protocol.Manifest) ([]protocol.Secret, error) {
+// inheritSecrets returns the current values of the secrets that an earlier job used, and the variables
+// that were sealed with them. It fails with api.ErrInput if another node submitted that job, whose
+// programs would then get this node's secrets.
+func (s *Service) inheritSecrets(ctx context.Context, earlier *protocol.Manifest) (c secret.Contents, err error) {
 	switch {
 	case earlier.Secrets == nil:
-		return nil, nil
+		return c, nil
 	case earlier.Submitter != s.Cluster.ID():
-		return nil, fmt.Errorf("%w: the job uses secrets of node %s, so only that node can retry it", api.ErrInput, earlier.Submitter)
+		what := "secrets"
+		if len(earlier.Secrets.Stored()) == 0 {
+			what = "sealed variables"
+		}
+		return c, fmt.Errorf("%w: the job uses %s of node %s, so only that node can retry it", api.ErrInput, what, earlier.Submitter)
+	case earlier.Secrets.Env:
+		sealed, err := s.Store.Get(ctx, earlier.Secrets.Envelope)
+		if err != nil {
+			return c, fmt.Errorf("reading the job's sealed variables: %w", err)
+		}
+		if c, err = secret.Open(earlier, sealed, s.Cluster.Key()); err != nil {
+			return c, err
+		}
 	}
-	return s.Secrets.Lookup(earlier.Secrets.Names)
+	c.Secrets, err = s.Secrets.Lookup(earlier.Secrets.Stored())
+	return c, err
 }
 
 // seal encrypts secrets to the nodes that may run the job, and adds the envelope to its manifest. The
 // envelope is replicated with the job's inputs, so the job does not need this node afterward.
-func (s *Service) seal(ctx context.Context, hold *storage.Hold, m *protocol.Manifest, secrets []protocol.Secret) error {
+func (s *Service) seal(ctx context.Context, hold *storage.Hold, m *protocol.Manifest, secrets secret.Contents) error {
 	m.Secrets = nil // earlier recipients do not limit the new ones
+	if len(secrets.Env) > 0 && !slices.Contains(m.Require.Labels, protocol.LabelSealedEnv) {
+		m.Require.Labels = slices.Concat(m.Require.Labels, []string{protocol.LabelSealedEnv})
+	}
 	recipients, err := s.recipients(ctx, m)
 	if err != nil {
 		return err
@@ -65,10 +87,9 @@ func (s *Service) seal(ctx context.Context, hold *storage.Hold, m *protocol.Mani
 	if err != nil {
 		return fmt.Errorf("storing the job's secrets: %w", err)
 	}
-	m.Secrets = &protocol.Secrets{Envelope: envelope, Recipients: recipients}
-	for _, one := range secrets {
-		m.Secrets.Names = append(m.Secrets.Names, one.Name)
-	}
+	m.Secrets = secrets.Describe()
+	m.Secrets.Envelope = envelope
+	m.Secrets.Recipients = recipients
 	return nil
 }
 

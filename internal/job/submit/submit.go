@@ -179,8 +179,8 @@ func placementKey(m *protocol.Manifest) string {
 
 // bind names the nodes of a job that only some may run: those that can read its secrets, and those
 // that may start its tasks if these run at most once.
-func (s *Service) bind(ctx context.Context, hold *storage.Hold, m *protocol.Manifest, secrets []protocol.Secret) (err error) {
-	if len(secrets) > 0 {
+func (s *Service) bind(ctx context.Context, hold *storage.Hold, m *protocol.Manifest, secrets secret.Contents) (err error) {
+	if !secrets.IsEmpty() {
 		err = s.seal(ctx, hold, m, secrets)
 	}
 	if err == nil && m.Policy.Once {

@@ -1,0 +1,44 @@
+package secret
+
+import (
+	"regexp"
+	"strings"
+)
+
+// minRedacted is the length from which the value of a variable is redacted. Shorter ones, as in
+// USE_AUTH=false, would match ordinary output.
+const minRedacted = 6
+
+var (
+	credentialName = regexp.MustCompile(`(?i)(TOKEN|SECRET|PASSWORD|PASSWD|PASSPHRASE|CREDENTIALS?|(API|ACCESS|PRIVATE)_?KEY)(_|\d*$)|` +
+		`(^|_)(KEY|PASS|PW|AUTH|AUTHORIZATION|BEARER|COOKIE|JWT|PAT|DSN|WEBHOOK(_URL)?|CONNECTION_STRING)_?\d*$|_PWD$`)
+	// locationName matches a variable that only says where a credential is.
+	locationName = regexp.MustCompile(`(?i)_(FILE|PATH|DIR)$`)
+	// credentialValue matches private keys and the tokens of common services, under any name.
+	credentialValue = regexp.MustCompile(`PRIVATE KEY-----|^(hf_|gh[pousr]_|github_pat_|glpat-|sk-|xox[abp]-|AKIA|eyJ)[\w.-]{16,}$`)
+	// embeddedPassword matches the password in a URL or a connection string.
+	embeddedPassword = regexp.MustCompile(`(?i)://[^/@:\s]*:([^/\s]+)@|\b(?:password|pwd|token|secret|api_?key|sig)=([^&;\s]+)`)
+)
+
+// IsCredential reports whether NAME=VALUE looks like a password, a token or a key.
+func IsCredential(pair string) bool {
+	name, value, _ := strings.Cut(pair, "=")
+	if credentialName.MatchString(name) && !locationName.MatchString(name) {
+		return true
+	}
+	return credentialValue.MatchString(value) || embeddedPassword.MatchString(value)
+}
+
+// redactedParts returns the parts of NAME=VALUE that logs must not show.
+func redactedParts(pair string) (parts []string) {
+	_, value, _ := strings.Cut(pair, "=")
+	if len(value) < minRedacted || !IsCredential(pair) {
+		return nil
+	}
+	for _, m := range embeddedPassword.FindAllStringSubmatch(value, -1) {
+		if password := m[1] + m[2]; len(password) >= minRedacted {
+			parts = append(parts, password)
+		}
+	}
+	return append(parts, value)
+}
