@@ -99,7 +99,7 @@ func New(cfg Config) *Service {
 
 // Prepare implements task.Leftovers. A job with secrets keeps nothing, because any file may hold one.
 func (s *Service) Prepare(w task.Work) (to command.Leftovers, done func()) {
-	if w.Manifest.Secrets != nil || os.MkdirAll(s.cfg.Dir, 0o700) != nil {
+	if w.Manifest.Secrets.HasCredentials() || os.MkdirAll(s.cfg.Dir, 0o700) != nil {
 		return to, func() {}
 	}
 	to = command.Leftovers{Path: filepath.Join(s.cfg.Dir, newPrefix+rand.Text()), Limit: min(MaxRun, s.room())}
