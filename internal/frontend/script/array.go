@@ -20,16 +20,19 @@ type Array struct {
 var (
 	arrayRange = regexp.MustCompile(`^(\d{1,9})(?:-(\d{1,9})(?::(\d{1,9}))?)?$`)
 	arrayLimit = regexp.MustCompile(`%(\d{1,6})$`)
+
+	arrayBrackets = regexp.MustCompile(`^\[(.*)\](%\d+)?$`)
 )
 
 // ParseArray parses Slurm's syntax: a comma-separated list of N, FIRST-LAST and FIRST-LAST:STEP,
-// optionally followed by %LIMIT.
+// optionally in brackets and followed by %LIMIT. An index that appears twice has one task.
 func ParseArray(text string) (Array, error) {
 	number := func(digits string) int {
 		n, _ := strconv.Atoi(digits) // the patterns admit only numbers
 		return n
 	}
 	var a Array
+	text = arrayBrackets.ReplaceAllString(text, "$1$2")
 	if m := arrayLimit.FindStringSubmatch(text); m != nil {
 		if a.AtOnce = min(number(m[1]), protocol.MaxTasks); a.AtOnce == 0 {
 			return Array{}, fmt.Errorf("the limit %s must be at least 1", m[0])
@@ -53,10 +56,6 @@ func ParseArray(text string) (Array, error) {
 		}
 	}
 	slices.Sort(a.Indexes)
-	for i := 1; i < len(a.Indexes); i++ {
-		if a.Indexes[i] == a.Indexes[i-1] {
-			return Array{}, fmt.Errorf("the index %d appears twice", a.Indexes[i])
-		}
-	}
+	a.Indexes = slices.Compact(a.Indexes)
 	return a, nil
 }

@@ -20,6 +20,8 @@ func TestParseArray(t *testing.T) {
 		"7":           {Indexes: []int{7}},
 		"0-3":         {Indexes: []int{0, 1, 2, 3}},
 		"9,1-6:2":     {Indexes: []int{1, 3, 5, 9}},
+		"1-3,2":       {Indexes: []int{1, 2, 3}},
+		"[1-2]%1":     {Indexes: []int{1, 2}, AtOnce: 1},
 		"1-3%2":       {Indexes: []int{1, 2, 3}, AtOnce: 2},
 		"5-5:1000,08": {Indexes: []int{5, 8}},
 	} {
@@ -27,7 +29,7 @@ func TestParseArray(t *testing.T) {
 			t.Errorf("%s: got %v, %v; want %v", text, got, err, want)
 		}
 	}
-	for _, text := range []string{"", "a", "-1", "3-1", "1-3:0", "1,", "1-3,2", "1:2", "%2", "1%0", "0-131072", "1-999999999", "99999999999"} {
+	for _, text := range []string{"", "a", "-1", "3-1", "1-3:0", "1,", "[1-3", "1:2", "%2", "1%0", "0-131072", "1-999999999", "99999999999"} {
 		if got, err := ParseArray(text); err == nil {
 			t.Errorf("%q was accepted with %d tasks", text, len(got.Indexes))
 		}
