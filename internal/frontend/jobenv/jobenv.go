@@ -1,6 +1,7 @@
-// Package jobenv parses and validates the environment variables that a user passes to a job.
+// Package jobenv parses and validates the environment variables that a user passes to a job, and
+// selects those that a script inherits from the user's shell.
 //
-// [Parse] is safe for concurrent use.
+// All functions are safe for concurrent use.
 package jobenv
 
 import (

@@ -1,0 +1,55 @@
+package jobenv
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/meshnode/meshnode/api"
+)
+
+func TestInherit(t *testing.T) {
+	const token = "correct-horse"
+	environ := []string{"RATE=0.5", "N=1", "HF_TOKEN=" + token, "PATH=/opt", "DISPLAY=:0", "BASH_FUNC_f%%=() { :; }", "MESHNODE_DIR=/d"}
+	for _, c := range []struct {
+		script                string
+		export                Export
+		given                 api.JobSpec
+		env, sealed, withheld string
+		says                  string
+		isProblem             bool
+	}{
+		{script: `RATE=${RATE:-0.1}; echo $PATH $UNSET`, env: "RATE=0.5", withheld: "HF_TOKEN N", says: "can read: RATE"},
+		{script: `echo $((N + 1)) $HF_TOKEN`, env: "N=1", sealed: "HF_TOKEN", withheld: "RATE", says: "credentials: HF_TOKEN"},
+		{script: "import os\nos.environ.get('RATE')", env: "RATE=0.5", withheld: "HF_TOKEN N"},
+		{script: `echo $DISPLAY`, withheld: "HF_TOKEN N RATE", says: "--env DISPLAY", isProblem: true},
+		{script: `echo $N`, export: Export{Scope: All}, env: "N=1", sealed: "HF_TOKEN RATE"},
+		{export: Export{Scope: Ordinary}, sealed: "N RATE", withheld: "HF_TOKEN"},
+		{script: `echo $N $HF_TOKEN`, export: Export{Scope: None}, says: "--env N"},
+		{export: Export{None, []string{"A=1", "A=2", "RATE", "HF_TOKEN"}}, env: "RATE=0.5 A=2", sealed: "HF_TOKEN"},
+		{export: Export{All, []string{"RATE=2"}}, env: "RATE=2", sealed: "HF_TOKEN N", says: "sets RATE"},
+		{export: Export{None, []string{"UNSET"}}, says: "UNSET", isProblem: true},
+		{export: Export{None, []string{"A=\xff"}}, says: "UTF-8", isProblem: true},
+		{
+			script: `echo $RATE $HF_TOKEN`, export: Export{All, []string{"RATE=2"}},
+			given: api.JobSpec{Env: []string{"RATE=3"}, Secrets: []string{"HF_TOKEN"}}, env: "RATE=3", sealed: "N",
+		},
+	} {
+		spec := c.given
+		report := Inherit(&spec, c.script, c.export, environ)
+		var sealed []string
+		for _, pair := range spec.SealedEnv {
+			name, _, _ := strings.Cut(pair, "=")
+			sealed = append(sealed, name)
+		}
+		got := []string{strings.Join(spec.Env, " "), strings.Join(sealed, " "), strings.Join(report.Withheld, " ")}
+		if want := []string{c.env, c.sealed, c.withheld}; !slices.Equal(got, want) {
+			t.Errorf("%q with %v: got %q, want %q", c.script, c.export, got, want)
+		}
+		text := fmt.Sprint(report)
+		if !strings.Contains(text, c.says) || strings.Contains(text, token) || (len(report.Problems) > 0) != c.isProblem {
+			t.Errorf("%q with %v: the report is %s", c.script, c.export, text)
+		}
+	}
+}
