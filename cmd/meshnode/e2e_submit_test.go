@@ -38,6 +38,7 @@ func (p *process) in(dir string, args ...string) *exec.Cmd {
 	p.t.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, p.bin, append([]string{"--dir", p.home}, args...)...)
 	cmd.Dir = dir
+	cmd.Env = append(cmd.Environ(), p.env...)
 	return cmd
 }
 
