@@ -24,6 +24,8 @@ func TestBatchQueue(t *testing.T) {
 	eventually(t, "the workers have reported", func() bool { return strings.Count(a.must("peer", "ls"), " full") == 2 })
 
 	sbatchScriptsRun(t, a)
+	sbatchOptionsApply(t, a)
+	variablesTravel(t, a, b)
 	waitingJobsSayWhy(t, a)
 	tasksAreCancelled(t, a)
 	retriesMove(t, a)
@@ -48,7 +50,6 @@ func sbatchScriptsRun(t *testing.T, a *process) {
 		{"tasks.sh", 5, "WARNING: srun starts up to 2 independent processes", map[string]string{"rank0": "0 of 2\n", "rank1": "1 of 2\n"}},
 		{"mpi.sh", 0, "WARNING: #SBATCH --nodes=4 cannot be honored", map[string]string{"nodes.txt": "1 node\n"}},
 		{"gpu.sh", 0, "WARNING: the script asks for 1 of the GPUs, but gets 0", map[string]string{"slurm-*.out": "devices: none\n"}},
-		{"overtime.sh", 143, "", map[string]string{"overtime.out": "started\n"}},
 		{"dependent.sh", 0, "", map[string]string{"report.txt": "ready at level 3\n"}},
 		{"failing.sh", 7, "WARNING: #SBATCH --array=1-5 follows a command", map[string]string{"failing.out": "index none\n"}},
 	} {
@@ -59,7 +60,6 @@ func sbatchScriptsRun(t *testing.T, a *process) {
 		}
 		for name, content := range map[string]string{
 			c.script: string(text), "samples.txt": "ant\nbee\ncat\n", "data/1.txt": "b\na\n", "data/2.txt": "", "data/3.txt": "c\n",
-			"overtime.out": "of an earlier run\n",
 		} {
 			write(t, filepath.Join(dir, name), content)
 		}
@@ -76,6 +76,48 @@ func sbatchScriptsRun(t *testing.T, a *process) {
 				wantContent(t, names[0], want)
 			}
 		}
+	}
+}
+
+func sbatchOptionsApply(t *testing.T, a *process) {
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, "job.sh"), "#!/bin/sh\n#SBATCH -J theirs --mem 1G -o out\n"+
+		"echo $SLURM_JOB_NAME $SLURM_MEM_PER_NODE $LEVEL $(cat made$SLURM_ARRAY_TASK_ID)\n")
+	a.expect(dir, 0, "nothing was submitted", "submit", "--test-only", "-J", "untested", "job.sh")
+	if list := a.must("job", "ls"); strings.Contains(list, "untested") {
+		t.Errorf("--test-only submitted a job:\n%s", list)
+	}
+	first := a.expect(dir, 0, "", "submit", "--parsable", "-W", "-x", "b", "--wrap", "echo noise; echo 7 >made3")
+	if logs := a.must("job", "logs", first); !strings.Contains(logs, " on c ") {
+		t.Errorf("the job did not avoid b:\n%s", logs)
+	}
+	a.expect(dir, 0, "", "submit", "--wait", "-J", "mine", "--mem=200", "-t", "0:01", "-a", "[3]", "--export=LEVEL=2",
+		"--dependency=afterok:"+first, "job.sh")
+	wantContent(t, filepath.Join(dir, "out"), "mine 200 2 7\n")
+	a.expect(dir, 1, "only afterok", "submit", "-d", "afterany:"+first, "job.sh")
+	a.expect(dir, 143, "", "submit", "--wait", "--timeout", "2s", "-o", "out", "--wrap", "echo started; sleep 600")
+	wantContent(t, filepath.Join(dir, "out"), "started\n")
+}
+
+func variablesTravel(t *testing.T, a, other *process) {
+	dir := t.TempDir()
+	write(t, filepath.Join(dir, "job.sh"), "#!/bin/sh\n#SBATCH -o out\necho token $TEST_TOKEN\n. ./program\n")
+	write(t, filepath.Join(dir, "program"), "echo rate ${TEST_RATE:-default}; exit 3\n")
+	defer func(env []string) { a.env = env }(a.env)
+	a.env = append(a.env, "TEST_TOKEN=correct-horse", "TEST_RATE=1")
+	a.expect(dir, 3, "add --export=ALL", "submit", "--wait", "job.sh")
+	wantContent(t, filepath.Join(dir, "out"), "token ***\nrate default\n")
+	job := a.expect(dir, 3, "", "submit", "--wait", "--parsable", "--strict", "job.sh")
+	wantContent(t, filepath.Join(dir, "out"), "token ***\nrate 1\n")
+
+	a.env = append(a.env, "TEST_RATE=2")
+	other.expect(dir, 1, "only that node can retry it", "job", "retry", job)
+	retried := a.expect(dir, 1, "", "job", "retry", "--wait", job)
+	if logs := other.must("job", "logs", retried); !strings.Contains(logs, "token ***\nrate 1\n") {
+		t.Errorf("the retry logged:\n%s", logs)
+	}
+	if env := other.expect(dir, 0, "", "job", "shell", retried, "--", "env"); strings.Contains(env, "TEST_") {
+		t.Errorf("another member can read the variables:\n%s", env)
 	}
 }
 

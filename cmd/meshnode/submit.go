@@ -43,7 +43,8 @@ only if its node is lost; it then finds its last $MESHNODE_CHECKPOINT and the ou
 The script runs in a temporary directory on a node with --sandbox or --allow-exec. It gets
 --file and the arguments that are relative paths of files, and only --return files come
 back. Options go before the script. After --, the words are a command that is installed on
-the nodes. A script's #SBATCH directives apply, and it then gets the working directory.`,
+the nodes. A Slurm script gets the working directory. Its #SBATCH directives apply, as do
+sbatch's options here, such as --mem, -J and --wrap; see docs/reference/slurm.md.`,
 		example: `# Train on a free GPU with your Python packages, and follow the output.
 meshnode submit --name train --gpus 1 --python-env active --file data --return model.pt train.py
 meshnode job logs -f train
@@ -57,6 +58,7 @@ meshnode submit --after train --array 1-100%8 --return 'score-{}.txt' evaluate.s
 		onNode:   func(x *invocation) error { return batch.Submit(x.ctx, x.Home, x.node, o.Submission, x.out, os.Stderr) },
 	})
 	o.register(cmd)
+	sbatchFlags(cmd, &o.Submission)
 	cmd.Flags().SetInterspersed(false) // flags after the script belong to the script
 	return cmd
 }
@@ -82,13 +84,13 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	f.Var(flagvalue.Size(&o.Output), "output-limit", "kill a task that prints more than this (default: no limit)")
 	f.IntVar(&spec.Policy.Priority, "priority", 0, "scripts with a higher priority start first; from -100 to 100")
 	f.Var(flagvalue.Duration(&spec.Expire), "expire", "fail the job if it is unfinished after this time; its result is kept 7 days longer (default 359d)")
-	f.BoolVar(&o.Strict, "strict", false, "refuse a Slurm script that would not run as it does under sbatch")
+	f.BoolVar(&o.Strict, "strict", false, "refuse a Slurm script that would not run as it does under sbatch, and send it your variables")
 	jsonFlag(cmd, &o.JSON)
 }
 
 // warnMisplaced warns about arguments of the script that were probably meant for submit.
 func (o *submitFlags) warnMisplaced(x *invocation) {
-	if o.IsCommand {
+	if o.IsCommand || o.Wrap != "" {
 		return
 	}
 	for _, word := range o.Words[1:] {

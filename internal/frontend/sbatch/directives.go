@@ -7,17 +7,37 @@ import (
 
 const marker = "#SBATCH"
 
-// directive is one option of a #SBATCH line.
+// source says where an option was given.
+type source int
+
+const (
+	fromScript source = iota
+	fromEnvironment
+	fromCommandLine
+)
+
+// directive is one option of a #SBATCH line, or one that overrides those.
 type directive struct {
-	name  string // the long form if it is known, and otherwise as written, without dashes
-	value string
-	text  string // as written
+	name   string // the long form if it is known, and otherwise as written, without dashes
+	value  string
+	text   string // as written
+	source source
 }
 
-// shortNames maps the short options that have an effect here to their long forms.
+func (d directive) String() string {
+	if d.source == fromScript {
+		return marker + " " + d.text
+	}
+	return d.text
+}
+
+// shortNames maps the short options to their long forms.
 var shortNames = map[byte]string{
-	'a': "array", 'b': "begin", 'c': "cpus-per-task", 'D': "chdir", 'd': "dependency", 'e': "error", 'G': "gpus", 'H': "hold",
-	'i': "input", 'J': "job-name", 'N': "nodes", 'n': "ntasks", 'o': "output", 't': "time",
+	'A': "account", 'a': "array", 'B': "extra-node-info", 'b': "begin", 'C': "constraint", 'c': "cpus-per-task", 'D': "chdir",
+	'd': "dependency", 'e': "error", 'F': "nodefile", 'G': "gpus", 'H': "hold", 'i': "input", 'J': "job-name", 'k': "no-kill",
+	'L': "licenses", 'M': "clusters", 'm': "distribution", 'N': "nodes", 'n': "ntasks", 'O': "overcommit", 'o': "output",
+	'p': "partition", 'Q': "quiet", 'q': "qos", 'S': "core-spec", 's': "oversubscribe", 't': "time", 'v': "verbose",
+	'W': "wait", 'w': "nodelist", 'x': "exclude",
 }
 
 // aliases maps other spellings of long options.
@@ -74,13 +94,13 @@ func parseLine(line string) (out []directive) {
 	return out
 }
 
-// longName expands an alias, or an abbreviation that fits only one of the options that have an effect.
+// longName expands an alias, or an abbreviation that fits only one option.
 func longName(name string) string {
 	if long, isAlias := aliases[name]; isAlias {
 		return long
 	}
 	var fits []string
-	for known := range options {
+	for _, known := range knownNames() {
 		if strings.HasPrefix(known, name) {
 			fits = append(fits, known)
 		}

@@ -1,6 +1,7 @@
 package sbatch
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -9,21 +10,48 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/script"
 )
 
-// request is what the directives of a script ask for.
+// request is what the options of a script ask for.
 type request struct {
-	name              string
-	array             script.Array
-	tasks, cpus       int // the processes that srun starts, and the CPUs of each; 0 if not given
-	tasksPerNode      int
-	memory, cpuMemory int64 // in all, or for each CPU
-	gpus, taskGPUs    int   // in all, or for each process
-	timeout           time.Duration
-	after             []string
-	exported          []string // NAME or NAME=VALUE
-	stdout, stderr    string   // patterns of file names
+	name             string
+	array            script.Array
+	tasks, cpus      int // the processes that srun starts, and the CPUs of each; 0 if not given
+	tasksPerNode     int
+	minCPUs          int
+	overcommit       bool  // the processes share the CPUs of one
+	memory           int64 // in all
+	cpuMemory        int64 // for each CPU
+	gpuMemory        int64 // for each GPU
+	gpus, taskGPUs   int   // in all, or for each process
+	gpuTasks         int   // the processes for each GPU
+	gpuCPUs          int   // the CPUs for each GPU
+	timeout          time.Duration
+	after            []string
+	export           jobenv.Export
+	stdout, stderr   string // patterns of file names
+	listed, excluded []string
+	constraint       string
+	testOnly         bool
+}
+
+// allGPUs returns the number of GPUs that the job asks for.
+func (r *request) allGPUs() int {
+	if r.gpus == 0 && r.gpuTasks > 0 {
+		return (max(1, r.tasks) + r.gpuTasks - 1) / r.gpuTasks
+	}
+	return cmp.Or(r.gpus, r.taskGPUs*max(1, r.tasks))
+}
+
+// slots returns the number of CPUs that the job asks for.
+func (r *request) slots() int {
+	n := max(1, r.cpus)
+	if !r.overcommit {
+		n *= max(1, r.tasks)
+	}
+	return max(n, r.minCPUs, r.gpuCPUs*r.allGPUs())
 }
 
 // options holds the handler of each option that changes what a script does. An error says why the option
@@ -33,15 +61,25 @@ var options = map[string]func(r *request, value string) error{
 	"array":           func(r *request, v string) (err error) { r.array, err = script.ParseArray(v); return err },
 	"ntasks":          func(r *request, v string) (err error) { r.tasks, err = parseCount(v); return err },
 	"ntasks-per-node": func(r *request, v string) (err error) { r.tasksPerNode, err = parseCount(v); return err },
+	"ntasks-per-gpu":  func(r *request, v string) (err error) { r.gpuTasks, err = parseCount(v); return err },
 	"cpus-per-task":   func(r *request, v string) (err error) { r.cpus, err = parseCount(v); return err },
+	"cpus-per-gpu":    func(r *request, v string) (err error) { r.gpuCPUs, err = parseCount(v); return err },
+	"mincpus":         func(r *request, v string) (err error) { r.minCPUs, err = parseCount(v); return err },
+	"overcommit":      func(r *request, _ string) error { r.overcommit = true; return nil },
 	"mem":             func(r *request, v string) (err error) { r.memory, err = parseMemory(v); return err },
 	"mem-per-cpu":     func(r *request, v string) (err error) { r.cpuMemory, err = parseMemory(v); return err },
+	"mem-per-gpu":     func(r *request, v string) (err error) { r.gpuMemory, err = parseMemory(v); return err },
 	"gpus":            func(r *request, v string) (err error) { r.gpus, err = parseGPUs(v); return err },
 	"gpus-per-node":   func(r *request, v string) (err error) { r.gpus, err = parseGPUs(v); return err },
 	"gpus-per-task":   func(r *request, v string) (err error) { r.taskGPUs, err = parseGPUs(v); return err },
 	"time":            func(r *request, v string) (err error) { r.timeout, err = parseTime(v); return err },
 	"output":          func(r *request, v string) error { r.stdout = v; return nil },
 	"error":           func(r *request, v string) error { r.stderr = v; return nil },
+	"nodelist":        func(r *request, v string) (err error) { r.listed, err = parseHosts(v); return err },
+	"nodefile":        func(r *request, v string) (err error) { r.listed, err = readHosts(v); return err },
+	"exclude":         func(r *request, v string) (err error) { r.excluded, err = parseHosts(v); return err },
+	"constraint":      func(r *request, v string) error { r.constraint = v; return nil },
+	"test-only":       func(r *request, _ string) error { r.testOnly = true; return nil },
 	"gres":            (*request).setResources,
 	"dependency":      (*request).setDependencies,
 	"export":          (*request).setExports,
@@ -54,18 +92,17 @@ var options = map[string]func(r *request, value string) error{
 	"signal":          never("the only signal is SIGTERM at the time limit; see --grace"),
 	"no-requeue":      never("the script runs again if its node is lost"),
 	"exclusive":       never("the script reserves only the CPUs that it names with --cpus-per-task"),
-	"cpus-per-gpu":    never("use --cpus-per-task"),
-	"mem-per-gpu":     never("use --mem"),
-	"ntasks-per-gpu":  never("use --ntasks"),
+	"container":       never("the script runs without a container"),
+	"export-file":     never("use --export"),
 	"gpus-per-socket": never("use --gpus"),
 	"tres-per-task":   never("use --cpus-per-task and --gpus-per-task"),
 }
 
 // harmless lists the options that only concern a cluster's accounts, queues, mail or hardware.
-var harmless = strings.Fields(`A B C F k L M m O p Q q S s v W w x account acctg-freq batch bb bbf cluster-constraint clusters
-	comment constraint contiguous core-spec cores-per-socket cpu-freq deadline delay-boot distribution exclude extra extra-node-info
+var harmless = strings.Fields(`account acctg-freq batch bb bbf cluster-constraint clusters
+	comment contiguous core-spec cores-per-socket cpu-freq deadline delay-boot distribution extra extra-node-info
 	get-user-env gid gpu-bind gpu-freq gres-flags hint ignore-pbs kill-on-invalid-dep licenses mail-type mail-user mcs-label
-	mem-bind mincpus network nice no-kill nodefile nodelist ntasks-per-core ntasks-per-socket overcommit oversubscribe parsable
+	mem-bind network nice no-kill ntasks-per-core ntasks-per-socket oversubscribe parsable
 	partition power prefer priority profile propagate qos quiet reboot requeue reservation segment sockets-per-node spread-job
 	switches thread-spec threads-per-core time-min tmp tres-bind uid use-min-nodes verbose wait wait-all-nodes wckey`)
 
@@ -74,6 +111,11 @@ func isHarmless(name string) bool {
 	return slices.ContainsFunc(harmless, func(known string) bool { return known == name || len(name) > 2 && strings.HasPrefix(known, name) })
 }
 
+// unsupported is the error of a valid option without which the script can still run.
+type unsupported string
+
+func (u unsupported) Error() string { return string(u) }
+
 // unless returns the handler of an option of which only the matching values can be honored.
 func unless(pattern, why string) func(*request, string) error {
 	honored := regexp.MustCompile(pattern)
@@ -81,12 +123,12 @@ func unless(pattern, why string) func(*request, string) error {
 		if honored.MatchString(value) {
 			return nil
 		}
-		return errors.New(why)
+		return unsupported(why)
 	}
 }
 
 func never(why string) func(*request, string) error {
-	return func(*request, string) error { return errors.New(why) }
+	return func(*request, string) error { return unsupported(why) }
 }
 
 func parseCount(text string) (int, error) {
@@ -122,9 +164,10 @@ func parseGPUs(text string) (int, error) {
 
 var timeLimit = regexp.MustCompile(`^(?:(\d{1,4})-)?(\d{1,6})(?::(\d{1,6}))?(?::(\d{1,6}))?$`)
 
-// parseTime parses M, M:S, H:M:S, D-H, D-H:M and D-H:M:S. It returns 0 for no limit.
+// parseTime parses M, M:S, H:M:S, D-H, D-H:M and D-H:M:S, and rounds up to whole minutes. It returns 0
+// for no limit.
 func parseTime(text string) (limit time.Duration, err error) {
-	if strings.EqualFold(text, "UNLIMITED") || strings.EqualFold(text, "INFINITE") {
+	if strings.EqualFold(text, "UNLIMITED") || strings.EqualFold(text, "INFINITE") || text == "-1" {
 		return 0, nil
 	}
 	m := timeLimit.FindStringSubmatch(text)
@@ -139,7 +182,7 @@ func parseTime(text string) (limit time.Duration, err error) {
 		n, _ := strconv.Atoi(m[i+1]) // an absent part is 0
 		limit += time.Duration(n) * unit
 	}
-	return limit, nil
+	return (limit + time.Minute - 1).Truncate(time.Minute), nil
 }
 
 // setResources handles a list of gpu[:TYPE][:COUNT].
@@ -147,8 +190,11 @@ func (r *request) setResources(list string) (err error) {
 	r.gpus = 0
 	for item := range strings.SplitSeq(list, ",") {
 		name, rest, _ := strings.Cut(strings.TrimPrefix(item, "gres/"), ":")
+		if strings.EqualFold(name, "none") {
+			continue
+		}
 		if name != "gpu" {
-			err = fmt.Errorf("only GPUs are known; for %s, use --resource", name)
+			err = unsupported("only GPUs are known; for " + name + ", use --resource")
 		} else if n, noCount := parseGPUs(rest); noCount == nil {
 			r.gpus += n
 		} else {
@@ -162,7 +208,11 @@ var slurmID = regexp.MustCompile(`^\d+(_\d+)?$`)
 
 // setDependencies handles a list of TYPE:JOB[:JOB...], in which a job has the name or the ID that it has here.
 func (r *request) setDependencies(list string) (err error) {
-	if r.after = nil; strings.Contains(list, "?") {
+	r.after = nil
+	if list == "" {
+		return nil
+	}
+	if strings.Contains(list, "?") {
 		return errors.New("a job cannot wait for just one of several others, so this one waits for none")
 	}
 	for item := range strings.SplitSeq(list, ",") {
@@ -177,7 +227,7 @@ func (r *request) setDependencies(list string) (err error) {
 		}
 		for job := range strings.SplitSeq(jobs, ":") {
 			if slurmID.MatchString(job) || strings.HasPrefix(job, "$") {
-				err = fmt.Errorf("%s is not a job of this mesh, so nothing waits for it; give a job's name, or use --after", job)
+				err = fmt.Errorf("%s is not a job of this mesh; give the name or the ID of one", job)
 			} else {
 				r.after = append(r.after, job)
 			}
@@ -186,12 +236,26 @@ func (r *request) setDependencies(list string) (err error) {
 	return err
 }
 
-// setExports handles a list of variables. Even with ALL, only those that it names are sent.
+// checkAfterOK fails unless a list of dependencies has only the type afterok.
+func checkAfterOK(list string) error {
+	for item := range strings.FieldsFuncSeq(list, func(c rune) bool { return c == ',' }) {
+		if !strings.HasPrefix(item, "afterok:") || strings.Contains(item, "?") {
+			return errors.New("only afterok:JOB[:JOB...] is supported, which waits until all those jobs have succeeded")
+		}
+	}
+	return nil
+}
+
+// setExports handles a list of ALL, NONE, NAME and NAME=VALUE.
 func (r *request) setExports(list string) error {
-	r.exported = nil
+	r.export = jobenv.Export{Scope: jobenv.None}
 	for item := range strings.SplitSeq(list, ",") {
-		if upper := strings.ToUpper(item); upper != "ALL" && upper != "NONE" && upper != "NIL" {
-			r.exported = append(r.exported, item)
+		switch strings.ToUpper(item) {
+		case "ALL":
+			r.export.Scope = jobenv.All
+		case "NONE", "NIL", "":
+		default:
+			r.export.Items = append(r.export.Items, item)
 		}
 	}
 	return nil

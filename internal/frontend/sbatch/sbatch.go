@@ -7,13 +7,13 @@ package sbatch
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/internal/frontend/shelltext"
@@ -24,20 +24,20 @@ import (
 // maxScript is how much of a script is read.
 const maxScript = 1 << 20
 
-// Node is what a node offers to one task.
-type Node struct {
-	Slots, GPUs int
-	Memory      int64
-}
-
 // Translation describes what Translate has done.
 type Translation struct {
-	After []string // the names or IDs of the jobs that the script depends on
-	Notes []string
+	// IsSlurm means that the script has directives, or that the command line has options of sbatch.
+	IsSlurm  bool
+	Script   string        // the start of the script's text, or the command
+	Export   jobenv.Export // for jobenv.Inherit
+	TestOnly bool          // the job must not be submitted
+	After    []string      // the names or IDs of the jobs that the script depends on
+	Notes    []string
 	// Problems describes each part of the script that will not work as it does under Slurm.
 	Problems []string
 
-	shims string // a temporary directory
+	echoed map[string]string // the options that only appear in variables
+	shims  string            // a temporary directory
 }
 
 // Close removes the temporary files, which script.Build reads.
@@ -51,29 +51,44 @@ func (t *Translation) problemf(format string, args ...any) {
 	t.Problems = append(t.Problems, fmt.Sprintf(format, args...))
 }
 
-// Translate changes the options of a job as its script asks, except for those that are set already. It does
-// nothing unless the script has directives or uses Slurm's variables. It calls nodes for those that run
-// commands, and asks for no more than one of them has. The caller must close the result.
-func Translate(o *script.Options, nodes func() ([]Node, error)) (*Translation, error) {
-	t := &Translation{}
-	if info, err := os.Stat(o.Words[0]); o.IsCommand || err != nil || !info.Mode().IsRegular() {
-		return t, nil // script.Build reports a bad script
-	}
-	head, err := disk.ReadHead(o.Words[0], maxScript)
+func (t *Translation) notef(format string, args ...any) {
+	t.Notes = append(t.Notes, fmt.Sprintf(format, args...))
+}
+
+// Translate changes the options of a job as its script and the given options of sbatch ask, except for those
+// that are set already. It does nothing unless there are such options or directives, or the script uses
+// Slurm's variables. It calls nodes for the members, and asks for no more than one of them has. The caller
+// must close the result.
+func Translate(o *script.Options, given []Option, nodes func() ([]Node, error)) (*Translation, error) {
+	text, err := readText(o)
 	if err != nil {
 		return nil, err
 	}
-	text := string(head)
-	directives, late := parse(text)
-	if len(directives)+len(late) == 0 && !strings.Contains(text, "SLURM_") || strings.ContainsRune(text, 0) {
+	t := &Translation{Script: text}
+	var directives []directive
+	var late []string
+	if !o.IsCommand {
+		directives, late = parse(text)
+	}
+	t.IsSlurm = len(directives)+len(given) > 0
+	usesSlurm := len(late) > 0 || !o.IsCommand && strings.Contains(text, "SLURM_")
+	if t.IsSlurm {
+		directives = append(directives, overrides(given)...)
+	} else if !usesSlurm {
 		return t, nil
 	}
-	r := t.read(directives)
+	r, err := t.read(directives)
+	if err != nil {
+		return nil, err
+	}
 	for _, line := range late {
 		t.problemf("%s follows a command, so it is ignored, as it is by Slurm", line)
 	}
 	known, err := nodes()
 	if err != nil {
+		return nil, err
+	}
+	if err := t.place(r, &o.Spec.Require, known); err != nil {
 		return nil, err
 	}
 	t.reserve(r, o, known)
@@ -83,77 +98,108 @@ func Translate(o *script.Options, nodes func() ([]Node, error)) (*Translation, e
 	o.Spec.Name = cmp.Or(o.Spec.Name, r.name)
 	o.Timeout = cmp.Or(o.Timeout, r.timeout)
 	t.After = r.after
-	t.export(r, o)
+	t.Export = r.export
+	t.TestOnly = r.testOnly
 	j := newJob(r, o)
-	if len(directives) > 0 {
-		t.checkText(text, j, o.Spec.Env)
+	j.env = append(j.env, t.optionVariables(r, o)...)
+	if t.IsSlurm {
+		t.checkText(text, j)
 		t.shareDirectory(o)
 		t.nameLogs(r, j)
 	}
 	return t, t.install(j, o)
 }
 
-// read applies directives in order, so that a later one overrides an earlier one.
-func (t *Translation) read(directives []directive) *request {
-	r, ignored := &request{}, []string(nil)
+// readText returns a job's command, or the start of its script. It returns "" for a binary.
+func readText(o *script.Options) (string, error) {
+	if o.IsCommand {
+		return strings.Join(o.Words, " "), nil
+	}
+	if info, err := os.Stat(o.Words[0]); err != nil || !info.Mode().IsRegular() {
+		return "", nil // script.Build reports a bad script
+	}
+	head, err := disk.ReadHead(o.Words[0], maxScript)
+	if err != nil || slices.Contains(head, 0) {
+		return "", err
+	}
+	return string(head), nil
+}
+
+// read applies options in order, so that a later one overrides an earlier one.
+func (t *Translation) read(directives []directive) (*request, error) {
+	r := &request{}
+	t.echoed = map[string]string{}
+	var ignored []string
 	for _, d := range directives {
-		if set := options[d.name]; set == nil && isHarmless(d.name) {
+		t.echoed[d.name] = d.value
+		switch {
+		case options[d.name] != nil:
+			if err := t.apply(r, d); err != nil {
+				return nil, fmt.Errorf("%s: %w", d, err)
+			}
+		case isHarmless(d.name):
 			ignored = append(ignored, d.text)
-		} else if set == nil {
-			t.problemf("%s %s is ignored, because it is unknown; check its spelling", marker, d.text)
-		} else if err := set(r, d.value); err != nil {
-			t.problemf("%s %s cannot be honored: %v", marker, d.text, err)
+		default:
+			t.problemf("%s is ignored, because it is unknown; check its spelling", d)
 		}
 	}
 	if len(ignored) > 0 {
-		t.Notes = append(t.Notes, "ignoring the directives "+strings.Join(ignored, ", "))
+		t.notef("ignoring the directives %s", strings.Join(ignored, ", "))
 	}
-	r.tasks = cmp.Or(r.tasks, r.tasksPerNode)
-	return r
+	r.tasks = cmp.Or(r.tasks, r.tasksPerNode, r.gpuTasks*r.gpus)
+	return r, nil
 }
 
-// reserve sets the resources of a task. Scripts often ask for more than a small mesh has, and still run.
-func (t *Translation) reserve(r *request, o *script.Options, nodes []Node) {
-	need := &o.Spec.Require
-	want := Node{Slots: max(1, r.tasks) * max(1, r.cpus), GPUs: cmp.Or(r.gpus, r.taskGPUs*max(1, r.tasks))}
-	want.Memory = cmp.Or(r.memory, r.cpuMemory*int64(min(cmp.Or(need.Cores, want.Slots), protocol.MaxCores)))
-	got := want
-	if len(nodes) > 0 {
-		covered := func(n Node) Node {
-			return Node{min(n.Slots, want.Slots), min(n.GPUs, want.GPUs), min(n.Memory, want.Memory)}
-		}
-		got = covered(slices.MaxFunc(nodes, func(x, y Node) int {
-			a, b := covered(x), covered(y)
-			return cmp.Or(cmp.Compare(a.GPUs, b.GPUs), cmp.Compare(a.Memory, b.Memory), cmp.Compare(a.Slots, b.Slots))
-		}))
-	}
-	const reduced = "the script asks for %v %s, but gets %v, because no node that suits it has more"
-	if need.Cores == 0 && want.Slots > 1 {
-		if need.Cores = got.Slots; got.Slots < want.Slots {
-			t.problemf(reduced, want.Slots, "CPUs", got.Slots)
+// apply applies one option. It fails if the job must not run without it: on the command line, that is any
+// malformed option and any dependency. In a script, it is only an array, whose tasks would all be missing.
+func (t *Translation) apply(r *request, d directive) error {
+	if d.source == fromCommandLine && d.name == "dependency" {
+		if err := checkAfterOK(d.value); err != nil {
+			return err
 		}
 	}
-	if need.MilliGPUs == 0 && need.GPUMemory == 0 {
-		if need.MilliGPUs = got.GPUs * protocol.WholeGPU; got.GPUs < want.GPUs {
-			t.problemf(reduced, want.GPUs, "of the GPUs", got.GPUs)
-		}
+	if d.source != fromScript && slices.Contains([]string{"mem", "mem-per-cpu", "mem-per-gpu"}, d.name) {
+		r.memory, r.cpuMemory, r.gpuMemory = 0, 0, 0 // they exclude each other
 	}
-	if o.Spec.Memory == 0 && need.Memory == 0 {
-		if o.Spec.Memory = got.Memory; got.Memory < want.Memory {
-			t.problemf(reduced, quantity.FormatBytes(want.Memory), "of memory", quantity.FormatBytes(got.Memory))
-		}
+	err := options[d.name](r, d.value)
+	if err == nil {
+		return nil
 	}
+	_, isValid := errors.AsType[unsupported](err)
+	if d.name == "array" || d.source == fromCommandLine && !isValid {
+		return err
+	}
+	t.problemf("%s cannot be honored: %v", d, err)
+	return nil
 }
 
-// export adds the variables of --export.
-func (t *Translation) export(r *request, o *script.Options) {
-	for _, item := range r.exported {
-		env, err := jobenv.Parse([]string{item}, os.LookupEnv)
-		if err != nil {
-			t.problemf("%s --export=%s cannot be honored: %v", marker, item, err)
+// echoedAs maps options to the variables that have their values.
+var echoedAs = map[string]string{
+	"account": "SLURM_JOB_ACCOUNT", "partition": "SLURM_JOB_PARTITION", "qos": "SLURM_JOB_QOS", "dependency": "SLURM_JOB_DEPENDENCY",
+	"reservation": "SLURM_JOB_RESERVATION", "cpus-per-gpu": "SLURM_CPUS_PER_GPU", "ntasks-per-gpu": "SLURM_NTASKS_PER_GPU",
+	"ntasks-per-core": "SLURM_NTASKS_PER_CORE", "ntasks-per-socket": "SLURM_NTASKS_PER_SOCKET", "threads-per-core": "SLURM_THREADS_PER_CORE",
+}
+
+// optionVariables returns the variables that describe the submission and its options.
+func (t *Translation) optionVariables(r *request, o *script.Options) []string {
+	host, _ := os.Hostname() // it is only informative
+	env := []string{"SLURM_SUBMIT_HOST=" + host, "SLURM_CLUSTER_NAME=meshnode"}
+	for _, option := range slices.Sorted(maps.Keys(echoedAs)) {
+		if value := t.echoed[option]; value != "" {
+			env = append(env, echoedAs[option]+"="+strings.ToValidUTF8(value, "?"))
 		}
-		o.Spec.Env = withDefaults(o.Spec.Env, env...)
 	}
+	gpus := o.Spec.Require.MilliGPUs / protocol.WholeGPU
+	if t.echoed["gpus-per-node"] != "" {
+		env = append(env, fmt.Sprint("SLURM_GPUS_PER_NODE=", gpus))
+	}
+	if r.taskGPUs > 0 {
+		env = append(env, fmt.Sprint("SLURM_GPUS_PER_TASK=", min(gpus, r.taskGPUs)))
+	}
+	// srun counts the CPUs that the script asked for, even if it got fewer. Steps that Slurm would run
+	// at once may depend on each other.
+	cpus := max(r.slots(), o.Spec.Require.Cores, r.tasks*max(1, r.cpus))
+	return append(env, fmt.Sprint("SLURM_MESHNODE_CPUS=", cpus), fmt.Sprint("SLURM_MESHNODE_TASK_CPUS=", max(1, r.cpus)))
 }
 
 // withDefaults adds those NAME=VALUE pairs to env whose names it lacks.
@@ -170,11 +216,8 @@ func has(env []string, name string) bool {
 	return slices.ContainsFunc(env, func(pair string) bool { return strings.HasPrefix(pair, name+"=") })
 }
 
-// provided matches the variables that a task or its shell has anyway.
-var provided = regexp.MustCompile(`^(PATH|HOME|PWD|OLDPWD|USER|LANG|SHELL|SHLVL|TMPDIR|HOSTNAME|_|(SLURM|MESHNODE|CUDA|OMP)_.*)$`)
-
-// checkText looks for commands and variables that a cluster has and a node may lack.
-func (t *Translation) checkText(text string, j *job, env []string) {
+// checkText looks for commands that a cluster has and a node may lack.
+func (t *Translation) checkText(text string, j *job) {
 	code := shelltext.Parse(text)
 	if slices.ContainsFunc(code.Commands(), loadsModules) {
 		t.problemf("the script loads environment modules, which works only on nodes that have them; for Python, use --python-env")
@@ -184,13 +227,6 @@ func (t *Translation) checkText(text string, j *job, env []string) {
 	}
 	if code.Mentions("srun") && j.tasks > 1 {
 		t.problemf("srun starts up to %d independent processes, which cannot form an MPI job; use mpirun for that", j.tasks)
-	}
-	for _, name := range code.Inherited() {
-		_, isSet := os.LookupEnv(name)
-		taskHasIt := provided.MatchString(name) || has(env, name)
-		if isSet && !taskHasIt {
-			t.problemf("the script uses $%[1]s, but your environment is not sent; add --env %[1]s", name)
-		}
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/script"
 )
 
@@ -29,13 +30,22 @@ func TestDirectives(t *testing.T) {
 		{line: `-d singleton`, problem: "singleton"},
 		{line: `--nodes=1-4 --chdir=.`},
 		{line: `--aray=1-3`, problem: "is ignored, because it is unknown"},
-		{line: `--mem-per-gpu=1G`, problem: "use --mem"},
+		{line: `--mem-per-gpu=1G --test`, want: request{gpuMemory: 1 << 30, testOnly: true}},
+		{line: `-w n[08-10,3]x,b -x a`, want: request{listed: []string{"b", "n08x", "n09x", "n10x", "n3x"}, excluded: []string{"a"}}},
+		{line: `-w n[1-999999999]`, problem: "not a list of hosts"},
+		{line: `--export=ALL,A=1`, want: request{export: jobenv.Export{Scope: jobenv.All, Items: []string{"A=1"}}}},
+		{line: `--export=A`, want: request{export: jobenv.Export{Scope: jobenv.None, Items: []string{"A"}}}},
+		{line: `--export=none`, want: request{export: jobenv.Export{Scope: jobenv.None}}},
 		{line: `-N 2`, problem: "-N 2 cannot be honored"},
 		{line: `--cpus-per-task=$N`, problem: "not a number"},
 	} {
 		var got Translation
 		directives, _ := parse("#!/bin/sh\n\n##SBATCH -t 1\n#SBATCH " + c.line + "\n")
-		r, problems := got.read(directives), strings.Join(got.Problems, "\n")
+		r, err := got.read(directives)
+		if err != nil {
+			t.Fatal(err)
+		}
+		problems := strings.Join(got.Problems, "\n")
 		if !reflect.DeepEqual(*r, c.want) || !strings.Contains(problems, c.problem) || (problems == "") != (c.problem == "") {
 			t.Errorf("%s: got %+v and %q, want %+v and %q", c.line, *r, problems, c.want, c.problem)
 		}
@@ -45,8 +55,8 @@ func TestDirectives(t *testing.T) {
 func TestTimeFormats(t *testing.T) {
 	const day = 24 * time.Hour
 	for text, want := range map[string]time.Duration{
-		"90": 90 * time.Minute, "5:30": 330 * time.Second, "48:00:00": 2 * day, "1-12": 36 * time.Hour,
-		"1-0:30": day + 30*time.Minute, "2-00:00:07": 2*day + 7*time.Second, "0": 0, "unlimited": 0,
+		"90": 90 * time.Minute, "5:30": 6 * time.Minute, "48:00:00": 2 * day, "1-12": 36 * time.Hour,
+		"1-0:30": day + 30*time.Minute, "2-00:00:07": 2*day + time.Minute, "0": 0, "unlimited": 0,
 	} {
 		if got, err := parseTime(text); got != want || err != nil {
 			t.Errorf("%s: got %s and %v, want %s", text, got, err, want)
@@ -65,13 +75,21 @@ func TestFileNames(t *testing.T) {
 	}
 }
 
-func translate(t *testing.T, text string, o *script.Options) *Translation {
+func members() ([]Node, error) {
+	return []Node{
+		{Name: "big", Slots: 64, Memory: 1 << 40},
+		{Name: "gpu1", Labels: []string{"fast"}, Slots: 8, GPUs: 2, Memory: 1 << 34},
+		{Name: "laptop"},
+	}, nil
+}
+
+func translate(t *testing.T, text string, o *script.Options, given ...Option) *Translation {
 	t.Helper()
 	if err := os.WriteFile("job.sh", []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	o.Words = []string{"job.sh"}
-	got, err := Translate(o, func() ([]Node, error) { return []Node{{64, 0, 1 << 40}, {8, 2, 1 << 34}}, nil })
+	got, err := Translate(o, given, members)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,13 +120,12 @@ func TestRequestIsReducedToOneNode(t *testing.T) {
 func TestOnlyVisibleFilesOutsideTheHomeAreSent(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
-	t.Setenv("PROJECT", "x")
 	if err := os.WriteFile(".env", nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	const text = "#SBATCH -J x\necho $PROJECT $HOME\n"
+	const text = "#SBATCH -J x\necho $HOME\n"
 	o := &script.Options{}
-	if got := translate(t, text, o); len(o.Files) != 2 || o.Files[0] != "job.sh" || len(got.Problems) != 1 || !strings.Contains(got.Problems[0], "--env PROJECT") {
+	if got := translate(t, text, o); len(o.Files) != 2 || o.Files[0] != "job.sh" || len(got.Problems) > 0 {
 		t.Errorf("it sends %q, with the problems %q", o.Files, got.Problems)
 	}
 	t.Setenv("HOME", dir)

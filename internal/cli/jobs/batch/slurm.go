@@ -1,12 +1,17 @@
 package batch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
+	"sync"
 
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/frontend/sbatch"
@@ -14,20 +19,54 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// translate applies the #SBATCH directives of a submission's script, and reports what differs from Slurm.
-// The caller must close the result.
+// SlurmOptions holds the options of sbatch on the command line of meshnode submit.
+type SlurmOptions struct {
+	Sbatch   []sbatch.Option // those that could be directives, in order
+	Wrap     string          // shell code that replaces the script
+	Parsable bool            // standard output has only the job's ID, even with Wait
+}
+
+// wrap turns the code of --wrap into a temporary script, which the returned function removes.
+func wrap(s *Submission) (remove func(), err error) {
+	if s.Wrap == "" {
+		return func() {}, nil
+	}
+	dir, err := os.MkdirTemp("", "meshnode-wrap-")
+	if err != nil {
+		return nil, err
+	}
+	remove = func() { os.RemoveAll(dir) }
+	s.Words = []string{dir + "/./.meshnode-wrap"}
+	s.IsCommand = false
+	s.Sbatch = slices.Insert(s.Sbatch, 0, sbatch.Option{Name: "job-name", Value: "wrap"})
+	if err := os.WriteFile(s.Words[0], []byte("#!/bin/sh\n"+s.Wrap+"\n"), 0o700); err != nil {
+		remove()
+		return nil, err
+	}
+	return remove, nil
+}
+
+// translate applies the options of sbatch that a submission and its script have, and reports what differs
+// from Slurm. The caller must close the result.
 func translate(ctx context.Context, c *localapi.Client, s *Submission, stderr io.Writer) (*sbatch.Translation, error) {
-	t, err := sbatch.Translate(&s.Options, func() (nodes []sbatch.Node, err error) {
-		peers, _, err := c.AllPeers(ctx)
+	var peers []api.Peer
+	listNodes := sync.OnceValues(func() (nodes []sbatch.Node, err error) {
+		peers, _, err = c.AllPeers(ctx)
 		for _, p := range peers {
-			if slices.Contains(p.Kinds, protocol.Exec) && p.Slots > 0 && p.Memory > 0 {
-				nodes = append(nodes, sbatch.Node{Slots: p.Slots, GPUs: len(p.GPUs), Memory: p.Memory})
-			}
+			nodes = append(nodes, nodeOf(p))
 		}
 		return nodes, err
 	})
+	t, err := sbatch.Translate(&s.Options, s.Sbatch, listNodes)
 	if err != nil {
 		return nil, err
+	}
+	if t.IsSlurm {
+		if _, err := listNodes(); err != nil {
+			t.Close()
+			return nil, err
+		}
+		passVariables(s, t, peers)
 	}
 	for _, text := range t.Notes {
 		fmt.Fprintln(stderr, "meshnode: "+render.Printable(text))
@@ -39,8 +78,33 @@ func translate(ctx context.Context, c *localapi.Client, s *Submission, stderr io
 		t.Close()
 		return nil, clierr.WithHint(errors.New("the script would not run as it does under Slurm"), "change it, or submit it without --strict")
 	}
-	if len(s.After) == 0 {
-		s.After = t.After
+	isDependency := func(o sbatch.Option) bool { return o.Name == "dependency" }
+	if len(s.After) == 0 || slices.ContainsFunc(s.Sbatch, isDependency) { // --after overrides only a directive
+		s.After = slices.Concat(s.After, t.After)
 	}
 	return t, nil
+}
+
+func nodeOf(p api.Peer) sbatch.Node {
+	n := sbatch.Node{ID: p.ID.String(), Name: p.Name, Labels: slices.Concat(p.Labels, p.Platform, p.Capabilities)}
+	if slices.Contains(p.Kinds, protocol.Exec) && p.Memory > 0 {
+		n.Slots = p.Slots
+		n.GPUs = len(p.GPUs)
+		n.Memory = p.Memory
+	}
+	return n
+}
+
+// describeTest prints what a job with --test-only would have reserved.
+func describeTest(s *Submission, stderr io.Writer) error {
+	if !s.IsCommand {
+		if err := pathcheck.IsFile(s.Words[0]); err != nil {
+			return err
+		}
+	}
+	need := s.Spec.Require
+	fmt.Fprintf(stderr, "meshnode: nothing was submitted, because of --test-only; the job would have %s, each with %s and %s\n",
+		render.Count(max(1, len(s.Array.Indexes)), "task"), render.Count(cmp.Or(need.Cores, 1), "CPU"),
+		render.Count(need.MilliGPUs/protocol.WholeGPU, "GPU"))
+	return nil
 }

@@ -27,6 +27,7 @@ import (
 // Submission holds the options of meshnode submit.
 type Submission struct {
 	script.Options
+	SlurmOptions
 	After     []string // IDs or names of jobs
 	PythonEnv string   // see pythonenv.Prepare
 	Wait      bool
@@ -37,6 +38,11 @@ type Submission struct {
 // Submit submits a script and prints its job's ID. With Wait, it follows the job instead, and
 // returns an error with the script's exit status if that is not 0.
 func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submission, stdout io.Writer, stderr *os.File) error {
+	removeWrap, err := wrap(&s)
+	if err != nil {
+		return err
+	}
+	defer removeWrap()
 	slurm, err := translate(ctx, c, &s, stderr)
 	if err != nil {
 		return err
@@ -45,10 +51,16 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submiss
 	if s.Spec.After, err = resolveAfter(ctx, c, s.After); err != nil {
 		return err
 	}
+	if slurm.TestOnly {
+		return describeTest(&s, stderr)
+	}
 	id, job, err := send(ctx, home, c, s, stderr)
 	switch {
 	case err != nil:
 		return err
+	case s.Wait && s.Parsable:
+		fmt.Fprintln(stdout, id)
+		return wait(ctx, c, id, job, s, stderr, stderr)
 	case s.Wait:
 		fmt.Fprintf(stderr, "meshnode: submitted job %s\n", id)
 		return wait(ctx, c, id, job, s, stdout, stderr)

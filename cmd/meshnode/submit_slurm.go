@@ -1,0 +1,64 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/meshnode/meshnode/internal/cli/jobs/batch"
+	"github.com/meshnode/meshnode/internal/frontend/sbatch"
+)
+
+// noValue is the value of an option of sbatch that was given without one. No argument can contain it.
+const noValue = "\x00"
+
+// sbatchFlags adds the options of sbatch to those of submit, and hides them from its help. Where both
+// have the same long name, it keeps submit's meaning.
+func sbatchFlags(cmd *cobra.Command, s *batch.Submission) {
+	f := cmd.Flags()
+	own := map[string]bool{}
+	f.VisitAll(func(flag *pflag.Flag) { own[flag.Name] = true })
+	f.StringVar(&s.Wrap, "wrap", "", "run this shell code as a Slurm script")
+	f.BoolVar(&s.Parsable, "parsable", false, "print only the job's ID on standard output")
+	f.BoolVarP(&s.Wait, "sbatch-wait", "W", false, "same as --wait")
+	for _, option := range sbatch.Flags() {
+		name := option.Name
+		if f.Lookup(name) != nil {
+			if option.Short == "" || f.ShorthandLookup(option.Short) != nil {
+				continue
+			}
+			name = "sbatch-" + name // a short flag needs a long name
+		}
+		f.FuncP(name, option.Short, "as for sbatch", func(value string) error {
+			if long := option.Short + value; option.Short != "" && own[long] { // such as -wait
+				return fmt.Errorf("did you mean --%s?", long)
+			}
+			if value == noValue {
+				value = ""
+			}
+			s.Sbatch = append(s.Sbatch, sbatch.Option{Name: option.Name, Value: value})
+			return nil
+		})
+		if option.Optional {
+			f.Lookup(name).NoOptDefVal = noValue
+		}
+	}
+	f.VisitAll(func(flag *pflag.Flag) {
+		if !own[flag.Name] {
+			flag.Hidden = true
+		}
+	})
+
+	checkScript := cmd.Args
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		switch {
+		case s.Wrap == "":
+			return checkScript(cmd, args)
+		case len(args) > 0:
+			return errors.New("--wrap replaces the script and its arguments; quote the whole command")
+		}
+		return nil
+	}
+}

@@ -1,0 +1,51 @@
+//go:build unix
+
+package sbatch
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+)
+
+// TestStepsWaitForCPUs runs steps in a job with two CPUs. A step that holds one ends when the script
+// creates the file "go".
+func TestStepsWaitForCPUs(t *testing.T) {
+	srun, err := filepath.Abs("shims/srun")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const prelude = `srun() { sh "$SRUN" "$@"; }
+		await() { until [ -s "$1" ]; do sleep 0.02; done; }
+		hold='echo $$ >"$0"; until [ -e go ]; do sleep 0.02; done'
+	`
+	for name, code := range map[string]string{
+		"the third waits": `srun -n1 sh -c "$hold" a & srun -n1 sh -c "$hold" b & await a; await b
+			srun -n1 test -e go 2>waiting & third=$!
+			await waiting; touch go; wait $third`,
+		"a wide step waits": `srun -n1 sh -c "$hold" a & await a
+			srun -n1 -c 2 test -e go 2>waiting & wide=$!
+			await waiting; touch go; wait $wide`,
+		"overlap":     `srun -n1 -c2 sh -c "$hold" a & await a; srun -n1 --overlap touch go; wait`,
+		"killed step": `srun -n1 -c2 sh -c "$hold" a & await a; kill -9 $(cat a); srun -n1 true`,
+		"nested step": `srun -n1 -c2 sh "$SRUN" true`,
+		"step IDs":    `srun true; [ "$(srun -n1 --time 5 --ntasks-per-node 2 printenv SLURM_STEP_ID)" = 1 ]`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			cmd := exec.CommandContext(ctx, "sh", "-c", prelude+code)
+			cmd.Dir = t.TempDir()
+			cmd.WaitDelay = time.Second
+			cmd.Env = append(os.Environ(), "SRUN="+srun, "SLURM_NTASKS=2", "SLURM_MESHNODE_CPUS=2", "SLURM_MESHNODE_TASK_CPUS=1",
+				"SLURM_MESHNODE_STEPS="+filepath.Join(cmd.Dir, "steps"))
+			if out, err := cmd.CombinedOutput(); err != nil {
+				t.Errorf("%v: %s", err, out)
+			}
+		})
+	}
+}
