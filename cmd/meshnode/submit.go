@@ -84,7 +84,7 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	f.Var(flagvalue.Size(&o.Output), "output-limit", "kill a task that prints more than this (default: no limit)")
 	f.IntVar(&spec.Policy.Priority, "priority", 0, "scripts with a higher priority start first; from -100 to 100")
 	f.Var(flagvalue.Duration(&spec.Expire), "expire", "fail the job if it is unfinished after this time; its result is kept 7 days longer (default 359d)")
-	f.BoolVar(&o.Strict, "strict", false, "refuse a Slurm script that would not run as it does under sbatch, and send it your variables")
+	f.BoolVar(&o.Strict, "strict", false, "refuse a Slurm script that would not run as it does under sbatch")
 	jsonFlag(cmd, &o.JSON)
 }
 

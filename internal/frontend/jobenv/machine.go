@@ -2,6 +2,7 @@ package jobenv
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -31,5 +32,6 @@ var (
 
 // describesMachine reports whether a variable travels only if the user passes it by name.
 func describesMachine(name string) bool {
-	return provided.MatchString(name) || session.MatchString(name) || software.MatchString(name) || devices.MatchString(name)
+	matches := func(names *regexp.Regexp) bool { return names.MatchString(name) }
+	return slices.ContainsFunc([]*regexp.Regexp{provided, session, software, devices}, matches)
 }
