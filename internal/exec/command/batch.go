@@ -123,6 +123,7 @@ func (h *handler) runBatchCommand(t *task, e *shellcmd.Command, in *bufio.Reader
 	if root == t.Dir && !t.Stopped() {
 		h.noteEffects(t, e, returned, &end)
 	}
+	h.notePlaces(t, &end)
 	redactNames(&end, t.Redact)
 	if end.Failed() {
 		r.FailedCommands = 1

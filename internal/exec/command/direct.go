@@ -19,7 +19,7 @@ import (
 // process fails to start, the caller must run the shell, which either knows what to do or reports
 // the error.
 func directCommand(t *task, what *shell) *exec.Cmd {
-	if what.name != "" || t.Sandbox != nil || hasLauncher(t) {
+	if what.name != "" || t.Sandbox != nil || hasLauncher(t) || len(t.layout.Places) > 0 {
 		return nil
 	}
 	args := splitWords(what.text)

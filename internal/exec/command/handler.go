@@ -27,6 +27,10 @@ type task struct {
 	*subprocess.Task
 	spec
 	*Setup // that of the Single or the Batch
+
+	// These describe the paths of the current command.
+	layout    sandbox.Layout
+	placement sandbox.Placement
 }
 
 func (t *task) isScript() bool { return t.Script != nil }
@@ -40,6 +44,7 @@ type handler struct {
 
 	mu       sync.Mutex   // guards the fields below against Shutdown
 	root     string       // the running command's directory, or the one kept for the next
+	staging  string       // see sandbox.Layout.Staging; "" if the command has no places
 	group    int          // its process group
 	box      *sandbox.Box // its sandbox, if it has one
 	helper   sandbox.Helper
@@ -75,6 +80,7 @@ func (h *handler) Shutdown() {
 	h.mu.Lock() // never unlocked, so that nothing else can start
 	killAll(h.group)
 	h.closeBox()
+	h.removeStaging()
 	if h.root != "" {
 		_ = workspace.RemoveAll(h.root) // the pool tries again when it closes
 	}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/exec/redact"
@@ -44,7 +45,9 @@ func (h *handler) noteEffects(t *task, e *shellcmd.Command, returned map[string]
 		created, all := workspace.Created(home, limit)
 		complete = complete && all
 		for _, name := range created {
-			left = append(left, leftover{filepath.Join(home, name), "~/" + name})
+			if local := filepath.Join(home, name); !slices.Contains(t.placement.Placed, local) { // otherwise it is a mount point
+				left = append(left, leftover{local, "~/" + name})
+			}
 		}
 	}
 	end.Left = shownNames(left)

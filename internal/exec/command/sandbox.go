@@ -23,7 +23,7 @@ const hintWindow = 16 << 10
 // hold h.mu.
 func (h *handler) openBox(t *task) (_ *sandbox.Box, err error) {
 	if h.box == nil {
-		if h.box, err = h.helper.Open(t.Sandbox, h.root); err != nil {
+		if h.box, err = h.helper.Open(t.Sandbox, h.root, t.layout); err != nil {
 			h.box = nil
 			removeSiblings(h.root)
 			return nil, fmt.Errorf("preparing the sandbox: %w", err)
@@ -39,6 +39,15 @@ func (h *handler) closeBox() {
 		h.box.Close()
 		h.box = nil
 		removeSiblings(h.root)
+	}
+}
+
+// removeStaging removes what the places of a command without a sandbox have needed. Their mounts are in another
+// namespace, so this never reaches the machine's files. The caller must hold h.mu.
+func (h *handler) removeStaging() {
+	if h.staging != "" {
+		_ = workspace.RemoveAll(h.staging) // the pool tries again when it closes
+		h.staging = ""
 	}
 }
 
@@ -64,10 +73,12 @@ func (t *task) ownDir() string {
 }
 
 // launch starts a command, in a sandbox if its task has one. The caller must hold h.mu.
-func (h *handler) launch(c *process) error {
+func (h *handler) launch(c *process) (err error) {
 	t := c.t
 	if t.Sandbox == nil {
-		return c.cmd.Start()
+		h.staging = t.layout.Staging
+		c.cmd, t.placement, err = sandbox.StartPlaced(c.cmd, &t.layout)
+		return err
 	}
 	box, err := h.openBox(t)
 	if err != nil {
@@ -82,6 +93,7 @@ func (h *handler) launch(c *process) error {
 	c.cmd.Env = append(c.cmd.Env, subprocess.DirVar+"="+t.Dir)
 	c.denials = &denials{box: box, to: c.outputs[1], printed: stream.NewHeadTail(hintWindow)}
 	c.outputs[1] = io.MultiWriter(c.denials.printed, c.outputs[1])
+	t.placement = box.Placement()
 	return box.Start(c.cmd)
 }
 

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
@@ -40,7 +41,7 @@ func (d *taskDir) fill(t *task, e *shellcmd.Command, in io.Reader) error {
 			return err
 		}
 	}
-	return nil
+	return d.addMountPoints(e)
 }
 
 // list returns the files that a command shares with the others of its job.
@@ -87,6 +88,7 @@ func (h *handler) openTaskDir(t *task, e *shellcmd.Command, in io.Reader) error 
 	if err != nil {
 		return err
 	}
+	t.layout, t.placement = t.layoutOf(e), sandbox.Placement{}
 	return h.dir.fill(t, e, in)
 }
 
@@ -96,6 +98,7 @@ func (h *handler) releaseTaskDir(t *task, clean bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.closeBox()
+	h.removeStaging()
 	shortCommands := t.Batch != nil && t.Sandbox == nil
 	if clean && (t.FilesKey != "" || shortCommands) {
 		h.dir.Reset()
@@ -116,8 +119,8 @@ func workDir(e *shellcmd.Command, root string) string {
 
 // Rebuild creates the directory root as a worker does before it runs the command e with the given
 // setup and variables. It reads the contents of the command's files from in, and returns the command's
-// working directory and environment.
-func Rebuild(setup Setup, vars []string, e *shellcmd.Command, in io.Reader, root string) (dir string, env []string, err error) {
+// working directory, environment and layout.
+func Rebuild(setup Setup, vars []string, e *shellcmd.Command, in io.Reader, root string) (dir string, env []string, l sandbox.Layout, err error) {
 	t := &task{Task: &subprocess.Task{Settings: subprocess.Settings{Dir: root, Env: vars}}, Setup: &setup}
 	var d taskDir
 	if err = d.Open(root, ""); err == nil {
@@ -129,5 +132,10 @@ func Rebuild(setup Setup, vars []string, e *shellcmd.Command, in io.Reader, root
 	if err == nil {
 		err = d.Seal()
 	}
-	return workDir(e, root), batchEnv(t, e), err
+	if err == nil {
+		t.Dir, err = sandbox.Resolve(root) // the sources of places must have no links
+	}
+	layout := t.layoutOf(e)
+	t.Dir = root
+	return workDir(e, root), batchEnv(t, e), layout, err
 }

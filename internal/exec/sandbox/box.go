@@ -14,7 +14,9 @@ import (
 
 // Box is the sandbox of one command.
 type Box struct {
-	policy *Policy
+	policy    *Policy
+	layout    Layout
+	placement Placement
 	// The command's directories are in parent. With namespaces, scratch and shm appear as scratchPaths and
 	// shmPath.
 	parent, workDir, home, tmp, scratch, shm string
@@ -28,7 +30,7 @@ type Box struct {
 
 // Open prepares a sandbox for a command that runs in dir, which must be the only entry of its parent.
 // Once the command's processes have exited, the caller must call Close and remove the other entries.
-func (h *Helper) Open(p *Policy, dir string) (_ *Box, err error) {
+func (h *Helper) Open(p *Policy, dir string, l Layout) (_ *Box, err error) {
 	// The thread that starts the command is in the command's Landlock domain, and shares its memory
 	// with the rest of this process. This keeps the command from reading or writing that memory.
 	if err := unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0); err != nil {
@@ -39,7 +41,7 @@ func (h *Helper) Open(p *Policy, dir string) (_ *Box, err error) {
 	}
 	parent := filepath.Dir(dir)
 	b := &Box{
-		policy: p, closed: make(chan struct{}), parent: parent, workDir: dir, home: HomeDir(dir),
+		policy: p, layout: l, closed: make(chan struct{}), parent: parent, workDir: dir, home: HomeDir(dir),
 		tmp: filepath.Join(parent, "tmp"), scratch: filepath.Join(parent, "scratch"), shm: filepath.Join(parent, "shm"),
 	}
 	defer func() {
@@ -55,22 +57,14 @@ func (h *Helper) Open(p *Policy, dir string) (_ *Box, err error) {
 	if err := h.update(p, filepath.Join(filepath.Dir(parent), "mounts"), b.home); err != nil {
 		return nil, err
 	}
-	var readable, listable []string
+	var readable, listable, placed []string
 	if p.Layers.Namespaces {
-		if b.view, err = h.newView(b); err != nil {
+		if placed, err = h.buildView(b); err != nil {
 			return nil, fmt.Errorf("building the root directory: %w", err)
 		}
 		readable = []string{b.view.dir}
-		for _, path := range append([]string{parent, shmPath}, scratchPaths...) {
-			if path == parent || !withinAny(path, slices.Concat(p.Read, p.Write)) {
-				id, err := mountID(b.view.root, "."+path)
-				if err != nil {
-					return nil, err
-				}
-				b.ownMounts = append(b.ownMounts, id)
-			}
-		}
 	} else {
+		b.placement = l.refuseAll("the node's sandbox has no namespaces (meshnode doctor there says how to allow them)")
 		for _, root := range p.Read {
 			parts := h.partsOf(p, root)
 			if readable = append(readable, parts...); !slices.Contains(parts, root) {
@@ -79,7 +73,7 @@ func (h *Helper) Open(p *Policy, dir string) (_ *Box, err error) {
 		}
 	}
 	if p.Layers.Landlock > 0 {
-		b.rules, err = newRuleset(p, readable, listable, slices.Concat(p.Write, b.own()))
+		b.rules, err = newRuleset(p, readable, listable, slices.Concat(p.Write, b.own(), placed))
 	}
 	return b, err
 }
@@ -117,6 +111,7 @@ func (b *Box) Start(cmd *exec.Cmd) error {
 	if err := b.view.coverProc(false); err != nil {
 		return err
 	}
+	cmd.Dir, cmd.Env = b.layout.adjust(&b.placement, cmd.Dir, cmd.Env)
 	started := make(chan error, 1)
 	onOwnThread(func() {
 		var listener *os.File
@@ -156,7 +151,7 @@ func (b *Box) inView(f func() error) error {
 
 // Hints returns lines that explain how the sandbox may have made the command fail, or "".
 func (b *Box) Hints(stderr string) string {
-	hint := b.policy.pathHint(stderr, b.own())
+	hint := b.policy.pathHint(stderr, append(b.own(), b.placement.Placed...))
 	switch {
 	case b.supervisor != nil && b.supervisor.noServer.Load():
 		return hint + serverHint

@@ -17,11 +17,16 @@ func Probe() (Layers, error) { return Layers{}, errPlatform }
 // Isolate does nothing on this platform.
 func (*Policy) Isolate(*syscall.SysProcAttr) {}
 
+// StartPlaced starts cmd without its places, which need Linux.
+func StartPlaced(cmd *exec.Cmd, l *Layout) (*exec.Cmd, Placement, error) {
+	return cmd, l.refuseAll("that needs Linux on amd64 or arm64"), cmd.Start()
+}
+
 // Helper opens no Box on this platform.
 type Helper struct{}
 
 // Open fails with ErrUnsupported on this platform.
-func (*Helper) Open(*Policy, string) (*Box, error) { return nil, errPlatform }
+func (*Helper) Open(*Policy, string, Layout) (*Box, error) { return nil, errPlatform }
 
 // Box cannot be opened on this platform.
 type Box struct{ policy *Policy }
@@ -31,4 +36,5 @@ func (*Box) Start(*exec.Cmd) error        { return errPlatform }
 func (*Box) Do(func() error) error        { return errPlatform }
 func (b *Box) Hints(stderr string) string { return b.policy.pathHint(stderr, nil) }
 func (*Box) UsedNode() bool               { return false }
+func (*Box) Placement() Placement         { return Placement{} }
 func (*Box) Close()                       {}

@@ -20,6 +20,9 @@
 // The helper must be a subreaper whose only descendants are the processes of one Box. It serves only
 // policies of one [Policy.Domain], because its namespaces outlast a command.
 //
+// A [Layout] shows a command's own files at further paths, such as those of its submitter. That needs
+// namespaces. [StartPlaced] does the same for a command that is not confined.
+//
 // Concurrency: a Survey is safe for concurrent use, and a Policy is read-only once it is in use. A
 // Helper and its Box belong to one goroutine.
 package sandbox

@@ -24,10 +24,15 @@ func (p *Policy) Isolate(attr *syscall.SysProcAttr) {
 	if p.ownNetwork() {
 		attr.Cloneflags |= unix.CLONE_NEWNET
 	}
-	attr.UidMappings = []syscall.SysProcIDMap{{ContainerID: os.Geteuid(), HostID: os.Geteuid(), Size: 1}}
-	attr.GidMappings = []syscall.SysProcIDMap{{ContainerID: os.Getegid(), HostID: os.Getegid(), Size: 1}}
+	mapOwnIDs(attr)
 	// These apply only in the new namespaces. They also keep commands from changing the helper's priority.
 	attr.AmbientCaps = []uintptr{unix.CAP_SYS_ADMIN, unix.CAP_SYS_CHROOT, unix.CAP_NET_ADMIN}
+}
+
+// mapOwnIDs lets a process keep its user and group in a new user namespace.
+func mapOwnIDs(attr *syscall.SysProcAttr) {
+	attr.UidMappings = []syscall.SysProcIDMap{{ContainerID: os.Geteuid(), HostID: os.Geteuid(), Size: 1}}
+	attr.GidMappings = []syscall.SysProcIDMap{{ContainerID: os.Getegid(), HostID: os.Getegid(), Size: 1}}
 }
 
 // setUpNamespaces completes the namespaces that Isolate has asked for.

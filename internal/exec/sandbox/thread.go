@@ -54,9 +54,17 @@ func restrictThread(v *view, rules *ruleset) error {
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return fmt.Errorf("setting no_new_privs: %w", err)
 	}
+	if err := dropCapabilities(); err != nil {
+		return err
+	}
+	return rules.enforce()
+}
+
+// dropCapabilities drops all capabilities of the calling thread, including those that programs would inherit.
+func dropCapabilities() error {
 	var none [2]unix.CapUserData
 	if err := unix.Capset(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &none[0]); err != nil {
 		return fmt.Errorf("dropping capabilities: %w", err)
 	}
-	return rules.enforce()
+	return nil
 }

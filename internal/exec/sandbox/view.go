@@ -205,6 +205,7 @@ func (v *view) enter() error {
 func (v *view) close() {
 	if v != nil {
 		_ = unix.Close(v.root)
-		_ = unix.Unmount(v.dir, unix.MNT_DETACH) // otherwise the next view covers it
+		for unix.Unmount(v.dir, unix.MNT_DETACH) == nil { // a shadow may cover it
+		}
 	}
 }

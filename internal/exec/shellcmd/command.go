@@ -65,6 +65,8 @@ type Command struct {
 	// Patterns means that Returns may hold patterns, and that the caller accepts links. Workers of
 	// earlier releases report a pattern as missing.
 	Patterns bool `cbor:"34,keyasint,omitempty"`
+	// Places gives the command the submitter's paths. Workers without protocol.LabelPlaces ignore it.
+	Places []Place `cbor:"37,keyasint,omitempty"`
 
 	// Workers of earlier releases ignore the rest, so only scripts may set them; see
 	// protocol.Policy.Script.
@@ -190,7 +192,7 @@ func (e *Command) Check() error {
 			return fmt.Errorf("invalid name %q for a returned file", name)
 		}
 	}
-	return errors.Join(e.checkSlots(), e.checkScript())
+	return errors.Join(e.checkSlots(), e.checkScript(), e.checkPlaces())
 }
 
 // Nested reports whether the command runs in a subdirectory of the task's directory.

@@ -19,6 +19,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/exec/command"
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
@@ -63,7 +64,7 @@ func Shell(ctx context.Context, c *localapi.Client, job protocol.CID, o ShellOpt
 	if err != nil {
 		return err
 	}
-	e, cmd, err := rebuild(ctx, c, job, t, temp, root)
+	e, cmd, layout, err := rebuild(ctx, c, job, t, temp, root)
 	if err != nil {
 		return errors.Join(fmt.Errorf("rebuilding task %s: %w", t.Task, err), workspace.RemoveAll(root))
 	}
@@ -74,43 +75,48 @@ func Shell(ctx context.Context, c *localapi.Client, job protocol.CID, o ShellOpt
 	}
 	// The shell looks the program up in the task's directory and PATH.
 	cmd.Args = append(append(cmd.Args, "-c", `exec "$@"`, "sh"), args...)
-	return runAttached(cmd)
+	return runAttached(cmd, &layout, stderr)
 }
 
-// rebuild fills root, and returns the task's command and a shell without arguments that has the
-// task's working directory and environment. Temp receives files that are not part of the directory.
-func rebuild(ctx context.Context, c *localapi.Client, job protocol.CID, t api.CommandTask, temp, root string) (*shellcmd.Command, *exec.Cmd, error) {
+// rebuild fills root, and returns the task's command, a shell without arguments that has the task's working
+// directory and environment, and its places. Temp receives files that are not part of the directory.
+func rebuild(ctx context.Context, c *localapi.Client, job protocol.CID, t api.CommandTask, temp, root string) (
+	e *shellcmd.Command, cmd *exec.Cmd, layout sandbox.Layout, err error,
+) {
 	setup := command.Setup{Slots: t.Cores}
 	if t.Script {
 		setup.Script = &command.Script{Saved: temp}
 	}
 	for i, f := range t.Files {
 		if !shellcmd.Inside(f.Name) {
-			return nil, nil, fmt.Errorf("invalid file name %q", f.Name)
+			return nil, nil, layout, fmt.Errorf("invalid file name %q", f.Name)
 		}
 		local := filepath.Join(temp, fmt.Sprint("file-", i))
 		if err := result.WriteFile(local, func(w io.Writer) error { return c.Cat(ctx, f.CID, w) }); err != nil {
-			return nil, nil, fmt.Errorf("%s: %w", f.Name, err)
+			return nil, nil, layout, fmt.Errorf("%s: %w", f.Name, err)
 		}
 		setup.Files.Shipped = append(setup.Files.Shipped, subprocess.File{Name: f.Name, Path: local, Exec: f.Exec})
 	}
 	if t.FileSet.Defined() {
 		setup.Files.Set = filepath.Join(temp, "set")
 		if err := fetchSet(ctx, c, t.FileSet, setup.Files.Set); err != nil {
-			return nil, nil, err
+			return nil, nil, layout, err
 		}
 	}
 	in, stop := result.Pipe(func(w io.Writer) error { return route.TaskInput.Call(ctx, c, route.Task{Job: job, Name: t.Task}, w) })
 	defer stop()
-	e, err := shellcmd.Read(in)
-	if err != nil {
-		return nil, nil, err
+	if e, err = shellcmd.Read(in); err != nil {
+		return nil, nil, layout, err
 	}
 	e = e.WithSlot(1) // it is the only command here
-	cmd := exec.Command("sh")
-	if cmd.Dir, cmd.Env, err = command.Rebuild(setup, task.WithHome(t.Env), e, in, root); err != nil {
-		return nil, nil, err
+	cmd = exec.Command("sh")
+	if cmd.Dir, cmd.Env, layout, err = command.Rebuild(setup, task.WithHome(t.Env), e, in, root); err != nil {
+		return nil, nil, layout, err
 	}
+	if layout.Staging, err = sandbox.Resolve(temp); err != nil {
+		return nil, nil, layout, err
+	}
+	layout.Staging = filepath.Join(layout.Staging, "places")
 	cmd.Env = append(cmd.Env, commandVar+"="+e.Command, "TERM="+os.Getenv("TERM"))
 	if e.Input > 0 {
 		stdin := filepath.Join(root, ".meshnode-stdin")
@@ -120,7 +126,7 @@ func rebuild(ctx context.Context, c *localapi.Client, job protocol.CID, t api.Co
 			return err
 		})
 	}
-	return e, cmd, err
+	return e, cmd, layout, err
 }
 
 // fetchSet writes a file set to a new workspace.Source in dir.
@@ -153,13 +159,17 @@ func introduce(stderr io.Writer, t api.CommandTask, e *shellcmd.Command, dir str
 }
 
 // runAttached runs a process on this one's standard streams.
-func runAttached(cmd *exec.Cmd) error {
+func runAttached(cmd *exec.Cmd, layout *sandbox.Layout, stderr io.Writer) error {
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer signal.Stop(signals)
-	if err := cmd.Start(); err != nil {
+	cmd, placement, err := sandbox.StartPlaced(cmd, layout)
+	if err != nil {
 		return err
+	}
+	for _, r := range placement.Refused {
+		fmt.Fprintln(stderr, render.Printable("meshnode: warning: "+r.Path+" is this machine's, and not the task's copy, because "+r.Reason))
 	}
 	exited := make(chan error, 1)
 	go func() { exited <- cmd.Wait() }()

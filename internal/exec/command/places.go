@@ -1,0 +1,153 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+)
+
+// stagingSuffix names a command's sandbox.Layout.Staging after its directory.
+const stagingSuffix = ".places"
+
+// layoutOf returns where a command's files appear besides its directory.
+func (t *task) layoutOf(e *shellcmd.Command) (l sandbox.Layout) {
+	if len(e.Places) == 0 {
+		return l
+	}
+	l.Staging, l.Home = t.Dir+stagingSuffix, t.home()
+	l.Needed = []string{t.Dir, l.Staging}
+	if nodeDir, set := LookupEnv(t.Env, "MESHNODE_DIR"); set {
+		l.Needed = append(l.Needed, nodeDir)
+	}
+	seen := map[string]bool{}
+	for _, p := range e.Places {
+		place := sandbox.Place{Path: p.Path, Own: p.Own}
+		rest, inHome := strings.CutPrefix(p.Path, shellcmd.HomePrefix)
+		if inHome && l.Home == "" {
+			continue
+		} else if inHome {
+			place.Path = filepath.Join(l.Home, rest)
+		}
+		if p.Name != "" {
+			_, inWorkDir := shellcmd.Below(p.Name, e.WorkDir())
+			place.Source = filepath.Join(t.Dir, p.Name)
+			place.Relative = !inWorkDir && !seen[p.Name]
+		}
+		if p.Name == e.WorkDir() && !inHome {
+			l.Env = []string{"PWD=" + p.Path} // a shell ignores it unless it leads to the working directory
+			if !seen[p.Name] {
+				l.Dir = p.Path
+			}
+		}
+		seen[p.Name] = true
+		l.Places = append(l.Places, place)
+	}
+	return l
+}
+
+// home returns the home directory of a task's commands, or "" if they have none but their directory.
+func (t *task) home() string {
+	home, set := LookupEnv(t.Env, "HOME")
+	switch {
+	case !set && t.Sandbox != nil:
+		return sandbox.HomeDir(t.Dir)
+	case !filepath.IsAbs(home):
+		return ""
+	}
+	return filepath.Clean(home)
+}
+
+// addMountPoints adds the directories that a command's places need as inputs, so that they do not count as its
+// changes: the places that hold no files yet, and the mount points of places inside others.
+func (d *taskDir) addMountPoints(e *shellcmd.Command) error {
+	var names []string
+	for _, p := range e.Places {
+		if p.Name != "" {
+			names = append(names, p.Name)
+			continue
+		}
+		for _, outer := range e.Places {
+			if rest, inside := shellcmd.Below(p.Path, outer.Path); inside && outer.Name != "" {
+				names = append(names, path.Join(outer.Name, rest))
+			}
+		}
+	}
+	for _, name := range names {
+		if !d.isFree(name) {
+			continue
+		}
+		if err := d.Add(shellcmd.File{Name: name, Folder: true}, nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// isFree reports whether an entry is missing, and can be added without replacing a file or a link.
+func (d *taskDir) isFree(name string) bool {
+	local := d.Path()
+	for part := range strings.SplitSeq(name, "/") {
+		local = filepath.Join(local, part)
+		if info, err := os.Lstat(local); err != nil || !info.IsDir() {
+			return errors.Is(err, fs.ErrNotExist)
+		}
+	}
+	return false
+}
+
+// notePlaces adds to a command's outcome how its paths differed from the submitter's.
+func (h *handler) notePlaces(t *task, end *shellcmd.Outcome) {
+	if len(t.layout.Places) == 0 {
+		return
+	}
+	warnings := describeRefusals(&t.layout, &t.placement)
+	if end.Failed() && len(t.placement.Covered) > 0 {
+		warnings = append(warnings, "the job's files covered the node's own "+listPaths(t.placement.Covered)+", which is not the submitter's")
+	}
+	var strays []string
+	if len(t.placement.Scaffolds) > 0 {
+		_ = h.asCommand(t, func() error { // the command has run in this sandbox, so it can be entered
+			strays = t.placement.Strays()
+			return nil
+		})
+	}
+	if len(strays) > 0 {
+		warnings = append(warnings, "the command created "+listPaths(strays)+" outside the paths that were sent, which is lost; "+
+			"to keep it, name it with --return and add --project")
+	}
+	for _, text := range warnings {
+		end.Warnings = append(end.Warnings, strings.ToValidUTF8(text, "?"))
+	}
+}
+
+// describeRefusals returns a line for each reason for which places are missing.
+func describeRefusals(l *sandbox.Layout, p *sandbox.Placement) (lines []string) {
+	var reasons []string
+	paths := map[string][]string{}
+	for _, r := range p.Refused {
+		if paths[r.Reason] == nil {
+			reasons = append(reasons, r.Reason)
+		}
+		if !slices.Contains(paths[r.Reason], r.Path) {
+			paths[r.Reason] = append(paths[r.Reason], r.Path)
+		}
+	}
+	for _, reason := range reasons[:min(len(reasons), maxEffects)] {
+		lines = append(lines, fmt.Sprintf("the job's files could not appear at %s, because %s", listPaths(paths[reason]), reason))
+	}
+	if len(lines) > 0 && l.Dir != "" && !p.Entered {
+		lines = append(lines, "the command ran in a temporary directory instead of "+l.Dir)
+	}
+	return lines
+}
+
+func listPaths(paths []string) string { return quantity.JoinUpTo(paths, ", ", maxEffects) }

@@ -1,0 +1,275 @@
+//go:build linux && (amd64 || arm64)
+
+package sandbox
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+var (
+	// vitalDirs hold what programs need to start. No place covers any part of them, except below shmPath.
+	vitalDirs = []string{
+		"/bin", "/sbin", "/lib", "/lib32", "/lib64", "/usr/bin", "/usr/sbin", "/usr/lib", "/usr/lib64", "/usr/libexec",
+		"/etc", "/proc", "/sys", "/dev", "/nix/store",
+	}
+	// commonDirs may hold places, but no place covers all of one.
+	commonDirs = []string{"/usr/local", "/usr/share", "/opt", "/run", "/tmp", "/var/tmp", shmPath}
+)
+
+// refusal is the reason why one place is left out. After any other error, the whole tree is unusable.
+type refusal string
+
+func (r refusal) Error() string { return string(r) }
+
+func refusef(format string, args ...any) error { return refusal(fmt.Sprintf(format, args...)) }
+
+// grafter adds places to a tree of mounts that will be the root directory of one command.
+//
+// It creates files only in the command's own directories and in the layout's staging directory. It mounts only
+// the command's own files and what the tree already shows, so the command gains no access. Paths are those of the
+// tree unless they are called local.
+type grafter struct {
+	layout *Layout
+	root   string // the local path of the tree
+	// confined means that the tree is a sandbox's, in which only own and shared are writable.
+	confined bool
+	own      []string // the mounts in which mount points may be created
+	shared   []string // what the sandbox lets all tasks write
+	offered  []string // see Place.Own
+
+	sources   map[string]string // the local file of each place that was made, by its path
+	staged    int               // entries of the staging directory
+	readOnly  []string          // the shadows to seal
+	scaffolds []Scaffold
+	result    Placement
+}
+
+// graft makes all places that it can.
+func (g *grafter) graft() (Placement, error) {
+	if err := os.MkdirAll(g.layout.Staging, 0o700); err != nil {
+		return Placement{}, err
+	}
+	g.sources = map[string]string{}
+	places := slices.Clone(g.layout.Places)
+	slices.SortStableFunc(places, func(a, b Place) int { return cmp.Compare(a.Path, b.Path) }) // parents first
+	for _, p := range places {
+		err := g.place(p)
+		if reason, refused := errors.AsType[refusal](err); refused {
+			g.result.Refused = append(g.result.Refused, Refusal{p.Path, string(reason)})
+		} else if err != nil {
+			return Placement{}, fmt.Errorf("mounting %s: %w", p.Path, err)
+		}
+	}
+	for _, p := range places {
+		g.confirm(p.Path)
+	}
+	g.result.Entered = g.layout.canEnter(&g.result)
+	return g.result, g.finishScaffolds()
+}
+
+func (g *grafter) local(path string) string { return filepath.Join(g.root, path) }
+
+// place makes one place.
+func (g *grafter) place(p Place) error {
+	existing, target, err := g.resolve(p.Path)
+	if err != nil {
+		return err
+	}
+	exists := existing == target
+	if exists && p.Own.IsAt(g.local(target)) {
+		return nil
+	}
+	if exists && p.Source != "" && isSameFile(p.Source, g.local(target)) { // the place of a parent shows it
+		g.sources[p.Path] = p.Source
+		return nil
+	}
+	if err := g.mayCover(p, target); err != nil {
+		return err
+	}
+	if p.Source == "" {
+		if p.Source, err = g.stage(); err != nil {
+			return err
+		}
+	}
+	tree, isDir, err := g.tree(p)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(tree)
+	if !exists {
+		err = g.makeMountPoint(existing, target, isDir)
+	} else if info, failed := os.Lstat(g.local(target)); failed != nil || info.IsDir() != isDir {
+		err = refusal("the node has another kind of file there")
+	}
+	if err != nil {
+		return err
+	}
+	if exists && p.Own != nil {
+		g.result.Covered = append(g.result.Covered, p.Path)
+	}
+	g.sources[p.Path] = p.Source
+	if !p.ReadOnly {
+		g.own = append(g.own, target)
+	}
+	return attach(tree, g.local(target))
+}
+
+// confirm records a place as made. Through a link of the node, a later place may have covered it.
+func (g *grafter) confirm(path string) {
+	source, made := g.sources[path]
+	if !made || slices.Contains(g.result.Placed, path) {
+		return
+	}
+	if _, target, err := g.resolve(path); err == nil && isSameFile(source, g.local(target)) {
+		g.result.Placed = append(g.result.Placed, path)
+	} else {
+		g.result.Refused = append(g.result.Refused, Refusal{path, "another of the job's paths leads to the same place on the node"})
+	}
+}
+
+// resolve follows the links in a path as the command would. It returns the result, and the longest part of that
+// which exists.
+func (g *grafter) resolve(path string) (existing, target string, err error) {
+	existing, links := "/", 0
+	for todo := strings.Split(path, "/"); len(todo) > 0; {
+		next := filepath.Join(existing, todo[0])
+		switch link, err := os.Readlink(g.local(next)); {
+		case errors.Is(err, unix.EINVAL): // it is not a link
+			existing, todo = next, todo[1:]
+		case errors.Is(err, unix.ENOENT) && !slices.Contains(todo, ".."):
+			return existing, filepath.Join(existing, filepath.Join(todo...)), nil
+		case err != nil:
+			return "", "", refusef("the node cannot look up %s (%v)", next, errors.Unwrap(err))
+		case links == maxLinks:
+			return "", "", refusef("the node cannot look up %s (%v)", next, unix.ELOOP)
+		default:
+			if links++; filepath.IsAbs(link) {
+				existing = "/"
+			}
+			todo = append(strings.Split(link, "/"), todo[1:]...)
+		}
+	}
+	return existing, existing, nil
+}
+
+// mayCover refuses a place that would hide what the command needs.
+func (g *grafter) mayCover(p Place, target string) error {
+	whole := append(slices.Clip(commonDirs), g.layout.Home)
+	inOwnHome := g.confined && g.layout.Home != "" && within(target, g.layout.Home)
+	if !inOwnHome && !within(target, shmPath) {
+		if dir, found := g.find(vitalDirs, func(dir string) bool { return within(target, dir) }); found {
+			return refusef("it is part of the node's %s", dir)
+		}
+	}
+	hides := func(dir string) bool { return within(dir, target) }
+	if dir, found := g.find(slices.Concat(vitalDirs, whole), hides); found {
+		return refusef("it would hide the node's %s", dir)
+	}
+	overlaps := func(dir string) bool { return hides(dir) || within(target, dir) && !inOwnHome }
+	if _, found := g.find(g.layout.Needed, overlaps); found {
+		return refusal("it would hide the node's own directory")
+	}
+	if p.Own == nil {
+		return nil
+	}
+	if dir, found := g.find(g.offered, func(dir string) bool { return dir != target && hides(dir) }); found {
+		return refusef("it would hide the node's %s", dir)
+	}
+	return nil
+}
+
+// find returns the first of some paths that exists and matches, before or after its links are followed.
+func (g *grafter) find(paths []string, match func(string) bool) (string, bool) {
+	for _, path := range paths {
+		if !filepath.IsAbs(path) {
+			continue
+		}
+		existing, target, err := g.resolve(path)
+		if err == nil && existing == target && (match(target) || match(filepath.Clean(path))) {
+			return path, true
+		}
+	}
+	return "", false
+}
+
+// stage returns the local path of a new directory.
+func (g *grafter) stage() (string, error) {
+	g.staged++
+	dir := filepath.Join(g.layout.Staging, strconv.Itoa(g.staged))
+	return dir, os.Mkdir(dir, 0o700)
+}
+
+// tree returns a detached mount of a place's source.
+func (g *grafter) tree(p Place) (tree int, isDir bool, err error) {
+	source, kind, err := openGranted(p.Source)
+	if err != nil {
+		return -1, false, err
+	}
+	if source >= 0 {
+		defer unix.Close(source)
+	}
+	if kind != unix.S_IFDIR && kind != unix.S_IFREG {
+		return -1, false, refusal("the job has no file or directory for it")
+	}
+	if tree, err = cloneTree(source, ""); err != nil {
+		return -1, false, err
+	}
+	attributes := unix.MountAttr{Propagation: unix.MS_PRIVATE}
+	if g.confined {
+		attributes.Attr_set |= unix.MOUNT_ATTR_NOSUID
+	}
+	if p.ReadOnly {
+		attributes.Attr_set |= unix.MOUNT_ATTR_RDONLY
+	}
+	if err := unix.MountSetattr(tree, "", unix.AT_RECURSIVE|unix.AT_EMPTY_PATH, &attributes); err != nil {
+		_ = unix.Close(tree)
+		return -1, false, os.NewSyscallError("mount_setattr", err)
+	}
+	return tree, kind == unix.S_IFDIR, nil
+}
+
+// cloneTree returns detached copies of the mounts at and below an entry of dir, or dir itself if name is "".
+func cloneTree(dir int, name string) (int, error) {
+	const flags = unix.OPEN_TREE_CLONE | unix.OPEN_TREE_CLOEXEC | unix.AT_RECURSIVE | unix.AT_EMPTY_PATH |
+		unix.AT_SYMLINK_NOFOLLOW | unix.AT_NO_AUTOMOUNT
+	tree, err := unix.OpenTree(dir, name, flags)
+	return tree, os.NewSyscallError("open_tree", err)
+}
+
+// attach mounts a detached tree at a local path without links.
+func attach(tree int, local string) error {
+	point, err := openExactly(unix.AT_FDCWD, local)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(point)
+	return os.NewSyscallError("move_mount", unix.MoveMount(tree, "", point, "", unix.MOVE_MOUNT_F_EMPTY_PATH|unix.MOVE_MOUNT_T_EMPTY_PATH))
+}
+
+// bind mounts an entry of dir, and the mounts below it, at a local path without links.
+func bind(dir int, name, local string) error {
+	tree, err := cloneTree(dir, name)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(tree)
+	return attach(tree, local)
+}
+
+func isSameFile(a, b string) bool {
+	first, err := os.Lstat(a)
+	if err != nil {
+		return false
+	}
+	second, err := os.Lstat(b)
+	return err == nil && os.SameFile(first, second)
+}

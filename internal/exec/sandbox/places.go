@@ -1,0 +1,98 @@
+package sandbox
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+)
+
+// Place shows one of a command's own files or directories at another path.
+type Place struct {
+	Source   string // a local path without links, or "" for a new empty directory
+	Path     string // absolute and clean
+	ReadOnly bool
+	// Own, if set, means that the command would work without the place. It then covers neither the file
+	// that Own describes nor a directory that the node offers to commands.
+	Own *shellcmd.Origin
+	// Relative means that the command may name the place by a path that leaves Layout.Dir.
+	Relative bool
+}
+
+// Layout lists the places of a command. The zero value has none.
+type Layout struct {
+	Places []Place
+	// Dir is the Path in which the command starts, with the further variables Env. If that place or a relative
+	// one is missing, the command starts in its usual directory, from which all relative paths work.
+	Dir string
+	Env []string
+	// Staging is a new directory on the node's disk, for mount points and for the empty places. The caller
+	// removes it once the command's processes have exited.
+	Staging string
+	// Home is the command's home directory. No place may cover it.
+	Home string
+	// Needed lists what no place may cover, even in part.
+	Needed []string
+}
+
+// Placement is what became of a Layout. A place that is neither placed nor refused is the submitter's own file.
+type Placement struct {
+	Placed  []string // paths
+	Covered []string // those among them with an origin, at which the node has other files
+	Refused []Refusal
+	Entered bool // the command starts in Layout.Dir
+	// Scaffolds are the writable directories that only lead to places.
+	Scaffolds []Scaffold
+}
+
+// Refusal says why a place is missing.
+type Refusal struct{ Path, Reason string }
+
+// Scaffold is a directory that exists only for one command.
+type Scaffold struct {
+	Path    string   // as the command sees it
+	Local   string   // for a confined command, this is valid only in Box.Do
+	Entries []string // sorted names, before the command started
+}
+
+// refuseAll returns the placement of a layout for which no mount was made.
+func (l *Layout) refuseAll(reason string) (p Placement) {
+	for _, place := range l.Places {
+		if !place.Own.IsAt(place.Path) {
+			p.Refused = append(p.Refused, Refusal{place.Path, reason})
+		}
+	}
+	return p
+}
+
+// canEnter reports whether all relative paths of the command work from l.Dir.
+func (l *Layout) canEnter(p *Placement) bool {
+	isMissing := func(place Place) bool { return place.Relative && !slices.Contains(p.Placed, place.Path) }
+	return slices.Contains(p.Placed, l.Dir) && !slices.ContainsFunc(l.Places, isMissing)
+}
+
+// adjust returns the directory and the environment of a command, given those that it has without places.
+func (l *Layout) adjust(p *Placement, dir string, env []string) (string, []string) {
+	if len(p.Placed) > 0 {
+		env = append(slices.Clip(env), shellcmd.PlacesVar+"="+strings.Join(p.Placed, "\n"))
+	}
+	if p.Entered {
+		return l.Dir, slices.Concat(env, l.Env)
+	}
+	return dir, env
+}
+
+// Strays returns the paths of what the command has created in its scaffolds, which vanishes with them.
+func (p *Placement) Strays() (paths []string) {
+	for _, s := range p.Scaffolds {
+		entries, _ := os.ReadDir(s.Local) // the command may have removed it
+		for _, e := range entries {
+			if _, known := slices.BinarySearch(s.Entries, e.Name()); !known {
+				paths = append(paths, filepath.Join(s.Path, e.Name()))
+			}
+		}
+	}
+	return paths
+}

@@ -1,0 +1,171 @@
+//go:build linux && (amd64 || arm64)
+
+package sandbox
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+)
+
+// A place needs a mount point, which must not be created on the machine's disk. If its deepest existing parent
+// is the machine's, a shadow covers that parent: a staged directory in which each of its entries is mounted.
+
+// maxShadowed bounds the entries of a shadow, each of which takes a mount.
+const maxShadowed = 4096
+
+// makeMountPoint creates target and its parents below the directory existing.
+func (g *grafter) makeMountPoint(existing, target string, isDir bool) error {
+	if !g.inMountOf(existing, g.own) {
+		if err := g.shadow(existing); err != nil {
+			return err
+		}
+	}
+	missing, _ := shellcmd.Below(target, existing)
+	path := existing
+	for name := range strings.SplitSeq(missing, "/") {
+		path = filepath.Join(path, name)
+		if err := createEmpty(g.local(path), isDir || path != target); err != nil {
+			return refusef("the node cannot create %s (%v)", path, errors.Unwrap(err))
+		}
+		if path != target {
+			g.addScaffold(path)
+		}
+	}
+	return nil
+}
+
+func createEmpty(local string, isDir bool) error {
+	if isDir {
+		return os.Mkdir(local, 0o755)
+	}
+	return os.NewSyscallError("mknod", unix.Mknod(local, unix.S_IFREG|0o600, 0))
+}
+
+// inMountOf reports whether a directory is in the same mount as one of some others.
+func (g *grafter) inMountOf(dir string, others []string) bool {
+	id, err := mountID(unix.AT_FDCWD, g.local(dir))
+	return err == nil && slices.ContainsFunc(others, func(other string) bool {
+		otherID, err := mountID(unix.AT_FDCWD, g.local(other))
+		return err == nil && otherID == id
+	})
+}
+
+// addScaffold records a new directory in a scaffold or in a sandbox's /tmp. The command's files and home need
+// no record, because what it leaves there is reported anyway.
+func (g *grafter) addScaffold(path string) {
+	parent := filepath.Dir(path)
+	if at := slices.IndexFunc(g.scaffolds, func(s Scaffold) bool { return s.Path == parent }); at >= 0 {
+		g.scaffolds = append(g.scaffolds, Scaffold{Path: path, Local: filepath.Join(g.scaffolds[at].Local, filepath.Base(path))})
+	} else if g.confined && g.inMountOf(parent, append([]string{shmPath}, scratchPaths...)) {
+		g.scaffolds = append(g.scaffolds, Scaffold{Path: path})
+	}
+}
+
+// shadow covers a directory with one that shows the same entries, and that only this command has.
+func (g *grafter) shadow(dir string) error {
+	original, err := openExactly(unix.AT_FDCWD, g.local(dir))
+	if err != nil {
+		return err
+	}
+	defer unix.Close(original)
+	entries, err := g.shadowEntries(dir, original)
+	if err != nil {
+		return err
+	}
+	if g.confined || unix.Access(g.local(dir), unix.W_OK) != nil {
+		g.readOnly = append(g.readOnly, dir)
+	}
+	staged, err := g.stage()
+	if err != nil {
+		return err
+	}
+	var st unix.Stat_t
+	if err := unix.Fstat(original, &st); err != nil {
+		return err
+	}
+	if err := unix.Chmod(staged, st.Mode&0o1777|0o700); err != nil {
+		return err
+	}
+	if err := bind(unix.AT_FDCWD, staged, g.local(dir)); err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if err := mirror(original, e, g.local(filepath.Join(dir, e.Name()))); err != nil {
+			return err
+		}
+	}
+	g.own = append(g.own, dir)
+	g.scaffolds = append(g.scaffolds, Scaffold{Path: dir, Local: staged})
+	return nil
+}
+
+// shadowEntries lists an open directory, or refuses it if a shadow would not work in its place.
+func (g *grafter) shadowEntries(dir string, fd int) ([]fs.DirEntry, error) {
+	var system unix.Statfs_t
+	if unix.Fstatfs(fd, &system) == nil && system.Type == unix.AUTOFS_SUPER_MAGIC {
+		return nil, refusef("the node mounts the entries of %s on demand", dir)
+	}
+	if withinAny(dir, g.shared) {
+		return nil, refusef("it is missing from %s, which the node's tasks share", dir)
+	}
+	entries, err := os.ReadDir(g.local(dir))
+	if err != nil {
+		return nil, refusef("the node cannot list %s (%v)", dir, errors.Unwrap(err))
+	}
+	if len(entries) > maxShadowed {
+		return nil, refusef("the node's %s has more than %d entries", dir, maxShadowed)
+	}
+	return entries, nil
+}
+
+// mirror shows an entry of a covered directory at a local path. It skips one that has just been removed.
+func mirror(dir int, e fs.DirEntry, local string) error {
+	if e.Type() == fs.ModeSymlink {
+		target := make([]byte, unix.PathMax)
+		n, err := unix.Readlinkat(dir, e.Name(), target)
+		if err != nil {
+			return nil
+		}
+		return os.Symlink(string(target[:n]), local)
+	}
+	if err := createEmpty(local, e.IsDir()); err != nil {
+		return err
+	}
+	err := bind(dir, e.Name(), local)
+	if errors.Is(err, unix.ENOENT) {
+		return os.Remove(local)
+	}
+	return err
+}
+
+// finishScaffolds makes each shadow as read-only as what it covers, and records the entries of the scaffolds that
+// stay writable.
+func (g *grafter) finishScaffolds() error {
+	for _, dir := range g.readOnly {
+		if err := unix.MountSetattr(unix.AT_FDCWD, g.local(dir), 0, &unix.MountAttr{Attr_set: unix.MOUNT_ATTR_RDONLY}); err != nil {
+			return os.NewSyscallError("mount_setattr", err)
+		}
+	}
+	for _, s := range g.scaffolds {
+		entries, err := os.ReadDir(g.local(s.Path))
+		if err != nil || unix.Access(g.local(s.Path), unix.W_OK) != nil {
+			continue
+		}
+		for _, e := range entries {
+			s.Entries = append(s.Entries, e.Name())
+		}
+		if g.confined {
+			s.Local = s.Path
+		}
+		g.result.Scaffolds = append(g.result.Scaffolds, s)
+	}
+	return nil
+}

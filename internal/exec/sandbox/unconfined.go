@@ -1,0 +1,177 @@
+//go:build linux && (amd64 || arm64)
+
+package sandbox
+
+import (
+	"cmp"
+	"encoding/gob"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// A command without a sandbox gets its places from a stage: this program, started in a mount namespace of its
+// own. The stage makes the mounts, reports them, and replaces itself with the command. Commands without places
+// therefore never meet a namespace, and their helper needs none.
+
+// stageName is the name under which StartPlaced starts this program.
+const stageName = "meshnode-places"
+
+// statusNotStarted is a shell's status for a program that it cannot execute.
+const statusNotStarted = 126
+
+type stageRequest struct {
+	Layout    Layout
+	Path, Dir string
+	Args, Env []string
+}
+
+type stageReply struct {
+	Placement Placement
+	Failure   string // if set, the stage exits without starting the command
+}
+
+// StartPlaced starts a command that is not confined, with as many of its places as this system allows. It returns
+// the process, which takes the place of cmd. The streams of cmd must be files or nil.
+func StartPlaced(cmd *exec.Cmd, l *Layout) (*exec.Cmd, Placement, error) {
+	needsMount := func(p Place) bool { return !p.Own.IsAt(p.Path) }
+	if cmd.Err != nil || !slices.ContainsFunc(l.Places, needsMount) {
+		return cmd, Placement{}, cmd.Start()
+	}
+	stage, placement, err := startStage(cmd, l)
+	if err != nil {
+		return cmd, l.refuseAll(err.Error()), cmd.Start()
+	}
+	return stage, placement, nil
+}
+
+// startStage starts cmd through a stage. After an error, cmd has not run.
+func startStage(cmd *exec.Cmd, l *Layout) (*exec.Cmd, Placement, error) {
+	if os.Getenv(noNamespacesVar) != "" {
+		return nil, Placement{}, errNoNamespaces(errors.New(noNamespacesVar + " is set"))
+	}
+	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return nil, Placement{}, err
+	}
+	ours, theirs := os.NewFile(uintptr(pair[0]), "stage"), os.NewFile(uintptr(pair[1]), "parent")
+	defer ours.Close()
+	stage := &exec.Cmd{
+		Path: "/proc/self/exe", Args: []string{stageName}, Env: []string{}, SysProcAttr: stageAttributes(cmd.SysProcAttr),
+		Stdin: cmd.Stdin, Stdout: cmd.Stdout, Stderr: cmd.Stderr, ExtraFiles: []*os.File{theirs},
+	}
+	err = stage.Start()
+	theirs.Close()
+	if err != nil {
+		return nil, Placement{}, errNoNamespaces(cmp.Or(errors.Unwrap(err), err))
+	}
+	var reply stageReply
+	err = gob.NewEncoder(ours).Encode(stageRequest{Layout: *l, Path: cmd.Path, Dir: cmd.Dir, Args: cmd.Args, Env: cmd.Environ()})
+	if err == nil {
+		err = gob.NewDecoder(ours).Decode(&reply)
+	}
+	if err == nil && reply.Failure == "" {
+		return stage, reply.Placement, nil
+	}
+	_ = stage.Process.Kill()
+	_ = stage.Wait() // the reply has the reason
+	if err != nil {
+		return nil, Placement{}, fmt.Errorf("the node could not prepare its mounts (%w)", err)
+	}
+	return nil, Placement{}, errors.New(reply.Failure)
+}
+
+func errNoNamespaces(cause error) error {
+	return fmt.Errorf("the node may not use namespaces (%w; %s)", cause, namespaceRemedy(sysctl))
+}
+
+// stageAttributes adds the namespaces of a stage to those of its command. User 0 gets no user namespace, in which
+// it would lose its rights.
+func stageAttributes(of *syscall.SysProcAttr) *syscall.SysProcAttr {
+	attr := *cmp.Or(of, &syscall.SysProcAttr{})
+	attr.Cloneflags |= unix.CLONE_NEWNS
+	if os.Geteuid() != 0 {
+		attr.Cloneflags |= unix.CLONE_NEWUSER
+		mapOwnIDs(&attr)
+		attr.AmbientCaps = []uintptr{unix.CAP_SYS_ADMIN, unix.CAP_SYS_CHROOT}
+	}
+	return &attr
+}
+
+// Like the probe, a stage runs before main. It is then on the thread that has the parent-death signal.
+func init() {
+	if len(os.Args) != 1 || os.Args[0] != stageName {
+		return
+	}
+	const parentFD = 3
+	syscall.CloseOnExec(parentFD)
+	parent := os.NewFile(parentFD, "parent")
+	var r stageRequest
+	var reply stageReply
+	err := gob.NewDecoder(parent).Decode(&r)
+	if err == nil {
+		reply.Placement, err = r.prepare()
+	}
+	if err != nil {
+		reply.Failure = err.Error()
+	}
+	if gob.NewEncoder(parent).Encode(reply) == nil && err == nil {
+		unique := (&exec.Cmd{Env: r.Env}).Environ()
+		fmt.Fprintf(os.Stderr, "meshnode: starting %s: %v\n", r.Path, syscall.Exec(r.Path, r.Args, unique))
+	}
+	syscall.Exit(statusNotStarted)
+}
+
+// prepare gives this process the root directory, the working directory and the rights of the command.
+func (r *stageRequest) prepare() (Placement, error) {
+	// The machine's later mounts appear here, but none of these appears there.
+	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
+		return Placement{}, errNoNamespaces(err)
+	}
+	l := &r.Layout
+	g := &grafter{layout: l, root: filepath.Join(l.Staging, "root")}
+	if err := os.MkdirAll(g.root, 0o700); err != nil {
+		return Placement{}, err
+	}
+	if err := bind(unix.AT_FDCWD, "/", g.root); err != nil {
+		return Placement{}, errNoNamespaces(err)
+	}
+	for _, variable := range r.Env {
+		if path, ok := strings.CutPrefix(variable, "PATH="); ok {
+			g.offered = filepath.SplitList(path)
+		}
+	}
+	placement, err := g.graft()
+	if err != nil {
+		return Placement{}, err
+	}
+	r.Dir, r.Env = l.adjust(&placement, r.Dir, r.Env)
+	if err := changeRoot(g.root); err != nil {
+		return Placement{}, err
+	}
+	if os.Geteuid() != 0 {
+		if err := dropCapabilities(); err != nil {
+			return Placement{}, err
+		}
+	}
+	return placement, os.Chdir(r.Dir)
+}
+
+// changeRoot makes a mount the root directory. It prefers pivot_root, because a process cannot create user
+// namespaces after chroot.
+func changeRoot(dir string) error {
+	if err := os.Chdir(dir); err != nil {
+		return err
+	}
+	if unix.PivotRoot(".", ".") != nil { // the machine runs from its initial RAM disk
+		return os.NewSyscallError("chroot", unix.Chroot("."))
+	}
+	return os.NewSyscallError("umount", unix.Unmount(".", unix.MNT_DETACH)) // the old root, which now covers the new
+}
