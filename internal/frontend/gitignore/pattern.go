@@ -1,0 +1,64 @@
+package gitignore
+
+import (
+	"path"
+	"strings"
+
+	"github.com/bmatcuk/doublestar/v4"
+)
+
+// pattern is a line of an ignore file; see gitignore(5).
+type pattern struct {
+	base     string // the directory of its file, with a final slash, or ""
+	glob     string // for doublestar
+	anchored bool   // it matches the path from base, and not only the last element
+	dirOnly  bool
+	negated  bool
+}
+
+// parse returns the patterns of an ignore file in the directory dir.
+func parse(text, dir string) (patterns []pattern) {
+	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
+		line = trimSpaces(strings.TrimRight(line, "\r\n"))
+		if line == "" || line[0] == '#' {
+			continue
+		}
+		var p pattern
+		if dir != "." {
+			p.base = dir + "/"
+		}
+		line, p.negated = strings.CutPrefix(line, "!")
+		line, p.dirOnly = strings.CutSuffix(line, "/")
+		p.anchored = strings.Contains(line, "/")
+		p.glob = toGlob.Replace(strings.TrimPrefix(line, "/"))
+		if strings.HasSuffix(p.glob, "/**") { // to Git, this does not match the directory itself
+			p.glob += "/*"
+		}
+		patterns = append(patterns, p)
+	}
+	return patterns
+}
+
+// toGlob escapes braces, which mean nothing to Git, and spells out the common classes of characters.
+var toGlob = strings.NewReplacer(`\\`, `\\`, `\{`, `\{`, `\}`, `\}`, "{", `\{`, "}", `\}`,
+	"[:digit:]", "0-9", "[:lower:]", "a-z", "[:upper:]", "A-Z", "[:alpha:]", "a-zA-Z", "[:alnum:]", "a-zA-Z0-9")
+
+// trimSpaces removes the spaces at the end of a line, except for one that is escaped.
+func trimSpaces(line string) string {
+	for strings.HasSuffix(line, " ") && !strings.HasSuffix(line, `\ `) {
+		line = line[:len(line)-1]
+	}
+	return line
+}
+
+// matches takes a path below p.base.
+func (p pattern) matches(name string, isDir bool) bool {
+	if p.dirOnly && !isDir {
+		return false
+	}
+	if name = strings.TrimPrefix(name, p.base); !p.anchored {
+		name = path.Base(name)
+	}
+	matched, _ := doublestar.Match(p.glob, name) // a malformed pattern matches nothing
+	return matched
+}
