@@ -22,6 +22,8 @@ import (
 // script. Scripts often have flags of their own with the other names, such as --name or --file.
 var oftenMisplaced = []string{"after", "array", "cpus", "gpu-memory", "gpus", "memory", "python-env", "return", "secret", "wait"}
 
+const projectUsage = "send this directory, without what Git ignores, and its environment; run at the same path, and return what changes"
+
 // maxScriptLog is the longest log that job logs reads.
 const maxScriptLog = 256 << 20
 
@@ -47,6 +49,8 @@ the nodes. A script's #SBATCH directives apply, and it then gets the working dir
 		example: `# Train on a free GPU with your Python packages, and follow the output.
 meshnode submit --name train --gpus 1 --python-env active --file data --return model.pt train.py
 meshnode job logs -f train
+# Run in a copy of this directory, at the same path, and bring back what changes.
+meshnode submit --wait --project --file /data/genome run.sh
 # Wait for a command, and exit with its status.
 meshnode submit --wait --file src -- make -C src test
 # Run 100 tasks, 8 at a time, each with its $MESHNODE_ARRAY_INDEX, after another job.
@@ -66,6 +70,7 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	f.SortFlags = false
 	f.BoolVar(&o.Wait, "wait", false, "print the script's output as it runs, fetch --return files, and exit with its status")
 	f.StringVar(&spec.Name, "name", "", "name of the job (default: the script)")
+	f.BoolVar(&o.Project, "project", false, projectUsage)
 	f.StringArrayVar(&o.Files, "file", nil, "send this file, directory, pattern or mesh:/PATH; may be repeated")
 	f.StringArrayVar(&o.Returns, "return", nil, "bring back this file, directory or pattern, or all changes with .; {} is the array index; may be repeated")
 	f.StringVar(&o.array, "array", "", "run one task for each index, such as 1-100, 0-90:10 or 1,5,7")
@@ -82,7 +87,7 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	f.Var(flagvalue.Size(&o.Output), "output-limit", "kill a task that prints more than this (default: no limit)")
 	f.IntVar(&spec.Policy.Priority, "priority", 0, "scripts with a higher priority start first; from -100 to 100")
 	f.Var(flagvalue.Duration(&spec.Expire), "expire", "fail the job if it is unfinished after this time; its result is kept 7 days longer (default 359d)")
-	f.BoolVar(&o.Strict, "strict", false, "refuse a Slurm script that would not run as it does under sbatch")
+	f.BoolVar(&o.Strict, "strict", false, "refuse a script that names paths that are not sent, or would not run as under sbatch")
 	jsonFlag(cmd, &o.JSON)
 }
 

@@ -14,10 +14,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -136,7 +138,11 @@ func (t *Translation) nameLogs(r *request, j *job) {
 	if r.stdout == "" && len(j.indexes) > 0 {
 		stdout = "slurm-%A_%a.out"
 	}
+	here, _ := syscall.Getwd() // script.Build reports a failure
 	inside := func(pattern string) string {
+		if rel := bundle.FromDir(here, pattern); path.IsAbs(pattern) && !bundle.Leaves(rel) {
+			pattern = rel
+		}
 		switch name := path.Clean(j.expand(pattern, 0)); {
 		case pattern == os.DevNull:
 			return ""
@@ -184,10 +190,11 @@ func (j *job) expand(pattern string, task int) string {
 
 // shareDirectory replaces a shared file system, as far as the user has not named the files.
 func (t *Translation) shareDirectory(o *script.Options) {
+	o.Slurm, o.Flat = true, true
 	if len(o.Returns) == 0 {
 		o.Returns = []string{"."}
 	}
-	if o.Flat = true; len(o.Files) > 0 {
+	if len(o.Files) > 0 || o.Project {
 		return
 	}
 	names, size, err := measureDirectory()
@@ -195,7 +202,7 @@ func (t *Translation) shareDirectory(o *script.Options) {
 		t.problemf("the working directory is not sent, because %v; name the script's inputs with --file", err)
 		return
 	}
-	o.Files = names
+	o.Files, o.FilesImplied = names, true
 	t.Notes = append(t.Notes, fmt.Sprintf("sending the working directory (%s), except for the hidden names in it; "+
 		"to send less, name the inputs with --file", quantity.FormatBytes(size)))
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/shelltext"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -56,6 +57,11 @@ type Options struct {
 	Grace     time.Duration // 0 means DefaultGrace
 	Output    int64         // limit of one task's output; 0 means no limit
 	Flat      bool          // the tasks of an array return their files into one directory
+	// Project sends the working directory without what Git ignores, and returns what changes in it.
+	Project bool
+	// Slurm means that the script expects a shared file system, and FilesImplied that Files stands in for one.
+	Slurm, FilesImplied bool
+	Places              []shellcmd.Place // see bundle.Rules
 	// Adapt, if set, may change the command of each task. The files that it names as Stdout and Stderr are returned.
 	Adapt func(e *shellcmd.Command, task int)
 	// Spec holds the job's other settings, such as its name, environment and requirements.
@@ -69,8 +75,17 @@ type Job struct {
 	// receives them.
 	Returns [][]shellcmd.Return
 
-	packed *bundle.Packed
-	dir    string // the tasks' working directory
+	Notes  []string // about the files that are sent
+	Unsent []Unsent // the paths that the script names in vain
+
+	options   Options
+	packed    *bundle.Packed
+	dir       string // the tasks' working directory
+	physical  string // the caller's, without links
+	samePaths bool
+	places    []shellcmd.Place
+	outside   []shellcmd.Return // those of Returns that lead out of the project
+	made      []string          // the directories that the script creates
 }
 
 // Saw is like bundle.Packed.Saw for the name under which a task reports a file.
@@ -78,24 +93,27 @@ func (j *Job) Saw(name string) func(fs.FileInfo) bool {
 	if len(j.Spec.After) > 0 { // the task may have got another job's version instead
 		return nil
 	}
-	return j.packed.Saw(path.Join(j.dir, name))
+	return j.packed.Saw(path.Join(j.dir, bundle.FromDir(j.physical, j.Local(name))))
 }
 
 // Build writes the job's commands and files to set, which must stay open until the job is submitted.
 // It calls warn for files that it cannot send.
 func Build(o Options, set bundlefile.Writer, warn func(string)) (*Job, error) {
-	if err := checkReturns(o); err != nil {
-		return nil, err
-	}
-	dir, err := os.Getwd()
+	dir, physical, err := workingDirs()
 	if err != nil {
 		return nil, err
 	}
-	rules := &bundle.Rules{Dir: dir, Sharer: o.Sharer}
-	e := shellcmd.Command{Seq: 1, Timeout: o.Timeout, Grace: cmp.Or(o.Grace, DefaultGrace), Limit: o.Output}
-	if rules.Base, err = describe(o, &e); err != nil {
+	typed := returnChanges(&o, physical)
+	if err := checkReturns(o); err != nil {
 		return nil, err
 	}
+	rules := &bundle.Rules{Dir: dir, Sharer: o.Sharer, Flag: "--file", SamePaths: o.SamePaths(), Project: o.Project, Places: o.Places}
+	e := shellcmd.Command{Seq: 1, Timeout: o.Timeout, Grace: cmp.Or(o.Grace, DefaultGrace), Limit: o.Output}
+	if rules.Base, err = describe(o, physical, &e); err != nil {
+		return nil, err
+	}
+	mentions := o.mentions()
+	rules.NamesHome = o.Project && slices.ContainsFunc(mentions, func(m shelltext.Mention) bool { return startsAtHome(m.Path) })
 	if !o.IsCommand {
 		rules.Script = o.Words[0]
 	}
@@ -104,9 +122,9 @@ func Build(o Options, set bundlefile.Writer, warn func(string)) (*Job, error) {
 		return nil, err
 	}
 	var layout bundle.Layout // lets the task find the directories that its outputs go to
-	for _, name := range o.Returns {
+	for i, name := range o.Returns {
 		if !strings.Contains(path.Dir(name), placeholder) {
-			layout.Returns = append(layout.Returns, bundle.Path{Local: name, Remote: name})
+			layout.Returns = append(layout.Returns, bundle.Path{Local: typed[i], Remote: name})
 		}
 	}
 	packed, err := b.Pack(&e, &layout, nil)
@@ -117,38 +135,58 @@ func Build(o Options, set bundlefile.Writer, warn func(string)) (*Job, error) {
 	if !o.IsCommand {
 		warnBashOnly(o.Words[0], warn)
 	}
-	job := &Job{Spec: jobSpec(o, e.Command), packed: packed, dir: e.Dir}
-	stage := &job.Spec.Stages[0]
+	job := &Job{Spec: jobSpec(o, e.Command), packed: packed, dir: e.Dir, physical: physical, samePaths: rules.SamePaths, places: e.Places}
+	if job.Notes = returnOutside(&o, b); o.Project {
+		job.Notes = append(job.Notes, b.ProjectNote())
+	}
+	job.options = o
+	job.Unsent = job.findUnsent(mentions)
 	job.Spec.FileSet = b.FileSet
 	job.Spec.Policy.TimeLimit = e.TimeLimit(o.Spec.Policy.Tries, MaxRunTime)
+	if err := job.addTasks(b, e, warn); err != nil {
+		return nil, err
+	}
+	input, err := set.Finish()
+	job.Spec.Stages[0].Inputs = []string{input}
+	return job, err
+}
+
+// addTasks stores a variant of the packed command e for each task.
+func (j *Job) addTasks(b *bundle.Bundle, e shellcmd.Command, warn func(string)) error {
+	o, packed, stage := j.options, j.packed, &j.Spec.Stages[0]
+	known := map[shellcmd.Return]bool{}
 	for i := range max(1, len(o.Array.Indexes)) {
-		own := task(o, e, i)
+		own := task(o, j.physical, e, i)
 		if err := cmp.Or(own.Check(), b.Seal(&own, packed)); err != nil {
-			return nil, err
+			return err
 		}
 		if size := packed.Pieces[0][1]; size > shellcmd.MaxHead || size*int64(len(o.Array.Indexes)) > shellcmd.MaxHeads {
-			return nil, fmt.Errorf("the list of %d files is too long for this many tasks; send the files as an archive", len(e.Files))
+			return fmt.Errorf("the list of %d files is too long for this many tasks; send the files as an archive", len(e.Files))
 		}
 		var returns []shellcmd.Return
-		for i := range own.Returns {
-			returns = append(returns, own.ReportedAs(i))
+		for i, name := range own.Returns {
+			r := own.ReportedAs(i)
+			returns = append(returns, r)
+			if _, inside := shellcmd.Below(name, e.WorkDir()); !inside && strings.HasPrefix(r.Base, outsidePrefix+"/") && !known[r] {
+				j.outside, known[r] = append(j.outside, r), true
+			}
 		}
 		if i == 0 && own.Stdout+own.Stderr != "" && !b.FileSet.Defined() {
 			warn("a worker runs an earlier release, which writes no output files; the output of its tasks is only in their logs")
 		}
 		stage.Pieces = append(stage.Pieces, slices.Clone(packed.Pieces))
-		job.Returns = append(job.Returns, returns)
+		j.Returns = append(j.Returns, returns)
 	}
-	input, err := set.Finish()
-	stage.Inputs = []string{input}
-	return job, err
+	return nil
 }
 
 func checkReturns(o Options) error {
 	for _, name := range o.Returns {
 		switch {
-		case !isReturnable(name):
-			return fmt.Errorf("--return must name a file or a directory below the working directory, not %q", name)
+		case !isReturnable(name) && !(o.Project && bundle.Leaves(name) && utf8.ValidString(name)):
+			return fmt.Errorf("without --project, --return must name a file or a directory below the working directory, not %q", name)
+		case path.Base(name) == "..":
+			return errors.New("--return must not name a directory above the project; name what the script writes there")
 		case strings.Contains(name, placeholder) && len(o.Array.Indexes) == 0:
 			return fmt.Errorf("--return %s: %s stands for the index of a task, so it needs --array", name, placeholder)
 		}
@@ -167,7 +205,7 @@ func isReturnable(name string) bool {
 
 // task returns the command of the i-th task. The returned files of an array go into a directory for
 // each task, unless all their names contain its index.
-func task(o Options, e shellcmd.Command, i int) shellcmd.Command {
+func task(o Options, physical string, e shellcmd.Command, i int) shellcmd.Command {
 	index, dir := "", ""
 	if len(o.Array.Indexes) > 0 {
 		e.Seq = o.Array.Indexes[i]
@@ -194,7 +232,7 @@ func task(o Options, e shellcmd.Command, i int) shellcmd.Command {
 		if name = strings.ReplaceAll(name, placeholder, index); path.Clean(name) == "." {
 			name = shellcmd.Everything
 		}
-		if as := path.Join(dir, name); !slices.Contains(e.ReturnAs, as) {
+		if as := path.Join(dir, reportedName(physical, name)); !slices.Contains(e.ReturnAs, as) {
 			e.Returns = append(e.Returns, path.Join(e.Dir, name))
 			e.ReturnAs = append(e.ReturnAs, as)
 		}
@@ -229,21 +267,33 @@ func jobSpec(o Options, command string) api.JobSpec {
 }
 
 // describe sets the text and the script of e, and returns the local paths to send with it.
-func describe(o Options, e *shellcmd.Command) (files []string, err error) {
+func describe(o Options, physical string, e *shellcmd.Command) (files []string, err error) {
 	if len(o.Words) == 0 || strings.TrimSpace(o.Words[0]) == "" {
 		return nil, errors.New("the script or command must not be empty")
 	}
-	send := func(local string) (remote string) {
-		if local, remote = marked(local); !slices.Contains(files, local) {
+	add := func(local string) {
+		if !slices.Contains(files, local) {
 			files = append(files, local)
 		}
+	}
+	send := func(local string) (remote string) {
+		if inProject := bundle.FromDir(physical, local); o.Project && bundle.IsPlainAbsolute(local) && !bundle.Leaves(inProject) {
+			local = inProject
+		}
+		local, remote = bundle.Marked(local)
+		add(local)
 		return remote
 	}
+	samePaths := o.SamePaths()
 	for _, local := range o.Files {
 		if _, err := os.Stat(local); err != nil && !shellcmd.IsPattern(local) && !bundle.InTree(local) {
 			return nil, fmt.Errorf("--file %s: %w", local, errors.Unwrap(err))
 		}
-		send(local)
+		if samePaths && bundle.IsPlainAbsolute(local) {
+			add(local)
+		} else {
+			send(local)
+		}
 	}
 	words := slices.Clone(o.Words)
 	if !o.IsCommand {
@@ -258,8 +308,9 @@ func describe(o Options, e *shellcmd.Command) (files []string, err error) {
 		if !utf8.ValidString(script) {
 			return nil, fmt.Errorf("the name of the script %q is not valid UTF-8; rename it", script)
 		}
-		if e.Script = script; strings.HasSuffix(script, ".py") {
-			local, _ := marked(o.Words[0])
+		isProjectFile := o.Project && !bundle.Leaves(bundle.FromDir(physical, o.Words[0]))
+		if e.Script = script; strings.HasSuffix(script, ".py") && !isProjectFile {
+			local, _ := bundle.Marked(o.Words[0])
 			for _, module := range siblingModules(local) {
 				send(strings.TrimSuffix(local, path.Base(local)) + module)
 			}
@@ -277,28 +328,6 @@ func describe(o Options, e *shellcmd.Command) (files []string, err error) {
 	}
 	e.Command = strings.Join(words, " ")
 	return files, nil
-}
-
-// marked returns a path to send as bundle.Rules wants it, and what the task calls it. Of an absolute one,
-// that is the part after "/./", or else from the first wildcard or the last element on.
-func marked(name string) (local, remote string) {
-	const marker = "/./"
-	at := strings.LastIndex(name, marker)
-	switch clean := path.Clean(name); {
-	case bundle.InTree(name):
-		return name, ""
-	case !path.IsAbs(name):
-		return clean, clean
-	case at >= 0:
-		return name, path.Clean(name[at+len(marker):])
-	default:
-		dir, remote := path.Split(clean)
-		if _, err := os.Lstat(clean); err != nil && shellcmd.IsPattern(clean) {
-			pattern := shellcmd.ParseReturn("", clean)
-			dir, remote = pattern.Base, pattern.Glob
-		}
-		return dir + "./" + remote, remote
-	}
 }
 
 // warnUnsent warns about arguments that name a local directory, which the task would not find.

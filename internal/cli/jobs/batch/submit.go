@@ -31,7 +31,7 @@ type Submission struct {
 	PythonEnv string   // see pythonenv.Prepare
 	Wait      bool
 	JSON      bool
-	Strict    bool // refuse a Slurm script that cannot run as written
+	Strict    bool // refuse a script that cannot run as written
 }
 
 // Submit submits a script and prints its job's ID. With Wait, it follows the job instead, and
@@ -53,7 +53,7 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submiss
 		fmt.Fprintf(stderr, "meshnode: submitted job %s\n", id)
 		return wait(ctx, c, id, job, s, stdout, stderr)
 	}
-	if s.Flat {
+	if s.Flat || s.Project {
 		fmt.Fprintf(stderr, "meshnode: when the job has ended, fetch its files with: meshnode job result %s --files DIR\n", id)
 	}
 	submit.WarnOnlyCopy(ctx, c, id, stderr)
@@ -87,6 +87,12 @@ func send(ctx context.Context, home config.Home, c *localapi.Client, s Submissio
 			"meshnode submit -- "+render.ShellQuote(s.Words[0]))
 	case err != nil:
 		return "", nil, err
+	}
+	if err := reportFiles(job, s.Strict, stderr); err != nil {
+		return "", nil, err
+	}
+	if s.SamePaths() {
+		submit.WarnOtherPaths(ctx, c, stderr)
 	}
 	python, err := pythonenv.Prepare(ctx, home, s.PythonEnv, stderr)
 	if err != nil {

@@ -169,10 +169,8 @@ func (w *waiter) readReport(ctx context.Context, report protocol.CID, to shellcm
 // requested, because the worker chooses the names.
 func (w *waiter) receiver(task int) shellcmd.CreateFunc {
 	return func(f shellcmd.File) (io.WriteCloser, error) {
-		for _, r := range w.job.Returns[task] {
-			if _, ok := r.Admits(f); ok {
-				return w.files.Create(f, filepath.FromSlash(f.Name), w.job.Saw(f.Name))
-			}
+		if w.job.Admits(task, f) {
+			return w.files.Create(f, filepath.FromSlash(w.job.Local(f.Name)), w.job.Saw(f.Name))
 		}
 		return nil, fmt.Errorf("a worker returned %q, which was not requested", f.Name)
 	}
@@ -181,6 +179,7 @@ func (w *waiter) receiver(task int) shellcmd.CreateFunc {
 // summarize returns the error for how an ended job went, with the exit status of its first failed
 // script.
 func (w *waiter) summarize(st api.JobStatus) error {
+	w.stderr.missed.report(w.job, w.stderr.Writer)
 	w.lost.PrintScript(w.stderr, st.Job)
 	if missing := len(w.job.Returns) - len(w.finished); missing > 0 {
 		st.Error = w.names.Replace(st.Error)
@@ -210,10 +209,12 @@ const statusNotFound = 127
 type importWatcher struct {
 	io.Writer
 	failed bool
+	missed missedLines
 }
 
 func (w *importWatcher) Write(p []byte) (int, error) {
 	w.failed = w.failed || bytes.Contains(p, []byte("ModuleNotFoundError"))
+	w.missed.add(p)
 	return w.Writer.Write(p)
 }
 

@@ -84,6 +84,10 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 	if err != nil {
 		return err
 	}
+	if o.Project {
+		fmt.Fprintln(stderr, "meshnode: "+render.Printable(ready.Bundle.ProjectNote()))
+		submit.WarnOtherPaths(ctx, c, stderr)
+	}
 	r := &runner{plan: p, client: c, bundle: ready.Bundle, out: stdout, errout: os.Stderr}
 	r.fetch = func(ctx context.Context, d api.TaskDone, w io.Writer) error { return c.Cat(ctx, d.Result, w) }
 	if p.Concurrency != (parallel.Concurrency{}) {

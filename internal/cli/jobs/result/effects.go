@@ -35,11 +35,15 @@ func (l *LostEffects) Add(end *shellcmd.Outcome, args []bundle.Path) {
 	}
 }
 
-// PrintScript is like Print for the scripts of a job.
-func (l *LostEffects) PrintScript(w io.Writer, job protocol.CID) {
+func (l *LostEffects) printWarning(w io.Writer) {
 	if l.warning != "" {
 		fmt.Fprintln(w, "meshnode: warning: "+render.Printable(l.warning))
 	}
+}
+
+// PrintScript is like Print for the scripts of a job.
+func (l *LostEffects) PrintScript(w io.Writer, job protocol.CID) {
+	l.printWarning(w)
 	if l.first == nil || len(l.first.Left) == 0 {
 		return
 	}
@@ -52,6 +56,7 @@ func (l *LostEffects) PrintScript(w io.Writer, job protocol.CID) {
 
 // Print writes a warning with a hint if any command lost changes.
 func (l *LostEffects) Print(w io.Writer) {
+	l.printWarning(w)
 	if l.first == nil {
 		return
 	}

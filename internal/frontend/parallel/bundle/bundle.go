@@ -2,6 +2,7 @@ package bundle
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"io"
@@ -14,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -29,16 +31,19 @@ type Bundle struct {
 	// FileSet is the value for api.JobSpec.FileSet.
 	FileSet protocol.CID
 
-	set     bundlefile.Adder
-	self    fs.FileInfo          // the file that set writes, if any
-	script  fs.FileInfo          // see Rules.Script
-	stored  map[string]api.Piece // by local path
-	dir     string
-	base    []Path
-	shared  *listing // the entries of FileSet; nil if each command gets base itself
-	skipped map[string]bool
-	private map[privateKind][]string // the local paths that warnPrivate has named
-	warn    func(string)
+	set      bundlefile.Adder
+	self     fs.FileInfo          // the file that set writes, if any
+	script   fs.FileInfo          // see Rules.Script
+	stored   map[string]api.Piece // by local path
+	dir      string
+	rules    *Rules
+	base     []Path
+	absolute []Path        // those of base that the user has named by a plain absolute path
+	project  *projectFiles // nil without Rules.Project
+	shared   *listing      // the entries of FileSet; nil if each command gets base itself
+	skipped  map[string]bool
+	private  map[privateKind][]string // the local paths that warnPrivate has named
+	warn     func(string)
 
 	// These are used for the commands' identities.
 	sums         map[string][32]byte // by local path; nil without Rules.Identify
@@ -69,7 +74,7 @@ func (p *Packed) Size() int64 {
 // New returns a bundle that adds to set. The argument env is the commands' environment. The bundle
 // calls warn for each entry of a directory that it cannot send, or that is probably private.
 func New(set bundlefile.Adder, r *Rules, env []string, warn func(string)) (*Bundle, error) {
-	b := &Bundle{set: set, stored: map[string]api.Piece{}, dir: r.Dir, warn: warn}
+	b := &Bundle{set: set, stored: map[string]api.Piece{}, dir: r.Dir, rules: r, warn: warn}
 	b.skipped, b.private = map[string]bool{}, map[privateKind][]string{}
 	if dir, err := filepath.EvalSymlinks(r.Dir); err == nil { // ".." follows the physical path
 		b.dir = dir
@@ -80,6 +85,11 @@ func New(set bundlefile.Adder, r *Rules, env []string, warn func(string)) (*Bund
 	}
 	if err == nil && r.Script != "" {
 		b.script, err = os.Stat(r.Script)
+	}
+	if err == nil && r.Project {
+		if b.project, err = scanProject(b.dir, r.Omit); err != nil {
+			return nil, err
+		}
 	}
 	if err == nil {
 		err = b.share(r)
@@ -114,6 +124,7 @@ func refuseKey(local string) error {
 
 // Pack stores a command's files and standard input, and describes them in e.
 func (b *Bundle) Pack(e *shellcmd.Command, l *Layout, stdin []byte) (*Packed, error) {
+	l = b.withOutsideChanges(l)
 	list, err := b.list(e, l)
 	if err != nil {
 		return nil, err
@@ -140,6 +151,9 @@ func (b *Bundle) Pack(e *shellcmd.Command, l *Layout, stdin []byte) (*Packed, er
 	}
 	// These are not part of the identity, because the first run may create them on the caller's machine.
 	e.Files = append(e.Files, outputDirs(e, l, list)...)
+	if b.rules.SamePaths {
+		e.Places = b.places(l, list)
+	}
 	if len(stdin) > 0 {
 		piece, err := b.set.Add(bytes.NewReader(stdin))
 		if err != nil {
@@ -152,7 +166,7 @@ func (b *Bundle) Pack(e *shellcmd.Command, l *Layout, stdin []byte) (*Packed, er
 
 // list returns the files that a command gets from the bundlefile, and sets its working directory.
 func (b *Bundle) list(e *shellcmd.Command, l *Layout) (*listing, error) {
-	list := b.newListing(workDir(b.dir, slices.Concat(b.base, l.Args, l.Extra, l.Returns)), shellcmd.MaxFiles)
+	list := b.newListing(workDir(b.dir, slices.Concat(b.roots(), l.Args, l.Extra, l.Returns)), shellcmd.MaxFiles)
 	if list.dir != "" {
 		if e.Dir != "" {
 			return nil, fmt.Errorf("with --workdir, the files of --return must be below %s", e.Dir)
@@ -160,6 +174,9 @@ func (b *Bundle) list(e *shellcmd.Command, l *Layout) (*listing, error) {
 		e.Dir = list.dir
 	}
 	if b.shared == nil {
+		if err := list.addProject(); err != nil {
+			return nil, err
+		}
 		return list, list.addLayout(b.base, l)
 	}
 	if err := list.addLayout(nil, l); err != nil {
@@ -168,14 +185,38 @@ func (b *Bundle) list(e *shellcmd.Command, l *Layout) (*listing, error) {
 	return list, b.dropShared(e, list)
 }
 
+// roots returns the paths that every command gets.
+func (b *Bundle) roots() []Path {
+	if b.project == nil {
+		return b.base
+	}
+	return append(slices.Clip(b.base), Path{".", "."})
+}
+
 func (b *Bundle) newListing(dir string, limit int) *listing {
-	return &listing{dir: dir, limit: limit, entries: map[string]entry{}, skipped: b.skip, private: b.warnPrivate, bundle: b.self, script: b.script}
+	return &listing{
+		dir: dir, limit: limit, entries: map[string]entry{}, skipped: b.skip, private: b.warnPrivate,
+		bundle: b.self, script: b.script, project: b.project,
+	}
 }
 
 func (b *Bundle) skip(local string, mode fs.FileMode) {
-	if !b.skipped[local] {
-		b.skipped[local] = true
+	local = filepath.Clean(local)
+	isNamed := func(p Path) bool { return isBelow(filepath.Clean(p.Local), local) }
+	if b.skipped[local] || slices.ContainsFunc(b.base, isNamed) {
+		return
+	}
+	b.skipped[local] = true
+	switch info, err := os.Stat(local); {
+	case mode&fs.ModeSymlink == 0:
 		b.warn(fmt.Sprintf("%q is %s and is not sent", local, storage.KindOf(mode)))
+	case err != nil:
+		b.warn(fmt.Sprintf("%q is a link that leads nowhere, and is not sent", local))
+	case info.IsDir():
+		b.warn(fmt.Sprintf("%q is a link to a directory, and is not followed; to send that directory, add %s %s",
+			local, cmp.Or(b.rules.Flag, "--basefile"), parallel.Quote(local)))
+	default:
+		b.warn(fmt.Sprintf("%q is a link to %s, and is not sent", local, storage.KindOf(info.Mode())))
 	}
 }
 

@@ -39,6 +39,13 @@ func (b *Bundle) setContext(env []string) error {
 		b.context = append(b.context, fmt.Sprintf("%q %x", p.Local, sum))
 		b.contextFiles = append(b.contextFiles, p.Remote)
 	}
+	if b.project != nil {
+		context, err := b.projectContext(b.rules)
+		if err != nil {
+			return err
+		}
+		b.context = append(b.context, context...)
+	}
 	slices.Sort(b.context)
 	b.context = append(b.context, slices.Sorted(slices.Values(env))...)
 	return nil

@@ -47,12 +47,24 @@ type Rules struct {
 	Dir      string // the caller's working directory
 	Args     Mode
 	Base     []string // sent with every command; paths, patterns, and paths in the shared tree
+	Flag     string   // the option that adds to Base; default --basefile
 	Script   string   // a file among them that becomes executable
 	Sharer   Sharer   // if nil, each command gets its own copy of them
 	Transfer []Pattern
 	Returns  []Pattern
 	DryRun   bool // nothing is sent
 	Identify bool // compute the commands' identities, which hashes every file
+
+	// SamePaths gives the commands places, and lets Base have absolute paths.
+	SamePaths bool
+	Places    []shellcmd.Place // further ones, which need SamePaths
+	// Project sends the working directory without what Git ignores. It needs SamePaths.
+	Project   bool
+	NamesHome bool     // the commands may name the project by a path from their home directory
+	Omit      []string // local files that are no part of the project
+	// ProjectList is a local file for the names of the project's files. It is read if the run Resumes.
+	ProjectList string
+	Resumes     bool
 }
 
 // Path is one file as the caller and the command name it.

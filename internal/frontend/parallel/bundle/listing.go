@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
@@ -21,6 +22,8 @@ import (
 type entry struct {
 	local string
 	info  fs.FileInfo // nil for a directory that only has to exist
+	// inProject means that the entries below it are those of the project.
+	inProject bool
 
 	// Only the entries of a file set have these.
 	link   string        // the target of a link, whose info describes what it leads to
@@ -32,11 +35,12 @@ const BackupDir = ".meshnode-backup"
 
 // listing collects the files of one command by their names in the task's directory.
 type listing struct {
-	dir     string      // the command's working directory; see workDir
-	bundle  fs.FileInfo // the bundle's own file, or nil
-	script  fs.FileInfo // a file that becomes executable, or nil
-	limit   int         // of the entries
-	links   bool        // links that stay inside a named directory remain links
+	dir     string        // the command's working directory; see workDir
+	bundle  fs.FileInfo   // the bundle's own file, or nil
+	script  fs.FileInfo   // a file that becomes executable, or nil
+	limit   int           // of the entries
+	links   bool          // links that stay inside a named directory remain links
+	project *projectFiles // nil for none
 	entries map[string]entry
 	skipped func(local string, mode fs.FileMode)
 	private func(local string, kind privateKind)
@@ -146,6 +150,9 @@ func (l *listing) addTree(name string, e entry, below string) error {
 	}
 	for _, d := range children {
 		child := entry{local: e.local + string(filepath.Separator) + d.Name()} // Join would resolve ".." lexically
+		if child.inProject = e.inProject; e.inProject && l.project.omitted[path.Join(below, d.Name())] {
+			continue
+		}
 		if child.info, err = os.Stat(child.local); err != nil && d.Type()&fs.ModeSymlink == 0 {
 			if errors.Is(err, fs.ErrNotExist) { // it has just been removed
 				continue
@@ -154,6 +161,9 @@ func (l *listing) addTree(name string, e entry, below string) error {
 		}
 		if err == nil && l.links && d.Type()&fs.ModeSymlink != 0 {
 			child.link = innerLink(child.local, below)
+			if child.link == "" && child.info.IsDir() {
+				child.link = innerDirLink(e.local, d.Name(), below)
+			}
 		}
 		switch {
 		case err != nil:
@@ -168,6 +178,23 @@ func (l *listing) addTree(name string, e entry, below string) error {
 		}
 	}
 	return nil
+}
+
+// innerDirLink is like innerLink for a link in dir that reaches a directory by an absolute path or through other
+// links. It returns the direct path.
+func innerDirLink(dir, name, below string) string {
+	physical := func(local string) string {
+		local, _ = filepath.EvalSymlinks(local)
+		if here, _ := syscall.Getwd(); !filepath.IsAbs(local) {
+			return filepath.Join(here, local)
+		}
+		return local
+	}
+	target, err := filepath.Rel(physical(dir), physical(dir+string(filepath.Separator)+name))
+	if err != nil || !filepath.IsLocal(path.Join(below, target)) {
+		return ""
+	}
+	return target
 }
 
 // innerLink returns the target of a link in the directory below, if that is a file or a directory that is

@@ -15,9 +15,9 @@ import (
 type privateKind string
 
 const (
-	secretsFile privateKind = "which often holds secrets; name only the files that are needed, and pass secrets with --secret"
-	gitHistory  privateKind = "which holds the history of a repository; name only the files that are needed"
-	environment privateKind = "an environment that will not work as a plain copy; name only the files that are needed, and use --python-env"
+	secretsFile privateKind = "which often holds secrets; leave it out with --project, and pass secrets with --secret"
+	gitHistory  privateKind = "which holds the history of a repository; leave it out with --project"
+	environment privateKind = "an environment that will not work as a plain copy; send it with --project or --python-env instead"
 )
 
 // maxPrivateWarnings bounds the warnings about each kind.

@@ -43,6 +43,12 @@ func (b *Bundle) share(r *Rules) error {
 			}
 			continue
 		}
+		if r.SamePaths && IsPlainAbsolute(local) {
+			if err := b.addAbsolute(r, local); err != nil {
+				return err
+			}
+			continue
+		}
 		remote, err := remotePath(local, true)
 		if err != nil {
 			return err
@@ -53,8 +59,11 @@ func (b *Bundle) share(r *Rules) error {
 		}
 		b.base = append(b.base, paths...)
 	}
-	set := b.newListing(workDir(b.dir, b.base), fileset.MaxEntries)
+	set := b.newListing(workDir(b.dir, b.roots()), fileset.MaxEntries)
 	set.links = true
+	if err := set.addProject(); err != nil {
+		return err
+	}
 	if err := set.addAll(b.base); err != nil {
 		return err
 	}

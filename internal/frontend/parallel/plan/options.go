@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -51,6 +52,9 @@ type Options struct {
 	Expire                            time.Duration
 	PythonEnv                         string
 	Once, Speculate, Detach, Safe     bool
+
+	Project bool
+	Places  []shellcmd.Place // see bundle.Rules
 
 	Given func(flag string) bool // reports whether the user set a flag
 
@@ -126,6 +130,8 @@ func (o *Options) checkRun() error {
 		return errors.New("--workdir takes an absolute directory on the nodes; without it, each command gets a temporary one")
 	case o.Workdir != "" && (o.Transfer || len(o.TransferFiles)+len(o.Trc)+len(o.BaseFiles) > 0):
 		return errors.New("--workdir cannot be combined with options that send files, which go to a temporary directory")
+	case o.Workdir != "" && o.Project:
+		return errors.New("--workdir cannot be combined with --project, whose commands run in a copy of this directory")
 	case o.Pipe && (o.Transfer || len(o.Trc) > 0):
 		return errors.New("--transfer sends arguments, and --pipe has none; name files with --transferfile or --basefile")
 	}

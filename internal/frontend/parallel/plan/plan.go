@@ -126,11 +126,32 @@ func (p *Plan) parseTemplates() error {
 	if err := shellcmd.CheckReturns(o.Returns); err != nil {
 		return err
 	}
-	if p.Rules.Returns, err = parsePatterns("--return", slices.Concat(o.Returns, o.Trc), syntax); err != nil {
+	returns := slices.Concat(o.Returns, o.Trc)
+	if o.Project {
+		p.addProject()
+		if len(returns) == 0 {
+			returns = []string{"."}
+		}
+	}
+	if p.Rules.Returns, err = parsePatterns("--return", returns, syntax); err != nil {
 		return err
 	}
 	p.Rules.Dir, err = os.Getwd()
 	return err
+}
+
+// projectListSuffix names bundle.Rules.ProjectList after the job log.
+const projectListSuffix = ".project"
+
+// addProject makes the rules send the working directory.
+func (p *Plan) addProject() {
+	o, r := p.Options, &p.Rules
+	r.Project, r.SamePaths, r.Places = true, true, o.Places
+	r.NamesHome = slices.ContainsFunc(p.Words, func(word string) bool { return strings.Contains(word, "~/") || strings.Contains(word, "HOME") })
+	if log := strings.TrimPrefix(o.Joblog, "+"); log != "" && log != "-" {
+		r.ProjectList, r.Resumes = log+projectListSuffix, o.Resumes()
+		r.Omit = []string{log, r.ProjectList}
+	}
 }
 
 func parsePatterns(flag string, texts []string, syntax parallel.Syntax) ([]bundle.Pattern, error) {

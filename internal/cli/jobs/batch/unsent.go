@@ -1,0 +1,85 @@
+package batch
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/frontend/script"
+)
+
+const (
+	// maxNamedPaths bounds the paths that a warning names. Its hint has the flags for all of them.
+	maxNamedPaths = 5
+	// These bound, in bytes, one line of a missedLines and all of them.
+	maxMissedLine  = 4 << 10
+	maxMissedLines = 32 << 10
+)
+
+// describeUnsent returns a list of some paths, and the flags that provide them.
+func describeUnsent(unsent []script.Unsent) (paths, flags string) {
+	var names, all []string
+	for _, u := range unsent {
+		names = append(names, u.Path)
+		for _, flag := range u.Flags {
+			if !slices.Contains(all, flag) {
+				all = append(all, flag)
+			}
+		}
+	}
+	return render.Printable(quantity.JoinUpTo(names, ", ", maxNamedPaths)), render.Printable(strings.Join(all, " "))
+}
+
+// reportFiles says what a job sends, and which of the paths that its script names it does not. With strict, those
+// are an error.
+func reportFiles(job *script.Job, strict bool, stderr io.Writer) error {
+	for _, text := range job.Notes {
+		fmt.Fprintln(stderr, "meshnode: "+render.Printable(text))
+	}
+	if len(job.Unsent) == 0 {
+		return nil
+	}
+	paths, flags := describeUnsent(job.Unsent)
+	problem, hint := "the script names local paths that the job will not have: "+paths, "before the script, add "+flags
+	if strict {
+		return clierr.WithHint(errors.New(problem), hint)
+	}
+	fmt.Fprintf(stderr, "meshnode: warning: %s\nhint: %s\n", problem, hint)
+	return nil
+}
+
+// missedLines collects the lines in which scripts report missing files. The zero value is empty.
+type missedLines struct {
+	unfinished []byte
+	found      strings.Builder
+}
+
+// add takes the next bytes of standard error.
+func (m *missedLines) add(p []byte) {
+	for line := range bytes.Lines(p) {
+		room := max(0, maxMissedLine-len(m.unfinished))
+		m.unfinished = append(m.unfinished, line[:min(len(line), room)]...)
+		if line[len(line)-1] != '\n' {
+			continue
+		}
+		if m.found.Len() < maxMissedLines && script.ReportsMissing(m.unfinished) {
+			m.found.WriteString(string(m.unfinished) + "\n")
+		}
+		m.unfinished = m.unfinished[:0]
+	}
+}
+
+// report names the local paths among them. A script may have gone on without those, so this does not depend on
+// its exit status.
+func (m *missedLines) report(job *script.Job, stderr io.Writer) {
+	if missed := job.Missed(m.found.String() + string(m.unfinished)); len(missed) > 0 {
+		paths, flags := describeUnsent(missed)
+		fmt.Fprintf(stderr, "meshnode: warning: the script did not find what is only on this machine: %s\nhint: submit it again with %s\n", paths, flags)
+	}
+}

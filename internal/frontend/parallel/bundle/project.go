@@ -1,0 +1,158 @@
+package bundle
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/data/fileset"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/gitignore"
+)
+
+// maxNamedOmissions bounds the entries that the summary of a project names.
+const maxNamedOmissions = 8
+
+// projectFiles is the working directory as --project sends it. Names are relative to that directory.
+type projectFiles struct {
+	omitted map[string]bool // the outermost entries that are not sent
+	files   []string        // the others that are not directories
+	entries int
+	size    int64
+	unsure  bool // see gitignore.Rules.MissesTracked
+}
+
+// scanProject lists the project in dir, which has no links. It leaves out the given local files.
+func scanProject(dir string, without []string) (*projectFiles, error) {
+	if home, err := filepath.EvalSymlinks(os.Getenv("HOME")); dir == "/" || err == nil && isBelow(home, dir) {
+		return nil, errors.New("--project would send your whole home directory; run it in the directory of the project")
+	}
+	p := &projectFiles{omitted: map[string]bool{}}
+	for _, local := range without {
+		p.omitted[FromDir(dir, local)] = true
+	}
+	rules, err := gitignore.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	p.unsure = rules.MissesTracked()
+	return p, p.scan(dir, ".", rules)
+}
+
+func isBelow(name, dir string) bool {
+	_, below := shellcmd.Below(name, dir)
+	return below
+}
+
+func (p *projectFiles) scan(dir, below string, rules *gitignore.Rules) error {
+	entries, err := os.ReadDir(filepath.Join(dir, below))
+	if err != nil {
+		return err
+	}
+	for _, d := range entries {
+		name := path.Join(below, d.Name())
+		local := filepath.Join(dir, name)
+		info, err := os.Stat(local)
+		isPrivate := err == nil && privateKindOf(local, info) != ""
+		if isPrivate || p.omitted[name] || d.Name() == BackupDir || rules.Ignores(d.Name(), d.IsDir()) {
+			p.omitted[name] = true
+			continue
+		}
+		if p.entries++; p.entries > fileset.MaxEntries {
+			return fmt.Errorf("the project has more than %d files; list those that it does not need in .gitignore", fileset.MaxEntries)
+		}
+		if !d.IsDir() {
+			p.addFile(name, info)
+			continue
+		}
+		inner, err := rules.Enter(d.Name())
+		if err == nil {
+			err = p.scan(dir, name, inner)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addFile counts an entry. Its info describes what a link leads to, and is nil if that is missing.
+func (p *projectFiles) addFile(name string, info fs.FileInfo) {
+	if info != nil && info.Mode().IsRegular() {
+		p.files = append(p.files, name)
+		p.size += info.Size()
+	}
+}
+
+// addProject adds the working directory, if the listing has a project.
+func (l *listing) addProject() error {
+	if l.project == nil {
+		return nil
+	}
+	info, err := os.Stat(".")
+	if err != nil {
+		return err
+	}
+	return l.addTree(l.dir, entry{local: ".", info: info, inProject: true}, ".")
+}
+
+// ProjectNote tells the user what --project sends. It is "" without a project.
+func (b *Bundle) ProjectNote() string {
+	p := b.project
+	if p == nil {
+		return ""
+	}
+	var omitted []string
+	for name := range p.omitted {
+		_, missing := os.Lstat(name)
+		isSentAnyway := slices.ContainsFunc(b.base, func(p Path) bool { return isBelow(name, path.Clean(p.Remote)) })
+		isRoutine := slices.Contains([]string{"__pycache__", BackupDir}, path.Base(name))
+		if missing == nil && !isSentAnyway && !isRoutine {
+			omitted = append(omitted, name)
+		}
+	}
+	slices.SortFunc(omitted, func(a, b string) int { // the outer ones say more
+		if levels := strings.Count(a, "/") - strings.Count(b, "/"); levels != 0 {
+			return levels
+		}
+		return strings.Compare(a, b)
+	})
+	note := "sending the project (" + quantity.FormatBytes(p.size) + ")"
+	if len(omitted) > 0 {
+		note += ", without " + quantity.JoinUpTo(omitted, ", ", maxNamedOmissions)
+	}
+	if p.unsure {
+		note += "; git cannot read the repository here, so tracked files that match .gitignore are left out too"
+	}
+	return note
+}
+
+// projectContext returns what the commands' identities take from the project. Their own outputs arrive in it, so
+// a resumed run considers only the files that the first run had, which the file r.ProjectList names.
+func (b *Bundle) projectContext(r *Rules) (context []string, err error) {
+	names := b.project.files
+	list, err := os.ReadFile(r.ProjectList)
+	switch {
+	case r.ProjectList == "":
+	case r.Resumes && err == nil:
+		names = strings.Split(string(list), "\x00")
+	case !r.DryRun:
+		if err := os.WriteFile(r.ProjectList, []byte(strings.Join(names, "\x00")), 0o666); err != nil {
+			return nil, err
+		}
+	}
+	for _, name := range names {
+		sum, err := b.sumOf(name)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		context = append(context, fmt.Sprintf("project %q %x", name, sum))
+	}
+	return append(context, "project at "+b.dir), nil
+}

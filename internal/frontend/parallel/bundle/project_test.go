@@ -1,0 +1,65 @@
+package bundle
+
+import (
+	"errors"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/meshnode/meshnode/internal/data/bundlefile"
+)
+
+func TestLinksToDirectories(t *testing.T) {
+	top := project(t, "project/src/a", "data/x")
+	if err := errors.Join(os.Symlink(top+"/project/src", "inner"), os.Symlink("../data", "outer")); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		base          []string
+		sent, warning string
+	}{
+		{nil, "project/inner>src", "add --basefile outer"},
+		{[]string{"outer"}, "project/outer/x", ""},
+	} {
+		set, warning := &lister{}, ""
+		r := Rules{Dir: top + "/project", Project: true, SamePaths: true, Base: c.base, Sharer: set}
+		_, err := New(bundlefile.NewEncoder(io.Discard), &r, nil, func(text string) { warning += text })
+		if err != nil || !slices.Contains(set.names, c.sent) || !strings.HasSuffix(warning, c.warning) || (warning == "") != (c.warning == "") {
+			t.Errorf("%+v: sent %q with the warning %q, %v", c, set.names, warning, err)
+		}
+	}
+}
+
+func TestProjectIdentityFollowsEditsButNotOutputs(t *testing.T) {
+	project(t, "project/lib/module.py")
+	identity := func(resumes bool, written ...string) string {
+		for _, name := range written {
+			if err := os.WriteFile(name, nil, 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		r := Rules{Project: true, SamePaths: true, Identify: true, ProjectList: "log.project", Omit: []string{"log", "log.project"}, Resumes: resumes}
+		_, p, err := pack(t, r, "work f", ".", []string{"f"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return p.Identity
+	}
+	first := identity(false)
+	if identity(true, "log", "f.out") != first {
+		t.Error("an output has changed the identity")
+	}
+	if identity(true, "lib/module.py") == first {
+		t.Error("an edit has not changed the identity")
+	}
+}
+
+func TestProjectIsNeverTheHome(t *testing.T) {
+	top := project(t)
+	t.Setenv("HOME", top+"/project")
+	if _, err := New(bundlefile.NewEncoder(io.Discard), &Rules{Dir: top + "/project", Project: true}, nil, nil); err == nil {
+		t.Error("the home directory was accepted")
+	}
+}

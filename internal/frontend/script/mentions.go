@@ -1,0 +1,96 @@
+package script
+
+import (
+	"bytes"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/frontend/shelltext"
+	"github.com/meshnode/meshnode/internal/sys/disk"
+)
+
+// maxCode is how much of a script is searched for paths.
+const maxCode = 1 << 20
+
+var shellLine = regexp.MustCompile(`^#!.*[/ ](ba|da|k|z)?sh\b`)
+
+// readShell returns the text of a local shell script, or "" for any other file.
+func readShell(local string) string {
+	if info, err := os.Stat(local); err != nil || !info.Mode().IsRegular() {
+		return ""
+	}
+	text, _ := disk.ReadHead(local, maxCode) // an unreadable file mentions nothing
+	isShell := shellLine.Match(text)
+	if !bytes.HasPrefix(text, []byte("#!")) {
+		isShell = !slices.Contains([]string{".py", ".R", ".jl"}, path.Ext(local)) && bytes.IndexByte(text, 0) < 0
+	}
+	if !isShell {
+		return ""
+	}
+	return string(text)
+}
+
+// shellCode returns the job's script or command, or "" if it is not for a shell.
+func (o *Options) shellCode() string {
+	switch {
+	case len(o.Words) == 0:
+		return ""
+	case !o.IsCommand:
+		return readShell(o.Words[0])
+	case len(o.Words) == 1:
+		return o.Words[0]
+	}
+	return ""
+}
+
+// mentions returns the paths that a job's script and its arguments name. Relative arguments are left to describe
+// and warnUnsent.
+func (o *Options) mentions() []shelltext.Mention {
+	found := shelltext.Parse(o.shellCode()).Paths(shelltext.Context{Lookup: o.lookup, Read: func(name string) string {
+		if local := withHome(name); !isProvided(local) {
+			return readShell(local)
+		}
+		return ""
+	}})
+	for _, word := range o.Words[1:] {
+		if _, value, assigns := strings.Cut(word, "="); assigns {
+			word = value
+		}
+		if word = path.Clean(word); path.IsAbs(word) {
+			found = append(found, shelltext.Mention{Path: word})
+		} else {
+			found = slices.DeleteFunc(found, func(m shelltext.Mention) bool { return m.Path == word })
+		}
+	}
+	return found
+}
+
+// lookup returns a positional parameter of the script, or a variable that it gets or that the user means it to get.
+func (o *Options) lookup(name string) (string, bool) {
+	if n, err := strconv.Atoi(name); err == nil && n > 0 && n < len(o.Words) {
+		return o.Words[n], true
+	}
+	for _, pair := range o.Spec.Env {
+		if value, ok := strings.CutPrefix(pair, name+"="); ok {
+			return value, true
+		}
+	}
+	if name == "TMPDIR" || !o.Project && !o.Slurm {
+		return "", false
+	}
+	return os.LookupEnv(name)
+}
+
+func startsAtHome(name string) bool { return name == "~" || strings.HasPrefix(name, "~/") }
+
+// withHome replaces a leading ~ with the user's home directory.
+func withHome(name string) string {
+	if startsAtHome(name) {
+		return path.Join(os.Getenv("HOME"), name[1:])
+	}
+	return name
+}

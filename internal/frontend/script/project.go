@@ -1,0 +1,109 @@
+package script
+
+import (
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/parallel"
+	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/shelltext"
+)
+
+// outsidePrefix starts the name under which a task reports a file outside the project. Its absolute path follows.
+const outsidePrefix = "_"
+
+// hostPrograms need their machine's own paths or setuid programs, which namespaces would take from them.
+var hostPrograms = []string{"sudo", "docker", "podman", "singularity", "apptainer", "ssh", "scp"}
+
+// SamePaths reports whether the job's files appear at the submitter's absolute paths.
+func (o *Options) SamePaths() bool {
+	if o.Project || !o.Slurm {
+		return o.Project
+	}
+	return !slices.ContainsFunc(hostPrograms, shelltext.Parse(o.shellCode()).Mentions)
+}
+
+// returnChanges makes a project return what changes in it, unless the user has selected its files. It also
+// gives all returned paths relative to dir, and returns them as the user has typed them.
+func returnChanges(o *Options, dir string) (typed []string) {
+	typed = slices.Clone(o.Returns)
+	if !o.Project {
+		return typed
+	}
+	o.Returns = slices.Clone(o.Returns)
+	for i, name := range o.Returns {
+		if name != "" {
+			o.Returns[i] = bundle.FromDir(dir, name)
+		}
+	}
+	if !slices.ContainsFunc(o.Returns, func(name string) bool { return !bundle.Leaves(name) }) {
+		o.Returns, typed = append(o.Returns, "."), append(typed, ".")
+		o.Flat = true
+	}
+	return typed
+}
+
+// returnOutside adds the directories outside the working directory whose changes come back with its own.
+func returnOutside(o *Options, b *bundle.Bundle) (notes []string) {
+	if !slices.ContainsFunc(o.Returns, func(name string) bool { return path.Clean(name) == "." }) {
+		return nil
+	}
+	for _, p := range b.OutsideDirs() {
+		switch {
+		case o.Project && !shellcmd.IsPattern(p.Remote):
+			o.Returns = append(o.Returns, path.Join(p.Remote, shellcmd.Everything))
+		case !o.Project && !bundle.Leaves(p.Remote):
+			notes = append(notes, fmt.Sprintf("what the script changes in %s comes back to ./%s; to change the original, add --project",
+				parallel.Quote(p.Local), p.Remote))
+		}
+	}
+	return notes
+}
+
+// reportedName returns the name under which a task reports a path from the working directory dir.
+func reportedName(dir, name string) string {
+	if bundle.Leaves(name) {
+		return outsidePrefix + path.Join(dir, name)
+	}
+	return name
+}
+
+// Local returns where a file that a task has reported belongs on this machine. That is outside the working
+// directory only if the user has named such a path.
+func (j *Job) Local(name string) string {
+	if j.isOutside(shellcmd.File{Name: name}) {
+		return strings.TrimPrefix(name, outsidePrefix)
+	}
+	return name
+}
+
+func (j *Job) isOutside(f shellcmd.File) bool {
+	return slices.ContainsFunc(j.outside, func(r shellcmd.Return) bool {
+		_, admitted := r.Admits(f)
+		return admitted
+	})
+}
+
+// Admits reports whether a task was asked to return a file. The worker chooses the names.
+func (j *Job) Admits(task int, f shellcmd.File) bool {
+	if j.Local(f.Name) != f.Name { // a link must not lead out of what the user has named
+		return j.isOutside(f)
+	}
+	return slices.ContainsFunc(j.Returns[task], func(r shellcmd.Return) bool {
+		_, admitted := r.Admits(f)
+		return admitted
+	})
+}
+
+// workingDirs returns the working directory as the user has reached it, and without links.
+func workingDirs() (logical, physical string, err error) {
+	if logical, err = os.Getwd(); err == nil {
+		physical, err = filepath.EvalSymlinks(logical)
+	}
+	return logical, physical, err
+}

@@ -1,0 +1,165 @@
+package script
+
+import (
+	"bufio"
+	"bytes"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/meshnode/meshnode/internal/data/bundlefile"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+)
+
+// laptop creates a home with the project lab and some data, and changes to the project. It returns their parent.
+func laptop(t *testing.T) string {
+	t.Helper()
+	top, _ := filepath.EvalSymlinks(t.TempDir())
+	for name, text := range map[string]string{
+		"home/lab/.gitignore": "big/\n", "home/lab/.env": "", "home/lab/.venv/pyvenv.cfg": "", "home/lab/.venv/bin/activate": "",
+		"home/lab/main.py": "", "home/lab/.config": "", "home/lab/big/x": "", "home/notes/a.txt": "", "data/set/1.fq": "",
+	} {
+		name = filepath.Join(top, name)
+		if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	t.Setenv("HOME", top+"/home")
+	t.Chdir(top + "/home/lab")
+	return top
+}
+
+// buildCode builds a job for a script in the working directory, and returns it with its first command.
+func buildCode(t *testing.T, o Options, code string) (*Job, *shellcmd.Command) {
+	t.Helper()
+	if err := os.WriteFile("run.sh", []byte("#!/bin/bash\n"+code), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	spool, err := bundlefile.NewSpool()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer spool.Close()
+	o.Words = []string{"run.sh"}
+	job, err := Build(o, spool, func(text string) { t.Error(text) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	data, err := os.ReadFile(spool.Name())
+	if err != nil {
+		t.Fatal(err)
+	}
+	e, err := shellcmd.Read(bufio.NewReader(bytes.NewReader(data[job.Spec.Stages[0].Pieces[0][0][0]:])))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return job, e
+}
+
+func flagsOf(unsent []Unsent, top string) string {
+	var flags []string
+	for _, u := range unsent {
+		flags = append(flags, u.Flags...)
+	}
+	return strings.ReplaceAll(strings.Join(flags, " "), top, "")
+}
+
+func TestProjectKeepsItsPaths(t *testing.T) {
+	top := laptop(t)
+	if err := os.Symlink("home/lab", top+"/link"); err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(top + "/link")
+	job, e := buildCode(t, Options{Project: true, Files: []string{top + "/data/set", "../notes/a.txt"}}, "")
+	var files, places []string
+	for _, f := range e.Files {
+		files = append(files, f.Name)
+	}
+	for _, p := range e.Places {
+		places = append(places, p.Name+"@"+strings.TrimPrefix(p.Path, top))
+	}
+	want := "data/set data/set/1.fq home home/lab home/lab/.config home/lab/.gitignore home/lab/main.py home/lab/run.sh home/notes/a.txt"
+	if got := strings.Join(files, " "); got != want {
+		t.Errorf("the files are %s", got)
+	}
+	want = "home/lab@/home/lab home/lab@/link data/set@/data/set home/notes/a.txt@/home/notes/a.txt home/notes/a.txt@~/notes/a.txt"
+	if got := strings.Join(places, " "); got != want {
+		t.Errorf("the places are %s", got)
+	}
+	for name, want := range map[string]string{"out": "out", "_" + top + "/data/set/out": top + "/data/set/out", "_/etc/passwd": "_/etc/passwd"} {
+		if got := job.Local(name); got != want || !job.Admits(0, shellcmd.File{Name: name}) {
+			t.Errorf("%s goes to %s", name, got)
+		}
+	}
+	if job.Admits(0, shellcmd.File{Name: "_" + top + "/data/set/link", Link: "../other"}) {
+		t.Error("a link may lead out of a directory that was sent")
+	}
+}
+
+func TestOnlyProjectsAndSlurmScriptsHavePlaces(t *testing.T) {
+	top := laptop(t)
+	files := []string{top + "/data/set"}
+	for _, c := range []struct {
+		slurm  bool
+		code   string
+		places int
+	}{{false, "", 0}, {true, "", 2}, {true, "sudo true", 0}} {
+		_, e := buildCode(t, Options{Slurm: c.slurm, Files: files}, c.code)
+		hasData := slices.ContainsFunc(e.Files, func(f shellcmd.File) bool { return f.Name == "set/1.fq" })
+		if len(e.Places) != c.places || !hasData || c.places > 0 && !e.Places[1].Own.IsAt(files[0]) {
+			t.Errorf("%+v: got the places %v and the files %v", c, e.Places, e.Files)
+		}
+	}
+}
+
+func TestUnsentPaths(t *testing.T) {
+	top := laptop(t)
+	plain, project := Options{}, Options{Project: true}
+	slurm := Options{Slurm: true, FilesImplied: true, Files: []string{"main.py", "big"}}
+	for _, c := range []struct {
+		o          Options
+		code, want string
+	}{
+		{plain, "python3 </dev/null >out; /bin/ls /tmp /usr/bin ~ .. missing; echo big; . .venv/bin/activate", ""},
+		{plain, "cd TOP/home/lab", "--project"},
+		{plain, "wc big/$1 big", "--file big"},
+		{Options{Returns: []string{"big"}}, "wc big/x", ""},
+		{slurm, "cd TOP/home/lab; python3 main.py big/x", ""},
+		{slurm, "wc .config", "--project --file .config"},
+		{slurm, "cd ~/lab", "--project"},
+		{project, "cd ~/lab; wc .config", ""},
+		{project, "wc big/x $HOME/notes/a.txt", "--file big/x --file /home/notes/a.txt"},
+		{project, "D=TOP/data; wc $D/set/*.fq", "--file '/data/set/*.fq'"},
+		{project, "date >big/new", "--file big"},
+		{project, "mkdir -p big /tmp/meshnode-none/x; date >big/new", ""},
+		{project, "mkdir -p TOP/data/out; date >TOP/data/out/x", "--return /data/out/"},
+		{Options{Project: true, Returns: []string{top + "/data/out/"}}, "mkdir -p TOP/data/out; date >TOP/data/out/x", ""},
+		{Options{Project: true, Files: []string{top + "/data", "../notes"}}, "wc TOP/data/set/* ~/notes/a.txt ../notes >TOP/data/x", ""},
+	} {
+		job, _ := buildCode(t, c.o, strings.ReplaceAll(c.code, "TOP", top))
+		if got := flagsOf(job.Unsent, top); got != c.want {
+			t.Errorf("%s: suggested %q; want %q", c.code, got, c.want)
+		}
+	}
+}
+
+func TestMissedPaths(t *testing.T) {
+	top := laptop(t)
+	job, _ := buildCode(t, Options{}, "")
+	for stderr, want := range map[string]string{
+		"FileNotFoundError: [Errno 2] No such file or directory: 'big/x'": "--file big/x",
+		"ls: big: No such file or directory":                              "--file big",
+		"cat: " + top + "/data/set/1.fq: No such file or directory":       "--project --file /data/set/1.fq",
+		"run.sh: 1: cannot create big/new: Directory nonexistent":         "--file big",
+		"the big one was not found\nreading big/x":                        "",
+	} {
+		if got := flagsOf(job.Missed(stderr), top); got != want {
+			t.Errorf("%s: suggested %q; want %q", stderr, got, want)
+		}
+	}
+}

@@ -1,0 +1,245 @@
+package script
+
+import (
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/parallel"
+	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/shelltext"
+)
+
+// Unsent is a local path that a task will not find.
+type Unsent struct {
+	Path  string
+	Flags []string // of submit, each with its value, which provide it
+}
+
+var (
+	// systemPath matches what every machine has a version of.
+	systemPath = regexp.MustCompile(`^/((usr/)?(s?bin|lib\w*)|usr/(local|share|include)|etc|opt|dev|proc|sys|run|boot|nix|snap|` +
+		`System|Library|Applications|var/(lib|log|run|cache|spool))(/|$)`)
+	// commonDirs are too broad to be meant as a whole.
+	commonDirs = []string{"/", "/usr", "/tmp", "/var", "/var/tmp", "/home", "/mnt"}
+	profiles   = []string{".bashrc", ".bash_profile", ".profile", ".zshrc"}
+)
+
+// isProvided reports whether a path is part of the system, of the user's shell or of an environment. Sending its
+// files would not help.
+func isProvided(local string) bool {
+	absolute, _ := filepath.Abs(local)
+	here, _ := os.Getwd()
+	isSystem := systemPath.MatchString(absolute) && !holds(here, absolute) && !holds(os.Getenv("HOME"), absolute)
+	if isSystem || slices.Contains(profiles, path.Base(local)) {
+		return true
+	}
+	for dir := absolute; dir != filepath.Dir(dir) && dir != here; dir = filepath.Dir(dir) {
+		if bundle.IsEnvironment(dir) {
+			return true
+		}
+	}
+	return false
+}
+
+// holds reports whether a path is at or below a directory other than the root.
+func holds(dir, name string) bool {
+	_, below := shellcmd.Below(name, dir)
+	return below && len(dir) > 1
+}
+
+// isBroad reports whether a local directory holds much more than a script's data.
+func (j *Job) isBroad(local string) bool {
+	absolute, _ := filepath.Abs(local)
+	_, holdsHome := shellcmd.Below(os.Getenv("HOME"), absolute)
+	return holdsHome || slices.Contains(commonDirs, absolute) || absolute == filepath.Clean(os.TempDir())
+}
+
+// findUnsent returns the mentioned paths that a task will miss, without those below another.
+func (j *Job) findUnsent(mentions []shelltext.Mention) (unsent []Unsent) {
+	produced := map[string]bool{}
+	for _, m := range mentions {
+		// A plain command names the worker's own paths on purpose, and so does a plain script that writes to one.
+		meansWorker := isRooted(m.Path) && !j.samePaths && (j.options.IsCommand || m.Use != shelltext.Reads)
+		var u Unsent
+		switch {
+		case meansWorker || produced[m.Path]:
+		case m.Use == shelltext.Reads:
+			u = j.missingInput(m.Path)
+		default:
+			produced[m.Path] = true
+			u = j.missingOutput(m)
+		}
+		if u.Path != "" && !slices.ContainsFunc(unsent, func(other Unsent) bool { return other.Path == u.Path }) {
+			unsent = append(unsent, u)
+		}
+	}
+	all := slices.Clone(unsent)
+	return slices.DeleteFunc(unsent, func(u Unsent) bool {
+		return slices.ContainsFunc(all, func(outer Unsent) bool {
+			sends := strings.HasPrefix(outer.Flags[len(outer.Flags)-1], "--file")
+			return sends && strings.HasPrefix(u.Path, outer.Path+"/")
+		})
+	})
+}
+
+func isRooted(name string) bool { return path.IsAbs(name) || startsAtHome(name) }
+
+// missingInput checks a path or a pattern that the script reads. It returns the zero value if all is well.
+func (j *Job) missingInput(name string) Unsent {
+	local := withHome(name)
+	matches := []string{local}
+	if _, err := os.Stat(local); err != nil {
+		matches, _ = filepath.Glob(local) // a malformed pattern matches nothing
+		matches = slices.DeleteFunc(matches, func(match string) bool { return path.Base(match)[0] == '.' })
+	}
+	isMissing := func(match string) bool {
+		info, err := os.Stat(match)
+		canBeSent := err == nil && (info.IsDir() || info.Mode().IsRegular())
+		if !canBeSent || isProvided(match) || j.isBroad(match) || j.isResult(match) {
+			return false
+		}
+		if startsAtHome(name) {
+			match = "~" + strings.TrimPrefix(match, path.Clean(os.Getenv("HOME")))
+		}
+		return !j.finds(match)
+	}
+	if !slices.ContainsFunc(matches, isMissing) {
+		return Unsent{}
+	}
+	return j.remedy(name, "--file", local)
+}
+
+// missingOutput checks that the directory to which the script writes exists for it and leads back here.
+func (j *Job) missingOutput(m shelltext.Mention) Unsent {
+	dir := m.Path
+	if info, err := os.Stat(withHome(dir)); m.Use == shelltext.Writes && (err != nil || !info.IsDir()) {
+		dir = path.Dir(dir)
+	}
+	for shellcmd.IsPattern(dir) {
+		dir = path.Dir(dir)
+	}
+	local := withHome(dir)
+	if !bundle.Leaves(bundle.FromDir(j.physical, local)) {
+		if m.Use == shelltext.MakesDir && !isRooted(dir) {
+			j.made = append(j.made, dir)
+			return Unsent{}
+		}
+		return j.missingInput(dir)
+	}
+	existing := local
+	for _, err := os.Stat(existing); err != nil && existing != path.Dir(existing); _, err = os.Stat(existing) {
+		existing = path.Dir(existing)
+	}
+	if _, inPlace := j.nameOf(dir); inPlace && j.samePaths || j.isBroad(existing) || isProvided(local) {
+		return Unsent{}
+	}
+	return j.remedy(dir, "--return", local+"/")
+}
+
+// isResult reports whether the script or an earlier job probably creates a path, of which this machine may have
+// an old version.
+func (j *Job) isResult(local string) bool {
+	name := bundle.FromDir(j.physical, local)
+	if len(j.Spec.After) > 0 && !bundle.Leaves(name) || slices.Contains(j.made, name) {
+		return true
+	}
+	return slices.ContainsFunc(j.options.Returns, func(returned string) bool {
+		_, selected := shellcmd.ParseReturn("", strings.ReplaceAll(path.Clean(returned), placeholder, "*")).Match(name)
+		return selected && !strings.HasSuffix(returned, shellcmd.Everything)
+	})
+}
+
+// nameOf returns the entry of a task's directory that a path leads to, or "" if that is an empty place. It
+// reports false if the path leads out of the task's places.
+func (j *Job) nameOf(name string) (entry string, ok bool) {
+	if !isRooted(name) && j.samePaths && bundle.Leaves(name) {
+		name = path.Join(j.physical, name)
+	}
+	if !isRooted(name) {
+		entry = path.Join(j.dir, name)
+		return entry, !bundle.Leaves(entry)
+	}
+	longest := 0
+	for _, p := range j.places {
+		if rest, below := shellcmd.Below(name, p.Path); below && len(p.Path) > longest {
+			if longest, entry = len(p.Path), ""; p.Name != "" {
+				entry = path.Join(p.Name, rest)
+			}
+		}
+	}
+	return entry, longest > 0
+}
+
+// finds reports whether a task has something at a path.
+func (j *Job) finds(name string) bool {
+	entry, ok := j.nameOf(name)
+	if ok && (entry == "" || j.packed.Has(entry)) {
+		return true
+	}
+	if !isRooted(name) {
+		name = path.Join(j.physical, name)
+	}
+	return slices.ContainsFunc(j.places, func(p shellcmd.Place) bool {
+		_, leadsToPlace := shellcmd.Below(p.Path, name)
+		return leadsToPlace
+	})
+}
+
+// remedy returns the flags that provide a path, given the flag that names it.
+func (j *Job) remedy(name, flag, local string) Unsent {
+	o, u := &j.options, Unsent{Path: path.Clean(local)}
+	// With --file alone, an sbatch script would no longer get its directory.
+	if !o.Project && (isRooted(name) || o.FilesImplied || flag == "--return") {
+		u.Flags = append(u.Flags, "--project")
+	}
+	rel := bundle.FromDir(j.physical, local)
+	holdsProject := rel == "." || path.Base(rel) == ".."
+	switch {
+	case !holdsProject || flag == "--return":
+		u.Flags = append(u.Flags, flag+" "+parallel.Quote(local))
+	case len(u.Flags) == 0:
+		return Unsent{}
+	}
+	return u
+}
+
+var (
+	missingText = regexp.MustCompile(`(?i)no such file|not found|nonexistent|does not exist|doesn't exist|can(no|')t (open|find|cd|stat|access)`)
+	pathText    = regexp.MustCompile(`['"‘]([^'"’]+)['"’]|([^\s'":,()\[\]]+)`)
+	// taskHome matches the home directory of a confined task.
+	taskHome = regexp.MustCompile(`^/.*/tasks/\d+/\d+/home/`)
+)
+
+// ReportsMissing reports whether a line of standard error may matter to Missed.
+func ReportsMissing(line []byte) bool { return missingText.Match(line) }
+
+// Missed returns the local paths that were not sent, and that a task's standard error reports as missing.
+func (j *Job) Missed(stderr string) []Unsent {
+	var mentions []shelltext.Mention
+	for line := range strings.Lines(stderr) {
+		if !missingText.MatchString(line) {
+			continue
+		}
+		for _, m := range pathText.FindAllStringSubmatchIndex(line, -1) {
+			quoted, bare := m[2] >= 0, line[m[0]:m[1]]
+			name := path.Clean(taskHome.ReplaceAllString(strings.Trim(bare, `'"‘’`), "~/"))
+			// A bare word is a name only if it looks like one, or if the reason follows it.
+			if !quoted && !strings.ContainsAny(bare, "./") && (m[0] == 0 || !strings.HasPrefix(line[m[1]:], ":")) {
+				continue
+			}
+			if _, err := os.Stat(withHome(name)); err != nil { // it may be an output whose directory is missing
+				mentions = append(mentions, shelltext.Mention{Path: name, Use: shelltext.Writes})
+			} else {
+				mentions = append(mentions, shelltext.Mention{Path: name})
+			}
+		}
+	}
+	certain := *j // the task has really missed these, whatever its script seemed to do
+	certain.options.IsCommand, certain.options.Returns, certain.made = false, nil, nil
+	return certain.findUnsent(mentions)
+}
