@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/internal/frontend/shelltext"
@@ -80,6 +81,9 @@ func Translate(o *script.Options, given []Option, nodes func() ([]Node, error)) 
 	r, err := t.read(directives)
 	if err != nil {
 		return nil, err
+	}
+	if err := cmp.Or(location.Check(r.stdout), location.Check(r.stderr)); err != nil {
+		return nil, fmt.Errorf("%s: %w", marker, err)
 	}
 	for _, line := range late {
 		t.problemf("%s follows a command, so it is ignored, as it is by Slurm", line)
