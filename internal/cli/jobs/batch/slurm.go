@@ -61,7 +61,7 @@ func translate(ctx context.Context, c *localapi.Client, s *Submission, stderr io
 	if err != nil {
 		return nil, err
 	}
-	if t.IsSlurm {
+	if t.IsSlurm || s.Project {
 		if _, err := listNodes(); err != nil {
 			t.Close()
 			return nil, err
