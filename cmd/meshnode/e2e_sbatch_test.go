@@ -105,9 +105,9 @@ func variablesTravel(t *testing.T, a, other *process) {
 	write(t, filepath.Join(dir, "program"), "echo rate ${TEST_RATE:-default}; exit 3\n")
 	defer func(env []string) { a.env = env }(a.env)
 	a.env = append(a.env, "TEST_TOKEN=correct-horse", "TEST_RATE=1")
-	a.expect(dir, 3, "add --export=ALL", "submit", "--wait", "job.sh")
+	a.expect(dir, 3, "add --export=ALL", "submit", "--wait", "--strict", "job.sh")
 	wantContent(t, filepath.Join(dir, "out"), "token ***\nrate default\n")
-	job := a.expect(dir, 3, "", "submit", "--wait", "--parsable", "--strict", "job.sh")
+	job := a.expect(dir, 3, "", "submit", "--wait", "--parsable", "--export=ALL", "job.sh")
 	wantContent(t, filepath.Join(dir, "out"), "token ***\nrate 1\n")
 
 	a.env = append(a.env, "TEST_RATE=2")

@@ -24,9 +24,7 @@ type Scope int
 const (
 	// Named selects the variables that the script names.
 	Named Scope = iota
-	// Ordinary adds all others that do not look like credentials.
-	Ordinary
-	// All adds those too.
+	// All adds the others.
 	All
 	// None selects nothing.
 	None
@@ -78,7 +76,8 @@ func Inherit(spec *api.JobSpec, script string, export Export, environ []string) 
 		h.notef("sending these variables, which every member can read: %s", strings.Join(h.public, ", "))
 	}
 	if len(h.sealed) > 0 {
-		h.Sealed = append(h.Sealed, "sending these variables sealed, because they look like credentials: "+strings.Join(h.sealed, ", "))
+		h.Sealed = append(h.Sealed, "sending these variables sealed, and showing *** for their values in the output, "+
+			"because they look like credentials: "+strings.Join(h.sealed, ", "))
 	}
 	h.addRest(export.Scope)
 	return h.Report
@@ -161,7 +160,7 @@ func (h *heir) addRest(scope Scope) {
 	for _, name := range slices.Sorted(maps.Keys(h.local)) {
 		switch value := h.local[name]; {
 		case h.taken[name] || describesMachine(name):
-		case scope == Named, scope == Ordinary && secret.IsCredential(name+"="+value):
+		case scope == Named:
 			h.Withheld = append(h.Withheld, name)
 		default:
 			h.add(name, value, false)
@@ -169,6 +168,11 @@ func (h *heir) addRest(scope Scope) {
 	}
 	if rest := h.sealed[before:]; len(rest) > 0 {
 		h.Sealed = append(h.Sealed, "sending your other variables sealed, so that only the job's workers can read them: "+ListNames(rest))
+	}
+	isOrdinary := func(name string) bool { return !secret.IsCredential(name + "=" + h.local[name]) }
+	if credentials := slices.DeleteFunc(slices.Clone(h.sealed[before:]), isOrdinary); len(credentials) > 0 {
+		h.Sealed = append(h.Sealed, "among them, these look like credentials, so the output shows *** for their values: "+
+			strings.Join(credentials, ", "))
 	}
 }
 

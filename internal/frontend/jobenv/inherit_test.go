@@ -25,7 +25,7 @@ func TestInherit(t *testing.T) {
 		{script: "import os\nos.environ.get('RATE')", env: "RATE=0.5", withheld: "HF_TOKEN N"},
 		{script: `echo $DISPLAY`, withheld: "HF_TOKEN N RATE", says: "--env DISPLAY", isProblem: true},
 		{script: `echo $N`, export: Export{Scope: All}, env: "N=1", sealed: "HF_TOKEN RATE"},
-		{export: Export{Scope: Ordinary}, sealed: "N RATE", withheld: "HF_TOKEN"},
+		{export: Export{Scope: All}, sealed: "HF_TOKEN N RATE", says: "their values: HF_TOKEN]"},
 		{script: `echo $N $HF_TOKEN`, export: Export{Scope: None}, says: "--env N"},
 		{export: Export{None, []string{"A=1", "A=2", "RATE", "HF_TOKEN"}}, env: "RATE=0.5 A=2", sealed: "HF_TOKEN"},
 		{export: Export{All, []string{"RATE=2"}}, env: "RATE=2", sealed: "HF_TOKEN N", says: "sets RATE"},

@@ -14,15 +14,10 @@ import (
 
 // passVariables gives a job the variables that its script inherits from this process, and adds a report to t.
 //
-// Slurm's default is to pass all of them. Here, the default is those that the script names. With Strict, the
-// script must compute what it would under Slurm, so it gets the others too. Credentials are the exception,
-// because a program that lacks one fails instead of using a default.
+// Slurm's default is to pass all of them. Here, the default is those that the script names, because the
+// others may hold credentials under any name.
 func passVariables(s *Submission, t *sbatch.Translation, peers []api.Peer) {
-	export := t.Export
-	if export.Scope == jobenv.Named && t.IsSlurm && s.Strict {
-		export.Scope = jobenv.Ordinary
-	}
-	report := jobenv.Inherit(&s.Spec, t.Script, export, os.Environ())
+	report := jobenv.Inherit(&s.Spec, t.Script, t.Export, os.Environ())
 	if len(report.Withheld) > 0 && t.IsSlurm {
 		report.Notes = append(report.Notes, fmt.Sprintf("not sending your other variables (%s); "+
 			"if the script's programs read them, add --export=ALL", jobenv.ListNames(report.Withheld)))
