@@ -28,7 +28,10 @@ const maxScript = 1 << 20
 // Translation describes what Translate has done.
 type Translation struct {
 	// IsSlurm means that the script has directives, or that the command line has options of sbatch.
-	IsSlurm  bool
+	IsSlurm bool
+	// ExportIsDirective means that Export comes from the script.
+	ExportIsDirective bool
+
 	Script   string        // the start of the script's text, or the command
 	Export   jobenv.Export // for jobenv.Inherit
 	TestOnly bool          // the job must not be submitted
@@ -136,6 +139,9 @@ func (t *Translation) read(directives []directive) (*request, error) {
 	var ignored []string
 	for _, d := range directives {
 		t.echoed[d.name] = d.value
+		if d.name == "export" {
+			t.ExportIsDirective = d.source == fromScript
+		}
 		switch {
 		case options[d.name] != nil:
 			if err := t.apply(r, d); err != nil {

@@ -22,35 +22,48 @@ func passVariables(s *Submission, t *sbatch.Translation, peers []api.Peer) {
 		report.Notes = append(report.Notes, fmt.Sprintf("not sending your other variables (%s); "+
 			"if the script's programs read them, add --export=ALL", jobenv.ListNames(report.Withheld)))
 	}
-	if old := oldWorkers(peers, s.Spec.Require); len(old) > 0 && len(s.Spec.SealedEnv) > 0 {
-		var names []string
-		for _, pair := range s.Spec.SealedEnv {
-			name, _, _ := strings.Cut(pair, "=")
-			names = append(names, name)
-		}
-		s.Spec.SealedEnv = nil
+	if len(s.Spec.SealedEnv) > 0 && !canSeal(peers, &s.Spec) {
 		report.Sealed = nil
-		report.Problems = append(report.Problems, fmt.Sprintf("the script runs without the variables %s, which must be sealed, because "+
-			"this node or all of its workers (%s) run an earlier release; update them, or use --env NAME or --secret NAME",
-			jobenv.ListNames(names), jobenv.ListNames(old)))
+		unseal(&s.Spec, t)
 	}
 	t.Notes = slices.Concat(t.Notes, report.Sealed, report.Notes)
 	t.Problems = append(t.Problems, report.Problems...)
 }
 
-// oldWorkers returns the names of the workers that could run a job, unless one of them can open sealed
-// variables. If this node runs an earlier release, it reports that of none.
-func oldWorkers(peers []api.Peer, need protocol.Require) (names []string) {
-	for _, p := range peers {
+// unseal empties a job's sealed variables. Those that an #SBATCH --export line names become public, as they
+// were in earlier releases, and the others stay behind.
+func unseal(spec *api.JobSpec, t *sbatch.Translation) {
+	var public, dropped []string
+	for _, pair := range spec.SealedEnv {
+		name, _, _ := strings.Cut(pair, "=")
+		isExported := slices.Contains(t.Export.Items, name) || slices.Contains(t.Export.Items, pair)
+		if isExported && t.ExportIsDirective {
+			spec.Env = append(slices.Clip(spec.Env), pair)
+			public = append(public, name)
+		} else {
+			dropped = append(dropped, name)
+		}
+	}
+	spec.SealedEnv = nil
+	const why = "sealing needs this release on this node and on a worker that suits the job"
+	if len(public) > 0 { // the script runs as under Slurm, so --strict accepts it
+		t.Notes = append(t.Notes, fmt.Sprintf("warning: every member can read %s, which #SBATCH --export names, because %s; "+
+			"update them, or use --secret NAME", strings.Join(public, ", "), why))
+	}
+	if len(dropped) > 0 {
+		t.Problems = append(t.Problems, fmt.Sprintf("the script runs without the variables %s, because %s; "+
+			"update them, or use --env NAME or --secret NAME", jobenv.ListNames(dropped), why))
+	}
+}
+
+// canSeal reports whether a worker that suits a job can open sealed variables. A node of an earlier release
+// reports that of none.
+func canSeal(peers []api.Peer, spec *api.JobSpec) bool {
+	need := spec.Require
+	return slices.ContainsFunc(peers, func(p api.Peer) bool {
 		n := nodeOf(p)
 		hasRoom := n.Slots >= need.Cores && n.GPUs*protocol.WholeGPU >= need.MilliGPUs
-		if !n.Suits(need) || !hasRoom {
-			continue
-		}
-		if slices.Contains(p.Capabilities, protocol.LabelSealedEnv) {
-			return nil
-		}
-		names = append(names, p.Name)
-	}
-	return names
+		hasMemory := n.Memory >= max(need.Memory, spec.Memory)
+		return n.Suits(need) && hasRoom && hasMemory && slices.Contains(p.Capabilities, protocol.LabelSealedEnv)
+	})
 }

@@ -1,0 +1,60 @@
+package batch
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/frontend/sbatch"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+func TestPassVariables(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const pair = "TEST_TOKEN=correct-horse"
+	t.Setenv("TEST_TOKEN", "correct-horse")
+	t.Setenv("TEST_UNNAMED", "1")
+	old := api.Peer{Name: "old", Kinds: []protocol.ProgramKind{protocol.Exec}, Slots: 1, Memory: 4 << 30}
+	small := old
+	small.Memory = 1 << 30
+	small.Capabilities = []string{protocol.LabelSealedEnv}
+	for name, c := range map[string]struct {
+		script                          string
+		given                           []sbatch.Option
+		peers                           []api.Peer
+		isPublic, isSealed, hasProblems bool
+	}{
+		"a new worker":       {script: "#SBATCH --export=TEST_TOKEN", peers: []api.Peer{old, small}, isSealed: true},
+		"named in the text":  {script: "#SBATCH -J x\necho $TEST_TOKEN", peers: []api.Peer{small}, isSealed: true},
+		"no directives":      {script: "echo $TEST_TOKEN", peers: []api.Peer{small}, isSealed: true},
+		"an old worker":      {script: "#SBATCH --export=TEST_TOKEN", peers: []api.Peer{old}, isPublic: true},
+		"only the old fits":  {script: "#SBATCH --export=TEST_TOKEN --mem 2G", peers: []api.Peer{old, small}, isPublic: true},
+		"old, and not named": {script: "#SBATCH --export=ALL", peers: []api.Peer{old}, hasProblems: true},
+		"old, command line":  {given: []sbatch.Option{{Name: "export", Value: "TEST_TOKEN"}}, peers: []api.Peer{old}, hasProblems: true},
+		"no worker":          {script: "#SBATCH --export=ALL", hasProblems: true},
+	} {
+		if err := os.WriteFile("job.sh", []byte(c.script), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		s := &Submission{Strict: true}
+		s.Words = []string{"job.sh"}
+		got, err := sbatch.Translate(&s.Options, c.given, func() ([]sbatch.Node, error) { return nil, nil })
+		if err != nil {
+			t.Fatal(err)
+		}
+		passVariables(s, got, c.peers)
+		got.Close()
+		if slices.Contains(s.Spec.Env, pair) != c.isPublic || slices.Contains(s.Spec.SealedEnv, pair) != c.isSealed {
+			t.Errorf("%s: the token is not where it belongs; the notes are %q", name, got.Notes)
+		}
+		if (len(got.Problems) > 0) != c.hasProblems {
+			t.Errorf("%s: the problems are %q", name, got.Problems)
+		}
+		if strings.Contains(fmt.Sprint(s.Spec.Env, s.Spec.SealedEnv), "TEST_UNNAMED") {
+			t.Errorf("%s: a variable was sent unasked", name)
+		}
+	}
+}
