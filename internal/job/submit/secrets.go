@@ -50,11 +50,7 @@ func (s *Service) inheritSecrets(ctx context.Context, earlier *protocol.Manifest
 	case earlier.Secrets == nil:
 		return c, nil
 	case earlier.Submitter != s.Cluster.ID():
-		what := "secrets"
-		if len(earlier.Secrets.Stored()) == 0 {
-			what = "sealed variables"
-		}
-		return c, fmt.Errorf("%w: the job uses %s of node %s, so only that node can retry it", api.ErrInput, what, earlier.Submitter)
+		return c, fmt.Errorf("%w: the job uses secrets of node %s, so only that node can retry it", api.ErrInput, earlier.Submitter)
 	case earlier.Secrets.Env:
 		sealed, err := s.Store.Get(ctx, earlier.Secrets.Envelope)
 		if err != nil {
