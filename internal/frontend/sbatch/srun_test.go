@@ -9,7 +9,28 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
 )
+
+func TestStepsStayInTheTasksDirectory(t *testing.T) {
+	task, tmp := t.TempDir(), t.TempDir()
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", ". shims/start; sh shims/srun true")
+	cmd.Env = []string{
+		"PATH=" + os.Getenv("PATH"), "TMPDIR=" + tmp, "SLURM_NTASKS=1", "SLURM_MESHNODE_CPUS=1",
+		shellcmd.CheckpointVar + "=" + filepath.Join(task, shellcmd.CheckpointPath),
+	}
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	if left, _ := os.ReadDir(tmp); len(left) > 0 {
+		t.Errorf("srun left %v in $TMPDIR", left)
+	}
+	if made, _ := os.ReadDir(task); len(made) != 1 || !workspace.IsCache(made[0].Name()) {
+		t.Errorf("srun made %v, want one entry that is not returned", made)
+	}
+}
 
 // TestStepsWaitForCPUs runs steps in a job with two CPUs. A step that holds one ends when the script
 // creates the file "go".
