@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/script"
 )
 
@@ -20,6 +21,16 @@ func TestPrecedence(t *testing.T) {
 		t.Errorf("the options are %+v", o)
 	}
 	if !slices.Contains(o.Spec.Env, "SLURM_JOB_PARTITION=short") {
+		t.Errorf("the variables are %q", o.Spec.Env)
+	}
+}
+
+func TestExportOverridesDefaults(t *testing.T) {
+	t.Chdir(t.TempDir())
+	o := &script.Options{}
+	got := translate(t, "#SBATCH --export=USER=ann\n", o)
+	jobenv.Inherit(&o.Spec, got.Script, got.Export, nil)
+	if !slices.Contains(o.Spec.Env, "USER=ann") {
 		t.Errorf("the variables are %q", o.Spec.Env)
 	}
 }

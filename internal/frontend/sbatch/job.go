@@ -112,7 +112,12 @@ func (t *Translation) install(j *job, o *script.Options) (err error) {
 		return err
 	}
 	o.Files = append(slices.Clip(o.Files), t.shims+"/./"+shimDir)
-	o.Spec.Env = withDefaults(o.Spec.Env, append(j.env, "USER="+j.user)...)
+	isExported := func(pair string) bool {
+		name, _, _ := strings.Cut(pair, "=")
+		return has(t.Export.Items, name)
+	}
+	defaults := slices.DeleteFunc(append(j.env, "USER="+j.user), isExported)
+	o.Spec.Env = withDefaults(o.Spec.Env, defaults...)
 	o.Adapt = j.adapt
 	return nil
 }
