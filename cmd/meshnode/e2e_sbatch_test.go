@@ -122,6 +122,11 @@ func variablesTravel(t *testing.T, a, other *process) {
 	if env := other.expect(dir, 0, "", "job", "shell", retried, "--", "env"); strings.Contains(env, "TEST_") {
 		t.Errorf("another member can read the variables:\n%s", env)
 	}
+
+	project := t.TempDir()
+	write(t, filepath.Join(project, "plain.sh"), "#!/bin/sh\necho rate $TEST_RATE >out\n")
+	a.expect(project, 0, "every member can read: TEST_RATE", "submit", "--wait", "--project", "plain.sh")
+	wantContent(t, filepath.Join(project, "out"), "rate 2\n")
 }
 
 func (p *process) jobStatus(job string) (st api.JobStatus) {
