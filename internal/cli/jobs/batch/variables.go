@@ -64,6 +64,7 @@ func canSeal(peers []api.Peer, spec *api.JobSpec) bool {
 		n := nodeOf(p)
 		hasRoom := n.Slots >= need.Cores && n.GPUs*protocol.WholeGPU >= need.MilliGPUs
 		hasMemory := n.Memory >= max(need.Memory, spec.Memory)
-		return n.Suits(need) && hasRoom && hasMemory && slices.Contains(p.Capabilities, protocol.LabelSealedEnv)
+		fits := n.Suits(need) && hasRoom && hasMemory
+		return fits && slices.Contains(p.Capabilities, protocol.LabelSealedEnv)
 	})
 }
