@@ -114,6 +114,7 @@ func (h *handler) runBatchCommand(t *task, e *shellcmd.Command, in *bufio.Reader
 		return subprocess.Failure(protocol.FailHost, "reading the files to return: %v", err)
 	}
 	clean = !r.Retire
+	h.notePlaces(t, &end)
 	redactNames(&end, t.Redact)
 	if end.Failed() {
 		r.FailedCommands = 1

@@ -27,16 +27,22 @@ import (
 // Submission holds the options of meshnode submit.
 type Submission struct {
 	script.Options
+	SlurmOptions
 	After     []string // IDs or names of jobs
 	PythonEnv string   // see pythonenv.Prepare
 	Wait      bool
 	JSON      bool
-	Strict    bool // refuse a Slurm script that cannot run as written
+	Strict    bool // refuse a script that cannot run as written
 }
 
 // Submit submits a script and prints its job's ID. With Wait, it follows the job instead, and
 // returns an error with the script's exit status if that is not 0.
 func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submission, stdout io.Writer, stderr *os.File) error {
+	removeWrap, err := wrap(&s)
+	if err != nil {
+		return err
+	}
+	defer removeWrap()
 	slurm, err := translate(ctx, c, &s, stderr)
 	if err != nil {
 		return err
@@ -45,15 +51,21 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submiss
 	if s.Spec.After, err = resolveAfter(ctx, c, s.After); err != nil {
 		return err
 	}
+	if slurm.TestOnly {
+		return describeTest(&s, stderr)
+	}
 	id, job, err := send(ctx, home, c, s, stderr)
 	switch {
 	case err != nil:
 		return err
+	case s.Wait && s.Parsable:
+		fmt.Fprintln(stdout, id)
+		return wait(ctx, c, id, job, s, stderr, stderr)
 	case s.Wait:
 		fmt.Fprintf(stderr, "meshnode: submitted job %s\n", id)
 		return wait(ctx, c, id, job, s, stdout, stderr)
 	}
-	if s.Flat {
+	if s.Flat || s.Project {
 		fmt.Fprintf(stderr, "meshnode: when the job has ended, fetch its files with: meshnode job result %s --files DIR\n", id)
 	}
 	submit.WarnOnlyCopy(ctx, c, id, stderr)
@@ -87,6 +99,12 @@ func send(ctx context.Context, home config.Home, c *localapi.Client, s Submissio
 			"meshnode submit -- "+render.ShellQuote(s.Words[0]))
 	case err != nil:
 		return "", nil, err
+	}
+	if err := reportFiles(job, s.Strict, stderr); err != nil {
+		return "", nil, err
+	}
+	if s.SamePaths() {
+		submit.WarnOtherPaths(ctx, c, stderr)
 	}
 	python, err := pythonenv.Prepare(ctx, home, s.PythonEnv, stderr)
 	if err != nil {
