@@ -28,7 +28,7 @@ func (t *task) layoutOf(e *shellcmd.Command) (l sandbox.Layout) {
 	if nodeDir, set := LookupEnv(t.Env, "MESHNODE_DIR"); set {
 		l.Needed = append(l.Needed, nodeDir)
 	}
-	seen := map[string]bool{}
+	first := map[string]string{} // the path of an entry's first place
 	for _, p := range e.Places {
 		place := sandbox.Place{Path: p.Path, Own: p.Own}
 		rest, inHome := strings.CutPrefix(p.Path, shellcmd.HomePrefix)
@@ -40,15 +40,14 @@ func (t *task) layoutOf(e *shellcmd.Command) (l sandbox.Layout) {
 		if p.Name != "" {
 			_, inWorkDir := shellcmd.Below(p.Name, e.WorkDir())
 			place.Source = filepath.Join(t.Dir, p.Name)
-			place.Relative = !inWorkDir && !seen[p.Name]
+			if place.AliasOf = first[p.Name]; place.AliasOf == "" {
+				first[p.Name], place.Relative = place.Path, !inWorkDir
+			}
 		}
 		if p.Name == e.WorkDir() && !inHome {
 			l.Env = []string{"PWD=" + p.Path} // a shell ignores it unless it leads to the working directory
-			if !seen[p.Name] {
-				l.Dir = p.Path
-			}
+			l.Dir = first[p.Name]
 		}
-		seen[p.Name] = true
 		l.Places = append(l.Places, place)
 	}
 	return l

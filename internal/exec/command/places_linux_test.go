@@ -55,11 +55,11 @@ func TestSandboxPlacesFiles(t *testing.T) {
 	withPlaces(t, func(t *testing.T, c *confinedPool) {
 		for _, parent := range []string{"/", "/usr/local", "/dev/shm", t.TempDir()} {
 			top := filepath.Join(parent, "meshnode-test-"+rand.Text())
-			out, end := c.inProject(t, `set -e; pwd; pwd -P; cat in ../data/set ~/set $PWD/in; echo "$MESHNODE_PLACES" | wc -l
+			out, end := c.inProject(t, `set -e; pwd; cd -P $PWD; pwd; cat in ../data/set ~/set $PWD/in; echo "$MESHNODE_PLACES" | wc -l
 				touch out ../data/out .venv/python; chmod 700 out; test -x /usr/bin/env`,
 				shellcmd.Place{Name: "proj", Path: top + "/a/proj"}, shellcmd.Place{Name: "proj", Path: top + "/link"},
 				shellcmd.Place{Name: "data", Path: top + "/a/data"}, shellcmd.Place{Name: "data/set", Path: "~/set"},
-				shellcmd.Place{Path: top + "/a/proj/.venv"})
+				shellcmd.Place{Path: top + "/link/.venv"})
 			if want := top + "/link\n" + top + "/a/proj\ni\nd\nd\ni\n5\n"; out != want || len(end.Warnings) > 0 {
 				t.Errorf("printed %q with the warnings %q; want %q", out, end.Warnings, want)
 			}

@@ -59,8 +59,7 @@ func (g *grafter) graft() (Placement, error) {
 		return Placement{}, err
 	}
 	g.sources = map[string]string{}
-	places := slices.Clone(g.layout.Places)
-	slices.SortStableFunc(places, func(a, b Place) int { return cmp.Compare(a.Path, b.Path) }) // parents first
+	places := inOrder(g.layout.Places)
 	for _, p := range places {
 		err := g.place(p)
 		if reason, refused := errors.AsType[refusal](err); refused {
@@ -74,6 +73,20 @@ func (g *grafter) graft() (Placement, error) {
 	}
 	g.result.Entered = g.layout.canEnter(&g.result)
 	return g.result, g.finishScaffolds()
+}
+
+// inOrder returns places with parents first, and with an alias and all below it after the place that it leads to.
+func inOrder(places []Place) []Place {
+	var direct, aliased []Place
+	for _, p := range slices.SortedStableFunc(slices.Values(places), func(a, b Place) int { return cmp.Compare(a.Path, b.Path) }) {
+		isAbove := func(alias Place) bool { return alias.Path != p.Path && within(p.Path, alias.Path) }
+		if p.AliasOf != "" || slices.ContainsFunc(aliased, isAbove) {
+			aliased = append(aliased, p)
+		} else {
+			direct = append(direct, p)
+		}
+	}
+	return append(direct, aliased...)
 }
 
 func (g *grafter) local(path string) string { return filepath.Join(g.root, path) }
@@ -95,6 +108,18 @@ func (g *grafter) place(p Place) error {
 	if err := g.mayCover(p, target); err != nil {
 		return err
 	}
+	if _, isMade := g.sources[p.AliasOf]; isMade && !exists {
+		if err = g.makeEntry(existing, target, func(local string) error { return os.Symlink(p.AliasOf, local) }); err == nil {
+			g.sources[p.Path] = p.Source
+		}
+		return err
+	}
+	return g.mount(p, existing, target)
+}
+
+// mount mounts a place at target, of which the part existing is there already.
+func (g *grafter) mount(p Place, existing, target string) (err error) {
+	exists := existing == target
 	if p.Source == "" {
 		if p.Source, err = g.stage(); err != nil {
 			return err
@@ -106,7 +131,7 @@ func (g *grafter) place(p Place) error {
 	}
 	defer unix.Close(tree)
 	if !exists {
-		err = g.makeMountPoint(existing, target, isDir)
+		err = g.makeEntry(existing, target, func(local string) error { return createEmpty(local, isDir) })
 	} else if info, failed := os.Lstat(g.local(target)); failed != nil || info.IsDir() != isDir {
 		err = refusal("the node has another kind of file there")
 	}

@@ -14,6 +14,9 @@ type Place struct {
 	Source   string // a local path without links, or "" for a new empty directory
 	Path     string // absolute and clean
 	ReadOnly bool
+	// AliasOf, if set, is the Path of another place with this Source. The place is then a link to that one if it
+	// can be, so that ".." means the same in both.
+	AliasOf string
 	// Own, if set, means that the command would work without the place. It then covers neither the file
 	// that Own describes nor a directory that the node offers to commands.
 	Own *shellcmd.Origin

@@ -21,8 +21,8 @@ import (
 // maxShadowed bounds the entries of a shadow, each of which takes a mount.
 const maxShadowed = 4096
 
-// makeMountPoint creates target and its parents below the directory existing.
-func (g *grafter) makeMountPoint(existing, target string, isDir bool) error {
+// makeEntry creates the parents of target below the directory existing, and then calls create for it.
+func (g *grafter) makeEntry(existing, target string, create func(local string) error) error {
 	if !g.inMountOf(existing, g.own) {
 		if err := g.shadow(existing); err != nil {
 			return err
@@ -32,11 +32,14 @@ func (g *grafter) makeMountPoint(existing, target string, isDir bool) error {
 	path := existing
 	for name := range strings.SplitSeq(missing, "/") {
 		path = filepath.Join(path, name)
-		if err := createEmpty(g.local(path), isDir || path != target); err != nil {
-			return refusef("the node cannot create %s (%v)", path, errors.Unwrap(err))
-		}
-		if path != target {
+		var err error
+		if path == target {
+			err = create(g.local(path))
+		} else if err = createEmpty(g.local(path), true); err == nil {
 			g.addScaffold(path)
+		}
+		if err != nil {
+			return refusef("the node cannot create %s (%v)", path, errors.Unwrap(err))
 		}
 	}
 	return nil
