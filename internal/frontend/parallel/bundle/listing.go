@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
@@ -21,6 +22,8 @@ import (
 type entry struct {
 	local string
 	info  fs.FileInfo // nil for a directory that only has to exist
+	// inProject means that the entries below it are those of the project.
+	inProject bool
 
 	// Only the entries of a file set have these.
 	link   string        // the target of a link, whose info describes what it leads to
@@ -32,13 +35,15 @@ const BackupDir = ".meshnode-backup"
 
 // listing collects the files of one command by their names in the task's directory.
 type listing struct {
-	dir     string      // the command's working directory; see workDir
-	bundle  fs.FileInfo // the bundle's own file, or nil
-	script  fs.FileInfo // a file that becomes executable, or nil
-	limit   int         // of the entries
-	links   bool        // links that stay inside a named directory remain links
+	dir     string        // the command's working directory; see workDir
+	bundle  fs.FileInfo   // the bundle's own file, or nil
+	script  fs.FileInfo   // a file that becomes executable, or nil
+	limit   int           // of the entries
+	links   bool          // links that stay inside a named directory remain links
+	project *projectFiles // nil for none
 	entries map[string]entry
 	skipped func(local string, mode fs.FileMode)
+	private func(local string, kind privateKind)
 }
 
 func (l *listing) name(remote string) string { return path.Join(l.dir, remote) }
@@ -132,6 +137,10 @@ func (l *listing) addTree(name string, e entry, below string) error {
 	if l.entries[name] = e; len(l.entries) > l.limit {
 		return fmt.Errorf("with %q, the command has more than %d files; put them into an archive", e.local, l.limit)
 	}
+	// A user who names .env or .git means it, but a named environment still fails to work.
+	if kind := privateKindOf(e.local, e.info); kind == environment || kind != "" && below != "." {
+		l.private(e.local, kind)
+	}
 	if !e.info.IsDir() || e.link != "" {
 		return refuseKey(e.local) // before any file is read, since those of a running node come and go
 	}
@@ -141,6 +150,9 @@ func (l *listing) addTree(name string, e entry, below string) error {
 	}
 	for _, d := range children {
 		child := entry{local: e.local + string(filepath.Separator) + d.Name()} // Join would resolve ".." lexically
+		if child.inProject = e.inProject; e.inProject && l.project.omitted[path.Join(below, d.Name())] {
+			continue
+		}
 		if child.info, err = os.Stat(child.local); err != nil && d.Type()&fs.ModeSymlink == 0 {
 			if errors.Is(err, fs.ErrNotExist) { // it has just been removed
 				continue
@@ -149,6 +161,9 @@ func (l *listing) addTree(name string, e entry, below string) error {
 		}
 		if err == nil && l.links && d.Type()&fs.ModeSymlink != 0 {
 			child.link = innerLink(child.local, below)
+			if child.link == "" && child.info.IsDir() {
+				child.link = innerDirLink(e.local, d.Name(), below)
+			}
 		}
 		switch {
 		case err != nil:
@@ -163,6 +178,23 @@ func (l *listing) addTree(name string, e entry, below string) error {
 		}
 	}
 	return nil
+}
+
+// innerDirLink is like innerLink for a link in dir that reaches a directory by an absolute path or through other
+// links. It returns the direct path.
+func innerDirLink(dir, name, below string) string {
+	physical := func(local string) string {
+		local, _ = filepath.EvalSymlinks(local)
+		if here, _ := syscall.Getwd(); !filepath.IsAbs(local) {
+			return filepath.Join(here, local)
+		}
+		return local
+	}
+	target, err := filepath.Rel(physical(dir), physical(dir+string(filepath.Separator)+name))
+	if err != nil || !filepath.IsLocal(path.Join(below, target)) {
+		return ""
+	}
+	return target
 }
 
 // innerLink returns the target of a link in the directory below, if that is a file or a directory that is
