@@ -1,38 +1,14 @@
 package script
 
 import (
-	"bytes"
 	"os"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/frontend/shelltext"
-	"github.com/meshnode/meshnode/internal/sys/disk"
 )
-
-// maxCode is how much of a script is searched for paths.
-const maxCode = 1 << 20
-
-var shellLine = regexp.MustCompile(`^#!.*[/ ](ba|da|k|z)?sh\b`)
-
-// readShell returns the text of a local shell script, or "" for any other file.
-func readShell(local string) string {
-	if info, err := os.Stat(local); err != nil || !info.Mode().IsRegular() {
-		return ""
-	}
-	text, _ := disk.ReadHead(local, maxCode) // an unreadable file mentions nothing
-	isShell := shellLine.Match(text)
-	if !bytes.HasPrefix(text, []byte("#!")) {
-		isShell = !slices.Contains([]string{".py", ".R", ".jl"}, path.Ext(local)) && bytes.IndexByte(text, 0) < 0
-	}
-	if !isShell {
-		return ""
-	}
-	return string(text)
-}
 
 // shellCode returns the job's script or command, or "" if it is not for a shell.
 func (o *Options) shellCode() string {
@@ -40,7 +16,7 @@ func (o *Options) shellCode() string {
 	case len(o.Words) == 0:
 		return ""
 	case !o.IsCommand:
-		return readShell(o.Words[0])
+		return shelltext.ReadFile(o.Words[0])
 	case len(o.Words) == 1:
 		return o.Words[0]
 	}
@@ -52,7 +28,7 @@ func (o *Options) shellCode() string {
 func (o *Options) mentions() []shelltext.Mention {
 	found := shelltext.Parse(o.shellCode()).Paths(shelltext.Context{Lookup: o.lookup, Read: func(name string) string {
 		if local := withHome(name); !isProvided(local) {
-			return readShell(local)
+			return shelltext.ReadFile(local)
 		}
 		return ""
 	}})

@@ -33,6 +33,8 @@ type Context struct {
 	Lookup func(name string) (value string, known bool)
 	// Read returns the shell code at a path, or "" if there is none.
 	Read func(path string) string
+
+	called func(dir string, words ...string) // see [Script.Calls]
 }
 
 const (
@@ -124,6 +126,7 @@ func (f *pathFinder) assign(a *syntax.Assign) {
 		value = f.expand(a.Value)
 	}
 	f.variables[a.Name.Value] = value
+	f.note(a.Name.Value + "=" + value)
 	if !slices.Contains(f.read, a.Name.Value) && strings.Contains(value, "/") {
 		f.add(value, Reads)
 	}
@@ -157,6 +160,7 @@ func (f *pathFinder) command(words []string) {
 	if len(words) == 0 {
 		return
 	}
+	f.note(words...)
 	name, args := words[0], words[1:]
 	operands := slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return strings.HasPrefix(arg, "-") })
 	switch name {
