@@ -77,6 +77,7 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	f.StringArrayVar(&o.After, "after", nil, "start after this job has succeeded, with the files that it returned; may be repeated")
 	f.StringArrayVar(&o.env, "env", nil, "pass NAME=VALUE, or the variable NAME; may be repeated")
 	pythonenv.Flag(f, &o.PythonEnv)
+	f.StringArrayVar(&o.ExtraEnvs, "extra-env", nil, "send this conda environment too, for the script to activate; may be repeated")
 	secretFlag(f, &spec.Secrets)
 	f.Var(flagvalue.Size(&spec.Memory), "memory", "memory that each task reserves, and its limit")
 	resourceFlags(f, &spec.Require)

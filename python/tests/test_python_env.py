@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import importlib
 import itertools
 import json
@@ -54,12 +55,12 @@ class TestCommands(unittest.TestCase):
         self.site = create_environment(self.home / "venv")
         (self.home / "input").write_text("a\n")
 
-    def run_command(self, *args: str, status: int = 0, **variables: str) -> tuple[str, str]:
+    def run_command(self, *args: str, status: int = 0, cwd: str = "", **variables: str) -> tuple[str, str]:
         environment = {"HOME": str(self.home), "MESHNODE_DIR": str(self.laptop / ".meshnode"), "PATH": os.defpath}
         environment.update({"VIRTUAL_ENV": str(self.home / "venv"), **variables})
         command = [machines.BINARY, *args]
         done = subprocess.run(
-            command, cwd=self.home, env=environment, capture_output=True, text=True, timeout=machines.LIMIT
+            command, cwd=self.home / cwd, env=environment, capture_output=True, text=True, timeout=machines.LIMIT
         )
         self.assertEqual(done.returncode, status, done.stderr)
         return done.stdout, done.stderr
@@ -118,6 +119,10 @@ class TestCommands(unittest.TestCase):
         self.assertEqual(output, "2.0 4.0\n")
         output, _ = self.run_command("each", "--python-env", "script.py", "python", ":::", "script.py", PATH=path)
         self.assertEqual(output, "1.0 4.0\n")
+        uv_settings = {"UV_CONFIG_FILE": str(self.home / "uv.toml"), "UV_PYTHON": sys.executable}
+        write(self.home / "p" / "script.py", SCRIPT.format(python=">=3.9"))
+        output, _ = self.run_command("submit", "--wait", "--project", "script.py", cwd="p", PATH=path, **uv_settings)
+        self.assertEqual(output, "1.0 4.0\n")
         (self.home / "requirements.txt").write_text("nothing-of-this-name\n")
         _, errors = self.run_command(
             "each", "--python-env", "requirements.txt", "true", ":::", "a", status=255, PATH=path
@@ -162,6 +167,37 @@ class TestCommands(unittest.TestCase):
         command = "gzip; python -c 'import app' && echo"
         output, _ = self.run_command("each", "--python-env", "active", command, ":::", "a", CONDA_PREFIX=prefix)
         self.assertEqual(output, "mine\nmine\nyes\na\n")
+
+    def test_scripts_get_what_they_activate(self) -> None:
+        tools = self.create_conda()
+        write(self.home / ".conda" / "environments.txt", f"{tools}\n")
+        install(self.site, "app")
+        lines = ["#!/bin/bash -l", "#SBATCH -J job", "source ~/venv/bin/activate", "python -c 'import app'"]
+        write(self.home / "p" / "job.sh", "\n".join([*lines, "conda activate tools", "gzip"]))
+        submit = functools.partial(self.run_command, "submit", "--wait", cwd="p", VIRTUAL_ENV="")
+        _, errors = submit("--strict", "job.sh", status=1)
+        self.assertRegex(errors, f"(?s)add --python-env {self.home}/venv.*add --extra-env {tools}")
+        self.assertIn("venv is not in this task", "".join(submit("job.sh", status=1)))
+        self.assertEqual(submit("--strict", "--project", "job.sh")[0], "x\nmine\nmine\nyes\n")
+
+    def test_project_runs_its_own_source(self) -> None:
+        project = self.home / "p"
+        site = create_environment(project / ".venv")
+        metadata = {
+            "direct_url.json": '{"dir_info": {"editable": true}}',
+            "entry_points.txt": "[console_scripts]\ntool = edited:main\n",
+        }
+        install(site, "edited", files={"edited.pth": f"{project}/src\n"}, metadata=metadata)
+        command = "uv run tool; .venv/bin/tool" if machines.unshare() else "uv run tool; tool"
+        for version in ("1", "2"):
+            source = f"import os\ndef main(): print({version}, os.path.relpath(os.path.realpath(__file__)))"
+            write(project / "src" / "edited.py", source)
+            output, errors = self.run_command("submit", "--wait", "--project", "--", command, cwd="p", VIRTUAL_ENV="")
+            self.assertEqual(output, f"{version} src/edited.py\n" * 2)
+        self.assertIn("sending the environment .venv,", errors)
+        self.assertNotIn("sending edited", errors)
+        output, _ = self.run_command("each", "--project", "tool", ":::", "a", cwd="p", VIRTUAL_ENV="")
+        self.assertEqual(output, "2 src/edited.py\n")
 
     def test_errors(self) -> None:
         _, errors = self.run_command("each", "--python-env", "missing.txt", "true", ":::", "a", status=255)

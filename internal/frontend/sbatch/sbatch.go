@@ -176,9 +176,6 @@ var provided = regexp.MustCompile(`^(PATH|HOME|PWD|OLDPWD|USER|LANG|SHELL|SHLVL|
 // checkText looks for commands and variables that a cluster has and a node may lack.
 func (t *Translation) checkText(text string, j *job, env []string) {
 	code := shelltext.Parse(text)
-	if slices.ContainsFunc(code.Commands(), loadsModules) {
-		t.problemf("the script loads environment modules, which works only on nodes that have them; for Python, use --python-env")
-	}
 	if strings.Contains(text, "\r\n") {
 		t.problemf("the script has Windows line endings, which Slurm refuses and which become part of its words; convert it with dos2unix")
 	}
@@ -192,12 +189,4 @@ func (t *Translation) checkText(text string, j *job, env []string) {
 			t.problemf("the script uses $%[1]s, but your environment is not sent; add --env %[1]s", name)
 		}
 	}
-}
-
-// loadsModules reports whether a command is "module load", "module add" or Lmod's short form of them.
-func loadsModules(words []string) bool {
-	if words[0] == "module" && len(words) > 1 {
-		return words[1] == "load" || words[1] == "add"
-	}
-	return words[0] == "ml"
 }

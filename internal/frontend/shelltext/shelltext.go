@@ -65,22 +65,6 @@ func (s *Script) nodes() iter.Seq[syntax.Node] {
 	}
 }
 
-// Commands returns the words of each simple command. A word with quotes or expansions is empty.
-func (s *Script) Commands() (commands [][]string) {
-	for node := range s.nodes() {
-		call, ok := node.(*syntax.CallExpr)
-		if !ok || len(call.Args) == 0 {
-			continue
-		}
-		var words []string
-		for _, word := range call.Args {
-			words = append(words, word.Lit())
-		}
-		commands = append(commands, words)
-	}
-	return commands
-}
-
 // Mentions reports whether a program is named anywhere outside comments, even in a string.
 func (s *Script) Mentions(program string) bool {
 	isProgram := func(word string) bool { return path.Base(word) == program }

@@ -55,8 +55,10 @@ func TestInherited(t *testing.T) {
 
 func TestCommands(t *testing.T) {
 	s := Parse("A=1 # mpirun\nif true; then B=2 module load \"$x\"; fi; run='/bin/srun -n 2'")
-	if got, want := fmt.Sprintf("%q", s.Commands()), `[["true"] ["module" "load" ""]]`; got != want {
-		t.Errorf("Commands = %s, want %s", got, want)
+	calls := s.Calls(Context{Lookup: func(string) (string, bool) { return "", false }}, "/d", "/h")
+	const want = `[{["A=1"] "/d"} {["true"] "/d"} {["module" "load" "*"] "/d"} {["B=2"] "/d"} {["run=/bin/srun -n 2"] "/d"}]`
+	if got := fmt.Sprintf("%q", calls); got != want {
+		t.Errorf("Calls = %s, want %s", got, want)
 	}
 	if !s.Mentions("srun") || s.Mentions("mpirun") {
 		t.Errorf("Mentions finds srun: %v, and mpirun: %v; want only srun", s.Mentions("srun"), s.Mentions("mpirun"))

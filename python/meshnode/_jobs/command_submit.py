@@ -6,12 +6,16 @@ zip archive with this package and the description of the environment (see comman
 
 from __future__ import annotations
 
+import contextlib
+import importlib.util
+import io
 import json
 import os
 import pickle
 import shlex
 import sys
 import zipfile
+from collections.abc import Container
 from pathlib import Path
 
 from .._caller import launch
@@ -23,7 +27,8 @@ from .._packages.distributions import EDITABLE, WHEEL, Distribution
 from .._packages.interpreters import VERSION
 from .._packages.package_source import Catalog, file_set
 from .._system.output import first_few, report
-from . import archives, command_tree, requirements
+from .._system.streams import replace_file
+from . import archives, command_tree, editables, requirements
 from .environment import Environment
 
 # The shell never reads past the exit, where the archive starts.
@@ -62,15 +67,19 @@ def main(directory: Path, argument: str) -> None:
         python = python._replace(prefix=python.prefix if tree.conda else "", sets=[alone])
     if not source:
         command_tree.warn_unsent(tree, sites, found)
-    environment = _capture([d for d in found if not tree.includes(d)], in_conda)
+    in_project = {d.name: added for d in found if (added := editables.sites_in(request["project"], d))}
+    environment = _capture([d for d in found if not tree.includes(d)], in_conda, in_project)
     _write_provider(directory / "provider", environment, python)
     content = [*environment.content, *(archive.cid for archive in (python.archives() if python else ()))]
-    (directory / "report").write_text(json.dumps({"content": content, **tree._asdict()}))
+    has_prefix = not source and (in_conda or sys.prefix != sys.base_prefix)
+    added = [site for own in in_project.values() for site in own]
+    fields = {"content": content, "prefix": sys.prefix if has_prefix else "", "sites": added, **tree._asdict()}
+    (directory / "report").write_text(json.dumps(fields))
 
 
-def _capture(found: list[Distribution], sends_conda: bool) -> Environment:
+def _capture(found: list[Distribution], sends_conda: bool, in_project: Container[str]) -> Environment:
     found = [d for d in found if not (sends_conda and d.kind in (distributions.CONDA, distributions.SYSTEM))]
-    sets = {d.name: files for d in found if (files := _files(d)) is not None}
+    sets = {d.name: files for d in found if (files := _files(d, d.name in in_project)) is not None}
     for kinds, why in (
         ({EDITABLE}, "are editable installs whose modules were not found: install them without -e"),
         ({distributions.CONDA, distributions.SYSTEM}, "come from conda or the system, so nodes use their own"),
@@ -82,17 +91,17 @@ def _capture(found: list[Distribution], sends_conda: bool) -> Environment:
     return Environment(catalog, {d.name: archiver.store(sets[d.name]) for d in wheels})
 
 
-def _files(distribution: Distribution) -> FileSet | None:
+def _files(distribution: Distribution, in_project: bool) -> FileSet | None:
     """Returns the files to send. Those of an editable installation are its source, arranged as in a wheel."""
     if distribution.kind != EDITABLE:
         return file_set(distribution) if distribution.kind == WHEEL else None
     moved = {}
-    for name in distribution.modules:
+    for name in () if in_project else distribution.modules:
         location = modules.locate(name)
         for root in location.roots if location else ():
             paths = (path for path, _, _ in modules.files(name)[0] if (path + os.sep).startswith(root + os.sep))
             moved.update({os.path.relpath(path, os.path.dirname(root)): path for path in paths})
-    if not moved:
+    if not moved and not in_project:
         return None
     info = os.path.basename(distribution.info)
     names = sorted([*moved, f"{info}/METADATA", f"{info}/entry_points.txt"])
@@ -107,12 +116,25 @@ def _write_provider(path: Path, environment: Environment, python: interpreters.O
         "offer": shlex.quote(python.encode() if python else ""),
         "bootstrap": "".join(launch.bootstrap(python.archives()[0] if python else None, '-I "$0" "$@"')),
     }
-    path.write_bytes(os.fsencode(_SCRIPT.format(pythons=pythons, version=sys.version_info[:2], name=VERSION, **fields)))
-    root = Path(__file__).parents[2]
-    files = {"__main__.py": _MAIN, "environment": pickle.dumps(environment)}
-    files.update((str(file.relative_to(root)), file.read_bytes()) for file in sorted(root.glob("meshnode/**/*.py")))
+    script = _SCRIPT.format(pythons=pythons, version=sys.version_info[:2], name=VERSION, **fields)
+    path.write_bytes(os.fsencode(script) + _package_archive())
     with zipfile.ZipFile(path, "a") as archive:
-        for name, data in files.items():
-            if name.endswith(".py"):  # bytecode starts faster, and this version of marshal is reproducible
-                name, data = name + "c", bytecode(name, data, 2)
-            archive.writestr(zipfile.ZipInfo(name, DATE), data, zipfile.ZIP_DEFLATED)
+        archive.writestr(zipfile.ZipInfo("environment", DATE), pickle.dumps(environment), zipfile.ZIP_DEFLATED)
+
+
+def _package_archive() -> bytes:
+    """Returns this package as a zip archive. It is kept beside the sources, whose directory never changes."""
+    root = Path(__file__).parents[2]
+    kept = root / f"launcher-{importlib.util.MAGIC_NUMBER.hex()}.zip"
+    with contextlib.suppress(OSError):
+        if zipfile.is_zipfile(kept):
+            return kept.read_bytes()
+    files = {"__main__.py": _MAIN}
+    files.update((str(file.relative_to(root)), file.read_bytes()) for file in sorted(root.glob("meshnode/**/*.py")))
+    out = io.BytesIO()
+    with zipfile.ZipFile(out, "w") as archive:
+        for name, data in files.items():  # bytecode starts faster, and this version of marshal is reproducible
+            archive.writestr(zipfile.ZipInfo(name + "c", DATE), bytecode(name, data, 2), zipfile.ZIP_DEFLATED)
+    with contextlib.suppress(OSError):  # it only saves time
+        replace_file(str(kept), out.getvalue())
+    return out.getvalue()

@@ -28,7 +28,8 @@ import (
 type Submission struct {
 	script.Options
 	After     []string // IDs or names of jobs
-	PythonEnv string   // see pythonenv.Prepare
+	PythonEnv string   // see envplan.Request
+	ExtraEnvs []string // likewise
 	Wait      bool
 	JSON      bool
 	Strict    bool // refuse a script that cannot run as written
@@ -45,7 +46,12 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submiss
 	if s.Spec.After, err = resolveAfter(ctx, c, s.After); err != nil {
 		return err
 	}
-	id, job, err := send(ctx, home, c, s, stderr)
+	env, err := prepareEnvironment(ctx, home, &s, stderr)
+	if err != nil {
+		return err
+	}
+	defer env.Close()
+	id, job, err := send(ctx, c, s, env, stderr)
 	switch {
 	case err != nil:
 		return err
@@ -61,7 +67,7 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submiss
 }
 
 // send packs the job's files and submits it.
-func send(ctx context.Context, home config.Home, c *localapi.Client, s Submission, stderr *os.File) (protocol.CID, *script.Job, error) {
+func send(ctx context.Context, c *localapi.Client, s Submission, env *pythonenv.Env, stderr *os.File) (protocol.CID, *script.Job, error) {
 	packing := progress.New(stderr, "storing files")
 	storing, release := context.WithCancel(ctx)
 	defer release()
@@ -94,12 +100,7 @@ func send(ctx context.Context, home config.Home, c *localapi.Client, s Submissio
 	if s.SamePaths() {
 		submit.WarnOtherPaths(ctx, c, stderr)
 	}
-	python, err := pythonenv.Prepare(ctx, home, s.PythonEnv, stderr)
-	if err != nil {
-		return "", nil, err
-	}
-	defer python.Close()
-	if err := python.Apply(&job.Spec); err != nil {
+	if err := env.Apply(&job.Spec); err != nil {
 		return "", nil, err
 	}
 	show := progress.New(stderr, "sending")

@@ -80,6 +80,11 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 		return err
 	}
 	defer set.Close()
+	env, err := prepareEnvironment(ctx, home, p, stderr)
+	if err != nil {
+		return err
+	}
+	defer env.Close()
 	ready, err := p.Prepare(ctx, width, set)
 	if err != nil {
 		return err
@@ -88,15 +93,11 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 		fmt.Fprintln(stderr, "meshnode: "+render.Printable(ready.Bundle.ProjectNote()))
 		submit.WarnOtherPaths(ctx, c, stderr)
 	}
-	r := &runner{plan: p, client: c, bundle: ready.Bundle, out: stdout, errout: os.Stderr}
+	r := &runner{plan: p, client: c, bundle: ready.Bundle, python: env, out: stdout, errout: os.Stderr}
 	r.fetch = func(ctx context.Context, d api.TaskDone, w io.Writer) error { return c.Cat(ctx, d.Result, w) }
 	if p.Concurrency != (parallel.Concurrency{}) {
 		r.atOnce = min(width, protocol.MaxTasks)
 	}
-	if r.python, err = pythonenv.Prepare(ctx, home, o.PythonEnv, stderr); err != nil {
-		return err
-	}
-	defer r.python.Close()
 	if err := r.openLog(); err != nil {
 		return err
 	}

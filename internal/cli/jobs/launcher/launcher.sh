@@ -1,31 +1,43 @@
 # shellcheck shell=sh disable=SC2154 # the variables that start with _mn_ precede this text
 
-# Does what "conda activate" does. As a function, it keeps the packages' scripts from the arguments.
-_mn_activate_conda() {
-    export CONDA_PREFIX="$MESHNODE_CONDA" CONDA_DEFAULT_ENV="${_mn_conda##*/}" CONDA_SHLVL=1
-    PATH="${VIRTUAL_ENV:+$VIRTUAL_ENV/bin:}$CONDA_PREFIX/bin:$PATH"
-    eval "$_mn_exports"
-    for _mn_file in "$CONDA_PREFIX"/etc/conda/activate.d/*.sh; do
-        # shellcheck disable=SC1090
-        [ ! -f "$_mn_file" ] || . "$_mn_file"
+# Writes the shell's library into the node's cache, where all jobs of this release share it.
+_mn_install() {
+    _mn_new=$(mkdir -p "${MESHNODE_SHELL%/*}" && mktemp -d "$MESHNODE_SHELL.XXXXXX") && mkdir "$_mn_new/bin" || return
+    printf %s "$_mn_library" >"$_mn_new/shell.sh" && printf %s "$_mn_sourcer" >"$_mn_new/source.sh" || return
+    for _mn_name in conda mamba micromamba module ml uv source activate deactivate workon; do
+        # shellcheck disable=SC2016 # the command expands them
+        printf '#!/bin/sh\n. "${0%%/*}/../shell.sh"\n_mn_as_program %s "$@"\n' "$_mn_name" >"$_mn_new/bin/$_mn_name" || return
     done
+    chmod +x "$_mn_new"/bin/* || return
+    ln -sn "${_mn_new##*/}" "$MESHNODE_SHELL" 2>/dev/null && return
+    if [ -s "$MESHNODE_SHELL/shell.sh" ]; then # another task was first
+        rm -r "$_mn_new"
+    else # a power failure has emptied the earlier one
+        ln -sfn "${_mn_new##*/}" "$MESHNODE_SHELL"
+    fi
 }
 
-if [ "$1" = --enter ]; then # the environment is in the cache
+if [ "$1" = --enter ]; then # the environments are in the cache
     shift
-    [ -z "$_mn_conda" ] || _mn_activate_conda </dev/null >&2
+    export MESHNODE_START="$PWD" MESHNODE_SHELL="$MESHNODE_DIR/envs/shell-$_mn_version" MESHNODE_SETUP="$_mn_job"
+    [ -s "$MESHNODE_SHELL/shell.sh" ] || _mn_install
+    if [ ! -s "$MESHNODE_SHELL/shell.sh" ]; then
+        echo "reporter:unavailable:it cannot write to $MESHNODE_DIR/envs: free disk space there" >&2
+        exit 69
+    fi
+    # shellcheck disable=SC1091
+    . "$MESHNODE_SHELL/shell.sh"
+    _mn_start </dev/null >&2
     exec "$@"
 fi
 
 if [ "$1" != --python ]; then
     _mn_shell="sh"
-    if [ -n "$_mn_conda" ] && command -v bash >/dev/null; then # many scripts in activate.d need it
-        _mn_shell=bash
-    fi
+    case $_mn_job in *MESHNODE_CONDA*) ! command -v bash >/dev/null || _mn_shell=bash ;; esac # for activate.d
     set -- "$_mn_shell" "$0" --enter "$@"
-    if [ -n "$_mn_tools" ]; then
-        [ -x "${MESHNODE_PROGRAM-}" ] && exec "$MESHNODE_PROGRAM" env run "$_mn_tools" -- sh "$0" --python "$@"
-        echo "reporter:unavailable:it cannot unpack a conda environment without Python: update meshnode there" >&2
+    if [ -n "$_mn_fetchers" ]; then
+        [ ! -x "${MESHNODE_PROGRAM-}" ] || eval "exec $_mn_fetchers"'sh "$0" --python "$@"'
+        echo "reporter:unavailable:it cannot unpack the job's conda environment: update meshnode there" >&2
         exit 69
     fi
 else

@@ -9,28 +9,33 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/meshnode/meshnode/internal/cli/jobs/envplan"
+	"github.com/meshnode/meshnode/internal/cli/jobs/launcher"
 	"github.com/meshnode/meshnode/internal/cli/node/envtree"
 )
 
 // besideBase lists what conda keeps in the directory of its base environment without being part of that.
 var besideBase = []string{"pkgs", "envs", "conda-bld"}
 
-// sendTools sends a conda environment without Python.
-func (s *sender) sendTools(ctx context.Context, prefix string) (err error) {
-	if prefix, err = filepath.Abs(prefix); err != nil {
+// sendWhole sends a conda environment that the node's program provides, so that neither side needs Python.
+func (s *sender) sendWhole(ctx context.Context, prefix, variable string) error {
+	prefix, err := filepath.Abs(prefix)
+	if err != nil {
 		return err
 	}
-	s.launcher.Tools, err = s.sendConda(ctx, prefix, nil, nil)
-	return err
+	tree, err := s.storeTree(ctx, envtree.Selection{Root: prefix, Skip: oneOf(besideBase)})
+	if err != nil {
+		return err
+	}
+	return s.addConda(launcher.Environment{Variable: variable, Path: prefix, Tree: tree})
 }
 
-// sendConda sends a conda environment, except for the covered files.
-func (s *sender) sendConda(ctx context.Context, prefix string, covered []string, added map[string]string) (_ *envtree.Tree, err error) {
-	s.launcher.Conda = prefix
-	if s.launcher.Variables, err = condaVariables(prefix); err != nil {
-		return nil, err
-	}
-	return s.storeTree(ctx, envtree.Selection{Root: prefix, Skip: oneOf(besideBase, covered), Added: added})
+func (s *sender) addConda(e launcher.Environment) (err error) {
+	e.IsBase = envplan.IsBase(e.Path)
+	e.Exports, err = condaVariables(e.Path)
+	s.hasConda = true
+	s.launcher.Environments = append(s.launcher.Environments, e)
+	return err
 }
 
 // condaVariables returns the variables that conda sets for an environment: those of its packages, and then

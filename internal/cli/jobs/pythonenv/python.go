@@ -1,6 +1,7 @@
 package pythonenv
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/meshnode/meshnode/internal/cli/jobs/envplan"
+	"github.com/meshnode/meshnode/internal/cli/jobs/launcher"
 	"github.com/meshnode/meshnode/internal/cli/jobs/pyrun"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/cli/node/envtree"
@@ -17,6 +20,7 @@ import (
 // request is the argument of the module command_submit.
 type request struct {
 	Requirements string `json:"requirements"`
+	Project      string `json:"project"` // see envplan.Plan
 	// Whole permits sending a conda environment as one tree, which only nodes of this platform can run.
 	Whole bool `json:"whole"`
 }
@@ -24,6 +28,8 @@ type request struct {
 // report is what command_submit has stored, and what it leaves to the tree.
 type report struct {
 	Content []string          `json:"content"` // CIDs
+	Prefix  string            `json:"prefix"`  // of the interpreter's environment, if that is sent
+	Sites   []string          `json:"sites"`   // see launcher.Launcher
 	Root    string            `json:"root"`    // of the tree; "" if the Python belongs to no environment
 	Conda   bool              `json:"conda"`
 	Covered []string          `json:"covered"` // the names below Root that are not for the tree
@@ -40,22 +46,31 @@ func (s *sender) sendPython(ctx context.Context, parts parts) error {
 	if s.launcher.Python, err = os.ReadFile(filepath.Join(s.dir, "provider")); err != nil {
 		return err
 	}
-	switch {
-	case r.Conda:
-		s.launcher.Tree, err = s.sendConda(ctx, r.Root, r.Covered, r.Added)
-	case r.Root != "":
-		selection := envtree.Selection{Root: r.Root, Skip: oneOf(r.Covered), Temporary: parts.requirements != ""}
-		s.launcher.Tree, err = s.storeTree(ctx, selection)
-		if errors.Is(err, errNoSets) {
-			s.warnf("only the packages of the environment are sent, and not its other files, because %v", err)
-			return nil
-		}
+	s.launcher.Sites = r.Sites
+	if r.Conda {
+		s.launcher.Tree, err = s.storeTree(ctx, envtree.Selection{Root: r.Root, Skip: oneOf(besideBase, r.Covered), Added: r.Added})
+		return cmp.Or(err, s.addConda(launcher.Environment{Variable: launcher.CondaVar, Path: r.Root}))
+	}
+	virtual := launcher.Environment{Variable: launcher.VirtualVar, Path: r.Prefix}
+	if parts.project != "" {
+		virtual.Path = filepath.Join(parts.project, envplan.DefaultName)
+	} else if s.project != "" {
+		s.checkLock(ctx, r.Prefix)
+	}
+	s.launcher.Environments = append(s.launcher.Environments, virtual)
+	if r.Root == "" {
+		return nil
+	}
+	s.launcher.Tree, err = s.storeTree(ctx, envtree.Selection{Root: r.Root, Skip: oneOf(r.Covered), Temporary: parts.requirements != ""})
+	if errors.Is(err, errNoSets) {
+		s.warnf("only the packages of the environment are sent, and not its other files, because %v", err)
+		return nil
 	}
 	return err
 }
 
 func (s *sender) storeDistributions(ctx context.Context, parts parts) (r report, err error) {
-	q := request{Requirements: parts.requirements}
+	q := request{Requirements: parts.requirements, Project: s.project}
 	if q.Whole, err = s.canSendWhole(ctx); err != nil {
 		return r, err
 	}

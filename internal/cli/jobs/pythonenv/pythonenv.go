@@ -15,25 +15,32 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strings"
 
 	"github.com/spf13/pflag"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/envplan"
 	"github.com/meshnode/meshnode/internal/cli/jobs/launcher"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/exec/command"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
 )
 
-const usage = "send an environment with the commands: active, the directory of a virtual or conda environment, " +
-	"a requirements file, or a script with a PEP 723 block"
+const (
+	sources = "active, the directory of a virtual or conda environment, pyproject.toml, a requirements file, " +
+		"or a script with a PEP 723 block"
+	usage = "send an environment with the commands: " + sources
+)
 
 // platform has the labels of the nodes that can run this machine's programs.
 var platform = []string{"os=" + runtime.GOOS, "arch=" + runtime.GOARCH}
 
-// Flag registers --python-env, whose value is the source for Prepare.
+// Flag registers --python-env, whose value is envplan.Plan.Source.
 func Flag(f *pflag.FlagSet, source *string) { f.StringVar(source, "python-env", "", usage) }
 
 // Env is an environment whose files the mesh has. A nil Env stands for none.
@@ -41,6 +48,7 @@ type Env struct {
 	dir      string // temporary; it has the launcher
 	launcher launcher.Launcher
 	content  []string
+	hasConda bool
 }
 
 // sender stores the parts of one Env.
@@ -48,22 +56,39 @@ type sender struct {
 	*Env
 	node    *localapi.Client
 	nodeDir string
+	project string // see envplan.Plan
 	stderr  io.Writer
 }
 
-// Prepare stores the environment of a source in the mesh, which keeps it for an hour unless a job
-// retains it. Progress, warnings and the output of installers go to stderr. Prepare returns nil if source is
-// empty. The caller must close the Env once its jobs are submitted.
-func Prepare(ctx context.Context, home config.Home, source string, stderr io.Writer) (_ *Env, err error) {
-	if source == "" {
+// Plan completes a request with this process's directory and variables, and prints its plan's notes and problems.
+func Plan(ctx context.Context, r envplan.Request, stderr io.Writer) (_ envplan.Plan, err error) {
+	if r.Dir, err = os.Getwd(); err != nil {
+		return envplan.Plan{}, err
+	}
+	r.Environ = os.Environ()
+	plan := envplan.Make(ctx, r)
+	for _, text := range plan.Notes {
+		fmt.Fprintln(stderr, "meshnode: "+render.Printable(text))
+	}
+	for _, text := range plan.Problems {
+		fmt.Fprintln(stderr, "meshnode: WARNING: "+render.Printable(text))
+	}
+	return plan, nil
+}
+
+// Prepare stores the environments of a plan in the mesh, which keeps them for an hour unless a job
+// retains them. Progress, warnings and the output of installers go to stderr. Prepare returns nil if the job
+// needs no launcher. The caller must close the Env once its jobs are submitted.
+func Prepare(ctx context.Context, home config.Home, plan envplan.Plan, stderr io.Writer) (_ *Env, err error) {
+	if plan.Source == "" && len(plan.Extra) == 0 && !plan.Shell.Commands {
 		return nil, nil
 	}
-	parts, err := resolve(source)
-	if err != nil {
-		return nil, clierr.WithHint(fmt.Errorf("--python-env: %w", err),
-			"pass active, the directory of a virtual or conda environment, a requirements file, or a script with a PEP 723 block")
+	s := &sender{Env: &Env{}, project: plan.Project, stderr: stderr}
+	s.launcher.Shell = plan.Shell
+	s.launcher.Home, _ = os.UserHomeDir() // without one, no path is below it
+	if s.launcher.Dir, err = os.Getwd(); err != nil {
+		return nil, err
 	}
-	s := &sender{Env: &Env{}, stderr: stderr}
 	if s.nodeDir, err = home.Path(); err != nil {
 		return nil, err
 	}
@@ -74,27 +99,67 @@ func Prepare(ctx context.Context, home config.Home, source string, stderr io.Wri
 	if s.dir, err = os.MkdirTemp("", "meshnode-python-"); err != nil {
 		return nil, err
 	}
-	if err := s.send(ctx, parts); err != nil {
+	if err := s.send(ctx, plan); err != nil {
 		s.Close()
-		return nil, fmt.Errorf("--python-env %s: %w", source, err)
+		return nil, err
 	}
 	return s.Env, nil
 }
 
-func (s *sender) send(ctx context.Context, parts parts) error {
-	if parts.tools != "" {
-		if err := s.sendTools(ctx, parts.tools); err != nil {
-			return err
+func (s *sender) send(ctx context.Context, plan envplan.Plan) error {
+	for i, prefix := range plan.Extra {
+		if !envplan.IsConda(prefix) {
+			return clierr.WithHint(fmt.Errorf("--extra-env: %s is not a conda environment", prefix), "pass a directory that has conda-meta")
+		}
+		if err := s.sendWhole(ctx, prefix, launcher.ExtraVar(i)); err != nil {
+			return fmt.Errorf("--extra-env %s: %w", prefix, err)
 		}
 	}
-	if parts.interpreter != "" {
-		return s.sendPython(ctx, parts)
+	if plan.Source == "" {
+		return nil
+	}
+	source, err := s.preferUV(ctx, plan.Source)
+	if err != nil {
+		return fmt.Errorf("--python-env %s: %w", plan.Source, err)
+	}
+	parts, err := resolve(source)
+	if err != nil {
+		return clierr.WithHint(fmt.Errorf("--python-env: %w", err), "pass "+sources)
+	}
+	if parts.tools != "" {
+		err = s.sendWhole(ctx, parts.tools, launcher.CondaVar)
+	}
+	if err == nil && parts.project != "" {
+		parts.interpreter, err = installProject(ctx, parts.project, s.stderr)
+	}
+	if err == nil && parts.interpreter != "" {
+		err = s.sendPython(ctx, parts)
+	}
+	if err != nil {
+		return fmt.Errorf("--python-env %s: %w", plan.Source, err)
 	}
 	return nil
 }
 
 func (s *sender) warnf(format string, args ...any) {
 	fmt.Fprintf(s.stderr, "meshnode: warning: "+format+"\n", args...)
+}
+
+// Places returns the submitter's paths of the environments, which the launcher fills.
+func (e *Env) Places() (places []shellcmd.Place) {
+	if e == nil {
+		return nil
+	}
+	for _, env := range e.launcher.Environments {
+		if _, holdsDir := shellcmd.Below(e.launcher.Dir, env.Path); env.Path == "" || holdsDir {
+			continue
+		}
+		places = append(places, shellcmd.Place{Path: env.Path})
+		if rest, inHome := strings.CutPrefix(env.Path, e.launcher.Home+"/"); inHome && e.launcher.Home != "" {
+			places = append(places, shellcmd.Place{Path: shellcmd.HomePrefix + rest})
+		}
+	}
+	return slices.DeleteFunc(places, func(p shellcmd.Place) bool { return !p.Valid() })
 }
 
 // Apply makes the commands of a job run in the environment.
@@ -113,7 +178,7 @@ func (e *Env) Apply(spec *api.JobSpec) error {
 	// The launcher is content too, because only a job with content can reach its nodes' caches.
 	spec.Content = slices.Concat(spec.Content, []string{file}, e.content)
 	for _, label := range platform {
-		if e.launcher.Conda != "" && !slices.Contains(spec.Require.Labels, label) {
+		if e.hasConda && !slices.Contains(spec.Require.Labels, label) {
 			spec.Require.Labels = append(slices.Clip(spec.Require.Labels), label)
 		}
 	}

@@ -20,11 +20,11 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// Run is the launcher's way to a conda environment without Python. It puts the tree that described names into
+// Run is the launcher's way to a conda environment that needs no Python. It puts the tree that described names into
 // the cache of the task's node, and replaces this process with a command, which inherits the entry's lock.
 // If it fails, the task moves to another node.
 func Run(ctx context.Context, home config.Home, described string, words []string, stderr io.Writer) error {
-	var tree envtree.Tree
+	tree := launcher.Description{Variable: launcher.CondaVar}
 	if err := json.Unmarshal([]byte(described), &tree); err != nil {
 		return fmt.Errorf("reading the description of the environment: %w", err)
 	}
@@ -54,7 +54,10 @@ func Run(ctx context.Context, home config.Home, described string, words []string
 	if _, err := unix.FcntlInt(lock.Fd(), unix.F_DUPFD, 100); err != nil {
 		return err
 	}
-	return syscall.Exec(program, words, append(os.Environ(), launcher.CondaVar+"="+prefix))
+	if err := os.Setenv(tree.Variable, prefix); err != nil {
+		return err
+	}
+	return syscall.Exec(program, words, os.Environ())
 }
 
 func fetch(ctx context.Context, home config.Home, set string, dir *os.Root) error {

@@ -4,23 +4,22 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/meshnode/meshnode/internal/cli/jobs/envplan"
 	"github.com/meshnode/meshnode/internal/cli/jobs/pyrun"
 )
 
-// Active is the source that stands for the environment in which the user runs the command.
-const Active = "active"
-
-// parts is what a source refers to. It has tools, an interpreter, or both.
+// parts is what a source refers to. It has tools, an interpreter, both, or a project.
 type parts struct {
 	tools        string // a conda environment without Python
 	interpreter  string
+	project      string // the directory of a pyproject.toml, whose environment is yet to be made
 	requirements string // a file to install for the interpreter, in place of its own packages
 }
 
 func resolve(source string) (p parts, err error) {
 	prefix := os.Getenv("VIRTUAL_ENV")
-	if source == Active {
-		if conda := os.Getenv("CONDA_PREFIX"); hasOnlyTools(conda) {
+	if source == envplan.Active {
+		if conda := os.Getenv("CONDA_PREFIX"); envplan.HasOnlyTools(conda) {
 			p.tools = conda
 		}
 	} else {
@@ -28,9 +27,12 @@ func resolve(source string) (p parts, err error) {
 		switch {
 		case err != nil:
 			return p, err
+		case filepath.Base(source) == envplan.ProjectFile:
+			p.project, err = filepath.Abs(filepath.Dir(source))
+			return p, err
 		case !info.IsDir():
 			p.requirements = source
-		case hasOnlyTools(source):
+		case envplan.HasOnlyTools(source):
 			p.tools = source
 			prefix = ""
 		default:
@@ -41,14 +43,6 @@ func resolve(source string) (p parts, err error) {
 		p.interpreter, err = pyrun.Interpreter(prefix)
 	}
 	return p, err
-}
-
-func hasOnlyTools(prefix string) bool {
-	return isConda(prefix) && !exists(filepath.Join(prefix, "bin", "python3"))
-}
-
-func isConda(prefix string) bool {
-	return prefix != "" && exists(filepath.Join(prefix, "conda-meta"))
 }
 
 func exists(path string) bool {

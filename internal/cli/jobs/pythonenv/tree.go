@@ -54,7 +54,7 @@ func (s *sender) storeTree(ctx context.Context, selection envtree.Selection) (*e
 		set := memo.load()
 		if !set.Defined() || s.keep(ctx, set) != nil {
 			if announce {
-				fmt.Fprintf(s.stderr, "meshnode: sending the environment %s (%s); later runs send only changes\n",
+				fmt.Fprintf(s.stderr, "meshnode: storing %s (%s) in the mesh; later runs store only changes\n",
 					selection.Root, quantity.FormatBytes(listing.Size))
 				announce = false
 			}

@@ -20,6 +20,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/envplan"
 	"github.com/meshnode/meshnode/internal/cli/jobs/pythonenv"
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
@@ -72,7 +73,7 @@ func (o *Request) Run(ctx context.Context, home config.Home, c *localapi.Client,
 		return err
 	}
 	warnParquet(&o.Spec, o.Out.Path, stderr)
-	python, err := pythonenv.Prepare(ctx, home, o.PythonEnv, stderr)
+	python, err := pythonenv.Prepare(ctx, home, envplan.Plan{Source: o.PythonEnv}, stderr)
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,31 @@
+package each
+
+import (
+	"context"
+	"io"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/cli/jobs/envplan"
+	"github.com/meshnode/meshnode/internal/cli/jobs/pythonenv"
+	"github.com/meshnode/meshnode/internal/cli/node/config"
+	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
+)
+
+// prepareEnvironment stores the environment of --python-env or --project. The caller must apply the result to
+// its jobs, and close it.
+func prepareEnvironment(ctx context.Context, home config.Home, p *plan.Plan, stderr io.Writer) (*pythonenv.Env, error) {
+	o := p.Options
+	if o.PythonEnv == "" && !o.Project || o.OnEveryNode() {
+		return nil, nil
+	}
+	planned, err := pythonenv.Plan(ctx, envplan.Request{
+		Source: o.PythonEnv, Words: []string{strings.Join(p.Words, " ")}, IsCommand: true, Files: o.BaseFiles,
+		Project: o.Project, SamePaths: o.Project,
+	}, stderr)
+	if err != nil {
+		return nil, err
+	}
+	env, err := pythonenv.Prepare(ctx, home, planned, stderr)
+	p.Rules.Places = append(p.Rules.Places, env.Places()...)
+	return env, err
+}

@@ -1,0 +1,244 @@
+// Package envplan decides which environments a job gets, and finds what its script will miss. It reads the
+// script and local files, and asks the machine's module command. See docs/reference/environments.md.
+//
+// [Make] is safe for concurrent use.
+package envplan
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/cli/jobs/launcher"
+	"github.com/meshnode/meshnode/internal/frontend/parallel"
+	"github.com/meshnode/meshnode/internal/frontend/shelltext"
+)
+
+// Request describes a job.
+type Request struct {
+	Source string   // the value of --python-env
+	Extra  []string // those of --extra-env
+	// Words are a script and its arguments or, with IsCommand, a command. A command of one word is shell code.
+	Words     []string
+	IsCommand bool
+	Files     []string // the other paths that are sent, besides a project
+	Project   bool     // the environments are to be found
+	Slurm     bool     // the script expects the environment that is active at its submission
+	SamePaths bool     // the job's files appear at the submitter's paths
+	Dir       string   // the working directory
+	Environ   []string // the submitter's variables
+}
+
+// Plan says what to send.
+type Plan struct {
+	Source  string   // as for --python-env; "" if the job has no environment
+	Extra   []string // conda environments that are not active at first
+	Project string   // the directory that --project sends
+	Shell   launcher.Shell
+
+	Notes []string
+	// Problems describes what the script asks for and will not get, with the remedy.
+	Problems []string
+}
+
+// want is an environment that the script activates.
+type want struct {
+	activation
+	source string // "" if this machine lacks it
+}
+
+type planner struct {
+	Plan
+	machine
+	request  Request
+	script   *script
+	sent     []string // the absolute paths of the sources
+	wantsAny bool
+}
+
+// Make plans the environments of a job.
+func Make(ctx context.Context, r Request) Plan {
+	s := readScript(r)
+	p := &planner{request: r, script: s, machine: machine{environ: r.Environ, condaRoots: s.condaRoots}}
+	p.Source = r.Source
+	p.Extra = slices.Clone(r.Extra)
+	p.Shell = launcher.Shell{Commands: s.needsCommands, OptionalModules: s.probesModule, ReplacesUV: r.Project}
+	if r.Project && exists(r.Dir, "uv.lock") { // a Makefile may call uv too
+		p.Shell.Commands = true
+	}
+	p.Shell.Modules = p.askModules(ctx, s.modules)
+	wants := p.wants()
+	p.wantsAny = len(wants) > 0
+	if r.Project {
+		p.Project = r.Dir
+	}
+	if r.Project && r.Source == "" {
+		p.choose(wants)
+	}
+	p.sent = p.sentPaths()
+	p.checkActivations(wants)
+	p.checkInherited()
+	p.checkModules()
+	if s.lossyShell != "" && p.Source != "" {
+		p.problemf("the script makes %s read the node's profile, which can take the environment out of PATH; "+
+			"start it with the line #!/bin/bash", s.lossyShell)
+	}
+	return p.Plan
+}
+
+// wants returns the distinct environments that the script activates and does not create. Conda's base counts
+// only if there is no other, because scripts pass through it to get the conda command.
+func (p *planner) wants() (wants []want) {
+	for _, a := range p.script.activations {
+		w := want{a, p.locate(a)}
+		isKnown := func(other want) bool {
+			return other.target == w.target || w.source != "" && isSame(other.source, w.source)
+		}
+		if !p.creates(a.target) && !slices.ContainsFunc(wants, isKnown) {
+			wants = append(wants, w)
+		}
+	}
+	others := slices.DeleteFunc(slices.Clone(wants), func(w want) bool { return w.target == base || IsBase(w.source) })
+	if len(others) == 0 {
+		return wants
+	}
+	p.Shell.SkipsBase = true
+	return others
+}
+
+func (p *planner) creates(target string) bool {
+	return slices.ContainsFunc(p.script.created, func(word string) bool { return filepath.Base(word) == filepath.Base(target) })
+}
+
+// choose finds the environments of --project.
+func (p *planner) choose(wants []want) {
+	take := func(source, reason string) {
+		p.Source = source
+		p.Notes = append(p.Notes, fmt.Sprintf("sending the environment %s, %s", p.relative(source), reason))
+	}
+	wants = slices.DeleteFunc(slices.Clone(wants), func(w want) bool { return w.source == "" })
+	active, own := p.active(), projectEnvironment(p.request.Dir)
+	switch {
+	case len(wants) > 0:
+		main := max(0, slices.IndexFunc(wants, func(w want) bool { return !IsConda(w.source) })) // only conda's can be extra
+		take(wants[main].source, "which the script asks for")
+		for i, w := range wants {
+			if i != main && IsConda(w.source) {
+				p.Extra = append(p.Extra, w.source)
+				p.Notes = append(p.Notes, "sending the environment "+p.relative(w.source)+" too")
+			}
+		}
+	case len(active) > 0 && (own == "" || !IsBase(active[0])):
+		take(active[0], "which is active")
+		if len(active) > 1 {
+			p.Source = Active
+			p.Notes = append(p.Notes, "sending the environment "+p.relative(active[1])+" too")
+		}
+	case own != "":
+		take(own, "which is the project's")
+	default:
+		p.Notes = append(p.Notes, "the project has no environment, so tasks use their nodes' own programs; --python-env names one")
+	}
+}
+
+func (p *planner) sentPaths() (paths []string) {
+	switch {
+	case p.Source == Active && len(p.active()) == 0:
+		paths = append(paths, p.firstPython())
+	case p.Source == Active:
+		paths = p.active()
+	case p.Source != "":
+		paths = append(paths, p.abs(p.Source))
+	}
+	for _, source := range p.Extra {
+		paths = append(paths, p.abs(source))
+	}
+	return paths
+}
+
+// firstPython returns the prefix of python3 in PATH.
+func (p *planner) firstPython() string {
+	for _, dir := range filepath.SplitList(p.getenv("PATH")) {
+		if exists(dir, "python3") {
+			return filepath.Dir(p.abs(dir))
+		}
+	}
+	return ""
+}
+
+func (p *planner) sends(w want) bool {
+	return slices.ContainsFunc(p.sent, func(path string) bool {
+		if filepath.Base(path) == ProjectFile && w.target == filepath.Join(filepath.Dir(path), DefaultName) {
+			return true
+		}
+		return isSame(path, w.source) || filepath.Base(path) == w.target
+	})
+}
+
+// checkActivations reports the environments that the script activates and will not find.
+func (p *planner) checkActivations(wants []want) {
+	free := p.Source == "" // whether --python-env can still be suggested
+	for _, w := range wants {
+		verb, target := "activates", shown(p.relative(w.target))
+		if w.implied {
+			verb = "uses"
+		}
+		switch {
+		case p.sends(w):
+		case w.source == "" && p.request.Source != "" && len(wants) == 1:
+			p.Shell.StandsIn = true
+			p.problemf("the script activates %s, which was not found on this machine, so it gets the environment of --python-env", target)
+		case strings.Contains(w.target, shelltext.Unknown): // the task decides
+		case w.source == "":
+			p.problemf("the script activates %s, which was not found on this machine; a task fails there unless its node has it, "+
+				"so name your own copy with --python-env", target)
+		case w.implied && HasInlineBlock(w.source) && !free: // the user has chosen another
+		case free:
+			free = false
+			p.problemf("the script %s the environment %s, which is not sent; add --python-env %s", verb, target, parallel.Quote(p.relative(w.source)))
+		case IsConda(w.source):
+			p.problemf("the script %s the environment %s, which is not sent; add --extra-env %s", verb, target, parallel.Quote(p.relative(w.source)))
+		default:
+			p.problemf("the script %s the environment %s, but a job has only one that is not conda's; send it with --python-env %s",
+				verb, target, parallel.Quote(p.relative(w.source)))
+		}
+	}
+}
+
+// checkInherited reports an active environment whose programs the script would find under Slurm.
+func (p *planner) checkInherited() {
+	if !p.request.Slurm || p.wantsAny || p.Source != "" {
+		return
+	}
+	for _, prefix := range p.active() {
+		at := slices.IndexFunc(p.script.programs, func(name string) bool { return !strings.Contains(name, "/") && exists(prefix, "bin", name) })
+		if at >= 0 {
+			p.problemf("the script runs %s, which is in your active environment, but that is not sent; add --python-env %s",
+				p.script.programs[at], parallel.Quote(p.relative(prefix)))
+			return
+		}
+	}
+}
+
+func (p *planner) problemf(format string, args ...any) {
+	p.Problems = append(p.Problems, fmt.Sprintf(format, args...))
+}
+
+func (p *planner) abs(path string) string {
+	if filepath.IsAbs(path) {
+		return filepath.Clean(path)
+	}
+	return filepath.Join(p.request.Dir, path)
+}
+
+// relative shortens a path below the working directory.
+func (p *planner) relative(path string) string {
+	if rest := strings.TrimPrefix(path, p.request.Dir+"/"); rest != Active {
+		return rest
+	}
+	return path
+}
+
+func shown(text string) string { return strings.ReplaceAll(text, shelltext.Unknown, "...") }

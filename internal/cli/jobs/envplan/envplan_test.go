@@ -1,0 +1,113 @@
+package envplan
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// fakeModule is an exported function that knows the modules in ~/sw.
+const fakeModule = `BASH_FUNC_module%%=() { [ $1 = purge ] || { [ -d ~/sw/$2 ] && export PATH=~/sw/$2/bin:$PATH TOKEN=secret; }; }`
+
+func newHome(t *testing.T) string {
+	t.Helper()
+	home := t.TempDir()
+	for name, text := range map[string]string{
+		"miniforge3/conda-meta/x": "", "miniforge3/condabin/conda": "", "miniforge3/bin/python3": "",
+		"miniforge3/envs/ml/conda-meta/x": "", "miniforge3/envs/ml/bin/python3": "",
+		"other/bio/conda-meta/htslib-1.0-0.json": "", "other/bio/bin/samtools": "", ".conda/environments.txt": home + "/other/bio\n",
+		"venv/pyvenv.cfg": "", "sw/qc/1/bin/qc": "", "empty/x": "", "bare/pyproject.toml": "[project]\n",
+		"p/.venv/pyvenv.cfg": "", "p/setup.sh": "conda activate $NAME\n", "p/inline.py": "# /// script\n# ///\n",
+	} {
+		path := filepath.Join(home, name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return home
+}
+
+// plan plans shell code in a directory of home. In variables and in the source, ~ stands for home.
+func plan(t *testing.T, home, dir, code, variable string, r Request) Plan {
+	r.Words, r.IsCommand = []string{code}, code != "inline.py"
+	r.Dir = filepath.Join(home, dir)
+	r.Source = strings.ReplaceAll(r.Source, "~", home)
+	r.Environ = []string{"HOME=" + home, "PATH=/usr/bin:/bin", strings.Replace(variable, "=~", "="+home, 1)}
+	return Make(t.Context(), r)
+}
+
+func TestProjectFindsItsEnvironment(t *testing.T) {
+	home := newHome(t)
+	for _, c := range []struct{ dir, code, variable, want string }{
+		{"p", "make", "", "~/p/.venv"},
+		{"p", "make", "VIRTUAL_ENV=~/venv", "~/venv"},
+		{"p", "make", "CONDA_PREFIX=~/other/bio", "~/other/bio"},
+		{"p", "make", "CONDA_PREFIX=~/miniforge3", "~/p/.venv"},
+		{"empty", "make", "CONDA_PREFIX=~/miniforge3", "~/miniforge3"},
+		{"empty", "make", "", ""},
+		{"bare", "make", "", "~/bare/pyproject.toml"},
+		{"bare", "source .venv/bin/activate", "VIRTUAL_ENV=~/venv", "~/bare/pyproject.toml"},
+		{"p", "inline.py", "VIRTUAL_ENV=~/venv", "~/p/inline.py"},
+		{"p", "uv run inline.py", "", "~/p/inline.py"},
+		{"p", "workon venv", "WORKON_HOME=~", "~/venv"},
+		{"p", "uv run pytest", "VIRTUAL_ENV=~/venv", "~/p/.venv"},
+		{"p", "source ~/miniforge3/bin/activate; conda activate ml", "VIRTUAL_ENV=~/venv", "~/miniforge3/envs/ml"},
+		{"p", "NAME=bio; . ./setup.sh", "", "~/other/bio"},
+		{"p", "cd ..; source venv/bin/activate", "", "~/venv"},
+		{"p", "srun $HOME/venv/bin/python x", "", "~/venv"},
+		{"p", "export PATH=~/other/bio/bin:$PATH", "", "~/other/bio"},
+		{"p", "bash -lc 'conda run -n ml python'", "", "~/miniforge3/envs/ml"},
+		{"p", "source activate bio; . ~/venv/bin/activate; conda activate ml", "", "~/venv ~/other/bio ~/miniforge3/envs/ml"},
+	} {
+		p := plan(t, home, c.dir, c.code, c.variable, Request{Project: true})
+		got := strings.ReplaceAll(strings.Join(append([]string{p.Source}, p.Extra...), " "), home, "~")
+		if got != c.want || len(p.Problems) > 0 || len(p.Notes) == 0 {
+			t.Errorf("%q with %q in %s gets %q with %q and %q, want %q", c.code, c.variable, c.dir, got, p.Notes, p.Problems, c.want)
+		}
+	}
+}
+
+func TestProblemsNameTheRemedy(t *testing.T) {
+	home := newHome(t)
+	for _, c := range []struct{ code, source, variable, want string }{
+		{"source .venv/bin/activate", "", "", "add --python-env .venv"},
+		{"source .venv/bin/activate", ".venv", "", ""},
+		{"source .venv/bin/activate", "active", "VIRTUAL_ENV=~/p/.venv", ""},
+		{"source .venv/bin/activate", "~/venv", "", "send it with --python-env .venv"},
+		{"conda activate ml", "", "", "add --python-env ~/miniforge3/envs/ml"},
+		{"conda activate ml", ".venv", "", "add --extra-env ~/miniforge3/envs/ml"},
+		{"conda activate absent", "", "", "absent, which was not found on this machine; a task fails"},
+		{"conda activate absent", ".venv", "", "so it gets the environment of --python-env"},
+		{"python3 -m venv fresh; source fresh/bin/activate", "", "", ""},
+		{"source $TMPDIR/v/bin/activate", "", "", ""},
+		{"samtools view", "", "CONDA_PREFIX=~/other/bio", "add --python-env ~/other/bio"},
+		{"sort", "", "CONDA_PREFIX=~/other/bio", ""},
+		{"module load anaconda3 SAMtools/1.9 HTSlib; module purge; ml list", "~/other/bio", "", ""},
+		{"ml gcc/12 cuda", "", "", "not sent (gcc/12, cuda)"},
+		{"module load qc/1", "", fakeModule, "add --file ~/sw/qc/1"},
+		{". /etc/profile", ".venv", "", "start it with the line #!/bin/bash"},
+	} {
+		p := plan(t, home, "p", c.code, c.variable, Request{Source: c.source, Slurm: true, SamePaths: true})
+		got := strings.ReplaceAll(strings.Join(p.Problems, "\n"), home, "~")
+		if !strings.Contains(got, c.want) || len(p.Problems) != min(1, len(c.want)) {
+			t.Errorf("%q with --python-env %q has the problems %q, want %q", c.code, c.source, got, c.want)
+		}
+	}
+}
+
+func TestModulesAreRecordedByTheirPaths(t *testing.T) {
+	home := newHome(t)
+	bin := home + "/sw/qc/1/bin"
+	p := plan(t, home, "p", "module load absent qc/1", fakeModule, Request{SamePaths: true, Files: []string{home + "/sw/qc"}})
+	if m := p.Shell.Modules; len(m) != 1 || !slices.Equal(m[0].Dirs, []string{bin}) || len(m[0].Paths) != 1 || m[0].Paths["PATH"] != bin {
+		t.Errorf("recorded %+v, want only the PATH of qc/1", m)
+	}
+	if len(p.Problems) != 1 || !strings.Contains(p.Problems[0], "(absent)") {
+		t.Errorf("the problems are %q, want only the absent module", p.Problems)
+	}
+}

@@ -1,0 +1,123 @@
+package launcher
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// node is the files of a node whose cache has the conda environments ml and bio, and a virtual environment.
+type node string
+
+func newNode(t *testing.T) node {
+	t.Helper()
+	root := t.TempDir()
+	files := map[string]string{
+		"cache/ml/conda-meta/htslib-1.0-0.json": "", "cache/ml/etc/conda/activate.d/a.sh": "export SET=$UNSET${CONDA_PREFIX##*/}",
+		"cache/ml/bin/only-ml": "", "cache/bio/conda-meta/x": "", "sw/bin/qc": "#!/bin/sh\necho qc\n", "work/placed/.keep": "",
+		"home/.profile": "PATH=/usr/bin:/bin; echo $UNSET >/dev/null", "work/options.sh": "declare first=$1; shift; return 3",
+		"work/stale/bin/activate": "VIRTUAL_ENV=/nonexistent", "work/own/bin/activate": "VIRTUAL_ENV=$PWD/own PATH=$PWD/own/bin:$PATH",
+		"work/own/bin/python":        "#!/bin/sh\necho own\n",
+		"work/etc/profile.d/real.sh": `module() { echo real "$@"; }; conda() { [ "$2" = theirs ] && echo real "$@"; }`,
+	}
+	for _, name := range []string{"ml", "bio", "venv"} {
+		files["cache/"+name+"/bin/python"] = "#!/bin/sh\necho " + name + ` "$@"` + "\n"
+	}
+	for name, text := range files {
+		path := filepath.Join(root, name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, []byte(text), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return node(root)
+}
+
+// run runs a script with the launcher, as if the programs of the chain had provided its environments.
+func (n node) run(t *testing.T, l Launcher, script string) (stdout, stderr string, ok bool) {
+	t.Helper()
+	root := string(n)
+	l.Dir, l.Home, l.Shell.Commands = "/home/u/p", "/home/u", true
+	if err := l.Save(root + "/launcher"); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(root+"/script", []byte(script), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command("sh", root+"/launcher", "sh", "-c", root+"/script a b")
+	cmd.Dir = root + "/work"
+	cmd.Env = []string{"PATH=/usr/bin:/bin", "HOME=" + root + "/home", "MESHNODE_DIR=" + root, "MESHNODE_PLACES=" + root + "/work/placed"}
+	for _, e := range l.Environments {
+		name := map[string]string{CondaVar: "ml", ExtraVar(0): "bio", VirtualVar: "venv"}[e.Variable]
+		cmd.Env = append(cmd.Env, e.Variable+"="+root+"/cache/"+name)
+	}
+	var errors strings.Builder
+	cmd.Stderr = &errors
+	out, err := cmd.Output()
+	return strings.Join(strings.Fields(string(out)), " "), errors.String(), err == nil
+}
+
+func TestScripts(t *testing.T) {
+	if _, err := exec.LookPath("bash"); err != nil {
+		t.Skip("bash is not installed")
+	}
+	const bash, lax, sh = "#!/bin/bash\nset -euo pipefail\n", "#!/bin/bash\n", "#!/bin/sh\n"
+	n := newNode(t)
+	conda := Launcher{Shell: Shell{SkipsBase: true}, Environments: []Environment{
+		{Variable: ExtraVar(0), Path: "/data/bio"},
+		{Variable: CondaVar, Path: "/home/u/conda/envs/ml", Exports: map[string]string{"DATA": "it's /home/u/conda/envs/ml/x"}},
+	}}
+	venv := Launcher{Environments: []Environment{{Variable: VirtualVar, Path: "/home/u/p/.venv"}}}
+	placed := Launcher{Environments: []Environment{{Variable: VirtualVar, Path: string(n) + "/work/placed"}}}
+	standIn := Launcher{Environments: venv.Environments, Shell: Shell{StandsIn: true}}
+	modules := Launcher{Shell: Shell{Modules: []Module{
+		{Name: "qc/1", Dirs: []string{string(n) + "/sw/bin"}, Paths: map[string]string{"PATH": string(n) + "/sw/bin"}},
+		{Name: "unsent/1", Dirs: []string{"/nonexistent"}},
+	}}}
+	for _, c := range []struct {
+		launcher             Launcher
+		script, want, reason string // the script must fail if it has a reason
+	}{
+		{conda, bash + `echo $SET "${DATA/$CONDA_PREFIX}" ${MESHNODE_ENVS##*/}`, "ml it's /x bio", ""},
+		{conda, "#!/bin/bash -l\npython", "ml", ""},
+		{conda, bash + "source ~/.bashrc; . ~/.profile; python; echo $-", "ml ehuB", ""},
+		{conda, bash + `eval "$(conda shell.bash hook)"; conda activate ml; python; conda deactivate`, "ml", ""},
+		{conda, bash + `source "$(conda info --base)/etc/profile.d/conda.sh"; mamba activate ~/conda/envs/ml; python`, "ml", ""},
+		{conda, bash + "source /opt/miniconda3/bin/activate; source activate ml; python; source deactivate", "ml", ""},
+		{conda, bash + "source /x/bin/activate /data/bio; python; command -v only-ml || micromamba activate ml; python", "bio ml", ""},
+		{conda, bash + "conda run --no-capture-output -n bio python -V; conda run --name=ml python; python", "bio -V ml ml", ""},
+		{conda, lax + "conda activate other || true; python", "", "environment other is not in this task"},
+		{conda, lax + "conda run -n other python", "", "environment other is not in this task"},
+		{conda, bash + "conda install numpy", "", "this node has no conda"},
+		{conda, bash + ". etc/profile.d/real.sh; module load x; conda activate theirs; conda activate bio; python", "real load x real activate theirs bio", ""},
+		{conda, sh + "module load anaconda; conda activate ml; source activate ml; python; deactivate", "ml", ""},
+		{conda, sh + "conda activate other; python", "", "environment other is not in this task"},
+		{conda, sh + "conda activate bio; python", "", "#!/bin/bash"},
+		{conda, bash + "module purge; module use /x; ml HTSlib/2 only-ml; module -q add miniconda3/4; module unload x; module list; ml", "", ""},
+		{venv, bash + "source .venv/bin/activate; python; deactivate; cd own; . ../.venv/bin/activate; . ~/p/.venv/bin/activate", "venv", ""},
+		{venv, bash + "uv sync; uv run --frozen x.py 1; uv run -m y; uv run --extra z python", "venv x.py 1 venv -m y venv", ""},
+		{venv, lax + "workon .venv; python; workon other; python", "venv", "other is not in this task"},
+		{venv, bash + "uv run --with x python", "", "uv run --with"},
+		{venv, lax + "source other/bin/activate; python", "", "other is not in this task"},
+		{venv, lax + "source stale/bin/activate; python", "", "/nonexistent is not in this task"},
+		{venv, bash + "source own/bin/activate; python", "own", ""},
+		{venv, lax + `source options.sh; echo $? $first "$@"; . options.sh c; echo $first "$@"`, "3 a b c b", ""},
+		{placed, bash + `placed/bin/python; echo ${VIRTUAL_ENV##*/}`, "venv placed", ""},
+		{standIn, bash + "conda activate other; python", "venv", ""},
+		{Launcher{}, lax + "source .venv/bin/activate; echo went on", "", "--python-env"},
+		{Launcher{}, sh + "source .venv/bin/activate; echo went on", "", "--python-env"},
+		{modules, bash + "module load qc/1 sort/9; qc", "qc", ""},
+		{modules, lax + "module load unsent/1; echo $?", "1", ""},
+		{modules, bash + "module load unsent/1", "", "--env LOADEDMODULES=unsent/1"},
+		{Launcher{Shell: Shell{OptionalModules: true}}, bash + "module load absent", "", ""},
+	} {
+		got, errors, ok := n.run(t, c.launcher, c.script)
+		if got != c.want || ok != (c.reason == "") || !strings.Contains(errors, c.reason) {
+			t.Errorf("%q printed %q and %q, success %t; want %q and %q", c.script, got, errors, ok, c.want, c.reason)
+		}
+	}
+}

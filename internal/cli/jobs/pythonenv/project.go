@@ -1,0 +1,123 @@
+package pythonenv
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/meshnode/meshnode/internal/cli/jobs/envplan"
+	"github.com/meshnode/meshnode/internal/cli/jobs/pyrun"
+	"github.com/meshnode/meshnode/internal/sys/disk"
+)
+
+const uvLock = "uv.lock"
+
+// installProject brings an environment in the user's cache up to date with a project, and returns its Python.
+func installProject(ctx context.Context, project string, stderr io.Writer) (string, error) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	prefix := filepath.Join(cache, "meshnode", "projects", fmt.Sprintf("%x", sha256.Sum256([]byte(project)))[:16])
+	if err := os.MkdirAll(filepath.Dir(prefix), 0o700); err != nil {
+		return "", err
+	}
+	lock, err := disk.Lock(prefix+".lock", os.O_RDWR|os.O_CREATE, syscall.LOCK_EX)
+	if err != nil {
+		return "", err
+	}
+	defer lock.Close()
+	i := installer{project: project, prefix: prefix, stderr: stderr}
+	switch _, noUV := exec.LookPath("uv"); {
+	case noUV == nil:
+		err = i.run(ctx, "uv", "sync", "--quiet")
+	case exists(filepath.Join(project, uvLock)):
+		err = errors.New("only uv can install the versions in uv.lock; install uv, or activate an environment that has them")
+	default:
+		err = i.withPip(ctx)
+	}
+	if err != nil {
+		return "", err
+	}
+	return pyrun.Interpreter(prefix)
+}
+
+// preferUV replaces a project's script that has a PEP 723 block with the environment that uv keeps for it.
+func (s *sender) preferUV(ctx context.Context, source string) (string, error) {
+	if _, noUV := exec.LookPath("uv"); noUV != nil || s.project == "" || !envplan.HasInlineBlock(source) {
+		return source, nil
+	}
+	sync := exec.CommandContext(ctx, "uv", "sync", "--quiet", "--script", source)
+	sync.Stderr = s.stderr
+	if err := sync.Run(); err != nil {
+		return "", fmt.Errorf("uv could not install its dependencies: %w", err)
+	}
+	find := exec.CommandContext(ctx, "uv", "python", "find", "--script", source)
+	find.Stderr = s.stderr
+	python, err := find.Output()
+	if err != nil {
+		return "", fmt.Errorf("uv could not find its environment: %w", err)
+	}
+	return filepath.Dir(filepath.Dir(strings.TrimSpace(string(python)))), nil
+}
+
+// installer runs the commands that install a project into an environment.
+type installer struct {
+	project, prefix string
+	stderr          io.Writer
+}
+
+func (i installer) command(ctx context.Context, program string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Dir = i.project
+	cmd.Env = append(cmd.Environ(), "UV_PROJECT_ENVIRONMENT="+i.prefix, "VIRTUAL_ENV="+i.prefix)
+	cmd.Stdout, cmd.Stderr = i.stderr, i.stderr
+	return cmd
+}
+
+func (i installer) run(ctx context.Context, program string, args ...string) error {
+	if err := i.command(ctx, program, args...).Run(); err != nil {
+		return fmt.Errorf("%s could not install the project: %w", filepath.Base(program), err)
+	}
+	return nil
+}
+
+// withPip installs the project anew whenever its description has changed.
+func (i installer) withPip(ctx context.Context) error {
+	description, installed := filepath.Join(i.project, envplan.ProjectFile), i.prefix+".toml"
+	python := filepath.Join(i.prefix, "bin", "python3")
+	if disk.SameContent(description, installed) && exists(python) {
+		return nil
+	}
+	text, err := os.ReadFile(description)
+	if err != nil {
+		return err
+	}
+	_ = os.Remove(installed) // it usually does not exist
+	if err := i.run(ctx, "python3", "-m", "venv", "--clear", i.prefix); err != nil {
+		return err
+	}
+	if err := i.run(ctx, python, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-input", "--editable", "."); err != nil {
+		return err
+	}
+	return disk.ReplaceFile(installed, text, false)
+}
+
+// checkLock warns if "uv run" would first change the project's own environment, as a task cannot.
+func (s *sender) checkLock(ctx context.Context, prefix string) {
+	const outdated = 1 // uv's status; 2 means that it could not tell
+	if prefix != filepath.Join(s.project, envplan.DefaultName) || !exists(filepath.Join(s.project, uvLock)) {
+		return
+	}
+	check := installer{project: s.project, prefix: prefix}.command(ctx, "uv", "sync", "--check", "--inexact", "--no-dev", "--offline")
+	if failed, ok := errors.AsType[*exec.ExitError](check.Run()); ok && failed.ExitCode() == outdated {
+		s.warnf("%s lacks what %s or %s asks for, and is sent as it is; run uv sync first", envplan.DefaultName, envplan.ProjectFile, uvLock)
+	}
+}
