@@ -41,7 +41,10 @@ func exists(elements ...string) bool {
 func isSame(a, b string) bool {
 	x, errX := os.Stat(a)
 	y, errY := os.Stat(b)
-	return a == b || errX == nil && errY == nil && os.SameFile(x, y)
+	if errX != nil || errY != nil {
+		return a == b
+	}
+	return os.SameFile(x, y)
 }
 
 // readHead returns the start of a regular file, or nil.

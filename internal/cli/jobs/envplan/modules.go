@@ -137,7 +137,8 @@ func (p *planner) checkModule(m launcher.Module) {
 func (p *planner) sendsModule(module string) bool {
 	name, _, _ := strings.Cut(module, "/")
 	lower := strings.ToLower(name)
-	if (lower == "python" || condaModule.MatchString(lower)) && (p.wantsAny || len(p.sent) > 0) {
+	hasEnvironment := p.wantsAny || len(p.sent) > 0
+	if hasEnvironment && (lower == "python" || condaModule.MatchString(lower)) {
 		return true
 	}
 	return slices.ContainsFunc(p.sent, func(prefix string) bool {

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
 // node is the files of a node whose cache has the conda environments ml and bio, and a virtual environment.
@@ -17,7 +19,7 @@ func newNode(t *testing.T) node {
 	files := map[string]string{
 		"cache/ml/conda-meta/htslib-1.0-0.json": "", "cache/ml/etc/conda/activate.d/a.sh": "export SET=$UNSET${CONDA_PREFIX##*/}",
 		"cache/ml/bin/only-ml": "", "cache/bio/conda-meta/x": "", "sw/bin/qc": "#!/bin/sh\necho qc\n", "work/placed/.keep": "",
-		"home/.profile": "PATH=/usr/bin:/bin; echo $UNSET >/dev/null", "work/options.sh": "declare first=$1; shift; return 3",
+		"task/.profile": "PATH=/usr/bin:/bin; echo $UNSET >/dev/null", "work/options.sh": "declare first=$1; shift; return 3",
 		"work/stale/bin/activate": "VIRTUAL_ENV=/nonexistent", "work/own/bin/activate": "VIRTUAL_ENV=$PWD/own PATH=$PWD/own/bin:$PATH",
 		"work/own/bin/python":        "#!/bin/sh\necho own\n",
 		"work/etc/profile.d/real.sh": `module() { echo real "$@"; }; conda() { [ "$2" = theirs ] && echo real "$@"; }`,
@@ -41,7 +43,7 @@ func newNode(t *testing.T) node {
 func (n node) run(t *testing.T, l Launcher, script string) (stdout, stderr string, ok bool) {
 	t.Helper()
 	root := string(n)
-	l.Dir, l.Home, l.Shell.Commands = "/home/u/p", "/home/u", true
+	l.Dir, l.Home, l.Shell.Commands = "/people/u/p", "/people/u", true
 	if err := l.Save(root + "/launcher"); err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +52,7 @@ func (n node) run(t *testing.T, l Launcher, script string) (stdout, stderr strin
 	}
 	cmd := exec.Command("sh", root+"/launcher", "sh", "-c", root+"/script a b")
 	cmd.Dir = root + "/work"
-	cmd.Env = []string{"PATH=/usr/bin:/bin", "HOME=" + root + "/home", "MESHNODE_DIR=" + root, "MESHNODE_PLACES=" + root + "/work/placed"}
+	cmd.Env = []string{"PATH=/usr/bin:/bin", "HOME=" + root + "/task", "MESHNODE_DIR=" + root, "MESHNODE_PLACES=" + root + "/work/placed"}
 	for _, e := range l.Environments {
 		name := map[string]string{CondaVar: "ml", ExtraVar(0): "bio", VirtualVar: "venv"}[e.Variable]
 		cmd.Env = append(cmd.Env, e.Variable+"="+root+"/cache/"+name)
@@ -62,16 +64,14 @@ func (n node) run(t *testing.T, l Launcher, script string) (stdout, stderr strin
 }
 
 func TestScripts(t *testing.T) {
-	if _, err := exec.LookPath("bash"); err != nil {
-		t.Skip("bash is not installed")
-	}
+	needs.Tools(t, "bash")
 	const bash, lax, sh = "#!/bin/bash\nset -euo pipefail\n", "#!/bin/bash\n", "#!/bin/sh\n"
 	n := newNode(t)
 	conda := Launcher{Shell: Shell{SkipsBase: true}, Environments: []Environment{
 		{Variable: ExtraVar(0), Path: "/data/bio"},
-		{Variable: CondaVar, Path: "/home/u/conda/envs/ml", Exports: map[string]string{"DATA": "it's /home/u/conda/envs/ml/x"}},
+		{Variable: CondaVar, Path: "/people/u/conda/envs/ml", Exports: map[string]string{"DATA": "it's /people/u/conda/envs/ml/x"}},
 	}}
-	venv := Launcher{Environments: []Environment{{Variable: VirtualVar, Path: "/home/u/p/.venv"}}}
+	venv := Launcher{Environments: []Environment{{Variable: VirtualVar, Path: "/people/u/p/.venv"}}}
 	placed := Launcher{Environments: []Environment{{Variable: VirtualVar, Path: string(n) + "/work/placed"}}}
 	standIn := Launcher{Environments: venv.Environments, Shell: Shell{StandsIn: true}}
 	modules := Launcher{Shell: Shell{Modules: []Module{

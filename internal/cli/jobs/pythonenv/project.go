@@ -89,7 +89,7 @@ func (i installer) run(ctx context.Context, program string, args ...string) erro
 	return nil
 }
 
-// withPip installs the project anew whenever its description has changed.
+// withPip installs the project again whenever its description has changed.
 func (i installer) withPip(ctx context.Context) error {
 	description, installed := filepath.Join(i.project, envplan.ProjectFile), i.prefix+".toml"
 	python := filepath.Join(i.prefix, "bin", "python3")

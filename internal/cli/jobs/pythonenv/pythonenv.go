@@ -155,6 +155,9 @@ func (e *Env) Places() (places []shellcmd.Place) {
 			continue
 		}
 		places = append(places, shellcmd.Place{Path: env.Path})
+		if _, inDir := shellcmd.Below(env.Path, e.launcher.Dir); inDir { // it appears wherever the directory does
+			continue
+		}
 		if rest, inHome := strings.CutPrefix(env.Path, e.launcher.Home+"/"); inHome && e.launcher.Home != "" {
 			places = append(places, shellcmd.Place{Path: shellcmd.HomePrefix + rest})
 		}
