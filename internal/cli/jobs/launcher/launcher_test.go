@@ -18,11 +18,11 @@ func newNode(t *testing.T) node {
 	root := t.TempDir()
 	files := map[string]string{
 		"cache/ml/conda-meta/htslib-1.0-0.json": "", "cache/ml/etc/conda/activate.d/a.sh": "export SET=$UNSET${CONDA_PREFIX##*/}",
-		"cache/ml/bin/only-ml": "", "cache/bio/conda-meta/x": "", "sw/bin/qc": "#!/bin/sh\necho qc\n", "work/placed/.keep": "",
-		"task/.profile": "PATH=/usr/bin:/bin; echo $UNSET >/dev/null", "work/options.sh": "declare first=$1; shift; return 3",
-		"work/stale/bin/activate": "VIRTUAL_ENV=/nonexistent", "work/own/bin/activate": "VIRTUAL_ENV=$PWD/own PATH=$PWD/own/bin:$PATH",
-		"work/own/bin/python":        "#!/bin/sh\necho own\n",
-		"work/etc/profile.d/real.sh": `module() { echo real "$@"; }; conda() { [ "$2" = theirs ] && echo real "$@"; }`,
+		"cache/ml/bin/only-ml": "", "cache/bio/conda-meta/x": "", "sw/bin/qc": "#!/bin/sh\necho qc\n", "job/placed/.keep": "",
+		"task/.profile": "PATH=/usr/bin:/bin; echo $UNSET >/dev/null", "job/options.sh": "declare first=$1; shift; return 3",
+		"job/stale/bin/activate": "VIRTUAL_ENV=/nonexistent", "job/own/bin/activate": "VIRTUAL_ENV=$PWD/own PATH=$PWD/own/bin:$PATH",
+		"job/own/bin/python":        "#!/bin/sh\necho own\n",
+		"job/etc/profile.d/real.sh": `module() { echo real "$@"; }; conda() { [ "$2" = theirs ] && echo real "$@"; }`,
 	}
 	for _, name := range []string{"ml", "bio", "venv"} {
 		files["cache/"+name+"/bin/python"] = "#!/bin/sh\necho " + name + ` "$@"` + "\n"
@@ -51,8 +51,8 @@ func (n node) run(t *testing.T, l Launcher, script string) (stdout, stderr strin
 		t.Fatal(err)
 	}
 	cmd := exec.Command("sh", root+"/launcher", "sh", "-c", root+"/script a b")
-	cmd.Dir = root + "/work"
-	cmd.Env = []string{"PATH=/usr/bin:/bin", "HOME=" + root + "/task", "MESHNODE_DIR=" + root, "MESHNODE_PLACES=" + root + "/work/placed"}
+	cmd.Dir = root + "/job"
+	cmd.Env = []string{"PATH=/usr/bin:/bin", "HOME=" + root + "/task", "MESHNODE_DIR=" + root, "MESHNODE_PLACES=" + root + "/job/placed"}
 	for _, e := range l.Environments {
 		name := map[string]string{CondaVar: "ml", ExtraVar(0): "bio", VirtualVar: "venv"}[e.Variable]
 		cmd.Env = append(cmd.Env, e.Variable+"="+root+"/cache/"+name)
@@ -72,7 +72,7 @@ func TestScripts(t *testing.T) {
 		{Variable: CondaVar, Path: "/people/u/conda/envs/ml", Exports: map[string]string{"DATA": "it's /people/u/conda/envs/ml/x"}},
 	}}
 	venv := Launcher{Environments: []Environment{{Variable: VirtualVar, Path: "/people/u/p/.venv"}}}
-	placed := Launcher{Environments: []Environment{{Variable: VirtualVar, Path: string(n) + "/work/placed"}}}
+	placed := Launcher{Environments: []Environment{{Variable: VirtualVar, Path: string(n) + "/job/placed"}}}
 	standIn := Launcher{Environments: venv.Environments, Shell: Shell{StandsIn: true}}
 	modules := Launcher{Shell: Shell{Modules: []Module{
 		{Name: "qc/1", Dirs: []string{string(n) + "/sw/bin"}, Paths: map[string]string{"PATH": string(n) + "/sw/bin"}},
