@@ -229,21 +229,10 @@ func has(env []string, name string) bool {
 // checkText looks for commands that a cluster has and a node may lack.
 func (t *Translation) checkText(text string, j *job) {
 	code := shelltext.Parse(text)
-	if slices.ContainsFunc(code.Commands(), loadsModules) {
-		t.problemf("the script loads environment modules, which works only on nodes that have them; for Python, use --python-env")
-	}
 	if strings.Contains(text, "\r\n") {
 		t.problemf("the script has Windows line endings, which Slurm refuses and which become part of its words; convert it with dos2unix")
 	}
 	if code.Mentions("srun") && j.tasks > 1 {
 		t.problemf("srun starts up to %d independent processes, which cannot form an MPI job; use mpirun for that", j.tasks)
 	}
-}
-
-// loadsModules reports whether a command is "module load", "module add" or Lmod's short form of them.
-func loadsModules(words []string) bool {
-	if words[0] == "module" && len(words) > 1 {
-		return words[1] == "load" || words[1] == "add"
-	}
-	return words[0] == "ml"
 }
