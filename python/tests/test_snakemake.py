@@ -3,23 +3,27 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 import signal
 import subprocess
 import tempfile
 import unittest
 from pathlib import Path
+from typing import Any
 
 import machines
 
 PYTHON = os.environ.get("MESHNODE_TEST_SNAKEMAKE", "")  # an interpreter that has Snakemake
 PLUGIN = Path(__file__).parents[1] / "snakemake_executor"
+LONG = unittest.skipUnless(os.environ.get("MESHNODE_TEST_LONG"), "MESHNODE_TEST_LONG is not set")
 
 SNAKEFILE = """
 rule join:
-    input: expand("parts/{n}.txt", n=range(2))
+    input: expand("parts/{n}.txt", n=sorted(glob_wildcards("data/{n}.txt").n))
     output: "total.txt", directory("copies")
-    shell: "cat {input} >{output[0]}; mkdir copies; cp {input} copies"
+    params: title=open("title").read() + os.environ.get("EDITION", "")
+    shell: "(echo {params.title}; cat {input}) >{output[0]}; mkdir copies; cp {input} copies"
 
 rule part:
     input: "data/{n}.txt"
@@ -38,28 +42,204 @@ rule broken:
 # The first run of a part on box1 kills that node.
 KILL = "[ ! -e ~/pid ] || [ $(basename ~) != box1 ] || kill -9 $(cat ~/pid)"
 
+# Every way to learn about files and variables ends up in the output. No file of raw is an input.
+READING = r"""
+import functools, glob, json
+from pathlib import Path
+configfile: "config.yaml"
+include: "rules/more.smk"
+from helpers import ADAPTER
+envvars: "TOKEN"
+
+os.makedirs("results/deep", exist_ok=True)
+SEEN = {
+    "wildcards": glob_wildcards("raw/{name}.txt").name,
+    "glob": glob.glob("raw/**/*.txt", recursive=True),
+    "listdir": os.listdir("raw"),
+    "pathlib": [path.name for path in Path(workflow.basedir).glob("raw/*.txt")],
+    "size": os.path.getsize("raw/a.txt"),
+    "exists": [os.path.exists(name) for name in ("raw/a.txt", "raw/none", ".marker")],
+    "set": list(set("abcdefghij")),
+    "variables": [os.getenv("EDITION"), "UNSET" in os.environ, len(dict(os.environ)) > 0],
+    "sources": [config["genome"], INCLUDED, ADAPTER],
+}
+
+@functools.cache
+def sheet():
+    return dict(line.split() for line in open("sheet.tsv"))
+
+rule all:
+    input: "seen.json", "one.out", "two.out", "gathered.txt", "second.txt"
+
+rule seen:
+    output: "seen.json"
+    run:
+        Path(output[0]).write_text(json.dumps(SEEN))
+
+rule sample:
+    input: lambda wildcards: sheet()[wildcards.name], os.path.abspath("title"), workflow.source_path("rules/more.smk")
+    output: "{name}.out"
+    threads: 64
+    params: total=lambda _: len(os.listdir("raw")), spare=lambda _, threads: threads - 1, token=os.environ["TOKEN"]
+    shell: "(cat {input}; echo {params} ${{NAMED:-none}}) >{output}"
+
+checkpoint split:
+    input: "data/0.txt"
+    output: directory("pieces")
+    shell: "mkdir pieces; echo 1 >pieces/x; echo 2 >pieces/y"
+
+rule double:
+    input: "pieces/{piece}"
+    output: "doubled/{piece}"
+    shell: "cat {input} {input} >{output}"
+
+def doubled(_):
+    return expand("doubled/{piece}", piece=sorted(os.listdir(checkpoints.split.get().output[0])))
+
+rule gather:
+    input: doubled
+    output: "gathered.txt"
+    shell: "cat {input} >{output}"
+
+rule first:
+    output: "first.txt"
+    group: "pair"
+    shell: "echo first >{output}"
+
+rule second:
+    input: "first.txt"
+    output: "second.txt"
+    group: "pair"
+    params: text=lambda _, input: open(input[0]).read()
+    run:
+        Path(output[0]).write_text(params.text + str(SEEN["listdir"]))
+
+rule isolated:
+    output: "isolated.txt"
+    shell: "test ! -e raw; test ! -e pieces; env >{output}"
+
+rule leak:
+    output: "leak"
+    params: token=os.environ["TOKEN"]
+    shell: "echo using {params.token}; false"
+"""
+
+# The recording does not see what a subprocess reads, so the worker finds no names.
+DIFFERING = """
+import subprocess
+NAMES = subprocess.run("ls data", shell=True, capture_output=True, text=True).stdout.split()
+
+rule inputs:
+    input: ["title"] if NAMES else []
+    output: "inputs.out"
+    shell: "touch {output}"
+
+rule unexpected:
+    input: "title" if NAMES else "absent"
+    output: "unexpected.out"
+    shell: "touch {output}"
+
+rule outputs:
+    output: "outputs.out", expand("{name}.copy", name=NAMES)
+    shell: "touch {output}"
+
+rule parameters:
+    output: "parameters.out"
+    params: total=len(NAMES)
+    shell: "echo {params.total} >{output}"
+
+rule command:
+    output: "command.out"
+    shell: "echo " + " ".join(NAMES) + " >{output}"
+
+rule field:
+    output: "field.out"
+    shell: "echo {NAMES} >{output}"
+
+def count():
+    return len(NAMES)
+
+rule code:
+    output: "code.out"
+    run:
+        print(count(), file=open(output[0], "w"))
+
+rule hidden:
+    output: "hidden.out"
+    params: lambda _: open(".hidden").read()
+    shell: "touch {output}"
+"""
+
+WORKDIR = """
+configfile: "config.yaml"
+workdir: config["out"]
+
+rule copy:
+    input: expand(workflow.basedir + "/data/{n}.txt", n=sorted(glob_wildcards(workflow.basedir + "/data/{n}.txt").n))
+    output: "total.txt"
+    script: "scripts/copy_files.py"
+"""
+COPY_FILES = "open(snakemake.output[0], 'w').writelines(open(path).read() for path in snakemake.input)"
+
+CONDA = """
+rule greet:
+    output: "greeting.txt"
+    conda: "tools.yaml"
+    shell: "! command -v conda; greet >{output}"
+"""
+
+# Answers what Snakemake asks of conda, and creates an environment with one program and no Python.
+FAKE_CONDA = r"""#!/bin/sh
+case $1 in
+--version) echo conda 99.0.0 ;;
+info) echo '{"conda_prefix": "/nowhere", "platform": "linux-64"}' ;;
+config) echo '{"get": {"channel_priority": "strict"}}' ;;
+env)
+    for prefix; do :; done
+    mkdir -p "$prefix/bin" "$prefix/conda-meta" "$prefix/etc/conda/activate.d" && cd "$prefix" || exit
+    : >conda-meta/history
+    echo 'export GREETING=hello' >etc/conda/activate.d/greet.sh
+    printf '#!/bin/sh\necho $GREETING\n' >bin/greet
+    chmod +x bin/greet ;;
+esac
+"""
+
+TOKEN = "it's-a-s3cret-value"
+
 
 @unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
 @unittest.skipUnless(PYTHON, "MESHNODE_TEST_SNAKEMAKE is not set")
 @unittest.skipUnless(machines.unshare(), "the machines need mount namespaces")
-class TestSnakemake(unittest.TestCase):
-    def setUp(self) -> None:
-        stack = contextlib.ExitStack()
-        self.addCleanup(stack.close)
-        self.home = stack.enter_context(machines.mesh(Path(stack.enter_context(tempfile.TemporaryDirectory()))))
+class OnMesh(unittest.TestCase):
+    """Runs workflows on one mesh for each class."""
 
-    def project(self, name: str, command: str) -> Path:
-        (data := self.home / name / "data").mkdir(parents=True)
-        for n, text in enumerate(["one\n", "two\n"]):
-            (data / f"{n}.txt").write_text(text)
-        (data.parent / "Snakefile").write_text(SNAKEFILE % command)
-        return data.parent
+    home: Path
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        stack = contextlib.ExitStack()
+        cls.addClassCleanup(stack.close)
+        cls.home = stack.enter_context(machines.mesh(Path(stack.enter_context(tempfile.TemporaryDirectory()))))
+
+    def setUp(self) -> None:
+        self.environment = {
+            **os.environ,
+            "MESHNODE_DIR": str(self.home / ".meshnode"),
+            "PYTHONPATH": str(PLUGIN),
+            "EDITION": "second edition",
+        }
+
+    def project(self, name: str, snakefile: str, more: dict[str, str] | None = None) -> Path:
+        contents = {"Snakefile": snakefile, "data/0.txt": "one\n", "data/1.txt": "two\n", "title": "Numbers, "}
+        for relative, text in {**contents, **(more or {})}.items():
+            (path := self.home / name / relative).parent.mkdir(parents=True, exist_ok=True)
+            path.write_text(text)
+        return self.home / name
 
     def snakemake(self, project: Path, *args: str) -> subprocess.CompletedProcess[str]:
-        environment = {**os.environ, "MESHNODE_DIR": str(self.home / ".meshnode"), "PYTHONPATH": str(PLUGIN)}
         command = [PYTHON, "-m", "snakemake", *args]
         return subprocess.run(
-            command, cwd=project, env=environment, capture_output=True, text=True, timeout=3 * machines.LIMIT
+            command, cwd=project, env=self.environment, capture_output=True, text=True, timeout=3 * machines.LIMIT
         )
 
     def on_mesh(self, project: Path, *args: str) -> subprocess.CompletedProcess[str]:
@@ -67,18 +247,170 @@ class TestSnakemake(unittest.TestCase):
         options = "--executor=meshnode", "--jobs=4", "--meshnode-python-env=none", f"--precommand={installed}"
         return self.snakemake(project, *args, *options)
 
+    def succeed(self, done: subprocess.CompletedProcess[str]) -> None:
+        self.assertEqual(done.returncode, 0, done.stderr)
+
+    def meshnode(self, *args: str) -> str:
+        return subprocess.check_output([machines.BINARY, *args], env=self.environment, text=True)
+
+
+class TestSnakemake(OnMesh):
     def test_workflow(self) -> None:
-        local, remote = self.project("local", "true"), self.project("remote", KILL)
-        for done in (self.snakemake(local, f"--cores={machines.SLOTS}"), self.on_mesh(remote)):
-            self.assertEqual(done.returncode, 0, done.stderr)
-        self.assertEqual(files(remote), files(local))
-        self.assertEqual(files(remote)["total.txt"], "ONE\n2\nTWO\n2\n")
+        self.environment["PYTHONHASHSEED"] = "1"  # saves Snakemake's second start
+        remote = self.project("remote", SNAKEFILE % KILL, {"total.txt": "a result that Git tracks"})
+        os.utime(remote / "total.txt", (0, 0))
+        subprocess.run("git init -q && git add total.txt", shell=True, cwd=remote, check=True)
+        self.succeed(self.on_mesh(remote))
+        parts = {"0.txt": "ONE\n2\n", "1.txt": "TWO\n2\n"}
+        self.assertEqual(files(remote / "parts"), parts)
+        self.assertEqual(files(remote / "copies"), {**parts, ".snakemake_timestamp": ""})
+        self.assertEqual(files(remote / "logs"), {"0.log": "started\n", "1.log": "started\n"})
+        self.assertEqual((remote / "total.txt").read_text(), "Numbers, second edition\nONE\n2\nTWO\n2\n")
+        names = {".git", ".snakemake", "Snakefile", "copies", "data", "logs", "parts", "title", "total.txt"}
+        self.assertEqual(set(os.listdir(remote)), names)
         pid = int((self.home.parent / "box1" / "pid").read_text())
         self.assertEqual(os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT).si_status, signal.SIGKILL)
 
         failed = self.on_mesh(remote, "never")
         self.assertEqual(failed.returncode, 1)
         self.assertIn("==> logs/broken.log <==\nthe reference is missing", failed.stderr)
+
+
+@LONG
+class TestWorkflows(OnMesh):
+    def reading_project(self, name: str) -> Path:
+        self.environment.update(TOKEN="a-token", NAMED="named", UNUSED="not for workers")
+        more = {
+            "raw/a.txt": "large",
+            "raw/b.txt": "",
+            "raw/deep/c.txt": "",
+            ".marker": "",
+            "config.yaml": "genome: hg38",
+            "rules/more.smk": "INCLUDED = open('rules/included').read()\n",
+            "rules/included": "included",
+            "helpers.py": "ADAPTER = 'ACGT'",
+            "sheet.tsv": "one data/0.txt\ntwo data/1.txt\n",
+        }
+        return self.project(name, READING, more)
+
+    def test_worker_reads_as_the_submitter(self) -> None:
+        project = self.reading_project("reading")
+        self.succeed(self.on_mesh(project))
+        remote = files(project)
+        self.assertEqual(remote["gathered.txt"], "1\n1\n2\n2\n")
+        self.environment["PYTHONHASHSEED"] = "0"
+        self.succeed(self.snakemake(project, "--forceall", f"--cores={machines.SLOTS}"))
+        self.assertEqual(remote, files(project))
+
+    def test_only_what_is_needed_travels(self) -> None:
+        project = self.reading_project("private")
+        self.environment["TOKEN"] = TOKEN
+        self.succeed(self.on_mesh(project, "isolated.txt"))
+        variables = (project / "isolated.txt").read_text().splitlines()
+        self.assertIn(f"TOKEN={TOKEN}", variables)
+        self.assertNotIn("UNUSED=not for workers", variables)
+
+    def test_members_cannot_read_variables(self) -> None:
+        project = self.reading_project("leak")
+        token = self.environment["TOKEN"] = "only-for-the-worker"
+        self.assertEqual(self.on_mesh(project, "leak").returncode, 1)
+        (name,) = (log.stem for log in project.glob(".snakemake/meshnode/*.log"))
+        self.assertIn("using ***", self.meshnode("job", "logs", name))
+        stored = [path for path in self.home.parent.glob("*/.meshnode/**/*") if path.is_file()]
+        self.assertEqual([path for path in stored if token.encode() in path.read_bytes()], [])
+        self.assertNotIn("SNAKEMAKE", self.meshnode("secret", "ls"))
+
+    def test_another_job_is_refused(self) -> None:
+        project = self.project("differing", DIFFERING, {".hidden": ""})
+        messages = {
+            "inputs": "the worker's input lacks title",
+            "unexpected": "the worker's input lacks title, and has absent",
+            "outputs": "the worker's output lacks 0.txt.copy, 1.txt.copy",
+            "parameters": "params.total differs, and on the worker is 0",
+            "command": "the command differs",
+            "field": "the value of NAMES differs, and on the worker is []",
+            "code": "the value of NAMES differs",
+            "hidden": "The worker could not read the workflow",
+        }
+        failed = self.on_mesh(project, *messages, "--keep-going")
+        self.assertEqual(failed.returncode, 1)
+        self.assertEqual(list(project.glob("*.out")), [])
+        for rule, message in messages.items():
+            with self.subTest(rule):
+                (log,) = project.glob(f".snakemake/meshnode/{rule}-*.log")
+                self.assertIn(message, log.read_text())
+                self.assertIn("--meshnode-files", log.read_text())
+                self.assertIn(message, failed.stderr)
+
+        self.succeed(self.on_mesh(project, "parameters", "--meshnode-files=data"))
+        self.assertEqual((project / "parameters.out").read_text(), "2\n")
+
+    def test_working_directory(self) -> None:
+        elsewhere = self.home / "scratch" / "run"
+        for name, out in (("relative", "out/run"), ("absolute", str(elsewhere))):
+            with self.subTest(name):
+                project = self.project(
+                    name, WORKDIR, {"config.yaml": f"out: {out}", "scripts/copy_files.py": COPY_FILES}
+                )
+                self.succeed(self.on_mesh(project))
+                self.assertEqual(files(project / out), {"total.txt": "one\ntwo\n"})
+        with self.subTest("option"):
+            (project / "chosen").mkdir()
+            (project / "chosen" / "config.yaml").write_text("out: ignored")
+            self.succeed(self.on_mesh(project, "--directory=chosen"))
+            self.assertEqual((project / "chosen" / "total.txt").read_text(), "one\ntwo\n")
+
+    def test_conda_environment_travels(self) -> None:
+        project = self.project("conda", CONDA, {"tools.yaml": "dependencies: [greet]", "bin/conda": FAKE_CONDA})
+        (project / "bin" / "conda").chmod(0o755)
+        self.environment["PATH"] = f"{project / 'bin'}:{os.environ['PATH']}"
+        self.succeed(self.snakemake(project, "--executor=meshnode", "--jobs=1", "--sdm=conda"))
+        self.assertEqual((project / "greeting.txt").read_text(), "hello\n")
+
+
+GB = 10**9
+
+PLACE = """
+import json, sys
+from snakemake_executor_plugin_meshnode._placement import place
+peers, cases = json.load(sys.stdin)
+print(json.dumps([place(peers, resources, guessed, False) for resources, guessed in cases]))
+"""
+
+
+def peer(name: str, slots: int, memory: int, **more: Any) -> dict[str, Any]:
+    flags = dict.fromkeys(("draining", "paused", "sandbox", "sandbox_network"), False)
+    lists = dict.fromkeys(("labels", "platform", "gpus", "resources"))
+    offer = {"slots": slots, "memory": memory * GB, "free_disk": 10 * GB, "kinds": ["exec"]}
+    return {"id": name, "name": name, "state": "alive", **flags, **lists, **offer, **more}
+
+
+@unittest.skipUnless(PYTHON, "MESHNODE_TEST_SNAKEMAKE is not set")
+class TestPlacement(unittest.TestCase):
+    def test_one_node_meets_all_requirements(self) -> None:
+        peers = [
+            peer("wide", 64, 4),
+            peer("deep", 8, 500),
+            peer("gpu", 4, 16, gpus=[{}], labels=["zone=lab"]),
+            peer("roomy", 2, 8, free_disk=900 * GB),
+            peer("offline", 128, 4, state="dead"),
+        ]
+        # The resources besides 100 threads, those that are guessed, the flags, and the number of warnings.
+        cases: list[tuple[dict[str, Any], list[str], str, int]] = [
+            ({}, [], "--cpus=64", 0),
+            ({"mem_mb": 100_000}, [], f"--cpus=8 --require=mem={100 * GB}", 0),
+            ({"mem_mb": 900_000}, [], f"--cpus=8 --require=mem={500 * GB}", 1),
+            ({"mem_mb": 8000, "disk_mb": 50_000}, ["mem_mb", "disk_mb"], f"--cpus=64 --require=mem={4 * GB}", 0),
+            ({"gpu": 1}, [], "--cpus=4 --gpus=1", 0),
+            ({"disk_mb": 50_000}, [], "--cpus=2 --require=node=roomy", 0),
+            ({"disk_mb": 1000}, [], "--cpus=64", 0),
+            ({"meshnode_require": "label=zone=lab"}, [], "--cpus=4 --require=label=zone=lab", 0),
+        ]
+        request = json.dumps([peers, [({"_cores": 100, **resources}, guessed) for resources, guessed, _, _ in cases]])
+        environment = {**os.environ, "PYTHONPATH": str(PLUGIN)}
+        answer = subprocess.check_output([PYTHON, "-c", PLACE], input=request, env=environment, text=True)
+        got = [(" ".join(flags), len(warnings)) for flags, _, warnings in json.loads(answer)]
+        self.assertEqual(got, [(flags, warnings) for _, _, flags, warnings in cases])
 
 
 def files(root: Path) -> dict[str, str]:

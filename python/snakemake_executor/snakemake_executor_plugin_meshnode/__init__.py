@@ -2,6 +2,10 @@
 
 Each job is one meshnode submit --wait, which sends the workflow's sources, the job's inputs and the Python
 packages, and brings back what the job writes. The machines need no shared file system.
+
+A worker reads the Snakefile again. The submitter records what its own reading learns about files and
+variables (_recording), and the worker's gets the same answers (_replay). The worker then compares the
+job that it has derived with the submitter's (_facts), and runs it only if they are equal.
 """
 
 import sys
@@ -9,6 +13,7 @@ from dataclasses import dataclass, field
 
 from snakemake_interface_executor_plugins.settings import CommonSettings, ExecutorSettingsBase
 
+from . import _recording
 from ._executor import Executor
 
 __all__ = ["Executor", "ExecutorSettings", "common_settings"]
@@ -24,9 +29,14 @@ class ExecutorSettings(ExecutorSettingsBase):
     )
     files: str = field(
         default="",
-        metadata={"help": "More files or patterns for every job, such as a sample sheet, separated by commas."},
+        metadata={"help": "More files or patterns for every job, separated by commas."},
     )
     network: bool = field(default=False, metadata={"help": "Let jobs use the network on sandboxed nodes."})
+    node_conda: bool = field(default=False, metadata={"help": "Let each job create its conda environment on its node."})
+
+    def __post_init__(self) -> None:
+        # Snakemake creates the settings only of the chosen executor, and before it reads the workflow.
+        _recording.start()
 
 
 common_settings = CommonSettings(

@@ -5,15 +5,15 @@ import os
 import shutil
 import subprocess
 from collections.abc import AsyncIterator
-from functools import cached_property
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
-from snakemake_interface_common.exceptions import WorkflowError
 from snakemake_interface_executor_plugins.executors.base import SubmittedJobInfo
 from snakemake_interface_executor_plugins.executors.remote import RemoteExecutor
 
-from . import _files
+from . import _files, _placement, _plan, _recording, _variables
+from ._command import meshnode, program
+from ._planner import Planner
 
 _LOGS = Path(".snakemake", "meshnode")
 _POLL_SECONDS = 0.2
@@ -22,54 +22,53 @@ _POLL_SECONDS = 0.2
 _TAIL_BYTES = 4000
 
 
-class Node(NamedTuple):
-    """What a node offers to one job."""
-
-    slots: int
-    memory: int
-
-
 class Executor(RemoteExecutor):
     """Snakemake calls run_job from its scheduler, and check_active_jobs from another thread."""
 
     def __post_init__(self) -> None:
         self.next_seconds_between_status_checks = _POLL_SECONDS
-        self._program = os.environ.get("MESHNODE_BIN") or shutil.which("meshnode") or "meshnode"
-
-    @cached_property
-    def _largest(self) -> Node:
-        """The node with the most slots. A rule gets at most that, as it gets at most --cores when it runs locally."""
-        try:
-            listed = subprocess.run([self._program, "peer", "ls", "--json"], capture_output=True, text=True)
-        except OSError as e:
-            raise WorkflowError(f"cannot run meshnode ({e}): install it, or set MESHNODE_BIN to its path") from None
-        if listed.returncode:
-            raise WorkflowError(listed.stderr.strip())
-        nodes = [Node(p["slots"], p["memory"]) for p in json.loads(listed.stdout) if "exec" in (p["kinds"] or ())]
-        if not nodes:
-            raise WorkflowError("no node of the mesh runs commands: start one with --sandbox or --allow-exec")
-        return max(nodes)
-
-    @cached_property
-    def _sources(self) -> list[str]:
-        return _files.sources(self.workflow) + [path for path in self.executor_settings.files.split(",") if path]
+        self._vault = _variables.Vault()
+        self._planner = Planner(self.workflow, _recording.current(), self.executor_settings, self.logger)
+        self._warned: set[str] = set()
+        self._cores = 1
 
     @property
     def cores(self) -> int:
-        return min(self._largest.slots, self.workflow.resource_settings.cores or self._largest.slots)
+        """The most threads that the job being submitted can get, as --cores is for a local run."""
+        return min(self._cores, self.workflow.resource_settings.cores or self._cores)
+
+    def get_python_executable(self) -> str:
+        """The job's program takes the place of Python, and gets -m snakemake as its first arguments."""
+        seed = os.environ.get("PYTHONHASHSEED", "")
+        return f"PYTHONHASHSEED={seed if seed.isdigit() else 0} python {_plan.PROGRAM}"
 
     def run_job(self, job: Any) -> None:
         name = f"{job.name[:100]}-{os.urandom(6).hex()}"
+        arguments = [f"--name={name}", "--return=.", *self._place(job)]
+        if self.executor_settings.network:
+            arguments.append("--network")
+
+        declared = self.envvars()
+        variables = {**self._planner.variables(job), **declared}
+        if "PATH" in variables:  # the task's environment adds to it, so it must be set before
+            arguments.append(f"--env=PATH={variables.pop('PATH')}")
+        code = self.format_job_exec(job)
+        if variables:
+            secret = self._vault.store(variables)
+            arguments.append(f"--secret={secret}")
+            code = f'eval "${secret}"; unset {secret}; {code}'
         # The job's own records would replace those of the workflow.
-        code = f"{self.format_job_exec(job)}; status=$?; rm -rf .snakemake; exit $status"
-        arguments = [f"--name={name}", "--return=.", *self._reservations(job), *self._environment()]
-        arguments += [f"--file={path}" for path in dict.fromkeys(self._sources + _files.inputs(job))]
+        code += "; status=$?; rm -rf .snakemake; exit $status"
+
         _files.clear_outputs(job)
-        _LOGS.mkdir(parents=True, exist_ok=True)
+        cargo = self._planner.cargo(job, self._vault.key if variables else "")
+        (_LOGS / name).mkdir(parents=True)
+        cargo.plan.write(job_program := (_LOGS / name / _plan.PROGRAM).absolute())
+        arguments += [f"--python-env={source}" for source in cargo.environments]
+        arguments += [f"--file={path}" for path in (*cargo.files, job_program)]
         with open(_LOGS / f"{name}.log", "wb") as log:
             process = subprocess.Popen(
-                [self._program, "submit", "--wait", *arguments, "--", code],
-                env={**os.environ, **self.envvars()},
+                [program(), "submit", "--wait", *arguments, "--", code],
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
@@ -77,33 +76,28 @@ class Executor(RemoteExecutor):
             )
         self.report_job_submission(SubmittedJobInfo(job, name, {"process": process}))
 
-    def _reservations(self, job: Any) -> list[str]:
+    def _place(self, job: Any) -> list[str]:
+        """Returns the flags for a job's requirements, and sets the cores of its command."""
         resources = {name: value for name, value in job.resources.items() if value and value != "<TBD>"}
-        flags = [f"--cpus={max(1, min(job.threads, self.cores))}"]
-        if "mem_mb" in resources:  # a reservation and no limit, because Snakemake's default is only a guess
-            flags.append(f"--require=mem={min(int(resources['mem_mb']) * 10**6, self._largest.memory)}")
-        if "runtime" in resources:
-            flags.append(f"--timeout={resources['runtime']}m")
-        for name, flag in (("gpu", "--gpus"), ("meshnode_require", "--require"), ("meshnode_resource", "--resource")):
-            if name in resources:
-                flags.append(f"{flag}={resources[name]}")
-        return flags
-
-    def _environment(self) -> list[str]:
-        settings = self.executor_settings
-        flags = [f"--env={name}" for name in self.envvars()]
-        if settings.network:
-            flags.append("--network")
-        if settings.python_env != "none":
-            flags.append(f"--python-env={settings.python_env}")
-        return flags
+        guessed = _placement.guessed_resources([member.rule for member in _files.members(job)])
+        peers = json.loads(meshnode("peer", "ls", "--json"))
+        placement = _placement.place(peers, resources, guessed, self.executor_settings.network)
+        self._cores = placement.cores
+        for warning in placement.warnings:
+            if job.name not in self._warned:
+                self.logger.warning(f"{job.name}: {warning}")
+        if placement.warnings:
+            self._warned.add(job.name)
+        return placement.flags
 
     async def check_active_jobs(self, active_jobs: list[SubmittedJobInfo]) -> AsyncIterator[SubmittedJobInfo]:
         for info in active_jobs:
             log = _LOGS / f"{info.external_jobid}.log"
             if (status := info.aux["process"].poll()) is None:
                 yield info
-            elif status == 0:
+                continue
+            shutil.rmtree(_LOGS / info.external_jobid)
+            if status == 0:
                 for line in log.read_text(errors="replace").splitlines():
                     if line.startswith(("meshnode: warning:", "meshnode: note:")):
                         self.logger.warning(f"{info.job.name}: {line}")
@@ -119,8 +113,13 @@ class Executor(RemoteExecutor):
             info.aux["process"].kill()
         for info in active_jobs:
             info.aux["process"].wait()
+            shutil.rmtree(_LOGS / info.external_jobid, ignore_errors=True)
         if names := [info.external_jobid for info in active_jobs]:
-            subprocess.run([self._program, "job", "cancel", "--", *names], start_new_session=True)
+            subprocess.run([program(), "job", "cancel", "--", *names], start_new_session=True)
+
+    def shutdown(self) -> None:
+        super().shutdown()
+        self._vault.close()
 
 
 def _tail(path: Path) -> str:
