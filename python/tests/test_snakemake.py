@@ -185,7 +185,7 @@ CONDA = """
 rule greet:
     output: "greeting.txt"
     conda: "tools.yaml"
-    shell: "! command -v conda; greet >{output}"
+    shell: "greet >{output}"
 """
 
 # Answers what Snakemake asks of conda, and creates an environment with one program and no Python.
@@ -364,7 +364,7 @@ class TestWorkflows(OnMesh):
         project = self.project("conda", CONDA, {"tools.yaml": "dependencies: [greet]", "bin/conda": FAKE_CONDA})
         (project / "bin" / "conda").chmod(0o755)
         self.environment["PATH"] = f"{project / 'bin'}:{os.environ['PATH']}"
-        self.succeed(self.snakemake(project, "--executor=meshnode", "--jobs=1", "--sdm=conda"))
+        self.succeed(self.on_mesh(project, "--sdm=conda"))
         self.assertEqual((project / "greeting.txt").read_text(), "hello\n")
 
 

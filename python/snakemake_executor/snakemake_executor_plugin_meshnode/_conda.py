@@ -9,7 +9,7 @@ from snakemake_interface_common.exceptions import WorkflowError
 
 from ._reading import JobKey, wrap
 
-# The prefixes of a task's environments, in the order of --python-env.
+# The prefixes of a task's environments, in the order of --extra-env.
 _PREFIXES_VARIABLE = "MESHNODE_ENVS"
 
 
@@ -66,13 +66,8 @@ class _Activator:
         pass
 
     def shellcmd(self, prefix: str, command: str) -> str:
-        quoted = shlex.quote(prefix)
-        steps = [
-            f'export CONDA_PREFIX={quoted} CONDA_DEFAULT_ENV={quoted} PATH={quoted}/bin:"$PATH"',
-            f'for _script in {quoted}/etc/conda/activate.d/*.sh; do [ ! -e "$_script" ] || . "$_script"; done',
-            command,
-        ]
-        return "; ".join(steps)
+        """In a task with environments, bash has a function conda that activates them."""
+        return f"conda activate {shlex.quote(prefix)} || exit; {command}"
 
 
 def use_sent(indexes: dict[JobKey, int]) -> None:

@@ -47,6 +47,8 @@ class Executor(RemoteExecutor):
         arguments = [f"--name={name}", "--return=.", *self._place(job)]
         if self.executor_settings.network:
             arguments.append("--network")
+        if self.executor_settings.python_env != "none":
+            arguments.append(f"--python-env={self.executor_settings.python_env}")
 
         declared = self.envvars()
         variables = {**self._planner.variables(job), **declared}
@@ -64,7 +66,7 @@ class Executor(RemoteExecutor):
         cargo = self._planner.cargo(job, self._vault.key if variables else "")
         (_LOGS / name).mkdir(parents=True)
         cargo.plan.write(job_program := (_LOGS / name / _plan.PROGRAM).absolute())
-        arguments += [f"--python-env={source}" for source in cargo.environments]
+        arguments += [f"--extra-env={prefix}" for prefix in cargo.environments]
         arguments += [f"--file={path}" for path in (*cargo.files, job_program)]
         with open(_LOGS / f"{name}.log", "wb") as log:
             process = subprocess.Popen(

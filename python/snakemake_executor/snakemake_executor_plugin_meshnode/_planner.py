@@ -16,7 +16,7 @@ class Cargo(NamedTuple):
 
     plan: Plan
     files: list[str]  # values of --file
-    environments: list[str]  # values of --python-env
+    environments: list[str]  # values of --extra-env
 
 
 class Planner:
@@ -48,7 +48,7 @@ class Planner:
         members = _files.members(job)
         # The submitter has seen these before the job makes them, so the worker must look for itself.
         made = {os.path.abspath(path) for member in members for path in member.output} if job.is_group() else set()
-        environments = [] if self._settings.python_env == "none" else [self._settings.python_env]
+        environments: list[str] = []
         jobs = {}
         for member in members:
             prefix = self._prefix(member)
