@@ -413,6 +413,26 @@ class TestPlacement(unittest.TestCase):
         self.assertEqual(got, [(flags, warnings) for _, _, flags, warnings in cases])
 
 
+CALLER = """
+from snakemake.cli import main
+from snakemake_executor_plugin_meshnode import ExecutorSettings
+print("started")
+ExecutorSettings()
+"""
+
+
+@LONG
+@unittest.skipUnless(PYTHON, "MESHNODE_TEST_SNAKEMAKE is not set")
+class TestStart(unittest.TestCase):
+    def python(self, code: str) -> subprocess.CompletedProcess[str]:
+        environment = {**os.environ, "PYTHONPATH": str(PLUGIN), "PYTHONHASHSEED": "random"}
+        return subprocess.run([PYTHON, "-c", code], env=environment, capture_output=True, text=True)
+
+    def test_calling_program_runs_once(self) -> None:
+        done = self.python(CALLER)
+        self.assertEqual((done.returncode, done.stdout), (0, "started\n"), done.stderr)
+
+
 def files(root: Path) -> dict[str, str]:
     found = {str(path.relative_to(root)): path for path in root.rglob("*") if path.is_file()}
     return {name: path.read_text() for name, path in found.items() if not name.startswith((".snakemake/", "Snakefile"))}

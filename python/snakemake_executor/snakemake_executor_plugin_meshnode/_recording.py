@@ -148,8 +148,14 @@ def _fix_order_of_sets() -> None:
     Otherwise each process has its own order for a set of names, and derives another command from it.
     Python reads the variable only when it starts. Snakemake has parsed its options and done nothing else.
     """
-    main = sys.modules["__main__"]
-    is_command = getattr(getattr(main, "main", None), "__module__", "") == "snakemake.cli"
-    if is_command and not os.environ.get("PYTHONHASHSEED", "").isdigit():
+    if _is_command() and not os.environ.get("PYTHONHASHSEED", "").isdigit():
         sys.stdout.flush()
         os.execve(sys.executable, [sys.executable, *sys.orig_argv[1:]], {**os.environ, "PYTHONHASHSEED": "0"})
+
+
+def _is_command() -> bool:
+    """Reports whether Python was started as snakemake. A program that calls Snakemake must not run twice."""
+    entry = getattr(sys.modules["__main__"], "main", None)
+    program, *arguments = sys.orig_argv[-len(sys.argv) :]
+    is_started = os.path.basename(program) == "snakemake" and arguments == sys.argv[1:]
+    return is_started and getattr(entry, "__module__", "") == "snakemake.cli"
