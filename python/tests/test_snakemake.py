@@ -170,6 +170,16 @@ rule hidden:
     shell: "touch {output}"
 """
 
+# Stands for a version of Snakemake that no longer calls the method in which the worker checks a job.
+UNCHECKED = """
+from snakemake.executors.local import Executor
+Executor.job_args_and_prepare = getattr(Executor.job_args_and_prepare, "__wrapped__", None)
+
+rule unchecked:
+    output: "unchecked.out"
+    shell: "touch {output}"
+"""
+
 WORKDIR = """
 configfile: "config.yaml"
 workdir: config["out"]
@@ -345,6 +355,13 @@ class TestWorkflows(OnMesh):
         self.succeed(self.on_mesh(project, "parameters", "--meshnode-files=data"))
         self.assertEqual((project / "parameters.out").read_text(), "2\n")
 
+    def test_unchecked_job_fails(self) -> None:
+        project = self.project("unchecked", UNCHECKED)
+        failed = self.on_mesh(project)
+        self.assertEqual(failed.returncode, 1)
+        self.assertIn("without letting the plugin check the job", failed.stderr)
+        self.assertFalse((project / "unchecked.out").exists())
+
     def test_working_directory(self) -> None:
         elsewhere = self.home / "scratch" / "run"
         for name, out in (("relative", "out/run"), ("absolute", str(elsewhere))):
@@ -431,6 +448,10 @@ class TestStart(unittest.TestCase):
     def test_calling_program_runs_once(self) -> None:
         done = self.python(CALLER)
         self.assertEqual((done.returncode, done.stdout), (0, "started\n"), done.stderr)
+
+    def test_unknown_snakemake_is_refused(self) -> None:
+        done = self.python("import snakemake.cli, snakemake.rules; del snakemake.rules.Rule.expand_params" + CALLER)
+        self.assertRegex(done.stderr, "does not support Snakemake .*, which has no Rule.expand_params")
 
 
 def files(root: Path) -> dict[str, str]:

@@ -7,7 +7,7 @@ from typing import Any
 
 from snakemake_interface_common.exceptions import WorkflowError
 
-from ._reading import JobKey, wrap
+from ._reading import JobKey, replace, wrap
 
 # The prefixes of a task's environments, in the order of --extra-env.
 _PREFIXES_VARIABLE = "MESHNODE_ENVS"
@@ -88,7 +88,7 @@ def use_sent(indexes: dict[JobKey, int]) -> None:
         workflow.deployment_settings.conda_base_path = os.devnull
         return include(workflow, *args, **options)
 
-    Job.conda_env = property(environment)
-    conda.Conda = _Activator
+    replace(Job, "conda_env", property(environment))
+    replace(conda, "Conda", _Activator)
     wrap(DAG, "update_conda_envs", lambda *_: None)
     wrap(Workflow, "include", configure)

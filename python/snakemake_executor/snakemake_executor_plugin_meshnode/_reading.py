@@ -11,10 +11,14 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, Protocol
 
+from snakemake_interface_common.exceptions import WorkflowError
+
 from . import _interception
 
 # The directives of a rule that can call the workflow's functions.
-_DIRECTIVES = ("input", "params", "resources", "conda_env", "container_img", "group", "priority")
+_DIRECTIVES = ("input", "params", "resources", "conda_env", "group")
+# In earlier versions of Snakemake, these cannot.
+_NEWER_DIRECTIVES = ("container_img", "priority")
 
 
 class JobKey(NamedTuple):
@@ -96,20 +100,37 @@ def _install() -> None:
 
     _interception.install()
     wrap(Workflow, "include", _include)
-    for directive in _DIRECTIVES:
-        if hasattr(Rule, f"expand_{directive}"):  # earlier versions of Snakemake have fewer
-            wrap(Rule, f"expand_{directive}", functools.partial(_expand, directive))
+    newer = [directive for directive in _NEWER_DIRECTIVES if hasattr(Rule, f"expand_{directive}")]
+    for directive in (*_DIRECTIVES, *newer):
+        wrap(Rule, f"expand_{directive}", functools.partial(_expand, directive))
+
+
+def unsupported(reason: str) -> str:
+    """Returns the message for a Snakemake whose internals are not those that the plugin wraps."""
+    from snakemake import __version__
+
+    return (
+        f"the meshnode executor does not support Snakemake {__version__}, which {reason}: "
+        "update the plugin, or install Snakemake 9.27"
+    )
+
+
+def replace(owner: Any, name: str, value: Any) -> None:
+    """Replaces a part of Snakemake. Adding one that it lacks would have no effect, so that is an error."""
+    if not hasattr(owner, name):
+        raise WorkflowError(unsupported(f"has no {owner.__name__}.{name}"))
+    setattr(owner, name, value)
 
 
 def wrap(owner: type, name: str, wrapper: Callable[..., Any]) -> None:
     """Replaces a method with wrapper, which gets the original before the method's own arguments."""
-    original = getattr(owner, name)
+    original: Any = getattr(owner, name, None)
 
     @functools.wraps(original)
     def method(*args: Any, **options: Any) -> Any:
         return wrapper(original, *args, **options)
 
-    setattr(owner, name, method)
+    replace(owner, name, method)
 
 
 def _include(include: Callable[..., Any], workflow: Any, path: Any, *args: Any, **options: Any) -> Any:

@@ -41,9 +41,12 @@ def main(plan: Plan) -> None:
     except SystemExit as e:
         if e.code and worker.problem:  # last, where the submitter shows it
             print(worker.problem, _REMEDY, sep="\n", file=sys.stderr)
-        raise
+        if e.code:
+            raise
     finally:
         worker.mirror.remove_directories(worker.mirror.made)
+    if not worker.has_checked:
+        sys.exit(_reading.unsupported("has ended without letting the plugin check the job"))
 
 
 def _adapt(arguments: list[str], snakefile: str | None) -> list[str]:
@@ -63,6 +66,7 @@ class _Worker:
     def __init__(self, plan: Plan) -> None:
         self.mirror = Mirror(plan)
         self.problem = ""
+        self.has_checked = False  # a job, or has left one to a further process
         self._plan = plan
         self._key = os.environ.get(_plan.KEY_VARIABLE, "")
         self._rule_facts: dict[str, dict[str, str]] = {}
@@ -75,6 +79,7 @@ class _Worker:
         wrap(Workflow, "_build_dag", self._build_dag)
         wrap(Rule, "expand_input", self._expand_input)
         wrap(Executor, "job_args_and_prepare", self._prepare)
+        wrap(Executor, "spawn_job", self._spawn)
         wrap(Executor, "get_python_executable", lambda *_: shlex.join([sys.executable, program]))
         indexes = {key: job.environment for key, job in self._plan.jobs.items() if job.environment is not None}
         if indexes:
@@ -137,7 +142,12 @@ class _Worker:
             self._refuse(job.rule.name, [f"the job for {job.output} was not submitted"])
         if differences := list(self._differences(job, expected)):
             self._refuse(job.rule.name, differences)
+        self.has_checked = True
         return prepare(executor, job)
+
+    def _spawn(self, spawn: Callable[..., None], executor: Any, job: Any) -> None:
+        self.has_checked = True
+        spawn(executor, job)
 
     def _refuse(self, rule: str, differences: list[str]) -> NoReturn:
         heading = f"Rule {rule} did not run, because the worker derives another job than the submitter:"
