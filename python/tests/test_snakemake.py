@@ -145,8 +145,8 @@ rule outputs:
 
 rule parameters:
     output: "parameters.out"
-    params: total=len(NAMES)
-    shell: "echo {params.total} >{output}"
+    params: names=NAMES
+    shell: "echo {params.names} >{output}"
 
 rule command:
     output: "command.out"
@@ -168,6 +168,17 @@ rule hidden:
     output: "hidden.out"
     params: lambda _: open(".hidden").read()
     shell: "touch {output}"
+"""
+
+CHANCE = """
+import datetime, random
+SEED, NOW = random.getrandbits(60), datetime.datetime.now().isoformat()
+onsuccess: Path("expected").write_text(f"{SEED} {NOW}\\n")
+
+rule chance:
+    output: "chance.out"
+    params: SEED, now=lambda _: NOW, pin=int(os.environ["PIN"])
+    shell: "echo {params[0]} {params.now} >{output}"
 """
 
 # Stands for a version of Snakemake that no longer calls the method in which the worker checks a job.
@@ -336,7 +347,7 @@ class TestWorkflows(OnMesh):
             "inputs": "the worker's input lacks title",
             "unexpected": "the worker's input lacks title, and has absent",
             "outputs": "the worker's output lacks 0.txt.copy, 1.txt.copy",
-            "parameters": "params.total differs, and on the worker is 0",
+            "parameters": "params.names differs, and on the worker is []",
             "command": "the command differs",
             "field": "the value of NAMES differs, and on the worker is []",
             "code": "the value of NAMES differs",
@@ -353,7 +364,13 @@ class TestWorkflows(OnMesh):
                 self.assertIn(message, failed.stderr)
 
         self.succeed(self.on_mesh(project, "parameters", "--meshnode-files=data"))
-        self.assertEqual((project / "parameters.out").read_text(), "2\n")
+        self.assertEqual((project / "parameters.out").read_text(), "0.txt 1.txt\n")
+
+    def test_numbers_and_times_are_the_submitters(self) -> None:
+        self.environment["PIN"] = "73914628"
+        project = self.project("chance", CHANCE)
+        self.succeed(self.on_mesh(project))
+        self.assertEqual((project / "chance.out").read_text(), (project / "expected").read_text())
 
     def test_unchecked_job_fails(self) -> None:
         project = self.project("unchecked", UNCHECKED)
@@ -430,6 +447,14 @@ class TestPlacement(unittest.TestCase):
         self.assertEqual(got, [(flags, warnings) for _, _, flags, warnings in cases])
 
 
+PUBLIC = """
+from types import SimpleNamespace as Record
+import snakemake.cli
+from snakemake_executor_plugin_meshnode._facts import public_params
+params = [7, 1234, "2030-01-31", "a-password", "918273"]
+print(public_params(Record(params=params, rule=Record(params=params)), True, ["01234"]))
+"""
+
 CALLER = """
 from snakemake.cli import main
 from snakemake_executor_plugin_meshnode import ExecutorSettings
@@ -440,7 +465,7 @@ ExecutorSettings()
 
 @LONG
 @unittest.skipUnless(PYTHON, "MESHNODE_TEST_SNAKEMAKE is not set")
-class TestStart(unittest.TestCase):
+class TestWithoutMesh(unittest.TestCase):
     def python(self, code: str) -> subprocess.CompletedProcess[str]:
         environment = {**os.environ, "PYTHONPATH": str(PLUGIN), "PYTHONHASHSEED": "random"}
         return subprocess.run([PYTHON, "-c", code], env=environment, capture_output=True, text=True)
@@ -448,6 +473,10 @@ class TestStart(unittest.TestCase):
     def test_calling_program_runs_once(self) -> None:
         done = self.python(CALLER)
         self.assertEqual((done.returncode, done.stdout), (0, "started\n"), done.stderr)
+
+    def test_possible_credentials_are_not_public(self) -> None:
+        done = self.python(PUBLIC)
+        self.assertEqual(done.stdout, "{0: 7, 2: '2030-01-31'}\n", done.stderr)
 
     def test_unknown_snakemake_is_refused(self) -> None:
         done = self.python("import snakemake.cli, snakemake.rules; del snakemake.rules.Rule.expand_params" + CALLER)

@@ -12,7 +12,7 @@ import sys
 import sysconfig
 import types
 import uuid
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 # A field of a shell command, such as {config[genome]}.
@@ -20,6 +20,9 @@ _FIELD = re.compile(r"(?<!\{)\{(([A-Za-z_]\w*)(?:\.\w+|\[[^\]]*\])*)")
 
 # The arguments of a params function that the worker's slots and disk decide.
 _WORKER_ARGUMENTS = {"threads", "resources"}
+
+# A year among digits and separators, such as 2030-01-31T12:00.
+_TIMESTAMP = re.compile(r"[\d :./_-]{0,20}20\d\d[\d :./_TZ+-]{0,30}")
 
 _SCALARS = (bytes, numbers.Number, range, enum.Enum, datetime.date, datetime.time, datetime.timedelta, uuid.UUID)
 
@@ -63,12 +66,37 @@ def of_job(job: Any, has_inputs: bool = True) -> dict[str, str]:
         "the number of params": describe(len(job.params)),
         "the container": describe(job.container_img_url),
     }
-    unknown = _WORKER_ARGUMENTS if has_inputs else {"input", *_WORKER_ARGUMENTS}
     names = {start: name for name, (start, _) in job.params._get_names()}
+    for index, value in _params(job, has_inputs):
+        facts[f"params.{names[index]}" if index in names else f"params[{index}]"] = describe(value)
+    return facts
+
+
+def public_params(job: Any, has_inputs: bool, variables: Iterable[str]) -> dict[int, Any]:
+    """Returns by index the params that every member may read: numbers and times, unless a variable has them.
+
+    These differ in each process if they come from the clock or from chance. Other text may be a credential.
+    """
+    secret = {value.strip().lstrip("0") for value in variables}
+    public = {index: value for index, value in _params(job, has_inputs) if _is_number_or_time(value)}
+    return {index: value for index, value in public.items() if str(value).strip().lstrip("0") not in secret}
+
+
+def _is_number_or_time(value: Any) -> bool:
+    """Subclasses do not count, because the worker may be unable to load them."""
+    if type(value) is str:
+        return _TIMESTAMP.fullmatch(value) is not None
+    if type(value) is datetime.datetime:
+        return value.tzinfo is None or type(value.tzinfo) is datetime.timezone
+    return type(value) in (int, float, datetime.date)
+
+
+def _params(job: Any, has_inputs: bool) -> Iterator[tuple[int, Any]]:
+    """Yields the index and the value of each of the params that the submitter decides."""
+    unknown = _WORKER_ARGUMENTS if has_inputs else {"input", *_WORKER_ARGUMENTS}
     for index, (declared, value) in enumerate(zip(job.rule.params, job.params)):
         if not _arguments(declared) & unknown:
-            facts[f"params.{names[index]}" if index in names else f"params[{index}]"] = describe(value)
-    return facts
+            yield index, value
 
 
 def _function(param: Any) -> Any:

@@ -1,4 +1,4 @@
-"""What the submitter tells a worker about a job. Every member can read it, so it holds no values."""
+"""What the submitter tells a worker about a job. Every member can read it, so it holds no secret values."""
 
 import hashlib
 import os
@@ -34,6 +34,7 @@ class Expected:
 
     files: dict[str, list[str]]  # by directive
     digests: dict[str, str]  # of its facts
+    params: dict[int, Any]  # by index, those that the worker takes in place of its own
     steps: dict[str, Observations]  # by directive
     environment: int | None  # its index in the job's conda environments, if they travel
 

@@ -82,6 +82,7 @@ class Planner:
         return Expected(
             files={directive: _facts.files(getattr(job, directive)) for directive in ("input", "output", "log")},
             digests={label: _plan.digest(fact, key) for label, fact in facts.items()},
+            params=_facts.public_params(job, has_inputs, self._recording.variables.values()),
             steps={directive: seen.without(made) for directive, seen in steps.items()},
             environment=None,
         )

@@ -140,6 +140,7 @@ class _Worker:
         expected = self._plan.jobs.get(JobKey.of(job.rule, job.wildcards_dict))
         if expected is None:
             self._refuse(job.rule.name, [f"the job for {job.output} was not submitted"])
+        _adopt(job.params, expected.params)
         if differences := list(self._differences(job, expected)):
             self._refuse(job.rule.name, differences)
         self.has_checked = True
@@ -176,6 +177,14 @@ class _Worker:
     def _as_submitter(self, paths: list[str], wanted: list[str]) -> list[str]:
         known = set(wanted)
         return [next((text for text in self._spellings(path) if text in known), path) for path in paths]
+
+
+def _adopt(params: Any, values: dict[int, Any]) -> None:
+    """Replaces some of a job's params. Snakemake keeps each both by index and by name."""
+    for index in range(len(params)):
+        if index in values:
+            params[index] = values[index]
+    params._take_names(list(params._get_names()))
 
 
 def _file_difference(directive: str, derived: list[str], wanted: list[str]) -> str:
