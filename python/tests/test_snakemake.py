@@ -181,6 +181,13 @@ rule chance:
     shell: "echo {params[0]} {params.now} >{output}"
 """
 
+UNDECLARED = """
+rule undeclared:
+    input: "title"
+    output: "results/count"
+    shell: "mkdir -p results; (cat {input}; ls data/*.txt || ls data || true) >{output}"
+"""
+
 # Stands for a version of Snakemake that no longer calls the method in which the worker checks a job.
 UNCHECKED = """
 from snakemake.executors.local import Executor
@@ -371,6 +378,13 @@ class TestWorkflows(OnMesh):
         project = self.project("chance", CHANCE)
         self.succeed(self.on_mesh(project))
         self.assertEqual((project / "chance.out").read_text(), (project / "expected").read_text())
+
+    def test_undeclared_files_are_named(self) -> None:
+        project = self.project("undeclared", UNDECLARED, {"results/other": ""})
+        self.assertIn("files that its job does not get: data, data/*.txt. ", self.on_mesh(project).stderr)
+        done = self.on_mesh(project, "--forceall", "--meshnode-files=data/*.txt")
+        self.succeed(done)
+        self.assertNotIn("does not get", done.stderr)
 
     def test_unchecked_job_fails(self) -> None:
         project = self.project("unchecked", UNCHECKED)

@@ -5,7 +5,7 @@ import shutil
 from functools import cached_property
 from typing import Any, NamedTuple
 
-from . import _conda, _facts, _files, _plan, _variables
+from . import _conda, _facts, _files, _plan, _unsent, _variables
 from ._plan import Expected, Plan
 from ._reading import JobKey, Observations
 from ._recording import Recording
@@ -30,6 +30,7 @@ class Planner:
         self._project = _files.Project(workflow, recording)
         self._environments = _conda.Environments(workflow)
         self._announced: set[str] = set()
+        self._inspected: set[str] = set()  # names of rules
         self._announce("files that the Snakefile has read", self._project.read)
 
     def variables(self, job: Any) -> dict[str, str]:
@@ -60,6 +61,8 @@ class Planner:
 
         files = self._project.files(job, (seen for expected in jobs.values() for seen in expected.steps.values()))
         files += [path for path in self._settings.files.split(",") if path]
+        for member in members:
+            self._warn_of_unsent(member, [*files, *made])
         plan = Plan(
             snakefile=str(self._workflow.main_snakefile),
             workdir=os.getcwd(),
@@ -86,6 +89,17 @@ class Planner:
             steps={directive: seen.without(made) for directive, seen in steps.items()},
             environment=None,
         )
+
+    def _warn_of_unsent(self, job: Any, files: list[str]) -> None:
+        """Inspects only the first job of each rule."""
+        if job.rule.name in self._inspected:
+            return
+        self._inspected.add(job.rule.name)
+        if words := _unsent.named_by(job, files, self._recording):
+            self._logger.warning(
+                f"Rule {job.rule.name} names files that its job does not get: {_plan.first_few(words)}. "
+                "If it reads them, its result will be wrong. Declare them as input, or use --meshnode-files."
+            )
 
     def _prefix(self, job: Any) -> str | None:
         if self._settings.node_conda or not _conda.applies(self._workflow, job) or not self._has_conda:

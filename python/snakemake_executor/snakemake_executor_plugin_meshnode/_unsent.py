@@ -1,0 +1,54 @@
+"""Finds the paths that a rule's text names and that its job does not get.
+
+A pattern or a listing finds nothing on the worker, and the command may still succeed. A word can equal
+a path by chance, or name what the command creates, so this is a reason to warn and not to refuse.
+"""
+
+import contextlib
+import glob
+import os
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from . import _facts
+from ._reading import is_within
+from ._recording import Recording
+
+_WORD = re.compile(r"""[^\s"'`;|&<>(){}=,]+""")
+_QUOTED = re.compile(r"""["']([^\s"']+)["']""")
+
+
+def named_by(job: Any, sent: list[str], recording: Recording) -> list[str]:
+    """Returns the words that name such paths. sent has the values of --file."""
+    products = {os.path.abspath(path) for path in job.products()}
+    present = products | {os.path.abspath(path) for path in sent}
+    patterns = [path for path in sent if not os.path.lexists(path)]
+    present.update(os.path.abspath(path) for pattern in patterns for path in glob.iglob(pattern, recursive=True))
+
+    def is_missing(path: str) -> bool:
+        if is_within(path, present) or any(is_within(product, {path}) for product in products):
+            return False
+        if not os.path.isdir(path):
+            return True
+        below = (os.path.join(parent, name) for parent, _, names in os.walk(path) for name in names)
+        return any(not is_within(file, present) for file in below)
+
+    words = {word for word in _words(job) if re.search(r"\w", word) and word.isprintable() and recording.locate(word)}
+    return sorted(word for word in words if any(is_missing(os.path.abspath(path)) for path in glob.iglob(word)))
+
+
+def _words(job: Any) -> Iterator[str]:
+    rule = job.rule
+    if rule.shellcmd:
+        with contextlib.suppress(Exception):  # the worker reports a command that cannot be formatted
+            yield from _WORD.findall(job.shellcmd)
+    elif rule.script:
+        script = Path(str(rule.basedir), str(rule.script))
+        with contextlib.suppress(OSError):  # it may be remote, or have wildcards
+            pattern = _WORD if script.suffix == ".sh" else _QUOTED
+            yield from pattern.findall(script.read_text(errors="replace"))
+    elif job.is_run:
+        for code in _facts.code_objects(rule.run_func.__code__):
+            yield from _WORD.findall(" ".join(text for text in code.co_consts if isinstance(text, str)))
