@@ -24,6 +24,7 @@ func TestBatchQueue(t *testing.T) {
 	eventually(t, "the workers have reported", func() bool { return strings.Count(a.must("peer", "ls"), " full") == 2 })
 
 	sbatchScriptsRun(t, a)
+	t.Run("projects", func(t *testing.T) { projectsRun(t, a) })
 	waitingJobsSayWhy(t, a)
 	tasksAreCancelled(t, a)
 	retriesMove(t, a)

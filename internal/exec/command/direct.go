@@ -19,7 +19,8 @@ import (
 // process fails to start, the caller must run the shell, which either knows what to do or reports
 // the error.
 func directCommand(t *task, what *shell) *exec.Cmd {
-	if what.name != "" || t.Sandbox != nil || hasLauncher(t) || len(t.layout.Places) > 0 {
+	needsSetUp := t.Sandbox != nil || hasLauncher(t) || len(t.layout.Places) > 0
+	if what.name != "" || needsSetUp {
 		return nil
 	}
 	args := splitWords(what.text)

@@ -23,7 +23,8 @@ func (t *task) layoutOf(e *shellcmd.Command) (l sandbox.Layout) {
 	if len(e.Places) == 0 {
 		return l
 	}
-	l.Staging, l.Home = t.Dir+stagingSuffix, t.home()
+	l.Staging = t.Dir + stagingSuffix
+	l.Home = t.home()
 	l.Needed = []string{t.Dir, l.Staging}
 	if nodeDir, set := LookupEnv(t.Env, "MESHNODE_DIR"); set {
 		l.Needed = append(l.Needed, nodeDir)
@@ -133,6 +134,9 @@ func describeRefusals(l *sandbox.Layout, p *sandbox.Placement) (lines []string) 
 	var reasons []string
 	paths := map[string][]string{}
 	for _, r := range p.Refused {
+		if repeatsRefusal(l, p, r.Path) {
+			continue
+		}
 		if paths[r.Reason] == nil {
 			reasons = append(reasons, r.Reason)
 		}
@@ -147,6 +151,12 @@ func describeRefusals(l *sandbox.Layout, p *sandbox.Placement) (lines []string) 
 		lines = append(lines, "the command ran in a temporary directory instead of "+l.Dir)
 	}
 	return lines
+}
+
+// repeatsRefusal reports whether a path is only an alias of a place that was refused too.
+func repeatsRefusal(l *sandbox.Layout, p *sandbox.Placement, refused string) bool {
+	at := slices.IndexFunc(l.Places, func(place sandbox.Place) bool { return place.Path == refused })
+	return slices.ContainsFunc(p.Refused, func(r sandbox.Refusal) bool { return r.Path == l.Places[at].AliasOf })
 }
 
 func listPaths(paths []string) string { return quantity.JoinUpTo(paths, ", ", maxEffects) }

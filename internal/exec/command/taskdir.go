@@ -88,7 +88,8 @@ func (h *handler) openTaskDir(t *task, e *shellcmd.Command, in io.Reader) error 
 	if err != nil {
 		return err
 	}
-	t.layout, t.placement = t.layoutOf(e), sandbox.Placement{}
+	t.layout = t.layoutOf(e)
+	t.placement = sandbox.Placement{}
 	return h.dir.fill(t, e, in)
 }
 

@@ -111,7 +111,7 @@ func (b *Box) Start(cmd *exec.Cmd) error {
 	if err := b.view.coverProc(false); err != nil {
 		return err
 	}
-	cmd.Dir, cmd.Env = b.layout.adjust(&b.placement, cmd.Dir, cmd.Env)
+	b.layout.adjust(&b.placement, &cmd.Dir, &cmd.Env)
 	started := make(chan error, 1)
 	onOwnThread(func() {
 		var listener *os.File

@@ -219,7 +219,8 @@ func (g *grafter) find(paths []string, match func(string) bool) (string, bool) {
 			continue
 		}
 		existing, target, err := g.resolve(path)
-		if err == nil && existing == target && (match(target) || match(filepath.Clean(path))) {
+		exists := err == nil && existing == target
+		if exists && (match(target) || match(filepath.Clean(path))) {
 			return path, true
 		}
 	}

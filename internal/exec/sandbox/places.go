@@ -76,15 +76,15 @@ func (l *Layout) canEnter(p *Placement) bool {
 	return slices.Contains(p.Placed, l.Dir) && !slices.ContainsFunc(l.Places, isMissing)
 }
 
-// adjust returns the directory and the environment of a command, given those that it has without places.
-func (l *Layout) adjust(p *Placement, dir string, env []string) (string, []string) {
+// adjust changes the directory and the environment that a command has without places.
+func (l *Layout) adjust(p *Placement, dir *string, env *[]string) {
 	if len(p.Placed) > 0 {
-		env = append(slices.Clip(env), shellcmd.PlacesVar+"="+strings.Join(p.Placed, "\n"))
+		*env = append(slices.Clip(*env), shellcmd.PlacesVar+"="+strings.Join(p.Placed, "\n"))
 	}
 	if p.Entered {
-		return l.Dir, slices.Concat(env, l.Env)
+		*dir = l.Dir
+		*env = slices.Concat(*env, l.Env)
 	}
-	return dir, env
 }
 
 // Strays returns the paths of what the command has created in its scaffolds, which vanishes with them.

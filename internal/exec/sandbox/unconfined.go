@@ -152,7 +152,7 @@ func (r *stageRequest) prepare() (Placement, error) {
 	if err != nil {
 		return Placement{}, err
 	}
-	r.Dir, r.Env = l.adjust(&placement, r.Dir, r.Env)
+	l.adjust(&placement, &r.Dir, &r.Env)
 	if err := changeRoot(g.root); err != nil {
 		return Placement{}, err
 	}

@@ -33,5 +33,6 @@ func (o *Origin) IsAt(local string) bool {
 	}
 	found, err := originOf(local)
 	sameBirth := found.Born == o.Born || found.Born == 0 || o.Born == 0
-	return err == nil && found.Inode == o.Inode && sameBirth && found.Changed >= o.Changed
+	sameFile := found.Inode == o.Inode && sameBirth
+	return err == nil && sameFile && found.Changed >= o.Changed
 }

@@ -40,7 +40,8 @@ func (p Place) Valid() bool {
 	if !inHome {
 		rest = strings.TrimPrefix(p.Path, "/")
 	}
-	validPath := p.Path == "/" || (inHome || path.IsAbs(p.Path)) && Inside(rest)
+	isRooted := inHome || path.IsAbs(p.Path)
+	validPath := p.Path == "/" || isRooted && Inside(rest)
 	validName := p.Name == "." || emptyOrInside(p.Name)
 	isText := utf8.ValidString(p.Name) && utf8.ValidString(p.Path) && !strings.Contains(p.Path, "\n")
 	return validPath && validName && isText

@@ -113,7 +113,8 @@ func (r *Rules) read(file string) error {
 // Enter returns the rules for a subdirectory. A submodule or another repository has its own.
 func (r *Rules) Enter(name string) (*Rules, error) {
 	inner := *r
-	inner.dir, inner.below = filepath.Join(r.dir, name), path.Join(r.below, name)
+	inner.dir = filepath.Join(r.dir, name)
+	inner.below = path.Join(r.below, name)
 	switch {
 	case isTop(inner.dir):
 		return openTop(inner.dir)

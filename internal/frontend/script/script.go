@@ -59,7 +59,7 @@ type Options struct {
 	Flat      bool          // the tasks of an array return their files into one directory
 	// Project sends the working directory without what Git ignores, and returns what changes in it.
 	Project bool
-	// Slurm means that the script expects a shared file system, and FilesImplied that Files stands in for one.
+	// Slurm means that the script expects a shared file system, and FilesImplied that Files replaces one.
 	Slurm, FilesImplied bool
 	Places              []shellcmd.Place // see bundle.Rules
 	// Adapt, if set, may change the command of each task. The files that it names as Stdout and Stderr are returned.
@@ -182,8 +182,9 @@ func (j *Job) addTasks(b *bundle.Bundle, e shellcmd.Command, warn func(string)) 
 
 func checkReturns(o Options) error {
 	for _, name := range o.Returns {
+		leavesProject := o.Project && bundle.Leaves(name) && utf8.ValidString(name)
 		switch {
-		case !isReturnable(name) && !(o.Project && bundle.Leaves(name) && utf8.ValidString(name)):
+		case !isReturnable(name) && !leavesProject:
 			return fmt.Errorf("without --project, --return must name a file or a directory below the working directory, not %q", name)
 		case path.Base(name) == "..":
 			return errors.New("--return must not name a directory above the project; name what the script writes there")

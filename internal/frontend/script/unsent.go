@@ -53,18 +53,22 @@ func holds(dir, name string) bool {
 }
 
 // isBroad reports whether a local directory holds much more than a script's data.
-func (j *Job) isBroad(local string) bool {
+func isBroad(local string) bool {
 	absolute, _ := filepath.Abs(local)
 	_, holdsHome := shellcmd.Below(os.Getenv("HOME"), absolute)
 	return holdsHome || slices.Contains(commonDirs, absolute) || absolute == filepath.Clean(os.TempDir())
 }
+
+// isData reports whether it makes sense to send a local path.
+func isData(local string) bool { return !isProvided(local) && !isBroad(local) }
 
 // findUnsent returns the mentioned paths that a task will miss, without those below another.
 func (j *Job) findUnsent(mentions []shelltext.Mention) (unsent []Unsent) {
 	produced := map[string]bool{}
 	for _, m := range mentions {
 		// A plain command names the worker's own paths on purpose, and so does a plain script that writes to one.
-		meansWorker := isRooted(m.Path) && !j.samePaths && (j.options.IsCommand || m.Use != shelltext.Reads)
+		isDeliberate := j.options.IsCommand || m.Use != shelltext.Reads
+		meansWorker := isRooted(m.Path) && !j.samePaths && isDeliberate
 		var u Unsent
 		switch {
 		case meansWorker || produced[m.Path]:
@@ -87,6 +91,11 @@ func (j *Job) findUnsent(mentions []shelltext.Mention) (unsent []Unsent) {
 	})
 }
 
+func exists(local string) bool {
+	_, err := os.Stat(local)
+	return err == nil
+}
+
 func isRooted(name string) bool { return path.IsAbs(name) || startsAtHome(name) }
 
 // missingInput checks a path or a pattern that the script reads. It returns the zero value if all is well.
@@ -100,7 +109,7 @@ func (j *Job) missingInput(name string) Unsent {
 	isMissing := func(match string) bool {
 		info, err := os.Stat(match)
 		canBeSent := err == nil && (info.IsDir() || info.Mode().IsRegular())
-		if !canBeSent || isProvided(match) || j.isBroad(match) || j.isResult(match) {
+		if !canBeSent || !isData(match) || j.isResult(match) {
 			return false
 		}
 		if startsAtHome(name) {
@@ -132,10 +141,10 @@ func (j *Job) missingOutput(m shelltext.Mention) Unsent {
 		return j.missingInput(dir)
 	}
 	existing := local
-	for _, err := os.Stat(existing); err != nil && existing != path.Dir(existing); _, err = os.Stat(existing) {
+	for !exists(existing) && existing != path.Dir(existing) {
 		existing = path.Dir(existing)
 	}
-	if _, inPlace := j.nameOf(dir); inPlace && j.samePaths || j.isBroad(existing) || isProvided(local) {
+	if _, inPlace := j.nameOf(dir); inPlace && j.samePaths || !isData(existing) {
 		return Unsent{}
 	}
 	return j.remedy(dir, "--return", local+"/")
@@ -194,7 +203,8 @@ func (j *Job) finds(name string) bool {
 func (j *Job) remedy(name, flag, local string) Unsent {
 	o, u := &j.options, Unsent{Path: path.Clean(local)}
 	// With --file alone, an sbatch script would no longer get its directory.
-	if !o.Project && (isRooted(name) || o.FilesImplied || flag == "--return") {
+	needsProject := isRooted(name) || o.FilesImplied || flag == "--return"
+	if needsProject && !o.Project {
 		u.Flags = append(u.Flags, "--project")
 	}
 	rel := bundle.FromDir(j.physical, local)
@@ -206,40 +216,4 @@ func (j *Job) remedy(name, flag, local string) Unsent {
 		return Unsent{}
 	}
 	return u
-}
-
-var (
-	missingText = regexp.MustCompile(`(?i)no such file|not found|nonexistent|does not exist|doesn't exist|can(no|')t (open|find|cd|stat|access)`)
-	pathText    = regexp.MustCompile(`['"‘]([^'"’]+)['"’]|([^\s'":,()\[\]]+)`)
-	// taskHome matches the home directory of a confined task.
-	taskHome = regexp.MustCompile(`^/.*/tasks/\d+/\d+/home/`)
-)
-
-// ReportsMissing reports whether a line of standard error may matter to Missed.
-func ReportsMissing(line []byte) bool { return missingText.Match(line) }
-
-// Missed returns the local paths that were not sent, and that a task's standard error reports as missing.
-func (j *Job) Missed(stderr string) []Unsent {
-	var mentions []shelltext.Mention
-	for line := range strings.Lines(stderr) {
-		if !missingText.MatchString(line) {
-			continue
-		}
-		for _, m := range pathText.FindAllStringSubmatchIndex(line, -1) {
-			quoted, bare := m[2] >= 0, line[m[0]:m[1]]
-			name := path.Clean(taskHome.ReplaceAllString(strings.Trim(bare, `'"‘’`), "~/"))
-			// A bare word is a name only if it looks like one, or if the reason follows it.
-			if !quoted && !strings.ContainsAny(bare, "./") && (m[0] == 0 || !strings.HasPrefix(line[m[1]:], ":")) {
-				continue
-			}
-			if _, err := os.Stat(withHome(name)); err != nil { // it may be an output whose directory is missing
-				mentions = append(mentions, shelltext.Mention{Path: name, Use: shelltext.Writes})
-			} else {
-				mentions = append(mentions, shelltext.Mention{Path: name})
-			}
-		}
-	}
-	certain := *j // the task has really missed these, whatever its script seemed to do
-	certain.options.IsCommand, certain.options.Returns, certain.made = false, nil, nil
-	return certain.findUnsent(mentions)
 }

@@ -42,7 +42,8 @@ func (f *pathFinder) expandParts(parts []syntax.WordPart) string {
 
 // parameter expands $NAME and ${NAME:-DEFAULT}.
 func (f *pathFinder) parameter(p *syntax.ParamExp) string {
-	computes := p.Length || p.Excl || p.Index != nil || p.Slice != nil || p.Repl != nil
+	takesPart := p.Index != nil || p.Slice != nil || p.Repl != nil
+	computes := p.Length || p.Excl || takesPart
 	if p.Param == nil || computes {
 		return unknown
 	}

@@ -31,7 +31,7 @@ type Mention struct {
 type Context struct {
 	// Lookup returns an inherited variable or a positional parameter.
 	Lookup func(name string) (value string, known bool)
-	// Read returns the shell code at a path, or "" if there is none.
+	// Read returns the shell code at a path, or "" for any other file.
 	Read func(path string) string
 }
 

@@ -69,9 +69,11 @@ func (b *Bundle) addAbsolute(r *Rules, local string) error {
 		same := Path{p.Local, FromDir(b.dir, p.Local)}
 		switch {
 		case r.Project:
-			b.base, b.absolute = append(b.base, same), append(b.absolute, same)
+			b.base = append(b.base, same)
+			b.absolute = append(b.absolute, same)
 		case Leaves(same.Remote):
-			b.base, b.absolute = append(b.base, p), append(b.absolute, p)
+			b.base = append(b.base, p)
+			b.absolute = append(b.absolute, p)
 		default:
 			b.base = append(b.base, p, same)
 		}
@@ -83,7 +85,9 @@ func (b *Bundle) addAbsolute(r *Rules, local string) error {
 func (b *Bundle) OutsideDirs() (dirs []Path) {
 	for _, p := range b.base {
 		info, err := os.Stat(p.Local)
-		isOutside := Leaves(p.Remote) && path.Base(p.Remote) != ".." || !b.rules.Project && slices.Contains(b.absolute, p)
+		isBeside := Leaves(p.Remote) && path.Base(p.Remote) != ".." // and not above
+		isRenamed := !b.rules.Project && slices.Contains(b.absolute, p)
+		isOutside := isBeside || isRenamed
 		if err == nil && info.IsDir() && isOutside {
 			dirs = append(dirs, p)
 		}
@@ -158,7 +162,7 @@ func (b *Bundle) placesOf(outside []Path, list *listing) (places []shellcmd.Plac
 			p.Own = shellcmd.MarkOrigin(p.Path)
 		}
 		places = append(places, p)
-		if rest, ok := shellcmd.Below(p.Path, path.Clean(os.Getenv("HOME"))); ok && atHome && rest != "." && os.Getenv("HOME") != "" {
+		if rest, inHome := strings.CutPrefix(p.Path, path.Clean(os.Getenv("HOME"))+"/"); inHome && atHome {
 			places = append(places, shellcmd.Place{Name: name, Path: shellcmd.HomePrefix + rest})
 		}
 	}

@@ -60,7 +60,8 @@ func (p *projectFiles) scan(dir, below string, rules *gitignore.Rules) error {
 		local := filepath.Join(dir, name)
 		info, err := os.Stat(local)
 		isPrivate := err == nil && privateKindOf(local, info) != ""
-		if isPrivate || p.omitted[name] || d.Name() == BackupDir || rules.Ignores(d.Name(), d.IsDir()) {
+		isBookkeeping := p.omitted[name] || d.Name() == BackupDir
+		if isPrivate || isBookkeeping || rules.Ignores(d.Name(), d.IsDir()) {
 			p.omitted[name] = true
 			continue
 		}

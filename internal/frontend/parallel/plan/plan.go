@@ -149,7 +149,8 @@ func (p *Plan) addProject() {
 	r.Project, r.SamePaths, r.Places = true, true, o.Places
 	r.NamesHome = slices.ContainsFunc(p.Words, func(word string) bool { return strings.Contains(word, "~/") || strings.Contains(word, "HOME") })
 	if log := strings.TrimPrefix(o.Joblog, "+"); log != "" && log != "-" {
-		r.ProjectList, r.Resumes = log+projectListSuffix, o.Resumes()
+		r.ProjectList = log + projectListSuffix
+		r.Resumes = o.Resumes()
 		r.Omit = []string{log, r.ProjectList}
 	}
 }
