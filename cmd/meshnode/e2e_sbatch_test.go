@@ -26,6 +26,7 @@ func TestBatchQueue(t *testing.T) {
 	sbatchScriptsRun(t, a)
 	sbatchOptionsApply(t, a)
 	variablesTravel(t, a, b)
+	t.Run("projects", func(t *testing.T) { projectsRun(t, a) })
 	waitingJobsSayWhy(t, a)
 	tasksAreCancelled(t, a)
 	retriesMove(t, a)
