@@ -79,7 +79,7 @@ class Watcher:
             settled = time.time_ns() - modified > _TIMESTAMP_NS
             with os.scandir(directory) as entries:
                 for entry in entries:
-                    is_cache = entry.name.startswith(".") and directory in self._roots
+                    is_cache = entry.name.startswith(".") and directory in self._roots and entry.path != self._mirror
                     if is_cache or entry.path in self._skipped:
                         continue
                     if entry.is_dir(follow_symlinks=False):
