@@ -72,6 +72,10 @@ type RetrySpec struct {
 	// Resume selects whether scripts continue from their checkpoints. By default they do, unless a
 	// file is replaced: the old version may have saved a wrong state.
 	Resume *bool `json:"resume,omitempty"`
+	// Folders names directories of the job that are replaced as a whole, and those below them. They then have
+	// only the entries that Folders, Files and Links name. The working directory, ".", also keeps its others.
+	Folders []string          `json:"folders,omitempty"`
+	Links   map[string]string `json:"links,omitempty"` // the targets of the symbolic links in Folders
 }
 
 // Replacement is a new version of a file that was sent with a job.

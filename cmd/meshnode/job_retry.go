@@ -38,7 +38,7 @@ meshnode job retry JOB --file config.yaml --timeout 2h`,
 		json: true,
 	})
 	f := cmd.Flags()
-	f.StringArrayVar(&o.Files, "file", nil, "send the current version of this file of the job; may be repeated")
+	f.StringArrayVar(&o.Files, "file", nil, "send the current version of this file or directory of the job; may be repeated")
 	f.StringArrayVar(&o.After, "after", nil, "wait for this job instead of the original dependencies; may be repeated")
 	f.Var(flagvalue.Seconds(&o.Spec.Timeout), "timeout", "new time limit of one command")
 	f.Var(flagvalue.Size(&o.Spec.Memory), "memory", "new memory reservation and limit of one command")

@@ -32,6 +32,7 @@ type edit struct {
 	timeout time.Duration
 	last    *shellcmd.Command       // the one that apply has last changed
 	files   map[string]*replacement // by the name that the commands use
+	folders []string                // those that are replaced as a whole, without the ones below them
 	set     protocol.CID            // the job's file set with those replaced, if it has one
 }
 
@@ -47,7 +48,7 @@ type replacement struct {
 func (s *Service) newEdit(ctx context.Context, hold *storage.Hold, j *job, spec api.RetrySpec) (*edit, error) {
 	e := &edit{job: j, put: hold, timeout: spec.Timeout, files: map[string]*replacement{}}
 	files := slices.Clone(spec.Files)
-	if spec.Script == nil && len(files) == 0 {
+	if spec.Script == nil && len(files) == 0 && len(spec.Folders) == 0 {
 		return e, nil
 	}
 	first, err := j.input(ctx, 0)
@@ -59,7 +60,11 @@ func (s *Service) newEdit(ctx context.Context, hold *storage.Hold, j *job, spec 
 		return nil, err
 	}
 	if spec.Script != nil {
-		files = append(files, api.Replacement{Name: j.scriptName(first.command, shared, path.Clean(spec.Script.Name)), Path: spec.Script.Path})
+		script := api.Replacement{Name: j.scriptName(first.command, shared, path.Clean(spec.Script.Name)), Path: spec.Script.Path}
+		if len(spec.Folders) > 0 { // one of them may have the old script
+			files = slices.DeleteFunc(files, func(f api.Replacement) bool { return f.Name == script.Name })
+		}
+		files = append(files, script)
 	}
 	for _, f := range files {
 		name := path.Clean(f.Name)
@@ -75,6 +80,9 @@ func (s *Service) newEdit(ctx context.Context, hold *storage.Hold, j *job, spec 
 			return nil, err
 		}
 		e.files[name] = &replacement{Part: storage.Part{CID: stored.CID, Size: content.Size()}, exec: stored.Exec}
+	}
+	if err := e.replaceFolders(first.command, shared, spec); err != nil {
+		return nil, err
 	}
 	return e, e.replaceInSet(ctx, shared)
 }
@@ -133,8 +141,17 @@ func (j *job) scriptName(c *shellcmd.Command, shared map[string]fileset.Entry, n
 	return cmp.Or(c.Script, name)
 }
 
-// replaced returns the names of the replaced files.
-func (e *edit) replaced() []string { return append([]string{}, slices.Sorted(maps.Keys(e.files))...) }
+// replaced returns the names of the replaced files, or of the directories that were replaced with them.
+func (e *edit) replaced() []string {
+	names := append([]string{}, e.folders...)
+	for name := range e.files {
+		if !isBelowAny(name, e.folders) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
 
 // program returns the job's program with its files replaced.
 func (e *edit) program() protocol.Program {
@@ -159,7 +176,8 @@ func (e *edit) inputs(ctx context.Context, tasks []int) (protocol.CID, [][]stora
 	}
 	parts := []storage.Part{{CID: first.ranges[0].File, Size: first.ranges[0].Size}}
 	end := parts[0].Size
-	for _, name := range e.replaced() {
+	names := slices.Sorted(maps.Keys(e.files))
+	for _, name := range names {
 		r := e.files[name]
 		r.used = r.used || slices.ContainsFunc(e.job.stage.Steps[0].Files, func(f protocol.File) bool { return f.Name == name })
 		parts, r.offset, end = append(parts, r.Part), end, end+r.Size
@@ -184,7 +202,7 @@ func (e *edit) inputs(ctx context.Context, tasks []int) (protocol.CID, [][]stora
 		}
 		splits[i] = append([]storage.Piece{{Offset: end + int64(start), Length: int64(len(headers) - start)}}, body...)
 	}
-	for _, name := range e.replaced() {
+	for _, name := range names {
 		if !e.files[name].used {
 			return "", nil, fmt.Errorf("%w: no file %q was sent with the failed commands; name the file as they do", api.ErrInput, name)
 		}

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"strings"
 
@@ -16,6 +18,8 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -80,6 +84,12 @@ func Retry(ctx context.Context, c *localapi.Client, job protocol.CID, o RetryOpt
 func (o RetryOptions) spec(ctx context.Context, c *localapi.Client) (api.RetrySpec, error) {
 	spec := o.Spec
 	for _, local := range o.Files {
+		if info, err := os.Stat(local); err == nil && info.IsDir() {
+			if err := addFolder(&spec, local); err != nil {
+				return spec, err
+			}
+			continue
+		}
 		f, err := replacement(local)
 		if err != nil {
 			return spec, err
@@ -98,16 +108,47 @@ func (o RetryOptions) spec(ctx context.Context, c *localapi.Client) (api.RetrySp
 	return spec, err
 }
 
-// replacement describes a local file under the name that submit would give it.
+// addFolder adds a local directory and everything in it to a retry.
+func addFolder(spec *api.RetrySpec, local string) error {
+	return fs.WalkDir(os.DirFS(local), ".", func(rest string, entry fs.DirEntry, err error) error {
+		name, file := path.Join(taskName(local), rest), filepath.Join(local, rest)
+		target, _ := os.Readlink(file) // most entries are not links
+		isInnerLink := target != "" && !path.IsAbs(target) && filepath.IsLocal(path.Join(path.Dir(rest), target))
+		switch {
+		case err != nil:
+			return fmt.Errorf("--file %s: %w", local, err)
+		case entry.IsDir() && entry.Name() == bundle.BackupDir:
+			return fs.SkipDir
+		case entry.IsDir():
+			spec.Folders = append(spec.Folders, name)
+		case isInnerLink:
+			if spec.Links == nil {
+				spec.Links = map[string]string{}
+			}
+			spec.Links[name] = path.Clean(target)
+		case datadir.IsKey(file):
+			return fmt.Errorf("--file %s: %s is a private key, whose readers can impersonate a node; move it away", local, file)
+		default:
+			spec.Files = append(spec.Files, api.Replacement{Name: name, Path: file})
+		}
+		return nil
+	})
+}
+
+// taskName returns the name that submit would give a local path.
+func taskName(local string) string {
+	if filepath.IsAbs(local) {
+		return filepath.Base(local)
+	}
+	return filepath.ToSlash(local)
+}
+
+// replacement describes a local file.
 func replacement(local string) (api.Replacement, error) {
 	if err := pathcheck.IsFile(local); err != nil {
 		return api.Replacement{}, err
 	}
-	name := filepath.ToSlash(local)
-	if filepath.IsAbs(local) {
-		name = filepath.Base(local)
-	}
-	return api.Replacement{Name: name, Path: local}, nil
+	return api.Replacement{Name: taskName(local), Path: local}, nil
 }
 
 // checkCommands fails with the hint unless a job's tasks are shell commands.
