@@ -4,8 +4,11 @@ package main_test
 
 import (
 	"errors"
+	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -26,6 +29,10 @@ func TestWorkspace(t *testing.T) {
 			sharedFilesAreReused(t, a)
 			scriptsPassFiles(t, a)
 			stoppedScriptsReturnFiles(t, a)
+			if mode != "--sandbox" { // these concern the submitting machine
+				removalsAreApplied(t, a)
+				retryReplacesDirectory(t, a)
+			}
 		})
 	}
 }
@@ -147,6 +154,62 @@ func stoppedScriptsReturnFiles(t *testing.T, a *process) {
 		a.expect(dir, 1, "may be incomplete", submit("expires", "--wait", "--expire", "5s")...)
 		wantContent(t, filepath.Join(dir, "best"), "last\n")
 	}
+}
+
+// wantFiles checks the names and contents of all files in dir. A backup is named without its time.
+func wantFiles(t *testing.T, dir, want string) {
+	t.Helper()
+	var got []string
+	err := fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() {
+			text, _ := os.ReadFile(filepath.Join(dir, name)) // a failure shows below
+			got = append(got, regexp.MustCompile(`^.meshnode-backup/[^/]*`).ReplaceAllString(name, "backup")+"="+string(text))
+		}
+		return err
+	})
+	if slices.Sort(got); err != nil || strings.Join(got, " ") != want {
+		t.Errorf("the directory has %q, %v; want %s", got, err, want)
+	}
+}
+
+func removalsAreApplied(t *testing.T, a *process) {
+	dir := t.TempDir()
+	for _, name := range []string{"in/moved", "in/mine", "in/sub/gone", "changed", "edited"} {
+		write(t, filepath.Join(dir, name), "1")
+	}
+	send := []string{"submit", "--file", "in", "--file", "*ed"}
+	a.expect(dir, 0, "removed or moved in/moved only on the worker", append(send, "--wait", "--", "rm in/moved")...)
+	a.expect(dir, 0, "removed or moved in/moved only on the worker", append(send, "--wait", "--array", "1", "--return", ".", "--", "rm in/moved")...)
+
+	const script = `printf 2 >changed; printf 2 >edited; mv in/moved out; rm -r in/mine in/sub`
+	job := a.expect(dir, 0, "", append(send, "--return", ".", "--", script)...)
+	a.must("job", "wait", job)
+	write(t, filepath.Join(dir, "in", "mine"), "mine")
+	write(t, filepath.Join(dir, "edited"), "mine")
+	a.expect(dir, 1, "did not write edited", "job", "result", job, "--files", ".")
+	const applied = "backup/in/moved=1 backup/in/sub/gone=1 changed=2 edited=%s in/mine=mine out=1"
+	wantFiles(t, dir, "backup/changed=1 "+fmt.Sprintf(applied, "mine"))
+	a.expect(dir, 0, "in/mine, but what is here stays", "job", "result", job, "--files", ".", "--force")
+	wantFiles(t, dir, "backup/changed=1 "+fmt.Sprintf(applied, "2"))
+
+	next := a.expect(dir, 0, "", "submit", "--after", job, "--return", ".", "--", "mv out moved")
+	wantText(t, "the files after a move", a.expect(dir, 0, "", "submit", "--wait", "--after", next, "--", "echo *"), "changed edited moved")
+}
+
+func retryReplacesDirectory(t *testing.T, a *process) {
+	dir := t.TempDir()
+	for _, name := range []string{"data/changed", "data/bad/one", "other"} {
+		write(t, filepath.Join(dir, name), "1")
+	}
+	job := a.expect(dir, 0, "", "submit", "--file", "data", "--file", "other", "--", "[ ! -e data/bad ] && echo data/* && cat data/changed data/link/one other")
+	a.expect(dir, 1, "failed", "job", "wait", job)
+	write(t, filepath.Join(dir, "data", "changed"), "2")
+	if err := errors.Join(os.Rename(dir+"/data/bad", dir+"/data/new"), os.Symlink("new", dir+"/data/link")); err != nil {
+		t.Fatal(err)
+	}
+	a.expect(dir, 1, "no directory", "job", "retry", job, "--file", "data/new")
+	retry := a.expect(dir, 0, "with a new data;", "job", "retry", "--wait", job, "--file", "data/")
+	wantText(t, "the retry's output", a.must("job", "result", retry), "data/changed data/link data/new\n211")
 }
 
 // TestScriptIsInterrupted ends the runs of a script in every way. None may lose its log or a row.

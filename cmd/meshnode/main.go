@@ -24,6 +24,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
 	"github.com/meshnode/meshnode/internal/cli/node/daemon"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -32,7 +33,17 @@ import (
 
 func main() {
 	node.ServeChild()
+	if len(os.Args) == 2 && os.Args[1] == receive.ServeArgument {
+		os.Exit(serveReceiver())
+	}
 	os.Exit(run())
+}
+
+// serveReceiver writes the returned files of the Python program that has started this process. It ends with
+// that program's requests, and not with the signals that the program may handle.
+func serveReceiver() int {
+	signal.Ignore(os.Interrupt, syscall.SIGHUP, syscall.SIGTERM, syscall.SIGPIPE)
+	return clierr.ExitStatus(receive.Serve(os.Stdin, os.Stdout))
 }
 
 // run runs the command in os.Args and returns its exit status.

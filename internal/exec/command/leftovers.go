@@ -28,7 +28,7 @@ type leftover struct {
 	name  string // as the command would write it
 }
 
-// noteEffects records in end what the command changed, apart from the files that it has returned. It
+// noteEffects records in end what the command wrote, apart from the files that it has returned. It
 // keeps those files if the run asks for that.
 func (h *handler) noteEffects(t *task, e *shellcmd.Command, returned map[string]bool, end *shellcmd.Outcome) {
 	limit := maxEffects
@@ -48,9 +48,6 @@ func (h *handler) noteEffects(t *task, e *shellcmd.Command, returned map[string]
 		}
 	}
 	end.Left = shownNames(left)
-	for _, name := range h.dir.Removed(maxEffects) {
-		end.Removed = append(end.Removed, strings.ToValidUTF8(fromWorkDir(e, name), "?"))
-	}
 	if len(left) > 0 && t.Batch.Leftovers.Path != "" {
 		end.Kept = h.keepLeftovers(t, e, left, complete)
 	}
@@ -115,7 +112,7 @@ func fits(info fs.FileInfo, room int64) bool {
 // redactNames removes secrets from the names that the command chose. For example, wget names a file
 // after its URL, including a token in the query.
 func redactNames(end *shellcmd.Outcome, secrets []string) {
-	for _, names := range [][]string{end.Left, end.Missing, end.Warnings} {
+	for _, names := range [][]string{end.Left, end.Removed, end.Missing, end.Warnings} {
 		for i, name := range names {
 			names[i] = redact.String(name, secrets)
 		}

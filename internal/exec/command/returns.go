@@ -5,6 +5,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -43,10 +44,45 @@ func (h *handler) endCommand(t *task, e *shellcmd.Command, root string, terminat
 	if t.isScript() && !stopped {
 		t.endScript(end, terminated)
 	}
-	if root == t.Dir {
-		h.noteEffects(t, e, returned, end)
+	if root != t.Dir {
+		return nil
+	}
+	h.noteEffects(t, e, returned, end)
+	return returnRemovals(e, &h.dir.Dir, w, end)
+}
+
+// returnRemovals adds the removals that a command's returns select to its report, and names the first of the
+// others in end. They follow the files, so that the caller knows by then that a file which was moved has arrived.
+func returnRemovals(e *shellcmd.Command, dir *workspace.Dir, w *shellcmd.ReportWriter, end *shellcmd.Outcome) error {
+	removed := dir.Removed()
+	var others []string
+	for _, name := range slices.Backward(removed) { // entries before their parents
+		as, selected := removalAs(e, name, removed)
+		if !selected {
+			others = append(others, name)
+		} else if err := w.File(shellcmd.File{Name: as, Removed: true, Was: dir.Input(name)}, nil); err != nil {
+			return err
+		}
+	}
+	slices.Reverse(others)
+	for _, name := range others[:min(len(others), maxEffects)] {
+		end.Removed = append(end.Removed, strings.ToValidUTF8(fromWorkDir(e, name), "?"))
 	}
 	return nil
+}
+
+// removalAs returns the name in the report of one of the sorted removed inputs, if the caller is to remove it too.
+func removalAs(e *shellcmd.Command, name string, removed []string) (as string, selected bool) {
+	for i := 0; e.Changes && i < len(e.Returns); i++ {
+		from, base := e.Return(i), e.ReportedAs(i).Base
+		rest, matches := from.Match(name)
+		_, isMissing := slices.BinarySearch(removed, e.Returns[i])               // the command has failed to make it
+		isApart := e.TaskDir() != "" && strings.HasPrefix(base, e.TaskDir()+"/") // the caller's input is not there
+		if matches && !isMissing && !isApart {
+			return base + rest, true
+		}
+	}
+	return "", false
 }
 
 // returner adds a command's files to its report.
@@ -54,10 +90,12 @@ type returner struct {
 	root string // the directory that the names are relative to
 	// untouched reports whether the command has left an entry as it was.
 	untouched func(name string, info fs.FileInfo) bool
-	links     bool // the report may hold links
-	w         *shellcmd.ReportWriter
-	sent      map[string]bool // by name in root
-	missing   []string
+	// input, if set, returns the version of an entry that the command got.
+	input   func(name string) *shellcmd.Version
+	links   bool // the report may hold links
+	w       *shellcmd.ReportWriter
+	sent    map[string]bool // by name in root
+	missing []string
 }
 
 // returnFiles adds the requested files below root to the report, and notes those that are missing. It
@@ -66,6 +104,8 @@ func returnFiles(e *shellcmd.Command, root string, dir *workspace.Dir, w *shellc
 	r := &returner{root: root, untouched: dir.Untouched, links: e.Patterns, w: w, sent: map[string]bool{}}
 	if root != dir.Path() { // a directory of the node
 		r.untouched = func(_ string, info fs.FileInfo) bool { return workspace.ChangedBefore(info, end.Started) }
+	} else if e.Changes {
+		r.input = dir.Input
 	}
 	for i, name := range e.Returns {
 		from, as := e.Return(i), e.ReportedAs(i).Base
@@ -162,6 +202,9 @@ func (r *returner) entry(from shellcmd.Return, f shellcmd.File, name string, inf
 			return true, nil
 		}
 		defer content.Close()
+		if r.input != nil {
+			f.Was = r.input(name)
+		}
 	case !info.IsDir():
 		return false, nil
 	}

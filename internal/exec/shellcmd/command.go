@@ -65,6 +65,8 @@ type Command struct {
 	// Patterns means that Returns may hold patterns, and that the caller accepts links. Workers of
 	// earlier releases report a pattern as missing.
 	Patterns bool `cbor:"34,keyasint,omitempty"`
+	// Changes means that the caller accepts File.Removed and File.Was. Workers of earlier releases ignore it.
+	Changes bool `cbor:"50,keyasint,omitempty"`
 
 	// Workers of earlier releases ignore the rest, so only scripts may set them; see
 	// protocol.Policy.Script.
@@ -85,6 +87,11 @@ type File struct {
 	Wide   bool   `cbor:"5,keyasint,omitempty"` // set only on the wire; see widened
 	Attrs  *Attrs `cbor:"6,keyasint,omitempty"` // nil from earlier releases
 	Link   string `cbor:"7,keyasint,omitempty"` // the target of a symbolic link; never set in a Command
+
+	// Only a report has the rest; see changes.go.
+	Removed     bool     `cbor:"-"`                     // the command has removed the input of this name
+	RemovedName string   `cbor:"50,keyasint,omitempty"` // set only on the wire
+	Was         *Version `cbor:"51,keyasint,omitempty"` // the input that the command had under this name
 }
 
 // valid reports whether the name stays inside its directory, and only a regular file has content.
@@ -92,6 +99,8 @@ func (f File) valid() bool {
 	switch {
 	case !Inside(f.Name), f.Folder && f.Link != "":
 		return false
+	case f.Removed:
+		return f.IsRegular() && f.Size == 0
 	case f.IsRegular():
 		return f.Size >= 0
 	}
@@ -240,7 +249,7 @@ func Identity(e *Command, contents [][32]byte, input [32]byte, context string) s
 	own := *e
 	own.Seq, own.Timeout, own.Limit, own.Tag = 0, 0, 0, nil
 	own.Label, own.SetDepth, own.Grace, own.Patterns = "", 0, 0, false
-	own.Shared = nil
+	own.Shared, own.Changes = nil, false
 	own.Files = slices.Clone(e.Files)
 	for i := range own.Files {
 		own.Files[i].Attrs = nil

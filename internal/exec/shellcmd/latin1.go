@@ -75,11 +75,18 @@ func (f File) widened() File {
 		f.Link = wide(f.Link)
 		f.Wide = true
 	}
+	if f.Removed {
+		f.Name, f.RemovedName = removalName, f.Name
+	}
 	return f
 }
 
 // narrowed reverses widened.
 func (f File) narrowed() File {
+	if f.RemovedName != "" {
+		f.Name, f.RemovedName = f.RemovedName, ""
+		f.Removed = true
+	}
 	if f.Wide {
 		f.Name = narrow(f.Name)
 		f.Link = narrow(f.Link)

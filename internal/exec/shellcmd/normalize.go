@@ -28,7 +28,7 @@ func Normalize(to io.Writer, from io.Reader, stderr Spool) error {
 			if err := stream.begin(partData); err != nil {
 				return nil, err
 			}
-			f.Attrs = nil
+			f.Attrs, f.Was = nil, nil
 			return stream, w.part(partFile, protocol.Encode(f.widened()))
 		}})
 		if err == io.EOF { // ReadReport does not wrap it

@@ -24,8 +24,8 @@ type Outcome struct {
 	Missing  []string      `cbor:"7,keyasint,omitempty"`  // files to return that did not exist
 	Slot     int           `cbor:"30,keyasint,omitempty"` // the number of its job slot
 	// Left lists the first few files that the command created or changed and that were not
-	// returned. Removed lists the first few input files that it removed or renamed. These effects
-	// are lost with the task's directory.
+	// returned. Removed lists the first few input files that it removed or renamed, and whose removal
+	// the report does not have. These effects are lost with the task's directory.
 	Left    []string `cbor:"9,keyasint,omitempty"`
 	Removed []string `cbor:"10,keyasint,omitempty"`
 	// Command is the possibly truncated command, for readers that have only the report. Earlier

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/sys/disk"
 )
 
@@ -104,12 +105,21 @@ func (d *Dir) Inputs() []string {
 	})
 }
 
-// Removed returns the first inputs that the task removed or renamed.
-func (d *Dir) Removed(limit int) (names []string) {
-	for _, name := range d.Inputs() {
-		if len(names) == limit {
-			break
+// Input returns the version of an input that the task got. It is nil for any other name, and if it is unknown.
+func (d *Dir) Input(name string) *shellcmd.Version {
+	if e := d.entries[name]; e != nil && e.role != restored {
+		f := e.File
+		if f.IsRegular() && e.info != nil {
+			f.Size = e.info.Size() // a shipped file is listed without it
 		}
+		return f.Version()
+	}
+	return nil
+}
+
+// Removed returns the sorted inputs that the task removed or renamed.
+func (d *Dir) Removed() (names []string) {
+	for _, name := range d.Inputs() {
 		if _, err := os.Lstat(d.local(name)); err != nil {
 			names = append(names, name)
 		}

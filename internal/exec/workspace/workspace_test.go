@@ -130,7 +130,7 @@ func TestChanges(t *testing.T) {
 	if _, all := s.Changed(nil, 2); all || !complete {
 		t.Errorf("a list of two is complete: %v, and the whole one: %v", all, complete)
 	}
-	if got := fmt.Sprint(changed, s.Removed(9)); got != "[hollow new/full/f plain] [dir/ref]" {
+	if got := fmt.Sprint(changed, s.Removed()); got != "[hollow new/full/f plain] [dir/ref]" {
 		t.Errorf("the changes are %s", got)
 	}
 }

@@ -190,6 +190,7 @@ func task(o Options, e shellcmd.Command, i int) shellcmd.Command {
 	}
 	e.Returns = nil
 	e.Patterns = len(names) > 0
+	e.Changes = e.Patterns
 	for _, name := range names {
 		if name = strings.ReplaceAll(name, placeholder, index); path.Clean(name) == "." {
 			name = shellcmd.Everything

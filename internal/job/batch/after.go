@@ -25,7 +25,9 @@ import (
 // a script that has waited for those jobs. It implements task.Config.Returned.
 func (s *Service) Returned(ctx context.Context, jobs []protocol.CID, to *workspace.Source) error {
 	in := &inheritance{Service: s, to: to, writers: map[string]protocol.CID{}, before: map[protocol.CID]map[protocol.CID]bool{}}
+	in.removed = map[string]bool{}
 	_, err := in.addAll(ctx, jobs, 0)
+	to.Files = slices.DeleteFunc(to.Files, func(f workspace.File) bool { return in.removed[f.Name] })
 	if in.repeated != "" {
 		to.Warnings = append(to.Warnings, fmt.Sprintf("several commands before the script returned %q, and it got the last one's version", in.repeated))
 	}
@@ -41,6 +43,7 @@ type inheritance struct {
 	to       *workspace.Source
 	writers  map[string]protocol.CID                // the last job that returned each name
 	before   map[protocol.CID]map[protocol.CID]bool // the jobs that each one has waited for, directly or not
+	removed  map[string]bool                        // the names that the last job to change them has removed
 	repeated string                                 // a name from two commands of which neither waited for the other
 }
 
@@ -79,7 +82,15 @@ func (in *inheritance) add(ctx context.Context, id protocol.CID, depth int) erro
 		return err
 	}
 	return in.extractReturned(ctx, j, func(f shellcmd.File) (io.WriteCloser, error) {
-		if last, known := in.writers[f.Name]; known && !f.Folder && !in.before[id][last] {
+		last, known := in.writers[f.Name]
+		if f.Removed {
+			if known && in.before[id][last] { // the job has not seen any other version
+				in.removed[f.Name] = true
+			}
+			return nil, nil
+		}
+		delete(in.removed, f.Name)
+		if known && !f.Folder && !in.before[id][last] {
 			in.repeated = f.Name
 		}
 		in.writers[f.Name] = id

@@ -153,7 +153,6 @@ func (w *waiter) finish(ctx context.Context, d api.TaskDone) error {
 	if err != nil {
 		return fmt.Errorf("reading the result: %w", err)
 	}
-	end.Removed = nil // a script's user knows that it works on copies
 	w.lost.Add(end, nil)
 	if end.Failed() {
 		if w.failed++; w.first == nil || end.Seq < w.first.Seq {

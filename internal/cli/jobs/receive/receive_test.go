@@ -3,6 +3,8 @@ package receive
 import (
 	"bufio"
 	"bytes"
+	"encoding/json"
+	"errors"
 	"io"
 	"io/fs"
 	"os"
@@ -34,7 +36,7 @@ func TestNoVersionIsDropped(t *testing.T) {
 			t.Fatal(err)
 		}
 		create := shellcmd.CreateFunc(func(f shellcmd.File) (io.WriteCloser, error) {
-			return r.Create(f, to, func(fs.FileInfo) bool { return c.seen })
+			return r.Create(f, to, func(fs.FileInfo) bool { return c.seen && r.written[to] == nil })
 		})
 		for _, text := range c.returned {
 			if err := create.Copy(shellcmd.File{Name: "f", Size: int64(len(text))}, strings.NewReader(text)); err != nil {
@@ -84,6 +86,71 @@ func TestInterruptedReturnLeavesNoFile(t *testing.T) {
 	}}
 	if _, err := shellcmd.ReadReport(bufio.NewReader(io.LimitReader(&report, size/2)), to); err == nil {
 		t.Error("a truncated report was accepted")
+	}
+	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
+		t.Errorf("the directory holds %v, %v", left, err)
+	}
+}
+
+func TestLinksOfTheUser(t *testing.T) {
+	outside := t.TempDir()
+	r := &Receiver{Dir: t.TempDir()}
+	create := shellcmd.CreateFunc(func(f shellcmd.File) (io.WriteCloser, error) { return r.Create(f, filepath.Join(r.Dir, f.Name), nil) })
+	for _, c := range []struct{ link, target, written string }{
+		{"inside", "sub/real", "sub/real"},
+		{"chain", "inside", "sub/real"},
+		{"absolute", r.Dir + "/other", "other"},
+		{"outside", outside + "/file", "outside"},
+		{"loop", "loop", "loop"},
+		{"detour", "missing/../detour", "detour"},
+		{"backups", ".meshnode-backup/file", "backups"},
+	} {
+		if err := os.Symlink(c.target, filepath.Join(r.Dir, c.link)); err != nil {
+			t.Fatal(err)
+		}
+		err := create.Copy(shellcmd.File{Name: c.link, Size: int64(len(c.link))}, strings.NewReader(c.link))
+		text, _ := os.ReadFile(filepath.Join(r.Dir, c.written))
+		if _, notLink := os.Readlink(filepath.Join(r.Dir, c.written)); err != nil || string(text) != c.link || notLink == nil {
+			t.Errorf("%+v: the file has %q, %v", c, text, err)
+		}
+	}
+	if left, err := os.ReadDir(outside); err != nil || len(left) > 0 {
+		t.Errorf("the directory outside holds %v, %v", left, err)
+	}
+}
+
+// A reader of an earlier release must find only a harmless file in a removal.
+func TestRemovalInReport(t *testing.T) {
+	var report bytes.Buffer
+	w, want := shellcmd.NewReportWriter(&report), shellcmd.File{Name: "caf\xe9", Removed: true}
+	if err := errors.Join(w.File(want, nil), w.End(&shellcmd.Outcome{})); err != nil {
+		t.Fatal(err)
+	}
+	if !bytes.Contains(report.Bytes(), []byte("\x01\x71.meshnode-removed")) {
+		t.Errorf("the field of the name is not reserved in %q", &report)
+	}
+	var got shellcmd.File
+	_, err := shellcmd.ReadReport(bufio.NewReader(&report), shellcmd.Sink{File: func(f shellcmd.File) (io.WriteCloser, error) {
+		got = f
+		return nil, nil
+	}})
+	if err != nil || got != want {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
+func TestServeRemovesIncompleteFiles(t *testing.T) {
+	dir := t.TempDir()
+	var in, out bytes.Buffer
+	for writer, first := range []bool{true, false} { // the second has lost its beginning
+		q := request{Root: []byte(dir), Writer: writer, Action: actionWrite, Path: []byte("f"), Size: 1, First: first, Last: !first}
+		if err := json.NewEncoder(&in).Encode(q); err != nil {
+			t.Fatal(err)
+		}
+		in.WriteString("x")
+	}
+	if err := Serve(&in, &out); err != nil || !strings.HasPrefix(out.String(), greeting+"{}\n") || !strings.Contains(out.String(), "interrupted") {
+		t.Errorf("got %q, %v", &out, err)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("the directory holds %v, %v", left, err)

@@ -25,6 +25,7 @@ type reportReader struct {
 	lost                     LostEffects
 	commands                 int // in the complete result
 	total, failed, discarded int // commands, failed commands, and discarded files
+	removals                 int // discarded like those files
 	stopped                  int // unfinished scripts whose files were written
 	first                    *shellcmd.Outcome
 }
@@ -176,7 +177,9 @@ func (r *reportReader) receive(f shellcmd.File) (io.WriteCloser, error) {
 	if r.files != nil {
 		return createIn(r.files, f)
 	}
-	if !f.Folder {
+	if f.Removed {
+		r.removals++
+	} else if !f.Folder {
 		r.discarded++
 	}
 	return nil, nil
@@ -192,6 +195,9 @@ func (r *reportReader) summarize(st api.JobStatus, stderr io.Writer) error {
 	WarnStopped(stderr, r.stopped)
 	if r.discarded > 0 {
 		fmt.Fprintf(stderr, "meshnode: note: the commands returned %s; --files DIR saves them\n", render.Count(r.discarded, "file"))
+	}
+	if r.removals > 0 {
+		fmt.Fprintf(stderr, "meshnode: note: the commands removed or moved %s; --files DIR does the same there\n", render.Count(r.removals, "input"))
 	}
 	switch missing := r.commands - r.total; {
 	case missing > 0 && !st.State.Ended():

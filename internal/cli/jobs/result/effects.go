@@ -20,6 +20,8 @@ type LostEffects struct {
 	args     []bundle.Path     // its arguments that were sent as files, if known
 	warning  string            // the first of any command
 	kept     bool              // a worker has kept some of the files
+	// These are the first of any command, because the command with the lowest number may have only one kind.
+	left, removed []string
 }
 
 // Add records the lost changes of one command, if it has any.
@@ -30,7 +32,14 @@ func (l *LostEffects) Add(end *shellcmd.Outcome, args []bundle.Path) {
 	if end.LostEffects() == "" {
 		return
 	}
-	if l.commands++; l.first == nil || end.Seq < l.first.Seq {
+	isFirst := l.first == nil || end.Seq < l.first.Seq
+	if len(end.Left) > 0 && (isFirst || l.left == nil) {
+		l.left = end.Left
+	}
+	if len(end.Removed) > 0 && (isFirst || l.removed == nil) {
+		l.removed = end.Removed
+	}
+	if l.commands++; isFirst {
 		l.first, l.args = end, args
 	}
 }
@@ -40,10 +49,14 @@ func (l *LostEffects) PrintScript(w io.Writer, job protocol.CID) {
 	if l.warning != "" {
 		fmt.Fprintln(w, "meshnode: warning: "+render.Printable(l.warning))
 	}
-	if l.first == nil || len(l.first.Left) == 0 {
+	if len(l.removed) > 0 {
+		fmt.Fprintf(w, "meshnode: warning: the script removed or moved %s only on the worker, and your copy remains\n",
+			render.Printable(strings.Join(l.removed, ", ")))
+	}
+	if len(l.left) == 0 {
 		return
 	}
-	fmt.Fprintf(w, "meshnode: warning: the script wrote %s only on the worker\n", render.Printable(strings.Join(l.first.Left, ", ")))
+	fmt.Fprintf(w, "meshnode: warning: the script wrote %s only on the worker\n", render.Printable(strings.Join(l.left, ", ")))
 	if fmt.Fprint(w, "hint: name such files with --return"); l.kept {
 		fmt.Fprintf(w, ", or fetch them within three days with: meshnode job result %s --leftovers --files DIR", job)
 	}

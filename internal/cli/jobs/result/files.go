@@ -24,7 +24,7 @@ import (
 )
 
 // withReceiver calls fetch with the receiver for o.Files, or with nil if that is empty. The workers chose
-// the names of the files, so they replace existing ones only with o.Force.
+// the names of the files, so without o.Force they replace only the inputs that the commands had, with a backup.
 func (o Output) withReceiver(ctx context.Context, c *localapi.Client, stderr io.Writer, fetch func(*receive.Receiver) error) (err error) {
 	if o.Files == "" {
 		return fetch(nil)
@@ -38,7 +38,10 @@ func (o Output) withReceiver(ctx context.Context, c *localapi.Client, stderr io.
 			return err
 		}
 		defer files.Report(stderr)
-		return fetch(files)
+		if err := fetch(files); err != nil {
+			return err
+		}
+		return files.Refused()
 	}
 	if files.Dir, err = os.MkdirTemp("", "meshnode-files-"); err != nil {
 		return err

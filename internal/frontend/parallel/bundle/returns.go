@@ -22,6 +22,7 @@ type returned struct {
 // addReturns lists the files that the command returns in e, and records where they go.
 func (p *Packed) addReturns(e *shellcmd.Command, l *Layout, list *listing) error {
 	e.Patterns = len(l.Returns) > 0
+	e.Changes = e.Patterns
 	for _, r := range l.Returns {
 		name, local := list.name(r.Remote), strings.TrimRight(r.Local, "/")
 		if name == list.dir {
@@ -115,10 +116,10 @@ func (p *Packed) Input(name string) (_ shellcmd.File, sent bool) {
 func (p *Packed) Saw(name string) func(fs.FileInfo) bool {
 	return func(local fs.FileInfo) bool {
 		sent, _ := p.Input(name)
-		if !sent.IsRegular() || sent.Attrs == nil {
-			return false
+		if sent.Folder { // its entries count by themselves
+			return local.IsDir()
 		}
-		looksSame := sent.Size == local.Size() && sent.Attrs.ModTime().Equal(local.ModTime())
+		looksSame := sent.Version().Matches(local) || sent.Link != "" && local.Mode()&fs.ModeSymlink != 0
 		return looksSame && disk.ChangeTime(local).Before(p.at)
 	}
 }

@@ -1,0 +1,76 @@
+package receive
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/sys/disk"
+)
+
+// maxBase leaves room in a file's name for what tells its versions apart.
+const maxBase = 200
+
+// backUp keeps file as a version of the path name, and counts it unless the backups already have that version.
+// The file may be gone afterward. A path outside r.Dir, or on another file system, gets backups in its own
+// directory. For last, see pendingFile.lastBackup.
+func (r *Receiver) backUp(file, name string, counted *tally, last *string) (err error) {
+	r.backups = cmp.Or(r.backups, filepath.Join(bundle.BackupDir, time.Now().Format("20060102-150405")))
+	var backup string
+	fromDir, _ := filepath.Rel(filepath.Clean(r.Dir), name) // "" is not local
+	isBelow := filepath.IsLocal(fromDir)
+	if isBelow {
+		backup, err = keep(file, filepath.Join(r.Dir, r.backups, fromDir))
+	}
+	if !isBelow || err != nil {
+		dir, base := filepath.Split(name)
+		backup, err = keep(file, dir+filepath.Join(r.backups, base))
+	}
+	switch {
+	case err != nil:
+		return fmt.Errorf("backing up %s: %w", name, err)
+	case backup == "":
+		return nil
+	case last != nil && *last != "":
+		return os.Rename(backup, *last)
+	case last != nil:
+		*last = backup
+	}
+	counted.add(name, backup)
+	return nil
+}
+
+// keep gives a file a name that is free: to, or else to with its modification time. It returns "" if one of
+// those names already has this version. Where it can, it leaves the file in place, so that it is never missing
+// while it is replaced.
+func keep(file, to string) (string, error) {
+	info, err := os.Lstat(file)
+	if err != nil {
+		return "", err
+	}
+	dir, base := filepath.Split(to)
+	if err := os.MkdirAll(dir, 0o777); err != nil {
+		return "", err
+	}
+	for n := 0; ; n++ {
+		other, err := os.Lstat(to)
+		if errors.Is(err, fs.ErrNotExist) {
+			break
+		} else if err != nil {
+			return "", err
+		}
+		if other.ModTime().Equal(info.ModTime()) && disk.SameContent(file, to) {
+			return "", nil
+		}
+		to = fmt.Sprintf("%s%s.%d", dir, base[:min(len(base), maxBase)], info.ModTime().UnixNano()+int64(n))
+	}
+	if info.Mode().IsRegular() && os.Link(file, to) == nil {
+		return to, nil
+	}
+	return to, os.Rename(file, to)
+}

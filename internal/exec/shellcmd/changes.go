@@ -1,0 +1,39 @@
+package shellcmd
+
+import (
+	"io/fs"
+	"time"
+)
+
+// removalName is the name under which a report has a removal. To readers of earlier releases, which refuse an
+// unknown kind of part, every removal is therefore the same empty file.
+const removalName = ".meshnode-removed"
+
+// Version describes an input as a command got it.
+type Version struct {
+	Folder   bool  `cbor:"1,keyasint,omitempty"`
+	Size     int64 `cbor:"2,keyasint,omitempty"`
+	Modified int64 `cbor:"3,keyasint,omitempty"` // in nanoseconds since the Unix epoch
+}
+
+// Version returns the version of an input, or nil for a link or a file without attributes.
+func (f File) Version() *Version {
+	switch {
+	case f.Folder:
+		return &Version{Folder: true}
+	case f.Link != "" || f.Attrs == nil:
+		return nil
+	}
+	return &Version{Size: f.Size, Modified: f.Attrs.ModTime().UnixNano()}
+}
+
+// Matches reports whether a local entry looks like the version, which may be nil.
+func (v *Version) Matches(local fs.FileInfo) bool {
+	switch {
+	case v == nil:
+		return false
+	case v.Folder:
+		return local.IsDir()
+	}
+	return local.Mode().IsRegular() && local.Size() == v.Size && local.ModTime().Equal(time.Unix(0, v.Modified))
+}
