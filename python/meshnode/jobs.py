@@ -222,7 +222,7 @@ class Job:
             self._files.warn()
             missed = {path for one in attempts for item in one.outcomes.values() for path in item.get("missed", ())}
             sent = (match for path in attempts[-1].header["options"]["files"] for match in expand(self._root, path))
-            self._unsent.check(missed, {*self._files.authors, *sent} if missed else ())
+            self._unsent.check(missed, {*self._files.changed, *sent} if missed else ())
 
     def _raise_if_failed(self, owners: dict[int, Attempt]) -> None:
         if errors := _errors(owners):

@@ -15,10 +15,12 @@ from pathlib import Path
 from typing import Any
 from unittest import mock
 
+import machines
 from test_pool import LIMIT, PoolTest
 
 import meshnode
 from meshnode._caller import program
+from meshnode._client import receiver_process
 from meshnode._files import file_watch, project_files, stray_files
 
 
@@ -76,6 +78,7 @@ def listing(root: Path) -> dict[str, bytes | None]:
     return {str(path.relative_to(root)): path.read_bytes() if path.is_file() else None for path in root.rglob("*")}
 
 
+@unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
 class TestReturn(PoolTest):
     def setUp(self) -> None:
         directory = tempfile.TemporaryDirectory()
@@ -94,7 +97,7 @@ class TestReturn(PoolTest):
             self.addCleanup(patch.stop)
 
     def warned(self) -> list[str]:
-        return [text for text in self.warnings if "warning" in text]
+        return [text for text in self.warnings if "warning" in text or "note" in text]
 
     def backups(self) -> list[str]:
         return sorted(path.read_text() for path in Path(".meshnode-backup").rglob("*") if path.is_file())
@@ -145,7 +148,7 @@ class TestReturn(PoolTest):
             for _ in range(10):
                 pool.starmap(in_turn, [(meshnode.Barrier(2), "result", "w")] * 2, 1)
         self.assertLessEqual(len(self.backups()), 2)
-        self.assertRegex(self.warned()[0], "replaced result without having seen .*meshnode-backup")
+        self.assertRegex(self.warned()[0], "several tasks returned result.*meshnode-backup")
 
     def test_only_unseen_versions_are_backed_up(self) -> None:
         for name in ("sent", "edited", "removed", "unsent", "equal"):
@@ -158,9 +161,32 @@ class TestReturn(PoolTest):
             running.get(LIMIT)
             pool.starmap(write, [(name, "equal") for name in ("sent", "unsent", "equal")])
             pool.apply(os.remove, ("removed",))
-        self.assertEqual(self.backups(), ["by the program", "unsent"])
+        self.assertEqual(self.backups(), ["by the program", "removed", "unsent"])
         self.assertEqual({path.read_text() for path in Path().glob("[!.]*")}, {"equal"})
         self.assertEqual(sorted(os.listdir()), [".meshnode-backup", "edited", "equal", "sent", "unsent"])
+
+    def test_removal_spares_a_file_that_the_program_has_changed(self) -> None:
+        with meshnode.Pool(1) as pool:
+            pool.starmap(write, [("own", "task"), ("changed", "task"), ("consumed", "task")])
+            write("changed", "mine")
+            os.remove("consumed")
+            pool.map(os.remove, ["own", "changed", "consumed"])
+        self.assertEqual(listing(Path()), {"changed": b"mine"})
+        self.assertRegex(
+            "".join(self.warned()), r"\Ameshnode: warning: a task removed or moved changed, but [^\n]*\n\Z"
+        )
+
+    def test_links_come_and_go(self) -> None:
+        with meshnode.Pool(1) as pool:
+            pool.apply(os.system, ("mkdir 1 2 && ln -s 1 latest && ln -s 1 gone",))
+            pool.apply(os.system, ("ln -sfn 2 latest && rm gone && mkdir gone && touch gone/file",))
+        self.assertEqual((os.readlink("latest"), os.listdir("gone"), self.warned()), ("2", ["file"], []))
+
+    def test_program_that_is_too_old_fails_only_the_calls_that_write(self) -> None:
+        old = mock.patch.dict(os.environ, MESHNODE_BIN=str(shutil.which("false")))
+        with old, mock.patch.object(receiver_process, "_process", None), meshnode.Pool(1) as pool:
+            self.assertRaisesRegex(meshnode.MeshError, "result: .*too old", pool.apply, write, ("result", ""))
+            self.assertEqual(pool.apply(abs, (-1,)), 1)
 
     def test_new_versions_do_not_swallow_what_threads_write(self) -> None:
         write("input", "old")
@@ -245,28 +271,29 @@ class TestReturn(PoolTest):
         os.mkdir("directory")
         with meshnode.Pool(1) as pool:
             pool.apply(write, ("inside", "text"))
-            for path, reason in (
-                ("outside/x", "symbolic link"),
-                ("dangling", "symbolic link"),
-                ("directory", "regular"),
-            ):
+            pool.apply(write, ("dangling", "text"))
+            for path, reason in (("outside/x", "symbolic link"), ("directory", "Is a directory")):
                 with self.assertRaisesRegex(meshnode.MeshError, f"cannot bring back .*{path}: [^;]*{reason}"):
                     pool.apply(write, (path, "text"))
             pool.apply(os.symlink, ("/", "root"))
             pool.apply(write, ("../above", "text"))
-        process = meshnode.Process(target=write, args=("dangling", "text"))
+        process = meshnode.Process(target=write, args=("outside/x", "text"))
         process.start()
         process.join()
         self.assertEqual((process.exitcode, os.listdir(self.outside)), (1, ["project"]))
         self.assertEqual((os.readlink("inside"), Path("real").read_text()), ("real", "text"))
-        self.assertEqual(sorted(os.listdir()), ["dangling", "directory", "inside", "outside", "real"])
+        self.assertEqual((os.path.islink("dangling"), Path("dangling").read_text()), (False, "text"))
+        self.assertEqual(
+            sorted(os.listdir()), [".meshnode-backup", "dangling", "directory", "inside", "outside", "real"]
+        )
         self.assertRegex("".join(self.warned()), r"are lost: \.\./above, root\. ")
 
-    def test_full_disk_fails_the_task_and_keeps_the_file(self) -> None:
+    def test_file_that_cannot_be_saved_fails_the_task_and_keeps_the_old_one(self) -> None:
         write("result", "old")
-        with meshnode.Pool(1, files=["result"]) as pool, mock.patch("os.replace", side_effect=OSError(28, "No space")):
-            self.assertRaisesRegex(meshnode.MeshError, "result: No space", pool.apply, write, ("result", "new"))
-        self.assertEqual(listing(Path()), {"result": b"old"})
+        write(".meshnode-backup", "not a directory")
+        with meshnode.Pool(1) as pool:
+            self.assertRaisesRegex(meshnode.MeshError, "result: Not a directory", pool.apply, write, ("result", "new"))
+        self.assertEqual(listing(Path()), {"result": b"old", ".meshnode-backup": b"not a directory"})
 
 
 class TestLookups(unittest.TestCase):

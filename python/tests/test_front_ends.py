@@ -5,8 +5,10 @@ Run as a program, this file passes one front end through all scenarios.
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
+import signal
 import subprocess
 import sys
 import tempfile
@@ -35,21 +37,32 @@ class Scenario(NamedTuple):
     sends: list[str]
     command: str
     prints: str = ""
-    returns: Mapping[str, str] = {}  # what the caller then has; a pattern matches one file
+    returns: Mapping[str, str | None] = {}  # what the caller then has; a pattern matches one file, or none
     names: str = ""  # a text of a warning
 
+
+# Outside a sandbox, the home is the working directory or the node's own.
+WRITE_CACHE = '[ -z "$MESHNODE_SANDBOX" ] || { mkdir -p ~/.cache/library; echo 1 >~/.cache/library/index; }'
 
 SCENARIOS = [
     Scenario(["model"], "cat model/weights; ls -d model/empty; model/run", "blob\nmodel/empty\nran"),
     Scenario(["../data/*.csv"], "cat ../data/* 2>/dev/null || cat *.csv", "csv"),  # addFile keeps only the last name
-    Scenario(["mesh:/ref", "old"], "cat ref/one ref/deep/* old", "1\n2\nold"),
+    Scenario(["mesh:/ref", "old"], f"{WRITE_CACHE}; cat ref/one ref/deep/* old", "1\n2\nold"),
     Scenario(["mesh:/ref/d*/two"], "cat deep/two 2>/dev/null || cat two", "2"),
-    Scenario([], "mkdir -p a/b; echo 1 >a/b/c; echo 2 >.d", returns={"a/b/c": "1\n", ".d": "2\n"}),
+    Scenario(
+        [],
+        "mkdir -p a/b; echo 1 >a/b/c; echo 2 >.d; ln -s a/b/c e",
+        returns={"a/b/c": "1\n", ".d": "2\n", "e": "-> a/b/c"},
+    ),
     Scenario(["old"], "echo more >>old", returns={"old": "old\nmore\n"}),
     Scenario([], "echo new >old", returns={"old": "new\n", ".meshnode-backup/*/old": "old\n"}, names="backup"),
     Scenario(["../data/a.csv"], "mkdir -p ../data; echo 42 >../data/answer", names="data/answer"),
-    Scenario([], '[ -z "$MESHNODE_SANDBOX" ] || { mkdir -p ~/.cache/library; echo 1 >~/.cache/library/index; }'),
+    Scenario(
+        ["old"], "mv old new", returns={"new": "old\n", "old": None, ".meshnode-backup/*/old": "old\n"}, names="moved"
+    ),
 ]
+
+CANCELLED = "echo 1 >saved; sleep 600"
 
 
 def shell(command: str) -> str:
@@ -96,10 +109,27 @@ def graph(sends: list[str], command: str) -> str:
 
 
 def main() -> None:
+    if sys.argv[2] == CANCELLED:
+        signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell ignores it for background commands
+        globals()[sys.argv[1]]([], CANCELLED)
+        return
     for number, scenario in enumerate(SCENARIOS):
         os.chdir(f"{sys.argv[2]}/{number}/project")
         print(json.dumps(globals()[sys.argv[1]](scenario.sends, scenario.command)))
         print(SEPARATOR, file=sys.stderr, flush=True)
+
+
+def content(path: Path) -> str:
+    return f"-> {os.readlink(path)}" if path.is_symlink() else path.read_text()
+
+
+def is_sleeping(root: Path) -> bool:
+    """Reports whether a task of the mesh in root has reached the end of CANCELLED."""
+    for process in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):  # it has exited
+            if (process / "comm").read_text() == "sleep\n" and os.readlink(process / "cwd").startswith(f"{root}/"):
+                return True
+    return False
 
 
 def write(root: Path, files: Mapping[str, str]) -> None:
@@ -126,6 +156,9 @@ class TestFrontEnds(unittest.TestCase):
             run("--dir", environment["MESHNODE_DIR"], "put", str(home / "ref"), "/ref")
             for front in (each, submit, pool, job, rdd, graph):
                 self.check_front_end(front.__name__, home / front.__name__, environment)
+                # rdd runs on a job and graph on a pool, and the end-to-end tests in Go cancel confined scripts.
+                if os.environ.get("MESHNODE_TEST_LONG") or (flag == "--allow-exec" and front not in (rdd, graph)):
+                    self.check_cancellation(front.__name__, home / front.__name__ / "cancelled", environment)
 
     def check_front_end(self, front: str, root: Path, environment: dict[str, str]) -> None:
         projects = [root / str(number) / "project" for number in range(len(SCENARIOS))]
@@ -148,7 +181,29 @@ class TestFrontEnds(unittest.TestCase):
                 self.assertIn(scenario.names, errors[number])
                 self.assertTrue(scenario.names or "warning" not in errors[number], errors[number])
                 for pattern, text in scenario.returns.items():
-                    self.assertEqual([path.read_text() for path in project.glob(pattern)], [text], pattern)
+                    self.assertEqual(list(map(content, project.glob(pattern))), [text] if text else [], pattern)
+
+    def check_cancellation(self, front: str, project: Path, environment: dict[str, str]) -> None:
+        """Only a script returns what it had written. No front end takes a cancelled task for a success."""
+        project.mkdir()
+        command = [sys.executable, os.path.abspath(__file__), front, CANCELLED]
+        mesh = ["--dir", environment["MESHNODE_DIR"]]
+        with subprocess.Popen(command, cwd=project, env=environment, stderr=subprocess.PIPE, text=True) as program:
+            try:
+                machines.wait(lambda: program.poll() is not None or is_sleeping(project.parents[2]), [])
+                if front in ("pool", "graph"):  # they have no job
+                    program.send_signal(signal.SIGINT)
+                else:
+                    jobs = json.loads(run(*mesh, "job", "ls", "--json"))
+                    run(*mesh, "job", "cancel", jobs[0]["job"])
+                errors = program.communicate(timeout=machines.LIMIT)[1]
+            finally:
+                program.kill()
+        machines.wait(lambda: not is_sleeping(project.parents[2]), [])
+        with self.subTest(front=front, command=CANCELLED):
+            self.assertNotEqual(program.returncode, 0, errors)
+            self.assertRegex(errors, "KeyboardInterrupt|cancel")
+            self.assertEqual(os.listdir(project), ["saved"] if front == "submit" else [], errors)
 
 
 if __name__ == "__main__":

@@ -14,6 +14,8 @@ from pathlib import Path
 from typing import Any
 from unittest import mock
 
+import machines
+
 from meshnode import jobs
 from meshnode._client import api
 from meshnode._files import file_return
@@ -93,6 +95,7 @@ class TestGrouping(unittest.TestCase):
             submission._bounds(200_000, 2, 1)
 
 
+@unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
 class TestWrittenFiles(unittest.TestCase):
     def setUp(self) -> None:
         directory = tempfile.TemporaryDirectory()
@@ -134,13 +137,13 @@ class TestWrittenFiles(unittest.TestCase):
     def test_older_files_are_backed_up(self) -> None:
         (self.root / "log").write_bytes(b"mine")
         os.utime(self.root / "log", (1, 1))
-        self.assertIn("now in .meshnode-backup", self.collect((0, self.output("log", b"appended", 2))))
+        self.assertIn("now .meshnode-backup", self.collect((0, self.output("log", b"appended", 2))))
         self.assertEqual(sorted(path.read_bytes() for path in self.root.rglob("log")), [b"appended", b"mine"])
 
     def test_unusable_names_do_not_withhold_the_rest(self) -> None:
         large = bytes(file_return._MAX_BYTES + 1)
         outputs = [(0, self.output(path, large, 1)) for path in ("a", "a/b", "c/d", "c", "e")]
-        self.assertRegex(self.collect(*outputs), r"are lost: a/b \(.*\), c \(it is not a regular")
+        self.assertRegex(self.collect(*outputs), r"are lost: a/b \(.*\), c \(Is a directory")
         self.assertEqual(sorted(os.listdir(self.root)), ["a", "c", "e"])
 
     def test_unreadable_directory_does_not_withhold_the_rest(self) -> None:
@@ -162,7 +165,7 @@ class TestWrittenFiles(unittest.TestCase):
 
     def test_newest_version_gets_the_path_and_the_others_are_kept_once(self) -> None:
         outputs = [(0, self.output("f", b"%d" % time, time)) for time in (2, 3, 1)]
-        self.assertIn("now in .meshnode-backup/job/f", self.collect(*outputs))
+        self.assertIn("now .meshnode-backup/job/f", self.collect(*outputs))
         self.assertEqual(self.collect(*reversed(outputs)), "")
         self.assertEqual(((self.root / "f").read_bytes(), self.backups()), (b"3", [b"1", b"2"]))
         (self.root / "f").write_bytes(b"edited")
@@ -171,7 +174,7 @@ class TestWrittenFiles(unittest.TestCase):
 
     def test_retry_gets_the_path_whatever_the_clocks_say(self) -> None:
         outputs = (0, self.output("f", b"first", 2)), (1, self.output("f", b"retry", 1))
-        self.assertIn("replaced f", self.collect(*outputs))
+        self.assertIn("several tasks returned f", self.collect(*outputs))
         self.collect(*outputs)
         self.assertEqual(((self.root / "f").read_bytes(), self.backups()[0]), (b"retry", b"first"))
 

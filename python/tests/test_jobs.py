@@ -254,7 +254,7 @@ class TestJobs(MeshTest):
                 import own
                 for path in ("kept", "../above", own.__file__ + ".out"):
                     open(path, "w").close()
-                os.symlink("kept", "link")
+                os.symlink("/etc/hosts", "link")
 
             meshnode.submit(work, [0]).results()
             assert os.path.exists("kept")

@@ -1,4 +1,4 @@
-"""Finds the meshnode binary, which the package needs to start a private node."""
+"""Finds the meshnode binary, which the package needs to start a private node and to receive files."""
 
 from __future__ import annotations
 
@@ -14,7 +14,12 @@ from ..errors import NotRunningError
 
 
 def find() -> str:
-    """Returns the binary's path. It tries MESHNODE_BIN, this installation and PATH, and then builds one."""
+    """Returns the binary's path. If none is installed, it builds one."""
+    return installed() or _build()
+
+
+def installed() -> str | None:
+    """Returns the path of an existing binary. It tries MESHNODE_BIN, this installation and PATH."""
     named = os.environ.get("MESHNODE_BIN")
     if named:
         if not _is_program(named):
@@ -29,8 +34,7 @@ def find() -> str:
         program = os.path.join(directory, "meshnode")
         if _is_program(program):
             return program
-    found = shutil.which("meshnode")
-    return found or _build()
+    return shutil.which("meshnode")
 
 
 def _is_program(path: str) -> bool:

@@ -4,6 +4,7 @@ To a worker: contents names a set of files, filesets stores it in the mesh, tran
 workers, and package_cache keeps it on their nodes. project_files and tree_files use these for the files
 argument. lookups notices which other paths tasks want.
 
-Back to the program: file_watch finds what tasks wrote, file_return sends it, file_receiver applies
-it, and stray_files reports what cannot come back. workspaces connects them to the workers of a pool.
+Back to the program: file_watch finds what tasks wrote, file_return sends it, file_receiver has the
+meshnode program apply it, and stray_files reports what cannot come back. workspaces connects them to the
+workers of a pool.
 """

@@ -18,8 +18,8 @@ from typing import Any, Callable, NamedTuple
 from .._system.machine import node_name
 from .file_watch import Change, Stamp, Tree
 
-# What an update does to its path. SKIP reports a link or a special file.
-WRITE, APPEND, REMOVE, MKDIR, RMDIR, SKIP = "write", "append", "remove", "mkdir", "rmdir", "skip"
+# What an update does to its path. The data of LINK is its target. SKIP reports what cannot come back.
+WRITE, APPEND, REMOVE, MKDIR, RMDIR, LINK, SKIP = "write", "append", "remove", "mkdir", "rmdir", "link", "skip"
 
 # The most bytes and updates in one request.
 _MAX_BYTES = 3 << 20
@@ -55,6 +55,7 @@ class Sender:
         self._appending: set[str] = set()  # the files that were last opened for appending
         self._rewritten: set[str] = set()  # those that were opened for other writes since they were sent
         self._read: set[str] = set()  # those that were opened for reading
+        self._links: set[str] = set()  # the symbolic links that were sent
         self._deferred: list[Change] = []  # what accept has left for the next updates
 
     def accept(self, paths: Container[str], foreign: Container[str] = ()) -> None:
@@ -155,12 +156,24 @@ class Sender:
             self._ends.pop(path, None)
             self._appending.discard(path)
             self._read.discard(path)
-            if before.is_file or before.is_directory:
-                yield Update(REMOVE if before.is_file else RMDIR, path)
+            if before.is_directory:
+                yield Update(RMDIR, path)
+            elif before.is_file or path in self._links:
+                yield Update(REMOVE, path)
+            self._links.discard(path)
         elif after.is_file:
             yield from self._pieces(path, before, after, rewritten)
+        elif stat.S_ISLNK(after.mode) and (target := self._target(path)):
+            self._links.add(path)
+            yield Update(LINK, path, data=os.fsencode(target))
         else:
             yield Update(MKDIR if after.is_directory else SKIP, path)
+
+    def _target(self, link: str) -> str:
+        """Returns the target of a link if it means the same in the program's directory, and otherwise nothing."""
+        target = os.path.normpath(os.readlink(os.path.join(self._home, link)))
+        first = os.path.normpath(os.path.join(os.path.dirname(link), target)).partition("/")[0]
+        return "" if first in ("", "..") else target
 
     def _pieces(self, path: str, before: Stamp | None, after: Stamp, rewritten: bool) -> Iterator[Update]:
         with open(os.path.join(self._home, path), "rb") as file:

@@ -46,12 +46,12 @@ class Workspaces:
 
     def _left(self, link: Link) -> None:
         with self._source.lock:
-            self._writers.pop(link).discard()
+            self.receiver.leave(self._writers.pop(link))
 
     def missed(self, link: Link, paths: list[str]) -> str:
         """Warns about the paths that a worker lacked and this machine has, and returns one of them."""
         with self._source.lock:
-            return self._unsent.check(paths, ChainMap(self._source.sent, self._writer(link).seen))
+            return self._unsent.check(paths, ChainMap[str, Any](self._source.sent, self._writer(link).changed))
 
     def _update(self, link: Link, node: str, updates: list[Update]) -> list[str]:
         failures = []

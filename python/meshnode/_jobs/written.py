@@ -1,6 +1,7 @@
 """Stores the files that a task writes as lines of its result; see docs/reference/python-jobs.md.
 
-A result can be collected any number of times, so it holds whole files, and no appends or removals.
+A result can be collected any number of times, so it holds whole files, and no appends. The lines of
+links and removals also say "lost", which is what collectors of earlier releases then report.
 """
 
 from __future__ import annotations
@@ -8,13 +9,14 @@ from __future__ import annotations
 import base64
 import errno
 import functools
+import os
 import stat
 import time
 from collections.abc import Iterator, Mapping
 
 from .._files.contents import MODIFIED
 from .._files.file_receiver import Receiver, Writer
-from .._files.file_return import SKIP, WRITE, Sender, Update
+from .._files.file_return import LINK, REMOVE, SKIP, WRITE, Sender, Update
 from .._files.file_watch import Stamp
 from . import records
 
@@ -23,12 +25,16 @@ _BAD_NAME = (None, errno.EEXIST, errno.EISDIR, errno.ENOTDIR, errno.ENAMETOOLONG
 
 
 def lines(sender: Sender) -> Iterator[bytes]:
-    """Yields the lines that carry the files that were created or changed."""
+    """Yields the lines that carry the files that were created, changed or removed."""
     unreadable: dict[str, str] = {}
     offsets: dict[str, int] = {}
     for update in sender.updates(unreadable):
         if update.action == SKIP:
             yield records.line({"lost": update.path})
+        elif update.action == LINK:
+            yield records.line({"lost": update.path, "link": os.fsdecode(update.data)})
+        elif update.action == REMOVE:
+            yield records.line({"lost": update.path, "removed": True})
         elif update.action == WRITE:
             offset = offsets.get(update.path, 0)
             offsets[update.path] = offset + len(update.data)
@@ -52,24 +58,29 @@ class Reader:
 
     def read(self, record: records.Record) -> None:
         """Handles a line with the field file or lost."""
-        if "lost" in record:
-            self._receiver.apply(self._writer, Update(SKIP, record["lost"]))
-            return
-        if record["offset"] == 0:  # it may be from another task, which has not seen the files of this one
+        if record.get("offset", 0) == 0:  # it may be from another task, which has not seen the files of this one
             self.close()
             self._writer = self._new_writer()
-        path, data, mode = record["file"], base64.b64decode(record["data"]), 0o666 | 0o111 * record.get("executable", 0)
+        update = _update(record)
         try:
-            last = "modified_ns" in record
-            self._receiver.apply(self._writer, Update(WRITE, path, mode, data, last, record.get("modified_ns", 0)))
+            self._receiver.apply(self._writer, update)
         except OSError as e:
             from ..errors import MeshError
 
             if e.errno not in _BAD_NAME:
-                text = f"cannot save {path}, which the job wrote: {e.strerror}: correct that and ask again"
+                text = f"cannot save {update.path}, which the job wrote: {e.strerror}: correct that and ask again"
                 raise MeshError(text) from e
-            self._receiver.report.update(None, "", [f"{path} ({e.strerror or e})"], [])
+            self._receiver.report.update(None, "", [f"{update.path} ({e.strerror or e})"], [])
 
     def close(self) -> None:
         """Removes an incomplete file."""
-        self._writer.discard()
+        self._receiver.leave(self._writer)
+
+
+def _update(record: records.Record) -> Update:
+    if "link" in record:
+        return Update(LINK, record["lost"], data=os.fsencode(record["link"]))
+    if "lost" in record:
+        return Update(REMOVE if "removed" in record else SKIP, record["lost"])
+    mode, last = 0o666 | 0o111 * record.get("executable", 0), "modified_ns" in record
+    return Update(WRITE, record["file"], mode, base64.b64decode(record["data"]), last, record.get("modified_ns", 0))

@@ -31,6 +31,8 @@ type Process struct {
 	Host        string        `json:"host"`
 	StopTimeout time.Duration `json:"stop_timeout"`
 	Supervisor  *Supervisor   `json:"supervisor,omitempty"`
+	// Program is the path of the executable, with which Python programs receive files if none is installed.
+	Program string `json:"program,omitempty"`
 	// Joining is set while the node waits for a member to admit it.
 	Joining *Joining `json:"joining,omitempty"`
 	// Stopping means that the handover has begun. Another signal would abort it.
@@ -62,8 +64,9 @@ func lockProcess(dir string, stopTimeout time.Duration) (*processLock, error) {
 		case err == nil:
 			l := &processLock{fd: fd}
 			host, _ := os.Hostname() // Stop only compares it
+			program, _ := os.Executable() // it is optional
 			l.update(func(p *Process) {
-				*p = Process{PID: os.Getpid(), Host: host, StopTimeout: stopTimeout, Supervisor: ownSupervisor()}
+				*p = Process{PID: os.Getpid(), Host: host, StopTimeout: stopTimeout, Supervisor: ownSupervisor(), Program: program}
 			})
 			return l, nil
 		case !held:

@@ -1,0 +1,118 @@
+"""The process of the meshnode program that writes the files which tasks return. All pools and jobs share it."""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import json
+import os
+import threading
+from collections.abc import Iterator
+from typing import Any
+
+from .._system.streams import write_all
+
+_GREETING = b"meshnode receiver 1\n"
+
+# The process is not a child, so that a program which waits for all its children ends. It exits with its input.
+_DETACH = 'exec 3<&0; "$0" _receive <&3 3<&- &'
+
+# The sessions that have ended since the last request. A finalizer adds them, and must not take the lock.
+closed: list[Any] = []
+
+_lock = threading.Lock()
+_process: _Process | None = None
+
+
+class _Process:
+    """The pipes to one process. It raises OSError if the program is too old to receive files."""
+
+    def __init__(self, program: str) -> None:
+        import subprocess
+
+        theirs, self._requests = os.pipe()
+        self._responses, output = os.pipe()
+        try:
+            try:
+                command = ["/bin/sh", "-c", _DETACH, os.path.abspath(program)]
+                subprocess.run(command, stdin=theirs, stdout=output, stderr=subprocess.DEVNULL, cwd="/", check=False)
+            finally:
+                os.close(theirs)
+                os.close(output)
+            if self._read_line() != _GREETING:
+                raise OSError(f"{program} cannot receive files")
+        except BaseException:
+            self.close()
+            raise
+
+    def ask(self, request: dict[str, Any], data: bytes) -> dict[str, Any]:
+        write_all(self._requests, json.dumps({**request, "size": len(data)}).encode() + b"\n" + data)
+        if not (line := self._read_line()).endswith(b"\n"):
+            raise OSError(errno.EPIPE, "the meshnode program that receives files has exited")
+        response: dict[str, Any] = json.loads(line)
+        return response
+
+    def _read_line(self) -> bytes:
+        """Nothing follows a line until the next request."""
+        line = b""
+        while not line.endswith(b"\n") and (piece := os.read(self._responses, 1 << 16)):
+            line += piece
+        return line
+
+    def close(self) -> None:
+        os.close(self._requests)
+        os.close(self._responses)
+
+
+def ask(request: dict[str, Any], data: bytes) -> dict[str, Any]:
+    """Returns the response to a request.
+
+    After an interruption, the next request starts another process. That knows no earlier versions, so it
+    makes more backups, and it refuses the rest of an incomplete file.
+    """
+    global _process
+    with _lock:
+        process = _process = _process or _start()
+        try:
+            return process.ask({**request, "closed": [closed.pop() for _ in range(len(closed))]}, data)
+        except BaseException:
+            _process = None
+            process.close()
+            raise
+
+
+def _start() -> _Process:
+    too_old = ""
+    for program in _programs():
+        with contextlib.suppress(OSError):
+            return _Process(program)
+        too_old = too_old or program
+    if too_old:
+        raise OSError(errno.ENOEXEC, f"{too_old} is too old to receive files (update it, or set MESHNODE_BIN)")
+    raise OSError(errno.ENOEXEC, "the meshnode program was not found (add it to PATH, or set MESHNODE_BIN)")
+
+
+def _programs() -> Iterator[str]:
+    """Yields the installed program, and then that of the running node."""
+    from ..errors import MeshError
+    from . import binary, node
+
+    with contextlib.suppress(MeshError):
+        if program := binary.installed():
+            yield program
+    with contextlib.suppress(OSError, ValueError), open(os.path.join(node.directory(), "process.json")) as file:
+        is_trusted = os.fstat(file.fileno()).st_uid in (0, os.getuid())
+        if is_trusted and (program := json.load(file).get("program")):
+            yield program
+
+
+def _forget() -> None:
+    """Leaves the process to the parent of a fork."""
+    global _lock, _process
+    if _process is not None:
+        with contextlib.suppress(OSError):
+            _process.close()
+    _lock, _process = threading.Lock(), None
+
+
+os.register_at_fork(after_in_child=_forget)
