@@ -96,7 +96,7 @@ class Watcher:
 class Report:
     """Collects the lost files of a pool or a job."""
 
-    def __init__(self, remedy: str = "Only regular files below the working directory come back.") -> None:
+    def __init__(self, remedy: str = "Only files and links within the working directory come back.") -> None:
         self._remedy = remedy
         self._files: dict[object, tuple[str, set[str]]] = {}
 
