@@ -13,6 +13,13 @@ import (
 	"strings"
 )
 
+// The schemes whose files the command transfers.
+const (
+	HTTP  = "http"
+	HTTPS = "https"
+	S3    = "s3"
+)
+
 // schemeSyntax is that of RFC 3986.
 var schemeSyntax = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9+.-]*)://`)
 
@@ -25,6 +32,9 @@ func Scheme(name string) string {
 	return strings.ToLower(match[1])
 }
 
+// IsRemote reports whether name is a URL whose files the command transfers.
+func IsRemote(name string) bool { return slices.Contains([]string{HTTP, HTTPS, S3}, Scheme(name)) }
+
 // Redact returns a URL without the parts that may hold credentials: the user, the password, the query and
 // the fragment. It returns any other name unchanged.
 func Redact(name string) string {
@@ -35,11 +45,15 @@ func Redact(name string) string {
 	if hasUser(rest) {
 		rest = rest[strings.LastIndexByte(rest, '@')+1:]
 	}
-	if end := strings.IndexAny(rest, "?#"); end >= 0 {
+	isKey := Scheme(name) == S3 && !signedQuery.MatchString(rest) // in which ? is a wildcard
+	if end := strings.IndexAny(rest, "?#"); end >= 0 && !isKey {
 		rest = rest[:end]
 	}
 	return scheme + "://" + rest
 }
+
+// signedQuery matches the start of a query that was pasted behind a key.
+var signedQuery = regexp.MustCompile(`\?[\w-]+=`)
 
 // hostSyntax matches a host and an optional port, up to the character that ends them.
 var hostSyntax = regexp.MustCompile(`^(\[[^]]*]|[^:@/?#]*)(:\d*)?([/?#]|$)`)

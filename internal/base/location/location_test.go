@@ -18,15 +18,17 @@ func TestScheme(t *testing.T) {
 
 func TestRedact(t *testing.T) {
 	for name, want := range map[string]string{
-		"https://h/a?sig=secret":         "https://h/a",
-		"https://h:8/a@2#secret":         "https://h:8/a@2",
-		"https://h?sig=a@secret":         "https://h",
-		"https://user:secret@h/a":        "https://h/a",
-		"https://secret@[::1]:8/a":       "https://[::1]:8/a",
-		"https://[::1]:8/a@2":            "https://[::1]:8/a@2",
-		"s3://key:se/cr?et@bucket/a":     "s3://bucket/a",
-		"https://u:secret@h/a?to=secret": "https://h/a",
-		"a?b@c":                          "a?b@c",
+		"https://h/a?sig=secret":          "https://h/a",
+		"https://h:8/a@2#secret":          "https://h:8/a@2",
+		"https://h?sig=a@secret":          "https://h",
+		"https://user:secret@h/a":         "https://h/a",
+		"https://secret@[::1]:8/a":        "https://[::1]:8/a",
+		"https://[::1]:8/a@2":             "https://[::1]:8/a@2",
+		"s3://key:se/cr?et@bucket/a":      "s3://bucket/a",
+		"https://u:secret@h/a?to=secret":  "https://h/a",
+		"s3://b/part-?.csv":               "s3://b/part-?.csv",
+		"s3://b/k?X-Amz-Signature=secret": "s3://b/k",
+		"a?b@c":                           "a?b@c",
 	} {
 		if got := Redact(name); got != want {
 			t.Errorf("Redact(%q) = %q, want %q", name, got, want)

@@ -53,6 +53,21 @@ func TestOnlyUsedTransportsAreLinked(t *testing.T) {
 	}
 }
 
+// TestOnlyTheCommandLinksS3 keeps the S3 library out of programs that embed a node.
+func TestOnlyTheCommandLinksS3(t *testing.T) {
+	watchImports(t)
+	all, err := binaries()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, packages := range all {
+		isCommand := under(strings.TrimSuffix(name, ".test"), "cmd/meshnode", "internal/cli")
+		if !isCommand && slices.Contains(packages, "github.com/minio/minio-go/v7") {
+			t.Errorf("%s links the S3 library", name)
+		}
+	}
+}
+
 func isUnusedTransport(p string) bool {
 	const transports = "github.com/libp2p/go-libp2p/p2p/transport"
 	if under(p, transports) {

@@ -1,0 +1,128 @@
+package remote
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"regexp"
+	"sync/atomic"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/base/cause"
+)
+
+const (
+	// retryTimeout is how long a request may keep failing. It covers the restart of a server.
+	retryTimeout = 2 * time.Minute
+	// firstTries bounds the requests to a server that has never answered, whose address is probably wrong.
+	firstTries = 4
+	// The pause between two tries doubles from firstPause to maxPause.
+	firstPause = 250 * time.Millisecond
+	maxPause   = 5 * time.Second
+)
+
+// errTransient marks a failure that may not recur.
+var errTransient = errors.New("transient failure")
+
+// server retries the requests to one server.
+type server struct {
+	client   *Client
+	name     string
+	answered atomic.Bool // a request has succeeded
+	failing  atomic.Bool // the user was told of a failure, and no request has succeeded since
+}
+
+// retry calls try until it succeeds, or fails with an error that is not errTransient.
+func (s *server) retry(ctx context.Context, try func() error) error {
+	var deadline time.Time
+	pause := cmp.Or(s.client.firstPause, firstPause)
+	for tries := 1; ; tries++ {
+		err := try()
+		switch {
+		case err == nil:
+			s.answered.Store(true)
+			s.failing.Store(false)
+			return nil
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case !errors.Is(err, errTransient):
+			return err
+		case tries == 1:
+			deadline = time.Now().Add(cmp.Or(s.client.retryTimeout, retryTimeout))
+		}
+		neverAnswered := !s.answered.Load() && tries >= firstTries
+		if neverAnswered || time.Now().After(deadline) {
+			return fmt.Errorf("gave up after %d tries: %w", tries, err)
+		}
+		if s.answered.Load() && !s.failing.Swap(true) {
+			s.client.notef("%s: %v; retrying", s.name, err)
+		}
+		select {
+		case <-time.After(pause):
+			pause = min(2*pause, maxPause)
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// statusError is a server's refusal. It has none of the response's text, which may repeat the request.
+type statusError struct {
+	status int
+	code   string // S3's name for it, or ""
+}
+
+func (e *statusError) Error() string {
+	text := fmt.Sprintf("the server answered %d %s", e.status, http.StatusText(e.status))
+	if e.code != "" {
+		text += " (" + e.code + ")"
+	}
+	return text
+}
+
+// Is implements the test for errTransient. S3 reports some transient failures with the status 200 or 400.
+func (e *statusError) Is(target error) bool {
+	if target != errTransient {
+		return false
+	}
+	switch e.code {
+	case "InternalError", "RequestTimeout", "SlowDown", "IncompleteBody", "BadDigest":
+		return true
+	}
+	switch e.status {
+	case http.StatusRequestTimeout, http.StatusTooManyRequests:
+		return true
+	case http.StatusNotImplemented, http.StatusInsufficientStorage:
+		return false
+	}
+	return e.status >= http.StatusInternalServerError
+}
+
+// statusOf returns the status of a refusal, or 0 for any other error.
+func statusOf(err error) int {
+	if refusal, ok := errors.AsType[*statusError](err); ok {
+		return refusal.status
+	}
+	return 0
+}
+
+// secretPart matches the user or the query of a URL inside a message.
+var secretPart = regexp.MustCompile(`[^\s/"]*@|\?[^\s"]*`)
+
+// requestError removes URLs' credentials from the error of a request, and marks it if the connection failed.
+func requestError(err error) error {
+	_, broken := errors.AsType[*net.OpError](err)
+	if failed, ok := errors.AsType[*url.Error](err); ok {
+		err, broken = failed.Err, true
+	}
+	err = cause.Reword(err, secretPart.ReplaceAllString(err.Error(), ""))
+	if broken || errors.Is(err, io.ErrUnexpectedEOF) {
+		return cause.Mark(err, errTransient)
+	}
+	return err
+}

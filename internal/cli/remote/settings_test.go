@@ -1,0 +1,89 @@
+package remote
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+)
+
+func TestSettings(t *testing.T) {
+	const keys = "aws_access_key_id = id\naws_secret_access_key = se#cr;et\n"
+	for name, c := range map[string]struct{ env, config, credentials, want string }{
+		"nothing":   {want: "https://s3.amazonaws.com us-east-1 anonymous"},
+		"default":   {"", "[default]\nregion = r # why\nendpoint_url = http://h:1\n", "[default]\n" + keys, "http://h:1 r id se#cr;et"},
+		"Windows":   {"", "\ufeff[default]\r\nRegion=r\r\n", "", " r anonymous"},
+		"profile":   {"AWS_PROFILE=a.b", "[profile a]\nregion = x\n[profile  a.b]\n" + keys, "", "us-east-1 id se#cr;et"},
+		"services":  {"", "[default]\nservices = s\nendpoint_url = http://x\n[services s]\nsts =\n  endpoint_url = http://y\ns3 =\n  endpoint_url = http://h\n", "", "http://h "},
+		"variables": {"AWS_REGION=v AWS_ENDPOINT_URL=http://v AWS_ACCESS_KEY_ID=i AWS_SECRET_ACCESS_KEY=s", "[default]\nregion = r\n" + keys, "", "http://v v i s"},
+		"half":      {"AWS_ACCESS_KEY_ID=i", "", "[default]\n" + keys, "must set both"},
+		"unknown":   {"AWS_PROFILE=p", "[p]\n" + keys, "", `"p" does not exist`},
+		"role":      {"", "[default]\nrole_arn = x\n" + keys, "", "assumes a role"},
+		"malformed": {"", "", "[default]\nsecret\n", "is malformed"},
+		"headless":  {"", "", keys, "is malformed"},
+		"endpoint":  {"AWS_ENDPOINT_URL=http://u:secret@h", "", "", "endpoint must be"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			newBucket(t)
+			for variable := range strings.FieldsSeq("AWS_ENDPOINT_URL= AWS_ACCESS_KEY_ID= AWS_SECRET_ACCESS_KEY= " + c.env) {
+				name, value, _ := strings.Cut(variable, "=")
+				t.Setenv(name, value)
+			}
+			for variable, text := range map[string]string{"AWS_CONFIG_FILE": c.config, "AWS_SHARED_CREDENTIALS_FILE": c.credentials} {
+				if err := os.WriteFile(os.Getenv(variable), []byte(text), 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if got := describeSettings(t); !strings.Contains(got, c.want) || strings.Contains(got, "secret") {
+				t.Errorf("got %q, want %q", got, c.want)
+			}
+		})
+	}
+}
+
+// describeSettings makes no request.
+func describeSettings(t *testing.T) string {
+	s, err := loadSettings(false)
+	if err != nil {
+		return err.Error()
+	}
+	if s.credentials == nil {
+		return fmt.Sprint(s.endpoint, " ", s.region, " anonymous")
+	}
+	keys, err := s.credentials.GetWithContext(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return fmt.Sprint(s.endpoint, " ", s.region, " ", keys.AccessKeyID, " ", keys.SecretAccessKey)
+}
+
+// TestMetadataOnlyIfAsked lets the fake server play the metadata service too.
+func TestMetadataOnlyIfAsked(t *testing.T) {
+	b := newBucket(t)
+	b.Put("a", text)
+	t.Setenv("AWS_ACCESS_KEY_ID", "")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "")
+	var asked, signed atomic.Bool
+	b.Inject(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
+		if !strings.HasPrefix(r.URL.Path, "/latest/") {
+			signed.Store(strings.Contains(r.Header.Get("Authorization"), "ROLEKEY"))
+			server.ServeHTTP(w, r)
+			return
+		}
+		asked.Store(true)
+		if strings.HasSuffix(r.URL.Path, "/role") {
+			fmt.Fprint(w, `{"Code": "Success", "AccessKeyId": "ROLEKEY", "SecretAccessKey": "x", "Expiration": "2200-01-01T00:00:00Z"}`)
+		} else {
+			fmt.Fprint(w, "role")
+		}
+	})
+	for _, role := range []bool{false, true} {
+		got, err := download(t, &Client{InstanceRole: role}, "s3://lab/a")
+		checkDownload(t, got, err, "")
+		if asked.Load() != role || signed.Load() != role {
+			t.Errorf("with InstanceRole %v: asked %v, signed %v", role, asked.Load(), signed.Load())
+		}
+	}
+}
