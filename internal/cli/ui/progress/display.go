@@ -41,7 +41,7 @@ type screen interface {
 func New(stderr *os.File, what string) *Display {
 	d := &Display{now: time.Now}
 	if render.IsInteractive(stderr) {
-		d.screen = newBar(stderr, what)
+		d.screen = &lateBar{stderr: stderr, what: what}
 	} else {
 		d.screen = &lines{w: stderr, what: what, last: time.Now()}
 	}
@@ -122,6 +122,32 @@ func (l *lines) draw(now time.Time, text, state string, done, total int64) {
 func (l *lines) note(line string) { fmt.Fprintln(l.w, line) }
 
 func (l *lines) close() {}
+
+// lateBar is a bar that appears with its first value, so that another one may come and go before that.
+type lateBar struct {
+	stderr *os.File
+	what   string
+	bar    *bar
+}
+
+func (l *lateBar) started() *bar {
+	if l.bar == nil {
+		l.bar = newBar(l.stderr, l.what)
+	}
+	return l.bar
+}
+
+func (l *lateBar) draw(now time.Time, text, state string, done, total int64) {
+	l.started().draw(now, text, state, done, total)
+}
+
+func (l *lateBar) note(line string) { l.started().note(line) }
+
+func (l *lateBar) close() {
+	if l.bar != nil {
+		l.bar.close()
+	}
+}
 
 // barWidth is the width of a bar without its text.
 const barWidth = 24
