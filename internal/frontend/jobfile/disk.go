@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/sys/localfile"
 )
 
@@ -52,6 +53,9 @@ func (osDisk) Size(path string) (int64, error) {
 
 // isPattern reports whether a path contains wildcards.
 func isPattern(path string) bool { return strings.ContainsAny(path, "*?[") }
+
+// takesURL reports whether a name is a URL that the caller fetches.
+func (r *reader) takesURL(name string) bool { return r.sizeOfURL != nil && location.IsRemote(name) }
 
 // path resolves a path relative to the job file's directory.
 func (r *reader) path(text string) string {

@@ -115,7 +115,11 @@ func (r *reader) paths(in *input, n *yaml.Node) {
 }
 
 func (r *reader) addSize(in *input, path string) {
-	if size, err := r.disk.Size(path); err == nil {
+	sizeOf := r.disk.Size
+	if r.takesURL(path) {
+		sizeOf = r.sizeOfURL
+	}
+	if size, err := sizeOf(path); err == nil {
 		in.bytes += size
 	}
 }

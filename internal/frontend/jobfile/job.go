@@ -81,7 +81,7 @@ func (r *reader) files(n *yaml.Node) (out []string) {
 	seen := map[string]bool{}
 	for _, i := range r.list(n, "files") {
 		for _, path := range r.expand(i, "files") {
-			if base := filepath.Base(path); seen[base] {
+			if base := filepath.Base(location.Redact(path)); seen[base] {
 				r.fail(i.node, "two files are named %s, but all files share the task's directory", base)
 			} else {
 				seen[base] = true
@@ -98,6 +98,9 @@ func (r *reader) expand(i item, what string) []string {
 	if i.text == "" {
 		r.fail(i.node, "an item of %s is empty", what)
 		return nil
+	}
+	if r.takesURL(i.text) {
+		return []string{i.text}
 	}
 	if err := location.Check(i.text); err != nil {
 		r.fail(i.node, "%s: %v", what, err)

@@ -29,6 +29,9 @@ type Options struct {
 	Disk       Disk     // the default is the local file system
 	// Files lists the inputs of a job that uses column names. The default is schema.Local.
 	Files schema.Lister
+	// SizeOfURL returns the size of what an http://, https:// or s3:// URL selects. If it is set, inputs and
+	// files may be such URLs, which the caller must fetch.
+	SizeOfURL func(url string) (int64, error)
 	// Lookup returns an environment variable that the file names without a value. The default is
 	// os.LookupEnv.
 	Lookup func(name string) (string, bool)
@@ -38,6 +41,7 @@ type Options struct {
 // paths and the default job name. Errors have the type *Mistakes.
 func Parse(file string, text []byte, o Options) (api.JobSpec, error) {
 	r := &reader{dir: filepath.Dir(localfile.Clean(file)), disk: o.Disk, lister: o.Files, lookup: o.Lookup, parts: o.Partitions}
+	r.sizeOfURL = o.SizeOfURL
 	if r.disk == nil {
 		r.disk = osDisk{}
 	}

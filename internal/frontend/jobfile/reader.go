@@ -20,13 +20,14 @@ const maxItems = 4096
 
 // reader parses the values of a file and collects errors.
 type reader struct {
-	dir      string
-	disk     Disk
-	lister   schema.Lister
-	lookup   func(string) (string, bool)
-	parts    int   // the default number of partitions
-	memory   int64 // the job's memory limit per task, if set
-	mistakes []Mistake
+	dir       string
+	disk      Disk
+	sizeOfURL func(string) (int64, error) // may be nil
+	lister    schema.Lister
+	lookup    func(string) (string, bool)
+	parts     int   // the default number of partitions
+	memory    int64 // the job's memory limit per task, if set
+	mistakes  []Mistake
 	// csvOutput is the value of output if it asks for CSV.
 	csvOutput *yaml.Node
 }

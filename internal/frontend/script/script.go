@@ -20,6 +20,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
@@ -51,6 +52,7 @@ type Options struct {
 	Files     []string      // files, directories and patterns to send, local or in the shared tree
 	Returns   []string      // files, directories and patterns to bring back
 	Sharer    bundle.Sharer // see bundle.Rules
+	Fetch     bundle.Fetch  // likewise
 	Array     Array         // the zero value is a single task
 	Timeout   time.Duration
 	Grace     time.Duration // 0 means DefaultGrace
@@ -91,7 +93,7 @@ func Build(o Options, set bundlefile.Writer, warn func(string)) (*Job, error) {
 	if err != nil {
 		return nil, err
 	}
-	rules := &bundle.Rules{Dir: dir, Sharer: o.Sharer}
+	rules := &bundle.Rules{Dir: dir, Sharer: o.Sharer, Fetch: o.Fetch}
 	e := shellcmd.Command{Seq: 1, Timeout: o.Timeout, Grace: cmp.Or(o.Grace, DefaultGrace), Limit: o.Output}
 	if rules.Base, err = describe(o, &e); err != nil {
 		return nil, err
@@ -240,7 +242,7 @@ func describe(o Options, e *shellcmd.Command) (files []string, err error) {
 		return remote
 	}
 	for _, local := range o.Files {
-		if _, err := os.Stat(local); err != nil && !shellcmd.IsPattern(local) && !bundle.InTree(local) {
+		if _, err := os.Stat(local); err != nil && !shellcmd.IsPattern(local) && !bundle.InTree(local) && !location.IsRemote(local) {
 			return nil, fmt.Errorf("--file %s: %w", local, errors.Unwrap(err))
 		}
 		send(local)
@@ -285,7 +287,7 @@ func marked(name string) (local, remote string) {
 	const marker = "/./"
 	at := strings.LastIndex(name, marker)
 	switch clean := path.Clean(name); {
-	case bundle.InTree(name):
+	case bundle.InTree(name), location.IsRemote(name):
 		return name, ""
 	case !path.IsAbs(name):
 		return clean, clean

@@ -50,6 +50,7 @@ type Rules struct {
 	Base     []string // sent with every command; paths, patterns, and paths in the shared tree
 	Script   string   // a file among them that becomes executable
 	Sharer   Sharer   // if nil, each command gets its own copy of them
+	Fetch    Fetch    // if nil, URLs among them are refused
 	Transfer []Pattern
 	Returns  []Pattern
 	DryRun   bool // nothing is sent

@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"path"
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/sys/disk"
@@ -37,6 +37,12 @@ func InTree(name string) bool {
 func (b *Bundle) share(r *Rules) error {
 	stored := map[string]api.FileInfo{} // by their paths from the working directory
 	for _, local := range r.Base {
+		if location.IsRemote(local) {
+			if err := r.fetch(local, stored); err != nil {
+				return err
+			}
+			continue
+		}
 		if InTree(local) {
 			if err := r.globTree(local, stored, b.warn); err != nil {
 				return err
@@ -60,7 +66,7 @@ func (b *Bundle) share(r *Rules) error {
 	}
 	for remote, f := range stored {
 		if _, taken := set.entries[set.name(remote)]; taken {
-			return fmt.Errorf("the command would see both %s%s and a local file as %q", api.TreePrefix, f.Path, remote)
+			return fmt.Errorf("the command would see both a local file and one from the shared tree or a URL as %q", remote)
 		}
 		set.entries[set.name(remote)] = entry{stored: &f}
 		b.context = append(b.context, fmt.Sprintf("%q %s", remote, f.CID))
@@ -73,7 +79,7 @@ func (b *Bundle) share(r *Rules) error {
 	case b.FileSet.Defined():
 		b.shared = set
 	case err == nil && len(stored) > 0 && !r.DryRun:
-		err = errors.New("files of the shared tree cannot be sent with --onall, or while a worker runs an earlier release; " +
+		err = errors.New("files of the shared tree and URLs cannot be sent with --onall, or while a worker runs an earlier release; " +
 			"fetch them first with: meshnode get")
 	}
 	return err
@@ -86,10 +92,10 @@ func (r *Rules) globTree(name string, files map[string]api.FileInfo, warn func(s
 		return nil
 	}
 	selected, err := fileset.Select(strings.TrimPrefix(name, api.TreePrefix), r.Sharer.Glob)
-	if maps.Copy(files, selected.Files); selected.Warning != "" {
+	if selected.Warning != "" {
 		warn(selected.Warning)
 	}
-	return err
+	return cmp.Or(err, addStored(files, selected.Files))
 }
 
 // maxGenerated bounds a file such as /proc/cpuinfo, which is read into memory to learn its size.

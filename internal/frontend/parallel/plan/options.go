@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
+	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -40,6 +41,7 @@ type Options struct {
 	Progress, ETA, Bar                bool
 	Transfer                          bool
 	TransferFiles, Returns, BaseFiles []string
+	Fetch                             bundle.Fetch // for the URLs among BaseFiles
 	Trc                               []string
 	Cleanup, Group, WillCite          bool
 	Env, Secrets                      []string

@@ -120,6 +120,7 @@ func (p *Plan) parseTemplates() error {
 		}
 	}
 	p.Rules = bundle.Rules{Args: p.sendMode(), Base: o.BaseFiles, Identify: o.Joblog != "", DryRun: o.DryRun, Sharer: p.Rules.Sharer}
+	p.Rules.Fetch = o.Fetch
 	if p.Rules.Transfer, err = parsePatterns("--transferfile", o.TransferFiles, syntax); err != nil {
 		return err
 	}
