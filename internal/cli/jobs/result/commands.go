@@ -31,7 +31,7 @@ type reportReader struct {
 func (o Output) collectCommands(ctx context.Context, c *localapi.Client, st api.JobStatus, stdout, stderr io.Writer) error {
 	r := &reportReader{commands: st.Parts}
 	err := o.withReceiver(ctx, c, stderr, func(files *receive.Receiver) error {
-		return o.writePieces(stdout, func(open openFunc) error {
+		return o.writePieces(ctx, stdout, func(open openFunc) error {
 			r.open, r.files = open, files
 			return r.all(ctx, c, st, stderr)
 		})

@@ -42,7 +42,7 @@ type Early struct {
 // local file and the job is large. The caller must call Close.
 func (o Output) WriteEarly(ctx context.Context, c *localapi.Client, st api.JobStatus) *Early {
 	_, inTree := o.InTree()
-	toLocalFile := o.Path != "" && !o.Parts && !inTree
+	toLocalFile := o.Path != "" && !o.Parts && !inTree && !o.InBucket()
 	large := st.InputBytes >= minEarlyInput && st.Parts >= 2
 	joinedAtOnce := !st.Commands && st.Parts <= protocol.ConcatWidth
 	if !toLocalFile || !large || !joinedAtOnce {

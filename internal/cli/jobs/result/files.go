@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
@@ -33,7 +34,7 @@ func (o Output) withReceiver(ctx context.Context, c *localapi.Client, stderr io.
 	if o.Force {
 		files.Existing = receive.Replace
 	}
-	if !bundle.InTree(o.Files) {
+	if !bundle.InTree(o.Files) && !location.IsRemote(o.Files) {
 		if err := os.MkdirAll(o.Files, 0o777); err != nil {
 			return err
 		}
@@ -50,6 +51,9 @@ func (o Output) withReceiver(ctx context.Context, c *localapi.Client, stderr io.
 	var report strings.Builder
 	files.Report(&report)
 	fmt.Fprint(stderr, strings.ReplaceAll(report.String(), files.Dir, render.Printable(strings.TrimRight(o.Files, "/"))))
+	if location.IsRemote(o.Files) {
+		return o.uploadFiles(ctx, files.Dir)
+	}
 	return o.putFiles(ctx, c, files.Dir)
 }
 

@@ -1,5 +1,5 @@
-// Package result writes a job's result to standard output, a file, a directory of parts or the shared
-// tree. It also handles partial results and the reports of meshnode each.
+// Package result writes a job's result to standard output, a file, a directory of parts, a bucket or the
+// shared tree. It also handles partial results and the reports of meshnode each.
 //
 // An [Output] is safe for concurrent use once it is configured. [LostEffects] is not.
 package result
@@ -18,6 +18,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
+	"github.com/meshnode/meshnode/internal/cli/remote"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
@@ -32,6 +33,7 @@ type Output struct {
 	Force   bool   // those files replace existing ones
 	// Leftovers selects the files that scripts did not return, instead of the result.
 	Leftovers bool
+	Remote    *remote.Client // needed if Path or Files is a URL
 }
 
 // PartsIfSlash treats a path that ends in "/" as a new directory of parts.
@@ -46,8 +48,8 @@ func (o Output) Check() error {
 	if info, err := os.Stat(o.Files); err == nil && !info.IsDir() {
 		return fmt.Errorf("--files takes a directory, and %s is a file", o.Files)
 	}
-	if _, inTree := o.InTree(); inTree {
-		return nil // checkTree validates it
+	if _, inTree := o.InTree(); inTree || o.InBucket() {
+		return nil // CheckTree or CheckBucket validates it
 	}
 	switch {
 	case o.Path == "":
@@ -183,6 +185,8 @@ func (o Output) write(ctx context.Context, c *localapi.Client, job protocol.CID,
 	case inTree:
 		provisional, err = c.Tree().NameResult(ctx, job, name, o.Parts)
 		return provisional, pathcheck.Simplify(pathcheck.HintMissingParent(err, name))
+	case o.InBucket():
+		return o.uploadPlain(ctx, c, job)
 	case o.Parts:
 		return c.ResultParts(ctx, job, o.Path)
 	}

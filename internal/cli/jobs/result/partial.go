@@ -38,7 +38,7 @@ func (o Output) collectPartial(ctx context.Context, c *localapi.Client, st api.J
 		return err
 	}
 	fmt.Fprintf(stderr, "meshnode: warning: the job %s; this output comes from %d of its %s\n", endedText(st), len(done), render.Count(st.Parts, "task"))
-	return o.writePieces(stdout, func(open openFunc) error {
+	return o.writePieces(ctx, stdout, func(open openFunc) error {
 		for _, d := range done {
 			w, err := open(d.Index)
 			if err == nil {
@@ -65,11 +65,13 @@ type openFunc func(index int) (io.Writer, error)
 
 // writePieces calls write to fill the destination: with one file for each piece if it is a directory of parts,
 // and otherwise with one piece after another.
-func (o Output) writePieces(stdout io.Writer, write func(openFunc) error) error {
+func (o Output) writePieces(ctx context.Context, stdout io.Writer, write func(openFunc) error) error {
 	concat := func(w io.Writer) error { return write(func(int) (io.Writer, error) { return w, nil }) }
 	switch {
 	case o.Path == "":
 		return concat(stdout)
+	case o.InBucket():
+		return o.uploadPieces(ctx, write)
 	case !o.Parts:
 		return WriteFile(o.Path, concat)
 	}
@@ -83,7 +85,7 @@ func (o Output) writePieces(stdout io.Writer, write func(openFunc) error) error 
 		}
 		err := write(func(index int) (_ io.Writer, err error) {
 			if err = closeLast(); err == nil {
-				last, err = os.Create(filepath.Join(dir, fmt.Sprintf("part-%05d", index)))
+				last, err = os.Create(filepath.Join(dir, partName(index)))
 			}
 			return last, err
 		})
