@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/node/daemon"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -45,6 +46,8 @@ type invocation struct {
 
 	node *localapi.Client // nil until connect has succeeded
 	tree *localapi.Tree   // likewise
+
+	fetching *input.Fetcher // see fetcher
 }
 
 // define builds a command. The caller adds its flags, other than --json.
@@ -87,6 +90,9 @@ func (c *command) invoke(x *invocation) (err error) {
 		if err = x.connect(); err == nil {
 			err = c.onNode(x)
 		}
+	}
+	if x.fetching != nil {
+		x.fetching.Close()
 	}
 	if x.node != nil {
 		_ = x.node.Close() // all requests have ended

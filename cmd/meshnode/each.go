@@ -56,6 +56,7 @@ meshnode each --halt soon,fail=10% 'test-case {}' ::: $(seq 1000)`,
 
 func (o *eachFlags) run(x *invocation) error {
 	warn := func(text string) { fmt.Fprintln(x.stderr, "meshnode: warning: "+text) }
+	o.Fetch = x.fetchTaskFiles
 	p, err := plan.New(&o.Options, x.args, x.in, warn)
 	if err = cmp.Or(err, o.checkDetach()); err != nil {
 		return x.usage(err)

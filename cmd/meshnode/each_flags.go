@@ -102,7 +102,7 @@ func (o *eachFlags) fileFlags(f *pflag.FlagSet) {
 	f.StringArrayVar(&o.Returns, "return", nil, "copy this output, such as {.}.out, a pattern or ., back; may be repeated")
 	f.StringArrayVar(&o.Trc, "trc", nil, "same as --transfer --return FILE --cleanup")
 	f.BoolVar(&o.Cleanup, "cleanup", false, "remove the files from the worker afterward (always on)")
-	f.StringArrayVar(&o.BaseFiles, "basefile", nil, "send this file, directory, pattern or mesh:/PATH with every command; may be repeated")
+	f.StringArrayVar(&o.BaseFiles, "basefile", nil, "send this file, directory, pattern, URL or mesh:/PATH with every command; may be repeated")
 	pythonenv.Flag(f, &o.PythonEnv)
 	f.StringVar(&o.Workdir, "workdir", "", "run in this absolute directory on the nodes (default: a temporary directory)")
 	f.StringVar(&o.Workdir, "wd", "", "same as --workdir")

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -66,7 +64,7 @@ func forEachSource(x *invocation, args []string, do func(src, dst string) error)
 		}
 	}
 	return eachPath(x, sources, func(src string) error {
-		to, err := treeops.Destination(x.ctx, x.tree, dst, path.Base(filepath.ToSlash(filepath.Clean(src))))
+		to, err := treeops.Destination(x.ctx, x.tree, dst, treeops.SourceName(src))
 		if err != nil {
 			return err
 		}

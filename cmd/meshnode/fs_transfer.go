@@ -13,6 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/base/location"
+	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/treeops"
@@ -26,10 +28,10 @@ func newFSPut(a *app) *cobra.Command {
 	cmd := a.define(command{
 		use:   "put LOCAL... PATH",
 		short: "Upload files and folders to the shared tree",
-		details: `PATH is a new path or an existing folder. LOCAL may be - for standard input, or DIR/. for
-a directory's contents. The command returns once the copies are stored, and warns if too
-few nodes have room. A file that does not fit on one node is spread over several. --force
-skips files with the same content, so it also resumes an interrupted upload.`,
+		details: `PATH is a new path or an existing folder. LOCAL may be a URL, - for standard input, or
+DIR/. for a directory's contents. The command returns once the copies are stored, and warns
+if too few nodes have room. A file that does not fit on one node is spread over several.
+--force skips files with the same content, so it also resumes an interrupted upload.`,
 		example: "meshnode fs put photos /\nmeshnode fs put --force photos/. /photos\npg_dump db | meshnode fs put - /backup/db.sql",
 		args:    atLeast(2, "one or more local paths and a path in the tree"),
 		json:    true,
@@ -44,33 +46,37 @@ skips files with the same content, so it also resumes an interrupted upload.`,
 			if err != nil {
 				return err
 			}
-			if err := treeops.CheckCollisions(args[:len(args)-1], treeops.ListLocal); err != nil {
+			if err := treeops.CheckSources(args[:len(args)-1]); err != nil {
 				return err
 			}
 			var all node.Transferred
 			var moved int64
+			urls := &treeops.Importer{Node: x.node, Remote: &x.remote}
+			defer input.SaveIndex(&urls.Index, os.Stderr)
 			show := progress.New(os.Stderr, "putting")
 			err = forEachSource(x, args, func(src, dst string) error {
-				if !utf8.ValidString(src) {
-					return clierr.WithHint(fmt.Errorf("the name %q is not valid UTF-8, which the tree requires", src),
-						"rename it, or store it with meshnode add, which accepts any name")
-				}
-				before, o := moved, o
-				o.KeepLink = inside[src]
-				if err := pathcheck.Exists(src); err != nil && !o.KeepLink { // a link may dangle
-					return err
-				}
-				done, err := x.tree.Put(x.ctx, src, dst, o, func(bytes, total int64) {
+				before := moved
+				report := func(bytes, total int64) {
 					moved = before + bytes
 					if len(args) > 2 { // the overall total is unknown
 						total = 0
 					}
 					show.Bytes(moved, total)
-				})
-				addMoved(&all, done)
-				if done.CopiesWanted > 0 && (all.CopiesWanted == 0 || done.Copies-done.CopiesWanted < all.Copies-all.CopiesWanted) {
-					all.Copies, all.CopiesWanted = done.Copies, done.CopiesWanted
 				}
+				if location.IsRemote(src) {
+					return urls.Put(x.ctx, src, dst, o, report, func(done node.Transferred) { addMoved(&all, done) })
+				}
+				if !utf8.ValidString(src) {
+					return clierr.WithHint(fmt.Errorf("the name %q is not valid UTF-8, which the tree requires", src),
+						"rename it, or store it with meshnode add, which accepts any name")
+				}
+				o := o
+				o.KeepLink = inside[src]
+				if err := pathcheck.Exists(src); err != nil && !o.KeepLink { // a link may dangle
+					return err
+				}
+				done, err := x.tree.Put(x.ctx, src, dst, o, report)
+				addMoved(&all, done)
 				if errors.Is(err, fs.ErrExist) {
 					return clierr.WithHint(pathcheck.Simplify(err), "nothing was changed; --force replaces files and resumes an interrupted put")
 				}
@@ -124,9 +130,9 @@ func newFSGet(a *app) *cobra.Command {
 	cmd := a.define(command{
 		use:   "get PATH [LOCAL]",
 		short: "Download a file or folder from the shared tree",
-		details: `LOCAL defaults to the current directory. PATH may be a pattern, or DIR/. for a folder's
-contents. The node writes the files, as its own user. --force skips files with the same
-size and time, so it also resumes an interrupted download.`,
+		details: `LOCAL defaults to the current directory, and may be an s3:// URL. PATH may be a pattern, or
+DIR/. for a folder's contents. The node writes local files, as its own user. --force skips
+files with the same size and time, so it also resumes an interrupted download.`,
 		example: "meshnode fs get /data/logs\nmeshnode fs get '/data/logs/*.gz' copies\nmeshnode fs get --force /data/logs/. logs",
 		args:    between(1, 2, "a path in the tree and an optional local path"),
 		json:    true,
@@ -136,7 +142,7 @@ size and time, so it also resumes an interrupted download.`,
 				return err
 			}
 			to := firstOr(x.args[1:], ".")
-			if info, err := os.Stat(to); len(found) > 1 && (err != nil || !info.IsDir()) {
+			if info, err := os.Stat(to); len(found) > 1 && !location.IsRemote(to) && (err != nil || !info.IsDir()) {
 				return clierr.WithHint(fmt.Errorf("%s is not a directory, so it cannot take %d matches", to, len(found)),
 					"create it first: mkdir -p "+render.ShellQuote(to))
 			}
@@ -147,7 +153,7 @@ size and time, so it also resumes an interrupted download.`,
 			show := progress.New(os.Stderr, "getting")
 			err = eachPath(x, found, func(name string) error {
 				before := all.Bytes
-				done, err := treeops.Download(x.ctx, x.tree, name, to, force, func(bytes, total int64) {
+				done, err := x.download(name, to, len(found) > 1, force, func(bytes, total int64) {
 					if len(found) > 1 { // the overall total is unknown
 						total = 0
 					}
@@ -174,6 +180,10 @@ func addMoved(all *node.Transferred, one node.Transferred) {
 	all.Links += one.Links
 	all.Bytes += one.Bytes
 	all.Skipped += one.Skipped
+	lacksMore := all.CopiesWanted == 0 || one.Copies-one.CopiesWanted < all.Copies-all.CopiesWanted
+	if one.CopiesWanted > 0 && lacksMore {
+		all.Copies, all.CopiesWanted = one.Copies, one.CopiesWanted
+	}
 	if one.Spread > 0 {
 		all.Spread += one.Spread
 		all.SegmentCopies = min(cmp.Or(all.SegmentCopies, one.SegmentCopies), one.SegmentCopies)

@@ -9,10 +9,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
-	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/treeops"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -82,7 +83,7 @@ paths. The node writes the files, as its own user.`,
 			case input.Stdout:
 				return cat.RunE(x.cmd, x.args)
 			}
-			if err := pathcheck.IsNew(out); err != nil {
+			if err := x.checkNew(out); err != nil {
 				return err
 			}
 			if err := x.connect(); err != nil {
@@ -90,6 +91,13 @@ paths. The node writes the files, as its own user.`,
 			}
 			show := progress.New(os.Stderr, "getting")
 			defer show.Close()
+			if location.IsRemote(out) {
+				to, err := x.remote.Target(out)
+				if err != nil {
+					return err
+				}
+				return treeops.ExportCID(x.ctx, x.node, id, to, show.Bytes)
+			}
 			err = x.node.Get(x.ctx, id, out, show.Bytes)
 			if errors.Is(err, localapi.ErrGone) { // the node stopped partway
 				storage.RemoveAbandoned(out)
@@ -97,7 +105,7 @@ paths. The node writes the files, as its own user.`,
 			return err
 		},
 	})
-	cmd.Flags().StringVarP(&out, "output", "o", "", "new file or folder to create, or - for standard output")
+	cmd.Flags().StringVarP(&out, "output", "o", "", "new file, folder or s3:// URL to create, or - for standard output")
 	cmd.Flags().AddFlagSet(tree.Flags())
 	return cmd
 }
@@ -113,7 +121,7 @@ func getNamed(x *invocation, tree, cat *cobra.Command, out string) error {
 	if len(x.args) > 1 {
 		return x.usagef("two destinations, %s and %s: name only one", render.Printable(x.args[1]), render.Printable(out))
 	}
-	if err := pathcheck.IsNew(out); err != nil {
+	if err := x.checkNew(out); err != nil {
 		return err
 	}
 	return tree.RunE(x.cmd, append(x.args, out))

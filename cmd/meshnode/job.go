@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -126,14 +127,15 @@ meshnode job result JOB --files thumbnails`,
 			case out.Force && out.Files == "":
 				return x.usagef("--force applies only to --files")
 			}
-			return out.Check()
+			out.Remote = &x.remote
+			return cmp.Or(out.Check(), out.CheckBucket(x.ctx))
 		},
 		onNode: onJob(func(x *invocation, job protocol.CID) error { return out.Fetch(x.ctx, x.node, job, x.out, os.Stderr) }),
 	})
-	cmd.Flags().StringVarP(&out.Path, "out", "o", "", "file for the result, local or mesh:/PATH; with --parts, a new folder")
+	cmd.Flags().StringVarP(&out.Path, "out", "o", "", "file for the result, local, mesh:/PATH or s3://; with --parts, a new folder")
 	cmd.Flags().BoolVar(&out.Parts, "parts", false, "write one file per partition: part-00000, part-00001, ...")
 	cmd.Flags().BoolVar(&out.Partial, "partial", false, "for a failed or cancelled job, output the tasks that finished")
-	cmd.Flags().StringVar(&out.Files, "files", "", "directory for the files that commands returned (--return), local or mesh:/PATH")
+	cmd.Flags().StringVar(&out.Files, "files", "", "directory for the files that commands returned (--return), local, mesh:/PATH or s3://")
 	cmd.Flags().BoolVar(&out.Leftovers, "leftovers", false, "with --files: fetch the files that scripts wrote and did not return")
 	cmd.Flags().BoolVar(&out.Force, "force", false, "with --files: replace existing files")
 	return cmd

@@ -2,9 +2,11 @@ package main
 
 import (
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/jobs/batch"
@@ -33,12 +35,22 @@ meshnode job retry JOB --file config.yaml --timeout 2h`,
 			if x.changed("resume") {
 				o.Spec.Resume = &resume
 			}
+			for _, url := range o.Files {
+				if location.IsRemote(url) {
+					copies, err := x.fetcher().Copies(url)
+					if err != nil {
+						return err
+					}
+					o.Spec.Files = append(o.Spec.Files, copies...)
+				}
+			}
+			o.Files = slices.DeleteFunc(o.Files, location.IsRemote)
 			return batch.Retry(x.ctx, x.node, job, o, x.out, os.Stderr)
 		}),
 		json: true,
 	})
 	f := cmd.Flags()
-	f.StringArrayVar(&o.Files, "file", nil, "send the current version of this file of the job; may be repeated")
+	f.StringArrayVar(&o.Files, "file", nil, "send the current version of this file or URL of the job; may be repeated")
 	f.StringArrayVar(&o.After, "after", nil, "wait for this job instead of the original dependencies; may be repeated")
 	f.Var(flagvalue.Seconds(&o.Spec.Timeout), "timeout", "new time limit of one command")
 	f.Var(flagvalue.Size(&o.Spec.Memory), "memory", "new memory reservation and limit of one command")

@@ -87,7 +87,7 @@ func (o *joinOptions) addFlags(cmd *cobra.Command) {
 	f.BoolVar(&o.mode.Header, "header", false, "treat the first line of each file as a header, and print the joined headers first")
 	f.BoolVarP(&o.mode.Zero, "zero-terminated", "z", false, "lines end with NUL instead of a newline")
 	f.Bool("nocheck-order", false, "ignored; the inputs need not be sorted")
-	f.StringVarP(&o.Out.Path, "out", "o", "", "output file, local or mesh:/PATH; a new directory of parts with --partitions or a trailing /")
+	f.StringVarP(&o.Out.Path, "out", "o", "", "output file, local, mesh:/PATH or s3://; a new directory of parts with --partitions or a trailing /")
 	f.IntVar(&o.partitions, "partitions", 0, "number of parts that are joined in parallel (default: by input size)")
 	f.BoolVar(&o.broadcast, "broadcast", false, "send the smaller file to every task, and keep the order of the other")
 	o.commonFlags(cmd)

@@ -12,12 +12,17 @@ import (
 	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
+	"github.com/meshnode/meshnode/internal/cli/remote"
 )
 
 // The URL schemes that a kind of parameter accepts.
 var (
 	onlyLocal   []string
 	localOrTree = []string{"mesh"}
+	download    = []string{location.HTTPS, location.HTTP, location.S3}
+	anyInput    = append(slices.Clip(download), "mesh")
+	upload      = []string{location.S3}
+	anyOutput   = []string{location.S3, "mesh"}
 	sqlLocation = []string{"mesh", "file"}
 )
 
@@ -37,27 +42,28 @@ var fileParameters = []fileParameter{
 	{commands: "add,car import,mount", args: allArgs, schemes: onlyLocal},
 	{commands: "car export", flags: "output", schemes: onlyLocal, explainsTree: true},
 	{commands: "demo", flags: "in", schemes: onlyLocal},
-	{commands: "each", flags: "basefile", schemes: localOrTree},
+	{commands: "each", flags: "basefile", schemes: anyInput},
 	{commands: "each", flags: "arg-file joblog python-env results transferfile trc wd workdir", schemes: onlyLocal},
 	{commands: "each,submit", flags: "return", schemes: onlyLocal, explainsTree: true},
 	{commands: "fs cp,fs ln,fs mkdir,fs mv", args: allArgs, schemes: localOrTree},
 	{commands: "fs get,get", args: firstArg, schemes: localOrTree},
-	{commands: "fs get,get", args: laterArgs, schemes: onlyLocal},
-	{commands: "get", flags: "output", schemes: onlyLocal},
-	{commands: "fs put", args: sourceArgs, schemes: onlyLocal},
+	{commands: "fs get,get", args: laterArgs, schemes: upload},
+	{commands: "get", flags: "output", schemes: upload},
+	{commands: "fs put", args: sourceArgs, schemes: download},
 	{commands: "fs put", args: lastArg, schemes: localOrTree},
 	{commands: "invite", flags: "binary remote-dir", schemes: onlyLocal},
-	{commands: "job result", flags: "files out", schemes: localOrTree},
-	{commands: "job retry", flags: "file", args: laterArgs, schemes: onlyLocal},
+	{commands: "job result", flags: "files out", schemes: anyOutput},
+	{commands: "job retry,run", flags: "file", schemes: download},
+	{commands: "job retry", args: laterArgs, schemes: onlyLocal},
 	{commands: "job shell", flags: "out", schemes: onlyLocal},
-	{commands: "join,run,sort", args: allArgs, schemes: localOrTree},
-	{commands: "join,run,sort", flags: "out", schemes: localOrTree},
+	{commands: "join,run,sort", args: allArgs, schemes: anyInput},
+	{commands: "join,run,sort", flags: "out", schemes: anyOutput},
 	{commands: "kv put,secret set", flags: "file", schemes: onlyLocal},
-	{commands: "run", flags: "in", schemes: localOrTree},
-	{commands: "run", flags: "combine file job map python-env reduce", schemes: onlyLocal},
+	{commands: "run", flags: "in", schemes: anyInput},
+	{commands: "run", flags: "combine job map python-env reduce", schemes: onlyLocal},
 	{commands: "service install,start", flags: "ipfs-swarm-key join-file log-file sandbox-read sandbox-write", schemes: onlyLocal},
 	{commands: "sql", flags: "out", schemes: sqlLocation},
-	{commands: "submit", flags: "file", schemes: localOrTree},
+	{commands: "submit", flags: "file", schemes: anyInput},
 	{commands: "submit", flags: "python-env", args: scriptArg, schemes: onlyLocal},
 }
 
@@ -110,7 +116,21 @@ func (p fileParameter) check(name string) error {
 	if id, isContent := resolve.CIDWithPath(name); err != nil && isContent {
 		return resolve.PathError(name, id)
 	}
+	if malformed := remote.Check(name); err == nil && malformed != nil {
+		return fmt.Errorf("%q: %w", location.Redact(name), malformed)
+	}
 	return err
+}
+
+// addRoleFlag adds --instance-role to the commands at and below cmd that accept s3:// URLs.
+func addRoleFlag(cmd *cobra.Command, value *bool) {
+	takesS3 := func(p fileParameter) bool { return p.appliesTo(cmd) && slices.Contains(p.schemes, location.S3) }
+	if slices.ContainsFunc(fileParameters, takesS3) {
+		cmd.Flags().BoolVar(value, "instance-role", false, "for s3://, take the credentials from this cloud machine's metadata service")
+	}
+	for _, child := range cmd.Commands() {
+		addRoleFlag(child, value)
+	}
 }
 
 // isTreePath reports whether a name is mesh:/PATH. A local directory named "mesh:" takes precedence.

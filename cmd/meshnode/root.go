@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/cli/node/daemon"
+	"github.com/meshnode/meshnode/internal/cli/remote"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 )
 
@@ -22,6 +24,7 @@ type app struct {
 	config.Home
 	runsJob bool              // the command has called ensureNode
 	ownNode *daemon.Temporary // set by ensureNode
+	remote  remote.Client
 }
 
 func newRoot(a *app) *cobra.Command {
@@ -68,6 +71,8 @@ meshnode submit --wait --return model.pt train.py`,
 	root.SetHelpCommandGroupID(other)
 	root.SetCompletionCommandGroupID(other)
 	group(root)
+	a.remote.Notes = os.Stderr
+	addRoleFlag(root, &a.remote.InstanceRole)
 	return root
 }
 

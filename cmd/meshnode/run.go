@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/pythonenv"
@@ -68,15 +69,15 @@ func (o *runOptions) flags(cmd *cobra.Command) {
 	f.StringVar(&o.reduceText, "reduce", "", "program that reads sorted key<TAB>value lines")
 	f.StringVar(&o.combine, "combine", "", "program that shrinks a node's map output before the shuffle")
 	o.in = inputFlag{flags: f, inputs: &o.Spec.Inputs}
-	f.Var(&o.in, "in", "files, folders or CIDs to read, or - for standard input; folders are read recursively")
+	f.Var(&o.in, "in", "files, folders, URLs or CIDs to read, or - for standard input; folders are read recursively")
 	f.BoolVar(&o.Spec.AsTheyAre, "no-unpack", false, "do not decompress .gz, .zst and .bz2 files")
 	f.BoolVar(&o.Spec.Whole, "whole", false, "pass each file unchanged to its own task")
 	f.BoolVar(&o.Spec.CSV, "csv", false, "treat the inputs as CSV, and never split inside a quoted field")
-	f.StringArrayVar(&o.Spec.Files, "file", nil, "file to copy into each task's directory; may be repeated")
+	f.StringArrayVar(&o.Spec.Files, "file", nil, "file or URL to copy into each task's directory; may be repeated")
 	pythonenv.Flag(f, &o.PythonEnv)
 	f.BoolVarP(&o.Spec.Policy.KeepGoing, "keep-going", "k", false, "skip inputs on which the program fails, instead of failing the job")
 	f.BoolVar(&o.Spec.Policy.Memo, "memo", false, "reuse results of earlier --memo jobs with the same programs and input")
-	f.StringVarP(&o.Out.Path, "out", "o", "", "file for the result, local or mesh:/PATH; with --partitions or a trailing /, a new folder of parts")
+	f.StringVarP(&o.Out.Path, "out", "o", "", "file for the result, local, mesh:/PATH or s3://; with --partitions or a trailing /, a new folder of parts")
 	f.IntVar(&o.Spec.Partitions, "partitions", 0, "number of reduce tasks and result parts (default 1)")
 	o.limitFlags(cmd)
 	o.policyFlags(cmd)
@@ -98,7 +99,7 @@ func (o *runOptions) describe(x *invocation) error {
 	lacksInputs := o.mapText != "" && len(o.Spec.Inputs) == 0
 	switch {
 	case lacksInputs && len(args) > 0 && !isJobFile(args[0]):
-		return x.usagef("inputs must follow --in, as in: --in %s", render.ShellQuote(args[0]))
+		return x.usagef("inputs must follow --in, as in: --in %s", render.ShellQuote(location.Redact(args[0])))
 	case len(args) > 1:
 		return x.usagef("%s takes one job file, not %s", x.cmd.CommandPath(), render.Count(len(args), "argument"))
 	case len(args) > 0:

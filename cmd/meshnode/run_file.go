@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
@@ -53,7 +54,7 @@ func (o *runOptions) fromFile(x *invocation, name string) error {
 	if err := cmp.Or(o.checkPartitions(x, o.Spec.Partitions), o.fill(x)); err != nil {
 		return x.usage(err)
 	}
-	if err := pathcheck.IsFile(name); err != nil {
+	if err := cmp.Or(location.Check(name), pathcheck.IsFile(name)); err != nil {
 		return err
 	}
 	text, err := disk.ReadHead(name, jobfile.MaxFile+1) // enough for the parser to reject a file that is too large
@@ -67,7 +68,9 @@ func (o *runOptions) fromFile(x *invocation, name string) error {
 		}
 		return x.node, dialErr
 	})
-	spec, err := jobfile.Parse(name, text, jobfile.Options{Inputs: o.Spec.Inputs, Partitions: o.Spec.Partitions, Files: files})
+	spec, err := jobfile.Parse(name, text, jobfile.Options{
+		Inputs: o.Spec.Inputs, Partitions: o.Spec.Partitions, Files: o.listingURLs(x, files, &dialErr), SizeOfURL: x.sizeOfURL,
+	})
 	var wrong *jobfile.Mistakes
 	switch {
 	case dialErr != nil:

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
@@ -72,7 +73,7 @@ meshnode sort --record-size 100 --key 0:10 records -o sorted`,
 }
 
 func (o *sortOptions) run(x *invocation) error {
-	name := o.inputs[0] // runOver replaces "-" with a temporary file
+	name := location.Redact(o.inputs[0]) // runOver replaces "-" with a temporary file
 	var disorder strings.Builder
 	if o.checkMode != "" {
 		x.out = &disorder
@@ -126,7 +127,7 @@ func (o *sortOptions) addFlags(cmd *cobra.Command) {
 	f.StringVarP(&o.checkMode, "check", "c", "", "do not sort; report the first line that is out of order and exit with status 1")
 	f.Lookup("check").NoOptDefVal = diagnoseFirst
 	f.BoolVarP(&o.checkQuiet, "check-quiet", "C", false, "like -c, but do not report the line")
-	f.StringVarP(&o.Out.Path, "out", "o", "", "output file, local or mesh:/PATH; a new directory of parts with --partitions or a trailing /")
+	f.StringVarP(&o.Out.Path, "out", "o", "", "output file, local, mesh:/PATH or s3://; a new directory of parts with --partitions or a trailing /")
 	f.IntVar(&o.partitions, "partitions", 0, "number of parts that are sorted in parallel (default: by input size)")
 	f.Var(flagvalue.Size(&o.record), "record-size", "sort binary records of this size by --key OFFSET:LENGTH")
 	f.StringP("buffer-size", "S", "", "ignored; see --memory")

@@ -74,7 +74,14 @@ func (o *submission) checkPartitions(x *invocation, n int) error {
 
 // withInputs connects to the node that will run the job, and stages the inputs for it while run runs.
 func (o *submission) withInputs(x *invocation, inputs []*[]string, run func() error) error {
+	o.Out.Remote = &x.remote
+	if err := o.Out.CheckBucket(x.ctx); err != nil {
+		return err
+	}
 	if err := x.connectFor(&o.Request, inputs); err != nil {
+		return err
+	}
+	if err := o.fetchURLs(x, inputs); err != nil {
 		return err
 	}
 	input.NoteLinks(x.ctx, x.tree, os.Stderr, inputs)

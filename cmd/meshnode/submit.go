@@ -66,7 +66,7 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	f.SortFlags = false
 	f.BoolVar(&o.Wait, "wait", false, "print the script's output as it runs, fetch --return files, and exit with its status")
 	f.StringVar(&spec.Name, "name", "", "name of the job (default: the script)")
-	f.StringArrayVar(&o.Files, "file", nil, "send this file, directory, pattern or mesh:/PATH; may be repeated")
+	f.StringArrayVar(&o.Files, "file", nil, "send this file, directory, pattern, URL or mesh:/PATH; may be repeated")
 	f.StringArrayVar(&o.Returns, "return", nil, "bring back this file, directory or pattern, or all changes with .; {} is the array index; may be repeated")
 	f.StringVar(&o.array, "array", "", "run one task for each index, such as 1-100, 0-90:10 or 1,5,7")
 	f.StringArrayVar(&o.After, "after", nil, "start after this job has succeeded, with the files that it returned; may be repeated")
@@ -103,6 +103,7 @@ func (o *submitFlags) warnMisplaced(x *invocation) {
 // check validates the flags, and parses those that are kept as text.
 func (o *submitFlags) check(x *invocation) (err error) {
 	o.Words = x.args
+	o.Fetch = x.fetchTaskFiles
 	o.IsCommand = x.cmd.ArgsLenAtDash() == 0
 	switch p := o.Spec.Policy; {
 	case p.Tries < 1 || p.Tries > protocol.MaxRetries:

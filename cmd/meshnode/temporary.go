@@ -21,12 +21,15 @@ import (
 // the given slots, and lasts until the command has returned. If lasting is not empty, it names a part of
 // the command that makes no sense on such a node, and the command fails instead.
 func (x *invocation) ensureNode(lasting string, slots int) error {
-	if x.runsJob = true; !x.IsUnused() {
+	if x.runsJob = true; x.ownNode == nil && !x.IsUnused() {
 		return nil
 	}
 	if lasting != "" {
 		return clierr.WithHint(fmt.Errorf("no node is running, and %s cannot be used with a temporary one", lasting),
 			"start one with: "+advice.StartNode)
+	}
+	if x.ownNode != nil {
+		return nil
 	}
 	t, err := daemon.StartTemporary(x.ctx, min(max(slots, runtime.NumCPU()), protocol.MaxCores))
 	if errors.As(err, new(*clierr.SignalError)) {

@@ -1,5 +1,5 @@
 // Package treeops adds the conventions of cp, mv and the shell to the shared tree: patterns,
-// copying into a directory, and merging with "DIR/.".
+// copying into a directory, and merging with "DIR/.". It applies them to URLs too.
 //
 // The functions are safe for concurrent use, but none is atomic with respect to other writers.
 package treeops

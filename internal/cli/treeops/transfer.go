@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -23,7 +24,9 @@ import (
 // be names in the target directory. If the target does not exist, a single source becomes the target.
 // The expanded paths are marked in inside.
 func ExpandDots(ctx context.Context, t *localapi.Tree, args []string) (out []string, inside map[string]bool, err error) {
-	isDots := func(src string) bool { return slices.Contains([]string{".", ".."}, path.Base(filepath.ToSlash(src))) }
+	isDots := func(src string) bool {
+		return !location.IsRemote(src) && slices.Contains([]string{".", ".."}, path.Base(filepath.ToSlash(src)))
+	}
 	dst := args[len(args)-1]
 	if !slices.ContainsFunc(args[:len(args)-1], isDots) {
 		return args, nil, nil

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
@@ -27,7 +28,7 @@ func IsStored(in string) bool { return localapi.IsCID(in) || strings.HasPrefix(i
 // Check returns an error if in names a local path that does not exist. The node resolves CIDs
 // and paths in the shared tree.
 func Check(in string) error {
-	if in == Stdin || IsStored(in) {
+	if in == Stdin || IsStored(in) || location.IsRemote(in) {
 		return nil
 	}
 	err := pathcheck.Exists(in)
@@ -44,7 +45,7 @@ func Check(in string) error {
 // namesakes, sort and join work on bytes and would split such lines within a character.
 func CheckEncoding(inputs []string) error {
 	for _, in := range inputs {
-		if in == Stdin || IsStored(in) {
+		if in == Stdin || IsStored(in) || location.IsRemote(in) {
 			continue
 		}
 		if real, err := filepath.EvalSymlinks(in); err == nil {

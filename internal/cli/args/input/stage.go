@@ -1,7 +1,7 @@
 // Package input prepares a job's local inputs and programs for submission. It validates them,
-// copies streams to files that the node can open, and traces failures back to local paths.
+// copies streams to files that the node can open, fetches URLs, and traces failures back to local paths.
 //
-// The functions are safe for concurrent use.
+// The functions are safe for concurrent use. A [Fetcher] is not.
 package input
 
 import (

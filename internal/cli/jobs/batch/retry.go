@@ -22,7 +22,7 @@ import (
 
 // RetryOptions holds the options of meshnode job retry.
 type RetryOptions struct {
-	Spec   api.RetrySpec // without its files and dependencies
+	Spec   api.RetrySpec // without its local files and its dependencies
 	Script string        // a fixed script, or ""
 	Files  []string      // new versions of other files
 	After  []string      // IDs or names of jobs

@@ -17,6 +17,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
@@ -48,7 +49,7 @@ type Request struct {
 // Check verifies the files, inputs and destination before anything is sent.
 func (o *Request) Check() error {
 	for _, path := range o.Spec.Files {
-		if err := pathcheck.IsFile(path); err != nil {
+		if err := pathcheck.IsFile(path); err != nil && !location.IsRemote(path) {
 			return err
 		}
 	}
@@ -81,7 +82,7 @@ func (o *Request) Run(ctx context.Context, home config.Home, c *localapi.Client,
 		return err
 	}
 	_, inTree := o.Out.InTree()
-	o.Spec.Attached = !o.Detach && !o.Safe && !inTree
+	o.Spec.Attached = !o.Detach && !o.Safe && !inTree && !o.Out.InBucket()
 	show := progress.New(stderr, "sending")
 	job, err := c.Submit(ctx, o.Spec, show.Bytes)
 	show.Close()
