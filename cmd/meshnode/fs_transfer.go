@@ -142,7 +142,8 @@ files with the same size and time, so it also resumes an interrupted download.`,
 				return err
 			}
 			to := firstOr(x.args[1:], ".")
-			if info, err := os.Stat(to); len(found) > 1 && !location.IsRemote(to) && (err != nil || !info.IsDir()) {
+			needsLocalDir := len(found) > 1 && !location.IsRemote(to)
+			if info, err := os.Stat(to); needsLocalDir && (err != nil || !info.IsDir()) {
 				return clierr.WithHint(fmt.Errorf("%s is not a directory, so it cannot take %d matches", to, len(found)),
 					"create it first: mkdir -p "+render.ShellQuote(to))
 			}

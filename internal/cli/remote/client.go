@@ -33,7 +33,7 @@ const (
 type Client struct {
 	// InstanceRole takes the credentials for S3 from the metadata service of this cloud machine or container.
 	InstanceRole bool
-	Notes        io.Writer // told of retries; may be nil
+	Notes        io.Writer // gets a line for each outage; may be nil
 
 	// Tests lower these. Zero selects the default.
 	retryTimeout, firstPause, stallTimeout time.Duration

@@ -87,7 +87,7 @@ func (r *response) applyRange(h http.Header) error {
 	return nil
 }
 
-// Select returns the objects that a URL names. It fails with fs.ErrNotExist if there are none.
+// Select returns the objects that a URL names. It fails with fs.ErrNotExist if nothing matches.
 func (c *Client) Select(ctx context.Context, url string) (s Selection, err error) {
 	if location.Scheme(url) == location.S3 {
 		s, err = c.selectInBucket(ctx, url)

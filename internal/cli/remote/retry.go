@@ -34,7 +34,7 @@ type server struct {
 	client   *Client
 	name     string
 	answered atomic.Bool // a request has succeeded
-	failing  atomic.Bool // the user was told of a failure, and no request has succeeded since
+	failing  atomic.Bool // a failure was reported, and no request has succeeded since
 }
 
 // retry calls try until it succeeds, or fails with an error that is not errTransient.

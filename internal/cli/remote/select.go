@@ -136,7 +136,8 @@ func matches(pattern, name string) bool {
 	elements := strings.Split(name, "/")
 	for i, element := range elements {
 		isFile := i == len(elements)-1
-		if isFile && onlyDirs || strings.HasPrefix(element, ".") && !spellsDot(pattern, element) {
+		isHidden := strings.HasPrefix(element, ".") && !spellsDot(pattern, element)
+		if isHidden || isFile && onlyDirs {
 			return false
 		}
 		bringsDir := !isFile && (onlyDirs || !strings.Contains(pattern, "**"))

@@ -139,8 +139,8 @@ func parseEndpoint(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
 	if err == nil {
 		isWeb := u.Scheme == location.HTTP || u.Scheme == location.HTTPS
-		onlyHost := u.Host != "" && u.User == nil && u.RawQuery == "" && strings.Trim(u.Path, "/") == ""
-		if isWeb && onlyHost {
+		onlyHost := u.User == nil && u.RawQuery == "" && strings.Trim(u.Path, "/") == ""
+		if isWeb && onlyHost && u.Host != "" {
 			return u, nil
 		}
 	}

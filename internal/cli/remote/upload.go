@@ -62,11 +62,10 @@ type part struct {
 // Create starts an upload. Unless replace is set, it fails with fs.ErrExist if the server finds an object
 // there. The caller must call Close.
 func (t Target) Create(ctx context.Context, replace bool) *Upload {
-	u := &Upload{target: t, id: rand.Text(), replace: replace, ctx: ctx}
-	u.sending, u.cancel = context.WithCancel(ctx)
-	u.group, u.sending = errgroup.WithContext(u.sending)
-	u.group.SetLimit(maxParts)
-	return u
+	open, cancel := context.WithCancel(ctx)
+	group, sending := errgroup.WithContext(open)
+	group.SetLimit(maxParts)
+	return &Upload{target: t, id: rand.Text(), replace: replace, ctx: ctx, sending: sending, cancel: cancel, group: group}
 }
 
 // partSize returns the size of the part with the given index.

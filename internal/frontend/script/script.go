@@ -242,7 +242,8 @@ func describe(o Options, e *shellcmd.Command) (files []string, err error) {
 		return remote
 	}
 	for _, local := range o.Files {
-		if _, err := os.Stat(local); err != nil && !shellcmd.IsPattern(local) && !bundle.InTree(local) && !location.IsRemote(local) {
+		isLocal := !bundle.InTree(local) && !location.IsRemote(local)
+		if _, err := os.Stat(local); err != nil && isLocal && !shellcmd.IsPattern(local) {
 			return nil, fmt.Errorf("--file %s: %w", local, errors.Unwrap(err))
 		}
 		send(local)

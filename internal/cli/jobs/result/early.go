@@ -42,7 +42,8 @@ type Early struct {
 // local file and the job is large. The caller must call Close.
 func (o Output) WriteEarly(ctx context.Context, c *localapi.Client, st api.JobStatus) *Early {
 	_, inTree := o.InTree()
-	toLocalFile := o.Path != "" && !o.Parts && !inTree && !o.InBucket()
+	isLocal := !inTree && !o.InBucket()
+	toLocalFile := o.Path != "" && !o.Parts && isLocal
 	large := st.InputBytes >= minEarlyInput && st.Parts >= 2
 	joinedAtOnce := !st.Commands && st.Parts <= protocol.ConcatWidth
 	if !toLocalFile || !large || !joinedAtOnce {

@@ -82,7 +82,8 @@ func (o *Request) Run(ctx context.Context, home config.Home, c *localapi.Client,
 		return err
 	}
 	_, inTree := o.Out.InTree()
-	o.Spec.Attached = !o.Detach && !o.Safe && !inTree && !o.Out.InBucket()
+	isLocal := !inTree && !o.Out.InBucket()
+	o.Spec.Attached = !o.Detach && !o.Safe && isLocal
 	show := progress.New(stderr, "sending")
 	job, err := c.Submit(ctx, o.Spec, show.Bytes)
 	show.Close()
