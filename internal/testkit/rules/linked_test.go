@@ -61,7 +61,8 @@ func TestOnlyTheCommandLinksS3(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, packages := range all {
-		isCommand := under(strings.TrimSuffix(name, ".test"), "cmd/meshnode", "internal/cli")
+		dir, _, _ := strings.Cut(name, " ") // a program that is compiled for its tests has their name behind it
+		isCommand := under(strings.TrimSuffix(dir, ".test"), "cmd/meshnode", "internal/cli")
 		if !isCommand && slices.Contains(packages, "github.com/minio/minio-go/v7") {
 			t.Errorf("%s links the S3 library", name)
 		}
