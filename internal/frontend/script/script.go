@@ -20,6 +20,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
@@ -52,6 +53,7 @@ type Options struct {
 	Files     []string      // files, directories and patterns to send, local or in the shared tree
 	Returns   []string      // files, directories and patterns to bring back
 	Sharer    bundle.Sharer // see bundle.Rules
+	Fetch     bundle.Fetch  // likewise
 	Array     Array         // the zero value is a single task
 	Timeout   time.Duration
 	Grace     time.Duration // 0 means DefaultGrace
@@ -107,7 +109,10 @@ func Build(o Options, set bundlefile.Writer, warn func(string)) (*Job, error) {
 	if err := checkReturns(o); err != nil {
 		return nil, err
 	}
-	rules := &bundle.Rules{Dir: dir, Sharer: o.Sharer, Flag: "--file", SamePaths: o.SamePaths(), Project: o.Project, Places: o.Places}
+	rules := &bundle.Rules{
+		Dir: dir, Sharer: o.Sharer, Fetch: o.Fetch, Flag: "--file",
+		SamePaths: o.SamePaths(), Project: o.Project, Places: o.Places,
+	}
 	e := shellcmd.Command{Seq: 1, Timeout: o.Timeout, Grace: cmp.Or(o.Grace, DefaultGrace), Limit: o.Output}
 	if rules.Base, err = describe(o, physical, &e); err != nil {
 		return nil, err
@@ -288,7 +293,8 @@ func describe(o Options, physical string, e *shellcmd.Command) (files []string, 
 	}
 	samePaths := o.SamePaths()
 	for _, local := range o.Files {
-		if _, err := os.Stat(local); err != nil && !shellcmd.IsPattern(local) && !bundle.InTree(local) {
+		isLocal := !bundle.InTree(local) && !location.IsRemote(local)
+		if _, err := os.Stat(local); err != nil && isLocal && !shellcmd.IsPattern(local) {
 			return nil, fmt.Errorf("--file %s: %w", local, errors.Unwrap(err))
 		}
 		if samePaths && bundle.IsPlainAbsolute(local) {

@@ -51,6 +51,7 @@ type Rules struct {
 	Flag     string   // the option that adds to Base; default --basefile
 	Script   string   // a file among them that becomes executable
 	Sharer   Sharer   // if nil, each command gets its own copy of them
+	Fetch    Fetch    // if nil, URLs among them are refused
 	Transfer []Pattern
 	Returns  []Pattern
 	DryRun   bool // nothing is sent

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
 
@@ -45,7 +46,7 @@ func IsPlainAbsolute(local string) bool { return path.IsAbs(local) && !strings.C
 func Marked(name string) (local, remote string) {
 	at := strings.LastIndex(name, marker)
 	switch clean := path.Clean(name); {
-	case InTree(name):
+	case InTree(name), location.IsRemote(name):
 		return name, ""
 	case !path.IsAbs(name):
 		return clean, clean

@@ -11,6 +11,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
+	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -41,6 +42,7 @@ type Options struct {
 	Progress, ETA, Bar                bool
 	Transfer                          bool
 	TransferFiles, Returns, BaseFiles []string
+	Fetch                             bundle.Fetch // for the URLs among BaseFiles
 	Trc                               []string
 	Cleanup, Group, WillCite          bool
 	Env, Secrets                      []string
