@@ -37,6 +37,8 @@ type CommandTask struct {
 	Cores   int          `json:"cores"`
 	// Script reports that the task has a checkpoint; see protocol.Policy.Script.
 	Script bool `json:"script"`
+	// Mounts lists the directories of the shared tree that the task sees.
+	Mounts []protocol.Mount `json:"mounts,omitempty"`
 }
 
 // ProgramFile is a stored file that is placed in the working directory of each task.

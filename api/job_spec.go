@@ -62,7 +62,8 @@ type JobSpec struct {
 	// submitter knows whether they are.
 	Mode   protocol.Mode   `json:"mode,omitempty"`
 	Policy protocol.Policy `json:"policy,omitzero"`
-	// Require restricts the nodes that may run the job's programs.
+	// Require restricts the nodes that may run the job's programs. Its field Mounts shows directories of
+	// the shared tree to the job's commands.
 	Require protocol.Require `json:"require,omitzero"`
 	// Env lists environment variables for the job's programs, as NAME=VALUE. Names that begin with
 	// MESHNODE_ are reserved for the variables that the mesh sets.

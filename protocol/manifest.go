@@ -219,7 +219,7 @@ func (m *Manifest) check() error {
 	if err := cmp.Or(m.Policy.check(), m.Require.Check(), checkEnv(m.Env), m.Secrets.check()); err != nil {
 		return err
 	}
-	switch parts := cmp.Or(m.checkChosen(), m.checkContent(), m.checkBatch(), m.checkStored()); {
+	switch parts := cmp.Or(m.checkChosen(), m.checkContent(), m.checkBatch(), m.checkStored(), m.checkMounts()); {
 	case m.Secrets != nil && m.Policy.Memo:
 		return errors.New("results that depend on secrets cannot be reused")
 	case m.Policy.Verifies() && m.Mode != Strict:

@@ -81,6 +81,8 @@ type Needs struct {
 	// sent, because the receiver of a task has its manifest.
 	Pinned bool `cbor:"-"`
 	Script bool `cbor:"-" json:"-"` // see Policy.Script; it is not sent either
+	// WritesTree means that the task has a writable mount. It is not sent either.
+	WritesTree bool `cbor:"-" json:"-"`
 	// Recipients, if set, lists the only nodes that can decrypt the task's secrets. Like Pinned, it
 	// is not sent.
 	Recipients []peer.ID `cbor:"-" json:"-"`

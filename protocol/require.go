@@ -34,6 +34,8 @@ type Require struct {
 	// Network asks for network access for commands. Only a node with a sandbox withholds it, so
 	// earlier releases may ignore this field.
 	Network bool `cbor:"network,omitempty" json:"network,omitempty"`
+	// Mounts lists directories of the shared tree that commands see, with their submitter's roles.
+	Mounts []Mount `cbor:"mounts,omitempty" json:"mounts,omitempty"`
 }
 
 // Amount is a number of units of a named resource.
@@ -50,7 +52,10 @@ func (r Require) extended() bool {
 
 // Needs returns what a node must offer to meet r.
 func (r Require) Needs() Needs {
-	return Needs{Cores: r.Cores, Memory: r.Memory, Labels: r.Labels, MilliGPUs: r.MilliGPUs, GPUMemory: r.GPUMemory, Resources: r.Resources, Nodes: r.Nodes}
+	return Needs{
+		Cores: r.Cores, Memory: r.Memory, Labels: r.Labels, MilliGPUs: r.MilliGPUs, GPUMemory: r.GPUMemory, Resources: r.Resources, Nodes: r.Nodes,
+		WritesTree: r.WritesTree(),
+	}
 }
 
 // Check returns an error if r is malformed or exceeds a limit.
@@ -63,5 +68,5 @@ func (r Require) Check() error {
 	case !amountsBounded(r.Resources) || !labelsBounded(r.Nodes):
 		return errors.New("a list of required resources or nodes is out of bounds")
 	}
-	return nil
+	return CheckMounts(r.Mounts)
 }

@@ -62,7 +62,7 @@ func (n *Node) Fits(needs protocol.Needs, used protocol.Usage) int {
 
 // CanLater reports whether the node could run a task once it is online and accepts work.
 func (n *Node) CanLater(needs protocol.Needs) bool {
-	back := Node{ID: n.ID, Has: n.Has, NoWork: n.NoWork}
+	back := Node{ID: n.ID, Has: n.Has, NoWork: n.NoWork, NoSubmit: n.NoSubmit}
 	return back.Can(needs) == ""
 }
 

@@ -21,6 +21,8 @@ type Node struct {
 	// NoWork and NoStore mean that the node's membership lacks that role. With NoWork it runs no
 	// tasks, and with NoStore it stores no copies and coordinates no jobs.
 	NoWork, NoStore bool
+	// NoSubmit is like those. Such a node cannot change the shared tree, even for its tasks.
+	NoSubmit bool
 	// Draining means that the node is about to leave. It gets no tasks or copies and coordinates no
 	// jobs.
 	Draining bool
@@ -84,6 +86,9 @@ func (n *Node) obstacle(needs protocol.Needs) (protocol.Lack, string) {
 	if commandNeedsNetwork && n.Has.Sandbox && !n.Has.Network {
 		return protocol.LackNetwork, "its sandbox allows no network access (start it with --sandbox-network)"
 	}
+	if why := n.cannotMount(&needs); why != "" {
+		return protocol.LackOther, why
+	}
 	for _, f := range needs.Funcs {
 		if !slices.Contains(n.Has.Funcs, f) {
 			return protocol.LackFunction, fmt.Sprintf("it has no function %q registered", f)
@@ -107,6 +112,20 @@ func (n *Node) obstacle(needs protocol.Needs) (protocol.Lack, string) {
 		return protocol.LackMemory, fmt.Sprintf("it gives tasks %d MiB of memory, the task needs %d MiB", n.Has.Memory>>20, needs.Memory>>20)
 	}
 	return n.lacks(&needs)
+}
+
+// cannotMount returns the reason that the node cannot serve a task's mounts, or "".
+func (n *Node) cannotMount(needs *protocol.Needs) string {
+	switch {
+	case !slices.Contains(needs.Labels, protocol.LabelMounts):
+	case !slices.Contains(n.Has.Labels, protocol.LabelMounts):
+		return "it cannot mount the shared tree (update it, let its user open /dev/fuse and allow user namespaces; meshnode doctor there says which)"
+	case n.Guest:
+		return "it is in another region, which has its own shared tree"
+	case needs.WritesTree && n.NoSubmit:
+		return "its membership lacks the role submit, which a mount with :rw needs"
+	}
+	return ""
 }
 
 // NeedsOf returns what a node needs to run the tasks of a stage. The job's requirements apply only

@@ -84,7 +84,8 @@ func (c *Cluster) Absent() []scheduler.Node {
 			has.Name = m.Name
 			out = append(out, scheduler.Node{
 				ID: m.ID, Slots: has.Cores, Has: has, NoWork: !c.HasRole(m.ID, protocol.RoleWork),
-				Offline: true, Silent: m.State != view.StateAway && !c.Exited(m.ID),
+				NoSubmit: !c.HasRole(m.ID, protocol.RoleSubmit),
+				Offline:  true, Silent: m.State != view.StateAway && !c.Exited(m.ID),
 			})
 		}
 	}
