@@ -2,7 +2,8 @@
 //
 // [Run] mounts the tree and serves it until its context ends or the directory is unmounted. It should
 // have a process of its own: when that process exits for any reason, the kernel fails the pending
-// requests, so the mount cannot block a node or its users forever.
+// requests, so the mount cannot block a node or its users forever. [ServeDevice] serves a mount that
+// exists only in the namespace of a task.
 //
 // Package treefs defines consistency and locking. This package keeps the kernel's caches in step
 // with it. The kernel has one size and one page cache per inode, so all handles of an inode show

@@ -36,6 +36,7 @@ var errnos = []struct {
 	{errStale, syscall.ESTALE},
 	{iofs.ErrNotExist, syscall.ENOENT},
 	{iofs.ErrExist, syscall.EEXIST},
+	{iofs.ErrPermission, syscall.EACCES},
 	{api.ErrIsFolder, syscall.EISDIR},
 	{api.ErrNotFolder, syscall.ENOTDIR},
 	{api.ErrNotEmpty, syscall.ENOTEMPTY},

@@ -2,7 +2,18 @@
 
 package mount
 
-import "context"
+import (
+	"context"
+	"log/slog"
+	"os"
+
+	"github.com/meshnode/meshnode/internal/server/treefs"
+)
 
 // Run fails with ErrUnsupported.
 func Run(context.Context, Config) error { return ErrUnsupported }
+
+// ServeDevice fails with ErrUnsupported.
+func ServeDevice(context.Context, *os.File, *treefs.FS, *slog.Logger) (<-chan struct{}, error) {
+	return nil, ErrUnsupported
+}

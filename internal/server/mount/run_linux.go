@@ -49,7 +49,7 @@ func Run(ctx context.Context, c Config) error {
 	}
 	life, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
-	m := &mounted{files: c.Files, life: life, log: c.Log, uid: uint32(os.Geteuid()), gid: uint32(os.Getegid()), since: time.Now()}
+	m := newMounted(life, c.Files, c.Log)
 	server, err := m.serve(dir)
 	if err != nil {
 		detach(dir, c.Log) // a failed attempt may leave a mount without a server
@@ -73,13 +73,18 @@ func Run(ctx context.Context, c Config) error {
 
 // serve mounts the tree and starts answering the kernel's requests.
 func (m *mounted) serve(dir string) (*fuse.Server, error) {
-	o := m.options()
-	server, err := fuse.NewServer(rawFS{fs.NewNodeFS(&entry{m: m}, o)}, dir, &o.MountOptions)
+	server, err := m.newServer(dir, os.Geteuid() == 0)
 	if err != nil {
 		return nil, err
 	}
 	go server.Serve()
 	return server, server.WaitMount()
+}
+
+// newServer returns a server for a mount point. If direct is set, it calls mount(2) itself.
+func (m *mounted) newServer(dir string, direct bool) (*fuse.Server, error) {
+	o := m.options(direct)
+	return fuse.NewServer(rawFS{fs.NewNodeFS(&entry{m: m}, o)}, dir, &o.MountOptions)
 }
 
 // mounted is the state of one mount.
@@ -94,7 +99,7 @@ type mounted struct {
 	retries     retries
 }
 
-func (m *mounted) options() *fs.Options {
+func (m *mounted) options(direct bool) *fs.Options {
 	remember := kernelCacheTTL
 	o := &fs.Options{
 		EntryTimeout: &remember, AttrTimeout: &remember,
@@ -107,7 +112,7 @@ func (m *mounted) options() *fs.Options {
 			MaxBackground: maxBackground,
 			DisableXAttrs: true,
 			EnableLocks:   true,
-			DirectMount:   os.Geteuid() == 0,
+			DirectMount:   direct,
 			Logger:        slog.NewLogLogger(m.log.With("from", "fuse").Handler(), slog.LevelDebug),
 		},
 	}

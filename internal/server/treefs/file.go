@@ -28,8 +28,9 @@ type file struct {
 
 	// saving is held while the file is saved, moved or removed.
 	saving sync.Mutex
-	// content guards the bytes of the spool.
-	content sync.RWMutex
+	// content guards the bytes of the spool, and spoolSize.
+	content   sync.RWMutex
+	spoolSize int64 // what the spool counts toward Options.SpoolLimit
 
 	mu sync.Mutex // guards the fields below, and is never held for long
 	// info.CID is the version that the next save is based on, or zero for a new file.
@@ -63,12 +64,15 @@ func (f *file) readAt(ctx context.Context, p []byte, off int64) (int, error) {
 func (f *file) writeAt(ctx context.Context, p []byte, off int64) (int, error) {
 	f.content.Lock()
 	defer f.content.Unlock()
+	info, _ := f.state()
 	if off == AtEnd {
-		info, _ := f.state()
 		off = info.Size
 	}
 	if off < 0 || off > maxSize-int64(len(p)) {
 		return 0, fmt.Errorf("writing a file: %w: %d bytes at most", ErrTooLarge, int64(maxSize))
+	}
+	if err := f.resize(max(info.Size, off+int64(len(p)))); err != nil {
+		return 0, err
 	}
 	spool, err := f.spooled(ctx, maxSize)
 	if err != nil {
@@ -85,6 +89,9 @@ func (f *file) truncate(ctx context.Context, size int64) error {
 	}
 	f.content.Lock()
 	defer f.content.Unlock()
+	if err := f.resize(size); err != nil {
+		return err
+	}
 	spool, err := f.spooled(ctx, size)
 	if err != nil {
 		return err
@@ -138,6 +145,7 @@ func (f *file) spooled(ctx context.Context, size int64) (*os.File, error) {
 func (f *file) drop() {
 	f.content.Lock()
 	defer f.content.Unlock()
+	_ = f.resize(0) // only growth can fail
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.spool != nil {

@@ -12,6 +12,7 @@ import (
 	"path"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/meshnode/meshnode/api"
@@ -89,6 +90,11 @@ type Options struct {
 	ReadOnly bool
 	Leases   Leases // without it, locks are local to the FS and content is not retained
 	Log      *slog.Logger
+
+	SpoolDir   string // holds the files that are being written; default: the system's temporary directory
+	SpoolLimit int64  // bounds their total size; default: none
+	// SaveFailed is called for every save that fails, before its caller learns of it. It must not use the FS.
+	SaveFailed func(path string, err error)
 }
 
 // FS is a file system over a tree. Its paths are absolute.
@@ -102,6 +108,10 @@ type FS struct {
 	attrs    attributeCache
 	blocks   *blockCache
 	retainer *retainer
+
+	spoolLimit int64
+	spoolSize  atomic.Int64 // the sum of file.spoolSize
+	saveFailed func(path string, err error)
 
 	group *lifetime.Group // stopped by Close; fetches and lease operations outlive the request that began them
 
@@ -117,13 +127,13 @@ func New(tree Tree, o Options) (*FS, error) {
 	if o.Leases == nil {
 		o.Leases = noLeases{}
 	}
-	spool, err := os.MkdirTemp("", "meshnode-spool-")
+	spool, err := os.MkdirTemp(o.SpoolDir, "meshnode-spool-")
 	if err != nil {
 		return nil, fmt.Errorf("creating a folder for files that are being written: %w", err)
 	}
 	t := &FS{
 		tree: tree, leases: o.Leases, root: path.Join("/", o.Root), readOnly: o.ReadOnly, spool: spool, log: o.Log,
-		group: lifetime.NewGroup(), open: map[string]*openPath{},
+		group: lifetime.NewGroup(), open: map[string]*openPath{}, spoolLimit: o.SpoolLimit, saveFailed: o.SaveFailed,
 	}
 	t.blocks = newBlockCache(tree, t.group)
 	t.retainer = newRetainer(t)

@@ -20,6 +20,16 @@ func (f *file) save(ctx context.Context) error {
 
 // saveHeld is like save. The caller holds f.saving.
 func (f *file) saveHeld(ctx context.Context) error {
+	err := f.store(ctx)
+	if err != nil && f.t.saveFailed != nil {
+		info, _ := f.state()
+		f.t.saveFailed(info.Path, err)
+	}
+	return err
+}
+
+// store does the work of saveHeld.
+func (f *file) store(ctx context.Context) error {
 	f.content.RLock()
 	defer f.content.RUnlock()
 	f.mu.Lock()
