@@ -72,6 +72,9 @@ func (h *Helper) Open(p *Policy, dir string, l Layout) (_ *Box, err error) {
 			}
 		}
 	}
+	if err := l.missingTree(b.placement); err != nil {
+		return nil, err
+	}
 	if p.Layers.Landlock > 0 {
 		b.rules, err = newRuleset(p, readable, listable, slices.Concat(p.Write, b.own(), placed))
 	}

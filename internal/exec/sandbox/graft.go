@@ -51,6 +51,8 @@ type grafter struct {
 	readOnly  []string          // the shadows to seal
 	scaffolds []Scaffold
 	result    Placement
+
+	treeTargets []string // where trees were attached; nothing may be created in those
 }
 
 // graft makes all places that it can.
@@ -70,6 +72,9 @@ func (g *grafter) graft() (Placement, error) {
 		}
 	}
 	for _, p := range places {
+		if g.isCovered(p) {
+			return Placement{}, fmt.Errorf("another of the job's paths leads to %s on the node", p.Path)
+		}
 		g.confirm(p.Path)
 	}
 	g.result.Entered = g.layout.canEnter(&g.result)
@@ -84,6 +89,9 @@ func (g *grafter) place(p Place) error {
 	if err != nil {
 		return err
 	}
+	if withinAny(target, g.treeTargets) || p.Tree == 0 && g.layout.inTree(p.Path) {
+		return refusal("the job has a mount there")
+	}
 	exists := existing == target
 	if exists && p.Own.IsAt(g.local(target)) {
 		return nil
@@ -94,6 +102,9 @@ func (g *grafter) place(p Place) error {
 	}
 	if err := g.mayCover(p, target); err != nil {
 		return err
+	}
+	if p.Tree > 0 {
+		return g.placeTree(p, existing, target)
 	}
 	if p.Source == "" {
 		if p.Source, err = g.stage(); err != nil {

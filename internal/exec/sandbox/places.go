@@ -19,6 +19,8 @@ type Place struct {
 	Own *shellcmd.Origin
 	// Relative means that the command may name the place by a path that leaves Layout.Dir.
 	Relative bool
+	// Tree, if not 0, replaces Source with the layout's tree of that number; see Layout.AddTree.
+	Tree int
 }
 
 // Layout lists the places of a command. The zero value has none.
@@ -35,6 +37,8 @@ type Layout struct {
 	Home string
 	// Needed lists what no place may cover, even in part.
 	Needed []string
+
+	trees []*os.File
 }
 
 // Placement is what became of a Layout. A place that is neither placed nor refused is the submitter's own file.
@@ -69,8 +73,9 @@ func (l *Layout) refuseAll(reason string) (p Placement) {
 
 // canEnter reports whether all relative paths of the command work from l.Dir.
 func (l *Layout) canEnter(p *Placement) bool {
-	isMissing := func(place Place) bool { return place.Relative && !slices.Contains(p.Placed, place.Path) }
-	return slices.Contains(p.Placed, l.Dir) && !slices.ContainsFunc(l.Places, isMissing)
+	hasFiles := func(path string) bool { return slices.Contains(p.Placed, path) && !l.inTree(path) }
+	isMissing := func(place Place) bool { return place.Relative && !hasFiles(place.Path) }
+	return hasFiles(l.Dir) && !slices.ContainsFunc(l.Places, isMissing)
 }
 
 // adjust returns the directory and the environment of a command, given those that it has without places.

@@ -47,7 +47,11 @@ func StartPlaced(cmd *exec.Cmd, l *Layout) (*exec.Cmd, Placement, error) {
 	}
 	stage, placement, err := startStage(cmd, l)
 	if err != nil {
-		return cmd, l.refuseAll(err.Error()), cmd.Start()
+		placement = l.refuseAll(err.Error())
+		if len(l.trees) > 0 {
+			return cmd, placement, err
+		}
+		return cmd, placement, cmd.Start()
 	}
 	return stage, placement, nil
 }
@@ -65,7 +69,7 @@ func startStage(cmd *exec.Cmd, l *Layout) (*exec.Cmd, Placement, error) {
 	defer ours.Close()
 	stage := &exec.Cmd{
 		Path: "/proc/self/exe", Args: []string{stageName}, Env: []string{}, SysProcAttr: stageAttributes(cmd.SysProcAttr),
-		Stdin: cmd.Stdin, Stdout: cmd.Stdout, Stderr: cmd.Stderr, ExtraFiles: []*os.File{theirs},
+		Stdin: cmd.Stdin, Stdout: cmd.Stdout, Stderr: cmd.Stderr, ExtraFiles: append([]*os.File{theirs}, l.trees...),
 	}
 	err = stage.Start()
 	theirs.Close()
@@ -117,6 +121,7 @@ func init() {
 	var reply stageReply
 	err := gob.NewDecoder(parent).Decode(&r)
 	if err == nil {
+		r.Layout.inheritTrees(parentFD + 1)
 		reply.Placement, err = r.prepare()
 	}
 	if err != nil {
@@ -149,7 +154,7 @@ func (r *stageRequest) prepare() (Placement, error) {
 		}
 	}
 	placement, err := g.graft()
-	if err != nil {
+	if err = cmp.Or(err, l.missingTree(placement)); err != nil {
 		return Placement{}, err
 	}
 	r.Dir, r.Env = l.adjust(&placement, r.Dir, r.Env)

@@ -1,0 +1,51 @@
+//go:build linux && (amd64 || arm64)
+
+package sandbox
+
+import (
+	"os"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// placeTree attaches a tree at target, of which the part existing exists.
+func (g *grafter) placeTree(p Place, existing, target string) error {
+	if existing != target {
+		if err := g.makeMountPoint(existing, target, true); err != nil {
+			return err
+		}
+	} else if info, err := os.Lstat(g.local(target)); err != nil || !info.IsDir() {
+		return refusal("the node has another kind of file there")
+	}
+	g.sources[p.Path] = g.local(target)
+	g.treeTargets = append(g.treeTargets, target)
+	if !p.ReadOnly {
+		g.own = append(g.own, target)
+	}
+	return attach(int(g.layout.trees[p.Tree-1].Fd()), g.local(target))
+}
+
+// isCovered reports whether a place is a tree that a later place has covered.
+func (g *grafter) isCovered(p Place) bool {
+	source, made := g.sources[p.Path]
+	if p.Tree == 0 || !made {
+		return false
+	}
+	var want, got unix.Stat_t
+	if unix.Fstat(int(g.layout.trees[p.Tree-1].Fd()), &want) != nil || unix.Lstat(source, &got) != nil {
+		return true
+	}
+	return want.Dev != got.Dev || want.Ino != got.Ino
+}
+
+// inheritTrees finds the layout's trees among the descriptors of a stage, from first on.
+func (l *Layout) inheritTrees(first int) {
+	for _, p := range l.Places {
+		if p.Tree > 0 {
+			fd := first + len(l.trees)
+			syscall.CloseOnExec(fd)
+			l.trees = append(l.trees, os.NewFile(uintptr(fd), p.Path))
+		}
+	}
+}
