@@ -161,6 +161,9 @@ func (h *handler) prepareCommand(t *task, e *shellcmd.Command, in io.Reader, end
 
 // cannotRun returns the reason why a command cannot run on this machine, or "".
 func (h *handler) cannotRun(t *task, e *shellcmd.Command, dir string) (why string) {
+	if t.Mounts.contain(e.Dir) { // the files to return would be looked for outside the mount
+		return fmt.Sprintf("the directory %s is in a mount; start the command with cd instead", e.Dir)
+	}
 	check := func() error {
 		if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 			why = fmt.Sprintf("the directory %s does not exist on this node", dir)

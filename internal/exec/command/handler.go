@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"sync"
 
+	"github.com/meshnode/meshnode/internal/exec/fusemount"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
@@ -31,6 +32,7 @@ type task struct {
 	// These describe the paths of the current command.
 	layout    sandbox.Layout
 	placement sandbox.Placement
+	mounted   []fusemount.Mount
 }
 
 func (t *task) isScript() bool { return t.Script != nil }

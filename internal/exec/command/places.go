@@ -20,7 +20,7 @@ const stagingSuffix = ".places"
 
 // layoutOf returns where a command's files appear besides its directory.
 func (t *task) layoutOf(e *shellcmd.Command) (l sandbox.Layout) {
-	if len(e.Places) == 0 {
+	if len(e.Places) == 0 && len(t.Mounts.List) == 0 {
 		return l
 	}
 	l.Staging, l.Home = t.Dir+stagingSuffix, t.home()
@@ -68,9 +68,9 @@ func (t *task) home() string {
 
 // addMountPoints adds the directories that a command's places need as inputs, so that they do not count as its
 // changes: the places that hold no files yet, and the mount points of places inside others.
-func (d *taskDir) addMountPoints(e *shellcmd.Command) error {
+func (d *taskDir) addMountPoints(e *shellcmd.Command, mounts Mounts) error {
 	var names []string
-	for _, p := range e.Places {
+	for _, p := range slices.Concat(e.Places, mounts.places()) {
 		if p.Name != "" {
 			names = append(names, p.Name)
 			continue

@@ -122,6 +122,7 @@ func (h *handler) finish(c *process) (state *os.ProcessState, clean bool, err er
 	if err != nil {
 		return nil, clean, err
 	}
+	c.settleMounts(state.Success())
 	c.denials.explain(state)
 	// A process inherits the peak of its parent, so only a higher one says anything about the command.
 	var own syscall.Rusage

@@ -31,6 +31,7 @@ type Setup struct {
 	// they are killed immediately.
 	Linger time.Duration
 	Script *Script // if set, the commands run as scripts
+	Mounts Mounts
 }
 
 // Files are copied into the directory of each command.
@@ -124,7 +125,7 @@ func (b Batch) Plan() (plan subprocess.Plan, err error) {
 
 // resolve makes the paths of s absolute, and returns the part of a plan that follows from s.
 func (s *Setup) resolve() (plan subprocess.Plan, err error) {
-	plan = subprocess.Plan{Kind: kindName, Files: s.Files.key(), Sandbox: s.Sandbox}
+	plan = subprocess.Plan{Kind: kindName, Files: s.Files.key(), Sandbox: s.Sandbox, ServeMount: s.Mounts.Serve}
 	if s.Script != nil && s.Script.Observer != nil {
 		plan.OnEvent = s.Script.observe
 	}

@@ -41,7 +41,7 @@ func (d *taskDir) fill(t *task, e *shellcmd.Command, in io.Reader) error {
 			return err
 		}
 	}
-	return d.addMountPoints(e)
+	return d.addMountPoints(e, t.Mounts)
 }
 
 // list returns the files that a command shares with the others of its job.
@@ -89,6 +89,9 @@ func (h *handler) openTaskDir(t *task, e *shellcmd.Command, in io.Reader) error 
 		return err
 	}
 	t.layout, t.placement = t.layoutOf(e), sandbox.Placement{}
+	if err := t.openMounts(); err != nil {
+		return err
+	}
 	return h.dir.fill(t, e, in)
 }
 
@@ -98,6 +101,7 @@ func (h *handler) releaseTaskDir(t *task, clean bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.closeBox()
+	t.closeMounts()
 	h.removeStaging()
 	shortCommands := t.Batch != nil && t.Sandbox == nil
 	if clean && (t.FilesKey != "" || shortCommands) {

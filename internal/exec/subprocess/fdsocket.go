@@ -11,7 +11,7 @@ import (
 
 // fdSocket is a socket over which a child passes each command's standard input to the parent, which
 // then writes to that pipe directly. Frames would copy every byte three more times and wake the
-// child for each one.
+// child for each one. The devices of mounts take the same way.
 type fdSocket struct{ *net.UnixConn }
 
 // newFDSocket returns the parent's end and the file for the child.
@@ -71,7 +71,7 @@ func (h fdSocket) receiveFile() (*os.File, error) {
 	}
 	if messages, err := syscall.ParseSocketControlMessage(control[:filled]); err == nil && len(messages) == 1 {
 		if fds, err := syscall.ParseUnixRights(&messages[0]); err == nil && len(fds) == 1 {
-			return os.NewFile(uintptr(fds[0]), "standard input"), nil
+			return os.NewFile(uintptr(fds[0]), "received"), nil
 		}
 	}
 	return nil, syscall.EMFILE // the kernel drops a descriptor if the receiver's table is full

@@ -20,7 +20,8 @@ import (
 //
 // The child sends grace before it terminates a program, and a second stop ends the grace period. It
 // may send event and call at any time, each after any number of eventPart. The parent answers a call
-// with return.
+// with return. It answers mount and settle in the same way, and a FUSE device precedes mount in the
+// [fdSocket].
 const (
 	frameHello     frame.Kind = 'h'
 	frameTask      frame.Kind = 't' // taskFrame
@@ -35,6 +36,8 @@ const (
 	frameEventPart frame.Kind = 'p'
 	frameEvent     frame.Kind = 'n'
 	frameCall      frame.Kind = 'x'
+	frameMount     frame.Kind = 'm' // the index of a mount
+	frameSettle    frame.Kind = 'u'
 	frameReturn    frame.Kind = 'v'
 	frameResult    frame.Kind = 'r' // Result
 )
@@ -42,7 +45,7 @@ const (
 const (
 	// helloVersion is the content of the hello frame. It is checked because Config.Executable may
 	// be a different version.
-	helloVersion = "guest 13"
+	helloVersion = "guest 14"
 	// ChunkSize limits the content of input, output and log frames. It is large enough to amortize
 	// the cost of a frame, and small enough to keep a task's memory low.
 	ChunkSize = 128 << 10

@@ -35,6 +35,8 @@ type Plan struct {
 	// OnEvent, if set, receives what the handler passes to Task.Notify and Task.Call, on the goroutine
 	// of Pool.Run. Output is then forwarded even after a stop, because later events may refer to it.
 	OnEvent func(event []byte)
+	// ServeMount, if set, serves what the handler passes to Task.Mount.
+	ServeMount ServeMount
 }
 
 func (p *Plan) isModule() bool { return p.Module != "" }

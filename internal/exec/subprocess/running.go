@@ -34,6 +34,7 @@ type running struct {
 	lastDir  string // that of the child's previous command
 	event    []byte // the parts of an event that have arrived
 	answered bool   // the child has made a call
+	mounts   runMounts
 
 	started chan struct{} // closed when the program starts
 	done    chan struct{} // closed when the child has sent its last frame
@@ -92,6 +93,7 @@ func (t *running) execute(ctx context.Context) (Report, error) {
 		}
 		t.listen()
 	}
+	t.mounts.finish()
 	_ = t.stderr.Flush() // a failing observer does not fail the task
 	took := time.Duration(0)
 	if !t.begun.IsZero() {
@@ -104,6 +106,7 @@ func (t *running) execute(ctx context.Context) (Report, error) {
 	stopWatching()
 	others.Wait()
 	t.cleanUp(<-fed)
+	t.mounts.close()
 	report := Report{Log: t.log.Bytes(), Took: took}
 	if t.result != nil {
 		report.PeakMemory = t.result.Peak
@@ -237,6 +240,10 @@ func (t *running) listen() {
 			t.deliver(content)
 		case frameCall:
 			t.answer(content)
+		case frameMount:
+			t.serveMount(content)
+		case frameSettle:
+			t.settleMounts()
 		case frameResult:
 			var r Result
 			if protocol.Decode(content, &r) == nil {

@@ -69,7 +69,8 @@ func (t *running) residentWorker(p *protocol.Program, env []string, readable ...
 		t.personal.Store(true)
 	}
 	limits := protocol.Limits{Memory: m.Limits.Memory, Elastic: m.Limits.Elastic, Log: 1, Output: math.MaxInt64, Timeout: protocol.MaxLife}
-	if len(grant.GPUs) == 0 { // an idle worker must not keep the memory of a GPU
+	mounts := t.mounts()
+	if len(grant.GPUs) == 0 && len(mounts.List) == 0 { // an idle worker must keep neither a GPU's memory nor open files and locks
 		key = fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(protocol.Encode(p), "%q %v %v %v %d", env, owner, limits, grant, m.Require.Cores)))
 	}
 	return key, func(ctx context.Context, r subprocess.Run) (subprocess.Report, error) {
@@ -78,7 +79,7 @@ func (t *running) residentWorker(p *protocol.Program, env []string, readable ...
 			return subprocess.Report{}, err
 		}
 		defer release()
-		setup := command.Setup{Files: command.Files{Shipped: files}, Slots: m.Require.Cores}
+		setup := command.Setup{Files: command.Files{Shipped: files}, Slots: m.Require.Cores, Mounts: mounts}
 		r.Program = command.Single{Setup: setup, Text: p.Command}
 		r.Limits, r.Env = limits, env
 		return runner.cfg.Tenants.Guard(runner.cfg.Residents.Run, owner, readable...)(ctx, runner.Confine(r, grant))

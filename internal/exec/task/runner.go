@@ -49,6 +49,8 @@ type Config struct {
 	Disk int64
 	// Tenants confines commands. If it is nil, they run without a sandbox.
 	Tenants *tenant.Set
+	// Mounter serves the mounts of commands. If it is nil, commands with mounts fail.
+	Mounter Mounter
 }
 
 // Inputs fetches the data that tasks read. It must be safe for concurrent use.
@@ -292,7 +294,7 @@ func (t *running) String() string {
 }
 
 func (t *running) run(ctx context.Context) (Output, error) {
-	if err := t.inputs.group(); err != nil {
+	if err := cmp.Or(t.checkMounts(), t.inputs.group()); err != nil {
 		return Output{}, err
 	}
 	if err := t.openSecrets(ctx); err != nil {
