@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
 	"github.com/meshnode/meshnode/internal/exec/released"
+	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/protocol"
@@ -64,6 +65,9 @@ type Config struct {
 	// Guests is a pool of child processes to share with other nodes in this process. A machine needs
 	// only one, sized for its cores. If it is nil, the node starts and stops its own.
 	Guests *released.Pool
+	// Mounts, if set, returns the server for the mounts of commands. It is for the module's own program, so
+	// that others do not link FUSE. Any node can submit jobs with mounts.
+	Mounts func(*Node, *slog.Logger) task.Mounter
 	// Faults connects the node to a simulated network and injects failures.
 	//
 	// Deprecated: Use package testnet, which sets it.

@@ -100,6 +100,7 @@ type services struct {
 	secrets  *secret.Store
 	children *subprocess.Pool
 	tenants  *tenant.Set // nil without a sandbox
+	noMounts error       // why commands cannot mount the shared tree
 	runner   *task.Runner
 	ledgers  *ledger.Store
 	engine   *engine.Engine
@@ -188,7 +189,7 @@ func (n *Node) openNetwork() (err error) {
 	})
 	n.cluster = cluster.New(cluster.Config{
 		Membership: m, Wire: n.wire, Clock: &n.clock, Refused: &n.refused, Group: n.group, Logger: c.Logger,
-		Name: c.Name, Capabilities: c.capabilities(), Funcs: c.funcIDs(), Rate: n.exchange.Rate,
+		Name: c.Name, Capabilities: n.offerMounts(c.capabilities()), Funcs: c.funcIDs(), Rate: n.exchange.Rate,
 	})
 	n.cluster.LoadKnown(c.path(meshDir))
 	n.pipes = pipes.New(n.cluster, n.group)
@@ -288,7 +289,7 @@ func (n *Node) openJobs() (err error) {
 		Store: n.store, Subprocesses: children, Tenants: n.tenants, Funcs: funcs, Dir: c.path(tasksDir), Key: n.cluster.Key(),
 		Inputs: executor.Inputs{Replicas: n.replicas, Logger: log}, SortMemory: c.sortMemory(),
 		Host:   task.Host{Dir: c.Dir, Name: n.cluster.Name(), Memory: c.Memory},
-		Memory: resource.NewBudget(c.Memory), Disk: c.TaskDisk,
+		Memory: resource.NewBudget(c.Memory), Disk: c.TaskDisk, Mounter: n.mounter(),
 	})
 
 	// Repair reads the state of jobs, and the engine tells repair when that changes.
@@ -323,7 +324,7 @@ func (n *Node) openJobs() (err error) {
 	n.jobs = client.New(client.Config{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Local: n.engine, Group: n.group, Logger: log})
 	n.submit = &submit.Service{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Content: n.content, Runnable: n.engine.Runnable, Scratch: c.path(scratchDir), Logger: log,
-		Secrets: n.secrets, JobState: jobState, EarlyJobs: early,
+		Secrets: n.secrets, JobState: jobState, EarlyJobs: early, Stat: n.files.Stat,
 		Glob: func(ctx context.Context, pattern string) ([]FileInfo, error) {
 			files, _, err := meshfs.Glob(ctx, n.files, pattern)
 			return files, err
@@ -335,7 +336,7 @@ func (n *Node) openJobs() (err error) {
 	}
 	n.calls = callhost.New(callhost.Config{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Importer: n.content, Runner: n.runner, NewSlot: n.engine.NewSlot,
-		Group: n.group, Logger: log, Dir: c.Dir, Children: n.children, Tenants: n.tenants, Secrets: n.secrets,
+		Group: n.group, Logger: log, Dir: c.Dir, Children: n.children, Tenants: n.tenants, Secrets: n.secrets, Stat: n.files.Stat,
 	})
 	n.activity = activity.New(n.cluster, n.calls.Pools)
 	n.maps = &mapfunc.Mesh{

@@ -23,6 +23,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/node/provision"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/gateway"
+	"github.com/meshnode/meshnode/internal/server/taskmount"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -208,6 +209,7 @@ func (o *startOptions) readSettings(x *invocation) error {
 	} else if err != nil {
 		return err
 	}
+	o.Config.Mounts = taskmount.New
 	return x.usage(o.sandbox.apply(&o.Config))
 }
 

@@ -41,6 +41,7 @@ type Facts struct {
 	Guards    subprocess.Guards
 	Layers    sandbox.Layers
 	NoLayers  error // why the system cannot confine commands
+	NoMounts  error // why commands cannot mount the shared tree
 	Waiting   []Waiting
 	Actors    []actors.Outage
 	Refused   map[string]int64 // rejected messages, by cause
@@ -57,6 +58,7 @@ func (f Facts) Findings() []Finding {
 		certificate(f.Mesh.Until, f.Mesh.Roles, f.Now), members(f.Mesh),
 		space(f.Store), copies(f.Short, len(groupPeers(f.Mesh).lost)), files(f.Store), slots(f.Resources), memory(f.Resources),
 		gpus(f.GPUs, f.GPUError), pauses(f.Pause, f.Peers), confinement(f.Sandbox), isolation(f.Exec, f.Guards),
+		mounts(f.Exec || f.Sandbox != nil, f.NoMounts),
 		kernel(f.Layers, f.NoLayers), jobs(f.waitingWithNames()), outages(f.Actors, f.Mesh), refused(f.Refused),
 	)
 }

@@ -41,6 +41,17 @@ func kernel(layers sandbox.Layers, err error) []Finding {
 	return []Finding{ok("kernel", "--sandbox can use %v", layers)}
 }
 
+// mounts reports whether the node runs commands with --mount. Other nodes can, so a lack is not a problem.
+func mounts(runsCommands bool, err error) []Finding {
+	switch {
+	case !runsCommands:
+		return nil
+	case err != nil:
+		return []Finding{ok("mounts", "this node cannot run commands with --mount: %v", err)}
+	}
+	return []Finding{ok("mounts", "this node can run commands with --mount")}
+}
+
 // confinement describes what commands in the sandbox can reach. A nil d has no findings.
 func confinement(d *sandbox.Description) []Finding {
 	if d == nil {

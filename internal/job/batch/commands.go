@@ -88,7 +88,7 @@ func (s *Service) Task(ctx context.Context, id protocol.CID, text string) (api.C
 	}
 	m := j.manifest
 	t := api.CommandTask{Task: k.String(), Env: task.Env(task.Work{Job: id, Manifest: m, Task: k}),
-		Files: []api.ProgramFile{}, Cores: m.Require.Cores, Script: m.Policy.Script}
+		Files: []api.ProgramFile{}, Cores: m.Require.Cores, Script: m.Policy.Script, Mounts: m.Require.Mounts}
 	for _, f := range j.stage.Steps[0].Files {
 		if f.Name == protocol.FileSetName {
 			t.FileSet = f.CID

@@ -75,6 +75,9 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 	if err := b.checkDependencies(ctx, b.spec.After); err != nil {
 		return nil, nil, err
 	}
+	if err := FindMounts(ctx, b.Stat, b.spec.Require.Mounts); err != nil {
+		return nil, nil, err
+	}
 	secrets, err := b.lookUpSecrets()
 	if err != nil {
 		return nil, nil, err

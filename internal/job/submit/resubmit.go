@@ -21,6 +21,9 @@ func (s *Service) Resubmit(ctx context.Context, m protocol.Manifest) (protocol.C
 	if err := s.checkDependencies(ctx, m.After); err != nil {
 		return "", err
 	}
+	if err := FindMounts(ctx, s.Stat, m.Require.Mounts); err != nil {
+		return "", err
+	}
 	secrets, err := s.inheritSecrets(&m)
 	if err != nil {
 		return "", err

@@ -46,6 +46,7 @@ type Service struct {
 	Secrets  *secret.Store
 	// Glob returns the files of the shared tree that a pattern selects.
 	Glob func(ctx context.Context, pattern string) ([]api.FileInfo, error)
+	Stat StatFunc // finds the directories that jobs mount
 	// JobState returns the state of a job; see client.Client.
 	JobState func(context.Context, protocol.CID) (protocol.JobState, error)
 	// Runnable fails with api.ErrNoCapableNode if no live node can run one of a job's stages.

@@ -59,6 +59,7 @@ type Config struct {
 	Dir      string           // the node's directory, in which workers find its socket
 	Children *subprocess.Pool // runs workers
 	Tenants  *tenant.Set      // confines workers
+	Stat     submit.StatFunc  // finds the directories that workers mount
 }
 
 // Host runs and opens call sessions. It implements calls.Host.
@@ -162,6 +163,7 @@ func (h *Host) Lease(from peer.ID, e *protocol.Engage, slot calls.Slot) (calls.L
 func (h *Host) admit(from peer.ID, e *protocol.Engage) error {
 	c := h.cfg.Cluster
 	self := scheduler.Node{ID: c.ID(), Has: c.Capabilities(), Draining: c.Leaving(), NoWork: !c.HasRole(c.ID(), protocol.RoleWork)}
+	self.NoSubmit = !c.HasRole(c.ID(), protocol.RoleSubmit)
 	if why := self.Can(withConfinement(needsOf(&e.Program, e.Reserve), e.Confinement)); why != "" {
 		return &calls.RefusedError{Text: why}
 	}
@@ -192,6 +194,7 @@ func (h *Host) Start(ctx context.Context, from peer.ID, e *protocol.Engage, gran
 		return nil, fmt.Errorf("fetching the program's files: %w", err)
 	}
 	setup := command.Setup{Files: command.Files{Shipped: files}, Slots: e.Reserve.Cores}
+	setup.Mounts = h.cfg.Runner.Mounts(h.tenantOf(from, e.Confinement), "", e.Reserve.Mounts)
 	run := h.cfg.Runner.Confine(subprocess.Run{
 		Program: command.Single{Setup: setup, Text: e.Program.Command},
 		Limits:  protocol.Limits{Memory: c.Capabilities().Memory, Elastic: true},

@@ -37,12 +37,18 @@ func (h *Host) Open(ctx context.Context, spec api.CallSpec, to calls.Listener) (
 		return nil, fmt.Errorf("%w: a session needs a listener, and either a command or a function", api.ErrInput)
 	case spec.Commands && !spec.Process:
 		return nil, fmt.Errorf("%w: a session of commands must be a process", api.ErrInput)
+	case spec.Func != "" && len(spec.Reserve.Mounts) > 0:
+		return nil, fmt.Errorf("%w: only commands can use a mount, and a function runs inside its node", api.ErrInput)
 	case spec.Workers < 0:
 		return nil, fmt.Errorf("%w: the number of workers must not be negative", api.ErrInput)
 	case spec.Here:
 		spec.Node = h.cfg.Cluster.ID().String()
 	}
+	spec.Reserve = spec.Reserve.WithMountLabel()
 	if err := submit.CheckRequire(spec.Reserve); err != nil {
+		return nil, err
+	}
+	if err := submit.FindMounts(ctx, h.cfg.Stat, spec.Reserve.Mounts); err != nil {
 		return nil, err
 	}
 	hold := h.cfg.Store.Hold() // keeps the files while other nodes may fetch them
