@@ -124,6 +124,7 @@ func (o *eachFlags) runFlags(f *pflag.FlagSet) {
 	secretFlag(f, &o.Secrets)
 	f.StringVar(&o.Shell, "shell", os.Getenv("PARALLEL_SHELL"), "shell that runs the commands, such as bash (default: $PARALLEL_SHELL, or sh)")
 	resourceFlags(f, &o.Require)
+	mountFlag(f, &o.Require)
 	f.Var(flagvalue.Size(&o.Memory), "memory", "memory limit of one command (default: what its node has)")
 	f.Var(flagvalue.Size(&o.Output), "output-limit", "output limit of one command (default 4GiB)")
 	f.IntVar(&o.Priority, "priority", 0, "priority of the commands, from -100 to 100")

@@ -46,3 +46,8 @@ func resourceFlags(f *pflag.FlagSet, r *protocol.Require) {
 	f.BoolVar(&r.Network, "network", false, "let commands use the network; skips sandboxed nodes that do not allow it")
 	f.Var(all, "require", "what a task needs from its node: cpu=N,mem=SIZE,gpu=N,node=NAME,label=NAME[=VALUE]; may be repeated")
 }
+
+// mountFlag registers --mount.
+func mountFlag(f *pflag.FlagSet, r *protocol.Require) {
+	f.Var((*flagvalue.Mounts)(&r.Mounts), "mount", "show commands a live directory of the shared tree: mesh:/PATH:/TARGET[:rw]; may be repeated")
+}

@@ -121,6 +121,9 @@ func policyFacts(st node.JobStatus, known render.Names) [][]string {
 	rows.Add("verification", render.Verification(st.Policy))
 	rows.Add("mode", string(st.Mode))
 	rows.Add("requires", (*flagvalue.Requirement)(&st.Require).String())
+	for _, m := range st.Require.Mounts {
+		rows.Add("mount", render.Printable(m.String()))
+	}
 	if limit := st.Policy.TimeLimit; limit > 0 {
 		rows.Add("time limit", render.Duration(limit)+" for each task, with its grace period and retries")
 	}

@@ -75,6 +75,7 @@ func (o *runOptions) flags(cmd *cobra.Command) {
 	f.StringArrayVar(&o.Spec.Files, "file", nil, "file to copy into each task's directory; may be repeated")
 	pythonenv.Flag(f, &o.PythonEnv)
 	f.BoolVarP(&o.Spec.Policy.KeepGoing, "keep-going", "k", false, "skip inputs on which the program fails, instead of failing the job")
+	mountFlag(f, &o.Spec.Require)
 	f.BoolVar(&o.Spec.Policy.Memo, "memo", false, "reuse results of earlier --memo jobs with the same programs and input")
 	f.StringVarP(&o.Out.Path, "out", "o", "", "file for the result, local or mesh:/PATH; with --partitions or a trailing /, a new folder of parts")
 	f.IntVar(&o.Spec.Partitions, "partitions", 0, "number of reduce tasks and result parts (default 1)")

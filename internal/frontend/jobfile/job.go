@@ -209,6 +209,7 @@ func (r *reader) require(n *yaml.Node) (q protocol.Require) {
 		{"resources", func(n *yaml.Node) { q.Resources = r.resources(n) }},
 		{"nodes", func(n *yaml.Node) { q.Nodes = r.nodes(n) }},
 		{"network", func(n *yaml.Node) { q.Network = r.flag(n, "network") }},
+		{"mounts", func(n *yaml.Node) { q.Mounts = r.mounts(n) }},
 		{"labels", func(n *yaml.Node) {
 			for _, i := range r.list(n, "labels") {
 				if err := api.CheckLabel(i.text); err != nil {
@@ -222,6 +223,21 @@ func (r *reader) require(n *yaml.Node) (q protocol.Require) {
 		}},
 	}, nil)
 	return q
+}
+
+func (r *reader) mounts(n *yaml.Node) (mounts []protocol.Mount) {
+	for _, i := range r.list(n, "mounts") {
+		m, err := protocol.ParseMount(i.text)
+		if err != nil {
+			r.fail(i.node, "mounts: %v", err)
+			continue
+		}
+		mounts = append(mounts, m)
+	}
+	if err := protocol.CheckMounts(mounts); err != nil {
+		r.fail(n, "mounts: %v", err)
+	}
+	return mounts
 }
 
 // positive parses an integer of at least 1.

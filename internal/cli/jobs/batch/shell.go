@@ -68,6 +68,7 @@ func Shell(ctx context.Context, c *localapi.Client, job protocol.CID, o ShellOpt
 	if err != nil {
 		return errors.Join(fmt.Errorf("rebuilding task %s: %w", t.Task, err), workspace.RemoveAll(root))
 	}
+	noteMounts(stderr, t.Mounts)
 	args := o.Command
 	if len(args) == 0 {
 		args = []string{cmp.Or(os.Getenv("SHELL"), "sh")}
@@ -143,6 +144,15 @@ func fetchSet(ctx context.Context, c *localapi.Client, root protocol.CID, dir st
 		return err
 	}
 	return source.Save()
+}
+
+// noteMounts says that a rebuilt task lacks its mounts. Debugging must not change the shared tree unasked.
+func noteMounts(stderr io.Writer, mounts []protocol.Mount) {
+	for _, m := range mounts {
+		path, target := render.Printable(render.ShellQuote(m.Path)), render.Printable(render.ShellQuote(m.Target))
+		fmt.Fprintf(stderr, "meshnode: the task has mesh:%s at %s, but this shell does not; to see it there, run: "+
+			"meshnode mount --read-only --path %[1]s %[2]s\n", path, target)
+	}
 }
 
 // introduce tells the user of an interactive shell how to run the task.

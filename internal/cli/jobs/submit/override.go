@@ -45,6 +45,7 @@ func Override(job, flags api.JobSpec) api.JobSpec {
 	job.Require.MilliGPUs = cmp.Or(flags.Require.MilliGPUs, job.Require.MilliGPUs)
 	job.Require.GPUMemory = cmp.Or(flags.Require.GPUMemory, job.Require.GPUMemory)
 	job.Require.Resources = addNamed(job.Require.Resources, flags.Require.Resources, func(a protocol.Amount) string { return a.Name })
+	job.Require.Mounts = addNamed(job.Require.Mounts, flags.Require.Mounts, func(m protocol.Mount) string { return m.Target })
 	if len(flags.Require.Nodes) > 0 {
 		job.Require.Nodes = flags.Require.Nodes
 	}
