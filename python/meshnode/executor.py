@@ -174,6 +174,7 @@ class Executor(concurrent.futures.Executor):
         resources: Mapping[str, int] | None = None,
         network: bool = False,
         secrets: placement.Names = (),
+        mounts: placement.Names = (),
     ) -> None:
         if max_workers is not None and operator.index(max_workers) <= 0:
             raise ValueError("max_workers must be greater than 0")

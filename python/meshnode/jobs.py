@@ -50,8 +50,8 @@ def submit(function: Callable[[Any], Any], items: Iterable[Any], *, name: str | 
     The job continues if this program exits or its machine leaves, and attach finds it again. If a
     node is lost, its items run again, so the function should be safe to repeat.
 
-    The options are env, files, cpus, memory, require, nodes, gpus, gpu_memory, resources, network and
-    secrets, as for a Pool, and the last three below.
+    The options are env, files, cpus, memory, require, nodes, gpus, gpu_memory, resources, network,
+    secrets and mounts, as for a Pool, and the last three below.
 
     Args:
         name: The name for attach and meshnode job ls. The default is the function's.

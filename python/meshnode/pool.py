@@ -98,6 +98,8 @@ class Pool(multiprocessing.pool.Pool):
         resources: Amounts of the resources that a node's owner has declared, by name.
         network: Whether a worker in a sandbox may use the network.
         secrets: Names of secrets of the local node, which workers find in os.environ.
+        mounts: Live directories of the shared tree that workers see, each as "mesh:/PATH:/TARGET".
+            They are read-only unless ":rw" follows.
 
     Raises:
         MeshError: No node qualifies. The message gives the reason.
@@ -125,6 +127,7 @@ class Pool(multiprocessing.pool.Pool):
         resources: Mapping[str, int] | None = None,
         network: bool = False,
         secrets: placement.Names = (),
+        mounts: placement.Names = (),
     ) -> None:
         self._pool: Any = ()
         self._state = _stdlib.INIT

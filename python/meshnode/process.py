@@ -64,6 +64,7 @@ class Process(multiprocessing.process.BaseProcess):
         resources: Mapping[str, int] | None = None,
         network: bool = False,
         secrets: placement.Names = (),
+        mounts: placement.Names = (),
     ) -> None:
         from ._caller.program import check_options  # most workers do not need this module
 

@@ -7,10 +7,12 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any, Union
 
+from .mounts import parse as parse_mounts
+
 Size = Union[int, float, str]  # bytes, or a string such as "8GiB"
 Names = Union[str, Iterable[str]]
 
-KEYWORDS = ("cpus", "memory", "require", "nodes", "gpus", "gpu_memory", "resources", "network")
+KEYWORDS = ("cpus", "memory", "require", "nodes", "gpus", "gpu_memory", "resources", "network", "mounts")
 
 # With these, they are all the keywords that pools, executors and processes have in common.
 OPTIONS = ("env", "files", "secrets", *KEYWORDS)
@@ -42,6 +44,7 @@ def check(
     gpu_memory: Size | None = None,
     resources: Mapping[str, int] | None = None,
     network: bool = False,
+    mounts: Names | None = None,
 ) -> dict[str, Any]:
     """Validates the keywords, and returns them as the JSON object of a node's protocol.Require.
 
@@ -58,6 +61,7 @@ def check(
         "milli_gpus": gpus is not None and _milli_gpus(gpus),
         "gpu_memory": gpu_memory is not None and parse_size("gpu_memory", gpu_memory),
         "network": bool(network),
+        "mounts": mounts is not None and parse_mounts(mounts),
         "resources": [
             {"name": name, "n": _count(f"resources[{name!r}]", amounts[name], 2**31 - 1)}
             for name in sorted(_names("resources", amounts.keys()))

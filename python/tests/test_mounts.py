@@ -1,0 +1,391 @@
+"""Directories of the shared tree inside commands and workers, on nodes that share no disk."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import textwrap
+import unittest
+from pathlib import Path
+from typing import Any, ClassVar
+
+import machines
+
+import meshnode
+from meshnode._client import placement
+
+_NOBODY = 65534
+
+# Each machine's user, the mode of its /dev/fuse, and its flags.
+_MACHINES = {
+    "laptop": (0, "600", []),
+    "boxed": (_NOBODY, "666", ["--sandbox", "--task-disk", "64MiB"]),
+    "open": (_NOBODY, "666", ["--allow-exec", "--task-disk", "64MiB"]),
+    "root": (0, "600", ["--allow-exec", "--task-disk", "64MiB"]),
+    "closed": (_NOBODY, "600", ["--allow-exec"]),
+    "guest": (0, "600", []),
+    "full1": (0, "600", ["--sandbox", "--store-quota", "16MiB"]),
+    "full2": (0, "600", ["--sandbox", "--store-quota", "16MiB"]),
+    "worker": (0, "600", ["--sandbox"]),
+}
+_KINDS = ("boxed", "open", "root")
+
+# Runs in a new mount namespace. It hides the other machines, and replaces /dev/fuse with a node of its own.
+_BOOT = """
+user=$1 mode=$2; shift 2
+for other in "$HOME"/../*/; do [ "$other" -ef "$HOME" ] || mount -t tmpfs none "$other"; done
+mount -t tmpfs none /dev/shm
+mknod -m "$mode" /dev/shm/fuse c 10 229
+mount --bind /dev/shm/fuse /dev/fuse
+exec setpriv --reuid "$user" --regid "$user" --clear-groups "$@"
+"""
+
+_PRELUDE = """
+import errno, os, sys, time
+import meshnode
+
+def wait_for(path):
+    for _ in range(3000):
+        if os.path.exists(path):
+            return
+        time.sleep(0.02)
+    raise TimeoutError(path)
+"""
+
+
+class TestKeyword(unittest.TestCase):
+    def test_valid(self) -> None:
+        read_only = {"path": "/a:1", "target": "/b", "writable": False}
+        self.assertEqual(placement.check(mounts=[]), {})
+        self.assertEqual(placement.check(mounts="mesh://a:1/:/b/"), {"mounts": [read_only]})
+        self.assertEqual(
+            placement.check(mounts=("mesh:/a:1:/b:ro", "mesh:/:/c:rw")),
+            {"mounts": [read_only, {"path": "/", "target": "/c", "writable": True}]},
+        )
+
+    def test_invalid(self) -> None:
+        values: list[Any] = ["/a:/b", ["mesh:/a"], ["mesh:/a:b"], ["mesh:/a:/b:w"], {"mesh:/a": "/b"}, [1], 1]
+        for value in values:
+            with self.subTest(value), self.assertRaisesRegex((TypeError, ValueError), "^mounts must"):
+                meshnode.Pool(mounts=value)
+
+
+@unittest.skipUnless(machines.BINARY, "set MESHNODE_BIN")
+@unittest.skipUnless(sys.platform == "linux" and os.geteuid() == 0, "only root can make a device node")
+class TestMounts(unittest.TestCase):
+    root: ClassVar[Path]
+    nodes: ClassVar[dict[str, subprocess.Popen[bytes]]]
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.root = Path(tempfile.mkdtemp())
+        cls.addClassCleanup(shutil.rmtree, cls.root)
+        cls.root.chmod(0o755)
+        shutil.copy(machines.BINARY, cls.root / "meshnode")  # where every user can run it
+        cls.nodes = {}
+        for name, (user, _, _) in _MACHINES.items():
+            (cls.root / name).mkdir()
+            os.chown(cls.root / name, user, user)
+        cls.start("laptop", joins=False)
+        for name in (*_KINDS, "closed"):
+            cls.start(name)
+        source = cls.root / "laptop" / "source"
+        (source / "data" / "sub").mkdir(parents=True)
+        (source / "secret").write_text("outside\n")
+        (source / "data" / "a").write_text("inside\n")
+        (source / "data" / "relative").symlink_to("../secret")
+        (source / "data" / "absolute").symlink_to("/tree/secret")
+        shutil.copy("/bin/echo", source / "data" / "echo")
+        cls.must("fs", "put", "source", "/tree")
+
+    @classmethod
+    def start(cls, name: str, *invitation: str, joins: bool = True) -> None:
+        user, mode, flags = _MACHINES[name]
+        home = cls.root / name
+        command = ["unshare", "--mount", "sh", "-ec", _BOOT, "sh", str(user), mode, str(cls.root / "meshnode"), "start"]
+        command += ["--name", name, "--slots", "2", "--listen", "/ip4/127.0.0.1/tcp/0", "--stop-timeout", "0", *flags]
+        if joins and name not in cls.nodes:
+            command += ["--join", cls.must("invite", *invitation).split()[-1]]
+        with (home / "log").open("ab") as log:
+            node = subprocess.Popen(
+                command,
+                env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": str(home)},
+                cwd=home,
+                stdout=log,
+                stderr=log,
+            )
+        cls.addClassCleanup(node.wait)
+        cls.addClassCleanup(node.terminate)
+        cls.nodes[name] = node
+
+        def meets() -> bool:
+            peers = json.loads(cls.ask("peer", "ls", "--json", on="laptop" if joins else name).stdout or "[]")
+            is_alive = any(peer["name"] == name and peer["state"] == "alive" for peer in peers)
+            return is_alive and cls.ask("status", on=name).returncode == 0
+
+        machines.wait(meets, [home])
+
+    @classmethod
+    def ask(cls, *args: str, on: str = "laptop", cwd: Path | None = None) -> subprocess.CompletedProcess[str]:
+        home = cls.root / on
+        command = [machines.BINARY, "--dir", str(home / ".meshnode"), *args]
+        return subprocess.run(command, cwd=cwd or home, input="", capture_output=True, text=True, timeout=machines.LIMIT)
+
+    @classmethod
+    def must(cls, *args: str, on: str = "laptop", cwd: Path | None = None) -> str:
+        done = cls.ask(*args, on=on, cwd=cwd)
+        assert done.returncode == 0, f"{args}: {done.stdout}{done.stderr}"
+        return done.stdout
+
+    def directory(self, name: str) -> str:
+        """Makes a directory in the tree, and returns the option that mounts it writable at /out."""
+        self.must("fs", "mkdir", "/" + name)
+        return f"--mount=mesh:/{name}:/out:rw"
+
+    def shell(self, node: str, script: str, *flags: str) -> str:
+        return self.must("submit", "--wait", f"--require=node={node}", *flags, "--", "sh", "-ec", script)
+
+    def submit(self, node: str, script: str, *flags: str, on: str = "laptop") -> str:
+        return self.must("submit", f"--require=node={node}", *flags, "--", "sh", "-c", script, on=on).split()[-1]
+
+    def python(self, program: str, on: str = "laptop") -> subprocess.CompletedProcess[str]:
+        home = self.root / on
+        (home / "main.py").write_text(_PRELUDE + textwrap.dedent(program))
+        package = os.path.dirname(os.path.dirname(meshnode.__file__))
+        env = {**os.environ, "MESHNODE_DIR": str(home / ".meshnode"), "PYTHONPATH": package}
+        return subprocess.run(
+            [sys.executable, "main.py"], cwd=home, env=env, capture_output=True, text=True, timeout=machines.LIMIT
+        )
+
+    def wait_for(self, path: str) -> None:
+        machines.wait(lambda: self.ask("fs", "cat", path).returncode == 0, [])
+
+    def wait_until_released(self, node: str) -> None:
+        """Waits until a node has neither a FUSE device nor spool files."""
+
+        def released() -> bool:
+            for descriptor in Path(f"/proc/{self.nodes[node].pid}/fd").iterdir():
+                with contextlib.suppress(FileNotFoundError):
+                    if descriptor.stat().st_rdev == os.makedev(10, 229):
+                        return False
+            return not any((self.root / node / ".meshnode").glob("tasks/scratch/*spool*"))
+
+        machines.wait(released, [self.root / node])
+
+    def test_running_tasks_see_each_others_files(self) -> None:
+        mount = self.directory("talk")
+        wait = "for _ in $(seq 3000); do [ -e /out/{} ] && break; sleep 0.02; done"
+        job = self.submit("boxed", f"echo ping >/out/ping; {wait.format('pong')}; cp /out/pong /out/heard", mount)
+        script = f"{wait.format('ping')}; cat /out/ping; echo pong >/out/pong; {wait.format('heard')}; cat /out/heard"
+        self.assertEqual(self.shell("open", script, mount), "ping\npong\n")
+        self.assertRegex(self.must("job", "status", job), r"mount +mesh:/talk:/out:rw\n")
+        status = json.loads(self.must("job", "status", "--json", job))
+        self.assertEqual(status["require"]["mounts"], [{"path": "/talk", "target": "/out", "writable": True}])
+        self.assertTrue(status["policy"]["no_backups"])
+
+    def test_read_only_and_confined(self) -> None:
+        script = """
+            cat /in/a; /in/echo runs; ls /in | xargs
+            for change in 'touch /in/new' 'tee -a /in/a' 'rm /in/a' 'mkdir /in/d' 'mv /in/a /in/b' 'chmod 600 /in/a'; do
+                $change </dev/null 2>&1 | grep -q -e Read-only -e 'not permitted' || echo "allowed: $change"
+            done
+            for path in /in/../secret /in/sub/../../secret /in/relative /in/absolute; do
+                if cat $path 2>/dev/null; then echo "reached: $path"; fi
+            done
+        """
+        for node in _KINDS:
+            with self.subTest(node):
+                printed = self.shell(node, script, "--mount=mesh:/tree/data:/in")
+                self.assertEqual(printed, "inside\nruns\na absolute echo relative sub\n")
+                self.wait_until_released(node)
+        self.assertEqual(self.must("fs", "cat", "/tree/data/a"), "inside\n")
+
+    def test_writes(self) -> None:
+        script = """
+            mkdir /out/d; cp -a /in/echo /out/d/tool; chmod 700 /out/d/tool; mv /out/d /out/e; /out/e/tool runs
+            flock /out/lock stat -c %a /out/e/tool
+            truncate -s 100M /out/lock 2>&1 | grep -o 'No space'
+            python3 -c 'import mmap, os
+f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.close(); m[:] = b"mmap"; os._exit(0)'
+            sh -c 'printf unclosed; touch started; exec sleep 600' >/out/background 2>/dev/null &
+            until rm started 2>/dev/null; do sleep 0.01; done
+        """
+        for node in _KINDS:
+            with self.subTest(node):
+                mounts = self.directory(node), "--mount=mesh:/tree/data:/in"
+                self.assertEqual(self.shell(node, script, *mounts), "runs\n700\nNo space\n")
+                self.assertEqual(self.must("fs", "cat", f"/{node}/mapped"), "mmap")
+                self.assertEqual(self.must("fs", "cat", f"/{node}/background"), "unclosed")
+                self.wait_until_released(node)
+
+    def test_each_and_run(self) -> None:
+        mount = self.directory("each")
+        self.must("each", mount, "echo {} >/out/{}", ":::", *"123456")
+        for node in _KINDS:
+            self.assertEqual(
+                self.must("each", mount, "--nonall", "--on", node, "--tag=false", "cat /out/* | xargs"), "1 2 3 4 5 6\n"
+            )
+        self.assertEqual(self.must("run", mount, "--in", "source/secret", "--map", "exec:cat - /out/2"), "outside\n2\n")
+
+    def test_mount_inside_a_project(self) -> None:
+        project = self.root / "laptop" / "project"
+        project.mkdir()
+        for node in _KINDS:
+            with self.subTest(node):
+                flags = f"--require=node={node}", f"--mount=mesh:/tree/data:{project}/data"
+                self.must("submit", "--wait", "--project", *flags, "--", "cp", "data/a", node, cwd=project)
+                self.assertEqual((project / node).read_text(), "inside\n")
+                self.assertFalse((project / "data").exists())
+
+    def test_retry_and_shell(self) -> None:
+        job = self.submit("boxed", "cat /out/ready", self.directory("retry"))
+        self.assertNotEqual(self.ask("job", "wait", job).returncode, 0)
+        self.assertIn("the task has mesh:/retry at /out", self.ask("job", "shell", job, "1", "--", "true").stderr)
+        self.must("fs", "put", "source/secret", "/retry/ready")
+        retried = self.must("job", "retry", "--wait", job).strip()
+        self.assertEqual(self.must("job", "result", retried), "outside\n")
+
+    def test_refusals(self) -> None:
+        mount = "--mount=mesh:/tree:/in"
+        run = ["run", "--in", "source/secret", "--map", "exec:cat", mount]
+        for args, reason in [
+            (["submit", "--mount=mesh:/missing:/in", "--", "true"], "mesh:/missing, which does not exist"),
+            (["submit", "--mount=mesh:/tree/secret:/in", "--", "true"], "not a directory"),
+            (["submit", mount, "--require=node=closed", "--", "true"], "/dev/fuse"),
+            (["each", mount + ":rw", "--speculate", "true", ":::", "1"], "cannot be combined with --speculate"),
+            ([*run, "--memo", "--mode=strict"], "cannot be combined with --memo"),
+            ([*run, "--verify=2"], "cannot be combined with --verify"),
+        ]:
+            with self.subTest(args):
+                done = self.ask(*args)
+                self.assertNotEqual(done.returncode, 0)
+                self.assertIn(reason, done.stderr)
+        self.assertIn("chmod 666 /dev/fuse", self.ask("doctor", on="closed").stdout)
+        self.assertIn("can run commands with --mount", self.ask("doctor", on="boxed").stdout)
+
+    def test_node_without_the_role_to_write(self) -> None:
+        self.start("worker", "--roles", "work")
+        self.assertEqual(self.shell("worker", "cat /in/a", "--mount=mesh:/tree/data:/in"), "inside\n")
+        done = self.ask("submit", "--require=node=worker", "--mount=mesh:/tree:/in:rw", "--", "true")
+        self.assertIn("lacks the role submit", done.stderr)
+
+    def test_removed_submitter(self) -> None:
+        mount = self.directory("removed")
+        self.start("guest")
+        program = textwrap.dedent("""
+            import os, time
+            os.write(os.open("/out/lost", os.O_WRONLY | os.O_CREAT), b"text")
+            open("/out/started", "w").close()
+            try:
+                while os.listdir("/out"):
+                    time.sleep(0.02)
+            except PermissionError:
+                pass
+        """)
+        job = self.submit("boxed", f"exec python3 -c '{program}'", mount, on="guest")
+        self.wait_for("/removed/started")
+        self.must("member", "remove", "guest")
+        done = self.ask("job", "wait", job)
+        self.assertNotEqual(done.returncode, 0)
+        self.assertRegex(done.stderr, "mesh:/removed/lost could not be saved: .*removed from the mesh")
+        self.assertNotIn("lost", self.must("fs", "ls", "/removed"))
+
+    def test_cancellation_and_a_killed_node(self) -> None:
+        mount = self.directory("killed")
+        script = "exec 9>>/out/lock; flock 9; echo $$ >/out/{}; exec sleep 600"
+        job = self.submit("boxed", script.format("first"), mount)
+        self.wait_for("/killed/first")
+        self.must("job", "cancel", job)
+        self.wait_until_released("boxed")
+        self.shell("open", "flock --nonblock /out/lock true", mount)
+
+        job = self.submit("open", script.format("second"), mount)
+        self.wait_for("/killed/second")
+        process = Path("/proc", self.must("fs", "cat", "/killed/second").strip())
+        self.assertTrue(process.exists())
+        self.nodes["open"].send_signal(signal.SIGKILL)
+        self.nodes["open"].wait()
+        machines.wait(lambda: not process.exists(), [])
+        self.must("job", "cancel", job)
+        self.start("open")
+        self.wait_until_released("open")
+
+    def test_pools_and_jobs(self) -> None:
+        self.directory("pool")
+        done = self.python("""
+            def talk(mine, theirs):
+                with open(f"/out/{mine}", "w") as file:
+                    file.write(os.environ["MESHNODE_NODE"])
+                wait_for(f"/out/{theirs}")
+                return read(f"/out/{theirs}")
+
+            def read(path, mode="r"):
+                try:
+                    with open(path, mode) as file:
+                        return file.read().strip()
+                except OSError as error:
+                    return errno.errorcode[error.errno]
+
+            options = {"env": "node", "mounts": ["mesh:/pool:/out:rw", "mesh:/tree/data:/in"]}
+            pool = meshnode.Pool(1, nodes="boxed", **options)
+            with pool, meshnode.Executor(1, nodes="open", **options) as executor:
+                second = executor.submit(talk, "b", "a")
+                print(pool.apply(talk, ("a", "b")), second.result())
+                cases = [("/in/a", "r"), ("/in/a", "r+"), ("/in/new", "w")]
+                cases += [("/in/../secret", "r"), ("/in/relative", "r")]
+                print(*pool.starmap(read, cases))
+                print(*executor.map(read, *zip(*cases)))
+            print(*meshnode.submit(read, ["/in/a", "/out/a"], **options).results())
+        """)
+        refusals = "inside EROFS EROFS ENOENT ENOENT\n"
+        self.assertEqual((done.stdout, done.returncode), (f"open boxed\n{refusals * 2}inside boxed\n", 0), done.stderr)
+        self.assertNotIn("warning", done.stderr)
+
+    def start_full(self, name: str) -> None:
+        """Starts a node with a small store. In a mesh, other nodes would take its files."""
+        self.start(name, joins=False)
+        self.must("fs", "mkdir", "/unsaved", on=name)
+
+    def test_failed_save_fails_a_command(self) -> None:
+        self.start_full("full1")
+        script = "head -c 20000000 /dev/urandom >/out/large; exit 0"
+        done = self.ask("submit", "--wait", "--mount=mesh:/unsaved:/out:rw", "--", "sh", "-c", script, on="full1")
+        self.assertNotEqual(done.returncode, 0)
+        self.assertIn("mesh:/unsaved/large could not be saved", done.stderr)
+
+    def test_failed_save_fails_a_call(self) -> None:
+        self.start_full("full2")
+        program = """
+            def write():
+                open("/out/large", "wb").write(os.urandom(20_000_000))  # Python ignores the error of this close
+
+            with meshnode.Pool(1, env="node", mounts="mesh:/unsaved:/out:rw") as pool:
+                pool.apply(write)
+        """
+        done = self.python(program, on="full2")
+        self.assertNotEqual(done.returncode, 0)
+        self.assertIn("mesh:/unsaved/large could not be saved", done.stderr)
+
+    def test_directory_is_moved_away(self) -> None:
+        mounts = self.directory("moved"), "--mount=mesh:/tree:/in"
+        script = "touch /out/started; until [ -e /in/go ]; do sleep 0.02; done; cat /out/started || echo gone"
+        job = self.submit("boxed", script, *mounts)
+        self.wait_for("/moved/started")
+        self.must("fs", "mv", "/moved", "/elsewhere")
+        self.must("fs", "mkdir", "/tree/go")
+        self.must("job", "wait", job)
+        self.assertEqual(self.must("job", "result", job), "gone\n")
+
+    def test_command_does_not_start_without_its_mount(self) -> None:
+        for node in "boxed", "open":
+            with self.subTest(node):
+                flags = f"--require=node={node}", "--mount=mesh:/tree:/etc/tree"
+                done = self.ask("submit", "--wait", *flags, "--", "echo", "started")
+                self.assertEqual(done.stdout, "")
+                self.assertIn("nothing can be mounted at /etc/tree", done.stderr)
