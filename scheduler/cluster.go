@@ -134,14 +134,22 @@ func (cl *cluster) whyNoNode(stage int) string {
 // maxReasons is the number of nodes that Reasons lists.
 const maxReasons = 3
 
-// Reasons lists the first few nodes, each with the reason that it cannot run a task.
+// Reasons lists a few nodes, each with the reason that it cannot run a task. If it must leave nodes out, it
+// begins with those that repeat a reason.
 func Reasons(nodes []Node, why func(*Node) string) string {
 	if len(nodes) == 0 {
 		return "no live node is known"
 	}
 	var parts []string
-	for i := range nodes[:min(len(nodes), maxReasons)] {
-		parts = append(parts, fmt.Sprintf("node %s: %s", nodes[i].ID, why(&nodes[i])))
+	listed := map[string]bool{}
+	for i := 0; i < len(nodes) && len(parts) < maxReasons; i++ {
+		reason := why(&nodes[i])
+		othersSuffice := len(nodes)-i > maxReasons-len(parts)
+		if listed[reason] && othersSuffice {
+			continue
+		}
+		listed[reason] = true
+		parts = append(parts, fmt.Sprintf("node %s: %s", nodes[i].ID, reason))
 	}
 	switch more := len(nodes) - maxReasons; {
 	case more == 1:
