@@ -135,7 +135,9 @@ class TestMounts(unittest.TestCase):
     def ask(cls, *args: str, on: str = "laptop", cwd: Path | None = None) -> subprocess.CompletedProcess[str]:
         home = cls.root / on
         command = [machines.BINARY, "--dir", str(home / ".meshnode"), *args]
-        return subprocess.run(command, cwd=cwd or home, input="", capture_output=True, text=True, timeout=machines.LIMIT)
+        return subprocess.run(
+            command, cwd=cwd or home, input="", capture_output=True, text=True, timeout=machines.LIMIT
+        )
 
     @classmethod
     def must(cls, *args: str, on: str = "laptop", cwd: Path | None = None) -> str:
