@@ -37,7 +37,8 @@ func ParseMount(text string) (Mount, error) {
 		paths = strings.TrimSuffix(paths, ":ro")
 	}
 	colon := strings.LastIndexByte(paths, ':')
-	if !inTree || !path.IsAbs(paths) || colon < 0 || !path.IsAbs(paths[colon+1:]) {
+	hasTarget := colon >= 0 && path.IsAbs(paths[colon+1:])
+	if !inTree || !path.IsAbs(paths) || !hasTarget {
 		return Mount{}, errors.New("a mount must have the form mesh:/PATH:/TARGET or mesh:/PATH:/TARGET:rw")
 	}
 	return Mount{Path: path.Clean(paths[:colon]), Target: path.Clean(paths[colon+1:]), Writable: writable}, nil
@@ -76,7 +77,8 @@ func CheckMounts(mounts []Mount) error {
 
 func isMountPath(p string) bool {
 	isText := utf8.ValidString(p) && !strings.ContainsRune(p, 0)
-	return isText && len(p) <= MaxEntryKey && path.IsAbs(p) && path.Clean(p) == p
+	isClean := path.IsAbs(p) && path.Clean(p) == p
+	return isText && isClean && len(p) <= MaxEntryKey
 }
 
 func atOrBelow(p, dir string) bool { return p == dir || strings.HasPrefix(p, dir+"/") }

@@ -54,7 +54,7 @@ type runMounts struct {
 	over bool       // the run can no longer be stopped, because its child may be about to serve another
 }
 
-// serveMount answers frameMount. Each command of a batch mounts anew, and replaces the previous one's.
+// serveMount answers frameMount. Each command of a batch mounts again, and replaces the previous one's.
 func (t *running) serveMount(content []byte) {
 	m := &t.mounts
 	m.requests.Wait()
