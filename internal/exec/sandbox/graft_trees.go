@@ -12,7 +12,7 @@ import (
 // placeTree attaches a tree at target, of which the part existing exists.
 func (g *grafter) placeTree(p Place, existing, target string) error {
 	if existing != target {
-		if err := g.makeMountPoint(existing, target, true); err != nil {
+		if err := g.makeEntry(existing, target, func(local string) error { return createEmpty(local, true) }); err != nil {
 			return err
 		}
 	} else if info, err := os.Lstat(g.local(target)); err != nil || !info.IsDir() {
