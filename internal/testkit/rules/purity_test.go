@@ -82,8 +82,12 @@ func importedAs(s source, name string) string {
 // TestNoHiddenState checks that no code outside tests has an init function, and that every context
 // in a struct has a comment that justifies it.
 func TestNoHiddenState(t *testing.T) {
-	// This trial needs a new process of the program, whose main function may belong to an embedder.
-	const namespaceProbe = "internal/exec/sandbox/probe.go:"
+	// These need a new process of the program, whose main function may belong to an embedder.
+	beforeMain := map[string]bool{
+		"internal/exec/sandbox/probe.go":             true,
+		"internal/exec/sandbox/unconfined.go":        true,
+		"internal/exec/fusemount/fusemount_linux.go": true,
+	}
 	for _, s := range sources(t) {
 		if s.isTest() || s.sharedByTests() {
 			continue
@@ -91,7 +95,7 @@ func TestNoHiddenState(t *testing.T) {
 		ast.Inspect(s.ast, func(n ast.Node) bool {
 			switch n := n.(type) {
 			case *ast.FuncDecl:
-				if n.Recv == nil && n.Name.Name == "init" && !strings.HasPrefix(s.at(n).String(), namespaceProbe) {
+				if n.Recv == nil && n.Name.Name == "init" && !beforeMain[s.name] {
 					t.Errorf("%s: an init function: do it where it is needed", s.at(n))
 				}
 			case *ast.StructType:
