@@ -23,28 +23,7 @@ type Mount struct {
 	Writable bool   `cbor:"3,keyasint,omitempty" json:"writable,omitempty"`
 }
 
-// systemDirs cannot be targets, because a shell needs them to start.
-var systemDirs = []string{"/", "/bin", "/etc", "/lib", "/lib64", "/usr", "/usr/bin", "/usr/lib", "/usr/lib64"}
-
-// kernelDirs can neither be targets nor contain one.
-var kernelDirs = []string{"/dev", "/proc", "/sys"}
-
-// ParseMount parses mesh:/PATH:/TARGET, which may end with :rw or :ro.
-func ParseMount(text string) (Mount, error) {
-	paths, inTree := strings.CutPrefix(text, "mesh:")
-	paths, writable := strings.CutSuffix(paths, ":rw")
-	if !writable {
-		paths = strings.TrimSuffix(paths, ":ro")
-	}
-	colon := strings.LastIndexByte(paths, ':')
-	hasTarget := colon >= 0 && path.IsAbs(paths[colon+1:])
-	if !inTree || !path.IsAbs(paths) || !hasTarget {
-		return Mount{}, errors.New("a mount must have the form mesh:/PATH:/TARGET or mesh:/PATH:/TARGET:rw")
-	}
-	return Mount{Path: path.Clean(paths[:colon]), Target: path.Clean(paths[colon+1:]), Writable: writable}, nil
-}
-
-// String returns the form that ParseMount reads.
+// String returns the form that users write.
 func (m Mount) String() string {
 	text := "mesh:" + m.Path + ":" + m.Target
 	if m.Writable {
@@ -53,18 +32,14 @@ func (m Mount) String() string {
 	return text
 }
 
-// CheckMounts returns an error if a mount is malformed or hides another, or if there are too many.
-func CheckMounts(mounts []Mount) error {
+// checkMountList returns an error if a mount is malformed or hides another, or if there are too many.
+func checkMountList(mounts []Mount) error {
 	if len(mounts) > MaxMounts {
 		return fmt.Errorf("a task may have at most %d mounts, not %d; mount a directory that holds several", MaxMounts, len(mounts))
 	}
 	for i, m := range mounts {
 		if !isMountPath(m.Path) || !isMountPath(m.Target) {
 			return fmt.Errorf("the paths of the mount %.200q must be absolute and clean, with at most %d bytes of UTF-8", m, MaxEntryKey)
-		}
-		inKernelDir := slices.ContainsFunc(kernelDirs, func(dir string) bool { return atOrBelow(m.Target, dir) })
-		if inKernelDir || slices.Contains(systemDirs, m.Target) {
-			return fmt.Errorf("a mount at %s would hide the system's files; choose another target, such as /data", m.Target)
 		}
 		for _, other := range mounts[:i] {
 			if atOrBelow(m.Target, other.Target) || atOrBelow(other.Target, m.Target) {

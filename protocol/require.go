@@ -68,5 +68,5 @@ func (r Require) Check() error {
 	case !amountsBounded(r.Resources) || !labelsBounded(r.Nodes):
 		return errors.New("a list of required resources or nodes is out of bounds")
 	}
-	return CheckMounts(r.Mounts)
+	return checkMountList(r.Mounts)
 }

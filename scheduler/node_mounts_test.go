@@ -7,14 +7,6 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-func TestReasonsPreferDistinctOnes(t *testing.T) {
-	nodes := []Node{{}, {}, {}, {Slots: 1}, {}}
-	got := Reasons(nodes, func(n *Node) string { return []string{"common", "rare"}[n.Slots] })
-	if want := "node : common; node : rare; node : common; and 2 more nodes"; got != want {
-		t.Errorf("got %q, want %q", got, want)
-	}
-}
-
 func TestNodesThatCanServeMounts(t *testing.T) {
 	able := protocol.Needs{Labels: []string{protocol.LabelMounts}}
 	for _, c := range []struct {

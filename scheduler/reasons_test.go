@@ -20,3 +20,11 @@ func TestReasons(t *testing.T) {
 		nodes = append(nodes, Node{ID: peer.ID(string(rune('a' + i)))})
 	}
 }
+
+func TestReasonsPreferDistinctOnes(t *testing.T) {
+	nodes := []Node{{}, {}, {}, {Slots: 1}, {}}
+	got := Reasons(nodes, func(n *Node) string { return []string{"common", "rare"}[n.Slots] })
+	if want := "node : common; node : rare; node : common; and 2 more nodes"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

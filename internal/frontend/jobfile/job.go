@@ -232,14 +232,14 @@ func (r *reader) require(n *yaml.Node) (q protocol.Require) {
 
 func (r *reader) mounts(n *yaml.Node) (mounts []protocol.Mount) {
 	for _, i := range r.list(n, "mounts") {
-		m, err := protocol.ParseMount(i.text)
+		m, err := api.ParseMount(i.text)
 		if err != nil {
 			r.fail(i.node, "mounts: %v", err)
 			continue
 		}
 		mounts = append(mounts, m)
 	}
-	if err := protocol.CheckMounts(mounts); err != nil {
+	if err := api.CheckMounts(mounts); err != nil {
 		r.fail(n, "mounts: %v", err)
 	}
 	return mounts

@@ -57,7 +57,7 @@ func CheckRequire(r protocol.Require) error {
 			return err
 		}
 	}
-	if err := r.Check(); err != nil {
+	if err := cmp.Or(r.Check(), api.CheckMounts(r.Mounts)); err != nil {
 		return fmt.Errorf("%w: %w", api.ErrInput, err)
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -12,12 +13,12 @@ import (
 type Mounts []protocol.Mount
 
 func (m *Mounts) Set(text string) error {
-	mount, err := protocol.ParseMount(text)
+	mount, err := api.ParseMount(text)
 	if err != nil {
 		return err
 	}
 	all := append(slices.Clip(*m), mount)
-	if err := protocol.CheckMounts(all); err != nil {
+	if err := api.CheckMounts(all); err != nil {
 		return err
 	}
 	*m = all

@@ -1,14 +1,16 @@
-package protocol
+package api
 
 import (
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/meshnode/meshnode/protocol"
 )
 
 func TestParseMount(t *testing.T) {
-	for text, want := range map[string]Mount{
+	for text, want := range map[string]protocol.Mount{
 		"mesh:/a:/b":          {Path: "/a", Target: "/b"},
 		"mesh:/:/b/:ro":       {Path: "/", Target: "/b"},
 		"mesh:/a/../c/:/b:rw": {Path: "/c", Target: "/b", Writable: true},
@@ -27,21 +29,21 @@ func TestParseMount(t *testing.T) {
 }
 
 func TestCheckMounts(t *testing.T) {
-	at := func(targets ...string) (mounts []Mount) {
+	at := func(targets ...string) (mounts []protocol.Mount) {
 		for _, target := range targets {
-			mounts = append(mounts, Mount{Path: "/a", Target: target})
+			mounts = append(mounts, protocol.Mount{Path: "/a", Target: target})
 		}
 		return mounts
 	}
-	var most []Mount
-	for i := range MaxMounts {
+	var most []protocol.Mount
+	for i := range protocol.MaxMounts {
 		most = append(most, at(fmt.Sprint("/usr/local/data", i))...)
 	}
 	if err := CheckMounts(most); err != nil {
 		t.Error(err)
 	}
 	for _, c := range []struct {
-		mounts []Mount
+		mounts []protocol.Mount
 		say    string
 	}{
 		{slices.Concat(most, at("/more")), "at most 8 mounts"},
@@ -51,9 +53,9 @@ func TestCheckMounts(t *testing.T) {
 		{at("/proc/self"), "system's files"},
 		{at("/b/../proc"), "clean"},
 		{at("/b\x00"), "clean"},
-		{[]Mount{{Path: "a", Target: "/b"}}, "absolute"},
+		{[]protocol.Mount{{Path: "a", Target: "/b"}}, "absolute"},
 	} {
-		if err := (Require{Mounts: c.mounts}).Check(); err == nil || !strings.Contains(err.Error(), c.say) {
+		if err := CheckMounts(c.mounts); err == nil || !strings.Contains(err.Error(), c.say) {
 			t.Errorf("%v: got %v, want %q", c.mounts, err, c.say)
 		}
 	}
