@@ -36,6 +36,8 @@ type Plan struct {
 	// of Pool.Run. Output is then forwarded even after a stop, because later events may refer to it.
 	// Call returns its reply, which has at most ChunkSize bytes.
 	OnEvent func(event []byte) (reply []byte)
+	// ServeMount, if set, serves what the handler passes to Task.Mount.
+	ServeMount ServeMount
 }
 
 func (p *Plan) isModule() bool { return p.Module != "" }
