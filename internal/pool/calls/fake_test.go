@@ -320,6 +320,14 @@ func callAll(t *testing.T, s *Session, n int) {
 
 func echo(_ *fakeProgram, call string) (string, error) { return call + "!", nil }
 
+// taking returns a worker whose calls each take the same time.
+func taking(d time.Duration) func(*fakeProgram, string) (string, error) {
+	return func(p *fakeProgram, call string) (string, error) {
+		p.sleep(d)
+		return call + "!", nil
+	}
+}
+
 // after returns a worker that takes a random time of up to most.
 func after(most time.Duration) func(*fakeProgram, string) (string, error) {
 	return func(p *fakeProgram, call string) (string, error) {

@@ -8,8 +8,8 @@ import (
 
 func TestPreparingWorkerDelaysNoCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newMesh(2, after(time.Millisecond))
-		m.hosts[0].program = after(time.Hour)
+		m := newMesh(2, taking(time.Millisecond))
+		m.hosts[0].program = taking(time.Hour)
 		s, h := open(t, m, Options{Once: true})
 		s.SetFirstCall([]byte("prepare"))
 		began := time.Now()

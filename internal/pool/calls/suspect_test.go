@@ -18,8 +18,8 @@ func TestSuspicionOnlyHedges(t *testing.T) {
 		"a process":                  {Options{Once: true, Now: true}, 2, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			m := newMesh(c.hosts, after(time.Second))
-			m.hosts[0].program = after(time.Minute)
+			m := newMesh(c.hosts, taking(time.Second))
+			m.hosts[0].program = taking(time.Minute)
 			s, h := open(t, m, c.options)
 			began := time.Now()
 			callAll(t, s, 1)
