@@ -176,7 +176,7 @@ type Interruption struct {
 	Took time.Duration `cbor:"2,keyasint"`
 	Log  CID           `cbor:"3,keyasint"`
 	// Report has the files of a script that will not run again, as the run left them. It is never a result.
-	Report CID `cbor:"4,keyasint,omitempty"`
+	Report CID `cbor:"4,keyasint,omitzero"`
 }
 
 // SignFact sets f.By from the key and signs f. The fact's text may quote arbitrary program output,
