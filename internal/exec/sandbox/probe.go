@@ -132,6 +132,9 @@ const probeName = "meshnode-namespace-probe"
 // Systems refuse namespaces at any step up to the last mount, so only a trial is reliable. It runs before main,
 // because Probe must also work in programs that embed a node and start no helpers.
 func init() {
+	if len(os.Args) == 1 && os.Args[0] == stageName {
+		runStage()
+	}
 	if len(os.Args) != 1 || os.Args[0] != probeName {
 		return
 	}

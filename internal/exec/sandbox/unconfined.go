@@ -105,11 +105,8 @@ func stageAttributes(of *syscall.SysProcAttr) *syscall.SysProcAttr {
 	return &attr
 }
 
-// Like the probe, a stage runs before main. It is then on the thread that has the parent-death signal.
-func init() {
-	if len(os.Args) != 1 || os.Args[0] != stageName {
-		return
-	}
+// runStage never returns. Like the probe it runs before main, and so on the thread that has the parent-death signal.
+func runStage() {
 	const parentFD = 3
 	syscall.CloseOnExec(parentFD)
 	parent := os.NewFile(parentFD, "parent")

@@ -18,8 +18,8 @@ func laptop(t *testing.T) string {
 	t.Helper()
 	top, _ := filepath.EvalSymlinks(t.TempDir())
 	for name, text := range map[string]string{
-		"home/lab/.gitignore": "big/\n", "home/lab/.env": "", "home/lab/.venv/pyvenv.cfg": "", "home/lab/.venv/bin/activate": "",
-		"home/lab/main.py": "", "home/lab/.config": "", "home/lab/big/x": "", "home/notes/a.txt": "", "data/set/1.fq": "",
+		"user/lab/.gitignore": "big/\n", "user/lab/.env": "", "user/lab/.venv/pyvenv.cfg": "", "user/lab/.venv/bin/activate": "",
+		"user/lab/main.py": "", "user/lab/.config": "", "user/lab/big/x": "", "user/notes/a.txt": "", "data/set/1.fq": "",
 	} {
 		name = filepath.Join(top, name)
 		if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
@@ -29,8 +29,8 @@ func laptop(t *testing.T) string {
 			t.Fatal(err)
 		}
 	}
-	t.Setenv("HOME", top+"/home")
-	t.Chdir(top + "/home/lab")
+	t.Setenv("HOME", top+"/user")
+	t.Chdir(top + "/user/lab")
 	return top
 }
 
@@ -71,7 +71,7 @@ func flagsOf(unsent []Unsent, top string) string {
 
 func TestProjectKeepsItsPaths(t *testing.T) {
 	top := laptop(t)
-	if err := os.Symlink("home/lab", top+"/link"); err != nil {
+	if err := os.Symlink("user/lab", top+"/link"); err != nil {
 		t.Fatal(err)
 	}
 	t.Chdir(top + "/link")
@@ -83,11 +83,11 @@ func TestProjectKeepsItsPaths(t *testing.T) {
 	for _, p := range e.Places {
 		places = append(places, p.Name+"@"+strings.TrimPrefix(p.Path, top))
 	}
-	want := "data/set data/set/1.fq home home/lab home/lab/.config home/lab/.gitignore home/lab/main.py home/lab/run.sh home/notes/a.txt"
+	want := "data/set data/set/1.fq user user/lab user/lab/.config user/lab/.gitignore user/lab/main.py user/lab/run.sh user/notes/a.txt"
 	if got := strings.Join(files, " "); got != want {
 		t.Errorf("the files are %s", got)
 	}
-	want = "home/lab@/home/lab home/lab@/link data/set@/data/set home/notes/a.txt@/home/notes/a.txt home/notes/a.txt@~/notes/a.txt"
+	want = "user/lab@/user/lab user/lab@/link data/set@/data/set user/notes/a.txt@/user/notes/a.txt user/notes/a.txt@~/notes/a.txt"
 	if got := strings.Join(places, " "); got != want {
 		t.Errorf("the places are %s", got)
 	}
@@ -126,14 +126,14 @@ func TestUnsentPaths(t *testing.T) {
 		code, want string
 	}{
 		{plain, "python3 </dev/null >out; /bin/ls /tmp /usr/bin ~ .. missing; echo big; . .venv/bin/activate", ""},
-		{plain, "cd TOP/home/lab", "--project"},
+		{plain, "cd TOP/user/lab", "--project"},
 		{plain, "wc big/$1 big", "--file big"},
 		{Options{Returns: []string{"big"}}, "wc big/x", ""},
-		{slurm, "cd TOP/home/lab; python3 main.py big/x", ""},
+		{slurm, "cd TOP/user/lab; python3 main.py big/x", ""},
 		{slurm, "wc .config", "--project --file .config"},
 		{slurm, "cd ~/lab", "--project"},
 		{project, "cd ~/lab; wc .config", ""},
-		{project, "wc big/x $HOME/notes/a.txt", "--file big/x --file /home/notes/a.txt"},
+		{project, "wc big/x $HOME/notes/a.txt", "--file big/x --file /user/notes/a.txt"},
 		{project, "D=TOP/data; wc $D/set/*.fq", "--file '/data/set/*.fq'"},
 		{project, "date >big/new", "--file big"},
 		{project, "mkdir -p big /tmp/meshnode-none/x; date >big/new", ""},

@@ -8,7 +8,7 @@ import (
 func TestPaths(t *testing.T) {
 	c := Context{
 		Lookup: func(name string) (string, bool) {
-			value, known := map[string]string{"WORK": "/work", "1": "arg"}[name]
+			value, known := map[string]string{"WORK": "/lab", "1": "arg"}[name]
 			return value, known
 		},
 		Read: func(path string) string {
@@ -18,7 +18,7 @@ func TestPaths(t *testing.T) {
 	for code, want := range map[string]string{
 		`wc a "b c" <d >e; echo f # g`:                   "a,b c,d,>e",
 		`D=/data; N=x; wc $D/$N.txt "${D}/$i" $i/y`:      "/data/x.txt,/data/*",
-		`wc ~/a $HOME/b $WORK/c $1 ${2:-d}`:              "~/a,~/b,/work/c,arg,d",
+		`wc ~/a $HOME/b $WORK/c $1 ${2:-d}`:              "~/a,~/b,/lab/c,arg,d",
 		`cd sub; wc a $SLURM_SUBMIT_DIR/b $PWD/c`:        "sub,sub/a,b,sub/c",
 		`(cd /x; wc a); wc b; cd $T; wc c /d`:            "/x,/x/a,b,/d",
 		`tool --in=a -o b --outdir c key=/d; ./run e`:    "a,>b,>c,/d,run,e",
