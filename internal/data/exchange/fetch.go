@@ -44,6 +44,9 @@ func (x *Exchange) fetchDAG(ctx context.Context, root protocol.CID, sources []pe
 				return err
 			}
 		}
+		if err := x.fetchOutline(ctx, root, sources, why); err != nil {
+			return err
+		}
 		return x.fetch(ctx, sources, fetchSpec{kind: reqDAG, why: why, sink: x.store.Put, stores: true, missing: func() ([]protocol.CID, error) {
 			return x.store.Missing(ctx, root, maxWanted)
 		}})
