@@ -12,6 +12,7 @@ package remote
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
@@ -38,6 +39,7 @@ type Client struct {
 	// Tests lower these. Zero selects the default.
 	retryTimeout, firstPause, stallTimeout time.Duration
 	partSize                               int64
+	webTLS                                 *tls.Config // tests trust their own servers; nil selects the system's authorities
 
 	mu      sync.Mutex
 	buckets map[string]*bucket

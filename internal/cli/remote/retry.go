@@ -3,6 +3,7 @@ package remote
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -118,7 +119,8 @@ var secretPart = regexp.MustCompile(`[^\s/"]*@|\?[^\s"]*`)
 func requestError(err error) error {
 	_, broken := errors.AsType[*net.OpError](err)
 	if failed, ok := errors.AsType[*url.Error](err); ok {
-		err, broken = failed.Err, true
+		_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+		err, broken = failed.Err, !untrusted
 	}
 	err = cause.Reword(err, secretPart.ReplaceAllString(err.Error(), ""))
 	if broken || errors.Is(err, io.ErrUnexpectedEOF) {

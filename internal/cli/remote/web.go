@@ -60,6 +60,7 @@ func (c *Client) selectOnWeb(ctx context.Context, text string) (Selection, error
 		return Selection{}, err
 	}
 	transport := c.newTransport()
+	transport.TLSClientConfig = c.webTLS
 	transport.DisableKeepAlives = true // it makes only a few requests, and nothing closes it
 	f := &webFile{url: u, name: webName(u), client: &http.Client{Transport: transport, CheckRedirect: checkRedirect}}
 	s := &server{client: c, name: u.Host}
