@@ -111,8 +111,11 @@ func readSections(variable, base string) (map[string]section, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	options := ini.LoadOptions{InsensitiveKeys: true, AllowNestedValues: true, SpaceBeforeInlineComment: true, IgnoreContinuation: true}
-	file, err := ini.LoadSources(options, text)
+	options := ini.LoadOptions{
+		InsensitiveKeys: true, AllowNestedValues: true, SpaceBeforeInlineComment: true, IgnoreContinuation: true, PreserveSurroundedQuote: true,
+	}
+	lines := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text))
+	file, err := ini.LoadSources(options, []byte(lines))
 	if err != nil || len(file.Section("").Keys()) > 0 { // the error would quote a line, which may be a secret
 		return nil, fmt.Errorf("%s is malformed: it must be UTF-8 text with [SECTION] lines, each followed by KEY = VALUE lines", path)
 	}
@@ -180,8 +183,10 @@ func credentialsOf(name string, profile section) (*credentials.Credentials, erro
 		return credentials.NewStaticV4(id, secret, token), nil
 	case id != "" || secret != "":
 		return nil, fmt.Errorf("%s must set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither", origin)
-	case cmp.Or(profile["credential_process"], profile["sso_session"], profile["sso_start_url"]) != "":
+	case cmp.Or(profile["sso_session"], profile["sso_start_url"]) != "":
 		return credentials.NewFileAWSCredentials("", name), nil
+	case profile["credential_process"] != "":
+		return credentials.New(&credentialProcess{profile: name, command: profile["credential_process"]}), nil
 	}
 	return nil, nil
 }

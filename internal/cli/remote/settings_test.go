@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -15,6 +16,7 @@ func TestSettings(t *testing.T) {
 		"nothing":   {want: "https://s3.amazonaws.com us-east-1 anonymous"},
 		"default":   {"", "[default]\nregion = r # why\nendpoint_url = http://h:1\n", "[default]\n" + keys, "http://h:1 r id se#cr;et"},
 		"Windows":   {"", "\ufeff[default]\r\nRegion=r\r\n", "", " r anonymous"},
+		"only CR":   {"AWS_PROFILE=p", "[profile p]\rregion = r\r", "", " r anonymous"},
 		"profile":   {"AWS_PROFILE=a.b", "[profile a]\nregion = x\n[profile  a.b]\n" + keys, "", "us-east-1 id se#cr;et"},
 		"services":  {"", "[default]\nservices = s\nendpoint_url = http://x\n[services s]\nsts =\n  endpoint_url = http://y\ns3 =\n  endpoint_url = http://h\n", "", "http://h "},
 		"variables": {"AWS_REGION=v AWS_ENDPOINT_URL=http://v AWS_ACCESS_KEY_ID=i AWS_SECRET_ACCESS_KEY=s", "[default]\nregion = r\n" + keys, "", "http://v v i s"},
@@ -57,6 +59,47 @@ func describeSettings(t *testing.T) string {
 		t.Fatal(err)
 	}
 	return fmt.Sprint(s.endpoint, " ", s.region, " ", keys.AccessKeyID, " ", keys.SecretAccessKey)
+}
+
+func TestCredentialProcess(t *testing.T) {
+	const keys = `"Version": 1, "AccessKeyId": "PROCESSKEY", "SecretAccessKey": "secret"`
+	for name, c := range map[string]struct {
+		script, wantErr string
+		runs            int // for the two requests of a download
+	}{
+		"lasting": {"echo '{" + keys + "}'", "", 1},
+		"expired": {"echo '{" + keys + `, "Expiration": "2001-01-01T00:00:00Z"}'`, "", 2},
+		"no keys": {"echo {}", "must print JSON", 1},
+		"no JSON": {"echo secret", "must print JSON", 1},
+		"fails":   {"exit 3", "exit status 3", 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBucket(t)
+			b.Put("a", text)
+			b.Inject(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
+				if !strings.Contains(r.Header.Get("Authorization"), "PROCESSKEY") {
+					t.Error("a request lacks the credentials of the process")
+				}
+				server.ServeHTTP(w, r)
+			})
+			t.Setenv("AWS_ACCESS_KEY_ID", "")
+			t.Setenv("AWS_SECRET_ACCESS_KEY", "")
+			program := filepath.Join(t.TempDir(), "get keys")
+			for path, text := range map[string]string{
+				program:                      "#!/bin/sh\necho >> \"$0.runs\"\n" + c.script,
+				os.Getenv("AWS_CONFIG_FILE"): fmt.Sprintf("[default]\ncredential_process = %q\n", program),
+			} {
+				if err := os.WriteFile(path, []byte(text), 0o700); err != nil {
+					t.Fatal(err)
+				}
+			}
+			got, err := download(t, newClient(), "s3://lab/a")
+			checkDownload(t, got, err, c.wantErr)
+			if runs, _ := os.ReadFile(program + ".runs"); len(runs) != c.runs {
+				t.Errorf("the process ran %d times, want %d", len(runs), c.runs)
+			}
+		})
+	}
 }
 
 // TestMetadataOnlyIfAsked lets the fake server play the metadata service too.
