@@ -113,6 +113,9 @@ func TestScripts(t *testing.T) {
 		{modules, bash + "module load qc/1 sort/9; qc", "qc", ""},
 		{modules, lax + "module load unsent/1; echo $?", "1", ""},
 		{modules, bash + "module load unsent/1", "", "--env LOADEDMODULES=unsent/1"},
+		{venv, lax + "source own/bin/activate; source .venv/bin/activate; python", "venv", ""},
+		{venv, bash + "unset VIRTUAL_ENV; source .venv/bin/activate; python", "venv", ""},
+		{venv, bash + "source own/bin/activate; . ~/.profile; python; bash -lc python", "own own", ""},
 		{Launcher{Shell: Shell{OptionalModules: true}}, bash + "module load absent", "", ""},
 	} {
 		got, errors, ok := n.run(t, c.launcher, c.script)

@@ -3,7 +3,10 @@
 
 # Selects an environment, given the arguments from _mn_each_environment.
 _mn_select() {
-    eval "_mn_root=\$$1"
+    case $1 in
+    VIRTUAL_ENV) _mn_root=$MESHNODE_VENV ;; # the script's own activations change VIRTUAL_ENV
+    *) eval "_mn_root=\$$1" ;;
+    esac
     _mn_exports=$2 _mn_name=$3
 }
 
@@ -31,6 +34,11 @@ _mn_enter() {
     case $PATH: in "$_mn_root/bin:"*) ;; *) PATH=$_mn_root/bin:$PATH ;; esac
     ! $_mn_commands || PATH=$MESHNODE_SHELL/bin:$PATH
     export PATH MESHNODE_ACTIVE="$_mn_root" MESHNODE_PATH="$PATH"
+}
+
+# Notes that the script has left the job's environment for another, which a profile must then not displace.
+_mn_follow() {
+    [ -z "${MESHNODE_ACTIVE-}" ] || [ -z "$1" ] || export MESHNODE_ACTIVE="$1" MESHNODE_PATH="$PATH"
 }
 
 _mn_enter_conda() {
@@ -89,7 +97,7 @@ ${MESHNODE_PLACES-}
 $_mn_other
 "*) [ ! -e "$_mn_other/bin" ] || continue ;; *) continue ;; esac
         ln -s "$_mn_root"/* "$_mn_other/" || _mn_stop "cannot show the environment at $_mn_other"
-        if [ "$_mn_variable" = VIRTUAL_ENV ] && [ "$_mn_other" = "$_mn_first" ]; then VIRTUAL_ENV=$_mn_other; fi
+        if [ "$_mn_variable" = VIRTUAL_ENV ] && [ "$_mn_other" = "$_mn_first" ]; then MESHNODE_VENV=$_mn_other; fi
     done
     return 1
 }
@@ -103,6 +111,7 @@ _mn_enter_if_active() {
 # Prepares the variables of a command. The launcher calls it once.
 _mn_start() {
     unset MESHNODE_ENVS MESHNODE_ACTIVE
+    export MESHNODE_VENV="${VIRTUAL_ENV-}"
     [ -z "${MESHNODE_CONDA-}" ] || unset CONDA_PREFIX
     _mn_each_environment _mn_place
     ! $_mn_commands || PATH=$MESHNODE_SHELL/bin:$PATH

@@ -29,7 +29,10 @@ _mn_conda_activate() {
         case $_mn_word in -*) ;; *) _mn_target=$_mn_word ;; esac
     done
     if _mn_activate "$_mn_target"; then return; fi
-    if command -v "_mn_real_$_mn_tool" >/dev/null && _mn_call_real activate "$@"; then return; fi
+    if command -v "_mn_real_$_mn_tool" >/dev/null && _mn_call_real activate "$@"; then
+        _mn_follow "${CONDA_PREFIX-}"
+        return
+    fi
     _mn_substitute "$_mn_target"
 }
 

@@ -42,6 +42,10 @@ _mn_after_startup() {
 # The copy of an activation script names a directory that the node may lack.
 _mn_after_activation() {
     [ -z "${VIRTUAL_ENV-}" ] || [ -x "$VIRTUAL_ENV/bin/python" ] || _mn_missing "$VIRTUAL_ENV"
+    case $PATH in
+    "${VIRTUAL_ENV-}/bin:"*) _mn_follow "${VIRTUAL_ENV-}" ;;
+    *) _mn_follow "${CONDA_PREFIX-}" ;;
+    esac
     _mn_define
 }
 
