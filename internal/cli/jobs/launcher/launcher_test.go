@@ -21,6 +21,7 @@ func newNode(t *testing.T) node {
 		"cache/ml/bin/only-ml": "", "cache/bio/conda-meta/x": "", "sw/bin/qc": "#!/bin/sh\necho qc\n", "job/placed/.keep": "",
 		"task/.profile": "PATH=/usr/bin:/bin; echo $UNSET >/dev/null", "job/options.sh": "declare first=$1; shift; return 3",
 		"job/stale/bin/activate": "VIRTUAL_ENV=/nonexistent", "job/own/bin/activate": "VIRTUAL_ENV=$PWD/own PATH=$PWD/own/bin:$PATH",
+		"job/etc/profile.d/site.sh": `module() { [ "$2" = python/3 ] && PATH=$PWD/own/bin:$PATH; }; export -f module`,
 		"job/own/bin/python":        "#!/bin/sh\necho own\n",
 		"job/etc/profile.d/real.sh": `module() { echo real "$@"; }; conda() { [ "$2" = theirs ] && echo real "$@"; }`,
 	}
@@ -116,6 +117,11 @@ func TestScripts(t *testing.T) {
 		{venv, lax + "source own/bin/activate; source .venv/bin/activate; python", "venv", ""},
 		{venv, bash + "unset VIRTUAL_ENV; source .venv/bin/activate; python", "venv", ""},
 		{venv, bash + "source own/bin/activate; . ~/.profile; python; bash -lc python", "own own", ""},
+		{modules, bash + ". etc/profile.d/site.sh; module load qc/1; qc; bash -ec 'module load python/3; python'", "qc own", ""},
+		{modules, lax + ". etc/profile.d/site.sh; module load sort/9; echo $?", "1", ""},
+		{venv, bash + ". etc/profile.d/site.sh; module load python/3; python", "venv", ""},
+		{conda, bash + `IFS=$'\n\t'; module load Sort/9; conda info --base >/dev/null`, "", ""},
+		{conda, bash + "shopt -s nullglob; module load absent", "", "absent is not in this task"},
 		{Launcher{Shell: Shell{OptionalModules: true}}, bash + "module load absent", "", ""},
 	} {
 		got, errors, ok := n.run(t, c.launcher, c.script)

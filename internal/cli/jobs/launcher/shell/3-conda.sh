@@ -64,7 +64,7 @@ _mn_list_one() {
 
 # Answers what scripts ask conda before they activate an environment.
 _mn_conda_answer() {
-    case $* in
+    case ${1-}${2+ $2} in
     'info --base' | 'info --root') echo "$MESHNODE_SHELL/conda" ;;
     info | 'info -e' | 'info --envs' | 'env list') _mn_each_environment _mn_list_one || true ;;
     list) for _mn_file in "${CONDA_PREFIX-}"/conda-meta/*.json; do [ ! -f "$_mn_file" ] || basename "$_mn_file" .json; done ;;

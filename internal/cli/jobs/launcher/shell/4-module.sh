@@ -2,6 +2,10 @@
 # The commands module and ml.
 
 _mn_module() {
+    if _mn_has_real_module; then
+        _mn_call_real_module "$@"
+        return
+    fi
     if _mn_find_real module; then
         "$_mn_real" "$@"
         return
@@ -23,7 +27,7 @@ _mn_ml() {
         _mn_module "$@"
         ;;
     --*) _mn_module "$@" ;;
-    *) _mn_load "$@" ;;
+    *) _mn_module load "$@" ;;
     esac
 }
 
@@ -34,6 +38,7 @@ _mn_load() {
         case :${LOADEDMODULES-}: in *":$_mn_module:"*) continue ;; esac
         if _mn_known_module "$_mn_module" || _mn_provides "$_mn_module"; then
             export LOADEDMODULES="${LOADEDMODULES:+$LOADEDMODULES:}$_mn_module"
+            _mn_keep_python "$_mn_module"
         else
             _mn_loaded=$_mn_optional_modules
             _mn_say "the module $_mn_module is not in this task; send an environment that has it with --python-env," \
@@ -46,19 +51,50 @@ _mn_load() {
 # Reports whether the task has a program or a conda package that a module's name stands for, in any version.
 _mn_provides() {
     _mn_lower=$(printf %s "${1%%/*}" | tr '[:upper:]' '[:lower:]')
+    _mn_second=$_mn_lower
     case $_mn_lower in
     *conda* | *mamba* | miniforge*) return 0 ;; # the activation decides
-    python*) _mn_programs=python3 ;;
-    cuda* | cudnn*) _mn_programs='nvcc nvidia-smi' ;;
-    *mpi | mpich*) _mn_programs=mpirun ;;
-    jdk | openjdk) _mn_programs=java ;;
-    *) _mn_programs="${1%%/*} $_mn_lower" ;;
+    python*) _mn_program=python3 ;;
+    cuda* | cudnn*) _mn_program=nvcc _mn_second=nvidia-smi ;;
+    *mpi | mpich*) _mn_program=mpirun ;;
+    jdk | openjdk) _mn_program=java ;;
+    *) _mn_program=${1%%/*} ;;
     esac
-    for _mn_program in $_mn_programs; do
-        if _mn_find_real "$_mn_program"; then
-            case $_mn_real in "${MESHNODE_ACTIVE:-none}"/*) ;; *) _mn_say "using the node's $_mn_real for the module $1" ;; esac
+    if _mn_find_real "$_mn_program" || _mn_find_real "$_mn_second"; then
+        case $_mn_real in "${MESHNODE_ACTIVE:-none}"/*) return 0 ;; esac
+        if ! _mn_has_real_module; then # which would know the node's programs better
+            _mn_say "using the node's $_mn_real for the module $1"
             return 0
         fi
+    fi
+    for _mn_file in "${CONDA_PREFIX-}/conda-meta/$_mn_lower"-[0-9]*.json; do
+        [ ! -f "$_mn_file" ] || return 0
     done
-    _mn_have "${CONDA_PREFIX-}/conda-meta/$_mn_lower"-[0-9]*.json
+    return 1
+}
+
+_mn_has_real_module() { command -v _mn_real_module >/dev/null; }
+
+# Runs the node's own module command, and takes the modules that it lacks from the job.
+_mn_call_real_module() {
+    case ${1-} in load | add) ;; *) _mn_real_module "$@" && return || return ;; esac
+    _mn_loaded=true
+    _mn_real_module "$@" || _mn_loaded=false
+    shift
+    for _mn_module; do
+        case $_mn_module in -*) continue ;; esac
+        if ! $_mn_loaded && ! _mn_real_module is-loaded "$_mn_module"; then
+            _mn_known_module "$_mn_module" || _mn_provides "$_mn_module" || return 1
+            _mn_say "using the job's own files for the module $_mn_module"
+        fi
+        _mn_keep_python "$_mn_module"
+    done
+}
+
+# A module of Python must not displace the environment that stands for it.
+_mn_keep_python() {
+    [ -x "${MESHNODE_ACTIVE:-/nonexistent}/bin/python" ] || return 0
+    case ${1%%/*} in [Pp]ython | [Pp]ython3 | *conda* | *[Mm]amba* | [Mm]iniforge*) ;; *) return 0 ;; esac
+    PATH=$MESHNODE_ACTIVE/bin:$PATH
+    ! $_mn_commands || PATH=$MESHNODE_SHELL/bin:$PATH
 }

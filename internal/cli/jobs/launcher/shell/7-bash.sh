@@ -3,7 +3,7 @@
 [ -n "${BASH_VERSION-}" ] && [ "${BASH_ENV-}" = "$MESHNODE_SHELL/shell.sh" ] || return 0
 case $0 in "$MESHNODE_SHELL"/bin/*) return 0 ;; esac
 
-# Defines the commands. The node's own module stays, and its conda gets what the job lacks.
+# Defines the commands. The node's own become _mn_real_NAME.
 _mn_define() {
     for _mn_tool in conda mamba micromamba; do
         if declare -F "$_mn_tool" >/dev/null && _mn_text=$(declare -f "$_mn_tool"); then
@@ -11,7 +11,11 @@ _mn_define() {
         fi
         eval "$_mn_tool() { _mn_conda $_mn_tool \"\$@\"; }"
     done
-    declare -F module >/dev/null || module() { _mn_module "$@"; }
+    if _mn_text=$(declare -f module) && [ "${_mn_text#*_mn_module}" = "$_mn_text" ]; then
+        eval "_mn_real_$_mn_text"
+        export -f _mn_real_module # because module stays exported
+    fi
+    module() { _mn_module "$@"; }
     declare -F ml >/dev/null || ml() { _mn_ml "$@"; }
     declare -F workon >/dev/null || workon() { _mn_activate "${1-}" || _mn_substitute "${1-}"; }
     declare -F deactivate >/dev/null || deactivate() { :; }
