@@ -35,6 +35,8 @@ func (s *script) command(words []string) {
 		s.activate(args)
 	case "deactivate":
 		s.needsCommands = true
+	case "shopt":
+		s.usesAliases = s.usesAliases || slices.Contains(args, "expand_aliases")
 	case "uv":
 		s.uv(args)
 	case "command", "type", "which", "hash", "declare":

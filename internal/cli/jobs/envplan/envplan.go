@@ -65,6 +65,7 @@ func Make(ctx context.Context, r Request) Plan {
 	p.Source = r.Source
 	p.Extra = slices.Clone(r.Extra)
 	p.Shell = launcher.Shell{Commands: s.needsCommands, OptionalModules: s.probesModule, ReplacesUV: r.Project}
+	p.Shell.UsesAliases = s.usesAliases
 	if r.Project && exists(r.Dir, "uv.lock") { // a Makefile may call uv too
 		p.Shell.Commands = true
 	}

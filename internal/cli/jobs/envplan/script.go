@@ -46,6 +46,7 @@ type script struct {
 
 	needsCommands bool   // it uses what the launcher's library provides
 	probesModule  bool   // it tests whether the command module exists
+	usesAliases   bool   // it turns on expand_aliases
 	lossyShell    string // a shell other than bash that reads the node's profile
 
 	shell   string // that of the job's script

@@ -79,6 +79,7 @@ type Shell struct {
 	SkipsBase       bool // activating conda's base does nothing
 	StandsIn        bool // the active environment replaces one that is missing
 	ReplacesUV      bool // uv run uses the active environment even if the node has uv
+	UsesAliases     bool // the script turns on aliases, so it keeps those of a profile
 }
 
 // Module is what loading an environment module does on the submitting machine.
@@ -136,7 +137,7 @@ func (l *Launcher) job() string {
 	var b strings.Builder
 	flags := map[string]bool{
 		"commands": l.Shell.Commands, "optional_modules": l.Shell.OptionalModules, "skips_base": l.Shell.SkipsBase,
-		"stands_in": l.Shell.StandsIn, "replaces_uv": l.Shell.ReplacesUV,
+		"stands_in": l.Shell.StandsIn, "replaces_uv": l.Shell.ReplacesUV, "uses_aliases": l.Shell.UsesAliases,
 	}
 	for _, name := range slices.Sorted(maps.Keys(flags)) {
 		fmt.Fprintf(&b, "_mn_%s=%t\n", name, flags[name])

@@ -22,6 +22,7 @@ func newNode(t *testing.T) node {
 		"task/.profile": "PATH=/usr/bin:/bin; echo $UNSET >/dev/null", "job/options.sh": "declare first=$1; shift; return 3",
 		"job/stale/bin/activate": "VIRTUAL_ENV=/nonexistent", "job/own/bin/activate": "VIRTUAL_ENV=$PWD/own PATH=$PWD/own/bin:$PATH",
 		"job/etc/profile.d/site.sh": `module() { [ "$2" = python/3 ] && PATH=$PWD/own/bin:$PATH; }; export -f module`,
+		"job/.bashrc":               "alias python='echo alias'; export BASH_ENV=/dev/null",
 		"job/own/bin/python":        "#!/bin/sh\necho own\n",
 		"job/etc/profile.d/real.sh": `module() { echo real "$@"; }; conda() { [ "$2" = theirs ] && echo real "$@"; }`,
 	}
@@ -122,6 +123,8 @@ func TestScripts(t *testing.T) {
 		{venv, bash + ". etc/profile.d/site.sh; module load python/3; python", "venv", ""},
 		{conda, bash + `IFS=$'\n\t'; module load Sort/9; conda info --base >/dev/null`, "", ""},
 		{conda, bash + "shopt -s nullglob; module load absent", "", "absent is not in this task"},
+		{venv, bash + ". ./.bashrc\npython; bash -c 'workon .venv && declare -F workon'", "venv workon", ""},
+		{Launcher{Shell: Shell{UsesAliases: true}}, bash + ". ./.bashrc\npython", "alias", ""},
 		{Launcher{Shell: Shell{OptionalModules: true}}, bash + "module load absent", "", ""},
 	} {
 		got, errors, ok := n.run(t, c.launcher, c.script)

@@ -34,12 +34,25 @@ _mn_restore_path() {
     ! $_mn_commands || PATH=$MESHNODE_SHELL/bin:$PATH
 }
 
+# Replaces source. That needs aliases, so it removes a profile's, such as cp -i, which the script does not expect.
+_mn_set_aliases() {
+    $_mn_commands || return 0
+    $_mn_uses_aliases || unalias -a
+    shopt -s expand_aliases
+    alias source='\source "$MESHNODE_SHELL/source.sh" "$#" ${1+"$@"}'
+    alias .='\source "$MESHNODE_SHELL/source.sh" "$#" ${1+"$@"}'
+}
+
 # Takes the PATH and the flags that source.sh has saved.
 _mn_after_startup() {
     _mn_restore_path "${_mn_saved[1]}"
     _mn_flags=${_mn_saved[0]}
     _mn_saved=("${_mn_saved[@]:2}")
+    if [ "${BASH_ENV-}" != "$MESHNODE_SHELL/shell.sh" ]; then # Lmod sets it
+        export MESHNODE_BASH_ENV="${BASH_ENV-}" BASH_ENV="$MESHNODE_SHELL/shell.sh"
+    fi
     _mn_define
+    _mn_set_aliases
     _mn_restore_flags "$_mn_flags"
 }
 
@@ -53,12 +66,8 @@ _mn_after_activation() {
     _mn_define
 }
 
-! shopt -q login_shell || _mn_restore_path "$MESHNODE_PATH"
-_mn_define
-if $_mn_commands; then
-    shopt -s expand_aliases
-    alias source='\source "$MESHNODE_SHELL/source.sh" "$#" ${1+"$@"}'
-    alias .='\source "$MESHNODE_SHELL/source.sh" "$#" ${1+"$@"}'
-fi
 # shellcheck disable=SC1090
 [ ! -f "${MESHNODE_BASH_ENV-}" ] || [ "$MESHNODE_BASH_ENV" = "$BASH_ENV" ] || \. "$MESHNODE_BASH_ENV"
+! shopt -q login_shell || _mn_restore_path "$MESHNODE_PATH"
+_mn_define
+_mn_set_aliases
