@@ -195,7 +195,7 @@ func (p *planner) checkActivations(wants []want) {
 		case w.source == "":
 			p.problemf("the script activates %s, which was not found on this machine; a task fails there unless its node has it, "+
 				"so name your own copy with --python-env", target)
-		case w.implied && HasInlineBlock(w.source) && !free: // the user has chosen another
+		case w.implied && HasInlineBlock(w.source) && p.request.Source != "": // the user has chosen another
 		case free:
 			free = false
 			p.problemf("the script %s the environment %s, which is not sent; add --python-env %s", verb, target, parallel.Quote(p.relative(w.source)))

@@ -111,3 +111,16 @@ func TestModulesAreRecordedByTheirPaths(t *testing.T) {
 		t.Errorf("the problems are %q, want only the absent module", p.Problems)
 	}
 }
+
+func TestActivationInAStringIsCheckedByTheTask(t *testing.T) {
+	if p := plan(t, newHome(t), "p", `eval "source $(cat name)/bin/activate"; python x`, "", Request{}); !p.Shell.Commands {
+		t.Error("the task would go on after a failed activation")
+	}
+}
+
+func TestProjectReportsASecondInlineBlock(t *testing.T) {
+	p := plan(t, newHome(t), "p", "uv run pytest; uv run inline.py", "", Request{Project: true})
+	if len(p.Problems) != 1 || !strings.Contains(p.Problems[0], "inline.py") {
+		t.Errorf("the problems are %q, want one about inline.py", p.Problems)
+	}
+}

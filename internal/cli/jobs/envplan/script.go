@@ -89,7 +89,11 @@ func readScript(r Request) *script {
 			code += parallel.Quote(word) + " "
 		}
 	}
-	for _, call := range shelltext.Parse(code).Calls(shelltext.Context{Lookup: lookup, Read: read}, r.Dir, s.home) {
+	parsed := shelltext.Parse(code)
+	if parsed.Mentions("activate") { // perhaps in a string, for eval
+		s.needsCommands = true
+	}
+	for _, call := range parsed.Calls(shelltext.Context{Lookup: lookup, Read: read}, r.Dir, s.home) {
 		s.current = call.Dir
 		s.command(call.Words)
 	}

@@ -125,6 +125,7 @@ func TestScripts(t *testing.T) {
 		{conda, bash + "shopt -s nullglob; module load absent", "", "absent is not in this task"},
 		{venv, bash + ". ./.bashrc\npython; bash -c 'workon .venv && declare -F workon'", "venv workon", ""},
 		{Launcher{Shell: Shell{UsesAliases: true}}, bash + ". ./.bashrc\npython", "alias", ""},
+		{venv, bash + "uv run --frozen", "", "needs a command"},
 		{Launcher{Shell: Shell{OptionalModules: true}}, bash + "module load absent", "", ""},
 	} {
 		got, errors, ok := n.run(t, c.launcher, c.script)

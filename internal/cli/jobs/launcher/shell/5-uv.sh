@@ -10,6 +10,7 @@ _mn_uv() {
     shift
     while :; do
         case ${1-} in
+        '') _mn_stop "uv run needs a command" ;;
         -m | --module) shift && exec python -m "$@" ;;
         -s | --script) shift && exec python "$@" ;;
         --extra | --group) shift ;;
