@@ -55,18 +55,21 @@ func (s *sender) preferUV(ctx context.Context, source string) (string, error) {
 		return source, nil
 	}
 	sync := exec.CommandContext(ctx, "uv", "sync", "--quiet", "--script", source)
-	sync.Stderr = s.stderr
+	sync.Env, sync.Stderr = uvEnviron(), s.stderr
 	if err := sync.Run(); err != nil {
 		return "", fmt.Errorf("uv could not install its dependencies: %w", err)
 	}
 	find := exec.CommandContext(ctx, "uv", "python", "find", "--script", source)
-	find.Stderr = s.stderr
+	find.Env, find.Stderr = uvEnviron(), s.stderr
 	python, err := find.Output()
 	if err != nil {
 		return "", fmt.Errorf("uv could not find its environment: %w", err)
 	}
 	return filepath.Dir(filepath.Dir(strings.TrimSpace(string(python)))), nil
 }
+
+// uvEnviron returns this process's variables. Unless they say otherwise, uv downloads no interpreter.
+func uvEnviron() []string { return append([]string{"UV_PYTHON_DOWNLOADS=manual"}, os.Environ()...) }
 
 // installer runs the commands that install a project into an environment.
 type installer struct {
@@ -77,7 +80,7 @@ type installer struct {
 func (i installer) command(ctx context.Context, program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir = i.project
-	cmd.Env = append(cmd.Environ(), "UV_PROJECT_ENVIRONMENT="+i.prefix, "VIRTUAL_ENV="+i.prefix)
+	cmd.Env = append(uvEnviron(), "PWD="+i.project, "UV_PROJECT_ENVIRONMENT="+i.prefix, "VIRTUAL_ENV="+i.prefix)
 	cmd.Stdout, cmd.Stderr = i.stderr, i.stderr
 	return cmd
 }

@@ -1,0 +1,35 @@
+package pythonenv
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestUVDownloadsNoInterpreterUnasked(t *testing.T) {
+	dir := t.TempDir()
+	script := filepath.Join(dir, "script.py")
+	for path, text := range map[string]string{
+		filepath.Join(dir, "uv"): "#!/bin/sh\necho $UV_PYTHON_DOWNLOADS >&2; exit 1\n", script: "# /// script\n# ///\n",
+	} {
+		if err := os.WriteFile(path, []byte(text), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, name := range []string{"PATH", "HOME", "XDG_CACHE_HOME"} {
+		t.Setenv(name, dir)
+	}
+	for setting, want := range map[string]string{"": "manual\n", "automatic": "automatic\n"} {
+		t.Setenv("UV_PYTHON_DOWNLOADS", setting)
+		if setting == "" {
+			os.Unsetenv("UV_PYTHON_DOWNLOADS")
+		}
+		var got strings.Builder
+		_, projectErr := installProject(t.Context(), dir, &got)
+		_, scriptErr := (&sender{project: dir, stderr: &got}).preferUV(t.Context(), script)
+		if got.String() != want+want || projectErr == nil || scriptErr == nil {
+			t.Errorf("with %q, uv saw %q (%v, %v), want %q twice", setting, got.String(), projectErr, scriptErr, want)
+		}
+	}
+}
