@@ -51,6 +51,7 @@ func (s *script) command(words []string) {
 			s.command(args[at:])
 		}
 	default:
+		s.plainPrograms = append(s.plainPrograms, words[0])
 		s.usesDirectory(filepath.Dir(words[0]))
 	}
 }

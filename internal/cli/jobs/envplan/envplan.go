@@ -82,6 +82,7 @@ func Make(ctx context.Context, r Request) Plan {
 	p.checkActivations(wants)
 	p.checkInherited()
 	p.checkModules()
+	p.checkPrograms(wants)
 	if s.lossyShell != "" && p.Source != "" {
 		p.problemf("the script makes %s read the node's profile, which can take the environment out of PATH; "+
 			"start it with the line #!/bin/bash", s.lossyShell)

@@ -18,7 +18,7 @@ func newHome(t *testing.T) string {
 		"miniforge3/conda-meta/x": "", "miniforge3/condabin/conda": "", "miniforge3/bin/python3": "",
 		"miniforge3/envs/ml/conda-meta/x": "", "miniforge3/envs/ml/bin/python3": "",
 		"other/bio/conda-meta/htslib-1.0-0.json": "", "other/bio/bin/samtools": "", ".conda/environments.txt": home + "/other/bio\n",
-		"venv/pyvenv.cfg": "", "sw/qc/1/bin/qc": "", "empty/x": "", "bare/pyproject.toml": "[project]\n",
+		"venv/pyvenv.cfg": "", "sw/qc/1/bin/qc": "", "bin/mine": "", "empty/x": "", "bare/pyproject.toml": "[project]\n",
 		"p/.venv/pyvenv.cfg": "", "p/setup.sh": "conda activate $NAME\n", "p/inline.py": "# /// script\n# ///\n",
 	} {
 		path := filepath.Join(home, name)
@@ -90,6 +90,8 @@ func TestProblemsNameTheRemedy(t *testing.T) {
 		{"module load anaconda3 SAMtools/1.9 HTSlib; module purge; ml list", "~/other/bio", "", ""},
 		{"ml gcc/12 cuda", "", "", "not sent (gcc/12, cuda)"},
 		{"module load qc/1", "", fakeModule, "add --file ~/sw/qc/1"},
+		{"srun qc; qc; sort", "", "PATH=~/sw/qc/1/bin:/usr/bin", "add --file ~/sw/qc/1"},
+		{"mine", "", "PATH=~/bin", "add --file ~/bin/mine"},
 		{". /etc/profile", ".venv", "", "start it with the line #!/bin/bash"},
 	} {
 		p := plan(t, home, "p", c.code, c.variable, Request{Source: c.source, Slurm: true, SamePaths: true})
@@ -122,5 +124,13 @@ func TestProjectReportsASecondInlineBlock(t *testing.T) {
 	p := plan(t, newHome(t), "p", "uv run pytest; uv run inline.py", "", Request{Project: true})
 	if len(p.Problems) != 1 || !strings.Contains(p.Problems[0], "inline.py") {
 		t.Errorf("the problems are %q, want one about inline.py", p.Problems)
+	}
+}
+
+func TestSentProgramsJoinThePath(t *testing.T) {
+	home := newHome(t)
+	p := plan(t, home, "p", "qc", "PATH=~/sw/qc/1/bin", Request{Slurm: true, SamePaths: true, Files: []string{home + "/sw/qc"}})
+	if !slices.Equal(p.Shell.Path, []string{home + "/sw/qc/1/bin"}) || len(p.Problems) > 0 {
+		t.Errorf("PATH gets %q, with the problems %q", p.Shell.Path, p.Problems)
 	}
 }

@@ -116,7 +116,7 @@ func (p *planner) checkModules() {
 func (p *planner) checkModule(m launcher.Module) {
 	var flags []string
 	for _, dir := range m.Dirs {
-		flag := "--file " + parallel.Quote(installation(dir))
+		flag := "--file " + parallel.Quote(p.toSend(dir))
 		if isEnvironment(installation(dir)) && len(p.sent) == 0 && !p.wantsAny {
 			flag = "--python-env " + parallel.Quote(installation(dir))
 		}

@@ -38,11 +38,12 @@ type activation struct {
 
 // script is what a job's shell code asks of environments.
 type script struct {
-	activations []activation
-	modules     []string
-	created     []string // the words of the commands that create environments
-	condaRoots  []string // the installations of conda that it names
-	programs    []string
+	activations   []activation
+	modules       []string
+	created       []string // the words of the commands that create environments
+	condaRoots    []string // the installations of conda that it names
+	programs      []string
+	plainPrograms []string // those that have nothing to do with environments
 
 	needsCommands bool   // it uses what the launcher's library provides
 	probesModule  bool   // it tests whether the command module exists

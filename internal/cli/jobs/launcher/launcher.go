@@ -73,7 +73,8 @@ type Environment struct {
 
 // Shell says how a task answers the commands with which scripts set up environments.
 type Shell struct {
-	Commands        bool // the script uses some, so every shell needs them
+	Commands        bool     // the script uses some, so every shell needs them
+	Path            []string // the sent directories of the submitter's PATH that have programs of the script
 	Modules         []Module
 	OptionalModules bool // loading a missing module succeeds, because the script also runs without the command
 	SkipsBase       bool // activating conda's base does nothing
@@ -142,6 +143,7 @@ func (l *Launcher) job() string {
 	for _, name := range slices.Sorted(maps.Keys(flags)) {
 		fmt.Fprintf(&b, "_mn_%s=%t\n", name, flags[name])
 	}
+	b.WriteString("_mn_sent_path=" + quote(strings.Join(l.Shell.Path, ":")) + "\n")
 	b.WriteString("_mn_sites=")
 	for _, site := range l.Sites {
 		b.WriteString(`"$MESHNODE_START"/` + quote(site) + ":")

@@ -126,6 +126,7 @@ func TestScripts(t *testing.T) {
 		{venv, bash + ". ./.bashrc\npython; bash -c 'workon .venv && declare -F workon'", "venv workon", ""},
 		{Launcher{Shell: Shell{UsesAliases: true}}, bash + ". ./.bashrc\npython", "alias", ""},
 		{venv, bash + "uv run --frozen", "", "needs a command"},
+		{Launcher{Shell: Shell{Path: []string{string(n) + "/sw/bin"}}}, "#!/bin/bash -l\nqc", "qc", ""},
 		{Launcher{Shell: Shell{OptionalModules: true}}, bash + "module load absent", "", ""},
 	} {
 		got, errors, ok := n.run(t, c.launcher, c.script)

@@ -80,7 +80,8 @@ func Plan(ctx context.Context, r envplan.Request, stderr io.Writer) (_ envplan.P
 // retains them. Progress, warnings and the output of installers go to stderr. Prepare returns nil if the job
 // needs no launcher. The caller must close the Env once its jobs are submitted.
 func Prepare(ctx context.Context, home config.Home, plan envplan.Plan, stderr io.Writer) (_ *Env, err error) {
-	if plan.Source == "" && len(plan.Extra) == 0 && !plan.Shell.Commands {
+	hasEnvironment := plan.Source != "" || len(plan.Extra) > 0
+	if !hasEnvironment && !plan.Shell.Commands && len(plan.Shell.Path) == 0 {
 		return nil, nil
 	}
 	s := &sender{Env: &Env{}, project: plan.Project, stderr: stderr}

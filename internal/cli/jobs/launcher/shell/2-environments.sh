@@ -114,6 +114,7 @@ _mn_start() {
     export MESHNODE_VENV="${VIRTUAL_ENV-}"
     [ -z "${MESHNODE_CONDA-}" ] || unset CONDA_PREFIX
     _mn_each_environment _mn_place
+    PATH=${_mn_sent_path:+$_mn_sent_path:}$PATH
     ! $_mn_commands || PATH=$MESHNODE_SHELL/bin:$PATH
     _mn_each_environment _mn_enter_if_active
     [ -z "$_mn_sites" ] || export MESHNODE_SITES="$_mn_sites${MESHNODE_SITES-}"

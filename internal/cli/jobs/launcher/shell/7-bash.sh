@@ -28,6 +28,7 @@ _mn_restore_path() {
         _mn_dir=${_mn_rest%%:*} _mn_rest=${_mn_rest#*:}
         case :$PATH: in *":$_mn_dir:"*) ;; *) PATH=$PATH:$_mn_dir ;; esac
     done
+    PATH=${_mn_sent_path:+$_mn_sent_path:}$PATH
     [ -z "${MESHNODE_ACTIVE-}" ] || PATH=${MESHNODE_CONDA:+$CONDA_PREFIX/bin:}$PATH
     [ -z "${MESHNODE_ACTIVE-}" ] || PATH=$MESHNODE_ACTIVE/bin:$PATH
     [ ! -d "${SLURM_SUBMIT_DIR-}/.meshnode-slurm" ] || PATH=$SLURM_SUBMIT_DIR/.meshnode-slurm:$PATH
