@@ -3,8 +3,10 @@ package envtree
 import (
 	"archive/tar"
 	"bytes"
+	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,6 +15,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
 func check(t *testing.T, err error) {
@@ -41,8 +44,27 @@ type flusher struct{ *tar.Writer }
 
 func (f flusher) Close() error { return f.Flush() }
 
+// relocateInPython is Relocate as a task with Python does it.
+func relocateInPython(dir *os.Root, final string) error {
+	const program = `import os, sys
+from meshnode._files.contents import File
+from meshnode._files.relocation import relocate
+root, final = sys.argv[1:]
+paths = [os.path.join(folder, name) for folder, _, names in os.walk(root) for name in names]
+relocate(root, [File(os.path.relpath(path, root), os.path.getsize(path), False) for path in paths], final)`
+	cmd := exec.Command("python3", "-B", "-c", program, dir.Name(), final)
+	cmd.Dir = "../../../../python"
+	if _, err := os.ReadFile(cmd.Dir + "/meshnode/_files/relocation.py"); err != nil { // so that a change reruns the test
+		return err
+	}
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %s", err, out)
+	}
+	return nil
+}
+
 // transfer unpacks a listing into a new directory, for the path final.
-func transfer(t *testing.T, listing *Listing, final string) *os.Root {
+func transfer(t *testing.T, listing *Listing, final string, relocate func(*os.Root, string) error) *os.Root {
 	t.Helper()
 	dir, err := os.OpenRoot(t.TempDir())
 	check(t, err)
@@ -59,11 +81,18 @@ func transfer(t *testing.T, listing *Listing, final string) *os.Root {
 		}))
 		check(t, Unpack(dir, &b))
 	}
-	check(t, Relocate(dir, final))
+	check(t, relocate(dir, final))
 	return dir
 }
 
-func TestCopyWorksAtAnotherPath(t *testing.T) {
+func TestCopyWorksAtAnotherPath(t *testing.T) { checkCopy(t, Relocate) }
+
+func TestPythonMakesTheSameCopy(t *testing.T) {
+	needs.Tools(t, "python3")
+	checkCopy(t, relocateInPython)
+}
+
+func checkCopy(t *testing.T, relocate func(*os.Root, string) error) {
 	root, outside := t.TempDir(), t.TempDir()
 	binary := func(prefix string) string {
 		padded := prefix + "/ssl:" + prefix + "/etc"
@@ -87,7 +116,7 @@ func TestCopyWorksAtAnotherPath(t *testing.T) {
 		t.Errorf("omitted %q, want data and pipe", listing.Omitted)
 	}
 	for _, final := range []string{"/e", "/cache/" + strings.Repeat("long", 50)} {
-		dir := transfer(t, listing, final)
+		dir := transfer(t, listing, final, relocate)
 		for name, want := range map[string]string{
 			"bin/tool": "#!" + final + "/bin/perl\n" + root + "2\n", "lib64/libx.so": binary(final), "file": "outside", "added": "new",
 		} {
@@ -112,7 +141,7 @@ func TestRootMayLeadThroughALink(t *testing.T) {
 	check(t, os.Symlink("real", parent+"/link"))
 	for _, recorded := range []string{"real", "link"} {
 		write(t, parent+"/real", map[string]string{"bin/tool": parent + "/" + recorded + "/lib"})
-		if got, _ := transfer(t, scan(t, parent+"/link"), "/e").ReadFile("bin/tool"); string(got) != "/e/lib" {
+		if got, _ := transfer(t, scan(t, parent+"/link"), "/e", Relocate).ReadFile("bin/tool"); string(got) != "/e/lib" {
 			t.Errorf("an environment that was installed as %s has %q", recorded, got)
 		}
 	}
