@@ -65,6 +65,7 @@ func Make(ctx context.Context, r Request) Plan {
 	p.Source = r.Source
 	p.Extra = slices.Clone(r.Extra)
 	p.Shell = launcher.Shell{Commands: s.needsCommands, OptionalModules: s.probesModule, ReplacesUV: r.Project}
+	p.Shell.UsesAliases = s.usesAliases
 	if r.Project && exists(r.Dir, "uv.lock") { // a Makefile may call uv too
 		p.Shell.Commands = true
 	}
@@ -81,6 +82,7 @@ func Make(ctx context.Context, r Request) Plan {
 	p.checkActivations(wants)
 	p.checkInherited()
 	p.checkModules()
+	p.checkPrograms(wants)
 	if s.lossyShell != "" && p.Source != "" {
 		p.problemf("the script makes %s read the node's profile, which can take the environment out of PATH; "+
 			"start it with the line #!/bin/bash", s.lossyShell)
@@ -194,7 +196,7 @@ func (p *planner) checkActivations(wants []want) {
 		case w.source == "":
 			p.problemf("the script activates %s, which was not found on this machine; a task fails there unless its node has it, "+
 				"so name your own copy with --python-env", target)
-		case w.implied && HasInlineBlock(w.source) && !free: // the user has chosen another
+		case w.implied && HasInlineBlock(w.source) && p.request.Source != "": // the user has chosen another
 		case free:
 			free = false
 			p.problemf("the script %s the environment %s, which is not sent; add --python-env %s", verb, target, parallel.Quote(p.relative(w.source)))

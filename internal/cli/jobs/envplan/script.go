@@ -38,14 +38,16 @@ type activation struct {
 
 // script is what a job's shell code asks of environments.
 type script struct {
-	activations []activation
-	modules     []string
-	created     []string // the words of the commands that create environments
-	condaRoots  []string // the installations of conda that it names
-	programs    []string
+	activations   []activation
+	modules       []string
+	created       []string // the words of the commands that create environments
+	condaRoots    []string // the installations of conda that it names
+	programs      []string
+	plainPrograms []string // those that have nothing to do with environments
 
 	needsCommands bool   // it uses what the launcher's library provides
 	probesModule  bool   // it tests whether the command module exists
+	usesAliases   bool   // it turns on expand_aliases
 	lossyShell    string // a shell other than bash that reads the node's profile
 
 	shell   string // that of the job's script
@@ -88,7 +90,11 @@ func readScript(r Request) *script {
 			code += parallel.Quote(word) + " "
 		}
 	}
-	for _, call := range shelltext.Parse(code).Calls(shelltext.Context{Lookup: lookup, Read: read}, r.Dir, s.home) {
+	parsed := shelltext.Parse(code)
+	if parsed.Mentions("activate") { // perhaps in a string, for eval
+		s.needsCommands = true
+	}
+	for _, call := range parsed.Calls(shelltext.Context{Lookup: lookup, Read: read}, r.Dir, s.home) {
 		s.current = call.Dir
 		s.command(call.Words)
 	}

@@ -73,12 +73,14 @@ type Environment struct {
 
 // Shell says how a task answers the commands with which scripts set up environments.
 type Shell struct {
-	Commands        bool // the script uses some, so every shell needs them
+	Commands        bool     // the script uses some, so every shell needs them
+	Path            []string // the sent directories of the submitter's PATH that have programs of the script
 	Modules         []Module
 	OptionalModules bool // loading a missing module succeeds, because the script also runs without the command
 	SkipsBase       bool // activating conda's base does nothing
 	StandsIn        bool // the active environment replaces one that is missing
 	ReplacesUV      bool // uv run uses the active environment even if the node has uv
+	UsesAliases     bool // the script turns on aliases, so it keeps those of a profile
 }
 
 // Module is what loading an environment module does on the submitting machine.
@@ -136,11 +138,12 @@ func (l *Launcher) job() string {
 	var b strings.Builder
 	flags := map[string]bool{
 		"commands": l.Shell.Commands, "optional_modules": l.Shell.OptionalModules, "skips_base": l.Shell.SkipsBase,
-		"stands_in": l.Shell.StandsIn, "replaces_uv": l.Shell.ReplacesUV,
+		"stands_in": l.Shell.StandsIn, "replaces_uv": l.Shell.ReplacesUV, "uses_aliases": l.Shell.UsesAliases,
 	}
 	for _, name := range slices.Sorted(maps.Keys(flags)) {
 		fmt.Fprintf(&b, "_mn_%s=%t\n", name, flags[name])
 	}
+	b.WriteString("_mn_sent_path=" + quote(strings.Join(l.Shell.Path, ":")) + "\n")
 	b.WriteString("_mn_sites=")
 	for _, site := range l.Sites {
 		b.WriteString(`"$MESHNODE_START"/` + quote(site) + ":")

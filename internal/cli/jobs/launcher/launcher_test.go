@@ -21,6 +21,8 @@ func newNode(t *testing.T) node {
 		"cache/ml/bin/only-ml": "", "cache/bio/conda-meta/x": "", "sw/bin/qc": "#!/bin/sh\necho qc\n", "job/placed/.keep": "",
 		"task/.profile": "PATH=/usr/bin:/bin; echo $UNSET >/dev/null", "job/options.sh": "declare first=$1; shift; return 3",
 		"job/stale/bin/activate": "VIRTUAL_ENV=/nonexistent", "job/own/bin/activate": "VIRTUAL_ENV=$PWD/own PATH=$PWD/own/bin:$PATH",
+		"job/etc/profile.d/site.sh": `module() { [ "$2" = python/3 ] && PATH=$PWD/own/bin:$PATH; }; export -f module`,
+		"job/.bashrc":               "alias python='echo alias'; export BASH_ENV=/dev/null",
 		"job/own/bin/python":        "#!/bin/sh\necho own\n",
 		"job/etc/profile.d/real.sh": `module() { echo real "$@"; }; conda() { [ "$2" = theirs ] && echo real "$@"; }`,
 	}
@@ -113,6 +115,18 @@ func TestScripts(t *testing.T) {
 		{modules, bash + "module load qc/1 sort/9; qc", "qc", ""},
 		{modules, lax + "module load unsent/1; echo $?", "1", ""},
 		{modules, bash + "module load unsent/1", "", "--env LOADEDMODULES=unsent/1"},
+		{venv, lax + "source own/bin/activate; source .venv/bin/activate; python", "venv", ""},
+		{venv, bash + "unset VIRTUAL_ENV; source .venv/bin/activate; python", "venv", ""},
+		{venv, bash + "source own/bin/activate; . ~/.profile; python; bash -lc python", "own own", ""},
+		{modules, bash + ". etc/profile.d/site.sh; module load qc/1; qc; bash -ec 'module load python/3; python'", "qc own", ""},
+		{modules, lax + ". etc/profile.d/site.sh; module load sort/9; echo $?", "1", ""},
+		{venv, bash + ". etc/profile.d/site.sh; module load python/3; python", "venv", ""},
+		{conda, bash + `IFS=$'\n\t'; module load Sort/9; conda info --base >/dev/null`, "", ""},
+		{conda, bash + "shopt -s nullglob; module load absent", "", "absent is not in this task"},
+		{venv, bash + ". ./.bashrc\npython; bash -c 'workon .venv && declare -F workon'", "venv workon", ""},
+		{Launcher{Shell: Shell{UsesAliases: true}}, bash + ". ./.bashrc\npython", "alias", ""},
+		{venv, bash + "uv run --frozen", "", "needs a command"},
+		{Launcher{Shell: Shell{Path: []string{string(n) + "/sw/bin"}}}, "#!/bin/bash -l\nqc", "qc", ""},
 		{Launcher{Shell: Shell{OptionalModules: true}}, bash + "module load absent", "", ""},
 	} {
 		got, errors, ok := n.run(t, c.launcher, c.script)

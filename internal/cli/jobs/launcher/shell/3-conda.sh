@@ -29,7 +29,10 @@ _mn_conda_activate() {
         case $_mn_word in -*) ;; *) _mn_target=$_mn_word ;; esac
     done
     if _mn_activate "$_mn_target"; then return; fi
-    if command -v "_mn_real_$_mn_tool" >/dev/null && _mn_call_real activate "$@"; then return; fi
+    if command -v "_mn_real_$_mn_tool" >/dev/null && _mn_call_real activate "$@"; then
+        _mn_follow "${CONDA_PREFIX-}"
+        return
+    fi
     _mn_substitute "$_mn_target"
 }
 
@@ -61,7 +64,7 @@ _mn_list_one() {
 
 # Answers what scripts ask conda before they activate an environment.
 _mn_conda_answer() {
-    case $* in
+    case ${1-}${2+ $2} in
     'info --base' | 'info --root') echo "$MESHNODE_SHELL/conda" ;;
     info | 'info -e' | 'info --envs' | 'env list') _mn_each_environment _mn_list_one || true ;;
     list) for _mn_file in "${CONDA_PREFIX-}"/conda-meta/*.json; do [ ! -f "$_mn_file" ] || basename "$_mn_file" .json; done ;;
