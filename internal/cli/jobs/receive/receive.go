@@ -19,6 +19,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/sys/disk"
 )
@@ -99,7 +100,7 @@ func (r *Receiver) begin(f shellcmd.File, to, tag string, knows knowsFunc) (*pen
 	switch info, err := os.Lstat(to); {
 	case err != nil:
 	case info.IsDir():
-		return nil, fmt.Errorf("cannot write the returned file %s: %w", to, syscall.EISDIR)
+		return nil, cause.Reword(syscall.EISDIR, fmt.Sprintf("cannot write the returned file %s: it is a directory here", to))
 	case isLink(info) && f.Link == "" && knows(info) == unknown:
 		p.to = r.follow(to)
 		p.throughLink = p.to != to

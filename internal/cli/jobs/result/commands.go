@@ -45,7 +45,8 @@ func (o Output) collectCommands(ctx context.Context, c *localapi.Client, st api.
 	if err != nil {
 		return err
 	}
-	if err := r.summarize(st, stderr); err != nil || Available(st) || o.Partial && r.stopped == 0 {
+	isAccepted := Available(st) || o.Partial && r.stopped == 0
+	if err := r.summarize(st, stderr); err != nil || isAccepted {
 		return err
 	}
 	return incomplete(st, render.FetchNames(ctx, c))

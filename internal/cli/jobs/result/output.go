@@ -123,7 +123,10 @@ func (o Output) Fetch(ctx context.Context, c *localapi.Client, job protocol.CID,
 
 // takesCommands reports whether a job of commands has anything that the output takes.
 func (o Output) takesCommands(st api.JobStatus) bool {
-	return Available(st) || o.takesPartial(st) || o.takesReady(st) || o.takesStopped(st)
+	if !st.State.Ended() {
+		return Available(st) || o.takesReady(st)
+	}
+	return Available(st) || o.takesPartial(st) || o.takesStopped(st)
 }
 
 // takesStopped reports whether the output takes the files of a job that ended without a result. As for
@@ -138,7 +141,8 @@ func (o Output) takesReady(st api.JobStatus) bool {
 	if st.State.Ended() {
 		return false
 	}
-	someDone := st.CommandsDone > 0 || st.RetryOf.Defined() || o.Files != "" && st.Parts > 1
+	mayHaveStopped := o.Files != "" && st.Parts > 1 // one task of an array can be canceled
+	someDone := st.CommandsDone > 0 || st.RetryOf.Defined() || mayHaveStopped
 	return someDone && (o.Path == "" || o.Partial)
 }
 
