@@ -25,7 +25,7 @@ var ErrDropped = fmt.Errorf("the job no longer needs the task: %w", context.Canc
 // IsDropped reports whether ctx was canceled with ErrDropped.
 func IsDropped(ctx context.Context) bool { return errors.Is(context.Cause(ctx), ErrDropped) }
 
-// stoppedReport completes the upload of a dropped script's report. The output is empty if there is none.
+// stoppedReport completes the upload of a dropped script's report. Without one, the output is empty.
 func (t *running) stoppedReport(ctx context.Context, up *upload) Output {
 	if !t.reported || !IsDropped(ctx) {
 		return Output{}

@@ -52,7 +52,7 @@ func (s *Service) Commands(ctx context.Context, id protocol.CID) ([]api.CommandS
 	return out, ctx.Err()
 }
 
-// stoppedRuns returns the runs of a job's scripts that were stopped for good. Of those of one task, the one
+// stoppedRuns returns the runs of a job's scripts that were stopped permanently. Of those of one task, the one
 // that ran longest comes last.
 func (s *Service) stoppedRuns(ctx context.Context, j *job) []protocol.TaskRun {
 	if !j.manifest.Policy.Script || j.state.State == protocol.StateFinal {

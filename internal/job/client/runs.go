@@ -37,7 +37,7 @@ func (c *Client) Runs(ctx context.Context, s protocol.JobState) []protocol.TaskR
 	return c.longestRuns(ctx, c.cluster.Witnesses(s.Region, s.Job), s)
 }
 
-// StoppedRuns returns the runs of a job's scripts that were stopped for good and left a report. A job ends before
+// StoppedRuns returns the runs of a job's scripts that were stopped permanently and left a report. A job ends before
 // its scripts have used their grace period, so for an ended job it first waits for every worker that answers.
 func (c *Client) StoppedRuns(ctx context.Context, s protocol.JobState) []protocol.TaskRun {
 	nodes := c.finder.coordinatorsOf(s)

@@ -209,7 +209,7 @@ func (x *Executor) Run(ctx context.Context, w task.Work) Outcome {
 }
 
 // storeReport makes sure that a script's report is in the store, where it is needed if the run is canceled
-// before it has a receipt. It returns the zero CID if there is none, or no space for it.
+// before it has a receipt. It returns the zero CID if the run has no report, or the store is full.
 func (x *Executor) storeReport(store *OutputStore, out task.Output) protocol.CID {
 	if out.Block != nil && store.hold.Put(x.Group.Context(), out.Result, out.Block) != nil {
 		return ""

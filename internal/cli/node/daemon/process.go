@@ -63,7 +63,7 @@ func lockProcess(dir string, stopTimeout time.Duration) (*processLock, error) {
 		switch {
 		case err == nil:
 			l := &processLock{fd: fd}
-			host, _ := os.Hostname() // Stop only compares it
+			host, _ := os.Hostname()      // Stop only compares it
 			program, _ := os.Executable() // it is optional
 			l.update(func(p *Process) {
 				*p = Process{PID: os.Getpid(), Host: host, StopTimeout: stopTimeout, Supervisor: ownSupervisor(), Program: program}
