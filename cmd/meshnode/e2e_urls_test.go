@@ -41,6 +41,9 @@ func TestURLs(t *testing.T) {
 			http.NotFound(w, r)
 			return
 		}
+		if r.URL.Path == "/tagged" {
+			w.Header().Set("ETag", `"1"`)
+		}
 		w.(http.Flusher).Flush() // so that the size is unknown
 		if r.URL.Path == "/broken" && r.Method == http.MethodGet {
 			w = remotetest.CutOff(w, 2)
@@ -97,6 +100,11 @@ func (s *urlScene) checkInputs() {
 	if got := s.must("run", job); !strings.Contains(got, "x,3\n") || !strings.Contains(got, "z\",5\n") {
 		s.t.Errorf("the job file printed %q", got)
 	}
+	for range 2 { // the second command knows the version, but not its size
+		s.prints("web\n", "sort", s.web+"/tagged")
+	}
+	s.bucket.Put("wide/a", "\xff\xfea\x00\n\x00")
+	s.fails("UTF-16", "sort", "s3://lab/wide")
 	s.fails("404", "sort", s.web+"/missing"+webQuery)
 	s.fails("connection ended", "sort", s.web+"/broken"+webQuery)
 	s.fails("disorder", "sort", "-c", "s3://lab/in/a.txt")

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -124,7 +125,13 @@ func (o *filterOptions) runOver(x *invocation, lines bool, plan func(*invocation
 	}
 	o.Spec.Name = cmp.Or(o.Spec.Name, x.cmd.Name())
 	o.PrintReads = true
+	named := slices.Clone(o.inputs) // withInputs replaces the URLs
 	return o.withInputs(x, []*[]string{&o.inputs}, func() error {
+		if lines {
+			if err := x.fetcher().CheckEncoding(named); err != nil {
+				return err
+			}
+		}
 		if err := plan(x); err != nil {
 			return err
 		}

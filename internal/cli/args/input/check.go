@@ -52,11 +52,10 @@ func CheckEncoding(inputs []string) error {
 			in = real
 		}
 		err := filepath.WalkDir(in, func(path string, e fs.DirEntry, err error) error {
-			if err != nil || !e.Type().IsRegular() || !isWide(path) {
+			if err != nil || !e.Type().IsRegular() || !isWide(readHead(path, markLength)) {
 				return nil // the import reports unreadable files
 			}
-			return clierr.WithHint(fmt.Errorf("%s is UTF-16 or UTF-32 text, which cannot be compared as bytes", path),
-				"convert it first: iconv -f UTF-16 -t UTF-8 "+render.ShellQuote(path))
+			return wideError(path, path)
 		})
 		if err != nil {
 			return err
@@ -65,9 +64,17 @@ func CheckEncoding(inputs []string) error {
 	return nil
 }
 
-// isWide reports whether a file begins with a byte-order mark of UTF-16 or UTF-32.
-func isWide(path string) bool {
-	mark := string(readHead(path, 4))
+func wideError(what, path string) error {
+	return clierr.WithHint(fmt.Errorf("%s is UTF-16 or UTF-32 text, which cannot be compared as bytes", what),
+		"convert it first: iconv -f UTF-16 -t UTF-8 "+render.ShellQuote(path))
+}
+
+// markLength is the length of the longest byte-order mark.
+const markLength = 4
+
+// isWide reports whether the first markLength bytes of a file have a byte-order mark of UTF-16 or UTF-32.
+func isWide(head []byte) bool {
+	mark := string(head)
 	return strings.HasPrefix(mark, "\xff\xfe") || strings.HasPrefix(mark, "\xfe\xff") || mark == "\x00\x00\xfe\xff"
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
 )
 
 // ObjectMode is the mode of a downloaded file.
@@ -70,7 +71,8 @@ func (f *Fetcher) Fetch(url string) (Fetched, error) {
 	}
 	objects, known := selected.Objects, map[string]protocol.CID{}
 	for _, o := range objects {
-		if content := f.index.Lookup(o); MeshHas(f.ctx, f.node, content) {
+		hasSize := o.Size >= 0 // a set cannot link to content without it
+		if content := f.index.Lookup(o); hasSize && MeshHas(f.ctx, f.node, content) {
 			known[o.Name] = content
 		}
 	}
@@ -213,6 +215,36 @@ func (f *Fetcher) Inputs(lists ...*[]string) error {
 		}
 	}
 	return nil
+}
+
+// CheckEncoding applies the function of this name to the files of the URLs among inputs.
+func (f *Fetcher) CheckEncoding(inputs []string) error {
+	for _, in := range inputs {
+		if !location.IsRemote(in) {
+			continue
+		}
+		fetched, err := f.Fetch(in)
+		if err != nil {
+			return err
+		}
+		for _, file := range fetched.Files {
+			if isWide(f.readHead(file, markLength)) {
+				return wideError(fmt.Sprintf("%q of %s", file.Path, location.Redact(in)), file.Path)
+			}
+		}
+	}
+	return nil
+}
+
+// readHead returns the first n bytes of a fetched file, or nil if that fails.
+func (f *Fetcher) readHead(file api.FileInfo, n int64) []byte {
+	content, err := storage.NewFS(f.ctx, f.node.Blocks(), file.CID).Open(".")
+	if err != nil {
+		return nil // the job reports unreadable files
+	}
+	defer content.Close()
+	head, _ := io.ReadAll(io.NewSectionReader(content.(io.ReaderAt), 0, n))
+	return head
 }
 
 // TaskFiles returns the files of a URL by the paths under which a task sees them. It is a bundle.Fetch.
