@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC1001,SC2142,SC2317,SC2034,SC2154 # the files of this directory are read as one
+# shellcheck shell=bash disable=SC1001,SC2119,SC2120,SC2142,SC2317,SC2034,SC2154 # the files of this directory are read as one
 # The rest is for a bash that starts. Other shells never read that far.
 [ -n "${BASH_VERSION-}" ] && [ "${BASH_ENV-}" = "$MESHNODE_SHELL/shell.sh" ] || return 0
 case $0 in "$MESHNODE_SHELL"/bin/*) return 0 ;; esac
