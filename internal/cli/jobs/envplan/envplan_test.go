@@ -89,9 +89,9 @@ func TestProblemsNameTheRemedy(t *testing.T) {
 		{"sort", "", "CONDA_PREFIX=~/other/bio", ""},
 		{"module load anaconda3 SAMtools/1.9 HTSlib; module purge; ml list", "~/other/bio", "", ""},
 		{"ml gcc/12 cuda", "", "", "not sent (gcc/12, cuda)"},
-		{"module load qc/1", "", fakeModule, "add --file ~/sw/qc/1"},
+		{"module load qc/1", "", fakeModule, "add --file ~/sw/qc/1 --project"},
 		{"srun qc; qc; sort", "", "PATH=~/sw/qc/1/bin:/usr/bin", "add --file ~/sw/qc/1"},
-		{"mine", "", "PATH=~/bin", "add --file ~/bin/mine"},
+		{"mine", "", "PATH=~/bin", "add --file ~/bin/mine --project"},
 		{". /etc/profile", ".venv", "", "start it with the line #!/bin/bash"},
 	} {
 		p := plan(t, home, "p", c.code, c.variable, Request{Source: c.source, Slurm: true, SamePaths: true})

@@ -127,10 +127,16 @@ func (p *planner) checkModule(m launcher.Module) {
 	if len(flags) == 0 {
 		return
 	}
-	if !p.request.SamePaths {
+	p.problemf("the script loads the module %s, which is not sent; add %s", m.Name, p.withProject(flags...))
+}
+
+// withProject completes a suggestion of --file. Alone, that gives an ordinary script no absolute path, and takes
+// the working directory away from an sbatch script.
+func (p *planner) withProject(flags ...string) string {
+	if !p.request.Project {
 		flags = append(flags, "--project")
 	}
-	p.problemf("the script loads the module %s, which is not sent; add %s", m.Name, strings.Join(flags, " "))
+	return strings.Join(flags, " ")
 }
 
 // sendsModule reports whether the job's environments, or those that its script lacks, stand for a module.
