@@ -57,7 +57,8 @@ func (p *planner) checkPrograms(wants []want) {
 func (p *planner) ownDirectory(name string) string {
 	dirs := filepath.SplitList(p.getenv("PATH"))
 	at := slices.IndexFunc(dirs, func(dir string) bool { return filepath.IsAbs(dir) && exists(dir, name) })
-	if at < 0 || name == "" || strings.Contains(name, "/") || notAFile.MatchString(name) {
+	isName := name != "" && !strings.Contains(name, "/")
+	if at < 0 || !isName || notAFile.MatchString(name) {
 		return ""
 	}
 	dir := filepath.Clean(dirs[at])

@@ -55,12 +55,14 @@ func (s *sender) preferUV(ctx context.Context, source string) (string, error) {
 		return source, nil
 	}
 	sync := exec.CommandContext(ctx, "uv", "sync", "--quiet", "--script", source)
-	sync.Env, sync.Stderr = uvEnviron(), s.stderr
+	sync.Env = uvEnviron()
+	sync.Stderr = s.stderr
 	if err := sync.Run(); err != nil {
 		return "", fmt.Errorf("uv could not install its dependencies: %w", err)
 	}
 	find := exec.CommandContext(ctx, "uv", "python", "find", "--script", source)
-	find.Env, find.Stderr = uvEnviron(), s.stderr
+	find.Env = uvEnviron()
+	find.Stderr = s.stderr
 	python, err := find.Output()
 	if err != nil {
 		return "", fmt.Errorf("uv could not find its environment: %w", err)
