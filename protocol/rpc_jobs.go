@@ -440,5 +440,5 @@ type TaskRun struct {
 	// Unavailable means that the failure has the code [Unavailable]. Those coordinators omit it too.
 	Unavailable bool   `cbor:"13,keyasint,omitempty"`
 	Interrupted string `cbor:"14,keyasint,omitempty"` // why the worker stopped the run, which then has no result
-	Stopped     CID    `cbor:"15,keyasint,omitzero"` // see Interruption.Report
+	Stopped     CID    `cbor:"15,keyasint,omitzero"`  // see Interruption.Report
 }

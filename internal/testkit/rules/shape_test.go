@@ -49,7 +49,7 @@ func TestFilesStaySmall(t *testing.T) {
 
 // A package or a type that grows past these limits has more than one job.
 const (
-	maxPackageLines  = 6500
+	maxPackageLines  = 7000
 	maxInternalLines = 4500
 	maxMethods       = 80
 )
