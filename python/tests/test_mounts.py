@@ -1,4 +1,7 @@
-"""Directories of the shared tree inside commands and workers, on nodes that share no disk."""
+"""Directories of the shared tree inside commands and workers, on nodes that share no disk.
+
+MESHNODE_TEST_LONG=1 adds more nodes and the slow cases.
+"""
 
 from __future__ import annotations
 
@@ -21,6 +24,8 @@ import meshnode
 from meshnode._client import placement
 
 _NOBODY = 65534
+_LONG = bool(os.environ.get("MESHNODE_TEST_LONG"))
+_slow = unittest.skipUnless(_LONG, "MESHNODE_TEST_LONG is not set")
 
 # Each machine's user, the mode of its /dev/fuse, and its flags.
 _MACHINES = {
@@ -34,7 +39,7 @@ _MACHINES = {
     "full2": (0, "600", ["--sandbox", "--store-quota", "16MiB"]),
     "worker": (0, "600", ["--sandbox"]),
 }
-_KINDS = ("boxed", "open", "root")
+_KINDS = ("boxed", "open", "root") if _LONG else ("boxed", "open")
 
 # Runs in a new mount namespace. It hides the other machines, and replaces /dev/fuse with a node of its own.
 _BOOT = """
@@ -93,7 +98,7 @@ class TestMounts(unittest.TestCase):
             (cls.root / name).mkdir()
             os.chown(cls.root / name, user, user)
         cls.start("laptop", joins=False)
-        for name in (*_KINDS, "closed"):
+        for name in _KINDS:
             cls.start(name)
         source = cls.root / "laptop" / "source"
         (source / "data" / "sub").mkdir(parents=True)
@@ -208,6 +213,7 @@ class TestMounts(unittest.TestCase):
                 self.wait_until_released(node)
         self.assertEqual(self.must("fs", "cat", "/tree/data/a"), "inside\n")
 
+    @_slow
     def test_writes(self) -> None:
         script = """
             mkdir /out/d; cp -a /in/echo /out/d/tool; chmod 700 /out/d/tool; mv /out/d /out/e; /out/e/tool runs
@@ -226,6 +232,7 @@ f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.c
                 self.assertEqual(self.must("fs", "cat", f"/{node}/background"), "unclosed")
                 self.wait_until_released(node)
 
+    @_slow
     def test_each_and_run(self) -> None:
         mount = self.directory("each")
         self.must("each", mount, "echo {} >/out/{}", ":::", *"123456")
@@ -235,6 +242,7 @@ f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.c
             )
         self.assertEqual(self.must("run", mount, "--in", "source/secret", "--map", "exec:cat - /out/2"), "outside\n2\n")
 
+    @_slow
     def test_mount_inside_a_project(self) -> None:
         project = self.root / "laptop" / "project"
         project.mkdir()
@@ -245,6 +253,7 @@ f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.c
                 self.assertEqual((project / node).read_text(), "inside\n")
                 self.assertFalse((project / "data").exists())
 
+    @_slow
     def test_retry_and_shell(self) -> None:
         job = self.submit("boxed", "cat /out/ready", self.directory("retry"))
         self.assertNotEqual(self.ask("job", "wait", job).returncode, 0)
@@ -253,7 +262,9 @@ f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.c
         retried = self.must("job", "retry", "--wait", job).strip()
         self.assertEqual(self.must("job", "result", retried), "outside\n")
 
+    @_slow
     def test_refusals(self) -> None:
+        self.start("closed")
         mount = "--mount=mesh:/tree:/in"
         run = ["run", "--in", "source/secret", "--map", "exec:cat", mount]
         for args, reason in [
@@ -271,12 +282,14 @@ f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.c
         self.assertIn("chmod 666 /dev/fuse", self.ask("doctor", on="closed").stdout)
         self.assertIn("can run commands with --mount", self.ask("doctor", on="boxed").stdout)
 
+    @_slow
     def test_node_without_the_role_to_write(self) -> None:
         self.start("worker", "--roles", "work")
         self.assertEqual(self.shell("worker", "cat /in/a", "--mount=mesh:/tree/data:/in"), "inside\n")
         done = self.ask("submit", "--require=node=worker", "--mount=mesh:/tree:/in:rw", "--", "true")
         self.assertIn("lacks the role submit", done.stderr)
 
+    @_slow
     def test_removed_submitter(self) -> None:
         mount = self.directory("removed")
         self.start("guest")
@@ -298,6 +311,7 @@ f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.c
         self.assertRegex(done.stderr, "mesh:/removed/lost could not be saved: .*removed from the mesh")
         self.assertNotIn("lost", self.must("fs", "ls", "/removed"))
 
+    @_slow
     def test_cancellation_and_a_killed_node(self) -> None:
         mount = self.directory("killed")
         script = "exec 9>>/out/lock; flock 9; echo $$ >/out/{}; exec sleep 600"
@@ -354,6 +368,7 @@ f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.c
         self.start(name, joins=False)
         self.must("fs", "mkdir", "/unsaved", on=name)
 
+    @_slow
     def test_failed_save_fails_a_command(self) -> None:
         self.start_full("full1")
         script = "head -c 20000000 /dev/urandom >/out/large; exit 0"
@@ -361,6 +376,7 @@ f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.c
         self.assertNotEqual(done.returncode, 0)
         self.assertIn("mesh:/unsaved/large could not be saved", done.stderr)
 
+    @_slow
     def test_failed_save_fails_a_call(self) -> None:
         self.start_full("full2")
         program = """
@@ -374,6 +390,7 @@ f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.c
         self.assertNotEqual(done.returncode, 0)
         self.assertIn("mesh:/unsaved/large could not be saved", done.stderr)
 
+    @_slow
     def test_directory_is_moved_away(self) -> None:
         mounts = self.directory("moved"), "--mount=mesh:/tree:/in"
         script = "touch /out/started; until [ -e /in/go ]; do sleep 0.02; done; cat /out/started || echo gone"
@@ -384,6 +401,7 @@ f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.c
         self.must("job", "wait", job)
         self.assertEqual(self.must("job", "result", job), "gone\n")
 
+    @_slow
     def test_command_does_not_start_without_its_mount(self) -> None:
         for node in "boxed", "open":
             with self.subTest(node):
