@@ -332,6 +332,16 @@ f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.c
         self.start("open")
         self.wait_until_released("open")
 
+    @_slow
+    def test_script_that_is_slow_to_stop(self) -> None:
+        # The handler outlasts the time that a node gives its subprocess to read a message.
+        script = "trap 'sleep 6; echo last >best; exit 0' TERM; touch /out/started; sleep 600 & wait"
+        job = self.submit("boxed", script, self.directory("slow"), "--return=best", "--grace=20")
+        self.wait_for("/slow/started")
+        self.must("job", "cancel", job)
+        self.ask("job", "result", job, "--files", "slow")
+        self.assertEqual((self.root / "laptop" / "slow" / "best").read_text(), "last\n")
+
     def test_pools_and_jobs(self) -> None:
         self.directory("pool")
         done = self.python("""

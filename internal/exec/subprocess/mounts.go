@@ -6,6 +6,7 @@ import (
 	"os"
 	"sync"
 
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -99,9 +100,14 @@ func (t *running) settleMounts() {
 // answerLater answers a request from another goroutine, so that listen notices if the child is killed
 // while the tree is slow.
 func (t *running) answerLater(request func() error) {
+	answered := t.answered // listen owns it
 	t.mounts.requests.Go(func() {
 		if err := request(); err != nil {
 			t.mountFailed(err)
+		}
+		if answered || lifetime.IsClosed(t.stopped) { // tell has set a deadline, which may have passed
+			t.tell(frameReturn)
+			return
 		}
 		_ = t.child.Send(frameReturn, nil) // unlike tell, it sets no deadline for the input that follows
 	})
