@@ -233,6 +233,18 @@ f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.c
                 self.wait_until_released(node)
 
     @_slow
+    def test_nothing_is_lost_beside_a_missing_target(self) -> None:
+        home = self.root / "open"
+        (home / "existing").mkdir()
+        os.chown(home / "existing", _NOBODY, _NOBODY)
+        flags = "--require=node=open", f"--mount=mesh:/tree/data:{home}/in", "--in=source/secret"
+        done = self.ask("run", *flags, f"--map=exec:cat >{home}/new")
+        self.assertNotEqual(done.returncode, 0)
+        self.assertIn("Read-only file system", done.stderr)
+        self.must("run", *flags, f"--map=exec:cat - {home}/in/a >{home}/existing/new")
+        self.assertEqual((home / "existing" / "new").read_text(), "outside\ninside\n")
+
+    @_slow
     def test_each_and_run(self) -> None:
         mount = self.directory("each")
         self.must("each", mount, "echo {} >/out/{}", ":::", *"123456")

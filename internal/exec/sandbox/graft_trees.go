@@ -4,6 +4,7 @@ package sandbox
 
 import (
 	"os"
+	"slices"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -12,6 +13,11 @@ import (
 // placeTree attaches a tree at target, of which the part existing exists.
 func (g *grafter) placeTree(p Place, existing, target string) error {
 	if existing != target {
+		// Workers and streams have no report to name what is lost with a shadow, so it must be read-only.
+		isTemporary := existing == shmPath || slices.Contains(scratchPaths, existing)
+		if !isTemporary && !g.inMountOf(existing, g.own) {
+			g.readOnly = append(g.readOnly, existing)
+		}
 		if err := g.makeEntry(existing, target, func(local string) error { return createEmpty(local, true) }); err != nil {
 			return err
 		}
