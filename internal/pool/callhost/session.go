@@ -45,6 +45,7 @@ func (h *Host) Open(ctx context.Context, spec api.CallSpec, to calls.Listener) (
 		spec.Node = h.cfg.Cluster.ID().String()
 	}
 	spec.Reserve = spec.Reserve.WithMountLabel()
+	spec.Once = spec.Once || spec.Reserve.WritesTree() // a second run of a slow call would write the same files
 	if err := submit.CheckRequire(spec.Reserve); err != nil {
 		return nil, err
 	}
