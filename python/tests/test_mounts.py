@@ -67,11 +67,12 @@ def wait_for(path):
 class TestKeyword(unittest.TestCase):
     def test_valid(self) -> None:
         read_only = {"path": "/a:1", "target": "/b", "writable": False}
+        labels = ["meshnode/mounts"]
         self.assertEqual(placement.check(mounts=[]), {})
-        self.assertEqual(placement.check(mounts="mesh://a:1/:/b/"), {"mounts": [read_only]})
+        self.assertEqual(placement.check(mounts="mesh://a:1/:/b/"), {"mounts": [read_only], "labels": labels})
         self.assertEqual(
-            placement.check(mounts=("mesh:/a:1:/b:ro", "mesh:/:/c:rw")),
-            {"mounts": [read_only, {"path": "/", "target": "/c", "writable": True}]},
+            placement.check(mounts=("mesh:/a:1:/b:ro", "mesh:/:/c:rw"), require="ssd"),
+            {"mounts": [read_only, {"path": "/", "target": "/c", "writable": True}], "labels": ["ssd", *labels]},
         )
 
     def test_invalid(self) -> None:
@@ -384,6 +385,11 @@ f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.c
         refusals = "inside EROFS EROFS ENOENT ENOENT\n"
         self.assertEqual((done.stdout, done.returncode), (f"open boxed\n{refusals * 2}inside boxed\n", 0), done.stderr)
         self.assertNotIn("warning", done.stderr)
+
+    @_slow
+    def test_pool_whose_mounts_were_dropped(self) -> None:
+        done = self.python('meshnode.Pool(1, env="node", nodes="boxed", require="meshnode/mounts").apply(os.getpid)')
+        self.assertIn("dropped the pool's mounts", done.stderr)
 
     def start_full(self, name: str) -> None:
         """Starts a node with a small store. In a mesh, other nodes would take its files."""
