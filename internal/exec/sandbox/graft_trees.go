@@ -13,13 +13,14 @@ import (
 // placeTree attaches a tree at target, of which the part existing exists.
 func (g *grafter) placeTree(p Place, existing, target string) error {
 	if existing != target {
-		// Workers and streams have no report to name what is lost with a shadow, so it must be read-only.
-		isTemporary := existing == shmPath || slices.Contains(scratchPaths, existing)
-		if !isTemporary && !g.inMountOf(existing, g.own) {
-			g.readOnly = append(g.readOnly, existing)
-		}
+		needsShadow := !g.inMountOf(existing, g.own)
 		if err := g.makeEntry(existing, target, func(local string) error { return createEmpty(local, true) }); err != nil {
 			return err
+		}
+		// Workers and streams have no report to name what is lost with a shadow, so it must be read-only.
+		isTemporary := existing == shmPath || slices.Contains(scratchPaths, existing)
+		if needsShadow && !isTemporary {
+			g.readOnly = append(g.readOnly, existing)
 		}
 	} else if info, err := os.Lstat(g.local(target)); err != nil || !info.IsDir() {
 		return refusal("the node has another kind of file there")
