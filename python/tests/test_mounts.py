@@ -188,7 +188,8 @@ class TestMounts(unittest.TestCase):
 
     def test_running_tasks_see_each_others_files(self) -> None:
         mount = self.directory("talk")
-        wait = "for _ in $(seq 3000); do [ -e /out/{} ] && break; sleep 0.02; done"
+        # A file appears empty first, because cp creates it exclusively and a shell closes a descriptor of it.
+        wait = "for _ in $(seq 3000); do [ -s /out/{} ] && break; sleep 0.02; done"
         job = self.submit("boxed", f"echo ping >/out/ping; {wait.format('pong')}; cp /out/pong /out/heard", mount)
         script = f"{wait.format('ping')}; cat /out/ping; echo pong >/out/pong; {wait.format('heard')}; cat /out/heard"
         self.assertEqual(self.shell("open", script, mount), "ping\npong\n")
@@ -327,7 +328,7 @@ f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.c
     @_slow
     def test_cancellation_and_a_killed_node(self) -> None:
         mount = self.directory("killed")
-        script = "exec 9>>/out/lock; flock 9; echo $$ >/out/{}; exec sleep 600"
+        script = "exec 9>>/out/lock; flock 9; echo $$ >/out/pid; mv /out/pid /out/{}; exec sleep 600"
         job = self.submit("boxed", script.format("first"), mount)
         self.wait_for("/killed/first")
         self.must("job", "cancel", job)
