@@ -1,4 +1,7 @@
-"""Directories of the shared tree inside commands and workers, on nodes that share no disk."""
+"""Directories of the shared tree inside commands and workers, on nodes that share no disk.
+
+MESHNODE_TEST_LONG=1 adds more nodes and the slow cases.
+"""
 
 from __future__ import annotations
 
@@ -21,6 +24,8 @@ import meshnode
 from meshnode._client import placement
 
 _NOBODY = 65534
+_LONG = bool(os.environ.get("MESHNODE_TEST_LONG"))
+_slow = unittest.skipUnless(_LONG, "MESHNODE_TEST_LONG is not set")
 
 # Each machine's user, the mode of its /dev/fuse, and its flags.
 _MACHINES = {
@@ -34,7 +39,7 @@ _MACHINES = {
     "full2": (0, "600", ["--sandbox", "--store-quota", "16MiB"]),
     "worker": (0, "600", ["--sandbox"]),
 }
-_KINDS = ("boxed", "open", "root")
+_KINDS = ("boxed", "open", "root") if _LONG else ("boxed", "open")
 
 # Runs in a new mount namespace. It hides the other machines, and replaces /dev/fuse with a node of its own.
 _BOOT = """
@@ -62,11 +67,12 @@ def wait_for(path):
 class TestKeyword(unittest.TestCase):
     def test_valid(self) -> None:
         read_only = {"path": "/a:1", "target": "/b", "writable": False}
+        labels = ["meshnode/mounts"]
         self.assertEqual(placement.check(mounts=[]), {})
-        self.assertEqual(placement.check(mounts="mesh://a:1/:/b/"), {"mounts": [read_only]})
+        self.assertEqual(placement.check(mounts="mesh://a:1/:/b/"), {"mounts": [read_only], "labels": labels})
         self.assertEqual(
-            placement.check(mounts=("mesh:/a:1:/b:ro", "mesh:/:/c:rw")),
-            {"mounts": [read_only, {"path": "/", "target": "/c", "writable": True}]},
+            placement.check(mounts=("mesh:/a:1:/b:ro", "mesh:/:/c:rw"), require="ssd"),
+            {"mounts": [read_only, {"path": "/", "target": "/c", "writable": True}], "labels": ["ssd", *labels]},
         )
 
     def test_invalid(self) -> None:
@@ -93,7 +99,7 @@ class TestMounts(unittest.TestCase):
             (cls.root / name).mkdir()
             os.chown(cls.root / name, user, user)
         cls.start("laptop", joins=False)
-        for name in (*_KINDS, "closed"):
+        for name in _KINDS:
             cls.start(name)
         source = cls.root / "laptop" / "source"
         (source / "data" / "sub").mkdir(parents=True)
@@ -182,7 +188,8 @@ class TestMounts(unittest.TestCase):
 
     def test_running_tasks_see_each_others_files(self) -> None:
         mount = self.directory("talk")
-        wait = "for _ in $(seq 3000); do [ -e /out/{} ] && break; sleep 0.02; done"
+        # A file appears empty first, because cp creates it exclusively and a shell closes a descriptor of it.
+        wait = "for _ in $(seq 3000); do [ -s /out/{} ] && break; sleep 0.02; done"
         job = self.submit("boxed", f"echo ping >/out/ping; {wait.format('pong')}; cp /out/pong /out/heard", mount)
         script = f"{wait.format('ping')}; cat /out/ping; echo pong >/out/pong; {wait.format('heard')}; cat /out/heard"
         self.assertEqual(self.shell("open", script, mount), "ping\npong\n")
@@ -208,6 +215,7 @@ class TestMounts(unittest.TestCase):
                 self.wait_until_released(node)
         self.assertEqual(self.must("fs", "cat", "/tree/data/a"), "inside\n")
 
+    @_slow
     def test_writes(self) -> None:
         script = """
             mkdir /out/d; cp -a /in/echo /out/d/tool; chmod 700 /out/d/tool; mv /out/d /out/e; /out/e/tool runs
@@ -226,6 +234,19 @@ f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.c
                 self.assertEqual(self.must("fs", "cat", f"/{node}/background"), "unclosed")
                 self.wait_until_released(node)
 
+    @_slow
+    def test_nothing_is_lost_beside_a_missing_target(self) -> None:
+        home = self.root / "open"
+        (home / "existing").mkdir()
+        os.chown(home / "existing", _NOBODY, _NOBODY)
+        flags = "--require=node=open", f"--mount=mesh:/tree/data:{home}/in", "--in=source/secret"
+        done = self.ask("run", *flags, f"--map=exec:cat >{home}/new")
+        self.assertNotEqual(done.returncode, 0)
+        self.assertIn("Read-only file system", done.stderr)
+        self.must("run", *flags, f"--map=exec:cat - {home}/in/a >{home}/existing/new")
+        self.assertEqual((home / "existing" / "new").read_text(), "outside\ninside\n")
+
+    @_slow
     def test_each_and_run(self) -> None:
         mount = self.directory("each")
         self.must("each", mount, "echo {} >/out/{}", ":::", *"123456")
@@ -235,6 +256,7 @@ f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.c
             )
         self.assertEqual(self.must("run", mount, "--in", "source/secret", "--map", "exec:cat - /out/2"), "outside\n2\n")
 
+    @_slow
     def test_mount_inside_a_project(self) -> None:
         project = self.root / "laptop" / "project"
         project.mkdir()
@@ -245,6 +267,7 @@ f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.c
                 self.assertEqual((project / node).read_text(), "inside\n")
                 self.assertFalse((project / "data").exists())
 
+    @_slow
     def test_retry_and_shell(self) -> None:
         job = self.submit("boxed", "cat /out/ready", self.directory("retry"))
         self.assertNotEqual(self.ask("job", "wait", job).returncode, 0)
@@ -253,7 +276,9 @@ f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.c
         retried = self.must("job", "retry", "--wait", job).strip()
         self.assertEqual(self.must("job", "result", retried), "outside\n")
 
+    @_slow
     def test_refusals(self) -> None:
+        self.start("closed")
         mount = "--mount=mesh:/tree:/in"
         run = ["run", "--in", "source/secret", "--map", "exec:cat", mount]
         for args, reason in [
@@ -271,12 +296,14 @@ f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.c
         self.assertIn("chmod 666 /dev/fuse", self.ask("doctor", on="closed").stdout)
         self.assertIn("can run commands with --mount", self.ask("doctor", on="boxed").stdout)
 
+    @_slow
     def test_node_without_the_role_to_write(self) -> None:
         self.start("worker", "--roles", "work")
         self.assertEqual(self.shell("worker", "cat /in/a", "--mount=mesh:/tree/data:/in"), "inside\n")
         done = self.ask("submit", "--require=node=worker", "--mount=mesh:/tree:/in:rw", "--", "true")
         self.assertIn("lacks the role submit", done.stderr)
 
+    @_slow
     def test_removed_submitter(self) -> None:
         mount = self.directory("removed")
         self.start("guest")
@@ -298,9 +325,10 @@ f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.c
         self.assertRegex(done.stderr, "mesh:/removed/lost could not be saved: .*removed from the mesh")
         self.assertNotIn("lost", self.must("fs", "ls", "/removed"))
 
+    @_slow
     def test_cancellation_and_a_killed_node(self) -> None:
         mount = self.directory("killed")
-        script = "exec 9>>/out/lock; flock 9; echo $$ >/out/{}; exec sleep 600"
+        script = "exec 9>>/out/lock; flock 9; echo $$ >/out/pid; mv /out/pid /out/{}; exec sleep 600"
         job = self.submit("boxed", script.format("first"), mount)
         self.wait_for("/killed/first")
         self.must("job", "cancel", job)
@@ -317,6 +345,16 @@ f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.c
         self.must("job", "cancel", job)
         self.start("open")
         self.wait_until_released("open")
+
+    @_slow
+    def test_script_that_is_slow_to_stop(self) -> None:
+        # The handler outlasts the time that a node gives its subprocess to read a message.
+        script = "trap 'sleep 6; echo last >best; exit 0' TERM; touch /out/started; sleep 600 & wait"
+        job = self.submit("boxed", script, self.directory("slow"), "--return=best", "--grace=20")
+        self.wait_for("/slow/started")
+        self.must("job", "cancel", job)
+        self.ask("job", "result", job, "--files", "slow")
+        self.assertEqual((self.root / "laptop" / "slow" / "best").read_text(), "last\n")
 
     def test_pools_and_jobs(self) -> None:
         self.directory("pool")
@@ -349,11 +387,17 @@ f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.c
         self.assertEqual((done.stdout, done.returncode), (f"open boxed\n{refusals * 2}inside boxed\n", 0), done.stderr)
         self.assertNotIn("warning", done.stderr)
 
+    @_slow
+    def test_pool_whose_mounts_were_dropped(self) -> None:
+        done = self.python('meshnode.Pool(1, env="node", nodes="boxed", require="meshnode/mounts").apply(os.getpid)')
+        self.assertIn("dropped the pool's mounts", done.stderr)
+
     def start_full(self, name: str) -> None:
         """Starts a node with a small store. In a mesh, other nodes would take its files."""
         self.start(name, joins=False)
         self.must("fs", "mkdir", "/unsaved", on=name)
 
+    @_slow
     def test_failed_save_fails_a_command(self) -> None:
         self.start_full("full1")
         script = "head -c 20000000 /dev/urandom >/out/large; exit 0"
@@ -361,6 +405,7 @@ f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.c
         self.assertNotEqual(done.returncode, 0)
         self.assertIn("mesh:/unsaved/large could not be saved", done.stderr)
 
+    @_slow
     def test_failed_save_fails_a_call(self) -> None:
         self.start_full("full2")
         program = """
@@ -374,6 +419,7 @@ f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.c
         self.assertNotEqual(done.returncode, 0)
         self.assertIn("mesh:/unsaved/large could not be saved", done.stderr)
 
+    @_slow
     def test_directory_is_moved_away(self) -> None:
         mounts = self.directory("moved"), "--mount=mesh:/tree:/in"
         script = "touch /out/started; until [ -e /in/go ]; do sleep 0.02; done; cat /out/started || echo gone"
@@ -384,6 +430,7 @@ f = open("/out/mapped", "w+b"); f.truncate(4); m = mmap.mmap(f.fileno(), 4); f.c
         self.must("job", "wait", job)
         self.assertEqual(self.must("job", "result", job), "gone\n")
 
+    @_slow
     def test_command_does_not_start_without_its_mount(self) -> None:
         for node in "boxed", "open":
             with self.subTest(node):
