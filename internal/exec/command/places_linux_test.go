@@ -19,11 +19,18 @@ import (
 // inProject runs a command in the directory proj, which has the file in, beside the directory data.
 func (c *confinedPool) inProject(t *testing.T, text string, places ...shellcmd.Place) (string, *shellcmd.Outcome) {
 	t.Helper()
+	return c.inProjectWith(t, nil, text, places...)
+}
+
+// inProjectWith is like inProject for a job with variables.
+func (c *confinedPool) inProjectWith(t *testing.T, env []string, text string, places ...shellcmd.Place) (string, *shellcmd.Outcome) {
+	t.Helper()
 	e := &shellcmd.Command{Command: text, Dir: "proj", Places: places, Files: []shellcmd.File{{Name: "proj/in", Size: 2}, {Name: "data/set", Size: 2}}}
 	run := subprocess.Run{Program: Batch{Setup: Setup{Sandbox: c.policy}}}
 	if c.policy == nil {
 		run.Env = []string{"HOME=" + c.shared}
 	}
+	run.Env = append(run.Env, env...)
 	r := runWith(t, c.Pool, run, string(shellcmd.Append(nil, e))+"i\nd\n")
 	wantKind(t, r, "")
 	var out strings.Builder
@@ -85,8 +92,21 @@ func TestSandboxPlacesHideNothingVital(t *testing.T) {
 				t.Errorf("at %s: printed %q with the warnings %q", path, out, end.Warnings)
 			}
 		}
+		c.inProjectWith(t, []string{"HOME=/etc"}, "! test -e /etc/x", shellcmd.Place{Name: "proj", Path: "/etc/x"})
 		// The relative path of a refused place must still work.
 		c.inProject(t, "cat ../data/set /nowhere/proj/in", shellcmd.Place{Name: "proj", Path: "/nowhere/proj"}, shellcmd.Place{Name: "data", Path: "/etc"})
+	})
+}
+
+func TestSandboxPlacesNeverCoverEachOther(t *testing.T) {
+	withPlaces(t, func(t *testing.T, c *confinedPool) {
+		must(0, os.MkdirAll(c.shared+"/dir/inner", 0o700))
+		must(0, os.Symlink("dir", c.shared+"/link"))
+		inner, outer := shellcmd.Place{Name: "proj", Path: c.shared + "/dir/inner"}, shellcmd.Place{Name: "data", Path: c.shared + "/link"}
+		out, end := c.inProject(t, "cat "+inner.Path+"/in", inner, outer)
+		if out != "i\n" || len(end.Warnings) == 0 || !strings.Contains(end.Warnings[0], "leads into it") {
+			t.Errorf("printed %q with the warnings %q", out, end.Warnings)
+		}
 	})
 }
 

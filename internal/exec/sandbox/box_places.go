@@ -5,8 +5,6 @@ package sandbox
 import (
 	"path/filepath"
 	"slices"
-
-	"golang.org/x/sys/unix"
 )
 
 // buildView gives a box its root directory, with as many places as are possible. It returns the local files of
@@ -28,7 +26,7 @@ func (h *Helper) buildView(b *Box) (writable []string, err error) {
 		}
 	}
 	for _, path := range own {
-		id, err := mountID(unix.AT_FDCWD, filepath.Join(b.view.dir, path))
+		id, err := mountAt(filepath.Join(b.view.dir, path))
 		if err != nil {
 			return nil, err
 		}
@@ -46,7 +44,7 @@ func (h *Helper) addPlaces(b *Box, own *[]string) (writable []string, err error)
 		l.Needed = append(l.Needed, filepath.Dir(socket))
 	}
 	g := &grafter{
-		layout: l, root: b.view.dir, confined: true,
+		layout: l, root: b.view.dir, confined: true, ownHome: b.home,
 		own: slices.Clone(*own), shared: p.Write, offered: slices.Concat(p.Read, p.Write),
 	}
 	if b.placement, err = g.graft(); err != nil {

@@ -45,6 +45,7 @@ type grafter struct {
 	own      []string // the mounts in which mount points may be created
 	shared   []string // what the sandbox lets all tasks write
 	offered  []string // see Place.Own
+	ownHome  string   // the home directory that the sandbox has made; Layout.Home is the job's choice
 
 	sources   map[string]string // the local file of each place that was made, by its path
 	staged    int               // entries of the staging directory
@@ -200,7 +201,7 @@ func (g *grafter) resolve(path string) (existing, target string, err error) {
 // mayCover refuses a place that would hide what the command needs.
 func (g *grafter) mayCover(p Place, target string) error {
 	whole := append(slices.Clip(commonDirs), g.layout.Home)
-	inOwnHome := g.confined && g.layout.Home != "" && within(target, g.layout.Home)
+	inOwnHome := g.ownHome != "" && within(target, g.ownHome)
 	if !inOwnHome && !within(target, shmPath) {
 		if dir, found := g.find(vitalDirs, func(dir string) bool { return within(target, dir) }); found {
 			return refusef("it is part of the node's %s", dir)
@@ -214,6 +215,9 @@ func (g *grafter) mayCover(p Place, target string) error {
 	if _, found := g.find(g.layout.Needed, overlaps); found {
 		return refusal("it would hide the node's own directory")
 	}
+	if g.hasMadeBelow(target) {
+		return refusal("another of the job's paths leads into it on the node")
+	}
 	if p.Own == nil {
 		return nil
 	}
@@ -221,6 +225,16 @@ func (g *grafter) mayCover(p Place, target string) error {
 		return refusef("it would hide the node's %s", dir)
 	}
 	return nil
+}
+
+// hasMadeBelow reports whether a mount or a scaffold is below dir. Those are recorded by their paths, which the
+// links of a place that covered them could lead anywhere.
+func (g *grafter) hasMadeBelow(dir string) bool {
+	made := slices.Concat(g.own, g.treeTargets)
+	for _, s := range g.scaffolds {
+		made = append(made, s.Path)
+	}
+	return slices.ContainsFunc(made, func(path string) bool { return path != dir && within(path, dir) })
 }
 
 // find returns the first of some paths that exists and matches, before or after its links are followed.

@@ -4,6 +4,7 @@ package sandbox
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -23,19 +24,25 @@ const maxShadowed = 4096
 
 // makeEntry creates the parents of target below the directory existing, and then calls create for it.
 func (g *grafter) makeEntry(existing, target string, create func(local string) error) error {
-	if !g.inMountOf(existing, g.own) {
+	dir, isOwn := g.openInMountOf(existing, g.own)
+	if !isOwn {
 		if err := g.shadow(existing); err != nil {
 			return err
 		}
+		if dir, isOwn = g.openInMountOf(existing, g.own); !isOwn {
+			return fmt.Errorf("%s has moved", existing)
+		}
 	}
+	defer unix.Close(dir)
 	missing, _ := shellcmd.Below(target, existing)
-	path := existing
+	// In a directory that tasks share, another could replace a parent of existing with a link at any time.
+	path, local := existing, fmt.Sprintf("/proc/self/fd/%d", dir)
 	for name := range strings.SplitSeq(missing, "/") {
-		path = filepath.Join(path, name)
+		path, local = filepath.Join(path, name), filepath.Join(local, name)
 		var err error
 		if path == target {
-			err = create(g.local(path))
-		} else if err = createEmpty(g.local(path), true); err == nil {
+			err = create(local)
+		} else if err = createEmpty(local, true); err == nil {
 			g.addScaffold(path)
 		}
 		if err != nil {
@@ -52,13 +59,49 @@ func createEmpty(local string, isDir bool) error {
 	return os.NewSyscallError("mknod", unix.Mknod(local, unix.S_IFREG|0o600, 0))
 }
 
-// inMountOf reports whether a directory is in the same mount as one of some others.
-func (g *grafter) inMountOf(dir string, others []string) bool {
-	id, err := mountID(unix.AT_FDCWD, g.local(dir))
-	return err == nil && slices.ContainsFunc(others, func(other string) bool {
-		otherID, err := mountID(unix.AT_FDCWD, g.local(other))
-		return err == nil && otherID == id
-	})
+// openInMountOf opens a directory without links, if it is in the mount at one of some paths.
+func (g *grafter) openInMountOf(dir string, points []string) (fd int, found bool) {
+	fd, err := openExactly(unix.AT_FDCWD, g.local(dir))
+	if err != nil {
+		return -1, false
+	}
+	id, err := mountID(fd, "")
+	isItsMount := func(point string) bool {
+		other, err := mountAt(g.local(point))
+		return err == nil && other == id
+	}
+	if err != nil || !slices.ContainsFunc(points, isItsMount) {
+		_ = unix.Close(fd)
+		return -1, false
+	}
+	return fd, true
+}
+
+// inMountOf reports whether a directory is in the mount at one of some paths.
+func (g *grafter) inMountOf(dir string, points []string) bool {
+	fd, found := g.openInMountOf(dir, points)
+	if found {
+		_ = unix.Close(fd)
+	}
+	return found
+}
+
+// mountAt returns the ID of the mount at a local path. It fails if the path has a link or is no mount point, as
+// happens when a task moves one of its parents.
+func mountAt(local string) (uint64, error) {
+	fd, err := openExactly(unix.AT_FDCWD, local)
+	if err != nil {
+		return 0, os.NewSyscallError("openat2", err)
+	}
+	defer unix.Close(fd)
+	var st unix.Statx_t
+	if err := unix.Statx(fd, "", unix.AT_EMPTY_PATH, unix.STATX_MNT_ID, &st); err != nil {
+		return 0, os.NewSyscallError("statx", err)
+	}
+	if st.Attributes&unix.STATX_ATTR_MOUNT_ROOT == 0 {
+		return 0, fmt.Errorf("the mount at %s has moved", local)
+	}
+	return st.Mnt_id, nil
 }
 
 // addScaffold records a new directory in a scaffold or in a sandbox's /tmp. The command's files and home need
