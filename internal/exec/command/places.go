@@ -45,13 +45,30 @@ func (t *task) layoutOf(e *shellcmd.Command) (l sandbox.Layout) {
 				first[p.Name], place.Relative = place.Path, !inWorkDir
 			}
 		}
-		if p.Name == e.WorkDir() && !inHome {
+		if p.Name == e.WorkDir() && !inHome && t.startsInPlace(e) {
 			l.Env = []string{"PWD=" + p.Path} // a shell ignores it unless it leads to the working directory
 			l.Dir = first[p.Name]
 		}
 		l.Places = append(l.Places, place)
 	}
+	if l.Dir != "" && t.isScript() && e.WorkDir() == "." { // the script can then rename its files to it
+		l.Env = append(l.Env, shellcmd.CheckpointVar+"="+filepath.Join(l.Dir, shellcmd.CheckpointPath))
+	}
 	return l
+}
+
+// startsInPlace reports whether a command starts at its submitter's path. Files cannot be renamed between there
+// and its home, TMPDIR or checkpoint. A command that would work without its places therefore keeps its usual
+// directory, unless that would lack an environment or a mount.
+func (t *task) startsInPlace(e *shellcmd.Command) bool {
+	all := slices.Concat(e.Places, t.Mounts.places())
+	return slices.ContainsFunc(e.Places, func(dir shellcmd.Place) bool {
+		isOnlyInside := func(p shellcmd.Place) bool {
+			_, inside := shellcmd.Below(p.Path, dir.Path)
+			return inside && p.Name == ""
+		}
+		return dir.Name == e.WorkDir() && (dir.Own == nil || slices.ContainsFunc(all, isOnlyInside))
+	})
 }
 
 // home returns the home directory of a task's commands, or "" if they have none but their directory.

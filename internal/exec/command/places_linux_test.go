@@ -133,6 +133,29 @@ func TestSandboxPlacesCoverOnlyCopies(t *testing.T) {
 	})
 }
 
+func TestSandboxPlacesLetPlainScriptsRename(t *testing.T) {
+	withPlaces(t, func(t *testing.T, c *confinedPool) {
+		dir := shellcmd.Place{Name: "proj", Path: "/nowhere/proj", Own: &shellcmd.Origin{}}
+		// A hard link needs one mount, as a rename does, and ln has no fallback.
+		text := `cat /nowhere/proj/in && ln in "$MESHNODE_FOLDER/in"`
+		if c.policy != nil {
+			text += ` && ln in "$TMPDIR/in" && ln in ~/in`
+		}
+		c.inProject(t, text, dir)
+		if out, _ := c.inProject(t, "pwd", dir, shellcmd.Place{Path: dir.Path + "/.venv"}); out != dir.Path+"\n" {
+			t.Errorf("a script with an environment in its directory started in %s", out)
+		}
+	})
+}
+
+func TestCheckpointIsInThePlaceOfItsDirectory(t *testing.T) {
+	script := &task{Task: &subprocess.Task{}, Setup: &Setup{Script: &Script{}}}
+	l := script.layoutOf(&shellcmd.Command{Places: []shellcmd.Place{{Name: ".", Path: "/proj"}}})
+	if got, _ := LookupEnv(l.Env, shellcmd.CheckpointVar); got != "/proj/"+shellcmd.CheckpointPath {
+		t.Errorf("the checkpoint is %q", got)
+	}
+}
+
 func TestSandboxPlacesReportWhatIsLostBesideThem(t *testing.T) {
 	withPlaces(t, func(t *testing.T, c *confinedPool) {
 		top := filepath.Join(t.TempDir(), "new")

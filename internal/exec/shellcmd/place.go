@@ -31,6 +31,7 @@ type Place struct {
 	Name string `cbor:"1,keyasint,omitempty"`
 	Path string `cbor:"2,keyasint"` // clean; absolute, or starting with HomePrefix
 	// Own, if set, identifies the submitter's file at Path. A worker that shares it leaves it uncovered.
+	// The command then starts in this place only if that holds an empty place or a mount.
 	Own *Origin `cbor:"3,keyasint,omitempty"`
 }
 

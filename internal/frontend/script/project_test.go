@@ -132,6 +132,7 @@ func TestUnsentPaths(t *testing.T) {
 		{slurm, "cd TOP/user/lab; python3 main.py big/x", ""},
 		{slurm, "wc .config", "--project --file .config"},
 		{slurm, "cd ~/lab", "--project"},
+		{Options{Slurm: true, Files: []string{top + "/user/notes"}}, "wc TOP/user/notes/a.txt ../notes", "--file ../notes"},
 		{project, "cd ~/lab; wc .config", ""},
 		{project, "wc big/x $HOME/notes/a.txt", "--file big/x --file /user/notes/a.txt"},
 		{project, "D=TOP/data; wc $D/set/*.fq", "--file '/data/set/*.fq'"},

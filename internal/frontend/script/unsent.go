@@ -186,6 +186,10 @@ func (j *Job) nameOf(name string) (entry string, ok bool) {
 
 // finds reports whether a task has something at a path.
 func (j *Job) finds(name string) bool {
+	if !j.options.Project && bundle.Leaves(name) { // the script may start outside its places
+		entry := path.Join(j.dir, name)
+		return !bundle.Leaves(entry) && j.packed.Has(entry)
+	}
 	entry, ok := j.nameOf(name)
 	if ok && (entry == "" || j.packed.Has(entry)) {
 		return true
