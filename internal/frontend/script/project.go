@@ -25,7 +25,15 @@ func (o *Options) SamePaths() bool {
 	if o.Project || !o.Slurm {
 		return o.Project
 	}
-	return !slices.ContainsFunc(hostPrograms, shelltext.Parse(o.shellCode()).Mentions)
+	return o.hostProgram() == ""
+}
+
+// hostProgram returns one of hostPrograms that the script mentions, or "".
+func (o *Options) hostProgram() string {
+	if at := slices.IndexFunc(hostPrograms, shelltext.Parse(o.shellCode()).Mentions); at >= 0 {
+		return hostPrograms[at]
+	}
+	return ""
 }
 
 // returnChanges makes a project return what changes in it, unless the user has selected its files. It also

@@ -109,7 +109,10 @@ func TestOnlyProjectsAndSlurmScriptsHavePlaces(t *testing.T) {
 		code   string
 		places int
 	}{{false, "", 0}, {true, "", 2}, {true, "sudo true", 0}} {
-		_, e := buildCode(t, Options{Slurm: c.slurm, Files: files}, c.code)
+		job, e := buildCode(t, Options{Slurm: c.slurm, Files: files}, c.code)
+		if says := strings.Contains(strings.Join(job.Notes, " "), "mentions sudo"); says != (c.code != "") {
+			t.Errorf("%+v: the notes are %q", c, job.Notes)
+		}
 		hasData := slices.ContainsFunc(e.Files, func(f shellcmd.File) bool { return f.Name == "set/1.fq" })
 		if len(e.Places) != c.places || !hasData || c.places > 0 && !e.Places[1].Own.IsAt(files[0]) {
 			t.Errorf("%+v: got the places %v and the files %v", c, e.Places, e.Files)

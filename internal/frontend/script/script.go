@@ -143,6 +143,9 @@ func Build(o Options, set bundlefile.Writer, warn func(string)) (*Job, error) {
 	job := &Job{Spec: jobSpec(o, e.Command), packed: packed, dir: e.Dir, physical: physical, samePaths: rules.SamePaths, places: e.Places}
 	if job.Notes = returnOutside(&o, b); o.Project {
 		job.Notes = append(job.Notes, b.ProjectNote())
+	} else if o.Slurm && !rules.SamePaths {
+		job.Notes = append(job.Notes, "the script mentions "+o.hostProgram()+", so absolute paths are the worker's own; "+
+			"to have your files there, add --project")
 	}
 	job.options = o
 	job.Unsent = job.findUnsent(mentions)
