@@ -142,7 +142,8 @@ func (b *Bundle) projectContext(r *Rules) (context []string, err error) {
 	switch {
 	case r.ProjectList == "":
 	case r.Resumes && err == nil:
-		names = strings.Split(string(list), "\x00")
+		names = strings.FieldsFunc(string(list), func(c rune) bool { return c == 0 })
+		b.warnAdded(names)
 	case !r.DryRun:
 		if err := os.WriteFile(r.ProjectList, []byte(strings.Join(names, "\x00")), 0o666); err != nil {
 			return nil, err
@@ -156,4 +157,17 @@ func (b *Bundle) projectContext(r *Rules) (context []string, err error) {
 		context = append(context, fmt.Sprintf("project %q %x", name, sum))
 	}
 	return append(context, "project at "+b.dir), nil
+}
+
+// warnAdded names the files of the project that the first run did not have. Nothing tells its outputs from new inputs.
+func (b *Bundle) warnAdded(first []string) {
+	known := map[string]bool{}
+	for _, name := range first {
+		known[name] = true
+	}
+	added := slices.DeleteFunc(slices.Clone(b.project.files), func(name string) bool { return known[name] })
+	if len(added) > 0 {
+		b.warn(fmt.Sprintf("the files added since the first run (%s) count as its outputs; "+
+			"if finished commands would read one of them, run again without resuming", quantity.JoinUpTo(added, ", ", maxNamedOmissions)))
+	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/meshnode/meshnode/internal/data/bundlefile"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
 
 func TestLinksToDirectories(t *testing.T) {
@@ -33,7 +34,7 @@ func TestLinksToDirectories(t *testing.T) {
 }
 
 func TestProjectIdentityFollowsEditsButNotOutputs(t *testing.T) {
-	project(t, "project/lib/module.py")
+	top, warning := project(t, "project/lib/module.py"), ""
 	identity := func(resumes bool, written ...string) string {
 		for _, name := range written {
 			if err := os.WriteFile(name, nil, 0o600); err != nil {
@@ -41,15 +42,23 @@ func TestProjectIdentityFollowsEditsButNotOutputs(t *testing.T) {
 			}
 		}
 		r := Rules{Project: true, SamePaths: true, Identify: true, ProjectList: "log.project", Omit: []string{"log", "log.project"}, Resumes: resumes}
-		_, p, err := pack(t, r, "work f", ".", []string{"f"})
+		r.Dir = top + "/project"
+		b, err := New(bundlefile.NewEncoder(io.Discard), &r, nil, func(text string) { warning = text })
+		if err != nil {
+			t.Fatal(err)
+		}
+		p, err := b.Pack(&shellcmd.Command{Command: "work"}, &Layout{}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return p.Identity
 	}
 	first := identity(false)
-	if identity(true, "log", "f.out") != first {
-		t.Error("an output has changed the identity")
+	if identity(true, "log") != first || warning != "" {
+		t.Errorf("the log has changed the identity, or caused the warning %q", warning)
+	}
+	if identity(true, "f.out") != first || !strings.Contains(warning, "(f.out)") {
+		t.Errorf("an output has changed the identity, or the warning %q does not name it", warning)
 	}
 	if identity(true, "lib/module.py") == first {
 		t.Error("an edit has not changed the identity")
