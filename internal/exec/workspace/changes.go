@@ -1,6 +1,7 @@
 package workspace
 
 import (
+	"errors"
 	"io/fs"
 	"maps"
 	"os"
@@ -120,7 +121,8 @@ func (d *Dir) Input(name string) *shellcmd.Version {
 // Removed returns the sorted inputs that the task removed or renamed.
 func (d *Dir) Removed() (names []string) {
 	for _, name := range d.Inputs() {
-		if _, err := os.Lstat(d.local(name)); err != nil {
+		_, err := os.Lstat(d.local(name))
+		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) { // one that is out of reach may still exist
 			names = append(names, name)
 		}
 	}

@@ -134,3 +134,15 @@ func TestChanges(t *testing.T) {
 		t.Errorf("the changes are %s", got)
 	}
 }
+
+func TestInputOutOfReachIsNotRemoved(t *testing.T) {
+	s := newSlot(t, inputs...)
+	s.open("key")
+	must(t, s.Seal())
+	dir := filepath.Join(s.Path(), "dir")
+	must(t, os.Rename(dir, dir+"-real"))
+	must(t, os.Symlink("dir", dir)) // unlike chmod, a loop stops root too
+	if removed := s.Removed(); len(removed) > 0 {
+		t.Errorf("removed %q", removed)
+	}
+}
