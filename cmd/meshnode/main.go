@@ -33,17 +33,8 @@ import (
 
 func main() {
 	node.ServeChild()
-	if len(os.Args) == 2 && os.Args[1] == receive.ServeArgument {
-		os.Exit(serveReceiver())
-	}
+	receive.ServeIfAsked()
 	os.Exit(run())
-}
-
-// serveReceiver writes the returned files of the Python program that has started this process. It ends with
-// that program's requests, and not with the signals that the program may handle.
-func serveReceiver() int {
-	signal.Ignore(os.Interrupt, syscall.SIGHUP, syscall.SIGTERM, syscall.SIGPIPE)
-	return clierr.ExitStatus(receive.Serve(os.Stdin, os.Stdout))
 }
 
 // run runs the command in os.Args and returns its exit status.

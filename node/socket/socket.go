@@ -9,6 +9,9 @@
 // Serve listens on a Unix socket in that directory, which only the program's user and root can
 // access. They have the rights of the node's owner, and can for example invite peers, run jobs and
 // drain the node. Serve may be called from any goroutine, but only once per node.
+//
+// Python programs can use the socket too. To write the files that their tasks return, they may start the
+// program with the single argument _receive, which this package handles before main runs.
 package socket
 
 import (
@@ -31,6 +34,7 @@ func ServeLogging(ctx context.Context, n *node.Node, log *slog.Logger) error {
 	if err != nil {
 		return fmt.Errorf("serving the command line: %w", err)
 	}
+	_ = offerExecutable(n.Status().Dir) // without it, a Python program asks for the meshnode command
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {

@@ -227,6 +227,7 @@ func (h *Host) environment(slot *engine.Slot, e *protocol.Engage) []string {
 	}
 	return task.WithHome([]string{
 		"MESHNODE_DIR=" + dir,
+		command.ProgramVar + "=" + command.OwnProgram(), // it receives the files of a nested pool
 		"MESHNODE_NODE=" + h.cfg.Cluster.Name(),
 		"MESHNODE_WORKER_MEMORY=" + strconv.FormatInt(h.memoryShare(e), 10),
 		insideVar + "=" + strconv.FormatUint(slot.ID(), 10),

@@ -20,7 +20,8 @@ _DETACH = 'exec 3<&0; "$0" _receive <&3 3<&- &'
 # The sessions that have ended since the last request. A finalizer adds them, and must not take the lock.
 closed: list[Any] = []
 
-_lock = threading.Lock()
+_lock = threading.RLock()
+_is_asking = False  # a finalizer or a signal handler may interrupt the thread that holds the lock
 _process: _Process | None = None
 
 
@@ -70,15 +71,21 @@ def ask(request: dict[str, Any], data: bytes) -> dict[str, Any]:
     After an interruption, the next request starts another process. That knows no earlier versions, so it
     makes more backups, and it refuses the rest of an incomplete file.
     """
-    global _process
+    global _process, _is_asking
     with _lock:
-        process = _process = _process or _start()
+        if _is_asking:
+            raise OSError(errno.EDEADLK, "this thread is already receiving a file")
         try:
-            return process.ask({**request, "closed": [closed.pop() for _ in range(len(closed))]}, data)
+            _is_asking = True
+            _process = _process or _start()
+            return _process.ask({**request, "closed": [closed.pop() for _ in range(len(closed))]}, data)
         except BaseException:
-            _process = None
-            process.close()
+            process, _process = _process, None
+            if process is not None:
+                process.close()
             raise
+        finally:
+            _is_asking = False
 
 
 def _start() -> _Process:
@@ -93,26 +100,30 @@ def _start() -> _Process:
 
 
 def _programs() -> Iterator[str]:
-    """Yields the installed program, and then that of the running node."""
+    """Yields the installed program, that of the running node, and last one that is built from a checkout."""
     from ..errors import MeshError
     from . import binary, node
 
     with contextlib.suppress(MeshError):
         if program := binary.installed():
             yield program
+    if program := os.environ.get("MESHNODE_PROGRAM"):  # in a task, which may not see its node's directory
+        yield program
     with contextlib.suppress(OSError, ValueError), open(os.path.join(node.directory(), "process.json")) as file:
         is_trusted = os.fstat(file.fileno()).st_uid in (0, os.getuid())
         if is_trusted and (program := json.load(file).get("program")):
             yield program
+    with contextlib.suppress(MeshError):
+        yield binary.find()
 
 
 def _forget() -> None:
     """Leaves the process to the parent of a fork."""
-    global _lock, _process
+    global _lock, _process, _is_asking
     if _process is not None:
         with contextlib.suppress(OSError):
             _process.close()
-    _lock, _process = threading.Lock(), None
+    _lock, _process, _is_asking = threading.RLock(), None, False
 
 
 os.register_at_fork(after_in_child=_forget)

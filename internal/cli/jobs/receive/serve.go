@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"os/signal"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -13,12 +15,12 @@ import (
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 )
 
-// A Python program starts the meshnode program with the argument ServeArgument, so that files are written with
+// A Python program starts the meshnode program with the argument serveArgument, so that files are written with
 // the program's own rights. It sends each request as a line of JSON that is followed by its data, and gets a
 // line of JSON for each. python/meshnode/_files/file_receiver.py is the other end.
 
-// ServeArgument is the only argument of a meshnode process that calls Serve.
-const ServeArgument = "_receive"
+// serveArgument is the only argument of a process that calls Serve.
+const serveArgument = "_receive"
 
 // greeting is the first line of output. Its number changes if a request changes its meaning.
 const greeting = "meshnode receiver 1\n"
@@ -67,6 +69,19 @@ type response struct {
 	Error    string   `json:"error,omitempty"`
 	Errno    int      `json:"errno,omitempty"` // if the system has refused
 	Messages []string `json:"messages,omitempty"`
+}
+
+// ServeIfAsked calls Serve and exits if a Python program has started this process for that. It ends with that
+// program's requests, and not with the signals that the program may handle.
+func ServeIfAsked() {
+	if len(os.Args) != 2 || os.Args[1] != serveArgument {
+		return
+	}
+	signal.Ignore(os.Interrupt, syscall.SIGHUP, syscall.SIGTERM, syscall.SIGPIPE)
+	if Serve(os.Stdin, os.Stdout) != nil {
+		os.Exit(1)
+	}
+	os.Exit(0)
 }
 
 // Serve answers requests until in ends, and then removes the incomplete files.
