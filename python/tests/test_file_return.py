@@ -264,7 +264,7 @@ class TestReturn(PoolTest):
             self.assertEqual(pool.apply(Path("input").read_text), "original")
         self.assertEqual(listing(Path()), {"input": b"changed\n"})
 
-    def test_links_are_followed_only_below_the_directory(self) -> None:
+    def test_links_of_the_program(self) -> None:
         os.symlink("real", "inside")
         os.symlink(self.outside, "outside")
         os.symlink(self.outside / "target", "dangling")
@@ -272,21 +272,46 @@ class TestReturn(PoolTest):
         with meshnode.Pool(1) as pool:
             pool.apply(write, ("inside", "text"))
             pool.apply(write, ("dangling", "text"))
-            for path, reason in (("outside/x", "symbolic link"), ("directory", "Is a directory")):
-                with self.assertRaisesRegex(meshnode.MeshError, f"cannot bring back .*{path}: [^;]*{reason}"):
-                    pool.apply(write, (path, "text"))
+            pool.apply(write, ("outside/x", "text"))
+            with self.assertRaisesRegex(meshnode.MeshError, "cannot bring back .*directory: Is a directory"):
+                pool.apply(write, ("directory", "text"))
             pool.apply(os.symlink, ("/", "root"))
             pool.apply(write, ("../above", "text"))
-        process = meshnode.Process(target=write, args=("outside/x", "text"))
+        process = meshnode.Process(target=write, args=("directory", "text"))
         process.start()
         process.join()
-        self.assertEqual((process.exitcode, os.listdir(self.outside)), (1, ["project"]))
+        self.assertEqual((process.exitcode, sorted(os.listdir(self.outside))), (1, ["project", "x"]))
         self.assertEqual((os.readlink("inside"), Path("real").read_text()), ("real", "text"))
         self.assertEqual((os.path.islink("dangling"), Path("dangling").read_text()), (False, "text"))
         self.assertEqual(
             sorted(os.listdir()), [".meshnode-backup", "dangling", "directory", "inside", "outside", "real"]
         )
         self.assertRegex("".join(self.warned()), r"are lost: \.\./above, root\. ")
+
+    def test_nothing_is_removed_behind_a_link_that_leaves_the_directory(self) -> None:
+        (self.outside / "data" / "empty").mkdir(parents=True)
+        os.symlink(self.outside / "data", "data")
+        write("data/input", "old")
+        with meshnode.Pool(1, files=["data"]) as pool:
+            pool.apply(shutil.rmtree, ("data",))
+        self.assertEqual(listing(self.outside / "data"), {"empty": None, "input": b"old"})
+        self.assertRegex("".join(self.warned()), "data/input, but what is here stays")
+
+    def test_input_that_becomes_a_link_is_kept(self) -> None:
+        write("input", "original")
+        with meshnode.Pool(1, maxtasksperchild=1, files=["input"]) as pool:
+            pool.apply(os.system, ('ln -sf other input && rm -r "$MESHNODE_DIR/envs"',))
+            self.assertEqual(pool.apply(Path("input").read_text), "original")
+        self.assertEqual((os.readlink("input"), self.backups()), ("other", ["original"]))
+
+    def test_task_finds_the_program_of_its_node(self) -> None:
+        with mock.patch.dict(os.environ, MESHNODE_BIN=str(shutil.which("false")), MESHNODE_PROGRAM=machines.BINARY):
+            receiver_process._start().close()
+
+    def test_finalizer_that_interrupts_a_request_does_not_hang(self) -> None:
+        interrupted = mock.Mock(ask=receiver_process.ask)
+        with mock.patch.object(receiver_process, "_process", interrupted):
+            self.assertRaisesRegex(OSError, "already receiving", receiver_process.ask, {}, b"")
 
     def test_file_that_cannot_be_saved_fails_the_task_and_keeps_the_old_one(self) -> None:
         write("result", "old")

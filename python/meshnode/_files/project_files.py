@@ -26,7 +26,7 @@ from .._system.machine import working_directory
 from .._system.output import report_once
 from . import contents
 from .contents import FileSet, MismatchError
-from .file_return import APPEND, REMOVE, WRITE
+from .file_return import APPEND, LINK, REMOVE, WRITE
 from .file_watch import Stamp, stamp
 from .package_cache import Cache, Label, explained
 
@@ -207,11 +207,11 @@ class Source:
         current = [(c, p) for c, p in current if c.stamps[p] == _stamp(p)]
         for name, changes in self._changes.items():
             if full in changes.stamps:
-                if version is not None and action in (WRITE, APPEND, REMOVE):
+                if version is not None and action in (WRITE, APPEND, LINK, REMOVE):
                     self._outdated.add(name)
             elif expected[0] in changes.stamps or fnmatch.fnmatchcase(path, name.replace("**/", "*")):
                 current.append((changes, full))  # the program may change a task's new file too
-        replaces_sent_file = version and action in (WRITE, REMOVE)
+        replaces_sent_file = version and action in (WRITE, LINK, REMOVE)
         if replaces_sent_file and path not in self._originals and os.path.isfile(full):
             self._scratch = self._scratch or tempfile.TemporaryDirectory(prefix=".meshnode-", dir=self.root)
             original = os.path.join(self._scratch.name, os.urandom(8).hex())

@@ -18,6 +18,10 @@ import (
 // A worker chooses names and the targets of links, so nothing is written through a link that it has returned.
 // A file whose name is a link of the user's is written to the link's target, as the task would have done here,
 // if that is below Receiver.Dir. Any other link is itself replaced.
+//
+// A user's link to a directory is followed wherever it leads. A task had a copy of that directory, though, and
+// may have meant to drop only the link. An input behind it is therefore always backed up, and is never removed if
+// it lies outside Receiver.Dir.
 
 // maxHops bounds a chain of links.
 const maxHops = 40
@@ -70,6 +74,24 @@ func (r *Receiver) follow(link string) string {
 		return link
 	}
 	return to
+}
+
+// isBehindLink reports whether a link leads to the directory of a path.
+func (r *Receiver) isBehindLink(name string) bool {
+	dir := filepath.Dir(name)
+	named, err := filepath.Rel(filepath.Clean(r.Dir), dir)
+	if err != nil { // only dir is absolute
+		found, _ := physical(dir) // "" differs
+		return found != dir
+	}
+	found, _ := r.locate(dir)
+	return found != named
+}
+
+// leavesThroughLink reports whether a link leads to the directory of a path, and that is outside r.Dir.
+func (r *Receiver) leavesThroughLink(name string) bool {
+	_, below := r.locate(filepath.Dir(name))
+	return !below && r.isBehindLink(name)
 }
 
 // locate returns the path from r.Dir to where a name leads, and whether that is r.Dir or below it.

@@ -18,6 +18,7 @@ type notices struct {
 
 	// These count changes that were not applied.
 	kept    tally // removals of a version that the task had not seen
+	linked  tally // removals behind a link that leaves the directory
 	absent  tally // removals of a file that is not here
 	refused tally // see Refuse
 }
@@ -64,6 +65,7 @@ func (n *notices) lines(noun string, onlyFirst bool) (lines []string) {
 	add(&n.removed, "note: a %s removed or moved %s; the old version is now %s", noun, n.removed.name, n.removed.where())
 	add(&n.absent, "note: a %s removed or moved %s, but there is nothing to remove here, and any other copy remains", noun, n.absent.names())
 	add(&n.kept, "warning: a %s removed or moved %s, but what is here stays, because that may not be the version that it had", noun, n.kept.names())
+	add(&n.linked, "warning: a %s removed or moved %s, but what is here stays, because a symbolic link leads to it", noun, n.linked.names())
 	add(&n.older, "warning: %s is newer than the version that a %s wrote, which is now %s", n.older.name, noun, n.older.where())
 	add(&n.repeated, "warning: several %ss returned %s; it now has the last one's version, and an earlier one is %s",
 		noun, n.repeated.name, n.repeated.where())

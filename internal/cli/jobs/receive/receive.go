@@ -192,8 +192,10 @@ func (p *pendingFile) makeWay(old fs.FileInfo) (replace bool, err error) {
 	last := r.written[filepath.Clean(p.to)]
 	isReturned := last != nil && disk.SameVersion(last, old)
 	isMeant := known == input || r.Existing == Replace && !isReturned
+	becomesLink := p.file == nil && !isLink(old) // the task may have moved the file to where it is lost
+	isInDoubt := p.throughLink || known == input && (becomesLink || r.isBehindLink(p.to))
 	switch {
-	case known == own, isMeant && !p.throughLink, disk.SameContent(p.temp, p.to):
+	case known == own, isMeant && !isInDoubt, disk.SameContent(p.temp, p.to):
 		return true, nil
 	case isReturned:
 		return true, r.backUp(p.to, p.to, &r.repeated, p.lastBackup)
@@ -220,6 +222,9 @@ func (r *Receiver) remove(name string, knows knowsFunc) error {
 	switch known := knows(info); {
 	case known == unknown:
 		r.kept.add(name, "")
+		return nil
+	case known != own && r.leavesThroughLink(name):
+		r.linked.add(name, "")
 		return nil
 	case info.IsDir():
 		if syscall.Rmdir(name) != nil { // it has files that the task never had, or that have changed

@@ -156,3 +156,32 @@ func TestServeRemovesIncompleteFiles(t *testing.T) {
 		t.Errorf("the directory holds %v, %v", left, err)
 	}
 }
+
+func TestInputsThatTheTaskMayNotHaveMeant(t *testing.T) {
+	outside := t.TempDir()
+	r := &Receiver{Dir: t.TempDir()}
+	err := os.Symlink(outside, filepath.Join(r.Dir, "data"))
+	for _, name := range []string{"data/removed", "data/replaced", "linked"} {
+		err = errors.Join(err, os.WriteFile(filepath.Join(r.Dir, name), []byte("old"), 0o600))
+	}
+	create := shellcmd.CreateFunc(func(f shellcmd.File) (io.WriteCloser, error) {
+		return r.Create(f, filepath.Join(r.Dir, f.Name), func(fs.FileInfo) bool { return true })
+	})
+	for _, f := range []shellcmd.File{{Name: "data/removed", Removed: true}, {Name: "data/replaced"}, {Name: "linked", Link: ".cache/lost"}} {
+		err = errors.Join(err, create.Copy(f, strings.NewReader("")))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]string{
+		"data/removed": "old", "data/replaced": "", r.backups + "/data/replaced": "old", r.backups + "/linked": "old",
+	} {
+		if text, err := os.ReadFile(filepath.Join(r.Dir, name)); err != nil || string(text) != want {
+			t.Errorf("%s has %q, %v", name, text, err)
+		}
+	}
+	var report strings.Builder
+	if r.Report(&report); !strings.Contains(report.String(), "data/removed, but what is here stays") {
+		t.Errorf("the report is %q", &report)
+	}
+}

@@ -19,8 +19,6 @@ import (
 
 // session receives the files of one pool or Python job. It tells its Receiver which versions a task knows,
 // because unlike a command, a worker lives on and changes its files again.
-//
-// The user has named none of those files, so a session writes nothing through a link that leaves its directory.
 type session struct {
 	Receiver
 	writers  map[int]*writer
@@ -118,15 +116,19 @@ func (s *session) apply(w *writer, q *request, data []byte) error {
 		f.Link = string(data)
 	}
 	to := filepath.Join(s.Dir, f.Name)
-	throughLink, err := s.checkName(f, to, q.Action == actionMkdir)
-	if err != nil {
+	if !shellcmd.Inside(f.Name) {
+		return errors.New("it is not below the working directory")
+	}
+	if err := s.checkPath(f, to); err != nil {
 		return err
 	}
 	switch q.Action {
 	case actionMkdir:
 		return os.MkdirAll(to, 0o777)
 	case actionRmdir:
-		_ = syscall.Rmdir(to) // it may have files that the writer never had
+		if !s.leavesThroughLink(to) {
+			_ = syscall.Rmdir(to) // it may have files that the writer never had
+		}
 		return nil
 	case actionRemove:
 		return s.removeFile(w, q, to)
@@ -139,31 +141,11 @@ func (s *session) apply(w *writer, q *request, data []byte) error {
 	if err != nil {
 		return err
 	}
-	if throughLink { // the writer had a copy of the directory
-		p.throughLink = true
-	}
 	if q.Action == actionLink {
 		return s.replace(w, f.Name, p)
 	}
 	w.pending = p
 	return s.continueFile(w, q, data)
-}
-
-// checkName fails unless a change stays below the session's directory, and reports whether a link leads to its
-// parent. Only the name of a directory is itself followed.
-func (s *session) checkName(f shellcmd.File, to string, isDir bool) (throughLink bool, err error) {
-	if !shellcmd.Inside(f.Name) {
-		return false, errors.New("it is not below the working directory")
-	}
-	dir := f.Name
-	if !isDir {
-		dir = filepath.Dir(f.Name)
-	}
-	found, below := s.locate(filepath.Join(s.Dir, dir))
-	if !below {
-		return false, errors.New("a symbolic link leads to a directory that is not below the working directory")
-	}
-	return found != dir, s.checkPath(f, to)
 }
 
 func (s *session) removeFile(w *writer, q *request, to string) error {
