@@ -81,9 +81,10 @@ func TestReferenceIsCurrent(t *testing.T) {
 func TestVariablesAreDocumented(t *testing.T) {
 	own, _ := filepath.Glob("*.go") // the patterns are valid
 	below, _ := filepath.Glob("../../internal/cli/*/*.go")
+	nested, _ := filepath.Glob("../../internal/cli/*/*/*.go")
 	getenv := regexp.MustCompile(`os\.(?:Getenv|LookupEnv)\("(\w+)"\)`)
 	names := []string{config.DirVariable}
-	for _, file := range slices.Concat(own, below) {
+	for _, file := range slices.Concat(own, below, nested) {
 		if strings.HasSuffix(file, "_test.go") {
 			continue
 		}
