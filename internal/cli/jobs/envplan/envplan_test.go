@@ -106,7 +106,7 @@ func TestModulesAreRecordedByTheirPaths(t *testing.T) {
 	home := newHome(t)
 	bin := home + "/sw/qc/1/bin"
 	p := plan(t, home, "p", "module load absent qc/1", fakeModule, Request{SamePaths: true, Files: []string{home + "/sw/qc"}})
-	if m := p.Shell.Modules; len(m) != 1 || !slices.Equal(m[0].Dirs, []string{bin}) || len(m[0].Paths) != 1 || m[0].Paths["PATH"] != bin {
+	if m := p.Shell.Modules; len(m) != 1 || !m[0].Sent || !slices.Equal(m[0].Dirs, []string{bin}) || len(m[0].Paths) != 1 || m[0].Paths["PATH"] != bin {
 		t.Errorf("recorded %+v, want only the PATH of qc/1", m)
 	}
 	if len(p.Problems) != 1 || !strings.Contains(p.Problems[0], "(absent)") {
@@ -132,5 +132,14 @@ func TestSentProgramsJoinThePath(t *testing.T) {
 	p := plan(t, home, "p", "qc", "PATH=~/sw/qc/1/bin", Request{Slurm: true, SamePaths: true, Files: []string{home + "/sw/qc"}})
 	if !slices.Equal(p.Shell.Path, []string{home + "/sw/qc/1/bin"}) || len(p.Problems) > 0 {
 		t.Errorf("PATH gets %q, with the problems %q", p.Shell.Path, p.Problems)
+	}
+}
+
+func TestHomeIsNotSuggestedAsProject(t *testing.T) {
+	for _, samePaths := range []bool{false, true} {
+		p := &planner{request: Request{Dir: "/people/u", SamePaths: samePaths}, machine: machine{environ: []string{"HOME=/people/u"}}}
+		if got := p.withProject("--file /sw"); strings.Contains(got, "--project") || (got == "--file /sw") != samePaths {
+			t.Errorf("with the same paths %t, it suggests %q", samePaths, got)
+		}
 	}
 }

@@ -100,9 +100,9 @@ func (p *planner) checkModules() {
 	for _, name := range p.script.modules {
 		at := slices.IndexFunc(p.Shell.Modules, func(m launcher.Module) bool { return m.Name == name })
 		switch {
-		case p.sendsModule(name):
+		case p.sendsModule(name) && (at < 0 || !p.sendsAll(p.Shell.Modules[at].Dirs)):
 		case at >= 0:
-			p.checkModule(p.Shell.Modules[at])
+			p.checkModule(&p.Shell.Modules[at])
 		case !slices.Contains(unknown, name):
 			unknown = append(unknown, name)
 		}
@@ -113,7 +113,8 @@ func (p *planner) checkModules() {
 	}
 }
 
-func (p *planner) checkModule(m launcher.Module) {
+// checkModule records whether a module is sent, and otherwise reports how to send it.
+func (p *planner) checkModule(m *launcher.Module) {
 	var flags []string
 	for _, dir := range m.Dirs {
 		flag := "--file " + parallel.Quote(p.toSend(dir))
@@ -125,18 +126,33 @@ func (p *planner) checkModule(m launcher.Module) {
 		}
 	}
 	if len(flags) == 0 {
+		m.Sent = len(m.Dirs) > 0
 		return
 	}
-	p.problemf("the script loads the module %s, which is not sent; add %s", m.Name, p.withProject(flags...))
+	m.Remedy = "add " + p.withProject(flags...)
+	p.problemf("the script loads the module %s, which is not sent; %s", m.Name, m.Remedy)
 }
 
 // withProject completes a suggestion of --file. Alone, that gives an ordinary script no absolute path, and takes
-// the working directory away from an sbatch script.
+// the working directory away from an sbatch script. The home directory is neither sent nor accepted as a project.
 func (p *planner) withProject(flags ...string) string {
-	if !p.request.Project {
-		flags = append(flags, "--project")
+	text := strings.Join(flags, " ")
+	switch inHome := p.holdsHome(p.request.Dir); {
+	case p.request.Project, inHome && p.request.SamePaths:
+		return text
+	case inHome:
+		return text + ", and submit the script as a project, from a directory of its own"
 	}
-	return strings.Join(flags, " ")
+	return text + " --project"
+}
+
+// holdsHome reports whether a directory is the user's home or above it.
+func (p *planner) holdsHome(dir string) bool {
+	return dir == "/" || strings.HasPrefix(filepath.Clean(p.getenv("HOME"))+"/", dir+"/")
+}
+
+func (p *planner) sendsAll(dirs []string) bool {
+	return !slices.ContainsFunc(dirs, func(dir string) bool { return !p.sendsPath(dir) })
 }
 
 // sendsModule reports whether the job's environments, or those that its script lacks, stand for a module.

@@ -70,10 +70,9 @@ func (p *planner) ownDirectory(name string) string {
 
 // toSend returns the installation that a directory belongs to, unless that holds the user's other files too.
 func (p *planner) toSend(dir string) string {
-	root, home := installation(dir), filepath.Clean(p.getenv("HOME"))
-	holdsHome := root == "/" || strings.HasPrefix(home+"/", root+"/")
+	root := installation(dir)
 	isHidden := strings.HasPrefix(filepath.Base(root), ".") // such as ~/.cargo, which has credentials
-	if holdsHome || isHidden {
+	if p.holdsHome(root) || isHidden {
 		return dir
 	}
 	return root

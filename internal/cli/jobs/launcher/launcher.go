@@ -88,6 +88,9 @@ type Module struct {
 	Name  string
 	Dirs  []string          // those that a task must have
 	Paths map[string]string // what it puts first in each variable
+	Sent  bool              // the job brings Dirs along
+	// Remedy says how to send a module that is not sent, such as "add --file /sw/qc". It may be empty.
+	Remedy string
 }
 
 // Description is the argument of meshnode env run.
@@ -144,7 +147,13 @@ func (l *Launcher) job() string {
 		fmt.Fprintf(&b, "_mn_%s=%t\n", name, flags[name])
 	}
 	b.WriteString("_mn_sent_path=" + quote(strings.Join(l.Shell.Path, ":")) + "\n")
-	b.WriteString("_mn_sites=")
+	b.WriteString("_mn_sent_modules=:")
+	for _, m := range l.Shell.Modules {
+		if m.Sent {
+			b.WriteString(quote(m.Name) + ":")
+		}
+	}
+	b.WriteString("\n_mn_sites=")
 	for _, site := range l.Sites {
 		b.WriteString(`"$MESHNODE_START"/` + quote(site) + ":")
 	}
@@ -152,9 +161,9 @@ func (l *Launcher) job() string {
 	for _, e := range l.Environments {
 		fmt.Fprintf(&b, "\"$1\" %s %s %s && return\n", e.Variable, quote(e.exports()), strings.Join(l.names(e), " "))
 	}
-	b.WriteString("return 1\n}\n_mn_known_module() {\ncase $1 in\n")
+	b.WriteString("return 1\n}\n_mn_known_module() {\n_mn_remedy=\ncase $1 in\n")
 	for _, m := range l.Shell.Modules {
-		b.WriteString(quote(m.Name) + ") _mn_have")
+		b.WriteString(quote(m.Name) + ") _mn_remedy=" + quote(m.Remedy) + " && _mn_have")
 		for _, dir := range m.Dirs {
 			b.WriteString(" " + quote(dir))
 		}

@@ -77,8 +77,8 @@ func TestScripts(t *testing.T) {
 	placed := Launcher{Environments: []Environment{{Variable: VirtualVar, Path: string(n) + "/job/placed"}}}
 	standIn := Launcher{Environments: venv.Environments, Shell: Shell{StandsIn: true}}
 	modules := Launcher{Shell: Shell{Modules: []Module{
-		{Name: "qc/1", Dirs: []string{string(n) + "/sw/bin"}, Paths: map[string]string{"PATH": string(n) + "/sw/bin"}},
-		{Name: "unsent/1", Dirs: []string{"/nonexistent"}},
+		{Name: "qc/1", Dirs: []string{string(n) + "/sw/bin"}, Paths: map[string]string{"PATH": string(n) + "/sw/bin"}, Sent: true},
+		{Name: "unsent/1", Dirs: []string{"/nonexistent"}, Remedy: "add --file /sw"},
 	}}}
 	for _, c := range []struct {
 		launcher             Launcher
@@ -114,7 +114,9 @@ func TestScripts(t *testing.T) {
 		{Launcher{}, sh + "source .venv/bin/activate; echo went on", "", "--python-env"},
 		{modules, bash + "module load qc/1 sort/9; qc", "qc", ""},
 		{modules, lax + "module load unsent/1; echo $?", "1", ""},
-		{modules, bash + "module load unsent/1", "", "--env LOADEDMODULES=unsent/1"},
+		{modules, bash + "module load unsent/1", "", "task; add --file /sw, or add --env LOADEDMODULES=unsent/1"},
+		{modules, bash + "export LOADEDMODULES=qc/1:unsent/1; module is-loaded qc/1 || module load unsent/1 qc/1; qc; ml; module is-loaded qc/1", "qc", ""},
+		{modules, bash + ". etc/profile.d/real.sh; module load qc/1; qc", "real load qc/1 qc", ""},
 		{venv, lax + "source own/bin/activate; source .venv/bin/activate; python", "venv", ""},
 		{venv, bash + "unset VIRTUAL_ENV; source .venv/bin/activate; python", "venv", ""},
 		{venv, bash + "source own/bin/activate; . ~/.profile; python; bash -lc python", "own own", ""},
@@ -133,5 +135,20 @@ func TestScripts(t *testing.T) {
 		if got != c.want || ok != (c.reason == "") || !strings.Contains(errors, c.reason) {
 			t.Errorf("%q printed %q and %q, success %t; want %q and %q", c.script, got, errors, ok, c.want, c.reason)
 		}
+	}
+}
+
+func TestModuleNotices(t *testing.T) {
+	needs.Tools(t, "bash")
+	l := Launcher{Shell: Shell{Modules: []Module{{Name: "sort/9", Dirs: []string{"/nonexistent"}, Remedy: "add --file /sw"}}}}
+	_, stderr, ok := newNode(t).run(t, l, "#!/bin/bash\nprintf 50%% >&2; module load absent sort/9; module load absent; true")
+	var notices ModuleNotices
+	for i := range len(stderr) {
+		_, _ = notices.Write([]byte{stderr[i]})
+	}
+	got := notices.Warnings
+	if !ok || len(got) != 2 || !strings.Contains(got[0], "could not load the module absent") ||
+		!strings.HasSuffix(got[1], "/sort for the module sort/9; to use yours, add --file /sw") {
+		t.Errorf("%q gives %q, success %t", stderr, got, ok)
 	}
 }

@@ -89,7 +89,7 @@ func (r *reportReader) readStopped(ctx context.Context, c *localapi.Client, job 
 	}
 	for _, command := range stopped {
 		report, stop := Pipe(func(w io.Writer) error { return c.Cat(ctx, command.Stopped, w) })
-		end, err := shellcmd.ReadReport(report, shellcmd.Sink{File: r.receive})
+		end, err := shellcmd.ReadReport(report, shellcmd.Sink{Stderr: &r.lost.Modules, File: r.receive})
 		_ = stop() // always returns nil
 		if err != nil {
 			return fmt.Errorf("reading the files of command %d: %w", command.Index+1, err)
@@ -159,7 +159,7 @@ func (r *reportReader) stream(write func(io.Writer) error, index int) error {
 		if err != nil {
 			return err
 		}
-		end, err := shellcmd.ReadReport(reports, shellcmd.Sink{Stdout: to, File: r.receive})
+		end, err := shellcmd.ReadReport(reports, shellcmd.Sink{Stdout: to, Stderr: &r.lost.Modules, File: r.receive})
 		if err != nil {
 			return fmt.Errorf("reading the result of command %d: %w", index+1, err)
 		}

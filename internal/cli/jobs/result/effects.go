@@ -6,6 +6,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/cli/jobs/launcher"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
@@ -13,8 +14,11 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// LostEffects summarizes the changes to files that commands made only on their workers.
+// LostEffects summarizes the changes to files that commands made only on their workers, and the modules that
+// they did not get there.
 type LostEffects struct {
+	Modules launcher.ModuleNotices // the caller writes the commands' standard error to it
+
 	commands int
 	first    *shellcmd.Outcome // of the command with the lowest number
 	args     []bundle.Path     // its arguments that were sent as files, if known
@@ -45,6 +49,9 @@ func (l *LostEffects) Add(end *shellcmd.Outcome, args []bundle.Path) {
 }
 
 func (l *LostEffects) printWarning(w io.Writer) {
+	for _, text := range l.Modules.Warnings {
+		fmt.Fprintln(w, "meshnode: warning: "+render.Printable(text))
+	}
 	if l.warning != "" {
 		fmt.Fprintln(w, "meshnode: warning: "+render.Printable(l.warning))
 	}

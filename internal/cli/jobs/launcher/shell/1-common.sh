@@ -5,7 +5,8 @@
 #
 # MESHNODE_SETUP describes the job. It sets the flags of launcher.Shell and defines:
 #   _mn_each_environment F   calls "F VARIABLE EXPORTS NAME PATH..." for each environment, until one call succeeds
-#   _mn_known_module NAME    loads a module of the submitting machine, if the task has its directories
+#   _mn_known_module NAME    loads a module of the submitting machine, if the task has its directories;
+#                            it sets _mn_remedy to Module.Remedy
 eval "${MESHNODE_SETUP-}"
 _mn_is_program=false
 

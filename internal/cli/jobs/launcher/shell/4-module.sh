@@ -16,8 +16,8 @@ _mn_module() {
     try-load | try-add) shift && { _mn_load "$@" || true; } ;;
     swap | switch) shift $(($# - 1)) && _mn_load "$1" ;;
     list) echo "Loaded modules: ${LOADEDMODULES:-none}" >&2 ;;
-    is-loaded) case :${LOADEDMODULES-}: in *":${2-}"[:/]*) ;; *) return 1 ;; esac ;;
-    is-avail) _mn_provides "${2-}" ;;
+    is-loaded) ! _mn_awaits_loading "${2-}" && case :${LOADEDMODULES-}: in *":${2-}"[:/]*) ;; *) return 1 ;; esac ;;
+    is-avail) _mn_remedy='' && { _mn_is_sent "${2-}" || _mn_provides "${2-}"; } ;;
     esac
 }
 
@@ -31,18 +31,37 @@ _mn_ml() {
     esac
 }
 
+_mn_is_sent() { case $_mn_sent_modules in *":$1:"*) ;; *) return 1 ;; esac }
+
+_mn_is_listed() { case :${LOADEDMODULES-}: in *":$1:"*) ;; *) return 1 ;; esac }
+
+# Reports whether a module was sent and is not loaded yet. LOADEDMODULES cannot tell, because the user may set it.
+_mn_awaits_loading() {
+    case :${MESHNODE_MODULES-}: in *":$1:"*) return 1 ;; esac
+    _mn_is_sent "$1"
+}
+
+_mn_load_known() {
+    _mn_known_module "$1" && export MESHNODE_MODULES="${MESHNODE_MODULES-}:$1"
+}
+
+# launcher.ModuleNotices reads the messages of this file about missing modules and the node's programs.
+_mn_say_no_module() {
+    _mn_say "the module $1 is not in this task; ${_mn_remedy:-send an environment that has it with --python-env}," \
+        "or add --env LOADEDMODULES=$1 if the script does not need it"
+}
+
 _mn_load() {
     _mn_loaded=true
     for _mn_module; do
         case $_mn_module in -*) continue ;; esac
-        case :${LOADEDMODULES-}: in *":$_mn_module:"*) continue ;; esac
-        if _mn_known_module "$_mn_module" || _mn_provides "$_mn_module"; then
-            export LOADEDMODULES="${LOADEDMODULES:+$LOADEDMODULES:}$_mn_module"
+        if _mn_is_listed "$_mn_module" && ! _mn_awaits_loading "$_mn_module"; then continue; fi
+        if _mn_load_known "$_mn_module" || _mn_provides "$_mn_module"; then
+            _mn_is_listed "$_mn_module" || export LOADEDMODULES="${LOADEDMODULES:+$LOADEDMODULES:}$_mn_module"
             _mn_keep_python "$_mn_module"
         else
             _mn_loaded=$_mn_optional_modules
-            _mn_say "the module $_mn_module is not in this task; send an environment that has it with --python-env," \
-                "or add --env LOADEDMODULES=$_mn_module if the script does not need it"
+            _mn_say_no_module "$_mn_module"
         fi
     done
     $_mn_loaded
@@ -63,7 +82,7 @@ _mn_provides() {
     if _mn_find_real "$_mn_program" || _mn_find_real "$_mn_second"; then
         case $_mn_real in "${MESHNODE_ACTIVE:-none}"/*) return 0 ;; esac
         if ! _mn_has_real_module; then # which would know the node's programs better
-            _mn_say "using the node's $_mn_real for the module $1"
+            _mn_say "using the node's $_mn_real for the module $1${_mn_remedy:+; to use yours, $_mn_remedy}"
             return 0
         fi
     fi
@@ -84,8 +103,13 @@ _mn_call_real_module() {
     for _mn_module; do
         case $_mn_module in -*) continue ;; esac
         if ! $_mn_loaded && ! _mn_real_module is-loaded "$_mn_module"; then
-            _mn_known_module "$_mn_module" || _mn_provides "$_mn_module" || return 1
+            if ! _mn_load_known "$_mn_module" && ! _mn_provides "$_mn_module"; then
+                _mn_say "the module $_mn_module is not in this task; ${_mn_remedy:-send an environment that has it with --python-env}"
+                return 1
+            fi
             _mn_say "using the job's own files for the module $_mn_module"
+        elif _mn_is_sent "$_mn_module"; then # it goes before the node's version
+            _mn_load_known "$_mn_module" || true
         fi
         _mn_keep_python "$_mn_module"
     done
