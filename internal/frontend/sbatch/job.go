@@ -138,31 +138,51 @@ func (j *job) adapt(e *shellcmd.Command, task int) {
 }
 
 // nameLogs sets the patterns of the files that get the script's output.
-func (t *Translation) nameLogs(r *request, j *job) {
+func (t *Translation) nameLogs(r *request, j *job, o *script.Options) {
 	stdout := cmp.Or(r.stdout, "slurm-%j.out")
 	if r.stdout == "" && len(j.indexes) > 0 {
 		stdout = "slurm-%A_%a.out"
 	}
-	here, _ := syscall.Getwd() // script.Build reports a failure
-	inside := func(pattern string) string {
-		if rel := bundle.FromDir(here, pattern); path.IsAbs(pattern) && !bundle.Leaves(rel) {
-			pattern = rel
-		}
-		switch name := path.Clean(j.expand(pattern, 0)); {
-		case pattern == os.DevNull:
-			return ""
-		case shellcmd.Inside(name) && utf8.ValidString(name):
-			return pattern
-		}
-		base := strings.ToValidUTF8(path.Base(pattern), "_")
-		t.problemf("the output file %s is not below the working directory, so it becomes %s", pattern, base)
-		return base
-	}
-	if j.stdout = inside(stdout); r.stderr == "" || r.stderr == stdout {
+	if j.stdout = t.placeLog(stdout, j, o); r.stderr == "" || r.stderr == stdout {
 		j.stderr = j.stdout
 	} else {
-		j.stderr = inside(r.stderr)
+		j.stderr = t.placeLog(r.stderr, j, o)
 	}
+}
+
+// placeLog returns the pattern of an output file from the working directory, or "" for none.
+func (t *Translation) placeLog(pattern string, j *job, o *script.Options) string {
+	if pattern == os.DevNull {
+		return ""
+	}
+	here, _ := syscall.Getwd() // script.Build reports a failure
+	relative := bundle.FromDir(here, pattern)
+	name := path.Clean(j.expand(relative, 0))
+	reason, advice := "is not below the working directory", ""
+	switch {
+	case !utf8.ValidString(name) || !utf8.ValidString(here) && bundle.Leaves(name):
+	case shellcmd.Inside(name):
+		return relative
+	case !isWritable(name):
+		reason = "cannot be written on this machine"
+	case o.Project:
+		o.Logs = append(o.Logs, name)
+		return relative
+	default:
+		advice = "; to have it there, " + script.ProjectAdvice(here)
+	}
+	base := strings.ToValidUTF8(path.Base(pattern), "_")
+	t.problemf("the output file %s %s, so it becomes %s%s", pattern, reason, base, advice)
+	return base
+}
+
+// isWritable reports whether a regular file can be stored under a local name.
+func isWritable(name string) bool {
+	const writeAndSearch = 0o3
+	if info, err := os.Lstat(name); err == nil && !info.Mode().IsRegular() {
+		return false
+	}
+	return syscall.Access(path.Dir(name), writeAndSearch) == nil
 }
 
 var replacement = regexp.MustCompile(`%(\d{0,2})([%AajJNnstux])`)

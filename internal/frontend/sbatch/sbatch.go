@@ -112,7 +112,7 @@ func Translate(o *script.Options, given []Option, nodes func() ([]Node, error)) 
 	if t.IsSlurm {
 		t.checkText(text, j)
 		t.shareDirectory(o)
-		t.nameLogs(r, j)
+		t.nameLogs(r, j, o)
 	}
 	return t, t.install(j, o)
 }

@@ -138,3 +138,23 @@ func TestOnlyVisibleFilesOutsideTheHomeAreSent(t *testing.T) {
 		t.Errorf("a script without directives has the options %+v", o)
 	}
 }
+
+func TestOutputFileOutsideTheDirectory(t *testing.T) {
+	logs := t.TempDir()
+	t.Chdir(t.TempDir())
+	for _, c := range []struct {
+		project       bool
+		file, problem string
+	}{
+		{true, logs + "/%j.out", ""},
+		{false, logs + "/%j.out", "becomes %j.out; to have it there, add --project"},
+		{true, logs + "/absent/%j.out", "cannot be written on this machine"},
+		{true, "/dev/stdout", "cannot be written on this machine"},
+	} {
+		o := &script.Options{Project: c.project}
+		problems := strings.Join(translate(t, "#SBATCH -o "+c.file+"\n", o).Problems, "")
+		if stays := c.problem == ""; !strings.Contains(problems, c.problem) || (problems == "") != stays || (len(o.Logs) == 1) != stays {
+			t.Errorf("%+v: got %q and the logs %q", c, problems, o.Logs)
+		}
+	}
+}

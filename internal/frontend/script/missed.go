@@ -1,14 +1,22 @@
 package script
 
 import (
+	"os"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/frontend/shelltext"
 )
 
-const readOnlyText = "Read-only file system"
+const (
+	readOnlyText = "Read-only file system"
+	// A directory is suggested as a whole if this many of its files, or of its subdirectories, were missed.
+	minFiles = 2
+	minDirs  = 4
+)
 
 var (
 	missingText = regexp.MustCompile(`(?i)no such file|not found|nonexistent|does not exist|doesn't exist|can(no|')t (open|find|cd|stat|access)|` + readOnlyText)
@@ -20,29 +28,78 @@ var (
 // ReportsMissing reports whether a line of standard error may matter to Missed.
 func ReportsMissing(line []byte) bool { return missingText.Match(line) }
 
-// Missed returns the local paths that were not sent, and that a task's standard error reports as missing.
-func (j *Job) Missed(stderr string) []Unsent {
+// Missed returns the local paths that were not sent, and that a task's standard error reports as missing. It skips
+// what the script creates itself, which includes the local names in returned.
+func (j *Job) Missed(stderr string, returned map[string]bool) []Unsent {
+	created := j.createdFiles()
 	var mentions []shelltext.Mention
 	for line := range strings.Lines(stderr) {
-		if !missingText.MatchString(line) {
-			continue
-		}
-		for _, m := range pathText.FindAllStringSubmatchIndex(line, -1) {
-			quoted, bare := m[2] >= 0, line[m[0]:m[1]]
-			name := path.Clean(taskHome.ReplaceAllString(strings.Trim(bare, `'"‘’`), "~/"))
-			// A bare word is a name only if it looks like one, or if the reason follows it.
-			precedesReason := m[0] > 0 && strings.HasPrefix(line[m[1]:], ":")
-			if !quoted && !strings.ContainsAny(bare, "./") && !precedesReason {
-				continue
-			}
-			if exists(withHome(name)) && !strings.Contains(line, readOnlyText) {
-				mentions = append(mentions, shelltext.Mention{Path: name})
-			} else if exists(path.Dir(withHome(name))) { // it may be an output whose directory is missing
-				mentions = append(mentions, shelltext.Mention{Path: name, Use: shelltext.Writes})
-			}
+		if missingText.MatchString(line) {
+			mentions = append(mentions, missedIn(line)...)
 		}
 	}
-	certain := *j // the task has really missed these, whatever its script seemed to do
-	certain.options.IsCommand, certain.options.Returns, certain.made = false, nil, nil
-	return certain.findUnsent(mentions)
+	mentions = slices.DeleteFunc(mentions, func(m shelltext.Mention) bool {
+		name := j.absolute(withHome(m.Path))
+		isOwn := created[name] || returned[name] || returned[bundle.FromDir(j.physical, name)]
+		return m.Use == shelltext.Reads && isOwn
+	})
+	f := &finder{Job: j, certain: true}
+	needs := f.findNeeds(mentions)
+	parents := f.sharedDirs(needs, minFiles)
+	grandparents := f.sharedDirs(f.sharedDirs(needs, 1), minDirs) // each input may have a directory of its own
+	return j.remedies(slices.Concat(needs, parents, grandparents))
+}
+
+// missedIn returns the local paths in a line that reports something as missing.
+func missedIn(line string) (mentions []shelltext.Mention) {
+	for _, m := range pathText.FindAllStringSubmatchIndex(line, -1) {
+		quoted, bare := m[2] >= 0, line[m[0]:m[1]]
+		name := path.Clean(taskHome.ReplaceAllString(strings.Trim(bare, `'"‘’`), "~/"))
+		// A bare word is a name only if it looks like one, or if the reason follows it.
+		rest, hasColon := strings.CutPrefix(line[m[1]:], ":")
+		if !quoted && !strings.ContainsAny(bare, "./") && (m[0] == 0 || !hasColon) {
+			continue
+		}
+		if m[0] == 0 && hasColon && strings.Contains(rest, ":") { // the program that reports the error
+			continue
+		}
+		switch local := withHome(name); {
+		case exists(local) && !strings.Contains(line, readOnlyText):
+			mentions = append(mentions, shelltext.Mention{Path: name})
+		case !exists(path.Dir(local)):
+		case strings.HasPrefix(line, "mkdir:"):
+			mentions = append(mentions, shelltext.Mention{Path: name, Use: shelltext.MakesDir})
+		default: // it may be an output whose directory is missing
+			mentions = append(mentions, shelltext.Mention{Path: name, Use: shelltext.Writes})
+		}
+	}
+	return mentions
+}
+
+// createdFiles returns the absolute names of the files that the script writes before it reads them.
+func (j *Job) createdFiles() map[string]bool {
+	created := map[string]bool{}
+	for _, m := range slices.Backward(j.mentions) {
+		info, err := os.Stat(withHome(m.Path))
+		created[j.absolute(withHome(m.Path))] = m.Use == shelltext.Writes && err == nil && !info.IsDir()
+	}
+	return created
+}
+
+// sharedDirs returns the directories that hold at least count of the needed inputs. Those probably come from a
+// list. It skips hidden directories, which often hold credentials.
+func (j *finder) sharedDirs(needs []need, count int) (dirs []need) {
+	shared := map[string]int{}
+	for _, n := range j.outermost(needs) {
+		if n.isOutput {
+			continue
+		}
+		dir := path.Dir(n.local)
+		shared[dir]++
+		isHidden := strings.Contains(j.absolute(dir), "/.")
+		if shared[dir] == count && !isHidden && !j.holdsProject(dir) && j.isData(dir) {
+			dirs = append(dirs, need{local: dir, rooted: n.rooted})
+		}
+	}
+	return dirs
 }

@@ -28,6 +28,14 @@ func (o *Options) SamePaths() bool {
 	return o.hostProgram() == ""
 }
 
+// ProjectAdvice tells the user how to make a project of a job that is submitted from a directory without links.
+func ProjectAdvice(dir string) string {
+	if bundle.HoldsHome(dir) {
+		return "submit the script as a project, from a directory of its own"
+	}
+	return "add --project"
+}
+
 // hostProgram returns one of hostPrograms that the script mentions, or "".
 func (o *Options) hostProgram() string {
 	if at := slices.IndexFunc(hostPrograms, shelltext.Parse(o.shellCode()).Mentions); at >= 0 {
@@ -57,7 +65,7 @@ func returnChanges(o *Options, dir string) (typed []string) {
 }
 
 // returnOutside adds the directories outside the working directory whose changes come back with its own.
-func returnOutside(o *Options, b *bundle.Bundle) (notes []string) {
+func returnOutside(o *Options, b *bundle.Bundle, physical string) (notes []string) {
 	if !slices.ContainsFunc(o.Returns, func(name string) bool { return path.Clean(name) == "." }) {
 		return nil
 	}
@@ -66,8 +74,8 @@ func returnOutside(o *Options, b *bundle.Bundle) (notes []string) {
 		case o.Project && !shellcmd.IsPattern(p.Remote):
 			o.Returns = append(o.Returns, path.Join(p.Remote, shellcmd.Everything))
 		case !o.Project && !bundle.Leaves(p.Remote):
-			notes = append(notes, fmt.Sprintf("what the script changes in %s comes back to ./%s; to change the original, add --project",
-				parallel.Quote(p.Local), p.Remote))
+			notes = append(notes, fmt.Sprintf("what the script changes in %s comes back to ./%s; to change the original, %s",
+				parallel.Quote(p.Local), p.Remote, ProjectAdvice(physical)))
 		}
 	}
 	return notes

@@ -3,6 +3,7 @@ package script
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
@@ -46,7 +47,11 @@ func buildCode(t *testing.T, o Options, code string) (*Job, *shellcmd.Command) {
 	}
 	defer spool.Close()
 	o.Words = []string{"run.sh"}
-	job, err := Build(o, spool, func(text string) { t.Error(text) })
+	job, err := Build(o, spool, func(text string) {
+		if !strings.Contains(text, "writes no output files") { // the job has no Sharer
+			t.Error(text)
+		}
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,7 +138,10 @@ func TestUnsentPaths(t *testing.T) {
 		{plain, "wc big/$1 big", "--file big"},
 		{Options{Returns: []string{"big"}}, "wc big/x", ""},
 		{slurm, "cd TOP/user/lab; python3 main.py big/x", ""},
-		{slurm, "wc .config", "--project --file .config"},
+		{slurm, "wc .config", "--project"},
+		{slurm, "wc .env TOP/user/lab/.config", "--project --file .env --project"},
+		{project, "wc big TOP/user/lab/big/x", "--file big"},
+		{Options{Project: true, Files: []string{"big"}}, "date >TOP/user/x; cp a ..", ""},
 		{slurm, "cd ~/lab", "--project"},
 		{Options{Slurm: true, Files: []string{top + "/user/notes"}}, "wc TOP/user/notes/a.txt ../notes", "--file ../notes"},
 		{project, "cd ~/lab; wc .config", ""},
@@ -154,16 +162,74 @@ func TestUnsentPaths(t *testing.T) {
 
 func TestMissedPaths(t *testing.T) {
 	top := laptop(t)
-	job, _ := buildCode(t, Options{}, "")
+	job, _ := buildCode(t, Options{}, "cc -o .config; ./.config")
+	list := func(names ...string) (stderr string) {
+		for _, name := range names {
+			name = top + "/data/" + name
+			if err := cmp.Or(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, nil, 0o600)); err != nil {
+				t.Fatal(err)
+			}
+			stderr += "wc: " + name + ": No such file or directory\n"
+		}
+		return stderr
+	}
 	for stderr, want := range map[string]string{
+		list("set/1.fq", "set/2.fq", "set/3.fq"):                          "--project --file /data/set",
+		list("s/1/x", "s/2/x", "s/3/x", "s/4/x"):                          "--project --file /data/s",
+		list(".keys/a", ".keys/b"):                                        "--project --file /data/.keys/a --project --file /data/.keys/b",
+		"sh: ./.config: not found\nsh: main.py: not found":                "",
+		top + "/data/set/1.fq: line 3: R: not found":                      "",
 		"FileNotFoundError: [Errno 2] No such file or directory: 'big/x'": "--file big/x",
 		"ls: big: No such file or directory":                              "--file big",
 		"cat: " + top + "/data/set/1.fq: No such file or directory":       "--project --file /data/set/1.fq",
 		"run.sh: 1: cannot create big/new: Directory nonexistent":         "--file big",
 		"the big one was not found\nreading big/x":                        "",
 	} {
-		if got := flagsOf(job.Missed(stderr), top); got != want {
+		if got := flagsOf(job.Missed(stderr, map[string]bool{"main.py": true}), top); got != want {
 			t.Errorf("%s: suggested %q; want %q", stderr, got, want)
+		}
+	}
+}
+
+func TestSuggestedFlagsAreAccepted(t *testing.T) {
+	top := laptop(t)
+	t.Chdir(top + "/data/set")
+	code := "mkdir " + top + "/data/out; date >../log; cp a .."
+	job, _ := buildCode(t, Options{Project: true}, code)
+	if got := flagsOf(job.Unsent, top); got != "--return /data/out/ --return ../log" {
+		t.Errorf("beside the project, it suggests %q", got)
+	}
+	if got := flagsOf(job.Missed("mkdir: cannot create directory '"+top+"/data/out/': "+readOnlyText, nil), top); got != "--return /data/out/" {
+		t.Errorf("after the failure, it suggests %q", got)
+	}
+	buildCode(t, Options{Project: true, Returns: []string{top + "/data/out/", "../log"}}, code)
+
+	t.Chdir(top + "/user")
+	job, _ = buildCode(t, Options{Slurm: true}, "wc "+top+"/data/set/1.fq >"+top+"/data/new")
+	if got := flagsOf(job.Unsent, top); got != "--file /data/set/1.fq" || len(job.Unsent) != 2 {
+		t.Errorf("in the home, it suggests %q for %v", got, job.Unsent)
+	}
+}
+
+func TestMissedSoftwareCanBeSent(t *testing.T) {
+	laptop(t)
+	for local, want := range map[string]bool{"/opt/site/run": true, "/usr/local/bin/run": true, "/opt": false, "/usr/local/bin": false, "/usr/bin/run": false} {
+		if (&finder{certain: true}).isData(local) != want || (&finder{}).isData(local) {
+			t.Errorf("%s: want %t after a failure, and false before", local, want)
+		}
+	}
+}
+
+func TestLogOutsideTheProjectReturnsThere(t *testing.T) {
+	top := laptop(t)
+	const log = "../../data/set/job.out"
+	for _, files := range [][]string{nil, {top + "/data"}} {
+		adapt := func(e *shellcmd.Command, _ int) { e.Stdout = filepath.Join(e.Dir, log) }
+		o := Options{Project: true, Files: files, Logs: []string{log}, Adapt: adapt}
+		job, e := buildCode(t, o, "")
+		name := "_" + top + "/data/set/job.out"
+		if job.Local(name) != name[1:] || len(e.Returns) != 2 || len(e.Places) != 1+len(files) {
+			t.Errorf("with %q, the log goes to %s; the returns are %q, and the places %v", files, job.Local(name), e.Returns, e.Places)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"math"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -64,6 +65,9 @@ type Options struct {
 	// Slurm means that the script expects a shared file system, and FilesImplied that Files replaces one.
 	Slurm, FilesImplied bool
 	Places              []shellcmd.Place // see bundle.Rules
+	// Logs are names like those of the files that Adapt sets as Stdout and Stderr, from the working directory. A
+	// project's may lead out of it.
+	Logs []string
 	// Adapt, if set, may change the command of each task. The files that it names as Stdout and Stderr are returned.
 	Adapt func(e *shellcmd.Command, task int)
 	// Spec holds the job's other settings, such as its name, environment and requirements.
@@ -87,7 +91,7 @@ type Job struct {
 	samePaths bool
 	places    []shellcmd.Place
 	outside   []shellcmd.Return // those of Returns that lead out of the project
-	made      []string          // the directories that the script creates
+	mentions  []shelltext.Mention
 }
 
 // Saw is like bundle.Packed.Saw for the name under which a task reports a file.
@@ -127,6 +131,9 @@ func Build(o Options, set bundlefile.Writer, warn func(string)) (*Job, error) {
 		return nil, err
 	}
 	var layout bundle.Layout // lets the task find the directories that its outputs go to
+	for _, name := range o.Logs {
+		layout.Logs = append(layout.Logs, bundle.Path{Local: name, Remote: name})
+	}
 	for i, name := range o.Returns {
 		if !strings.Contains(path.Dir(name), placeholder) {
 			layout.Returns = append(layout.Returns, bundle.Path{Local: typed[i], Remote: name})
@@ -141,14 +148,15 @@ func Build(o Options, set bundlefile.Writer, warn func(string)) (*Job, error) {
 		warnBashOnly(o.Words[0], warn)
 	}
 	job := &Job{Spec: jobSpec(o, e.Command), packed: packed, dir: e.Dir, physical: physical, samePaths: rules.SamePaths, places: e.Places}
-	if job.Notes = returnOutside(&o, b); o.Project {
+	if job.Notes = returnOutside(&o, b, physical); o.Project {
 		job.Notes = append(job.Notes, b.ProjectNote())
 	} else if o.Slurm && !rules.SamePaths {
 		job.Notes = append(job.Notes, "the script mentions "+o.hostProgram()+", so absolute paths are the worker's own; "+
-			"to have your files there, add --project")
+			"to have your files there, "+ProjectAdvice(physical))
 	}
 	job.options = o
-	job.Unsent = job.findUnsent(mentions)
+	job.mentions = mentions
+	job.Unsent = job.remedies((&finder{Job: job}).findNeeds(mentions))
 	job.Spec.FileSet = b.FileSet
 	job.Spec.Policy.TimeLimit = e.TimeLimit(o.Spec.Policy.Tries, MaxRunTime)
 	if err := job.addTasks(b, e, warn); err != nil {
@@ -231,8 +239,9 @@ func task(o Options, physical string, e shellcmd.Command, i int) shellcmd.Comman
 	}
 	names := slices.Clip(o.Returns)
 	for _, log := range []string{e.Stdout, e.Stderr} {
-		if log != "" && !slices.Contains(names, ".") {
-			names = append(names, strings.TrimPrefix(log, e.Dir+"/"))
+		name, _ := filepath.Rel(e.WorkDir(), log) // both are relative to the task's directory
+		if log != "" && !selects(names, name) {
+			names = append(names, name)
 		}
 	}
 	e.Returns = nil
@@ -248,6 +257,17 @@ func task(o Options, physical string, e shellcmd.Command, i int) shellcmd.Comman
 		}
 	}
 	return e
+}
+
+// selects reports whether one of the returned paths and patterns covers a name.
+func selects(returns []string, name string) bool {
+	return slices.ContainsFunc(returns, func(returned string) bool {
+		if returned = path.Clean(returned); returned == "." {
+			return !bundle.Leaves(name)
+		}
+		_, selected := shellcmd.ParseReturn("", returned).Match(name)
+		return selected && bundle.Leaves(returned) == bundle.Leaves(name)
+	})
 }
 
 // jobSpec returns the job without its inputs.
@@ -353,8 +373,11 @@ func warnUnsent(o Options, e *shellcmd.Command, packed *bundle.Packed, warn func
 		}
 		mentions := func(other string) bool { return strings.HasPrefix(path.Clean(other)+"/", name+"/") }
 		if _, sent := packed.Input(path.Join(e.Dir, name)); !sent && !slices.ContainsFunc(slices.Concat(o.Files, o.Returns), mentions) {
-			warn(fmt.Sprintf("the argument %[1]s is a local directory, and is not sent; add --file %[1]s if the script reads it, "+
-				"or --return %[1]s if it writes there", parallel.Quote(word)))
+			text := fmt.Sprintf("the argument %[1]s is a local directory, and is not sent; add --file %[1]s if the script reads it", parallel.Quote(word))
+			if checkReturns(Options{Project: o.Project, Array: o.Array, Returns: []string{word}}) == nil {
+				text += ", or --return " + parallel.Quote(word) + " if it writes there"
+			}
+			warn(text)
 		}
 	}
 }

@@ -9,21 +9,16 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/frontend/shelltext"
 )
-
-// Unsent is a local path that a task will not find.
-type Unsent struct {
-	Path  string
-	Flags []string // of submit, each with its value, which provide it
-}
 
 var (
 	// systemPath matches what every machine has a version of.
 	systemPath = regexp.MustCompile(`^/((usr/)?(s?bin|lib\w*)|usr/(local|share|include)|etc|opt|dev|proc|sys|run|boot|nix|snap|` +
 		`System|Library|Applications|var/(lib|log|run|cache|spool))(/|$)`)
+	// addedSoftware matches the part of those that only some machines have, and that a task can be given.
+	addedSoftware = regexp.MustCompile(`^/(opt|usr/local/[^/]+|usr/share)/[^/]`)
 	// commonDirs are too broad to be meant as a whole.
 	commonDirs = []string{"/", "/usr", "/tmp", "/var", "/var/tmp", "/home", "/mnt"}
 	profiles   = []string{".bashrc", ".bash_profile", ".profile", ".zshrc"}
@@ -35,9 +30,11 @@ func isProvided(local string) bool {
 	absolute, _ := filepath.Abs(local)
 	here, _ := os.Getwd()
 	isSystem := systemPath.MatchString(absolute) && !holds(here, absolute) && !holds(os.Getenv("HOME"), absolute)
-	if isSystem || slices.Contains(profiles, path.Base(local)) {
-		return true
-	}
+	return isSystem || slices.Contains(profiles, path.Base(local)) || inEnvironment(absolute)
+}
+
+func inEnvironment(absolute string) bool {
+	here, _ := os.Getwd()
 	for dir := absolute; dir != filepath.Dir(dir) && dir != here; dir = filepath.Dir(dir) {
 		if bundle.IsEnvironment(dir) {
 			return true
@@ -59,36 +56,44 @@ func isBroad(local string) bool {
 	return holdsHome || slices.Contains(commonDirs, absolute) || absolute == filepath.Clean(os.TempDir())
 }
 
-// isData reports whether it makes sense to send a local path.
-func isData(local string) bool { return !isProvided(local) && !isBroad(local) }
+// finder compares the paths that a script names or has missed with what its job sends.
+type finder struct {
+	*Job
+	// certain means that a task has really missed the paths, whatever its script seemed to do.
+	certain bool
+	made    []string // the directories that the script creates
+}
 
-// findUnsent returns the mentioned paths that a task will miss, without those below another.
-func (j *Job) findUnsent(mentions []shelltext.Mention) (unsent []Unsent) {
+// isData reports whether it makes sense to send a local path.
+func (j *finder) isData(local string) bool {
+	absolute, _ := filepath.Abs(local)
+	if j.certain && addedSoftware.MatchString(absolute) { // the node lacks it after all
+		return !inEnvironment(absolute)
+	}
+	return !isProvided(local) && !isBroad(local)
+}
+
+// findNeeds returns what a task lacks for the mentioned paths.
+func (j *finder) findNeeds(mentions []shelltext.Mention) (needs []need) {
 	produced := map[string]bool{}
 	for _, m := range mentions {
 		// A plain command names the worker's own paths on purpose, and so does a plain script that writes to one.
-		isDeliberate := j.options.IsCommand || m.Use != shelltext.Reads
+		isDeliberate := j.options.IsCommand && !j.certain || m.Use != shelltext.Reads
 		meansWorker := isRooted(m.Path) && !j.samePaths && isDeliberate
-		var u Unsent
+		var n need
 		switch {
 		case meansWorker || produced[m.Path]:
 		case m.Use == shelltext.Reads:
-			u = j.missingInput(m.Path)
+			n = j.missingInput(m.Path)
 		default:
 			produced[m.Path] = true
-			u = j.missingOutput(m)
+			n = j.missingOutput(m)
 		}
-		if u.Path != "" && !slices.ContainsFunc(unsent, func(other Unsent) bool { return other.Path == u.Path }) {
-			unsent = append(unsent, u)
+		if n.local != "" {
+			needs = append(needs, n)
 		}
 	}
-	all := slices.Clone(unsent)
-	return slices.DeleteFunc(unsent, func(u Unsent) bool {
-		return slices.ContainsFunc(all, func(outer Unsent) bool {
-			sends := strings.HasPrefix(outer.Flags[len(outer.Flags)-1], "--file")
-			return sends && strings.HasPrefix(u.Path, outer.Path+"/")
-		})
-	})
+	return needs
 }
 
 func exists(local string) bool {
@@ -99,7 +104,7 @@ func exists(local string) bool {
 func isRooted(name string) bool { return path.IsAbs(name) || startsAtHome(name) }
 
 // missingInput checks a path or a pattern that the script reads. It returns the zero value if all is well.
-func (j *Job) missingInput(name string) Unsent {
+func (j *finder) missingInput(name string) need {
 	local := withHome(name)
 	matches := []string{local}
 	if _, err := os.Stat(local); err != nil {
@@ -109,7 +114,7 @@ func (j *Job) missingInput(name string) Unsent {
 	isMissing := func(match string) bool {
 		info, err := os.Stat(match)
 		canBeSent := err == nil && (info.IsDir() || info.Mode().IsRegular())
-		if !canBeSent || !isData(match) || j.isResult(match) {
+		if !canBeSent || !j.isData(match) || j.isResult(match) {
 			return false
 		}
 		if startsAtHome(name) {
@@ -118,13 +123,13 @@ func (j *Job) missingInput(name string) Unsent {
 		return !j.finds(match)
 	}
 	if !slices.ContainsFunc(matches, isMissing) {
-		return Unsent{}
+		return need{}
 	}
-	return j.remedy(name, "--file", local)
+	return need{local: local, rooted: isRooted(name)}
 }
 
 // missingOutput checks that the directory to which the script writes exists for it and leads back here.
-func (j *Job) missingOutput(m shelltext.Mention) Unsent {
+func (j *finder) missingOutput(m shelltext.Mention) need {
 	dir := m.Path
 	if info, err := os.Stat(withHome(dir)); m.Use == shelltext.Writes && (err != nil || !info.IsDir()) {
 		dir = path.Dir(dir)
@@ -136,7 +141,7 @@ func (j *Job) missingOutput(m shelltext.Mention) Unsent {
 	if !bundle.Leaves(bundle.FromDir(j.physical, local)) {
 		if m.Use == shelltext.MakesDir && !isRooted(dir) {
 			j.made = append(j.made, dir)
-			return Unsent{}
+			return need{}
 		}
 		return j.missingInput(dir)
 	}
@@ -144,20 +149,29 @@ func (j *Job) missingOutput(m shelltext.Mention) Unsent {
 	for !exists(existing) && existing != path.Dir(existing) {
 		existing = path.Dir(existing)
 	}
-	if _, inPlace := j.nameOf(dir); inPlace && j.samePaths || !isData(existing) {
-		return Unsent{}
+	if _, inPlace := j.nameOf(dir); inPlace && j.samePaths || !j.isData(existing) {
+		return need{}
 	}
-	return j.remedy(dir, "--return", local+"/")
+	if !j.holdsProject(local) {
+		return need{local: local + "/", isOutput: true}
+	}
+	if local = withHome(m.Path); j.holdsProject(local) { // nothing tells what the script writes there
+		return need{}
+	}
+	if m.Use == shelltext.MakesDir {
+		local += "/"
+	}
+	return need{local: local, isOutput: true}
 }
 
 // isResult reports whether the script or an earlier job probably creates a path, of which this machine may have
 // an old version.
-func (j *Job) isResult(local string) bool {
+func (j *finder) isResult(local string) bool {
 	name := bundle.FromDir(j.physical, local)
 	if len(j.Spec.After) > 0 && !bundle.Leaves(name) || slices.Contains(j.made, name) {
 		return true
 	}
-	return slices.ContainsFunc(j.options.Returns, func(returned string) bool {
+	return !j.certain && slices.ContainsFunc(j.options.Returns, func(returned string) bool {
 		_, selected := shellcmd.ParseReturn("", strings.ReplaceAll(path.Clean(returned), placeholder, "*")).Match(name)
 		return selected && !strings.HasSuffix(returned, shellcmd.Everything)
 	})
@@ -201,23 +215,4 @@ func (j *Job) finds(name string) bool {
 		_, leadsToPlace := shellcmd.Below(p.Path, name)
 		return leadsToPlace
 	})
-}
-
-// remedy returns the flags that provide a path, given the flag that names it.
-func (j *Job) remedy(name, flag, local string) Unsent {
-	o, u := &j.options, Unsent{Path: path.Clean(local)}
-	// With --file alone, an sbatch script would no longer get its directory.
-	needsProject := isRooted(name) || o.FilesImplied || flag == "--return"
-	if needsProject && !o.Project {
-		u.Flags = append(u.Flags, "--project")
-	}
-	rel := bundle.FromDir(j.physical, local)
-	holdsProject := rel == "." || path.Base(rel) == ".."
-	switch {
-	case !holdsProject || flag == "--return":
-		u.Flags = append(u.Flags, flag+" "+parallel.Quote(local))
-	case len(u.Flags) == 0:
-		return Unsent{}
-	}
-	return u
 }

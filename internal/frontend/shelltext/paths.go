@@ -162,6 +162,9 @@ func (f *pathFinder) command(words []string) {
 	}
 	f.note(words...)
 	name, args := words[0], words[1:]
+	if slices.Contains([]string{"rsync", "tar", "grep", "du"}, name) { // other programs may read such a file
+		args = withoutExcluded(args)
+	}
 	operands := slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return strings.HasPrefix(arg, "-") })
 	switch name {
 	case "echo", "printf", "set", "unset", "trap", "rm", "module", "ml", "conda", "mamba", "basename", "dirname":
@@ -193,6 +196,19 @@ func (f *pathFinder) command(words []string) {
 		}
 		f.arguments(args)
 	}
+}
+
+// withoutExcluded returns the arguments of a command without the paths that it is told to skip.
+func withoutExcluded(args []string) (kept []string) {
+	for i := 0; i < len(args); i++ {
+		switch option, _, assigns := strings.Cut(args[i], "="); {
+		case option != "--exclude" && option != "--exclude-dir":
+			kept = append(kept, args[i])
+		case !assigns:
+			i++
+		}
+	}
+	return kept
 }
 
 func (f *pathFinder) changeDir(operands []string) {

@@ -25,6 +25,7 @@ func TestPaths(t *testing.T) {
 		`mkdir -p a; cp -r b c; git log`:                 "+a,b,>c,.git",
 		`export MODEL=/m; for f in in/*; do wc $f; done`: "/m,in/*",
 		`. conf; wc $B/a; bash inner.sh; wc b`:           "conf,/base/a,inner.sh,/in,/in/x,b",
+		`rsync --exclude a --exclude=b c d`:              "c,>d",
 		`. loop`:                                         strings.Repeat("loop,", maxIncluded) + "loop",
 	} {
 		var got []string

@@ -22,8 +22,8 @@ const (
 	maxMissedLines = 32 << 10
 )
 
-// describeUnsent returns a list of some paths, and the flags that provide them.
-func describeUnsent(unsent []script.Unsent) (paths, flags string) {
+// describeUnsent returns a list of some paths, and a hint with the flags that provide them after the given words.
+func describeUnsent(unsent []script.Unsent, lead string) (paths, hint string) {
 	var names, all []string
 	for _, u := range unsent {
 		names = append(names, u.Path)
@@ -33,7 +33,11 @@ func describeUnsent(unsent []script.Unsent) (paths, flags string) {
 			}
 		}
 	}
-	return render.Printable(quantity.JoinUpTo(names, ", ", maxNamedPaths)), render.Printable(strings.Join(all, " "))
+	hint = lead + " " + strings.Join(all, " ")
+	if slices.ContainsFunc(unsent, func(u script.Unsent) bool { return len(u.Flags) == 0 }) {
+		hint = "only a project gets such paths, and this directory cannot be one; submit the script from a directory of its own"
+	}
+	return render.Printable(quantity.JoinUpTo(names, ", ", maxNamedPaths)), render.Printable(hint)
 }
 
 // reportFiles says what a job sends, and which of the paths that its script names it does not. With strict, those
@@ -45,8 +49,8 @@ func reportFiles(job *script.Job, strict bool, stderr io.Writer) error {
 	if len(job.Unsent) == 0 {
 		return nil
 	}
-	paths, flags := describeUnsent(job.Unsent)
-	problem, hint := "the script names local paths that the job will not have: "+paths, "before the script, add "+flags
+	paths, hint := describeUnsent(job.Unsent, "before the script, add")
+	problem := "the script names local paths that the job will not have: " + paths
 	if strict {
 		return clierr.WithHint(errors.New(problem), hint)
 	}
@@ -77,9 +81,9 @@ func (m *missedLines) add(p []byte) {
 
 // report names the local paths among them. A script may have gone on without those, so this does not depend on
 // its exit status.
-func (m *missedLines) report(job *script.Job, stderr io.Writer) {
-	if missed := job.Missed(m.found.String() + string(m.unfinished)); len(missed) > 0 {
-		paths, flags := describeUnsent(missed)
-		fmt.Fprintf(stderr, "meshnode: warning: the script did not find what is only on this machine: %s\nhint: submit it again with %s\n", paths, flags)
+func (m *missedLines) report(job *script.Job, returned map[string]bool, stderr io.Writer) {
+	if missed := job.Missed(m.found.String()+string(m.unfinished), returned); len(missed) > 0 {
+		paths, hint := describeUnsent(missed, "submit it again with")
+		fmt.Fprintf(stderr, "meshnode: warning: the script did not find what is only on this machine: %s\nhint: %s\n", paths, hint)
 	}
 }

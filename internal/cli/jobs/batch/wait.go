@@ -48,14 +48,20 @@ type waiter struct {
 	failed   int
 	first    *shellcmd.Outcome // of the failed task with the lowest index
 	files    receive.Receiver
+	returned map[string]bool // the local names of those files
 	lost     result.LostEffects
 }
 
 // wait prints the output of a job's scripts as they run, and writes the files that they return.
 func wait(ctx context.Context, c *localapi.Client, id protocol.CID, job *script.Job, s Submission, stdout, stderr io.Writer) error {
+	scripts := stderr
+	if len(s.Array.Indexes) > 1 {
+		scripts = &hintFilter{to: stderr, seen: map[string]bool{}}
+	}
 	w := &waiter{
 		client: c, job: job, indexes: s.Array.Indexes, names: render.FetchNames(ctx, c), hasEnv: s.PythonEnv != "",
-		stdout: stdout, stderr: &importWatcher{Writer: stderr}, live: map[int]*console{}, finished: map[int]bool{},
+		stdout: stdout, stderr: &importWatcher{Writer: scripts}, live: map[int]*console{}, finished: map[int]bool{},
+		returned: map[string]bool{},
 	}
 	stop := lifetime.Start(ctx,
 		// The reports have all the output, and any lasting failure affects them too.
@@ -149,7 +155,11 @@ func (w *waiter) finish(ctx context.Context, d api.TaskDone) error {
 	out := w.console(d.Index)
 	w.finished[d.Index] = true
 	delete(w.live, d.Index)
-	end, err := out.finish(func(to shellcmd.Sink) (*shellcmd.Outcome, error) { return w.readReport(ctx, d.Result, to) }, w.receiver(d.Index))
+	read := func(to shellcmd.Sink) (*shellcmd.Outcome, error) {
+		to.Stderr = io.MultiWriter(to.Stderr, &w.lost.Modules) // only the run that counts
+		return w.readReport(ctx, d.Result, to)
+	}
+	end, err := out.finish(read, w.receiver(d.Index))
 	if err != nil {
 		return fmt.Errorf("reading the result: %w", err)
 	}
@@ -191,7 +201,9 @@ func (w *waiter) readReport(ctx context.Context, report protocol.CID, to shellcm
 func (w *waiter) receiver(task int) shellcmd.CreateFunc {
 	return func(f shellcmd.File) (io.WriteCloser, error) {
 		if w.job.Admits(task, f) {
-			return w.files.Create(f, filepath.FromSlash(w.job.Local(f.Name)), w.job.Saw(f.Name))
+			local := w.job.Local(f.Name)
+			w.returned[local] = true
+			return w.files.Create(f, filepath.FromSlash(local), w.job.Saw(f.Name))
 		}
 		return nil, fmt.Errorf("a worker returned %q, which was not requested", f.Name)
 	}
@@ -200,7 +212,7 @@ func (w *waiter) receiver(task int) shellcmd.CreateFunc {
 // summarize returns the error for how an ended job went, with the exit status of its first failed
 // script.
 func (w *waiter) summarize(st api.JobStatus) error {
-	w.stderr.missed.report(w.job, w.stderr.Writer)
+	w.stderr.missed.report(w.job, w.returned, w.stderr.Writer)
 	w.lost.PrintScript(w.stderr, st.Job)
 	if missing := len(w.job.Returns) - len(w.finished) + w.stopped; missing > 0 {
 		st.Error = w.names.Replace(st.Error)
@@ -219,6 +231,9 @@ func (w *waiter) summarize(st api.JobStatus) error {
 			w.failed, render.Count(len(w.indexes), "task"), w.first.Seq, render.Printable(w.first.Text()))
 	}
 	hint := failureHint(st.Job.String(), w.first.Status(), w.stderr.failed && !w.hasEnv)
+	if w.first.Status() == statusNotFound && len(w.lost.Modules.Warnings) > 0 {
+		hint = "a program is missing, probably that of a module; follow the warnings above"
+	}
 	return clierr.WithStatus(clierr.WithHint(err, hint), w.first.Status())
 }
 

@@ -166,7 +166,7 @@ func (b *Bundle) Pack(e *shellcmd.Command, l *Layout, stdin []byte) (*Packed, er
 
 // list returns the files that a command gets from the bundlefile, and sets its working directory.
 func (b *Bundle) list(e *shellcmd.Command, l *Layout) (*listing, error) {
-	list := b.newListing(workDir(b.dir, slices.Concat(b.roots(), l.Args, l.Extra, l.Returns)), shellcmd.MaxFiles)
+	list := b.newListing(workDir(b.dir, slices.Concat(b.roots(), l.Args, l.Extra, l.Returns, l.Logs)), shellcmd.MaxFiles)
 	if list.dir != "" {
 		if e.Dir != "" {
 			return nil, fmt.Errorf("with --workdir, the files of --return must be below %s", e.Dir)

@@ -81,6 +81,8 @@ type Layout struct {
 	Args    []Path       // arguments that are sent
 	Extra   []Path       // other files that are sent
 	Returns []Path
+	// Logs are files that the node writes for the command. The task's directory has room for them, but they get no place.
+	Logs []Path
 }
 
 // Layout resolves the files of a job.

@@ -30,7 +30,7 @@ type projectFiles struct {
 
 // scanProject lists the project in dir, which has no links. It leaves out the given local files.
 func scanProject(dir string, without []string) (*projectFiles, error) {
-	if home, err := filepath.EvalSymlinks(os.Getenv("HOME")); dir == "/" || err == nil && isBelow(home, dir) {
+	if HoldsHome(dir) {
 		return nil, errors.New("--project would send your whole home directory; run it in the directory of the project")
 	}
 	p := &projectFiles{omitted: map[string]bool{}}
@@ -43,6 +43,33 @@ func scanProject(dir string, without []string) (*projectFiles, error) {
 	}
 	p.unsure = rules.MissesTracked()
 	return p, p.scan(dir, ".", rules)
+}
+
+// HoldsHome reports whether a directory without links is the user's home or above it. It cannot be a project.
+func HoldsHome(dir string) bool {
+	home, err := filepath.EvalSymlinks(os.Getenv("HOME"))
+	return dir == "/" || err == nil && isBelow(home, dir)
+}
+
+// PreviewProject returns a function that reports whether a project in dir, which has no links, would include all
+// of a relative path. It returns an error if dir cannot be a project.
+func PreviewProject(dir string) (includes func(name string) bool, err error) {
+	p, err := scanProject(dir, nil)
+	if err != nil {
+		return nil, err
+	}
+	return func(name string) bool {
+		local := filepath.Join(dir, name)
+		if physical, _ := filepath.EvalSymlinks(local); Leaves(name) || physical != local {
+			return false
+		}
+		for omitted := range p.omitted {
+			if isBelow(name, omitted) || isBelow(omitted, name) && path.Base(omitted) != "__pycache__" {
+				return false
+			}
+		}
+		return true
+	}, nil
 }
 
 func isBelow(name, dir string) bool {

@@ -1,0 +1,20 @@
+package batch
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestArrayPrintsEachHintOnce(t *testing.T) {
+	const own = "error\nhint: from git\n"
+	const hints = "meshnode: the module R is not in this task; add --file /sw\nhint: /data/%d is outside this node's sandbox; send it\n"
+	var out strings.Builder
+	f := &hintFilter{to: &out, seen: map[string]bool{}}
+	for task := range 3 {
+		fmt.Fprintf(f, own+hints, task)
+	}
+	if want := own + fmt.Sprintf(hints, 0) + own + own; out.String() != want {
+		t.Errorf("printed %q; want %q", &out, want)
+	}
+}
