@@ -57,7 +57,8 @@ func missedIn(line string) (mentions []shelltext.Mention) {
 		name := path.Clean(taskHome.ReplaceAllString(strings.Trim(bare, `'"‘’`), "~/"))
 		// A bare word is a name only if it looks like one, or if the reason follows it.
 		rest, hasColon := strings.CutPrefix(line[m[1]:], ":")
-		if !quoted && !strings.ContainsAny(bare, "./") && (m[0] == 0 || !hasColon) {
+		precedesReason := m[0] > 0 && hasColon
+		if !quoted && !strings.ContainsAny(bare, "./") && !precedesReason {
 			continue
 		}
 		if m[0] == 0 && hasColon && strings.Contains(rest, ":") { // the program that reports the error
@@ -96,8 +97,11 @@ func (j *finder) sharedDirs(needs []need, count int) (dirs []need) {
 		}
 		dir := path.Dir(n.local)
 		shared[dir]++
+		if shared[dir] != count {
+			continue
+		}
 		isHidden := strings.Contains(j.absolute(dir), "/.")
-		if shared[dir] == count && !isHidden && !j.holdsProject(dir) && j.isData(dir) {
+		if !isHidden && !j.holdsProject(dir) && j.isData(dir) {
 			dirs = append(dirs, need{local: dir, rooted: n.rooted})
 		}
 	}

@@ -12,7 +12,7 @@ import (
 // Unsent is a local path that a task will not find.
 type Unsent struct {
 	Path string
-	// Flags are the flags of submit that provide it, each with its value. Build accepts all of them. There are none
+	// Flags are the flags of submit that provide it, each with its value. Build accepts all of them. It is empty
 	// if only a project can have the path, and the working directory cannot be one.
 	Flags []string
 }
@@ -60,7 +60,12 @@ func (j *Job) outermost(needs []need) (kept []need) {
 func (j *Job) remedies(needs []need) (unsent []Unsent) {
 	o := &j.options
 	// With --file alone, an sbatch script would no longer get its directory.
-	needsProject := func(n need) bool { return !o.Project && (n.rooted || n.isOutput || o.FilesImplied) }
+	needsProject := func(n need) bool {
+		if o.Project {
+			return false
+		}
+		return n.rooted || n.isOutput || o.FilesImplied
+	}
 	var includes func(string) bool // set if --project is suggested
 	if slices.ContainsFunc(needs, needsProject) {
 		includes, _ = bundle.PreviewProject(j.physical) // the reason does not change the advice
@@ -75,9 +80,10 @@ func (j *Job) remedies(needs []need) (unsent []Unsent) {
 		case j.holdsProject(n.local) && !needsProject(n):
 			continue
 		}
-		isPlaced := j.samePaths && !n.isOutput && !o.FilesImplied && path.IsAbs(n.local) && !j.holdsProject(n.local)
+		isAbsoluteInput := !n.isOutput && path.IsAbs(n.local) && !j.holdsProject(n.local)
+		isPlaced := isAbsoluteInput && j.samePaths && !o.FilesImplied
 		switch {
-		case includes != nil && !n.isOutput && (j.holdsProject(n.local) || j.includesAll(includes, n.local)):
+		case includes != nil && !n.isOutput && j.includesAll(includes, n.local):
 			u.Flags = []string{"--project"}
 		case includes != nil && needsProject(n):
 			u.Flags = []string{"--project", flag}
@@ -96,6 +102,9 @@ func (j *Job) acceptsReturn(local string) bool {
 
 // includesAll reports whether a project includes a local path, or all that a pattern matches.
 func (j *Job) includesAll(includes func(string) bool, local string) bool {
+	if j.holdsProject(local) { // the script only passes through it
+		return true
+	}
 	matches := []string{local}
 	if !exists(local) {
 		matches, _ = filepath.Glob(local) // it has matched before
