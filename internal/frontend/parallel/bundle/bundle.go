@@ -42,6 +42,7 @@ type Bundle struct {
 	project  *projectFiles // nil without Rules.Project
 	shared   *listing      // the entries of FileSet; nil if each command gets base itself
 	skipped  map[string]bool
+	warned   map[string]bool          // the texts of warnOnce
 	private  map[privateKind][]string // the local paths that warnPrivate has named
 	warn     func(string)
 
@@ -75,6 +76,7 @@ func (p *Packed) Size() int64 {
 // calls warn for each entry of a directory that it cannot send, or that is probably private.
 func New(set bundlefile.Adder, r *Rules, env []string, warn func(string)) (*Bundle, error) {
 	b := &Bundle{set: set, stored: map[string]api.Piece{}, dir: r.Dir, rules: r, warn: warn}
+	b.warned = map[string]bool{}
 	b.skipped, b.private = map[string]bool{}, map[privateKind][]string{}
 	if dir, err := filepath.EvalSymlinks(r.Dir); err == nil { // ".." follows the physical path
 		b.dir = dir
@@ -195,8 +197,16 @@ func (b *Bundle) roots() []Path {
 
 func (b *Bundle) newListing(dir string, limit int) *listing {
 	return &listing{
-		dir: dir, limit: limit, entries: map[string]entry{}, skipped: b.skip, private: b.warnPrivate,
+		dir: dir, limit: limit, entries: map[string]entry{}, skipped: b.skip, warn: b.warnOnce, private: b.warnPrivate,
 		bundle: b.self, script: b.script, project: b.project,
+	}
+}
+
+// warnOnce warns about a local path, however many commands have it.
+func (b *Bundle) warnOnce(local, problem string) {
+	if text := fmt.Sprintf("%q %s", filepath.Clean(local), problem); !b.warned[text] {
+		b.warned[text] = true
+		b.warn(text)
 	}
 }
 

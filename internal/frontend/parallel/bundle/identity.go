@@ -55,6 +55,7 @@ func (b *Bundle) setContext(env []string) error {
 func (b *Bundle) identity(e shellcmd.Command, l *Layout, dir string, stdin []byte) (string, error) {
 	list := b.newListing(dir, fileset.MaxEntries+shellcmd.MaxFiles)
 	list.skipped = func(string, fs.FileMode) {}
+	list.warn = func(string, string) {}
 	if err := list.addLayout(b.base, l); err != nil {
 		return "", err
 	}

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
@@ -43,6 +42,7 @@ type listing struct {
 	project *projectFiles // nil for none
 	entries map[string]entry
 	skipped func(local string, mode fs.FileMode)
+	warn    func(local, problem string)
 	private func(local string, kind privateKind)
 }
 
@@ -97,7 +97,13 @@ func (l *listing) add(p Path) error {
 		return fmt.Errorf("%q is %s, and only files and directories can be sent", p.Local, storage.KindOf(info.Mode()))
 	}
 	l.addDetours(p.Remote)
-	return l.addTree(l.name(p.Remote), entry{local: p.Local, info: info}, ".")
+	link, err := l.addTarget(p, info)
+	if err != nil {
+		return err
+	}
+	e := entry{local: p.Local, info: info, link: link}
+	l.checkLinked(e)
+	return l.addTree(l.name(p.Remote), e, ".")
 }
 
 // addDetours adds the directories that a path such as a/../b passes through.
@@ -127,7 +133,7 @@ func (l *listing) addTree(name string, e entry, below string) error {
 	switch {
 	case old.info != nil && !os.SameFile(old.info, e.info):
 		return errClash(old.local, e.local)
-	case old.info != nil && e.link != "": // it is there already
+	case old.info != nil && e.link != "", old.link != "": // it is there already
 		return nil
 	case l.links && l.isBehindLink(name): // a link leads to it
 		return nil
@@ -137,8 +143,17 @@ func (l *listing) addTree(name string, e entry, below string) error {
 	if l.entries[name] = e; len(l.entries) > l.limit {
 		return fmt.Errorf("with %q, the command has more than %d files; put them into an archive", e.local, l.limit)
 	}
-	// A user who names .env or .git means it, but a named environment still fails to work.
-	if kind := privateKindOf(e.local, e.info); kind == environment || kind != "" && below != "." {
+	if l.project != nil && !e.inProject && e.link == "" {
+		l.project.noteNamed(e.local)
+	}
+	// A user who names .env or .git means it, but a named environment still fails to work, and a project
+	// promises to leave secrets out.
+	switch kind := privateKindOf(e.local, e.info); {
+	case kind == secretsFile && l.project != nil:
+		if e.link == "" {
+			l.private(e.local, namedSecrets)
+		}
+	case kind == environment, kind != "" && below != ".":
 		l.private(e.local, kind)
 	}
 	if !e.info.IsDir() || e.link != "" {
@@ -159,11 +174,8 @@ func (l *listing) addTree(name string, e entry, below string) error {
 			}
 			return err
 		}
-		if err == nil && l.links && d.Type()&fs.ModeSymlink != 0 {
-			child.link = innerLink(child.local, below)
-			if child.link == "" && child.info.IsDir() {
-				child.link = innerDirLink(e.local, d.Name(), below)
-			}
+		if err == nil && d.Type()&fs.ModeSymlink != 0 && !l.followLink(name+"/"+d.Name(), &child, below) {
+			continue
 		}
 		switch {
 		case err != nil:
@@ -178,36 +190,4 @@ func (l *listing) addTree(name string, e entry, below string) error {
 		}
 	}
 	return nil
-}
-
-// innerDirLink is like innerLink for a link in dir that reaches a directory by an absolute path or through other
-// links. It returns the direct path.
-func innerDirLink(dir, name, below string) string {
-	physical := func(local string) string {
-		local, _ = filepath.EvalSymlinks(local)
-		if here, _ := syscall.Getwd(); !filepath.IsAbs(local) {
-			return filepath.Join(here, local)
-		}
-		return local
-	}
-	target, err := filepath.Rel(physical(dir), physical(dir+string(filepath.Separator)+name))
-	if err != nil || !filepath.IsLocal(path.Join(below, target)) {
-		return ""
-	}
-	return target
-}
-
-// innerLink returns the target of a link in the directory below, if that is a file or a directory that is
-// sent with it, and otherwise "".
-func innerLink(local, below string) string {
-	target, _ := os.Readlink(local)
-	if target != path.Clean(target) || path.IsAbs(target) || !filepath.IsLocal(path.Join(below, target)) {
-		return ""
-	}
-	dir, _ := filepath.Split(local)
-	parent, _ := filepath.EvalSymlinks(dir)
-	if physical, _ := filepath.EvalSymlinks(local); physical != filepath.Join(parent, target) { // it passes through another link
-		return ""
-	}
-	return target
 }

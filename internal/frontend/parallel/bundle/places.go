@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
@@ -156,6 +157,13 @@ func (b *Bundle) placesOf(outside []Path, list *listing) (places []shellcmd.Plac
 	seen := map[string]bool{}
 	add := func(name, at string, atHome bool) {
 		p := shellcmd.Place{Name: name, Path: path.Clean(at)}
+		if strings.Contains(p.Path, "\n") || !utf8.ValidString(p.Path) {
+			effect := "the job does not have it at that path"
+			if p.Path == b.dir {
+				effect = "the job runs in a temporary directory"
+			}
+			b.warnOnce(p.Path, "has a newline or is not valid UTF-8, so "+effect+"; rename it")
+		}
 		if seen[p.Path] || !p.Valid() {
 			return
 		}

@@ -15,9 +15,11 @@ import (
 type privateKind string
 
 const (
-	secretsFile privateKind = "which often holds secrets; leave it out with --project, and pass secrets with --secret"
-	gitHistory  privateKind = "which holds the history of a repository; leave it out with --project"
-	environment privateKind = "an environment that will not work as a plain copy; send it with --project or --python-env instead"
+	secretsFile   privateKind = "which often holds secrets; leave it out with --project, and pass secrets with --secret"
+	namedSecrets  privateKind = "which often holds secrets, and is sent because it was named; pass secrets with --secret"
+	linkedSecrets privateKind = "a link to a file that often holds secrets; pass secrets with --secret"
+	gitHistory    privateKind = "which holds the history of a repository; leave it out with --project"
+	environment   privateKind = "an environment that will not work as a plain copy; send it with --project or --python-env instead"
 )
 
 // maxPrivateWarnings bounds the warnings about each kind.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -21,7 +22,9 @@ const maxNamedOmissions = 8
 
 // projectFiles is the working directory as --project sends it. Names are relative to that directory.
 type projectFiles struct {
+	dir     string          // has no links
 	omitted map[string]bool // the outermost entries that are not sent
+	named   map[string]bool // the outermost entries in or among those that are sent because the user has named them
 	files   []string        // the others that are not directories
 	entries int
 	size    int64
@@ -33,7 +36,7 @@ func scanProject(dir string, without []string) (*projectFiles, error) {
 	if home, err := filepath.EvalSymlinks(os.Getenv("HOME")); dir == "/" || err == nil && isBelow(home, dir) {
 		return nil, errors.New("--project would send your whole home directory; run it in the directory of the project")
 	}
-	p := &projectFiles{omitted: map[string]bool{}}
+	p := &projectFiles{dir: dir, omitted: map[string]bool{}, named: map[string]bool{}}
 	for _, local := range without {
 		p.omitted[FromDir(dir, local)] = true
 	}
@@ -103,7 +106,21 @@ func (l *listing) addProject() error {
 	return l.addTree(l.dir, entry{local: ".", info: info, inProject: true}, ".")
 }
 
-// ProjectNote tells the user what --project sends. It is "" without a project.
+// noteNamed records a local entry that is sent besides the project, if the project has left it out.
+func (p *projectFiles) noteNamed(local string) {
+	name, inside := p.locate(p.dir, local)
+	if !inside || p.omission(name) == "" {
+		return
+	}
+	for parent := name; parent != "."; parent = path.Dir(parent) {
+		if p.named[parent] {
+			return
+		}
+	}
+	p.named[name] = true
+}
+
+// ProjectNote tells the user what --project sends, once all commands are packed. It is "" without a project.
 func (b *Bundle) ProjectNote() string {
 	p := b.project
 	if p == nil {
@@ -112,9 +129,8 @@ func (b *Bundle) ProjectNote() string {
 	var omitted []string
 	for name := range p.omitted {
 		_, missing := os.Lstat(name)
-		isSentAnyway := slices.ContainsFunc(b.base, func(p Path) bool { return isBelow(name, path.Clean(p.Remote)) })
 		isRoutine := slices.Contains([]string{"__pycache__", BackupDir}, path.Base(name))
-		if missing == nil && !isSentAnyway && !isRoutine {
+		if missing == nil && !p.named[name] && !isRoutine {
 			omitted = append(omitted, name)
 		}
 	}
@@ -124,9 +140,17 @@ func (b *Bundle) ProjectNote() string {
 		}
 		return strings.Compare(a, b)
 	})
+	for name := range p.named {
+		if at := slices.Index(omitted, p.omission(name)); at >= 0 {
+			omitted[at] = "the rest of " + omitted[at]
+		}
+	}
 	note := "sending the project (" + quantity.FormatBytes(p.size) + ")"
 	if len(omitted) > 0 {
 		note += ", without " + quantity.JoinUpTo(omitted, ", ", maxNamedOmissions)
+	}
+	if len(p.named) > 0 {
+		note += "; also sending " + quantity.JoinUpTo(slices.Sorted(maps.Keys(p.named)), ", ", maxNamedOmissions) + ", as named"
 	}
 	if p.unsure {
 		note += "; git cannot read the repository here, so tracked files that match .gitignore are left out too"
