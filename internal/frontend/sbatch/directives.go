@@ -5,7 +5,10 @@ import (
 	"strings"
 )
 
-const marker = "#SBATCH"
+const (
+	marker        = "#SBATCH"
+	byteOrderMark = "\ufeff"
+)
 
 // source says where an option was given.
 type source int
@@ -52,7 +55,7 @@ var quoted = regexp.MustCompile(`"([^"]*)"|'([^']*)'`)
 // the lines of any later ones.
 func parse(script string) (directives []directive, late []string) {
 	inHead := true
-	for line := range strings.Lines(script) {
+	for line := range strings.Lines(strings.TrimPrefix(script, byteOrderMark)) {
 		options, isDirective := strings.CutPrefix(line, marker)
 		switch trimmed := strings.TrimSpace(line); {
 		case isDirective && inHead:
