@@ -62,7 +62,7 @@ type planner struct {
 func Make(ctx context.Context, r Request) Plan {
 	s := readScript(r)
 	p := &planner{request: r, script: s, machine: machine{environ: r.Environ, condaRoots: s.condaRoots}}
-	p.Source = r.Source
+	p.Source, _ = p.find(r.Source, r.Dir) // sending it reports the error
 	p.Extra = slices.Clone(r.Extra)
 	p.Shell = launcher.Shell{Commands: s.needsCommands, OptionalModules: s.probesModule, ReplacesUV: r.Project}
 	p.Shell.UsesAliases = s.usesAliases
@@ -121,7 +121,12 @@ func (p *planner) choose(wants []want) {
 		p.Notes = append(p.Notes, fmt.Sprintf("sending the environment %s, %s", p.relative(source), reason))
 	}
 	wants = slices.DeleteFunc(slices.Clone(wants), func(w want) bool { return w.source == "" })
-	active, own := p.active(), projectEnvironment(p.request.Dir)
+	active := p.active()
+	own, missing := p.ownEnvironment(p.request.Dir)
+	isChosen := len(wants) > 0 || len(active) > 0 && !IsBase(active[0])
+	if missing != nil && !isChosen {
+		p.problemf("%v", missing)
+	}
 	switch {
 	case len(wants) > 0:
 		main := max(0, slices.IndexFunc(wants, func(w want) bool { return !IsConda(w.source) })) // only conda's can be extra
@@ -140,6 +145,8 @@ func (p *planner) choose(wants []want) {
 		}
 	case own != "":
 		take(own, "which is the project's")
+	case missing != nil:
+		p.Notes = append(p.Notes, "no environment is sent, so tasks use their nodes' own programs")
 	default:
 		p.Notes = append(p.Notes, "the project has no environment, so tasks use their nodes' own programs; --python-env names one")
 	}

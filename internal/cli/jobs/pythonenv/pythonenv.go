@@ -32,8 +32,8 @@ import (
 )
 
 const (
-	sources = "active, the directory of a virtual or conda environment, pyproject.toml, a requirements file, " +
-		"or a script with a PEP 723 block"
+	sources = "active, the directory of a virtual or conda environment, the name of a conda environment, " +
+		"environment.yml, pyproject.toml, a requirements file, or a script with a PEP 723 block"
 	usage = "send an environment with the commands: " + sources
 )
 
@@ -119,8 +119,11 @@ func (s *sender) send(ctx context.Context, plan envplan.Plan) error {
 	if plan.Source == "" {
 		return nil
 	}
-	source, err := s.preferUV(ctx, plan.Source)
+	source, err := envplan.Find(plan.Source, s.launcher.Dir, os.Environ())
 	if err != nil {
+		return clierr.WithHint(fmt.Errorf("--python-env: %w", err), "pass "+sources)
+	}
+	if source, err = s.preferUV(ctx, source); err != nil {
 		return fmt.Errorf("--python-env %s: %w", plan.Source, err)
 	}
 	parts, err := resolve(source)
