@@ -154,7 +154,7 @@ func (b *Box) inView(f func() error) error {
 
 // Hints returns lines that explain how the sandbox may have made the command fail, or "".
 func (b *Box) Hints(stderr string) string {
-	hint := b.policy.pathHint(stderr, append(b.own(), b.placement.Placed...))
+	hint := b.policy.pathHint(stderr, append(b.own(), b.placement.Placed...), &b.layout)
 	switch {
 	case b.supervisor != nil && b.supervisor.noServer.Load():
 		return hint + serverHint

@@ -34,7 +34,7 @@ type Box struct{ policy *Policy }
 func (*Box) Env() []string                { return nil }
 func (*Box) Start(*exec.Cmd) error        { return errPlatform }
 func (*Box) Do(func() error) error        { return errPlatform }
-func (b *Box) Hints(stderr string) string { return b.policy.pathHint(stderr, nil) }
+func (b *Box) Hints(stderr string) string { return b.policy.pathHint(stderr, nil, &Layout{}) }
 func (*Box) UsedNode() bool               { return false }
 func (*Box) Placement() Placement         { return Placement{} }
 func (*Box) Close()                       {}

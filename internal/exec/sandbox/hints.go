@@ -12,9 +12,10 @@ import (
 // The kernel reports denials only to the system's audit log, so hints rest on what a command has printed.
 // Commands have the locale C.UTF-8.
 var (
-	deniedText  = regexp.MustCompile(`(?i)permission denied|operation not permitted|read-only file system`)
-	missingText = regexp.MustCompile(`(?i)no such file|not found|directory nonexistent|does not exist|can't cd to`)
-	pathText    = regexp.MustCompile(`['"‘](/[^'"’]+)['"’]|(?:^|[\s=(])(/[^\s'":,()]+)`)
+	deniedText   = regexp.MustCompile(`(?i)permission denied|operation not permitted|read-only file system`)
+	readOnlyText = regexp.MustCompile(`(?i)read-only file system`)
+	missingText  = regexp.MustCompile(`(?i)no such file|not found|directory nonexistent|does not exist|can't cd to`)
+	pathText     = regexp.MustCompile(`['"‘](/[^'"’]+)['"’]|(?:^|[\s=(])(/[^\s'":,()]+)`)
 )
 
 const (
@@ -23,13 +24,15 @@ const (
 	serverHint  = "hint: no server listened on the task's own loopback interface; this node's sandbox hides the machine's servers\n"
 	readHint    = "hint: %s is outside this node's sandbox; send it with the job, or ask the node's owner for --sandbox-read or --sandbox-write\n"
 	writeHint   = "hint: %s is read-only in this node's sandbox; write to the working directory, or ask the node's owner for --sandbox-write\n"
+	mountHint   = "hint: %s is mounted read-only; to write there, end the value of --mount with :rw\n"
 	accessHint  = "hint: this command ran in a sandbox, where it can write only to its working directory, $HOME and $TMPDIR; " +
 		"the node's owner can open other paths with --sandbox-read and --sandbox-write\n"
 )
 
 // pathHint explains the last error in a command's standard error that the policy may have caused. It never
 // looks at the disk, so it reveals nothing about the paths that it names.
-func (p *Policy) pathHint(stderr string, own []string) (hint string) {
+func (p *Policy) pathHint(stderr string, own []string, l *Layout) (hint string) {
+	mounts := l.readOnlyTrees()
 	for _, line := range slices.Backward(strings.Split(stderr, "\n")) {
 		denied := deniedText.MatchString(line)
 		if denied {
@@ -37,8 +40,14 @@ func (p *Policy) pathHint(stderr string, own []string) (hint string) {
 		} else if !p.Layers.Namespaces || !missingText.MatchString(line) {
 			continue
 		}
+		hitsMount := len(mounts) > 0 && readOnlyText.MatchString(line)
+		if hitsMount { // unless the line names another absolute path
+			hint = fmt.Sprintf(mountHint, strings.Join(mounts, " or "))
+		}
 		for _, m := range slices.Backward(pathText.FindAllStringSubmatch(line, -1)) {
 			switch path := filepath.Clean(cmp.Or(m[1], m[2])); {
+			case hitsMount && withinAny(path, mounts):
+				return fmt.Sprintf(mountHint, path)
 			case withinAny(path, slices.Concat(own, p.Write, writableDevices)) || within(path, "/proc"):
 			case !p.readable(path):
 				return fmt.Sprintf(readHint, path)
@@ -46,6 +55,19 @@ func (p *Policy) pathHint(stderr string, own []string) (hint string) {
 				return fmt.Sprintf(writeHint, path)
 			}
 		}
+		if hitsMount {
+			return hint
+		}
 	}
 	return hint
+}
+
+// readOnlyTrees returns the paths of the trees that the command cannot write.
+func (l *Layout) readOnlyTrees() (paths []string) {
+	for _, p := range l.Places {
+		if p.Tree > 0 && p.ReadOnly {
+			paths = append(paths, p.Path)
+		}
+	}
+	return paths
 }

@@ -247,6 +247,8 @@ func TestAllowGPUs(t *testing.T) {
 }
 
 func TestPathHint(t *testing.T) {
+	l := &Layout{}
+	l.AddTree("/mnt", nil, true)
 	p := &Policy{Layers: Layers{Namespaces: true}, Read: []string{"/bin", "/etc"}, Hidden: []string{"/etc/shadow"}, Write: []string{"/scratch"}}
 	for stderr, want := range map[string]string{
 		"cat: /data/a: No such file or directory":                        fmt.Sprintf(readHint, "/data/a"),
@@ -257,9 +259,12 @@ func TestPathHint(t *testing.T) {
 		"cat: /etc/typo: No such file or directory":                      "",
 		"cat: /scratch/a: No such file\ncat: /own/a: No such file":       "",
 		"404 not found: https://example.org/data":                        "",
+		"touch: cannot touch '/mnt/x': Read-only file system":            fmt.Sprintf(mountHint, "/mnt/x"),
+		"/bin/sh: 1: cannot create x: Read-only file system":             fmt.Sprintf(mountHint, "/mnt"),
+		"cat: /mnt/x: No such file or directory":                         "",
 		"could not parse /data/a":                                        "",
 	} {
-		if got := p.pathHint(stderr, []string{"/own"}); got != want {
+		if got := p.pathHint(stderr, []string{"/own", "/mnt"}, l); got != want {
 			t.Errorf("%q: got %q, want %q", stderr, got, want)
 		}
 	}
