@@ -108,8 +108,10 @@ type Reader struct {
 	ctx    context.Context // stored because Read takes no context
 	body   io.ReadCloser   // nil while there is no connection
 	offset int64
-	ended  bool  // the last byte has arrived
-	err    error // of all further reads
+	// fruitless counts the responses since the last new byte.
+	fruitless int
+	ended     bool  // the last byte has arrived
+	err       error // of all further reads
 }
 
 // Open starts to read the object. The caller must close the reader.
@@ -163,6 +165,9 @@ func (r *Reader) readOnce(p []byte) (int, error) {
 	}
 	n, err := r.body.Read(p)
 	r.offset += int64(n)
+	if n > 0 {
+		r.fruitless = 0
+	}
 	switch size := r.Object.Size; {
 	case size >= 0 && r.offset > size:
 		return 0, ErrChanged
@@ -184,12 +189,16 @@ func (r *Reader) resume() error {
 	if r.Object.tag == "" {
 		return fmt.Errorf("the connection ended after %d bytes, and the server sends no ETag or Last-Modified to resume with", r.offset)
 	}
+	if r.fruitless == maxFruitless {
+		return fmt.Errorf("gave up after %d answers that had nothing beyond the first %d bytes", r.fruitless, r.offset)
+	}
 	rest, err := r.Object.source.get(r.ctx, r.offset, r.Object.tag)
 	if status := statusOf(err); status == http.StatusPreconditionFailed || status == http.StatusRequestedRangeNotSatisfiable {
 		return ErrChanged
 	} else if err != nil {
 		return err
 	}
+	r.fruitless++
 	switch {
 	case !rest.version.isSame(r.Object.Version):
 		err = ErrChanged

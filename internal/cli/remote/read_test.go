@@ -137,6 +137,10 @@ func TestWebDownload(t *testing.T) {
 			serve(cut(w), r, `"1"`, old)
 		}, "not requested"},
 		"makes no progress": {func(w http.ResponseWriter, r *http.Request, _ int64) { serve(remotetest.CutOff(w, 0), r, `"1"`, old) }, "gave up"},
+		"repeats its first bytes": {func(w http.ResponseWriter, r *http.Request, _ int64) {
+			r.Header.Set("Range", "bytes=0-99")
+			serve(w, r, `"1"`, old)
+		}, "beyond the first 100 bytes"},
 		"is missing": {func(w http.ResponseWriter, r *http.Request, _ int64) {
 			http.Error(w, r.URL.String(), http.StatusNotFound)
 		}, "404"},

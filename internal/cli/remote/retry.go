@@ -22,6 +22,8 @@ const (
 	retryTimeout = 2 * time.Minute
 	// firstTries bounds the requests to a server that has never answered, whose address is probably wrong.
 	firstTries = 4
+	// maxFruitless bounds the successive responses to a download that bring no new byte.
+	maxFruitless = 6
 	// The pause between two tries doubles from firstPause to maxPause.
 	firstPause = 250 * time.Millisecond
 	maxPause   = 5 * time.Second
