@@ -13,6 +13,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/frontend/sbatch"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -53,7 +54,7 @@ func translate(ctx context.Context, c *localapi.Client, s *Submission, stderr io
 	listNodes := sync.OnceValues(func() (nodes []sbatch.Node, err error) {
 		peers, _, err = c.AllPeers(ctx)
 		for _, p := range peers {
-			nodes = append(nodes, nodeOf(p))
+			nodes = append(nodes, submit.NodeOf(p))
 		}
 		return nodes, err
 	})
@@ -83,16 +84,6 @@ func translate(ctx context.Context, c *localapi.Client, s *Submission, stderr io
 		s.After = slices.Concat(s.After, t.After)
 	}
 	return t, nil
-}
-
-func nodeOf(p api.Peer) sbatch.Node {
-	n := sbatch.Node{ID: p.ID.String(), Name: p.Name, Labels: slices.Concat(p.Labels, p.Platform, p.Capabilities)}
-	if slices.Contains(p.Kinds, protocol.Exec) && p.Memory > 0 {
-		n.Slots = p.Slots
-		n.GPUs = len(p.GPUs)
-		n.Memory = p.Memory
-	}
-	return n
 }
 
 // describeTest prints what a job with --test-only would have reserved.

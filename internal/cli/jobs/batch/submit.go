@@ -102,7 +102,7 @@ func send(ctx context.Context, c *localapi.Client, s Submission, env *pythonenv.
 		return "", nil, clierr.WithHint(context.Cause(ctx), "nothing was submitted")
 	case errors.Is(err, script.ErrNoScript):
 		return "", nil, clierr.WithHint(err, "to run a program that is installed on the nodes, put -- before it: "+
-			"meshnode submit -- "+render.ShellQuote(s.Words[0]))
+			asCommand(os.Args[1:], s.Words))
 	case err != nil:
 		return "", nil, err
 	}
@@ -110,7 +110,7 @@ func send(ctx context.Context, c *localapi.Client, s Submission, env *pythonenv.
 		return "", nil, err
 	}
 	if s.SamePaths() {
-		submit.WarnOtherPaths(ctx, c, stderr)
+		submit.WarnOtherPaths(ctx, c, job.Spec.Require, stderr)
 	}
 	if err := env.Apply(&job.Spec); err != nil {
 		return "", nil, err

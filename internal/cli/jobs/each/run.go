@@ -91,7 +91,7 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 	}
 	if o.Project {
 		fmt.Fprintln(stderr, "meshnode: "+render.Printable(ready.Bundle.ProjectNote()))
-		submit.WarnOtherPaths(ctx, c, stderr)
+		submit.WarnOtherPaths(ctx, c, o.Require, stderr)
 	}
 	r := &runner{plan: p, client: c, bundle: ready.Bundle, python: env, out: stdout, errout: os.Stderr}
 	r.fetch = func(ctx context.Context, d api.TaskDone, w io.Writer) error { return c.Cat(ctx, d.Result, w) }
