@@ -32,7 +32,8 @@ func (m machine) find(source, dir string) (string, error) {
 		return m.describedBy(local, source)
 	}
 	// A project often has a directory with the name of its environment.
-	isPath := isFile || strings.Contains(source, "/") || isEnvironment(local) || exists(local, "bin", "python3")
+	isPrefix := isEnvironment(local) || exists(local, "bin", "python3")
+	isPath := isFile || isPrefix || strings.Contains(source, "/")
 	if isPath || source == "" || source == Active {
 		return source, nil
 	}
