@@ -35,7 +35,7 @@ func (h *handler) endCommand(t *task, e *shellcmd.Command, root string, terminat
 	}
 	var returned map[string]bool
 	err := h.asCommand(t, func() (err error) {
-		returned, err = returnFiles(e, root, &h.dir.Dir, w, end)
+		returned, err = returnFiles(e, root, &h.dir, w, end)
 		return err
 	})
 	if err != nil {
@@ -90,22 +90,21 @@ type returner struct {
 	root string // the directory that the names are relative to
 	// untouched reports whether the command has left an entry as it was.
 	untouched func(name string, info fs.FileInfo) bool
-	// input, if set, returns the version of an entry that the command got.
-	input   func(name string) *shellcmd.Version
-	links   bool // the report may hold links
-	w       *shellcmd.ReportWriter
-	sent    map[string]bool // by name in root
-	missing []string
+	origins   *origins // nil if the caller does not accept them
+	links     bool     // the report may hold links
+	w         *shellcmd.ReportWriter
+	sent      map[string]bool // by name in root
+	missing   []string
 }
 
 // returnFiles adds the requested files below root to the report, and notes those that are missing. It
 // returns the names of those that it has added.
-func returnFiles(e *shellcmd.Command, root string, dir *workspace.Dir, w *shellcmd.ReportWriter, end *shellcmd.Outcome) (map[string]bool, error) {
+func returnFiles(e *shellcmd.Command, root string, dir *taskDir, w *shellcmd.ReportWriter, end *shellcmd.Outcome) (map[string]bool, error) {
 	r := &returner{root: root, untouched: dir.Untouched, links: e.Patterns, w: w, sent: map[string]bool{}}
 	if root != dir.Path() { // a directory of the node
 		r.untouched = func(_ string, info fs.FileInfo) bool { return workspace.ChangedBefore(info, end.Started) }
 	} else if e.Changes {
-		r.input = dir.Input
+		r.origins = &origins{e, dir}
 	}
 	for i, name := range e.Returns {
 		from, as := e.Return(i), e.ReportedAs(i).Base
@@ -178,15 +177,13 @@ func (r *returner) entries(from shellcmd.Return, as, dir string) (found bool, er
 	return found, nil
 }
 
-// entry reports one file, directory or link as f. A link stays one if its target is returned with it, and
-// is otherwise replaced by the file that it leads to.
+// entry reports one file, directory or link as f. A link that cannot stay one is replaced by the file that it
+// leads to.
 func (r *returner) entry(from shellcmd.Return, f shellcmd.File, name string, info fs.FileInfo) (found bool, err error) {
 	if info.Mode()&fs.ModeSymlink != 0 {
-		target, _ := os.Readlink(r.local(name))
-		isRelative := target != "" && !path.IsAbs(target)
-		if r.links && isRelative && r.goesWith(from, path.Join(path.Dir(name), target)) {
+		if target := r.linkTarget(from, name); target != "" {
 			r.sent[name] = true
-			return true, r.w.File(shellcmd.File{Name: f.Name, Link: path.Clean(target)}, nil)
+			return true, r.w.File(r.origins.describe(shellcmd.File{Name: f.Name, Link: target}, name), nil)
 		}
 		if info, err = os.Stat(r.local(name)); err != nil || info.IsDir() { // a directory could form a cycle
 			return false, nil
@@ -202,21 +199,29 @@ func (r *returner) entry(from shellcmd.Return, f shellcmd.File, name string, inf
 			return true, nil
 		}
 		defer content.Close()
-		if r.input != nil {
-			f.Was = r.input(name)
-		}
 	case !info.IsDir():
 		return false, nil
 	}
 	r.sent[name] = true
-	return true, r.w.File(f, content)
+	return true, r.w.File(r.origins.describe(f, name), content)
 }
 
-// goesWith reports whether from returns the target of a link.
-func (r *returner) goesWith(from shellcmd.Return, target string) bool {
+// linkTarget returns the relative target with which a link is reported, or "" if it cannot stay a link. From must
+// select that target, and the caller must get it or have it already.
+func (r *returner) linkTarget(from shellcmd.Return, name string) string {
+	text, _ := os.Readlink(r.local(name))
+	text = r.origins.relative(name, text)
+	if !r.links || text == "" || path.IsAbs(text) {
+		return ""
+	}
+	target := path.Join(path.Dir(name), text)
 	if _, selected := from.Match(target); !selected || !shellcmd.Inside(target) {
-		return false
+		return ""
 	}
 	info, err := os.Lstat(r.local(target))
-	return from.Glob == "" || err == nil && !r.untouched(target, info)
+	isReturned := from.Glob == "" || err == nil && !r.untouched(target, info)
+	if !isReturned && !r.origins.hasNeighbors(name) {
+		return ""
+	}
+	return path.Clean(text)
 }

@@ -11,26 +11,30 @@ const removalName = ".meshnode-removed"
 
 // Version describes an input as a command got it.
 type Version struct {
-	Folder   bool  `cbor:"1,keyasint,omitempty"`
-	Size     int64 `cbor:"2,keyasint,omitempty"`
-	Modified int64 `cbor:"3,keyasint,omitempty"` // in nanoseconds since the Unix epoch
+	Folder   bool   `cbor:"1,keyasint,omitempty"`
+	Size     int64  `cbor:"2,keyasint,omitempty"`
+	Modified int64  `cbor:"3,keyasint,omitempty"` // in nanoseconds since the Unix epoch
+	Link     []byte `cbor:"4,keyasint,omitempty"` // the target of a link, which need not be UTF-8
 }
 
-// Version returns the version of an input, or nil for a link or a file without attributes.
+// Version returns the version of an input, or nil for a file without attributes.
 func (f File) Version() *Version {
 	switch {
 	case f.Folder:
 		return &Version{Folder: true}
-	case f.Link != "" || f.Attrs == nil:
+	case f.Link != "":
+		return &Version{Link: []byte(f.Link)}
+	case f.Attrs == nil:
 		return nil
 	}
 	return &Version{Size: f.Size, Modified: f.Attrs.ModTime().UnixNano()}
 }
 
-// Matches reports whether a local entry looks like the version, which may be nil.
+// Matches reports whether a local entry looks like the version, which may be nil. No link does, because local
+// lacks its target.
 func (v *Version) Matches(local fs.FileInfo) bool {
 	switch {
-	case v == nil:
+	case v == nil, v.Link != nil:
 		return false
 	case v.Folder:
 		return local.IsDir()

@@ -93,7 +93,14 @@ type File struct {
 	// Only a report has the rest; see changes.go.
 	Removed     bool     `cbor:"-"`                     // the command has removed the input of this name
 	RemovedName string   `cbor:"50,keyasint,omitempty"` // set only on the wire
-	Was         *Version `cbor:"51,keyasint,omitempty"` // the input that the command had under this name
+	Was         *Version `cbor:"51,keyasint,omitempty"` // the input that the command had under this name; see New
+	// New counts the last elements of Name that the command did not get. If it is not 0, Was is set only if the
+	// element before those was a file or a link, which the command has replaced with a directory.
+	New int `cbor:"52,keyasint,omitempty"`
+	// Placed means that the command had Places. Outside is then, for display, the submitter's path of a file whose
+	// Name is not its path from the working directory.
+	Placed  bool   `cbor:"53,keyasint,omitempty"`
+	Outside string `cbor:"54,keyasint,omitempty"`
 }
 
 // valid reports whether the name stays inside its directory, and only a regular file has content.

@@ -78,8 +78,9 @@ func (d *Dir) Changed(returned map[string]bool, limit int) (names []string, comp
 		}
 		if info, err := entry.Info(); err == nil && !d.Untouched(name, info) {
 			examined++
-			wasInput := d.entries[name] != nil && d.entries[name].role != restored
-			if !entry.IsDir() || wasInput || isEmpty(local) {
+			e := d.entries[name]
+			wasInputDir := e != nil && e.role != restored && e.Folder
+			if !entry.IsDir() || wasInputDir || isEmpty(local) {
 				names = append(names, name)
 			}
 		}
@@ -101,9 +102,16 @@ func Created(dir string, limit int) (names []string, complete bool) {
 // Inputs returns the sorted names of the inputs, without the directories that only lead to them.
 func (d *Dir) Inputs() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(d.entries)), func(name string) bool {
-		e := d.entries[name]
-		return e.role == restored || e.Folder && e.Attrs == nil
+		return !d.entries[name].isInput()
 	})
+}
+
+// isInput reports whether an entry, which may be nil, is one of Inputs.
+func (e *entry) isInput() bool {
+	if e == nil || e.role == restored {
+		return false
+	}
+	return !e.Folder || e.Attrs != nil
 }
 
 // Input returns the version of an input that the task got. It is nil for any other name, and if it is unknown.
@@ -116,6 +124,25 @@ func (d *Dir) Input(name string) *shellcmd.Version {
 		return f.Version()
 	}
 	return nil
+}
+
+// Origin returns File.New and File.Was for an entry. It looks no further up than to one of the given roots.
+func (d *Dir) Origin(name string, isRoot func(string) bool) (added int, was *shellcmd.Version) {
+	if e := d.entries[name]; e != nil && e.role != restored {
+		return 0, d.Input(name)
+	}
+	for ; name != "." && !isRoot(name) && !d.entries[name].isInput(); name = path.Dir(name) {
+		added++
+	}
+	if e := d.entries[name]; e.isInput() && !e.Folder && d.isDir(name) {
+		return added, d.Input(name)
+	}
+	return added, nil
+}
+
+func (d *Dir) isDir(name string) bool {
+	info, err := os.Lstat(d.local(name))
+	return err == nil && info.IsDir()
 }
 
 // Removed returns the sorted inputs that the task removed or renamed.

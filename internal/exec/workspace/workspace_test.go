@@ -135,6 +135,24 @@ func TestChanges(t *testing.T) {
 	}
 }
 
+func TestOrigin(t *testing.T) {
+	s := newSlot(t, inputs...)
+	s.open("key")
+	must(t, s.Seal())
+	must(t, os.Remove(s.local("dir/link")))
+	must(t, os.Mkdir(s.local("dir/link"), 0o700))
+	for name, want := range map[string]string{"dir/link": "0 ref", "dir/link/a/b": "2 ref", "dir/a": "1", ".git/a": "2", "root/a": "1"} {
+		added, was := s.Origin(name, func(name string) bool { return name == "root" })
+		got := fmt.Sprint(added)
+		if was != nil {
+			got += " " + string(was.Link)
+		}
+		if got != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+}
+
 func TestInputOutOfReachIsNotRemoved(t *testing.T) {
 	s := newSlot(t, inputs...)
 	s.open("key")
