@@ -36,6 +36,12 @@ func privateKindOf(local string, info fs.FileInfo) privateKind {
 	return ""
 }
 
+// IsPrivate reports whether a local entry exists and is of a kind that --project never sends by itself.
+func IsPrivate(local string) bool {
+	info, err := os.Stat(local)
+	return err == nil && privateKindOf(local, info) != ""
+}
+
 // isSecretsFile reports whether a name is .env, or a variant such as .env.local that is not a template.
 func isSecretsFile(name string) bool {
 	isTemplate := slices.Contains([]string{".example", ".sample", ".template", ".dist"}, path.Ext(name))

@@ -115,9 +115,9 @@ func (p *Packed) Input(name string) (_ shellcmd.File, sent bool) {
 // name in its directory.
 func (p *Packed) Saw(name string) func(fs.FileInfo) bool {
 	return func(local fs.FileInfo) bool {
-		sent, _ := p.Input(name)
+		sent, wasSent := p.Input(name)
 		if sent.Folder { // its entries count by themselves
-			return local.IsDir()
+			return wasSent && local.IsDir()
 		}
 		looksSame := sent.Version().Matches(local) || sent.Link != "" && local.Mode()&fs.ModeSymlink != 0
 		return looksSame && disk.ChangeTime(local).Before(p.at)
