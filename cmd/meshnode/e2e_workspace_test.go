@@ -138,6 +138,7 @@ func stoppedScriptsReturnFiles(t *testing.T, a *process) {
 	cancel("whole")
 	a.expect(dir, 1, "may be incomplete", "job", "result", "whole", "--files", "whole")
 	wantContent(t, filepath.Join(dir, "whole", "best"), "last\n")
+	a.expect(dir, 1, "wrote 2 files to counted", "job", "result", "whole", "--files", "counted")
 	a.must("gc", "--all")
 	a.expect(dir, 1, "was cancelled", "job", "result", "whole", "--partial", "--files", "again")
 	wantContent(t, filepath.Join(dir, "again", "large"), string(make([]byte, 3000000)))

@@ -16,20 +16,25 @@ import (
 // maxBase leaves room in a file's name for what tells its versions apart.
 const maxBase = 200
 
+// backupDir returns the path from r.Dir to the backups of this Receiver.
+func (r *Receiver) backupDir() string {
+	r.backups = cmp.Or(r.backups, filepath.Join(bundle.BackupDir, time.Now().Format("20060102-150405")))
+	return r.backups
+}
+
 // backUp keeps file as a version of the path name, and counts it unless the backups already have that version.
 // The file may be gone afterward. A path outside r.Dir, or on another file system, gets backups in its own
 // directory. For last, see pendingFile.lastBackup.
 func (r *Receiver) backUp(file, name string, counted *tally, last *string) (err error) {
-	r.backups = cmp.Or(r.backups, filepath.Join(bundle.BackupDir, time.Now().Format("20060102-150405")))
 	var backup string
 	fromDir, _ := filepath.Rel(filepath.Clean(r.Dir), name) // "" is not local
 	isBelow := filepath.IsLocal(fromDir)
 	if isBelow {
-		backup, err = keep(file, filepath.Join(r.Dir, r.backups, fromDir))
+		backup, err = keep(file, filepath.Join(r.Dir, r.backupDir(), fromDir))
 	}
 	if !isBelow || err != nil {
 		dir, base := filepath.Split(name)
-		backup, err = keep(file, dir+filepath.Join(r.backups, base))
+		backup, err = keep(file, dir+filepath.Join(r.backupDir(), base))
 	}
 	switch {
 	case err != nil:

@@ -1,12 +1,19 @@
 package receive
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"strings"
+	"syscall"
 
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 )
+
+// maxNamed bounds the private entries and the failures that a report names.
+const maxNamed = 5
 
 // notices collects what the user must learn.
 type notices struct {
@@ -21,6 +28,11 @@ type notices struct {
 	linked  tally // removals behind a link that leaves the directory
 	absent  tally // removals of a file that is not here
 	refused tally // see Refuse
+	failed  tally
+
+	reasons  []string // of the first failures
+	withheld []string // the private entries that tasks would have changed
+	aside    string   // the directory with their versions
 }
 
 // tally counts the cases of one kind, and describes the first.
@@ -77,13 +89,54 @@ func (r *Receiver) Report(w io.Writer) {
 	for _, line := range r.lines("command", false) {
 		fmt.Fprintln(w, "meshnode: "+line)
 	}
+	if len(r.withheld) > 0 {
+		fmt.Fprintf(w, "meshnode: warning: left %s unchanged, because a project is sent without its .git, .env and environments; "+
+			"what the job wrote there is below %s\n", render.Printable(quantity.JoinUpTo(r.withheld, ", ", maxNamed)), render.Printable(r.aside))
+	}
+	for _, reason := range r.reasons {
+		fmt.Fprintln(w, "meshnode: "+render.Printable(reason))
+	}
 	if r.repeated.count > 0 {
 		fmt.Fprintln(w, "hint: commands work on copies, so give each its own output, as in {#}.out")
 	}
 }
 
-// Refused returns an error if any returned file was not written because of Refuse.
-func (r *Receiver) Refused() error {
+// postpone keeps the error of one file, which may be nil, for Report and Err. It returns one that would affect
+// the other files too.
+func (r *Receiver) postpone(name string, err error) error {
+	if err == nil || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+		return err
+	}
+	if r.failed.add(name, ""); len(r.reasons) < maxNamed {
+		r.reasons = append(r.reasons, err.Error())
+	}
+	return nil
+}
+
+// Failures counts the changes that could not be applied so far.
+func (r *Receiver) Failures() int { return r.failed.count }
+
+// Written counts the files and links that have arrived at their own paths.
+func (r *Receiver) Written() (count int) {
+	for name, info := range r.written {
+		isAside := r.aside != "" && strings.HasPrefix(name, r.aside+"/")
+		if info != nil && !isAside {
+			count++
+		}
+	}
+	return count
+}
+
+// Err returns an error if any returned file was not written, because that failed or because of Refuse. Report
+// prints the reasons.
+func (r *Receiver) Err() error {
+	if r.failed.count > 0 && r.refused.count > 0 {
+		return fmt.Errorf("could not write %s, and did not replace %s without --force; any other files were written",
+			r.failed.names(), r.refused.names())
+	}
+	if r.failed.count > 0 {
+		return fmt.Errorf("could not write %s; any other files were written", r.failed.names())
+	}
 	if r.refused.count == 0 {
 		return nil
 	}

@@ -17,11 +17,9 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
-	"time"
 
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/sys/disk"
 )
 
 // Existing says what happens to a file that was there before the Receiver, and that a task has not seen.
@@ -30,7 +28,7 @@ type Existing int
 // The choices.
 const (
 	BackUp Existing = iota
-	Refuse          // it stays; see Receiver.Refused
+	Refuse          // it stays; see Receiver.Err
 	Replace
 )
 
@@ -38,10 +36,13 @@ const (
 type Receiver struct {
 	Dir      string // holds the backups
 	Existing Existing
+	// Project means that the tasks ran in a project. Workers say so too, unless they run an earlier release.
+	Project bool
 
 	written map[string]fs.FileInfo // the latest version that it has written of each path; nil for a removal
 	links   map[string]bool        // those of written that are links
 	backups string                 // their directory below Dir, once it has a name
+	private map[string]bool        // whether a path that a task did not get was private before anything was written
 	notices
 }
 
@@ -61,23 +62,47 @@ type knowsFunc func(fs.FileInfo) knowledge
 // Create opens the destination of a returned file, or applies a removal. The file appears when it is closed,
 // with its modification time and with its mode less the umask. Saw reports whether the command got the given
 // version of the file as an input. If it is nil, only the worker's word in f.Was is known.
+//
+// A failure that concerns only this file does not hold up the others, so the caller must finally check Err.
 func (r *Receiver) Create(f shellcmd.File, to string, saw func(fs.FileInfo) bool) (io.WriteCloser, error) {
-	knows := func(info fs.FileInfo) knowledge {
+	p, err := r.create(f, to, func(info fs.FileInfo) knowledge {
 		switch {
 		case saw != nil && saw(info):
 			return input
-		case saw == nil && f.Was.Matches(info):
+		case saw == nil && f.New == 0 && looksLike(f.Was, to, info):
 			return similar
 		}
 		return unknown
+	})
+	if p == nil || err != nil {
+		return nil, r.postpone(to, err)
+	}
+	return p, nil
+}
+
+// create returns nil unless there is content to write.
+func (r *Receiver) create(f shellcmd.File, to string, knows knowsFunc) (*pendingFile, error) {
+	if f.Removed && r.isBelowReturned(to) { // it went with its directory
+		return nil, nil
 	}
 	if err := r.checkPath(f, to); err != nil {
 		return nil, err
 	}
-	switch {
-	case f.Removed:
+	if f.Removed {
 		return nil, r.remove(to, knows)
-	case f.Folder:
+	}
+	if private := r.privatePart(f, to, knows); private != "" {
+		return r.createAside(f, to, private)
+	}
+	if isFree, err := r.clearDirs(f, to, knows); err != nil || !isFree {
+		return nil, err
+	}
+	return r.open(f, to, knows)
+}
+
+// open is like create once the path is settled.
+func (r *Receiver) open(f shellcmd.File, to string, knows knowsFunc) (*pendingFile, error) {
+	if f.Folder {
 		return nil, os.MkdirAll(to, 0o777)
 	}
 	p, err := r.begin(f, to, "", knows)
@@ -99,8 +124,9 @@ func (r *Receiver) begin(f shellcmd.File, to, tag string, knows knowsFunc) (*pen
 	p := &pendingFile{r: r, to: to, knows: knows}
 	switch info, err := os.Lstat(to); {
 	case err != nil:
-	case info.IsDir():
+	case info.IsDir() && knows(info) == unknown && r.Existing != Replace:
 		return nil, cause.Reword(syscall.EISDIR, fmt.Sprintf("cannot write the returned file %s: it is a directory here", to))
+	case wasLink(f): // the task has replaced the link itself
 	case isLink(info) && f.Link == "" && knows(info) == unknown:
 		p.to = r.follow(to)
 		p.throughLink = p.to != to
@@ -129,81 +155,6 @@ func (r *Receiver) begin(f shellcmd.File, to, tag string, knows knowsFunc) (*pen
 	var err error
 	p.file, err = os.OpenFile(p.temp, os.O_CREATE|os.O_EXCL|os.O_WRONLY, mode)
 	return p, err
-}
-
-// pendingFile is a temporary file that Close renames into place.
-type pendingFile struct {
-	r        *Receiver
-	file     *os.File // nil for a link
-	temp, to string
-	modified time.Time // zero leaves the time of the last write
-	knows    knowsFunc
-	// throughLink means that the task named a link to the file, and may have meant only that link.
-	throughLink bool
-	// lastBackup, if set, names a backup that the next one makes needless, or gets the name of the next one.
-	lastBackup *string
-}
-
-func (p *pendingFile) Write(b []byte) (int, error) { return p.file.Write(b) }
-
-// Abort removes the incomplete file.
-func (p *pendingFile) Abort() {
-	_ = p.file.Close()
-	_ = os.Remove(p.temp) // if this fails, the next transfer of the file removes it
-}
-
-func (p *pendingFile) Close() error {
-	if err := p.seal(); err != nil {
-		p.Abort()
-		return err
-	}
-	return p.commit()
-}
-
-// seal completes the temporary file.
-func (p *pendingFile) seal() error {
-	if err := p.file.Close(); err != nil || p.modified.IsZero() {
-		return err
-	}
-	return os.Chtimes(p.temp, time.Time{}, p.modified)
-}
-
-// commit moves the temporary file into place, unless the existing version must stay.
-func (p *pendingFile) commit() error {
-	defer os.Remove(p.temp) // the mesh still has the data
-	if old, err := os.Lstat(p.to); err == nil {
-		if replace, err := p.makeWay(old); err != nil || !replace {
-			return err
-		}
-	}
-	info, err := os.Lstat(p.temp)
-	if err == nil {
-		err = os.Rename(p.temp, p.to)
-	}
-	if err == nil {
-		p.r.record(p.to, info)
-	}
-	return err
-}
-
-// makeWay decides whether the existing version is replaced, and first backs it up if it must not be dropped.
-func (p *pendingFile) makeWay(old fs.FileInfo) (replace bool, err error) {
-	r, known := p.r, p.knows(old)
-	last := r.written[filepath.Clean(p.to)]
-	isReturned := last != nil && disk.SameVersion(last, old)
-	isMeant := known == input || r.Existing == Replace && !isReturned
-	becomesLink := p.file == nil && !isLink(old) // the task may have moved the file to where it is lost
-	isInDoubt := p.throughLink || known == input && (becomesLink || r.isBehindLink(p.to))
-	switch {
-	case known == own, isMeant && !isInDoubt, disk.SameContent(p.temp, p.to):
-		return true, nil
-	case isReturned:
-		return true, r.backUp(p.to, p.to, &r.repeated, p.lastBackup)
-	case known == unknown && r.Existing == Refuse:
-		r.refused.add(p.to, "")
-		return false, nil
-	}
-	return true, r.backUp(p.to, p.to, &r.replaced, nil)
 }
 
 // remove applies the removal of a file, a link or a directory, if the task has seen the version that is here.

@@ -68,7 +68,9 @@ func TestLinksStayInside(t *testing.T) {
 		{"a/link", "../b", true}, {"self", ".", true}, {"absolute", "/etc", false}, {"a/up", "../..", false},
 		{"detour", "self/../x", false}, {"self/through", "../x", false}, {"self/file", "", false}, {"backups", ".meshnode-backup", false},
 	} {
-		if _, err := r.Create(shellcmd.File{Name: c.name, Link: c.target}, filepath.Join(r.Dir, c.name), nil); (err == nil) != c.ok {
+		before := r.Failures()
+		_, err := r.Create(shellcmd.File{Name: c.name, Link: c.target}, filepath.Join(r.Dir, c.name), nil)
+		if err != nil || (r.Failures() == before) != c.ok {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}

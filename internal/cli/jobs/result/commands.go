@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -23,6 +24,7 @@ type reportReader struct {
 	files *receive.Receiver // nil discards the returned files
 
 	lost                     LostEffects
+	outside                  outsideFiles
 	commands                 int // in the complete result
 	total, failed, discarded int // commands, failed commands, and discarded files
 	removals                 int // discarded like those files
@@ -42,8 +44,12 @@ func (o Output) collectCommands(ctx context.Context, c *localapi.Client, st api.
 			return r.readStopped(ctx, c, st.Job)
 		})
 	})
+	r.outside.print(stderr, o.Files)
 	if err != nil {
 		return err
+	}
+	if r.files != nil && !Available(st) {
+		fmt.Fprintf(stderr, "meshnode: wrote %s to %s\n", render.Count(r.files.Written(), "file"), render.Printable(location.Redact(o.Files)))
 	}
 	isAccepted := Available(st) || o.Partial && r.stopped == 0
 	if err := r.summarize(st, stderr); err != nil || isAccepted {
@@ -59,6 +65,17 @@ func incomplete(st api.JobStatus, names render.Names) error {
 		err = fmt.Errorf("%w: %s", err, render.Printable(names.Replace(st.Error)))
 	}
 	return clierr.WithHint(err, "run what is missing with: meshnode job retry "+st.Job.String())
+}
+
+// unfinished returns the error for a job of commands that is still running. It leaves out the tasks that only
+// join their reports.
+func unfinished(st api.JobStatus) error {
+	noun := "command"
+	if st.Policy.Script {
+		noun = "script"
+	}
+	err := fmt.Errorf("%w: it is %s, with %d of %s done", api.ErrNotFinished, st.State, st.CommandsDone, render.Count(st.Parts, noun))
+	return clierr.WithHint(err, fmt.Sprintf("a %s returns its output and its files when it ends; wait for it with: meshnode job wait %s", noun, st.Job))
 }
 
 // Stopped returns the commands of a job that were stopped and have left a report. If the job has ended, it
@@ -176,6 +193,7 @@ func (r *reportReader) stream(write func(io.Writer) error, index int) error {
 // receive opens the destination of a returned file.
 func (r *reportReader) receive(f shellcmd.File) (io.WriteCloser, error) {
 	if r.files != nil {
+		r.outside.add(f)
 		return createIn(r.files, f)
 	}
 	if f.Removed {

@@ -1,11 +1,13 @@
 package result
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
@@ -41,5 +43,27 @@ func TestReturnedDirectory(t *testing.T) {
 	}
 	if text, err := os.ReadFile(file); err != nil || string(text) != "hi" {
 		t.Errorf("it has %q, %v", text, err)
+	}
+}
+
+func TestOutsideFilesAreNamed(t *testing.T) {
+	r := &reportReader{files: &receive.Receiver{Dir: t.TempDir()}}
+	for _, f := range []shellcmd.File{{Name: "_/data/x", Outside: "/data/x"}, {Name: "_/own"}, {Name: "home", Outside: r.files.Dir + "/home"}} {
+		if err := shellcmd.CreateFunc(r.receive).Copy(f, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var note strings.Builder
+	r.outside.print(&note, r.files.Dir)
+	if want := "for 1 file:\n  " + r.files.Dir + "/_/data/x belongs at /data/x\n"; !strings.HasSuffix(note.String(), want) || r.files.Written() != 3 {
+		t.Errorf("wrote %d files, and the note is %q", r.files.Written(), &note)
+	}
+}
+
+func TestUnfinishedCountsOnlyScripts(t *testing.T) {
+	st := api.JobStatus{Parts: 1, Total: 2}
+	st.Policy.Script = true
+	if err := unfinished(st); !errors.Is(err, api.ErrNotFinished) || !strings.Contains(err.Error(), "0 of 1 script done") {
+		t.Errorf("got %v", err)
 	}
 }

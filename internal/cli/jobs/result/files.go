@@ -1,6 +1,7 @@
 package result
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,7 +43,7 @@ func (o Output) withReceiver(ctx context.Context, c *localapi.Client, stderr io.
 		if err := fetch(files); err != nil {
 			return err
 		}
-		return files.Refused()
+		return files.Err()
 	}
 	if files.Dir, err = os.MkdirTemp("", "meshnode-files-"); err != nil {
 		return err
@@ -55,9 +56,9 @@ func (o Output) withReceiver(ctx context.Context, c *localapi.Client, stderr io.
 	files.Report(&report)
 	fmt.Fprint(stderr, strings.ReplaceAll(report.String(), files.Dir, render.Printable(strings.TrimRight(o.Files, "/"))))
 	if location.IsRemote(o.Files) {
-		return o.uploadFiles(ctx, files.Dir)
+		return cmp.Or(o.uploadFiles(ctx, files.Dir), files.Err())
 	}
-	return o.putFiles(ctx, c, files.Dir)
+	return cmp.Or(o.putFiles(ctx, c, files.Dir), files.Err())
 }
 
 // putFiles copies the entries of a local directory to o.Files in the shared tree.

@@ -113,6 +113,8 @@ func (o Output) Fetch(ctx context.Context, c *localapi.Client, job protocol.CID,
 		return o.withReceiver(ctx, c, stderr, func(files *receive.Receiver) error { return fetchLeftovers(ctx, c, job, files, stderr) })
 	case st.Commands && o.takesCommands(st):
 		return o.collectCommands(ctx, c, st, stdout, stderr)
+	case st.Commands && !st.State.Ended() && !Available(st):
+		return unfinished(st)
 	case o.takesPartial(st):
 		return o.collectPartial(ctx, c, st, stdout, stderr)
 	}

@@ -1,0 +1,86 @@
+package receive
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+)
+
+// A project is sent without its private entries, such as .git and .env. What a task makes under their names is
+// therefore no new version of them. It is set aside, whatever Receiver.Existing says.
+
+// asideDir is the directory among the backups that holds what was set aside.
+const asideDir = "returned"
+
+// privatePart returns the private entry that a returned one would replace or be written into, although the task
+// has not got it. Otherwise it returns "".
+func (r *Receiver) privatePart(f shellcmd.File, to string, knows knowsFunc) (private string) {
+	if !r.Project && !f.Placed {
+		return ""
+	}
+	to = filepath.Clean(to)
+	info, err := os.Lstat(to)
+	replacesDir := err == nil && info.IsDir() && !f.Folder
+	if replacesDir && holdsPrivate(to) {
+		private = to
+	} else if err == nil && knows(info) != unknown {
+		return ""
+	}
+	if r.private == nil {
+		r.private = map[string]bool{}
+	}
+	_, below := r.relative(to)
+	isForeign := below && f.New == 0 && f.Was != nil // the task had another version, as from an earlier job
+	top := filepath.Clean(r.Dir)
+	for up, name := 0, to; name != top && name != filepath.Dir(name); up, name = up+1, filepath.Dir(name) {
+		isUnsent := up < max(f.New, 1) || isForeign && err == nil
+		if _, isDecided := r.private[name]; !isDecided && isUnsent {
+			r.private[name] = leadsToPrivate(name)
+		}
+		if r.private[name] {
+			private = name
+		}
+	}
+	return private
+}
+
+func leadsToPrivate(name string) bool {
+	if _, notLink := os.Readlink(name); notLink == nil {
+		if target, err := physical(name); err == nil && bundle.IsPrivate(target) {
+			return true
+		}
+	}
+	return bundle.IsPrivate(name)
+}
+
+func holdsPrivate(dir string) (found bool) {
+	_ = filepath.WalkDir(dir, func(name string, _ fs.DirEntry, _ error) error { // it returns no error
+		if found = bundle.IsPrivate(name); found {
+			return fs.SkipAll
+		}
+		return nil
+	})
+	return found
+}
+
+// createAside is like create for an entry that must not touch a private one.
+func (r *Receiver) createAside(f shellcmd.File, to, private string) (*pendingFile, error) {
+	name, below := r.relative(to)
+	if !below {
+		name = f.Name
+	}
+	aside := filepath.Join(r.Dir, r.backupDir(), asideDir)
+	to = filepath.Join(aside, name)
+	if err := r.checkPath(f, to); err != nil {
+		return nil, err
+	}
+	if !slices.Contains(r.withheld, private) {
+		r.withheld = append(r.withheld, private)
+	}
+	r.aside = aside
+	return r.open(f, to, func(fs.FileInfo) knowledge { return unknown })
+}
