@@ -2,6 +2,7 @@ package batch
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -57,6 +58,7 @@ func wait(ctx context.Context, c *localapi.Client, id protocol.CID, job *script.
 		client: c, job: job, indexes: s.Array.Indexes, names: render.FetchNames(ctx, c), hasEnv: s.PythonEnv != "",
 		stdout: stdout, stderr: &importWatcher{Writer: stderr}, live: map[int]*console{}, finished: map[int]bool{},
 	}
+	w.files.Project = s.Project
 	stop := lifetime.Start(ctx,
 		// The reports have all the output, and any lasting failure affects them too.
 		func(ctx context.Context) { _, _ = route.Output.Call(ctx, c, id, w.printLive) },
@@ -82,7 +84,8 @@ func wait(ctx context.Context, c *localapi.Client, id protocol.CID, job *script.
 	case err != nil:
 		return clierr.WithHint(err, fmt.Sprintf("the job is not affected; get its result with: meshnode job result %s%s", id, files))
 	}
-	return w.summarize(st)
+	unwritten := clierr.WithHint(w.files.Err(), fmt.Sprintf("get them with: meshnode job result %s --files DIR", id))
+	return cmp.Or(w.summarize(st), unwritten)
 }
 
 // interruptedHint says what became of a job whose waiter was interrupted. The argument files is

@@ -195,6 +195,7 @@ func (r *runner) report(ctx context.Context, d api.TaskDone, to shellcmd.Sink) (
 // a crash in between repeats the output on --resume instead of losing it.
 func (r *runner) finish(ctx context.Context, x *outcome) error {
 	stdout, stderr, closeFiles := r.outputs(x)
+	failures := r.files.Failures()
 	to := shellcmd.Sink{Stdout: stdout, Stderr: stderr, File: func(f shellcmd.File) (io.WriteCloser, error) {
 		local, err := x.job.Packed.Destination(f)
 		if err != nil {
@@ -232,7 +233,7 @@ func (r *runner) finish(ctx context.Context, x *outcome) error {
 	for _, name := range x.end.Missing {
 		fmt.Fprintf(r.errout, "meshnode: command %d on %s did not create %s\n", x.job.Seq, r.host(x), render.Printable(name))
 	}
-	if r.log == nil {
+	if r.log == nil || r.files.Failures() > failures { // --resume runs it again
 		return nil
 	}
 	return r.log.Write(r.entry(x))

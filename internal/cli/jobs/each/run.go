@@ -102,6 +102,7 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 		return err
 	}
 	defer r.close()
+	r.files.Project = o.Project
 	defer r.files.Report(r.errout)
 	r.todo = p.Pending(ready.Jobs, r.log)
 	r.tally.Total = len(r.todo)
@@ -124,11 +125,13 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 	}
 	switch {
 	case o.OnEveryNode():
-		return r.onEveryNode(ctx, selected, ready.Jobs)
+		err = r.onEveryNode(ctx, selected, ready.Jobs)
 	case selected != nil:
-		return r.onSelected(ctx, selected)
+		err = r.onSelected(ctx, selected)
+	default:
+		err = r.all(ctx)
 	}
-	return r.all(ctx)
+	return cmp.Or(err, r.files.Err())
 }
 
 // seal completes the bundle with the commands. All jobs of the run read this one set, so a retry
