@@ -65,6 +65,8 @@ type JobSpec struct {
 	// Require restricts the nodes that may run the job's programs. Its field Mounts shows directories of
 	// the shared tree to the job's commands.
 	Require protocol.Require `json:"require,omitzero"`
+	// Access gives a job of scripts a port or a shell, and names the other members that may enter it.
+	Access protocol.Access `json:"access,omitzero"`
 	// Env lists environment variables for the job's programs, as NAME=VALUE. Names that begin with
 	// MESHNODE_ are reserved for the variables that the mesh sets.
 	Env []string `json:"env,omitempty"`

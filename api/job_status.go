@@ -82,6 +82,11 @@ type JobStatus struct {
 	// coordinator runs an earlier release. ExitStatus goes with protocol.CauseExit.
 	Cause      protocol.Cause `json:"cause,omitempty"`
 	ExitStatus int            `json:"exit_status,omitempty"`
+
+	// Port is the one that the job's scripts are to listen on, and Sessions lists the members that are in
+	// them, oldest first. Only the status of a single job that has not ended has them.
+	Port     int       `json:"port,omitempty"`
+	Sessions []Session `json:"sessions,omitempty"`
 }
 
 // Peer IDs need custom JSON encoding for two reasons. An empty ID can be encoded but not decoded.

@@ -59,6 +59,7 @@ type Manifest struct {
 	Policy    Policy   `cbor:"policy"`
 	Require   Require  `cbor:"require"`
 	Env       []string `cbor:"env,omitempty"` // NAME=VALUE, for every program
+	Access    Access   `cbor:"access,omitzero"`
 	// Secrets is nil unless the job's programs receive secrets.
 	Secrets *Secrets `cbor:"secrets,omitempty"`
 	// Content lists DAGs that the job's commands read through their node, such as Python packages.
