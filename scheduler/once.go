@@ -24,6 +24,10 @@ import (
 // loses nothing.
 const onceTimeout = partitionWait
 
+// shellTimeout replaces onceTimeout for an interactive shell. Its user's laptop may be the coordinator,
+// and must not give the shell up while the worker still keeps it.
+const shellTimeout = 15 * time.Minute
+
 // maxWeight bounds the weight of a node. Slots beyond it attract no more tasks.
 const maxWeight = 64
 
@@ -85,6 +89,15 @@ func (o *onceState) noteAbsences(now time.Time) {
 			o.away[c.ID] = now
 		}
 	}
+}
+
+// timeout returns how long the chosen node of task k may be absent.
+func (o *onceState) timeout(k protocol.Key) time.Duration {
+	_, restarted := findNode(o.cluster.live, o.chosen(k).ID)
+	if o.plan.Manifest.Access.Shell && !restarted {
+		return shellTimeout
+	}
+	return onceTimeout
 }
 
 // chosen returns the only node that may run task k.
@@ -151,7 +164,7 @@ func (j *judge) onceFailure(now time.Time) []Effect {
 					why = j.plan.whyClosed(k)
 				}
 			case j.plan.ready(k):
-				if open++; away && now.Sub(since) >= onceTimeout {
+				if open++; away && now.Sub(since) >= j.once.timeout(k) {
 					lost.Tasks = append(lost.Tasks, k)
 				}
 			}
