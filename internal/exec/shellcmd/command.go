@@ -78,6 +78,8 @@ type Command struct {
 	// Stdout and Stderr name files that get a copy of those streams, like Files. They may be one file.
 	Stdout string `cbor:"35,keyasint,omitempty"`
 	Stderr string `cbor:"36,keyasint,omitempty"`
+	// Terminal runs the command on a terminal that visitors attach to. What it prints is not reported.
+	Terminal bool `cbor:"60,keyasint,omitempty"`
 }
 
 // File is a file that is sent with a command or returned by it.

@@ -22,6 +22,15 @@ const (
 // ScriptGrace is the default time between a script's SIGTERM and its SIGKILL.
 const ScriptGrace = 10 * time.Second
 
+// InteractiveShell is the text of a command with a terminal that runs bash, or sh if the worker has no bash.
+const InteractiveShell = `exec "$SHELL" -i`
+
+// How long a command with a terminal runs without a visitor.
+const (
+	FirstVisitWait = 5 * time.Minute  // after its start
+	KeptFor        = 15 * time.Minute // after a visitor has left
+)
+
 // ArrayIndexVar holds the index of a task in an array.
 const ArrayIndexVar = "MESHNODE_ARRAY_INDEX"
 
