@@ -28,7 +28,7 @@ const InteractiveShell = `exec "$SHELL" -i`
 // How long a command with a terminal runs without a visitor.
 const (
 	FirstVisitWait = 5 * time.Minute  // after its start
-	KeptFor        = 15 * time.Minute // after a visitor has left
+	KeptFor        = 10 * time.Minute // after a visitor has left
 )
 
 // ArrayIndexVar holds the index of a task in an array.
