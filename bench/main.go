@@ -13,6 +13,7 @@ import (
 	"os"
 
 	"github.com/meshnode/meshnode/bench/internal/suite/assign"
+	"github.com/meshnode/meshnode/bench/internal/suite/forward"
 	"github.com/meshnode/meshnode/bench/internal/suite/kill"
 	"github.com/meshnode/meshnode/bench/internal/suite/mesh"
 	"github.com/meshnode/meshnode/bench/internal/suite/race"
@@ -27,6 +28,7 @@ var suites = []struct {
 	{"kill", "what node failures cost a running job", kill.Main},
 	{"mesh", "mesh formation, idle cost and failure detection", mesh.Main},
 	{"assign", "scheduling efficiency and the overhead of tiny tasks", assign.Main},
+	{"forward", "a job's forwarded port against ssh -L", forward.Main},
 }
 
 func main() {

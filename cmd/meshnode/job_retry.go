@@ -67,7 +67,7 @@ func newJobShell(a *app) *cobra.Command {
 		details: `Shell rebuilds the directory and environment with which a task of meshnode submit or
 meshnode each started, and runs $SHELL or COMMAND there. $MESHNODE_COMMAND is the task's
 command. TASK is an array index, the number of a command, or STAGE/INDEX as in job logs.
-The default is the first task.
+The default is the first task. To enter a script where it runs, use meshnode ssh.
 
 The job's files and variables act with your rights, so use it only for jobs that you trust.`,
 		example: `meshnode job shell JOB 17

@@ -79,6 +79,13 @@ func jobFacts(st node.JobStatus, known render.Names) [][]string {
 	}
 	rows.Add("usage", render.Usage(st.PeakMemory, st.CPUTime))
 	rows.Add("waiting", known.Replace(st.Waiting))
+	if st.Port != 0 {
+		rows.Add("port", strconv.Itoa(st.Port))
+	}
+	for _, s := range st.Sessions {
+		rows.Add("session", fmt.Sprintf("%s: %s in task %s, since %s",
+			known.Of(s.Member), render.Printable(string(s.Kind)), render.Printable(s.Task), render.Time(&s.Since)))
+	}
 	for i, id := range st.Stewards {
 		rows.Add("steward "+strconv.Itoa(i), known.Of(id))
 	}

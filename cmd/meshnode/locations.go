@@ -44,7 +44,7 @@ var fileParameters = []fileParameter{
 	{commands: "demo", flags: "in", schemes: onlyLocal},
 	{commands: "each", flags: "basefile", schemes: anyInput},
 	{commands: "each", flags: "arg-file joblog python-env results transferfile trc wd workdir", schemes: onlyLocal},
-	{commands: "each,submit", flags: "return", schemes: onlyLocal, explainsTree: true},
+	{commands: "each,shell,submit", flags: "return", schemes: onlyLocal, explainsTree: true},
 	{commands: "fs cp,fs ln,fs mkdir,fs mv", args: allArgs, schemes: localOrTree},
 	{commands: "fs get,get", args: firstArg, schemes: localOrTree},
 	{commands: "fs get,get", args: laterArgs, schemes: upload},
@@ -63,7 +63,8 @@ var fileParameters = []fileParameter{
 	{commands: "run", flags: "combine job map python-env reduce", schemes: onlyLocal},
 	{commands: "service install,start", flags: "ipfs-swarm-key join-file log-file sandbox-read sandbox-write", schemes: onlyLocal},
 	{commands: "sql", flags: "out", schemes: sqlLocation},
-	{commands: "submit", flags: "file", schemes: anyInput},
+	{commands: "shell", flags: "python-env", schemes: onlyLocal},
+	{commands: "shell,submit", flags: "file", schemes: anyInput},
 	{commands: "submit", flags: "python-env", args: scriptArg, schemes: onlyLocal},
 }
 

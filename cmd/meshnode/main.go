@@ -28,10 +28,12 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/node/daemon"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/exec/sftpserver"
 	"github.com/meshnode/meshnode/node"
 )
 
 func main() {
+	sftpserver.ServeIfChild()
 	node.ServeChild()
 	if len(os.Args) == 2 && os.Args[1] == receive.ServeArgument {
 		os.Exit(serveReceiver())

@@ -61,6 +61,7 @@ meshnode submit --wait --return model.pt train.py`,
 	section("Set up a mesh", newStart(a), newStop(a), newService(a), newInvite(a), newMember(a), newPeer(a), newPause(a), newResume(a), newDrain(a))
 	section("Run jobs", newJob(a), newSubmit(a), newEach(a), newRun(a),
 		newSort(a), newJoin(a), newSQL(a), newStreaming(a))
+	section("Work inside a job", newShell(a), newSSH(a), newForward(a), newSSHConfig(a))
 	section("Share files and keys", append(shortForms(a),
 		newCat(a), newGet(a), newFS(a), newMount(a), newWebDAV(a), newKV(a), newSecret(a))...)
 	section("Store content by CID", newAdd(a), newPin(a), newUnpin(a), newPins(a), newFind(a), newCAR(a), newIPFS(a))

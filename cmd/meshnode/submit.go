@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"slices"
 	"strings"
@@ -54,6 +55,8 @@ meshnode job logs -f train
 meshnode submit --wait --project --file /data/genome run.sh
 # Wait for a command, and exit with its status.
 meshnode submit --wait --file src -- make -C src test
+# Start JupyterLab on a node, and reach it from this machine.
+meshnode submit --wait --project --port 8888 -- 'jupyter lab --no-browser --port $PORT'
 # Run 100 tasks, 8 at a time, each with its $MESHNODE_ARRAY_INDEX, after another job.
 meshnode submit --after train --array 1-100%8 --return 'score-{}.txt' evaluate.sh`,
 		args:     atLeast(1, "a script, or -- and a command"),
@@ -84,6 +87,9 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	f.Var(flagvalue.Size(&spec.Memory), "memory", "memory that each task reserves, and its limit")
 	resourceFlags(f, &spec.Require)
 	mountFlag(f, &spec.Require)
+	f.IntVar(&spec.Access.Port, "port", 0, "port on which the script listens, as $PORT; --wait and meshnode forward bring it here")
+	f.StringSliceVar(&o.Share, "share", nil, "let these members, or all, connect to --port")
+	f.StringSliceVar(&o.ShareShell, "share-shell", nil, "let these members, or all, enter the job as you can, with its files and secrets")
 	f.Var(flagvalue.Seconds(&o.Timeout), "timeout", "kill a task after this time, in seconds or as in 90s or 5m (default: no limit)")
 	f.Var(flagvalue.Seconds(&o.Grace), "grace", "time between SIGTERM and SIGKILL when a task is stopped (default 10s)")
 	f.Var(flagvalue.Size(&spec.LogLimit), "log-limit", "log size kept for one run, up to 256MiB (default 16MiB)")
@@ -109,11 +115,21 @@ func (o *submitFlags) warnMisplaced(x *invocation) {
 	}
 }
 
-// check validates the flags, and parses those that are kept as text.
-func (o *submitFlags) check(x *invocation) (err error) {
+// check validates the command line of submit.
+func (o *submitFlags) check(x *invocation) error {
 	o.Words = x.args
-	o.Fetch = x.fetchTaskFiles
 	o.IsCommand = x.cmd.ArgsLenAtDash() == 0
+	if err := o.checkFlags(x); err != nil {
+		return err
+	}
+	o.warnMisplaced(x)
+	return nil
+}
+
+// checkFlags validates the flags, and parses those that are kept as text.
+func (o *submitFlags) checkFlags(x *invocation) (err error) {
+	o.Fetch = x.fetchTaskFiles
+	port := o.Spec.Access.Port
 	switch p := o.Spec.Policy; {
 	case p.Tries < 1 || p.Tries > protocol.MaxRetries:
 		return fmt.Errorf("--retries is the number of tries and must be from 1 to %d", protocol.MaxRetries)
@@ -123,6 +139,10 @@ func (o *submitFlags) check(x *invocation) (err error) {
 		return errors.New("--expire must be positive and at most 359d")
 	case o.Spec.LogLimit > maxScriptLog:
 		return errors.New("--log-limit must be at most 256MiB; write a longer log to a file, and --return it")
+	case x.changed("port") && (port < 1 || port > math.MaxUint16):
+		return fmt.Errorf("--port must be from 1 to %d", math.MaxUint16)
+	case len(o.Share) > 0 && port == 0:
+		return errors.New("--share shares the job's --port, and it has none; --share-shell lets members run commands in it")
 	case o.Wait && o.JSON:
 		return errors.New("--wait prints the script's output, so it cannot be combined with --json")
 	}
@@ -134,8 +154,6 @@ func (o *submitFlags) check(x *invocation) (err error) {
 			return fmt.Errorf("--array: %w", err)
 		}
 	}
-	if o.Spec.Env, err = jobenv.Parse(o.env, os.LookupEnv); err == nil {
-		o.warnMisplaced(x)
-	}
+	o.Spec.Env, err = jobenv.Parse(o.env, os.LookupEnv)
 	return err
 }

@@ -113,7 +113,7 @@ func Build(o Options, set bundlefile.Writer, warn func(string)) (*Job, error) {
 		Dir: dir, Sharer: o.Sharer, Fetch: o.Fetch, Flag: "--file",
 		SamePaths: o.SamePaths(), Project: o.Project, Places: o.Places,
 	}
-	e := shellcmd.Command{Seq: 1, Timeout: o.Timeout, Grace: cmp.Or(o.Grace, DefaultGrace), Limit: o.Output}
+	e := shellcmd.Command{Seq: 1, Timeout: o.Timeout, Grace: cmp.Or(o.Grace, DefaultGrace), Limit: o.Output, Terminal: o.Spec.Access.Shell}
 	if rules.Base, err = describe(o, physical, &e); err != nil {
 		return nil, err
 	}

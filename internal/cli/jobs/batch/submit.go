@@ -1,4 +1,4 @@
-// Package batch is the logic of meshnode submit, meshnode job retry and meshnode job shell.
+// Package batch is the logic of meshnode submit, meshnode shell, meshnode job retry and meshnode job shell.
 //
 // Each function serves one command, and is called once.
 package batch
@@ -31,13 +31,17 @@ type Submission struct {
 	After     []string // IDs or names of jobs
 	PythonEnv string   // see envplan.Request
 	ExtraEnvs []string // likewise
-	Wait      bool
-	JSON      bool
-	Strict    bool // refuse a script that cannot run as written
+	// Share and ShareShell name the members for Spec.Access.
+	Share, ShareShell []string
+
+	Wait   bool
+	JSON   bool
+	Strict bool // refuse a script that cannot run as written
 }
 
 // Submit submits a script and prints its job's ID. With Wait, it follows the job instead, and
-// returns an error with the script's exit status if that is not 0.
+// returns an error with the script's exit status if that is not 0. After [Submission.AsShell], it also
+// connects this process's terminal to the job.
 func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submission, stdout io.Writer, stderr *os.File) error {
 	removeWrap, err := wrap(&s)
 	if err != nil {
@@ -52,6 +56,9 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submiss
 	if s.Spec.After, err = resolveAfter(ctx, c, s.After); err != nil {
 		return err
 	}
+	if err := resolveShares(ctx, c, &s); err != nil {
+		return err
+	}
 	if slurm.TestOnly {
 		return describeTest(&s, stderr)
 	}
@@ -64,15 +71,22 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submiss
 	switch {
 	case err != nil:
 		return err
+	case s.Spec.Access.Shell:
+		return attend(ctx, c, id, job, s, stdout, stderr)
 	case s.Wait && s.Parsable:
 		fmt.Fprintln(stdout, id)
+		defer forwardPort(ctx, c, id, s, stderr)()
 		return wait(ctx, c, id, job, s, stderr, stderr)
 	case s.Wait:
 		fmt.Fprintf(stderr, "meshnode: submitted job %s\n", id)
+		defer forwardPort(ctx, c, id, s, stderr)()
 		return wait(ctx, c, id, job, s, stdout, stderr)
 	}
 	if s.Flat || s.Project {
 		fmt.Fprintf(stderr, "meshnode: when the job has ended, fetch its files with: meshnode job result %s --files DIR\n", id)
+	}
+	if s.Spec.Access.Port != 0 {
+		fmt.Fprintf(stderr, "meshnode: reach its port with: %s forward %s\n", home.Command(), id)
 	}
 	submit.WarnOnlyCopy(ctx, c, id, stderr)
 	return submit.PrintJob(stdout, id, s.JSON)

@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
+	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
@@ -24,12 +25,8 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-const (
-	// waitingPoll is how often a waiter asks why the job is not running.
-	waitingPoll = 2 * time.Second
-	// statusTimeout bounds the query for a job's status after an interrupt.
-	statusTimeout = 2 * time.Second
-)
+// statusTimeout bounds the query for a job's status after an interrupt.
+const statusTimeout = 2 * time.Second
 
 // waiter follows a job of scripts.
 type waiter struct {
@@ -60,7 +57,7 @@ func wait(ctx context.Context, c *localapi.Client, id protocol.CID, job *script.
 	stop := lifetime.Start(ctx,
 		// The reports have all the output, and any lasting failure affects them too.
 		func(ctx context.Context) { _, _ = route.Output.Call(ctx, c, id, w.printLive) },
-		func(ctx context.Context) { w.noteWaiting(ctx, id) })
+		func(ctx context.Context) { submit.NoteWaiting(ctx, c, id, w.note) })
 	st, err := c.Follow(ctx, id, script.Stage, func(d api.TaskDone) error { return w.finish(ctx, d) })
 	stop()
 	if err == nil && !st.State.Ended() { // so that a following command finds the job ended
@@ -98,23 +95,11 @@ func interruptedHint(ctx context.Context, c *localapi.Client, id protocol.CID, f
 		"follow it with: meshnode job logs -f %[1]s\n%[2]s\ncancel it with: meshnode job cancel %[1]s", id, result)
 }
 
-// noteWaiting prints why the job is waiting, until ctx is done. A reason must last for two polls,
-// because a script seems to be queued until its node's first heartbeat.
-func (w *waiter) noteWaiting(ctx context.Context, id protocol.CID) {
-	var seen, noted string
-	for lifetime.Sleep(ctx, waitingPoll) {
-		st, err := w.client.JobStatus(ctx, id)
-		if err != nil {
-			continue
-		}
-		if st.Waiting != "" && st.Waiting == seen && seen != noted {
-			noted = seen
-			w.mu.Lock()
-			fmt.Fprintln(w.stderr, "meshnode: the job is pending: "+render.Printable(w.names.Replace(noted)))
-			w.mu.Unlock()
-		}
-		seen = st.Waiting
-	}
+// note prints a line between those of the scripts.
+func (w *waiter) note(text string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	fmt.Fprintln(w.stderr, "meshnode: "+render.Printable(text))
 }
 
 // console returns the printer of a task. The caller holds mu.
@@ -213,6 +198,9 @@ func (w *waiter) summarize(st api.JobStatus) error {
 	if w.first == nil {
 		return nil
 	}
+	if w.job.Spec.Access.Shell {
+		return shellError(w.first)
+	}
 	err := errors.New("the script failed: " + render.Printable(w.first.Text()))
 	if len(w.indexes) > 0 {
 		err = fmt.Errorf("%d of %s failed; the first is index %d: %s",
@@ -220,6 +208,16 @@ func (w *waiter) summarize(st api.JobStatus) error {
 	}
 	hint := failureHint(st.Job.String(), w.first.Status(), w.stderr.failed && !w.hasEnv)
 	return clierr.WithStatus(clierr.WithHint(err, hint), w.first.Status())
+}
+
+// shellError returns the error for an interactive shell that did not succeed. An exit status alone is
+// usually that of the user's last command, and needs no message.
+func shellError(end *shellcmd.Outcome) error {
+	err := errors.New("the shell has ended: " + render.Printable(end.Text()))
+	if end.Reason == "" && end.Signal == 0 && len(end.Missing) == 0 {
+		err = clierr.Printed(err)
+	}
+	return clierr.WithStatus(err, end.Status())
 }
 
 // statusNotFound is the exit status of a shell that cannot find a program.

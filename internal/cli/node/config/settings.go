@@ -21,7 +21,7 @@ const settingsFile = "config.yaml"
 func SavedFlags() []string {
 	return []string{
 		"name", "region", "listen", "announce", "slots", "task-memory", "task-disk", "label", "resource", "store-quota", "spread-above",
-		"no-nat", "no-relay", "when-idle",
+		"no-access", "no-nat", "no-relay", "when-idle",
 	}
 }
 

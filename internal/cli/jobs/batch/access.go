@@ -1,0 +1,156 @@
+package batch
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/cli/args/resolve"
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/enter"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/script"
+	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+const (
+	// everyone stands for all members in --share and --share-shell.
+	everyone = "all"
+	// cancelTimeout bounds the cancellation of a shell that nobody will enter.
+	cancelTimeout = 10 * time.Second
+)
+
+// AsShell turns a submission without a script into that of an interactive shell.
+func (s *Submission) AsShell() {
+	s.Words = []string{shellcmd.InteractiveShell}
+	s.IsCommand = true
+	s.Spec.Access.Shell = true
+	s.Spec.Name = cmp.Or(s.Spec.Name, "shell")
+	const term = "TERM="
+	if !slices.ContainsFunc(s.Spec.Env, func(v string) bool { return strings.HasPrefix(v, term) }) {
+		s.Spec.Env = append(s.Spec.Env, term+enter.TerminalType())
+	}
+}
+
+// resolveShares fills in the members that may enter the job.
+func resolveShares(ctx context.Context, c *localapi.Client, s *Submission) error {
+	if len(s.Share)+len(s.ShareShell) == 0 {
+		return nil
+	}
+	members, err := route.Members.Call(ctx, c, route.None{})
+	if err != nil {
+		return err
+	}
+	names := render.FetchNames(ctx, c)
+	if s.Spec.Access.SharePort, err = memberIDs(s.Share, members, names); err != nil {
+		return fmt.Errorf("--share: %w", err)
+	}
+	if s.Spec.Access.ShareShell, err = memberIDs(s.ShareShell, members, names); err != nil {
+		return fmt.Errorf("--share-shell: %w", err)
+	}
+	return nil
+}
+
+func memberIDs(texts []string, members []api.Admission, names render.Names) (ids []string, err error) {
+	for _, text := range texts {
+		id, err := resolve.Member(text, members, names)
+		switch {
+		case text == everyone && err == nil:
+			return nil, fmt.Errorf("a member is named %s; write its ID, %s, or '%s' for every member", everyone, id, api.Everyone)
+		case text == everyone || text == api.Everyone:
+			ids = append(ids, api.Everyone)
+		case text == "":
+			return nil, errors.New("a member's name must not be empty")
+		case err != nil:
+			return nil, clierr.WithHint(err, "list the members with: meshnode member ls")
+		default:
+			ids = append(ids, id.String())
+		}
+	}
+	return ids, nil
+}
+
+// forwardPort forwards the job's port, if it has one, from the start of its script until stop is called. A
+// failure only causes a warning, because the job goes on.
+func forwardPort(ctx context.Context, c *localapi.Client, id protocol.CID, s Submission, stderr io.Writer) (stop func()) {
+	note := enter.Notes(stderr)
+	if s.Spec.Access.Port == 0 {
+		return func() {}
+	}
+	if len(s.Array.Indexes) > 1 {
+		note(fmt.Sprintf("reach the port of one task with: meshnode forward %s --task INDEX", id))
+		return func() {}
+	}
+	return lifetime.Start(ctx, func(ctx context.Context) {
+		ref := api.TaskRef{Job: id.String()}
+		_, err := c.FindTask(ctx, ref, nil) // the caller says why the job waits
+		var forward *enter.Forward
+		if err == nil {
+			forward, err = enter.Listen(ctx, c, ref, enter.Ports{}, note)
+		}
+		if err == nil {
+			note(forward.String())
+			err = forward.Run(ctx)
+		}
+		if err != nil && ctx.Err() == nil && !errors.Is(err, api.ErrEnded) {
+			note(fmt.Sprintf("warning: the port is not forwarded: %v; try: meshnode forward %s", err, id))
+		}
+	})
+}
+
+// attend connects the terminal to the shell of a new job. When that has ended, it writes the files that it returns.
+func attend(ctx context.Context, c *localapi.Client, id protocol.CID, job *script.Job, s Submission, stdout, stderr io.Writer) error {
+	note := enter.Notes(stderr)
+	note(fmt.Sprintf("submitted job %s", id))
+	defer forwardPort(ctx, c, id, s, stderr)()
+	var session *enter.Session
+	task, err := enter.Find(ctx, c, api.TaskRef{Job: id.String()}, note)
+	if err == nil {
+		note(fmt.Sprintf("the shell runs on %s; exit ends it, and Enter ~ . leaves it running", task.NodeName))
+		session, err = enter.Open(ctx, c, task, enter.Request{Terminal: true, Stdin: os.Stdin, Stdout: stdout, Stderr: stderr})
+	}
+	switch {
+	case errors.Is(err, api.ErrEnded): // its report says why
+	case err != nil:
+		return abandon(ctx, c, id, err)
+	default:
+		status, err := session.Run(ctx)                               // the report has the exit status too
+		if status == enter.StatusFailure && !hasEnded(ctx, c, task) { // another visitor has taken it over
+			note("waiting for the shell to end, to fetch its files; Ctrl-C stops waiting")
+		}
+		endedWithTask := errors.Is(err, enter.ErrLost) && hasEnded(ctx, c, task)
+		if err != nil && !endedWithTask {
+			return enter.Kept(err, id)
+		}
+	}
+	return wait(ctx, c, id, job, s, stdout, stderr)
+}
+
+// hasEnded reports whether a task is known to have ended.
+func hasEnded(ctx context.Context, c *localapi.Client, task api.RunningTask) bool {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	_, err := c.FindTask(ctx, task.Ref(), nil)
+	return errors.Is(err, api.ErrEnded)
+}
+
+// abandon cancels the job of a shell that could not be entered because of err.
+func abandon(ctx context.Context, c *localapi.Client, id protocol.CID, err error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cancelTimeout)
+	defer cancel()
+	if failed := c.Cancel(ctx, id); failed != nil && !errors.Is(failed, api.ErrEnded) {
+		return clierr.WithHint(err, fmt.Sprintf("the job could not be cancelled (%v); try: meshnode job cancel %s", failed, id))
+	}
+	return clierr.WithHint(err, "the shell's job was cancelled")
+}

@@ -1,0 +1,65 @@
+// Package enter is the client's way into a running script: the logic of meshnode forward, ssh and
+// ssh-config, and the terminal of meshnode shell. The node finds the task and carries the bytes; this
+// package speaks SSH over them. See docs/reference/access.md.
+//
+// A process has one terminal, so it runs at most one [Session]. A [Note] may be called from several
+// goroutines at once.
+package enter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Note tells the user one line.
+type Note func(text string)
+
+// Notes returns a Note that escapes its text and writes it to stderr.
+func Notes(stderr io.Writer) Note {
+	end := "\n"
+	if render.IsTerminal(stderr) {
+		end = "\r\n" // a session may have put it into raw mode
+	}
+	return func(text string) { fmt.Fprint(stderr, "meshnode: "+render.Printable(text)+end) }
+}
+
+// Find waits until a script runs. Meanwhile it notes why its job is pending.
+func Find(ctx context.Context, c *localapi.Client, ref api.TaskRef, note Note) (api.RunningTask, error) {
+	var watched protocol.CID
+	stop := func() {}
+	task, err := c.FindTask(ctx, ref, func(st api.JobStatus) {
+		if st.Job == watched {
+			return
+		}
+		stop()
+		watched = st.Job
+		stop = lifetime.Start(ctx, func(ctx context.Context) { submit.NoteWaiting(ctx, c, st.Job, note) })
+	})
+	stop()
+	return task, explain(ctx, err)
+}
+
+// explain adds the next step to an error of finding or entering a task.
+func explain(ctx context.Context, err error) error {
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return context.Cause(ctx)
+	case errors.Is(err, api.ErrUnknownJob):
+		return clierr.WithHint(err, "another member's job is MEMBER/NAME; list the jobs with: meshnode job ls")
+	case errors.Is(err, api.ErrUnknownTask):
+		return clierr.WithHint(err, "choose a task of an array with --task INDEX")
+	case errors.Is(err, api.ErrEnded):
+		return clierr.WithHint(err, "rebuild a task's directory on this machine with: meshnode job shell JOB")
+	}
+	return err
+}

@@ -1,0 +1,173 @@
+package enter
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/job/access/sshclient"
+	"github.com/meshnode/meshnode/internal/server/localapi"
+)
+
+const (
+	// maxConnections bounds the open connections of a forward. Further ones wait in the listener's queue.
+	maxConnections = 4096
+	// dialTimeout is how long a connection waits for the task to start and to listen.
+	dialTimeout = time.Minute
+	// slowDial is the wait after which the user is told about it.
+	slowDial = 3 * time.Second
+	// drainTimeout is how long clients may read the rest of their data after the task has ended.
+	drainTimeout = 5 * time.Second
+	// acceptPause follows a failure to accept, which usually means that descriptors have run out.
+	acceptPause = 100 * time.Millisecond
+)
+
+// Forward carries the connections to a local address to a port of a task.
+type Forward struct {
+	Task api.RunningTask // where the task ran at first
+	Port int
+
+	client   *localapi.Client
+	ref      api.TaskRef
+	listener net.Listener
+	note     Note
+
+	mu        sync.Mutex
+	complaint string // the last one since a connection succeeded
+}
+
+// Listen waits until a script runs, and opens the local end of a forward. The caller must call Run or Close.
+func Listen(ctx context.Context, c *localapi.Client, ref api.TaskRef, ports Ports, note Note) (_ *Forward, err error) {
+	f := &Forward{client: c, note: note}
+	defer func() {
+		if err != nil {
+			f.Close()
+		}
+	}()
+	if ports.Local != "" { // fail before the wait
+		if f.listener, err = listenAt(ports.Local, note); err != nil {
+			return nil, err
+		}
+	}
+	if f.Task, err = Find(ctx, c, ref, note); err != nil {
+		return nil, err
+	}
+	f.ref = api.TaskRef{Job: f.Task.Job.String(), Task: ref.Task}
+	f.Port = cmp.Or(ports.Remote, f.Task.Port)
+	switch {
+	case f.Port == 0:
+		return nil, clierr.WithHint(fmt.Errorf("job %s was submitted without --port", f.Task.Job),
+			"name the port on which it listens: meshnode forward JOB PORT")
+	case f.Task.PortOnly && f.Port != f.Task.Port:
+		return nil, fmt.Errorf("%w: job %s shares only port %d with this member", api.ErrNoAccess, f.Task.Job, f.Task.Port)
+	}
+	if f.listener == nil {
+		if f.listener, err = listenFor(ctx, c, f.Task, f.Port, note); err != nil {
+			return nil, err
+		}
+	}
+	return f, nil
+}
+
+// Address returns the local HOST:PORT.
+func (f *Forward) Address() string { return f.listener.Addr().String() }
+
+// String describes both ends.
+func (f *Forward) String() string {
+	return fmt.Sprintf("forwarding %s to port %d of %s on %s", f.Address(), f.Port, f.Task.Name, f.Task.NodeName)
+}
+
+// Close stops listening.
+func (f *Forward) Close() {
+	if f.listener != nil {
+		_ = f.listener.Close() // it may be closed already
+	}
+}
+
+// Run serves connections, and follows the task when it restarts. It returns nil when the task has ended
+// for good, and leaves no connection open.
+func (f *Forward) Run(ctx context.Context) error {
+	dialer := sshclient.NewDialer(func(ctx context.Context) (io.ReadWriteCloser, error) { return f.client.OpenSSH(ctx, f.ref) })
+	serving, abort := context.WithCancel(ctx)
+	defer abort()
+	served := make(chan struct{})
+	go func() {
+		defer close(served)
+		f.accept(serving, dialer)
+	}()
+	err := dialer.Wait(ctx)
+	f.Close()
+	if errors.Is(err, api.ErrEnded) {
+		lifetime.Rest(ctx, drainTimeout, served)
+		err = nil
+	}
+	abort()
+	dialer.Close()
+	<-served
+	return explain(ctx, err)
+}
+
+// accept returns when the listener and all its connections are closed.
+func (f *Forward) accept(ctx context.Context, dialer *sshclient.Dialer) {
+	var open sync.WaitGroup
+	defer open.Wait()
+	slots := make(chan struct{}, maxConnections)
+	for {
+		conn, err := f.listener.Accept()
+		if errors.Is(err, net.ErrClosed) {
+			return
+		}
+		if err != nil {
+			f.complain(fmt.Sprintf("cannot accept a connection: %v", errors.Unwrap(err)))
+			time.Sleep(acceptPause)
+			continue
+		}
+		slots <- struct{}{} // canceling ctx frees all slots
+		open.Go(func() {
+			f.serve(ctx, dialer, conn.(*net.TCPConn))
+			<-slots
+		})
+	}
+}
+
+func (f *Forward) serve(ctx context.Context, dialer *sshclient.Dialer, local *net.TCPConn) {
+	defer context.AfterFunc(ctx, func() { reset(local) })()
+	dialing, cancel := context.WithTimeout(ctx, dialTimeout)
+	slow := time.AfterFunc(slowDial, func() { f.complain(fmt.Sprintf("waiting for the task to listen on port %d", f.Port)) })
+	remote, err := dialer.Dial(dialing, f.Port)
+	slow.Stop()
+	cancel()
+	if err != nil {
+		if ctx.Err() == nil && !errors.Is(err, api.ErrEnded) {
+			f.complain(fmt.Sprintf("a connection to port %d failed: %v", f.Port, err))
+		}
+		reset(local)
+		return
+	}
+	f.complain("")
+	sshclient.Join(local, remote)
+}
+
+// reset closes a connection so that its client sees an error instead of the end of the data.
+func reset(conn *net.TCPConn) {
+	_ = conn.SetLinger(0) // it fails only for a closed connection
+	_ = conn.Close()
+}
+
+// complain notes a problem unless it repeats the last one. An empty text means that all is well again.
+func (f *Forward) complain(text string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if text != "" && text != f.complaint {
+		f.note(text)
+	}
+	f.complaint = text
+}
