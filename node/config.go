@@ -52,6 +52,10 @@ type Config struct {
 	Resources []protocol.Amount // named resources that tasks may reserve, such as licenses
 	TaskDisk  int64             // the maximum bytes in a command's directory; 0 allows half of the free space
 
+	// NoAccess keeps everyone out of the scripts that run on this node. It then gets no job with a port or
+	// a shell. Its user can still enter tasks on other nodes.
+	NoAccess bool
+
 	// WhenIdle pauses the node while other programs need the CPU or the machine is on battery power.
 	WhenIdle bool
 

@@ -48,9 +48,13 @@ func (n *Node) ListJobs(ctx context.Context, limit int) (JobList, error) {
 	return list, err
 }
 
-// JobStatus returns the progress of a job. It fails with ErrUnknownJob.
+// JobStatus returns the progress of a job, and who is in its scripts. It fails with ErrUnknownJob.
 func (n *Node) JobStatus(ctx context.Context, job protocol.CID) (JobStatus, error) {
-	return n.jobs.Status(ctx, job)
+	st, err := n.jobs.Status(ctx, job)
+	if err == nil {
+		n.finder.Annotate(ctx, &st)
+	}
+	return st, err
 }
 
 // JobInputs returns the roots of a job's inputs. It fails with ErrUnknownJob if this node does not

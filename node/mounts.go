@@ -14,14 +14,25 @@ func (n *Node) offerMounts(has protocol.Needs) protocol.Needs {
 	switch {
 	case n.cfg.Mounts == nil || !slices.Contains(has.Kinds, protocol.Exec):
 		n.noMounts = errors.New("only a node that meshnode start runs with --sandbox or --allow-exec serves mounts")
-	case len(has.Labels) == protocol.MaxLabels || len(has.Labels) == len(n.cfg.Labels):
+	case !n.hasRoomForLabel(has):
 		n.noMounts = errors.New("it has no room for another label; start it with fewer")
 	default:
 		n.noMounts = command.ProbeMounts(has.Sandbox)
 	}
 	if n.noMounts == nil {
-		has.Labels = slices.Insert(has.Labels, len(n.cfg.Labels), protocol.LabelMounts) // the platform stays last
+		return n.withLabel(has, protocol.LabelMounts)
 	}
+	return has
+}
+
+// hasRoomForLabel reports whether the node has its automatic labels, and can have another.
+func (n *Node) hasRoomForLabel(has protocol.Needs) bool {
+	return len(n.cfg.Labels) < len(has.Labels) && len(has.Labels) < protocol.MaxLabels
+}
+
+// withLabel adds an automatic label. The platform stays last.
+func (n *Node) withLabel(has protocol.Needs, label string) protocol.Needs {
+	has.Labels = slices.Insert(has.Labels, len(n.cfg.Labels), label)
 	return has
 }
 

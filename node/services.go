@@ -31,6 +31,9 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/internal/job/access"
+	"github.com/meshnode/meshnode/internal/job/access/locate"
+	"github.com/meshnode/meshnode/internal/job/access/sshclient"
 	"github.com/meshnode/meshnode/internal/job/batch"
 	"github.com/meshnode/meshnode/internal/job/checkpoint"
 	"github.com/meshnode/meshnode/internal/job/client"
@@ -115,6 +118,9 @@ type services struct {
 	batch       *batch.Service
 	checkpoints *checkpoint.Service
 	leftovers   *leftover.Service
+
+	finder *locate.Finder
+	dials  *sshclient.Pool
 }
 
 // openServices creates the services and connects them. It starts none.
@@ -189,7 +195,7 @@ func (n *Node) openNetwork() (err error) {
 	})
 	n.cluster = cluster.New(cluster.Config{
 		Membership: m, Wire: n.wire, Clock: &n.clock, Refused: &n.refused, Group: n.group, Logger: c.Logger,
-		Name: c.Name, Capabilities: n.offerMounts(c.capabilities()), Funcs: c.funcIDs(), Rate: n.exchange.Rate,
+		Name: c.Name, Capabilities: n.offerAccess(n.offerMounts(c.capabilities())), Funcs: c.funcIDs(), Rate: n.exchange.Rate,
 	})
 	n.cluster.LoadKnown(c.path(meshDir))
 	n.pipes = pipes.New(n.cluster, n.group)
@@ -303,9 +309,11 @@ func (n *Node) openJobs() (err error) {
 	n.collector = repair.NewCollector(repair.CollectorConfig{
 		Config: shared, Retention: policy, Pins: n.content, Named: n.files.Retained, NamedSpread: n.files.SpreadRoots,
 	})
+	sshServer := access.NewServer(func(id peer.ID) bool { return id == n.ID() || n.mesh.IsMember(id) })
 	n.engine, err = engine.New(engine.Config{
 		Cluster: n.cluster, Store: n.store, Ledgers: n.ledgers, Replicas: n.replicas, Runner: n.runner, Memos: n.entries,
 		Repair: n.repair, Group: n.group, Logger: log, DiskFull: n.collector.DiskFull, Lies: c.faults().lieShare(),
+		Access: n.wayIn(sshServer),
 	})
 	if err != nil {
 		return err
@@ -334,6 +342,7 @@ func (n *Node) openJobs() (err error) {
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Jobs: n.jobs, Coordinators: n.engine,
 		Checkpoints: n.checkpoints, Leftovers: n.leftovers, Submitter: n.submit, Logger: log,
 	}
+	n.openAccess(sshServer)
 	n.calls = callhost.New(callhost.Config{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Importer: n.content, Runner: n.runner, NewSlot: n.engine.NewSlot,
 		Group: n.group, Logger: log, Dir: c.Dir, Children: n.children, Tenants: n.tenants, Secrets: n.secrets, Stat: n.files.Stat,
@@ -383,6 +392,7 @@ func (n *Node) startServices() error {
 // closeServices stops the services, each before those that it uses.
 func (n *Node) closeServices() error {
 	n.group.Stop()
+	n.dials.Close()
 	ipfsErr := n.ipfs.Close()
 	n.wire.Close()
 	n.exchange.Close()

@@ -54,6 +54,7 @@ if TYPE_CHECKING:
     from .managers import Manager as Manager
     from .pipes import Pipe as Pipe
     from .pool import Pool as Pool
+    from .ports import dial as dial
     from .process import Process as Process
     from .queues import JoinableQueue as JoinableQueue, Queue as Queue, SimpleQueue as SimpleQueue
     from .sharedctypes import Array as Array, RawArray as RawArray, RawValue as RawValue, Value as Value
@@ -83,6 +84,7 @@ _EXPORTS = {
     ".managers": "Manager",
     ".pipes": "Pipe",
     ".pool": "Pool",
+    ".ports": "dial",
     ".process": "Process",
     ".queues": "JoinableQueue Queue SimpleQueue",
     ".sharedctypes": "Array RawArray RawValue Value",

@@ -123,6 +123,15 @@ func (s *Service) Task(ctx context.Context, id protocol.CID, text string) (api.C
 	return t, nil
 }
 
+// FindTask resolves a task, which is given as for Task.
+func (s *Service) FindTask(ctx context.Context, id protocol.CID, text string) (protocol.Key, error) {
+	j, err := s.open(ctx, id)
+	if err != nil {
+		return protocol.Key{}, err
+	}
+	return j.find(ctx, text)
+}
+
 // CancelTask cancels a task, which is given as for Task.
 func (s *Service) CancelTask(ctx context.Context, id protocol.CID, text string) error {
 	j, err := s.open(ctx, id)

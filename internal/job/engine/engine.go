@@ -21,6 +21,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/exec/attach"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/job/executor"
 	"github.com/meshnode/meshnode/internal/job/ledger"
@@ -36,7 +37,7 @@ type Repair interface {
 	Forget(job protocol.CID)
 }
 
-// Config holds the dependencies of an Engine. Every field but Lies is required.
+// Config holds the dependencies of an Engine. Every field but Access and Lies is required.
 type Config struct {
 	Cluster  *cluster.Cluster
 	Store    *storage.Store
@@ -49,6 +50,8 @@ type Config struct {
 	Logger   *slog.Logger
 	// DiskFull is called when the disk becomes full. It must not block.
 	DiskFull func()
+	// Access is as in executor.Config.
+	Access func(job protocol.CID, m *protocol.Manifest, k protocol.Key) *attach.Config
 	// Lies is the share of runs that return a wrong result, for tests of voting.
 	Lies float64
 }

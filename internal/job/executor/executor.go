@@ -20,6 +20,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/exec/attach"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/internal/job/livelog"
@@ -51,7 +52,7 @@ type Reporter interface {
 	ReportFailure(ctx context.Context, job protocol.CID, run *protocol.Failure)
 }
 
-// Config holds the dependencies of an Executor. Every field but Lies is required.
+// Config holds the dependencies of an Executor. Every field but Access and Lies is required.
 type Config struct {
 	Cluster  *cluster.Cluster
 	Store    *storage.Store
@@ -61,6 +62,8 @@ type Config struct {
 	Reporter Reporter
 	Group    *lifetime.Group
 	Logger   *slog.Logger
+	// Access returns the way into a script. If it is nil, nobody can enter.
+	Access func(job protocol.CID, m *protocol.Manifest, k protocol.Key) *attach.Config
 	// Lies is the share of runs that return a wrong result, for tests of voting.
 	Lies float64
 }
@@ -240,6 +243,9 @@ func (x *Executor) persist(ctx context.Context, o *Outcome) {
 func (x *Executor) prepareScript(w *task.Work) (release func(hasResult bool)) {
 	if !w.Manifest.Policy.Script {
 		return func(bool) {}
+	}
+	if x.Access != nil {
+		w.Access = x.Access(w.Job, w.Manifest, w.Task)
 	}
 	live := x.Outputs.Begin(w.Job, w.Task)
 	w.LiveOutput = live

@@ -31,7 +31,7 @@ func checkSpec(s *api.JobSpec) error {
 	if s.Mode != "" && s.Mode != protocol.Strict && s.Mode != protocol.Provenance {
 		return fmt.Errorf("%w: the mode %q is neither %s nor %s", api.ErrInput, s.Mode, protocol.Strict, protocol.Provenance)
 	}
-	if err := cmp.Or(checkMounts(s), checkVerification(s)); err != nil {
+	if err := cmp.Or(checkMounts(s), checkAccess(s), checkVerification(s)); err != nil {
 		return err
 	}
 	if s.Expire < 0 || s.Keep < 0 {
@@ -142,10 +142,11 @@ func NewManifest(now time.Time, spec *api.JobSpec, stages []protocol.Stage) *pro
 			Output: orDefault(spec.Output, defaultOutput), Timeout: orDefault(spec.Timeout, defaultTimeout), Idle: max(0, spec.IdleTimeout),
 			Elastic: spec.Memory <= 0,
 		},
-		Policy: spec.Policy, Require: spec.Require, Env: spec.Env,
+		Policy: spec.Policy, Require: spec.Require, Env: spec.Env, Access: spec.Access,
 		After: spec.After, Created: now, RunUntil: runUntil, KeepUntil: runUntil.Add(orDefault(spec.Keep, protocol.KeepFor)),
 	}
 	applyMounts(m)
+	applyAccess(m)
 	_, _ = rand.Read(m.Nonce) // never fails
 	return m
 }

@@ -206,6 +206,9 @@ func (s *Service) chooseWorkers(ctx context.Context, m *protocol.Manifest) error
 	}
 	s.Cluster.Probe(ctx, s.Cluster.Alive(), cluster.DiscoverWait)
 	nodes, needs := s.Cluster.Nodes(), m.Require.Needs()
+	if m.Access.Shell {
+		nodes = s.preferFree(nodes, needs, whyNot)
+	}
 	anyActive := slices.ContainsFunc(nodes, func(n scheduler.Node) bool { return !n.Paused && whyNot(&n) == "" })
 	for _, n := range nodes {
 		if whyNot(&n) != "" || n.Paused && anyActive {

@@ -38,7 +38,7 @@ var ErrLost = errors.New("the stream to the other node was lost")
 // Protocols names a service on the wire.
 type Protocols struct {
 	Resumable libp2p.ID // each libp2p stream begins with a hello, and is a link of a resumable stream
-	Plain     libp2p.ID // of earlier releases: the libp2p stream itself carries the bytes
+	Plain     libp2p.ID // of earlier releases, if they have the service: the libp2p stream itself carries the bytes
 }
 
 // Endpoint opens and accepts the streams of one service, with any number of peers.
@@ -63,13 +63,22 @@ type streamKey struct {
 func Listen(c *cluster.Cluster, group *lifetime.Group, protocols Protocols, handle func(Stream)) *Endpoint {
 	e := &Endpoint{cluster: c, group: group, protocols: protocols, handle: handle, streams: map[streamKey]*stream{}}
 	c.Wire.Accept(protocols.Resumable, e.accept)
-	c.Wire.Accept(protocols.Plain, func(s network.Stream) { handle(e.plain(s)) })
+	if protocols.Plain != "" {
+		c.Wire.Accept(protocols.Plain, func(s network.Stream) { handle(e.plain(s)) })
+	}
 	return e
 }
 
-// Dial opens a stream to another node. It does not wait for that node to accept.
+// Dial opens a stream to a node, which may be this one. It does not wait for that node to accept.
 func (e *Endpoint) Dial(ctx context.Context, to peer.ID) (Stream, error) {
-	link, err := e.cluster.Wire.Open(ctx, to, e.protocols.Resumable, e.protocols.Plain)
+	if to == e.cluster.ID() {
+		return e.dialSelf()
+	}
+	ids := []libp2p.ID{e.protocols.Resumable}
+	if e.protocols.Plain != "" {
+		ids = append(ids, e.protocols.Plain)
+	}
+	link, err := e.cluster.Wire.Open(ctx, to, ids...)
 	if err != nil {
 		return nil, err
 	}

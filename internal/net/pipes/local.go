@@ -2,8 +2,11 @@ package pipes
 
 import (
 	"bytes"
+	"context"
 	"io"
 	"sync"
+
+	"github.com/libp2p/go-libp2p/core/peer"
 )
 
 // localWindow is the buffer size of a pipe within one node, which matches the window of a stream
@@ -28,6 +31,37 @@ func (e localEnd) Close() error {
 	e.out.close()
 	return nil
 }
+
+// localStream is a Stream from a node to itself. After Abort, its ends read io.EOF.
+type localStream struct {
+	localEnd
+	self peer.ID
+	stop func() bool // stops watching the node
+}
+
+func (e *Endpoint) dialSelf() (Stream, error) {
+	if err := e.group.Err(); err != nil {
+		return nil, err
+	}
+	near, far := localPipe()
+	stop := context.AfterFunc(e.group.Context(), func() { _ = near.Close() })
+	e.group.Go(func() { e.handle(localStream{far, e.cluster.ID(), stop}) })
+	return localStream{near, e.cluster.ID(), stop}, nil
+}
+
+func (s localStream) Peer() peer.ID { return s.self }
+
+func (s localStream) CloseWrite() error {
+	s.out.close()
+	return nil
+}
+
+func (s localStream) Close() error {
+	s.stop()
+	return s.localEnd.Close()
+}
+
+func (s localStream) Abort() { _ = s.Close() }
 
 // buffer is one direction of a local pipe.
 type buffer struct {

@@ -130,6 +130,17 @@ func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.Job
 	return route.Wait.Call(ctx, c, job, report)
 }
 
+// FindTask waits until a script runs. Until then, it passes the job's status to report, which may be nil.
+func (c *Client) FindTask(ctx context.Context, ref api.TaskRef, report func(api.JobStatus)) (api.RunningTask, error) {
+	return route.FindTask.Call(ctx, c, route.Script(ref), report)
+}
+
+// OpenSSH waits likewise, and returns a stream to the script's SSH server. It lasts until ctx is done or
+// it is closed.
+func (c *Client) OpenSSH(ctx context.Context, ref api.TaskRef) (io.ReadWriteCloser, error) {
+	return route.OpenSSH.Call(ctx, c, route.Script(ref), nil)
+}
+
 // Result writes the job's result to w.
 func (c *Client) Result(ctx context.Context, job protocol.CID, w io.Writer) (provisional bool, err error) {
 	return route.Result.CallResult(ctx, c, job, w)

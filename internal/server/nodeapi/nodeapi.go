@@ -44,6 +44,7 @@ func handler(n *node.Node, dir string, log *slog.Logger) *http.ServeMux {
 	handleKeys(mux, n)
 	handleCalls(mux, n, decodeSpec)
 	handlePipes(mux, n)
+	handleAccess(mux, n)
 	handleRegisters(mux, n.Registers(), func(string) error { return nil })
 	mux.Handle(gateway.Prefix, gateway.New(n, log))
 	return mux

@@ -22,13 +22,25 @@ _LIMIT = 60
 _ATTEMPTS = 3
 
 
-class Connection:
-    """A connection to the node in a directory. own says that it is this program's private node."""
+class RefusedError(MeshError):
+    """The node has refused to switch protocols. code is the API's error code."""
 
-    def __init__(self, directory: str, own: bool = False) -> None:
+    def __init__(self, text: str, code: str = "") -> None:
+        super().__init__(text)
+        self.code = code
+
+
+class Connection:
+    """A connection to the node in a directory. own says that it is this program's private node.
+
+    If waits is set, the node may take any time to respond, as long as it answers other requests.
+    """
+
+    def __init__(self, directory: str, own: bool = False, waits: bool = False) -> None:
         self.socket = _connect(directory)
         self.directory = directory
         self._own = own
+        self._waits = waits
 
     def upgrade(self, path: str = "/v1/calls", protocol: str = "meshnode-calls/1", purpose: str = "run pools") -> bytes:
         """Switches a connection to the node's local API to another protocol, and returns the response's header."""
@@ -43,10 +55,10 @@ class Connection:
         length = re.search(rb"(?im)^content-length:(.*)", head)
         try:
             body = self.socket.makefile("rb").read(int(length[1]) if length else -1)
-            text = format_error(json.loads(body))
+            error = json.loads(body)
         except (OSError, ValueError):
-            text = head.decode(errors="replace").splitlines()[0]
-        raise MeshError(f"the node refused: {text}")
+            error = {"error": head.decode(errors="replace").splitlines()[0]}
+        raise RefusedError(f"the node refused: {format_error(error)}", error.get("code", ""))
 
     def handshake(self, request: bytes) -> bytes:
         """Returns the header of a response. On a busy machine, the node may time out a connection that is unused."""
@@ -73,6 +85,9 @@ class Connection:
             try:
                 got = self.socket.recv(1)
             except socket.timeout:
+                if self._waits and self.answers():
+                    start = time.monotonic()
+                    continue
                 if time.monotonic() > start + _LIMIT:
                     raise NotRunningError(f"{self._silent(_LIMIT)}: restart it") from None
                 if not warned:

@@ -46,6 +46,8 @@ var errorKinds = []errorKind{
 	{"not_drained", api.ErrNotDrained, http.StatusConflict},
 	{"not_admin", protocol.ErrNotAdmin, http.StatusForbidden},
 	{"not_submitter", api.ErrNotSubmitter, http.StatusForbidden},
+	{"no_access", api.ErrNoAccess, http.StatusForbidden},
+	{"port_closed", api.ErrPortClosed, http.StatusGatewayTimeout},
 	{"sandboxed", ErrSandboxed, http.StatusForbidden},
 	{"removed", protocol.ErrRemoved, http.StatusConflict},
 	{"in_use", api.ErrInUse, http.StatusConflict},

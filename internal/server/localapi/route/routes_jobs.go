@@ -65,6 +65,15 @@ var (
 	// Retry takes an [`api.RetrySpec`](../../api/job_commands.go), which may be `{}`, and returns
 	// `{"job", "commands", "kept", "replaced", "checkpoints", "resumed"}`.
 	Retry = call[RetryRequest, api.Retried]("POST /v1/jobs/{cid}/retry")
+	// FindTask reports the job until its script runs, and returns an
+	// [`api.RunningTask`](../../api/job_access.go). `?job=` is an ID, a name or `MEMBER/NAME`, and `&task=`
+	// selects a task of an array. It fails with `job_ended` or `no_access`.
+	FindTask = watch[Script, api.JobStatus, api.RunningTask]("GET /v1/access/task")
+	// OpenSSH waits for the same script, and then carries SSH to it, with the protocol `meshnode-ssh/1`.
+	OpenSSH = upgrade[Script]("POST /v1/access/ssh", "meshnode-ssh/1")
+	// DialPort waits until the same script listens on `&port=`, by default the job's. It then carries one
+	// connection, with the protocol `meshnode-port/1`. After `&timeout_ms=`, it fails with `port_closed`.
+	DialPort = upgrade[Port]("POST /v1/access/port", "meshnode-port/1")
 	// Detach returns once an attached job no longer reads its local input files. Its commit then begins.
 	Detach = action[protocol.CID]("POST /v1/jobs/{cid}/detach")
 	// Cancel ends the job without a result.
@@ -145,4 +154,18 @@ func (q *RetryRequest) check() error {
 		paths = append(paths, q.Script.Path)
 	}
 	return Absolute(paths...)
+}
+
+// Script names a script to enter, as api.TaskRef does.
+type Script struct {
+	Job  string `url:"job"`
+	Task string `url:"task"`
+}
+
+// Port names a port of a Script, and how long to wait for it. Zero means no limit.
+type Port struct {
+	Job       string `url:"job"`
+	Task      string `url:"task"`
+	Port      int    `url:"port"`
+	TimeoutMS int    `url:"timeout_ms"`
 }

@@ -1,0 +1,116 @@
+// Package locate finds the node on which a script runs, and opens streams to that node's SSH server.
+//
+// It waits for a task that has not started, and follows one that restarts elsewhere or is retried. It
+// refuses a member early as a courtesy; the worker decides. A Finder is safe for concurrent use.
+package locate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/job/access"
+	"github.com/meshnode/meshnode/internal/job/batch"
+	"github.com/meshnode/meshnode/internal/job/client"
+	"github.com/meshnode/meshnode/internal/net/cluster"
+	"github.com/meshnode/meshnode/internal/net/pipes"
+	"github.com/meshnode/meshnode/internal/net/rpc"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// A waiter polls after a tenth of the time that it has waited, within these bounds.
+const (
+	minPoll = 20 * time.Millisecond
+	maxPoll = time.Second
+)
+
+// Finder finds running scripts. Every field is required.
+type Finder struct {
+	Cluster  *cluster.Cluster
+	Store    *storage.Store
+	Replicas *replica.Service
+	Jobs     *client.Client
+	Batch    *batch.Service
+	Endpoint *pipes.Endpoint // of access.Protocol
+}
+
+// Resolve returns the job that a user means; see access.Names.
+func (f *Finder) Resolve(ctx context.Context, text string) (protocol.CID, error) {
+	if job, err := protocol.ParseCID(text); err == nil {
+		return job, nil
+	}
+	list, _, err := f.Jobs.List(ctx, 0)
+	if err != nil {
+		return "", err
+	}
+	names := access.Names{
+		Self: f.Cluster.ID(), Jobs: list.Jobs,
+		Manifest: func(st api.JobStatus) (*protocol.Manifest, error) { return f.manifest(ctx, st) },
+		Peers: func() []api.Peer {
+			peers, _ := f.Cluster.AllPeers(ctx) // a member of a silent region can be named by its ID
+			return peers
+		},
+	}
+	return names.Resolve(text)
+}
+
+func (f *Finder) manifest(ctx context.Context, st api.JobStatus) (*protocol.Manifest, error) {
+	m, err := f.Replicas.Manifest(ctx, st.Job, f.Cluster.Sources(st.Stewards))
+	return m, replica.NotFound(st.Job, err)
+}
+
+// Find waits until a script runs. Until then, it passes the job's status to report, which may be nil.
+// It fails with api.ErrUnknownJob, api.ErrUnknownTask, api.ErrEnded, api.ErrNoAccess and api.ErrInput.
+func (f *Finder) Find(ctx context.Context, ref api.TaskRef, report func(api.JobStatus)) (api.RunningTask, error) {
+	s, err := f.newSearch(ctx, ref, report)
+	if err != nil {
+		return api.RunningTask{}, err
+	}
+	return s.await(ctx)
+}
+
+// Open is like Find, but returns a stream to the script's SSH server. The stream outlives ctx.
+func (f *Finder) Open(ctx context.Context, ref api.TaskRef) (io.ReadWriteCloser, error) {
+	s, err := f.newSearch(ctx, ref, nil)
+	if err != nil {
+		return nil, err
+	}
+	for {
+		task, err := s.await(ctx)
+		if err != nil {
+			return nil, err
+		}
+		stream, err := f.enter(ctx, task, s.target.key)
+		if err == nil {
+			return stream, nil
+		}
+		if errors.Is(err, api.ErrNoAccess) || errors.Is(err, access.ErrBusy) {
+			return nil, err
+		}
+		if !lifetime.Sleep(ctx, maxPoll/4) { // the task or its node has just gone
+			return nil, fmt.Errorf("%w; entering the task on node %s: %w", ctx.Err(), task.Node, err)
+		}
+	}
+}
+
+func (f *Finder) enter(ctx context.Context, task api.RunningTask, k protocol.Key) (pipes.Stream, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*rpc.CallWait)
+	defer cancel()
+	stream, err := f.Endpoint.Dial(ctx, task.Node)
+	if err != nil {
+		return nil, err
+	}
+	stop := context.AfterFunc(ctx, stream.Abort)
+	err = access.Enter(stream, access.Request{Job: task.Job, Task: k})
+	if !stop() || err != nil {
+		stream.Abort()
+		return nil, errors.Join(err, ctx.Err())
+	}
+	return stream, nil
+}

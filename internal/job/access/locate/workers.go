@@ -1,0 +1,104 @@
+package locate
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/fanout"
+	"github.com/meshnode/meshnode/internal/job/access"
+	"github.com/meshnode/meshnode/internal/job/livelog"
+	"github.com/meshnode/meshnode/internal/net/cluster"
+	"github.com/meshnode/meshnode/internal/net/rpc"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// workers returns the nodes that may be running a job's scripts.
+func (f *Finder) workers(st api.JobStatus) []peer.ID {
+	if st.Running == 0 {
+		return nil
+	}
+	if complete := len(st.Nodes) > 0 && len(st.Nodes) < protocol.MaxSources; complete {
+		return st.Nodes
+	}
+	nodes := slices.Concat(st.Nodes, f.Cluster.Witnesses(st.Region, st.Job))
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}
+
+// ask sends access.Call to nodes. The response of one that is silent, or lets nobody in, is nil.
+func (f *Finder) ask(ctx context.Context, nodes []peer.ID, q access.Request) []*access.Response {
+	responses := make([]*access.Response, len(nodes))
+	fanout.Each(len(nodes), nodes, func(i int, id peer.ID) {
+		if a, err := rpc.Ask(ctx, f.Cluster.Wire, id, access.Call, &q, cluster.BroadcastWait); err == nil {
+			responses[i] = a
+		}
+	})
+	return responses
+}
+
+// nodeOf returns the node on which a task can be entered. It fails with access.ErrNotRunning and api.ErrNoAccess.
+func (f *Finder) nodeOf(ctx context.Context, st api.JobStatus, k protocol.Key) (peer.ID, error) {
+	nodes := f.workers(st)
+	var silent []peer.ID
+	for i, a := range f.ask(ctx, nodes, access.Request{Job: st.Job, Task: k}) {
+		if a == nil {
+			silent = append(silent, nodes[i])
+		} else if a.Running {
+			return nodes[i], nil
+		}
+	}
+	for id, a := range f.Cluster.Probe(ctx, silent, cluster.BroadcastWait) {
+		closed := a.Can != nil && !slices.Contains(a.Can.Labels, protocol.LabelAccess)
+		if closed && f.runs(ctx, id, st.Job, k) {
+			return "", fmt.Errorf("%w: it runs on node %s, which was started with --no-access or needs an update; "+
+				"a job with --port avoids such nodes", api.ErrNoAccess, cmp.Or(f.nameOf(id), id.String()))
+		}
+	}
+	return "", access.ErrNotRunning
+}
+
+// runs reports whether a node runs a script, in a way that earlier releases understand.
+func (f *Finder) runs(ctx context.Context, node peer.ID, job protocol.CID, k protocol.Key) bool {
+	a, err := rpc.Ask(ctx, f.Cluster.Wire, node, livelog.OutputCall, &livelog.Request{Job: job}, rpc.CallWait)
+	return err == nil && slices.ContainsFunc(a.Chunks, func(c livelog.Chunk) bool { return c.Task == k })
+}
+
+// nameOf returns the name of a member of this region, or "".
+func (f *Finder) nameOf(id peer.ID) string {
+	for _, m := range f.Cluster.Members() {
+		if m.ID == id {
+			return m.Name
+		}
+	}
+	return ""
+}
+
+// Annotate adds the port and the sessions to the status of a job of scripts that has not ended. It omits
+// what it cannot learn quickly.
+func (f *Finder) Annotate(ctx context.Context, st *api.JobStatus) {
+	if !st.Policy.Script || st.State.Ended() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, cluster.BroadcastWait)
+	defer cancel()
+	if m, err := f.manifest(ctx, *st); err == nil {
+		st.Port = m.Access.Port
+	}
+	for _, a := range f.ask(ctx, f.workers(*st), access.Request{Job: st.Job}) {
+		if a == nil {
+			continue
+		}
+		for _, s := range a.Sessions {
+			session := api.Session{Member: s.Member, MemberName: f.nameOf(s.Member), Kind: s.Kind, Task: s.Task.String(), Since: s.Since}
+			st.Sessions = append(st.Sessions, session)
+		}
+	}
+	slices.SortFunc(st.Sessions, func(a, b api.Session) int {
+		return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.Task, b.Task), cmp.Compare(a.Member, b.Member), cmp.Compare(a.Kind, b.Kind))
+	})
+}

@@ -1,0 +1,141 @@
+// Package access lets members enter the scripts that run on a node, with SSH as the protocol.
+//
+// A stream leads to one run of one task, and ends with it. The mesh has authenticated the member at its
+// other end. The [Server] decides what that member may do from the job's signed manifest alone; see
+// [RightOf]. Package locate finds the node, and package sshclient is the client.
+//
+// A Server is safe for concurrent use.
+package access
+
+import (
+	"context"
+	"io"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/exec/attach"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+const (
+	// MaxConnections limits the SSH connections of one member to one node.
+	MaxConnections = 256
+	// MaxForwards limits the open connections to the ports of one task.
+	MaxForwards = 4096
+	// handshakeTimeout bounds the request and SSH's handshake. It outlasts an outage that the stream survives.
+	handshakeTimeout = protocol.Grace
+)
+
+// Stream is a byte stream from a member; see pipes.Stream.
+type Stream interface {
+	io.ReadWriteCloser
+	Abort()
+	Peer() peer.ID
+}
+
+// Server is the SSH server of a node.
+type Server struct {
+	isMember func(peer.ID) bool
+
+	mu          sync.Mutex
+	runs        map[Request]*run // the newest of each task; it may have ended
+	connections map[peer.ID]int
+}
+
+// NewServer returns a Server. IsMember reports whether a node has been neither removed nor has expired.
+func NewServer(isMember func(peer.ID) bool) *Server {
+	return &Server{isMember: isMember, runs: map[Request]*run{}, connections: map[peer.ID]int{}}
+}
+
+// Attach returns the configuration with which a script's runs offer themselves to the server.
+func (s *Server) Attach(job protocol.CID, m *protocol.Manifest, k protocol.Key) *attach.Config {
+	return &attach.Config{Port: m.Access.Port, Offer: func(t *attach.Task) { s.offer(Request{job, k}, m, attached{t}) }}
+}
+
+func (s *Server) offer(q Request, m *protocol.Manifest, t Task) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.dropEnded()
+	s.runs[q] = newRun(t, m, q.Task)
+}
+
+// dropEnded forgets the runs that have ended. The caller holds s.mu.
+func (s *Server) dropEnded() {
+	maps.DeleteFunc(s.runs, func(_ Request, r *run) bool { return lifetime.IsClosed(r.Done()) })
+}
+
+// Describe is the handler of Call. Every member may see a job's status, so it checks no right.
+func (s *Server) Describe(_ context.Context, _ peer.ID, q *Request) (*Response, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.dropEnded()
+	var sessions []Session
+	for task, r := range s.runs {
+		if task.Job == q.Job {
+			sessions = r.appendSessions(sessions)
+		}
+	}
+	return &Response{Running: s.runs[*q] != nil, Sessions: sessions[:min(len(sessions), maxListed)]}, nil
+}
+
+// Serve serves a stream, and returns when all its sessions have ended. It aborts them when ctx ends.
+func (s *Server) Serve(ctx context.Context, stream Stream) {
+	defer stream.Close()
+	member := stream.Peer()
+	admitted := s.count(member, +1) <= MaxConnections
+	defer s.count(member, -1)
+	if !admitted {
+		_, _ = stream.Write([]byte{answerBusy}) // the stream ends either way
+		return
+	}
+	ctx, abort := context.WithCancel(ctx)
+	defer abort()
+	defer context.AfterFunc(ctx, stream.Abort)()
+	timeout := time.AfterFunc(handshakeTimeout, abort)
+	defer timeout.Stop()
+
+	q, err := readRequest(stream)
+	if err != nil {
+		return
+	}
+	r, answer := s.admit(member, q)
+	if _, err := stream.Write([]byte{answer}); err != nil || answer != answerAdmitted {
+		return
+	}
+	c := &connection{run: r, member: member, right: RightOf(r.manifest, member), isMember: s.isMember, abort: abort}
+	if c.handshake(stream) == nil {
+		timeout.Stop()
+		c.serve(ctx)
+	}
+}
+
+// count changes the number of a member's connections, and returns the new one.
+func (s *Server) count(member peer.ID, delta int) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n := s.connections[member] + delta
+	if n == 0 {
+		delete(s.connections, member)
+	} else {
+		s.connections[member] = n
+	}
+	return n
+}
+
+func (s *Server) admit(member peer.ID, q Request) (*run, byte) {
+	s.mu.Lock()
+	s.dropEnded()
+	r := s.runs[q]
+	s.mu.Unlock()
+	switch {
+	case r == nil:
+		return nil, answerNotRunning
+	case !s.isMember(member) || RightOf(r.manifest, member) == RightNone:
+		return nil, answerRefused
+	}
+	return r, answerAdmitted
+}

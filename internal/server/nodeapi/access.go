@@ -1,0 +1,72 @@
+package nodeapi
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/job/access/sshclient"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
+	"github.com/meshnode/meshnode/node"
+)
+
+// handleAccess serves the routes into running scripts. They act with the identity of this node, so they
+// must stay closed to confined commands.
+func handleAccess(mux *http.ServeMux, n *node.Node) {
+	route.FindTask.Handle(mux, func(ctx context.Context, q route.Script, report func(api.JobStatus)) (api.RunningTask, error) {
+		return n.AwaitTask(ctx, api.TaskRef(q), report)
+	})
+	route.OpenSSH.Handle(mux, func(r *http.Request, q route.Script, accept route.Accept) error {
+		stream, err := n.OpenSSH(r.Context(), api.TaskRef(q))
+		if err != nil {
+			return err
+		}
+		conn, in, err := accept()
+		if err != nil {
+			return errors.Join(err, stream.Close())
+		}
+		splice(r.Context(), conn, in, stream)
+		return nil
+	})
+	route.DialPort.Handle(mux, func(r *http.Request, q route.Port, accept route.Accept) error {
+		remote, err := dialPort(r.Context(), n, q)
+		if err != nil {
+			return err
+		}
+		defer remote.Close()
+		conn, in, err := accept()
+		if err != nil {
+			return err
+		}
+		defer context.AfterFunc(r.Context(), func() { _ = errors.Join(conn.Close(), remote.Close()) })()
+		// Reading beyond the buffer of in would cancel the request when the client closes its sending direction.
+		early := io.LimitReader(in, int64(in.Buffered()))
+		sshclient.Join(hijacked{conn.(halfCloser), io.MultiReader(early, conn)}, remote)
+		return nil
+	})
+}
+
+func dialPort(ctx context.Context, n *node.Node, q route.Port) (net.Conn, error) {
+	if q.TimeoutMS > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Duration(q.TimeoutMS)*time.Millisecond)
+		defer cancel()
+	}
+	return n.DialJob(ctx, api.TaskRef{Job: q.Job, Task: q.Task}, q.Port)
+}
+
+// halfCloser is the sending side of a Unix or TCP socket.
+type halfCloser interface {
+	io.WriteCloser
+	CloseWrite() error
+}
+
+// hijacked is a client's connection, with the bytes that the HTTP server has already read from it.
+type hijacked struct {
+	halfCloser
+	io.Reader
+}

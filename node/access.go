@@ -1,0 +1,116 @@
+package node
+
+import (
+	"context"
+	"io"
+	"net"
+	"slices"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/exec/attach"
+	"github.com/meshnode/meshnode/internal/exec/command"
+	"github.com/meshnode/meshnode/internal/job/access"
+	"github.com/meshnode/meshnode/internal/job/access/locate"
+	"github.com/meshnode/meshnode/internal/job/access/sshclient"
+	"github.com/meshnode/meshnode/internal/net/pipes"
+	"github.com/meshnode/meshnode/internal/net/rpc"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Types for entering running scripts.
+type (
+	// TaskRef names a script to enter. See [api.TaskRef].
+	TaskRef = api.TaskRef
+	// RunningTask is a script that this member may enter. See [api.RunningTask].
+	RunningTask = api.RunningTask
+	// Session is a member's presence in a running task. See [api.Session].
+	Session = api.Session
+)
+
+// Errors of entering running scripts.
+var (
+	// ErrNoAccess reports that the job is not shared with this member, or that its node lets nobody in.
+	ErrNoAccess = api.ErrNoAccess
+	// ErrPortClosed reports that the task does not listen on a port.
+	ErrPortClosed = api.ErrPortClosed
+)
+
+// AwaitTask waits until a script runs, in the job that ref names or in a retry of it. Until then, it
+// passes the job's status to report, which may be nil. It fails with ErrUnknownJob, ErrUnknownTask,
+// ErrEnded, ErrNoAccess and ErrInput.
+func (n *Node) AwaitTask(ctx context.Context, ref TaskRef, report func(JobStatus)) (RunningTask, error) {
+	return whileRunning(ctx, n, func(ctx context.Context) (RunningTask, error) { return n.finder.Find(ctx, ref, report) })
+}
+
+// OpenSSH is like AwaitTask, but returns a stream to the script's SSH server, which asks for no password
+// or key. The stream survives an outage or a change of address, and outlives ctx.
+func (n *Node) OpenSSH(ctx context.Context, ref TaskRef) (io.ReadWriteCloser, error) {
+	return whileRunning(ctx, n, func(ctx context.Context) (io.ReadWriteCloser, error) { return n.finder.Open(ctx, ref) })
+}
+
+// DialJob connects to a TCP port of a script, or to the job's port if that is 0. It waits until the script
+// runs and listens there, and fails with ErrPortClosed if the deadline of ctx passes first. It also fails
+// as AwaitTask does. The connection outlives ctx, and has the method CloseWrite.
+//
+// The connections to one task share an SSH connection. A job's name is looked up in every call, so its
+// ID is faster.
+func (n *Node) DialJob(ctx context.Context, ref TaskRef, port int) (net.Conn, error) {
+	return whileRunning(ctx, n, func(ctx context.Context) (net.Conn, error) {
+		job, err := n.finder.Resolve(ctx, ref.Job)
+		if err != nil {
+			return nil, err
+		}
+		channel, err := n.dials.Dial(ctx, TaskRef{Job: job.String(), Task: ref.Task}, port)
+		if err != nil {
+			return nil, err
+		}
+		return sshclient.WithDeadlines(channel), nil
+	})
+}
+
+// whileRunning calls wait with a context that also ends with the node, and then fails with ErrClosed.
+func whileRunning[T any](ctx context.Context, n *Node, wait func(context.Context) (T, error)) (T, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(n.group.Context(), cancel)()
+	result, err := wait(ctx)
+	if err != nil && n.group.Err() != nil {
+		err = n.group.Err()
+	}
+	return result, err
+}
+
+// offerAccess adds protocol.LabelAccess to the node's capabilities if it can serve all that the label promises.
+func (n *Node) offerAccess(has protocol.Needs) protocol.Needs {
+	if n.cfg.NoAccess || !slices.Contains(has.Kinds, protocol.Exec) || !n.hasRoomForLabel(has) {
+		return has
+	}
+	if err := command.ProbePorts(has.Sandbox); err != nil {
+		n.cfg.Logger.Warn("this node takes no jobs with a port or a shell", "error", err)
+		return has
+	}
+	return n.withLabel(has, protocol.LabelAccess)
+}
+
+// wayIn returns the function with which scripts offer themselves to the server, or nil.
+func (n *Node) wayIn(server *access.Server) func(protocol.CID, *protocol.Manifest, protocol.Key) *attach.Config {
+	if n.cfg.NoAccess {
+		return nil
+	}
+	return server.Attach
+}
+
+// openAccess connects the server to the mesh, and creates the services that enter scripts on any node.
+func (n *Node) openAccess(server *access.Server) {
+	endpoint := pipes.Listen(n.cluster, n.group, pipes.Protocols{Resumable: access.Protocol}, func(stream pipes.Stream) {
+		if leave, ok := n.group.Enter(); ok { // otherwise the endpoint aborts the stream
+			defer leave()
+			server.Serve(n.group.Context(), stream)
+		}
+	})
+	if !n.cfg.NoAccess {
+		rpc.Handle(n.wire, access.Call, server.Describe)
+	}
+	n.finder = &locate.Finder{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Jobs: n.jobs, Batch: n.batch, Endpoint: endpoint}
+	n.dials = sshclient.NewPool(n.finder.Open)
+}
