@@ -212,7 +212,7 @@ func (h *handler) runShell(t *task, e *shellcmd.Command, dir string, in io.Reade
 	}
 	c, err := h.startCommand(t, shell{
 		name: e.Shell, text: e.Command, dir: dir, limit: e.Timeout, full: full, linger: t.Linger,
-		mayBeDirect: true, grace: cmp.Or(e.Grace, defaultGrace),
+		mayBeDirect: !e.Terminal, terminal: e.Terminal, grace: cmp.Or(e.Grace, defaultGrace),
 		env: batchEnv(t, e), input: feed, outputs: [2]io.Writer{write(stdout), write(stderr)},
 	})
 	if err != nil {

@@ -96,7 +96,7 @@ func killEach(all []proc.Process, group int) {
 // reap collects an orphan that has exited.
 func reap(p proc.Process, group int) {
 	if p.PID != group && p.Parent == os.Getpid() {
-		_, _ = unix.Wait4(p.PID, nil, unix.WNOHANG, nil)
+		leaders.unlessAwaited(p.PID, func() { _, _ = unix.Wait4(p.PID, nil, unix.WNOHANG, nil) })
 	}
 }
 

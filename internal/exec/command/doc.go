@@ -12,5 +12,7 @@
 // prepareCommand fills its directory, commandEnv builds its environment, startCommand connects its
 // streams, launch confines it, finish enforces its limits, and releaseTaskDir cleans up.
 //
+// While a command with Setup.Access runs, an attach.Server starts sessions beside it.
+//
 // Concurrency: programs are immutable values. A child runs one command at a time.
 package command

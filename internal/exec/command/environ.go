@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/exec/attach"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
@@ -41,6 +42,9 @@ func commandEnv(t *task) []string {
 	env = append(env, t.Env...)
 	if _, set := LookupEnv(t.Env, "HOME"); set {
 		env = append(env, subprocess.DirVar+"="+t.Dir)
+	}
+	if t.network.Local != 0 {
+		env = append(env, attach.PortVar+"="+strconv.Itoa(t.network.Local))
 	}
 	if t.isScript() {
 		env = append(env, shellcmd.CheckpointVar+"="+filepath.Join(t.Dir, shellcmd.CheckpointPath))

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"sync"
 
+	"github.com/meshnode/meshnode/internal/exec/attach"
 	"github.com/meshnode/meshnode/internal/exec/fusemount"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
@@ -33,6 +34,8 @@ type task struct {
 	layout    sandbox.Layout
 	placement sandbox.Placement
 	mounted   []fusemount.Mount
+
+	network attach.Network // see prepareAccess
 }
 
 func (t *task) isScript() bool { return t.Script != nil }
@@ -65,9 +68,17 @@ func (h *handler) Run(from *subprocess.Task) (result subprocess.Result) {
 	}
 	if t.Batch != nil {
 		t.Setup = &t.Batch.Setup
-		result = h.runBatch(t)
 	} else {
 		t.Setup = &t.Single.Setup
+	}
+	release, err := t.prepareAccess()
+	if err != nil {
+		return subprocess.Failure(protocol.FailHost, "finding a free port: %v", err)
+	}
+	defer release()
+	if t.Batch != nil {
+		result = h.runBatch(t)
+	} else {
 		result = h.runSingle(t)
 	}
 	h.mu.Lock()

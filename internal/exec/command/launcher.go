@@ -33,12 +33,17 @@ func hasLauncher(t *task) bool {
 	return slices.ContainsFunc(t.Files.Shipped, func(f subprocess.File) bool { return f.Name == Launcher })
 }
 
+// withLauncher returns the arguments that run a program in the environment of a task.
+func withLauncher(t *task, args []string) []string {
+	if !hasLauncher(t) {
+		return args
+	}
+	return append([]string{"sh", filepath.Join(t.Dir, Launcher)}, args...)
+}
+
 // shellCommand returns the shell that runs a command of a task.
 func shellCommand(t *task, what *shell) *exec.Cmd {
-	args := []string{cmp.Or(what.name, "sh"), "-c", what.text}
-	if hasLauncher(t) {
-		args = append([]string{"sh", filepath.Join(t.Dir, Launcher)}, args...)
-	}
+	args := withLauncher(t, []string{cmp.Or(what.name, "sh"), "-c", what.text})
 	path, err := findShell(args[0])
 	return &exec.Cmd{Path: path, Err: err, Args: args, Dir: what.dir, Env: what.env, SysProcAttr: dieWithThread()}
 }

@@ -20,6 +20,7 @@ const (
 // watch kills the command when the parent stops it or it exceeds a limit.
 func (c *process) watch() {
 	c.killed = c.awaitLimit()
+	c.visitors.Close() // sessions get no grace period
 	deservesGrace := c.killed.Kind == protocol.FailTime || c.t.Stopped()
 	if deservesGrace && c.grace > 0 && !lifetime.IsClosed(c.over) {
 		c.terminate()
@@ -51,6 +52,8 @@ func (c *process) awaitLimit() (killed subprocess.Result) {
 			return killed
 		case why := <-overDisk:
 			return subprocess.Failure(protocol.FailOutput, "%s", why)
+		case wait := <-c.kept.Abandoned():
+			return subprocess.Failure(protocol.FailTime, "nobody was attached to its terminal for %v", wait)
 		case <-late:
 			return subprocess.Failure(protocol.FailTime, "it ran longer than its time limit of %v", c.limit)
 		case <-timer.C:

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/exec/attach"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 )
 
@@ -20,6 +21,7 @@ type shell struct {
 	dir         string
 	env         []string
 	mayBeDirect bool          // the shell may be skipped if the command does not need it
+	terminal    bool          // it runs on a terminal that visitors attach to
 	limit       time.Duration // timeout; 0 means none
 	grace       time.Duration // between SIGTERM and SIGKILL; 0 means only SIGKILL
 	full        chan struct{} // if set, closed when the output limit is exceeded
@@ -43,9 +45,11 @@ type process struct {
 	done chan struct{} // closed when the shell has exited
 	over chan struct{} // closed when lingering has ended too
 
-	started time.Time
-	direct  bool     // the program was started without the shell
-	denials *denials // nil without a sandbox
+	started  time.Time
+	direct   bool              // the program was started without the shell
+	denials  *denials          // nil without a sandbox
+	visitors *attach.Server    // nil unless the node can enter the command
+	kept     *attach.KeptShell // nil without a terminal
 
 	// These are valid after finish.
 	peak       int64
@@ -66,9 +70,13 @@ func (h *handler) startCommand(t *task, what shell) (*process, error) {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	var launched *exec.Cmd // unlike c.cmd, never the process that only prepares its places
 	launch := func(cmd *exec.Cmd) error {
-		c.cmd = cmd
+		c.cmd, launched = cmd, cmd
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = theirs[0], theirs[1], theirs[2]
+		if what.terminal {
+			return h.launchOnTerminal(c)
+		}
 		return h.launch(c)
 	}
 	if what.mayBeDirect {
@@ -83,6 +91,7 @@ func (h *handler) startCommand(t *task, what shell) (*process, error) {
 	}
 	h.group = c.cmd.Process.Pid
 	c.started = time.Now()
+	h.admitVisitors(c, launched)
 	return c, nil
 }
 
@@ -114,10 +123,15 @@ func (h *handler) finish(c *process) (state *os.ProcessState, clean bool, err er
 	}
 	if c.input == nil && h.finishQuickly(c, c.started.Add(unwatched)) {
 		state, err = c.cmd.Process.Wait()
+		c.visitors.Close()
 		clean = killAll(c.cmd.Process.Pid)
 	} else {
 		state, clean, err = h.supervise(c)
 	}
+	if c.visitors.Settle() {
+		clean = killAll(c.cmd.Process.Pid) && clean
+	}
+	c.kept.End(state)
 	c.closePipes()
 	if err != nil {
 		return nil, clean, err

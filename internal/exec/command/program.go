@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/attach"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
@@ -32,6 +33,7 @@ type Setup struct {
 	Linger time.Duration
 	Script *Script // if set, the commands run as scripts
 	Mounts Mounts
+	Access *attach.Config // if set, the node can enter each command while it runs
 }
 
 // Files are copied into the directory of each command.
@@ -131,6 +133,9 @@ func (s *Setup) resolve() (plan subprocess.Plan, err error) {
 	plan = subprocess.Plan{Kind: kindName, Files: s.Files.key(), Sandbox: s.Sandbox, ServeMount: s.Mounts.Serve}
 	if s.Script != nil && s.Script.Observer != nil {
 		plan.OnEvent = s.Script.observe
+	}
+	if s.Access != nil {
+		plan.OnListen = s.Access.Announce
 	}
 	s.Files.Shipped, err = subprocess.ResolveFiles(s.Files.Shipped)
 	return plan, err

@@ -31,6 +31,9 @@ func (c *process) terminate() {
 	time.Sleep(pause)
 	between := time.Now()
 	time.Sleep(pause)
+	if c.terminal { // an interactive shell ignores SIGTERM
+		signalAll(group, syscall.SIGHUP)
+	}
 	signalAll(group, syscall.SIGTERM, syscall.SIGCONT)
 	for deadline := time.Now().Add(c.grace); signalAll(group, 0); {
 		if lifetime.Within(exitPoll, aborted) || time.Now().After(deadline) {

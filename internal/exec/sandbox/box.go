@@ -25,6 +25,7 @@ type Box struct {
 	ownMounts  []uint64      // the IDs of the view's mounts that hold only the command's files
 	rules      *ruleset      // nil without Landlock
 	supervisor *supervisor   // nil until Start, and if the policy has none
+	joins      chan func()   // run on the thread that has started the command
 	closed     chan struct{} // closed by Close
 }
 
@@ -41,7 +42,8 @@ func (h *Helper) Open(p *Policy, dir string, l Layout) (_ *Box, err error) {
 	}
 	parent := filepath.Dir(dir)
 	b := &Box{
-		policy: p, layout: l, closed: make(chan struct{}), parent: parent, workDir: dir, home: HomeDir(dir),
+		policy: p, layout: l, joins: make(chan func()), closed: make(chan struct{}),
+		parent: parent, workDir: dir, home: HomeDir(dir),
 		tmp: filepath.Join(parent, "tmp"), scratch: filepath.Join(parent, "scratch"), shm: filepath.Join(parent, "shm"),
 	}
 	defer func() {
@@ -76,7 +78,7 @@ func (h *Helper) Open(p *Policy, dir string, l Layout) (_ *Box, err error) {
 		return nil, err
 	}
 	if p.Layers.Landlock > 0 {
-		b.rules, err = newRuleset(p, readable, listable, slices.Concat(p.Write, b.own(), placed))
+		b.rules, err = newRuleset(p, readable, listable, slices.Concat(p.Write, b.own(), placed), h.terminalPaths())
 	}
 	return b, err
 }
@@ -129,6 +131,9 @@ func (b *Box) Start(cmd *exec.Cmd) error {
 			err = cmd.Start()
 		}
 		started <- err
+		if err == nil {
+			b.serveJoins()
+		}
 		<-b.closed
 	})
 	return <-started

@@ -22,6 +22,9 @@ func StartPlaced(cmd *exec.Cmd, l *Layout) (*exec.Cmd, Placement, error) {
 	return cmd, l.refuseAll("that needs Linux on amd64 or arm64"), cmd.Start()
 }
 
+// JoinPlaced starts cmd, because no command has places on this platform.
+func JoinPlaced(cmd *exec.Cmd, _ int, _ *Layout, _ *Placement) error { return cmd.Start() }
+
 // Helper opens no Box on this platform.
 type Helper struct{}
 
@@ -31,10 +34,12 @@ func (*Helper) Open(*Policy, string, Layout) (*Box, error) { return nil, errPlat
 // Box cannot be opened on this platform.
 type Box struct{ policy *Policy }
 
-func (*Box) Env() []string                { return nil }
-func (*Box) Start(*exec.Cmd) error        { return errPlatform }
-func (*Box) Do(func() error) error        { return errPlatform }
-func (b *Box) Hints(stderr string) string { return b.policy.pathHint(stderr, nil) }
-func (*Box) UsedNode() bool               { return false }
-func (*Box) Placement() Placement         { return Placement{} }
-func (*Box) Close()                       {}
+func (*Box) Env() []string                     { return nil }
+func (*Box) Start(*exec.Cmd) error             { return errPlatform }
+func (*Box) Join(*exec.Cmd) error              { return errPlatform }
+func (*Box) AmongTerminals(func() error) error { return errPlatform }
+func (*Box) Do(func() error) error             { return errPlatform }
+func (b *Box) Hints(stderr string) string      { return b.policy.pathHint(stderr, nil) }
+func (*Box) UsedNode() bool                    { return false }
+func (*Box) Placement() Placement              { return Placement{} }
+func (*Box) Close()                            {}

@@ -15,7 +15,8 @@
 //
 // The root directory, the capabilities, Landlock and the filter are properties of a thread, and
 // children inherit them. A Box therefore confines one thread of the helper and forks from it, which
-// is much faster than running another program that confines itself.
+// is much faster than running another program that confines itself. [Box.Join] forks further
+// processes from that thread.
 //
 // The helper must be a subreaper whose only descendants are the processes of one Box. It serves only
 // policies of one [Policy.Domain], because its namespaces outlast a command.
@@ -24,5 +25,6 @@
 // namespaces. [StartPlaced] does the same for a command that is not confined.
 //
 // Concurrency: a Survey is safe for concurrent use, and a Policy is read-only once it is in use. A
-// Helper and its Box belong to one goroutine.
+// Helper and its Box belong to one goroutine, but others may call Join and AmongTerminals while the
+// command runs.
 package sandbox

@@ -24,6 +24,7 @@ const shmPath = "/dev/shm"
 // standardLinks are the links in /dev, with their targets.
 var standardLinks = map[string]string{
 	"/dev/fd": "/proc/self/fd", "/dev/stdin": "/proc/self/fd/0", "/dev/stdout": "/proc/self/fd/1", "/dev/stderr": "/proc/self/fd/2",
+	"/dev/ptmx": "pts/ptmx",
 }
 
 // Helper is what the process that opens boxes keeps between commands. The zero value is ready to use. The
@@ -32,11 +33,12 @@ var standardLinks = map[string]string{
 // A directory with a hidden descendant, such as /etc, takes hundreds of rules or mounts. The helper therefore
 // lists its entries once for each version of the policy, and mounts them once in a view that commands copy.
 type Helper struct {
-	version uint64
-	parts   map[string][]string // for a readable path, the result of without
-	dir     string              // holds the views; "" until the namespaces are set up
-	split   *view               // has the parts of the paths that have hidden descendants
-	users   []mount             // replaces the password database, if commands can read that
+	version   uint64
+	parts     map[string][]string // for a readable path, the result of without
+	dir       string              // holds the views; "" until the namespaces are set up
+	split     *view               // has the parts of the paths that have hidden descendants
+	users     []mount             // replaces the password database, if commands can read that
+	terminals string              // the directory of the commands' terminals; "" if they cannot have any
 	// base has the read-only mounts of the last command, which the next one usually shares.
 	base       *view
 	baseMounts []mountedFile
@@ -59,6 +61,9 @@ func (h *Helper) update(p *Policy, dir, home string) (err error) {
 		if self, err := os.FindProcess(os.Getpid()); err == nil {
 			_ = self.Release()
 		}
+		if err := leaveTerminal(); err != nil {
+			return fmt.Errorf("leaving the node's terminal: %w", err)
+		}
 	}
 	if p.Layers.Namespaces {
 		if h.dir == "" {
@@ -69,6 +74,7 @@ func (h *Helper) update(p *Policy, dir, home string) (err error) {
 				return fmt.Errorf("setting up namespaces: %w", err)
 			}
 			h.dir = dir
+			h.terminals = mountTerminals(dir)
 		}
 		if err := h.writeUsers(p, home); err != nil {
 			return err
@@ -150,8 +156,11 @@ func (h *Helper) mountsOf(b *Box) ([]mount, error) {
 	for _, path := range p.Write {
 		mounts = append(mounts, mount{source: path, target: path})
 	}
-	for _, path := range slices.Concat(writableDevices, p.GPUs) { // the flag protects only their attributes
+	for _, path := range slices.Concat(writableDevices, p.GPUs, []string{ownTerminal}) { // the flag protects only their attributes
 		mounts = append(mounts, mount{source: path, target: path, flags: unix.MOUNT_ATTR_RDONLY})
+	}
+	if h.terminals != "" {
+		mounts = append(mounts, mount{source: h.terminals, target: terminalsPath, flags: unix.MOUNT_ATTR_RDONLY})
 	}
 	mounts = append(mounts, h.users...)
 	slices.SortStableFunc(mounts, func(a, b mount) int { return cmp.Compare(a.target, b.target) })

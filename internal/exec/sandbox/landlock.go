@@ -3,6 +3,7 @@
 package sandbox
 
 import (
+	"cmp"
 	"fmt"
 	"unsafe"
 
@@ -28,7 +29,7 @@ type ruleset struct {
 	handled uint64 // the rights that the kernel knows
 }
 
-func newRuleset(p *Policy, readable, listable, writable []string) (*ruleset, error) {
+func newRuleset(p *Policy, readable, listable, writable, terminals []string) (*ruleset, error) {
 	abi, attr := p.Layers.Landlock, unix.LandlockRulesetAttr{Handled_access_fs: accessAll}
 	if abi < abiTruncate {
 		attr.Handled_access_fs &^= unix.LANDLOCK_ACCESS_FS_TRUNCATE
@@ -53,7 +54,7 @@ func newRuleset(p *Policy, readable, listable, writable []string) (*ruleset, err
 	}
 	grants := []grant{
 		{readable, accessRead}, {listable, unix.LANDLOCK_ACCESS_FS_READ_DIR}, {writable, accessWrite},
-		{writableDevices, accessFile}, {p.GPUs, accessFile},
+		{writableDevices, accessFile}, {p.GPUs, accessFile}, {terminals, accessFile},
 	}
 	if p.writesProc() {
 		grants = append(grants, grant{[]string{"/proc"}, accessOverwrite})
@@ -66,7 +67,35 @@ func newRuleset(p *Policy, readable, listable, writable []string) (*ruleset, err
 			}
 		}
 	}
+	if err := cmp.Or(r.allowPort(p, attr.Handled_access_net), r.allowOwnProgram(p)); err != nil {
+		r.close()
+		return nil, fmt.Errorf("preparing the sandbox for visitors: %w", err)
+	}
 	return r, nil
+}
+
+// allowPort lets the command bind the port of its policy, if the ruleset limits ports.
+func (r *ruleset) allowPort(p *Policy, handled uint64) error {
+	if p.Port == 0 || handled == 0 {
+		return nil
+	}
+	const ruleNetPort = 2
+	rule := struct{ access, port uint64 }{unix.LANDLOCK_ACCESS_NET_BIND_TCP, uint64(p.Port)}
+	return r.add(ruleNetPort, unsafe.Pointer(&rule))
+}
+
+// allowOwnProgram lets the command run this program if its policy says so, even if the file has been replaced.
+func (r *ruleset) allowOwnProgram(p *Policy) error {
+	if !p.OwnProgram {
+		return nil
+	}
+	fd, err := unix.Open("/proc/self/exe", unix.O_PATH|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	rule := unix.LandlockPathBeneathAttr{Allowed_access: accessRead & accessFile, Parent_fd: int32(fd)}
+	return r.add(unix.LANDLOCK_RULE_PATH_BENEATH, unsafe.Pointer(&rule))
 }
 
 // allow grants access to a file, or to everything below a directory. It does not follow symbolic
@@ -83,7 +112,11 @@ func (r *ruleset) allow(path string, access uint64) error {
 		access &= accessFile
 	}
 	rule := unix.LandlockPathBeneathAttr{Allowed_access: access & r.handled, Parent_fd: int32(fd)}
-	_, _, errno := unix.Syscall6(unix.SYS_LANDLOCK_ADD_RULE, uintptr(r.fd), unix.LANDLOCK_RULE_PATH_BENEATH, uintptr(unsafe.Pointer(&rule)), 0, 0, 0)
+	return r.add(unix.LANDLOCK_RULE_PATH_BENEATH, unsafe.Pointer(&rule))
+}
+
+func (r *ruleset) add(kind uintptr, rule unsafe.Pointer) error {
+	_, _, errno := unix.Syscall6(unix.SYS_LANDLOCK_ADD_RULE, uintptr(r.fd), kind, uintptr(rule), 0, 0, 0)
 	return errorOf(errno)
 }
 

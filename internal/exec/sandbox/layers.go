@@ -48,8 +48,8 @@ func (l Layers) String() string {
 // Gaps describes what the missing layers leave uncovered.
 func (l Layers) Gaps() (gaps []string) {
 	if !l.Namespaces {
-		gaps = append(gaps, "without namespaces, commands have no /tmp and no loopback interface, and can see every "+
-			"command line, whether a path exists, and all GPUs if they reserve one ("+l.NoNamespaces+")")
+		gaps = append(gaps, "without namespaces, commands have no /tmp, no new terminals and no loopback interface, "+
+			"and can see every command line, whether a path exists, and all GPUs if they reserve one ("+l.NoNamespaces+")")
 	}
 	if l.Landlock == 0 {
 		gaps = append(gaps, "without Landlock, commands can write to named pipes and devices that --sandbox-read opens")
@@ -59,6 +59,9 @@ func (l Layers) Gaps() (gaps []string) {
 	}
 	return gaps
 }
+
+// CanListen reports whether a command without the network can listen on a port; see Policy.Port.
+func (l Layers) CanListen() bool { return l.Namespaces || l.Landlock >= abiTCP }
 
 // guardsNetwork reports whether a command on the machine's network can be kept from abstract Unix
 // sockets, such as that of the X server.

@@ -53,6 +53,8 @@ func setUpNamespaces(p *Policy) error {
 	}
 	// Otherwise the connections of one command would keep the next from listening on the same port.
 	_ = os.WriteFile("/proc/sys/net/ipv4/tcp_max_tw_buckets", []byte("0"), 0)
+	// The low ports of this network are the command's too.
+	_ = os.WriteFile("/proc/sys/net/ipv4/ip_unprivileged_port_start", []byte("0"), 0)
 	if err := startLoopback(); err != nil {
 		return fmt.Errorf("starting the loopback interface: %w", err)
 	}

@@ -28,6 +28,13 @@ type Policy struct {
 	Env     []string `cbor:"11,keyasint"` // variables with which toolchains find their files
 	// Offline means that the node would refuse a request for the network.
 	Offline bool `cbor:"12,keyasint"`
+
+	// The helper sets the rest for the command at hand.
+
+	// Port, if not 0, is a free TCP port on whose loopback addresses the command may listen even without the network.
+	Port int `cbor:"-"`
+	// OwnProgram lets the command run the helper's program.
+	OwnProgram bool `cbor:"-"`
 }
 
 // Clone returns a copy of p that can be extended.
@@ -50,6 +57,9 @@ func (p *Policy) Domain() string {
 
 // ownNetwork reports whether the command has a network namespace, in which it can reach only itself.
 func (p *Policy) ownNetwork() bool { return p.Layers.Namespaces && !p.Network }
+
+// SharesNetwork reports whether the command's ports are those of the machine. A nil policy shares them.
+func (p *Policy) SharesNetwork() bool { return p == nil || !p.ownNetwork() }
 
 // noNetwork reports whether the command must be kept from the network that it shares with the machine.
 func (p *Policy) noNetwork() bool { return !p.Layers.Namespaces && !p.Network }

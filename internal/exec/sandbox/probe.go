@@ -81,7 +81,7 @@ func probeLandlock() (int, error) {
 }
 
 func tryLandlock(abi int) error {
-	rules, err := newRuleset(&Policy{Layers: Layers{Landlock: abi}}, nil, nil, nil)
+	rules, err := newRuleset(&Policy{Layers: Layers{Landlock: abi}}, nil, nil, nil, nil)
 	if err != nil {
 		return err
 	}

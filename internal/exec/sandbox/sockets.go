@@ -106,8 +106,10 @@ func (s *supervisor) listen(c *call) error {
 		return err
 	}
 	if local, ok := address.(*unix.SockaddrUnix); !ok && s.box.policy.noNetwork() {
-		s.networkRefused.Store(true)
-		return unix.EACCES
+		if !s.box.policy.isPort(address) || !keepOnLoopback(fd) {
+			s.networkRefused.Store(true)
+			return unix.EACCES
+		}
 	} else if ok && (local.Name == "" || local.Name[0] == '@') {
 		// The CUDA driver listens on such a name when it starts.
 		if len(s.box.policy.GPUs) == 0 || !strings.HasPrefix(local.Name, "@cuda-") {
@@ -115,4 +117,25 @@ func (s *supervisor) listen(c *call) error {
 		}
 	}
 	return unix.Listen(fd, c.int(1))
+}
+
+// isPort reports whether an address has the port of the policy.
+func (p *Policy) isPort(address unix.Sockaddr) bool {
+	port := 0
+	switch a := address.(type) {
+	case *unix.SockaddrInet4:
+		port = a.Port
+	case *unix.SockaddrInet6:
+		port = a.Port
+	}
+	return port != 0 && port == p.Port
+}
+
+// keepOnLoopback binds a socket to the loopback interface, so that other machines cannot reach it whatever its
+// address is. Undoing that takes a capability.
+func keepOnLoopback(fd int) bool {
+	const loopback = "lo"
+	_ = unix.BindToDevice(fd, loopback) // fails if the socket is already bound to an interface
+	device, err := unix.GetsockoptString(fd, unix.SOL_SOCKET, unix.SO_BINDTODEVICE)
+	return err == nil && device == loopback
 }

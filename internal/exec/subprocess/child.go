@@ -12,6 +12,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/stream"
+	"github.com/meshnode/meshnode/internal/exec/fdsocket"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
 )
@@ -47,7 +48,7 @@ type child struct {
 	cmd    *exec.Cmd
 	in     *os.File // the parent's end of the child's input
 	out    *os.File
-	fds    fdSocket
+	fds    fdsocket.Socket
 	stderr *stream.HeadTail // the child's own; valid once done is closed
 	dirs   *poolDirs
 	done   chan struct{} // closed once the process is reaped
@@ -82,7 +83,7 @@ func startChild(cfg Config, dirs *poolDirs, policy *sandbox.Policy) (*child, err
 		closeAll([]*os.File{theirIn, in})
 		return nil, err
 	}
-	fds, theirFDs, err := newFDSocket()
+	fds, theirFDs, err := fdsocket.Pair()
 	if err != nil {
 		closeAll([]*os.File{theirIn, in, out, theirOut})
 		return nil, err

@@ -31,7 +31,7 @@ func (t *running) feed() bool {
 // fillPipe writes the input to a command. It receives the pipe even if the command has exited,
 // because the next command's pipe is queued after it.
 func (t *running) fillPipe() {
-	pipe, err := t.child.fds.receiveFile()
+	pipe, err := t.child.fds.Receive()
 	if err != nil {
 		t.stop(Errorf(protocol.FailHost, "opening the command's standard input: %v", err))
 		return

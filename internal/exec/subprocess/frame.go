@@ -15,13 +15,14 @@ import (
 //	        log and one credit per input consumed, and finally result
 //
 // The next task follows the previous task's inputEnd. With InputPipe, there are no input frames.
-// Instead, before started, the child passes the program's standard input through the [fdSocket]. With
+// Instead, before started, the child passes the program's standard input through a [fdsocket.Socket],
+// because frames would copy every byte three more times and wake the child for each one. With
 // InputNone, there are no started, input or inputEnd frames.
 //
 // The child sends grace before it terminates a program, and a second stop ends the grace period. It
 // may send event and call at any time, each after any number of eventPart. The parent answers a call
 // with return. It answers mount and settle in the same way, and a FUSE device precedes mount in the
-// [fdSocket].
+// socket. After listening, the parent may send connect, and a file precedes each in the socket.
 const (
 	frameHello     frame.Kind = 'h'
 	frameTask      frame.Kind = 't' // taskFrame
@@ -38,6 +39,8 @@ const (
 	frameCall      frame.Kind = 'x'
 	frameMount     frame.Kind = 'm' // the index of a mount
 	frameSettle    frame.Kind = 'u'
+	frameListening frame.Kind = 'a'
+	frameConnect   frame.Kind = 'y'
 	frameReturn    frame.Kind = 'v'
 	frameResult    frame.Kind = 'r' // Result
 )
@@ -45,7 +48,7 @@ const (
 const (
 	// helloVersion is the content of the hello frame. It is checked because Config.Executable may
 	// be a different version.
-	helloVersion = "guest 14"
+	helloVersion = "guest 15"
 	// ChunkSize limits the content of input, output and log frames. It is large enough to amortize
 	// the cost of a frame, and small enough to keep a task's memory low.
 	ChunkSize = 128 << 10

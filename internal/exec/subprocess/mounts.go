@@ -27,7 +27,7 @@ type Mount interface {
 // Mount has the parent serve a FUSE device that the caller has mounted, and closes the device. If the
 // parent cannot, it stops the task.
 func (t *Task) Mount(index int, device *os.File) {
-	err := t.server.fds.sendFile(device)
+	err := t.server.fds.Send(device)
 	device.Close()
 	if err != nil {
 		t.Exit()
@@ -62,7 +62,7 @@ func (t *running) serveMount(content []byte) {
 		m.ctx, m.cancel = context.WithCancel(context.Background())
 		m.served = map[int]Mount{}
 	}
-	device, err := t.child.fds.receiveFile()
+	device, err := t.child.fds.Receive()
 	t.answerLater(func() error {
 		if err != nil {
 			return err

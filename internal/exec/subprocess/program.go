@@ -1,6 +1,7 @@
 package subprocess
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 
@@ -38,6 +39,9 @@ type Plan struct {
 	OnEvent func(event []byte) (reply []byte)
 	// ServeMount, if set, serves what the handler passes to Task.Mount.
 	ServeMount ServeMount
+	// OnListen, if set, is called for each Task.Listen, on the goroutine of Pool.Run. The function connect
+	// passes a duplicate of a file to the handler, and fails with io.EOF once the run is over.
+	OnListen func(connect func(*os.File) error, done <-chan struct{})
 }
 
 func (p *Plan) isModule() bool { return p.Module != "" }

@@ -35,6 +35,7 @@ type running struct {
 	event    []byte // the parts of an event that have arrived
 	answered bool   // the child has made a call
 	mounts   runMounts
+	link     link
 
 	started chan struct{} // closed when the program starts
 	done    chan struct{} // closed when the child has sent its last frame
@@ -93,6 +94,7 @@ func (t *running) execute(ctx context.Context) (Report, error) {
 		}
 		t.listen()
 	}
+	t.link.close()
 	t.mounts.finish()
 	_ = t.stderr.Flush() // a failing observer does not fail the task
 	took := time.Duration(0)
@@ -245,6 +247,8 @@ func (t *running) listen() {
 			t.serveMount(content)
 		case frameSettle:
 			t.settleMounts()
+		case frameListening:
+			t.offerLink()
 		case frameResult:
 			var r Result
 			if protocol.Decode(content, &r) == nil {

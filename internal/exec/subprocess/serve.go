@@ -10,6 +10,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/stream"
+	"github.com/meshnode/meshnode/internal/exec/fdsocket"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -52,7 +53,7 @@ type server struct {
 	*conn
 	stdout, stderr io.Writer // the output and the log of the current task
 
-	fds      fdSocket
+	fds      fdsocket.Socket
 	handlers map[string]Handler
 	tasks    chan *Task
 	free     chan []byte // input buffers for reuse
@@ -64,7 +65,7 @@ func serve(handlers map[string]Handler) int {
 	adoptOrphans()
 	closeOnExecAll()
 	in, out := childPipe(3), childPipe(4)
-	fds, err := openFDSocket(5)
+	fds, err := fdsocket.Open(os.NewFile(5, "fd-socket"))
 	if in == nil || out == nil || err != nil {
 		fmt.Fprintf(os.Stderr, "%s is set, but no pool started this process: unset it\n", childVar)
 		return 1
@@ -132,6 +133,8 @@ func (s *server) listen() {
 			}
 		case kind == frameReturn && len(t.returned) == 0:
 			t.returned <- bytes.Clone(content)
+		case kind == frameConnect:
+			t.acceptFile()
 		default:
 			return
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/frame"
@@ -36,6 +37,8 @@ type Task struct {
 	kill     chan struct{} // closed when it does so again
 	returned chan []byte   // receives the reply when the parent has handled a call
 	ended    bool          // owned by listen: input is closed
+
+	accept atomic.Pointer[func(*os.File)] // see Listen
 }
 
 // newTask returns the task that a task frame describes.
@@ -62,7 +65,7 @@ func (t *Task) Input(idle func() error) io.Reader { return &input{s: t.server, t
 
 // StartWithPipe is like Start, and gives the parent a duplicate of stdin to write the input to.
 func (t *Task) StartWithPipe(stdin *os.File) {
-	if t.server.fds.sendFile(stdin) != nil {
+	if t.server.fds.Send(stdin) != nil {
 		t.Exit()
 	}
 	t.Start()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
+	"github.com/meshnode/meshnode/internal/exec/attach"
 	"github.com/meshnode/meshnode/internal/exec/jobslot"
 	"github.com/meshnode/meshnode/internal/exec/resource"
 	"github.com/meshnode/meshnode/internal/exec/secret"
@@ -103,6 +104,8 @@ type Work struct {
 	Lasting context.Context
 	// Yield, if not nil, is called when the task's command gives up its slots; see yieldMark.
 	Yield func(protocol.Key)
+	// Access, if not nil, lets the node enter the task's commands while they run.
+	Access *attach.Config
 }
 
 // Output is the outcome of a successful task.

@@ -79,7 +79,7 @@ func (t *running) startSubprocess(ctx context.Context, p *protocol.Program, from
 // commandProgram returns the program for a command, and the input that the program does not contain.
 func (a *assignment) commandProgram(p *protocol.Program, files command.Files, in io.Reader) (subprocess.Program, io.Reader, error) {
 	m := a.w.Manifest
-	setup := command.Setup{Files: files, Slots: m.Require.Cores, Mounts: a.mounts()}
+	setup := command.Setup{Files: files, Slots: m.Require.Cores, Mounts: a.mounts(), Access: a.w.Access}
 	if !p.Errands {
 		single := command.Single{Setup: setup, Text: p.Command}
 		if m.Streaming() { // as in Hadoop
