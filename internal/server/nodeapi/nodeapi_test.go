@@ -16,10 +16,17 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
+	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	node.ServeChild()
+	if os.Getenv(echoVar) != "" {
+		serveEcho()
+	}
+	goleak.VerifyTestMain(m)
+}
 
 func equal[T any](t *testing.T, what string, got, want T) {
 	t.Helper()

@@ -70,53 +70,54 @@ func Join(a, b io.ReadWriteCloser) {
 		_ = a.Close()
 		_ = b.Close()
 	})
-	defer closeBoth()
+	var workers sync.WaitGroup
+	defer workers.Wait()
 	relay := func(dst, src io.ReadWriteCloser, copied chan<- struct{}, reverseCopied <-chan struct{}) {
-		usable := copyUntilEOF(dst, src)
-		close(copied)
-		if !usable || abandoned(src, reverseCopied) {
-			closeBoth()
+		readErr, writeErr := copyAll(dst, src)
+		half, canHalfClose := dst.(interface{ CloseWrite() error })
+		switch {
+		case writeErr != nil:
+			// What dst has sent must still arrive, and src may read no more until it has finished writing.
+			close(copied)
+			workers.Go(func() { _, _ = io.Copy(io.Discard, src) })
+			<-reverseCopied
+		case errors.Is(readErr, io.EOF) && canHalfClose:
+			_ = half.CloseWrite() // if dst is broken, reading it fails too
+			close(copied)
+			awaitEither(doneOf(src), reverseCopied)
+		default:
+			close(copied)
 		}
+		closeBoth()
 	}
 	aCopied, bCopied := make(chan struct{}), make(chan struct{})
-	var reverse sync.WaitGroup
-	reverse.Go(func() { relay(a, b, bCopied, aCopied) })
+	workers.Go(func() { relay(a, b, bCopied, aCopied) })
 	relay(b, a, aCopied, bCopied)
-	reverse.Wait()
 }
 
-// copyUntilEOF carries one direction, and reports whether the other can go on.
-func copyUntilEOF(dst io.Writer, src io.Reader) bool {
+// copyAll copies until reading or writing fails.
+func copyAll(dst io.Writer, src io.Reader) (readErr, writeErr error) {
 	buffer := make([]byte, copyBuffer)
-	for {
-		n, err := src.Read(buffer)
-		if n > 0 {
-			if _, err := dst.Write(buffer[:n]); err != nil {
-				return true // dst may have sent a reply before it stopped reading
-			}
+	for readErr == nil && writeErr == nil {
+		var n int
+		if n, readErr = src.Read(buffer); n > 0 {
+			_, writeErr = dst.Write(buffer[:n])
 		}
-		if err == nil {
-			continue
-		}
-		half, canHalfClose := dst.(interface{ CloseWrite() error })
-		if !errors.Is(err, io.EOF) || !canHalfClose {
-			return false
-		}
-		_ = half.CloseWrite() // if dst is broken, reading it fails too
-		return true
 	}
+	return readErr, writeErr
 }
 
-// abandoned waits until an end is done or the copy to it has finished, and reports which.
-func abandoned(end io.Writer, copied <-chan struct{}) bool {
-	watched, ok := end.(interface{ Done() <-chan struct{} })
-	if !ok {
-		return false
+// doneOf returns nil for an end without the method Done.
+func doneOf(end io.Reader) <-chan struct{} {
+	if watched, ok := end.(interface{ Done() <-chan struct{} }); ok {
+		return watched.Done()
 	}
+	return nil
+}
+
+func awaitEither(a, b <-chan struct{}) {
 	select {
-	case <-watched.Done():
-		return true
-	case <-copied:
-		return false
+	case <-a:
+	case <-b:
 	}
 }
