@@ -74,7 +74,7 @@ func (d *dialer) dialOwn(ctx context.Context, to netip.AddrPort) (*net.TCPConn, 
 		return nil, err
 	}
 	after, err := listenersAt(to)
-	isForeign := func(inode string) bool { return !slices.Contains(before, inode) && d.owned.lacks(inode) }
+	isForeign := func(inode uint32) bool { return !slices.Contains(before, inode) && d.owned.lacks(inode) }
 	if err == nil && slices.ContainsFunc(after, isForeign) {
 		err = errForeign
 	}

@@ -40,9 +40,8 @@ type Server struct {
 
 // NewServer returns a server for a command. The shell is nil unless the command has a terminal.
 func NewServer(host Host, network Network, shell *KeptShell) *Server {
-	s := &Server{host: host, dialer: dialer{Network: network}, shell: shell, sessions: map[*process]bool{}}
-	s.ctx, s.cancel = context.WithCancel(context.Background())
-	return s
+	ctx, cancel := context.WithCancel(context.Background())
+	return &Server{host: host, dialer: dialer{Network: network}, shell: shell, ctx: ctx, cancel: cancel, sessions: map[*process]bool{}}
 }
 
 // Accept takes ownership of a request's socket. The goroutine that serves it ends once the node has closed its end.

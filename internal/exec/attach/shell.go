@@ -23,7 +23,7 @@ const (
 )
 
 // KeptShell is a command on a terminal that outlives its visitors. It has at most one, and a new visitor replaces
-// the old, whose connection may be lost without anybody knowing. Abandoned and End may be called on nil.
+// the old, whose connection may have been lost silently. Abandoned and End may be called on nil.
 type KeptShell struct {
 	process
 	keptFor   time.Duration

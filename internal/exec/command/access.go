@@ -53,7 +53,7 @@ func (t *task) prepareAccess() (release func(), err error) {
 // h.mu, and c.cmd must be a shell whose last argument is its text.
 func (h *handler) launchOnTerminal(c *process) (err error) {
 	if c.t.Access == nil {
-		return errors.New("the command needs a terminal, but this node lets nobody enter its tasks")
+		return errors.New("the command needs a terminal, but access to tasks is turned off on this node")
 	}
 	host := &sessionHost{t: c.t}
 	if c.t.Sandbox != nil {

@@ -24,7 +24,9 @@ func unprivileged(t *testing.T, name string, args ...string) *exec.Cmd {
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	must(0, os.Chown(dir, nobody, nobody))
 	must(0, os.Mkdir(filepath.Join(dir, "testdata"), 0o755))
-	for to, from := range map[string]string{"test": "/proc/self/exe", "testdata/probes.py": "testdata/probes.py"} {
+	for to, from := range map[string]string{
+		"test": "/proc/self/exe", "testdata/probes.py": "testdata/probes.py", echoServer.Path: echoServer.Path,
+	} {
 		must(0, os.WriteFile(filepath.Join(dir, to), must(os.ReadFile(from)), 0o755))
 	}
 	t.Parallel() // only now, because a concurrent fork would keep the copy open for writing
@@ -35,7 +37,7 @@ func unprivileged(t *testing.T, name string, args ...string) *exec.Cmd {
 
 // TestUnprivilegedSandbox repeats the tests of the sandbox as a user without rights.
 func TestUnprivilegedSandbox(t *testing.T) {
-	cmd := unprivileged(t, "./test", "-test.run", "^TestSandbox")
+	cmd := unprivileged(t, "./test", "-test.run", "^Test(Sandbox|SessionHas|Dial)")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)

@@ -53,7 +53,7 @@ func (c *process) awaitLimit() (killed subprocess.Result) {
 		case why := <-overDisk:
 			return subprocess.Failure(protocol.FailOutput, "%s", why)
 		case wait := <-c.kept.Abandoned():
-			return subprocess.Failure(protocol.FailTime, "nobody was attached to its terminal for %v", wait)
+			return subprocess.Failure(protocol.FailTime, "no session was attached to its terminal for %v", wait)
 		case <-late:
 			return subprocess.Failure(protocol.FailTime, "it ran longer than its time limit of %v", c.limit)
 		case <-timer.C:

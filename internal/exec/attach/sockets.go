@@ -1,0 +1,39 @@
+package attach
+
+import (
+	"fmt"
+	"os"
+	"sync"
+
+	"github.com/meshnode/meshnode/internal/sys/proc"
+)
+
+// ownSockets finds the sockets that the descendants of this process have open.
+type ownSockets struct {
+	mu   sync.Mutex
+	last string // the descriptor in /proc at which the last one was found
+}
+
+// lacks reports whether no descendant has the socket with an inode open.
+func (o *ownSockets) lacks(inode uint32) bool {
+	name := fmt.Sprintf("socket:[%d]", inode)
+	leadsThere := func(descriptor string) bool {
+		target, _ := os.Readlink(descriptor) // it may have been closed
+		return target == name
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if leadsThere(o.last) {
+		return false
+	}
+	for _, p := range proc.Descendants(os.Getpid()) {
+		entries, _ := os.ReadDir(proc.Path(p.PID, "fd")) // it may have exited
+		for _, e := range entries {
+			if descriptor := proc.Path(p.PID, "fd/"+e.Name()); leadsThere(descriptor) {
+				o.last = descriptor
+				return false
+			}
+		}
+	}
+	return true
+}
