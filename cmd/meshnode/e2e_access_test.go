@@ -54,6 +54,7 @@ func TestAccess(t *testing.T) {
 	submitForwards(t, laptop, dir)
 	shellIsKeptAndReturnsFiles(t, laptop, dir)
 	forwardFollows(t, laptop, worker, other)
+	switchKeepsJobsAway(t, m, laptop)
 }
 
 // wantUpper sends a text to an upperServer, and checks the answer.
@@ -243,7 +244,8 @@ func (s *screen) exits(status int) {
 
 func shellIsKeptAndReturnsFiles(t *testing.T, laptop *process, dir string) {
 	laptop.fails(2, "must be a terminal", "shell")
-	waiting := laptop.onTerminal(dir, "shell", "--name", "waiting", "--gpus", "1")
+	_, _, busy := laptop.forward("Upper", "0:8123")
+	waiting := laptop.onTerminal(dir, "shell", "--name", "waiting", "--cpus", "2", "--require", "node="+busy)
 	waiting.press("", "the job is pending")
 	waiting.press("\x03", "was cancelled")
 	waiting.exits(130)
@@ -288,4 +290,10 @@ func forwardFollows(t *testing.T, laptop, worker, other *process) {
 	laptop.must("job", "cancel", "Upper")
 	wantExit(t, forward, 0)
 	laptop.fails(1, "ended", "forward", "Upper")
+}
+
+func switchKeepsJobsAway(t *testing.T, m *machine, laptop *process) {
+	closed := m.start("closed", "--sandbox", "--no-access", "--join", laptop.invite())
+	mentions(t, closed.settings(), "no-access: true\n")
+	closed.fails(1, "--no-access", "submit", "--port", "8123", "--require", "node=closed", "--", "true")
 }

@@ -56,8 +56,6 @@ func explain(ctx context.Context, err error) error {
 		return context.Cause(ctx)
 	case errors.Is(err, api.ErrUnknownJob):
 		return clierr.WithHint(err, "another member's job is MEMBER/NAME; list the jobs with: meshnode job ls")
-	case errors.Is(err, api.ErrUnknownTask):
-		return clierr.WithHint(err, "choose a task of an array with --task INDEX")
 	case errors.Is(err, api.ErrEnded):
 		return clierr.WithHint(err, "rebuild a task's directory on this machine with: meshnode job shell JOB")
 	}

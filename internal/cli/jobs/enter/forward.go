@@ -41,7 +41,8 @@ type Forward struct {
 	note     Note
 
 	mu        sync.Mutex
-	complaint string // the last one since a connection succeeded
+	complaint string    // the last one since a connection succeeded
+	connected time.Time // when that was
 }
 
 // Listen waits until a script runs, and opens the local end of a forward. The caller must call Run or Close.
@@ -141,7 +142,7 @@ func (f *Forward) accept(ctx context.Context, dialer *sshclient.Dialer) {
 func (f *Forward) serve(ctx context.Context, dialer *sshclient.Dialer, local *net.TCPConn) {
 	defer context.AfterFunc(ctx, func() { reset(local) })()
 	dialing, cancel := context.WithTimeout(ctx, dialTimeout)
-	slow := time.AfterFunc(slowDial, func() { f.complain(fmt.Sprintf("waiting for the task to listen on port %d", f.Port)) })
+	slow := time.AfterFunc(slowDial, f.noteSlowDial)
 	remote, err := dialer.Dial(dialing, f.Port)
 	slow.Stop()
 	cancel()
@@ -152,7 +153,7 @@ func (f *Forward) serve(ctx context.Context, dialer *sshclient.Dialer, local *ne
 		reset(local)
 		return
 	}
-	f.complain("")
+	f.noteSuccess()
 	sshclient.Join(local, remote)
 }
 
@@ -162,11 +163,28 @@ func reset(conn *net.TCPConn) {
 	_ = conn.Close()
 }
 
-// complain notes a problem unless it repeats the last one. An empty text means that all is well again.
+// noteSlowDial says that a connection waits, unless it is only one of a burst.
+func (f *Forward) noteSlowDial() {
+	f.mu.Lock()
+	othersSucceed := time.Since(f.connected) < slowDial
+	f.mu.Unlock()
+	if !othersSucceed {
+		f.complain(fmt.Sprintf("waiting for the task to listen on port %d", f.Port))
+	}
+}
+
+func (f *Forward) noteSuccess() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.complaint = ""
+	f.connected = time.Now()
+}
+
+// complain notes a problem unless it repeats the last one.
 func (f *Forward) complain(text string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if text != "" && text != f.complaint {
+	if text != f.complaint {
 		f.note(text)
 	}
 	f.complaint = text

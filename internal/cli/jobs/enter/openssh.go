@@ -2,6 +2,7 @@ package enter
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"regexp"
@@ -9,6 +10,7 @@ import (
 	"unicode"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 )
@@ -54,7 +56,9 @@ func ParseHost(host string) api.TaskRef {
 // outlast it.
 func Proxy(ctx context.Context, c *localapi.Client, ref api.TaskRef, stdin io.Reader, stdout io.Writer, note Note) error {
 	task, err := Find(ctx, c, ref, note)
-	if err != nil {
+	if errors.Is(err, api.ErrUnknownTask) {
+		return clierr.WithHint(err, "the host name of a task of an array is JOB+INDEX.mesh")
+	} else if err != nil {
 		return err
 	}
 	stream, err := c.OpenSSH(ctx, task.Ref())
