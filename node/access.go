@@ -6,6 +6,8 @@ import (
 	"net"
 	"slices"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/attach"
 	"github.com/meshnode/meshnode/internal/exec/command"
@@ -29,7 +31,7 @@ type (
 
 // Errors of entering running scripts.
 var (
-	// ErrNoAccess reports that the job is not shared with this member, or that its node lets nobody in.
+	// ErrNoAccess reports that the job is not shared with this member, or that its node has access turned off.
 	ErrNoAccess = api.ErrNoAccess
 	// ErrPortClosed reports that the task does not listen on a port.
 	ErrPortClosed = api.ErrPortClosed
@@ -108,9 +110,12 @@ func (n *Node) openAccess(server *access.Server) {
 			server.Serve(n.group.Context(), stream)
 		}
 	})
-	if !n.cfg.NoAccess {
-		rpc.Handle(n.wire, access.Call, server.Describe)
-	}
+	rpc.Handle(n.wire, access.Call, func(ctx context.Context, from peer.ID, q *access.Request) (*access.Response, error) {
+		if n.cfg.NoAccess {
+			return &access.Response{Closed: true}, nil
+		}
+		return server.Describe(ctx, from, q)
+	})
 	n.finder = &locate.Finder{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Jobs: n.jobs, Batch: n.batch, Endpoint: endpoint}
 	n.dials = sshclient.NewPool(n.finder.Open)
 }

@@ -66,6 +66,7 @@ PUBLIC = {
     "meshnode.pipes": "Pipe",
     "meshnode.spark.job": "Job SparkException attach",
     "meshnode.spark.sql.session": "Builder SparkSession",
+    "meshnode.ports": "dial",
 }
 
 # The same for names of which only the interface is promised: what a program can call, whichever class

@@ -60,7 +60,8 @@ func Inherit(m *protocol.Manifest, retrier peer.ID) protocol.Access {
 
 // IsUsed reports whether a job needs nodes with protocol.LabelAccess.
 func IsUsed(a protocol.Access) bool {
-	return a.Port != 0 || a.Shell || len(a.SharePort) > 0 || len(a.ShareShell) > 0
+	isShared := len(a.SharePort) > 0 || len(a.ShareShell) > 0
+	return a.Port != 0 || a.Shell || isShared
 }
 
 // Check returns an error if a is malformed or exceeds a limit.

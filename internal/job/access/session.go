@@ -60,7 +60,7 @@ func (s *session) serve(ctx context.Context, requests <-chan *ssh.Request) {
 		}
 	}
 	if s.process != nil {
-		_ = s.process.Close() // nobody is left to tell
+		_ = s.process.Close() // the client has gone
 	}
 }
 
@@ -91,7 +91,8 @@ func (s *session) handle(ctx context.Context, r *ssh.Request) bool {
 		if name, _ := parseString(r.Payload); name != "sftp" {
 			return false
 		}
-		s.request.Kind, s.request.Terminal = attach.SFTP, nil
+		s.request.Kind = attach.SFTP
+		s.request.Terminal = nil
 	default:
 		return false
 	}

@@ -39,8 +39,7 @@ var (
 	ErrBusy = fmt.Errorf("this member already has %d connections to the tasks of that node; close some", MaxConnections)
 )
 
-// Call asks a node whether it runs a task, and for the sessions in all its tasks of that job. A node that
-// lets nobody in does not answer it.
+// Call asks a node whether it runs a task, and for the sessions in all its tasks of that job.
 var Call = protocol.Call[Request, Response]{Number: 61, Name: "sessions"}
 
 // Request names a task.
@@ -57,6 +56,7 @@ type Response struct {
 	protocol.Answerer
 	Running  bool      `cbor:"2,keyasint,omitempty"`
 	Sessions []Session `cbor:"4,keyasint,omitempty"`
+	Closed   bool      `cbor:"5,keyasint,omitempty"` // the node has access turned off, and does not say what it runs
 }
 
 // Bounded implements protocol.Answer.

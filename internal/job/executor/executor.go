@@ -62,7 +62,7 @@ type Config struct {
 	Reporter Reporter
 	Group    *lifetime.Group
 	Logger   *slog.Logger
-	// Access returns the way into a script. If it is nil, nobody can enter.
+	// Access returns the way into a script. If it is nil, scripts cannot be entered.
 	Access func(job protocol.CID, m *protocol.Manifest, k protocol.Key) *attach.Config
 	// Lies is the share of runs that return a wrong result, for tests of voting.
 	Lies float64

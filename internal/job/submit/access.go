@@ -47,7 +47,7 @@ func applyAccess(m *protocol.Manifest) {
 	}
 }
 
-// preferFree returns the capable nodes that could start a task now, or all nodes if there is none. A shell
+// preferFree returns the capable nodes that could start a task now, or else all nodes. A shell
 // is bound to one of them, and cannot move to another that becomes free earlier.
 func (s *Service) preferFree(nodes []scheduler.Node, needs protocol.Needs, whyNot func(*scheduler.Node) string) []scheduler.Node {
 	used := map[peer.ID]protocol.Usage{}

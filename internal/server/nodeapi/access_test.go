@@ -131,13 +131,14 @@ func TestEnteringScripts(t *testing.T) {
 	}
 	on := func(name string) protocol.Require { return protocol.Require{Nodes: []string{name}} }
 	sleep := shellcmd.Command{Command: "exec sleep 120"}
+	program, err := os.Executable()
+	ok(t, err)
+	echoServer, echoEnv := shellcmd.Command{Command: `exec "$` + echoVar + `"`}, []string{echoVar + "=" + program}
 
 	t.Run("a port, shared and retried", func(t *testing.T) {
-		program, err := os.Executable()
-		ok(t, err)
-		spec := api.JobSpec{Name: "web", Env: []string{echoVar + "=" + program}}
+		spec := api.JobSpec{Name: "web", Env: echoEnv}
 		spec.Access = protocol.Access{Port: 18765, SharePort: []string{worker.ID().String()}}
-		job := laptop.submit(t, spec, shellcmd.Command{Command: `exec "$` + echoVar + `"`})
+		job := laptop.submit(t, spec, echoServer)
 		ok(t, laptop.echo(ctx, "web"))
 		ok(t, worker.echo(ctx, "laptop/web"))
 		fails(t, worker.echo(ctx, "web"), api.ErrUnknownJob)
@@ -145,7 +146,7 @@ func TestEnteringScripts(t *testing.T) {
 		if _, err := worker.run(ctx, api.TaskRef{Job: "laptop/web"}, "true"); err == nil {
 			t.Error("a member with only the port has run a command")
 		}
-		_, err = route.DialPort.Call(ctx, laptop.socket, route.Port{Job: job.String(), Port: 1, TimeoutMS: 100}, nil)
+		_, err := route.DialPort.Call(ctx, laptop.socket, route.Port{Job: job.String(), Port: 1, TimeoutMS: 100}, nil)
 		fails(t, err, api.ErrPortClosed)
 		st, err := closed.socket.JobStatus(ctx, job)
 		ok(t, err)
@@ -159,7 +160,7 @@ func TestEnteringScripts(t *testing.T) {
 		ok(t, laptop.Cancel(ctx, job))
 		_, err = laptop.Wait(ctx, job, nil)
 		ok(t, err)
-		_, err = closed.Batch().Retry(ctx, job, api.RetrySpec{})
+		untrusted, err := closed.Batch().Retry(ctx, job, api.RetrySpec{})
 		ok(t, err)
 		_, err = laptop.socket.FindTask(ctx, api.TaskRef{Job: "web"}, nil)
 		fails(t, err, api.ErrEnded)
@@ -170,6 +171,9 @@ func TestEnteringScripts(t *testing.T) {
 		equal(t, "the task", task, api.RunningTask{
 			Job: retried.Job, Name: task.Name, Task: "0/0", Node: worker.ID(), NodeName: "worker", Port: spec.Access.Port, PortOnly: true,
 		})
+		for _, retry := range []protocol.CID{retried.Job, untrusted.Job} {
+			ok(t, laptop.Cancel(ctx, retry))
+		}
 	})
 
 	t.Run("an array without a port", func(t *testing.T) {
@@ -214,5 +218,29 @@ func TestEnteringScripts(t *testing.T) {
 		if st.State != protocol.StateFinal || !st.Policy.Once {
 			t.Errorf("the job is %s, with the policy %+v", st.State, st.Policy)
 		}
+	})
+
+	t.Run("contradictions", func(t *testing.T) {
+		for _, spec := range []api.JobSpec{
+			{Access: protocol.Access{Port: 80}},
+			{Access: protocol.Access{Port: 80}, Policy: protocol.Policy{Script: true, Speculate: true}},
+			{Access: protocol.Access{Shell: true}, Policy: protocol.Policy{Script: true, Tries: 2}},
+		} {
+			spec.Stages = []api.StageSpec{{Name: "s", Tasks: 1, Steps: []api.ProgramSpec{{Kind: protocol.Exec, Command: "true"}}}}
+			_, err := laptop.Submit(ctx, spec, nil)
+			fails(t, err, api.ErrInput)
+		}
+	})
+
+	t.Run("a restart on another node", func(t *testing.T) {
+		spec := api.JobSpec{Env: echoEnv, Access: protocol.Access{Port: 18766}}
+		job := laptop.submit(t, spec, echoServer).String()
+		ok(t, laptop.echo(ctx, job))
+		spare := startMember(t, laptop.Node, node.Config{Name: "spare", AllowExec: true})
+		ok(t, worker.Close())
+		ok(t, laptop.echo(ctx, job))
+		task, err := laptop.AwaitTask(ctx, api.TaskRef{Job: job}, nil)
+		ok(t, err)
+		equal(t, "its node", task.Node, spare.ID())
 	})
 }

@@ -134,10 +134,10 @@ func (s *search) hasFinished(ctx context.Context, st api.JobStatus) bool {
 }
 
 // followRetry moves on to the newest trusted retry of an ended job, and returns access.ErrNotRunning.
-// If there is none, it returns api.ErrEnded.
+// Without such a retry, it returns api.ErrEnded.
 func (s *search) followRetry(ctx context.Context, st api.JobStatus) error {
 	ended := cause.Reword(api.ErrEnded, fmt.Sprintf("job %s has ended: it is %s", s.job, st.State))
-	if strings.Contains(s.task, "/") { // a retry numbers its tasks anew
+	if strings.Contains(s.task, "/") { // a retry renumbers its tasks
 		return ended
 	}
 	list, _, err := s.Jobs.List(ctx, 0)

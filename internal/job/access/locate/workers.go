@@ -30,10 +30,14 @@ func (f *Finder) workers(st api.JobStatus) []peer.ID {
 	return slices.Compact(nodes)
 }
 
-// ask sends access.Call to nodes. The response of one that is silent, or lets nobody in, is nil.
+// ask sends access.Call to nodes. The response of one that is silent, or runs an earlier release, is nil.
 func (f *Finder) ask(ctx context.Context, nodes []peer.ID, q access.Request) []*access.Response {
 	responses := make([]*access.Response, len(nodes))
 	fanout.Each(len(nodes), nodes, func(i int, id peer.ID) {
+		isOld := id != f.Cluster.ID() && f.Cluster.Connected(id) && !f.Cluster.Wire.Lists(id, access.Protocol)
+		if isOld { // it would count the call as malformed
+			return
+		}
 		if a, err := rpc.Ask(ctx, f.Cluster.Wire, id, access.Call, &q, cluster.BroadcastWait); err == nil {
 			responses[i] = a
 		}
@@ -44,15 +48,15 @@ func (f *Finder) ask(ctx context.Context, nodes []peer.ID, q access.Request) []*
 // nodeOf returns the node on which a task can be entered. It fails with access.ErrNotRunning and api.ErrNoAccess.
 func (f *Finder) nodeOf(ctx context.Context, st api.JobStatus, k protocol.Key) (peer.ID, error) {
 	nodes := f.workers(st)
-	var silent []peer.ID
+	var doubtful []peer.ID
 	for i, a := range f.ask(ctx, nodes, access.Request{Job: st.Job, Task: k}) {
-		if a == nil {
-			silent = append(silent, nodes[i])
+		if a == nil || a.Closed {
+			doubtful = append(doubtful, nodes[i])
 		} else if a.Running {
 			return nodes[i], nil
 		}
 	}
-	for id, a := range f.Cluster.Probe(ctx, silent, cluster.BroadcastWait) {
+	for id, a := range f.Cluster.Probe(ctx, doubtful, cluster.BroadcastWait) {
 		closed := a.Can != nil && !slices.Contains(a.Can.Labels, protocol.LabelAccess)
 		if closed && f.runs(ctx, id, st.Job, k) {
 			return "", fmt.Errorf("%w: it runs on node %s, which was started with --no-access or needs an update; "+

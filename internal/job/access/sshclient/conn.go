@@ -19,26 +19,18 @@ func WithDeadlines(c *Channel) net.Conn {
 // duplex is one end of a pipe in memory. It has a net.Pipe for each direction, since one cannot be half closed.
 type duplex struct {
 	unaddressed
-	in, out net.Conn
-	closed  *closeSignal // of this end
-	peer    *closeSignal
-}
-
-type closeSignal struct {
-	done  chan struct{}
-	close func()
-}
-
-func newCloseSignal() *closeSignal {
-	done := make(chan struct{})
-	return &closeSignal{done, sync.OnceFunc(func() { close(done) })}
+	in, out  net.Conn
+	done     chan struct{} // of the pipe; closed when either end is
+	markDone func()
 }
 
 func newDuplex() (near, far *duplex) {
-	near, far = &duplex{closed: newCloseSignal()}, &duplex{closed: newCloseSignal()}
-	near.peer, far.peer = far.closed, near.closed
-	near.in, far.out = net.Pipe()
-	near.out, far.in = net.Pipe()
+	done := make(chan struct{})
+	markDone := sync.OnceFunc(func() { close(done) })
+	nearIn, farOut := net.Pipe()
+	nearOut, farIn := net.Pipe()
+	near = &duplex{in: nearIn, out: nearOut, done: done, markDone: markDone}
+	far = &duplex{in: farIn, out: farOut, done: done, markDone: markDone}
 	return near, far
 }
 
@@ -46,11 +38,11 @@ func (d *duplex) Read(p []byte) (int, error)  { return d.in.Read(p) }
 func (d *duplex) Write(p []byte) (int, error) { return d.out.Write(p) }
 func (d *duplex) CloseWrite() error           { return d.out.Close() }
 
-// Done tells Join that the other end is closed.
-func (d *duplex) Done() <-chan struct{} { return d.peer.done }
+// Done tells Join that the pipe is closed.
+func (d *duplex) Done() <-chan struct{} { return d.done }
 
 func (d *duplex) Close() error {
-	d.closed.close()
+	d.markDone()
 	return errors.Join(d.in.Close(), d.out.Close())
 }
 

@@ -30,7 +30,7 @@ type Dialer struct {
 	group *lifetime.Group
 
 	mu      sync.Mutex
-	current *link // nil if there is none, or it is of no use for new connections
+	current *link // the link for new connections, or nil
 }
 
 // link is one SSH connection.
@@ -168,14 +168,16 @@ func (d *Dialer) keep(ctx context.Context, l *link) {
 	defer d.retire(l)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	l.client, l.err = d.connect(ctx)
-	if l.err != nil {
+	client, err := d.connect(ctx)
+	if err != nil {
+		l.err = err
 		d.retire(l) // before a caller can try again
+		close(l.ready)
+		return
 	}
+	l.client = client
 	close(l.ready)
-	if l.err == nil {
-		_ = l.client.Wait() // its channels report the end
-	}
+	_ = client.Wait() // its channels report the end
 }
 
 // connect returns an SSH connection that lasts until ctx ends.
