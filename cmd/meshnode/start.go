@@ -120,7 +120,7 @@ func (o *startOptions) addFlags(cmd *cobra.Command) {
 	f.StringArrayVar(&o.Config.Labels, "label", nil, "label that jobs can require, NAME or NAME=VALUE; may be repeated")
 	f.BoolVar(&o.Config.AllowExec, "allow-exec", false, "let members run native commands here, without a sandbox")
 	o.sandbox.register(f)
-	f.BoolVar(&o.Config.NoAccess, "no-access", false, "let nobody open a shell in this node's tasks, or reach their ports")
+	f.BoolVar(&o.Config.NoAccess, "no-access", false, "refuse shells, sessions and forwarded ports in this node's tasks")
 	f.StringArrayVar(&o.Config.Bootstrap, "bootstrap", nil, "additional member address to dial and remember, ending in /p2p/ID; may be repeated")
 	f.BoolVar(&o.Config.NoNAT, "no-nat", false, "disable reachability probes, port mapping and hole punching")
 	f.BoolVar(&o.Config.NoRelay, "no-relay", false, "do not act as a relay or use one")

@@ -27,7 +27,7 @@ import (
 const (
 	// everyone stands for all members in --share and --share-shell.
 	everyone = "all"
-	// cancelTimeout bounds the cancellation of a shell that nobody will enter.
+	// cancelTimeout bounds the cancellation of a shell that the user has not entered.
 	cancelTimeout = 10 * time.Second
 )
 

@@ -94,7 +94,7 @@ func (f *Forward) Close() {
 }
 
 // Run serves connections, and follows the task when it restarts. It returns nil when the task has ended
-// for good, and leaves no connection open.
+// and will not restart, and leaves no connection open.
 func (f *Forward) Run(ctx context.Context) error {
 	dialer := sshclient.NewDialer(func(ctx context.Context) (io.ReadWriteCloser, error) { return f.client.OpenSSH(ctx, f.ref) })
 	serving, abort := context.WithCancel(ctx)
