@@ -13,9 +13,9 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/enter"
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
-	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
@@ -57,7 +57,7 @@ func wait(ctx context.Context, c *localapi.Client, id protocol.CID, job *script.
 	stop := lifetime.Start(ctx,
 		// The reports have all the output, and any lasting failure affects them too.
 		func(ctx context.Context) { _, _ = route.Output.Call(ctx, c, id, w.printLive) },
-		func(ctx context.Context) { submit.NoteWaiting(ctx, c, id, w.note) })
+		func(ctx context.Context) { enter.NoteWaiting(ctx, c, id, w.note) })
 	st, err := c.Follow(ctx, id, script.Stage, func(d api.TaskDone) error { return w.finish(ctx, d) })
 	stop()
 	if err == nil && !st.State.Ended() { // so that a following command finds the job ended

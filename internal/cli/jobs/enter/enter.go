@@ -11,11 +11,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
-	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
@@ -43,10 +43,30 @@ func Find(ctx context.Context, c *localapi.Client, ref api.TaskRef, note Note) (
 		}
 		stop()
 		watched = st.Job
-		stop = lifetime.Start(ctx, func(ctx context.Context) { submit.NoteWaiting(ctx, c, st.Job, note) })
+		stop = lifetime.Start(ctx, func(ctx context.Context) { NoteWaiting(ctx, c, st.Job, note) })
 	})
 	stop()
 	return task, explain(ctx, err)
+}
+
+// waitingPoll is how often NoteWaiting asks why a job is not running.
+const waitingPoll = 2 * time.Second
+
+// NoteWaiting says why a job of scripts is waiting, until ctx is done. A reason must last for two polls,
+// because a script seems to be queued until its node's first heartbeat.
+func NoteWaiting(ctx context.Context, c *localapi.Client, job protocol.CID, note Note) {
+	var seen, noted string
+	for lifetime.Sleep(ctx, waitingPoll) {
+		st, err := c.JobStatus(ctx, job)
+		if err != nil {
+			continue
+		}
+		if st.Waiting != "" && st.Waiting == seen && seen != noted {
+			noted = seen
+			note("the job is pending: " + render.FetchNames(ctx, c).Replace(noted))
+		}
+		seen = st.Waiting
+	}
 }
 
 // explain adds the next step to an error of finding or entering a task.

@@ -7,33 +7,12 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
 )
-
-// waitingPoll is how often NoteWaiting asks why a job is not running.
-const waitingPoll = 2 * time.Second
-
-// NoteWaiting says why a job of scripts is waiting, until ctx is done. A reason must last for two polls,
-// because a script seems to be queued until its node's first heartbeat.
-func NoteWaiting(ctx context.Context, c *localapi.Client, job protocol.CID, note func(text string)) {
-	var seen, noted string
-	for lifetime.Sleep(ctx, waitingPoll) {
-		st, err := c.JobStatus(ctx, job)
-		if err != nil {
-			continue
-		}
-		if st.Waiting != "" && st.Waiting == seen && seen != noted {
-			noted = seen
-			note("the job is pending: " + render.FetchNames(ctx, c).Replace(noted))
-		}
-		seen = st.Waiting
-	}
-}
 
 // Wait shows a job's progress until it ends. It returns an error if the job did not succeed.
 func Wait(ctx context.Context, c *localapi.Client, job protocol.CID, stderr *os.File) (api.JobStatus, error) {
