@@ -8,8 +8,13 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// copyBuffer is the size of one read in Join: two SSH packets.
-const copyBuffer = 64 << 10
+const (
+	// The buffer of a copy grows while reads fill it, so that only a busy connection takes much memory.
+	minBuffer = 8 << 10
+	maxBuffer = 256 << 10
+	// maxPayload keeps a packet within Go's largest class of small objects. The receiver allocates each.
+	maxPayload = 32<<10 - 64
+)
 
 // Channel is one end of a forwarded connection. Each has its own window, so one that is not read
 // delays no other.
@@ -38,8 +43,12 @@ func (c *Channel) Read(p []byte) (int, error) {
 	return 0, err
 }
 
-func (c *Channel) Write(p []byte) (int, error) {
-	n, err := c.ssh.Write(p)
+func (c *Channel) Write(p []byte) (n int, err error) {
+	for n < len(p) && err == nil {
+		var written int
+		written, err = c.ssh.Write(p[n:min(len(p), n+maxPayload)])
+		n += written
+	}
 	if errors.Is(err, io.EOF) {
 		err = io.ErrClosedPipe
 	}
@@ -97,11 +106,14 @@ func Join(a, b io.ReadWriteCloser) {
 
 // copyAll copies until reading or writing fails.
 func copyAll(dst io.Writer, src io.Reader) (readErr, writeErr error) {
-	buffer := make([]byte, copyBuffer)
+	buffer := make([]byte, minBuffer)
 	for readErr == nil && writeErr == nil {
 		var n int
 		if n, readErr = src.Read(buffer); n > 0 {
 			_, writeErr = dst.Write(buffer[:n])
+		}
+		if n == len(buffer) && n < maxBuffer {
+			buffer = make([]byte, 2*n)
 		}
 	}
 	return readErr, writeErr

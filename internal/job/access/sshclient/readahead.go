@@ -35,7 +35,7 @@ func newReadAhead(stream io.ReadWriteCloser) *readAhead {
 
 // fill returns when the stream has ended or r is closed.
 func (r *readAhead) fill() {
-	buffer := make([]byte, 4*copyBuffer)
+	buffer := make([]byte, maxBuffer)
 	for more := true; more; {
 		n, err := r.ReadWriteCloser.Read(buffer)
 		more = r.add(buffer[:n], err)
