@@ -125,6 +125,28 @@ func TestTasksGetDifferentPorts(t *testing.T) {
 	second.wantNotListening(must(strconv.Atoi(strings.TrimSpace(a))))
 }
 
+// A browser keeps dialing a task that is stopped. That must not cost the task its grace period.
+func TestLateDialSparesAStoppedTask(t *testing.T) {
+	const toldWithin = 5 * time.Second // how long a child may take to read that it should stop
+	needs.Time(t, "it outwaits a deadline of %v", toldWithin)
+	t.Parallel()
+	c := &confinedPool{Pool: newTestPool(t, subprocess.Config{Size: 1})}
+	dir := t.TempDir()
+	text := `cd "$DIR"; trap 'until test -e end; do sleep 0.05; done; touch saved; exit' TERM; touch ready; sleep 600 & wait`
+	in := c.enter(t, shellcmd.Command{Command: text, Env: []string{"DIR=" + dir}, Grace: time.Minute}, attach.Config{})
+	in.await(`test -e "$DIR/ready"`)
+	in.stop()
+	lifetime.Sleep(t.Context(), toldWithin+time.Second)
+	if _, err := in.Dial(t.Context(), canary(t)); !errors.Is(err, attach.ErrEnded) {
+		t.Errorf("the dial got %v", err)
+	}
+	must(0, os.WriteFile(dir+"/end", nil, 0o600))
+	in.wait()
+	if _, err := os.Stat(dir + "/saved"); err != nil {
+		t.Errorf("the task was killed within its grace period: %v", err)
+	}
+}
+
 func TestManyConnectionsLeaveNothing(t *testing.T) {
 	needs.Tools(t, "python3")
 	c := &confinedPool{Pool: newTestPool(t, subprocess.Config{Size: 1})}

@@ -18,9 +18,13 @@ func (t *running) postponeKill(extra time.Duration) {
 	t.killAfter.Store(new(time.Now().Add(endGrace + extra)))
 }
 
-// tell sends the child a small frame, or kills it if it does not read.
+// tell sends the child a small frame, or kills it if it does not read. It leaves no deadline behind, because
+// other frames may follow much later: during a grace period, or while the child reports.
 func (t *running) tell(kind frame.Kind, content ...byte) {
+	t.telling.Lock()
+	defer t.telling.Unlock()
 	_ = t.child.in.SetWriteDeadline(time.Now().Add(endGrace))
+	defer func() { _ = t.child.in.SetWriteDeadline(time.Time{}) }()
 	if t.child.Send(kind, content) != nil {
 		t.child.kill()
 	}

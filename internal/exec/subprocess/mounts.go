@@ -103,7 +103,7 @@ func (t *running) answerLater(request func() error) {
 		if err := request(); err != nil {
 			t.mountFailed(err)
 		}
-		_ = t.child.Send(frameReturn, nil) // unlike tell, it sets no deadline for the input that follows
+		_ = t.child.Send(frameReturn, nil) // listen notices if the child is gone
 	})
 }
 

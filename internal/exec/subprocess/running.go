@@ -31,11 +31,11 @@ type running struct {
 	dir     string // the task's directory; "" for a module
 	memory  resource.MemoryLimit
 
-	lastDir  string // that of the child's previous command
-	event    []byte // the parts of an event that have arrived
-	answered bool   // the child has made a call
-	mounts   runMounts
-	link     link
+	lastDir string // that of the child's previous command
+	event   []byte // the parts of an event that have arrived
+	mounts  runMounts
+	link    link
+	telling sync.Mutex // is held while tell has a deadline on the child's input
 
 	started chan struct{} // closed when the program starts
 	done    chan struct{} // closed when the child has sent its last frame
@@ -273,7 +273,6 @@ func (t *running) answer(last []byte) {
 	t.postponeKill(maxCallWait)
 	reply := t.deliver(last)
 	t.postponeKill(0)
-	t.answered = true
 	t.tell(frameReturn, reply...)
 }
 
@@ -303,9 +302,6 @@ func (t *running) write(content []byte) {
 // child left behind.
 func (t *running) cleanUp(fed bool) {
 	t.enforcer.Wait()
-	if lifetime.IsClosed(t.stopped) || t.answered { // tell has set a deadline
-		_ = t.child.in.SetWriteDeadline(time.Time{})
-	}
 	killed := t.cause != nil && t.plan.isModule()
 	healthy := t.result != nil && !t.result.Retire
 	if healthy && fed && !killed {
