@@ -9,6 +9,8 @@ import (
 
 	"github.com/creack/pty"
 
+	"github.com/meshnode/meshnode/internal/exec/attach"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
@@ -36,6 +38,17 @@ func TestSandboxHasOnlyItsOwnTerminals(t *testing.T) {
 		canCreate := c.policy == nil || c.policy.Layers.Namespaces
 		if created := r.Out == "seen\r\nagain\r\n"; created != canCreate {
 			t.Errorf("a new terminal showed %q: %s", r.Out, r.Log)
+		}
+	})
+}
+
+func TestSandboxLimitsItsOwnTerminals(t *testing.T) {
+	needs.Tools(t, "python3")
+	inEachMode(t, func(t *testing.T, c *confinedPool) {
+		in := c.enter(t, shellcmd.Command{Command: idle}, attach.Config{})
+		for _, request := range []string{"TIOCSTI", "TIOCSETD"} { // 0 is the line discipline that the terminal has
+			text := "python3 -c 'import fcntl, termios; fcntl.ioctl(0, termios." + request + ", bytes(4))'"
+			in.start(attach.Request{Command: text, Terminal: &attach.Terminal{}}).expect("", "Operation not permitted")
 		}
 	})
 }

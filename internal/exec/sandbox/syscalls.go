@@ -54,7 +54,8 @@ const (
 	ioctlTypeMask    = 0xff00
 )
 
-// ioctlClauses refuse requests that direct signals at another process or type into a terminal. They
+// ioctlClauses refuse requests that direct signals at another process or type into a terminal, and
+// the change of a terminal's line discipline, which makes the kernel load rarely used drivers. They
 // also refuse most requests to file systems, many of which change a file that is open only for
 // reading.
 func ioctlClauses() []clause {
@@ -62,7 +63,7 @@ func ioctlClauses() []clause {
 	for _, request := range []uint32{unix.FS_IOC_GETFLAGS, fsIocGetXattr, fsIocFiemap, unix.FICLONE, unix.FICLONERANGE} {
 		clauses = append(clauses, when(allow, equals(1, request)))
 	}
-	for _, request := range []uint32{fioSetOwn, unix.SIOCSPGRP, unix.TIOCSTI, unix.TIOCLINUX} {
+	for _, request := range []uint32{fioSetOwn, unix.SIOCSPGRP, unix.TIOCSTI, unix.TIOCLINUX, unix.TIOCSETD} {
 		clauses = append(clauses, when(fail(unix.EPERM), equals(1, request)))
 	}
 	// The types of generic and ext4 requests, FAT, XFS, Btrfs, bcachefs, CIFS and F2FS.
