@@ -98,7 +98,9 @@ func (s *session) handle(ctx context.Context, r *ssh.Request) bool {
 	}
 	// A refused request carries no reason, so a failure is reported like that of a command.
 	s.started = true
-	s.process, s.startErr = s.run.Start(ctx, s.request)
+	process, err := s.run.Start(ctx, s.request)
+	s.process = process
+	s.startErr = err
 	return true
 }
 
