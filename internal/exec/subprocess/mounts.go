@@ -28,7 +28,7 @@ type Mount interface {
 // Mount has the parent serve a FUSE device that the caller has mounted, and closes the device. If the
 // parent cannot, it stops the task.
 func (t *Task) Mount(index int, device *os.File) {
-	err := t.server.fds.sendFile(device)
+	err := t.server.fds.Send(device)
 	device.Close()
 	if err != nil {
 		t.Exit()
@@ -63,7 +63,7 @@ func (t *running) serveMount(content []byte) {
 		m.ctx, m.cancel = context.WithCancel(context.Background())
 		m.served = map[int]Mount{}
 	}
-	device, err := t.child.fds.receiveFile()
+	device, err := t.child.fds.Receive()
 	t.answerLater(func() error {
 		if err != nil {
 			return err
@@ -105,11 +105,7 @@ func (t *running) answerLater(request func() error) {
 		if err := request(); err != nil {
 			t.mountFailed(err)
 		}
-		if answered || lifetime.IsClosed(t.stopped) { // tell has set a deadline, which may have passed
-			t.tell(frameReturn)
-			return
-		}
-		_ = t.child.Send(frameReturn, nil) // unlike tell, it sets no deadline for the input that follows
+		_ = t.child.Send(frameReturn, nil) // listen notices if the child is gone
 	})
 }
 
