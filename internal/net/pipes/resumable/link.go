@@ -18,7 +18,14 @@ const (
 
 	headerSize = 13
 	maxFrame   = 32 << 10
+	// maxBatch is the most that one write to a link carries. It fits in two frames of yamux.
+	maxBatch = 128<<10 - 64
 )
+
+// batch holds the frames of one write. Each write costs a system call, and wakes the receiver.
+type batch [maxBatch]byte
+
+var freeBatches = sync.Pool{New: func() any { return new(batch) }}
 
 type header struct {
 	kind   byte
@@ -97,50 +104,73 @@ func (c *Conn) Carry(link Link) error {
 
 // send writes frames until the link or the stream ends.
 func (c *Conn) send(w io.Writer, p *progress) error {
-	buffer := make([]byte, maxFrame)
 	for {
-		c.mu.Lock()
-		h, ok := c.nextFrame(p, buffer[headerSize:])
-		c.mu.Unlock()
-		if !ok {
+		b, size := c.nextBatch(p)
+		if b == nil {
 			return nil
 		}
-		h.put(buffer)
-		size := headerSize
-		if h.kind == kindData {
-			size += int(h.length)
-		}
-		if _, err := w.Write(buffer[:size]); err != nil {
+		_, err := w.Write(b[:size])
+		freeBatches.Put(b)
+		if err != nil {
 			return err
 		}
 	}
 }
 
-// nextFrame waits until a frame is due, and copies its bytes to payload. It returns false if no more
-// will be. The caller holds c.mu.
-func (c *Conn) nextFrame(p *progress, payload []byte) (h header, ok bool) {
+// nextBatch waits until a frame is due, and returns as many as are due and fit. It returns nil if no
+// more will be.
+func (c *Conn) nextBatch(p *progress) (b *batch, size int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	for !p.broken && !p.closeSent && c.err == nil {
-		p.sent = max(p.sent, c.out.acked)
-		switch {
-		case c.peerClosed:
-			p.closeSent = true
-			return header{kind: kindClose}, true
-		case p.granted < c.in.limit || p.acked/ackEvery < c.in.received/ackEvery:
-			p.acked, p.granted = c.in.received, c.in.limit
-			return header{kindAck, p.acked, uint32(p.granted - p.acked)}, true
-		case p.sent < c.out.end():
-			n := c.out.unacked.peek(payload, int(p.sent-c.out.acked))
-			h = header{kindData, p.sent, uint32(n)}
-			p.sent += uint64(n)
-			return h, true
-		case c.out.ended && !p.endSent:
-			p.endSent = true
-			return header{kind: kindEnd, offset: p.sent}, true
-		case c.closed:
-			p.closeSent = true
-			return header{kind: kindClose}, true
+		b = freeBatches.Get().(*batch)
+		if size = c.fill(b, p); size > 0 {
+			return b, size
 		}
+		freeBatches.Put(b) // an idle stream holds none
 		c.sendable.Wait()
+	}
+	return nil, 0
+}
+
+// fill puts the frames that are due into b, and returns their size. The caller holds c.mu.
+func (c *Conn) fill(b *batch, p *progress) (size int) {
+	for !p.closeSent && size+headerSize < maxBatch {
+		frame := b[size:min(size+maxFrame, maxBatch)]
+		h, due := c.nextFrame(p, frame[headerSize:])
+		if !due {
+			break
+		}
+		h.put(frame)
+		size += headerSize
+		if h.kind == kindData {
+			size += int(h.length)
+		}
+	}
+	return size
+}
+
+// nextFrame returns the frame that is due, if any, and copies its bytes to payload. The caller holds c.mu.
+func (c *Conn) nextFrame(p *progress, payload []byte) (h header, due bool) {
+	p.sent = max(p.sent, c.out.acked)
+	switch {
+	case c.peerClosed:
+		p.closeSent = true
+		return header{kind: kindClose}, true
+	case p.granted < c.in.limit || p.acked/ackEvery < c.in.received/ackEvery:
+		p.acked, p.granted = c.in.received, c.in.limit
+		return header{kindAck, p.acked, uint32(p.granted - p.acked)}, true
+	case p.sent < c.out.end():
+		n := c.out.unacked.peek(payload, int(p.sent-c.out.acked))
+		h = header{kindData, p.sent, uint32(n)}
+		p.sent += uint64(n)
+		return h, true
+	case c.out.ended && !p.endSent:
+		p.endSent = true
+		return header{kind: kindEnd, offset: p.sent}, true
+	case c.closed:
+		p.closeSent = true
+		return header{kind: kindClose}, true
 	}
 	return header{}, false
 }
