@@ -7,6 +7,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -65,6 +66,43 @@ func TestStalledConnectionDelaysNoOther(t *testing.T) {
 	ok(t, dialAndEcho(t.Context(), d, strings.Repeat("other", 1<<20)))
 	ok(t, stalled.Close())
 	eventually(t, "the task's socket is closed", func() bool { return w.task.sockets.Load() == 0 })
+}
+
+// countedStream counts the calls of Write.
+type countedStream struct {
+	io.ReadWriteCloser
+	writes atomic.Int64
+}
+
+func (s *countedStream) Write(p []byte) (int, error) {
+	s.writes.Add(1)
+	return s.ReadWriteCloser.Write(p)
+}
+
+// TestPacketsAreWrittenWhole checks what sshclient.Transport assumes about the writes of package ssh.
+func TestPacketsAreWrittenWhole(t *testing.T) {
+	stream, err := newWorker(t, shared()).enter(alice, request)
+	ok(t, err)
+	defer time.AfterFunc(timeout, func() { _ = stream.Close() }).Stop() // if a packet is held back
+	counted := &countedStream{ReadWriteCloser: stream}
+	client, err := sshclient.New(counted)
+	ok(t, err)
+	defer client.Close()
+	conn, err := client.Dial("tcp", "localhost:0")
+	ok(t, err)
+	for _, around := range []int{4096, 8192} {
+		for size := around - 64; size <= around+16; size++ {
+			block := make([]byte, size)
+			before := counted.writes.Load()
+			_, err := conn.Write(block)
+			ok(t, err)
+			if n := counted.writes.Load() - before; n != 1 {
+				t.Fatalf("%d bytes took %d writes", size, n)
+			}
+			_, err = io.ReadFull(conn, block)
+			ok(t, err)
+		}
+	}
 }
 
 func TestDialWaitsForThePort(t *testing.T) {
