@@ -183,5 +183,12 @@ func TestLimits(t *testing.T) {
 	if _, err := w.enter(bob, request); !errors.Is(err, ErrBusy) {
 		t.Errorf("one connection too many: %v", err)
 	}
+	near, far, err := socketPair()
+	ok(t, err)
+	defer near.Close()
+	w.Serve(t.Context(), fakeStream{far, bob})
+	if err := Enter(near, request); !errors.Is(err, ErrBusy) {
+		t.Errorf("a refusal that precedes the request: %v", err)
+	}
 	w.client(carol)
 }

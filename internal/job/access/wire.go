@@ -2,6 +2,7 @@ package access
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -79,12 +80,11 @@ type Session struct {
 // Enter asks the server at the other end of a stream for a task. If it succeeds, SSH follows. It fails
 // with api.ErrNoAccess, ErrNotRunning, ErrBusy and the errors of the stream.
 func Enter(stream io.ReadWriter, q Request) error {
-	if _, err := stream.Write(frame.Append(nil, frameRequest, protocol.Encode(q))); err != nil {
-		return err
-	}
+	// A busy server answers and closes the stream without reading, so an answer may follow a failed write.
+	_, writeErr := stream.Write(frame.Append(nil, frameRequest, protocol.Encode(q)))
 	var answer [1]byte
 	if _, err := io.ReadFull(stream, answer[:]); err != nil {
-		return err
+		return cmp.Or(writeErr, err)
 	}
 	switch answer[0] {
 	case answerAdmitted:
