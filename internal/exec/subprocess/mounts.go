@@ -100,7 +100,6 @@ func (t *running) settleMounts() {
 // answerLater answers a request from another goroutine, so that listen notices if the child is killed
 // while the tree is slow.
 func (t *running) answerLater(request func() error) {
-	answered := t.answered // listen owns it
 	t.mounts.requests.Go(func() {
 		if err := request(); err != nil {
 			t.mountFailed(err)
