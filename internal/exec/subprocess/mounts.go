@@ -6,7 +6,6 @@ import (
 	"os"
 	"sync"
 
-	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/protocol"
 )
 

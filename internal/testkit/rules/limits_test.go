@@ -142,6 +142,17 @@ var limitConstants = map[string]string{
 	"Registers, one for each durable actor, with a replica on one node": "register.maxRegisters",
 	"Durable actors on one node that take no slot":                      "scheduler.maxYielded",
 
+	"Members that a job names with `--share`":              "access.MaxShares",
+	"Sessions that run in a task at once":                  "attach.MaxSessions",
+	"SSH connections of one member to one node":            "access.MaxConnections",
+	"Forwarded connections to one task":                    "access.MaxForwards",
+	"Tasks that one node dials at once for Go and Python":  "sshclient.maxPooled",
+	"Wait of a forwarded connection for its port":          "enter.dialTimeout",
+	"Wait of `meshnode shell` for its first visitor":       "shellcmd.FirstVisitWait",
+	"Time that a shell is kept without a visitor":          "shellcmd.KeptFor",
+	"Absence of a shell's node, after which its job fails": "scheduler.shellTimeout",
+	"Output that a returning visitor sees again":           "attach.maxReplay",
+
 	"Connections to a node's socket":            "localapi.maxConns",
 	"A JSON request on the socket":              "route.MaxRequest",
 	"Concurrent gateway requests":               "gateway.maxRequests",
