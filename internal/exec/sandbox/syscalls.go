@@ -2,7 +2,11 @@
 
 package sandbox
 
-import "golang.org/x/sys/unix"
+import (
+	"golang.org/x/sys/unix"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox/seccomp"
+)
 
 // lastSyscall is the newest system call that the filter was written for. Before raising it, decide
 // for each newer call whether it can reach beyond the sandbox.
@@ -68,7 +72,7 @@ func ioctlClauses() []clause {
 	}
 	// The types of generic and ext4 requests, FAT, XFS, Btrfs, bcachefs, CIFS and F2FS.
 	for _, kind := range []uint32{'f', 'v', 'r', 'X', 0x94, 0xbc, 0xcf, 0xf5} {
-		clauses = append(clauses, when(fail(unix.ENOTTY), condition{1, ioctlTypeMask, kind << 8}))
+		clauses = append(clauses, when(fail(unix.ENOTTY), seccomp.Masked(1, ioctlTypeMask, kind<<8)))
 	}
 	return clauses
 }
@@ -81,28 +85,29 @@ const namespaceFlags = unix.CLONE_NEWNS | unix.CLONE_NEWCGROUP | unix.CLONE_NEWU
 // The filter also applies to that thread. The supervisor cannot run
 // while the thread forks or stops the world, so none of its calls may need the supervisor.
 func newFilter(p *Policy, helper, thread int) filter {
-	f := filterPrologue(auditArch, lastSyscall)
+	f := filter{seccomp.New(auditArch, lastSyscall)}
 	// The kernel skips the filter for calls that are always allowed. Of the rest, these are the most
 	// frequent.
-	f.rule(unix.SYS_OPENAT, allow, p.openClauses(2)...)
-	f.rule(unix.SYS_IOCTL, allow, ioctlClauses()...)
-	f.rule(unix.SYS_CLONE, denied, when(allow, condition{0, namespaceFlags, 0}))
+	f.Rule(unix.SYS_OPENAT, allow, p.openClauses(2)...)
+	f.Rule(unix.SYS_IOCTL, allow, ioctlClauses()...)
+	f.Rule(unix.SYS_CLONE, denied, when(allow, seccomp.Masked(0, namespaceFlags, 0)))
 	// A second supervisor would take precedence over this one.
-	f.rule(unix.SYS_SECCOMP, denied, when(allow, condition{1, unix.SECCOMP_FILTER_FLAG_NEW_LISTENER, 0}))
+	f.Rule(unix.SYS_SECCOMP, denied, when(allow, seccomp.Masked(1, unix.SECCOMP_FILTER_FLAG_NEW_LISTENER, 0)))
 	f.processRules(p, helper, thread)
-	f.always(denied, forbidden...)
-	f.always(fail(unix.ENOSYS), absent...)
-	f.always(fail(unix.EOPNOTSUPP), attributeWrites...)
+	f.Always(denied, forbidden...)
+	f.Always(fail(unix.ENOSYS), absent...)
+	f.Always(fail(unix.EOPNOTSUPP), attributeWrites...)
 	f.socketRules(p)
-	f.rule(unix.SYS_MKNODAT, allow, setID(denied, 2)...)
+	f.Rule(unix.SYS_MKNODAT, allow, setID(denied, 2)...)
 	f.chmodRule(p, unix.SYS_FCHMOD, 1)
 	f.chmodRule(p, unix.SYS_FCHMODAT, 2)
 	f.chmodRule(p, unix.SYS_FCHMODAT2, 2)
-	f.always(p.supervisedOr(allow), unix.SYS_FCHOWN, unix.SYS_FCHOWNAT)
-	f.always(p.withoutNamespaces(notify), unix.SYS_UTIMENSAT)
-	f.always(p.withoutNamespaces(fail(unix.ENOSYS)), absentWithoutNamespaces...)
+	f.Always(p.supervisedOr(allow), unix.SYS_FCHOWN, unix.SYS_FCHOWNAT)
+	f.Always(p.withoutNamespaces(notify), unix.SYS_UTIMENSAT)
+	f.Always(p.withoutNamespaces(fail(unix.ENOSYS)), absentWithoutNamespaces...)
 	f.archRules(p)
-	return append(f, verdict(allow))
+	f.Otherwise(allow)
+	return f
 }
 
 // supervisedOr returns notify, or the given action if there is no supervisor. That implies namespaces.
@@ -123,37 +128,37 @@ func (p *Policy) withoutNamespaces(a action) action {
 
 func (f *filter) processRules(p *Policy, helper, thread int) {
 	supervised := p.withoutNamespaces(notify)
-	f.rule(unix.SYS_FCNTL, allow, when(p.withoutNamespaces(denied), equals(1, unix.F_SETOWN_EX)), when(supervised, equals(1, unix.F_SETOWN)))
+	f.Rule(unix.SYS_FCNTL, allow, when(p.withoutNamespaces(denied), equals(1, unix.F_SETOWN_EX)), when(supervised, equals(1, unix.F_SETOWN)))
 	// Go programs, including the helper, preempt their own threads with SIGURG. It is harmless.
 	toHelper := equals(0, uint32(helper))
 	others := supervised
 	if p.Layers.Landlock >= abiScopes {
 		others = allow // Landlock decides, but the starting thread is within its domain
 	}
-	f.rule(unix.SYS_TGKILL, others, when(allow, toHelper, equals(2, uint32(unix.SIGURG))), when(denied, toHelper))
-	f.rule(unix.SYS_RT_TGSIGQUEUEINFO, others, when(denied, toHelper))
+	f.Rule(unix.SYS_TGKILL, others, when(allow, toHelper, equals(2, uint32(unix.SIGURG))), when(denied, toHelper))
+	f.Rule(unix.SYS_RT_TGSIGQUEUEINFO, others, when(denied, toHelper))
 	for _, number := range []uint32{unix.SYS_KILL, unix.SYS_TKILL, unix.SYS_RT_SIGQUEUEINFO} {
-		f.rule(number, others, when(denied, equals(0, uint32(thread))), when(denied, toHelper))
+		f.Rule(number, others, when(denied, equals(0, uint32(thread))), when(denied, toHelper))
 	}
 	// A process that joined the node's process group could signal it with kill(0).
-	f.rule(unix.SYS_SETPGID, supervised, when(allow, equals(1, 0)))
+	f.Rule(unix.SYS_SETPGID, supervised, when(allow, equals(1, 0)))
 	// Later commands would inherit the helper's limits.
-	f.rule(unix.SYS_PRLIMIT64, p.supervisedOr(denied), when(allow, equals(0, 0)))
+	f.Rule(unix.SYS_PRLIMIT64, p.supervisedOr(denied), when(allow, equals(0, 0)))
 	for _, number := range scheduling {
-		f.rule(number, supervised, when(allow, equals(0, 0)))
+		f.Rule(number, supervised, when(allow, equals(0, 0)))
 	}
-	f.rule(unix.SYS_SETPRIORITY, denied, when(supervised, equals(0, unix.PRIO_PROCESS)))
-	f.rule(unix.SYS_IOPRIO_SET, denied, when(supervised, equals(0, ioprioWhoProcess)))
+	f.Rule(unix.SYS_SETPRIORITY, denied, when(supervised, equals(0, unix.PRIO_PROCESS)))
+	f.Rule(unix.SYS_IOPRIO_SET, denied, when(supervised, equals(0, ioprioWhoProcess)))
 }
 
 func (f *filter) socketRules(p *Policy) {
 	// A datagram socket can send to any address without connecting.
-	stream := condition{1, socketTypeMask, unix.SOCK_STREAM}
+	stream := seccomp.Masked(1, socketTypeMask, unix.SOCK_STREAM)
 	clauses := []clause{
 		when(allow, equals(0, unix.AF_UNIX), stream),
-		when(allow, equals(0, unix.AF_UNIX), condition{1, socketTypeMask, unix.SOCK_SEQPACKET}),
+		when(allow, equals(0, unix.AF_UNIX), seccomp.Masked(1, socketTypeMask, unix.SOCK_SEQPACKET)),
 	}
-	f.rule(unix.SYS_SOCKETPAIR, fail(unix.EACCES), clauses...)
+	f.Rule(unix.SYS_SOCKETPAIR, fail(unix.EACCES), clauses...)
 	for _, family := range []condition{equals(0, unix.AF_INET), equals(0, unix.AF_INET6)} {
 		if !p.noNetwork() {
 			clauses = append(clauses, when(allow, family))
@@ -170,14 +175,14 @@ func (f *filter) socketRules(p *Policy) {
 		clauses = append(clauses, when(allow, equals(0, unix.AF_NETLINK), equals(2, unix.NETLINK_ROUTE)))
 	}
 	if !p.ownNetwork() {
-		f.always(p.supervisedOr(allow), unix.SYS_LISTEN)
+		f.Always(p.supervisedOr(allow), unix.SYS_LISTEN)
 	}
-	f.rule(unix.SYS_SOCKET, fail(unix.EACCES), clauses...)
-	f.always(p.supervisedOr(allow), unix.SYS_CONNECT)
+	f.Rule(unix.SYS_SOCKET, fail(unix.EACCES), clauses...)
+	f.Always(p.supervisedOr(allow), unix.SYS_CONNECT)
 	if p.noNetwork() { // with this flag, sending connects
-		f.rule(unix.SYS_SENDTO, allow, when(denied, hasFlags(3, unix.MSG_FASTOPEN)))
-		f.rule(unix.SYS_SENDMSG, allow, when(denied, hasFlags(2, unix.MSG_FASTOPEN)))
-		f.rule(unix.SYS_SENDMMSG, allow, when(denied, hasFlags(3, unix.MSG_FASTOPEN)))
+		f.Rule(unix.SYS_SENDTO, allow, when(denied, hasFlags(3, unix.MSG_FASTOPEN)))
+		f.Rule(unix.SYS_SENDMSG, allow, when(denied, hasFlags(2, unix.MSG_FASTOPEN)))
+		f.Rule(unix.SYS_SENDMMSG, allow, when(denied, hasFlags(3, unix.MSG_FASTOPEN)))
 	}
 }
 
@@ -188,7 +193,7 @@ func setID(then action, mode int, also ...condition) []clause {
 }
 
 func (f *filter) chmodRule(p *Policy, number uint32, mode int) {
-	f.rule(number, p.withoutNamespaces(notify), setID(p.supervisedOr(denied), mode)...)
+	f.Rule(number, p.withoutNamespaces(notify), setID(p.supervisedOr(denied), mode)...)
 }
 
 // openClauses decide a call that opens a file. Its mode follows its flags.
@@ -198,6 +203,6 @@ func (p *Policy) openClauses(flags int) []clause {
 	// supervise.
 	shared := p.withoutNamespaces(notify)
 	return append(clauses,
-		when(shared, condition{flags, unix.O_NOFOLLOW | unix.O_DIRECTORY | unix.O_PATH | unix.O_NONBLOCK, unix.O_NOFOLLOW}),
-		when(shared, condition{flags, unix.O_ACCMODE | unix.O_EXCL, unix.O_RDWR | unix.O_EXCL}))
+		when(shared, seccomp.Masked(flags, unix.O_NOFOLLOW|unix.O_DIRECTORY|unix.O_PATH|unix.O_NONBLOCK, unix.O_NOFOLLOW)),
+		when(shared, seccomp.Masked(flags, unix.O_ACCMODE|unix.O_EXCL, unix.O_RDWR|unix.O_EXCL)))
 }

@@ -6,14 +6,14 @@ const auditArch = unix.AUDIT_ARCH_X86_64
 
 // archRules covers the calls that newer architectures have replaced with their *at variants.
 func (f *filter) archRules(p *Policy) {
-	f.rule(unix.SYS_OPEN, allow, p.openClauses(1)...)
-	f.rule(unix.SYS_CREAT, allow, setID(denied, 1)...)
-	f.rule(unix.SYS_MKNOD, allow, setID(denied, 1)...)
+	f.Rule(unix.SYS_OPEN, allow, p.openClauses(1)...)
+	f.Rule(unix.SYS_CREAT, allow, setID(denied, 1)...)
+	f.Rule(unix.SYS_MKNOD, allow, setID(denied, 1)...)
 	f.chmodRule(p, unix.SYS_CHMOD, 1)
-	f.always(p.supervisedOr(allow), unix.SYS_CHOWN, unix.SYS_LCHOWN)
-	f.always(p.withoutNamespaces(notify), unix.SYS_LINK, unix.SYS_UNLINK)
+	f.Always(p.supervisedOr(allow), unix.SYS_CHOWN, unix.SYS_LCHOWN)
+	f.Always(p.withoutNamespaces(notify), unix.SYS_LINK, unix.SYS_UNLINK)
 	// C libraries implement these with utimensat.
-	f.always(p.withoutNamespaces(fail(unix.ENOSYS)), unix.SYS_UTIME, unix.SYS_UTIMES, unix.SYS_FUTIMESAT, unix.SYS_INOTIFY_INIT)
+	f.Always(p.withoutNamespaces(fail(unix.ENOSYS)), unix.SYS_UTIME, unix.SYS_UTIMES, unix.SYS_FUTIMESAT, unix.SYS_INOTIFY_INIT)
 }
 
 // modernize rewrites an old call as the equivalent *at call.

@@ -1,0 +1,135 @@
+//go:build linux && (amd64 || arm64)
+
+package seccomp
+
+import (
+	"fmt"
+	"math"
+	"os"
+	"slices"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// Action is a seccomp filter's verdict.
+type Action uint32
+
+// The verdicts that need no argument.
+const (
+	Allow  Action = unix.SECCOMP_RET_ALLOW
+	Notify Action = unix.SECCOMP_RET_USER_NOTIF // the supervisor decides
+	Denied        = unix.SECCOMP_RET_ERRNO | Action(unix.EPERM)
+)
+
+// Fail returns the action that makes a call fail with an error number.
+func Fail(errno unix.Errno) Action { return unix.SECCOMP_RET_ERRNO | Action(errno) }
+
+// Condition holds if the masked low 32 bits of an argument equal value. The kernel ignores the
+// other bits of all arguments that the filter tests.
+type Condition struct {
+	arg         int
+	mask, value uint32
+}
+
+// Masked returns the condition that the bits of an argument in mask have a value.
+func Masked(arg int, mask, value uint32) Condition { return Condition{arg, mask, value} }
+
+// Equals returns the condition that an argument has a value.
+func Equals(arg int, value uint32) Condition { return Condition{arg, math.MaxUint32, value} }
+
+// HasFlags returns the condition that an argument has all of the flags.
+func HasFlags(arg int, flags uint32) Condition { return Condition{arg, flags, flags} }
+
+// Clause selects an action if all of its conditions hold.
+type Clause struct {
+	then Action
+	when []Condition
+}
+
+// When returns the clause that selects an action if all conditions hold.
+func When(then Action, all ...Condition) Clause { return Clause{then, all} }
+
+// Offsets in struct seccomp_data, on a little-endian machine.
+const (
+	offsetNumber = 0
+	offsetArch   = 4
+	offsetArgs   = 16
+)
+
+// Filter is a seccomp program; see seccomp(2).
+type Filter []unix.SockFilter
+
+func load(offset int) unix.SockFilter {
+	return unix.SockFilter{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: uint32(offset)}
+}
+
+func verdict(a Action) unix.SockFilter {
+	return unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: uint32(a)}
+}
+
+// skipUnless skips n instructions unless the loaded value passes a comparison with k.
+func skipUnless(comparison uint16, k uint32, n int) unix.SockFilter {
+	return unix.SockFilter{Code: unix.BPF_JMP | comparison | unix.BPF_K, K: k, Jf: uint8(n)}
+}
+
+// New returns a filter that refuses the system calls of other architectures, such as 32-bit x86,
+// and those that are newer than last. Programs treat ENOSYS as a sign of an older kernel.
+func New(arch, last uint32) Filter {
+	return Filter{
+		load(offsetArch),
+		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: arch, Jt: 1},
+		verdict(Fail(unix.ENOSYS)),
+		load(offsetNumber),
+		skipUnless(unix.BPF_JGT, last, 1),
+		verdict(Fail(unix.ENOSYS)),
+	}
+}
+
+// Rule decides one system call: by the first clause that holds, or else by otherwise.
+func (f *Filter) Rule(number uint32, otherwise Action, clauses ...Clause) {
+	var body Filter
+	for _, c := range clauses {
+		tail := Filter{verdict(c.then)}
+		for _, cond := range slices.Backward(c.when) {
+			tail = append(Filter{
+				load(offsetArgs + 8*cond.arg),
+				{Code: unix.BPF_ALU | unix.BPF_AND | unix.BPF_K, K: cond.mask},
+				skipUnless(unix.BPF_JEQ, cond.value, len(tail)),
+			}, tail...)
+		}
+		body = append(body, tail...)
+	}
+	body = append(body, verdict(otherwise))
+	*f = append(append(*f, skipUnless(unix.BPF_JEQ, number, len(body))), body...)
+}
+
+// Always decides system calls regardless of their arguments.
+func (f *Filter) Always(a Action, numbers ...uint32) {
+	for _, number := range numbers {
+		f.Rule(number, a)
+	}
+}
+
+// Otherwise ends the filter with the action for all other system calls.
+func (f *Filter) Otherwise(a Action) { *f = append(*f, verdict(a)) }
+
+// Install applies the filter to the calling thread, with the flags of seccomp(2). If those ask for a listener,
+// it returns the descriptor on which a supervisor receives system calls.
+func (f Filter) Install(flags uintptr) (listener *os.File, err error) {
+	program := unix.SockFprog{Len: uint16(len(f)), Filter: &f[0]}
+	fd, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, flags, uintptr(unsafe.Pointer(&program)))
+	switch {
+	case errno == unix.EBUSY:
+		return nil, fmt.Errorf("this process already has a seccomp supervisor, as it does in another sandbox and on WSL with mirrored networking: %w", errno)
+	case errno != 0:
+		return nil, fmt.Errorf("installing a seccomp filter: %w", errno)
+	case flags&unix.SECCOMP_FILTER_FLAG_NEW_LISTENER == 0:
+		return nil, nil
+	}
+	if err := unix.SetNonblock(int(fd), true); err != nil { // so that Close interrupts a wait
+		_ = unix.Close(int(fd))
+		return nil, err
+	}
+	return os.NewFile(fd, "seccomp"), nil
+}
