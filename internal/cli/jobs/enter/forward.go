@@ -24,8 +24,8 @@ const (
 	dialTimeout = time.Minute
 	// slowDial is the wait after which the user is told about it.
 	slowDial = 3 * time.Second
-	// drainTimeout is how long clients may read the rest of their data after the task has ended.
-	drainTimeout = 5 * time.Second
+	// DrainTimeout is how long clients may read the rest of their data after the task has ended.
+	DrainTimeout = 5 * time.Second
 	// acceptPause follows a failure to accept, which usually means that descriptors have run out.
 	acceptPause = 100 * time.Millisecond
 )
@@ -107,7 +107,7 @@ func (f *Forward) Run(ctx context.Context) error {
 	err := dialer.Wait(ctx)
 	f.Close()
 	if errors.Is(err, api.ErrEnded) {
-		lifetime.Rest(ctx, drainTimeout, served)
+		lifetime.Rest(ctx, DrainTimeout, served)
 		err = nil
 	}
 	abort()
@@ -133,14 +133,14 @@ func (f *Forward) accept(ctx context.Context, dialer *sshclient.Dialer) {
 		}
 		slots <- struct{}{} // canceling ctx frees all slots
 		open.Go(func() {
-			f.serve(ctx, dialer, conn.(*net.TCPConn))
+			f.serve(ctx, dialer, conn)
 			<-slots
 		})
 	}
 }
 
-func (f *Forward) serve(ctx context.Context, dialer *sshclient.Dialer, local *net.TCPConn) {
-	defer context.AfterFunc(ctx, func() { reset(local) })()
+func (f *Forward) serve(ctx context.Context, dialer *sshclient.Dialer, local net.Conn) {
+	defer context.AfterFunc(ctx, func() { sshclient.Reset(local) })()
 	dialing, cancel := context.WithTimeout(ctx, dialTimeout)
 	slow := time.AfterFunc(slowDial, f.noteSlowDial)
 	remote, err := dialer.Dial(dialing, f.Port)
@@ -150,17 +150,11 @@ func (f *Forward) serve(ctx context.Context, dialer *sshclient.Dialer, local *ne
 		if ctx.Err() == nil && !errors.Is(err, api.ErrEnded) {
 			f.complain(fmt.Sprintf("a connection to port %d failed: %v", f.Port, err))
 		}
-		reset(local)
+		sshclient.Reset(local)
 		return
 	}
 	f.noteSuccess()
 	sshclient.Join(local, remote)
-}
-
-// reset closes a connection so that its client sees an error instead of the end of the data.
-func reset(conn *net.TCPConn) {
-	_ = conn.SetLinger(0) // it fails only for a closed connection
-	_ = conn.Close()
 }
 
 // noteSlowDial says that a connection waits, unless it is only one of a burst.

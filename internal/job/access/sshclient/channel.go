@@ -3,18 +3,23 @@ package sshclient
 import (
 	"errors"
 	"io"
-	"sync"
+	"sync/atomic"
 
 	"golang.org/x/crypto/ssh"
 )
 
+// maxPayload keeps a packet within Go's largest class of small objects. The receiver allocates each.
+const maxPayload = 32<<10 - 64
+
+// Package ssh returns io.EOF for a lost connection too, so the ends confirm a complete stream with channel
+// requests. Other SSH clients ignore these, and send none.
 const (
-	// The buffer of a copy grows while reads fill it, so that only a busy connection takes much memory.
-	minBuffer = 8 << 10
-	maxBuffer = 256 << 10
-	// maxPayload keeps a packet within Go's largest class of small objects. The receiver allocates each.
-	maxPayload = 32<<10 - 64
+	requestConfirms = "confirms@meshnode" // the client's first message: it will send requestComplete
+	requestComplete = "complete@meshnode" // precedes the end of a complete stream
 )
+
+// ErrCut reports that a forwarded connection was lost or reset before the end of its data.
+var ErrCut = errors.New("the forwarded connection was cut off")
 
 // Channel is one end of a forwarded connection. Each has its own window, so one that is not read
 // delays no other.
@@ -22,25 +27,78 @@ type Channel struct {
 	ssh     ssh.Channel
 	done    chan struct{}
 	release func() // called by every Close
+
+	catchUp  chan chan struct{} // serveRequests closes these when it has handled all requests that have arrived
+	confirms atomic.Bool        // the other end sends requestComplete
+	complete atomic.Bool        // it has done so
 }
 
 // NewChannel takes over an SSH channel and its requests.
 func NewChannel(channel ssh.Channel, requests <-chan *ssh.Request) *Channel {
-	c := &Channel{ssh: channel, done: make(chan struct{}), release: func() {}}
-	go func() { // exits when the channel is closed
-		defer close(c.done)
-		ssh.DiscardRequests(requests)
-	}()
+	c := &Channel{ssh: channel, done: make(chan struct{}), release: func() {}, catchUp: make(chan chan struct{})}
+	go c.serveRequests(requests)
 	return c
 }
 
-// Read returns all bytes that have arrived, even after the SSH connection has ended.
+// newClientChannel is like NewChannel, for a channel to a node's server, which always confirms.
+func newClientChannel(channel ssh.Channel, requests <-chan *ssh.Request) *Channel {
+	c := NewChannel(channel, requests)
+	c.confirms.Store(true)
+	_, _ = channel.SendRequest(requestConfirms, false, nil) // Read reports a broken channel
+	return c
+}
+
+// serveRequests returns when the channel is closed.
+func (c *Channel) serveRequests(requests <-chan *ssh.Request) {
+	defer close(c.done)
+	for {
+		select {
+		case request, ok := <-requests:
+			if !ok {
+				return
+			}
+			c.handle(request)
+		case caughtUp := <-c.catchUp:
+			for range len(requests) {
+				c.handle(<-requests)
+			}
+			close(caughtUp)
+		}
+	}
+}
+
+func (c *Channel) handle(request *ssh.Request) {
+	switch request.Type {
+	case requestConfirms:
+		c.confirms.Store(true)
+	case requestComplete:
+		c.complete.Store(true)
+	}
+	_ = request.Reply(false, nil) // only if a reply is wanted
+}
+
+// Read returns all bytes that have arrived, even after the SSH connection has ended. It then returns io.EOF
+// if the other end has called CloseWrite, and ErrCut otherwise.
 func (c *Channel) Read(p []byte) (int, error) {
 	n, err := c.ssh.Read(p)
 	if n > 0 {
 		return n, nil // any error is from granting the other end a larger window
 	}
+	if errors.Is(err, io.EOF) && c.wasCut() {
+		return 0, ErrCut
+	}
 	return 0, err
+}
+
+// wasCut must follow the end of the data. Package ssh has queued all earlier requests by then.
+func (c *Channel) wasCut() bool {
+	caughtUp := make(chan struct{})
+	select {
+	case c.catchUp <- caughtUp:
+		<-caughtUp
+	case <-c.done:
+	}
+	return c.confirms.Load() && !c.complete.Load()
 }
 
 func (c *Channel) Write(p []byte) (n int, err error) {
@@ -56,9 +114,15 @@ func (c *Channel) Write(p []byte) (n int, err error) {
 }
 
 // CloseWrite makes the other end read io.EOF.
-func (c *Channel) CloseWrite() error { return c.ssh.CloseWrite() }
+func (c *Channel) CloseWrite() error {
+	if _, err := c.ssh.SendRequest(requestComplete, false, nil); err != nil {
+		return err
+	}
+	return c.ssh.CloseWrite()
+}
 
-// Close closes both directions. The bytes that were written are still delivered.
+// Close closes both directions. The bytes that were written are still delivered. Without an earlier
+// CloseWrite, the other end then reads ErrCut.
 func (c *Channel) Close() error {
 	defer c.release()
 	if err := c.ssh.Close(); !errors.Is(err, io.EOF) {
@@ -69,67 +133,3 @@ func (c *Channel) Close() error {
 
 // Done returns a channel that is closed when the other end accepts no more bytes. Some may remain to be read.
 func (c *Channel) Done() <-chan struct{} { return c.done }
-
-// Join copies bytes both ways until both directions have ended, and closes both ends.
-//
-// The end of one direction is passed on with CloseWrite, or with Close if there is no such method.
-// An end with the method Done is given up once it is done and has been read completely.
-func Join(a, b io.ReadWriteCloser) {
-	closeBoth := sync.OnceFunc(func() {
-		_ = a.Close()
-		_ = b.Close()
-	})
-	var workers sync.WaitGroup
-	defer workers.Wait()
-	relay := func(dst, src io.ReadWriteCloser, copied chan<- struct{}, reverseCopied <-chan struct{}) {
-		readErr, writeErr := copyAll(dst, src)
-		half, canHalfClose := dst.(interface{ CloseWrite() error })
-		switch {
-		case writeErr != nil:
-			// What dst has sent must still arrive, and src may read no more until it has finished writing.
-			close(copied)
-			workers.Go(func() { _, _ = io.Copy(io.Discard, src) })
-			<-reverseCopied
-		case errors.Is(readErr, io.EOF) && canHalfClose:
-			_ = half.CloseWrite() // if dst is broken, reading it fails too
-			close(copied)
-			awaitEither(doneOf(src), reverseCopied)
-		default:
-			close(copied)
-		}
-		closeBoth()
-	}
-	aCopied, bCopied := make(chan struct{}), make(chan struct{})
-	workers.Go(func() { relay(a, b, bCopied, aCopied) })
-	relay(b, a, aCopied, bCopied)
-}
-
-// copyAll copies until reading or writing fails.
-func copyAll(dst io.Writer, src io.Reader) (readErr, writeErr error) {
-	buffer := make([]byte, minBuffer)
-	for readErr == nil && writeErr == nil {
-		var n int
-		if n, readErr = src.Read(buffer); n > 0 {
-			_, writeErr = dst.Write(buffer[:n])
-		}
-		if n == len(buffer) && n < maxBuffer {
-			buffer = make([]byte, 2*n)
-		}
-	}
-	return readErr, writeErr
-}
-
-// doneOf returns nil for an end without the method Done.
-func doneOf(end io.Reader) <-chan struct{} {
-	if watched, ok := end.(interface{ Done() <-chan struct{} }); ok {
-		return watched.Done()
-	}
-	return nil
-}
-
-func awaitEither(a, b <-chan struct{}) {
-	select {
-	case <-a:
-	case <-b:
-	}
-}

@@ -3,8 +3,10 @@ package sshclient
 import (
 	"cmp"
 	"errors"
+	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -22,6 +24,8 @@ type duplex struct {
 	in, out  net.Conn
 	done     chan struct{} // of the pipe; closed when either end is
 	markDone func()
+
+	inCut, outCut *atomic.Bool // the direction's writer was reset
 }
 
 func newDuplex() (near, far *duplex) {
@@ -29,12 +33,20 @@ func newDuplex() (near, far *duplex) {
 	markDone := sync.OnceFunc(func() { close(done) })
 	nearIn, farOut := net.Pipe()
 	nearOut, farIn := net.Pipe()
-	near = &duplex{in: nearIn, out: nearOut, done: done, markDone: markDone}
-	far = &duplex{in: farIn, out: farOut, done: done, markDone: markDone}
+	var nearCut, farCut atomic.Bool
+	near = &duplex{in: nearIn, out: nearOut, inCut: &farCut, outCut: &nearCut, done: done, markDone: markDone}
+	far = &duplex{in: farIn, out: farOut, inCut: &nearCut, outCut: &farCut, done: done, markDone: markDone}
 	return near, far
 }
 
-func (d *duplex) Read(p []byte) (int, error)  { return d.in.Read(p) }
+func (d *duplex) Read(p []byte) (int, error) {
+	n, err := d.in.Read(p)
+	if errors.Is(err, io.EOF) && d.inCut.Load() {
+		err = ErrCut
+	}
+	return n, err
+}
+
 func (d *duplex) Write(p []byte) (int, error) { return d.out.Write(p) }
 func (d *duplex) CloseWrite() error           { return d.out.Close() }
 

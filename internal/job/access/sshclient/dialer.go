@@ -112,7 +112,7 @@ func (d *Dialer) forward(ctx context.Context, client *ssh.Client, port int) (*Ch
 		request := ssh.Marshal(Forward{Host: "localhost", Port: uint32(port), OriginHost: net.IPv4zero.String()})
 		channel, requests, err := client.OpenChannel(ForwardChannel, request)
 		if r.err = err; err == nil {
-			r.channel = NewChannel(channel, requests)
+			r.channel = newClientChannel(channel, requests)
 		}
 		select {
 		case opened <- r:
