@@ -82,7 +82,8 @@ func memberIDs(texts []string, members []api.Admission, names render.Names) (ids
 }
 
 // forwardPort forwards the job's port, if it has one, from the start of its script until stop is called. A
-// failure only causes a warning, because the job goes on.
+// failure only causes a warning, because the job goes on. If the script has ended, stop lets clients read
+// the rest of their data first.
 func forwardPort(ctx context.Context, c *localapi.Client, id protocol.CID, s Submission, stderr io.Writer) (stop func()) {
 	note := enter.Notes(stderr)
 	if s.Spec.Access.Port == 0 {
@@ -92,7 +93,9 @@ func forwardPort(ctx context.Context, c *localapi.Client, id protocol.CID, s Sub
 		note(fmt.Sprintf("reach the port of one task with: meshnode forward %s --task INDEX", id))
 		return func() {}
 	}
-	return lifetime.Start(ctx, func(ctx context.Context) {
+	drained := make(chan struct{})
+	abort := lifetime.Start(ctx, func(ctx context.Context) {
+		defer close(drained)
 		ref := api.TaskRef{Job: id.String()}
 		_, err := c.FindTask(ctx, ref, nil) // the caller says why the job waits
 		var forward *enter.Forward
@@ -107,6 +110,12 @@ func forwardPort(ctx context.Context, c *localapi.Client, id protocol.CID, s Sub
 			note(fmt.Sprintf("warning: the port is not forwarded: %v; try: meshnode forward %s", err, id))
 		}
 	})
+	return func() {
+		if hasEnded(ctx, c, api.RunningTask{Job: id}) {
+			lifetime.Rest(ctx, enter.DrainTimeout, drained)
+		}
+		abort()
+	}
 }
 
 // attend connects the terminal to the shell of a new job. When that has ended, it writes the files that it returns.
