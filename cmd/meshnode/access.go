@@ -66,7 +66,7 @@ meshnode forward ada/dashboard --json`,
 			if err := f.Run(x.ctx); err != nil {
 				return err
 			}
-			note("the task has ended")
+			note("the task has ended; see how with: meshnode job status " + f.Task.Job.String())
 			return nil
 		},
 	})

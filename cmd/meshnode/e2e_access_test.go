@@ -50,6 +50,7 @@ func TestAccess(t *testing.T) {
 
 	sshRunsCommands(t, laptop, dir)
 	sharingIsLimited(t, laptop, worker, other)
+	sharingCanBeWide(t, laptop, worker, other, dir)
 	openSSHReachesJobs(t, m, laptop, dir)
 	submitForwards(t, laptop, dir)
 	shellIsKeptAndReturnsFiles(t, laptop, dir)
@@ -132,6 +133,15 @@ func sharingIsLimited(t *testing.T, laptop, worker, other *process) {
 	laptop.fails(2, "--port", "submit", "--share", "all", "--", "true")
 }
 
+func sharingCanBeWide(t *testing.T, laptop, worker, other *process, dir string) {
+	laptop.expect(dir, 0, " forward ", "submit", "--name", "open", "--port", "8124", "--share", "all", "--share-shell", "worker", "upper.py")
+	wantText(t, "a shared shell", worker.expect(dir, 0, "", "ssh", "laptop/open", "echo $PORT"), "8124")
+	other.fails(255, "--share-shell", "ssh", "laptop/open", "true")
+	forward, address, _ := other.forward("laptop/open", "0:8124")
+	wantUpper(t, address, "quit")
+	wantExit(t, forward, 0)
+}
+
 func openSSHReachesJobs(t *testing.T, m *machine, laptop *process, dir string) {
 	config := m.addFile("ssh_config", laptop.must("ssh-config"))
 	script := exec.CommandContext(t.Context(), "sh", "-ec", `
@@ -139,9 +149,10 @@ func openSSHReachesJobs(t *testing.T, m *machine, laptop *process, dir string) {
 		scp -F "$0" sent Upper.mesh:copy
 		ssh -F "$0" Upper.mesh 'echo two >> copy' </dev/null
 		rsync -e "ssh -F $0" Upper.mesh:copy back
-		cat back`, config)
+		cat back
+		echo three | ssh -F "$0" -W localhost:8123 Upper.mesh`, config)
 	script.Dir = dir
-	if out, err := script.CombinedOutput(); err != nil || string(out) != "one\ntwo\n" {
+	if out, err := script.CombinedOutput(); err != nil || string(out) != "one\ntwo\nTHREE\n" {
 		t.Errorf("scp, ssh and rsync: %v\n%s", err, out)
 	}
 }
