@@ -156,7 +156,7 @@ func newSSHConfig(a *app) *cobra.Command {
 		details: `With it, ssh, scp, sftp, rsync and editors reach a job as JOB.mesh, and a task of an array
 as JOB+INDEX.mesh. It holds for all present and future jobs, and needs no keys. The
 connections go through the node in this directory. See docs/reference/access.md.`,
-		example: `meshnode ssh-config >> ~/.ssh/config
+		example: `mkdir -p ~/.ssh && meshnode ssh-config >> ~/.ssh/config
 ssh train.mesh
 rsync -a train.mesh:checkpoints .`,
 		run: func(x *invocation) error {

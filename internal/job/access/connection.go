@@ -148,7 +148,7 @@ func (c *connection) serveForward(ctx context.Context, request ssh.NewChannel) *
 		return refuse(ssh.ResourceShortage, "connecting to port %d: %v", port, err)
 	}
 	defer socket.Close()
-	defer context.AfterFunc(ctx, func() { _ = socket.Close() })()
+	defer context.AfterFunc(ctx, func() { sshclient.Reset(socket) })()
 	c.firstForward.Do(func() { c.endForwards = c.run.record(c.member, api.SessionForward) })
 	if accepted, requests, err := request.Accept(); err == nil {
 		channel := sshclient.NewChannel(accepted, requests)
@@ -184,3 +184,11 @@ type taskSocket struct {
 }
 
 func (s taskSocket) Done() <-chan struct{} { return s.task.Done() }
+
+// SetLinger lets sshclient.Reset tell the task that a connection was cut off.
+func (s taskSocket) SetLinger(seconds int) error {
+	if tcp, ok := s.Socket.(interface{ SetLinger(seconds int) error }); ok {
+		return tcp.SetLinger(seconds)
+	}
+	return nil
+}

@@ -88,7 +88,7 @@ func (n Names) withPartialID(text string) (protocol.CID, error) {
 	case len(found) > 1:
 		return "", fmt.Errorf("%w: %q matches %d jobs; the newest is %s", api.ErrInput, text, len(found), found[0])
 	case slices.ContainsFunc(n.Jobs, func(st api.JobStatus) bool { return st.Name == text }):
-		return "", unknownJob("this node has submitted no job named %q; for that of another member, write MEMBER/%s", text, text)
+		return "", unknownJob("this node has submitted no job named %q; for that of another member, use its ID, or MEMBER/%s outside OpenSSH", text, text)
 	}
 	return "", unknownJob("%q matches no job's ID or name", text)
 }

@@ -163,7 +163,7 @@ func (f *Forward) noteSlowDial() {
 	othersSucceed := time.Since(f.connected) < slowDial
 	f.mu.Unlock()
 	if !othersSucceed {
-		f.complain(fmt.Sprintf("waiting for the task to listen on port %d", f.Port))
+		f.complain(fmt.Sprintf("waiting for the task to listen on port %d; a script finds the port of --port in $PORT", f.Port))
 	}
 }
 

@@ -53,7 +53,7 @@ type Session struct {
 func Open(ctx context.Context, c *localapi.Client, task api.RunningTask, r Request) (*Session, error) {
 	if task.PortOnly {
 		return nil, clierr.WithHint(fmt.Errorf("%w: job %s shares only its port with this member", api.ErrNoAccess, task.Job),
-			"its submitter can share more with --share-shell; reach the port with: meshnode forward "+task.Job.String())
+			"a job shares its shell only if it is submitted with --share-shell; reach the port with: meshnode forward "+task.Job.String())
 	}
 	connected, hangUp := context.WithCancel(context.WithoutCancel(ctx))
 	defer context.AfterFunc(ctx, hangUp)()

@@ -136,7 +136,7 @@ func (s *search) hasFinished(ctx context.Context, st api.JobStatus) bool {
 // followRetry moves on to the newest trusted retry of an ended job, and returns access.ErrNotRunning.
 // Without such a retry, it returns api.ErrEnded.
 func (s *search) followRetry(ctx context.Context, st api.JobStatus) error {
-	ended := cause.Reword(api.ErrEnded, fmt.Sprintf("job %s has ended: it is %s", s.job, st.State))
+	ended := cause.Reword(api.ErrEnded, fmt.Sprintf("job %s has ended; meshnode job status shows how", s.job))
 	if strings.Contains(s.task, "/") { // a retry renumbers its tasks
 		return ended
 	}
