@@ -39,6 +39,7 @@ class Scenario(NamedTuple):
     prints: str = ""
     returns: Mapping[str, str | None] = {}  # what the caller then has; a pattern matches one file, or none
     names: str = ""  # a text of a warning
+    unsent: str = ""  # a text of a warning that only submit prints
 
 
 # Outside a sandbox, the home is the working directory or the node's own.
@@ -46,7 +47,8 @@ WRITE_CACHE = '[ -z "$MESHNODE_SANDBOX" ] || { mkdir -p ~/.cache/library; echo 1
 
 SCENARIOS = [
     Scenario(["model"], "cat model/weights; ls -d model/empty; model/run", "blob\nmodel/empty\nran"),
-    Scenario(["../data/*.csv"], "cat ../data/* 2>/dev/null || cat *.csv", "csv"),  # addFile keeps only the last name
+    # addFile keeps only the last name.
+    Scenario(["../data/*.csv"], "cat ../data/* 2>/dev/null || cat *.csv", "csv", unsent="will not have: ../data/*"),
     Scenario(["mesh:/ref", "old"], f"{WRITE_CACHE}; cat ref/one ref/deep/* old", "1\n2\nold"),
     Scenario(["mesh:/ref/d*/two"], "cat deep/two 2>/dev/null || cat two", "2"),
     Scenario(
@@ -178,8 +180,9 @@ class TestFrontEnds(unittest.TestCase):
                     lost = errors[number].partition("are lost: ")[2]
                     self.assertIn(next(iter(scenario.returns)), lost, errors[number])
                     continue
-                self.assertIn(scenario.names, errors[number])
-                self.assertTrue(scenario.names or "warning" not in errors[number], errors[number])
+                names = scenario.names or (scenario.unsent if front == "submit" else "")
+                self.assertIn(names, errors[number])
+                self.assertTrue(names or "warning" not in errors[number], errors[number])
                 for pattern, text in scenario.returns.items():
                     self.assertEqual(list(map(content, project.glob(pattern))), [text] if text else [], pattern)
 
