@@ -44,15 +44,15 @@ func (n *Node) AwaitTask(ctx context.Context, ref TaskRef, report func(JobStatus
 	return whileRunning(ctx, n, func(ctx context.Context) (RunningTask, error) { return n.finder.Find(ctx, ref, report) })
 }
 
-// OpenSSH is like AwaitTask, but returns a stream to the script's SSH server, which asks for no password
-// or key. The stream survives an outage or a change of address, and outlives ctx.
+// OpenSSH is like AwaitTask, but returns a stream to the script's SSH server, which asks for no key. It survives
+// an outage, and outlives ctx. OpenSSH fails with ErrUnknownJob, ErrUnknownTask, ErrEnded and ErrNoAccess.
 func (n *Node) OpenSSH(ctx context.Context, ref TaskRef) (io.ReadWriteCloser, error) {
 	return whileRunning(ctx, n, func(ctx context.Context) (io.ReadWriteCloser, error) { return n.finder.Open(ctx, ref) })
 }
 
 // DialJob connects to a TCP port of a script, or to the job's port if that is 0. It waits until the script
-// runs and listens there, and fails with ErrPortClosed if the deadline of ctx passes first. It also fails
-// as AwaitTask does. The connection outlives ctx, and has the method CloseWrite.
+// runs and listens there, and fails with ErrPortClosed if the deadline of ctx passes first. It also fails with
+// ErrUnknownJob, ErrUnknownTask, ErrEnded and ErrNoAccess. The connection outlives ctx, and has CloseWrite.
 //
 // The connections to one task share an SSH connection. A job's name is looked up in every call, so its
 // ID is faster.
