@@ -79,7 +79,7 @@ func (c *Client) selectInBucket(ctx context.Context, url string) (Selection, err
 
 // selectKey also returns the part of the objects' keys that precedes their names.
 func (b *bucket) selectKey(ctx context.Context, key string) (s Selection, parent string, err error) {
-	var missing error = cause.Mark(errors.New("no object has this key or prefix"), fs.ErrNotExist)
+	missing := cause.Mark(errors.New("no object has this key or prefix"), fs.ErrNotExist)
 	var empty *Selection // Hadoop marks a directory with an empty object, so a prefix takes precedence
 	if dir, name := path.Split(key); name != "" {
 		if !isLocalName(name) {

@@ -21,8 +21,8 @@ import (
 const Protocol = "/meshnode/access/1"
 
 const (
-	frameRequest frame.Kind = 'R'
-	maxRequest              = 256
+	frameRequest = frame.Kind('R')
+	maxRequest   = 256
 
 	answerAdmitted   = 'y'
 	answerNotRunning = 'n'
