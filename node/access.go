@@ -4,19 +4,8 @@ import (
 	"context"
 	"io"
 	"net"
-	"slices"
-
-	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/exec/attach"
-	"github.com/meshnode/meshnode/internal/exec/command"
-	"github.com/meshnode/meshnode/internal/job/access"
-	"github.com/meshnode/meshnode/internal/job/access/locate"
-	"github.com/meshnode/meshnode/internal/job/access/sshclient"
-	"github.com/meshnode/meshnode/internal/net/pipes"
-	"github.com/meshnode/meshnode/internal/net/rpc"
-	"github.com/meshnode/meshnode/protocol"
 )
 
 // Types for entering running scripts.
@@ -57,17 +46,7 @@ func (n *Node) OpenSSH(ctx context.Context, ref TaskRef) (io.ReadWriteCloser, er
 // The connections to one task share an SSH connection. A job's name is looked up in every call, so its
 // ID is faster.
 func (n *Node) DialJob(ctx context.Context, ref TaskRef, port int) (net.Conn, error) {
-	return whileRunning(ctx, n, func(ctx context.Context) (net.Conn, error) {
-		job, err := n.finder.Resolve(ctx, ref.Job)
-		if err != nil {
-			return nil, err
-		}
-		channel, err := n.dials.Dial(ctx, TaskRef{Job: job.String(), Task: ref.Task}, port)
-		if err != nil {
-			return nil, err
-		}
-		return sshclient.WithDeadlines(channel), nil
-	})
+	return whileRunning(ctx, n, func(ctx context.Context) (net.Conn, error) { return n.dialer.Dial(ctx, ref, port) })
 }
 
 // whileRunning calls wait with a context that also ends with the node, and then fails with ErrClosed.
@@ -80,42 +59,4 @@ func whileRunning[T any](ctx context.Context, n *Node, wait func(context.Context
 		err = n.group.Err()
 	}
 	return result, err
-}
-
-// offerAccess adds protocol.LabelAccess to the node's capabilities if it can serve all that the label promises.
-func (n *Node) offerAccess(has protocol.Needs) protocol.Needs {
-	if n.cfg.NoAccess || !slices.Contains(has.Kinds, protocol.Exec) || !n.hasRoomForLabel(has) {
-		return has
-	}
-	if err := command.ProbePorts(has.Sandbox); err != nil {
-		n.cfg.Logger.Warn("this node takes no jobs with a port or a shell", "error", err)
-		return has
-	}
-	return n.withLabel(has, protocol.LabelAccess)
-}
-
-// wayIn returns the function with which scripts offer themselves to the server, or nil.
-func (n *Node) wayIn(server *access.Server) func(protocol.CID, *protocol.Manifest, protocol.Key) *attach.Config {
-	if n.cfg.NoAccess {
-		return nil
-	}
-	return server.Attach
-}
-
-// openAccess connects the server to the mesh, and creates the services that enter scripts on any node.
-func (n *Node) openAccess(server *access.Server) {
-	endpoint := pipes.Listen(n.cluster, n.group, pipes.Protocols{Resumable: access.Protocol}, func(stream pipes.Stream) {
-		if leave, ok := n.group.Enter(); ok { // otherwise the endpoint aborts the stream
-			defer leave()
-			server.Serve(n.group.Context(), stream)
-		}
-	})
-	rpc.Handle(n.wire, access.Call, func(ctx context.Context, from peer.ID, q *access.Request) (*access.Response, error) {
-		if n.cfg.NoAccess {
-			return &access.Response{Closed: true}, nil
-		}
-		return server.Describe(ctx, from, q)
-	})
-	n.finder = &locate.Finder{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Jobs: n.jobs, Batch: n.batch, Endpoint: endpoint}
-	n.dials = sshclient.NewPool(n.finder.Open)
 }

@@ -43,7 +43,7 @@ func (n *Node) Checkup(ctx context.Context) []Finding {
 		Self: n.ID(), Version: n.cfg.Version, Exec: n.cfg.AllowExec, Guards: subprocess.SystemGuards(),
 		GPUs: n.cfg.GPUs, GPUError: n.cfg.GPUError,
 		Sandbox:   n.tenants.Describe(),
-		NoMounts:  n.noMounts,
+		NoMounts:  n.offer.noMounts,
 		Resources: checkup.Resources{Slots: n.cfg.Slots, Cores: runtime.NumCPU(), Promised: n.cfg.Memory, Memory: machine.Memory(), Group: machine.OwnGroup()},
 	}
 	f.Layers, f.NoLayers = sandbox.Probe()

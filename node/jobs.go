@@ -48,7 +48,7 @@ func (n *Node) ListJobs(ctx context.Context, limit int) (JobList, error) {
 	return list, err
 }
 
-// JobStatus returns the progress of a job, and who is in its scripts. It fails with ErrUnknownJob.
+// JobStatus returns the progress of a job, and the open sessions in its scripts. It fails with ErrUnknownJob.
 func (n *Node) JobStatus(ctx context.Context, job protocol.CID) (JobStatus, error) {
 	st, err := n.jobs.Status(ctx, job)
 	if err == nil {

@@ -33,7 +33,6 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/internal/job/access"
 	"github.com/meshnode/meshnode/internal/job/access/locate"
-	"github.com/meshnode/meshnode/internal/job/access/sshclient"
 	"github.com/meshnode/meshnode/internal/job/batch"
 	"github.com/meshnode/meshnode/internal/job/checkpoint"
 	"github.com/meshnode/meshnode/internal/job/client"
@@ -103,7 +102,7 @@ type services struct {
 	secrets  *secret.Store
 	children *subprocess.Pool
 	tenants  *tenant.Set // nil without a sandbox
-	noMounts error       // why commands cannot mount the shared tree
+	offer    *offer
 	runner   *task.Runner
 	ledgers  *ledger.Store
 	engine   *engine.Engine
@@ -120,7 +119,7 @@ type services struct {
 	leftovers   *leftover.Service
 
 	finder *locate.Finder
-	dials  *sshclient.Pool
+	dialer *locate.Dialer
 }
 
 // openServices creates the services and connects them. It starts none.
@@ -193,9 +192,10 @@ func (n *Node) openNetwork() (err error) {
 			return protocol.Answerer{Boot: boot, Clock: n.clock.Local(), Draining: n.Draining()}
 		},
 	})
+	n.offer = probeOffer(c)
 	n.cluster = cluster.New(cluster.Config{
 		Membership: m, Wire: n.wire, Clock: &n.clock, Refused: &n.refused, Group: n.group, Logger: c.Logger,
-		Name: c.Name, Capabilities: n.offerAccess(n.offerMounts(c.capabilities())), Funcs: c.funcIDs(), Rate: n.exchange.Rate,
+		Name: c.Name, Capabilities: n.offer.Needs, Funcs: c.funcIDs(), Rate: n.exchange.Rate,
 	})
 	n.cluster.LoadKnown(c.path(meshDir))
 	n.pipes = pipes.New(n.cluster, n.group)
@@ -290,12 +290,16 @@ func (n *Node) openJobs() (err error) {
 	if c.Guests != nil {
 		children = c.Guests.Pool
 	}
+	var mounter task.Mounter
+	if n.offer.noMounts == nil {
+		mounter = c.Mounts(n, log)
+	}
 	n.runner = task.NewRunner(task.Config{
 		Checkpoints: n.checkpoints, Returned: returned, Leftovers: n.leftovers, Residents: n.children,
 		Store: n.store, Subprocesses: children, Tenants: n.tenants, Funcs: funcs, Dir: c.path(tasksDir), Key: n.cluster.Key(),
 		Inputs: executor.Inputs{Replicas: n.replicas, Logger: log}, SortMemory: c.sortMemory(),
 		Host:   task.Host{Dir: c.Dir, Name: n.cluster.Name(), Memory: c.Memory},
-		Memory: resource.NewBudget(c.Memory), Disk: c.TaskDisk, Mounter: n.mounter(),
+		Memory: resource.NewBudget(c.Memory), Disk: c.TaskDisk, Mounter: mounter,
 	})
 
 	// Repair reads the state of jobs, and the engine tells repair when that changes.
@@ -310,10 +314,11 @@ func (n *Node) openJobs() (err error) {
 		Config: shared, Retention: policy, Pins: n.content, Named: n.files.Retained, NamedSpread: n.files.SpreadRoots,
 	})
 	sshServer := access.NewServer(func(id peer.ID) bool { return id == n.ID() || n.mesh.IsMember(id) })
+	sshServer.Closed = c.NoAccess
 	n.engine, err = engine.New(engine.Config{
 		Cluster: n.cluster, Store: n.store, Ledgers: n.ledgers, Replicas: n.replicas, Runner: n.runner, Memos: n.entries,
 		Repair: n.repair, Group: n.group, Logger: log, DiskFull: n.collector.DiskFull, Lies: c.faults().lieShare(),
-		Access: n.wayIn(sshServer),
+		Access: sshServer.Attach,
 	})
 	if err != nil {
 		return err
@@ -355,6 +360,19 @@ func (n *Node) openJobs() (err error) {
 	return nil
 }
 
+// openAccess connects the server to the mesh, and creates the services that enter scripts on any node.
+func (n *Node) openAccess(server *access.Server) {
+	endpoint := pipes.Listen(n.cluster, n.group, pipes.Protocols{Resumable: access.Protocol}, func(stream pipes.Stream) {
+		if leave, ok := n.group.Enter(); ok { // otherwise the endpoint aborts the stream
+			defer leave()
+			server.Serve(n.group.Context(), stream)
+		}
+	})
+	rpc.Handle(n.wire, access.Call, server.Describe)
+	n.finder = &locate.Finder{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Jobs: n.jobs, Batch: n.batch, Endpoint: endpoint}
+	n.dialer = locate.NewDialer(n.finder)
+}
+
 // startServices starts everything but the mesh. The IPFS host is therefore up before Ready closes.
 func (n *Node) startServices() error {
 	n.exchange.Start()
@@ -392,7 +410,7 @@ func (n *Node) startServices() error {
 // closeServices stops the services, each before those that it uses.
 func (n *Node) closeServices() error {
 	n.group.Stop()
-	n.dials.Close()
+	n.dialer.Close()
 	ipfsErr := n.ipfs.Close()
 	n.wire.Close()
 	n.exchange.Close()

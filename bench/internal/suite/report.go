@@ -85,7 +85,7 @@ func (s *Suite) table(all Trials) string {
 		cell := func(f *Figure) string { return join("; ", spread(trials.Values(f.Of, f.Name)...), f.target()) }
 		if s.Tall {
 			for _, f := range figures {
-				row([]string{"Case", "Figure", "Measured"}, []string{join(", ", name, notes), f.label(), cell(f)})
+				row([]string{"Case", "Figure", "Measured"}, []string{join(", ", join(": ", name, f.Of), notes), f.label(), cell(f)})
 			}
 			continue
 		}

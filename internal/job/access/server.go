@@ -39,6 +39,9 @@ type Stream interface {
 
 // Server is the SSH server of a node.
 type Server struct {
+	// Closed keeps everyone out. It must be set before the first use.
+	Closed bool
+
 	isMember func(peer.ID) bool
 
 	mu          sync.Mutex
@@ -51,8 +54,12 @@ func NewServer(isMember func(peer.ID) bool) *Server {
 	return &Server{isMember: isMember, runs: map[Request]*run{}, connections: map[peer.ID]int{}}
 }
 
-// Attach returns the configuration with which a script's runs offer themselves to the server.
+// Attach returns the configuration with which a script's runs offer themselves to the server, or nil
+// if it is closed.
 func (s *Server) Attach(job protocol.CID, m *protocol.Manifest, k protocol.Key) *attach.Config {
+	if s.Closed {
+		return nil
+	}
 	return &attach.Config{Port: m.Access.Port, Offer: func(t *attach.Task) { s.offer(Request{job, k}, m, attached{t}) }}
 }
 
@@ -79,7 +86,7 @@ func (s *Server) Describe(_ context.Context, _ peer.ID, q *Request) (*Response, 
 			sessions = r.appendSessions(sessions)
 		}
 	}
-	return &Response{Running: s.runs[*q] != nil, Sessions: sessions[:min(len(sessions), maxListed)]}, nil
+	return &Response{Closed: s.Closed, Running: s.runs[*q] != nil, Sessions: sessions[:min(len(sessions), maxListed)]}, nil
 }
 
 // Serve serves a stream, and returns when all its sessions have ended. It aborts them when ctx ends.

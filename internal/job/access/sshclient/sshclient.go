@@ -7,12 +7,9 @@ package sshclient
 
 import (
 	"crypto/ed25519"
-	"errors"
 	"fmt"
 	"io"
-	"net"
 	"sync"
-	"time"
 
 	"golang.org/x/crypto/ssh"
 )
@@ -60,43 +57,3 @@ func New(stream io.ReadWriteCloser) (*ssh.Client, error) {
 	}
 	return ssh.NewClient(conn, channels, requests), nil
 }
-
-// Transport adapts a stream to package ssh, which sets no deadlines and writes one packet at a time.
-func Transport(stream io.ReadWriteCloser) net.Conn { return &transport{ReadWriteCloser: stream} }
-
-// packetHead is the size of the first of the two writes in which package ssh sends a large packet. No
-// packet ends with such a write: with AES-GCM its size is 4 modulo 16, and those before are smaller.
-const packetHead = 4096
-
-type transport struct {
-	io.ReadWriteCloser
-	unaddressed
-	pending []byte // the head of a packet
-}
-
-// Write passes on whole packets. A head would otherwise wake every process on the path by itself.
-func (t *transport) Write(p []byte) (int, error) {
-	if len(t.pending) == 0 && len(p) != packetHead {
-		return t.ReadWriteCloser.Write(p)
-	}
-	t.pending = append(t.pending, p...)
-	if len(t.pending) == packetHead {
-		return len(p), nil
-	}
-	_, err := t.ReadWriteCloser.Write(t.pending)
-	t.pending = t.pending[:0]
-	if err != nil {
-		return 0, err
-	}
-	return len(p), nil
-}
-
-func (*transport) SetDeadline(time.Time) error      { return errors.ErrUnsupported }
-func (*transport) SetReadDeadline(time.Time) error  { return errors.ErrUnsupported }
-func (*transport) SetWriteDeadline(time.Time) error { return errors.ErrUnsupported }
-
-// unaddressed gives a net.Conn the zero address at both ends.
-type unaddressed struct{}
-
-func (unaddressed) LocalAddr() net.Addr  { return &net.TCPAddr{IP: net.IPv4zero} }
-func (unaddressed) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4zero} }

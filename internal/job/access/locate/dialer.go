@@ -1,0 +1,35 @@
+package locate
+
+import (
+	"context"
+	"net"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/job/access/sshclient"
+)
+
+// Dialer connects to the ports of scripts. The connections to one task share an SSH connection. A Dialer
+// is safe for concurrent use.
+type Dialer struct {
+	finder *Finder
+	pool   *sshclient.Pool
+}
+
+// NewDialer returns a Dialer, which must be closed.
+func NewDialer(f *Finder) *Dialer { return &Dialer{finder: f, pool: sshclient.NewPool(f.Open)} }
+
+// Dial waits until a script listens on a port, or on the job's port if that is 0. The connection outlives ctx.
+func (d *Dialer) Dial(ctx context.Context, ref api.TaskRef, port int) (net.Conn, error) {
+	job, err := d.finder.Resolve(ctx, ref.Job)
+	if err != nil {
+		return nil, err
+	}
+	channel, err := d.pool.Dial(ctx, api.TaskRef{Job: job.String(), Task: ref.Task}, port)
+	if err != nil {
+		return nil, err
+	}
+	return sshclient.WithDeadlines(channel), nil
+}
+
+// Close ends all connections.
+func (d *Dialer) Close() { d.pool.Close() }
