@@ -11,7 +11,7 @@ import (
 
 // Errors of entering a running task.
 var (
-	// ErrNoAccess reports that the job is not shared with this member, or that its node lets nobody in.
+	// ErrNoAccess reports that the job is not shared with this member, or that its node has access turned off.
 	ErrNoAccess = errors.New("access to the task is refused")
 	// ErrPortClosed reports that the task does not listen on a port.
 	ErrPortClosed = errors.New("the task does not listen on the port")
