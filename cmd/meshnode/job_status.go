@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"regexp"
 	"strconv"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/result"
 	"github.com/meshnode/meshnode/internal/cli/ui/explain"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
@@ -35,6 +37,7 @@ final, failed or cancelled. For its history, use meshnode job explain.`,
 			if err != nil || x.json {
 				return x.printJSON(st, err)
 			}
+			defer result.WarnModules(x.ctx, x.node, st, os.Stderr)
 			known := x.names()
 			rows := jobFacts(st, known)
 			if st.Commands && st.Parts == 1 && st.Running > 0 { // say where its only command runs

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/jobs/result"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -16,7 +17,11 @@ import (
 
 // Wait shows a job's progress until it ends. It returns an error if the job did not succeed.
 func Wait(ctx context.Context, c *localapi.Client, job protocol.CID, stderr *os.File) (api.JobStatus, error) {
-	return wait(ctx, c, job, false, nil, stderr)
+	st, err := wait(ctx, c, job, false, nil, stderr)
+	if st.State.Ended() {
+		result.WarnModules(ctx, c, st, stderr)
+	}
+	return st, err
 }
 
 // wait is like Wait. With provisional, it returns as soon as the job has a result. Safety may
