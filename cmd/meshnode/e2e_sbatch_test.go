@@ -112,10 +112,7 @@ func variablesTravel(t *testing.T, a, other *process) {
 	wantContent(t, filepath.Join(dir, "out"), "token ***\nrate 1\n")
 
 	a.env = append(a.env, "TEST_RATE=2")
-	foreign := other.expect(dir, 1, "without the job's sealed variables", "job", "retry", "--wait", job)
-	if logs := other.must("job", "logs", foreign); !strings.Contains(logs, "token\nrate default\n") {
-		t.Errorf("another member's retry logged:\n%s", logs)
-	}
+	other.expect(dir, 1, "retry it there, or submit the script again", "job", "retry", job)
 	retried := a.expect(dir, 1, "", "job", "retry", "--wait", job)
 	if logs := other.must("job", "logs", retried); !strings.Contains(logs, "token ***\nrate 1\n") {
 		t.Errorf("the retry logged:\n%s", logs)

@@ -83,9 +83,6 @@ func (s *Service) retry(ctx context.Context, j *job, spec api.RetrySpec) (api.Re
 		m.Limits.Memory, m.Limits.Elastic, m.Require.Memory = spec.Memory, false, spec.Memory
 	}
 	out := api.Retried{Commands: len(tasks), Kept: len(all) - len(tasks), Replaced: edit.replaced(), Without: gone}
-	if j.manifest.Submitter != s.Cluster.ID() { // a retry may replace the script, which could then print them
-		out.WithoutSealedEnv = m.DropSealedEnv()
-	}
 	release, err := s.resume(ctx, j, tasks, spec.Resume, &m, &out)
 	if err != nil {
 		return api.Retried{}, err

@@ -49,6 +49,9 @@ func (s *Service) inheritSecrets(ctx context.Context, earlier *protocol.Manifest
 	switch {
 	case earlier.Secrets == nil:
 		return c, nil
+	case earlier.Submitter != s.Cluster.ID() && len(earlier.Secrets.Stored()) == 0:
+		return c, fmt.Errorf("%w: the job has sealed variables of node %s; retry it there, or submit the script again with your own",
+			api.ErrInput, earlier.Submitter)
 	case earlier.Submitter != s.Cluster.ID():
 		return c, fmt.Errorf("%w: the job uses secrets of node %s, so only that node can retry it", api.ErrInput, earlier.Submitter)
 	case earlier.Secrets.Env:

@@ -63,10 +63,6 @@ func Retry(ctx context.Context, c *localapi.Client, job protocol.CID, o RetryOpt
 	for _, gone := range retried.Without {
 		fmt.Fprintf(stderr, "meshnode: warning: job %s was removed or has expired, so the retry lacks any files that it returned\n", gone)
 	}
-	if retried.WithoutSealedEnv {
-		fmt.Fprintln(stderr, "meshnode: warning: the retry runs without the job's sealed variables; "+
-			"if the script needs them, cancel the new job and retry on the node that submitted the first")
-	}
 	if o.JSON {
 		err = render.JSONLine(stdout, retried)
 	} else {
