@@ -38,6 +38,26 @@ func projectsRun(t *testing.T, a *process) {
 
 	a.expect(dir, 0, "", "each", "--project", "pwd >{}.out", ":::", "x")
 	want("lab/x.out", dir+"\n")
+	detached := a.expect(dir, 0, "", "each", "--project", "--detach", "mv x.out {}.out", ":::", "y")
+	a.must("job", "wait", detached)
+	a.expect(dir, 0, "x.out", "job", "result", detached, "--files", ".")
+	want("lab/y.out", dir+"\n")
+	want("lab/x.out", "")
+
+	resume := []string{"each", "--project", "--joblog", "log", "--resume", "cat *.in >{}.sum; echo ran", ":::", "z"}
+	write(t, filepath.Join(dir, "1.in"), "1")
+	a.expect(dir, 0, "", resume...)
+	if out := a.expect(dir, 0, "", resume...); out != "" {
+		t.Errorf("a finished command printed %q", out)
+	}
+	write(t, filepath.Join(dir, "2.in"), "2")
+	a.expect(dir, 0, "(2.in), so finished commands run again", resume...)
+	want("lab/z.sum", "12")
+
+	lax := a.expect(dir, 0, "", "submit", "--", "module load absent/1; true")
+	for _, verb := range []string{"wait", "status", "result"} {
+		a.expect(dir, 0, "warning: the script could not load the module absent/1", "job", verb, lax)
+	}
 
 	a.expect(dir, 0, "", "submit", "--wait", "--file", "shared.sh", "shared.sh")
 	want("lab/read", "unsent\n")

@@ -70,7 +70,7 @@ type Command struct {
 	// Changes means that the caller accepts File.Removed and File.Was. Workers of earlier releases ignore it.
 	Changes bool `cbor:"50,keyasint,omitempty"`
 
-	// Workers of earlier releases ignore the rest, so only scripts may set them; see
+	// Workers of earlier releases ignore the rest, so only scripts may rely on them; see
 	// protocol.Policy.Script.
 	Env      []string `cbor:"13,keyasint,omitempty"` // NAME=VALUE, in addition to the job's
 	ReturnAs []string `cbor:"14,keyasint,omitempty"` // if set, the names of Returns in the report

@@ -14,9 +14,6 @@ import (
 	"github.com/meshnode/meshnode/internal/frontend/shelltext"
 )
 
-// outsidePrefix starts the name under which a task reports a file outside the project. Its absolute path follows.
-const outsidePrefix = "_"
-
 // hostPrograms need their machine's own paths or setuid programs, which namespaces would take from them.
 var hostPrograms = []string{"sudo", "docker", "podman", "singularity", "apptainer", "ssh", "scp"}
 
@@ -81,19 +78,11 @@ func returnOutside(o *Options, b *bundle.Bundle, physical string) (notes []strin
 	return notes
 }
 
-// reportedName returns the name under which a task reports a path from the working directory dir.
-func reportedName(dir, name string) string {
-	if bundle.Leaves(name) {
-		return outsidePrefix + path.Join(dir, name)
-	}
-	return name
-}
-
 // Local returns where a file that a task has reported belongs on this machine. That is outside the working
 // directory only if the user has named such a path.
 func (j *Job) Local(name string) string {
 	if j.isOutside(shellcmd.File{Name: name}) {
-		return strings.TrimPrefix(name, outsidePrefix)
+		return strings.TrimPrefix(name, bundle.OutsidePrefix)
 	}
 	return name
 }

@@ -183,7 +183,7 @@ func (j *Job) addTasks(b *bundle.Bundle, e shellcmd.Command, warn func(string)) 
 		for i, name := range own.Returns {
 			r := own.ReportedAs(i)
 			returns = append(returns, r)
-			if _, inside := shellcmd.Below(name, e.WorkDir()); !inside && strings.HasPrefix(r.Base, outsidePrefix+"/") && !known[r] {
+			if _, inside := shellcmd.Below(name, e.WorkDir()); !inside && strings.HasPrefix(r.Base, bundle.OutsidePrefix+"/") && !known[r] {
 				j.outside, known[r] = append(j.outside, r), true
 			}
 		}
@@ -244,14 +244,14 @@ func task(o Options, physical string, e shellcmd.Command, i int) shellcmd.Comman
 			names = append(names, name)
 		}
 	}
-	e.Returns = nil
+	e.Returns, e.ReturnAs = nil, nil
 	e.Patterns = len(names) > 0
 	e.Changes = e.Patterns
 	for _, name := range names {
 		if name = strings.ReplaceAll(name, placeholder, index); path.Clean(name) == "." {
 			name = shellcmd.Everything
 		}
-		if as := path.Join(dir, reportedName(physical, name)); !slices.Contains(e.ReturnAs, as) {
+		if as := path.Join(dir, bundle.ReportedName(physical, name)); !slices.Contains(e.ReturnAs, as) {
 			e.Returns = append(e.Returns, path.Join(e.Dir, name))
 			e.ReturnAs = append(e.ReturnAs, as)
 		}

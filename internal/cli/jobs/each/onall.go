@@ -75,6 +75,9 @@ func (r *runner) onEveryNode(ctx context.Context, s *selection, jobs []*plan.Job
 	switch err := group.Wait(); {
 	case isClosedOutput(err):
 		return clierr.WithStatus(clierr.Printed(err), clierr.StatusSignal+int(syscall.SIGPIPE))
+	case err != nil && ctx.Err() != nil:
+		r.noteCancelled()
+		return err
 	case err != nil && !errors.Is(err, errHalted):
 		return err
 	}

@@ -197,7 +197,11 @@ func (r *runner) finish(ctx context.Context, x *outcome) error {
 	stdout, stderr, closeFiles := r.outputs(x)
 	failures := r.files.Failures()
 	to := shellcmd.Sink{Stdout: stdout, Stderr: stderr, File: func(f shellcmd.File) (io.WriteCloser, error) {
+		f = x.job.Packed.InTask(f)
 		local, err := x.job.Packed.Destination(f)
+		if err == nil {
+			err = r.bundle.NoteOutput(local)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -269,6 +273,11 @@ func (r *runner) resultFiles(j *plan.Job) ([2]*os.File, error) {
 	stdout, stderr, seq := parallel.ResultFiles(r.plan.Results, &j.Job, r.plan.Names)
 	if err := os.MkdirAll(filepath.Dir(stdout), 0o777); err != nil {
 		return files, err
+	}
+	for _, name := range []string{stdout, stderr, seq} {
+		if err := r.bundle.NoteOutput(name); err != nil {
+			return files, err
+		}
 	}
 	err := os.WriteFile(seq, []byte(strconv.Itoa(j.Seq)+"\n"), 0o666)
 	for i, path := range []string{stdout, stderr} {

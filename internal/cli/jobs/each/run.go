@@ -267,19 +267,32 @@ func (r *runner) wave(ctx context.Context, jobs []*plan.Job) error {
 	case err != nil:
 		lost := r.cancel(ctx, job)
 		if errors.As(err, new(*clierr.SignalError)) || errors.As(context.Cause(ctx), new(*clierr.SignalError)) {
-			fmt.Fprintf(r.errout, "meshnode: cancelled: %d of %d commands had finished\n", r.tally.Failed+r.tally.Succeeded, r.tally.Total)
+			r.noteCancelled()
 		}
 		return errors.Join(err, lost)
 	case ended < len(jobs) && !r.halted:
 		st.Error = r.names.Replace(st.Error)
 		if err := advice.JobError(st); err != nil {
-			return clierr.WithHint(fmt.Errorf("%d of %d commands did not finish: %w", len(jobs)-ended, len(jobs), err),
+			return clierr.WithHint(fmt.Errorf("%d of %d commands did not finish: %w%s", len(jobs)-ended, len(jobs), err, r.droppedFiles()),
 				"with --joblog FILE, --resume runs only the unfinished commands")
 		}
 		return clierr.WithHint(fmt.Errorf("the results of %d of %d commands are out of reach", len(jobs)-ended, len(jobs)),
 			"try again with: meshnode job result "+job.String())
 	}
 	return nil
+}
+
+func (r *runner) noteCancelled() {
+	finished := r.tally.Failed + r.tally.Succeeded
+	fmt.Fprintf(r.errout, "meshnode: cancelled: %d of %d commands had finished%s\n", finished, r.tally.Total, r.droppedFiles())
+}
+
+// droppedFiles completes the message about a run that has ended early, if its commands return files.
+func (r *runner) droppedFiles() string {
+	if len(r.plan.Rules.Returns) == 0 {
+		return ""
+	}
+	return "; the files of unfinished commands are dropped"
 }
 
 // isClosedOutput reports whether err comes from writing to a pipe whose reader has exited. Errors of

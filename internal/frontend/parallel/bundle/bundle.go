@@ -156,6 +156,9 @@ func (b *Bundle) Pack(e *shellcmd.Command, l *Layout, stdin []byte) (*Packed, er
 	if b.rules.SamePaths {
 		e.Places = b.places(l, list)
 	}
+	if b.project != nil && len(e.Places) > 0 && len(l.Returns) > 0 {
+		b.nameReturns(e)
+	}
 	if len(stdin) > 0 {
 		piece, err := b.set.Add(bytes.NewReader(stdin))
 		if err != nil {

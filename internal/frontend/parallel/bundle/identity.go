@@ -40,7 +40,7 @@ func (b *Bundle) setContext(env []string) error {
 		b.contextFiles = append(b.contextFiles, p.Remote)
 	}
 	if b.project != nil {
-		context, err := b.projectContext(b.rules)
+		context, err := b.projectContext()
 		if err != nil {
 			return err
 		}

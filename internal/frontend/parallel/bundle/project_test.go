@@ -48,7 +48,7 @@ func TestProjectIdentityFollowsEditsButNotOutputs(t *testing.T) {
 			t.Fatal(err)
 		}
 		p, err := b.Pack(&shellcmd.Command{Command: "work"}, &Layout{}, nil)
-		if err != nil {
+		if err = errors.Join(err, b.NoteOutput("./f.out")); err != nil {
 			t.Fatal(err)
 		}
 		return p.Identity
@@ -57,11 +57,45 @@ func TestProjectIdentityFollowsEditsButNotOutputs(t *testing.T) {
 	if identity(true, "log") != first || warning != "" {
 		t.Errorf("the log has changed the identity, or caused the warning %q", warning)
 	}
-	if identity(true, "f.out") != first || !strings.Contains(warning, "(f.out)") {
-		t.Errorf("an output has changed the identity, or the warning %q does not name it", warning)
+	if identity(true, "f.out", ".meshnode-12ab.tmp") != first || warning != "" {
+		t.Errorf("an output has changed the identity, or caused the warning %q", warning)
 	}
-	if identity(true, "lib/module.py") == first {
+	second := identity(true, "f.in")
+	if second == first || !strings.Contains(warning, "(f.in)") {
+		t.Errorf("a new input has not changed the identity, or the warning %q does not name it", warning)
+	}
+	if warning = ""; identity(true) != second || warning != "" {
+		t.Errorf("the input was new twice, with the warning %q", warning)
+	}
+	if identity(true, "lib/module.py") == second {
 		t.Error("an edit has not changed the identity")
+	}
+}
+
+func TestProjectReportsFromItsDirectory(t *testing.T) {
+	top := project(t, "project/in", "data/x")
+	r := Rules{Dir: top + "/project", Project: true, SamePaths: true, Base: []string{"../data"}}
+	b, err := New(bundlefile.NewEncoder(io.Discard), &r, nil, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	e := &shellcmd.Command{Command: "work"}
+	p, err := b.Pack(e, &Layout{Returns: []Path{{".", "."}}}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		file shellcmd.File
+		want string
+	}{
+		{shellcmd.File{Name: "project/out", Placed: true}, "./project/out"},
+		{shellcmd.File{Name: "in", Removed: true}, "./in"},
+		{shellcmd.File{Name: "_" + top + "/data/out", Placed: true}, "../data/out"},
+		{shellcmd.File{Name: e.Dir + "/out"}, "./out"}, // from a worker of an earlier release
+	} {
+		if got, err := p.Destination(p.InTask(c.file)); got != c.want {
+			t.Errorf("%s goes to %q, %v; want %q", c.file.Name, got, err, c.want)
+		}
 	}
 }
 

@@ -44,6 +44,43 @@ func (p *Packed) addReturns(e *shellcmd.Command, l *Layout, list *listing) error
 	return nil
 }
 
+// OutsidePrefix starts the name under which a task reports a file outside the project. Its absolute path follows.
+const OutsidePrefix = "_"
+
+// ReportedName returns the name under which a task reports a path from the working directory dir.
+func ReportedName(dir, name string) string {
+	if Leaves(name) {
+		return path.Join(OutsidePrefix, path.Join(dir, name))
+	}
+	return name
+}
+
+// nameReturns makes a command report its files by their paths from the project, where job result then puts them.
+func (b *Bundle) nameReturns(e *shellcmd.Command) {
+	e.ReturnAs = nil
+	for _, name := range e.Returns {
+		rel, _ := filepath.Rel(e.WorkDir(), name) // both are relative to the task's directory
+		e.ReturnAs = append(e.ReturnAs, ReportedName(b.dir, rel))
+	}
+}
+
+// InTask returns a reported file under its name in the task's directory. A worker of an earlier release reports
+// that name anyway, and reports neither places nor removals.
+func (p *Packed) InTask(f shellcmd.File) shellcmd.File {
+	if !f.Placed && !f.Removed {
+		return f
+	}
+	reported, longest := f.Name, -1
+	for i := range p.command.ReturnAs {
+		as := p.command.ReportedAs(i)
+		if rest, ok := as.Match(reported); ok && len(as.Base) > longest {
+			longest = len(as.Base)
+			f.Name = p.command.Return(i).Base + rest
+		}
+	}
+	return f
+}
+
 // outputDirs returns the directories of returned files that exist on the caller's machine, so that
 // the command finds them as it would there. A directory that the command creates with a plain mkdir
 // is left out, because mkdir would fail.

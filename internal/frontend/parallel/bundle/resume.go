@@ -1,0 +1,89 @@
+package bundle
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/base/quantity"
+)
+
+// Any command may read any file of a project, so all of them are part of its identity, except those that the
+// commands have added. The file Rules.ProjectList tells the two kinds apart. Each of its records is the name of an
+// input, or outputMark and the name of an output, and ends with a NUL. A name that has been an input stays one.
+
+// outputMark cannot start a relative name.
+const outputMark = "/"
+
+// partialFile matches what a receiver leaves if it is killed while it writes a file.
+const partialFile = ".meshnode-*.tmp"
+
+// projectContext returns what the commands' identities take from the project.
+func (b *Bundle) projectContext() (context []string, err error) {
+	inputs, err := b.projectInputs()
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range inputs {
+		sum, err := b.sumOf(name)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		context = append(context, fmt.Sprintf("project %q %x", name, sum))
+	}
+	return append(context, "project at "+b.dir), nil
+}
+
+// projectInputs returns the inputs of this run and of those that it resumes, and records the new ones.
+func (b *Bundle) projectInputs() (inputs []string, err error) {
+	list, err := os.ReadFile(b.rules.ProjectList)
+	if !b.rules.Resumes || err != nil {
+		return b.project.files, b.record(os.O_TRUNC, b.project.files...)
+	}
+	known := map[string]bool{}
+	for record := range strings.FieldsFuncSeq(string(list), func(c rune) bool { return c == 0 }) {
+		name, isOutput := strings.CutPrefix(record, outputMark)
+		known[name] = true
+		if !isOutput {
+			inputs = append(inputs, name)
+		}
+	}
+	added := slices.DeleteFunc(slices.Clone(b.project.files), func(name string) bool {
+		isPartial, _ := path.Match(partialFile, path.Base(name)) // the pattern is valid
+		return known[name] || isPartial
+	})
+	if len(added) > 0 {
+		b.warn(fmt.Sprintf("the project has new files that any command may read (%s), so finished commands run again",
+			quantity.JoinUpTo(added, ", ", maxNamedOmissions)))
+	}
+	return append(inputs, added...), b.record(os.O_APPEND, added...)
+}
+
+// NoteOutput records that a command is about to write a local file, which a resumed run then does not take for a
+// new input.
+func (b *Bundle) NoteOutput(local string) error {
+	if b.rules.ProjectList == "" {
+		return nil
+	}
+	if !path.IsAbs(local) {
+		local = path.Join(b.dir, local)
+	}
+	return b.record(os.O_APPEND, outputMark+FromDir(b.dir, local)) // which follows links to directories
+}
+
+// record writes to Rules.ProjectList, if the run keeps one. The flag is os.O_TRUNC or os.O_APPEND.
+func (b *Bundle) record(flag int, records ...string) error {
+	if b.rules.ProjectList == "" || b.rules.DryRun {
+		return nil
+	}
+	f, err := os.OpenFile(b.rules.ProjectList, os.O_CREATE|os.O_WRONLY|flag, 0o666)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(strings.Join(records, "\x00") + "\x00")
+	return errors.Join(err, f.Close())
+}
