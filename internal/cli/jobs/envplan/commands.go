@@ -53,6 +53,18 @@ func (s *script) command(words []string) {
 	default:
 		s.plainPrograms = append(s.plainPrograms, words[0])
 		s.usesDirectory(filepath.Dir(words[0]))
+		if strings.Contains(words[0], "/") {
+			s.passes(args)
+		}
+	}
+}
+
+// passes notes the environments that a helper gets by their absolute paths, for example to derive another.
+func (s *script) passes(args []string) {
+	for _, arg := range args {
+		if filepath.IsAbs(arg) && isEnvironment(arg) {
+			s.activations = append(s.activations, activation{target: filepath.Clean(arg), implied: true})
+		}
 	}
 }
 

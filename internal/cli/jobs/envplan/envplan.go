@@ -69,6 +69,7 @@ func Make(ctx context.Context, r Request) Plan {
 	if r.Project && exists(r.Dir, "uv.lock") { // a Makefile may call uv too
 		p.Shell.Commands = true
 	}
+	p.checkHelpers()
 	p.Shell.Modules = p.askModules(ctx, s.modules)
 	wants := p.wants()
 	p.wantsAny = len(wants) > 0

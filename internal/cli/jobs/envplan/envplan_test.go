@@ -20,6 +20,7 @@ func newHome(t *testing.T) string {
 		"other/bio/conda-meta/htslib-1.0-0.json": "", "other/bio/bin/samtools": "", ".conda/environments.txt": home + "/other/bio\n",
 		"venv/pyvenv.cfg": "", "sw/qc/1/bin/qc": "", "bin/mine": "", "empty/x": "", "bare/pyproject.toml": "[project]\n",
 		"p/.venv/pyvenv.cfg": "", "p/setup.sh": "conda activate $NAME\n", "p/inline.py": "# /// script\n# ///\n",
+		"made/Makefile": "all:\n\t$(CONDA) activate ml; python x\n", "steps/a/b/one": "source $ENV/bin/activate\n",
 	} {
 		path := filepath.Join(home, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
@@ -60,6 +61,7 @@ func TestProjectFindsItsEnvironment(t *testing.T) {
 		{"p", "NAME=bio; . ./setup.sh", "", "~/other/bio"},
 		{"p", "cd ..; source venv/bin/activate", "", "~/venv"},
 		{"p", "srun $HOME/venv/bin/python x", "", "~/venv"},
+		{"p", "/site/derive $HOME/venv $TMPDIR/v", "", "~/venv"},
 		{"p", "export PATH=~/other/bio/bin:$PATH", "", "~/other/bio"},
 		{"p", "bash -lc 'conda run -n ml python'", "", "~/miniforge3/envs/ml"},
 		{"p", "source activate bio; . ~/venv/bin/activate; conda activate ml", "", "~/venv ~/other/bio ~/miniforge3/envs/ml"},
@@ -117,6 +119,26 @@ func TestModulesAreRecordedByTheirPaths(t *testing.T) {
 func TestActivationInAStringIsCheckedByTheTask(t *testing.T) {
 	if p := plan(t, newHome(t), "p", `eval "source $(cat name)/bin/activate"; python x`, "", Request{}); !p.Shell.Commands {
 		t.Error("the task would go on after a failed activation")
+	}
+}
+
+func TestActivationInAHelperIsCheckedByTheTask(t *testing.T) {
+	home := newHome(t)
+	for _, c := range []struct {
+		dir, code string
+		request   Request
+		want      bool
+	}{
+		{"made", "make", Request{Project: true}, true},
+		{"made", "make", Request{Files: []string{"Make*"}}, true},
+		{"made", "make", Request{}, false},
+		{"made", "sort", Request{Project: true}, false},
+		{"steps", "for step in a/b/*; do bash $step; done", Request{Slurm: true}, true},
+		{"empty", "make", Request{Project: true}, false},
+	} {
+		if p := plan(t, home, c.dir, c.code, "", c.request); p.Shell.Commands != c.want || p.Source != "" {
+			t.Errorf("%+v: the task checks activations: %t, and gets the environment %q", c, p.Shell.Commands, p.Source)
+		}
 	}
 }
 

@@ -106,6 +106,7 @@ func TestScripts(t *testing.T) {
 		{venv, bash + "uv run --with x python", "", "uv run --with"},
 		{venv, lax + "source other/bin/activate; python", "", "other is not in this task"},
 		{venv, lax + "source stale/bin/activate; python", "", "/nonexistent is not in this task"},
+		{venv, sh + "bash -c '. other/bin/activate; python'", "", "other is not in this task"}, // as in a recipe
 		{venv, bash + "source own/bin/activate; python", "own", ""},
 		{venv, lax + `source options.sh; echo $? $first "$@"; . options.sh c; echo $first "$@"`, "3 a b c b", ""},
 		{placed, bash + `placed/bin/python; echo ${VIRTUAL_ENV##*/}`, "venv placed", ""},
