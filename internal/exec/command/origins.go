@@ -20,10 +20,12 @@ func (o *origins) describe(f shellcmd.File, name string) shellcmd.File {
 	if o == nil {
 		return f
 	}
-	f.New, f.Was = o.dir.Origin(name, o.isPlace)
-	if f.Was == nil {
-		f.New = max(f.New, o.inherited(name))
+	added, was := o.dir.Origin(name, o.isPlace)
+	if was == nil {
+		added = max(added, o.inherited(name))
 	}
+	f.New = added
+	f.Was = was
 	f.Placed = len(o.command.Places) > 0
 	isNamedFromWorkDir := len(o.command.ReturnAs) > 0 || !o.command.Nested()
 	if isNamedFromWorkDir && isWithin(name, o.command.WorkDir()) {

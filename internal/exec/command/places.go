@@ -130,17 +130,7 @@ func (h *handler) notePlaces(t *task, end *shellcmd.Outcome) {
 	if end.Failed() && len(t.placement.Covered) > 0 {
 		warnings = append(warnings, "the job's files covered the node's own "+listPaths(t.placement.Covered)+", which is not the submitter's")
 	}
-	var strays []string
-	if len(t.placement.Scaffolds) > 0 {
-		_ = h.asCommand(t, func() error { // the command has run in this sandbox, so it can be entered
-			strays = t.placement.Strays()
-			return nil
-		})
-	}
-	if len(strays) > 0 {
-		warnings = append(warnings, "the command created "+listPaths(strays)+" outside the paths that were sent, which is lost; "+
-			"to keep it, name it with --return and add --project")
-	}
+	warnings = append(warnings, h.handleStrays(t)...)
 	for _, text := range warnings {
 		end.Warnings = append(end.Warnings, strings.ToValidUTF8(text, "?"))
 	}

@@ -201,3 +201,20 @@ func BenchmarkTrueWithPlaces(b *testing.B) {
 		})
 	}
 }
+
+func TestSandboxlessScriptWritesBesideItsPlace(t *testing.T) {
+	c := newConfinedPool(t, "all")
+	if !c.policy.Layers.Namespaces {
+		needs.NotRun(t, "places need namespaces: %s", c.policy.Layers.NoNamespaces)
+	}
+	c.policy = nil
+	parent := t.TempDir()
+	place := shellcmd.Place{Name: "proj", Path: parent + "/u/proj", Own: shellcmd.MarkOrigin(t.TempDir())}
+	_, end := c.inProject(t, "set -e; cd "+parent+"; cat u/proj/in >file; mkdir u/dir; ln -s ../../file u/dir/link", place)
+	if got, err := os.ReadFile(parent + "/u/dir/link"); string(got) != "i\n" {
+		t.Errorf("the node has %q, %v", got, err)
+	}
+	if len(end.Warnings) != 1 || !strings.Contains(end.Warnings[0], "only on its node") {
+		t.Errorf("the warnings are %q", end.Warnings)
+	}
+}

@@ -92,15 +92,18 @@ func (l *Layout) adjust(p *Placement, dir *string, env *[]string) {
 	}
 }
 
-// Strays returns the paths of what the command has created in its scaffolds, which vanishes with them.
-func (p *Placement) Strays() (paths []string) {
+// Stray is an entry that a command has created in a scaffold, and that vanishes with it.
+type Stray struct{ Path, Local string } // as in Scaffold
+
+// Strays returns those of the command.
+func (p *Placement) Strays() (strays []Stray) {
 	for _, s := range p.Scaffolds {
 		entries, _ := os.ReadDir(s.Local) // the command may have removed it
 		for _, e := range entries {
 			if _, known := slices.BinarySearch(s.Entries, e.Name()); !known {
-				paths = append(paths, filepath.Join(s.Path, e.Name()))
+				strays = append(strays, Stray{filepath.Join(s.Path, e.Name()), filepath.Join(s.Local, e.Name())})
 			}
 		}
 	}
-	return paths
+	return strays
 }

@@ -20,8 +20,8 @@ import (
 // if that is below Receiver.Dir. Any other link is itself replaced.
 //
 // A user's link to a directory is followed wherever it leads. A task had a copy of that directory, though, and
-// may have meant to drop only the link. An input behind it is therefore always backed up, and is never removed if
-// it lies outside Receiver.Dir.
+// may have meant to drop only the link. An input below the link is therefore always backed up, and is never
+// removed if it lies outside Receiver.Dir.
 
 // maxHops bounds a chain of links.
 const maxHops = 40
