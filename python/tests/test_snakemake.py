@@ -179,13 +179,29 @@ rule chance:
     output: "chance.out"
     params: SEED, now=lambda _: NOW, pin=int(os.environ["PIN"])
     shell: "echo {params[0]} {params.now} >{output}"
+
+import subprocess, uuid
+
+rule scratch:
+    output: "scratch.out"
+    params: tmp=f"tmp/{uuid.uuid4()}", tag="".join(random.choices("abc123", k=20))
+    shell: "mkdir -p {params.tmp}/{params.tag}; rm -r tmp; echo done >{output}"
+
+rule unread:
+    output: "unread.out"
+    params: subprocess.getoutput("cat title 2>/dev/null")
+    shell: "touch {output}"
 """
 
 UNDECLARED = """
 rule undeclared:
-    input: "title"
+    input: "title", "made/flag"
     output: "results/count"
-    shell: "mkdir -p results; (cat {input}; ls data/*.txt || ls data || true) >{output}"
+    shell: "mkdir -p results; (cat title data/*.txt made/*.txt; ls notes || wc -l <data/0.txt) >{output}"
+
+rule made:
+    output: "made/flag", "made/more.txt"
+    shell: "echo three | tee {output}"
 """
 
 # Stands for a version of Snakemake that no longer calls the method in which the worker checks a job.
@@ -379,10 +395,19 @@ class TestWorkflows(OnMesh):
         self.succeed(self.on_mesh(project))
         self.assertEqual((project / "chance.out").read_text(), (project / "expected").read_text())
 
-    def test_undeclared_files_are_named(self) -> None:
-        project = self.project("undeclared", UNDECLARED, {"results/other": ""})
-        self.assertIn("files that its job does not get: data, data/*.txt. ", self.on_mesh(project).stderr)
-        done = self.on_mesh(project, "--forceall", "--meshnode-files=data/*.txt")
+    def test_random_text_may_differ(self) -> None:
+        self.environment["PIN"] = "73914628"
+        project = self.project("random", CHANCE)
+        done = self.on_mesh(project, "scratch", "unread", "--keep-going")
+        self.assertEqual([path.name for path in project.glob("*.out")], ["scratch.out"], done.stderr)
+        self.assertIn("params.tmp looks random", done.stderr)
+        self.assertIn("params[0] differs", done.stderr)
+
+    def test_undeclared_files_are_sent_or_named(self) -> None:
+        project = self.project("undeclared", UNDECLARED, {"results/other": "", "notes/a": ""})
+        self.assertIn("files that its job does not get: notes. ", self.on_mesh(project).stderr)
+        self.assertEqual((project / "results/count").read_text(), "Numbers, one\ntwo\nthree\n1\n")
+        done = self.on_mesh(project, "--force", "--meshnode-files=notes")
         self.succeed(done)
         self.assertNotIn("does not get", done.stderr)
 

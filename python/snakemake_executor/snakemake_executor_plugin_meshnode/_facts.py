@@ -13,6 +13,7 @@ import sysconfig
 import types
 import uuid
 from collections.abc import Iterable, Iterator
+from pathlib import Path
 from typing import Any
 
 # A field of a shell command, such as {config[genome]}.
@@ -23,6 +24,9 @@ _WORKER_ARGUMENTS = {"threads", "resources"}
 
 # A year among digits and separators, such as 2030-01-31T12:00.
 _TIMESTAMP = re.compile(r"[\d :./_-]{0,20}20\d\d[\d :./_TZ+-]{0,30}")
+
+# An import of a module that makes random text.
+_CHANCE = re.compile(r"^\s*(import|from)\s.*\b(uuid|random|secrets|tempfile)\b|\burandom\(", re.MULTILINE)
 
 _SCALARS = (bytes, numbers.Number, range, enum.Enum, datetime.date, datetime.time, datetime.timedelta, uuid.UUID)
 
@@ -70,6 +74,22 @@ def of_job(job: Any, has_inputs: bool = True) -> dict[str, str]:
     for index, value in _params(job, has_inputs):
         facts[f"params.{names[index]}" if index in names else f"params[{index}]"] = describe(value)
     return facts
+
+
+def uses_chance(workflow: Any) -> bool:
+    """Reports whether a Snakefile can make random text, such as the name of a temporary directory."""
+    paths = filter(os.path.isfile, map(str, workflow.included))
+    return any(_CHANCE.search(Path(path).read_text(errors="replace")) for path in paths)
+
+
+def is_text(label: str, fact: str) -> bool:
+    """Reports whether a fact is a param or a global that has text as its value."""
+    return label.startswith(("params", "the value of")) and fact.startswith(("'", '"', "UUID("))
+
+
+def outline(fact: str) -> str:
+    """Returns what two draws of a random text have in common. A text that lacks a file's content has another."""
+    return re.sub(r"[\w-]", "x", fact)
 
 
 def public_params(job: Any, has_inputs: bool, variables: Iterable[str]) -> dict[int, Any]:

@@ -34,6 +34,7 @@ class Expected:
 
     files: dict[str, list[str]]  # by directive
     digests: dict[str, str]  # of its facts
+    outlines: dict[str, str]  # digests of the outlines of those that may be random text
     params: dict[int, Any]  # by index, those that the worker takes in place of its own
     steps: dict[str, Observations]  # by directive
     environment: int | None  # its index in the job's conda environments, if they travel

@@ -29,6 +29,7 @@ class Planner:
         self._logger = logger
         self._project = _files.Project(workflow, recording)
         self._environments = _conda.Environments(workflow)
+        self._uses_chance = _facts.uses_chance(workflow)
         self._announced: set[str] = set()
         self._inspected: set[str] = set()  # names of rules
         self._announce("files that the Snakefile has read", self._project.read)
@@ -62,6 +63,7 @@ class Planner:
         files = self._project.files(job, (seen for expected in jobs.values() for seen in expected.steps.values()))
         files += [path for path in self._settings.files.split(",") if path]
         for member in members:
+            files += self._matches(member, set(files))
             self._warn_of_unsent(member, [*files, *made])
         plan = Plan(
             snakefile=str(self._workflow.main_snakefile),
@@ -85,10 +87,23 @@ class Planner:
         return Expected(
             files={directive: _facts.files(getattr(job, directive)) for directive in ("input", "output", "log")},
             digests={label: _plan.digest(fact, key) for label, fact in facts.items()},
+            outlines={label: _plan.digest(outline, key) for label, outline in self._outlines(facts).items()},
             params=_facts.public_params(job, has_inputs, self._recording.variables.values()),
             steps={directive: seen.without(made) for directive, seen in steps.items()},
             environment=None,
         )
+
+    def _outlines(self, facts: dict[str, str]) -> dict[str, str]:
+        if not self._uses_chance:
+            return {}
+        return {label: _facts.outline(fact) for label, fact in facts.items() if _facts.is_text(label, fact)}
+
+    def _matches(self, job: Any, sent: set[str]) -> list[str]:
+        """Returns the further files that the patterns in a job's text select."""
+        found = _unsent.matches(job, self._recording)
+        patterns = [pattern for pattern, paths in found.items() if not sent.issuperset(paths)]
+        self._announce(f"the undeclared files that rule {job.rule.name} selects", patterns)
+        return sorted({path for paths in found.values() for path in paths} - sent)
 
     def _warn_of_unsent(self, job: Any, files: list[str]) -> None:
         """Inspects only the first job of each rule."""

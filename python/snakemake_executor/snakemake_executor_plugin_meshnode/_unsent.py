@@ -1,7 +1,8 @@
 """Finds the paths that a rule's text names and that its job does not get.
 
-A pattern or a listing finds nothing on the worker, and the command may still succeed. A word can equal
-a path by chance, or name what the command creates, so this is a reason to warn and not to refuse.
+A pattern or a listing finds nothing on the worker, and the command may still succeed. The matches of a
+pattern are therefore sent. Any other word can equal a path by chance, or name a large directory in which
+the command only writes, so it is a reason to warn.
 """
 
 import contextlib
@@ -18,6 +19,38 @@ from ._recording import Recording
 
 _WORD = re.compile(r"""[^\s"'`;|&<>(){}=,]+""")
 _QUOTED = re.compile(r"""["']([^\s"']+)["']""")
+
+# A directory or an extension tells a pattern of files from a regular expression such as [a-z]*.
+_FILE_PATTERN = re.compile(r"[^*?[]*\w[^*?[]*/.*[*?[].*|.*[*?[].*\.\w+")
+
+
+def matches(job: Any, recording: Recording) -> dict[str, list[str]]:
+    """Returns the files and the empty directories that each pattern in a job's text selects.
+
+    It leaves out hidden names, and what a job has yet to write, which a local run could not rely on either.
+    """
+    patterns = sorted({word for word in _words(job) if _FILE_PATTERN.fullmatch(word) and recording.locate(word)})
+    if not patterns:
+        return {}
+    pending = {os.path.abspath(path) for other in job.dag.needrun_jobs() for path in other.products()}
+    found = {}
+    for pattern in patterns:
+        paths = (leaf for path in glob.iglob(pattern, recursive=True) for leaf in _leaves(os.path.relpath(path)))
+        found[pattern] = sorted({path for path in paths if not is_within(os.path.abspath(path), pending)})
+    return found
+
+
+def _leaves(path: str) -> Iterator[str]:
+    if any(part.startswith(".") and part != os.pardir for part in Path(path).parts):
+        return
+    if os.path.isfile(path):
+        yield path
+    for parent, directories, names in os.walk(path):
+        if not directories and not names:
+            yield parent
+        directories[:] = [name for name in directories if not name.startswith(".")]
+        files = (os.path.join(parent, name) for name in names if not name.startswith("."))
+        yield from filter(os.path.isfile, files)
 
 
 def named_by(job: Any, sent: list[str], recording: Recording) -> list[str]:
