@@ -227,9 +227,11 @@ class Job:
     def _raise_if_failed(self, owners: dict[int, Attempt]) -> None:
         if errors := _errors(owners):
             index = min(errors)
+            is_cut_short = any(owners[failed].is_cut_short for failed in errors)
+            dropped = "; any files of unfinished items are dropped" if is_cut_short else ""
             raise JobError(
                 f"{len(errors):,} of the {self._total:,} items of job {self.name!r} failed; "
-                f"item {index}: {owners[index].outcomes[index]['error']}\n"
+                f"item {index}: {owners[index].outcomes[index]['error']}{dropped}\n"
                 "Use errors() to see them, retry(function) to run them again, "
                 "or results(return_exceptions=True) to get the other results."
             ) from errors[index]

@@ -8,6 +8,7 @@ from __future__ import annotations
 import contextlib
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -158,6 +159,8 @@ class TestFrontEnds(unittest.TestCase):
             run("--dir", environment["MESHNODE_DIR"], "put", str(home / "ref"), "/ref")
             for front in (each, submit, pool, job, rdd, graph):
                 self.check_front_end(front.__name__, home / front.__name__, environment)
+                if front is each and flag == "--allow-exec":
+                    self.check_cancellation("each", home / "each" / "interrupted", environment, interrupts=True)
                 # rdd runs on a job and graph on a pool, and the end-to-end tests in Go cancel confined scripts.
                 if os.environ.get("MESHNODE_TEST_LONG") or (flag == "--allow-exec" and front not in (rdd, graph)):
                     self.check_cancellation(front.__name__, home / front.__name__ / "cancelled", environment)
@@ -186,15 +189,21 @@ class TestFrontEnds(unittest.TestCase):
                 for pattern, text in scenario.returns.items():
                     self.assertEqual(list(map(content, project.glob(pattern))), [text] if text else [], pattern)
 
-    def check_cancellation(self, front: str, project: Path, environment: dict[str, str]) -> None:
+    def check_cancellation(
+        self, front: str, project: Path, environment: dict[str, str], interrupts: bool = False
+    ) -> None:
         """Only a script returns what it had written. No front end takes a cancelled task for a success."""
         project.mkdir()
         command = [sys.executable, os.path.abspath(__file__), front, CANCELLED]
         mesh = ["--dir", environment["MESHNODE_DIR"]]
+        if interrupts:  # the signal must reach the command itself
+            command = [machines.BINARY, "each", "--return=.", CANCELLED + " #", ":::", "1"]
         with subprocess.Popen(command, cwd=project, env=environment, stderr=subprocess.PIPE, text=True) as program:
             try:
                 machines.wait(lambda: program.poll() is not None or is_sleeping(project.parents[2]), [])
-                if front in ("pool", "graph"):  # they have no job
+                if interrupts:
+                    program.terminate()
+                elif front in ("pool", "graph"):  # they have no job
                     program.send_signal(signal.SIGINT)
                 else:
                     jobs = json.loads(run(*mesh, "job", "ls", "--json"))
@@ -207,6 +216,8 @@ class TestFrontEnds(unittest.TestCase):
             self.assertNotEqual(program.returncode, 0, errors)
             self.assertRegex(errors, "KeyboardInterrupt|cancel")
             self.assertEqual(os.listdir(project), ["saved"] if front == "submit" else [], errors)
+            if front in ("each", "job"):
+                self.assertEqual(len(re.findall("files of unfinished (commands|items) are dropped", errors)), 1, errors)
 
 
 if __name__ == "__main__":

@@ -41,6 +41,7 @@ class Attempt:
         self.number: int = self.header["retry"]
         self.indexes: Sequence[int] = self.header["indexes"] if self.number else range(self.header["count"])
         self.outcomes: dict[int, Record] = {}  # in the order of their arrival
+        self.is_cut_short = False  # whether the job has ended before some of its items
         self._decoder = records.Decoder()
         self._tasks: set[int] = set()  # those that have been collected
 
@@ -136,4 +137,5 @@ class Attempt:
         why = "the job was cancelled" if status["state"] == "cancelled" else f"the job failed: {status['error']}"
         missing = [index for index in self.indexes if index not in self.outcomes]
         outcome = {"error": f"the item has no result, because {why}"}
+        self.is_cut_short = True
         self.outcomes.update(dict.fromkeys(missing, outcome))
