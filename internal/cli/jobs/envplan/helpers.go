@@ -44,8 +44,10 @@ func (p *planner) checkHelpers() {
 		info, err := os.Stat(path)
 		switch {
 		case err != nil:
-		case info.IsDir() && len(queue) < maxSearched && !isEnvironment(path) && !p.holdsHome(path):
-			queue = append(queue, visibleEntries(path)...)
+		case info.IsDir():
+			if len(queue) < maxSearched && !isEnvironment(path) && !p.holdsHome(path) {
+				queue = append(queue, visibleEntries(path)...)
+			}
 		case info.Size() < maxHelper && helperName.MatchString(filepath.Base(path)):
 			p.checkHelper(shelltext.ReadFile(path))
 		}
