@@ -98,6 +98,4 @@ type Retried struct {
 	Resumed     bool `json:"resumed,omitempty"`
 	// Without lists the dependencies that were removed or have expired, whose files the retry lacks.
 	Without []protocol.CID `json:"without,omitempty"`
-	// WithoutSealedEnv means that the retry lacks the job's sealed variables, because another node submitted it.
-	WithoutSealedEnv bool `json:"without_sealed_env,omitempty"`
 }

@@ -52,16 +52,6 @@ func (s *Secrets) Stored() []string {
 	return s.Names
 }
 
-// DropSealedEnv removes a job's sealed variables unless it also has secrets, and reports whether it did.
-func (m *Manifest) DropSealedEnv() bool {
-	if m.Secrets == nil || len(m.Secrets.Stored()) > 0 {
-		return false
-	}
-	m.Secrets = nil
-	m.Require.Labels = slices.DeleteFunc(slices.Clone(m.Require.Labels), func(l string) bool { return l == LabelSealedEnv })
-	return true
-}
-
 // HasCredentials reports whether the job's programs get a value that must not leak. The receiver may be nil.
 func (s *Secrets) HasCredentials() bool { return s != nil && !s.Ordinary }
 

@@ -182,18 +182,11 @@ class TestReturn(PoolTest):
             pool.apply(os.system, ("ln -sfn 2 latest && rm gone && mkdir gone && touch gone/file",))
         self.assertEqual((os.readlink("latest"), os.listdir("gone"), self.warned()), ("2", ["file"], []))
 
-    def test_files_arrive_without_a_program_that_can_receive_them(self) -> None:
-        write("unseen", "old")
-        os.symlink(self.outside, "away")
-        old = mock.patch.object(receiver_process, "_programs", lambda: [shutil.which("false")])
+    def test_program_that_is_too_old_fails_only_the_calls_that_write(self) -> None:
+        old = mock.patch.dict(os.environ, MESHNODE_BIN=str(shutil.which("false")))
         with old, mock.patch.object(receiver_process, "_process", None), meshnode.Pool(1) as pool:
-            pool.apply(os.system, ("mkdir d && echo 1 | tee d/log d/own d/gone unseen >/dev/null && ln -s d link",))
-            pool.apply(os.system, ("echo 2 >>d/log && echo new >d/own && rm d/gone",))
-            self.assertRaisesRegex(meshnode.MeshError, "not below", pool.apply, write, ("away", "text"))
-        self.assertEqual(listing(Path("d")), {"log": b"1\n2\n", "own": b"new\n"})
-        self.assertEqual(Path("unseen").read_text(), "1\n")
-        self.assertIn("old", self.backups())
-        self.assertIn("are lost: link", "".join(self.warned()))
+            self.assertRaisesRegex(meshnode.MeshError, "result: .*too old", pool.apply, write, ("result", ""))
+            self.assertEqual(pool.apply(abs, (-1,)), 1)
 
     def test_new_versions_do_not_swallow_what_threads_write(self) -> None:
         write("input", "old")
@@ -313,9 +306,7 @@ class TestReturn(PoolTest):
 
     def test_task_finds_the_program_of_its_node(self) -> None:
         with mock.patch.dict(os.environ, MESHNODE_BIN=str(shutil.which("false")), MESHNODE_PROGRAM=machines.BINARY):
-            process = receiver_process._start()
-        process.close()
-        self.assertIsInstance(process, receiver_process._Process)
+            receiver_process._start().close()
 
     def test_finalizer_that_interrupts_a_request_does_not_hang(self) -> None:
         interrupted = mock.Mock(ask=receiver_process.ask)

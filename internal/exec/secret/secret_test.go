@@ -92,14 +92,6 @@ func TestSealedVariables(t *testing.T) {
 	if _, err := Open(&m, sealed, otherKey); err == nil {
 		t.Error("a node that is not a recipient opened the envelope")
 	}
-	m.Require.Labels = []string{"fast", protocol.LabelSealedEnv}
-	if !m.DropSealedEnv() || m.Secrets != nil || !slices.Equal(m.Require.Labels, []string{"fast"}) {
-		t.Errorf("without its variables, the job has %+v and requires %q", m.Secrets, m.Require.Labels)
-	}
-	c.Secrets = []protocol.Secret{{Name: "TOKEN", Value: value}}
-	if m.Secrets = c.Describe(); m.DropSealedEnv() {
-		t.Error("a job lost its secrets")
-	}
 }
 
 func TestOnlyCredentialsAreRedacted(t *testing.T) {

@@ -59,7 +59,9 @@ func (t *running) serveMount(content []byte) {
 	m := &t.mounts
 	m.requests.Wait()
 	if m.ctx == nil {
-		m.ctx, m.cancel = context.WithCancel(context.Background())
+		ctx, cancel := context.WithCancel(context.Background())
+		m.ctx = ctx
+		m.cancel = cancel
 		m.served = map[int]Mount{}
 	}
 	device, err := t.child.fds.Receive()

@@ -11,7 +11,6 @@ from collections.abc import Iterator
 from typing import Any
 
 from .._system.streams import write_all
-from .plain_receiver import PlainReceiver
 
 _GREETING = b"meshnode receiver 1\n"
 
@@ -23,7 +22,7 @@ closed: list[Any] = []
 
 _lock = threading.RLock()
 _is_asking = False  # a finalizer or a signal handler may interrupt the thread that holds the lock
-_process: _Process | PlainReceiver | None = None
+_process: _Process | None = None
 
 
 class _Process:
@@ -89,11 +88,15 @@ def ask(request: dict[str, Any], data: bytes) -> dict[str, Any]:
             _is_asking = False
 
 
-def _start() -> _Process | PlainReceiver:
+def _start() -> _Process:
+    too_old = ""
     for program in _programs():
-        with contextlib.suppress(OSError):  # it is from an earlier release
+        with contextlib.suppress(OSError):
             return _Process(program)
-    return PlainReceiver()
+        too_old = too_old or program
+    if too_old:
+        raise OSError(errno.ENOEXEC, f"{too_old} is too old to receive files (update it, or set MESHNODE_BIN)")
+    raise OSError(errno.ENOEXEC, "the meshnode program was not found (add it to PATH, or set MESHNODE_BIN)")
 
 
 def _programs() -> Iterator[str]:

@@ -14,11 +14,12 @@ import weakref
 from typing import Any, Callable
 
 from .._client import receiver_process
-from .._client.plain_receiver import BACKUPS
 from .._system.output import report
 from . import stray_files
 from .file_return import LINK, MKDIR, REMOVE, RMDIR, SKIP, Update
 from .file_watch import Stamp
+
+BACKUPS = ".meshnode-backup"
 
 _numbers = itertools.count()
 

@@ -36,7 +36,7 @@ type transport struct {
 	pending []byte      // small packets that are held, and then the head of a packet
 	hasHead bool        // the rest of that packet follows at once
 	held    int64       // the bytes that were received before the held packets
-	timer   *time.Timer // sends the held packets; nil if there are none
+	timer   *time.Timer // sends the held packets; nil without any
 	err     error       // of an earlier write
 }
 
@@ -51,12 +51,13 @@ func (t *transport) Write(p []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	received := t.received.Swap(0)
+	mayHold := len(p) <= smallPacket && received >= bulk && t.held+received < maxHeld
 	switch {
 	case t.err != nil:
 	case !t.hasHead && len(p) == packetHead:
 		t.pending = append(t.pending, p...)
 		t.hasHead = true
-	case !t.hasHead && len(p) <= smallPacket && received >= bulk && t.held+received < maxHeld:
+	case !t.hasHead && mayHold:
 		t.pending = append(t.pending, p...)
 		t.held += received
 		if t.timer == nil {
