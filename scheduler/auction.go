@@ -53,7 +53,7 @@ func (a *auction) offerReady(now time.Time) (out []Effect, waiting string) {
 		if a.taken(k) || a.plan.closed(k) {
 			return true
 		}
-		return isOnce(a.plan.Manifest, k.Stage) && unable[a.once.chosen(k).ID]
+		return a.once.isBound(k) && unable[a.once.chosen(k).ID]
 	}
 	for len(a.offers.open) < maxOffers {
 		keys := a.throttle(now, a.offerable(skip))
@@ -68,7 +68,7 @@ func (a *auction) offerReady(now time.Time) (out []Effect, waiting string) {
 			break
 		}
 		capable := a.cluster.capable(keys[0].Stage)
-		once := isOnce(a.plan.Manifest, keys[0].Stage)
+		once := a.once.isBound(keys[0])
 		if once {
 			keys, capable = a.once.narrowToChosen(keys, capable)
 		}

@@ -55,6 +55,7 @@ type Steward struct {
 	offers   *offerBook
 	retries  *retries
 	space    *spaceWait
+	shell    *shellRun
 	once     *onceState
 
 	// These parts decide. Each uses only parts that are listed before it.
@@ -82,7 +83,8 @@ func NewSteward(plan *Plan, self peer.ID, rng *rand.Rand) *Steward {
 	s.offers = &offerBook{open: map[uint64]*offer{}}
 	s.retries = newRetries(plan, s.cluster)
 	s.space = newSpaceWait(plan, s.backoffs)
-	s.once = newOnceState(plan, s.cluster)
+	s.shell = &shellRun{plan: plan, claims: s.claims}
+	s.once = newOnceState(plan, s.cluster, s.shell)
 	s.router = &router{
 		plan: plan, self: self, took: s.took, cluster: s.cluster, backoffs: s.backoffs, claims: s.claims,
 		space: s.space, traffic: newTraffic(plan.Manifest),
@@ -100,7 +102,7 @@ func NewSteward(plan *Plan, self peer.ID, rng *rand.Rand) *Steward {
 		plan: plan, history: s.history, took: s.took, cluster: s.cluster, claims: s.claims, offers: s.offers,
 		router: s.router, selector: s.selector, auction: s.auction,
 	}
-	s.judge = &judge{plan: plan, cluster: s.cluster, claims: s.claims, once: s.once}
+	s.judge = &judge{plan: plan, cluster: s.cluster, claims: s.claims, shell: s.shell, once: s.once}
 	return s
 }
 
@@ -129,6 +131,7 @@ func (s *Steward) SetNodes(now time.Time, nodes []Node) []Effect {
 		s.role.collectClaims(now.Add(timeoutsOf(s.plan.Manifest).takeover))
 	}
 	s.auction.forgetLostTickets(now)
+	s.shell.noteNodes(now, nodes)
 	return s.claims.nodesChanged(now, nodes, change)
 }
 
@@ -146,7 +149,9 @@ func (s *Steward) Fellow(now time.Time, from peer.ID) { s.role.heardFrom(now, fr
 // not listed become free again, after a grace period for the award to arrive, or at once if the
 // worker has restarted.
 func (s *Steward) Pinged(now time.Time, from peer.ID, boot uint64, held []protocol.Key, running int) []Effect {
-	return s.claims.heartbeat(now, from, boot, held, running)
+	out := s.claims.heartbeat(now, from, boot, held, running)
+	s.shell.noteHeartbeat()
+	return out
 }
 
 // Stolen notes that a node has taken tasks from another's queue.

@@ -16,11 +16,13 @@ import (
 //
 // Invariants:
 //   - Failed runs and votes are read from the ledger, so a takeover loses no evidence.
-//   - failure finds no reason to fail the job while this node may be partitioned.
+//   - failure finds no reason to fail the job while this node may be partitioned, except the end of
+//     a shell, which rests on evidence or on a much longer wait.
 type judge struct {
 	plan    *Plan
 	cluster *cluster
 	claims  *claimTracker
+	shell   *shellRun
 	once    *onceState
 
 	idleSince time.Time // since when a stopped job has had no claims
@@ -34,13 +36,16 @@ func (j *judge) missedDeadline() Effect {
 
 // failure returns the effects that fail the job, if there is a reason to.
 func (j *judge) failure(now time.Time) []Effect {
+	if text := j.shell.whyEnded(now); text != "" {
+		return []Effect{Conclude{Job: j.plan.Job, Text: text}}
+	}
 	if j.cluster.mayBePartitioned(now) {
 		return nil
 	}
 	if text := j.undecidable(); text != "" {
 		return []Effect{Conclude{Job: j.plan.Job, Text: text}}
 	}
-	if j.plan.Manifest.Policy.Once {
+	if j.plan.Manifest.Policy.Once && !isShell(j.plan.Manifest) {
 		return j.onceFailure(now)
 	}
 	if text := j.noNodeAvailable(); text != "" {

@@ -100,7 +100,7 @@ func (n *Node) obstacle(needs protocol.Needs) (protocol.Lack, string) {
 				return protocol.LackOther, "it runs an earlier release (update it)"
 			}
 			if l == protocol.LabelAccess {
-				return protocol.LackOther, "it lets nobody enter its tasks (update it, or start it without --no-access)"
+				return protocol.LackOther, "it does not allow access to its tasks (update it, or start it without --no-access)"
 			}
 			if strings.HasPrefix(l, "os=") || strings.HasPrefix(l, "arch=") {
 				return protocol.LackLabel, fmt.Sprintf("it lacks the label %q (it is of another platform)", l)

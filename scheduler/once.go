@@ -17,16 +17,12 @@ import (
 // that they had at submission, and the rendezvous hash of the job and the task selects one of them.
 // Only that boot of that node may start the task, and it remembers in memory which tasks it
 // started. After a restart it has a new boot ID and starts none. No coordinator, however mistaken,
-// and no number of coordinators can make a task start twice.
+// and no number of coordinators can make a task start twice. A shell differs; see shell.go.
 
 // onceTimeout is how long a task's chosen node may be absent before the task is declared lost. It
 // equals the wait of a coordinator that may itself be partitioned, so a partition that heals sooner
 // loses nothing.
 const onceTimeout = partitionWait
-
-// shellTimeout replaces onceTimeout for an interactive shell. Its user's laptop may be the coordinator,
-// and must not give the shell up while the worker still keeps it.
-const shellTimeout = 15 * time.Minute
 
 // maxWeight bounds the weight of a node. Slots beyond it attract no more tasks.
 const maxWeight = 64
@@ -56,7 +52,7 @@ func ChosenFor(job protocol.CID, m *protocol.Manifest, k protocol.Key) protocol.
 
 // MayBegin reports whether the given boot of a node may run a task.
 func MayBegin(job protocol.CID, m *protocol.Manifest, k protocol.Key, self peer.ID, boot uint64) bool {
-	if !isOnce(m, k.Stage) {
+	if !isOnce(m, k.Stage) || isShell(m) {
 		return true
 	}
 	c := ChosenFor(job, m, k)
@@ -71,13 +67,17 @@ func MayBegin(job protocol.CID, m *protocol.Manifest, k protocol.Key, self peer.
 type onceState struct {
 	plan    *Plan
 	cluster *cluster
+	shell   *shellRun
 
 	cache map[protocol.Key]protocol.Chosen
 	away  map[peer.ID]time.Time // when each absent chosen node disappeared
 }
 
-func newOnceState(plan *Plan, cluster *cluster) *onceState {
-	return &onceState{plan: plan, cluster: cluster, cache: map[protocol.Key]protocol.Chosen{}, away: map[peer.ID]time.Time{}}
+func newOnceState(plan *Plan, cluster *cluster, shell *shellRun) *onceState {
+	return &onceState{
+		plan: plan, cluster: cluster, shell: shell,
+		cache: map[protocol.Key]protocol.Chosen{}, away: map[peer.ID]time.Time{},
+	}
 }
 
 // noteAbsences records which chosen nodes have disappeared or returned.
@@ -91,17 +91,19 @@ func (o *onceState) noteAbsences(now time.Time) {
 	}
 }
 
-// timeout returns how long the chosen node of task k may be absent.
-func (o *onceState) timeout(k protocol.Key) time.Duration {
-	_, restarted := findNode(o.cluster.live, o.chosen(k).ID)
-	if o.plan.Manifest.Access.Shell && !restarted {
-		return shellTimeout
+// isBound reports whether only one node may run task k.
+func (o *onceState) isBound(k protocol.Key) bool {
+	if !isOnce(o.plan.Manifest, k.Stage) {
+		return false
 	}
-	return onceTimeout
+	return !isShell(o.plan.Manifest) || o.shell.isBound()
 }
 
-// chosen returns the only node that may run task k.
+// chosen returns the only node that may run task k, which must be bound.
 func (o *onceState) chosen(k protocol.Key) protocol.Chosen {
+	if o.shell.isBound() {
+		return o.shell.node
+	}
 	c, known := o.cache[k]
 	if !known {
 		c = ChosenFor(o.plan.Job, o.plan.Manifest, k)
@@ -164,7 +166,7 @@ func (j *judge) onceFailure(now time.Time) []Effect {
 					why = j.plan.whyClosed(k)
 				}
 			case j.plan.ready(k):
-				if open++; away && now.Sub(since) >= j.once.timeout(k) {
+				if open++; away && now.Sub(since) >= onceTimeout {
 					lost.Tasks = append(lost.Tasks, k)
 				}
 			}

@@ -116,22 +116,3 @@ func TestChosen(t *testing.T) {
 		t.Error("a concat task is restricted to one node")
 	}
 }
-
-// TestShellOutlastsAnOutage checks that only a restart of its node ends a shell as soon as other tasks.
-func TestShellOutlastsAnOutage(t *testing.T) {
-	m := &protocol.Manifest{Chosen: []protocol.Chosen{{ID: "worker", Boot: 1, Slots: 1}}}
-	for _, c := range []struct {
-		shell bool
-		live  []Node
-		want  time.Duration
-	}{
-		{false, nil, onceTimeout},
-		{true, nil, shellTimeout},
-		{true, []Node{{ID: "worker", Boot: 2}}, onceTimeout},
-	} {
-		m.Access.Shell = c.shell
-		if got := newOnceState(&Plan{Manifest: m}, &cluster{live: c.live}).timeout(protocol.Key{}); got != c.want {
-			t.Errorf("%+v: got %v", c, got)
-		}
-	}
-}

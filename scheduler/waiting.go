@@ -36,7 +36,10 @@ func (s *Steward) whyIdle(now time.Time) (string, protocol.Cause) {
 	if next := s.offers.lastAward.Add(s.plan.Manifest.Policy.Delay); len(stage.Steps) > 0 && next.After(now) {
 		return fmt.Sprintf("it waits %s between tasks; the next one starts at %s", s.plan.Manifest.Policy.Delay, next.UTC().Format(time.RFC3339)), protocol.CauseOther
 	}
-	if isOnce(s.plan.Manifest, keys[0].Stage) {
+	if why := s.shell.whyUnreachable(); why != "" {
+		return why, protocol.CauseNoNode
+	}
+	if s.once.isBound(keys[0]) {
 		_, chosen := s.once.narrowToChosen(keys, s.cluster.live)
 		if why := whyPaused(chosen, s.plan.Manifest, keys[0].Stage); why != "" {
 			return why, protocol.CauseNoNode

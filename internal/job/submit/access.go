@@ -47,8 +47,8 @@ func applyAccess(m *protocol.Manifest) {
 	}
 }
 
-// preferFree returns the capable nodes that could start a task now, or else all nodes. A shell
-// is bound to one of them, and cannot move to another that becomes free earlier.
+// preferFree returns the capable nodes that could start a task now, or else all nodes. Only a
+// coordinator of an earlier release binds a shell to one of them.
 func (s *Service) preferFree(nodes []scheduler.Node, needs protocol.Needs, whyNot func(*scheduler.Node) string) []scheduler.Node {
 	used := map[peer.ID]protocol.Usage{}
 	for _, m := range s.Cluster.Members() {
