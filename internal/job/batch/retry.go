@@ -24,6 +24,10 @@ func (s *Service) Retry(ctx context.Context, id protocol.CID, spec api.RetrySpec
 	if err != nil {
 		return api.Retried{}, err
 	}
+	if j.manifest.Access.Shell {
+		return api.Retried{}, fmt.Errorf("%w: job %s is an interactive shell, and a retry would have no terminal; "+
+			"open a new one with: meshnode shell", api.ErrInput, id)
+	}
 	if !j.state.State.Ended() {
 		return api.Retried{}, fmt.Errorf("%w: it is %s, and only a job that has ended can be retried", api.ErrNotFinished, j.state.State)
 	}
