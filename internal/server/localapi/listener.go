@@ -1,14 +1,20 @@
 package localapi
 
 import (
+	"context"
+	"fmt"
 	"log/slog"
 	"net"
 	"sync"
 	"sync/atomic"
 )
 
-// maxConns limits the open connections.
-const maxConns = 256
+const (
+	// maxConns limits the open connections, except for dials.
+	maxConns = 256
+	// maxDials limits the connections that lead to ports of tasks, or wait for one.
+	maxDials = 4096
+)
 
 // guardedListener closes connections from untrusted users, and connections beyond maxConns.
 type guardedListener struct {
@@ -16,6 +22,7 @@ type guardedListener struct {
 	check func(*net.UnixConn) error
 	log   *slog.Logger
 	open  atomic.Int64
+	dials atomic.Int64
 }
 
 func (l *guardedListener) Accept() (net.Conn, error) {
@@ -35,18 +42,54 @@ func (l *guardedListener) Accept() (net.Conn, error) {
 			_ = c.Close()
 			continue
 		}
-		return &countedConn{UnixConn: c, open: &l.open}, nil
+		return &countedConn{UnixConn: c, listener: l, count: &l.open}, nil
 	}
 }
 
-// countedConn decrements the listener's connection count when it is closed.
+// countedConn is part of one of its listener's counts until it is closed.
 type countedConn struct {
 	*net.UnixConn
-	open *atomic.Int64
-	once sync.Once
+	listener *guardedListener
+
+	mu    sync.Mutex
+	count *atomic.Int64 // nil after Close
 }
 
 func (c *countedConn) Close() error {
-	c.once.Do(func() { c.open.Add(-1) })
+	c.mu.Lock()
+	if c.count != nil {
+		c.count.Add(-1)
+		c.count = nil
+	}
+	c.mu.Unlock()
 	return c.UnixConn.Close()
+}
+
+// connKey is the context key of a request's connection.
+type connKey struct{}
+
+func withConn(ctx context.Context, c net.Conn) context.Context {
+	return context.WithValue(ctx, connKey{}, c)
+}
+
+// CountAsDial moves the connection of the request that ctx belongs to under the limit for dials. A program
+// may keep thousands of those open, and they must not starve other calls. It fails if that limit is reached.
+func CountAsDial(ctx context.Context) error {
+	c, counted := ctx.Value(connKey{}).(*countedConn)
+	if !counted {
+		return nil
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	l := c.listener
+	if c.count != &l.open {
+		return nil
+	}
+	if l.dials.Add(1) > maxDials {
+		l.dials.Add(-1)
+		return fmt.Errorf("this node's programs already have %d connections to ports of tasks; close some", maxDials)
+	}
+	l.open.Add(-1)
+	c.count = &l.dials
+	return nil
 }

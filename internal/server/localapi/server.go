@@ -92,6 +92,7 @@ func (s *Server) newServer(h http.Handler) *http.Server {
 			h.ServeHTTP(w, r)
 		}),
 		BaseContext:       func(net.Listener) context.Context { return s.base },
+		ConnContext:       withConn,
 		ReadHeaderTimeout: 2 * time.Minute, // on a busy machine, a client can stall after connecting
 		IdleTimeout:       2 * time.Minute,
 		MaxHeaderBytes:    16 << 10,

@@ -10,6 +10,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/job/access/sshclient"
+	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 )
@@ -33,6 +34,9 @@ func handleAccess(mux *http.ServeMux, n *node.Node) {
 		return nil
 	})
 	route.DialPort.Handle(mux, func(r *http.Request, q route.Port, accept route.Accept) error {
+		if err := localapi.CountAsDial(r.Context()); err != nil {
+			return err
+		}
 		remote, err := dialPort(r.Context(), n, q)
 		if err != nil {
 			return err
