@@ -2,15 +2,19 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/batch"
 	"github.com/meshnode/meshnode/internal/cli/jobs/enter"
+	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/node"
 )
 
 const taskUsage = "the task of an array: its index, or STAGE/INDEX"
@@ -51,7 +55,7 @@ meshnode forward ada/dashboard --json`,
 			note := enter.Notes(x.stderr)
 			f, err := enter.Listen(x.ctx, x.node, ref, ports, note)
 			if err != nil {
-				return err
+				return x.explainRemoval(err)
 			}
 			defer f.Close()
 			if x.json {
@@ -64,7 +68,7 @@ meshnode forward ada/dashboard --json`,
 				return err
 			}
 			if err := f.Run(x.ctx); err != nil {
-				return err
+				return x.explainRemoval(err)
 			}
 			note("the task has ended; see how with: meshnode job status " + f.Task.Job.String())
 			return nil
@@ -72,6 +76,19 @@ meshnode forward ada/dashboard --json`,
 	})
 	cmd.Flags().StringVar(&ref.Task, "task", "", taskUsage)
 	return cmd
+}
+
+// explainRemoval replaces an error with its cause if the node has been removed from its mesh. A connection
+// to a task then fails in many ways, none of which says why.
+func (x *invocation) explainRemoval(err error) error {
+	dir, pathErr := x.Path()
+	if err == nil || pathErr != nil {
+		return err
+	}
+	if removed := node.RemovalOf(dir); removed != nil {
+		return clierr.WithHint(fmt.Errorf("access to the task has ended: %w", removed), advice.Rejoin(dir))
+	}
+	return err
 }
 
 // sessionOptions are the flags and arguments of ssh.
@@ -100,7 +117,7 @@ meshnode ssh train 'cat > stop.flag' < /dev/null`,
 		args:     atLeast(1, "a job"),
 		verbatim: true,
 		check:    o.check,
-		run:      func(x *invocation) error { return enter.Failure(o.run(x)) },
+		run:      func(x *invocation) error { return enter.Failure(x.explainRemoval(o.run(x))) },
 	})
 	f := cmd.Flags()
 	f.SetInterspersed(false) // flags after the command's first word belong to it
@@ -200,7 +217,7 @@ meshnode shell --file data --return model.pt --port 6006`,
 		onNode: func(x *invocation) error {
 			ctx, end := untilHangup(x.ctx)
 			defer end()
-			return batch.Submit(ctx, x.Home, x.node, o.Submission, x.out, os.Stderr)
+			return x.explainRemoval(batch.Submit(ctx, x.Home, x.node, o.Submission, x.out, os.Stderr))
 		},
 	})
 	o.register(cmd)

@@ -54,6 +54,7 @@ func TestAccess(t *testing.T) {
 	openSSHReachesJobs(t, m, laptop, dir)
 	submitForwards(t, laptop, dir)
 	shellIsKeptAndReturnsFiles(t, laptop, dir)
+	shellEndsWithItsNode(t, m, laptop, dir)
 	forwardFollows(t, laptop, worker, other)
 	switchKeepsJobsAway(t, m, laptop)
 }
@@ -307,4 +308,52 @@ func switchKeepsJobsAway(t *testing.T, m *machine, laptop *process) {
 	closed := m.start("closed", "--sandbox", "--no-access", "--join", laptop.invite())
 	mentions(t, closed.settings(), "no-access: true\n")
 	closed.fails(1, "--no-access", "submit", "--port", "8123", "--require", "node=closed", "--", "true")
+}
+
+// shellEndsWithItsNode follows a shell through its wait, an outage, the removal of a visitor and its node's death.
+func shellEndsWithItsNode(t *testing.T, m *machine, laptop *process, dir string) {
+	start := func(name string) *process {
+		p := m.start(name, "--sandbox", "--label", "gpu", "--join", laptop.invite())
+		eventually(t, name+" takes a job", func() bool {
+			_, _, status := laptop.run("submit", "--name", "on-"+name, "--cpus", "2", "--require", "node="+name, "--", "sleep 600")
+			return status == 0
+		})
+		laptop.must("ssh", "on-"+name, "true")
+		return p
+	}
+	start("busy")
+	freed := start("freed")
+	shell := laptop.onTerminal(dir, "shell", "--name", "doomed", "--require", "label=gpu", "--port", "8125", "--share", "all")
+	shell.press("", "the job is pending")
+	laptop.must("job", "cancel", "on-freed")
+	shell.press("", "the shell runs on freed")
+	shell.awaitRawMode()
+
+	guest := m.start("guest", "--join", laptop.invite())
+	forward := guest.onTerminal(dir, "forward", "laptop/doomed", "0:8125")
+	forward.press("", "forwarding ")
+	signal := func(sig syscall.Signal) {
+		if err := freed.cmd.Process.Signal(sig); err != nil {
+			t.Fatal(err)
+		}
+	}
+	shell.press("echo be''fore\r", "before")
+	signal(syscall.SIGSTOP)
+	shell.press("echo af''ter\r", "is interrupted")
+	forward.press("", "is interrupted")
+	signal(syscall.SIGCONT)
+	shell.press("", "is back")
+	shell.press("", "after")
+	forward.press("", "is back")
+
+	laptop.must("member", "remove", "guest")
+	forward.press("", "access to the task has ended: this node was removed")
+	forward.exits(1)
+
+	signal(syscall.SIGKILL)
+	shell.press("", "the shell has ended, because its node freed")
+	shell.press("", "has stopped")
+	shell.exits(1)
+	laptop.fails(255, "because its node freed", "ssh", "doomed")
+	laptop.fails(1, "open a new one with: meshnode shell", "job", "retry", "doomed")
 }

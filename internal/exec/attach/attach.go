@@ -26,6 +26,7 @@ var (
 	ErrEnded        = errors.New("the task has ended")
 	ErrUnsupported  = errors.New("the task's node does not support that")
 	ErrNoShell      = errors.New("the task has no shell to attach to")
+	ErrNotOpened    = errors.New("the shell has not started; only the meshnode shell that submitted the job can start it")
 	ErrReplaced     = errors.New("another session has attached to the shell")
 	ErrTooMany      = errors.New("the task has too many sessions; close one first")
 )
@@ -66,6 +67,8 @@ type Request struct {
 	Command  string
 	Env      []string  // NAME=VALUE, in addition to the task's
 	Terminal *Terminal // nil selects pipes
+	// Opens lets a session of the kind Shell be the first visitor, which starts the shell.
+	Opens bool
 }
 
 // Terminal describes the terminal of a visitor.

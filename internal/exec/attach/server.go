@@ -74,7 +74,7 @@ func (s *Server) serve(socket fdsocket.Socket) error {
 	case s.shell == nil:
 		return ErrNoShell
 	}
-	return s.shell.serve(socket, r.Session.Terminal)
+	return s.shell.serve(socket, r.Session)
 }
 
 func (s *Server) serveDial(socket fdsocket.Socket, port int) error {

@@ -22,6 +22,10 @@ const (
 	lastOutputWait = 2 * time.Second
 )
 
+// AwaitOpening must precede the text of a KeptShell. It holds the text back until a visitor opens the shell.
+// A client opens only one run of its job, so a shell starts at most once even if its task is run again.
+const AwaitOpening = "read -r _ || exit; "
+
 // KeptShell is a command on a terminal that outlives its visitors. It has at most one, and a new visitor replaces
 // the old, whose connection may have been lost silently. Abandoned and End may be called on nil.
 type KeptShell struct {
@@ -112,22 +116,19 @@ func (k *KeptShell) replay() []byte {
 }
 
 // serve attaches a visitor until it leaves or is dismissed.
-func (k *KeptShell) serve(socket fdsocket.Socket, want *Terminal) error {
+func (k *KeptShell) serve(socket fdsocket.Socket, r Request) error {
 	node, own, err := newStreams()
 	if err != nil {
 		return err
 	}
 	defer own.close()
 	v := &visitor{socket: socket, streams: own, replayed: make(chan struct{})}
-	replay, err := k.enter(v, node)
+	replay, err := k.enter(v, node, r)
 	node.close()
 	if err != nil {
 		return err
 	}
 	defer k.leave(v)
-	if want != nil {
-		k.terminal.resize(want.Size)
-	}
 	go k.terminal.copyFrom(own[0])
 	_, _ = own[1].Write(replay) // the visitor may have left
 	close(v.replayed)
@@ -136,11 +137,21 @@ func (k *KeptShell) serve(socket fdsocket.Socket, want *Terminal) error {
 }
 
 // enter makes v the visitor, gives it the node's ends of its streams, and returns the output so far.
-func (k *KeptShell) enter(v *visitor, node streams) (replay []byte, err error) {
+func (k *KeptShell) enter(v *visitor, node streams, r Request) (replay []byte, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.over {
 		return nil, ErrEnded
+	}
+	isFirst := k.visits == 0
+	if isFirst && !r.Opens {
+		return nil, ErrNotOpened
+	}
+	if r.Terminal != nil {
+		k.terminal.resize(r.Terminal.Size)
+	}
+	if isFirst {
+		_, _ = k.terminal.master.WriteString("\n") // for AwaitOpening; it fails only if the command has exited
 	}
 	k.visitor.dismiss(failure(ErrReplaced))
 	k.visitor = v

@@ -37,7 +37,7 @@ type reply struct {
 	Exit    Exit
 }
 
-var classes = []error{ErrNotListening, ErrEnded, ErrUnsupported, ErrNoShell, ErrReplaced, ErrTooMany}
+var classes = []error{ErrNotListening, ErrEnded, ErrUnsupported, ErrNoShell, ErrReplaced, ErrTooMany, ErrNotOpened}
 
 func failure(err error) reply {
 	at := slices.IndexFunc(classes, func(class error) bool { return errors.Is(err, class) })

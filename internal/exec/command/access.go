@@ -63,7 +63,7 @@ func (h *handler) launchOnTerminal(c *process) (err error) {
 	}
 	// Until the text starts, standard error is the log, from which the node learns why a launcher has failed.
 	text := &c.cmd.Args[len(c.cmd.Args)-1]
-	*text = "exec 2>&1; " + *text
+	*text = "exec 2>&1; " + attach.AwaitOpening + *text
 	c.kept, err = attach.StartShell(c.cmd, host, c.t.Access, func() (pid int, err error) {
 		if err := h.launch(c); err != nil {
 			return 0, err

@@ -293,7 +293,9 @@ func TestKeptShell(t *testing.T) {
 		e := shellcmd.Command{Command: shellcmd.InteractiveShell, Terminal: true, Returns: []string{"out"}}
 		in := c.enter(t, e, attach.Config{})
 		request := attach.Request{Kind: attach.Shell, Terminal: &attach.Terminal{Size: attach.Size{Rows: 30, Cols: 100}}}
-		first := in.start(request)
+		opening := request
+		opening.Opens = true
+		first := in.start(opening)
 		first.expect("kept=yes; stty size >&2\n", "30 100")
 		first.expect("echo =$((6 * 7))=; read line; seq 50000; touch printed\n", "=42=")
 		second := in.start(request)
@@ -317,13 +319,15 @@ func TestKeptShellEndsWithoutVisitors(t *testing.T) {
 	t.Parallel()
 	c := &confinedPool{Pool: newTestPool(t, subprocess.Config{Size: 1})}
 	e := shellcmd.Command{Command: shellcmd.InteractiveShell, Terminal: true, Returns: []string{"out"}, Grace: time.Hour}
-	end, _ := c.enter(t, e, attach.Config{FirstVisitWait: 50 * time.Millisecond}).wait()
-	if end == nil || end.Reason != "no session was attached to its terminal for 50ms" {
-		t.Errorf("without any visitor, the task ended with %+v", end)
+	unopened := e
+	unopened.Command = "echo started >out; " + e.Command
+	end, files := c.enter(t, unopened, attach.Config{FirstVisitWait: 50 * time.Millisecond}).wait()
+	if end == nil || end.Reason != "no session was attached to its terminal for 50ms" || files["out"] != "" {
+		t.Errorf("without any visitor, the task ended with %+v and returned %q", end, files)
 	}
 
 	in := c.enter(t, e, attach.Config{KeptFor: time.Millisecond})
-	v := in.start(attach.Request{Kind: attach.Shell})
+	v := in.start(attach.Request{Kind: attach.Shell, Opens: true})
 	v.expect("echo text >out; echo =$((6 * 7))=\n", "=42=")
 	v.Close()
 	if end, files := in.wait(); end == nil || !strings.HasSuffix(end.Reason, "for 1ms") || files["out"] != "text\n" {

@@ -104,7 +104,7 @@ func (c *connection) serveChannel(ctx context.Context, channel ssh.NewChannel) {
 	var refusal *ssh.OpenChannelError
 	switch kind := channel.ChannelType(); {
 	case !c.isMember(c.member):
-		refusal = refuse(ssh.Prohibited, "this node is no longer a member of the mesh")
+		refusal = refuse(ssh.Prohibited, notMember)
 	case lifetime.IsClosed(c.run.Done()):
 		refusal = taskEnded()
 	case kind == sshclient.ForwardChannel:

@@ -93,6 +93,7 @@ type fakeTask struct {
 	dials     atomic.Int64 // including refused ones
 	sockets   atomic.Int64 // that are open
 	processes chan *fakeProcess
+	address   string // if set, all ports lead to this TCP address instead
 }
 
 func (f *fakeTask) Done() <-chan struct{} { return f.done }
@@ -101,6 +102,13 @@ func (f *fakeTask) Dial(context.Context, int) (Socket, error) {
 	defer f.dials.Add(1)
 	if f.closed.Load() {
 		return nil, attach.ErrNotListening
+	}
+	if f.address != "" {
+		conn, err := net.Dial("tcp", f.address)
+		if err != nil {
+			return nil, err
+		}
+		return conn.(*net.TCPConn), nil
 	}
 	near, far, err := socketPair()
 	if err != nil {

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"os"
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -66,6 +68,50 @@ func TestStalledConnectionDelaysNoOther(t *testing.T) {
 	ok(t, dialAndEcho(t.Context(), d, strings.Repeat("other", 1<<20)))
 	ok(t, stalled.Close())
 	eventually(t, "the task's socket is closed", func() bool { return w.task.sockets.Load() == 0 })
+}
+
+func TestTaskSeesHowAForwardEnds(t *testing.T) {
+	for name, c := range map[string]struct {
+		end  func(*worker, *sshclient.Dialer, *sshclient.Channel)
+		want error
+	}{
+		"complete":        {func(_ *worker, _ *sshclient.Dialer, c *sshclient.Channel) { _ = c.CloseWrite() }, io.EOF},
+		"client is reset": {func(_ *worker, _ *sshclient.Dialer, c *sshclient.Channel) { sshclient.Reset(c) }, syscall.ECONNRESET},
+		"stream is lost":  {func(_ *worker, d *sshclient.Dialer, _ *sshclient.Channel) { _ = d.Close() }, syscall.ECONNRESET},
+		"member removed":  {func(w *worker, _ *sshclient.Dialer, _ *sshclient.Channel) { w.removed.Store(alice, true) }, syscall.ECONNRESET},
+	} {
+		t.Run(name, func(t *testing.T) {
+			listener, err := net.Listen("tcp", "127.0.0.1:0")
+			ok(t, err)
+			defer listener.Close()
+			w := newWorker(t, shared())
+			w.task.address = listener.Addr().String()
+			d := w.dialer(alice)
+			channel, err := d.Dial(t.Context(), 0)
+			ok(t, err)
+			inTask, err := listener.Accept()
+			ok(t, err)
+			defer inTask.Close()
+			ok(t, inTask.SetDeadline(time.Now().Add(timeout)))
+			part := []byte("part")
+			_, err = channel.Write(part)
+			ok(t, err)
+			_, err = io.ReadFull(inTask, part)
+			ok(t, err)
+			c.end(w, d, channel)
+			if _, err := inTask.Read(part); !errors.Is(err, c.want) {
+				t.Errorf("the task read %v, want %v", err, c.want)
+			}
+		})
+	}
+}
+
+func TestRemovedMemberIsToldWhy(t *testing.T) {
+	w := newWorker(t, shared())
+	w.removed.Store(alice, true)
+	if _, err := w.enter(alice, request); !errors.Is(err, api.ErrNoAccess) || !strings.Contains(err.Error(), notMember) {
+		t.Errorf("got %v", err)
+	}
 }
 
 // countedStream counts the calls of Write.

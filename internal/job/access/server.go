@@ -134,7 +134,9 @@ func (s *Server) admit(member peer.ID, q Request) (*run, byte) {
 	switch {
 	case r == nil:
 		return nil, answerNotRunning
-	case !s.isMember(member) || RightOf(r.manifest, member) == RightNone:
+	case !s.isMember(member):
+		return nil, answerRemoved
+	case RightOf(r.manifest, member) == RightNone:
 		return nil, answerRefused
 	}
 	return r, answerAdmitted

@@ -13,6 +13,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/attach"
+	"github.com/meshnode/meshnode/internal/job/access/sshclient"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -77,6 +78,9 @@ func (s *session) handle(ctx context.Context, r *ssh.Request) bool {
 		return s.setTerminal(r.Payload)
 	case r.Type == "env":
 		return s.setEnv(r.Payload)
+	case r.Type == sshclient.OpenShell:
+		s.request.Opens = true
+		return true
 	case r.Type == "shell":
 		if s.run.manifest.Access.Shell && s.request.Terminal != nil {
 			s.request.Kind = attach.Shell

@@ -27,7 +27,10 @@ const (
 	answerAdmitted   = 'y'
 	answerNotRunning = 'n'
 	answerRefused    = 'r'
+	answerRemoved    = 'x'
 	answerBusy       = 'b'
+
+	notMember = "this node is no longer a member of the mesh"
 
 	// maxListed bounds the sessions in a Response.
 	maxListed = 4096
@@ -93,6 +96,8 @@ func Enter(stream io.ReadWriter, q Request) error {
 		return ErrNotRunning
 	case answerBusy:
 		return ErrBusy
+	case answerRemoved:
+		return fmt.Errorf("%w: %s", api.ErrNoAccess, notMember)
 	}
 	return NotShared(q.Job)
 }

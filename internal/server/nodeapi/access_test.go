@@ -9,11 +9,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/exec/attach"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/job/access/sshclient"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -30,8 +32,10 @@ func serveEcho() {
 	for err == nil {
 		var conn net.Conn
 		if conn, err = listener.Accept(); err == nil {
-			_, _ = io.Copy(conn, conn)
-			_ = conn.Close()
+			go func() {
+				_, _ = io.Copy(conn, struct{ io.Reader }{conn})
+				_ = conn.Close()
+			}()
 		}
 	}
 	log.Fatal(err)
@@ -140,6 +144,11 @@ func TestEnteringScripts(t *testing.T) {
 		spec.Access = protocol.Access{Port: 18765, SharePort: []string{worker.ID().String()}}
 		job := laptop.submit(t, spec, echoServer)
 		ok(t, laptop.echo(ctx, "web"))
+		for range 300 { // more than the socket's limit for other connections
+			conn, err := route.DialPort.Call(ctx, laptop.socket, route.Port{Job: job.String()}, nil)
+			ok(t, err)
+			defer conn.Close()
+		}
 		ok(t, worker.echo(ctx, "laptop/web"))
 		fails(t, worker.echo(ctx, "web"), api.ErrUnknownJob)
 		fails(t, closed.echo(ctx, "laptop/web"), api.ErrNoAccess)
@@ -206,7 +215,18 @@ func TestEnteringScripts(t *testing.T) {
 		client, err := sshclient.New(stream)
 		ok(t, err)
 		defer client.Close()
+		visitor, err := client.NewSession()
+		ok(t, err)
+		ok(t, visitor.RequestPty("xterm", 24, 80, nil))
+		var refusal strings.Builder
+		visitor.Stdout, visitor.Stderr = io.Discard, &refusal
+		ok(t, visitor.Shell())
+		if err := visitor.Wait(); err == nil || !strings.Contains(refusal.String(), attach.ErrNotOpened.Error()) {
+			t.Errorf("a visitor that does not open the shell got %v and %q", err, refusal.String())
+		}
 		session, err := client.NewSession()
+		ok(t, err)
+		_, err = session.SendRequest(sshclient.OpenShell, true, nil)
 		ok(t, err)
 		keys, err := session.StdinPipe()
 		ok(t, err)
@@ -217,6 +237,10 @@ func TestEnteringScripts(t *testing.T) {
 		ok(t, err)
 		if st.State != protocol.StateFinal || !st.Policy.Once {
 			t.Errorf("the job is %s, with the policy %+v", st.State, st.Policy)
+		}
+		_, err = laptop.Batch().Retry(ctx, job, api.RetrySpec{})
+		if !errors.Is(err, api.ErrInput) || !strings.Contains(err.Error(), "meshnode shell") {
+			t.Errorf("its retry: %v", err)
 		}
 	})
 

@@ -127,7 +127,7 @@ func attend(ctx context.Context, c *localapi.Client, id protocol.CID, job *scrip
 	task, err := enter.Find(ctx, c, api.TaskRef{Job: id.String()}, note)
 	if err == nil {
 		note(fmt.Sprintf("the shell runs on %s; exit ends it, and Enter ~ . leaves it running", task.NodeName))
-		session, err = enter.Open(ctx, c, task, enter.Request{Terminal: true, Stdin: os.Stdin, Stdout: stdout, Stderr: stderr})
+		session, err = enter.Open(ctx, c, task, enter.Request{Terminal: true, Opens: true, Stdin: os.Stdin, Stdout: stdout, Stderr: stderr})
 	}
 	switch {
 	case errors.Is(err, api.ErrEnded): // its report says why
@@ -138,7 +138,7 @@ func attend(ctx context.Context, c *localapi.Client, id protocol.CID, job *scrip
 		if status == enter.StatusFailure && !hasEnded(ctx, c, task) { // another visitor has taken it over
 			note("waiting for the shell to end, to fetch its files; Ctrl-C stops waiting")
 		}
-		endedWithTask := errors.Is(err, enter.ErrLost) && hasEnded(ctx, c, task)
+		endedWithTask := errors.Is(err, enter.ErrLost) && enter.WhyEnded(ctx, c, task) != nil
 		if err != nil && !endedWithTask {
 			return enter.Kept(err, id)
 		}

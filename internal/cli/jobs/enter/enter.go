@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -46,7 +47,29 @@ func Find(ctx context.Context, c *localapi.Client, ref api.TaskRef, note Note) (
 		stop = lifetime.Start(ctx, func(ctx context.Context) { NoteWaiting(ctx, c, st.Job, note) })
 	})
 	stop()
-	return task, explain(ctx, err)
+	return task, explain(ctx, withNames(ctx, c, err))
+}
+
+// endWait is how long the coordinators get to notice that a task's node has stopped. One may have to take over.
+const endWait = 15 * time.Second
+
+// WhyEnded explains a session that was cut off. It returns an api.ErrEnded if the task has ended, and nil if it
+// still runs or cannot be reached.
+func WhyEnded(ctx context.Context, c *localapi.Client, task api.RunningTask) error {
+	finding, cancel := context.WithTimeout(ctx, endWait)
+	defer cancel()
+	if _, err := c.FindTask(finding, task.Ref(), nil); errors.Is(err, api.ErrEnded) {
+		return withNames(ctx, c, err)
+	}
+	return nil
+}
+
+// withNames replaces the IDs of nodes in the reason that a job has ended.
+func withNames(ctx context.Context, c *localapi.Client, err error) error {
+	if !errors.Is(err, api.ErrEnded) {
+		return err
+	}
+	return cause.Reword(err, render.FetchNames(ctx, c).Replace(err.Error()))
 }
 
 // waitingPoll is how often NoteWaiting asks why a job is not running.

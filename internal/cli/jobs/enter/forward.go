@@ -22,8 +22,8 @@ const (
 	maxConnections = 4096
 	// dialTimeout is how long a connection waits for the task to start and to listen.
 	dialTimeout = time.Minute
-	// slowDial is the wait after which the user is told about it.
-	slowDial = 3 * time.Second
+	// slowDial is the wait after which the user is told about it. An outage is noticed sooner.
+	slowDial = 6 * time.Second
 	// DrainTimeout is how long clients may read the rest of their data after the task has ended.
 	DrainTimeout = 5 * time.Second
 	// acceptPause follows a failure to accept, which usually means that descriptors have run out.
@@ -39,6 +39,7 @@ type Forward struct {
 	ref      api.TaskRef
 	listener net.Listener
 	note     Note
+	outage   outage
 
 	mu        sync.Mutex
 	complaint string    // the last one since a connection succeeded
@@ -47,7 +48,7 @@ type Forward struct {
 
 // Listen waits until a script runs, and opens the local end of a forward. The caller must call Run or Close.
 func Listen(ctx context.Context, c *localapi.Client, ref api.TaskRef, ports Ports, note Note) (_ *Forward, err error) {
-	f := &Forward{client: c, note: note}
+	f := &Forward{client: c, note: note, outage: outage{note: note}}
 	defer func() {
 		if err != nil {
 			f.Close()
@@ -97,6 +98,7 @@ func (f *Forward) Close() {
 // and will not restart, and leaves no connection open.
 func (f *Forward) Run(ctx context.Context) error {
 	dialer := sshclient.NewDialer(func(ctx context.Context) (io.ReadWriteCloser, error) { return f.client.OpenSSH(ctx, f.ref) })
+	dialer.Observe = func(interrupted bool) { f.outage.observe(interrupted) }
 	serving, abort := context.WithCancel(ctx)
 	defer abort()
 	served := make(chan struct{})
@@ -157,12 +159,12 @@ func (f *Forward) serve(ctx context.Context, dialer *sshclient.Dialer, local net
 	sshclient.Join(local, remote)
 }
 
-// noteSlowDial says that a connection waits, unless it is only one of a burst.
+// noteSlowDial says that a connection waits, unless it is only one of a burst or an outage explains it.
 func (f *Forward) noteSlowDial() {
 	f.mu.Lock()
 	othersSucceed := time.Since(f.connected) < slowDial
 	f.mu.Unlock()
-	if !othersSucceed {
+	if !othersSucceed && !f.outage.ongoing.Load() {
 		f.complain(fmt.Sprintf("waiting for the task to listen on port %d; a script finds the port of --port in $PORT", f.Port))
 	}
 }

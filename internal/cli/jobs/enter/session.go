@@ -14,6 +14,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
@@ -23,6 +24,9 @@ import (
 
 // signalGrace is how long a command may take to exit after a signal was passed on to it.
 const signalGrace = shellcmd.ScriptGrace
+
+// redrawPause is how long a remote terminal keeps a wrong size, so that its program notices the change.
+const redrawPause = 100 * time.Millisecond
 
 // Ways in which a session ends without an exit status.
 var (
@@ -34,6 +38,7 @@ var (
 type Request struct {
 	Command  string // shell code; the default is a shell
 	Terminal bool   // run it on a terminal
+	Opens    bool   // start the shell of a new job; see sshclient.OpenShell
 
 	Stdin          *os.File
 	Stdout, Stderr io.Writer
@@ -47,6 +52,8 @@ type Session struct {
 	stdout, stderr io.Reader
 	closed         <-chan struct{}
 	hangUp         func() // ends the connection without waiting for the other side
+	outage         outage
+	resumed        chan struct{} // signaled after an outage
 }
 
 // Open starts a session. The context bounds only the start. The caller must call Run.
@@ -57,7 +64,8 @@ func Open(ctx context.Context, c *localapi.Client, task api.RunningTask, r Reque
 	}
 	connected, hangUp := context.WithCancel(context.WithoutCancel(ctx))
 	defer context.AfterFunc(ctx, hangUp)()
-	s := &Session{Request: r, closed: connected.Done(), hangUp: hangUp}
+	s := &Session{Request: r, closed: connected.Done(), hangUp: hangUp, resumed: make(chan struct{}, 1)}
+	s.outage.note = sessionNotes(r)
 	stream, err := c.OpenSSH(connected, task.Ref())
 	if err == nil {
 		err = s.start(stream)
@@ -70,7 +78,7 @@ func Open(ctx context.Context, c *localapi.Client, task api.RunningTask, r Reque
 }
 
 func (s *Session) start(stream io.ReadWriteCloser) error {
-	client, err := sshclient.New(stream)
+	client, err := sshclient.NewWatched(stream, s.observe)
 	if err != nil {
 		return err
 	}
@@ -87,6 +95,11 @@ func (s *Session) start(stream io.ReadWriteCloser) error {
 			return fmt.Errorf("requesting a terminal: %w", err)
 		}
 	}
+	if s.Opens {
+		if _, err := s.remote.SendRequest(sshclient.OpenShell, false, nil); err != nil {
+			return fmt.Errorf("opening the shell: %w", err)
+		}
+	}
 	if s.Command == "" {
 		err = s.remote.Shell()
 	} else {
@@ -96,6 +109,12 @@ func (s *Session) start(stream io.ReadWriteCloser) error {
 		return fmt.Errorf("starting the session: %w", err)
 	}
 	return nil
+}
+
+func (s *Session) observe(interrupted bool) {
+	if s.outage.observe(interrupted) && !interrupted {
+		lifetime.Signal(s.resumed)
+	}
 }
 
 // ending is how a session ended.
@@ -210,8 +229,18 @@ func (s *Session) followWindow() {
 		}
 		select {
 		case <-resized:
+		case <-s.resumed:
+			s.provokeRedraw()
 		case <-s.closed:
 			return
 		}
 	}
+}
+
+// provokeRedraw narrows the remote terminal for a moment, which makes an editor paint over the notes of an
+// outage. The caller must restore the size.
+func (s *Session) provokeRedraw() {
+	rows, columns := windowSize(s.Stdin)
+	_ = s.remote.WindowChange(rows, max(1, columns-1)) // receive reports a lost connection
+	time.Sleep(redrawPause)
 }

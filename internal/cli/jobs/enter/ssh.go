@@ -28,6 +28,11 @@ func SSH(ctx context.Context, c *localapi.Client, ref api.TaskRef, r Request) er
 	}
 	status, err := session.Run(ctx)
 	isJobsShell := task.Shell && r.Command == ""
+	if isJobsShell && errors.Is(err, ErrLost) {
+		if ended := WhyEnded(ctx, c, task); ended != nil {
+			return ended
+		}
+	}
 	switch {
 	case err != nil && isJobsShell:
 		return Kept(err, task.Job)

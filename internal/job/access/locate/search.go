@@ -137,6 +137,9 @@ func (s *search) hasFinished(ctx context.Context, st api.JobStatus) bool {
 // Without such a retry, it returns api.ErrEnded.
 func (s *search) followRetry(ctx context.Context, st api.JobStatus) error {
 	ended := cause.Reword(api.ErrEnded, fmt.Sprintf("job %s has ended; meshnode job status shows how", s.job))
+	if st.State == protocol.StateFailed && st.Error != "" {
+		ended = cause.Reword(api.ErrEnded, fmt.Sprintf("job %s has ended with a failure: %s", s.job, st.Error))
+	}
 	if strings.Contains(s.task, "/") { // a retry renumbers its tasks
 		return ended
 	}

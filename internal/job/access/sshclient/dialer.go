@@ -26,6 +26,9 @@ const (
 // Dialer connects to the ports of one task. All connections share one SSH connection, which it opens
 // on demand, and again when the task has restarted.
 type Dialer struct {
+	// Observe, if set before the first call, watches the SSH connections.
+	Observe Observer
+
 	open  func(context.Context) (io.ReadWriteCloser, error)
 	group *lifetime.Group
 
@@ -190,7 +193,7 @@ func (d *Dialer) connect(ctx context.Context) (*ssh.Client, error) {
 		ahead := newReadAhead(stream)
 		d.group.Go(ahead.fill)
 		stop := context.AfterFunc(ctx, func() { _ = ahead.Close() })
-		client, err := New(ahead)
+		client, err := NewWatched(ahead, d.Observe)
 		if err == nil {
 			return client, nil
 		}

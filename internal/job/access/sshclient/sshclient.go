@@ -26,6 +26,10 @@ const (
 // ForwardChannel is the type of a channel to a port.
 const ForwardChannel = "direct-tcpip"
 
+// OpenShell is a session's request that lets it start the shell of a job; see attach.AwaitOpening. A client
+// must send it to at most one run of a job.
+const OpenShell = "open-shell@meshnode"
+
 // Forward is the request that opens a ForwardChannel. Port 0 stands for the job's port.
 type Forward struct {
 	Host       string
