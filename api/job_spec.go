@@ -67,6 +67,12 @@ type JobSpec struct {
 	Require protocol.Require `json:"require,omitzero"`
 	// Access gives a job of scripts a port or a shell, and names the other members that may enter it.
 	Access protocol.Access `json:"access,omitzero"`
+	// Ranks runs each script on several nodes at once. Require then applies to each of them.
+	Ranks protocol.Ranks `json:"ranks,omitzero"`
+	// Service keeps copies of a script with a port running.
+	Service protocol.Service `json:"service,omitzero"`
+	// Schedule gives the scripts their earliest start times.
+	Schedule protocol.Schedule `json:"schedule,omitzero"`
 	// Env lists environment variables for the job's programs, as NAME=VALUE. Names that begin with
 	// MESHNODE_ are reserved for the variables that the mesh sets.
 	Env []string `json:"env,omitempty"`

@@ -167,6 +167,8 @@ const (
 	JobProtocol = "/meshnode/job/3"
 	// EarlyProtocol is never opened. A node lists it to say that it understands Manifest.Early.
 	EarlyProtocol = "/meshnode/early/1"
+	// CoordinatedProtocol is never opened either. A node lists it to say that it reads ManifestCoordinated.
+	CoordinatedProtocol = "/meshnode/manifest/7"
 	// SegmentProtocol is never opened either. A node lists it to say that it honors a SegmentLease.
 	SegmentProtocol = "/meshnode/segment/1"
 	// SpaceProtocol is never opened either. A node lists it to say that it honors a SpaceClass, and that a

@@ -28,6 +28,10 @@ const ManifestSHA = 4
 // job instead of running it without them.
 const ManifestExtended = 6
 
+// ManifestCoordinated is ManifestExtended with fields that change what coordinators do: ranks, replicas,
+// start times and further kinds of dependencies. Such a job needs coordinators that list CoordinatedProtocol.
+const ManifestCoordinated = 7
+
 // ErrManifest is returned for a manifest that is malformed, unsigned or exceeds a limit.
 var ErrManifest = errors.New("bad manifest")
 
@@ -60,6 +64,9 @@ type Manifest struct {
 	Require   Require  `cbor:"require"`
 	Env       []string `cbor:"env,omitempty"` // NAME=VALUE, for every program
 	Access    Access   `cbor:"access,omitzero"`
+	Ranks     Ranks    `cbor:"ranks,omitzero"`
+	Service   Service  `cbor:"service,omitzero"`
+	Schedule  Schedule `cbor:"schedule,omitzero"`
 	// Secrets is nil unless the job's programs receive secrets.
 	Secrets *Secrets `cbor:"secrets,omitempty"`
 	// Content lists DAGs that the job's commands read through their node, such as Python packages.
@@ -129,10 +136,12 @@ func SignManifest(m Manifest, key crypto.PrivKey) ([]byte, error) {
 		return nil, fmt.Errorf("signing a manifest: %w", err)
 	}
 	m.Submitter = id
-	if m.Version < ManifestSHA || m.Version > ManifestExtended {
+	if m.Version < ManifestSHA || m.Version > ManifestCoordinated {
 		return nil, fmt.Errorf("%w: version %d cannot be written", ErrManifest, m.Version)
 	}
-	if m.extended() {
+	if m.Coordinated() {
+		m.Version = ManifestCoordinated
+	} else if m.extended() {
 		m.Version = ManifestExtended
 	}
 	wire := m
@@ -149,6 +158,15 @@ func SignManifest(m Manifest, key crypto.PrivKey) ([]byte, error) {
 		return nil, fmt.Errorf("%w: %d bytes, at most %d", ErrManifest, len(doc), MaxManifest)
 	}
 	return doc, nil
+}
+
+// Coordinated reports whether m sets a field that requires ManifestCoordinated.
+func (m *Manifest) Coordinated() bool {
+	return slices.Contains([]bool{
+		m.Ranks != Ranks{},
+		m.Service != Service{},
+		!m.Schedule.IsZero(),
+	}, true)
 }
 
 // extended reports whether m sets a field that requires ManifestExtended.
@@ -206,11 +224,11 @@ func readManifest(body []byte) (Manifest, error) {
 	switch head.Version {
 	case 1:
 		m, err = readV1(body)
-	case 2, 3, ManifestSHA, ManifestVersion, ManifestExtended:
+	case 2, 3, ManifestSHA, ManifestVersion, ManifestExtended, ManifestCoordinated:
 		err = Decode(body, &m)
 		restoreStages(m.Stages)
 	default:
-		err = fmt.Errorf("version %d, this node knows 1 to %d: update it", head.Version, ManifestExtended)
+		err = fmt.Errorf("version %d, this node knows 1 to %d: update it", head.Version, ManifestCoordinated)
 	}
 	m.Submitter = head.Submitter
 	return m, err
@@ -218,6 +236,9 @@ func readManifest(body []byte) (Manifest, error) {
 
 func (m *Manifest) check() error {
 	if err := cmp.Or(m.Policy.check(), m.Require.Check(), checkEnv(m.Env), m.Secrets.check()); err != nil {
+		return err
+	}
+	if err := cmp.Or(m.checkRanks(), m.checkService(), m.checkSchedule()); err != nil {
 		return err
 	}
 	switch parts := cmp.Or(m.checkChosen(), m.checkContent(), m.checkBatch(), m.checkStored(), m.checkMounts()); {

@@ -47,6 +47,7 @@ func (e *Engine) register(w *rpc.Wire) {
 		return &protocol.PlainAnswer{Answerer: e.Replicas.Room()}, err
 	})
 	w.List(protocol.EarlyProtocol)
+	w.List(protocol.CoordinatedProtocol)
 	rpc.Handle(w, protocol.RunsCall, e.runs)
 	rpc.Handle(w, protocol.ExplainCall, e.explain)
 	rpc.Handle(w, protocol.CancelCall, e.cancel)

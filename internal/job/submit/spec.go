@@ -143,6 +143,7 @@ func NewManifest(now time.Time, spec *api.JobSpec, stages []protocol.Stage) *pro
 			Elastic: spec.Memory <= 0,
 		},
 		Policy: spec.Policy, Require: spec.Require, Env: spec.Env, Access: spec.Access,
+		Ranks: spec.Ranks, Service: spec.Service, Schedule: spec.Schedule,
 		After: spec.After, Created: now, RunUntil: runUntil, KeepUntil: runUntil.Add(orDefault(spec.Keep, protocol.KeepFor)),
 	}
 	applyMounts(m)
