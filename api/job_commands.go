@@ -3,6 +3,8 @@ package api
 import (
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -14,6 +16,7 @@ const (
 	CommandUnfinished CommandState = "unfinished" // it has no report, or none yet
 	CommandSucceeded  CommandState = "succeeded"
 	CommandFailed     CommandState = "failed"
+	CommandSkipped    CommandState = "skipped" // a run of a schedule that has not ended, and will not start
 )
 
 // CommandStatus describes one command of a job.
@@ -28,6 +31,11 @@ type CommandStatus struct {
 	// Stopped is like Report for an unfinished script that a cancellation or the end of its job has stopped.
 	// Its files may be incomplete.
 	Stopped protocol.CID `json:"stopped,omitempty"`
+
+	// These are set for a run of a schedule: its start time, and on which node it ran for how long.
+	Scheduled time.Time     `json:"scheduled,omitzero"`
+	Worker    peer.ID       `json:"worker,omitempty"`
+	Took      time.Duration `json:"took_ns,omitempty"`
 }
 
 // CommandTask describes a task that runs a command, apart from its input.

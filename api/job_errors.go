@@ -18,4 +18,6 @@ var (
 	ErrNotSubmitter = errors.New("only the job's submitter or an admin may do this")
 	// ErrNoCapableNode reports that no live node can run one of the job's programs.
 	ErrNoCapableNode = errors.New("no live node can run this program")
+	// ErrOldMembers reports that a job uses a feature that all storing members must know, and some do not.
+	ErrOldMembers = errors.New("a member runs an earlier release")
 )

@@ -71,7 +71,7 @@ type JobSpec struct {
 	Ranks protocol.Ranks `json:"ranks,omitzero"`
 	// Service keeps copies of a script with a port running.
 	Service protocol.Service `json:"service,omitzero"`
-	// Schedule gives the scripts their earliest start times.
+	// Schedule gives the scripts their earliest start times. If it repeats, the job must have one script.
 	Schedule protocol.Schedule `json:"schedule,omitzero"`
 	// Env lists environment variables for the job's programs, as NAME=VALUE. Names that begin with
 	// MESHNODE_ are reserved for the variables that the mesh sets.
@@ -85,6 +85,8 @@ type JobSpec struct {
 	// After lists jobs that must succeed before this one starts. If one of them fails, is cancelled or
 	// has failed commands, this job fails.
 	After []protocol.CID `json:"after,omitempty"`
+	// Conditions, if set, says for each job of After how it must end instead. Only scripts can have them.
+	Conditions []protocol.Condition `json:"conditions,omitempty"`
 	// Expire limits the run time of the job. The default is 24 hours.
 	Expire time.Duration `json:"expire,omitempty"`
 	// Keep is how long the result is retained after that. The default is 7 days.

@@ -83,6 +83,13 @@ type JobStatus struct {
 	Cause      protocol.Cause `json:"cause,omitempty"`
 	ExitStatus int            `json:"exit_status,omitempty"`
 
+	// Schedule is set if the job has a start time ahead, or repeats. The commands of a job that repeats are its runs.
+	Schedule protocol.ScheduleState `json:"schedule,omitzero"`
+	// Lapses is when a service expires, or the last run of a schedule starts.
+	Lapses *time.Time `json:"lapses,omitempty"`
+	// Outdated lists the storing members whose release can neither coordinate nor run the job.
+	Outdated []peer.ID `json:"outdated,omitempty"`
+
 	// Port is the one that the job's scripts are to listen on, and Sessions lists the members that are in
 	// them, oldest first. Only the status of a single job that has not ended has them.
 	Port     int       `json:"port,omitempty"`

@@ -74,6 +74,8 @@ type Peer struct {
 	Draining bool `json:"draining"`
 	// Paused reports that the member runs no tasks for now, but still stores data.
 	Paused bool `json:"paused"`
+	// Outdated reports that the member is live and stores data, and that its release causes ErrOldMembers.
+	Outdated bool `json:"outdated,omitempty"`
 	// LastSeen is the time of the last contact. It is nil for members of other regions.
 	LastSeen *time.Time `json:"last_seen"`
 	Conns    int        `json:"conns"` // open connections to the member

@@ -48,11 +48,7 @@ func (n *Node) Checkup(ctx context.Context) []Finding {
 	}
 	f.Layers, f.NoLayers = sandbox.Probe()
 	var wg sync.WaitGroup
-	wg.Go(func() {
-		for _, s := range n.jobs.Stalled(ctx) {
-			f.Waiting = append(f.Waiting, checkup.Waiting{Job: s.Job, Name: s.Name, Why: s.Waiting})
-		}
-	})
+	wg.Go(func() { f.AddJobs(n.jobs.Stalled(ctx)) })
 	wg.Go(func() { f.Actors = n.actors.Unavailable(ctx) })
 	f.Clocks = n.engine.SampleClocks(ctx, n.cluster.Sources(nil))
 	f.Future.Names, f.Future.Ahead = n.entries.Future()

@@ -67,4 +67,6 @@ var (
 	ErrEnded = api.ErrEnded
 	// ErrNoCapableNode reports that no live node can run one of the job's programs.
 	ErrNoCapableNode = api.ErrNoCapableNode
+	// ErrOldMembers reports that a job uses a feature that all storing members must know, and some do not.
+	ErrOldMembers = api.ErrOldMembers
 )

@@ -10,7 +10,7 @@ import (
 
 // Submit stores and replicates a job's programs and inputs, and hands the job to its coordinators.
 // When it returns, the job no longer needs this node, unless the spec says that it is attached. It
-// fails with ErrInput and ErrNoCapableNode.
+// fails with ErrInput, ErrNoCapableNode and ErrOldMembers.
 func (n *Node) Submit(ctx context.Context, spec JobSpec, progress Progress) (protocol.CID, error) {
 	return n.submit.Submit(ctx, spec, progress)
 }

@@ -10,6 +10,36 @@ import (
 // MaxAfter limits the jobs that one job waits for.
 const MaxAfter = 256
 
+// Condition says how a job must end for another to start.
+type Condition string
+
+// The conditions.
+const (
+	AfterSuccess Condition = "success" // it is final, and no command has failed
+	AfterFailure Condition = "failure" // in any other way
+	AfterAny     Condition = "any"
+)
+
+// ConditionOf returns the condition on a job of After.
+func (m *Manifest) ConditionOf(job CID) Condition {
+	if at := slices.Index(m.After, job); at >= 0 && at < len(m.Conditions) {
+		return m.Conditions[at]
+	}
+	return AfterSuccess
+}
+
+func (m *Manifest) checkConditions() error {
+	if len(m.Conditions) > 0 && (!m.Policy.Script || len(m.Conditions) != len(m.After)) {
+		return errors.New("only scripts can have conditions, and they need one for each dependency")
+	}
+	for i, c := range m.Conditions {
+		if !slices.Contains([]Condition{AfterSuccess, AfterFailure, AfterAny}, c) || c != m.ConditionOf(m.After[i]) {
+			return fmt.Errorf("job %s must have one of the conditions success, failure and any", m.After[i])
+		}
+	}
+	return nil
+}
+
 // Retry describes a job that reruns the failed commands of an earlier job.
 type Retry struct {
 	Job CID `cbor:"1,keyasint"` // the earlier job

@@ -35,15 +35,17 @@ const (
 	Removed FactKind = "removed"
 	// Lost means that the author found no live holder of a task's result.
 	Lost FactKind = "lost"
-	// Cleared means that the author saw some of the jobs in the manifest's After succeed.
+	// Cleared means that the author saw some of the jobs in the manifest's After meet their conditions.
 	Cleared FactKind = "cleared"
+	// Pruned means that the records of a schedule's earlier runs are dropped; see Schedule.Keep.
+	Pruned FactKind = "pruned"
 	// Interrupted means that the author stopped its run of a task. It only records what the run left.
 	Interrupted FactKind = "interrupted"
 )
 
 // JobFacts returns the kinds of facts that concern a whole job.
 func JobFacts() []FactKind {
-	return []FactKind{Started, Committed, Cleared, Stopped, Sampled, Final, Failed, Cancelled, Removed, Interrupted}
+	return []FactKind{Started, Committed, Cleared, Stopped, Sampled, Final, Failed, Cancelled, Removed, Interrupted, Pruned}
 }
 
 // FailKind is the reason that a run of a task failed.
@@ -135,7 +137,7 @@ type Loss struct {
 	Receipts []Digest `cbor:"3,keyasint"`
 }
 
-// Met lists the dependencies of a job that have succeeded.
+// Met lists the dependencies of a job that have met their conditions.
 type Met struct {
 	Jobs []int `cbor:"1,keyasint"` // indexes into the manifest's After
 }
@@ -157,7 +159,8 @@ type Fact struct {
 	Loss *Loss  `cbor:"10,keyasint,omitempty"` // Lost
 	Met  *Met   `cbor:"11,keyasint,omitempty"` // Cleared
 
-	Cut *Interruption `cbor:"12,keyasint,omitempty"` // Interrupted
+	Cut  *Interruption `cbor:"12,keyasint,omitempty"` // Interrupted
+	Past *PastRuns     `cbor:"80,keyasint,omitempty"` // Pruned
 
 	// InputCopies, in a Committed fact, is the number of copies of some input, if that may be less than
 	// Copies. The lowest in all such facts is in effect.
@@ -242,6 +245,9 @@ func (f *Fact) check() error {
 	}
 	if (f.Kind == Interrupted) != (f.Cut != nil) || f.Cut != nil && !f.Cut.Task.valid() {
 		return fmt.Errorf("%w: a malformed interruption", ErrReceipt)
+	}
+	if (f.Kind == Pruned) != (f.Past != nil) || f.Past != nil && !f.Past.bounded() {
+		return fmt.Errorf("%w: a malformed sum of runs", ErrReceipt)
 	}
 	if (f.Kind == Cleared) != (f.Met != nil) || f.Met != nil && len(f.Met.Jobs) > MaxAfter {
 		return fmt.Errorf("%w: a malformed list of dependencies", ErrReceipt)

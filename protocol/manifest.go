@@ -77,9 +77,11 @@ type Manifest struct {
 	Record CID `cbor:"record,omitempty"`
 	// Items is the number of items that the tasks of the data stage share; see ItemsOf.
 	Items int `cbor:"items,omitempty"`
-	// After lists the jobs that must succeed before any task starts.
-	After []CID  `cbor:"after,omitempty"`
-	Retry *Retry `cbor:"retry,omitempty"`
+	// After lists the jobs that must end before any task starts. Conditions is empty if all must succeed, and
+	// otherwise has one for each.
+	After      []CID       `cbor:"after,omitempty"`
+	Conditions []Condition `cbor:"conditions,omitempty"`
+	Retry      *Retry      `cbor:"retry,omitempty"`
 	// Early means that the submitter's node is the job's first coordinator, and may run its tasks
 	// before the commit. A node that ignores this waits for the commit, and at worst repeats tasks.
 	Early bool `cbor:"early,omitempty"`
@@ -166,6 +168,7 @@ func (m *Manifest) Coordinated() bool {
 		m.Ranks != Ranks{},
 		m.Service != Service{},
 		!m.Schedule.IsZero(),
+		len(m.Conditions) > 0,
 	}, true)
 }
 
@@ -238,7 +241,7 @@ func (m *Manifest) check() error {
 	if err := cmp.Or(m.Policy.check(), m.Require.Check(), checkEnv(m.Env), m.Secrets.check()); err != nil {
 		return err
 	}
-	if err := cmp.Or(m.checkRanks(), m.checkService(), m.checkSchedule()); err != nil {
+	if err := cmp.Or(m.checkRanks(), m.checkService(), m.checkSchedule(), m.checkConditions()); err != nil {
 		return err
 	}
 	switch parts := cmp.Or(m.checkChosen(), m.checkContent(), m.checkBatch(), m.checkStored(), m.checkMounts()); {

@@ -419,6 +419,12 @@ type JobState struct {
 	// Cause classifies Error or, until the job ends, Waiting. ExitStatus goes with CauseExit.
 	Cause      Cause `cbor:"70,keyasint,omitempty"`
 	ExitStatus int   `cbor:"71,keyasint,omitempty"`
+
+	Schedule ScheduleState `cbor:"80,keyasint,omitzero"`
+	// Lapses is when a service expires, or the last run of a schedule starts.
+	Lapses time.Time `cbor:"81,keyasint,omitzero"`
+	// Outdated lists storing nodes whose release cannot read the job.
+	Outdated []peer.ID `cbor:"82,keyasint,omitempty"`
 }
 
 // TaskRun describes one run of a task, for the job's log.
@@ -441,4 +447,5 @@ type TaskRun struct {
 	Unavailable bool   `cbor:"13,keyasint,omitempty"`
 	Interrupted string `cbor:"14,keyasint,omitempty"` // why the worker stopped the run, which then has no result
 	Stopped     CID    `cbor:"15,keyasint,omitzero"`  // see Interruption.Report
+	Withdrawn   bool   `cbor:"80,keyasint,omitempty"` // the failure has the code [Withdrawn]
 }

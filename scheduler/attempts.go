@@ -51,6 +51,9 @@ func (j *judge) stopWithdrawn(now time.Time) (out []Effect) {
 		withdrawn++
 		out = append(out, j.claims.stop(now, k)...)
 	}
+	if j.plan.runs.repeats() { // see endWithdrawn
+		return out
+	}
 	if tasks := j.plan.Manifest.Stages[stage].Tasks; withdrawn > 0 && len(out) == 0 && j.claims.nothingLeft() {
 		text := fmt.Sprintf("a user cancelled %d of its %d tasks, and the others have ended", withdrawn, tasks)
 		return []Effect{Conclude{Job: j.plan.Job, Text: text}}

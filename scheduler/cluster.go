@@ -50,7 +50,7 @@ func (cl *cluster) update(now time.Time, nodes []Node) viewChange {
 		} else if known[at].Boot != n.Boot {
 			change.restarted[n.ID] = true
 		}
-		if n.stores() {
+		if n.stores() && !cl.cannotRead(&n) {
 			storing = append(storing, n.ID)
 		}
 	}
@@ -98,6 +98,9 @@ func (cl *cluster) capable(stage int) []Node {
 	needs := NeedsOf(cl.plan.Manifest, stage)
 	var out []Node
 	for _, n := range cl.live {
+		if cl.cannotRead(&n) {
+			continue
+		}
 		if n.Guest && len(cl.plan.Manifest.Stages[stage].Steps) == 0 {
 			continue
 		}

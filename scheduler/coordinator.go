@@ -68,6 +68,8 @@ type Steward struct {
 	waiting       string // why the last tick found no task that can run
 	waitingCause  protocol.Cause
 	waits         bool      // see noteRest
+	dormant       bool      // see noteDormancy
+	wakesUntil    time.Time // see wakeWait
 	settled       time.Time // when the result was last replicated
 	unplacedSince time.Time // since when ready tasks have found no room
 }
@@ -192,8 +194,9 @@ func (s *Steward) FailedRun(now time.Time, by peer.ID, run *protocol.Failure) {
 // result, and offers ready tasks.
 func (s *Steward) Tick(now time.Time) []Effect {
 	defer s.noteRest(now)
+	s.noteDormancy(now)
 	out := s.updateRole(now)
-	if !s.role.inCharge(now) {
+	if !s.role.inCharge(now) || now.Before(s.wakesUntil) {
 		return out
 	}
 	if !s.plan.Manifest.Early && !s.plan.mayOffer(s.self) { // it is not committed yet
@@ -217,6 +220,8 @@ func (s *Steward) Tick(now time.Time) []Effect {
 	}
 	out = append(out, s.judge.stopWithdrawn(now)...)
 	out = append(out, s.plan.After.record(s.plan.Job, len(s.claims.primary.of) > 0 || s.plan.Done() > 0)...)
+	out = append(out, s.followTimetable(now)...)
+	out = append(out, s.endWithdrawn(now)...)
 	switch {
 	case s.plan.complete():
 		if now.Sub(s.settled) < settleEvery {
@@ -232,6 +237,8 @@ func (s *Steward) Tick(now time.Time) []Effect {
 		waiting, effects := s.plan.After.decide(s.plan.Job)
 		s.waiting, s.waitingCause = waiting, protocol.CauseOther
 		return append(out, effects...)
+	case !s.awaitedStart(now).IsZero():
+		return append(out, s.awaitStart(now)...)
 	}
 	return append(out, s.schedule(now)...)
 }
@@ -241,7 +248,7 @@ func (s *Steward) schedule(now time.Time) []Effect {
 	out := s.claims.expire(now)
 	out = append(out, s.retries.checkInputs()...)
 	out = append(out, s.auction.closeOffers(now)...)
-	if s.claims.empty() {
+	if s.claims.empty() && !s.plan.runs.repeats() { // a schedule outlasts a lack of space
 		out = append(out, s.space.next(now, s.cluster.capable, !s.cluster.mayBePartitioned(now))...)
 	}
 	offers, waiting := s.auction.offerReady(now)

@@ -7,12 +7,13 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// Dependencies tracks the jobs that must succeed before a job starts; see protocol.Manifest.After.
+// Dependencies tracks the jobs that must meet their conditions before a job starts; see protocol.Manifest.After.
 //
 // A dependency may expire or be deleted while the job still waits for another one, or for a node. The
-// coordinator therefore records each success in a Cleared fact, and a failure by failing the job.
+// coordinator therefore records each met condition in a Cleared fact, and an unmet one by failing the job.
 type Dependencies struct {
 	all        []protocol.CID
+	condition  func(protocol.CID) protocol.Condition
 	pending    []protocol.CID
 	unrecorded []protocol.CID          // no Cleared fact lists them; includes the pending ones
 	waiting    map[protocol.CID]string // what is known about each pending job
@@ -20,7 +21,7 @@ type Dependencies struct {
 }
 
 func newDependencies(m *protocol.Manifest) Dependencies {
-	return Dependencies{all: m.After, pending: slices.Clone(m.After), unrecorded: slices.Clone(m.After)}
+	return Dependencies{all: m.After, condition: m.ConditionOf, pending: slices.Clone(m.After), unrecorded: slices.Clone(m.After)}
 }
 
 // Pending returns the jobs whose state the caller must pass to Observe from time to time.
@@ -44,18 +45,31 @@ func (d *Dependencies) Observe(job protocol.CID, st *protocol.JobState) {
 	if st.Name != "" {
 		name += fmt.Sprintf(" (%q)", st.Name)
 	}
+	failure := failureOf(st)
+	succeeded := failure == "" && st.State == protocol.StateFinal && countsAllCommands(st)
+	switch condition := d.condition(job); {
+	case failure == "" && !succeeded:
+		d.waiting[job] = name + " to finish"
+	case condition == protocol.AfterSuccess && !succeeded:
+		d.failure = DependencyFailed + name + " " + failure
+	case condition == protocol.AfterFailure && succeeded:
+		d.failure = "it did not start, because it was to run only after a failure, and " + name + " succeeded"
+	default:
+		d.pending = slices.Delete(d.pending, at, at+1)
+	}
+}
+
+// failureOf says how a job has ended without success, or returns "".
+func failureOf(st *protocol.JobState) string {
 	switch {
 	case st.State == protocol.StateFailed:
-		d.failure = name + " failed"
+		return "failed"
 	case st.State == protocol.StateCancelled:
-		d.failure = name + " was cancelled"
+		return "was cancelled"
 	case st.State == protocol.StateFinal && st.Unwell > 0:
-		d.failure = fmt.Sprintf("%s ended with %d of %d commands failed", name, st.Unwell, st.Parts)
-	case st.State == protocol.StateFinal && countsAllCommands(st):
-		d.pending = slices.Delete(d.pending, at, at+1)
-	default:
-		d.waiting[job] = name + " to finish"
+		return fmt.Sprintf("ended with %d of %d commands failed", st.Unwell, st.Parts)
 	}
+	return ""
 }
 
 // countsAllCommands reports whether a final state counts every failed command. A node can learn
@@ -72,7 +86,7 @@ func metBy(f *protocol.Fact) []int {
 	return f.Met.Jobs
 }
 
-// apply notes the successes that a fact in the ledger lists.
+// apply notes the met conditions that a fact in the ledger lists.
 func (d *Dependencies) apply(f *protocol.Fact) {
 	for _, i := range metBy(f) {
 		if i >= 0 && i < len(d.all) {
@@ -82,9 +96,9 @@ func (d *Dependencies) apply(f *protocol.Fact) {
 	}
 }
 
-// record returns the effect that records all successes so far, if any of them is new. Started means
+// record returns the effect that records all met conditions so far, if any of them is new. Started means
 // that one of the job's tasks is claimed or done, which proves that an earlier coordinator saw all
-// dependencies succeed.
+// dependencies meet theirs.
 func (d *Dependencies) record(job protocol.CID, started bool) []Effect {
 	if started {
 		d.pending = nil
@@ -105,7 +119,7 @@ func (d *Dependencies) record(job protocol.CID, started bool) []Effect {
 // decide returns what a blocked job waits for, or the effect that ends it.
 func (d *Dependencies) decide(job protocol.CID) (waiting string, effects []Effect) {
 	if d.failure != "" {
-		return "", []Effect{Conclude{Job: job, Text: DependencyFailed + d.failure, Cause: protocol.CauseDependency}}
+		return "", []Effect{Conclude{Job: job, Text: d.failure, Cause: protocol.CauseDependency}}
 	}
 	first, known := d.waiting[d.pending[0]]
 	if !known {

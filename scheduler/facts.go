@@ -85,6 +85,9 @@ func (f *facts) add(signed protocol.Signed, open *protocol.Fact) bool {
 		if open.Cut != nil {
 			limit, order = maxInterruptions, func(a, b statement) int { return byRootAndTime(b, a) }
 		}
+		if open.Past != nil {
+			limit, order = 1, byProgress
+		}
 		list, added := insertBounded(f.job[open.Kind], s, limit, order)
 		f.job[open.Kind] = list
 		return added

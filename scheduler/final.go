@@ -106,7 +106,7 @@ func (e Ending) Version() protocol.Digest {
 	var b []byte
 	for _, kind := range protocol.JobFacts() {
 		switch kind {
-		case protocol.Started, protocol.Committed, protocol.Cleared, protocol.Sampled, protocol.Interrupted:
+		case protocol.Started, protocol.Committed, protocol.Cleared, protocol.Sampled, protocol.Interrupted, protocol.Pruned:
 			continue // they do not affect how it has ended, and workers often lack them
 		}
 		for _, f := range e.plan.Ledger.facts.job[kind] {

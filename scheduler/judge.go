@@ -42,6 +42,9 @@ func (j *judge) failure(now time.Time) []Effect {
 	if j.cluster.mayBePartitioned(now) {
 		return nil
 	}
+	if j.plan.runs.repeats() {
+		return j.lastRunFailure()
+	}
 	if text := j.undecidable(); text != "" {
 		return []Effect{Conclude{Job: j.plan.Job, Text: text}}
 	}

@@ -142,7 +142,7 @@ func (r *record) varies() bool {
 
 // covers reports whether a receipt belongs to a task of this job.
 func (l *Ledger) covers(r *protocol.Receipt) bool {
-	return r.Job == l.job && l.tasks.contains(r.Task)
+	return r.Job == l.job && l.tasks.contains(r.Task) && !l.pruned(r.Task)
 }
 
 func (r *record) find(s *protocol.SignedReceipt) (at int, found bool) {
@@ -159,7 +159,7 @@ func (l *Ledger) AddFact(signed protocol.Signed, open *protocol.Fact) bool {
 	if open.Loss != nil && !l.tasks.contains(open.Loss.Task) {
 		return false
 	}
-	return open.Job == l.job && l.facts.add(signed, open)
+	return open.Job == l.job && !l.Past().Supersedes(open) && l.facts.add(signed, open)
 }
 
 // Fact returns a fact of the given kind, or nil. It prefers the lowest root, then the earliest
@@ -216,7 +216,7 @@ func (l *Ledger) wants(k protocol.Key) bool {
 	if l.decided != nil {
 		return !l.decided(k)
 	}
-	return len(l.tasks.get(k).receipts) == 0
+	return len(l.tasks.get(k).receipts) == 0 && !l.pruned(k)
 }
 
 // announced reports whether the announcer has a receipt for task k.

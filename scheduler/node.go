@@ -37,6 +37,8 @@ type Node struct {
 	// Guest means that the node is in another region than the job. It runs the job's programs, but
 	// tasks that only combine results stay in the job's region.
 	Guest bool
+	// Outdated means that the node's release cannot read protocol.ManifestCoordinated.
+	Outdated bool
 	// Trip is the round-trip time to the node, or 0 if it is unknown.
 	Trip time.Duration
 	// Rate is the measured speed of block transfers to or from the node in bytes per second, or 0 if
@@ -96,7 +98,7 @@ func (n *Node) obstacle(needs protocol.Needs) (protocol.Lack, string) {
 	}
 	for _, l := range needs.Labels {
 		if !slices.Contains(n.Has.Labels, l) {
-			if l == protocol.LabelResident || l == protocol.LabelFileSets {
+			if l == protocol.LabelResident || l == protocol.LabelFileSets || l == protocol.LabelSchedules {
 				return protocol.LackOther, "it runs an earlier release (update it)"
 			}
 			if l == protocol.LabelAccess {

@@ -29,6 +29,7 @@ type Plan struct {
 
 	votes voteCounter
 	seal  seal
+	runs  timetable
 	stats runStats
 }
 
@@ -46,6 +47,7 @@ func NewPlan(job protocol.CID, m *protocol.Manifest) *Plan {
 		Job: job, Manifest: m, After: newDependencies(m), Ledger: newLedger(job, tasks), graph: protocol.GraphOf(m),
 		tasks: newTable[task](tasks), done: make([]int, len(tasks)), low: make([][]int, len(tasks)),
 	}
+	p.runs = timetable{starts: m.Schedule.Starts(), open: noRun}
 	p.votes = newVoteCounter(m, p.Ledger)
 	if m.Policy.Verifies() {
 		p.Ledger.decided = p.isDone
@@ -86,8 +88,14 @@ func (p *Plan) AddReceipt(signed protocol.SignedReceipt, open *protocol.Receipt)
 
 // AddFact adds a verified fact to the ledger and reports whether it was new.
 func (p *Plan) AddFact(signed protocol.Signed, open *protocol.Fact) bool {
+	if open.Past != nil && open.Past.Before >= len(p.runs.starts) { // only a schedule drops runs, and never its last
+		return false
+	}
 	if !p.Ledger.AddFact(signed, open) {
 		return false
+	}
+	if open.Past != nil {
+		p.dropPruned()
 	}
 	if open.Kind == protocol.Sampled && p.Manifest.Policy.SpotCheck > 0 {
 		for _, k := range p.votes.quorums.resample(p.Ledger.facts.job[protocol.Sampled]) {
@@ -276,6 +284,9 @@ func (p *Plan) Root() protocol.CID {
 
 // lastResult returns the result of the job's last task.
 func (p *Plan) lastResult() protocol.CID {
+	if p.runs.repeats() {
+		return p.tasks.get(p.runs.last()).result
+	}
 	return p.tasks.get(protocol.Key{Stage: len(p.Manifest.Stages) - 1}).result
 }
 

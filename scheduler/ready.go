@@ -95,6 +95,9 @@ func (p *Plan) blocked(stage int) bool {
 // Ready returns up to limit tasks of one stage that are needed, ready and not skipped. It prefers
 // later stages, because they free the results of earlier ones.
 func (p *Plan) Ready(limit int, skip func(protocol.Key) bool) []protocol.Key {
+	if p.runs.repeats() {
+		return p.readyRun(skip)
+	}
 	for s := len(p.Manifest.Stages) - 1; s >= 0; s-- {
 		if p.blocked(s) {
 			continue

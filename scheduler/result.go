@@ -5,6 +5,9 @@ import "github.com/meshnode/meshnode/protocol"
 // Joins returns the tasks whose results make up the job's result: first the parts in order, then
 // the blocks that link them.
 func (p *Plan) Joins() []protocol.Key {
+	if p.runs.repeats() {
+		return []protocol.Key{p.runs.last()}
+	}
 	var out []protocol.Key
 	for s := DataStage(p.Manifest); s < len(p.Manifest.Stages); s++ {
 		for i := range p.Manifest.Stages[s].Tasks {
@@ -27,6 +30,9 @@ func (p *Plan) settle() Settle {
 		} else {
 			e.Parts = append(e.Parts, k)
 		}
+	}
+	if p.runs.repeats() { // its only part is its root
+		e.Last = e.Parts
 	}
 	return e
 }

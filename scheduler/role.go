@@ -35,6 +35,13 @@ func (r *role) setCoordinators(now time.Time, ids []peer.ID) {
 	}
 }
 
+// expectSilence keeps the other coordinators' silence up to now from causing a takeover.
+func (r *role) expectSilence(now time.Time) {
+	if now.After(r.ranked) {
+		r.ranked = now
+	}
+}
+
 func (r *role) heardFrom(now time.Time, id peer.ID) { r.heard[id] = now }
 
 // hasTurn reports whether this node is a coordinator, and every higher-ranked one has been silent for

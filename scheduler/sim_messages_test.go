@@ -26,7 +26,7 @@ func (n *simNode) ping() {
 			to(id).Claims = []protocol.Claim{c}
 		}
 	}
-	if !n.ended && within(n.coordinator.Stewards(), n.id) && !n.coordinator.Waking(n.now()) {
+	if !n.ended && within(n.coordinator.Stewards(), n.id) && !n.coordinator.Waking(n.now()) && !n.coordinator.Dormant() {
 		for _, id := range n.coordinator.Stewards() {
 			to(id).Jobs = []protocol.CID{n.s.job}
 		}
@@ -52,7 +52,7 @@ func (n *simNode) announce() {
 
 func (n *simNode) deliver(from peer.ID, m protocol.Message) {
 	s, now := n.s, n.now()
-	if p, ping := m.(*protocol.Ping); ping && from != n.id {
+	if p, ping := m.(*protocol.Ping); ping && from != n.id && s.m.Schedule.IsZero() { // see year.compareClocks
 		n.clock.Heard(now, from, p.Clock)
 	}
 	if n.lifeOver() {

@@ -20,6 +20,7 @@ type simNode struct {
 
 	up                       bool
 	starts                   uint64 // the number of boots, which is also the boot ID
+	outdated                 bool   // its release cannot read the job
 	hangs                    time.Time
 	draining, moving, paused bool
 	offset                   time.Duration // of its clock
@@ -120,7 +121,7 @@ func (n *simNode) boot() {
 
 // know loads the job on this node, with any state on its disk.
 func (n *simNode) know() {
-	if n.plan != nil || n.lifeOver() {
+	if n.plan != nil || n.lifeOver() || n.outdated {
 		return
 	}
 	n.plan = NewPlan(n.s.job, n.s.m)
@@ -170,6 +171,7 @@ func (n *simNode) look() {
 		n.nodes = append(n.nodes, Node{
 			Boot: s.nodes[id].starts, Load: running + queued, ID: id, Slots: 2, Has: s.nodes[id].has(),
 			Draining: s.nodes[id].draining, Paused: s.nodes[id].paused, Rate: s.knownRate(), Capacity: s.nodes[id].capacity(),
+			Outdated: s.nodes[id].outdated,
 		})
 	}
 	before := n.coordinator.Stewards()

@@ -43,6 +43,9 @@ func (p *Plan) State() protocol.JobState {
 	if st.Errands {
 		st.CommandsDone = p.done[DataStage(m)]
 	}
+	if m.Service.Max > 0 {
+		st.Lapses = m.RunUntil
+	}
 	if m.Retry != nil {
 		st.RetryOf = m.Retry.Job
 	}
@@ -133,9 +136,11 @@ func (p *Plan) itemsDone() int {
 func (s *Steward) State(now time.Time) protocol.JobState {
 	st := s.plan.State()
 	st.Stewards = s.role.coordinators
+	s.describeSchedule(now, &st)
 	if st.State.Ended() {
 		return st
 	}
+	s.cluster.describeOutdated(&st)
 	st.Running, st.Queued = s.claims.held()
 	st.Waiting, st.Cause = s.whyIdle(now)
 	st.Place = s.auction.tickets.place()
@@ -179,7 +184,7 @@ func (p *Plan) Runs() []protocol.TaskRun {
 		for _, f := range p.Ledger.Failures(k) {
 			out = append(out, protocol.TaskRun{
 				Task: k, Stage: p.Manifest.Stages[k.Stage].Name, Worker: f.By, Failed: f.Run.Text, Log: f.Run.Log, Tail: f.Run.Tail,
-				Item: f.Run.Item, Unavailable: isUnavailable(f.Run),
+				Item: f.Run.Item, Unavailable: isUnavailable(f.Run), Withdrawn: f.Run.IsWithdrawal(),
 			})
 		}
 	}

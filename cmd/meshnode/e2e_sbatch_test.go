@@ -95,7 +95,7 @@ func sbatchOptionsApply(t *testing.T, a *process) {
 	a.expect(dir, 0, "", "submit", "--wait", "-J", "mine", "--mem=200", "-t", "0:01", "-a", "[3]", "--export=LEVEL=2",
 		"--dependency=afterok:"+first, "job.sh")
 	wantContent(t, filepath.Join(dir, "out"), "mine 200 2 7\n")
-	a.expect(dir, 1, "only afterok", "submit", "-d", "afterany:"+first, "job.sh")
+	a.expect(dir, 1, "only afterok", "submit", "-d", "after:"+first, "job.sh")
 	a.expect(dir, 143, "", "submit", "--wait", "--timeout", "2s", "-o", "out", "--wrap", "echo started; sleep 600")
 	wantContent(t, filepath.Join(dir, "out"), "started\n")
 }

@@ -33,7 +33,7 @@ meshnode job result JOB --out counts.txt
 meshnode job explain JOB`,
 		subcommands: []*cobra.Command{
 			newJobList(a), newJobStatus(a), newJobWait(a), newJobResult(a), newJobLogs(a), newJobCounters(a),
-			newJobExplain(a), newJobCancel(a), newJobRemove(a), newJobRetry(a), newJobShell(a),
+			newJobExplain(a), newJobCancel(a), newJobRemove(a), newJobRetry(a), newJobShell(a), newJobRuns(a),
 		},
 	})
 }
@@ -137,6 +137,7 @@ meshnode job result JOB --files thumbnails`,
 	cmd.Flags().BoolVar(&out.Partial, "partial", false, "for a failed or cancelled job, output the tasks that finished")
 	cmd.Flags().StringVar(&out.Files, "files", "", "directory for the files that commands returned (--return), local, mesh:/PATH or s3://")
 	cmd.Flags().BoolVar(&out.Leftovers, "leftovers", false, "with --files: fetch the files that scripts wrote and did not return")
+	cmd.Flags().StringVar(&out.Run, "task", "", "the run of a schedule, by its number (default: the latest)")
 	cmd.Flags().BoolVar(&out.Force, "force", false, "with --files: replace existing files")
 	return cmd
 }
@@ -156,7 +157,7 @@ cannot be cancelled, the others still are, and the exit status is 1.`,
 			return eachJob(x, func(text string, job protocol.CID) error { return cancelJob(x, text, job, task) })
 		},
 	})
-	cmd.Flags().StringVar(&task, "task", "", "cancel only this task of submit or each: an index of an array, or STAGE/INDEX")
+	cmd.Flags().StringVar(&task, "task", "", "cancel only this task of submit or each: an index of an array, STAGE/INDEX, or a schedule's next run with next")
 	return cmd
 }
 

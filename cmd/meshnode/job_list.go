@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -93,7 +94,7 @@ func jobRows(jobs []node.JobStatus, names render.Names) [][]string {
 		}
 		rows = append(rows, []string{
 			st.Job.String(), render.OrDash(st.Name), render.JobState(st), render.JobFraction(st), render.Time(st.Started),
-			names.Short(st.Submitter), render.JobWhere(st, names), render.JobRunTime(st), reasons[st.Waiting],
+			names.Short(st.Submitter), render.JobWhere(st, names), render.JobRunTime(st), cmp.Or(nextRunNote(st), reasons[st.Waiting]),
 		})
 	}
 	return rows

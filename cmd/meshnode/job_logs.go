@@ -51,7 +51,7 @@ The log of a job of meshnode submit also has its standard output.`,
 			return printLogs(x.ctx, x.node, job, p)
 		}),
 	})
-	cmd.Flags().StringVar(&task, "task", "", "show only this task: STAGE/INDEX, such as 0/12, or an index of an array")
+	cmd.Flags().StringVar(&task, "task", "", "show only this task: STAGE/INDEX, such as 0/12, an index of an array, or a schedule's latest run with latest")
 	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "stream logs until the job ends")
 	cmd.Flags().BoolVar(&failed, "failed", false, "show only the runs and commands that failed")
 	return cmd

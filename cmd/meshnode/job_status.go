@@ -81,7 +81,10 @@ func jobFacts(st node.JobStatus, known render.Names) [][]string {
 		rows.Add("run time", render.JobRunTime(st)+", on "+strings.Join(render.Map(st.Nodes, known.Short), ", "))
 	}
 	rows.Add("usage", render.Usage(st.PeakMemory, st.CPUTime))
-	rows.Add("waiting", known.Replace(st.Waiting))
+	rows = append(rows, scheduleFacts(st, known)...)
+	if st.Cause != protocol.CauseStartTime {
+		rows.Add("waiting", known.Replace(st.Waiting))
+	}
 	if st.Port != 0 {
 		rows.Add("port", strconv.Itoa(st.Port))
 	}
@@ -220,8 +223,8 @@ or an index of an array.`,
 	})
 }
 
-// taskPattern matches a task name, or the number of a command.
-var taskPattern = regexp.MustCompile(`^([\w-]+/)?[0-9]+$`)
+// taskPattern matches a task name, the number of a command, or a run of a schedule.
+var taskPattern = regexp.MustCompile(`^(([\w-]+/)?[0-9]+|latest|next)$`)
 
 // task resolves the index of an array, or the number of a command of each, to STAGE/INDEX.
 func (x *invocation) task(job protocol.CID, text string) (string, error) {

@@ -21,7 +21,7 @@ import (
 
 // oftenMisplaced are the flags of submit that deserve a warning if they appear only after the
 // script. Scripts often have flags of their own with the other names, such as --name or --file.
-var oftenMisplaced = []string{"after", "array", "cpus", "gpu-memory", "gpus", "memory", "python-env", "return", "secret", "wait"}
+var oftenMisplaced = []string{"after", "after-any", "after-failure", "array", "cpus", "cron", "gpu-memory", "gpus", "memory", "python-env", "return", "secret", "wait"}
 
 const projectUsage = "send this directory, without what Git ignores, and its environment; run at the same path, and return what changes"
 
@@ -57,6 +57,8 @@ meshnode submit --wait --project --file /data/genome run.sh
 meshnode submit --wait --file src -- make -C src test
 # Start JupyterLab on a node, and reach it from this machine.
 meshnode submit --wait --project --port 8888 -- 'jupyter lab --no-browser --port $PORT'
+# Run every night at 2:30, also while this machine is off.
+meshnode submit --name nightly --cron '30 2 * * *' backup.sh
 # Run 100 tasks, 8 at a time, each with its $MESHNODE_ARRAY_INDEX, after another job.
 meshnode submit --after train --array 1-100%8 --return 'score-{}.txt' evaluate.sh`,
 		args:     atLeast(1, "a script, or -- and a command"),
@@ -80,6 +82,7 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	f.StringArrayVar(&o.Returns, "return", nil, "bring back this file, directory or pattern, or all changes with .; {} is the array index; may be repeated")
 	f.StringVar(&o.array, "array", "", "run one task for each index, such as 1-100, 0-90:10 or 1,5,7")
 	f.StringArrayVar(&o.After, "after", nil, "start after this job has succeeded, with the files that it returned; may be repeated")
+	startFlags(f, &o.StartOptions)
 	f.StringArrayVar(&o.env, "env", nil, "pass NAME=VALUE, or the variable NAME; may be repeated")
 	pythonenv.Flag(f, &o.PythonEnv)
 	f.StringArrayVar(&o.ExtraEnvs, "extra-env", nil, "send this conda environment too, for the script to activate; may be repeated")
@@ -120,6 +123,9 @@ func (o *submitFlags) check(x *invocation) error {
 	o.Words = x.args
 	o.IsCommand = x.cmd.ArgsLenAtDash() == 0
 	if err := o.checkFlags(x); err != nil {
+		return err
+	}
+	if err := o.checkStart(x); err != nil {
 		return err
 	}
 	o.warnMisplaced(x)

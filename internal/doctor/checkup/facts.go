@@ -43,6 +43,7 @@ type Facts struct {
 	NoLayers  error // why the system cannot confine commands
 	NoMounts  error // why commands cannot mount the shared tree
 	Waiting   []Waiting
+	Lasting   []protocol.JobState // the services and schedules
 	Actors    []actors.Outage
 	Refused   map[string]int64 // rejected messages, by cause
 	Short     api.Short
@@ -59,6 +60,7 @@ func (f Facts) Findings() []Finding {
 		space(f.Store), copies(f.Short, len(groupPeers(f.Mesh).lost)), files(f.Store), slots(f.Resources), memory(f.Resources),
 		gpus(f.GPUs, f.GPUError), pauses(f.Pause, f.Peers), confinement(f.Sandbox), isolation(f.Exec, f.Guards),
 		mounts(f.Exec || f.Sandbox != nil, f.NoMounts),
-		kernel(f.Layers, f.NoLayers), jobs(f.waitingWithNames()), outages(f.Actors, f.Mesh), refused(f.Refused),
+		kernel(f.Layers, f.NoLayers), jobs(f.waitingWithNames()), lasting(f.Lasting, f.Now),
+		outages(f.Actors, f.Mesh), refused(f.Refused),
 	)
 }

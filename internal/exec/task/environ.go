@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"time"
 
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
 	"github.com/meshnode/meshnode/internal/exec/command"
@@ -13,9 +14,10 @@ import (
 // Environment variables that identify the task to its programs. Their values are the same in every
 // run of a task, so that its result can be deterministic.
 const (
-	jobVar   = "MESHNODE_JOB"   // the job's ID
-	stageVar = "MESHNODE_STAGE" // the stage's name, such as map
-	taskVar  = "MESHNODE_TASK"  // STAGE/INDEX, such as 0/17
+	jobVar   = "MESHNODE_JOB"            // the job's ID
+	stageVar = "MESHNODE_STAGE"          // the stage's name, such as map
+	taskVar  = "MESHNODE_TASK"           // STAGE/INDEX, such as 0/17
+	timeVar  = "MESHNODE_SCHEDULED_TIME" // the task's start time in UTC, as in RFC 3339, if it has one
 
 	// These are set if the task reads a single file and the job asks for them: the file's name on
 	// the submitting node, and the byte offset and length of the task's part.
@@ -32,6 +34,9 @@ func (t *running) env() []string {
 		env = append(env, stageVar+"="+t.stage.Name)
 	} else {
 		env = append(env, jobVar+"="+t.w.Job.String(), stageVar+"="+t.stage.Name, taskVar+"="+t.w.Task.String())
+	}
+	if s := t.w.Manifest.Schedule; !s.IsZero() {
+		env = append(env, timeVar+"="+s.StartOf(t.w.Task.Index).UTC().Format(time.RFC3339))
 	}
 	if t.inputs.split.Name == "" || len(t.inputs.split.Ranges) == 0 {
 		return env

@@ -116,7 +116,7 @@ func (src *inputs) open(ctx context.Context) (*taskInput, error) {
 
 func (src *inputs) openSplit(ctx context.Context, in *taskInput) error {
 	table := src.stage.Splits
-	split, err := src.r.splits.Find(ctx, src.get, table, src.w.Task.Index)
+	split, err := src.r.splits.Find(ctx, src.get, table, src.w.Manifest.SplitOf(src.w.Task))
 	if err != nil {
 		return src.get.failure(table, err)
 	}

@@ -235,10 +235,10 @@ func (r *Runner) Prefetch(ctx context.Context, m *protocol.Manifest, tasks []pro
 	for _, t := range tasks {
 		if stage := &m.Stages[t.Task.Stage]; stage.IsSource() {
 			get := r.cfg.Inputs.Getter(t.Inputs)
-			if pages := r.splits.PagesAround(ctx, get, stage.Splits, t.Task.Index); len(pages) > 1 {
+			if pages := r.splits.PagesAround(ctx, get, stage.Splits, m.SplitOf(t.Task)); len(pages) > 1 {
 				r.cfg.Inputs.Prefetch(ctx, pages, t.Inputs)
 			}
-			split, err := r.splits.Find(ctx, get, stage.Splits, t.Task.Index)
+			split, err := r.splits.Find(ctx, get, stage.Splits, m.SplitOf(t.Task))
 			if err != nil {
 				return
 			}

@@ -46,7 +46,7 @@ func TestRefusals(t *testing.T) {
 		{"-w big", Option{"exclude", "big"}, "leave no node"},
 		{"", Option{"nodelist", "laptop"}, "leave no node"},
 		{"", Option{"mem", "lots"}, "--mem=lots: it is not a size"},
-		{"", Option{"dependency", "afterany:a"}, "only afterok"},
+		{"", Option{"dependency", "after:a"}, "only afterok"},
 		{"", Option{"dependency", "afterok:a?afterok:b"}, "only afterok"},
 		{"", Option{"dependency", "afterok:123"}, "123 is not a job"},
 	} {

@@ -24,6 +24,7 @@ type Node struct {
 	Labels      []string
 	Slots, GPUs int
 	Memory      int64
+	Outdated    bool // see api.Peer
 }
 
 // Suits reports whether the node runs commands, and has the name and the labels that a job requires.

@@ -3,7 +3,6 @@ package sbatch
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
@@ -29,7 +28,9 @@ type request struct {
 	gpuTasks         int   // the processes for each GPU
 	gpuCPUs          int   // the CPUs for each GPU
 	timeout          time.Duration
-	after            []string
+	after            []Dependency
+	begin            string
+	outdated         bool // a member's release rules out start times and further conditions
 	export           jobenv.Export
 	stdout, stderr   string // patterns of file names
 	listed, excluded []string
@@ -86,7 +87,7 @@ var options = map[string]func(r *request, value string) error{
 	"nodes":           unless(`^1(-\d+)?$`, "a script runs on one node"),
 	"chdir":           unless(`^\./?$`, "a script starts in a copy of the directory in which you submit it"),
 	"open-mode":       unless(`^truncate$`, "the output file is replaced"),
-	"begin":           unless(`^now$`, "the job starts as soon as there is room"),
+	"begin":           (*request).setBegin,
 	"input":           unless(`^/dev/null$`, "standard input is empty"),
 	"hold":            never("the job starts as soon as there is room"),
 	"signal":          never("the only signal is SIGTERM at the time limit; see --grace"),
@@ -202,48 +203,6 @@ func (r *request) setResources(list string) (err error) {
 		}
 	}
 	return err
-}
-
-var slurmID = regexp.MustCompile(`^\d+(_\d+)?$`)
-
-// setDependencies handles a list of TYPE:JOB[:JOB...], in which a job has the name or the ID that it has here.
-func (r *request) setDependencies(list string) (err error) {
-	r.after = nil
-	if list == "" {
-		return nil
-	}
-	if strings.Contains(list, "?") {
-		return errors.New("a job cannot wait for just one of several others, so this one waits for none")
-	}
-	for item := range strings.SplitSeq(list, ",") {
-		kind, jobs, _ := strings.Cut(item, ":")
-		switch kind {
-		case "afterok", "aftercorr":
-		case "after", "afterany":
-			err = errors.New("the job starts only if the others succeed")
-		default:
-			err = fmt.Errorf("the job does not wait for %s; only afterok is supported", kind)
-			continue
-		}
-		for job := range strings.SplitSeq(jobs, ":") {
-			if slurmID.MatchString(job) || strings.HasPrefix(job, "$") {
-				err = fmt.Errorf("%s is not a job of this mesh; give the name or the ID of one", job)
-			} else {
-				r.after = append(r.after, job)
-			}
-		}
-	}
-	return err
-}
-
-// checkAfterOK fails unless a list of dependencies has only the type afterok.
-func checkAfterOK(list string) error {
-	for item := range strings.FieldsFuncSeq(list, func(c rune) bool { return c == ',' }) {
-		if !strings.HasPrefix(item, "afterok:") || strings.Contains(item, "?") {
-			return errors.New("only afterok:JOB[:JOB...] is supported, which waits until all those jobs have succeeded")
-		}
-	}
-	return nil
 }
 
 // setExports handles a list of ALL, NONE, NAME and NAME=VALUE.

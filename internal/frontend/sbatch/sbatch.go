@@ -35,13 +35,15 @@ type Translation struct {
 	Script   string        // the start of the script's text, or the command
 	Export   jobenv.Export // for jobenv.Inherit
 	TestOnly bool          // the job must not be submitted
-	After    []string      // the names or IDs of the jobs that the script depends on
+	After    []Dependency
+	Begin    string // the start time, for starttime.Begin
 	Notes    []string
 	// Problems describes each part of the script that will not work as it does under Slurm.
 	Problems []string
 
-	echoed map[string]string // the options that only appear in variables
-	shims  string            // a temporary directory
+	echoed   map[string]string // the options that only appear in variables
+	outdated bool              // see request
+	shims    string            // a temporary directory
 }
 
 // Close removes the temporary files, which script.Build reads.
@@ -81,6 +83,11 @@ func Translate(o *script.Options, given []Option, nodes func() ([]Node, error)) 
 	} else if !usesSlurm {
 		return t, nil
 	}
+	known, err := nodes()
+	if err != nil {
+		return nil, err
+	}
+	t.outdated = slices.ContainsFunc(known, func(n Node) bool { return n.Outdated })
 	r, err := t.read(directives)
 	if err != nil {
 		return nil, err
@@ -90,10 +97,6 @@ func Translate(o *script.Options, given []Option, nodes func() ([]Node, error)) 
 	}
 	for _, line := range late {
 		t.problemf("%s follows a command, so it is ignored, as it is by Slurm", line)
-	}
-	known, err := nodes()
-	if err != nil {
-		return nil, err
 	}
 	if err := t.place(r, &o.Spec.Require, known); err != nil {
 		return nil, err
@@ -105,6 +108,7 @@ func Translate(o *script.Options, given []Option, nodes func() ([]Node, error)) 
 	o.Spec.Name = cmp.Or(o.Spec.Name, r.name)
 	o.Timeout = cmp.Or(o.Timeout, r.timeout)
 	t.After = r.after
+	t.Begin = r.begin
 	t.Export = r.export
 	t.TestOnly = r.testOnly
 	j := newJob(r, o)
@@ -134,7 +138,7 @@ func readText(o *script.Options) (string, error) {
 
 // read applies options in order, so that a later one overrides an earlier one.
 func (t *Translation) read(directives []directive) (*request, error) {
-	r := &request{}
+	r := &request{outdated: t.outdated}
 	t.echoed = map[string]string{}
 	var ignored []string
 	for _, d := range directives {
@@ -164,7 +168,7 @@ func (t *Translation) read(directives []directive) (*request, error) {
 // malformed option and any dependency. In a script, it is only an array, whose tasks would all be missing.
 func (t *Translation) apply(r *request, d directive) error {
 	if d.source == fromCommandLine && d.name == "dependency" {
-		if err := checkAfterOK(d.value); err != nil {
+		if err := r.checkDependencyTypes(d.value); err != nil {
 			return err
 		}
 	}

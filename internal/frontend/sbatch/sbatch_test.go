@@ -25,7 +25,10 @@ func TestDirectives(t *testing.T) {
 		{line: `--gres=gpu`, want: request{gpus: 1}},
 		{line: `--gres=gpu:v100:2,tmp:10G`, want: request{gpus: 2}, problem: "for tmp"},
 		{line: `-G a100:4`, want: request{gpus: 4}},
-		{line: `-d afterok:a:b,afterany:c`, want: request{after: []string{"a", "b", "c"}}, problem: "only if the others succeed"},
+		{line: `-d afterok:a:b,afterany:c`, want: request{after: []Dependency{{"a", "success"}, {"b", "success"}, {"c", "any"}}}},
+		{line: `-d afternotok:a,after:b`, want: request{after: []Dependency{{"a", "failure"}, {"b", "success"}}}, problem: "only if the others succeed"},
+		{line: `--begin=now+1hour`, want: request{begin: "now+1hour"}},
+		{line: `--begin=soon`, problem: "not a time"},
 		{line: `-d afterok:12345`, problem: "12345 is not a job"},
 		{line: `-d singleton`, problem: "singleton"},
 		{line: `--nodes=1-4 --chdir=.`},
@@ -49,6 +52,18 @@ func TestDirectives(t *testing.T) {
 		if !reflect.DeepEqual(*r, c.want) || !strings.Contains(problems, c.problem) || (problems == "") != (c.problem == "") {
 			t.Errorf("%s: got %+v and %q, want %+v and %q", c.line, *r, problems, c.want, c.problem)
 		}
+	}
+}
+
+func TestDirectivesWithAnOldMember(t *testing.T) {
+	got := Translation{outdated: true}
+	directives, _ := parse("#SBATCH --begin=noon\n#SBATCH -d afterany:a\n")
+	r, err := got.read(directives)
+	if want := (request{after: []Dependency{{"a", "success"}}, outdated: true}); err != nil || !reflect.DeepEqual(*r, want) {
+		t.Fatalf("got %+v and %v, want %+v", r, err, want)
+	}
+	if text := strings.Join(got.Problems, "\n"); !strings.Contains(text, "as soon as there is room") || !strings.Contains(text, "only if the others succeed") {
+		t.Errorf("the warnings are %q", text)
 	}
 }
 

@@ -121,7 +121,7 @@ func (s *Service) extractReturned(ctx context.Context, j *job, create shellcmd.C
 	if first, err := j.input(ctx, 0); err == nil && len(first.command.Returns) == 0 { // the inputs expire before the result
 		return nil
 	}
-	all, err := s.commands(ctx, j)
+	all, err := s.inheritable(ctx, j)
 	for i := 0; err == nil && i < len(all); i++ {
 		if !all[i].Report.Defined() {
 			return fmt.Errorf("no live node knows the result of command %d", i+1)

@@ -65,6 +65,9 @@ func (s *Service) stoppedRuns(ctx context.Context, j *job) []protocol.TaskRun {
 
 // commands merges the reports of a job's own tasks with those that it kept from an earlier job.
 func (s *Service) commands(ctx context.Context, j *job) ([]command, error) {
+	if j.manifest.Schedule.Repeats() {
+		return s.scheduledRuns(ctx, j), ctx.Err()
+	}
 	kept := make([]storage.Part, j.stage.Tasks)
 	if r := j.manifest.Retry; r != nil {
 		var err error
@@ -106,7 +109,7 @@ func (s *Service) Task(ctx context.Context, id protocol.CID, text string) (api.C
 	if err != nil {
 		return api.CommandTask{}, err
 	}
-	k, err := j.find(ctx, text)
+	k, err := s.find(ctx, j, text)
 	if err != nil {
 		return api.CommandTask{}, err
 	}
@@ -129,7 +132,7 @@ func (s *Service) FindTask(ctx context.Context, id protocol.CID, text string) (p
 	if err != nil {
 		return protocol.Key{}, err
 	}
-	return j.find(ctx, text)
+	return s.find(ctx, j, text)
 }
 
 // CancelTask cancels a task, which is given as for Task.
@@ -138,7 +141,7 @@ func (s *Service) CancelTask(ctx context.Context, id protocol.CID, text string) 
 	if err != nil {
 		return err
 	}
-	k, err := j.find(ctx, text)
+	k, err := s.find(ctx, j, text)
 	if err != nil {
 		return err
 	}
@@ -154,7 +157,7 @@ func (s *Service) TaskInput(ctx context.Context, id protocol.CID, text string, w
 	if err != nil {
 		return err
 	}
-	k, err := j.find(ctx, text)
+	k, err := s.find(ctx, j, text)
 	if err != nil {
 		return err
 	}
@@ -206,7 +209,7 @@ type input struct {
 }
 
 func (j *job) split(ctx context.Context, index int) (storage.Split, error) {
-	split, err := j.splits.Find(ctx, j.get, j.stage.Splits, index)
+	split, err := j.splits.Find(ctx, j.get, j.stage.Splits, j.manifest.SplitOf(protocol.Key{Index: index}))
 	return split, replica.NotFound(j.stage.Splits, err)
 }
 

@@ -28,6 +28,9 @@ func (s *Service) Retry(ctx context.Context, id protocol.CID, spec api.RetrySpec
 		return api.Retried{}, fmt.Errorf("%w: job %s is an interactive shell, and a retry would have no terminal; "+
 			"open a new one with: meshnode shell", api.ErrInput, id)
 	}
+	if j.manifest.Schedule.Repeats() {
+		return api.Retried{}, fmt.Errorf("%w: job %s is a schedule, whose runs cannot be repeated; submit its script without --cron", api.ErrInput, id)
+	}
 	if !j.state.State.Ended() {
 		return api.Retried{}, fmt.Errorf("%w: it is %s, and only a job that has ended can be retried", api.ErrNotFinished, j.state.State)
 	}
@@ -77,8 +80,10 @@ func (s *Service) retry(ctx context.Context, j *job, spec api.RetrySpec) (api.Re
 	m.Inputs = append(m.Inputs, m.Retry.Kept)
 	m.Name = retryName(m.Name, recent.Jobs)
 	var gone []protocol.CID
+	m.Conditions = nil
 	if m.After = spec.After; len(m.After) == 0 {
 		m.After, gone = s.remainingDependencies(ctx, j)
+		m.Conditions = conditionsFor(j.manifest, m.After)
 	}
 	if spec.Timeout > 0 && m.Policy.Script {
 		m.Policy.TimeLimit = edit.last.TimeLimit(m.Policy.Tries, protocol.MaxLife) // all scripts of a job have the same

@@ -64,6 +64,11 @@ func (s *Service) maintain(ctx context.Context, job protocol.CID, until time.Tim
 			return s.records.drop(job, all)
 		}
 	}
+	if past := u.state.Schedule.Dropped; past.Before > 0 {
+		if err := s.records.drop(job, past.Covers); err != nil {
+			return err
+		}
+	}
 	if !u.settled && u.state.State.Ended() {
 		if u.settled, err = s.dropSucceeded(ctx, job, u.state); err != nil {
 			return err

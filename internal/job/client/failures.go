@@ -52,7 +52,7 @@ func runsCommands(m *protocol.Manifest, stage int) bool {
 // commandOf reads the command of a run from the job's input.
 func (c *Client) commandOf(ctx context.Context, splits *storage.Splits, m *protocol.Manifest, r protocol.TaskRun) (*shellcmd.Command, error) {
 	get := c.replicas.Getter(r.Worker)
-	split, err := splits.Find(ctx, get, m.Stages[r.Task.Stage].Splits, r.Task.Index)
+	split, err := splits.Find(ctx, get, m.Stages[r.Task.Stage].Splits, m.SplitOf(r.Task))
 	if err != nil {
 		return nil, err
 	}

@@ -146,7 +146,8 @@ func (l *lister) listRegion(ctx context.Context, limit int) *jobSet {
 	})
 }
 
-// Stalled returns the jobs of this region in which nothing runs. It asks only connected members.
+// Stalled returns the jobs of this region in which nothing runs, and its services and schedules. It asks
+// only connected members.
 func (c *Client) Stalled(ctx context.Context) []protocol.JobState {
 	ctx = network.WithNoDial(ctx, "listing stalled jobs")
 	set := &jobSet{states: map[protocol.CID]protocol.JobState{}}
@@ -156,7 +157,7 @@ func (c *Client) Stalled(ctx context.Context) []protocol.JobState {
 			set.add(st)
 		}
 	}
-	return slices.DeleteFunc(set.sorted(), func(st protocol.JobState) bool { return st.Waiting == "" || st.State.Ended() })
+	return slices.DeleteFunc(set.sorted(), func(st protocol.JobState) bool { return st.Waiting == "" && st.Lapses.IsZero() || st.State.Ended() })
 }
 
 // serveList returns one page of this node's jobs, or for a node of another region those of the region.

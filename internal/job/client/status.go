@@ -208,6 +208,7 @@ func statusOf(s protocol.JobState) api.JobStatus {
 		Items: s.Items, ItemsDone: s.ItemsDone, Uncommitted: s.Uncommitted, CommitError: s.CommitError,
 		Place: s.Place, Nodes: s.Nodes, RunTime: s.RunTime, PeakMemory: s.PeakMemory, CPUTime: s.CPUTime,
 		Cause: s.Cause, ExitStatus: s.ExitStatus,
+		Schedule: s.Schedule, Lapses: optional(s.Lapses), Outdated: s.Outdated,
 		Started: optional(s.Started), Finished: optional(s.Finished), RunUntil: optional(s.RunUntil),
 	}
 	if s.Errands && s.CommandsDone == 0 { // coordinators of earlier releases do not report it

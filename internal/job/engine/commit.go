@@ -54,7 +54,7 @@ func (cm *committer) commit(ctx context.Context, doc []byte, inputCopies int) (c
 		return 0, err
 	}
 	// The submitter has already asked the nodes that rank before this one, without success.
-	ranked := scheduler.Rank(string(id), cm.Cluster.Storing())
+	ranked := scheduler.Rank(string(id), cm.Cluster.Readers(m, cm.Cluster.Storing()))
 	silent := slices.Clone(ranked[:max(0, slices.Index(ranked, cm.id))])
 	silent = append(silent, cm.Cluster.Discover(ctx, silent...)...)
 	if !m.Policy.WaitForNode && !m.Early { // otherwise the submitter has checked, and may know other absent nodes
@@ -70,7 +70,7 @@ func (cm *committer) commit(ctx context.Context, doc []byte, inputCopies int) (c
 	} else if len(doc) <= protocol.MaxSent {
 		c.inline = protocol.Sent{{CID: id, Data: doc}}
 	}
-	machine := begin(id, m.Bundle(), m.Copies, cm.id, cm.Cluster.Alive(), cm.Cluster.Storing())
+	machine := begin(id, m.Bundle(), m.Copies, cm.id, cm.Cluster.Alive(), cm.Cluster.Readers(m, cm.Cluster.Storing()))
 	machine.Doubt(silent)
 	if err := cm.Cluster.Wire.Drive(ctx, machine, c.ask); err != nil {
 		return 0, err

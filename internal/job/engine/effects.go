@@ -135,7 +135,8 @@ func (l *loop) settle(e scheduler.Settle) {
 	parts, receipts := j.plan.Results(e.Parts)
 	last, more := j.plan.Results(e.Last)
 	maps.Copy(receipts, more)
-	s := scheduler.NewSettlement(e.Job, parts, last, j.plan.Manifest.Copies, l.Cluster.Alive(), l.Cluster.Storing())
+	storing := l.Cluster.Readers(j.plan.Manifest, l.Cluster.Storing())
+	s := scheduler.NewSettlement(e.Job, parts, last, j.plan.Manifest.Copies, l.Cluster.Alive(), storing)
 	l.background(func(ctx context.Context) func(time.Time) {
 		err := l.Cluster.Wire.Drive(ctx, s, l.Replicas.Asker(replica.Placement{Job: e.Job, Receipts: receipts, Class: protocol.SpaceCopy}))
 		return func(now time.Time) {

@@ -106,7 +106,7 @@ func (hb *heartbeater) addCoordinated(now time.Time, out heartbeats) {
 	for i := range jobs {
 		at := (first + i) % len(jobs)
 		coordinators := jobs[at].coordinator.Stewards()
-		if !slices.Contains(coordinators, hb.id) || jobs[at].coordinator.Waking(now) {
+		if !slices.Contains(coordinators, hb.id) || jobs[at].coordinator.Waking(now) || jobs[at].coordinator.Dormant() {
 			continue
 		}
 		for _, id := range coordinators {

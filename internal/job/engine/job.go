@@ -199,6 +199,7 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 	} else {
 		l.writer.write(j, added)
 	}
+	l.pruneDisk(j, added)
 	if stopped && !j.ended {
 		l.perform(now, l.worker.Unqueue(j.plan.Job))
 		l.broadcast(j, protocol.Stopped)

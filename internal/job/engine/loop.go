@@ -155,7 +155,7 @@ func (l *loop) now() time.Time {
 // busy reports whether a timeout may expire soon.
 func (l *loop) busy() bool {
 	messagesPending := len(l.dispatcher.acks.owed) > 0 || l.courier.Waiting() > 0
-	return len(l.open.byID) > 0 || messagesPending || l.worker.Waiting()
+	return l.needsTicks() || messagesPending || l.worker.Waiting()
 }
 
 // tick does everything that is due.
@@ -169,6 +169,9 @@ func (l *loop) tick(now time.Time) {
 		slower := time.Duration(1)
 		if j.coordinator.Resting() {
 			slower = restingFactor
+		}
+		if j.coordinator.Dormant() {
+			slower = dormantFactor
 		}
 		if now.Sub(j.announced) >= slower*protocol.DigestEvery {
 			j.announced = now

@@ -108,11 +108,13 @@ func (e *Engine) List(ctx context.Context, skip, limit int) (page []protocol.Job
 	return page, total
 }
 
-// Stalled returns the jobs that this node actively coordinates and in which nothing runs.
+// Stalled returns the jobs that this node actively coordinates and in which nothing runs, and its
+// services and schedules.
 func (e *Engine) Stalled(ctx context.Context) (out []protocol.JobState) {
 	e.loop.do(ctx, func(now time.Time) {
 		for j := range e.loop.open.all() {
-			if j.coordinator.Acting() && j.coordinator.Waiting() != "" {
+			lasts := j.plan.Manifest.Schedule.Repeats() || j.plan.Manifest.Service.Max > 0
+			if j.coordinator.Acting() && (j.coordinator.Waiting() != "" || lasts) {
 				out = append(out, j.state(now))
 			}
 		}

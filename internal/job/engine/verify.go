@@ -27,6 +27,7 @@ var factRoles = map[protocol.FactKind]string{
 	protocol.FailedRun: protocol.RoleWork, protocol.Interrupted: protocol.RoleWork, protocol.Started: protocol.RoleStore,
 	protocol.Sampled: protocol.RoleStore, protocol.Lost: protocol.RoleStore, protocol.Cleared: protocol.RoleStore,
 	protocol.Committed: protocol.RoleStore, protocol.Final: protocol.RoleStore, protocol.Failed: protocol.RoleStore,
+	protocol.Pruned: protocol.RoleStore,
 }
 
 // checkRole fails unless id is a member with the role. A valid signature is not enough, because a

@@ -128,7 +128,7 @@ func (x *Executor) replicate(ctx context.Context, o Outcome, receipt protocol.Si
 		q.Roots = append(q.Roots, r.Log)
 	}
 	plan := scheduler.CopiesOf(r.Job, m, r.Task, r.Size, r.Took)
-	targets, copies := plan.Targets(x.id, x.Cluster.StoringIn(x.Cluster.Home(m))), plan.Count
+	targets, copies := plan.Targets(x.id, x.Cluster.Readers(m, x.Cluster.StoringIn(x.Cluster.Home(m)))), plan.Count
 	if o.Uncommitted {
 		copies = 0
 	}

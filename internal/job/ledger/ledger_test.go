@@ -126,3 +126,27 @@ func TestArchiveSurvivesReopening(t *testing.T) {
 		}
 	}
 }
+
+func TestPruneDeletesOnlyDroppedRuns(t *testing.T) {
+	s, job := openStore(t), jobtest.JobID(1)
+	key, _ := meshtest.NewKey(t)
+	facts := []protocol.Fact{{Kind: protocol.Committed, Copies: 1}}
+	for run := range 3 {
+		k := protocol.Key{Index: run}
+		write(t, s, ReceiptRecords(job, []Receipt{{Signed: jobtest.Receipt(t, key, job, k)}})...)
+		facts = append(facts,
+			protocol.Fact{Kind: protocol.FailedRun, Run: &protocol.Failure{Task: k, Kind: protocol.FailHost}},
+			protocol.Fact{Kind: protocol.Interrupted, Cut: &protocol.Interruption{Task: k}},
+			protocol.Fact{Kind: protocol.Pruned, Past: &protocol.PastRuns{Before: run}})
+	}
+	for _, f := range facts {
+		f.Job = job
+		write(t, s, FactRecord(job, jobtest.Fact(t, key, f)))
+	}
+	jobtest.Must(t, s.Prune(t.Context(), job, protocol.PastRuns{Before: 2}))
+	b, err := s.Load(t.Context(), job)
+	jobtest.Must(t, err)
+	if len(b.Receipts) != 1 || b.Receipts[0].Body.Task.Index != 2 || len(b.Facts) != 4 {
+		t.Errorf("got %d receipts and %d facts, want the commit and the records of run 2", len(b.Receipts), len(b.Facts))
+	}
+}

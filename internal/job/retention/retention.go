@@ -167,7 +167,11 @@ func (j jobData) items() (needed []scheduler.Item, obsolete []protocol.CID) {
 		}
 	}
 	intermediate := min(protocol.IntermediateCopies, m.Copies)
-	add(scheduler.Item{Copies: intermediate, Until: m.KeepUntil}, j.records.Logs()...)
+	logsUntil := m.KeepUntil
+	if m.Schedule.Repeats() { // a lease must not outlast its run by a year
+		logsUntil = m.InputsUntil(j.now)
+	}
+	add(scheduler.Item{Copies: intermediate, Until: logsUntil}, j.records.Logs()...)
 	if j.summary != nil || j.hasAllParts() {
 		intermediate = 0
 	}
@@ -210,7 +214,8 @@ func (p *Policy) Keep(ctx context.Context, job protocol.CID, kept *storage.Kept)
 	}
 	retryable := m != nil && keepsFinished(m)
 	awaitsRetry := retryable && len(outcome.Parts) == 0
-	if released && !outcome.Memoized && !awaitsRetry {
+	keepsRuns := m != nil && m.Schedule.Repeats()
+	if released && !outcome.Memoized && !awaitsRetry && !keepsRuns {
 		return err
 	}
 	firstStage := 0

@@ -94,6 +94,9 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 		return nil, nil, fmt.Errorf("%w: results can be reused only if the job's commands and functions are deterministic; "+
 			"if they are, use the mode strict (--mode strict)", api.ErrInput)
 	}
+	if err := cmp.Or(applySchedule(m), b.Cluster.CheckReaders(ctx, m)); err != nil {
+		return nil, nil, err
+	}
 	m.Inputs = b.roots
 	m.Bytes = b.bytes
 	m.Submitter = b.Cluster.ID()

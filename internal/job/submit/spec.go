@@ -144,7 +144,8 @@ func NewManifest(now time.Time, spec *api.JobSpec, stages []protocol.Stage) *pro
 		},
 		Policy: spec.Policy, Require: spec.Require, Env: spec.Env, Access: spec.Access,
 		Ranks: spec.Ranks, Service: spec.Service, Schedule: spec.Schedule,
-		After: spec.After, Created: now, RunUntil: runUntil, KeepUntil: runUntil.Add(orDefault(spec.Keep, protocol.KeepFor)),
+		After: spec.After, Conditions: spec.Conditions,
+		Created: now, RunUntil: runUntil, KeepUntil: runUntil.Add(orDefault(spec.Keep, protocol.KeepFor)),
 	}
 	applyMounts(m)
 	applyAccess(m)

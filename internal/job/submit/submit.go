@@ -56,8 +56,8 @@ type Service struct {
 	Logger    *slog.Logger
 }
 
-// Submit submits a job. It fails with api.ErrInput and api.ErrNoCapableNode. If it fails after the
-// job was sent, it also returns the ID, because the job may have started.
+// Submit submits a job. It fails with api.ErrInput, api.ErrNoCapableNode and api.ErrOldMembers. If it fails after
+// the job was sent, it also returns the ID, because the job may have started.
 func (s *Service) Submit(ctx context.Context, spec api.JobSpec, progress api.Progress) (_ protocol.CID, err error) {
 	hold := s.Store.Hold() // until other nodes have the imported files
 	release := hold.Release
@@ -135,7 +135,7 @@ func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	q, candidates := &protocol.Submit{Manifest: doc, Sent: inline, InputCopies: inputCopies}, m.Copies+replica.MaxHoldFailures
-	h := scheduler.NewHedge(1, scheduler.Stewards(protocol.JobID(doc), candidates, c.Storing()), candidates)
+	h := scheduler.NewHedge(1, scheduler.Stewards(protocol.JobID(doc), candidates, c.Readers(m, c.Storing())), candidates)
 	err = c.Wire.Drive(ctx, rpc.Hedged{Hedge: h}, func(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
 		answer, err := rpc.Ask(ctx, c.Wire, a.To, protocol.SubmitCall, q, rpc.HoldWait)
 		if refusal := noCapableNode(answer); refusal != nil { // the others would say the same

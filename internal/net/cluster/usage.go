@@ -107,6 +107,9 @@ func WithPlatform(labels []string, os, arch string) []string {
 		return labels
 	}
 	labels = slices.Clone(labels)
+	if len(labels)+7 <= protocol.MaxLabels {
+		labels = append(labels, protocol.LabelSchedules)
+	}
 	if len(labels)+6 <= protocol.MaxLabels {
 		labels = append(labels, protocol.LabelSealedEnv)
 	}

@@ -69,6 +69,9 @@ func translate(ctx context.Context, c *localapi.Client, s *Submission, stderr io
 		}
 		passVariables(s, t, peers)
 	}
+	if t.IsSlurm && s.Begin != "" && s.Cron == "" && !t.AllowsBegin(s.Begin) {
+		s.Begin = ""
+	}
 	for _, text := range t.Notes {
 		fmt.Fprintln(stderr, "meshnode: "+render.Printable(text))
 	}
@@ -80,8 +83,11 @@ func translate(ctx context.Context, c *localapi.Client, s *Submission, stderr io
 		return nil, clierr.WithHint(errors.New("the script would not run as it does under Slurm"), "change it, or submit it without --strict")
 	}
 	isDependency := func(o sbatch.Option) bool { return o.Name == "dependency" }
-	if len(s.After) == 0 || slices.ContainsFunc(s.Sbatch, isDependency) { // --after overrides only a directive
-		s.After = slices.Concat(s.After, t.After)
+	if len(s.After)+len(s.AfterAny)+len(s.AfterFailure) == 0 || slices.ContainsFunc(s.Sbatch, isDependency) { // they override only a directive
+		s.directed = t.After
+	}
+	if s.Begin == "" {
+		s.Begin = t.Begin
 	}
 	return t, nil
 }

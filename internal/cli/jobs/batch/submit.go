@@ -9,7 +9,9 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
@@ -28,6 +30,7 @@ import (
 type Submission struct {
 	script.Options
 	SlurmOptions
+	StartOptions
 	After     []string // IDs or names of jobs
 	PythonEnv string   // see envplan.Request
 	ExtraEnvs []string // likewise
@@ -53,13 +56,17 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submiss
 		return err
 	}
 	defer slurm.Close()
-	if s.Spec.After, err = resolveAfter(ctx, c, s.After); err != nil {
+	if err := s.planStart(time.Now()); err != nil {
+		return err
+	}
+	if err := resolveDependencies(ctx, c, &s); err != nil {
 		return err
 	}
 	if err := resolveShares(ctx, c, &s); err != nil {
 		return err
 	}
 	if slurm.TestOnly {
+		s.describeStart(stderr)
 		return describeTest(&s, stderr)
 	}
 	env, err := prepareEnvironment(ctx, home, &s, stderr)
@@ -68,9 +75,11 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submiss
 	}
 	defer env.Close()
 	id, job, err := send(ctx, c, s, env, stderr)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
+	}
+	s.describeStart(stderr)
+	switch {
 	case s.Spec.Access.Shell:
 		return attend(ctx, c, id, job, s, stdout, stderr)
 	case s.Wait && s.Parsable:
@@ -82,7 +91,7 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submiss
 		defer forwardPort(ctx, c, id, s, stderr)()
 		return wait(ctx, c, id, job, s, stdout, stderr)
 	}
-	if s.Flat || s.Project {
+	if (s.Flat || s.Project) && s.Cron == "" {
 		fmt.Fprintf(stderr, "meshnode: when the job has ended, fetch its files with: meshnode job result %s --files DIR\n", id)
 	}
 	if s.Spec.Access.Port != 0 {
@@ -145,14 +154,23 @@ func send(ctx context.Context, c *localapi.Client, s Submission, env *pythonenv.
 func resolveAfter(ctx context.Context, c *localapi.Client, texts []string) ([]protocol.CID, error) {
 	var jobs []protocol.CID
 	for _, text := range texts {
-		job, err := resolve.Job(ctx, c, text, os.Stderr)
-		if err == nil {
-			_, err = c.JobStatus(ctx, job)
-		}
+		st, err := findJob(ctx, c, "--after", text)
 		if err != nil {
-			return nil, clierr.WithHint(fmt.Errorf("--after: %w", err), "list the jobs with: meshnode job ls")
+			return nil, err
 		}
-		jobs = append(jobs, job)
+		jobs = append(jobs, st.Job)
 	}
 	return jobs, nil
+}
+
+// findJob returns the status of the job that a flag names.
+func findJob(ctx context.Context, c *localapi.Client, flag, text string) (st api.JobStatus, err error) {
+	job, err := resolve.Job(ctx, c, text, os.Stderr)
+	if err == nil {
+		st, err = c.JobStatus(ctx, job)
+	}
+	if err != nil {
+		return st, clierr.WithHint(fmt.Errorf("%s: %w", flag, err), "list the jobs with: meshnode job ls")
+	}
+	return st, nil
 }

@@ -31,6 +31,7 @@ type Output struct {
 	Partial bool   // accept the finished tasks of a failed or cancelled job
 	Files   string // directory for the files that commands of each returned; "" discards them
 	Force   bool   // those files replace existing ones
+	Run     string // of a schedule: a number, or "" for the latest
 	// Leftovers selects the files that scripts did not return, instead of the result.
 	Leftovers bool
 	Remote    *remote.Client // needed if Path or Files is a URL
@@ -111,6 +112,10 @@ func (o Output) Fetch(ctx context.Context, c *localapi.Client, job protocol.CID,
 		return clierr.WithHint(errors.New("only jobs of submit and each return files"), "remove --files")
 	case o.Leftovers:
 		return o.withReceiver(ctx, c, stderr, func(files *receive.Receiver) error { return fetchLeftovers(ctx, c, job, files, stderr) })
+	case st.Schedule.Cron != "":
+		return o.collectRun(ctx, c, st, stdout, stderr)
+	case o.Run != "":
+		return clierr.WithHint(errors.New("--task selects a run of a schedule, and this job is none"), "remove --task")
 	case st.Commands && o.takesCommands(st):
 		return o.collectCommands(ctx, c, st, stdout, stderr)
 	case st.Commands && !st.State.Ended() && !Available(st):

@@ -15,7 +15,7 @@ import (
 
 // NodeOf describes what a peer offers to commands.
 func NodeOf(p api.Peer) sbatch.Node {
-	n := sbatch.Node{ID: p.ID.String(), Name: p.Name, Labels: slices.Concat(p.Labels, p.Platform, p.Capabilities)}
+	n := sbatch.Node{ID: p.ID.String(), Name: p.Name, Labels: slices.Concat(p.Labels, p.Platform, p.Capabilities), Outdated: p.Outdated}
 	if slices.Contains(p.Kinds, protocol.Exec) && p.Memory > 0 {
 		n.Slots = p.Slots
 		n.GPUs = len(p.GPUs)

@@ -42,6 +42,7 @@ var errorKinds = []errorKind{
 	{"not_finished", api.ErrNotFinished, http.StatusConflict},
 	{"job_failed", api.ErrJobFailed, http.StatusConflict},
 	{"no_capable_node", api.ErrNoCapableNode, http.StatusConflict},
+	{"old_members", api.ErrOldMembers, http.StatusConflict},
 	{"job_ended", api.ErrEnded, http.StatusConflict},
 	{"not_drained", api.ErrNotDrained, http.StatusConflict},
 	{"not_admin", protocol.ErrNotAdmin, http.StatusForbidden},

@@ -1,0 +1,95 @@
+//go:build e2e
+
+package main_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/testkit/needs"
+)
+
+// TestSchedule runs a schedule and jobs that wait, after their submitter has gone.
+func TestSchedule(t *testing.T) {
+	m := newMachine(t)
+	a := m.start("a")
+	b := m.start("b", "--allow-exec", "--join", a.invite())
+	m.meets(a, b)
+	dir := t.TempDir()
+	script := "#!/bin/sh\necho $MESHNODE_SCHEDULED_TIME | tee when\ntest $MESHNODE_TASK != 0/4\n"
+	if err := os.WriteFile(filepath.Join(dir, "tick.sh"), []byte(script), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	a.expect(dir, 0, "after 5 runs", "submit", "--name", "tick", "--cron", "@every 1s", "--expire", "4500ms", "--keep-runs", "1", "--return", "when", "tick.sh")
+	a.expect(dir, 0, "in Asia/Tokyo", "submit", "--name", "often", "--cron", "* * * * *", "--timezone", "Asia/Tokyo", "--begin", "now+1day", "tick.sh")
+	a.expect(dir, 1, "is a schedule", "submit", "--after-failure", "tick", "tick.sh")
+	a.expect(dir, 0, "", "submit", "--name", "cleanup", "--after-any", "tick", "--", "cat when")
+	a.expect(dir, 0, "the job starts on", "submit", "--name", "later", "--begin", "tomorrow", "tick.sh")
+	a.expect(dir, 0, "", "submit", "--name", "notice", "--dependency", "afternotok:later", "--wrap", "true")
+	a.expect(dir, 0, "", "submit", "--name", "needless", "--after-failure", "notice", "--", "true")
+	a.must("job", "cancel", "later")
+	a.interrupt()
+
+	b.must("job", "wait", "cleanup")
+	var runs []api.CommandStatus
+	if b.json(&runs, "job", "runs", "tick"); len(runs) != 1 || runs[0].Index != 4 || runs[0].State != api.CommandFailed {
+		t.Fatalf("the runs that are kept are %+v", runs)
+	}
+	want := runs[0].Scheduled.Format(time.RFC3339)
+	for what, got := range map[string]string{
+		"output":          b.expect(dir, 1, "run 4 failed", "job", "result", "tick", "--files", "out"),
+		"log":             b.must("job", "logs", "tick", "--task", "latest"),
+		"inherited files": b.must("job", "result", "cleanup"),
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %s", what, got, want)
+		}
+	}
+	if got, err := os.ReadFile(filepath.Join(dir, "out", "when")); string(got) != want+"\n" {
+		t.Errorf("the returned file has %q (%v), want %s", got, err, want)
+	}
+	b.fails(1, "was dropped", "job", "result", "tick", "--task", "0")
+	b.must("job", "wait", "notice")
+	b.fails(1, "only after a failure", "job", "wait", "needless")
+	b.shows("next run", "job", "ls")
+}
+
+// TestAnOldMemberJoinsASchedule lets a node of the latest release join while schedules run.
+func TestAnOldMemberJoinsASchedule(t *testing.T) {
+	needs.Time(t, "it builds an earlier release")
+	m := newMachine(t)
+	a := m.start("a", "--allow-exec")
+	b := m.start("b", "--allow-exec", "--join", a.invite())
+	c := m.start("c", "--allow-exec", "--join", a.invite())
+	m.meets(a, b, c)
+	var jobs []string
+	for range 12 { // the old node ranks first for a quarter of them, and among the first three for most
+		jobs = append(jobs, strings.TrimSpace(a.must("submit", "--cron", "@every 5s", "--expire", "32s", "--", "true")))
+	}
+	m.bin = earlierBinary(t, latest)
+	old := m.start("old", "--allow-exec", "--join", a.invite())
+	m.meets(a, b, c, old)
+
+	a.fails(1, "earlier release (old)", "submit", "--begin", "tomorrow", "--", "true")
+	a.expect(t.TempDir(), 0, "starts as soon as there is room", "submit", "--begin", "tomorrow", "--wrap", "true")
+	c.interrupt()
+	for _, job := range jobs {
+		eventually(t, "the status names the old member, and the lost copy", func() bool {
+			st := b.jobStatus(job)
+			return fmt.Sprint(st.Outdated) == "["+old.id()+"]" && st.Copies == 2 && !slices.Contains(st.Stewards, st.Outdated[0])
+		})
+		old.must("job", "status", job)
+	}
+	for _, job := range jobs {
+		b.must("job", "wait", job)
+		if st := b.jobStatus(job); st.CommandsDone+st.Schedule.Skipped != 7 || st.CommandsDone < 4 {
+			t.Errorf("job %s has ended %d of 7 runs, and skipped %d", job, st.CommandsDone, st.Schedule.Skipped)
+		}
+	}
+}

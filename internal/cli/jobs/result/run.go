@@ -1,0 +1,65 @@
+package result
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
+)
+
+// collectRun writes the output and the files of one run of a schedule. It returns an error if that failed.
+func (o Output) collectRun(ctx context.Context, c *localapi.Client, st api.JobStatus, stdout, stderr io.Writer) error {
+	run, err := findRun(ctx, c, st, cmp.Or(o.Run, "latest"))
+	if err != nil {
+		return clierr.WithHint(err, "list the runs with: meshnode job runs "+st.Job.String())
+	}
+	fmt.Fprintf(stderr, "meshnode: run %d, scheduled for %s\n", run.Index, render.Time(&run.Scheduled))
+	r := &reportReader{commands: 1}
+	err = o.withReceiver(ctx, c, stderr, func(files *receive.Receiver) error {
+		return o.writePieces(ctx, stdout, func(open openFunc) error {
+			r.open, r.files = open, files
+			return r.stream(func(w io.Writer) error { return c.Cat(ctx, run.Report, w) }, 0)
+		})
+	})
+	r.outside.print(stderr, o.Files)
+	if err != nil {
+		return err
+	}
+	r.failed = 0 // a run cannot be retried, so it has its own error
+	if err := r.summarize(st, stderr); err != nil || r.first == nil {
+		return err
+	}
+	return clierr.WithHint(fmt.Errorf("run %d failed: %s", run.Index, r.first.Text()),
+		fmt.Sprintf("see its log with: meshnode job logs %s --task %d", st.Job, run.Index))
+}
+
+// findRun returns a run that has a report.
+func findRun(ctx context.Context, c *localapi.Client, st api.JobStatus, name string) (run api.CommandStatus, err error) {
+	task, err := route.CommandTask.Call(ctx, c, route.Task{Job: st.Job, Name: name})
+	if err != nil {
+		return run, err
+	}
+	_, err = route.Commands.Call(ctx, c, st.Job, func(command api.CommandStatus) error {
+		if command.Task == task.Task {
+			run = command
+		}
+		return nil
+	})
+	switch {
+	case err != nil || run.Report.Defined():
+		return run, err
+	case run.State == api.CommandSkipped:
+		return run, fmt.Errorf("run %d was skipped", run.Index)
+	case run.State == api.CommandFailed:
+		return run, fmt.Errorf("run %d failed without a result; job logs has the reason", run.Index)
+	}
+	return run, errors.New("that run has not ended yet")
+}

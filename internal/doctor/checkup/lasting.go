@@ -1,0 +1,44 @@
+package checkup
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// lapseNotice is how long before its end a service or a schedule is reported.
+const lapseNotice = 30 * 24 * time.Hour
+
+// AddJobs adds open jobs that wait, and services and schedules. Waiting for a start time is no problem.
+func (f *Facts) AddJobs(states []protocol.JobState) {
+	for _, s := range states {
+		if s.Waiting != "" && s.Cause != protocol.CauseStartTime {
+			f.Waiting = append(f.Waiting, Waiting{Job: s.Job, Name: s.Name, Why: s.Waiting})
+		}
+		if !s.Lapses.IsZero() {
+			f.Lasting = append(f.Lasting, s)
+		}
+	}
+}
+
+// lasting reports the services and schedules that end soon, and the schedules whose latest run has failed.
+func lasting(states []protocol.JobState, now time.Time) (out []Finding) {
+	for _, s := range states {
+		kind, remedy := "service", "submit it again with --update"
+		if s.Schedule.Cron != "" {
+			kind, remedy = "schedule", "submit it again, and cancel this one with: meshnode job cancel "+s.Job.String()
+		}
+		if s.Lapses.Sub(now) < lapseNotice {
+			out = append(out, problem("jobs", Warn, fmt.Sprintf("%s %s %s ends on %s", kind, s.Name, s.Job, s.Lapses.Local().Format(time.DateTime)), remedy))
+		}
+		if s.Schedule.LatestFailed {
+			out = append(out, problem("jobs", Warn, fmt.Sprintf("the latest run of schedule %s %s failed", s.Name, s.Job),
+				"see why with: meshnode job logs --task latest "+s.Job.String()))
+		}
+	}
+	if len(out) > maxWaiting {
+		out = append(out[:maxWaiting], problem("jobs", Warn, "and more services or schedules", "list them with: meshnode job ls"))
+	}
+	return out
+}
