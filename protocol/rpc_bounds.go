@@ -13,7 +13,7 @@ func (s *JobState) bounded() bool {
 	if s.Removal != nil && len(s.Removal.Body)+len(s.Removal.Sig) > 4*MaxText {
 		return false
 	}
-	if !s.Schedule.bounded() || !timeBounded(s.Schedule.Next) || !timeBounded(s.Lapses) || !peersBounded(s.Outdated, MaxSources) {
+	if !s.Schedule.bounded() || !timeBounded(s.Lapses) || !peersBounded(s.Outdated, MaxSources) {
 		return false
 	}
 	if !s.stringsBounded() || !s.countsBounded() {

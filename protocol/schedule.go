@@ -94,8 +94,10 @@ func (m *Manifest) checkSchedule() error {
 		return nil
 	case len(starts) == 0 || len(starts) != m.Stages[0].Tasks || starts[len(starts)-1] >= m.RunUntil.Unix():
 		return errors.New("a schedule needs a start time for each task, before the job expires")
-	case len(s.Cron) > MaxName || !inRange(s.Keep, 1, MaxKeptRuns) || m.Policy.AtOnce != 1 || m.Service != Service{}:
-		return errors.New("a schedule must keep 1 to 1000 runs, start one at a time, and have no replicas")
+	case len(s.Cron) > MaxName || !inRange(s.Keep, 1, MaxKeptRuns):
+		return errors.New("a schedule must have a short description, and keep 1 to 1000 runs")
+	case m.Policy.AtOnce != 1 || m.Service.Max > 0:
+		return errors.New("a schedule starts one run at a time, and cannot have replicas")
 	}
 	return nil
 }
@@ -141,5 +143,7 @@ type ScheduleState struct {
 }
 
 func (s ScheduleState) bounded() bool {
-	return len(s.Cron) <= MaxName && inRange(s.Due, 0, MaxTasks) && s.Skipped >= 0 && len(s.Open) <= MaxClaims && s.Dropped.bounded()
+	counts := inRange(s.Due, 0, MaxTasks) && s.Skipped >= 0 && s.Dropped.bounded()
+	sizes := len(s.Cron) <= MaxName && len(s.Open) <= MaxClaims
+	return counts && sizes && timeBounded(s.Next)
 }

@@ -284,7 +284,7 @@ func TestAStartTimeHoldsBackAllScripts(t *testing.T) {
 	if st := n.coordinator.State(n.now()); y.seen.starts > 0 || st.Cause != protocol.CauseStartTime {
 		t.Fatalf("%d tasks have started, and the job says %q", y.seen.starts, st.Waiting)
 	}
-	if y.pass(2 * time.Second); y.seen.starts == 0 {
+	if y.pass(gatherFor + time.Second); y.seen.starts == 0 {
 		t.Error("no task starts on time:", y.describe())
 	}
 	if err := y.run(); err != nil {

@@ -60,7 +60,7 @@ func (s *Steward) nextStart(at time.Time) time.Time {
 	return time.Time{}
 }
 
-// dueRun returns the latest run whose time has come, or noRun if there is none or it is over.
+// dueRun returns the latest run whose time has come, unless it is over. Otherwise it returns noRun.
 func (s *Steward) dueRun(at time.Time) int {
 	run := s.plan.runs.due(at) - 1
 	if run == noRun || s.isOver(run) {

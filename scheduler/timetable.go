@@ -9,7 +9,7 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// noRun stands for the index of a run where there is none.
+// noRun is an index that no run has.
 const noRun = -1
 
 // timetable holds the runs of a repeating schedule, which are the tasks of the job's first stage.
@@ -61,7 +61,8 @@ func (p *Plan) endedRuns(before int) []pastRun {
 		}
 	})
 	for _, k := range p.Ledger.facts.failedTasks() {
-		if k.Stage == 0 && k.Index < before && !p.isDone(k) && !p.withdrawn(k) {
+		onlyFailed := !p.isDone(k) && !p.withdrawn(k)
+		if k.Stage == 0 && k.Index < before && onlyFailed {
 			out = append(out, pastRun{k.Index, true})
 		}
 	}

@@ -29,7 +29,7 @@ var delay = regexp.MustCompile(`^(\d{1,9}) ?([a-z]*)$`)
 var errBegin = errors.New("it is not a time such as 22:00, tomorrow, now+2hours or 2030-01-31T08:00")
 
 // Begin parses a start time in the forms of sbatch's --begin, or in that of RFC 3339. A time of day means
-// its next occurrence. The result may lie in the past.
+// its next occurrence. The result may be in the past.
 func Begin(text string, zone *time.Location, now time.Time) (time.Time, error) {
 	text = strings.ToLower(strings.TrimSpace(text))
 	today := readingAt(now, zone).Truncate(day)

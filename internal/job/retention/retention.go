@@ -215,7 +215,8 @@ func (p *Policy) Keep(ctx context.Context, job protocol.CID, kept *storage.Kept)
 	retryable := m != nil && keepsFinished(m)
 	awaitsRetry := retryable && len(outcome.Parts) == 0
 	keepsRuns := m != nil && m.Schedule.Repeats()
-	if released && !outcome.Memoized && !awaitsRetry && !keepsRuns {
+	keepsResults := outcome.Memoized || awaitsRetry || keepsRuns
+	if released && !keepsResults {
 		return err
 	}
 	firstStage := 0

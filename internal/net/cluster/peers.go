@@ -119,7 +119,8 @@ func (c *Cluster) peer(m view.Member) api.Peer {
 		Link: c.Link(m.ID), Since: m.Since, Turned: m.Turned, Suspected: m.Suspected, Died: m.Died,
 		Draining: m.Draining && m.State != view.StateLeft && m.State != view.StateDead,
 	}
-	p.Outdated = p.Live() && !m.Draining && c.HasRole(m.ID, protocol.RoleStore) && c.outdated(m.ID)
+	stores := !m.Draining && c.HasRole(m.ID, protocol.RoleStore)
+	p.Outdated = p.Live() && stores && c.outdated(m.ID)
 	if m.Paused {
 		p.Slots, p.Paused = has.Cores, m.State != view.StateLeft && m.State != view.StateDead
 	}

@@ -69,7 +69,8 @@ func translate(ctx context.Context, c *localapi.Client, s *Submission, stderr io
 		}
 		passVariables(s, t, peers)
 	}
-	if t.IsSlurm && s.Begin != "" && s.Cron == "" && !t.AllowsBegin(s.Begin) {
+	startsOnce := s.Begin != "" && s.Cron == ""
+	if t.IsSlurm && startsOnce && !t.AllowsBegin(s.Begin) {
 		s.Begin = ""
 	}
 	for _, text := range t.Notes {

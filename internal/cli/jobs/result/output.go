@@ -115,7 +115,7 @@ func (o Output) Fetch(ctx context.Context, c *localapi.Client, job protocol.CID,
 	case st.Schedule.Cron != "":
 		return o.collectRun(ctx, c, st, stdout, stderr)
 	case o.Run != "":
-		return clierr.WithHint(errors.New("--task selects a run of a schedule, and this job is none"), "remove --task")
+		return clierr.WithHint(errors.New("--task selects a run of a schedule, and this job is not a schedule"), "remove --task")
 	case st.Commands && o.takesCommands(st):
 		return o.collectCommands(ctx, c, st, stdout, stderr)
 	case st.Commands && !st.State.Ended() && !Available(st):
