@@ -22,7 +22,7 @@ func (m *Offer) bounded() bool {
 	if len(m.Inputs) > MaxOfferInputs || !allSized(m.Inputs) {
 		return false
 	}
-	return m.Needs.Bounded() && m.Turn.bounded()
+	return m.Needs.Bounded() && m.Turn.bounded() && m.Seat.bounded()
 }
 
 func (t *Turn) bounded() bool {
@@ -76,7 +76,7 @@ func (t *Ticket) bounded() bool {
 
 func (m *Award) bounded() bool {
 	tasksBounded := len(m.Tasks) <= MaxOfferBatch && awardedBounded(m.Tasks, m.Common)
-	return m.Job.Defined() && tasksBounded && m.Turn.bounded()
+	return m.Job.Defined() && tasksBounded && m.Turn.bounded() && othersBounded(m.Others)
 }
 
 func awardedBounded(tasks []Awarded, common []Input) bool {

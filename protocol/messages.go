@@ -27,6 +27,8 @@ type Offer struct {
 	Stage int           `cbor:"9,keyasint,omitempty"` // of the tasks
 	// HoldsElsewhere means that the receiver must keep nothing idle for these tasks; other nodes do that.
 	HoldsElsewhere bool `cbor:"10,keyasint,omitempty"`
+	// Seat is set for a task with ranks.
+	Seat *SeatOffer `cbor:"60,keyasint,omitempty"`
 }
 
 // Turn holds the fields that determine a task's position in a node's queue.
@@ -81,6 +83,7 @@ type Needs struct {
 	// sent, because the receiver of a task has its manifest.
 	Pinned bool `cbor:"-"`
 	Script bool `cbor:"-" json:"-"` // see Policy.Script; it is not sent either
+	Ranks  int  `cbor:"-" json:"-"` // Ranks.Nodes, or 0; it is not sent either
 	// WritesTree means that the task has a writable mount. It is not sent either.
 	WritesTree bool `cbor:"-" json:"-"`
 	// Recipients, if set, lists the only nodes that can decrypt the task's secrets. Like Pinned, it
@@ -119,6 +122,10 @@ type Ticket struct {
 	// CanHold means that no earlier ticket holds room. If this one does, it expects to start after Start.
 	CanHold bool          `cbor:"4,keyasint,omitempty"`
 	Start   time.Duration `cbor:"5,keyasint,omitempty"`
+	// These are set only for a seat, which always has a Start. Ready means that the rank could start now,
+	// and Leads that the ticket has had its turn and stays first.
+	Ready bool `cbor:"60,keyasint,omitempty"`
+	Leads bool `cbor:"61,keyasint,omitempty"`
 }
 
 // Award assigns tasks to a bidder. An award without tasks releases the reservation.
@@ -129,6 +136,8 @@ type Award struct {
 	Turn        Turn      `cbor:"4,keyasint"`
 	// Common lists the inputs of every task that has none of its own.
 	Common []Input `cbor:"5,keyasint,omitempty"`
+	// Others lists, for a task with ranks, the nodes from rank 1 on. Reservation is the attempt's ID.
+	Others []peer.ID `cbor:"60,keyasint,omitempty"`
 	Folded
 }
 
@@ -264,7 +273,8 @@ func (*Return) kind() byte   { return 13 } // 12 is retired
 // It returns "" for an unknown kind.
 func MessageName(kind byte) string {
 	names := [...]string{
-		1: "offer", 2: "bid", 3: "award", 4: "ping", 5: "done", 6: "ack", 7: "announce", 8: "steal", 9: "loot", 10: "stolen", 11: "release", 13: "return",
+		1: "offer", 2: "bid", 3: "award", 4: "ping", 5: "done", 6: "ack", 7: "announce", 8: "steal", 9: "loot", 10: "stolen", 11: "release",
+		13: "return", 14: "seat",
 	}
 	if int(kind) < len(names) {
 		return names[kind]
@@ -290,7 +300,9 @@ func DecodeMessage(b []byte) (Message, error) {
 		return nil, errors.New("decoding a message: it is empty")
 	}
 	var m Message
-	for _, known := range []Message{&Offer{}, &Bid{}, &Award{}, &Ping{}, &Done{}, &Ack{}, &Announce{}, &Steal{}, &Loot{}, &Stolen{}, &Release{}, &Return{}} {
+	for _, known := range []Message{
+		&Offer{}, &Bid{}, &Award{}, &Ping{}, &Done{}, &Ack{}, &Announce{}, &Steal{}, &Loot{}, &Stolen{}, &Release{}, &Return{}, &Seat{},
+	} {
 		if known.kind() == b[0] {
 			m = known
 		}

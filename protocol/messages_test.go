@@ -147,6 +147,11 @@ func TestMessagesOutOfBoundsAreRefused(t *testing.T) {
 		"a return of no job":            &Return{Tasks: []Key{{}}},
 		"a return of no task":           &Return{Job: job, Tasks: []Key{bad}},
 		"too much returned":             &Return{Job: job, Tasks: make([]Key, MaxClaims+1)},
+		"a seat of no attempt":          &Seat{Job: job, Step: SeatAsk},
+		"a seat of no task":             &Seat{Job: job, Task: bad, Attempt: 1, Step: SeatAsk},
+		"an unknown step of a seat":     &Seat{Job: job, Attempt: 1, Step: SeatRefused + 1},
+		"a negative backfill":           &Offer{Job: job, Tasks: 1, Seat: &SeatOffer{Backfill: -1}},
+		"two ranks on one node":         &Award{Job: job, Others: []peer.ID{"\x00\x01a", "\x00\x01a"}},
 		"a coordinator of no job":       &Ping{Jobs: []CID{""}},
 		"too many facts":                &Announce{Job: job, Facts: make([]Digest, MaxFacts+1)},
 	} {

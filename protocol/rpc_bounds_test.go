@@ -165,7 +165,7 @@ func TestEmptyPeerIDIsRefused(t *testing.T) {
 
 func TestEveryKindHasAName(t *testing.T) {
 	named := map[string]bool{}
-	for _, m := range []Message{&Offer{}, &Bid{}, &Award{}, &Ping{}, &Done{}, &Ack{}, &Announce{}, &Steal{}, &Loot{}, &Stolen{}, &Release{}, &Return{}} {
+	for _, m := range []Message{&Offer{}, &Bid{}, &Award{}, &Ping{}, &Done{}, &Ack{}, &Announce{}, &Steal{}, &Loot{}, &Stolen{}, &Release{}, &Return{}, &Seat{}} {
 		name := MessageName(EncodeMessage(m)[0])
 		if want := strings.ToLower(strings.TrimPrefix(fmt.Sprintf("%T", m), "*protocol.")); name != want || named[name] {
 			t.Errorf("%T is named %q", m, name)
