@@ -44,7 +44,7 @@ func (a *auction) offerReady(now time.Time) (out []Effect, waiting string) {
 	unable := map[peer.ID]bool{}            // chosen nodes of at-most-once tasks that cannot be asked
 	var blocked [][]peer.ID                 // sets of voters beside which no node can be asked now
 	skip := func(k protocol.Key) bool {
-		if noCandidates[k] || a.retries.delayed(now, k) {
+		if noCandidates[k] || a.retries.delayed(now, k) || hasRanks(a.plan.Manifest, k.Stage) {
 			return true
 		}
 		if slices.ContainsFunc(blocked, func(voters []peer.ID) bool { return slices.Equal(voters, a.plan.votes.voters[k]) }) {

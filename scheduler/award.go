@@ -11,6 +11,12 @@ import (
 
 // Bid handles a reply to an offer. After the last reply, it awards the tasks.
 func (s *Steward) Bid(now time.Time, from peer.ID, b *protocol.Bid) []Effect {
+	if s.gang.expects(from, b) {
+		if s.gang.answered(now, from, b) {
+			return s.Tick(now)
+		}
+		return nil
+	}
 	if b.Wake {
 		return s.wakeUp(now, from, b)
 	}

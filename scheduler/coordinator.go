@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"cmp"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -62,6 +63,7 @@ type Steward struct {
 	router     *router
 	selector   *selector
 	auction    *auction
+	gang       *gang
 	speculator *speculator
 	judge      *judge
 
@@ -98,6 +100,7 @@ func NewSteward(plan *Plan, self peer.ID, rng *rand.Rand) *Steward {
 		backoffs: s.backoffs, claims: s.claims, offers: s.offers, retries: s.retries, space: s.space,
 		once: s.once, router: s.router, selector: s.selector,
 	}
+	s.gang = &gang{auction: s.auction, meshTime: func(now time.Time) time.Time { return s.clock.Now(now) }}
 	s.speculator = &speculator{
 		plan: plan, history: s.history, took: s.took, cluster: s.cluster, claims: s.claims, offers: s.offers,
 		router: s.router, selector: s.selector, auction: s.auction,
@@ -202,7 +205,7 @@ func (s *Steward) Tick(now time.Time) []Effect {
 	if s.plan.Ended() != nil {
 		s.waiting = ""
 		s.history.shorten()
-		return append(out, s.auction.dropOffers()...)
+		return append(out, s.dropOffers()...)
 	}
 	if !s.plan.mayOffer(s.self) && !s.plan.complete() && !s.overdue(now) { // any coordinator may end the job
 		s.waiting = s.plan.awaitingSubmitter()
@@ -245,14 +248,19 @@ func (s *Steward) schedule(now time.Time) []Effect {
 		out = append(out, s.space.next(now, s.cluster.capable, !s.cluster.mayBePartitioned(now))...)
 	}
 	offers, waiting := s.auction.offerReady(now)
-	s.waiting, s.waitingCause = waiting, protocol.CauseOther
-	if waiting != "" && s.lacksCapableNode() {
+	seats, tooFew := s.gang.tick(now)
+	s.waiting, s.waitingCause = cmp.Or(tooFew, waiting), protocol.CauseOther
+	if tooFew != "" || waiting != "" && s.lacksCapableNode() {
 		s.waitingCause = protocol.CauseNoNode
 	}
 	out = append(out, offers...)
+	out = append(out, seats...)
 	out = append(out, s.speculator.takeBack(now)...)
 	return append(out, s.speculator.speculate(now)...)
 }
+
+// dropOffers cancels all offers, and gives up all tickets and reserved seats.
+func (s *Steward) dropOffers() []Effect { return append(s.auction.dropOffers(), s.gang.giveUp()...) }
 
 // updateRole makes this node active if every higher-ranked coordinator has been silent for
 // protocol.RankWait, and passive otherwise.
@@ -279,7 +287,7 @@ func (s *Steward) updateRole(now time.Time) []Effect {
 func (s *Steward) stepDown(now time.Time, why string) []Effect {
 	s.role.stepDown()
 	s.history.note(now, protocol.Event{Kind: protocol.EventSteward, Peer: s.self, Text: "steps down: " + why})
-	return append(s.auction.dropOffers(), Noted{Job: s.plan.Job, What: "stewardship given up", Peer: s.self})
+	return append(s.dropOffers(), Noted{Job: s.plan.Job, What: "stewardship given up", Peer: s.self})
 }
 
 // Begin lets the coordinator make offers without waiting for a takeover. The job has just been

@@ -8,7 +8,7 @@
 //   - [Ledger] is the set of signed receipts and facts that a node knows about a job.
 //   - [Plan] derives from a ledger which tasks are done, which are ready, and the job's root.
 //   - [Steward] is the job's coordinator. It offers tasks to workers and awards them to bidders.
-//   - [Worker] queues, starts and steals the tasks of one node.
+//   - [Worker] queues, starts and steals the tasks of one node, and gathers the seats of ranks.
 //   - [Courier] resends receipts and facts until the coordinators acknowledge them.
 //
 // These manage data:

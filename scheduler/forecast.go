@@ -28,13 +28,15 @@ type forecast struct {
 	smallWaiting bool
 	// slotsHeld means that a ticket lacks only slots, which queued tasks would take first.
 	slotsHeld bool
+	seats     int // the tickets for seats that were served
 }
 
 // tenant is something that takes a part of the node until a known or estimated time.
 type tenant struct {
-	demand             // its Request counts until it has a grant
-	grant  alloc.Grant // if it runs
-	ends   time.Time
+	demand              // its Request counts until it has a grant
+	grant   alloc.Grant // if it runs
+	ends    time.Time
+	limited bool // a time limit enforces ends
 }
 
 // heldRoom says when a ticket will fit, and what the node can spare then.
@@ -68,16 +70,20 @@ func (w *Worker) forecast(now time.Time) *forecast {
 func (f *forecast) accept(d demand, limit time.Duration) {
 	f.cores -= d.cores
 	if f.pool.Earmark(d.Request); len(f.starting) <= f.w.slots { // further ones change nothing
-		f.starting = append(f.starting, tenant{demand: d, ends: f.now.Add(limit)})
+		f.starting = append(f.starting, tenant{demand: d, ends: f.now.Add(limit), limited: limit > 0})
 	}
 }
 
 // take subtracts up to n of a ticket's tasks. It returns how many can start now, and the last one's grant.
 func (f *forecast) take(t *ticket, n int) (taken int, last alloc.Grant) {
-	for ; taken < n && (t.cores == 0 || t.cores <= f.cores); taken++ {
-		g, free := f.pool.Find(t.Request)
-		if !free || f.held != nil && !f.held.yield(f.now, t, g) {
+	for ; taken < n; taken++ {
+		g, fits := f.find(t)
+		if !fits {
 			break
+		}
+		if h := f.held; h != nil && !h.outlasts(f.now, t) {
+			h.cores -= t.cores
+			h.pool.Claim(g)
 		}
 		f.accept(t.demand, t.limit)
 		last = g
@@ -85,22 +91,31 @@ func (f *forecast) take(t *ticket, n int) (taken int, last alloc.Grant) {
 	return taken, last
 }
 
-// yield reports whether a task can start without delaying the holder. It must end in time, or else take
-// only what the holder will not need.
-func (h *heldRoom) yield(now time.Time, t *ticket, g alloc.Grant) bool {
-	if t.limit > 0 && !now.Add(t.limit).After(h.at) {
-		return true
+// find returns the grant with which one of a ticket's tasks could start now. The task must not delay the
+// holder: it must end in time, or else take only what the holder will not need.
+func (f *forecast) find(t *ticket) (g alloc.Grant, fits bool) {
+	if t.cores > 0 && t.cores > f.cores {
+		return g, false
 	}
-	if t.cores > h.cores || !h.pool.Admits(g) {
-		return false
+	g, free := f.pool.Find(t.Request)
+	h := f.held
+	if !free || h == nil || h.outlasts(f.now, t) {
+		return g, free
 	}
-	h.cores -= t.cores
-	h.pool.Claim(g)
-	return true
+	return g, t.cores <= h.cores && h.pool.Admits(g)
+}
+
+// outlasts reports whether a task that starts now must end before the holder starts.
+func (h *heldRoom) outlasts(now time.Time, t *ticket) bool {
+	return t.limit > 0 && !now.Add(t.limit).After(h.at)
 }
 
 // serve is like take for all tasks of a ticket. If some remain, later tickets must not starve them.
 func (f *forecast) serve(t *ticket) (taken int, last alloc.Grant) {
+	if t.seat != nil {
+		f.serveSeat(t)
+		return 0, last
+	}
 	taken, last = f.take(t, t.tasks)
 	switch {
 	case taken == t.tasks:
@@ -108,7 +123,7 @@ func (f *forecast) serve(t *ticket) (taken int, last alloc.Grant) {
 		f.smallWaiting, f.slotsHeld = true, true
 	case t.holds && f.canHold():
 		_, free := f.pool.Find(t.Request)
-		f.held = f.hold(t)
+		f.held = f.hold(t, time.Time{})
 		f.slotsHeld = free
 	}
 	return taken, last
@@ -120,16 +135,19 @@ func (f *forecast) canHold() bool { return f.held == nil && !f.smallWaiting }
 // settled reports whether further tickets can neither start nor change anything.
 func (f *forecast) settled() bool { return f.cores <= 0 && !f.canHold() && f.w.waitlist.leases == 0 }
 
-// hold finds the earliest time at which a ticket fits. It fills an empty node with the tenants that stay
-// longest, for as long as the ticket still fits beside them.
-func (f *forecast) hold(t *ticket) *heldRoom {
-	h := &heldRoom{by: t, at: f.now, pool: f.pool.Empty(), cores: f.w.slots - t.cores}
+// hold finds the earliest time, from notBefore on, at which a ticket fits. It fills an empty node with the
+// tenants that stay longest, for as long as the ticket still fits beside them.
+func (f *forecast) hold(t *ticket, notBefore time.Time) *heldRoom {
+	h := &heldRoom{by: t, at: latest(f.now, notBefore), pool: f.pool.Empty(), cores: f.w.slots - t.cores}
 	for _, x := range f.tenants() {
+		if x.limited && !x.ends.After(notBefore) {
+			continue
+		}
 		with := h.pool.Clone()
 		with.Claim(x.grant)
 		with.Earmark(x.Request)
 		if _, fits := with.Find(t.Request); !fits || t.cores > 0 && x.cores > h.cores {
-			h.at = x.ends
+			h.at = latest(x.ends, notBefore)
 			break
 		}
 		h.pool, h.cores = with, h.cores-x.cores
@@ -148,7 +166,7 @@ func (f *forecast) tenants() []tenant {
 		if x.turn.Limit > 0 {
 			left = max(0, x.turn.Limit-left)
 		}
-		out = append(out, tenant{demand{cores: x.cores(w.slots)}, x.grant, f.now.Add(left)})
+		out = append(out, tenant{demand{cores: x.cores(w.slots)}, x.grant, f.now.Add(left), x.turn.Limit > 0})
 	}
 	for _, id := range slices.Sorted(maps.Keys(w.leases)) {
 		out = append(out, tenant{grant: w.leases[id].grant, ends: f.now})
@@ -167,7 +185,7 @@ func (f *forecast) describe(t *ticket, place int) *protocol.Ticket {
 	switch {
 	case t.large && f.canHold():
 		out.CanHold = true
-		out.Start = min(f.hold(t).at.Sub(f.now), protocol.MaxEstimate)
+		out.Start = min(f.hold(t, time.Time{}).at.Sub(f.now), protocol.MaxEstimate)
 	case out.Lacks == "" && f.held != nil:
 		out.Behind = f.held.by.of.job
 	}

@@ -99,6 +99,12 @@ func (n *Node) obstacle(needs protocol.Needs) (protocol.Lack, string) {
 			if l == protocol.LabelResident || l == protocol.LabelFileSets {
 				return protocol.LackOther, "it runs an earlier release (update it)"
 			}
+			if l == protocol.LabelRanks {
+				return protocol.LackOther, "it cannot run ranks (update it, or start it without --no-access)"
+			}
+			if l == protocol.LabelRankNetwork {
+				return protocol.LackOther, "it cannot give ranks a private network (allow user namespaces there, or submit with --host-network)"
+			}
 			if l == protocol.LabelAccess {
 				return protocol.LackOther, "it does not allow access to its tasks (update it, or start it without --no-access)"
 			}
@@ -141,6 +147,13 @@ func NeedsOf(m *protocol.Manifest, stage int) protocol.Needs {
 		n.Pinned, n.Script = m.Policy.Once, m.Policy.Script
 	} else if s.Combine != nil && s.Combine.Kind == protocol.Binary {
 		n.Labels = []string{protocol.LabelResident}
+	}
+	if hasRanks(m, stage) {
+		n.Ranks = m.Ranks.Nodes
+		n.Labels = appendNew(slices.Clone(n.Labels), protocol.LabelRanks)
+		if !m.Ranks.HostNetwork {
+			n.Labels = appendNew(n.Labels, protocol.LabelRankNetwork)
+		}
 	}
 	if len(s.Programs()) > 0 { // a combiner is a command too
 		n.Network = m.Require.Network

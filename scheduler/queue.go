@@ -97,6 +97,7 @@ type workItem struct {
 	leaving      bool       // it was stopped, and is returned when it has ended
 	dropped      bool       // it is no longer wanted, and is not requeued after a recall
 	yielded      bool       // it runs without slots; see Worker.Yield
+	seat         *seat      // if it is a rank
 	then         []workItem // the rest of its span
 }
 

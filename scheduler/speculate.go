@@ -142,7 +142,7 @@ func allowsBackups(m *protocol.Manifest, stage int) bool {
 	if m.Policy.NoBackups && len(m.Stages[stage].Steps) > 0 {
 		return false
 	}
-	if isOnce(m, stage) {
+	if isOnce(m, stage) || hasRanks(m, stage) {
 		return false
 	}
 	needsOptIn := commands || m.Items != 0

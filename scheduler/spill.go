@@ -40,13 +40,13 @@ func (s *Steward) Lacks(now time.Time) (protocol.Needs, int) {
 }
 
 // unplaced returns ready tasks of one stage that are neither claimed nor offered. It leaves out
-// tasks that only combine results, which stay in the job's region.
+// tasks that only combine results or have ranks, which stay in the job's region.
 func (s *Steward) unplaced() []protocol.Key {
 	if !s.role.acting || s.plan.Ended() != nil || !s.plan.mayOffer(s.self) {
 		return nil
 	}
 	keys := s.plan.Ready(maxUnplaced, func(k protocol.Key) bool { return s.auction.taken(k) || s.plan.withdrawn(k) })
-	if len(keys) > 0 && len(s.plan.Manifest.Stages[keys[0].Stage].Steps) == 0 {
+	if m := s.plan.Manifest; len(keys) == 0 || len(m.Stages[keys[0].Stage].Steps) == 0 || hasRanks(m, keys[0].Stage) {
 		return nil
 	}
 	return keys

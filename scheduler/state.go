@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -19,6 +20,7 @@ func (p *Plan) State() protocol.JobState {
 		State:     protocol.StatePending,
 		Submitter: m.Submitter,
 		Policy:    m.Policy.WithDefaults(),
+		Ranks:     m.Ranks,
 		RunUntil:  m.RunUntil,
 		Copies:    m.Copies,
 
@@ -138,7 +140,7 @@ func (s *Steward) State(now time.Time) protocol.JobState {
 	}
 	st.Running, st.Queued = s.claims.held()
 	st.Waiting, st.Cause = s.whyIdle(now)
-	st.Place = s.auction.tickets.place()
+	st.Place = cmp.Or(s.gang.places.place(), s.auction.tickets.place())
 	var nodes []peer.ID
 	for k, c := range s.claims.primary.of {
 		if c.running && !s.plan.isDone(k) && len(s.plan.Manifest.Stages[k.Stage].Steps) > 0 {

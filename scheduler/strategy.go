@@ -43,12 +43,7 @@ func (sel *selector) finished(now time.Time, c claim) {
 // nodes that were just full or refused, and those that are too far from the task's data. It includes
 // nodes on which the task has failed only after no other was available for a while.
 func (sel *selector) candidates(now time.Time, k protocol.Key, capable []Node) []Node {
-	failed := map[peer.ID]bool{}
-	for _, f := range sel.plan.Ledger.Failures(k) {
-		if f.Run.Memory == 0 { // otherwise the same node will do, with a larger reservation
-			failed[f.By] = true
-		}
-	}
+	failed := sel.plan.failedOn(k)
 	capable = withMemory(capable, sel.plan.retryMemory(k))
 	held := sel.claims.perNode()
 	open := sel.askable(now, k.Stage, capable, held)
@@ -78,6 +73,17 @@ func (sel *selector) candidates(now time.Time, k protocol.Key, capable []Node) [
 		open = nearFirst(open, sel.router.near(k), protocol.OfferFanout/2)
 	}
 	return first(protocol.OfferFanout, open)
+}
+
+// failedOn returns the nodes that task k should avoid, because it has failed there.
+func (p *Plan) failedOn(k protocol.Key) map[peer.ID]bool {
+	failed := map[peer.ID]bool{}
+	for _, f := range p.Ledger.Failures(k) {
+		if f.Run.Memory == 0 { // otherwise the same node will do, with a larger reservation
+			failed[f.By] = true
+		}
+	}
+	return failed
 }
 
 // askable returns the nodes that can be sent an offer now, and are expected to have room.

@@ -55,7 +55,7 @@ func (a *auction) busy() int {
 func (s *Steward) windDown(now time.Time) []Effect {
 	s.waiting = "it was stopped: running tasks will finish, and no more will start"
 	s.waitingCause = protocol.CauseOther
-	out := s.auction.dropOffers()
+	out := s.dropOffers()
 	out = append(out, s.claims.expire(now)...)
 	return append(out, s.judge.endStopped(now)...)
 }

@@ -54,12 +54,16 @@ func (ts *tickets) forget(node peer.ID) {
 	ts.holders = slices.DeleteFunc(ts.holders, func(id peer.ID) bool { return id == node })
 }
 
-// note records a node's ticket. If that node should hold room in place of another, it returns both.
-func (ts *tickets) note(node peer.ID, t issued) (changed []peer.ID) {
+func (ts *tickets) set(node peer.ID, t issued) {
 	if ts.at == nil {
 		ts.at = map[peer.ID]issued{}
 	}
-	if ts.at[node] = t; !t.CanHold || slices.Contains(ts.holders, node) {
+	ts.at[node] = t
+}
+
+// note records a node's ticket. If that node should hold room in place of another, it returns both.
+func (ts *tickets) note(node peer.ID, t issued) (changed []peer.ID) {
+	if ts.set(node, t); !t.CanHold || slices.Contains(ts.holders, node) {
 		return nil
 	}
 	tooSoonToMove := t.asOf.Sub(ts.moved) < minHold<<min(ts.moves, 24)
@@ -120,15 +124,17 @@ func (a *auction) noteTicket(now time.Time, from peer.ID, b *protocol.Bid) {
 // those that were not renewed.
 func (a *auction) forgetLostTickets(now time.Time) {
 	for id, t := range a.tickets.at {
-		expired := now.Sub(t.asOf) > ticketLives*renewAfter(a.plan.Manifest.Policy.Script, t.Place)
-		n, alive := findNode(a.cluster.live, id)
-		goneOrRestarted := !alive || n.Boot != t.boot
-		refusesWork := n.Paused || n.Draining
-		if expired || goneOrRestarted || refusesWork {
+		if n, alive := findNode(a.cluster.live, id); !alive || t.isLost(now, &n, a.plan.Manifest.Policy.Script) {
 			a.tickets.forget(id)
 			a.backoffs.end(id)
 		}
 	}
+}
+
+// isLost reports whether a ticket has expired, or its live node has restarted or stopped accepting work.
+func (t issued) isLost(now time.Time, n *Node, script bool) bool {
+	expired := now.Sub(t.asOf) > ticketLives*renewAfter(script, t.Place)
+	return expired || n.Boot != t.boot || n.Paused || n.Draining
 }
 
 // returnTicket gives up the ticket that a node has issued for an offer.

@@ -45,6 +45,9 @@ func (s *Steward) whyIdle(now time.Time) (string, protocol.Cause) {
 			return why, protocol.CauseNoNode
 		}
 	}
+	if s.gang.id != 0 {
+		return s.gang.whyQueued(), protocol.CauseOther
+	}
 	capable := s.cluster.capable(keys[0].Stage)
 	if len(capable) == 0 {
 		return s.cluster.whyNoNode(keys[0].Stage), protocol.CauseNoNode

@@ -65,21 +65,14 @@ func (w *Worker) admit(now time.Time, from peer.ID, o *protocol.Offer, d demand,
 	if !large && !script && len(l.tickets) == 0 {
 		return room, nil
 	}
-	if script && !l.gathered && now.Sub(o.Turn.Submitted) > gatherFor { // the mesh has a queue already
-		l.opens = now.Add(gatherFor)
+	if script {
+		l.noteScript(now, o.Turn.Submitted)
 	}
-	l.gathered = l.gathered || script
 	t, known := l.ticketFor(now, from, o)
 	if t.demand, t.large = d, large; t == l.holder && !(large && t.holds) {
 		l.holder = nil
 	}
-	l.rank(now, w.running, w.slots)
-	at, f := l.placeOf(t), w.forecast(now)
-	for i := 0; i < at && !f.settled(); i++ {
-		if !l.silent[l.tickets[i].coordinator] {
-			f.serve(l.tickets[i])
-		}
-	}
+	f, at := w.forecastBefore(now, t)
 	want := o.Tasks
 	if !script && large && slices.ContainsFunc(l.tickets[at:], func(x *ticket) bool { return x != t }) { // jobs take turns
 		want = 1
@@ -110,6 +103,27 @@ func (w *Worker) admit(now time.Time, from peer.ID, o *protocol.Offer, d demand,
 	return tasks, f.describe(t, at+1)
 }
 
+// noteScript records the offer of a script. If the first one is old, the mesh has a queue already.
+func (l *waitlist) noteScript(now, submitted time.Time) {
+	if !l.gathered && now.Sub(submitted) > gatherFor {
+		l.opens = now.Add(gatherFor)
+	}
+	l.gathered = true
+}
+
+// forecastBefore returns the forecast after the tickets that precede t, and their number.
+func (w *Worker) forecastBefore(now time.Time, t *ticket) (*forecast, int) {
+	l := &w.waitlist
+	l.rank(now, w.running, w.slots)
+	at, f := l.placeOf(t), w.forecast(now)
+	for i := 0; i < at && !f.settled(); i++ {
+		if !l.silent[l.tickets[i].coordinator] {
+			f.serve(l.tickets[i])
+		}
+	}
+	return f, at
+}
+
 // ticketFor returns the ticket of an offer's stage, and whether it is on the waitlist already.
 func (l *waitlist) ticketFor(now time.Time, from peer.ID, o *protocol.Offer) (t *ticket, known bool) {
 	of := jobStage{o.Job, o.Stage}
@@ -130,9 +144,10 @@ func (w *Worker) serveWaitlist(now time.Time) []Effect {
 		return nil
 	}
 	l.rank(now, w.running, w.slots)
+	l.passes++
 	var out []Effect
 	f, granted := w.forecast(now), false
-	for _, t := range l.tickets {
+	for i, t := range l.tickets {
 		if f.settled() {
 			break
 		}
@@ -141,6 +156,9 @@ func (w *Worker) serveWaitlist(now time.Time) []Effect {
 		if t.lease == nil && passedOver {
 			continue
 		}
+		if t.seat != nil {
+			out = append(out, f.watchSeat(t, i+1)...)
+		}
 		switch taken, g := f.serve(t); {
 		case taken == 0:
 		case t.lease != nil:
@@ -148,21 +166,35 @@ func (w *Worker) serveWaitlist(now time.Time) []Effect {
 			t.lease.grant, t.lease.since, granted = g, now, true
 			out = append(out, Granted{t.lease.id})
 		case now.Sub(t.woken) >= wakeEvery:
-			if t.woken.IsZero() {
-				t.until = now.Add(wakeTTL)
-			}
-			t.woken = now
-			out = append(out, Send{To: t.coordinator, Message: &protocol.Bid{Job: t.of.job, Reservation: t.offer, Wake: true}})
+			out = append(out, Send{To: t.coordinator, Message: t.wake(now)})
 		}
 	}
 	// Until the accepted tasks run, their owners rank too high.
 	if l.slotsHeld = f.slotsHeld || f.cores <= 0; f.held != nil && len(f.starting) == 0 {
-		l.holder = f.held.by
+		l.keepFirst(f.held.by)
 	}
 	if granted {
 		l.remove(func(t *ticket) bool { return t.lease != nil && t.lease.held() })
 	}
 	return out
+}
+
+// keepFirst records the ticket that holds room.
+func (l *waitlist) keepFirst(t *ticket) {
+	if t.seat != nil {
+		l.setLead(t)
+	} else {
+		l.holder = t
+	}
+}
+
+// wake returns the message that wakes a ticket's coordinator. The ticket expires soon unless that answers.
+func (t *ticket) wake(now time.Time) *protocol.Bid {
+	if t.woken.IsZero() {
+		t.until = now.Add(wakeTTL)
+	}
+	t.woken = now
+	return &protocol.Bid{Job: t.of.job, Reservation: t.offer, Wake: true}
 }
 
 // expire drops the tickets that were not renewed. If a coordinator has ignored a wake-up, its other
@@ -203,9 +235,9 @@ func (l *waitlist) dropTickets(match func(*ticket) bool) {
 	l.remove(func(t *ticket) bool { return t.lease == nil && match(t) })
 }
 
-// Waiting reports whether the waitlist has tickets. The caller must then call Tick regularly, even
+// Waiting reports whether the worker has tickets or seats. The caller must then call Tick regularly, even
 // if it knows of no open job.
-func (w *Worker) Waiting() bool { return len(w.waitlist.tickets) > 0 }
+func (w *Worker) Waiting() bool { return len(w.waitlist.tickets) > 0 || len(w.seats.list) > 0 }
 
 // Usage returns the resources that running tasks and pool workers have reserved.
 func (w *Worker) Usage() protocol.Usage { return w.pool.Usage() }

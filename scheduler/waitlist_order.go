@@ -37,7 +37,8 @@ type ticket struct {
 	until       time.Time
 	woken       time.Time
 
-	lease *lease // if set, the ticket is a pool worker's, and does not expire
+	lease *lease      // if set, the ticket is a pool worker's, and does not expire
+	seat  *seatTicket // if set, the ticket is for a rank
 }
 
 // owner identifies one of the parties that share a node. A submitter's scripts are apart from its other
@@ -61,7 +62,7 @@ type share struct {
 // their due times. Only scripts have a priority. Other tickets compete with the most urgent scripts.
 //
 // Invariants:
-//   - The order depends on the ranks of the shares and on top. Only rank changes those, and it sorts again.
+//   - The order depends on the ranks of the shares, on top and on lead. A change of those sorts again.
 //   - A stage has at most one ticket, and byStage has exactly the tickets of stages.
 //   - scripts, leases and each share's tickets count the tickets in the list.
 type waitlist struct {
@@ -80,6 +81,9 @@ type waitlist struct {
 	// holder is the ticket that holds room. Its owner stays first until it starts, or the room that it has
 	// collected would go to whichever owner had just given that up.
 	holder *ticket
+	// lead is the ticket for a seat that has had its turn. It stays first, but its owner does not.
+	lead   *ticket
+	passes int // the calls of serveWaitlist that found tickets
 
 	silent    map[peer.ID]bool // coordinators that have ignored a wake-up
 	slotsHeld bool             // the tickets have a use for all free slots
@@ -103,7 +107,9 @@ func (l *waitlist) compare(a, b *ticket) int {
 		}
 		return l.top
 	}
-	return cmp.Or(cmp.Compare(level(b), level(a)), cmp.Compare(a.share.rank, b.share.rank), a.due.Compare(b.due))
+	return cmp.Or(
+		cmp.Compare(level(b), level(a)), trueFirst(a == l.lead, b == l.lead), cmp.Compare(a.share.rank, b.share.rank), a.due.Compare(b.due),
+	)
 }
 
 // rank orders the owners by the slots that they take, and then by their recent use.
@@ -134,6 +140,7 @@ func (l *waitlist) rank(now time.Time, running []workItem, slots int) {
 	if l.top = top; moved {
 		slices.SortStableFunc(l.tickets, l.compare)
 	}
+	l.wound()
 }
 
 // charge adds a task that has ended to its owner's use.
@@ -184,6 +191,9 @@ func (l *waitlist) remove(match func(*ticket) bool) {
 		}
 		if l.count(t, -1); t == l.holder {
 			l.holder = nil
+		}
+		if t == l.lead {
+			l.lead = nil
 		}
 		delete(l.byStage, t.of)
 		return true

@@ -63,6 +63,7 @@ type Worker struct {
 	reserved reservations
 	waitlist waitlist
 	calls    callSlots
+	seats    seating
 	leases   map[uint64]*lease
 	thief    thief
 	lifeline []lifeline
@@ -85,6 +86,7 @@ type room struct {
 	each      demand
 	limit     time.Duration // of each task
 	until     time.Time
+	seat      jobTask // if it is for a rank
 }
 
 // reservations holds the room that a worker has promised in its open bids. There are at most
@@ -111,11 +113,13 @@ func NewWorker(slots int, memory int64, rng *rand.Rand) *Worker {
 
 // NewWorkerWith returns a Worker for a node with the given slots, memory, GPUs and named resources.
 func NewWorkerWith(has protocol.Needs, rng *rand.Rand) *Worker {
-	return &Worker{
+	w := &Worker{
 		slots: has.Cores, memory: has.Memory, pool: alloc.New(has), sizer: newSizer(has),
 		order: newFairQueue(has.Cores), begun: begunTasks{},
 		reserved: reservations{}, waitlist: newWaitlist(), leases: map[uint64]*lease{}, thief: thief{rng: rng},
 	}
+	w.seats.w = w
+	return w
 }
 
 // Offered replies to an offer with a bid. The argument missing is the number of input bytes that
@@ -138,6 +142,13 @@ func (w *Worker) Offered(now time.Time, from peer.ID, o *protocol.Offer, missing
 	bid := &protocol.Bid{Job: o.Job, Reservation: o.Reservation, Missing: missing, Refusal: refusal, Free: w.Free()}
 	bid.Full = refusal != "" && refusal == w.full
 	d := w.sizer.demandOf(jobStage{o.Job, o.Stage}, &o.Needs, &o.Turn)
+	if o.Seat != nil && o.Seat.Attempt != 0 {
+		bid.Reservation = o.Seat.Attempt
+	}
+	if refusal == "" && o.Seat != nil {
+		w.seats.offered(now, from, o, d, bid)
+		return []Effect{Send{To: from, Message: bid}}
+	}
 	if refusal == "" && len(w.reserved) < maxReservations {
 		ahead, start := w.ahead(now, &o.Turn)
 		room := max(capacity(w.slots, o.Estimate, max(0, o.Wait-bidTTL))-ahead, w.fairShare(&o.Turn, d.cores))
@@ -154,7 +165,8 @@ func (w *Worker) Offered(now time.Time, from peer.ID, o *protocol.Offer, missing
 	}
 	if bid.Tasks > 0 {
 		w.reserved[reservation{from, o.Reservation}] = room{
-			o.Turn.Submitter, bid.Tasks * d.cores, bid.Tasks, d, o.Turn.Limit, now.Add(max(bidTTL, min(o.Wait, bidTTL+maxTrip))),
+			submitter: o.Turn.Submitter, cores: bid.Tasks * d.cores, tasks: bid.Tasks, each: d, limit: o.Turn.Limit,
+			until: now.Add(max(bidTTL, min(o.Wait, bidTTL+maxTrip))),
 		}
 	}
 	return []Effect{Send{To: from, Message: bid}}
@@ -227,8 +239,13 @@ func (w *Worker) expire(now time.Time) {
 // Awarded queues the tasks of an award, even if its reservation has expired, because refusing them
 // would only delay them. The function needs returns a task's requirements, which a thief must meet.
 func (w *Worker) Awarded(now time.Time, from peer.ID, a *protocol.Award, needs func(protocol.Key) protocol.Needs) []Effect {
-	delete(w.reserved, reservation{from, a.Reservation})
 	w.waitlist.awarded(from, a)
+	if len(a.Tasks) > 0 {
+		if n := needs(a.Tasks[0].Task); n.Ranks > 0 {
+			return w.seats.awarded(now, from, a, n)
+		}
+	}
+	delete(w.reserved, reservation{from, a.Reservation})
 	if !w.accepts() {
 		return w.returned(a.Job, a.Tasks)
 	}
@@ -246,6 +263,9 @@ func (w *Worker) take(
 		}
 		here[t.Task], fresh[t.Task] = true, true
 		x := workItem{job: job, task: t.Task, inputs: t.Inputs, turn: turn, needs: needs(t.Task), queued: now}
+		if x.needs.Ranks > 0 { // it must not start without seats
+			continue
+		}
 		if len(x.inputs) == 0 {
 			x.inputs, x.commonInputs = common, true
 		}
@@ -286,7 +306,7 @@ func (w *Worker) tasksOf(job protocol.CID) map[protocol.Key]bool {
 // blocks the tasks after it, or it would starve. Only one for the spare slot passes it. A task whose GPU
 // or named resource is taken, as after a late award or a steal, goes back to its coordinator.
 func (w *Worker) fill(now time.Time) []Effect {
-	out := w.grant(now)
+	out := append(w.seats.sweep(now), w.grant(now)...)
 	cores := w.usedSlots()
 	var back returns
 	for len(w.queue) > 0 && len(w.ending) < maxEnding {
@@ -316,8 +336,13 @@ func (w *Worker) fill(now time.Time) []Effect {
 		next.then = w.dequeueSpan(&next)
 		w.running = append(w.running, next)
 		w.calls.setOwed(false)
+		if next.seat != nil {
+			next.seat.held = true
+			continue
+		}
 		out = append(out, next.start(w.pool.Devices(grant)))
 	}
+	out = append(out, w.seats.gather(now)...)
 	out = append(out, w.grant(now)...)
 	out = append(out, back.effects()...)
 	return append(out, w.serveWaitlist(now)...)
@@ -331,10 +356,12 @@ func (w *Worker) Ended(now time.Time, job protocol.CID, k protocol.Key, took tim
 	if at := slices.IndexFunc(w.running, func(x workItem) bool { return x.is(job, k) }); at >= 0 {
 		x := &w.running[at]
 		w.waitlist.charge(ownerOf(&x.turn), x.cores(w.slots), took)
-		if x.leaving {
+		if x.leaving && x.isClaimed() {
 			back.add(job, k)
 		}
-		w.ending = append(w.ending, workItem{job: job, task: k, returned: x.returned || x.leaving})
+		if x.isClaimed() {
+			w.ending = append(w.ending, workItem{job: job, task: k, returned: x.returned || x.leaving})
+		}
 		if len(x.then) > 0 {
 			next := x.then[0]
 			next.started, next.then, next.grant = x.started, x.then[1:], x.grant
@@ -401,7 +428,7 @@ func (w *Worker) Claims(now time.Time) []protocol.Claim {
 	var out []protocol.Claim
 	note := func(list []workItem, running int) {
 		for _, x := range list {
-			if x.returned {
+			if x.returned || !x.isClaimed() {
 				continue
 			}
 			c := byJob[x.job]
