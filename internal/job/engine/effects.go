@@ -27,6 +27,7 @@ func (l *loop) perform(now time.Time, effects []scheduler.Effect) {
 			}
 		case scheduler.Stop:
 			l.spans.stop(e)
+			l.stopSeat(e)
 		case scheduler.Recall:
 			if t := l.spans.running[jobTask{e.Job, e.Task}]; t != nil {
 				l.spans.collect(now, t.span)

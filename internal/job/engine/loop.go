@@ -45,8 +45,9 @@ type loop struct {
 
 	jobs    map[protocol.CID]*job
 	open    openJobs
-	granted map[uint64]chan struct{} // by the call slots that are waiting
-	inbox   []protocol.Message       // from this node to itself
+	granted map[uint64]chan struct{}            // by the call slots that are waiting
+	seated  map[jobTask]context.CancelCauseFunc // of the ranks in RunSeat
+	inbox   []protocol.Message                  // from this node to itself
 
 	members     memberView
 	loans       loans
@@ -65,7 +66,7 @@ func newLoop(d *deps) *loop {
 		worker:  scheduler.NewWorkerWith(d.Cluster.Capabilities(), newRand()),
 		courier: scheduler.NewCourier(rand.Uint64() >> 1), clock: scheduler.NewClock(), reconciler: scheduler.NewReconciler(d.id),
 		jobs: map[protocol.CID]*job{}, open: newOpenJobs(),
-		granted: map[uint64]chan struct{}{},
+		granted: map[uint64]chan struct{}{}, seated: map[jobTask]context.CancelCauseFunc{},
 	}
 	l.loans = loans{loop: l, workers: map[peer.ID]*borrowed{}}
 	l.members = memberView{deps: d, open: &l.open}
@@ -131,6 +132,9 @@ func (l *loop) run(ctx context.Context) {
 func (l *loop) shutDown() {
 	for _, t := range l.spans.running {
 		t.cancel(nil)
+	}
+	for _, cancel := range l.seated {
+		cancel(nil)
 	}
 	for _, j := range l.jobs {
 		if j.ended {

@@ -45,6 +45,10 @@ func (e *Engine) Receive(ctx context.Context, from peer.ID, m protocol.Message) 
 		if !known(m.Job) {
 			return
 		}
+	case *protocol.Seat:
+		if m.Step == protocol.SeatAsk && e.Cluster.HasRole(from, protocol.RoleWork) {
+			known(m.Job) // the loop refuses the seat of a job that it lacks
+		}
 	case *protocol.Steal:
 		if err := checkRole(from, protocol.RoleWork, e.Cluster.Roles); err != nil {
 			e.Cluster.Refuse(api.RefusedSigner)
@@ -109,6 +113,8 @@ func (in *dispatcher) handle(now time.Time, from peer.ID, m protocol.Message) {
 		if needs, ok := in.acceptTasks(m.Job, &m.Tasks, &m.Turn); ok {
 			in.loop.perform(now, in.loop.worker.Looted(now, from, m, needs))
 		}
+	case *protocol.Seat:
+		in.onSeat(now, from, m)
 	case *protocol.Ping:
 		in.loop.heartbeater.receive(now, from, m)
 	case *protocol.Ack:

@@ -19,7 +19,7 @@ const capableWait = time.Second
 
 // Runnable fails with api.ErrNoCapableNode unless a live node, in any region, can run each stage.
 // If the job waits for nodes, one that is known but absent or paused suffices.
-// A verified job needs its quorum of such nodes in this region.
+// A verified job needs its quorum of such nodes in this region, and a job with ranks one for each rank.
 func (e *Engine) Runnable(ctx context.Context, m *protocol.Manifest) error {
 	return e.committer.runnable(ctx, m)
 }
@@ -34,7 +34,7 @@ func (cm *committer) runnable(ctx context.Context, m *protocol.Manifest) error {
 		var blocked []int
 		for stage := range m.Stages {
 			needs := scheduler.NeedsOf(m, stage)
-			if len(nodes)-len(unable(m, nodes, needs)) < m.Policy.Quorum() {
+			if len(nodes)-len(unable(m, nodes, needs)) < max(m.Policy.Quorum(), needs.Ranks) {
 				blocked = append(blocked, stage)
 			}
 		}
@@ -42,8 +42,8 @@ func (cm *committer) runnable(ctx context.Context, m *protocol.Manifest) error {
 			return nil
 		}
 		if time.Now().After(deadline) {
-			if m.Policy.Verifies() {
-				return errNoQuorum(m, nodes, blocked[0])
+			if m.Policy.Verifies() || m.Ranks.Nodes > 0 {
+				return errTooFewNodes(m, nodes, blocked[0])
 			}
 			return cm.runnableRemotely(ctx, m, nodes, blocked)
 		}
@@ -60,8 +60,8 @@ func unable(m *protocol.Manifest, nodes []scheduler.Node, needs protocol.Needs) 
 	})
 }
 
-// errNoQuorum reports that too few nodes can run a stage of a verified job.
-func errNoQuorum(m *protocol.Manifest, nodes []scheduler.Node, stage int) error {
+// errTooFewNodes reports that too few nodes can run a stage of a job that is verified or has ranks.
+func errTooFewNodes(m *protocol.Manifest, nodes []scheduler.Node, stage int) error {
 	needs := scheduler.NeedsOf(m, stage)
 	others, why := unable(m, nodes, needs), "start more nodes"
 	if len(others) > 0 {
@@ -69,6 +69,9 @@ func errNoQuorum(m *protocol.Manifest, nodes []scheduler.Node, stage int) error 
 	}
 	detail := fmt.Sprintf("stage %q needs %d different nodes to verify its results, but only %d can run it: %s",
 		m.Stages[stage].Name, m.Policy.Quorum(), len(nodes)-len(others), why)
+	if needs.Ranks > 0 {
+		detail = fmt.Sprintf("the script needs %d nodes at once, but only %d can run it: %s", needs.Ranks, len(nodes)-len(others), why)
+	}
 	return protocol.WithLacks(cause.WithDetail(api.ErrNoCapableNode, detail), scheduler.Lacks(others, m, stage)...)
 }
 
