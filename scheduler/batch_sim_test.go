@@ -16,7 +16,7 @@ import (
 )
 
 // batchSim runs many jobs of scripts on the real coordinators and workers, in virtual time. Each job has
-// one coordinator, and the only faults are lost messages and silent coordinators.
+// one coordinator. See sim_ranks_test.go for scripts with ranks, and batch_fault_test.go for faulty nodes.
 type batchSim struct {
 	*sim    // for its clock and its events
 	t       *testing.T
@@ -27,6 +27,10 @@ type batchSim struct {
 	loss    float64
 	mute    peer.ID // a coordinator that neither sends nor receives
 	offers  int
+
+	hosts    map[peer.ID]*batchHost
+	attempts []*simAttempt // that still have a rank
+	broken   error         // the first violation
 }
 
 // batchJob is a script, or an array of them.
@@ -36,6 +40,7 @@ type batchJob struct {
 	priority      int
 	length, limit time.Duration
 	on            string // the only node that may run it
+	ranks         int
 
 	id        protocol.CID
 	steward   *Steward
@@ -49,11 +54,13 @@ const batchTick = 250 * time.Millisecond
 func newBatchSim(t *testing.T, seed uint64, nodes, slots int) *batchSim {
 	b := &batchSim{
 		sim: &sim{rng: rand.New(rand.NewPCG(seed, 2)), start: noon, now: noon}, t: t,
-		workers: map[peer.ID]*Worker{}, jobs: map[protocol.CID]*batchJob{},
+		workers: map[peer.ID]*Worker{}, jobs: map[protocol.CID]*batchJob{}, hosts: map[peer.ID]*batchHost{},
 	}
 	for i := range nodes {
 		name := string(rune('a' + i))
 		has := protocol.Needs{Name: name, Kinds: []protocol.ProgramKind{protocol.Exec}, Cores: slots, Memory: 1 << 40}
+		has.Labels = []string{protocol.LabelRanks, protocol.LabelRankNetwork}
+		b.hosts[peer.ID(name)] = &batchHost{}
 		b.nodes = append(b.nodes, Node{ID: peer.ID(name), Boot: 1, Slots: slots, Has: has})
 		b.workers[peer.ID(name)] = NewWorkerWith(has, b.rng)
 	}
@@ -68,7 +75,7 @@ func (b *batchSim) submit(spec batchJob) *batchJob {
 		j.by = "ann"
 	}
 	m := &protocol.Manifest{
-		Submitter: j.by, Created: b.now, Copies: 1, Require: protocol.Require{Cores: j.slots},
+		Submitter: j.by, Created: b.now, Copies: 1, Require: protocol.Require{Cores: j.slots}, Ranks: protocol.Ranks{Nodes: j.ranks},
 		Policy: protocol.Policy{Script: true, Priority: j.priority, TimeLimit: j.limit},
 		Stages: Stages(Chain{Table: simSplits, Splits: j.tasks, Map: protocol.Program{Kind: protocol.Exec, Errands: true}}),
 	}
@@ -78,7 +85,7 @@ func (b *batchSim) submit(spec batchJob) *batchJob {
 	plan, fact := NewPlan(j.id, m), &protocol.Fact{Job: j.id, Kind: protocol.Committed, At: b.now}
 	plan.AddFact(protocol.Signed{Body: protocol.Encode(fact)}, fact)
 	j.steward = NewSteward(plan, Stewards(j.id, 1, slices.Collect(maps.Keys(b.workers)))[0], b.rng)
-	j.steward.SetNodes(b.now, b.nodes)
+	j.steward.SetNodes(b.now, b.viewOf(j.steward.self))
 	b.jobs[j.id], b.open = j, append(b.open, j)
 	b.perform(j.steward.self, j.steward.Begin(b.now))
 	b.advance(20 * time.Millisecond)
@@ -88,18 +95,23 @@ func (b *batchSim) submit(spec batchJob) *batchJob {
 func (b *batchSim) tick() {
 	b.open = slices.DeleteFunc(b.open, func(j *batchJob) bool { return !j.ended.IsZero() })
 	for _, n := range b.nodes {
+		if !b.runs(n.ID) {
+			continue
+		}
 		w := b.workers[n.ID]
 		b.perform(n.ID, w.Tick(b.now, n.ID, nil, n.Has))
 		for _, c := range w.Claims(b.now) {
-			s := b.jobs[c.Job].steward
-			b.perform(s.self, s.Pinged(b.now, n.ID, 1, c.Tasks, c.Running))
+			if s := b.jobs[c.Job].steward; b.talks(n.ID, s.self) {
+				b.perform(s.self, s.Pinged(b.now, n.ID, n.Boot, c.Tasks, c.Running))
+			}
 		}
 	}
 	for _, j := range b.open {
-		if needsTick(j.steward, b.now) {
+		if b.runs(j.steward.self) && needsTick(j.steward, b.now) {
 			b.perform(j.steward.self, j.steward.Tick(b.now))
 		}
 	}
+	b.watchAttempts()
 	b.after(batchTick, b.tick)
 }
 
@@ -107,18 +119,28 @@ func (b *batchSim) perform(on peer.ID, effects []Effect) {
 	for _, e := range effects {
 		switch e := e.(type) {
 		case Send:
-			if b.rng.Float64() >= b.loss {
-				b.after(time.Millisecond+b.upTo(time.Millisecond), func() { b.deliver(on, e.To, e.Message) })
+			if b.rng.Float64() >= b.loss && b.connected(on, e.To) {
+				b.later(e.To, time.Millisecond+b.upTo(time.Millisecond), func() { b.deliver(on, e.To, e.Message) })
 			}
 		case Start:
 			b.begin(on, e)
+		case Stop:
+			b.stop(on, e)
+		case GaveBack:
+			b.perform(on, []Effect{Send{To: b.jobs[e.Job].steward.self, Message: &protocol.Return{Job: e.Job, Tasks: e.Tasks}}})
 		}
 	}
 }
 
 func (b *batchSim) deliver(from, to peer.ID, m protocol.Message) {
 	switch m := m.(type) {
+	case *protocol.Seat:
+		b.deliverSeat(from, to, m)
+	case *protocol.Return:
+		s := b.jobs[m.Job].steward
+		b.perform(to, append(s.Returned(b.now, from, m), s.Tick(b.now)...))
 	case *protocol.Offer:
+		b.mutateOffer(m)
 		if b.offers++; from != b.mute {
 			b.perform(to, b.workers[to].Offered(b.now, from, m, 0, ""))
 		}
@@ -135,36 +157,64 @@ func (b *batchSim) deliver(from, to peer.ID, m protocol.Message) {
 }
 
 func (b *batchSim) begin(on peer.ID, e Start) {
-	j, w, took := b.jobs[e.Job], b.workers[on], time.Millisecond
+	b.checkSlots(on)
+	j, took := b.jobs[e.Job], time.Millisecond
+	if e.Task.Stage == 0 && j.ranks > 0 {
+		b.beginAttempt(on, e)
+		return
+	}
 	if e.Task.Stage == 0 {
 		took, j.starts = j.length, append(j.starts, b.now)
 	}
-	scripts := 0
+	h, of, run := b.hosts[on], jobTask{e.Job, e.Task}, &e
+	h.start(of, run)
+	b.later(on, took, func() {
+		if h.running[of] == run {
+			delete(h.running, of)
+			b.succeed(on, e, took)
+		}
+	})
+}
+
+func (b *batchSim) checkSlots(on peer.ID) {
+	w, scripts := b.workers[on], 0
 	for _, x := range w.running {
 		if x.turn.Script {
 			scripts += x.turn.Cores
 		}
 	}
 	if scripts > w.slots {
-		b.t.Fatalf("node %s runs scripts in %d of %d slots", string(on), scripts, w.slots)
+		b.violate("node %s runs scripts in %d of %d slots", string(on), scripts, w.slots)
 	}
-	b.after(took, func() {
-		var inputs []protocol.CID
-		for _, in := range e.Inputs {
-			inputs = append(inputs, in.CID)
-		}
-		r := &protocol.Receipt{
-			Job: e.Job, Task: e.Task, Worker: on, Took: took, Inputs: protocol.InputsDigest(e.Task.Index, inputs), Result: simResult(e.Task, inputs),
-		}
-		b.perform(on, w.Ended(b.now, e.Job, e.Task, took))
-		w.Told(e.Job, e.Task)
-		s := j.steward
-		s.plan.AddReceipt(protocol.SignedReceipt{Body: protocol.Encode(r)}, r)
-		b.perform(s.self, append(s.Received(b.now, r), s.Tick(b.now)...))
-		if s.plan.complete() {
-			j.ended = b.now
-		}
+}
+
+// succeed ends a run with a result.
+func (b *batchSim) succeed(on peer.ID, e Start, took time.Duration) {
+	var inputs []protocol.CID
+	for _, in := range e.Inputs {
+		inputs = append(inputs, in.CID)
+	}
+	b.perform(on, b.workers[on].Ended(b.now, e.Job, e.Task, took))
+	b.workers[on].Told(e.Job, e.Task)
+	b.report(&protocol.Receipt{
+		Job: e.Job, Task: e.Task, Worker: on, Took: took, Inputs: protocol.InputsDigest(e.Task.Index, inputs), Result: simResult(e.Task, inputs),
 	})
+}
+
+// report gives a receipt to the job's coordinator, as soon as that can be reached.
+func (b *batchSim) report(r *protocol.Receipt) {
+	j := b.jobs[r.Job]
+	s := j.steward
+	if !b.talks(r.Worker, s.self) {
+		b.after(time.Second, func() { b.report(r) })
+		return
+	}
+	s.plan.AddReceipt(protocol.SignedReceipt{Body: protocol.Encode(r)}, r)
+	b.perform(s.self, append(s.Received(b.now, r), s.Tick(b.now)...))
+	if s.plan.complete() && j.ended.IsZero() {
+		j.ended = b.now
+		b.perform(s.self, s.dropOffers())
+	}
 }
 
 func (b *batchSim) advance(d time.Duration) {
@@ -182,14 +232,31 @@ func (b *batchSim) advance(d time.Duration) {
 // finish runs until the jobs have ended, or all jobs if none is named.
 func (b *batchSim) finish(within time.Duration, jobs ...*batchJob) {
 	b.t.Helper()
+	if err := b.await(within, jobs...); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+// await is like finish, but returns the first violation.
+func (b *batchSim) await(within time.Duration, jobs ...*batchJob) error {
 	if len(jobs) == 0 {
 		jobs = slices.Clone(b.open)
 	}
 	for end := b.now.Add(within); slices.ContainsFunc(jobs, func(j *batchJob) bool { return j.ended.IsZero() }); b.advance(time.Second) {
 		if b.now.After(end) {
 			j := jobs[slices.IndexFunc(jobs, func(j *batchJob) bool { return j.ended.IsZero() })]
-			b.t.Fatalf("a job of %d slots has not ended within %s: %s", j.slots, within, j.steward.State(b.now).Waiting)
+			b.violate("a job of %d slots and %d ranks has not ended within %s: %s", j.slots, j.ranks, within, j.steward.State(b.now).Waiting)
 		}
+		if b.broken != nil {
+			break
+		}
+	}
+	return b.broken
+}
+
+func (b *batchSim) violate(format string, args ...any) {
+	if b.broken == nil {
+		b.broken = fmt.Errorf("after %s: %s", b.now.Sub(b.start), fmt.Sprintf(format, args...))
 	}
 }
 
@@ -354,13 +421,7 @@ func TestSimulationOfAMixedTrace(t *testing.T) {
 			jobs = append(jobs, b.submit(job))
 		}
 		b.finish(time.Hour)
-		// The queue is nearly empty once nine tenths have started.
-		byStart := slices.SortedFunc(slices.Values(jobs), func(x, y *batchJob) int { return x.starts[0].Compare(y.starts[0]) })
-		end, busy := byStart[len(jobs)*9/10].starts[0], time.Duration(0)
-		for _, j := range jobs {
-			busy += time.Duration(j.slots) * max(0, min(j.length, end.Sub(j.starts[0])))
-		}
-		use := float64(busy) / float64(nodes*slots*end.Sub(b.start))
+		use := b.utilization(jobs)
 		if t.Logf("seed %d: %.3f of the slots were busy", seed, use); use < 0.9 {
 			t.Fail()
 		}
@@ -375,6 +436,17 @@ func TestSimulationOfAMixedTrace(t *testing.T) {
 			}
 		}
 	}
+}
+
+// utilization returns the share of the slots that ended jobs of one task used while there was a queue. That
+// is nearly empty once nine tenths have started.
+func (b *batchSim) utilization(jobs []*batchJob) float64 {
+	byStart := slices.SortedFunc(slices.Values(jobs), func(x, y *batchJob) int { return x.starts[0].Compare(y.starts[0]) })
+	end, busy := byStart[len(jobs)*9/10].starts[0], time.Duration(0)
+	for _, j := range jobs {
+		busy += time.Duration(j.slots*max(1, j.ranks)) * max(0, min(j.length, end.Sub(j.starts[0])))
+	}
+	return float64(busy) / float64(time.Duration(len(b.nodes)*b.nodes[0].Slots)*end.Sub(b.start))
 }
 
 // needsTick omits most periodic ticks of a resting coordinator, as a node does.

@@ -27,8 +27,9 @@ type forecast struct {
 	// smallWaiting means that a small ticket waits. It gets the next free slot, so no later one may hold room.
 	smallWaiting bool
 	// slotsHeld means that a ticket lacks only slots, which queued tasks would take first.
-	slotsHeld bool
-	seats     int // the tickets for seats that were served
+	slotsHeld   bool
+	seats       int  // the tickets for seats that were served
+	seatWaiting bool // one of them awaits its turn, or its other seats
 }
 
 // tenant is something that takes a part of the node until a known or estimated time.

@@ -56,7 +56,7 @@ type seatQuery struct {
 }
 
 // seatTerms is what a node must hear of at once.
-type seatTerms struct{ holds, wounds bool }
+type seatTerms struct{ holds, wounds, stalled bool }
 
 func (g *gang) ranks() int { return g.plan.Manifest.Ranks.Nodes }
 
@@ -87,7 +87,10 @@ func (g *gang) tick(now time.Time) (out []Effect, waiting string) {
 	}
 	if g.id == 0 || g.task.Stage != keys[0].Stage {
 		out = append(out, g.giveUp()...)
-		g.gangWait = gangWait{id: g.rng.Uint64() | 1, asked: map[peer.ID]seatQuery{}, surveyEnds: now.Add(bidWait + longestTrip(nodes))}
+		g.gangWait = gangWait{id: g.rng.Uint64() | 1, asked: map[peer.ID]seatQuery{}}
+	}
+	if g.surveyEnds.IsZero() {
+		g.surveyEnds = now.Add(bidWait + longestTrip(nodes))
 	}
 	g.task = keys[0]
 	out = append(out, g.forgetLost(now, nodes)...)
@@ -135,8 +138,9 @@ func (g *gang) renew(now time.Time, nodes []Node) (out []Effect) {
 		g.turn = g.meshTime(now).Truncate(turnGrain)
 	}
 	for _, n := range nodes {
-		holds := slices.Contains(g.places.holders, n.ID)
-		terms := seatTerms{holds: holds, wounds: holds && !g.turn.IsZero()}
+		terms := seatTerms{
+			holds: slices.Contains(g.places.holders, n.ID), wounds: !g.turn.IsZero(), stalled: g.surveyed && len(g.places.holders) == 0,
+		}
 		if q := g.asked[n.ID]; q.seatTerms != terms || !now.Before(q.renew) {
 			out = append(out, g.offerSeat(now, n.ID, terms, 0))
 		}
@@ -150,7 +154,9 @@ func (g *gang) offerSeat(now time.Time, to peer.ID, terms seatTerms, attempt uin
 	return Send{To: to, Message: &protocol.Offer{
 		Job: g.plan.Job, Reservation: g.id, Tasks: 1, Stage: stage, Needs: NeedsOf(g.plan.Manifest, stage), Turn: g.turnFor(g.task),
 		HoldsElsewhere: !terms.holds,
-		Seat:           &protocol.SeatOffer{Task: g.task, Attempt: attempt, Turn: g.turn, Backfill: g.places.lastStart(now)},
+		Seat: &protocol.SeatOffer{
+			Task: g.task, Attempt: attempt, Turn: g.turn, Backfill: g.places.lastStart(now), Stalled: terms.stalled,
+		},
 	}}
 }
 
@@ -213,8 +219,12 @@ func (g *gang) awardSeats(now time.Time) []Effect {
 	award := g.assign(now, o, &bidder{id: first, ends: []time.Duration{0}}, o.keys, claim{by: first})
 	award.Reservation, award.Others = g.attempt, o.asked[1:]
 	g.offers.lastAward = now
-	g.reserving = nil
-	return append([]Effect{Send{To: first, Message: award}}, g.giveUp()...) // the next task awaits its own turn
+	// The next task keeps the tickets, but awaits its own turn.
+	for id := range g.asked {
+		g.asked[id] = seatQuery{}
+	}
+	g.gangWait = gangWait{id: g.id, task: g.task, asked: g.asked}
+	return []Effect{Send{To: first, Message: award}}
 }
 
 // releaseSeats gives up the attempt, if there is one.

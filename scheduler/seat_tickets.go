@@ -32,6 +32,7 @@ const (
 type seatTicket struct {
 	task     protocol.Key
 	turn     time.Time // see protocol.SeatOffer
+	stalled  bool
 	backfill time.Time // when the task expects to have all of its seats
 
 	standing
@@ -105,6 +106,7 @@ func (s *seating) offered(now time.Time, from peer.ID, o *protocol.Offer, d dema
 	}
 	t.demand, t.large = d, true
 	t.seat.task, t.seat.turn, t.seat.backfill = o.Seat.Task, o.Seat.Turn, now.Add(o.Seat.Backfill)
+	t.seat.stalled = o.Seat.Stalled
 	if t == l.lead && !t.holds {
 		l.setLead(nil)
 	}
@@ -142,14 +144,20 @@ func (f *forecast) standingOf(t *ticket) standing {
 	l := &f.w.waitlist
 	_, fits := f.find(t)
 	ready := fits && !f.now.Before(l.opens) && !f.w.seats.has(jobTask{t.of.job, t.seat.task})
-	return standing{ready: ready, canHold: f.canHold(), leads: t == l.lead}
+	return standing{ready: ready, canHold: f.canHoldSeat(t), leads: t == l.lead}
+}
+
+// canHoldSeat is like canHold. A job gets no first turn behind another job with ranks, even if that one
+// holds room elsewhere. A wide job would otherwise always have a turn where a narrower one holds nothing.
+func (f *forecast) canHoldSeat(t *ticket) bool {
+	return f.canHold() && (!f.seatWaiting || !t.seat.turn.IsZero())
 }
 
 // serveSeat is like serve for a seat. It holds room even if it fits, because it waits for other nodes.
 func (f *forecast) serveSeat(t *ticket) {
 	f.seats++
 	switch s := t.seat; {
-	case t.holds && f.canHold():
+	case t.holds && f.canHoldSeat(t):
 		backfill := s.backfill
 		if s.ready && f.now.Sub(s.readySince) < seatSettle {
 			backfill = time.Time{}
@@ -159,16 +167,19 @@ func (f *forecast) serveSeat(t *ticket) {
 	case s.ready && !t.woken.IsZero(): // until the coordinator has decided
 		f.take(t, 1)
 	}
+	if !t.seat.stalled {
+		f.seatWaiting = true
+	}
 }
 
 // describeSeat is like describe. It estimates the start even if another ticket holds room.
 func (f *forecast) describeSeat(t *ticket, place int) *protocol.Ticket {
 	out := f.describe(t, place)
-	out.Ready, out.Leads = t.seat.ready, t.seat.leads
+	out.Ready, out.CanHold, out.Leads = t.seat.ready, t.seat.canHold, t.seat.leads
 	switch {
 	case out.Ready:
 		out.Start = 0
-	case !out.CanHold:
+	case !f.canHold():
 		start := f.hold(t, time.Time{}).at
 		if f.held != nil {
 			start = latest(start, f.held.at.Add(f.held.by.limit))
