@@ -84,6 +84,8 @@ type Needs struct {
 	Pinned bool `cbor:"-"`
 	Script bool `cbor:"-" json:"-"` // see Policy.Script; it is not sent either
 	Ranks  int  `cbor:"-" json:"-"` // Ranks.Nodes, or 0; it is not sent either
+	// Endless means that the task runs until it is stopped, as a service's does. It is not sent either.
+	Endless bool `cbor:"-" json:"-"`
 	// WritesTree means that the task has a writable mount. It is not sent either.
 	WritesTree bool `cbor:"-" json:"-"`
 	// Recipients, if set, lists the only nodes that can decrypt the task's secrets. Like Pinned, it

@@ -41,6 +41,7 @@ type batchJob struct {
 	length, limit time.Duration
 	on            string // the only node that may run it
 	ranks         int
+	service       bool // only its worker treats it as one
 
 	id        protocol.CID
 	steward   *Steward
@@ -149,7 +150,11 @@ func (b *batchSim) deliver(from, to peer.ID, m protocol.Message) {
 			b.perform(to, b.jobs[m.Job].steward.Bid(b.now, from, m))
 		}
 	case *protocol.Award:
-		needs := func(k protocol.Key) protocol.Needs { return NeedsOf(b.jobs[m.Job].steward.plan.Manifest, k.Stage) }
+		needs := func(k protocol.Key) protocol.Needs {
+			n := NeedsOf(b.jobs[m.Job].steward.plan.Manifest, k.Stage)
+			n.Endless = b.jobs[m.Job].service
+			return n
+		}
 		if from != b.mute {
 			b.perform(to, b.workers[to].Awarded(b.now, from, m, needs))
 		}

@@ -12,7 +12,7 @@ import (
 const DrainRefusal = "it is being drained"
 
 // whyGivenBack is the reason recorded for tasks that a worker returned.
-const whyGivenBack = "the node returned them: it is being stopped, drained or paused, or its disk is full, or other work took the resources that they need"
+const whyGivenBack = "the node returned them: it is being stopped, drained or paused, or its disk is full, or other work took the resources that they need, or a rank lost its seat"
 
 // Drain makes the worker refuse new tasks and return its queued ones. If running is true, it also
 // stops and returns the running tasks. It always does so with the servers that have yielded their slots,

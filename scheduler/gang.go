@@ -45,7 +45,7 @@ type gangWait struct {
 	turn       time.Time // see protocol.SeatOffer
 
 	attempt   uint64
-	reserving *offer // the nodes of the attempt, by rank; nil if there is none
+	reserving *offer // while the nodes of an attempt are being asked, which it lists by rank
 }
 
 // seatQuery is the latest offer to a node.
@@ -76,7 +76,10 @@ func (g *gang) tick(now time.Time) (out []Effect, waiting string) {
 		out = g.awardSeats(now)
 	}
 	keys := g.throttle(now, g.plan.Ready(1, func(k protocol.Key) bool {
-		return !hasRanks(g.plan.Manifest, k.Stage) || g.retries.delayed(now, k) || g.taken(k) || g.plan.closed(k)
+		if !hasRanks(g.plan.Manifest, k.Stage) {
+			return true
+		}
+		return g.retries.delayed(now, k) || g.taken(k) || g.plan.closed(k)
 	}))
 	if len(keys) == 0 {
 		return append(out, g.giveUp()...), ""
@@ -94,7 +97,7 @@ func (g *gang) tick(now time.Time) (out []Effect, waiting string) {
 	}
 	g.task = keys[0]
 	out = append(out, g.forgetLost(now, nodes)...)
-	allAnswered := !slices.ContainsFunc(nodes, func(n Node) bool { return !g.asked[n.ID].answered })
+	allAnswered := len(g.asked) == len(nodes) && g.allAnswered()
 	if allAnswered || !now.Before(g.surveyEnds) {
 		g.surveyed = true
 	}
@@ -105,6 +108,16 @@ func (g *gang) tick(now time.Time) (out []Effect, waiting string) {
 		g.places.chooseHolders(now, g.ranks())
 	}
 	return append(out, g.renew(now, nodes)...), ""
+}
+
+// allAnswered reports whether every node that was asked has answered once.
+func (g *gang) allAnswered() bool {
+	for _, q := range g.asked {
+		if !q.answered {
+			return false
+		}
+	}
+	return true
 }
 
 // eligible returns the nodes that may run a rank of task k. Ranks stay in the job's region.
@@ -118,13 +131,17 @@ func (g *gang) eligible(k protocol.Key) []Node {
 
 // forgetLost drops the tickets that have expired, and gives up those on nodes that are not eligible.
 func (g *gang) forgetLost(now time.Time, nodes []Node) (out []Effect) {
-	for _, id := range slices.Sorted(maps.Keys(g.places.at)) {
-		t := g.places.at[id]
-		n, eligible := findNode(nodes, id)
-		if !eligible {
+	eligible := make(map[peer.ID]*Node, len(nodes))
+	for i := range nodes {
+		eligible[nodes[i].ID] = &nodes[i]
+	}
+	for _, id := range slices.Sorted(maps.Keys(g.asked)) {
+		t, hasTicket := g.places.at[id]
+		n := eligible[id]
+		if n == nil {
 			out = append(out, g.release(id, g.id))
 		}
-		if !eligible || t.isLost(now, &n, true) {
+		if n == nil || hasTicket && t.isLost(now, n, true) {
 			g.places.forget(id)
 			delete(g.asked, id)
 		}
@@ -189,7 +206,8 @@ func (g *gang) chooseReady(now time.Time, nodes []Node) []Node {
 // reserve asks the nodes of a new attempt to reserve their seats.
 func (g *gang) reserve(now time.Time, nodes []Node) (out []Effect) {
 	o := &offer{keys: []protocol.Key{g.task}, bids: map[peer.ID]*protocol.Bid{}, closes: now.Add(fullWait + longestTrip(nodes))}
-	g.attempt, g.reserving = g.rng.Uint64()|1, o
+	g.attempt = g.rng.Uint64() | 1
+	g.reserving = o
 	for _, n := range nodes {
 		o.asked = append(o.asked, n.ID)
 		out = append(out, g.offerSeat(now, n.ID, g.asked[n.ID].seatTerms, g.attempt))
@@ -281,10 +299,16 @@ func (g *gang) answered(now time.Time, from peer.ID, b *protocol.Bid) bool {
 		q.renew = now.Add(renewAfter(true, b.Ticket.Place))
 	}
 	if b.Wake {
-		q.renew = now
+		q.renew = now // the node keeps the room until the next offer
 	}
 	g.asked[from] = q
-	return b.Wake || g.deciding() || g.places.at[from].standing() != before.standing()
+	switch o := g.reserving; {
+	case o != nil:
+		return len(o.bids) == len(o.asked)
+	case !g.surveyed:
+		return g.allAnswered()
+	}
+	return b.Wake || g.places.at[from].standing() != before.standing()
 }
 
 // whyTooFew explains that fewer nodes are eligible than a stage's tasks have ranks.

@@ -128,6 +128,17 @@ func TestTooFewNodesHoldNoRoom(t *testing.T) {
 	}
 }
 
+func TestRanksHoldNoRoomBehindAService(t *testing.T) {
+	b := newBatchSim(t, 1, 3, 2)
+	b.submit(batchJob{on: "a", service: true, length: time.Minute})
+	wide := b.submit(batchJob{ranks: 3, slots: 2, length: time.Second})
+	b.advance(5 * time.Second)
+	wantWaiting(t, b, wide, "room on 2 of the 3 nodes", serviceRefusal)
+	b.submit(batchJob{tasks: 5, length: 5 * time.Second})
+	b.finish(10*time.Second, b.submit(batchJob{ranks: 3, length: time.Second}))
+	b.finish(time.Minute)
+}
+
 // downgrade makes a node look like an earlier release for a minute.
 func downgrade(b *batchSim, id peer.ID) {
 	n := b.node(id)

@@ -145,6 +145,7 @@ func NeedsOf(m *protocol.Manifest, stage int) protocol.Needs {
 	if len(s.Steps) > 0 {
 		n = m.Require.Needs()
 		n.Pinned, n.Script = m.Policy.Once, m.Policy.Script
+		n.Endless = m.Service.Max > 0
 	} else if s.Combine != nil && s.Combine.Kind == protocol.Binary {
 		n.Labels = []string{protocol.LabelResident}
 	}

@@ -55,7 +55,9 @@ func (s *seatTicket) observe(now time.Time, pass int, is standing) bool {
 		s.readySince = now
 		return true
 	}
-	return is.canHold && !was.canHold || is.leads && !was.leads
+	mayNowHold := is.canHold && !was.canHold
+	nowLeads := is.leads && !was.leads
+	return mayNowHold || nowLeads
 }
 
 // seniority orders tickets for seats, the earliest first. It uses only what their coordinators tell every
@@ -92,6 +94,25 @@ func (l *waitlist) wound() {
 	l.setLead(lead)
 }
 
+// serviceRefusal is the reason that a node gives if a seat would never become free. The job would otherwise
+// keep other nodes idle for as long as the services run.
+const serviceRefusal = "services use the slots or resources that a rank needs"
+
+// willFit reports whether a rank fits beside the tasks that do not end by themselves.
+func (s *seating) willFit(d demand) bool {
+	w := s.w
+	pool, cores, services := w.pool.Empty(), w.slots, false
+	for i := range w.running {
+		if x := &w.running[i]; x.needs.Endless {
+			pool.Claim(x.grant)
+			cores -= x.cores(w.slots)
+			services = true
+		}
+	}
+	_, free := pool.Find(d.Request)
+	return !services || free && d.cores <= cores
+}
+
 // offered renews the ticket of a task with ranks, and describes it in the bid. If the offer is for an
 // attempt and the rank can start, it also reserves the seat.
 func (s *seating) offered(now time.Time, from peer.ID, o *protocol.Offer, d demand, bid *protocol.Bid) {
@@ -105,8 +126,8 @@ func (s *seating) offered(now time.Time, from peer.ID, o *protocol.Offer, d dema
 		t.seat = &seatTicket{}
 	}
 	t.demand, t.large = d, true
-	t.seat.task, t.seat.turn, t.seat.backfill = o.Seat.Task, o.Seat.Turn, now.Add(o.Seat.Backfill)
-	t.seat.stalled = o.Seat.Stalled
+	t.seat.task, t.seat.turn, t.seat.stalled = o.Seat.Task, o.Seat.Turn, o.Seat.Stalled
+	t.seat.backfill = now.Add(o.Seat.Backfill)
 	if t == l.lead && !t.holds {
 		l.setLead(nil)
 	}

@@ -106,7 +106,9 @@ func (s *seating) add(now time.Time, coordinator peer.ID, st *seat, x workItem) 
 	if !w.accepts() {
 		return false
 	}
-	x.job, x.task, x.seat, x.queued = st.job, st.task, st, now
+	x.job, x.task = st.job, st.task
+	x.seat = st
+	x.queued = now
 	x.begin, x.due = w.order.join(&x.turn, w.took.mean())
 	w.queue = insert(w.queue, x)
 	s.list = append(s.list, st)
@@ -191,6 +193,9 @@ func (s *seating) sweep(now time.Time) (out []Effect) {
 		}
 		st.lost = true
 		for _, o := range st.others {
+			if !st.inUse && !o.held {
+				out = append(out, Noted{Job: st.job, What: "seat not granted", Task: st.task, Peer: o.node, Why: "its node refused or did not respond in time"})
+			}
 			out = append(out, Send{To: o.node, Message: st.message(protocol.SeatFree)})
 		}
 		if x != nil {
@@ -284,7 +289,8 @@ func (w *Worker) UseSeat(now time.Time, first peer.ID, job protocol.CID, k proto
 		return Start{}, false
 	}
 	x := w.seats.item(st)
-	if x == nil || !st.held || st.inUse || !st.isWanted(now, x) {
+	unused := st.held && !st.inUse
+	if x == nil || !unused || !st.isWanted(now, x) {
 		return Start{}, false
 	}
 	st.inUse = true

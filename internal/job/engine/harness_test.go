@@ -74,6 +74,7 @@ func (r *fakeRepair) Forget(job protocol.CID)       { r.groups.Delete(job) }
 func startMesh(t *testing.T, nodes int) *testMesh {
 	tm := &testMesh{nodes: make([]*testNode, nodes)}
 	has := protocol.Needs{Kinds: []protocol.ProgramKind{protocol.Func}, Funcs: []string{"emit@1", "hang@1", "upper@1"}, Cores: 1, Memory: 1 << 30}
+	has.Labels = []string{protocol.LabelRanks, protocol.LabelRankNetwork}
 	tm.Mesh = clustertest.New(t, clustertest.Config{Members: nodes, Capabilities: has, Setup: func(m *clustertest.Member) {
 		if m.Index < nodes {
 			tm.nodes[m.Index] = newTestNode(t, tm, m)
