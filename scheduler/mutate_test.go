@@ -82,7 +82,7 @@ func (n *simNode) mutateSend(m protocol.Message) bool {
 // shownBy holds seeds that expose mutations which few seeds do. They are tried first.
 var shownBy = map[mutation]uint64{
 	noDigests: 6, ignoreLoss: 13, neverResend: 59, arrivalOrder: 81, leaveWithAll: 169, hideFull: 55, neverRecall: 27, oneLook: 262, onItsWord: 68,
-	seatsForever: 5, startAtOnce: 10,
+	seatsForever: 5, startAtOnce: 8,
 }
 
 // seedsFor returns the seeds to try for a mutation.

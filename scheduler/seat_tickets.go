@@ -22,10 +22,10 @@ import (
 const (
 	// maxSeatWakes bounds the tickets for seats that wake their coordinators. Otherwise each free slot
 	// would be shown to every waiting job. Later tickets report when they are renewed.
-	maxSeatWakes = 8
+	maxSeatWakes = 32
 	// seatSettle is how long a seat that has just become free is not backfilled. The ranks of a job end
 	// together, so the other seats may be about to report that they are free too.
-	seatSettle = fullWait
+	seatSettle = 250 * time.Millisecond
 )
 
 // seatTicket is the part of a ticket that concerns a task with ranks.
