@@ -76,7 +76,10 @@ func (t *Ticket) bounded() bool {
 
 func (m *Award) bounded() bool {
 	tasksBounded := len(m.Tasks) <= MaxOfferBatch && awardedBounded(m.Tasks, m.Common)
-	return m.Job.Defined() && tasksBounded && m.Turn.bounded() && othersBounded(m.Others)
+	if !tasksBounded || !othersBounded(m.Others) {
+		return false
+	}
+	return m.Job.Defined() && m.Turn.bounded()
 }
 
 func awardedBounded(tasks []Awarded, common []Input) bool {

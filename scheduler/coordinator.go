@@ -249,7 +249,8 @@ func (s *Steward) schedule(now time.Time) []Effect {
 	}
 	offers, waiting := s.auction.offerReady(now)
 	seats, tooFew := s.gang.tick(now)
-	s.waiting, s.waitingCause = cmp.Or(tooFew, waiting), protocol.CauseOther
+	s.waiting = cmp.Or(tooFew, waiting)
+	s.waitingCause = protocol.CauseOther
 	if tooFew != "" || waiting != "" && s.lacksCapableNode() {
 		s.waitingCause = protocol.CauseNoNode
 	}

@@ -13,7 +13,8 @@ const RestEvery = time.Second
 // tasks. Thousands of those may be queued, and what concerns them arrives as a message. The caller may then
 // tick it every RestEvery, and omit the heartbeats that claim none of its tasks.
 func (s *Steward) Resting() bool {
-	return s.waits && s.claims.empty() && len(s.offers.open) == 0 && !s.gang.deciding()
+	awaitsBids := len(s.offers.open) > 0 || s.gang.deciding()
+	return s.waits && s.claims.empty() && !awaitsBids
 }
 
 // noteRest records whether a Tick has left nothing to do until an event arrives.

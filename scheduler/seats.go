@@ -106,11 +106,11 @@ func (s *seating) add(now time.Time, coordinator peer.ID, st *seat, x workItem) 
 	if !w.accepts() {
 		return false
 	}
-	x.job, x.task = st.job, st.task
+	x.job = st.job
+	x.task = st.task
 	x.seat = st
 	x.queued = now
-	x.begin, x.due = w.order.join(&x.turn, w.took.mean())
-	w.queue = insert(w.queue, x)
+	w.enqueue(x)
 	s.list = append(s.list, st)
 	return true
 }

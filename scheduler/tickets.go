@@ -134,7 +134,8 @@ func (a *auction) forgetLostTickets(now time.Time) {
 // isLost reports whether a ticket has expired, or its live node has restarted or stopped accepting work.
 func (t issued) isLost(now time.Time, n *Node, script bool) bool {
 	expired := now.Sub(t.asOf) > ticketLives*renewAfter(script, t.Place)
-	return expired || n.Boot != t.boot || n.Paused || n.Draining
+	refusesWork := n.Paused || n.Draining
+	return expired || n.Boot != t.boot || refusesWork
 }
 
 // returnTicket gives up the ticket that a node has issued for an offer.

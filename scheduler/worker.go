@@ -272,8 +272,7 @@ func (w *Worker) take(
 		if len(x.inputs) == 0 {
 			x.inputs, x.commonInputs = common, true
 		}
-		x.begin, x.due = w.order.join(&turn, w.took.mean())
-		w.queue = insert(w.queue, x)
+		w.enqueue(x)
 	}
 	out := append(w.fill(now), w.feedLifelines(now)...)
 	fetch := Fetch{Job: job}
@@ -286,6 +285,12 @@ func (w *Worker) take(
 		out = append(out, fetch)
 	}
 	return out
+}
+
+// enqueue gives a task its place in the queue.
+func (w *Worker) enqueue(x workItem) {
+	x.begin, x.due = w.order.join(&x.turn, w.took.mean())
+	w.queue = insert(w.queue, x)
 }
 
 // tasksOf returns a job's tasks that are queued, running, or finished but unreported.
