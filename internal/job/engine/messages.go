@@ -31,6 +31,9 @@ func (e *Engine) Receive(ctx context.Context, from peer.ID, m protocol.Message) 
 	switch m := m.(type) {
 	case *protocol.Offer:
 		e.loadArchived(ctx, m.Job) // so that the sender learns of its end
+		if m.Seat != nil && !known(m.Job) {
+			return
+		}
 		missing, full := e.missingBytes(ctx, m.Inputs), e.diskFull()
 		handle = func(now time.Time) { e.loop.dispatcher.onOffer(now, from, m, missing, full) }
 	case *protocol.Award:
@@ -106,6 +109,9 @@ func (in *dispatcher) handle(now time.Time, from peer.ID, m protocol.Message) {
 			in.loop.open.update(j)
 		}
 	case *protocol.Award:
+		if slices.ContainsFunc(m.Others, in.loop.members.lacksRanks) {
+			m.Others = nil // the worker then returns the task
+		}
 		if needs, ok := in.acceptTasks(m.Job, &m.Tasks, &m.Turn); ok {
 			in.loop.perform(now, in.loop.worker.Awarded(now, from, m, needs))
 		}
@@ -146,6 +152,9 @@ func (in *dispatcher) onOffer(now time.Time, from peer.ID, o *protocol.Offer, mi
 	}
 	self := scheduler.Node{ID: in.id, Has: in.Cluster.Capabilities()}
 	in.loop.perform(now, in.loop.worker.SetRoom(full))
+	if o.Seat != nil && !in.acceptSeatOffer(o) {
+		return
+	}
 	in.loop.perform(now, in.loop.worker.Offered(now, from, o, missing, self.Can(o.Needs)))
 }
 

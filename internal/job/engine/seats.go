@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -107,14 +108,49 @@ func (in *dispatcher) onSeat(now time.Time, from peer.ID, m *protocol.Seat) {
 	l.perform(now, l.worker.SeatAsked(now, from, m, turn, scheduler.NeedsOf(manifest, m.Task.Stage)))
 }
 
-// maySeat reports whether a peer may ask for a seat, and this node may run the rank.
-func (in *dispatcher) maySeat(from peer.ID, m *protocol.Seat) bool {
-	j := in.loop.open.byID[m.Job]
-	if j == nil || j.plan.Ledger.Fact(protocol.Stopped) != nil || !in.Cluster.HasRole(from, protocol.RoleWork) {
+// acceptSeatOffer reports whether an offer is for a task with ranks of an open job. It replaces the turn and
+// the needs with the manifest's, except for a larger memory reservation.
+func (in *dispatcher) acceptSeatOffer(o *protocol.Offer) bool {
+	k := o.Seat.Task
+	manifest := in.rankedManifest(o.Job, k)
+	if manifest == nil {
 		return false
 	}
+	turn := scheduler.TurnOf(manifest, k.Stage, 0)
+	turn.Memory = max(turn.Memory, o.Turn.Memory)
+	o.Stage = k.Stage
+	o.Turn = turn
+	o.Needs = scheduler.NeedsOf(manifest, k.Stage)
+	return true
+}
+
+// rankedManifest returns a job's verified manifest, or nil unless task k has ranks and may still start.
+func (in *dispatcher) rankedManifest(id protocol.CID, k protocol.Key) *protocol.Manifest {
+	j := in.loop.open.byID[id]
+	if j == nil || j.plan.Ledger.Fact(protocol.Stopped) != nil {
+		return nil
+	}
 	manifest := j.plan.Manifest
-	if !(verifier{in.deps}).hasTask(manifest, m.Task) || in.life(manifest) != scheduler.Running {
+	if !(verifier{in.deps}).hasTask(manifest, k) || in.life(manifest) != scheduler.Running {
+		return nil
+	}
+	if scheduler.NeedsOf(manifest, k.Stage).Ranks == 0 {
+		return nil
+	}
+	return manifest
+}
+
+// lacksRanks reports whether a member is known not to run ranks. It must not be sent a Seat, because an
+// earlier release closes the stream on which it gets an unknown message.
+func (v *memberView) lacksRanks(id peer.ID) bool {
+	lacks := func(n scheduler.Node) bool { return n.ID == id && !slices.Contains(n.Has.Labels, protocol.LabelRanks) }
+	return slices.ContainsFunc(v.nodes, lacks)
+}
+
+// maySeat reports whether a peer may ask for a seat, and this node may run the rank.
+func (in *dispatcher) maySeat(from peer.ID, m *protocol.Seat) bool {
+	manifest := in.rankedManifest(m.Job, m.Task)
+	if manifest == nil || !in.Cluster.HasRole(from, protocol.RoleWork) {
 		return false
 	}
 	needs := scheduler.NeedsOf(manifest, m.Task.Stage)

@@ -15,12 +15,13 @@ import (
 	"github.com/meshnode/meshnode/scheduler"
 )
 
-// rankedJob stores the manifest of a job of two ranks. The job is not committed, so no node offers it.
-func (n *testNode) rankedJob(t *testing.T) (protocol.CID, *protocol.Manifest) {
+// rankedJob stores the manifest of a script. The job is not committed, so no node offers it.
+func (n *testNode) rankedJob(t *testing.T, ranks int) (protocol.CID, *protocol.Manifest) {
 	t.Helper()
 	m := jobtest.Manifest(1)
 	m.Stages[0].Steps[0].Func = "hang@1"
-	m.Submitter, m.Policy.Script, m.Ranks.Nodes, m.Require.Memory = n.id, true, 2, 1<<20
+	m.Submitter, m.Policy.Script, m.Ranks.Nodes, m.Require.Memory = n.id, true, ranks, 1<<20
+	m.Created = time.Now()
 	doc, err := protocol.SignManifest(*m, n.Cluster.Key())
 	must(t, err)
 	must(t, n.Store.Put(t.Context(), protocol.JobID(doc), doc))
@@ -32,7 +33,6 @@ func (p *testPeer) askSeat(t *testing.T, job protocol.CID, m *protocol.Manifest,
 	t.Helper()
 	offer := &protocol.Offer{Job: job, Reservation: 1, Tasks: 1, Turn: scheduler.TurnOf(m, 0, 0), Seat: &protocol.SeatOffer{Attempt: attempt}}
 	offer.Turn.Memory = 0 // the manifest counts
-	offer.Turn.Submitted = time.Now()
 	p.send(t, offer, &protocol.Seat{Job: job, Attempt: attempt, Step: protocol.SeatAsk, Coordinator: p.Cluster.ID()})
 	for deadline := time.After(meshtest.Timeout); ; {
 		select {
@@ -48,7 +48,7 @@ func (p *testPeer) askSeat(t *testing.T, job protocol.CID, m *protocol.Manifest,
 
 func TestRunSeat(t *testing.T) {
 	withNode(t, func(t *testing.T, n *testNode) {
-		job, m := n.rankedJob(t)
+		job, m := n.rankedJob(t, 2)
 		if err := n.Runnable(t.Context(), m); !errors.Is(err, api.ErrNoCapableNode) || !strings.Contains(err.Error(), "needs 2 nodes at once, but only 1") {
 			t.Errorf("two ranks on one node: %v", err)
 		}
@@ -82,5 +82,25 @@ func TestRunSeat(t *testing.T) {
 		if running, _ := n.Load(t.Context()); running != 0 || !errors.Is(runSeat(2), errNoSeat) {
 			t.Error("the seat outlasts its rank")
 		}
+	})
+}
+
+func TestOffersOfSeatsNeedAManifest(t *testing.T) {
+	withNode(t, func(t *testing.T, n *testNode) {
+		p := n.addPeer(protocol.RoleWork)
+		offer := func(job protocol.CID) (waits bool) {
+			forged := protocol.Turn{Script: true, Cores: 1, Submitted: time.Now()}
+			n.Receive(t.Context(), p.Cluster.ID(), &protocol.Offer{Job: job, Reservation: 1, Tasks: 1, Turn: forged, Seat: &protocol.SeatOffer{Attempt: 1}})
+			n.inLoop(t, func(_ time.Time, l *loop) { waits = l.worker.Waiting() })
+			return waits
+		}
+		if offer(protocol.JobID([]byte("unsigned"))) {
+			t.Error("a job without a manifest holds room")
+		}
+		if plain, _ := n.rankedJob(t, 0); offer(plain) {
+			t.Error("a job without ranks holds a seat")
+		}
+		ranked, _ := n.rankedJob(t, 2)
+		await(t, "a ticket for the job with ranks", func() bool { return offer(ranked) })
 	})
 }
