@@ -128,6 +128,8 @@ type Ticket struct {
 	// and Leads that the ticket has had its turn and stays first.
 	Ready bool `cbor:"60,keyasint,omitempty"`
 	Leads bool `cbor:"61,keyasint,omitempty"`
+	// Blocked means that the rank does not fit beside tasks that may never end.
+	Blocked bool `cbor:"62,keyasint,omitempty"`
 }
 
 // Award assigns tasks to a bidder. An award without tasks releases the reservation.

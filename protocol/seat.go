@@ -26,7 +26,7 @@ type SeatOffer struct {
 	Turn time.Time `cbor:"3,keyasint,omitzero"`
 	// Backfill is how long the task expects to wait for all of its seats.
 	Backfill time.Duration `cbor:"4,keyasint,omitempty"`
-	// Stalled means that too few nodes have issued tickets, so later jobs must not wait for this one's turn.
+	// Stalled means that too few nodes can become free, so later jobs must not wait for this one's turn.
 	Stalled bool `cbor:"5,keyasint,omitempty"`
 }
 

@@ -343,9 +343,15 @@ func (g *gang) whyQueued() string {
 	if len(busy) == 0 {
 		return text
 	}
+	if len(g.places.unblocked()) < g.ranks() {
+		text += ", and reserves none while too few can become free"
+	}
 	return text + "; " + Reasons(busy, func(n *Node) string {
-		if _, known := g.places.at[n.ID]; !known {
+		switch t, known := g.places.at[n.ID]; {
+		case !known:
 			return cmp.Or(g.backoffs.refused[n.ID], "it did not respond")
+		case t.Blocked:
+			return blockedReason
 		}
 		return g.places.reason(n.ID)
 	})

@@ -20,10 +20,19 @@ func (t issued) standing() standing {
 // wait returns how much longer the node expects the task to wait.
 func (t issued) wait(now time.Time) time.Duration { return max(0, t.asOf.Add(t.Start).Sub(now)) }
 
-// chooseHolders makes n nodes hold room, or none if fewer have a ticket. It replaces the holders that are
-// furthest from a start, so that the task is not tied to a busy node.
+// blockedReason describes a node whose ticket is blocked.
+const blockedReason = "a service, or a long task without a time limit, uses what a rank needs"
+
+// unblocked returns the nodes on which holding room can lead to a start, in any order.
+func (ts *tickets) unblocked() []peer.ID {
+	return slices.DeleteFunc(slices.Collect(maps.Keys(ts.at)), func(id peer.ID) bool { return ts.at[id].Blocked })
+}
+
+// chooseHolders makes n nodes hold room, or none if fewer have a ticket that is not blocked. It replaces the
+// holders that are furthest from a start, so that the task is not tied to a busy node.
 func (ts *tickets) chooseHolders(now time.Time, n int) {
-	if len(ts.at) < n {
+	usable := ts.unblocked()
+	if len(usable) < n {
 		ts.holders = nil
 		return
 	}
@@ -31,7 +40,9 @@ func (ts *tickets) chooseHolders(now time.Time, n int) {
 		x, y := ts.at[a], ts.at[b]
 		return cmp.Or(trueFirst(x.CanHold, y.CanHold), trueFirst(x.Ready, y.Ready), cmp.Compare(x.wait(now), y.wait(now)), cmp.Compare(a, b))
 	}
-	others := without(slices.SortedFunc(maps.Keys(ts.at), sooner), ts.holders...)
+	ts.holders = slices.DeleteFunc(ts.holders, func(id peer.ID) bool { return ts.at[id].Blocked })
+	slices.SortFunc(usable, sooner)
+	others := without(usable, ts.holders...)
 	missing := n - len(ts.holders)
 	ts.holders = append(ts.holders, others[:missing]...)
 	slices.SortFunc(ts.holders, sooner)

@@ -133,10 +133,37 @@ func TestRanksHoldNoRoomBehindAService(t *testing.T) {
 	b.submit(batchJob{on: "a", service: true, length: time.Minute})
 	wide := b.submit(batchJob{ranks: 3, slots: 2, length: time.Second})
 	b.advance(5 * time.Second)
-	wantWaiting(t, b, wide, "room on 2 of the 3 nodes", serviceRefusal)
+	wantWaiting(t, b, wide, "room on 2 of the 3 nodes", blockedReason)
 	b.submit(batchJob{tasks: 5, length: 5 * time.Second})
 	b.finish(10*time.Second, b.submit(batchJob{ranks: 3, length: time.Second}))
 	b.finish(time.Minute)
+}
+
+func TestRanksHoldNoRoomBehindAnEndlessScript(t *testing.T) {
+	b := newBatchSim(t, 1, 2, 1)
+	endless := b.submit(batchJob{on: "a", length: minEndless + time.Minute})
+	wide := b.submit(batchJob{ranks: 2, length: time.Second})
+	b.advance(5 * time.Second)
+	narrow := b.submit(batchJob{tasks: 100, length: 10 * time.Second})
+	if b.advance(minEndless - 10*time.Second); len(narrow.starts) > 0 {
+		t.Error("the job holds no room behind a young script")
+	}
+	if b.advance(10 * time.Second); len(narrow.starts) == 0 {
+		t.Error("the other node stays idle")
+	}
+	wantWaiting(t, b, wide, "reserves none", blockedReason)
+	b.finish(time.Minute, endless)
+	b.finish(15*time.Second, wide)
+}
+
+// At any time, one of the nodes runs a script that is older than minEndless.
+func TestLongScriptsDoNotStarveRanks(t *testing.T) {
+	const length = 2*minEndless + 2*time.Minute
+	b := newBatchSim(t, 1, 2, 1)
+	b.submit(batchJob{on: "a", tasks: 100, length: length})
+	b.advance(length / 2)
+	b.submit(batchJob{on: "b", tasks: 100, length: length})
+	b.finish(3*length, b.submit(batchJob{by: "bob", ranks: 2, length: time.Second}))
 }
 
 // downgrade makes a node look like an earlier release for a minute.

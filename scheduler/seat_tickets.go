@@ -26,6 +26,8 @@ const (
 	// seatSettle is how long a seat that has just become free is not backfilled. The ranks of a job end
 	// together, so the other seats may be about to report that they are free too.
 	seatSettle = 250 * time.Millisecond
+	// minEndless is how long a task without a time limit runs before ranks stop counting on its end.
+	minEndless = 10 * time.Minute
 )
 
 // seatTicket is the part of a ticket that concerns a task with ranks.
@@ -94,23 +96,28 @@ func (l *waitlist) wound() {
 	l.setLead(lead)
 }
 
-// serviceRefusal is the reason that a node gives if a seat would never become free. The job would otherwise
-// keep other nodes idle for as long as the services run.
-const serviceRefusal = "services use the slots or resources that a rank needs"
-
-// willFit reports whether a rank fits beside the tasks that do not end by themselves.
-func (s *seating) willFit(d demand) bool {
-	w := s.w
-	pool, cores, services := w.pool.Empty(), w.slots, false
+// isBlocked reports whether a rank does not fit beside the tasks that may never end. Those are services, and
+// tasks without a time limit that have run for minEndless and for half as long as the job has waited. Because
+// that time grows, a succession of long tasks cannot starve the job.
+func (f *forecast) isBlocked(t *ticket) bool {
+	w, tooLong := f.w, max(minEndless, f.now.Sub(t.due)/2)
+	var endless []*workItem
 	for i := range w.running {
-		if x := &w.running[i]; x.needs.Endless {
-			pool.Claim(x.grant)
-			cores -= x.cores(w.slots)
-			services = true
+		x := &w.running[i]
+		if x.needs.Endless || x.turn.Limit == 0 && f.now.Sub(x.started) >= tooLong {
+			endless = append(endless, x)
 		}
 	}
-	_, free := pool.Find(d.Request)
-	return !services || free && d.cores <= cores
+	if len(endless) == 0 {
+		return false
+	}
+	pool, cores := w.pool.Empty(), w.slots
+	for _, x := range endless {
+		pool.Claim(x.grant)
+		cores -= x.cores(w.slots)
+	}
+	_, free := pool.Find(t.Request)
+	return !free || t.cores > cores
 }
 
 // offered renews the ticket of a task with ranks, and describes it in the bid. If the offer is for an
@@ -197,6 +204,7 @@ func (f *forecast) serveSeat(t *ticket) {
 func (f *forecast) describeSeat(t *ticket, place int) *protocol.Ticket {
 	out := f.describe(t, place)
 	out.Ready, out.CanHold, out.Leads = t.seat.ready, t.seat.canHold, t.seat.leads
+	out.Blocked = !out.Ready && f.isBlocked(t)
 	switch {
 	case out.Ready:
 		out.Start = 0

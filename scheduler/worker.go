@@ -140,9 +140,6 @@ func (w *Worker) Offered(now time.Time, from peer.ID, o *protocol.Offer, missing
 		refusal = DrainRefusal
 	}
 	d := w.sizer.demandOf(jobStage{o.Job, o.Stage}, &o.Needs, &o.Turn)
-	if refusal == "" && o.Seat != nil && !w.seats.willFit(d) {
-		refusal = serviceRefusal
-	}
 	bid := &protocol.Bid{Job: o.Job, Reservation: o.Reservation, Missing: missing, Refusal: refusal, Free: w.Free()}
 	bid.Full = refusal != "" && refusal == w.full
 	if o.Seat != nil && o.Seat.Attempt != 0 {
