@@ -132,7 +132,10 @@ func (m *Loot) bounded() bool {
 
 func (m *Stolen) bounded() bool  { return m.Job.Defined() && m.From != "" && keysBounded(m.Tasks) }
 func (m *Release) bounded() bool { return m.Job.Defined() && keysBounded(m.Tasks) }
-func (m *Return) bounded() bool  { return m.Job.Defined() && keysBounded(m.Tasks) }
+
+func (m *Return) bounded() bool {
+	return m.Job.Defined() && keysBounded(m.Tasks) && othersBounded(m.Unreached)
+}
 
 func keysBounded(keys []Key) bool {
 	return len(keys) <= MaxClaims && !slices.ContainsFunc(keys, func(k Key) bool { return !k.valid() })

@@ -251,6 +251,8 @@ type Release struct {
 type Return struct {
 	Job   CID   `cbor:"1,keyasint"`
 	Tasks []Key `cbor:"2,keyasint"`
+	// Unreached lists, for a task with ranks, the nodes that did not answer the requests for their seats.
+	Unreached []peer.ID `cbor:"60,keyasint,omitempty"`
 	Folded
 }
 

@@ -15,6 +15,7 @@ type batchHost struct {
 	crashes int
 	hangs   time.Time          // until when
 	side    int                // of a partition
+	cutOff  []peer.ID          // the nodes with which it has no link
 	running map[jobTask]*Start // the tasks without ranks
 	held    []uint64           // the attempts for which it has ever held a seat
 }
@@ -35,6 +36,9 @@ func (b *batchSim) runs(id peer.ID) bool { return !b.hosts[id].down && !b.hosts[
 // connected reports whether a message will arrive, although a hung node handles it late.
 func (b *batchSim) connected(from, to peer.ID) bool {
 	x, y := b.hosts[from], b.hosts[to]
+	if slices.Contains(x.cutOff, to) || slices.Contains(y.cutOff, from) {
+		return false
+	}
 	return !x.down && !y.down && x.side == y.side
 }
 

@@ -128,7 +128,8 @@ func (b *batchSim) perform(on peer.ID, effects []Effect) {
 		case Stop:
 			b.stop(on, e)
 		case GaveBack:
-			b.perform(on, []Effect{Send{To: b.jobs[e.Job].steward.self, Message: &protocol.Return{Job: e.Job, Tasks: e.Tasks}}})
+			back := &protocol.Return{Job: e.Job, Tasks: e.Tasks, Unreached: e.Unreached}
+			b.perform(on, []Effect{Send{To: b.jobs[e.Job].steward.self, Message: back}})
 		}
 	}
 }

@@ -95,6 +95,7 @@ func (r *returns) effects() []Effect {
 // Returned records that a node has given back tasks, which become ready again. The node is not
 // penalized for failing to start them.
 func (s *Steward) Returned(now time.Time, from peer.ID, m *protocol.Return) []Effect {
+	s.gang.noteUnreached(now, from, m)
 	return s.claims.returned(now, from, m.Tasks)
 }
 

@@ -51,8 +51,9 @@ type Stole struct {
 
 // GaveBack tells the job's coordinators that this node no longer holds the tasks.
 type GaveBack struct {
-	Job   protocol.CID
-	Tasks []protocol.Key
+	Job       protocol.CID
+	Tasks     []protocol.Key
+	Unreached []peer.ID // see protocol.Return
 }
 
 // Check finds out whether any node still holds the results of Deps, after a worker failed to read

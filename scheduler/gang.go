@@ -31,6 +31,8 @@ func hasRanks(m *protocol.Manifest, stage int) bool {
 type gang struct {
 	*auction
 	meshTime func(now time.Time) time.Time // corrects a clock that is far off
+	broken   []brokenLink                  // the latest first
+	leftOut  map[peer.ID]peer.ID           // the result of leaveOut at the last tick
 	gangWait
 }
 
@@ -84,6 +86,7 @@ func (g *gang) tick(now time.Time) (out []Effect, waiting string) {
 	if len(keys) == 0 {
 		return append(out, g.giveUp()...), ""
 	}
+	g.leftOut = g.leaveOut(now, g.cluster.capable(keys[0].Stage))
 	nodes := g.eligible(keys[0])
 	if len(nodes) < g.ranks() {
 		return append(out, g.giveUp()...), g.whyTooFew(keys[0].Stage, nodes)
@@ -122,7 +125,9 @@ func (g *gang) allAnswered() bool {
 
 // eligible returns the nodes that may run a rank of task k. Ranks stay in the job's region.
 func (g *gang) eligible(k protocol.Key) []Node {
-	nodes := slices.DeleteFunc(g.cluster.capable(k.Stage), func(n Node) bool { return n.Guest || g.space.bars(n.ID) })
+	nodes := slices.DeleteFunc(g.cluster.capable(k.Stage), func(n Node) bool {
+		return n.Guest || g.space.bars(n.ID) || g.leftOut[n.ID] != ""
+	})
 	if large := withMemory(nodes, g.plan.retryMemory(k)); len(large) >= g.ranks() {
 		return large
 	}
@@ -328,6 +333,9 @@ func (g *gang) whyTooFew(stage int, eligible []Node) string {
 		why = Reasons(others, func(n *Node) string {
 			if n.Offline {
 				return "it is offline"
+			}
+			if other := g.leftOut[n.ID]; other != "" {
+				return fmt.Sprintf("it and node %s cannot reach each other (check the network between them)", other)
 			}
 			return cmp.Or(n.Can(needs), g.space.reason(n.ID), PauseRefusal)
 		})

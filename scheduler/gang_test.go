@@ -166,6 +166,34 @@ func TestLongScriptsDoNotStarveRanks(t *testing.T) {
 	b.finish(3*length, b.submit(batchJob{by: "bob", ranks: 2, length: time.Second}))
 }
 
+func TestRanksAvoidNodesThatCannotReachEachOther(t *testing.T) {
+	for _, ranks := range []int{2, 3} {
+		b := newBatchSim(t, 1, 3, 1)
+		for _, n := range b.nodes {
+			b.pause(n.ID, time.Second)
+		}
+		b.followViews()
+		j := b.submit(batchJob{ranks: ranks, length: time.Second})
+		pair := without([]peer.ID{"a", "b", "c"}, j.steward.self)
+		b.hosts[pair[0]].cutOff = pair[1:]
+		if ranks == 2 {
+			b.after(time.Second, func() { b.pause(j.steward.self, 4*time.Second) }) // so that the pair is tried first
+			b.finish(seatSilence+10*time.Second, j)
+			if len(j.steward.gang.broken) != 1 {
+				t.Errorf("the job has found the broken links %v", j.steward.gang.broken)
+			}
+			continue
+		}
+		b.advance(seatSilence + 5*time.Second)
+		wantWaiting(t, b, j, "only 2 can run it now", "cannot reach each other")
+		if w := b.workers[j.steward.self]; w.Waiting() {
+			t.Error("the job holds room")
+		}
+		b.hosts[pair[0]].cutOff = nil
+		b.finish(minApart, j)
+	}
+}
+
 // downgrade makes a node look like an earlier release for a minute.
 func downgrade(b *batchSim, id peer.ID) {
 	n := b.node(id)

@@ -199,7 +199,7 @@ func (s *seating) sweep(now time.Time) (out []Effect) {
 			out = append(out, Send{To: o.node, Message: st.message(protocol.SeatFree)})
 		}
 		if x != nil {
-			out = append(out, s.remove(x)...)
+			out = append(out, s.remove(now, x)...)
 		}
 		return true
 	})
@@ -214,21 +214,30 @@ func (st *seat) isWanted(now time.Time, x *workItem) bool {
 	if st.first != "" {
 		return now.Sub(st.asked) < seatTTL
 	}
-	return !slices.ContainsFunc(st.others, func(o otherSeat) bool { return now.Sub(o.heard) >= seatSilence })
+	return len(st.unreached(now)) == 0
+}
+
+// unreached returns the nodes of the other ranks that have been silent for too long.
+func (st *seat) unreached(now time.Time) (nodes []peer.ID) {
+	for _, o := range st.others {
+		if now.Sub(o.heard) >= seatSilence {
+			nodes = append(nodes, o.node)
+		}
+	}
+	return nodes
 }
 
 // remove deletes the workItem of a seat that was never used. The first rank's task goes back to its
 // coordinator.
-func (s *seating) remove(x *workItem) []Effect {
-	var back returns
-	if x.isClaimed() && !x.dropped {
-		back.add(x.job, x.task)
-	}
+func (s *seating) remove(now time.Time, x *workItem) (out []Effect) {
 	w, st := s.w, x.seat
+	if x.isClaimed() && !x.dropped {
+		out = append(out, GaveBack{Job: x.job, Tasks: []protocol.Key{x.task}, Unreached: st.unreached(now)})
+	}
 	w.pool.Release(x.grant)
 	w.queue = slices.DeleteFunc(w.queue, func(x workItem) bool { return x.seat == st })
 	w.running = slices.DeleteFunc(w.running, func(x workItem) bool { return x.seat == st })
-	return back.effects()
+	return out
 }
 
 // gather starts the first ranks whose seats are all held, and repeats the requests of the others.
