@@ -135,6 +135,7 @@ func (b *batchSim) perform(on peer.ID, effects []Effect) {
 }
 
 func (b *batchSim) deliver(from, to peer.ID, m protocol.Message) {
+	defer b.overlookRanks(to)()
 	switch m := m.(type) {
 	case *protocol.Seat:
 		b.deliverSeat(from, to, m)

@@ -268,6 +268,31 @@ func TestEarlierJobTakesTheSeatsOfALaterOne(t *testing.T) {
 	}
 }
 
+// loseFirstRank crashes a first rank's node. The next attempt needs the node on which the other rank still runs.
+func loseFirstRank(t *testing.T, m mutation) error {
+	for seed := range uint64(20) {
+		b := newBatchSim(t, seed, 3, 2)
+		b.mutation = m
+		b.followViews()
+		j := b.submit(batchJob{ranks: 2, length: 2 * time.Second})
+		if first := b.attempts[0].ranks[0].node; first != j.steward.self {
+			b.crash(first, time.Hour)
+			return b.await(2*protocol.Grace, j)
+		}
+	}
+	t.Fatal("the coordinator always has the first rank")
+	return nil
+}
+
+func TestResultComesFromOneAttempt(t *testing.T) {
+	if err := loseFirstRank(t, ""); err != nil {
+		t.Error(err)
+	}
+	if err := loseFirstRank(t, mixAttempts); err == nil || !strings.Contains(err.Error(), "has a part from") {
+		t.Errorf("although %s, the violation is %v", mixAttempts, err)
+	}
+}
+
 // submitMix submits jobs of three users. A quarter of them have ranks, and take most of the slot time.
 func (b *batchSim) submitMix(count int, limits bool) (jobs []*batchJob) {
 	for range count {

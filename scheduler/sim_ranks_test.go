@@ -14,6 +14,7 @@ const (
 	neverHold    mutation = "no node holds room for a job with ranks"
 	seatsForever mutation = "the seats of a lost first rank do not expire"
 	startAtOnce  mutation = "the first rank starts although a seat was refused"
+	mixAttempts  mutation = "a node takes a rank while it runs that of an earlier attempt"
 )
 
 // simAttempt runs the ranks of an attempt in a batchSim, as a node does. Each rank has a stream to the first.
@@ -74,6 +75,23 @@ func (b *batchSim) mutateOffer(o *protocol.Offer) {
 	}
 }
 
+// overlookRanks hides the seats that a node uses for other nodes' attempts, until the result is called.
+func (b *batchSim) overlookRanks(on peer.ID) (restore func()) {
+	if b.mutation != mixAttempts {
+		return func() {}
+	}
+	s := &b.workers[on].seats
+	var hidden []*seat
+	s.list = slices.DeleteFunc(s.list, func(st *seat) bool {
+		hide := st.inUse && st.first != ""
+		if hide {
+			hidden = append(hidden, st)
+		}
+		return hide
+	})
+	return func() { s.list = append(hidden, s.list...) }
+}
+
 // beginAttempt starts a first rank, which then starts the others.
 func (b *batchSim) beginAttempt(on peer.ID, e Start) {
 	j := b.jobs[e.Job]
@@ -101,7 +119,9 @@ func (b *batchSim) join(a *simAttempt) {
 	}
 	for _, r := range a.ranks[1:] {
 		if b.talks(first.node, r.node) {
+			restore := b.overlookRanks(r.node)
 			_, r.runs = b.workers[r.node].UseSeat(b.now, first.node, e.Job, e.Task, a.id)
+			restore()
 			r.crashes = b.hosts[r.node].crashes
 		}
 		if !r.runs {
