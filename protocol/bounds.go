@@ -22,7 +22,7 @@ func (m *Offer) bounded() bool {
 	if len(m.Inputs) > MaxOfferInputs || !allSized(m.Inputs) {
 		return false
 	}
-	return m.Needs.Bounded() && m.Turn.bounded()
+	return m.Needs.Bounded() && m.Turn.bounded() && m.Seat.bounded()
 }
 
 func (t *Turn) bounded() bool {
@@ -76,7 +76,10 @@ func (t *Ticket) bounded() bool {
 
 func (m *Award) bounded() bool {
 	tasksBounded := len(m.Tasks) <= MaxOfferBatch && awardedBounded(m.Tasks, m.Common)
-	return m.Job.Defined() && tasksBounded && m.Turn.bounded()
+	if !tasksBounded || !othersBounded(m.Others) {
+		return false
+	}
+	return m.Job.Defined() && m.Turn.bounded()
 }
 
 func awardedBounded(tasks []Awarded, common []Input) bool {
@@ -129,7 +132,10 @@ func (m *Loot) bounded() bool {
 
 func (m *Stolen) bounded() bool  { return m.Job.Defined() && m.From != "" && keysBounded(m.Tasks) }
 func (m *Release) bounded() bool { return m.Job.Defined() && keysBounded(m.Tasks) }
-func (m *Return) bounded() bool  { return m.Job.Defined() && keysBounded(m.Tasks) }
+
+func (m *Return) bounded() bool {
+	return m.Job.Defined() && keysBounded(m.Tasks) && othersBounded(m.Unreached)
+}
 
 func keysBounded(keys []Key) bool {
 	return len(keys) <= MaxClaims && !slices.ContainsFunc(keys, func(k Key) bool { return !k.valid() })

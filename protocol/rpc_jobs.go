@@ -419,6 +419,8 @@ type JobState struct {
 	// Cause classifies Error or, until the job ends, Waiting. ExitStatus goes with CauseExit.
 	Cause      Cause `cbor:"70,keyasint,omitempty"`
 	ExitStatus int   `cbor:"71,keyasint,omitempty"`
+	// Ranks is Manifest.Ranks.
+	Ranks Ranks `cbor:"79,keyasint,omitzero"`
 
 	Schedule ScheduleState `cbor:"80,keyasint,omitzero"`
 	// Lapses is when a service expires, or the last run of a schedule starts.

@@ -12,7 +12,7 @@ import (
 const DrainRefusal = "it is being drained"
 
 // whyGivenBack is the reason recorded for tasks that a worker returned.
-const whyGivenBack = "the node returned them: it is being stopped, drained or paused, or its disk is full, or other work took the resources that they need"
+const whyGivenBack = "the node returned them: it is being stopped, drained or paused, or its disk is full, or other work took the resources that they need, or a rank lost its seat"
 
 // Drain makes the worker refuse new tasks and return its queued ones. If running is true, it also
 // stops and returns the running tasks. It always does so with the servers that have yielded their slots,
@@ -95,6 +95,7 @@ func (r *returns) effects() []Effect {
 // Returned records that a node has given back tasks, which become ready again. The node is not
 // penalized for failing to start them.
 func (s *Steward) Returned(now time.Time, from peer.ID, m *protocol.Return) []Effect {
+	s.gang.noteUnreached(now, from, m)
 	return s.claims.returned(now, from, m.Tasks)
 }
 
