@@ -11,21 +11,18 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/sys/socketpath"
 )
 
 // socketName is the socket's name in a node's directory.
 const socketName = "meshnode.sock"
-
-// maxSocketPath is the longest socket path that all systems accept: 104 bytes including the final
-// NUL. Linux accepts 108.
-const maxSocketPath = 103
 
 // connectTimeout limits connecting to the local socket.
 const connectTimeout = 5 * time.Second
 
 // connect connects to the socket in dir and checks the peer's credentials.
 func connect(ctx context.Context, dir string) (*net.UnixConn, error) {
-	path, release, err := socketPath(dir)
+	path, release, err := socketpath.In(dir, socketName)
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +51,7 @@ func bind(dir string) (*net.UnixListener, os.FileInfo, error) {
 	if err := clearStale(dir); err != nil {
 		return nil, nil, err
 	}
-	path, release, err := socketPath(dir)
+	path, release, err := socketpath.In(dir, socketName)
 	if err != nil {
 		return nil, nil, err
 	}
