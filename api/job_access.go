@@ -27,6 +27,8 @@ type TaskRef struct {
 	// Task selects a task of an array, by its index there or as STAGE/INDEX. It is empty for a job with
 	// one task.
 	Task string `json:"task,omitempty"`
+	// Rank selects a rank of a script on several nodes.
+	Rank int `json:"rank,omitempty"`
 }
 
 // RunningTask is a script that this member may enter.
@@ -40,10 +42,13 @@ type RunningTask struct {
 	Shell    bool         `json:"shell"` // the script is an interactive shell
 	// PortOnly reports that this member may only connect to Port.
 	PortOnly bool `json:"port_only"`
+	// Rank is the one on Node, of Ranks in all. Both are 0 unless the job was submitted with ranks.
+	Rank  int `json:"rank,omitempty"`
+	Ranks int `json:"ranks,omitempty"`
 }
 
 // Ref returns a reference to exactly this task.
-func (t RunningTask) Ref() TaskRef { return TaskRef{Job: t.Job.String(), Task: t.Task} }
+func (t RunningTask) Ref() TaskRef { return TaskRef{Job: t.Job.String(), Task: t.Task, Rank: t.Rank} }
 
 // SessionKind is what a member does in a running task.
 type SessionKind string

@@ -87,6 +87,10 @@ type JobStatus struct {
 	// them, oldest first. Only the status of a single job that has not ended has them.
 	Port     int       `json:"port,omitempty"`
 	Sessions []Session `json:"sessions,omitempty"`
+	// Ranks is JobSpec.Ranks, and Attempts lists the scripts that run on their nodes, in task order. They are
+	// set like Sessions.
+	Ranks    protocol.Ranks `json:"ranks,omitzero"`
+	Attempts []Attempt      `json:"attempts,omitempty"`
 }
 
 // Peer IDs need custom JSON encoding for two reasons. An empty ID can be encoded but not decoded.

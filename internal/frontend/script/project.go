@@ -96,6 +96,9 @@ func (j *Job) isOutside(f shellcmd.File) bool {
 
 // Admits reports whether a task was asked to return a file. The worker chooses the names.
 func (j *Job) Admits(task int, f shellcmd.File) bool {
+	if j.Spec.Ranks.Nodes > 1 {
+		f.Name = shellcmd.WithoutRankDir(f.Name)
+	}
 	if j.Local(f.Name) != f.Name { // a link must not lead out of what the user has named
 		return j.isOutside(f)
 	}

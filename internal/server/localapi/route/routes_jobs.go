@@ -160,6 +160,7 @@ func (q *RetryRequest) check() error {
 type Script struct {
 	Job  string `url:"job"`
 	Task string `url:"task"`
+	Rank int    `url:"rank"`
 }
 
 // Port names a port of a Script, and how long to wait for it. Zero means no limit.
