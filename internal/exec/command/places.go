@@ -29,6 +29,9 @@ func (t *task) layoutOf(e *shellcmd.Command) (l sandbox.Layout) {
 	if nodeDir, set := LookupEnv(t.Env, "MESHNODE_DIR"); set {
 		l.Needed = append(l.Needed, nodeDir)
 	}
+	if t.Rank.Path != "" {
+		l.Needed = append(l.Needed, t.Rank.Path)
+	}
 	first := map[string]string{} // the path of an entry's first place
 	for _, p := range e.Places {
 		place := sandbox.Place{Path: p.Path, Own: p.Own}

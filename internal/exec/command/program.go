@@ -33,6 +33,7 @@ type Setup struct {
 	Linger time.Duration
 	Script *Script // if set, the commands run as scripts
 	Mounts Mounts
+	Rank   RankDir
 	Access *attach.Config // if set, the node can enter each command while it runs
 }
 

@@ -16,7 +16,7 @@ import (
 
 // batchEnv returns the environment of one command of a batch.
 func batchEnv(t *task, e *shellcmd.Command) []string {
-	return slices.Concat(commandEnv(t), e.Env, []string{seqVar + "=" + strconv.Itoa(e.Seq)})
+	return t.Rank.withBin(slices.Concat(commandEnv(t), e.Env, []string{seqVar + "=" + strconv.Itoa(e.Seq)}))
 }
 
 // maxHeldLine is the length at which an unfinished line enters a script's log anyway.

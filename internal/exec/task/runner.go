@@ -106,6 +106,10 @@ type Work struct {
 	Yield func(protocol.Key)
 	// Access, if not nil, lets the node enter the task's commands while they run.
 	Access *attach.Config
+	// Rank, if not nil, runs each attempt of a script.
+	Rank Rank
+	// Checkpoints, if not nil, takes the place of Config.Checkpoints.
+	Checkpoints Checkpoints
 }
 
 // Output is the outcome of a successful task.

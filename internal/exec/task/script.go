@@ -52,6 +52,8 @@ type Checkpointer interface {
 	io.Writer
 	// Restored returns the standard output of the earlier runs, up to the restored checkpoint.
 	Restored() *io.SectionReader
+	// Root identifies the restored checkpoint. It is zero if there is none.
+	Root() protocol.CID
 	// Watch saves the checkpoint whenever it changes, until ctx is done.
 	Watch(ctx context.Context, start command.ScriptStart)
 	// Finish saves the last checkpoint after Watch has returned. Terminated means that the script was alive
@@ -142,7 +144,7 @@ func (t *running) runScript(ctx context.Context, run subprocess.Runner, r subpro
 	if err != nil {
 		return none, err
 	}
-	saver, err := t.r.cfg.Checkpoints.Restore(ctx, t.w, restored, t.note)
+	saver, err := cmp.Or(t.w.Checkpoints, t.r.cfg.Checkpoints).Restore(ctx, t.w, restored, t.note)
 	if err != nil {
 		return none, err
 	}
@@ -167,6 +169,9 @@ func (t *running) runScript(ctx context.Context, run subprocess.Runner, r subpro
 	setup, _ := command.SetupOf(r.Program)
 	setup.Script = script
 	r.Program = command.WithSetup(r.Program, setup)
+	if t.w.Rank != nil {
+		return t.w.Rank.Run(ctx, Prepared{Run: r, Start: run, Checkpoint: saver.Root(), Note: t.note})
+	}
 	return run(ctx, r)
 }
 

@@ -111,6 +111,10 @@ func (s *Set) Confine(r *subprocess.Run, t Tenant, readable ...string) (release 
 		p.Read = append(p.Read, command.OwnProgram())
 	}
 	p.Sockets = append(p.Sockets, filepath.Join(dir, SocketName))
+	if setup.Rank.Path != "" {
+		p.Read = append(p.Read, setup.Rank.Path)
+		p.Sockets = append(p.Sockets, setup.Rank.Socket)
+	}
 	if !t.Sealed {
 		p.Write = append(p.Write, filepath.Join(dir, CacheName))
 	}

@@ -57,10 +57,7 @@ func NewServer(isMember func(peer.ID) bool) *Server {
 // Attach returns the configuration with which a script's runs offer themselves to the server, or nil
 // if it is closed.
 func (s *Server) Attach(job protocol.CID, m *protocol.Manifest, k protocol.Key) *attach.Config {
-	if s.Closed {
-		return nil
-	}
-	return &attach.Config{Port: m.Access.Port, Offer: func(t *attach.Task) { s.offer(Request{job, k}, m, attached{t}) }}
+	return s.AttachRank(job, m, k, 0)
 }
 
 func (s *Server) offer(q Request, m *protocol.Manifest, t Task) {

@@ -50,6 +50,7 @@ var Call = protocol.Call[Request, Response]{Number: 61, Name: "sessions"}
 type Request struct {
 	Job  protocol.CID `cbor:"1,keyasint"`
 	Task protocol.Key `cbor:"2,keyasint"`
+	Rank int          `cbor:"66,keyasint,omitempty"`
 }
 
 // Bounded implements protocol.Question.

@@ -110,7 +110,7 @@ func (v *saver) extract(ctx context.Context, root protocol.CID, to *workspace.So
 	v.doubts = strings.FieldsFunc(doubts.String(), isNUL)
 	to.Removed = strings.FieldsFunc(removed.String(), isNUL)
 	v.restored = v.spool.size()
-	v.resumed = true
+	v.root = root
 	return cmp.Or(err, v.spool.failure())
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 const (
@@ -52,7 +53,7 @@ type saver struct {
 	dir   *scriptDir // nil until Watch has opened it
 
 	// These come from the restored checkpoint.
-	resumed  bool
+	root     protocol.CID
 	restored int64    // the bytes of standard output
 	doubts   []string // they last, because the outputs have kept any error
 
@@ -73,6 +74,9 @@ func (v *saver) Write(p []byte) (int, error) { return v.spool.Write(p) }
 
 // Restored implements task.Checkpointer.
 func (v *saver) Restored() *io.SectionReader { return v.spool.first(v.restored) }
+
+// Root implements task.Checkpointer.
+func (v *saver) Root() protocol.CID { return v.root }
 
 // Close implements task.Checkpointer.
 func (v *saver) Close() {
@@ -252,7 +256,7 @@ func (v *saver) commit(ctx context.Context) error {
 		}
 		return err
 	}
-	if !v.resumed && v.saved == nil {
+	if !v.root.Defined() && v.saved == nil {
 		v.note("saved the first checkpoint")
 	}
 	if v.saved, v.stored, v.exact = s.state, s.stored, time.Now(); s.isAhead() {

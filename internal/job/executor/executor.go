@@ -52,7 +52,7 @@ type Reporter interface {
 	ReportFailure(ctx context.Context, job protocol.CID, run *protocol.Failure)
 }
 
-// Config holds the dependencies of an Executor. Every field but Access and Lies is required.
+// Config holds the dependencies of an Executor. Every field but Access, Ranks and Lies is required.
 type Config struct {
 	Cluster  *cluster.Cluster
 	Store    *storage.Store
@@ -64,6 +64,8 @@ type Config struct {
 	Logger   *slog.Logger
 	// Access returns the way into a script. If it is nil, scripts cannot be entered.
 	Access func(job protocol.CID, m *protocol.Manifest, k protocol.Key) *attach.Config
+	// Ranks takes the place of Runner.Run for a script on several nodes. If it is nil, those fail.
+	Ranks func(context.Context, task.Work) (task.Output, error)
 	// Lies is the share of runs that return a wrong result, for tests of voting.
 	Lies float64
 }
@@ -180,7 +182,7 @@ func (x *Executor) Run(ctx context.Context, w task.Work) Outcome {
 	defer func() { endScript(o.Receipt.Result.Defined()) }()
 	store.Note = w.Note
 	store.Canceled = ctx.Done()
-	out, err := x.Runner.Run(ctx, w)
+	out, err := x.run(ctx, w)
 	if err == nil && x.Lies > 0 && rand.Float64() < x.Lies {
 		out.Block = fmt.Appendf(nil, "a lie of %s about task %s\n", x.Cluster.Name(), w.Task)
 		out.Size = int64(len(out.Block))
@@ -209,6 +211,18 @@ func (x *Executor) Run(ctx context.Context, w task.Work) Outcome {
 	}
 	x.Logs.End(live, err)
 	return o
+}
+
+// run runs a task on this node, or as the first of its ranks.
+func (x *Executor) run(ctx context.Context, w task.Work) (task.Output, error) {
+	joinsReports := len(w.Manifest.Stages[w.Task.Stage].Steps) == 0
+	switch {
+	case w.Manifest.Ranks.Nodes == 0 || joinsReports:
+		return x.Runner.Run(ctx, w)
+	case x.Ranks == nil:
+		return task.Output{}, errors.New("this node cannot run a script on several nodes")
+	}
+	return x.Ranks(ctx, w)
 }
 
 // storeReport makes sure that a script's report is in the store, where it is needed if the run is canceled

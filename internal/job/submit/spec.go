@@ -31,7 +31,7 @@ func checkSpec(s *api.JobSpec) error {
 	if s.Mode != "" && s.Mode != protocol.Strict && s.Mode != protocol.Provenance {
 		return fmt.Errorf("%w: the mode %q is neither %s nor %s", api.ErrInput, s.Mode, protocol.Strict, protocol.Provenance)
 	}
-	if err := cmp.Or(checkMounts(s), checkAccess(s), checkVerification(s)); err != nil {
+	if err := cmp.Or(checkMounts(s), checkAccess(s), checkRanks(s), checkVerification(s)); err != nil {
 		return err
 	}
 	if s.Expire < 0 || s.Keep < 0 {
@@ -148,6 +148,7 @@ func NewManifest(now time.Time, spec *api.JobSpec, stages []protocol.Stage) *pro
 	}
 	applyMounts(m)
 	applyAccess(m)
+	applyRanks(m)
 	_, _ = rand.Read(m.Nonce) // never fails
 	return m
 }

@@ -1,0 +1,22 @@
+package task
+
+import (
+	"context"
+
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Rank runs a script together with its runs on other nodes; see protocol.Ranks.
+type Rank interface {
+	// Run takes the place of s.Start for each attempt, and returns like a subprocess.Runner.
+	Run(ctx context.Context, s Prepared) (subprocess.Report, error)
+}
+
+// Prepared is a script whose files and checkpoint are on this node.
+type Prepared struct {
+	Run        subprocess.Run
+	Start      subprocess.Runner // runs it in its sandbox
+	Checkpoint protocol.CID      // the one that was restored, if any
+	Note       func(string)      // adds a line to the task's log and to its live streams
+}
