@@ -25,7 +25,9 @@ import (
 	"github.com/meshnode/meshnode/internal/data/repair"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/doctor/actors"
+	"github.com/meshnode/meshnode/internal/exec/ranknet"
 	"github.com/meshnode/meshnode/internal/exec/resource"
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
@@ -41,6 +43,7 @@ import (
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/internal/job/leftover"
 	"github.com/meshnode/meshnode/internal/job/pause"
+	"github.com/meshnode/meshnode/internal/job/ranks"
 	"github.com/meshnode/meshnode/internal/job/retention"
 	"github.com/meshnode/meshnode/internal/job/submit"
 	"github.com/meshnode/meshnode/internal/net/cluster"
@@ -117,6 +120,7 @@ type services struct {
 	batch       *batch.Service
 	checkpoints *checkpoint.Service
 	leftovers   *leftover.Service
+	ranks       *ranks.Service
 
 	finder *locate.Finder
 	dialer *locate.Dialer
@@ -315,15 +319,19 @@ func (n *Node) openJobs() (err error) {
 	})
 	sshServer := access.NewServer(func(id peer.ID) bool { return id == n.ID() || n.mesh.IsMember(id) })
 	sshServer.Closed = c.NoAccess
+	if err := n.openRanks(sshServer); err != nil {
+		return err
+	}
 	n.engine, err = engine.New(engine.Config{
 		Cluster: n.cluster, Store: n.store, Ledgers: n.ledgers, Replicas: n.replicas, Runner: n.runner, Memos: n.entries,
 		Repair: n.repair, Group: n.group, Logger: log, DiskFull: n.collector.DiskFull, Lies: c.faults().lieShare(),
-		Access: sshServer.Attach,
+		Access: sshServer.Attach, Ranks: n.ranks.Lead,
 	})
 	if err != nil {
 		return err
 	}
 	policy.Engine = n.engine
+	n.ranks.Seats = n.engine
 	server := replica.NewServer(n.replicas, n.engine, n.repair.LocalShortage, n.collector.Evict)
 	early := submit.NewEarlyJobs(submit.EarlyConfig{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Engine: n.engine, Group: n.group, Logger: log,
@@ -360,6 +368,21 @@ func (n *Node) openJobs() (err error) {
 	return nil
 }
 
+// openRanks creates the service that runs scripts on several nodes. The caller sets its seats.
+func (n *Node) openRanks(server *access.Server) error {
+	dir, err := sandbox.Resolve(n.cfg.path(scratchDir))
+	if err != nil {
+		return fmt.Errorf("finding the directory for temporary files: %w", err)
+	}
+	networks := ranknet.New(n.cluster, n.group)
+	n.ranks = ranks.New(ranks.Config{
+		Access: server, Run: n.runner.Run, Borrow: n.checkpoints.Borrow, Dir: dir, Logger: n.cfg.Logger,
+		Join: func(ctx context.Context, cfg ranknet.Config) (ranks.Network, error) { return networks.Join(ctx, cfg) },
+	})
+	n.ranks.Listen(n.cluster, n.group)
+	return nil
+}
+
 // openAccess connects the server to the mesh, and creates the services that enter scripts on any node.
 func (n *Node) openAccess(server *access.Server) {
 	endpoint := pipes.Listen(n.cluster, n.group, pipes.Protocols{Resumable: access.Protocol}, func(stream pipes.Stream) {
@@ -369,7 +392,9 @@ func (n *Node) openAccess(server *access.Server) {
 		}
 	})
 	rpc.Handle(n.wire, access.Call, server.Describe)
-	n.finder = &locate.Finder{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Jobs: n.jobs, Batch: n.batch, Endpoint: endpoint}
+	n.finder = &locate.Finder{
+		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Jobs: n.jobs, Batch: n.batch, Endpoint: endpoint, Attempts: n.ranks.Attempts,
+	}
 	n.dialer = locate.NewDialer(n.finder)
 }
 

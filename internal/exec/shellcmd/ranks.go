@@ -12,7 +12,7 @@ func RankTag(rank int) string { return "[rank " + strconv.Itoa(rank) + "] " }
 // returned another.
 func RankDir(rank int) string { return "meshnode-rank-" + strconv.Itoa(rank) }
 
-var rankDirs = regexp.MustCompile(`^(meshnode-rank-[0-9]+/)+`)
+var rankDirPrefix = regexp.MustCompile(`^meshnode-rank-[0-9]+/`)
 
 // WithoutRankDir returns the name that a file in a RankDir had on its rank, and any other name as it is.
-func WithoutRankDir(name string) string { return rankDirs.ReplaceAllString(name, "") }
+func WithoutRankDir(name string) string { return rankDirPrefix.ReplaceAllString(name, "") }

@@ -96,9 +96,12 @@ func (j *Job) isOutside(f shellcmd.File) bool {
 
 // Admits reports whether a task was asked to return a file. The worker chooses the names.
 func (j *Job) Admits(task int, f shellcmd.File) bool {
-	if j.Spec.Ranks.Nodes > 1 {
-		f.Name = shellcmd.WithoutRankDir(f.Name)
-	}
+	onRank := f
+	onRank.Name = shellcmd.WithoutRankDir(f.Name)
+	return j.admits(task, f) || j.Spec.Ranks.Nodes > 1 && j.admits(task, onRank)
+}
+
+func (j *Job) admits(task int, f shellcmd.File) bool {
 	if j.Local(f.Name) != f.Name { // a link must not lead out of what the user has named
 		return j.isOutside(f)
 	}

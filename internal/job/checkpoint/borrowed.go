@@ -23,7 +23,9 @@ const borrowedPoll = time.Second
 
 // Borrow returns the checkpoints of a rank other than the first. It restores the first rank's checkpoint
 // root, if that is defined, without the outputs that were saved with it. It saves nothing.
-func (s *Service) Borrow(root protocol.CID) task.Checkpoints { return &borrowed{service: s, root: root} }
+func (s *Service) Borrow(root protocol.CID) task.Checkpoints {
+	return &borrowed{service: s, root: root}
+}
 
 // borrowed implements task.Checkpoints and task.Checkpointer for one run.
 type borrowed struct {

@@ -75,7 +75,7 @@ func newLoop(d *deps) *loop {
 	l.spans = spanRunner{deps: d, loop: l, running: map[jobTask]*startedTask{}}
 	l.spans.executor = executor.New(executor.Config{
 		Cluster: d.Cluster, Store: d.Store, Replicas: d.Replicas, Runner: d.Runner, Memos: d.Memos,
-		Reporter: &l.spans, Group: d.Group, Logger: d.Logger, Access: d.Access, Lies: d.Lies,
+		Reporter: &l.spans, Group: d.Group, Logger: d.Logger, Access: d.Access, Ranks: d.Ranks, Lies: d.Lies,
 	})
 	for _, entry := range d.archive.Entries() {
 		if d.Cluster.IsLocal(entry.Region) {

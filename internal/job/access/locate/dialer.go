@@ -24,7 +24,7 @@ func (d *Dialer) Dial(ctx context.Context, ref api.TaskRef, port int) (net.Conn,
 	if err != nil {
 		return nil, err
 	}
-	channel, err := d.pool.Dial(ctx, api.TaskRef{Job: job.String(), Task: ref.Task}, port)
+	channel, err := d.pool.Dial(ctx, api.TaskRef{Job: job.String(), Task: ref.Task, Rank: ref.Rank}, port)
 	if err != nil {
 		return nil, err
 	}

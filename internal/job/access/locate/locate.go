@@ -11,6 +11,8 @@ import (
 	"io"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/data/replica"
@@ -38,6 +40,8 @@ type Finder struct {
 	Jobs     *client.Client
 	Batch    *batch.Service
 	Endpoint *pipes.Endpoint // of access.Protocol
+	// Attempts returns the ranks of a job's scripts whose first ranks are on the given nodes.
+	Attempts func(ctx context.Context, job protocol.CID, first []peer.ID) []api.Attempt
 }
 
 // Resolve returns the job that a user means; see access.Names.
@@ -107,7 +111,7 @@ func (f *Finder) enter(ctx context.Context, task api.RunningTask, k protocol.Key
 		return nil, err
 	}
 	stop := context.AfterFunc(ctx, stream.Abort)
-	err = access.Enter(stream, access.Request{Job: task.Job, Task: k})
+	err = access.Enter(stream, access.Request{Job: task.Job, Task: k, Rank: task.Rank})
 	if !stop() || err != nil {
 		stream.Abort()
 		return nil, errors.Join(err, ctx.Err())

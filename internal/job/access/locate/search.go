@@ -20,6 +20,7 @@ import (
 type search struct {
 	*Finder
 	task   string // as in api.TaskRef
+	rank   int
 	report func(api.JobStatus)
 
 	job     protocol.CID
@@ -36,7 +37,7 @@ type target struct {
 
 func (f *Finder) newSearch(ctx context.Context, ref api.TaskRef, report func(api.JobStatus)) (*search, error) {
 	job, err := f.Resolve(ctx, ref.Job)
-	return &search{Finder: f, task: ref.Task, report: report, job: job}, err
+	return &search{Finder: f, task: ref.Task, rank: ref.Rank, report: report, job: job}, err
 }
 
 // await polls until the task runs.
@@ -69,12 +70,13 @@ func (s *search) poll(ctx context.Context) (none api.RunningTask, err error) {
 			return none, err
 		}
 	}
-	node, err := s.nodeOf(ctx, st, s.target.key)
+	node, err := s.nodeOf(ctx, st, s.target.key, s.rank)
 	if err == nil {
 		m := s.target.manifest
 		return api.RunningTask{
 			Job: s.job, Name: m.Name, Task: s.target.key.String(), Node: node, NodeName: s.nameOf(node),
 			Port: m.Access.Port, Shell: m.Access.Shell, PortOnly: access.RightOf(m, s.Cluster.ID()) == access.RightPort,
+			Rank: s.rank, Ranks: m.Ranks.Nodes,
 		}, nil
 	}
 	if s.hasFinished(ctx, st) {
@@ -102,6 +104,10 @@ func (s *search) selectTask(ctx context.Context, st api.JobStatus) (*target, err
 		return nil, fmt.Errorf("%w: job %s is not a script, and only the jobs of meshnode submit can be entered", api.ErrInput, s.job)
 	case access.RightOf(m, s.Cluster.ID()) == access.RightNone:
 		return nil, access.NotShared(s.job)
+	case s.rank != 0 && m.Ranks.Nodes < 2:
+		return nil, cause.Reword(api.ErrUnknownTask, fmt.Sprintf("job %s runs on one node, so it has no rank %d", s.job, s.rank))
+	case s.rank < 0 || s.rank >= max(1, m.Ranks.Nodes):
+		return nil, cause.Reword(api.ErrUnknownTask, fmt.Sprintf("job %s has the ranks 0 to %d, and no rank %d", s.job, m.Ranks.Nodes-1, s.rank))
 	case s.task == "" && tasks > 1:
 		return nil, cause.Reword(api.ErrUnknownTask, fmt.Sprintf("job %s has %d tasks; select one with --task", s.job, tasks))
 	case s.task == "":

@@ -30,6 +30,29 @@ func (f *Finder) workers(st api.JobStatus) []peer.ID {
 	return slices.Compact(nodes)
 }
 
+// nodesOfRank returns the nodes on which a rank other than the first may be running.
+func (f *Finder) nodesOfRank(ctx context.Context, st api.JobStatus, k protocol.Key, rank int) (nodes []peer.ID) {
+	for _, a := range f.Attempts(ctx, st.Job, f.workers(st)) {
+		if a.Task == k.String() && rank < len(a.Ranks) {
+			nodes = append(nodes, a.Ranks[rank].Node)
+		}
+	}
+	return nodes
+}
+
+// respondingNodes returns the nodes that may be running any rank of a job.
+func (f *Finder) respondingNodes(st api.JobStatus) []peer.ID {
+	nodes := slices.Clone(f.workers(st))
+	for _, a := range st.Attempts {
+		for _, r := range a.Ranks {
+			if r.State != api.RankUnreachable && !slices.Contains(nodes, r.Node) {
+				nodes = append(nodes, r.Node)
+			}
+		}
+	}
+	return nodes
+}
+
 // ask sends access.Call to nodes. The response of one that is silent, or runs an earlier release, is nil.
 func (f *Finder) ask(ctx context.Context, nodes []peer.ID, q access.Request) []*access.Response {
 	responses := make([]*access.Response, len(nodes))
@@ -46,10 +69,13 @@ func (f *Finder) ask(ctx context.Context, nodes []peer.ID, q access.Request) []*
 }
 
 // nodeOf returns the node on which a task can be entered. It fails with access.ErrNotRunning and api.ErrNoAccess.
-func (f *Finder) nodeOf(ctx context.Context, st api.JobStatus, k protocol.Key) (peer.ID, error) {
+func (f *Finder) nodeOf(ctx context.Context, st api.JobStatus, k protocol.Key, rank int) (peer.ID, error) {
 	nodes := f.workers(st)
+	if rank > 0 {
+		nodes = f.nodesOfRank(ctx, st, k, rank)
+	}
 	var doubtful []peer.ID
-	for i, a := range f.ask(ctx, nodes, access.Request{Job: st.Job, Task: k}) {
+	for i, a := range f.ask(ctx, nodes, access.Request{Job: st.Job, Task: k, Rank: rank}) {
 		if a == nil || a.Closed {
 			doubtful = append(doubtful, nodes[i])
 		} else if a.Running {
@@ -58,7 +84,7 @@ func (f *Finder) nodeOf(ctx context.Context, st api.JobStatus, k protocol.Key) (
 	}
 	for id, a := range f.Cluster.Probe(ctx, doubtful, cluster.BroadcastWait) {
 		closed := a.Can != nil && !slices.Contains(a.Can.Labels, protocol.LabelAccess)
-		if closed && f.runs(ctx, id, st.Job, k) {
+		if closed && (rank > 0 || f.runs(ctx, id, st.Job, k)) {
 			return "", fmt.Errorf("%w: it runs on node %s, which was started with --no-access or needs an update; "+
 				"a job with --port avoids such nodes", api.ErrNoAccess, cmp.Or(f.nameOf(id), id.String()))
 		}
@@ -82,18 +108,21 @@ func (f *Finder) nameOf(id peer.ID) string {
 	return ""
 }
 
-// Annotate adds the port and the sessions to the status of a job of scripts that has not ended. It omits
+// Annotate adds the port, the attempts and the sessions to the status of a job of scripts that has not ended. It omits
 // what it cannot learn quickly.
 func (f *Finder) Annotate(ctx context.Context, st *api.JobStatus) {
 	if !st.Policy.Script || st.State.Ended() {
 		return
+	}
+	if st.Ranks.Nodes > 0 {
+		st.Attempts = f.Attempts(ctx, st.Job, f.workers(*st))
 	}
 	ctx, cancel := context.WithTimeout(ctx, cluster.BroadcastWait)
 	defer cancel()
 	if m, err := f.manifest(ctx, *st); err == nil {
 		st.Port = m.Access.Port
 	}
-	for _, a := range f.ask(ctx, f.workers(*st), access.Request{Job: st.Job}) {
+	for _, a := range f.ask(ctx, f.respondingNodes(*st), access.Request{Job: st.Job}) {
 		if a == nil {
 			continue
 		}

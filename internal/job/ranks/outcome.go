@@ -1,0 +1,208 @@
+package ranks
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// These limits keep an outcome within one part of a report.
+const (
+	maxNamed    = 4  // files or ranks in one message
+	maxWarnings = 24 // from the ranks' own outcomes
+	maxMissing  = 8
+	maxText     = 2 << 10 // of each
+)
+
+// merge completes the report of an attempt whose members have all ended.
+func (a *attempt) merge() (report subprocess.Report, err error) {
+	var complete []*returned
+	for _, m := range a.members {
+		if m.outcome != nil {
+			complete = append(complete, m.files)
+		}
+		if m.ending != nil {
+			report.PeakMemory = max(report.PeakMemory, m.ending.Peak)
+			report.CPUTime += m.ending.CPU
+		}
+		held := &m.output.held
+		if _, err := io.Copy(a.out.report.Stdout(), held.section(0, held.size)); err != nil {
+			return report, err
+		}
+	}
+	files := mergeFiles(complete)
+	end := a.outcome(files)
+	if culprit := a.culprit(); culprit != nil {
+		err = culprit.output.repeatLast()
+	}
+	if err = cmp.Or(err, files.write(a.out.report)); err != nil {
+		return report, err
+	}
+	a.out.transcript.End(end)
+	report.Commands = 1
+	if end.Failed() {
+		report.FailedCommands = 1
+	}
+	return report, a.out.report.End(end)
+}
+
+// outcome returns how the attempt has ended, as if it were one command.
+func (a *attempt) outcome(files *mergedFiles) *shellcmd.Outcome {
+	end := shellcmd.Outcome{Seq: a.command.Seq, Command: shellcmd.Abbreviate(a.command.Command), Started: time.Now()}
+	if first := a.members[0].outcome; first != nil {
+		end = *first
+	}
+	for _, m := range a.members {
+		if m.outcome != nil {
+			end.Duration = max(end.Duration, m.outcome.Duration)
+		}
+	}
+	end.Missing = a.missing(files)
+	end.Warnings = slices.Concat(a.fileWarnings(files), a.rankWarnings())
+	isUnfinished := func(m *member) bool { return m.isBroken() || wasStopped(m) }
+	switch culprit := a.culprit(); {
+	case culprit != nil:
+		end.Exit, end.Signal = culprit.outcome.Exit, culprit.outcome.Signal
+		end.Reason = a.reason(culprit)
+	case slices.ContainsFunc(a.members, isUnfinished):
+		end.Exit, end.Signal = -1, int(syscall.SIGTERM)
+		end.Reason = "it was stopped before it had finished"
+	case len(files.homeless) > 0:
+		end.Reason = "ranks returned different files under one name, and " + listed(files.homeless) +
+			" is taken too; give each rank's files their own names"
+	}
+	return &end
+}
+
+// reason describes the failure of the script that has failed first.
+func (a *attempt) reason(culprit *member) string {
+	if culprit.rank == 0 && a.isFirstAlone() {
+		return culprit.outcome.Reason
+	}
+	own := *culprit.outcome
+	own.Missing = nil
+	var later []int
+	for _, m := range a.members {
+		if m != culprit && m.hasFailed() {
+			later = append(later, m.rank)
+		}
+	}
+	text := protocol.Cut(own.Text(), maxText)
+	if len(later) == 0 {
+		return fmt.Sprintf("%s: %s", a.describe(culprit.rank), text)
+	}
+	return fmt.Sprintf("%s: %s; %s failed after it", a.describe(culprit.rank), text, namedRanks(later))
+}
+
+// missing returns the requested files that no rank has made, and those that any rank could not read.
+func (a *attempt) missing(files *mergedFiles) (missing []string) {
+	requested := map[string]bool{}
+	for i, name := range a.command.Returns {
+		requested[validText(name)] = true
+		isOptional := a.command.Return(i).Glob == shellcmd.Everything
+		if !isOptional && len(missing) < maxMissing && !files.has(a.command.ReportedAs(i)) {
+			missing = append(missing, protocol.Cut(validText(name), maxText))
+		}
+	}
+	for _, m := range a.members {
+		if m.outcome == nil {
+			continue
+		}
+		for _, name := range m.outcome.Missing {
+			if !requested[name] && len(missing) < maxMissing && !slices.Contains(missing, name) {
+				missing = append(missing, protocol.Cut(name, maxText))
+			}
+		}
+	}
+	return missing
+}
+
+// fileWarnings says where the merged output may differ from what the user expects.
+func (a *attempt) fileWarnings(files *mergedFiles) (warnings []string) {
+	if len(files.conflicts) > 0 {
+		warnings = append(warnings, "ranks returned different files under one name; the lowest rank's has that name, "+
+			"and the others are "+listed(files.conflicts))
+	}
+	if len(files.revived) > 0 {
+		warnings = append(warnings, "these files stay, because one rank removed them and another changed them: "+listed(files.revived))
+	}
+	var resumed, cutOff []int
+	for _, m := range a.members {
+		hasOutput := m.output.held.size > 0 || files.writers[m.rank]
+		if a.checkpoint.Defined() && m.rank > 0 && hasOutput {
+			resumed = append(resumed, m.rank)
+		}
+		if m.started && m.outcome == nil {
+			cutOff = append(cutOff, m.rank)
+		}
+	}
+	if len(resumed) > 0 {
+		warnings = append(warnings, "the script resumed from a checkpoint, which has only the first rank's outputs, "+
+			"so the output and the files of "+namedRanks(resumed)+" lack what came before it")
+	}
+	if len(cutOff) > 0 {
+		warnings = append(warnings, "the files of "+namedRanks(cutOff)+" are lost")
+	}
+	return warnings
+}
+
+// rankWarnings returns the warnings of the ranks, each only once. They include the effects of other ranks that the
+// first rank's outcome does not already name.
+func (a *attempt) rankWarnings() (warnings []string) {
+	seen := map[string]bool{"": true}
+	for _, m := range a.members {
+		if m.outcome == nil {
+			continue
+		}
+		own := m.outcome.Warnings
+		if effects := m.outcome.LostEffects(); m.rank == 0 {
+			seen[lostEffects(effects)] = true
+		} else {
+			own = append(slices.Clip(own), lostEffects(effects))
+		}
+		for _, text := range own {
+			if seen[text] || len(warnings) == maxWarnings {
+				continue
+			}
+			seen[text] = true
+			if m.rank > 0 {
+				text = fmt.Sprintf("on rank %d, %s", m.rank, text)
+			}
+			warnings = append(warnings, protocol.Cut(text, maxText))
+		}
+	}
+	return warnings
+}
+
+// lostEffects returns the warning for the result of Outcome.LostEffects, or "".
+func lostEffects(effects string) string {
+	if effects == "" {
+		return ""
+	}
+	return "the script " + effects + "; to get such files, name them with --return"
+}
+
+func listed(names []string) string {
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	return protocol.Cut(validText(quantity.JoinUpTo(names, ", ", maxNamed)), maxText)
+}
+
+func namedRanks(ranks []int) string {
+	if len(ranks) == 1 {
+		return "rank " + strconv.Itoa(ranks[0])
+	}
+	numbers := make([]string, len(ranks))
+	for i, rank := range ranks {
+		numbers[i] = strconv.Itoa(rank)
+	}
+	return "ranks " + quantity.JoinUpTo(numbers, ", ", maxNamed)
+}
