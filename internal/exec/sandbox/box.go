@@ -168,6 +168,9 @@ func (b *Box) Hints(stderr string) string {
 	case hint == accessHint:
 		hint = ""
 	}
+	if b.policy.Proxied {
+		return hint + proxyHint
+	}
 	if b.policy.Offline {
 		return hint + offlineHint
 	}

@@ -21,6 +21,7 @@ var (
 const (
 	networkHint = "hint: the sandbox on this node refused a network connection; request it with --network\n"
 	offlineHint = "hint: the sandbox on this node refused a network connection; the node's owner can allow those with --sandbox-network\n"
+	proxyHint   = "hint: a rank reaches hosts outside its job only through $HTTPS_PROXY; other programs need --host-network\n"
 	serverHint  = "hint: no server listened on the task's own loopback interface; this node's sandbox hides the machine's servers\n"
 	readHint    = "hint: %s is outside this node's sandbox; send it with the job, or ask the node's owner for --sandbox-read or --sandbox-write\n"
 	writeHint   = "hint: %s is read-only in this node's sandbox; write to the working directory, or ask the node's owner for --sandbox-write\n"

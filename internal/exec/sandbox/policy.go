@@ -28,6 +28,8 @@ type Policy struct {
 	Env     []string `cbor:"11,keyasint"` // variables with which toolchains find their files
 	// Offline means that the node would refuse a request for the network.
 	Offline bool `cbor:"12,keyasint"`
+	// Proxied means that the command has asked for the network, and reaches it only through a proxy.
+	Proxied bool `cbor:"13,keyasint"`
 
 	// The helper sets the rest for the command at hand.
 

@@ -66,11 +66,21 @@ func (s *supervisor) connectTo(c *call, fd int, address []byte) error {
 		if port := binary.BigEndian.Uint16(address[familySize:]); port != 0 { // getaddrinfo only tries routes
 			reachedLoopback := errno == unix.ECONNREFUSED || errno == unix.EINPROGRESS
 			noServer := failed && reachedLoopback && port != dnsPort
-			s.noServer.Store(noServer)
+			s.noServer.Store(noServer && !isRemote(address))
 			s.networkRefused.Store(failed && !noServer || port == dnsPort)
 		}
 	}
 	return errorOf(errno)
+}
+
+// isRemote reports whether a socket address is an IPv4 address beyond loopback, such as that of another rank.
+func isRemote(address []byte) bool {
+	const loopbackNet = 127
+	if len(address) < unix.SizeofSockaddrInet4 || binary.NativeEndian.Uint16(address) != unix.AF_INET {
+		return false
+	}
+	first := address[familySize+portSize]
+	return first != loopbackNet && first != 0
 }
 
 // isKernel reports whether a netlink address names neither a process nor a multicast group.

@@ -68,7 +68,7 @@ func startStage(cmd *exec.Cmd, l *Layout) (*exec.Cmd, Placement, error) {
 	ours, theirs := os.NewFile(uintptr(pair[0]), "stage"), os.NewFile(uintptr(pair[1]), "parent")
 	defer ours.Close()
 	stage := &exec.Cmd{
-		Path: "/proc/self/exe", Args: []string{stageName}, Env: []string{}, SysProcAttr: stageAttributes(cmd.SysProcAttr),
+		Path: "/proc/self/exe", Args: []string{stageName}, Env: []string{}, SysProcAttr: StageAttributes(cmd.SysProcAttr),
 		Stdin: cmd.Stdin, Stdout: cmd.Stdout, Stderr: cmd.Stderr, ExtraFiles: append([]*os.File{theirs}, l.trees...),
 	}
 	err = stage.Start()
@@ -92,13 +92,16 @@ func startStage(cmd *exec.Cmd, l *Layout) (*exec.Cmd, Placement, error) {
 	return nil, Placement{}, errors.New(reply.Failure)
 }
 
+// NamespaceRemedy says what would let this user create namespaces on this machine.
+func NamespaceRemedy() string { return namespaceRemedy(sysctl) }
+
 func errNoNamespaces(cause error) error {
-	return fmt.Errorf("the node may not use namespaces (%w; %s)", cause, namespaceRemedy(sysctl))
+	return fmt.Errorf("the node may not use namespaces (%w; %s)", cause, NamespaceRemedy())
 }
 
-// stageAttributes adds the namespaces of a stage to those of its command. User 0 gets no user namespace, in which
+// StageAttributes adds the namespaces of a stage to those of its command. User 0 gets no user namespace, in which
 // it would lose its rights.
-func stageAttributes(of *syscall.SysProcAttr) *syscall.SysProcAttr {
+func StageAttributes(of *syscall.SysProcAttr) *syscall.SysProcAttr {
 	attr := *cmp.Or(of, &syscall.SysProcAttr{})
 	attr.Cloneflags |= unix.CLONE_NEWNS
 	if os.Geteuid() != 0 {
