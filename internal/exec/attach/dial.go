@@ -23,6 +23,8 @@ var errForeign = fmt.Errorf("%w; another program of its machine does", ErrNotLis
 type Network struct {
 	// Shared means that the command and this process are in the machine's network. Otherwise they have one of their own.
 	Shared bool
+	// Address, if valid, is that of a further interface in their own network.
+	Address netip.Addr
 	// Port is the job's port, and Local is the one that stands for it. Both may be 0.
 	Port, Local int
 }
@@ -33,7 +35,7 @@ type dialer struct {
 	owned ownSockets
 }
 
-// dial tries IPv4 and then IPv6.
+// dial tries loopback with IPv4 and IPv6, and then the command's own address.
 func (d *dialer) dial(ctx context.Context, port int) (*net.TCPConn, error) {
 	if port == d.Port {
 		port = d.Local
@@ -45,7 +47,11 @@ func (d *dialer) dial(ctx context.Context, port int) (*net.TCPConn, error) {
 		connect = d.dialOwn
 	}
 	refusal := ErrNotListening
-	for _, address := range loopbacks {
+	addresses := loopbacks
+	if d.Address.IsValid() {
+		addresses = append(slices.Clip(addresses), d.Address)
+	}
+	for _, address := range addresses {
 		conn, err := connect(ctx, netip.AddrPortFrom(address, uint16(port)))
 		if !errors.Is(err, ErrNotListening) {
 			return conn, err

@@ -33,7 +33,8 @@ func (t *task) prepareAccess() (release func(), err error) {
 		return release, nil
 	}
 	port := t.Access.Port
-	t.network = attach.Network{Shared: t.Sandbox.SharesNetwork(), Port: port, Local: port}
+	private := t.Network.Private
+	t.network = attach.Network{Shared: private == nil && t.Sandbox.SharesNetwork(), Address: private.Address(), Port: port, Local: port}
 	if port != 0 && t.network.Shared {
 		if t.Sandbox != nil && port < firstUserPort {
 			port = 0

@@ -39,7 +39,7 @@ func commandEnv(t *task) []string {
 			env = append(env, name+"="+strconv.Itoa(max(1, t.Slots)))
 		}
 	}
-	env = append(env, t.Env...)
+	env = slices.Concat(env, t.Network.Env, t.Env)
 	if _, set := LookupEnv(t.Env, "HOME"); set {
 		env = append(env, subprocess.DirVar+"="+t.Dir)
 	}

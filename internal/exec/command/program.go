@@ -32,8 +32,10 @@ type Setup struct {
 	// they are killed immediately.
 	Linger time.Duration
 	Script *Script // if set, the commands run as scripts
-	Mounts Mounts
-	Access *attach.Config // if set, the node can enter each command while it runs
+	// Network is set for the rank of a job on several nodes.
+	Network Network
+	Mounts  Mounts
+	Access  *attach.Config // if set, the node can enter each command while it runs
 }
 
 // Files are copied into the directory of each command.
@@ -130,7 +132,9 @@ func (b Batch) Plan() (plan subprocess.Plan, err error) {
 
 // resolve makes the paths of s absolute, and returns the part of a plan that follows from s.
 func (s *Setup) resolve() (plan subprocess.Plan, err error) {
+	s.confineToPrivateNetwork()
 	plan = subprocess.Plan{Kind: kindName, Files: s.Files.key(), Sandbox: s.Sandbox, ServeMount: s.Mounts.Serve}
+	plan.Network = s.Network.Private
 	if s.Script != nil && s.Script.Observer != nil {
 		plan.OnEvent = s.Script.observe
 	}

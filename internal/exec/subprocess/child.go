@@ -13,6 +13,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/exec/fdsocket"
+	"github.com/meshnode/meshnode/internal/exec/netns"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
 )
@@ -62,7 +63,7 @@ type child struct {
 	domain, own string
 }
 
-func startChild(cfg Config, dirs *poolDirs, policy *sandbox.Policy) (*child, error) {
+func startChild(cfg Config, dirs *poolDirs, policy *sandbox.Policy, network *netns.Config) (*child, error) {
 	if os.Getenv(childVar) != "" {
 		return nil, fmt.Errorf("this process was itself started as a subprocess and %w", errNoChild)
 	}
@@ -101,6 +102,13 @@ func startChild(cfg Config, dirs *poolDirs, policy *sandbox.Policy) (*child, err
 	c.cmd.WaitDelay = endGrace
 	c.cmd.SysProcAttr = ownGroup()
 	policy.Isolate(c.cmd.SysProcAttr)
+	stage, err := netns.Prepare(c.cmd, network)
+	if err != nil {
+		closeAll(append(c.cmd.ExtraFiles, in, out))
+		fds.Close()
+		return nil, err
+	}
+	defer stage.Close()
 	started := make(chan error)
 	go func() {
 		defer close(c.done)
@@ -122,7 +130,9 @@ func startChild(cfg Config, dirs *poolDirs, policy *sandbox.Policy) (*child, err
 		fds.Close()
 		return nil, err
 	}
-	if err = c.hello(); err != nil {
+	if err = stage.Await(); err != nil {
+		err = fmt.Errorf("setting up its private network: %w", err)
+	} else if err = c.hello(); err != nil {
 		err = fmt.Errorf("%s %w", name, err)
 	} else if policy != nil {
 		c.domain = policy.Domain()

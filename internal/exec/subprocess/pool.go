@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -167,6 +166,9 @@ func (p *Pool) awaitTurn(ctx context.Context) error {
 func (p *Pool) acquire(plan *Plan) (*child, error) {
 	module, domain := plan.Module, plan.Sandbox.Domain()
 	for p.group.Err() == nil {
+		if plan.Network != nil {
+			return p.start(plan)
+		}
 		c, ok := p.children.take(func(c *child) bool { return c.domain == domain && c.files == plan.Files && c.suits(module) })
 		if !ok {
 			c, ok = p.children.take(func(c *child) bool { return c.domain == domain && c.suits(module) })
@@ -177,7 +179,7 @@ func (p *Pool) acquire(plan *Plan) (*child, error) {
 		switch {
 		case !ok:
 			p.children.trim(workersPerSlot * p.cfg.Size) // these serve other domains
-			return p.start(plan.Sandbox)
+			return p.start(plan)
 		case !lifetime.IsClosed(c.done):
 			return c, nil
 		}
@@ -186,10 +188,10 @@ func (p *Pool) acquire(plan *Plan) (*child, error) {
 	return nil, ErrClosed
 }
 
-func (p *Pool) start(policy *sandbox.Policy) (c *child, err error) {
+func (p *Pool) start(plan *Plan) (c *child, err error) {
 	dirs, err := p.prepare()
 	if err == nil {
-		c, err = startChild(p.cfg, dirs, policy)
+		c, err = startChild(p.cfg, dirs, plan.Sandbox, plan.Network)
 	}
 	if err != nil {
 		return nil, Errorf(protocol.FailHost, "starting a subprocess: %v", err)

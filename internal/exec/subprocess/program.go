@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/exec/netns"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -30,6 +31,8 @@ type Plan struct {
 	Files string
 	// Sandbox, if set, selects a child that serves the policy's domain.
 	Sandbox *sandbox.Policy
+	// Network, if set, selects a new child in that network, which exits after the run.
+	Network *netns.Config
 
 	// KillIfEvicted denies the task its grace period when the node needs its memory.
 	KillIfEvicted bool

@@ -304,7 +304,7 @@ func (t *running) cleanUp(fed bool) {
 	t.enforcer.Wait()
 	killed := t.cause != nil && t.plan.isModule()
 	healthy := t.result != nil && !t.result.Retire
-	if healthy && fed && !killed {
+	if healthy && fed && !killed && t.plan.Network == nil {
 		t.reusable = true
 		if t.plan.isModule() {
 			t.child.used(t.plan.Module)
