@@ -46,6 +46,7 @@ func (n *Node) Checkup(ctx context.Context) []Finding {
 		NoMounts:  n.offer.noMounts,
 		Resources: checkup.Resources{Slots: n.cfg.Slots, Cores: runtime.NumCPU(), Promised: n.cfg.Memory, Memory: machine.Memory(), Group: machine.OwnGroup()},
 	}
+	f.NoRankNetwork = n.offer.noRankNetwork
 	f.Layers, f.NoLayers = sandbox.Probe()
 	var wg sync.WaitGroup
 	wg.Go(func() {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/internal/exec/command"
+	"github.com/meshnode/meshnode/internal/exec/netns"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -12,7 +13,8 @@ import (
 // labels take a probe of the system.
 type offer struct {
 	protocol.Needs
-	noMounts error // why commands cannot mount the shared tree
+	noMounts      error // why commands cannot mount the shared tree
+	noRankNetwork error // why ranks cannot have a private network
 
 	ownLabels int // the user's labels, which come first
 }
@@ -30,6 +32,12 @@ func probeOffer(c Config) *offer {
 		if err := o.add(protocol.LabelAccess, command.ProbePorts); err != nil {
 			c.Logger.Warn("this node takes no jobs with a port or a shell", "error", err)
 		}
+	}
+	if runsCommands {
+		o.noRankNetwork = o.add(protocol.LabelRanks, func(bool) error { return nil })
+	}
+	if runsCommands && o.noRankNetwork == nil {
+		o.noRankNetwork = o.add(protocol.LabelRankNetwork, netns.Probe)
 	}
 	return o
 }

@@ -48,6 +48,8 @@ type Facts struct {
 	Short     api.Short
 	Pause     *api.Pause // of this node, or nil
 	Peers     []api.Peer
+
+	NoRankNetwork error // why ranks cannot have a private network
 }
 
 // Findings runs all checks.
@@ -58,7 +60,7 @@ func (f Facts) Findings() []Finding {
 		certificate(f.Mesh.Until, f.Mesh.Roles, f.Now), members(f.Mesh),
 		space(f.Store), copies(f.Short, len(groupPeers(f.Mesh).lost)), files(f.Store), slots(f.Resources), memory(f.Resources),
 		gpus(f.GPUs, f.GPUError), pauses(f.Pause, f.Peers), confinement(f.Sandbox), isolation(f.Exec, f.Guards),
-		mounts(f.Exec || f.Sandbox != nil, f.NoMounts),
+		mounts(f.Exec || f.Sandbox != nil, f.NoMounts), ranks(f.Exec || f.Sandbox != nil, f.NoRankNetwork),
 		kernel(f.Layers, f.NoLayers), jobs(f.waitingWithNames()), outages(f.Actors, f.Mesh), refused(f.Refused),
 	)
 }

@@ -52,6 +52,17 @@ func mounts(runsCommands bool, err error) []Finding {
 	return []Finding{ok("mounts", "this node can run commands with --mount")}
 }
 
+// ranks says whether jobs on several nodes get their private network here.
+func ranks(runsCommands bool, err error) []Finding {
+	switch {
+	case !runsCommands:
+		return nil
+	case err != nil:
+		return []Finding{ok("ranks", "this node cannot give the jobs of --nodes a private network: %v", err)}
+	}
+	return []Finding{ok("ranks", "this node can give the jobs of --nodes a private network")}
+}
+
 // confinement describes what commands in the sandbox can reach. A nil d has no findings.
 func confinement(d *sandbox.Description) []Finding {
 	if d == nil {
