@@ -1,6 +1,10 @@
 package command
 
-import "github.com/meshnode/meshnode/internal/exec/netns"
+import (
+	"slices"
+
+	"github.com/meshnode/meshnode/internal/exec/netns"
+)
 
 // Network connects a command to the other ranks of its job. The zero value changes nothing.
 type Network struct {
@@ -8,14 +12,25 @@ type Network struct {
 	Env []string
 	// Private, if set, is the command's only network. The command then gets a child that serves no other run.
 	Private *netns.Config
+	// ProxyEnv names the proxy that listens in it. Only a command that could otherwise use the machine's network
+	// gets these variables and that listener.
+	ProxyEnv []string
 }
 
-// confineToPrivateNetwork keeps a sandbox that permits the machine's network from sharing it.
-func (s *Setup) confineToPrivateNetwork() {
-	if s.Network.Private == nil || s.Sandbox == nil {
+// resolveNetwork replaces a command's right to the machine's network with the proxy of its private one.
+func (s *Setup) resolveNetwork() {
+	n := &s.Network
+	if n.Private == nil {
 		return
 	}
-	s.Sandbox = s.Sandbox.Clone()
-	s.Sandbox.Proxied = s.Sandbox.Network
-	s.Sandbox.Network = false
+	if s.Sandbox != nil && !s.Sandbox.Network {
+		n.Private = n.Private.WithoutListener()
+		return
+	}
+	n.Env = slices.Concat(n.Env, n.ProxyEnv)
+	if s.Sandbox != nil {
+		s.Sandbox = s.Sandbox.Clone()
+		s.Sandbox.Network = false
+		s.Sandbox.Proxied = true
+	}
 }

@@ -132,7 +132,7 @@ func (b Batch) Plan() (plan subprocess.Plan, err error) {
 
 // resolve makes the paths of s absolute, and returns the part of a plan that follows from s.
 func (s *Setup) resolve() (plan subprocess.Plan, err error) {
-	s.confineToPrivateNetwork()
+	s.resolveNetwork()
 	plan = subprocess.Plan{Kind: kindName, Files: s.Files.key(), Sandbox: s.Sandbox, ServeMount: s.Mounts.Serve}
 	plan.Network = s.Network.Private
 	if s.Script != nil && s.Script.Observer != nil {

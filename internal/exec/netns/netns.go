@@ -46,3 +46,9 @@ func (c *Config) Address() netip.Addr {
 	}
 	return c.Hosts[c.Self].Address
 }
+
+// WithoutListener returns a copy of c in which the caller accepts no connections.
+func (c Config) WithoutListener() *Config {
+	c.Listen = netip.AddrPort{}
+	return &c
+}

@@ -82,8 +82,8 @@ func hostEnv(chosen []candidate, rank int, rdma bool) []string {
 		shared = strings.Join(slices.Compact(subnets), ",")
 	}
 	env := append(interfaceEnv(own), "HYDRA_IFACE="+own, "OMPI_MCA_btl_tcp_if_include="+shared, "OMPI_MCA_oob_tcp_if_include="+shared)
-	if shared == own && !rdma { // mpirun passes this on too, and it would hide a faster fabric
-		env = append(env, "UCX_NET_DEVICES="+own)
+	if shared == own && !rdma { // mpirun passes these on too, and they would hide a faster fabric
+		env = append(env, "UCX_NET_DEVICES="+own, "FI_TCP_IFACE="+own)
 	}
 	return env
 }

@@ -59,12 +59,11 @@ func newNetwork(s *Service, cfg Config) *Network {
 	}
 	n.port = privatePort
 	n.router = newRouter(n)
-	private := &netns.Config{Hosts: n.hosts, Self: cfg.Rank, Gateway: gateway, Attach: n.router.attach}
-	// With LOCALDOMAIN, the C library bypasses nscd, which knows only the machine's hosts.
-	n.setup = command.Network{Private: private, Env: append(interfaceEnv(netns.Interface), "LOCALDOMAIN=")}
-	if cfg.Outside {
-		private.Listen = proxyAddress
-		n.setup.Env = append(n.setup.Env, proxyEnv(n.hosts)...)
+	n.setup = command.Network{
+		Private: &netns.Config{Hosts: n.hosts, Self: cfg.Rank, Gateway: gateway, Listen: proxyAddress, Attach: n.router.attach},
+		// With LOCALDOMAIN, the C library bypasses nscd, which knows only the machine's hosts.
+		Env:      append(interfaceEnv(netns.Interface), "LOCALDOMAIN="),
+		ProxyEnv: proxyEnv(n.hosts),
 	}
 	return n
 }
@@ -105,10 +104,10 @@ func (n *Network) accept(rank int, l *link) {
 	}
 }
 
-// interfaceEnv names an interface to Gloo, TensorPipe, libfabric and NCCL.
+// interfaceEnv names an interface to Gloo, TensorPipe and NCCL.
 func interfaceEnv(name string) []string {
 	return []string{
-		"GLOO_SOCKET_IFNAME=" + name, "TP_SOCKET_IFNAME=" + name, "FI_TCP_IFACE=" + name,
+		"GLOO_SOCKET_IFNAME=" + name, "TP_SOCKET_IFNAME=" + name,
 		"NCCL_SOCKET_IFNAME==" + name, // without the second sign, it would be a prefix
 	}
 }

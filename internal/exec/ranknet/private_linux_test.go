@@ -57,7 +57,7 @@ type rank struct {
 	stop func() // waits for the end of the run
 }
 
-// start runs an idle rank on the member with its number.
+// start runs an idle rank on the member with its number. In a sandbox, only the first asks for the network.
 func (m *machines) start(cfg Config) *rank {
 	m.t.Helper()
 	network := must(m.services[cfg.Rank].Join(m.t.Context(), cfg))
@@ -66,7 +66,7 @@ func (m *machines) start(cfg Config) *rank {
 	setup.Files.Shipped = []subprocess.File{{Name: "rank.py", Path: "testdata/rank.py"}}
 	if m.policy != nil {
 		setup.Sandbox = m.policy.Clone()
-		setup.Sandbox.Network = cfg.Outside
+		setup.Sandbox.Network = cfg.Rank == 0
 	}
 	ctx, cancel := context.WithCancel(m.t.Context())
 	ended := make(chan struct{})
@@ -141,7 +141,7 @@ func TestPrivateNetwork(t *testing.T) {
 }
 
 func testPrivateNetwork(t *testing.T, m *machines) {
-	first := m.start(Config{Attempt: "one", Rank: 0, Nodes: m.nodes[:2], Outside: true})
+	first := m.start(Config{Attempt: "one", Rank: 0, Nodes: m.nodes[:2]})
 	first.call("describe").want("rank0 10.213.0.1 10.213.0.1 eth0")
 	first.shell("cat /sys/class/net/eth0/mtu").want("65000")
 	if os.Geteuid() != 0 || m.policy != nil {
@@ -175,7 +175,10 @@ func testPrivateNetwork(t *testing.T, m *machines) {
 	first.call("send", "127.0.0.1", port, 0).want("ECONNREFUSED")
 	first.call("send", gateway.Addr(), port, 0).want("ENETUNREACH")
 	first.call("fetch", fmt.Sprintf("http://127.0.0.1:%d/", port)).want("403")
-	second.call("send", proxyAddress.Addr(), proxyAddress.Port(), 0).want("ECONNREFUSED")
+	if m.policy != nil {
+		second.call("send", proxyAddress.Addr(), proxyAddress.Port(), 0).want("ECONNREFUSED")
+		second.shell("echo ${https_proxy-unset}").want("unset")
+	}
 
 	// The address of a rank that has exited still answers, and its child serves no other task.
 	second.stop()

@@ -55,7 +55,6 @@ type Config struct {
 	Rank        int    // of this node
 	Nodes       []Node // by rank
 	HostNetwork bool
-	Outside     bool // on a private network, the rank reaches other hosts through a proxy
 }
 
 func (c *Config) check(self peer.ID) error {
