@@ -33,8 +33,10 @@ type Setup struct {
 	Linger time.Duration
 	Script *Script // if set, the commands run as scripts
 	Mounts Mounts
-	Rank   RankDir
 	Access *attach.Config // if set, the node can enter each command while it runs
+	// Network and Rank are set for the rank of a job on several nodes.
+	Network Network
+	Rank    RankDir
 }
 
 // Files are copied into the directory of each command.
@@ -131,7 +133,9 @@ func (b Batch) Plan() (plan subprocess.Plan, err error) {
 
 // resolve makes the paths of s absolute, and returns the part of a plan that follows from s.
 func (s *Setup) resolve() (plan subprocess.Plan, err error) {
+	s.resolveNetwork()
 	plan = subprocess.Plan{Kind: kindName, Files: s.Files.key(), Sandbox: s.Sandbox, ServeMount: s.Mounts.Serve}
+	plan.Network = s.Network.Private
 	if s.Script != nil && s.Script.Observer != nil {
 		plan.OnEvent = s.Script.observe
 	}
