@@ -87,8 +87,8 @@ type JobStatus struct {
 	// them, oldest first. Only the status of a single job that has not ended has them.
 	Port     int       `json:"port,omitempty"`
 	Sessions []Session `json:"sessions,omitempty"`
-	// Ranks is JobSpec.Ranks, and Attempts lists the scripts that run on their nodes, in task order. They are
-	// set like Sessions.
+	// Ranks is JobSpec.Ranks. Attempts lists the scripts that run on their nodes, in task order. It is set like
+	// Sessions, and in an Explanation.
 	Ranks    protocol.Ranks `json:"ranks,omitzero"`
 	Attempts []Attempt      `json:"attempts,omitempty"`
 }

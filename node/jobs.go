@@ -135,7 +135,11 @@ func (n *Node) FindTask(ctx context.Context, job protocol.CID, text string) (pro
 // Explain returns the history and the current state of a job, or of one of its tasks if task is not
 // nil. It fails with ErrUnknownJob and ErrUnknownTask.
 func (n *Node) Explain(ctx context.Context, job protocol.CID, task *protocol.Key) (Explanation, error) {
-	return n.jobs.Explain(ctx, job, task)
+	e, err := n.jobs.Explain(ctx, job, task)
+	if err == nil {
+		n.finder.AddAttempts(ctx, &e.Job)
+	}
+	return e, err
 }
 
 // Cancel ends a job without a result. It fails with ErrUnknownJob and ErrEnded.

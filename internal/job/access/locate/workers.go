@@ -108,15 +108,20 @@ func (f *Finder) nameOf(id peer.ID) string {
 	return ""
 }
 
-// Annotate adds the port, the attempts and the sessions to the status of a job of scripts that has not ended. It omits
-// what it cannot learn quickly.
+// AddAttempts adds the running attempts to the status of a job with ranks.
+func (f *Finder) AddAttempts(ctx context.Context, st *api.JobStatus) {
+	if st.Ranks.Nodes > 0 && !st.State.Ended() {
+		st.Attempts = f.Attempts(ctx, st.Job, f.workers(*st))
+	}
+}
+
+// Annotate adds the port, the attempts and the sessions to the status of a job of scripts that has not ended. It
+// omits what it cannot learn quickly.
 func (f *Finder) Annotate(ctx context.Context, st *api.JobStatus) {
 	if !st.Policy.Script || st.State.Ended() {
 		return
 	}
-	if st.Ranks.Nodes > 0 {
-		st.Attempts = f.Attempts(ctx, st.Job, f.workers(*st))
-	}
+	f.AddAttempts(ctx, st)
 	ctx, cancel := context.WithTimeout(ctx, cluster.BroadcastWait)
 	defer cancel()
 	if m, err := f.manifest(ctx, *st); err == nil {
