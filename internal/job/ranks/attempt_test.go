@@ -12,8 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/job/access/sshclient"
@@ -236,9 +234,9 @@ func TestFirstOnlyEntersTheOthers(t *testing.T) {
 		if err := m.nodes[1].serveVisit(t.Context(), pipeStream{near, "other"}, attempt); err == nil {
 			t.Error("admitted a node that has no rank")
 		}
-		status := m.nodes[1].Attempts(t.Context(), m.work.Job, []peer.ID{"a"})[0]
+		status := m.nodes[1].Attempts(t.Context(), m.work.Job, ids("a"))[0]
 		links := []api.RankLink{{From: 0, To: 2, Relayed: true, RoundTrip: time.Millisecond}, {From: 1, To: 2, Relayed: true, RoundTrip: time.Millisecond}}
-		if status.Ranks[2] != (api.Rank{Rank: 2, Node: "c", NodeName: "c", Host: "rank2", State: api.RankRunning}) || !slices.Equal(status.Links, links) {
+		if status.Ranks[2] != (api.Rank{Rank: 2, Node: m.nodes[2].ID(), NodeName: "c", Host: "rank2", State: api.RankRunning}) || !slices.Equal(status.Links, links) {
 			t.Errorf("the status is %+v", status)
 		}
 	})
@@ -269,17 +267,17 @@ func runOn(socket string, rank int, script string) (string, error) {
 
 func TestSeatChecksItsTable(t *testing.T) {
 	m := newMesh(t, "")
-	st := &seat{Service: m.nodes[1].Service, leader: "a", work: m.work}
-	if err := st.check(table{Try: 1, Rank: 1, Nodes: []peer.ID{"a", "b", "c"}}); err != nil {
+	st := &seat{Service: m.nodes[1].Service, leader: m.nodes[0].ID(), work: m.work}
+	if err := st.check(table{Try: 1, Rank: 1, Nodes: ids("a", "b", "c")}); err != nil {
 		t.Error(err)
 	}
 	for name, bad := range map[string]table{
-		"too few":        {Try: 1, Rank: 1, Nodes: []peer.ID{"a", "b"}},
-		"repeated":       {Try: 1, Rank: 1, Nodes: []peer.ID{"a", "b", "b"}},
-		"another leader": {Try: 1, Rank: 1, Nodes: []peer.ID{"c", "b", "a"}},
-		"another rank":   {Try: 1, Rank: 2, Nodes: []peer.ID{"a", "b", "c"}},
-		"no rank":        {Try: 1, Rank: -1, Nodes: []peer.ID{"a", "c", "d"}},
-		"too many tries": {Try: 2, Rank: 1, Nodes: []peer.ID{"a", "b", "c"}},
+		"too few":        {Try: 1, Rank: 1, Nodes: ids("a", "b")},
+		"repeated":       {Try: 1, Rank: 1, Nodes: ids("a", "b", "b")},
+		"another leader": {Try: 1, Rank: 1, Nodes: ids("c", "b", "a")},
+		"another rank":   {Try: 1, Rank: 2, Nodes: ids("a", "b", "c")},
+		"no rank":        {Try: 1, Rank: -1, Nodes: ids("a", "c", "d")},
+		"too many tries": {Try: 2, Rank: 1, Nodes: ids("a", "b", "c")},
 	} {
 		if st.check(bad) == nil {
 			t.Errorf("%s: the table was accepted", name)

@@ -152,7 +152,7 @@ func (m *mesh) awaitStates(want string) {
 	m.t.Helper()
 	subprocesstest.Eventually(m.t, "the states "+want, func() bool {
 		var states []string
-		for _, a := range m.nodes[0].Attempts(m.ctx, m.work.Job, []peer.ID{"a"}) {
+		for _, a := range m.nodes[0].Attempts(m.ctx, m.work.Job, ids("a")) {
 			for _, r := range a.Ranks {
 				states = append(states, string(r.State))
 			}
@@ -219,8 +219,8 @@ func (a appender) Write(p []byte) (int, error) {
 
 func (appender) Close() error { return nil }
 
-func (n *node) ID() peer.ID              { return peer.ID(n.name) }
-func (n *node) NameOf(id peer.ID) string { return string(id) }
+func (n *node) ID() peer.ID              { return ids(n.name)[0] }
+func (n *node) NameOf(id peer.ID) string { return string(id[len(idPrefix):]) }
 func (n *node) Exited(peer.ID) bool      { return true }
 
 func (n *node) peer(id peer.ID) *node {
@@ -249,7 +249,7 @@ func (n *node) disconnect() {
 }
 
 func (n *node) Attempt(context.Context, protocol.CID, protocol.Key) (protocol.Attempt, error) {
-	return protocol.Attempt{ID: 7, Nodes: []peer.ID{"a", "b", "c"}[:n.mesh.work.Manifest.Ranks.Nodes]}, nil
+	return protocol.Attempt{ID: 7, Nodes: ids("a", "b", "c")[:n.mesh.work.Manifest.Ranks.Nodes]}, nil
 }
 
 func (n *node) ReturnAttempt(context.Context, protocol.CID, protocol.Key) error {
@@ -299,4 +299,14 @@ func wantText(t *testing.T, what, text string, parts ...string) {
 			t.Errorf("%s lacks %q:\n%s", what, part, text)
 		}
 	}
+}
+
+// idPrefix makes a letter a valid ID: it is the header of an identity multihash.
+const idPrefix = "\x00\x01"
+
+func ids(letters ...string) (list []peer.ID) {
+	for _, letter := range letters {
+		list = append(list, peer.ID(idPrefix+letter))
+	}
+	return list
 }

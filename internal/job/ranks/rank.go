@@ -129,7 +129,7 @@ func (r *rank) prepare(run subprocess.Run) (subprocess.Run, error) {
 
 func (r *rank) join(ctx context.Context) error {
 	m := r.seat.work.Manifest
-	cfg := ranknet.Config{Attempt: r.attempt, Rank: r.table.Rank, HostNetwork: m.Ranks.HostNetwork, Outside: m.Require.Network}
+	cfg := ranknet.Config{Attempt: r.attempt, Rank: r.table.Rank, HostNetwork: m.Ranks.HostNetwork}
 	for _, id := range r.table.Nodes {
 		cfg.Nodes = append(cfg.Nodes, ranknet.Node{ID: id, Name: r.seat.Peers.NameOf(id)})
 	}
