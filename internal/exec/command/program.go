@@ -35,6 +35,10 @@ type Setup struct {
 	Mounts Mounts
 	Rank   RankDir
 	Access *attach.Config // if set, the node can enter each command while it runs
+	// Network is set for the rank of a job on several nodes.
+	Network Network
+	Mounts  Mounts
+	Access  *attach.Config // if set, the node can enter each command while it runs
 }
 
 // Files are copied into the directory of each command.
@@ -131,7 +135,9 @@ func (b Batch) Plan() (plan subprocess.Plan, err error) {
 
 // resolve makes the paths of s absolute, and returns the part of a plan that follows from s.
 func (s *Setup) resolve() (plan subprocess.Plan, err error) {
+	s.resolveNetwork()
 	plan = subprocess.Plan{Kind: kindName, Files: s.Files.key(), Sandbox: s.Sandbox, ServeMount: s.Mounts.Serve}
+	plan.Network = s.Network.Private
 	if s.Script != nil && s.Script.Observer != nil {
 		plan.OnEvent = s.Script.observe
 	}
