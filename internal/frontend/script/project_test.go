@@ -104,6 +104,15 @@ func TestProjectKeepsItsPaths(t *testing.T) {
 	if job.Admits(0, shellcmd.File{Name: "_" + top + "/data/set/link", Link: "../other"}) {
 		t.Error("a link may lead out of a directory that was sent")
 	}
+	job.Returns[0] = []shellcmd.Return{{Base: "out"}}
+	for nodes, want := range map[int]bool{0: false, 2: true} {
+		job.Spec.Ranks.Nodes = nodes
+		for _, name := range []string{"meshnode-rank-1/out", "meshnode-rank-1/_" + top + "/data/set/out"} {
+			if job.Admits(0, shellcmd.File{Name: name}) != want || job.Local(name) != name {
+				t.Errorf("with %d nodes, %s goes to %s", nodes, name, job.Local(name))
+			}
+		}
+	}
 }
 
 func TestOnlyProjectsAndSlurmScriptsHavePlaces(t *testing.T) {

@@ -88,7 +88,7 @@ func (b *borrowed) Watch(ctx context.Context, start command.ScriptStart) {
 		return err == nil && !b.state.sameState(state)
 	}
 	if lifetime.Poll(ctx, borrowedPoll, isWritten) || isWritten() {
-		b.note("warning: only the first rank's $" + shellcmd.CheckpointVar + " is saved, and every rank resumes from that one")
+		b.note("warning: the script wrote to $" + shellcmd.CheckpointVar + ", but only the first rank's is saved, and every rank resumes from that")
 	}
 }
 

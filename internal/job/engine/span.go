@@ -212,6 +212,8 @@ func (sr *spanRunner) publishInterruption(now time.Time, j *job, o executor.Outc
 		why = "the job ended"
 	case o.Report.Defined():
 		why = "the task was cancelled"
+	case o.Manifest.Ranks.Nodes > 1:
+		why = "the node of a rank was paused, drained, stopped or lost"
 	}
 	j.resendUntil = now.Add(resendFor) // a grace period can be longer
 	cut := &protocol.Interruption{Task: r.Task, Took: r.Took, Log: r.Log, Report: o.Report}

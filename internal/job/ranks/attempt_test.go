@@ -48,7 +48,7 @@ func TestFileThatNoRankMakesIsMissing(t *testing.T) {
 	if !slices.Equal(r.end.Missing, []string{"model"}) || r.FailedCommands != 1 {
 		t.Errorf("got %+v", r.end)
 	}
-	wantText(t, "the warnings", fmt.Sprint(r.end.Warnings), "on rank 1, the script created or changed forgotten")
+	wantText(t, "the warnings", fmt.Sprint(r.end.Warnings), "rank 1 wrote forgotten, which --return does not select")
 }
 
 func TestFailureStopsTheOthers(t *testing.T) {
@@ -205,11 +205,16 @@ func TestRetryStartsAllRanksAgain(t *testing.T) {
 func TestAllRanksResumeFromOneCheckpoint(t *testing.T) {
 	m := newMesh(t, `[ $NODE_RANK != 2 ] || echo partial`)
 	m.restored = protocol.NewCID(protocol.CodecRaw, []byte("checkpoint"))
+	run := m.nodes[1].Run
+	m.nodes[1].Run = func(ctx context.Context, w task.Work) (task.Output, error) {
+		w.Note("warning: it wrote a checkpoint")
+		return run(ctx, w)
+	}
 	r := m.run(nil)
 	if m.nodes[1].borrowed != m.restored || m.nodes[2].borrowed != m.restored {
 		t.Error("a rank did not get the first rank's checkpoint")
 	}
-	wantText(t, "the warnings", fmt.Sprint(r.end.Warnings), "of rank 2 lack what came before it")
+	wantText(t, "the warnings", fmt.Sprint(r.end.Warnings), "of rank 2 lack what came before it", "on rank 1, it wrote a checkpoint")
 }
 
 func TestFirstOnlyEntersTheOthers(t *testing.T) {

@@ -88,7 +88,7 @@ func (m *member) handleFrame() error {
 	case kind == frameReport:
 		m.unread = payload
 	case kind == frameNote:
-		m.output.note(string(payload))
+		m.output.warn(string(payload))
 	case kind == frameReady && !m.ready:
 		m.ready = true
 		m.events <- event{kind, m}

@@ -67,7 +67,7 @@ func (a *attempt) outcome(files *mergedFiles) *shellcmd.Outcome {
 		}
 	}
 	end.Missing = a.missing(files)
-	end.Warnings = slices.Concat(a.fileWarnings(files), a.rankWarnings())
+	end.Warnings = slices.Concat(a.fileWarnings(files), a.effectWarnings(&end), a.rankWarnings())
 	isUnfinished := func(m *member) bool { return m.isBroken() || wasStopped(m) }
 	switch culprit := a.culprit(); {
 	case culprit != nil:
@@ -92,7 +92,10 @@ func (a *attempt) reason(culprit *member) string {
 	own.Missing = nil
 	var later []int
 	for _, m := range a.members {
-		if m != culprit && m.hasFailed() {
+		if m == culprit || !m.hasFailed() {
+			continue
+		}
+		if hitSameLimit := own.Reason != "" && m.outcome.Reason == own.Reason; !hitSameLimit {
 			later = append(later, m.rank)
 		}
 	}
@@ -155,19 +158,13 @@ func (a *attempt) fileWarnings(files *mergedFiles) (warnings []string) {
 	return warnings
 }
 
-// rankWarnings returns the warnings of the ranks, each only once. They include the effects of other ranks that the
-// first rank's outcome does not already name.
+// rankWarnings returns the warnings of the ranks and of their nodes, each only once.
 func (a *attempt) rankWarnings() (warnings []string) {
-	seen := map[string]bool{"": true}
+	seen := map[string]bool{}
 	for _, m := range a.members {
-		if m.outcome == nil {
-			continue
-		}
-		own := m.outcome.Warnings
-		if effects := m.outcome.LostEffects(); m.rank == 0 {
-			seen[lostEffects(effects)] = true
-		} else {
-			own = append(slices.Clip(own), lostEffects(effects))
+		own := m.output.warnings
+		if m.outcome != nil {
+			own = slices.Concat(m.outcome.Warnings, own)
 		}
 		for _, text := range own {
 			if seen[text] || len(warnings) == maxWarnings {
@@ -183,12 +180,28 @@ func (a *attempt) rankWarnings() (warnings []string) {
 	return warnings
 }
 
-// lostEffects returns the warning for the result of Outcome.LostEffects, or "".
-func lostEffects(effects string) string {
-	if effects == "" {
-		return ""
+// effectWarnings names the changes that stayed on the other ranks' nodes, unless the first rank's outcome has them.
+func (a *attempt) effectWarnings(first *shellcmd.Outcome) (warnings []string) {
+	warn := func(verb string, changes func(*shellcmd.Outcome) []string) {
+		var names []string
+		var ranks []int
+		for _, m := range a.members[1:] {
+			if m.outcome == nil {
+				continue
+			}
+			own := slices.DeleteFunc(slices.Clone(changes(m.outcome)), func(name string) bool { return slices.Contains(changes(first), name) })
+			if len(own) > 0 {
+				names = append(names, own...)
+				ranks = append(ranks, m.rank)
+			}
+		}
+		if len(ranks) > 0 {
+			warnings = append(warnings, fmt.Sprintf("%s %s %s, which --return does not select", namedRanks(ranks), verb, listed(names)))
+		}
 	}
-	return "the script " + effects + "; to get such files, name them with --return"
+	warn("wrote", func(o *shellcmd.Outcome) []string { return o.Left })
+	warn("removed", func(o *shellcmd.Outcome) []string { return o.Removed })
+	return warnings
 }
 
 func listed(names []string) string {

@@ -19,9 +19,6 @@ const (
 	maxLine = 16 << 10
 	// lastLines is how many lines of the rank that has failed first are repeated after those of the others.
 	lastLines = 10
-	// maxNotes and maxNote limit the different notes from the other nodes of an attempt, and their length.
-	maxNotes = 256
-	maxNote  = 2 << 10
 )
 
 // output combines what the ranks of an attempt print. It is safe for concurrent use.
@@ -57,6 +54,7 @@ type rankOutput struct {
 	outLines, errLines lineSplitter
 	last               []string // at most lastLines
 	printed            int
+	warnings           []string
 }
 
 func (o *output) forRank(rank int, tagged bool, scratch string) *rankOutput {
@@ -110,15 +108,18 @@ func (r *rankOutput) flush() {
 	_ = r.errLines.flush()
 }
 
-// note shows a line from the rank's node, unless another rank's has sent the same.
-func (r *rankOutput) note(line string) {
-	line = protocol.Cut(validText(line), maxNote)
+// warn keeps a note from the rank's node for the outcome. It also shows it now, unless another node has sent the same.
+func (r *rankOutput) warn(note string) {
+	line := protocol.Cut(validText(strings.TrimPrefix(note, "warning: ")), maxText)
+	if len(r.warnings) < maxWarnings {
+		r.warnings = append(r.warnings, line)
+	}
 	o := r.all
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if !o.notes[line] && len(o.notes) < maxNotes {
+	if !o.notes[line] && len(o.notes) < maxWarnings {
 		o.notes[line] = true
-		o.note(fmt.Sprintf("rank %d: %s", r.rank, line))
+		o.note(fmt.Sprintf("warning: on rank %d, %s", r.rank, line))
 	}
 }
 

@@ -1,6 +1,7 @@
 package ranks
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/net/cluster"
+	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/internal/net/pipes"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
@@ -58,16 +60,21 @@ type meshPeers struct {
 }
 
 func (p meshPeers) NameOf(id peer.ID) string {
+	return cmp.Or(p.member(id).Name, id.String())
+}
+
+// member returns the zero value for an unknown node.
+func (p meshPeers) member(id peer.ID) view.Member {
 	for _, m := range p.Members() {
-		if m.ID == id && m.Name != "" {
-			return m.Name
+		if m.ID == id {
+			return m
 		}
 	}
-	return id.String()
+	return view.Member{}
 }
 
 func (p meshPeers) Route(id peer.ID) (relayed bool, roundTrip time.Duration) {
-	return p.Link(id).Kind == api.LinkRelayed, p.RoundTrip(id)
+	return p.Link(id).Kind == api.LinkRelayed, p.member(id).RTT
 }
 
 func (p meshPeers) Dial(ctx context.Context, to peer.ID) (Stream, error) {

@@ -36,7 +36,7 @@ const (
 	frameReady   frame.Kind = 'R' // the rank has its files and its network
 	frameStarted frame.Kind = 'T' // it can be entered
 	frameReport  frame.Kind = 'D' // the next bytes of its report
-	frameNote    frame.Kind = 'N' // a line for the user
+	frameNote    frame.Kind = 'N' // a warning for the user
 	frameDone    frame.Kind = 'Z' // ending: the last frame of an attempt, except for frameAge
 	frameAge     frame.Kind = 'A' // time.Duration: how long ago its script ended
 )

@@ -18,6 +18,10 @@ import (
 )
 
 func TestCheckSpec(t *testing.T) {
+	ranked := func(policy protocol.Policy, access protocol.Access) api.JobSpec {
+		stage := api.StageSpec{Steps: []api.ProgramSpec{{Kind: protocol.Exec, Errands: true}}}
+		return api.JobSpec{Ranks: protocol.Ranks{Nodes: 2}, Policy: policy, Access: access, Stages: []api.StageSpec{stage}}
+	}
 	for _, c := range []struct {
 		name string
 		spec api.JobSpec
@@ -30,6 +34,10 @@ func TestCheckSpec(t *testing.T) {
 		{"a negative time", api.JobSpec{Expire: -time.Second}, "must be positive"},
 		{"a reserved variable", api.JobSpec{Env: []string{"MESHNODE_TASK=0/0"}}, "MESHNODE_TASK belongs to the mesh"},
 		{"an invalid label", api.JobSpec{Require: protocol.Require{Labels: []string{"a b"}}}, `"a b" is not a valid label`},
+		{"ranks", ranked(protocol.Policy{Script: true}, protocol.Access{Port: 80}), ""},
+		{"ranks without a script", ranked(protocol.Policy{}, protocol.Access{}), "only a script"},
+		{"ranks of a shell", ranked(protocol.Policy{Script: true}, protocol.Access{Shell: true}), "a shell cannot run on several nodes"},
+		{"memoized ranks", ranked(protocol.Policy{Script: true, Memo: true}, protocol.Access{}), "--nodes cannot be combined"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			err := checkSpec(&c.spec)
