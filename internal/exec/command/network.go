@@ -17,9 +17,17 @@ type Network struct {
 	ProxyEnv []string
 }
 
-// resolveNetwork replaces a command's right to the machine's network with the proxy of its private one.
+// confinedMPI keeps MPI from what a sandbox denies. Open MPI would copy large messages with process_vm_readv. UCX,
+// on which MPICH often runs, would need System V shared memory and datagram Unix sockets.
+var confinedMPI = []string{"OMPI_MCA_btl_vader_single_copy_mechanism=none", "OMPI_MCA_smsc=^cma", "UCX_TLS=^sysv,posix"}
+
+// resolveNetwork adapts the network of a rank to its sandbox. On a private network, the proxy replaces the right
+// to the machine's.
 func (s *Setup) resolveNetwork() {
 	n := &s.Network
+	if isRank := len(n.Env) > 0; isRank && s.Sandbox != nil {
+		n.Env = slices.Concat(n.Env, confinedMPI)
+	}
 	if n.Private == nil {
 		return
 	}
