@@ -52,7 +52,7 @@ type Checkpointer interface {
 	io.Writer
 	// Restored returns the standard output of the earlier runs, up to the restored checkpoint.
 	Restored() *io.SectionReader
-	// Root identifies the restored checkpoint. It is zero if there is none.
+	// Root identifies the restored checkpoint. It is zero if nothing was restored.
 	Root() protocol.CID
 	// Watch saves the checkpoint whenever it changes, until ctx is done.
 	Watch(ctx context.Context, start command.ScriptStart)

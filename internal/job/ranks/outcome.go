@@ -71,10 +71,12 @@ func (a *attempt) outcome(files *mergedFiles) *shellcmd.Outcome {
 	isUnfinished := func(m *member) bool { return m.isBroken() || wasStopped(m) }
 	switch culprit := a.culprit(); {
 	case culprit != nil:
-		end.Exit, end.Signal = culprit.outcome.Exit, culprit.outcome.Signal
+		end.Exit = culprit.outcome.Exit
+		end.Signal = culprit.outcome.Signal
 		end.Reason = a.reason(culprit)
 	case slices.ContainsFunc(a.members, isUnfinished):
-		end.Exit, end.Signal = -1, int(syscall.SIGTERM)
+		end.Exit = -1
+		end.Signal = int(syscall.SIGTERM)
 		end.Reason = "it was stopped before it had finished"
 	case len(files.homeless) > 0:
 		end.Reason = "ranks returned different files under one name, and " + listed(files.homeless) +

@@ -81,8 +81,8 @@ func (s *Service) Describe(_ context.Context, _ peer.ID, q *Request) (*Response,
 		if r.seat.request.Job != q.Job || len(a.Ranks) == maxDescribed {
 			continue
 		}
-		d := described{Attempt: r.attempt, Task: r.seat.request.Task, Links: s.poorLinks(r.table)}
-		d.State, d.Host = r.describe()
+		state, host := r.describe()
+		d := described{Attempt: r.attempt, Task: r.seat.request.Task, State: state, Host: host, Links: s.poorLinks(r.table)}
 		if r.table.Rank == 0 {
 			d.Nodes = r.table.Nodes
 		}
