@@ -83,6 +83,9 @@ type JobStatus struct {
 	Cause      protocol.Cause `json:"cause,omitempty"`
 	ExitStatus int            `json:"exit_status,omitempty"`
 
+	// Service is nil unless the job is a service.
+	Service *ServiceStatus `json:"service,omitempty"`
+
 	// Port is the one that the job's scripts are to listen on, and Sessions lists the members that are in
 	// them, oldest first. Only the status of a single job that has not ended has them.
 	Port     int       `json:"port,omitempty"`

@@ -100,7 +100,7 @@ func (m *Ping) bounded() bool {
 	n := 0
 	for _, c := range m.Claims {
 		n += 1 + len(c.Tasks)
-		if !c.Job.Defined() || !inRange(c.Running, 0, len(c.Tasks)) || !keysBounded(c.Tasks) {
+		if !c.Job.Defined() || !inRange(c.Running, 0, len(c.Tasks)) || !keysBounded(c.Tasks) || !ReplicasBounded(c.Replicas) {
 			return false
 		}
 	}
@@ -129,7 +129,10 @@ func (m *Loot) bounded() bool {
 
 func (m *Stolen) bounded() bool  { return m.Job.Defined() && m.From != "" && keysBounded(m.Tasks) }
 func (m *Release) bounded() bool { return m.Job.Defined() && keysBounded(m.Tasks) }
-func (m *Return) bounded() bool  { return m.Job.Defined() && keysBounded(m.Tasks) }
+
+func (m *Return) bounded() bool {
+	return m.Job.Defined() && keysBounded(m.Tasks) && (m.Exit == nil || m.Exit.bounded())
+}
 
 func keysBounded(keys []Key) bool {
 	return len(keys) <= MaxClaims && !slices.ContainsFunc(keys, func(k Key) bool { return !k.valid() })

@@ -168,6 +168,7 @@ type Fact struct {
 	// Cause, in a Failed fact, classifies Text. ExitStatus goes with CauseExit.
 	Cause      Cause `cbor:"15,keyasint,omitempty"`
 	ExitStatus int   `cbor:"16,keyasint,omitempty"`
+	Successor  CID   `cbor:"70,keyasint,omitzero"` // with CauseReplaced
 }
 
 // Interruption describes a run that ended before its program did.

@@ -164,7 +164,7 @@ func SignManifest(m Manifest, key crypto.PrivKey) ([]byte, error) {
 func (m *Manifest) Coordinated() bool {
 	return slices.Contains([]bool{
 		m.Ranks != Ranks{},
-		m.Service != Service{},
+		!m.Service.IsZero(),
 		!m.Schedule.IsZero(),
 	}, true)
 }

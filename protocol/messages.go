@@ -162,6 +162,8 @@ type Claim struct {
 	Job     CID   `cbor:"1,keyasint"`
 	Tasks   []Key `cbor:"2,keyasint"`
 	Running int   `cbor:"3,keyasint"` // the number of leading Tasks that are running
+	// Replicas has the states of a service's running tasks.
+	Replicas []Replica `cbor:"70,keyasint,omitempty"`
 	Folded
 }
 
@@ -238,6 +240,8 @@ type Release struct {
 type Return struct {
 	Job   CID   `cbor:"1,keyasint"`
 	Tasks []Key `cbor:"2,keyasint"`
+	// Exit says why the replica of a service has ended, unless it was stopped on purpose.
+	Exit *Failure `cbor:"70,keyasint,omitempty"`
 	Folded
 }
 

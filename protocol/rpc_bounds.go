@@ -16,7 +16,7 @@ func (s *JobState) bounded() bool {
 	if !s.stringsBounded() || !s.countsBounded() {
 		return false
 	}
-	return s.timesBounded() && s.nodesBounded()
+	return s.timesBounded() && s.nodesBounded() && s.Service.bounded()
 }
 
 func (s *JobState) stringsBounded() bool {

@@ -419,6 +419,8 @@ type JobState struct {
 	// Cause classifies Error or, until the job ends, Waiting. ExitStatus goes with CauseExit.
 	Cause      Cause `cbor:"70,keyasint,omitempty"`
 	ExitStatus int   `cbor:"71,keyasint,omitempty"`
+	// Service is nil unless the job is a service.
+	Service *ServiceState `cbor:"72,keyasint,omitempty"`
 }
 
 // TaskRun describes one run of a task, for the job's log.

@@ -3,10 +3,19 @@ package protocol
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
+	"time"
 )
 
-// MaxReplicas limits the copies of a service.
-const MaxReplicas = 256
+// MaxReplicas limits the copies of a service, and MaxReplaced the earlier versions that an update ends.
+const (
+	MaxReplicas = 256
+	MaxReplaced = 16
+)
+
+// CauseReplaced is the cause with which a service ends once its successor is ready. It is no failure.
+const CauseReplaced Cause = "replaced"
 
 // Service makes a job's scripts replicas, which are restarted whenever they end.
 type Service struct {
@@ -15,18 +24,79 @@ type Service struct {
 	Max int `cbor:"2,keyasint" json:"max"`
 	// Ready is the path of an HTTP check. Without one, a replica is ready when its port accepts connections.
 	Ready string `cbor:"3,keyasint,omitempty" json:"ready,omitempty"`
-	// Replaces is the service that ends once this one is ready.
-	Replaces CID `cbor:"4,keyasint,omitzero" json:"replaces,omitempty"`
+	// Replaces lists the services that end once this one is ready, newest first.
+	Replaces []CID `cbor:"4,keyasint,omitempty" json:"replaces,omitempty"`
+	// PerReplica is the number of open requests for each replica, Startup limits the time that one takes to get
+	// ready, and Idle is how long one is kept after it was last needed. Zero selects 4, 15 minutes and 1 minute.
+	PerReplica int           `cbor:"5,keyasint,omitempty" json:"per_replica,omitempty"`
+	Startup    time.Duration `cbor:"6,keyasint,omitempty" json:"startup_ns,omitempty"`
+	Idle       time.Duration `cbor:"7,keyasint,omitempty" json:"idle_ns,omitempty"`
 }
+
+// IsZero reports whether the job is not a service.
+func (s Service) IsZero() bool { return s.Min == 0 && s.Max == 0 }
+
+// Tasks returns the number of the job's scripts. Each replica has a spare one for its replacement.
+func (s Service) Tasks() int { return 2 * s.Max }
 
 func (m *Manifest) checkService() error {
 	switch s := m.Service; {
-	case s == Service{}:
+	case s.IsZero():
 		return nil
 	case !inRange(s.Max, 1, MaxReplicas) || !inRange(s.Min, 0, s.Max):
 		return fmt.Errorf("a service may have up to %d replicas, not %d to %d", MaxReplicas, s.Min, s.Max)
 	case !m.Policy.Script || m.Access.Port == 0:
 		return errors.New("a service must be a script with a port")
+	case len(m.Stages) == 0 || m.Stages[0].Tasks != s.Tasks():
+		return fmt.Errorf("a service of up to %d replicas must have %d tasks", s.Max, s.Tasks())
+	case s.Ready != "" && !strings.HasPrefix(s.Ready, "/"), len(s.Ready) > MaxName:
+		return fmt.Errorf("the path of a check must start with a slash, and have at most %d bytes", MaxName)
+	case len(s.Replaces) > MaxReplaced || !allDefined(s.Replaces):
+		return fmt.Errorf("a service may replace at most %d others, and each needs an ID", MaxReplaced)
+	case s.PerReplica < 0 || s.Startup < 0 || s.Idle < 0:
+		return errors.New("the requests and times of a service must not be negative")
 	}
 	return nil
+}
+
+// ReplicaState is the state of a replica on its worker.
+type ReplicaState string
+
+// The states of a replica.
+const (
+	ReplicaStarting ReplicaState = "starting" // it has not passed a check yet
+	ReplicaReady    ReplicaState = "ready"
+	ReplicaUnready  ReplicaState = "unready"  // it was ready, and does not answer now
+	ReplicaLeaving  ReplicaState = "leaving"  // only in a Claim: it is ready, but its node is paused or drained
+	ReplicaDraining ReplicaState = "draining" // it finishes its open requests, and then ends
+)
+
+// Replica is a running task of a service.
+type Replica struct {
+	_     struct{} `cbor:",toarray"`
+	Index int
+	State ReplicaState
+}
+
+// ReplicasBounded reports whether an honest node could have listed these replicas of one service.
+func ReplicasBounded(list []Replica) bool {
+	malformed := func(r Replica) bool { return !inRange(r.Index, 0, 2*MaxReplicas-1) || len(r.State) > MaxName }
+	return len(list) <= 2*MaxReplicas && !slices.ContainsFunc(list, malformed)
+}
+
+// ServiceState is one node's view of a service; see api.ServiceStatus.
+type ServiceState struct {
+	Min       int  `cbor:"1,keyasint,omitempty"`
+	Max       int  `cbor:"2,keyasint,omitempty"`
+	Wanted    int  `cbor:"3,keyasint,omitempty"`
+	Running   int  `cbor:"4,keyasint,omitempty"`
+	Ready     int  `cbor:"5,keyasint,omitempty"`
+	Restarts  int  `cbor:"6,keyasint,omitempty"`
+	CrashLoop bool `cbor:"7,keyasint,omitempty"`
+	Successor CID  `cbor:"8,keyasint,omitzero"`
+	Current   bool `cbor:"9,keyasint,omitempty"` // it is the view of the active coordinator
+}
+
+func (s *ServiceState) bounded() bool {
+	return s == nil || noneNegative(s.Min, s.Max, s.Wanted, s.Running, s.Ready, s.Restarts)
 }
