@@ -67,7 +67,7 @@ const (
 	ReplicaStarting ReplicaState = "starting" // it has not passed a check yet
 	ReplicaReady    ReplicaState = "ready"
 	ReplicaUnready  ReplicaState = "unready"  // it was ready, and does not answer now
-	ReplicaLeaving  ReplicaState = "leaving"  // only in a Claim: it is ready, but its node is paused or drained
+	ReplicaLeaving  ReplicaState = "leaving"  // only in a Claim: it serves, but its node is paused or drained
 	ReplicaDraining ReplicaState = "draining" // it finishes its open requests, and then ends
 )
 

@@ -23,6 +23,7 @@ type claim struct {
 	running   bool
 	began     time.Time // when a heartbeat first reported it as running
 	stopped   time.Time // when its node was last told to stop it
+	replica   replicaClaim
 }
 
 // claimIndex indexes claims by task and by node. A large mesh holds tens of thousands of short tasks,

@@ -64,6 +64,7 @@ type Steward struct {
 	auction    *auction
 	speculator *speculator
 	judge      *judge
+	service    *supervisor
 
 	waiting       string // why the last tick found no task that can run
 	waitingCause  protocol.Cause
@@ -103,6 +104,7 @@ func NewSteward(plan *Plan, self peer.ID, rng *rand.Rand) *Steward {
 		router: s.router, selector: s.selector, auction: s.auction,
 	}
 	s.judge = &judge{plan: plan, cluster: s.cluster, claims: s.claims, shell: s.shell, once: s.once}
+	s.service = newSupervisor(s)
 	return s
 }
 
@@ -232,6 +234,8 @@ func (s *Steward) Tick(now time.Time) []Effect {
 		waiting, effects := s.plan.After.decide(s.plan.Job)
 		s.waiting, s.waitingCause = waiting, protocol.CauseOther
 		return append(out, effects...)
+	case s.service != nil:
+		return append(out, s.supervise(now)...)
 	}
 	return append(out, s.schedule(now)...)
 }

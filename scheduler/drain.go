@@ -95,7 +95,8 @@ func (r *returns) effects() []Effect {
 // Returned records that a node has given back tasks, which become ready again. The node is not
 // penalized for failing to start them.
 func (s *Steward) Returned(now time.Time, from peer.ID, m *protocol.Return) []Effect {
-	return s.claims.returned(now, from, m.Tasks)
+	out := s.service.returned(now, from, m)
+	return append(out, s.claims.returned(now, from, m.Tasks)...)
 }
 
 // Dropped reports whether a started task was stopped because its job no longer needs it. Any other task

@@ -53,6 +53,7 @@ type Stole struct {
 type GaveBack struct {
 	Job   protocol.CID
 	Tasks []protocol.Key
+	Exit  *protocol.Failure // see protocol.Return
 }
 
 // Check finds out whether any node still holds the results of Deps, after a worker failed to read
@@ -71,6 +72,7 @@ type Conclude struct {
 
 	Cause      protocol.Cause // may be empty
 	ExitStatus int
+	Successor  protocol.CID // see protocol.Fact
 }
 
 // Unknown records that it is unknown whether these at-most-once tasks ran; see [LostText].

@@ -15,10 +15,11 @@ import (
 const PauseRefusal = "it is paused"
 
 // Pause makes the worker refuse new tasks and calls, return its queued tasks, and stop and return its
-// running ones. At-most-once tasks keep running, because no node may start them again.
+// running ones. At-most-once tasks keep running, because no node may start them again. For
+// replicas, see evictReplicas.
 func (w *Worker) Pause() []Effect {
 	w.paused = true
-	return w.vacate(func(x *workItem) bool { return !x.needs.Pinned })
+	return w.vacate(func(x *workItem) bool { return !x.needs.Pinned && !x.isReplica() })
 }
 
 // Resume makes a paused worker accept tasks and calls again.

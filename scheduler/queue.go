@@ -98,6 +98,7 @@ type workItem struct {
 	dropped      bool       // it is no longer wanted, and is not requeued after a recall
 	yielded      bool       // it runs without slots; see Worker.Yield
 	then         []workItem // the rest of its span
+	replica      replicaRun
 }
 
 func (x *workItem) is(job protocol.CID, k protocol.Key) bool { return x.job == job && x.task == k }

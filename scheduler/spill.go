@@ -46,6 +46,9 @@ func (s *Steward) unplaced() []protocol.Key {
 		return nil
 	}
 	keys := s.plan.Ready(maxUnplaced, func(k protocol.Key) bool { return s.auction.taken(k) || s.plan.withdrawn(k) })
+	if s.service != nil {
+		keys = first(s.service.placer.vacancies, keys)
+	}
 	if len(keys) > 0 && len(s.plan.Manifest.Stages[keys[0].Stage].Steps) == 0 {
 		return nil
 	}

@@ -134,7 +134,7 @@ func (s *Steward) State(now time.Time) protocol.JobState {
 	st := s.plan.State()
 	st.Stewards = s.role.coordinators
 	if st.State.Ended() {
-		return st
+		return s.service.describe(now, st)
 	}
 	st.Running, st.Queued = s.claims.held()
 	st.Waiting, st.Cause = s.whyIdle(now)
@@ -151,7 +151,7 @@ func (s *Steward) State(now time.Time) protocol.JobState {
 	if st.State == protocol.StatePending && (st.Running > 0 || st.Queued > 0) {
 		st.State = protocol.StateRunning
 	}
-	return st
+	return s.service.describe(now, st)
 }
 
 // Runs lists all finished runs, sorted by task. Among the runs that produced the result that

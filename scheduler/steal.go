@@ -122,6 +122,7 @@ func (w *Worker) Tick(now time.Time, self peer.ID, nodes []Node, has protocol.Ne
 	w.expire(now)
 	w.thief.expire(now)
 	out := append(w.fill(now), w.recall(func(x *workItem) bool { return now.Sub(x.started) >= spanTimeout })...)
+	out = append(out, w.evictReplicas(now, self, nodes)...)
 	if !w.accepts() || len(w.declined) > 0 { // a thief cannot choose the jobs that it gets
 		return out
 	}

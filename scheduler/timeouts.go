@@ -20,6 +20,9 @@ type timeouts struct {
 // run for days and have side effects. Its timeouts therefore outlast a stall of a busy worker, and
 // the time that workers need to notice a new coordinator.
 func timeoutsOf(m *protocol.Manifest) timeouts {
+	if !m.Service.IsZero() {
+		return serviceTimeouts
+	}
 	if m.Policy.Script {
 		return timeouts{claim: protocol.Grace, award: 10 * time.Second, takeover: 5 * time.Second}
 	}

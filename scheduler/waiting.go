@@ -20,7 +20,7 @@ func (s *Steward) whyIdle(now time.Time) (string, protocol.Cause) {
 		return "", ""
 	case s.waiting != "":
 		return s.waiting, s.waitingCause
-	case !quiet:
+	case !quiet || s.service != nil:
 		return "", ""
 	}
 	if running, queued := s.claims.held(); running > 0 {

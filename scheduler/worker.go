@@ -406,7 +406,7 @@ func (w *Worker) Claims(now time.Time) []protocol.Claim {
 			}
 			c := byJob[x.job]
 			if c == nil {
-				c = &protocol.Claim{Job: x.job}
+				c = &protocol.Claim{Job: x.job, Replicas: w.replicasOf(x.job)}
 				byJob[x.job] = c
 			}
 			c.Tasks = append(c.Tasks, x.task)

@@ -1,0 +1,140 @@
+package scheduler
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+const (
+	// noRoomAfter is how long a vacancy must have lasted before the mesh counts as full. A node that has just
+	// become available refuses scripts for gatherFor.
+	noRoomAfter = gatherFor + time.Second
+	// spreadEvery is how often a service that has two replicas on one node looks for an emptier node.
+	spreadEvery = 10 * time.Second
+)
+
+// placer chooses the nodes that are offered a service's replicas. It prefers those that are not known to be full,
+// then those where replicas do not keep failing, and then those with the fewest replicas.
+//
+// Invariant: at most one offer is open, with one task, so each choice knows the outcome of the last.
+type placer struct {
+	auction  *auction
+	restarts *restartTracker
+
+	vacancies   int
+	vacantSince time.Time // zero without vacancies
+	spread      time.Time // the last attempt to spread the replicas
+}
+
+// place offers a replica if there is a vacancy. Otherwise, if maySpread is set, it may offer an extra one to an
+// emptier node, which makes a replica of the fullest node surplus.
+func (p *placer) place(now time.Time, c *census, vacancies int, maySpread bool) []Effect {
+	a := p.auction
+	p.vacancies = max(0, vacancies)
+	p.vacantSince = cmp.Or(p.vacantSince, now)
+	if p.vacancies == 0 {
+		p.vacantSince = time.Time{}
+	}
+	switch {
+	case len(a.offers.open) > 0:
+		return nil
+	case p.vacancies > 0:
+		a.tickets.setWaiting(p.vacancies, len(a.cluster.live))
+		return p.offer(now, p.bestNodes(now, c))
+	}
+	out := a.returnTickets()
+	if !maySpread || now.Sub(p.spread) < spreadEvery {
+		return out
+	}
+	p.spread = now
+	return append(out, p.offer(now, p.emptierNodes(now, c))...)
+}
+
+// offer offers a free task to the least loaded of the nodes that can be asked now.
+func (p *placer) offer(now time.Time, nodes []Node) []Effect {
+	a := p.auction
+	held := a.claims.perNode()
+	ask := a.selector.askable(now, 0, nodes, held)
+	if len(ask) == 0 {
+		return nil
+	}
+	keys := a.plan.Ready(1, func(k protocol.Key) bool { return a.taken(k) || a.plan.closed(k) })
+	if len(keys) == 0 || keys[0].Stage != 0 { // the spare tasks are still draining
+		return nil
+	}
+	a.selector.sortByLoad(ask, held)
+	return a.open(now, keys, first(protocol.OfferFanout, ask), "")
+}
+
+// bestNodes returns the equally good nodes for the next replica. It waits briefly for one that has room, but is
+// still gathering tickets.
+func (p *placer) bestNodes(now time.Time, c *census) []Node {
+	a := p.auction
+	nodes := slices.DeleteFunc(a.cluster.capable(0), func(n Node) bool {
+		_, hasTicket := a.tickets.at[n.ID]
+		worthWaiting := hasTicket && !p.isFull(n.ID) && now.Sub(p.vacantSince) < noRoomAfter
+		return a.backoffs.active(now, n.ID) && !worthWaiting
+	})
+	if len(nodes) == 0 {
+		return nil
+	}
+	counts := c.perNode()
+	order := func(x, y Node) int {
+		return cmp.Or(
+			compareBools(p.isFull(x.ID), p.isFull(y.ID)),
+			compareBools(p.restarts.isSuspect(now, x.ID), p.restarts.isSuspect(now, y.ID)),
+			cmp.Compare(counts[x.ID], counts[y.ID]),
+		)
+	}
+	best := slices.MinFunc(nodes, order)
+	return slices.DeleteFunc(nodes, func(n Node) bool { return order(n, best) > 0 })
+}
+
+// emptierNodes returns the nodes that have at least two replicas fewer than the fullest.
+func (p *placer) emptierNodes(now time.Time, c *census) []Node {
+	counts, most := c.perNode(), 0
+	for _, n := range counts {
+		most = max(most, n)
+	}
+	return slices.DeleteFunc(p.auction.cluster.capable(0), func(n Node) bool {
+		return counts[n.ID]+2 > most || p.restarts.isSuspect(now, n.ID)
+	})
+}
+
+// isFull reports whether a node has answered the last offer by saying that it has no room.
+func (p *placer) isFull(node peer.ID) bool {
+	t := p.auction.tickets.at[node]
+	return t.Lacks != "" || t.Behind.Defined()
+}
+
+// fullNodes reports whether a vacancy has found no room anywhere. If so, it returns the nodes on which room
+// would help.
+func (p *placer) fullNodes(now time.Time) (full []peer.ID, starved bool) {
+	if p.vacancies == 0 || now.Sub(p.vacantSince) < noRoomAfter {
+		return nil, false
+	}
+	for _, n := range p.auction.cluster.capable(0) {
+		if p.isFull(n.ID) {
+			full = append(full, n.ID)
+		} else if p.auction.backoffs.refused[n.ID] == "" {
+			return nil, false
+		}
+	}
+	return full, true
+}
+
+// whyNoRoom explains why a vacancy has found no room.
+func (p *placer) whyNoRoom() (string, protocol.Cause) {
+	a := p.auction
+	capable := a.cluster.capable(0)
+	if len(capable) == 0 {
+		return a.cluster.whyNoNode(0), protocol.CauseNoNode
+	}
+	reason := func(n *Node) string { return cmp.Or(a.backoffs.refused[n.ID], a.tickets.reason(n.ID)) }
+	return Reasons(capable, reason), protocol.CauseOther
+}

@@ -1,0 +1,134 @@
+package scheduler
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+const (
+	// stableAfter is the time after its first readiness from which a replica's exit is no sign of a crash loop.
+	stableAfter = time.Minute
+	// The replacement of a replica that exits earlier waits for minRestartDelay. That doubles up to
+	// maxRestartDelay whenever as many replicas have failed as are wanted.
+	minRestartDelay = time.Second
+	maxRestartDelay = time.Minute
+	// crashLoopAfter is the number of early exits in a row that make a crash loop.
+	crashLoopAfter = 3
+	// A node with suspectAfter early exits gets replicas only if no other has room, until it has had none for
+	// suspectFor.
+	suspectAfter = 2
+	suspectFor   = 10 * time.Minute
+	// KeptExits is the number of a service's latest exits whose logs are kept.
+	KeptExits = 8
+)
+
+// restartTracker tracks the replicas that have ended unasked.
+//
+// Invariant: its size does not depend on the number of exits. It has at most KeptExits of them, one delay for
+// each wanted replica, and one entry for each node.
+type restartTracker struct {
+	total  int
+	exits  []protocol.TaskRun // the latest last
+	streak int                // early exits since a new replica last became stable
+	failed time.Time          // the last of those
+	delays []time.Time        // until each of these times, one vacancy stays unfilled
+	nodes  map[peer.ID]nodeFailures
+}
+
+// nodeFailures counts the recent early exits on a node.
+type nodeFailures struct {
+	count int
+	last  time.Time
+}
+
+// exited handles the end of a replica that was not stopped on purpose.
+func (sv *supervisor) exited(now time.Time, from peer.ID, exit *protocol.Failure) {
+	index := sv.claims.indexOf(exit.Task, from)
+	if index == nil {
+		return
+	}
+	c := index.of[exit.Task]
+	sv.claims.failed(from, exit)
+	sv.history.note(now, protocol.Event{
+		Kind: protocol.EventFailed, Tasks: []protocol.Key{exit.Task}, Peer: from, Text: protocol.Cut(exit.Text, protocol.MaxName),
+	})
+	sv.restarts.record(protocol.TaskRun{
+		Task: exit.Task, Stage: sv.plan.Manifest.Stages[0].Name, Worker: from, Took: now.Sub(cmp.Or(c.awarded, c.began, now)),
+		Failed: exit.Text, Log: exit.Log, Tail: exit.Tail,
+	})
+	if c.replica.readyFor(now, stableAfter) {
+		return
+	}
+	sv.restarts.blame(now, from)
+	if wanted := max(1, sv.scaler.level); sv.census(now).ready < wanted { // otherwise only a move has failed
+		sv.restarts.delay(now, wanted)
+	}
+}
+
+func (r *restartTracker) record(exit protocol.TaskRun) {
+	r.total++
+	r.exits = lastOf(KeptExits, append(r.exits, exit))
+}
+
+// lastOf drops all but the last n elements of a list, in place.
+func lastOf[T any](n int, list []T) []T { return slices.Delete(list, 0, max(0, len(list)-n)) }
+
+// blame counts an early exit against its node.
+func (r *restartTracker) blame(now time.Time, node peer.ID) {
+	maps.DeleteFunc(r.nodes, func(_ peer.ID, f nodeFailures) bool { return now.Sub(f.last) >= suspectFor })
+	r.nodes[node] = nodeFailures{r.nodes[node].count + 1, now}
+}
+
+func (r *restartTracker) isSuspect(now time.Time, node peer.ID) bool {
+	f := r.nodes[node]
+	return f.count >= suspectAfter && now.Sub(f.last) < suspectFor
+}
+
+// delay extends the streak, and delays one replacement.
+func (r *restartTracker) delay(now time.Time, wanted int) {
+	wait := backoff(minRestartDelay, r.streak/wanted, maxRestartDelay)
+	r.delays = lastOf(wanted, append(r.delays, now.Add(wait)))
+	r.streak++
+	r.failed = now
+}
+
+// delayed returns the number of vacancies that must not be filled yet.
+func (r *restartTracker) delayed(now time.Time) int {
+	r.delays = slices.DeleteFunc(r.delays, func(until time.Time) bool { return !until.After(now) })
+	return len(r.delays)
+}
+
+// noteReady ends the streak if a ready replica is stable, and got ready after the last early exit.
+func (r *restartTracker) noteReady(now time.Time, c replicaClaim) {
+	if c.firstReady.After(r.failed) && c.readyFor(now, stableAfter) {
+		r.streak = 0
+	}
+}
+
+func (sv *supervisor) isCrashLoop(now time.Time, c *census) bool {
+	recovered := c.ready >= sv.scaler.level && now.Sub(sv.restarts.failed) >= stableAfter
+	return sv.restarts.streak >= crashLoopAfter && !recovered
+}
+
+// describe explains a crash loop.
+func (r *restartTracker) describe() string {
+	last := r.exits[len(r.exits)-1]
+	return fmt.Sprintf("its replicas keep failing, and are restarted with growing delays; the last one, on node %s: %s",
+		last.Worker, protocol.Cut(last.Failed, protocol.MaxName))
+}
+
+// Exits returns the latest runs of a service's replicas that have ended unasked, oldest first. Unlike other
+// runs, they are not in the ledger.
+func (s *Steward) Exits() []protocol.TaskRun {
+	if s.service == nil {
+		return nil
+	}
+	return slices.Clone(s.service.restarts.exits)
+}
