@@ -136,6 +136,8 @@ func (c *connection) serveForward(ctx context.Context, request ssh.NewChannel) *
 		return refuse(ssh.ResourceShortage, "the task already has %d forwarded connections", MaxForwards)
 	}
 	defer c.run.forwards.Release(1)
+	c.run.connected.Add(1)
+	defer c.run.connected.Add(-1)
 	socket, err := c.run.Dial(ctx, port)
 	switch {
 	case errors.Is(err, attach.ErrNotListening):

@@ -45,6 +45,12 @@ func Succeeds(next *protocol.Manifest, job protocol.CID, m *protocol.Manifest) b
 	return next.Retry != nil && next.Retry.Job == job && RightOf(m, next.Submitter) == RightShell
 }
 
+// Replaces reports whether the service next may take over the users of a service, and end it. Its submitter needs
+// the same right as for Succeeds.
+func Replaces(next *protocol.Manifest, job protocol.CID, m *protocol.Manifest) bool {
+	return slices.Contains(next.Service.Replaces, job) && !m.Service.IsZero() && RightOf(m, next.Submitter) == RightShell
+}
+
 // Inherit returns the access to a member's retry of a job. The job's submitter keeps its access if it
 // has shared its own with that member.
 func Inherit(m *protocol.Manifest, retrier peer.ID) protocol.Access {

@@ -75,6 +75,16 @@ func (s *Server) dropEnded() {
 	maps.DeleteFunc(s.runs, func(_ Request, r *run) bool { return lifetime.IsClosed(r.Done()) })
 }
 
+// Forwards returns the number of open connections to the ports of a task.
+func (s *Server) Forwards(job protocol.CID, k protocol.Key) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if r := s.runs[Request{job, k}]; r != nil {
+		return int(r.connected.Load())
+	}
+	return 0
+}
+
 // Describe is the handler of Call. Every member may see a job's status, so it checks no right.
 func (s *Server) Describe(_ context.Context, _ peer.ID, q *Request) (*Response, error) {
 	s.mu.Lock()

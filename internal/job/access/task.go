@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -69,6 +70,8 @@ type run struct {
 	manifest *protocol.Manifest
 	forwards *semaphore.Weighted // of MaxForwards
 	channels *semaphore.Weighted // of attach.MaxSessions, for sessions that may not have started
+
+	connected atomic.Int32 // the forwards in use
 
 	mu       sync.Mutex
 	sessions map[*Session]bool

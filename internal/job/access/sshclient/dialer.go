@@ -28,6 +28,8 @@ const (
 type Dialer struct {
 	// Observe, if set before the first call, watches the SSH connections.
 	Observe Observer
+	// NoWait, if set before the first call, makes Dial fail instead of waiting until the task listens.
+	NoWait bool
 
 	open  func(context.Context) (io.ReadWriteCloser, error)
 	group *lifetime.Group
@@ -80,7 +82,7 @@ func (d *Dialer) Dial(ctx context.Context, port int) (*Channel, error) {
 		case ctx.Err() != nil:
 		case !refused || refusal.Reason == ReasonTaskEnded:
 			d.retire(l)
-		case refusal.Reason == ssh.ConnectionFailed:
+		case refusal.Reason == ssh.ConnectionFailed && !d.NoWait:
 			why = refusal.Message
 		default:
 			return nil, refusalError(refusal)

@@ -20,6 +20,8 @@ const (
 
 // Pool keeps a Dialer for each task that is in use.
 type Pool struct {
+	NoWait bool // as in Dialer
+
 	open func(context.Context, api.TaskRef) (io.ReadWriteCloser, error)
 
 	mu      sync.Mutex
@@ -65,6 +67,7 @@ func (p *Pool) acquire(ref api.TaskRef) (*pooled, error) {
 		return nil, fmt.Errorf("this node is already connected to %d tasks; close some connections", maxPooled)
 	default:
 		entry = &pooled{dialer: NewDialer(func(ctx context.Context) (io.ReadWriteCloser, error) { return p.open(ctx, ref) })}
+		entry.dialer.NoWait = p.NoWait
 		p.entries[ref] = entry
 	}
 	entry.users++
