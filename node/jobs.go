@@ -53,6 +53,7 @@ func (n *Node) JobStatus(ctx context.Context, job protocol.CID) (JobStatus, erro
 	st, err := n.jobs.Status(ctx, job)
 	if err == nil {
 		n.finder.Annotate(ctx, &st)
+		n.watcher.Annotate(ctx, &st)
 	}
 	return st, err
 }

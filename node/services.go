@@ -42,6 +42,8 @@ import (
 	"github.com/meshnode/meshnode/internal/job/leftover"
 	"github.com/meshnode/meshnode/internal/job/pause"
 	"github.com/meshnode/meshnode/internal/job/retention"
+	"github.com/meshnode/meshnode/internal/job/service/control"
+	"github.com/meshnode/meshnode/internal/job/service/watch"
 	"github.com/meshnode/meshnode/internal/job/submit"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/mesh"
@@ -120,6 +122,9 @@ type services struct {
 
 	finder *locate.Finder
 	dialer *locate.Dialer
+
+	control *control.Control
+	watcher *watch.Watcher
 }
 
 // openServices creates the services and connects them. It starts none.
@@ -318,7 +323,7 @@ func (n *Node) openJobs() (err error) {
 	n.engine, err = engine.New(engine.Config{
 		Cluster: n.cluster, Store: n.store, Ledgers: n.ledgers, Replicas: n.replicas, Runner: n.runner, Memos: n.entries,
 		Repair: n.repair, Group: n.group, Logger: log, DiskFull: n.collector.DiskFull, Lies: c.faults().lieShare(),
-		Access: sshServer.Attach,
+		Access: sshServer.Attach, Connections: sshServer.Forwards,
 	})
 	if err != nil {
 		return err
@@ -348,6 +353,9 @@ func (n *Node) openJobs() (err error) {
 		Checkpoints: n.checkpoints, Leftovers: n.leftovers, Submitter: n.submit, Logger: log,
 	}
 	n.openAccess(sshServer)
+	n.control = &control.Control{Cluster: n.cluster, Replicas: n.replicas, Jobs: n.jobs, Coordinators: n.engine.Services()}
+	n.control.Register()
+	n.watcher = &watch.Watcher{Finder: n.finder}
 	n.calls = callhost.New(callhost.Config{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Importer: n.content, Runner: n.runner, NewSlot: n.engine.NewSlot,
 		Group: n.group, Logger: log, Dir: c.Dir, Children: n.children, Tenants: n.tenants, Secrets: n.secrets, Stat: n.files.Stat,
@@ -382,6 +390,7 @@ func (n *Node) startServices() error {
 	}
 	n.group.Run(n.submit.EarlyJobs.Resume)
 	n.group.Run(n.batch.Run)
+	n.group.Run(n.control.Run)
 	n.group.Run(n.checkpoints.Run)
 	n.group.Run(n.leftovers.Run)
 	n.group.Run(n.registers.Run)

@@ -27,6 +27,9 @@ func (t *running) compute(ctx context.Context) (Output, error) {
 		return Output{}, err
 	}
 	defer in.close()
+	if t.isReplica() {
+		return Output{}, t.steps(ctx, in, io.Discard)
+	}
 	if t.stage.Partitions == 0 {
 		return t.store(ctx, in)
 	}

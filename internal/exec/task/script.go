@@ -142,7 +142,7 @@ func (t *running) runScript(ctx context.Context, run subprocess.Runner, r subpro
 	if err != nil {
 		return none, err
 	}
-	saver, err := t.r.cfg.Checkpoints.Restore(ctx, t.w, restored, t.note)
+	saver, err := t.restore(ctx, restored)
 	if err != nil {
 		return none, err
 	}
@@ -154,7 +154,7 @@ func (t *running) runScript(ctx context.Context, run subprocess.Runner, r subpro
 		if r.Out, err = t.resumeReport(saver, r.Out); err != nil {
 			return none, err
 		}
-		if t.r.cfg.Leftovers != nil {
+		if t.r.cfg.Leftovers != nil && !t.isReplica() {
 			var done func()
 			batch.Leftovers, done = t.r.cfg.Leftovers.Prepare(t.w)
 			defer done()

@@ -75,7 +75,10 @@ func (s *Service) retry(ctx context.Context, j *job, spec api.RetrySpec) (api.Re
 		return api.Retried{}, err
 	}
 	m.Inputs = append(m.Inputs, m.Retry.Kept)
-	m.Name = retryName(m.Name, recent.Jobs)
+	if m.Service.IsZero() { // balancers find a service by its name
+		m.Name = retryName(m.Name, recent.Jobs)
+	}
+	m.Service.Replaces = nil
 	var gone []protocol.CID
 	if m.After = spec.After; len(m.After) == 0 {
 		m.After, gone = s.remainingDependencies(ctx, j)

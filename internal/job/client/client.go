@@ -94,6 +94,9 @@ func (c *Client) end(ctx context.Context, f protocol.Fact) error {
 	if s.State.Ended() {
 		return fmt.Errorf("%w: it is %s", api.ErrEnded, s.State)
 	}
+	if f, err = adaptToService(f, &s); err != nil {
+		return err
+	}
 	f.At = c.cluster.Clock.Local()
 	signed, err := protocol.SignFact(f, c.cluster.Key())
 	if err != nil {

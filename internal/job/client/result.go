@@ -33,7 +33,7 @@ func (c *Client) rememberIfFinal(s protocol.JobState) bool {
 }
 
 // Finished returns the state of a job that has a result. It fails with api.ErrUnknownJob,
-// api.ErrNotFinished and api.ErrJobFailed.
+// api.ErrNotFinished and api.ErrJobFailed, and for a service with api.ErrInput.
 func (c *Client) Finished(ctx context.Context, job protocol.CID) (protocol.JobState, error) {
 	if f := c.lastFinal.Load(); f != nil && f.state.Job == job && time.Since(f.seen) < finalFor {
 		return f.state, nil
@@ -42,6 +42,8 @@ func (c *Client) Finished(ctx context.Context, job protocol.CID) (protocol.JobSt
 	switch {
 	case err != nil:
 		return s, err
+	case s.Service != nil:
+		return s, errNoResult(job)
 	case s.State == protocol.StateFailed || s.State == protocol.StateCancelled:
 		return s, fmt.Errorf("%w: %s", api.ErrJobFailed, s.Error)
 	case !s.Root.Defined():

@@ -155,6 +155,9 @@ func merge(a, b *protocol.JobState) *protocol.JobState {
 	if a == nil {
 		return b
 	}
+	if current := currentView(a, b); current != nil {
+		return current
+	}
 	if compareProgress(b, a) > 0 {
 		a, b = b, a
 	}
@@ -208,6 +211,7 @@ func statusOf(s protocol.JobState) api.JobStatus {
 		Items: s.Items, ItemsDone: s.ItemsDone, Uncommitted: s.Uncommitted, CommitError: s.CommitError,
 		Place: s.Place, Nodes: s.Nodes, RunTime: s.RunTime, PeakMemory: s.PeakMemory, CPUTime: s.CPUTime,
 		Cause: s.Cause, ExitStatus: s.ExitStatus,
+		Service: serviceStatusOf(s.Service),
 		Started: optional(s.Started), Finished: optional(s.Finished), RunUntil: optional(s.RunUntil),
 	}
 	if s.Errands && s.CommandsDone == 0 { // coordinators of earlier releases do not report it
@@ -258,7 +262,7 @@ func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.Job
 // progressed reports whether a waiter receives the change from one status to another. It gets every
 // status of an uncommitted job, so that it can warn if that lasts.
 func progressed(a, b api.JobStatus) bool {
-	if a.Uncommitted || b.Uncommitted {
+	if a.Uncommitted || b.Uncommitted || replicasChanged(a.Service, b.Service) {
 		return true
 	}
 	countsChanged := a.Done != b.Done || a.Running != b.Running || a.Queued != b.Queued

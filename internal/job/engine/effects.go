@@ -42,7 +42,7 @@ func (l *loop) perform(now time.Time, effects []scheduler.Effect) {
 			}
 		case scheduler.GaveBack:
 			for _, id := range l.coordinatorsOf(e.Job) {
-				l.send(id, &protocol.Return{Job: e.Job, Tasks: e.Tasks})
+				l.send(id, &protocol.Return{Job: e.Job, Tasks: e.Tasks, Exit: e.Exit})
 			}
 		case scheduler.Check:
 			l.checkResults(e)
@@ -57,6 +57,7 @@ func (l *loop) perform(now time.Time, effects []scheduler.Effect) {
 		case scheduler.Conclude:
 			l.publish(now, protocol.Fact{
 				Job: e.Job, Kind: protocol.Failed, Text: e.Text, Freed: e.Freed, Cause: e.Cause, ExitStatus: e.ExitStatus,
+				Successor: e.Successor,
 			})
 		case scheduler.Shed:
 			l.shed(e)

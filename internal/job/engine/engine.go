@@ -37,7 +37,7 @@ type Repair interface {
 	Forget(job protocol.CID)
 }
 
-// Config holds the dependencies of an Engine. Every field but Access and Lies is required.
+// Config holds the dependencies of an Engine. Every field but Access, Connections and Lies is required.
 type Config struct {
 	Cluster  *cluster.Cluster
 	Store    *storage.Store
@@ -52,6 +52,8 @@ type Config struct {
 	DiskFull func()
 	// Access is as in executor.Config.
 	Access func(job protocol.CID, m *protocol.Manifest, k protocol.Key) *attach.Config
+	// Connections is as in service.Host. It is required together with Access.
+	Connections func(job protocol.CID, k protocol.Key) int
 	// Lies is the share of runs that return a wrong result, for tests of voting.
 	Lies float64
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/internal/job/livelog"
+	"github.com/meshnode/meshnode/internal/job/service"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -52,6 +53,7 @@ func (e *Engine) register(w *rpc.Wire) {
 	rpc.Handle(w, protocol.ExplainCall, e.explain)
 	rpc.Handle(w, protocol.CancelCall, e.cancel)
 	rpc.Handle(w, protocol.LendCall, e.lend)
+	rpc.Handle(w, service.ReplicasCall, e.loop.spans.replicas.Serve)
 	rpc.Handle(w, livelog.Call, e.loop.spans.executor.Logs.Serve)
 	rpc.Handle(w, livelog.OutputCall, e.loop.spans.executor.Outputs.Serve)
 }
@@ -65,7 +67,7 @@ func (e *Engine) runs(ctx context.Context, _ peer.ID, q *protocol.JobRef) (*prot
 		if q.New != nil {
 			runs = j.plan.NewRuns(q.New.Stage, q.New.Have)
 		} else {
-			runs = j.plan.Runs()
+			runs = append(j.coordinator.Exits(), j.plan.Runs()...)
 		}
 		size := 0
 		for _, r := range runs[min(max(q.From, 0), len(runs)):] {

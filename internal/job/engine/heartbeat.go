@@ -81,7 +81,7 @@ func (hb *heartbeater) sendAll(now time.Time) {
 	claims := hb.loop.worker.Claims(now)
 	for _, c := range claims { // running tasks of all jobs go before queued ones
 		for _, id := range hb.loop.coordinatorsOf(c.Job) {
-			out.to(id).claim(protocol.Claim{Job: c.Job, Tasks: slices.Clone(c.Tasks[:c.Running]), Running: c.Running})
+			out.to(id).claim(protocol.Claim{Job: c.Job, Tasks: slices.Clone(c.Tasks[:c.Running]), Running: c.Running, Replicas: c.Replicas})
 		}
 	}
 	for _, c := range claims {
@@ -151,5 +151,6 @@ func (hb *heartbeater) receive(now time.Time, from peer.ID, p *protocol.Ping) {
 	for j := range hb.loop.open.active() {
 		c := claims[j.plan.Job]
 		hb.loop.perform(now, j.coordinator.Pinged(now, from, p.Boot, c.Tasks, c.Running))
+		j.coordinator.PingedReplicas(now, from, c.Replicas)
 	}
 }

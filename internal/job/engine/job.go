@@ -41,6 +41,7 @@ type job struct {
 	settling  bool
 	checking  map[protocol.Key]bool
 	scratch   *storage.Scratch // see scratchOf
+	exitLogs  []func()         // see keepLog
 
 	awaitsCommit bool   // this node has started the job early, and its commit has not returned
 	commitError  string // why the last attempt to commit it failed
@@ -230,6 +231,7 @@ func (l *loop) end(now time.Time, j *job) {
 	l.open.remove(j)
 	l.perform(now, l.worker.Drop(id))
 	l.freeScratch(j)
+	j.releaseExitLogs(0)
 	if j.archived {
 		return // it was only loaded again
 	}
@@ -296,6 +298,7 @@ func (l *loop) evictOldest(now time.Time, idle time.Duration) bool {
 func (l *loop) remove(id protocol.CID) {
 	if j := l.jobs[id]; j != nil {
 		l.freeScratch(j)
+		j.releaseExitLogs(0)
 		l.open.remove(j)
 	}
 	delete(l.jobs, id)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/job/executor"
+	"github.com/meshnode/meshnode/internal/job/service"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
@@ -73,9 +74,10 @@ func newLoop(d *deps) *loop {
 	l.heartbeater = heartbeater{deps: d, loop: l}
 	l.writer = ledgerWriter{deps: d}
 	l.spans = spanRunner{deps: d, loop: l, running: map[jobTask]*startedTask{}}
+	l.spans.replicas = &service.Host{Connections: d.Connections}
 	l.spans.executor = executor.New(executor.Config{
 		Cluster: d.Cluster, Store: d.Store, Replicas: d.Replicas, Runner: d.Runner, Memos: d.Memos,
-		Reporter: &l.spans, Group: d.Group, Logger: d.Logger, Access: d.Access, Lies: d.Lies,
+		Reporter: &l.spans, Group: d.Group, Logger: d.Logger, Access: l.spans.accessTo, Lies: d.Lies,
 	})
 	for _, entry := range d.archive.Entries() {
 		if d.Cluster.IsLocal(entry.Region) {

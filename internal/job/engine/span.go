@@ -11,6 +11,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/job/executor"
 	"github.com/meshnode/meshnode/internal/job/ledger"
+	"github.com/meshnode/meshnode/internal/job/service"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
@@ -32,6 +33,8 @@ type startedTask struct {
 	span   *span
 	ctx    context.Context // lets the loop cancel the task, even before it begins
 	cancel context.CancelCauseFunc
+
+	replica *service.Run // nil unless the job is a service
 }
 
 // jobTask identifies a task among those of all jobs.
@@ -73,6 +76,7 @@ type spanRunner struct {
 	loop     *loop
 	executor *executor.Executor
 	running  map[jobTask]*startedTask
+	replicas *service.Host
 }
 
 func (sr *spanRunner) start(now time.Time, e scheduler.Start) {
@@ -89,8 +93,9 @@ func (sr *spanRunner) start(now time.Time, e scheduler.Start) {
 	s := &span{job: e.Job, manifest: j.plan.Manifest, todo: make([]startedTask, len(tasks)), done: make([]executor.Outcome, 0, len(tasks))}
 	for i, t := range tasks {
 		ctx, cancel := context.WithCancelCause(sr.Group.Context())
-		s.todo[i] = startedTask{t, s, ctx, cancel}
+		s.todo[i] = startedTask{Awarded: t, span: s, ctx: ctx, cancel: cancel}
 		sr.running[jobTask{e.Job, t.Task}] = &s.todo[i]
+		sr.superviseReplica(&s.todo[i])
 	}
 	first, w := &s.todo[0], task.Work{Job: s.job, Manifest: s.manifest, Grant: sr.grantOf(j, e), Scratch: sr.scratchOf(j)}
 	w.Failed, w.MayMove = e.Failed, e.MayMove
@@ -110,6 +115,8 @@ func (sr *spanRunner) start(now time.Time, e scheduler.Start) {
 func (sr *spanRunner) stop(e scheduler.Stop) {
 	switch t := sr.running[jobTask{e.Job, e.Task}]; {
 	case t == nil:
+	case t.replica != nil:
+		t.replica.Stop()
 	case t.span.manifest.Policy.Script && sr.loop.worker.Dropped(e.Job, e.Task):
 		t.cancel(task.ErrDropped)
 	default:
@@ -130,6 +137,10 @@ func (sr *spanRunner) isBusy(job protocol.CID) bool {
 // collect takes back the tasks of a span that have not begun, publishes its failures, and
 // passes its results to the executor to be reported.
 func (sr *spanRunner) collect(now time.Time, s *span) {
+	if !s.manifest.Service.IsZero() {
+		sr.collectReplica(now, s)
+		return
+	}
 	forget := func(k protocol.Key) (canceled bool) {
 		t := sr.running[jobTask{s.job, k}]
 		delete(sr.running, jobTask{s.job, k})

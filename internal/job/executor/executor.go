@@ -191,7 +191,11 @@ func (x *Executor) Run(ctx context.Context, w task.Work) Outcome {
 	if w.Manifest.Policy.Script {
 		o.Report = x.storeReport(store, out)
 	}
-	switch {
+	switch exit := replicaExit(ctx, w.Manifest, out, err); {
+	case exit != nil:
+		err = exit
+		o.Failure = x.Failure(&o.Receipt, err)
+		o.unguard = x.Store.Guard([]protocol.CID{o.Failure.Log})
 	case ctx.Err() != nil:
 		err = nil // a canceled run has not failed
 		if o.Receipt.Log = x.StoreLog(out.Log); w.Manifest.Policy.Script {

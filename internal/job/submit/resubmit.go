@@ -67,6 +67,8 @@ func (s *Service) checkDependencies(ctx context.Context, jobs []protocol.CID) er
 			return fmt.Errorf("%w: cannot wait for an %v", api.ErrInput, err)
 		case err != nil:
 			return err
+		case st.Service != nil:
+			return errAfterService(job)
 		case st.Uncommitted && !st.State.Ended():
 			if _, err := rpc.Ask(ctx, s.Cluster.Wire, st.Submitter, protocol.SecureCall, &protocol.JobRef{Job: job}, rpc.HoldWait); err != nil {
 				return fmt.Errorf("cannot wait for job %s, whose inputs are only on node %s: %w", job, st.Submitter, err)

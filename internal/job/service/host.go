@@ -1,0 +1,113 @@
+// Package service looks after the replicas that run on a worker: it checks them, tells balancers their states,
+// and lets their open requests finish before they are stopped.
+//
+// Package scheduler decides which replicas run. Package control passes requests and updates to the coordinators,
+// and package watch is the side of a balancer. All methods are safe for concurrent use.
+package service
+
+import (
+	"context"
+	"net"
+	"slices"
+	"sync"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/exec/attach"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Host holds the replicas on one node.
+type Host struct {
+	// Connections counts the open connections to a task's ports. It must be set before a replica is added.
+	Connections func(job protocol.CID, k protocol.Key) int
+
+	mu      sync.Mutex
+	runs    map[runKey]*Run
+	changed lifetime.Broadcast
+}
+
+type runKey struct {
+	job  protocol.CID
+	task protocol.Key
+}
+
+// Add registers a replica that is about to start. The caller must call its Supervise method.
+func (h *Host) Add(job protocol.CID, m *protocol.Manifest, k protocol.Key) *Run {
+	r := &Run{
+		host: h, key: runKey{job, k}, spec: m.Service, state: protocol.ReplicaStarting,
+		started: make(chan dialFunc, 1), stop: make(chan struct{}, 1),
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.runs == nil {
+		h.runs = map[runKey]*Run{}
+	}
+	h.runs[r.key] = r
+	h.changed.Notify()
+	return r
+}
+
+func (h *Host) remove(r *Run) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.runs[r.key] == r { // the task may have started again
+		delete(h.runs, r.key)
+		h.changed.Notify()
+	}
+}
+
+// setState changes the state of a replica, and returns the previous one.
+func (h *Host) setState(r *Run, state protocol.ReplicaState) (previous protocol.ReplicaState) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	previous = r.state
+	if state != previous {
+		r.state = state
+		h.changed.Notify()
+	}
+	return previous
+}
+
+// Attach extends the way into a script so that its checks begin when it starts. If the script is not a replica,
+// or cfg is nil, it returns cfg.
+func (h *Host) Attach(job protocol.CID, k protocol.Key, cfg *attach.Config) *attach.Config {
+	h.mu.Lock()
+	r := h.runs[runKey{job, k}]
+	h.mu.Unlock()
+	if r == nil || cfg == nil {
+		return cfg
+	}
+	extended := *cfg
+	extended.Offer = func(t *attach.Task) {
+		cfg.Offer(t) // first, so that a ready replica can be entered
+		r.begin(func(ctx context.Context) (net.Conn, error) { return t.Dial(ctx, cfg.Port) })
+	}
+	return &extended
+}
+
+// Serve is the handler of ReplicasCall. Every member may see a job's status, so it checks no right.
+func (h *Host) Serve(ctx context.Context, _ peer.ID, q *ReplicasRequest) (*ReplicasResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, Patience)
+	defer cancel()
+	for {
+		changed := h.changed.Next()
+		replicas := h.replicasOf(q.Job)
+		if !q.Wait || !slices.Equal(replicas, q.Known) || !lifetime.Await(ctx, changed) {
+			return &ReplicasResponse{Replicas: replicas}, nil
+		}
+	}
+}
+
+func (h *Host) replicasOf(job protocol.CID) (out []protocol.Replica) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for key, r := range h.runs {
+		if key.job == job {
+			out = append(out, protocol.Replica{Index: key.task.Index, State: r.state})
+		}
+	}
+	slices.SortFunc(out, func(a, b protocol.Replica) int { return a.Index - b.Index })
+	return out
+}

@@ -1,0 +1,112 @@
+package service
+
+import (
+	"context"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+)
+
+const (
+	// drainNotice is how long balancers have to learn that a replica drains, and drainTimeout how long its
+	// connections may then stay open.
+	drainNotice  = time.Second
+	drainTimeout = 30 * time.Second
+	drainPoll    = 25 * time.Millisecond
+)
+
+// Run is one run of a replica.
+type Run struct {
+	host *Host
+	key  runKey
+	spec protocol.Service
+
+	started chan dialFunc
+	stop    chan struct{}
+	state   protocol.ReplicaState // guarded by host.mu
+}
+
+// begin starts the checks. It does not block.
+func (r *Run) begin(dial dialFunc) {
+	select {
+	case r.started <- dial:
+	default:
+	}
+}
+
+// Stop makes Supervise drain the replica. It does not block, and may be called again.
+func (r *Run) Stop() { lifetime.Signal(r.stop) }
+
+// Supervise checks the replica, and passes each new state to report. It returns when the caller must terminate
+// the replica: with the reason if it is unhealthy, or with "" if it has drained after Stop. The caller cancels
+// ctx if the replica ends by itself.
+func (r *Run) Supervise(ctx context.Context, report func(protocol.ReplicaState)) (unhealthy string) {
+	defer r.host.remove(r)
+	publish := func(state protocol.ReplicaState) {
+		if r.host.setState(r, state) != state {
+			report(state)
+		}
+	}
+	verdict := make(chan string, 1)
+	stopChecks := lifetime.Start(ctx, func(ctx context.Context) { verdict <- r.checkUntilUnhealthy(ctx, publish) })
+	defer stopChecks()
+	select {
+	case unhealthy = <-verdict:
+		if unhealthy != "" {
+			publish(protocol.ReplicaDraining) // its replacement need not wait for its grace period
+		}
+		return unhealthy
+	case <-r.stop:
+		stopChecks()
+		r.drain(ctx)
+		return ""
+	}
+}
+
+// checkUntilUnhealthy returns why the replica is unhealthy, or "" when ctx ends.
+func (r *Run) checkUntilUnhealthy(ctx context.Context, publish func(protocol.ReplicaState)) string {
+	var dial dialFunc
+	select {
+	case dial = <-r.started: // fetching its files does not count toward its startup
+	case <-ctx.Done():
+		return ""
+	}
+	health := scheduler.NewHealth(time.Now(), r.spec)
+	for lifetime.Sleep(ctx, health.Pause(time.Now())) {
+		began := time.Now()
+		var err error
+		done := make(chan struct{})
+		go func() {
+			defer close(done)
+			err = check(ctx, dial, r.spec.Ready)
+		}()
+		if !lifetime.Within(scheduler.SlowCheck, done) {
+			health.Slow()
+			publish(health.State())
+			<-done
+		}
+		if ctx.Err() != nil {
+			break
+		}
+		if err == nil {
+			health.Passed()
+		} else if why := health.Failed(time.Now(), began, err.Error()); why != "" {
+			return why
+		}
+		publish(health.State())
+	}
+	return ""
+}
+
+// drain tells the balancers to stop sending, and waits until they have closed their connections.
+func (r *Run) drain(ctx context.Context) {
+	if r.host.setState(r, protocol.ReplicaDraining) == protocol.ReplicaStarting {
+		return
+	}
+	lifetime.Sleep(ctx, drainNotice)
+	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
+	defer cancel()
+	lifetime.Poll(ctx, drainPoll, func() bool { return r.host.Connections(r.key.job, r.key.task) == 0 })
+}

@@ -1,0 +1,127 @@
+// Package watch follows the replicas of a service for a balancer, from any node.
+//
+// The coordinators only say which nodes have replicas. A [Watch] asks those nodes itself, and keeps the replicas
+// that answer, so traffic goes on without any coordinator. All methods are safe for concurrent use.
+package watch
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/fanout"
+	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/job/access"
+	"github.com/meshnode/meshnode/internal/job/access/locate"
+	"github.com/meshnode/meshnode/internal/job/service"
+	"github.com/meshnode/meshnode/internal/net/cluster"
+	"github.com/meshnode/meshnode/internal/net/rpc"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// ErrNoService reports that a job is not a service. It matches api.ErrInput.
+var ErrNoService = cause.Reword(api.ErrInput, "the job is not a service")
+
+// Watcher finds the replicas of services.
+type Watcher struct{ Finder *locate.Finder }
+
+// Open returns a Watch of the service that a user means; see access.Names. The caller must call its Run method.
+// It fails with ErrNoService, api.ErrUnknownJob, api.ErrNoAccess and api.ErrInput.
+func (wr *Watcher) Open(ctx context.Context, name string) (*Watch, error) {
+	job, err := wr.Finder.Resolve(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	v, err := wr.load(ctx, job)
+	switch {
+	case err != nil:
+		return nil, err
+	case v.manifest.Service.IsZero():
+		return nil, ErrNoService
+	case !wr.mayConnect(v):
+		return nil, access.NotShared(job)
+	}
+	w := newWatch(wr, v)
+	w.followLinks(ctx)
+	return w, nil
+}
+
+// load returns a job with its state and its verified manifest.
+func (wr *Watcher) load(ctx context.Context, job protocol.CID) (*version, error) {
+	st, err := wr.Finder.Jobs.State(ctx, job)
+	if err != nil {
+		return nil, err
+	}
+	m, err := wr.manifest(ctx, job, st.Stewards)
+	if err != nil {
+		return nil, err
+	}
+	return &version{job: job, manifest: m, state: st, workers: map[peer.ID]*worker{}}, nil
+}
+
+func (wr *Watcher) manifest(ctx context.Context, job protocol.CID, holders []peer.ID) (*protocol.Manifest, error) {
+	m, err := wr.Finder.Replicas.Manifest(ctx, job, wr.Finder.Cluster.Sources(holders))
+	if err != nil {
+		return nil, fmt.Errorf("reading job %s: %w", job, replica.NotFound(job, err))
+	}
+	return m, nil
+}
+
+func (wr *Watcher) mayConnect(v *version) bool {
+	return access.RightOf(v.manifest, wr.Finder.Cluster.ID()) != access.RightNone
+}
+
+// Annotate adds the details to the status of a service that has not ended. It omits what it cannot learn quickly.
+func (wr *Watcher) Annotate(ctx context.Context, st *api.JobStatus) {
+	if st.Service == nil || st.State.Ended() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, cluster.BroadcastWait)
+	defer cancel()
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { st.Service.Replicas = wr.replicasOf(ctx, st) })
+	if st.Service.Restarts > 0 {
+		wg.Go(func() { st.Service.LastExit = wr.lastExit(ctx, st) })
+	}
+	if m, err := wr.manifest(ctx, st.Job, st.Stewards); err == nil {
+		st.Service.Check = m.Service.Ready
+		st.Service.Replaces = m.Service.Replaces
+	}
+}
+
+func (wr *Watcher) replicasOf(ctx context.Context, st *api.JobStatus) []api.Replica {
+	lists := make([][]api.Replica, len(st.Nodes))
+	q := &service.ReplicasRequest{Job: st.Job}
+	fanout.Each(len(st.Nodes), st.Nodes, func(i int, node peer.ID) {
+		if a, err := rpc.Ask(ctx, wr.Finder.Cluster.Wire, node, service.ReplicasCall, q, rpc.CallWait); err == nil {
+			lists[i] = describe(st.Job, node, wr.Finder.NodeName(node), a.Replicas)
+		}
+	})
+	return slices.Concat(lists...)
+}
+
+func (wr *Watcher) lastExit(ctx context.Context, st *api.JobStatus) *api.ReplicaExit {
+	runs := wr.Finder.Jobs.Runs(ctx, protocol.JobState{Job: st.Job, Region: st.Region, State: st.State})
+	for _, r := range slices.Backward(runs) {
+		if r.Failed != "" {
+			name := wr.Finder.NodeName(r.Worker)
+			return &api.ReplicaExit{Task: r.Task.String(), Node: r.Worker, NodeName: name, Reason: r.Failed, Tail: string(r.Tail)}
+		}
+	}
+	return nil
+}
+
+// describe returns the public form of a node's replicas.
+func describe(job protocol.CID, node peer.ID, name string, replicas []protocol.Replica) []api.Replica {
+	out := make([]api.Replica, len(replicas))
+	for i, r := range replicas {
+		out[i] = api.Replica{Job: job, Task: protocol.Key{Index: r.Index}.String(), Node: node, NodeName: name, State: r.State}
+	}
+	return out
+}

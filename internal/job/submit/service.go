@@ -1,0 +1,95 @@
+package submit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/job/access"
+	"github.com/meshnode/meshnode/internal/job/client"
+	"github.com/meshnode/meshnode/internal/job/service"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// checkService rejects the options that contradict a service. The rest is checked with the manifest.
+func checkService(s *api.JobSpec) error {
+	var why string
+	switch spec := s.Service; {
+	case spec.IsZero() && (spec.Ready != "" || len(spec.Replaces) > 0):
+		why = "--ready and --update need --replicas"
+	case spec.IsZero():
+		return nil
+	case spec.Ready != "" && !service.ValidPath(spec.Ready):
+		why = fmt.Sprintf("the check %.100q must be the path of a URL, such as /health", spec.Ready)
+	case s.Ranks.Nodes != 0 || !s.Schedule.IsZero():
+		why = "--replicas cannot be combined with --nodes, --cron or --begin"
+	case s.Policy.Tries > 1 || s.Policy.Once || s.Access.Shell:
+		why = "a replica is restarted whenever it ends, so it cannot have a number of retries, or start at most once"
+	case s.Policy.AtOnce > 0 || s.Policy.Delay > 0:
+		why = "only --replicas can limit the running scripts of a service"
+	default:
+		return nil
+	}
+	return fmt.Errorf("%w: %s", api.ErrInput, why)
+}
+
+// errAfterService is the error for a job that would wait forever.
+func errAfterService(job protocol.CID) error {
+	return fmt.Errorf("%w: cannot wait for job %s to succeed, because it is a service, which runs until it is canceled or replaced",
+		api.ErrInput, job)
+}
+
+// predecessors returns all services that an update of the given ones replaces: those, and the open ones that they
+// are still replacing. It fails with api.ErrInput and api.ErrNoAccess.
+func (s *Service) predecessors(ctx context.Context, named []protocol.CID) (all []protocol.CID, err error) {
+	var earlier []protocol.CID
+	for _, job := range named {
+		m, err := s.openService(ctx, job)
+		if errors.Is(err, api.ErrEnded) || errors.Is(err, api.ErrUnknownJob) {
+			return nil, fmt.Errorf("%w: cannot update job %s: %v; submit the service without --update", api.ErrInput, job, err)
+		} else if err != nil {
+			return nil, err
+		}
+		all = append(all, job)
+		earlier = append(earlier, m.Service.Replaces...)
+	}
+	for _, job := range earlier {
+		_, err := s.openService(ctx, job)
+		isGone := errors.Is(err, api.ErrEnded) || errors.Is(err, api.ErrUnknownJob) && !client.MayReturn(err)
+		if errors.Is(err, api.ErrNoAccess) {
+			return nil, err
+		}
+		if !isGone && !slices.Contains(all, job) {
+			all = append(all, job)
+		}
+	}
+	if len(all) > protocol.MaxReplaced {
+		return nil, fmt.Errorf("%w: %d earlier versions of the service are still open, but an update can replace at most %d; "+
+			"cancel those that never became ready", api.ErrInput, len(all), protocol.MaxReplaced)
+	}
+	return all, nil
+}
+
+// openService returns the manifest of a service that has not ended, and that this node may replace.
+func (s *Service) openService(ctx context.Context, job protocol.CID) (*protocol.Manifest, error) {
+	st, err := s.JobState(ctx, job)
+	if err != nil {
+		return nil, err
+	}
+	if st.State.Ended() {
+		return nil, api.ErrEnded
+	}
+	m, err := s.Replicas.Manifest(ctx, job, s.Cluster.Sources(st.Stewards))
+	switch {
+	case err != nil:
+		return nil, replica.NotFound(job, err)
+	case m.Service.IsZero():
+		return nil, fmt.Errorf("%w: job %s is not a service, so it cannot be updated; cancel it instead", api.ErrInput, job)
+	case access.RightOf(m, s.Cluster.ID()) != access.RightShell:
+		return nil, fmt.Errorf("%w: only the submitter of job %s, or a member that may enter it, can update it", api.ErrNoAccess, job)
+	}
+	return m, nil
+}
