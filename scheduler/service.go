@@ -101,14 +101,15 @@ func newSupervisor(s *Steward) *supervisor {
 }
 
 // PingedReplicas records the states of the replicas in a heartbeat. It must follow Pinged.
-func (s *Steward) PingedReplicas(now time.Time, from peer.ID, replicas []protocol.Replica) {
+func (s *Steward) PingedReplicas(now time.Time, from peer.ID, replicas []protocol.Replica) (out []Effect) {
 	if s.service == nil {
-		return
+		return nil
 	}
 	for _, r := range replicas {
 		k := protocol.Key{Index: r.Index}
 		index := s.claims.indexOf(k, from)
 		if index == nil {
+			out = append(out, s.service.stopUntracked(now, from, r)...)
 			continue
 		}
 		c := index.of[k]
@@ -120,6 +121,20 @@ func (s *Steward) PingedReplicas(now time.Time, from peer.ID, replicas []protoco
 		}
 		index.set(k, c)
 	}
+	return out
+}
+
+// stopUntracked stops a replica that has no claim, once enough others have settled or its room is needed. It
+// is the third run of its task, which partitions can cause, and would otherwise never end.
+func (sv *supervisor) stopUntracked(now time.Time, node peer.ID, r protocol.Replica) []Effect {
+	if r.State == protocol.ReplicaDraining || !sv.role.inCharge(now) {
+		return nil
+	}
+	_, needsRoom := sv.placer.fullNodes(now)
+	if !needsRoom && sv.census(now).settled < sv.scaler.level {
+		return nil
+	}
+	return []Effect{Send{To: node, Message: &protocol.Release{Job: sv.plan.Job, Tasks: []protocol.Key{{Index: r.Index}}}}}
 }
 
 // indexOf returns the index that has a node's claim on task k, or nil.

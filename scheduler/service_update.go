@@ -19,6 +19,8 @@ const (
 	HandoverEvery = 500 * time.Millisecond
 	// handoverTTL is how long either counts. It outlasts a change of coordinators.
 	handoverTTL = 10 * time.Second
+	// borrowAfter is how long an update must have lacked room. It outlasts the restart of one of its own replicas.
+	borrowAfter = 2 * fullWait
 	// loanTimeout is how long an update waits for the room of a stopped replica, which first finishes its requests
 	// and uses its grace period. If that room does not help, the update asks for none for loanPause.
 	loanTimeout = 2 * time.Minute
@@ -111,9 +113,15 @@ type rollout struct {
 	predecessors []*predecessor // newest first
 	complete     bool
 
-	lentAt      time.Time // zero unless a replica was given up, and no new one has settled since
-	lentSettled int       // the update's settled replicas at that time
-	pausedUntil time.Time
+	loan      loan
+	notBefore time.Time // the earliest time for the next loan
+}
+
+// loan is a request that a predecessor give up a replica. It is zero unless the update waits for that room.
+type loan struct {
+	at      time.Time
+	settled int // the update's settled replicas at that time
+	running int // the replicas of all predecessors at that time
 }
 
 func newRollout(spec protocol.Service) (r rollout) {
@@ -178,27 +186,39 @@ func (r *rollout) floor(now time.Time) (n int) {
 // advance applies the rules.
 func (r *rollout) advance(now time.Time, own progress) {
 	open := r.open(now)
-	anyRuns := slices.ContainsFunc(open, func(p *predecessor) bool { return p.state.Running > 0 })
-	allKnown := len(open) == len(r.predecessors)
-	r.complete = own.settled > 0 && (own.settled >= own.wanted || allKnown && !anyRuns)
-	if own.settled > r.lentSettled {
-		r.lentAt = time.Time{}
+	running := 0
+	for _, p := range open {
+		running += p.state.Running
 	}
-	switch lent := !r.lentAt.IsZero(); {
+	noneRuns := running == 0 && len(open) == len(r.predecessors)
+	r.complete = own.settled > 0 && (own.settled >= own.wanted || noneRuns)
+
+	loading := own.running > own.settled
+	if blocked := len(own.full) > 0 && !loading; !blocked && r.notBefore.Before(now.Add(borrowAfter)) {
+		r.notBefore = now.Add(borrowAfter)
+	}
+	switch age := now.Sub(r.loan.at); {
 	case own.crashLoop:
 		r.giveBack()
-	case lent && own.running > own.settled: // the room is in use
-		r.lentAt = now
-	case lent && now.Sub(r.lentAt) >= loanTimeout:
+	case r.loan.at.IsZero():
+		if !now.Before(r.notBefore) && r.borrow(open, own) {
+			r.loan = loan{now, own.settled, running}
+		}
+	case own.settled > r.loan.settled:
+		r.loan = loan{}
+	case loading: // the room is in use
+		r.loan.at = now
+	case running >= r.loan.running && age >= handoverTTL: // another predecessor has taken the room
+		r.loan = loan{}
+	case age >= loanTimeout:
 		r.giveBack()
-		r.pausedUntil = now.Add(loanPause)
-	case !lent && own.running == own.settled && !now.Before(r.pausedUntil):
-		r.borrow(now, open, own)
+		r.notBefore = now.Add(loanPause)
 	}
 }
 
-// borrow makes the newest predecessor that can do so give up a replica on one of the full nodes.
-func (r *rollout) borrow(now time.Time, open []*predecessor, own progress) {
+// borrow makes the newest predecessor that can do so give up a replica on one of the full nodes. It reports
+// whether there is one.
+func (r *rollout) borrow(open []*predecessor, own progress) bool {
 	ready, wanted := own.settled, 0
 	for _, p := range open {
 		ready += p.state.Ready
@@ -213,15 +233,14 @@ func (r *rollout) borrow(now time.Time, open []*predecessor, own progress) {
 		}
 		p.keep = p.state.Running - 1
 		p.from = nodes
-		r.lentAt = now
-		r.lentSettled = own.settled
-		return
+		return true
 	}
+	return false
 }
 
 // giveBack lets all predecessors return to their full sizes.
 func (r *rollout) giveBack() {
-	r.lentAt = time.Time{}
+	r.loan = loan{}
 	for _, p := range r.predecessors {
 		p.keep = protocol.MaxReplicas
 		p.from = nil

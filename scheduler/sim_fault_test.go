@@ -45,6 +45,7 @@ type scenario struct {
 	link                     *thinLink     // between the submitter and all others; may be nil
 	stores                   *stores       // limits the space of the nodes; may be nil
 	random                   bool          // each run of a task has a new result; see lineage
+	service                  *simService   // nil unless the job is a service
 
 	faults   []func(*sim)
 	mutation mutation

@@ -148,4 +148,5 @@ func (n *simNode) pinged(now time.Time, from peer.ID, p *protocol.Ping) {
 		held = p.Claims[0]
 	}
 	n.perform(n.coordinator.Pinged(now, from, p.Boot, held.Tasks, held.Running))
+	n.perform(n.coordinator.PingedReplicas(now, from, held.Replicas))
 }

@@ -15,6 +15,9 @@ const gib = 1 << 30
 // has returns the node's capabilities. In a job that requires resources, the nodes differ.
 func (n *simNode) has() protocol.Needs {
 	has := simHas
+	if n.s.service != nil {
+		has.Cores = n.s.service.slots
+	}
 	if !n.s.resources {
 		return has
 	}

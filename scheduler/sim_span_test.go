@@ -30,6 +30,10 @@ func shortTasks(c *scenario, rng *rand.Rand) {
 }
 
 func (n *simNode) begin(e Start) {
+	if n.s.service != nil {
+		n.beginReplica(e)
+		return
+	}
 	span := &simSpan{start: e, todo: []Start{e}}
 	for _, t := range e.Then {
 		span.todo = append(span.todo, Start{Job: e.Job, Task: t.Task, Inputs: t.Inputs})

@@ -64,6 +64,9 @@ func (n *simNode) perform(effects []Effect) {
 			n.begin(e)
 		case Stop:
 			n.running[e.Task] = false
+			if n.s.service != nil {
+				n.stopReplica(e.Task)
+			}
 		case Recall:
 			if span := n.spans[e.Task]; span != nil && n.s.mutation != neverRecall {
 				n.collect(span)
@@ -75,7 +78,7 @@ func (n *simNode) perform(effects []Effect) {
 			}
 		case GaveBack:
 			for _, id := range n.coordinator.Stewards() {
-				n.s.send(n, id, &protocol.Return{Job: e.Job, Tasks: e.Tasks})
+				n.s.send(n, id, &protocol.Return{Job: e.Job, Tasks: e.Tasks, Exit: e.Exit})
 			}
 		case Check:
 			n.check(e)

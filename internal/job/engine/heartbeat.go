@@ -151,6 +151,6 @@ func (hb *heartbeater) receive(now time.Time, from peer.ID, p *protocol.Ping) {
 	for j := range hb.loop.open.active() {
 		c := claims[j.plan.Job]
 		hb.loop.perform(now, j.coordinator.Pinged(now, from, p.Boot, c.Tasks, c.Running))
-		j.coordinator.PingedReplicas(now, from, c.Replicas)
+		hb.loop.perform(now, j.coordinator.PingedReplicas(now, from, c.Replicas))
 	}
 }

@@ -29,6 +29,11 @@ func TestCheckSpec(t *testing.T) {
 		{"an invalid mode", api.JobSpec{Mode: "loose"}, `"loose" is neither strict nor provenance`},
 		{"a negative time", api.JobSpec{Expire: -time.Second}, "must be positive"},
 		{"a reserved variable", api.JobSpec{Env: []string{"MESHNODE_TASK=0/0"}}, "MESHNODE_TASK belongs to the mesh"},
+		{"a service", api.JobSpec{Service: protocol.Service{Max: 1, Ready: "/health"}}, ""},
+		{"a check without replicas", api.JobSpec{Service: protocol.Service{Ready: "/"}}, "need --replicas"},
+		{"a malformed check", api.JobSpec{Service: protocol.Service{Max: 1, Ready: "health"}}, "path of a URL"},
+		{"replicas with ranks", api.JobSpec{Service: protocol.Service{Max: 1}, Ranks: protocol.Ranks{Nodes: 2}}, "cannot be combined"},
+		{"replicas with retries", api.JobSpec{Service: protocol.Service{Max: 1}, Policy: protocol.Policy{Tries: 2}}, "number of retries"},
 		{"an invalid label", api.JobSpec{Require: protocol.Require{Labels: []string{"a b"}}}, `"a b" is not a valid label`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
