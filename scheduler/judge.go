@@ -31,6 +31,9 @@ type judge struct {
 // missedDeadline returns the effect that fails an overdue job.
 func (j *judge) missedDeadline() Effect {
 	deadline := j.plan.Manifest.RunUntil.Format(time.RFC3339)
+	if !j.plan.Manifest.Service.IsZero() {
+		return Conclude{Job: j.plan.Job, Text: "the service expired at " + deadline + "; start it again with meshnode job retry"}
+	}
 	return Conclude{Job: j.plan.Job, Text: "the job did not end by its deadline, " + deadline}
 }
 

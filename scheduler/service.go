@@ -200,7 +200,9 @@ func (s *Steward) supervise(now time.Time) []Effect {
 	sv.rollout.advance(now, progress{
 		wanted: sv.scaler.level, running: len(c.staying), settled: c.settled, crashLoop: sv.isCrashLoop(now, &c), full: full,
 	})
-	s.waiting, s.waitingCause = sv.whyShort(now, &c, target, starved)
+	why, cause := sv.whyShort(now, &c, target, starved)
+	s.waiting = why
+	s.waitingCause = cause
 	return out
 }
 

@@ -40,7 +40,8 @@ type Handover struct {
 
 // Bounded implements protocol.Question.
 func (h Handover) Bounded() bool {
-	return h.Job.Defined() && h.Successor.Defined() && h.Keep >= 0 && len(h.Nodes) <= protocol.MaxSources
+	named := h.Job.Defined() && h.Successor.Defined()
+	return named && h.Keep >= 0 && len(h.Nodes) <= protocol.MaxSources
 }
 
 // succession is the last Handover that a service has received from its newest successor.

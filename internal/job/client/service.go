@@ -11,7 +11,7 @@ import (
 // Only that one knows how many replicas are wanted.
 func currentView(a, b *protocol.JobState) *protocol.JobState {
 	switch {
-	case a.Service == nil || b.Service == nil || a.State.Ended() || b.State.Ended():
+	case a.Service == nil || b.Service == nil, a.State.Ended() || b.State.Ended():
 		return nil
 	case a.Service.Current == b.Service.Current:
 		return nil

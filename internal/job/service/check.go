@@ -23,7 +23,8 @@ type dialFunc func(context.Context) (net.Conn, error)
 // ValidPath reports whether a path, which may have a query, can be sent as it is in an HTTP check.
 func ValidPath(path string) bool {
 	u, err := url.ParseRequestURI(path)
-	return err == nil && strings.HasPrefix(path, "/") && !strings.Contains(path, " ") && u.RequestURI() == path
+	isUnchanged := err == nil && u.RequestURI() == path
+	return isUnchanged && strings.HasPrefix(path, "/") && !strings.Contains(path, " ")
 }
 
 // check checks a replica once. With a path, a GET request must get a status from 200 to 399. Without one, the

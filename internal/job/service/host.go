@@ -1,4 +1,4 @@
-// Package service looks after the replicas that run on a worker: it checks them, tells balancers their states,
+// Package service supervises the replicas that run on a worker: it checks them, tells balancers their states,
 // and lets their open requests finish before they are stopped.
 //
 // Package scheduler decides which replicas run. Package control passes requests and updates to the coordinators,

@@ -184,7 +184,8 @@ func (w *Watch) prune() {
 	w.update(func() {
 		for _, v := range slices.Clone(w.versions) {
 			next := v.successor()
-			if !v.state.State.Ended() || len(v.workers) > 0 || next.Defined() && !w.isDecided(next) {
+			awaitsSuccessor := next.Defined() && !w.isDecided(next)
+			if !v.state.State.Ended() || len(v.workers) > 0 || awaitsSuccessor {
 				continue
 			}
 			w.versions = slices.DeleteFunc(w.versions, func(other *version) bool { return other == v })

@@ -1,0 +1,28 @@
+package access
+
+import (
+	"testing"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+func TestOnlyMembersWithAShellReplaceAService(t *testing.T) {
+	old := shared()
+	old.Service.Max = 1
+	update := func(by peer.ID) *protocol.Manifest {
+		return &protocol.Manifest{Submitter: by, Service: protocol.Service{Max: 1, Replaces: []protocol.CID{request.Job}}}
+	}
+	for by, want := range map[peer.ID]bool{alice: true, bob: true, carol: false, dave: false} {
+		if Replaces(update(by), request.Job, old) != want {
+			t.Errorf("the answer for a member with the right %d is %v", RightOf(old, by), !want)
+		}
+	}
+	if Replaces(update(alice), protocol.JobID(nil), old) {
+		t.Error("an update replaces a service that it does not name")
+	}
+	if Replaces(update(alice), request.Job, shared()) {
+		t.Error("an update replaces a job that is not a service")
+	}
+}
