@@ -83,6 +83,8 @@ type JobStatus struct {
 	Cause      protocol.Cause `json:"cause,omitempty"`
 	ExitStatus int            `json:"exit_status,omitempty"`
 
+	// Service is nil unless the job is a service.
+	Service *ServiceStatus `json:"service,omitempty"`
 	// Schedule is set if the job has a start time ahead, or repeats. The commands of a job that repeats are its runs.
 	Schedule protocol.ScheduleState `json:"schedule,omitzero"`
 	// Lapses is when a service expires, or the last run of a schedule starts.

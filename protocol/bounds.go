@@ -103,7 +103,7 @@ func (m *Ping) bounded() bool {
 	n := 0
 	for _, c := range m.Claims {
 		n += 1 + len(c.Tasks)
-		if !c.Job.Defined() || !inRange(c.Running, 0, len(c.Tasks)) || !keysBounded(c.Tasks) {
+		if !c.Job.Defined() || !inRange(c.Running, 0, len(c.Tasks)) || !keysBounded(c.Tasks) || !ReplicasBounded(c.Replicas) {
 			return false
 		}
 	}
@@ -134,6 +134,9 @@ func (m *Stolen) bounded() bool  { return m.Job.Defined() && m.From != "" && key
 func (m *Release) bounded() bool { return m.Job.Defined() && keysBounded(m.Tasks) }
 
 func (m *Return) bounded() bool {
+	if m.Exit != nil && !m.Exit.bounded() {
+		return false
+	}
 	return m.Job.Defined() && keysBounded(m.Tasks) && othersBounded(m.Unreached)
 }
 

@@ -175,6 +175,8 @@ type Claim struct {
 	Job     CID   `cbor:"1,keyasint"`
 	Tasks   []Key `cbor:"2,keyasint"`
 	Running int   `cbor:"3,keyasint"` // the number of leading Tasks that are running
+	// Replicas has the states of a service's running tasks.
+	Replicas []Replica `cbor:"70,keyasint,omitempty"`
 	Folded
 }
 
@@ -253,6 +255,8 @@ type Return struct {
 	Tasks []Key `cbor:"2,keyasint"`
 	// Unreached lists, for a task with ranks, the nodes that did not answer the requests for their seats.
 	Unreached []peer.ID `cbor:"60,keyasint,omitempty"`
+	// Exit says why the replica of a service has ended, unless it was stopped on purpose.
+	Exit *Failure `cbor:"70,keyasint,omitempty"`
 	Folded
 }
 

@@ -66,6 +66,7 @@ type Steward struct {
 	gang       *gang
 	speculator *speculator
 	judge      *judge
+	service    *supervisor
 
 	waiting       string // why the last tick found no task that can run
 	waitingCause  protocol.Cause
@@ -108,6 +109,7 @@ func NewSteward(plan *Plan, self peer.ID, rng *rand.Rand) *Steward {
 		router: s.router, selector: s.selector, auction: s.auction,
 	}
 	s.judge = &judge{plan: plan, cluster: s.cluster, claims: s.claims, shell: s.shell, once: s.once}
+	s.service = newSupervisor(s)
 	return s
 }
 
@@ -242,6 +244,8 @@ func (s *Steward) Tick(now time.Time) []Effect {
 		return append(out, effects...)
 	case !s.awaitedStart(now).IsZero():
 		return append(out, s.awaitStart(now)...)
+	case s.service != nil:
+		return append(out, s.supervise(now)...)
 	}
 	return append(out, s.schedule(now)...)
 }

@@ -47,6 +47,9 @@ func (d *Dependencies) Observe(job protocol.CID, st *protocol.JobState) {
 	}
 	failure := failureOf(st)
 	succeeded := failure == "" && st.State == protocol.StateFinal && countsAllCommands(st)
+	if st.State.Ended() && st.Cause == protocol.CauseReplaced {
+		failure, succeeded = "", true
+	}
 	switch condition := d.condition(job); {
 	case failure == "" && !succeeded:
 		d.waiting[job] = name + " to finish"

@@ -96,7 +96,8 @@ func (r *returns) effects() []Effect {
 // penalized for failing to start them.
 func (s *Steward) Returned(now time.Time, from peer.ID, m *protocol.Return) []Effect {
 	s.gang.noteUnreached(now, from, m)
-	return s.claims.returned(now, from, m.Tasks)
+	out := s.service.returned(now, from, m)
+	return append(out, s.claims.returned(now, from, m.Tasks)...)
 }
 
 // Dropped reports whether a started task was stopped because its job no longer needs it. Any other task

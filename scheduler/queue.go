@@ -99,6 +99,7 @@ type workItem struct {
 	yielded      bool       // it runs without slots; see Worker.Yield
 	seat         *seat      // if it is a rank
 	then         []workItem // the rest of its span
+	replica      replicaRun
 }
 
 func (x *workItem) is(job protocol.CID, k protocol.Key) bool { return x.job == job && x.task == k }

@@ -46,6 +46,9 @@ func (s *Steward) unplaced() []protocol.Key {
 		return nil
 	}
 	keys := s.plan.Ready(maxUnplaced, func(k protocol.Key) bool { return s.auction.taken(k) || s.plan.withdrawn(k) })
+	if s.service != nil {
+		keys = first(s.service.placer.vacancies, keys)
+	}
 	if m := s.plan.Manifest; len(keys) == 0 || len(m.Stages[keys[0].Stage].Steps) == 0 || hasRanks(m, keys[0].Stage) {
 		return nil
 	}

@@ -140,7 +140,7 @@ func (s *Steward) State(now time.Time) protocol.JobState {
 	st.Stewards = s.role.coordinators
 	s.describeSchedule(now, &st)
 	if st.State.Ended() {
-		return st
+		return s.service.describe(now, st)
 	}
 	s.cluster.describeOutdated(&st)
 	st.Running, st.Queued = s.claims.held()
@@ -158,7 +158,7 @@ func (s *Steward) State(now time.Time) protocol.JobState {
 	if st.State == protocol.StatePending && (st.Running > 0 || st.Queued > 0) {
 		st.State = protocol.StateRunning
 	}
-	return st
+	return s.service.describe(now, st)
 }
 
 // Runs lists all finished runs, sorted by task. Among the runs that produced the result that

@@ -155,6 +155,9 @@ func merge(a, b *protocol.JobState) *protocol.JobState {
 	if a == nil {
 		return b
 	}
+	if current := currentView(a, b); current != nil {
+		return current
+	}
 	if compareProgress(b, a) > 0 {
 		a, b = b, a
 	}
@@ -209,6 +212,7 @@ func statusOf(s protocol.JobState) api.JobStatus {
 		Place: s.Place, Nodes: s.Nodes, RunTime: s.RunTime, PeakMemory: s.PeakMemory, CPUTime: s.CPUTime,
 		Cause: s.Cause, ExitStatus: s.ExitStatus, Ranks: s.Ranks,
 		Schedule: s.Schedule, Lapses: optional(s.Lapses), Outdated: s.Outdated,
+		Service: serviceStatusOf(s.Service),
 		Started: optional(s.Started), Finished: optional(s.Finished), RunUntil: optional(s.RunUntil),
 	}
 	if s.Errands && s.CommandsDone == 0 { // coordinators of earlier releases do not report it
@@ -259,7 +263,7 @@ func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.Job
 // progressed reports whether a waiter receives the change from one status to another. It gets every
 // status of an uncommitted job, so that it can warn if that lasts.
 func progressed(a, b api.JobStatus) bool {
-	if a.Uncommitted || b.Uncommitted {
+	if a.Uncommitted || b.Uncommitted || replicasChanged(a.Service, b.Service) {
 		return true
 	}
 	countsChanged := a.Done != b.Done || a.Running != b.Running || a.Queued != b.Queued

@@ -43,7 +43,7 @@ func (l *loop) perform(now time.Time, effects []scheduler.Effect) {
 			}
 		case scheduler.GaveBack:
 			for _, id := range l.coordinatorsOf(e.Job) {
-				l.send(id, &protocol.Return{Job: e.Job, Tasks: e.Tasks, Unreached: e.Unreached})
+				l.send(id, &protocol.Return{Job: e.Job, Tasks: e.Tasks, Unreached: e.Unreached, Exit: e.Exit})
 			}
 		case scheduler.Check:
 			l.checkResults(e)
@@ -58,6 +58,7 @@ func (l *loop) perform(now time.Time, effects []scheduler.Effect) {
 		case scheduler.Conclude:
 			l.publish(now, protocol.Fact{
 				Job: e.Job, Kind: protocol.Failed, Text: e.Text, Freed: e.Freed, Cause: e.Cause, ExitStatus: e.ExitStatus,
+				Successor: e.Successor,
 			})
 		case scheduler.Shed:
 			l.shed(e)

@@ -72,10 +72,13 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 	if err := b.Cluster.MaySubmit(b.Cluster.ID()); err != nil {
 		return nil, nil, err
 	}
-	if err := b.checkDependencies(ctx, b.spec.After); err != nil {
+	if err := b.checkDependencies(ctx, b.spec.After, b.spec.Conditions); err != nil {
 		return nil, nil, err
 	}
 	if err := FindMounts(ctx, b.Stat, b.spec.Require.Mounts); err != nil {
+		return nil, nil, err
+	}
+	if b.spec.Service.Replaces, err = b.predecessors(ctx, b.spec.Service.Replaces); err != nil {
 		return nil, nil, err
 	}
 	secrets, err := b.lookUpSecrets()
@@ -235,7 +238,7 @@ func (b *builder) needsFileSets() bool {
 	if b.spec.FileSet.Defined() {
 		return true
 	}
-	followsJobs := b.spec.Policy.Script && len(b.spec.After) > 0
+	followsJobs := b.spec.Policy.Script && len(b.spec.After, b.spec.Conditions) > 0
 	return followsJobs && slices.ContainsFunc(b.Cluster.Nodes(), isCurrent)
 }
 

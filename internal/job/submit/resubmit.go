@@ -19,7 +19,7 @@ func (s *Service) Resubmit(ctx context.Context, m protocol.Manifest) (protocol.C
 	if err := s.Cluster.MaySubmit(s.Cluster.ID()); err != nil {
 		return "", err
 	}
-	if err := s.checkDependencies(ctx, m.After); err != nil {
+	if err := s.checkDependencies(ctx, m.After, m.Conditions); err != nil {
 		return "", err
 	}
 	if m.Schedule.Begin.Before(s.Cluster.Clock.Now()) {
@@ -63,16 +63,19 @@ func (s *Service) Resubmit(ctx context.Context, m protocol.Manifest) (protocol.C
 
 // checkDependencies fails with api.ErrInput if a job is unknown, because it could never finish. For the
 // same reason, it has the submitter of an uncommitted job commit it.
-func (s *Service) checkDependencies(ctx context.Context, jobs []protocol.CID) error {
+func (s *Service) checkDependencies(ctx context.Context, jobs []protocol.CID, conditions []protocol.Condition) error {
 	if len(jobs) > protocol.MaxAfter {
 		return fmt.Errorf("%w: a job may wait for at most %d other jobs, not %d", api.ErrInput, protocol.MaxAfter, len(jobs))
 	}
-	for _, job := range jobs {
+	for i, job := range jobs {
+		mustSucceed := i >= len(conditions) || conditions[i] == protocol.AfterSuccess
 		switch st, err := s.JobState(ctx, job); {
 		case errors.Is(err, api.ErrUnknownJob):
 			return fmt.Errorf("%w: cannot wait for an %v", api.ErrInput, err)
 		case err != nil:
 			return err
+		case st.Service != nil && mustSucceed:
+			return errAfterService(job)
 		case st.Uncommitted && !st.State.Ended():
 			if _, err := rpc.Ask(ctx, s.Cluster.Wire, st.Submitter, protocol.SecureCall, &protocol.JobRef{Job: job}, rpc.HoldWait); err != nil {
 				return fmt.Errorf("cannot wait for job %s, whose inputs are only on node %s: %w", job, st.Submitter, err)

@@ -101,28 +101,19 @@ func describeResources(p *api.Peer, has protocol.Needs, used protocol.Usage) {
 	}
 }
 
+// featureLabels are the automatic labels of every node of this release. The first are the first to be left out.
+var featureLabels = []string{
+	protocol.LabelSchedules, protocol.LabelSealedEnv, protocol.LabelPlaces, protocol.LabelFileSets, protocol.LabelResident,
+}
+
 // WithPlatform returns a node's labels followed by the automatic ones, if there is room for them.
 func WithPlatform(labels []string, os, arch string) []string {
 	if len(labels)+2 > protocol.MaxLabels {
 		return labels
 	}
-	labels = slices.Clone(labels)
-	if len(labels)+7 <= protocol.MaxLabels {
-		labels = append(labels, protocol.LabelSchedules)
-	}
-	if len(labels)+6 <= protocol.MaxLabels {
-		labels = append(labels, protocol.LabelSealedEnv)
-	}
-	if len(labels)+5 <= protocol.MaxLabels {
-		labels = append(labels, protocol.LabelPlaces)
-	}
-	if len(labels)+4 <= protocol.MaxLabels {
-		labels = append(labels, protocol.LabelFileSets)
-	}
-	if len(labels)+3 <= protocol.MaxLabels {
-		labels = append(labels, protocol.LabelResident) // earlier releases expect the platform last
-	}
-	return append(labels, "os="+os, "arch="+arch)
+	room := min(protocol.MaxLabels-2-len(labels), len(featureLabels))
+	platform := []string{"os=" + os, "arch=" + arch} // earlier releases expect it last
+	return slices.Concat(labels, featureLabels[len(featureLabels)-room:], platform)
 }
 
 // splitLabels reverses WithPlatform. It omits the labels of capabilities, which users never name.

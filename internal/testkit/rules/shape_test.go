@@ -49,10 +49,14 @@ func TestFilesStaySmall(t *testing.T) {
 
 // A package or a type that grows past these limits has more than one job.
 const (
-	maxPackageLines  = 7000
+	maxPackageLines  = 6500
 	maxInternalLines = 4500
 	maxMethods       = 80
 )
+
+// indivisible lists the packages without a limit. The scheduler's machines share their types, the commands
+// are one flat list, and a manifest or a message links nearly all wire types.
+var indivisible = []string{"scheduler", "cmd/meshnode", "protocol"}
 
 func TestPackagesStaySmall(t *testing.T) {
 	lines := map[string]int{}
@@ -62,12 +66,11 @@ func TestPackagesStaySmall(t *testing.T) {
 		}
 	}
 	for dir, n := range lines {
-		// The scheduler's machines share their types, and the commands are one flat list.
 		limit := maxPackageLines
 		if under(dir, "internal") {
 			limit = maxInternalLines
 		}
-		if n > limit && dir != "scheduler" && dir != "cmd/meshnode" {
+		if n > limit && !slices.Contains(indivisible, dir) {
 			t.Errorf("%s has %d lines of source; the limit is %d", dir, n, limit)
 		}
 	}
