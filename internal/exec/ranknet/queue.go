@@ -2,12 +2,12 @@ package ranknet
 
 import (
 	"context"
-	"io"
 	"sync"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/frame"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/net/pipes"
 )
 
 const (
@@ -65,13 +65,14 @@ func (q *queue) take(spare []byte) (frames []byte) {
 	return frames
 }
 
-// drain writes the frames to w, until that fails or ctx ends.
-func (q *queue) drain(ctx context.Context, w io.Writer) {
+// drain writes the frames to a stream, until that fails or ctx ends.
+func (q *queue) drain(ctx context.Context, to pipes.Stream) {
 	var frames []byte
 	for lifetime.Await(ctx, q.ready) {
 		frames = q.take(frames)
-		if _, err := w.Write(frames); err != nil {
+		if _, err := to.Write(frames); err != nil {
 			return
 		}
+		pipes.Flush(to)
 	}
 }

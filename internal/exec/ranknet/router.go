@@ -98,7 +98,7 @@ func (r *router) send(ctx context.Context, to *route) {
 			return
 		}
 		stop := context.AfterFunc(ctx, l.Abort)
-		to.queue.drain(ctx, l)
+		to.queue.drain(ctx, l.Stream)
 		stop()
 		l.Abort()
 		if !lifetime.Sleep(ctx, maxRetry) {

@@ -32,6 +32,14 @@ type Stream interface {
 	Peer() peer.ID
 }
 
+// Flush waits until the connection has taken all bytes that were written to s. A stream otherwise buffers many
+// megabytes, which is too long a queue for a writer that could drop data instead.
+func Flush(s Stream) {
+	if s, ok := s.(*stream); ok { // the others have no such buffer
+		s.Flush()
+	}
+}
+
 // ErrLost is the error of a stream that has ended without being closed.
 var ErrLost = errors.New("the stream to the other node was lost")
 

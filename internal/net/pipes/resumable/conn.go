@@ -41,6 +41,7 @@ type Conn struct {
 type outgoing struct {
 	unacked queue  // the bytes from acked on
 	acked   uint64 // the peer has every byte before this offset
+	sent    uint64 // some link has taken every byte before this offset
 	limit   uint64 // the peer accepts the bytes before this offset
 	ended   bool   // no more bytes follow
 }
@@ -126,6 +127,15 @@ func (c *Conn) Write(p []byte) (n int, err error) {
 		c.sendable.Signal()
 	}
 	return n, nil
+}
+
+// Flush waits until a link has taken all bytes that were written, or the stream is done.
+func (c *Conn) Flush() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for c.out.sent < c.out.end() && !c.finished {
+		c.writable.Wait()
+	}
 }
 
 // CloseWrite ends the sending direction after the bytes that were written.

@@ -189,3 +189,24 @@ func FuzzCarry(f *testing.F) {
 		}
 	})
 }
+
+func TestFlushWaitsForALink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b := New(), New()
+		_, _ = a.Write([]byte("waiting"))
+		flushed := make(chan struct{})
+		go func() {
+			a.Flush()
+			close(flushed)
+		}()
+		synctest.Wait()
+		select {
+		case <-flushed:
+			t.Error("Flush returned without a link")
+		default:
+		}
+		go connect(a, b, forever)
+		<-flushed
+		_ = a.Close()
+	})
+}

@@ -164,6 +164,10 @@ func (c *Conn) nextFrame(p *progress, payload []byte) (h header, due bool) {
 		n := c.out.unacked.peek(payload, int(p.sent-c.out.acked))
 		h = header{kindData, p.sent, uint32(n)}
 		p.sent += uint64(n)
+		c.out.sent = max(c.out.sent, p.sent)
+		if c.out.sent == c.out.end() {
+			c.writable.Broadcast() // see Flush
+		}
 		return h, true
 	case c.out.ended && !p.endSent:
 		p.endSent = true
