@@ -17,6 +17,7 @@ import (
 	"github.com/meshnode/meshnode/bench/internal/suite/kill"
 	"github.com/meshnode/meshnode/bench/internal/suite/mesh"
 	"github.com/meshnode/meshnode/bench/internal/suite/race"
+	"github.com/meshnode/meshnode/bench/internal/suite/ranks"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -29,6 +30,7 @@ var suites = []struct {
 	{"mesh", "mesh formation, idle cost and failure detection", mesh.Main},
 	{"assign", "scheduling efficiency and the overhead of tiny tasks", assign.Main},
 	{"forward", "a job's forwarded port against ssh -L", forward.Main},
+	{"ranks", "the private network of a job on several nodes, and its start", ranks.Main},
 }
 
 func main() {

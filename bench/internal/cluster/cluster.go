@@ -57,6 +57,8 @@ type Config struct {
 	Net     string   // kind of network; the default is OnLoopback
 	// Link limits the rate of the first host's link in each direction. It needs InNamespaces.
 	Link Rate
+	// Path delays and drops the frames of that link. It needs InNamespaces too.
+	Path Path
 	// Hosts is the number of namespaces, each with one address. The default is one per node, and
 	// the limit is MaxHosts.
 	Hosts int

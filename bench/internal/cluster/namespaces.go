@@ -22,6 +22,7 @@ import (
 type namespaces struct {
 	prefix string
 	hosts  int
+	wire   wire // see impair
 }
 
 // blackholeMAC is a MAC address that no interface has, so frames sent to it are lost.
@@ -172,6 +173,7 @@ func (n *namespaces) Traffic() (received, sent int64, err error) {
 
 // remove deletes whatever exists of the network, and reports what it could not delete.
 func (n *namespaces) remove() error {
+	n.wire.close()
 	left, err := ipOut("-o", "link", "show")
 	if err != nil {
 		return err

@@ -61,10 +61,14 @@ func newNetwork(cfg Config) (Network, error) {
 		return nil, fmt.Errorf("%d namespaces exceed the limit of %d", cfg.Hosts, MaxHosts)
 	}
 	n := &namespaces{prefix: newPrefix(), hosts: cfg.Hosts}
-	if err := n.create(); err != nil || cfg.Link == 0 {
-		return n, err
+	err := n.create()
+	if err == nil && cfg.Link != 0 {
+		err = n.shape(0, cfg.Link)
 	}
-	return n, n.shape(0, cfg.Link)
+	if err == nil && cfg.Path != (Path{}) {
+		err = n.impair(0, cfg.Path)
+	}
+	return n, err
 }
 
 // loopback is the machine's own loopback interface, on which links cannot be cut.
