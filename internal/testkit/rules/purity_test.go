@@ -87,6 +87,7 @@ func TestNoHiddenState(t *testing.T) {
 		"internal/exec/sandbox/probe.go":             true,
 		"internal/exec/sandbox/unconfined.go":        true,
 		"internal/exec/fusemount/fusemount_linux.go": true,
+		"internal/exec/netns/stage.go":               true,
 		"node/socket/receiver.go":                    true,
 	}
 	for _, s := range sources(t) {
