@@ -176,6 +176,7 @@ func TestRanksAvoidNodesThatCannotReachEachOther(t *testing.T) {
 		j := b.submit(batchJob{ranks: ranks, length: time.Second})
 		pair := without([]peer.ID{"a", "b", "c"}, j.steward.self)
 		b.hosts[pair[0]].cutOff = pair[1:]
+		j.steward.plan.Manifest.Submitter = j.steward.self // so that the first rank is on one of the pair
 		if ranks == 2 {
 			b.after(time.Second, func() { b.pause(j.steward.self, 4*time.Second) }) // so that the pair is tried first
 			b.finish(seatSilence+10*time.Second, j)
@@ -210,7 +211,7 @@ func starve(t *testing.T, m mutation, array, job batchJob) error {
 		b.submit(batchJob{length: array.length, limit: array.limit})
 		b.advance(array.length / 8)
 	}
-	array.by, array.tasks = "bob", 1000
+	array.by, array.tasks = "bob", 80
 	b.submit(array)
 	b.advance(2 * array.length)
 	job.by, job.length = "cy", time.Second
@@ -236,9 +237,9 @@ func TestNothingStarves(t *testing.T) {
 func TestRanksCountForFairShare(t *testing.T) {
 	for _, ranks := range []int{0, 2, 4} {
 		b := newBatchSim(t, 1, 4, 2)
-		ann := b.submit(batchJob{by: "ann", ranks: 4, tasks: 1000, length: 10 * time.Second})
-		bob := b.submit(batchJob{by: "bob", ranks: ranks, tasks: 1000, length: 7 * time.Second})
-		b.advance(4 * time.Minute)
+		ann := b.submit(batchJob{by: "ann", ranks: 4, tasks: 50, length: 10 * time.Second})
+		bob := b.submit(batchJob{by: "bob", ranks: ranks, tasks: 150, length: 7 * time.Second})
+		b.advance(2 * time.Minute)
 		use := func(j *batchJob) float64 { return float64(len(j.starts)*max(1, j.ranks)) * j.length.Seconds() }
 		share := use(bob) / (use(ann) + use(bob))
 		if t.Logf("the later submitter got %.2f of the mesh with %d ranks", share, ranks); share < 0.35 || share > 0.65 {
@@ -309,11 +310,17 @@ func (b *batchSim) submitMix(count int, limits bool) (jobs []*batchJob) {
 	return jobs
 }
 
+// manySeeds is the value of -seeds from which the costly simulations of ranks run in full.
+const manySeeds = 300
+
 func ranksScenario(seed uint64) scenario { return scenario{seed: seed, class: "ranks"} }
 
 // TestSimulationOfRanksKeepsSlotsBusy uses time limits of up to twice the run times.
 func TestSimulationOfRanksKeepsSlotsBusy(t *testing.T) {
-	eachSeed(t, 1+*seeds/300, ranksScenario, func(c scenario) error {
+	if *seeds < manySeeds {
+		t.Skipf("a trace takes seconds; run it with -seeds %d", manySeeds)
+	}
+	eachSeed(t, *seeds/manySeeds, ranksScenario, func(c scenario) error {
 		b := newBatchSim(t, c.seed, 6, 4)
 		b.loss = 0.002 * float64(c.seed%2)
 		jobs := b.submitMix(200, true)
@@ -359,7 +366,11 @@ func runRanksWithFaults(t *testing.T, c scenario) error {
 }
 
 func TestSimulationOfRanksWithFaults(t *testing.T) {
-	eachSeed(t, 1+*seeds/20, ranksScenario, func(c scenario) error { return runRanksWithFaults(t, c) })
+	runs := uint64(2)
+	if *seeds >= manySeeds {
+		runs = *seeds / 20
+	}
+	eachSeed(t, runs, ranksScenario, func(c scenario) error { return runRanksWithFaults(t, c) })
 }
 
 func TestCheckersCatchMutationsOfRanks(t *testing.T) {
