@@ -147,7 +147,7 @@ func TestMessagesOutOfBoundsAreRefused(t *testing.T) {
 		"a return of no job":            &Return{Tasks: []Key{{}}},
 		"a return of no task":           &Return{Job: job, Tasks: []Key{bad}},
 		"too much returned":             &Return{Job: job, Tasks: make([]Key, MaxClaims+1)},
-		"an unnamed unreached node":     &Return{Job: job, Unreached: []peer.ID{""}},
+		"a node unreached twice":        &Return{Job: job, Unreached: []peer.ID{"\x00\x01a", "\x00\x01a"}},
 		"a seat of no attempt":          &Seat{Job: job, Step: SeatAsk},
 		"a seat of no task":             &Seat{Job: job, Task: bad, Attempt: 1, Step: SeatAsk},
 		"an unknown step of a seat":     &Seat{Job: job, Attempt: 1, Step: SeatRefused + 1},

@@ -66,7 +66,7 @@ func fold(m Message) Message {
 	case *Release:
 		return &Release{Job: m.Job, Folded: Folded{SpansOf(m.Tasks)}}
 	case *Return:
-		return &Return{Job: m.Job, Folded: Folded{SpansOf(m.Tasks)}}
+		return &Return{Job: m.Job, Unreached: m.Unreached, Folded: Folded{SpansOf(m.Tasks)}}
 	}
 	return m
 }
