@@ -1,0 +1,111 @@
+package dirsync
+
+import (
+	"io"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func shell(t *testing.T, dir, code string) string {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "sh", "-ec", code)
+	cmd.Dir = dir
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v: %s", code, err, out)
+	}
+	return strings.Join(strings.Fields(string(out)), " ")
+}
+
+// contents describes a directory as "NAME:CONTENT" for files, "NAME/" for directories, and "NAME@" for links.
+func contents(t *testing.T, dir string) string {
+	t.Helper()
+	return shell(t, dir, `find . ! -name . | LC_ALL=C sort | cut -c3- | while read -r f; do
+		if [ -h "$f" ]; then echo "$f@"; elif [ -d "$f" ]; then echo "$f/"; else echo "$f:$(cat "$f")"; fi; done`)
+}
+
+func exchange(t *testing.T, own, other string, base Base, steps ...func(*Pair) error) *Pair {
+	t.Helper()
+	open := func(name string) *Dir {
+		dir, err := Open(name, "/node")
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { dir.Close() })
+		return dir
+	}
+	requests, toServer := io.Pipe()
+	responses, toClient := io.Pipe()
+	defer toServer.Close()
+	served := open(other)
+	go func() { toClient.CloseWithError(Serve(served, requests, toClient)) }()
+	p, err := Connect(open(own), base, responses, toServer)
+	for i := 0; err == nil && i < len(steps); i++ {
+		err = steps[i](p)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+func TestExchange(t *testing.T) {
+	const start = "a:1 d/ d/b:2"
+	for name, c := range map[string]struct {
+		own, other         string // shell code
+		wantOwn, wantOther string // the second defaults to the first
+		conflicts          []string
+		withdrawn          string // the other side in the end
+	}{
+		"nothing": {wantOwn: start, withdrawn: start},
+		"both add": {
+			own: "mkdir e; echo 3 >e/x", other: "mkdir e; : >e/y; ln -s a l",
+			wantOwn: start + " e/ e/x:3 e/y: l@", withdrawn: start,
+		},
+		"both edit":     {own: "echo 33 >a", other: "echo 44 >d/b", wantOwn: "a:33 d/ d/b:44", withdrawn: "a:33 d/ d/b:44"},
+		"removals":      {own: "rm a", other: "rm -r d"},
+		"types":         {own: "rm a; mkdir a", other: "rm -r d; echo 5 >d", wantOwn: "a/ d:5", withdrawn: "a/ d:5"},
+		"equal content": {own: "echo 7 >x", other: "echo 7 >x; touch -t 200001010000 x", wantOwn: start + " x:7", withdrawn: start},
+		"conflicts": {
+			own: "echo 7 >x; rm a", other: "echo 8 >x; echo 11 >a", conflicts: []string{"a", "x"},
+			wantOwn: "d/ d/b:2 x:7", wantOther: "a:11 d/ d/b:2 x:8", withdrawn: "a:11 d/ d/b:2 x:8",
+		},
+		"one machine's": {
+			own: "mkdir __pycache__; : >.meshnode-x; ln -s /node/env v", wantOwn: ".meshnode-x: __pycache__/ " + start + " v@",
+			wantOther: start, withdrawn: start,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			own, other := t.TempDir(), t.TempDir()
+			shell(t, own, "mkdir d; echo 1 >a; echo 2 >d/b")
+			shell(t, other, "echo 0 >stale")
+			base := exchange(t, own, other, nil, (*Pair).Push).Base
+			for name, r := range base { // as if both sides had started alike
+				r.Original = true
+				base[name] = r
+			}
+			shell(t, own, c.own)
+			shell(t, other, c.other)
+			p := exchange(t, own, other, base, (*Pair).Pull, (*Pair).Push)
+			if c.wantOther == "" {
+				c.wantOther = c.wantOwn
+			}
+			if a, b := contents(t, own), contents(t, other); a != c.wantOwn || b != c.wantOther || !slices.Equal(p.Conflicts, c.conflicts) {
+				t.Errorf("got %q and %q, with the conflicts %q", a, b, p.Conflicts)
+			}
+			exchange(t, own, other, p.Base, (*Pair).Pull, (*Pair).Withdraw)
+			if a, b := contents(t, own), contents(t, other); a != c.wantOwn || b != c.withdrawn {
+				t.Errorf("in the end, got %q and %q", a, b)
+			}
+		})
+	}
+}
+
+func TestLargeProgramKeepsItsMode(t *testing.T) {
+	own, other := t.TempDir(), t.TempDir()
+	shell(t, own, "seq 200000 >p; chmod 750 p")
+	exchange(t, own, other, nil, (*Pair).Push)
+	shell(t, other, "test -x p; cmp p "+own+"/p")
+}
