@@ -24,6 +24,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/inrank"
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
 	"github.com/meshnode/meshnode/internal/cli/node/daemon"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
@@ -43,6 +44,9 @@ func main() {
 func run() int {
 	ctx, end := untilSignal()
 	defer end()
+	if inrank.IsAsked() {
+		return inrank.Main(ctx)
+	}
 	if daemon.IsTemporary() {
 		err := daemon.ServeTemporary(ctx)
 		if err != nil {

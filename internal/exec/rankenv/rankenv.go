@@ -85,6 +85,7 @@ func (r Rank) Install(dir string) (env []string, err error) {
 	set("^slurm", "OMPI_MCA_ras", "PRTE_MCA_ras", "OMPI_MCA_plm", "PRTE_MCA_plm")
 	set(agent, "OMPI_MCA_plm_rsh_agent", "PRTE_MCA_plm_ssh_agent")
 	set("1", "OMPI_MCA_plm_rsh_no_tree_spawn", "PRTE_MCA_plm_ssh_no_tree_spawn")
+	set("0", "OMPI_MCA_plm_rsh_assume_same_shell", "PRTE_MCA_plm_ssh_assume_same_shell") // the user's may be csh
 	// Other tasks share the machine, and each job would bind to its first cores.
 	set("none", "OMPI_MCA_hwloc_base_binding_policy", "PRTE_MCA_hwloc_default_binding_policy")
 
@@ -94,6 +95,8 @@ func (r Rank) Install(dir string) (env []string, err error) {
 	set("ssh", "HYDRA_LAUNCHER")
 	set(agent, "HYDRA_LAUNCHER_EXEC")
 	set("none", "HYDRA_ENV")
+	// Ranks on one machine cannot open each other's descriptors in /proc, through which UCX would share memory.
+	set("n", "UCX_POSIX_USE_PROC_LINK")
 	return env, nil
 }
 

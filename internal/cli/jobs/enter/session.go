@@ -39,6 +39,8 @@ type Request struct {
 	Command  string // shell code; the default is a shell
 	Terminal bool   // run it on a terminal
 	Opens    bool   // start the shell of a new job; see sshclient.OpenShell
+	// Env has variables in addition to the task's.
+	Env map[string]string
 
 	Stdin          *os.File
 	Stdout, Stderr io.Writer
@@ -77,13 +79,33 @@ func Open(ctx context.Context, c *localapi.Client, task api.RunningTask, r Reque
 	return s, nil
 }
 
+// OpenOn is like Open for a connection that the caller has made. Run closes it.
+func OpenOn(client *ssh.Client, r Request) (*Session, error) {
+	closed := make(chan struct{})
+	hangUp := func() {
+		close(closed)
+		client.Close()
+	}
+	s := &Session{Request: r, closed: closed, hangUp: sync.OnceFunc(hangUp)}
+	return s, s.startOn(client)
+}
+
 func (s *Session) start(stream io.ReadWriteCloser) error {
 	client, err := sshclient.NewWatched(stream, s.observe)
 	if err != nil {
 		return err
 	}
+	return s.startOn(client)
+}
+
+func (s *Session) startOn(client *ssh.Client) (err error) {
 	if s.remote, err = client.NewSession(); err != nil {
 		return fmt.Errorf("opening a session: %w", err)
+	}
+	for name, value := range s.Env {
+		if err := s.remote.Setenv(name, value); err != nil {
+			return fmt.Errorf("setting %s: %w", name, err)
+		}
 	}
 	// These fail only after the start.
 	s.stdin, _ = s.remote.StdinPipe()
