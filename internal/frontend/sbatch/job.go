@@ -24,7 +24,7 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// shims has the files that a task gets in shimDir: start, which its shell reads first, and srun.
+// shims has the files that a task gets in shimDir: start, which its shell reads first, and commands.
 //
 //go:embed shims
 var shims embed.FS
@@ -43,6 +43,7 @@ type job struct {
 	name, user     string
 	indexes        []int // of an array
 	tasks          int   // the processes that srun starts
+	nodes          int
 	stdout, stderr string
 	env            []string
 }
@@ -52,8 +53,9 @@ func newJob(r *request, o *script.Options) *job {
 	const firstID, ids = 100_000_000, 800_000_000
 	j := &job{
 		id: firstID + rand.IntN(ids), name: cmp.Or(o.Spec.Name, path.Base(o.Words[0])), user: cmp.Or(os.Getenv("USER"), "user"),
-		indexes: o.Array.Indexes, tasks: max(1, r.tasks),
+		indexes: o.Array.Indexes, nodes: max(1, o.Spec.Ranks.Nodes),
 	}
+	j.tasks = cmp.Or(r.tasksInAll, max(1, r.tasks)*j.nodes)
 	j.name = strings.ToValidUTF8(j.name, "?")
 	set := func(value any, names ...string) {
 		for _, name := range names {
@@ -63,11 +65,19 @@ func newJob(r *request, o *script.Options) *job {
 	slots := max(1, o.Spec.Require.Cores)
 	set(j.name, "JOB_NAME")
 	set(j.user, "JOB_USER")
-	set(1, "JOB_NUM_NODES", "NNODES")
+	set(j.nodes, "JOB_NUM_NODES", "NNODES")
 	set(0, "PROCID", "LOCALID", "NODEID")
-	set(j.tasks, "NTASKS", "NPROCS", "TASKS_PER_NODE")
-	set(max(1, slots/j.tasks), "CPUS_PER_TASK")
-	set(slots, "CPUS_ON_NODE", "JOB_CPUS_PER_NODE")
+	set(j.tasks, "NTASKS", "NPROCS")
+	set(distribution(j.tasks, j.nodes), "TASKS_PER_NODE")
+	set(max(1, slots/max(1, r.tasks)), "CPUS_PER_TASK")
+	set(slots, "CPUS_ON_NODE")
+	set(distribution(slots*j.nodes, j.nodes), "JOB_CPUS_PER_NODE")
+	if j.nodes > 1 {
+		set(j.tasks, "MESHNODE_TASKS")
+	}
+	if j.nodes > 1 && r.tasksInAll == 0 {
+		set(max(1, r.tasks), "MESHNODE_NODE_TASKS")
+	}
 	if r.tasksPerNode > 0 {
 		set(r.tasksPerNode, "NTASKS_PER_NODE")
 	}
@@ -76,7 +86,8 @@ func newJob(r *request, o *script.Options) *job {
 		set(o.Spec.Memory>>20/int64(slots), "MEM_PER_CPU")
 	}
 	if gpus := o.Spec.Require.MilliGPUs / protocol.WholeGPU; gpus > 0 {
-		set(gpus, "GPUS", "GPUS_ON_NODE")
+		set(gpus*j.nodes, "GPUS")
+		set(gpus, "GPUS_ON_NODE")
 	}
 	if n := len(j.indexes); n > 0 {
 		set(j.id, "ARRAY_JOB_ID")
@@ -105,9 +116,7 @@ func (t *Translation) install(j *job, o *script.Options) (err error) {
 	if t.shims, err = os.MkdirTemp("", "meshnode-sbatch-"); err != nil {
 		return err
 	}
-	files, _ := fs.Sub(shims, "shims") // the name is valid
-	dir := filepath.Join(t.shims, shimDir)
-	if err := cmp.Or(os.CopyFS(dir, files), os.Chmod(filepath.Join(dir, "srun"), 0o755)); err != nil {
+	if err := j.writeShims(filepath.Join(t.shims, shimDir)); err != nil {
 		t.Close()
 		return err
 	}
@@ -120,6 +129,23 @@ func (t *Translation) install(j *job, o *script.Options) (err error) {
 	o.Spec.Env = withDefaults(o.Spec.Env, defaults...)
 	o.Adapt = j.adapt
 	return nil
+}
+
+// mpiLaunchers are the names under which a job on several nodes gets the shim mpirun.
+var mpiLaunchers = strings.Fields("mpirun mpiexec orterun mpirun.openmpi mpiexec.openmpi mpirun.mpich mpiexec.mpich mpiexec.hydra")
+
+func (j *job) writeShims(dir string) error {
+	write := func(name, shim string, mode fs.FileMode) error {
+		text, _ := shims.ReadFile("shims/" + shim) // it is embedded
+		return os.WriteFile(filepath.Join(dir, name), text, mode)
+	}
+	err := cmp.Or(os.Mkdir(dir, 0o755), write("start", "start", 0o644), write("srun", "srun", 0o755), write("scontrol", "scontrol", 0o755))
+	if j.nodes > 1 {
+		for _, name := range mpiLaunchers {
+			err = cmp.Or(err, write(name, "mpirun", 0o755))
+		}
+	}
+	return err
 }
 
 // adapt implements script.Options.Adapt.

@@ -24,6 +24,9 @@ type Node struct {
 	Labels      []string
 	Slots, GPUs int
 	Memory      int64
+	NoNetwork   bool // its tasks cannot have the network
+	Away        bool // it would not take a task now
+	Outdated    bool // its release keeps the mesh from running a job on several nodes
 }
 
 // Suits reports whether the node runs commands, and has the name and the labels that a job requires.
@@ -134,24 +137,40 @@ func (t *Translation) knownHosts(option string, hosts []string, nodes []Node) (k
 	return known
 }
 
-// reserve sets the resources of a task. Scripts often ask for more than a small mesh has, and still run.
-func (t *Translation) reserve(r *request, o *script.Options, nodes []Node) {
-	need := &o.Spec.Require
+// wanted returns the resources that a script asks of each node.
+func (r *request) wanted(need protocol.Require) Node {
 	want := Node{Slots: r.slots(), GPUs: r.allGPUs()}
 	slots := min(cmp.Or(need.Cores, want.Slots), protocol.MaxCores)
 	want.Memory = cmp.Or(r.memory, r.cpuMemory*int64(slots), r.gpuMemory*int64(min(want.GPUs, protocol.MaxCores)))
-	got := want
-	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return !n.Suits(*need) })
-	if len(nodes) > 0 {
-		covered := func(n Node) Node {
-			return Node{Slots: min(n.Slots, want.Slots), GPUs: min(n.GPUs, want.GPUs), Memory: min(n.Memory, want.Memory)}
+	return want
+}
+
+// offers returns how much of what a script wants each suitable node has, the best first.
+func offers(want Node, need protocol.Require, nodes []Node) (covered []Node) {
+	for _, n := range nodes {
+		if n.Suits(need) {
+			covered = append(covered, Node{Slots: min(n.Slots, want.Slots), GPUs: min(n.GPUs, want.GPUs), Memory: min(n.Memory, want.Memory)})
 		}
-		got = covered(slices.MaxFunc(nodes, func(x, y Node) int {
-			a, b := covered(x), covered(y)
-			return cmp.Or(cmp.Compare(a.GPUs, b.GPUs), cmp.Compare(a.Memory, b.Memory), cmp.Compare(a.Slots, b.Slots))
-		}))
 	}
-	const reduced = "the script asks for %v %s, but gets %v, because no node that suits it has more"
+	slices.SortFunc(covered, func(a, b Node) int {
+		return cmp.Or(cmp.Compare(b.GPUs, a.GPUs), cmp.Compare(b.Memory, a.Memory), cmp.Compare(b.Slots, a.Slots))
+	})
+	return covered
+}
+
+// reserve sets the resources of a task. Scripts often ask for more than a small mesh has, and still run.
+func (t *Translation) reserve(r *request, o *script.Options, nodes []Node) {
+	need := &o.Spec.Require
+	want := r.wanted(*need)
+	got := want
+	best := offers(want, *need, nodes)
+	for _, n := range best[:min(len(best), max(1, o.Spec.Ranks.Nodes))] {
+		got = Node{Slots: min(got.Slots, n.Slots), GPUs: min(got.GPUs, n.GPUs), Memory: min(got.Memory, n.Memory)}
+	}
+	reduced := "the script asks for %v %s, but gets %v, because no node that suits it has more"
+	if o.Spec.Ranks.Nodes > 1 {
+		reduced = "the script asks for %v %s on each node, but gets %v, because too few nodes that suit it have more"
+	}
 	if need.Cores == 0 && want.Slots > 1 {
 		if need.Cores = got.Slots; got.Slots < want.Slots {
 			t.problemf(reduced, want.Slots, "CPUs", got.Slots)

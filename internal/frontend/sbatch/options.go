@@ -14,18 +14,21 @@ import (
 	"github.com/meshnode/meshnode/internal/frontend/script"
 )
 
-// request is what the options of a script ask for.
+// request is what the options of a script ask of each node.
 type request struct {
 	name             string
 	array            script.Array
-	tasks, cpus      int // the processes that srun starts, and the CPUs of each; 0 if not given
+	nodes            nodeRange
+	tasksInAll       int  // on all nodes; 0 if not given
+	gpusInAll        bool // the nodes divide gpus among them
+	tasks, cpus      int  // the processes that srun starts, and the CPUs of each; 0 if not given
 	tasksPerNode     int
 	minCPUs          int
 	overcommit       bool  // the processes share the CPUs of one
-	memory           int64 // in all
+	memory           int64 // for the node
 	cpuMemory        int64 // for each CPU
 	gpuMemory        int64 // for each GPU
-	gpus, taskGPUs   int   // in all, or for each process
+	gpus, taskGPUs   int   // for the node, or for each process
 	gpuTasks         int   // the processes for each GPU
 	gpuCPUs          int   // the CPUs for each GPU
 	timeout          time.Duration
@@ -59,7 +62,7 @@ func (r *request) slots() int {
 var options = map[string]func(r *request, value string) error{
 	"job-name":        func(r *request, v string) error { r.name = v; return nil },
 	"array":           func(r *request, v string) (err error) { r.array, err = script.ParseArray(v); return err },
-	"ntasks":          func(r *request, v string) (err error) { r.tasks, err = parseCount(v); return err },
+	"ntasks":          func(r *request, v string) (err error) { r.tasksInAll, err = parseCount(v); return err },
 	"ntasks-per-node": func(r *request, v string) (err error) { r.tasksPerNode, err = parseCount(v); return err },
 	"ntasks-per-gpu":  func(r *request, v string) (err error) { r.gpuTasks, err = parseCount(v); return err },
 	"cpus-per-task":   func(r *request, v string) (err error) { r.cpus, err = parseCount(v); return err },
@@ -69,8 +72,8 @@ var options = map[string]func(r *request, value string) error{
 	"mem":             func(r *request, v string) (err error) { r.memory, err = parseMemory(v); return err },
 	"mem-per-cpu":     func(r *request, v string) (err error) { r.cpuMemory, err = parseMemory(v); return err },
 	"mem-per-gpu":     func(r *request, v string) (err error) { r.gpuMemory, err = parseMemory(v); return err },
-	"gpus":            func(r *request, v string) (err error) { r.gpus, err = parseGPUs(v); return err },
-	"gpus-per-node":   func(r *request, v string) (err error) { r.gpus, err = parseGPUs(v); return err },
+	"gpus":            func(r *request, v string) error { return r.setGPUs(v, true) },
+	"gpus-per-node":   func(r *request, v string) error { return r.setGPUs(v, false) },
 	"gpus-per-task":   func(r *request, v string) (err error) { r.taskGPUs, err = parseGPUs(v); return err },
 	"time":            func(r *request, v string) (err error) { r.timeout, err = parseTime(v); return err },
 	"output":          func(r *request, v string) error { r.stdout = v; return nil },
@@ -83,7 +86,7 @@ var options = map[string]func(r *request, value string) error{
 	"gres":            (*request).setResources,
 	"dependency":      (*request).setDependencies,
 	"export":          (*request).setExports,
-	"nodes":           unless(`^1(-\d+)?$`, "a script runs on one node"),
+	"nodes":           func(r *request, v string) (err error) { r.nodes, err = parseNodes(v); return err },
 	"chdir":           unless(`^\./?$`, "a script starts in a copy of the directory in which you submit it"),
 	"open-mode":       unless(`^truncate$`, "the output file is replaced"),
 	"begin":           unless(`^now$`, "the job starts as soon as there is room"),
@@ -185,9 +188,15 @@ func parseTime(text string) (limit time.Duration, err error) {
 	return (limit + time.Minute - 1).Truncate(time.Minute), nil
 }
 
+func (r *request) setGPUs(text string, inAll bool) (err error) {
+	r.gpusInAll = inAll
+	r.gpus, err = parseGPUs(text)
+	return err
+}
+
 // setResources handles a list of gpu[:TYPE][:COUNT].
 func (r *request) setResources(list string) (err error) {
-	r.gpus = 0
+	r.gpus, r.gpusInAll = 0, false
 	for item := range strings.SplitSeq(list, ",") {
 		name, rest, _ := strings.Cut(strings.TrimPrefix(item, "gres/"), ":")
 		if strings.EqualFold(name, "none") {

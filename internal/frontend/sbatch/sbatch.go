@@ -12,6 +12,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/location"
@@ -42,6 +43,8 @@ type Translation struct {
 
 	echoed map[string]string // the options that only appear in variables
 	shims  string            // a temporary directory
+	// nodesOption is the option that asks for nodes, as the user has written it.
+	nodesOption string
 }
 
 // Close removes the temporary files, which script.Build reads.
@@ -61,7 +64,7 @@ func (t *Translation) notef(format string, args ...any) {
 
 // Translate changes the options of a job as its script and the given options of sbatch ask, except for those
 // that are set already. It does nothing unless there are such options or directives, or the script uses
-// Slurm's variables. It calls nodes for the members, and asks for no more than one of them has. The caller
+// Slurm's variables. It calls nodes for the members, and asks for no more than they have. The caller
 // must close the result.
 func Translate(o *script.Options, given []Option, nodes func() ([]Node, error)) (*Translation, error) {
 	text, err := readText(o)
@@ -74,12 +77,17 @@ func Translate(o *script.Options, given []Option, nodes func() ([]Node, error)) 
 	if !o.IsCommand {
 		directives, late = parse(text)
 	}
-	t.IsSlurm = len(directives)+len(given) > 0
+	ranks := o.Spec.Ranks.Nodes
+	t.IsSlurm = len(directives)+len(given) > 0 || ranks > 0 && shelltext.Parse(text).Mentions("srun")
 	usesSlurm := len(late) > 0 || !o.IsCommand && strings.Contains(text, "SLURM_")
+	if !t.IsSlurm && (!usesSlurm || ranks > 0) { // with Slurm's variables, each rank would take itself for the only one
+		return t, nil
+	}
+	if ranks > 0 {
+		given = append(slices.Clip(given), Option{Name: "nodes", Value: strconv.Itoa(ranks)})
+	}
 	if t.IsSlurm {
 		directives = append(directives, overrides(given)...)
-	} else if !usesSlurm {
-		return t, nil
 	}
 	r, err := t.read(directives)
 	if err != nil {
@@ -98,6 +106,7 @@ func Translate(o *script.Options, given []Option, nodes func() ([]Node, error)) 
 	if err := t.place(r, &o.Spec.Require, known); err != nil {
 		return nil, err
 	}
+	r, known = t.spread(r, o, known)
 	t.reserve(r, o, known)
 	if len(o.Array.Indexes) == 0 {
 		o.Array = r.array
@@ -139,6 +148,9 @@ func (t *Translation) read(directives []directive) (*request, error) {
 	var ignored []string
 	for _, d := range directives {
 		t.echoed[d.name] = d.value
+		if d.name == "nodes" {
+			t.nodesOption = d.String()
+		}
 		if d.name == "export" {
 			t.ExportIsDirective = d.source == fromScript
 		}
@@ -156,8 +168,7 @@ func (t *Translation) read(directives []directive) (*request, error) {
 	if len(ignored) > 0 {
 		t.notef("ignoring the directives %s", strings.Join(ignored, ", "))
 	}
-	r.tasks = cmp.Or(r.tasks, r.tasksPerNode, r.gpuTasks*r.gpus)
-	return r, nil
+	return r.onEachOf(1), nil
 }
 
 // apply applies one option. It fails if the job must not run without it: on the command line, that is any
@@ -233,6 +244,6 @@ func (t *Translation) checkText(text string, j *job) {
 		t.problemf("the script has Windows line endings, which Slurm refuses and which become part of its words; convert it with dos2unix")
 	}
 	if code.Mentions("srun") && j.tasks > 1 {
-		t.problemf("srun starts up to %d independent processes, which cannot form an MPI job; use mpirun for that", j.tasks)
+		t.notef("srun starts up to %d independent processes, and an MPI program fails under it; start that with mpirun", j.tasks)
 	}
 }

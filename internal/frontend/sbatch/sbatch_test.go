@@ -18,17 +18,17 @@ func TestDirectives(t *testing.T) {
 		want    request
 		problem string
 	}{
-		{line: `-J 'my job' -c4 --ntasks 2 # --mem=1G`, want: request{name: "my job", cpus: 4, tasks: 2}},
+		{line: `-J 'my job' -c4 --ntasks 2 # --mem=1G`, want: request{name: "my job", cpus: 4, tasks: 2, tasksInAll: 2}},
 		{line: `--job="a#b" --out x --tasks-per-node=3`, want: request{name: "a#b", stdout: "x", tasks: 3, tasksPerNode: 3}},
 		{line: `--oversubscribe --requeue -p gpu --mem 2Gb`, want: request{memory: 2 << 30}},
 		{line: `--mem-per-cpu=500 --mem=0`, want: request{cpuMemory: 500 << 20}},
 		{line: `--gres=gpu`, want: request{gpus: 1}},
 		{line: `--gres=gpu:v100:2,tmp:10G`, want: request{gpus: 2}, problem: "for tmp"},
-		{line: `-G a100:4`, want: request{gpus: 4}},
+		{line: `-G a100:4`, want: request{gpus: 4, gpusInAll: true}},
 		{line: `-d afterok:a:b,afterany:c`, want: request{after: []string{"a", "b", "c"}}, problem: "only if the others succeed"},
 		{line: `-d afterok:12345`, problem: "12345 is not a job"},
 		{line: `-d singleton`, problem: "singleton"},
-		{line: `--nodes=1-4 --chdir=.`},
+		{line: `--nodes=1-4 --chdir=.`, want: request{nodes: nodeRange{1, 4}}},
 		{line: `--aray=1-3`, problem: "is ignored, because it is unknown"},
 		{line: `--mem-per-gpu=1G --test`, want: request{gpuMemory: 1 << 30, testOnly: true}},
 		{line: `-w n[08-10,3]x,b -x a`, want: request{listed: []string{"b", "n08x", "n09x", "n10x", "n3x"}, excluded: []string{"a"}}},
@@ -36,7 +36,7 @@ func TestDirectives(t *testing.T) {
 		{line: `--export=ALL,A=1`, want: request{export: jobenv.Export{Scope: jobenv.All, Items: []string{"A=1"}}}},
 		{line: `--export=A`, want: request{export: jobenv.Export{Scope: jobenv.None, Items: []string{"A"}}}},
 		{line: `--export=none`, want: request{export: jobenv.Export{Scope: jobenv.None}}},
-		{line: `-N 2`, problem: "-N 2 cannot be honored"},
+		{line: `-N 3-2`, problem: "-N 3-2 cannot be honored"},
 		{line: `--cpus-per-task=$N`, problem: "not a number"},
 	} {
 		var got Translation

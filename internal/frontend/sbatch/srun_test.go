@@ -53,6 +53,8 @@ func TestStepsWaitForCPUs(t *testing.T) {
 		"overlap":     `srun -n1 -c2 sh -c "$hold" a & await a; srun -n1 --overlap touch go; wait`,
 		"killed step": `srun -n1 -c2 sh -c "$hold" a & await a; kill -9 $(cat a); srun -n1 true`,
 		"nested step": `srun -n1 -c2 sh "$SRUN" true`,
+		"MPI":         `srun printenv PMI_PORT && ! srun -n1 printenv PMI_PORT && ! srun --mpi=none printenv PMI_PORT`,
+		"host names":  `[ "$(sh "${SRUN%/*}/scontrol" show hostnames 'a,n[08-10,3]x[1-2]' | xargs)" = "a n08x1 n08x2 n09x1 n09x2 n10x1 n10x2 n3x1 n3x2" ]`,
 		"step IDs":    `srun true; [ "$(srun -n1 --time 5 --ntasks-per-node 2 printenv SLURM_STEP_ID)" = 1 ]`,
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -15,14 +16,34 @@ import (
 )
 
 // hostPrograms need their machine's own paths or setuid programs, which namespaces would take from them.
-var hostPrograms = []string{"sudo", "docker", "podman", "singularity", "apptainer", "ssh", "scp"}
+var hostPrograms = []string{"sudo", "docker", "podman", "singularity", "apptainer", "scp", "ssh"}
 
 // SamePaths reports whether the job's files appear at the submitter's absolute paths.
 func (o *Options) SamePaths() bool {
 	if o.Project || !o.Slurm {
 		return o.Project
 	}
-	return o.hostProgram() == ""
+	return !o.needsMachinesPaths()
+}
+
+// needsMachinesPaths reports whether the script mentions one of hostPrograms, other than the ssh of its ranks.
+func (o *Options) needsMachinesPaths() bool {
+	if o.Spec.Ranks.Nodes > 0 && o.hostProgram() == "ssh" {
+		return false
+	}
+	return o.hostProgram() != ""
+}
+
+// rankDir is the working directory of ranks that have no project.
+const rankDir = "/meshnode-job"
+
+// placeRanks gives the ranks of a command one working directory, because mpirun starts all processes in the first's.
+func (o *Options) placeRanks(e *shellcmd.Command) {
+	avoidsNamespaces := o.Spec.Ranks.HostNetwork && o.needsMachinesPaths()
+	if o.Spec.Ranks.Nodes == 0 || o.Project || avoidsNamespaces {
+		return
+	}
+	e.Places = slices.Concat([]shellcmd.Place{{Name: e.WorkDir(), Path: rankDir}}, e.Places)
 }
 
 // ProjectAdvice tells the user how to make a project of a job that is submitted from a directory without links.
@@ -32,6 +53,18 @@ func ProjectAdvice(dir string) string {
 	}
 	return "add --project"
 }
+
+// MachineProgram returns a program that the script mentions and that would not work on the private network of
+// ranks, or "". A script that lists its nodes is taken to use ssh for those.
+func (o *Options) MachineProgram() string {
+	program := o.hostProgram()
+	if program == "ssh" && nodeList.MatchString(o.shellCode()) {
+		return ""
+	}
+	return program
+}
+
+var nodeList = regexp.MustCompile(`NODELIST|scontrol|MESHNODE_HOST|\bsrun\b`)
 
 // hostProgram returns one of hostPrograms that the script mentions, or "".
 func (o *Options) hostProgram() string {

@@ -154,6 +154,7 @@ func Build(o Options, set bundlefile.Writer, warn func(string)) (*Job, error) {
 		job.Notes = append(job.Notes, "the script mentions "+o.hostProgram()+", so absolute paths are the worker's own; "+
 			"to have your files there, "+ProjectAdvice(physical))
 	}
+	o.placeRanks(&e)
 	job.options = o
 	job.mentions = mentions
 	job.Unsent = job.remedies((&finder{Job: job}).findNeeds(mentions))

@@ -2,4 +2,4 @@
 #SBATCH --nodes=4
 #SBATCH --ntasks-per-node=32
 module load openmpi
-echo "$SLURM_NNODES node" > nodes.txt
+[ "$SLURM_NNODES" -le 2 ] && echo "fewer nodes" > nodes.txt

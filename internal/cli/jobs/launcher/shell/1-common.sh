@@ -27,12 +27,16 @@ _mn_have() {
     for _mn_dir; do [ -e "$_mn_dir" ] || return 1; done
 }
 
+# Keeps the mpirun of a Slurm script on several nodes ahead of the real one, which it calls.
+_mn_keep_mpirun() { [ -z "${SLURM_MESHNODE_SHARED-}" ] || PATH=$SLURM_MESHNODE_SHARED/.meshnode-slurm:$PATH; }
+
 # Puts directories first in a variable. It replaces a value that is not a search path.
 _mn_prepend() {
     case $1 in
     *PATH | *LIBS* | *DIRS) eval "export $1=\"\$2\${$1:+:\$$1}\"" ;;
     *) export "$1=$2" ;;
     esac
+    _mn_keep_mpirun
     $_mn_is_program && _mn_stop "only a script for bash can load that module; start it with the line #!/bin/bash"
     return 0
 }

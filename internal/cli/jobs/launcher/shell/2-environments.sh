@@ -32,6 +32,7 @@ _mn_enter() {
         _mn_enter_conda
     fi
     case $PATH: in "$_mn_root/bin:"*) ;; *) PATH=$_mn_root/bin:$PATH ;; esac
+    _mn_keep_mpirun
     ! $_mn_commands || PATH=$MESHNODE_SHELL/bin:$PATH
     export PATH MESHNODE_ACTIVE="$_mn_root" MESHNODE_PATH="$PATH"
 }

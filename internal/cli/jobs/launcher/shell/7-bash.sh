@@ -64,6 +64,7 @@ _mn_after_activation() {
     "${VIRTUAL_ENV-}/bin:"*) _mn_follow "${VIRTUAL_ENV-}" ;;
     *) _mn_follow "${CONDA_PREFIX-}" ;;
     esac
+    _mn_keep_mpirun
     _mn_define
 }
 

@@ -1,0 +1,119 @@
+package sbatch
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/frontend/script"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// nodeRange is how many nodes a script asks for. The zero value is one.
+type nodeRange struct{ least, most int }
+
+// parseNodes parses MIN[-MAX].
+func parseNodes(text string) (nodeRange, error) {
+	first, last, isRange := strings.Cut(text, "-")
+	if !isRange {
+		last = first
+	}
+	least, badFirst := parseCount(first)
+	most, badLast := parseCount(last)
+	if badFirst != nil || badLast != nil || most < least {
+		return nodeRange{}, errors.New("it is not a number of nodes such as 2, or a range such as 2-4")
+	}
+	return nodeRange{least, most}, nil
+}
+
+// onEachOf returns the part of a request that falls to each of some nodes.
+func (r request) onEachOf(nodes int) *request {
+	share := func(all int) int { return (all + nodes - 1) / nodes }
+	if r.gpusInAll {
+		r.gpus = share(r.gpus)
+	}
+	r.tasks = cmp.Or(share(r.tasksInAll), r.tasksPerNode, r.gpuTasks*r.gpus)
+	return &r
+}
+
+// spread gives a job as many of the nodes that it asks for as the mesh has. It returns the request for each, and the
+// nodes that may get it. A job on one node has no ranks, and so runs on nodes of any release.
+func (t *Translation) spread(r *request, o *script.Options, nodes []Node) (*request, []Node) {
+	if r.nodes.most == 0 {
+		return r, nodes
+	}
+	most := min(r.nodes.most, cmp.Or(r.tasksInAll, r.nodes.most))
+	able := ableNodes(o, nodes)
+	count := min(most, len(able), protocol.MaxRanks)
+	for count > 1 && !haveAsMuch(r.onEachOf(count), o.Spec.Require, able, count, nodes) {
+		count--
+	}
+	reason := "no more nodes of this release suit it"
+	if i := slices.IndexFunc(nodes, func(n Node) bool { return n.Outdated }); i >= 0 {
+		count, reason = 1, nodes[i].Name+" runs an earlier release"
+	} else if program := o.MachineProgram(); program != "" && !o.Spec.Ranks.HostNetwork {
+		count, reason = 1, "it mentions "+program+", which needs --host-network on several nodes"
+	}
+	if count = max(1, count); count < min(r.nodes.least, most) {
+		t.problemf("%s cannot be honored: the script runs on %s, because %s", t.nodesOption, nodesText(count), reason)
+	}
+	if count == 1 {
+		o.Spec.Require.Network = o.Spec.Require.Network || o.Spec.Ranks.HostNetwork
+		o.Spec.Ranks = protocol.Ranks{}
+		return r, nodes
+	}
+	o.Spec.Ranks.Nodes = count
+	o.Spec.Ranks.FirstOnly = true
+	t.notef("the script runs on the first of %d nodes, and starts processes on the others with srun, mpirun or ssh", count)
+	return r.onEachOf(count), able
+}
+
+func nodesText(count int) string {
+	if count == 1 {
+		return "one node"
+	}
+	return strconv.Itoa(count) + " nodes"
+}
+
+// ableNodes returns the nodes that could run a rank of a job now, with what submit's own options ask for.
+func ableNodes(o *script.Options, nodes []Node) []Node {
+	need := o.Spec.Require
+	labels := []string{protocol.LabelRanks, protocol.LabelRankNetwork}
+	if o.Spec.Ranks.HostNetwork {
+		labels = labels[:1]
+	}
+	needsNetwork := need.Network || o.Spec.Ranks.HostNetwork
+	return slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool {
+		isAble := n.Suits(need) && n.hasLabels(labels) && !n.Away
+		hasRoom := n.Slots >= need.Cores && n.GPUs*protocol.WholeGPU >= need.MilliGPUs
+		hasMemory := n.Memory >= max(need.Memory, o.Spec.Memory)
+		fits := isAble && hasRoom && hasMemory
+		return !fits || needsNetwork && n.NoNetwork
+	})
+}
+
+// haveAsMuch reports whether count of the able nodes offer a script as many GPUs and as much memory as the best of
+// all does. Fewer CPUs only slow it down, but less of those could make it fail where one node would do.
+func haveAsMuch(r *request, need protocol.Require, able []Node, count int, all []Node) bool {
+	want := r.wanted(need)
+	best, last := offers(want, need, all)[0], offers(want, need, able)[count-1]
+	return last.GPUs == best.GPUs && last.Memory >= best.Memory
+}
+
+// distribution formats how many things each node gets if the first get the remainder, as in "3(x2),2".
+func distribution(things, nodes int) string {
+	var groups []string
+	add := func(each, nodes int) {
+		if nodes == 1 {
+			groups = append(groups, strconv.Itoa(each))
+		} else if nodes > 1 {
+			groups = append(groups, fmt.Sprintf("%d(x%d)", each, nodes))
+		}
+	}
+	add(things/nodes+1, things%nodes)
+	add(things/nodes, nodes-things%nodes)
+	return strings.Join(groups, ",")
+}

@@ -1,0 +1,78 @@
+package sbatch
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/meshnode/meshnode/internal/frontend/script"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+func TestNodes(t *testing.T) {
+	t.Chdir(t.TempDir())
+	able := []string{protocol.LabelRanks, protocol.LabelRankNetwork}
+	mesh := []Node{
+		{Name: "a", Labels: able, Slots: 8, GPUs: 2, Memory: 1 << 34},
+		{Name: "b", Labels: able, Slots: 4, Memory: 1 << 34},
+		{Name: "c", Labels: able, Slots: 2, Memory: 1 << 30},
+		{Name: "away", Labels: able, Slots: 8, GPUs: 2, Memory: 1 << 34, Away: true},
+		{Name: "plain", Slots: 8, Memory: 1 << 34},
+	}
+	for _, c := range []struct {
+		text         string
+		flag         int // --nodes
+		more         []Node
+		nodes, cores int
+		env, problem string
+	}{
+		{text: "#SBATCH -N 2", nodes: 2, env: "NNODES=2 NTASKS=2 TASKS_PER_NODE=1(x2)"},
+		{text: "#SBATCH -N 2 --ntasks-per-node 2 -c 2", nodes: 2, cores: 4, env: "NTASKS=4 CPUS_PER_TASK=2 JOB_CPUS_PER_NODE=4(x2)"},
+		{text: "#SBATCH -N 3 -n 5", nodes: 3, cores: 2, env: "NTASKS=5 TASKS_PER_NODE=2(x2),1"},
+		{text: "#SBATCH -N 2-9", nodes: 3},
+		{text: "#SBATCH -N 3 -n 2", nodes: 2},
+		{text: "#SBATCH -n 4", cores: 4, env: "NNODES=1 TASKS_PER_NODE=4"},
+		{text: "#SBATCH -N 1", env: "NNODES=1"},
+		{text: "#SBATCH -N 9", flag: 2, nodes: 2},
+		{text: "srun hostname", flag: 2, nodes: 2, env: "NNODES=2"},
+		{text: "#SBATCH -N 2\nssh $SLURM_NODELIST", nodes: 2},
+		{text: "#SBATCH -N 9", nodes: 3, env: "NNODES=3", problem: "#SBATCH -N 9 cannot be honored: the script runs on 3 nodes"},
+		{text: "#SBATCH -N 3 -c 4", nodes: 3, cores: 2, problem: "4 CPUs on each node, but gets 2"},
+		{text: "#SBATCH -N 3 --mem 2G", nodes: 2, problem: "runs on 2 nodes"},
+		{text: "#SBATCH -N 2 --gpus 2", env: "GPUS_ON_NODE=2", problem: "runs on one node"},
+		{text: "#SBATCH -N 2", more: []Node{{Name: "old", Outdated: true}}, env: "NNODES=1 NTASKS=1", problem: "old runs an earlier release"},
+		{text: "#SBATCH -N 2\ndocker run x", problem: "it mentions docker"},
+	} {
+		if err := os.WriteFile("job.sh", []byte(c.text+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		o := &script.Options{Words: []string{"job.sh"}}
+		o.Spec.Ranks.Nodes = c.flag
+		got, err := Translate(o, nil, func() ([]Node, error) { return slices.Concat(mesh, c.more), nil })
+		if err != nil {
+			t.Fatal(err)
+		}
+		got.Close()
+		problems := strings.Join(got.Problems, "\n")
+		if o.Spec.Ranks != (protocol.Ranks{Nodes: c.nodes, FirstOnly: c.nodes > 0}) || o.Spec.Require.Cores != c.cores ||
+			!strings.Contains(problems, c.problem) || (problems == "") != (c.problem == "") {
+			t.Errorf("%q: got %+v with %d cores, and the problems %q", c.text, o.Spec.Ranks, o.Spec.Require.Cores, problems)
+		}
+		for pair := range strings.FieldsSeq(c.env) {
+			if !slices.Contains(o.Spec.Env, "SLURM_"+pair) {
+				t.Errorf("%q: %q lacks %s", c.text, o.Spec.Env, pair)
+			}
+		}
+	}
+}
+
+func TestRanksOfOtherScriptsGetNoVariablesOfSlurm(t *testing.T) {
+	t.Chdir(t.TempDir())
+	o := &script.Options{}
+	o.Spec.Ranks.Nodes = 2
+	translate(t, "echo ${SLURM_PROCID:-$NODE_RANK}\n", o)
+	if len(o.Spec.Env) > 0 || o.Spec.Ranks.FirstOnly {
+		t.Errorf("the job is %+v", o.Spec)
+	}
+}
