@@ -112,6 +112,7 @@ As in OpenSSH, the words of COMMAND are joined into shell code, the exit status 
 COMMAND or 255, and Enter ~ . leaves a stuck terminal. See docs/reference/access.md.`,
 		example: `meshnode ssh train
 meshnode ssh train nvidia-smi
+meshnode ssh train --rank 1 nvidia-smi
 meshnode ssh -t sweep --task 17 top
 meshnode ssh train 'cat > stop.flag' < /dev/null`,
 		args:     atLeast(1, "a job"),
@@ -122,6 +123,7 @@ meshnode ssh train 'cat > stop.flag' < /dev/null`,
 	f := cmd.Flags()
 	f.SetInterspersed(false) // flags after the command's first word belong to it
 	f.StringVar(&o.ref.Task, "task", "", taskUsage)
+	f.IntVar(&o.ref.Rank, "rank", 0, "the rank of a script on several nodes (default: the first, 0)")
 	f.BoolVarP(&o.terminal, "tty", "t", false, "use a terminal (default: only without COMMAND, and if standard input is one)")
 	f.BoolVarP(&o.pipes, "no-tty", "T", false, "do not use a terminal")
 	f.BoolVar(&o.proxy, "proxy", false, "carry an SSH client's connection to JOB.mesh on standard input and output; see ssh-config")
@@ -139,9 +141,11 @@ func (o *sessionOptions) check(x *invocation) error {
 	o.ref.Job = x.args[0]
 	o.command = strings.Join(words, " ")
 	switch {
+	case o.ref.Rank < 0:
+		return errNegativeRank
 	case o.terminal && o.pipes:
 		return errors.New("-t and -T cannot be combined")
-	case o.proxy && (o.command != "" || o.ref.Task != ""):
+	case o.proxy && (o.command != "" || o.ref != api.TaskRef{Job: o.ref.Job}):
 		return errors.New("--proxy takes only a host, JOB.mesh or JOB+INDEX.mesh")
 	}
 	return emptyFlag(x.cmd)
@@ -195,7 +199,9 @@ rsync -a train.mesh:checkpoints .`,
 }
 
 // notForShells are the flags of submit that mean nothing for a shell.
-var notForShells = []string{"after", "array", "json", "log-limit", "output-limit", "retries", "strict", "wait"}
+var notForShells = []string{
+	"after", "array", "first-only", "host-network", "json", "log-limit", "nodes", "output-limit", "retries", "strict", "wait",
+}
 
 func newShell(a *app) *cobra.Command {
 	o := &submitFlags{}

@@ -26,6 +26,7 @@ func TestBatchQueue(t *testing.T) {
 	sbatchScriptsRun(t, a)
 	sbatchOptionsApply(t, a)
 	variablesTravel(t, a, b)
+	t.Run("ranks", func(t *testing.T) { ranksRun(t, a) })
 	t.Run("projects", func(t *testing.T) { projectsRun(t, a) })
 	waitingJobsSayWhy(t, a)
 	tasksAreCancelled(t, a)
@@ -48,8 +49,8 @@ func sbatchScriptsRun(t *testing.T, a *process) {
 		}},
 		{"seeds.sh", 0, "", map[string]string{"slurm-*_0.out": "seed 100, step 10, job 0\n", "slurm-*_20.out": "seed 120, step 10, job 2\n"}},
 		{"threads.sh", 0, `--account="physics lab"`, map[string]string{"threads.txt": "2 200\n", "slurm-*.out": ""}},
-		{"tasks.sh", 5, "WARNING: srun starts up to 2 independent processes", map[string]string{"rank0": "0 of 2\n", "rank1": "1 of 2\n"}},
-		{"mpi.sh", 0, "WARNING: #SBATCH --nodes=4 cannot be honored", map[string]string{"nodes.txt": "1 node\n"}},
+		{"tasks.sh", 5, "meshnode: srun starts up to 2 independent processes", map[string]string{"rank0": "0 of 2\n", "rank1": "1 of 2\n"}},
+		{"mpi.sh", 0, "WARNING: #SBATCH --nodes=4 cannot be honored", map[string]string{"nodes.txt": "fewer nodes\n"}},
 		{"gpu.sh", 0, "WARNING: the script asks for 1 of the GPUs, but gets 0", map[string]string{"slurm-*.out": "devices: none\n"}},
 		{"dependent.sh", 0, "", map[string]string{"report.txt": "ready at level 3\n"}},
 		{"failing.sh", 7, "WARNING: #SBATCH --array=1-5 follows a command", map[string]string{"failing.out": "index none\n"}},

@@ -1,16 +1,19 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
@@ -19,6 +22,7 @@ import (
 
 func newJobLogs(a *app) *cobra.Command {
 	var task string
+	var rank int
 	var follow, failed bool
 	cmd := a.define(command{
 		use:   "logs JOB",
@@ -32,6 +36,8 @@ The log of a job of meshnode submit also has its standard output.`,
 		json: true,
 		check: func(*invocation) error {
 			switch {
+			case rank < 0:
+				return errNegativeRank
 			case task != "" && !taskPattern.MatchString(task):
 				return fmt.Errorf("--task must be STAGE/INDEX, such as 0/12, or an index of an array, not %q", task)
 			case failed && follow:
@@ -45,6 +51,12 @@ The log of a job of meshnode submit also has its standard output.`,
 				return err
 			}
 			p := logPrinter{w: x.out, note: x.stderr, task: task, failed: failed, json: x.json, names: x.names()}
+			if x.changed("rank") {
+				if err := checkRank(x.ctx, x.node, job, rank); err != nil {
+					return err
+				}
+				p.rank = &rank
+			}
 			if follow {
 				return followLogs(x.ctx, x.node, job, p)
 			}
@@ -52,15 +64,33 @@ The log of a job of meshnode submit also has its standard output.`,
 		}),
 	})
 	cmd.Flags().StringVar(&task, "task", "", "show only this task: STAGE/INDEX, such as 0/12, or an index of an array")
+	cmd.Flags().IntVar(&rank, "rank", 0, "show only the lines of this rank of a script on several nodes, from 0")
 	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "stream logs until the job ends")
 	cmd.Flags().BoolVar(&failed, "failed", false, "show only the runs and commands that failed")
 	return cmd
+}
+
+var errNegativeRank = errors.New("--rank must not be negative; the first rank is 0")
+
+// checkRank fails unless a job's scripts have a rank.
+func checkRank(ctx context.Context, c *localapi.Client, job protocol.CID, rank int) error {
+	st, err := c.JobStatus(ctx, job)
+	switch {
+	case err != nil:
+		return err
+	case st.Ranks.Nodes == 0 && rank > 0:
+		return fmt.Errorf("job %s runs each task on one node, so it has no rank %d", job, rank)
+	case rank > 0 && rank >= st.Ranks.Nodes:
+		return fmt.Errorf("job %s has no rank %d; its last is %d", job, rank, st.Ranks.Nodes-1)
+	}
+	return nil
 }
 
 // logPrinter prints log entries.
 type logPrinter struct {
 	w      io.Writer
 	task   string // "" for all tasks
+	rank   *int   // nil for all ranks
 	failed bool   // only failed runs
 	json   bool
 	names  render.Names
@@ -114,17 +144,44 @@ func (p logPrinter) wants(task, stage string) bool {
 	return p.task == "" || p.task == task || p.task == stage+"/"+index
 }
 
+var rankTag = regexp.MustCompile(`^\[rank [0-9]+\] `)
+
+// ofRank returns the lines of a log that pass the filter, without their tags. Those that have none are the first rank's.
+func (p logPrinter) ofRank(log string) string {
+	if p.rank == nil {
+		return log
+	}
+	var b strings.Builder
+	for line := range strings.Lines(log) {
+		tag := rankTag.FindString(line)
+		if cmp.Or(tag, shellcmd.RankTag(0)) == shellcmd.RankTag(*p.rank) {
+			b.WriteString(line[len(tag):])
+		}
+	}
+	return b.String()
+}
+
+// heading names a run. Its worker is the node of the first rank.
+func (p logPrinter) heading(task, stage, worker string) string {
+	if p.rank != nil && *p.rank > 0 {
+		return fmt.Sprintf("== task %s (%s), rank %d", task, render.Printable(stage), *p.rank)
+	}
+	return fmt.Sprintf("== task %s (%s) on %s", task, render.Printable(stage), worker)
+}
+
 func (p logPrinter) print(e node.LogEntry) error {
+	e.Log = p.ofRank(e.Log)
 	if p.json {
 		return render.JSONLine(p.w, e)
 	}
-	head := fmt.Sprintf("== task %s (%s) on %s, %s", e.Task, render.Printable(e.Stage), p.names.Of(e.Worker), render.Duration(e.Took))
+	run := p.heading(e.Task, e.Stage, p.names.Of(e.Worker))
+	head := run + ", " + render.Duration(e.Took)
 	if used := render.Usage(e.PeakMemory, e.CPUTime); used != "" {
 		head += ", " + used
 	}
 	switch {
 	case e.Running:
-		head = fmt.Sprintf("== task %s (%s) on %s, running", e.Task, render.Printable(e.Stage), p.names.Of(e.Worker))
+		head = run + ", running"
 	case e.Failed != "":
 		head += ", failed: " + render.Printable(e.Failed)
 	case e.Interrupted != "":
@@ -153,13 +210,14 @@ func (p logPrinter) text(text string) error {
 func followLogs(ctx context.Context, c *localapi.Client, job protocol.CID, p logPrinter) error {
 	last := ""
 	st, err := c.FollowLogs(ctx, job, func(part node.LogPart) error {
+		part.Text = p.ofRank(part.Text)
 		switch {
 		case !p.wants(part.Task, part.Stage):
 			return nil
 		case p.json:
 			return render.JSONLine(p.w, part)
 		}
-		head := fmt.Sprintf("== task %s (%s) on %s", part.Task, render.Printable(part.Stage), p.names.Of(part.Worker))
+		head := p.heading(part.Task, part.Stage, p.names.Of(part.Worker))
 		by := head
 		if part.Ended && part.Failed != "" {
 			head += ", failed: " + render.Printable(part.Failed)

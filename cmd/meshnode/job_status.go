@@ -80,6 +80,7 @@ func jobFacts(st node.JobStatus, known render.Names) [][]string {
 	if len(st.Nodes) > 0 {
 		rows.Add("run time", render.JobRunTime(st)+", on "+strings.Join(render.Map(st.Nodes, known.Short), ", "))
 	}
+	rows = append(rows, rankFacts(st, known)...)
 	rows.Add("usage", render.Usage(st.PeakMemory, st.CPUTime))
 	rows.Add("waiting", known.Replace(st.Waiting))
 	if st.Port != 0 {
@@ -94,6 +95,29 @@ func jobFacts(st node.JobStatus, known render.Names) [][]string {
 	}
 	for _, id := range render.ByCount(st.Workers) {
 		rows.Add("worker", known.Of(id)+": "+render.Count(st.Workers[id], "task"))
+	}
+	return rows
+}
+
+// rankFacts returns the rows of a job on several nodes.
+func rankFacts(st node.JobStatus, known render.Names) [][]string {
+	var rows render.Facts
+	rows.Add("ranks", render.RankLayout(st.Ranks))
+	for _, a := range st.Attempts {
+		task := ""
+		if st.Parts > 1 {
+			task = "task " + render.Printable(a.Task) + ": "
+		}
+		for _, r := range a.Ranks {
+			text := task + render.Printable(string(r.State)) + " on " + known.Short(r.Node)
+			if r.Host != "" {
+				text += ", as " + render.Printable(r.Host)
+			}
+			rows.Add("rank "+strconv.Itoa(r.Rank), text)
+		}
+		for _, l := range a.Links {
+			rows.Add("link", task+render.RankLink(l))
+		}
 	}
 	return rows
 }

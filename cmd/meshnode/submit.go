@@ -21,7 +21,7 @@ import (
 
 // oftenMisplaced are the flags of submit that deserve a warning if they appear only after the
 // script. Scripts often have flags of their own with the other names, such as --name or --file.
-var oftenMisplaced = []string{"after", "array", "cpus", "gpu-memory", "gpus", "memory", "python-env", "return", "secret", "wait"}
+var oftenMisplaced = []string{"after", "array", "cpus", "gpu-memory", "gpus", "memory", "nodes", "python-env", "return", "secret", "wait"}
 
 const projectUsage = "send this directory, without what Git ignores, and its environment; run at the same path, and return what changes"
 
@@ -57,6 +57,8 @@ meshnode submit --wait --project --file /data/genome run.sh
 meshnode submit --wait --file src -- make -C src test
 # Start JupyterLab on a node, and reach it from this machine.
 meshnode submit --wait --project --port 8888 -- 'jupyter lab --no-browser --port $PORT'
+# Train on two nodes at once, over a private network.
+meshnode submit --wait --nodes 2 --project -- torchrun train.py
 # Run 100 tasks, 8 at a time, each with its $MESHNODE_ARRAY_INDEX, after another job.
 meshnode submit --after train --array 1-100%8 --return 'score-{}.txt' evaluate.sh`,
 		args:     atLeast(1, "a script, or -- and a command"),
@@ -86,6 +88,7 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	secretFlag(f, &spec.Secrets)
 	f.Var(flagvalue.Size(&spec.Memory), "memory", "memory that each task reserves, and its limit")
 	resourceFlags(f, &spec.Require)
+	rankFlags(f, &o.Submission)
 	mountFlag(f, &spec.Require)
 	f.IntVar(&spec.Access.Port, "port", 0, "port on which the script listens, as $PORT; --wait and meshnode forward bring it here")
 	f.StringSliceVar(&o.Share, "share", nil, "let these members, or all, connect to --port")

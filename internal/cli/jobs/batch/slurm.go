@@ -93,9 +93,12 @@ func describeTest(s *Submission, stderr io.Writer) error {
 			return err
 		}
 	}
-	need := s.Spec.Require
-	fmt.Fprintf(stderr, "meshnode: nothing was submitted, because of --test-only; the job would have %s, each with %s and %s\n",
+	need, onEach := s.Spec.Require, ""
+	if nodes := s.Spec.Ranks.Nodes; nodes > 1 {
+		onEach = fmt.Sprintf(" on each of %d nodes", nodes)
+	}
+	fmt.Fprintf(stderr, "meshnode: nothing was submitted, because of --test-only; the job would have %s, each with %s and %s%s\n",
 		render.Count(max(1, len(s.Array.Indexes)), "task"), render.Count(cmp.Or(need.Cores, 1), "CPU"),
-		render.Count(need.MilliGPUs/protocol.WholeGPU, "GPU"))
+		render.Count(need.MilliGPUs/protocol.WholeGPU, "GPU"), onEach)
 	return nil
 }

@@ -53,6 +53,9 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submiss
 		return err
 	}
 	defer slurm.Close()
+	if err := checkRanks(s.Spec.Ranks); err != nil {
+		return err
+	}
 	if s.Spec.After, err = resolveAfter(ctx, c, s.After); err != nil {
 		return err
 	}

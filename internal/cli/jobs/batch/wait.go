@@ -65,7 +65,8 @@ func wait(ctx context.Context, c *localapi.Client, id protocol.CID, job *script.
 	stop := lifetime.Start(ctx,
 		// The reports have all the output, and any lasting failure affects them too.
 		func(ctx context.Context) { _, _ = route.Output.Call(ctx, c, id, w.printLive) },
-		func(ctx context.Context) { enter.NoteWaiting(ctx, c, id, w.note) })
+		func(ctx context.Context) { enter.NoteWaiting(ctx, c, id, w.note) },
+		func(ctx context.Context) { w.noteRanks(ctx, id) })
 	st, err := c.Follow(ctx, id, script.Stage, func(d api.TaskDone) error { return w.finish(ctx, d) })
 	stop()
 	if err == nil && !st.State.Ended() { // so that a following command finds the job ended

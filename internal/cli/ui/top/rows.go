@@ -42,6 +42,7 @@ func (m *model) jobRows() []row {
 		if j.Waiting != "" && j.Running == 0 && j.Place <= 1 { // the others wait for that one
 			rows = append(rows, cells("  waiting: "+names.Replace(j.Waiting)))
 		}
+		rows = append(rows, rankRows(j, names)...)
 		failures := s.Failures[j.Job.String()]
 		for _, f := range failures[:min(len(failures), maxFailuresShown)] {
 			rows = append(rows, failureRow(f, names))

@@ -96,6 +96,7 @@ func takeSnapshot(ctx context.Context, c *localapi.Client, before *Snapshot) (*S
 	if err != nil {
 		return nil, err
 	}
+	addAttempts(ctx, c.JobStatus, jobs)
 	s.Nodes = render.PeersForJSON(peers)
 	s.Jobs = render.NonNil(jobs)
 	s.Failures = fetchFailures(ctx, c.Failures, jobs, failures)

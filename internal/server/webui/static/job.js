@@ -6,6 +6,7 @@ import { bytes, clock, count, nanos, number, percent, shortID, span } from './fo
 import { graph } from './graph.js';
 import { logsView } from './logs.js';
 import { pill, progress } from './mesh.js';
+import { ranksView } from './ranks.js';
 
 const maxSlow = 8; // tasks that are listed as the slowest
 
@@ -21,6 +22,7 @@ export function jobView(v, runs, names, timeline, logs, act) {
       act.cancel && !j.finished && h('p', null, h('button', { onclick: act.cancel }, act.sure ? 'Click again to cancel the job for all members' : 'Cancel')),
       act.refused && h('p', { class: 'box bad', role: 'alert' }, act.refused),
       trouble(v, names)),
+    ranksView(j.attempts, names),
     h('section', { key: 'stages', 'aria-label': 'Stages' }, v.stages.length > 0 && graph(v.stages)),
     h('section', { key: 'time', 'aria-labelledby': 'timeline' },
       h('h2', { id: 'timeline' }, 'Tasks by node'),
@@ -125,6 +127,7 @@ function facts(v, names) {
   const j = v.job;
   const rows = [
     ['job', j.job], ['submitted by', names.of(j.submitter)], ['started', j.started ? clock(j.started) : 'not yet'], ['finished', j.finished && clock(j.finished)],
+    ['ranks', j.ranks && count(j.ranks.nodes, 'node') + (j.ranks.host_network ? ' on the machines’ network' : ' on a private network')],
     ['place in the queue', j.place && number(j.place)], ['nodes', j.nodes && j.nodes.map((s) => names.short(s)).join(', ')],
     ['run time', j.run_time_ns && span(j.run_time_ns / 1e6)], ['peak memory', j.peak_memory && bytes(j.peak_memory)], ['CPU time', j.cpu_time_ns && span(j.cpu_time_ns / 1e6)],
     ['result', j.root], ['copies', j.copies && String(j.copies)], ['coordinators', j.stewards.map((s) => names.short(s)).join(', ')],

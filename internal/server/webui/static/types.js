@@ -56,6 +56,21 @@
  */
 
 /**
+ * @typedef {object} RankLink A relayed or slow link between two ranks; see api.RankLink.
+ * @property {number} from
+ * @property {number} to
+ * @property {boolean} [relayed]
+ * @property {number} [round_trip_ns]
+ */
+
+/**
+ * @typedef {object} Attempt A script that runs on several nodes; see api.Attempt.
+ * @property {string} task
+ * @property {{rank: number, node: string, host?: string, state: string}[]} ranks
+ * @property {RankLink[] | null} [links]
+ */
+
+/**
  * @typedef {object} Names Looks up the names of nodes.
  * @property {(id: string) => string} short
  */
