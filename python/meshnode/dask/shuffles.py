@@ -139,7 +139,10 @@ class _Shuffle:
 def rewrite(steps: dict[Key, Step], priorities: dict[Key, int]) -> dict[Key, Key]:
     """Rewrites the disk shuffles among steps, and returns the key of the step that produces each piece."""
     if any(type(step.run).__name__ == "P2PBarrierTask" for step in steps.values()):
-        raise NotImplementedError('the method "p2p" needs a cluster of distributed: use the default, or "tasks"')
+        raise NotImplementedError(
+            'the method "p2p" needs a cluster of distributed: use the default, or "tasks". '
+            "To run distributed itself on the mesh, see examples/ranks/dask.sh"
+        )
     producers: dict[Key, Key] = {}
     shuffles = {key: _Shuffle(key, steps, priorities, producers) for key, step in steps.items() if _is_store(step)}
     for key, step in steps.items() if shuffles else ():

@@ -7,6 +7,8 @@ import importlib.machinery
 import types
 from typing import Any, Callable, NoReturn, cast
 
+RECIPE = "To run Spark itself on the mesh, see examples/ranks/spark.sh"
+
 _SESSION = "use meshnode.spark.sql.SparkSession and its DataFrames"
 
 _READ = "read the files with binaryFiles and decode them in flatMap, or use textFile or pickleFile"
@@ -106,7 +108,7 @@ def missing(name: str, alternative: str) -> type:
 
 
 def refuse(name: str, alternative: str) -> NoReturn:
-    raise NotImplementedError(f"meshnode.spark does not support {name}: {alternative}")
+    raise NotImplementedError(f"meshnode.spark does not support {name}: {alternative}. {RECIPE}")
 
 
 def add_stubs(kind: type, alternatives: dict[str, str]) -> None:

@@ -47,7 +47,8 @@ class NotCovered(NotImplementedError):
     """No rule knows this form of a call or a query. It runs unchecked where that is possible."""
 
     def __init__(self, form: str) -> None:
-        super().__init__(f"meshnode.spark does not support {form} here: use spark.sql, {_checked.REAL_SPARK}")
+        advice = f"use spark.sql, {_checked.REAL_SPARK}. {_unsupported.RECIPE}"
+        super().__init__(f"meshnode.spark does not support {form} here: {advice}")
         self.form = form
 
 
