@@ -17,8 +17,8 @@ import (
 func NodeOf(p api.Peer) sbatch.Node {
 	n := sbatch.Node{ID: p.ID.String(), Name: p.Name, Labels: slices.Concat(p.Labels, p.Platform, p.Capabilities)}
 	n.Away = p.State != api.Alive || p.Draining || p.Paused
-	// Earlier releases have no capabilities. As the local node, they also report none of the others.
-	n.Outdated = p.Live() && p.Memory > 0 && len(p.Capabilities) == 0
+	// Earlier releases lack this capability. As the local node, they also report it of no other.
+	n.Outdated = p.Live() && p.Memory > 0 && !slices.Contains(p.Capabilities, protocol.LabelPlaces)
 	n.NoNetwork = p.Sandbox && !p.SandboxNetwork
 	if slices.Contains(p.Kinds, protocol.Exec) && p.Memory > 0 {
 		n.Slots = p.Slots
