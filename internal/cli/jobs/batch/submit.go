@@ -56,6 +56,9 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submiss
 		return err
 	}
 	defer slurm.Close()
+	if err := checkRanks(s.Spec.Ranks); err != nil {
+		return err
+	}
 	if err := s.planStart(time.Now()); err != nil {
 		return err
 	}

@@ -15,7 +15,11 @@ import (
 
 // NodeOf describes what a peer offers to commands.
 func NodeOf(p api.Peer) sbatch.Node {
-	n := sbatch.Node{ID: p.ID.String(), Name: p.Name, Labels: slices.Concat(p.Labels, p.Platform, p.Capabilities), Outdated: p.Outdated}
+	n := sbatch.Node{ID: p.ID.String(), Name: p.Name, Labels: slices.Concat(p.Labels, p.Platform, p.Capabilities)}
+	n.Away = p.State != api.Alive || p.Draining || p.Paused
+	isOldSelf := p.Self && !slices.Contains(p.Capabilities, protocol.LabelSchedules) // such a node marks no peer
+	n.Outdated = p.Outdated || isOldSelf
+	n.NoNetwork = p.Sandbox && !p.SandboxNetwork
 	if slices.Contains(p.Kinds, protocol.Exec) && p.Memory > 0 {
 		n.Slots = p.Slots
 		n.GPUs = len(p.GPUs)
