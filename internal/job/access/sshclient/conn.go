@@ -18,6 +18,9 @@ func WithDeadlines(c *Channel) net.Conn {
 	return near
 }
 
+// Pipe returns the ends of a connection in memory. They have the method CloseWrite, and Reset works for them.
+func Pipe() (near, far net.Conn) { return newDuplex() }
+
 // duplex is one end of a pipe in memory. It has a net.Pipe for each direction, since one cannot be half closed.
 type duplex struct {
 	unaddressed
