@@ -25,7 +25,7 @@ type TaskRef struct {
 	// Job is an ID, a prefix of one, the name of one of this member's jobs, or MEMBER/NAME.
 	Job string `json:"job"`
 	// Task selects a task of an array, by its index there or as STAGE/INDEX. It is empty for a job with
-	// one task.
+	// one task, and for a whole service.
 	Task string `json:"task,omitempty"`
 }
 
@@ -34,12 +34,14 @@ type RunningTask struct {
 	Job      protocol.CID `json:"job"` // a retry, if the job that was named has ended
 	Name     string       `json:"name"`
 	Task     string       `json:"task"` // STAGE/INDEX
-	Node     peer.ID      `json:"node"`
+	Node     peer.ID      `json:"node,omitempty"`
 	NodeName string       `json:"node_name"`
 	Port     int          `json:"port"`  // the job's, or 0
 	Shell    bool         `json:"shell"` // the script is an interactive shell
 	// PortOnly reports that this member may only connect to Port.
 	PortOnly bool `json:"port_only"`
+	// Service reports that this is a whole service, which has no Task and no Node, and may have no replica.
+	Service bool `json:"service,omitempty"`
 }
 
 // Ref returns a reference to exactly this task.

@@ -28,7 +28,7 @@ var suites = []struct {
 	{"kill", "what node failures cost a running job", kill.Main},
 	{"mesh", "mesh formation, idle cost and failure detection", mesh.Main},
 	{"assign", "scheduling efficiency and the overhead of tiny tasks", assign.Main},
-	{"forward", "a job's forwarded port against ssh -L", forward.Main},
+	{"forward", "a job's forwarded port against ssh -L, and the balancer against nginx", forward.Main},
 }
 
 func main() {

@@ -28,7 +28,7 @@ var (
 
 // AwaitTask waits until a script runs, in the job that ref names or in a retry of it. Until then, it
 // passes the job's status to report, which may be nil. It fails with ErrUnknownJob, ErrUnknownTask,
-// ErrEnded, ErrNoAccess and ErrInput.
+// ErrEnded, ErrNoAccess and ErrInput. For a whole service it returns at once.
 func (n *Node) AwaitTask(ctx context.Context, ref TaskRef, report func(JobStatus)) (RunningTask, error) {
 	return whileRunning(ctx, n, func(ctx context.Context) (RunningTask, error) { return n.finder.Find(ctx, ref, report) })
 }
@@ -44,7 +44,7 @@ func (n *Node) OpenSSH(ctx context.Context, ref TaskRef) (io.ReadWriteCloser, er
 // ErrUnknownJob, ErrUnknownTask, ErrEnded and ErrNoAccess. The connection outlives ctx, and has CloseWrite.
 //
 // The connections to one task share an SSH connection. A job's name is looked up in every call, so its
-// ID is faster.
+// ID is faster. A connection to a service is balanced like those of ForwardService.
 func (n *Node) DialJob(ctx context.Context, ref TaskRef, port int) (net.Conn, error) {
 	return whileRunning(ctx, n, func(ctx context.Context) (net.Conn, error) { return n.dialer.Dial(ctx, ref, port) })
 }

@@ -32,6 +32,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/internal/job/access"
+	"github.com/meshnode/meshnode/internal/job/access/balance"
 	"github.com/meshnode/meshnode/internal/job/access/locate"
 	"github.com/meshnode/meshnode/internal/job/batch"
 	"github.com/meshnode/meshnode/internal/job/checkpoint"
@@ -370,7 +371,7 @@ func (n *Node) openAccess(server *access.Server) {
 	})
 	rpc.Handle(n.wire, access.Call, server.Describe)
 	n.finder = &locate.Finder{Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Jobs: n.jobs, Batch: n.batch, Endpoint: endpoint}
-	n.dialer = locate.NewDialer(n.finder)
+	n.dialer = locate.NewDialer(n.finder, balance.NewPool(n.group, n.watchService))
 }
 
 // startServices starts everything but the mesh. The IPFS host is therefore up before Ready closes.

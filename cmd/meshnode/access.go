@@ -17,7 +17,7 @@ import (
 	"github.com/meshnode/meshnode/node"
 )
 
-const taskUsage = "the task of an array: its index, or STAGE/INDEX"
+const taskUsage = "the task of an array, or the replica of a service: its index, or STAGE/INDEX"
 
 // forwarding is the JSON output of forward.
 type forwarding struct {
@@ -37,7 +37,8 @@ ends. It follows a script that restarts on another node. JOB is an ID, the name 
 your jobs, or MEMBER/NAME for a job that was shared with you. PORT defaults to its --port.
 
 LOCAL is a port on 127.0.0.1, 0 for any free one, or ADDRESS:PORT. By default it is PORT,
-or a free port if that is taken. See docs/reference/access.md.`,
+or a free port if that is taken. For a service, forward balances over the ready replicas,
+and follows its updates. See docs/reference/access.md and services.md.`,
 		example: `meshnode forward notebook
 meshnode forward train 16006:6006
 meshnode forward sweep --task 17 6006
@@ -69,6 +70,10 @@ meshnode forward ada/dashboard --json`,
 			}
 			if err := f.Run(x.ctx); err != nil {
 				return x.explainRemoval(err)
+			}
+			if f.Task.Service {
+				note("the service has ended; see how with: meshnode job ls")
+				return nil
 			}
 			note("the task has ended; see how with: meshnode job status " + f.Task.Job.String())
 			return nil

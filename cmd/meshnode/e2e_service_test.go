@@ -3,7 +3,12 @@
 package main_test
 
 import (
+	"fmt"
+	"io"
+	"net"
+	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -11,71 +16,170 @@ import (
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
-// standInSystemctl runs the one installed unit. It understands only the quoting that units share with
-// the shell; package service checks the rest with systemd itself.
-const standInSystemctl = `#!/bin/sh
-unit=$(echo "$XDG_CONFIG_HOME"/systemd/user/*.service)
-words() { sed -n "s/^$1=//p" "$unit" | tr '\n' ' '; }
-program=$(words ExecStart | sed 's/ "start".*//')
-case $2 in
-restart) exec >/dev/null 2>&1; eval "env -i $(words Environment) $(words ExecStart)" & ;;
-disable) eval "$program stop" >/dev/null 2>&1 || true ;;
-show) if eval "$program status" >/dev/null 2>&1; then echo active; else echo inactive; fi ;;
-esac
+// versionServer answers with its argument and an ID of its process. A request for a path that ends with that ID kills it.
+const versionServer = `import http.server, os, sys, uuid
+name = f"{sys.argv[1]} {uuid.uuid4()}".encode()
+class Handler(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    def do_GET(self):
+        if self.path.endswith(name.decode().split()[1]):
+            os._exit(1)
+        self.send_response(200)
+        self.send_header("Content-Length", str(len(name)))
+        self.end_headers()
+        self.wfile.write(name)
+    def log_message(self, *args):
+        pass
+http.server.ThreadingHTTPServer(("127.0.0.1", int(os.environ["PORT"])), Handler).serve_forever()
 `
 
+// serviceMesh is a laptop that submits, and a worker that keeps a forward to the laptop's service open.
+type serviceMesh struct {
+	t              *testing.T
+	laptop, worker *process
+	dir            string
+	standing       string // the address of the worker's forward
+}
+
 func TestService(t *testing.T) {
-	if !onLinux() {
-		needs.NotRun(t, "the stand-in is for systemd")
+	needsSandbox(t)
+	needs.Tools(t, "python3")
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil || ln.Close() != nil {
+		t.Fatal(err)
 	}
 	m := newMachine(t)
-	a, b := m.start("a"), m.unstarted("b")
-	m.addFile("bin/systemctl", standInSystemctl)
-	m.addFile("bin/loginctl", "#!/bin/sh\necho no\n")
-	m.addFile("bin/only-on-path", "#!/bin/sh\necho found\n")
-	b.env = []string{"XDG_CONFIG_HOME=" + m.dir, "PATH=" + filepath.Join(m.dir, "bin") + ":/usr/bin:/bin"}
-	unit := func() string {
-		names, _ := filepath.Glob(filepath.Join(m.dir, "systemd/user/*.service")) // the pattern is valid
-		if len(names) == 0 {
-			return ""
-		}
-		text, err := os.ReadFile(names[0])
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(text)
+	s := serviceMesh{t: t, laptop: m.start("laptop"), dir: t.TempDir(), standing: ln.Addr().String()}
+	s.worker = m.start("worker", "--sandbox", "--slots", "5", "--join", s.laptop.invite(), "--forward", "laptop/web "+s.standing+":8123")
+	m.meets(s.laptop, s.worker)
+	write(t, filepath.Join(s.dir, "web.py"), versionServer)
+
+	s.laptop.expect(s.dir, 1, `no running service named "web"`, s.submission("one", "--update")...)
+	first := s.laptop.expect(s.dir, 0, " forward ", s.submission("one")...)
+	forward, address, _ := s.laptop.forward("web", "0:8123")
+	s.balancesAndRepeats(address)
+	s.isReachedInOtherWays()
+	if os.Getenv("MESHNODE_TEST_LONG") != "" {
+		s.followsOnlyAWorkingUpdate(first, address)
+		s.startsFromZero(address)
 	}
-	b.fails(1, "no service is installed", "service", "status")
-	b.fails(1, "failed to start", "service", "install", onLoopback, "--ipfs-swarm-key", "missing.key")
-	if unit() != "" {
-		t.Error("a service that cannot start stays installed")
+	s.laptop.must("job", "cancel", "web")
+	wantExit(t, forward, 0)
+}
+
+func (s serviceMesh) submission(version string, flags ...string) []string {
+	args := []string{"submit", "--name", "web", "--replicas", "2", "--port", "8123", "--ready", "/", "--share", "worker"}
+	return append(append(args, flags...), "web.py", version)
+}
+
+// get returns the answer to a request that must succeed.
+func (s serviceMesh) get(address, path string) string {
+	s.t.Helper()
+	response, err := (&http.Client{Timeout: waitTimeout}).Get("http://" + address + path)
+	if err != nil {
+		s.t.Fatal(err)
 	}
-	if out := b.must("service", "install", "--print", "--resource", "license=2", "--sandbox", "--sandbox-read",
-		"data"); !strings.Contains(out, `"--resource=license=2" "--sandbox=true" "--sandbox-read=/`) {
-		t.Errorf("the unit must have the flags, with an absolute path:\n%s", out)
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if err != nil || response.StatusCode != http.StatusOK {
+		s.t.Fatalf("got %s, %q and %v", response.Status, body, err)
+	}
+	return string(body)
+}
+
+func (s serviceMesh) balancesAndRepeats(address string) {
+	one := s.get(address, "/") // it waits for the start
+	eventually(s.t, "both replicas answer on one connection", func() bool { return s.get(address, "/") != one })
+	s.laptop.shows("2/2 ready", "job", "ls")
+	for range 2 { // one of these reaches the replica that it kills
+		if got := s.get(address, "/exit/"+strings.Fields(one)[1]); got == one {
+			s.t.Errorf("%q should have exited", got)
+		}
+	}
+	s.laptop.shows("last exit", "job", "status", "web")
+}
+
+func (s serviceMesh) isReachedInOtherWays() {
+	wantText(s.t, "a replica's port", s.laptop.expect(s.dir, 0, "", "ssh", "web", "echo $PORT"), "8123")
+	s.laptop.fails(1, "9000:8123", "forward", "web", "9000")
+
+	const dial = `import meshnode
+with meshnode.dial("web") as connection:
+    connection.sendall(b"GET / HTTP/1.0\r\n\r\n")
+    print(connection.makefile().read())`
+	python := exec.Command("python3", "-B", "-c", dial)
+	python.Env = append(os.Environ(), "PYTHONPATH=../../python", "MESHNODE_DIR="+s.laptop.home)
+	if out, err := python.CombinedOutput(); err != nil || !strings.Contains(string(out), "\none ") {
+		s.t.Errorf("dial: %v\n%s", err, out)
 	}
 
-	token := a.invite()
-	if out := b.must("service", "install", onLoopback, "--join", token); !strings.Contains(out,
-		"commands are refused") || !strings.Contains(out, "enable-linger") {
-		t.Errorf("install printed:\n%s", out)
-	}
-	if text := unit(); text == "" || strings.Contains(text, token) || strings.Contains(text, "allow-exec") {
-		t.Errorf("the unit must have neither the token nor --allow-exec:\n%s", text)
-	}
-	b.must("service", "install", "--allow-exec")
-	m.meets(a, b)
-	if got := a.must("each", "only-on-path", ":::", "x"); got != "found\n" {
-		t.Errorf("the command printed %q", got)
-	}
+	eventually(s.t, "the worker opens its forward", func() bool {
+		conn, err := net.Dial("tcp", s.standing)
+		return err == nil && conn.Close() == nil
+	})
+	s.wantVersion(s.standing, "one")
+}
 
-	if out := b.must("stop"); !strings.Contains(out, "systemd starts it again") {
-		t.Errorf("stop printed %q", out)
+func (s serviceMesh) wantVersion(address, version string) {
+	s.t.Helper()
+	if got := s.get(address, "/"); !strings.HasPrefix(got, version+" ") {
+		s.t.Fatalf("got %q, want version %s", got, version)
 	}
-	b.fails(1, "systemctl --user start", "service", "status")
-	b.must("start", "--detach")
-	b.fails(1, "stop it first", "service", "install")
-	if b.must("service", "uninstall"); unit() != "" {
-		t.Error("the unit is still there")
+}
+
+// awaitVersion sends requests, none of which may fail, until a job has been replaced by a version.
+func (s serviceMesh) awaitVersion(old, address, version string) {
+	eventually(s.t, "the update takes over", func() bool {
+		isNew := strings.HasPrefix(s.get(address, "/"), version) && strings.HasPrefix(s.get(s.standing, "/"), version)
+		return isNew && s.laptop.jobStatus(old).State.Ended()
+	})
+}
+
+func (s serviceMesh) followsOnlyAWorkingUpdate(first, address string) {
+	foreign := s.worker.expect(s.dir, 0, "", s.submission("foreign", "--replicas", "1", "--share", "all")...)
+	s.worker.shows("1 of 1 ready", "job", "status", foreign)
+	s.worker.expect(s.dir, 1, "refused", s.submission("foreign", "--name", "laptop/web", "--update")...)
+	for range 4 {
+		s.wantVersion(address, "one")
+		s.wantVersion(s.standing, "one")
 	}
+	s.worker.must("job", "cancel", foreign)
+
+	broken := s.laptop.expect(s.dir, 0, "keeps serving", "submit", "--name", "web", "--update", "--replicas", "1", "--port", "8123",
+		"--ready", "/", "--share", "worker", "--", "echo no such $((6*7)); exit 3")
+	s.laptop.shows("crash loop", "job", "ls")
+	s.laptop.shows("no such 42", "job", "status", broken)
+	s.wantVersion(address, "one")
+
+	s.laptop.expect(s.dir, 0, "", s.submission("two", "--update")...)
+	s.awaitVersion(first, address, "two")
+	s.laptop.expect(s.dir, 0, "was replaced", "job", "wait", first)
+	s.laptop.shows("replaced by", "job", "status", first)
+}
+
+func (s serviceMesh) startsFromZero(address string) {
+	old := fmt.Sprint(s.laptop.jobStatus("web").Job)
+	s.laptop.expect(s.dir, 0, "", s.submission("three", "--update", "--replicas", "0-2", "--idle", "1s")...)
+	s.awaitVersion(old, address, "three")
+	s.laptop.shows("idle", "job", "ls")
+	eventually(s.t, "the last replica ends", func() bool { return len(s.laptop.jobStatus("web").Service.Replicas) == 0 })
+	s.laptop.fails(255, "is idle", "ssh", "web", "true")
+	s.wantVersion(address, "three")
+}
+
+func TestServiceFlagsAreChecked(t *testing.T) {
+	p := newMachine(t).unstarted("a")
+	for flags, complaint := range map[string]string{
+		"--replicas 0":                        "from 1 to 256",
+		"--replicas 3-2":                      "such as 0-4",
+		"--replicas 2":                        "needs --port",
+		"--update":                            "needs --replicas",
+		"--replicas 2 --port 80 --ready ok":   "such as /health",
+		"--replicas 2 --port 80 --array 1-2":  "combined with --array",
+		"--replicas 2 --port 80 --return out": "returns no files",
+		"--replicas 2 --port 80 --idle 1m":    "need a range",
+	} {
+		p.fails(2, complaint, strings.Fields("submit "+flags+" -- true")...)
+	}
+	p.fails(2, "LOCAL:PORT", "start", "--forward", "web 8080")
 }

@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -45,10 +47,11 @@ final, failed or cancelled. For its history, use meshnode job explain.`,
 					rows = append(rows, []string{"now", known.Replace(e.Now.Text)})
 				}
 			}
-			if err := x.table(rows); err != nil || st.Error == "" {
+			details := cmp.Or(known.Replace(st.Error), render.CrashReport(st))
+			if err := x.table(rows); err != nil || details == "" || render.WasReplaced(st) {
 				return err
 			}
-			return x.printf("\n%s\n", strings.TrimRight(known.Replace(st.Error), "\n"))
+			return x.printf("\n%s\n", strings.TrimRight(details, "\n"))
 		}),
 	})
 }
@@ -69,6 +72,11 @@ func jobFacts(st node.JobStatus, known render.Names) [][]string {
 		{"submitter", known.Of(st.Submitter)},
 		{"started", render.Time(st.Started)}, {"finished", render.Time(st.Finished)},
 		{"result", render.OrDash(st.Root.String())},
+	}
+	if st.Service != nil { // it has neither progress nor a result
+		const progressRow = 3
+		rows = slices.DeleteFunc(rows, func(row []string) bool { return row[0] == "input" || row[0] == "result" })
+		rows = slices.Replace(rows, progressRow, progressRow+1, render.ServiceFacts(st, known)...)
 	}
 	if st.Commands && st.Root.Defined() {
 		rows.Add("output", "the result contains command reports; meshnode job result prints their output")

@@ -130,6 +130,7 @@ func (o *startOptions) addFlags(cmd *cobra.Command) {
 	f.Var(flagvalue.Size(&o.Config.Quota), "store-quota", "maximum size of the block store; alias --store-limit (default: the free disk space)")
 	f.Var(flagvalue.Size(&o.Config.SpreadAbove), "spread-above", "spread larger files that are written through this node (default: only those that do not fit whole)")
 	f.StringVar(&o.Gateway, "gateway", "", "serve content and metrics over HTTP on this loopback address, such as 127.0.0.1:8080")
+	f.StringArrayVar(&o.Forwards, "forward", nil, "keep a forward open, given as 'JOB LOCAL:PORT' like those of meshnode forward; may be repeated")
 	f.StringVar(&o.Config.SwarmKey, "ipfs-swarm-key", "", "swarm.key file of a private IPFS network to join")
 	f.StringVar(&o.Config.IPFSListen, "ipfs-listen", "", "multiaddr to listen on for IPFS nodes (default /ip4/127.0.0.1/tcp/0)")
 	f.Var(flagvalue.LogLevel(&o.LogLevel), "log-level", "log level: debug, info, warn or error (default warn)")
@@ -178,6 +179,7 @@ func (o *startOptions) check(x *invocation) error {
 		given("label", checkEach(c.Labels, node.CheckLabel)),
 		checkEach(c.Bootstrap, checkBootstrap),
 		given("gateway", gateway.CheckAddress(o.Gateway)),
+		given("forward", checkEach(o.Forwards, daemon.CheckForward)),
 		given("ipfs-listen", node.CheckListen(c.IPFSListen)),
 		given("announce", checkEach(c.Announce, node.CheckAnnounce)),
 		clierr.WithHint(given("listen", checkEach(c.Listen, node.CheckListen)),

@@ -21,7 +21,7 @@ import (
 
 // oftenMisplaced are the flags of submit that deserve a warning if they appear only after the
 // script. Scripts often have flags of their own with the other names, such as --name or --file.
-var oftenMisplaced = []string{"after", "array", "cpus", "gpu-memory", "gpus", "memory", "python-env", "return", "secret", "wait"}
+var oftenMisplaced = []string{"after", "array", "cpus", "gpu-memory", "gpus", "memory", "python-env", "replicas", "return", "secret", "wait"}
 
 const projectUsage = "send this directory, without what Git ignores, and its environment; run at the same path, and return what changes"
 
@@ -57,6 +57,8 @@ meshnode submit --wait --project --file /data/genome run.sh
 meshnode submit --wait --file src -- make -C src test
 # Start JupyterLab on a node, and reach it from this machine.
 meshnode submit --wait --project --port 8888 -- 'jupyter lab --no-browser --port $PORT'
+# Keep three copies of a server running; see docs/reference/services.md.
+meshnode submit --name api --replicas 3 --port 8000 --ready /health server.py
 # Run 100 tasks, 8 at a time, each with its $MESHNODE_ARRAY_INDEX, after another job.
 meshnode submit --after train --array 1-100%8 --return 'score-{}.txt' evaluate.sh`,
 		args:     atLeast(1, "a script, or -- and a command"),
@@ -65,6 +67,7 @@ meshnode submit --after train --array 1-100%8 --return 'score-{}.txt' evaluate.s
 		onNode:   func(x *invocation) error { return batch.Submit(x.ctx, x.Home, x.node, o.Submission, x.out, os.Stderr) },
 	})
 	o.register(cmd)
+	replicaFlags(cmd.Flags(), &o.Submission)
 	sbatchFlags(cmd, &o.Submission)
 	cmd.Flags().SetInterspersed(false) // flags after the script belong to the script
 	return cmd
@@ -120,6 +123,9 @@ func (o *submitFlags) check(x *invocation) error {
 	o.Words = x.args
 	o.IsCommand = x.cmd.ArgsLenAtDash() == 0
 	if err := o.checkFlags(x); err != nil {
+		return err
+	}
+	if err := checkReplicas(x, &o.Submission); err != nil {
 		return err
 	}
 	o.warnMisplaced(x)

@@ -110,6 +110,9 @@ func Build(o Options, set bundlefile.Writer, warn func(string)) (*Job, error) {
 		return nil, err
 	}
 	typed := returnChanges(&o, physical)
+	if err := prepareService(&o); err != nil {
+		return nil, err
+	}
 	if err := checkReturns(o); err != nil {
 		return nil, err
 	}
@@ -171,12 +174,12 @@ func Build(o Options, set bundlefile.Writer, warn func(string)) (*Job, error) {
 func (j *Job) addTasks(b *bundle.Bundle, e shellcmd.Command, warn func(string)) error {
 	o, packed, stage := j.options, j.packed, &j.Spec.Stages[0]
 	known := map[shellcmd.Return]bool{}
-	for i := range max(1, len(o.Array.Indexes)) {
+	for i := range o.tasks() {
 		own := task(o, j.physical, e, i)
 		if err := cmp.Or(own.Check(), b.Seal(&own, packed)); err != nil {
 			return err
 		}
-		if size := packed.Pieces[0][1]; size > shellcmd.MaxHead || size*int64(len(o.Array.Indexes)) > shellcmd.MaxHeads {
+		if size := packed.Pieces[0][1]; size > shellcmd.MaxHead || size*int64(o.tasks()) > shellcmd.MaxHeads {
 			return fmt.Errorf("the list of %d files is too long for this many tasks; send the files as an archive", len(e.Files))
 		}
 		var returns []shellcmd.Return
@@ -233,6 +236,9 @@ func task(o Options, physical string, e shellcmd.Command, i int) shellcmd.Comman
 		if !o.Flat && slices.ContainsFunc(o.Returns, func(name string) bool { return !strings.Contains(name, placeholder) }) {
 			dir = e.TaskDir()
 		}
+	}
+	if !o.Spec.Service.IsZero() {
+		e.Seq = i // selects the replica, like an index
 	}
 	if o.Adapt != nil {
 		o.Adapt(&e, i)

@@ -18,6 +18,7 @@ import (
 // handleAccess serves the routes into running scripts. They act with the identity of this node, so they
 // must stay closed to confined commands.
 func handleAccess(mux *http.ServeMux, n *node.Node) {
+	handleForward(mux, n)
 	route.FindTask.Handle(mux, func(ctx context.Context, q route.Script, report func(api.JobStatus)) (api.RunningTask, error) {
 		return n.AwaitTask(ctx, api.TaskRef(q), report)
 	})

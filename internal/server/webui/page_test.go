@@ -91,6 +91,11 @@ func (a *fakeNode) Jobs(ctx context.Context) ([]node.JobStatus, error) {
 	return []node.JobStatus{{Job: job, Name: hostile[1], State: protocol.StateRunning, Total: 4, Done: 1, CommandsFailed: 1, Submitter: a.self}}, nil
 }
 
+func (a *fakeNode) JobStatus(ctx context.Context, id protocol.CID) (node.JobStatus, error) {
+	e, err := a.Explain(ctx, id, "")
+	return e.Job, err
+}
+
 func (a *fakeNode) Explain(_ context.Context, id protocol.CID, task string) (node.Explanation, error) {
 	if id != job {
 		return node.Explanation{}, node.ErrUnknownJob

@@ -72,6 +72,11 @@ func (r *record) explain(ctx context.Context, n Node) (jobSnapshot, error) {
 	if err != nil {
 		return jobSnapshot{}, err
 	}
+	if e.Job.Service != nil { // only its status has the replicas
+		if e.Job, err = n.JobStatus(ctx, r.job); err != nil {
+			return jobSnapshot{}, err
+		}
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.runs.update(e)

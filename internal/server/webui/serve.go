@@ -23,6 +23,7 @@ type Node interface {
 	Activity(ctx context.Context) (api.Activity, error)
 	Failures(ctx context.Context, job protocol.CID) ([]api.CommandFailure, error)
 	Jobs(ctx context.Context) ([]api.JobStatus, error)
+	JobStatus(ctx context.Context, job protocol.CID) (api.JobStatus, error)
 	Explain(ctx context.Context, job protocol.CID, task string) (api.Explanation, error)
 	Logs(ctx context.Context, job protocol.CID, each func(api.LogEntry) error) error
 	FollowLogs(ctx context.Context, job protocol.CID, each func(api.LogPart) error) (api.JobStatus, error)

@@ -1,7 +1,7 @@
 // Package forward compares a job's forwarded port with OpenSSH's ssh -L. Both lead to the same server, which
-// runs in the job.
+// runs in the job. It also compares the balancer of a service with nginx, in front of the same replicas.
 //
-// A trial measures one connection at a time.
+// A trial measures one entrant at a time.
 package forward
 
 import (
@@ -14,20 +14,25 @@ import (
 	"github.com/meshnode/meshnode/bench/internal/suite"
 )
 
-const usage = `Compare a job's forwarded port with ssh -L.
+const usage = `Compare a job's forwarded port with ssh -L, and the balancer with nginx.
 
 Usage:
   go run ./bench forward [flags]
 
-Two nodes run on loopback. A job on the second serves a port, and the first forwards it.
+In the case port, a job on a second node serves a port, and the first node forwards it.
 A private sshd on loopback forwards the same port, with OpenSSH's default cipher. Each
 trial measures a direct connection, ssh and meshnode in turn.
+
+In the case service, three replicas on further nodes answer with 100 bytes. The client
+is wrk, with keep-alive. It calls them through nginx as a proxy, and then through the first
+node's forward. All nodes run on loopback.
 
 Figures:
   up, down     throughput of one connection, to the job and from it
   round trip   median time for one byte to reach the job and return
   added        meshnode's round trip minus the direct one
   against ssh  meshnode's throughput divided by that of ssh
+  requests     answered requests per second; against nginx is their ratio
 
 The exit status is 1 if a transfer is incomplete or, with --check, a target was missed.
 `
@@ -48,6 +53,7 @@ const (
 // options holds the flags beyond the common ones.
 type options struct {
 	mebibytes, trips int
+	clients, seconds int
 }
 
 // report is the output of --json.
@@ -67,10 +73,16 @@ func newSuite() *suite.Suite {
 	var o options
 	s.Count(&o.mebibytes, "mib", 512, 1, 1<<20, "`MiB` to transfer in each direction")
 	s.Count(&o.trips, "trips", 2000, 1, 1_000_000, "`number` of round trips")
+	s.Count(&o.clients, "clients", 64, 1, 4000, "`number` of connections to the service")
+	s.Count(&o.seconds, "seconds", 5, 1, 60, "`seconds` of requests for each entrant")
 	s.Tall = true
 	s.Cases = func() []suite.Case {
 		run := func(t *suite.Trial) { runTrial(t, o) }
-		return []suite.Case{{Name: "port", About: "throughput and round trip of one connection", Unfit: lacksOpenSSH, Run: run}}
+		runService := func(t *suite.Trial) { runServiceTrial(t, o) }
+		return []suite.Case{
+			{Name: "port", About: "throughput and round trip of one connection", Unfit: lacksOpenSSH, Run: run},
+			{Name: "service", About: "requests per second through the balancer", Unfit: lacksNginx, Run: runService},
+		}
 	}
 	s.Document = func(trials suite.Trials, missed []string) any {
 		r := report{Missed: missed}

@@ -63,6 +63,13 @@ func startJob(t *suite.Trial, mesh *cluster.Cluster) (server, forwarded string) 
 		"--env", serverVariable+"=1", "--grace", "1", "--", self, "forward")
 	t.Cleanup(func() error { return exec.Command(t.Binary(), home, "job", "cancel", job).Run() })
 
+	forwarded = startForward(t, home, job, port)
+	request(t, forwarded, echo, 0)
+	return server, forwarded
+}
+
+// startForward returns the local address of a job's port.
+func startForward(t *suite.Trial, home, job, port string) string {
 	forward := exec.CommandContext(t.Context(), t.Binary(), home, "forward", job, "0:"+port)
 	stdout, err := forward.StdoutPipe()
 	t.Must(err)
@@ -71,9 +78,7 @@ func startJob(t *suite.Trial, mesh *cluster.Cluster) (server, forwarded string) 
 	if err != nil {
 		t.Fatalf("meshnode forward printed no address: %w", err)
 	}
-	forwarded = strings.TrimSpace(line)
-	request(t, forwarded, echo, 0)
-	return server, forwarded
+	return strings.TrimSpace(line)
 }
 
 // startOpenSSH runs a server with its own keys, and returns a local address that leads through it to target.

@@ -34,6 +34,7 @@ type Submission struct {
 	// Share and ShareShell name the members for Spec.Access.
 	Share, ShareShell []string
 
+	Update bool // replace the service of the same name
 	Wait   bool
 	JSON   bool
 	Strict bool // refuse a script that cannot run as written
@@ -43,6 +44,9 @@ type Submission struct {
 // returns an error with the script's exit status if that is not 0. After [Submission.AsShell], it also
 // connects this process's terminal to the job.
 func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submission, stdout io.Writer, stderr *os.File) error {
+	if err := checkServices(ctx, c, s); err != nil {
+		return err
+	}
 	removeWrap, err := wrap(&s)
 	if err != nil {
 		return err
@@ -82,7 +86,7 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submiss
 		defer forwardPort(ctx, c, id, s, stderr)()
 		return wait(ctx, c, id, job, s, stdout, stderr)
 	}
-	if s.Flat || s.Project {
+	if (s.Flat || s.Project) && s.Spec.Service.IsZero() {
 		fmt.Fprintf(stderr, "meshnode: when the job has ended, fetch its files with: meshnode job result %s --files DIR\n", id)
 	}
 	if s.Spec.Access.Port != 0 {
@@ -127,6 +131,9 @@ func send(ctx context.Context, c *localapi.Client, s Submission, env *pythonenv.
 		submit.WarnOtherPaths(ctx, c, job.Spec.Require, stderr)
 	}
 	if err := env.Apply(&job.Spec); err != nil {
+		return "", nil, err
+	}
+	if err := linkVersions(ctx, c, &job.Spec, s.Update, stderr); err != nil {
 		return "", nil, err
 	}
 	show := progress.New(stderr, "sending")

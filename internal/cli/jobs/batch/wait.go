@@ -52,6 +52,9 @@ type waiter struct {
 
 // wait prints the output of a job's scripts as they run, and writes the files that they return.
 func wait(ctx context.Context, c *localapi.Client, id protocol.CID, job *script.Job, s Submission, stdout, stderr io.Writer) error {
+	if !s.Spec.Service.IsZero() {
+		return followService(ctx, c, id, stdout, stderr)
+	}
 	scripts := stderr
 	if len(s.Array.Indexes) > 1 {
 		scripts = &hintFilter{to: stderr, seen: map[string]bool{}}

@@ -18,19 +18,15 @@ import (
 )
 
 const (
-	// maxConnections bounds the open connections of a forward. Further ones wait in the listener's queue.
-	maxConnections = 4096
 	// dialTimeout is how long a connection waits for the task to start and to listen.
 	dialTimeout = time.Minute
 	// slowDial is the wait after which the user is told about it. An outage is noticed sooner.
 	slowDial = 6 * time.Second
 	// DrainTimeout is how long clients may read the rest of their data after the task has ended.
 	DrainTimeout = 5 * time.Second
-	// acceptPause follows a failure to accept, which usually means that descriptors have run out.
-	acceptPause = 100 * time.Millisecond
 )
 
-// Forward carries the connections to a local address to a port of a task.
+// Forward carries the connections to a local address to a port of a task, or to the replicas of a service.
 type Forward struct {
 	Task api.RunningTask // where the task ran at first
 	Port int
@@ -70,6 +66,9 @@ func Listen(ctx context.Context, c *localapi.Client, ref api.TaskRef, ports Port
 			"name the port on which it listens: meshnode forward JOB PORT")
 	case f.Task.PortOnly && f.Port != f.Task.Port:
 		return nil, fmt.Errorf("%w: job %s shares only port %d with this member", api.ErrNoAccess, f.Task.Job, f.Task.Port)
+	case f.Task.Service && f.Port != f.Task.Port:
+		return nil, clierr.WithHint(fmt.Errorf("the service's port is %d, not %d", f.Task.Port, f.Port),
+			fmt.Sprintf("write %d:%d to listen on that port here, or select one replica with --task", f.Port, f.Task.Port))
 	}
 	if f.listener == nil {
 		if f.listener, err = listenFor(ctx, c, f.Task, f.Port, note); err != nil {
@@ -84,6 +83,9 @@ func (f *Forward) Address() string { return f.listener.Addr().String() }
 
 // String describes both ends.
 func (f *Forward) String() string {
+	if f.Task.Service {
+		return fmt.Sprintf("forwarding %s to port %d of the replicas of %s", f.Address(), f.Port, f.Task.Name)
+	}
 	return fmt.Sprintf("forwarding %s to port %d of %s on %s", f.Address(), f.Port, f.Task.Name, f.Task.NodeName)
 }
 
@@ -97,6 +99,9 @@ func (f *Forward) Close() {
 // Run serves connections, and follows the task when it restarts. It returns nil when the task has ended
 // and will not restart, and leaves no connection open.
 func (f *Forward) Run(ctx context.Context) error {
+	if f.Task.Service {
+		return f.balance(ctx)
+	}
 	dialer := sshclient.NewDialer(func(ctx context.Context) (io.ReadWriteCloser, error) { return f.client.OpenSSH(ctx, f.ref) })
 	dialer.Observe = func(interrupted bool) { f.outage.observe(interrupted) }
 	serving, abort := context.WithCancel(ctx)
@@ -104,7 +109,7 @@ func (f *Forward) Run(ctx context.Context) error {
 	served := make(chan struct{})
 	go func() {
 		defer close(served)
-		f.accept(serving, dialer)
+		sshclient.Accept(f.listener, func(conn net.Conn) { f.serve(serving, dialer, conn) }, f.complain)
 	}()
 	err := dialer.Wait(ctx)
 	f.Close()
@@ -118,27 +123,14 @@ func (f *Forward) Run(ctx context.Context) error {
 	return explain(ctx, err)
 }
 
-// accept returns when the listener and all its connections are closed.
-func (f *Forward) accept(ctx context.Context, dialer *sshclient.Dialer) {
-	var open sync.WaitGroup
-	defer open.Wait()
-	slots := make(chan struct{}, maxConnections)
-	for {
-		conn, err := f.listener.Accept()
-		if errors.Is(err, net.ErrClosed) {
-			return
-		}
-		if err != nil {
-			f.complain(fmt.Sprintf("cannot accept a connection: %v", errors.Unwrap(err)))
-			time.Sleep(acceptPause)
-			continue
-		}
-		slots <- struct{}{} // canceling ctx frees all slots
-		open.Go(func() {
-			f.serve(ctx, dialer, conn)
-			<-slots
-		})
+// balance lends the listener to the node, which chooses the replicas.
+func (f *Forward) balance(ctx context.Context) error {
+	defer f.Close()
+	err := f.client.ForwardService(ctx, f.ref.Job, f.listener.(*net.TCPListener), f.note)
+	if errors.Is(err, api.ErrEnded) {
+		return nil
 	}
+	return explain(ctx, err)
 }
 
 func (f *Forward) serve(ctx context.Context, dialer *sshclient.Dialer, local net.Conn) {

@@ -14,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // loopback is where a forward listens by default.
@@ -70,8 +71,11 @@ func listenFor(ctx context.Context, c *localapi.Client, task api.RunningTask, po
 	if err := cmp.Or(err, ownErr); err != nil {
 		return nil, err
 	}
+	mayRunIt := func(p api.Peer) bool {
+		return p.ID == task.Node || task.Service && slices.Contains(p.Kinds, protocol.Exec)
+	}
 	// The task may not have opened its port yet, and would fail if the forward took it first.
-	taskNeedsIt := slices.ContainsFunc(peers, func(p api.Peer) bool { return p.ID == task.Node && sharesPorts(p, own) })
+	taskNeedsIt := slices.ContainsFunc(peers, func(p api.Peer) bool { return mayRunIt(p) && sharesPorts(p, own) })
 	if taskNeedsIt {
 		note(fmt.Sprintf("the task may need port %d of this machine itself, so the forward uses another", port))
 	} else if ln, err := net.Listen("tcp", net.JoinHostPort(loopback, strconv.Itoa(port))); err == nil {

@@ -53,6 +53,10 @@ func wait(ctx context.Context, c *localapi.Client, job protocol.CID, provisional
 	if err != nil && (ctx.Err() != nil || !st.State.Ended()) {
 		return st, err
 	}
+	if render.WasReplaced(st) {
+		fmt.Fprintf(stderr, "the service was replaced by job %s\n", st.Service.Successor)
+		return st, nil
+	}
 	st.Error = show.Names.Replace(st.Error)
 	if err := advice.JobError(st); err != nil {
 		return st, err

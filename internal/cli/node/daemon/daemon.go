@@ -40,6 +40,7 @@ type Options struct {
 	Config      node.Config   // Run sets Dir, Memory, Logger and Gateway
 	Memory      int64         // limit on task memory; 0 for the machine's memory
 	Gateway     string        // address of the HTTP gateway; "" for none
+	Forwards    []string      // "JOB LOCAL:PORT" of the forwards to keep open
 	StopTimeout time.Duration // time allowed for the handover after a signal
 	LogLevel    slog.Level
 	Settings    *config.Settings // saved once the node is up; may be nil
@@ -221,7 +222,11 @@ func serve(ctx context.Context, n *node.Node, o *Options, gate net.Listener, pro
 	}
 	served := make(chan error, 1)
 	go func() { served <- serveWithGateway(life, server, gate, n, cfg.Logger) }()
-	err = ready()
+	stopForwards, err := o.keepForwards(ctx)
+	if err == nil {
+		defer stopForwards()
+		err = ready()
+	}
 	if err == nil {
 		select {
 		case err = <-ran:

@@ -13,6 +13,9 @@ import (
 // JobProgress returns a job's progress in the unit that its user thinks in. A job of each counts
 // commands, which leaves out the tasks that concatenate their reports.
 func JobProgress(st api.JobStatus) (done, total int, unit string) {
+	if st.Service != nil {
+		return st.Service.Ready, st.Service.Wanted, "replica"
+	}
 	if st.Commands {
 		return st.CommandsDone, st.Parts, "command"
 	}
@@ -33,12 +36,21 @@ func FailureUnit(st api.JobStatus) string {
 // JobFraction formats a job's progress for a table.
 func JobFraction(st api.JobStatus) string {
 	done, total, _ := JobProgress(st)
+	if st.Service != nil && st.State.Ended() {
+		return "-"
+	}
+	if st.Service != nil {
+		return fmt.Sprintf("%d/%d ready", done, total)
+	}
 	return fmt.Sprintf("%d/%d", done, total)
 }
 
 // JobState formats a job's state. A failed command does not fail its job, so the state alone
 // would look like success.
 func JobState(st api.JobStatus) string {
+	if st.Service != nil {
+		return serviceState(st)
+	}
 	if st.CommandsFailed > 0 {
 		return fmt.Sprintf("%s (%s failed)", st.State, Count(st.CommandsFailed, FailureUnit(st)))
 	}

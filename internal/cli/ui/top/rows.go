@@ -39,7 +39,8 @@ func (m *model) jobRows() []row {
 	}
 	for _, j := range jobs[min(max(0, m.skip-len(pools)), len(jobs)):] {
 		rows = append(rows, jobRow(j, names, s.At))
-		if j.Waiting != "" && j.Running == 0 && j.Place <= 1 { // the others wait for that one
+		lacksWork := j.Running == 0 || j.Service != nil
+		if j.Waiting != "" && lacksWork && j.Place <= 1 { // the others wait for that one
 			rows = append(rows, cells("  waiting: "+names.Replace(j.Waiting)))
 		}
 		failures := s.Failures[j.Job.String()]
@@ -60,7 +61,8 @@ func jobRow(j api.JobStatus, names render.Names, now time.Time) row {
 	r := cells("..."+id[max(0, len(id)-8):], shorten(render.OrDash(j.Name)), render.JobState(j), render.JobFraction(j),
 		bar(done, total), fmt.Sprint(j.Running), fmt.Sprint(len(j.Workers)), since,
 		shorten(names.Short(j.Submitter)), shorten(render.JobWhere(j, names)), render.JobRunTime(j))
-	r.failed = j.State == protocol.StateFailed
+	crashes := j.Service != nil && j.Service.CrashLoop
+	r.failed = j.State == protocol.StateFailed || crashes
 	return r
 }
 

@@ -86,6 +86,9 @@ func (f *Finder) Open(ctx context.Context, ref api.TaskRef) (io.ReadWriteCloser,
 		if err != nil {
 			return nil, err
 		}
+		if task.Service {
+			return nil, errWholeService
+		}
 		stream, err := f.enter(ctx, task, s.target.key)
 		if err == nil {
 			return stream, nil

@@ -61,6 +61,8 @@ func (s *search) poll(ctx context.Context) (none api.RunningTask, err error) {
 		return none, access.ErrNotRunning
 	case err != nil:
 		return none, err
+	case s.isWholeService(st):
+		return s.describeService(ctx, st)
 	case st.State.Ended():
 		return none, s.followRetry(ctx, st)
 	}

@@ -74,6 +74,10 @@ var (
 	// DialPort waits until the same script listens on `&port=`, by default the job's. It then carries one
 	// connection, with the protocol `meshnode-port/1`. After `&timeout_ms=`, it fails with `port_closed`.
 	DialPort = upgrade[Port]("POST /v1/access/port", "meshnode-port/1")
+	// Forward balances over the service `?job=`, with the protocol `meshnode-forward/1`. The client sends one
+	// byte with a listening socket as `SCM_RIGHTS`, which the node serves until the client leaves. The node
+	// sends lines of `{"note"}`, and finally `{"error", "ended"}`.
+	Forward = upgrade[Service]("POST /v1/access/forward", "meshnode-forward/1")
 	// Detach returns once an attached job no longer reads its local input files. Its commit then begins.
 	Detach = action[protocol.CID]("POST /v1/jobs/{cid}/detach")
 	// Cancel ends the job without a result.
@@ -160,6 +164,18 @@ func (q *RetryRequest) check() error {
 type Script struct {
 	Job  string `url:"job"`
 	Task string `url:"task"`
+}
+
+// Service names a service like a Script.
+type Service struct {
+	Job string `url:"job"`
+}
+
+// ForwardEvent is a line from Forward.
+type ForwardEvent struct {
+	Note  string `json:"note,omitempty"`
+	Error string `json:"error,omitempty"` // why the forward has ended
+	Ended bool   `json:"ended,omitempty"` // that is because the service has
 }
 
 // Port names a port of a Script, and how long to wait for it. Zero means no limit.

@@ -6,6 +6,7 @@ import { bytes, clock, count, nanos, number, percent, shortID, span } from './fo
 import { graph } from './graph.js';
 import { logsView } from './logs.js';
 import { pill, progress } from './mesh.js';
+import { serviceDetails } from './service.js';
 
 const maxSlow = 8; // tasks that are listed as the slowest
 
@@ -20,6 +21,7 @@ export function jobView(v, runs, names, timeline, logs, act) {
       h('p', { class: 'lead' }, lead(v)),
       act.cancel && !j.finished && h('p', null, h('button', { onclick: act.cancel }, act.sure ? 'Click again to cancel the job for all members' : 'Cancel')),
       act.refused && h('p', { class: 'box bad', role: 'alert' }, act.refused),
+      j.service && serviceDetails(j.service, !!j.finished),
       trouble(v, names)),
     h('section', { key: 'stages', 'aria-label': 'Stages' }, v.stages.length > 0 && graph(v.stages)),
     h('section', { key: 'time', 'aria-labelledby': 'timeline' },
@@ -40,6 +42,7 @@ function lead(v) {
   const parts = [];
   if (j.finished) parts.push('took ' + span(took));
   else if (j.started) parts.push('running for ' + span(took - (took % 1000)));
+  if (j.service) return parts.join(' · ');
   if (!j.finished) parts.push(`${number(j.running)} running, ${number(j.queued)} queued`);
   if (v.left) parts.push(v.left.replace(/^[^:]*/, '$& left'));
   if (took > 0 && j.done) parts.push(speed(j.done / (took / 1000)) + ' tasks per second');
@@ -52,8 +55,9 @@ const speed = (n) => (n >= 10 ? number(Math.round(n)) : n.toFixed(1));
 
 function trouble(v, names) {
   const j = v.job;
+  if (j.cause === 'replaced') return null;
   if (j.error) return h('pre', { class: 'box bad', tabindex: '0' }, names.in(j.error));
-  if (j.waiting && !j.running) return h('p', { class: 'box warn' }, 'Waiting: ', name(names.in(j.waiting)));
+  if (j.waiting && (!j.running || j.service)) return h('p', { class: 'box warn' }, 'Waiting: ', name(names.in(j.waiting)));
   if (j.commands_failed && !j.items) return failureBox(j, v.failures, names);
   if (j.commands_failed) return h('p', { class: 'box bad' }, `${count(j.commands_failed, 'item')} failed. See the logs below.`);
   if (v.now.state === 'provisional') return h('p', { class: 'box' }, name(names.in(v.now.text)));

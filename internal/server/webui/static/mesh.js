@@ -6,6 +6,7 @@ import { meters } from './meters.js';
 import { picture } from './picture.js';
 import { poolRow } from './pools.js';
 import { bytes, clock, count, inOrder, number, percent, shortID, span } from './format.js';
+import { serviceLead, servicePill } from './service.js';
 
 const maxSlots = 24; // drawn one by one; of more, a bar tells
 const jobsAtOnce = 25; // that are listed, until somebody wants more
@@ -175,13 +176,16 @@ const meanings = { provisional: 'The result is ready and is being replicated' };
 
 // pill is a job's state, by a sign, a word and a colour.
 export function pill(j) {
+  if (j.cause === 'replaced') return h('span', { class: 'pill final' }, '✓ replaced');
   const waits = j.waiting && !j.running && !ended(j);
   return [h('span', { class: 'pill ' + (waits ? 'waits' : j.state), title: waits ? j.waiting : meanings[j.state] },
     (waits ? '!' : marks[j.state] || '') + ' ' + (waits ? 'waiting' + (j.place ? ', place ' + number(j.place) : '') : j.state)),
+  j.service && !ended(j) && servicePill(j.service),
   j.commands_failed > 0 && [' ', h('span', { class: 'pill failed' }, '✕ ' + count(j.commands_failed, j.items ? 'item' : 'command') + ' failed')]];
 }
 
 export function progress(j) {
+  if (j.service) return h('div', { class: 'progress' }, h('span', null, ended(j) ? '' : serviceLead(j.service)));
   const [done, total] = j.items ? [j.items_done || 0, j.items] : j.commands ? [j.commands_done, j.parts] : [j.done, j.total];
   return h('div', { class: 'progress' },
     h('div', { class: 'bar ' + j.state, role: 'progressbar', 'aria-label': 'tasks done', 'aria-valuemin': '0', 'aria-valuemax': String(total), 'aria-valuenow': String(done) },

@@ -1,0 +1,99 @@
+package enter
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// replicaPoll is how often findScript looks for a replica.
+const replicaPoll = 250 * time.Millisecond
+
+// findScript is like Find. For a service, it waits for a replica, and prefers one that is ready.
+func findScript(ctx context.Context, c *localapi.Client, ref api.TaskRef, note Note) (api.RunningTask, error) {
+	task, err := Find(ctx, c, ref, note)
+	if err != nil || !task.Service {
+		return task, err
+	}
+	job := task.Job
+	defer lifetime.Start(ctx, func(ctx context.Context) { NoteWaiting(ctx, c, job, note) })()
+	for {
+		st, err := c.JobStatus(ctx, job)
+		switch {
+		case err != nil:
+			return task, explain(ctx, err)
+		case st.State.Ended() || st.Service == nil:
+			return task, fmt.Errorf("%w: meshnode job status %s shows how", api.ErrEnded, job)
+		case len(st.Service.Replicas) > 0:
+			isReady := func(r api.Replica) bool { return r.State == protocol.ReplicaReady }
+			r := st.Service.Replicas[max(0, slices.IndexFunc(st.Service.Replicas, isReady))]
+			if len(st.Service.Replicas) > 1 {
+				note(fmt.Sprintf("entering replica %s on %s; --task selects another", r.Task, r.NodeName))
+			}
+			return Find(ctx, c, api.TaskRef{Job: r.Job.String(), Task: r.Task}, note)
+		case st.Service.Min == 0 && st.Service.Wanted == 0:
+			return task, clierr.WithHint(fmt.Errorf("service %s is idle, and has no replica", job), "a request through meshnode forward starts one")
+		}
+		lifetime.Sleep(ctx, replicaPoll)
+	}
+}
+
+// Standing is a forward that a node keeps open.
+type Standing struct {
+	Job   string
+	Ports Ports
+}
+
+// ParseStanding parses "JOB LOCAL:PORT", which are the arguments of meshnode forward.
+func ParseStanding(text string) (Standing, error) {
+	text = strings.TrimSpace(text)
+	space := strings.LastIndex(text, " ") // a job's name may have spaces too
+	ports, err := ParsePorts(text[space+1:])
+	if space < 0 || err != nil || ports.Local == "" || strings.HasSuffix(ports.Local, ":0") {
+		return Standing{}, fmt.Errorf("%q must be a job and LOCAL:PORT, as in 'api 8080:8000' or 'api 0.0.0.0:8080:8000'", text)
+	}
+	return Standing{Job: strings.TrimSpace(text[:space]), Ports: ports}, nil
+}
+
+// The pause between attempts to open a standing forward doubles. Each attempt asks the mesh for its jobs.
+const (
+	minReopen = 250 * time.Millisecond
+	maxReopen = 10 * time.Second
+)
+
+// Keep forwards to whichever job has the name, until ctx is done. While there is none, the port is closed.
+func (s Standing) Keep(ctx context.Context, c *localapi.Client, note Note) {
+	noted := map[string]bool{} // since the forward was last open
+	noteOnce := func(text string) {
+		if !noted[text] && ctx.Err() == nil {
+			note(text)
+		}
+		noted[text] = true
+	}
+	for pause := minReopen; ctx.Err() == nil; pause = min(2*pause, maxReopen) {
+		_, err := c.FindTask(ctx, api.TaskRef{Job: s.Job}, nil) // before the port opens
+		var f *Forward
+		if err == nil {
+			f, err = Listen(ctx, c, api.TaskRef{Job: s.Job}, s.Ports, func(string) {})
+		}
+		if err == nil {
+			clear(noted)
+			pause = minReopen
+			f.note, f.outage.note = note, note
+			note(f.String())
+			err = f.Run(ctx)
+		}
+		if err != nil {
+			noteOnce("the port is closed for now: " + err.Error())
+		}
+		lifetime.Sleep(ctx, pause)
+	}
+}
