@@ -14,7 +14,6 @@ import onnxruntime
 from tokenizers import Tokenizer
 
 tokenizer = Tokenizer.from_file("model/tokenizer.json")
-tokenizer.no_padding()
 options = onnxruntime.SessionOptions()
 options.intra_op_num_threads = 1  # a replica reserves one slot
 model = onnxruntime.InferenceSession("model/onnx/model_quantized.onnx", options)
@@ -22,7 +21,8 @@ model = onnxruntime.InferenceSession("model/onnx/model_quantized.onnx", options)
 
 def embed(text: str) -> list[float]:
     """Returns the mean of the tokens' vectors, scaled to length 1."""
-    ids = np.array([tokenizer.encode(text).ids])
+    tokens = tokenizer.encode(text)
+    ids = np.array([tokens.ids[: sum(tokens.attention_mask)]])  # without the padding
     inputs = {"input_ids": ids, "attention_mask": np.ones_like(ids), "token_type_ids": np.zeros_like(ids)}
     mean = model.run(None, inputs)[0][0].mean(axis=0)
     return (mean / np.linalg.norm(mean)).tolist()

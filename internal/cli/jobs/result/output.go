@@ -104,6 +104,8 @@ func (o Output) Fetch(ctx context.Context, c *localapi.Client, job protocol.CID,
 	switch {
 	case err != nil:
 		return err
+	case st.Service != nil:
+		return clierr.WithHint(fmt.Errorf("job %s is a service, which has no result", job), "read its output with: meshnode job logs "+job.String())
 	case o.needsPipe(st):
 		return clierr.WithHint(fmt.Errorf("%s: a partial result, or the output of each, cannot be written directly to the shared tree", o.Path),
 			"use a pipe instead of --out: ... | meshnode put - PATH")
