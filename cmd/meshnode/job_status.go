@@ -134,7 +134,10 @@ func policyFacts(st node.JobStatus, known render.Names) [][]string {
 		if p.Priority != 0 {
 			text += ", priority " + strconv.Itoa(p.Priority)
 		}
-		rows.Add("policy", text+fmt.Sprintf(", fails after %d node failures of one task", p.Retries))
+		if st.Service == nil {
+			text += fmt.Sprintf(", fails after %d node failures of one task", p.Retries)
+		}
+		rows.Add("policy", text)
 	}
 	rows.Add("verification", render.Verification(st.Policy))
 	rows.Add("mode", string(st.Mode))

@@ -110,7 +110,8 @@ func (b *Balancer) leastBusy(avoid *replica) (best *replica) {
 		if !r.isReady() || hasRefused {
 			continue
 		}
-		if best == nil || best == avoid || r != avoid && r.isBefore(best) {
+		isFirstChoice := best == nil || best == avoid
+		if isFirstChoice || r != avoid && r.isBefore(best) {
 			best = r
 		}
 	}
