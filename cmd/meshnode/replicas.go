@@ -60,7 +60,8 @@ func (r *replicaRange) Set(text string) error {
 	}
 	least, leastErr := strconv.Atoi(first)
 	most, mostErr := strconv.Atoi(last)
-	if leastErr != nil || mostErr != nil || most < max(1, least) || most > protocol.MaxReplicas {
+	inRange := max(1, least) <= most && most <= protocol.MaxReplicas
+	if leastErr != nil || mostErr != nil || !inRange {
 		return fmt.Errorf("must be a number from 1 to %d, or a range such as 0-4", protocol.MaxReplicas)
 	}
 	r.Min, r.Max = least, most
@@ -103,5 +104,6 @@ func checkReplicas(x *invocation, s *batch.Submission) error {
 
 func isRequestPath(text string) bool {
 	_, err := url.ParseRequestURI(text)
-	return err == nil && strings.HasPrefix(text, "/") && !strings.Contains(text, " ") && len(text) <= protocol.MaxName
+	isPath := err == nil && strings.HasPrefix(text, "/")
+	return isPath && !strings.Contains(text, " ") && len(text) <= protocol.MaxName
 }

@@ -37,7 +37,8 @@ func linkVersions(ctx context.Context, c *localapi.Client, spec *api.JobSpec, up
 	finding, cancel := context.WithCancel(ctx)
 	defer cancel()
 	running, err := c.FindTask(finding, api.TaskRef{Job: spec.Name}, func(api.JobStatus) { cancel() }) // only an ordinary job makes it wait
-	isAbsent := finding.Err() != nil || errors.Is(err, api.ErrUnknownJob) || errors.Is(err, api.ErrUnknownTask) || errors.Is(err, api.ErrEnded)
+	isOrdinary := err == nil || finding.Err() != nil || errors.Is(err, api.ErrUnknownTask)
+	isAbsent := errors.Is(err, api.ErrUnknownJob) || errors.Is(err, api.ErrEnded)
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
@@ -48,7 +49,7 @@ func linkVersions(ctx context.Context, c *localapi.Client, spec *api.JobSpec, up
 	case running.Service:
 		fmt.Fprintf(stderr, "meshnode: warning: a service named %q is already running, and stays; --update would replace it\n", spec.Name)
 	case !update:
-	case err == nil || isAbsent:
+	case isOrdinary || isAbsent:
 		return clierr.WithHint(fmt.Errorf("--update: this node has no running service named %q", spec.Name),
 			"give its name with --name, or leave out --update to start a new one")
 	default:

@@ -57,7 +57,8 @@ func ParseStanding(text string) (Standing, error) {
 	text = strings.TrimSpace(text)
 	space := strings.LastIndex(text, " ") // a job's name may have spaces too
 	ports, err := ParsePorts(text[space+1:])
-	if space < 0 || err != nil || ports.Local == "" || strings.HasSuffix(ports.Local, ":0") {
+	hasFixedPort := ports.Local != "" && !strings.HasSuffix(ports.Local, ":0")
+	if space < 0 || err != nil || !hasFixedPort {
 		return Standing{}, fmt.Errorf("%q must be a job and LOCAL:PORT, as in 'api 8080:8000' or 'api 0.0.0.0:8080:8000'", text)
 	}
 	return Standing{Job: strings.TrimSpace(text[:space]), Ports: ports}, nil
@@ -69,7 +70,7 @@ const (
 	maxReopen = 10 * time.Second
 )
 
-// Keep forwards to whichever job has the name, until ctx is done. While there is none, the port is closed.
+// Keep forwards to whichever job has the name, until ctx is done. Without such a job, the port is closed.
 func (s Standing) Keep(ctx context.Context, c *localapi.Client, note Note) {
 	noted := map[string]bool{} // since the forward was last open
 	noteOnce := func(text string) {

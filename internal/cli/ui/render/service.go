@@ -76,7 +76,8 @@ func ServiceFacts(st api.JobStatus, names Names) Facts {
 // CrashReport returns the last lines of the replica that failed last, or "" unless a job is a service in a crash loop.
 func CrashReport(st api.JobStatus) string {
 	s := st.Service
-	if s == nil || !s.CrashLoop || s.LastExit == nil || s.LastExit.Tail == "" {
+	crashes := s != nil && s.CrashLoop
+	if !crashes || s.LastExit == nil || s.LastExit.Tail == "" {
 		return ""
 	}
 	return fmt.Sprintf("the last lines of replica %s:\n%s", Printable(s.LastExit.Task), Escape(s.LastExit.Tail))

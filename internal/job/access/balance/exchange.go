@@ -23,7 +23,7 @@ type exchange struct {
 	// still waits, and tries remain.
 	mayRepeat bool
 
-	uploading chan error // delivers the end of a body that is streamed; nil if there is none, or after that
+	uploading chan error // delivers the end of a body that is streamed; nil without one, and afterward
 	uploadErr error
 }
 

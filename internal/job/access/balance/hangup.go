@@ -53,7 +53,7 @@ func (h *hangup) peek() {
 	}
 }
 
-// stop ends an exchange, and reports whether its replica has been told of a hangup.
+// stop ends an exchange, and reports whether a hangup was passed on to its replica.
 func (h *hangup) stop() bool {
 	if h.current == nil {
 		return false

@@ -95,7 +95,7 @@ func (p *Pool) acquire(ctx context.Context, job protocol.CID) (*pooled, error) {
 	return p.use(job, service)
 }
 
-// use adds a user to a job's entry. If there is none, it starts one for service, unless that is nil.
+// use adds a user to a job's entry. It starts a missing entry for service, unless that is nil.
 func (p *Pool) use(job protocol.CID, service Service) (*pooled, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
