@@ -72,7 +72,7 @@ const (
 
 // Keep forwards to whichever job has the name, until ctx is done. Without such a job, the port is closed.
 func (s Standing) Keep(ctx context.Context, c *localapi.Client, note Note) {
-	noted := map[string]bool{} // since the forward was last open
+	noted := map[string]bool{} // since the forward last worked
 	noteOnce := func(text string) {
 		if !noted[text] && ctx.Err() == nil {
 			note(text)
@@ -86,11 +86,15 @@ func (s Standing) Keep(ctx context.Context, c *localapi.Client, note Note) {
 			f, err = Listen(ctx, c, api.TaskRef{Job: s.Job}, s.Ports, func(string) {})
 		}
 		if err == nil {
-			clear(noted)
-			pause = minReopen
-			f.note, f.outage.note = note, note
-			note(f.String())
+			f.note = note
+			f.outage.note = note
+			noteOnce(f.String())
+			opened := time.Now()
 			err = f.Run(ctx)
+			if time.Since(opened) >= maxReopen { // a service whose update has ended opens, and ends at once
+				clear(noted)
+				pause = minReopen
+			}
 		}
 		if err != nil {
 			noteOnce("the port is closed for now: " + err.Error())
