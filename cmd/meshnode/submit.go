@@ -21,7 +21,10 @@ import (
 
 // oftenMisplaced are the flags of submit that deserve a warning if they appear only after the
 // script. Scripts often have flags of their own with the other names, such as --name or --file.
-var oftenMisplaced = []string{"after", "after-any", "after-failure", "array", "cpus", "cron", "gpu-memory", "gpus", "memory", "nodes", "python-env", "return", "secret", "wait"}
+var oftenMisplaced = []string{
+	"after", "after-any", "after-failure", "array", "cpus", "cron", "gpu-memory", "gpus", "memory", "nodes",
+	"python-env", "replicas", "return", "secret", "wait",
+}
 
 const projectUsage = "send this directory, without what Git ignores, and its environment; run at the same path, and return what changes"
 
@@ -61,6 +64,8 @@ meshnode submit --wait --project --port 8888 -- 'jupyter lab --no-browser --port
 meshnode submit --wait --nodes 2 --project -- torchrun train.py
 # Run every night at 2:30, also while this machine is off.
 meshnode submit --name nightly --cron '30 2 * * *' backup.sh
+# Keep three copies of a server running; see docs/reference/services.md.
+meshnode submit --name api --replicas 3 --port 8000 --ready /health server.py
 # Run 100 tasks, 8 at a time, each with its $MESHNODE_ARRAY_INDEX, after another job.
 meshnode submit --after train --array 1-100%8 --return 'score-{}.txt' evaluate.sh`,
 		args:     atLeast(1, "a script, or -- and a command"),
@@ -69,6 +74,7 @@ meshnode submit --after train --array 1-100%8 --return 'score-{}.txt' evaluate.s
 		onNode:   func(x *invocation) error { return batch.Submit(x.ctx, x.Home, x.node, o.Submission, x.out, os.Stderr) },
 	})
 	o.register(cmd)
+	replicaFlags(cmd.Flags(), &o.Submission)
 	sbatchFlags(cmd, &o.Submission)
 	cmd.Flags().SetInterspersed(false) // flags after the script belong to the script
 	return cmd
@@ -126,6 +132,9 @@ func (o *submitFlags) check(x *invocation) error {
 	o.Words = x.args
 	o.IsCommand = x.cmd.ArgsLenAtDash() == 0
 	if err := o.checkFlags(x); err != nil {
+		return err
+	}
+	if err := checkReplicas(x, &o.Submission); err != nil {
 		return err
 	}
 	if err := o.checkStart(x); err != nil {
