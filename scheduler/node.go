@@ -102,7 +102,7 @@ func (n *Node) obstacle(needs protocol.Needs) (protocol.Lack, string) {
 				return protocol.LackOther, "it runs an earlier release (update it)"
 			}
 			if l == protocol.LabelRanks {
-				return protocol.LackOther, "it cannot run ranks (update it, or start it without --no-access)"
+				return protocol.LackOther, "it cannot run ranks (update it)"
 			}
 			if l == protocol.LabelRankNetwork {
 				return protocol.LackOther, "it cannot give ranks a private network (allow user namespaces there, or submit with --host-network)"

@@ -8,6 +8,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // A replica of a service may run for a year, and start any number of times. It therefore has no report, checkpoint
@@ -29,6 +30,7 @@ type noCheckpoint struct{ io.Writer }
 func (noCheckpoint) Restored() *io.SectionReader {
 	return io.NewSectionReader(strings.NewReader(""), 0, 0)
 }
+func (noCheckpoint) Root() protocol.CID                               { return "" }
 func (noCheckpoint) Watch(context.Context, command.ScriptStart)       {}
 func (noCheckpoint) Finish(context.Context, bool, command.ScriptExit) {}
 func (noCheckpoint) Close()                                           {}

@@ -76,7 +76,7 @@ func (s *Server) dropEnded() {
 func (s *Server) Forwards(job protocol.CID, k protocol.Key) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if r := s.runs[Request{job, k}]; r != nil {
+	if r := s.runs[Request{Job: job, Task: k}]; r != nil {
 		return int(r.connected.Load())
 	}
 	return 0
