@@ -238,7 +238,7 @@ func (b *builder) needsFileSets() bool {
 	if b.spec.FileSet.Defined() {
 		return true
 	}
-	followsJobs := b.spec.Policy.Script && len(b.spec.After, b.spec.Conditions) > 0
+	followsJobs := b.spec.Policy.Script && len(b.spec.After) > 0
 	return followsJobs && slices.ContainsFunc(b.Cluster.Nodes(), isCurrent)
 }
 
