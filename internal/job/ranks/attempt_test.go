@@ -12,6 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/job/access/sshclient"
@@ -287,6 +290,37 @@ func TestSeatChecksItsTable(t *testing.T) {
 		if st.check(bad) == nil {
 			t.Errorf("%s: the table was accepted", name)
 		}
+	}
+}
+
+func TestSeatRefusesALeaderThatMayNotRunTheJob(t *testing.T) {
+	_, key, _ := crypto.GenerateEd25519Key(nil)
+	other, err := peer.IDFromPublicKey(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, c := range map[string]struct {
+		secrets *protocol.Secrets
+		require protocol.Require
+		runs    bool
+	}{
+		"a recipient":      {secrets: &protocol.Secrets{Recipients: ids("a", "b", "c")}, runs: true},
+		"no recipient":     {secrets: &protocol.Secrets{Recipients: ids("b", "c", "d")}},
+		"required by name": {require: protocol.Require{Nodes: []string{"11", other.String()}}, runs: true},
+		"another ID":       {require: protocol.Require{Nodes: []string{other.String()}}},
+		"a writable mount": {require: protocol.Require{Mounts: []protocol.Mount{{Writable: true}}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMesh(t, "mark started")
+			m.work.Manifest.Secrets, m.work.Manifest.Require = c.secrets, c.require
+			if r := m.run(nil); m.isMarked("started") != c.runs || m.returned == c.runs {
+				t.Errorf("got %+v, and the task was returned: %v", r, m.returned)
+			}
+		})
+	}
+	required := &protocol.Manifest{Require: protocol.Require{Nodes: []string{other.String()}}}
+	if err := New(Config{}).checkLeader(other, required); err != nil {
+		t.Error(err)
 	}
 }
 

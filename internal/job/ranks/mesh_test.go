@@ -223,6 +223,8 @@ func (n *node) ID() peer.ID              { return ids(n.name)[0] }
 func (n *node) NameOf(id peer.ID) string { return string(id[len(idPrefix):]) }
 func (n *node) Exited(peer.ID) bool      { return true }
 
+func (n *node) HasRole(_ peer.ID, role string) bool { return role == protocol.RoleWork }
+
 func (n *node) peer(id peer.ID) *node {
 	return n.mesh.nodes[slices.IndexFunc(n.mesh.nodes, func(o *node) bool { return o.ID() == id })]
 }

@@ -21,6 +21,7 @@ type Peers interface {
 	ID() peer.ID
 	NameOf(peer.ID) string
 	Exited(peer.ID) bool
+	HasRole(id peer.ID, role string) bool
 	// Route describes the connection to a node. The round trip is 0 if it is unknown.
 	Route(peer.ID) (relayed bool, roundTrip time.Duration)
 	Dial(context.Context, peer.ID) (Stream, error)

@@ -38,6 +38,9 @@ func (s *Service) serveSeat(ctx context.Context, leader peer.ID, l *link, reques
 	}
 	var ended error
 	refused := s.Seats.RunSeat(ctx, leader, q.Job, q.Task, q.Seats, func(held context.Context, w task.Work) *protocol.Failure {
+		if ended = s.checkLeader(leader, w.Manifest); ended != nil {
+			return nil
+		}
 		w.Lasting = ctx
 		st := &seat{Service: s, request: q, leader: leader, link: l, work: w}
 		st.execute = st.runTask
@@ -46,6 +49,32 @@ func (s *Service) serveSeat(ctx context.Context, leader peer.ID, l *link, reques
 		return st.failure()
 	})
 	return errors.Join(refused, ended)
+}
+
+// checkLeader fails unless a job may run on the leader's node. A leader can enter the other ranks, and so gets
+// whatever they have. Nodes choose their own names and labels, so only its ID and its roles count.
+func (s *Service) checkLeader(leader peer.ID, m *protocol.Manifest) error {
+	nodes := m.Require.Nodes
+	requiresIDs := len(nodes) > 0 && !slices.ContainsFunc(nodes, isNodeName)
+	switch {
+	case m.Secrets != nil && !slices.Contains(m.Secrets.Recipients, leader):
+		return errors.New("the job's secrets were not encrypted to it")
+	case requiresIDs && !slices.Contains(nodes, leader.String()):
+		return errors.New("it is not among the nodes that the job requires")
+	case m.Require.WritesTree() && !s.Peers.HasRole(leader, protocol.RoleSubmit):
+		return errors.New("it lacks the role submit, which a mount with :rw needs")
+	}
+	return nil
+}
+
+// isNodeName reports whether text is a name rather than an ID. A short name, such as 11, may decode as an ID,
+// but holds no key.
+func isNodeName(text string) bool {
+	id, err := peer.Decode(text)
+	if err == nil {
+		_, err = id.ExtractPublicKey()
+	}
+	return err != nil
 }
 
 // runTask runs a rank like any script. Its output goes to the leader, so the task itself has none.
