@@ -79,15 +79,14 @@ type mergedFiles struct {
 	parents  map[string]bool // the directories above files
 	removals map[string]*version
 
-	conflicts []string     // the names of the versions that were set aside
-	homeless  []string     // those that could not be, which fails the script
-	revived   []string     // the files that one rank has removed and another has changed
-	writers   map[int]bool // the ranks that have contributed a file of their own
+	conflicts []string // the names of the versions that were set aside
+	homeless  []string // those that could not be, which fails the script
+	revived   []string // the files that one rank has removed and another has changed
 }
 
 // mergeFiles merges the files of ranks, which must be in order.
 func mergeFiles(ranks []*returned) *mergedFiles {
-	m := &mergedFiles{files: map[string]*version{}, parents: map[string]bool{}, removals: map[string]*version{}, writers: map[int]bool{}}
+	m := &mergedFiles{files: map[string]*version{}, parents: map[string]bool{}, removals: map[string]*version{}}
 	var changed, removed, untouched []*version
 	for _, r := range ranks {
 		for _, v := range r.versions {
@@ -132,9 +131,6 @@ func (m *mergedFiles) add(v *version) bool {
 	m.files[v.Name] = v
 	for dir := path.Dir(v.Name); dir != "."; dir = path.Dir(dir) {
 		m.parents[dir] = true
-	}
-	if !v.Folder && !v.isUntouched() {
-		m.writers[v.from.rank] = true
 	}
 	return true
 }

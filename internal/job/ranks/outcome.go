@@ -140,10 +140,11 @@ func (a *attempt) fileWarnings(files *mergedFiles) (warnings []string) {
 	if len(files.revived) > 0 {
 		warnings = append(warnings, "these files stay, because one rank removed them and another changed them: "+listed(files.revived))
 	}
+	// What the ranks have returned now does not show what they had made before the checkpoint.
+	mayHaveOutput := !a.work.Manifest.Ranks.FirstOnly || len(a.command.Returns) > 0
 	var resumed, cutOff []int
 	for _, m := range a.members {
-		hasOutput := m.output.held.size > 0 || files.writers[m.rank]
-		if a.checkpoint.Defined() && m.rank > 0 && hasOutput {
+		if a.checkpoint.Defined() && m.rank > 0 && mayHaveOutput {
 			resumed = append(resumed, m.rank)
 		}
 		if m.started && m.outcome == nil {
@@ -152,7 +153,7 @@ func (a *attempt) fileWarnings(files *mergedFiles) (warnings []string) {
 	}
 	if len(resumed) > 0 {
 		warnings = append(warnings, "the script resumed from a checkpoint, which has only the first rank's outputs, "+
-			"so the output and the files of "+namedRanks(resumed)+" lack what came before it")
+			"so anything that "+namedRanks(resumed)+" had printed or written before it is missing")
 	}
 	if len(cutOff) > 0 {
 		warnings = append(warnings, "the files of "+namedRanks(cutOff)+" are lost")
