@@ -54,6 +54,16 @@ func TestFileThatNoRankMakesIsMissing(t *testing.T) {
 	wantText(t, "the warnings", fmt.Sprint(r.end.Warnings), "rank 1 wrote forgotten, which --return does not select")
 }
 
+func TestWarningsHideSecrets(t *testing.T) {
+	m := newMesh(t, `echo $NODE_RANK >page-password123`)
+	m.command.Returns = []string{"page-*"}
+	m.secrets = []string{"password123"}
+	warnings := fmt.Sprint(m.run(nil).end.Warnings)
+	if !strings.Contains(warnings, "meshnode-rank-1/page-") || strings.Contains(warnings, "password123") {
+		t.Errorf("the warnings are %s", warnings)
+	}
+}
+
 func TestFailureStopsTheOthers(t *testing.T) {
 	m := newMesh(t, `if [ $NODE_RANK = 1 ]; then await up0; await up2; echo boom >&2; exit 3; fi; echo noise; `+runsForever)
 	m.command.Returns = []string{"out*"}

@@ -43,6 +43,7 @@ type mesh struct {
 	work     task.Work
 	command  shellcmd.Command
 	shared   string // a directory that scripts find at $SHARED
+	secrets  []string
 	restored protocol.CID
 	nodes    []*node
 
@@ -174,7 +175,7 @@ func (n *node) run(ctx context.Context, w task.Work) (task.Output, error) {
 			Start: m.pool.Run, Checkpoint: m.restored, Note: w.Note,
 			Run: subprocess.Run{
 				Program: command.Batch{Setup: setup, Inline: shellcmd.Append(nil, &m.command)},
-				Env:     []string{"SHARED=" + m.shared}, Out: &report,
+				Env:     []string{"SHARED=" + m.shared}, Out: &report, Redact: m.secrets,
 			},
 		})
 		if n == m.nodes[0] {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/exec/redact"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
@@ -79,7 +80,7 @@ func (a *attempt) outcome(files *mergedFiles) *shellcmd.Outcome {
 		end.Signal = int(syscall.SIGTERM)
 		end.Reason = "it was stopped before it had finished"
 	case len(files.homeless) > 0:
-		end.Reason = "ranks returned different files under one name, and " + listed(files.homeless) +
+		end.Reason = "ranks returned different files under one name, and " + a.listed(files.homeless) +
 			" is taken too; give each rank's files their own names"
 	}
 	return &end
@@ -135,10 +136,10 @@ func (a *attempt) missing(files *mergedFiles) (missing []string) {
 func (a *attempt) fileWarnings(files *mergedFiles) (warnings []string) {
 	if len(files.conflicts) > 0 {
 		warnings = append(warnings, "ranks returned different files under one name; the lowest rank's has that name, "+
-			"and the others are "+listed(files.conflicts))
+			"and the others are "+a.listed(files.conflicts))
 	}
 	if len(files.revived) > 0 {
-		warnings = append(warnings, "these files stay, because one rank removed them and another changed them: "+listed(files.revived))
+		warnings = append(warnings, "these files stay, because one rank removed them and another changed them: "+a.listed(files.revived))
 	}
 	// What the ranks have returned now does not show what they had made before the checkpoint.
 	mayHaveOutput := !a.work.Manifest.Ranks.FirstOnly || len(a.command.Returns) > 0
@@ -199,7 +200,7 @@ func (a *attempt) effectWarnings(first *shellcmd.Outcome) (warnings []string) {
 			}
 		}
 		if len(ranks) > 0 {
-			warnings = append(warnings, fmt.Sprintf("%s %s %s, which --return does not select", namedRanks(ranks), verb, listed(names)))
+			warnings = append(warnings, fmt.Sprintf("%s %s %s, which --return does not select", namedRanks(ranks), verb, a.listed(names)))
 		}
 	}
 	warn("wrote", func(o *shellcmd.Outcome) []string { return o.Left })
@@ -207,9 +208,11 @@ func (a *attempt) effectWarnings(first *shellcmd.Outcome) (warnings []string) {
 	return warnings
 }
 
-func listed(names []string) string {
+// listed names files in a message.
+func (a *attempt) listed(names []string) string {
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
-	return protocol.Cut(validText(quantity.JoinUpTo(names, ", ", maxNamed)), maxText)
+	text := redact.String(quantity.JoinUpTo(names, ", ", maxNamed), a.out.secrets)
+	return protocol.Cut(validText(text), maxText)
 }
 
 func namedRanks(ranks []int) string {

@@ -30,6 +30,7 @@ type output struct {
 	log        *stream.HeadTail
 	transcript *shellcmd.Transcript // writes to log and to the live log
 	note       func(string)
+	secrets    []string // each node has removed them from what its rank prints, but not from the names of files
 
 	mu    sync.Mutex
 	lines int             // that all ranks have printed
@@ -39,7 +40,7 @@ type output struct {
 func newOutput(run subprocess.Run, e *shellcmd.Command, note func(string)) *output {
 	log := stream.NewHeadTail(subprocess.WithDefaults(run.Limits).Log)
 	return &output{
-		report: shellcmd.NewReportWriter(run.Out), log: log, note: note, notes: map[string]bool{},
+		report: shellcmd.NewReportWriter(run.Out), log: log, note: note, secrets: run.Redact, notes: map[string]bool{},
 		transcript: &shellcmd.Transcript{W: io.MultiWriter(log, cmp.Or(run.Err, io.Discard)), Command: e.Command},
 	}
 }
