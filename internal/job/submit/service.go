@@ -45,25 +45,29 @@ func errAfterService(job protocol.CID) error {
 // predecessors returns all services that an update of the given ones replaces: those, and the open ones that they
 // are still replacing. It fails with api.ErrInput and api.ErrNoAccess.
 func (s *Service) predecessors(ctx context.Context, named []protocol.CID) (all []protocol.CID, err error) {
-	var earlier []protocol.CID
+	var manifests []*protocol.Manifest
 	for _, job := range named {
-		m, err := s.openService(ctx, job)
+		m, err := s.openJob(ctx, job)
 		if errors.Is(err, api.ErrEnded) || errors.Is(err, api.ErrUnknownJob) {
 			return nil, fmt.Errorf("%w: cannot update job %s: %v; submit the service without --update", api.ErrInput, job, err)
 		} else if err != nil {
 			return nil, err
 		}
-		all = append(all, job)
-		earlier = append(earlier, m.Service.Replaces...)
-	}
-	for _, job := range earlier {
-		_, err := s.openService(ctx, job)
-		isGone := errors.Is(err, api.ErrEnded) || errors.Is(err, api.ErrUnknownJob) && !client.MayReturn(err)
-		if errors.Is(err, api.ErrNoAccess) {
+		if err := s.mayUpdate(job, m); err != nil {
 			return nil, err
 		}
-		if !isGone && !slices.Contains(all, job) {
-			all = append(all, job)
+		all = append(all, job)
+		manifests = append(manifests, m)
+	}
+	for _, m := range manifests {
+		for _, job := range m.Service.Replaces {
+			inherited, err := s.inheritsPredecessor(ctx, m, job)
+			if err != nil {
+				return nil, err
+			}
+			if inherited && !slices.Contains(all, job) {
+				all = append(all, job)
+			}
 		}
 	}
 	if len(all) > protocol.MaxReplaced {
@@ -73,8 +77,23 @@ func (s *Service) predecessors(ctx context.Context, named []protocol.CID) (all [
 	return all, nil
 }
 
-// openService returns the manifest of a service that has not ended, and that this node may replace.
-func (s *Service) openService(ctx context.Context, job protocol.CID) (*protocol.Manifest, error) {
+// inheritsPredecessor reports whether an update of the service m also replaces a job that m names. The submitter
+// of m may have named any job, and must not end it with the rights of this node.
+func (s *Service) inheritsPredecessor(ctx context.Context, m *protocol.Manifest, job protocol.CID) (bool, error) {
+	earlier, err := s.openJob(ctx, job)
+	switch {
+	case errors.Is(err, api.ErrEnded), errors.Is(err, api.ErrUnknownJob) && !client.MayReturn(err):
+		return false, nil
+	case err != nil: // it is out of reach, so only this node's own check at the submission of m counts
+		return m.Submitter == s.Cluster.ID(), nil
+	case !access.Replaces(m, job, earlier):
+		return false, nil
+	}
+	return true, s.mayUpdate(job, earlier)
+}
+
+// openJob returns the manifest of a job. It fails with api.ErrEnded if the job has ended.
+func (s *Service) openJob(ctx context.Context, job protocol.CID) (*protocol.Manifest, error) {
 	st, err := s.JobState(ctx, job)
 	if err != nil {
 		return nil, err
@@ -83,13 +102,16 @@ func (s *Service) openService(ctx context.Context, job protocol.CID) (*protocol.
 		return nil, api.ErrEnded
 	}
 	m, err := s.Replicas.Manifest(ctx, job, s.Cluster.Sources(st.Stewards))
+	return m, replica.NotFound(job, err)
+}
+
+// mayUpdate fails unless a job is a service that this node may replace.
+func (s *Service) mayUpdate(job protocol.CID, m *protocol.Manifest) error {
 	switch {
-	case err != nil:
-		return nil, replica.NotFound(job, err)
 	case m.Service.IsZero():
-		return nil, fmt.Errorf("%w: job %s is not a service, so it cannot be updated; cancel it instead", api.ErrInput, job)
+		return fmt.Errorf("%w: job %s is not a service, so it cannot be updated; cancel it instead", api.ErrInput, job)
 	case access.RightOf(m, s.Cluster.ID()) != access.RightShell:
-		return nil, fmt.Errorf("%w: only the submitter of job %s, or a member that may enter it, can update it", api.ErrNoAccess, job)
+		return fmt.Errorf("%w: only the submitter of job %s, or a member that may enter it, can update it", api.ErrNoAccess, job)
 	}
-	return m, nil
+	return nil
 }
