@@ -76,6 +76,13 @@ func (wr *Watcher) mayConnect(v *version) bool {
 	return access.RightOf(v.manifest, wr.Finder.Cluster.ID()) != access.RightNone
 }
 
+// mayWork reports whether a node may have replicas. A job's state is unsigned, and any member may have reported it.
+// The roles of a node in another region may be unknown.
+func (wr *Watcher) mayWork(node peer.ID) bool {
+	roles := wr.Finder.Cluster.Roles(node)
+	return len(roles) == 0 || slices.Contains(roles, protocol.RoleWork)
+}
+
 // Annotate adds the details to the status of a service that has not ended. It omits what it cannot learn quickly.
 func (wr *Watcher) Annotate(ctx context.Context, st *api.JobStatus) {
 	if st.Service == nil || st.State.Ended() {

@@ -32,7 +32,7 @@ func (w *Watch) followWorkers(ctx context.Context, wg *sync.WaitGroup) {
 	defer w.mu.Unlock()
 	for _, v := range w.versions {
 		for _, node := range v.state.Nodes {
-			if v.workers[node] == nil && !v.state.State.Ended() {
+			if v.workers[node] == nil && !v.state.State.Ended() && w.watcher.mayWork(node) {
 				v.workers[node] = &worker{}
 				wg.Go(func() { w.poll(ctx, v, node) })
 			}
