@@ -72,6 +72,10 @@ func (s *Steward) Demand(now time.Time, from Balancer, open int) {
 
 func (sc *scaler) report(now time.Time, from Balancer, open int) {
 	sc.expire(now)
+	if open == 0 { // idle balancers must not crowd out the others
+		delete(sc.reports, from)
+		return
+	}
 	if _, known := sc.reports[from]; known || len(sc.reports) < maxBalancers {
 		sc.reports[from] = demandReport{open, now.Add(demandTTL)}
 	}

@@ -133,8 +133,9 @@ func newRollout(spec protocol.Service) (r rollout) {
 }
 
 // Predecessors returns the services whose states the caller must pass to ObservePredecessor every HandoverEvery.
+// An update that still waits for other jobs leaves them alone, so it does not hold up an earlier update.
 func (s *Steward) Predecessors() (jobs []protocol.CID) {
-	if s.service == nil || !s.role.acting {
+	if s.service == nil || !s.role.acting || len(s.plan.After.pending) > 0 {
 		return nil
 	}
 	for _, p := range s.service.rollout.predecessors {

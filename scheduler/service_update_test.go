@@ -305,3 +305,18 @@ func TestUpdateReturnsRoomThatItCannotUse(t *testing.T) {
 		}
 	}
 }
+
+func TestUpdateLeavesPredecessorsAloneUntilItMayStart(t *testing.T) {
+	old, dependency := protocol.JobID([]byte("old")), protocol.JobID([]byte("dependency"))
+	m := serviceManifest(protocol.Service{Min: 1, Max: 1, Replaces: []protocol.CID{old}})
+	m.After = []protocol.CID{dependency}
+	s, now := aloneCoordinator(1, m)
+	s.Begin(now)
+	if got := s.Predecessors(); len(got) > 0 {
+		t.Errorf("a waiting update observes %v", got)
+	}
+	s.plan.After.Observe(dependency, &protocol.JobState{State: protocol.StateFinal})
+	if got := s.Predecessors(); !slices.Equal(got, []protocol.CID{old}) {
+		t.Errorf("the update observes %v, want %s", got, old)
+	}
+}

@@ -350,3 +350,14 @@ func TestServiceStaysBounded(t *testing.T) {
 		}
 	})
 }
+
+func TestIdleBalancersDoNotHideDemand(t *testing.T) {
+	sc, now := newScaler(protocol.Service{Max: 2}), time.Unix(1e9, 0)
+	for id := range uint64(maxBalancers) {
+		sc.report(now, Balancer{Node: "idle", ID: id}, 0)
+	}
+	sc.report(now, Balancer{Node: "busy"}, 1)
+	if need := sc.need(now); need != 1 {
+		t.Errorf("%d replicas are needed for one request", need)
+	}
+}
