@@ -9,6 +9,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -317,10 +318,8 @@ func ranksScenario(seed uint64) scenario { return scenario{seed: seed, class: "r
 
 // TestSimulationOfRanksKeepsSlotsBusy uses time limits of up to twice the run times.
 func TestSimulationOfRanksKeepsSlotsBusy(t *testing.T) {
-	if *seeds < manySeeds {
-		t.Skipf("a trace takes seconds; run it with -seeds %d", manySeeds)
-	}
-	eachSeed(t, *seeds/manySeeds, ranksScenario, func(c scenario) error {
+	needs.Time(t, "a trace takes seconds")
+	eachSeed(t, max(1, *seeds/manySeeds), ranksScenario, func(c scenario) error {
 		b := newBatchSim(t, c.seed, 6, 4)
 		b.loss = 0.002 * float64(c.seed%2)
 		jobs := b.submitMix(200, true)
