@@ -76,7 +76,7 @@ func (in *inheritance) add(ctx context.Context, id protocol.CID, depth int) erro
 	in.before[id] = nil
 	j, err := in.open(ctx, id)
 	if err == nil {
-		in.before[id], err = in.addAll(ctx, j.manifest.After, depth+1)
+		in.before[id], err = in.addAll(ctx, in.endedDependencies(ctx, j), depth+1)
 	}
 	if err != nil {
 		return err

@@ -2,6 +2,7 @@ package batch
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -90,21 +91,41 @@ func (s *Service) find(ctx context.Context, j *job, text string) (protocol.Key, 
 
 // inheritable returns the commands of a dependency whose files a script gets. Of a schedule, that is the
 // latest run with a report. Of a job without a result, they are the scripts that have finished.
+//
+// The dependency has ended. If its state says otherwise, that is outdated, and every command needs a report.
 func (s *Service) inheritable(ctx context.Context, j *job) ([]command, error) {
-	isFinal := j.state.State == protocol.StateFinal
-	keepsFinished := j.state.State.Ended() && j.manifest.Policy.Script && !j.state.Freed
-	if !isFinal && !keepsFinished {
+	state, repeats := j.state.State, j.manifest.Schedule.Repeats()
+	keepsFinished := j.manifest.Policy.Script && !j.state.Freed
+	switch {
+	case repeats && !state.Ended():
+		return nil, errors.New("no live node knows the schedule's last run")
+	case endedWithoutResult(j.state) && !keepsFinished:
 		return nil, nil
+	case !endedWithoutResult(j.state) && !repeats:
+		return s.commands(ctx, j)
 	}
 	all, err := s.commands(ctx, j)
-	if isFinal && !j.manifest.Schedule.Repeats() {
-		return all, err
-	}
 	all = slices.DeleteFunc(all, func(c command) bool { return !c.Report.Defined() })
-	if j.manifest.Schedule.Repeats() {
+	if repeats {
 		all = all[max(0, len(all)-1):]
 	}
 	return all, err
+}
+
+func endedWithoutResult(st protocol.JobState) bool {
+	return st.State.Ended() && st.State != protocol.StateFinal
+}
+
+// endedDependencies returns the dependencies of j, without those that are still open. It can have such only
+// if it has failed or was canceled while it waited.
+func (s *Service) endedDependencies(ctx context.Context, j *job) []protocol.CID {
+	if !endedWithoutResult(j.state) {
+		return j.manifest.After
+	}
+	return slices.DeleteFunc(slices.Clone(j.manifest.After), func(id protocol.CID) bool {
+		st, err := s.Jobs.State(ctx, id)
+		return err == nil && !st.State.Ended()
+	})
 }
 
 // conditionsFor returns the conditions that a manifest has on some of its dependencies.
