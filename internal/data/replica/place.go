@@ -102,7 +102,7 @@ func (s *Service) Replicate(ctx context.Context, p Placement) (scheduler.Placed,
 	if len(p.Leases) > 0 {
 		return s.replicatePieces(ctx, p)
 	}
-	storing := s.cluster.Storing()
+	storing := s.storingFor(ctx, p.Job)
 	if !p.Ranked || p.Copies >= len(storing) {
 		return s.replicateOn(ctx, p, storing)
 	}
@@ -113,9 +113,31 @@ func (s *Service) Replicate(ctx context.Context, p Placement) (scheduler.Placed,
 		return placed, err
 	}
 	made := placed.Made
-	placed, err = s.replicateOn(ctx, p, s.cluster.Storing())
+	placed, err = s.replicateOn(ctx, p, s.storingFor(ctx, p.Job))
 	placed.Made = append(made, placed.Made...)
 	return placed, err
+}
+
+// storingFor returns the storing nodes for the results of a job, or for other content if job is empty. A node
+// that cannot read the job's manifest never learns that a result is no longer needed, so it counts only
+// if there is no other node.
+func (s *Service) storingFor(ctx context.Context, job protocol.CID) []peer.ID {
+	storing := s.cluster.Storing()
+	if !job.Defined() {
+		return storing
+	}
+	doc, err := s.store.Get(ctx, job)
+	if err != nil {
+		return storing
+	}
+	m, err := protocol.OpenManifest(doc)
+	if err != nil {
+		return storing
+	}
+	if readers := s.cluster.Readers(m, storing); len(readers) > 0 {
+		return readers
+	}
+	return storing
 }
 
 // replicateOn counts only the copies on the given nodes. If no node holds a whole DAG, as with a
