@@ -9,13 +9,11 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/protocol"
 )
 
-const (
-	nights   = 350
-	keptRuns = 10
-)
+const keptRuns = 10
 
 // year drives a nightly schedule through the simulator. It runs the minutes around each start time and
 // each fault, and skips the rest, in which the nodes must be dormant.
@@ -28,7 +26,7 @@ type year struct {
 	failed int
 }
 
-func newYear(t *testing.T, seed uint64) *year {
+func newYear(t *testing.T, seed uint64, nights int) *year {
 	berlin, err := time.LoadLocation("Europe/Berlin")
 	if err != nil {
 		t.Fatal(err)
@@ -41,7 +39,7 @@ func newYear(t *testing.T, seed uint64) *year {
 		starts = append(starts, y.starts[night].Unix())
 		gaps[y.starts[night].Sub(y.starts[max(0, night-1)])] = true
 	}
-	if !gaps[23*time.Hour] || !gaps[25*time.Hour] {
+	if !gaps[25*time.Hour] || nights > 210 && !gaps[23*time.Hour] {
 		t.Fatalf("the nights lack a change of daylight saving time: %v", gaps)
 	}
 	m := simManifest(nights, 0, false)
@@ -133,6 +131,7 @@ func (y *year) approach(night int) {
 // night runs one night, usually with a fault, and returns the last night that it has used.
 func (y *year) night(night int) int {
 	first, second := y.coordinators()[0], y.coordinators()[1]
+	nights := len(y.starts)
 	switch fault := y.rng.IntN(16); {
 	case night == nights-1 || fault > 7:
 		y.approach(night)
@@ -208,7 +207,7 @@ func (y *year) check(night int) {
 	if want := fmt.Sprint(night+1-len(y.missed), y.failed, len(y.missed), y.failing[k]); got != want {
 		t.Fatalf("night %d: the ended, failed and skipped runs and the latest failure are %s, want %s", night, got, want)
 	}
-	if night < nights-1 && (st.State.Ended() || !st.Schedule.Next.Equal(y.starts[night+1])) {
+	if night < len(y.starts)-1 && (st.State.Ended() || !st.Schedule.Next.Equal(y.starts[night+1])) {
 		t.Fatalf("night %d: the job is %s (%s), and its next run is at %s", night, st.State, st.Error, st.Schedule.Next)
 	}
 	if old := y.nodes[y.ids[y.size]]; old.up != slices.Contains(st.Outdated, old.id) && !st.State.Ended() {
@@ -232,17 +231,27 @@ func (y *year) checkSpace(night int) {
 	})
 }
 
-func TestSimulationRunsAScheduleForAYear(t *testing.T) {
+func TestSimulationRunsAScheduleForWeeks(t *testing.T) {
 	t.Parallel()
+	runNights(t, 52)
+}
+
+func TestSimulationRunsAScheduleForAYear(t *testing.T) {
+	needs.Time(t, "it simulates 350 nights")
+	t.Parallel()
+	runNights(t, 350)
+}
+
+func runNights(t *testing.T, nights int) {
 	for seed := range uint64(max(1, *seeds/1000)) {
-		y := newYear(t, seed)
+		y := newYear(t, seed, nights)
 		y.crash(y.nodes[y.ids[0]], true, 0) // the submitter
 		y.settle(0)
 		for night := 0; night < nights; night++ {
 			night = y.night(night)
 			y.check(night)
 			y.checkSpace(night)
-			if night >= 100 && !y.nodes[y.ids[y.size]].up {
+			if night >= nights/3 && !y.nodes[y.ids[y.size]].up {
 				y.joinOutdated()
 			}
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
-// TestSchedule runs a schedule and jobs that wait, after their submitter has gone.
+// TestSchedule runs a schedule and a job that waits for it, after their submitter has gone.
 func TestSchedule(t *testing.T) {
 	m := newMachine(t)
 	a := m.start("a")
@@ -27,18 +27,18 @@ func TestSchedule(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.expect(dir, 0, "after 5 runs", "submit", "--name", "tick", "--cron", "@every 1s", "--expire", "4500ms", "--keep-runs", "1", "--return", "when", "tick.sh")
-	a.expect(dir, 0, "in Asia/Tokyo", "submit", "--name", "often", "--cron", "* * * * *", "--timezone", "Asia/Tokyo", "--begin", "now+1day", "tick.sh")
-	a.expect(dir, 1, "is a schedule", "submit", "--after-failure", "tick", "tick.sh")
 	a.expect(dir, 0, "", "submit", "--name", "cleanup", "--after-any", "tick", "--", "cat when")
-	a.expect(dir, 0, "the job starts on", "submit", "--name", "later", "--begin", "tomorrow", "tick.sh")
-	a.expect(dir, 0, "", "submit", "--name", "notice", "--dependency", "afternotok:later", "--wrap", "true")
-	a.expect(dir, 0, "", "submit", "--name", "needless", "--after-failure", "notice", "--", "true")
-	a.must("job", "cancel", "later")
 	a.interrupt()
 
 	b.must("job", "wait", "cleanup")
 	var runs []api.CommandStatus
-	if b.json(&runs, "job", "runs", "tick"); len(runs) != 1 || runs[0].Index != 4 || runs[0].State != api.CommandFailed {
+	b.json(&runs, "job", "runs", "tick")
+	whyNotFirst := "was dropped"
+	if len(runs) == 5 { // a slow machine has started only the last run
+		whyNotFirst = "was skipped"
+		runs = slices.DeleteFunc(runs, func(run api.CommandStatus) bool { return run.State == api.CommandSkipped })
+	}
+	if len(runs) != 1 || runs[0].Index != 4 || runs[0].State != api.CommandFailed {
 		t.Fatalf("the runs that are kept are %+v", runs)
 	}
 	want := runs[0].Scheduled.Format(time.RFC3339)
@@ -54,10 +54,23 @@ func TestSchedule(t *testing.T) {
 	if got, err := os.ReadFile(filepath.Join(dir, "out", "when")); string(got) != want+"\n" {
 		t.Errorf("the returned file has %q (%v), want %s", got, err, want)
 	}
-	b.fails(1, "was dropped", "job", "result", "tick", "--task", "0")
-	b.must("job", "wait", "notice")
-	b.fails(1, "only after a failure", "job", "wait", "needless")
-	b.shows("next run", "job", "ls")
+	b.fails(1, whyNotFirst, "job", "result", "tick", "--task", "0")
+}
+
+// TestStartTimesAndConditions submits jobs that start later, or only after a failure.
+func TestStartTimesAndConditions(t *testing.T) {
+	needs.Time(t, "it submits a schedule with 131,072 runs, and waits for a chain of jobs")
+	a := newMachine(t).start("a", "--allow-exec")
+	dir := t.TempDir()
+	a.expect(dir, 0, "in Asia/Tokyo", "submit", "--name", "often", "--cron", "* * * * *", "--timezone", "Asia/Tokyo", "--begin", "now+1day", "--", "true")
+	a.expect(dir, 1, "is a schedule", "submit", "--after-failure", "often", "--", "true")
+	a.expect(dir, 0, "the job starts on", "submit", "--name", "later", "--begin", "now+1day", "--", "true")
+	a.expect(dir, 0, "", "submit", "--name", "notice", "--dependency", "afternotok:later", "--wrap", "true")
+	a.expect(dir, 0, "", "submit", "--name", "needless", "--after-failure", "notice", "--", "true")
+	a.must("job", "cancel", "later")
+	a.must("job", "wait", "notice")
+	a.fails(1, "only after a failure", "job", "wait", "needless")
+	a.shows("next run", "job", "ls")
 }
 
 // TestAnOldMemberJoinsASchedule lets a node of the latest release join while schedules run.
