@@ -97,6 +97,7 @@ func (l *loop) newJob(now time.Time, id protocol.CID, m *protocol.Manifest) *job
 		checking: map[protocol.Key]bool{}, milestone: milestone{next: make(chan struct{})}, used: now,
 	}
 	j.coordinator = scheduler.NewSteward(j.plan, l.id, newRand())
+	l.clock.SetOwn(l.Cluster.Clock.Error()) // a job may be loaded before the first tick
 	j.coordinator.SetClock(l.clock)
 	l.jobs[id] = j
 	l.open.add(j)
