@@ -23,11 +23,13 @@ func TestScheduleKeepsItsInputs(t *testing.T) {
 	submitter := startNode(t, worker, Config{})
 	waitFor(t, "the nodes know each other", func() bool { return len(submitter.cluster.Storing()) == 2 })
 	must(t, os.WriteFile(file, []byte("hello\n"), 0o600))
+	input := filepath.Join(t.TempDir(), "input")
+	must(t, os.WriteFile(input, []byte("input\n"), 0o600))
 	must(t, submitter.Secrets().Set("TOKEN", "open sesame"))
 	first := time.Now().Add(350 * day)
-	script := api.ProgramSpec{Kind: protocol.Exec, Command: `cat greeting >&2; echo $PLACE ${#TOKEN} >&2`}
+	script := api.ProgramSpec{Kind: protocol.Exec, Command: `cat - greeting >&2; echo $PLACE ${#TOKEN} >&2`}
 	job, err := submitter.Submit(ctx, JobSpec{
-		Stages: []api.StageSpec{{Name: "script", Tasks: 1, Steps: []api.ProgramSpec{script}}},
+		Stages: []api.StageSpec{{Name: "script", Inputs: []string{input}, Steps: []api.ProgramSpec{script}}},
 		Files:  []string{file}, Env: []string{"PLACE=cave"}, Secrets: []string{"TOKEN"},
 		Policy: protocol.Policy{Script: true, WaitForNode: true}, Expire: 359 * day,
 		Schedule: protocol.NewSchedule("@daily", []int64{first.Unix(), first.Add(day).Unix()}, 1),
@@ -47,14 +49,16 @@ func TestScheduleKeepsItsInputs(t *testing.T) {
 	must(t, worker.Close())
 	restart(350 * day)
 	var log string
+	runs := 0
 	waitFor(t, "the run has ended", func() bool {
 		err := worker.Logs(ctx, job, func(e LogEntry) error {
+			runs++
 			log += e.Failed + e.Log
 			return nil
 		})
-		return err == nil && log != ""
+		return err == nil && runs > 0
 	})
-	if !strings.Contains(log, "hello\ncave 11\n") {
+	if !strings.Contains(log, "input\nhello\ncave 11\n") {
 		t.Errorf("the log is %q", log)
 	}
 }
