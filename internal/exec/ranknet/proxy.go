@@ -23,9 +23,21 @@ const (
 	maxProxied = 256
 	// proxyTimeout limits a dial, and the wait for a request.
 	proxyTimeout = 30 * time.Second
+	// loopbackIndex is the same in every network namespace.
+	loopbackIndex = 1
 )
 
-var errOwnMachine = errors.New("the proxy does not lead to the node's own machine or to link-local addresses")
+var errOwnMachine = errors.New("the proxy does not lead to the node's own machine, its cloud's metadata or link-local addresses")
+
+var (
+	// metadataServers are those that are not link-local: of Alibaba Cloud, Azure, AWS and Google Cloud.
+	metadataServers = []netip.Addr{
+		netip.MustParseAddr("100.100.100.200"), netip.MustParseAddr("168.63.129.16"),
+		netip.MustParseAddr("fd00:ec2::254"), netip.MustParseAddr("fd20:ce::254"),
+	}
+	// translated holds the addresses that NAT64 turns into the IPv4 address in their last four bytes (RFC 6052).
+	translated = netip.MustParsePrefix("64:ff9b::/96")
+)
 
 // proxy is an HTTP proxy through which a rank reaches hosts outside its private network.
 type proxy struct {
@@ -124,22 +136,56 @@ func refuse(w http.ResponseWriter, err error) {
 
 // checkDestination refuses the addresses of this machine, where the node and the ranks of other jobs listen.
 func checkDestination(to netip.Addr) error {
-	assigned, err := net.InterfaceAddrs()
+	own, err := machinePrefixes()
 	if err != nil {
 		return fmt.Errorf("listing the machine's addresses: %w", err)
 	}
-	if !isOutside(to, assigned) {
+	if !isOutside(to, own) {
 		return errOwnMachine
 	}
 	return nil
 }
 
-// isOutside reports whether an address is another machine's. Link-local addresses do not count, because a cloud
-// serves this machine's credentials there.
-func isOutside(to netip.Addr, assigned []net.Addr) bool {
+// machinePrefixes returns the addresses at which this machine answers.
+func machinePrefixes() ([]netip.Prefix, error) {
+	assigned, err := net.InterfaceAddrs()
+	if err != nil {
+		return nil, err
+	}
+	loopback, err := net.InterfaceByIndex(loopbackIndex)
+	if err != nil {
+		return nil, err
+	}
+	onLoopback, err := loopback.Addrs()
+	if err != nil {
+		return nil, err
+	}
+	return ownPrefixes(assigned, onLoopback), nil
+}
+
+// ownPrefixes includes the whole subnet of an IPv4 address on the loopback interface, because Linux answers there.
+func ownPrefixes(assigned, onLoopback []net.Addr) (own []netip.Prefix) {
+	for _, a := range assigned {
+		address := prefixOf(a).Addr()
+		own = append(own, netip.PrefixFrom(address, address.BitLen()))
+	}
+	for _, a := range onLoopback {
+		if subnet := prefixOf(a); subnet.Addr().Is4() {
+			own = append(own, subnet)
+		}
+	}
+	return own
+}
+
+// isOutside reports whether an address is another machine's. Link-local addresses and metadataServers do not count,
+// because a cloud serves this machine's credentials there.
+func isOutside(to netip.Addr, own []netip.Prefix) bool {
 	to = to.Unmap().WithZone("")
-	isAssigned := slices.ContainsFunc(assigned, func(a net.Addr) bool { return prefixOf(a).Addr() == to })
-	return to.IsGlobalUnicast() && !isAssigned
+	if translated.Contains(to) {
+		to = netip.AddrFrom4([4]byte(to.AsSlice()[12:]))
+	}
+	isOwn := slices.ContainsFunc(own, func(p netip.Prefix) bool { return p.Contains(to) })
+	return to.IsGlobalUnicast() && !isOwn && !slices.Contains(metadataServers, to)
 }
 
 // prefixOf returns the address of an interface with the length of its subnet. It is not valid for other addresses.
