@@ -206,7 +206,7 @@ func (r *reportReader) receive(f shellcmd.File) (io.WriteCloser, error) {
 
 // summarize prints warnings, and returns an error if a command failed.
 func (r *reportReader) summarize(st api.JobStatus, stderr io.Writer) error {
-	if r.lost.kept || r.lost.warning != "" { // only scripts have those
+	if r.lost.kept || len(r.lost.warnings.texts) > 0 { // only scripts have those
 		r.lost.PrintScript(stderr, st.Job)
 	} else {
 		r.lost.Print(stderr)

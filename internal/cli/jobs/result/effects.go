@@ -22,7 +22,7 @@ type LostEffects struct {
 	commands int
 	first    *shellcmd.Outcome // of the command with the lowest number
 	args     []bundle.Path     // its arguments that were sent as files, if known
-	warning  string            // the first of any command
+	warnings warnings          // of all commands
 	kept     bool              // a worker has kept some of the files
 	// These are the first of any command, because the command with the lowest number may have only one kind.
 	left, removed []string
@@ -30,8 +30,9 @@ type LostEffects struct {
 
 // Add records the lost changes of one command, if it has any.
 func (l *LostEffects) Add(end *shellcmd.Outcome, args []bundle.Path) {
-	if l.kept = l.kept || end.Kept; l.warning == "" {
-		l.warning = strings.Join(end.Warnings, "; ")
+	l.kept = l.kept || end.Kept
+	for _, text := range end.Warnings {
+		l.warnings.add(text)
 	}
 	if end.LostEffects() == "" {
 		return
@@ -52,9 +53,7 @@ func (l *LostEffects) printWarning(w io.Writer) {
 	for _, text := range l.Modules.Warnings {
 		fmt.Fprintln(w, "meshnode: warning: "+render.Printable(text))
 	}
-	if l.warning != "" {
-		fmt.Fprintln(w, "meshnode: warning: "+render.Printable(l.warning))
-	}
+	l.warnings.print(w)
 }
 
 // PrintScript is like Print for the scripts of a job.

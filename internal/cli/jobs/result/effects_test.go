@@ -2,6 +2,7 @@ package result
 
 import (
 	"cmp"
+	"fmt"
 	"io"
 	"strings"
 	"testing"
@@ -23,5 +24,20 @@ func TestResultNamesMissingModules(t *testing.T) {
 	}
 	if !strings.Contains(stderr.String(), "warning: the script could not load the module R") {
 		t.Errorf("it printed %q", &stderr)
+	}
+}
+
+func TestOneTasksWarningsDoNotHideAnothers(t *testing.T) {
+	var lost LostEffects
+	for task := range 100 {
+		lost.Add(&shellcmd.Outcome{Warnings: []string{"of all", fmt.Sprintf("rank 1 wrote out%d", task)}}, nil)
+	}
+	lost.Add(&shellcmd.Outcome{Warnings: []string{"the script resumed"}}, nil)
+	var stderr strings.Builder
+	lost.Print(&stderr)
+	for _, want := range []string{"of all", "out4", "95 more warnings", "the script resumed"} {
+		if strings.Count(stderr.String(), want) != 1 {
+			t.Errorf("want %q once in:\n%s", want, &stderr)
+		}
 	}
 }
