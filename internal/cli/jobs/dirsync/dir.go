@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"github.com/meshnode/meshnode/internal/sys/disk"
 )
 
 const (
@@ -27,6 +29,8 @@ type Entry struct {
 	Mode       fs.FileMode // only the type, unless it is a file
 	Size, Time int64       // of a file
 	Target     string      // of a link
+	// Changed is the time of a file's last change, which cp -p cannot set. It differs between a file and its copy.
+	Changed int64
 }
 
 // Listing maps the names in a directory and below it to their entries.
@@ -117,7 +121,10 @@ func (d *Dir) entry(name string) (Entry, error) {
 	case err != nil:
 		return Entry{}, err
 	case info.Mode().IsRegular():
-		return Entry{Exists: true, Mode: info.Mode().Perm(), Size: info.Size(), Time: info.ModTime().UnixNano()}, nil
+		return Entry{
+			Exists: true, Mode: info.Mode().Perm(), Size: info.Size(),
+			Time: info.ModTime().UnixNano(), Changed: disk.ChangeTime(info).UnixNano(),
+		}, nil
 	case info.IsDir():
 		return Entry{Exists: true, Mode: fs.ModeDir}, nil
 	case info.Mode().Type() == fs.ModeSymlink:
@@ -154,3 +161,14 @@ func (d *Dir) sum(name string) (string, error) {
 }
 
 func (e Entry) isFile() bool { return e.Exists && e.Mode.IsRegular() }
+
+// looksLike reports whether an entry could be a copy of another.
+func (e Entry) looksLike(other Entry) bool {
+	e.Changed = other.Changed
+	return e == other
+}
+
+// wasWritten reports whether a file has got content since it had the entry old.
+func (e Entry) wasWritten(old Entry) bool {
+	return e.Size > 0 && (e.Size != old.Size || e.Time != old.Time)
+}

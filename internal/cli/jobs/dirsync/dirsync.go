@@ -2,8 +2,8 @@
 // the nodes of a Slurm job share.
 //
 // One side runs [Serve], and the other has a [Pair]. A [Base] records both sides as they were when they last
-// agreed, and so tells which of them has changed a file. A file that both have changed differently is a
-// conflict, and stays as it is.
+// agreed, and so tells which of them has changed a file. A file that both have written is a conflict, and
+// stays as it is. Equal contents are no exception, because each side may have appended the same line.
 //
 // Nothing here is safe for concurrent use. Other processes may change the directories meanwhile; their changes
 // are left for the next exchange.
@@ -32,6 +32,8 @@ type Pair struct {
 	Base Base
 	// Conflicts lists the names that both sides have changed differently.
 	Conflicts []string
+	// Identical lists the files to which both sides have written the same. They are conflicts until AcceptIdentical.
+	Identical []string
 
 	dir        *Dir
 	peer       peer
@@ -96,13 +98,17 @@ func Connect(dir *Dir, base Base, in io.Reader, out io.Writer) (_ *Pair, err err
 	if base == nil {
 		p.Base = Base{}
 		for name, e := range p.other {
-			p.Base[name] = Record{Own: e, Other: e, Original: true}
+			r := Record{Own: e, Other: e, Original: true}
+			if p.own[name].looksLike(e) {
+				r.Own = p.own[name]
+			}
+			p.Base[name] = r
 		}
 	}
 	return p, p.findConflicts()
 }
 
-// findConflicts records the names that both sides have changed alike, and lists the others.
+// findConflicts lists the names that both sides have changed, unless it does not matter how often that was done.
 func (p *Pair) findConflicts() error {
 	names := p.names(func(name string) bool { return p.ownChanged(name) && p.otherChanged(name) })
 	if len(names) == 0 {
@@ -117,13 +123,25 @@ func (p *Pair) findConflicts() error {
 	}
 	ours := p.dir.sums(names)
 	for _, name := range names {
-		if ours[name] != "" && ours[name] == theirs[name] {
-			p.agree(name, p.own[name], p.other[name])
-		} else {
+		own, other, old := p.own[name], p.other[name], p.Base[name]
+		switch {
+		case ours[name] == "" || ours[name] != theirs[name]:
 			p.Conflicts = append(p.Conflicts, name)
+		case own.wasWritten(old.Own) && other.wasWritten(old.Other):
+			p.Identical = append(p.Identical, name)
+		default:
+			p.agree(name, own, other)
 		}
 	}
 	return nil
+}
+
+// AcceptIdentical takes each of the Identical files for one that was written once.
+func (p *Pair) AcceptIdentical() {
+	for _, name := range p.Identical {
+		p.agree(name, p.own[name], p.other[name])
+	}
+	p.Identical = nil
 }
 
 func (p *Pair) ownChanged(name string) bool   { return p.own[name] != p.Base[name].Own }

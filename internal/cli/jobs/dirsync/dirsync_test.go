@@ -64,10 +64,17 @@ func TestExchange(t *testing.T) {
 			own: "mkdir e; echo 3 >e/x", other: "mkdir e; : >e/y; ln -s a l",
 			wantOwn: start + " e/ e/x:3 e/y: l@", withdrawn: start,
 		},
-		"both edit":     {own: "echo 33 >a", other: "echo 44 >d/b", wantOwn: "a:33 d/ d/b:44", withdrawn: "a:33 d/ d/b:44"},
-		"removals":      {own: "rm a", other: "rm -r d"},
-		"types":         {own: "rm a; mkdir a", other: "rm -r d; echo 5 >d", wantOwn: "a/ d:5", withdrawn: "a/ d:5"},
-		"equal content": {own: "echo 7 >x", other: "echo 7 >x; touch -t 200001010000 x", wantOwn: start + " x:7", withdrawn: start},
+		"both edit": {own: "echo 33 >a", other: "echo 44 >d/b", wantOwn: "a:33 d/ d/b:44", withdrawn: "a:33 d/ d/b:44"},
+		"removals":  {own: "rm a", other: "rm -r d"},
+		"types":     {own: "rm a; mkdir a", other: "rm -r d; echo 5 >d", wantOwn: "a/ d:5", withdrawn: "a/ d:5"},
+		"equal appends": {
+			own: "echo 7 >>x; echo 7 >>a", other: "echo 7 >>x; echo 7 >>a", conflicts: []string{"a", "x"},
+			wantOwn: "a:1 7 d/ d/b:2 x:7", withdrawn: "a:1 7 d/ d/b:2 x:7",
+		},
+		"nothing written": {own: ": >x; chmod +x a", other: ": >x; chmod +x a", wantOwn: start + " x:", withdrawn: start},
+		"same size and time": {
+			own: "echo 9 >x; touch -r a x; mv x a", wantOwn: "a:9 d/ d/b:2", withdrawn: "a:9 d/ d/b:2",
+		},
 		"conflicts": {
 			own: "echo 7 >x; rm a", other: "echo 8 >x; echo 11 >a", conflicts: []string{"a", "x"},
 			wantOwn: "d/ d/b:2 x:7", wantOther: "a:11 d/ d/b:2 x:8", withdrawn: "a:11 d/ d/b:2 x:8",
@@ -89,11 +96,12 @@ func TestExchange(t *testing.T) {
 			shell(t, own, c.own)
 			shell(t, other, c.other)
 			p := exchange(t, own, other, base, (*Pair).Pull, (*Pair).Push)
+			conflicts := slices.Concat(p.Conflicts, p.Identical)
 			if c.wantOther == "" {
 				c.wantOther = c.wantOwn
 			}
-			if a, b := contents(t, own), contents(t, other); a != c.wantOwn || b != c.wantOther || !slices.Equal(p.Conflicts, c.conflicts) {
-				t.Errorf("got %q and %q, with the conflicts %q", a, b, p.Conflicts)
+			if a, b := contents(t, own), contents(t, other); a != c.wantOwn || b != c.wantOther || !slices.Equal(conflicts, c.conflicts) {
+				t.Errorf("got %q and %q, with the conflicts %q", a, b, conflicts)
 			}
 			exchange(t, own, other, p.Base, (*Pair).Pull, (*Pair).Withdraw)
 			if a, b := contents(t, own), contents(t, other); a != c.wantOwn || b != c.withdrawn {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -123,6 +124,9 @@ func (d *Dir) apply(p peer, h header) (target Entry, isApplied bool, err error) 
 	if now, err := d.entry(h.Name); err != nil || now != h.Old {
 		return target, false, err
 	}
+	if h.Old.isFile() && h.New.isFile() && d.isBeingWritten(h.Name) { // what that process writes next would be lost
+		return target, false, fmt.Errorf("one node has changed %s while a process on another has it open for writing", h.Name)
+	}
 	changesType := h.Old.Mode.IsDir() != h.New.Mode.IsDir()
 	if h.Old.Exists && (changesType || !h.New.Exists) {
 		err := d.remove(h.Name, h.Old)
@@ -137,6 +141,11 @@ func (d *Dir) apply(p peer, h header) (target Entry, isApplied bool, err error) 
 		err = d.root.MkdirAll(h.Name, 0o777)
 	case h.New.Exists:
 		err = cmp.Or(d.root.MkdirAll(path.Dir(h.Name), 0o777), d.root.Rename(temporary, h.Name))
+	}
+	if err == nil && target.isFile() { // renaming counts as a change
+		var renamed Entry
+		renamed, err = d.entry(h.Name)
+		target.Changed = renamed.Changed
 	}
 	return target, err == nil, err
 }

@@ -35,6 +35,7 @@ func IsAsked() bool { return len(os.Args) > 2 && os.Args[1] == rankenv.Argument 
 //	push HOST..., pull HOST...  share the files of a Slurm script with ranks
 //	finish                      does so for the last time
 //	serve-files                 is the other end of those three
+//	mpi-process WORD...         runs a process of Open MPI, and then has the first rank pull
 func Main(ctx context.Context) int {
 	status, err := dispatch(ctx, os.Args[2], os.Args[3:])
 	if signaled, is := errors.AsType[*clierr.SignalError](err); is {
@@ -61,7 +62,9 @@ func dispatch(ctx context.Context, command string, args []string) (status int, e
 	case "pull":
 		return 0, a.shareWithHosts(ctx, args, pull)
 	case "finish":
-		return 0, a.shareWithHosts(ctx, a.hosts, finish)
+		return 0, a.finishSharing(ctx)
+	case processCommand:
+		return a.runAndShare(ctx, args)
 	case "serve-files":
 		return 0, serveFiles()
 	}

@@ -39,3 +39,17 @@ func TestOnlyTheScriptsChangesMove(t *testing.T) {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
+
+func TestOpenMPIsDaemonIsWrappedOrRefused(t *testing.T) {
+	for code, wraps := range map[string]bool{
+		`/usr/bin/orted -mca ess "env" -mca orte_hnp_uri "1.0"`:     true,
+		`orted -mca orte_hnp_uri "1.0" -mca orte_fork_agent "nice"`: false,
+		`prted --prtemca ess "env" --prtemca prte_hnp_uri "1.0"`:    false,
+	} {
+		caller := variables{}
+		err := wrapProcesses(caller, code)
+		if !startsDaemon.MatchString(code) || (err == nil) != wraps || (caller[agentVar] != "") != wraps {
+			t.Errorf("%s: got %v and %v", code, caller, err)
+		}
+	}
+}

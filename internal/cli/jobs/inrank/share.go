@@ -24,6 +24,13 @@ const (
 	stateVar  = "SLURM_MESHNODE_STEPS"  // has a file for each rank, with its dirsync.Base
 )
 
+// identicalVar lets a script state that its tasks may write the same content to one file, if it is 1.
+const identicalVar = "MESHNODE_IDENTICAL_WRITES"
+
+// failureName is the file in stateVar's directory that has the error of a failed exchange. The script may have ignored
+// that, and used and removed an incomplete file, so that later exchanges find nothing wrong.
+const failureName = "failure"
+
 // maxConflictsShown bounds the names in a message.
 const maxConflictsShown = 3
 
@@ -48,12 +55,30 @@ func (a *attempt) shareWithHosts(ctx context.Context, hosts []string, e exchange
 	return cmp.Or(failures...)
 }
 
+// finishSharing fails if the last exchange or any earlier one does.
+func (a *attempt) finishSharing(ctx context.Context) error {
+	if err := a.shareWithHosts(ctx, a.hosts, finish); err != nil {
+		return err
+	}
+	text, err := os.ReadFile(filepath.Join(os.Getenv(stateVar), failureName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return fmt.Errorf("the job fails because of an earlier step: %s", text)
+}
+
+func (a *attempt) sharesWith(rank int) bool {
+	return os.Getenv(sharedVar) != "" && a.own == 0 && rank != 0
+}
+
 // share exchanges files between the first rank of a Slurm script and another. Anywhere else, it does nothing.
 func (a *attempt) share(ctx context.Context, rank int, e exchange) error {
-	shared, state := os.Getenv(sharedVar), os.Getenv(stateVar)
-	if shared == "" || a.own != 0 || rank == 0 {
+	if !a.sharesWith(rank) {
 		return nil
 	}
+	shared, state := os.Getenv(sharedVar), os.Getenv(stateVar)
 	unlock, err := lockDir(state)
 	if err != nil {
 		return err
@@ -68,14 +93,27 @@ func (a *attempt) share(ctx context.Context, rank int, e exchange) error {
 	if pair != nil {
 		err = cmp.Or(err, saveBase(file, pair.Base))
 	}
-	switch {
-	case ctx.Err() != nil:
+	if ctx.Err() != nil {
 		return context.Cause(ctx)
+	}
+	if err = exchangeError(rank, pair, err); err != nil {
+		return errors.Join(err, os.WriteFile(filepath.Join(state, failureName), []byte(err.Error()), 0o600))
+	}
+	return nil
+}
+
+// exchangeError explains the results of exchangeFiles, or returns nil.
+func exchangeError(rank int, pair *dirsync.Pair, err error) error {
+	switch {
 	case err != nil:
 		return fmt.Errorf("sharing the working directory with rank %d: %w", rank, err)
 	case len(pair.Conflicts) > 0:
 		return fmt.Errorf("rank %d and another have both changed %s, but nodes share files only before and after a step; "+
 			"give each task its own files, or submit the script with --nodes 1", rank, quantity.JoinUpTo(pair.Conflicts, ", ", maxConflictsShown))
+	case len(pair.Identical) > 0:
+		return fmt.Errorf("rank %d and another have both written the same to %s, which is incomplete if they appended; "+
+			"give each task its own files, submit the script with --nodes 1, or export %s=1 in it if one copy is right",
+			rank, quantity.JoinUpTo(pair.Identical, ", ", maxConflictsShown), identicalVar)
 	}
 	return nil
 }
@@ -107,6 +145,9 @@ func (a *attempt) exchangeFiles(ctx context.Context, rank int, shared string, ba
 	pair, err := dirsync.Connect(dir, base, responses, requests)
 	if err != nil {
 		return nil, err
+	}
+	if os.Getenv(identicalVar) == "1" {
+		pair.AcceptIdentical()
 	}
 	switch e {
 	case push:

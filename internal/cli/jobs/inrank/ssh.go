@@ -85,12 +85,18 @@ func (a *attempt) ssh(ctx context.Context, args []string) (status int, err error
 		caller["SLURMD_NODENAME"] = a.hosts[rank]
 		caller["SLURM_NODEID"] = strconv.Itoa(rank)
 	}
+	detaches := a.sharesWith(rank) && startsDaemon.MatchString(line.code)
+	if detaches {
+		if err := wrapProcesses(caller, line.code); err != nil {
+			return 0, err
+		}
+	}
 	if err := a.share(ctx, rank, push); err != nil {
 		return 0, err
 	}
 	status, err = a.start(ctx, rank, caller, r, func(m *move) string { return m.paths(cmp.Or(line.code, `exec "$SHELL"`)) })
-	if err != nil {
-		return 0, err
+	if err != nil || detaches {
+		return status, err
 	}
 	return status, a.share(ctx, rank, pull)
 }
