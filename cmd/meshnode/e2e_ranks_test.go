@@ -19,7 +19,7 @@ export GREETING="it's"
 mkdir work && cd work && echo made >input
 srun sh -c 'echo $GREETING $(cat input) $SLURM_PROCID $SLURM_LOCALID $SLURM_NODEID $(uname -n) >part$SLURM_PROCID'
 cat part* && rm part*
-srun -N1 -n1 -w "$(scontrol show hostnames | tail -n 1)" sh -c 'echo last >>input; exit 3' || echo "status $?"
+srun -N1 -n1 -w "$(scontrol show hostnames | tail -n 1)" sh -c 'sed -i "\$a last" input; exit 3' || echo "status $?"
 `
 
 // ranksRun runs shell scripts on the two workers of a mesh.
@@ -52,6 +52,9 @@ func ranksRun(t *testing.T, a *process) {
 		t.Errorf("the script removed its parts, but the job returned %v", left)
 	}
 	submit(1, "have both changed same", "-N2", "-o", os.DevNull, "--wrap", "srun sh -c 'uname -n >same'; true")
+	const appends = "echo 'echo done >>log' >task; srun sh task; rm log"
+	submit(1, "have both written the same to log", "-N2", "-o", os.DevNull, "--wrap", appends)
+	submit(0, "", "-N2", "-o", os.DevNull, "--wrap", "export MESHNODE_IDENTICAL_WRITES=1; "+appends)
 
 	job := a.expect(dir, 0, "", "submit", "--nodes", "2", "--", "echo from $NODE_RANK; exec sleep 600")
 	if host := a.expect(dir, 0, "", "ssh", job, "--rank", "1", "uname -n"); host != "rank1" {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -56,6 +57,8 @@ func (t *Translation) spread(r *request, o *script.Options, nodes []Node) (*requ
 		count, reason = 1, nodes[i].Name+" runs an earlier release"
 	} else if program := o.MachineProgram(); program != "" && !o.Spec.Ranks.HostNetwork {
 		count, reason = 1, "it mentions "+program+", which needs --host-network on several nodes"
+	} else if file := commonAppend(t.Script); file != "" {
+		count, reason = 1, "its tasks append to "+file+", and nodes share files only before and after a step"
 	}
 	if count = max(1, count); count < min(r.nodes.least, most) {
 		t.problemf("%s cannot be honored: the script runs on %s, because %s", t.nodesOption, nodesText(count), reason)
@@ -69,6 +72,26 @@ func (t *Translation) spread(r *request, o *script.Options, nodes []Node) (*requ
 	o.Spec.Ranks.FirstOnly = true
 	t.notef("the script runs on the first of %d nodes, and starts processes on the others with srun, mpirun or ssh", count)
 	return r.onEachOf(count), able
+}
+
+var (
+	stepCode = regexp.MustCompile(`(?m)^[^#\n]*\b(?:srun|mpirun|mpiexec)\b.*sh +-\w*c +('[^']*'|"(?:\\.|[^"\\])*")`)
+	appendTo = regexp.MustCompile(`(?:>>|\btee +-a) *([^\s;|&]+)`)
+	// ownFile matches the names of files that are probably one task's or one node's.
+	ownFile = regexp.MustCompile(`PROCID|NODEID|NODENAME|RANK|hostname|TMPDIR|/dev/|/tmp/`)
+)
+
+// commonAppend returns a file to which the shell code of a step visibly appends in all tasks, or "". On several
+// nodes, such a step would fail.
+func commonAppend(text string) string {
+	for _, step := range stepCode.FindAllStringSubmatch(text, -1) {
+		for _, m := range appendTo.FindAllStringSubmatch(step[1], -1) {
+			if !ownFile.MatchString(m[1]) {
+				return strings.Trim(m[1], `'"\`)
+			}
+		}
+	}
+	return ""
 }
 
 func nodesText(count int) string {

@@ -42,6 +42,8 @@ func TestNodes(t *testing.T) {
 		{text: "#SBATCH -N 3 --mem 2G", nodes: 2, problem: "runs on 2 nodes"},
 		{text: "#SBATCH -N 2 --gpus 2", env: "GPUS_ON_NODE=2", problem: "runs on one node"},
 		{text: "#SBATCH -N 2", more: []Node{{Name: "old", Outdated: true}}, env: "NNODES=1 NTASKS=1", problem: "old runs an earlier release"},
+		{text: "#SBATCH -N 2 -n 4\nsrun sh -c 'echo done >> log'", cores: 4, env: "NTASKS=4", problem: "its tasks append to log,"},
+		{text: "#SBATCH -N 2\nsrun sh -c 'date >>log$SLURM_PROCID' >>all", nodes: 2},
 		{text: "#SBATCH -N 2\ndocker run x", problem: "it mentions docker"},
 	} {
 		if err := os.WriteFile("job.sh", []byte(c.text+"\n"), 0o600); err != nil {

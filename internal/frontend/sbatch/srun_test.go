@@ -54,6 +54,9 @@ func TestStepsWaitForCPUs(t *testing.T) {
 		"killed step": `srun -n1 -c2 sh -c "$hold" a & await a; kill -9 $(cat a); srun -n1 true`,
 		"nested step": `srun -n1 -c2 sh "$SRUN" true`,
 		"MPI":         `srun printenv PMI_PORT && ! srun -n1 printenv PMI_PORT && ! srun --mpi=none printenv PMI_PORT`,
+		"MPI alone":   `echo '[ -z "$SLURM_STEP_ID" ] # mpi4py' >a.py; srun -n1 sh a.py`,
+		"MPI copies":  `srun --mpi=none true 2>&1 | grep 'separate copies'`,
+		"other nodes": `export SLURM_MESHNODE_HOSTS=a,b SLURMD_NODENAME=a SLURM_JOB_NUM_NODES=2; srun -n1 -w gpu7 true && srun -n1 -r2 true`,
 		"host names":  `[ "$(sh "${SRUN%/*}/scontrol" show hostnames 'a,n[08-10,3]x[1-2]' | xargs)" = "a n08x1 n08x2 n09x1 n09x2 n10x1 n10x2 n3x1 n3x2" ]`,
 		"step IDs":    `srun true; [ "$(srun -n1 --time 5 --ntasks-per-node 2 printenv SLURM_STEP_ID)" = 1 ]`,
 	} {
