@@ -296,3 +296,42 @@ func TestReplicaLearnsThatItsClientHasGone(t *testing.T) {
 		})
 	}
 }
+
+func TestNoClientGetsAnothersAnswer(t *testing.T) {
+	const (
+		empty = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"
+		stray = "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nstray"
+		late  = maxIdleTime / 2
+	)
+	for name, c := range map[string]struct {
+		request, answer string
+		strayAfter      time.Duration
+	}{
+		"second answer":         {"GET /raw HTTP/1.1\r\nHost: a\r\n\r\n", empty, 0},
+		"second after a stream": {"GET /raw HTTP/1.1\r\nHost: a\r\n\r\n", "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", 0},
+		"body for HEAD":         {"HEAD /raw HTTP/1.1\r\nHost: a\r\n\r\n", empty, late},
+		"body for 304":          {"GET /raw HTTP/1.1\r\nHost: a\r\n\r\n", "HTTP/1.1 304 Same\r\nContent-Length: 43\r\n\r\n", late},
+		"body of GET":           {"GET /raw HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\nx", empty, late},
+		"refused body":          {"POST /raw HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\nx", "HTTP/1.1 404 No\r\nContent-Length: 0\r\n\r\n", late},
+	} {
+		careless := func(replica int, w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path != "/raw" {
+				numbered(replica, w, r)
+				return
+			}
+			conn, in, _ := http.NewResponseController(w).Hijack()
+			go func() { _, _ = io.Copy(io.Discard, in.Reader) }()
+			fmt.Fprint(conn, c.answer)
+			time.Sleep(c.strayAfter)
+			fmt.Fprint(conn, stray)
+		}
+		t.Run(name, func(t *testing.T) {
+			withService(t, 1, careless, func(t *testing.T, s *fakeService) {
+				expect(t, bufio.NewReader(s.connect(c.request)), c.answer)
+				synctest.Wait()
+				want(t, <-s.start("POST", "/", "own"), "200 0own")
+				time.Sleep(late)
+			})
+		})
+	}
+}

@@ -41,8 +41,6 @@ type Service interface {
 type Conn interface {
 	io.ReadWriteCloser
 	CloseWrite() error
-	// Ended reports whether the replica is known to have closed its end.
-	Ended() bool
 }
 
 // Balancer chooses a replica for each request, or for each connection if the service has no HTTP check.

@@ -62,7 +62,7 @@ func (x *exchange) run(ctx context.Context) (next, error) {
 		then = keepOpen
 	}
 	response.Release()
-	if then == keepOpen && !hungUp && x.upstream.in.Buffered() == 0 {
+	if then == keepOpen && !hungUp && http1.InStep(&x.request, response) && x.upstream.rest() {
 		x.balancer.release(x.lease, x.upstream)
 	} else {
 		x.upstream.discard()
@@ -132,7 +132,7 @@ func (x *exchange) awaitResponse(ctx context.Context) error {
 			if _, err := x.client.Write(u.response.Bytes); err != nil {
 				return err
 			}
-			u.ask(nil, x.request.Method)
+			u.askAgain(x.request.Method)
 		}
 	}
 }

@@ -213,5 +213,3 @@ type fakeConn struct {
 	halfCloser
 	far net.Conn
 }
-
-func (c *fakeConn) Ended() bool { return lifetime.IsClosed(c.Done()) }

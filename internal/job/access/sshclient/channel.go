@@ -6,8 +6,6 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/crypto/ssh"
-
-	"github.com/meshnode/meshnode/internal/base/lifetime"
 )
 
 // maxPayload keeps a packet within Go's largest class of small objects. The receiver allocates each.
@@ -132,9 +130,6 @@ func (c *Channel) Close() error {
 	}
 	return nil
 }
-
-// Ended reports whether the other end is known to send no more bytes. Some may remain to be read.
-func (c *Channel) Ended() bool { return c.complete.Load() || lifetime.IsClosed(c.done) }
 
 // Done returns a channel that is closed when the other end accepts no more bytes. Some may remain to be read.
 func (c *Channel) Done() <-chan struct{} { return c.done }

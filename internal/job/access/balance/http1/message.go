@@ -47,6 +47,7 @@ type Message struct {
 	KeepAlive bool   // the sender allows another message on its connection
 	Upgrade   bool   // the request asks for a tunnel, or the response grants one
 
+	length int64 // of the body, as the head states it
 	unread int64 // the length of the body that is not in Bytes
 }
 
@@ -58,6 +59,23 @@ func (m *Message) EndsWithConnection() bool { return m.unread == untilClose }
 
 // Interim reports whether another response to the same request follows.
 func (m *Message) Interim() bool { return m.Status < http.StatusOK && !m.Upgrade }
+
+func (m *Message) forbidsBody() bool {
+	return m.Status < http.StatusOK || m.Status == http.StatusNoContent || m.Status == http.StatusNotModified
+}
+
+// InStep reports whether even a careless server is at the start of a message after an exchange. Such a server takes
+// a body that it had no use for as the next request, and sends a body where none is allowed.
+func InStep(request, response *Message) bool {
+	takesBody := request.Method == http.MethodPost || request.Method == http.MethodPut || request.Method == http.MethodPatch
+	usedBody := takesBody && response.Status/100 == 2
+	if request.length != 0 && !usedBody {
+		return false
+	}
+	announcesBody := response.length > 0 || response.length == chunked
+	mayAddBody := request.Method == http.MethodHead || response.forbidsBody() && announcesBody
+	return !mayAddBody
+}
 
 // Release frees a large buffer.
 func (m *Message) Release() {
@@ -88,10 +106,10 @@ func (m *Message) ReadRequest(r *bufio.Reader) error {
 		return err
 	}
 	m.Upgrade = f.upgrade || m.Method == http.MethodConnect
-	m.unread = f.length
-	if f.length == untilClose {
-		m.unread = 0
+	if f.length != untilClose {
+		m.length = f.length
 	}
+	m.unread = m.length
 	if f.expect { // the client waits for the server's consent
 		return nil
 	}
@@ -114,10 +132,10 @@ func (m *Message) ReadResponse(r *bufio.Reader, method string) error {
 	if err != nil {
 		return err
 	}
+	m.length = f.length
 	connected := method == http.MethodConnect && m.Status/100 == 2
 	m.Upgrade = connected || m.Status == http.StatusSwitchingProtocols
-	noContent := m.Status < http.StatusOK || m.Status == http.StatusNoContent || m.Status == http.StatusNotModified
-	if noContent || connected || method == http.MethodHead {
+	if m.forbidsBody() || connected || method == http.MethodHead {
 		return nil
 	}
 	if m.unread = f.length; f.length == untilClose {
