@@ -335,3 +335,23 @@ func TestNoClientGetsAnothersAnswer(t *testing.T) {
 		})
 	}
 }
+
+func TestClientLeavesAfterAnEarlyAnswerHasBegun(t *testing.T) {
+	silent := func(_ int, w http.ResponseWriter, r *http.Request) {
+		control := http.NewResponseController(w)
+		_ = control.EnableFullDuplex()
+		_ = control.Flush()
+		_, _ = io.Copy(io.Discard, r.Body)
+		<-r.Context().Done()
+	}
+	for _, body := range []string{"1\r\n", "0\r\n\r\n"} {
+		withService(t, 1, silent, func(t *testing.T, s *fakeService) {
+			conn := s.connect("POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n")
+			expect(t, bufio.NewReader(conn), "\r\n\r\n")
+			fmt.Fprint(conn, body)
+			_ = conn.Close()
+			time.Sleep(watchAfter)
+			s.wantDemand(0)
+		})
+	}
+}

@@ -1,11 +1,13 @@
 package balance
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/job/access/balance/http1"
 )
 
@@ -23,8 +25,13 @@ type exchange struct {
 	// still waits, and tries remain.
 	mayRepeat bool
 
-	uploading chan error // delivers the end of a body that is streamed; nil without one, and afterward
-	uploadErr error
+	upload *upload // nil unless the request's body is streamed
+}
+
+// upload passes the body of a request on. It is the only reader of the client until it is done.
+type upload struct {
+	done              chan struct{}
+	readErr, writeErr error
 }
 
 // run passes the request on, and the response back. It fails if the client has received no final response.
@@ -44,8 +51,8 @@ func (x *exchange) run(ctx context.Context) (next, error) {
 	case response.Upgrade:
 		return x.tunnel(), nil
 	}
-	if x.request.Whole() && x.request.Upgrade {
-		x.hangup.watch(x.upstream.Conn)
+	if x.request.Upgrade {
+		x.hangup.watch(x.upstream.Conn, x.upload)
 	}
 	complete := x.passResponse(ctx)
 	hungUp := x.hangup.stop()
@@ -79,27 +86,39 @@ func (x *exchange) abort() {
 func (x *exchange) send() {
 	if x.request.Whole() {
 		x.upstream.ask(x.request.Bytes, x.request.Method)
-		if !x.request.Upgrade { // a tunnel must be the only reader of the client
-			x.hangup.watch(x.upstream.Conn)
-		}
-		return
+	} else {
+		x.upstream.ask(nil, x.request.Method)
+		x.upload = x.startUpload(x.upstream.Conn)
 	}
-	x.upstream.ask(nil, x.request.Method)
-	p, conn, uploaded := x.proxy, x.upstream.Conn, make(chan error, 1)
-	x.uploading = uploaded
+	if !x.request.Upgrade { // a tunnel must be the only reader of the client
+		x.hangup.watch(x.upstream.Conn, x.upload)
+	}
+}
+
+func (p *proxy) startUpload(replica Conn) *upload {
+	u := &upload{done: make(chan struct{})}
 	p.balancer.group.Go(func() {
-		readErr, writeErr := p.request.Copy(conn, p.in)
-		if readErr != nil {
-			uploaded <- fmt.Errorf("%w: %w", errUpload, readErr)
-		} else {
-			uploaded <- writeErr
-		}
+		defer close(u.done)
+		u.readErr, u.writeErr = p.request.Copy(replica, p.in)
 	})
+	return u
+}
+
+// broken returns an error if the upload has ended for a fault of the client. The upload may be nil.
+func (u *upload) broken() error {
+	if u == nil || !lifetime.IsClosed(u.done) || u.readErr == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", errUpload, u.readErr)
 }
 
 // awaitResponse returns when the start of the final response has arrived. It passes on interim ones.
 func (x *exchange) awaitResponse(ctx context.Context) error {
 	u := x.upstream
+	var uploaded <-chan struct{}
+	if x.upload != nil {
+		uploaded = x.upload.done
+	}
 	for {
 		var stuck <-chan struct{}
 		if x.mayRepeat && isSafe(x.request.Method) {
@@ -111,16 +130,14 @@ func (x *exchange) awaitResponse(ctx context.Context) error {
 			return ctx.Err()
 		case <-stuck:
 			return errStuck
-		case x.uploadErr = <-x.uploading:
-			x.uploading = nil
-			if errors.Is(x.uploadErr, errUpload) {
-				return x.uploadErr
-			} else if x.uploadErr == nil && !x.request.Upgrade {
-				x.hangup.watch(u.Conn)
+		case <-uploaded:
+			uploaded = nil
+			if err := x.upload.broken(); err != nil {
+				return err
 			}
 		case err := <-u.answered:
 			if err != nil {
-				return err
+				return cmp.Or(x.upload.broken(), err)
 			}
 			if u.response.Upgrade && !x.request.Upgrade {
 				return fmt.Errorf("%w: it switches protocols unasked", http1.ErrMalformed)
@@ -163,14 +180,11 @@ func (x *exchange) stillListens(ctx context.Context) bool {
 
 // finishUpload reports whether the replica has taken the whole request. It may have answered early.
 func (x *exchange) finishUpload() bool {
-	if x.uploading != nil {
-		select {
-		case x.uploadErr = <-x.uploading:
-		case <-time.After(linger):
-			return false
-		}
+	u := x.upload
+	if u == nil {
+		return true
 	}
-	return x.uploadErr == nil
+	return lifetime.Within(linger, u.done) && u.readErr == nil && u.writeErr == nil
 }
 
 // tunnel joins the client to the replica after a change of protocol, as for a WebSocket.

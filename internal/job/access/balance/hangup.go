@@ -14,7 +14,8 @@ const watchAfter = 100 * time.Millisecond
 // hangup tells a replica that the client of a slow request has closed its connection, so that the replica can
 // stop working on it. Its methods are for the proxy's goroutine.
 type hangup struct {
-	client *bufio.Reader // belongs to peek while armed
+	client *bufio.Reader // belongs to peek while armed, once upload is done
+	upload *upload       // of the watched request, or nil; constant while armed
 
 	timer   *time.Timer
 	armed   bool // peek is due or has started, and wait has not seen it end
@@ -23,8 +24,11 @@ type hangup struct {
 	current *Conn                // what watch has stored there
 }
 
-// watch starts to watch for one exchange, whose request has been read completely.
-func (h *hangup) watch(replica Conn) {
+// watch starts to watch for one exchange. The upload may be nil.
+func (h *hangup) watch(replica Conn, u *upload) {
+	if !h.armed { // otherwise the request is being repeated, and has no upload
+		h.upload = u
+	}
 	h.current = &replica
 	h.replica.Store(h.current)
 	switch {
@@ -37,8 +41,20 @@ func (h *hangup) watch(replica Conn) {
 	h.armed = true
 }
 
-func (h *hangup) peek() {
+// awaitClient returns when the client has sent more than its request, or has failed.
+func (h *hangup) awaitClient() error {
+	if h.upload != nil {
+		<-h.upload.done
+	}
+	if err := h.upload.broken(); err != nil {
+		return err
+	}
 	_, err := h.client.Peek(1)
+	return err
+}
+
+func (h *hangup) peek() {
+	err := h.awaitClient()
 	var replica *Conn
 	if err != nil {
 		replica = h.replica.Swap(nil)
