@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
 	"sync"
 )
 
@@ -20,6 +21,13 @@ const (
 	maxFrame   = 32 << 10
 	// maxBatch is the most that one write to a link carries. It fits in two frames of yamux.
 	maxBatch = 128<<10 - 64
+)
+
+// A write below smallWrite waits for others. After maxLonely of them have waited in vain, only one in gatherEvery does.
+const (
+	smallWrite  = 4 << 10
+	maxLonely   = 8
+	gatherEvery = 32
 )
 
 // batch holds the frames of one write. Each write costs a system call, and wakes the receiver.
@@ -61,6 +69,7 @@ type progress struct {
 	acked, granted     uint64 // from the last acknowledgment that was sent
 	endSent, closeSent bool
 	broken             bool
+	lonely             int // small writes in a row that no other has joined; see gather
 }
 
 // Carry sends and receives the stream over a link until the link breaks or the stream is done. It
@@ -129,8 +138,29 @@ func (c *Conn) nextBatch(p *progress) (b *batch, size int) {
 		}
 		freeBatches.Put(b) // an idle stream holds none
 		c.sendable.Wait()
+		c.gather(p)
 	}
 	return nil, 0
+}
+
+// gather lets other goroutines add to a small write. Go runs a woken goroutine before all others, so each of their
+// writes would otherwise cost a system call. Yielding delays a single writer, so it becomes rare while it gains
+// nothing. The caller holds c.mu, which is released meanwhile.
+func (c *Conn) gather(p *progress) {
+	end := c.out.end()
+	if end <= p.sent || end-p.sent >= smallWrite {
+		return
+	}
+	p.lonely++
+	if p.lonely > maxLonely && p.lonely%gatherEvery != 0 {
+		return
+	}
+	c.mu.Unlock()
+	runtime.Gosched()
+	c.mu.Lock()
+	if c.out.end() > end {
+		p.lonely = 0
+	}
 }
 
 // fill puts the frames that are due into b, and returns their size. The caller holds c.mu.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"sync"
 	"testing"
 )
 
@@ -33,4 +34,24 @@ func TestFramesShareWrites(t *testing.T) {
 			t.Fatalf("sent %d bytes in %d writes, and got %d, %v", size, link.writes, len(got), err)
 		}
 	}
+}
+
+// BenchmarkSmallWrites reports how often the link is written when many goroutines each write a little.
+func BenchmarkSmallWrites(b *testing.B) {
+	const writers = 16
+	writes := 0
+	for b.Loop() {
+		c := New()
+		var link countingWriter
+		var sending, writing sync.WaitGroup
+		sending.Go(func() { _ = c.send(&link, &progress{}) }) // this link cannot fail
+		for range writers {
+			writing.Go(func() { _, _ = c.Write([]byte("request")) })
+		}
+		writing.Wait()
+		_ = c.Close()
+		sending.Wait()
+		writes += link.writes
+	}
+	b.ReportMetric(float64(writes)/float64(b.N*writers), "writes/write")
 }
