@@ -69,7 +69,8 @@ func (x *exchange) run(ctx context.Context) (next, error) {
 		then = keepOpen
 	}
 	response.Release()
-	if then == keepOpen && !hungUp && http1.InStep(&x.request, response) && x.upstream.rest() {
+	isReusable := then == keepOpen && !hungUp && http1.InStep(&x.request, response)
+	if isReusable && x.upstream.rest() {
 		x.balancer.release(x.lease, x.upstream)
 	} else {
 		x.upstream.discard()
