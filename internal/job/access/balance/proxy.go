@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/job/access/balance/http1"
@@ -20,6 +21,12 @@ const (
 	// linger is how long a client may go on sending after the last answer. Closing its connection with
 	// unread bytes would reset it, and might destroy that answer.
 	linger = time.Second
+	// clientIdleTime is how long a client's connection stays open without a request. It is longer than usual
+	// clients keep one, so that their requests rarely meet a closing connection.
+	clientIdleTime = 2 * time.Minute
+	// headTime is how long a client may take from the first byte of a request to the end of its head, and of a
+	// short body.
+	headTime = time.Minute
 	// http2Preface starts a connection of HTTP/2 without TLS, as gRPC uses it.
 	http2Preface = "PRI "
 )
@@ -49,7 +56,14 @@ func newProxy(b *Balancer, client net.Conn) *proxy {
 }
 
 func (p *proxy) serve(ctx context.Context) {
-	if start, _ := p.in.Peek(len(http2Preface)); string(start) == http2Preface {
+	p.limitReads(clientIdleTime)
+	start, err := p.in.Peek(len(http2Preface))
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		p.close()
+		return
+	}
+	if string(start) == http2Preface {
+		p.unlimitReads()
 		p.balancer.tunnel(ctx, p.client, buffered(p.in))
 		return
 	}
@@ -67,7 +81,7 @@ func (p *proxy) serve(ctx context.Context) {
 
 func (p *proxy) close() {
 	if half, ok := p.client.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
-		_ = p.client.SetReadDeadline(time.Now().Add(linger))
+		p.limitReads(linger)
 		_, _ = io.Copy(io.Discard, p.client)
 	}
 	_ = p.client.Close()
@@ -79,10 +93,26 @@ func buffered(r *bufio.Reader) []byte {
 	return ahead
 }
 
-func (p *proxy) serveRequest(ctx context.Context) next {
+// limitReads and unlimitReads fail only on a closed connection, which the next read reports.
+func (p *proxy) limitReads(d time.Duration) { _ = p.client.SetReadDeadline(time.Now().Add(d)) }
+func (p *proxy) unlimitReads()              { _ = p.client.SetReadDeadline(time.Time{}) }
+
+// readRequest waits a limited time for the next request. It leaves no deadline, because an upload, an answer
+// and a tunnel may take any time.
+func (p *proxy) readRequest() error {
+	defer p.unlimitReads()
 	p.request.Release()
+	p.limitReads(clientIdleTime) // first, because hangup may be reading
 	p.hangup.wait()
-	if err := p.request.ReadRequest(p.in); errors.Is(err, http1.ErrMalformed) {
+	if _, err := p.in.Peek(1); err != nil {
+		return err
+	}
+	p.limitReads(headTime)
+	return p.request.ReadRequest(p.in)
+}
+
+func (p *proxy) serveRequest(ctx context.Context) next {
+	if err := p.readRequest(); errors.Is(err, http1.ErrMalformed) {
 		return p.refuse(http.StatusBadRequest, err)
 	} else if err != nil {
 		return closeGently
