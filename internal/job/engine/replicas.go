@@ -13,11 +13,11 @@ import (
 )
 
 // accessTo returns the way into a script, through which a replica is also checked.
-func (sr *spanRunner) accessTo(job protocol.CID, m *protocol.Manifest, k protocol.Key) *attach.Config {
+func (sr *spanRunner) accessTo(job protocol.CID, m *protocol.Manifest, k protocol.Key, note func(text string)) *attach.Config {
 	if sr.Access == nil {
 		return nil
 	}
-	return sr.replicas.Attach(job, k, sr.Access(job, m, k))
+	return sr.replicas.Attach(job, k, sr.Access(job, m, k), note)
 }
 
 // superviseReplica checks a task that is about to run, if it is a replica. The task is canceled when it is

@@ -62,8 +62,9 @@ type Config struct {
 	Reporter Reporter
 	Group    *lifetime.Group
 	Logger   *slog.Logger
-	// Access returns the way into a script. If it is nil, scripts cannot be entered.
-	Access func(job protocol.CID, m *protocol.Manifest, k protocol.Key) *attach.Config
+	// Access returns the way into a script. If it is nil, scripts cannot be entered. The function note
+	// adds a line to the script's live streams.
+	Access func(job protocol.CID, m *protocol.Manifest, k protocol.Key, note func(text string)) *attach.Config
 	// Ranks takes the place of Runner.Run for a script on several nodes. If it is nil, those fail.
 	Ranks func(context.Context, task.Work) (task.Output, error)
 	// Lies is the share of runs that return a wrong result, for tests of voting.
@@ -263,7 +264,7 @@ func (x *Executor) prepareScript(w *task.Work) (release func(hasResult bool)) {
 		return func(bool) {}
 	}
 	if x.Access != nil {
-		w.Access = x.Access(w.Job, w.Manifest, w.Task)
+		w.Access = x.Access(w.Job, w.Manifest, w.Task, w.Note)
 	}
 	live := x.Outputs.Begin(w.Job, w.Task)
 	w.LiveOutput = live

@@ -37,7 +37,7 @@ type runKey struct {
 func (h *Host) Add(job protocol.CID, m *protocol.Manifest, k protocol.Key) *Run {
 	r := &Run{
 		host: h, key: runKey{job, k}, spec: m.Service, state: protocol.ReplicaStarting,
-		started: make(chan dialFunc, 1), stop: make(chan struct{}, 1),
+		started: make(chan script, 1), stop: make(chan struct{}, 1),
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -71,8 +71,8 @@ func (h *Host) setState(r *Run, state protocol.ReplicaState) (previous protocol.
 }
 
 // Attach extends the way into a script so that its checks begin when it starts. If the script is not a replica,
-// or cfg is nil, it returns cfg.
-func (h *Host) Attach(job protocol.CID, k protocol.Key, cfg *attach.Config) *attach.Config {
+// or cfg is nil, it returns cfg. The function note adds a line to the script's live log.
+func (h *Host) Attach(job protocol.CID, k protocol.Key, cfg *attach.Config, note func(text string)) *attach.Config {
 	h.mu.Lock()
 	r := h.runs[runKey{job, k}]
 	h.mu.Unlock()
@@ -82,7 +82,8 @@ func (h *Host) Attach(job protocol.CID, k protocol.Key, cfg *attach.Config) *att
 	extended := *cfg
 	extended.Offer = func(t *attach.Task) {
 		cfg.Offer(t) // first, so that a ready replica can be entered
-		r.begin(func(ctx context.Context) (net.Conn, error) { return t.Dial(ctx, cfg.Port) })
+		dial := func(ctx context.Context) (net.Conn, error) { return t.Dial(ctx, cfg.Port) }
+		r.begin(script{dial: dial, note: note})
 	}
 	return &extended
 }

@@ -23,15 +23,21 @@ type Run struct {
 	key  runKey
 	spec protocol.Service
 
-	started chan dialFunc
+	started chan script
 	stop    chan struct{}
 	state   protocol.ReplicaState // guarded by host.mu
 }
 
+// script leads to the command of a replica that has started.
+type script struct {
+	dial dialFunc
+	note func(text string) // adds a line to its live log
+}
+
 // begin starts the checks. It does not block.
-func (r *Run) begin(dial dialFunc) {
+func (r *Run) begin(s script) {
 	select {
-	case r.started <- dial:
+	case r.started <- s:
 	default:
 	}
 }
@@ -67,20 +73,21 @@ func (r *Run) Supervise(ctx context.Context, report func(protocol.ReplicaState))
 
 // checkUntilUnhealthy returns why the replica is unhealthy, or "" when ctx ends.
 func (r *Run) checkUntilUnhealthy(ctx context.Context, publish func(protocol.ReplicaState)) string {
-	var dial dialFunc
+	var s script
 	select {
-	case dial = <-r.started: // fetching its files does not count toward its startup
+	case s = <-r.started: // fetching its files does not count toward its startup
 	case <-ctx.Done():
 		return ""
 	}
 	health := scheduler.NewHealth(time.Now(), r.spec)
+	startup := startupLog{note: s.note, at: time.Now()}
 	for lifetime.Sleep(ctx, health.Pause(time.Now())) {
 		began := time.Now()
 		var err error
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			err = check(ctx, dial, r.spec.Ready)
+			err = check(ctx, s.dial, r.spec.Ready)
 		}()
 		if !lifetime.Within(scheduler.SlowCheck, done) {
 			health.Slow()
@@ -89,6 +96,9 @@ func (r *Run) checkUntilUnhealthy(ctx context.Context, publish func(protocol.Rep
 		}
 		if ctx.Err() != nil {
 			break
+		}
+		if health.State() == protocol.ReplicaStarting {
+			startup.record(time.Now(), err)
 		}
 		if err == nil {
 			health.Passed()

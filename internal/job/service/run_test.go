@@ -3,7 +3,6 @@ package service
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -13,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/attach"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -28,15 +28,16 @@ type fakeReplica struct {
 	answer      atomic.Int32
 	connections atomic.Int32
 	verdict     chan string
+	notes       chan string
 }
 
 func withReplica(t *testing.T, spec protocol.Service, f func(t *testing.T, r *fakeReplica)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &fakeReplica{verdict: make(chan string, 1)}
+		r := &fakeReplica{verdict: make(chan string, 1), notes: make(chan string, 100)}
 		host := &Host{Connections: func(protocol.CID, protocol.Key) int { return int(r.connections.Load()) }}
 		r.Run = host.Add(protocol.JobID(nil), &protocol.Manifest{Service: spec}, protocol.Key{Index: 2})
 		go func() { r.verdict <- r.Supervise(t.Context(), func(protocol.ReplicaState) {}) }()
-		r.begin(r.dial)
+		r.begin(script{dial: r.dial, note: func(text string) { r.notes <- text }})
 		f(t, r)
 	})
 }
@@ -44,7 +45,7 @@ func withReplica(t *testing.T, spec protocol.Service, f func(t *testing.T, r *fa
 func (r *fakeReplica) dial(context.Context) (net.Conn, error) {
 	answer := r.answer.Load()
 	if answer == refuses {
-		return nil, errors.New("it does not listen")
+		return nil, attach.ErrNotListening
 	}
 	client, server := net.Pipe()
 	go func() {
@@ -105,6 +106,34 @@ func TestReplicaNeverGetsReady(t *testing.T) {
 		r.answer.Store(http.StatusNotFound)
 		r.expect(t, 59*time.Second, protocol.ReplicaStarting)
 		r.expectVerdict(t, "it was not ready within 1m0s: GET / returned the status 404")
+	})
+}
+
+func TestStartingReplicaSaysWhyItIsNotReady(t *testing.T) {
+	withReplica(t, protocol.Service{Ready: "/"}, func(t *testing.T, r *fakeReplica) {
+		for _, step := range []struct {
+			answer int32
+			lasts  time.Duration
+			note   string
+		}{
+			{refuses, noteGap - time.Second, ""},
+			{refuses, 30 * time.Second, "does not listen on $PORT"},
+			{http.StatusNotFound, 30 * time.Second, "GET / returned the status 404"},
+			{http.StatusNotFound, noteAgain, "GET / returned the status 404"},
+			{http.StatusOK, time.Minute, "is ready"},
+		} {
+			r.answer.Store(step.answer)
+			time.Sleep(step.lasts)
+			synctest.Wait()
+			var got string
+			if len(r.notes) > 0 {
+				got = <-r.notes
+			}
+			matches := strings.Contains(got, step.note) && (got == "") == (step.note == "")
+			if !matches || len(r.notes) > 0 {
+				t.Fatalf("%+v: got the note %q and %d more", step, got, len(r.notes))
+			}
+		}
 	})
 }
 
