@@ -15,7 +15,9 @@ var (
 	deniedText   = regexp.MustCompile(`(?i)permission denied|operation not permitted|read-only file system`)
 	readOnlyText = regexp.MustCompile(`(?i)read-only file system`)
 	missingText  = regexp.MustCompile(`(?i)no such file|not found|directory nonexistent|does not exist|can't cd to`)
-	pathText     = regexp.MustCompile(`['"‘](/[^'"’]+)['"’]|(?:^|[\s=(])(/[^\s'":,()]+)`)
+	// notExecutableText is how a shell, timeout, env or nohup refuses to start a file of the working directory.
+	notExecutableText = regexp.MustCompile(`(?:sh: (?:(?:line )?\d+: )?|failed to run command ['‘]|env: ['‘])(\./[^\s'’:]+)['’]?: Permission denied`)
+	pathText          = regexp.MustCompile(`['"‘](/[^'"’]+)['"’]|(?:^|[\s=(])(/[^\s'":,()]+)`)
 )
 
 const (
@@ -26,6 +28,7 @@ const (
 	readHint    = "hint: %s is outside this node's sandbox; send it with the job, or ask the node's owner for --sandbox-read or --sandbox-write\n"
 	writeHint   = "hint: %s is read-only in this node's sandbox; write to the working directory, or ask the node's owner for --sandbox-write\n"
 	mountHint   = "hint: %s is mounted read-only; to write there, end the value of --mount with :rw\n"
+	chmodHint   = "hint: if %s is meant to be run, make it executable with chmod +x before you send it\n"
 	accessHint  = "hint: this command ran in a sandbox, where it can write only to its working directory, $HOME and $TMPDIR; " +
 		"the node's owner can open other paths with --sandbox-read and --sandbox-write\n"
 )
@@ -35,6 +38,9 @@ const (
 func (p *Policy) pathHint(stderr string, own []string, l *Layout) (hint string) {
 	mounts := l.readOnlyTrees()
 	for _, line := range slices.Backward(strings.Split(stderr, "\n")) {
+		if m := notExecutableText.FindStringSubmatch(line); m != nil {
+			return fmt.Sprintf(chmodHint, m[1])
+		}
 		denied := deniedText.MatchString(line)
 		if denied {
 			hint = accessHint
