@@ -29,6 +29,9 @@ It also reports rejected messages, and any content in the region that has too fe
 		json:    true,
 		onNode: func(x *invocation) error {
 			st, err := x.fullStatus()
+			if err == nil {
+				st.Forwards, err = standingForwards(st.Dir)
+			}
 			if err != nil || x.json {
 				return x.printJSON(st, err)
 			}
@@ -40,7 +43,17 @@ It also reports rejected messages, and any content in the region that has too fe
 // fullStatus is a node's own status plus the replication summary of its region.
 type fullStatus struct {
 	node.Status
-	Short *node.Short `json:"too_few_copies"` // null if the node does not report it
+	Short    *node.Short      `json:"too_few_copies"` // null if the node does not report it
+	Forwards []daemon.Forward `json:"forwards,omitempty"`
+}
+
+// standingForwards returns the forwards that the node in dir keeps open. An embedded node has none.
+func standingForwards(dir string) ([]daemon.Forward, error) {
+	process, err := daemon.Running(dir)
+	if process == nil {
+		return nil, err
+	}
+	return process.Forwards, nil
 }
 
 func (x *invocation) fullStatus() (st fullStatus, err error) {
@@ -55,7 +68,7 @@ func (x *invocation) fullStatus() (st fullStatus, err error) {
 }
 
 func (st fullStatus) rows() [][]string {
-	rows := statusRows(st.Status)
+	rows := append(statusRows(st.Status), daemon.ForwardFacts(st.Forwards)...)
 	if st.Short != nil && st.Short.Text() != "" {
 		rows = append(rows, []string{"copies", st.Short.Text() + "; " + st.Short.Hint()})
 	}

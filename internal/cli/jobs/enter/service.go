@@ -71,7 +71,8 @@ const (
 )
 
 // Keep forwards to whichever job has the name, until ctx is done. Without such a job, the port is closed.
-func (s Standing) Keep(ctx context.Context, c *localapi.Client, note Note) {
+// It passes each state of the port to report, before any note about it.
+func (s Standing) Keep(ctx context.Context, c *localapi.Client, note Note, report func(state string)) {
 	noted := map[string]bool{} // since the forward last worked
 	noteOnce := func(text string) {
 		if !noted[text] && ctx.Err() == nil {
@@ -79,8 +80,9 @@ func (s Standing) Keep(ctx context.Context, c *localapi.Client, note Note) {
 		}
 		noted[text] = true
 	}
+	waiting := func(api.JobStatus) { report("closed until the job runs") }
 	for pause := minReopen; ctx.Err() == nil; pause = min(2*pause, maxReopen) {
-		_, err := c.FindTask(ctx, api.TaskRef{Job: s.Job}, nil) // before the port opens
+		_, err := c.FindTask(ctx, api.TaskRef{Job: s.Job}, waiting) // before the port opens
 		var f *Forward
 		if err == nil {
 			f, err = Listen(ctx, c, api.TaskRef{Job: s.Job}, s.Ports, func(string) {})
@@ -88,6 +90,7 @@ func (s Standing) Keep(ctx context.Context, c *localapi.Client, note Note) {
 		if err == nil {
 			f.note = note
 			f.outage.note = note
+			report("listening on " + f.Address())
 			noteOnce(f.String())
 			opened := time.Now()
 			err = f.Run(ctx)
@@ -96,7 +99,10 @@ func (s Standing) Keep(ctx context.Context, c *localapi.Client, note Note) {
 				pause = minReopen
 			}
 		}
-		if err != nil {
+		if err == nil {
+			report("closed, because the job has ended")
+		} else {
+			report("closed for now: " + err.Error())
 			noteOnce("the port is closed for now: " + err.Error())
 		}
 		lifetime.Sleep(ctx, pause)

@@ -125,7 +125,7 @@ func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) error
 			if err := checkup.ClearLastError(dir); err != nil {
 				o.Config.Logger.Warn("failed to clear the previous exit error; doctor will still report it", "err", err)
 			}
-			if err := printBanner(out, home, n, o); err != nil && !errors.Is(err, syscall.EPIPE) {
+			if err := printBanner(out, home, n, o, process.forwards()); err != nil && !errors.Is(err, syscall.EPIPE) {
 				return err
 			}
 			return o.leaveTerminal(chores, log)
@@ -222,10 +222,12 @@ func serve(ctx context.Context, n *node.Node, o *Options, gate net.Listener, pro
 	}
 	served := make(chan error, 1)
 	go func() { served <- serveWithGateway(life, server, gate, n, cfg.Logger) }()
-	stopForwards, err := o.keepForwards(ctx)
+	logging := make(chan struct{})
+	stopForwards, err := o.keepForwards(ctx, process, logging)
 	if err == nil {
 		defer stopForwards()
 		err = ready()
+		close(logging)
 	}
 	if err == nil {
 		select {

@@ -47,13 +47,14 @@ func Identity(st node.Status) render.Facts {
 }
 
 // printBanner prints the node's addresses and how to invite other nodes.
-func printBanner(w io.Writer, home config.Home, n *node.Node, o *Options) error {
+func printBanner(w io.Writer, home config.Home, n *node.Node, o *Options, forwards []Forward) error {
 	st := n.Status()
 	may, execFlag := execMode(&o.Config)
 	rows := Identity(st)
 	if st.Gateway != "" {
 		rows.Add("gateway", GatewayURL(st.Gateway))
 	}
+	rows = append(rows, ForwardFacts(forwards)...)
 	rows.Add("home", st.Dir)
 	rows.Add("tasks", render.Count(st.Slots, "slot")+"; "+may)
 	if st.Paused != nil {
@@ -91,6 +92,8 @@ func startHint(home config.Home, o *Options, err error) error {
 	var removed *node.RemovedError
 	var file *node.FileError
 	switch {
+	case errors.As(err, new(*clierr.HintError)): // its source knows best
+		return err
 	case errors.As(err, &file):
 		return clierr.WithHint(err, file.Hint)
 	case errors.Is(err, node.ErrNoSandbox):

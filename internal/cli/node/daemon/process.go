@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -35,6 +36,8 @@ type Process struct {
 	Program string `json:"program,omitempty"`
 	// Joining is set while the node waits for a member to admit it.
 	Joining *Joining `json:"joining,omitempty"`
+	// Forwards are those that the node keeps open.
+	Forwards []Forward `json:"forwards,omitempty"`
 	// Stopping means that the handover has begun. Another signal would abort it.
 	Stopping bool   `json:"stopping,omitempty"`
 	Report   string `json:"report,omitempty"` // what the node printed about its handover
@@ -87,6 +90,13 @@ func (l *processLock) update(change func(*Process)) {
 	if _, err := unix.Pwrite(l.fd, text, 0); err == nil {
 		_ = unix.Ftruncate(l.fd, int64(len(text)))
 	}
+}
+
+// forwards returns the current states of the node's forwards.
+func (l *processLock) forwards() []Forward {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Clone(l.state.Forwards)
 }
 
 // Write adds to the report.
