@@ -55,6 +55,13 @@ func TestSchedule(t *testing.T) {
 		t.Errorf("the returned file has %q (%v), want %s", got, err, want)
 	}
 	b.fails(1, whyNotFirst, "job", "result", "tick", "--task", "0")
+
+	twice := []string{"submit", "--name", "twice", "--cron", "@daily", "--begin", "now+1day", "--", "true"}
+	old := b.expect(dir, 0, "", twice...)
+	b.expect(dir, 0, "job cancel "+old, twice...)
+	b.expect(dir, 0, "job cancel "+old, "job", "cancel", "twice")
+	b.expect(dir, 0, "the newest that has not ended, "+old, "job", "cancel", "twice")
+	b.fails(1, "ended already", "job", "cancel", "twice")
 }
 
 // TestStartTimesAndConditions submits jobs that start later, or only after a failure.

@@ -59,6 +59,8 @@ func TestService(t *testing.T) {
 	forward, address, _ := s.laptop.forward("web", "0:8123")
 	s.balancesAndRepeats(address)
 	s.isReachedInOtherWays()
+	s.startsWithAForward(m.unstarted("entrance"))
+	s.outlastsCanceledUpdates(first)
 	if os.Getenv("MESHNODE_TEST_LONG") != "" {
 		s.followsOnlyAWorkingUpdate(first, address)
 		s.startsFromZero(address)
@@ -118,6 +120,38 @@ with meshnode.dial("web") as connection:
 		return err == nil && conn.Close() == nil
 	})
 	s.wantVersion(s.standing, "one")
+}
+
+// startsWithAForward checks what status and start say about a standing forward.
+func (s serviceMesh) startsWithAForward(p *process) {
+	s.worker.shows("listening on "+s.standing, "status")
+	p.fails(1, "another local port in --forward", "start", "--detach", onLoopback, "--forward", "web "+s.standing+":8123")
+
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil || ln.Close() != nil {
+		s.t.Fatal(err)
+	}
+	address := ln.Addr().String()
+	banner := p.must("start", "--detach", onLoopback, "--forward", "web "+address+":8123")
+	p.must("stop")
+	if !strings.Contains(banner, address+":8123: closed for now") {
+		s.t.Errorf("the banner does not say that the forward has no job:\n%s", banner)
+	}
+}
+
+// outlastsCanceledUpdates submits two updates that never listen, and cancels them by name.
+func (s serviceMesh) outlastsCanceledUpdates(first string) {
+	for range 2 {
+		s.laptop.expect(s.dir, 0, first+" keeps serving", "submit", "--name", "web", "--update", "--replicas", "1", "--port", "8123",
+			"--ready", "/", "--share", "worker", "--", "sleep 600")
+	}
+	if os.Getenv("MESHNODE_TEST_LONG") != "" {
+		s.laptop.shows("does not listen on $PORT", "job", "logs", "web")
+	}
+	for range 2 {
+		s.laptop.expect(s.dir, 0, "job cancel "+first, "job", "cancel", "web")
+	}
+	wantText(s.t, "the job that the name means", s.laptop.jobStatus("web").Job.String(), first)
 }
 
 func (s serviceMesh) wantVersion(address, version string) {

@@ -175,6 +175,26 @@ func cancelJob(x *invocation, text string, job protocol.CID, task string) (err e
 	case err == nil:
 		fmt.Fprintln(os.Stderr, "cancelled")
 	}
+	if err == nil && !x.changed("task") {
+		if err := noteOtherVersions(x, job); err != nil {
+			fmt.Fprintf(os.Stderr, "meshnode: warning: cannot tell whether another job of that name still runs: %v\n", err)
+		}
+	}
+	return err
+}
+
+// noteOtherVersions names the versions of a service or schedule that outlast a canceled one.
+func noteOtherVersions(x *invocation, job protocol.CID) error {
+	canceled, err := x.node.JobStatus(x.ctx, job)
+	if err != nil || !resolve.HasVersions(canceled) {
+		return err
+	}
+	versions, err := resolve.OpenVersions(x.ctx, x.node, canceled.Name)
+	for _, st := range versions {
+		if st.Job != job {
+			fmt.Fprintln(os.Stderr, "meshnode: "+render.StillRuns(st, x.names(), x.Command()))
+		}
+	}
 	return err
 }
 

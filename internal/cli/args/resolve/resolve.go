@@ -14,6 +14,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -83,7 +84,7 @@ const shortJobID = 8
 
 // Job resolves text to exactly one job. It accepts an ID, a prefix of one, the suffix that top
 // and the web page show, or a name. A name takes precedence. If several jobs have it, it means the
-// newest, and Job says so on stderr.
+// one that chooseNamed returns, and Job says so on stderr.
 func Job(ctx context.Context, c *localapi.Client, text string, stderr io.Writer) (protocol.CID, error) {
 	if job, err := protocol.ParseCID(text); err == nil {
 		return job, nil
@@ -92,23 +93,21 @@ func Job(ctx context.Context, c *localapi.Client, text string, stderr io.Writer)
 	if err != nil {
 		return "", err
 	}
-	var named, found []protocol.CID // newest first
+	var named []api.JobStatus // newest first
+	var found []protocol.CID
 	end := strings.TrimLeft(text, ".…")
 	for _, st := range jobs {
 		id := st.Job.String()
 		startsID := text != "" && strings.HasPrefix(id, text)
 		endsID := len(end) >= shortJobID && strings.HasSuffix(id, end)
 		if text != "" && st.Name == text {
-			named = append(named, st.Job)
+			named = append(named, st)
 		} else if startsID || endsID {
 			found = append(found, st.Job)
 		}
 	}
-	if len(named) > 1 {
-		fmt.Fprintf(stderr, "meshnode: %d jobs are named %q; using the newest, %s\n", len(named), text, named[0])
-	}
 	if len(named) > 0 {
-		return named[0], nil
+		return chooseNamed(named, stderr), nil
 	}
 	switch len(found) {
 	case 0:

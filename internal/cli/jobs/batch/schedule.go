@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/cli/args/resolve"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/frontend/sbatch"
@@ -85,6 +86,19 @@ func (s *Submission) describeStart(w io.Writer) {
 		fmt.Fprintf(w, "meshnode: the job starts on %s, or later if no node has room\n", format(schedule.Begin))
 	case s.Begin != "" && s.Begin != "now":
 		fmt.Fprintf(w, "meshnode: the job starts at once, because --begin %s has passed\n", render.Printable(s.Begin))
+	}
+}
+
+// warnOtherVersions names the jobs that a new schedule was probably meant to replace.
+func warnOtherVersions(ctx context.Context, c *localapi.Client, command string, job protocol.CID, name string, stderr io.Writer) {
+	versions, err := resolve.OpenVersions(ctx, c, name)
+	if err != nil {
+		fmt.Fprintf(stderr, "meshnode: warning: cannot tell whether another schedule has this name: %v\n", err)
+	}
+	for _, st := range versions {
+		if st.Job != job {
+			fmt.Fprintln(stderr, "meshnode: warning: "+render.StillRuns(st, render.FetchNames(ctx, c), command))
+		}
 	}
 }
 

@@ -45,7 +45,7 @@ func linkVersions(ctx context.Context, c *localapi.Client, spec *api.JobSpec, up
 	case running.Service && update:
 		spec.Name = running.Name // the user may have written MEMBER/NAME
 		spec.Service.Replaces = []protocol.CID{running.Job}
-		fmt.Fprintf(stderr, "meshnode: job %s keeps serving until the new replicas are ready\n", running.Job)
+		describeUpdate(ctx, c, running.Job, stderr)
 	case running.Service:
 		fmt.Fprintf(stderr, "meshnode: warning: a service named %q is already running, and stays; --update would replace it\n", spec.Name)
 	case !update:
@@ -56,6 +56,25 @@ func linkVersions(ctx context.Context, c *localapi.Client, spec *api.JobSpec, up
 		return fmt.Errorf("--update: %w", err)
 	}
 	return nil
+}
+
+// describeUpdate says which versions serve during an update. The newest may be an update that never got ready.
+func describeUpdate(ctx context.Context, c *localapi.Client, newest protocol.CID, stderr io.Writer) {
+	versions := []protocol.CID{newest}
+	for i := 0; i < len(versions); i++ {
+		st, err := c.JobStatus(ctx, versions[i])
+		if err != nil || st.Service == nil || st.State.Ended() {
+			continue
+		}
+		if i == 0 { // it lists all earlier versions
+			versions = append(versions, st.Service.Replaces...)
+		}
+		if st.Service.Ready > 0 {
+			fmt.Fprintf(stderr, "meshnode: job %s keeps serving until the new replicas are ready\n", st.Job)
+		} else {
+			fmt.Fprintf(stderr, "meshnode: job %s has no ready replica, and ends when the new ones are ready\n", st.Job)
+		}
+	}
 }
 
 // followService prints the output of a service's replicas, and of its updates, until the last has ended.

@@ -86,6 +86,9 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submiss
 		return err
 	}
 	s.describeStart(stderr)
+	if s.Cron != "" {
+		warnOtherVersions(ctx, c, home.Command(), id, job.Spec.Name, stderr)
+	}
 	switch {
 	case s.Spec.Access.Shell:
 		return attend(ctx, c, id, job, s, stdout, stderr)

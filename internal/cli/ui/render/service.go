@@ -3,6 +3,7 @@ package render
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
@@ -55,6 +56,9 @@ func ServiceFacts(st api.JobStatus, names Names) Facts {
 	for _, r := range s.Replicas {
 		rows.Add("replica "+Printable(r.Task), Printable(string(r.State))+" on "+names.Short(r.Node))
 	}
+	if slices.ContainsFunc(s.Replicas, func(r api.Replica) bool { return r.State == protocol.ReplicaStarting }) {
+		rows.Add("starting", "meshnode job logs shows why a replica has not passed its check")
+	}
 	if s.Check != "" {
 		rows.Add("check", "GET "+Printable(s.Check))
 	}
@@ -81,4 +85,14 @@ func CrashReport(st api.JobStatus) string {
 		return ""
 	}
 	return fmt.Sprintf("the last lines of replica %s:\n%s", Printable(s.LastExit.Task), Escape(s.LastExit.Tail))
+}
+
+// StillRuns says that a version of a service or schedule has not ended, and how to end it with the given program.
+func StillRuns(st api.JobStatus, names Names, command string) string {
+	kind := "schedule"
+	if st.Service != nil {
+		kind = "service"
+	}
+	return fmt.Sprintf("another %s named %q, submitted by %s, still runs; end it with: %s job cancel %s",
+		kind, st.Name, names.Short(st.Submitter), command, st.Job)
 }
