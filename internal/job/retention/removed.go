@@ -31,11 +31,6 @@ func (p *Policy) applyRemovals(ctx context.Context) {
 	slices.Sort(leasing)
 	jobs = slices.Compact(slices.Sorted(slices.Values(append(jobs, leasing...))))
 	rand.Shuffle(len(jobs), func(i, j int) { jobs[i], jobs[j] = jobs[j], jobs[i] })
-	apply := func(job protocol.CID, fact protocol.Signed) {
-		if err := p.ApplyRemoval(ctx, job, fact); err != nil && ctx.Err() == nil {
-			p.Logger.Warn("failed to free the data of a removed job", "job", job, "error", err)
-		}
-	}
 	endLeases := func(job protocol.CID) {
 		if err := p.Replicas.Leases.EndJob(job); err != nil {
 			p.Logger.Warn("failed to free the inputs of a job", "job", job, "error", err)
@@ -50,7 +45,7 @@ func (p *Policy) applyRemovals(ctx context.Context) {
 		unreconciled := onlyLeased || remote
 		switch {
 		case s.Removed() && leased:
-			apply(job, *s.State.Removal)
+			p.applyRemoval(ctx, job, *s.State.Removal)
 		case isFreed(s) && leased:
 			endLeases(job)
 		case !s.Removed() && unreconciled && len(unknown) < maxLookups:
@@ -63,9 +58,15 @@ func (p *Policy) applyRemovals(ctx context.Context) {
 	fanout.Each(parallelLookups, unknown, func(_ int, job protocol.CID) {
 		switch st, err := p.Lookup(asking, job); {
 		case err == nil && st.Removal != nil:
-			apply(job, *st.Removal)
+			p.applyRemoval(ctx, job, *st.Removal)
 		case err == nil && st.Freed, writes[job].Ended() && errors.Is(err, cause.ErrNoMemberKnows):
 			endLeases(job)
 		}
 	})
+}
+
+func (p *Policy) applyRemoval(ctx context.Context, job protocol.CID, fact protocol.Signed) {
+	if err := p.ApplyRemoval(ctx, job, fact); err != nil && ctx.Err() == nil {
+		p.Logger.Warn("failed to free the data of a removed job", "job", job, "error", err)
+	}
 }

@@ -28,7 +28,7 @@ type Engine interface {
 	ApplyRemoval(ctx context.Context, job protocol.CID, fact protocol.Signed) error
 }
 
-// Policy implements repair.Jobs and repair.Retention. Every field is required.
+// Policy implements repair.Jobs and repair.Retention. Every exported field is required.
 type Policy struct {
 	Engine
 	Cluster  *cluster.Cluster
@@ -38,6 +38,8 @@ type Policy struct {
 	Logger   *slog.Logger
 	// Lookup asks other nodes for the state of a job; see client.Client.
 	Lookup func(ctx context.Context, job protocol.CID) (protocol.JobState, error)
+
+	reported droppedRuns
 }
 
 // manifest returns a job's manifest, or nil if it is not on this node.
@@ -60,11 +62,12 @@ func (p *Policy) Receipts(ctx context.Context, job protocol.CID) replica.Receipt
 
 // Items implements repair.Jobs.
 func (p *Policy) Items(ctx context.Context, job protocol.CID) (needed []scheduler.Item, obsolete []protocol.CID, err error) {
-	records, err := p.Ledgers.Read(ctx, job)
+	records, dropped, err := p.readLedger(ctx, job)
 	if err != nil {
 		return nil, nil, err
 	}
 	j := jobData{id: job, manifest: p.manifest(ctx, job), records: records, summary: p.Summary(ctx, job), now: p.Cluster.Clock.Now()}
+	j.dropped = dropped
 	_, released := p.Ledgers.Released(job)
 	j.released = released || isFreed(j.summary)
 	if j.manifest != nil {
@@ -82,6 +85,7 @@ type jobData struct {
 	manifest *protocol.Manifest // nil if only receipts have arrived, along with copies
 	tables   []protocol.CID     // the blocks of its shallow split tables
 	records  ledger.Batch
+	dropped  ledger.Batch    // the records of a schedule's dropped runs
 	summary  *ledger.Summary // nil while the job is open
 	local    bool            // the job belongs to this region
 	expired  bool
@@ -179,6 +183,10 @@ func (j jobData) items() (needed []scheduler.Item, obsolete []protocol.CID) {
 	if j.uncommitted() { // only the commit copies the inputs, which may be local files that have changed since
 		add(scheduler.Item{}, m.Closure()...)
 	}
+	for _, r := range j.dropped.Receipts {
+		add(scheduler.Item{}, r.Body.Result)
+	}
+	add(scheduler.Item{}, j.dropped.Logs()...)
 	return needed, obsolete
 }
 
@@ -196,7 +204,7 @@ func (p *Policy) Keep(ctx context.Context, job protocol.CID, kept *storage.Kept)
 		kept.Alone = append(kept.Alone, job)
 		return nil
 	}
-	records, err := p.Ledgers.Read(ctx, job)
+	records, _, err := p.readLedger(ctx, job)
 	kept.Alone = append(kept.Alone, job)
 	kept.Roots = append(kept.Roots, records.Logs()...)
 	outcome, released := p.Ledgers.Released(job)

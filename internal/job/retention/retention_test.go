@@ -211,6 +211,33 @@ func TestKeep(t *testing.T) {
 	}
 }
 
+func TestDroppedRunsAreNotNeeded(t *testing.T) {
+	p, job, names := scenario{copies: 3}.setUp(t)
+	for _, step := range []struct {
+		before int
+		err    error
+		want   []string
+	}{
+		{1, context.DeadlineExceeded, nil},
+		{1, nil, []string{"shuffled", "log"}},
+		{0, nil, []string{"shuffled", "log"}}, // from a node that is behind
+	} {
+		p.Lookup = func(context.Context, protocol.CID) (protocol.JobState, error) {
+			return protocol.JobState{Schedule: protocol.ScheduleState{Dropped: protocol.PastRuns{Before: step.before}}}, step.err
+		}
+		p.CatchUp(t.Context(), job)
+		_, obsolete, err := p.Items(t.Context(), job)
+		jobtest.Must(t, err)
+		var got []string
+		for _, root := range obsolete {
+			got = append(got, names[root])
+		}
+		if !slices.Equal(got, step.want) {
+			t.Errorf("after %+v, %q are obsolete", step, got)
+		}
+	}
+}
+
 func TestFailedScriptKeepsItsInputsForAWeek(t *testing.T) {
 	m, failed := &protocol.Manifest{Policy: protocol.Policy{Script: true}}, time.Now()
 	s := &ledger.Summary{End: protocol.Failed, State: protocol.JobState{Finished: failed}}
