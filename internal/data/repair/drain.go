@@ -231,6 +231,8 @@ type drain struct {
 	status  api.DrainStatus
 	roots   map[protocol.CID]*drainedRoot
 	retries int // roots that were tried alone after their batch failed
+	// withdrawn lists the roots of this pass that failed, and that their job no longer needs.
+	withdrawn []protocol.CID
 }
 
 func (d *drain) run(ctx context.Context) error {

@@ -105,20 +105,25 @@ func (d *drain) withCachedPieces(surveys []*scheduler.Survey) []*scheduler.Surve
 
 // moveData copies this node's data to others. A full drain repeats that until it finds nothing new.
 func (d *drain) moveData(ctx context.Context) error {
-	for {
+	for pass := 0; ; pass++ {
 		surveys, err := d.inventory(ctx)
 		if err != nil {
 			return err
+		}
+		if pass > 0 {
+			d.skipArrivals(ctx, surveys)
 		}
 		batches := d.plan(ctx, surveys)
 		if len(batches) == 0 {
 			return ctx.Err()
 		}
 		d.report(d.status)
-		if err := fanout.Do(ctx, parallelBatches, batches, d.move); err != nil {
+		err = fanout.Do(ctx, parallelBatches, batches, d.move)
+		withdrew := d.forgetWithdrawn()
+		if err != nil {
 			return err
 		}
-		if d.options.Last {
+		if d.options.Last && !withdrew {
 			if d.status.Short > 0 { // some may be needed no more
 				_, err = d.inventory(ctx)
 			}
@@ -156,8 +161,8 @@ func (d *drain) inventory(ctx context.Context) ([]*scheduler.Survey, error) {
 			root.shortfall = shortfall{}
 			d.status.Short--
 		default:
-			delete(d.roots, c)
-			d.status.Roots, d.status.Short, d.status.Bytes = d.status.Roots-1, d.status.Short-1, d.status.Bytes-root.size
+			d.forget(c)
+			d.status.Short--
 		}
 	}
 	return surveys, nil
@@ -227,11 +232,17 @@ func (d *drain) move(ctx context.Context, batch replica.Placement) error {
 		}
 	}
 	d.recordMade(placed.Made)
-	if len(failed) > 0 && mayReclaim {
+	switch needed, err := d.withdrawUnneeded(ctx, batch, failed); {
+	case err != nil || len(needed) == 0:
+		return err
+	case len(needed) < len(failed): // the others may have kept these from being confirmed
+		return d.move(ctx, subset(batch, needed...))
+	}
+	if mayReclaim {
 		d.reclaim(ctx)
 		return d.move(ctx, subset(batch, failed...))
 	}
-	if len(failed) > 0 && !d.options.Last && !placed.Enough() {
+	if !d.options.Last && !placed.Enough() {
 		d.findHolders(ctx, batch, &placed)
 	}
 	for _, i := range failed {

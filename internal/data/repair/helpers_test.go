@@ -29,7 +29,9 @@ type region struct {
 	entries  map[string]*protocol.Entry
 	listErr  error
 	jobs     map[protocol.CID]job
-	sent     []protocol.CID // the arguments of SendLedger
+	sent     []protocol.CID       // the arguments of SendLedger
+	current  map[protocol.CID]job // what CatchUp learns
+	onItems  func(*job)           // changes a job before Items reads it
 	handAll  func(context.Context) error
 	departed bool
 	stranded int
@@ -65,8 +67,9 @@ func start(t *testing.T, size int) *region {
 		n.collector = NewCollector(CollectorConfig{
 			Config: cfg, Retention: idle{}, Pins: idle{}, Named: func(context.Context) ([]protocol.CID, error) { return nil, nil },
 		})
+		server := replica.NewServer(n.Replicas, ledgers{r: r}, func() *protocol.Short { return nil }, func(context.Context) bool { return false })
 		n.drainer = NewDrainer(DrainConfig{
-			Loop: n.loop, Worker: worker{r}, Submitter: noEarlyJobs{}, Quiesce: n.Serve().Quiesce, Leave: func() { r.departed = true },
+			Loop: n.loop, Worker: worker{r}, Submitter: noEarlyJobs{}, Quiesce: server.Quiesce, Leave: func() { r.departed = true },
 			Processes: func() int { return 0 }, Registers: r,
 		})
 		m.Run(n.loop.Run)
@@ -147,7 +150,19 @@ func (r *region) IDs() ([]protocol.CID, error) {
 func (r *region) Items(_ context.Context, id protocol.CID) ([]scheduler.Item, []protocol.CID, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if j, known := r.jobs[id]; known && r.onItems != nil {
+		r.onItems(&j)
+		r.jobs[id] = j
+	}
 	return slices.Clone(r.jobs[id].needed), r.jobs[id].obsolete, nil
+}
+
+func (r *region) CatchUp(_ context.Context, id protocol.CID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if j, changed := r.current[id]; changed {
+		r.jobs[id] = j
+	}
 }
 
 func (r *region) List(_ context.Context, _ protocol.Space, prefix string) (map[string]*protocol.Entry, error) {
@@ -165,6 +180,22 @@ func (r *region) Receipts(context.Context, protocol.CID) replica.Receipts { retu
 func (r *region) SyncLedger(context.Context, protocol.CID)                {}
 func (r *region) Count() int                                              { return 0 }
 func (r *region) HandAll(ctx context.Context) error                       { return r.handAll(ctx) }
+
+// ledgers has the receipts of the results that a job currently needs.
+type ledgers struct {
+	replicatest.NoLedgers
+	r *region
+}
+
+func (l ledgers) Vouched(_ context.Context, id protocol.CID, _ []protocol.CID) map[protocol.CID]bool {
+	l.r.mu.Lock()
+	defer l.r.mu.Unlock()
+	vouched := map[protocol.CID]bool{}
+	for _, item := range l.r.current[id].needed {
+		vouched[item.Root] = false
+	}
+	return vouched
+}
 
 // worker has no tasks.
 type worker struct{ r *region }
