@@ -50,13 +50,17 @@ func Cron(expression string, zone *time.Location, from, until time.Time, keep in
 	if strings.HasPrefix(expression, "TZ=") || strings.HasPrefix(expression, "CRON_TZ=") {
 		return protocol.Schedule{}, errors.New("name the time zone with --timezone")
 	}
-	rule, err := cron.ParseStandard(expression)
+	standard, err := forParser(expression)
+	if err != nil {
+		return protocol.Schedule{}, err
+	}
+	rule, err := cron.ParseStandard(standard)
 	if err != nil {
 		return protocol.Schedule{}, fmt.Errorf("%w; write MINUTE HOUR DAY MONTH WEEKDAY in quotes, such as '30 2 * * mon-fri', or @daily", err)
 	}
 	var starts []int64
 	if every, isInterval := rule.(cron.ConstantDelaySchedule); isInterval {
-		if d, _ := time.ParseDuration(strings.TrimPrefix(expression, "@every ")); d != every.Delay { // the parser rounds it
+		if d, _ := time.ParseDuration(strings.TrimPrefix(standard, "@every ")); d != every.Delay { // the parser rounds it
 			return protocol.Schedule{}, errors.New("the interval of @every must be a positive number of whole seconds")
 		}
 		starts = intervals(every.Delay, from, until)

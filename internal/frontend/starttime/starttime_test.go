@@ -56,9 +56,27 @@ func TestBadExpressions(t *testing.T) {
 	for expression, want := range map[string]string{
 		"": "MINUTE HOUR", "* * * *": "5 fields", "61 * * * *": "above maximum", "0 0 30 2 *": "names no time",
 		"TZ=UTC": "--timezone", "@every 1500ms": "whole seconds", "@every -1h": "positive", "@reboot": "@daily",
+		"*/90 * * * *": "@every 90m", "0 1,2-9/25 * * *": "24 hours", "0 0 */45 * *": "31 days", "0 0 1 */13 *": "12 months",
+		"0 0 * * 1-7/8": "7 weekdays", "0 0 * * 8": "above maximum", "0 0 * * 5-7/0": "positive", "0 0 * * 8-7": "maximum",
+		"0 0 * * fri-mon": "beyond end", "@every 0d": "positive",
 	} {
 		if _, err := Cron(expression, time.UTC, now, now.Add(359*day), 1); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", expression, err, want)
+		}
+	}
+}
+
+func TestEquivalentExpressions(t *testing.T) {
+	from := time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
+	for expression, same := range map[string]string{
+		"0 0 * * 7": "0 0 * * 0", "0 0 * * 5-7": "0 0 * * 0,5,6", "0 0 * * Fri-SUN": "0 0 * * 0,5,6", "0 0 * * 2,6-0": "0 0 * * 0,2,6",
+		"0 0 * * 1-7/2": "0 0 * * 0,1,3,5", "0 0 * * 2-7/2": "0 0 * * 2,4,6", "0 0 * * sun-sun": "0 0 * * 0", "0 0 13 * 0-7": "@daily",
+		"7 7 7 * *": "07 07 07 * *", "*/60 */24 * * *": "@daily", "@every 1d": "@every 24h", "@every 2d12h": "@every 60h",
+	} {
+		got, err := Cron(expression, time.UTC, from, from.Add(30*day), 1)
+		want, _ := Cron(same, time.UTC, from, from.Add(30*day), 1)
+		if err != nil || !slices.Equal(got.Starts(), want.Starts()) {
+			t.Errorf("%q: got %v and %v, want the times of %q", expression, got.Starts(), err, same)
 		}
 	}
 }

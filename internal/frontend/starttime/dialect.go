@@ -1,0 +1,93 @@
+package starttime
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// cronFields describes the fields of a crontab line, in order.
+var cronFields = []struct {
+	unit   string
+	values int
+}{{"minutes", 60}, {"hours", 24}, {"days", 31}, {"months", 12}, {"weekdays", 7}}
+
+// weekdays has the names by number. Sunday is both 0 and 7.
+var weekdays = []string{"sun", "mon", "tue", "wed", "thu", "fri", "sat"}
+
+const lastSunday = 7
+
+var everyDays = regexp.MustCompile(`^@every (\d{1,5})d(\d.*)?$`)
+
+// forParser rewrites the forms that the parser lacks, and refuses the steps that it would ignore. It leaves
+// all other mistakes to the parser.
+func forParser(expression string) (string, error) {
+	if m := everyDays.FindStringSubmatch(expression); m != nil {
+		days, _ := strconv.Atoi(m[1]) // the pattern admits only numbers
+		return fmt.Sprintf("@every %dh%s", 24*days, m[2]), nil
+	}
+	fields := strings.Fields(expression)
+	if len(fields) != len(cronFields) {
+		return expression, nil
+	}
+	for i, field := range cronFields {
+		for term := range strings.SplitSeq(fields[i], ",") {
+			switch _, step := cutStep(term); {
+			case step < 1:
+				return "", fmt.Errorf("the step of %s must be a positive number", term)
+			case step > field.values:
+				return "", fmt.Errorf("the step of %s exceeds the %d %s of its field, which then starts over; "+
+					"for a fixed interval, use @every, such as '@every 90m' or '@every 45d'", term, field.values, field.unit)
+			}
+		}
+	}
+	last := len(fields) - 1
+	terms := strings.Split(fields[last], ",")
+	for i, term := range terms {
+		terms[i] = withSundayAsZero(term)
+	}
+	fields[last] = strings.Join(terms, ",")
+	return strings.Join(fields, " "), nil
+}
+
+// cutStep splits a term such as 1-5/2. The step is 1 if there is none, and 0 if it is not a number.
+func cutStep(term string) (span string, step int) {
+	span, text, found := strings.Cut(term, "/")
+	if !found {
+		return span, 1
+	}
+	step, _ = strconv.Atoi(text)
+	return span, step
+}
+
+// withSundayAsZero turns a term of the weekday field that ends on Sunday into a list of the days from 0 to 6.
+// Its step must be positive.
+func withSundayAsZero(term string) string {
+	span, step := cutStep(term)
+	from, to, isRange := strings.Cut(span, "-")
+	if !isRange {
+		to = from
+	}
+	first, last := weekdayNumber(from), weekdayNumber(to)
+	if first > 0 && last == 0 {
+		last = lastSunday
+	}
+	if first < 0 || first > last || last != lastSunday {
+		return term
+	}
+	var days []string
+	for n := first; n <= last; n += step {
+		days = append(days, strconv.Itoa(n%lastSunday))
+	}
+	return strings.Join(days, ",")
+}
+
+// weekdayNumber returns the value of a number or a weekday's name, or -1.
+func weekdayNumber(text string) int {
+	if n, err := strconv.Atoi(text); err == nil {
+		return n
+	}
+	return slices.Index(weekdays, strings.ToLower(text))
+}
