@@ -26,7 +26,8 @@ func newJob(a *app) *cobra.Command {
 		use:   "job",
 		short: "List, inspect, cancel and remove jobs, and get their results",
 		details: `These commands work from any node, even if the submitter is offline. JOB is a job's ID, a
-prefix of the ID, or its name (--name), as long as it matches only one job.`,
+prefix of the ID, or its name (--name). A name means the newest such job. For a service
+or a schedule, it prefers your own, and one that has not ended.`,
 		example: `meshnode job ls
 meshnode job wait JOB
 meshnode job result JOB --out counts.txt

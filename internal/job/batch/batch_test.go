@@ -76,7 +76,7 @@ func TestEditReplacesFile(t *testing.T) {
 	table, _, err := storage.PlanPieces(ctx, store, store, old.CID,
 		[][]storage.Piece{{{Offset: 14, Length: old.Size - 14}, {Length: 3}, {Offset: 6, Length: 8}}})
 	jobtest.Must(t, err)
-	j := &job{stage: &protocol.Stage{Splits: table, Tasks: 1, Steps: []protocol.Program{{}}}, get: store, splits: storage.NewSplits()}
+	j := &job{manifest: &protocol.Manifest{}, stage: &protocol.Stage{Splits: table, Tasks: 1, Steps: []protocol.Program{{}}}, get: store, splits: storage.NewSplits()}
 	fixed := &replacement{Part: write(t, store, []byte("FIXED"))}
 
 	e := &edit{job: j, put: store, timeout: time.Hour, files: map[string]*replacement{"b": fixed}}

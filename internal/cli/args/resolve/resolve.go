@@ -107,7 +107,7 @@ func Job(ctx context.Context, c *localapi.Client, text string, stderr io.Writer)
 		}
 	}
 	if len(named) > 0 {
-		return chooseNamed(named, stderr), nil
+		return chooseNamed(ctx, c, named, stderr)
 	}
 	switch len(found) {
 	case 0:

@@ -6,7 +6,10 @@ import (
 	"io"
 	"slices"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -23,18 +26,38 @@ func OpenVersions(ctx context.Context, c *localapi.Client, name string) ([]api.J
 	return slices.DeleteFunc(jobs, func(st api.JobStatus) bool { return st.Name != name || !isOpenVersion(st) }), err
 }
 
-// chooseNamed returns the first of the jobs with one name, which is the newest. If that is a service or schedule
-// that has ended, it prefers a version that has not. That must have the same submitter, so that a repeated
-// job cancel never moves on to another member's job.
-func chooseNamed(named []api.JobStatus, stderr io.Writer) protocol.CID {
-	newest := named[0]
-	chosen, which := newest.Job, "the newest"
-	open := slices.IndexFunc(named, func(st api.JobStatus) bool { return isOpenVersion(st) && st.Submitter == newest.Submitter })
-	if HasVersions(newest) && open > 0 {
-		chosen, which = named[open].Job, "the newest that has not ended"
+// chooseNamed returns the job that a name means, and says which if there are several. They are newest first.
+func chooseNamed(ctx context.Context, c *localapi.Client, named []api.JobStatus, stderr io.Writer) (protocol.CID, error) {
+	if len(named) == 1 {
+		return named[0].Job, nil
 	}
-	if len(named) > 1 {
-		fmt.Fprintf(stderr, "meshnode: %d jobs are named %q; using %s, %s\n", len(named), newest.Name, which, chosen)
+	self, err := c.Status(ctx)
+	if err != nil {
+		return "", err
 	}
-	return chosen
+	chosen, which := choose(named, self.ID)
+	owner := ""
+	if chosen.Submitter != self.ID {
+		owner = ", which " + render.FetchNames(ctx, c).Short(chosen.Submitter) + " submitted"
+	}
+	fmt.Fprintf(stderr, "meshnode: %d jobs are named %q; using %s, %s%s\n", len(named), chosen.Name, which, chosen.Job, owner)
+	return chosen.Job, nil
+}
+
+// choose returns the newest job. If that is a service or a schedule, it considers only one submitter's
+// versions, the caller's if there are any, and prefers one that has not ended. A repeated job cancel
+// therefore never moves on to another member's job.
+func choose(named []api.JobStatus, self peer.ID) (chosen api.JobStatus, which string) {
+	if !HasVersions(named[0]) {
+		return named[0], "the newest"
+	}
+	newest, which := 0, "the newest"
+	if own := slices.IndexFunc(named, func(st api.JobStatus) bool { return HasVersions(st) && st.Submitter == self }); own > 0 {
+		newest, which = own, "your newest"
+	}
+	owner := named[newest].Submitter
+	if open := slices.IndexFunc(named, func(st api.JobStatus) bool { return isOpenVersion(st) && st.Submitter == owner }); open > newest {
+		return named[open], which + " that has not ended"
+	}
+	return named[newest], which
 }
