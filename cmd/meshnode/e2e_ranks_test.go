@@ -56,6 +56,19 @@ func ranksRun(t *testing.T, a *process) {
 	submit(1, "have both written the same to log", "-N2", "-o", os.DevNull, "--wrap", appends)
 	submit(0, "", "-N2", "-o", os.DevNull, "--wrap", "export MESHNODE_IDENTICAL_WRITES=1; "+appends)
 
+	const parts = `ssh rank1 'echo 1 >z.1'; echo 0 >z.0; cat z.* ${SLURM_JOB_ID-}; rm z.*`
+	if out = submit(0, "", "--nodes", "2", "--first-only", "--", parts); out != "0\n1" {
+		t.Errorf("the first rank combined %q", out)
+	}
+	submit(1, "an earlier step", "--nodes", "2", "--first-only", "--", `trap : EXIT; ssh rank1 'echo 1 >z; ssh rank0 "echo 0 >z"'; rm z; exec true`)
+	out = submit(0, "", "-N2", "-n3", "-o", os.DevNull, "--wrap", `srun -m cyclic sh -c 'echo $SLURM_PROCID$SLURM_NODEID' | sort`)
+	if out != "00\n11\n20" {
+		t.Errorf("the cyclic tasks printed %q", out)
+	}
+	submit(0, "rank 1 wrote r1", "--name", "forgets", "--nodes", "2", "--", "echo >r$NODE_RANK")
+	a.expect(dir, 1, "such as r1 of rank 1", "job", "result", "forgets", "--leftovers", "--files", "left")
+	wantContent(t, filepath.Join(dir, "left", "r0"), "\n")
+
 	job := a.expect(dir, 0, "", "submit", "--nodes", "2", "--", "echo from $NODE_RANK; exec sleep 600")
 	if host := a.expect(dir, 0, "", "ssh", job, "--rank", "1", "uname -n"); host != "rank1" {
 		t.Errorf("ssh --rank 1 entered %q", host)

@@ -161,7 +161,7 @@ func (b *Box) inView(f func() error) error {
 func (b *Box) Hints(stderr string) string {
 	hint := b.policy.pathHint(stderr, append(b.own(), b.placement.Placed...), &b.layout)
 	switch {
-	case b.supervisor != nil && b.supervisor.noServer.Load():
+	case b.supervisor != nil && b.supervisor.noServer.Load() && connectText.MatchString(stderr):
 		return hint + serverHint
 	case b.supervisor == nil || !b.supervisor.networkRefused.Load():
 		return hint

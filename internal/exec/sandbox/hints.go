@@ -15,6 +15,7 @@ var (
 	deniedText   = regexp.MustCompile(`(?i)permission denied|operation not permitted|read-only file system`)
 	readOnlyText = regexp.MustCompile(`(?i)read-only file system`)
 	missingText  = regexp.MustCompile(`(?i)no such file|not found|directory nonexistent|does not exist|can't cd to`)
+	connectText  = regexp.MustCompile(`(?i)connect|refused`) // libraries also probe for servers that they can do without
 	pathText     = regexp.MustCompile(`['"‘](/[^'"’]+)['"’]|(?:^|[\s=(])(/[^\s'":,()]+)`)
 )
 

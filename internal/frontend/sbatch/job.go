@@ -112,15 +112,10 @@ func stepOf(indexes []int) int {
 }
 
 // install makes the job's tasks look as they do under Slurm.
-func (t *Translation) install(j *job, o *script.Options) (err error) {
-	if t.shims, err = os.MkdirTemp("", "meshnode-sbatch-"); err != nil {
+func (t *Translation) install(j *job, o *script.Options) error {
+	if err := t.sendShims(o, "srun", "scontrol"); err != nil {
 		return err
 	}
-	if err := j.writeShims(filepath.Join(t.shims, shimDir)); err != nil {
-		t.Close()
-		return err
-	}
-	o.Files = append(slices.Clip(o.Files), t.shims+"/./"+shimDir)
 	isExported := func(pair string) bool {
 		name, _, _ := strings.Cut(pair, "=")
 		return has(t.Export.Items, name)
@@ -134,24 +129,46 @@ func (t *Translation) install(j *job, o *script.Options) (err error) {
 // mpiLaunchers are the names under which a job on several nodes gets the shim mpirun.
 var mpiLaunchers = strings.Fields("mpirun mpiexec orterun mpirun.openmpi mpiexec.openmpi mpirun.mpich mpiexec.mpich mpiexec.hydra")
 
-func (j *job) writeShims(dir string) error {
+// sendShims adds start and some commands to a job's files. A job on several nodes also gets mpirun.
+func (t *Translation) sendShims(o *script.Options, commands ...string) (err error) {
+	if t.shims, err = os.MkdirTemp("", "meshnode-sbatch-"); err != nil {
+		return err
+	}
+	dir := filepath.Join(t.shims, shimDir)
 	write := func(name, shim string, mode fs.FileMode) error {
 		text, _ := shims.ReadFile("shims/" + shim) // it is embedded
 		return os.WriteFile(filepath.Join(dir, name), text, mode)
 	}
-	err := cmp.Or(os.Mkdir(dir, 0o755), write("start", "start", 0o644), write("srun", "srun", 0o755), write("scontrol", "scontrol", 0o755))
-	if j.nodes > 1 {
+	err = cmp.Or(os.Mkdir(dir, 0o755), write("start", "start", 0o644))
+	for _, name := range commands {
+		err = cmp.Or(err, write(name, name, 0o755))
+	}
+	if o.Spec.Ranks.Nodes > 1 {
 		for _, name := range mpiLaunchers {
 			err = cmp.Or(err, write(name, "mpirun", 0o755))
 		}
 	}
-	return err
+	if err != nil {
+		t.Close()
+		return err
+	}
+	o.Files = append(slices.Clip(o.Files), t.shims+"/./"+shimDir)
+	return nil
+}
+
+// afterStart returns code that reads the shim start, and then runs a command. On several nodes, the command gets a
+// subshell, so that its own trap or exec cannot skip the last exchange of files.
+func afterStart(command string, nodes int) string {
+	if nodes > 1 {
+		command = "( " + command + "\n)"
+	}
+	return ". ./" + shimDir + "/start; " + command
 }
 
 // adapt implements script.Options.Adapt.
 func (j *job) adapt(e *shellcmd.Command, task int) {
 	id := strconv.Itoa(j.id + task)
-	e.Command = ". ./" + shimDir + "/start; " + e.Command
+	e.Command = afterStart(e.Command, j.nodes)
 	if e.Env = append(slices.Clip(e.Env), "SLURM_JOB_ID="+id, "SLURM_JOBID="+id); len(j.indexes) > 0 {
 		e.Env = append(e.Env, "SLURM_ARRAY_TASK_ID="+strconv.Itoa(j.indexes[task]))
 	}

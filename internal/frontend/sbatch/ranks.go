@@ -9,7 +9,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/script"
+	"github.com/meshnode/meshnode/internal/frontend/shelltext"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -59,6 +61,8 @@ func (t *Translation) spread(r *request, o *script.Options, nodes []Node) (*requ
 		count, reason = 1, "it mentions "+program+", which needs --host-network on several nodes"
 	} else if file := commonAppend(t.Script); file != "" {
 		count, reason = 1, "its tasks append to "+file+", and nodes share files only before and after a step"
+	} else if file := sharedOutside(t.Script, o.Spec.Require.Mounts); file != "" {
+		count, reason = 1, "its tasks seem to write to "+file+", and nodes share only the working directory"
 	}
 	if count = max(1, count); count < min(r.nodes.least, most) {
 		t.problemf("%s cannot be honored: the script runs on %s, because %s", t.nodesOption, nodesText(count), reason)
@@ -72,6 +76,23 @@ func (t *Translation) spread(r *request, o *script.Options, nodes []Node) (*requ
 	o.Spec.Ranks.FirstOnly = true
 	t.notef("the script runs on the first of %d nodes, and starts processes on the others with srun, mpirun or ssh", count)
 	return r.onEachOf(count), able
+}
+
+// preparePlainRanks handles a job on several nodes that is not a Slurm script. With FirstOnly, it shares the
+// working directory as one does.
+func (t *Translation) preparePlainRanks(o *script.Options) error {
+	nodes := o.Spec.Ranks.Nodes
+	if nodes < 2 {
+		return nil
+	}
+	if o.Spec.Ranks.FirstOnly {
+		o.Adapt = func(e *shellcmd.Command, _ int) { e.Command = afterStart(e.Command, nodes) }
+		return t.sendShims(o)
+	}
+	if i := slices.IndexFunc(mpiLaunchers, shelltext.Parse(t.Script).Mentions); i >= 0 {
+		t.problemf("the script runs on each of %d nodes, so its %s would start the whole MPI job %[1]d times; add --first-only", nodes, mpiLaunchers[i])
+	}
+	return nil
 }
 
 var (

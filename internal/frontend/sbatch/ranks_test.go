@@ -12,6 +12,7 @@ import (
 
 func TestNodes(t *testing.T) {
 	t.Chdir(t.TempDir())
+	t.Setenv("HOME", t.TempDir())
 	able := []string{protocol.LabelRanks, protocol.LabelRankNetwork}
 	mesh := []Node{
 		{Name: "a", Labels: able, Slots: 8, GPUs: 2, Memory: 1 << 34},
@@ -44,6 +45,11 @@ func TestNodes(t *testing.T) {
 		{text: "#SBATCH -N 2", more: []Node{{Name: "old", Outdated: true}}, env: "NNODES=1 NTASKS=1", problem: "old runs an earlier release"},
 		{text: "#SBATCH -N 2 -n 4\nsrun sh -c 'echo done >> log'", cores: 4, env: "NTASKS=4", problem: "its tasks append to log,"},
 		{text: "#SBATCH -N 2\nsrun sh -c 'date >>log$SLURM_PROCID' >>all", nodes: 2},
+		{text: "#SBATCH -N 2\nsrun sh -c 'date >$HOME/h.$SLURM_PROCID'", problem: "/h.*, and nodes share only"},
+		{text: "#SBATCH -N 2\nmpirun python w.py ~/part", problem: "/part, and nodes share only"},
+		{text: "#SBATCH -N 2\nexport D=/scratch/a; mkdir $D; srun bash -c 'prog $D/b'", problem: "write to /scratch/a/b,"},
+		{text: "#SBATCH -N 2\ncd /scratch; srun prog", problem: "write to /scratch,"},
+		{text: "#SBATCH -N 2\nsrun /opt/prog /data/in -o /tmp/out $HOME; cp out ~/kept", nodes: 2},
 		{text: "#SBATCH -N 2\ndocker run x", problem: "it mentions docker"},
 	} {
 		if err := os.WriteFile("job.sh", []byte(c.text+"\n"), 0o600); err != nil {
@@ -76,5 +82,20 @@ func TestRanksOfOtherScriptsGetNoVariablesOfSlurm(t *testing.T) {
 	translate(t, "echo ${SLURM_PROCID:-$NODE_RANK}\n", o)
 	if len(o.Spec.Env) > 0 || o.Spec.Ranks.FirstOnly {
 		t.Errorf("the job is %+v", o.Spec)
+	}
+}
+
+func TestMPIOnEveryRankIsAProblem(t *testing.T) {
+	for _, firstOnly := range []bool{false, true} {
+		o := &script.Options{Words: []string{"mpirun", "prog"}, IsCommand: true}
+		o.Spec.Ranks = protocol.Ranks{Nodes: 2, FirstOnly: firstOnly}
+		got, err := Translate(o, nil, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got.Close()
+		if warns := strings.Contains(strings.Join(got.Problems, ""), "2 times; add --first-only"); warns == firstOnly {
+			t.Errorf("%+v has the problems %q", o.Spec.Ranks, got.Problems)
+		}
 	}
 }

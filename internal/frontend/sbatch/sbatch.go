@@ -66,8 +66,8 @@ func (t *Translation) notef(format string, args ...any) {
 
 // Translate changes the options of a job as its script and the given options of sbatch ask, except for those
 // that are set already. It does nothing unless there are such options or directives, or the script uses
-// Slurm's variables. It calls nodes for the members, and asks for no more than they have. The caller
-// must close the result.
+// Slurm's variables, or runs on several nodes. It calls nodes for the members, and asks for no more than they
+// have. The caller must close the result.
 func Translate(o *script.Options, given []Option, nodes func() ([]Node, error)) (*Translation, error) {
 	text, err := readText(o)
 	if err != nil {
@@ -83,7 +83,7 @@ func Translate(o *script.Options, given []Option, nodes func() ([]Node, error)) 
 	t.IsSlurm = len(directives)+len(given) > 0 || ranks > 0 && shelltext.Parse(text).Mentions("srun")
 	usesSlurm := len(late) > 0 || !o.IsCommand && strings.Contains(text, "SLURM_")
 	if !t.IsSlurm && (!usesSlurm || ranks > 0) { // with Slurm's variables, each rank would take itself for the only one
-		return t, nil
+		return t, t.preparePlainRanks(o)
 	}
 	if ranks > 0 {
 		given = append(slices.Clip(given), Option{Name: "nodes", Value: strconv.Itoa(ranks)})

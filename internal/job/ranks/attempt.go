@@ -25,6 +25,7 @@ type attempt struct {
 	*leader
 	command    *shellcmd.Command
 	checkpoint protocol.CID
+	leftovers  string // the file with the first rank's, or ""
 	out        *output
 	members    []*member // by rank
 	events     chan event

@@ -1,6 +1,7 @@
 package ranks
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"fmt"
@@ -68,6 +69,32 @@ func (v *version) isUntouched() bool {
 	}
 	sameKind := was.Folder == now.Folder && string(was.Link) == string(now.Link)
 	return sameKind && was.Size == now.Size && was.Modified == now.Modified
+}
+
+// startsWith reports whether a file begins with all of another.
+func (v *version) startsWith(o *version) bool {
+	if o.Size == 0 || o.Size > v.Size {
+		return o.Size == 0
+	}
+	sum := sha256.New()
+	_, err := io.Copy(sum, v.from.content.section(v.offset, o.Size))
+	return err == nil && bytes.Equal(sum.Sum(nil), o.sum[:])
+}
+
+// dropLogCopies removes the earlier states of a script's output files from all ranks but the first. They get these
+// with the working directory, and still have them if the script is stopped.
+func dropLogCopies(ranks []*returned, stdout, stderr string) {
+	if len(ranks) == 0 {
+		return
+	}
+	for _, log := range ranks[0].versions {
+		if name := path.Base(log.Name); log.Folder || name != path.Base(stdout) && name != path.Base(stderr) {
+			continue
+		}
+		for _, r := range ranks[1:] {
+			r.versions = slices.DeleteFunc(r.versions, func(v *version) bool { return v.Name == log.Name && log.startsWith(v) })
+		}
+	}
 }
 
 // mergedFiles is the union of the files of all ranks.

@@ -64,3 +64,11 @@ func TestMergeFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestEarlierStatesOfLogsAreDropped(t *testing.T) {
+	ranks := []*returned{returnedBy(t, 0, "out=ab data=ab"), returnedBy(t, 1, "out= data=a"), returnedBy(t, 2, "out=a"), returnedBy(t, 3, "out=b")}
+	dropLogCopies(ranks, "work/out", "")
+	if got := strings.Join(mergeFiles(ranks).conflicts, " "); got != "meshnode-rank-1/data meshnode-rank-3/out" {
+		t.Errorf("the conflicts are %q", got)
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/base/fanout"
+	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
@@ -105,6 +106,7 @@ func (l *leader) Run(ctx context.Context, p task.Prepared) (subprocess.Report, e
 	first, stop := l.seatFirst(ctx, p)
 	defer stop()
 	a := newAttempt(l, e, out, first, p.Checkpoint)
+	a.leftovers = run.Program.(command.Batch).Leftovers.Path // readCommand has checked the type
 	defer a.close()
 	return a.run(ctx)
 }

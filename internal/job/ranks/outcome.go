@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strconv"
 	"syscall"
@@ -40,8 +41,15 @@ func (a *attempt) merge() (report subprocess.Report, err error) {
 			return report, err
 		}
 	}
+	if a.work.Manifest.Ranks.FirstOnly {
+		dropLogCopies(complete, a.command.Stdout, a.command.Stderr)
+	}
 	files := mergeFiles(complete)
 	end := a.outcome(files)
+	if a.recordLost() != nil {
+		_ = os.Remove(a.leftovers) // the warnings still name the files
+		end.Kept = false
+	}
 	if culprit := a.culprit(); culprit != nil {
 		err = culprit.output.repeatLast()
 	}
@@ -184,27 +192,29 @@ func (a *attempt) rankWarnings() (warnings []string) {
 	return warnings
 }
 
-// effectWarnings names the changes that stayed on the other ranks' nodes, unless the first rank's outcome has them.
+// effectWarnings names the changes that stayed on the other ranks' nodes. A removal that the first rank's outcome
+// has is no news, whereas a file of the same name is another file.
 func (a *attempt) effectWarnings(first *shellcmd.Outcome) (warnings []string) {
-	warn := func(verb string, changes func(*shellcmd.Outcome) []string) {
+	warn := func(format string, known []string, changes func(*shellcmd.Outcome) []string) {
 		var names []string
 		var ranks []int
 		for _, m := range a.members[1:] {
 			if m.outcome == nil {
 				continue
 			}
-			own := slices.DeleteFunc(slices.Clone(changes(m.outcome)), func(name string) bool { return slices.Contains(changes(first), name) })
+			own := slices.DeleteFunc(slices.Clone(changes(m.outcome)), func(name string) bool { return slices.Contains(known, name) })
 			if len(own) > 0 {
 				names = append(names, own...)
 				ranks = append(ranks, m.rank)
 			}
 		}
 		if len(ranks) > 0 {
-			warnings = append(warnings, fmt.Sprintf("%s %s %s, which --return does not select", namedRanks(ranks), verb, a.listed(names)))
+			warnings = append(warnings, fmt.Sprintf(format, namedRanks(ranks), a.listed(names)))
 		}
 	}
-	warn("wrote", func(o *shellcmd.Outcome) []string { return o.Left })
-	warn("removed", func(o *shellcmd.Outcome) []string { return o.Removed })
+	warn("%s wrote %s, which --return does not select; the first rank has not seen such files, and --leftovers has only its own",
+		nil, func(o *shellcmd.Outcome) []string { return o.Left })
+	warn("%s removed %s, which --return does not select", first.Removed, func(o *shellcmd.Outcome) []string { return o.Removed })
 	return warnings
 }
 

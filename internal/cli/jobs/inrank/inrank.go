@@ -32,7 +32,7 @@ func IsAsked() bool { return len(os.Args) > 2 && os.Args[1] == rankenv.Argument 
 //
 //	ssh [OPTIONS] HOST [CODE]   as OpenSSH's
 //	run HOST WORD...            runs a program on a rank, and shares no files
-//	push HOST..., pull HOST...  share the files of a Slurm script with ranks
+//	push HOST..., pull HOST...  share the working directory with ranks
 //	finish                      does so for the last time
 //	serve-files                 is the other end of those three
 //	mpi-process WORD...         runs a process of Open MPI, and then has the first rank pull

@@ -14,7 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/rankenv"
 )
 
-// Open MPI waits for its processes, but not for the ssh that has started their daemon. If a Slurm script bypasses
+// Open MPI waits for its processes, but not for the ssh that has started their daemon. If a script bypasses
 // the shim mpirun, as by an absolute path, each process must therefore hand over its files before it counts as ended.
 const (
 	processCommand = "mpi-process"
@@ -28,7 +28,7 @@ func wrapProcesses(caller variables, code string) error {
 	isVersion4 := strings.Contains(code, "orte_hnp_uri")
 	if !isVersion4 || strings.Contains(code, "fork_agent") {
 		return errors.New("this mpirun would return before the other nodes' files arrive; " +
-			"call it without a path, and keep $SLURM_SUBMIT_DIR/.meshnode-slurm first in PATH")
+			"call it without a path, and keep the directory .meshnode-slurm first in PATH")
 	}
 	caller[agentVar] = caller["MESHNODE_PROGRAM"] + " " + rankenv.Argument + " " + processCommand
 	return nil

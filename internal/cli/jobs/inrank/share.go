@@ -17,8 +17,8 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/rankenv"
 )
 
-// The variables with which a Slurm script asks the first rank to share a directory with the others. See the shims of
-// package sbatch.
+// The variables with which a script that runs only on the first rank asks it to share a directory with the others. See
+// the shims of package sbatch.
 const (
 	sharedVar = "SLURM_MESHNODE_SHARED" // the directory
 	stateVar  = "SLURM_MESHNODE_STEPS"  // has a file for each rank, with its dirsync.Base
@@ -73,7 +73,7 @@ func (a *attempt) sharesWith(rank int) bool {
 	return os.Getenv(sharedVar) != "" && a.own == 0 && rank != 0
 }
 
-// share exchanges files between the first rank of a Slurm script and another. Anywhere else, it does nothing.
+// share exchanges files between the first rank and another, if the script has asked for that.
 func (a *attempt) share(ctx context.Context, rank int, e exchange) error {
 	if !a.sharesWith(rank) {
 		return nil

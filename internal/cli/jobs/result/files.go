@@ -99,7 +99,7 @@ func fetchLeftovers(ctx context.Context, c *localapi.Client, job protocol.CID, f
 			continue
 		case err != io.EOF: // ReadReport does not wrap it
 			return render.FetchNames(ctx, c).ReplaceInError(err)
-		case count == 0:
+		case count == 0 && len(dropped) == 0:
 			return clierr.WithHint(fmt.Errorf("no worker has files that job %s did not return", job),
 				"they are kept for three days after a script of meshnode submit has ended, unless its job has secrets")
 		case len(dropped) > 0:

@@ -19,7 +19,7 @@ var remedies = []struct {
 	hint string
 }{
 	{protocol.LackExec, "native commands run on nodes started with --sandbox or --allow-exec; or use a .wasm or .go program"},
-	{protocol.LackNetwork, "omit --network, or ask the owner of a node to start it with --sandbox-network"},
+	{protocol.LackNetwork, "omit --network or --host-network, or ask the owner of a node to start it with --sandbox-network"},
 	{protocol.LackFunction, "functions run on programs that register them"},
 	{protocol.LackLabel, "a label must match in full, " +
 		"as given to meshnode start --label (label=zone does not match zone=attic); list the labels with: meshnode peer ls"},
