@@ -106,7 +106,8 @@ func (s *stepPaths) isOutside(name string) bool {
 	holds := func(dir string) bool { return isWithin(name, dir) }
 	isMounted := slices.ContainsFunc(s.mounts, func(m protocol.Mount) bool { return holds(m.Target) })
 	physical, _ := filepath.EvalSymlinks(name) // "" if it does not exist
-	if !path.IsAbs(name) || isMounted || holds(s.here) || isWithin(physical, s.here) {
+	isHere := holds(s.here) || isWithin(physical, s.here)
+	if !path.IsAbs(name) || isMounted || isHere {
 		return false
 	}
 	return s.isAtHome(name) || !slices.ContainsFunc(nodeLocal, holds)
