@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 
 	"github.com/meshnode/meshnode/api"
@@ -16,6 +17,9 @@ import (
 // It closes the listener, and returns ErrEnded once the service has ended. It also fails with ErrUnknownJob
 // and ErrNoAccess.
 func (n *Node) ForwardService(ctx context.Context, job string, listener net.Listener, note func(text string)) error {
+	if listener == nil {
+		return fmt.Errorf("%w: the listener must not be nil", ErrInput)
+	}
 	_, err := whileRunning(ctx, n, func(ctx context.Context) (none struct{}, err error) {
 		service, err := n.watchService(ctx, job)
 		if err != nil {
