@@ -322,6 +322,9 @@ func (r *prober) lastChance(p peer.ID, now time.Time) time.Time {
 		w.sentPing(now, reads)
 	}
 	deadline := w.silence.asked.Add(r.timeouts(act, members).ack)
+	if !now.Before(deadline) { // gossip may have missed the others that were cut off with p
+		r.sweep(now)
+	}
 	r.mu.Unlock()
 	if !owed {
 		suspicion := stateBody{Incarnation: r.view.Incarnation(p), Node: p.String(), From: r.self}
