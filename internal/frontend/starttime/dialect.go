@@ -52,7 +52,7 @@ func forParser(expression string) (string, error) {
 	return strings.Join(fields, " "), nil
 }
 
-// cutStep splits a term such as 1-5/2. The step is 1 if there is none, and 0 if it is not a number.
+// cutStep splits a term such as 1-5/2. A missing step is 1, and a malformed one is 0.
 func cutStep(term string) (span string, step int) {
 	span, text, found := strings.Cut(term, "/")
 	if !found {
