@@ -154,7 +154,7 @@ func disableOffload(name string) error {
 		name [unix.IFNAMSIZ]byte
 		data *ethtoolValue
 		_    [16]byte
-	}{data: &ethtoolValue{command: unix.ETHTOOL_STXCSUM}}
+	}{data: &ethtoolValue{command: unix.ETHTOOL_STXCSUM, value: 0}}
 	copy(request.name[:], name)
 	_, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), unix.SIOCETHTOOL, uintptr(unsafe.Pointer(request)))
 	if errno != 0 {
