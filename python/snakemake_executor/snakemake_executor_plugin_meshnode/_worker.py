@@ -166,7 +166,7 @@ class _Worker:
             if wanted_digest in (_plan.digest(text, self._key) for text in self._spellings(fact)):
                 continue
             outlines = (_plan.digest(_facts.outline(text), self._key) for text in self._spellings(fact))
-            if expected.outlines.get(label) in outlines:
+            if label in expected.outlines and expected.outlines[label] in outlines:
                 print(f"meshnode: warning: {label} looks random, so the job has its own value", file=sys.stderr)
             elif self._key:  # the value may contain a secret, in a form that the log does not redact
                 yield f"{label} differs"
