@@ -25,7 +25,7 @@ def embed(text: str) -> list[float]:
     ids = np.array([tokens.ids[: sum(tokens.attention_mask)]])  # without the padding
     inputs = {"input_ids": ids, "attention_mask": np.ones_like(ids), "token_type_ids": np.zeros_like(ids)}
     mean = model.run(None, inputs)[0][0].mean(axis=0)
-    return (mean / np.linalg.norm(mean)).tolist()
+    return [float(x) for x in mean / np.linalg.norm(mean)]
 
 
 class Handler(BaseHTTPRequestHandler):

@@ -2,8 +2,7 @@
 
 import sys
 
-from pyspark.sql import SparkSession
-from pyspark.sql import functions as F
+from pyspark.sql import SparkSession, functions as F
 
 spark = SparkSession.builder.config("spark.sql.shuffle.partitions", 4).getOrCreate()
 words = spark.read.text(sys.argv[1]).select(F.explode(F.split("value", " ")).alias("word"))

@@ -37,7 +37,8 @@ for step in range(done + 1, STEPS + 1):
     loss.backward()
     optimizer.step()
     if rank == 0 and step % SAVE_EVERY == 0:
-        torch.save({"model": model.state_dict(), "optimizer": optimizer.state_dict(), "done": step}, checkpoint + ".tmp")
+        state = {"model": model.state_dict(), "optimizer": optimizer.state_dict(), "done": step}
+        torch.save(state, checkpoint + ".tmp")
         os.replace(checkpoint + ".tmp", checkpoint)
 
 if rank == 0:
