@@ -107,6 +107,9 @@ func (y *year) settle(night int) {
 			if n.plan == nil || nodes[0].plan == nil {
 				return true
 			}
+			if len(n.view) != len(y.live()) { // it has yet to notice that a cut has healed
+				return true
+			}
 			differs := n.plan.Done() != nodes[0].plan.Done() || n.plan.Ledger.Past() != nodes[0].plan.Ledger.Past()
 			return differs || !n.coordinator.Dormant() && !n.ended
 		}
