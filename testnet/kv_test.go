@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -135,6 +136,7 @@ func awaitKeyReplicas(t *testing.T, ctx context.Context, net *testnet.Net, keys 
 // dead.
 func halve(t *testing.T, net *testnet.Net) {
 	t.Helper()
+	awaitConnections(t, net)
 	_, next := net.Events(0)
 	net.Partition([]int{0, 1, 2}, []int{3, 4, 5})
 	for i := range 9 {
@@ -143,6 +145,22 @@ func halve(t *testing.T, net *testnet.Net) {
 			until(t, net, next, "declared the other side dead", func(e testnet.Event) bool {
 				return e.Node == pair[0] && e.Peer == pair[1] && e.Kind == testnet.SawDead
 			})
+		}
+	}
+}
+
+// awaitConnections waits until all nodes are connected to each other. A member to which a node has never been
+// connected is left to the slow probes, which can take more than a minute to declare it dead.
+func awaitConnections(t *testing.T, net *testnet.Net) {
+	t.Helper()
+	isUnconnected := func(p node.Peer) bool { return !p.Self && p.Conns == 0 }
+	deadline := time.Now().Add(time.Minute)
+	for _, i := range net.Alive() {
+		for slices.ContainsFunc(net.Node(i).Peers(), isUnconnected) {
+			if time.Now().After(deadline) {
+				t.Fatalf("node %d is not connected to all others after a minute", i)
+			}
+			time.Sleep(50 * time.Millisecond)
 		}
 	}
 }
