@@ -1,9 +1,12 @@
 package testnet
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/node"
@@ -61,7 +64,24 @@ func (t *Net) divergence() string {
 			return fmt.Sprintf("node %d has heard of %d of %d other regions", i, known, len(live)-1)
 		}
 	}
-	return t.staleMember(alive)
+	return cmp.Or(t.staleMember(alive), t.unmetMember(alive))
+}
+
+// unmetMember describes a node that has not met a running node of its region, or returns "". A stopped
+// node that it still suspects makes up for that in its count.
+func (t *Net) unmetMember(alive []int) string {
+	for _, i := range alive {
+		met := map[peer.ID]bool{}
+		for _, p := range t.Node(i).Peers() {
+			met[p.ID] = p.Live()
+		}
+		for _, other := range alive {
+			if t.Region(other) == t.Region(i) && !met[t.Node(other).ID()] {
+				return fmt.Sprintf("node %d has not met node %d", i, other)
+			}
+		}
+	}
+	return ""
 }
 
 // staleMember describes a node that considers a stopped node of its region alive, or returns "".
