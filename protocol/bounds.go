@@ -103,7 +103,8 @@ func (m *Ping) bounded() bool {
 	n := 0
 	for _, c := range m.Claims {
 		n += 1 + len(c.Tasks)
-		if !c.Job.Defined() || !inRange(c.Running, 0, len(c.Tasks)) || !keysBounded(c.Tasks) || !ReplicasBounded(c.Replicas) {
+		tasksBounded := inRange(c.Running, 0, len(c.Tasks)) && keysBounded(c.Tasks)
+		if !c.Job.Defined() || !tasksBounded || !ReplicasBounded(c.Replicas) {
 			return false
 		}
 	}

@@ -304,7 +304,8 @@ func (t *running) cleanUp(fed bool) {
 	t.enforcer.Wait()
 	killed := t.cause != nil && t.plan.isModule()
 	healthy := t.result != nil && !t.result.Retire
-	if healthy && fed && !killed && t.plan.Network == nil {
+	isSpent := killed || t.plan.Network != nil // a rank's namespaces serve only one task
+	if healthy && fed && !isSpent {
 		t.reusable = true
 		if t.plan.isModule() {
 			t.child.used(t.plan.Module)
