@@ -48,6 +48,14 @@ func (f *File) ReadBlock(n int64) (data []byte, name protocol.CID, err error) {
 	return f.impl.ReadBlock(n)
 }
 
+// ReadLeaves reads the beginning of the range from offset to end, as whole leaves: the one that contains
+// offset, and the following ones while they fit into buf. It splits only a leaf that is larger than buf. It
+// returns the offset of buf[0] and the number of bytes, which is 0 at the end of the file and after an error.
+// It changes the offset of Read.
+func (f *File) ReadLeaves(buf []byte, offset, end int64) (start int64, n int, err error) {
+	return f.impl.ReadLeaves(buf, offset, end)
+}
+
 // Seek implements io.Seeker.
 func (f *File) Seek(offset int64, whence int) (int64, error) { return f.impl.Seek(offset, whence) }
 

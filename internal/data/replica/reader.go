@@ -74,6 +74,11 @@ func (r *reader) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
 	return data, nil
 }
 
+// GetInto implements storage.BufferGetter.
+func (r *reader) GetInto(ctx context.Context, c protocol.CID, buf []byte) bool {
+	return r.service.store.GetInto(ctx, c, buf)
+}
+
 func (r *reader) fetch(ctx context.Context, c protocol.CID, at *location) ([]byte, error) {
 	sameSource := func(c protocol.CID) bool {
 		local, err := r.service.store.Has(ctx, c)

@@ -151,9 +151,11 @@ func (s *Splits) Samples(ctx context.Context, g dag.Getter, split Split, n int) 
 				if err != nil {
 					return nil, err
 				}
-				if leaf, err = f.LeafAt(r.Offset + inside); err != nil {
+				found, err := f.LeafAt(r.Offset + inside)
+				if err != nil {
 					return nil, err
 				}
+				leaf = found.CID
 			}
 			leaves = append(leaves, leaf)
 		}

@@ -226,35 +226,16 @@ func (f *File) find(offset int64) (*leaf, error) {
 		}
 		path = append(path, span{node: n, start: start, name: here.node.Links[i].CID})
 		if len(n.Links) > 0 {
-			f.mu.Lock()
-			f.path = path
-			f.mu.Unlock()
+			f.remember(path)
 		}
 	}
 }
 
-// LeafAt returns the block that contains an offset. It does not read that block if it is raw.
-func (f *File) LeafAt(offset int64) (protocol.CID, error) {
-	here := f.root
-	for range maxFileDepth {
-		if offset < 0 || offset >= f.Size() {
-			break
-		}
-		if offset < here.start+int64(len(here.node.Data)) {
-			return here.name, nil
-		}
-		i, start := here.child(offset)
-		c := here.node.Links[i].CID
-		if c.Codec() == protocol.CodecRaw {
-			return c, nil
-		}
-		n, err := f.fetch(c, here.node.Sizes[i])
-		if err != nil {
-			return "", err
-		}
-		here = span{node: n, start: start, name: c}
-	}
-	return "", dag.Malformed("%s has no leaf at offset %d", f.root.name, offset)
+// remember caches the nodes that cover an offset, for pathTo.
+func (f *File) remember(path []span) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.path = path
 }
 
 // MaxTail is the length of the longest tail of a leaf that is fetched by itself.
