@@ -2,27 +2,34 @@ package localapi
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
 	"sync"
 	"sync/atomic"
+
+	"github.com/meshnode/meshnode/internal/exec/fdsocket"
 )
 
 const (
-	// maxConns limits the open connections, except for dials.
+	// maxConns limits the open connections, except for dials and windows.
 	maxConns = 256
 	// maxDials limits the connections that lead to ports of tasks, or wait for one.
 	maxDials = 4096
+	// maxWindows limits the connections that read through shared memory. Further readers use the socket.
+	maxWindows = 256
 )
 
 // guardedListener closes connections from untrusted users, and connections beyond maxConns.
 type guardedListener struct {
 	*net.UnixListener
-	check func(*net.UnixConn) error
-	log   *slog.Logger
-	open  atomic.Int64
-	dials atomic.Int64
+	check   func(*net.UnixConn) error
+	log     *slog.Logger
+	open    atomic.Int64
+	dials   atomic.Int64
+	windows atomic.Int64
 }
 
 func (l *guardedListener) Accept() (net.Conn, error) {
@@ -76,20 +83,42 @@ func withConn(ctx context.Context, c net.Conn) context.Context {
 // may keep thousands of those open, and they must not starve other calls. It fails if that limit is reached.
 func CountAsDial(ctx context.Context) error {
 	c, counted := ctx.Value(connKey{}).(*countedConn)
-	if !counted {
-		return nil
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	l := c.listener
-	if c.count != &l.open {
-		return nil
-	}
-	if l.dials.Add(1) > maxDials {
-		l.dials.Add(-1)
+	if counted && !c.moveTo(&c.listener.dials, maxDials) {
 		return fmt.Errorf("this node's programs already have %d connections to ports of tasks; close some", maxDials)
 	}
-	l.open.Add(-1)
-	c.count = &l.dials
 	return nil
+}
+
+// CountAsWindow is like CountAsDial for a window, which every task may keep open between its reads.
+func CountAsWindow(ctx context.Context) error {
+	c, counted := ctx.Value(connKey{}).(*countedConn)
+	if counted && !c.moveTo(&c.listener.windows, maxWindows) {
+		return fmt.Errorf("this node's programs already have %d windows; read through the socket", maxWindows)
+	}
+	return nil
+}
+
+// moveTo moves an ordinary connection to another count. It returns false if that is at its limit.
+func (c *countedConn) moveTo(count *atomic.Int64, limit int64) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.count != &c.listener.open {
+		return true
+	}
+	if count.Add(1) > limit {
+		count.Add(-1)
+		return false
+	}
+	c.count.Add(-1)
+	c.count = count
+	return true
+}
+
+// SendFile sends a descriptor, with one byte, on a connection of the server.
+func SendFile(conn net.Conn, f *os.File) error {
+	counted, ok := conn.(*countedConn)
+	if !ok {
+		return errors.New("the connection cannot carry a descriptor")
+	}
+	return fdsocket.Socket{UnixConn: counted.UnixConn}.Send(f)
 }

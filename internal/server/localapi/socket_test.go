@@ -153,6 +153,17 @@ func TestConnectionsAreBounded(t *testing.T) {
 	equal(t, "open", s.ln.open.Load(), maxConns)
 }
 
+func TestWindowsHaveTheirOwnLimit(t *testing.T) {
+	l := &guardedListener{}
+	for i := range maxWindows + 1 {
+		l.open.Add(1)
+		err := CountAsWindow(withConn(t.Context(), &countedConn{listener: l, count: &l.open}))
+		equal(t, "refused", err != nil, i == maxWindows)
+	}
+	equal(t, "open", l.open.Load(), 1)
+	equal(t, "windows", l.windows.Load(), maxWindows)
+}
+
 func TestNodeDiesMidResponse(t *testing.T) {
 	dir := t.TempDir()
 	ln, _, err := bind(dir)

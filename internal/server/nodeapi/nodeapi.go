@@ -38,6 +38,7 @@ func handler(n *node.Node, dir string, log *slog.Logger) *http.ServeMux {
 	handleMesh(mux, n)
 	handleJobs(mux, n)
 	handleContent(mux, n)
+	handleWindow(mux, n)
 	localapi.HandleLocalFiles(mux, filepath.Join(dir, "tmp"))
 	handleIPFS(mux, n)
 	handleTree(mux, n)

@@ -80,7 +80,7 @@ func TestTenantsReachOnlyTheirRoutes(t *testing.T) {
 		route.Calls.Route, route.OfferPipe.Route, route.JoinPipe.Route, route.Retain.Route,
 		route.Stat.Route, route.List.Route, route.Read.Route, route.Write.Route, route.Mkdir.Route,
 		route.SetAttributes.Route, route.Remove.Route, route.Copy.Route, route.Rename.Route,
-		route.Select.Route, route.FileSet.Route, route.ExportFileSet.Route,
+		route.Select.Route, route.FileSet.Route, route.ExportFileSet.Route, route.Window.Route,
 		route.JobStatus.Route, route.ReadRegister.Route, route.SwapRegister.Route, route.DeleteRegister.Route,
 	}
 	n := runNode(t)

@@ -15,6 +15,8 @@ var (
 	Add = transfer[Import, api.Added]("POST /v1/add")
 	// Cat returns the file.
 	Cat = raw[protocol.CID]("GET /v1/files/{cid}")
+	// Window reads files through [shared memory](fsspec.md#window-protocol).
+	Window = upgrade[None]("POST /v1/window", "meshnode-window/1")
 	// Size returns the `{"bytes"}` of the file, or of all files in the directory.
 	Size = call[protocol.CID, SizeReply]("GET /v1/files/{cid}/size")
 	// Get writes the file or directory to the new local `{"path"}`, and reports `{"done", "total"}` bytes.
