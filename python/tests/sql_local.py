@@ -47,8 +47,8 @@ class Runner:
         self._stored.append(Path(path).read_bytes())
         return str(len(self._stored) - 1)
 
-    def pieces(self, entry, start, end):
-        yield self._stored[int(entry["cid"])][start : min(end, entry["size"])]
+    def read(self, entry, start, end):
+        return self._stored[int(entry["cid"])][start : min(end, entry["size"])]
 
     def run(self, node, action):
         self._result = self._partitions(node, {})
@@ -94,7 +94,7 @@ def _runner():
     with contextlib.ExitStack() as stack:
         runner = Runner(stack.enter_context(tempfile.TemporaryDirectory()))
         stack.enter_context(mock.patch.dict(os.environ, OMP_NUM_THREADS="1"))
-        stack.enter_context(mock.patch.object(content, "tree", runner))
+        stack.enter_context(mock.patch.multiple(content, tree=runner, Claim=str))
         stack.enter_context(mock.patch.object(results, "api", types.SimpleNamespace(call=runner.save_parts)))
         stack.enter_context(mock.patch.object(results, "local_files", types.SimpleNamespace(destination=str)))
         stack.callback(task._database.cache_clear)

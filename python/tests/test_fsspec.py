@@ -79,10 +79,10 @@ class TestReading(FilesystemTest):
 
     def test_a_small_read_fetches_little(self) -> None:
         self.fs.pipe(self.file, bytes(2 * MIB))
-        with mock.patch.object(tree, "pieces", wraps=tree.pieces) as pieces, self.fs.open(self.file) as file:
+        with mock.patch.object(tree, "read", wraps=tree.read) as read, self.fs.open(self.file) as file:
             file.seek(MIB)
             file.read(10)
-        self.assertEqual([call.args[1:] for call in pieces.call_args_list], [(MIB, MIB + (64 << 10))])
+        self.assertEqual([call.args[1:] for call in read.call_args_list], [(MIB, MIB + (64 << 10))])
 
     def test_an_open_file_and_its_pickle_are_snapshots(self) -> None:
         self.fs.pipe(self.file, b"first")

@@ -265,6 +265,19 @@ class Exchange:
             raise NodeError(text, NO_ROUTE if status == b"404" else "")
         yield from pieces
 
+    def converse(self, message: Any) -> dict[str, Any] | None:
+        """Exchanges a line of JSON on an upgraded connection. Returns None if the node has closed that."""
+        self.send(json.dumps(message).encode() + b"\n")
+        line = b""
+        while not line.endswith(b"\n"):
+            if not (piece := self._wait(self._socket.recv, _LINE_SIZE)):
+                return None
+            line += piece
+        reply: dict[str, Any] = json.loads(line.decode())
+        if "error" in reply:
+            raise _error(reply["error"])
+        return reply
+
     def _ask(self, request: bytes) -> bytes:
         """Sends a request whose response has no body, and returns the response."""
         self.send(request)

@@ -11,6 +11,7 @@ import duckdb
 from fsspec import AbstractFileSystem
 
 from ..fsspec import tree
+from ..fsspec.retention import Claim
 
 # The schemes of a file of the shared tree, a file of the submitting machine, and a part of a text file.
 SHARED, LOCAL, PART = "mesh://", "local://", "part://"
@@ -25,7 +26,7 @@ class Content(NamedTuple):
 
     def read(self, url: str, start: int, end: int) -> bytes:
         entry = {"path": url.partition("://")[2], "cid": self.cid, "size": self.offset + self.size}
-        return b"".join(tree.pieces(entry, self.offset + start, self.offset + end))
+        return tree.read(entry, self.offset + start, self.offset + end)
 
 
 Files = Mapping[str, Union[Content, bytes]]  # by URL
@@ -69,6 +70,7 @@ class _Reader(io.RawIOBase):
 
     def __init__(self, url: str, content: Content) -> None:
         self._url, self._content, self._position = url, content, 0
+        self._claim = Claim(content.cid)
 
     def read(self, size: int = -1) -> bytes:
         data = self._content.read(self._url, self._position, self._content.size if size < 0 else self._position + size)

@@ -59,7 +59,7 @@ class MeshFileSystem(Listing):
     def cat_file(self, path: Any, start: int | None = None, end: int | None = None, **kwargs: Any) -> bytes:
         entry = _file(self._strip_protocol(path))
         start, end, _ = slice(start, end).indices(entry["size"])
-        return b"".join(tree.pieces(entry, start, end))
+        return tree.read(entry, start, end)
 
     def pipe_file(self, path: Any, value: Any, mode: str = "overwrite", **kwargs: Any) -> None:
         with self.open(path, "xb" if mode == "create" else "wb", **kwargs) as file:

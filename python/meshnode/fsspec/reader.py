@@ -20,10 +20,6 @@ _FIRST_WINDOW = 64 << 10
 _LINE_STEP = 4 << 10
 
 
-def _read(entry: tree.Entry, start: int, end: int) -> bytes:
-    return b"".join(tree.pieces(entry, start, end))
-
-
 class _GrowingReadAhead(BaseCache):  # type: ignore[misc]
     """Doubles its read-ahead while reads are sequential, up to the block size.
 
@@ -70,7 +66,7 @@ class Reader(AbstractBufferedFile):  # type: ignore[misc]
         self._caching = cache_type, cache_options
         # The cache keeps this function. A bound method would make a cycle, and a file that is dropped
         # without being closed would retain its content until the cycle collector runs.
-        self._fetch_range = functools.partial(_read, entry)
+        self._fetch_range = functools.partial(tree.read, entry)
         self.details = describe(entry, path)
         super().__init__(fs, path, "rb", block_size, cache_type=cache_type or "none", cache_options=cache_options)
         if cache_type is None:

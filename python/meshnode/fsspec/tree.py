@@ -14,7 +14,7 @@ import urllib.parse
 from collections.abc import Iterator
 from typing import Any
 
-from .._client import api, node
+from .._client import api, content, node
 from .._files import lookups
 from ..errors import MeshError, NotRunningError
 
@@ -23,6 +23,9 @@ Entry = dict[str, Any]
 
 # The errors that mean that a path does not exist.
 MISSING = (FileNotFoundError, NotADirectoryError)
+
+# The size of the pieces of a whole file. It covers several blocks, so that the node fetches them together.
+_PIECE = 4 << 20
 
 # The error numbers of the API's codes. OSError chooses the subclass.
 _NUMBERS = {
@@ -84,18 +87,19 @@ def make_parents(path: str) -> None:
     change("mkdir", path.rpartition("/")[0] or "/", all=True)
 
 
-def pieces(entry: Entry, start: int, end: int) -> Iterator[bytes]:
-    """Yields a range of the content that an entry names, whatever its path holds now."""
-    missing = min(end, entry["size"]) - start
-    if missing <= 0:
-        return
+def read(entry: Entry, start: int, end: int) -> bytes:
+    """Returns a range of the content that an entry names, whatever its path holds now."""
+    end = min(end, entry["size"])
     with _translated(entry["path"]):
-        info = {"path": entry["path"], "kind": "file", "cid": entry["cid"]}
-        for piece in _request("read", info=info, offset=start, length=missing):
-            missing -= len(piece)
-            yield piece
-    if missing:
+        data = content.read(entry["cid"], start, end, _connect)
+    if len(data) < end - start:
         raise error(errno.EIO, entry["path"], "the content is shorter than the size in the file's entry")
+    return data
+
+
+def pieces(entry: Entry) -> Iterator[bytes]:
+    """Yields all of that content."""
+    return (read(entry, start, start + _PIECE) for start in range(0, entry["size"], _PIECE))
 
 
 def retain(holder: str, epoch: int, cids: list[str]) -> None:

@@ -177,7 +177,7 @@ class Writer(io.BufferedIOBase):
         for _ in range(_APPEND_ATTEMPTS):
             old = self._current()
             base = {"strict": True, "cid": old["cid"]} if old else {"strict": True}
-            existing = tree.pieces(old, 0, old["size"]) if old else iter(())
+            existing = tree.pieces(old) if old else iter(())
             with contextlib.suppress(tree.ChangedError):
                 return self._publish(tree.Upload({**self._info, "base": base}), existing, self._unsent())
         raise tree.ChangedError(f"{tree.url(self.path)} kept changing, so nothing was appended: use a file per writer")

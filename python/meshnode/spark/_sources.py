@@ -7,7 +7,7 @@ import itertools
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
-from .._client import api
+from .._client import content
 from .._system.streams import remove_with
 from . import _batches, _closures, _formats, _paths, _plan, taskcontext
 from ._paths import Entry
@@ -134,5 +134,5 @@ def _reference(entry: Entry) -> tuple[str, str | bytes]:
 
 def _contents(unicode: bool | None, references: Iterable[tuple[str, str | bytes]]) -> Iterator[tuple[str, str | bytes]]:
     for name, reference in references:
-        data = reference if isinstance(reference, bytes) else b"".join(api.read(f"/v1/files/{reference}"))
+        data = reference if isinstance(reference, bytes) else content.read(reference)
         yield name, data if unicode is None else _formats.read_whole(unicode, name, data)

@@ -14,7 +14,7 @@ import traceback
 from collections.abc import Iterable
 from typing import Any, NoReturn
 
-from .._client import api
+from .._client import api, content
 from .._files.contents import Archive
 from .._files.file_return import Sender
 from .._jobs import environment
@@ -124,7 +124,7 @@ class Worker:
 
     def _fetch(self, cid: str) -> bytes:
         try:
-            return api.retried(lambda: b"".join(api.read(f"/v1/files/{cid}")))
+            return api.retried(lambda: content.read(cid))
         except MeshError as e:
             self._give_up(f"cannot read {cid}: {e}")
 
