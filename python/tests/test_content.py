@@ -119,6 +119,13 @@ class Node:
         with api.at(self.directory):
             return str(api.finish("/v1/add", {"path": str(self.home / "input"), "copies": copies})["cid"])
 
+    def lend(self, stack: contextlib.ExitStack, data: bytes) -> str:
+        """Is like add, but the content stays on this node."""
+        with api.at(self.directory):
+            upload = stack.enter_context(contextlib.closing(api.Upload(api.connect(), "/v1/bundles")))
+        upload.send(len(data).to_bytes(4, "big") + data + bytes(4))
+        return str(upload.hold()["cid"])
+
     def block_file(self, data: bytes) -> Path | None:
         for path in Path(self.directory).rglob("*.data"):
             with contextlib.suppress(FileNotFoundError):
@@ -159,7 +166,7 @@ class TestReads(WindowTest):
         stack = contextlib.ExitStack()
         cls.addClassCleanup(stack.close)
         cls.first = Node(stack)
-        cls.cid = cls.first.add(cls.data)
+        cls.cid = cls.first.lend(stack, cls.data)
         cls.second = Node(stack, "--join", cls.first.run("invite"))
         for node in cls.first, cls.second:
             node.await_peer()
@@ -182,6 +189,8 @@ class TestReads(WindowTest):
                 self.read_randomly(1, count)
                 self.assert_same(content.read(self.cid), self.data)
         self.plain.assert_not_called()
+        self.assertIsNotNone(self.first.block_file(self.data[:MIB]))
+        self.assertIsNone(self.second.block_file(self.data[:MIB]))
 
     def test_small_files(self) -> None:
         for data in b"", b"x", bytes(5000):
