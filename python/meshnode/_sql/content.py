@@ -84,6 +84,8 @@ class _Reader(io.RawIOBase):
 
 def connect(**settings: Any) -> tuple[duckdb.DuckDBPyConnection, FileSystem]:
     """Opens a database in memory, which downloads no extensions and does not look at Python's variables."""
+    if "threads" in settings:  # by default, it grows with the machine, and each concurrent read takes a window
+        settings.setdefault("async_threads", 2 * settings["threads"])
     connection = duckdb.connect(
         config={
             "autoinstall_known_extensions": False,
