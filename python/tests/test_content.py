@@ -259,7 +259,7 @@ class TestReads(WindowTest):
 
     def test_without_a_window_the_socket_is_used(self) -> None:
         real = connection.Connection.upgrade
-        obstacles = {
+        obstacles: dict[str, Any] = {
             "a node without the route": mock.patch.object(
                 connection.Connection, "upgrade", lambda self, _, *args: real(self, "/v1/unknown", *args)
             ),

@@ -92,11 +92,11 @@ func (f *File) nextLeaf(offset int64) (Leaf, error) {
 	return f.LeafAt(offset)
 }
 
-// readLeaf fills part with the content at an offset, all of which is in l.
+// readLeaf fills part with the content at an offset. The range must be inside l.
 func (f *File) readLeaf(l Leaf, part []byte, offset int64) error {
 	g, able := f.get.(BufferGetter)
-	whole := int64(len(part)) == l.End-l.Start
-	if able && whole && !l.loaded && g.GetInto(f.ctx, l.CID, part) {
+	needsWholeBlock := !l.loaded && int64(len(part)) == l.End-l.Start
+	if able && needsWholeBlock && g.GetInto(f.ctx, l.CID, part) {
 		return nil
 	}
 	f.offset = offset
