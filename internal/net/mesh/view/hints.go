@@ -96,8 +96,13 @@ func (v *View) RecordRTT(p peer.ID, rtt time.Duration, now time.Time) {
 func (v *View) RecordSuspicion(p peer.ID, incarnation uint32, until time.Time) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if s := v.known[p]; s != nil && p != v.self && incarnation >= s.hints.incarnation {
-		s.hints.incarnation, s.hints.suspectUntil = incarnation, until
+	s := v.known[p]
+	if s == nil || p == v.self || incarnation < s.hints.incarnation {
+		return
+	}
+	s.hints.incarnation = incarnation
+	if s.up {
+		s.hints.suspectUntil = until
 	}
 }
 

@@ -104,6 +104,9 @@ func TestSuspicionReasons(t *testing.T) {
 		{"reached", func() { v.MarkConnected(p, now) }, StateSuspect, DoubtProbes, true},
 		{"expired suspicion", func() { v.RecordSuspicion(p, 6, now) }, StateAlive, "", true},
 		{"declared dead", func() { v.RecordSuspicion(p, 6, until); v.MarkDown(p, now) }, StateDead, "", false},
+		{"suspected while dead", func() { v.RecordSuspicion(p, 6, until) }, StateDead, "", false},
+		{"back in the same incarnation", func() { v.MarkUp(p, Meta{Boot: 7}, now) }, StateAlive, "", true},
+		{"suspected again", func() { v.RecordSuspicion(p, 6, until) }, StateSuspect, DoubtProbes, true},
 		{"restarted", func() { v.MarkUp(p, Meta{Boot: 8}, now) }, StateAlive, "", true},
 	} {
 		s.do()

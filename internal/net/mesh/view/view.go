@@ -138,6 +138,8 @@ func (v *View) MarkDown(p peer.ID, now time.Time) {
 	defer v.mu.Unlock()
 	if s := v.known[p]; s != nil && s.up {
 		s.up, s.suspect, s.contested, s.since = false, false, false, now
+		// Memberlist soon forgets a dead member, and then takes it back without a refutation.
+		s.hints.suspectUntil = time.Time{}
 		v.update()
 	}
 }
