@@ -173,7 +173,9 @@ func (d *Dialer) keep(ctx context.Context, l *link) {
 	defer d.retire(l)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	connected := watchOpening(ctx, d.Observe)
 	client, err := d.connect(ctx)
+	connected(err == nil)
 	if err != nil {
 		l.err = err
 		d.retire(l) // before a caller can try again

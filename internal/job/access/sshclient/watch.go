@@ -21,7 +21,7 @@ const (
 )
 
 // Observer is told when a connection has fallen silent, and when bytes arrive for the first time or again.
-// The stream resumes by itself, so this only serves to inform a user. Calls for one connection do not overlap.
+// The stream resumes by itself, so this only serves to inform a user. Calls may overlap, and may repeat a state.
 type Observer func(interrupted bool)
 
 // NewWatched is like New. It also probes the connection while that is idle, unless observe is nil.
@@ -53,6 +53,26 @@ func NewWatched(stream io.ReadWriteCloser, observe Observer) (*ssh.Client, error
 		stop()
 	}()
 	return client, nil
+}
+
+// watchOpening reports a connection as interrupted while it takes as long to open as a silent one may last.
+// The caller passes the outcome to finish. Observe may be nil.
+func watchOpening(ctx context.Context, observe Observer) (finish func(opened bool)) {
+	if observe == nil {
+		return func(bool) {}
+	}
+	reported := false
+	stop := lifetime.Start(ctx, func(ctx context.Context) {
+		if reported = lifetime.Sleep(ctx, maxQuiet*checkEvery); reported {
+			observe(true)
+		}
+	})
+	return func(opened bool) {
+		stop()
+		if reported && opened {
+			observe(false)
+		}
+	}
 }
 
 // watchedStream notices when nothing arrives. Any byte counts, because an answer may be queued after much data.

@@ -5,7 +5,31 @@ import (
 	"io"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 )
+
+func TestSlowOpeningIsAnOutage(t *testing.T) {
+	for _, c := range []struct {
+		takes  time.Duration
+		opened bool
+		want   []bool
+	}{
+		{checkEvery, true, nil},
+		{time.Minute, true, []bool{true, false}},
+		{time.Minute, false, []bool{true}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var reports []bool
+			finish := watchOpening(t.Context(), func(interrupted bool) { reports = append(reports, interrupted) })
+			time.Sleep(c.takes)
+			finish(c.opened)
+			if !slices.Equal(reports, c.want) {
+				t.Errorf("%+v: got the reports %v", c, reports)
+			}
+		})
+	}
+}
 
 func TestWatchReportsEachOutageOnce(t *testing.T) {
 	var reports []bool
