@@ -174,15 +174,17 @@ var limitConstants = map[string]string{
 	"Silence of a shell's node, after which its job fails": "scheduler.shellTimeout",
 	"Output that a returning visitor sees again":           "attach.maxReplay",
 
-	"Connections to a node's socket":                "localapi.maxConns",
-	"Further connections to it for Python's `dial`": "localapi.maxDials",
-	"A JSON request on the socket":                  "route.MaxRequest",
-	"Concurrent gateway requests":                   "gateway.maxRequests",
-	"Entries shown in a gateway folder listing":     "gateway.maxListed",
-	"Entries shown in a folder on the web page":     "webui.maxFiles",
-	"Jobs listed on the web page":                   "webui.maxJobs",
-	"Pools listed for each node":                    "activity.maxPools",
-	"Failed commands listed for each job":           "api.MaxCommandFailures",
+	"Connections to a node's socket":                                                          "localapi.maxConns",
+	"Further connections to it for Python's `dial`":                                           "localapi.maxDials",
+	"Further connections to it that read through shared memory; other readers use the socket": "localapi.maxWindows",
+	"Such connections of one Python process":                                                  "-",
+	"A JSON request on the socket":                                                            "route.MaxRequest",
+	"Concurrent gateway requests":                                                             "gateway.maxRequests",
+	"Entries shown in a gateway folder listing":                                               "gateway.maxListed",
+	"Entries shown in a folder on the web page":                                               "webui.maxFiles",
+	"Jobs listed on the web page":                                                             "webui.maxJobs",
+	"Pools listed for each node":                                                              "activity.maxPools",
+	"Failed commands listed for each job":                                                     "api.MaxCommandFailures",
 }
 
 var (
