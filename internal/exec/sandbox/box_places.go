@@ -5,6 +5,8 @@ package sandbox
 import (
 	"path/filepath"
 	"slices"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
 )
 
 // buildView gives a box its root directory, with as many places as are possible. It returns the local files of
@@ -16,7 +18,7 @@ func (h *Helper) buildView(b *Box) (writable []string, err error) {
 	}
 	own := []string{b.parent}
 	for _, path := range append([]string{shmPath}, scratchPaths...) {
-		if !withinAny(path, slices.Concat(p.Read, p.Write)) {
+		if !pathset.WithinAny(path, slices.Concat(p.Read, p.Write)) {
 			own = append(own, path)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
 	"github.com/meshnode/meshnode/internal/sys/proc"
 )
 
@@ -122,7 +123,7 @@ func (t target) link() string { return fmt.Sprintf("/proc/self/fd/%d", t.fd) }
 func (t target) within(paths []string) bool {
 	var opened, named unix.Stat_t
 	path, err := os.Readlink(t.link())
-	if err != nil || !withinAny(path, paths) || unix.Fstat(t.fd, &opened) != nil {
+	if err != nil || !pathset.WithinAny(path, paths) || unix.Fstat(t.fd, &opened) != nil {
 		return false
 	}
 	if opened.Nlink == 0 { // it has been removed, so there is no name to compare

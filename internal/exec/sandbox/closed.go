@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
 )
 
 // Closed is a program in the node's search path that commands cannot run.
@@ -17,7 +19,7 @@ type Closed struct {
 
 // barrier returns the hidden entry at or above a path, or else the path.
 func (p *Policy) barrier(path string) string {
-	if i := slices.IndexFunc(p.Hidden, func(hidden string) bool { return within(path, hidden) }); i >= 0 {
+	if i := slices.IndexFunc(p.Hidden, func(hidden string) bool { return pathset.Within(path, hidden) }); i >= 0 {
 		return p.Hidden[i]
 	}
 	return path
@@ -43,7 +45,7 @@ func (p *Policy) refuse(closed []Closed, dir string) error {
 			errs = append(errs, os.WriteFile(draft, []byte(script), 0o700), os.Rename(draft, path)) // a command may be running it
 		}
 	}
-	for _, path := range matching(dir, "*") {
+	for _, path := range pathset.Matching(dir, "*") {
 		if !wanted[path] {
 			errs = append(errs, os.Remove(path))
 		}

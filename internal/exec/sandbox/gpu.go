@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
 )
 
 // machineRoot is where the devices are looked up. Tests replace it.
@@ -37,9 +39,9 @@ func (p *Policy) AllowGPUs(ids []string) (env []string) {
 			own, numbers = append(own, device), append(numbers, strconv.Itoa(len(own)))
 		}
 	}
-	p.GPUs = append(p.GPUs, matching(machineRoot, nvidiaControls...)...)
+	p.GPUs = append(p.GPUs, pathset.Matching(machineRoot, nvidiaControls...)...)
 	if !p.Layers.Namespaces || len(own) != len(ids) {
-		p.GPUs = append(p.GPUs, matching(machineRoot, anyGPU...)...)
+		p.GPUs = append(p.GPUs, pathset.Matching(machineRoot, anyGPU...)...)
 		return nil
 	}
 	p.GPUs = append(p.GPUs, own...)
@@ -49,13 +51,13 @@ func (p *Policy) AllowGPUs(ids []string) (env []string) {
 // nvidiaCards returns the cards that have a device file, in the order of their bus addresses, as nvidia-smi
 // numbers them. The number in a device's name can differ from that.
 func nvidiaCards() (devices, uuids []string) {
-	for _, path := range matching(machineRoot, "proc/driver/nvidia/gpus/*/information") {
+	for _, path := range pathset.Matching(machineRoot, "proc/driver/nvidia/gpus/*/information") {
 		text, _ := os.ReadFile(path)
 		m := cardInformation.FindStringSubmatch(string(text))
 		if m == nil {
 			return nil, nil // the cards after it would get wrong numbers
 		}
-		for _, device := range matching(machineRoot, "dev/nvidia"+m[2]) {
+		for _, device := range pathset.Matching(machineRoot, "dev/nvidia"+m[2]) {
 			devices, uuids = append(devices, device), append(uuids, m[1])
 		}
 	}

@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
 )
 
 var (
@@ -85,7 +87,7 @@ func (g *grafter) graft() (Placement, error) {
 func inOrder(places []Place) []Place {
 	var direct, aliased []Place
 	for _, p := range slices.SortedStableFunc(slices.Values(places), func(a, b Place) int { return cmp.Compare(a.Path, b.Path) }) {
-		isAbove := func(alias Place) bool { return alias.Path != p.Path && within(p.Path, alias.Path) }
+		isAbove := func(alias Place) bool { return alias.Path != p.Path && pathset.Within(p.Path, alias.Path) }
 		if p.AliasOf != "" || slices.ContainsFunc(aliased, isAbove) {
 			aliased = append(aliased, p)
 		} else {
@@ -103,7 +105,7 @@ func (g *grafter) place(p Place) error {
 	if err != nil {
 		return err
 	}
-	if withinAny(target, g.treeTargets) || p.Tree == 0 && g.layout.inTree(p.Path) {
+	if pathset.WithinAny(target, g.treeTargets) || p.Tree == 0 && g.layout.inTree(p.Path) {
 		return refusal("the job has a mount there")
 	}
 	exists := existing == target
@@ -186,7 +188,7 @@ func (g *grafter) resolve(path string) (existing, target string, err error) {
 			return existing, filepath.Join(existing, filepath.Join(todo...)), nil
 		case err != nil:
 			return "", "", refusef("the node cannot look up %s (%v)", next, errors.Unwrap(err))
-		case links == maxLinks:
+		case links == pathset.MaxLinks:
 			return "", "", refusef("the node cannot look up %s (%v)", next, unix.ELOOP)
 		default:
 			if links++; filepath.IsAbs(link) {
@@ -201,17 +203,17 @@ func (g *grafter) resolve(path string) (existing, target string, err error) {
 // mayCover refuses a place that would hide what the command needs.
 func (g *grafter) mayCover(p Place, target string) error {
 	whole := append(slices.Clip(commonDirs), g.layout.Home)
-	inOwnHome := g.ownHome != "" && within(target, g.ownHome)
-	if !inOwnHome && !within(target, shmPath) {
-		if dir, found := g.find(vitalDirs, func(dir string) bool { return within(target, dir) }); found {
+	inOwnHome := g.ownHome != "" && pathset.Within(target, g.ownHome)
+	if !inOwnHome && !pathset.Within(target, shmPath) {
+		if dir, found := g.find(vitalDirs, func(dir string) bool { return pathset.Within(target, dir) }); found {
 			return refusef("it is part of the node's %s", dir)
 		}
 	}
-	hides := func(dir string) bool { return within(dir, target) }
+	hides := func(dir string) bool { return pathset.Within(dir, target) }
 	if dir, found := g.find(slices.Concat(vitalDirs, whole), hides); found {
 		return refusef("it would hide the node's %s", dir)
 	}
-	overlaps := func(dir string) bool { return hides(dir) || within(target, dir) && !inOwnHome }
+	overlaps := func(dir string) bool { return hides(dir) || pathset.Within(target, dir) && !inOwnHome }
 	if _, found := g.find(g.layout.Needed, overlaps); found {
 		return refusal("it would hide the node's own directory")
 	}
@@ -234,7 +236,7 @@ func (g *grafter) hasMadeBelow(dir string) bool {
 	for _, s := range g.scaffolds {
 		made = append(made, s.Path)
 	}
-	return slices.ContainsFunc(made, func(path string) bool { return path != dir && within(path, dir) })
+	return slices.ContainsFunc(made, func(path string) bool { return path != dir && pathset.Within(path, dir) })
 }
 
 // find returns the first of some paths that exists and matches, before or after its links are followed.

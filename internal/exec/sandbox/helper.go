@@ -14,6 +14,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
 )
 
 // Where a command with namespaces finds the directories that all programs share on other systems.
@@ -113,7 +115,7 @@ func (h *Helper) partsOf(p *Policy, root string) []string {
 	if hidden := p.hiddenBelow(root); len(hidden) == 0 {
 		return []string{root}
 	} else if !known {
-		parts = without(root, hidden)
+		parts = pathset.Without(root, hidden)
 		h.parts[root] = parts
 	}
 	return parts
@@ -183,7 +185,7 @@ func (h *Helper) newView(b *Box) (*view, error) {
 	var shared []mountedFile
 	var own []mount
 	for _, m := range mounts { // a mount cannot be shared if one of the command's own would cover it
-		if m.flags&unix.MOUNT_ATTR_RDONLY == 0 || slices.ContainsFunc(own, func(o mount) bool { return within(m.target, o.target) }) {
+		if m.flags&unix.MOUNT_ATTR_RDONLY == 0 || slices.ContainsFunc(own, func(o mount) bool { return pathset.Within(m.target, o.target) }) {
 			own = append(own, m)
 			continue
 		}

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
 )
 
 // The kernel reports denials only to the system's audit log, so hints rest on what a command has printed.
@@ -54,9 +56,9 @@ func (p *Policy) pathHint(stderr string, own []string, l *Layout) (hint string) 
 		}
 		for _, m := range slices.Backward(pathText.FindAllStringSubmatch(line, -1)) {
 			switch path := filepath.Clean(cmp.Or(m[1], m[2])); {
-			case hitsMount && withinAny(path, mounts):
+			case hitsMount && pathset.WithinAny(path, mounts):
 				return fmt.Sprintf(mountHint, path)
-			case withinAny(path, slices.Concat(own, p.Write, writableDevices)) || within(path, "/proc"):
+			case pathset.WithinAny(path, slices.Concat(own, p.Write, writableDevices)) || pathset.Within(path, "/proc"):
 			case !p.readable(path):
 				return fmt.Sprintf(readHint, path)
 			case denied && !strings.HasPrefix(line, m[0]+":"): // otherwise it is the name of the program

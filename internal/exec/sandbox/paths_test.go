@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
+	"github.com/meshnode/meshnode/internal/exec/sandbox/toolchain"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
@@ -49,10 +51,10 @@ func surveyOf(t *testing.T, root string, cfg Config, search ...string) *Survey {
 	if _, err := Probe(); err != nil {
 		needs.NotRun(t, "%v", err)
 	}
-	cfg.Local = below(root, "opt", "missing")
+	cfg.Local = pathset.Below(root, "opt", "missing")
 	t.Setenv("HOME", root+"/opt/me")
 	t.Setenv("RUSTUP_HOME", "")
-	cfg.NodeDir, cfg.Path = root+"/opt/node", strings.Join(append(below(root, search...), ".", ""), ":")
+	cfg.NodeDir, cfg.Path = root+"/opt/node", strings.Join(append(pathset.Below(root, search...), ".", ""), ":")
 	s, err := NewSurvey(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -117,10 +119,10 @@ func TestChangesOfTheSearchPathApplyAtOnce(t *testing.T) {
 	} {
 		root := tree(t, "opt/node/key", "t-1.0/bin/rev", "t-2.0/bin/rev", "cur -> t-1.0", "other -> t-1.0",
 			"bin/a -> other/bin/rev", "bin/b -> later/bin/rev")
-		time.Sleep(clockTick) // otherwise the survey is repeated in any case
+		time.Sleep(toolchain.ClockTick) // otherwise the survey is repeated in any case
 		s := surveyOf(t, root, Config{}, "cur/bin", "new/bin", "bin")
 		s.due = time.Now().Add(time.Hour)
-		if s.watch.changed(nil) {
+		if s.watch.Changed(nil) {
 			t.Error("the survey is repeated without a change")
 		}
 		_ = os.Remove(filepath.Join(root, link))
@@ -159,7 +161,7 @@ func TestPrivateFilesAreHiddenUnlessOpened(t *testing.T) {
 	if err := errors.Join(os.Chmod(root+"/opt/app/ssl/private", 0o710), os.Chmod(root+"/opt/me/project/config", 0o700)); err != nil {
 		t.Fatal(err)
 	}
-	wantReadable(t, surveyOf(t, root, Config{Read: below(root, "opt/app/ssl/private/key", "opt/me", "opt/app/key")}, "opt/me/project"), root, true, private...)
+	wantReadable(t, surveyOf(t, root, Config{Read: pathset.Below(root, "opt/app/ssl/private/key", "opt/me", "opt/app/key")}, "opt/me/project"), root, true, private...)
 	s := surveyOf(t, root, Config{}, "opt/me/project")
 	wantReadable(t, s, root, true, "opt/app/run", "opt/me/project/run")
 	wantReadable(t, s, root, false, private...)
@@ -175,7 +177,7 @@ func TestPrivateFilesAreHiddenUnlessOpened(t *testing.T) {
 
 func TestLinksOfCommandsOpenNothing(t *testing.T) {
 	root := tree(t, "shared/bin/tool -> opt/me/app/bin/tool", "opt/me/app/bin/tool", "opt/node/key")
-	wantReadable(t, surveyOf(t, root, Config{Write: below(root, "shared")}, "shared/bin"), root, false, "opt/me/app/bin/tool")
+	wantReadable(t, surveyOf(t, root, Config{Write: pathset.Below(root, "shared")}, "shared/bin"), root, false, "opt/me/app/bin/tool")
 }
 
 func TestClosedProgramsAreNotReplaced(t *testing.T) {
@@ -188,28 +190,28 @@ func TestClosedProgramsAreNotReplaced(t *testing.T) {
 	if closed := s.Describe().Closed; len(closed) != 2 {
 		t.Errorf("the closed programs are %q", closed)
 	}
-	for _, program := range below(root, "opt/me/it's/own", "all/shared") {
+	for _, program := range pathset.Below(root, "opt/me/it's/own", "all/shared") {
 		cmd := &exec.Cmd{Path: "/bin/sh", Args: []string{"sh", "-c", filepath.Base(program)}, Env: []string{"PATH=" + s.policy.Path}}
 		if out, err := cmd.CombinedOutput(); err == nil || !strings.HasSuffix(string(out), "--sandbox-read "+program+"\n") {
 			t.Errorf("%s: %v, printed %q", program, err, out)
 		}
 	}
 	write(t, root+"/opt/me/it's/own", "", 0o755)
-	if wantReadable(t, s, root, true, "opt/me/it's/own"); len(matching(root, "opt/node/sandbox/closed/bin/*")) != 1 {
+	if wantReadable(t, s, root, true, "opt/me/it's/own"); len(pathset.Matching(root, "opt/node/sandbox/closed/bin/*")) != 1 {
 		t.Error("a program that has been opened is still refused")
 	}
 }
 
 func TestOwnerPaths(t *testing.T) {
 	root := tree(t, "opt/node/key", "data/file", "alias -> opt/node", "short -> data")
-	s := surveyOf(t, root, Config{Read: below(root, "opt", "short")})
+	s := surveyOf(t, root, Config{Read: pathset.Below(root, "opt", "short")})
 	wantReadable(t, s, root, true, "data/file", "short")
 	wantReadable(t, s, root, false, "opt/node/key")
 	for name, cfg := range map[string]Config{
-		"missing":           {Read: below(root, "missing")},
+		"missing":           {Read: pathset.Below(root, "missing")},
 		"empty":             {Write: []string{""}},
-		"inside the node":   {Read: below(root, "opt/node/key")},
-		"link to the node":  {Read: below(root, "alias")},
+		"inside the node":   {Read: pathset.Below(root, "opt/node/key")},
+		"link to the node":  {Read: pathset.Below(root, "alias")},
 		"contains the node": {Write: []string{root}},
 		"too many":          {Read: strings.Fields(strings.Repeat("/ ", maxPaths+1))},
 	} {
@@ -240,7 +242,7 @@ func TestAllowGPUs(t *testing.T) {
 		{false, "1", all, ""},
 	} {
 		p := Policy{Layers: Layers{Namespaces: c.namespaces}}
-		if env := p.AllowGPUs(strings.Fields(c.ids)); strings.Join(env, " ") != c.env || !slices.Equal(p.GPUs, below(root+"/dev", strings.Fields(c.devices)...)) {
+		if env := p.AllowGPUs(strings.Fields(c.ids)); strings.Join(env, " ") != c.env || !slices.Equal(p.GPUs, pathset.Below(root+"/dev", strings.Fields(c.devices)...)) {
 			t.Errorf("%+v: got the devices %q and the variables %q", c, p.GPUs, env)
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
 )
 
 // Var is set in the environment of a confined command.
@@ -68,13 +70,13 @@ func (p *Policy) noNetwork() bool { return !p.Layers.Namespaces && !p.Network }
 
 // hiddenBelow returns the hidden paths below a path in Read.
 func (p *Policy) hiddenBelow(root string) []string {
-	return slices.DeleteFunc(slices.Clone(p.Hidden), func(hidden string) bool { return hidden == root || !within(hidden, root) })
+	return slices.DeleteFunc(slices.Clone(p.Hidden), func(hidden string) bool { return hidden == root || !pathset.Within(hidden, root) })
 }
 
 // readable reports whether the policy opens a clean path.
 func (p *Policy) readable(path string) bool {
-	return withinAny(path, p.Write) || slices.ContainsFunc(p.Read, func(root string) bool {
-		return within(path, root) && !withinAny(path, p.hiddenBelow(root))
+	return pathset.WithinAny(path, p.Write) || slices.ContainsFunc(p.Read, func(root string) bool {
+		return pathset.Within(path, root) && !pathset.WithinAny(path, p.hiddenBelow(root))
 	})
 }
 
@@ -83,3 +85,12 @@ func (p *Policy) readable(path string) bool {
 
 // HomeDir returns the home directory of a confined command that runs in dir.
 func HomeDir(dir string) string { return filepath.Join(filepath.Dir(dir), "home") }
+
+// Resolve returns an absolute path without symbolic links, as a Policy needs.
+func Resolve(path string) (string, error) {
+	path, err := filepath.Abs(path)
+	if err != nil {
+		return "", err
+	}
+	return filepath.EvalSymlinks(path)
+}

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
 )
 
 // settleTime is how long a directory is read again after it has changed, because a program may create a
@@ -59,7 +61,7 @@ func (s *privateScan) find(path string) []string {
 	s.listings[path] = l
 	// The owner may have opened a file with chmod, which does not change its directory.
 	var found []string
-	for _, entry := range below(path, slices.Concat(l.private, l.dirs)...) {
+	for _, entry := range pathset.Below(path, slices.Concat(l.private, l.dirs)...) {
 		found = append(found, s.find(entry)...)
 	}
 	if len(found) > 0 {

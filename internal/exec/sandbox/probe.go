@@ -14,6 +14,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
 )
 
 // With these variables, tests imitate systems that have an older version of Landlock, or no namespaces.
@@ -178,7 +180,7 @@ func namespaceRemedy(sysctl func(name string) string) string {
 		return "set user.max_user_namespaces=10000 with sysctl"
 	case sysctl("user/max_net_namespaces") == "0":
 		return "set user.max_net_namespaces=10000 with sysctl"
-	case len(matching("/", ".dockerenv", "run/.containerenv")) > 0:
+	case len(pathset.Matching("/", ".dockerenv", "run/.containerenv")) > 0:
 		return "start the container with --security-opt seccomp=unconfined, apparmor=unconfined and systempaths=unconfined"
 	}
 	return "they need Linux 5.12 or later, and a service without RestrictNamespaces, ProtectProc and ProtectKernelTunables"

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
 
@@ -159,7 +160,7 @@ func (g *grafter) shadowEntries(dir string, fd int) ([]fs.DirEntry, error) {
 	if unix.Fstatfs(fd, &system) == nil && system.Type == unix.AUTOFS_SUPER_MAGIC {
 		return nil, refusef("the node mounts the entries of %s on demand", dir)
 	}
-	if withinAny(dir, g.shared) {
+	if pathset.WithinAny(dir, g.shared) {
 		return nil, refusef("it is missing from %s, which the node's tasks share", dir)
 	}
 	entries, err := os.ReadDir(g.local(dir))

@@ -11,6 +11,9 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
+	"github.com/meshnode/meshnode/internal/exec/sandbox/toolchain"
 )
 
 // DirName is the sandbox's directory in that of the node.
@@ -32,30 +35,8 @@ const (
 // ErrPath means that a path cannot be opened to confined commands.
 var ErrPath = errors.New("invalid sandbox path")
 
-var (
-	// packagedPaths hold the system's programs and libraries, and descriptions of the hardware. They are not
-	// searched for private files. The kernel guards the private entries of other processes in /proc.
-	packagedPaths = []string{
-		"/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/nix/store",
-		"/var/cache/fontconfig", "/var/lib/texmf", "/var/lib/ghostscript",
-		"/proc", "/sys/bus", "/sys/class", "/sys/devices", "/sys/fs/cgroup", "/sys/kernel/mm", "/sys/module",
-		"/dev/random", "/dev/urandom",
-	}
-	// localPaths is the default of Config.Local. The last one is often a link into /run.
-	localPaths = []string{"/usr/local", "/opt", "/etc", "/etc/resolv.conf"}
-)
-
-// layout says which of a machine's files are the owner's.
-type layout struct {
-	home  string   // the owner's, or ""
-	local []string // see Config.Local
-}
-
-// isPackaged reports whether a path belongs to the system, and so needs no search for private files.
-func (l layout) isPackaged(path string) bool {
-	inHome := l.home != "" && within(path, l.home)
-	return withinAny(path, packagedPaths) && !withinAny(path, l.local) && !inHome
-}
+// localPaths is the default of Config.Local. The last one is often a link into /run.
+var localPaths = []string{"/usr/local", "/opt", "/etc", "/etc/resolv.conf"}
 
 // Config lists what a node's owner opens to confined commands, in addition to the system's
 // directories and the programs in PATH.
@@ -73,9 +54,9 @@ type Config struct {
 // Survey keeps the policy that all commands of a node share. It repeats itself, so that programs that are
 // installed later can run, and private files that are created later are hidden.
 type Survey struct {
-	cfg    Config
-	layers Layers
-	layout
+	cfg         Config
+	layers      Layers
+	machine     toolchain.Machine
 	read, write []string // the owner's paths, resolved
 	links       []string // those that lead to them
 
@@ -84,7 +65,7 @@ type Survey struct {
 	policy *Policy
 	closed []Closed
 	due    time.Time
-	watch  watchlist // if it changes, the survey is repeated at once
+	watch  toolchain.Watchlist // if it changes, the survey is repeated at once
 }
 
 // NewSurvey fails with ErrUnsupported and ErrPath.
@@ -107,14 +88,14 @@ func NewSurvey(cfg Config) (*Survey, error) {
 	if cfg.Local == nil {
 		cfg.Local = localPaths
 	}
-	s := &Survey{cfg: cfg, layers: layers, layout: layout{home: ownHome(), local: cfg.Local}}
+	s := &Survey{cfg: cfg, layers: layers, machine: toolchain.Machine{Home: ownHome(), Local: cfg.Local}}
 	if s.read, err = s.resolveOwned(cfg.Read); err == nil {
 		s.write, err = s.resolveOwned(cfg.Write)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if i := slices.IndexFunc(s.write, func(path string) bool { return within(cfg.NodeDir, path) }); i >= 0 {
+	if i := slices.IndexFunc(s.write, func(path string) bool { return pathset.Within(cfg.NodeDir, path) }); i >= 0 {
 		return nil, fmt.Errorf("%w: %s contains the node's directory, so it must not be writable", ErrPath, s.write[i])
 	}
 	if _, err = s.Policy(); err != nil {
@@ -131,11 +112,11 @@ func (s *Survey) resolveOwned(paths []string) (all []string, err error) {
 			return nil, fmt.Errorf("%w: a path must not be empty", ErrPath)
 		}
 		absolute, absErr := filepath.Abs(path)
-		resolved, links, err := trace(absolute)
+		resolved, links, err := pathset.Trace(absolute)
 		if err = cmp.Or(absErr, err); err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrPath, err)
 		}
-		if within(resolved, s.cfg.NodeDir) {
+		if pathset.Within(resolved, s.cfg.NodeDir) {
 			return nil, fmt.Errorf("%w: %s is in the node's directory", ErrPath, path)
 		}
 		all, s.links = append(all, resolved), append(s.links, links...)
@@ -164,7 +145,7 @@ func ownHome() string {
 func (s *Survey) Policy() (*Policy, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if began := time.Now(); began.After(s.due) || s.watch.changed(s.write) {
+	if began := time.Now(); began.After(s.due) || s.watch.Changed(s.write) {
 		policy, closed := s.survey()
 		if err := policy.refuse(closed, filepath.Join(s.cfg.NodeDir, DirName, "closed", "bin")); err != nil {
 			s.due = time.Time{} // the watchlist is newer than the policy
@@ -177,18 +158,17 @@ func (s *Survey) Policy() (*Policy, error) {
 }
 
 func (s *Survey) survey() (*Policy, []Closed) {
-	tools := &toolchains{layout: s.layout, untrusted: append(slices.Clip(s.write), s.cfg.NodeDir)}
-	tools.search(s.cfg.Path)
-	s.watch = tools.watch
-	p := &Policy{Layers: s.layers, Write: s.write, Path: s.cfg.Path, Env: tools.env, Offline: !s.cfg.Network}
-	owned, defaults := slices.Concat(s.read, s.write), s.defaultPaths(tools.paths)
-	defaults = slices.DeleteFunc(defaults, func(path string) bool { return withinAny(path, owned) })
+	tools := toolchain.Search(s.machine, s.cfg.Path, append(slices.Clip(s.write), s.cfg.NodeDir))
+	s.watch = tools.Watch
+	p := &Policy{Layers: s.layers, Write: s.write, Path: s.cfg.Path, Env: tools.Env, Offline: !s.cfg.Network}
+	owned, defaults := slices.Concat(s.read, s.write), s.defaultPaths(tools.Paths)
+	defaults = slices.DeleteFunc(defaults, func(path string) bool { return pathset.WithinAny(path, owned) })
 
 	s.scan = s.scan.next()
-	local := slices.DeleteFunc(slices.Clone(defaults), s.isPackaged)
-	for _, root := range outermost(local) {
-		private := slices.DeleteFunc(s.scan.find(root), func(path string) bool { return withinAny(path, owned) })
-		if len(private) > maxHidden || len(without(root, private)) > maxParts {
+	local := slices.DeleteFunc(slices.Clone(defaults), s.machine.IsPackaged)
+	for _, root := range pathset.Outermost(local) {
+		private := slices.DeleteFunc(s.scan.find(root), func(path string) bool { return pathset.WithinAny(path, owned) })
+		if len(private) > maxHidden || len(pathset.Without(root, private)) > maxParts {
 			private = []string{root}
 		}
 		p.Hidden = append(p.Hidden, private...)
@@ -196,16 +176,16 @@ func (s *Survey) survey() (*Policy, []Closed) {
 	fmt.Fprint(s.scan.version, p.Hidden)
 	p.Version = s.scan.version.Sum64()
 
-	p.Read = slices.DeleteFunc(outermost(defaults), func(path string) bool { return slices.Contains(p.Hidden, path) })
+	p.Read = slices.DeleteFunc(pathset.Outermost(defaults), func(path string) bool { return slices.Contains(p.Hidden, path) })
 	for _, path := range s.read {
-		p.Read = append(p.Read, without(path, []string{s.cfg.NodeDir})...)
+		p.Read = append(p.Read, pathset.Without(path, []string{s.cfg.NodeDir})...)
 	}
-	p.Read = slices.DeleteFunc(append(p.Read, s.links...), func(path string) bool { return withinAny(path, s.write) })
+	p.Read = slices.DeleteFunc(append(p.Read, s.links...), func(path string) bool { return pathset.WithinAny(path, s.write) })
 
 	var closed []Closed
-	for _, program := range slices.Sorted(maps.Keys(tools.programs)) {
-		if i := slices.IndexFunc(tools.programs[program], func(path string) bool { return !p.readable(path) }); i >= 0 {
-			closed = append(closed, Closed{Program: program, Needs: p.barrier(tools.programs[program][i])})
+	for _, program := range slices.Sorted(maps.Keys(tools.Programs)) {
+		if i := slices.IndexFunc(tools.Programs[program], func(path string) bool { return !p.readable(path) }); i >= 0 {
+			closed = append(closed, Closed{Program: program, Needs: p.barrier(tools.Programs[program][i])})
 		}
 	}
 	return p, closed
@@ -215,16 +195,16 @@ func (s *Survey) survey() (*Policy, []Closed) {
 // and of the node.
 func (s *Survey) defaultPaths(tools []string) (paths []string) {
 	closed := []string{s.cfg.NodeDir}
-	for _, path := range outermost(slices.DeleteFunc(tools, func(path string) bool {
-		return within(s.home, path) || s.isPackaged(path) // programs may be in the home, but must not expose all of it
+	for _, path := range pathset.Outermost(slices.DeleteFunc(tools, func(path string) bool {
+		return pathset.Within(s.machine.Home, path) || s.machine.IsPackaged(path) // programs may be in the home, but must not expose all of it
 	})) {
-		paths = append(paths, without(path, closed)...)
+		paths = append(paths, pathset.Without(path, closed)...)
 	}
-	if s.home != "" {
-		closed = append(closed, s.home)
+	if s.machine.Home != "" {
+		closed = append(closed, s.machine.Home)
 	}
-	for _, path := range traceAll(slices.Concat(packagedPaths, s.local)...) {
-		paths = append(paths, without(path, closed)...)
+	for _, path := range pathset.TraceAll(slices.Concat(toolchain.PackagedPaths, s.machine.Local)...) {
+		paths = append(paths, pathset.Without(path, closed)...)
 	}
 	return paths
 }
@@ -246,7 +226,7 @@ func (s *Survey) Describe() *Description {
 	defer s.mu.Unlock()
 	readable := slices.DeleteFunc(slices.Clone(s.policy.Read), func(path string) bool {
 		_, notLink := os.Readlink(path)
-		return notLink == nil || withinAny(path, s.read) || within(path, s.cfg.NodeDir)
+		return notLink == nil || pathset.WithinAny(path, s.read) || pathset.Within(path, s.cfg.NodeDir)
 	})
 	return &Description{
 		Layers: s.layers, Readable: readable, Hidden: len(s.policy.Hidden), Read: s.read, Write: s.write,

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"os"
 	"slices"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
 )
 
 // AddTree adds a place that shows a detached mount of a directory, which the caller keeps open until the
@@ -16,7 +18,7 @@ func (l *Layout) AddTree(path string, tree *os.File, readOnly bool) {
 
 // inTree reports whether a path is at or below that of a tree.
 func (l *Layout) inTree(path string) bool {
-	return slices.ContainsFunc(l.Places, func(p Place) bool { return p.Tree > 0 && within(path, p.Path) })
+	return slices.ContainsFunc(l.Places, func(p Place) bool { return p.Tree > 0 && pathset.Within(path, p.Path) })
 }
 
 // missingTree returns an error unless all trees of the layout were placed.

@@ -1,4 +1,7 @@
-package sandbox
+// Package pathset compares, resolves and lists the paths of which a sandbox is made.
+//
+// It has no state, and is safe for concurrent use.
+package pathset
 
 import (
 	"errors"
@@ -10,21 +13,12 @@ import (
 	"syscall"
 )
 
-// maxLinks is the kernel's limit on the symbolic links in a path.
-const maxLinks = 40
+// MaxLinks is the kernel's limit on the symbolic links in a path.
+const MaxLinks = 40
 
-// Resolve returns an absolute path without symbolic links, as a Policy needs.
-func Resolve(path string) (string, error) {
-	path, err := filepath.Abs(path)
-	if err != nil {
-		return "", err
-	}
-	return filepath.EvalSymlinks(path)
-}
-
-// trace resolves an absolute path, and also returns the symbolic links that lead to the result. A command
+// Trace resolves an absolute path, and also returns the symbolic links that lead to the result. A command
 // with namespaces can use the original path only if those links are visible too.
-func trace(path string) (resolved string, links []string, err error) {
+func Trace(path string) (resolved string, links []string, err error) {
 	resolved = "/"
 	for todo := strings.Split(path, "/"); len(todo) > 0; {
 		next := filepath.Join(resolved, todo[0])
@@ -34,7 +28,7 @@ func trace(path string) (resolved string, links []string, err error) {
 			resolved = next
 		case err != nil:
 			return "", nil, &os.PathError{Op: "resolve", Path: path, Err: errors.Unwrap(err)}
-		case len(links) == maxLinks:
+		case len(links) == MaxLinks:
 			return "", nil, &os.PathError{Op: "resolve", Path: path, Err: syscall.ELOOP}
 		default:
 			if filepath.IsAbs(target) {
@@ -46,18 +40,18 @@ func trace(path string) (resolved string, links []string, err error) {
 	return resolved, links, nil
 }
 
-// traceAll returns the resolved form and the links of each path that exists.
-func traceAll(paths ...string) (found []string) {
+// TraceAll returns the resolved form and the links of each path that exists.
+func TraceAll(paths ...string) (found []string) {
 	for _, path := range paths {
-		if resolved, links, err := trace(path); err == nil {
+		if resolved, links, err := Trace(path); err == nil {
 			found = append(append(found, links...), resolved)
 		}
 	}
 	return found
 }
 
-// within reports whether path is dir or is below it. Both must be clean.
-func within(path, dir string) bool {
+// Within reports whether path is dir or is below it. Both must be clean.
+func Within(path, dir string) bool {
 	rest, ok := strings.CutPrefix(path, dir)
 	if !ok {
 		return false
@@ -65,39 +59,41 @@ func within(path, dir string) bool {
 	return rest == "" || rest[0] == '/' || dir == "/"
 }
 
-func withinAny(path string, dirs []string) bool {
-	return slices.ContainsFunc(dirs, func(dir string) bool { return within(path, dir) })
+// WithinAny reports whether path is within one of dirs.
+func WithinAny(path string, dirs []string) bool {
+	return slices.ContainsFunc(dirs, func(dir string) bool { return Within(path, dir) })
 }
 
-// outermost returns the paths that are not below another, sorted.
-func outermost(paths []string) (kept []string) {
+// Outermost returns the paths that are not below another, sorted.
+func Outermost(paths []string) (kept []string) {
 	for _, path := range slices.Sorted(slices.Values(paths)) {
-		if !withinAny(path, kept) {
+		if !WithinAny(path, kept) {
 			kept = append(kept, path)
 		}
 	}
 	return kept
 }
 
-// without returns paths that cover everything below path except the hidden entries: a directory with a
+// Without returns paths that cover everything below path except the hidden entries: a directory with a
 // hidden descendant is replaced by its other entries. Landlock has no rule that denies, and a mount that
 // covered a hidden file would vanish when that file is replaced.
-func without(path string, hidden []string) []string {
-	if withinAny(path, hidden) {
+func Without(path string, hidden []string) []string {
+	if WithinAny(path, hidden) {
 		return nil
 	}
-	if !slices.ContainsFunc(hidden, func(h string) bool { return within(h, path) }) {
+	if !slices.ContainsFunc(hidden, func(h string) bool { return Within(h, path) }) {
 		return []string{path}
 	}
 	var paths []string
 	entries, _ := os.ReadDir(path) // an unreadable directory grants nothing
 	for _, e := range entries {
-		paths = append(paths, without(filepath.Join(path, e.Name()), hidden)...)
+		paths = append(paths, Without(filepath.Join(path, e.Name()), hidden)...)
 	}
 	return paths
 }
 
-func below(dir string, names ...string) []string {
+// Below returns the paths of names in dir.
+func Below(dir string, names ...string) []string {
 	paths := make([]string, len(names))
 	for i, name := range names {
 		paths[i] = filepath.Join(dir, name)
@@ -105,11 +101,11 @@ func below(dir string, names ...string) []string {
 	return paths
 }
 
-// matching returns the paths below dir that match patterns. The name of dir is not a pattern.
-func matching(dir string, patterns ...string) (paths []string) {
+// Matching returns the paths below dir that match patterns. The name of dir is not a pattern.
+func Matching(dir string, patterns ...string) (paths []string) {
 	for _, pattern := range patterns {
 		names, _ := fs.Glob(os.DirFS(dir), pattern) // the patterns are valid
-		paths = append(paths, below(dir, names...)...)
+		paths = append(paths, Below(dir, names...)...)
 	}
 	return paths
 }

@@ -1,4 +1,4 @@
-package sandbox
+package toolchain
 
 import (
 	"cmp"
@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
 )
 
 // The parts of an installation prefix that programs need. The prefix itself may be a project, and
@@ -40,35 +42,46 @@ var (
 	shimRoot = regexp.MustCompile(`(?m)^export ([A-Z]+_ROOT)="(/[^"]+)"$`)
 )
 
-// toolchains finds what the programs in a search path need.
-type toolchains struct {
-	layout
-	untrusted []string // paths that commands can write, whose links must open nothing
+// Found is what the programs in a search path need.
+type Found struct {
+	Paths    []string
+	Env      []string
+	Programs map[string][]string // for a program in the search path, the files and links without which it cannot start
+	Watch    Watchlist           // the directories and links that decide which program a name means
+}
 
-	paths    []string
-	env      []string
-	programs map[string][]string // for a program in the search path, the files and links without which it cannot start
-	seen     map[string]bool     // prefixes and variables
-	watch    watchlist           // the directories and links that decide which program a name means
+// Search examines a search path. Untrusted lists the paths that commands can write, whose links must open nothing.
+func Search(m Machine, searchPath string, untrusted []string) Found {
+	t := &toolchains{Machine: m, untrusted: untrusted}
+	t.search(searchPath)
+	return t.Found
+}
+
+// toolchains is the state of a search.
+type toolchains struct {
+	Machine
+	Found
+	untrusted []string
+	seen      map[string]bool // prefixes and variables
 }
 
 // search adds the directories of a search path and their programs.
 func (t *toolchains) search(searchPath string) {
-	t.programs, t.seen = map[string][]string{}, map[string]bool{}
-	t.watch.files = map[string]os.FileInfo{}
+	t.Programs, t.seen = map[string][]string{}, map[string]bool{}
+	t.Watch.files = map[string]os.FileInfo{}
 	found := map[string]bool{}
 	shared := map[string]string{} // by name, the programs in directories that are not opened
 	for _, dir := range filepath.SplitList(searchPath) {
 		if !filepath.IsAbs(dir) {
 			continue
 		}
-		t.watch.add(dir)
-		resolved, links, err := trace(dir)
+		t.Watch.add(dir)
+		resolved, links, err := pathset.Trace(dir)
 		info, statErr := os.Stat(resolved)
 		if cmp.Or(err, statErr) != nil {
 			continue
 		}
-		t.watch.add(resolved)
+		t.Watch.add(resolved)
 		// A directory that everyone can write to, such as /tmp, holds more than programs.
 		open := info.Mode()&0o002 == 0
 		if open && t.add(append(links, resolved)) {
@@ -83,16 +96,16 @@ func (t *toolchains) search(searchPath string) {
 			}
 			// There may be thousands of those, so they count only if this one would silently replace them.
 			if first := shared[name]; first != "" && !found[name] && isProgram(first) {
-				t.programs[first], found[name] = traceAll(first), true
+				t.Programs[first], found[name] = pathset.TraceAll(first), true
 			}
-			if e.Type().IsRegular() && t.isPackaged(resolved) {
+			if e.Type().IsRegular() && t.IsPackaged(resolved) {
 				found[name] = true
 			} else if isProgram(path) {
 				if needs := t.addProgram(path); !found[name] {
-					t.programs[path], found[name] = needs, true
+					t.Programs[path], found[name] = needs, true
 				}
-			} else if _, err := os.Stat(path); err != nil && !t.isPackaged(resolved) && !withinAny(resolved, t.untrusted) {
-				t.watch.add(path) // a link whose target may be installed later
+			} else if _, err := os.Stat(path); err != nil && !t.IsPackaged(resolved) && !pathset.WithinAny(resolved, t.untrusted) {
+				t.Watch.add(path) // a link whose target may be installed later
 			}
 		}
 	}
@@ -105,25 +118,25 @@ func isProgram(path string) bool {
 
 // add opens paths unless a command could have chosen them.
 func (t *toolchains) add(paths []string) bool {
-	if slices.ContainsFunc(paths, func(path string) bool { return withinAny(path, t.untrusted) }) {
+	if slices.ContainsFunc(paths, func(path string) bool { return pathset.WithinAny(path, t.untrusted) }) {
 		return false
 	}
-	t.paths = append(t.paths, paths...)
+	t.Paths = append(t.Paths, paths...)
 	return true
 }
 
 // addProgram opens a program, its interpreter and their installations. It returns what the program
 // needs in order to start.
 func (t *toolchains) addProgram(path string) []string {
-	needs := traceAll(path)
-	if len(needs) == 0 || !t.addExecutable(needs) || t.isPackaged(needs[len(needs)-1]) {
+	needs := pathset.TraceAll(path)
+	if len(needs) == 0 || !t.addExecutable(needs) || t.IsPackaged(needs[len(needs)-1]) {
 		return needs
 	}
 	if filepath.Base(needs[len(needs)-1]) == "rustup" || filepath.Base(path) == "rustup" {
 		t.addRustup()
 	}
 	if m := shebang.FindSubmatch(head(path)); m != nil {
-		interpreter := traceAll(string(m[1]))
+		interpreter := pathset.TraceAll(string(m[1]))
 		t.addExecutable(interpreter)
 		needs = append(needs, interpreter...)
 	}
@@ -139,11 +152,11 @@ func (t *toolchains) addExecutable(chain []string) bool {
 	for i, path := range chain {
 		dir := filepath.Dir(path)
 		switch {
-		case i == len(chain)-1 || t.isPackaged(path) || t.watch.files[dir] != nil:
-		case within(path, "/etc"): // /etc/alternatives has hundreds of links
-			t.watch.add(dir)
+		case i == len(chain)-1 || t.IsPackaged(path) || t.Watch.files[dir] != nil:
+		case pathset.Within(path, "/etc"): // /etc/alternatives has hundreds of links
+			t.Watch.add(dir)
 		default:
-			t.watch.add(path)
+			t.Watch.add(path)
 		}
 		if isProgram(path) {
 			t.addInstallation(dir)
@@ -154,7 +167,7 @@ func (t *toolchains) addExecutable(chain []string) bool {
 
 // addInstallation opens the installation that a directory of programs belongs to.
 func (t *toolchains) addInstallation(dir string) {
-	if t.seen[dir] || t.isPackaged(dir) {
+	if t.seen[dir] || t.IsPackaged(dir) {
 		return
 	}
 	t.seen[dir] = true
@@ -165,32 +178,32 @@ func (t *toolchains) addInstallation(dir string) {
 		return
 	case !slices.Contains([]string{"bin", "sbin", "condabin", "shims"}, filepath.Base(dir)):
 		return
-	case prefix == t.home || filepath.Base(prefix) == ".local" || slices.Contains(traceAll(t.home+"/.local"), prefix):
+	case prefix == t.Home || filepath.Base(prefix) == ".local" || slices.Contains(pathset.TraceAll(t.Home+"/.local"), prefix):
 		parts = userParts
 	case isRelease(prefix):
 		t.add([]string{prefix})
 	default:
 		for marker, more := range markedParts {
-			if len(matching(prefix, marker)) > 0 {
+			if len(pathset.Matching(prefix, marker)) > 0 {
 				parts = append(parts, more...)
 			}
 		}
 	}
-	for _, part := range matching(prefix, parts...) {
-		t.add(traceAll(part))
+	for _, part := range pathset.Matching(prefix, parts...) {
+		t.add(pathset.TraceAll(part))
 	}
 	// Without its variable, a version manager would look for its versions in the command's own home.
-	if shims := matching(prefix, "shims/*"); len(shims) > 0 && isProgram(shims[0]) && !withinAny(shims[0], t.untrusted) {
+	if shims := pathset.Matching(prefix, "shims/*"); len(shims) > 0 && isProgram(shims[0]) && !pathset.WithinAny(shims[0], t.untrusted) {
 		if m := shimRoot.FindStringSubmatch(string(head(shims[0]))); m != nil && !t.seen[m[1]] {
 			t.seen[m[1]] = true
-			t.env = append(t.env, m[1]+"="+m[2])
+			t.Env = append(t.Env, m[1]+"="+m[2])
 		}
 	}
 	// The interpreter of a virtual environment may be a copy instead of a link.
 	settings, _ := os.ReadFile(filepath.Join(prefix, "pyvenv.cfg"))
 	for line := range strings.Lines(string(settings)) {
 		if name, value, _ := strings.Cut(line, "="); strings.TrimSpace(name) == "home" {
-			if bin := traceAll(strings.TrimSpace(value)); len(bin) > 0 && t.add(bin) {
+			if bin := pathset.TraceAll(strings.TrimSpace(value)); len(bin) > 0 && t.add(bin) {
 				t.addInstallation(bin[len(bin)-1])
 			}
 		}
@@ -199,17 +212,17 @@ func (t *toolchains) addInstallation(dir string) {
 
 // isRelease reports whether a directory holds one release of a program, and is not a user's project.
 func isRelease(dir string) bool {
-	return versioned.MatchString(filepath.Base(dir)) && len(matching(dir, "pyvenv.cfg", ".git")) == 0
+	return versioned.MatchString(filepath.Base(dir)) && len(pathset.Matching(dir, "pyvenv.cfg", ".git")) == 0
 }
 
 // addRustup opens the toolchains of rustup, which would look for them in the command's own home.
 func (t *toolchains) addRustup() {
 	home, _ := os.UserHomeDir()
 	dir := cmp.Or(os.Getenv("RUSTUP_HOME"), filepath.Join(home, ".rustup"))
-	if parts := matching(dir, rustupParts...); filepath.IsAbs(dir) && len(parts) > 0 && !t.seen[dir] {
+	if parts := pathset.Matching(dir, rustupParts...); filepath.IsAbs(dir) && len(parts) > 0 && !t.seen[dir] {
 		t.seen[dir] = true
-		t.env = append(t.env, "RUSTUP_HOME="+dir)
-		t.add(traceAll(parts...))
+		t.Env = append(t.Env, "RUSTUP_HOME="+dir)
+		t.add(pathset.TraceAll(parts...))
 	}
 }
 
