@@ -8,7 +8,6 @@ import (
 	"os/exec"
 	"runtime"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"syscall"
 
@@ -17,15 +16,6 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/fdsocket"
 	"github.com/meshnode/meshnode/internal/sys/proc"
 )
-
-// userShell returns the path of bash, or else that of sh. It is never started as a login shell, whose profile would
-// replace the PATH of the task's environment.
-var userShell = sync.OnceValue(func() string {
-	if path, err := exec.LookPath("bash"); err == nil {
-		return path
-	}
-	return "/bin/sh"
-})
 
 // process is the first process of a session. It leads a session of the kernel too, which tells its processes from
 // the command's.
@@ -106,11 +96,11 @@ func (s *Server) command(r Request) (cmd *exec.Cmd, err error) {
 	case r.Kind != Command:
 		return nil, errors.New("unknown kind of session")
 	case r.Command == "":
-		cmd = s.host.Command([]string{userShell()}, false)
+		cmd = s.host.Command([]string{s.host.Shell()}, false)
 	default:
-		cmd = s.host.Command([]string{userShell(), "-c", r.Command}, false)
+		cmd = s.host.Command([]string{s.host.Shell(), "-c", r.Command}, false)
 	}
-	cmd.Env = slices.Concat(cmd.Env, []string{"SHELL=" + userShell()}, r.Env)
+	cmd.Env = slices.Concat(cmd.Env, []string{"SHELL=" + s.host.Shell()}, r.Env)
 	return cmd, nil
 }
 

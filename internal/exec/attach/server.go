@@ -15,6 +15,9 @@ type Host interface {
 	// Command returns a process with the command's directory and variables, and with a SysProcAttr. Unless it is
 	// bare, the job's launcher prepares its environment.
 	Command(args []string, bare bool) *exec.Cmd
+	// Shell returns the path of bash where the command runs, or else that of sh. It is never started as a login
+	// shell, whose profile would replace the PATH of the task's environment.
+	Shell() string
 	// Start starts cmd with the command's confinement. The calling thread must live until wait has returned,
 	// which sets cmd.ProcessState.
 	Start(cmd *exec.Cmd) (wait func(), err error)

@@ -49,7 +49,7 @@ func StartShell(cmd *exec.Cmd, host Host, cfg *Config, start func() (pid int, er
 		keptFor: cmp.Or(cfg.KeptFor, shellcmd.KeptFor), abandoned: make(chan time.Duration, 1), drained: make(chan struct{}),
 	}
 	leadSession(cmd)
-	cmd.Env = slices.Concat([]string{"TERM=xterm"}, cmd.Env, []string{"SHELL=" + userShell()})
+	cmd.Env = slices.Concat([]string{"TERM=xterm"}, cmd.Env, []string{"SHELL=" + host.Shell()})
 	k.terminal, err = startOnTerminal(cmd, host, defaultSize, func() error {
 		pid, err := start()
 		k.pid.Store(int64(pid))

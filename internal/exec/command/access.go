@@ -36,7 +36,7 @@ func (t *task) prepareAccess() (release func(), err error) {
 	private := t.Network.Private
 	t.network = attach.Network{Shared: private == nil && t.Sandbox.SharesNetwork(), Address: private.Address(), Port: port, Local: port}
 	if port != 0 && t.network.Shared {
-		if t.Sandbox != nil && port < firstUserPort {
+		if t.Sandbox.Confines() && port < firstUserPort {
 			port = 0
 		}
 		if t.network.Local, release, err = attach.ClaimPort(port); err != nil {
@@ -95,11 +95,22 @@ type sessionHost struct {
 }
 
 func (s *sessionHost) Command(args []string, bare bool) *exec.Cmd {
-	if !bare {
-		args = withLauncher(s.t, args)
+	if bare {
+		return &exec.Cmd{Path: args[0], Args: args, Dir: s.dir, Env: slices.Clip(s.env), SysProcAttr: dieWithThread()}
 	}
-	path, err := findShell(args[0])
-	return &exec.Cmd{Path: path, Err: err, Args: args, Dir: s.dir, Env: slices.Clip(s.env), SysProcAttr: dieWithThread()}
+	if len(args) == 3 && args[1] == "-c" {
+		if cmd := s.t.withoutShell(args[2], s.dir, s.env); cmd != nil {
+			return cmd
+		}
+	}
+	return s.t.shellProcess(withLauncher(s.t, args), s.dir, s.env)
+}
+
+func (s *sessionHost) Shell() string {
+	if path, err := s.t.Image.FindShell("bash"); err == nil {
+		return path
+	}
+	return "/bin/sh"
 }
 
 func (s *sessionHost) Start(cmd *exec.Cmd) (wait func(), err error) {

@@ -41,7 +41,7 @@ func (c *confinedPool) enter(t *testing.T, e shellcmd.Command, access attach.Con
 	offered := make(chan *attach.Task, 1)
 	access.Offer = func(task *attach.Task) { offered <- task }
 	setup := shipping(files...)
-	setup.Sandbox, setup.Access = c.policy, &access
+	setup.Sandbox, setup.Access, setup.Image = c.policy, &access, c.image
 	var report, log bytes.Buffer
 	run := subprocess.Run{
 		Program: Batch{Setup: setup, Inline: shellcmd.Append(nil, &e)}, Out: &report, Err: &log, Immediate: true,

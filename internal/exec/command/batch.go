@@ -158,14 +158,18 @@ func (h *handler) cannotRun(t *task, e *shellcmd.Command, dir string) (why strin
 	check := func() error {
 		if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 			why = fmt.Sprintf("the directory %s does not exist on this node", dir)
-		} else if _, err := findShell(e.Shell); err != nil {
+		} else if _, err := findShell(e.Shell); err != nil && t.Image == nil {
 			why = fmt.Sprintf("the shell %s is not installed on this node", e.Shell)
 		}
 		return nil
 	}
-	if t.Sandbox == nil || !filepath.IsAbs(e.Dir) && e.Shell == "" {
+	switch {
+	case t.Sandbox == nil || !filepath.IsAbs(e.Dir) && e.Shell == "":
 		_ = check()
-	} else if h.asCommand(t, check) == nil && why != "" { // starting the command reports an error
+	case h.asCommand(t, check) != nil || why == "": // starting the command reports an error
+	case t.Image != nil:
+		why = fmt.Sprintf("the directory %s is not in the image, and this node does not provide it", dir)
+	default:
 		why += ", or is outside its sandbox"
 	}
 	return why
@@ -215,6 +219,11 @@ func (h *handler) runShell(t *task, e *shellcmd.Command, dir string, in io.Reade
 		mayBeDirect: !e.Terminal, terminal: e.Terminal, grace: cmp.Or(e.Grace, defaultGrace),
 		env: batchEnv(t, e), input: feed, outputs: [2]io.Writer{write(stdout), write(stderr)},
 	})
+	if failed := t.Image.blame(err); failed != nil {
+		end.Exit, end.Reason = failed.status, failed.reason
+		_, _ = io.CopyN(io.Discard, in, e.Input) // reading the next command reports an error
+		return subprocess.Result{}, time.Time{}
+	}
 	if err != nil {
 		return subprocess.Failure(protocol.FailHost, "starting sh: %v", err), time.Time{}
 	}

@@ -86,6 +86,15 @@ var shellNames = strings.Fields(`. : [ alias bg break cd chdir command continue 
 // splitWords returns the arguments of a command that only runs one program with literal arguments.
 // It returns nil if the shell might do anything else.
 func splitWords(text string) []string {
+	words := literalWords(text)
+	if words == nil || !isProgramName(words[0]) {
+		return nil
+	}
+	return words
+}
+
+// literalWords is like splitWords, but the first word may be a builtin.
+func literalWords(text string) []string {
 	call := simpleCommand(text)
 	if call == nil {
 		return nil
@@ -99,9 +108,6 @@ func splitWords(text string) []string {
 			}
 			words[i] += value
 		}
-	}
-	if !isProgramName(words[0]) {
-		return nil
 	}
 	return words
 }
@@ -140,6 +146,9 @@ const plainCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ012
 func literal(part syntax.WordPart) (value string, ok bool) {
 	switch part := part.(type) {
 	case *syntax.Lit:
+		if part.Value == `\'` { // between two quoted parts
+			return "'", true
+		}
 		return part.Value, strings.Trim(part.Value, plainCharacters) == ""
 	case *syntax.SglQuoted:
 		return part.Value, true

@@ -6,7 +6,8 @@
 //
 // A command runs under `sh -c` in a private directory whose contents are removed afterward. It has the
 // rights of the node's user unless it has a sandbox. A command of a batch that only starts a program
-// may run without the shell. All processes that a command has started are killed when it ends.
+// may run without the shell. With an [Image], each command has a new copy of that as its root
+// directory, and always runs in a sandbox.Box, although its policy may confine nothing. All processes that a command has started are killed when it ends.
 //
 // In the child, every command passes through the same steps, and each step reads the Setup:
 // prepareCommand fills its directory, commandEnv builds its environment, startCommand connects its

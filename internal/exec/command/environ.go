@@ -24,7 +24,9 @@ var threadVars = []string{
 // commandEnv returns the environment of a command. If a name appears twice, the last value wins.
 func commandEnv(t *task) []string {
 	path := cmp.Or(os.Getenv("PATH"), sandbox.DefaultPath)
-	if t.Sandbox != nil {
+	if t.Image != nil {
+		path = t.Image.searchPath()
+	} else if t.Sandbox != nil {
 		path = t.Sandbox.Path
 	}
 	if t.Single != nil && t.Single.InPath {

@@ -71,6 +71,7 @@ func (h *handler) Run(from *subprocess.Task) (result subprocess.Result) {
 	} else {
 		t.Setup = &t.Single.Setup
 	}
+	t.addImageEnv()
 	release, err := t.prepareAccess()
 	if err != nil {
 		return subprocess.Failure(protocol.FailHost, "finding a free port: %v", err)

@@ -44,8 +44,13 @@ func withLauncher(t *task, args []string) []string {
 // shellCommand returns the shell that runs a command of a task.
 func shellCommand(t *task, what *shell) *exec.Cmd {
 	args := withLauncher(t, []string{cmp.Or(what.name, "sh"), "-c", what.text})
-	path, err := findShell(args[0])
-	return &exec.Cmd{Path: path, Err: err, Args: args, Dir: what.dir, Env: what.env, SysProcAttr: dieWithThread()}
+	return t.shellProcess(args, what.dir, what.env)
+}
+
+// shellProcess returns the process for arguments that start with a shell.
+func (t *task) shellProcess(args []string, dir string, env []string) *exec.Cmd {
+	path, err := t.Image.FindShell(args[0])
+	return &exec.Cmd{Path: path, Err: err, Args: args, Dir: dir, Env: slices.Clip(env), SysProcAttr: dieWithThread()}
 }
 
 // findShell returns the path of a shell; "" means sh. It searches for sh only once.

@@ -20,9 +20,10 @@ const stagingSuffix = ".places"
 
 // layoutOf returns where a command's files appear besides its directory.
 func (t *task) layoutOf(e *shellcmd.Command) (l sandbox.Layout) {
-	if len(e.Places) == 0 && len(t.Mounts.List) == 0 {
+	if len(e.Places) == 0 && len(t.Mounts.List) == 0 && t.Image == nil {
 		return l
 	}
+	l.Root = t.rootOf(e)
 	l.Staging = t.Dir + stagingSuffix
 	l.Home = t.home()
 	l.Needed = []string{t.Dir, l.Staging}
@@ -48,7 +49,7 @@ func (t *task) layoutOf(e *shellcmd.Command) (l sandbox.Layout) {
 				first[p.Name], place.Relative = place.Path, !inWorkDir
 			}
 		}
-		if p.Name == e.WorkDir() && !inHome && t.startsInPlace(e) {
+		if p.Name == e.WorkDir() && !inHome && t.startsInPlace(e) && t.Image.entryDir(e.Command) == "" {
 			l.Env = []string{"PWD=" + p.Path} // a shell ignores it unless it leads to the working directory
 			l.Dir = first[p.Name]
 		}
@@ -130,8 +131,12 @@ func (h *handler) notePlaces(t *task, end *shellcmd.Outcome) {
 		return
 	}
 	warnings := describeRefusals(&t.layout, &t.placement)
-	if end.Failed() && len(t.placement.Covered) > 0 {
-		warnings = append(warnings, "the job's files covered the node's own "+listPaths(t.placement.Covered)+", which is not the submitter's")
+	switch covered := t.placement.Covered; {
+	case !end.Failed() || len(covered) == 0:
+	case t.Image != nil:
+		warnings = append(warnings, "the job's files covered "+listPaths(covered)+" in its image")
+	default:
+		warnings = append(warnings, "the job's files covered the node's own "+listPaths(covered)+", which is not the submitter's")
 	}
 	warnings = append(warnings, h.handleStrays(t)...)
 	for _, text := range warnings {

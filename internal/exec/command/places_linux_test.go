@@ -26,8 +26,8 @@ func (c *confinedPool) inProject(t *testing.T, text string, places ...shellcmd.P
 func (c *confinedPool) inProjectWith(t *testing.T, env []string, text string, places ...shellcmd.Place) (string, *shellcmd.Outcome) {
 	t.Helper()
 	e := &shellcmd.Command{Command: text, Dir: "proj", Places: places, Files: []shellcmd.File{{Name: "proj/in", Size: 2}, {Name: "data/set", Size: 2}}}
-	run := subprocess.Run{Program: Batch{Setup: Setup{Sandbox: c.policy}}}
-	if c.policy == nil {
+	run := subprocess.Run{Program: Batch{Setup: Setup{Sandbox: c.policy, Image: c.image}}}
+	if c.policy == nil && c.image == nil {
 		run.Env = []string{"HOME=" + c.shared}
 	}
 	run.Env = append(run.Env, env...)

@@ -61,6 +61,7 @@ type process struct {
 
 // startCommand starts a command in its own process group. The caller must call finish.
 func (h *handler) startCommand(t *task, what shell) (*process, error) {
+	what.env = t.Image.withDriver(what.env)
 	c := &process{shell: what, t: t, done: make(chan struct{}), over: make(chan struct{})}
 	theirs, err := c.pipes()
 	defer closeAll(theirs[:])
@@ -84,7 +85,14 @@ func (h *handler) startCommand(t *task, what shell) (*process, error) {
 		c.direct = cmd != nil && launch(cmd) == nil
 	}
 	if !c.direct {
-		if err := launch(shellCommand(t, &what)); err != nil {
+		var cmd *exec.Cmd
+		if what.name == "" && !what.terminal {
+			cmd = t.withoutShell(what.text, what.dir, what.env)
+		}
+		if c.direct = cmd != nil; !c.direct {
+			cmd = shellCommand(t, &what)
+		}
+		if err := launch(cmd); err != nil {
 			c.closePipes()
 			return nil, err
 		}

@@ -31,6 +31,7 @@ type Setup struct {
 	// exits. After that, a Single fails, whereas the report of a Batch just ends. If Linger is zero,
 	// they are killed immediately.
 	Linger time.Duration
+	Image  *Image  // if set, the root directory of the commands
 	Script *Script // if set, the commands run as scripts
 	Mounts Mounts
 	Access *attach.Config // if set, the node can enter each command while it runs
@@ -134,6 +135,7 @@ func (b Batch) Plan() (plan subprocess.Plan, err error) {
 // resolve makes the paths of s absolute, and returns the part of a plan that follows from s.
 func (s *Setup) resolve() (plan subprocess.Plan, err error) {
 	s.resolveNetwork()
+	s.resolveImage()
 	plan = subprocess.Plan{Kind: kindName, Files: s.Files.key(), Sandbox: s.Sandbox, ServeMount: s.Mounts.Serve}
 	plan.Network = s.Network.Private
 	if s.Script != nil && s.Script.Observer != nil {

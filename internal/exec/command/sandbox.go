@@ -91,8 +91,10 @@ func (h *handler) launch(c *process) (err error) {
 		}
 	}
 	c.cmd.Env = append(c.cmd.Env, subprocess.DirVar+"="+t.Dir)
-	c.denials = &denials{box: box, to: c.outputs[1], printed: stream.NewHeadTail(hintWindow)}
-	c.outputs[1] = io.MultiWriter(c.denials.printed, c.outputs[1])
+	if t.Sandbox.Confines() {
+		c.denials = &denials{box: box, to: c.outputs[1], printed: stream.NewHeadTail(hintWindow)}
+		c.outputs[1] = io.MultiWriter(c.denials.printed, c.outputs[1])
+	}
 	t.placement = box.Placement()
 	return box.Start(c.cmd)
 }

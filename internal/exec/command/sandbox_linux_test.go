@@ -26,6 +26,7 @@ import (
 type confinedPool struct {
 	*subprocesstest.Pool
 	policy                   *sandbox.Policy
+	image                    *Image
 	secret, readable, shared string
 }
 

@@ -31,6 +31,9 @@ func (h *handler) runSingle(t *task) subprocess.Result {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	c, err := h.startCommand(t, sh)
+	if failed := t.Image.blame(err); failed != nil {
+		return subprocess.Failure(protocol.FailLoad, "%v", failed)
+	}
 	if err != nil {
 		return subprocess.Failure(protocol.FailHost, "starting sh: %v", err)
 	}
@@ -77,9 +80,9 @@ func (c *process) result(state *os.ProcessState, err error) subprocess.Result {
 // explainStatus explains the shell's special exit statuses.
 func explainStatus(code int) string {
 	switch {
-	case code == 126:
+	case code == statusCannotExecute:
 		return " (found, but it cannot be executed)"
-	case code == 127:
+	case code == statusNotFound:
 		return " (a command was not found on this node)"
 	case code > 128 && code <= 128+64:
 		return fmt.Sprintf(" (a process was killed by a signal: %v)", syscall.Signal(code-128))

@@ -127,6 +127,7 @@ func workDir(e *shellcmd.Command, root string) string {
 // working directory, environment and layout.
 func Rebuild(setup Setup, vars []string, e *shellcmd.Command, in io.Reader, root string) (dir string, env []string, l sandbox.Layout, err error) {
 	t := &task{Task: &subprocess.Task{Settings: subprocess.Settings{Dir: root, Env: vars}}, Setup: &setup}
+	t.addImageEnv()
 	var d taskDir
 	if err = d.Open(root, ""); err == nil {
 		err = d.fill(t, e, in)
@@ -141,6 +142,9 @@ func Rebuild(setup Setup, vars []string, e *shellcmd.Command, in io.Reader, root
 		t.Dir, err = sandbox.Resolve(root) // the sources of places must have no links
 	}
 	layout := t.layoutOf(e)
+	if layout.Root != nil { // no Box shows the command's directory
+		layout.Root.Shared = append(layout.Root.Shared, t.Dir, root)
+	}
 	t.Dir = root
 	return workDir(e, root), batchEnv(t, e), layout, err
 }

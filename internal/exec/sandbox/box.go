@@ -3,6 +3,7 @@
 package sandbox
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -32,6 +33,9 @@ type Box struct {
 // Open prepares a sandbox for a command that runs in dir, which must be the only entry of its parent.
 // Once the command's processes have exited, the caller must call Close and remove the other entries.
 func (h *Helper) Open(p *Policy, dir string, l Layout) (_ *Box, err error) {
+	if hasImage := l.Root != nil; hasImage != p.Image || hasImage && !p.Layers.Namespaces {
+		return nil, errors.New("an image needs a sandbox with namespaces; meshnode doctor on the node says how to allow them")
+	}
 	// The thread that starts the command is in the command's Landlock domain, and shares its memory
 	// with the rest of this process. This keeps the command from reading or writing that memory.
 	if err := unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0); err != nil {
@@ -65,6 +69,9 @@ func (h *Helper) Open(p *Policy, dir string, l Layout) (_ *Box, err error) {
 			return nil, fmt.Errorf("building the root directory: %w", err)
 		}
 		readable = []string{b.view.dir}
+		if p.Image { // the mounts that must stay as they are in it are read-only
+			placed = append(placed, b.view.dir)
+		}
 	} else {
 		b.placement = l.refuseAll("the node's sandbox has no namespaces (meshnode doctor there says how to allow them)")
 		for _, root := range p.Read {
@@ -85,6 +92,9 @@ func (h *Helper) Open(p *Policy, dir string, l Layout) (_ *Box, err error) {
 
 // own returns the directories that the command can write, starting with its working directory.
 func (b *Box) own() []string {
+	if b.policy.Image { // it has its own /tmp
+		return []string{b.workDir, b.home, b.tmp, b.shm}
+	}
 	if b.policy.Layers.Namespaces {
 		return []string{b.workDir, b.home, b.tmp, b.scratch, b.shm}
 	}
@@ -103,7 +113,10 @@ func (b *Box) owns(t target) bool {
 
 // Env returns the variables that tell the command about its sandbox.
 func (b *Box) Env() []string {
-	env := []string{Var + "=1", "HOME=" + b.home, "TMPDIR=" + b.tmp}
+	env := []string{"HOME=" + b.home, "TMPDIR=" + b.tmp}
+	if b.policy.Confines() {
+		env = append(env, Var+"=1")
+	}
 	if b.view == nil { // Java ignores both variables. It announces this one, so a view is the better remedy.
 		env = append(env, fmt.Sprintf(`JAVA_TOOL_OPTIONS=-Duser.home="%s" -Djava.io.tmpdir="%s"`, b.home, b.tmp))
 	}
@@ -120,8 +133,8 @@ func (b *Box) Start(cmd *exec.Cmd) error {
 	started := make(chan error, 1)
 	onOwnThread(func() {
 		var listener *os.File
-		err := restrictThread(b.view, b.rules)
-		if err == nil {
+		err := b.restrict()
+		if err == nil && b.policy.Confines() {
 			listener, err = newFilter(b.policy, os.Getpid(), unix.Gettid()).install(b.policy.Layers)
 		}
 		if listener != nil {
@@ -146,7 +159,15 @@ func (b *Box) Do(f func() error) error {
 	if err := b.view.coverProc(true); err != nil {
 		return err
 	}
-	return afterSetUp(func() error { return restrictThread(b.view, b.rules) }, f)
+	return afterSetUp(b.restrict, f)
+}
+
+// restrict gives the calling thread the command's access to files.
+func (b *Box) restrict() error {
+	if b.policy.Unconfined && os.Geteuid() == 0 { // it keeps its rights
+		return b.view.enter()
+	}
+	return restrictThread(b.view, b.rules)
 }
 
 // inView calls f with this process's rights, but where paths mean what they mean to the command.
@@ -178,7 +199,9 @@ func (b *Box) Hints(stderr string) string {
 }
 
 // UsedNode reports whether the command may have connected to one of the policy's sockets.
-func (b *Box) UsedNode() bool { return b.supervisor == nil || b.supervisor.usedNode.Load() }
+func (b *Box) UsedNode() bool {
+	return b.policy.Confines() && (b.supervisor == nil || b.supervisor.usedNode.Load())
+}
 
 // Close releases the sandbox. Any process that remains stays confined.
 func (b *Box) Close() {

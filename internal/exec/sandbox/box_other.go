@@ -3,6 +3,7 @@
 package sandbox
 
 import (
+	"errors"
 	"fmt"
 	"os/exec"
 	"runtime"
@@ -14,11 +15,19 @@ var errPlatform = fmt.Errorf("%w: that needs Linux on amd64 or arm64, and this i
 // Probe fails with ErrUnsupported on this platform.
 func Probe() (Layers, error) { return Layers{}, errPlatform }
 
+var errNoImages = errors.New("images need Linux on amd64 or arm64")
+
+// ProbeImages fails on this platform.
+func ProbeImages(string, bool) error { return errNoImages }
+
 // Isolate does nothing on this platform.
 func (*Policy) Isolate(*syscall.SysProcAttr) {}
 
 // StartPlaced starts cmd without its places, which need Linux.
 func StartPlaced(cmd *exec.Cmd, l *Layout) (*exec.Cmd, Placement, error) {
+	if l.Root != nil {
+		return cmd, Placement{}, errNoImages
+	}
 	return cmd, l.refuseAll("that needs Linux on amd64 or arm64"), cmd.Start()
 }
 

@@ -3,6 +3,7 @@
 package sandbox
 
 import (
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -16,9 +17,9 @@ func (h *Helper) buildView(b *Box) (writable []string, err error) {
 	if b.view, err = h.newView(b); err != nil {
 		return nil, err
 	}
-	own := []string{b.parent}
-	for _, path := range append([]string{shmPath}, scratchPaths...) {
-		if !pathset.WithinAny(path, slices.Concat(p.Read, p.Write)) {
+	own := []string{b.view.pathOf(b.parent)}
+	for _, path := range b.layout.temporaryMounts() {
+		if path == "/" || !pathset.WithinAny(path, slices.Concat(p.Read, p.Write)) {
 			own = append(own, path)
 		}
 	}
@@ -37,6 +38,14 @@ func (h *Helper) buildView(b *Box) (writable []string, err error) {
 	return writable, nil
 }
 
+// temporaryMounts returns the writable mounts of a view whose contents are never returned.
+func (l *Layout) temporaryMounts() []string {
+	if l.Root != nil {
+		return []string{shmPath, "/"}
+	}
+	return append([]string{shmPath}, scratchPaths...)
+}
+
 // addPlaces mounts the places of a box, and adds the writable ones to own. If that fails, the box gets a new view
 // without them.
 func (h *Helper) addPlaces(b *Box, own *[]string) (writable []string, err error) {
@@ -46,12 +55,19 @@ func (h *Helper) addPlaces(b *Box, own *[]string) (writable []string, err error)
 		l.Needed = append(l.Needed, filepath.Dir(socket))
 	}
 	g := &grafter{
-		layout: l, root: b.view.dir, confined: true, ownHome: b.home,
-		own: slices.Clone(*own), shared: p.Write, offered: slices.Concat(p.Read, p.Write),
+		layout: l, root: b.view.dir, confined: true, ownHome: b.view.pathOf(b.home),
+		own: slices.Clone(*own), shared: b.view.pathsOf(p.Write), offered: slices.Concat(p.Read, p.Write),
+	}
+	if l.Root != nil {
+		g.shared = append(g.shared, b.view.pathsOf(l.Root.Shared)...)
 	}
 	if b.placement, err = g.graft(); err != nil {
 		b.placement = l.refuseAll(err.Error())
 		b.view.close()
+		b.view = nil
+		if err := os.RemoveAll(filepath.Join(b.parent, changesName)); err != nil {
+			return nil, err
+		}
 		b.view, err = h.newView(b)
 		return nil, err
 	}

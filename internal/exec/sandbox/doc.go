@@ -22,7 +22,9 @@
 // policies of one [Policy.Domain], because its namespaces outlast a command.
 //
 // A [Layout] shows a command's own files at further paths, such as those of its submitter. That needs
-// namespaces. [StartPlaced] does the same for a command that is not confined.
+// namespaces. [StartPlaced] does the same for a command that is not confined. With a [Root], the
+// places and the policy's paths are added to a writable copy of an image. A Box also serves such a
+// command if it is not confined, because starting a program for each would take too long.
 //
 // Concurrency: a Survey is safe for concurrent use, and a Policy is read-only once it is in use. A
 // Helper and its Box belong to one goroutine, but others may call Join and AmongTerminals while the

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -147,7 +146,7 @@ func (g *grafter) mount(p Place, existing, target string) (err error) {
 	if !exists {
 		err = g.makeEntry(existing, target, func(local string) error { return createEmpty(local, isDir) })
 	} else if info, failed := os.Lstat(g.local(target)); failed != nil || info.IsDir() != isDir {
-		err = refusal("the node has another kind of file there")
+		err = refusef("the %s has another kind of file there", g.layout.provider())
 	}
 	if err != nil {
 		return err
@@ -178,26 +177,11 @@ func (g *grafter) confirm(path string) {
 // resolve follows the links in a path as the command would. It returns the result, and the longest part of that
 // which exists.
 func (g *grafter) resolve(path string) (existing, target string, err error) {
-	existing, links := "/", 0
-	for todo := strings.Split(path, "/"); len(todo) > 0; {
-		next := filepath.Join(existing, todo[0])
-		switch link, err := os.Readlink(g.local(next)); {
-		case errors.Is(err, unix.EINVAL): // it is not a link
-			existing, todo = next, todo[1:]
-		case errors.Is(err, unix.ENOENT) && !slices.Contains(todo, ".."):
-			return existing, filepath.Join(existing, filepath.Join(todo...)), nil
-		case err != nil:
-			return "", "", refusef("the node cannot look up %s (%v)", next, errors.Unwrap(err))
-		case links == pathset.MaxLinks:
-			return "", "", refusef("the node cannot look up %s (%v)", next, unix.ELOOP)
-		default:
-			if links++; filepath.IsAbs(link) {
-				existing = "/"
-			}
-			todo = append(strings.Split(link, "/"), todo[1:]...)
-		}
+	existing, target, err = pathset.ResolveIn(g.root, path)
+	if failed, ok := errors.AsType[*os.PathError](err); ok {
+		err = refusef("the node cannot look up %s (%v)", failed.Path, failed.Err)
 	}
-	return existing, existing, nil
+	return existing, target, err
 }
 
 // mayCover refuses a place that would hide what the command needs.
@@ -206,12 +190,12 @@ func (g *grafter) mayCover(p Place, target string) error {
 	inOwnHome := g.ownHome != "" && pathset.Within(target, g.ownHome)
 	if !inOwnHome && !pathset.Within(target, shmPath) {
 		if dir, found := g.find(vitalDirs, func(dir string) bool { return pathset.Within(target, dir) }); found {
-			return refusef("it is part of the node's %s", dir)
+			return refusef("it is part of the %s's %s", g.layout.provider(), dir)
 		}
 	}
 	hides := func(dir string) bool { return pathset.Within(dir, target) }
 	if dir, found := g.find(slices.Concat(vitalDirs, whole), hides); found {
-		return refusef("it would hide the node's %s", dir)
+		return refusef("it would hide the %s's %s", g.layout.provider(), dir)
 	}
 	overlaps := func(dir string) bool { return hides(dir) || pathset.Within(target, dir) && !inOwnHome }
 	if _, found := g.find(g.layout.Needed, overlaps); found {

@@ -23,7 +23,7 @@ func (g *grafter) placeTree(p Place, existing, target string) error {
 			g.readOnly = append(g.readOnly, existing)
 		}
 	} else if info, err := os.Lstat(g.local(target)); err != nil || !info.IsDir() {
-		return refusal("the node has another kind of file there")
+		return refusef("the %s has another kind of file there", g.layout.provider())
 	}
 	g.sources[p.Path] = g.local(target)
 	g.treeTargets = append(g.treeTargets, target)

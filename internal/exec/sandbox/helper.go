@@ -9,12 +9,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strings"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meshnode/meshnode/internal/exec/sandbox/overlay"
 	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
 )
 
@@ -72,11 +71,9 @@ func (h *Helper) update(p *Policy, dir, home string) (err error) {
 			if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 				return err
 			}
-			if err := cmp.Or(setUpNamespaces(p), mountMemory(dir)); err != nil {
+			if err := h.setUp(p, dir); err != nil {
 				return fmt.Errorf("setting up namespaces: %w", err)
 			}
-			h.dir = dir
-			h.terminals = mountTerminals(dir)
 		}
 		if err := h.writeUsers(p, home); err != nil {
 			return err
@@ -92,21 +89,37 @@ func (h *Helper) update(p *Policy, dir, home string) (err error) {
 	return nil
 }
 
-// writeUsers copies the password database, with home as this user's directory. Java and ssh, among others,
-// look there and ignore $HOME.
+// setUp completes the helper's namespaces, and prepares dir for its views.
+func (h *Helper) setUp(p *Policy, dir string) error {
+	if err := setUpNamespaces(p); err != nil {
+		return err
+	}
+	if err := mountMemory(dir); err != nil {
+		return err
+	}
+	if p.Unconfined { // a view may show the node's directory, and must not then contain itself
+		if err := unix.Mount("", dir, "", unix.MS_UNBINDABLE, ""); err != nil {
+			return os.NewSyscallError("mount", err)
+		}
+	} else {
+		h.terminals = mountTerminals(dir)
+	}
+	h.dir = dir
+	return nil
+}
+
+// writeUsers copies the password database, with home as this user's directory.
 func (h *Helper) writeUsers(p *Policy, home string) error {
 	h.users = nil
 	path, _ := Resolve("/etc/passwd")
 	users, err := os.ReadFile(path)
-	if err != nil || !p.readable(path) || strings.ContainsAny(home, ":\n") {
-		return nil // commands see the machine's, if any
+	if err != nil || p.Image || !p.readable(path) {
+		return nil // commands see the image's or the machine's, if any
 	}
-	own := regexp.MustCompile(fmt.Sprintf(`(?m)^((?:[^:\n]*:){2}%d:(?:[^:\n]*:){2})[^:\n]*`, os.Geteuid()))
-	if !own.Match(users) { // the user is in a directory service, which commands cannot reach
-		users = fmt.Appendf(nil, "%s:x:%d:%d:::/bin/sh\n%s", cmp.Or(os.Getenv("USER"), "meshnode"), os.Geteuid(), os.Getegid(), users)
-	}
+	// The user may be in a directory service, which commands cannot reach.
+	users = overlay.WithHome(users, cmp.Or(os.Getenv("USER"), "meshnode"), home)
 	h.users = []mount{{source: filepath.Join(h.dir, "passwd"), target: path, flags: unix.MOUNT_ATTR_RDONLY}}
-	return os.WriteFile(h.users[0].source, own.ReplaceAll(users, []byte("${1}"+strings.ReplaceAll(home, "$", "$$"))), 0o644)
+	return os.WriteFile(h.users[0].source, users, 0o644)
 }
 
 // partsOf returns paths that cover what is visible of a readable path.
@@ -141,8 +154,12 @@ func (h *Helper) sourceOf(p *Policy, root string) (string, error) {
 func (h *Helper) mountsOf(b *Box) ([]mount, error) {
 	p := b.policy
 	mounts := []mount{{source: b.shm, target: shmPath}}
-	for _, path := range scratchPaths {
-		mounts = append(mounts, mount{source: b.scratch, target: path})
+	if b.layout.Root != nil {
+		mounts = append(mounts, b.layout.Root.mounts(p.Confines())...)
+	} else {
+		for _, path := range scratchPaths {
+			mounts = append(mounts, mount{source: b.scratch, target: path})
+		}
 	}
 	for _, root := range p.Read {
 		source, err := h.sourceOf(p, root)
@@ -153,19 +170,22 @@ func (h *Helper) mountsOf(b *Box) ([]mount, error) {
 		if root == "/proc" && p.writesProc() {
 			m.flags = 0
 		}
+		if p.Image { // Landlock lets it write to everything below its root
+			m.flags |= unix.MOUNT_ATTR_NODEV
+		}
 		mounts = append(mounts, m)
 	}
 	for _, path := range p.Write {
 		mounts = append(mounts, mount{source: path, target: path})
 	}
-	for _, path := range slices.Concat(writableDevices, p.GPUs, []string{ownTerminal}) { // the flag protects only their attributes
+	for _, path := range p.devices() { // the flag protects only their attributes
 		mounts = append(mounts, mount{source: path, target: path, flags: unix.MOUNT_ATTR_RDONLY})
 	}
 	if h.terminals != "" {
 		mounts = append(mounts, mount{source: h.terminals, target: terminalsPath, flags: unix.MOUNT_ATTR_RDONLY})
 	}
 	mounts = append(mounts, h.users...)
-	slices.SortStableFunc(mounts, func(a, b mount) int { return cmp.Compare(a.target, b.target) })
+	slices.SortStableFunc(mounts, byTarget)
 
 	// Files cannot be renamed across mounts, so the command's directories are in one. This process and the node
 	// use their paths, so the command must not replace them with links. The kernel refuses that for a directory
@@ -176,16 +196,32 @@ func (h *Helper) mountsOf(b *Box) ([]mount, error) {
 	return mounts, nil
 }
 
+// devices returns the devices that are mounted one by one.
+func (p *Policy) devices() []string {
+	if p.Unconfined { // it has all of /dev
+		return nil
+	}
+	devices := slices.Concat(writableDevices, p.GPUs, []string{ownTerminal})
+	if p.Image { // it cannot open those in Read
+		devices = append(devices, "/dev/random", "/dev/urandom")
+	}
+	return devices
+}
+
 // newView builds the root directory of a command.
 func (h *Helper) newView(b *Box) (*view, error) {
 	mounts, err := h.mountsOf(b)
 	if err != nil {
 		return nil, err
 	}
+	if b.layout.Root != nil {
+		return h.newImageView(b, mounts)
+	}
 	var shared []mountedFile
 	var own []mount
 	for _, m := range mounts { // a mount cannot be shared if one of the command's own would cover it
-		if m.flags&unix.MOUNT_ATTR_RDONLY == 0 || slices.ContainsFunc(own, func(o mount) bool { return pathset.Within(m.target, o.target) }) {
+		isCovered := slices.ContainsFunc(own, func(o mount) bool { return pathset.Within(m.target, o.target) })
+		if m.flags&unix.MOUNT_ATTR_RDONLY == 0 || isCovered {
 			own = append(own, m)
 			continue
 		}
@@ -229,10 +265,8 @@ func (h *Helper) updateBase(mounts []mountedFile) (err error) {
 			return err
 		}
 	}
-	for path, target := range standardLinks {
-		if err := h.base.link(path, target); err != nil {
-			return err
-		}
+	if err := h.base.addStandardLinks(); err != nil {
+		return err
 	}
 	h.baseMounts = mounts
 	return nil

@@ -45,10 +45,12 @@ func (p *Policy) pathHint(stderr string, own []string, l *Layout) (hint string) 
 			return fmt.Sprintf(chmodHint, m[1])
 		}
 		denied := deniedText.MatchString(line)
-		if denied {
-			hint = accessHint
-		} else if !p.Layers.Namespaces || !missingText.MatchString(line) {
+		missing := p.Layers.Namespaces && !p.Image && missingText.MatchString(line)
+		if !denied && !missing {
 			continue
+		}
+		if denied && !p.Image { // a command may write to its image
+			hint = accessHint
 		}
 		hitsMount := len(mounts) > 0 && readOnlyText.MatchString(line)
 		if hitsMount { // unless the line names another absolute path
@@ -59,6 +61,7 @@ func (p *Policy) pathHint(stderr string, own []string, l *Layout) (hint string) 
 			case hitsMount && pathset.WithinAny(path, mounts):
 				return fmt.Sprintf(mountHint, path)
 			case pathset.WithinAny(path, slices.Concat(own, p.Write, writableDevices)) || pathset.Within(path, "/proc"):
+			case !p.readable(path) && p.Image:
 			case !p.readable(path):
 				return fmt.Sprintf(readHint, path)
 			case denied && !strings.HasPrefix(line, m[0]+":"): // otherwise it is the name of the program

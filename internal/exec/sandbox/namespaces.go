@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -20,6 +21,25 @@ func (p *Policy) Isolate(attr *syscall.SysProcAttr) {
 	if p == nil || !p.Layers.Namespaces {
 		return
 	}
+	if p.Unconfined {
+		*attr = *StageAttributes(attr)
+	} else {
+		p.isolateFully(attr)
+	}
+	if p.Image {
+		allowOverlays(attr)
+	}
+}
+
+// allowOverlays adds the capability with which an overlay uses its work directory. In a user namespace, that
+// applies only to the user's own files.
+func allowOverlays(attr *syscall.SysProcAttr) {
+	if attr.Cloneflags&unix.CLONE_NEWUSER != 0 {
+		attr.AmbientCaps = append(slices.Clip(attr.AmbientCaps), unix.CAP_DAC_OVERRIDE)
+	}
+}
+
+func (p *Policy) isolateFully(attr *syscall.SysProcAttr) {
 	attr.Cloneflags |= unix.CLONE_NEWUSER | unix.CLONE_NEWNS | unix.CLONE_NEWPID
 	if p.ownNetwork() {
 		attr.Cloneflags |= unix.CLONE_NEWNET
@@ -37,6 +57,9 @@ func mapOwnIDs(attr *syscall.SysProcAttr) {
 
 // setUpNamespaces completes the namespaces that Isolate has asked for.
 func setUpNamespaces(p *Policy) error {
+	if p.Unconfined {
+		return keepMountsPrivate()
+	}
 	if os.Getpid() != 1 {
 		return errors.New("this process was started without them")
 	}
@@ -57,6 +80,14 @@ func setUpNamespaces(p *Policy) error {
 	_ = os.WriteFile("/proc/sys/net/ipv4/ip_unprivileged_port_start", []byte("0"), 0)
 	if err := startLoopback(); err != nil {
 		return fmt.Errorf("starting the loopback interface: %w", err)
+	}
+	return nil
+}
+
+// keepMountsPrivate lets the machine's later mounts appear in this namespace, but none of these there.
+func keepMountsPrivate() error {
+	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
+		return errNoNamespaces(err)
 	}
 	return nil
 }

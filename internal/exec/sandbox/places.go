@@ -28,6 +28,7 @@ type Place struct {
 
 // Layout lists the places of a command. The zero value has none.
 type Layout struct {
+	Root   *Root // nil means the machine's root directory
 	Places []Place
 	// Dir is the Path in which the command starts, with the further variables Env. If that place or a relative
 	// one is missing, the command starts in its usual directory, from which all relative paths work.

@@ -32,6 +32,11 @@ type Policy struct {
 	Offline bool `cbor:"12,keyasint"`
 	// Proxied means that the command has asked for the network, and reaches it only through a proxy.
 	Proxied bool `cbor:"13,keyasint"`
+	// Image means that the command has a Layout.Root. Unconfined means that this is all that the policy does.
+	Image      bool `cbor:"14,keyasint"`
+	Unconfined bool `cbor:"15,keyasint"`
+
+	defaults int // how many of the first paths in Read are the system's and those of toolchains
 
 	// The helper sets the rest for the command at hand.
 
@@ -56,7 +61,7 @@ func (p *Policy) Domain() string {
 	if p == nil {
 		return ""
 	}
-	return fmt.Sprintf("%q %t %t", p.Tenant, p.Network, p.Layers.Namespaces)
+	return fmt.Sprintf("%q %t %t %t %t", p.Tenant, p.Network, p.Layers.Namespaces, p.Image, p.Unconfined)
 }
 
 // ownNetwork reports whether the command has a network namespace, in which it can reach only itself.

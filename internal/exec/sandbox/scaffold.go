@@ -105,13 +105,13 @@ func mountAt(local string) (uint64, error) {
 	return st.Mnt_id, nil
 }
 
-// addScaffold records a new directory in a scaffold or in a sandbox's /tmp. The command's files and home need
-// no record, because what it leaves there is reported anyway.
+// addScaffold records a new directory in a scaffold or in a sandbox's /tmp or image. The command's files and
+// home need no record, because what it leaves there is reported anyway.
 func (g *grafter) addScaffold(path string) {
 	parent := filepath.Dir(path)
 	if at := slices.IndexFunc(g.scaffolds, func(s Scaffold) bool { return s.Path == parent }); at >= 0 {
 		g.scaffolds = append(g.scaffolds, Scaffold{Path: path, Local: filepath.Join(g.scaffolds[at].Local, filepath.Base(path))})
-	} else if g.confined && g.inMountOf(parent, append([]string{shmPath}, scratchPaths...)) {
+	} else if g.confined && g.inMountOf(parent, g.layout.temporaryMounts()) {
 		g.scaffolds = append(g.scaffolds, Scaffold{Path: path})
 	}
 }

@@ -177,6 +177,7 @@ func (s *Survey) survey() (*Policy, []Closed) {
 	p.Version = s.scan.version.Sum64()
 
 	p.Read = slices.DeleteFunc(pathset.Outermost(defaults), func(path string) bool { return slices.Contains(p.Hidden, path) })
+	p.defaults = len(p.Read)
 	for _, path := range s.read {
 		p.Read = append(p.Read, pathset.Without(path, []string{s.cfg.NodeDir})...)
 	}

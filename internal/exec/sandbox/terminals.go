@@ -61,5 +61,5 @@ func (b *Box) AmongTerminals(f func() error) error {
 	if b.view == nil {
 		return f()
 	}
-	return afterSetUp(func() error { return restrictThread(b.view, b.rules) }, f)
+	return afterSetUp(b.restrict, f)
 }

@@ -42,13 +42,13 @@ type stageReply struct {
 // the process, which takes the place of cmd. The streams of cmd must be files or nil.
 func StartPlaced(cmd *exec.Cmd, l *Layout) (*exec.Cmd, Placement, error) {
 	needsMount := func(p Place) bool { return !p.Own.IsAt(p.Path) }
-	if cmd.Err != nil || !slices.ContainsFunc(l.Places, needsMount) {
+	if cmd.Err != nil || l.Root == nil && !slices.ContainsFunc(l.Places, needsMount) {
 		return cmd, Placement{}, cmd.Start()
 	}
-	stage, placement, err := startStage(cmd, l)
+	stage, placement, err := startStage(cmd, l, StageAttributes(cmd.SysProcAttr))
 	if err != nil {
 		placement = l.refuseAll(err.Error())
-		if len(l.trees) > 0 {
+		if len(l.trees) > 0 || l.Root != nil {
 			return cmd, placement, err
 		}
 		return cmd, placement, cmd.Start()
@@ -56,8 +56,11 @@ func StartPlaced(cmd *exec.Cmd, l *Layout) (*exec.Cmd, Placement, error) {
 	return stage, placement, nil
 }
 
-// startStage starts cmd through a stage. After an error, cmd has not run.
-func startStage(cmd *exec.Cmd, l *Layout) (*exec.Cmd, Placement, error) {
+// startStage starts cmd through a stage with the given namespaces. After an error, cmd has not run.
+func startStage(cmd *exec.Cmd, l *Layout, attr *syscall.SysProcAttr) (*exec.Cmd, Placement, error) {
+	if l.Root != nil {
+		allowOverlays(attr)
+	}
 	if os.Getenv(noNamespacesVar) != "" {
 		return nil, Placement{}, errNoNamespaces(errors.New(noNamespacesVar + " is set"))
 	}
@@ -68,7 +71,7 @@ func startStage(cmd *exec.Cmd, l *Layout) (*exec.Cmd, Placement, error) {
 	ours, theirs := os.NewFile(uintptr(pair[0]), "stage"), os.NewFile(uintptr(pair[1]), "parent")
 	defer ours.Close()
 	stage := &exec.Cmd{
-		Path: "/proc/self/exe", Args: []string{stageName}, Env: []string{}, SysProcAttr: StageAttributes(cmd.SysProcAttr),
+		Path: "/proc/self/exe", Args: []string{stageName}, Env: []string{}, SysProcAttr: attr,
 		Stdin: cmd.Stdin, Stdout: cmd.Stdout, Stderr: cmd.Stderr, ExtraFiles: append([]*os.File{theirs}, l.trees...),
 	}
 	err = stage.Start()
@@ -107,7 +110,7 @@ func StageAttributes(of *syscall.SysProcAttr) *syscall.SysProcAttr {
 	if os.Geteuid() != 0 {
 		attr.Cloneflags |= unix.CLONE_NEWUSER
 		mapOwnIDs(&attr)
-		attr.AmbientCaps = []uintptr{unix.CAP_SYS_ADMIN, unix.CAP_SYS_CHROOT}
+		attr.AmbientCaps = append(slices.Clip(attr.AmbientCaps), unix.CAP_SYS_ADMIN, unix.CAP_SYS_CHROOT)
 	}
 	return &attr
 }
@@ -136,17 +139,13 @@ func runStage() {
 
 // prepare gives this process the root directory, the working directory and the rights of the command.
 func (r *stageRequest) prepare() (Placement, error) {
-	// The machine's later mounts appear here, but none of these appears there.
-	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
-		return Placement{}, errNoNamespaces(err)
+	if err := keepMountsPrivate(); err != nil {
+		return Placement{}, err
 	}
 	l := &r.Layout
 	g := &grafter{layout: l, root: filepath.Join(l.Staging, "root")}
-	if err := os.MkdirAll(g.root, 0o700); err != nil {
+	if err := g.mountRoot(); err != nil {
 		return Placement{}, err
-	}
-	if err := bind(unix.AT_FDCWD, "/", g.root); err != nil {
-		return Placement{}, errNoNamespaces(err)
 	}
 	for _, variable := range r.Env {
 		if path, ok := strings.CutPrefix(variable, "PATH="); ok {
@@ -167,6 +166,22 @@ func (r *stageRequest) prepare() (Placement, error) {
 		}
 	}
 	return placement, os.Chdir(r.Dir)
+}
+
+// mountRoot mounts the tree to which a stage adds places: the layout's image, or else the machine's root.
+func (g *grafter) mountRoot() error {
+	if err := os.MkdirAll(g.root, 0o700); err != nil {
+		return err
+	}
+	if root := g.layout.Root; root != nil {
+		g.own = []string{"/"}
+		_, err := root.newView(g.root, g.layout.Staging, slices.SortedFunc(slices.Values(root.mounts(false)), byTarget), true)
+		return err
+	}
+	if err := bind(unix.AT_FDCWD, "/", g.root); err != nil {
+		return errNoNamespaces(err)
+	}
+	return nil
 }
 
 // changeRoot makes a mount the root directory. It prefers pivot_root, because a process cannot create user

@@ -20,7 +20,8 @@ type view struct {
 	root int    // a descriptor of dir
 	// backing, if set, is a view of which this one has read-only copies. Missing mount points are created there.
 	backing *view
-	covered bool // see coverProc
+	covered bool   // see coverProc
+	moves   []move // for an image, the mounts that are not inside others
 }
 
 // mount makes source and everything that is mounted below it appear at target.
@@ -143,6 +144,15 @@ func (v *view) link(path, target string) error {
 		return err
 	}
 	return unix.Close(fd)
+}
+
+func (v *view) addStandardLinks() error {
+	for path, target := range standardLinks {
+		if err := v.link(path, target); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // ensure opens a path in the view. If it is missing, ensure creates its parents and calls create.

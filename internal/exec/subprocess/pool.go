@@ -105,7 +105,7 @@ func (p *Pool) Run(ctx context.Context, r Run) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
-	if p.cfg.Confined && !plan.isModule() && plan.Sandbox == nil {
+	if p.cfg.Confined && !plan.isModule() && !plan.Sandbox.Confines() {
 		return Report{}, Errorf(protocol.FailHost, "this node runs commands only in a sandbox")
 	}
 	if err := ctx.Err(); err != nil {

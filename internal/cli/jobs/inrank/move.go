@@ -57,7 +57,8 @@ func newMove(from, to variables) *move {
 		}
 	}
 	names := providedDirs
-	if from["MESHNODE_SANDBOX"] != "" { // elsewhere they are the machine's, and a script may mean them literally
+	// Elsewhere they are the machine's, and a script may mean them literally.
+	if from["MESHNODE_SANDBOX"] != "" || from[shellcmd.ImageVar] != "" {
 		names = append(slices.Clip(names), "HOME", "TMPDIR")
 	}
 	for _, name := range names {

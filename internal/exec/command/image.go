@@ -1,0 +1,128 @@
+package command
+
+import (
+	"cmp"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/exec/gpu"
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+)
+
+// defaultImagePath is the PATH of an image that sets none, as in Docker.
+const defaultImagePath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+
+// Where a command with GPUs finds the node's driver inside its image.
+const (
+	driverLibDir = "/.meshnode/gpu/lib"
+	driverBinDir = "/.meshnode/gpu/bin"
+)
+
+// Image is the root directory of commands. Each gets a writable copy, which vanishes with it.
+type Image struct {
+	Root       string   // the absolute local directory, which must stay as it is during the run
+	Name       string   // for messages and shellcmd.ImageVar
+	Env        []string // defaults, which the run's variables override
+	Entrypoint []string // what shellcmd.EntryPoint runs, with its arguments
+	WorkDir    string   // where that starts; "" means the command's usual directory
+
+	Driver gpu.Driver // is set by Plan
+}
+
+// resolveImage adapts the sandbox to the image, if there is one. From then on, even a command that is not
+// confined has a policy, because a sandbox.Box builds its root directory.
+func (s *Setup) resolveImage() {
+	if s.Image == nil {
+		return
+	}
+	if len(s.GPUs) > 0 {
+		image := *s.Image
+		image.Driver = gpu.FindDriver(os.Getenv, s.Sandbox.MayRead)
+		s.Image = &image
+	}
+	s.Sandbox = s.Sandbox.ForImage()
+}
+
+// searchPath returns the image's PATH.
+func (i *Image) searchPath() string {
+	search, _ := LookupEnv(i.Env, "PATH")
+	return cmp.Or(search, defaultImagePath)
+}
+
+// addImageEnv puts the variables of a task's image before its own. It must be called once. PATH is left to
+// commandEnv, and an image describes neither the node nor its network.
+func (t *task) addImageEnv() {
+	if t.Image == nil {
+		return
+	}
+	defaults := slices.DeleteFunc(slices.Clone(t.Image.Env), func(variable string) bool {
+		name, _, isValid := strings.Cut(variable, "=")
+		_, isNetworks := LookupEnv(t.Network.Env, name)
+		return !isValid || name == "PATH" || isNetworks || strings.HasPrefix(name, "MESHNODE_")
+	})
+	t.Env = slices.Concat(defaults, t.Env, []string{shellcmd.ImageVar + "=" + t.Image.Name})
+}
+
+// withDriver adds the directories of the GPU driver to the search paths of an environment. A nil Image adds none.
+func (i *Image) withDriver(env []string) []string {
+	if i == nil {
+		return env
+	}
+	extend := func(name, dir string) {
+		if dirs, _ := LookupEnv(env, name); dirs != "" {
+			dir = dirs + ":" + dir
+		}
+		env = append(slices.Clip(env), name+"="+dir)
+	}
+	if len(i.Driver.Libraries) > 0 {
+		extend("LD_LIBRARY_PATH", driverLibDir)
+	}
+	if len(i.Driver.Programs) > 0 {
+		extend("PATH", driverBinDir)
+	}
+	return env
+}
+
+// entryDir returns the directory in which the text of a command starts instead of its usual one, or "". A nil
+// Image has none.
+func (i *Image) entryDir(text string) string {
+	if i == nil || text != shellcmd.EntryPoint || i.WorkDir == "" {
+		return ""
+	}
+	return path.Join("/", i.WorkDir)
+}
+
+// rootOf returns the root directory of a command, or nil if that is the machine's.
+func (t *task) rootOf(e *shellcmd.Command) *sandbox.Root {
+	if t.Image == nil {
+		return nil
+	}
+	r := &sandbox.Root{Image: t.Image.Root, Home: cmp.Or(t.home(), t.Dir), Files: map[string]string{}}
+	if _, set := LookupEnv(t.Env, "HOME"); set && t.home() != "" {
+		r.Dirs = append(r.Dirs, t.home())
+	}
+	if dir := t.Image.entryDir(e.Command); dir != "" {
+		r.Dirs = append(r.Dirs, dir)
+	}
+	for name, local := range t.Image.Driver.Libraries {
+		r.Files[path.Join(driverLibDir, name)] = local
+	}
+	for name, local := range t.Image.Driver.Programs {
+		r.Files[path.Join(driverBinDir, name)] = local
+	}
+	if t.Sandbox.Confines() { // its policy has the node's paths
+		return r
+	}
+	nodeDir, _ := LookupEnv(t.Env, "MESHNODE_DIR")
+	program, _ := LookupEnv(t.Env, ProgramVar)
+	for _, shared := range []string{e.Dir, nodeDir, program, t.Rank.Path} {
+		if filepath.IsAbs(shared) {
+			r.Shared = append(r.Shared, filepath.Clean(shared))
+		}
+	}
+	return r
+}

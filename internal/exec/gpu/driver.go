@@ -1,0 +1,76 @@
+package gpu
+
+import (
+	"cmp"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+)
+
+// NVIDIA's libraries must have the version of the kernel's module, so an image cannot bring them along. The
+// libraries of other makers belong to the image.
+
+var (
+	// driverLibrary matches the names of the driver's libraries, and otherLibrary those of NVIDIA's other programs.
+	driverLibrary = regexp.MustCompile(`^lib(cuda|cudadebugger|nvcuvid|nvoptix|nvidia-[\w-]+|(EGL|GLX)_nvidia)\.so(\.[\d.]+)?$`)
+	otherLibrary  = regexp.MustCompile(`^libnvidia-(container|gtk)`)
+
+	driverPrograms = []string{"nvidia-smi", "nvidia-debugdump", "nvidia-cuda-mps-control", "nvidia-cuda-mps-server"}
+
+	// libraryDirs are where distributions and container engines install the driver.
+	libraryDirs = []string{
+		"/usr/lib/" + cmp.Or(map[string]string{"amd64": "x86_64", "arm64": "aarch64"}[runtime.GOARCH], runtime.GOARCH) + "-linux-gnu",
+		"/usr/lib64", "/usr/lib", "/usr/local/nvidia/lib64", "/run/opengl-driver/lib",
+	}
+)
+
+// Driver lists the files of NVIDIA's driver. Each map leads from a name to a local path without links.
+type Driver struct{ Libraries, Programs map[string]string }
+
+// FindDriver searches LD_LIBRARY_PATH, the system's directories and PATH. The first file of a name counts. It
+// leaves out the files for which usable is false.
+func FindDriver(getenv func(string) string, usable func(path string) bool) Driver {
+	d := Driver{Libraries: map[string]string{}, Programs: map[string]string{}}
+	add := func(files map[string]string, dir, name string) {
+		if files[name] != "" || !filepath.IsAbs(dir) {
+			return
+		}
+		path, err := filepath.EvalSymlinks(filepath.Join(dir, name))
+		if err == nil && usable(path) && isNative(path) {
+			files[name] = path
+		}
+	}
+	for _, dir := range slices.Concat(filepath.SplitList(getenv("LD_LIBRARY_PATH")), libraryDirs) {
+		if filepath.Base(dir) == "stubs" { // the toolkit's, which are only for linking
+			continue
+		}
+		entries, _ := os.ReadDir(dir) // most of them are missing
+		for _, e := range entries {
+			if driverLibrary.MatchString(e.Name()) && !otherLibrary.MatchString(e.Name()) {
+				add(d.Libraries, dir, e.Name())
+			}
+		}
+	}
+	for _, dir := range filepath.SplitList(getenv("PATH")) {
+		for _, name := range driverPrograms {
+			add(d.Programs, dir, name)
+		}
+	}
+	return d
+}
+
+// isNative reports whether a file can be read, and is not for 32-bit programs.
+func isNative(path string) bool {
+	const elf32 = "\x7fELF\x01"
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	start := make([]byte, len(elf32))
+	_, err = f.Read(start)
+	return err == nil && !strings.HasPrefix(string(start), elf32)
+}

@@ -1,0 +1,49 @@
+package sandbox
+
+import (
+	"slices"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
+)
+
+// Root replaces the machine's programs and settings with an image. The command's writes to it vanish. A Box
+// needs a policy from [Policy.ForImage] for that.
+type Root struct {
+	Image string   // the local directory, which stays as it is
+	Home  string   // the user's home in the password database
+	Dirs  []string // directories to create, if the image allows that
+	// Shared lists the paths of the machine that a command without confinement gets too.
+	Shared []string
+	// Files maps paths to the local files that appear there, read-only.
+	Files map[string]string
+}
+
+// ForImage returns the policy for a command with a Root. It lacks the machine's programs and settings. For a nil
+// policy, the result confines nothing, and only gives the helper the namespaces in which it can mount.
+func (p *Policy) ForImage() *Policy {
+	if p == nil {
+		return &Policy{Layers: Layers{Namespaces: true}, Network: true, Image: true, Unconfined: true}
+	}
+	isReplaced := func(path string) bool { return !pathset.WithinAny(path, []string{"/proc", "/sys"}) }
+	c := p.Clone()
+	c.Image = true
+	c.Read = append(slices.DeleteFunc(slices.Clone(p.Read[:p.defaults]), isReplaced), p.Read[p.defaults:]...)
+	c.defaults = 0
+	c.Hidden, c.Version = nil, 0
+	c.Path, c.Env = "", nil
+	return c
+}
+
+// Confines reports whether the policy restricts its command. A nil policy does not.
+func (p *Policy) Confines() bool { return p != nil && !p.Unconfined }
+
+// MayRead reports whether the command may read a path without links. With a nil policy it may.
+func (p *Policy) MayRead(path string) bool { return !p.Confines() || p.readable(path) }
+
+// provider names the origin of the command's root directory in messages.
+func (l *Layout) provider() string {
+	if l.Root != nil {
+		return "image"
+	}
+	return "node"
+}

@@ -1,0 +1,62 @@
+//go:build linux && (amd64 || arm64)
+
+package sandbox
+
+import (
+	"cmp"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"syscall"
+)
+
+// imageProbe names the conditions under which commands have been found to run in images.
+type imageProbe struct {
+	device   uint64
+	confined bool
+}
+
+// passedProbes holds each imageProbe that has succeeded, because a process may start many nodes.
+var passedProbes sync.Map
+
+// ProbeImages returns why commands whose directories are below dir cannot run in images, and what would allow
+// that, or nil. It builds the root directory for an empty image.
+func ProbeImages(dir string, confined bool) error {
+	var st syscall.Stat_t
+	dir, err := Resolve(dir)
+	if err = cmp.Or(err, syscall.Stat(dir, &st)); err != nil {
+		return err
+	}
+	probe := imageProbe{st.Dev, confined}
+	if _, passed := passedProbes.Load(probe); passed {
+		return nil
+	}
+	attr := StageAttributes(nil)
+	if confined {
+		layers, err := Probe()
+		if err != nil {
+			return err
+		}
+		if !layers.Namespaces {
+			return errors.New("it needs namespaces, but " + layers.NoNamespaces)
+		}
+		attr = &syscall.SysProcAttr{}
+		(&Policy{Layers: layers, Network: true}).Isolate(attr)
+	}
+	staging := filepath.Join(dir, "image-probe")
+	l := &Layout{Staging: staging, Root: &Root{Image: filepath.Join(staging, "empty"), Home: "/"}}
+	defer os.RemoveAll(staging)
+	// A write to the image's /etc shows whether its entries can be copied.
+	if err := errors.Join(os.RemoveAll(staging), os.MkdirAll(filepath.Join(l.Root.Image, "etc"), 0o700)); err != nil {
+		return err
+	}
+	stage, _, err := startStage(&exec.Cmd{Dir: "/"}, l, attr)
+	if err != nil {
+		return err
+	}
+	_ = stage.Wait() // it has no program to run
+	passedProbes.Store(probe, true)
+	return nil
+}

@@ -1,0 +1,118 @@
+package overlay
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+const (
+	passwdPath = "/etc/passwd"
+	groupPath  = "/etc/group"
+	zonePath   = "/etc/localtime"
+	// maxSetting limits a file of /etc that is read. A larger one counts as missing.
+	maxSetting = 4 << 20
+	// defaultName is that of a user or a group that the machine's files do not list.
+	defaultName = "meshnode"
+)
+
+// The fields of a line in passwd and group.
+const (
+	idField   = 2
+	homeField = 5
+)
+
+// machine is the root directory of this process.
+const machine Tree = "/"
+
+// AddSettings adds what programs need to know about this machine: the user and the group, the names of hosts, the
+// time zone unless the image has one, and the name servers if the command has a network. It also provides /tmp.
+func (t Tree) AddSettings(home string, network bool) error {
+	copied := []string{"/etc/hosts"}
+	if network {
+		copied = append(copied, "/etc/resolv.conf")
+	}
+	if t.read(zonePath) == nil {
+		copied = append(copied, zonePath)
+	}
+	for _, path := range copied {
+		if content := machine.read(path); content != nil {
+			if err := t.replace(path, content); err != nil {
+				return err
+			}
+		}
+	}
+	users := WithHome(t.read(passwdPath), nameOf(passwdPath, os.Geteuid()), home)
+	return cmp.Or(t.replace(passwdPath, users), t.addGroup(), t.MakeDir("/tmp"))
+}
+
+func (t Tree) addGroup() error {
+	groups := t.read(groupPath)
+	if find(groups, os.Getegid()) != nil {
+		return nil
+	}
+	return t.replace(groupPath, withLine(groups, fmt.Sprintf("%s:x:%d:", nameOf(groupPath, os.Getegid()), os.Getegid())))
+}
+
+// read returns the content of a regular file, or nil. A file of the machine must be readable by all users.
+func (t Tree) read(path string) []byte {
+	target, err := t.Resolve(path)
+	if err != nil {
+		return nil
+	}
+	info, err := os.Lstat(t.local(target))
+	if err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	isPrivate := t == machine && info.Mode()&0o004 == 0
+	if isPrivate || info.Size() > maxSetting {
+		return nil
+	}
+	content, _ := os.ReadFile(t.local(target)) // then it counts as missing
+	return content
+}
+
+// WithHome returns a password database in which this process's user has the given home. Java and ssh, among
+// others, look there and ignore $HOME. If the user is missing, it is added under the given name.
+func WithHome(users []byte, name, home string) []byte {
+	if strings.ContainsAny(home, ":\n") {
+		home = "/"
+	}
+	uid := strconv.Itoa(os.Geteuid())
+	lines, found := strings.Split(string(users), "\n"), false
+	for i, line := range lines {
+		if fields := strings.Split(line, ":"); len(fields) > homeField && fields[idField] == uid {
+			fields[homeField] = home
+			lines[i], found = strings.Join(fields, ":"), true
+		}
+	}
+	if found {
+		return []byte(strings.Join(lines, "\n"))
+	}
+	return withLine(users, fmt.Sprintf("%s:x:%s:%d::%s:/bin/sh", name, uid, os.Getegid(), home))
+}
+
+// withLine puts a line first, where it takes precedence over another of the same name.
+func withLine(database []byte, line string) []byte { return slices.Concat([]byte(line+"\n"), database) }
+
+// find returns the fields of the first line that has an ID, or nil.
+func find(database []byte, id int) []string {
+	for line := range bytes.Lines(database) {
+		if fields := strings.Split(string(line), ":"); len(fields) > idField && fields[idField] == strconv.Itoa(id) {
+			return fields
+		}
+	}
+	return nil
+}
+
+// nameOf looks up an ID in one of the machine's databases.
+func nameOf(path string, id int) string {
+	if fields := find(machine.read(path), id); fields != nil {
+		return fields[0]
+	}
+	return defaultName
+}
