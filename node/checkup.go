@@ -44,6 +44,7 @@ func (n *Node) Checkup(ctx context.Context) []Finding {
 		GPUs: n.cfg.GPUs, GPUError: n.cfg.GPUError,
 		Sandbox:   n.tenants.Describe(),
 		NoMounts:  n.offer.noMounts,
+		NoImages:  n.offer.noImages,
 		Resources: checkup.Resources{Slots: n.cfg.Slots, Cores: runtime.NumCPU(), Promised: n.cfg.Memory, Memory: machine.Memory(), Group: machine.OwnGroup()},
 	}
 	f.NoRankNetwork = n.offer.noRankNetwork

@@ -6,6 +6,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/netns"
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -14,6 +15,7 @@ import (
 type offer struct {
 	protocol.Needs
 	noMounts      error // why commands cannot mount the shared tree
+	noImages      error // why commands cannot run in images
 	noRankNetwork error // why ranks cannot have a private network
 
 	ownLabels int // the user's labels, which come first
@@ -38,6 +40,9 @@ func probeOffer(c Config) *offer {
 	}
 	if runsCommands && o.noRankNetwork == nil {
 		o.noRankNetwork = o.add(protocol.LabelRankNetwork, netns.Probe)
+	}
+	if runsCommands {
+		o.noImages = o.add(protocol.LabelImages, func(confined bool) error { return sandbox.ProbeImages(c.Dir, confined) })
 	}
 	return o
 }

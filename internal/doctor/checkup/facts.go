@@ -42,6 +42,7 @@ type Facts struct {
 	Layers    sandbox.Layers
 	NoLayers  error // why the system cannot confine commands
 	NoMounts  error // why commands cannot mount the shared tree
+	NoImages  error // why they cannot run in images
 	Waiting   []Waiting
 	Lasting   []protocol.JobState // the services and schedules
 	Actors    []actors.Outage
@@ -62,7 +63,7 @@ func (f Facts) Findings() []Finding {
 		space(f.Store), copies(f.Short, len(groupPeers(f.Mesh).lost)), files(f.Store), slots(f.Resources), memory(f.Resources),
 		gpus(f.GPUs, f.GPUError), pauses(f.Pause, f.Peers), confinement(f.Sandbox), isolation(f.Exec, f.Guards),
 		mounts(f.Exec || f.Sandbox != nil, f.NoMounts), ranks(f.Exec || f.Sandbox != nil, f.NoRankNetwork),
-		kernel(f.Layers, f.NoLayers), jobs(f.waitingWithNames()), lasting(f.Lasting, f.Now),
+		images(f.Exec || f.Sandbox != nil, f.NoImages), kernel(f.Layers, f.NoLayers), jobs(f.waitingWithNames()), lasting(f.Lasting, f.Now),
 		outages(f.Actors, f.Mesh), refused(f.Refused),
 	)
 }

@@ -52,6 +52,17 @@ func mounts(runsCommands bool, err error) []Finding {
 	return []Finding{ok("mounts", "this node can run commands with --mount")}
 }
 
+// images says whether jobs with --image can run here.
+func images(runsCommands bool, err error) []Finding {
+	switch {
+	case !runsCommands:
+		return nil
+	case err != nil:
+		return []Finding{ok("images", "this node cannot run commands with --image: %v", err)}
+	}
+	return []Finding{ok("images", "this node can run commands with --image")}
+}
+
 // ranks says whether jobs on several nodes get their private network here.
 func ranks(runsCommands bool, err error) []Finding {
 	switch {
