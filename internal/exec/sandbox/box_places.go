@@ -3,10 +3,10 @@
 package sandbox
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 
+	"github.com/meshnode/meshnode/internal/exec/sandbox/overlay"
 	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
 )
 
@@ -65,7 +65,7 @@ func (h *Helper) addPlaces(b *Box, own *[]string) (writable []string, err error)
 		b.placement = l.refuseAll(err.Error())
 		b.view.close()
 		b.view = nil
-		if err := os.RemoveAll(filepath.Join(b.parent, changesName)); err != nil {
+		if err := overlay.RemoveWrites(b.parent); err != nil {
 			return nil, err
 		}
 		b.view, err = h.newView(b)

@@ -43,6 +43,7 @@ type Helper struct {
 	// base has the read-only mounts of the last command, which the next one usually shares.
 	base       *view
 	baseMounts []mountedFile
+	layer      overlay.Layer // takes the place of the base for commands with an image
 }
 
 // mountedFile is a mount, and the identity of its source.
@@ -265,8 +266,10 @@ func (h *Helper) updateBase(mounts []mountedFile) (err error) {
 			return err
 		}
 	}
-	if err := h.base.addStandardLinks(); err != nil {
-		return err
+	for path, target := range standardLinks {
+		if err := h.base.link(path, target); err != nil {
+			return err
+		}
 	}
 	h.baseMounts = mounts
 	return nil

@@ -1,6 +1,7 @@
 package sandbox
 
 import (
+	"path/filepath"
 	"slices"
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
@@ -32,6 +33,12 @@ func (p *Policy) ForImage() *Policy {
 	c.Hidden, c.Version = nil, 0
 	c.Path, c.Env = "", nil
 	return c
+}
+
+// LayerDir returns where a helper keeps what it adds to images, given the parent of its commands' directories.
+// It must be removed with that parent.
+func LayerDir(parent string) string {
+	return filepath.Join(filepath.Dir(parent), "layer-"+filepath.Base(parent))
 }
 
 // Confines reports whether the policy restricts its command. A nil policy does not.

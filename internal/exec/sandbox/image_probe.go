@@ -47,16 +47,20 @@ func ProbeImages(dir string, confined bool) error {
 	}
 	staging := filepath.Join(dir, "image-probe")
 	l := &Layout{Staging: staging, Root: &Root{Image: filepath.Join(staging, "empty"), Home: "/"}}
+	l.Places = []Place{{Path: "/home/place"}} // shows whether the image's directories can be written
 	defer os.RemoveAll(staging)
-	// A write to the image's /etc shows whether its entries can be copied.
-	if err := errors.Join(os.RemoveAll(staging), os.MkdirAll(filepath.Join(l.Root.Image, "etc"), 0o700)); err != nil {
+	if err := errors.Join(os.RemoveAll(staging), os.MkdirAll(filepath.Join(l.Root.Image, "home"), 0o700)); err != nil {
 		return err
 	}
-	stage, _, err := startStage(&exec.Cmd{Dir: "/"}, l, attr)
+	stage, placement, err := startStage(&exec.Cmd{Dir: "/"}, l, attr)
 	if err != nil {
 		return err
 	}
 	_ = stage.Wait() // it has no program to run
+	if len(placement.Refused) > 0 {
+		return errors.New("an overlay in its directory cannot be written, because " + placement.Refused[0].Reason +
+			"; start it with a --dir on a local file system and without the setgid bit")
+	}
 	passedProbes.Store(probe, true)
 	return nil
 }

@@ -17,11 +17,8 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
 )
 
-// An image chooses its links, and so where a mount lands. All mount points are therefore resolved and created
-// before the first mount is made, while no link can lead to the machine's files.
-
-// changesName is the directory, beside the command's others, that gets its writes to the image.
-const changesName = "image"
+// An image chooses its links, and so where a mount lands. All mount points are therefore resolved and added
+// in a draft, in which no link can lead to the machine's files. Mounting then follows no link.
 
 // move records that the mount for the path from is at the path to, because the image has links.
 type move struct{ from, to string }
@@ -46,30 +43,19 @@ func (r *Root) mounts(confined bool) (mounts []mount) {
 }
 
 // newView returns a view at dir that shows the image and the given mounts, each of which must follow those that
-// it covers. Writes go to a new directory in parent.
-func (r *Root) newView(dir, parent string, mounts []mount, network bool) (_ *view, err error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, err
-	}
-	tree, err := overlay.Mount(r.Image, filepath.Join(parent, changesName), dir)
-	if err != nil {
-		return nil, err
-	}
-	v := &view{dir: dir}
-	defer func() {
-		if err != nil {
-			v.close()
-		}
-	}()
-	if v.root, err = openExactly(unix.AT_FDCWD, dir); err != nil {
-		return nil, err
-	}
-	if err := tree.AddSettings(r.Home, network); err != nil {
+// it covers. Writes go to new entries of the directory scratch.
+func (r *Root) newView(dir, scratch string, layer *overlay.Layer, mounts []mount, network bool) (_ *view, err error) {
+	draft := overlay.NewDraft(r.Image)
+	if err := draft.AddSettings(r.Home, network); err != nil {
 		return nil, fmt.Errorf("completing the image's /etc and /tmp: %w", err)
 	}
+	for path, target := range standardLinks {
+		draft.MakeLink(path, target)
+	}
+	v := &view{dir: dir}
 	var landed []mount
 	for _, m := range mounts {
-		target, err := v.land(tree, m)
+		target, err := v.land(draft, m)
 		if err != nil {
 			return nil, fmt.Errorf("the image has no room for the node's %s: %w", m.target, err)
 		}
@@ -78,18 +64,27 @@ func (r *Root) newView(dir, parent string, mounts []mount, network bool) (_ *vie
 		}
 	}
 	for _, path := range r.Dirs {
-		_ = tree.MakeDir(path) // the command reports that it is missing
+		_ = draft.MakeDir(path) // the command reports that it is missing
 	}
-	for _, m := range landed {
-		if err := v.add(m); err != nil {
-			return nil, err
-		}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	if err := layer.Mount(draft, dir, scratch); err != nil {
+		return nil, err
+	}
+	v.root, err = openExactly(unix.AT_FDCWD, dir)
+	for i := 0; i < len(landed) && err == nil; i++ {
+		err = v.add(landed[i])
+	}
+	if err != nil {
+		v.close()
+		return nil, err
 	}
 	return v, nil
 }
 
 // land prepares the mount point of m, and returns its path. That is "" if the mount is left out.
-func (v *view) land(tree overlay.Tree, m mount) (string, error) {
+func (v *view) land(draft *overlay.Draft, m mount) (string, error) {
 	if slices.ContainsFunc(v.moves, func(outer move) bool { return pathset.Within(m.target, outer.from) }) {
 		return v.pathOf(m.target), nil
 	}
@@ -97,12 +92,12 @@ func (v *view) land(tree overlay.Tree, m mount) (string, error) {
 	if err != nil {
 		return "", nil // it grants nothing
 	}
-	target, err := tree.Resolve(m.target)
+	target, err := draft.Resolve(m.target)
 	isLink := source.Mode()&fs.ModeSymlink != 0
 	// The image's programs must not be replaced with the node's, but a write to the node must not vanish either.
 	isSystem := pathset.Within(target, "/usr") || pathset.WithinAny(target, vitalDirs)
 	yields := isLink || source.IsDir() && (m.flags&unix.MOUNT_ATTR_RDONLY != 0 || isSystem)
-	if yields && (err != nil || !tree.IsVacant(target)) {
+	if yields && (err != nil || !isVacant(draft, target)) {
 		return "", nil
 	}
 	if err != nil {
@@ -116,7 +111,13 @@ func (v *view) land(tree overlay.Tree, m mount) (string, error) {
 		return target, nil
 	}
 	v.moves = append(v.moves, move{m.target, target})
-	return target, tree.MakeMountPoint(target, source.IsDir())
+	draft.MakeMountPoint(target, source.IsDir())
+	return target, nil
+}
+
+// isVacant reports whether the image has no files of its own at a resolved path.
+func isVacant(draft *overlay.Draft, path string) bool {
+	return slices.Contains(overlay.KernelDirs, path) || draft.IsVacant(path)
 }
 
 // pathOf returns the path without links at which the view shows a path of the machine. A nil view has no moves.
@@ -142,15 +143,8 @@ func (v *view) pathsOf(paths []string) (shown []string) {
 
 // newImageView builds the root directory of a command with an image.
 func (h *Helper) newImageView(b *Box, mounts []mount) (*view, error) {
-	v, err := b.layout.Root.newView(filepath.Join(h.dir, "root"), b.parent, mounts, b.policy.Network)
-	if err != nil || b.policy.Unconfined { // that has the machine's /dev
-		return v, err
-	}
-	if err := v.addStandardLinks(); err != nil {
-		v.close()
-		return nil, err
-	}
-	return v, nil
+	h.layer.Dir = LayerDir(b.parent)
+	return b.layout.Root.newView(filepath.Join(h.dir, "root"), b.parent, &h.layer, mounts, b.policy.Network)
 }
 
 // byTarget orders mounts so that each follows those that it covers.

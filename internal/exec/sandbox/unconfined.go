@@ -15,6 +15,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox/overlay"
 )
 
 // A command without a sandbox gets its places from a stage: this program, started in a mount namespace of its
@@ -175,7 +177,9 @@ func (g *grafter) mountRoot() error {
 	}
 	if root := g.layout.Root; root != nil {
 		g.own = []string{"/"}
-		_, err := root.newView(g.root, g.layout.Staging, slices.SortedFunc(slices.Values(root.mounts(false)), byTarget), true)
+		layer := &overlay.Layer{Dir: filepath.Join(g.layout.Staging, "layer")}
+		mounts := slices.SortedFunc(slices.Values(root.mounts(false)), byTarget)
+		_, err := root.newView(g.root, g.layout.Staging, layer, mounts, true)
 		return err
 	}
 	if err := bind(unix.AT_FDCWD, "/", g.root); err != nil {

@@ -146,15 +146,6 @@ func (v *view) link(path, target string) error {
 	return unix.Close(fd)
 }
 
-func (v *view) addStandardLinks() error {
-	for path, target := range standardLinks {
-		if err := v.link(path, target); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // ensure opens a path in the view. If it is missing, ensure creates its parents and calls create.
 func (v *view) ensure(path string, create func(dir int, name string) error) (int, error) {
 	if fd, err := openExactly(v.root, "."+path); err != unix.ENOENT {

@@ -201,7 +201,10 @@ func (c *child) end() {
 // removeDirs removes the directory of a child that has ended, and the given ones. The pool tries again when
 // it closes.
 func (c *child) removeDirs(more ...string) {
-	for _, dir := range append(more, c.own) {
+	if c.own != "" {
+		more = append(more, c.own, sandbox.LayerDir(c.own))
+	}
+	for _, dir := range more {
 		if dir != "" {
 			_ = workspace.RemoveAll(dir)
 		}

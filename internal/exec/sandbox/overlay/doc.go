@@ -1,7 +1,8 @@
-// Package overlay makes a writable copy of an unpacked image, and completes it for one command.
+// Package overlay mounts a writable copy of an unpacked image, with the files and mount points that a command needs.
 //
-// The image is untrusted, so every path is resolved as if the copy were the root directory. That is safe only
-// while no other process uses the copy and nothing is mounted inside it.
+// A [Draft] plans those additions in memory. A [Layer] keeps them on disk for the next command, which usually needs
+// the same, because creating and removing directories would take longer than all else. The image is untrusted, so
+// every path is resolved as if it were the root directory, and nothing is ever written through one of its links.
 //
-// Concurrency: a Tree belongs to one goroutine.
+// Concurrency: a Draft and a Layer belong to one goroutine.
 package overlay

@@ -4,6 +4,7 @@
 package pathset
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"os"
@@ -113,16 +114,21 @@ func Matching(dir string, patterns ...string) (paths []string) {
 // ResolveIn follows the links in an absolute path as a process would whose root directory is root. It returns
 // the result, and the longest part of that which exists. An error is an *fs.PathError with a path below that root.
 func ResolveIn(root, path string) (existing, target string, err error) {
+	return ResolveWith(func(path string) (string, error) { return os.Readlink(filepath.Join(root, path)) }, path)
+}
+
+// ResolveWith is like ResolveIn for a tree whose links a function reads. That fails as os.Readlink does.
+func ResolveWith(readlink func(path string) (string, error), path string) (existing, target string, err error) {
 	existing, links := "/", 0
 	for todo := strings.Split(path, "/"); len(todo) > 0; {
 		next := filepath.Join(existing, todo[0])
-		switch link, err := os.Readlink(filepath.Join(root, next)); {
+		switch link, err := readlink(next); {
 		case next == "/" || errors.Is(err, syscall.EINVAL): // it is not a link
 			existing, todo = next, todo[1:]
 		case errors.Is(err, syscall.ENOENT) && !slices.Contains(todo, ".."):
 			return existing, filepath.Join(existing, filepath.Join(todo...)), nil
 		case err != nil:
-			return "", "", &fs.PathError{Op: "resolve", Path: next, Err: errors.Unwrap(err)}
+			return "", "", &fs.PathError{Op: "resolve", Path: next, Err: cmp.Or(errors.Unwrap(err), err)}
 		case links == MaxLinks:
 			return "", "", &fs.PathError{Op: "resolve", Path: next, Err: syscall.ELOOP}
 		default:

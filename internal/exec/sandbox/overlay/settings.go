@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,53 +28,68 @@ const (
 	homeField = 5
 )
 
-// machine is the root directory of this process.
-const machine Tree = "/"
-
 // AddSettings adds what programs need to know about this machine: the user and the group, the names of hosts, the
 // time zone unless the image has one, and the name servers if the command has a network. It also provides /tmp.
-func (t Tree) AddSettings(home string, network bool) error {
+func (d *Draft) AddSettings(home string, network bool) error {
 	copied := []string{"/etc/hosts"}
 	if network {
 		copied = append(copied, "/etc/resolv.conf")
 	}
-	if t.read(zonePath) == nil {
+	if d.read(zonePath) == nil {
 		copied = append(copied, zonePath)
 	}
 	for _, path := range copied {
-		if content := machine.read(path); content != nil {
-			if err := t.replace(path, content); err != nil {
+		if content := readMachine(path); content != nil {
+			if err := d.replace(path, content); err != nil {
 				return err
 			}
 		}
 	}
-	users := WithHome(t.read(passwdPath), nameOf(passwdPath, os.Geteuid()), home)
-	return cmp.Or(t.replace(passwdPath, users), t.addGroup(), t.MakeDir("/tmp"))
+	users := WithHome(d.read(passwdPath), nameOf(passwdPath, os.Geteuid()), home)
+	return cmp.Or(d.replace(passwdPath, users), d.addGroup(), d.addTemporary())
 }
 
-func (t Tree) addGroup() error {
-	groups := t.read(groupPath)
+func (d *Draft) addTemporary() error {
+	path, err := d.Resolve("/tmp")
+	if err != nil {
+		return err
+	}
+	if mode, exists := d.mode(path); !exists || !mode.IsDir() {
+		d.put(path, entry{mode: fs.ModeDir | fs.ModeSticky | 0o777, opaque: true})
+	}
+	return nil
+}
+
+func (d *Draft) addGroup() error {
+	groups := d.read(groupPath)
 	if find(groups, os.Getegid()) != nil {
 		return nil
 	}
-	return t.replace(groupPath, withLine(groups, fmt.Sprintf("%s:x:%d:", nameOf(groupPath, os.Getegid()), os.Getegid())))
+	return d.replace(groupPath, withLine(groups, fmt.Sprintf("%s:x:%d:", nameOf(groupPath, os.Getegid()), os.Getegid())))
 }
 
-// read returns the content of a regular file, or nil. A file of the machine must be readable by all users.
-func (t Tree) read(path string) []byte {
-	target, err := t.Resolve(path)
-	if err != nil {
+// read returns the content of one of the image's regular files, or nil.
+func (d *Draft) read(path string) []byte {
+	target, err := d.Resolve(path)
+	if err != nil || d.hides(target) {
 		return nil
 	}
-	info, err := os.Lstat(t.local(target))
+	return readFile(filepath.Join(d.image, target), 0)
+}
+
+// readMachine returns the content of one of the machine's regular files, or nil if it is private.
+func readMachine(path string) []byte { return readFile(path, 0o004) }
+
+// readFile returns the content of a regular file that has some permissions, or nil.
+func readFile(local string, needed fs.FileMode) []byte {
+	info, err := os.Stat(local)
 	if err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
-	isPrivate := t == machine && info.Mode()&0o004 == 0
-	if isPrivate || info.Size() > maxSetting {
+	if info.Mode()&needed != needed || info.Size() > maxSetting {
 		return nil
 	}
-	content, _ := os.ReadFile(t.local(target)) // then it counts as missing
+	content, _ := os.ReadFile(local) // then it counts as missing
 	return content
 }
 
@@ -111,7 +128,7 @@ func find(database []byte, id int) []string {
 
 // nameOf looks up an ID in one of the machine's databases.
 func nameOf(path string, id int) string {
-	if fields := find(machine.read(path), id); fields != nil {
+	if fields := find(readMachine(path), id); fields != nil {
 		return fields[0]
 	}
 	return defaultName

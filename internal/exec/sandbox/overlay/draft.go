@@ -1,0 +1,154 @@
+package overlay
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
+)
+
+// KernelDirs start as empty directories, whatever the image has there.
+var KernelDirs = []string{"/dev", "/proc", "/sys"}
+
+// Draft is an image and the entries that are added to it.
+type Draft struct {
+	image string
+	added map[string]entry // by path without links; it has the parents of each, except for "/"
+}
+
+// entry is a directory, a regular file or a link.
+type entry struct {
+	mode    fs.FileMode
+	content string // of a file, or the target of a link
+	opaque  bool   // it hides all that the image has at and below its path
+}
+
+// NewDraft returns a draft for the image in a local directory.
+func NewDraft(image string) *Draft {
+	d := &Draft{image: image, added: map[string]entry{}}
+	for _, path := range KernelDirs {
+		d.added[path] = entry{mode: fs.ModeDir | 0o755, opaque: true}
+	}
+	return d
+}
+
+// Resolve returns a path without its links. The result need not exist.
+func (d *Draft) Resolve(path string) (string, error) {
+	_, target, err := pathset.ResolveWith(d.readlink, path)
+	return target, err
+}
+
+func (d *Draft) readlink(path string) (string, error) {
+	if e, isAdded := d.added[path]; isAdded && e.mode.Type() == fs.ModeSymlink {
+		return e.content, nil
+	} else if isAdded {
+		return "", syscall.EINVAL
+	}
+	if parent, isAdded := d.added[filepath.Dir(path)]; isAdded && !parent.mode.IsDir() {
+		return "", syscall.ENOTDIR
+	}
+	if d.hides(path) {
+		return "", syscall.ENOENT
+	}
+	return os.Readlink(filepath.Join(d.image, path))
+}
+
+// hides reports whether the image's entry at a resolved path is invisible.
+func (d *Draft) hides(path string) bool {
+	for ; path != "/"; path = filepath.Dir(path) {
+		if d.added[path].opaque {
+			return true
+		}
+	}
+	return false
+}
+
+// mode returns the mode of a resolved path, and whether it exists.
+func (d *Draft) mode(path string) (_ fs.FileMode, exists bool) {
+	if e, isAdded := d.added[path]; isAdded {
+		return e.mode, true
+	}
+	if d.hides(path) {
+		return 0, false
+	}
+	info, err := os.Lstat(filepath.Join(d.image, path))
+	if err != nil {
+		return 0, false
+	}
+	return info.Mode(), true
+}
+
+// IsVacant reports whether a resolved path is missing or an empty directory.
+func (d *Draft) IsVacant(path string) bool {
+	if mode, exists := d.mode(path); !exists || !mode.IsDir() {
+		return !exists
+	}
+	for added := range d.added {
+		if filepath.Dir(added) == path {
+			return false
+		}
+	}
+	if d.hides(path) {
+		return true
+	}
+	dir, err := os.Open(filepath.Join(d.image, path))
+	if err != nil {
+		return false
+	}
+	defer dir.Close()
+	_, err = dir.Readdirnames(1)
+	return errors.Is(err, io.EOF)
+}
+
+// MakeDir adds a directory, unless its path exists.
+func (d *Draft) MakeDir(path string) error {
+	target, err := d.Resolve(path)
+	if err != nil {
+		return err
+	}
+	if _, exists := d.mode(target); !exists {
+		d.MakeMountPoint(target, true)
+	}
+	return nil
+}
+
+// MakeMountPoint puts a directory or a file at a resolved path, in the place of an entry of the other kind.
+func (d *Draft) MakeMountPoint(path string, isDir bool) {
+	switch mode, exists := d.mode(path); {
+	case exists && mode.IsDir() == isDir:
+	case isDir:
+		d.put(path, entry{mode: fs.ModeDir | 0o755, opaque: true})
+	default:
+		d.put(path, entry{mode: 0o644, opaque: true})
+	}
+}
+
+// MakeLink puts a symbolic link at a resolved path.
+func (d *Draft) MakeLink(path, target string) {
+	d.put(path, entry{mode: fs.ModeSymlink, content: target, opaque: true})
+}
+
+// replace puts a file in the place of whatever is at path, even a link.
+func (d *Draft) replace(path string, content []byte) error {
+	dir, err := d.Resolve(filepath.Dir(path))
+	if err == nil {
+		d.put(filepath.Join(dir, filepath.Base(path)), entry{mode: 0o644, content: string(content), opaque: true})
+	}
+	return err
+}
+
+// put adds an entry and its parents. A parent takes precedence over the image's, so it has the mode of that.
+func (d *Draft) put(path string, e entry) {
+	if dir := filepath.Dir(path); dir != "/" {
+		parent := entry{mode: fs.ModeDir | 0o755, opaque: true}
+		if mode, exists := d.mode(dir); exists && mode.IsDir() {
+			parent = entry{mode: mode | 0o700, opaque: d.added[dir].opaque}
+		}
+		d.put(dir, parent)
+	}
+	d.added[path] = e
+}
