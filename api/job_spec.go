@@ -21,6 +21,9 @@ type JobSpec struct {
 	Files []string `json:"files,omitempty"`
 	// FileSet is a stored directory whose entries are placed there too, for commands that are not resident.
 	FileSet protocol.CID `json:"file_set,omitempty"`
+	// Image is the root directory of the job's programs, which must all be commands that are not resident.
+	// The mesh retains its layers like inputs.
+	Image *Image `json:"image,omitempty"`
 	// Content lists paths on this node or CIDs that the job's commands read by CID through their
 	// node. The mesh retains them like inputs, but does not copy them into the tasks' directories.
 	// The commands get MESHNODE_DIR, MESHNODE_NODE and MESHNODE_TASK_MEMORY, and one that prints

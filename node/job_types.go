@@ -14,6 +14,12 @@ type (
 	ProgramSpec = api.ProgramSpec
 	// Args holds the bytes that are passed to a program. See [api.Args].
 	Args = api.Args
+	// Image describes a container image whose layers are stored in the mesh. See [api.Image].
+	Image = api.Image
+	// ImagePlatform is the variant of an image for one architecture. See [api.ImagePlatform].
+	ImagePlatform = api.ImagePlatform
+	// ImageLayer is a stored layer of an image. See [api.ImageLayer].
+	ImageLayer = api.ImageLayer
 
 	// Plan describes the job that a spec would create. See [api.Plan].
 	Plan = api.Plan

@@ -107,6 +107,9 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 	if err := b.storeContent(ctx, m); err != nil {
 		return nil, nil, err
 	}
+	if err := b.attachImage(ctx, m); err != nil {
+		return nil, nil, err
+	}
 	if m.NeedsResidents() { // in the manifest, so that coordinators of earlier releases apply it too
 		m.Require.Labels = slices.Concat(m.Require.Labels, []string{protocol.LabelResident})
 	}

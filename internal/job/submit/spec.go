@@ -31,7 +31,7 @@ func checkSpec(s *api.JobSpec) error {
 	if s.Mode != "" && s.Mode != protocol.Strict && s.Mode != protocol.Provenance {
 		return fmt.Errorf("%w: the mode %q is neither %s nor %s", api.ErrInput, s.Mode, protocol.Strict, protocol.Provenance)
 	}
-	if err := cmp.Or(checkMounts(s), checkAccess(s), checkService(s), checkRanks(s), checkVerification(s)); err != nil {
+	if err := cmp.Or(checkMounts(s), checkAccess(s), checkService(s), checkRanks(s), checkVerification(s), checkImage(s)); err != nil {
 		return err
 	}
 	if s.Expire < 0 || s.Keep < 0 {
