@@ -122,7 +122,7 @@ func requestError(err error) error {
 	_, broken := errors.AsType[*net.OpError](err)
 	if failed, ok := errors.AsType[*url.Error](err); ok {
 		_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
-		err, broken = failed.Err, !untrusted
+		err, broken = failed.Err, !untrusted && !errors.Is(err, ErrPlainHTTP)
 	}
 	err = cause.Reword(err, secretPart.ReplaceAllString(err.Error(), ""))
 	if broken || errors.Is(err, io.ErrUnexpectedEOF) {
