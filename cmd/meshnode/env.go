@@ -13,8 +13,8 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/pythonenv"
-	"github.com/meshnode/meshnode/internal/cli/node/envcache"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/exec/envcache"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 )
 

@@ -7,7 +7,7 @@
 A worker holds a shared flock on the directory of each entry that it uses, and the directory's
 modification time is the time of its last use. Removing an entry takes an exclusive flock, and so
 does working in a partial directory. The kernel releases the locks of a process that dies, so an
-unlocked partial directory is garbage. The Go package internal/cli/node/envcache follows the same rules.
+unlocked partial directory is garbage. The Go package internal/exec/envcache follows the same rules.
 """
 
 from __future__ import annotations

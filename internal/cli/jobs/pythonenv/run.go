@@ -14,8 +14,8 @@ import (
 
 	"github.com/meshnode/meshnode/internal/cli/jobs/launcher"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
-	"github.com/meshnode/meshnode/internal/cli/node/envcache"
 	"github.com/meshnode/meshnode/internal/cli/node/envtree"
+	"github.com/meshnode/meshnode/internal/exec/envcache"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )
