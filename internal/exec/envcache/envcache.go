@@ -1,5 +1,6 @@
-// Package envcache manages the Python packages and environments that workers have cached in a node's
-// directory. Python workers fill the cache themselves, and other tasks call [Cache.Provide].
+// Package envcache manages the Python packages, environments and images that are cached in a node's
+// directory. Python workers fill the cache themselves, other tasks call [Cache.Provide], and the node
+// calls [Cache.Install] for images.
 // python/meshnode/_files/package_cache.py describes its layout.
 //
 // A worker holds a shared flock on the directory of each package that it uses. Removal takes an
@@ -40,6 +41,8 @@ const (
 	ShortDigest = 12
 	// maxDescription limits what is read of a package.json, which lists the package's files.
 	maxDescription = 64 << 20
+	// maxClaimed limits the sizes that Size adds up, because a tenant can write any.
+	maxClaimed = 1 << 42
 )
 
 var (
@@ -60,11 +63,16 @@ type Package struct {
 	InUse    bool      `json:"in_use"`
 	// Sandbox names the tenant whose cache has the package. It is empty for unconfined workers.
 	Sandbox string `json:"sandbox,omitempty"`
+	// Layers has the digests of the entries whose files an image links to.
+	Layers []string `json:"layers,omitempty"`
 }
 
-// Matches reports whether selector is the package's name, in any spelling that pip accepts, or a
-// prefix of its digest.
+// Matches reports whether selector is the package's name, in any spelling that pip accepts, a prefix
+// of its digest, or the reference of an image.
 func (p Package) Matches(selector string) bool {
+	if p.isImage() && selector == p.Version {
+		return true
+	}
 	selector = strings.ToLower(selector)
 	return separators.ReplaceAllString(selector, "-") == p.Name ||
 		len(selector) >= ShortDigest && strings.HasPrefix(p.Digest, selector)
@@ -84,8 +92,27 @@ func (c Cache) path(sandbox, name string) string {
 	return filepath.Join(c.nodeDir, tenant.DirName, sandbox, tenant.CacheName, name)
 }
 
-// List returns the packages, sorted by name and version.
+// List returns the packages, sorted by name and version. An image's size includes its layers, which
+// are listed only if no image has them.
 func (c Cache) List() ([]Package, error) {
+	packages, err := c.all()
+	if err != nil {
+		return nil, err
+	}
+	return foldLayers(packages), nil
+}
+
+// Size returns the bytes of all entries.
+func (c Cache) Size() (size int64, err error) {
+	packages, err := c.all()
+	for _, p := range packages {
+		size += min(max(0, p.Bytes), maxClaimed)
+	}
+	return min(size, maxClaimed), err
+}
+
+// all is like List, but returns each entry with its own size.
+func (c Cache) all() ([]Package, error) {
 	entries, err := c.entries()
 	if err != nil {
 		return nil, err
@@ -181,6 +208,9 @@ func (c Cache) describe(e entry) (Package, error) {
 	}
 	p := readDescription(path)
 	p.Digest, p.Sandbox = e.name, e.sandbox
+	if e.sandbox != "" { // only the node caches images
+		p.Layers = nil
+	}
 	p.LastUsed = info.ModTime().UTC()
 	err = ifUnused(path, func() error { return nil })
 	if p.InUse = errors.Is(err, ErrInUse); p.InUse {

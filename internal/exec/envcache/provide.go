@@ -13,17 +13,12 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/internal/sys/disk"
 )
 
-const (
-	// maxBytes is the size above which the least recently used entries are removed.
-	maxBytes = 10 << 30
-	// filesName is the directory of an entry that has its files.
-	filesName = "site-packages"
-)
+// filesName is the directory of an entry that has its files.
+const filesName = "site-packages"
 
 // description is the content of an entry's package.json.
 type description struct {
@@ -31,6 +26,8 @@ type description struct {
 	Version string   `json:"version"`
 	Bytes   int64    `json:"bytes"`
 	Files   []string `json:"files"` // those that are not empty
+	Layers  []string `json:"layers,omitempty"`
+	Boot    string   `json:"boot,omitempty"` // see isDurable
 }
 
 // FillFunc writes the files of an entry into dir, which then moves to final.
@@ -39,16 +36,28 @@ type FillFunc func(dir *os.Root, final string) error
 // Provide returns the directory with the files of a package, and calls fill if the cache lacks them. The
 // entry stays until the caller closes the lock. Only a task may call it, because it trusts the cache.
 func (c Cache) Provide(p Package, fill FillFunc) (dir string, lock *os.File, err error) {
-	if !digestPattern.MatchString(p.Digest) {
-		return "", nil, fmt.Errorf("%q is not a digest", p.Digest)
+	dir = filepath.Join(c.path("", p.Digest), filesName)
+	lock, err = c.obtain(p.Digest, func(entry string) error {
+		if err := c.makeRoom(p.Bytes); err != nil {
+			return err
+		}
+		return build(p, entry, dir, fill)
+	})
+	return dir, lock, err
+}
+
+// obtain locks an entry. If the cache lacks it, create makes it in the directory that it is given.
+func (c Cache) obtain(digest string, create func(entry string) error) (lock *os.File, err error) {
+	if !digestPattern.MatchString(digest) {
+		return nil, fmt.Errorf("%q is not a digest", digest)
 	}
-	path := c.path("", p.Digest)
+	path := c.path("", digest)
 	for lock == nil && err == nil {
 		if lock = use(path); lock == nil {
-			lock, err = c.install(p, fill)
+			lock, err = install(path, create)
 		}
 	}
-	return filepath.Join(path, filesName), lock, err
+	return lock, err
 }
 
 // use locks an entry and marks it as used. It returns nil if the entry is missing or damaged.
@@ -61,15 +70,20 @@ func use(path string) *os.File {
 		_ = held.Close()
 		return nil
 	}
-	_ = os.Chtimes(path, time.Time{}, time.Now()) // a read-only cache is still usable
+	touch(path)
 	return held
+}
+
+// touch marks an entry as used.
+func touch(path string) {
+	_ = os.Chtimes(path, time.Time{}, time.Now()) // a read-only cache is still usable
 }
 
 // isIntact detects the missing and empty files that a power failure leaves.
 func isIntact(path string) bool {
 	var d description
 	data, err := os.ReadFile(filepath.Join(path, "package.json"))
-	if err != nil || json.Unmarshal(data, &d) != nil {
+	if err != nil || json.Unmarshal(data, &d) != nil || !isDurable(path, d) {
 		return false
 	}
 	return !slices.ContainsFunc(d.Files, func(name string) bool {
@@ -79,8 +93,7 @@ func isIntact(path string) bool {
 }
 
 // install creates an entry and locks it. It returns no lock if another task has finished or given up meanwhile.
-func (c Cache) install(p Package, fill FillFunc) (*os.File, error) {
-	path := c.path("", p.Digest)
+func install(path string, create func(entry string) error) (*os.File, error) {
 	partial := path + partialSuffix
 	if err := os.MkdirAll(partial, 0o700); err != nil {
 		return nil, err
@@ -101,10 +114,10 @@ func (c Cache) install(p Package, fill FillFunc) (*os.File, error) {
 		return held, nil
 	}
 	fresh, damaged := filepath.Join(partial, "new"), filepath.Join(partial, "old")
-	if err := cmp.Or(workspace.RemoveAll(fresh), workspace.RemoveAll(damaged), c.makeRoom(p.Bytes)); err != nil {
+	if err := cmp.Or(workspace.RemoveAll(fresh), workspace.RemoveAll(damaged)); err != nil {
 		return nil, err
 	}
-	if err := build(p, fresh, filepath.Join(path, filesName), fill); err != nil {
+	if err := create(fresh); err != nil {
 		return nil, err
 	}
 	held, err := disk.Lock(fresh, dirFlags, syscall.LOCK_SH) // prevents eviction once the entry is visible
@@ -148,31 +161,10 @@ func build(p Package, entry, final string, fill FillFunc) error {
 		}
 		return nil
 	})
-	data, _ := json.Marshal(d) // it has only strings and numbers
-	return cmp.Or(err, os.WriteFile(filepath.Join(entry, "package.json"), data, 0o644))
+	return cmp.Or(err, d.write(entry))
 }
 
-// makeRoom removes garbage, and then unused entries until needed more bytes fit within the limit.
-func (c Cache) makeRoom(needed int64) error {
-	_ = c.Sweep() // garbage only costs space
-	packages, err := c.List()
-	if err != nil {
-		return err
-	}
-	packages = slices.DeleteFunc(packages, func(p Package) bool { return p.Sandbox != "" })
-	slices.SortFunc(packages, func(a, b Package) int { return a.LastUsed.Compare(b.LastUsed) })
-	excess := needed - maxBytes
-	for _, p := range packages {
-		excess += p.Bytes
-	}
-	for _, p := range packages {
-		if excess > 0 && c.Remove(p) == nil {
-			excess -= p.Bytes
-		}
-	}
-	if space, err := disk.SpaceOf(c.path("", "")); err == nil && space.Free < needed {
-		return fmt.Errorf("it needs %s, and the disk has only %s free; free some, for example with meshnode env rm --all",
-			quantity.FormatBytes(needed), quantity.FormatBytes(space.Free))
-	}
-	return nil
+func (d description) write(entry string) error {
+	data, _ := json.Marshal(d) // it has only strings and numbers
+	return os.WriteFile(filepath.Join(entry, "package.json"), data, 0o644)
 }

@@ -7,7 +7,8 @@
 A worker holds a shared flock on the directory of each entry that it uses, and the directory's
 modification time is the time of its last use. Removing an entry takes an exclusive flock, and so
 does working in a partial directory. The kernel releases the locks of a process that dies, so an
-unlocked partial directory is garbage. The Go package internal/exec/envcache follows the same rules.
+unlocked partial directory is garbage. The Go package internal/exec/envcache follows the same rules,
+and adds entries for container images and their layers.
 """
 
 from __future__ import annotations
@@ -171,7 +172,7 @@ class Cache:
             if name.endswith(_PARTIAL):
                 with _exclusive(path, wait=False) as locked:
                     if locked:
-                        shutil.rmtree(path, ignore_errors=True)
+                        _remove(path)
             elif _DIGEST.fullmatch(name):
                 with contextlib.suppress(FileNotFoundError):  # another process has removed it
                     entries.append((os.stat(path).st_mtime_ns, path, _describe(path)[0]))
@@ -183,7 +184,7 @@ class Cache:
                 if locked:
                     garbage = f"{path}.{os.urandom(4).hex()}{_PARTIAL}"
                     os.rename(path, garbage)
-                    shutil.rmtree(garbage, ignore_errors=True)
+                    _remove(garbage)
                     excess -= size
 
 
@@ -202,6 +203,17 @@ def explained(what: object, alternative: str) -> Iterator[None]:
         else:
             why = f"{e}: correct that, or {alternative}"
         raise MeshError(f"cannot copy {what} to {node_name()}: {why}") from None
+
+
+def _remove(entry: str) -> None:
+    """Removes as much of an entry as it can. An image may have directories that deny their owner access."""
+    shutil.rmtree(entry, ignore_errors=True)
+    for parent, names, _ in os.walk(entry):
+        for path in (os.path.join(parent, name) for name in names):
+            if not os.path.islink(path):
+                with contextlib.suppress(OSError):
+                    os.chmod(path, 0o700)
+    shutil.rmtree(entry, ignore_errors=True)
 
 
 def _unpack(site: str, entries: Iterator[Entry]) -> list[File]:
