@@ -28,6 +28,8 @@ type StoreUsage struct {
 	Reserve int64 `cbor:"7,keyasint" json:"reserve_bytes"`
 	// LargestJobs are the largest parts of Jobs, in descending order.
 	LargestJobs []JobBytes `cbor:"8,keyasint,omitempty" json:"largest_jobs,omitempty"`
+	// Envs is the size of the node's cache of unpacked images and Python packages, which is outside the store.
+	Envs int64 `cbor:"9,keyasint,omitempty" json:"env_bytes,omitempty"`
 }
 
 // JobBytes is the space that one job takes.
@@ -41,7 +43,7 @@ func (u *StoreUsage) Used() int64 { return u.Files + u.Held + u.Jobs + u.Writes 
 
 // Bounded reports whether an honest node could have sent the usage.
 func (u *StoreUsage) Bounded() bool {
-	sizes := []int64{u.Files, u.Held, u.Jobs, u.Writes, u.Caches, u.Free, u.Reserve}
+	sizes := []int64{u.Files, u.Held, u.Jobs, u.Writes, u.Caches, u.Free, u.Reserve, u.Envs}
 	for _, j := range u.LargestJobs {
 		sizes = append(sizes, j.Bytes)
 	}

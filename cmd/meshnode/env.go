@@ -21,10 +21,10 @@ import (
 func newEnv(a *app) *cobra.Command {
 	return a.define(command{
 		use:   "env",
-		short: "Manage this node's cache of Python packages",
-		details: `Python programs send their installed packages to the nodes that lack them. Each node keeps
-them for later runs, and removes the least recently used ones when the cache is full. Listing
-and removing them needs no running node.`,
+		short: "Manage this node's cache of Python packages and images",
+		details: `Python programs send their installed packages to the nodes that lack them, and nodes unpack
+the images of jobs. Each node keeps both for later runs, and removes the least recently used
+ones when the cache is full. Listing and removing them needs no running node.`,
 		example:     "meshnode env ls\nmeshnode env rm --all",
 		subcommands: []*cobra.Command{newEnvList(a), newEnvRemove(a), newEnvExport(a), newEnvRun(a)},
 	})
@@ -33,7 +33,8 @@ and removing them needs no running node.`,
 func newEnvList(a *app) *cobra.Command {
 	return a.define(command{
 		use:     "ls",
-		short:   "List the cached Python packages",
+		short:   "List the cached Python packages and images",
+		details: "The size of an image includes the layers that it shares with others.",
 		example: "meshnode env ls\nmeshnode env ls --json",
 		json:    true,
 		run: func(x *invocation) error {
@@ -64,11 +65,11 @@ func newEnvRemove(a *app) *cobra.Command {
 	var all bool
 	cmd := a.define(command{
 		use:   "rm [PACKAGE...]",
-		short: "Remove cached Python packages",
-		details: `PACKAGE is a name, which selects all versions, or a digest from meshnode env ls. A program
-that needs a removed package sends it again. A package that a worker is using is kept, and
-the exit status is then 1.`,
-		example: "meshnode env rm numpy pandas\nmeshnode env rm --all",
+		short: "Remove cached Python packages and images",
+		details: `PACKAGE is a name, which selects all versions, the reference of an image, or a digest from
+meshnode env ls. The name image selects all images. A program that needs a removed package
+sends it again. A package that a worker is using is kept, and the exit status is then 1.`,
+		example: "meshnode env rm numpy pandas\nmeshnode env rm debian:12\nmeshnode env rm --all",
 		args: func(cmd *cobra.Command, args []string) error {
 			if all == (len(args) > 0) {
 				return fmt.Errorf("%s takes either packages or --all", cmd.CommandPath())
@@ -94,7 +95,7 @@ the exit status is then 1.`,
 			return err
 		},
 	})
-	cmd.Flags().BoolVar(&all, "all", false, "remove all packages")
+	cmd.Flags().BoolVar(&all, "all", false, "remove all packages and images")
 	return cmd
 }
 
@@ -153,10 +154,10 @@ func removePackages(cache envcache.Cache, packages []envcache.Package) (envRemov
 	done, failed := envRemoved{Removed: []envcache.Package{}}, cache.Sweep()
 	var inUse []string
 	for _, p := range packages {
-		switch err := cache.Remove(p); {
+		switch freed, err := cache.RemoveWithLayers(p); {
 		case err == nil:
 			done.Removed = append(done.Removed, p)
-			done.Bytes += p.Bytes
+			done.Bytes += freed
 		case errors.Is(err, envcache.ErrInUse):
 			inUse = append(inUse, p.Name+" "+p.Version)
 		default:

@@ -37,6 +37,8 @@ type diskUsage struct {
 	Writes  *int64 `json:"write_bytes,omitempty"`
 	Garbage *int64 `json:"unkept_bytes,omitempty"`
 	Reserve *int64 `json:"reserve_bytes,omitempty"`
+	// Envs is the size of the cache of images and Python packages, which is outside the store.
+	Envs int64 `json:"env_bytes,omitempty"`
 
 	LargestJobs []api.JobBytes `json:"largest_jobs,omitempty"`
 	// Segments counts the node's segments of spread files.
@@ -74,7 +76,7 @@ func showDiskUsage(x *invocation) error {
 		return err
 	}
 	jobs, _ := x.node.Jobs(x.ctx) // only for their names
-	notes := append(roomNotes(all), jobNotes(all, jobs)...)
+	notes := slices.Concat(roomNotes(all), jobNotes(all, jobs), envNotes(all))
 	if spread.CopiesWanted > 0 {
 		notes = slices.Insert(notes, 0, "the least safe of the spread files: "+safetyOf(&spread))
 	}
@@ -105,6 +107,7 @@ func fetchDiskUsage(x *invocation, spread api.Segments) ([]diskUsage, error) {
 			r.Free, r.Reserve = u.Free, &u.Reserve
 			r.Files, r.Held, r.Writes, r.Garbage = &u.Files, &u.Held, &u.Writes, &u.Caches
 			r.Jobs, r.LargestJobs = &u.Jobs, u.LargestJobs
+			r.Envs = u.Envs
 		case p.Self:
 			unkept, err := route.Collect.Call(x.ctx, x.node, route.CollectOptions{All: true, DryRun: true}, nil)
 			if err != nil {
@@ -198,6 +201,17 @@ func jobNotes(all []diskUsage, known []api.JobStatus) (notes []string) {
 			note += fmt.Sprintf(" (%s, %s)", cmp.Or(render.Printable(known[at].Name), "unnamed"), known[at].State)
 		}
 		notes = append(notes, note)
+	}
+	return notes
+}
+
+// envNotes names the nodes whose caches of images and Python packages take space besides their stores.
+func envNotes(all []diskUsage) (notes []string) {
+	for _, r := range all {
+		if r.Envs >= minNoted {
+			notes = append(notes, fmt.Sprintf("%s also caches %s of images and Python packages; to free it: meshnode env rm --all on that node",
+				render.Printable(r.Name), quantity.FormatBytes(r.Envs)))
+		}
 	}
 	return notes
 }

@@ -57,6 +57,8 @@ type CollectorConfig struct {
 	Named func(context.Context) ([]protocol.CID, error)
 	// NamedSpread returns the spread content that the shared tree needs, as far as this node knows.
 	NamedSpread func(context.Context) ([]protocol.CID, error)
+	// EnvBytes, if set, returns the value of api.StoreUsage.Envs.
+	EnvBytes func() (int64, error)
 }
 
 // Collector removes the blocks that no pin, file, job, lease or reader keeps.

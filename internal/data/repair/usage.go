@@ -92,6 +92,9 @@ func (c *Collector) localUsage(ctx context.Context) (api.StoreUsage, error) {
 		Files: m.Owned[0], Held: m.Owned[1], Jobs: m.Scratch, Writes: m.Owned[len(order)] + m.Held, Caches: m.Unowned,
 		Free: space.Free, Reserve: space.Reserve,
 	}
+	if c.cfg.EnvBytes != nil {
+		u.Envs, _ = c.cfg.EnvBytes() // an unreadable cache must not hide the store's figures
+	}
 	for i, id := range jobs {
 		if size := m.Owned[firstJob+i]; size > 0 {
 			u.Jobs += size
