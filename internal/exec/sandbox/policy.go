@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
 )
 
 // Var is set in the environment of a confined command.
@@ -30,6 +32,11 @@ type Policy struct {
 	Offline bool `cbor:"12,keyasint"`
 	// Proxied means that the command has asked for the network, and reaches it only through a proxy.
 	Proxied bool `cbor:"13,keyasint"`
+	// Image means that the command has a Layout.Root. Unconfined means that this is all that the policy does.
+	Image      bool `cbor:"14,keyasint"`
+	Unconfined bool `cbor:"15,keyasint"`
+
+	defaults int // how many of the first paths in Read are the system's and those of toolchains
 
 	// The helper sets the rest for the command at hand.
 
@@ -54,7 +61,7 @@ func (p *Policy) Domain() string {
 	if p == nil {
 		return ""
 	}
-	return fmt.Sprintf("%q %t %t", p.Tenant, p.Network, p.Layers.Namespaces)
+	return fmt.Sprintf("%q %t %t %t %t", p.Tenant, p.Network, p.Layers.Namespaces, p.Image, p.Unconfined)
 }
 
 // ownNetwork reports whether the command has a network namespace, in which it can reach only itself.
@@ -68,13 +75,13 @@ func (p *Policy) noNetwork() bool { return !p.Layers.Namespaces && !p.Network }
 
 // hiddenBelow returns the hidden paths below a path in Read.
 func (p *Policy) hiddenBelow(root string) []string {
-	return slices.DeleteFunc(slices.Clone(p.Hidden), func(hidden string) bool { return hidden == root || !within(hidden, root) })
+	return slices.DeleteFunc(slices.Clone(p.Hidden), func(hidden string) bool { return hidden == root || !pathset.Within(hidden, root) })
 }
 
 // readable reports whether the policy opens a clean path.
 func (p *Policy) readable(path string) bool {
-	return withinAny(path, p.Write) || slices.ContainsFunc(p.Read, func(root string) bool {
-		return within(path, root) && !withinAny(path, p.hiddenBelow(root))
+	return pathset.WithinAny(path, p.Write) || slices.ContainsFunc(p.Read, func(root string) bool {
+		return pathset.Within(path, root) && !pathset.WithinAny(path, p.hiddenBelow(root))
 	})
 }
 
@@ -83,3 +90,12 @@ func (p *Policy) readable(path string) bool {
 
 // HomeDir returns the home directory of a confined command that runs in dir.
 func HomeDir(dir string) string { return filepath.Join(filepath.Dir(dir), "home") }
+
+// Resolve returns an absolute path without symbolic links, as a Policy needs.
+func Resolve(path string) (string, error) {
+	path, err := filepath.Abs(path)
+	if err != nil {
+		return "", err
+	}
+	return filepath.EvalSymlinks(path)
+}
