@@ -13,6 +13,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
@@ -39,6 +40,8 @@ func Check(img *api.Image) error {
 	switch {
 	case img.Reference == "" || len(img.Reference) > maxReference:
 		return fmt.Errorf("the name of an image must have 1 to %d bytes", maxReference)
+	case !isText(img.Reference):
+		return fmt.Errorf("the name %q of the image is not UTF-8", img.Reference)
 	case !digestPattern.MatchString(img.Digest):
 		return fmt.Errorf("the image %s has no SHA-256 digest", img.Reference)
 	case len(img.Platforms) == 0 || len(img.Platforms) > MaxPlatforms:
@@ -62,8 +65,8 @@ func checkPlatform(p *api.ImagePlatform) error {
 		return fmt.Errorf("%q is not an architecture", p.Arch)
 	case len(p.Layers) == 0 || len(p.Layers) > MaxLayers:
 		return fmt.Errorf("it must have 1 to %d layers, not %d", MaxLayers, len(p.Layers))
-	case slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(text, "\x00") }):
-		return errors.New("its configuration contains a NUL byte")
+	case !isText(strings.Join(texts, " ")):
+		return errors.New("its configuration contains a NUL byte, or is not UTF-8")
 	}
 	for i, layer := range p.Layers {
 		if layer.CID.Check() != nil || layer.Size < 0 || !digestPattern.MatchString(layer.DiffID) {
@@ -72,6 +75,9 @@ func checkPlatform(p *api.ImagePlatform) error {
 	}
 	return nil
 }
+
+// isText reports whether both CBOR and a command line can hold s.
+func isText(s string) bool { return utf8.ValidString(s) && !strings.Contains(s, "\x00") }
 
 // Roots returns the distinct layers of all platforms.
 func Roots(img *api.Image) []protocol.CID {

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/image/imagetest"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
@@ -65,10 +66,10 @@ func TestTreesEqualUmoci(t *testing.T) {
 	})
 }
 
-// compareWithUmoci allows two differences: files lose their setuid and setgid bits, and a directory that
-// no layer lists has the time 0.
+// compareWithUmoci allows two differences: files lose their setuid and setgid bits, and no directory
+// has the time of unpacking.
 func compareWithUmoci(t *testing.T, all layers) {
-	scratch := t.TempDir()
+	scratch, began := t.TempDir(), time.Now()
 	layout, bundle, blob := filepath.Join(scratch, "oci"), filepath.Join(scratch, "bundle"), filepath.Join(scratch, "layer.tar")
 	defer workspace.RemoveAll(bundle)
 	run(t, "umoci", "init", "--layout", layout)
@@ -86,7 +87,7 @@ func compareWithUmoci(t *testing.T, all layers) {
 		if !want.Mode.IsDir() {
 			want.Mode &^= fs.ModeSetuid | fs.ModeSetgid
 		}
-		if isImplied(got) {
+		if want.Mode.IsDir() && want.Time.After(began) {
 			want.Time = got.Time
 		}
 		if got != want {
