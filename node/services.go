@@ -25,6 +25,8 @@ import (
 	"github.com/meshnode/meshnode/internal/data/repair"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/doctor/actors"
+	"github.com/meshnode/meshnode/internal/exec/envcache"
+	"github.com/meshnode/meshnode/internal/exec/image/imagecache"
 	"github.com/meshnode/meshnode/internal/exec/ranknet"
 	"github.com/meshnode/meshnode/internal/exec/resource"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
@@ -310,6 +312,7 @@ func (n *Node) openJobs() (err error) {
 		Inputs: executor.Inputs{Replicas: n.replicas, Logger: log}, SortMemory: c.sortMemory(),
 		Host:   task.Host{Dir: c.Dir, Name: n.cluster.Name(), Memory: c.Memory},
 		Memory: resource.NewBudget(c.Memory), Disk: c.TaskDisk, Mounter: mounter,
+		Images: task.Images{Cache: imagecache.New(imagecache.Config{NodeDir: c.Dir, Group: n.group}), Holders: n.replicas.SourcesOf},
 	})
 
 	// Repair reads the state of jobs, and the engine tells repair when that changes.
@@ -322,6 +325,7 @@ func (n *Node) openJobs() (err error) {
 	n.checker = repair.NewChecker(shared, n.files.Check)
 	n.collector = repair.NewCollector(repair.CollectorConfig{
 		Config: shared, Retention: policy, Pins: n.content, Named: n.files.Retained, NamedSpread: n.files.SpreadRoots,
+		EnvBytes: envcache.In(c.Dir).Size,
 	})
 	sshServer := access.NewServer(func(id peer.ID) bool { return id == n.ID() || n.mesh.IsMember(id) })
 	sshServer.Closed = c.NoAccess

@@ -32,6 +32,8 @@ const (
 	maxLookups = 4
 	// maxAdvertised bounds the roots that a node advertises.
 	maxAdvertised = 1 << 17
+	// hintWait bounds a query whose answer only makes a fetch faster.
+	hintWait = time.Second
 )
 
 // Holders maps roots to the nodes that hold them.
@@ -149,6 +151,23 @@ func (s *Service) HoldersOf(ctx context.Context, root protocol.CID) []peer.ID {
 		return nil
 	}
 	return s.Find(ctx, Query{Roots: []protocol.CID{root}})[root]
+}
+
+// SourcesOf returns nodes from which to fetch a DAG: its holders in this region, or else in another. It
+// returns none if this node has the DAG, and waits only briefly, because any node is asked in the end.
+func (s *Service) SourcesOf(ctx context.Context, root protocol.CID) []peer.ID {
+	if local, err := s.store.Readable(ctx, root); err == nil && local {
+		return nil
+	}
+	roots := []protocol.CID{root}
+	at := s.locateHere(ctx, roots, hintWait)[root]
+	if at == nil {
+		at = s.locateRemote(ctx, roots)[root]
+	}
+	if at == nil {
+		return nil
+	}
+	return at.peers
 }
 
 // Lookup returns some holders of each DAG. In a large region it asks the nodes that the DHT names,

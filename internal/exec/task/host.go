@@ -11,6 +11,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/exec/command"
+	"github.com/meshnode/meshnode/internal/exec/image"
 	"github.com/meshnode/meshnode/internal/exec/redact"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/protocol"
@@ -18,6 +19,7 @@ import (
 
 // The commands of a job with content (see protocol.Manifest.Content) prepare their own environment.
 // They learn how to reach their node, and may report that it cannot run them, or that they need no slot.
+// The layers of an image do not count as such content.
 
 // Host describes the node to such commands.
 type Host struct {
@@ -34,7 +36,7 @@ const yieldMark = "reporter:yield"
 
 // watchYield makes a run react to yieldMark, if the job has content.
 func (t *running) watchYield(run *subprocess.Run) {
-	if len(t.w.Manifest.Content) == 0 || t.w.Yield == nil {
+	if t.w.Yield == nil || !image.HasOtherContent(t.w.Manifest) {
 		return
 	}
 	yielded, yield := context.WithCancel(context.Background())
@@ -49,7 +51,7 @@ func (t *running) watchYield(run *subprocess.Run) {
 
 // withHost adds the variables that describe the node to env, if the job has content.
 func (a *assignment) withHost(env []string) []string {
-	if len(a.w.Manifest.Content) == 0 {
+	if !image.HasOtherContent(a.w.Manifest) {
 		return env
 	}
 	h := a.r.cfg.Host
@@ -73,7 +75,7 @@ func (c *counters) noteUnavailable(line []byte, secrets []string) {
 func (t *running) orUnavailable(err error) error {
 	t.counters.mu.Lock()
 	defer t.counters.mu.Unlock()
-	if t.counters.unavailable == "" || len(t.w.Manifest.Content) == 0 {
+	if t.counters.unavailable == "" || !image.HasOtherContent(t.w.Manifest) {
 		return err
 	}
 	return &subprocess.Error{Kind: protocol.FailHost, Code: protocol.Unavailable, Text: t.counters.unavailable}

@@ -53,6 +53,7 @@ type Config struct {
 	Tenants *tenant.Set
 	// Mounter serves the mounts of commands. If it is nil, commands with mounts fail.
 	Mounter Mounter
+	Images  Images
 }
 
 // Inputs fetches the data that tasks read. It must be safe for concurrent use.

@@ -36,7 +36,12 @@ func (t *running) startSubprocess(ctx context.Context, p *protocol.Program, from
 		return nil, err
 	}
 	defer freeSlot()
-	if p.Kind == protocol.Exec && t.w.Manifest.Streaming() {
+	root, releaseImage, err := t.provideImage(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer releaseImage()
+	if p.Kind == protocol.Exec && t.w.Manifest.Streaming() && root == nil { // an image lacks the node's home
 		env = WithHome(env)
 	}
 	run := subprocess.Run{
@@ -58,7 +63,7 @@ func (t *running) startSubprocess(ctx context.Context, p *protocol.Program, from
 			return nil, err
 		}
 		defer unshare()
-		if run.Program, run.In, err = t.commandProgram(p, files, in); err != nil {
+		if run.Program, run.In, err = t.commandProgram(p, files, root, in); err != nil {
 			return nil, err
 		}
 	default:
@@ -77,9 +82,9 @@ func (t *running) startSubprocess(ctx context.Context, p *protocol.Program, from
 }
 
 // commandProgram returns the program for a command, and the input that the program does not contain.
-func (a *assignment) commandProgram(p *protocol.Program, files command.Files, in io.Reader) (subprocess.Program, io.Reader, error) {
+func (a *assignment) commandProgram(p *protocol.Program, files command.Files, root *command.Image, in io.Reader) (subprocess.Program, io.Reader, error) {
 	m := a.w.Manifest
-	setup := command.Setup{Files: files, Slots: m.Require.Cores, Mounts: a.mounts(), Access: a.w.Access}
+	setup := command.Setup{Files: files, Slots: m.Require.Cores, Mounts: a.mounts(), Access: a.w.Access, Image: root}
 	if !p.Errands {
 		single := command.Single{Setup: setup, Text: p.Command}
 		if m.Streaming() { // as in Hadoop

@@ -22,7 +22,8 @@ const maxScript = 256 << 10
 // to outlive the caller, gains too little to risk it.
 func (s *Service) mayStartEarly(spec *api.JobSpec) bool {
 	outlivesCaller := !spec.Attached || spec.Policy.Script || len(spec.After) > 0
-	if spec.Policy.Once || outlivesCaller {
+	hasImage := spec.Image != nil // each worker would fetch all of it from this node
+	if spec.Policy.Once || outlivesCaller || hasImage {
 		return false
 	}
 	return slices.Contains(s.Cluster.Storing(), s.Cluster.ID()) &&

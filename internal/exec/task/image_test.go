@@ -1,0 +1,93 @@
+package task
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/exec/command"
+	"github.com/meshnode/meshnode/internal/exec/image"
+	"github.com/meshnode/meshnode/internal/exec/image/imagecache"
+	"github.com/meshnode/meshnode/internal/exec/image/imagetest"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// preferring records the nodes that a task wants to ask first.
+type preferring struct {
+	*blocks
+	holders []peer.ID
+}
+
+func (p *preferring) Getter(in []protocol.Input) storage.Getter {
+	for _, input := range in {
+		p.holders = append(p.holders, input.Holders...)
+	}
+	return p.blocks
+}
+
+func TestImages(t *testing.T) {
+	b, pool, nodeDir := newBlocks(), &fakePool{}, t.TempDir()
+	inputs := &preferring{blocks: b}
+	holders := func(context.Context, protocol.CID) []peer.ID { return []peer.ID{"submitter", "other"} }
+	run := func(nodeDir, arch string, l api.ImageLayer) error {
+		m := b.job(t, []string{"input\n"}, 100, protocol.Stage{Kind: protocol.MapStage, Steps: steps(&protocol.Program{Kind: protocol.Exec, Command: "cat"})})
+		m.Submitter = "submitter"
+		image.Attach(m, &api.Image{Reference: "tool:1", Digest: l.DiffID, Platforms: []api.ImagePlatform{
+			{Arch: arch, Layers: []api.ImageLayer{l}, Entrypoint: []string{"tool"}, Cmd: []string{"--help"}},
+		}})
+		images := Images{Cache: imagecache.New(imagecache.Config{NodeDir: nodeDir}), Holders: holders}
+		r := NewRunner(Config{Store: b, Inputs: inputs, Subprocesses: pool, Dir: t.TempDir(), Images: images})
+		_, err := r.Run(t.Context(), Work{Manifest: m, Inputs: []protocol.Input{{CID: m.Stages[0].Splits}}})
+		return err
+	}
+	blob := imagetest.Tar(imagetest.File("hello", 0o644, "world")).Gzip()
+	good := api.ImageLayer{CID: b.add(t, string(blob.Blob)), DiffID: blob.DiffID}
+
+	if err := run(nodeDir, runtime.GOARCH, good); err != nil {
+		t.Fatal(err)
+	}
+	setup, _ := command.SetupOf(pool.runs[0].Program)
+	if got, err := os.ReadFile(filepath.Join(setup.Image.Root, "hello")); string(got) != "world" {
+		t.Errorf("the image's file has %q: %v", got, err)
+	}
+	if !slices.Equal(setup.Image.Entrypoint, []string{"tool", "--help"}) {
+		t.Errorf("the entry point is %q", setup.Image.Entrypoint)
+	}
+	if dir, set := command.LookupEnv(pool.runs[0].Env, "MESHNODE_DIR"); set {
+		t.Errorf("the layers count as content, so the command learns of %s", dir)
+	}
+	if !slices.Equal(inputs.holders, []peer.ID{"other"}) {
+		t.Errorf("the task asks %q first, want the holders but for the submitter", inputs.holders)
+	}
+	gone := api.ImageLayer{CID: protocol.NewCID(protocol.CodecRaw, []byte("gone")), DiffID: good.DiffID}
+	if err := run(nodeDir, runtime.GOARCH, gone); err != nil {
+		t.Errorf("a cached layer was fetched: %v", err)
+	}
+
+	notADirectory := filepath.Join(setup.Image.Root, "hello")
+	forged := api.ImageLayer{CID: good.CID, DiffID: imagetest.Tar().DiffID}
+	for text, c := range map[string]struct {
+		err  error
+		kind protocol.FailKind
+		code int
+	}{
+		"could not be read from any node": {run(t.TempDir(), runtime.GOARCH, gone), protocol.FailInput, 0},
+		"tool:1 is refused: layer 1":      {run(nodeDir, runtime.GOARCH, forged), protocol.FailLoad, 0},
+		"no variant for linux/":           {run(nodeDir, "vax", good), protocol.FailHost, protocol.Unavailable},
+		"cannot provide the image":        {run(notADirectory, runtime.GOARCH, good), protocol.FailHost, protocol.Unavailable},
+	} {
+		var f *Failed
+		if !errors.As(c.err, &f) || f.Kind != c.kind || f.Code != c.code || !strings.Contains(f.Text, text) {
+			t.Errorf("got %#v, want %s with code %d: %s", c.err, c.kind, c.code, text)
+		}
+	}
+}
