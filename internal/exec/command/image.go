@@ -62,7 +62,8 @@ func (t *task) addImageEnv() {
 	defaults := slices.DeleteFunc(slices.Clone(t.Image.Env), func(variable string) bool {
 		name, _, isValid := strings.Cut(variable, "=")
 		_, isNetworks := LookupEnv(t.Network.Env, name)
-		return !isValid || name == "PATH" || isNetworks || strings.HasPrefix(name, "MESHNODE_")
+		isNodes := isNetworks || strings.HasPrefix(name, "MESHNODE_")
+		return !isValid || isNodes || name == "PATH"
 	})
 	t.Env = slices.Concat(defaults, t.Env, []string{shellcmd.ImageVar + "=" + t.Image.Name})
 }

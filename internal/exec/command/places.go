@@ -49,7 +49,7 @@ func (t *task) layoutOf(e *shellcmd.Command) (l sandbox.Layout) {
 				first[p.Name], place.Relative = place.Path, !inWorkDir
 			}
 		}
-		if p.Name == e.WorkDir() && !inHome && t.startsInPlace(e) && t.Image.entryDir(e.Command) == "" {
+		if p.Name == e.WorkDir() && !inHome && t.startsInPlace(e) {
 			l.Env = []string{"PWD=" + p.Path} // a shell ignores it unless it leads to the working directory
 			l.Dir = first[p.Name]
 		}
@@ -66,6 +66,9 @@ func (t *task) layoutOf(e *shellcmd.Command) (l sandbox.Layout) {
 // directory, unless that would lack an environment or a mount.
 func (t *task) startsInPlace(e *shellcmd.Command) bool {
 	all := slices.Concat(e.Places, t.Mounts.places())
+	if t.Image.entryDir(e.Command) != "" {
+		return false
+	}
 	return slices.ContainsFunc(e.Places, func(dir shellcmd.Place) bool {
 		isOnlyInside := func(p shellcmd.Place) bool {
 			_, inside := shellcmd.Below(p.Path, dir.Path)

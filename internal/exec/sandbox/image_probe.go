@@ -47,9 +47,9 @@ func ProbeImages(dir string, confined bool) error {
 	}
 	staging := filepath.Join(dir, "image-probe")
 	l := &Layout{Staging: staging, Root: &Root{Image: filepath.Join(staging, "empty"), Home: "/"}}
-	l.Places = []Place{{Path: "/home/place"}} // shows whether the image's directories can be written
+	l.Places = []Place{{Path: "/srv/place"}} // shows whether the image's directories can be written
 	defer os.RemoveAll(staging)
-	if err := errors.Join(os.RemoveAll(staging), os.MkdirAll(filepath.Join(l.Root.Image, "home"), 0o700)); err != nil {
+	if err := errors.Join(os.RemoveAll(staging), os.MkdirAll(filepath.Join(l.Root.Image, "srv"), 0o700)); err != nil {
 		return err
 	}
 	stage, placement, err := startStage(&exec.Cmd{Dir: "/"}, l, attr)

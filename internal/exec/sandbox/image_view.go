@@ -19,6 +19,9 @@ import (
 
 // An image chooses its links, and so where a mount lands. All mount points are therefore resolved and added
 // in a draft, in which no link can lead to the machine's files. Mounting then follows no link.
+//
+// The directories above those mounts are thus in lower layers, which an overlay with userxattr cannot rename. A
+// command therefore cannot move a mount to a path that the supervisor trusts.
 
 // move records that the mount for the path from is at the path to, because the image has links.
 type move struct{ from, to string }
@@ -96,7 +99,8 @@ func (v *view) land(draft *overlay.Draft, m mount) (string, error) {
 	isLink := source.Mode()&fs.ModeSymlink != 0
 	// The image's programs must not be replaced with the node's, but a write to the node must not vanish either.
 	isSystem := pathset.Within(target, "/usr") || pathset.WithinAny(target, vitalDirs)
-	yields := isLink || source.IsDir() && (m.flags&unix.MOUNT_ATTR_RDONLY != 0 || isSystem)
+	mustShow := m.flags&unix.MOUNT_ATTR_RDONLY == 0 && !isSystem
+	yields := isLink || source.IsDir() && !mustShow
 	if yields && (err != nil || !isVacant(draft, target)) {
 		return "", nil
 	}
