@@ -10,6 +10,12 @@ type Image struct {
 	Platforms []ImagePlatform `json:"platforms" cbor:"3,keyasint"`
 }
 
+// ImageName identifies an image; see Image.
+type ImageName struct {
+	Reference string `json:"reference"`
+	Digest    string `json:"digest"`
+}
+
 // ImagePlatform is the variant of an image for Linux on one architecture.
 type ImagePlatform struct {
 	Arch   string       `json:"arch" cbor:"1,keyasint"`   // as in GOARCH

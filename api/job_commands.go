@@ -50,6 +50,8 @@ type CommandTask struct {
 	Script bool `json:"script"`
 	// Mounts lists the directories of the shared tree that the task sees.
 	Mounts []protocol.Mount `json:"mounts,omitempty"`
+	// Image, if set, is the task's root directory.
+	Image *Image `json:"image,omitempty"`
 }
 
 // ProgramFile is a stored file that is placed in the working directory of each task.

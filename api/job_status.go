@@ -83,6 +83,8 @@ type JobStatus struct {
 	Cause      protocol.Cause `json:"cause,omitempty"`
 	ExitStatus int            `json:"exit_status,omitempty"`
 
+	// Image is the one in which the job's commands run. Only the status of a single job has it.
+	Image ImageName `json:"image,omitzero"`
 	// Service is nil unless the job is a service.
 	Service *ServiceStatus `json:"service,omitempty"`
 	// Schedule is set if the job has a start time ahead, or repeats. The commands of a job that repeats are its runs.

@@ -16,6 +16,8 @@ type (
 	Args = api.Args
 	// Image describes a container image whose layers are stored in the mesh. See [api.Image].
 	Image = api.Image
+	// ImageName identifies an image. See [api.ImageName].
+	ImageName = api.ImageName
 	// ImagePlatform is the variant of an image for one architecture. See [api.ImagePlatform].
 	ImagePlatform = api.ImagePlatform
 	// ImageLayer is a stored layer of an image. See [api.ImageLayer].

@@ -168,6 +168,8 @@ func policyFacts(st node.JobStatus, known render.Names) [][]string {
 	}
 	rows.Add("verification", render.Verification(st.Policy))
 	rows.Add("mode", string(st.Mode))
+	rows.Add("image", render.Printable(st.Image.Reference))
+	rows.Add("digest", st.Image.Digest)
 	rows.Add("requires", (*flagvalue.Requirement)(&st.Require).String())
 	for _, m := range st.Require.Mounts {
 		rows.Add("mount", render.Printable(m.String()))

@@ -14,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/exec/image"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/protocol"
@@ -116,6 +117,9 @@ func (s *Service) Task(ctx context.Context, id protocol.CID, text string) (api.C
 	m := j.manifest
 	t := api.CommandTask{Task: k.String(), Env: task.Env(task.Work{Job: id, Manifest: m, Task: k}),
 		Files: []api.ProgramFile{}, Cores: m.Require.Cores, Script: m.Policy.Script, Mounts: m.Require.Mounts}
+	if t.Image, err = image.Of(m); err != nil {
+		return api.CommandTask{}, err
+	}
 	for _, f := range j.stage.Steps[0].Files {
 		if f.Name == protocol.FileSetName {
 			t.FileSet = f.CID

@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/exec/image"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
@@ -84,7 +85,27 @@ func (c *Client) Status(ctx context.Context, job protocol.CID) (api.JobStatus, e
 	if err != nil {
 		return api.JobStatus{}, err
 	}
-	return statusOf(s), nil
+	st := statusOf(s)
+	st.Image = c.imageOf(ctx, s)
+	return st, nil
+}
+
+// imageOf names a job's image. A status does not wait long for a manifest that is out of reach.
+func (c *Client) imageOf(ctx context.Context, s protocol.JobState) api.ImageName {
+	if !slices.Contains(s.Require.Labels, protocol.LabelImages) {
+		return api.ImageName{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, rpc.CallWait)
+	defer cancel()
+	m, err := c.manifest(ctx, s)
+	if err != nil {
+		return api.ImageName{}
+	}
+	img, _ := image.Of(m) // the job's tasks report a malformed one
+	if img == nil {
+		return api.ImageName{}
+	}
+	return api.ImageName{Reference: img.Reference, Digest: img.Digest}
 }
 
 // State returns a job's state. It fails with api.ErrUnknownJob, also if the job was removed.
@@ -203,8 +224,8 @@ func statusOf(s protocol.JobState) api.JobStatus {
 	}
 	out := api.JobStatus{
 		Job: s.Job, Name: s.Name, State: s.State, Total: s.Total, Done: s.Done, Running: s.Running, Queued: s.Queued,
-		Executions: s.Executions, Root: s.Root, Stewards: append([]peer.ID{}, s.Stewards...), Workers: s.Workers, Error: s.Error,
-		Submitter: s.Submitter, Copies: s.Copies, InputBytes: s.Bytes, BytesDone: s.BytesDone, Parts: s.Parts, Waiting: s.Waiting,
+		Executions: s.Executions, Root: s.Root, Stewards: append([]peer.ID{}, s.Stewards...), Workers: s.Workers, Error: image.Reword(s.Error),
+		Submitter: s.Submitter, Copies: s.Copies, InputBytes: s.Bytes, BytesDone: s.BytesDone, Parts: s.Parts, Waiting: image.Reword(s.Waiting),
 		Policy: s.Policy.WithDefaults(), Shards: 1, Ambiguous: s.Ambiguous, Distrusted: s.Distrusted,
 		CopiesWanted: s.Wanted, Mode: s.Mode, Require: s.Require, Region: s.Region,
 		Commands: s.Errands, RetryOf: s.RetryOf, CommandsFailed: s.Unwell, CommandsDone: s.CommandsDone,

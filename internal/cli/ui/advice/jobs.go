@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/exec/image"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
@@ -19,6 +21,8 @@ func Submit(ctx context.Context, err error) error {
 	switch {
 	case ctx.Err() != nil:
 		return clierr.WithHint(err, "the job was not accepted yet; run the command again")
+	case errors.Is(err, node.ErrNoCapableNode) && image.Reword(err.Error()) != err.Error():
+		return clierr.WithHint(cause.Reword(err, image.Reword(err.Error())), "see what the nodes offer with: meshnode peer ls")
 	case errors.Is(err, node.ErrNoCapableNode):
 		return clierr.WithHint(err, NoCapableNode(protocol.LacksOf(err), err.Error()))
 	}
