@@ -10,7 +10,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
-	"github.com/meshnode/meshnode/internal/cli/jobs/batch"
 	"github.com/meshnode/meshnode/internal/cli/jobs/enter"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -220,6 +219,7 @@ or with --project all changes. Ctrl-C while it waits cancels the job.
 After a lost connection the shell is kept for a while, and meshnode ssh JOB returns to it.
 See docs/reference/access.md.`,
 		example: `meshnode shell --gpus 1
+meshnode shell --image debian:12
 meshnode shell --project --require node=kitchen
 meshnode shell --file data --return model.pt --port 6006`,
 		args:     exactly(0, "only options"),
@@ -228,7 +228,7 @@ meshnode shell --file data --return model.pt --port 6006`,
 		onNode: func(x *invocation) error {
 			ctx, end := untilHangup(x.ctx)
 			defer end()
-			return x.explainRemoval(batch.Submit(ctx, x.Home, x.node, o.Submission, x.out, os.Stderr))
+			return x.explainRemoval(o.submit(ctx, x))
 		},
 	})
 	o.register(cmd)

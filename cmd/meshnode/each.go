@@ -12,6 +12,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/each"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 func newEach(a *app) *cobra.Command {
@@ -57,6 +58,10 @@ meshnode each --halt soon,fail=10% 'test-case {}' ::: $(seq 1000)`,
 func (o *eachFlags) run(x *invocation) error {
 	warn := func(text string) { fmt.Fprintln(x.stderr, "meshnode: warning: "+text) }
 	o.Fetch = x.fetchTaskFiles
+	hasImage, err := o.image.check(x)
+	if err != nil {
+		return x.usage(err)
+	}
 	p, err := plan.New(&o.Options, x.args, x.in, warn)
 	if err = cmp.Or(err, o.checkDetach()); err != nil {
 		return x.usage(err)
@@ -66,6 +71,16 @@ func (o *eachFlags) run(x *invocation) error {
 	if !o.DryRun || dividesBySlots {
 		if err := x.ensureNode(lastingInEach(&o.Options), p.Concurrency.Fixed()); err != nil {
 			return err
+		}
+	}
+	if hasImage {
+		img := o.image.provider(x)
+		defer img.Close()
+		o.Image = img
+		if !o.DryRun {
+			if err := img.checkNodes(x.ctx, protocol.Require{Labels: o.Require.Labels}); err != nil {
+				return err
+			}
 		}
 	}
 	return each.Run(x.ctx, x.Home, p, x.out, x.stderr)

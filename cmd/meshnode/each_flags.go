@@ -14,7 +14,10 @@ import (
 )
 
 // eachFlags binds the flags of each to its options.
-type eachFlags struct{ plan.Options }
+type eachFlags struct {
+	plan.Options
+	image imageOption
+}
 
 // eachSpellings maps GNU parallel's other spellings of an option to the flag's name.
 var eachSpellings = map[string]string{
@@ -104,6 +107,7 @@ func (o *eachFlags) fileFlags(f *pflag.FlagSet) {
 	f.BoolVar(&o.Cleanup, "cleanup", false, "remove the files from the worker afterward (always on)")
 	f.StringArrayVar(&o.BaseFiles, "basefile", nil, "send this file, directory, pattern, URL or mesh:/PATH with every command; may be repeated")
 	f.BoolVar(&o.Project, "project", false, projectUsage)
+	o.image.register(f)
 	pythonenv.Flag(f, &o.PythonEnv)
 	f.StringVar(&o.Workdir, "workdir", "", "run in this absolute directory on the nodes (default: a temporary directory)")
 	f.StringVar(&o.Workdir, "wd", "", "same as --workdir")

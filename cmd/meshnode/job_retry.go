@@ -85,7 +85,12 @@ meshnode job shell JOB 0/16 -- sh -c 'sh -xc "$MESHNODE_COMMAND"'`,
 			}
 			return nil
 		},
-		onNode: onJob(func(x *invocation, job protocol.CID) error { return batch.Shell(x.ctx, x.node, job, o, x.stderr) }),
+		onNode: onJob(func(x *invocation, job protocol.CID) (err error) {
+			if o.NodeDir, err = x.Path(); err != nil {
+				return err
+			}
+			return batch.Shell(x.ctx, x.node, job, o, x.stderr)
+		}),
 	})
 	cmd.Flags().StringVarP(&o.Out, "out", "o", "", "build the task in this new directory and keep it (default: a temporary one)")
 	return cmd

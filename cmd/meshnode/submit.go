@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -35,6 +36,7 @@ const maxScriptLog = 256 << 20
 type submitFlags struct {
 	batch.Submission
 	array string
+	image imageOption
 	env   []string
 }
 
@@ -56,6 +58,8 @@ meshnode submit --name train --gpus 1 --python-env active --file data --return m
 meshnode job logs -f train
 # Run in a copy of this directory, at the same path, and bring back what changes.
 meshnode submit --wait --project --file /data/genome run.sh
+# Run in a container image, which the nodes need not have; see docs/reference/images.md.
+meshnode submit --wait --image python:3.13 --file train.py -- python train.py
 # Wait for a command, and exit with its status.
 meshnode submit --wait --file src -- make -C src test
 # Start JupyterLab on a node, and reach it from this machine.
@@ -68,10 +72,10 @@ meshnode submit --name nightly --cron '30 2 * * *' backup.sh
 meshnode submit --name api --replicas 3 --port 8000 --ready /health server.py
 # Run 100 tasks, 8 at a time, each with its $MESHNODE_ARRAY_INDEX, after another job.
 meshnode submit --after train --array 1-100%8 --return 'score-{}.txt' evaluate.sh`,
-		args:     atLeast(1, "a script, or -- and a command"),
+		args:     o.checkArgs,
 		verbatim: true,
 		check:    o.check,
-		onNode:   func(x *invocation) error { return batch.Submit(x.ctx, x.Home, x.node, o.Submission, x.out, os.Stderr) },
+		onNode:   func(x *invocation) error { return o.submit(x.ctx, x) },
 	})
 	o.register(cmd)
 	replicaFlags(cmd.Flags(), &o.Submission)
@@ -92,6 +96,7 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	f.StringArrayVar(&o.After, "after", nil, "start after this job has succeeded, with the files that it returned; may be repeated")
 	startFlags(f, &o.StartOptions)
 	f.StringArrayVar(&o.env, "env", nil, "pass NAME=VALUE, or the variable NAME; may be repeated")
+	o.image.register(f)
 	pythonenv.Flag(f, &o.PythonEnv)
 	f.StringArrayVar(&o.ExtraEnvs, "extra-env", nil, "send this conda environment too, for the script to activate; may be repeated")
 	secretFlag(f, &spec.Secrets)
@@ -111,6 +116,28 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	f.Var(flagvalue.Duration(&spec.Expire), "expire", "fail the job if it is unfinished after this time; its result is kept 7 days longer (default 359d)")
 	f.BoolVar(&o.Strict, "strict", false, "refuse a script that names paths that are not sent, or would not run as under sbatch")
 	jsonFlag(cmd, &o.JSON)
+}
+
+// checkArgs accepts no arguments only with an image, whose entry point then runs.
+func (o *submitFlags) checkArgs(cmd *cobra.Command, args []string) error {
+	if cmd.Flags().Changed("image") {
+		return nil
+	}
+	return atLeast(1, "a script, or -- and a command")(cmd, args)
+}
+
+// submit submits the job, with its image if it has one.
+func (o *submitFlags) submit(ctx context.Context, x *invocation) error {
+	if o.InImage {
+		img := o.image.provider(x)
+		defer img.Close()
+		if err := img.checkNodes(ctx, o.Spec.Require); err != nil {
+			return err
+		}
+		o.Pull = img.Store
+		o.Spec.Require.Labels = append(o.Spec.Require.Labels, protocol.LabelImages)
+	}
+	return batch.Submit(ctx, x.Home, x.node, o.Submission, x.out, os.Stderr)
 }
 
 // warnMisplaced warns about arguments of the script that were probably meant for submit.
@@ -134,6 +161,9 @@ func (o *submitFlags) check(x *invocation) error {
 	if err := o.checkFlags(x); err != nil {
 		return err
 	}
+	if len(o.Words) == 0 && o.Wrap == "" {
+		o.AsEntryPoint(o.image.ref.String())
+	}
 	if err := checkReplicas(x, &o.Submission); err != nil {
 		return err
 	}
@@ -147,6 +177,9 @@ func (o *submitFlags) check(x *invocation) error {
 // checkFlags validates the flags, and parses those that are kept as text.
 func (o *submitFlags) checkFlags(x *invocation) (err error) {
 	o.Fetch = x.fetchTaskFiles
+	if o.InImage, err = o.image.check(x); err != nil {
+		return err
+	}
 	port := o.Spec.Access.Port
 	switch p := o.Spec.Policy; {
 	case p.Tries < 1 || p.Tries > protocol.MaxRetries:

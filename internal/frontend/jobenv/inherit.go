@@ -34,6 +34,8 @@ const (
 type Export struct {
 	Scope Scope
 	Items []string // NAME or NAME=VALUE, which apply in any scope
+	// InImage means that the job's image may set the variables that describe a machine.
+	InImage bool
 }
 
 // Report describes what Inherit has done. It contains no values.
@@ -71,7 +73,7 @@ func Inherit(spec *api.JobSpec, script string, export Export, environ []string) 
 	for _, item := range slices.Backward(export.Items) { // the last one wins
 		h.addItem(item, export.Scope)
 	}
-	h.addNamed(script, export.Scope)
+	h.addNamed(script, export)
 	if len(h.public) > 0 {
 		h.notef("sending these variables, which every member can read: %s", strings.Join(h.public, ", "))
 	}
@@ -128,8 +130,8 @@ func (h *heir) addItem(item string, scope Scope) {
 // lookUp matches the ways in which Python, R, Julia, Perl and printenv read a variable.
 var lookUp = regexp.MustCompile(`\b(?:environ(?:\.get)?|getenv|ENV|printenv)[ ({\["']+(\w+)`)
 
-func (h *heir) addNamed(script string, scope Scope) {
-	code := shelltext.Parse(script)
+func (h *heir) addNamed(script string, export Export) {
+	code, scope := shelltext.Parse(script), export.Scope
 	names, neverSet := code.Reads(), code.Inherited()
 	for _, m := range lookUp.FindAllStringSubmatch(script, -1) {
 		names = append(names, m[1])
@@ -142,7 +144,7 @@ func (h *heir) addNamed(script string, scope Scope) {
 		case !isSet || h.taken[name] || provided.MatchString(name):
 		case scope != None && !describesMachine(name):
 			h.add(name, value, true)
-		case !needed:
+		case !needed || export.InImage:
 		case scope != None:
 			h.problemf("the script uses $%[1]s, which describes this machine and is not sent; add --env %[1]s", name)
 		case !secret.IsCredential(name + "=" + value):

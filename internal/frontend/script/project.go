@@ -66,8 +66,11 @@ func (o *Options) MachineProgram() string {
 
 var nodeList = regexp.MustCompile(`NODELIST|scontrol|MESHNODE_HOST|\bsrun\b`)
 
-// hostProgram returns one of hostPrograms that the script mentions, or "".
+// hostProgram returns one of hostPrograms that the script mentions, or "". An image has none of the machine's.
 func (o *Options) hostProgram() string {
+	if o.InImage {
+		return ""
+	}
 	if at := slices.IndexFunc(hostPrograms, shelltext.Parse(o.shellCode()).Mentions); at >= 0 {
 		return hostPrograms[at]
 	}

@@ -65,6 +65,8 @@ type Options struct {
 	// Slurm means that the script expects a shared file system, and FilesImplied that Files replaces one.
 	Slurm, FilesImplied bool
 	Places              []shellcmd.Place // see bundle.Rules
+	// InImage means that the tasks have an image's programs and paths, and not their nodes'.
+	InImage bool
 	// Logs are names like those of the files that Adapt sets as Stdout and Stderr, from the working directory. A
 	// project's may lead out of it.
 	Logs []string
@@ -72,6 +74,11 @@ type Options struct {
 	Adapt func(e *shellcmd.Command, task int)
 	// Spec holds the job's other settings, such as its name, environment and requirements.
 	Spec api.JobSpec
+}
+
+// RunsEntryPoint reports whether the job has no command of its own, and runs that of its image.
+func (o *Options) RunsEntryPoint() bool {
+	return o.InImage && o.IsCommand && slices.Equal(o.Words, []string{shellcmd.EntryPoint})
 }
 
 // Job is a job that is ready to submit.
@@ -233,7 +240,9 @@ func task(o Options, physical string, e shellcmd.Command, i int) shellcmd.Comman
 		index = strconv.Itoa(e.Seq)
 		e.Env = []string{shellcmd.ArrayIndexVar + "=" + index}
 		e.Label = "index " + index
-		e.Command += " # index " + index // logs and errors show the command
+		if !o.RunsEntryPoint() {
+			e.Command += " # index " + index // logs and errors show the command
+		}
 		if !o.Flat && slices.ContainsFunc(o.Returns, func(name string) bool { return !strings.Contains(name, placeholder) }) {
 			dir = e.TaskDir()
 		}

@@ -82,7 +82,7 @@ func (j *finder) findNeeds(mentions []shelltext.Mention) (needs []need) {
 		meansWorker := isRooted(m.Path) && !j.samePaths && isDeliberate
 		var n need
 		switch {
-		case meansWorker || produced[m.Path]:
+		case meansWorker || produced[m.Path] || j.mayBeInImage(m):
 		case m.Use == shelltext.Reads:
 			n = j.missingInput(m.Path)
 		default:
@@ -94,6 +94,15 @@ func (j *finder) findNeeds(mentions []shelltext.Mention) (needs []need) {
 		}
 	}
 	return needs
+}
+
+// mayBeInImage reports whether the job's image can have a path, or let the script write to it. Only a task can
+// tell, except in the user's own directories.
+func (j *finder) mayBeInImage(m shelltext.Mention) bool {
+	if !j.options.InImage || j.certain || !path.IsAbs(m.Path) {
+		return false
+	}
+	return !holds(j.physical, m.Path) && !holds(os.Getenv("HOME"), m.Path)
 }
 
 func exists(local string) bool {

@@ -20,7 +20,7 @@ func prepareEnvironment(ctx context.Context, home config.Home, s *Submission, st
 	}
 	plan, err := pythonenv.Plan(ctx, envplan.Request{
 		Source: s.PythonEnv, Extra: s.ExtraEnvs, Words: s.Words, IsCommand: s.IsCommand, Files: s.Files,
-		Project: s.Project, Slurm: s.Slurm, SamePaths: s.SamePaths(),
+		Project: s.Project, Slurm: s.Slurm, SamePaths: s.SamePaths(), InImage: s.InImage,
 	}, stderr)
 	if err != nil {
 		return nil, err

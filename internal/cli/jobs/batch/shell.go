@@ -40,6 +40,7 @@ type ShellOptions struct {
 	Task    string   // STAGE/INDEX, or the number of a command
 	Out     string   // a new directory that is kept; by default a temporary one is used
 	Command []string // runs instead of an interactive shell
+	NodeDir string   // whose cache holds the task's image
 }
 
 // Shell rebuilds a task's directory on this machine, and runs a shell or a command in it with the
@@ -52,6 +53,11 @@ func Shell(ctx context.Context, c *localapi.Client, job protocol.CID, o ShellOpt
 	if err != nil {
 		return err
 	}
+	img, release, err := localImage(ctx, c, t.Image, o.NodeDir)
+	if err != nil {
+		return err
+	}
+	defer release()
 	temp, err := os.MkdirTemp("", "meshnode-shell-")
 	if err != nil {
 		return err
@@ -64,14 +70,14 @@ func Shell(ctx context.Context, c *localapi.Client, job protocol.CID, o ShellOpt
 	if err != nil {
 		return err
 	}
-	e, cmd, layout, err := rebuild(ctx, c, job, t, temp, root)
+	e, cmd, layout, err := rebuild(ctx, c, job, t, img, temp, root)
 	if err != nil {
 		return errors.Join(fmt.Errorf("rebuilding task %s: %w", t.Task, err), workspace.RemoveAll(root))
 	}
 	noteMounts(stderr, t.Mounts)
 	args := o.Command
 	if len(args) == 0 {
-		args = []string{cmp.Or(os.Getenv("SHELL"), "sh")}
+		args = []string{interactiveShell(img)}
 		introduce(stderr, t, e, cmd.Dir, o.Out != "")
 	}
 	// The shell looks the program up in the task's directory and PATH.
@@ -81,10 +87,10 @@ func Shell(ctx context.Context, c *localapi.Client, job protocol.CID, o ShellOpt
 
 // rebuild fills root, and returns the task's command, a shell without arguments that has the task's working
 // directory and environment, and its places. Temp receives files that are not part of the directory.
-func rebuild(ctx context.Context, c *localapi.Client, job protocol.CID, t api.CommandTask, temp, root string) (
+func rebuild(ctx context.Context, c *localapi.Client, job protocol.CID, t api.CommandTask, img *command.Image, temp, root string) (
 	e *shellcmd.Command, cmd *exec.Cmd, layout sandbox.Layout, err error,
 ) {
-	setup := command.Setup{Slots: t.Cores}
+	setup := command.Setup{Slots: t.Cores, Image: img}
 	if t.Script {
 		setup.Script = &command.Script{Saved: temp}
 	}
@@ -111,13 +117,23 @@ func rebuild(ctx context.Context, c *localapi.Client, job protocol.CID, t api.Co
 	}
 	e = e.WithSlot(1) // it is the only command here
 	cmd = exec.Command("sh")
-	if cmd.Dir, cmd.Env, layout, err = command.Rebuild(setup, task.WithHome(t.Env), e, in, root); err != nil {
+	env := task.WithHome(t.Env)
+	if img != nil {
+		env = t.Env
+		if cmd.Path, err = img.FindShell(""); err != nil {
+			return nil, nil, layout, err
+		}
+	}
+	if cmd.Dir, cmd.Env, layout, err = command.Rebuild(setup, env, e, in, root); err != nil {
 		return nil, nil, layout, err
 	}
 	if layout.Staging, err = sandbox.Resolve(temp); err != nil {
 		return nil, nil, layout, err
 	}
 	layout.Staging = filepath.Join(layout.Staging, "places")
+	if img != nil && e.Command == shellcmd.EntryPoint {
+		e.Command = entryPointCode(img)
+	}
 	cmd.Env = append(cmd.Env, commandVar+"="+e.Command, "TERM="+os.Getenv("TERM"))
 	if e.Input > 0 {
 		stdin := filepath.Join(root, ".meshnode-stdin")

@@ -4,6 +4,7 @@
 package batch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,6 +35,8 @@ type Submission struct {
 	After     []string // IDs or names of jobs
 	PythonEnv string   // see envplan.Request
 	ExtraEnvs []string // likewise
+	// Pull stores the job's image for the nodes that meet a requirement. It is set if InImage is.
+	Pull func(context.Context, protocol.Require) (*api.Image, error)
 	// Share and ShareShell name the members for Spec.Access.
 	Share, ShareShell []string
 
@@ -60,7 +63,7 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submiss
 		return err
 	}
 	defer slurm.Close()
-	if err := checkRanks(s.Spec.Ranks); err != nil {
+	if err := cmp.Or(checkRanks(s.Spec.Ranks), checkEntryPoint(&s)); err != nil {
 		return err
 	}
 	if err := s.planStart(time.Now()); err != nil {
@@ -148,6 +151,11 @@ func send(ctx context.Context, c *localapi.Client, s Submission, env *pythonenv.
 	}
 	if err := env.Apply(&job.Spec); err != nil {
 		return "", nil, err
+	}
+	if s.InImage {
+		if job.Spec.Image, err = s.Pull(ctx, job.Spec.Require); err != nil {
+			return "", nil, err
+		}
 	}
 	if err := linkVersions(ctx, c, &job.Spec, s.Update, stderr); err != nil {
 		return "", nil, err

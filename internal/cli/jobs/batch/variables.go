@@ -18,6 +18,7 @@ import (
 // Slurm's default is to pass all of them. Here, the default is those that the script names, because the
 // others may hold credentials under any name.
 func passVariables(s *Submission, t *sbatch.Translation, peers []api.Peer) {
+	t.Export.InImage = s.InImage
 	report := jobenv.Inherit(&s.Spec, t.Script, t.Export, os.Environ())
 	if len(report.Withheld) > 0 && t.IsSlurm {
 		report.Notes = append(report.Notes, fmt.Sprintf("not sending your other variables (%s); "+

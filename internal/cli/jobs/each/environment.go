@@ -20,7 +20,7 @@ func prepareEnvironment(ctx context.Context, home config.Home, p *plan.Plan, std
 	}
 	planned, err := pythonenv.Plan(ctx, envplan.Request{
 		Source: o.PythonEnv, Words: []string{strings.Join(p.Words, " ")}, IsCommand: true, Files: o.BaseFiles,
-		Project: o.Project, SamePaths: o.Project,
+		Project: o.Project, SamePaths: o.Project, InImage: o.Image != nil,
 	}, stderr)
 	if err != nil {
 		return nil, err

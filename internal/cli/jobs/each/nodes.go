@@ -31,9 +31,10 @@ const (
 
 // selection holds the nodes that --on, --onall or --nonall select.
 type selection struct {
-	nodes  []api.Peer // by name
-	region string     // of the local node
-	silent []string   // regions whose members are unknown
+	nodes       []api.Peer // by name
+	region      string     // of the local node
+	silent      []string   // regions whose members are unknown
+	needsImages bool
 }
 
 // selectNodes returns the nodes of a run, or nil if the commands may run anywhere. For a job, it
@@ -58,6 +59,7 @@ func selectNodes(ctx context.Context, home config.Home, p *plan.Plan, stderr io.
 	if err != nil {
 		return nil, err
 	}
+	s.needsImages = o.Image != nil
 	if len(names) == 0 {
 		s.silent = silent
 	}
@@ -153,10 +155,20 @@ func (s *selection) problem(p api.Peer) string {
 		return "is unreachable"
 	case len(p.Kinds) > 0 && !slices.Contains(p.Kinds, protocol.Exec):
 		return "does not allow commands; start it with --sandbox or --allow-exec"
+	case len(p.Kinds) > 0 && s.needsImages && !slices.Contains(p.Capabilities, protocol.LabelImages):
+		return "cannot run images; update it, and run meshnode doctor there"
 	case p.Draining || p.Paused:
 		return "is paused or drained"
 	}
 	return ""
+}
+
+// restrict returns a requirement that only the selected nodes meet. A nil selection has all nodes.
+func (s *selection) restrict(need protocol.Require) protocol.Require {
+	if s != nil {
+		need.Nodes = render.Map(s.nodes, func(n api.Peer) string { return n.ID.String() })
+	}
+	return need
 }
 
 // problems describes those of the nodes that cannot run commands.
@@ -225,7 +237,7 @@ func (s *selection) watch(ctx context.Context, listPeers func(context.Context) (
 // commandsAtOnce returns how many commands with a requirement an idle member can run at once.
 func commandsAtOnce(p api.Peer, r protocol.Require) int {
 	n := scheduler.Node{ID: p.ID, Slots: p.Slots}
-	n.Has = protocol.Needs{Name: p.Name, Kinds: p.Kinds, Cores: p.Slots, Memory: p.Memory, Labels: slices.Concat(p.Labels, p.Platform)}
+	n.Has = protocol.Needs{Name: p.Name, Kinds: p.Kinds, Cores: p.Slots, Memory: p.Memory, Labels: slices.Concat(p.Labels, p.Platform, p.Capabilities)}
 	for _, g := range p.GPUs {
 		n.Has.GPUs = append(n.Has.GPUs, protocol.GPU{ID: g.ID, Memory: g.Memory})
 	}

@@ -32,11 +32,11 @@ import (
 const maxNodesAtOnce = 64
 
 // broadcast is a run of --onall or --nonall. Every node runs all commands in order, outside any
-// job, so that they start even if the node's slots are busy.
+// job, so that they start even if the node's slots are busy. Commands in an image are the exception.
 type broadcast struct {
 	selection *selection
 	input     *os.File // the file set
-	dir       string   // holds reports until they are printed
+	dir       string   // holds reports until they are printed; "" with an image
 
 	mu      sync.Mutex // guards all below
 	runner  *runner
@@ -54,16 +54,18 @@ func (r *runner) onEveryNode(ctx context.Context, s *selection, jobs []*plan.Job
 	}
 	b := &broadcast{runner: r, selection: s}
 	queues := b.prepare(jobs)
-	var err error
-	if b.input, err = os.Open(r.input); err != nil {
-		return err
+	if r.image == nil {
+		var err error
+		if b.input, err = os.Open(r.input); err != nil {
+			return err
+		}
+		defer b.input.Close()
+		if b.dir, err = os.MkdirTemp("", "meshnode-each-"); err != nil {
+			return err
+		}
+		defer os.RemoveAll(b.dir)
+		r.fetch = b.fetch
 	}
-	defer b.input.Close()
-	if b.dir, err = os.MkdirTemp("", "meshnode-each-"); err != nil {
-		return err
-	}
-	defer os.RemoveAll(b.dir)
-	r.fetch = b.fetch
 	pipe := make(chan os.Signal, 1) // see wave
 	signal.Notify(pipe, syscall.SIGPIPE)
 	defer signal.Stop(pipe)
@@ -141,6 +143,9 @@ func (b *broadcast) runOn(ctx context.Context, n api.Peer, queue []*plan.Job) er
 		b.miss(n, why, queue)
 		return nil
 	}
+	if b.runner.image != nil {
+		return b.runQueue(ctx, n, queue, func(j *plan.Job) (api.TaskDone, error) { return b.executeAsJob(ctx, n, j) })
+	}
 	spec := api.CallSpec{Command: direct.Fallback, Commands: true, Node: n.ID.String()}
 	spec.Reserve, spec.Secrets = b.runner.plan.Options.Require, b.runner.plan.Options.Secrets
 	spec.Reserve.Labels, spec.Reserve.Nodes = nil, nil // the selection has applied them
@@ -149,11 +154,16 @@ func (b *broadcast) runOn(ctx context.Context, n api.Peer, queue []*plan.Job) er
 		return err
 	}
 	defer worker.Close()
+	return b.runQueue(ctx, n, queue, func(j *plan.Job) (api.TaskDone, error) { return b.execute(worker, j) })
+}
+
+// runQueue runs a node's commands in order. Execute fails with a *localapi.WorkerError if the node cannot go on.
+func (b *broadcast) runQueue(ctx context.Context, n api.Peer, queue []*plan.Job, execute func(*plan.Job) (api.TaskDone, error)) error {
 	for len(queue) > 0 {
 		if start, err := b.starting(queue[0]); err != nil || !start {
 			return err
 		}
-		done, err := b.execute(worker, queue[0])
+		done, err := execute(queue[0])
 		if gone := (*localapi.WorkerError)(nil); errors.As(err, &gone) {
 			b.miss(n, whyGone(gone, queue[0]), queue)
 			return nil
@@ -233,7 +243,8 @@ func (b *broadcast) ended(ctx context.Context, j *plan.Job, d api.TaskDone) (aga
 	}
 	err = r.ended(ctx, "", j, d)
 	again, r.retry = len(r.retry) > 0, nil
-	if again || !r.plan.Options.KeepOrder {
+	isPrinted := again || !r.plan.Options.KeepOrder
+	if isPrinted && b.dir != "" {
 		_ = os.Remove(filepath.Join(b.dir, d.Task)) // or else it goes with the directory
 	}
 	return again, err

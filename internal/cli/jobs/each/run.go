@@ -13,6 +13,7 @@ import (
 	"math"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -55,6 +56,9 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 	if err != nil {
 		return err
 	}
+	if o.Image != nil { // only now, so that the selection reports the nodes that cannot run it
+		o.Require.Labels = append(slices.Clip(o.Require.Labels), protocol.LabelImages)
+	}
 	width, err := concurrency(ctx, home, p)
 	if err != nil {
 		return err
@@ -68,7 +72,7 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 	}
 	defer c.Close()
 	var set bundlefile.Writer
-	if o.OnEveryNode() { // this process sends the files, without a job
+	if o.OnEveryNode() && o.Image == nil { // this process sends the files, without a job
 		set, err = bundlefile.NewSpool()
 	} else {
 		storing, release := context.WithCancel(ctx)
@@ -112,6 +116,11 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 	}
 	if err := r.seal(sent, set); err != nil {
 		return err
+	}
+	if o.Image != nil && len(sent) > 0 {
+		if r.image, err = o.Image.Store(ctx, selected.restrict(o.Require)); err != nil {
+			return err
+		}
 	}
 	if o.Detach {
 		return r.detach(ctx)
@@ -173,8 +182,9 @@ type runner struct {
 	client *localapi.Client
 	bundle *bundle.Bundle
 	python *pythonenv.Env
-	input  string // the bundle that bundle filled
-	atOnce int    // 0 for one command per slot
+	image  *api.Image // nil without --image
+	input  string     // the bundle that bundle filled
+	atOnce int        // 0 for one command per slot
 	out    io.Writer
 	errout *os.File
 	fetch  func(context.Context, api.TaskDone, io.Writer) error // writes a command's report
@@ -331,6 +341,19 @@ func (r *runner) cancel(ctx context.Context, job protocol.CID) error {
 }
 
 func (r *runner) submit(ctx context.Context, jobs []*plan.Job) (protocol.CID, error) {
+	spec := r.spec(jobs)
+	if err := r.python.Apply(&spec); err != nil {
+		return "", err
+	}
+	job, err := r.client.Submit(ctx, spec, nil)
+	if err != nil {
+		return "", advice.Submit(ctx, r.names.ReplaceInError(err))
+	}
+	return job, nil
+}
+
+// spec describes the job of some commands.
+func (r *runner) spec(jobs []*plan.Job) api.JobSpec {
 	pieces := make([][]api.Piece, len(jobs))
 	for i, j := range jobs {
 		pieces[i] = j.Packed.Pieces
@@ -343,7 +366,7 @@ func (r *runner) submit(ctx context.Context, jobs []*plan.Job) (protocol.CID, er
 			Steps: []api.ProgramSpec{{Kind: protocol.Exec, Command: text, Errands: true}},
 		}},
 		FileSet: r.bundle.FileSet, Env: r.plan.Env, Secrets: o.Secrets, Memory: o.Memory, Output: math.MaxInt64,
-		Timeout: o.Lifetime(), Expire: o.Expire, Require: o.Require,
+		Timeout: o.Lifetime(), Expire: o.Expire, Require: o.Require, Image: r.image,
 		Policy: protocol.Policy{Priority: o.Priority, AtOnce: r.atOnce, Delay: o.Delay, Once: o.Once, Speculate: o.Speculate},
 	}
 	spec.Policy.Verify, spec.Policy.SpotCheck = o.Verify, o.SpotCheck
@@ -356,14 +379,7 @@ func (r *runner) submit(ctx context.Context, jobs []*plan.Job) (protocol.CID, er
 	if o.Priority != 0 {
 		spec.Policy.Queue = protocol.ByPriority
 	}
-	if err := r.python.Apply(&spec); err != nil {
-		return "", err
-	}
-	job, err := r.client.Submit(ctx, spec, nil)
-	if err != nil {
-		return "", advice.Submit(ctx, r.names.ReplaceInError(err))
-	}
-	return job, nil
+	return spec
 }
 
 // errHalted stops following a job when the --halt condition is met.

@@ -27,6 +27,7 @@ type Request struct {
 	Project   bool     // the environments are to be found
 	Slurm     bool     // the script expects the environment that is active at its submission
 	SamePaths bool     // the job's files appear at the submitter's paths
+	InImage   bool     // the job's image has its programs, so no environment is chosen for it
 	Dir       string   // the working directory
 	Environ   []string // the submitter's variables
 }
@@ -64,6 +65,12 @@ func Make(ctx context.Context, r Request) Plan {
 	p := &planner{request: r, script: s, machine: machine{environ: r.Environ, condaRoots: s.condaRoots}}
 	p.Source, _ = p.find(r.Source, r.Dir) // sending it reports the error
 	p.Extra = slices.Clone(r.Extra)
+	if r.Project {
+		p.Project = r.Dir
+	}
+	if r.InImage {
+		return p.forImage()
+	}
 	p.Shell = launcher.Shell{Commands: s.needsCommands, OptionalModules: s.probesModule, ReplacesUV: r.Project}
 	p.Shell.UsesAliases = s.usesAliases
 	if r.Project && exists(r.Dir, "uv.lock") { // a Makefile may call uv too
@@ -73,9 +80,6 @@ func Make(ctx context.Context, r Request) Plan {
 	p.Shell.Modules = p.askModules(ctx, s.modules)
 	wants := p.wants()
 	p.wantsAny = len(wants) > 0
-	if r.Project {
-		p.Project = r.Dir
-	}
 	if r.Project && r.Source == "" {
 		p.choose(wants)
 	}

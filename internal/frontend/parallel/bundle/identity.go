@@ -46,6 +46,9 @@ func (b *Bundle) setContext(env []string) error {
 		}
 		b.context = append(b.context, context...)
 	}
+	if digest := b.rules.ImageDigest; digest != "" {
+		b.context = append(b.context, "image "+digest)
+	}
 	slices.Sort(b.context)
 	b.context = append(b.context, slices.Sorted(slices.Values(env))...)
 	return nil

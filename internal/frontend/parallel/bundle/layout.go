@@ -56,6 +56,8 @@ type Rules struct {
 	Returns  []Pattern
 	DryRun   bool // nothing is sent
 	Identify bool // compute the commands' identities, which hashes every file
+	// ImageDigest, if set, is part of those identities.
+	ImageDigest string
 
 	// SamePaths gives the commands places, and lets Base have absolute paths.
 	SamePaths bool

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
@@ -55,12 +57,21 @@ type Options struct {
 	PythonEnv                         string
 	Once, Speculate, Detach, Safe     bool
 
+	Image   Image // nil if the commands run in their nodes' own root
 	Project bool
 	Places  []shellcmd.Place // see bundle.Rules
 
 	Given func(flag string) bool // reports whether the user set a flag
 
 	noArgs bool // there is one command, without arguments
+}
+
+// Image is the value of --image.
+type Image interface {
+	// Digest resolves it, once and without a node.
+	Digest(context.Context) (string, error)
+	// Store brings it into the mesh for the nodes that meet a requirement.
+	Store(context.Context, protocol.Require) (*api.Image, error)
 }
 
 // fills reports whether commands take as many arguments as fit.

@@ -39,6 +39,7 @@ type Plan struct {
 	Concurrency parallel.Concurrency
 	stdin       io.Reader
 	warn        func(text string)
+	imageDigest string // see bundle.Rules
 
 	// OnLayout, if set, is called with all commands before their files are read.
 	OnLayout func([]*Job)

@@ -20,6 +20,9 @@ type prepared struct {
 // Prepare reads all input and packs the commands into set. It returns as soon as ctx is done. A read
 // from a pipe or a terminal cannot be interrupted, so that read is abandoned to the process's exit.
 func (p *Plan) Prepare(ctx context.Context, width int, set bundlefile.Adder) (*prepared, error) {
+	if err := p.identifyImage(ctx); err != nil {
+		return nil, err
+	}
 	out := &prepared{}
 	done := make(chan error, 1)
 	go func() { done <- p.pack(out, width, set) }()
@@ -29,6 +32,16 @@ func (p *Plan) Prepare(ctx context.Context, width int, set bundlefile.Adder) (*p
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
+}
+
+// identifyImage resolves the image if a job log records or compares the commands' identities.
+func (p *Plan) identifyImage(ctx context.Context) (err error) {
+	o := p.Options
+	onlyPrints := o.DryRun && !o.Resumes()
+	if o.Image != nil && o.Joblog != "" && !onlyPrints {
+		p.imageDigest, err = o.Image.Digest(ctx)
+	}
+	return err
 }
 
 func (p *Plan) pack(out *prepared, width int, set bundlefile.Adder) error {
@@ -42,6 +55,7 @@ func (p *Plan) pack(out *prepared, width int, set bundlefile.Adder) error {
 	for _, text := range p.command.Warnings(p.Shell == "") {
 		p.warn(text)
 	}
+	p.Rules.ImageDigest = p.imageDigest
 	if out.Bundle, err = bundle.New(set, &p.Rules, p.Env, p.warn); err != nil {
 		return err
 	}

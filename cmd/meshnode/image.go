@@ -1,0 +1,64 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/spf13/pflag"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/jobs/pull"
+	"github.com/meshnode/meshnode/internal/cli/oci"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// imageOption is the flag --image.
+type imageOption struct {
+	text string
+	ref  oci.Reference // set by check
+}
+
+func (o *imageOption) register(f *pflag.FlagSet) {
+	f.StringVar(&o.text, "image", "", "run in this container image: "+oci.Forms)
+}
+
+// check reports whether the flag was given. An empty value is an error, because the job would run without an image.
+func (o *imageOption) check(x *invocation) (given bool, err error) {
+	switch {
+	case !x.changed("image"):
+		return false, nil
+	case o.text == "":
+		return true, errors.New("--image must not be empty")
+	}
+	if o.ref, err = oci.Parse(o.text); err != nil {
+		return true, fmt.Errorf("--image: %w", err)
+	}
+	return true, nil
+}
+
+// provider returns the image of a flag that was given. The caller must close it.
+func (o *imageOption) provider(x *invocation) imageProvider {
+	return imageProvider{pull.New(o.ref, &x.remote, os.Stderr), x}
+}
+
+// imageProvider pulls an image through the node of a command. It implements plan.Image.
+type imageProvider struct {
+	*pull.Puller
+	x *invocation
+}
+
+// checkNodes refuses a job that no member could run, before its files are stored.
+func (p imageProvider) checkNodes(ctx context.Context, need protocol.Require) error {
+	if err := p.x.connect(); err != nil {
+		return err
+	}
+	_, err := pull.Architectures(ctx, p.x.node, need)
+	return err
+}
+
+// Store must follow checkNodes.
+func (p imageProvider) Store(ctx context.Context, need protocol.Require) (*api.Image, error) {
+	return p.Puller.Store(ctx, p.x.node, need)
+}

@@ -1,0 +1,80 @@
+package batch
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/exec/command"
+	"github.com/meshnode/meshnode/internal/exec/image"
+	"github.com/meshnode/meshnode/internal/exec/image/imagecache"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/parallel"
+	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// AsEntryPoint makes a submission without a script run the entry point of its image.
+func (s *Submission) AsEntryPoint(reference string) {
+	s.Words = []string{shellcmd.EntryPoint}
+	s.IsCommand = true
+	s.Spec.Name = cmp.Or(s.Spec.Name, protocol.Cut(reference, submit.MaxTitle))
+}
+
+// checkEntryPoint refuses the options that wrap a command in shell code. Only the worker knows an entry point.
+func checkEntryPoint(s *Submission) error {
+	if s.RunsEntryPoint() && s.Adapt != nil {
+		return clierr.WithHint(errors.New("--first-only and the options of sbatch need a script or a command"), "write the command after --")
+	}
+	return nil
+}
+
+// localImage unpacks a task's image into the cache of this machine's node. It returns nil for a nil image.
+func localImage(ctx context.Context, c *localapi.Client, img *api.Image, nodeDir string) (_ *command.Image, release func(), err error) {
+	if img == nil {
+		return nil, func() {}, nil
+	}
+	p := image.Platform(img, runtime.GOARCH)
+	if p == nil || runtime.GOOS != "linux" {
+		err := fmt.Errorf("the job's image %s cannot run on this machine, which is %s/%s", render.Printable(img.Reference), runtime.GOOS, runtime.GOARCH)
+		return nil, nil, clierr.WithHint(err, "open a shell in it on a node with: meshnode shell --image IMAGE")
+	}
+	open := func(ctx context.Context, l api.ImageLayer) (io.ReadCloser, error) {
+		r, w := io.Pipe()
+		go func() { w.CloseWithError(c.Cat(ctx, l.CID, w)) }()
+		return r, nil
+	}
+	root, release, err := imagecache.New(imagecache.Config{NodeDir: nodeDir}).Provide(ctx, img.Reference, p.Layers, open)
+	if err != nil {
+		return nil, nil, fmt.Errorf("unpacking the image %s: %w", render.Printable(img.Reference), err)
+	}
+	return &command.Image{Root: root, Name: img.Reference, Env: p.Env, Entrypoint: slices.Concat(p.Entrypoint, p.Cmd), WorkDir: p.WorkDir}, release, nil
+}
+
+// interactiveShell returns the user's shell, or the best one of an image if that is not nil.
+func interactiveShell(img *command.Image) string {
+	if img == nil {
+		return cmp.Or(os.Getenv("SHELL"), "sh")
+	}
+	bash, _ := img.FindShell("bash") // it is "" if there is none
+	return cmp.Or(bash, "sh")
+}
+
+// entryPointCode returns shell code that runs the entry point of an image.
+func entryPointCode(img *command.Image) string {
+	code := strings.Join(render.Map(img.Entrypoint, parallel.Quote), " ")
+	if img.WorkDir != "" {
+		code = "cd " + parallel.Quote(img.WorkDir) + " && " + code
+	}
+	return code
+}

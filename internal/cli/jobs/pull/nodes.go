@@ -1,0 +1,89 @@
+package pull
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/exec/image"
+	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+const (
+	// A member that has just started gets reportWait to say what it offers.
+	reportWait = 3 * time.Second
+	reportPoll = 100 * time.Millisecond
+	// maxNamedNodes bounds the nodes that a refusal names.
+	maxNamedNodes = 5
+)
+
+// Architectures returns those of the members that can run images and have the names and labels of a requirement.
+// It fails with the remedy if there are none. Offline members count, because a job may wait for them.
+func Architectures(ctx context.Context, c *localapi.Client, need protocol.Require) ([]string, error) {
+	for deadline := time.Now().Add(reportWait); ; {
+		peers, _, err := c.AllPeers(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if archs := architectures(peers, need); len(archs) > 0 {
+			return archs, nil
+		}
+		if !slices.ContainsFunc(peers, hasNotReported) || time.Now().After(deadline) {
+			return nil, refusal(peers)
+		}
+		if !lifetime.Sleep(ctx, reportPoll) {
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+func hasNotReported(p api.Peer) bool { return p.Live() && p.Slots > 0 && len(p.Kinds) == 0 }
+
+func runsImages(p api.Peer) bool { return slices.Contains(p.Capabilities, protocol.LabelImages) }
+
+// architectures is sorted, so that the same mesh gives the same description of an image.
+func architectures(peers []api.Peer, need protocol.Require) (archs []string) {
+	for _, p := range peers {
+		if !runsImages(p) || !submit.NodeOf(p).Suits(need) {
+			continue
+		}
+		for _, label := range p.Platform {
+			if arch, ok := strings.CutPrefix(label, "arch="); ok {
+				archs = append(archs, arch)
+			}
+		}
+	}
+	slices.Sort(archs)
+	return slices.Compact(archs)
+}
+
+// refusal says why no member suits a job with an image.
+func refusal(peers []api.Peer) error {
+	var capable, others []string
+	for _, p := range peers {
+		if runsImages(p) {
+			capable = append(capable, render.Printable(p.Name))
+		} else if slices.Contains(p.Kinds, protocol.Exec) {
+			others = append(others, render.Printable(p.Name))
+		}
+	}
+	switch {
+	case len(capable) > 0:
+		return clierr.WithHint(fmt.Errorf("none of the nodes that run images (%s) has the name and labels that the job requires",
+			quantity.JoinUpTo(capable, ", ", maxNamedNodes)), "see the nodes with: meshnode peer ls")
+	case len(others) > 0:
+		return clierr.WithHint(fmt.Errorf("none of the nodes that run commands (%s) can run an image",
+			quantity.JoinUpTo(others, ", ", maxNamedNodes)), image.Remedy)
+	}
+	return clierr.WithHint(errors.New("no node runs commands, so none can run an image"), "start a node on Linux with --sandbox or --allow-exec")
+}
