@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
+	"github.com/meshnode/meshnode/internal/exec/sandbox/private"
 	"github.com/meshnode/meshnode/internal/exec/sandbox/toolchain"
 )
 
@@ -61,7 +62,7 @@ type Survey struct {
 	links       []string // those that lead to them
 
 	mu     sync.Mutex
-	scan   *privateScan
+	scan   *private.Scan
 	policy *Policy
 	closed []Closed
 	due    time.Time
@@ -164,17 +165,16 @@ func (s *Survey) survey() (*Policy, []Closed) {
 	owned, defaults := slices.Concat(s.read, s.write), s.defaultPaths(tools.Paths)
 	defaults = slices.DeleteFunc(defaults, func(path string) bool { return pathset.WithinAny(path, owned) })
 
-	s.scan = s.scan.next()
+	s.scan = s.scan.Next()
 	local := slices.DeleteFunc(slices.Clone(defaults), s.machine.IsPackaged)
 	for _, root := range pathset.Outermost(local) {
-		private := slices.DeleteFunc(s.scan.find(root), func(path string) bool { return pathset.WithinAny(path, owned) })
-		if len(private) > maxHidden || len(pathset.Without(root, private)) > maxParts {
-			private = []string{root}
+		hidden := slices.DeleteFunc(s.scan.Find(root), func(path string) bool { return pathset.WithinAny(path, owned) })
+		if len(hidden) > maxHidden || len(pathset.Without(root, hidden)) > maxParts {
+			hidden = []string{root}
 		}
-		p.Hidden = append(p.Hidden, private...)
+		p.Hidden = append(p.Hidden, hidden...)
 	}
-	fmt.Fprint(s.scan.version, p.Hidden)
-	p.Version = s.scan.version.Sum64()
+	p.Version = s.scan.Version(p.Hidden)
 
 	p.Read = slices.DeleteFunc(pathset.Outermost(defaults), func(path string) bool { return slices.Contains(p.Hidden, path) })
 	p.defaults = len(p.Read)

@@ -1,4 +1,7 @@
-package sandbox
+// Package private finds the files that a sandbox hides although it opens their directories.
+//
+// Concurrency: a Scan belongs to one goroutine.
+package private
 
 import (
 	"fmt"
@@ -19,9 +22,9 @@ import (
 // file first and make it private afterward.
 const settleTime = time.Minute
 
-// privateScan finds the files that this user can read but other users cannot. For root, these include
+// Scan finds the files that this user can read but other users cannot. For root, these include
 // /etc/shadow and the host's keys. It reads only the directories that have changed since the previous scan.
-type privateScan struct {
+type Scan struct {
 	previous, listings map[string]listing
 	version            hash.Hash64 // of the directories that have a private descendant
 }
@@ -32,17 +35,17 @@ type listing struct {
 	private, dirs []string  // names
 }
 
-// next returns a scan that reuses the results of s, which may be nil.
-func (s *privateScan) next() *privateScan {
-	next := &privateScan{listings: map[string]listing{}, version: fnv.New64a()}
+// Next returns a scan that reuses the results of s, which may be nil.
+func (s *Scan) Next() *Scan {
+	next := &Scan{listings: map[string]listing{}, version: fnv.New64a()}
 	if s != nil {
 		next.previous, s.previous = s.listings, nil
 	}
 	return next
 }
 
-// find returns the outermost private entries at or below path.
-func (s *privateScan) find(path string) []string {
+// Find returns the outermost private entries at or below path.
+func (s *Scan) Find(path string) []string {
 	info, err := os.Lstat(path)
 	switch {
 	case err != nil:
@@ -62,7 +65,7 @@ func (s *privateScan) find(path string) []string {
 	// The owner may have opened a file with chmod, which does not change its directory.
 	var found []string
 	for _, entry := range pathset.Below(path, slices.Concat(l.private, l.dirs)...) {
-		found = append(found, s.find(entry)...)
+		found = append(found, s.Find(entry)...)
 	}
 	if len(found) > 0 {
 		fmt.Fprintln(s.version, path, info.ModTime().UnixNano(), len(found))
@@ -89,4 +92,11 @@ func isPrivate(path string, mode fs.FileMode) bool {
 		return mode&(fs.ModeSocket|fs.ModeNamedPipe) != 0
 	}
 	return unix.Access(path, unix.R_OK) == nil || mode.IsDir() && unix.Access(path, unix.X_OK) == nil
+}
+
+// Version returns a number that changes with the hidden paths, and with the entries of the directories above
+// those that the scan has found. It ends the scan.
+func (s *Scan) Version(hidden []string) uint64 {
+	fmt.Fprint(s.version, hidden)
+	return s.version.Sum64()
 }
