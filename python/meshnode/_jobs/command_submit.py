@@ -32,13 +32,14 @@ from . import archives, command_tree, editables, requirements
 from .environment import Environment
 
 # The shell never reads past the exit, where the archive starts.
+# Images often have Debian's python3-minimal, which lacks much of the library, such as the tiny colorsys.
 _SCRIPT = """export {variable}={offer}
 for p in {pythons}; do
-    "$p" -I -S -c 'import sys; sys.exit(sys.version_info[:2] != {version})' 2>/dev/null </dev/null &&
+    "$p" -I -S -c 'import colorsys, sys; sys.exit(sys.version_info[:2] != {version})' 2>/dev/null </dev/null &&
         exec "$p" -I "$0" "$@"
 done
 {bootstrap}
-echo "reporter:unavailable:it has no Python {name}: install python{name} there" >&2
+echo "reporter:unavailable:it has no Python {name}: install python{name} there${{MESHNODE_IMAGE:+, in the image}}" >&2
 exit 69
 """
 
