@@ -10,9 +10,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
 )
 
 var (
@@ -85,7 +86,7 @@ func (g *grafter) graft() (Placement, error) {
 func inOrder(places []Place) []Place {
 	var direct, aliased []Place
 	for _, p := range slices.SortedStableFunc(slices.Values(places), func(a, b Place) int { return cmp.Compare(a.Path, b.Path) }) {
-		isAbove := func(alias Place) bool { return alias.Path != p.Path && within(p.Path, alias.Path) }
+		isAbove := func(alias Place) bool { return alias.Path != p.Path && pathset.Within(p.Path, alias.Path) }
 		if p.AliasOf != "" || slices.ContainsFunc(aliased, isAbove) {
 			aliased = append(aliased, p)
 		} else {
@@ -103,7 +104,7 @@ func (g *grafter) place(p Place) error {
 	if err != nil {
 		return err
 	}
-	if withinAny(target, g.treeTargets) || p.Tree == 0 && g.layout.inTree(p.Path) {
+	if pathset.WithinAny(target, g.treeTargets) || p.Tree == 0 && g.layout.inTree(p.Path) {
 		return refusal("the job has a mount there")
 	}
 	exists := existing == target
@@ -145,7 +146,7 @@ func (g *grafter) mount(p Place, existing, target string) (err error) {
 	if !exists {
 		err = g.makeEntry(existing, target, func(local string) error { return createEmpty(local, isDir) })
 	} else if info, failed := os.Lstat(g.local(target)); failed != nil || info.IsDir() != isDir {
-		err = refusal("the node has another kind of file there")
+		err = refusef("the %s has another kind of file there", g.layout.provider())
 	}
 	if err != nil {
 		return err
@@ -176,42 +177,27 @@ func (g *grafter) confirm(path string) {
 // resolve follows the links in a path as the command would. It returns the result, and the longest part of that
 // which exists.
 func (g *grafter) resolve(path string) (existing, target string, err error) {
-	existing, links := "/", 0
-	for todo := strings.Split(path, "/"); len(todo) > 0; {
-		next := filepath.Join(existing, todo[0])
-		switch link, err := os.Readlink(g.local(next)); {
-		case errors.Is(err, unix.EINVAL): // it is not a link
-			existing, todo = next, todo[1:]
-		case errors.Is(err, unix.ENOENT) && !slices.Contains(todo, ".."):
-			return existing, filepath.Join(existing, filepath.Join(todo...)), nil
-		case err != nil:
-			return "", "", refusef("the node cannot look up %s (%v)", next, errors.Unwrap(err))
-		case links == maxLinks:
-			return "", "", refusef("the node cannot look up %s (%v)", next, unix.ELOOP)
-		default:
-			if links++; filepath.IsAbs(link) {
-				existing = "/"
-			}
-			todo = append(strings.Split(link, "/"), todo[1:]...)
-		}
+	existing, target, err = pathset.ResolveIn(g.root, path)
+	if failed, ok := errors.AsType[*os.PathError](err); ok {
+		err = refusef("the node cannot look up %s (%v)", failed.Path, failed.Err)
 	}
-	return existing, existing, nil
+	return existing, target, err
 }
 
 // mayCover refuses a place that would hide what the command needs.
 func (g *grafter) mayCover(p Place, target string) error {
 	whole := append(slices.Clip(commonDirs), g.layout.Home)
-	inOwnHome := g.ownHome != "" && within(target, g.ownHome)
-	if !inOwnHome && !within(target, shmPath) {
-		if dir, found := g.find(vitalDirs, func(dir string) bool { return within(target, dir) }); found {
-			return refusef("it is part of the node's %s", dir)
+	inOwnHome := g.ownHome != "" && pathset.Within(target, g.ownHome)
+	if !inOwnHome && !pathset.Within(target, shmPath) {
+		if dir, found := g.find(vitalDirs, func(dir string) bool { return pathset.Within(target, dir) }); found {
+			return refusef("it is part of the %s's %s", g.layout.provider(), dir)
 		}
 	}
-	hides := func(dir string) bool { return within(dir, target) }
+	hides := func(dir string) bool { return pathset.Within(dir, target) }
 	if dir, found := g.find(slices.Concat(vitalDirs, whole), hides); found {
-		return refusef("it would hide the node's %s", dir)
+		return refusef("it would hide the %s's %s", g.layout.provider(), dir)
 	}
-	overlaps := func(dir string) bool { return hides(dir) || within(target, dir) && !inOwnHome }
+	overlaps := func(dir string) bool { return hides(dir) || pathset.Within(target, dir) && !inOwnHome }
 	if _, found := g.find(g.layout.Needed, overlaps); found {
 		return refusal("it would hide the node's own directory")
 	}
@@ -234,7 +220,7 @@ func (g *grafter) hasMadeBelow(dir string) bool {
 	for _, s := range g.scaffolds {
 		made = append(made, s.Path)
 	}
-	return slices.ContainsFunc(made, func(path string) bool { return path != dir && within(path, dir) })
+	return slices.ContainsFunc(made, func(path string) bool { return path != dir && pathset.Within(path, dir) })
 }
 
 // find returns the first of some paths that exists and matches, before or after its links are followed.
