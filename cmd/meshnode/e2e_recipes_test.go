@@ -26,7 +26,8 @@ for dir in %[1]s/nodes/*/ %[1]s/homes/*/; do case $dir in */%[2]s/) ;; *) mount 
 mount -t tmpfs none /dev/shm
 mknod -m 666 /dev/shm/fuse c 10 229
 mount --bind /dev/shm/fuse /dev/fuse
-exec setpriv --reuid 65534 --regid 65534 --clear-groups env -i HOME=%[1]s/homes/%[2]s PATH=%[3]s %[1]s/meshnode "$@"
+exec setpriv --reuid 65534 --regid 65534 --clear-groups env -i HOME=%[1]s/homes/%[2]s PATH=%[3]s \
+	DOCKER_CONFIG=%[1]s/homes/%[2]s DOCKER_HOST=unix://%[1]s/none.sock %[1]s/meshnode "$@"
 ' machine "$@"
 `
 
@@ -102,22 +103,31 @@ func newRecipeMesh(t *testing.T) *recipeMesh {
 	return m
 }
 
-// install creates the machines' directories and programs, and the hub's project.
-func (m *recipeMesh) install() {
+// installForNobody makes the named nodes of m and their commands run as in bareMachine. It returns their directory.
+func installForNobody(m *machine, path string, names ...string) string {
 	t := m.t
 	dir, err := os.MkdirTemp("", "mn") // sockets need a short path
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	m.dir, m.project = dir+"/nodes", dir+"/homes/hub/project"
+	m.dir = dir + "/nodes"
 	copyFile(t, m.bin, dir+"/meshnode")
-	path := strings.Join(m.engines, "/bin:") + "/bin:/usr/bin:/bin"
-	for _, name := range []string{"hub", "a", "b", "c"} {
-		m.lan.do("mkdir", "-p", "-m", "700", m.dir+"/"+name, dir+"/homes/"+name)
-		write(t, m.dir+"/meshnode-"+name, fmt.Sprintf(bareMachine, dir, name, path)) // launch takes it for the program
-		m.lan.do("chmod", "+x", m.dir+"/meshnode-"+name)
+	for _, name := range names {
+		home, program := filepath.Join(dir, "homes", name), m.dir+"/meshnode-"+name // launch takes it for the program
+		outputOf(t, dir, "mkdir", "-p", "-m", "700", m.dir+"/"+name, home)
+		write(t, program, fmt.Sprintf(bareMachine, dir, name, path))
+		outputOf(t, dir, "chmod", "+x", program)
 	}
+	outputOf(t, dir, "chown", "-R", "65534:65534", dir)
+	return dir
+}
+
+// install creates the machines' directories and programs, and the hub's project.
+func (m *recipeMesh) install() {
+	t := m.t
+	dir := installForNobody(m.machine, strings.Join(m.engines, "/bin:")+"/bin:/usr/bin:/bin", "hub", "a", "b", "c")
+	m.project = dir + "/homes/hub/project"
 	m.lan.do("cp", "-r", "../../examples/ranks", m.project)
 	write(t, m.project+"/held.py", heldTraining)
 	for i := range 4 {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 
@@ -24,13 +23,10 @@ func (o *imageOption) register(f *pflag.FlagSet) {
 	f.StringVar(&o.text, "image", "", "run in this container image: "+oci.Forms)
 }
 
-// check reports whether the flag was given. An empty value is an error, because the job would run without an image.
+// check reports whether the flag was given.
 func (o *imageOption) check(x *invocation) (given bool, err error) {
-	switch {
-	case !x.changed("image"):
+	if !x.changed("image") {
 		return false, nil
-	case o.text == "":
-		return true, errors.New("--image must not be empty")
 	}
 	if o.ref, err = oci.Parse(o.text); err != nil {
 		return true, fmt.Errorf("--image: %w", err)

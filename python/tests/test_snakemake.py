@@ -248,6 +248,43 @@ env)
 esac
 """
 
+CONTAINER = """
+rule all:
+    input: "shell.txt", "script.txt", "plain.txt"
+
+rule in_shell:
+    input: "data/0.txt"
+    output: "shell.txt"
+    container: "docker-archive:image.tar"
+    shell: "echo $(cat /version {input}) $PATH ${{VIRTUAL_ENV-}} >{output}"
+
+rule in_script:
+    output: "script.txt"
+    container: "docker-archive:image.tar"
+    script: "version.py"
+
+rule plain:
+    output: "plain.txt"
+    shell: "test ! -e /version; echo outside >{output}"
+"""
+VERSION = "import sys; open(snakemake.output[0], 'w').write(open('/version').read() + sys.executable)"
+
+# Writes image.tar as docker save would, with this machine's tools, the Python $1 and its library $2, for the
+# architecture $3. It has the shared libraries that the packages in $4 need.
+SAVE_IMAGE = r"""
+mkdir -p build/root/bin && cd build && echo 1.0 >root/version
+for name in sh bash env cat chmod ln mkdir mktemp rm touch uname; do cp "$(which $name)" root/bin; done
+tar -c --exclude=site-packages --exclude=test --exclude='config-*' "$1" "$2" | tar -x -C root
+ln -s "$1" root/bin/python3 && ln -s "$1" root/bin/python
+find "$2"/lib-dynload "$4" -name '*.so' | xargs ldd root/bin/* | grep -o '/[^ ]* (' | tr -d ' (' | sort -u |
+    grep -v "^$4" | xargs cp --parents -t root
+tar -C root -cf layer.tar . && rm -r root
+layers='{"diff_ids": ["sha256:'$(sha256sum <layer.tar | cut -c-64)'"]}'
+echo '{"os": "linux", "architecture": "'$3'", "config": {"Env": ["PATH=/bin"]}, "rootfs": '$layers'}' >config.json
+echo '[{"Config": "config.json", "Layers": ["layer.tar"]}]' >manifest.json
+tar -cf ../image.tar * && cd .. && rm -r build
+"""
+
 TOKEN = "it's-a-s3cret-value"
 
 
@@ -318,6 +355,25 @@ class TestSnakemake(OnMesh):
         failed = self.on_mesh(remote, "never")
         self.assertEqual(failed.returncode, 1)
         self.assertIn("==> logs/broken.log <==\nthe reference is missing", failed.stderr)
+
+
+@LONG
+class TestContainers(OnMesh):
+    def test_rules_run_in_their_image(self) -> None:
+        project = self.project("container", CONTAINER, {"version.py": VERSION})
+        where = "import os, sys; print(os.path.realpath(sys.executable), os.path.dirname(os.__file__), sys.prefix)"
+        python, library, prefix = subprocess.check_output([PYTHON, "-c", where], text=True).split()
+        labels = json.loads(self.meshnode("peer", "ls", "--json"))[0]["platform"]
+        (arch,) = (label.removeprefix("arch=") for label in labels if label.startswith("arch="))
+        subprocess.run(["sh", "-ec", SAVE_IMAGE, "save", python, library, arch, prefix], cwd=project, check=True)
+
+        self.succeed(self.snakemake(project, "--executor=meshnode", "--jobs=3", "--sdm=apptainer"))
+        self.assertEqual((project / "shell.txt").read_text(), "1.0 one /bin\n")
+        self.assertEqual((project / "script.txt").read_text(), "1.0\n/bin/python")
+        self.assertEqual((project / "plain.txt").read_text(), "outside\n")
+
+        bound = self.on_mesh(project, "--force", "shell.txt", "--sdm=apptainer", "--apptainer-args=--bind /data")
+        self.assertIn("needs Apptainer on its node, because only Apptainer understands --bind /data", bound.stderr)
 
 
 @LONG

@@ -131,6 +131,7 @@ func TestParse(t *testing.T) {
 		"tools.sif":                              "docker-archive:FILE",
 		"Python":                                 "lowercase",
 		"a@sha256:12":                            "not of the form",
+		"":                                       "not of the form",
 		"oci:":                                   "must be followed",
 		"http://tools":                           "must be followed by a registry",
 	} {

@@ -33,6 +33,7 @@ class ExecutorSettings(ExecutorSettingsBase):
     )
     network: bool = field(default=False, metadata={"help": "Let jobs use the network on sandboxed nodes."})
     node_conda: bool = field(default=False, metadata={"help": "Let each job create its conda environment on its node."})
+    node_apptainer: bool = field(default=False, metadata={"help": "Run containers with the nodes' own Apptainer."})
 
     def __post_init__(self) -> None:
         # Snakemake creates the settings only of the chosen executor, and before it reads the workflow.

@@ -11,7 +11,7 @@ from typing import Any
 from snakemake_interface_executor_plugins.executors.base import SubmittedJobInfo
 from snakemake_interface_executor_plugins.executors.remote import RemoteExecutor
 
-from . import _files, _placement, _plan, _recording, _variables
+from . import _container, _files, _placement, _plan, _recording, _variables
 from ._command import meshnode, program
 from ._planner import Planner
 
@@ -31,6 +31,7 @@ class Executor(RemoteExecutor):
         self._planner = Planner(self.workflow, _recording.current(), self.executor_settings, self.logger)
         self._warned: set[str] = set()
         self._cores = 1
+        _container.skip_pulls()
 
     @property
     def cores(self) -> int:
@@ -44,7 +45,12 @@ class Executor(RemoteExecutor):
 
     def run_job(self, job: Any) -> None:
         name = f"{job.name[:100]}-{os.urandom(6).hex()}"
-        arguments = [f"--name={name}", "--return=.", *self._place(job)]
+        peers = json.loads(meshnode("peer", "ls", "--json"))
+        with_images = [peer for peer in peers if _container.LABEL in peer.get("capabilities", ())]
+        image = self._image(job, bool(with_images))
+        arguments = [f"--name={name}", "--return=.", *self._place(job, with_images if image else peers)]
+        if image:
+            arguments.append(f"--image={image}")
         if self.executor_settings.network:
             arguments.append("--network")
         if self.executor_settings.python_env != "none":
@@ -64,6 +70,7 @@ class Executor(RemoteExecutor):
 
         _files.clear_outputs(job)
         cargo = self._planner.cargo(job, self._vault.key if variables else "")
+        cargo.plan.in_image = bool(image)
         (_LOGS / name).mkdir(parents=True)
         cargo.plan.write(job_program := (_LOGS / name / _plan.PROGRAM).absolute())
         arguments += [f"--extra-env={prefix}" for prefix in cargo.environments]
@@ -78,11 +85,21 @@ class Executor(RemoteExecutor):
             )
         self.report_job_submission(SubmittedJobInfo(job, name, {"process": process}))
 
-    def _place(self, job: Any) -> list[str]:
+    def _image(self, job: Any, has_nodes: bool) -> str:
+        """Returns the value of --image, or "" if the job has no container or leaves it to its node's Apptainer."""
+        wanted = _container.urls(self.workflow, job)
+        if not wanted or self.executor_settings.node_apptainer:
+            return ""
+        obstacle = _container.obstacle(self.workflow, wanted, has_nodes)
+        if obstacle and obstacle not in self._warned:
+            self._warned.add(obstacle)
+            self.logger.warning(f"{job.name} needs Apptainer on its node, because {obstacle}.")
+        return "" if obstacle else min(wanted)
+
+    def _place(self, job: Any, peers: list[_placement.Peer]) -> list[str]:
         """Returns the flags for a job's requirements, and sets the cores of its command."""
         resources = {name: value for name, value in job.resources.items() if value and value != "<TBD>"}
         guessed = _placement.guessed_resources([member.rule for member in _files.members(job)])
-        peers = json.loads(meshnode("peer", "ls", "--json"))
         placement = _placement.place(peers, resources, guessed, self.executor_settings.network)
         self._cores = placement.cores
         for warning in placement.warnings:

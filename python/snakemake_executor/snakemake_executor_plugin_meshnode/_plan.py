@@ -54,6 +54,7 @@ class Plan:
     firsts: list[Observations]  # see Recording
     checkpoint_outputs: set[str]  # those that are complete, as the rules name them
     jobs: dict[JobKey, Expected]
+    in_image: bool = False  # the task's root is the container of its rules
 
     def write(self, path: Path) -> None:
         """Writes the job's program."""

@@ -16,7 +16,7 @@ from snakemake.rules import Rule
 from snakemake.workflow import Workflow
 from snakemake_interface_common.exceptions import WorkflowError
 
-from . import _conda, _facts, _interception, _plan, _reading
+from . import _conda, _container, _facts, _interception, _plan, _reading
 from ._plan import Expected, Plan
 from ._reading import JobKey, Observations, Step, wrap
 from ._replay import Mirror, Replayer, translator
@@ -84,6 +84,8 @@ class _Worker:
         indexes = {key: job.environment for key, job in self._plan.jobs.items() if job.environment is not None}
         if indexes:
             _conda.use_sent(indexes)
+        if self._plan.in_image:
+            _container.use_own_root()
 
     @contextlib.contextmanager
     def snakefile(self, workflow: Any, path: Any) -> Iterator[None]:

@@ -15,7 +15,6 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -51,12 +50,6 @@ func (s *layerStore) provide(ctx context.Context, blobs []oci.Blob) (map[string]
 	}
 	if len(missing) == 0 || ctx.Err() != nil {
 		return s.layers, ctx.Err()
-	}
-	switch has, err := s.client.Has(ctx, route.Bundle.Route); {
-	case err != nil:
-		return nil, err
-	case !has:
-		return nil, fmt.Errorf("%w, and does not support --image", route.ErrOldNode)
 	}
 	s.memory.prune()
 	s.announce(len(missing), len(blobs))

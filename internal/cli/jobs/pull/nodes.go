@@ -16,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/exec/image"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -71,6 +72,9 @@ func architectures(peers []api.Peer, need protocol.Require) (archs []string) {
 func refusal(peers []api.Peer) error {
 	var capable, others []string
 	for _, p := range peers {
+		if p.Self && submit.NodeOf(p).Outdated { // it does not report what the others can do
+			return fmt.Errorf("%w, and does not support --image", route.ErrOldNode)
+		}
 		if runsImages(p) {
 			capable = append(capable, render.Printable(p.Name))
 		} else if slices.Contains(p.Kinds, protocol.Exec) {

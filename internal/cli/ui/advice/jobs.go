@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
@@ -22,7 +23,9 @@ func Submit(ctx context.Context, err error) error {
 	case ctx.Err() != nil:
 		return clierr.WithHint(err, "the job was not accepted yet; run the command again")
 	case errors.Is(err, node.ErrNoCapableNode) && image.Reword(err.Error()) != err.Error():
-		return clierr.WithHint(cause.Reword(err, image.Reword(err.Error())), "see what the nodes offer with: meshnode peer ls")
+		isLabel := func(lack protocol.Lack) bool { return lack == protocol.LackLabel } // the new text has its remedy
+		others := slices.DeleteFunc(slices.Clone(protocol.LacksOf(err)), isLabel)
+		return clierr.WithHint(cause.Reword(err, image.Reword(err.Error())), NoCapableNode(others, ""))
 	case errors.Is(err, node.ErrNoCapableNode):
 		return clierr.WithHint(err, NoCapableNode(protocol.LacksOf(err), err.Error()))
 	}
