@@ -14,6 +14,7 @@ import (
 
 	"github.com/meshnode/meshnode/bench/internal/suite/assign"
 	"github.com/meshnode/meshnode/bench/internal/suite/forward"
+	"github.com/meshnode/meshnode/bench/internal/suite/image"
 	"github.com/meshnode/meshnode/bench/internal/suite/kill"
 	"github.com/meshnode/meshnode/bench/internal/suite/mesh"
 	"github.com/meshnode/meshnode/bench/internal/suite/race"
@@ -31,6 +32,7 @@ var suites = []struct {
 	{"assign", "scheduling efficiency and the overhead of tiny tasks", assign.Main},
 	{"forward", "a job's forwarded port against ssh -L, and the balancer against nginx", forward.Main},
 	{"ranks", "the private network of a job on several nodes, and its start", ranks.Main},
+	{"image", "the start of a command in a container image, against skopeo and umoci", image.Main},
 }
 
 func main() {
