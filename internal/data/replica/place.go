@@ -363,11 +363,21 @@ func (s *Service) Offsite(root protocol.CID) {
 
 var errTooLarge = errors.New("too large to send inline")
 
+// smallBlocks refuses the blocks that are too large to send inline, without reading and hashing them.
+type smallBlocks struct{ store *storage.Store }
+
+func (b smallBlocks) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
+	if size, err := b.store.Size(ctx, c); err == nil && size > protocol.MaxSent {
+		return nil, errTooLarge
+	}
+	return b.store.Get(ctx, c)
+}
+
 // Inline returns all blocks of some DAGs if they are local and small enough to send in a request.
 func (s *Service) Inline(ctx context.Context, roots []protocol.CID) (blocks protocol.Sent, ok bool) {
 	size, seen := 0, map[protocol.CID]bool{}
 	for _, root := range roots {
-		err := storage.Walk(ctx, s.store, root, func(c protocol.CID, data []byte) error {
+		err := storage.Walk(ctx, smallBlocks{s.store}, root, func(c protocol.CID, data []byte) error {
 			if seen[c] {
 				return nil
 			}
