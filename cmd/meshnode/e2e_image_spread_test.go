@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -48,19 +49,20 @@ func TestImageSpreadsFromWorkerToWorker(t *testing.T) {
 	submitter.env = []string{"XDG_CACHE_HOME=" + t.TempDir()}
 	nodes := []*process{submitter}
 	for i := range workers {
-		nodes = append(nodes, m.start(fmt.Sprint("w", i), "--sandbox", "--join", submitter.invite()))
+		nodes = append(nodes, m.start(fmt.Sprint("w", i), "--sandbox", "--label", "worker", "--join", submitter.invite()))
 	}
 	m.meets(nodes...)
-	onAll := func(flags ...string) string {
-		out, _, _ := submitter.run(append(append([]string{"each", "--nonall"}, flags...), "echo ran")...)
-		return out
-	}
-	eventually(t, "all workers run commands", func() bool { return onAll() == strings.Repeat("ran\n", workers) })
+	onAll := []string{"each", "--nonall", "--require", "label=worker"}
+	eventually(t, "all workers run commands", func() bool {
+		out, _, _ := submitter.run(slices.Concat(onAll, []string{"echo ran"})...)
+		return strings.Count(out, "ran\n") == workers
+	})
 
 	// measure runs an image on all workers, and returns what the submitter and the whole mesh have sent for it.
 	measure := func(tag string) (bySubmitter, byAll int64) {
 		before := blockBytesSent(nodes)
-		if out := onAll("--image", "oci:"+filepath.Join(dir, "oci")+":"+tag); out != strings.Repeat("ran\n", workers) {
+		out := submitter.must(slices.Concat(onAll, []string{"--image", "oci:" + filepath.Join(dir, "oci") + ":" + tag, "echo ran"})...)
+		if strings.Count(out, "ran\n") != workers {
 			t.Fatalf("the image %s printed %q", tag, out)
 		}
 		after := blockBytesSent(nodes)
