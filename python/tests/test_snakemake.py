@@ -274,7 +274,7 @@ VERSION = "import sys; open(snakemake.output[0], 'w').write(open('/version').rea
 SAVE_IMAGE = r"""
 mkdir -p build/root/bin && cd build && echo 1.0 >root/version
 for name in sh bash env cat chmod ln mkdir mktemp rm touch uname; do cp "$(which $name)" root/bin; done
-tar -c --exclude=site-packages --exclude=test --exclude='config-*' "$1" "$2" | tar -x -C root
+tar -C / -c --exclude=site-packages --exclude=test --exclude='config-*' ".$1" ".$2" | tar -x -C root
 ln -s "$1" root/bin/python3 && ln -s "$1" root/bin/python
 find "$2"/lib-dynload "$4" -name '*.so' | xargs ldd root/bin/* | grep -o '/[^ ]* (' | tr -d ' (' | sort -u |
     grep -v "^$4" | xargs cp --parents -t root

@@ -21,8 +21,8 @@ _PREFIXES = ("docker://", "docker-archive:", "docker-daemon:", "oci:", "oci-arch
 # These ask for what a job in an image gets anyway.
 _IMPLIED_ARGUMENTS = {"--nv", "--cleanenv", "-e", "--no-home", "--writable-tmpfs"}
 
-# The variables that name the directories of the job's environment, and those that its activation points there.
-_ROOT_VARIABLES = ("MESHNODE_ACTIVE", "MESHNODE_CONDA", "MESHNODE_SHELL")
+# The variables that name where the job's environment and interpreter are, and those that its activation points there.
+_ROOT_VARIABLES = ("MESHNODE_DIR", "MESHNODE_ACTIVE")
 _ACTIVATION_VARIABLES = ("VIRTUAL_ENV", "CONDA_PREFIX", "BASH_ENV")
 
 
