@@ -53,6 +53,8 @@ require (
 	mvdan.cc/sh/v3 v3.14.1
 )
 
+require gotest.tools/v3 v3.5.2 // indirect
+
 require (
 	github.com/docker/cli v29.7.2+incompatible // indirect
 	github.com/docker/docker-credential-helpers v0.9.3 // indirect

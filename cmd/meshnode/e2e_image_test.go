@@ -40,7 +40,7 @@ func TestImages(t *testing.T) {
 	m.meets(m.a, m.b, m.c)
 	eventually(t, "the workers offer commands", func() bool { return strings.Count(m.a.must("peer", "ls", "--json"), protocol.LabelFileSets) >= 2 })
 	if strings.Count(m.a.must("peer", "ls", "--json"), protocol.LabelImages) < 2 {
-		needs.NotRun(t, "nodes cannot run images here:\n%s", m.b.must("doctor"))
+		needs.NotRun(t, "nodes cannot run images here; meshnode doctor says why")
 	}
 	for _, c := range []struct {
 		name string
@@ -233,11 +233,6 @@ func (m *imageMesh) runsEveryKind(t *testing.T, dir string) {
 	wantContent(t, dir+"/log", "kinds\ninput\n")
 	wantContent(t, dir+"/made", "/jdk\n")
 
-	if strings.Contains(m.a.must("peer", "ls", "--json"), protocol.LabelRankNetwork) {
-		wantOutput(t, submit(0, "", "--wait", "--nodes", "2", "--", "echo $NODE_RANK $(cat /version)"), "0 kinds\n1 kinds")
-	} else {
-		needs.NotRun(t, "ranks cannot have a private network here")
-	}
 	service := submit(0, "", "--replicas", "1", "--port", "8123", "--", "cat /version; sleep 600")
 	schedule := submit(0, "", "--cron", "@every 1s", "--", "cat /version")
 	for _, job := range []string{service, schedule} {
@@ -248,6 +243,11 @@ func (m *imageMesh) runsEveryKind(t *testing.T, dir string) {
 	}
 	wantOutput(t, m.a.expect(dir, 0, "", "ssh", service, "cat /version"), "kinds")
 	m.a.must("job", "cancel", service, schedule)
+
+	if !strings.Contains(m.a.must("peer", "ls", "--json"), protocol.LabelRankNetwork) {
+		needs.NotRun(t, "ranks cannot have a private network here")
+	}
+	wantOutput(t, submit(0, "", "--wait", "--nodes", "2", "--", "echo $NODE_RANK $(cat /version)"), "0 kinds\n1 kinds")
 }
 
 func (m *imageMesh) sendsNoEnvironment(t *testing.T, dir string) {

@@ -93,7 +93,7 @@ func (e *PlatformError) Error() string {
 }
 
 // Variants returns the variants for those of the architectures that the image has, in their order and up to
-// image.MaxPlatforms. It fails with a *PlatformError if there are none.
+// image.MaxPlatforms. It fails with a *PlatformError if the image lacks all of them.
 func (i *Image) Variants(ctx context.Context, archs []string) (variants []Variant, err error) {
 	candidates, err := i.candidates(ctx)
 	if err != nil {

@@ -53,8 +53,8 @@ func TestOnlyUsedTransportsAreLinked(t *testing.T) {
 	}
 }
 
-// TestOnlyTheCommandLinksS3 keeps the S3 library out of programs that embed a node.
-func TestOnlyTheCommandLinksS3(t *testing.T) {
+// TestOnlyTheCommandLinksClients keeps the libraries for S3 and for registries out of programs that embed a node.
+func TestOnlyTheCommandLinksClients(t *testing.T) {
 	watchImports(t)
 	all, err := binaries()
 	if err != nil {
@@ -63,8 +63,10 @@ func TestOnlyTheCommandLinksS3(t *testing.T) {
 	for name, packages := range all {
 		dir, _, _ := strings.Cut(name, " ") // a program that is compiled for its tests has their name behind it
 		isCommand := under(strings.TrimSuffix(dir, ".test"), "cmd/meshnode", "internal/cli")
-		if !isCommand && slices.Contains(packages, "github.com/minio/minio-go/v7") {
-			t.Errorf("%s links the S3 library", name)
+		for _, library := range []string{"github.com/minio/minio-go/v7", "github.com/google/go-containerregistry/pkg/name"} {
+			if !isCommand && slices.Contains(packages, library) {
+				t.Errorf("%s links %s", name, library)
+			}
 		}
 	}
 }

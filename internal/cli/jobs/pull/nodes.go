@@ -29,7 +29,7 @@ const (
 )
 
 // Architectures returns those of the members that can run images and have the names and labels of a requirement.
-// It fails with the remedy if there are none. Offline members count, because a job may wait for them.
+// It fails with the remedy if no member suits. Offline members count, because a job may wait for them.
 func Architectures(ctx context.Context, c *localapi.Client, need protocol.Require) ([]string, error) {
 	for deadline := time.Now().Add(reportWait); ; {
 		peers, _, err := c.AllPeers(ctx)
