@@ -16,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/exec/image"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -28,7 +29,7 @@ const (
 )
 
 // Architectures returns those of the members that can run images and have the names and labels of a requirement.
-// It fails with the remedy if there are none. Offline members count, because a job may wait for them.
+// It fails with the remedy if no member suits. Offline members count, because a job may wait for them.
 func Architectures(ctx context.Context, c *localapi.Client, need protocol.Require) ([]string, error) {
 	for deadline := time.Now().Add(reportWait); ; {
 		peers, _, err := c.AllPeers(ctx)
@@ -71,6 +72,9 @@ func architectures(peers []api.Peer, need protocol.Require) (archs []string) {
 func refusal(peers []api.Peer) error {
 	var capable, others []string
 	for _, p := range peers {
+		if p.Self && submit.NodeOf(p).Outdated { // it does not report what the others can do
+			return fmt.Errorf("%w, and does not support --image", route.ErrOldNode)
+		}
 		if runsImages(p) {
 			capable = append(capable, render.Printable(p.Name))
 		} else if slices.Contains(p.Kinds, protocol.Exec) {
