@@ -25,7 +25,7 @@ func (c Cache) makeRoom(needed int64) error {
 		return err
 	}
 	if space, err := disk.SpaceOf(c.path("", "")); err == nil && space.Free < needed {
-		return errNoSpace(needed, space)
+		return errNoSpace(quantity.FormatBytes(needed), space)
 	}
 	return nil
 }
@@ -48,14 +48,14 @@ func (c Cache) MakeSpace(needed int64) error {
 	}
 	unused := slices.DeleteFunc(packages, func(p Package) bool { return p.InUse })
 	if totalBytes(unused) < missing || c.evict(unused, missing) < missing {
-		return errNoSpace(needed, space)
+		return errNoSpace("more space", space) // the rest of the entry has an unknown size
 	}
 	return nil
 }
 
-func errNoSpace(needed int64, space disk.Space) error {
+func errNoSpace(needed string, space disk.Space) error {
 	return fmt.Errorf("it needs %s, and the disk has only %s free; free some, for example with meshnode env rm --all",
-		quantity.FormatBytes(needed), quantity.FormatBytes(space.Free))
+		needed, quantity.FormatBytes(space.Free))
 }
 
 func (c Cache) trimTo(limit int64) error {

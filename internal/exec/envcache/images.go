@@ -8,8 +8,8 @@ import (
 )
 
 // An image is an entry of hard links to the files of other entries, its layers. Each file counts once,
-// for its layer, so a layer must outlive its images. Whoever locks an image therefore locks its layers
-// too, and marks them as used after it. Eviction then reaches an image first.
+// for its layer, so a layer must outlive its images. The node therefore locks an image together with
+// its layers, and marks them as used after it. Eviction then reaches an image first.
 
 // Names of the entries that the node installs. Their version is the image's reference.
 const (

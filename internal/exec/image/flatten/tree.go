@@ -65,7 +65,7 @@ func newDir() *node { return &node{children: map[string]*node{}, mode: impliedMo
 
 func (n *node) isDir() bool { return n != nil && n.children != nil }
 
-// child returns an entry of n, which may be nil or a file. It returns nil if there is none.
+// child returns an entry of n, or nil. The receiver may be nil or a file.
 func (n *node) child(name string) *node {
 	if n == nil {
 		return nil

@@ -38,7 +38,8 @@ func Dir(name string, mode int64) Entry { return Of(tar.TypeDir, name, mode) }
 // File returns a regular file.
 func File(name string, mode int64, content string) Entry {
 	e := Of(tar.TypeReg, name, mode)
-	e.Content, e.Size = content, int64(len(content))
+	e.Content = content
+	e.Size = int64(len(content))
 	return e
 }
 
