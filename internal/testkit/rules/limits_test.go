@@ -147,7 +147,7 @@ var limitConstants = map[string]string{
 	"A result of `meshnode.cache`":            "resultcache.MaxResult resultcache.lifetime",
 
 	// The Python package defines these.
-	"A node's cache of Python packages, interpreters and `files`":          "-",   // package_cache.MAX_BYTES
+	"A node's cache of Python packages, interpreters, `files` and images":  "-",   // package_cache.MAX_BYTES
 	"Files and directories under one path in `files`":                      "-",   // project_files.MAX_ENTRIES
 	"Files and variables that one cached call reads":                       "-",   // inputs.MAX_INPUTS
 	"A changed attribute of one of a Python program's modules":             "-",   // versions.MAX_ATTRIBUTE
@@ -185,6 +185,14 @@ var limitConstants = map[string]string{
 	"Jobs listed on the web page":                                                             "webui.maxJobs",
 	"Pools listed for each node":                                                              "activity.maxPools",
 	"Failed commands listed for each job":                                                     "api.MaxCommandFailures",
+
+	"Layers of an image":                                             "image.MaxLayers",
+	"Platforms of an image in one job":                               "image.MaxPlatforms",
+	"An image's manifest or configuration, as its source has it":     "oci.maxDocument",
+	"An image's variables, entry point and list of layers, in a job": "image.MaxDescription",
+	"Files in all layers of an image":                                "layer.MaxEntries layer.MaxBytes layer.MaxNames",
+	"A path in an image, and one name in it":                         "layer.MaxPath layer.MaxName",
+	"Symbolic links followed in one path of a layer":                 "flatten.maxLinks",
 }
 
 var (
