@@ -241,7 +241,7 @@ func TestSandboxImageIsRebuilt(t *testing.T) {
 	}
 	setup := Setup{Image: newImage(t, "etc/own=image\n")}
 	setup.Image.Env = []string{"A=a"}
-	e := &shellcmd.Command{Files: []shellcmd.File{{Name: "in", Size: 2}}, Places: []shellcmd.Place{{Name: ".", Path: "/work/proj"}}}
+	e := &shellcmd.Command{Files: []shellcmd.File{{Name: "in", Size: 2}}, Places: []shellcmd.Place{{Name: ".", Path: "/srv/proj"}}}
 	cmd := &exec.Cmd{Path: must(setup.Image.FindShell("")), Args: []string{"sh", "-c", "{ pwd; cat in /etc/own; echo $A; } >out 2>&1"}}
 	var layout sandbox.Layout
 	var err error
@@ -250,7 +250,7 @@ func TestSandboxImageIsRebuilt(t *testing.T) {
 	cmd, _, err = sandbox.StartPlaced(cmd, &layout)
 	must(0, err)
 	must(0, cmd.Wait())
-	if got := string(must(os.ReadFile(dir + "/task/out"))); got != "/work/proj\ni\nimage\na\n" {
+	if got := string(must(os.ReadFile(dir + "/task/out"))); got != "/srv/proj\ni\nimage\na\n" {
 		t.Errorf("got %q", got)
 	}
 }
