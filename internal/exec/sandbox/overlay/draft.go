@@ -14,6 +14,9 @@ import (
 // KernelDirs start as empty directories, whatever the image has there.
 var KernelDirs = []string{"/dev", "/proc", "/sys"}
 
+// maxPath limits a resolved path, because the time to add one grows with the cube of its depth.
+const maxPath = 2048
+
 // Draft is an image and the entries that are added to it.
 type Draft struct {
 	image string
@@ -39,6 +42,9 @@ func NewDraft(image string) *Draft {
 // Resolve returns a path without its links. The result need not exist.
 func (d *Draft) Resolve(path string) (string, error) {
 	_, target, err := pathset.ResolveWith(d.readlink, path)
+	if len(target) > maxPath {
+		return "", &fs.PathError{Op: "resolve", Path: path, Err: syscall.ENAMETOOLONG}
+	}
 	return target, err
 }
 

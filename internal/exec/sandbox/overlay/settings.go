@@ -100,15 +100,13 @@ func WithHome(users []byte, name, home string) []byte {
 		home = "/"
 	}
 	uid := strconv.Itoa(os.Geteuid())
-	lines, found := strings.Split(string(users), "\n"), false
+	lines := strings.Split(string(users), "\n")
 	for i, line := range lines {
 		if fields := strings.Split(line, ":"); len(fields) > homeField && fields[idField] == uid {
 			fields[homeField] = home
-			lines[i], found = strings.Join(fields, ":"), true
+			lines[i] = strings.Join(fields, ":")
+			return []byte(strings.Join(lines, "\n")) // only the first counts, and an image could have very many
 		}
-	}
-	if found {
-		return []byte(strings.Join(lines, "\n"))
 	}
 	return withLine(users, fmt.Sprintf("%s:x:%s:%d::%s:/bin/sh", name, uid, os.Getegid(), home))
 }
