@@ -88,7 +88,7 @@ func (r *Root) newView(dir, scratch string, layer *overlay.Layer, mounts []mount
 
 // land prepares the mount point of m, and returns its path. That is "" if the mount is left out.
 func (v *view) land(draft *overlay.Draft, m mount) (string, error) {
-	if slices.ContainsFunc(v.moves, func(outer move) bool { return pathset.Within(m.target, outer.from) }) {
+	if v.hasMountFor(m.target) {
 		return v.pathOf(m.target), nil
 	}
 	source, err := os.Lstat(m.source)
@@ -137,10 +137,21 @@ func (v *view) pathOf(path string) string {
 	return path
 }
 
-// pathsOf applies pathOf to each path.
+// hasMountFor reports whether the view of an image shows a path of the machine.
+func (v *view) hasMountFor(path string) bool {
+	return slices.ContainsFunc(v.moves, func(m move) bool { return pathset.Within(path, m.from) })
+}
+
+// pathsOf applies pathOf to each path that the view shows. Where a mount is left out, an image's links could put
+// another one, which must not inherit the rights of that path.
 func (v *view) pathsOf(paths []string) (shown []string) {
+	if v == nil || len(v.moves) == 0 { // there is no image
+		return paths
+	}
 	for _, path := range paths {
-		shown = append(shown, v.pathOf(path))
+		if v.hasMountFor(path) {
+			shown = append(shown, v.pathOf(path))
+		}
 	}
 	return shown
 }

@@ -1,0 +1,32 @@
+//go:build linux && (amd64 || arm64)
+
+package sandbox
+
+import (
+	"errors"
+	"os"
+	"slices"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox/overlay"
+)
+
+func TestMountThatIsLeftOutGrantsNothing(t *testing.T) {
+	image := t.TempDir()
+	err := errors.Join(os.Mkdir(image+"/node", 0o755), os.WriteFile(image+"/node/own", nil, 0o644),
+		os.Symlink("/node/socket", image+"/opened"), os.Symlink("/moved", image+"/rank"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	v, draft := &view{}, overlay.NewDraft(image)
+	for _, target := range []string{"/node", "/opened", "/rank"} {
+		if _, err := v.land(draft, mount{source: t.TempDir(), target: target, flags: unix.MOUNT_ATTR_RDONLY}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := v.pathsOf([]string{"/node/socket", "/rank/socket"}); !slices.Equal(got, []string{"/moved/socket"}) {
+		t.Errorf("the supervisor trusts %q, although /opened is mounted at %s", got, v.pathOf("/opened"))
+	}
+}
