@@ -144,6 +144,7 @@ func TestSandboxImageKeepsTheNodesRules(t *testing.T) {
 			c.wantInImage(t, `echo "<$MESHNODE_SANDBOX>"; cat $MESHNODE_DIR/file`, "<>\nkept\n", "MESHNODE_DIR="+c.shared)
 			return
 		}
+		c.wantInImage(t, `cd ~/..; echo >/new && test -e image/new && ! (mkdir image/x || mkdir image.work/x) 2>/dev/null`, "")
 		c.policy.Read = append(c.policy.Read, "/usr", "/etc", "/dev") // the image's have precedence
 		c.image = newImage(t, "usr/own=")
 		c.wantInImage(t, `cat $READABLE; ! test -e /usr/bin && ! test -e /etc/resolv.conf && head -c1 /dev/urandom >/dev/null &&

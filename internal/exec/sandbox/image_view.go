@@ -159,6 +159,11 @@ func (v *view) pathsOf(paths []string) (shown []string) {
 // newImageView builds the root directory of a command with an image.
 func (h *Helper) newImageView(b *Box, mounts []mount) (*view, error) {
 	h.layer.Dir = LayerDir(b.parent)
+	if b.policy.Confines() { // it can write to their parent
+		for _, dir := range overlay.WriteDirs(b.parent) {
+			mounts = append(mounts, mount{source: dir, target: dir, flags: unix.MOUNT_ATTR_RDONLY})
+		}
+	}
 	return b.layout.Root.newView(filepath.Join(h.dir, "root"), b.parent, &h.layer, mounts, b.policy.Network)
 }
 

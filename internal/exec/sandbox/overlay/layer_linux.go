@@ -11,6 +11,8 @@ import (
 	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
 )
 
 const remedy = "that needs Linux 5.11 with the module overlay (modprobe overlay), and the node's directory (--dir) " +
@@ -59,6 +61,10 @@ func (l *Layer) Mount(d *Draft, dir, scratch string) error {
 	}
 	return nil
 }
+
+// WriteDirs returns the directories that Mount creates in scratch. Only the overlay may change them while it is
+// mounted.
+func WriteDirs(scratch string) []string { return pathset.Below(scratch, upperName, workName) }
 
 // RemoveWrites removes what Mount has created in scratch.
 func RemoveWrites(scratch string) error {
