@@ -49,7 +49,7 @@ func ProbeImages(dir string, confined bool) error {
 	}
 	staging := filepath.Join(dir, "image-probe")
 	l := &Layout{Staging: staging, Root: &Root{Image: filepath.Join(staging, "empty"), Home: "/"}}
-	l.Places = []Place{{Path: "/srv/place"}} // shows whether the image's directories can be written
+	l.Places = []Place{{Path: "/srv/place"}}            // shows whether the image's directories can be written
 	defer func() { _ = workspace.RemoveAll(staging) }() // the next probe tries again
 	if err := errors.Join(workspace.RemoveAll(staging), os.MkdirAll(filepath.Join(l.Root.Image, "srv"), 0o700)); err != nil {
 		return err
