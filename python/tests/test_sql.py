@@ -106,7 +106,7 @@ class TestQueries(QueryTest):
 
     def test_shapes_that_need_care(self):
         for query in [
-            "SELECT 1 AS one, count(*), count(DISTINCT 1) FROM 'f.parquet' WHERE id < 0 GROUP BY one",
+            "SELECT 1 AS one, count(*), count(DISTINCT 1) FROM 'f.parquet' WHERE id + 1 < 0 GROUP BY one",
             "SELECT f.g + 1, count(*) FROM 'f.parquet' GROUP BY ROLLUP (g, g + 1)",
             "SELECT count(DISTINCT signbit(z)) FROM (SELECT (0.5 - id % 2) * 0e0 AS z FROM 'f.parquet')",
             "SELECT count(*) FROM 'big.parquet' b(k) JOIN 'f.parquet' USING (id, k) WHERE typeof(k) = 'INTEGER'",

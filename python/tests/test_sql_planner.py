@@ -46,6 +46,7 @@ class PlannerTest(unittest.TestCase):
 
     def check(self, query, split, divided=None, ordered=False):
         """Requires DuckDB's result, or an error if DuckDB has one. Reports whether a divided plan gave the result."""
+        self.plan = None
         try:
             want = content(self.duckdb.sql(query), ordered)
         except duckdb.Error:
@@ -57,6 +58,7 @@ class PlannerTest(unittest.TestCase):
                 if want is None and divided is None:
                     return False
                 raise
+        self.plan = plan
         got = content(rows.relation, ordered)
         self.assertTrue(got == want, f"{query}\n{plan}\n{got!r:.900}\n{want!r:.900}")
         was_divided = not plan.reason and not messages.getvalue()
@@ -125,6 +127,7 @@ class TestNames(PlannerTest):
             "SELECT n, count(*) FROM (SELECT n, {'a': id % 2, 'b': id} AS s FROM $o) GROUP BY ALL HAVING s.a = 1",
             "SELECT (SELECT max(id) FROM $v WHERE id < n), count(*) FROM $o "
             "GROUP BY (SELECT max(id) FROM $v WHERE id < n)",
+            "WITH a AS (FROM $o) FROM (WITH b AS (FROM a) SELECT count(*) FROM b, b AS c)",
             "SELECT alias(n + 1), count(*) FROM $o GROUP BY n",
             "SELECT n AS _meshnode_column0, count(*) FROM $o GROUP BY n",
         ]:

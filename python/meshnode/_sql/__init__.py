@@ -3,8 +3,10 @@
 A query passes through these modules:
 
     references   finds the files that its text names
-    tables       lists them, settles their schemas, and divides them into parts
+    tables       lists them, settles their schemas, and divides them into parts; see row_groups and texts
     names        makes its names explicit, and has DuckDB confirm that its meaning is the same
+    pruning      drops the files and row groups that its filters exclude
+    limits       takes the rows for a LIMIT from the start of a table
     planner      cuts its syntax tree into stages, with joins and grouping, or leaves it whole
     execution    runs the stages as one job, with the runner of meshnode.spark
     task         runs one part of a stage in a worker

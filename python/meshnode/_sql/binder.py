@@ -1,4 +1,4 @@
-"""Answers the driver's questions about SQL with a local DuckDB, which reads no rows for them.
+"""Answers the driver's questions about SQL with a local DuckDB.
 
 The planner infers no types itself, and relies on no name that DuckDB has not confirmed; see names.
 """
@@ -43,6 +43,9 @@ class Binder:
 
     def __init__(self) -> None:
         self.connection, self.filesystem = content.connect()
+        self.connection.execute("SET GLOBAL read_ahead_depth = 0")  # it needs only the first rows of a file
+        self._settings: tuple[str, ...] = ()
+        self._evaluator: duckdb.DuckDBPyConnection | None = None
         self._converted: dict[tuple[str, str], str] = {}  # by function and argument
 
     def rows(self, query: str) -> list[tuple[Any, ...]]:
@@ -123,15 +126,23 @@ class Binder:
     def is_aggregate(self, node: Node) -> bool:
         return node.get("class") == "FUNCTION" and node["function_name"].lower() in functions().aggregates
 
-    def settings(self) -> tuple[str, ...]:
-        """Returns statements that give a task this machine's time zone and the present time."""
+    def evaluator(self) -> duckdb.DuckDBPyConnection:
+        """Returns a connection on which an expression has the same value as in the tasks of the latest plan."""
+        if self._evaluator is None:
+            self._evaluator = self.connection.cursor()
+            self._evaluator.execute("; ".join(["SET enable_progress_bar = false", *self._settings]))
+        return self._evaluator
+
+    def stop_clock(self) -> tuple[str, ...]:
+        """Starts a plan. It returns statements that give a task this machine's time zone and the present time."""
         zone = self.value("current_setting('TimeZone')")
         values = self.rows("SELECT " + ", ".join(f'"{name}"()::VARCHAR, typeof("{name}"())' for name in CLOCKS))[0]
         macros = (
             f'CREATE TEMP MACRO "{name}"() AS CAST({literal(value)} AS {kind})'
             for name, value, kind in zip(CLOCKS, values[::2], values[1::2])
         )
-        return (f"SET TimeZone = {literal(zone)}", *macros)
+        self._settings, self._evaluator = (f"SET TimeZone = {literal(zone)}", *macros), None
+        return self._settings
 
 
 def definition(schema: str, name: str, query: str) -> str:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import datetime
 import io
-from collections.abc import Mapping
 from typing import Any, NamedTuple, Union
 
 import duckdb
@@ -28,7 +27,19 @@ class Content(NamedTuple):
         return b"".join(tree.pieces(entry, self.offset + start, self.offset + end))
 
 
-Files = Mapping[str, Union[Content, bytes]]  # by URL
+class LocalContent(NamedTuple):
+    """A file that the driver reads as a task would."""
+
+    path: str
+    size: int
+
+    def read(self, url: str, start: int, end: int) -> bytes:
+        with open(self.path, "rb") as file:
+            file.seek(start)
+            return file.read(max(0, min(end, self.size) - start))
+
+
+Readable = Union[Content, LocalContent]
 
 
 class FileSystem(AbstractFileSystem):  # type: ignore[misc]
@@ -39,7 +50,7 @@ class FileSystem(AbstractFileSystem):  # type: ignore[misc]
 
     def __init__(self) -> None:
         super().__init__()
-        self.files: dict[str, Content | bytes] = {}
+        self.files: dict[str, Readable | bytes] = {}
 
     @classmethod
     def _strip_protocol(cls, path: str) -> str:
@@ -67,7 +78,7 @@ class FileSystem(AbstractFileSystem):  # type: ignore[misc]
 class _Reader(io.RawIOBase):
     """Reads exactly what DuckDB asks for, which is a footer, a column chunk or a large buffer."""
 
-    def __init__(self, url: str, content: Content) -> None:
+    def __init__(self, url: str, content: Readable) -> None:
         self._url, self._content, self._position = url, content, 0
 
     def read(self, size: int = -1) -> bytes:

@@ -42,8 +42,9 @@ class Engine:
             try:
                 return self._run(statement, plan, target, name)
             except TaskFailedError as e:
-                divided = (s.uses[s.division[0]].source for s in stages.in_order(plan.last) if s.parts)
-                if not any(isinstance(table, TextTable) for table in divided):
+                divided = [s.uses[s.division[0]].source for s in stages.in_order(plan.last) if s.parts]
+                narrowed = [table for table in stages.tables(plan.last) if table.is_narrowed]
+                if not any(isinstance(table, TextTable) for table in divided + narrowed):
                     raise
                 # A part refuses what it might misread, such as a line break in quotes. DuckDB then decides.
                 reason = _reason(e).splitlines()[0]
@@ -58,7 +59,7 @@ class Engine:
 
     def lineage(self, statement: Statement, plan: Plan, target: Target | None = None) -> Node:
         """Returns a node in which each partition has the bytes of one file of the result."""
-        session = Session(os.urandom(6).hex(), statement.binder.settings(), self.runner.require.get("memory", 0))
+        session = Session(os.urandom(6).hex(), plan.settings, self.runner.require.get("memory", 0))
         output = target.output if target else Output("")
         with self.errors():
             return execution.compile_plan(self.runner, plan.last, session, output)

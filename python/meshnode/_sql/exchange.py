@@ -7,7 +7,7 @@ travels as text. The columns of a file are numbered, because those of a query ma
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 # The types whose values a Parquet file keeps exactly.
@@ -45,6 +45,11 @@ def literal(text: str) -> str:
 def literals(texts: Iterable[str]) -> str:
     """Returns a list of string constants."""
     return f"[{', '.join(map(literal, texts))}]"
+
+
+def struct(texts: Mapping[str, str]) -> str:
+    """Returns a struct of string constants."""
+    return "{" + ", ".join(f"{literal(name)}: {literal(text)}" for name, text in texts.items()) + "}"
 
 
 def encoded(columns: Sequence[Column], query: str, more: str = "", hidden: int = 0) -> str:

@@ -12,9 +12,9 @@ from ..spark._plan import Kind, Node
 from ..spark._runner import Runner
 from . import exchange, files, stages, task
 from .content import SHARED, Content
-from .scans import Part
+from .scans import Scans
 from .stages import Stage
-from .tables import Table
+from .tables import Part, Table
 from .task import Output, Session, View, Work
 
 # The most ranges by which a task is placed.
@@ -23,21 +23,22 @@ _MAX_PLACES = 16
 
 def compile_plan(runner: Runner, last: Stage, session: Session, output: Output) -> Node:
     """Returns a node whose partitions are the bytes of files."""
-    contents, retained = files.store(runner, (file for table in stages.tables(last) for file in table.files))
+    parts = {stage: _parts(stage) for stage in stages.in_order(last)}
+    opened = {stage: [file for own in parts[stage].values() for part in own for file in part.files] for stage in parts}
+    contents, retained = files.store(runner, itertools.chain.from_iterable(opened.values()))
     nodes: dict[Stage, Node] = {}
     for number, stage in enumerate(stages.in_order(last), 1):
         if stage.lineage is not None:
             nodes[stage] = stage.lineage
             continue
         site = f"sql{number} for {stage.purpose}"
-        views, parents, beside = _inputs(stage, nodes, contents, site)
-        urls = {file.url for use in stage.uses.values() if isinstance(use.source, Table) for file in use.source.files}
+        views, parents, beside = _inputs(stage, parts[stage], nodes, contents, site)
         work = Work(
             session=session,
             name=stage.name,
             query=stage.query if stage is last else _encoded(stage),
             views=views,
-            contents={url: contents[url] for url in urls},
+            contents={file.url: contents[file.url] for file in opened[stage]},
             partitioned=bool(stage.keys),
             output=output if stage is last else None,
         )
@@ -55,8 +56,18 @@ def _encoded(stage: Stage) -> str:
     return exchange.encoded(stage.columns, stage.query, partition, stage.hidden)
 
 
+def _parts(stage: Stage) -> dict[str, list[Part]]:
+    """Returns, for the key of each use of files, a part for each task or one for all."""
+    tables = {key: use.source for key, use in stage.uses.items() if isinstance(use.source, Table)}
+    return {key: stage.parts if key in stage.division else [table.whole()] for key, table in tables.items()}
+
+
 def _inputs(
-    stage: Stage, nodes: Mapping[Stage, Node], contents: Mapping[str, Content], site: str
+    stage: Stage,
+    parts: Mapping[str, list[Part]],
+    nodes: Mapping[Stage, Node],
+    contents: Mapping[str, Content],
+    site: str,
 ) -> tuple[list[View], list[Node], Node | None]:
     """Returns a stage's views, the nodes whose partitions it reads, and a node for the results that it reads whole."""
     views: list[View] = []
@@ -65,19 +76,19 @@ def _inputs(
     for schema in stage.division:
         _, name, source = stage.uses[schema]
         if isinstance(source, Table):
-            views.append(View(schema, name, source.columns, stage.parts))
+            views.append(View(schema, name, source.columns, [Scans(part.scans) for part in stage.parts]))
             parents.append(_placed(site, stage.parts, contents))
         else:
             views.append(View(schema, name, source.columns, [], len(parents), source.name))
             # A union ends the earlier stage, whose tasks would otherwise run again for each of its readers.
             parents.append(nodes[source] if source.keys else _plan.union(site, [nodes[source]]))
     others = {schema: use for schema, use in stage.uses.items() if schema not in stage.division}
-    tables = {use.source: use.source.whole() for use in others.values() if isinstance(use.source, Table)}
+    tables = {use.source: parts[key][0] for key, use in others.items() if isinstance(use.source, Table)}
     if not parents and (tables or not others):
-        parents.append(_placed(site, [Part([], [r for part in tables.values() for r in part.ranges])], contents))
+        parents.append(_placed(site, [Part([], [r for part in tables.values() for r in part.ranges], [])], contents))
     for schema, name, source in others.values():
         if isinstance(source, Table):
-            views.append(View(schema, name, source.columns, [tables[source]]))
+            views.append(View(schema, name, source.columns, [Scans(tables[source].scans)]))
         else:
             views.append(View(schema, name, source.columns, [], len(parents), source.name))
             whole[nodes[source]] = None

@@ -16,7 +16,7 @@ from ..errors import QueryError
 from ..fsspec import MeshFileSystem
 from ..spark._runner import Runner
 from . import references
-from .content import LOCAL, SHARED, Content
+from .content import LOCAL, SHARED, Content, LocalContent, Readable
 from .exchange import literal
 
 # Smaller local files are stored together, because a job has room for few CIDs.
@@ -42,11 +42,13 @@ class File(NamedTuple):
         """The name under which the driver reads it."""
         return _escaped(self.name) if self.local else self.name
 
+    @property
+    def content(self) -> Readable:
+        """What the driver reads under its URL."""
+        return LocalContent(self.local, self.size) if self.local else Content(self.cid, 0, self.size)
+
     def head(self, size: int) -> bytes:
-        if not self.local:
-            return Content(self.cid, 0, self.size).read(self.name, 0, size)
-        with open(self.local, "rb") as file:
-            return file.read(size)
+        return self.content.read(self.url, 0, size)
 
 
 def match(connection: duckdb.DuckDBPyConnection, pattern: str, kind: str) -> list[File]:
@@ -102,6 +104,12 @@ def local(name: str) -> File:
     return File(name, status.st_size, "", local_files.absolute(name), status.st_mtime_ns)
 
 
+def check_unchanged(file: File) -> None:
+    """Raises QueryError if a local file is no longer as it was listed."""
+    if file.local and ((status := os.stat(file.local)).st_size, status.st_mtime_ns) != (file.size, file.modified):
+        raise QueryError(f"{file.name} has changed since the query was prepared: run it again")
+
+
 def store(runner: Runner, files: Iterable[File]) -> tuple[dict[str, Content], set[str]]:
     """Returns the content of each URL, and the CIDs of the local files, which the job must retain."""
     unique = {file.url: file for file in files}
@@ -117,8 +125,7 @@ def store(runner: Runner, files: Iterable[File]) -> tuple[dict[str, Content], se
                     offsets[file] = target.tell()
                     with open(file.local, "rb") as source:
                         shutil.copyfileobj(source, target)
-                if (status := os.stat(file.local)).st_size != file.size or status.st_mtime_ns != file.modified:
-                    raise QueryError(f"{file.name} has changed since the query was prepared: run it again")
+                check_unchanged(file)
         cid = runner.shipment.add(pack) if offsets else ""
     finally:
         os.remove(pack)

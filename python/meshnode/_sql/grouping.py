@@ -50,6 +50,16 @@ def is_aggregated(binder: Binder, select: Node) -> bool:
     )
 
 
+def sees_other_rows(binder: Binder, select: Node) -> bool:
+    """Reports whether a SELECT that is valid by itself has groups, aggregates or windows."""
+    # An aggregate in a subquery may belong to this query. DuckDB then refuses a plain column beside it.
+    if syntax.contains(syntax.later(select), "SUBQUERY") and not binder.binds(
+        {**select, "select_list": [*select["select_list"], binder.parse_expression("#1")]}
+    ):
+        return True
+    return is_aggregated(binder, select) or syntax.contains(syntax.later(select), "WINDOW")
+
+
 def groups(binder: Binder, select: Node) -> list[Node]:
     """Returns the expressions by which an explicit SELECT groups. For positions, these are its items."""
     items: list[Node] = select["select_list"]

@@ -11,14 +11,16 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Mapping
-from typing import NamedTuple
+from typing import Callable, NamedTuple
 
 import duckdb
 
-from . import exchange, grouping, joins, names, syntax
+from . import exchange, filters, grouping, joins, names, pruning, syntax
 from .binder import Binder, functions
+from .limits import Limits
 from .stages import Division, Source, Stage, Stages, in_order
 from .syntax import Node, WholeError
+from .tables import Table
 
 _KNOWN_TABLES = {"BASE_TABLE", "SUBQUERY", "JOIN", "EMPTY", "EXPRESSION_LIST", "TABLE_FUNCTION"}
 _KNOWN_FUNCTIONS = {"range", "generate_series", "unnest", "json_each", "json_tree"}
@@ -35,15 +37,25 @@ class _Named(NamedTuple):
 
 
 class Planner:
-    """Plans one query. sources holds its tables by the schema and the lowercase name of their views."""
+    """Plans one query. sources holds its tables by the schema and the lowercase name of their views.
+
+    scratch returns a new local path.
+    """
 
     def __init__(
-        self, binder: Binder, sources: Mapping[tuple[str, str], Source], slots: int, split: int | None, query: str
+        self,
+        binder: Binder,
+        sources: Mapping[tuple[str, str], Source],
+        slots: int,
+        split: int | None,
+        query: str,
+        scratch: Callable[[], str],
     ) -> None:
         self._binder, self._sources = binder, sources
         self._query = binder.parse(query)
         has_star = any(node.get("class") == "STAR" for node in syntax.walk(self._query))
         self._stages = Stages(binder, slots, split, None if has_star else syntax.strings(self._query))
+        self._limits = Limits(binder, self._stages, scratch)
         self._reason = "its tables are small"  # why nothing has been divided so far
 
     def plan(self, gather: bool) -> Stage:
@@ -56,6 +68,7 @@ class Planner:
                 raise WholeError(self._reason)
             query = names.explicit(self._binder, query)
             self._resolve(query, {})
+            self._prune(query)
             division = self._divide(query)
             if division and gather:
                 self._stages.store(query, division, "rows of the result")
@@ -67,7 +80,7 @@ class Planner:
             raise WholeError(f"a part of it is not valid by itself ({str(e).splitlines()[0]})") from e
         if [column.type for column in last.columns] != [column.type for column in expected]:
             raise WholeError("dividing it would change the types of its result")
-        if all(stage.tasks == 1 for stage in in_order(last)):
+        if not self._stages.is_narrowed and all(stage.tasks == 1 for stage in in_order(last)):
             raise WholeError(self._reason)
         if len(in_order(last)) > _MAX_STAGES:
             raise WholeError(f"it would need more than {_MAX_STAGES} stages")
@@ -121,7 +134,12 @@ class Planner:
             query["from_table"]["column_name_alias"] = aliases
         if named.uses and self._binder.binds(query) is None:
             raise WholeError("a WITH clause refers to an outer query")
-        shared = self._stages.add(query, self._divide(query), "a WITH clause") if named.uses[1:] else None
+        shared = None
+        if named.uses[1:]:
+            if any(syntax.is_table(node, "BASE_TABLE") and not node["schema_name"] for node in syntax.walk(query)):
+                raise WholeError("a WITH clause that it uses twice reads an outer one")
+            self._prune(query)
+            shared = self._stages.add(query, self._divide(query), "a WITH clause")
         for use in named.uses:
             alias = syntax.alias_of(use)
             if shared:
@@ -129,6 +147,14 @@ class Planner:
             else:
                 table = {**self._binder.nested("FROM (SELECT 1)", query)["from_table"], "alias": alias}
             syntax.replace(use, {**table, "column_name_alias": use["column_name_alias"]})
+
+    def _prune(self, query: Node) -> None:
+        """Narrows the large tables of a query to the files and row groups that its conditions leave."""
+        uses = self._stages.uses(query)
+        tables = {schema: use.source for schema, use in uses.items() if isinstance(use.source, Table)}
+        large = {schema for schema, table in tables.items() if self._is_large(table)}
+        for schema, conditions in filters.find(self._binder, query, large):
+            self._stages.narrow(schema, pruning.prune(self._binder, tables[schema], conditions))
 
     def _divide(self, query: Node) -> Division:
         """Rewrites a query that is valid by itself, and returns its division, which may be empty."""
@@ -140,6 +166,9 @@ class Planner:
         distinct = syntax.modifier(query, "DISTINCT")
         if distinct and distinct["distinct_on_targets"]:
             raise WholeError("it has DISTINCT ON")
+        if self._limits.settle(query):
+            self._reason = "it stops at its LIMIT"
+            return []
         if len(query["modifiers"]) > bool(distinct):
             return self._divide_ordered(query)
         if distinct:
@@ -160,12 +189,7 @@ class Planner:
         return not obstacle
 
     def _sees_other_rows(self, select: Node) -> bool:
-        # An aggregate in a subquery may belong to this query. DuckDB then refuses a plain column beside it.
-        if syntax.contains(syntax.later(select), "SUBQUERY") and not self._binder.binds(
-            {**select, "select_list": [*select["select_list"], self._binder.parse_expression("#1")]}
-        ):
-            return True
-        return grouping.is_aggregated(self._binder, select) or syntax.contains(syntax.later(select), "WINDOW")
+        return grouping.sees_other_rows(self._binder, select)
 
     def _divide_from(self, select: Node) -> Division:
         nodes = syntax.walk(select["from_table"], lambda node: node.get("type") != "JOIN")

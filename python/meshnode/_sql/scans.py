@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from ..errors import QueryError
 from . import exchange
-from .content import LOCAL, PART, Content, FileSystem
+from .content import LOCAL, PART, FileSystem, Readable
 from .exchange import Column, literal
 
 # The bytes that a task reads at a time while it looks for the end of a line.
@@ -36,7 +36,7 @@ class Lines(NamedTuple):
 
     def open(self, filesystem: FileSystem) -> str:
         content = filesystem.files[self.url]
-        assert isinstance(content, Content)
+        assert not isinstance(content, bytes)
         start, end = self._line_at(content, self.start), self._line_at(content, self.end)
         data = content.read(self.url, start, end)
         # The first part starts at a row. A later one does if all before it have closed their quotes.
@@ -48,7 +48,7 @@ class Lines(NamedTuple):
         filesystem.files[url] = self.example + data
         return self.head + literal(url) + self.tail if data else ""
 
-    def _line_at(self, content: Content, offset: int) -> int:
+    def _line_at(self, content: Readable, offset: int) -> int:
         """Returns the start of the first line at or after an offset."""
         for at in range(offset - 1, content.size, _LINE_STEP) if offset else ():
             if (found := content.read(self.url, at, at + _LINE_STEP).find(b"\n")) >= 0:
@@ -56,11 +56,10 @@ class Lines(NamedTuple):
         return offset and content.size
 
 
-class Part(NamedTuple):
-    """The rows that one task reads."""
+class Scans(NamedTuple):
+    """Reads the rows of several scans, in order."""
 
     scans: list[Scan | Lines]
-    ranges: list[tuple[str, int, int]]  # their approximate place: a URL, an offset and a length
 
     def open(self, columns: list[Column], filesystem: FileSystem) -> str:
         """Returns a query for the rows."""

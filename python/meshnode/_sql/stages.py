@@ -16,9 +16,8 @@ from ..spark._plan import Node as Lineage
 from . import syntax
 from .binder import Binder
 from .exchange import Column, quoted
-from .scans import Part
 from .syntax import Node, WholeError
-from .tables import Table
+from .tables import Part, Table
 
 # A part has at most this many bytes of files, without their compression. A task holds those of text in memory.
 _MAX_PART = {"parquet": 256 << 20, "csv": 32 << 20, "json": 32 << 20}
@@ -77,6 +76,7 @@ class Stages:
         self._names = names  # the columns that the query may use, or None for all
         self._uses: dict[str, Use] = {}
         self.least, self.broadcast = split or _MIN_PART, split or _MAX_BROADCAST
+        self.is_narrowed = False  # whether the plan reads less than the query names
 
     def table(self, source: Source, alias: str) -> Node:
         """Returns a FROM clause with a new use of a source."""
@@ -85,6 +85,11 @@ class Stages:
         self._binder.declare(schema, alias, source.columns)
         table: Node = self._binder.parse(f"FROM {schema}.{quoted(alias)} AS {quoted(alias)}")["from_table"]
         return table
+
+    def narrow(self, schema: str, table: Table) -> None:
+        """Replaces the table of a use with one that has the same columns."""
+        self._uses[schema] = self._uses[schema]._replace(source=table)
+        self.is_narrowed |= table.is_narrowed
 
     def uses(self, value: Any) -> dict[str, Use]:
         schemas = (node["schema_name"] for node in syntax.walk(value) if syntax.is_table(node, "BASE_TABLE"))

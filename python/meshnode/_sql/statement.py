@@ -15,18 +15,22 @@ from .binder import Binder
 from .exchange import Column, literal, quoted
 from .planner import Planner
 from .references import Reference
+from .row_groups import ParquetTable, of_frame
 from .stages import Source, Stage, Use, in_order
 from .syntax import WholeError
-from .tables import Frame, Table
+from .tables import Table
 from .texts import TextTable
 
 # A PIVOT without a list of values is several statements, the last of which is a query.
 _QUERIES = (duckdb.StatementType.SELECT, duckdb.StatementType.MULTI)
 
+_TABLES = {"csv": TextTable, "json": TextTable, "parquet": ParquetTable}
+
 
 class Plan(NamedTuple):
     last: Stage
     reason: str  # why the query runs whole, or ""
+    settings: tuple[str, ...]  # of its tasks; see Binder.stop_clock
 
     def __str__(self) -> str:
         if self.reason:
@@ -34,7 +38,12 @@ class Plan(NamedTuple):
         ordered = in_order(self.last)
 
         def describe(source: Source) -> str:
-            return source.label if isinstance(source, Table) else f"stage {ordered.index(source) + 1}"
+            if not isinstance(source, Table):
+                return f"stage {ordered.index(source) + 1}"
+            if not source.is_narrowed:
+                return source.label
+            kept = f"{source.bytes:,} bytes in {len(source.kept):,} of {_counted(len(source.files), 'file')}"
+            return f"{source.label} (its filters leave {kept})"
 
         lines = [f"The query runs on all nodes, in {_counted(len(ordered), 'stage')}."]
         for number, stage in enumerate(ordered, 1):
@@ -57,7 +66,7 @@ class Statement:
     """
 
     def __init__(self, text: str, named: Mapping[str, Any], scratch: Callable[[], str]) -> None:
-        self.binder = Binder()
+        self.binder, self._scratch = Binder(), scratch
         self._views: dict[tuple[str, str], Use] = {}  # by schema and lowercase name
         text, pivots = _single(self.binder, text)
         words = references.words(text)
@@ -87,23 +96,26 @@ class Statement:
         if not self.columns:
             return self.whole("its columns depend on its data")
         sources = {key: use.source for key, use in self._views.items()}
+        settings = self.binder.stop_clock()
         try:
-            return Plan(Planner(self.binder, sources, slots, split, self.text).plan(gather), "")
+            last = Planner(self.binder, sources, slots, split, self.text, self._scratch).plan(gather)
         except WholeError as e:
             return self.whole(str(e))
+        is_one_task = sum(stage.tasks for stage in in_order(last)) == 1
+        return Plan(last, "it needs only a small part of its tables" if is_one_task else "", settings)
 
     def whole(self, reason: str) -> Plan:
         uses = {f"{schema} {name}": use for (schema, name), use in self._views.items()}
-        return Plan(Stage(self.text, self.columns, uses, [], [], 1, 0, "the result"), reason)
+        return Plan(Stage(self.text, self.columns, uses, [], [], 1, 0, "the result"), reason, self.binder.stop_clock())
 
     def _named(self, name: str, value: Any, scratch: Callable[[], str]) -> Source:
         if isinstance(value, (str, os.PathLike)):
             return self._table(Reference("", literal(os.fspath(value))))
-        return value if isinstance(value, Stage) else Frame(self.binder, name, value, scratch())
+        return value if isinstance(value, Stage) else of_frame(self.binder, name, value, scratch())
 
     def _table(self, reference: Reference) -> Table:
         listing = tables.listed(self.binder, reference)
-        return (TextTable if listing.format in ("csv", "json") else Table)(self.binder, listing)
+        return _TABLES.get(listing.format, Table)(self.binder, listing)
 
     def _restore_names(self, spellings: Mapping[str, str]) -> None:
         """Renames the columns that are named after a subquery, whose text now has views in place of files."""

@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
+import copy
 import functools
-from collections.abc import Container
+from collections.abc import Container, Sequence
 from typing import NamedTuple
 
 from ..errors import QueryError
-from . import exchange, files, references, scans
+from . import files, references, scans
 from .binder import Binder
-from .content import LOCAL, Content
+from .content import LOCAL
 from .exchange import Column, literals, quoted
 from .files import File
+from .hive import Hive
 from .references import Reference
-from .scans import Part, Scan
+from .scans import Lines, Scan
 
 _FORMATS = {
     **dict.fromkeys(("read_parquet", "parquet_scan"), "parquet"),
@@ -24,8 +26,13 @@ _FORMATS = {
 # The columns in which the functions that do not read rows name their files.
 _NAMING = {"filename", "file_name"}
 
-# The most row groups in one part.
-_MAX_GROUPS = 4096
+
+class Part(NamedTuple):
+    """The rows that one task reads."""
+
+    scans: list[Scan | Lines]
+    ranges: list[tuple[str, int, int]]  # their approximate place: a URL, an offset and a length
+    files: list[File]  # all that the scans name
 
 
 class Listing(NamedTuple):
@@ -52,15 +59,23 @@ def listed(binder: Binder, reference: Reference) -> Listing:
 
 
 class Table:
-    """Files that a table function reads. If they are Parquet, it can divide them by row groups."""
+    """Files that a table function reads. Its subclasses can divide them, unless they have an obstacle.
+
+    A narrowed table has the same schema, but has kept only the rows that one use of it may need.
+    """
 
     def __init__(self, binder: Binder, listing: Listing) -> None:
         self._binder = binder
         self.label, self.function, self.format, self.files, self.options = listing
-        binder.filesystem.files.update({f.name: Content(f.cid, 0, f.size) for f in self.files if not f.local})
-        self.bytes = sum(file.size for file in self.files)
+        binder.filesystem.files.update({file.url: file.content for file in self.files if not file.local})
+        self.kept: Sequence[int] = range(len(self.files))  # indexes of files
+        self.bytes = sum(file.size for file in self.files)  # of what it has kept
+        self.is_narrowed = False
         self._virtual: list[str] = []
-        self.columns = binder.columns(f"FROM {self.here(self.files)}")
+        self.columns = self._detect()
+
+    def _detect(self) -> list[Column]:
+        return self._binder.columns(f"FROM {self.here(self.files)}")
 
     def here(self, chosen: list[File], function: str = "", options: dict[str, str] | None = None) -> str:
         """Returns a call with which the driver reads some of the files."""
@@ -77,68 +92,54 @@ class Table:
         self._virtual = [column.name for column in columns]
         self.columns = [*self.columns, *columns]
 
+    def only(self, kept: Sequence[int]) -> Table:
+        """Returns a narrowed table with some of the files. The table must have no obstacle."""
+        table = copy.copy(self)
+        table.kept, table.is_narrowed = kept, True
+        table.bytes = sum(self.files[index].size for index in kept)
+        return table
+
     def whole(self) -> Part:
-        """Returns all rows."""
-        return Part([Scan(self._query())], [(file.url, 0, file.size) for file in self.files])
+        """Returns at least the rows that it has kept."""
+        ranges = [(file.url, 0, file.size) for file in self.files]
+        return Part([Scan(self._query(self.files, self.options))], ranges, self.files)
+
+    def first(self, size: int) -> Part:
+        """Returns its first rows, in a part of about a size if it can."""
+        return self.whole()
+
+    def divide(self, size: int) -> list[Part]:
+        """Returns consecutive parts of about a size."""
+        return [self.whole()]
 
     def size(self, names: Container[str] | None) -> int:
         """Returns the bytes that hold the columns among some lowercase names, or all columns."""
-        if self.format != "parquet" or names is None:
-            return self.bytes
-        return sum(size for name, size in self._column_sizes if name.lower() in names)
+        return self.bytes
 
-    @functools.cached_property
+    @property
     def expansion(self) -> float:
         """How many times larger its data is without compression."""
-        if self.format != "parquet":
-            return 1
-        ratio = self._binder.value(f"sum(total_uncompressed_size) / sum(total_compressed_size) FROM {self._metadata}")
-        return max(1.0, float(ratio or 1))
+        return 1
 
     @functools.cached_property
     def obstacle(self) -> str:
         """Why the table cannot be divided, or ""."""
-        if self.format != "parquet":
-            return f"{self.function} cannot read it in parts"
-        real = {"file_index", "file_row_number"} - {*self._virtual, *self.options}
-        return next((f"it has a column named {name}" for name in sorted(real) if self._has(name)), "")
+        return f"{self.function} cannot read it in parts"
 
-    def divide(self, size: int) -> list[Part]:
-        """Returns consecutive parts of about a size.
+    @functools.cached_property
+    def hive(self) -> Hive:
+        return Hive(self._binder, self.files, self.options)
 
-        Every part names all files, and so gets the same schema. DuckDB opens only the first file and its own.
-        """
-        rows = self._binder.rows(
-            "SELECT file_name, any_value(row_group_num_rows), "
-            "min(coalesce(nullif(dictionary_page_offset, 0), data_page_offset)), sum(total_compressed_size) "
-            f"FROM {self._metadata} GROUP BY file_name, row_group_id ORDER BY row_group_id"
-        )
-        by_name: dict[str, list[tuple[int, int, int]]] = {}
-        for name, *group in rows:
-            by_name.setdefault(name, []).append((*group,))
-        starts, ranges = [], []  # of each row group: the file's index and the first row, and the place
-        for index, file in enumerate(self.files):
-            first = 0
-            for count, offset, length in by_name.get(file.name, ()):
-                starts.append((index, first))
-                ranges.append((file.url, offset, length))
-                first += count
-        parts = []
-        for batch in scans.batches([length for _, _, length in ranges], size, _MAX_GROUPS):
-            # The first and the last part are open, so the parts cover all rows whatever the footers say.
-            low = starts[batch.start] if batch.start else (0, 0)
-            high = starts[batch.stop] if batch.stop < len(starts) else (len(self.files), 0)
-            conditions = _between(low, high)
-            parts.append(
-                Part([Scan(f"{self._query()} WHERE {c}") for c in conditions], ranges[batch.start : batch.stop])
-            )
-        return parts or [self.whole()]
+    @functools.cached_property
+    def depends_on_positions(self) -> bool:
+        """Whether the query uses the numbers of several files, or their names do not tell them apart."""
+        return len(self.files) > 1 and ("file_index" in self._virtual or len(set(self.files)) < len(self.files))
 
-    def _query(self) -> str:
-        """Returns the query with which a task reads all files."""
+    def _query(self, listed: list[File], options: dict[str, str]) -> str:
+        """Returns the query with which a task reads some files."""
         values = (f"{self._value(column)} AS {quoted(column.name)}" for column in self.columns)
-        paths = literals(file.url for file in self.files)
-        return f"SELECT {', '.join(values)} FROM {scans.call(self.function, paths, self.options)}"
+        paths = literals(file.url for file in listed)
+        return f"SELECT {', '.join(values)} FROM {scans.call(self.function, paths, options)}"
 
     def _value(self, column: Column) -> str:
         """Returns the expression for a column, with local files under the names that the query gave them."""
@@ -150,62 +151,17 @@ class Table:
 
     def is_name(self, column: Column) -> bool:
         """Reports whether a column has the names of the files."""
-        if "filename" in self.options and (option := self._filename_option):
-            return column.name == (option if isinstance(option, str) else "filename")
+        if self._filename_option:
+            return column.name == self._filename_option
         return column.name in (_NAMING.intersection(self._virtual) if self.format else _NAMING)
 
     @functools.cached_property
-    def _filename_option(self) -> object:
-        return self._binder.value(self.options["filename"])
+    def _filename_option(self) -> str:
+        """The column that the reader's option adds, or ""."""
+        option = self._binder.value(self.options["filename"]) if "filename" in self.options else None
+        if isinstance(option, str):
+            return option
+        return "filename" if option else ""
 
     def _has(self, name: str) -> bool:
         return any(column.name.lower() == name for column in self.columns)
-
-    @property
-    def _metadata(self) -> str:
-        return self.here(list(dict.fromkeys(self.files)), "parquet_metadata", {})
-
-    @functools.cached_property
-    def _column_sizes(self) -> list[tuple[str, int]]:
-        rows = self._binder.rows(f"SELECT path_in_schema, sum(total_compressed_size) FROM {self._metadata} GROUP BY 1")
-        return [(path.partition(", ")[0], size) for path, size in rows]
-
-
-class Frame(Table):
-    """The rows of a pandas or Arrow table, which it has written to a local file."""
-
-    def __init__(self, binder: Binder, name: str, frame: object, path: str) -> None:
-        binder.connection.register("frame", frame)
-        try:
-            given = binder.columns("FROM frame")
-            query = exchange.encoded(given, "FROM frame")
-            binder.connection.execute(f"COPY ({query}) TO {exchange.literal(path)} ({exchange.OPTIONS})")
-        finally:
-            binder.connection.unregister("frame")
-        super().__init__(binder, Listing(name, "read_parquet", "parquet", [files.local(path)], {}))
-        self.columns = given
-
-    def virtual(self, names: list[str]) -> list[Column]:
-        return []
-
-    def size(self, names: Container[str] | None) -> int:
-        return self.bytes
-
-    def _query(self) -> str:
-        return exchange.decoded(self.columns, [self.files[0].url])
-
-
-def _between(low: tuple[int, int], high: tuple[int, int]) -> list[str]:
-    """Returns conditions for the rows from one file's index and row number up to another.
-
-    Each is simple enough for DuckDB to skip the other files and row groups.
-    """
-    (first, start), (last, end) = low, high
-    if first == last:
-        return [f"file_index = {first} AND file_row_number >= {start} AND file_row_number < {end}"]
-    conditions = [f"file_index = {first} AND file_row_number >= {start}"] if start else []
-    if (whole := first + bool(start)) < last:
-        conditions.append(f"file_index >= {whole} AND file_index < {last}")
-    if end:
-        conditions.append(f"file_index = {last} AND file_row_number < {end}")
-    return conditions

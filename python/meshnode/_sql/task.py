@@ -21,7 +21,7 @@ from ..spark import _batches, taskcontext
 from . import binder, content, exchange
 from .content import Content, FileSystem
 from .exchange import Column, literal, literals
-from .scans import Part
+from .scans import Scans
 
 _CHUNK = 4 << 20
 
@@ -46,7 +46,7 @@ class View(NamedTuple):
     schema: str
     name: str
     columns: list[Column]
-    parts: list[Part]  # one for each task, or one for all
+    parts: list[Scans]  # one for each task, or one for all
     input: int = 0
     stage: str = ""
 

@@ -7,6 +7,7 @@ could give other rows than DuckDB's reading of the whole table, the table has an
 from __future__ import annotations
 
 import functools
+import itertools
 import json
 import re
 from collections.abc import Iterator, Mapping
@@ -14,12 +15,12 @@ from typing import Any, NamedTuple
 
 import duckdb
 
-from . import objects, scans
+from . import exchange, objects, scans
 from .content import PART
-from .exchange import literal, quoted
+from .exchange import Column, literal, literals, quoted
 from .files import File
-from .scans import Lines, Part, Scan
-from .tables import Table
+from .scans import Lines, Scan
+from .tables import Part, Table
 
 # The options that a range of lines keeps, and those that give way to the settled dialect and types.
 _KEPT = {"nullstr", "decimal_separator", "thousands", "max_line_size", "maximum_object_size", "allow_quoted_nulls"}
@@ -34,6 +35,14 @@ _HEAD, _SAMPLE_ROWS = 256 << 10, 2048
 # The most files in one part, each of which is a branch of its query.
 _MAX_FILES = 128
 
+# DuckDB reads text in buffers of 32 MB, although it detects a schema from the first rows. The driver's buffer for
+# CSV holds the longest line, unless the query has an option for either.
+_BUFFER, _BUFFER_OPTIONS = 2_000_000, {"buffer_size", "max_line_size", "maximum_line_size"}
+
+# For JSON, the driver shows DuckDB only the start of each file that it samples. That has this many lines, which is
+# a vector more than its default sample, and is left out if it would have more than this many bytes.
+_SAMPLED_FILES, _SAMPLED_LINES, _MAX_SAMPLE = 32, 20480 + 2048, 8 << 20
+
 _EMPTY = "(empty)"  # how sniff_csv reports that a file has no such character
 
 
@@ -46,8 +55,38 @@ class _Ranges(NamedTuple):
     example: bytes = b""
 
 
+class _Piece(NamedTuple):
+    """A file, or a range of its lines."""
+
+    scan: Scan | Lines
+    file: File
+    offset: int
+    length: int
+
+
 class TextTable(Table):
     """CSV or JSON files."""
+
+    def _detect(self) -> list[Column]:
+        self._sampled: dict[File, str] = {}  # the URLs of the starts that stand for files in the driver
+        self._buffer: dict[str, str] = {}  # the driver's further options
+        if self.format == "csv" and _BUFFER_OPTIONS.isdisjoint(self.options):
+            self._buffer = {"buffer_size": str(_BUFFER)}
+        elif self.format == "json" and self.options.keys().isdisjoint(("sample_size", "columns", "compression")):
+            for file in self.files[:_SAMPLED_FILES]:
+                if start := _json_sample(file):
+                    self._sampled[file] = f"{PART}sample/{file.name}"
+                    self._binder.filesystem.files[self._sampled[file]] = start
+        try:
+            return super()._detect()
+        except duckdb.Error:  # the message must have the query's own files and options
+            self._sampled, self._buffer = {}, {}
+            return super()._detect()
+
+    def here(self, chosen: list[File], function: str = "", options: dict[str, str] | None = None) -> str:
+        paths = literals(self._sampled.get(file, file.pattern) for file in chosen)
+        given = self.options if options is None else options
+        return scans.call(function or self.function, paths, {**given, **self._buffer})
 
     @functools.cached_property
     def obstacle(self) -> str:
@@ -80,23 +119,40 @@ class TextTable(Table):
         got, want = (self._binder.rows(f"SELECT hash(*COLUMNS(*)) FROM (FROM ({q}) {clause})") for q in (part, whole))
         return got == (want if self.format == "json" else want[: len(got)])  # of CSV, the part has only one file
 
+    def whole(self) -> Part:
+        if not self.is_narrowed or len(self.kept) > _MAX_FILES:
+            return super().whole()
+        return _part(list(self._pieces(None)))
+
+    def first(self, size: int) -> Part:
+        pieces, total = [], 0
+        for piece in itertools.islice(self._pieces(size), _MAX_FILES):
+            pieces.append(piece)
+            total += piece.length
+            if 2 * total > size:
+                break
+        return _part(pieces)
+
     def divide(self, size: int) -> list[Part]:
-        pieces: list[tuple[Scan | Lines, tuple[str, int, int]]] = []
-        for index, file in enumerate(self.files):
-            count = round(file.size / size)
+        pieces = list(self._pieces(size))
+        batches = scans.batches([piece.length for piece in pieces], size, _MAX_FILES)
+        parts = [_part(pieces[batch.start : batch.stop]) for batch in batches]
+        return parts if parts[1:] else [self.whole()]
+
+    def _pieces(self, size: int | None) -> Iterator[_Piece]:
+        """Yields the files that it has kept, in ranges of about a size if there is one."""
+        for index in self.kept:
+            file = self.files[index]
+            count = round(file.size / size) if size else 1
             head = f"SELECT {self._values(index)} FROM (FROM {self.function}("
             if count > 1 and (ranges := self._ranges(file)):
-                bounds = [file.size * i // count for i in range(count + 1)]
-                for start, end in zip(bounds, bounds[1:]):
+                for i in range(count):
+                    start, end = file.size * i // count, file.size * (i + 1) // count
                     tail = ranges.later if start else ranges.first
                     lines = Lines(file.url, start, end, ranges.quote, head, tail, ranges.example)
-                    pieces.append((lines, (file.url, start, end - start)))
+                    yield _Piece(lines, file, start, end - start)
             elif file.size:
-                scan = Scan(f"{head}{literal(file.url)}{_tail(self._file_options)}")
-                pieces.append((scan, (file.url, 0, file.size)))
-        batches = scans.batches([place[2] for _, place in pieces], size, _MAX_FILES)
-        parts = [Part([pieces[i][0] for i in batch], [pieces[i][1] for i in batch]) for batch in batches]
-        return parts if parts[1:] else [self.whole()]
+                yield _Piece(Scan(f"{head}{literal(file.url)}{_tail(self._file_options)}"), file, 0, file.size)
 
     def _values(self, index: int, detected: bool = False) -> str:
         """Returns the items of a SELECT that reads one file or a part of it, or else the table as it is detected."""
@@ -116,20 +172,10 @@ class TextTable(Table):
         kinds = {name: self._binder.connection.sqltype(kind) for name, kind in self._typed()[0].items()}
         return objects.Schema(kinds, self.options)
 
-    def _hive_keys(self) -> set[str]:
-        """Returns the columns that come from the names of directories."""
-        if self.options.get("hive_partitioning", "").lower() in ("false", "0"):
-            return set()
-        keys = {frozenset(re.findall(r"([^/=]+)=[^/=]*(?=/)", file.name)) for file in self.files}
-        return set(*keys) if len(keys) == 1 else set()
-
     def _typed(self) -> tuple[dict[str, str], dict[str, str]]:
         """Returns the types of the columns in the files, and the options for the other columns."""
-        keys = self._hive_keys()
         real = [column for column in self.columns if not self.is_name(column) and column.name not in self._virtual]
-        outer = {column.name: column.type for column in real if column.name in keys}
-        hive = {"hive_types": _struct(outer)} if outer else {"hive_partitioning": "false"}
-        return {column.name: column.type for column in real if column.name not in keys}, hive
+        return {column.name: column.type for column in real if column.name not in self.hive.types}, self.hive.options
 
     @functools.cached_property
     def _file_options(self) -> dict[str, str]:
@@ -137,12 +183,12 @@ class TextTable(Table):
         types, hive = self._typed()
         options = {name: value for name, value in self.options.items() if name not in _TYPES}
         if self.format == "json":
-            return {**options, **hive, "columns": _struct(self._objects.types() if self._objects else types)}
+            return {**options, **hive, "columns": exchange.struct(self._objects.types() if self._objects else types)}
         if self._is_explicit:
             return {**options, **hive}
         sniffed = self._sniff(self.files[0], {})
         formats = {name: literal(sniffed[name]) for name in _FORMATS if sniffed[name]}
-        typed = {} if "columns" in options else {"types": _struct(types)}
+        typed = {} if "columns" in options else {"types": exchange.struct(types)}
         dialect = {name: literal(sniffed[name]) for name in ("quote", "escape", "comment")}
         dialect["skip"] = str(sniffed["skiprows"])
         dialect.update({} if "sep" in options else {"delim": literal(sniffed["delimiter"])})
@@ -196,26 +242,43 @@ class TextTable(Table):
             "auto_detect": "false",
             "delim": literal(sniffed["delimiter"]),
             **{name: literal(sniffed[name]) for name in ("quote", "escape")},
-            "columns": _struct({column["name"]: column["type"] for column in columns}),
+            "columns": exchange.struct({column["name"]: column["type"] for column in columns}),
         }
         first, later = ({**options, "header": str(header)} for header in (sniffed["hasheader"], False))
         return _Ranges(_tail(first), _tail(later), quote.encode())
 
     def _sniff(self, file: File, settled: dict[str, str]) -> dict[str, Any]:
         given = settled or {name: value for name, value in self.options.items() if name not in _TYPES}
-        options = {name: value for name, value in given.items() if name != "auto_detect"}
+        options = {name: value for name, value in given.items() if name != "auto_detect"} | self._buffer
         result = self._binder.connection.execute("FROM " + scans.call("sniff_csv", literal(file.pattern), options))
         names = [description[0].lower() for description in result.description]
         return {name: "" if value == _EMPTY else value for name, value in zip(names, result.fetchall()[0])}
 
 
+def _part(pieces: list[_Piece]) -> Part:
+    ranges = [(piece.file.url, piece.offset, piece.length) for piece in pieces]
+    return Part([piece.scan for piece in pieces], ranges, list(dict.fromkeys(piece.file for piece in pieces)))
+
+
+def _json_sample(file: File) -> bytes:
+    """Returns the start of a file with an object in each line, if that has all the rows that DuckDB samples."""
+    if file.size <= _HEAD or file.name.lower().endswith((".gz", ".zst")):
+        return b""
+    start = file.head(_HEAD)
+    lines = start.split(b"\n")[:-1]
+    if not lines or not all(map(_is_object, lines[:2])):
+        return b""
+    size = len(start) * _SAMPLED_LINES // len(lines) * 5 // 4
+    if size >= min(file.size, _MAX_SAMPLE):
+        return b""
+    start = file.head(size)
+    start = start[: start.rfind(b"\n") + 1]
+    return start if start.count(b"\n{") >= _SAMPLED_LINES else b""
+
+
 def _tail(options: Mapping[str, str], skip: int = 0) -> str:
     """Returns what follows the path in the query of a part."""
     return scans.arguments(options) + (f") OFFSET {skip})" if skip else "))")
-
-
-def _struct(types: Mapping[str, str]) -> str:
-    return "{" + ", ".join(f"{literal(name)}: {literal(kind)}" for name, kind in types.items()) + "}"
 
 
 def _are_rows(lines: list[bytes], quote: str, escape: str, width: int) -> bool:
