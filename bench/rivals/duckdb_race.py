@@ -1,4 +1,4 @@
-"""Runs one workload of "bench race" in DuckDB, and prints the seconds that it took."""
+"""Runs a statement of "bench race" in DuckDB, and prints the seconds that it took after start-up."""
 
 import os
 import sys
@@ -6,23 +6,12 @@ import time
 
 import duckdb
 
-LINES = "read_csv($source, header=false, delim='\t', quote='', columns={'line': 'VARCHAR'})"
-QUERIES = {
-    "words": f"SELECT word, count(*) FROM (SELECT unnest(string_split(line, ' ')) AS word FROM {LINES}) GROUP BY word",
-    "sort": f"SELECT line FROM {LINES} ORDER BY line",
-    "sum": "SELECT city, sum(amount) FROM read_csv($source, header=true) GROUP BY city",
-}
 
-
-def main(workload: str) -> None:
+def main(statement: str) -> None:
     database = duckdb.connect(config={"threads": int(os.environ["WORKERS"])})
     database.execute("SET enable_progress_bar = false")
-    target = os.environ["OUT"].replace("'", "''")
     began = time.perf_counter()
-    database.execute(
-        f"COPY ({QUERIES[workload]}) TO '{target}' (FORMAT csv, HEADER false, DELIMITER '\t', QUOTE '')",
-        {"source": os.environ["IN"]},
-    )
+    database.execute(statement)
     print(time.perf_counter() - began)
 
 

@@ -22,9 +22,12 @@ var races = []race{
 	rddDuel.race("words", "RDD API: word count of %d MiB", 64, writeWords),
 	rddDuel.race("pagerank", "RDD API: ten rounds of PageRank on %d links", 1_000_000, writeLinks),
 	{
-		name: "words", workload: "word count of %d MiB, with a mapper that counts in a hash table", size: 256,
-		input: writeWords, ours: mesh(script(wordsScript)),
-		rivals: []entrant{{name: "GNU parallel", run: script(parallelWordsScript), target: 1.1}, duckDB("words", 0)},
+		name: "words", workload: "word count of %d MiB, with a mapper that counts its whole input in a table", size: 256,
+		input: writeWords, ours: mesh(script(countScript)),
+		rivals: []entrant{
+			{name: "GNU parallel", run: script(parallelCountScript), target: 1.1},
+			duckDB(wordsQuery, asTotals, 0),
+		},
 	},
 	{
 		name: "sort", workload: "sort of %d lines of 100 bytes", size: 5_000_000,
@@ -32,13 +35,14 @@ var races = []race{
 		ours:  mesh(script(sortScript)),
 		rivals: []entrant{
 			{name: "GNU sort", run: script(`sort --parallel="$WORKERS" -S 1G "$IN" -o "$OUT"`), target: 0.7},
-			duckDB("sort", 0),
+			duckDB(sortQuery, asTotals, 0),
 		},
 	},
 	{
-		name: "sum", workload: "job file: sum by key over a CSV file of %d rows", size: 5_000_000, input: writeSales,
+		name: "sum", workload: "job file: sum by key over %d CSV rows with a quoted column", size: 5_000_000,
+		input:  writeSales,
 		ours:   mesh(script(`printf %s '` + sumJob + `' >"$IN.yaml" && "$MESHNODE" run "$IN.yaml" --out "$OUT"`)),
-		rivals: []entrant{duckDB("sum", 2.5)},
+		rivals: []entrant{duckDB(sumQuery, asTotals, 2)},
 	},
 	{
 		name: "files", workload: "put of %d small files, and get at another node", size: 3000, input: writeFiles,
@@ -49,25 +53,30 @@ var races = []race{
 	daskDuel.race("groupby", "Dask: mean by key over %d rows of Parquet", 12_000_000, nil),
 	daskDuel.race("median", "Dask: median by key, which shuffles %d rows", 12_000_000, nil),
 	daskDuel.race("join", "Dask: join of %d rows with a quarter as many, and a sum by key", 12_000_000, nil),
-	sqlDuel.race("report", "SQL: six aggregates by two keys over %d rows of stored Parquet", 100_000_000, nil),
-	sqlDuel.race("filter", "SQL: a filter and a sum over %d rows of stored Parquet", 100_000_000, nil),
+	sqlRace("report", "four aggregates by a key", reportQuery),
+	sqlRace("filter", "a filter and a sum", filterQuery),
 }
 
 // spreadRace shows whether a second node speeds up a job on stored data.
 var spreadRace = race{
 	name: "spread", workload: "word count of a spread file of %d MiB with one copy; always with --scaling", size: 512, cpuBound: true,
 	input: wordsFrom(10_000),
-	ours: mesh(func(l *lap) float64 {
-		l.shell(`"$MESHNODE" put --spread --copies 1 "$IN" "/$SEED"`)
-		return script(strings.Replace(wordsScript, `--in "$IN"`, `--copies 1 --in "mesh:/$SEED"`, 1))(l)
-	}),
+	ours: entrant{name: meshName, on: binary, prepare: store("--spread --copies 1"),
+		run: script(strings.Replace(wordsScript, `--in "$IN"`, `--copies 1 --in "mesh:/$SEED"`, 1))},
+}
+
+// store returns the step that puts the input at /$SEED, with further flags of put.
+func store(flags string) func(*lap) {
+	return func(l *lap) { l.shell(`"$MESHNODE" put ` + flags + ` "$IN" "/$SEED"`) }
 }
 
 const (
 	wordsScript = `"$MESHNODE" run --file "$BIN/map" --file "$BIN/reduce" --map exec:./map --reduce exec:./reduce \
 		--in "$IN" --out "$OUT"`
-	parallelWordsScript = `parallel --will-cite -j "$WORKERS" --pipepart -a "$IN" --block -1 \
-		'"$BIN/map" | sort -S 500M | "$BIN/reduce"' | sort --parallel="$WORKERS" -S 1G | "$BIN/reduce" >"$OUT"`
+	countScript = `"$MESHNODE" run --file "$BIN/count" --file "$BIN/reduce" --map exec:./count --reduce exec:./reduce \
+		--in "$IN" --out "$OUT"`
+	parallelCountScript = `parallel --will-cite -j "$WORKERS" --pipepart -a "$IN" --block -1 '"$BIN/count"' |
+		sort --parallel="$WORKERS" -S 1G | "$BIN/reduce" >"$OUT"`
 	sortScript = `"$MESHNODE" sort "$IN" -o "$OUT"`
 )
 
@@ -76,10 +85,6 @@ const sumJob = `stages:
     in: {paths: in, format: {csv: {header: true, columns: [city, amount]}}}
     sum:
 `
-
-func duckDB(workload string, target float64) entrant {
-	return entrant{name: "DuckDB", run: python("bench/rivals/duckdb_race.py", workload), target: target}
-}
 
 // poolRace returns a race of process pools. A negative target leaves that rival out.
 func poolRace(name, workload string, size int, multiprocessing, ray float64) race {
@@ -105,7 +110,6 @@ var (
 	rayDuel  = duel{"ray-", "ray_race.py", "meshnode.ray", "ray", "Ray", 1}
 	rddDuel  = duel{"rdd-", "rdd_race.py", "meshnode.spark", "pyspark", "PySpark", 0.5}
 	daskDuel = duel{"", "dask_race.py", meshName, "distributed", "distributed", 1}
-	sqlDuel  = duel{"sql-", "sql_race.py", meshName, "DuckDB", "DuckDB", 1.5}
 )
 
 // race returns the race of one of the program's workloads. Input may be nil.

@@ -20,9 +20,11 @@ type race struct {
 	nodes    int    // the default of --nodes, if it is not the usual one
 	// input writes a new input to a path, and returns the check of an answer. It is nil if the entrants
 	// make their own input and check their own answer.
-	input  func(path string, size int, seed uint64) (check, error)
-	ours   entrant
-	rivals []entrant
+	input func(path string, size int, seed uint64) (check, error)
+	// generate replaces input if writing it takes a script. It may use l.out as a scratch path.
+	generate func(l *lap) check
+	ours     entrant
+	rivals   []entrant
 
 	cpuBound bool // the race measures scaling, with or without --scaling
 	faults   bool // its jobs obey --kill and --churn
@@ -37,6 +39,8 @@ type entrant struct {
 	nodes int // 0 means --nodes
 	// setup is a script that runs first. If it fails, the entrant is reported as not installed.
 	setup string
+	// prepare runs once the mesh is up. Its time and costs do not count. It may be nil.
+	prepare func(l *lap)
 
 	optional  bool // it runs only if --rivals names it
 	reference bool // its answer is the expected one
@@ -87,12 +91,14 @@ var tools = map[string]string{
 	"map":    "examples/wordcount/map.go",
 	"reduce": "examples/wordcount/reduce.go",
 	"burn":   "bench/rivals/burn.go",
+	"count":  "bench/rivals/count.go",
 }
 
 // command returns the command of a shell script. Its environment has:
 //
 //   - IN and OUT, the paths of the input and the answer;
 //   - SIZE, SEED, WORKERS, CORES, and the flags PYTHON, WARMUP and MEMORY;
+//   - PATH, which starts with the directory of PYTHON, so that meshnode finds that one too;
 //   - BIN, a directory with the tools that the script mentions;
 //   - on a mesh, MESHNODE, the binary, and MESHNODE_DIR and OTHER_DIR, the directories of two nodes.
 func (l *lap) command(text string, args ...string) *exec.Cmd {
@@ -107,6 +113,11 @@ func (l *lap) command(text string, args ...string) *exec.Cmd {
 		"SIZE="+strconv.Itoa(l.size), "SEED="+strconv.FormatUint(l.seed, 10),
 		"WORKERS="+strconv.Itoa(l.nodeCount()*l.slots), "CORES="+strconv.Itoa(runtime.NumCPU()),
 		"PYTHON="+l.python, "WARMUP="+strconv.Itoa(l.Warmup), "MEMORY="+l.sortMemory)
+	if python, err := exec.LookPath(l.python); err == nil {
+		dir, err := filepath.Abs(filepath.Dir(python))
+		l.Must(err)
+		cmd.Env = append(cmd.Env, "PATH="+dir+string(filepath.ListSeparator)+os.Getenv("PATH"), "VIRTUAL_ENV=")
+	}
 	for name, source := range tools {
 		if strings.Contains(text, "$BIN/"+name) {
 			cmd.Env = append(cmd.Env, "BIN="+filepath.Dir(l.Build(name, source)))

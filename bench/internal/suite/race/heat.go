@@ -104,13 +104,7 @@ func (h *heat) run() {
 	if h.link > 0 {
 		h.Must(cluster.CheckNamespaces())
 	}
-	if h.race.input != nil {
-		var err error
-		h.verify, err = h.race.input(h.in, h.size, h.seed)
-		h.Must(err)
-		_, h.bytes, err = listFiles(h.in)
-		h.Must(err)
-	}
+	h.writeInput()
 	rivals := h.entrants()
 	references := slices.DeleteFunc(slices.Clone(rivals), func(e entrant) bool { return !e.reference })
 	others := slices.DeleteFunc(slices.Clone(rivals), func(e entrant) bool { return e.reference })
@@ -125,6 +119,22 @@ func (h *heat) run() {
 		h.compare(rival)
 	}
 	h.Detail, h.verify, h.want = h, nil, nil // the report needs no answers
+}
+
+// writeInput writes the race's input, if it has one, and sets the check of the answers.
+func (h *heat) writeInput() {
+	var err error
+	switch {
+	case h.race.input != nil:
+		h.verify, err = h.race.input(h.in, h.size, h.seed)
+		h.Must(err)
+	case h.race.generate != nil:
+		h.verify = h.race.generate(&lap{heat: h, entrant: entrant{name: "the generator"}, out: h.in + ".scratch"})
+	default:
+		return
+	}
+	_, h.bytes, err = listFiles(h.in)
+	h.Must(err)
 }
 
 // compare records meshnode's time relative to a rival's, with the rival's target.
@@ -158,6 +168,9 @@ func (l *lap) run() {
 		return
 	}
 	l.mesh = l.startMesh()
+	if e.prepare != nil {
+		e.prepare(l)
+	}
 	before := l.counters()
 	runtime.GC()                            // the previous entrant's garbage must not slow this one,
 	syscall.Sync()                          // and neither must its writes

@@ -244,17 +244,18 @@ func writeLines(path string, n int, seed uint64, alphabet string) (check, error)
 	}, err
 }
 
-// writeSales writes a CSV file of five columns, with 10,000 cities and amounts in cents.
+// writeSales writes a CSV file of four columns, with 20,000 cities and amounts in cents. The last column
+// is quoted, because it contains a comma.
 func writeSales(path string, rows int, seed uint64) (check, error) {
 	rng, cents := rand.New(rand.NewPCG(seed, 3)), map[string]int64{}
 	err := writeFile(path, 1+rows, func(line []byte, row int) []byte {
 		if row == 0 {
-			return append(line, "id,day,city,product,amount\n"...)
+			return append(line, "id,city,amount,note\n"...)
 		}
-		city, amount := "city"+strconv.Itoa(rng.IntN(10_000)), rng.Int64N(100_000)
+		city, amount := "city"+strconv.Itoa(rng.IntN(20_000)), rng.Int64N(100_000)
 		cents[city] += amount
-		return fmt.Appendf(line, "%d,2024-%02d-%02d,%s,product%d,%d.%02d\n",
-			row, 1+rng.IntN(12), 1+rng.IntN(28), city, rng.IntN(500), amount/100, amount%100)
+		return fmt.Appendf(line, "%d,%s,%d.%02d,\"product %d, size %d\"\n",
+			row, city, amount/100, amount%100, rng.IntN(500), rng.IntN(50))
 	})
 	return checkTotals(cents, 100), err
 }
