@@ -34,7 +34,8 @@ const (
 	startPerNode = time.Second
 )
 
-// Config describes a mesh. It needs Nodes, Dir, and one of Bin, Program and Testnet.
+// Config describes a mesh. It needs Nodes, Dir, and one of Bin, Program and Testnet. With Hosts instead
+// of Nodes, it describes only a network.
 type Config struct {
 	Nodes int    // initial number of nodes
 	Slots int    // slots per node; the default is 1
@@ -64,6 +65,10 @@ type Config struct {
 	Hosts int
 	// Place returns the host of node i. The default is round-robin.
 	Place func(i int) int
+	// Private, if set, makes all hosts but the first bare machines, and only their nodes run commands. They
+	// have their own home directories, and see neither these directories nor that of the first node. It needs
+	// InNamespaces.
+	Private []string
 }
 
 func (c Config) withDefaults() Config {
@@ -127,7 +132,7 @@ func withStartTimeout(ctx context.Context, nodes int) (context.Context, context.
 }
 
 func (c *Cluster) start(ctx context.Context) (err error) {
-	if c.Network, err = newNetwork(c.cfg); err != nil {
+	if c.Network, err = newNetwork(c.cfg); err != nil || c.cfg.Nodes == 0 {
 		return err
 	}
 	if c.cfg.Testnet != nil {

@@ -71,8 +71,11 @@ func (c *Cluster) command(m *Member, token string) (*exec.Cmd, error) {
 	if p := c.cfg.Program; p != nil {
 		return p.command(m.Home, token, c.cfg.Slots)
 	}
-	execFlag := "--allow-exec"
-	if c.cfg.Sandbox {
+	host, execFlag := c.cfg.Place(m.Index), "--allow-exec"
+	switch {
+	case host == 0 && len(c.cfg.Private) > 0:
+		execFlag = "--allow-exec=false"
+	case c.cfg.Sandbox:
 		execFlag = "--sandbox"
 	}
 	args := []string{"--dir", m.Home, "start", "--name", "n" + strconv.Itoa(m.Index),
@@ -87,7 +90,7 @@ func (c *Cluster) command(m *Member, token string) (*exec.Cmd, error) {
 	if c.cfg.Pinned {
 		program, args = "taskset", append([]string{"-c", strconv.Itoa(m.Index), program}, args...)
 	}
-	return c.Network.command(c.cfg.Place(m.Index), program, args...), nil
+	return c.Command(host, program, args...), nil
 }
 
 // Pid returns the node's process ID.

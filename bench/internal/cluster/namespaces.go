@@ -79,8 +79,10 @@ func (n *namespaces) bridge() string         { return n.prefix + "a" }
 func (n *namespaces) isolatedBridge() string { return n.prefix + "b" }
 func (n *namespaces) namespace(i int) string { return n.prefix + "-" + strconv.Itoa(i) }
 func (n *namespaces) veth(i int) string      { return n.prefix + "v" + strconv.Itoa(i) }
-func (n *namespaces) address(i int) string   { return "10.213.77." + strconv.Itoa(i+1) }
 func (n *namespaces) listen() string         { return "" }
+
+// Address implements Network.
+func (n *namespaces) Address(i int) string { return "10.213.77." + strconv.Itoa(i+1) }
 
 func upTo(n int) []int {
 	list := make([]int, n)
@@ -96,7 +98,7 @@ func (n *namespaces) addHost(i int) error {
 	for _, args := range [][]string{
 		{"netns", "add", space},
 		{"link", "add", n.veth(i), "type", "veth", "peer", "name", hostInterface, "netns", space},
-		{"-n", space, "address", "add", n.address(i) + "/24", "dev", hostInterface},
+		{"-n", space, "address", "add", n.Address(i) + "/24", "dev", hostInterface},
 		{"-n", space, "link", "set", "lo", "up"},
 		{"-n", space, "link", "set", hostInterface, "up"},
 		{"link", "set", n.veth(i), "master", n.bridge(), "up"},
@@ -129,7 +131,7 @@ func (n *namespaces) Mute(hosts []int) error {
 			if other == i {
 				return nil
 			}
-			return ip("-n", n.namespace(i), "neighbour", "replace", n.address(other),
+			return ip("-n", n.namespace(i), "neighbour", "replace", n.Address(other),
 				"lladdr", blackholeMAC, "dev", hostInterface, "nud", "permanent")
 		})
 	})

@@ -15,6 +15,8 @@ type Network interface {
 	// remove deletes the network, even if it was only partly created.
 	remove() error
 
+	// Address returns the IP address of a host.
+	Address(host int) string
 	// Cut disconnects each of the hosts from all others.
 	Cut(hosts []int) error
 	// Part partitions the hosts from the rest. They can still reach each other.
@@ -79,12 +81,13 @@ var errLoopback = errors.New("connections on loopback cannot be cut; use --net n
 func (loopback) command(_ int, program string, args ...string) *exec.Cmd {
 	return exec.Command(program, args...)
 }
-func (loopback) listen() string   { return loopbackAddr }
-func (loopback) remove() error    { return nil }
-func (loopback) Cut([]int) error  { return errLoopback }
-func (loopback) Part([]int) error { return errLoopback }
-func (loopback) Mute([]int) error { return errLoopback }
-func (loopback) Heal([]int) error { return nil }
+func (loopback) Address(int) string { return "127.0.0.1" }
+func (loopback) listen() string     { return loopbackAddr }
+func (loopback) remove() error      { return nil }
+func (loopback) Cut([]int) error    { return errLoopback }
+func (loopback) Part([]int) error   { return errLoopback }
+func (loopback) Mute([]int) error   { return errLoopback }
+func (loopback) Heal([]int) error   { return nil }
 
 func (loopback) Traffic() (int64, int64, error) {
 	return 0, 0, errors.New("loopback is shared with other programs on this machine; use --net namespaces")

@@ -58,6 +58,8 @@ const (
 	binary               // processes of the meshnode binary
 	sandboxed            // the same with --sandbox
 	thisProgram          // this process and copies of it
+	bareNode             // a new submitter, and a new node on a bare machine behind a link
+	bareHost             // the same two machines without nodes
 )
 
 const (

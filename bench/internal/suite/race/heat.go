@@ -194,12 +194,16 @@ func (l *lap) run() {
 // nodeCount returns the size of the entrant's mesh, or that of meshnode's if it has none.
 func (l *lap) nodeCount() int { return cmp.Or(l.entrant.nodes, l.nodes) }
 
-// startMesh returns the entrant's mesh, which lasts for all trials of the race.
+// startMesh returns the entrant's mesh, which lasts for all trials of the race unless it is bare.
 func (l *lap) startMesh() *cluster.Cluster {
 	cfg := cluster.Config{Nodes: l.nodeCount(), Slots: l.slots, Pinned: l.scaling, Sandbox: l.entrant.on == sandboxed}
 	switch {
 	case l.entrant.on == noMesh:
 		return nil
+	case l.entrant.on == bareNode:
+		return l.startBare(2)
+	case l.entrant.on == bareHost:
+		return l.startBare(0)
 	case l.testnet > 0:
 		cfg.Testnet = &testnet.Config{Funcs: program().Config.Funcs}
 	case l.entrant.on == thisProgram:
@@ -215,7 +219,7 @@ func (l *lap) startMesh() *cluster.Cluster {
 
 // submitter returns the first node of a mesh of meshnode binaries, or else nil.
 func (l *lap) submitter() *cluster.Member {
-	if l.mesh == nil || l.mesh.Local() != nil {
+	if l.mesh == nil || l.mesh.Local() != nil || len(l.mesh.Members) == 0 {
 		return nil
 	}
 	return l.mesh.Members[0]

@@ -42,20 +42,23 @@ Columns:
   Written  bytes that this node and the command write to disk, per byte of input
   Peak     the largest resident set of a node since the case began
 
+The environment cases start two new nodes for each trial, with a link of 1gbit between them. The
+worker cannot see the submitter's files. They need Linux, root, ip and tc.
+
 With --link, the submitter is behind a link of that rate, and the only rival is one node.
 This needs Linux, root, ip and tc. Its cases are these, with smaller inputs below 1gbit:
 `
 
 // options holds the flags beyond the common ones.
 type options struct {
-	python, source, taskMemory, sortMemory string
-	nodes, slots, copies, testnet          int
-	sizes                                  map[string]*int // by race, in place of its own
-	scale                                  float64
-	link                                   cluster.Rate
-	rivals                                 string
-	churn                                  time.Duration
-	scaling, alone, kill, combine          bool
+	python, venv, source, taskMemory, sortMemory string
+	nodes, slots, copies, testnet                int
+	sizes                                        map[string]*int // by race, in place of its own
+	scale                                        float64
+	link                                         cluster.Rate
+	rivals                                       string
+	churn                                        time.Duration
+	scaling, alone, kill, combine                bool
 }
 
 // Main runs the suite with the given flags and exits.
@@ -79,6 +82,7 @@ func newSuite(name, usage string, warmup, repeats int) (*suite.Suite, *options) 
 	s.Count(&o.slots, "slots", 1, 1, suite.Unlimited, "slots of each node; a rival gets a worker for each slot of the mesh")
 	s.Float64Var(&o.scale, "scale", 1, "multiply the size of each input")
 	s.StringVar(&o.python, "python", "python3", "the Python interpreter")
+	s.StringVar(&o.venv, "venv", "", "`directory` of the virtual environment that the environment cases send")
 	s.StringVar(&o.source, "source", "python", "`directory` of the meshnode package; empty for the installed one")
 	s.StringVar(&o.taskMemory, "task-memory", "", "the --task-memory of each node")
 	s.Var(&o.link, "link", "put the submitter behind a link of this `rate`, such as 20mbit or 1gbit")
@@ -121,7 +125,7 @@ func (o *options) canLoseProcess() bool {
 }
 
 func allRaces() []race {
-	return slices.Concat(races, flowRaces(), loopRaces, partRaces, transferRaces(), []race{spreadRace, spreadSQLRace})
+	return slices.Concat(races, flowRaces(), loopRaces, partRaces, transferRaces(), []race{spreadRace, spreadSQLRace}, environmentRaces)
 }
 
 // cases returns the races as cases of the harness.
@@ -158,6 +162,8 @@ func (o *options) unfit(r race, bin string) error {
 		return errors.New("cannot run with --testnet")
 	case bin != "" && on == thisProgram:
 		return errors.New("cannot run with --bin, because its tasks are Go functions")
+	case on == bareNode:
+		return o.checkBare()
 	}
 	return nil
 }

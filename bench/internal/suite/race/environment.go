@@ -1,0 +1,96 @@
+package race
+
+import (
+	"bufio"
+	"errors"
+	"os"
+	"path/filepath"
+	"strconv"
+	"syscall"
+
+	"github.com/meshnode/meshnode/bench/internal/cluster"
+)
+
+// In these races, $IN is all that the user has: the environment in venv, the task in project, and a home
+// directory without caches. The user has run the task once, so the modules that it imports have bytecode.
+const (
+	copyEnvironment = `mkdir -p "$IN/venv" "$IN/project" "$IN/home" && cp bench/rivals/first_task.py "$IN/project" &&
+		tar -C "$1" --exclude __pycache__ -cf - . | tar -C "$IN/venv" -xf -`
+	asUser = `cd "$IN/project" && export HOME="$IN/home" VIRTUAL_ENV="$IN/venv" PATH="$IN/venv/bin:$PATH" &&
+		unset XDG_CACHE_HOME PYTHONDONTWRITEBYTECODE PYTHONPYCACHEPREFIX && `
+
+	// Both ends of tar use records of 256 KiB, which is faster than the default.
+	tarSender   = `tar -b 512 -cf - venv project`
+	tarReceiver = `tar -b 512 -B -xf - && exec venv/bin/python project/first_task.py `
+	tarPort     = ":7000"
+)
+
+var environmentRaces = []race{
+	environmentRace("", "with each --python-env",
+		`"$MESHNODE" each --python-env active --basefile first_task.py python first_task.py ::: "$SEED"`),
+	environmentRace("-project", "with submit --project",
+		`"$MESHNODE" submit --wait --project -- python first_task.py "$SEED"`),
+	environmentRace("-pool", "as a call of a pool", `python first_task.py "$SEED" pool`),
+}
+
+func environmentRace(suffix, how, command string) race {
+	return race{
+		name: "environment" + suffix, workload: "%d task on a bare machine, " + how + "; needs --venv", size: 1,
+		generate: writeEnvironment,
+		ours:     entrant{name: meshName, on: bareNode, run: script(asUser + command + ` >"$OUT"`)},
+		rivals:   []entrant{{name: "tar", on: bareHost, run: byTar, target: 1.5}},
+	}
+}
+
+// checkBare returns why the races on a bare machine cannot run.
+func (o *options) checkBare() error {
+	if _, err := os.Stat(filepath.Join(o.venv, "pyvenv.cfg")); o.venv == "" || err != nil {
+		return errors.New("needs --venv, a virtual environment with numpy, pandas, scikit-learn and cloudpickle")
+	}
+	return nil
+}
+
+// writeEnvironment copies --venv. The right answer is that of the task on this machine.
+func writeEnvironment(l *lap) check {
+	l.Must(cluster.CheckNamespaces())
+	l.shell(copyEnvironment, l.venv)
+	l.shell(asUser + `python first_task.py "$SEED" >"$OUT"`)
+	same := sameAsFirst()
+	l.Must(same(l.out))
+	return same
+}
+
+// startBare starts two new hosts with a link between them, and with the given number of nodes.
+func (l *lap) startBare(nodes int) *cluster.Cluster {
+	venv, err := filepath.Abs(l.venv)
+	l.Must(err)
+	c, _ := l.Start(cluster.Config{
+		Nodes: nodes, Hosts: 2, Slots: l.slots, Dir: l.out + ".hosts", Private: []string{l.in, venv},
+		Net: cluster.InNamespaces, Link: cluster.Gbit,
+	})
+	return c
+}
+
+// byTar pipes the environment to the bare host, which is already listening, and runs the task there.
+func byTar(l *lap) float64 {
+	socket, address := l.Build("socket", "bench/rivals/socket.go"), l.mesh.Network.Address(1)+tarPort
+	receiver := l.mesh.Command(1, socket, "serve", address, tarReceiver+strconv.FormatUint(l.seed, 10))
+	receiver.Stderr = os.Stderr
+	receiver.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	listening, err := receiver.StdoutPipe()
+	l.Must(err)
+	l.Must(receiver.Start())
+	defer func() {
+		if receiver.ProcessState == nil {
+			_ = syscall.Kill(-receiver.Process.Pid, syscall.SIGKILL) // the trial has failed
+			_ = receiver.Wait()
+		}
+	}()
+	_, err = bufio.NewReader(listening).ReadString('\n')
+	l.Must(err)
+	sender := l.mesh.Command(0, socket, "call", address, tarSender)
+	_, seconds := l.shell(`cd "$IN" && exec "$@" >"$OUT"`, sender.Args...)
+	l.Must(receiver.Wait())
+	l.cpu += (receiver.ProcessState.UserTime() + receiver.ProcessState.SystemTime()).Seconds()
+	return seconds
+}
