@@ -104,13 +104,7 @@ func (h *heat) run() {
 	if h.link > 0 {
 		h.Must(cluster.CheckNamespaces())
 	}
-	if h.race.input != nil {
-		var err error
-		h.verify, err = h.race.input(h.in, h.size, h.seed)
-		h.Must(err)
-		_, h.bytes, err = listFiles(h.in)
-		h.Must(err)
-	}
+	h.writeInput()
 	rivals := h.entrants()
 	references := slices.DeleteFunc(slices.Clone(rivals), func(e entrant) bool { return !e.reference })
 	others := slices.DeleteFunc(slices.Clone(rivals), func(e entrant) bool { return e.reference })
@@ -125,6 +119,22 @@ func (h *heat) run() {
 		h.compare(rival)
 	}
 	h.Detail, h.verify, h.want = h, nil, nil // the report needs no answers
+}
+
+// writeInput writes the race's input, if it has one, and sets the check of the answers.
+func (h *heat) writeInput() {
+	var err error
+	switch {
+	case h.race.input != nil:
+		h.verify, err = h.race.input(h.in, h.size, h.seed)
+		h.Must(err)
+	case h.race.generate != nil:
+		h.verify = h.race.generate(&lap{heat: h, entrant: entrant{name: "the generator"}, out: h.in + ".scratch"})
+	default:
+		return
+	}
+	_, h.bytes, err = listFiles(h.in)
+	h.Must(err)
 }
 
 // compare records meshnode's time relative to a rival's, with the rival's target.
@@ -158,6 +168,9 @@ func (l *lap) run() {
 		return
 	}
 	l.mesh = l.startMesh()
+	if e.prepare != nil {
+		e.prepare(l)
+	}
 	before := l.counters()
 	runtime.GC()                            // the previous entrant's garbage must not slow this one,
 	syscall.Sync()                          // and neither must its writes
@@ -181,12 +194,16 @@ func (l *lap) run() {
 // nodeCount returns the size of the entrant's mesh, or that of meshnode's if it has none.
 func (l *lap) nodeCount() int { return cmp.Or(l.entrant.nodes, l.nodes) }
 
-// startMesh returns the entrant's mesh, which lasts for all trials of the race.
+// startMesh returns the entrant's mesh, which lasts for all trials of the race unless it is bare.
 func (l *lap) startMesh() *cluster.Cluster {
 	cfg := cluster.Config{Nodes: l.nodeCount(), Slots: l.slots, Pinned: l.scaling, Sandbox: l.entrant.on == sandboxed}
 	switch {
 	case l.entrant.on == noMesh:
 		return nil
+	case l.entrant.on == bareNode:
+		return l.startBare(2)
+	case l.entrant.on == bareHost:
+		return l.startBare(0)
 	case l.testnet > 0:
 		cfg.Testnet = &testnet.Config{Funcs: program().Config.Funcs}
 	case l.entrant.on == thisProgram:
@@ -202,7 +219,7 @@ func (l *lap) startMesh() *cluster.Cluster {
 
 // submitter returns the first node of a mesh of meshnode binaries, or else nil.
 func (l *lap) submitter() *cluster.Member {
-	if l.mesh == nil || l.mesh.Local() != nil {
+	if l.mesh == nil || l.mesh.Local() != nil || len(l.mesh.Members) == 0 {
 		return nil
 	}
 	return l.mesh.Members[0]
