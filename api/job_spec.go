@@ -29,6 +29,10 @@ type JobSpec struct {
 	// Record is a path on this node or a CID: a file that describes the job to the program that
 	// submits it. It is retained for as long as the result.
 	Record string `json:"record,omitempty"`
+	// Data lists paths on this node or CIDs of further inputs, which the job's commands read by CID like
+	// its Content. Unlike that, they may be read in place or be spread. The Record must then be a path.
+	// The node stores it with a further line for each entry, in order, which has the entry's CID.
+	Data []string `json:"data,omitempty"`
 	// Items declares that the tasks of the last stage share this many items, which the job's status
 	// then counts; see protocol.ItemsOf.
 	Items int `json:"items,omitempty"`
@@ -128,6 +132,9 @@ func (s *JobSpec) AllInputs() []*[]string {
 		if len(s.Stages[i].Inputs) > 0 {
 			out = append(out, &s.Stages[i].Inputs)
 		}
+	}
+	if len(s.Data) > 0 {
+		out = append(out, &s.Data)
 	}
 	return out
 }

@@ -100,11 +100,15 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 	if err := cmp.Or(applySchedule(m), b.Cluster.CheckReaders(ctx, m)); err != nil {
 		return nil, nil, err
 	}
+	data, err := b.storeData(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
 	m.Inputs = b.roots
 	m.Bytes = b.bytes
 	m.Submitter = b.Cluster.ID()
 	m.Region = b.Cluster.Region()
-	if err := b.storeContent(ctx, m); err != nil {
+	if err := b.storeContent(ctx, m, data); err != nil {
 		return nil, nil, err
 	}
 	if m.NeedsResidents() { // in the manifest, so that coordinators of earlier releases apply it too

@@ -30,7 +30,7 @@ func (s *Service) mayStartEarly(spec *api.JobSpec) bool {
 }
 
 // readsInPlace reports whether an early job can read a local file without a copy of its own. It cannot
-// if its commands fetch the file by CID, or may overwrite it.
+// if its commands fetch the file as its content or record, or may overwrite it.
 //
 // Tasks run in directories of their own, so they reach the file only by a path that has its name after
 // a slash. If a program builds that path in another way, the job fails and says that its input changed.

@@ -56,7 +56,7 @@ func (b *builder) arrange(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// isData reports whether an input is only read in splits. Commands fetch the others whole.
+// isData reports whether an input is only read in splits or ranges. Commands fetch the others whole.
 func (b *builder) isData(name string) bool {
 	return name != b.spec.Record && !slices.Contains(b.spec.Content, name)
 }
