@@ -114,7 +114,8 @@ if not TYPE_CHECKING:  # type checkers cannot evaluate this, and use the imports
 
 sys.meta_path.append(_aliases.Finder())
 
-if ".pyz" not in __file__ and ".meshnode-launcher" not in __file__:  # a worker has its own importer
+# A worker has its own importer, and the copy that the meshnode command unpacks runs no code of the user.
+if not any(mark in __file__ for mark in (".pyz", ".meshnode-launcher", "/meshnode/sources-")):
     from ._pickling import origins as _origins
 
     _origins.watch()

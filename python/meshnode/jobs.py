@@ -15,7 +15,7 @@ from ._files.contents import is_inside
 from ._files.file_receiver import Receiver
 from ._files.project_files import expand, hint, in_tree
 from ._files.stray_files import Unsent
-from ._jobs import lookup, records, submission
+from ._jobs import lookup, naming, records, submission
 from ._jobs.attempt import Attempt
 from ._jobs.progress import Progress
 from ._pickling import unpickling
@@ -65,7 +65,7 @@ def submit(function: Callable[[Any], Any], items: Iterable[Any], *, name: str | 
     """
     if unpickling.received.replaying:
         raise MeshError('a task must not submit a job while it creates a global: use if __name__ == "__main__"')
-    name = lookup.check_name(_default_name(function) if name is None else name)
+    name = naming.check_name(_default_name(function) if name is None else name)
     return Job([_start(function, submission.encode(items), options, {"name": name, "retry": 0})])
 
 
@@ -282,7 +282,7 @@ def _submitted_here(attempt: Attempt) -> bool:
 
 def _default_name(function: object) -> str:
     function = getattr(function, "func", function)  # of a functools.partial
-    return str(getattr(function, "__name__", type(function).__name__))[: lookup.MAX_NAME // 4]
+    return str(getattr(function, "__name__", type(function).__name__))[: naming.MAX_NAME // 4]
 
 
 def _outcome(attempt: Attempt, index: int) -> Any:

@@ -30,7 +30,7 @@ def worker_file() -> str:
     sources = _sources()
     digest = hashlib.blake2b(sys.version.encode(), digest_size=12)
     for name, path in sources:
-        digest.update(name.encode() + path.read_bytes())
+        digest.update(name.encode() + _read(path))
     target = os.path.join(writable_cache(), f"worker-{digest.hexdigest()}.pyz")
     if not os.path.exists(target):
         replace_file(target, _archive(sources))
@@ -43,21 +43,28 @@ def bytecode(name: str, source: bytes, version: int = marshal.version) -> bytes:
     return importlib.util.MAGIC_NUMBER + b"\x01" + bytes(11) + code
 
 
-def _sources() -> list[tuple[str, Path]]:
+def _read(path: str) -> bytes:
+    with open(path, "rb", buffering=0) as file:
+        return file.read()
+
+
+def _sources() -> list[tuple[str, str]]:
     import cloudpickle  # imported late, since --python-env works without it
 
     found = []
     for package in (_PACKAGE, Path(cloudpickle.__file__).parent):
-        found += [(path.relative_to(package.parent).as_posix(), path) for path in sorted(package.rglob("*.py"))]
+        paths = (f"{parent}/{name}" for parent, _, names in os.walk(package) for name in names if name.endswith(".py"))
+        start = len(os.path.join(package.parent, ""))
+        found += [(path[start:], path) for path in sorted(paths, key=lambda path: path.split("/"))]
     return found
 
 
-def _archive(sources: list[tuple[str, Path]]) -> bytes:
+def _archive(sources: list[tuple[str, str]]) -> bytes:
     """Returns the archive. It has bytecode for a fast start, and sources for tracebacks."""
     out = io.BytesIO()
     with zipfile.ZipFile(out, "w", zipfile.ZIP_DEFLATED) as archive:
         for name, path in sources:
-            data = path.read_bytes()
+            data = _read(path)
             if name == "meshnode/_worker/main.py":
                 name = "__main__.py"
             else:

@@ -11,7 +11,7 @@ from typing import Any, Callable
 
 from .. import jobs
 from .._client import api
-from .._jobs import lookup, submission
+from .._jobs import naming, submission
 from .._jobs.attempt import Attempt
 from .._system.output import first_few, report, report_once
 from ..errors import MeshError, NotRunningError
@@ -42,7 +42,7 @@ def create(
     raises the constructor's exception, and ValueError if the name is taken. needs has keywords of a job.
     Without cpus among them, the actor takes a slot only to start.
     """
-    title, options = "actor " + lookup.check_name(name), submission.Options.check(**needs)
+    title, options = "actor " + naming.check_name(name), submission.Options.check(**needs)
     _check_class(target.__wrapped__)  # type: ignore[attr-defined]
     while True:
         named, version, found = _look_up(name)

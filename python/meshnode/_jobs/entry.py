@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import atexit
+import gc
 import importlib
 import os
 import sys
@@ -9,9 +11,13 @@ from pathlib import Path
 
 from ..errors import MeshError
 
+# Imports create many objects and no garbage, so the default of 700 wastes a tenth of their time.
+_GC_THRESHOLD = 200_000
+
 
 def main() -> None:
     """Calls main(directory, argument) of the module in the first argument, and leaves its error in a file."""
+    gc.set_threshold(_GC_THRESHOLD)
     directory = Path(sys.argv[2])
     try:
         importlib.import_module(sys.argv[1]).main(directory, os.fsdecode((directory / "argument").read_bytes()))
@@ -23,3 +29,12 @@ def main() -> None:
         sys.exit(1)
     except KeyboardInterrupt:
         sys.exit(1)
+    else:
+        _exit_quickly()
+
+
+def _exit_quickly() -> None:
+    """Runs the exit handlers, but does not free all objects, which takes a tenth of a second after a query."""
+    atexit._run_exitfuncs()
+    sys.stderr.flush()
+    os._exit(0)

@@ -7,30 +7,14 @@ jobs is the only index, so there is nothing to update when a job is submitted or
 from __future__ import annotations
 
 import difflib
-import re
 from typing import Any
 
 from .._client import api
 from ..errors import UnknownJobError
 from .attempt import Attempt
 
-# The longest name, which leaves room for a retry's suffix within a node's limit of 256 bytes.
-MAX_NAME = 200
-
 # The length of the ID suffix that top and the web page show.
 _SHORT_ID = 8
-
-_RETRY = re.compile(r" \(retry \d+\)\Z")
-
-
-def check_name(name: str) -> str:
-    if not isinstance(name, str):
-        raise TypeError(f"name must be a string, not {name!r}")
-    if not name.isprintable() or not 0 < len(name.encode()) <= MAX_NAME:
-        raise ValueError(f"name must have 1 to {MAX_NAME} bytes of printable text, not {name!r}")
-    if _RETRY.search(name):
-        raise ValueError(f"name must not end like that of a retry: {name!r}")
-    return name
 
 
 def title(name: str, retry: int) -> str:

@@ -14,7 +14,7 @@ from typing import Any, Callable, NamedTuple
 
 from .._client import api, node as local, placement
 from .._files import local_files
-from .._jobs import lookup
+from .._jobs import naming
 from .._system.streams import remove_with
 from ..errors import MeshError
 from . import _batches, _closures, _plan, _program, _stages, accumulators
@@ -48,7 +48,7 @@ class Runner:
 
     def __init__(self, conf: SparkConf, require: dict[str, Any] | None = None) -> None:
         """require is the result of placement.check, and replaces the settings for it."""
-        self._name = conf.get("spark.app.name") and lookup.check_name(conf.get("spark.app.name"))
+        self._name = conf.get("spark.app.name") and naming.check_name(conf.get("spark.app.name"))
         self._memory = conf.size("spark.python.worker.memory")
         self._life = conf.number("spark.meshnode.hours", 24) * 3600
         self._speculates = conf.flag("spark.speculation")
@@ -115,7 +115,7 @@ class Runner:
             )
         while True:
             with contextlib.suppress(_CacheLostError):
-                return self._submit(node, action, lookup.check_name(name), _KEEP_NAMED)[0]
+                return self._submit(node, action, naming.check_name(name), _KEEP_NAMED)[0]
 
     def count_partitions(self, root: Node) -> int:
         """Returns the exact number of a node's partitions. For files, it asks the node how it splits them."""
