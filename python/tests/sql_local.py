@@ -3,7 +3,9 @@
 Everything but the mesh is real: the planner, the lineage, the tasks and the files between them.
 """
 
+import atexit
 import contextlib
+import hashlib
 import os
 import pickle
 import tempfile
@@ -12,16 +14,20 @@ from pathlib import Path
 from unittest import mock
 
 from meshnode import QueryError
-from meshnode._sql import content, results, task
+from meshnode._sql import content, results
 from meshnode._sql.engine import Engine
 from meshnode._sql.statement import Statement
 from meshnode.spark import taskcontext
 from meshnode.spark._plan import Kind
 from meshnode.spark.job import TaskFailedError
 
+# Like a worker, this process keeps its directory and its database between queries.
+_HOME = tempfile.TemporaryDirectory()
+atexit.register(_HOME.cleanup)
+
 
 class Runner:
-    """Stands for the runner of meshnode.spark. A CID is the index of some stored bytes."""
+    """Stands for the runner of meshnode.spark. A CID is the digest of some stored bytes."""
 
     node_directory = None
 
@@ -29,7 +35,8 @@ class Runner:
         self.require = {"memory": 1 << 30}
         self.shipment = self
         self._directory = directory
-        self._stored = []
+        self._data = {}
+        self._stored = {}
         self._result = []
 
     def slots(self):
@@ -44,11 +51,18 @@ class Runner:
         return path
 
     def add(self, path, key=None):
-        self._stored.append(Path(path).read_bytes())
-        return str(len(self._stored) - 1)
+        data = Path(path).read_bytes()
+        self._stored[cid := hashlib.sha256(data).hexdigest()] = data
+        return cid
+
+    def prepare(self):
+        pass
+
+    def reads_in_place(self):
+        return True
 
     def read(self, entry, start, end):
-        return self._stored[int(entry["cid"])][start : min(end, entry["size"])]
+        return self._stored[entry["cid"]][start : min(end, entry["size"])]
 
     def run(self, node, action):
         self._result = self._partitions(node, {})
@@ -76,11 +90,12 @@ class Runner:
             pairs = _joined(everything)
             return [[chunk for target, chunk in pairs if target == i] for i in range(node.partitions)]
         beside = [_joined(inputs.pop())] if node.beside else []
+        self._data.update({path: self.add(path) for path in node.closure.needs.data})
         function = pickle.loads(node.closure.data)
         return [self._task(function, i, [*(parent[i] for parent in inputs), *beside]) for i in range(node.partitions)]
 
     def _task(self, function, index, inputs):
-        taskcontext.enter(types.SimpleNamespace(index=index, directory=self._directory, slots=1))
+        taskcontext.enter(types.SimpleNamespace(index=index, directory=_HOME.name, slots=1, data=self._data))
         try:
             return list(function(*inputs))
         except QueryError as e:
@@ -97,7 +112,6 @@ def _runner():
         stack.enter_context(mock.patch.multiple(content, tree=runner, Claim=str))
         stack.enter_context(mock.patch.object(results, "api", types.SimpleNamespace(call=runner.save_parts)))
         stack.enter_context(mock.patch.object(results, "local_files", types.SimpleNamespace(destination=str)))
-        stack.callback(task._database.cache_clear)
         yield runner
 
 

@@ -170,7 +170,7 @@ class TestMovedModules(unittest.TestCase):
         stage = _program.Stage(_program.Call(b"", (_program.Read(0),)), "collect")
         record = _program.Program({"only": stage}, {}, {}, {}, False, None, None)
         self.assertNotIn(b"._program", record.encode())
-        self.assertEqual(_program.decode(record.encode()), record)
+        self.assertEqual(_program.decode(record.encode()), (record, {}))
 
     def test_cache_keys_name_the_first_path(self) -> None:
         released = digests._join("installed meshnode.jobs.job.submit")

@@ -19,7 +19,9 @@ import pandas
 import sql_model
 
 import meshnode
+from meshnode._files import local_files
 from meshnode._sql import references
+from meshnode.spark import _runner
 
 LONG = bool(os.environ.get("MESHNODE_TEST_LONG"))
 
@@ -184,6 +186,46 @@ class TestMesh(QueryTest):
     @classmethod
     def start(cls, stack):
         return stack.enter_context(machines.mesh(cls.root))
+
+    def write_numbers(self, name, digit):
+        """Writes a file of several blocks, and returns a query for it and that query's result as CSV."""
+        count = 300_000
+        Path(name).write_text("a,b\n" + "".join(f"{i:07},{digit}\n" for i in range(count)))
+        return f"SELECT sum(b) AS total FROM '{name}'", f"total\n{digit * count}\n"
+
+    def test_local_files_are_read_in_place(self):
+        query, _ = self.write_numbers("numbers.csv", 2)
+        joined = f"SELECT total, count(*) FROM ({query}), 'texts/*.csv' GROUP BY ALL"
+        with mock.patch.object(local_files, "add", side_effect=AssertionError("a file was uploaded")):
+            self.check(joined, divided=True, split=1 << 20)
+        with mock.patch.object(_runner.Runner, "reads_in_place", return_value=False):  # as with an earlier release
+            self.check(joined, divided=True, split=1 << 20)
+
+    def test_a_local_file_that_changes(self):
+        query, _ = self.write_numbers("changing.csv", 3)
+        submit = local_files.submit
+
+        def overwriting(route, spec):
+            self.write_numbers("changing.csv", 4)
+            return submit(route, spec)
+
+        with mock.patch.object(local_files, "submit", overwriting):
+            with self.assertRaisesRegex(meshnode.QueryError, "changing.csv has changed"):
+                meshnode.sql(query).fetchall()
+        query, want = self.write_numbers("changing.csv", 5)
+        job = self.command("sql", "--detach", query).strip()
+        self.write_numbers("changing.csv", 6)
+        self.assertEqual(self.command("sql", "--attach", job, "--format", "csv"), want)
+
+    def test_all_programs_can_share_workers(self):
+        script = (
+            "import hashlib, meshnode, pathlib, sys\n"
+            "__import__(sys.argv[1])\n"
+            "shipped = meshnode.sql('SELECT 1').engine.runner.shipment.program(set())\n"
+            "print(shipped.command, [hashlib.sha256(pathlib.Path(f).read_bytes()).digest() for f in shipped.files])"
+        )
+        first, second = (subprocess.check_output([sys.executable, "-c", script, name]) for name in ("csv", "numpy"))
+        self.assertEqual(first, second)
 
     def test_command_and_the_death_of_a_worker(self):
         self.command("put", "hive", "/hive")

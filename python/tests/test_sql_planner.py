@@ -11,12 +11,14 @@ import tempfile
 import unittest
 import uuid
 from pathlib import Path
+from unittest import mock
 
 import duckdb
 import sql_local
 import sql_model
 
 from meshnode import QueryError
+from meshnode._sql import databases
 
 LONG = bool(os.environ.get("MESHNODE_TEST_LONG"))
 
@@ -242,6 +244,47 @@ class TestDrift(PlannerTest):
             for name, text in (("0.csv", ""), ("1.csv", start)):
                 Path(name).write_text(text + "a,b\n" + "1,2\n" * 1000)
             self.check("SELECT count(*), sum(a) FROM '?.csv'", self.SPLIT)
+
+
+class TestDatabase(PlannerTest):
+    """A worker keeps its database between queries."""
+
+    def setUp(self):
+        super().setUp()
+        patch = mock.patch.dict(os.environ, OMP_NUM_THREADS="1")
+        patch.start()
+        self.addCleanup(patch.stop)
+
+    def test_it_is_kept_for_plain_queries(self):
+        self.check("SELECT 1", 100)
+        (database,) = databases._idle
+        self.check("SELECT 2", 100)
+        self.assertEqual(databases._idle, [database])
+
+    def test_a_name_may_get_other_content(self):
+        for value in (1, 2):  # the sizes are equal, and statistics alone give the answer
+            self.duckdb.execute(f"COPY (SELECT {value} AS a) TO 'a.parquet'")
+            _, rows = sql_local.run("SELECT count(*) FROM 'a.parquet' WHERE a = 2", 1 << 20)
+            self.assertEqual(rows.relation.fetchall(), [(value - 1,)])
+
+    def test_a_query_leaves_nothing(self):
+        with databases.lend(databases.Session("a", ("SET VARIABLE v = 1",), 1 << 30, True), {}, ".", 1) as lent:
+            connection, filesystem, directory = lent
+            connection.execute("CREATE SCHEMA s; CREATE VIEW s.v AS SELECT 1")
+            filesystem.files["part://a"] = b"1"
+            Path(directory, "left").touch()
+        with databases.lend(databases.Session("b", (), 1 << 30, True), {}, ".", 1) as (connection, same, _):
+            self.assertIs(same, filesystem)
+            query = "SELECT getvariable('v'), count(*) FROM duckdb_views() WHERE NOT internal"
+            self.assertEqual((connection.execute(query).fetchall(), same.files), ([(None, 0)], {}))
+            self.assertFalse(os.path.exists(directory))
+
+    def test_other_queries_get_their_own(self):
+        self.check("SELECT 1", 100)
+        for query in ("SELECT setseed(0.5)", "SELECT count(*) > 0 FROM duckdb_settings()", "SELECT 1"):
+            before = list(databases._idle)
+            self.check(query, 100)
+            self.assertNotEqual(databases._idle, before, query)
 
 
 if __name__ == "__main__":

@@ -55,7 +55,7 @@ def add(path: str, keep_ns: int) -> str:
 
 def submit(route: str, spec: dict[str, Any]) -> Any:
     """Sends a job specification to a route, and returns the result. Its local paths must be absolute."""
-    names = [*spec.get("files", ()), *spec.get("content", ()), spec.get("record", "")]
+    names = [*spec.get("files", ()), *spec.get("content", ()), *spec.get("data", ()), spec.get("record", "")]
     for stage in spec["stages"]:
         names += stage.get("inputs", ())
     with readable(filter(os.path.isabs, names)) as paths:
@@ -64,7 +64,7 @@ def submit(route: str, spec: dict[str, Any]) -> Any:
             lists = {key: [paths.get(name, name) for name in fields[key]] for key in keys if key in fields}
             return {**fields, **lists}
 
-        sent = replaced(spec, "files", "content")
+        sent = replaced(spec, "files", "content", "data")
         sent["stages"] = [replaced(stage, "inputs") for stage in spec["stages"]]
         if spec.get("record") in paths:
             sent["record"] = paths[spec["record"]]

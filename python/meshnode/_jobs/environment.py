@@ -55,11 +55,16 @@ def installed() -> Catalog:
     return package_source.Source().catalog()
 
 
-def capture(names: Iterable[str], source: project_files.Source | None = None, checkpoint: bool = False) -> Environment:
+def capture(
+    names: Iterable[str],
+    source: project_files.Source | None = None,
+    checkpoint: bool = False,
+    packages: package_source.Source | None = None,
+) -> Environment:
     """Stores distributions with their dependencies, and the paths of a files argument, in the mesh."""
     from .archives import Archiver
 
-    packages, archiver = package_source.Source(), Archiver()
+    packages, archiver = packages or package_source.Source(), Archiver()
     catalog = packages.catalog()
     needed = {name: catalog.installed[name] for name in package_choice.closure(names, catalog.installed)}
     archives, metadata = {}, {}

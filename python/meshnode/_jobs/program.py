@@ -19,7 +19,7 @@ from typing import Any, Callable, NamedTuple, NoReturn
 from .._files.lookups import Lookups
 from .._files.project_files import Source
 from .._files.stray_files import Watcher
-from .._packages import interpreters, modules, package_source
+from .._packages import distributions, interpreters, modules, package_source
 from .._pickling import unpickling
 from .._system.machine import executable
 from .._system.streams import read_at
@@ -76,12 +76,10 @@ def ship(
 
     directory must exist until the job is submitted. packages and optional are passed to imports.select.
     """
-    from .._caller import launch
-    from .._caller.worker_file import worker_file
     from .._pickling import imported, origins, values, versions
     from .._pickling.definitions import Definitions
     from .._system.output import report
-    from . import archives, imports
+    from . import imports
 
     definitions = Definitions(secrets=secrets)
     packed = definitions.pack(value)
@@ -111,10 +109,44 @@ def ship(
             answers["module_source", origin.digest] = edited
     captured = environment.capture(names, files, checkpoint)
     own = list(selection.modules)
-    answers["setup", None] = _Setup(packed.data, captured, own, left_out, modules.describe_main(), sys.argv)
+    setup = _Setup(packed.data, captured, own, left_out, modules.describe_main(), sys.argv)
+    return _assemble(setup, answers, entry, directory, env, variables, [*names, *own])
 
+
+def ship_plain(
+    value: Any, entry: str, directory: str, *, env: str, packages: list[str], variables: Mapping[str, str]
+) -> Shipped | None:
+    """Is like ship for plain data, and for tasks that need only some distributions without dependencies.
+
+    The result has nothing of this program, so the jobs of other programs can share its resident workers. It is None
+    unless the distributions were installed from wheels.
+    """
+    source = package_source.Source(packages)
+    installed = source.catalog().installed
+    if any(name not in installed or installed[name].kind != distributions.WHEEL for name in packages):
+        return None
+    names = packages if env == package_source.CALLER else []
+    data = unpickling.BUNDLE.pack(0) + pickle.dumps(value)
+    setup = _Setup(data, environment.capture(names, packages=source), [], {}, {}, [entry])
+    return _assemble(setup, {}, entry, directory, env, variables, names)
+
+
+def _assemble(
+    setup: _Setup,
+    answers: dict[tuple[str, Any], Any],
+    entry: str,
+    directory: str,
+    env: str,
+    variables: Mapping[str, str],
+    names: list[str],
+) -> Shipped:
+    from .._caller import launch
+    from .._caller.worker_file import worker_file
+    from . import archives
+
+    captured = setup.environment
     paths = [os.path.join(os.path.abspath(directory), name) for name in (ANSWERS, "worker.pyz")]
-    _write(paths[0], answers)
+    _write(paths[0], {**answers, ("setup", None): setup})
     with open(worker_file(), "rb") as source, open(paths[1], "wb") as target:
         target.write(source.read())
     python = archives.store_interpreter() if env == package_source.CALLER else None
@@ -122,7 +154,7 @@ def ship(
     # The answers are listed as content too, because only a job with content can reach its nodes.
     content = [paths[0], *captured.content, *(archive.cid for archive in (python.archives() if python else ()))]
     command = _COMMAND.format(launch=start, version=interpreters.VERSION)
-    return Shipped(command, paths, captured.files.file_set, content, [*names, *own])
+    return Shipped(command, paths, captured.files.file_set, content, names)
 
 
 def _write(path: str, answers: dict[tuple[str, Any], Any]) -> None:

@@ -6,6 +6,7 @@ import functools
 import importlib.machinery
 import os
 import threading
+from collections.abc import Container
 from typing import Any, Callable, NamedTuple
 
 from .._files.contents import FileSet, is_inside, memos
@@ -52,7 +53,9 @@ class Source:
     workers get the same versions.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, only: Container[str] | None = None) -> None:
+        """With only, it may leave out the distributions with other names."""
+        self._only = only
         self._lock = threading.Lock()  # a pool can have two sessions
         self._catalog: Catalog | None = None
         self._sets: dict[str, FileSet] = {}
@@ -65,7 +68,7 @@ class Source:
             unpack_all()
         with self._lock:
             if self._catalog is None:
-                self._catalog = Catalog(wheel_tags.current(), _scan())
+                self._catalog = Catalog(wheel_tags.current(), _scan(self._only))
             return self._catalog
 
     def requests(self, offer: Callable[[FileSet], str]) -> dict[str, Callable[..., Any]]:
@@ -100,13 +103,13 @@ def file_set(distribution: Distribution) -> FileSet:
     return FileSet(str(distribution), distribution.root, distributions.read_contents(distribution, memos()))
 
 
-def _scan() -> dict[str, Distribution]:
+def _scan(only: Container[str] | None = None) -> dict[str, Distribution]:
     """Returns the installed distributions."""
     library = os.path.dirname(os.__file__)
     standard = [library, os.path.join(library, "lib-dynload")]
     installed = {}
     for name, info in distributions.find(modules.sites()).items():
-        if name not in modules.BUNDLED:
+        if name not in modules.BUNDLED and (only is None or name in only):
             found = distributions.read(info)
             # The standard library hides a backport of one of its modules.
             names = (m for m in found.modules if not importlib.machinery.PathFinder.find_spec(m, standard))

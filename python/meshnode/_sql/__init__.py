@@ -9,12 +9,14 @@ A query passes through these modules:
     limits       takes the rows for a LIMIT from the start of a table
     planner      cuts its syntax tree into stages, with joins and grouping, or leaves it whole
     execution    runs the stages as one job, with the runner of meshnode.spark
-    task         runs one part of a stage in a worker
+    task         runs one part of a stage in a worker; see databases
 
 DuckDB parses and binds everything; see syntax and binder. Stages pass Parquet files; see exchange.
 """
 
 from __future__ import annotations
+
+import importlib.util
 
 # The syntax tree is not a stable interface of DuckDB.
 _MAJOR = "2"
@@ -23,7 +25,9 @@ _REMEDY = 'install the extra with: pip install "meshnode[sql]"'
 
 try:
     import duckdb
-    import fsspec as fsspec
+
+    if importlib.util.find_spec("fsspec") is None:  # it is imported later; see opening
+        raise ModuleNotFoundError(name="fsspec")
 except ModuleNotFoundError as e:
     raise ModuleNotFoundError(f"SQL needs the Python package {e.name}: {_REMEDY}", name=e.name) from None
 

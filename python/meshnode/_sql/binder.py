@@ -5,15 +5,20 @@ The planner infers no types itself, and relies on no name that DuckDB has not co
 
 from __future__ import annotations
 
+import contextlib
 import functools
+import hashlib
 import json
+import os
 import re
 from typing import Any, NamedTuple
 
 import duckdb
 
+from .._system.machine import cache_directory
+from .._system.streams import replace_file
 from . import content, exchange, syntax
-from .exchange import Column, literal, quoted
+from .exchange import Column, literal
 from .syntax import Node, WholeError
 
 # These read the clock, and a task replaces them with the driver's values.
@@ -24,6 +29,9 @@ CLOCKS = (
 
 # These depend on the clock, the process or the query's text although DuckDB does not call them volatile.
 _UNSTEADY = {"age", "ago", "alias", "current_setting", "txid_current"}
+
+# The version of the rules of _classify, whose results are kept in a file.
+_CLASSIFICATION = 1
 
 # The fields of a plan that only record how the query was spelled. A plan refers to columns by their index.
 _STRING = r'"(?:[^"\\]|\\.)*"'
@@ -55,7 +63,7 @@ class Binder:
         return self.rows(f"SELECT {expression}")[0][0]
 
     def declare(self, schema: str, name: str, columns: list[Column]) -> None:
-        self.connection.execute(definition(schema, name, exchange.empty(columns)))
+        self.connection.execute(exchange.definition(schema, name, exchange.empty(columns)))
 
     def columns(self, query: str | Node) -> list[Column]:
         """Returns the columns of a query. It raises duckdb.Error if the query is not valid by itself."""
@@ -129,8 +137,7 @@ class Binder:
     def evaluator(self) -> duckdb.DuckDBPyConnection:
         """Returns a connection on which an expression has the same value as in the tasks of the latest plan."""
         if self._evaluator is None:
-            self._evaluator = self.connection.cursor()
-            self._evaluator.execute("; ".join(["SET enable_progress_bar = false", *self._settings]))
+            self._evaluator = content.cursor(self.connection, self._settings)
         return self._evaluator
 
     def stop_clock(self) -> tuple[str, ...]:
@@ -145,13 +152,20 @@ class Binder:
         return self._settings
 
 
-def definition(schema: str, name: str, query: str) -> str:
-    """Returns statements that define a view. Its schema makes it unique, so its name can be the table's alias."""
-    return f"CREATE SCHEMA IF NOT EXISTS {schema}; CREATE OR REPLACE VIEW {schema}.{quoted(name)} AS {query}"
-
-
 @functools.cache
 def functions() -> Functions:
+    """Returns the kinds of DuckDB's functions. Listing them takes as long as planning, so it keeps them in a file."""
+    build = f"{_CLASSIFICATION} {duckdb.__version__} {duckdb.__git_revision__} {sorted(_UNSTEADY)}"
+    path = os.path.join(cache_directory(), f"functions-{hashlib.sha256(build.encode()).hexdigest()[:24]}.json")
+    with contextlib.suppress(OSError, ValueError, TypeError), open(path, "rb") as file:
+        return Functions(*map(set, json.load(file)))
+    found = _classify()
+    with contextlib.suppress(OSError):  # the file only saves time
+        replace_file(path, json.dumps([sorted(names) for names in found]).encode())
+    return found
+
+
+def _classify() -> Functions:
     """Classifies DuckDB's functions. A macro is of the same kinds as the functions that it calls."""
     with duckdb.connect() as connection:
         query = "SELECT DISTINCT function_name, function_type, stability, macro_definition FROM duckdb_functions()"

@@ -9,11 +9,12 @@ import signal
 import sys
 import tempfile
 from pathlib import Path
+from typing import TYPE_CHECKING
 
-from ..spark import attach
-from .engine import translated
-from .query import Query
-from .results import Rows, Target
+from . import opening
+
+if TYPE_CHECKING:
+    from .results import Rows
 
 # The most rows that a terminal shows. Anything else gets all rows and columns.
 _TERMINAL_ROWS, _UNLIMITED = 40, 1 << 30
@@ -22,6 +23,12 @@ _COPY = {"csv": "FORMAT csv", "json": "FORMAT json, ARRAY true"}
 
 
 def main(directory: Path, argument: str) -> None:
+    opening.open_ahead()
+    from ..spark import attach
+    from .engine import translated
+    from .query import Query
+    from .results import Rows, Target
+
     options = json.loads(argument)
     for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, _interrupt)

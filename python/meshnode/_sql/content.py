@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import datetime
 import io
+from collections.abc import Iterable
 from typing import Any, NamedTuple, Union
 
 import duckdb
@@ -11,6 +12,7 @@ from fsspec import AbstractFileSystem
 
 from ..fsspec import tree
 from ..fsspec.retention import Claim
+from . import opening
 
 # The schemes of a file of the shared tree, a file of the submitting machine, and a part of a text file.
 SHARED, LOCAL, PART = "mesh://", "local://", "part://"
@@ -29,14 +31,15 @@ class Content(NamedTuple):
 
 
 class LocalContent(NamedTuple):
-    """A file that the driver reads as a task would."""
+    """A range of a file of the driver, which reads it as a task would. A task must look up its CID."""
 
     path: str
+    offset: int
     size: int
 
     def read(self, url: str, start: int, end: int) -> bytes:
         with open(self.path, "rb") as file:
-            file.seek(start)
+            file.seek(self.offset + start)
             return file.read(max(0, min(end, self.size) - start))
 
 
@@ -81,7 +84,7 @@ class _Reader(io.RawIOBase):
 
     def __init__(self, url: str, content: Readable) -> None:
         self._url, self._content, self._position = url, content, 0
-        self._claim = Claim(content.cid)
+        self._claim = Claim(content.cid) if isinstance(content, Content) else None
 
     def read(self, size: int = -1) -> bytes:
         data = self._content.read(self._url, self._position, self._content.size if size < 0 else self._position + size)
@@ -94,17 +97,16 @@ class _Reader(io.RawIOBase):
 
 
 def connect(**settings: Any) -> tuple[duckdb.DuckDBPyConnection, FileSystem]:
-    """Opens a database in memory, which downloads no extensions and does not look at Python's variables."""
+    """Opens a database with a filesystem of its own."""
     if "threads" in settings:  # by default, it grows with the machine, and each concurrent read takes a window
         settings.setdefault("async_threads", 2 * settings["threads"])
-    connection = duckdb.connect(
-        config={
-            "autoinstall_known_extensions": False,
-            "python_enable_replacements": False,
-            "enable_external_file_cache": False,  # the node has the content
-            **settings,
-        }
-    )
-    connection.execute("SET enable_progress_bar = false; SET parquet_metadata_cache = true")
+    connection = opening.connect(settings)
     connection.register_filesystem(filesystem := FileSystem())
     return connection, filesystem
+
+
+def cursor(connection: duckdb.DuckDBPyConnection, statements: Iterable[str] = ()) -> duckdb.DuckDBPyConnection:
+    """Opens a further connection to a database of connect. It has its own settings and temporary objects."""
+    other = connection.cursor()
+    other.execute("; ".join(["SET enable_progress_bar = false", *statements]))
+    return other

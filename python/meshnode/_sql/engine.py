@@ -16,9 +16,10 @@ from ..spark._plan import Node
 from ..spark._runner import Action, Runner
 from ..spark.job import Finish, Job, TaskFailedError
 from . import execution, stages, task
+from .databases import Session
 from .results import Rows, Target
 from .statement import Plan, Statement
-from .task import Output, Session
+from .task import Output
 from .texts import TextTable
 
 
@@ -37,10 +38,11 @@ class Engine:
 
     def run(self, statement: Statement, target: Target | None = None, name: str | None = None) -> Any:
         """Runs a statement, and returns its Rows, or None if it has a target."""
+        self.runner.prepare()
         plan = self.plan(statement, target)
         with self.errors():
             try:
-                return self._run(statement, plan, target, name)
+                return self._run(plan, target, name)
             except TaskFailedError as e:
                 divided = [s.uses[s.division[0]].source for s in stages.in_order(plan.last) if s.parts]
                 narrowed = [table for table in stages.tables(plan.last) if table.is_narrowed]
@@ -49,20 +51,23 @@ class Engine:
                 # A part refuses what it might misread, such as a line break in quotes. DuckDB then decides.
                 reason = _reason(e).splitlines()[0]
                 report(f"a part of the text could not be read, so the query now runs whole: {reason}")
-            return self._run(statement, statement.whole("a part has failed"), target, name)
+            return self._run(statement.whole("a part has failed"), target, name)
 
     def submit(self, statement: Statement, target: Target | None, name: str) -> Job:
         """Starts a statement's job, and does not wait for it."""
-        with self.errors():
-            node, action = self._compile(statement, self.plan(statement, target), target, name)
+        with self.errors(), contextlib.ExitStack() as stack:
+            node, action = self._compile(self.plan(statement, target), target, name, stack)
             return self.runner.submit(node, action, name)
 
-    def lineage(self, statement: Statement, plan: Plan, target: Target | None = None) -> Node:
-        """Returns a node in which each partition has the bytes of one file of the result."""
-        session = Session(os.urandom(6).hex(), plan.settings, self.runner.require.get("memory", 0))
+    def lineage(self, plan: Plan, target: Target | None = None, stack: contextlib.ExitStack | None = None) -> Node:
+        """Returns a node in which each partition has the bytes of one file of the result.
+
+        With a stack, it reads local files in place, and must be submitted before the stack is closed.
+        """
+        session = Session(os.urandom(6).hex(), plan.settings, self.runner.require.get("memory", 0), plan.is_plain)
         output = target.output if target else Output("")
         with self.errors():
-            return execution.compile_plan(self.runner, plan.last, session, output)
+            return execution.compile_plan(self.runner, plan.last, session, output, stack)
 
     @contextlib.contextmanager
     def errors(self) -> Iterator[None]:
@@ -70,20 +75,22 @@ class Engine:
         with api.at(self.runner.node_directory), translated():
             yield
 
-    def _run(self, statement: Statement, plan: Plan, target: Target | None, name: str | None) -> Any:
-        node, action = self._compile(statement, plan, target, name)
+    def _run(self, plan: Plan, target: Target | None, name: str | None) -> Any:
+        with contextlib.ExitStack() as stack:
+            node, action = self._compile(plan, target, name, stack)
+            job = self.runner.run(node, action)
         assert action.finish is not None
-        return action.finish(self.runner.run(node, action))
+        return action.finish(job)
 
     def _compile(
-        self, statement: Statement, plan: Plan, target: Target | None, name: str | None
+        self, plan: Plan, target: Target | None, name: str | None, stack: contextlib.ExitStack
     ) -> tuple[Node, Action]:
         finish: Finish = Rows
         if target:
             target.check()
             finish = target.save
         cores = self.runner.free_slots() if plan.reason else 0  # one task may as well use a whole node
-        return self.lineage(statement, plan, target), Action("sql", finish, iter, name=name, cores=cores)
+        return self.lineage(plan, target, stack), Action("sql", finish, iter, name=name, cores=cores)
 
 
 @contextlib.contextmanager

@@ -83,6 +83,11 @@ def described(connection: Any, paths: Sequence[str]) -> str:
     return decoded([Column(*fields) for fields in json.loads(connection.execute(query).fetchall()[0][0])], paths)
 
 
+def definition(schema: str, name: str, query: str) -> str:
+    """Returns statements that define a view. Its schema makes it unique, so its name can be the table's alias."""
+    return f"CREATE SCHEMA IF NOT EXISTS {schema}; CREATE OR REPLACE VIEW {schema}.{quoted(name)} AS {query}"
+
+
 def renamed(columns: Sequence[Column], query: str) -> str:
     """Returns a query whose columns have other names, which need not be unique."""
     items = ", ".join(f"result.c{i} AS {quoted(column.name)}" for i, column in enumerate(columns))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import itertools
 from collections.abc import Iterable, Mapping
@@ -11,40 +12,43 @@ from ..spark import _plan
 from ..spark._plan import Kind, Node
 from ..spark._runner import Runner
 from . import exchange, files, stages, task
-from .content import SHARED, Content
+from .content import LocalContent, Readable
+from .databases import Session
 from .scans import Scans
 from .stages import Stage
 from .tables import Part, Table
-from .task import Output, Session, View, Work
+from .task import Output, View, Work
 
 # The most ranges by which a task is placed.
 _MAX_PLACES = 16
 
 
-def compile_plan(runner: Runner, last: Stage, session: Session, output: Output) -> Node:
-    """Returns a node whose partitions are the bytes of files."""
+def compile_plan(
+    runner: Runner, last: Stage, session: Session, output: Output, stack: contextlib.ExitStack | None
+) -> Node:
+    """Returns a node whose partitions are the bytes of files. See files.Stored for stack."""
     parts = {stage: _parts(stage) for stage in stages.in_order(last)}
     opened = {stage: [file for own in parts[stage].values() for part in own for file in part.files] for stage in parts}
-    contents, retained = files.store(runner, itertools.chain.from_iterable(opened.values()))
+    stored = files.Stored(runner, itertools.chain.from_iterable(opened.values()), stack)
     nodes: dict[Stage, Node] = {}
     for number, stage in enumerate(stages.in_order(last), 1):
         if stage.lineage is not None:
             nodes[stage] = stage.lineage
             continue
         site = f"sql{number} for {stage.purpose}"
-        views, parents, beside = _inputs(stage, parts[stage], nodes, contents, site)
+        views, parents, beside = _inputs(stage, parts[stage], nodes, stored, site)
         work = Work(
             session=session,
             name=stage.name,
             query=stage.query if stage is last else _encoded(stage),
             views=views,
-            contents={file.url: contents[file.url] for file in opened[stage]},
+            contents={file.url: stored.contents[file.url] for file in opened[stage]},
             partitioned=bool(stage.keys),
             output=output if stage is last else None,
         )
         node = Node(Kind.NARROW, site, parents, functools.partial(task.run, work), beside=beside)
         assert node.closure is not None
-        node.closure.needs.content |= retained
+        node.closure.needs.update(stored.needs)
         nodes[stage] = Node(Kind.SHUFFLE, site, [node], task.route, stage.partitions) if stage.keys else node
     return nodes[last]
 
@@ -66,7 +70,7 @@ def _inputs(
     stage: Stage,
     parts: Mapping[str, list[Part]],
     nodes: Mapping[Stage, Node],
-    contents: Mapping[str, Content],
+    stored: files.Stored,
     site: str,
 ) -> tuple[list[View], list[Node], Node | None]:
     """Returns a stage's views, the nodes whose partitions it reads, and a node for the results that it reads whole."""
@@ -77,7 +81,7 @@ def _inputs(
         _, name, source = stage.uses[schema]
         if isinstance(source, Table):
             views.append(View(schema, name, source.columns, [Scans(part.scans) for part in stage.parts]))
-            parents.append(_placed(site, stage.parts, contents))
+            parents.append(_placed(site, stage.parts, stored))
         else:
             views.append(View(schema, name, source.columns, [], len(parents), source.name))
             # A union ends the earlier stage, whose tasks would otherwise run again for each of its readers.
@@ -85,7 +89,7 @@ def _inputs(
     others = {schema: use for schema, use in stage.uses.items() if schema not in stage.division}
     tables = {use.source: parts[key][0] for key, use in others.items() if isinstance(use.source, Table)}
     if not parents and (tables or not others):
-        parents.append(_placed(site, [Part([], [r for part in tables.values() for r in part.ranges], [])], contents))
+        parents.append(_placed(site, [Part([], [r for part in tables.values() for r in part.ranges], [])], stored))
     for schema, name, source in others.values():
         if isinstance(source, Table):
             views.append(View(schema, name, source.columns, [Scans(tables[source].scans)]))
@@ -97,24 +101,27 @@ def _inputs(
     return views, parents, Node(Kind.GATHER, site, list(whole), None, 1) if len(whole) > 1 else next(iter(whole), None)
 
 
-def _placed(site: str, parts: list[Part], contents: Mapping[str, Content]) -> Node:
+def _placed(site: str, parts: list[Part], stored: files.Stored) -> Node:
     """Returns a source whose tasks go to the holders of parts. They read by CID, and so ignore its bytes."""
-    offsets: dict[str, int] = {}  # of each CID in the concatenation of the inputs
+    offsets: dict[str, int] = {}  # of each CID or local path in the concatenation of the inputs
     end, pieces = 0, []
+    most = min(_MAX_PLACES, (_plan.MAX_INPUTS - len(stored.needs.data)) // len(parts))
     for part in parts:
-        shared = [(contents[url], offset, length) for url, offset, length in part.ranges if url.startswith(SHARED)]
+        held = [(stored.contents[url], offset, length) for url, offset, length in part.ranges if stored.is_input(url)]
         chosen = []
-        for content, offset, length in _largest(shared, min(_MAX_PLACES, _plan.MAX_INPUTS // len(parts))):
-            if content.cid not in offsets:
-                offsets[content.cid], end = end, end + content.size
+        for content, offset, length in _largest(held, most):
+            name = content.path if isinstance(content, LocalContent) else content.cid
+            if name not in offsets:
+                offsets[name] = end
+                end += stored.sizes.get(name, content.size)
             offset = min(offset, content.size)
-            chosen.append([offsets[content.cid] + offset, min(length, content.size - offset)])
+            chosen.append([offsets[name] + content.offset + offset, min(length, content.size - offset)])
         pieces.append(chosen)
     fields: dict[str, Any] = {"inputs": list(offsets), "pieces": pieces} if offsets else {"tasks": len(parts)}
     return _plan.source(site, fields, None, len(parts))
 
 
-def _largest(ranges: Iterable[tuple[Content, int, int]], count: int) -> list[tuple[Content, int, int]]:
+def _largest(ranges: Iterable[tuple[Readable, int, int]], count: int) -> list[tuple[Readable, int, int]]:
     """Joins the neighboring ranges of each file, and returns the largest."""
     joined = []
     for content, group in itertools.groupby(ranges, lambda item: item[0]):

@@ -1,8 +1,11 @@
-"""Lists the files of a table, and stores the local ones in the mesh."""
+"""Lists the files of a table, and makes the local ones available to tasks."""
 
 from __future__ import annotations
 
+import contextlib
+import functools
 import os
+import posixpath
 import re
 import shutil
 from collections.abc import Iterable
@@ -14,13 +17,14 @@ from .._files import local_files
 from .._files.contents import is_key
 from ..errors import QueryError
 from ..fsspec import MeshFileSystem
+from ..spark._closures import Needs
 from ..spark._runner import Runner
 from . import references
 from .content import LOCAL, SHARED, Content, LocalContent, Readable
 from .exchange import literal
 
-# Smaller local files are stored together, because a job has room for few CIDs.
-_MIN_ALONE = 16 << 20
+# Smaller local files are stored together, because a job has room for few CIDs. It has more for files in place.
+_MIN_ALONE, _MIN_IN_PLACE, _MAX_IN_PLACE = 16 << 20, 1 << 20, 1024
 
 _SCHEME = re.compile(r"(mesh):|(file)://|([a-z][a-z0-9+.-]+)://", re.IGNORECASE)
 
@@ -45,7 +49,7 @@ class File(NamedTuple):
     @property
     def content(self) -> Readable:
         """What the driver reads under its URL."""
-        return LocalContent(self.local, self.size) if self.local else Content(self.cid, 0, self.size)
+        return LocalContent(self.local, 0, self.size) if self.local else Content(self.cid, 0, self.size)
 
     def head(self, size: int) -> bytes:
         return self.content.read(self.url, 0, size)
@@ -71,8 +75,11 @@ def match(connection: duckdb.DuckDBPyConnection, pattern: str, kind: str) -> lis
 def _shared(path: str) -> tuple[list[File], str]:
     """Returns the files, and the name of their directory if the path is one."""
     tree = MeshFileSystem()
-    is_directory = tree.isdir(path)
-    infos = tree.find(path, detail=True) if is_directory or tree.isfile(path) else tree.glob(path, detail=True)
+    own = posixpath.normpath(path)
+    infos = tree.find(path, detail=True)  # of a file, or of those below a directory
+    is_directory = own not in infos and (bool(infos) or tree.isdir(path))
+    if not infos and not is_directory:
+        infos = tree.glob(path, detail=True)
     files = [(name, info) for name, info in sorted(infos.items()) if info["type"] == "file"]
     directory = SHARED + path[1:] if is_directory else ""
     return [File(SHARED + name[1:], info["size"], info["cid"]) for name, info in files], directory
@@ -106,28 +113,69 @@ def local(name: str) -> File:
 
 def check_unchanged(file: File) -> None:
     """Raises QueryError if a local file is no longer as it was listed."""
-    if file.local and ((status := os.stat(file.local)).st_size, status.st_mtime_ns) != (file.size, file.modified):
-        raise QueryError(f"{file.name} has changed since the query was prepared: run it again")
+    if not file.local:
+        return
+    with contextlib.suppress(FileNotFoundError):
+        status = os.stat(file.local)
+        if (status.st_size, status.st_mtime_ns) == (file.size, file.modified):
+            return
+    raise QueryError(f"{file.name} has changed since the query was prepared: run it again")
 
 
-def store(runner: Runner, files: Iterable[File]) -> tuple[dict[str, Content], set[str]]:
-    """Returns the content of each URL, and the CIDs of the local files, which the job must retain."""
-    unique = {file.url: file for file in files}
-    contents = {url: Content(file.cid, 0, file.size) for url, file in unique.items() if not file.local}
-    locals_ = [file for file in unique.values() if file.local]
-    offsets, pack = {}, runner.scratch()
-    try:
+class Stored:
+    """Gives the tasks of one plan access to some files.
+
+    With a stack, which must stay open until the job has been submitted, they read the local ones in place.
+    Otherwise those are copied to the mesh now, and any later job can read them.
+    """
+
+    def __init__(self, runner: Runner, files: Iterable[File], stack: contextlib.ExitStack | None) -> None:
+        self._runner = runner
+        self.needs = Needs()  # of the job
+        self.sizes: dict[str, int] = {}  # of the paths that hold several files
+        unique = {file.url: file for file in files}
+        self.contents: dict[str, Readable] = {url: file.content for url, file in unique.items()}  # by URL
+        locals_ = [file for file in unique.values() if file.local]
+        if stack is not None and sum(file.size for file in locals_) >= _MIN_IN_PLACE and runner.reads_in_place():
+            self._refer(locals_, stack)
+        elif locals_:
+            self._copy(locals_)
+
+    def is_input(self, url: str) -> bool:
+        """Reports whether a file can be an input of a stage. A copy is only the job's content."""
+        return url.startswith(SHARED) or isinstance(self.contents[url], LocalContent)
+
+    def _refer(self, files: list[File], stack: contextlib.ExitStack) -> None:
+        largest = sorted(files, key=lambda file: -file.size)[:_MAX_IN_PLACE]
+        alone = {file for file in largest if file.size >= _MIN_IN_PLACE}
+        self.needs.data.update({file.local: functools.partial(check_unchanged, file) for file in alone})
+        if others := [file for file in files if file not in alone]:
+            pack, offsets = self._pack(others, stack)
+            self.needs.data[pack] = functools.partial(check_unchanged, local(pack))
+            self.sizes[pack] = sum(file.size for file in others)
+            self.contents.update({file.url: LocalContent(pack, offsets[file], file.size) for file in others})
+
+    def _copy(self, files: list[File]) -> None:
+        for file in (file for file in files if file.size >= _MIN_ALONE):
+            cid = self._runner.shipment.add(file.local, file)
+            check_unchanged(file)
+            self.contents[file.url] = Content(cid, 0, file.size)
+            self.needs.content.add(cid)
+        if others := [file for file in files if file.size < _MIN_ALONE]:
+            with contextlib.ExitStack() as stack:
+                pack, offsets = self._pack(others, stack)
+                cid = self._runner.shipment.add(pack)
+            self.contents.update({file.url: Content(cid, offsets[file], file.size) for file in others})
+            self.needs.content.add(cid)
+
+    def _pack(self, files: list[File], stack: contextlib.ExitStack) -> tuple[str, dict[File, int]]:
+        """Concatenates files in one that lasts as long as a stack, and returns its path and their offsets."""
+        offsets, pack = {}, self._runner.scratch()
+        stack.callback(os.remove, pack)
         with open(pack, "wb") as target:
-            for file in locals_:
-                if file.size >= _MIN_ALONE:
-                    contents[file.url] = Content(runner.shipment.add(file.local, file), 0, file.size)
-                else:
-                    offsets[file] = target.tell()
-                    with open(file.local, "rb") as source:
-                        shutil.copyfileobj(source, target)
+            for file in files:
+                offsets[file] = target.tell()
+                with open(file.local, "rb") as source:
+                    shutil.copyfileobj(source, target)
                 check_unchanged(file)
-        cid = runner.shipment.add(pack) if offsets else ""
-    finally:
-        os.remove(pack)
-    contents.update({file.url: Content(cid, offset, file.size) for file, offset in offsets.items()})
-    return contents, {contents[file.url].cid for file in locals_}
+        return pack, offsets

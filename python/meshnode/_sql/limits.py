@@ -12,7 +12,7 @@ import duckdb
 
 from ..errors import QueryError
 from . import exchange, files, grouping, joins, syntax
-from .binder import Binder, definition
+from .binder import Binder
 from .exchange import literal
 from .row_groups import Encoded
 from .scans import Scans
@@ -104,7 +104,7 @@ class Limits:
                 part = first if schema == large.schema else table.whole()
                 opened += part.files
                 filesystem.files.update({file.url: file.content for file in part.files})
-                evaluator.execute(definition(schema, name, Scans(part.scans).open(table.columns, filesystem)))
+                evaluator.execute(exchange.definition(schema, name, Scans(part.scans).open(table.columns, filesystem)))
             ((count,),) = evaluator.execute(f"COPY ({query}) TO {literal(path)} ({exchange.OPTIONS})").fetchall()
         finally:
             evaluator.execute("ROLLBACK")

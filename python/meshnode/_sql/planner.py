@@ -59,10 +59,9 @@ class Planner:
         self._reason = "its tables are small"  # why nothing has been divided so far
 
     def plan(self, gather: bool) -> Stage:
-        """Returns the last stage, which has one task if gather is set. It raises WholeError."""
+        """Returns the last stage, which has one task if gather is set. It follows check, and raises WholeError."""
         query = self._query
         try:
-            self._check(query)
             expected = self._binder.columns(query)
             if not any(map(self._is_large, self._sources.values())):
                 raise WholeError(self._reason)
@@ -86,8 +85,14 @@ class Planner:
             raise WholeError(f"it would need more than {_MAX_STAGES} stages")
         return last
 
-    def _check(self, query: Node) -> None:
-        if self._binder.parse(self._binder.render(query)) != query:
+    def check(self) -> None:
+        """Raises WholeError unless the query has only known shapes, and only functions without side effects."""
+        query = self._query
+        try:
+            is_faithful = self._binder.parse(self._binder.render(query)) == query
+        except (duckdb.Error, RecursionError):
+            is_faithful = False
+        if not is_faithful:
             raise WholeError("DuckDB cannot write all of it back as text")
         for node in syntax.walk(query):
             name = node.get("function_name", "").lower()

@@ -116,5 +116,5 @@ def _runner(needs: dict[str, Any]) -> Runner:
     """Returns a runner that this process keeps, so that later queries find their workers warm."""
     key = os.getpid(), node.directory() if node.is_running() else "", repr(needs)
     if key not in _runners:
-        _runners[key] = Runner(SparkConf(), needs)
+        _runners[key] = Runner(SparkConf(), needs, only=("duckdb", "fsspec"))
     return _runners[key]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import os
 import posixpath
 import shutil
@@ -81,6 +82,13 @@ class Target:
                 os.replace(file.name, path)
 
 
+@functools.cache
+def _database(process: int) -> duckdb.DuckDBPyConnection:
+    """Returns the database in which a process reads all results. That takes no tables, and nothing is spilled."""
+    connection, _ = content.connect(temp_directory="")
+    return connection.execute("SET GLOBAL parquet_metadata_cache = false")
+
+
 class Rows:
     """The result of a job in local files, which last as long as this object."""
 
@@ -89,7 +97,7 @@ class Rows:
         remove_with(self, directory)
         api.call(f"/v1/jobs/{job.id}/parts", {"path": local_files.destination(f"{directory}/parts")})
         parts = sorted((entry.path for entry in os.scandir(f"{directory}/parts")), key=lambda path: (len(path), path))
-        self._connection, _ = content.connect(temp_directory=f"{directory}/spill")
+        self._connection = content.cursor(_database(os.getpid()))
         self._query = exchange.described(self._connection, parts)
         self.relation: duckdb.DuckDBPyRelation = self._connection.sql(self._query)
 

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import collections
 import functools
 import itertools
+import os
 import re
 from collections.abc import Container, Iterator, Sequence
 from typing import NamedTuple
@@ -42,6 +44,7 @@ class ParquetTable(Table):
     """Parquet files. It reads the footers only of those that it has kept."""
 
     _groups: list[Group] | None = None
+    _chunk_table = ""
 
     @property
     def groups(self) -> list[Group]:
@@ -53,6 +56,7 @@ class ParquetTable(Table):
     def only(self, kept: Sequence[int]) -> ParquetTable:
         table = super().only(kept)
         assert isinstance(table, ParquetTable)
+        vars(table).pop("_sizes", None)
         if self._groups is not None:
             wanted = set(kept)
             table._groups = [group for group in self._groups if group.file in wanted]
@@ -78,8 +82,16 @@ class ParquetTable(Table):
     def size(self, names: Container[str] | None) -> int:
         if names is None:
             return self.bytes
-        chunks = (chunk for group in self.groups for chunk in zip(group.columns, group.lengths))
-        return sum(length for path, length in chunks if path.partition(", ")[0].lower() in names)
+        return sum(size for path, size in self._sizes.items() if path.partition(", ")[0].lower() in names)
+
+    @functools.cached_property
+    def _sizes(self) -> dict[str, int]:
+        """The bytes that it has kept of each path."""
+        sizes: dict[str, int] = collections.defaultdict(int)
+        for group in self.groups:
+            for path, length in zip(group.columns, group.lengths):
+                sizes[path] += length
+        return sizes
 
     def whole(self) -> Part:
         return self._part(self.groups) if self.is_narrowed else super().whole()
@@ -128,10 +140,24 @@ class ParquetTable(Table):
                     CASE WHEN NOT contains(stats_min_value, '\x') THEN stats_min_value END AS low,
                     CASE WHEN NOT contains(stats_max_value, '\x') AND max_is_exact IS NOT false
                         THEN stats_max_value END AS high
-                FROM {self._footers("parquet_metadata")}
+                FROM {self._chunks()}
             )
             SELECT {", ".join(items)} FROM chunks LEFT JOIN types USING (file_name, path_in_schema)
             GROUP BY file_name, row_group_id"""
+
+    def _chunks(self) -> str:
+        """Returns the name of a table that describes at least the column chunks of the files that it has kept."""
+        if not self._chunk_table:
+            name = f"{MARK}chunks{os.urandom(6).hex()}"
+            self._binder.connection.execute(
+                f"""CREATE TABLE {name} AS SELECT file_name, row_group_id, row_group_num_rows, path_in_schema,
+                    coalesce(nullif(dictionary_page_offset, 0), data_page_offset) AS start,
+                    total_compressed_size, total_uncompressed_size,
+                    stats_min_value, stats_max_value, max_is_exact, stats_null_count
+                FROM {self._footers("parquet_metadata")}"""
+            )
+            self._chunk_table = name
+        return self._chunk_table
 
     def _footers(self, function: str) -> str:
         return self.here(list(dict.fromkeys(self.files[index] for index in self.kept)), function, {})
@@ -140,9 +166,8 @@ class ParquetTable(Table):
         if not self.kept:
             return
         rows = self._binder.rows(
-            "SELECT file_name, row_group_id, row_group_num_rows, "
-            "coalesce(nullif(dictionary_page_offset, 0), data_page_offset), "
-            f"total_uncompressed_size, path_in_schema, total_compressed_size FROM {self._footers('parquet_metadata')}"
+            "SELECT file_name, row_group_id, row_group_num_rows, start, "
+            f"total_uncompressed_size, path_in_schema, total_compressed_size FROM {self._chunks()}"
         )
         by_name: dict[str, dict[int, list[list[int]]]] = {}
         for name, number, *chunk in rows:

@@ -31,6 +31,7 @@ class Plan(NamedTuple):
     last: Stage
     reason: str  # why the query runs whole, or ""
     settings: tuple[str, ...]  # of its tasks; see Binder.stop_clock
+    is_plain: bool  # whether the query is known to change nothing in a database
 
     def __str__(self) -> str:
         if self.reason:
@@ -97,16 +98,22 @@ class Statement:
             return self.whole("its columns depend on its data")
         sources = {key: use.source for key, use in self._views.items()}
         settings = self.binder.stop_clock()
+        is_plain = False
         try:
-            last = Planner(self.binder, sources, slots, split, self.text, self._scratch).plan(gather)
+            planner = Planner(self.binder, sources, slots, split, self.text, self._scratch)
+            planner.check()
+            is_plain = True
+            last = planner.plan(gather)
         except WholeError as e:
-            return self.whole(str(e))
+            return self.whole(str(e))._replace(is_plain=is_plain)
         is_one_task = sum(stage.tasks for stage in in_order(last)) == 1
-        return Plan(last, "it needs only a small part of its tables" if is_one_task else "", settings)
+        return Plan(last, "it needs only a small part of its tables" if is_one_task else "", settings, True)
 
     def whole(self, reason: str) -> Plan:
         uses = {f"{schema} {name}": use for (schema, name), use in self._views.items()}
-        return Plan(Stage(self.text, self.columns, uses, [], [], 1, 0, "the result"), reason, self.binder.stop_clock())
+        return Plan(
+            Stage(self.text, self.columns, uses, [], [], 1, 0, "the result"), reason, self.binder.stop_clock(), False
+        )
 
     def _named(self, name: str, value: Any, scratch: Callable[[], str]) -> Source:
         if isinstance(value, (str, os.PathLike)):

@@ -5,39 +5,25 @@ The elements that tasks exchange are chunks of files; see files. The last stage 
 
 from __future__ import annotations
 
-import functools
 import os
-import shutil
-import tempfile
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 import duckdb
 
-from .._files.stray_files import SCRATCH
 from .._system.streams import read_pieces
 from ..errors import QueryError
 from ..spark import _batches, taskcontext
-from . import binder, content, exchange
-from .content import Content, FileSystem
-from .exchange import Column, literal, literals
+from . import content, databases, exchange
+from .content import Content, Readable
+from .databases import Session
+from .exchange import Column, literal
 from .scans import Scans
 
 _CHUNK = 4 << 20
 
-# DuckDB's limit does not cover all that it allocates, and Python needs some too.
-_MEMORY_SHARE, _MEMORY_RESERVE, _MIN_MEMORY = 0.6, 64 << 20, 64 << 20
-
 # The name of the stage, whether the chunk starts a file, and the chunk.
 Chunk = tuple[str, bool, bytes]
-
-
-class Session(NamedTuple):
-    """What all tasks of a query share."""
-
-    id: str
-    settings: tuple[str, ...]  # statements
-    memory: int  # that a task has reserved, or 0
 
 
 class View(NamedTuple):
@@ -65,30 +51,26 @@ class Work(NamedTuple):
     name: str
     query: str  # encoded, unless the stage is the last
     views: list[View]
-    contents: Mapping[str, Content]  # by URL
+    contents: Mapping[str, Readable]  # by URL
     partitioned: bool  # if so, the column _partition says where each row goes
     output: Output | None  # of the last stage
 
 
 def run(work: Work, *inputs: Iterable[Chunk]) -> Iterator[Any]:
     task = taskcontext.current()
-    connection, filesystem, scratch = _database(work.session, task.directory, task.slots)
-    directory = tempfile.mkdtemp(dir=scratch)
+    contents = {url: _stored(file, task.data) for url, file in work.contents.items()}
     try:
-        filesystem.files = dict(work.contents)
-        received = {i: _receive(inputs[i], f"{directory}/{i}-") for i in {v.input for v in work.views if v.stage}}
-        for view in work.views:
-            if view.stage:
-                query = exchange.decoded(view.columns, received[view.input].get(view.stage, []))
-            else:
-                query = view.parts[task.index % len(view.parts)].open(view.columns, filesystem)
-            connection.execute(binder.definition(view.schema, view.name, query))
-        yield from _write(connection, work, f"{directory}/out", task.index)
+        with databases.lend(work.session, contents, task.directory, task.slots) as (connection, filesystem, directory):
+            received = {i: _receive(inputs[i], f"{directory}/{i}-") for i in {v.input for v in work.views if v.stage}}
+            for view in work.views:
+                if view.stage:
+                    query = exchange.decoded(view.columns, received[view.input].get(view.stage, []))
+                else:
+                    query = view.parts[task.index % len(view.parts)].open(view.columns, filesystem)
+                connection.execute(exchange.definition(view.schema, view.name, query))
+            yield from _write(connection, work, f"{directory}/out", task.index)
     except duckdb.Error as e:
         raise QueryError(message(e)) from None
-    finally:
-        filesystem.files = {}
-        shutil.rmtree(directory)
 
 
 def route(pairs: Iterable[tuple[int, Chunk]]) -> Iterator[bytes]:
@@ -105,6 +87,10 @@ def message(error: duckdb.Error) -> str:
     """Returns an error's text without the quotation of the query, which is not the user's own by now."""
     text = str(error).partition("\n\nLINE ")[0].replace(content.LOCAL, "").strip()
     return text.splitlines()[-1] if text.startswith("Traceback") else text  # as an error of the filesystem does
+
+
+def _stored(file: Readable, data: Mapping[str, str]) -> Content:
+    return file if isinstance(file, Content) else Content(data[file.path], file.offset, file.size)
 
 
 def _write(connection: duckdb.DuckDBPyConnection, work: Work, path: str, index: int) -> Iterator[Any]:
@@ -135,20 +121,3 @@ def _receive(chunks: Iterable[Chunk], prefix: str) -> dict[str, list[str]]:
         with open(paths[stage][-1], "ab") as file:
             file.write(data)
     return paths
-
-
-@functools.lru_cache(maxsize=1)
-def _database(session: Session, home: str, slots: int) -> tuple[duckdb.DuckDBPyConnection, FileSystem, str]:
-    """Returns a database and its directory. The tasks of one query share the footers that it has parsed."""
-    scratch = os.path.join(home, SCRATCH)
-    os.makedirs(scratch, exist_ok=True)
-    threads = int(os.environ["OMP_NUM_THREADS"])
-    memory = session.memory or int(os.environ["MESHNODE_TASK_MEMORY"]) * threads // slots
-    limit = max(int((memory - _MEMORY_RESERVE) * _MEMORY_SHARE), _MIN_MEMORY)
-    spill = os.path.join(scratch, session.id)
-    connection, filesystem = content.connect(threads=threads, memory_limit=f"{limit}B", temp_directory=spill)
-    # A path that the driver has overlooked must not name a file of this machine.
-    allowed = literals([scratch, content.SHARED, content.LOCAL, content.PART])
-    closing = f"SET allowed_directories = {allowed}", "SET enable_external_access = false"
-    connection.execute("; ".join([*session.settings, *closing]))
-    return connection, filesystem, scratch

@@ -12,7 +12,7 @@ import pickle
 import sys
 import types
 import weakref
-from typing import Any, NamedTuple
+from typing import Any, Callable, NamedTuple
 
 import cloudpickle
 
@@ -44,6 +44,8 @@ class Needs:
         self.modules: set[str] = set()  # that import statements name
         self.sources: set[str] = set()  # the files of their code
         self.content: set[str] = set()  # the CIDs that they read
+        # The local files that they read in place, each with a function that raises if the file has changed.
+        self.data: dict[str, Callable[[], None]] = {}
         self.accumulates = False
         self.varies = False  # whether the code may give other results in another run
 
@@ -52,6 +54,7 @@ class Needs:
         self.modules |= other.modules
         self.sources |= other.sources
         self.content |= other.content
+        self.data.update(other.data)
         self.accumulates |= other.accumulates
         self.varies |= other.varies
 

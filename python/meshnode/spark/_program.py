@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import io
 import pickle
-from collections.abc import Container
+from collections.abc import Container, Sequence
 from typing import Any, NamedTuple, Union
 
 from .._aliases import first_path
@@ -53,8 +54,10 @@ class Program(NamedTuple):
     memory: int | None  # see TaskContext.memory
     finish: bytes | None  # the pickled part of the action that runs in the driver
 
-    def encode(self) -> bytes:
-        return MAGIC + pickle.dumps(self, pickle.HIGHEST_PROTOCOL)
+    def encode(self, data: Sequence[str] = ()) -> bytes:
+        """Returns the record. If the job has data, their paths follow, and the node appends their CIDs."""
+        paths = pickle.dumps(list(data)) if data else b""
+        return MAGIC + pickle.dumps(self, pickle.HIGHEST_PROTOCOL) + paths
 
 
 # Records name these classes by their first path, so that earlier releases can read them. Only a release
@@ -63,8 +66,12 @@ for _stored in (Read, Call, Stage, Program):
     _stored.__module__ = first_path(__name__)
 
 
-def decode(data: bytes) -> Program:
-    if not data.startswith(MAGIC):
+def decode(record: bytes) -> tuple[Program, dict[str, str]]:
+    """Returns a job's program, and the CIDs of its data by path."""
+    if not record.startswith(MAGIC):
         raise ValueError("the job was not submitted by this version of meshnode.spark")
-    program: Program = pickle.loads(memoryview(data)[len(MAGIC) :])
-    return program
+    file = io.BytesIO(record)
+    file.seek(len(MAGIC))
+    program: Program = pickle.load(file)
+    paths = pickle.load(file) if file.tell() < len(record) else []
+    return program, dict(zip(paths, file.read().decode().split()))

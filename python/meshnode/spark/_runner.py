@@ -9,12 +9,12 @@ import os
 import tempfile
 import threading
 import time
-from collections.abc import Container
+from collections.abc import Container, Sequence
 from typing import Any, Callable, NamedTuple
 
 from .._client import api, node as local, placement
 from .._files import local_files
-from .._jobs import naming
+from .._jobs.naming import check_name
 from .._system.streams import remove_with
 from ..errors import MeshError
 from . import _batches, _closures, _plan, _program, _stages, accumulators
@@ -46,9 +46,9 @@ class Action(NamedTuple):
 class Runner:
     """Submits jobs to the user's node, or to a private one if none is running. It is safe for concurrent use."""
 
-    def __init__(self, conf: SparkConf, require: dict[str, Any] | None = None) -> None:
-        """require is the result of placement.check, and replaces the settings for it."""
-        self._name = conf.get("spark.app.name") and naming.check_name(conf.get("spark.app.name"))
+    def __init__(self, conf: SparkConf, require: dict[str, Any] | None = None, only: Sequence[str] = ()) -> None:
+        """require is the result of placement.check, and replaces the settings for it. See Shipment for only."""
+        self._name = conf.get("spark.app.name") and check_name(conf.get("spark.app.name"))
         self._memory = conf.size("spark.python.worker.memory")
         self._life = conf.number("spark.meshnode.hours", 24) * 3600
         self._speculates = conf.flag("spark.speculation")
@@ -61,7 +61,7 @@ class Runner:
         self.directory = tempfile.mkdtemp(prefix="meshnode-spark-")
         self._remove = remove_with(self, self.directory)
         packages = conf.names("spark.meshnode.packages")
-        self.shipment = Shipment(self.directory, self.node_directory is not None, packages, conf.environment())
+        self.shipment = Shipment(self.directory, self.node_directory is not None, packages, conf.environment(), only)
         self.files: dict[str, str] = {}  # the paths of added files, by name
         self._numbers = itertools.count()
         self._running: set[Job] = set()
@@ -77,6 +77,27 @@ class Runner:
         with api.at(self.node_directory):
             peers = api.workers(api.call("/v1/peers"))
         return min((peer["slots"] - peer["running"] for peer in peers if peer["slots"]), default=0)
+
+    def prepare(self) -> None:
+        """Starts to send the workers' packages while the caller plans a job, if they do not depend on the job."""
+
+        def send() -> None:
+            with api.at(self.node_directory), contextlib.suppress(Exception):  # the job tries again, and reports it
+                self.shipment.plain_program()
+
+        if self.shipment.is_plain:
+            threading.Thread(target=send, name="meshnode-shipment", daemon=True).start()
+
+    def reads_in_place(self) -> bool:
+        """Reports whether the node knows the field data of a job. The request is not valid, so it has no effect."""
+        with api.at(self.node_directory):
+            try:
+                api.finish("/v1/plan", {"data": ["a relative path"]})
+            except api.NodeError as e:
+                return e.code == "bad_input"
+            except MeshError:  # this client knows that the node would ignore the field
+                pass
+        return False
 
     def close(self) -> None:
         self.cancel_all()
@@ -115,7 +136,7 @@ class Runner:
             )
         while True:
             with contextlib.suppress(_CacheLostError):
-                return self._submit(node, action, naming.check_name(name), _KEEP_NAMED)[0]
+                return self._submit(node, action, check_name(name), _KEEP_NAMED, waits=False)[0]
 
     def count_partitions(self, root: Node) -> int:
         """Returns the exact number of a node's partitions. For files, it asks the node how it splits them."""
@@ -143,7 +164,7 @@ class Runner:
         with self._storing:
             while (earlier := _stages.overflow(node)) is not None:
                 self._store(earlier)
-        job, compiled = self._submit(node, action, action.name or self._name, keep)
+        job, compiled = self._submit(node, action, action.name or self._name, keep, waits=True)
         self._running.add(job)
         try:
             job.wait()
@@ -164,14 +185,16 @@ class Runner:
             shuffle.computed = True
         return job
 
-    def _submit(self, node: Node, action: Action, name: str | None, keep: int) -> tuple[Job, _stages.Compiler]:
+    def _submit(
+        self, node: Node, action: Action, name: str | None, keep: int, waits: bool
+    ) -> tuple[Job, _stages.Compiler]:
         self._check_open()
         compiled = _stages.Compiler()
         compiled.finish(node, action.site, action.write, action.only)
         described = self._describe(compiled, action.finish if name else None)
         shipped = self.shipment.program(compiled.needs.modules)
         step = {"kind": "exec", "command": shipped.command, "resident": True}
-        record = self.scratch()
+        record, data = self.scratch(), list(compiled.needs.data)
         spec = {
             "name": name or _UNNAMED,
             "stages": [{**spec, "steps": [step] if spec["name"] in compiled.stages else []} for spec in compiled.specs],
@@ -191,20 +214,31 @@ class Runner:
             "expire": self._life * _SECOND_NS,
             "keep": keep * _SECOND_NS,
         }
+        route = "/v1/jobs?attached=true"
+        if data:
+            spec["data"] = data
+        if data and not waits:  # the files may change as soon as the caller continues
+            route = "/v1/jobs"
         try:
             with open(record, "wb") as file:
-                file.write(described.encode())
-            job = local_files.submit("/v1/jobs?attached=true", spec)["job"]
+                file.write(described.encode(data))
+            job = Job(local_files.submit(route, spec)["job"], name or _UNNAMED, described, self.node_directory)
         except api.NodeError as e:
             lost = [node for node in compiled.reused if node.stored is None or node.stored.root in str(e)]
             for node in lost:
                 node.stored = None
             if lost:
                 raise _CacheLostError from e
+            _check_data(compiled.needs)  # which may be the cause
             raise SparkException(f"{action.site}: cannot submit the job: {api.with_names(str(e))}") from None
         finally:
             os.remove(record)
-        return Job(job, name or _UNNAMED, described, self.node_directory), compiled
+        try:
+            _check_data(compiled.needs)  # from now on, the node does that
+        except BaseException:
+            job.cancel()
+            raise
+        return job, compiled
 
     def _describe(self, compiled: _stages.Compiler, finish: Finish | None) -> _program.Program:
         needs = compiled.needs
@@ -223,6 +257,11 @@ class Runner:
     def _check_open(self) -> None:
         if not self._remove.alive:
             raise SparkException("the SparkContext has been stopped: create another")
+
+
+def _check_data(needs: _closures.Needs) -> None:
+    for check in needs.data.values():
+        check()
 
 
 class _CacheLostError(Exception):

@@ -8,27 +8,40 @@ import sys
 import tempfile
 import threading
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from .._client import api
 from .._files import local_files, project_files
 from .._files.contents import Archive, FileSet, is_key, memos, read
 from .._jobs import archives, program as shipping
 from .._packages import package_source
-from .._pickling import versions
 from . import _paths
 
 # Content is sent again well before its pin expires.
 _FRESH_SECONDS = archives.PIN_SECONDS // 2
 
+_ENTRY, _VARIABLES = f"{__package__}._worker", {"PYTHONHASHSEED": "0"}
+
 
 class Shipment:
-    """Prepares the same program for every job as long as possible, because that lets jobs share warm workers."""
+    """Prepares the same program for every job as long as possible, because that lets jobs share warm workers.
 
-    def __init__(self, directory: str, private: bool, packages: list[str], environment: Mapping[str, str]) -> None:
+    only names distributions, if the tasks need no others and run no code of the user. Such a program is the same
+    in all processes, so they share their workers too.
+    """
+
+    def __init__(
+        self,
+        directory: str,
+        private: bool,
+        packages: list[str],
+        environment: Mapping[str, str],
+        only: Sequence[str] = (),
+    ) -> None:
         self._directory = directory
         self._env = package_source.NODE if private else package_source.CALLER  # a private node has our packages
-        self._packages = packages
+        self._packages, self._only = packages, list(only)
+        self.is_plain = bool(only)  # until that proves impossible
         # The name of the directory keeps other contexts from using this one's workers.
         self._value = {"context": os.path.basename(directory), "environment": dict(environment)}
         self._lock = threading.Lock()
@@ -42,6 +55,10 @@ class Shipment:
 
     def program(self, modules: set[str]) -> shipping.Shipped:
         """Returns the workers' program. It has the given modules, and those that the driver has imported."""
+        if plain := self.plain_program():
+            return plain
+        from .._pickling import versions  # imported late, since SQL does without it
+
         with self._lock:
             self._modules |= modules
             changes = versions.current().changes.number
@@ -49,15 +66,26 @@ class Shipment:
             if self._shipped is None or not current:
                 self._shipped = shipping.ship(
                     self._value,
-                    f"{__package__}._worker",
+                    _ENTRY,
                     tempfile.mkdtemp(dir=self._directory),
                     env=self._env,
                     packages=self._packages,
                     optional=sorted(self._modules),
-                    variables={"PYTHONHASHSEED": "0"},
+                    variables=_VARIABLES,
                 )
                 self._covered, self._changes, self._since = self._wanted(), changes, time.time()
             return self._shipped
+
+    def plain_program(self) -> shipping.Shipped | None:
+        """Returns the program that has only some distributions, or None if the general one is needed."""
+        with self._lock:
+            if self.is_plain and (self._shipped is None or not _is_fresh(self._since)):
+                value, directory = {**self._value, "context": ""}, tempfile.mkdtemp(dir=self._directory)
+                self._shipped = shipping.ship_plain(
+                    value, _ENTRY, directory, env=self._env, packages=self._only, variables=_VARIABLES
+                )
+                self._since, self.is_plain = time.time(), self._shipped is not None
+            return self._shipped if self.is_plain else None
 
     def add(self, path: str, version: object = None) -> str:
         """Returns the CID of a file that changes only with its version."""

@@ -81,7 +81,7 @@ class Worker:
         stage = self._program.stages[name]
         share = int(os.environ["MESHNODE_TASK_MEMORY"]) // header["slots"] // _SLOT_SHARE
         limit = self._program.memory or min(share, _MAX_MEMORY)
-        task = taskcontext.TaskContext(header, limit, self._directory, self._broadcast)
+        task = taskcontext.TaskContext(header, limit, self._directory, self._broadcast, self._data)
         taskcontext.enter(task)
         if stage.only is None or task.index in stage.only:
             output = self._evaluate(stage.output, header["inputs"] - header["beside"])
@@ -102,7 +102,8 @@ class Worker:
         return result
 
     def _load(self, record: str) -> None:
-        self._program, self._record = _program.decode(self._fetch(record)), record
+        self._program, self._data = _program.decode(self._fetch(record))
+        self._record = record
         self._broadcasts = {key: value for key, value in self._broadcasts.items() if key in self._program.broadcasts}
         linecache.cache.update({path: (0, None, lines, path) for path, lines in self._program.sources.items()})
 

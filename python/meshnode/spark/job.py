@@ -182,7 +182,7 @@ def attach(name: str) -> Job:
     for job in api.call("/v1/jobs"):  # newest first
         if name in (job["name"], job["job"]):
             with contextlib.suppress(api.NodeError, ValueError):
-                described = _program.decode(b"".join(api.read(f"/v1/jobs/{job['job']}/record")))
+                described, _ = _program.decode(b"".join(api.read(f"/v1/jobs/{job['job']}/record")))
                 return Job(job["job"], job["name"], described)
             raise UnknownJobError(
                 f"the job {name!r} has expired, or was not submitted by this version of meshnode.spark"

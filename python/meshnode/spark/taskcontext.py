@@ -10,13 +10,21 @@ _current: TaskContext | None = None
 class TaskContext:
     """Describes the running task. The methods are PySpark's, and the attributes are this package's own."""
 
-    def __init__(self, header: dict[str, Any], memory: int, directory: str, broadcast: Callable[[str], Any]) -> None:
+    def __init__(
+        self,
+        header: dict[str, Any],
+        memory: int,
+        directory: str,
+        broadcast: Callable[[str], Any],
+        data: dict[str, str],
+    ) -> None:
         self.index: int = header["index"]
         self.tasks: int = header["tasks"]
         self.slots: int = header["slots"]  # of the node
         self.memory = memory  # the bytes that one operation may hold before it spills
         self.directory = directory
         self.broadcast = broadcast  # returns the value with an ID
+        self.data = data  # the CID of each file of the driver that the job reads in place, by path
         self.updates: dict[str, Any] = {}  # what the task has added to each accumulator
         self.spilled = False
         self._stage = int(header["variables"]["MESHNODE_TASK"].partition("/")[0])

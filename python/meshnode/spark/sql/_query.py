@@ -82,7 +82,7 @@ class Query:
         return Query(self.spark, f"FROM {table}", self.names, {table: stage})
 
     def _files(self, statement: Statement) -> RDD[bytes]:
-        return RDD(self.spark.sparkContext, self.engine.lineage(statement, self.engine.plan(statement)))
+        return RDD(self.spark.sparkContext, self.engine.lineage(self.engine.plan(statement)))
 
 
 def _stage(columns: list[Column], count: int, purpose: str) -> tuple[Stage, str]:
