@@ -97,7 +97,7 @@ class TestPruning(PlannerTest):
     def test_random_filters(self):
         self.write()
         narrowed = []
-        for seed in range(1500 if LONG else 20):
+        for seed in range(1500 if LONG else 30):
             pick = random.Random(seed).choice
             conditions = {}
             for alias in "ab":

@@ -72,7 +72,8 @@ def _columns(binder: Binder, table: Node) -> list[Column]:
 
 def _values(binder: Binder, query: Node, columns: list[Column]) -> list[Node]:
     """Returns an expression for each column of a subquery, or none if its rows depend on each other."""
-    if not columns or query["type"] != "SELECT_NODE" or query["modifiers"] or grouping.sees_other_rows(binder, query):
+    is_plain_select = query["type"] == "SELECT_NODE" and not query["modifiers"]
+    if not columns or not is_plain_select or grouping.sees_other_rows(binder, query):
         return []
     source = query["from_table"]
     items = []

@@ -16,7 +16,7 @@ class TaskContext:
         memory: int,
         directory: str,
         broadcast: Callable[[str], Any],
-        data: dict[str, str],
+        data: dict[str, str] | None = None,
     ) -> None:
         self.index: int = header["index"]
         self.tasks: int = header["tasks"]
@@ -24,7 +24,7 @@ class TaskContext:
         self.memory = memory  # the bytes that one operation may hold before it spills
         self.directory = directory
         self.broadcast = broadcast  # returns the value with an ID
-        self.data = data  # the CID of each file of the driver that the job reads in place, by path
+        self.data = data or {}  # the CID of each file of the driver that the job reads in place, by path
         self.updates: dict[str, Any] = {}  # what the task has added to each accumulator
         self.spilled = False
         self._stage = int(header["variables"]["MESHNODE_TASK"].partition("/")[0])
