@@ -20,9 +20,10 @@ const stagingSuffix = ".places"
 
 // layoutOf returns where a command's files appear besides its directory.
 func (t *task) layoutOf(e *shellcmd.Command) (l sandbox.Layout) {
-	if len(e.Places) == 0 && len(t.Mounts.List) == 0 {
+	if len(e.Places) == 0 && len(t.Mounts.List) == 0 && t.Image == nil {
 		return l
 	}
+	l.Root = t.rootOf(e)
 	l.Staging = t.Dir + stagingSuffix
 	l.Home = t.home()
 	l.Needed = []string{t.Dir, l.Staging}
@@ -65,6 +66,9 @@ func (t *task) layoutOf(e *shellcmd.Command) (l sandbox.Layout) {
 // directory, unless that would lack an environment or a mount.
 func (t *task) startsInPlace(e *shellcmd.Command) bool {
 	all := slices.Concat(e.Places, t.Mounts.places())
+	if t.Image.entryDir(e.Command) != "" {
+		return false
+	}
 	return slices.ContainsFunc(e.Places, func(dir shellcmd.Place) bool {
 		isOnlyInside := func(p shellcmd.Place) bool {
 			_, inside := shellcmd.Below(p.Path, dir.Path)
@@ -130,8 +134,12 @@ func (h *handler) notePlaces(t *task, end *shellcmd.Outcome) {
 		return
 	}
 	warnings := describeRefusals(&t.layout, &t.placement)
-	if end.Failed() && len(t.placement.Covered) > 0 {
-		warnings = append(warnings, "the job's files covered the node's own "+listPaths(t.placement.Covered)+", which is not the submitter's")
+	switch covered := t.placement.Covered; {
+	case !end.Failed() || len(covered) == 0:
+	case t.Image != nil:
+		warnings = append(warnings, "the job's files covered "+listPaths(covered)+" in its image")
+	default:
+		warnings = append(warnings, "the job's files covered the node's own "+listPaths(covered)+", which is not the submitter's")
 	}
 	warnings = append(warnings, h.handleStrays(t)...)
 	for _, text := range warnings {

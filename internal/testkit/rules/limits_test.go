@@ -147,7 +147,7 @@ var limitConstants = map[string]string{
 	"A result of `meshnode.cache`":            "resultcache.MaxResult resultcache.lifetime",
 
 	// The Python package defines these.
-	"A node's cache of Python packages, interpreters and `files`":          "-",   // package_cache.MAX_BYTES
+	"A node's cache of Python packages, interpreters, `files` and images":  "-",   // package_cache.MAX_BYTES
 	"Files and directories under one path in `files`":                      "-",   // project_files.MAX_ENTRIES
 	"Files and variables that one cached call reads":                       "-",   // inputs.MAX_INPUTS
 	"A changed attribute of one of a Python program's modules":             "-",   // versions.MAX_ATTRIBUTE
@@ -174,15 +174,25 @@ var limitConstants = map[string]string{
 	"Silence of a shell's node, after which its job fails": "scheduler.shellTimeout",
 	"Output that a returning visitor sees again":           "attach.maxReplay",
 
-	"Connections to a node's socket":                "localapi.maxConns",
-	"Further connections to it for Python's `dial`": "localapi.maxDials",
-	"A JSON request on the socket":                  "route.MaxRequest",
-	"Concurrent gateway requests":                   "gateway.maxRequests",
-	"Entries shown in a gateway folder listing":     "gateway.maxListed",
-	"Entries shown in a folder on the web page":     "webui.maxFiles",
-	"Jobs listed on the web page":                   "webui.maxJobs",
-	"Pools listed for each node":                    "activity.maxPools",
-	"Failed commands listed for each job":           "api.MaxCommandFailures",
+	"Connections to a node's socket":                                                          "localapi.maxConns",
+	"Further connections to it for Python's `dial`":                                           "localapi.maxDials",
+	"Further connections to it that read through shared memory; other readers use the socket": "localapi.maxWindows",
+	"Such connections of one Python process":                                                  "-",
+	"A JSON request on the socket":                                                            "route.MaxRequest",
+	"Concurrent gateway requests":                                                             "gateway.maxRequests",
+	"Entries shown in a gateway folder listing":                                               "gateway.maxListed",
+	"Entries shown in a folder on the web page":                                               "webui.maxFiles",
+	"Jobs listed on the web page":                                                             "webui.maxJobs",
+	"Pools listed for each node":                                                              "activity.maxPools",
+	"Failed commands listed for each job":                                                     "api.MaxCommandFailures",
+
+	"Layers of an image":                                             "image.MaxLayers",
+	"Platforms of an image in one job":                               "image.MaxPlatforms",
+	"An image's manifest or configuration, as its source has it":     "oci.maxDocument",
+	"An image's variables, entry point and list of layers, in a job": "image.MaxDescription",
+	"Files in all layers of an image":                                "layer.MaxEntries layer.MaxBytes layer.MaxNames",
+	"A path in an image, and one name in it":                         "layer.MaxPath layer.MaxName",
+	"Symbolic links followed in one path of a layer":                 "flatten.maxLinks",
 }
 
 var (
