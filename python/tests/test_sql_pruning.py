@@ -17,6 +17,7 @@ from test_sql_planner import LONG, PlannerTest
 
 from meshnode import QueryError
 from meshnode._sql import content, stages
+from meshnode._sql.engine import Engine
 
 # Each table has the columns id, x, s, d and p, which rise with its rows, and year and tag from its directories.
 TABLES = [
@@ -132,6 +133,17 @@ class TestPruning(PlannerTest):
         ]:
             self.check(f"SELECT id FROM 'a.parquet' WHERE {condition}", 500)
             self.assertEqual([group.number for group in stages.tables(self.plan.last)[0].groups], want, condition)
+
+    def test_a_file_that_changes_before_its_footer_is_read(self):
+        pyarrow.parquet.write_table(rows_of(0), "a.parquet", row_group_size=20)
+        plan = Engine.plan
+
+        def replacing(*args):
+            pyarrow.parquet.write_table(rows_of(2), "a.parquet", row_group_size=10)
+            return plan(*args)
+
+        with mock.patch.object(Engine, "plan", replacing), self.assertRaisesRegex(QueryError, "a.parquet has changed"):
+            sql_local.run("SELECT count(*) FROM 'a.parquet' WHERE id = 7", 500)
 
     def test_files_whose_columns_differ(self):
         for name, columns in {

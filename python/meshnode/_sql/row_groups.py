@@ -156,6 +156,8 @@ class ParquetTable(Table):
                     stats_min_value, stats_max_value, max_is_exact, stats_null_count
                 FROM {self._footers("parquet_metadata")}"""
             )
+            for index in self.kept:  # no task checks a file that its footer excludes
+                files.check_unchanged(self.files[index])
             self._chunk_table = name
         return self._chunk_table
 
