@@ -279,6 +279,13 @@ class TestDatabase(PlannerTest):
             self.assertEqual((connection.execute(query).fetchall(), same.files), ([(None, 0)], {}))
             self.assertFalse(os.path.exists(directory))
 
+    def test_it_keeps_one_of_two_that_overlap(self):
+        plain, other = databases.Session("a", (), 1 << 30, True), databases.Session("b", (), 1 << 30, False)
+        with databases.lend(plain, {}, ".", 1), databases.lend(other, {}, ".", 1) as (_, tainted, _):
+            pass
+        with databases.lend(plain._replace(id="c"), {}, ".", 1) as (_, filesystem, _):
+            self.assertIsNot(filesystem, tainted)
+
     def test_other_queries_get_their_own(self):
         self.check("SELECT 1", 100)
         for query in ("SELECT setseed(0.5)", "SELECT count(*) > 0 FROM duckdb_settings()", "SELECT 1"):

@@ -109,4 +109,6 @@ def lend(
     except BaseException:
         database.close()
         raise
+    if _idle:  # a task that zips two results has had two at once
+        _idle.pop().close()
     _idle.append(database)
