@@ -11,12 +11,14 @@ import tempfile
 import unittest
 import uuid
 from pathlib import Path
+from unittest import mock
 
 import duckdb
 import sql_local
 import sql_model
 
 from meshnode import QueryError
+from meshnode._sql import databases
 
 LONG = bool(os.environ.get("MESHNODE_TEST_LONG"))
 
@@ -46,6 +48,7 @@ class PlannerTest(unittest.TestCase):
 
     def check(self, query, split, divided=None, ordered=False):
         """Requires DuckDB's result, or an error if DuckDB has one. Reports whether a divided plan gave the result."""
+        self.plan = None
         try:
             want = content(self.duckdb.sql(query), ordered)
         except duckdb.Error:
@@ -57,6 +60,7 @@ class PlannerTest(unittest.TestCase):
                 if want is None and divided is None:
                     return False
                 raise
+        self.plan = plan
         got = content(rows.relation, ordered)
         self.assertTrue(got == want, f"{query}\n{plan}\n{got!r:.900}\n{want!r:.900}")
         was_divided = not plan.reason and not messages.getvalue()
@@ -125,6 +129,7 @@ class TestNames(PlannerTest):
             "SELECT n, count(*) FROM (SELECT n, {'a': id % 2, 'b': id} AS s FROM $o) GROUP BY ALL HAVING s.a = 1",
             "SELECT (SELECT max(id) FROM $v WHERE id < n), count(*) FROM $o "
             "GROUP BY (SELECT max(id) FROM $v WHERE id < n)",
+            "WITH a AS (FROM $o) FROM (WITH b AS (FROM a) SELECT count(*) FROM b, b AS c)",
             "SELECT alias(n + 1), count(*) FROM $o GROUP BY n",
             "SELECT n AS _meshnode_column0, count(*) FROM $o GROUP BY n",
         ]:
@@ -239,6 +244,54 @@ class TestDrift(PlannerTest):
             for name, text in (("0.csv", ""), ("1.csv", start)):
                 Path(name).write_text(text + "a,b\n" + "1,2\n" * 1000)
             self.check("SELECT count(*), sum(a) FROM '?.csv'", self.SPLIT)
+
+
+class TestDatabase(PlannerTest):
+    """A worker keeps its database between queries."""
+
+    def setUp(self):
+        super().setUp()
+        patch = mock.patch.dict(os.environ, OMP_NUM_THREADS="1")
+        patch.start()
+        self.addCleanup(patch.stop)
+
+    def test_it_is_kept_for_plain_queries(self):
+        self.check("SELECT 1", 100)
+        (database,) = databases._idle
+        self.check("SELECT 2", 100)
+        self.assertEqual(databases._idle, [database])
+
+    def test_a_name_may_get_other_content(self):
+        for value in (1, 2):  # the sizes are equal, and statistics alone give the answer
+            self.duckdb.execute(f"COPY (SELECT {value} AS a) TO 'a.parquet'")
+            _, rows = sql_local.run("SELECT count(*) FROM 'a.parquet' WHERE a = 2", 1 << 20)
+            self.assertEqual(rows.relation.fetchall(), [(value - 1,)])
+
+    def test_a_query_leaves_nothing(self):
+        with databases.lend(databases.Session("a", ("SET VARIABLE v = 1",), 1 << 30, True), {}, ".", 1) as lent:
+            connection, filesystem, directory = lent
+            connection.execute("CREATE SCHEMA s; CREATE VIEW s.v AS SELECT 1")
+            filesystem.files["part://a"] = b"1"
+            Path(directory, "left").touch()
+        with databases.lend(databases.Session("b", (), 1 << 30, True), {}, ".", 1) as (connection, same, _):
+            self.assertIs(same, filesystem)
+            query = "SELECT getvariable('v'), count(*) FROM duckdb_views() WHERE NOT internal"
+            self.assertEqual((connection.execute(query).fetchall(), same.files), ([(None, 0)], {}))
+            self.assertFalse(os.path.exists(directory))
+
+    def test_it_keeps_one_of_two_that_overlap(self):
+        plain, other = databases.Session("a", (), 1 << 30, True), databases.Session("b", (), 1 << 30, False)
+        with databases.lend(plain, {}, ".", 1), databases.lend(other, {}, ".", 1) as (_, tainted, _):
+            pass
+        with databases.lend(plain._replace(id="c"), {}, ".", 1) as (_, filesystem, _):
+            self.assertIsNot(filesystem, tainted)
+
+    def test_other_queries_get_their_own(self):
+        self.check("SELECT 1", 100)
+        for query in ("SELECT setseed(0.5)", "SELECT count(*) > 0 FROM duckdb_settings()", "SELECT 1"):
+            before = list(databases._idle)
+            self.check(query, 100)
+            self.assertNotEqual(databases._idle, before, query)
 
 
 if __name__ == "__main__":

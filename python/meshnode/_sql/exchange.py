@@ -7,7 +7,7 @@ travels as text. The columns of a file are numbered, because those of a query ma
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 # The types whose values a Parquet file keeps exactly.
@@ -47,6 +47,11 @@ def literals(texts: Iterable[str]) -> str:
     return f"[{', '.join(map(literal, texts))}]"
 
 
+def struct(texts: Mapping[str, str]) -> str:
+    """Returns a struct of string constants."""
+    return "{" + ", ".join(f"{literal(name)}: {literal(text)}" for name, text in texts.items()) + "}"
+
+
 def encoded(columns: Sequence[Column], query: str, more: str = "", hidden: int = 0) -> str:
     """Returns a query for the content of a file.
 
@@ -76,6 +81,11 @@ def described(connection: Any, paths: Sequence[str]) -> str:
     """Returns a query for the rows of files that describing has written."""
     query = f"SELECT decode(value) FROM parquet_kv_metadata({literal(paths[0])}) WHERE key = 'columns'"
     return decoded([Column(*fields) for fields in json.loads(connection.execute(query).fetchall()[0][0])], paths)
+
+
+def definition(schema: str, name: str, query: str) -> str:
+    """Returns statements that define a view. Its schema makes it unique, so its name can be the table's alias."""
+    return f"CREATE SCHEMA IF NOT EXISTS {schema}; CREATE OR REPLACE VIEW {schema}.{quoted(name)} AS {query}"
 
 
 def renamed(columns: Sequence[Column], query: str) -> str:
