@@ -82,6 +82,9 @@ func (s *Store) putSmall(ctx context.Context, small []Block) error {
 			return err
 		}
 	}
+	for _, b := range small {
+		s.integrity.lost.Remove(b.CID)
+	}
 	return nil
 }
 

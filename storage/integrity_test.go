@@ -78,6 +78,14 @@ func TestReadsRecordLosses(t *testing.T) {
 	}
 }
 
+func TestBatchEndsLoss(t *testing.T) {
+	s, data := open(t, t.TempDir()), []byte("small")
+	c := protocol.NewCID(protocol.CodecRaw, data)
+	s.integrity.lost.Add(c)
+	ok(t, s.PutBlocks(t.Context(), []Block{{c, data}}))
+	wantLosses(t, s)
+}
+
 func TestWriteReplacesDamagedBlock(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir)
