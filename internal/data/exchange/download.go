@@ -260,12 +260,13 @@ func (d *download) block(ctx context.Context, r io.Reader, h header) error {
 		return fmt.Errorf("reading block %s: %w", h.CID, err)
 	}
 	d.got++
-	if d.batches && h.CID.Codec() == protocol.CodecRaw && storage.IsSmall(len(*buf)) {
+	needsLinks := d.deep && h.CID.Codec() != protocol.CodecRaw
+	if d.batches && !needsLinks && storage.IsSmall(len(*buf)) {
 		d.small = append(d.small, storage.Block{CID: h.CID, Data: slices.Clone(*buf)})
 		d.x.buffers.Put(buf)
 		return nil
 	}
-	if !d.deep || h.CID.Codec() == protocol.CodecRaw {
+	if !needsLinks {
 		d.storing.Go(func() error {
 			defer d.x.buffers.Put(buf)
 			return d.store(ctx, h.CID, *buf)

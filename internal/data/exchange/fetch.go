@@ -44,7 +44,7 @@ func (x *Exchange) fetchDAG(ctx context.Context, root protocol.CID, sources []pe
 				return err
 			}
 		}
-		if err := x.fetchOutline(ctx, root, sources, why); err != nil {
+		if err := x.fetchDirectory(ctx, root, sources, why); err != nil {
 			return err
 		}
 		return x.fetch(ctx, sources, fetchSpec{kind: reqDAG, why: why, sink: x.store.Put, stores: true, missing: func() ([]protocol.CID, error) {
