@@ -94,7 +94,8 @@ func (s *Service) ExportFileSet(ctx context.Context, root protocol.CID, w io.Wri
 		return err
 	}
 	var holders []peer.ID
-	if local, _ := s.store.Complete(ctx, root); !local {
+	local, _ := s.store.Complete(ctx, root)
+	if !local {
 		holders = s.replicas.Lookup(ctx, []protocol.CID{root}, rpc.CallWait)[root]
 	}
 	get := &cachingGetter{storing: s.replicas.Getter(holders...), reader: sync.OnceValue(func() storage.Getter { return s.replicas.Reader(ctx, root) })}
@@ -108,7 +109,13 @@ func (s *Service) ExportFileSet(ctx context.Context, root protocol.CID, w io.Wri
 	}
 	buffered := bufio.NewWriterSize(w, exportBuffer)
 	archive := fileset.NewTarWriter(buffered)
-	if err := fileset.Fetch(ctx, get, prefetch, root, archive.Create); err != nil {
+	var err error
+	if local {
+		err = fileset.Extract(ctx, get, root, archive.Create)
+	} else {
+		err = fileset.Fetch(ctx, get, prefetch, root, archive.Create)
+	}
+	if err != nil {
 		return replica.NotFound(root, err)
 	}
 	return cmp.Or(archive.Close(), buffered.Flush())

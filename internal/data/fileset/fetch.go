@@ -3,6 +3,7 @@ package fileset
 import (
 	"context"
 
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -17,25 +18,41 @@ const (
 )
 
 // Prefetch stores blocks on this node in few round trips, so that a getter finds them there. It may fail
-// silently, because the getter reports what is missing.
+// silently, because the getter reports what is missing. It runs concurrently with the getter.
 type Prefetch func(blocks []protocol.CID)
 
 // Fetch is like Extract for a set that other nodes hold. Its round trips grow with the depth and the size
-// of the set, but not with the number of its files.
+// of the set, but not with the number of its files. It fetches one batch while it extracts the last.
 func Fetch(ctx context.Context, get storage.Getter, prefetch Prefetch, root protocol.CID, create shellcmd.CreateFunc) error {
 	if err := prefetchNodes(ctx, get, prefetch, root); err != nil {
 		return err
 	}
 	entries, err := List(ctx, get, root)
-	for i, next := 0, 0; err == nil && i < len(entries); i++ {
-		if i == next {
-			count, blocks := nextBatch(entries[i:])
-			prefetch(blocks)
-			next += count
-		}
-		err = entries[i].Extract(ctx, get, create)
+	if err != nil {
+		return err
 	}
-	return err
+	fetched := make(chan []Entry)
+	defer lifetime.Start(ctx, func(ctx context.Context) {
+		defer close(fetched)
+		for rest := entries; len(rest) > 0; {
+			count, blocks := nextBatch(rest)
+			prefetch(blocks)
+			select {
+			case fetched <- rest[:count]:
+				rest = rest[count:]
+			case <-ctx.Done():
+				return
+			}
+		}
+	})()
+	for batch := range fetched {
+		for _, e := range batch {
+			if err := e.Extract(ctx, get, create); err != nil {
+				return err
+			}
+		}
+	}
+	return ctx.Err() // which may have cut the batches short
 }
 
 // prefetchNodes fetches the blocks that have links, one level at a time.

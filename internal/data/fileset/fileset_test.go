@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math/rand/v2"
 	"reflect"
 	"strings"
 	"sync"
@@ -75,6 +76,54 @@ func TestRoundTrip(t *testing.T) {
 	}
 	if info, err := storage.Stat(ctx, store, root); err != nil || info.Size != want[2].Size+1500 {
 		t.Errorf("as a plain directory, the set is %+v, %v", info, err)
+	}
+}
+
+// fullDisk is a Putter that always fails.
+type fullDisk struct{}
+
+func (fullDisk) Put(context.Context, protocol.CID, []byte) error { return storage.ErrFull }
+
+// TestAddTarAgreesWithAdd stores files of sizes around that of a block in both ways.
+func TestAddTarAgreesWithAdd(t *testing.T) {
+	sizes, ctx := []int{0, 1, 5000, storage.ChunkSize - 1, storage.ChunkSize, storage.ChunkSize + 1}, t.Context()
+	for seed := range byte(4) {
+		source := rand.NewChaCha8([32]byte{seed})
+		plain, fast := Builder{Put: &blocks{}}, Builder{Put: &blocks{}}
+		var archive bytes.Buffer
+		w := NewTarWriter(&archive)
+		for i := range 12 {
+			data := make([]byte, sizes[rand.New(source).IntN(len(sizes))])
+			_, _ = source.Read(data)
+			f := shellcmd.File{Name: fmt.Sprintf("%d/%d", i%3, i), Size: int64(len(data))}
+			_, err := plain.Add(ctx, f, bytes.NewReader(data))
+			if err := errors.Join(err, shellcmd.CreateFunc(w.Create).Copy(f, bytes.NewReader(data))); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := errors.Join(w.Close(), fast.AddTar(ctx, bytes.NewReader(archive.Bytes()), nil)); err != nil {
+			t.Fatal(err)
+		}
+		want, _ := plain.Finish(ctx)
+		if got, err := fast.Finish(ctx); err != nil || got != want {
+			t.Errorf("seed %d: the root is %s, %v; want %s", seed, got, err, want)
+		}
+	}
+}
+
+func TestAddTarReportsFailures(t *testing.T) {
+	var archive bytes.Buffer
+	w := NewTarWriter(&archive)
+	err := shellcmd.CreateFunc(w.Create).Copy(shellcmd.File{Name: "a", Size: 4}, strings.NewReader("text"))
+	if err := errors.Join(err, w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	cut, _, _ := bytes.Cut(archive.Bytes(), []byte("text"))
+	if err := (&Builder{Put: &blocks{}}).AddTar(t.Context(), bytes.NewReader(cut), nil); !errors.Is(err, io.ErrUnexpectedEOF) {
+		t.Errorf("without the content: %v", err)
+	}
+	if err := (&Builder{Put: fullDisk{}}).AddTar(t.Context(), &archive, nil); !errors.Is(err, storage.ErrFull) {
+		t.Errorf("on a full disk: %v", err)
 	}
 }
 

@@ -2,6 +2,7 @@ package fileset
 
 import (
 	"archive/tar"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,8 +10,11 @@ import (
 	"strconv"
 	"strings"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
 )
 
 // A file whose content is in the mesh has no content in the tar file, but these PAX records.
@@ -113,16 +117,45 @@ func entryOf(h *tar.Header) (e Entry, err error) {
 	return e, err
 }
 
-// AddTar adds the entries of a tar file. It calls fetch for those whose content is in the mesh.
+// maxStoring is the number of files of one block that AddTar stores at once. Creating a block's file takes
+// longer than receiving it.
+const maxStoring = 4
+
+// AddTar adds the entries of a tar file. It calls fetch for those whose content is in the mesh. It uses
+// b.Put concurrently, but not after it has returned. If it fails, b must not be finished.
 func (b *Builder) AddTar(ctx context.Context, r io.Reader, fetch func(Entry) error) error {
-	return ReadTar(r, func(e Entry, content io.Reader) error {
-		if !e.Content.Defined() {
+	storing, storeCtx := errgroup.WithContext(ctx)
+	storing.SetLimit(maxStoring)
+	leaves := map[int]*protocol.CID{} // by the index of their entry; valid after storing.Wait
+	err := ReadTar(r, func(e Entry, content io.Reader) error {
+		switch {
+		case storeCtx.Err() != nil:
+			return context.Cause(storeCtx)
+		case e.Content.Defined():
+			if err := fetch(e); err != nil {
+				return err
+			}
+			return b.Link(e.File, e.Content)
+		case e.Size == 0 || e.Size > storage.ChunkSize:
 			_, err := b.Add(ctx, e.File, content)
 			return err
 		}
-		if err := fetch(e); err != nil {
-			return err
+		data, leaf := make([]byte, e.Size), new(protocol.CID)
+		if _, err := io.ReadFull(content, data); err != nil {
+			return fmt.Errorf("reading %q: %w", e.Name, err)
 		}
-		return b.Link(e.File, e.Content)
+		leaves[len(b.entries)] = leaf
+		storing.Go(func() (err error) {
+			*leaf, err = storage.AddBlock(storeCtx, b.Put, protocol.CodecRaw, data)
+			return err
+		})
+		return b.Link(e.File, "")
 	})
+	if err := cmp.Or(storing.Wait(), err); err != nil {
+		return err
+	}
+	for i, leaf := range leaves {
+		b.entries[i].Content = *leaf
+	}
+	return nil
 }
