@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import base64
+import hashlib
+import marshal
+import py_compile
 import shutil
 import sys
 import tempfile
@@ -37,11 +41,23 @@ def install(
     metadata = {"METADATA": "\n".join(headers) + "\n", "WHEEL": f"Tag: {tag}\n", "INSTALLER": "pip\n", **metadata}
     written = {f"{name}/__init__.py": f"version = {version!r}\n"} if files is None else dict(files)
     written.update({f"{info}/{file}": text for file, text in metadata.items()})
-    written[f"{info}/RECORD"] = "".join(f"{path},,\n" for path in [*written, f"{info}/RECORD"])
+    written[f"{info}/RECORD"] = "".join(f"{path},{_checksum(text)},\n" for path, text in written.items())
+    written[f"{info}/RECORD"] += f"{info}/RECORD,,\n"
     for path, text in written.items():
         (site / path).parent.mkdir(parents=True, exist_ok=True)
         (site / path).write_text(text)
     return site / info
+
+
+def _checksum(text: str) -> str:
+    return "sha256=" + base64.urlsafe_b64encode(hashlib.sha256(text.encode()).digest()).decode().rstrip("=")
+
+
+def compile_as(source: Path, text: str) -> Path:
+    """Gives a module valid bytecode that runs another text, so that a test sees whether it is used."""
+    cached = Path(str(py_compile.compile(str(source), invalidation_mode=py_compile.PycInvalidationMode.TIMESTAMP)))
+    cached.write_bytes(cached.read_bytes()[:16] + marshal.dumps(compile(text, source, "exec")))
+    return cached
 
 
 def build_wheel(

@@ -13,6 +13,7 @@ from pathlib import Path
 import meshnode
 from meshnode import _aliases, jobs
 from meshnode._cache import digests
+from meshnode._jobs import command_submit
 from meshnode._pickling import split_pickles
 from meshnode.spark import _program
 
@@ -111,6 +112,12 @@ class TestLayers(unittest.TestCase):
 
     def test_no_cycles(self) -> None:
         graphlib.TopologicalSorter(graph()).prepare()  # its CycleError lists the modules
+
+    def test_launcher_has_all_that_it_can_import(self) -> None:
+        imported, reached = graph(), ["_jobs.command_task"]
+        for module in reached:
+            reached += imported[module].difference(reached)
+        self.assertLessEqual({module.partition(".")[0] for module in reached}, set(command_submit.PARTS))
 
     def test_annotations_add_no_cycles(self) -> None:
         merged = {module: min(group) for group in MUTUAL_TYPES for module in group}

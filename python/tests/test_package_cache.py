@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import errno
 import hashlib
+import io
 import itertools
 import os
+import py_compile
+import random
 import signal
 import sys
 import tarfile
@@ -18,13 +21,14 @@ from pathlib import Path
 from unittest import mock
 
 import packaging.tags
-from fake_packages import install
+from fake_packages import compile_as, install
 
-from meshnode._files import contents, filesets
+from meshnode._files import contents, filesets, tar
 from meshnode._files.contents import File, FileSet, MismatchError
 from meshnode._files.package_cache import Cache, Label
-from meshnode._packages import distributions, wheel_tags
+from meshnode._packages import bytecode, distributions, package_source, wheel_tags
 from meshnode._packages.wheel_tags import Platform
+from meshnode._system.threads import concurrently
 
 
 class Package:
@@ -168,6 +172,119 @@ class TestFileSets(unittest.TestCase):
             raise ConnectionError
 
         self.assertRaises(ConnectionError, list, filesets.decode(pieces()))
+
+
+class TestTar(unittest.TestCase):
+    def sample(self, seed: int) -> list[tuple[File, bytes]]:
+        """Returns entries whose names and sizes lie around the limits of the format."""
+        rng, entries = random.Random(seed), []
+        for _ in range(20):
+            letters = rng.choice(["a", "ab/", "a =\né\udcff"])
+            name = "x" + "".join(rng.choices(letters, k=rng.choice([0, 85, 95, 150, 985]) + rng.randrange(8))) + "x"
+            if rng.random() < 0.2:
+                entries.append((File(name + "/", 0, False), b""))
+            else:
+                data = rng.randbytes(rng.choice([0, 1, 511, 512, 513]))
+                entries.append((File(name, len(data), rng.random() < 0.5), data))
+        return entries
+
+    def write(self, entries: list[tuple[File, bytes]]) -> bytes:
+        return b"".join(tar.header(file, 7) + data + tar.padding(len(data)) for file, data in entries) + tar.END
+
+    def read(self, archive: bytes) -> list[tuple[File, bytes]]:
+        return [(file, b"".join(content)) for file, content in tar.entries(io.BytesIO(archive))]
+
+    def test_agrees_with_tarfile(self) -> None:
+        for seed in range(20):
+            entries, theirs = self.sample(seed), io.BytesIO()
+            with (
+                self.subTest(seed),
+                tarfile.open(fileobj=io.BytesIO(self.write(entries))) as ours,
+                tarfile.open(fileobj=theirs, mode="w") as copy,
+            ):
+                for info, (file, data) in zip(ours.getmembers(), entries):
+                    got = info.name, info.size, info.isdir(), info.mtime
+                    self.assertEqual(got, (file.path.rstrip("/"), file.size, file.is_directory, 7))
+                    content = ours.extractfile(info)
+                    self.assertEqual(content.read() if content else b"", data)
+                    copy.addfile(info, io.BytesIO(data))
+            self.assertEqual(self.read(theirs.getvalue()), entries, seed)
+
+    def test_name_with_a_prefix(self) -> None:
+        name = "d" * 120 + "/file"
+        archive = tarfile.TarInfo(name).tobuf(tarfile.USTAR_FORMAT) + tar.END
+        self.assertEqual(self.read(archive), [(File(name, 0, False), b"")])
+
+    def test_huge_file(self) -> None:
+        file = File("huge", 9 << 30, False)
+        with tarfile.open(fileobj=io.BytesIO(tar.header(file, 0))) as archive:
+            self.assertEqual(next(iter(archive)).size, file.size)
+        self.assertEqual(next(tar.entries(io.BytesIO(tar.header(file, 0))))[0], file)
+
+    def test_unread_content_is_skipped(self) -> None:
+        entries = self.sample(0)
+        files = [file for file, _ in tar.entries(io.BytesIO(self.write(entries)))]
+        self.assertEqual(files, [file for file, _ in entries])
+
+    def test_damage_is_refused(self) -> None:
+        archive, link = self.write([(File("é", 600, False), b"x" * 600)]), tarfile.TarInfo("link")
+        link.type = tarfile.SYMTYPE
+        cut = [archive[:end] for end in range(0, len(archive) - len(tar.END) + 1, 128)]
+        changed = [b"q" + archive[1:], archive.replace(b"11 path", b"99 path"), archive.replace(b"11 path", b"00 path")]
+        for number, damaged in enumerate([*cut, *changed, link.tobuf() + tar.END]):
+            with self.subTest(number):
+                self.assertRaises(ValueError, self.read, damaged)
+
+
+class TestBytecode(unittest.TestCase):
+    def setUp(self) -> None:
+        directory = tempfile.TemporaryDirectory()
+        self.addCleanup(directory.cleanup)
+        self.home = Path(directory.name)
+
+    def test_only_bytecode_of_the_installed_source_travels(self) -> None:
+        names = "current", "hashed", "missing", "edited", "newer", "stale", "foreign", "empty", "tests/current"
+        info = install(self.home, "app", files={f"{name}.py": "a = 1" for name in names})
+        cached = {name: compile_as(self.home / f"{name}.py", "a = 1") for name in names}
+        py_compile.compile(f"{self.home}/hashed.py", invalidation_mode=py_compile.PycInvalidationMode.UNCHECKED_HASH)
+        cached["missing"].unlink()
+        before = (self.home / "edited.py").stat()
+        (self.home / "edited.py").write_text("a = 2")
+        os.utime(self.home / "edited.py", ns=(before.st_atime_ns, before.st_mtime_ns))
+        os.utime(cached["newer"], (0, 0))
+        os.utime(self.home / "stale.py", (0, 0))
+        cached["foreign"].write_bytes(b"\0" + cached["foreign"].read_bytes()[1:])
+        cached["empty"].write_bytes(b"")
+        sent = [self.home / path for path, _ in bytecode.compiled(distributions.read(str(info)))]
+        self.assertEqual(sent, [cached["current"], cached["hashed"]])
+
+    def test_bytecode_is_no_part_of_an_entry(self) -> None:
+        info = install(self.home / "site", "app")
+        with mock.patch.object(package_source, "memos", return_value=str(self.home)):
+            plain = package_source.file_set(distributions.read(str(info)))
+            name = compile_as(self.home / "site" / "app" / "__init__.py", "").relative_to(self.home / "site")
+            files = package_source.file_set(distributions.read(str(info)))
+        self.assertEqual(files.contents, plain.contents)
+        cache, entries = Cache(str(self.home / "envs")), filesets.decode(filesets.encode([files]))
+        self.addCleanup(cache.close)
+        site = cache.provide(Label("app", "1.0", info.name), files.contents.digest, lambda: (files.size, entries))
+        Path(site, name).unlink()
+        cache.close()
+        self.assertEqual(cache.find(files.contents.digest), site)
+
+
+class TestConcurrently(unittest.TestCase):
+    def test_calls_overlap_and_results_keep_their_order(self) -> None:
+        both = threading.Barrier(2, timeout=60)
+
+        def meet(item: int) -> int:
+            both.wait()
+            return -item
+
+        self.assertEqual(list(concurrently(meet, range(10))), [-item for item in range(10)])
+
+    def test_exit_reaches_the_caller(self) -> None:
+        self.assertRaises(SystemExit, list, concurrently(sys.exit, [1, 2]))
 
 
 class TestTags(unittest.TestCase):

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import joblib
 import machines
-from fake_packages import create_environment, install
+from fake_packages import compile_as, create_environment, install
 from isolated import ProgramTest
 from standin import StandIn
 
@@ -50,6 +50,11 @@ class TestPackages(ProgramTest):
         output, errors = self.run_program("run(versions, 'app', 'more')")
         self.assertEqual(output, ["1.0 3"])
         self.assertIn("sending more 3 ", errors[0])
+
+    def test_bytecode_travels(self) -> None:
+        install(self.caller, "app")
+        compile_as(self.caller / "app" / "__init__.py", "version = 'compiled'")
+        self.assertEqual(self.run_program("run(versions, 'app')")[0], ["compiled"])
 
     def test_changes_are_noticed(self) -> None:
         install(self.caller, "app")

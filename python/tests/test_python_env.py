@@ -16,7 +16,7 @@ from pathlib import Path
 
 import machines
 import uv
-from fake_packages import build_wheel, create_environment, install
+from fake_packages import build_wheel, compile_as, create_environment, install
 from packaging.specifiers import Specifier
 
 from meshnode import MeshError
@@ -77,7 +77,8 @@ class TestCommands(unittest.TestCase):
     def test_active_environment(self) -> None:
         files = {"app/__init__.py": "version = '1.0'\ndef main(): print('tool', *__import__('sys').argv[1:])"}
         install(self.site, "app", files=files, metadata={"entry_points.txt": "[console_scripts]\ntool = app:main\n"})
-        install(self.site, "base", "3.0")
+        install(self.site, "base", files={"base.py": "version = 'from the source'"})
+        compile_as(self.site / "base.py", "version = '3.0'")
         command = f"{SHOW}; python3 -c 'import app'; yes | head -n 1; tool"
         output, _ = self.run_command("each", "--python-env", "active", "-k", command, ":::", "a b", "c")
         self.assertEqual(output, "1.0 3.0\ny\ntool a b\n1.0 3.0\ny\ntool c\n")

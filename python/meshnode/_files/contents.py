@@ -10,7 +10,7 @@ import stat
 import sys
 import time
 from collections.abc import Iterable, Iterator, Mapping
-from typing import NamedTuple
+from typing import Callable, NamedTuple
 
 from .._system.machine import cache_directory
 from .._system.streams import replace_file
@@ -24,6 +24,9 @@ MODIFIED = range(946_684_800, 978_307_200)
 _TIMESTAMP_NS = 50_000_000
 
 _PIECE = 1 << 20
+
+# The directory in which Python keeps the bytecode of the modules beside it.
+BYTECODE = "__pycache__"
 
 # The start of an Ed25519 private key in libp2p's encoding.
 _KEY_HEADER = b"\x08\x01\x12"
@@ -69,6 +72,7 @@ class FileSet(NamedTuple):
     contents: Contents
     moved: Mapping[str, str] = {}  # where the files are that are no longer under root
     prefix: str = ""  # precedes the paths when it is sent
+    bytecode: Callable[[], Iterable[tuple[str, bytes]]] = tuple  # returns further files, which the digest leaves out
 
     @classmethod
     def directory(cls, path: str) -> FileSet:
@@ -144,9 +148,15 @@ def _hash(root: str, files: list[File], moved: Mapping[str, str]) -> str:
     digest, reader = hashlib.sha256(), Reader()
     for file in files:
         digest.update(file.header())
-        for data in () if file.is_directory else reader.pieces(moved.get(file.path) or os.path.join(root, file.path)):
+        path = moved.get(file.path) or os.path.join(root, file.path)
+        for data in () if file.is_directory else reader.pieces(path, file.size):
             digest.update(data)
     return digest.hexdigest()
+
+
+def _read_size(left: int) -> int:
+    """Returns how much to read of a file that should have so many bytes left. One more shows whether it does."""
+    return left + 1 if 0 <= left < _PIECE else _PIECE
 
 
 class Reader:
@@ -164,12 +174,12 @@ class Reader:
                     status = os.fstat(int(name))
                     self._open[status.st_dev, status.st_ino] = int(name)
 
-    def pieces(self, path: str) -> Iterator[bytes]:
-        """Yields the content of a file."""
+    def pieces(self, path: str, expected: int = _PIECE) -> Iterator[bytes]:
+        """Yields the content of a file. Its expected size only saves allocating large buffers for a small one."""
         borrowed = self._borrow(path) if self._open else None
         descriptor, offset = os.open(path, os.O_RDONLY) if borrowed is None else borrowed, 0
         try:
-            while data := os.pread(descriptor, _PIECE, offset):
+            while data := os.pread(descriptor, _read_size(expected - offset), offset):
                 offset += len(data)
                 yield data
         finally:

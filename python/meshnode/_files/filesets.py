@@ -9,21 +9,18 @@ import contextlib
 import hashlib
 import io
 import os
-import tarfile
 from collections.abc import Iterable, Iterator, Sequence
-from typing import IO
 
 from .._client import api
 from .._system.streams import Joined
+from . import tar
 from .contents import MODIFIED, Entry, File, FileSet, MismatchError, Reader
 
 # The size at which a piece of a tar file is complete.
 PIECE = 1 << 20
 
-# tarfile copies its whole buffer for each header, so a larger one slows down small files.
-_BUFFER = 32 << 10
-
-_BLOCK = 512
+# Holds a few small files. A larger read bypasses it.
+_BUFFER = 64 << 10
 
 
 def encode(sets: Sequence[FileSet], links: bool = True) -> Iterator[bytes]:
@@ -31,27 +28,20 @@ def encode(sets: Sequence[FileSet], links: bool = True) -> Iterator[bytes]:
 
     With links, a file of the shared tree is only named by its CID. Without, it is read through the node.
     """
-    piece = bytearray()
+    parts, size = [], 0
     for files in sets:
         for data in _entries(files, links):
-            piece += data
-            if len(piece) >= PIECE:
-                yield bytes(piece)
-                piece.clear()
-    yield bytes(piece + bytes(2 * _BLOCK))
+            parts.append(data)
+            if (size := size + len(data)) >= PIECE:
+                yield b"".join(parts)
+                parts, size = [], 0
+    yield b"".join([*parts, tar.END])
 
 
 def decode(pieces: Iterable[bytes]) -> Iterator[Entry]:
     """Yields the entries of a tar file. Each must be read before the next."""
-    stream = io.BufferedReader(Joined(pieces), PIECE)
-    with _checked(), tarfile.open(fileobj=stream, mode="r|", bufsize=_BUFFER) as archive:
-        for info in archive:
-            if info.isdir():
-                yield File(info.name + "/", 0, False), iter(())
-            elif info.isreg() and (content := archive.extractfile(info)) is not None:
-                yield File(info.name, info.size, bool(info.mode & 0o100)), _content(content, info.size)
-            else:
-                raise ValueError(f"{info.name} is neither a file nor a directory")
+    stream = io.BufferedReader(Joined(pieces), _BUFFER)
+    yield from tar.entries(stream)
     stream.read()  # only the end of the pieces shows that no entry is missing
 
 
@@ -72,25 +62,12 @@ def read(cid: str) -> Iterator[bytes]:
     return api.read(f"/v1/filesets/{cid}")
 
 
-@contextlib.contextmanager
-def _checked() -> Iterator[None]:
-    try:
-        yield
-    except tarfile.TarError as e:
-        raise ValueError(f"the file set is malformed ({e})") from e
-
-
-def _content(file: IO[bytes], size: int) -> Iterator[bytes]:
-    with _checked():
-        yield from (file.read(min(PIECE, size - offset)) for offset in range(0, size, PIECE))
-
-
 def _entries(files: FileSet, links: bool) -> Iterator[bytes]:
     digest, reader = hashlib.sha256(), Reader()
     for file in files.contents.files:
         digest.update(file.header())
         linked = links and bool(file.cid)
-        yield _header(files, file, linked)
+        yield _header(files, file if linked else File(file.path, file.size, file.executable))
         if linked or not file.size:
             continue
         if file.cid:
@@ -99,25 +76,21 @@ def _entries(files: FileSet, links: bool) -> Iterator[bytes]:
             for data in _read(reader, files.moved.get(file.path) or os.path.join(files.root, file.path), file.size):
                 digest.update(data)
                 yield data
-        yield bytes(-file.size % _BLOCK)
+        yield tar.padding(file.size)
     if digest.hexdigest() != files.contents.digest:
         raise MismatchError(f"{files.title} changed while it was being sent")
+    for path, data in files.bytecode():
+        yield _header(files, File(path, len(data), False)) + data + tar.padding(len(data))
 
 
-def _header(files: FileSet, file: File, linked: bool) -> bytes:
-    info = tarfile.TarInfo(files.prefix + file.path)
-    seed = hashlib.sha256(os.fsencode(files.contents.digest + info.name)).digest()
-    info.type = tarfile.DIRTYPE if file.is_directory else tarfile.REGTYPE
-    info.mode = 0o755 if file.executable or file.is_directory else 0o644
-    info.mtime = MODIFIED[int.from_bytes(seed, "big") % len(MODIFIED)]
-    info.size = 0 if linked else file.size
-    if linked:
-        info.pax_headers = {"MESHNODE.cid": file.cid, "MESHNODE.size": str(file.size)}
-    return info.tobuf(tarfile.PAX_FORMAT)
+def _header(files: FileSet, file: File) -> bytes:
+    path = files.prefix + file.path
+    seed = hashlib.sha256(os.fsencode(files.contents.digest + path)).digest()
+    return tar.header(file._replace(path=path), MODIFIED[int.from_bytes(seed, "big") % len(MODIFIED)])
 
 
 def _read(reader: Reader, path: str, size: int) -> Iterator[bytes]:
-    for data in reader.pieces(path):
+    for data in reader.pieces(path, size):
         yield data[:size]
         if (size := size - len(data)) <= 0:
             return

@@ -23,7 +23,8 @@ from collections.abc import Iterator
 from typing import Callable, NamedTuple
 
 from .._system.machine import node_name
-from .contents import Entry, File, MismatchError, is_inside
+from .._system.streams import write_all
+from .contents import BYTECODE, Entry, File, MismatchError, is_inside
 from .relocation import relocate
 
 # The size above which the least recently used entries are removed.
@@ -73,6 +74,8 @@ class Cache:
             if (free := shutil.disk_usage(self.root).free) < size:
                 raise OSError(errno.ENOSPC, f"it needs {size:,} bytes, and the disk has only {free:,} free")
             files = _unpack(site, entries)
+            if label.info:  # as with the bytecode that workers add, Python notices if it is missing or empty
+                files = [file for file in files if f"/{BYTECODE}/" not in f"/{file.path}"]
             _write_record(site, label.info, files)
             if label.name in INTERPRETERS:
                 relocate(site, files, self.location(digest))
@@ -95,8 +98,7 @@ class Cache:
 
         def fill(site: str) -> list[File]:
             build(site)
-            paths = (os.path.join(directory, name) for directory, _, names in os.walk(site) for name in names)
-            files = [File(os.path.relpath(path, site), os.lstat(path).st_size, False) for path in paths]
+            files = list(_list(site, ""))
             self._evict(sum(file.size for file in files))
             return files
 
@@ -207,18 +209,32 @@ def explained(what: object, alternative: str) -> Iterator[None]:
 def _unpack(site: str, entries: Iterator[Entry]) -> list[File]:
     """Writes entries under site, and returns the regular files."""
     os.makedirs(site)
-    files = []
+    files, directories = [], {site}
     for file, content in entries:
         if not is_inside(file.path.removesuffix("/")):
             raise ValueError(f"the path {file.path!r} leads out of the cache")
-        path = os.path.join(site, file.path)
-        os.makedirs(os.path.dirname(path), exist_ok=True)
+        path = f"{site}/{file.path}"
+        if (directory := path.rpartition("/")[0]) not in directories:
+            os.makedirs(directory, exist_ok=True)
+            directories.add(directory)
         if not file.is_directory:
             descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o755 if file.executable else 0o644)
-            with open(descriptor, "wb") as target:
-                target.writelines(content)
+            try:
+                for piece in content:
+                    write_all(descriptor, piece)
+            finally:
+                os.close(descriptor)
             files.append(file)
     return files
+
+
+def _list(directory: str, prefix: str) -> Iterator[File]:
+    """Yields the files and the links to files below a directory, except bytecode."""
+    for entry in list(os.scandir(directory)):
+        if not entry.is_dir():
+            yield File(prefix + entry.name, entry.stat(follow_symlinks=False).st_size, False)
+        elif not entry.is_symlink() and entry.name != BYTECODE:
+            yield from _list(entry.path, f"{prefix}{entry.name}/")
 
 
 def _write_record(site: str, info: str, files: list[File]) -> None:

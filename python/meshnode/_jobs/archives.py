@@ -11,7 +11,8 @@ import functools
 import hashlib
 import os
 import tempfile
-from collections.abc import Iterator, Sequence
+import threading
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Callable
 
 from .._client import api
@@ -20,6 +21,7 @@ from .._files.contents import Archive, FileSet, MismatchError
 from .._packages import interpreters
 from .._system.machine import cache_directory
 from .._system.streams import replace_file
+from .._system.threads import concurrently
 from ..errors import MeshError
 
 # A set is pinned for this long, which covers the time until its job retains it.
@@ -32,18 +34,29 @@ class Archiver:
 
     def __init__(self) -> None:
         self._progress = transfer.Progress()
+        self._uploading = threading.Lock()
+
+    def store_all(self, sets: Mapping[str, FileSet]) -> dict[str, Archive]:
+        """Is like store for each set. The node stores one at a time, while it copies the earlier ones to other nodes.
+
+        The largest go in the middle, so that the copying starts early, and little of it is left at the end.
+        """
+        by_size = sorted(sets, key=lambda name: sets[name].size, reverse=True)
+        names = [*reversed(by_size[1::2]), *by_size[::2]]
+        stored = dict(zip(names, concurrently(self.store, [sets[name] for name in names])))
+        return {name: stored[name] for name in sets}
 
     def store(self, files: FileSet) -> Archive:
         """Stores a set in whichever form the mesh accepts."""
         with contextlib.suppress(api.NodeError):
             return Archive(files.contents.digest, self.store_together([files]), files.size, False)
-        return Archive(files.contents.digest, self._keep([files], _add_plain, False), files.size, True)
+        return Archive(files.contents.digest, self._keep([files], self._add_plain, False), files.size, True)
 
     def store_together(self, sets: Sequence[FileSet]) -> str:
         """Stores several sets as one, and returns its CID. It raises NodeError if the mesh cannot use it."""
         if self._refusal is not None:
             raise self._refusal
-        return self._keep(sets, _add_set, True)
+        return self._keep(sets, self._add_set, True)
 
     def stores_sets(self) -> bool:
         """Reports whether all nodes can store a set."""
@@ -71,11 +84,30 @@ class Archiver:
             cid = add(pieces)
         except MismatchError as e:
             raise MeshError(f"{e}: submit the job again") from None
-        finally:
-            self._progress.erase()
         with contextlib.suppress(OSError):  # a memo only saves time
             replace_file(memo, cid.encode())
         return cid
+
+    def _add_set(self, pieces: Iterator[bytes]) -> str:
+        with contextlib.ExitStack() as held:
+            with self._turn():
+                cid = held.enter_context(filesets.stored(pieces))
+            return _pin(cid)
+
+    def _add_plain(self, pieces: Iterator[bytes]) -> str:
+        with self._turn(), tempfile.NamedTemporaryFile(prefix="meshnode-") as file:
+            file.writelines(pieces)
+            file.flush()
+            return local_files.add(file.name, _PIN_NS)
+
+    @contextlib.contextmanager
+    def _turn(self) -> Iterator[None]:
+        """Lets one set use the node and the line of progress."""
+        with self._uploading:
+            try:
+                yield
+            finally:
+                self._progress.erase()
 
 
 def store_interpreter() -> interpreters.Offer | None:
@@ -83,18 +115,6 @@ def store_interpreter() -> interpreters.Offer | None:
     if (offer := interpreters.offer()) is None:
         return None
     return offer._replace(sets=[Archiver().store(files) for files in interpreters.file_sets()])
-
-
-def _add_set(pieces: Iterator[bytes]) -> str:
-    with filesets.stored(pieces) as cid:
-        return _pin(cid)
-
-
-def _add_plain(pieces: Iterator[bytes]) -> str:
-    with tempfile.NamedTemporaryFile(prefix="meshnode-") as file:
-        file.writelines(pieces)
-        file.flush()
-        return local_files.add(file.name, _PIN_NS)
 
 
 def _pin(cid: str) -> str:

@@ -28,6 +28,7 @@ from .._packages.interpreters import VERSION
 from .._packages.package_source import Catalog, file_set
 from .._system.output import first_few, report
 from .._system.streams import replace_file
+from .._system.threads import concurrently
 from . import archives, command_tree, editables, requirements
 from .environment import Environment
 
@@ -43,6 +44,9 @@ exit 69
 """
 
 _MAIN = b"from meshnode._jobs.command_task import main\nmain(__loader__)\n"
+
+# The parts of this package that command_task can import. Compiling the others would take a second.
+PARTS = "__init__", "_aliases", "errors", "_system", "_wire", "_client", "_files", "_packages", "_worker", "_jobs"
 
 
 def main(directory: Path, argument: str) -> None:
@@ -79,16 +83,17 @@ def main(directory: Path, argument: str) -> None:
 
 def _capture(found: list[Distribution], sends_conda: bool, in_project: Container[str]) -> Environment:
     found = [d for d in found if not (sends_conda and d.kind in (distributions.CONDA, distributions.SYSTEM))]
-    sets = {d.name: files for d in found if (files := _files(d, d.name in in_project)) is not None}
+    hashed = concurrently(lambda d: _files(d, d.name in in_project), found)
+    sets = {d.name: files for d, files in zip(found, hashed) if files is not None}
     for kinds, why in (
         ({EDITABLE}, "are editable installs whose modules were not found: install them without -e"),
         ({distributions.CONDA, distributions.SYSTEM}, "come from conda or the system, so nodes use their own"),
     ):
         if names := [d.name for d in found if d.kind in kinds and d.name not in sets]:
             report(f"warning: these packages {why} ({first_few(names)})")
-    wheels, archiver = [d._replace(kind=WHEEL) for d in found if d.name in sets], archives.Archiver()
+    wheels = [d._replace(kind=WHEEL) for d in found if d.name in sets]
     catalog = Catalog(wheel_tags.current(), {d.name: d._replace(info=os.path.basename(d.info)) for d in wheels})
-    return Environment(catalog, {d.name: archiver.store(sets[d.name]) for d in wheels})
+    return Environment(catalog, archives.Archiver().store_all(sets))
 
 
 def _files(distribution: Distribution, in_project: bool) -> FileSet | None:
@@ -123,14 +128,16 @@ def _write_provider(path: Path, environment: Environment, python: interpreters.O
 
 
 def _package_archive() -> bytes:
-    """Returns this package as a zip archive. It is kept beside the sources, whose directory never changes."""
+    """Returns the PARTS as a zip archive. It is kept beside the sources, whose directory never changes."""
     root = Path(__file__).parents[2]
     kept = root / f"launcher-{importlib.util.MAGIC_NUMBER.hex()}.zip"
     with contextlib.suppress(OSError):
         if zipfile.is_zipfile(kept):
             return kept.read_bytes()
     files = {"__main__.py": _MAIN}
-    files.update((str(file.relative_to(root)), file.read_bytes()) for file in sorted(root.glob("meshnode/**/*.py")))
+    for path in sorted(file.relative_to(root) for file in root.glob("meshnode/**/*.py")):
+        if path.parts[1].removesuffix(".py") in PARTS:
+            files[str(path)] = (root / path).read_bytes()
     out = io.BytesIO()
     with zipfile.ZipFile(out, "w") as archive:
         for name, data in files.items():  # bytecode starts faster, and this version of marshal is reproducible

@@ -64,10 +64,12 @@ def _enter_virtual(cache: Cache, offer: Offer | None, tree: Stored | None, envir
     digest = hashlib.sha256(ascii([*inputs, command_tree.SITES_HOOK]).encode()).hexdigest()
 
     def build(prefix: str) -> None:
+        from .._system.threads import concurrently  # imported late, since most tasks find the environment
+
         provider, merged = Provider(environment, _give_up), environments.Environment(prefix, python, node_sites, True)
         environments.write(os.path.join(prefix, command_tree.SITES_FILE), command_tree.SITES_HOOK)
-        for name in names:
-            merged.add(provider.site(name))
+        for site in concurrently(provider.site, names):
+            merged.add(site)
         if tree is not None:
             copy = tree.provide(cache, Label("environment files", tree.name))
             here, there = wheel_tags.current(), environment.catalog.platform

@@ -62,12 +62,13 @@ def capture(names: Iterable[str], source: project_files.Source | None = None, ch
     packages, archiver = package_source.Source(), Archiver()
     catalog = packages.catalog()
     needed = {name: catalog.installed[name] for name in package_choice.closure(names, catalog.installed)}
-    archives, metadata = {}, {}
+    sets, metadata = {}, {}
     for name, distribution in needed.items():
         if distribution.kind == distributions.WHEEL:
-            archives[name] = archiver.store(packages.read(name))
+            sets[name] = packages.read(name)
         elif distribution.kind == distributions.EDITABLE:
             metadata.update({(name, file): distributions.read_text(distribution.info, file) for file in _METADATA})
+    archives = archiver.store_all(sets)
     files = _store_files(source, archiver, checkpoint) if source and (source.paths or checkpoint) else Files()
     return Environment(catalog._replace(installed=needed), archives, metadata, files)
 

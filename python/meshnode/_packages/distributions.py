@@ -133,14 +133,19 @@ def recorded_outside(info: str) -> list[str]:
     return sorted(os.path.normpath(os.path.join(info, "..", path)) for path in _record(info) if not is_inside(path))
 
 
-def _record(info: str) -> set[str]:
-    paths = set()
+def checksums(info: str) -> dict[str, str]:
+    """Returns the hash with which each of the recorded files was installed, such as "sha256=...", or ""."""
+    return {path: checksum for path, checksum in _record(info).items() if is_inside(path)}
+
+
+def _record(info: str) -> dict[str, str]:
+    paths = {}
     for line in (read_text(info, "RECORD") or "").splitlines():
-        path = line.rsplit(",", 2)[0]
+        path, *fields = line.rsplit(",", 2)
         if path.startswith('"'):
             path = path[1:-1].replace('""', '"')
         if path and "__pycache__/" not in path:
-            paths.add(os.path.normpath(path))
+            paths[os.path.normpath(path)] = fields[0] if fields else ""
     return paths
 
 

@@ -13,6 +13,7 @@ import shutil
 import sys
 from collections.abc import Container
 
+from .._files.contents import BYTECODE
 from . import distributions
 
 # Both sh and Python can read this script, which works whatever its path contains.
@@ -25,7 +26,6 @@ sys.exit({function}())
 """
 
 _LIBRARY = re.compile(r"\.(so|dylib)(\.|$)")
-_BYTECODE = "__pycache__"
 
 
 def node_sites() -> list[str]:
@@ -70,12 +70,12 @@ class Environment:
                 os.chmod(path, 0o755)
 
     def _merge(self, source: str, target: str, real: Container[str]) -> None:
-        present = {_BYTECODE, *os.listdir(target)}
+        present = {BYTECODE, *os.listdir(target)}
         with os.scandir(source) as entries:
             for entry in entries:
                 path = os.path.join(target, entry.name)
                 if entry.name in present:
-                    merges = entry.name != _BYTECODE and entry.is_dir() and os.path.isdir(path)
+                    merges = entry.name != BYTECODE and entry.is_dir() and os.path.isdir(path)
                 else:
                     merges = entry.is_dir() and (self._lasting or entry.path in real)
                 if merges:
@@ -83,10 +83,18 @@ class Environment:
                     self._merge(entry.path, path, real)
                 elif entry.name not in present:  # several distributions can have the same file
                     self._link(entry.path, path)
-        if not self._lasting:  # so that later workers need not compile the modules again
-            with contextlib.suppress(OSError):
-                os.makedirs(os.path.join(source, _BYTECODE), exist_ok=True)
-                os.symlink(os.path.join(source, _BYTECODE), os.path.join(target, _BYTECODE))
+        with contextlib.suppress(OSError):  # bytecode only saves time
+            self._share_bytecode(os.path.join(source, BYTECODE), os.path.join(target, BYTECODE))
+
+    def _share_bytecode(self, source: str, target: str) -> None:
+        if not self._lasting:  # later workers then need not compile the modules again
+            os.makedirs(source, exist_ok=True)
+            os.symlink(source, target)
+            return
+        names = [name for name in os.listdir(source) if name.endswith(".pyc")]  # a worker may be writing others
+        os.makedirs(target, exist_ok=True)
+        for name in set(names).difference(os.listdir(target)):
+            self._link(f"{source}/{name}", f"{target}/{name}")
 
     def _make_real(self, directory: str) -> None:
         earlier = os.readlink(directory) if os.path.islink(directory) else ""

@@ -11,7 +11,7 @@ from typing import Any, Callable, NamedTuple
 from .._files.contents import FileSet, is_inside, memos
 from .._system.output import report_once
 from .._wire.link import Link
-from . import distributions, modules, wheel_tags
+from . import bytecode, distributions, modules, wheel_tags
 from .distributions import Distribution
 
 # The values of the env argument.
@@ -97,7 +97,8 @@ class Source:
 
 def file_set(distribution: Distribution) -> FileSet:
     """Returns the current files of a distribution."""
-    return FileSet(str(distribution), distribution.root, distributions.read_contents(distribution, memos()))
+    found = distributions.read_contents(distribution, memos())
+    return FileSet(str(distribution), distribution.root, found, bytecode=lambda: bytecode.compiled(distribution))
 
 
 def _scan() -> dict[str, Distribution]:
