@@ -11,7 +11,8 @@ import (
 // because "ip netns exec" creates a mount namespace too.
 const bareScript = `
 	while [ "$1" != -- ]; do mount -t tmpfs hidden "$1" && shift || exit; done
-	shift && mkdir -p "$HOME" && cd "$HOME" && exec "$@"`
+	shift
+	mkdir -p "$HOME" && cd "$HOME" && exec "$@"`
 
 // barePath has the system's programs only.
 const barePath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"

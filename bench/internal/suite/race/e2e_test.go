@@ -4,6 +4,8 @@ package race
 
 import (
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -64,5 +66,25 @@ func TestLinkLimitsTheSubmitter(t *testing.T) {
 	}
 	if left, err := cluster.Leftovers(); err != nil || len(left) > 0 {
 		t.Errorf("namespaces are left behind: %v, %v", left, err)
+	}
+}
+
+func TestBareHostSeesNoPrivateFiles(t *testing.T) {
+	if err := cluster.CheckNamespaces(); err != nil {
+		needs.NotRun(t, "%v", err)
+	}
+	private := t.TempDir()
+	if err := os.WriteFile(filepath.Join(private, "package"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c, err := cluster.Start(t.Context(), cluster.Config{Hosts: 2, Net: cluster.InNamespaces, Dir: t.TempDir(), Private: []string{private}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	for host, want := range []string{"package\n", ""} {
+		if got, err := c.Command(host, "ls", private).CombinedOutput(); err != nil || string(got) != want {
+			t.Errorf("host %d sees %q, %v; want %q", host, got, err, want)
+		}
 	}
 }
