@@ -25,7 +25,7 @@ _HEADER_SIZE = 16
 
 
 def compiled(distribution: Distribution) -> Iterator[tuple[str, bytes]]:
-    """Yields the path and content of each file of bytecode. Tests are left out: pip compiles them, for nobody."""
+    """Yields the path and content of each file of bytecode. It leaves out tests, which pip compiles too."""
     for path, checksum in sorted(distributions.checksums(distribution.info).items()):
         *directories, name = path.split("/")
         if not name.endswith(".py") or "tests" in directories:
