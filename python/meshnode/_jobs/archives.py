@@ -41,10 +41,20 @@ class Archiver:
 
         The largest go in the middle, so that the copying starts early, and little of it is left at the end.
         """
-        by_size = sorted(sets, key=lambda name: sets[name].size, reverse=True)
+        stored = dict(zip(sets, concurrently(self._find, list(sets.values()))))
+        missing = [name for name in sets if stored[name] is None]
+        if missing:  # which thread starts first must not decide what the announcement names
+            self._progress.show(sets[missing[0]].title, "the mesh", 0, 0)
+        by_size = sorted(missing, key=lambda name: sets[name].size, reverse=True)
         names = [*reversed(by_size[1::2]), *by_size[::2]]
-        stored = dict(zip(names, concurrently(self.store, [sets[name] for name in names])))
-        return {name: stored[name] for name in sets}
+        added = dict(zip(names, concurrently(self.store, [sets[name] for name in names])))
+        return {name: stored[name] or added[name] for name in sets}
+
+    def _find(self, files: FileSet) -> Archive | None:
+        """Is like store if the mesh still has the set, and otherwise returns None."""
+        links = self.stores_sets()
+        cid = _recall(_memo([files], links))
+        return Archive(files.contents.digest, cid, files.size, not links) if cid else None
 
     def store(self, files: FileSet) -> Archive:
         """Stores a set in whichever form the mesh accepts."""
@@ -72,10 +82,9 @@ class Archiver:
             return e
 
     def _keep(self, sets: Sequence[FileSet], add: Callable[[Iterator[bytes]], str], links: bool) -> str:
-        key = ascii([links, *((files.prefix, files.contents.digest) for files in sets)])
-        memo = os.path.join(cache_directory(), "sets", hashlib.sha256(key.encode()).hexdigest())
-        with contextlib.suppress(OSError, api.NodeError), open(memo) as file:
-            return _pin(file.read())
+        memo = _memo(sets, links)
+        if cid := _recall(memo):
+            return cid
         pieces = filesets.encode(sets, links)
         if size := sum(files.size for files in sets):
             title = max(sets, key=lambda files: files.size).title
@@ -115,6 +124,19 @@ def store_interpreter() -> interpreters.Offer | None:
     if (offer := interpreters.offer()) is None:
         return None
     return offer._replace(sets=[Archiver().store(files) for files in interpreters.file_sets()])
+
+
+def _memo(sets: Sequence[FileSet], links: bool) -> str:
+    """Returns the path of the file that remembers the CID of some sets."""
+    key = ascii([links, *((files.prefix, files.contents.digest) for files in sets)])
+    return os.path.join(cache_directory(), "sets", hashlib.sha256(key.encode()).hexdigest())
+
+
+def _recall(memo: str) -> str:
+    """Pins the CID in a memo and returns it, or returns "" if there is none that the mesh has."""
+    with contextlib.suppress(OSError, api.NodeError), open(memo) as file:
+        return _pin(file.read())
+    return ""
 
 
 def _pin(cid: str) -> str:
