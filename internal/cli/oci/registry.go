@@ -152,10 +152,10 @@ func (r *registry) logIn(ctx context.Context) (*remote.BlobServer, error) {
 	if err != nil {
 		return nil, r.explain(err)
 	}
-	return r.remote.BlobServer(repository.RegistryStr(), via), nil
+	return r.remote.BlobServer(repository.RegistryStr(), redactor{via}), nil
 }
 
-// explain adds the remedy to the error of a request.
+// explain redacts the error of a request, and adds the remedy.
 func (r *registry) explain(err error) error {
 	host := r.ref.name.Context().RegistryStr()
 	status := 0
@@ -178,7 +178,7 @@ func (r *registry) explain(err error) error {
 	case speaksHTTP && !r.ref.plainHTTP:
 		hint = "if the registry has no TLS, and you trust the network with your password, pass http://" + r.ref.name.Name()
 	}
-	return clierr.WithHint(err, hint)
+	return clierr.WithHint(redact(err), hint)
 }
 
 // tlsGuard refuses plain HTTP that the user has not chosen. The library would also use it for any private

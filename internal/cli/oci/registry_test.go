@@ -159,6 +159,105 @@ func TestCredentials(t *testing.T) {
 	}
 }
 
+// logIn stores credentials for a registry, and returns them as a request has them.
+func logIn(t *testing.T, r *ocitest.Registry) string {
+	login := base64.StdEncoding.EncodeToString([]byte("ada:s3cret"))
+	settings := fmt.Appendf(nil, `{"auths": {%q: {"auth": %q}}}`, r.Host, login)
+	if err := os.WriteFile(filepath.Join(isolate(t), "config.json"), settings, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return login
+}
+
+// challenge makes a request for a token necessary.
+func challenge(w http.ResponseWriter, q *http.Request) {
+	w.Header().Set("WWW-Authenticate", `Bearer realm="http://`+q.Host+`/token"`)
+	w.WriteHeader(http.StatusUnauthorized)
+}
+
+func TestErrorsHaveNoCredentials(t *testing.T) {
+	r := ocitest.NewRegistry(t)
+	ref, _ := r.Push("v1", sample("amd64", 1))
+	login := logIn(t, r)
+	echo := func(status int, format string) http.HandlerFunc {
+		return func(w http.ResponseWriter, q *http.Request) {
+			w.WriteHeader(status)
+			fmt.Fprintf(w, format, q.Header.Get("Authorization"))
+		}
+	}
+	for _, c := range []struct {
+		path, want string
+		answer     http.HandlerFunc
+	}{
+		{"/token", "400 Bad Request", echo(http.StatusBadRequest, "cannot parse %q")},
+		{"/token", "no token", echo(http.StatusOK, `{"request": %q}`)},
+		{"/v1", "403 Forbidden (DENIED)", echo(http.StatusForbidden, `{"errors": [{"code": "DENIED", "message": %q}]}`)},
+		{"/v1", "redirects endlessly", http.RedirectHandler("v1?signature=t0ken", http.StatusFound).ServeHTTP},
+	} {
+		r.Intercept(func(w http.ResponseWriter, q *http.Request) bool {
+			switch {
+			case strings.HasSuffix(q.URL.Path, c.path):
+				c.answer(w, q)
+			case q.URL.Path == "/token":
+				fmt.Fprint(w, `{"token": "t0ken"}`)
+			default:
+				challenge(w, q)
+			}
+			return true
+		})
+		_, err := pull(t.Context(), ref, "", "amd64")
+		if text := fmt.Sprint(err); !strings.Contains(text, c.want) || strings.Contains(text, login) || strings.Contains(text, "t0ken") {
+			t.Errorf("got %q, want %q without credentials", text, c.want)
+		}
+	}
+}
+
+func TestOtherServersGetNoCredentials(t *testing.T) {
+	r, img := ocitest.NewRegistry(t), sample("amd64", 1)
+	ref, _ := r.Push("v1", img)
+	logIn(t, r)
+	var redirected atomic.Bool
+	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+		if given := q.Header.Get("Authorization"); given != "" || q.URL.Path == "/foreign" {
+			t.Errorf("another server got a request for %s with %q", q.URL, given)
+		}
+		redirected.Store(true)
+		if q.URL.Path == "/token" {
+			w.WriteHeader(http.StatusForbidden)
+		} else {
+			challenge(w, q)
+		}
+	}))
+	defer other.Close()
+	blob := ocitest.Gzip(img.Layers[0])
+	descriptor := func(kind string, data []byte) string {
+		return fmt.Sprintf(`{"mediaType": "application/vnd.oci.image.%s", "digest": %q, "size": %d, "urls": ["%s/foreign"]}`,
+			kind, ocitest.Digest(data), len(data), other.URL)
+	}
+	var layers []string
+	for _, layer := range img.Layers {
+		layers = append(layers, descriptor("layer.nondistributable.v1.tar+gzip", ocitest.Gzip(layer)))
+	}
+	r.Intercept(func(w http.ResponseWriter, q *http.Request) bool {
+		switch {
+		case q.URL.Path == "/token":
+			fmt.Fprint(w, `{"token": "t0ken"}`)
+		case q.Header.Get("Authorization") != "Bearer t0ken":
+			challenge(w, q)
+		case strings.HasSuffix(q.URL.Path, "/v1"):
+			fmt.Fprintf(w, `{"config": %s, "layers": [%s]}`, descriptor("config.v1+json", img.Config()), strings.Join(layers, ","))
+		case strings.HasSuffix(q.URL.Path, ocitest.Digest(blob)):
+			http.Redirect(w, q, other.URL, http.StatusTemporaryRedirect)
+		default:
+			return false
+		}
+		return true
+	})
+	if mustFail(t, ref, "401 Unauthorized"); !redirected.Load() {
+		t.Error("the redirect was not followed")
+	}
+}
+
 // noNetwork answers every request itself.
 type noNetwork struct{}
 

@@ -117,6 +117,9 @@ func statusOf(err error) int {
 // secretPart matches the user or the query of a URL inside a message.
 var secretPart = regexp.MustCompile(`[^\s/"]*@|\?[^\s"]*`)
 
+// Redact removes the users and queries of URLs from the text of an error.
+func Redact(err error) error { return cause.Reword(err, secretPart.ReplaceAllString(err.Error(), "")) }
+
 // requestError removes URLs' credentials from the error of a request, and marks it if the connection failed.
 func requestError(err error) error {
 	_, broken := errors.AsType[*net.OpError](err)
@@ -124,7 +127,7 @@ func requestError(err error) error {
 		_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 		err, broken = failed.Err, !untrusted && !errors.Is(err, ErrPlainHTTP)
 	}
-	err = cause.Reword(err, secretPart.ReplaceAllString(err.Error(), ""))
+	err = Redact(err)
 	if broken || errors.Is(err, io.ErrUnexpectedEOF) {
 		return cause.Mark(err, errTransient)
 	}
