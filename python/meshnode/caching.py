@@ -37,6 +37,9 @@ _FORMAT = 1
 # Starts the line with a result's inputs. Earlier releases do not write it, and take such a result for damaged.
 _INPUTS = b"\0inputs "
 
+# The container image in which this process runs. Its programs and libraries count nowhere else.
+_IMAGE = os.environ.get("MESHNODE_IMAGE_DIGEST")
+
 file_reads.install()
 
 
@@ -155,9 +158,10 @@ def _key(declared: Declared, args: Any, kwargs: Any) -> str:
 def _key_and_parts(declared: Declared, args: Any, kwargs: Any) -> tuple[str, Hasher]:
     function = declared.function
     arguments = [(f"the argument {n}", (n, v)) for n, v in _arguments(declared, args, kwargs).items()]
+    image = [("the image", _IMAGE)] if _IMAGE else []
     hasher = Hasher()
     try:
-        digest = hashlib.sha256(hasher.digest([("", _FORMAT), ("the function", declared), *arguments]))
+        digest = hashlib.sha256(hasher.digest([("", _FORMAT), ("the function", declared), *arguments, *image]))
     except UnhashableError as e:
         remedy = (
             "pass plain data instead, or name it in meshnode.cache(ignore=[...]) if the result does not depend on it"

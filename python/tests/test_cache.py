@@ -133,6 +133,17 @@ class TestKeys(unittest.TestCase):
             with self.subTest(old):
                 self.assertEqual(self.key_after(old, new), original)
 
+    def test_the_image_counts(self) -> None:
+        code = "from meshnode import caching as c; print(c._key(c.cache(lambda: 1)._meshnode_cache, (), {}))"
+
+        def key_in(name: str, digest: str) -> bytes:
+            env = {**os.environ, "MESHNODE_IMAGE": name, "MESHNODE_IMAGE_DIGEST": digest}
+            return subprocess.check_output([sys.executable, "-c", code], env=env)
+
+        first = key_in("tools:latest", "sha256:1")
+        self.assertEqual(key_in("tools:v1", "sha256:1"), first)
+        self.assertEqual(len({first, key_in("tools:latest", "sha256:2"), key_in("", "")}), 3)
+
     def test_arguments_and_ignore(self) -> None:
         calls = [0]
 

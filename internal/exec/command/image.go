@@ -26,6 +26,7 @@ const (
 type Image struct {
 	Root       string   // the absolute local directory, which must stay as it is during the run
 	Name       string   // for messages and shellcmd.ImageVar
+	Digest     string   // for shellcmd.ImageDigestVar
 	Env        []string // defaults, which the run's variables override
 	Entrypoint []string // what shellcmd.EntryPoint runs, with its arguments
 	WorkDir    string   // where that starts; "" means the command's usual directory
@@ -65,7 +66,8 @@ func (t *task) addImageEnv() {
 		isNodes := isNetworks || strings.HasPrefix(name, "MESHNODE_")
 		return !isValid || isNodes || name == "PATH"
 	})
-	t.Env = slices.Concat(defaults, t.Env, []string{shellcmd.ImageVar + "=" + t.Image.Name})
+	identity := []string{shellcmd.ImageVar + "=" + t.Image.Name, shellcmd.ImageDigestVar + "=" + t.Image.Digest}
+	t.Env = slices.Concat(defaults, t.Env, identity)
 }
 
 // withDriver adds the directories of the GPU driver to the search paths of an environment. A nil Image adds none.

@@ -5,3 +5,6 @@ const EntryPoint = "(entry point)"
 
 // ImageVar names the image in which a command runs. It is not set for other commands.
 const ImageVar = "MESHNODE_IMAGE"
+
+// ImageDigestVar has the digest of that image, which is part of the keys of meshnode.cache.
+const ImageDigestVar = "MESHNODE_IMAGE_DIGEST"

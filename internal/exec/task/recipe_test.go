@@ -5,7 +5,9 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/command"
+	"github.com/meshnode/meshnode/internal/exec/image"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -61,6 +63,8 @@ func TestRecipe(t *testing.T) {
 		"another program":   of(files, protocol.Key{}, func(m *protocol.Manifest) { m.Stages[0].Steps = steps(shell("z")) }),
 		"a combiner":        of(files, protocol.Key{}, func(m *protocol.Manifest) { m.Stages[0].Combine = shell("y") }),
 		"an environment":    of(files, protocol.Key{}, func(m *protocol.Manifest) { m.Env = []string{"A=1"} }),
+		"an image":          of(files, protocol.Key{}, func(m *protocol.Manifest) { image.Attach(m, &api.Image{Digest: "1"}) }),
+		"another image":     of(files, protocol.Key{}, func(m *protocol.Manifest) { image.Attach(m, &api.Image{Digest: "2"}) }),
 		"another partition": of(files, protocol.Key{Stage: 1, Index: 1}, same),
 		"another result":    of([]string{"a\n", "x\n", "c\n"}, protocol.Key{Stage: 1}, same),
 		"another format":    of(files, protocol.Key{Stage: 1}, func(m *protocol.Manifest) { m.Stages[0].Packed = true }),
