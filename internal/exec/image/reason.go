@@ -13,7 +13,8 @@ const Remedy = "update meshnode on a Linux node, and run meshnode doctor there: 
 // would be wrong, because the label is automatic.
 const lacksLabel = `it lacks the label "` + protocol.LabelImages + `" (start it with --label)`
 
-// Reword corrects a coordinator's reasons why nodes cannot run a job with an image.
+// Reword corrects a coordinator's reasons why nodes cannot run a job with an image. They arrive as one text, and
+// their types do not say which label a node lacks. Only wording may depend on the result.
 func Reword(reasons string) string {
 	return strings.ReplaceAll(reasons, lacksLabel, "it cannot run images (update it; meshnode doctor there says what else to change)")
 }
