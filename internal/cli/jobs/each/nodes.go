@@ -35,6 +35,7 @@ type selection struct {
 	region      string     // of the local node
 	silent      []string   // regions whose members are unknown
 	needsImages bool
+	grace       time.Duration // for watch; 0 selects nodeGrace
 }
 
 // selectNodes returns the nodes of a run, or nil if the commands may run anywhere. For a job, it
@@ -197,6 +198,7 @@ func (r *runner) onSelected(ctx context.Context, s *selection) error {
 
 // watch warns of each selected node that is lost, and returns an error if all stay lost.
 func (s *selection) watch(ctx context.Context, listPeers func(context.Context) ([]api.Peer, error), stderr io.Writer) error {
+	grace := cmp.Or(s.grace, nodeGrace)
 	known, waiting := s.problems(s.nodes), false
 	for usable := time.Now(); lifetime.Sleep(ctx, nodePoll); {
 		peers, err := listPeers(ctx)
@@ -225,8 +227,8 @@ func (s *selection) watch(ctx context.Context, listPeers func(context.Context) (
 			usable, waiting = time.Now(), false
 		} else if !waiting {
 			waiting = true
-			fmt.Fprintf(stderr, "meshnode: waiting up to %.0f minutes for a selected node to return\n", nodeGrace.Minutes())
-		} else if time.Since(usable) > nodeGrace {
+			fmt.Fprintf(stderr, "meshnode: waiting up to %.0f minutes for a selected node to return\n", grace.Minutes())
+		} else if time.Since(usable) > grace {
 			return clierr.WithHint(errors.New("the remaining commands cannot run: "+strings.Join(problems, "; ")),
 				"with --joblog FILE, --resume runs only the unfinished commands")
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"time"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
@@ -12,11 +13,14 @@ import (
 	"github.com/meshnode/meshnode/internal/server/localapi"
 )
 
+// lostAfter is how long a node may be unable to run its command. --onall does not wait for a node to return.
+const lostAfter = 3 * time.Second
+
 // executeAsJob runs a command of --onall as a job on one node, because only a job can carry an image. Like any other
 // command of --onall, it starts at most once.
 func (b *broadcast) executeAsJob(ctx context.Context, n api.Peer, j *plan.Job) (api.TaskDone, error) {
 	r := b.runner
-	only := &selection{nodes: []api.Peer{n}, region: b.selection.region}
+	only := &selection{nodes: []api.Peer{n}, region: b.selection.region, grace: lostAfter}
 	spec := r.spec([]*plan.Job{j})
 	spec.Require = only.restrict(spec.Require)
 	spec.Policy.Once = true
