@@ -21,6 +21,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -37,6 +38,19 @@ func checkEntryPoint(s *Submission) error {
 		return clierr.WithHint(errors.New("--first-only and the options of sbatch need a script or a command"), "write the command after --")
 	}
 	return nil
+}
+
+// checkNoImage fails if a job has an image, which a local node of an earlier release leaves out of its tasks.
+func checkNoImage(ctx context.Context, c *localapi.Client, job protocol.CID) error {
+	st, err := c.JobStatus(ctx, job)
+	if err != nil || !slices.Contains(st.Require.Labels, protocol.LabelImages) {
+		return err
+	}
+	peers, err := c.Peers(ctx)
+	if slices.ContainsFunc(peers, func(p api.Peer) bool { return p.Self && submit.NodeOf(p).Outdated }) {
+		return fmt.Errorf("%w, and cannot provide the job's image", route.ErrOldNode)
+	}
+	return err
 }
 
 // localImage unpacks a task's image into the cache of this machine's node. It returns nil for a nil image.
@@ -58,7 +72,10 @@ func localImage(ctx context.Context, c *localapi.Client, img *api.Image, nodeDir
 	if err != nil {
 		return nil, nil, fmt.Errorf("unpacking the image %s: %w", render.Printable(img.Reference), err)
 	}
-	return &command.Image{Root: root, Name: img.Reference, Env: p.Env, Entrypoint: slices.Concat(p.Entrypoint, p.Cmd), WorkDir: p.WorkDir}, release, nil
+	return &command.Image{
+		Root: root, Name: img.Reference, Digest: img.Digest, Env: p.Env,
+		Entrypoint: slices.Concat(p.Entrypoint, p.Cmd), WorkDir: p.WorkDir,
+	}, release, nil
 }
 
 // interactiveShell returns the user's shell, or the best one of an image if that is not nil.

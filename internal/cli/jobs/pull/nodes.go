@@ -36,6 +36,9 @@ func Architectures(ctx context.Context, c *localapi.Client, need protocol.Requir
 		if err != nil {
 			return nil, err
 		}
+		if err := checkReleases(peers); err != nil {
+			return nil, err
+		}
 		if archs := architectures(peers, need); len(archs) > 0 {
 			return archs, nil
 		}
@@ -46,6 +49,25 @@ func Architectures(ctx context.Context, c *localapi.Client, need protocol.Requir
 			return nil, context.Cause(ctx)
 		}
 	}
+}
+
+// checkReleases fails if a node of an earlier release would handle the job. Such a node accepts the label of images
+// from its owner, and its own messages even suggest that. It would then run the commands without their image.
+func checkReleases(peers []api.Peer) error {
+	if slices.ContainsFunc(peers, func(p api.Peer) bool { return p.Self && submit.NodeOf(p).Outdated }) {
+		return fmt.Errorf("%w, and does not support --image", route.ErrOldNode)
+	}
+	for _, p := range peers {
+		labels := submit.NodeOf(p).Labels
+		hasRoom := len(labels) < protocol.MaxLabels // for all automatic labels
+		isEarlier := hasRoom && !slices.Contains(labels, protocol.LabelSchedules)
+		if isEarlier && p.Live() && slices.Contains(labels, protocol.LabelImages) {
+			err := fmt.Errorf("node %s runs an earlier release, but has the label %s, so it would run the job without its image",
+				render.Printable(p.Name), protocol.LabelImages)
+			return clierr.WithHint(err, "update that node, or start it without the label")
+		}
+	}
+	return nil
 }
 
 func hasNotReported(p api.Peer) bool { return p.Live() && p.Slots > 0 && len(p.Kinds) == 0 }
@@ -72,9 +94,6 @@ func architectures(peers []api.Peer, need protocol.Require) (archs []string) {
 func refusal(peers []api.Peer) error {
 	var capable, others []string
 	for _, p := range peers {
-		if p.Self && submit.NodeOf(p).Outdated { // it does not report what the others can do
-			return fmt.Errorf("%w, and does not support --image", route.ErrOldNode)
-		}
 		if runsImages(p) {
 			capable = append(capable, render.Printable(p.Name))
 		} else if slices.Contains(p.Kinds, protocol.Exec) {
