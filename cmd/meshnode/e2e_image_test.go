@@ -3,6 +3,7 @@
 package main_test
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"os"
@@ -15,7 +16,9 @@ import (
 	"testing"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/cli/oci/ocitest"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -48,6 +51,8 @@ func TestImages(t *testing.T) {
 	}{
 		{"layers are pulled once", m.pullsOnce}, {"platforms", m.choosesPlatforms}, {"failed pulls", m.survivesFailedPulls},
 		{"kinds of jobs", m.runsEveryKind}, {"projects", m.sendsNoEnvironment}, {"each", m.runsEach}, {"terminals", m.opensShells},
+		{"wrong records", m.replacesWrongRecords}, {"the previous release", m.refusesOldNodes},
+		{"a lost node", m.reportsLostNode}, // it kills c
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			for _, p := range []*process{m.a, m.b, m.c} {
@@ -144,6 +149,7 @@ func (m *imageMesh) pullsOnce(t *testing.T, dir string) {
 	if m.c.jobStatus(job).Image != want || m.a.jobStatus(retry).Image != want || !strings.Contains(m.a.must("job", "status", job), digest) {
 		t.Errorf("the status lacks %v:\n%s", want, m.a.must("job", "status", job))
 	}
+	wantOutput(t, m.a.expect(dir, 0, "", "job", "shell", job, "--", "sh", "-c", "echo $MESHNODE_IMAGE_DIGEST"), digest)
 	wantOutput(t, m.a.expect(dir, 3, "", "job", "shell", job, "--", "sh", "-c", `sh -c "$MESHNODE_COMMAND"`), "one")
 }
 
@@ -207,6 +213,40 @@ func (m *imageMesh) survivesFailedPulls(t *testing.T, dir string) {
 	wantOutput(t, m.a.expect(dir, 0, "pulling", submit...), "whole")
 	if n := m.pulls(img.Layers[2]) - before; n != 1 {
 		t.Errorf("the incomplete layer was pulled %d times", n)
+	}
+}
+
+func (m *imageMesh) replacesWrongRecords(t *testing.T, dir string) {
+	client, err := config.Home{Dir: m.b.home}.Dial()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	// misrecord pushes a new image, and tells the mesh that its top layer is a file of zeros.
+	misrecord := func(version string, extraBytes int) (ref, digest string) {
+		blob := ocitest.Gzip(m.image(version).Layers[1])
+		write(t, dir+"/zeros", string(make([]byte, len(blob)+extraBytes)))
+		record := fmt.Sprintf(`{"cid": %q, "size": %d}`, m.b.expect(dir, 0, "", "add", "zeros"), len(blob))
+		err := route.PutCached.Call(t.Context(), client, route.CachedResult{
+			Upload:   route.Upload{Body: strings.NewReader(record), Size: int64(len(record))},
+			Function: "meshnode.image-layer", Key: strings.TrimPrefix(ocitest.Digest(blob), "sha256:"),
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return m.push(version)
+	}
+	ref, _ := misrecord("longer", 1)
+	wantOutput(t, m.a.expect(dir, 0, "pulling", "submit", "--wait", "--image", ref), "longer")
+
+	ref, digest := misrecord("alike", 0)
+	m.a.expect(dir, 1, "--pull-again", "submit", "--wait", "--image", ref, "--require", "node=b")
+	m.a.expect(dir, 2, "needs --image", "submit", "--pull-again", "--", "true")
+	wantOutput(t, m.a.expect(dir, 0, "", "submit", "--wait", "--image", ref, "--require", "node=b", "--pull-again"), "alike")
+	const show = "echo $(cat /version) $MESHNODE_IMAGE_DIGEST"
+	wantOutput(t, m.c.expect(dir, 0, "", "submit", "--wait", "--image", ref, "--require", "node=c", "--", show), "alike "+digest)
+	if n := m.pulls(m.image("alike").Layers[1]); n != 1 {
+		t.Errorf("the layer was pulled %d times", n)
 	}
 }
 
@@ -282,6 +322,48 @@ func (m *imageMesh) runsEach(t *testing.T, dir string) {
 	wantOutput(t, each("--onall", "--on", "b,c"), "b\t1 second\nb\t2 second\nc\t1 second\nc\t2 second")
 	wantOutput(t, each("--onall", "--on", "b,c", "--resume"), "")
 	wantOutput(t, m.a.expect(dir, 1, "a does not allow commands", "each", "-k", "--nonall", "--image", ref, "cat /version"), "b\tsecond\nc\tsecond")
+}
+
+// refusesOldNodes checks that no command runs outside its image because a node does not know images.
+func (m *imageMesh) refusesOldNodes(t *testing.T, dir string) {
+	needs.Time(t, "it builds the previous release")
+	ref, _ := m.push("old")
+	job := m.a.expect(dir, 0, "", "submit", "--image", ref, "--", "cat /version; exit 3")
+	m.a.expect(dir, 1, "", "job", "wait", job)
+
+	previous := &machine{t: t, dir: t.TempDir(), bin: earlierBinary(t, latest)}
+	old := previous.start("old", "--allow-exec", "--label", protocol.LabelImages, "--join", m.a.invite())
+	defer old.interrupt()
+	m.meets(m.a, m.b, m.c, old)
+	eventually(t, "the old node has reported", func() bool { return strings.Count(m.a.must("peer", "ls", "--json"), protocol.LabelImages) == 3 })
+	m.a.expect(dir, 1, "node old runs an earlier release", "submit", "--image", ref, "--", "true")
+
+	client := &process{t: t, bin: m.a.bin, home: old.home, env: m.a.env}
+	client.expect(dir, 1, "does not support --image", "submit", "--image", ref, "--", "true")
+	client.expect(dir, 255, "does not support --image", "each", "--image", ref, "true", ":::", "1")
+	client.expect(dir, 1, "cannot provide the job's image", "job", "shell", job, "--", "true")
+}
+
+func (m *imageMesh) reportsLostNode(t *testing.T, dir string) {
+	needs.Time(t, "it waits until a node counts as lost")
+	ref, _ := m.push("lost")
+	var stderr strings.Builder
+	cmd := m.a.in(dir, "each", "--nonall", "--on", "c", "--image", ref, "sleep 600")
+	cmd.Stderr = &stderr
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the command runs on c", func() bool {
+		return regexp.MustCompile(`each sleep 600 +running `).MatchString(m.a.must("job", "ls"))
+	})
+	m.c.kill()
+	_ = cmd.Wait() // the status tells
+	if status := cmd.ProcessState.ExitCode(); status != 1 || !strings.Contains(stderr.String(), "c was lost, and command 1 may") {
+		t.Errorf("status %d:\n%s", status, &stderr)
+	}
+	if list, _, _ := m.a.run("job", "ls"); !regexp.MustCompile(`each sleep 600 +cancelled `).MatchString(list) {
+		t.Errorf("the command could still start when its node returns:\n%s", list)
+	}
 }
 
 func (m *imageMesh) opensShells(_ *testing.T, dir string) {

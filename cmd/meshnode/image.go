@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 
@@ -13,19 +14,24 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// imageOption is the flag --image.
+// imageOption holds the flags --image and --pull-again.
 type imageOption struct {
-	text string
-	ref  oci.Reference // set by check
+	text  string
+	again bool
+	ref   oci.Reference // set by check
 }
 
 func (o *imageOption) register(f *pflag.FlagSet) {
 	f.StringVar(&o.text, "image", "", "run in this container image: "+oci.Forms)
+	f.BoolVar(&o.again, "pull-again", false, "pull all layers of --image, and replace the mesh's copy")
 }
 
-// check reports whether the flag was given.
+// check reports whether --image was given.
 func (o *imageOption) check(x *invocation) (given bool, err error) {
 	if !x.changed("image") {
+		if o.again {
+			return false, errors.New("--pull-again needs --image")
+		}
 		return false, nil
 	}
 	if o.ref, err = oci.Parse(o.text); err != nil {
@@ -36,7 +42,9 @@ func (o *imageOption) check(x *invocation) (given bool, err error) {
 
 // provider returns the image of a flag that was given. The caller must close it.
 func (o *imageOption) provider(x *invocation) imageProvider {
-	return imageProvider{pull.New(o.ref, &x.remote, os.Stderr), x}
+	puller := pull.New(o.ref, &x.remote, os.Stderr)
+	puller.Again = o.again
+	return imageProvider{puller, x}
 }
 
 // imageProvider pulls an image through the node of a command. It implements plan.Image.

@@ -58,7 +58,7 @@ func (t *running) provideImage(ctx context.Context) (root *command.Image, releas
 		return nil, nil, imageFailure(img, err)
 	}
 	return &command.Image{
-		Root: dir, Name: img.Reference, Env: platform.Env,
+		Root: dir, Name: img.Reference, Digest: img.Digest, Env: platform.Env,
 		Entrypoint: slices.Concat(platform.Entrypoint, platform.Cmd), WorkDir: platform.WorkDir,
 	}, release, nil
 }
@@ -70,7 +70,8 @@ func imageFailure(img *api.Image, err error) *Failed {
 	case errors.As(err, &failed): // a layer is unreachable
 		return failed
 	case errors.Is(err, layer.ErrInvalid):
-		text := fmt.Sprintf("the image %s is refused: %v; rebuild it, or use another", img.Reference, err)
+		text := fmt.Sprintf("the image %s is refused: %v; rebuild it, or if its source is intact, "+
+			"replace the mesh's copy by submitting with --pull-again", img.Reference, err)
 		return &Failed{Kind: protocol.FailLoad, Text: text, cause: err}
 	}
 	text := fmt.Sprintf("cannot provide the image %s: %v", img.Reference, err)

@@ -30,6 +30,7 @@ type layerStore struct {
 	memory memory
 	stderr *os.File
 	name   string // of the image
+	again  bool   // see Puller.Again
 
 	mu          sync.Mutex // guards all below
 	layers      map[string]stored
@@ -68,6 +69,9 @@ func (s *layerStore) announce(missing, all int) {
 
 // find reports whether the mesh has a blob, and records it if so.
 func (s *layerStore) find(ctx context.Context, b oci.Blob) bool {
+	if s.again {
+		return false
+	}
 	layer, found := s.memory.recall(ctx, b)
 	if found {
 		s.hold.add(layer.CID)

@@ -39,7 +39,7 @@ type stored struct {
 }
 
 // memory maps the digests of blobs to their files in the mesh. It only saves transfers, so its failures are
-// ignored, and workers verify what it claims.
+// ignored. Workers verify what it claims, and a new pull replaces a wrong record.
 //
 // A record is in the mesh's result cache, for all members, and in a local file, because only members with the
 // role work may write to that cache.
@@ -79,12 +79,20 @@ func (m memory) recall(ctx context.Context, b oci.Blob) (stored, bool) {
 	return m.confirm(ctx, b, shared.Bytes())
 }
 
+// confirm checks as much of a record as it can without reading the layer.
 func (m memory) confirm(ctx context.Context, b oci.Blob, record []byte) (layer stored, ok bool) {
-	if json.Unmarshal(record, &layer) != nil || !layer.CID.Defined() {
+	if json.Unmarshal(record, &layer) != nil || layer.CID.Check() != nil {
+		return stored{}, false
+	}
+	if hasOtherSize := b.Size > 0 && layer.Size != b.Size; hasOtherSize || layer.Size < 0 {
 		return stored{}, false
 	}
 	holders, _ := route.Find.Call(ctx, m.client, route.Pinning{CID: layer.CID})
-	return layer, slices.ContainsFunc(holders, func(h api.Holder) bool { return h.Whole })
+	if !slices.ContainsFunc(holders, func(h api.Holder) bool { return h.Whole }) {
+		return stored{}, false
+	}
+	size, err := m.client.Size(ctx, layer.CID)
+	return layer, err == nil && size == layer.Size
 }
 
 // remember records a verified blob. The caller must hold its lock.

@@ -25,6 +25,9 @@ import (
 
 // Puller provides one image.
 type Puller struct {
+	// Again makes Store pull all layers, and replace what the mesh has recorded about them.
+	Again bool
+
 	ref      oci.Reference
 	remote   *remote.Client
 	stderr   *os.File
@@ -83,7 +86,10 @@ func (p *Puller) Store(ctx context.Context, c *localapi.Client, need protocol.Re
 		return nil, err
 	}
 	p.hold = newHold(ctx, c)
-	s := &layerStore{client: c, hold: p.hold, memory: memory{c, p.cacheDir}, stderr: p.stderr, name: render.Printable(p.ref.String())}
+	s := &layerStore{
+		client: c, hold: p.hold, memory: memory{c, p.cacheDir},
+		stderr: p.stderr, name: render.Printable(p.ref.String()), again: p.Again,
+	}
 	layers, err := s.provide(ctx, distinctBlobs(variants))
 	if err != nil {
 		return nil, p.failed(ctx, err)
