@@ -23,6 +23,9 @@ const (
 	Escaped Quoting = "escaped"
 )
 
+// special reports whether a quote can begin a quoted field.
+func (q Quoting) special() bool { return q != None && q != Escaped }
+
 // Dialect holds everything that determines where the rows and fields of a file end, and what their
 // text is.
 type Dialect struct {

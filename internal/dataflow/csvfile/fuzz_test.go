@@ -159,6 +159,7 @@ func FuzzDetect(f *testing.F) {
 func FuzzProject(f *testing.F) {
 	for _, text := range samples {
 		f.Add("1,Oslo\n22,a longer field\n"+text, uint8(255))
+		f.Add("1,\"a, \"\"b\"\"\"\n\"2\",\"\"\n\"id\",\"city\"\n"+text, uint8(255))
 		f.Add("1,2\n ID,City\ncity,id\n,\n"+text, uint8(9))
 	}
 	header := NewHeader([]string{"id", "city"})

@@ -1,6 +1,7 @@
 package csvfile
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -90,6 +91,7 @@ func Unique(names []string) error {
 // Header recognizes header rows among data rows. They occur when CSV files are concatenated.
 type Header struct {
 	names  []string
+	bare   []string // without surrounding blanks
 	folded []string // sorted
 	size   int      // of all names, without surrounding blanks
 	// initials marks the bytes with which a name may begin.
@@ -101,7 +103,9 @@ func NewHeader(names []string) *Header {
 	h := &Header{names: names, folded: foldAll(names)}
 	for _, name := range names {
 		h.size += len(trimBlanks([]byte(name)))
-		if name = strings.TrimSpace(name); name != "" {
+		name = strings.TrimSpace(name)
+		h.bare = append(h.bare, name)
+		if name != "" {
 			h.initials[strings.ToLower(name)[0]], h.initials[strings.ToUpper(name)[0]] = true, true
 		}
 	}
@@ -110,14 +114,19 @@ func NewHeader(names []string) *Header {
 
 // isName reports whether a field is one of the names.
 func (h *Header) isName(field []byte) bool {
-	return slices.ContainsFunc(h.names, func(name string) bool {
-		return strings.EqualFold(strings.TrimSpace(name), string(trimBlanks(field)))
-	})
+	field = trimBlanks(field)
+	return slices.ContainsFunc(h.bare, func(name string) bool { return strings.EqualFold(name, string(field)) })
 }
 
 // isData reports whether a row's first field shows that the row is neither blank nor a header, and
-// has no byte-order mark.
+// has no byte-order mark. The field still has its quotes, if any.
 func (h *Header) isData(first []byte) bool {
+	if isQuoted(first) {
+		first = first[1 : len(first)-1]
+		if bytes.IndexByte(first, '"') >= 0 { // its text is not yet known
+			return false
+		}
+	}
 	if len(first) == 0 || isBlank(first[0]) || first[0] == byteOrderMark[0] {
 		return false
 	}

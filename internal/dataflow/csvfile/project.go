@@ -24,9 +24,9 @@ type Projection struct {
 
 // Project is a shortcut for the rows that most files consist of. It appends the chosen fields of
 // the next few rows to dst as tab-separated lines, without looking at the other fields. It stops
-// before any row that needs a decision, such as one with a quote, a tab, a backslash or the wrong
-// width, one that may be blank or a header, and one for which Keep fails. The caller must then
-// call Next.
+// before any row that needs a decision, such as one with a misplaced quote, a line break, a tab, a
+// backslash or the wrong width, one that may be blank or a header, and one for which Keep fails.
+// The caller must then call Next.
 func (r *Reader) Project(dst []byte, p Projection) []byte {
 	plainDialect := !r.trim && r.page == nil && len(r.comma) <= 1
 	if !plainDialect || !r.findRun() {
@@ -34,8 +34,7 @@ func (r *Reader) Project(dst []byte, p Projection) []byte {
 	}
 	for len(r.run) > 0 {
 		line := r.run[:bytes.IndexByte(r.run, '\n')]
-		r.ends = appendEnds(r.ends[:0], r.run, len(line), r.comma[0])
-		if len(r.ends) != len(p.Header.names) || !p.Header.isData(line[:r.ends[0]]) {
+		if !r.findEnds(line) || len(r.ends) != len(p.Header.names) || !p.Header.isData(line[:r.ends[0]]) {
 			break
 		}
 		start := len(dst)
@@ -44,7 +43,12 @@ func (r *Reader) Project(dst []byte, p Projection) []byte {
 			if i > 0 {
 				from = r.ends[i-1] + 1
 			}
-			dst = append(append(dst, line[from:r.ends[i]]...), '\t')
+			if field := line[from:r.ends[i]]; isQuoted(field) {
+				dst = appendUnquoted(dst, field)
+			} else {
+				dst = append(dst, field...)
+			}
+			dst = append(dst, '\t')
 		}
 		dst[len(dst)-1] = '\n'
 		if p.Keep != nil {
@@ -79,10 +83,11 @@ func (r *Reader) findRun() bool {
 	return len(r.run) > 0
 }
 
-// plainLines returns the whole lines at the start of data that have no special characters.
+// plainLines returns the whole lines at the start of data that have no CR, and nothing that
+// tab-separated output would have to escape.
 func plainLines(data []byte, comma byte) []byte {
 	data = data[:min(len(data), runBytes)]
-	for _, special := range []byte("\"\r\t\\") {
+	for _, special := range []byte("\r\t\\") {
 		if i := bytes.IndexByte(data, special); i >= 0 && (special != comma || special == '\\') {
 			data = data[:i]
 		}
@@ -90,23 +95,54 @@ func plainLines(data []byte, comma byte) []byte {
 	return data[:bytes.LastIndexByte(data, '\n')+1]
 }
 
-// appendEnds appends the end of each field in the first n bytes of data. It reads eight bytes at a
-// time, even past n.
-func appendEnds(ends []int, data []byte, n int, separator byte) []int {
-	at := 0
-	for ; at < n && at+8 <= len(data); at += 8 {
+// findEnds sets r.ends to the end of each field of the first line of r.run. It reports false unless
+// every quote belongs to a field that is quoted from its first byte to its last.
+func (r *Reader) findEnds(line []byte) bool {
+	comma := r.comma[0]
+	r.ends = r.ends[:0]
+	for start := 0; ; { // of a field
+		open := nextQuote(line, start)
+		r.ends = appendSeparators(r.ends, r.run, start, open, comma)
+		if open == len(line) {
+			r.ends = append(r.ends, len(line))
+			return true
+		}
+		beginsField := open == 0 || line[open-1] == comma
+		if !beginsField || !r.quote.special() {
+			return false
+		}
+		end := quotedEnd(line, open)
+		if end < 0 || comma == '\t' && bytes.IndexByte(line[open:end], '\t') >= 0 {
+			return false
+		}
+		r.ends = append(r.ends, end)
+		if end == len(line) {
+			return true
+		}
+		if line[end] != comma {
+			return false
+		}
+		start = end + 1
+	}
+}
+
+// appendSeparators appends the index of each separator in data[from:to]. It reads eight bytes at a
+// time, even past to.
+func appendSeparators(indexes []int, data []byte, from, to int, separator byte) []int {
+	at := from
+	for ; at < to && at+8 <= len(data); at += 8 {
 		for found := matches(binary.LittleEndian.Uint64(data[at:]), separator); found != 0; found &= found - 1 {
-			if end := at + bits.TrailingZeros64(found)/8; end < n {
-				ends = append(ends, end)
+			if i := at + bits.TrailingZeros64(found)/8; i < to {
+				indexes = append(indexes, i)
 			}
 		}
 	}
-	for ; at < n; at++ {
+	for ; at < to; at++ {
 		if data[at] == separator {
-			ends = append(ends, at)
+			indexes = append(indexes, at)
 		}
 	}
-	return append(ends, n)
+	return indexes
 }
 
 // matches returns the top bit of each byte of word that equals c.

@@ -41,7 +41,7 @@ type quotedState struct {
 func (r *Reader) Stripped() bool { return r.stripped && r.quote == Unknown }
 
 func (r *Reader) hasQuotes(line []byte) bool {
-	return bytes.IndexByte(line, '"') >= 0 && r.quote != None && r.quote != Escaped
+	return bytes.IndexByte(line, '"') >= 0 && r.quote.special()
 }
 
 // cut splits line at its first separator.

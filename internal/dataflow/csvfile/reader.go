@@ -74,7 +74,7 @@ type Reader struct {
 	run     []byte // plain lines that have been scanned but not consumed; see Project
 	wantRun bool   // the next token is such a run, which may be empty
 	backoff int    // rows until Project looks for a run again
-	bulk    int64  // the next token may be several lines without quotes, of at most this size
+	bulk    int64  // the next token may be an empty line in place of rows of at most this size
 }
 
 // NewReader returns a Reader for a dialect. If that has no separator, each of the common ones ends
@@ -104,9 +104,8 @@ func (r *Reader) splitLine(data []byte, atEOF bool) (advance int, line []byte) {
 	r.toLF = indexFrom(data, r.toLF, '\n')
 	r.ending = '\n'
 	if int64(r.toLF) < min(r.bulk, int64(len(data))) {
-		line = data[:min(r.bulk, int64(len(data)))]
-		if n := bytes.LastIndexByte(line[:indexFrom(line, 0, '"')], '\n') + 1; n > 0 {
-			return n, line[:n]
+		if n := r.wholeRows(data[:min(r.bulk, int64(len(data)), runBytes)]); n > 0 {
+			return n, data[:0] // nothing in them is left to parse
 		}
 	}
 	r.toCR = indexFrom(data[:r.toLF], r.toCR, '\r')
