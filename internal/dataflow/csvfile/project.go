@@ -34,7 +34,12 @@ func (r *Reader) Project(dst []byte, p Projection) []byte {
 	}
 	for len(r.run) > 0 {
 		line := r.run[:bytes.IndexByte(r.run, '\n')]
-		if !r.findEnds(line) || len(r.ends) != len(p.Header.names) || !p.Header.isData(line[:r.ends[0]]) {
+		if !r.runQuoted {
+			r.ends = append(appendSeparators(r.ends[:0], r.run, 0, len(line), r.comma[0]), len(line))
+		} else if !r.findEnds(line) {
+			break
+		}
+		if len(r.ends) != len(p.Header.names) || !p.Header.isData(line[:r.ends[0]]) {
 			break
 		}
 		start := len(dst)
@@ -76,6 +81,7 @@ func (r *Reader) findRun() bool {
 	r.wantRun = true
 	if r.lines.Scan() {
 		r.run = r.lines.Bytes()
+		r.runQuoted = bytes.IndexByte(r.run, '"') >= 0
 	}
 	if r.wantRun = false; len(r.run) < minRun {
 		r.backoff = runBackoff

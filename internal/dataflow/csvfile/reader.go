@@ -71,10 +71,11 @@ type Reader struct {
 	// not be searched from its start for each.
 	toLF, toCR int
 
-	run     []byte // plain lines that have been scanned but not consumed; see Project
-	wantRun bool   // the next token is such a run, which may be empty
-	backoff int    // rows until Project looks for a run again
-	bulk    int64  // the next token may be an empty line in place of rows of at most this size
+	run       []byte // plain lines that have been scanned but not consumed; see Project
+	runQuoted bool   // the run has quotes
+	wantRun   bool   // the next token is such a run, which may be empty
+	backoff   int    // rows until Project looks for a run again
+	bulk      int64  // the next token may be an empty line in place of rows of at most this size
 }
 
 // NewReader returns a Reader for a dialect. If that has no separator, each of the common ones ends
