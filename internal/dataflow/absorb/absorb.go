@@ -12,55 +12,18 @@ import (
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
 )
 
-const (
-	// keyOverhead is the memory that a key takes in a keyTable, besides its bytes.
-	keyOverhead = 80
-	// maxMissRatio is how many lookups may miss a full table for each one that hits, before the
-	// lookups cost more than the sorting that they save. The ratio counts after minMisses.
-	maxMissRatio = 4
-	minMisses    = 1 << 16
-)
-
 // Sums returns a table of about memory bytes that adds up the numbers of each key, in lines of a key and
 // a decimal number.
-func Sums(memory int64) shuffle.Absorber { return &partialSums{keyTable: newKeyTable(memory)} }
+func Sums(memory int64) shuffle.Absorber { return &partialSums{newKeyTable[fixedPoint](memory)} }
 
 // Distinct returns a table of about memory bytes that drops the records whose key it has seen.
 func Distinct(f record.Format, memory int64) shuffle.Absorber {
-	return &seenKeys{keyTable: newKeyTable(memory), format: f}
-}
-
-// keyTable numbers keys in order of arrival, until its memory is used up.
-type keyTable struct {
-	numbers      map[string]int
-	room         int64
-	hits, misses int // misses counts the keys that did not fit
-}
-
-func newKeyTable(memory int64) keyTable { return keyTable{numbers: map[string]int{}, room: memory} }
-
-// useless reports whether the keys repeat too rarely for the table to help.
-func (t *keyTable) useless() bool { return t.misses > minMisses && t.misses > maxMissRatio*t.hits }
-
-// find returns the number of a key, or -1 if the key is new and does not fit.
-func (t *keyTable) find(key []byte) (number int, known bool) {
-	if number, known = t.numbers[string(key)]; known {
-		t.hits++
-		return number, true
-	}
-	size := int64(len(key) + keyOverhead)
-	if size > t.room {
-		t.misses++
-		return -1, false
-	}
-	number, t.room = len(t.numbers), t.room-size
-	t.numbers[string(key)] = number
-	return number, false
+	return &seenKeys{keyTable: newKeyTable[struct{}](memory), format: f}
 }
 
 // seenKeys drops the records that distinct would drop.
 type seenKeys struct {
-	keyTable
+	keyTable[struct{}]
 	format record.Format
 }
 
@@ -79,10 +42,7 @@ func (*seenKeys) Drain(func([]byte) error) error { return nil }
 
 // partialSums adds up the numbers of each key. It leaves to sum what is malformed or does not fit
 // in 64 bits.
-type partialSums struct {
-	keyTable
-	sums []fixedPoint // by the number of the key
-}
+type partialSums struct{ keyTable[fixedPoint] }
 
 // fixedPoint is the number n * 10^-scale.
 type fixedPoint struct {
@@ -100,11 +60,11 @@ func (p *partialSums) Absorb(framed []byte) bool {
 	if !ok {
 		return false
 	}
-	switch i, known := p.find(r.Key); {
+	switch sum, known := p.find(r.Key); {
 	case known:
-		return p.sums[i].add(fixedPoint{n, scale})
-	case i >= 0:
-		p.sums = append(p.sums, fixedPoint{n, scale})
+		return sum.add(fixedPoint{n, scale})
+	case sum != nil:
+		*sum = fixedPoint{n, scale}
 		return true
 	}
 	return false
@@ -113,9 +73,9 @@ func (p *partialSums) Absorb(framed []byte) bool {
 // Drain implements shuffle.Absorber.
 func (p *partialSums) Drain(emit func([]byte) error) error {
 	var line []byte
-	for key, i := range p.numbers { // sums are exact, so their order does not matter
+	for key, sum := range p.all() { // sums are exact, so their order does not matter
 		line = append(append(line[:0], key...), '\t')
-		line = decimal.PlacePoint(strconv.AppendInt(line, p.sums[i].n, 10), len(line), p.sums[i].scale)
+		line = decimal.PlacePoint(strconv.AppendInt(line, sum.n, 10), len(line), sum.scale)
 		if err := emit(append(line, '\n')); err != nil {
 			return err
 		}

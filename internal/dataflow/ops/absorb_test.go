@@ -74,3 +74,20 @@ func TestAbsorbedSumStillRejectsText(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// BenchmarkAbsorbSums adds up the amounts of 20,000 keys, as the sum race does.
+func BenchmarkAbsorbSums(b *testing.B) {
+	rng := rand.New(rand.NewPCG(1, 3))
+	var input []byte
+	for range 500_000 {
+		input = fmt.Appendf(input, "city%d\t%d.%02d\n", rng.IntN(20_000), rng.IntN(1000), rng.IntN(100))
+	}
+	b.SetBytes(int64(len(input)))
+	for b.Loop() {
+		sorter := shuffle.NewSorter(b.TempDir(), shuffle.Config{Partitions: 1, Absorber: NewAbsorber("sum", nil, record.Lines, 16<<20)})
+		if _, err := sorter.Write(input); err != nil {
+			b.Fatal(err)
+		}
+		sorter.Close()
+	}
+}
