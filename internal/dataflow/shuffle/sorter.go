@@ -17,8 +17,9 @@ type Sorter struct {
 	held    int          // number of buffered records
 	longest int          // size of the longest buffered record
 	written int          // number of records written so far
-	sorted  []entry      // the entries by partition, after sorting
-	ends    []int        // the end of each partition in sorted; before sorting, its length
+	sorted  []entry      // the entries by partition, after grouping
+	ends    []int        // the end of each partition in sorted; before grouping, its length
+	ordered int          // the number of leading partitions in sorted that are in order
 	runs    runs
 	err     error // sticky
 }
@@ -121,8 +122,8 @@ func (s *Sorter) growth(n int) int64 {
 	return out
 }
 
-// sortHeld groups the buffered entries by partition, and sorts each partition.
-func (s *Sorter) sortHeld() {
+// groupHeld groups the buffered entries by partition.
+func (s *Sorter) groupHeld() {
 	if cap(s.sorted) < s.held {
 		s.sorted = nil // let the old slice be collected first
 		s.sorted = make([]entry, s.entries.size)
@@ -140,15 +141,19 @@ func (s *Sorter) sortHeld() {
 			s.ends[p]++
 		}
 	}
-	if s.cfg.Unsorted {
-		return
-	}
-	for p := range s.ends {
-		s.sort(s.part(p), window{})
-	}
+	s.ordered = 0
 }
 
-// part returns the sorted entries of partition p.
+// sortedPart returns the sorted entries of partition p. It sorts a partition only when it is needed, so
+// that the reader can store the previous one meanwhile.
+func (s *Sorter) sortedPart(p int) []entry {
+	for ; s.ordered <= p && !s.cfg.Unsorted; s.ordered++ {
+		s.sort(s.part(s.ordered), window{})
+	}
+	return s.part(p)
+}
+
+// part returns the entries of partition p.
 func (s *Sorter) part(p int) []entry {
 	begin := 0
 	if p > 0 {
@@ -159,9 +164,9 @@ func (s *Sorter) part(p int) []entry {
 
 // spill writes all buffered records as one sorted run.
 func (s *Sorter) spill() error {
-	s.sortHeld()
+	s.groupHeld()
 	err := s.runs.add(s.longest, func(p int, w *bufio.Writer) error {
-		held := heldSource{s: s, list: s.part(p)}
+		held := heldSource{s: s, list: s.sortedPart(p)}
 		for data := held.take(); data != nil; data = held.take() {
 			if _, err := w.Write(data); err != nil {
 				return err
@@ -224,7 +229,7 @@ func (s *Sorter) Partitions() iter.Seq2[int, io.Reader] {
 	}
 }
 
-// finish sorts the buffered records on the first call.
+// finish groups the buffered records on the first call.
 func (s *Sorter) finish() error {
 	if errors.Is(s.err, errFinished) {
 		return nil
@@ -247,7 +252,7 @@ func (s *Sorter) finish() error {
 	if s.err != nil {
 		return s.err
 	}
-	s.sortHeld()
+	s.groupHeld()
 	s.lend(len(s.runs.list))
 	s.err = errFinished
 	return nil
@@ -255,7 +260,7 @@ func (s *Sorter) finish() error {
 
 // open returns partition p, merged from the runs and the buffered records.
 func (s *Sorter) open(p int) io.Reader {
-	held := &heldSource{s: s, list: s.part(p)}
+	held := &heldSource{s: s, list: s.sortedPart(p)}
 	if s.cfg.Unsorted {
 		return io.MultiReader(s.runs.open(p), newMerger(s.cfg.Format, []source{held}))
 	}
