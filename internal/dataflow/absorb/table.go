@@ -29,6 +29,8 @@ type keyTable[V any] struct {
 	seed  shortKey // random, so that no input collides on purpose
 	long  map[string]*V
 
+	touched uint64 // keeps the compiler from removing a prefetch
+
 	room         int64
 	hits, misses int // misses counts the keys that did not fit
 }
@@ -54,38 +56,52 @@ func (t *keyTable[V]) useless() bool { return t.misses > minMisses && t.misses >
 // find returns the value of a key, which is valid until the next call. A new key gets the zero value,
 // or nil if it does not fit.
 func (t *keyTable[V]) find(key []byte) (value *V, known bool) {
-	if len(key) > maxShort {
-		value = t.long[string(key)]
-	} else if s := t.slotOf(pack(key)); s.key != (shortKey{}) {
-		value = &s.value
+	if len(key) <= maxShort {
+		return t.findShort(pack(key))
 	}
-	if value == nil {
-		return t.insert(key), false
+	if value, known = t.long[string(key)]; known {
+		t.hits++
+	} else if t.reserve(len(key)) {
+		value = new(V)
+		t.long[string(key)] = value
 	}
-	t.hits++
-	return value, true
+	return value, known
 }
 
-func (t *keyTable[V]) insert(key []byte) *V {
-	size := int64(len(key) + keyOverhead)
-	if size > t.room {
-		t.misses++
-		return nil
+// findShort is find for a key that is packed.
+func (t *keyTable[V]) findShort(key shortKey) (value *V, known bool) {
+	s := t.slotOf(key)
+	if s.key == key {
+		t.hits++
+		return &s.value, true
 	}
-	t.room -= size
-	if len(key) > maxShort {
-		value := new(V)
-		t.long[string(key)] = value
-		return value
+	if !t.reserve(key.len()) {
+		return nil, false
 	}
 	t.used++
 	if t.used > len(t.slots)/4*3 {
 		t.grow()
+		s = t.slotOf(key)
 	}
-	short := pack(key)
-	s := t.slotOf(short)
-	s.key = short
-	return &s.value
+	s.key = key
+	return &s.value, false
+}
+
+// reserve takes the memory for a new key of n bytes, and reports whether there was enough.
+func (t *keyTable[V]) reserve(n int) bool {
+	size := int64(n + keyOverhead)
+	if size > t.room {
+		t.misses++
+		return false
+	}
+	t.room -= size
+	return true
+}
+
+// prefetch brings the first slot for a key into the CPU cache. Go has no instruction for that, so it
+// reads the slot.
+func (t *keyTable[V]) prefetch(key shortKey) {
+	t.touched += t.slots[key.hash(t.seed)&uint64(len(t.slots)-1)].key.high
 }
 
 // slotOf returns the slot that has a key, or else the free one where it belongs.
@@ -143,11 +159,13 @@ func pack(key []byte) shortKey {
 	return shortKey{low, high | uint64(n+1)<<56}
 }
 
+func (k shortKey) len() int { return int(k.high>>56) - 1 }
+
 // unpack returns the bytes of k, reusing buf.
 func (k shortKey) unpack(buf []byte) []byte {
 	buf = binary.LittleEndian.AppendUint64(buf[:0], k.low)
 	buf = binary.LittleEndian.AppendUint64(buf, k.high)
-	return buf[:buf[maxShort]-1]
+	return buf[:k.len()]
 }
 
 // hash folds two multiplications, as wyhash does.

@@ -36,7 +36,7 @@ func TestAbsorbersDoNotChangeTheCombinersOutput(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		var lines, pairs []byte
 		for range rng.IntN(300) {
-			key := []byte(strings.Repeat("k", rng.IntN(12)))
+			key := []byte(strings.Repeat("k", rng.IntN(20)))
 			value := []byte(numbers[rng.IntN(1+int(seed)%len(numbers))])
 			lines = record.Lines.Append(lines, record.Record{Key: key, Value: value})
 			pairs = record.Pairs.Append(pairs, record.Record{Key: key, Order: make([]byte, rng.IntN(2)), Value: value})
@@ -48,7 +48,7 @@ func TestAbsorbersDoNotChangeTheCombinersOutput(t *testing.T) {
 			input      []byte
 		}{{"sum", "", record.Lines, lines}, {"distinct", "", record.Lines, lines}, {"distinct", `{"format":"pairs"}`, record.Pairs, pairs}} {
 			want, _, err := sortAndCombine(t, c.name, c.args, c.format, nil, c.input)
-			got, _, gotErr := sortAndCombine(t, c.name, c.args, c.format, NewAbsorber(c.name, []byte(c.args), c.format, rng.Int64N(1500)), c.input)
+			got, _, gotErr := sortAndCombine(t, c.name, c.args, c.format, NewAbsorber(c.name, []byte(c.args), c.format, rng.Int64N(2500)), c.input)
 			if err != nil || gotErr != nil || got != want {
 				t.Fatalf("seed %d, %s %s: got %q, %v; want %q, %v", seed, c.name, c.args, got, gotErr, want, err)
 			}
