@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/bits"
 	"os"
 
 	"github.com/meshnode/meshnode/internal/dataflow/record"
@@ -171,7 +172,10 @@ func (m *Merger) advance(i int) error {
 		return err
 	}
 	for node := (i + len(m.sources)) / 2; node > 0; node /= 2 {
-		if loser := &m.losers[node]; m.less(*loser, e) {
+		loser := &m.losers[node]
+		if !e.tiesWith(*loser) {
+			e, *loser = minMax(e, *loser)
+		} else if m.lessRank(loser.source(), e.source()) {
 			e, *loser = *loser, e
 		}
 	}
@@ -180,13 +184,26 @@ func (m *Merger) advance(i int) error {
 }
 
 func (m *Merger) less(a, b entry) bool {
-	if a.prefix != b.prefix {
-		return a.prefix < b.prefix
+	if a.tiesWith(b) {
+		return m.lessRank(a.source(), b.source())
 	}
-	if a.decided() || a.tail() != b.tail() {
-		return a.at < b.at
-	}
-	return m.lessRank(a.source(), b.source())
+	return a.before(b)
+}
+
+// tiesWith reports whether only their full ranks can order two entries.
+func (e entry) tiesWith(other entry) bool {
+	return !e.decided() && e.prefix == other.prefix && e.tail() == other.tail()
+}
+
+// minMax orders two entries as before does, but without a branch, which the processor would
+// mispredict for half of the matches.
+func minMax(a, b entry) (first, second entry) {
+	_, borrow := bits.Sub64(b.at, a.at, 0)
+	_, borrow = bits.Sub64(b.prefix, a.prefix, borrow)
+	swap := -borrow // all ones if b is before a
+	prefix := (a.prefix ^ b.prefix) & swap
+	at := (a.at ^ b.at) & swap
+	return entry{a.prefix ^ prefix, a.at ^ at}, entry{b.prefix ^ prefix, b.at ^ at}
 }
 
 // lessRank compares the full ranks of two sources whose entries are tied.
