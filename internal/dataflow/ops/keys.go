@@ -45,9 +45,12 @@ func (k *Keys) run(t Task, out *output, log io.Writer) error {
 	}
 	err = splitLines(in, terminator(k.Zero), func(line []byte) error {
 		quotes.scan(line)
-		if k.Partition > 0 {
+		switch {
+		case k.sort.IsLine():
+			r.Key = line
+		case k.Partition > 0:
 			r.Key, r.Order = k.sort.Split(k.Partition, r.Key[:0], r.Order[:0], line)
-		} else {
+		default:
 			r.Key = k.sort.Append(r.Key[:0], line)
 		}
 		r.Value = line

@@ -87,6 +87,9 @@ func (k *Keys) Split(n int, key, order, line []byte) ([]byte, []byte) {
 	return k.components(key, line, 0, n, false), k.components(order, line, n, len(k.fields), true)
 }
 
+// IsLine reports whether the key of every line is that line, so that it need not be built.
+func (k *Keys) IsLine() bool { return len(k.fields) == 0 && !k.reverse }
+
 // EndsInLine reports whether the key, or the order from Split, ends with the unmodified line. The
 // caller then need not store the line separately.
 func (k *Keys) EndsInLine() bool { return k.lastResort() && !k.reverse }
