@@ -16,8 +16,13 @@ import (
 	"github.com/meshnode/meshnode/storage"
 )
 
-// A combiner's hash table may take 1/absorberShare of the sort memory.
-const absorberShare = 4
+const (
+	// A combiner's hash table may take 1/absorberShare of the sort memory.
+	absorberShare = 4
+	// sorterBatch is the output that a sorter takes at once. It is about a millisecond of work, which is
+	// worth waking another core.
+	sorterBatch = 512 << 10
+)
 
 // compute runs the task's input through its steps. It stores the output as a plain file, or sorted
 // and partitioned if the stage shuffles.
@@ -47,10 +52,20 @@ func (t *running) compute(ctx context.Context) (Output, error) {
 	}
 	sorter := shuffle.NewSorter(t.r.scratch, cfg)
 	defer sorter.Close() // scratch files are unlinked, so an error leaks nothing
-	if err := t.steps(ctx, in, sorter); err != nil {
+	if err := t.feed(ctx, in, sorter); err != nil {
 		return Output{}, err
 	}
 	return t.shuffle(ctx, in.from, sorter.Partitions())
+}
+
+// feed runs the steps, and concurrently passes their output to a sorter.
+func (t *running) feed(ctx context.Context, in *taskInput, sorter *shuffle.Sorter) error {
+	out := stream.NewWriteBehind(sorter, sorterBatch)
+	err := t.steps(ctx, in, out)
+	if flushErr := out.Flush(); err == nil && flushErr != nil {
+		return failedIn("", flushErr)
+	}
+	return err
 }
 
 // shuffleConfig returns the framing and sort settings for the stage's records.
