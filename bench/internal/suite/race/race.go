@@ -26,19 +26,24 @@ Usage:
   go run ./bench race [flags]
 
 Run it from the repository root. --python must have the packages in bench/rivals/race.txt.
-Every trial writes its own input, and every answer is checked. Start-up is not timed.
-The cases after join run only if --cases names them.
+Every trial writes its own input, and every answer is checked. The start of the mesh is not
+timed, nor that of a Python program, except for DuckDB and "meshnode sql".
+The cases after sql-filter run only if --cases names them.
 
 Columns:
   Time     seconds until the command returns with its result on disk
   Ratio    meshnode's time divided by this rival's in the same trial
   Excess   seconds by which meshnode exceeds the time that this rival's target allows
   Held     the part of Time from the job's commit until its result is known
+  Query    the part of DuckDB's Time after its start-up
   CPU      CPU seconds of the whole command, including its start-up, and of the nodes and tasks
   Final    seconds until the job is final; the next entrant starts only then
   Sent     bytes that the submitter's node sends until then, per byte of input
   Written  bytes that this node and the command write to disk, per byte of input
   Peak     the largest resident set of a node since the case began
+
+The environment cases start two new nodes for each trial, with a link of 1gbit between them. The
+worker cannot see the submitter's files. They need Linux, root, ip and tc.
 
 With --link, the submitter is behind a link of that rate, and the only rival is one node.
 This needs Linux, root, ip and tc. Its cases are these, with smaller inputs below 1gbit:
@@ -46,14 +51,14 @@ This needs Linux, root, ip and tc. Its cases are these, with smaller inputs belo
 
 // options holds the flags beyond the common ones.
 type options struct {
-	python, source, taskMemory, sortMemory string
-	nodes, slots, copies, testnet          int
-	sizes                                  map[string]*int // by race, in place of its own
-	scale                                  float64
-	link                                   cluster.Rate
-	rivals                                 string
-	churn                                  time.Duration
-	scaling, alone, kill, combine          bool
+	python, venv, source, taskMemory, sortMemory string
+	nodes, slots, copies, testnet                int
+	sizes                                        map[string]*int // by race, in place of its own
+	scale                                        float64
+	link                                         cluster.Rate
+	rivals                                       string
+	churn                                        time.Duration
+	scaling, alone, kill, combine                bool
 }
 
 // Main runs the suite with the given flags and exits.
@@ -77,6 +82,7 @@ func newSuite(name, usage string, warmup, repeats int) (*suite.Suite, *options) 
 	s.Count(&o.slots, "slots", 1, 1, suite.Unlimited, "slots of each node; a rival gets a worker for each slot of the mesh")
 	s.Float64Var(&o.scale, "scale", 1, "multiply the size of each input")
 	s.StringVar(&o.python, "python", "python3", "the Python interpreter")
+	s.StringVar(&o.venv, "venv", "", "`directory` of the virtual environment that the environment cases send")
 	s.StringVar(&o.source, "source", "python", "`directory` of the meshnode package; empty for the installed one")
 	s.StringVar(&o.taskMemory, "task-memory", "", "the --task-memory of each node")
 	s.Var(&o.link, "link", "put the submitter behind a link of this `rate`, such as 20mbit or 1gbit")
@@ -119,7 +125,7 @@ func (o *options) canLoseProcess() bool {
 }
 
 func allRaces() []race {
-	return slices.Concat(races, flowRaces(), loopRaces, partRaces, transferRaces(), []race{spreadRace})
+	return slices.Concat(races, flowRaces(), loopRaces, partRaces, transferRaces(), []race{spreadRace, spreadSQLRace}, environmentRaces)
 }
 
 // cases returns the races as cases of the harness.
@@ -156,6 +162,8 @@ func (o *options) unfit(r race, bin string) error {
 		return errors.New("cannot run with --testnet")
 	case bin != "" && on == thisProgram:
 		return errors.New("cannot run with --bin, because its tasks are Go functions")
+	case on == bareNode:
+		return o.checkBare()
 	}
 	return nil
 }
