@@ -26,7 +26,7 @@ var races = []race{
 		input: writeWords, ours: mesh(script(countScript)),
 		rivals: []entrant{
 			{name: "GNU parallel", run: script(parallelCountScript), target: 1.1},
-			duckDB(wordsQuery, asTotals, 0),
+			duckDB(wordsQuery, 0),
 		},
 	},
 	{
@@ -35,14 +35,14 @@ var races = []race{
 		ours:  mesh(script(sortScript)),
 		rivals: []entrant{
 			{name: "GNU sort", run: script(`sort --parallel="$WORKERS" -S 1G "$IN" -o "$OUT"`), target: 0.7},
-			duckDB(sortQuery, asTotals, 0),
+			duckDB(sortQuery, 0),
 		},
 	},
 	{
 		name: "sum", workload: "job file: sum by key over %d CSV rows with a quoted column", size: 5_000_000,
 		input:  writeSales,
 		ours:   mesh(script(`printf %s '` + sumJob + `' >"$IN.yaml" && "$MESHNODE" run "$IN.yaml" --out "$OUT"`)),
-		rivals: []entrant{duckDB(sumQuery, asTotals, 2)},
+		rivals: []entrant{duckDB(sumQuery, 2)},
 	},
 	{
 		name: "files", workload: "put of %d small files, and get at another node", size: 3000, input: writeFiles,

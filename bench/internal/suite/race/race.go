@@ -27,7 +27,7 @@ Usage:
 
 Run it from the repository root. --python must have the packages in bench/rivals/race.txt.
 Every trial writes its own input, and every answer is checked. The start of the mesh is not
-timed, nor that of a Python program, except for DuckDB and "meshnode sql".
+timed, nor that of a Python program, except on both sides of the sql and environment cases.
 The cases after sql-filter run only if --cases names them.
 
 Columns:
@@ -35,7 +35,7 @@ Columns:
   Ratio    meshnode's time divided by this rival's in the same trial
   Excess   seconds by which meshnode exceeds the time that this rival's target allows
   Held     the part of Time from the job's commit until its result is known
-  Query    the part of DuckDB's Time after its start-up
+  Query    in the sql cases, the part of DuckDB's Time after its start-up
   CPU      CPU seconds of the whole command, including its start-up, and of the nodes and tasks
   Final    seconds until the job is final; the next entrant starts only then
   Sent     bytes that the submitter's node sends until then, per byte of input

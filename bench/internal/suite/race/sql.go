@@ -46,7 +46,7 @@ var spreadSQLRace = race{
 func sqlRace(name, workload, query string) race {
 	return race{
 		name: "sql-" + name, workload: "SQL: " + workload + " over %d rows of stored Parquet", size: 40_000_000,
-		generate: orders(query), ours: meshSQL(query, ""), rivals: []entrant{duckDB(query, asCSV, sqlTarget)},
+		generate: orders(query), ours: meshSQL(query, ""), rivals: []entrant{duckDBCommand(query)},
 	}
 }
 
@@ -72,11 +72,18 @@ func meshSQL(query, putFlags string) entrant {
 	return e
 }
 
-// duckDB returns the entrant that writes the result of a query on the input. Its time includes the
-// start of Python, as that of "meshnode sql" does.
-func duckDB(query, options string, target float64) entrant {
+// duckDB returns the rival of a dataflow. Its time leaves out the start of Python, which a dataflow does not need.
+func duckDB(query string, target float64) entrant {
 	return entrant{name: "DuckDB", target: target, run: func(l *lap) float64 {
-		whole, statement := l.copyTo(l.out, fmt.Sprintf(query, sqlString(l.in)), options)
+		_, statement := l.copyTo(l.out, fmt.Sprintf(query, sqlString(l.in)), asTotals)
+		return statement
+	}}
+}
+
+// duckDBCommand returns the rival of "meshnode sql". Both are timed with the start of Python.
+func duckDBCommand(query string) entrant {
+	return entrant{name: "DuckDB", target: sqlTarget, run: func(l *lap) float64 {
+		whole, statement := l.copyTo(l.out, fmt.Sprintf(query, sqlString(l.in)), asCSV)
 		l.add("Query", "s", statement)
 		return whole
 	}}
