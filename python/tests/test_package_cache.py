@@ -26,7 +26,7 @@ from fake_packages import compile_as, install
 from meshnode._files import contents, filesets, tar
 from meshnode._files.contents import File, FileSet, MismatchError
 from meshnode._files.package_cache import Cache, Label
-from meshnode._packages import bytecode, distributions, package_source, wheel_tags
+from meshnode._packages import bytecode, distributions, environments, package_source, wheel_tags
 from meshnode._packages.wheel_tags import Platform
 from meshnode._system.threads import concurrently
 
@@ -226,6 +226,9 @@ class TestTar(unittest.TestCase):
         files = [file for file, _ in tar.entries(io.BytesIO(self.write(entries)))]
         self.assertEqual(files, [file for file, _ in entries])
 
+    def test_extended_header_is_bounded(self) -> None:
+        self.assertRaisesRegex(ValueError, "too long", self.read, self.write([(File("a" * 70_000, 0, False), b"")]))
+
     def test_damage_is_refused(self) -> None:
         archive, link = self.write([(File("é", 600, False), b"x" * 600)]), tarfile.TarInfo("link")
         link.type = tarfile.SYMTYPE
@@ -272,6 +275,16 @@ class TestBytecode(unittest.TestCase):
         cache.close()
         self.assertEqual(cache.find(files.contents.digest), site)
 
+    def test_bytecode_of_a_shadowed_module_is_not_merged(self) -> None:
+        install(self.home / "a", "a", files={"shared.py": "x = 1"})
+        install(self.home / "b", "b", files={"shared.py": "x = 2", "own.py": ""})
+        compile_as(self.home / "b" / "shared.py", "x = 2")
+        own = compile_as(self.home / "b" / "own.py", "")
+        merged = environments.Environment(str(self.home / "merged"), sys.executable, [], lasting=True)
+        merged.add(str(self.home / "a"))
+        merged.add(str(self.home / "b"))
+        self.assertEqual(os.listdir(Path(merged.site, "__pycache__")), [own.name])
+
 
 class TestConcurrently(unittest.TestCase):
     def test_calls_overlap_and_results_keep_their_order(self) -> None:
@@ -282,6 +295,17 @@ class TestConcurrently(unittest.TestCase):
             return -item
 
         self.assertEqual(list(concurrently(meet, range(10))), [-item for item in range(10)])
+
+    def test_no_call_starts_after_a_failure(self) -> None:
+        started = []
+
+        def fail(item: int) -> None:
+            started.append(item)
+            raise KeyboardInterrupt
+
+        with mock.patch.object(threading.Thread, "start", side_effect=RuntimeError):  # the calls then run in turn
+            self.assertRaises(KeyboardInterrupt, list, concurrently(fail, range(10)))
+        self.assertEqual(started, [0])
 
     def test_exit_reaches_the_caller(self) -> None:
         self.assertRaises(SystemExit, list, concurrently(sys.exit, [1, 2]))

@@ -27,7 +27,10 @@ _REGULAR, _DIRECTORY, _EXTENDED = b"0", b"5", b"x"
 # A longer name and a larger size need an extended header.
 _MAX_NAME, _MAX_SIZE = 100, 8**11 - 1
 
-# The most bytes of an extended header, and of one piece of a file.
+# The most bytes of an extended header, which holds little more than a path.
+_MAX_EXTENDED = 64 << 10
+
+# The most bytes of one piece of a file.
 _MAX_READ = 1 << 20
 
 
@@ -59,7 +62,9 @@ def entries(stream: IO[bytes]) -> Iterator[Entry]:
     records: dict[bytes, bytes] = {}
     while any(block := _read(stream, _BLOCK)):
         name, mode, size, kind = _parse(block)
-        if kind == _EXTENDED and size <= _MAX_READ:
+        if kind == _EXTENDED:
+            if size > _MAX_EXTENDED:
+                raise _malformed("an extended header is too long")
             records = _parse_records(b"".join(_content(stream, size)))
             continue
         path, size = os.fsdecode(records.get(b"path", name)), int(records.get(b"size", size))

@@ -84,9 +84,10 @@ class Environment:
                 elif entry.name not in present:  # several distributions can have the same file
                     self._link(entry.path, path)
         with contextlib.suppress(OSError):  # bytecode only saves time
-            self._share_bytecode(os.path.join(source, BYTECODE), os.path.join(target, BYTECODE))
+            self._share_bytecode(os.path.join(source, BYTECODE), os.path.join(target, BYTECODE), present)
 
-    def _share_bytecode(self, source: str, target: str) -> None:
+    def _share_bytecode(self, source: str, target: str, taken: Container[str]) -> None:
+        """Shares a directory of bytecode. The files named in taken came from another distribution."""
         if not self._lasting:  # later workers then need not compile the modules again
             os.makedirs(source, exist_ok=True)
             os.symlink(source, target)
@@ -94,7 +95,9 @@ class Environment:
         names = [name for name in os.listdir(source) if name.endswith(".pyc")]  # a worker may be writing others
         os.makedirs(target, exist_ok=True)
         for name in set(names).difference(os.listdir(target)):
-            self._link(f"{source}/{name}", f"{target}/{name}")
+            module = name.partition(".")[0]
+            if f"{module}.py" not in taken:  # a worker's bytecode fits any source of the same size and time
+                self._link(f"{source}/{name}", f"{target}/{name}")
 
     def _make_real(self, directory: str) -> None:
         earlier = os.readlink(directory) if os.path.islink(directory) else ""

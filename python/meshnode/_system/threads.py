@@ -17,7 +17,7 @@ _THREADS = 4
 
 
 def concurrently(function: Callable[[T], R], items: Sequence[T]) -> Iterator[R]:
-    """Is like map, in several threads. The calls start in order, and none starts after the iteration has ended."""
+    """Is like map, in several threads. Calls start in order, until one fails or the iteration ends."""
     outcomes: list[queue.SimpleQueue[tuple[bool, Any]]] = [queue.SimpleQueue() for _ in items]
     waiting = collections.deque(zip(items, outcomes))
 
@@ -30,6 +30,7 @@ def concurrently(function: Callable[[T], R], items: Sequence[T]) -> Iterator[R]:
             try:
                 outcome.put((True, function(item)))
             except BaseException as e:
+                waiting.clear()  # the iteration ends at this item, and all earlier ones have started
                 outcome.put((False, e))
 
     for _ in items[:_THREADS]:
