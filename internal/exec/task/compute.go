@@ -89,7 +89,7 @@ func (t *running) store(ctx context.Context, in *taskInput) (Output, error) {
 		up.ctx = cmp.Or(t.w.Lasting, ctx)
 		t.reported = false
 	}
-	defer up.abort()
+	defer up.close()
 	to := &lastLine{w: up}
 	if err := t.steps(ctx, in, to); err != nil {
 		return t.stoppedReport(ctx, up), err

@@ -11,5 +11,5 @@
 //
 // A Runner is safe for concurrent use and does not limit the number of concurrent tasks. Run waits
 // for the goroutines that it starts. A task uses at most about twice [Config].SortMemory, plus
-// buffers for the streams that it merges.
+// a few MiB for its output and buffers for the streams that it merges.
 package task
