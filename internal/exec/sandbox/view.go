@@ -20,7 +20,8 @@ type view struct {
 	root int    // a descriptor of dir
 	// backing, if set, is a view of which this one has read-only copies. Missing mount points are created there.
 	backing *view
-	covered bool // see coverProc
+	covered bool   // see coverProc
+	moves   []move // for an image, the mounts that are not inside others
 }
 
 // mount makes source and everything that is mounted below it appear at target.

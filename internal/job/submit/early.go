@@ -22,7 +22,8 @@ const maxScript = 256 << 10
 // to outlive the caller, gains too little to risk it.
 func (s *Service) mayStartEarly(spec *api.JobSpec) bool {
 	outlivesCaller := !spec.Attached || spec.Policy.Script || len(spec.After) > 0
-	if spec.Policy.Once || outlivesCaller {
+	hasImage := spec.Image != nil // each worker would fetch all of it from this node
+	if spec.Policy.Once || outlivesCaller || hasImage {
 		return false
 	}
 	return slices.Contains(s.Cluster.Storing(), s.Cluster.ID()) &&
@@ -30,7 +31,7 @@ func (s *Service) mayStartEarly(spec *api.JobSpec) bool {
 }
 
 // readsInPlace reports whether an early job can read a local file without a copy of its own. It cannot
-// if its commands fetch the file by CID, or may overwrite it.
+// if its commands fetch the file as its content or record, or may overwrite it.
 //
 // Tasks run in directories of their own, so they reach the file only by a path that has its name after
 // a slash. If a program builds that path in another way, the job fails and says that its input changed.

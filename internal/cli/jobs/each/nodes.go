@@ -31,9 +31,11 @@ const (
 
 // selection holds the nodes that --on, --onall or --nonall select.
 type selection struct {
-	nodes  []api.Peer // by name
-	region string     // of the local node
-	silent []string   // regions whose members are unknown
+	nodes       []api.Peer // by name
+	region      string     // of the local node
+	silent      []string   // regions whose members are unknown
+	needsImages bool
+	grace       time.Duration // for watch; 0 selects nodeGrace
 }
 
 // selectNodes returns the nodes of a run, or nil if the commands may run anywhere. For a job, it
@@ -58,6 +60,7 @@ func selectNodes(ctx context.Context, home config.Home, p *plan.Plan, stderr io.
 	if err != nil {
 		return nil, err
 	}
+	s.needsImages = o.Image != nil
 	if len(names) == 0 {
 		s.silent = silent
 	}
@@ -153,10 +156,20 @@ func (s *selection) problem(p api.Peer) string {
 		return "is unreachable"
 	case len(p.Kinds) > 0 && !slices.Contains(p.Kinds, protocol.Exec):
 		return "does not allow commands; start it with --sandbox or --allow-exec"
+	case len(p.Kinds) > 0 && s.needsImages && !slices.Contains(p.Capabilities, protocol.LabelImages):
+		return "cannot run images; update it, and run meshnode doctor there"
 	case p.Draining || p.Paused:
 		return "is paused or drained"
 	}
 	return ""
+}
+
+// restrict returns a requirement that only the selected nodes meet. A nil selection has all nodes.
+func (s *selection) restrict(need protocol.Require) protocol.Require {
+	if s != nil {
+		need.Nodes = render.Map(s.nodes, func(n api.Peer) string { return n.ID.String() })
+	}
+	return need
 }
 
 // problems describes those of the nodes that cannot run commands.
@@ -185,6 +198,7 @@ func (r *runner) onSelected(ctx context.Context, s *selection) error {
 
 // watch warns of each selected node that is lost, and returns an error if all stay lost.
 func (s *selection) watch(ctx context.Context, listPeers func(context.Context) ([]api.Peer, error), stderr io.Writer) error {
+	grace := cmp.Or(s.grace, nodeGrace)
 	known, waiting := s.problems(s.nodes), false
 	for usable := time.Now(); lifetime.Sleep(ctx, nodePoll); {
 		peers, err := listPeers(ctx)
@@ -213,8 +227,8 @@ func (s *selection) watch(ctx context.Context, listPeers func(context.Context) (
 			usable, waiting = time.Now(), false
 		} else if !waiting {
 			waiting = true
-			fmt.Fprintf(stderr, "meshnode: waiting up to %.0f minutes for a selected node to return\n", nodeGrace.Minutes())
-		} else if time.Since(usable) > nodeGrace {
+			fmt.Fprintf(stderr, "meshnode: waiting up to %.0f minutes for a selected node to return\n", grace.Minutes())
+		} else if time.Since(usable) > grace {
 			return clierr.WithHint(errors.New("the remaining commands cannot run: "+strings.Join(problems, "; ")),
 				"with --joblog FILE, --resume runs only the unfinished commands")
 		}
@@ -225,7 +239,7 @@ func (s *selection) watch(ctx context.Context, listPeers func(context.Context) (
 // commandsAtOnce returns how many commands with a requirement an idle member can run at once.
 func commandsAtOnce(p api.Peer, r protocol.Require) int {
 	n := scheduler.Node{ID: p.ID, Slots: p.Slots}
-	n.Has = protocol.Needs{Name: p.Name, Kinds: p.Kinds, Cores: p.Slots, Memory: p.Memory, Labels: slices.Concat(p.Labels, p.Platform)}
+	n.Has = protocol.Needs{Name: p.Name, Kinds: p.Kinds, Cores: p.Slots, Memory: p.Memory, Labels: slices.Concat(p.Labels, p.Platform, p.Capabilities)}
 	for _, g := range p.GPUs {
 		n.Has.GPUs = append(n.Has.GPUs, protocol.GPU{ID: g.ID, Memory: g.Memory})
 	}
