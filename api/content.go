@@ -3,6 +3,8 @@ package api
 import (
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -20,4 +22,16 @@ type Added struct {
 	LinksLeft int `json:"links_left,omitempty"`
 	// Until is when the content is released automatically, if it was added for a limited time.
 	Until time.Time `json:"until,omitzero"`
+}
+
+// StoredFile names the content of a file, and says whether it is placed by segment.
+type StoredFile struct {
+	CID    protocol.CID `json:"cid"`
+	Spread bool         `json:"spread,omitempty"`
+}
+
+// FileRange is a part of a file that the same live nodes hold. It ends where the next one begins.
+type FileRange struct {
+	Offset  int64     `json:"offset"`
+	Holders []peer.ID `json:"holders,omitempty"`
 }

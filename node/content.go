@@ -24,6 +24,10 @@ type (
 	Segments = api.Segments
 	// Holder is a live node that has a file, a directory or a result. See [api.Holder].
 	Holder = api.Holder
+	// StoredFile names the content of a file. See [api.StoredFile].
+	StoredFile = api.StoredFile
+	// FileRange is a part of a file that the same nodes hold. See [api.FileRange].
+	FileRange = api.FileRange
 	// Copying summarizes the files that were written on a node and are not yet replicated. See [api.Copying].
 	Copying = api.Copying
 	// ImportedCAR is the result of importing a CAR file. See [api.ImportedCAR].
@@ -84,6 +88,12 @@ func (n *Node) Holders(ctx context.Context, root protocol.CID) []peer.ID {
 // block. It fails with ErrNotFound.
 func (n *Node) Find(ctx context.Context, root protocol.CID) ([]Holder, error) {
 	return n.replicas.Locate(ctx, root)
+}
+
+// FindRanges returns, for each file, the ranges that the same live nodes of this region hold. It fails with
+// ErrNotFound if it cannot list the segments of a spread file.
+func (n *Node) FindRanges(ctx context.Context, files []StoredFile) ([][]FileRange, error) {
+	return n.replicas.FindRanges(ctx, files)
 }
 
 // Pin keeps a DAG that some node has until it is unpinned. Copies is the number of nodes that hold

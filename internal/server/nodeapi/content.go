@@ -37,6 +37,9 @@ func handleContent(mux *http.ServeMux, n *node.Node) {
 	route.Spread.Handle(mux, func(ctx context.Context, _ route.None) (api.Segments, error) { return n.Spread(ctx) })
 	route.Pins.Handle(mux, func(ctx context.Context, q route.Pinning) ([]api.Pin, error) { return n.Pins(ctx, q.CID) })
 	route.Find.Handle(mux, func(ctx context.Context, q route.Pinning) ([]api.Holder, error) { return n.Find(ctx, q.CID) })
+	route.FindRanges.Handle(mux, func(ctx context.Context, q route.StoredFiles) ([][]api.FileRange, error) {
+		return n.FindRanges(ctx, q.Files)
+	})
 	route.Usage.Handle(mux, func(ctx context.Context, _ route.None) ([]api.StoreUsage, error) {
 		return n.StoreUsage(ctx), ctx.Err()
 	})

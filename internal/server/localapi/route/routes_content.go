@@ -53,6 +53,9 @@ var (
 	Spread = call[None, api.Segments]("GET /v1/spread")
 	// Find returns the nodes that hold `{"cid"}`.
 	Find = call[Pinning, []api.Holder]("POST /v1/find")
+	// FindRanges takes `{"files"}`, a list of `{"cid", "spread"}`. For each file, it returns the ranges that
+	// the same nodes hold, as a list of `{"offset", "holders"}`.
+	FindRanges = call[StoredFiles, [][]api.FileRange]("POST /v1/find/ranges")
 	// Usage returns what takes the space of each live node: a list of `{"node", "file_bytes", "held_bytes",
 	// "job_bytes", "write_bytes", "cache_bytes", "free_bytes", "reserve_bytes", "largest_jobs"}`.
 	Usage = call[None, []api.StoreUsage]("GET /v1/usage")
@@ -125,6 +128,10 @@ type (
 		Copies int           `json:"copies,omitempty"`
 		Keep   time.Duration `json:"keep,omitempty"`
 		Spread bool          `json:"spread,omitempty"`
+	}
+	// StoredFiles lists files by their content.
+	StoredFiles struct {
+		Files []api.StoredFile `json:"files"`
 	}
 	// Rate is a limit in bytes per second.
 	Rate struct {
