@@ -14,7 +14,7 @@ from .._system.output import report
 from ..errors import QueryError
 from ..spark._plan import Node
 from ..spark._runner import Action, Runner
-from ..spark.job import Finish, Job, TaskFailedError
+from ..spark.job import Finish, Job, SparkException, TaskFailedError
 from . import execution, stages, task
 from .databases import Session
 from .results import Rows, Target
@@ -103,6 +103,8 @@ def translated() -> Iterator[None]:
         raise QueryError(task.message(e)) from None
     except TaskFailedError as e:
         raise QueryError(_reason(e)) from e
+    except SparkException as e:
+        raise QueryError(str(e)) from e
 
 
 def _reason(error: TaskFailedError) -> str:

@@ -19,8 +19,8 @@ from .stages import Stage
 from .tables import Part, Table
 from .task import Output, View, Work
 
-# The most ranges by which a task is placed.
-_MAX_PLACES = 16
+# The most ranges by which a task is placed, and the largest gap within one.
+_MAX_PLACES, _MAX_GAP = 16, 256 << 10
 
 
 def compile_plan(
@@ -123,8 +123,11 @@ def _placed(site: str, parts: list[Part], stored: files.Stored) -> Node:
 
 def _largest(ranges: Iterable[tuple[Readable, int, int]], count: int) -> list[tuple[Readable, int, int]]:
     """Joins the neighboring ranges of each file, and returns the largest."""
-    joined = []
-    for content, group in itertools.groupby(ranges, lambda item: item[0]):
-        spans = [(offset, offset + length) for _, offset, length in group]
-        joined.append((content, min(spans)[0], max(end for _, end in spans) - min(spans)[0]))
+    joined: list[tuple[Readable, int, int]] = []
+    for content, offset, length in ranges:
+        earlier, start, size = joined[-1] if joined else (None, 0, 0)
+        if earlier == content and 0 <= offset - start <= size + _MAX_GAP:
+            joined[-1] = content, start, max(size, offset + length - start)
+        else:
+            joined.append((content, offset, length))
     return sorted((item for item in joined if item[2]), key=lambda item: -item[2])[:count]

@@ -35,6 +35,7 @@ class File(NamedTuple):
     cid: str = ""  # of a shared file
     local: str = ""  # the absolute path of any other
     modified: int = 0  # of a local file
+    spread: bool = False  # whether each segment of a shared file has its own holders
 
     @property
     def url(self) -> str:
@@ -82,7 +83,8 @@ def _shared(path: str) -> tuple[list[File], str]:
         infos = tree.glob(path, detail=True)
     files = [(name, info) for name, info in sorted(infos.items()) if info["type"] == "file"]
     directory = SHARED + path[1:] if is_directory else ""
-    return [File(SHARED + name[1:], info["size"], info["cid"]) for name, info in files], directory
+    found = [File(SHARED + name[1:], info["size"], info["cid"], spread="spread" in info) for name, info in files]
+    return found, directory
 
 
 def _local(connection: duckdb.DuckDBPyConnection, path: str) -> tuple[list[File], str]:

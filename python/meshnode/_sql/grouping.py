@@ -127,7 +127,7 @@ class Cut:
             first.update({part: grouped[part] for part in ("group_expressions", "group_sets", "having")})
         purpose = "partial aggregates" if self._combines else "rows for " + ("grouping" if aggregated else "windows")
         carried = self._stages.weight(self._table, syntax.strings(list(self._carried.values()))) if self._carried else 0
-        stage = self._stages.add(first, division, purpose, carried)
+        stage = self._stages.add(first, division, purpose, carried, keeps_order=not self._combines)
 
         # Rows that are equal in some of the columns of every group, or of every window, can be processed alone.
         sets = [grouped_by] if aggregated else []

@@ -119,7 +119,7 @@ class Joins:
         filters = syntax.conjuncts(self._select["where_clause"]) if is_divisible(item.path) else []
         if own := [binder.text(c) for c in filters if _is_simple(c) and binder.type_in(table, c)]:
             query["where_clause"] = binder.parse_expression(" AND ".join(f"({text})" for text in own))
-        stage = self._stages.add(query, item.division, "rows for a join")
+        stage = self._stages.add(query, item.division, "rows for a join", keeps_order=False)
         stage.keys, stage.partitions = [f"c{len(names) + i}" for i in range(len(keys))], count
         stage.columns, stage.hidden = stage.columns[: len(names)], len(keys)
         syntax.replace(item.table, self._stages.table(stage, alias))

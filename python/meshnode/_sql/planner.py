@@ -240,7 +240,7 @@ class Planner:
         syntax.replace(select, {**inner, "modifiers": select["modifiers"]})
         if not division:
             return []
-        stage = self._stages.add(select, division, "distinct rows")
+        stage = self._stages.add(select, division, "distinct rows", keeps_order=False)
         if (count := self._stages.partitions(stage.bytes)) > 1:
             stage.keys, stage.partitions = [f"c{i}" for i in range(len(stage.columns))], count
         syntax.replace(select, {**self._stages.everything(stage), "modifiers": select["modifiers"]})

@@ -10,7 +10,7 @@ import re
 from collections.abc import Container, Iterator, Sequence
 from typing import NamedTuple
 
-from . import exchange, files, hive, scans
+from . import exchange, files, hive, places, scans
 from .binder import Binder
 from .exchange import Column, literal, literals, quoted
 from .files import File
@@ -18,8 +18,8 @@ from .scans import Scan
 from .syntax import MARK
 from .tables import Listing, Part, Table
 
-# The most row groups in one part.
-_MAX_GROUPS = 4096
+# The most row groups in one part, and the most runs of them, each of which may be a branch of its query.
+_MAX_GROUPS, _MAX_RUNS = 4096, 256
 
 # With these options, a column of the table has the values of the files' columns of its name.
 _PLAIN_OPTIONS = {*hive.OPTIONS, "filename", "union_by_name", "file_row_number", "can_have_nan"}
@@ -38,6 +38,17 @@ class Group(NamedTuple):
     uncompressed: int
     columns: list[str]  # the paths of its chunks, and their lengths
     lengths: list[int]
+
+    def middle(self, names: Container[str] | None) -> int:
+        """Returns about the offset of the middle byte among the chunks of some columns; see Table.size."""
+        used = [length if _is_among(path, names) else 0 for path, length in zip(self.columns, self.lengths)]
+        offset, left = self.offset, sum(used) // 2
+        for length, own in zip(self.lengths, used):
+            if own > left:
+                return offset + left
+            offset += length
+            left -= own
+        return self.offset
 
 
 class ParquetTable(Table):
@@ -82,7 +93,7 @@ class ParquetTable(Table):
     def size(self, names: Container[str] | None) -> int:
         if names is None:
             return self.bytes
-        return sum(size for path, size in self._sizes.items() if path.partition(", ")[0].lower() in names)
+        return sum(size for path, size in self._sizes.items() if _is_among(path, names))
 
     @functools.cached_property
     def _sizes(self) -> dict[str, int]:
@@ -94,18 +105,25 @@ class ParquetTable(Table):
         return sizes
 
     def whole(self) -> Part:
-        return self._part(self.groups) if self.is_narrowed else super().whole()
+        return self._part([self.groups]) if self.is_narrowed else super().whole()
 
     def first(self, size: int) -> Part:
         sizes = [self.files[index].size for index in self.kept]
         count = len(next(scans.batches(sizes, size, _MAX_GROUPS)))
         groups = self.only(self.kept[:count]).groups
         count = len(next(scans.batches([group.length for group in groups], size, _MAX_GROUPS), ()))
-        return self._part(groups[:count])
+        return self._part([groups[:count]])
 
-    def divide(self, size: int) -> list[Part]:
-        batches = scans.batches([group.length for group in self.groups], size, _MAX_GROUPS)
-        return [self._part(self.groups[batch.start : batch.stop]) for batch in batches] or [self.whole()]
+    def divide(self, size: int, names: Container[str] | None, keeps_order: bool) -> list[Part]:
+        groups, found = self.groups, places.Places(self.files[index] for index in self.kept)
+        items = [places.Item(g.length, found.holders(self.files[g.file], g.middle(names))) for g in groups]
+        # Each scan of such a table opens all its files, or reads all between its first and its last.
+        needs_one_run = self.depends_on_positions or (len(self.files) > 1 and "union_by_name" in self.options)
+        parts = []
+        for chosen in places.divide(items, size, _MAX_GROUPS, keeps_order or needs_one_run):
+            runs = [groups[run.start : run.stop] for run in _runs(chosen)]
+            parts += [self._part(runs[start : start + _MAX_RUNS]) for start in range(0, len(runs), _MAX_RUNS)]
+        return parts or [self.whole()]
 
     def has_statistics(self, column: Column) -> bool:
         """Reports whether a column's values are those of the files' columns of its name, if these have its type."""
@@ -181,13 +199,13 @@ class ParquetTable(Table):
                 yield Group(index, number, first, counts[0], is_last, *place, paths, lengths)
                 first += counts[0]
 
-    def _part(self, groups: list[Group]) -> Part:
-        """Returns the rows of some groups, and of those that it has not kept between them in the same file.
+    def _part(self, runs: list[list[Group]]) -> Part:
+        """Returns the rows of some runs of groups, and of those that it has not kept within a run in the same file.
 
         A file's first and last group are open, so the parts cover all its rows whatever its footer says.
         """
-        bounds = []  # of each file
-        for index, own in itertools.groupby(groups, lambda group: group.file):
+        bounds = []  # of each file in each run
+        for index, own in (pair for run in runs for pair in itertools.groupby(run, lambda group: group.file)):
             first, *others = own
             last = others[-1] if others else first
             conditions = [f"file_row_number >= {first.first}"] if first.first else []
@@ -199,7 +217,7 @@ class ParquetTable(Table):
             listed, options, selection = self._selection([index for index, _ in alike])
             queries.append(Scan(f"{self._query(listed, options)} WHERE {' AND '.join([selection, *conditions])}"))
             opened.update(listed)
-        ranges = [(self.files[group.file].url, group.offset, group.length) for group in groups]
+        ranges = [(self.files[group.file].url, group.offset, group.length) for run in runs for group in run]
         return Part([*queries], ranges, sorted(opened))
 
     def _selection(self, chosen: list[int]) -> tuple[list[File], dict[str, str], str]:
@@ -244,6 +262,21 @@ class Encoded(ParquetTable):
 
     def _query(self, listed: list[File], options: dict[str, str]) -> str:
         return exchange.decoded(self.columns, [self.files[0].url])
+
+
+def _is_among(path: str, names: Container[str] | None) -> bool:
+    return names is None or path.partition(", ")[0].lower() in names
+
+
+def _runs(numbers: list[int]) -> list[range]:
+    """Returns the ranges of consecutive numbers."""
+    runs: list[range] = []
+    for number in numbers:
+        if runs and runs[-1].stop == number:
+            runs[-1] = range(runs[-1].start, number + 1)
+        else:
+            runs.append(range(number, number + 1))
+    return runs
 
 
 def of_frame(binder: Binder, name: str, frame: object, path: str) -> Encoded:

@@ -112,8 +112,13 @@ class Stages:
         largest = max(1, int(_PARTITION / expansion))
         return min(self.count(size, largest), max(2 * self._slots, size // largest), _MAX_PARTITIONS)
 
-    def add(self, query: Node, division: Division, purpose: str, size: int | None = None) -> Stage:
-        """Returns a stage that runs a query. size estimates its result, which is otherwise as large as its input."""
+    def add(
+        self, query: Node, division: Division, purpose: str, size: int | None = None, keeps_order: bool = True
+    ) -> Stage:
+        """Returns a stage that runs a query. size estimates its result, which is otherwise as large as its input.
+
+        Without keeps_order, a task may get any rows of a table, and so all that its node holds.
+        """
         uses, parts, tasks = self.uses(query), [], 1
         divided = uses[division[0]].source if division else None
         others = [use.source for schema, use in uses.items() if schema not in division]
@@ -123,7 +128,7 @@ class Stages:
             raise WholeError(f"every task would have to read all of {max(whole, key=whole.__getitem__).label}")
         if isinstance(divided, Table):
             count = self.count(divided.bytes, max(1, int(_MAX_PART[divided.format] / divided.expansion)))
-            parts = divided.divide(-(-divided.bytes // min(count, _MAX_PARTS // 2)))
+            parts = divided.divide(-(-divided.bytes // min(count, _MAX_PARTS // 2)), self._names, keeps_order)
             tasks = len(parts)
             if tasks > _MAX_PARTS:
                 raise WholeError(f"{divided.label} has too many files")

@@ -108,8 +108,8 @@ class Table:
         """Returns its first rows, in a part of about a size if it can."""
         return self.whole()
 
-    def divide(self, size: int) -> list[Part]:
-        """Returns consecutive parts of about a size."""
+    def divide(self, size: int, names: Container[str] | None, keeps_order: bool) -> list[Part]:
+        """Returns parts of about a size, which are consecutive with keeps_order. For names, see size."""
         return [self.whole()]
 
     def size(self, names: Container[str] | None) -> int:

@@ -10,12 +10,12 @@ import functools
 import itertools
 import json
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Container, Iterator, Mapping
 from typing import Any, NamedTuple
 
 import duckdb
 
-from . import exchange, objects, scans
+from . import exchange, objects, places, scans
 from .content import PART
 from .exchange import Column, literal, literals, quoted
 from .files import File
@@ -133,21 +133,20 @@ class TextTable(Table):
                 break
         return _part(pieces)
 
-    def divide(self, size: int) -> list[Part]:
-        pieces = list(self._pieces(size))
-        batches = scans.batches([piece.length for piece in pieces], size, _MAX_FILES)
-        parts = [_part(pieces[batch.start : batch.stop]) for batch in batches]
+    def divide(self, size: int, names: Container[str] | None, keeps_order: bool) -> list[Part]:
+        found = places.Places(self.files[index] for index in self.kept)
+        pieces = list(self._pieces(size, found))
+        items = [places.Item(piece.length, found.holders(piece.file, piece.offset)) for piece in pieces]
+        parts = [_part([pieces[i] for i in chosen]) for chosen in places.divide(items, size, _MAX_FILES, keeps_order)]
         return parts if parts[1:] else [self.whole()]
 
-    def _pieces(self, size: int | None) -> Iterator[_Piece]:
+    def _pieces(self, size: int | None, found: places.Places | None = None) -> Iterator[_Piece]:
         """Yields the files that it has kept, in ranges of about a size if there is one."""
         for index in self.kept:
             file = self.files[index]
-            count = round(file.size / size) if size else 1
             head = f"SELECT {self._values(index)} FROM (FROM {self.function}("
-            if count > 1 and (ranges := self._ranges(file)):
-                for i in range(count):
-                    start, end = file.size * i // count, file.size * (i + 1) // count
+            if size and round(file.size / size) > 1 and (ranges := self._ranges(file)):
+                for start, end in _spans(file.size, size, found.starts(file) if found else [0]):
                     tail = ranges.later if start else ranges.first
                     lines = Lines(file.url, start, end, ranges.quote, head, tail, ranges.example)
                     yield _Piece(lines, file, start, end - start)
@@ -258,6 +257,16 @@ class TextTable(Table):
 def _part(pieces: list[_Piece]) -> Part:
     ranges = [(piece.file.url, piece.offset, piece.length) for piece in pieces]
     return Part([piece.scan for piece in pieces], ranges, list(dict.fromkeys(piece.file for piece in pieces)))
+
+
+def _spans(total: int, size: int, starts: list[int]) -> Iterator[tuple[int, int]]:
+    """Cuts a file into ranges of about a size or less, and where its holders change."""
+    # A range of lines also reads the byte before it.
+    cuts = [0, *(start + 1 for start in starts[1:] if start + 1 < total), total]
+    for start, end in zip(cuts, cuts[1:]):
+        count = max(1, round((end - start) / size))
+        for i in range(count):
+            yield start + (end - start) * i // count, start + (end - start) * (i + 1) // count
 
 
 def _json_sample(file: File) -> bytes:

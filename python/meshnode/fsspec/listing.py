@@ -34,7 +34,7 @@ def describe(entry: tree.Entry, name: str) -> Info:
     kind, bits = _TYPES.get(entry["kind"], _LINK)
     info = {"name": name, "type": kind, "size": entry["size"], "mode": bits | entry["mode"]}
     info.update(mtime=_timestamp(entry["mod_time"]), islink=kind == "link")
-    info.update({key: entry[key] for key in ("cid", "copies", "target") if key in entry})
+    info.update({key: entry[key] for key in ("cid", "copies", "spread", "target") if key in entry})
     return info
 
 
