@@ -21,6 +21,9 @@ from .tables import Listing, Part, Table
 # The most row groups in one part, and the most runs of them, each of which may be a branch of its query.
 _MAX_GROUPS, _MAX_RUNS = 4096, 256
 
+# The most runs in one scan. A scan costs DuckDB time for each row group of its file, and a run for each row read.
+_SCAN_RUNS = 6
+
 # With these options, a column of the table has the values of the files' columns of its name.
 _PLAIN_OPTIONS = {*hive.OPTIONS, "filename", "union_by_name", "file_row_number", "can_have_nan"}
 
@@ -206,18 +209,19 @@ class ParquetTable(Table):
 
         A file's first and last group are open, so the parts cover all its rows whatever its footer says.
         """
-        bounds = []  # of each file in each run
-        for index, own in (pair for run in runs for pair in itertools.groupby(run, lambda group: group.file)):
-            first, *others = own
-            last = others[-1] if others else first
-            conditions = [f"file_row_number >= {first.first}"] if first.first else []
-            if not last.is_last:
-                conditions.append(f"file_row_number < {last.first + last.rows}")
-            bounds.append((index, conditions))
+        spans: dict[int, list[str]] = collections.defaultdict(list)  # conditions, by file
+        for run in runs:
+            for index, own in itertools.groupby(run, lambda group: group.file):
+                spans[index].append(_condition(list(own)))
+        bounds = [
+            (index, " OR ".join(own[start : start + _SCAN_RUNS]))
+            for index, own in spans.items()
+            for start in range(0, len(own), _SCAN_RUNS)
+        ]
         queries, opened = [], set()
-        for conditions, alike in itertools.groupby(bounds, lambda bound: bound[1]):
+        for condition, alike in itertools.groupby(bounds, lambda bound: bound[1]):
             listed, options, selection = self._selection([index for index, _ in alike])
-            queries.append(Scan(f"{self._query(listed, options)} WHERE {' AND '.join([selection, *conditions])}"))
+            queries.append(Scan(f"{self._query(listed, options)} WHERE {selection} AND ({condition})"))
             opened.update(listed)
         ranges = [(self.files[group.file].url, group.offset, group.length) for run in runs for group in run]
         return Part([*queries], ranges, sorted(opened))
@@ -264,6 +268,15 @@ class Encoded(ParquetTable):
 
     def _query(self, listed: list[File], options: dict[str, str]) -> str:
         return exchange.decoded(self.columns, [self.files[0].url])
+
+
+def _condition(run: list[Group]) -> str:
+    """Returns a condition for the rows of one file from a run's first group to its last."""
+    first, last = run[0], run[-1]
+    bounds = [f"file_row_number >= {first.first}"] if first.first else []
+    if not last.is_last:
+        bounds.append(f"file_row_number < {last.first + last.rows}")
+    return " AND ".join(bounds) or "true"
 
 
 def _is_among(path: str, names: Container[str] | None) -> bool:
