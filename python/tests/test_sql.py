@@ -20,8 +20,9 @@ import sql_model
 
 import meshnode
 from meshnode._files import local_files
-from meshnode._sql import references
+from meshnode._sql import places, references, stages
 from meshnode.spark import _runner
+from meshnode.spark.job import Job, SparkException
 
 LONG = bool(os.environ.get("MESHNODE_TEST_LONG"))
 
@@ -201,6 +202,17 @@ class TestMesh(QueryTest):
         with mock.patch.object(_runner.Runner, "reads_in_place", return_value=False):  # as with an earlier release
             self.check(joined, divided=True, split=1 << 20)
 
+    def test_parts_follow_a_spread_file(self):
+        query, _ = self.write_numbers("spread.csv", 1)
+        self.command("put", "--spread", "--copies", "1", "spread.csv", "/spread.csv")
+        result = meshnode.sql(query.replace("spread.csv", "mesh://spread.csv"), split=1 << 20)
+        (table,) = stages.tables(result.engine.plan(result.statement).last)
+        self.assertTrue(table.files[0].spread)
+        (ranges,) = places.find(table.files)
+        self.assertEqual(ranges[0][0], 0)
+        self.assertLessEqual({offset for offset, _ in ranges}, {0, 1 << 20, 2 << 20})
+        self.assertEqual(result.fetchall(), [(300_000,)])
+
     def test_a_local_file_that_changes(self):
         query, _ = self.write_numbers("changing.csv", 3)
         submit = local_files.submit
@@ -211,6 +223,9 @@ class TestMesh(QueryTest):
 
         with mock.patch.object(local_files, "submit", overwriting):
             with self.assertRaisesRegex(meshnode.QueryError, "changing.csv has changed"):
+                meshnode.sql(query).fetchall()
+        with mock.patch.object(Job, "wait", side_effect=SparkException("the job failed: input changed")):
+            with self.assertRaisesRegex(meshnode.QueryError, "input changed"):
                 meshnode.sql(query).fetchall()
         query, want = self.write_numbers("changing.csv", 5)
         job = self.command("sql", "--detach", query).strip()
