@@ -16,7 +16,7 @@ import sql_local
 from test_sql_planner import LONG, PlannerTest
 
 from meshnode import QueryError
-from meshnode._sql import content, stages
+from meshnode._sql import content, files, stages
 from meshnode._sql.engine import Engine
 
 # Each table has the columns id, x, s, d and p, which rise with its rows, and year and tag from its directories.
@@ -144,6 +144,22 @@ class TestPruning(PlannerTest):
 
         with mock.patch.object(Engine, "plan", replacing), self.assertRaisesRegex(QueryError, "a.parquet has changed"):
             sql_local.run("SELECT count(*) FROM 'a.parquet' WHERE id = 7", 500)
+
+    def test_a_file_that_keeps_its_size_and_time(self):
+        pyarrow.parquet.write_table(rows_of(0), "a.parquet")
+        file, before = files.local("a.parquet"), os.stat("a.parquet")
+        files.check_unchanged(file)
+        while os.stat("a.parquet").st_ctime_ns == before.st_ctime_ns:  # for at most one tick of the clock
+            with open("a.parquet", "r+b") as same:
+                same.write(b"x")
+        os.utime("a.parquet", ns=(before.st_atime_ns, before.st_mtime_ns))
+        with self.assertRaisesRegex(QueryError, "a.parquet has changed"):
+            files.check_unchanged(file)
+
+    def test_explain_says_what_one_task_reads(self):
+        pyarrow.parquet.write_table(rows_of(0), "a.parquet", row_group_size=20)
+        self.check("SELECT id FROM 'a.parquet' WHERE id = 7", 500)
+        self.assertRegex(str(self.plan), r"in one task.*\nIt reads .* bytes in 1 of 1 file")
 
     def test_files_whose_columns_differ(self):
         for name, columns in {

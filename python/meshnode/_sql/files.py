@@ -34,7 +34,7 @@ class File(NamedTuple):
     size: int
     cid: str = ""  # of a shared file
     local: str = ""  # the absolute path of any other
-    modified: int = 0  # of a local file
+    stamp: tuple[int, ...] = ()  # of a local file; see _stamp
     spread: bool = False  # whether each segment of a shared file has its own holders
 
     @property
@@ -110,7 +110,12 @@ def local(name: str) -> File:
     status = os.stat(name)
     if local_files.size_of(name, status) != status.st_size:
         raise QueryError(f"the size of {name} is not that of its content: copy its data to an ordinary file")
-    return File(name, status.st_size, "", local_files.absolute(name), status.st_mtime_ns)
+    return File(name, status.st_size, "", local_files.absolute(name), _stamp(status))
+
+
+def _stamp(status: os.stat_result) -> tuple[int, ...]:
+    """Returns what differs after any change of a file. A program can restore its size and mtime, as cp -p does."""
+    return status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
 
 
 def check_unchanged(file: File) -> None:
@@ -118,8 +123,7 @@ def check_unchanged(file: File) -> None:
     if not file.local:
         return
     with contextlib.suppress(FileNotFoundError):
-        status = os.stat(file.local)
-        if (status.st_size, status.st_mtime_ns) == (file.size, file.modified):
+        if _stamp(os.stat(file.local)) == file.stamp:
             return
     raise QueryError(f"{file.name} has changed since the query was prepared: run it again")
 

@@ -28,6 +28,8 @@ _KNOWN_FUNCTIONS = {"range", "generate_series", "unnest", "json_each", "json_tre
 # A job has room for this many stages of a plan.
 _MAX_STAGES = 40
 
+_ONE_PART = "its tables are in one part each, as with one row group, or with line breaks in quoted fields"
+
 
 class _Named(NamedTuple):
     """A query of a WITH clause."""
@@ -56,7 +58,7 @@ class Planner:
         has_star = any(node.get("class") == "STAR" for node in syntax.walk(self._query))
         self._stages = Stages(binder, slots, split, None if has_star else syntax.strings(self._query))
         self._limits = Limits(binder, self._stages, scratch)
-        self._reason = "its tables are small"  # why nothing has been divided so far
+        self._reason = ""  # why nothing has been divided so far, if that is known
 
     def plan(self, gather: bool) -> Stage:
         """Returns the last stage, which has one task if gather is set. It follows check, and raises WholeError."""
@@ -64,7 +66,7 @@ class Planner:
         try:
             expected = self._binder.columns(query)
             if not any(map(self._is_large, self._sources.values())):
-                raise WholeError(self._reason)
+                raise WholeError(self._reason or "its tables are small")
             query = names.explicit(self._binder, query)
             self._resolve(query, {})
             self._prune(query)
@@ -80,7 +82,7 @@ class Planner:
         if [column.type for column in last.columns] != [column.type for column in expected]:
             raise WholeError("dividing it would change the types of its result")
         if not self._stages.is_narrowed and all(stage.tasks == 1 for stage in in_order(last)):
-            raise WholeError(self._reason)
+            raise WholeError(self._reason or _ONE_PART)
         if len(in_order(last)) > _MAX_STAGES:
             raise WholeError(f"it would need more than {_MAX_STAGES} stages")
         return last

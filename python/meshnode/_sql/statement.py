@@ -34,8 +34,6 @@ class Plan(NamedTuple):
     is_plain: bool  # whether the query is known to change nothing in a database
 
     def __str__(self) -> str:
-        if self.reason:
-            return f"The query runs whole, in one task, because {self.reason}."
         ordered = in_order(self.last)
 
         def describe(source: Source) -> str:
@@ -46,6 +44,10 @@ class Plan(NamedTuple):
             kept = f"{source.bytes:,} bytes in {len(source.kept):,} of {_counted(len(source.files), 'file')}"
             return f"{source.label} (its filters leave {kept})"
 
+        if self.reason:
+            tables = (use.source for stage in ordered for use in stage.uses.values() if isinstance(use.source, Table))
+            narrowed = {f"It reads {describe(table)}.": None for table in tables if table.is_narrowed}
+            return "\n".join([f"The query runs whole, in one task, because {self.reason}.", *narrowed])
         lines = [f"The query runs on all nodes, in {_counted(len(ordered), 'stage')}."]
         for number, stage in enumerate(ordered, 1):
             divided = [describe(stage.uses[schema].source) for schema in stage.division]
