@@ -31,7 +31,7 @@ type imageMesh struct {
 func TestImages(t *testing.T) {
 	needsSandbox(t)
 	m := &imageMesh{machine: newMachine(t), registry: ocitest.NewRegistry(t)}
-	m.base = programsLayer(t, "sh", "cat", "env", "grep", "mkdir", "rm", "sleep", "uname")
+	m.base = programsLayer(t, "sh", "bash", "cat", "chmod", "env", "grep", "ln", "mkdir", "mktemp", "rm", "sleep", "uname")
 	m.a = m.startSubmitter("a")
 	ref, _ := m.push("refused")
 	m.a.expect(m.dir, 1, "with --sandbox or --allow-exec", "submit", "--image", ref, "--", "true")
@@ -48,6 +48,7 @@ func TestImages(t *testing.T) {
 	}{
 		{"layers are pulled once", m.pullsOnce}, {"platforms", m.choosesPlatforms}, {"failed pulls", m.survivesFailedPulls},
 		{"kinds of jobs", m.runsEveryKind}, {"projects", m.sendsNoEnvironment}, {"each", m.runsEach}, {"terminals", m.opensShells},
+		{"entry points", m.runsEntryPoints}, {"Slurm", m.runsSlurmScripts},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			for _, p := range []*process{m.a, m.b, m.c} {
@@ -292,4 +293,52 @@ func (m *imageMesh) opensShells(_ *testing.T, dir string) {
 		shell.press("echo in $(cat /version); exit 3\r", "in terminal")
 		shell.exits(3)
 	}
+}
+
+func (m *imageMesh) runsEntryPoints(t *testing.T, dir string) {
+	img := m.image("entry")
+	img.Entrypoint = []string{"env", "SET=yes"}
+	img.Cmd = []string{"cat", "version"}
+	ref, _ := m.registry.Push("entry", img)
+	submit := func(status int, complaint string, args ...string) string {
+		t.Helper()
+		return m.a.expect(dir, status, complaint, append([]string{"submit", "--wait", "--image", ref}, args...)...)
+	}
+	write(t, dir+"/input", "input\n")
+	write(t, dir+"/job.sh", "#!/bin/sh\n#SBATCH -o log\necho $SET $SLURM_NTASKS\n")
+	wantOutput(t, submit(0, "", "--entrypoint", "--", "cat", "input"), "input")
+	submit(0, "", "--entrypoint", "--return", ".", "--", "sh", "-c", "echo $SET >made")
+	wantContent(t, dir+"/made", "yes\n")
+	submit(0, "wrote /made in its image", "--entrypoint", "--", "sh", "-c", "echo >made")
+	submit(1, "-- 'cd / && env SET=yes cat version'", "--file", "input")
+	wantOutput(t, submit(0, "", "--entrypoint", "-n1", "job.sh"), "yes 1")
+	submit(127, "add --entrypoint", "--", "--version")
+	submit(1, "--mount", "--file", "data:/data", "--", "true")
+	submit(1, "--mount", "-v", "data:/data", "--", "true")
+	m.a.expect(dir, 2, "--entrypoint needs --image", "submit", "--entrypoint", "--", "true")
+}
+
+func (m *imageMesh) runsSlurmScripts(t *testing.T, dir string) {
+	img := m.image("slurm")
+	img.Env = []string{"PATH=/opt:/bin"}
+	img.Layers = append(img.Layers, ocitest.Tar(map[string][]byte{
+		"etc/profile": []byte("PATH=/bin\n"), "opt/env": []byte("#!/bin/sh\necho own\n"),
+	}))
+	home := ocitest.Write(t, ocitest.Layout(map[string]ocitest.Image{"v1": img}))
+	defer func(env []string) { m.a.env = env }(m.a.env)
+	m.a.env = append(m.a.env, "HOME="+home)
+	run := func(status int, complaint, text string) string {
+		t.Helper()
+		write(t, dir+"/job.sh", text)
+		return m.a.expect(dir, status, complaint, "submit", "--wait", "--strict", "--require", "node=b", "job.sh")
+	}
+	const directive = "#SBATCH --container-image=oci:~/.:v1\n"
+	wantOutput(t, run(0, "", "#!/bin/bash -l\n"+directive+"env; srun env\n"), "own\nown")
+	wantOutput(t, run(0, "", "#!/bin/bash\n"+directive+"source /etc/profile; srun env\n"), "own")
+	run(2, ".sqsh", "#!/bin/sh\n#SBATCH --container-image=tool.sqsh\n")
+	run(1, "srun cannot start a container", "#!/bin/sh\n#SBATCH -J x\nsrun --container-image=x true\n")
+	run(127, "--image IMAGE", "#!/bin/sh\nPATH=.; apptainer exec tool.sif true\n")
+	m.b.expect(dir, 1, "the cache has ", "env", "rm", "other:1")
+	m.a.env = append(m.a.env, "MESHNODE_SANDBOX=1")
+	m.a.expect(dir, 0, "only its own member's", "env", "rm", "--all")
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/jobs/pythonenv"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/exec/envcache"
+	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 )
 
@@ -42,6 +43,7 @@ func newEnvList(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			noteSandbox()
 			packages, err := envcache.In(dir).List()
 			if err != nil || x.json {
 				return x.printJSON(packages, err)
@@ -82,6 +84,7 @@ sends it again. A package that a worker is using is kept, and the exit status is
 			if err != nil {
 				return err
 			}
+			noteSandbox()
 			cache := envcache.In(dir)
 			packages, err := selectPackages(cache, x.args)
 			if err != nil {
@@ -129,6 +132,30 @@ func newEnvRun(a *app) *cobra.Command {
 	})
 }
 
+// noteSandbox tells a confined task that its cache is not the node's.
+func noteSandbox() {
+	if os.Getenv(sandbox.Var) != "" {
+		fmt.Fprintln(os.Stderr, "meshnode: in a sandbox, this command sees only its own member's Python packages; "+
+			"for images and the rest of the cache, the node's owner must run it on the node")
+	}
+}
+
+// describeCached returns the hint for a selector that matches nothing. An image that jobs have used under several
+// references is listed under the first.
+func describeCached(packages []envcache.Package) string {
+	const hint, maxListed = "list the packages with: meshnode env ls", 10
+	var images []string
+	for _, p := range packages {
+		if p.Name == envcache.ImageName && p.Sandbox == "" {
+			images = append(images, render.Printable(p.Version))
+		}
+	}
+	if len(images) == 0 {
+		return hint
+	}
+	return "an image has the reference of its first use, and the cache has " + quantity.JoinUpTo(images, ", ", maxListed) + "; " + hint
+}
+
 // selectPackages returns the packages that match any selector, or all if there are no selectors.
 func selectPackages(cache envcache.Cache, selectors []string) ([]envcache.Package, error) {
 	packages, err := cache.List()
@@ -137,7 +164,7 @@ func selectPackages(cache envcache.Cache, selectors []string) ([]envcache.Packag
 	}
 	for _, s := range selectors {
 		if !slices.ContainsFunc(packages, func(p envcache.Package) bool { return p.Matches(s) }) {
-			return nil, clierr.WithHint(fmt.Errorf("no cached package matches %q", s), "list the packages with: meshnode env ls")
+			return nil, clierr.WithHint(fmt.Errorf("no cached package matches %q", s), describeCached(packages))
 		}
 	}
 	return slices.DeleteFunc(packages, func(p envcache.Package) bool { return !slices.ContainsFunc(selectors, p.Matches) }), nil

@@ -78,6 +78,7 @@ meshnode submit --after train --array 1-100%8 --return 'score-{}.txt' evaluate.s
 		onNode:   func(x *invocation) error { return o.submit(x.ctx, x) },
 	})
 	o.register(cmd)
+	cmd.Flags().BoolVar(&o.EntryPoint, "entrypoint", false, "pass the script or command to the entry point of --image, as docker run does")
 	replicaFlags(cmd.Flags(), &o.Submission)
 	sbatchFlags(cmd, &o.Submission)
 	cmd.Flags().SetInterspersed(false) // flags after the script belong to the script
@@ -158,10 +159,16 @@ func (o *submitFlags) warnMisplaced(x *invocation) {
 func (o *submitFlags) check(x *invocation) error {
 	o.Words = x.args
 	o.IsCommand = x.cmd.ArgsLenAtDash() == 0
+	if err := o.adoptImage(x); err != nil {
+		return err
+	}
 	if err := o.checkFlags(x); err != nil {
 		return err
 	}
-	if len(o.Words) == 0 && o.Wrap == "" {
+	if o.EntryPoint && !o.InImage {
+		return errors.New("--entrypoint needs --image")
+	}
+	if o.EntryPoint || len(o.Words) == 0 && o.Wrap == "" {
 		o.AsEntryPoint(o.image.ref.String())
 	}
 	if err := checkReplicas(x, &o.Submission); err != nil {

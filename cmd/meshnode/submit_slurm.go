@@ -8,6 +8,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/meshnode/meshnode/internal/cli/jobs/batch"
+	"github.com/meshnode/meshnode/internal/cli/oci"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/frontend/sbatch"
 )
 
@@ -61,4 +63,22 @@ func sbatchFlags(cmd *cobra.Command, s *batch.Submission) {
 		}
 		return nil
 	}
+}
+
+// adoptImage sets --image to the image that the options of sbatch name, unless it was given.
+func (o *submitFlags) adoptImage(x *invocation) error {
+	if x.changed("image") {
+		return nil
+	}
+	reference, option, err := sbatch.ImageOf(&o.Options, o.Sbatch)
+	if option == "" {
+		return nil
+	}
+	if err == nil {
+		_, err = oci.Parse(reference)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w; --image overrides that option", render.Printable(option), err)
+	}
+	return x.cmd.Flags().Set("image", reference)
 }

@@ -43,6 +43,9 @@ func Parse(text string) (Reference, error) {
 		if !hasPrefix || r.rest == "" {
 			return r, fmt.Errorf("%s: must be followed by what it names", prefix)
 		}
+		if home, err := os.UserHomeDir(); err == nil && strings.HasPrefix(r.rest, "~/") { // no shell expands it after a colon
+			r.rest = home + r.rest[1:]
+		}
 		return r, nil
 	}
 	if err := r.parseInRegistry(text); err != nil {
@@ -65,7 +68,7 @@ func (r *Reference) parseInRegistry(text string) (err error) {
 		return fmt.Errorf("%s:// is not supported; name the image as %s", scheme, Forms)
 	case looksLocal(rest):
 		return fmt.Errorf("%s names a local file or directory; write docker-archive:FILE, oci-archive:FILE or oci:DIR "+
-			"(Apptainer's .sif files cannot run)", text)
+			"(Apptainer's .sif and Enroot's .sqsh files cannot run)", text)
 	}
 	var options []name.Option
 	if r.plainHTTP || hasHost && isLoopback(hostname(host)) {
@@ -82,7 +85,7 @@ func (r *Reference) parseInRegistry(text string) (err error) {
 
 // looksLocal reports whether a reference was meant as a path. It must not be sent to a registry.
 func looksLocal(text string) bool {
-	for _, ending := range []string{".tar", ".tar.gz", ".tgz", ".sif", ".simg"} {
+	for _, ending := range []string{".tar", ".tar.gz", ".tgz", ".sif", ".simg", ".sqsh", ".squashfs"} {
 		if strings.HasSuffix(text, ending) && !strings.Contains(text, ":") {
 			return true
 		}

@@ -115,6 +115,7 @@ func (h *handler) runBatchCommand(t *task, e *shellcmd.Command, in *bufio.Reader
 	}
 	clean = !r.Retire
 	h.notePlaces(t, &end)
+	t.noteWorkDir(e, &end)
 	redactNames(&end, t.Redact)
 	if end.Failed() {
 		r.FailedCommands = 1

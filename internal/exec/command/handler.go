@@ -34,6 +34,7 @@ type task struct {
 	layout    sandbox.Layout
 	placement sandbox.Placement
 	mounted   []fusemount.Mount
+	entryDir  string // see entryDirOf
 
 	network attach.Network // see prepareAccess
 }

@@ -28,8 +28,9 @@ type Image struct {
 	Name       string   // for messages and shellcmd.ImageVar
 	Digest     string   // for shellcmd.ImageDigestVar
 	Env        []string // defaults, which the run's variables override
-	Entrypoint []string // what shellcmd.EntryPoint runs, with its arguments
-	WorkDir    string   // where that starts; "" means the command's usual directory
+	Entrypoint []string // what a shellcmd.EntryCommand runs
+	Cmd        []string // its default arguments
+	WorkDir    string   // where it starts in a job without files; "" means the command's usual directory
 
 	Driver gpu.Driver // is set by Plan
 }
@@ -90,15 +91,6 @@ func (i *Image) withDriver(env []string) []string {
 	return env
 }
 
-// entryDir returns the directory in which the text of a command starts instead of its usual one, or "". A nil
-// Image has none.
-func (i *Image) entryDir(text string) string {
-	if i == nil || text != shellcmd.EntryPoint || i.WorkDir == "" {
-		return ""
-	}
-	return path.Join("/", i.WorkDir)
-}
-
 // rootOf returns the root directory of a command, or nil if that is the machine's.
 func (t *task) rootOf(e *shellcmd.Command) *sandbox.Root {
 	if t.Image == nil {
@@ -108,8 +100,8 @@ func (t *task) rootOf(e *shellcmd.Command) *sandbox.Root {
 	if _, set := LookupEnv(t.Env, "HOME"); set && t.home() != "" {
 		r.Dirs = append(r.Dirs, t.home())
 	}
-	if dir := t.Image.entryDir(e.Command); dir != "" {
-		r.Dirs = append(r.Dirs, dir)
+	if t.entryDir != "" {
+		r.Dirs = append(r.Dirs, t.entryDir)
 	}
 	for name, local := range t.Image.Driver.Libraries {
 		r.Files[path.Join(driverLibDir, name)] = local

@@ -275,3 +275,35 @@ func BenchmarkImage(b *testing.B) {
 		})
 	}
 }
+
+func TestSandboxImageEntryPoint(t *testing.T) {
+	withImages(t, func(t *testing.T, c *confinedPool) {
+		c.image = newImage(t, "app/main=#!/bin/sh\n")
+		c.image.Entrypoint, c.image.Cmd, c.image.WorkDir = []string{"sh", "-c"}, []string{"pwd"}, "/app"
+		c.wantInImage(t, shellcmd.EntryPoint, "/app\n")
+		c.wantInImage(t, shellcmd.EntryCommand([]string{`echo "$0"`, "a  'b'"}), "a  'b'\n")
+		writes := shellcmd.Command{Command: shellcmd.EntryCommand([]string{"echo made >out"}), Returns: []string{"out"}}
+		if got := c.inImage(t, Setup{}, nil, writes); got != "made\n" {
+			t.Errorf("the entry point returned %q", got)
+		}
+		if got := c.inImage(t, Setup{}, nil, shellcmd.Command{Command: "--version"}); !strings.Contains(got, "not found") {
+			t.Errorf("an option as a command printed %q", got)
+		}
+		for _, w := range []struct {
+			e    shellcmd.Command
+			want string
+		}{
+			{shellcmd.Command{Command: writes.Command}, "wrote /app/out in its image"},
+			{shellcmd.Command{Command: "cd /app && echo >out"}, "wrote /app/out in its image"},
+			{shellcmd.Command{Command: shellcmd.EntryCommand([]string{"./main"}), Returns: []string{"out"}}, "-- 'cd /app && sh -c ./main'"},
+			{shellcmd.Command{Command: shellcmd.EntryCommand([]string{"mkdir __pycache__; echo >__pycache__/a; echo >/tmp/a; false"})}, ""},
+		} {
+			batch := Batch{Setup: Setup{Sandbox: c.policy, Image: c.image}}
+			r := runWith(t, c.Pool, subprocess.Run{Program: batch}, string(shellcmd.Append(nil, &w.e)))
+			end := must(shellcmd.ReadReport(bufio.NewReader(strings.NewReader(r.Out)), shellcmd.Sink{Stdout: io.Discard, Stderr: io.Discard}))
+			if got := strings.Join(end.Warnings, "\n"); !strings.Contains(got, w.want) || (got == "") != (w.want == "") {
+				t.Errorf("%s: the warnings are %q, want %q", w.e.Command, got, w.want)
+			}
+		}
+	})
+}

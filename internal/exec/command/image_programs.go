@@ -14,7 +14,6 @@ import (
 	"syscall"
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
-	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
 
 // A shell's statuses for a program that it cannot start.
@@ -102,8 +101,8 @@ func (t *task) withoutShell(text, dir string, env []string) *exec.Cmd {
 	if t.Image == nil {
 		return nil
 	}
-	if text == shellcmd.EntryPoint {
-		return t.entryPoint(cmp.Or(t.Image.entryDir(text), dir), env)
+	if words, isEntry := t.Image.entryWords(text); isEntry {
+		return t.entryPoint(words, cmp.Or(t.entryDir, dir), env)
 	}
 	if _, err := t.Image.FindShell(""); err == nil || hasLauncher(t) {
 		return nil
@@ -114,14 +113,6 @@ func (t *task) withoutShell(text, dir string, env []string) *exec.Cmd {
 	}
 	if args == nil {
 		return nil
-	}
-	return t.Image.command(args, dir, env)
-}
-
-func (t *task) entryPoint(dir string, env []string) *exec.Cmd {
-	args := t.Image.Entrypoint
-	if len(args) > 0 && hasLauncher(t) {
-		return t.shellProcess(withLauncher(t, args), dir, env)
 	}
 	return t.Image.command(args, dir, env)
 }

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
@@ -43,7 +44,11 @@ func withLauncher(t *task, args []string) []string {
 
 // shellCommand returns the shell that runs a command of a task.
 func shellCommand(t *task, what *shell) *exec.Cmd {
-	args := withLauncher(t, []string{cmp.Or(what.name, "sh"), "-c", what.text})
+	text := what.text
+	if strings.HasPrefix(text, "-") || strings.HasPrefix(text, "+") { // the shell would take it for its own option
+		text = " " + text
+	}
+	args := withLauncher(t, []string{cmp.Or(what.name, "sh"), "-c", text})
 	return t.shellProcess(args, what.dir, what.env)
 }
 

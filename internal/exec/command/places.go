@@ -66,7 +66,7 @@ func (t *task) layoutOf(e *shellcmd.Command) (l sandbox.Layout) {
 // directory, unless that would lack an environment or a mount.
 func (t *task) startsInPlace(e *shellcmd.Command) bool {
 	all := slices.Concat(e.Places, t.Mounts.places())
-	if t.Image.entryDir(e.Command) != "" {
+	if t.entryDir != "" {
 		return false
 	}
 	return slices.ContainsFunc(e.Places, func(dir shellcmd.Place) bool {

@@ -88,6 +88,7 @@ func (h *handler) openTaskDir(t *task, e *shellcmd.Command, in io.Reader) error 
 	if err != nil {
 		return err
 	}
+	t.entryDir = t.entryDirOf(e)
 	t.layout = t.layoutOf(e)
 	t.placement = sandbox.Placement{}
 	if err := t.openMounts(); err != nil {
@@ -124,7 +125,7 @@ func workDir(e *shellcmd.Command, root string) string {
 
 // Rebuild creates the directory root as a worker does before it runs the command e with the given
 // setup and variables. It reads the contents of the command's files from in, and returns the command's
-// working directory, environment and layout.
+// working directory, environment and layout. If e runs an entry point, its text becomes shell code that does so.
 func Rebuild(setup Setup, vars []string, e *shellcmd.Command, in io.Reader, root string) (dir string, env []string, l sandbox.Layout, err error) {
 	t := &task{Task: &subprocess.Task{Settings: subprocess.Settings{Dir: root, Env: vars}}, Setup: &setup}
 	t.addImageEnv()
@@ -140,6 +141,10 @@ func Rebuild(setup Setup, vars []string, e *shellcmd.Command, in io.Reader, root
 	}
 	if err == nil {
 		t.Dir, err = sandbox.Resolve(root) // the sources of places must have no links
+	}
+	t.entryDir = t.entryDirOf(e)
+	if words, isEntry := t.Image.entryWords(e.Command); isEntry {
+		e.Command = shellCode(t.entryDir, words)
 	}
 	layout := t.layoutOf(e)
 	if layout.Root != nil { // no Box shows the command's directory

@@ -59,7 +59,7 @@ func (t *running) provideImage(ctx context.Context) (root *command.Image, releas
 	}
 	return &command.Image{
 		Root: dir, Name: img.Reference, Env: platform.Env,
-		Entrypoint: slices.Concat(platform.Entrypoint, platform.Cmd), WorkDir: platform.WorkDir,
+		Entrypoint: platform.Entrypoint, Cmd: platform.Cmd, WorkDir: platform.WorkDir,
 	}, release, nil
 }
 

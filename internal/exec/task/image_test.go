@@ -59,8 +59,8 @@ func TestImages(t *testing.T) {
 	if got, err := os.ReadFile(filepath.Join(setup.Image.Root, "hello")); string(got) != "world" {
 		t.Errorf("the image's file has %q: %v", got, err)
 	}
-	if !slices.Equal(setup.Image.Entrypoint, []string{"tool", "--help"}) {
-		t.Errorf("the entry point is %q", setup.Image.Entrypoint)
+	if !slices.Equal(setup.Image.Entrypoint, []string{"tool"}) || !slices.Equal(setup.Image.Cmd, []string{"--help"}) {
+		t.Errorf("the entry point is %q, with %q", setup.Image.Entrypoint, setup.Image.Cmd)
 	}
 	if dir, set := command.LookupEnv(pool.runs[0].Env, "MESHNODE_DIR"); set {
 		t.Errorf("the layers count as content, so the command learns of %s", dir)

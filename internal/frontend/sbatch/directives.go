@@ -71,6 +71,7 @@ func parse(script string) (directives []directive, late []string) {
 
 // parseLine parses the forms --name=value, --name value, -Xvalue and -X value.
 func parseLine(line string) (out []directive) {
+	line = bareRegistryMark.ReplaceAllString(line, `$1'#'$2`)
 	takesValue := false // the last directive
 	for _, text := range word.FindAllString(line, -1) {
 		plain := quoted.ReplaceAllString(text, "$1$2")

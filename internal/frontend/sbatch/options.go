@@ -96,10 +96,14 @@ var options = map[string]func(r *request, value string) error{
 	"signal":          never("the only signal is SIGTERM at the time limit; see --grace"),
 	"no-requeue":      never("the script runs again if its node is lost"),
 	"exclusive":       never("the script reserves only the CPUs that it names with --cpus-per-task"),
-	"container":       never("the script runs without a container"),
+	"container":       never("the script runs without a container; name an image with --image"),
 	"export-file":     never("use --export"),
 	"gpus-per-socket": never("use --gpus"),
 	"tres-per-task":   never("use --cpus-per-task and --gpus-per-task"),
+
+	pyxisImage:         func(*request, string) error { return nil }, // see ImageOf
+	shifterImage:       func(*request, string) error { return nil },
+	"container-mounts": never("use --file or --mount"),
 }
 
 // harmless lists the options that only concern a cluster's accounts, queues, mail or hardware.

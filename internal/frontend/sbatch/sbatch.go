@@ -247,6 +247,9 @@ func (t *Translation) checkText(text string, j *job) {
 	if strings.Contains(text, "\r\n") {
 		t.problemf("the script has Windows line endings, which Slurm refuses and which become part of its words; convert it with dos2unix")
 	}
+	if stepInContainer.MatchString(text) {
+		t.problemf("srun cannot start a container, so that step fails; remove the option, and run the whole script in the image with --image")
+	}
 	if code.Mentions("srun") && j.tasks > 1 {
 		t.notef("srun starts up to %d independent processes, and an MPI program fails under it; start that with mpirun", j.tasks)
 	}

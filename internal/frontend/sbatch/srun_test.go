@@ -59,6 +59,7 @@ func TestStepsWaitForCPUs(t *testing.T) {
 		"other nodes": `export SLURM_MESHNODE_HOSTS=a,b SLURMD_NODENAME=a SLURM_JOB_NUM_NODES=2; srun -n1 -w gpu7 true && srun -n1 -r2 true`,
 		"host names":  `[ "$(sh "${SRUN%/*}/scontrol" show hostnames 'a,n[08-10,3]x[1-2]' | xargs)" = "a n08x1 n08x2 n09x1 n09x2 n10x1 n10x2 n3x1 n3x2" ]`,
 		"MPI program": `echo '# mpi4py' >a.py; srun sh a.py 2>&1 | grep 'start it with mpirun'`,
+		"containers":  `for o in --container-image=x --container --image=x; do srun $o true 2>&1 | grep 'submit --image' || exit; done`,
 		"multi-prog":  `srun --multi-prog a.conf 2>&1 | grep SLURM_PROCID`,
 		"MPI slots": `mkdir bin; printf '#!/bin/sh\nexit 1' >bin/mpirun; chmod +x bin/mpirun; printf 'a slots=1\nb slots=2\n' >hosts
 			export PATH=$PWD/bin:$PATH MESHNODE_HOSTFILE=hosts MESHNODE_PROGRAM=true SLURM_MESHNODE_SHARED=.

@@ -13,7 +13,7 @@ import (
 // shellCode returns the job's script or command, or "" if it is not for a shell.
 func (o *Options) shellCode() string {
 	switch {
-	case len(o.Words) == 0, o.RunsEntryPoint():
+	case len(o.Words) == 0, o.EntryPoint && o.IsCommand:
 		return ""
 	case !o.IsCommand:
 		return shelltext.ReadFile(o.Words[0])

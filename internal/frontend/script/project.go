@@ -154,3 +154,12 @@ func workingDirs() (logical, physical string, err error) {
 	}
 	return logical, physical, err
 }
+
+// VolumeAdvice tells a user of Docker what replaces its volumes.
+const VolumeAdvice = "a local directory cannot get another path: --file DIR sends it to the working directory, " +
+	"--project --file /ABSOLUTE/DIR shows it at its own path, and --mount mesh:/PATH:/TARGET shows a directory of the shared tree"
+
+// IsVolume reports whether a word has the form DIR:/TARGET.
+func IsVolume(word string) bool {
+	return strings.Contains(word, ":/") && !strings.Contains(word, "://")
+}

@@ -67,6 +67,9 @@ type Options struct {
 	Places              []shellcmd.Place // see bundle.Rules
 	// InImage means that the tasks have an image's programs and paths, and not their nodes'.
 	InImage bool
+	// EntryPoint means that the image's entry point gets the script, or the words of a command, as its arguments.
+	// The first word of such a command is shellcmd.EntryPoint.
+	EntryPoint bool
 	// Logs are names like those of the files that Adapt sets as Stdout and Stderr, from the working directory. A
 	// project's may lead out of it.
 	Logs []string
@@ -74,11 +77,6 @@ type Options struct {
 	Adapt func(e *shellcmd.Command, task int)
 	// Spec holds the job's other settings, such as its name, environment and requirements.
 	Spec api.JobSpec
-}
-
-// RunsEntryPoint reports whether the job has no command of its own, and runs that of its image.
-func (o *Options) RunsEntryPoint() bool {
-	return o.InImage && o.IsCommand && slices.Equal(o.Words, []string{shellcmd.EntryPoint})
 }
 
 // Job is a job that is ready to submit.
@@ -240,7 +238,7 @@ func task(o Options, physical string, e shellcmd.Command, i int) shellcmd.Comman
 		index = strconv.Itoa(e.Seq)
 		e.Env = []string{shellcmd.ArrayIndexVar + "=" + index}
 		e.Label = "index " + index
-		if !o.RunsEntryPoint() {
+		if !o.EntryPoint {
 			e.Command += " # index " + index // logs and errors show the command
 		}
 		if !o.Flat && slices.ContainsFunc(o.Returns, func(name string) bool { return !strings.Contains(name, placeholder) }) {
@@ -252,6 +250,9 @@ func task(o Options, physical string, e shellcmd.Command, i int) shellcmd.Comman
 	}
 	if o.Adapt != nil {
 		o.Adapt(&e, i)
+		if o.EntryPoint {
+			e.Command = shellcmd.EntryCommand([]string{"sh", "-c", e.Command})
+		}
 	}
 	names := slices.Clip(o.Returns)
 	for _, log := range []string{e.Stdout, e.Stderr} {
@@ -334,6 +335,9 @@ func describe(o Options, physical string, e *shellcmd.Command) (files []string, 
 	for _, local := range o.Files {
 		isLocal := !bundle.InTree(local) && !location.IsRemote(local)
 		if _, err := os.Stat(local); err != nil && isLocal && !shellcmd.IsPattern(local) {
+			if IsVolume(local) {
+				return nil, fmt.Errorf("--file %s: %w; %s", local, errors.Unwrap(err), VolumeAdvice)
+			}
 			return nil, fmt.Errorf("--file %s: %w", local, errors.Unwrap(err))
 		}
 		if samePaths && bundle.IsPlainAbsolute(local) {
@@ -368,13 +372,25 @@ func describe(o Options, physical string, e *shellcmd.Command) (files []string, 
 			send(word)
 		}
 	}
-	if !o.IsCommand || len(words) > 1 {
-		for i, word := range words {
-			words[i] = parallel.Quote(word)
-		}
-	}
-	e.Command = strings.Join(words, " ")
+	e.Command = o.commandText(words)
 	return files, nil
+}
+
+// commandText returns the text of the command that runs the job's words, as a worker must see them.
+func (o *Options) commandText(words []string) string {
+	switch {
+	case o.EntryPoint && o.IsCommand:
+		return shellcmd.EntryCommand(words[1:])
+	case o.EntryPoint && o.Adapt == nil: // Adapt needs shell code
+		return shellcmd.EntryCommand(words)
+	case o.IsCommand && len(words) == 1:
+		return words[0]
+	}
+	quoted := make([]string, len(words))
+	for i, word := range words {
+		quoted[i] = parallel.Quote(word)
+	}
+	return strings.Join(quoted, " ")
 }
 
 // warnUnsent warns about arguments that name a local directory, which the task would not find.

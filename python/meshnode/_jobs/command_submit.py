@@ -39,7 +39,12 @@ for p in {pythons}; do
         exec "$p" -I "$0" "$@"
 done
 {bootstrap}
-echo "reporter:unavailable:it has no Python {name}: install python{name} there${{MESHNODE_IMAGE:+, in the image}}" >&2
+problem="it has no Python {name}"
+for p in {pythons}; do
+    "$p" -I -S -c 'import sys; sys.exit(sys.version_info[:2] != {version})' 2>/dev/null </dev/null &&
+        problem="its Python {name} lacks part of the standard library"
+done
+echo "reporter:unavailable:$problem: install python{name} there${{MESHNODE_IMAGE:+, in the image}}" >&2
 exit 69
 """
 

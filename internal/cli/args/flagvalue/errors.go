@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -14,8 +15,14 @@ import (
 	"github.com/meshnode/meshnode/internal/base/spelling"
 )
 
+// volumeFlags are those with which Docker and Apptainer show a directory.
+var volumeFlags = []string{"-v", "--volume", "-B", "--bind"}
+
 // Explain rewords a flag parsing error, and suggests a similar flag for an unknown one.
 func Explain(cmd *cobra.Command, err error) error {
+	if slices.Contains(volumeFlags, Unknown(err)) && cmd.Flags().Lookup("mount") != nil {
+		return fmt.Errorf("%w; --mount mesh:/PATH:/TARGET shows a directory of the shared tree, and local files are sent instead", err)
+	}
 	if near := similarFlag(cmd, err); near != "" {
 		return fmt.Errorf("%w; did you mean --%s?", err, near)
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -19,23 +20,28 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/image"
 	"github.com/meshnode/meshnode/internal/exec/image/imagecache"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// AsEntryPoint makes a submission without a script run the entry point of its image.
+// AsEntryPoint makes a submission run the entry point of its image. Its script or command, if it has one, becomes
+// the arguments.
 func (s *Submission) AsEntryPoint(reference string) {
-	s.Words = []string{shellcmd.EntryPoint}
+	s.EntryPoint = true
+	if s.Wrap != "" || len(s.Words) > 0 && !s.IsCommand {
+		return
+	}
+	s.Words = append([]string{shellcmd.EntryPoint}, s.Words...)
 	s.IsCommand = true
 	s.Spec.Name = cmp.Or(s.Spec.Name, protocol.Cut(reference, submit.MaxTitle))
 }
 
-// checkEntryPoint refuses the options that wrap a command in shell code. Only the worker knows an entry point.
+// checkEntryPoint refuses the options that wrap a command in shell code, which an entry point may not accept.
 func checkEntryPoint(s *Submission) error {
-	if s.RunsEntryPoint() && s.Adapt != nil {
-		return clierr.WithHint(errors.New("--first-only and the options of sbatch need a script or a command"), "write the command after --")
+	if s.EntryPoint && s.IsCommand && s.Adapt != nil {
+		return clierr.WithHint(errors.New("--first-only and the options of sbatch need a script or a command"),
+			"write the whole command after --, without --entrypoint")
 	}
 	return nil
 }
@@ -74,7 +80,7 @@ func localImage(ctx context.Context, c *localapi.Client, img *api.Image, nodeDir
 	}
 	return &command.Image{
 		Root: root, Name: img.Reference, Digest: img.Digest, Env: p.Env,
-		Entrypoint: slices.Concat(p.Entrypoint, p.Cmd), WorkDir: p.WorkDir,
+		Entrypoint: p.Entrypoint, Cmd: p.Cmd, WorkDir: p.WorkDir,
 	}, release, nil
 }
 
@@ -87,11 +93,14 @@ func interactiveShell(img *command.Image) string {
 	return cmp.Or(bash, "sh")
 }
 
-// entryPointCode returns shell code that runs the entry point of an image.
-func entryPointCode(img *command.Image) string {
-	code := strings.Join(render.Map(img.Entrypoint, parallel.Quote), " ")
-	if img.WorkDir != "" {
-		code = "cd " + parallel.Quote(img.WorkDir) + " && " + code
+// missingEngine matches a shell's error for a missing program that runs containers. Dash writes its prefix separately.
+var missingEngine = regexp.MustCompile(`(?:^|: )(apptainer|singularity|docker|podman|shifter|enroot): (?:command )?not found`)
+
+// missingInImage returns the hint for the text of a command that has not found a program in its image.
+func missingInImage(reference, text string) string {
+	hint := "the image " + render.Printable(reference) + " probably lacks a program: choose another, or send it with --file and call it as ./NAME"
+	if strings.HasPrefix(text, shellcmd.EntryPoint) {
+		return hint
 	}
-	return code
+	return hint + "; to pass the command to the image's entry point, as docker run does, add --entrypoint"
 }

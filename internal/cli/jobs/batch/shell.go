@@ -136,9 +136,6 @@ func rebuild(ctx context.Context, c *localapi.Client, job protocol.CID, t api.Co
 		return nil, nil, layout, err
 	}
 	layout.Staging = filepath.Join(layout.Staging, "places")
-	if img != nil && e.Command == shellcmd.EntryPoint {
-		e.Command = entryPointCode(img)
-	}
 	cmd.Env = append(cmd.Env, commandVar+"="+e.Command, "TERM="+os.Getenv("TERM"))
 	if e.Input > 0 {
 		stdin := filepath.Join(root, ".meshnode-stdin")

@@ -137,6 +137,8 @@ func send(ctx context.Context, c *localapi.Client, s Submission, env *pythonenv.
 	switch {
 	case ctx.Err() != nil:
 		return "", nil, clierr.WithHint(context.Cause(ctx), "nothing was submitted")
+	case errors.Is(err, script.ErrNoScript) && script.IsVolume(s.Words[0]): // to sbatch, -v means --verbose
+		return "", nil, clierr.WithHint(err, script.VolumeAdvice)
 	case errors.Is(err, script.ErrNoScript):
 		return "", nil, clierr.WithHint(err, "to run a program that is installed on the nodes, put -- before it: "+
 			asCommand(os.Args[1:], s.Words))

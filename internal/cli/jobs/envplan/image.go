@@ -9,9 +9,12 @@ import (
 // machine's programs would hide the image's. What the script activates or loads may be in the image.
 func (p *planner) forImage() Plan {
 	p.sent = p.sentPaths()
-	if len(p.sent) > 0 {
+	if len(p.sent) > 0 || p.script.isLogin {
 		p.Shell.Commands = p.script.needsCommands
 		p.Shell.UsesAliases = p.script.usesAliases
+	}
+	if shell := p.script.lossyShell; shell != "" {
+		p.problemf("the script makes %s read the image's profile, which can replace the image's PATH; start it with the line #!/bin/bash", shell)
 	}
 	mayBeInImage := func(w want) bool {
 		inWorkDir := strings.HasPrefix(w.target, p.request.Dir+"/")

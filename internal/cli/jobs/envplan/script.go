@@ -46,6 +46,7 @@ type script struct {
 	plainPrograms []string // those that have nothing to do with environments
 
 	needsCommands bool   // it uses what the launcher's library provides
+	isLogin       bool   // it reads /etc/profile, which may replace PATH
 	probesModule  bool   // it tests whether the command module exists
 	usesAliases   bool   // it turns on expand_aliases
 	lossyShell    string // a shell other than bash that reads the node's profile
@@ -132,6 +133,7 @@ func (s *script) abs(path string) string {
 }
 
 func (s *script) readsProfile() {
+	s.isLogin = true
 	s.needsCommands = true
 	if s.shell != "bash" {
 		s.lossyShell = s.shell

@@ -18,12 +18,6 @@ import (
 const remedy = "that needs Linux 5.11 with the module overlay (modprobe overlay), and the node's directory (--dir) " +
 	"on a local file system such as ext4, XFS or Btrfs, and not on NFS or a container's own layer"
 
-// The directories that a mount creates for the writes to it.
-const (
-	upperName = "image"
-	workName  = "image.work"
-)
-
 // Layer holds the additions of a draft in a directory that its user removes in the end, and that no confined
 // command may write.
 type Layer struct {

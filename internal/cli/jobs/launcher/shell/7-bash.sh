@@ -21,8 +21,19 @@ _mn_define() {
     declare -F deactivate >/dev/null || deactivate() { :; }
 }
 
+# Puts an image's PATH ahead of the system's directories, and after those that a profile has put before them.
+_mn_restore_image_path() {
+    _mn_front='' _mn_rest=$PATH:
+    while [ -n "$_mn_rest" ]; do
+        case ${_mn_rest%%:*} in /bin | /sbin | /usr/bin | /usr/sbin | /usr/local/bin | /usr/local/sbin) break ;; esac
+        _mn_front=$_mn_front${_mn_rest%%:*}: _mn_rest=${_mn_rest#*:}
+    done
+    PATH=$_mn_front$1${_mn_rest:+:${_mn_rest%:}}
+}
+
 # Undoes what a profile has done to a PATH: the job's directories come first again, and none is missing.
 _mn_restore_path() {
+    [ -z "${MESHNODE_IMAGE-}" ] || _mn_restore_image_path "$1"
     _mn_rest=$1:
     while [ -n "$_mn_rest" ]; do
         _mn_dir=${_mn_rest%%:*} _mn_rest=${_mn_rest#*:}
