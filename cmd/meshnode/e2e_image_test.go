@@ -31,7 +31,7 @@ type imageMesh struct {
 func TestImages(t *testing.T) {
 	needsSandbox(t)
 	m := &imageMesh{machine: newMachine(t), registry: ocitest.NewRegistry(t)}
-	m.base = programsLayer(t, "sh", "bash", "cat", "chmod", "env", "grep", "ln", "mkdir", "mktemp", "rm", "sleep", "uname")
+	m.base = programsLayer(t, "sh", "bash", "cat", "chmod", "env", "grep", "ln", "mkdir", "mktemp", "rm", "sleep")
 	m.a = m.startSubmitter("a")
 	ref, _ := m.push("refused")
 	m.a.expect(m.dir, 1, "with --sandbox or --allow-exec", "submit", "--image", ref, "--", "true")
@@ -335,6 +335,8 @@ func (m *imageMesh) runsSlurmScripts(t *testing.T, dir string) {
 	const directive = "#SBATCH --container-image=oci:~/.:v1\n"
 	wantOutput(t, run(0, "", "#!/bin/bash -l\n"+directive+"env; srun env\n"), "own\nown")
 	wantOutput(t, run(0, "", "#!/bin/bash\n"+directive+"source /etc/profile; srun env\n"), "own")
+	wantOutput(t, run(0, "", "#!/bin/sh\n"+directive+"echo ${SLURMD_NODENAME:+named}\n"), "named")
+	run(127, "oci:~/.:v1 lacks /bin/zsh", "#!/bin/zsh\n"+directive)
 	run(2, ".sqsh", "#!/bin/sh\n#SBATCH --container-image=tool.sqsh\n")
 	run(1, "srun cannot start a container", "#!/bin/sh\n#SBATCH -J x\nsrun --container-image=x true\n")
 	run(127, "--image IMAGE", "#!/bin/sh\nPATH=.; apptainer exec tool.sif true\n")

@@ -55,6 +55,22 @@ func interpreterOf(script string) (string, error) {
 	return interpreter, nil
 }
 
+// InterpreterOf returns the program in the #! line of the job's script, if that script has the base name of a
+// task's file. Otherwise it returns "".
+func (j *Job) InterpreterOf(name string) string {
+	script := j.options.Words[0]
+	if j.options.IsCommand || path.Base(name) != path.Base(script) {
+		return ""
+	}
+	head, _ := disk.ReadHead(script, maxFirstLine) // it only improves a hint
+	line, _, _ := strings.Cut(string(head), "\n")
+	line, isMarked := strings.CutPrefix(line, "#!")
+	if words := strings.Fields(line); isMarked && len(words) > 0 {
+		return words[0]
+	}
+	return ""
+}
+
 // warnBashOnly warns about bash syntax in a script that sh will run because it has no #! line.
 func warnBashOnly(script string, warn func(string)) {
 	const maxChecked = 1 << 20

@@ -7,10 +7,8 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"runtime"
 	"slices"
-	"strings"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
@@ -91,16 +89,4 @@ func interactiveShell(img *command.Image) string {
 	}
 	bash, _ := img.FindShell("bash") // it is "" if there is none
 	return cmp.Or(bash, "sh")
-}
-
-// missingEngine matches a shell's error for a missing program that runs containers. Dash writes its prefix separately.
-var missingEngine = regexp.MustCompile(`(?:^|: )(apptainer|singularity|docker|podman|shifter|enroot): (?:command )?not found`)
-
-// missingInImage returns the hint for the text of a command that has not found a program in its image.
-func missingInImage(reference, text string) string {
-	hint := "the image " + render.Printable(reference) + " probably lacks a program: choose another, or send it with --file and call it as ./NAME"
-	if strings.HasPrefix(text, shellcmd.EntryPoint) {
-		return hint
-	}
-	return hint + "; to pass the command to the image's entry point, as docker run does, add --entrypoint"
 }

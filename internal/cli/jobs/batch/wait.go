@@ -226,14 +226,7 @@ func (w *waiter) summarize(st api.JobStatus) error {
 			w.failed, render.Count(len(w.indexes), "task"), w.first.Seq, render.Printable(w.first.Text()))
 	}
 	hint := failureHint(st.Job.String(), w.first.Status(), w.stderr.failed && !w.hasEnv)
-	switch isMissing := w.first.Status() == statusNotFound; {
-	case w.stderr.engine != "":
-		hint = "to run in a container, submit the script with --image IMAGE, and call its programs without " + w.stderr.engine
-	case isMissing && len(w.lost.Modules.Warnings) > 0:
-		hint = "a program is missing, probably that of a module; follow the warnings above"
-	case isMissing && w.job.Spec.Image != nil:
-		hint = missingInImage(w.job.Spec.Image.Reference, w.first.Command)
-	}
+	hint = cmp.Or(w.missingProgramHint(), hint)
 	return clierr.WithStatus(clierr.WithHint(err, hint), w.first.Status())
 }
 
@@ -255,17 +248,13 @@ const statusNotFound = 127
 type importWatcher struct {
 	io.Writer
 	failed bool
-	engine string // a container engine that a shell has not found
+	absent string // the last program that a shell has not found
 	missed missedLines
 }
 
 func (w *importWatcher) Write(p []byte) (int, error) {
 	w.failed = w.failed || bytes.Contains(p, []byte("ModuleNotFoundError"))
-	if bytes.Contains(p, []byte("not found")) {
-		if m := missingEngine.FindSubmatch(p); m != nil {
-			w.engine = string(m[1])
-		}
-	}
+	w.absent = cmp.Or(absentProgram(p), w.absent)
 	w.missed.add(p)
 	return w.Writer.Write(p)
 }
