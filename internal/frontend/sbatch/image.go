@@ -22,7 +22,7 @@ var (
 )
 
 // ImageOf returns the image that a script's directives or the given options ask for, in the syntax of --image,
-// and the option as it was written. Both are "" if there is none. The reference may be malformed.
+// and the option as it was written. Both are "" without such an option. The reference may be malformed.
 func ImageOf(o *script.Options, given []Option) (reference, option string, err error) {
 	var directives []directive
 	if len(o.Words) > 0 && !o.IsCommand {
