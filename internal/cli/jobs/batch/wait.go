@@ -226,9 +226,7 @@ func (w *waiter) summarize(st api.JobStatus) error {
 			w.failed, render.Count(len(w.indexes), "task"), w.first.Seq, render.Printable(w.first.Text()))
 	}
 	hint := failureHint(st.Job.String(), w.first.Status(), w.stderr.failed && !w.hasEnv)
-	if w.first.Status() == statusNotFound && len(w.lost.Modules.Warnings) > 0 {
-		hint = "a program is missing, probably that of a module; follow the warnings above"
-	}
+	hint = cmp.Or(w.missingProgramHint(), hint)
 	return clierr.WithStatus(clierr.WithHint(err, hint), w.first.Status())
 }
 
@@ -250,11 +248,13 @@ const statusNotFound = 127
 type importWatcher struct {
 	io.Writer
 	failed bool
+	absent string // the last program that a shell has not found
 	missed missedLines
 }
 
 func (w *importWatcher) Write(p []byte) (int, error) {
 	w.failed = w.failed || bytes.Contains(p, []byte("ModuleNotFoundError"))
+	w.absent = cmp.Or(absentProgram(p), w.absent)
 	w.missed.add(p)
 	return w.Writer.Write(p)
 }
