@@ -2,6 +2,7 @@ package pull
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -31,6 +32,8 @@ type layerStore struct {
 	stderr *os.File
 	name   string // of the image
 	again  bool   // see Puller.Again
+
+	sayWaiting, sayStalled sync.Once
 
 	mu          sync.Mutex // guards all below
 	layers      map[string]stored
@@ -88,16 +91,21 @@ func (s *layerStore) record(b oci.Blob, layer stored) {
 
 // pullOnce pulls a blob, unless another command of this user is doing so.
 func (s *layerStore) pullOnce(ctx context.Context, b oci.Blob) error {
-	unlock, err := s.memory.lock(ctx, b)
-	if err != nil {
+	var lock layerLock
+	defer lock.release()
+	err := lock.acquire(ctx, s.memory.path(b), func() {
+		s.noteOnce(&s.sayWaiting, "waiting for another of your commands, which is pulling the same layers")
+	})
+	if errors.Is(err, errStalled) {
+		s.noteOnce(&s.sayStalled, fmt.Sprintf("that command has made no progress for %v; pulling without it", stallTimeout))
+	} else if err != nil {
 		return err
 	}
-	defer unlock()
 	if s.find(ctx, b) {
 		s.advance(b.Size)
 		return nil
 	}
-	layer, err := s.pull(ctx, b)
+	layer, err := s.pull(ctx, b, &lock)
 	if err != nil {
 		return fmt.Errorf("layer %.19s: %w", b.Digest, err)
 	}
@@ -107,7 +115,7 @@ func (s *layerStore) pullOnce(ctx context.Context, b oci.Blob) error {
 }
 
 // pull streams a blob into the node's store. If the blob fails, the upload is abandoned and gets no CID.
-func (s *layerStore) pull(ctx context.Context, b oci.Blob) (stored, error) {
+func (s *layerStore) pull(ctx context.Context, b oci.Blob, lock *layerLock) (stored, error) {
 	content, err := b.Open(ctx)
 	if err != nil {
 		return stored{}, err
@@ -119,6 +127,7 @@ func (s *layerStore) pull(ctx context.Context, b oci.Blob) (stored, error) {
 	}
 	defer upload.Close()
 	count := stream.Sink(func(p []byte) error {
+		lock.beat()
 		s.advance(int64(len(p)))
 		return nil
 	})
@@ -142,4 +151,10 @@ func (s *layerStore) advance(bytes int64) {
 	defer s.mu.Unlock()
 	s.done += bytes
 	s.show.Bytes(s.done, s.total)
+}
+
+func (s *layerStore) noteOnce(once *sync.Once, text string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	once.Do(func() { s.show.Note("meshnode: " + text) })
 }

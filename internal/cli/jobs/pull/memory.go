@@ -4,16 +4,13 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/cli/oci"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
@@ -28,8 +25,6 @@ const (
 	maxRecord = 1 << 10
 	// keepLocal is the age at which the files of the user's cache are removed.
 	keepLocal = 30 * 24 * time.Hour
-	// lockPoll is how often a command checks whether another has finished a layer.
-	lockPoll = 100 * time.Millisecond
 )
 
 // stored is a blob in the mesh.
@@ -95,29 +90,12 @@ func (m memory) confirm(ctx context.Context, b oci.Blob, record []byte) (layer s
 	return layer, err == nil && size == layer.Size
 }
 
-// remember records a verified blob. The caller must hold its lock.
+// remember records a verified blob. Commands that do so at once write the same record.
 func (m memory) remember(ctx context.Context, b oci.Blob, layer stored) {
 	record, _ := json.Marshal(layer)           // it has only a string and a number
 	_ = os.WriteFile(m.path(b), record, 0o600) // in place, because the file is the lock
 	upload := route.Upload{Body: bytes.NewReader(record), Size: int64(len(record))}
 	_ = route.PutCached.Call(ctx, m.client, route.CachedResult{Upload: upload, Function: cachedFunction, Key: keyOf(b)})
-}
-
-// lock waits until no other command of this user pulls a blob. It fails only if ctx ends.
-func (m memory) lock(ctx context.Context, b oci.Blob) (unlock func(), err error) {
-	_ = os.MkdirAll(m.dir, 0o700)
-	unlock = func() {}
-	tryLock := func() bool {
-		f, err := disk.Lock(m.path(b), os.O_RDWR|os.O_CREATE, syscall.LOCK_EX|syscall.LOCK_NB)
-		if err == nil {
-			unlock = func() { f.Close() }
-		}
-		return !errors.Is(err, syscall.EWOULDBLOCK)
-	}
-	if !lifetime.Poll(ctx, lockPoll, tryLock) {
-		return nil, context.Cause(ctx)
-	}
-	return unlock, nil
 }
 
 // prune removes the old files of the user's cache, including those of package oci.

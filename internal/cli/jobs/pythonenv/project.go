@@ -11,13 +11,21 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+	"time"
 
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/cli/jobs/envplan"
 	"github.com/meshnode/meshnode/internal/cli/jobs/pyrun"
 	"github.com/meshnode/meshnode/internal/sys/disk"
 )
 
-const uvLock = "uv.lock"
+const (
+	uvLock = "uv.lock"
+	// lockPoll is how often a command checks whether another has finished installing.
+	lockPoll = 50 * time.Millisecond
+	// quietPolls is the number of those checks after which it says that it waits.
+	quietPolls = 40
+)
 
 // installProject brings an environment in the user's cache up to date with a project, and returns its Python.
 func installProject(ctx context.Context, project string, stderr io.Writer) (string, error) {
@@ -29,7 +37,7 @@ func installProject(ctx context.Context, project string, stderr io.Writer) (stri
 	if err := os.MkdirAll(filepath.Dir(prefix), 0o700); err != nil {
 		return "", err
 	}
-	lock, err := disk.Lock(prefix+".lock", os.O_RDWR|os.O_CREATE, syscall.LOCK_EX)
+	lock, err := lockProject(ctx, prefix+".lock", stderr)
 	if err != nil {
 		return "", err
 	}
@@ -47,6 +55,23 @@ func installProject(ctx context.Context, project string, stderr io.Writer) (stri
 		return "", err
 	}
 	return pyrun.Interpreter(prefix)
+}
+
+// lockProject waits until no other command installs a project. It has no timeout, because two installers would
+// damage the environment.
+func lockProject(ctx context.Context, path string, stderr io.Writer) (*os.File, error) {
+	for polls := 0; ; polls++ {
+		lock, err := disk.Lock(path, os.O_RDWR|os.O_CREATE, syscall.LOCK_EX|syscall.LOCK_NB)
+		if !errors.Is(err, syscall.EWOULDBLOCK) {
+			return lock, err
+		}
+		if polls == quietPolls {
+			fmt.Fprintln(stderr, "meshnode: waiting for another of your commands, which is installing this project; resume or end it if it is stopped")
+		}
+		if !lifetime.Sleep(ctx, lockPoll) {
+			return nil, context.Cause(ctx)
+		}
+	}
 }
 
 // preferUV replaces a project's script that has a PEP 723 block with the environment that uv keeps for it.
