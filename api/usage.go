@@ -20,7 +20,7 @@ type StoreUsage struct {
 	// Held is content that has no pin here, and is kept for a time for another region or a drained node.
 	Held   int64 `cbor:"2,keyasint" json:"held_bytes"`
 	Jobs   int64 `cbor:"3,keyasint" json:"job_bytes"`
-	Writes int64 `cbor:"4,keyasint" json:"write_bytes"` // in progress, and what running programs have lent
+	Writes int64 `cbor:"4,keyasint" json:"write_bytes"` // in progress, and what programs have lent or have open
 	Caches int64 `cbor:"5,keyasint" json:"cache_bytes"` // including garbage
 
 	Free int64 `cbor:"6,keyasint" json:"free_bytes"`

@@ -135,7 +135,8 @@ var roomColumns = []roomColumn{
 	{"FILES", func(r *diskUsage) *int64 { return r.Files }, "meshnode rm PATH or meshnode unpin CID; meshnode du and meshnode pins list them"},
 	{"HELD", func(r *diskUsage) *int64 { return r.Held }, "meshnode gc --all --held on their node, or wait up to seven days"},
 	{"JOBS", func(r *diskUsage) *int64 { return r.Jobs }, "meshnode job rm JOB, after meshnode job cancel JOB if it has not ended"},
-	{"WRITES", func(r *diskUsage) *int64 { return r.Writes }, "stop the program that writes, and run meshnode gc --all on their node"},
+	{"WRITES", func(r *diskUsage) *int64 { return r.Writes }, "stop the program that writes or has them open, and run meshnode gc --all " +
+		"on their node; what a killed one had open stays for five minutes"},
 	{"CACHES", func(r *diskUsage) *int64 { return r.Garbage }, "meshnode gc --all on their node; they also give way to anything else"},
 	{"RESERVE", func(r *diskUsage) *int64 { return r.Reserve }, ""},
 }

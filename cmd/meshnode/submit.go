@@ -135,6 +135,7 @@ func (o *submitFlags) submit(ctx context.Context, x *invocation) error {
 			return err
 		}
 		o.Pull = img.Store
+		o.EndPull = img.Close
 		o.Spec.Require.Labels = append(o.Spec.Require.Labels, protocol.LabelImages)
 	}
 	return batch.Submit(ctx, x.Home, x.node, o.Submission, x.out, os.Stderr)

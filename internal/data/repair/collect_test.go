@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/data/lease"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
 	"github.com/meshnode/meshnode/protocol"
@@ -160,6 +161,24 @@ func TestStalePinKeepsNothing(t *testing.T) {
 		r.listErr = nil
 		if n.survives(t, root, collectAll) {
 			t.Error("the content remains after its pin was deleted")
+		}
+	})
+}
+
+func TestContentOfAKilledProgramIsNoFileAndExpires(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		n := start(t, 1).nodes[0]
+		root := n.Write("text")
+		must(t, n.Store.Lease(lease.OpenPrefix+"holder", []protocol.CID{root}, nil, time.Now().Add(lease.RetentionTTL)))
+		if u, err := n.collector.localUsage(t.Context()); err != nil || u.Files != 0 || u.Writes == 0 {
+			t.Errorf("the usage is %+v, %v; want only writes", u, err)
+		}
+		if !n.survives(t, root, collectAll) {
+			t.Fatal("open content was collected")
+		}
+		time.Sleep(lease.RetentionTTL + time.Second)
+		if n.survives(t, root, collectAll) {
+			t.Error("the content remains after its retention has expired")
 		}
 	})
 }

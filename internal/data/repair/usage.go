@@ -12,6 +12,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/fanout"
+	"github.com/meshnode/meshnode/internal/data/lease"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
@@ -143,13 +144,15 @@ func (o *owners) ofLease(name string) *storage.Kept {
 		return nil
 	case replica.HeldLeasePrefix, replica.BlockLeasePrefix:
 		return &o.held
+	case lease.OpenPrefix: // it has no name or pin that a user could remove
+		return &o.writes
 	case replica.JobLeasePrefix, replica.CheckpointLeasePrefix:
 		text, _, _ := strings.Cut(rest, "/")
 		if job, err := protocol.ParseCID(text); err == nil {
 			return o.job(job)
 		}
 	}
-	return &o.files // one that is open, or that an earlier release has stored
+	return &o.files // an earlier release has stored it
 }
 
 func (o *owners) addPiece(item scheduler.Item) {

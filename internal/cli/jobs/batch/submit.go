@@ -37,6 +37,8 @@ type Submission struct {
 	ExtraEnvs []string // likewise
 	// Pull stores the job's image for the nodes that meet a requirement. It is set if InImage is.
 	Pull func(context.Context, protocol.Require) (*api.Image, error)
+	// EndPull leaves the image's layers to the job. It is set if Pull is.
+	EndPull func()
 	// Share and ShareShell name the members for Spec.Access.
 	Share, ShareShell []string
 
@@ -153,6 +155,7 @@ func send(ctx context.Context, c *localapi.Client, s Submission, env *pythonenv.
 		return "", nil, err
 	}
 	if s.InImage {
+		defer s.EndPull() // before the wait, during which this process or its node may die
 		if job.Spec.Image, err = s.Pull(ctx, job.Spec.Require); err != nil {
 			return "", nil, err
 		}

@@ -42,13 +42,15 @@ func New(ref oci.Reference, r *remote.Client, stderr *os.File) *Puller {
 	return &Puller{ref: ref, remote: r, stderr: stderr, cacheDir: cacheDir()}
 }
 
-// Close ends the protection of the layers. Jobs that were submitted keep them.
+// Close ends the protection of the layers. Jobs that were submitted keep them. It may be called twice.
 func (p *Puller) Close() {
 	if p.hold != nil {
 		p.hold.release()
+		p.hold = nil
 	}
 	if p.opened != nil {
 		p.opened.Close()
+		p.opened = nil
 	}
 }
 
