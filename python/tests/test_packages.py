@@ -206,7 +206,7 @@ class TestPackages(ProgramTest):
             run(optional)
             run(versions, "app")
         """)
-        self.assertRegex(output[0], "^MeshError: cannot copy app 1.0 to standin: .*only 3 free.*meshnode env rm")
+        self.assertRegex(output[0], "^MeshError: cannot copy app 1.0 to standin: .*only 3 free.*meshnode df")
         self.assertEqual(output[1], "1.0")
 
 

@@ -54,7 +54,7 @@ func (c Cache) MakeSpace(needed int64) error {
 }
 
 func errNoSpace(needed string, space disk.Space) error {
-	return fmt.Errorf("it needs %s, and the disk has only %s free; free some, for example with meshnode env rm --all",
+	return fmt.Errorf("it needs %s, and the disk has only %s free; meshnode df shows what takes the space, and how to free it",
 		needed, quantity.FormatBytes(space.Free))
 }
 

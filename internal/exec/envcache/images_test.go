@@ -45,7 +45,7 @@ func TestEvictionRemovesTheOldestUnusedEntries(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantNames(t, c, "a", "b", "d")
-	if err := c.MakeSpace(math.MaxInt64 / 2); err == nil || !strings.Contains(err.Error(), "the disk has only") {
+	if err := c.MakeSpace(math.MaxInt64 / 2); err == nil || !strings.Contains(err.Error(), "free; meshnode df shows") {
 		t.Errorf("asking for more than the disk has returned %v", err)
 	}
 	wantNames(t, c, "a", "b", "d") // removing them would not have helped

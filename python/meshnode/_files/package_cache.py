@@ -201,7 +201,7 @@ def explained(what: object, alternative: str) -> Iterator[None]:
         if isinstance(e, MismatchError):
             why = "it changed while the pool was running: create a new pool"
         elif isinstance(e, OSError) and e.errno in (errno.ENOSPC, errno.EDQUOT):
-            why = f"{e.strerror}: free disk space on that node, for example with meshnode env rm --all"
+            why = f"{e.strerror}: meshnode df shows what takes the space on that node, and how to free it"
         else:
             why = f"{e}: correct that, or {alternative}"
         raise MeshError(f"cannot copy {what} to {node_name()}: {why}") from None
