@@ -111,7 +111,7 @@ func (h *handler) runBatchCommand(t *task, e *shellcmd.Command, in *bufio.Reader
 		return r
 	}
 	if err := h.endCommand(t, e, root, terminated, w, &end); err != nil {
-		return subprocess.Failure(protocol.FailHost, "reading the files to return: %v", err)
+		return t.sandboxFailure("reading the files to return", err)
 	}
 	clean = !r.Retire
 	h.notePlaces(t, &end)
@@ -225,7 +225,7 @@ func (h *handler) runShell(t *task, e *shellcmd.Command, dir string, in io.Reade
 		return subprocess.Result{}, time.Time{}
 	}
 	if err != nil {
-		return subprocess.Failure(protocol.FailHost, "starting sh: %v", err), time.Time{}
+		return t.sandboxFailure("starting sh", err), time.Time{}
 	}
 	state, clean, err := h.finish(c)
 	end.Duration = time.Since(end.Started)

@@ -166,9 +166,15 @@ func TestSandboxImageLinksStayInside(t *testing.T) {
 		if text := string(must(os.ReadFile(c.secret))); text != "text" {
 			t.Errorf("a link has led to the machine's file, which now has %q", text)
 		}
-		for _, target := range []string{"/proc", "/" + top} {
-			c.image = newImage(t, top+" -> "+target)
-			wantKind(t, runWith(t, c.Pool, subprocess.Run{Program: Single{Setup: Setup{Sandbox: c.policy, Image: c.image}, Text: "pwd"}}, ""), protocol.FailHost)
+		longName := "/missing/" + strings.Repeat("x", 256)
+		for _, link := range []string{
+			top + " -> /proc", top + " -> /" + top, top + " -> /bin/sh/x", top + " -> " + longName,
+			"etc -> etc", "etc -> /dev/fd", "etc -> /missing/../x",
+		} {
+			setup := Setup{Sandbox: c.policy, Image: newImage(t, link)}
+			batch := Batch{Setup: setup, Inline: shellcmd.Append(nil, &shellcmd.Command{Command: "pwd"})}
+			wantKind(t, runWith(t, c.Pool, subprocess.Run{Program: Single{Setup: setup, Text: "pwd"}}, ""), protocol.FailLoad)
+			wantKind(t, runWith(t, c.Pool, subprocess.Run{Program: batch}, ""), protocol.FailLoad)
 		}
 		c.wantNoFiles(t)
 	})

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -9,8 +10,10 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/exec/sandbox/overlay"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // A child that runs confined commands serves one sandbox.Policy.Domain. It has a directory of its own, which
@@ -30,6 +33,16 @@ func (h *handler) openBox(t *task) (_ *sandbox.Box, err error) {
 		}
 	}
 	return h.box, nil
+}
+
+// sandboxFailure returns the result of a step that needs the command's sandbox and has failed. The node is at fault,
+// unless the task's image cannot be a root directory.
+func (t *task) sandboxFailure(step string, err error) subprocess.Result {
+	if errors.Is(err, overlay.ErrConflict) {
+		return subprocess.Failure(protocol.FailLoad, "the image %s cannot run: %s; change that path in the image",
+			t.Image.Name, strings.ToValidUTF8(err.Error(), "?"))
+	}
+	return subprocess.Failure(protocol.FailHost, "%s: %v", step, err)
 }
 
 // closeBox closes the current command's sandbox, if it has one. The caller must hold h.mu.

@@ -35,7 +35,7 @@ func (h *handler) runSingle(t *task) subprocess.Result {
 		return subprocess.Failure(protocol.FailLoad, "%v", failed)
 	}
 	if err != nil {
-		return subprocess.Failure(protocol.FailHost, "starting sh: %v", err)
+		return t.sandboxFailure("starting sh", err)
 	}
 	t.StartWithPipe(c.in)
 	state, clean, err := h.finish(c)

@@ -33,6 +33,11 @@ func (r refusal) Error() string { return string(r) }
 
 func refusef(format string, args ...any) error { return refusal(fmt.Sprintf(format, args...)) }
 
+// rootRefusal is a refusal that the files and links of the root directory cause.
+type rootRefusal struct{ error }
+
+func (r rootRefusal) Unwrap() error { return r.error }
+
 // grafter adds places to a tree of mounts that will be the root directory of one command.
 //
 // It creates files only in the command's own directories and in the layout's staging directory. It mounts only
@@ -67,7 +72,8 @@ func (g *grafter) graft() (Placement, error) {
 	for _, p := range places {
 		err := g.place(p)
 		if reason, refused := errors.AsType[refusal](err); refused {
-			g.result.Refused = append(g.result.Refused, Refusal{p.Path, string(reason)})
+			_, byRoot := errors.AsType[rootRefusal](err)
+			g.result.Refused = append(g.result.Refused, Refusal{Path: p.Path, Reason: string(reason), ByRoot: byRoot})
 		} else if err != nil {
 			return Placement{}, fmt.Errorf("mounting %s: %w", p.Path, err)
 		}
@@ -105,7 +111,7 @@ func (g *grafter) place(p Place) error {
 		return err
 	}
 	if pathset.WithinAny(target, g.treeTargets) || p.Tree == 0 && g.layout.inTree(p.Path) {
-		return refusal("the job has a mount there")
+		return rootRefusal{refusal("the job has a mount there")}
 	}
 	exists := existing == target
 	if exists && p.Own.IsAt(g.local(target)) {
@@ -146,7 +152,7 @@ func (g *grafter) mount(p Place, existing, target string) (err error) {
 	if !exists {
 		err = g.makeEntry(existing, target, func(local string) error { return createEmpty(local, isDir) })
 	} else if info, failed := os.Lstat(g.local(target)); failed != nil || info.IsDir() != isDir {
-		err = refusef("the %s has another kind of file there", g.layout.provider())
+		err = rootRefusal{refusef("the %s has another kind of file there", g.layout.provider())}
 	}
 	if err != nil {
 		return err
@@ -170,7 +176,8 @@ func (g *grafter) confirm(path string) {
 	if _, target, err := g.resolve(path); err == nil && isSameFile(source, g.local(target)) {
 		g.result.Placed = append(g.result.Placed, path)
 	} else {
-		g.result.Refused = append(g.result.Refused, Refusal{path, "another of the job's paths leads to the same place on the node"})
+		const reason = "another of the job's paths leads to the same place on the node"
+		g.result.Refused = append(g.result.Refused, Refusal{Path: path, Reason: reason, ByRoot: true})
 	}
 }
 
@@ -179,7 +186,7 @@ func (g *grafter) confirm(path string) {
 func (g *grafter) resolve(path string) (existing, target string, err error) {
 	existing, target, err = pathset.ResolveIn(g.root, path)
 	if failed, ok := errors.AsType[*os.PathError](err); ok {
-		err = refusef("the node cannot look up %s (%v)", failed.Path, failed.Err)
+		err = rootRefusal{refusef("the node cannot look up %s (%v)", failed.Path, failed.Err)}
 	}
 	return existing, target, err
 }
@@ -190,19 +197,19 @@ func (g *grafter) mayCover(p Place, target string) error {
 	inOwnHome := g.ownHome != "" && pathset.Within(target, g.ownHome)
 	if !inOwnHome && !pathset.Within(target, shmPath) {
 		if dir, found := g.find(vitalDirs, func(dir string) bool { return pathset.Within(target, dir) }); found {
-			return refusef("it is part of the %s's %s", g.layout.provider(), dir)
+			return rootRefusal{refusef("it is part of the %s's %s", g.layout.provider(), dir)}
 		}
 	}
 	hides := func(dir string) bool { return pathset.Within(dir, target) }
 	if dir, found := g.find(slices.Concat(vitalDirs, whole), hides); found {
-		return refusef("it would hide the %s's %s", g.layout.provider(), dir)
+		return rootRefusal{refusef("it would hide the %s's %s", g.layout.provider(), dir)}
 	}
 	overlaps := func(dir string) bool { return hides(dir) || pathset.Within(target, dir) && !inOwnHome }
 	if _, found := g.find(g.layout.Needed, overlaps); found {
 		return refusal("it would hide the node's own directory")
 	}
 	if g.hasMadeBelow(target) {
-		return refusal("another of the job's paths leads into it on the node")
+		return rootRefusal{refusal("another of the job's paths leads into it on the node")}
 	}
 	if p.Own == nil {
 		return nil

@@ -23,7 +23,7 @@ func (g *grafter) placeTree(p Place, existing, target string) error {
 			g.readOnly = append(g.readOnly, existing)
 		}
 	} else if info, err := os.Lstat(g.local(target)); err != nil || !info.IsDir() {
-		return refusef("the %s has another kind of file there", g.layout.provider())
+		return rootRefusal{refusef("the %s has another kind of file there", g.layout.provider())}
 	}
 	g.sources[p.Path] = g.local(target)
 	g.treeTargets = append(g.treeTargets, target)

@@ -4,7 +4,6 @@ package sandbox
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -50,7 +49,7 @@ func (r *Root) mounts(confined bool) (mounts []mount) {
 func (r *Root) newView(dir, scratch string, layer *overlay.Layer, mounts []mount, network bool) (_ *view, err error) {
 	draft := overlay.NewDraft(r.Image)
 	if err := draft.AddSettings(r.Home, network); err != nil {
-		return nil, fmt.Errorf("completing the image's /etc and /tmp: %w", err)
+		return nil, fmt.Errorf("completing /etc and /tmp: %w", err)
 	}
 	for path, target := range standardLinks {
 		draft.MakeLink(path, target)
@@ -60,7 +59,7 @@ func (r *Root) newView(dir, scratch string, layer *overlay.Layer, mounts []mount
 	for _, m := range mounts {
 		target, err := v.land(draft, m)
 		if err != nil {
-			return nil, fmt.Errorf("the image has no room for the node's %s: %w", m.target, err)
+			return nil, fmt.Errorf("mounting %s: %w", m.target, err)
 		}
 		if m.target = target; target != "" {
 			landed = append(landed, m)
@@ -109,7 +108,7 @@ func (v *view) land(draft *overlay.Draft, m mount) (string, error) {
 	}
 	overlaps := func(other move) bool { return pathset.Within(target, other.to) || pathset.Within(other.to, target) }
 	if at := slices.IndexFunc(v.moves, overlaps); at >= 0 {
-		return "", errors.New("its links lead to the node's " + v.moves[at].from)
+		return "", fmt.Errorf("%w: that path leads to the node's %s", overlay.ErrConflict, v.moves[at].from)
 	}
 	if isLink {
 		return target, nil

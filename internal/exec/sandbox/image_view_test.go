@@ -13,6 +13,19 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/sandbox/overlay"
 )
 
+func TestMissingTreeBlamesOnlyTheImage(t *testing.T) {
+	for _, c := range []struct {
+		root         *Root
+		byRoot, want bool
+	}{{&Root{}, true, true}, {&Root{}, false, false}, {nil, true, false}} {
+		l := Layout{Root: c.root, Places: []Place{{Path: "/data", Tree: 1}}}
+		err := l.missingTree(Placement{Refused: []Refusal{{Path: "/data", ByRoot: c.byRoot}}})
+		if err == nil || errors.Is(err, overlay.ErrConflict) != c.want {
+			t.Errorf("%+v: got %v", c, err)
+		}
+	}
+}
+
 func TestMountThatIsLeftOutGrantsNothing(t *testing.T) {
 	image := t.TempDir()
 	err := errors.Join(os.Mkdir(image+"/node", 0o755), os.WriteFile(image+"/node/own", nil, 0o644),

@@ -56,7 +56,10 @@ type Placement struct {
 }
 
 // Refusal says why a place is missing.
-type Refusal struct{ Path, Reason string }
+type Refusal struct {
+	Path, Reason string
+	ByRoot       bool // the cause is in the root directory, which may be an image
+}
 
 // Scaffold is a directory that exists only for one command.
 type Scaffold struct {
@@ -69,7 +72,7 @@ type Scaffold struct {
 func (l *Layout) refuseAll(reason string) (p Placement) {
 	for _, place := range l.Places {
 		if !place.Own.IsAt(place.Path) {
-			p.Refused = append(p.Refused, Refusal{place.Path, reason})
+			p.Refused = append(p.Refused, Refusal{Path: place.Path, Reason: reason})
 		}
 	}
 	return p

@@ -5,6 +5,8 @@ import (
 	"os"
 	"slices"
 
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/exec/sandbox/overlay"
 	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
 )
 
@@ -26,7 +28,11 @@ func (l *Layout) missingTree(p Placement) error {
 	for _, r := range slices.Backward(p.Refused) { // a tree follows other places of the same path
 		isTree := slices.ContainsFunc(l.Places, func(place Place) bool { return place.Tree > 0 && place.Path == r.Path })
 		if isTree && !slices.Contains(p.Placed, r.Path) {
-			return fmt.Errorf("nothing can be mounted at %s, because %s", r.Path, r.Reason)
+			err := fmt.Errorf("nothing can be mounted at %s, because %s", r.Path, r.Reason)
+			if l.Root != nil && r.ByRoot {
+				return cause.Mark(err, overlay.ErrConflict)
+			}
+			return err
 		}
 	}
 	return nil

@@ -2,10 +2,13 @@ package overlay
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
@@ -16,6 +19,16 @@ var KernelDirs = []string{"/dev", "/proc", "/sys"}
 
 // maxPath limits a resolved path, because the time to add one grows with the cube of its depth.
 const maxPath = 2048
+
+// maxName is the longest name that file systems take.
+const maxName = 255
+
+// pathFaults are the errors that the entries on a path cause.
+var pathFaults = []syscall.Errno{syscall.ELOOP, syscall.ENOENT, syscall.ENOTDIR, syscall.ENAMETOOLONG}
+
+// ErrConflict means that an image's links or files leave no place for what a command needs. That is the image's
+// fault, and not the node's.
+var ErrConflict = errors.New("its links or files conflict with the node's mounts")
 
 // Draft is an image and the entries that are added to it.
 type Draft struct {
@@ -39,11 +52,16 @@ func NewDraft(image string) *Draft {
 	return d
 }
 
-// Resolve returns a path without its links. The result need not exist.
+// Resolve returns a path without its links. The result need not exist. It fails with ErrConflict, or with an error
+// of the disk.
 func (d *Draft) Resolve(path string) (string, error) {
 	_, target, err := pathset.ResolveWith(d.readlink, path)
-	if len(target) > maxPath {
-		return "", &fs.PathError{Op: "resolve", Path: path, Err: syscall.ENAMETOOLONG}
+	isTooLong := func(name string) bool { return len(name) > maxName }
+	if len(target) > maxPath || slices.ContainsFunc(strings.Split(target, "/"), isTooLong) {
+		err = &fs.PathError{Op: "resolve", Path: path, Err: syscall.ENAMETOOLONG}
+	}
+	if errno, _ := errors.AsType[syscall.Errno](err); slices.Contains(pathFaults, errno) {
+		return "", fmt.Errorf("%w: %w", ErrConflict, err)
 	}
 	return target, err
 }

@@ -82,7 +82,7 @@ func (l *Layer) save(entries map[string]entry) error {
 	}
 	for _, path := range slices.Sorted(maps.Keys(entries)) { // parents come first
 		if parent := filepath.Dir(path); parent != "/" && !entries[parent].mode.IsDir() {
-			return fmt.Errorf("the image's links put both a file and a directory at %s", parent)
+			return fmt.Errorf("%w: %s must be both a file and a directory", ErrConflict, parent)
 		}
 		if err := entries[path].create(filepath.Join(l.Dir, path)); err != nil {
 			return err
