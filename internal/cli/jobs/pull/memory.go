@@ -64,17 +64,22 @@ func (m memory) path(b oci.Blob) string {
 // recall returns a blob's file, if a live node has all of it.
 func (m memory) recall(ctx context.Context, b oci.Blob) (stored, bool) {
 	local, _ := disk.ReadHead(m.path(b), maxRecord)
-	if layer, ok := m.confirm(ctx, b, local); ok {
+	if layer, ok := m.confirm(ctx, b, local); ok { // this user has measured its size
 		return layer, true
 	}
 	var shared bytes.Buffer
 	if route.GetCached.Call(ctx, m.client, route.CacheKey{Function: cachedFunction, Key: keyOf(b)}, &shared) != nil {
 		return stored{}, false
 	}
-	return m.confirm(ctx, b, shared.Bytes())
+	layer, ok := m.confirm(ctx, b, shared.Bytes())
+	if !ok {
+		return stored{}, false
+	}
+	size, err := m.client.Size(ctx, layer.CID)
+	return layer, err == nil && size == layer.Size
 }
 
-// confirm checks as much of a record as it can without reading the layer.
+// confirm reports whether a record fits a blob, and a live node has all of its file.
 func (m memory) confirm(ctx context.Context, b oci.Blob, record []byte) (layer stored, ok bool) {
 	if json.Unmarshal(record, &layer) != nil || layer.CID.Check() != nil {
 		return stored{}, false
@@ -83,11 +88,7 @@ func (m memory) confirm(ctx context.Context, b oci.Blob, record []byte) (layer s
 		return stored{}, false
 	}
 	holders, _ := route.Find.Call(ctx, m.client, route.Pinning{CID: layer.CID})
-	if !slices.ContainsFunc(holders, func(h api.Holder) bool { return h.Whole }) {
-		return stored{}, false
-	}
-	size, err := m.client.Size(ctx, layer.CID)
-	return layer, err == nil && size == layer.Size
+	return layer, slices.ContainsFunc(holders, func(h api.Holder) bool { return h.Whole })
 }
 
 // remember records a verified blob. Commands that do so at once write the same record.
