@@ -53,6 +53,7 @@ type handler struct {
 	group    int          // its process group
 	box      *sandbox.Box // its sandbox, if it has one
 	helper   sandbox.Helper
+	freer    dirFreer
 	usedNode bool // see subprocess.Report.UsedNode
 }
 

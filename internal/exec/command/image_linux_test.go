@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -168,10 +169,13 @@ func TestSandboxImageLinksStayInside(t *testing.T) {
 		}
 		longName := "/missing/" + strings.Repeat("x", 256)
 		for _, link := range []string{
-			top + " -> /proc", top + " -> /" + top, top + " -> /bin/sh/x", top + " -> " + longName,
+			top + " -> /proc", top + " -> /" + top, top + " -> /file/x", top + " -> " + longName,
 			"etc -> etc", "etc -> /dev/fd", "etc -> /missing/../x",
 		} {
-			setup := Setup{Sandbox: c.policy, Image: newImage(t, link)}
+			setup := Setup{Sandbox: c.policy, Image: &Image{Root: t.TempDir()}}
+			name, target, _ := strings.Cut(link, " -> ")
+			must(0, os.Symlink(target, filepath.Join(setup.Image.Root, name)))
+			must(0, os.WriteFile(filepath.Join(setup.Image.Root, "file"), nil, 0o644))
 			batch := Batch{Setup: setup, Inline: shellcmd.Append(nil, &shellcmd.Command{Command: "pwd"})}
 			wantKind(t, runWith(t, c.Pool, subprocess.Run{Program: Single{Setup: setup, Text: "pwd"}}, ""), protocol.FailLoad)
 			wantKind(t, runWith(t, c.Pool, subprocess.Run{Program: batch}, ""), protocol.FailLoad)
@@ -279,5 +283,29 @@ func BenchmarkImage(b *testing.B) {
 				}
 			}
 		})
+	}
+}
+
+func TestFreerClosesWhatItHolds(t *testing.T) {
+	dir := t.TempDir()
+	must(0, os.Symlink(dir, dir+"/link"))
+	countOpen := func() (n int) {
+		for _, fd := range must(filepath.Glob("/proc/self/fd/*")) {
+			if target, _ := os.Readlink(fd); target == must(filepath.EvalSymlinks(dir)) {
+				n++
+			}
+		}
+		return n
+	}
+	var f dirFreer
+	f.hold([]string{dir})()
+	release := f.hold(append([]string{dir + "/link"}, slices.Repeat([]string{dir}, 2*maxHeldDirs)...))
+	if n := countOpen(); n != maxHeldDirs-1 {
+		t.Errorf("%d descriptors are open, want %d", n, maxHeldDirs-1)
+	}
+	release()
+	f.closing.Wait()
+	if n := countOpen(); n != 0 {
+		t.Errorf("%d descriptors remain", n)
 	}
 }

@@ -28,7 +28,7 @@ func (h *handler) openBox(t *task) (_ *sandbox.Box, err error) {
 	if h.box == nil {
 		if h.box, err = h.helper.Open(t.Sandbox, h.root, t.layout); err != nil {
 			h.box = nil
-			removeSiblings(h.root)
+			h.removeSiblings()
 			return nil, fmt.Errorf("preparing the sandbox: %w", err)
 		}
 	}
@@ -51,7 +51,7 @@ func (h *handler) closeBox() {
 		h.usedNode = h.usedNode || h.box.UsedNode()
 		h.box.Close()
 		h.box = nil
-		removeSiblings(h.root)
+		h.removeSiblings()
 	}
 }
 
@@ -61,19 +61,6 @@ func (h *handler) removeStaging() {
 	if h.staging != "" {
 		_ = workspace.RemoveAll(h.staging) // the pool tries again when it closes
 		h.staging = ""
-	}
-}
-
-// removeSiblings removes everything beside a confined command's directory. The pool tries again
-// when the child exits.
-func removeSiblings(dir string) {
-	parent := filepath.Dir(dir)
-	_ = os.Chmod(parent, 0o700) // the command may have changed that
-	entries, _ := os.ReadDir(parent)
-	for _, e := range entries {
-		if e.Name() != filepath.Base(dir) {
-			_ = workspace.RemoveAll(filepath.Join(parent, e.Name()))
-		}
 	}
 }
 

@@ -56,8 +56,8 @@ func (l *Layer) Mount(d *Draft, dir, scratch string) error {
 		return fmt.Errorf("cannot mount an overlay (%w); %s", err, remedy)
 	}
 	// The kernel creates these without permissions, which would keep the user from removing them.
-	for _, name := range []string{"work", "work/incompat", "work/incompat/volatile"} {
-		_ = os.Chmod(filepath.Join(work, name), 0o700)
+	for _, inner := range InnerWorkDirs(scratch) {
+		_ = os.Chmod(inner, 0o700)
 	}
 	return nil
 }
