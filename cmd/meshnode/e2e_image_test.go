@@ -53,8 +53,9 @@ func TestImages(t *testing.T) {
 		run  func(*testing.T, string)
 	}{
 		{"layers are pulled once", m.pullsOnce}, {"platforms", m.choosesPlatforms}, {"failed pulls", m.survivesFailedPulls},
+		{"waiting", m.waitsWithoutLease},
 		{"kinds of jobs", m.runsEveryKind}, {"projects", m.sendsNoEnvironment}, {"each", m.runsEach}, {"terminals", m.opensShells},
-		{"wrong records", m.replacesWrongRecords}, {"the previous release", m.refusesOldNodes}, {"waiting", m.waitsWithoutLease},
+		{"wrong records", m.replacesWrongRecords}, {"the previous release", m.refusesOldNodes},
 		{"a lost node", m.reportsLostNode}, // it kills c
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -154,6 +155,41 @@ func (m *imageMesh) pullsOnce(t *testing.T, dir string) {
 	}
 	wantOutput(t, m.a.expect(dir, 0, "", "job", "shell", job, "--", "sh", "-c", "echo $MESHNODE_IMAGE_DIGEST"), digest)
 	wantOutput(t, m.a.expect(dir, 3, "", "job", "shell", job, "--", "sh", "-c", `sh -c "$MESHNODE_COMMAND"`), "one")
+}
+
+// waitsWithoutLease checks that only the job keeps its layers, so that a crash of the submitter leaves none behind.
+func (m *imageMesh) waitsWithoutLease(t *testing.T, dir string) {
+	const layerSize = 1 << 20
+	img, noise := m.image("waiting"), make([]byte, layerSize)
+	_, _ = rand.NewChaCha8([32]byte{1}).Read(noise)
+	img.Layers = append(img.Layers, ocitest.Tar(map[string][]byte{"noise": noise}))
+	ref, _ := m.registry.Push("waiting", img)
+	cmd := m.a.in(dir, "submit", "--wait", "--name", "waiting", "--image", ref, "--", "sleep 60")
+	cmd.Stderr = nil
+	stderr, err := cmd.StderrPipe()
+	if err = cmp.Or(err, cmd.Start()); err != nil {
+		t.Fatal(err)
+	}
+	for lines := bufio.NewScanner(stderr); lines.Scan() && !strings.Contains(lines.Text(), "submitted job"); {
+	}
+	_ = cmd.Process.Kill()
+	_ = cmd.Wait() // it was killed
+	m.a.must("job", "cancel", "waiting")
+	m.a.must("job", "rm", "waiting")
+	eventually(t, "nothing keeps the layers", func() bool {
+		var rows []struct {
+			Files  int64 `json:"file_bytes"`
+			Writes int64 `json:"write_bytes"`
+		}
+		if err := json.Unmarshal([]byte(m.a.must("df", "--json")), &rows); err != nil {
+			t.Fatal(err)
+		}
+		var kept int64
+		for _, r := range rows {
+			kept += r.Files + r.Writes
+		}
+		return len(rows) > 0 && kept < layerSize
+	})
 }
 
 func (m *imageMesh) choosesPlatforms(t *testing.T, dir string) {
@@ -377,39 +413,4 @@ func (m *imageMesh) opensShells(_ *testing.T, dir string) {
 		shell.press("echo in $(cat /version); exit 3\r", "in terminal")
 		shell.exits(3)
 	}
-}
-
-// waitsWithoutLease checks that only the job keeps its layers, so that a crash of the submitter leaves none behind.
-func (m *imageMesh) waitsWithoutLease(t *testing.T, dir string) {
-	const layerSize = 1 << 20
-	img, noise := m.image("waiting"), make([]byte, layerSize)
-	_, _ = rand.NewChaCha8([32]byte{1}).Read(noise)
-	img.Layers = append(img.Layers, ocitest.Tar(map[string][]byte{"noise": noise}))
-	ref, _ := m.registry.Push("waiting", img)
-	cmd := m.a.in(dir, "submit", "--wait", "--name", "waiting", "--image", ref, "--", "sleep 60")
-	cmd.Stderr = nil
-	stderr, err := cmd.StderrPipe()
-	if err = cmp.Or(err, cmd.Start()); err != nil {
-		t.Fatal(err)
-	}
-	for lines := bufio.NewScanner(stderr); lines.Scan() && !strings.Contains(lines.Text(), "submitted job"); {
-	}
-	_ = cmd.Process.Kill()
-	_ = cmd.Wait() // it was killed
-	m.a.must("job", "cancel", "waiting")
-	m.a.must("job", "rm", "waiting")
-	eventually(t, "nothing keeps the layers", func() bool {
-		var rows []struct {
-			Files  int64 `json:"file_bytes"`
-			Writes int64 `json:"write_bytes"`
-		}
-		if err := json.Unmarshal([]byte(m.a.must("df", "--json")), &rows); err != nil {
-			t.Fatal(err)
-		}
-		var kept int64
-		for _, r := range rows {
-			kept += r.Files + r.Writes
-		}
-		return len(rows) > 0 && kept < layerSize
-	})
 }
