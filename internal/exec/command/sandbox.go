@@ -1,6 +1,7 @@
 package command
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -9,8 +10,10 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
+	"github.com/meshnode/meshnode/internal/exec/sandbox/overlay"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // A child that runs confined commands serves one sandbox.Policy.Domain. It has a directory of its own, which
@@ -25,11 +28,21 @@ func (h *handler) openBox(t *task) (_ *sandbox.Box, err error) {
 	if h.box == nil {
 		if h.box, err = h.helper.Open(t.Sandbox, h.root, t.layout); err != nil {
 			h.box = nil
-			removeSiblings(h.root)
+			h.removeSiblings()
 			return nil, fmt.Errorf("preparing the sandbox: %w", err)
 		}
 	}
 	return h.box, nil
+}
+
+// sandboxFailure returns the result of a step that needs the command's sandbox and has failed. The node is at fault,
+// unless the task's image cannot be a root directory.
+func (t *task) sandboxFailure(step string, err error) subprocess.Result {
+	if errors.Is(err, overlay.ErrConflict) {
+		return subprocess.Failure(protocol.FailLoad, "the image %s cannot run: %s; change that path in the image",
+			t.Image.Name, strings.ToValidUTF8(err.Error(), "?"))
+	}
+	return subprocess.Failure(protocol.FailHost, "%s: %v", step, err)
 }
 
 // closeBox closes the current command's sandbox, if it has one. The caller must hold h.mu.
@@ -38,7 +51,7 @@ func (h *handler) closeBox() {
 		h.usedNode = h.usedNode || h.box.UsedNode()
 		h.box.Close()
 		h.box = nil
-		removeSiblings(h.root)
+		h.removeSiblings()
 	}
 }
 
@@ -48,19 +61,6 @@ func (h *handler) removeStaging() {
 	if h.staging != "" {
 		_ = workspace.RemoveAll(h.staging) // the pool tries again when it closes
 		h.staging = ""
-	}
-}
-
-// removeSiblings removes everything beside a confined command's directory. The pool tries again
-// when the child exits.
-func removeSiblings(dir string) {
-	parent := filepath.Dir(dir)
-	_ = os.Chmod(parent, 0o700) // the command may have changed that
-	entries, _ := os.ReadDir(parent)
-	for _, e := range entries {
-		if e.Name() != filepath.Base(dir) {
-			_ = workspace.RemoveAll(filepath.Join(parent, e.Name()))
-		}
 	}
 }
 

@@ -4,16 +4,13 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/cli/oci"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
@@ -28,8 +25,6 @@ const (
 	maxRecord = 1 << 10
 	// keepLocal is the age at which the files of the user's cache are removed.
 	keepLocal = 30 * 24 * time.Hour
-	// lockPoll is how often a command checks whether another has finished a layer.
-	lockPoll = 100 * time.Millisecond
 )
 
 // stored is a blob in the mesh.
@@ -69,17 +64,22 @@ func (m memory) path(b oci.Blob) string {
 // recall returns a blob's file, if a live node has all of it.
 func (m memory) recall(ctx context.Context, b oci.Blob) (stored, bool) {
 	local, _ := disk.ReadHead(m.path(b), maxRecord)
-	if layer, ok := m.confirm(ctx, b, local); ok {
+	if layer, ok := m.confirm(ctx, b, local); ok { // this user has measured its size
 		return layer, true
 	}
 	var shared bytes.Buffer
 	if route.GetCached.Call(ctx, m.client, route.CacheKey{Function: cachedFunction, Key: keyOf(b)}, &shared) != nil {
 		return stored{}, false
 	}
-	return m.confirm(ctx, b, shared.Bytes())
+	layer, ok := m.confirm(ctx, b, shared.Bytes())
+	if !ok {
+		return stored{}, false
+	}
+	size, err := m.client.Size(ctx, layer.CID)
+	return layer, err == nil && size == layer.Size
 }
 
-// confirm checks as much of a record as it can without reading the layer.
+// confirm reports whether a record fits a blob, and a live node has all of its file.
 func (m memory) confirm(ctx context.Context, b oci.Blob, record []byte) (layer stored, ok bool) {
 	if json.Unmarshal(record, &layer) != nil || layer.CID.Check() != nil {
 		return stored{}, false
@@ -88,36 +88,15 @@ func (m memory) confirm(ctx context.Context, b oci.Blob, record []byte) (layer s
 		return stored{}, false
 	}
 	holders, _ := route.Find.Call(ctx, m.client, route.Pinning{CID: layer.CID})
-	if !slices.ContainsFunc(holders, func(h api.Holder) bool { return h.Whole }) {
-		return stored{}, false
-	}
-	size, err := m.client.Size(ctx, layer.CID)
-	return layer, err == nil && size == layer.Size
+	return layer, slices.ContainsFunc(holders, func(h api.Holder) bool { return h.Whole })
 }
 
-// remember records a verified blob. The caller must hold its lock.
+// remember records a verified blob. Commands that do so at once write the same record.
 func (m memory) remember(ctx context.Context, b oci.Blob, layer stored) {
 	record, _ := json.Marshal(layer)           // it has only a string and a number
 	_ = os.WriteFile(m.path(b), record, 0o600) // in place, because the file is the lock
 	upload := route.Upload{Body: bytes.NewReader(record), Size: int64(len(record))}
 	_ = route.PutCached.Call(ctx, m.client, route.CachedResult{Upload: upload, Function: cachedFunction, Key: keyOf(b)})
-}
-
-// lock waits until no other command of this user pulls a blob. It fails only if ctx ends.
-func (m memory) lock(ctx context.Context, b oci.Blob) (unlock func(), err error) {
-	_ = os.MkdirAll(m.dir, 0o700)
-	unlock = func() {}
-	tryLock := func() bool {
-		f, err := disk.Lock(m.path(b), os.O_RDWR|os.O_CREATE, syscall.LOCK_EX|syscall.LOCK_NB)
-		if err == nil {
-			unlock = func() { f.Close() }
-		}
-		return !errors.Is(err, syscall.EWOULDBLOCK)
-	}
-	if !lifetime.Poll(ctx, lockPoll, tryLock) {
-		return nil, context.Cause(ctx)
-	}
-	return unlock, nil
 }
 
 // prune removes the old files of the user's cache, including those of package oci.

@@ -50,8 +50,8 @@ func (l *Layer) Mount(d *Draft, dir, scratch string) error {
 		return fmt.Errorf("cannot mount an overlay (%w); %s", err, remedy)
 	}
 	// The kernel creates these without permissions, which would keep the user from removing them.
-	for _, name := range []string{"work", "work/incompat", "work/incompat/volatile"} {
-		_ = os.Chmod(filepath.Join(work, name), 0o700)
+	for _, inner := range InnerWorkDirs(scratch) {
+		_ = os.Chmod(inner, 0o700)
 	}
 	return nil
 }
@@ -76,7 +76,7 @@ func (l *Layer) save(entries map[string]entry) error {
 	}
 	for _, path := range slices.Sorted(maps.Keys(entries)) { // parents come first
 		if parent := filepath.Dir(path); parent != "/" && !entries[parent].mode.IsDir() {
-			return fmt.Errorf("the image's links put both a file and a directory at %s", parent)
+			return fmt.Errorf("%w: %s must be both a file and a directory", ErrConflict, parent)
 		}
 		if err := entries[path].create(filepath.Join(l.Dir, path)); err != nil {
 			return err
