@@ -12,6 +12,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
+	"github.com/meshnode/meshnode/internal/cli/jobs/pull/pulllock"
 	"github.com/meshnode/meshnode/internal/cli/oci"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -91,13 +92,13 @@ func (s *layerStore) record(b oci.Blob, layer stored) {
 
 // pullOnce pulls a blob, unless another command of this user is doing so.
 func (s *layerStore) pullOnce(ctx context.Context, b oci.Blob) error {
-	var lock layerLock
-	defer lock.release()
-	err := lock.acquire(ctx, s.memory.path(b), func() {
+	var lock pulllock.Lock
+	defer lock.Release()
+	err := lock.Acquire(ctx, s.memory.path(b), func() {
 		s.noteOnce(&s.sayWaiting, "waiting for another of your commands, which is pulling the same layers")
 	})
-	if errors.Is(err, errStalled) {
-		s.noteOnce(&s.sayStalled, fmt.Sprintf("that command has made no progress for %v; pulling without it", stallTimeout))
+	if errors.Is(err, pulllock.ErrStalled) {
+		s.noteOnce(&s.sayStalled, fmt.Sprintf("that command has made no progress for %v; pulling without it", pulllock.StallTimeout))
 	} else if err != nil {
 		return err
 	}
@@ -115,7 +116,7 @@ func (s *layerStore) pullOnce(ctx context.Context, b oci.Blob) error {
 }
 
 // pull streams a blob into the node's store. If the blob fails, the upload is abandoned and gets no CID.
-func (s *layerStore) pull(ctx context.Context, b oci.Blob, lock *layerLock) (stored, error) {
+func (s *layerStore) pull(ctx context.Context, b oci.Blob, lock *pulllock.Lock) (stored, error) {
 	content, err := b.Open(ctx)
 	if err != nil {
 		return stored{}, err
@@ -127,7 +128,7 @@ func (s *layerStore) pull(ctx context.Context, b oci.Blob, lock *layerLock) (sto
 	}
 	defer upload.Close()
 	count := stream.Sink(func(p []byte) error {
-		lock.beat()
+		lock.Beat()
 		s.advance(int64(len(p)))
 		return nil
 	})

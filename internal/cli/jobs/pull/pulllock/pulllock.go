@@ -1,4 +1,6 @@
-package pull
+// Package pulllock keeps the commands of one user from pulling the same layer at once. That only saves a transfer,
+// so a command may pull without the lock. A Lock belongs to one goroutine.
+package pulllock
 
 import (
 	"context"
@@ -17,26 +19,25 @@ const (
 	lockPoll = 100 * time.Millisecond
 	// beatEvery bounds how often the holder of a lock shows that it makes progress.
 	beatEvery = time.Second
-	// stallTimeout is how long a command waits for a holder that makes none.
-	stallTimeout = 10 * time.Second
+	// StallTimeout is how long a command waits for a holder that makes none.
+	StallTimeout = 10 * time.Second
 )
 
-// errStalled means that the holder of a lock is stopped or stuck.
-var errStalled = errors.New("the other command makes no progress")
+// ErrStalled means that the holder of a lock is stopped or stuck.
+var ErrStalled = errors.New("the other command makes no progress")
 
-// layerLock keeps the commands of one user from pulling the same layer at once. That only saves a transfer, so a
-// command may pull without it. The zero value holds nothing.
+// Lock is the lock on a file. The zero value holds nothing.
 //
 // The holder shows its progress in the file's modification time. Waiters look only for a change of that time,
 // because on a shared home directory it comes from another clock.
-type layerLock struct {
+type Lock struct {
 	file     *os.File
 	lastBeat time.Time
 }
 
-// acquire waits until no other command holds the file, and calls waiting at each look while one does. It fails with
-// errStalled, or if ctx ends. If the file cannot be locked at all, it succeeds and holds nothing.
-func (l *layerLock) acquire(ctx context.Context, path string, waiting func()) error {
+// Acquire waits until no other command holds the file, and calls waiting at each look while one does. It fails with
+// ErrStalled, or if ctx ends. If the file cannot be locked at all, it succeeds and holds nothing.
+func (l *Lock) Acquire(ctx context.Context, path string, waiting func()) error {
 	_ = os.MkdirAll(filepath.Dir(path), 0o700)
 	var modified time.Time
 	progressed := time.Now()
@@ -44,15 +45,15 @@ func (l *layerLock) acquire(ctx context.Context, path string, waiting func()) er
 		file, err := disk.Lock(path, os.O_RDWR|os.O_CREATE, syscall.LOCK_EX|syscall.LOCK_NB)
 		if !errors.Is(err, syscall.EWOULDBLOCK) {
 			l.file = file
-			l.beat()
+			l.Beat()
 			return nil
 		}
 		if info, err := os.Stat(path); err == nil && !info.ModTime().Equal(modified) {
 			modified = info.ModTime()
 			progressed = time.Now()
 		}
-		if time.Since(progressed) >= stallTimeout {
-			return errStalled
+		if time.Since(progressed) >= StallTimeout {
+			return ErrStalled
 		}
 		waiting()
 		if !lifetime.Sleep(ctx, lockPoll) {
@@ -61,8 +62,8 @@ func (l *layerLock) acquire(ctx context.Context, path string, waiting func()) er
 	}
 }
 
-// beat tells the waiters that the pull makes progress.
-func (l *layerLock) beat() {
+// Beat tells the waiters that the pull makes progress.
+func (l *Lock) Beat() {
 	if l.file == nil || time.Since(l.lastBeat) < beatEvery {
 		return
 	}
@@ -70,7 +71,8 @@ func (l *layerLock) beat() {
 	_ = os.Chtimes(l.file.Name(), time.Time{}, l.lastBeat) // otherwise they pull the layer too
 }
 
-func (l *layerLock) release() {
+// Release lets the next command pull.
+func (l *Lock) Release() {
 	if l.file != nil {
 		l.file.Close()
 	}
