@@ -26,7 +26,7 @@ const chunkedMark = 0
 // The acknowledgments.
 const (
 	ackRead    = 0 // the client has read the next chunk
-	ackDelayed = 1 // the same, but the client's disk had kept it from reading; see chunkReader.isLate
+	ackDelayed = 1 // the same, but the client's disk had kept it from reading for maxReadPause
 )
 
 const (
@@ -130,9 +130,7 @@ func (w *chunkWriter) writeChunk(p []byte) (int, error) {
 	if !w.background {
 		w.uplink.sent(buf.Len())
 	}
-	began := time.Now()
 	_, err := w.stream.Write(buf.Bytes())
-	w.compressor.waited += time.Since(began)
 	return len(p), err
 }
 
@@ -193,14 +191,10 @@ type chunkReader struct {
 	buf      []byte
 	returned time.Time // when Read last returned
 	ack      byte      // for the current chunk
-
-	batch          bool          // see request.isBatch
-	read           int64         // the bytes that Read has returned
-	paused, waited time.Duration // between the calls of Read, and within them
 }
 
 // openResponse returns the content of the response that arrives on s, whether it is chunked or not.
-func (x *Exchange) openResponse(s io.ReadWriter, l *link, batch bool) (io.Reader, error) {
+func (x *Exchange) openResponse(s io.ReadWriter, l *link) (io.Reader, error) {
 	in := bufio.NewReaderSize(s, maxHeader)
 	first, err := in.Peek(1)
 	if err != nil {
@@ -210,21 +204,14 @@ func (x *Exchange) openResponse(s io.ReadWriter, l *link, batch bool) (io.Reader
 		return in, nil
 	}
 	_, _ = in.Discard(1)
-	return &chunkReader{in: in, acks: s, link: l, codec: x.codec, returned: time.Now(), batch: batch}, nil
+	return &chunkReader{in: in, acks: s, link: l, codec: x.codec, returned: time.Now()}, nil
 }
 
-func (r *chunkReader) Read(p []byte) (n int, err error) {
-	called := time.Now()
-	pause := called.Sub(r.returned)
-	r.paused += pause
-	if r.isLate(pause) {
+func (r *chunkReader) Read(p []byte) (int, error) {
+	if time.Since(r.returned) > maxReadPause {
 		r.ack = ackDelayed
 	}
-	defer func() {
-		r.returned = time.Now()
-		r.waited += r.returned.Sub(called)
-		r.read += int64(n)
-	}()
+	defer func() { r.returned = time.Now() }()
 	if r.left == 0 && len(r.content) == 0 {
 		if err := r.next(); err != nil {
 			return 0, err
@@ -233,18 +220,9 @@ func (r *chunkReader) Read(p []byte) (n int, err error) {
 	if len(r.content) == 0 {
 		return r.receive(p)
 	}
-	n = copy(p, r.content)
+	n := copy(p, r.content)
 	r.content = r.content[n:]
 	return n, nil
-}
-
-// isLate reports whether the client would make a fast link look slow: by one long pause, or by so many short
-// ones that it sets the pace while it stores a batch of small files. Other slow clients are measured as they are,
-// because tasks should not move to a node that cannot read their input quickly.
-func (r *chunkReader) isLate(pause time.Duration) bool {
-	setsPace := r.batch && r.paused > maxReadPause && r.paused > r.waited
-	isSlow := float64(r.read) < fastRate*r.paused.Seconds()
-	return pause > maxReadPause || setsPace && isSlow
 }
 
 // receive reads bytes of the current chunk, and acknowledges it after the last.

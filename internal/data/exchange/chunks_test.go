@@ -1,15 +1,12 @@
 package exchange
 
 import (
-	"bufio"
 	"bytes"
 	"io"
 	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/meshnode/meshnode/internal/base/stream"
 )
 
 // readChunks returns the content of a chunked response, and the acknowledgments.
@@ -18,7 +15,7 @@ func readChunks(x *Exchange, chunks []byte) (content, acks []byte, err error) {
 	r, err := x.openResponse(struct {
 		io.Reader
 		io.Writer
-	}{bytes.NewReader(append([]byte{chunkedMark}, chunks...)), &sent}, new(link), false)
+	}{bytes.NewReader(append([]byte{chunkedMark}, chunks...)), &sent}, new(link))
 	if err == nil {
 		content, err = io.ReadAll(r)
 	}
@@ -86,51 +83,6 @@ func TestCompressorBacksOff(t *testing.T) {
 	}
 	if !compressed {
 		t.Error("compression did not resume")
-	}
-}
-
-func TestCompressorDoesNotStarveTheLink(t *testing.T) {
-	c := compressor{codec: newCodec(), spent: time.Second}
-	if _, compressed := c.compress(make([]byte, slowChunk)); compressed {
-		t.Error("compressed although the link is idle")
-	}
-	c.waited = time.Second
-	if _, compressed := c.compress(make([]byte, slowChunk)); !compressed || c.spent == time.Second {
-		t.Errorf("with a busy link, compressed is %t after %s", compressed, c.spent)
-	}
-}
-
-// TestSlowClientIsNotMeasured reads chunks that take the link some time each, and pauses after each.
-func TestSlowClientIsNotMeasured(t *testing.T) {
-	const chunks = 500
-	for name, c := range map[string]struct {
-		link, pause time.Duration
-		batch       bool
-		want        byte
-	}{
-		"slow link":   {10 * time.Millisecond, 2 * time.Millisecond, true, ackRead},
-		"slow client": {0, 2 * time.Millisecond, true, ackDelayed},
-		"slow task":   {0, 2 * time.Millisecond, false, ackRead},
-		"both fast":   {0, 200 * time.Microsecond, true, ackRead},
-		"long pauses": {time.Second, 2 * maxReadPause, false, ackDelayed},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			var acks bytes.Buffer
-			sent := bytes.NewReader(bytes.Repeat(plainChunk(make([]byte, slowChunk)), chunks))
-			in := stream.Func(func(p []byte) (int, error) {
-				time.Sleep(c.link * time.Duration(len(p)) / slowChunk)
-				return sent.Read(p)
-			})
-			r := &chunkReader{in: bufio.NewReaderSize(in, maxHeader), acks: &acks, returned: time.Now(), batch: c.batch}
-			for range chunks {
-				time.Sleep(c.pause)
-				_, err := io.ReadFull(r, make([]byte, slowChunk))
-				ok(t, err)
-			}
-			if got := acks.Bytes()[chunks-1]; got != c.want {
-				t.Errorf("%s: the last acknowledgment is %d, want %d", name, got, c.want)
-			}
-		})
 	}
 }
 

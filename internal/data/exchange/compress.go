@@ -3,7 +3,6 @@ package exchange
 import (
 	"fmt"
 	"sync"
-	"time"
 
 	"github.com/klauspost/compress/zstd"
 )
@@ -15,10 +14,6 @@ const (
 	maxSkipped = 64
 	// maxCodecs limits the chunks that are compressed at once, and those that are decompressed.
 	maxCodecs = 4
-	// A response may spend compressGrace on compressing, and compressShare times as long as it has waited for the
-	// link. Compression would otherwise be the bottleneck, and its pace would be taken for that of a slow link.
-	compressGrace = 20 * time.Millisecond
-	compressShare = 2
 )
 
 // codec compresses and decompresses single chunks. It allocates its tables when they are first
@@ -58,29 +53,24 @@ func (c codec) decompress(chunk, buf []byte) ([]byte, error) {
 }
 
 // compressor compresses the chunks of one response. It backs off exponentially while they do not
-// compress, and pauses while the link waits for it.
+// compress.
 type compressor struct {
 	codec
 	buf           []byte
 	skip, backoff int // chunks to skip now, and after the next failure
-
-	spent, waited time.Duration // on compressing, and for the link
 }
 
 // compress returns the compressed form of p if that saves an eighth, and otherwise p. The result is
 // valid until the next call.
 func (c *compressor) compress(p []byte) (chunk []byte, compressed bool) {
-	if len(p) < minCompressed || c.spent > compressGrace+compressShare*c.waited {
+	if len(p) < minCompressed {
 		return p, false
 	}
 	if c.skip > 0 {
 		c.skip--
 		return p, false
 	}
-	encoder, began := c.encoder(), time.Now()
-	c.buf = encoder.EncodeAll(p, c.buf[:0])
-	c.spent += time.Since(began)
-	if len(c.buf) > len(p)-len(p)/8 {
+	if c.buf = c.encoder().EncodeAll(p, c.buf[:0]); len(c.buf) > len(p)-len(p)/8 {
 		c.backoff = min(2*c.backoff+1, maxSkipped)
 		c.skip = c.backoff
 		return p, false

@@ -58,9 +58,6 @@ func (x *Exchange) request(ctx context.Context, source peer.ID, req request, rec
 	return nil
 }
 
-// isBatch reports whether the request names several blocks, which go into the store.
-func (r request) isBatch() bool { return r.Shared && len(r.CIDs) > 1 }
-
 func (x *Exchange) exchange(s network.Stream, req request, receive func(r *bufio.Reader) error) error {
 	if err := s.Scope().SetService(protocol.BlockProtocol); err != nil {
 		return err
@@ -70,7 +67,7 @@ func (x *Exchange) exchange(s network.Stream, req request, receive func(r *bufio
 	if err := protocol.WriteFrame(conn, protocol.Encode(req)); err != nil {
 		return fmt.Errorf("sending the request: %w", err)
 	}
-	response, err := x.openResponse(conn, x.link(s.Conn().RemotePeer()), req.isBatch())
+	response, err := x.openResponse(conn, x.link(s.Conn().RemotePeer()))
 	if err != nil {
 		return err
 	}
@@ -89,7 +86,7 @@ func (x *Exchange) download(ctx context.Context, source peer.ID, req request, si
 		storing: storing, awaited: map[protocol.CID]bool{}, lastProgress: time.Now(),
 	}
 	d.background = req.Purpose == forBackground
-	d.batches = req.isBatch()
+	d.batches = req.Shared && len(req.CIDs) > 1
 	d.want(req.CIDs)
 	defer x.register(d)()
 	// The stream uses storeCtx, so the first block that cannot be stored aborts the transfer.
