@@ -19,6 +19,7 @@ import pandas
 import sql_model
 
 import meshnode
+from meshnode._client import api
 from meshnode._files import local_files
 from meshnode._sql import places, references, stages
 from meshnode.spark import _runner
@@ -208,7 +209,9 @@ class TestMesh(QueryTest):
         result = meshnode.sql(query.replace("spread.csv", "mesh://spread.csv"), split=1 << 20)
         (table,) = stages.tables(result.engine.plan(result.statement).last)
         self.assertTrue(table.files[0].spread)
-        (ranges,) = places.find(table.files)
+        # Holders are looked up only if there are two workers, and another test kills one.
+        with mock.patch.object(api, "workers", return_value=[{"id": "one"}, {"id": "two"}]):
+            (ranges,) = places.find(table.files)
         self.assertEqual(ranges[0][0], 0)
         self.assertLessEqual({offset for offset, _ in ranges}, {0, 1 << 20, 2 << 20})
         self.assertEqual(result.fetchall(), [(300_000,)])
