@@ -15,7 +15,7 @@ const (
 	CauseOther      Cause = "other"
 	CauseExit       Cause = "exit"       // a process exited with a status other than 0
 	CauseOperation  Cause = "operation"  // a node does not know a built-in operation, or its arguments
-	CauseDependency Cause = "dependency" // a job that it waited for did not end as required
+	CauseDependency Cause = "dependency" // the job waits for another one, or that did not end as required
 	CauseStartTime  Cause = "start_time" // the job waits for its start time
 	CauseNoNode     Cause = "no_node"    // the job waits, because no node can or will take its tasks
 )

@@ -29,8 +29,12 @@ func TestFailedDependencyIsCause(t *testing.T) {
 	dependency := protocol.NewCID(protocol.CodecDagCBOR, []byte("failed"))
 	s, now := dependentCoordinator(dependency)
 	s.Begin(now)
-	if st := s.State(now); st.Cause != protocol.CauseOther {
-		t.Errorf("the job waits with %q and the cause %q, want %q", st.Waiting, st.Cause, protocol.CauseOther)
+	for want, state := range map[protocol.Cause]*protocol.JobState{protocol.CauseOther: nil, protocol.CauseDependency: {State: protocol.StateRunning}} {
+		s.plan.After.Observe(dependency, state)
+		s.Tick(now)
+		if st := s.State(now); st.Cause != want {
+			t.Errorf("the job waits with %q and the cause %q, want %q", st.Waiting, st.Cause, want)
+		}
 	}
 	s.plan.After.Observe(dependency, &protocol.JobState{State: protocol.StateFailed})
 	effects := s.Tick(now)

@@ -240,7 +240,8 @@ func (s *Steward) Tick(now time.Time) []Effect {
 		return append(out, s.plan.drawSample())
 	case len(s.plan.After.pending) > 0:
 		waiting, effects := s.plan.After.decide(s.plan.Job)
-		s.waiting, s.waitingCause = waiting, protocol.CauseOther
+		s.waiting = waiting
+		s.waitingCause = s.plan.After.cause()
 		return append(out, effects...)
 	case !s.awaitedStart(now).IsZero():
 		return append(out, s.awaitStart(now)...)

@@ -17,6 +17,7 @@ type Dependencies struct {
 	pending    []protocol.CID
 	unrecorded []protocol.CID          // no Cleared fact lists them; includes the pending ones
 	waiting    map[protocol.CID]string // what is known about each pending job
+	unknown    []protocol.CID          // the pending jobs that no live node knows
 	failure    string                  // why the job can never start, or ""
 }
 
@@ -37,7 +38,9 @@ func (d *Dependencies) Observe(job protocol.CID, st *protocol.JobState) {
 	if d.waiting == nil {
 		d.waiting = map[protocol.CID]string{}
 	}
+	d.unknown = without(d.unknown, job)
 	if st == nil {
+		d.unknown = append(d.unknown, job)
 		d.waiting[job] = fmt.Sprintf("job %s, which no live node knows", job)
 		return
 	}
@@ -132,6 +135,14 @@ func (d *Dependencies) decide(job protocol.CID) (waiting string, effects []Effec
 		first += fmt.Sprintf(", and for %d more", more)
 	}
 	return "it waits for " + first, nil
+}
+
+// cause classifies what decide says that the job waits for. A job that no node knows may never end.
+func (d *Dependencies) cause() protocol.Cause {
+	if slices.Contains(d.unknown, d.pending[0]) {
+		return protocol.CauseOther
+	}
+	return protocol.CauseDependency
 }
 
 // DependencyFailed starts the error of a job that ended because a dependency did not succeed.

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
 	"strings"
 
 	"github.com/charmbracelet/x/ansi"
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/job/overview"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -82,15 +82,12 @@ func uncovered(list node.JobList) string {
 // maxWaitingShown is the length to which a table cuts the reason for a wait.
 const maxWaitingShown = 80
 
-// namedJob matches a job's ID and name in a reason. A table has room only for the name.
-var namedJob = regexp.MustCompile(`job baf\w+ \(("[^"]*")\)`)
-
 func jobRows(jobs []node.JobStatus, names render.Names) [][]string {
 	rows := [][]string{{"JOB", "NAME", "STATE", "TASKS", "STARTED", "OWNER", "WHERE", "RUN TIME", "WAITING"}}
 	reasons := map[string]string{} // a queue repeats a few, and finding the names in them is slow
 	for _, st := range jobs {
 		if reasons[st.Waiting] == "" {
-			reasons[st.Waiting] = render.OrDash(ansi.Truncate(names.Replace(namedJob.ReplaceAllString(st.Waiting, "$1")), maxWaitingShown, "..."))
+			reasons[st.Waiting] = render.OrDash(ansi.Truncate(names.Replace(overview.WithJobNames(st.Waiting)), maxWaitingShown, "..."))
 		}
 		rows = append(rows, []string{
 			st.Job.String(), render.OrDash(st.Name), render.JobState(st), render.JobFraction(st), render.Time(st.Started),

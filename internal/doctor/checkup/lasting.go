@@ -4,16 +4,18 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/job/overview"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // lapseNotice is how long before its end a service or a schedule is reported.
 const lapseNotice = 30 * 24 * time.Hour
 
-// AddJobs adds open jobs that wait, and services and schedules. Waiting for a start time is no problem.
+// AddJobs adds open jobs that wait, and services and schedules. Waiting for a start time or for another
+// job is no problem.
 func (f *Facts) AddJobs(states []protocol.JobState) {
 	for _, s := range states {
-		if s.Waiting != "" && s.Cause != protocol.CauseStartTime {
+		if s.Waiting != "" && !overview.WaitsAsPlanned(s.Cause, s.Waiting) {
 			f.Waiting = append(f.Waiting, Waiting{Job: s.Job, Name: s.Name, Why: s.Waiting})
 		}
 		if !s.Lapses.IsZero() {

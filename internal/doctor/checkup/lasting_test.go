@@ -16,6 +16,7 @@ func TestServicesAndSchedulesWarnAMonthAhead(t *testing.T) {
 	var f Facts
 	f.AddJobs([]protocol.JobState{
 		{Name: "calm", Lapses: now.Add(31 * day), Schedule: nightly, Waiting: "it waits until", Cause: protocol.CauseStartTime},
+		{Name: "after", Waiting: "it waits for another job", Cause: protocol.CauseDependency},
 		{Name: "backup", Lapses: now.Add(29 * day), Schedule: nightly},
 		{Name: "api", Lapses: now.Add(day)},
 		{Name: "broken", Lapses: now.Add(99 * day), Schedule: protocol.ScheduleState{Cron: "@daily", LatestFailed: true}},

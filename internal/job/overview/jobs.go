@@ -1,0 +1,52 @@
+// Package overview decides what the monitors say about jobs: which waits are expected, which failures to describe,
+// and how to reach a job's ports. The web page, top and doctor share it, so that they agree.
+//
+// All functions are pure.
+package overview
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// WaitsAsPlanned reports whether a job waits for what its submitter has asked for: a time, or another job.
+func WaitsAsPlanned(cause protocol.Cause, waiting string) bool {
+	if cause == "" { // the coordinator runs an earlier release, which has no start times
+		return strings.HasPrefix(waiting, "it waits for job ") && strings.Contains(waiting, " to finish")
+	}
+	return waiting != "" && (cause == protocol.CauseStartTime || cause == protocol.CauseDependency)
+}
+
+var (
+	// namedJob matches a job's ID and name in a message.
+	namedJob = regexp.MustCompile(`job baf\w+ \(("(?:[^"\\]|\\.)*")\)`)
+	// jobID matches a job's ID, and captures the end by which the monitors show it.
+	jobID = regexp.MustCompile(`\bbafy[a-z2-7]{47}([a-z2-7]{8})\b`)
+)
+
+// WithJobNames replaces the IDs in a message of the jobs that it also names.
+func WithJobNames(text string) string { return namedJob.ReplaceAllString(text, "$1") }
+
+// WithoutJobIDs is like WithJobNames, and abbreviates the remaining IDs.
+func WithoutJobIDs(text string) string { return jobID.ReplaceAllString(WithJobNames(text), "...$1") }
+
+// HasFailures reports whether a job has failed commands or items that still matter. Those of a schedule no longer
+// do once a later run has succeeded.
+func HasFailures(j api.JobStatus) bool {
+	if j.Schedule.Cron != "" {
+		return j.Schedule.LatestFailed
+	}
+	return j.CommandsFailed > 0
+}
+
+// LacksFailures reports whether the node may describe other failures of a job than the known ones. A schedule
+// keeps replacing its runs.
+func LacksFailures(j api.JobStatus, known []api.CommandFailure) bool {
+	if j.CommandsFailed > 0 && j.Schedule.Cron != "" && !j.State.Ended() {
+		return true
+	}
+	return len(known) < min(j.CommandsFailed, api.MaxCommandFailures)
+}
