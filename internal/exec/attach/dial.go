@@ -47,11 +47,7 @@ func (d *dialer) dial(ctx context.Context, port int) (*net.TCPConn, error) {
 		connect = d.dialOwn
 	}
 	refusal := ErrNotListening
-	addresses := loopbacks
-	if d.Address.IsValid() {
-		addresses = append(slices.Clip(addresses), d.Address)
-	}
-	for _, address := range addresses {
+	for _, address := range d.addresses() {
 		conn, err := connect(ctx, netip.AddrPortFrom(address, uint16(port)))
 		if !errors.Is(err, ErrNotListening) {
 			return conn, err

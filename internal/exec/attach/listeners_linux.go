@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"net/netip"
+	"slices"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -64,6 +65,24 @@ func listenersAt(to netip.AddrPort) (inodes []uint32, err error) {
 	return inodes, nil
 }
 
+// listenersOn returns the ports of the sockets that may accept a connection to one of the addresses, by inode.
+func listenersOn(addresses []netip.Addr) (map[uint32]int, error) {
+	ports := map[uint32]int{}
+	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
+		sockets, err := listListeners(family, 0)
+		if err != nil {
+			return nil, fmt.Errorf("%w: listing the machine's listeners: %w", ErrUnsupported, err)
+		}
+		for _, s := range sockets {
+			port := binary.BigEndian.Uint16(s.ID.Port[:])
+			if slices.ContainsFunc(addresses, func(a netip.Addr) bool { return s.mayAccept(netip.AddrPortFrom(a, port)) }) {
+				ports[s.Inode] = int(port)
+			}
+		}
+	}
+	return ports, nil
+}
+
 // mayAccept reports whether a listener may get the connections to an address. It assumes that one on all IPv6
 // addresses takes IPv4 too.
 func (s *diagSocket) mayAccept(to netip.AddrPort) bool {
@@ -80,7 +99,7 @@ func (s *diagSocket) mayAccept(to netip.AddrPort) bool {
 	return bound == to.Addr()
 }
 
-// listListeners returns the TCP listeners of an address family on a port.
+// listListeners returns the TCP listeners of an address family on a port, or on any if that is 0.
 func listListeners(family uint8, port uint16) (sockets []diagSocket, err error) {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_SOCK_DIAG)
 	if err != nil {

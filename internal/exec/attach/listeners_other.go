@@ -16,3 +16,7 @@ func ProbeListeners() error {
 func listenersAt(netip.AddrPort) ([]uint32, error) {
 	return nil, fmt.Errorf("%w: %w", ErrUnsupported, ProbeListeners())
 }
+
+func listenersOn([]netip.Addr) (map[uint32]int, error) {
+	return nil, fmt.Errorf("%w: %w", ErrUnsupported, ProbeListeners())
+}

@@ -70,6 +70,8 @@ func (s *Server) serve(socket fdsocket.Socket) error {
 	switch {
 	case s.ctx.Err() != nil:
 		return ErrEnded
+	case r.ListPorts:
+		return s.servePorts(socket)
 	case r.Port != 0:
 		return s.serveDial(socket, r.Port)
 	case r.Session.Kind != Shell:

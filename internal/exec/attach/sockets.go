@@ -26,14 +26,36 @@ func (o *ownSockets) lacks(inode uint32) bool {
 	if leadsThere(o.last) {
 		return false
 	}
-	for _, p := range proc.Descendants(os.Getpid()) {
-		entries, _ := os.ReadDir(proc.Path(p.PID, "fd")) // it may have exited
-		for _, e := range entries {
-			if descriptor := proc.Path(p.PID, "fd/"+e.Name()); leadsThere(descriptor) {
-				o.last = descriptor
-				return false
-			}
+	for descriptor := range descriptors {
+		if leadsThere(descriptor) {
+			o.last = descriptor
+			return false
 		}
 	}
 	return true
+}
+
+// ownInodes returns the inodes of all sockets that a descendant has open.
+func ownInodes() map[uint32]bool {
+	inodes := map[uint32]bool{}
+	for descriptor := range descriptors {
+		target, _ := os.Readlink(descriptor) // it may have been closed
+		var inode uint32
+		if _, err := fmt.Sscanf(target, "socket:[%d]", &inode); err == nil {
+			inodes[inode] = true
+		}
+	}
+	return inodes
+}
+
+// descriptors yields the path in /proc of each descriptor of each descendant.
+func descriptors(yield func(string) bool) {
+	for _, p := range proc.Descendants(os.Getpid()) {
+		entries, _ := os.ReadDir(proc.Path(p.PID, "fd")) // it may have exited
+		for _, e := range entries {
+			if !yield(proc.Path(p.PID, "fd/"+e.Name())) {
+				return
+			}
+		}
+	}
 }

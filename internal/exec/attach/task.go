@@ -39,7 +39,7 @@ func (t *Task) Dial(ctx context.Context, port int) (*net.TCPConn, error) {
 		return nil, ctx.Err()
 	}
 	var files [1]*os.File
-	socket, err := t.ask(ctx, request{Port: port}, files[:])
+	socket, _, err := t.ask(ctx, request{Port: port}, files[:])
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func (t *Task) Dial(ctx context.Context, port int) (*net.TCPConn, error) {
 func (t *Task) Start(ctx context.Context, r Request) (*Session, error) {
 	s := &Session{}
 	var err error
-	if s.socket, err = t.ask(ctx, request{Session: r}, s.streams[:]); err != nil {
+	if s.socket, _, err = t.ask(ctx, request{Session: r}, s.streams[:]); err != nil {
 		return nil, err
 	}
 	s.Stdin, s.Stdout, s.Stderr = s.streams[0], s.streams[1], s.streams[2]
@@ -68,19 +68,19 @@ func (t *Task) Start(ctx context.Context, r Request) (*Session, error) {
 }
 
 // ask sends a request, and fills files with the answer. Unless it fails, the caller must close them and the socket.
-func (t *Task) ask(ctx context.Context, r request, files []*os.File) (fdsocket.Socket, error) {
+func (t *Task) ask(ctx context.Context, r request, files []*os.File) (fdsocket.Socket, reply, error) {
 	socket, theirs, err := fdsocket.Pair()
 	if err != nil {
-		return socket, err
+		return socket, reply{}, err
 	}
 	err = t.connect(theirs)
 	theirs.Close()
 	if err != nil {
 		socket.Close()
-		return socket, t.explain(err)
+		return socket, reply{}, t.explain(err)
 	}
 	stop := context.AfterFunc(ctx, func() { socket.Close() })
-	err = t.exchange(socket, r, files)
+	answer, err := t.exchange(socket, r, files)
 	if !stop() {
 		err = ctx.Err()
 	}
@@ -90,22 +90,21 @@ func (t *Task) ask(ctx context.Context, r request, files []*os.File) (fdsocket.S
 			f.Close() // fails for those that are missing
 		}
 	}
-	return socket, err
+	return socket, answer, err
 }
 
-func (t *Task) exchange(socket fdsocket.Socket, r request, files []*os.File) error {
-	var answer reply
-	err := send(socket, r)
+func (t *Task) exchange(socket fdsocket.Socket, r request, files []*os.File) (answer reply, err error) {
+	err = send(socket, r)
 	if err == nil {
 		err = receive(socket, &answer)
 	}
 	if err == nil && answer.Failure != "" {
-		return answer.err()
+		return answer, answer.err()
 	}
 	for i := 0; i < len(files) && err == nil; i++ {
 		files[i], err = socket.Receive()
 	}
-	return t.explain(err)
+	return answer, t.explain(err)
 }
 
 // explain returns ErrEnded if a request has failed because the child is gone.

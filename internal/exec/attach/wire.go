@@ -21,8 +21,9 @@ import (
 const maxMessage = 1 << 20
 
 type request struct {
-	Port    int // if not 0, the port to dial
-	Session Request
+	Port      int // if not 0, the port to dial
+	ListPorts bool
+	Session   Request
 }
 
 // control has one change to a session.
@@ -35,6 +36,7 @@ type reply struct {
 	Failure string
 	Class   int // one more than the index in classes of the error that Failure wraps, or 0
 	Exit    Exit
+	Ports   []int
 }
 
 var classes = []error{ErrNotListening, ErrEnded, ErrUnsupported, ErrNoShell, ErrReplaced, ErrTooMany, ErrNotOpened}

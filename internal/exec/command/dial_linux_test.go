@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -102,6 +103,9 @@ func testDial(t *testing.T, c *confinedPool) {
 			t.Errorf("on %s, the server says %q", host, got)
 		}
 		in.wantNotListening(other)
+		if got := must(in.Ports(t.Context())); !slices.Equal(got, []int{port}) {
+			t.Errorf("on %s, the task lists the ports %v instead of %d", host, got, port)
+		}
 		must(0, server.Signal(syscall.SIGKILL))
 		must(server.Wait())
 	}

@@ -31,6 +31,7 @@ func Run(ctx context.Context, p *subprocess.Pool, key string, start subprocess.R
 		if err != nil {
 			return err
 		}
+		w.SetHosted(t.Hosted)
 		s := &session{Task: t, worker: w, log: log, slots: p.Size()}
 		err = s.run(ctx)
 		p.Return(w, s.reusable)

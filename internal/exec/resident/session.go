@@ -52,6 +52,7 @@ type Task struct {
 	Out, Log  io.Writer
 	MaxOutput int64         // in bytes; 0 means no limit
 	Timeout   time.Duration // 0 means no limit
+	Hosted    func(pid int) // see subprocess.Run
 
 	// Run sets these.
 	Begun      bool  // a worker has responded, so the task's streams may have been used

@@ -44,6 +44,8 @@ type Run struct {
 	Abort <-chan struct{}
 	// Started, if set, is called with the task's directory, which may not exist yet.
 	Started func(dir string)
+	// Hosted, if set, is called when the program starts, with the ID of the child that runs it.
+	Hosted func(pid int)
 	// Ended, if set, is called when the program has exited. Run then waits for any Read of In that
 	// is in progress, so Ended must unblock a Read that depends on the program.
 	Ended func()

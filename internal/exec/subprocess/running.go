@@ -209,6 +209,9 @@ func (t *running) begin() {
 	if t.run.Started != nil {
 		t.run.Started(t.dir)
 	}
+	if t.run.Hosted != nil {
+		t.run.Hosted(t.child.pid())
+	}
 }
 
 // listen handles the child's frames until the task ends or the child dies.

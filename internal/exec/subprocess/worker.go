@@ -33,12 +33,14 @@ type Worker struct {
 	report Report // report and err are valid once exited is closed
 	err    error
 
-	mu  sync.Mutex
-	log io.Writer
+	mu     sync.Mutex
+	log    io.Writer
+	pid    int           // of the child that runs the command, or 0 until that has started
+	hosted func(pid int) // see SetHosted
 }
 
 // StartWorker starts a worker whose standard error goes to log. It is stopped when ctx ends. The
-// function start gets a Run with only the streams, Ended and Immediate, and must fill in the rest.
+// function start gets a Run with only the streams, Hosted, Ended and Immediate, and must fill in the rest.
 func StartWorker(ctx context.Context, start Runner, log io.Writer) *Worker {
 	ctx, cancel := context.WithCancelCause(ctx)
 	theirIn, in := io.Pipe()
@@ -49,7 +51,7 @@ func StartWorker(ctx context.Context, start Runner, log io.Writer) *Worker {
 		_ = in.Close()
 		_ = theirOut.Close()
 	}
-	r := Run{In: wholeFrames{theirIn}, Out: theirOut, Err: stream.Sink(w.writeLog), Ended: hangUp, Immediate: true}
+	r := Run{In: wholeFrames{theirIn}, Out: theirOut, Err: stream.Sink(w.writeLog), Hosted: w.host, Ended: hangUp, Immediate: true}
 	go func() {
 		defer close(w.exited)
 		defer cancel(nil)
@@ -98,6 +100,26 @@ func (w *Worker) writeLog(p []byte) error {
 	return nil
 }
 
+// SetHosted is like Run.Hosted for the worker's borrower. It calls hosted at once if the command has started, and
+// the earlier function no more. The argument may be nil.
+func (w *Worker) SetHosted(hosted func(pid int)) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.hosted = hosted
+	if hosted != nil && w.pid != 0 {
+		hosted(w.pid)
+	}
+}
+
+func (w *Worker) host(pid int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.pid = pid
+	if w.hosted != nil {
+		w.hosted(pid)
+	}
+}
+
 // CloseInput ends the command's standard input, which asks it to exit.
 func (w *Worker) CloseInput() { _ = w.in.Close() }
 
@@ -139,6 +161,7 @@ func (p *Pool) Borrow(key string, start Runner, log io.Writer) (w *Worker, reuse
 // the borrower's log gets no more writes.
 func (p *Pool) Return(w *Worker, reusable bool) {
 	w.SetLog(nil)
+	w.SetHosted(nil)
 	if reusable && w.key != "" {
 		p.workers.put(w)
 	} else {

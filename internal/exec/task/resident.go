@@ -46,15 +46,17 @@ func (t *running) residentTask(ctx context.Context, streams []io.Reader, out io.
 		logs = io.MultiWriter(logs, t.w.LiveLog)
 	}
 	log := redact.NewWriter(logs, secrets)
+	watch := t.watchUsage(false)
 	task = &resident.Task{
 		Header: resident.Header{
 			Index: t.w.Task.Index, Tasks: t.stage.Tasks, Beside: len(t.inputs.sideInputs), Record: m.Record,
 			Env: t.env()[len(t.jobEnv()):],
 		},
 		Inputs: inputs, Reopen: side, Out: out, Log: io.MultiWriter(t.counters.writer(secrets...), log),
-		MaxOutput: m.Limits.Output, Timeout: m.Limits.Timeout,
+		MaxOutput: m.Limits.Output, Timeout: m.Limits.Timeout, Hosted: watch.Begin,
 	}
 	return task, func() {
+		watch.End()
 		_ = log.Flush() // none of its writers fails
 		t.peak.Store(max(t.peak.Load(), task.PeakMemory))
 	}

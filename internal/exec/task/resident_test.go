@@ -6,7 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/usage"
+	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -35,6 +38,23 @@ func TestResidentCommandServesEquivalentJobs(t *testing.T) {
 		m.Env = []string{step.env}
 		if got := b.read(t, runAll(t, r, m).Result); got != step.want {
 			t.Errorf("with %s, the tasks were numbered %s, want %s", step.env, got, step.want)
+		}
+	}
+}
+
+func TestResidentWorkerCountsForEachJob(t *testing.T) {
+	_, r, m := residentJob(t, `while next; do printf '\0\0\0\1E'; done`)
+	group := lifetime.NewGroup()
+	defer group.Wait()
+	defer group.Stop()
+	if r.cfg.Usage = usage.NewRecorder(group); r.cfg.Usage == nil {
+		needs.NotRun(t, "this system has no /proc")
+	}
+	for _, name := range []string{"starts the worker", "reuses it"} {
+		job := protocol.NewCID(protocol.CodecDagCBOR, []byte(name))
+		_, err := r.Run(t.Context(), Work{Job: job, Manifest: m, Inputs: []protocol.Input{{CID: m.Stages[0].Splits}}})
+		if _, measured := r.cfg.Usage.History(job); err != nil || !measured {
+			t.Errorf("the job that %s: measured %v, error %v", name, measured, err)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/gpu"
 	"github.com/meshnode/meshnode/internal/exec/resource"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/usage"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -30,6 +31,11 @@ func (r *Runner) Confine(run subprocess.Run, g Grant) subprocess.Run {
 		run.Env = slices.Concat(gpu.Inherited(os.LookupEnv), run.Env, gpu.Env(g.GPUs)) // the last value of a name counts
 	}
 	return run
+}
+
+// watchUsage prepares to measure one of the task's programs. The caller must end the watch.
+func (t *running) watchUsage(module bool) *usage.Watch {
+	return t.r.cfg.Usage.Watch(usage.Program{Job: t.w.Job, GPUs: gpu.IDs(t.w.Grant.GPUs), Module: module})
 }
 
 // gpusKey is the context key of the GPUs of a function.

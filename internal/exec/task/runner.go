@@ -19,6 +19,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
+	"github.com/meshnode/meshnode/internal/exec/usage"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -47,6 +48,8 @@ type Config struct {
 	Host       Host // for the commands of jobs with content
 	// Memory, if not nil, limits the total memory of the node's subprocesses.
 	Memory *resource.Budget
+	// Usage, if not nil, records what the subprocesses use for each job.
+	Usage *usage.Recorder
 	// Disk limits the bytes in a command's directory. Zero means half of the free space.
 	Disk int64
 	// Tenants confines commands. If it is nil, they run without a sandbox.

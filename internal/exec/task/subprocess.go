@@ -71,7 +71,10 @@ func (t *running) startSubprocess(ctx context.Context, p *protocol.Program, from
 	}
 	run = t.r.Confine(run, t.w.Grant)
 	t.watchYield(&run)
+	watch := t.watchUsage(p.Kind == protocol.Wasm)
+	run.Hosted = watch.Begin
 	report, err := runWatched(ctx, t.runSubprocess, run)
+	watch.End()
 	t.peak.Store(max(t.peak.Load(), report.PeakMemory))
 	t.cpu.Add(int64(report.CPUTime))
 	t.failedItems.Add(int64(report.FailedCommands))

@@ -98,6 +98,8 @@ type fakeTask struct {
 
 func (f *fakeTask) Done() <-chan struct{} { return f.done }
 
+func (f *fakeTask) Ports(context.Context) ([]int, error) { return nil, nil }
+
 func (f *fakeTask) Dial(context.Context, int) (Socket, error) {
 	defer f.dials.Add(1)
 	if f.closed.Load() {

@@ -20,6 +20,7 @@ import (
 type Task interface {
 	Done() <-chan struct{}
 	Dial(ctx context.Context, port int) (Socket, error)
+	Ports(context.Context) ([]int, error)
 	Start(context.Context, attach.Request) (*Process, error)
 }
 
@@ -75,6 +76,7 @@ type run struct {
 
 	mu       sync.Mutex
 	sessions map[*Session]bool
+	ports    []int // see listening
 }
 
 func newRun(t Task, m *protocol.Manifest, k protocol.Key) *run {
