@@ -34,6 +34,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
+	"github.com/meshnode/meshnode/internal/exec/usage"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/internal/job/access"
 	"github.com/meshnode/meshnode/internal/job/access/balance"
@@ -306,12 +307,13 @@ func (n *Node) openJobs() (err error) {
 	if n.offer.noMounts == nil {
 		mounter = c.Mounts(n, log)
 	}
+	recorder := usage.NewRecorder(n.group)
 	n.runner = task.NewRunner(task.Config{
 		Checkpoints: n.checkpoints, Returned: returned, Leftovers: n.leftovers, Residents: n.children,
 		Store: n.store, Subprocesses: children, Tenants: n.tenants, Funcs: funcs, Dir: c.path(tasksDir), Key: n.cluster.Key(),
 		Inputs: executor.Inputs{Replicas: n.replicas, Logger: log}, SortMemory: c.sortMemory(),
 		Host:   task.Host{Dir: c.Dir, Name: n.cluster.Name(), Memory: c.Memory},
-		Memory: resource.NewBudget(c.Memory), Disk: c.TaskDisk, Mounter: mounter,
+		Memory: resource.NewBudget(c.Memory), Usage: recorder, Disk: c.TaskDisk, Mounter: mounter,
 		Images: task.Images{Cache: imagecache.New(imagecache.Config{NodeDir: c.Dir, Group: n.group}), Holders: n.replicas.SourcesOf},
 	})
 
@@ -373,7 +375,9 @@ func (n *Node) openJobs() (err error) {
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Importer: n.content, Runner: n.runner, NewSlot: n.engine.NewSlot,
 		Group: n.group, Logger: log, Dir: c.Dir, Children: n.children, Tenants: n.tenants, Secrets: n.secrets, Stat: n.files.Stat,
 	})
-	n.activity = activity.New(n.cluster, n.calls.Pools)
+	n.activity = activity.New(activity.Config{
+		Cluster: n.cluster, Pools: n.calls.Pools, FailedPools: n.calls.FailedPools, Ports: sshServer.Ports, Recorder: recorder,
+	})
 	n.maps = &mapfunc.Mesh{
 		Resolve: n.cluster.ResolveFunc, Open: n.calls.Open, Submit: n.submit.Submit, Jobs: n.jobs,
 		Group: n.group, Scratch: c.path(scratchDir), Logger: log,

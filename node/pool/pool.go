@@ -136,6 +136,7 @@ func (p *Pool[In, Out]) sendAll(ctx context.Context, first int, items []In, done
 	p.c.Call(ctx, body, func(reply []byte, err error) {
 		if lost, ok := errors.AsType[*calls.LostError](err); ok {
 			err = fmt.Errorf("%w: %v", ErrLost, lost)
+			p.c.NoteFailure(err.Error())
 		}
 		if err != nil {
 			done(nil, nil, err)
@@ -150,6 +151,11 @@ func (p *Pool[In, Out]) sendAll(ctx context.Context, first int, items []In, done
 			err = fmt.Errorf("calling %q: %s", p.name, v.Error)
 		case len(v.Values) != len(items):
 			err = fmt.Errorf("%d values of %q for %d items", len(v.Values), p.name, len(items))
+		}
+		if err != nil {
+			p.c.NoteFailure(err.Error())
+		} else if len(v.Failed) > 0 {
+			p.c.NoteFailure(v.Failed[0].Text)
 		}
 		done(v.Values, v.Errors(first), err)
 	})

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/node/pool"
 	"github.com/meshnode/meshnode/testnet"
@@ -126,6 +127,14 @@ func TestPool(t *testing.T) {
 		}
 		if calls.Load() != 1 {
 			t.Errorf("it was called %d times", calls.Load())
+		}
+		isListed := func(p node.Pool) bool {
+			return p.Failed == 1 && p.Name == "panic" && strings.Contains(p.Error, "index out of range [5]")
+		}
+		soon, cancel := context.WithTimeout(ctx, time.Minute)
+		defer cancel()
+		if !lifetime.Poll(soon, time.Millisecond, func() bool { return slices.ContainsFunc(n.Activity(ctx).Pools, isListed) }) {
+			t.Error("the monitors do not show the failure")
 		}
 	})
 	t.Run("limits", func(t *testing.T) {

@@ -19,7 +19,7 @@ from typing import Any, Callable
 from ._caller.program import Program, Settings, check_options
 from ._caller.worker_group import WorkerGroup
 from ._client import placement
-from ._client.progress import Counts, counts, expect
+from ._client.progress import Counts, Failures, counts, expect
 from ._files import project_files
 from ._pickling import unpickling
 from ._pickling.versions import Version
@@ -32,8 +32,9 @@ Callback = Callable[[Any], object]
 class _Results(dict[int, Any]):
     """The pending result objects, by job. The condition empty is notified when none remain."""
 
-    def __init__(self) -> None:
+    def __init__(self, failures: Failures) -> None:
         super().__init__()
+        self._failures = failures
         self.empty = threading.Condition()
         self._setting = threading.RLock()
         self._done = 0
@@ -53,6 +54,8 @@ class _Results(dict[int, Any]):
                 cause, value = value, RuntimeError("the function raised StopIteration")
                 value.__cause__ = cause  # raised as it is, it would end the caller's loop without an error
             self._done += 1
+            if not ok:
+                self._failures.add(value)
             result._set(index, (ok, value))
 
     def fail(self, job: int, index: int, error: BaseException) -> None:
@@ -138,8 +141,8 @@ class Pool(multiprocessing.pool.Pool):
         if initializer is not None and not callable(initializer):
             raise TypeError("initializer must be a callable")
         settings = self._settings._replace(**check_options(**placement.options_in(locals())))
-        self._cache = _Results()
         self._group = WorkerGroup(Program(initializer, initargs, maxtasksperchild, settings), processes)
+        self._cache = _Results(self._group.failures)
         self._taskqueue = _Submissions(self._group.program)
         self._pool = range(self._group.size)  # multiprocessing derives the chunk size from its length
         self._feeder = threading.Thread(

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import collections
 import json
+import math
+import operator
 import os
 import signal
 import subprocess
@@ -15,7 +17,9 @@ from unittest import mock
 
 import tasks
 
-from meshnode import MeshError, Pipe, Pool, Process, Queue, shared_memory
+from meshnode import MeshError, Pipe, Pool, Process, Queue, shared_memory, submit
+from meshnode._client import api
+from meshnode._client.progress import Failures
 
 PROGRAM = os.environ.get("MESHNODE_BIN", "")
 LIMIT = 120
@@ -104,6 +108,32 @@ class TestMesh(unittest.TestCase):
             self.wait(lambda: any(counts[1:] == (5, 200) for counts in shown()))
             self.assertIn(shown()[0][0], {"unittest", "strict", "test_mesh.py"})
         self.wait(lambda: not shown())
+
+    def test_top_shows_exceptions(self) -> None:
+        """The second exception closes its pool before the next report is due."""
+
+        def shown(kind: str) -> list[tuple[int, str]]:
+            pools = json.loads(self.command("top", "--json")).get(kind, [])
+            return [(pool.get("failed", 0), pool.get("error", "")) for pool in pools]
+
+        with self.assertRaises(ZeroDivisionError), Pool(1) as pool:
+            pool.apply_async(math.sqrt, [None])
+            self.wait(lambda: (1, "TypeError: must be real number, not NoneType") in shown("pools"))
+            pool.apply(operator.truediv, [1, 0])
+        self.wait(lambda: (2, "ZeroDivisionError: division by zero") in shown("failed_pools"))
+
+    def test_the_exceptions_of_a_pool_with_secrets_have_no_message(self) -> None:
+        failures = Failures(has_secrets=True)
+        failures.add(KeyError("hunter2"))
+        self.assertEqual((failures.count, failures.latest), (1, "KeyError"))
+
+    def test_monitors_describe_a_job(self) -> None:
+        job = submit(math.sqrt, [4, None], env="node")
+        job.errors(LIMIT)
+        self.wait(lambda: api.call(f"/v1/jobs/{job.id}/failures"))
+        [failure] = api.call(f"/v1/jobs/{job.id}/failures")
+        self.assertEqual((failure["args"], failure["reason"]), ("item 1", "TypeError"))
+        self.wait(lambda: failure["worker"] in api.call(f"/v1/jobs/{job.id}/usage")["nodes"])
 
     def test_a_refusal_states_its_reason_once(self) -> None:
         with self.assertRaises(MeshError) as refused, Pool(require=["unicorn"]) as pool:

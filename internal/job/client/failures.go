@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
@@ -12,7 +13,11 @@ import (
 	"github.com/meshnode/meshnode/storage"
 )
 
-// Failures describes the first failed commands of a job, in task order.
+// maxFailureLog limits the lines that are quoted of each failure.
+const maxFailureLog = 2 << 10
+
+// Failures describes the first failed commands or items of a job, in task order. For a schedule, it describes the
+// last failed runs, newest first.
 func (c *Client) Failures(ctx context.Context, job protocol.CID) ([]api.CommandFailure, error) {
 	s, err := c.State(ctx, job)
 	if err != nil {
@@ -22,20 +27,21 @@ func (c *Client) Failures(ctx context.Context, job protocol.CID) ([]api.CommandF
 	if err != nil {
 		return nil, err
 	}
-	runs := slices.DeleteFunc(c.Runs(ctx, s), func(r protocol.TaskRun) bool {
-		return !r.Counts || r.Outcome().FailedItems == 0 || !runsCommands(m, r.Task.Stage)
-	})
+	runs := slices.DeleteFunc(c.Runs(ctx, s), func(r protocol.TaskRun) bool { return !r.Counts || r.Outcome().FailedItems == 0 })
+	if m.Schedule.Repeats() {
+		slices.Reverse(runs)
+	}
 	out, splits := []api.CommandFailure{}, storage.NewSplits()
-	for _, r := range runs[:min(len(runs), api.MaxCommandFailures)] {
-		f := api.CommandFailure{Task: r.Task.String(), Worker: r.Worker}
-		full := ""
-		if cmd, err := c.commandOf(ctx, splits, m, r); err == nil { // otherwise the task's name must do
-			full = cmd.Command
-			f.Args = shellcmd.Abbreviate(cmd.Label)
-			f.Command = shellcmd.Abbreviate(cmd.Command)
+	for _, r := range runs {
+		room := api.MaxCommandFailures - len(out)
+		if room == 0 {
+			break
 		}
-		f.Reason, f.Stderr = shellcmd.Excerpt(c.Log(ctx, r), full)
-		out = append(out, f)
+		if m.Items > 0 {
+			out = append(out, c.failedItems(ctx, r, room)...)
+		} else if runsCommands(m, r.Task.Stage) {
+			out = append(out, c.failedCommand(ctx, splits, m, r))
+		}
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, fmt.Errorf("describing failed commands: %w", err)
@@ -43,8 +49,30 @@ func (c *Client) Failures(ctx context.Context, job protocol.CID) ([]api.CommandF
 	return out, nil
 }
 
-// runsCommands reports whether a stage's tasks are shell commands. Those of a Python job count their
-// failed items in the same counter.
+func (c *Client) failedCommand(ctx context.Context, splits *storage.Splits, m *protocol.Manifest, r protocol.TaskRun) api.CommandFailure {
+	log := c.Log(ctx, r)
+	f := api.CommandFailure{Task: r.Task.String(), Worker: r.Worker, Log: lastLines(log)}
+	full := ""
+	if cmd, err := c.commandOf(ctx, splits, m, r); err == nil { // otherwise the task's name must do
+		full = cmd.Command
+		f.Args = shellcmd.Abbreviate(cmd.Label)
+		f.Command = shellcmd.Abbreviate(cmd.Command)
+	}
+	f.Reason, f.Stderr = shellcmd.Excerpt(log, full)
+	return f
+}
+
+// lastLines returns the end of a log, from the start of a line if it has one.
+func lastLines(log string) string {
+	log = strings.TrimRight(log, "\n")
+	if len(log) > maxFailureLog {
+		log = log[len(log)-maxFailureLog:]
+		log = log[strings.IndexByte(log, '\n')+1:]
+	}
+	return strings.ToValidUTF8(log, "?")
+}
+
+// runsCommands reports whether a stage's tasks are shell commands.
 func runsCommands(m *protocol.Manifest, stage int) bool {
 	return stage < len(m.Stages) && slices.ContainsFunc(m.Stages[stage].Steps, func(p protocol.Program) bool { return p.Errands })
 }

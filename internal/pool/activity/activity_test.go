@@ -1,11 +1,17 @@
 package activity
 
 import (
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/meshnode/meshnode/api"
+	jobusage "github.com/meshnode/meshnode/internal/exec/usage"
 	"github.com/meshnode/meshnode/protocol"
 )
+
+var job = protocol.NewCID(protocol.CodecDagCBOR, []byte("job"))
 
 func TestResponsesOutOfBoundsAreRefused(t *testing.T) {
 	valid := response{Pools: []pool{{ID: "a", Name: "train.py", Done: 3}}, Usage: &usage{CPUs: 2, Permille: 1000, Memory: 8, MemoryUsed: 8}}
@@ -16,12 +22,28 @@ func TestResponsesOutOfBoundsAreRefused(t *testing.T) {
 		"too many pools":      {Pools: make([]pool, maxPools+1)},
 		"a long name":         {Pools: []pool{{Name: strings.Repeat("x", protocol.MaxName+1)}}},
 		"a negative count":    {Pools: []pool{{Pending: -1}}},
+		"a long error":        {FailedPools: []pool{{Error: strings.Repeat("x", protocol.MaxName+1)}}},
+		"code as a task":      {Ports: []port{{Job: job, Task: "0/0; reboot", Port: 80}}},
+		"points without time": {History: &history{Step: time.Second, Points: make([]point, 2)}},
 		"more than full load": {Usage: &usage{CPUs: 1, Permille: 1001}},
 		"too much memory":     {Usage: &usage{CPUs: 1, Memory: 1, MemoryUsed: 2}},
 	} {
 		if _, err := activityCall.DecodeAnswer(protocol.Encode(r)); err == nil {
 			t.Errorf("%s was accepted", name)
 		}
+	}
+}
+
+func TestHistorySurvivesDifferentClocks(t *testing.T) {
+	theirs, ours := time.Unix(1e9, 0), time.Unix(2e9, 0)
+	points := []api.UsagePoint{{CPU: 1.5, Memory: 100, GPU: 0.25, GPUMemory: 8}, {}}
+	series := api.UsageSeries{Start: theirs.Add(-4 * time.Second), End: theirs.Add(-time.Second), Step: 2 * time.Second, Points: points}
+	r, err := activityCall.DecodeAnswer(protocol.Encode(response{History: encodeHistory(jobusage.History{UsageSeries: series}, theirs)}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := r.History.decode(ours); ours.Sub(got.Start) != 4*time.Second || ours.Sub(got.End) != time.Second || !slices.Equal(got.Points, points) {
+		t.Errorf("got %+v", got)
 	}
 }
 

@@ -111,6 +111,7 @@ type Session struct {
 	calls         map[uint64]*call
 	removed       int64 // calls that are no longer pending
 	counts        callerCounts
+	failures      callerFailures
 	queue         callQueue
 	firstCall     []byte // see SetFirstCall
 	workers       []*worker

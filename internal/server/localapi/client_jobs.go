@@ -186,6 +186,11 @@ func (c *Client) Failures(ctx context.Context, job protocol.CID) ([]api.CommandF
 	return route.Failures.Call(ctx, c, job)
 }
 
+// JobUsage returns what a job has used over time.
+func (c *Client) JobUsage(ctx context.Context, job protocol.CID) (api.JobUsage, error) {
+	return route.JobUsage.Call(ctx, c, job)
+}
+
 // Explain returns the history and current state of a task, given as STAGE/INDEX. If task is empty,
 // it explains the whole job.
 func (c *Client) Explain(ctx context.Context, job protocol.CID, task string) (api.Explanation, error) {

@@ -140,6 +140,7 @@ func (c *callClient) listen(session *node.CallSession, in *bufio.Reader) error {
 				return fmt.Errorf("%w: decoding the progress frame: %w", node.ErrInput, err)
 			}
 			session.SetProgress(counts.Done, counts.Total)
+			session.SetFailures(counts.Failed, counts.Error)
 		case route.FrameEnd:
 			session.Finish()
 		default:

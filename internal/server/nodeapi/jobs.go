@@ -47,6 +47,7 @@ func handleJobs(mux *http.ServeMux, n *node.Node) {
 	route.Record.Handle(mux, func(ctx context.Context, job protocol.CID, w io.Writer) error { return record(ctx, n, job, w) })
 	route.Counters.Handle(mux, n.Counters)
 	route.Failures.Handle(mux, n.Failures)
+	route.JobUsage.Handle(mux, func(ctx context.Context, job protocol.CID) (api.JobUsage, error) { return n.JobUsage(ctx, job), nil })
 	route.Explain.Handle(mux, func(ctx context.Context, q route.Task) (api.Explanation, error) {
 		if q.Name == "" {
 			return n.Explain(ctx, q.Job, nil)

@@ -30,6 +30,7 @@ class WorkerGroup:
         self._warned = self._told_preempted = False
         self._opening = threading.Lock()
         self._anywhere = program.open(self._processes)
+        self.failures = self._anywhere.failures  # which report_progress includes
         self._here: Session | None = self._anywhere if program.needs_here else None
         self._warming = self.size if program.warms_up else 0
         self._failure: BaseException | None = None  # of the initializer

@@ -1,4 +1,4 @@
-"""What the web page and meshnode top show of a pool: its program's name and its progress.
+"""What the web page and meshnode top show of a pool: its program's name, its progress and its failures.
 
 The node sees only the few calls that a pool has sent ahead, so the pool reports its own counts.
 """
@@ -13,12 +13,36 @@ import threading
 from collections.abc import Mapping
 from typing import Any, Callable
 
+from ..errors import ClosedError
+
 # How often the counts are reported, if they have changed.
 _REPORT_SECONDS = 1.0
 # Up to this many pending results are inspected one by one. More count as one task each.
 _MAX_INSPECTED = 10_000
+# The characters of an exception's message that are reported.
+_MAX_MESSAGE = 200
 
 Counts = tuple[int, int]  # tasks done, and all tasks or 0 if their number is unknown
+
+
+class Failures:
+    """Counts a pool's failed tasks, and describes the latest. Every member of the mesh can read that."""
+
+    def __init__(self, has_secrets: bool) -> None:
+        self.count = 0
+        self.latest = ""
+        self._has_secrets = has_secrets  # a message could contain one, and only the workers know their values
+
+    def add(self, error: object) -> None:
+        if isinstance(error, ClosedError):  # the program has terminated its pool
+            return
+        message = ""
+        if not self._has_secrets:
+            with contextlib.suppress(Exception):  # __str__ is the user's code
+                message = str(error).strip()[:_MAX_MESSAGE]
+        kind = type(error).__name__
+        self.latest = f"{kind}: {message}" if message else kind
+        self.count += 1
 
 
 def program_name() -> str:

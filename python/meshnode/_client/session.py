@@ -25,7 +25,7 @@ from .._wire.link import Link, WorkQueue
 from ..errors import ClosedError, MeshError, WorkerDiedError
 from . import request_fields
 from .connection import WARN_SECONDS, Connection, format_error
-from .progress import program_name
+from .progress import Failures, program_name
 
 # Limits on the unanswered calls, all of which the node keeps in memory.
 MAX_CALLS = 64
@@ -36,6 +36,9 @@ MAX_BLOB_BYTES = 256 << 20
 
 # Characters of a dead worker's log that its error includes.
 _MAX_LOG = 2000
+
+# How long close waits for another thread's frame before it gives up its report of failures.
+_LAST_REPORT_SECONDS = 0.5
 
 _reported: set[str] = set()
 
@@ -91,6 +94,8 @@ class Session:
         self.workers = 0
         self.nodes: list[str] = []
         self.version = 1  # of the node's side of the protocol
+        self.failures = Failures(bool(options.secrets))
+        self._counts = {"done": 0, "total": 0, "failed": 0}  # the counts that were last sent
         self._notes: dict[str, None] = {}
         self.ended = threading.Event()
         self._opened = threading.Event()  # set by the first WORKERS frame or an error
@@ -157,9 +162,10 @@ class Session:
         return self._sending
 
     def send_progress(self, done: int, total: int) -> None:
-        """Tells the node how many of the pool's tasks are done, for display."""
+        """Tells the node how many of the pool's tasks are done, and about their failures, for display."""
         if self.version >= 2:  # an earlier release would end the session
-            self._try_send(frames.PROGRESS, json.dumps({"done": done, "total": total}).encode())
+            with self._sending:
+                self._try_send(frames.PROGRESS, self._progress(done, total))
 
     def note(self, text: str) -> None:
         """Adds a line to the error with which the session may fail."""
@@ -173,15 +179,37 @@ class Session:
     def finish(self) -> None:
         """Tells the node that no more calls follow. The session ends once all are answered."""
         self._end_expected = True
+        if self._has_unreported_failures():
+            self.send_progress(self._counts["done"], self._counts["total"])
         self._try_send(frames.END)
 
     def close(self, error: BaseException | None = None) -> None:
         """Ends the session, kills its workers, and waits for the reader thread."""
+        self._report_last_failures()
         self._fail(error or ClosedError("the workers were stopped before this call was answered"))
         with contextlib.suppress(OSError):  # the node has already closed the connection
             self._socket.shutdown(socket.SHUT_RDWR)
         if self._reader.ident is not None and threading.current_thread() is not self._reader:
             self._reader.join()
+
+    def _progress(self, done: int, total: int) -> bytes:
+        """Returns the payload of a PROGRESS frame, which the caller must send while it holds _sending."""
+        self._counts = {"done": max(done, self.failures.count), "total": total, "failed": self.failures.count}
+        return json.dumps({**self._counts, "error": self.failures.latest}).encode()
+
+    def _has_unreported_failures(self) -> bool:
+        return self.version >= 2 and self.failures.count > self._counts["failed"]
+
+    def _report_last_failures(self) -> None:
+        """Reports the exception that may be closing the pool, unless the node has stopped reading."""
+        if not self._has_unreported_failures() or not self._sending.acquire(timeout=_LAST_REPORT_SECONDS):
+            return
+        try:
+            payload = self._progress(self._counts["done"], self._counts["total"])
+            with contextlib.suppress(OSError):  # the connection is closed, or its buffer is full
+                self._socket.send(frames.frame(frames.PROGRESS, payload), socket.MSG_DONTWAIT)
+        finally:
+            self._sending.release()
 
     def _is_full(self, more: int, blob_bytes: int) -> bool:
         if blob_bytes and len(self._calls) > self.workers and self._blob_bytes + blob_bytes > MAX_BLOB_BYTES:

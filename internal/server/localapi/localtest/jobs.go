@@ -60,6 +60,7 @@ func (n *Node) handleJobs(mux *http.ServeMux) {
 	describe(n, mux, route.JobStatus, "JobStatus", func(st api.JobStatus) api.JobStatus { return st })
 	describe(n, mux, route.Counters, "Counters", func(api.JobStatus) []api.Counter { return n.Counted })
 	describe(n, mux, route.Failures, "Failures", func(api.JobStatus) []api.CommandFailure { return nil })
+	describe(n, mux, route.JobUsage, "JobUsage", func(api.JobStatus) api.JobUsage { return api.JobUsage{} })
 	describe(n, mux, route.Parts, "Parts", func(api.JobStatus) (parts []protocol.CID) {
 		for _, part := range n.PartFiles {
 			parts = append(parts, rawCID(part))

@@ -58,8 +58,10 @@ type (
 		Version int      `json:"version"`
 	}
 	CountsFrame struct {
-		Done  int64 `json:"done"`
-		Total int64 `json:"total"`
+		Done   int64  `json:"done"`
+		Total  int64  `json:"total"`
+		Failed int64  `json:"failed,omitempty"`
+		Error  string `json:"error,omitempty"`
 	}
 	LossFrame struct {
 		Node      string `json:"node"`

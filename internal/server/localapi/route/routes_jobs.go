@@ -47,6 +47,8 @@ var (
 	Counters = call[protocol.CID, []api.Counter]("GET /v1/jobs/{cid}/counters")
 	// Failures returns the job's first [failed commands](json.md#activity).
 	Failures = call[protocol.CID, []api.CommandFailure]("GET /v1/jobs/{cid}/failures")
+	// JobUsage returns the job's [use of processors, memory and GPUs](monitoring.md#use-over-time) over time.
+	JobUsage = call[protocol.CID, api.JobUsage]("GET /v1/jobs/{cid}/usage", quick)
 	// Explain returns the history of the job, or of `?task=STAGE/INDEX`.
 	Explain = call[Task, api.Explanation]("GET /v1/jobs/{cid}/story")
 	// Commands reports `{"index", "state", "task", "report", "size"}` for each command of a job of

@@ -19,7 +19,7 @@ var (
 	AllPeers = call[None, PeersReply]("GET /v1/regions/peers", quick)
 	// Meet connects to the member at `{"addr"}`.
 	Meet = action[Address]("POST /v1/peers")
-	// Activity returns `{"pools", "usage"}`: the [pools and machine load](json.md#activity) of the
+	// Activity returns the [pools, ports and machine load](json.md#activity) of the
 	// node's region.
 	Activity = call[None, api.Activity]("GET /v1/activity", quick)
 	// Checkup returns the findings of `doctor`.
