@@ -224,13 +224,13 @@ arrow keys scroll, and q quits. If the output is not a terminal, top prints one 
 		json:    true,
 		onNode: func(x *invocation) error {
 			if !x.json && render.IsInteractive(os.Stdout) {
-				return top.Run(x.ctx, x.node)
+				return top.Run(x.ctx, x.node, x.Home.Command())
 			}
 			s, err := top.Measure(x.ctx, x.node)
 			if err != nil || x.json {
 				return x.printJSON(s, err)
 			}
-			return top.Print(x.out, s)
+			return top.Print(x.out, s, x.Home.Command())
 		},
 	})
 }

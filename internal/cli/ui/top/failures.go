@@ -6,6 +6,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/job/overview"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -23,12 +24,12 @@ func current(j api.JobStatus, now time.Time) bool {
 	if !j.State.Ended() {
 		return true
 	}
-	failed := j.CommandsFailed > 0 || j.State == protocol.StateFailed
+	failed := overview.HasFailures(j) || j.State == protocol.StateFailed
 	return failed && j.Finished != nil && now.Sub(*j.Finished) < failureShown
 }
 
-// fetchFailures describes the failed commands of the newest jobs that have any. It asks only about
-// jobs whose list in known is incomplete.
+// fetchFailures describes the failed commands or items of the newest jobs that have any. It asks only
+// about jobs whose list in known is incomplete.
 func fetchFailures(
 	ctx context.Context, ask func(context.Context, protocol.CID) ([]api.CommandFailure, error), jobs []api.JobStatus, known map[string][]api.CommandFailure,
 ) map[string][]api.CommandFailure {
@@ -36,11 +37,11 @@ func fetchFailures(
 	defer cancel()
 	all := map[string][]api.CommandFailure{}
 	for _, j := range jobs {
-		if j.CommandsFailed == 0 || j.Items > 0 || len(all) == maxFailedJobs {
+		if !overview.HasFailures(j) || len(all) == maxFailedJobs {
 			continue
 		}
 		list := known[j.Job.String()]
-		if len(list) < min(j.CommandsFailed, api.MaxCommandFailures) {
+		if overview.LacksFailures(j, list) {
 			if fresh, err := ask(ctx, j.Job); err == nil { // otherwise the job's state still has their number
 				list = fresh
 			}

@@ -30,14 +30,14 @@ func addAttempts(ctx context.Context, ask func(context.Context, protocol.CID) (a
 	}
 }
 
-// rankRows returns the rows that follow a job on several nodes.
-func rankRows(j api.JobStatus, names render.Names) (rows []row) {
+// rankNotes describes the scripts of a job that run on several nodes.
+func rankNotes(j api.JobStatus, names render.Names) (notes []note) {
 	for _, a := range j.Attempts[:min(len(j.Attempts), maxAttemptsShown)] {
-		text := "  ranks on " + render.RankList(a, names)
+		text := "ranks on " + render.RankList(a, names)
 		if len(a.Links) > 0 {
 			text += "; " + render.SlowLinks(a)
 		}
-		rows = append(rows, cells(text))
+		notes = append(notes, note{text: text})
 	}
-	return rows
+	return notes
 }

@@ -3,115 +3,187 @@ package top
 import (
 	"cmp"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
-	"github.com/charmbracelet/x/ansi"
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/job/overview"
 	"github.com/meshnode/meshnode/protocol"
 )
 
-const (
-	// maxFailuresShown bounds the failed commands that are listed under a job.
-	maxFailuresShown = 3
-	// maxNameWidth bounds a job's name, so that the columns after it stay on the screen.
-	maxNameWidth = 32
+var (
+	jobColumns = []column{
+		{"JOB", 4}, {"NAME", 0}, {"STATE", 0}, {"TASKS", 0}, {"", 2}, {"RUNNING", 3}, {"WORKERS", 7}, {"SINCE", 0},
+		{"OWNER", 5}, {"WHERE", 1}, {"RUN TIME", 6},
+	}
+	nodeColumns = []column{
+		{"NODE", 0}, {"STATE", 0}, {"BUSY", 0}, {"QUEUED", 2}, {"CPU", 0}, {"MEMORY", 1}, {"GPUS", 0}, {"FREE DISK", 3}, {"LATENCY", 4},
+	}
 )
 
-// row is a line of a table.
-type row struct {
-	cells  []string // a single cell spans all columns
-	failed bool     // shown in red
-}
-
-func cells(texts ...string) row { return row{cells: texts} }
-
-// jobRows returns the table of pools and jobs, without the entries that are scrolled away.
-func (m *model) jobRows() []row {
-	s, names := m.shown, render.NamesOf(m.shown.Nodes)
-	rows := []row{cells("JOB", "NAME", "STATE", "TASKS", "", "RUNNING", "WORKERS", "SINCE", "OWNER", "WHERE", "RUN TIME")}
-	pools, jobs := m.pools(), m.jobs()
-	for _, p := range pools[min(m.skip, len(pools)):] {
-		rows = append(rows, poolRow(p, names, s.At))
+// entries returns the pools and jobs that match the filter: those that run, those that wait, and those that have ended.
+func (m *model) entries() []entry {
+	s := m.shown
+	if s == nil {
+		return nil
 	}
-	for _, j := range jobs[min(max(0, m.skip-len(pools)), len(jobs)):] {
-		rows = append(rows, jobRow(j, names, s.At))
-		lacksWork := j.Running == 0 || j.Service != nil
-		if j.Waiting != "" && lacksWork && j.Place <= 1 { // the others wait for that one
-			rows = append(rows, cells("  waiting: "+names.Replace(j.Waiting)))
-		}
-		rows = append(rows, rankRows(j, names)...)
-		failures := s.Failures[j.Job.String()]
-		for _, f := range failures[:min(len(failures), maxFailuresShown)] {
-			rows = append(rows, failureRow(f, names))
+	d := describer{names: render.NamesOf(s.Nodes), now: s.At, failures: s.Failures}
+	viewer := overview.Viewer{Program: m.program}
+	if self := slices.IndexFunc(s.Nodes, func(p api.Peer) bool { return p.Self }); self >= 0 {
+		viewer.Node = s.Nodes[self].ID
+	}
+	d.forwards = viewer.Forwards(s.Jobs, s.Ports)
+	var running, waiting, ended []entry
+	for _, p := range slices.Concat(s.Pools, s.FailedPools) {
+		switch {
+		case !m.matches("pool", p.Name):
+		case p.Ended.IsZero():
+			running = append(running, d.pool(p))
+		default:
+			ended = append(ended, d.pool(p))
 		}
 	}
-	return rows
+	for _, j := range s.Jobs {
+		switch {
+		case !m.ended && !current(j, s.At):
+		case !m.matches(j.Job.String(), j.Name, string(j.State), jobState(j)):
+		case j.State.Ended():
+			ended = append(ended, d.job(j))
+		case j.Running == 0 && (j.Waiting != "" || j.State == protocol.StatePending):
+			waiting = append(waiting, d.job(j))
+		default:
+			running = append(running, d.job(j))
+		}
+	}
+	return slices.Concat(running, waiting, ended)
 }
 
-func jobRow(j api.JobStatus, names render.Names, now time.Time) row {
+// describer turns the jobs and pools of a snapshot into entries.
+type describer struct {
+	names    render.Names
+	now      time.Time
+	failures map[string][]api.CommandFailure
+	forwards map[string][]overview.Forward
+}
+
+func (d describer) job(j api.JobStatus) entry {
 	since := "-"
 	if j.Started != nil {
-		since = cmp.Or(j.Finished, &now).Sub(*j.Started).Round(time.Second).String()
+		since = age(*j.Started, *cmp.Or(j.Finished, &d.now))
 	}
 	id := j.Job.String()
+	id = "..." + id[max(0, len(id)-8):]
 	done, total, _ := render.JobProgress(j)
-	r := cells("..."+id[max(0, len(id)-8):], shorten(render.OrDash(j.Name)), render.JobState(j), render.JobFraction(j),
-		bar(done, total), fmt.Sprint(j.Running), fmt.Sprint(len(j.Workers)), since,
-		shorten(names.Short(j.Submitter)), shorten(render.JobWhere(j, names)), render.JobRunTime(j))
+	tasks, progress := render.JobFraction(j), bar(done, total)
+	if j.Schedule.Cron != "" {
+		tasks = render.Count(j.CommandsDone, "run")
+		progress = ""
+	}
 	crashes := j.Service != nil && j.Service.CrashLoop
-	r.failed = j.State == protocol.StateFailed || crashes
-	return r
+	return entry{
+		cells: []string{
+			id, cmp.Or(j.Name, id), jobState(j), tasks, progress, fmt.Sprint(j.Running), fmt.Sprint(len(j.Workers)), since,
+			d.names.Short(j.Submitter), render.JobWhere(j, d.names), render.JobRunTime(j),
+		},
+		notes:  d.notes(j),
+		failed: j.State == protocol.StateFailed || crashes || overview.HasFailures(j),
+		ended:  j.State.Ended(),
+	}
 }
 
-func poolRow(p api.Pool, names render.Names, now time.Time) row {
+// jobState is like render.JobState, but shorter. It never calls a job with failures final.
+func jobState(j api.JobStatus) string {
+	state := string(j.State)
+	switch {
+	case j.Service != nil && j.Service.CrashLoop && !j.State.Ended():
+		return "crash loop"
+	case j.Service != nil:
+		return render.JobState(j)
+	case j.Running == 0 && j.Cause == protocol.CauseStartTime:
+		state = "scheduled"
+	case j.Running == 0 && j.Waiting != "":
+		state = "waiting"
+	}
+	if !overview.HasFailures(j) || j.Schedule.Cron != "" {
+		return state
+	}
+	if j.State == protocol.StateFinal {
+		return fmt.Sprintf("%d failed", j.CommandsFailed)
+	}
+	return fmt.Sprintf("%s, %d failed", state, j.CommandsFailed)
+}
+
+func (d describer) pool(p api.Pool) entry {
 	state, calls, progress := "idle", fmt.Sprintf("%d done", p.Done), ""
 	if p.Pending > 0 {
-		state = fmt.Sprintf("running (%d pending)", p.Pending)
+		state = fmt.Sprintf("%d pending", p.Pending)
 	}
 	if p.Total > 0 {
 		calls, progress = fmt.Sprintf("%d/%d", p.Done, p.Total), bar(int(p.Done), int(p.Total))
 	}
-	return cells("pool", shorten(p.Name+" from "+names.Short(p.Node)), state, calls, progress,
-		fmt.Sprint(min(int64(p.Workers), p.Pending)), fmt.Sprint(p.Workers), max(0, now.Sub(p.Started)).Round(time.Second).String())
-}
-
-func failureRow(f api.CommandFailure, names render.Names) row {
-	text := fmt.Sprintf("  failed: %s (%s on %s)", cmp.Or(f.Args, f.Command, "task "+f.Task), cmp.Or(f.Reason, "log lost"), names.Short(f.Worker))
-	if f.Stderr != "" {
-		text += ": " + f.Stderr
+	e := entry{failed: p.Failed > 0, ended: !p.Ended.IsZero()}
+	until := d.now
+	if e.ended { // its last counts may be a second old
+		state, calls, progress = fmt.Sprintf("%d failed", p.Failed), "-", ""
+		until = p.Ended
 	}
-	return row{cells: []string{text}, failed: true}
+	owner := d.names.Short(p.Node)
+	e.cells = []string{
+		"pool", p.Name, state, calls, progress, fmt.Sprint(min(int64(p.Workers), p.Pending)), fmt.Sprint(p.Workers),
+		age(p.Started, until), owner, "from " + owner, "-",
+	}
+	if e.failed {
+		e.notes = []note{{text: render.Count(int(p.Failed), "call") + " failed: " + p.Error, failed: true}}
+	}
+	return e
 }
 
-func shorten(name string) string { return ansi.Truncate(render.Printable(name), maxNameWidth, "...") }
+// age formats the time between two moments. It leaves out the seconds after an hour.
+func age(from, to time.Time) string {
+	d := max(0, to.Sub(from)).Round(time.Second)
+	if d < time.Hour {
+		return d.String()
+	}
+	return strings.TrimSuffix(d.Truncate(time.Minute).String(), "0s")
+}
 
-// nodeRows returns the table of nodes.
-func (m *model) nodeRows() []row {
+// bar draws a fraction as a bar of ten characters.
+func bar(part, whole int) string {
+	const letters = 10
+	if whole <= 0 {
+		return strings.Repeat(".", letters)
+	}
+	full := min(letters, part*letters/whole)
+	return strings.Repeat("#", full) + strings.Repeat(".", letters-full)
+}
+
+// nodeEntries returns the rows of the table of nodes.
+func (m *model) nodeEntries() (entries []entry) {
 	usage := map[peer.ID]api.Usage{}
 	for _, u := range m.shown.Usage {
 		usage[u.Node] = u
 	}
-	rows := []row{cells("NODE", "STATE", "BUSY", "QUEUED", "CPU", "MEMORY", "GPUS", "FREE DISK", "LATENCY")}
 	for _, p := range m.nodes() {
 		state := render.PeerState(p)
 		if p.Sandbox && p.Live() {
 			state += ", sandbox"
 		}
-		r := cells(render.PeerName(p), state, "-", "-", "-", "-", "-", "-", "-")
+		cells := []string{render.PeerName(p), state, "-", "-", "-", "-", "-", "-", "-"}
 		if !render.Offline(p) && p.State != api.Older {
 			cpu, memory := "-", "-"
 			if u, known := usage[p.ID]; known {
 				cpu, memory = fmt.Sprintf("%.0f%%", 100*u.CPU), quantity.FormatBytes(u.MemoryUsed)+"/"+quantity.FormatBytes(u.Memory)
 			}
-			copy(r.cells[2:], []string{
+			copy(cells[2:], []string{
 				fmt.Sprintf("%d/%d", p.Running, p.Slots), fmt.Sprint(p.Queued), cpu, memory, render.GPUs(p), render.FreeDisk(p), render.Latency(p),
 			})
 		}
-		rows = append(rows, r)
+		entries = append(entries, entry{cells: cells})
 	}
-	return rows
+	return entries
 }

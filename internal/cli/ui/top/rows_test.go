@@ -2,9 +2,13 @@ package top
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/charmbracelet/x/ansi"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
@@ -36,10 +40,10 @@ func TestPoolsFailuresAndUsage(t *testing.T) {
 		t.Errorf("%d queries about %d jobs", asked, len(s.Jobs))
 	}
 	const failure = `  failed: a\u001b[2J.png (exit status 3 on box): oops`
-	text := strings.Join((&model{shown: s, width: plainWidth, color: true}).tables(-1), "\n")
+	text := strings.Join((&model{shown: s, width: plainWidth, color: true}).tables(100), "\n")
 	rest := text
 	for _, want := range []string{
-		"train.py from box", "running (70 pending)", "30/100", "###.......", "recent", "\x1b[31m" + failure, "NODE", "42%", "2.0 GiB/8.0 GiB", "1/3",
+		"train.py", "70 pending", "30/100", "###.......", "from box", "recent", "\x1b[31m" + failure, "NODE", "42%", "2.0 GiB/8.0 GiB", "1/3",
 	} {
 		var found bool
 		if _, rest, found = strings.Cut(rest, want); !found {
@@ -47,7 +51,78 @@ func TestPoolsFailuresAndUsage(t *testing.T) {
 		}
 	}
 	var plain strings.Builder
-	if err := Print(&plain, s); err != nil || strings.Contains(plain.String(), "\x1b") || strings.Contains(plain.String(), "old") {
+	if err := Print(&plain, s, "meshnode"); err != nil || strings.Contains(plain.String(), "\x1b") || strings.Contains(plain.String(), "old") {
 		t.Errorf("got %v and\n%s", err, &plain)
+	}
+}
+
+// busyMesh has one job of each kind, behind the given number of newer jobs that have failed.
+func busyMesh(failed int) *Snapshot {
+	now := time.Now()
+	s := &Snapshot{At: now, Failures: map[string][]api.CommandFailure{}, ReceivedRate: 3 << 20, SentRate: 3 << 20}
+	for _, name := range []string{"laptop", "a-workstation-in-the-attic"} {
+		s.Nodes = append(s.Nodes, api.Peer{ID: "me", Self: name == "laptop", Name: name, State: api.Alive, Sandbox: true, Slots: 64, FreeDisk: 1 << 39})
+	}
+	s.Usage = []api.Usage{{Node: "me", CPU: 1, Memory: 512 << 30, MemoryUsed: 300 << 30}}
+	add := func(name string, j api.JobStatus) protocol.CID {
+		j.Job, j.Name, j.Submitter, j.Started = protocol.NewCID(protocol.CodecDagCBOR, []byte(name)), name, "me", &now
+		s.Jobs = append(s.Jobs, j)
+		return j.Job
+	}
+	for i := range failed {
+		id := add(fmt.Sprint("old-", i), api.JobStatus{State: protocol.StateFinal, Finished: &now, Items: 9, ItemsDone: 9, CommandsFailed: 3})
+		s.Failures[id.String()] = slices.Repeat([]api.CommandFailure{{Worker: "me", Args: "item 4", Reason: "ValueError", Stderr: "bad rate"}}, 3)
+	}
+	train := add("train with a name that is much too long for its column", api.JobStatus{
+		State: protocol.StateRunning, Running: 1, Total: 1, Attempts: []api.Attempt{{Ranks: []api.Rank{{Node: "me"}, {Node: "me"}}}},
+	})
+	add("report", api.JobStatus{
+		State: protocol.StatePending, Cause: protocol.CauseDependency, Waiting: fmt.Sprintf(`it waits for job %s ("train") to finish`, train),
+	})
+	add("nightly", api.JobStatus{
+		State: protocol.StateRunning, Cause: protocol.CauseStartTime, Waiting: "it waits until", Commands: true, Parts: 359, CommandsDone: 2,
+		Schedule: protocol.ScheduleState{Cron: "@daily", Next: time.Date(2100, 1, 2, 3, 4, 5, 0, time.Local)},
+	})
+	service := add("api", api.JobStatus{State: protocol.StateRunning, Running: 2, Service: &api.ServiceStatus{Min: 2, Wanted: 2, Ready: 2}})
+	s.Ports = []api.Port{{Job: service, Port: 8000, Declared: true, Listening: true, Allowed: true}}
+	s.Pools = []api.Pool{{Name: "fit.py", Node: "me", Started: now, Pending: 1, Failed: 2, Error: "KeyError: 'rate'"}}
+	return s
+}
+
+func TestSmallScreen(t *testing.T) {
+	for _, failed := range []int{1, 30} {
+		m := &model{shown: busyMesh(failed), program: "meshnode", width: 80, height: 24}
+		text := m.View().Content
+		lines := strings.Split(text, "\n")
+		if len(lines) != m.height || slices.ContainsFunc(lines, func(l string) bool { return ansi.StringWidth(l) > m.width }) {
+			t.Errorf("the screen does not have 80 by 24 characters:\n%s", text)
+		}
+		rest := text
+		for _, want := range []string{
+			"out 3.0 MiB/s", "SINCE", "fit.py", "KeyError: 'rate'", "train with", "ranks on", "2/2 ready", "port 8000: meshnode forward api",
+			`waits for "train" to finish`, "scheduled", "2 runs", "@daily; next run 2100-01-02 03:04:05",
+			"old-0", "3 failed", "item 4 (ValueError on", "bad rate", "MEMORY", "laptop", "300.0 GiB/512.0 GiB", "a-workstation", "arrows scroll",
+		} {
+			var found bool
+			if _, rest, found = strings.Cut(rest, want); !found {
+				t.Fatalf("%q is missing or out of order in\n%s", want, text)
+			}
+		}
+		if strings.Contains(text, "final") || strings.Contains(text, " more") != (failed > 1) {
+			t.Errorf("with %d failed jobs:\n%s", failed, text)
+		}
+	}
+}
+
+func TestPrintCutsNothing(t *testing.T) {
+	s := busyMesh(30)
+	var out strings.Builder
+	if err := Print(&out, s, "meshnode"); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"RUN TIME", "LATENCY", "old-29", "much too long for its column"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("%q is missing in\n%s", want, &out)
+		}
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	tea "charm.land/bubbletea/v2"
-	"github.com/charmbracelet/x/ansi"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
@@ -18,6 +17,7 @@ import (
 // model is the state of the interactive screen.
 type model struct {
 	fetch      func(before *Snapshot) (*Snapshot, error)
+	program    string // see Run
 	shown      *Snapshot
 	err        error // error of the last refresh
 	generation int   // generation of the current refresh
@@ -142,7 +142,7 @@ func (m *model) pressed(key string) tea.Cmd {
 	case "home":
 		m.skip = 0
 	}
-	m.skip = max(0, min(m.skip, len(m.pools())+len(m.jobs())-1))
+	m.skip = max(0, min(m.skip, len(m.entries())-1))
 	return nil
 }
 
@@ -150,7 +150,7 @@ func (m *model) pressed(key string) tea.Cmd {
 func (m *model) View() tea.View {
 	lines := []string{"connecting to the node ..."}
 	if m.shown != nil {
-		lines = m.tables(m.height - 1)
+		lines = m.tables(max(0, m.height-1))
 	}
 	for len(lines) < m.height-1 {
 		lines = append(lines, "")
@@ -171,9 +171,23 @@ func (m *model) View() tea.View {
 	return v
 }
 
-// tables renders the totals, jobs and nodes in at most height lines, or without a limit if height
-// is -1.
+// tables renders the totals, jobs and nodes in at most height lines. The nodes get at least half of them, if they
+// need that many.
 func (m *model) tables(height int) []string {
+	entries := m.entries()
+	jobs := table{columns: jobColumns, entries: entries[min(m.skip, len(entries)):], width: m.width, color: m.color}
+	nodes := table{columns: nodeColumns, entries: m.nodeEntries(), width: m.width, color: m.color}
+	if len(jobs.entries) == 0 {
+		jobs.empty = "no running jobs; press a to show ended jobs"
+	}
+	lines := []string{m.totals(), ""}
+	room := height - len(lines) - 1
+	forNodes := min(nodes.height(), max(room/2, room-jobs.height()))
+	return slices.Concat(lines, jobs.lines(room-forNodes), []string{""}, nodes.lines(forNodes))
+}
+
+// totals returns the first line.
+func (m *model) totals() string {
 	s := m.shown
 	var slots, running, queued, up int
 	for _, p := range s.Nodes {
@@ -186,20 +200,12 @@ func (m *model) tables(height int) []string {
 			queued += max(1, st.Parts-st.CommandsDone-st.Running)
 		}
 	}
-	lines := []string{fit(fmt.Sprintf("%s up, %d of %s busy, %d queued; this node receives %s/s and sends %s/s",
-		render.Count(up, "node"), running, render.Count(slots, "slot"), queued,
-		quantity.FormatBytes(int64(s.ReceivedRate)), quantity.FormatBytes(int64(s.SentRate))), m.width), ""}
-	jobRows, nodeRows := m.jobRows(), m.nodeRows()
-	if len(jobRows) == 1 {
-		jobRows = []row{cells("no running jobs; press a to show ended jobs")}
+	load := fmt.Sprintf("%s up, %d of %s busy, %d queued; ", render.Count(up, "node"), running, render.Count(slots, "slot"), queued)
+	in, out := quantity.FormatBytes(int64(s.ReceivedRate)), quantity.FormatBytes(int64(s.SentRate))
+	if line := load + fmt.Sprintf("this node receives %s/s and sends %s/s", in, out); len(line) <= m.width {
+		return line
 	}
-	room := len(nodeRows) + len(jobRows)
-	if height >= 0 {
-		room = height - len(lines) - 1
-	}
-	forNodes := min(len(nodeRows), max(room/2, room-len(jobRows)))
-	lines = append(lines, m.columns(jobRows, room-forNodes)...)
-	return append(append(lines, ""), m.columns(nodeRows, forNodes)...)
+	return fit(load+fmt.Sprintf("in %s/s, out %s/s", in, out), m.width)
 }
 
 // nodes returns the nodes that match the filter, sorted.
@@ -223,75 +229,6 @@ func (m *model) nodes() []api.Peer {
 	return out
 }
 
-func (m *model) jobs() []api.JobStatus {
-	if m.shown == nil {
-		return nil
-	}
-	return slices.DeleteFunc(slices.Clone(m.shown.Jobs), func(j api.JobStatus) bool {
-		return !m.ended && !current(j, m.shown.At) || !m.matches(j.Job.String(), j.Name, string(j.State))
-	})
-}
-
-func (m *model) pools() []api.Pool {
-	if m.shown == nil {
-		return nil
-	}
-	return slices.DeleteFunc(slices.Clone(m.shown.Pools), func(p api.Pool) bool { return !m.matches("pool", p.Name) })
-}
-
 func (m *model) matches(texts ...string) bool {
 	return strings.Contains(strings.ToLower(strings.Join(texts, "\n")), strings.ToLower(m.filter))
 }
-
-// bar draws a fraction as a bar of ten characters.
-func bar(part, whole int) string {
-	const letters = 10
-	if whole <= 0 {
-		return strings.Repeat(".", letters)
-	}
-	full := min(letters, part*letters/whole)
-	return strings.Repeat("#", full) + strings.Repeat(".", letters-full)
-}
-
-// columns aligns rows and returns at most most lines. If rows are cut, the last line counts them.
-func (m *model) columns(rows []row, most int) []string {
-	if most <= 0 {
-		return nil
-	}
-	left := 0
-	if len(rows) > most {
-		left = len(rows) - most + 1
-		rows = rows[:most-1]
-	}
-	var widths []int
-	for _, r := range rows {
-		for i, cell := range r.cells {
-			r.cells[i] = render.Printable(cell)
-			if i == len(widths) {
-				widths = append(widths, 0)
-			}
-			if len(r.cells) > 1 {
-				widths[i] = max(widths[i], ansi.StringWidth(r.cells[i]))
-			}
-		}
-	}
-	var out []string
-	for _, r := range rows {
-		var b strings.Builder
-		for i, cell := range r.cells {
-			b.WriteString(cell + strings.Repeat(" ", max(0, widths[i]-ansi.StringWidth(cell)+2)))
-		}
-		line := fit(strings.TrimRight(b.String(), " "), m.width)
-		if r.failed && m.color {
-			line = ansi.Style{}.ForegroundColor(ansi.Red).Styled(line)
-		}
-		out = append(out, line)
-	}
-	if left > 0 {
-		out = append(out, fmt.Sprintf("and %d more", left))
-	}
-	return out
-}
-
-// fit truncates a line to the screen's width.
-func fit(line string, width int) string { return ansi.Truncate(line, width, "") }

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"strings"
 	"time"
 
@@ -23,13 +24,14 @@ import (
 const (
 	// refreshInterval is the refresh interval, and the period over which rates are measured.
 	refreshInterval = time.Second
-	// plainWidth is the line width when the output is not a terminal.
-	plainWidth = 120
+	// plainWidth is the line width when the output is not a terminal. Such lines are not cut.
+	plainWidth = math.MaxInt32
 )
 
-// Run shows the interactive screen until the user quits or ctx is done.
-func Run(ctx context.Context, c *localapi.Client) error {
-	m := &model{color: true, fetch: func(before *Snapshot) (*Snapshot, error) { return takeSnapshot(ctx, c, before) }}
+// Run shows the interactive screen until the user quits or ctx is done. Program is how the user runs meshnode
+// for this node.
+func Run(ctx context.Context, c *localapi.Client, program string) error {
+	m := &model{color: true, program: program, fetch: func(before *Snapshot) (*Snapshot, error) { return takeSnapshot(ctx, c, before) }}
 	_, err := tea.NewProgram(m, tea.WithContext(ctx), tea.WithoutSignalHandler()).Run()
 	if errors.Is(err, tea.ErrProgramKilled) && ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -49,10 +51,10 @@ func Measure(ctx context.Context, c *localapi.Client) (*Snapshot, error) {
 	return takeSnapshot(ctx, c, before)
 }
 
-// Print writes a snapshot as plain text.
-func Print(w io.Writer, s *Snapshot) error {
-	m := &model{shown: s, width: plainWidth}
-	_, err := fmt.Fprintln(w, strings.Join(m.tables(-1), "\n"))
+// Print writes a snapshot as plain text. Program is as for Run.
+func Print(w io.Writer, s *Snapshot, program string) error {
+	m := &model{shown: s, program: program, width: plainWidth}
+	_, err := fmt.Fprintln(w, strings.Join(m.tables(math.MaxInt32), "\n"))
 	return err
 }
 
@@ -62,7 +64,7 @@ type Snapshot struct {
 	Nodes []api.Peer      `json:"nodes"`
 	Jobs  []api.JobStatus `json:"jobs"` // newest first
 	api.Activity
-	// Failures holds the first failed commands of the newest jobs that have any, by job.
+	// Failures holds the first failed commands or items of the newest jobs that have any, by job.
 	Failures map[string][]api.CommandFailure `json:"failures"`
 	// This node's total traffic, and its rates since the previous snapshot.
 	Received     int64   `json:"received_bytes"`

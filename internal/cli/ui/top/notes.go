@@ -1,0 +1,90 @@
+package top
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/job/overview"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+const (
+	// maxFailuresShown and maxPortsShown bound the failed commands and the ports that are listed under a job.
+	maxFailuresShown = 3
+	maxPortsShown    = 3
+	// maxCommandWidth bounds the text of a failed command, so that its error stays on the screen.
+	maxCommandWidth = 40
+)
+
+// notes returns the remarks on a job, the most important first.
+func (d describer) notes(j api.JobStatus) []note {
+	return slices.Concat(d.failureNotes(j), d.waitNotes(j), d.portNotes(j), rankNotes(j, d.names))
+}
+
+// waitNotes says when a job runs next, or why it does not.
+func (d describer) waitNotes(j api.JobStatus) (notes []note) {
+	if j.State.Ended() {
+		return nil
+	}
+	lacksWork := j.Running == 0 || j.Service != nil
+	reason := d.names.Replace(overview.WithoutJobIDs(j.Waiting))
+	switch {
+	case j.Waiting == "" || !lacksWork || j.Cause == protocol.CauseStartTime:
+	case j.Place > 1: // it waits for the first in the queue, which has the reason
+	case overview.WaitsAsPlanned(j.Cause, j.Waiting):
+		notes = append(notes, note{text: strings.TrimPrefix(reason, "it ")})
+	default:
+		notes = append(notes, note{text: "waiting: " + reason})
+	}
+	switch s := j.Schedule; {
+	case s.Next.IsZero():
+	case s.Cron != "":
+		notes = append(notes, note{text: s.Cron + "; next run " + render.Time(&s.Next)})
+	default:
+		notes = append(notes, note{text: "starts " + render.Time(&s.Next)})
+	}
+	return notes
+}
+
+// failureNotes has a job's error, or its first failed commands.
+func (d describer) failureNotes(j api.JobStatus) (notes []note) {
+	if j.State == protocol.StateFailed && j.Error != "" {
+		text := strings.Join(strings.Fields(d.names.Replace(overview.WithJobNames(j.Error))), " ")
+		notes = append(notes, note{text: text, failed: true})
+	}
+	failures, limit := d.failures[j.Job.String()], maxFailuresShown
+	if j.Schedule.Cron != "" {
+		limit = 1 // the latest run
+	}
+	for _, f := range failures[:min(len(failures), limit)] {
+		what := cmp.Or(f.Args, fit(f.Command, maxCommandWidth), "task "+f.Task)
+		text := fmt.Sprintf("failed: %s (%s on %s)", what, cmp.Or(f.Reason, "see its log"), d.names.Short(f.Worker))
+		if f.Stderr != "" {
+			text += ": " + f.Stderr
+		}
+		notes = append(notes, note{text: text, failed: true})
+	}
+	return notes
+}
+
+// portNotes says how to reach a job's ports.
+func (d describer) portNotes(j api.JobStatus) (notes []note) {
+	forwards := d.forwards[j.Job.String()]
+	for i, f := range forwards {
+		if i == maxPortsShown {
+			return append(notes, note{text: "and " + render.Count(len(forwards)-i, "more port")})
+		}
+		text := fmt.Sprint("port ", f.Port)
+		if f.Port == 0 {
+			text = "its port"
+		} else if !f.Listening {
+			text += " (not open yet)"
+		}
+		notes = append(notes, note{text: text + ": " + cmp.Or(f.Command, "not shared with this node")})
+	}
+	return notes
+}

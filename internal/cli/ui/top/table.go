@@ -1,0 +1,201 @@
+package top
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/charmbracelet/x/ansi"
+
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+)
+
+const (
+	// gap separates two columns, and indents a note.
+	gap = "  "
+	// maxNoteLines bounds the lines over which a note is wrapped.
+	maxNoteLines = 2
+	// A cell takes at most a cellShare-th of the screen, but may always have minCellWidth characters.
+	cellShare    = 4
+	minCellWidth = 20
+)
+
+// column is a column of a table. If the screen is too narrow, the one with the highest dispensable value is left out.
+type column struct {
+	title       string
+	dispensable int // 0 if it must stay
+}
+
+// entry is a row of a table, with the notes below it.
+type entry struct {
+	cells  []string // one for each column
+	notes  []note   // the most important first
+	failed bool     // the row is red
+	ended  bool     // it gives way to the entries that have not
+}
+
+// note is a remark that spans all columns.
+type note struct {
+	text   string
+	failed bool // it is red
+}
+
+// table fits entries to a screen.
+type table struct {
+	columns []column
+	entries []entry // those that have ended come last
+	empty   string  // if set, replaces the table
+	width   int
+	color   bool
+}
+
+// height returns the number of lines that the whole table takes.
+func (t table) height() int {
+	lines := 1 + len(t.entries)
+	for _, e := range t.entries {
+		for _, n := range e.notes {
+			lines += len(t.wrap(n))
+		}
+	}
+	return lines
+}
+
+// lines renders the table in at most height lines. If entries are left out, the last line counts them.
+func (t table) lines(height int) []string {
+	if height <= 0 {
+		return nil
+	}
+	if t.empty != "" {
+		return []string{fit(t.empty, t.width)}
+	}
+	shown := t.choose(height - 1)
+	if len(shown) < len(t.entries) {
+		shown = t.choose(height - 2)
+	}
+	rows := t.align(shown)
+	lines := []string{rows[0]}
+	for i, e := range shown {
+		lines = append(lines, t.paint(rows[i+1], e.failed))
+		for _, n := range e.notes {
+			for _, line := range t.wrap(n) {
+				lines = append(lines, t.paint(line, n.failed))
+			}
+		}
+	}
+	if left := len(t.entries) - len(shown); left > 0 {
+		lines = append(lines, fit(fmt.Sprintf("and %d more", left), t.width))
+	}
+	return lines[max(0, len(lines)-height):]
+}
+
+// choose returns the first entries, with those of their notes that fit into room lines. Lines go first to the rows
+// that have not ended, then to their first notes, then to the ended rows with theirs, and last to further notes.
+func (t table) choose(room int) (shown []entry) {
+	addRow := func(e entry) {
+		e.notes = nil
+		shown = append(shown, e)
+		room--
+	}
+	addNote := func(i int) bool {
+		all, n := t.entries[i].notes, len(shown[i].notes)
+		if n == len(all) || len(t.wrap(all[n])) > room {
+			return false
+		}
+		shown[i].notes = all[:n+1]
+		room -= len(t.wrap(all[n]))
+		return true
+	}
+	addNoteToEach := func() (added bool) {
+		for i := range shown {
+			if addNote(i) {
+				added = true
+			}
+		}
+		return added
+	}
+	for _, e := range t.entries {
+		if !e.ended && room > 0 {
+			addRow(e)
+		}
+	}
+	addNoteToEach()
+	for _, e := range t.entries {
+		if e.ended && room > 0 {
+			addRow(e)
+			addNote(len(shown) - 1)
+		}
+	}
+	for addNoteToEach() {
+	}
+	return shown
+}
+
+// align returns the line of the titles, and one for each entry.
+func (t table) align(entries []entry) []string {
+	rows := [][]string{render.Map(t.columns, func(c column) string { return c.title })}
+	for _, e := range entries {
+		rows = append(rows, render.Map(e.cells, t.shorten))
+	}
+	widths := make([]int, len(t.columns))
+	for _, row := range rows {
+		for i, cell := range row {
+			widths[i] = max(widths[i], ansi.StringWidth(cell))
+		}
+	}
+	kept := t.fitting(widths)
+	return render.Map(rows, func(row []string) string {
+		var b strings.Builder
+		for _, i := range kept {
+			b.WriteString(row[i] + strings.Repeat(" ", widths[i]-ansi.StringWidth(row[i])) + gap)
+		}
+		return fit(strings.TrimRight(b.String(), " "), t.width)
+	})
+}
+
+// fitting returns the indexes of the columns that are shown, given the widths of all.
+func (t table) fitting(widths []int) (kept []int) {
+	total := -len(gap)
+	for i, width := range widths {
+		kept = append(kept, i)
+		total += width + len(gap)
+	}
+	for total > t.width {
+		least := slices.MaxFunc(kept, func(a, b int) int { return cmp.Compare(t.columns[a].dispensable, t.columns[b].dispensable) })
+		if t.columns[least].dispensable == 0 {
+			break
+		}
+		kept = slices.DeleteFunc(kept, func(i int) bool { return i == least })
+		total -= widths[least] + len(gap)
+	}
+	return kept
+}
+
+func (t table) shorten(cell string) string {
+	return fit(render.Printable(cell), max(minCellWidth, t.width/cellShare))
+}
+
+// wrap returns the lines of a note.
+func (t table) wrap(n note) []string {
+	text := gap + render.Printable(n.text)
+	var lines []string
+	for len(lines) < maxNoteLines-1 && ansi.StringWidth(text) > t.width {
+		line := ansi.Truncate(text, t.width, "")
+		if space := strings.LastIndexByte(line, ' '); space > len(line)/2 {
+			line = line[:space]
+		}
+		lines = append(lines, line)
+		text = gap + gap + strings.TrimLeft(strings.TrimPrefix(text, line), " ")
+	}
+	return append(lines, fit(text, t.width))
+}
+
+func (t table) paint(line string, failed bool) string {
+	if failed && t.color {
+		return ansi.Style{}.ForegroundColor(ansi.Red).Styled(line)
+	}
+	return line
+}
+
+// fit truncates text to a width, and marks that.
+func fit(text string, width int) string { return ansi.Truncate(text, width, "...") }
