@@ -94,6 +94,10 @@ func (d direct) Checkup(ctx context.Context) ([]node.Finding, error) { return d.
 func (d direct) Activity(ctx context.Context) (node.Activity, error) {
 	return d.Node.Activity(ctx), nil
 }
+func (d direct) Program() string { return "meshnode" }
+func (d direct) JobUsage(ctx context.Context, job protocol.CID) (node.JobUsage, error) {
+	return d.Node.JobUsage(ctx, job), nil
+}
 func (d direct) Explain(ctx context.Context, job protocol.CID, _ string) (node.Explanation, error) {
 	return d.Node.Explain(ctx, job, nil)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/job/overview"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -55,12 +56,14 @@ type meshView struct {
 	At       int64             `json:"at"`
 
 	api.Activity
-	Failures map[string][]api.CommandFailure `json:"failures"` // by job
+	Failures map[string][]api.CommandFailure `json:"failures"` // by job, as are the following
+	Forwards map[string][]overview.Forward   `json:"forwards"`
+	Attempts map[string][]api.Attempt        `json:"attempts"`
 }
 
 func (s *server) mesh(r *http.Request) (any, error) {
 	ctx := r.Context()
-	v := meshView{Left: map[string]string{}, At: time.Now().UnixMilli()}
+	v := meshView{Left: map[string]string{}, Attempts: map[string][]api.Attempt{}, At: time.Now().UnixMilli()}
 	_, v.Able = s.node.(Doer)
 	var err error
 	var known bool
@@ -82,19 +85,20 @@ func (s *server) mesh(r *http.Request) (any, error) {
 	}
 	s.addRunningJobs(ctx, &v)
 	v.More = max(0, len(v.Jobs)-maxJobs)
-	v.Jobs = v.Jobs[:len(v.Jobs)-v.More]
+	v.Jobs = displayedJobs(v.Jobs[:len(v.Jobs)-v.More])
+	v.Findings = displayedFindings(v.Findings)
 	return v, nil
 }
 
-// addRunningJobs refreshes the records of a few running jobs, and adds their time estimates and
-// recent task transfers to v.
+// addRunningJobs refreshes the records of a few running jobs, and adds their time estimates, their ranks and
+// recent task transfers to v. It skips the jobs that wait, and services, which never give up their places.
 func (s *server) addRunningJobs(ctx context.Context, v *meshView) {
 	now, cancel := context.WithCancel(ctx)
 	cancel() // use cached values without waiting
 	followed, all := 0, map[edge]int{}
 	defer func() { v.Moves = sortedMoves(all) }()
 	for _, j := range v.Jobs {
-		if j.State != protocol.StateRunning {
+		if j.State != protocol.StateRunning || j.Service != nil || overview.WaitsAsPlanned(j.Cause, j.Waiting) {
 			continue
 		}
 		if followed++; followed > maxRecorded {
@@ -105,6 +109,7 @@ func (s *server) addRunningJobs(ctx context.Context, v *meshView) {
 			continue
 		}
 		countMoves(all, a.Events, time.Now().Add(-moveWindow))
+		v.Attempts[j.Job.String()] = a.Job.Attempts
 		if a.left != "" {
 			v.Left[j.Job.String()] = a.left
 		}
@@ -119,8 +124,10 @@ func (s *server) job(r *http.Request, id protocol.CID) (any, error) {
 		return struct{}{}, err // without an error, the browser polls again
 	}
 	v := rec.view(a, since)
-	if v.Job.Items == 0 { // a Python job has failed items instead
-		v.Failures = rec.failedCommands(r.Context(), s.querier, v.Job.CommandsFailed)
+	v.Job = displayed(v.Job)
+	v.Failures = rec.failedCommands(r.Context(), s.querier, v.Job)
+	if usage, known, _ := rec.usage.latest(r.Context(), s.querier); known { // a node of an earlier release has none
+		v.Usage = &usage
 	}
 	return v, nil
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/job/overview"
 )
 
 const (
@@ -16,21 +17,22 @@ const (
 	maxFailedJobs = 3
 )
 
-// addActivity adds pools, the load of machines and the newest failed commands to v.
+// addActivity adds pools, ports, the load of machines and the newest failed commands to v.
 func (s *server) addActivity(ctx context.Context, v *meshView) {
 	v.Activity = s.activity.recent(ctx, s.querier)
+	v.Forwards = overview.Viewer{Node: v.Status.ID, Program: s.node.Program()}.Forwards(v.Jobs, v.Ports)
 	v.Failures = map[string][]api.CommandFailure{}
 	for _, j := range v.Jobs {
-		if j.CommandsFailed > 0 && j.Items == 0 && len(v.Failures) < maxFailedJobs {
-			v.Failures[j.Job.String()] = s.records.of(j.Job).failedCommands(ctx, s.querier, j.CommandsFailed)
+		if overview.HasFailures(j) && len(v.Failures) < maxFailedJobs {
+			v.Failures[j.Job.String()] = s.records.of(j.Job).failedCommands(ctx, s.querier, j)
 		}
 	}
 }
 
-// failedCommands describes the first of a job's count failed commands. It queries the node only
+// failedCommands describes the first of a job's failed commands or items. It queries the node only
 // while some are missing.
-func (r *record) failedCommands(ctx context.Context, a *querier, count int) []api.CommandFailure {
-	if known := r.failures.peek(); len(known) >= min(count, api.MaxCommandFailures) {
+func (r *record) failedCommands(ctx context.Context, a *querier, j api.JobStatus) []api.CommandFailure {
+	if known := r.failures.peek(); !overview.LacksFailures(j, known) {
 		return known
 	}
 	return r.failures.recent(ctx, a)

@@ -4,9 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -17,11 +20,26 @@ func (a *fakeNode) Activity(context.Context) (node.Activity, error) {
 	return node.Activity{
 		Pools: []node.Pool{{ID: "1", Name: "pool " + hostile[0], Node: a.self, Started: time.Now(), Workers: 2, Done: 3, Pending: 5, Total: 8}},
 		Usage: []node.Usage{{Node: a.self, CPUs: 4, CPU: 0.5, Memory: 8 << 30, MemoryUsed: 2 << 30}},
+		Ports: []node.Port{{Job: job, Task: "0/0", Node: a.self, Port: 6006, Listening: true, Allowed: true}},
+		FailedPools: []node.Pool{{
+			ID: "2", Name: "fit.py", Node: a.self, Started: time.Now(), Ended: time.Now(), Done: 2, Failed: 2, Error: "KeyError: " + hostile[1],
+		}},
 	}, nil
 }
 
 func (a *fakeNode) Failures(context.Context, protocol.CID) ([]node.CommandFailure, error) {
-	return []node.CommandFailure{{Task: "0/1", Worker: a.self, Args: "args " + hostile[1], Reason: hostile[4], Stderr: hostile[0]}}, nil
+	return []node.CommandFailure{{Task: "0/1", Worker: a.self, Args: "args " + hostile[1], Reason: hostile[4], Stderr: hostile[0], Log: "log " + hostile[1]}}, nil
+}
+
+func (a *fakeNode) Program() string { return "meshnode" }
+
+func (a *fakeNode) JobUsage(context.Context, protocol.CID) (node.JobUsage, error) {
+	end := time.Now()
+	series := node.UsageSeries{
+		Start: end.Add(-15 * time.Second), End: end, Step: 4 * time.Second,
+		Points: []node.UsagePoint{{CPU: 1.5, Memory: 3 << 30, GPU: 0.9, GPUMemory: 5 << 30}, {CPU: 0.5, Memory: 1 << 30}, {}, {}},
+	}
+	return node.JobUsage{UsageSeries: series, GPUs: true, Nodes: []peer.ID{a.self}}, nil
 }
 
 // countingNode counts the queries for failed commands.
@@ -51,9 +69,53 @@ func TestOverviewHasPoolsAndFailures(t *testing.T) {
 	equal(t, "queries once all failures are known", n.queries.Load(), 1)
 }
 
+// variedNode also has a job of each kind that needs its own display.
+type variedNode struct{ *fakeNode }
+
+var waitingJob = protocol.NewCID(protocol.CodecDagCBOR, []byte("report"))
+
+func (v variedNode) Jobs(ctx context.Context) ([]node.JobStatus, error) {
+	jobs, err := v.fakeNode.Jobs(ctx)
+	id := func(name string) protocol.CID { return protocol.NewCID(protocol.CodecDagCBOR, []byte(name)) }
+	return append(jobs,
+		node.JobStatus{ // as a coordinator of an earlier release describes it
+			Job: waitingJob, Name: "report", State: protocol.StatePending, Waiting: fmt.Sprintf(`it waits for job %s ("train") to finish`, job),
+		},
+		node.JobStatus{
+			Job: id("nightly"), Name: "nightly", State: protocol.StateRunning, Waiting: "it waits until", Cause: protocol.CauseStartTime,
+			Commands: true, Parts: 359, CommandsDone: 2, Schedule: protocol.ScheduleState{Cron: "@daily", Next: time.Now().Add(time.Hour)},
+		},
+		node.JobStatus{Job: id("sweep"), Name: "sweep", State: protocol.StateFinal, Items: 9, ItemsDone: 9, CommandsFailed: 1},
+		node.JobStatus{Job: id("broken"), Name: "broken", State: protocol.StateFailed, Error: "the input is lost"},
+	), err
+}
+
+func (v variedNode) Checkup(context.Context) ([]node.Finding, error) {
+	return []node.Finding{{Check: "jobs", Level: node.LevelWarn, Text: "job " + job.String() + " is stuck", Hint: "explain " + job.String()}}, nil
+}
+
+func TestOverviewOfVariedJobs(t *testing.T) {
+	pass, at := open(t, variedNode{newFakeNode(t)}, time.Minute)
+	get := func(path string, v any) {
+		_, body := request(t, "GET", "http://"+at.String()+path, "", "Authorization", "Bearer "+pass.token)
+		ok(t, json.Unmarshal([]byte(body), v))
+	}
+	var v meshView
+	get("/api/mesh", &v)
+	equal(t, "the reason of a wait", v.Jobs[1].Waiting, `it waits for "train" to finish`)
+	equal(t, "its cause", v.Jobs[1].Cause, protocol.CauseDependency)
+	equal(t, "a full ID in a problem", strings.Contains(v.Findings[0].Text, job.String()), false)
+	equal(t, "a full ID in its hint", strings.Contains(v.Findings[0].Hint, job.String()), true)
+	equal(t, "the failed items that are described", len(v.Failures[v.Jobs[3].Job.String()]), 1)
+	equal(t, "the way to a port", v.Forwards[job.String()][0].Command, "meshnode forward "+job.String()[:16]+" 6006")
+	var one jobView
+	get("/api/jobs/"+job.String(), &one)
+	equal(t, "a job's use of processors", one.Usage.Points[0].CPU, 1.5)
+}
+
 // TestBrowserShowsPoolsAndFailures checks the parts of the overview, and that jobs come first.
 func TestBrowserShowsPoolsAndFailures(t *testing.T) {
-	pass, at := open(t, newFakeNode(t), time.Minute)
+	pass, at := open(t, variedNode{newFakeNode(t)}, time.Minute)
 	b := browse(t, at)
 	b.visit(pass.Link(at), "light", 1400)
 	shows := func(selector string, texts ...string) {
@@ -64,8 +126,13 @@ func TestBrowserShowsPoolsAndFailures(t *testing.T) {
 	}
 	shows("main section", "Jobs")
 	shows(".pool", "pool "+hostile[0], "2 workers", "3 of 8", "5 calls")
-	shows(".failures", "args "+hostile[1], hostile[4], hostile[0])
+	shows(".failures:has(li span)", "args "+hostile[1], hostile[4], hostile[0])
+	shows(".jobs", "2 calls failed", "KeyError: "+hostile[1], "1 item failed", "the input is lost", "Port 6006", "meshnode forward baf",
+		`Waits for "train" to finish`, "scheduled", "2 runs", "@daily")
+	equal(t, "a state that looks like success or like a problem", eval[int](b, "document.querySelectorAll('.pill.final, .pill.waits').length"), 0)
 	shows(".meters:has(dt)", "50% of 4 cores", "2.0 of 8.0 GiB")
 	b.click(".jobs a")
-	shows(".box .failures", "args "+hostile[1])
+	shows(".box:has(.failures)", "args "+hostile[1], "log "+hostile[1])
+	shows("section[aria-labelledby=ports]", "6006", "meshnode forward baf")
+	shows("section[aria-labelledby=usage]", "up to 1.5 cores", "up to 3.0 GiB", "up to 90%", "up to 5.0 GiB", "for the 15 s", "mean of 4 s")
 }

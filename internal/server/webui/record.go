@@ -31,6 +31,7 @@ type record struct {
 	job protocol.CID
 
 	failures cached[[]api.CommandFailure]
+	usage    cached[api.JobUsage]
 
 	mu   sync.Mutex // guards runs; not held while querying the node
 	runs *runs
@@ -63,6 +64,9 @@ func (s *records) of(job protocol.CID) *record {
 	r.expensive, r.failures.expensive = true, true
 	r.query = func(ctx context.Context) (jobSnapshot, error) { return r.explain(ctx, s.node) }
 	r.failures.query = func(ctx context.Context) ([]api.CommandFailure, error) { return s.node.Failures(ctx, job) }
+	r.usage.interval = activityInterval
+	r.usage.expensive = true
+	r.usage.query = func(ctx context.Context) (api.JobUsage, error) { return s.node.JobUsage(ctx, job) }
 	other, _, _ := s.all.PeekOrAdd(job, r) // a concurrent request may have added one
 	return cmp.Or(other, r)
 }
@@ -93,7 +97,8 @@ type jobView struct {
 	Notes   []api.StoryEvent  `json:"notes"`  // problem events, latest first
 	Silent  int               `json:"silent"` // number of coordinators that did not respond
 
-	Failures []api.CommandFailure `json:"failures"` // the first failed commands
+	Failures []api.CommandFailure `json:"failures"` // the first failed commands or items
+	Usage    *api.JobUsage        `json:"usage"`    // null until known
 
 	Ended   []Run `json:"ended"` // finished runs that the browser has not seen
 	Heard   int   `json:"heard"` // total finished runs; the next value of "since"

@@ -15,8 +15,10 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// Node provides the data that the page shows. *localapi.Client implements it.
+// Node provides the data that the page shows.
 type Node interface {
+	// Program returns how the user runs meshnode for this node.
+	Program() string
 	Status(ctx context.Context) (api.Status, error)
 	Peers(ctx context.Context) ([]api.Peer, error)
 	Checkup(ctx context.Context) ([]api.Finding, error)
@@ -24,6 +26,7 @@ type Node interface {
 	Failures(ctx context.Context, job protocol.CID) ([]api.CommandFailure, error)
 	Jobs(ctx context.Context) ([]api.JobStatus, error)
 	JobStatus(ctx context.Context, job protocol.CID) (api.JobStatus, error)
+	JobUsage(ctx context.Context, job protocol.CID) (api.JobUsage, error)
 	Explain(ctx context.Context, job protocol.CID, task string) (api.Explanation, error)
 	Logs(ctx context.Context, job protocol.CID, each func(api.LogEntry) error) error
 	FollowLogs(ctx context.Context, job protocol.CID, each func(api.LogPart) error) (api.JobStatus, error)

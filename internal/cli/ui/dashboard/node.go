@@ -30,6 +30,8 @@ type readOnlyNode struct {
 	home config.Home
 }
 
+func (s *readOnlyNode) Program() string { return s.home.Command() }
+
 func (s *readOnlyNode) Checkup(ctx context.Context) ([]api.Finding, error) {
 	found, err := s.Client.Checkup(ctx)
 	for i := range found {

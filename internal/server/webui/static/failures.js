@@ -1,5 +1,5 @@
 // @ts-check
-// Failed commands, named by their arguments.
+// Failed commands, named by their arguments, and failed items.
 
 /** @typedef {import('./types.js').Described} Described */
 /** @typedef {import('./types.js').Failure} Failure */
@@ -8,34 +8,61 @@
 
 import { h, name } from './dom.js';
 import { count } from './format.js';
+import { isRepeating } from './schedule.js';
+import { failureCount } from './states.js';
 
 /** The number of a job's failed commands that the overview lists. */
 const maxInOverview = 3;
 
 /**
- * Returns a row for the table of jobs that lists a job's first failed commands.
+ * Returns a row for the table of jobs that has a job's error or its first failed commands.
  * @param {Job} job
  * @param {Failure[] | null | undefined} failures
  * @param {Names} names
  * @returns {Described | null}
  */
 export function failureRow(job, failures, names) {
+  if (job.state === 'failed' && job.error) return errorRow(job.job, names.in(job.error));
   if (!failures?.length) return null;
-  const list = failureList(job, failures.slice(0, maxInOverview), names);
+  const list = failureList(job, failures.slice(0, isRepeating(job) ? 1 : maxInOverview), names);
   return h('tr', { key: 'failures ' + job.job, class: 'failure-row' }, h('td', { colspan: '6' }, list));
 }
 
 /**
- * Returns the box on a job's page that lists its failed commands.
+ * Returns a row for the table of jobs with the start of an error.
+ * @param {string} id of the job or pool
+ * @param {string} error
+ * @returns {Described}
+ */
+export function errorRow(id, error) {
+  const text = h('div', { class: 'error', title: error }, name(error));
+  return h('tr', { key: 'error ' + id, class: 'failure-row' }, h('td', { colspan: '6' }, text));
+}
+
+/**
+ * Returns the box on a job's page that lists its failed commands, and has the last lines of the first.
  * @param {Job} job
  * @param {Failure[] | null | undefined} failures
  * @param {Names} names
  * @returns {Described}
  */
 export function failureBox(job, failures, names) {
+  const logged = failures?.find((f) => f.log);
   return h('div', { class: 'box bad' },
-    `${count(job.commands_failed, 'command')} failed. See the logs below.`,
-    failures?.length ? failureList(job, failures, names) : null);
+    failureCount(job) + '.',
+    failures?.length ? failureList(job, failures, names) : null,
+    logged && h('p', { class: 'quiet' }, 'The last lines of ', name(label(job, logged)), ':'),
+    logged && h('pre', { tabindex: '0' }, logged.log));
+}
+
+/**
+ * @param {Job} job
+ * @param {Failure} failure
+ * @returns {string}
+ */
+function label(job, failure) {
+  if (isRepeating(job)) return 'run ' + failure.task.split('/')[1];
+  return failure.args || failure.command || 'task ' + failure.task;
 }
 
 /**
@@ -46,8 +73,8 @@ export function failureBox(job, failures, names) {
  */
 function failureList(job, failures, names) {
   const more = job.commands_failed - failures.length;
-  const items = failures.map((f) => h('li', { key: f.task },
-    h('strong', { title: f.command }, '✕ ', name(f.args || f.command || 'task ' + f.task)),
+  const items = failures.map((f, i) => h('li', { key: f.task + ' ' + i },
+    h('strong', { title: f.command }, '✕ ', name(label(job, f))),
     h('span', null, name(f.reason || 'failed'), ' on ', name(names.short(f.worker))),
     h('code', { title: f.stderr }, name(f.stderr))));
   return h('ul', { class: 'failures' }, items, more > 0 && h('li', { key: 'more' }, h('small', null, `and ${count(more, 'more', 'more')}`)));

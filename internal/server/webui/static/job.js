@@ -6,13 +6,17 @@ import { bytes, clock, count, nanos, number, percent, shortID, span } from './fo
 import { graph } from './graph.js';
 import { logsView } from './logs.js';
 import { pill, progress } from './mesh.js';
+import { portsView } from './ports.js';
 import { ranksView } from './ranks.js';
+import { isRepeating, scheduleLead } from './schedule.js';
 import { serviceDetails } from './service.js';
+import { plannedWait, waitsAsPlanned } from './states.js';
+import { usageView } from './usage.js';
 
 const maxSlow = 8; // tasks that are listed as the slowest
 
 // jobView shows what the server told of a job, with all runs that were ever told.
-export function jobView(v, runs, names, timeline, logs, act) {
+export function jobView(v, runs, names, timeline, logs, act, mesh) {
   const j = v.job;
   return [
     h('p', { key: 'back', class: 'back' }, h('a', { href: '#/' }, '← Overview')),
@@ -23,9 +27,12 @@ export function jobView(v, runs, names, timeline, logs, act) {
       act.cancel && !j.finished && h('p', null, h('button', { onclick: act.cancel }, act.sure ? 'Click again to cancel the job for all members' : 'Cancel')),
       act.refused && h('p', { class: 'box bad', role: 'alert' }, act.refused),
       j.service && serviceDetails(j.service, !!j.finished),
-      trouble(v, names)),
+      trouble(v, names),
+      j.commands_failed > 0 && failureBox(j, v.failures, names)),
+    portsView(j, mesh),
+    usageView(j, v.usage, names),
     ranksView(j.attempts, names),
-    h('section', { key: 'stages', 'aria-label': 'Stages' }, v.stages.length > 0 && graph(v.stages)),
+    h('section', { key: 'stages', 'aria-label': 'Stages' }, v.stages.length > 0 && !j.service && !isRepeating(j) && graph(v.stages)),
     h('section', { key: 'time', 'aria-labelledby': 'timeline' },
       h('h2', { id: 'timeline' }, 'Tasks by node'),
       runs.length ? h('div', { key: 'drawn', holds: timeline }) : h('p', { class: 'quiet' }, 'No task has run yet, or the timing data has expired.'),
@@ -41,6 +48,8 @@ export function jobView(v, runs, names, timeline, logs, act) {
 function lead(v) {
   const j = v.job;
   const took = j.started ? (j.finished ? Date.parse(j.finished) : v.at) - Date.parse(j.started) : 0;
+  if (isRepeating(j)) return scheduleLead(j);
+  if (waitsAsPlanned(j)) return plannedWait(j);
   const parts = [];
   if (j.finished) parts.push('took ' + span(took));
   else if (j.started) parts.push('running for ' + span(took - (took % 1000)));
@@ -48,7 +57,7 @@ function lead(v) {
   if (!j.finished) parts.push(`${number(j.running)} running, ${number(j.queued)} queued`);
   if (v.left) parts.push(v.left.replace(/^[^:]*/, '$& left'));
   if (took > 0 && j.done) parts.push(speed(j.done / (took / 1000)) + ' tasks per second');
-  if (j.input_bytes > 0) parts.push(bytes(j.bytes_done) + ' of ' + bytes(j.input_bytes) + ' read');
+  if (j.input_bytes > 0 && !j.commands && !j.items) parts.push(bytes(j.bytes_done) + ' of ' + bytes(j.input_bytes) + ' read');
   if (j.executions > j.done) parts.push(count(j.executions - j.done, 'extra run'));
   return parts.join(' · ');
 }
@@ -59,9 +68,7 @@ function trouble(v, names) {
   const j = v.job;
   if (j.cause === 'replaced') return null;
   if (j.error) return h('pre', { class: 'box bad', tabindex: '0' }, names.in(j.error));
-  if (j.waiting && (!j.running || j.service)) return h('p', { class: 'box warn' }, 'Waiting: ', name(names.in(j.waiting)));
-  if (j.commands_failed && !j.items) return failureBox(j, v.failures, names);
-  if (j.commands_failed) return h('p', { class: 'box bad' }, `${count(j.commands_failed, 'item')} failed. See the logs below.`);
+  if (j.waiting && !waitsAsPlanned(j) && (!j.running || j.service)) return h('p', { class: 'box warn' }, 'Waiting: ', name(names.in(j.waiting)));
   if (v.now.state === 'provisional') return h('p', { class: 'box' }, name(names.in(v.now.text)));
   return null;
 }

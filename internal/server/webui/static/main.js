@@ -266,7 +266,7 @@ function showJob(job) {
     show();
   };
   if (state.mesh && state.mesh.able) Object.assign(act, { cancel: () => cancel(job), sure: job.sure, refused: job.refused });
-  const parts = jobView(v, runs, names, job.timeline.box, job.logs, act);
+  const parts = jobView(v, runs, names, job.timeline.box, job.logs, act, state.mesh);
   queueMicrotask(() => job.timeline.show({ // when it has its place, and so a width
     runs, stages: v.stages, names, peers: (state.mesh && state.mesh.peers) || [], from: v.job.started && Date.parse(v.job.started), now: v.at,
   }));

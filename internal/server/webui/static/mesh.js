@@ -3,14 +3,18 @@
 import { h, name } from './dom.js';
 import { failureRow } from './failures.js';
 import { meters } from './meters.js';
+import { noteRow } from './notes.js';
 import { picture } from './picture.js';
-import { poolRow } from './pools.js';
+import { poolRows } from './pools.js';
 import { bytes, clock, count, inOrder, number, percent, shortID, span } from './format.js';
+import { isRepeating, scheduleProgress } from './schedule.js';
 import { serviceLead, servicePill } from './service.js';
+import { specialPill } from './states.js';
 
 const maxSlots = 24; // drawn one by one; of more, a bar tells
 const jobsAtOnce = 25; // that are listed, until somebody wants more
 const jobsAtFirst = 5; // unless more are unfinished, so that the nodes stay in sight
+const endedAtFirst = 3;
 
 const up = (p) => p.state === 'alive' || (p.state === 'suspect' && p.doubt === 'probes');
 
@@ -131,15 +135,16 @@ function jobs(mesh, run, act, names) {
   if (!mesh.jobs) return h('p', { class: 'quiet' }, 'Loading jobs…');
   const pools = mesh.pools || [];
   const unfinished = mesh.jobs.filter((j) => !ended(j));
-  const shown = run.jobs || Math.min(jobsAtOnce, Math.max(jobsAtFirst, unfinished.length));
-  const rows = unfinished.concat(mesh.jobs.filter(ended)).slice(0, shown).map((j) => [jobRow(j, mesh), failureRow(j, mesh.failures?.[j.job], names)]);
-  if (!mesh.jobs.length && !pools.length) {
+  const shown = run.jobs || Math.min(jobsAtOnce, Math.max(jobsAtFirst, unfinished.length + endedAtFirst));
+  const rows = unfinished.concat(mesh.jobs.filter(ended)).slice(0, shown).map((j) => [jobRow(j, mesh), noteRow(j, mesh, names), failureRow(j, mesh.failures?.[j.job], names)]);
+  rows.splice(unfinished.length, 0, ...(mesh.failed_pools || []).slice(0, endedAtFirst).map((p) => poolRows(p, mesh.at, names)));
+  if (!rows.length && !pools.length) {
     return h('p', { class: 'quiet' }, 'No jobs yet. Try ', h('code', null, "meshnode each 'echo {}' ::: a b c"));
   }
   return [
     h('div', { class: 'scroll' }, h('table', { class: 'jobs' },
       h('thead', null, h('tr', null, ['job', 'state', 'tasks done', 'time', 'remaining', 'started'].map((t) => h('th', { scope: 'col' }, t)))),
-      h('tbody', null, pools.map((p) => poolRow(p, mesh.at, names)), rows))),
+      h('tbody', null, pools.map((p) => poolRows(p, mesh.at, names)), rows))),
     mesh.jobs.length > shown && h('p', null, h('button', { onclick: () => act.more(shown + jobsAtOnce) }, 'Show more')),
     mesh.more > 0 && mesh.jobs.length <= shown && h('p', { class: 'quiet' }, count(mesh.more, 'older job') + ': ', h('code', null, 'meshnode job ls')),
   ];
@@ -177,6 +182,8 @@ const meanings = { provisional: 'The result is ready and is being replicated' };
 // pill is a job's state, by a sign, a word and a colour.
 export function pill(j) {
   if (j.cause === 'replaced') return h('span', { class: 'pill final' }, '✓ replaced');
+  const special = specialPill(j);
+  if (special) return special;
   const waits = j.waiting && !j.running && !ended(j);
   return [h('span', { class: 'pill ' + (waits ? 'waits' : j.state), title: waits ? j.waiting : meanings[j.state] },
     (waits ? '!' : marks[j.state] || '') + ' ' + (waits ? 'waiting' + (j.place ? ', place ' + number(j.place) : '') : j.state)),
@@ -186,6 +193,7 @@ export function pill(j) {
 
 export function progress(j) {
   if (j.service) return h('div', { class: 'progress' }, h('span', null, ended(j) ? '' : serviceLead(j.service)));
+  if (isRepeating(j)) return scheduleProgress(j);
   const [done, total] = j.items ? [j.items_done || 0, j.items] : j.commands ? [j.commands_done, j.parts] : [j.done, j.total];
   return h('div', { class: 'progress' },
     h('div', { class: 'bar ' + j.state, role: 'progressbar', 'aria-label': 'tasks done', 'aria-valuemin': '0', 'aria-valuemax': String(total), 'aria-valuenow': String(done) },

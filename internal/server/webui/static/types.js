@@ -12,6 +12,9 @@
  * @property {number} done
  * @property {number} pending
  * @property {number} total 0 if it is unknown
+ * @property {number} [failed]
+ * @property {string} [error]
+ * @property {string} [ended]
  */
 
 /**
@@ -31,6 +34,7 @@
  * @property {string} command
  * @property {string} reason
  * @property {string} stderr
+ * @property {string} [log]
  */
 
 /**
@@ -52,7 +56,44 @@
 /**
  * @typedef {object} Job The status of a job; see api.JobStatus.
  * @property {string} job
+ * @property {string} state
+ * @property {string} error
+ * @property {string} waiting
+ * @property {string} [cause]
+ * @property {number} running
+ * @property {number} commands_done
  * @property {number} commands_failed
+ * @property {number} [items]
+ * @property {string | null} started
+ * @property {string | null} finished
+ * @property {string[]} [nodes]
+ * @property {{nodes: number}} [ranks]
+ * @property {{cron?: string, next?: string, skipped: number, latest_failed: boolean}} [schedule]
+ */
+
+/**
+ * @typedef {object} Forward A way into a running job; see overview.Forward.
+ * @property {number} port 0 if it is unknown
+ * @property {boolean} listening
+ * @property {string} command empty if the job is not shared with this member
+ */
+
+/**
+ * @typedef {object} Mesh The overview; see meshView.
+ * @property {Record<string, Forward[]> | null} forwards by job
+ * @property {Record<string, Attempt[] | null>} attempts by job
+ */
+
+/** @typedef {{cpu: number, memory: number, gpu: number, gpu_memory: number}} UsagePoint See api.UsagePoint. */
+
+/**
+ * @typedef {object} JobUsage What a job has used over time; see api.JobUsage.
+ * @property {string} start
+ * @property {string} end
+ * @property {number} step_ns
+ * @property {UsagePoint[]} points
+ * @property {boolean} gpus
+ * @property {string[]} nodes
  */
 
 /**
@@ -73,6 +114,7 @@
 /**
  * @typedef {object} Names Looks up the names of nodes.
  * @property {(id: string) => string} short
+ * @property {(text: string) => string} in replaces the IDs in a text
  */
 
 /** @typedef {ReturnType<typeof import('./dom.js').h>} Described An element that render creates. */

@@ -1,0 +1,62 @@
+// @ts-check
+// The remarks below a job in the overview: its schedule, what it waits for, its ranks and its ports.
+
+/** @typedef {import('./types.js').Described} Described */
+/** @typedef {import('./types.js').Job} Job */
+/** @typedef {import('./types.js').Mesh} Mesh */
+/** @typedef {import('./types.js').Names} Names */
+
+import { h, name } from './dom.js';
+import { count } from './format.js';
+import { describePort, forwardsOf } from './ports.js';
+import { isRepeating, scheduleLead } from './schedule.js';
+import { plannedWait, waitsAsPlanned } from './states.js';
+
+/** The number of a job's ports that the overview lists. */
+const maxPorts = 3;
+/** The number of ranks whose nodes it names. */
+const maxRanks = 8;
+
+/**
+ * Returns a row for the table of jobs, or null if there is nothing to say.
+ * @param {Job} job
+ * @param {Mesh} mesh
+ * @param {Names} names
+ * @returns {Described | null}
+ */
+export function noteRow(job, mesh, names) {
+  if (job.finished) return null;
+  const forwards = forwardsOf(job, mesh);
+  const notes = [
+    timing(job),
+    ranks(job, mesh, names),
+    ...forwards.slice(0, maxPorts).map(describePort),
+    forwards.length > maxPorts && 'and ' + count(forwards.length - maxPorts, 'more port'),
+  ].filter(Boolean);
+  if (!notes.length) return null;
+  const cell = h('td', { colspan: '6' }, h('div', null, notes.map((note) => h('span', null, note))));
+  return h('tr', { key: 'notes ' + job.job, class: 'note-row' }, cell);
+}
+
+/**
+ * @param {Job} job
+ * @returns {Described | null}
+ */
+function timing(job) {
+  if (job.cause !== 'dependency' && isRepeating(job)) return name(scheduleLead(job));
+  return waitsAsPlanned(job) ? name(plannedWait(job)) : null;
+}
+
+/**
+ * @param {Job} job
+ * @param {Mesh} mesh
+ * @param {Names} names
+ * @returns {string}
+ */
+function ranks(job, mesh, names) {
+  if (!job.ranks?.nodes) return '';
+  const text = count(job.ranks.nodes, 'rank');
+  const attempts = mesh.attempts[job.job];
+  if (attempts?.length !== 1 || job.ranks.nodes > maxRanks) return text;
+  return `${text} on ${attempts[0].ranks.map((r) => names.short(r.node)).join(', ')}`;
+}

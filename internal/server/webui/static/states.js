@@ -1,0 +1,62 @@
+// @ts-check
+// The states of a job that its field "state" does not tell apart: an expected wait, and an end with failures.
+
+/** @typedef {import('./types.js').Described} Described */
+/** @typedef {import('./types.js').Job} Job */
+
+import { h } from './dom.js';
+import { clock, count } from './format.js';
+import { isRepeating } from './schedule.js';
+
+/**
+ * Reports whether a job waits for what its submitter has asked for: a time, or another job.
+ * @param {Job} job
+ * @returns {boolean}
+ */
+export function waitsAsPlanned(job) {
+  return job.waiting !== '' && (job.cause === 'dependency' || job.cause === 'start_time');
+}
+
+/**
+ * Says what a job waits for, if it waits as planned.
+ * @param {Job} job
+ * @returns {string}
+ */
+export function plannedWait(job) {
+  if (job.cause === 'start_time' && job.schedule?.next) return 'Starts at ' + clock(job.schedule.next);
+  return job.waiting.replace(/^it waits/, 'Waits');
+}
+
+/**
+ * Counts a job's failures, as in "2 items failed".
+ * @param {Job} job
+ * @returns {string}
+ */
+export function failureCount(job) {
+  if (isRepeating(job)) return count(job.commands_failed, 'run') + ' failed';
+  return count(job.commands_failed, job.items ? 'item' : 'command') + ' failed';
+}
+
+/**
+ * Returns the pills of a job in one of these states, or null for any other.
+ * @param {Job} job
+ * @returns {(Described | string)[] | null}
+ */
+export function specialPill(job) {
+  const hasResult = job.state === 'final' || job.state === 'provisional';
+  if (hasResult && job.commands_failed > 0) return [pill('failed', '✕ ' + failureCount(job))];
+  const runsOnSchedule = isRepeating(job) && job.running > 0;
+  if (!runsOnSchedule && !waitsAsPlanned(job)) return null;
+  const waiting = job.cause === 'start_time' ? '… scheduled' : '… waiting';
+  const state = runsOnSchedule ? pill('running', '▶ running') : pill('pending', waiting);
+  return job.schedule?.latest_failed ? [state, ' ', pill('failed', '✕ latest run failed')] : [state];
+}
+
+/**
+ * @param {string} kind selects the color
+ * @param {string} text
+ * @returns {Described}
+ */
+function pill(kind, text) {
+  return h('span', { class: 'pill ' + kind }, text);
+}
