@@ -185,6 +185,11 @@ var limitConstants = map[string]string{
 	"Jobs listed on the web page":                                                             "webui.maxJobs",
 	"Pools listed for each node":                                                              "activity.maxPools",
 	"Failed commands listed for each job":                                                     "api.MaxCommandFailures",
+	"Ports listed for each node":                                                              "activity.maxPorts",
+	"Ports listed for each script, besides its job's":                                         "access.MaxPortsPerScript",
+	"Points in a chart of a job's use":                                                        "usage.MaxPoints",
+	"Time that one of those points covers":                                                    "usage.MaxStep",
+	"Jobs whose use a node remembers":                                                         "usage.MaxJobs",
 
 	"Layers of an image":                                             "image.MaxLayers",
 	"Platforms of an image in one job":                               "image.MaxPlatforms",
