@@ -1,11 +1,14 @@
 package client
 
 import (
+	"bytes"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
 
 func TestParseFailedItems(t *testing.T) {
@@ -27,6 +30,19 @@ func TestParseFailedItems(t *testing.T) {
 func TestLastLinesAreWhole(t *testing.T) {
 	got := lastLines(strings.Repeat("a line\n", 1000) + "the error\n")
 	if len(got) > maxFailureLog || !strings.HasPrefix(got, "a line\n") || !strings.HasSuffix(got, "\nthe error") {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestLastErrorIgnoresLaterOutput(t *testing.T) {
+	var report bytes.Buffer
+	w := shellcmd.NewReportWriter(&report)
+	fmt.Fprint(w.Stderr(), "a warning\nthe error\n\n")
+	fmt.Fprint(w.Stdout(), "progress\n")
+	if err := w.End(&shellcmd.Outcome{Exit: 1}); err != nil {
+		t.Fatal(err)
+	}
+	if got := lastError(&report); got != "the error" {
 		t.Errorf("got %q", got)
 	}
 }

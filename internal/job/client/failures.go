@@ -2,8 +2,10 @@ package client
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -13,8 +15,12 @@ import (
 	"github.com/meshnode/meshnode/storage"
 )
 
-// maxFailureLog limits the lines that are quoted of each failure.
-const maxFailureLog = 2 << 10
+const (
+	// maxFailureLog limits the lines that are quoted of each failure.
+	maxFailureLog = 2 << 10
+	// maxFailureReport is the largest report that is fetched to describe a failure.
+	maxFailureReport = 1 << 20
+)
 
 // Failures describes the first failed commands or items of a job, in task order. For a schedule, it describes the
 // last failed runs, newest first.
@@ -59,7 +65,23 @@ func (c *Client) failedCommand(ctx context.Context, splits *storage.Splits, m *p
 		f.Command = shellcmd.Abbreviate(cmd.Command)
 	}
 	f.Reason, f.Stderr = shellcmd.Excerpt(log, full)
+	// A script's log also has its standard output, whose last line may have arrived after the error.
+	if m.Policy.Script && r.Size <= maxFailureReport {
+		if report, err := storage.NewFile(ctx, c.replicas.Getter(r.Worker), r.Result); err == nil {
+			f.Stderr = cmp.Or(lastError(io.LimitReader(report, maxFailureReport)), f.Stderr)
+		}
+	}
 	return f
+}
+
+// lastError returns the last line of standard error in a command's report, or "" if that cannot be read.
+func lastError(report io.Reader) string {
+	var stderr strings.Builder
+	if _, err := shellcmd.ReadReport(bufio.NewReader(report), shellcmd.Sink{Stderr: &stderr}); err != nil {
+		return ""
+	}
+	text := strings.TrimSpace(stderr.String())
+	return shellcmd.Abbreviate(strings.TrimSpace(text[strings.LastIndexByte(text, '\n')+1:]))
 }
 
 // lastLines returns the end of a log, from the start of a line if it has one.
