@@ -4,8 +4,10 @@ MESHNODE_TEST_LONG=1 adds more random cases.
 """
 
 import functools
+import io
 import os
 import random
+import tempfile
 import unittest
 from unittest import mock
 
@@ -13,13 +15,15 @@ import pyarrow
 import pyarrow.parquet
 from test_sql_planner import LONG, PlannerTest
 
-from meshnode._sql import places, row_groups, stages
+from meshnode._sql import content, excerpts, places, scans, stages
+from meshnode.errors import QueryError
 
 TABLES = [
     "'t/0.parquet'",
     "'t/*.parquet'",
     "read_parquet('t/*.parquet', union_by_name = true)",
     "read_parquet(['t/1.parquet', 't/*.parquet'])",
+    "read_parquet('t/*.parquet', filename = true, file_row_number = true)",
     "'t/0.csv'",
     "'t/*.csv'",
     "'t/0.json'",
@@ -41,10 +45,10 @@ def random_holders(generator):
 
 
 class RandomPlaces(places.Places):
-    def __init__(self, files, generator):
+    def __init__(self, files, generator, cuts):
         self._starts, self._holders = {}, {}
         for file in files:
-            self._starts[file] = sorted([0, *generator.sample(range(1, file.size), generator.choice([0, 9]))])
+            self._starts[file] = sorted([0, *generator.sample(range(1, file.size), generator.choice(cuts))])
             self._holders[file] = [random_holders(generator) for _ in self._starts[file]]
 
 
@@ -72,8 +76,38 @@ class TestDivide(unittest.TestCase):
         self.assertEqual(places.divide(items, 24 << 20, 100, True), [[0, 1], [2, 3, 4], [5]])
 
 
+class TestExcerpt(unittest.TestCase):
+    def setUp(self):
+        self.rows = pyarrow.table(
+            {"id": range(400), "x": [i / 2 for i in range(400)], "tags": [[str(i)] * (i % 3) for i in range(400)]}
+        )
+        buffer = io.BytesIO()
+        order = [pyarrow.parquet.SortingColumn(0)]
+        pyarrow.parquet.write_table(self.rows, buffer, row_group_size=20, write_page_index=True, sorting_columns=order)
+        self.data = buffer.getvalue()
+
+    def excerpt(self, data, numbers):
+        with tempfile.NamedTemporaryFile() as file:
+            file.write(data)
+            file.flush()
+            spliced = excerpts.excerpt("t", content.LocalContent(file.name, 0, len(data)), numbers)
+            return b"".join(spliced.read("t", at, at + 1000) for at in range(0, spliced.size, 1000))
+
+    def test_another_reader_finds_exactly_the_groups(self):
+        for numbers in ([], [19], [0, 3, 4, 17], range(20)):
+            file = pyarrow.parquet.ParquetFile(io.BytesIO(self.excerpt(self.data, numbers)))
+            wanted = [row for number in numbers for row in self.rows.slice(20 * number, 20).to_pylist()]
+            self.assertEqual(file.read().to_pylist(), wanted)
+            self.assertEqual(file.metadata.num_rows, len(wanted))
+
+    def test_damage_is_an_error_of_the_query(self):
+        length = int.from_bytes(self.data[-8:-4], "little")
+        cut = self.data[: -8 - length // 2] + (length - length // 2).to_bytes(4, "little") + b"PAR1"
+        for data, numbers in [(b"", [0]), (self.data[:-1], [0]), (cut, [0]), (self.data, [20])]:
+            self.assertRaisesRegex(QueryError, "damaged Parquet footer", self.excerpt, data, numbers)
+
+
 class TestQueries(PlannerTest):
-    @mock.patch.object(row_groups, "_SCAN_RUNS", 2)
     def test_results_do_not_depend_on_the_holders(self):
         self.duckdb.execute("SET threads = 1")  # so that a list has the order of the rows
         os.mkdir("t")
@@ -84,10 +118,28 @@ class TestQueries(PlannerTest):
             for kind in ("csv", "json"):
                 self.duckdb.from_arrow(rows).query("t", f"COPY t TO 't/{number}.{kind}'")
         cases = [(shape.format(table), ordered) for table in TABLES for shape, ordered in SHAPES]
+        cases = cases * 10 if LONG else cases[::5]
         gathered = 0
-        for seed, (query, ordered) in enumerate(cases * 10 if LONG else cases[::5]):
-            found = functools.partial(RandomPlaces, generator=random.Random(seed))
-            with self.subTest(query, seed=seed), mock.patch.multiple(places, _MIN_BYTES=0, Places=found):
-                self.check(query, 2500, divided=True, ordered=ordered)
-                gathered += any(len(part.scans) > 1 for part in stages.in_order(self.plan.last)[0].parts)
-        self.assertGreater(gathered, 2)
+        for seed, (query, ordered) in enumerate(cases):
+            with self.subTest(query, seed=seed):
+                gathered += self.check_scattered(query, seed, [0, 9, 30], ordered)
+        self.assertGreater(gathered, 0)
+
+    def test_excerpts_keep_partitions_names_and_row_numbers(self):
+        for number in range(2):
+            os.makedirs(f"h/year={number}")
+            rows = pyarrow.table({"id": range(900 * number, 900 * number + 900)})
+            pyarrow.parquet.write_table(rows, f"h/year={number}/0.parquet", row_group_size=20)
+        for table in ("'h/year=1/0.parquet'", "'h/*/*.parquet'"):
+            for key, uses_excerpts in [("year", True), ("filename", False), ("file_row_number % 7", False)]:
+                query = f"SELECT {key}, count(*), sum(id) FROM {table} GROUP BY ALL"
+                with self.subTest(query):
+                    self.assertEqual(self.check_scattered(query, seed=1, cuts=[50]), uses_excerpts)
+
+    def check_scattered(self, query, seed, cuts, ordered=False):
+        """Checks a query on files with random holders, and reports whether a task read an excerpt."""
+        found = functools.partial(RandomPlaces, generator=random.Random(seed), cuts=cuts)
+        with mock.patch.multiple(places, _MIN_BYTES=0, Places=found):
+            self.check(query, 2500, divided=True, ordered=ordered)
+        parts = stages.in_order(self.plan.last)[0].parts
+        return any(isinstance(scan, scans.Groups) for part in parts for scan in part.scans)

@@ -9,7 +9,7 @@ A query passes through these modules:
     limits       takes the rows for a LIMIT from the start of a table
     planner      cuts its syntax tree into stages, with joins and grouping, or leaves it whole
     execution    runs the stages as one job, with the runner of meshnode.spark
-    task         runs one part of a stage in a worker; see databases
+    task         runs one part of a stage in a worker; see databases and excerpts
 
 DuckDB parses and binds everything; see syntax and binder. Stages pass Parquet files; see exchange.
 """

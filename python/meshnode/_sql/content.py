@@ -14,7 +14,7 @@ from ..fsspec import tree
 from ..fsspec.retention import Claim
 from . import opening
 
-# The schemes of a file of the shared tree, a file of the submitting machine, and a part of a text file.
+# The schemes of a file of the shared tree, a file of the submitting machine, and a part of a file.
 SHARED, LOCAL, PART = "mesh://", "local://", "part://"
 
 
@@ -46,6 +46,22 @@ class LocalContent(NamedTuple):
 Readable = Union[Content, LocalContent]
 
 
+class Spliced(NamedTuple):
+    """The start of some content, followed by other bytes."""
+
+    content: Readable
+    kept: int  # the length of the start
+    tail: bytes
+
+    @property
+    def size(self) -> int:
+        return self.kept + len(self.tail)
+
+    def read(self, url: str, start: int, end: int) -> bytes:
+        head = self.content.read(url, start, min(end, self.kept)) if start < self.kept else b""
+        return head + self.tail[max(0, start - self.kept) : max(0, end - self.kept)]
+
+
 class FileSystem(AbstractFileSystem):  # type: ignore[misc]
     """Serves the URLs in files, and no others. None of them is a pattern."""
 
@@ -54,7 +70,13 @@ class FileSystem(AbstractFileSystem):  # type: ignore[misc]
 
     def __init__(self) -> None:
         super().__init__()
-        self.files: dict[str, Readable | bytes] = {}
+        self.files: dict[str, Readable | Spliced | bytes] = {}
+
+    def whole(self, url: str) -> Readable:
+        """Returns the content of a file that is not a part of another."""
+        file = self.files[url]
+        assert isinstance(file, (Content, LocalContent))
+        return file
 
     @classmethod
     def _strip_protocol(cls, path: str) -> str:
@@ -82,9 +104,10 @@ class FileSystem(AbstractFileSystem):  # type: ignore[misc]
 class _Reader(io.RawIOBase):
     """Reads exactly what DuckDB asks for, which is a footer, a column chunk or a large buffer."""
 
-    def __init__(self, url: str, content: Readable) -> None:
+    def __init__(self, url: str, content: Readable | Spliced) -> None:
         self._url, self._content, self._position = url, content, 0
-        self._claim = Claim(content.cid) if isinstance(content, Content) else None
+        stored = content.content if isinstance(content, Spliced) else content
+        self._claim = Claim(stored.cid) if isinstance(stored, Content) else None
 
     def read(self, size: int = -1) -> bytes:
         data = self._content.read(self._url, self._position, self._content.size if size < 0 else self._position + size)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import collections
 import functools
+import hashlib
 import itertools
 import os
 import re
@@ -14,18 +15,18 @@ from . import exchange, files, hive, places, scans
 from .binder import Binder
 from .exchange import Column, literal, literals, quoted
 from .files import File
-from .scans import Scan
+from .scans import AnyScan, Groups, Scan
 from .syntax import MARK
 from .tables import Listing, Part, Table
 
 # The most row groups in one part, and the most runs of them, each of which may be a branch of its query.
 _MAX_GROUPS, _MAX_RUNS = 4096, 256
 
-# The most runs in one scan. A scan costs DuckDB time for each row group of its file, and a run for each row read.
-_SCAN_RUNS = 6
-
 # With these options, a column of the table has the values of the files' columns of its name.
 _PLAIN_OPTIONS = {*hive.OPTIONS, "filename", "union_by_name", "file_row_number", "can_have_nan"}
+
+# With these options, an excerpt of a file has the same values as the file.
+_EXCERPT_OPTIONS = {*hive.OPTIONS, "binary_as_string", "can_have_nan"}
 
 
 class Group(NamedTuple):
@@ -209,22 +210,34 @@ class ParquetTable(Table):
 
         A file's first and last group are open, so the parts cover all its rows whatever its footer says.
         """
-        spans: dict[int, list[str]] = collections.defaultdict(list)  # conditions, by file
+        by_file: dict[int, list[list[Group]]] = collections.defaultdict(list)
         for run in runs:
             for index, own in itertools.groupby(run, lambda group: group.file):
-                spans[index].append(_condition(list(own)))
-        bounds = [
-            (index, " OR ".join(own[start : start + _SCAN_RUNS]))
-            for index, own in spans.items()
-            for start in range(0, len(own), _SCAN_RUNS)
-        ]
-        queries, opened = [], set()
+                by_file[index].append(list(own))
+        scattered = [index for index, own in by_file.items() if len(own) > 1 and self._allows_excerpts]
+        bounds = [(index, _condition(run)) for index, own in by_file.items() if index not in scattered for run in own]
+        queries: list[AnyScan] = []
+        opened: set[File] = set()
         for condition, alike in itertools.groupby(bounds, lambda bound: bound[1]):
             listed, options, selection = self._selection([index for index, _ in alike])
-            queries.append(Scan(f"{self._query(listed, options)} WHERE {selection} AND ({condition})"))
+            urls = [file.url for file in listed]
+            queries.append(Scan(f"{self._query(urls, options)} WHERE {selection} AND ({condition})"))
+            opened.update(listed)
+        for index in scattered:  # several runs mean that their order does not matter
+            listed, options, selection = self._selection([index])
+            *others, url = (file.url for file in listed)
+            numbers = [group.number for run in by_file[index] for group in run]
+            excerpt_url = _excerpt_url(url, numbers)
+            query = f"{self._query([*others, excerpt_url], options)} WHERE {selection}"
+            queries.append(Groups(url, numbers, excerpt_url, query))
             opened.update(listed)
         ranges = [(self.files[group.file].url, group.offset, group.length) for run in runs for group in run]
-        return Part([*queries], ranges, sorted(opened))
+        return Part(queries, ranges, sorted(opened))
+
+    @functools.cached_property
+    def _allows_excerpts(self) -> bool:
+        """Whether its rows do not depend on the names of its files, or on their own numbers."""
+        return not self._virtual and self.options.keys() <= _EXCERPT_OPTIONS
 
     def _selection(self, chosen: list[int]) -> tuple[list[File], dict[str, str], str]:
         """Returns the files and options of a reader with the table's schema, and a condition for some of its files.
@@ -266,7 +279,7 @@ class Encoded(ParquetTable):
     def has_statistics(self, column: Column) -> bool:
         return False
 
-    def _query(self, listed: list[File], options: dict[str, str]) -> str:
+    def _query(self, urls: list[str], options: dict[str, str]) -> str:
         return exchange.decoded(self.columns, [self.files[0].url])
 
 
@@ -277,6 +290,11 @@ def _condition(run: list[Group]) -> str:
     if not last.is_last:
         bounds.append(f"file_row_number < {last.first + last.rows}")
     return " AND ".join(bounds) or "true"
+
+
+def _excerpt_url(url: str, numbers: list[int]) -> str:
+    """Returns a URL that means only these row groups of this file, because DuckDB caches footers by URL."""
+    return scans.part_url(url, hashlib.sha256(repr((url, numbers)).encode()).hexdigest()[:32])
 
 
 def _is_among(path: str, names: Container[str] | None) -> bool:

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from typing import NamedTuple
+from typing import NamedTuple, Union
 
 from ..errors import QueryError
-from . import exchange
+from . import excerpts, exchange
 from .content import LOCAL, PART, FileSystem, Readable
 from .exchange import Column, literal
 
@@ -23,6 +23,19 @@ class Scan(NamedTuple):
         return self.query
 
 
+class Groups(NamedTuple):
+    """Reads some row groups of a Parquet file, which the query knows by another URL; see excerpts."""
+
+    url: str
+    numbers: list[int]
+    excerpt_url: str
+    query: str
+
+    def open(self, filesystem: FileSystem) -> str:
+        filesystem.files[self.excerpt_url] = excerpts.excerpt(self.url, filesystem.whole(self.url), self.numbers)
+        return self.query
+
+
 class Lines(NamedTuple):
     """Reads the lines that start within a range of a text file."""
 
@@ -35,8 +48,7 @@ class Lines(NamedTuple):
     example: bytes = b""  # lines to read first, which the query must skip
 
     def open(self, filesystem: FileSystem) -> str:
-        content = filesystem.files[self.url]
-        assert not isinstance(content, bytes)
+        content = filesystem.whole(self.url)
         start, end = self._line_at(content, self.start), self._line_at(content, self.end)
         data = content.read(self.url, start, end)
         # The first part starts at a row. A later one does if all before it have closed their quotes.
@@ -44,7 +56,7 @@ class Lines(NamedTuple):
             raise QueryError(
                 f"{self.url.removeprefix(LOCAL)} may have a line break in a quoted field near byte {end:,}"
             )
-        url = f"{PART}{self.start}/{self.url.partition('://')[2]}"
+        url = part_url(self.url, str(self.start))
         filesystem.files[url] = self.example + data
         return self.head + literal(url) + self.tail if data else ""
 
@@ -56,15 +68,23 @@ class Lines(NamedTuple):
         return offset and content.size
 
 
+AnyScan = Union[Scan, Groups, Lines]
+
+
 class Scans(NamedTuple):
     """Reads the rows of several scans, in order."""
 
-    scans: list[Scan | Lines]
+    scans: list[AnyScan]
 
     def open(self, columns: list[Column], filesystem: FileSystem) -> str:
         """Returns a query for the rows."""
         queries = list(filter(None, (scan.open(filesystem) for scan in self.scans)))
         return " UNION ALL ".join(f"({query})" for query in queries) or exchange.empty(columns)
+
+
+def part_url(url: str, label: str) -> str:
+    """Returns the URL of a part of a file. It ends with the file's path, from which DuckDB takes hive partitions."""
+    return f"{PART}{label}/{url.partition('://')[2]}"
 
 
 def call(function: str, paths: str, options: Mapping[str, str]) -> str:

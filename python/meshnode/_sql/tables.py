@@ -15,7 +15,7 @@ from .exchange import Column, literals, quoted
 from .files import File
 from .hive import Hive
 from .references import Reference
-from .scans import Lines, Scan
+from .scans import AnyScan, Scan
 
 _FORMATS = {
     **dict.fromkeys(("read_parquet", "parquet_scan"), "parquet"),
@@ -30,7 +30,7 @@ _NAMING = {"filename", "file_name"}
 class Part(NamedTuple):
     """The rows that one task reads."""
 
-    scans: list[Scan | Lines]
+    scans: list[AnyScan]
     ranges: list[tuple[str, int, int]]  # their approximate place: a URL, an offset and a length
     files: list[File]  # all that the scans name
 
@@ -102,7 +102,7 @@ class Table:
     def whole(self) -> Part:
         """Returns at least the rows that it has kept."""
         ranges = [(file.url, 0, file.size) for file in self.files]
-        return Part([Scan(self._query(self.files, self.options))], ranges, self.files)
+        return Part([Scan(self._query([file.url for file in self.files], self.options))], ranges, self.files)
 
     def first(self, size: int) -> Part:
         """Returns its first rows, in a part of about a size if it can."""
@@ -135,11 +135,10 @@ class Table:
         """Whether the query uses the numbers of several files, or their names do not tell them apart."""
         return len(self.files) > 1 and ("file_index" in self._virtual or len(set(self.files)) < len(self.files))
 
-    def _query(self, listed: list[File], options: dict[str, str]) -> str:
+    def _query(self, urls: list[str], options: dict[str, str]) -> str:
         """Returns the query with which a task reads some files."""
         values = (f"{self._value(column)} AS {quoted(column.name)}" for column in self.columns)
-        paths = literals(file.url for file in listed)
-        return f"SELECT {', '.join(values)} FROM {scans.call(self.function, paths, options)}"
+        return f"SELECT {', '.join(values)} FROM {scans.call(self.function, literals(urls), options)}"
 
     def _value(self, column: Column) -> str:
         """Returns the expression for a column, with local files under the names that the query gave them."""
