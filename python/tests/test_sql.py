@@ -53,6 +53,20 @@ class TestText(unittest.TestCase):
 
 
 @unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
+class TestStart(unittest.TestCase):
+    def test_the_command_keeps_its_own_bytecode(self):
+        with tempfile.TemporaryDirectory() as directory:
+            root = Path(directory)
+            (root / "argument").write_text("")
+            (root / "idle.py").write_text("def main(directory, argument): pass")
+            variables = {**os.environ, "PYTHONDONTWRITEBYTECODE": "1", "PYTHONPYCACHEPREFIX": f"{root}/compiled"}
+            program = "from meshnode._jobs.entry import main; main()"
+            subprocess.run([sys.executable, "-c", program, "idle", directory], cwd=root, env=variables, check=True)
+            compiled = list(root.rglob("*.pyc"))
+        self.assertIn("entry", [path.name.partition(".")[0] for path in compiled])
+        self.assertEqual([path for path in compiled if "meshnode" not in path.parts], [])
+
+
 class QueryTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import atexit
+import contextlib
 import gc
 import importlib
 import os
@@ -30,7 +31,24 @@ def main() -> None:
     except KeyboardInterrupt:
         sys.exit(1)
     else:
+        _keep_bytecode()
         _exit_quickly()
+
+
+def _keep_bytecode() -> None:
+    """Compiles the imported modules of this package, if PYTHONDONTWRITEBYTECODE has kept Python from doing so.
+
+    An installer would have compiled them despite that variable. Otherwise every query takes 0.3 seconds longer.
+    """
+    if not sys.dont_write_bytecode:
+        return
+    own = [module for name, module in list(sys.modules.items()) if name.partition(".")[0] == "meshnode"]
+    for spec in filter(None, (module.__spec__ for module in own)):
+        if spec.origin and spec.cached and not os.path.exists(spec.cached):
+            import py_compile
+
+            with contextlib.suppress(OSError):  # it only saves time
+                py_compile.compile(spec.origin, spec.cached)
 
 
 def _exit_quickly() -> None:
