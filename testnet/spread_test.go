@@ -73,6 +73,34 @@ func segmentsOf(t *testing.T, ctx context.Context, n *node.Node, name string) *n
 	return all[0].Segments
 }
 
+// wantRanges checks that the ranges of a spread file with three copies cover it, and name all its holders.
+func wantRanges(t *testing.T, ctx context.Context, n *node.Node, name string) {
+	t.Helper()
+	info, err := n.Tree().Stat(ctx, name)
+	noError(t, err)
+	found, err := n.FindRanges(ctx, []node.StoredFile{{CID: info.CID, Spread: true}})
+	noError(t, err)
+	ranges := found[0]
+	if len(ranges) < 2 || ranges[0].Offset != 0 || ranges[len(ranges)-1].Offset >= info.Size {
+		t.Fatalf("the ranges of %d bytes are %v", info.Size, ranges)
+	}
+	holders := map[string]bool{}
+	for i, r := range ranges {
+		if len(r.Holders) < 3 {
+			t.Errorf("range %d has too few holders: %v", i, r)
+		}
+		if i > 0 && (r.Offset <= ranges[i-1].Offset || slices.Equal(r.Holders, ranges[i-1].Holders)) {
+			t.Errorf("the range %v follows %v", r, ranges[i-1])
+		}
+		for _, holder := range r.Holders {
+			holders[holder.String()] = true
+		}
+	}
+	if want := len(segmentsOf(t, ctx, n, name).Holders); len(holders) != want {
+		t.Errorf("the ranges name %d holders, want %d", len(holders), want)
+	}
+}
+
 // storedBytes returns the size of all blocks on the live nodes.
 func storedBytes(net *testnet.Net) (sum int64) {
 	for _, i := range net.Alive() {
@@ -98,6 +126,7 @@ func TestFileLargerThanAnyNode(t *testing.T) {
 	if s := segmentsOf(t, ctx, net.Node(0), "/big"); s.Copies != 3 || s.Missing != 0 || len(s.Holders) < 7 {
 		t.Fatalf("the segments are %+v", s)
 	}
+	wantRanges(t, ctx, net.Node(0), "/big")
 	for _, down := range [][2]int{{3, 4}, {1, 7}} {
 		net.Kill(down[0])
 		net.Kill(down[1])
