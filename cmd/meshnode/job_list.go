@@ -7,6 +7,7 @@ import (
 	"math"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/charmbracelet/x/ansi"
 	"github.com/spf13/cobra"
@@ -26,7 +27,8 @@ func newJobList(a *app) *cobra.Command {
 		aliases: []string{"list"},
 		short:   "List jobs, newest first",
 		details: `The list covers the jobs that live nodes know, and a warning says if others may be
-missing. With --json, all of them are printed unless you pass --limit.`,
+missing. With --json, all of them are printed unless you pass --limit. ELAPSED is the time
+from the submission to the end, and includes any wait.`,
 		example: "meshnode job ls\nmeshnode job ls --limit 10\nmeshnode job ls --json | jq -r '.[] | select(.state == \"running\") | .job'",
 		json:    true,
 		check: func(x *invocation) error {
@@ -54,7 +56,7 @@ missing. With --json, all of them are printed unless you pass --limit.`,
 			if x.json {
 				return render.JSON(x.out, shown)
 			}
-			if err = x.table(jobRows(shown, x.names())); err == nil && len(found.Jobs) > len(shown) {
+			if err = x.table(jobRows(shown, x.names(), time.Now())); err == nil && len(found.Jobs) > len(shown) {
 				fmt.Fprintf(x.stderr, "There are older jobs. List all with: %s job ls --all\n", x.Command())
 			}
 			return err
@@ -85,8 +87,8 @@ const maxWaitingShown = 80
 // namedJob matches a job's ID and name in a reason. A table has room only for the name.
 var namedJob = regexp.MustCompile(`job baf\w+ \(("[^"]*")\)`)
 
-func jobRows(jobs []node.JobStatus, names render.Names) [][]string {
-	rows := [][]string{{"JOB", "NAME", "STATE", "TASKS", "STARTED", "OWNER", "WHERE", "RUN TIME", "WAITING"}}
+func jobRows(jobs []node.JobStatus, names render.Names, now time.Time) [][]string {
+	rows := [][]string{{"JOB", "NAME", "STATE", "TASKS", "STARTED", "OWNER", "WHERE", "ELAPSED", "LONGEST TASK", "WAITING"}}
 	reasons := map[string]string{} // a queue repeats a few, and finding the names in them is slow
 	for _, st := range jobs {
 		if reasons[st.Waiting] == "" {
@@ -94,7 +96,8 @@ func jobRows(jobs []node.JobStatus, names render.Names) [][]string {
 		}
 		rows = append(rows, []string{
 			st.Job.String(), render.OrDash(st.Name), render.JobState(st), render.JobFraction(st), render.Time(st.Started),
-			names.Short(st.Submitter), render.JobWhere(st, names), render.JobRunTime(st), cmp.Or(nextRunNote(st), reasons[st.Waiting]),
+			names.Short(st.Submitter), render.JobWhere(st, names), render.JobElapsed(st, now), render.JobRunTime(st),
+			cmp.Or(nextRunNote(st), reasons[st.Waiting]),
 		})
 	}
 	return rows

@@ -86,7 +86,8 @@ func jobFacts(st node.JobStatus, known render.Names) [][]string {
 		rows.Add("queue", fmt.Sprintf("place %d, on the node where it is best", st.Place))
 	}
 	if len(st.Nodes) > 0 {
-		rows.Add("run time", render.JobRunTime(st)+", on "+strings.Join(render.Map(st.Nodes, known.Short), ", "))
+		rows.Add("longest task", render.JobRunTime(st))
+		rows.Add("where", strings.Join(render.Map(st.Nodes, known.Short), ", "))
 	}
 	rows = append(rows, rankFacts(st, known)...)
 	rows.Add("usage", render.Usage(st.PeakMemory, st.CPUTime))

@@ -79,6 +79,17 @@ func JobWhere(st api.JobStatus, names Names) string {
 	return OrDash(quantity.JoinUpTo(slices.Sorted(slices.Values(Map(st.Nodes, names.Short))), ",", maxNodesShown))
 }
 
+// JobElapsed formats the time from a job's submission to its end, or until now.
+func JobElapsed(st api.JobStatus, now time.Time) string {
+	if st.Started == nil {
+		return "-"
+	}
+	if st.Finished != nil {
+		now = *st.Finished
+	}
+	return Duration(max(0, now.Sub(*st.Started))) // the times come from different clocks
+}
+
 // JobRunTime formats how long a job's longest task has run.
 func JobRunTime(st api.JobStatus) string {
 	if st.RunTime == 0 {
