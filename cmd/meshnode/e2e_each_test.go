@@ -88,7 +88,7 @@ func eachBasics(t *testing.T, a *process) {
 		{args: "--shell|bash|[[ {} == a* ]]|:::|ab", out: ""},
 		{args: "[[ {} == a* ]]|:::|ab", status: 1, say: "add --shell bash"},
 		{args: "echo x > {.}.made|:::|d/x y.txt", say: "--return '{.}.made'"},
-		{args: "sh tool {}|:::|a", status: 1, say: "add --basefile tool"},
+		{args: "sh tool {}|:::|a", status: 1, say: "add --file tool"},
 		{args: "ls {}|:::|d", status: 1, say: "add --transfer to send directories"},
 		{args: "find {}; true|:::|d", say: "warning: d is a local directory"},
 		{args: "--return|{}|echo > {}|:::|d", status: 255, say: "cannot write the returned file d: it is a directory here"},

@@ -15,6 +15,19 @@ import (
 
 var variableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
+// Split replaces each value of --env that is a list of names, such as A,B, with those names.
+func Split(given []string) []string {
+	var values []string
+	for _, text := range given {
+		if strings.Contains(text, "=") {
+			values = append(values, text)
+		} else {
+			values = append(values, strings.Split(text, ",")...)
+		}
+	}
+	return values
+}
+
 // Parse converts the values of --env to NAME=VALUE pairs. It calls lookup for a name without
 // a value.
 func Parse(given []string, lookup func(string) (string, bool)) ([]string, error) {

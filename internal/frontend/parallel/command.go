@@ -63,12 +63,9 @@ func namingOf(first []part) naming {
 // Render returns the job's command line for a shell. It returns an error where GNU parallel would
 // build a command that the user cannot have meant.
 func (c *Command) Render(j *Job) (string, error) {
-	if c.syntax.Pipe && !c.syntax.Context {
-		j = &Job{Seq: j.Seq, Slot: j.Slot, Args: []string{""}}
-	}
-	if len(j.Args) > 1 && c.repeatsBreak() {
-		return "", errors.New("-N, -L and -X repeat the word around " +
-			cmp.Or(c.syntax.Whole, "{}") + ", and only a space ends that word; put a space between it and the tab or newline")
+	j, err := c.checked(j)
+	if err != nil {
+		return "", err
 	}
 	if c.syntax.Quoted {
 		return c.quoteFields(j), nil
@@ -82,6 +79,27 @@ func (c *Command) Render(j *Job) (string, error) {
 			"where GNU parallel would run an argument as shell code; use -q, or start the command with \"env \": %q", j.Seq, text)
 	}
 	return text, nil
+}
+
+// Words returns the job's command as the arguments of a program, for a Quoted syntax.
+func (c *Command) Words(j *Job) ([]string, error) {
+	j, err := c.checked(j)
+	if err != nil {
+		return nil, err
+	}
+	return c.fields(j), nil
+}
+
+// checked returns the job whose arguments the command gets, unless it cannot be rendered.
+func (c *Command) checked(j *Job) (*Job, error) {
+	if c.syntax.Pipe && !c.syntax.Context {
+		j = &Job{Seq: j.Seq, Slot: j.Slot, Args: []string{""}}
+	}
+	if len(j.Args) > 1 && c.repeatsBreak() {
+		return nil, errors.New("-N, -L and -X repeat the word around " +
+			cmp.Or(c.syntax.Whole, "{}") + ", and only a space ends that word; put a space between it and the tab or newline")
+	}
+	return j, nil
 }
 
 // repeatsBreak reports whether context replacement would repeat a tab or a newline.
@@ -103,15 +121,24 @@ func (c *Command) text(j *Job, quote func(string) string) string {
 
 // quoteFields renders the command with every field quoted as a whole.
 func (c *Command) quoteFields(j *Job) string {
+	fields := c.fields(j)
+	for i, field := range fields {
+		fields[i] = Quote(field)
+	}
+	return strings.Join(fields, " ")
+}
+
+// fields renders the words of the command without any quotes.
+func (c *Command) fields(j *Job) []string {
 	var fields []string
 	for _, w := range c.words {
 		for _, field := range w.expand(j, j.Args, verbatim) {
 			if field != noArg {
-				fields = append(fields, Quote(strings.ReplaceAll(field, noArg, "")))
+				fields = append(fields, strings.ReplaceAll(field, noArg, ""))
 			}
 		}
 	}
-	return strings.Join(fields, " ")
+	return fields
 }
 
 // ArgsAreCode reports whether the shell runs the arguments themselves.

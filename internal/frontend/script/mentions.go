@@ -26,6 +26,9 @@ func (o *Options) shellCode() string {
 // mentions returns the paths that a job's script and its arguments name. Relative arguments are left to describe
 // and warnUnsent.
 func (o *Options) mentions() []shelltext.Mention {
+	if o.Workdir != "" { // they are the worker's
+		return nil
+	}
 	found := shelltext.Parse(o.shellCode()).Paths(shelltext.Context{Lookup: o.lookup, Read: func(name string) string {
 		if local := withHome(name); !isProvided(local) {
 			return shelltext.ReadFile(local)

@@ -60,6 +60,8 @@ type Options struct {
 	Grace     time.Duration // 0 means DefaultGrace
 	Output    int64         // limit of one task's output; 0 means no limit
 	Flat      bool          // the tasks of an array return their files into one directory
+	// Workdir is an absolute directory on the worker in which a command runs. Such a job sends and returns no files.
+	Workdir string
 	// Project sends the working directory without what Git ignores, and returns what changes in it.
 	Project bool
 	// Slurm means that the script expects a shared file system, and FilesImplied that Files replaces one.
@@ -122,10 +124,12 @@ func Build(o Options, set bundlefile.Writer, warn func(string)) (*Job, error) {
 		return nil, err
 	}
 	rules := &bundle.Rules{
-		Dir: dir, Sharer: o.Sharer, Fetch: o.Fetch, Flag: "--file",
+		Dir: dir, Sharer: o.Sharer, Fetch: o.Fetch,
 		SamePaths: o.SamePaths(), Project: o.Project, Places: o.Places,
 	}
-	e := shellcmd.Command{Seq: 1, Timeout: o.Timeout, Grace: cmp.Or(o.Grace, DefaultGrace), Limit: o.Output, Terminal: o.Spec.Access.Shell}
+	e := shellcmd.Command{
+		Seq: 1, Dir: o.Workdir, Timeout: o.Timeout, Grace: cmp.Or(o.Grace, DefaultGrace), Limit: o.Output, Terminal: o.Spec.Access.Shell,
+	}
 	if rules.Base, err = describe(o, physical, &e); err != nil {
 		return nil, err
 	}
@@ -151,7 +155,9 @@ func Build(o Options, set bundlefile.Writer, warn func(string)) (*Job, error) {
 	if err != nil {
 		return nil, err
 	}
-	warnUnsent(o, &e, packed, warn)
+	if o.Workdir == "" {
+		warnUnsent(o, &e, packed, warn)
+	}
 	if !o.IsCommand {
 		warnBashOnly(o.Words[0], warn)
 	}
@@ -367,13 +373,21 @@ func describe(o Options, physical string, e *shellcmd.Command) (files []string, 
 			}
 		}
 	}
-	for _, word := range o.Words { // an absolute path probably exists on the worker
+	for _, word := range o.localWords() { // an absolute path probably exists on the worker
 		if info, err := os.Stat(word); err == nil && info.Mode().IsRegular() && !path.IsAbs(word) {
 			send(word)
 		}
 	}
 	e.Command = o.commandText(words)
 	return files, nil
+}
+
+// localWords returns the words that may name local files.
+func (o *Options) localWords() []string {
+	if o.Workdir != "" { // they name the worker's
+		return nil
+	}
+	return o.Words
 }
 
 // commandText returns the text of the command that runs the job's words, as a worker must see them.

@@ -93,7 +93,7 @@ func translate(ctx context.Context, c *localapi.Client, s *Submission, stderr io
 	return t, nil
 }
 
-// describeTest prints what a job with --test-only would have reserved.
+// describeTest prints what a job with --dry-run or --test-only would have reserved.
 func describeTest(s *Submission, stderr io.Writer) error {
 	if !s.IsCommand {
 		if err := pathcheck.IsFile(s.Words[0]); err != nil {
@@ -104,7 +104,7 @@ func describeTest(s *Submission, stderr io.Writer) error {
 	if nodes := s.Spec.Ranks.Nodes; nodes > 1 {
 		onEach = fmt.Sprintf(" on each of %d nodes", nodes)
 	}
-	fmt.Fprintf(stderr, "meshnode: nothing was submitted, because of --test-only; the job would have %s, each with %s and %s%s\n",
+	fmt.Fprintf(stderr, "meshnode: nothing was submitted in this dry run; the job would have %s, each with %s and %s%s\n",
 		render.Count(max(1, len(s.Array.Indexes)), "task"), render.Count(cmp.Or(need.Cores, 1), "CPU"),
 		render.Count(need.MilliGPUs/protocol.WholeGPU, "GPU"), onEach)
 	return nil

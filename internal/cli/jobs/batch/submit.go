@@ -42,6 +42,8 @@ type Submission struct {
 	// Share and ShareShell name the members for Spec.Access.
 	Share, ShareShell []string
 
+	AtOnce int // if positive, replaces the limit of an array
+	DryRun bool
 	Update bool // replace the service of the same name
 	Wait   bool
 	JSON   bool
@@ -65,7 +67,7 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submiss
 		return err
 	}
 	defer slurm.Close()
-	if err := cmp.Or(checkRanks(s.Spec.Ranks), checkEntryPoint(&s)); err != nil {
+	if err := cmp.Or(checkRanks(s.Spec.Ranks), checkEntryPoint(&s), s.limitArray()); err != nil {
 		return err
 	}
 	if err := s.planStart(time.Now()); err != nil {
@@ -77,7 +79,7 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submiss
 	if err := resolveShares(ctx, c, &s); err != nil {
 		return err
 	}
-	if slurm.TestOnly {
+	if slurm.TestOnly || s.DryRun {
 		s.describeStart(stderr)
 		return describeTest(&s, stderr)
 	}
@@ -115,6 +117,18 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, s Submiss
 	}
 	submit.WarnOnlyCopy(ctx, c, id, stderr)
 	return submit.PrintJob(stdout, id, s.JSON)
+}
+
+// limitArray applies AtOnce to the array, which may come from a directive.
+func (s *Submission) limitArray() error {
+	if s.AtOnce == 0 {
+		return nil
+	}
+	if len(s.Array.Indexes) == 0 {
+		return errors.New("--jobs limits the tasks of an array, so it needs --array; --cpus gives one script several CPUs")
+	}
+	s.Array.AtOnce = min(s.AtOnce, protocol.MaxTasks)
+	return nil
 }
 
 // send packs the job's files and submits it.

@@ -11,15 +11,16 @@ import (
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
 )
 
-// prepareEnvironment stores the environment of --python-env or --project. The caller must apply the result to
+// prepareEnvironment stores the environment of --python-env, --extra-env or --project. The caller must apply the result to
 // its jobs, and close it.
 func prepareEnvironment(ctx context.Context, home config.Home, p *plan.Plan, stderr io.Writer) (*pythonenv.Env, error) {
 	o := p.Options
-	if o.PythonEnv == "" && !o.Project || o.OnEveryNode() {
+	hasEnvironment := o.PythonEnv != "" || len(o.ExtraEnvs) > 0 || o.Project
+	if !hasEnvironment || o.OnEveryNode() {
 		return nil, nil
 	}
 	planned, err := pythonenv.Plan(ctx, envplan.Request{
-		Source: o.PythonEnv, Words: []string{strings.Join(p.Words, " ")}, IsCommand: true, Files: o.BaseFiles,
+		Source: o.PythonEnv, Extra: o.ExtraEnvs, Words: []string{strings.Join(p.Words, " ")}, IsCommand: true, Files: o.BaseFiles,
 		Project: o.Project, SamePaths: o.Project, InImage: o.Image != nil,
 	}, stderr)
 	if err != nil {

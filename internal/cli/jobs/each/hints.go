@@ -55,7 +55,7 @@ func missingFile(p *plan.Plan, x *outcome) string {
 				call = ", and call it ./" + name
 			}
 			return fmt.Sprintf("%s is a local file, and commands see only the files sent with them: "+
-				"before the command, add --basefile %s%s", name, render.ShellQuote(name), call)
+				"before the command, add --file %s%s", name, render.ShellQuote(name), call)
 		case x.end.Exit == advice.ExitNoCommand && word == name && !strings.Contains(name, "/"):
 			return fmt.Sprintf("the shell does not search the working directory for %s: write ./%s", name, name)
 		case x.end.Exit == advice.ExitNotExecutable:
@@ -72,7 +72,7 @@ func unsentArgument(p *plan.Plan, j *plan.Job, stderr string) string {
 	for _, arg := range j.Args {
 		if inTree, is := strings.CutPrefix(arg, "mesh:/"); is && advice.Mentions(stderr, arg) {
 			return render.Printable(arg) + " is passed as a plain string; to use files of the shared tree, " +
-				"add --basefile " + render.ShellQuote(arg) + ", or run meshnode mount ~/mesh and pass ::: ~/mesh/" + render.ShellQuote(inTree)
+				"add --file " + render.ShellQuote(arg) + ", or run meshnode mount ~/mesh and pass ::: ~/mesh/" + render.ShellQuote(inTree)
 		}
 		if p.Rules.Args == bundle.SendNone || !advice.Mentions(stderr, strings.TrimRight(arg, "/")) {
 			continue

@@ -173,7 +173,7 @@ func (r *runner) detach(ctx context.Context) error {
 	expiry := time.Now().Add(r.plan.Options.Lifetime())
 	fmt.Fprintf(r.errout, "meshnode: note: the job expires in %s, at %s, unless it has finished; --expire sets this limit\n",
 		r.plan.Options.Lifetime(), render.Time(&expiry))
-	return submit.PrintJob(r.out, job, false)
+	return submit.PrintJob(r.out, job, r.plan.Options.JSON)
 }
 
 // runner is one run of a plan's commands.
@@ -366,7 +366,7 @@ func (r *runner) spec(jobs []*plan.Job) api.JobSpec {
 			Steps: []api.ProgramSpec{{Kind: protocol.Exec, Command: text, Errands: true}},
 		}},
 		FileSet: r.bundle.FileSet, Env: r.plan.Env, Secrets: o.Secrets, Memory: o.Memory, Output: math.MaxInt64,
-		Timeout: o.Lifetime(), Expire: o.Expire, Require: o.Require, Image: r.image,
+		Timeout: o.Lifetime(), Expire: o.Expire, Require: o.Require, Image: r.image, LogLimit: o.LogLimit,
 		Policy: protocol.Policy{Priority: o.Priority, AtOnce: r.atOnce, Delay: o.Delay, Once: o.Once, Speculate: o.Speculate},
 	}
 	spec.Policy.Verify, spec.Policy.SpotCheck = o.Verify, o.SpotCheck

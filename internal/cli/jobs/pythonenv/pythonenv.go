@@ -34,7 +34,7 @@ import (
 const (
 	sources = "active, the directory of a virtual or conda environment, the name of a conda environment, " +
 		"environment.yml, pyproject.toml, a requirements file, or a script with a PEP 723 block"
-	usage = "send an environment with the commands: " + sources
+	usage = "send the environment `ENV`: " + sources
 )
 
 // platform has the labels of the nodes that can run this machine's programs.

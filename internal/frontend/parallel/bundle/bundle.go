@@ -2,7 +2,6 @@ package bundle
 
 import (
 	"bytes"
-	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"io"
@@ -226,8 +225,8 @@ func (b *Bundle) skip(local string, mode fs.FileMode) {
 	case err != nil:
 		b.warn(fmt.Sprintf("%q is a link that leads nowhere, and is not sent", local))
 	case info.IsDir():
-		b.warn(fmt.Sprintf("%q is a link to a directory, and is not followed; to send that directory, add %s %s",
-			local, cmp.Or(b.rules.Flag, "--basefile"), parallel.Quote(local)))
+		b.warn(fmt.Sprintf("%q is a link to a directory, and is not followed; to send that directory, add --file %s",
+			local, parallel.Quote(local)))
 	default:
 		b.warn(fmt.Sprintf("%q is a link to %s, and is not sent", local, storage.KindOf(info.Mode())))
 	}

@@ -48,7 +48,6 @@ type Rules struct {
 	Dir      string // the caller's working directory
 	Args     Mode
 	Base     []string // sent with every command; paths, patterns, and paths in the shared tree
-	Flag     string   // the option that adds to Base; default --basefile
 	Script   string   // a file among them that becomes executable
 	Sharer   Sharer   // if nil, each command gets its own copy of them
 	Fetch    Fetch    // if nil, URLs among them are refused

@@ -21,7 +21,7 @@ func TestLinksToDirectories(t *testing.T) {
 		base          []string
 		sent, warning string
 	}{
-		{nil, "project/inner>src", "add --basefile outer"},
+		{nil, "project/inner>src", "add --file outer"},
 		{[]string{"outer"}, "project/outer/x", ""},
 	} {
 		set, warning := &lister{}, ""

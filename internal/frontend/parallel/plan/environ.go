@@ -5,7 +5,6 @@ import (
 	"os"
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
@@ -16,19 +15,13 @@ import (
 func (o *Options) environ(code []string) (shell string, env []string, err error) {
 	functions := parallel.ExportedFunctions(os.Environ())
 	var variables, named []string
-	for _, text := range o.Env {
-		if strings.Contains(text, "=") {
-			variables = append(variables, text)
-			continue
+	for _, text := range jobenv.Split(o.Env) {
+		_, isFunction := functions[text]
+		if isFunction {
+			named = append(named, text)
 		}
-		for name := range strings.SplitSeq(text, ",") {
-			_, isFunction := functions[name]
-			if isFunction {
-				named = append(named, name)
-			}
-			if _, isVariable := os.LookupEnv(name); isVariable || !isFunction {
-				variables = append(variables, name)
-			}
+		if _, isVariable := os.LookupEnv(text); isVariable || !isFunction {
+			variables = append(variables, text)
 		}
 	}
 	if env, err = jobenv.Parse(variables, os.LookupEnv); err != nil {

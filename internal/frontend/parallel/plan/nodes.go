@@ -14,7 +14,7 @@ import (
 
 // queueFlags describe how commands wait in a job. They have no meaning for commands that start at
 // once on every node.
-var queueFlags = []string{"detach", "speculate", "priority", "expire", "delay", "name"}
+var queueFlags = []string{"detach", "speculate", "priority", "expire", "delay", "name", "log-limit"}
 
 // OnEveryNode reports whether each command runs on all selected nodes instead of one of them.
 func (o *Options) OnEveryNode() bool { return o.OnAll || o.NonAll }
@@ -45,11 +45,12 @@ func (o *Options) resolveNodeFlags(words []string, sources []parallel.Source, st
 	case !o.OnEveryNode():
 	case o.noArgs && len(words) == 0:
 		return errors.New("there is no command to run; try: meshnode each --nonall uptime")
-	case o.PythonEnv != "":
-		return errors.New("--python-env needs a job, and commands for every node start at once without one; select nodes with --on NAME and pass an argument")
+	case o.PythonEnv != "" || len(o.ExtraEnvs) > 0:
+		return errors.New("--python-env needs a job, as does --extra-env, and commands for every node start at once without one; " +
+			"select nodes with --on NAME and pass an argument")
 	case queued >= 0:
 		return fmt.Errorf("--%s needs a job, and commands for every node start at once without one; to queue a command, use: "+
-			"meshnode submit --require node=NAME", queueFlags[queued])
+			"meshnode submit --on NAME", queueFlags[queued])
 	case reserves(r):
 		return errors.New("commands for every node start at once and reserve nothing; select nodes with --on NAME or --require label=NAME")
 	}

@@ -49,17 +49,20 @@ type Options struct {
 	Cleanup, Group, WillCite          bool
 	Env, Secrets                      []string
 	Workdir, Name, Shell              string
-	Memory, Output                    int64
+	Memory, Output, LogLimit          int64
 	Require                           protocol.Require
 	Priority, Verify                  int
 	SpotCheck                         float64
 	Expire                            time.Duration
 	PythonEnv                         string
+	ExtraEnvs                         []string
 	Once, Speculate, Detach, Safe     bool
+	JSON                              bool
 
-	Image   Image // nil if the commands run in their nodes' own root
-	Project bool
-	Places  []shellcmd.Place // see bundle.Rules
+	Image      Image // nil if the commands run in their nodes' own root
+	EntryPoint bool  // the image's entry point gets the words of each command, which no shell reads
+	Project    bool
+	Places     []shellcmd.Place // see bundle.Rules
 
 	Given func(flag string) bool // reports whether the user set a flag
 
@@ -145,8 +148,10 @@ func (o *Options) checkRun() error {
 		return errors.New("--workdir cannot be combined with options that send files, which go to a temporary directory")
 	case o.Workdir != "" && o.Project:
 		return errors.New("--workdir cannot be combined with --project, whose commands run in a copy of this directory")
+	case o.EntryPoint && (o.Workdir != "" || o.Given("shell")):
+		return errors.New("--entrypoint starts no shell and chooses its own directory, so it cannot be combined with --shell or --workdir")
 	case o.Pipe && (o.Transfer || len(o.Trc) > 0):
-		return errors.New("--transfer sends arguments, and --pipe has none; name files with --transferfile or --basefile")
+		return errors.New("--transfer sends arguments, and --pipe has none; name files with --transferfile or --file")
 	}
 	return verification.CheckVerification()
 }
@@ -173,7 +178,7 @@ func (o *Options) perJob() int {
 // syntax returns the rules for replacement strings. The argument names holds the column names.
 func (o *Options) syntax(names []string) parallel.Syntax {
 	return parallel.Syntax{
-		Whole: o.Replace, Names: names, Quoted: o.Quote, Pipe: o.Pipe, NoArgs: o.noArgs,
+		Whole: o.Replace, Names: names, Quoted: o.Quote || o.EntryPoint, Pipe: o.Pipe, NoArgs: o.noArgs,
 		Context: o.ContextMulti || o.Given("max-replace-args") || o.Given("max-lines"),
 	}
 }

@@ -108,6 +108,9 @@ func (p *Plan) parseTemplates() error {
 	if p.command, err = parallel.ParseCommand(p.Words, syntax); err != nil {
 		return err
 	}
+	if o.EntryPoint && p.command.UsesSlot() {
+		return errors.New("--entrypoint cannot be combined with {%}; the command has the job slot in $PARALLEL_JOBSLOT")
+	}
 	if o.Tag && !o.OnEveryNode() { // as in GNU parallel, the node is then the only tag
 		p.tag = parallel.AllArgs()
 	} else if o.TagString != "" {
@@ -171,10 +174,12 @@ func parsePatterns(flag string, texts []string, syntax parallel.Syntax) ([]bundl
 // sendMode returns which arguments are sent as files. By default none are when the arguments are
 // the commands, or when the commands run in a directory of the node.
 func (p *Plan) sendMode() bundle.Mode {
-	switch o := p.Options; {
+	o := p.Options
+	argsAreCommands := len(p.Words) == 0 && !o.EntryPoint
+	switch {
 	case o.Transfer || len(o.Trc) > 0:
 		return bundle.SendAll
-	case o.Given("transfer") || len(p.Words) == 0 || o.Workdir != "":
+	case o.Given("transfer") || argsAreCommands || o.Workdir != "":
 		return bundle.SendNone
 	}
 	return bundle.SendFiles
@@ -224,12 +229,21 @@ func (p *Plan) fits(records []parallel.Record) func(*parallel.Job) bool {
 	hasFiles := len(p.Rules.Transfer)+len(p.Rules.Returns) > 0 ||
 		slices.ContainsFunc(records, func(r parallel.Record) bool { return slices.ContainsFunc(r, sent) })
 	return func(j *parallel.Job) bool {
-		text, _, _ := p.command.RenderMarked(j) // job reports the error
+		text, _, _ := p.render(j) // job reports the error
 		if hasFiles && len(j.Args) > maxFileArgs {
 			return false
 		}
 		return len(text) <= shellcmd.MaxCommand && len(j.Args) <= shellcmd.MaxCommand
 	}
+}
+
+// render returns the text of a command, and the offsets of the marks for its job slot.
+func (p *Plan) render(j *parallel.Job) (text string, slotAt []int, err error) {
+	if !p.Options.EntryPoint {
+		return p.command.RenderMarked(j)
+	}
+	words, err := p.command.Words(j)
+	return shellcmd.EntryCommand(words), nil, err
 }
 
 // job renders a command.
@@ -238,7 +252,7 @@ func (p *Plan) job(j parallel.Job) (*Job, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, slotAt, err := p.command.RenderMarked(&layout.Job)
+	text, slotAt, err := p.render(&layout.Job)
 	if err != nil {
 		return nil, err
 	}
