@@ -204,13 +204,14 @@ rsync -a train.mesh:checkpoints .`,
 
 // notForShells are the flags of submit that mean nothing for a shell.
 var notForShells = []string{
-	"after", "array", "first-only", "host-network", "json", "log-limit", "nodes", "output-limit", "retries", "strict", "wait",
+	"after", "after-any", "after-failure", "array", "begin", "cron", "detach", "dry-run", "entrypoint", "first-only", "host-network",
+	"jobs", "json", "keep-runs", "log-limit", "nodes", "output-limit", "retries", "strict", "timezone", "wait",
 }
 
 func newShell(a *app) *cobra.Command {
 	o := &submitFlags{}
 	cmd := a.define(command{
-		use:   "shell [OPTIONS]",
+		use:   "shell [flags]",
 		short: "Open a terminal on a node that has room for it",
 		details: `The shell is a job like one of meshnode submit: it waits in the queue, reserves what it asks
 for, and gets only the files that you send. When it exits, the --return files come back,
@@ -220,11 +221,12 @@ After a lost connection the shell is kept for a while, and meshnode ssh JOB retu
 See docs/reference/access.md.`,
 		example: `meshnode shell --gpus 1
 meshnode shell --image debian:12
-meshnode shell --project --require node=kitchen
+meshnode shell --project --on kitchen
 meshnode shell --file data --return model.pt --port 6006`,
-		args:     exactly(0, "only options"),
-		verbatim: true,
-		check:    o.checkShell,
+		flagGroups: shellGroups,
+		args:       exactly(0, "only options"),
+		verbatim:   true,
+		check:      o.checkShell,
 		onNode: func(x *invocation) error {
 			ctx, end := untilHangup(x.ctx)
 			defer end()
@@ -255,5 +257,5 @@ func (o *submitFlags) checkShell(x *invocation) error {
 		return errors.New("standard input must be a terminal; run commands without one with: meshnode submit --wait -- COMMAND")
 	}
 	o.AsShell()
-	return nil
+	return o.checkWorkdir()
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/node/daemon"
+	"github.com/meshnode/meshnode/internal/cli/ui/help"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 )
@@ -17,15 +18,16 @@ import (
 // command declares a command. Its functions run in the order check, run, onNode, until one fails. Each
 // of them may be nil.
 type command struct {
-	use      string
-	aliases  []string
-	short    string
-	details  string // follows short in the command's own help
-	long     string // replaces both there
-	example  string
-	args     cobra.PositionalArgs // if use is only a name, the default is no arguments
-	json     bool                 // it has the flag --json
-	verbatim bool                 // see the constant
+	use        string
+	aliases    []string
+	short      string
+	details    string // follows short in the command's own help
+	long       string // replaces both there
+	example    string
+	args       cobra.PositionalArgs // if use is only a name, the default is no arguments
+	json       bool                 // it has the flag --json
+	verbatim   bool                 // see the constant
+	flagGroups []help.Group         // for a command with many flags
 
 	subcommands []*cobra.Command // a group has these instead of functions
 
@@ -62,6 +64,7 @@ func (a *app) define(c command) *cobra.Command {
 	if c.verbatim {
 		cmd.Annotations = map[string]string{verbatim: "yes"}
 	}
+	help.GroupFlags(cmd, c.flagGroups...)
 	var asJSON bool
 	if c.json {
 		jsonFlag(cmd, &asJSON)

@@ -437,6 +437,10 @@ func (m *imageMesh) runsEntryPoints(t *testing.T, dir string) {
 	submit(1, "--mount", "--file", "data:/data", "--", "true")
 	submit(1, "--mount", "-v", "data:/data", "--", "true")
 	m.a.expect(dir, 2, "--entrypoint needs --image", "submit", "--entrypoint", "--", "true")
+
+	each := []string{"each", "-k", "--image", ref, "--entrypoint"}
+	wantOutput(t, m.a.expect(dir, 0, "", append(each, "sh", "-c", `echo $SET "$0"`, ":::", "a  $b")...), "yes a  $b")
+	wantOutput(t, m.a.expect(dir, 0, "", append(each, ":::", "cat", ":::", "input")...), "input")
 }
 
 func (m *imageMesh) runsSlurmScripts(t *testing.T, dir string) {

@@ -25,6 +25,7 @@ func TestSubmit(t *testing.T) {
 
 	submitWaits(t, a)
 	submitRefuses(t, a)
+	sharedFlagsWork(t, a)
 	submitResumesWithoutRemovedInputs(t, a)
 	submitNoticesEditsThatKeepTheTime(t, a)
 	submitFailsAndIsRetried(t, a, b)

@@ -18,39 +18,38 @@ import (
 func newEach(a *app) *cobra.Command {
 	o := &eachFlags{}
 	cmd := a.define(command{
-		use:   "each [OPTIONS] [COMMAND] [::: ARGS | :::: FILE]...",
+		use:   "each [flags] [COMMAND] [::: ARGS | :::: FILE]...",
 		short: "Run a command for each argument, on all nodes",
-		details: `The options follow GNU parallel. Arguments come after :::, from files after ::::, or from
-standard input. They replace these strings, or else are appended to the command:
-  {} argument   {.} without extension   {/} file name   {//} directory
-  {/.} file name without extension   {#} command number   {%} job slot   {1} {2} by position
+		details: `Arguments come after :::, from files after ::::, or from standard input, as in GNU parallel.
+They replace these strings, or else are appended to the command:
+  {} argument       {.} without extension   {/} file name   {//} directory
+  {/.} name alone   {1} {2} by position     {#} number      {%} job slot
 
 Commands run in temporary directories on nodes with --sandbox, or --allow-exec (NOT a sandbox).
-File arguments are copied there, and only --return files come back. Output is never live,
-even with -u or --line-buffer: it appears when a command ends. The exit status is the
-number of failed commands (at most 101), or 255 for other errors.`,
+They get --file and the arguments that are files, and only --return files come back. Output is
+never live: it appears when a command ends. The exit status is the number of failed commands
+(at most 101), or 255 for other errors.`,
 		example: `# Count words, and print the results in the order of the files.
 meshnode each -k 'wc -w {}' ::: *.txt
 # Send a tool with the commands, and copy its output back.
-meshnode each --basefile thumb --return {.}.small.png './thumb {} {.}.small.png' ::: photos/*.png
-# Run every combination, and prefix the output with the arguments.
-meshnode each --tag 'expr {1} \* {2}' ::: 1 2 3 ::: 4 5
-# Run one command on every node, with the output tagged by node.
+meshnode each --file thumb --return {.}.jpg './thumb {} {.}.jpg' ::: *.png
+# Run a script of this project for every combination, on one GPU each.
+meshnode each --project --gpus 1 --tag python fit.py ::: 0.1 0.01 ::: 32 64
+# Run one command on every node.
 meshnode each --nonall uptime
 # Split one large input into blocks.
-zcat log.gz | meshnode each --pipe --block 10M 'grep -c error' | awk '{n+=$1} END {print n}'
+zcat log.gz | meshnode each --pipe --block 10M 'wc -l'
 # Continue an earlier run, and retry its failures.
-meshnode each --joblog log --resume-failed --retries 3 'check {}' :::: names
-# Start no more commands once a tenth have failed.
-meshnode each --halt soon,fail=10% 'test-case {}' ::: $(seq 1000)`,
-		args:     cobra.ArbitraryArgs,
-		verbatim: true,
-		run:      func(x *invocation) error { return each.WithErrorStatus(o.run(x)) },
+meshnode each --joblog log --resume-failed --retries 3 'check {}' :::: names`,
+		flagGroups: eachGroups,
+		args:       cobra.ArbitraryArgs,
+		verbatim:   true,
+		run:        func(x *invocation) error { return each.WithErrorStatus(o.run(x)) },
 	})
 	o.flags(cmd)
 	cmd.Flags().SetInterspersed(false) // flags after the command belong to the command
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return each.WithErrorStatus(clierr.Usage(cmd, flagvalue.Explain(cmd, eachFlagError(err))))
+		return each.WithErrorStatus(flagError(cmd, eachFlagError(err)))
 	})
 	return cmd
 }
@@ -59,9 +58,10 @@ func (o *eachFlags) run(x *invocation) error {
 	warn := func(text string) { fmt.Fprintln(x.stderr, "meshnode: warning: "+text) }
 	o.Fetch = x.fetchTaskFiles
 	hasImage, err := o.image.check(x)
-	if err != nil {
+	if err = cmp.Or(err, applyOpposite(x, "detach", "wait"), checkLogLimit(o.LogLimit)); err != nil {
 		return x.usage(err)
 	}
+	o.EntryPoint = o.image.entryPoint
 	p, err := plan.New(&o.Options, x.args, x.in, warn)
 	if err = cmp.Or(err, o.checkDetach()); err != nil {
 		return x.usage(err)
@@ -93,7 +93,7 @@ var unsupportedOptions = []struct{ options, instead string }{
 	{"l", "use -L N"},
 	{"i", "use -I STRING"},
 	{"E eof e skip-first-line", "filter the input first, for example with sed"},
-	{"S sshlogin sshloginfile slf ssh filter-hosts controlmaster M wait",
+	{"S sshlogin sshloginfile slf ssh filter-hosts controlmaster M",
 		"commands run on the nodes of the mesh that were started with --sandbox or --allow-exec (see: meshnode peer ls); " +
 			"choose among them with --on NAME or --require label=NAME"},
 	{"hostgroups hgrp", "give nodes labels (meshnode start --label), and choose among them with --require label=NAME"},

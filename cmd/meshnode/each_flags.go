@@ -35,7 +35,7 @@ var eachSpellings = map[string]string{
 
 func (o *eachFlags) flags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.SortFlags, o.Given = false, f.Changed
+	o.Given = f.Changed
 	f.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		if known, ok := eachSpellings[name]; ok {
 			name = known
@@ -50,13 +50,13 @@ func (o *eachFlags) flags(cmd *cobra.Command) {
 }
 
 func (o *eachFlags) nodeFlags(f *pflag.FlagSet) {
-	f.StringArrayVar(&o.On, "on", nil, "use only the node with this name or ID, and tag the output by node; may be repeated")
+	f.StringArrayVar(&o.On, "on", nil, "use only this `NODE`, by name or ID, and tag the output by node; may be repeated")
 	f.BoolVar(&o.OnAll, "onall", false, "run every command on every node, at once even if the node is busy; -j counts nodes")
 	f.BoolVar(&o.NonAll, "nonall", false, "like --onall, for one command without arguments")
 }
 
 func (o *eachFlags) inputFlags(f *pflag.FlagSet) {
-	f.StringArrayVarP(&o.Files, "arg-file", "a", nil, "read arguments from this file, or - for standard input; may be repeated")
+	f.StringArrayVarP(&o.Files, "arg-file", "a", nil, "read arguments from this `FILE`, or - for standard input; may be repeated")
 	f.BoolVarP(&o.Null, "null", "0", false, "arguments end with NUL instead of a newline")
 	f.StringVarP(&o.Delimiter, "delimiter", "d", "", "character that ends an argument, such as , or \\t")
 	f.StringVarP(&o.Colsep, "colsep", "C", "", "regular expression that splits an argument into the columns {1} {2} ...")
@@ -88,8 +88,8 @@ func (o *eachFlags) outputFlags(f *pflag.FlagSet) {
 	f.BoolVarP(&o.Ungroup, "ungroup", "u", false, "same as --line-buffer: output is not live")
 	f.BoolVarP(&o.ShowCommand, "show-command", "v", false, "print each command on standard output before its output")
 	f.BoolVarP(&o.Verbose, "verbose", "t", false, "print each command on standard error before its output")
-	f.StringVar(&o.Results, "results", "", "save the output as DIR/1/ARG/stdout, stderr and seq instead of printing it")
-	f.StringVar(&o.Joblog, "joblog", "", "log each finished command to this file; +FILE appends, and - is standard output")
+	f.StringVar(&o.Results, "results", "", "save the output as `DIR`/1/ARG/stdout, stderr and seq instead of printing it")
+	f.StringVar(&o.Joblog, "joblog", "", "log each finished command to this `FILE`; +FILE appends, and - is standard output")
 	f.BoolVar(&o.Resume, "resume", false, "skip commands that --joblog lists with the same text, files and input")
 	f.BoolVar(&o.ResumeFailed, "resume-failed", false, "like --resume, but rerun the commands that failed")
 	f.BoolVar(&o.DryRun, "dry-run", false, "print the commands without running them")
@@ -101,21 +101,23 @@ func (o *eachFlags) outputFlags(f *pflag.FlagSet) {
 
 func (o *eachFlags) fileFlags(f *pflag.FlagSet) {
 	f.BoolVar(&o.Transfer, "transfer", false, "also send arguments that are directories; =false sends no arguments as files")
-	f.StringArrayVar(&o.TransferFiles, "transferfile", nil, "send this file, such as {.}.json, with its command; may be repeated")
-	f.StringArrayVar(&o.Returns, "return", nil, "copy this output, such as {.}.out, a pattern or ., back; may be repeated")
-	f.StringArrayVar(&o.Trc, "trc", nil, "same as --transfer --return FILE --cleanup")
+	f.StringArrayVar(&o.TransferFiles, "transferfile", nil, "send this `FILE`, such as {.}.json, with its command; may be repeated")
+	f.StringArrayVar(&o.Returns, "return", nil, "bring back this `PATH`, such as {.}.out, a pattern, or . for all changes; may be repeated")
+	f.StringArrayVar(&o.Trc, "trc", nil, "same as --transfer --return `FILE` --cleanup")
 	f.BoolVar(&o.Cleanup, "cleanup", false, "remove the files from the worker afterward (always on)")
-	f.StringArrayVar(&o.BaseFiles, "basefile", nil, "send this file, directory, pattern, URL or mesh:/PATH with every command; may be repeated")
+	f.StringArrayVar(&o.BaseFiles, "file", nil, fileUsage)
+	f.Var(f.Lookup("file").Value, "basefile", "same as --file `PATH`") // one value collects both spellings
 	f.BoolVar(&o.Project, "project", false, projectUsage)
 	o.image.register(f)
 	pythonenv.Flag(f, &o.PythonEnv)
-	f.StringVar(&o.Workdir, "workdir", "", "run in this absolute directory on the nodes (default: a temporary directory)")
-	f.StringVar(&o.Workdir, "wd", "", "same as --workdir")
+	f.StringArrayVar(&o.ExtraEnvs, "extra-env", nil, extraEnvUsage)
+	f.StringVar(&o.Workdir, "workdir", "", workdirUsage)
+	f.StringVar(&o.Workdir, "wd", "", "same as --workdir `DIR`")
 }
 
 func (o *eachFlags) runFlags(f *pflag.FlagSet) {
-	f.StringVarP(&o.Jobs, "jobs", "j", "", "commands that run at once in the whole mesh: N, or N%, +N or -N of its slots (default 100%)")
-	f.StringVarP(&o.Jobs, "max-procs", "P", "", "same as --jobs")
+	f.StringVarP(&o.Jobs, "jobs", "j", "", "run `N` commands at once in the whole mesh, or N%, +N or -N of its slots (default 100%)")
+	f.StringVarP(&o.Jobs, "max-procs", "P", "", "same as --jobs `N`")
 	f.StringVar(&o.Halt, "halt", "never", "stop early: now (kill running commands) or soon, then fail=N, success=N or done=N, as in soon,fail=10%")
 	f.IntVar(&o.Retries, "retries", 1, "try a failing command up to this many times")
 	f.Var(flagvalue.Seconds(&o.Timeout), "timeout", "kill a command after this time, in seconds or as in 90s or 5m")
@@ -125,24 +127,29 @@ func (o *eachFlags) runFlags(f *pflag.FlagSet) {
 	f.BoolVar(&o.Speculate, "speculate", false, "start a backup run of a command that is much slower than the others")
 	f.IntVar(&o.Verify, "verify", 0, "accept a command's output and files only if this many nodes agree on them")
 	f.Var(flagvalue.Percent(&o.SpotCheck), "spot-check", "rerun a random share of the commands, such as 5%, on other nodes")
-	f.StringArrayVar(&o.Env, "env", nil, "pass NAME=VALUE, or the variables or exported bash functions NAME,NAME; may be repeated")
+	f.StringArrayVar(&o.Env, "env", nil, "pass `NAME=VALUE`, or your variables or exported bash functions NAME,NAME; may be repeated")
 	secretFlag(f, &o.Secrets)
 	f.StringVar(&o.Shell, "shell", os.Getenv("PARALLEL_SHELL"), "shell that runs the commands, such as bash (default: $PARALLEL_SHELL, or sh)")
 	resourceFlags(f, &o.Require)
 	mountFlag(f, &o.Require)
-	f.Var(flagvalue.Size(&o.Memory), "memory", "memory limit of one command (default: what its node has)")
+	f.Var(flagvalue.Size(&o.Memory), "memory", "memory limit of one command, such as 8G; --require mem=SIZE reserves it (default: what its node has)")
 	f.Var(flagvalue.Size(&o.Output), "output-limit", "output limit of one command (default 4GiB)")
-	f.IntVar(&o.Priority, "priority", 0, "priority of the commands, from -100 to 100")
+	f.Var(flagvalue.Size(&o.LogLimit), "log-limit", "log size kept for one command, up to 256MiB (default 1MiB)")
+	f.IntVar(&o.Priority, "priority", 0, priorityUsage)
 	f.Var(flagvalue.Duration(&o.Expire), "expire", "fail the job if it is unfinished after this time, such as 90m or 2d (default 24h)")
 	f.StringVar(&o.Name, "name", "", "name of the job (default: the command)")
 	f.BoolVar(&o.Detach, "detach", false, "print the job's ID and return once the mesh has the commands")
+	f.Bool("wait", false, "wait for the commands and print their output (the default)")
+	f.BoolVar(&o.JSON, "json", false, "with --detach, print JSON")
 	f.BoolVar(&o.Safe, "safe", false, "copy the commands' files to other nodes before the first command starts")
 }
 
-// checkDetach rejects the flags that --detach replaces with another command.
+// checkDetach rejects the flags that need --detach, and those that it replaces with another command.
 func (o *eachFlags) checkDetach() error {
 	showsProgress := o.Progress || o.ETA || o.Bar
 	switch {
+	case o.JSON && !o.Detach:
+		return clierr.WithHint(errors.New("--json prints the job's ID, so it needs --detach"), "--joblog FILE writes a table of the commands")
 	case o.Detach && o.Results != "":
 		return clierr.WithHint(errors.New("--detach returns before there is output for --results"),
 			"collect one file for each command with: meshnode job result JOB --parts --out DIR")

@@ -39,7 +39,7 @@ func checkKeep(x *invocation, keep time.Duration) error {
 func resourceFlags(f *pflag.FlagSet, r *protocol.Require) {
 	all := (*flagvalue.Requirement)(r)
 	part := func(key, kind string) pflag.Value { return flagvalue.RequirementPart{Of: all, Key: key, Kind: kind} }
-	f.Var(part("cpu", "int"), "cpus", "slots that each task reserves (default 1)")
+	f.Var(part("cpu", "int"), "cpus", "CPUs (slots) that each task reserves (default 1)")
 	f.Var(part("gpu", "number"), "gpus", "GPUs that each task reserves, or a fraction of one such as 0.5")
 	f.Var(part("gpu-mem", "bytes"), "gpu-memory", "memory that each task needs on its GPU; without --gpus, tasks share a GPU")
 	f.Var((*flagvalue.Amounts)(&r.Resources), "resource", "units of a node's named resource that each task reserves; may be repeated")

@@ -24,7 +24,7 @@ import (
 func newFS(a *app) *cobra.Command {
 	return a.define(command{
 		use:   "fs",
-		short: "Work with the shared file tree",
+		short: "Copy, move, find and remove files in the shared tree",
 		details: `Every node of the region sees the same tree of paths, such as /data/logs/a.log. Each file
 is stored on three nodes until it is removed. Jobs read it as mesh:/PATH. A node can keep
 working while it is offline; if two nodes change the same file, both versions are kept
@@ -35,7 +35,7 @@ For rm and mv, [...] is a pattern only in a name that also has * or ?.`,
 		example: `meshnode fs mkdir -p /data/logs
 meshnode fs put *.log /data/logs/
 meshnode fs ls -l /data/logs
-meshnode run --map count.wasm --in 'mesh:/data/logs/*.log'
+meshnode submit --wait --file mesh:/data/logs report.sh
 meshnode fs get /data/logs copy`,
 		subcommands: []*cobra.Command{
 			newFSPut(a), newFSGet(a), newFSCat(a), newFSList(a), newFSTree(a), newFSStat(a),

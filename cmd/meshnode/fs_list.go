@@ -18,7 +18,7 @@ func newFSList(a *app) *cobra.Command {
 	var long, roots bool
 	cmd := a.define(command{
 		use:   "ls [PATH...]",
-		short: "List files and folders",
+		short: "List files and folders of the shared tree",
 		details: `Folder names end in /, and symbolic links in @. With --roots, ls lists all retained
 content, including pinned content without a path, as meshnode pins does.`,
 		example: "meshnode fs ls /data\nmeshnode fs ls -l '/data/logs/*.gz'\nmeshnode fs ls --roots",

@@ -59,12 +59,12 @@ func newGet(a *app) *cobra.Command {
 	var out string
 	tree, cat := newFSGet(a), newCat(a)
 	cmd := a.define(command{
-		use:   "get CID -o PATH | get PATH [LOCAL]",
-		short: "Download a file or folder by CID or path",
-		details: `With a CID, the output path must not exist. An argument that starts with / is a path in
-the shared tree and works as in meshnode fs get; --force and --json apply only to such
-paths. The node writes the files, as its own user.`,
-		example: "meshnode get bafybei... -o copy\nmeshnode get /data/logs",
+		use:   "get {PATH [LOCAL] | CID -o LOCAL}",
+		short: "Download a file or folder by path or CID",
+		details: `PATH starts with /, and names something in the shared tree, as in meshnode fs get. A CID is
+the content hash that meshnode add prints; it needs -o with a new path, and takes neither
+--force nor --json. The node writes the files, as its own user.`,
+		example: "meshnode get /data/logs\nmeshnode get bafybei... -o copy",
 		args:    cidOr(tree.Args),
 		run: func(x *invocation) error {
 			if inTree(x.args) {

@@ -14,15 +14,17 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// imageOption holds the flags --image and --pull-again.
+// imageOption holds the flags --image, --entrypoint and --pull-again.
 type imageOption struct {
-	text  string
-	again bool
-	ref   oci.Reference // set by check
+	text       string
+	entryPoint bool
+	again      bool
+	ref        oci.Reference // set by check
 }
 
 func (o *imageOption) register(f *pflag.FlagSet) {
-	f.StringVar(&o.text, "image", "", "run in this container image: "+oci.Forms)
+	f.StringVar(&o.text, "image", "", "run in this container `IMAGE`, such as python:3.13; see docs/reference/images.md")
+	f.BoolVar(&o.entryPoint, "entrypoint", false, "pass the command to the entry point of --image, as docker run does")
 	f.BoolVar(&o.again, "pull-again", false, "pull all layers of --image, and replace the mesh's copy")
 }
 
@@ -31,6 +33,9 @@ func (o *imageOption) check(x *invocation) (given bool, err error) {
 	if !x.changed("image") {
 		if o.again {
 			return false, errors.New("--pull-again needs --image")
+		}
+		if o.entryPoint {
+			return false, errors.New("--entrypoint needs --image")
 		}
 		return false, nil
 	}

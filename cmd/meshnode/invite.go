@@ -24,7 +24,7 @@ func newInvite(a *app) *cobra.Command {
 	var remote sshOptions
 	cmd := a.define(command{
 		use:   "invite [--ssh USER@HOST [-- START_FLAG...]]",
-		short: "Create a token that lets a node join",
+		short: "Create a token that lets another machine join",
 		details: `The token is the last line of the output. Anyone who has it can join the mesh until it
 expires or is used up, so treat it like a password.
 
@@ -35,14 +35,14 @@ voids roles: any member that may submit can use that node's keys. --sandbox prev
 With --ssh, the command copies this program to another machine and starts a node there.
 That node runs native commands only if you pass the flag for it after --.`,
 		example: `meshnode invite
-# A node that may run tasks and store blocks, but not submit.
-meshnode invite --roles work,store --for 1h
+# On the other machine:
+meshnode start --join TOKEN --sandbox --detach
+# Or set that machine up from here.
+meshnode invite --ssh ada@kitchen -- --sandbox --when-idle
 # One token for a whole rack.
 meshnode invite --nodes 20
-# On the other machine:
-meshnode start --join TOKEN
-# Or set that machine up from here.
-meshnode invite --ssh ada@kitchen -- --sandbox --when-idle`,
+# A node that may run tasks and store blocks, but not submit.
+meshnode invite --roles work,store --for 1h`,
 		args:  remote.checkArgs,
 		json:  true,
 		check: func(x *invocation) error { return cmp.Or(remote.check(x), checkInvite(o)) },

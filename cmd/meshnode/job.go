@@ -24,14 +24,15 @@ import (
 func newJob(a *app) *cobra.Command {
 	return a.define(command{
 		use:   "job",
-		short: "List, inspect, cancel and remove jobs, and get their results",
+		short: "List jobs, get their logs and results, or cancel them",
 		details: `These commands work from any node, even if the submitter is offline. JOB is a job's ID, a
 prefix of the ID, or its name (--name). A name means the newest such job. For a service
 or a schedule, it prefers your own, and one that has not ended.`,
 		example: `meshnode job ls
-meshnode job wait JOB
-meshnode job result JOB --out counts.txt
-meshnode job explain JOB`,
+meshnode job logs -f train
+meshnode job result train --files .
+meshnode job explain train
+meshnode job cancel train`,
 		subcommands: []*cobra.Command{
 			newJobList(a), newJobStatus(a), newJobWait(a), newJobResult(a), newJobLogs(a), newJobCounters(a),
 			newJobExplain(a), newJobCancel(a), newJobRemove(a), newJobRetry(a), newJobShell(a), newJobRuns(a),

@@ -26,10 +26,10 @@ func newJobLogs(a *app) *cobra.Command {
 	var follow, failed bool
 	cmd := a.define(command{
 		use:   "logs JOB",
-		short: "Print the standard error of a job's tasks",
+		short: "Print or follow the logs of a job's tasks",
 		details: `Each ended run is printed in task order, and then the latest lines of each running one. With
 --follow, the logs are streamed until the job ends. With --json, each entry is one line.
-The log of a job of meshnode submit also has its standard output.`,
+A log has a task's standard error and, for meshnode submit, its standard output too.`,
 		example: "meshnode job logs JOB\nmeshnode job logs JOB --task 0/12\nmeshnode job logs JOB --failed\n" +
 			"meshnode job logs -f JOB                # Ctrl-C leaves the job running.",
 		args: exactly(1, "one job"),

@@ -44,7 +44,7 @@ type joinOptions struct {
 func newJoin(a *app) *cobra.Command {
 	o := &joinOptions{}
 	cmd := a.define(command{
-		use:   "join [options] FILE|CID|- FILE|CID|-",
+		use:   "join [flags] FILE|CID|- FILE|CID|-",
 		short: "Join two files on a common field, as join(1) does",
 		long: `Join the lines of two files or directories that have an equal field. The inputs need not be
 sorted. The result is identical to that of GNU join with LC_ALL=C on the sorted inputs. Here
@@ -53,6 +53,7 @@ running, except on a temporary node; collect its result with meshnode job result
 See docs/reference/programs.md for details.
 
 To add this machine to a mesh, use meshnode start --join TOKEN instead.`,
+		flagGroups: joinGroups,
 		example: `# both files start with a user ID
 meshnode join visits users
 # by field 2 of visits and field 1 of users, keeping users without visits
@@ -72,7 +73,6 @@ meshnode join -t , -1 2 -v 2 --form 2.3 visits.csv users.csv`,
 
 func (o *joinOptions) addFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.SortFlags = false
 	f.IntVarP(&o.fields[0], "first-field", "1", 1, "join field of the first file")
 	f.IntVarP(&o.fields[1], "second-field", "2", 1, "join field of the second file")
 	f.IntVarP(&o.both, "field", "j", 0, "join field of both files")

@@ -42,7 +42,6 @@ var fileParameters = []fileParameter{
 	{commands: "add,car import,mount", args: allArgs, schemes: onlyLocal},
 	{commands: "car export", flags: "output", schemes: onlyLocal, explainsTree: true},
 	{commands: "demo", flags: "in", schemes: onlyLocal},
-	{commands: "each", flags: "basefile", schemes: anyInput},
 	{commands: "each", flags: "arg-file joblog python-env results transferfile trc wd workdir", schemes: onlyLocal},
 	{commands: "each,shell,submit", flags: "return", schemes: onlyLocal, explainsTree: true},
 	{commands: "fs cp,fs ln,fs mkdir,fs mv", args: allArgs, schemes: localOrTree},
@@ -64,7 +63,7 @@ var fileParameters = []fileParameter{
 	{commands: "service install,start", flags: "ipfs-swarm-key join-file log-file sandbox-read sandbox-write", schemes: onlyLocal},
 	{commands: "sql", flags: "out", schemes: sqlLocation},
 	{commands: "shell", flags: "python-env", schemes: onlyLocal},
-	{commands: "shell,submit", flags: "file", schemes: anyInput},
+	{commands: "each,shell,submit", flags: "file", schemes: anyInput},
 	{commands: "submit", flags: "python-env", args: scriptArg, schemes: onlyLocal},
 }
 

@@ -12,23 +12,16 @@ package main
 import (
 	"context"
 	"fmt"
-	"io"
 	"os"
 	"os/signal"
-	"strings"
 	"syscall"
 	"time"
 
-	"charm.land/fang/v2"
-	"github.com/spf13/cobra"
-
-	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/inrank"
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
 	"github.com/meshnode/meshnode/internal/cli/node/daemon"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/exec/sftpserver"
 	"github.com/meshnode/meshnode/node"
 )
@@ -58,7 +51,7 @@ func run() int {
 	root := newRoot(a)
 	var failed error
 	guard(root, &failed)
-	err := clierr.Usage(root, execute(ctx, root)) // cobra only rejects command lines
+	err := clierr.Usage(root, root.ExecuteContext(ctx)) // cobra only rejects command lines
 	if err == nil {
 		err = failed
 	}
@@ -72,23 +65,6 @@ func run() int {
 		}
 	}
 	return clierr.ExitStatus(err)
-}
-
-// execute runs the command tree. Help is styled only on a terminal and without NO_COLOR, because
-// fang queries the terminal's background color, and some terminals never answer.
-func execute(ctx context.Context, root *cobra.Command) error {
-	manPage := len(os.Args) > 1 && os.Args[1] == "man" // fang provides this command, which is usually piped
-	if manPage || render.IsInteractive(os.Stdout) && os.Getenv("NO_COLOR") == "" {
-		for _, g := range root.Groups() { // fang's own titles have no colon
-			g.Title = strings.TrimSuffix(g.Title, ":")
-		}
-		return fang.Execute(ctx, root,
-			fang.WithVersion(api.Version),
-			fang.WithErrorHandler(func(io.Writer, fang.Styles, error) {}), // run prints it
-		)
-	}
-	root.Version, root.SilenceErrors, root.SilenceUsage = api.Version, true, true
-	return root.ExecuteContext(ctx)
 }
 
 // sameSignal is the period in which a repeated signal counts as the first. Tools such as timeout(1)

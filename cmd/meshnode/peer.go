@@ -21,7 +21,7 @@ import (
 func newPeer(a *app) *cobra.Command {
 	return a.define(command{
 		use:         "peer",
-		short:       "List nodes, or connect to one that has moved",
+		short:       "List the nodes of the mesh, or connect to one that has moved",
 		example:     "meshnode peer ls\nmeshnode peer add /ip4/192.0.2.7/tcp/4001/p2p/12D3KooWMember",
 		subcommands: []*cobra.Command{newPeerList(a), newPeerAdd(a)},
 	})

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/meshnode/meshnode/internal/cli/node/config"
+	"github.com/meshnode/meshnode/internal/cli/ui/help"
 )
 
 var updateReference = flag.Bool("update-reference", false, "regenerate the pages in docs/reference instead of checking them")
@@ -42,12 +43,12 @@ func TestHelpIsShort(t *testing.T) {
 	const maxLines = 12
 	for _, cmd := range allCommands(newRoot(&app{})) {
 		t.Run(cmd.CommandPath(), func(t *testing.T) {
-			var help strings.Builder
-			cmd.SetOut(&help)
+			var page strings.Builder
+			cmd.SetOut(&page)
 			if err := cmd.Help(); err != nil {
 				t.Fatal(err)
 			}
-			intro, _, found := strings.Cut(help.String(), "Usage:\n")
+			intro, _, found := strings.Cut(page.String(), "Usage:\n")
 			if n := strings.Count(intro, "\n"); !found || n > maxLines {
 				t.Errorf("%d lines precede the usage, want at most %d; move details to %s", n, maxLines, commandNotes)
 			}
@@ -168,22 +169,11 @@ func writeCommand(b *strings.Builder, cmd *cobra.Command, note string) {
 	}
 	fmt.Fprintf(b, "```sh\n%s\n```\n", cmd.Example)
 
-	var rows []string
-	flags := cmd.LocalFlags()
-	flags.SortFlags = cmd.Flags().SortFlags
-	flags.VisitAll(func(f *pflag.Flag) {
-		if f.Hidden || f.Name == "help" {
-			return
+	for _, section := range help.Flags(cmd) {
+		fmt.Fprintf(b, "\n| %s | Description |\n|---|---|\n", section.Title)
+		for _, f := range section.Flags {
+			fmt.Fprintf(b, "| `%s` | %s |\n", help.Syntax(f), describeFlag(f))
 		}
-		kind, _ := pflag.UnquoteUsage(f)
-		name := strings.TrimSpace("--" + f.Name + " " + kind)
-		if f.Shorthand != "" {
-			name = "-" + f.Shorthand + ", " + name
-		}
-		rows = append(rows, fmt.Sprintf("| `%s` | %s |\n", name, describeFlag(f)))
-	})
-	if len(rows) > 0 {
-		fmt.Fprintf(b, "\n| Flag | Description |\n|---|---|\n%s", strings.Join(rows, ""))
 	}
 }
 
@@ -212,16 +202,6 @@ func configurationReference(t *testing.T, root *cobra.Command) string {
 }
 
 // describeFlag returns a flag's usage and default as a table cell.
-func describeFlag(f *pflag.Flag) string {
-	text := f.Usage
-	switch {
-	case slices.Contains([]string{"", "0", "0s", "false", "[]"}, f.DefValue):
-	case f.Value.Type() == "string":
-		text += fmt.Sprintf(" (default %q)", f.DefValue)
-	default:
-		text += " (default " + f.DefValue + ")"
-	}
-	return escapeMarkdown(text)
-}
+func describeFlag(f *pflag.Flag) string { return escapeMarkdown(help.Describe(f)) }
 
 var escapeMarkdown = strings.NewReplacer(`\`, `\\`, "<", `\<`, "*", `\*`, "|", `\|`, "~", `\~`, "$", `\$`).Replace

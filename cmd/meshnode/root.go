@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -11,11 +10,13 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/cli/node/daemon"
 	"github.com/meshnode/meshnode/internal/cli/remote"
+	"github.com/meshnode/meshnode/internal/cli/ui/help"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 )
 
@@ -29,30 +30,20 @@ type app struct {
 
 func newRoot(a *app) *cobra.Command {
 	root := &cobra.Command{
-		Use:   "meshnode",
-		Short: "A leaderless peer-to-peer compute mesh",
-		Long: `A leaderless peer-to-peer compute mesh.
+		Use:     "meshnode",
+		Short:   "A leaderless peer-to-peer compute mesh",
+		Long:    introduction,
+		Example: firstSteps,
+		Version: api.Version,
 
-Start a node on each of your machines and submit work from any of them. If a machine
-fails, the job still finishes with the same result.
-
-meshnode start runs a node. The other commands talk to the node that runs in the same
-directory (--dir). Until you start one, each, run, sort, join, sql and streaming use a
-temporary node. docs/reference/commands.md has the details of every command.`,
-		Example: `# Create a mesh on this machine. On macOS, use --allow-exec instead of --sandbox.
-meshnode start --detach --sandbox
-# Print a token, then run meshnode start --sandbox --join TOKEN on another machine.
-meshnode invite
-# Run a command for each file, on all nodes.
-meshnode each 'wc -l {}' ::: *.txt
-# Run a script on one node, and get a file back.
-meshnode submit --wait --return model.pt train.py`,
+		SilenceErrors: true, // run prints them
+		SilenceUsage:  true,
 	}
 	root.PersistentFlags().StringVar(&a.Dir, "dir", "", "the node's directory (default: $"+config.DirVariable+", or ~/.meshnode)")
-	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return clierr.Usage(cmd, flagvalue.Explain(cmd, err)) })
-	root.SetHelpCommand(newHelp())
+	root.SetFlagErrorFunc(flagError)
+	root.SetHelpFunc(printHelp)
 	section := func(title string, commands ...*cobra.Command) {
-		root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
+		root.AddGroup(&cobra.Group{ID: title, Title: title})
 		for _, cmd := range commands {
 			cmd.GroupID = title
 			root.AddCommand(cmd)
@@ -68,8 +59,11 @@ meshnode submit --wait --return model.pt train.py`,
 	section("Monitor and repair", newStatus(a), newTop(a), newUI(a), newMetrics(a), newDoctor(a), newCheck(a), newScrub(a), newGC(a), newEnv(a))
 	section("Try it on one machine", newDemo(a), newTestnet(a))
 	const other = "Other commands"
-	section(other, newVersion(a))
+	section(other, newVersion(a), newMan(a))
+	root.SetHelpCommand(newHelp(a))
 	root.SetHelpCommandGroupID(other)
+	root.InitDefaultHelpCmd()
+	help.Feature(root, firstScreen...)
 	root.SetCompletionCommandGroupID(other)
 	group(root)
 	a.remote.Notes = os.Stderr
@@ -81,11 +75,10 @@ meshnode submit --wait --return model.pt train.py`,
 // the root prints its help and other groups fail.
 func group(cmd *cobra.Command) {
 	cmd.Args = cobra.ArbitraryArgs
-	cmd.SuggestionsMinimumDistance = 2
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		switch {
 		case len(args) > 0:
-			return clierr.Usage(cmd, unknownCommand(cmd, args[0]))
+			return unknownCommand(cmd, args[0])
 		case cmd.HasParent():
 			return clierr.Usage(cmd, fmt.Errorf("%s needs a subcommand", cmd.CommandPath()))
 		}
@@ -93,29 +86,12 @@ func group(cmd *cobra.Command) {
 	}
 }
 
-func unknownCommand(cmd *cobra.Command, name string) error {
-	text := fmt.Sprintf("unknown command %q for %s", name, cmd.CommandPath())
-	if near := cmd.SuggestionsFor(name); len(near) > 0 {
-		text += fmt.Sprintf("; did you mean %s?", strings.Join(near, " or "))
+// flagError explains why the flags of cmd could not be parsed.
+func flagError(cmd *cobra.Command, err error) error {
+	if cmd.HasSubCommands() && cmd.Flags().NArg() > 0 { // the flag was meant for that word, as in logs -f
+		return unknownCommand(cmd, cmd.Flags().Arg(0))
 	}
-	return errors.New(text)
-}
-
-// newHelp replaces cobra's help command, which exits with status 0 for an unknown command.
-func newHelp() *cobra.Command {
-	return &cobra.Command{
-		Use:   "help [command]",
-		Short: "Show help for a command",
-		Args:  cobra.ArbitraryArgs,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			found, rest, err := cmd.Root().Find(args)
-			if err != nil || len(rest) > 0 {
-				return clierr.Usage(cmd, unknownCommand(cmd.Root(), strings.Join(args, " ")))
-			}
-			found.InitDefaultHelpFlag()
-			return found.Help()
-		},
-	}
+	return hintAtSibling(cmd, clierr.Usage(cmd, flagvalue.Explain(cmd, err)))
 }
 
 // emptyFlag rejects a string flag with an empty value, which usually comes from an unset shell
@@ -148,8 +124,8 @@ func emptyArgument(cmd *cobra.Command, args []string) error {
 	return fmt.Errorf("argument %d is empty: omit it, or check for an unset variable", at+1)
 }
 
-// guard makes cmd and its subcommands store their errors in failed, because fang queries the
-// terminal's colors before it returns an error. Cobra then returns only usage errors.
+// guard makes cmd and its subcommands store their errors in failed. Cobra then returns only
+// usage errors.
 func guard(cmd *cobra.Command, failed *error) {
 	if args := cmd.Args; args != nil {
 		cmd.Args = func(cmd *cobra.Command, given []string) error {
@@ -181,7 +157,7 @@ func guard(cmd *cobra.Command, failed *error) {
 const verbatim = "verbatim"
 
 // escapeOutput makes cmd escape its output on a terminal. Command groups are exempt, because they
-// print only their help, which is colored.
+// print only their help, which is styled.
 func escapeOutput(cmd *cobra.Command) {
 	if out := cmd.OutOrStdout(); render.IsTerminal(out) && !cmd.HasSubCommands() && cmd.Annotations[verbatim] == "" {
 		cmd.SetOut(&render.TerminalWriter{W: out})

@@ -37,7 +37,7 @@ func newRun(a *app) *cobra.Command {
 key<TAB>value lines, and each reducer reads its partition sorted by key. PROG is x.wasm,
 x.go, func:NAME or exec:COMMAND; it reads standard input and writes standard output.
 Ctrl-C leaves the job running, except on a temporary node. See docs/reference/programs.md
-and docs/reference/jobfile.md.
+and docs/reference/jobfile.md. To run a script as it is, use meshnode submit.
 
 ` + execWarning,
 		example: `# Preview a job file, then run it.
@@ -53,17 +53,20 @@ meshnode run --map m.wasm --in bafybei... --detach
 meshnode run --map 'exec:python3 fit.py' --file fit.py --in sets --require cpu=2,mem=8G,label=gpu --priority 5
 # Run near the data, pass two variables, and give up after an hour.
 meshnode run --map 'exec:sed "s/$FROM/mesh/"' --env FROM=grid --env USER --in logs --strategy locality --expire 1h`,
-		args:     oneJobFile,
-		verbatim: true,
-		run:      o.run,
+		flagGroups: runGroups,
+		args:       oneJobFile,
+		verbatim:   true,
+		run:        o.run,
 	})
 	o.flags(cmd)
+	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		return orNotJobFile(cmd, cmd.Flags().Args(), flagError(cmd, err))
+	})
 	return cmd
 }
 
 func (o *runOptions) flags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.SortFlags = false
 	f.StringVar(&o.jobFile, "job", "", "job file; may also be given as an argument")
 	f.StringVar(&o.mapText, "map", "", "program that reads a split and prints records")
 	f.StringVar(&o.reduceText, "reduce", "", "program that reads sorted key<TAB>value lines")

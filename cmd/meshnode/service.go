@@ -17,9 +17,10 @@ import (
 
 func newService(a *app) *cobra.Command {
 	return a.define(command{
-		use:         "service",
-		short:       "Start this node at boot or login",
-		details:     `The service uses systemd on Linux and launchd on macOS. It restarts the node after a crash.`,
+		use:   "service",
+		short: "Start this node at boot or login",
+		details: `The service uses systemd on Linux and launchd on macOS. It restarts the node after a crash.
+To keep a server of your own running on the mesh, use meshnode submit --replicas instead.`,
 		example:     "meshnode service install --sandbox\nmeshnode service status\nmeshnode service uninstall",
 		subcommands: []*cobra.Command{newServiceInstall(a), newServiceStatus(a), newServiceUninstall(a)},
 	})
@@ -44,7 +45,8 @@ used once and is not stored. Installing again replaces the flags and restarts th
 meshnode service install --system --join TOKEN
 # Show the unit without installing it.
 meshnode service install --print`,
-		run: o.run,
+		flagGroups: nodeGroups("system print"),
+		run:        o.run,
 	})
 	o.addFlags(cmd)
 	f := cmd.Flags()

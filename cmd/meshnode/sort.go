@@ -44,13 +44,14 @@ type sortOptions struct {
 func newSort(a *app) *cobra.Command {
 	o := &sortOptions{}
 	cmd := a.define(command{
-		use:   "sort [options] [FILE|CID|-]...",
+		use:   "sort [flags] [FILE|CID|-]...",
 		short: "Sort files on the mesh, as sort(1) does",
 		long: `Sort the lines of all files on the mesh. The result is identical to that of GNU sort with
 LC_ALL=C. A directory stands for all files under it, and compressed files are decompressed.
 With no file, or with -, sort reads standard input. The result goes to standard output or
 --out. Ctrl-C leaves the job running, except on a temporary node; collect its result with
 meshnode job result. See docs/reference/programs.md for details.`,
+		flagGroups: sortGroups,
 		example: `# by the second field, largest number first, then by the first field
 meshnode sort -t , -k 2,2nr -k 1,1 visits.csv -o sorted.csv
 # CSV with a header and quotes, by column names
@@ -108,7 +109,6 @@ var sortFlags = []struct {
 
 func (o *sortOptions) addFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.SortFlags = false
 	f.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		if name == "output" { // the name in sort(1)
 			name = "out"

@@ -42,16 +42,17 @@ type sqlOptions struct {
 func newSQL(a *app) *cobra.Command {
 	o := &sqlOptions{}
 	cmd := a.define(command{
-		use:   "sql [options] QUERY|-",
+		use:   "sql [flags] QUERY|-",
 		short: "Run an SQL query on CSV, JSON and Parquet files",
-		long: `Run a query in DuckDB's dialect as a job. It names files by local paths, patterns and mesh://
-URLs. Filters, groups and joins run on all nodes, and any other query runs in one task. With -,
-the query is read from standard input. This machine needs Python and its package "meshnode[sql]";
-the other nodes need only Python. Ctrl-C cancels the job. See docs/reference/sql.md for details.`,
+		details: `The query is in DuckDB's dialect, and names files by local paths, patterns and mesh:// URLs.
+With -, it is read from standard input. Filters, groups and joins run on all nodes, and any
+other query runs in one task. Ctrl-C cancels the job. See docs/reference/sql.md.
+
+This machine needs the Python package "meshnode[sql]"; the other nodes need only Python.`,
 		example: `meshnode sql "SELECT city, sum(total) FROM 'mesh://sales/*.parquet' GROUP BY city"
-# name the tables, and write the result to the shared tree
+# Name the tables, and write the result to the shared tree.
 meshnode sql --table v=visits.csv --table u=users.csv "FROM v JOIN u USING (id)" -o mesh://named.parquet
-# say how the query would run
+# Show how the query would run.
 meshnode sql --explain - < report.sql`,
 		args:  cobra.MaximumNArgs(1),
 		json:  true,

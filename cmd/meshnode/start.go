@@ -41,7 +41,7 @@ func newStart(a *app) *cobra.Command {
 	o := &startOptions{}
 	cmd := a.define(command{
 		use:   "start",
-		short: "Run a node",
+		short: "Run a node on this machine, in a new mesh or an existing one",
 		long: `Run a node, in the foreground unless you pass --detach.
 
 The first start creates a private mesh, or joins one with --join; later starts return to
@@ -50,22 +50,18 @@ that describe the node are saved in config.yaml, but flags that grant access, su
 --sandbox, apply to one start only. See docs/reference/configuration.md.
 
 ` + execWarning,
-		example: `# Create a mesh, or return to it.
-meshnode start
-# Run the node in the background.
-meshnode start --detach
+		example: `# Create a mesh, or return to it, and run members' commands in a sandbox.
+meshnode start --detach --sandbox
 # Join a mesh with a token from meshnode invite.
-meshnode start --join TOKEN --name kitchen
+meshnode start --detach --sandbox --join TOKEN --name kitchen
 # Join without exposing the token in the process list or shell history.
 ssh kitchen meshnode invite | meshnode start --join -
-# Return to a mesh whose members have all changed address.
-meshnode start --bootstrap /ip4/192.0.2.7/tcp/4001/p2p/12D3KooWMember
 # Offer a label, memory and licenses that jobs can require. GPUs are detected.
 meshnode start --label zone=attic --task-memory 24GiB --resource license=2
-# Run two nodes on one machine.
-meshnode --dir /tmp/a start --listen /ip4/127.0.0.1/tcp/0
-meshnode --dir /tmp/b start --listen /ip4/127.0.0.1/tcp/0 --join TOKEN`,
-		check: o.check,
+# Run a second node on this machine.
+meshnode --dir /tmp/b start --join TOKEN`,
+		flagGroups: nodeGroups("detach"),
+		check:      o.check,
 		run: func(x *invocation) error {
 			o.Ready = daemon.ReadyPipe()
 			err := o.readSettings(x)
@@ -106,7 +102,7 @@ func (o *startOptions) addFlags(cmd *cobra.Command) {
 		}
 		return pflag.NormalizedName(name)
 	})
-	f.StringVar(&o.Config.Join, "join", "", "token from meshnode invite, or - to read it from standard input")
+	f.StringVar(&o.Config.Join, "join", "", "join a mesh with this `TOKEN` from meshnode invite, or - to read it from standard input")
 	f.StringVar(&o.joinFile, "join-file", "", "file that contains the token; keep it private (chmod 600)")
 	f.StringVar(&o.Config.Name, "name", "", "display name of this node (default: the host name)")
 	f.StringVar(&o.Config.Region, "region", "",

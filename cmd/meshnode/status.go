@@ -22,9 +22,9 @@ import (
 func newStatus(a *app) *cobra.Command {
 	return a.define(command{
 		use:   "status",
-		short: "Show this node's state",
-		details: `The output covers the node's identity, addresses, reachability, peers, tasks and storage.
-It also reports rejected messages, and any content in the region that has too few copies.`,
+		short: "Show this node's addresses, tasks and storage",
+		details: `It also reports whether others can reach the node, rejected messages, and any content that
+has too few copies. For all nodes, see meshnode peer ls; for jobs, see meshnode job ls.`,
 		example: "meshnode status\nmeshnode status --json | jq -r .id",
 		json:    true,
 		onNode: func(x *invocation) error {
@@ -218,7 +218,10 @@ func newTop(a *app) *cobra.Command {
 	return a.define(command{
 		use:   "top",
 		short: "Monitor jobs, pools and nodes in the terminal",
-		details: `Keys: s changes the sort column, r reverses the order, / filters, a shows ended jobs, the
+		details: `Top shows running jobs first, with their failures, schedules, ranks and ports, and leaves out
+columns that do not fit. See docs/reference/monitoring.md.
+
+Keys: s changes the sort column, r reverses the order, / filters, a shows ended jobs, the
 arrow keys scroll, and q quits. If the output is not a terminal, top prints one snapshot.`,
 		example: "meshnode top\nmeshnode top --json | jq '.nodes[].running'",
 		json:    true,

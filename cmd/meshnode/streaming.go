@@ -60,7 +60,7 @@ meshnode streaming -D stream.num.map.output.key.fields=2 \
 			cmd.UseLine(), cmd.Example, streaming.Options(), streaming.Properties())
 		return err
 	})
-	// The styled help for terminals would ignore the usage function.
+	// The help of the other commands would ignore the usage function.
 	cmd.SetHelpFunc(func(cmd *cobra.Command, _ []string) {
 		fmt.Fprintf(cmd.OutOrStdout(), "%s\n\n%s", cmd.Long, cmd.UsageString())
 	})

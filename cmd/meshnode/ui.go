@@ -22,10 +22,12 @@ func newUI(a *app) *cobra.Command {
 	cmd := a.define(command{
 		use:   "ui",
 		short: "Open the mesh's dashboard in a browser",
-		details: `The page shows nodes, jobs, task timelines, logs and problems until Ctrl-C. It can also
-run and cancel jobs and upload files, unless you pass --read-only. It is served on
-loopback and opens only with the printed link; anyone who has the link has the same access
-as you.`,
+		details: `The page shows nodes and jobs, with their logs, errors, ports and use of CPU, memory and GPUs,
+until Ctrl-C. It can also run and cancel jobs and upload files, unless you pass --read-only.
+See docs/reference/monitoring.md.
+
+It is served on loopback and opens only with the printed link; anyone who has the link has the
+same access as you.`,
 		example: "meshnode ui\n# From another machine, forward the port and open the printed link.\n" +
 			"ssh -L 8082:127.0.0.1:8082 MACHINE meshnode ui --no-browser --listen 127.0.0.1:8082",
 		run: func(x *invocation) error {

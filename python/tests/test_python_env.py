@@ -180,6 +180,8 @@ class TestCommands(unittest.TestCase):
         self.assertRegex(errors, f"(?s)add --python-env {self.home}/venv.*add --extra-env {tools}")
         self.assertIn("venv is not in this task", "".join(submit("job.sh", status=1)))
         self.assertEqual(submit("--strict", "--project", "job.sh")[0], "x\nmine\nmine\nyes\n")
+        each = ["each", "--shell", "bash", "--extra-env", str(tools), "conda activate {} && gzip", ":::", "tools"]
+        self.assertEqual(self.run_command(*each, VIRTUAL_ENV="")[0], "x\nmine\nmine\nyes\n")
 
     def test_project_runs_its_own_source(self) -> None:
         project = self.home / "p"
