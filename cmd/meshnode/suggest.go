@@ -108,8 +108,7 @@ func suggest(parent *cobra.Command, word string) (paths []string, hint string) {
 	return render.Map(found[:min(len(found), maxSuggestions)], (*cobra.Command).CommandPath), ""
 }
 
-// commandsNamed returns the subcommands of parent that have a name or, if there are none, their
-// subcommands that have it.
+// commandsNamed returns the subcommand of parent with a name, or else the commands of that name further below.
 func commandsNamed(parent *cobra.Command, name string) []*cobra.Command {
 	var found []*cobra.Command
 	for _, child := range help.Subcommands(parent) {

@@ -24,11 +24,11 @@ const (
 	priorityUsage = "jobs with a higher priority start first; from -100 to 100"
 )
 
-// maxTaskLog is the longest log that job logs reads.
-const maxTaskLog = 256 << 20
+// maxScriptLog is the longest log that job logs reads.
+const maxScriptLog = 256 << 20
 
 func checkLogLimit(limit int64) error {
-	if limit > maxTaskLog {
+	if limit > maxScriptLog {
 		return errors.New("--log-limit must be at most 256MiB; write a longer log to a file, and --return it")
 	}
 	return nil
