@@ -3,6 +3,8 @@ package main
 import (
 	"errors"
 	"fmt"
+	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -34,7 +36,8 @@ func sbatchFlags(cmd *cobra.Command, s *batch.Submission) {
 			name = "sbatch-" + name // a short flag needs a long name
 		}
 		f.FuncP(name, option.Short, "as for sbatch", func(value string) error {
-			if long := option.Short + value; option.Short != "" && own[long] { // such as -wait
+			long := option.Short + value
+			if option.Short != "" && own[long] && slices.Contains(os.Args, "-"+long) { // such as -on, but not -o n
 				return fmt.Errorf("did you mean --%s?", long)
 			}
 			if value == noValue {
