@@ -88,7 +88,7 @@ const maxWaitingShown = 80
 var namedJob = regexp.MustCompile(`job baf\w+ \(("[^"]*")\)`)
 
 func jobRows(jobs []node.JobStatus, names render.Names, now time.Time) [][]string {
-	rows := [][]string{{"JOB", "NAME", "STATE", "TASKS", "STARTED", "OWNER", "WHERE", "ELAPSED", "LONGEST TASK", "WAITING"}}
+	rows := [][]string{{"JOB", "NAME", "STATE", "TASKS", "STARTED", "OWNER", "WHERE", "LONGEST TASK", "ELAPSED", "WAITING"}}
 	reasons := map[string]string{} // a queue repeats a few, and finding the names in them is slow
 	for _, st := range jobs {
 		if reasons[st.Waiting] == "" {
@@ -96,7 +96,7 @@ func jobRows(jobs []node.JobStatus, names render.Names, now time.Time) [][]strin
 		}
 		rows = append(rows, []string{
 			st.Job.String(), render.OrDash(st.Name), render.JobState(st), render.JobFraction(st), render.Time(st.Started),
-			names.Short(st.Submitter), render.JobWhere(st, names), render.JobElapsed(st, now), render.JobRunTime(st),
+			names.Short(st.Submitter), render.JobWhere(st, names), render.JobRunTime(st), render.JobElapsed(st, now),
 			cmp.Or(nextRunNote(st), reasons[st.Waiting]),
 		})
 	}
