@@ -8,9 +8,11 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
@@ -100,12 +102,37 @@ func describeTest(s *Submission, stderr io.Writer) error {
 			return err
 		}
 	}
-	need, onEach := s.Spec.Require, ""
-	if nodes := s.Spec.Ranks.Nodes; nodes > 1 {
-		onEach = fmt.Sprintf(" on each of %d nodes", nodes)
-	}
-	fmt.Fprintf(stderr, "meshnode: nothing was submitted in this dry run; the job would have %s, each with %s and %s%s\n",
-		render.Count(max(1, len(s.Array.Indexes)), "task"), render.Count(cmp.Or(need.Cores, 1), "CPU"),
-		render.Count(need.MilliGPUs/protocol.WholeGPU, "GPU"), onEach)
+	fmt.Fprintln(stderr, "meshnode: nothing was submitted in this dry run; the job would have "+s.reservation())
 	return nil
+}
+
+// reservation describes the job's tasks, and what each of them reserves.
+func (s *Submission) reservation() string {
+	tasks := render.Count(max(1, len(s.Array.Indexes)), "task")
+	if service := s.Spec.Service; !service.IsZero() {
+		tasks = "up to " + render.Count(service.Max, "replica")
+	}
+	need := s.Spec.Require
+	parts := []string{render.Count(cmp.Or(need.Cores, 1), "CPU")}
+	if memory := max(need.Memory, s.Spec.Memory); memory > 0 {
+		parts = append(parts, quantity.FormatBytes(memory)+" of memory")
+	}
+	for _, r := range need.Resources {
+		parts = append(parts, fmt.Sprintf("%d of %s", r.N, r.Name))
+	}
+	text := fmt.Sprintf("%s, each with %s and %s", tasks, strings.Join(parts, ", "), describeGPUs(need))
+	if nodes := s.Spec.Ranks.Nodes; nodes > 1 {
+		text += fmt.Sprintf(" on each of %d nodes", nodes)
+	}
+	return text
+}
+
+func describeGPUs(need protocol.Require) string {
+	switch {
+	case need.MilliGPUs == 0 && need.GPUMemory > 0:
+		return quantity.FormatBytes(need.GPUMemory) + " of a GPU"
+	case need.MilliGPUs%protocol.WholeGPU != 0:
+		return quantity.FormatGPUs(need.MilliGPUs) + " of a GPU"
+	}
+	return render.Count(need.MilliGPUs/protocol.WholeGPU, "GPU")
 }
