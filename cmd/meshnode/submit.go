@@ -189,7 +189,7 @@ func (o *submitFlags) check(x *invocation) error {
 // checkWorkdir refuses what needs the task's temporary directory, if --workdir replaces that.
 func (o *submitFlags) checkWorkdir() error {
 	sendsFiles := len(o.Files)+len(o.Returns) > 0 || o.Project
-	sendsHelpers := len(o.Sbatch) > 0 || o.Spec.Ranks.Nodes > 0
+	sendsHelpers := len(o.Sbatch) > 0 || o.Wrap != "" || o.Spec.Ranks.Nodes > 0
 	switch {
 	case o.Workdir == "":
 		return nil
@@ -226,6 +226,8 @@ func (o *submitFlags) checkFlags(x *invocation) (err error) {
 		return errors.New("--share shares the job's --port, and it has none; --share-shell lets members run commands in it")
 	case o.Wait && o.JSON:
 		return errors.New("--wait prints the script's output, so it cannot be combined with --json")
+	case o.DryRun && o.JSON:
+		return errDryRunJSON
 	}
 	if err := cmp.Or(checkLogLimit(o.Spec.LogLimit), shellcmd.CheckReturns(o.Returns), requireNodes(&o.Spec.Require, o.on)); err != nil {
 		return err

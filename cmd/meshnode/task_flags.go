@@ -24,6 +24,8 @@ const (
 	priorityUsage = "jobs with a higher priority start first; from -100 to 100"
 )
 
+var errDryRunJSON = errors.New("--json prints the job's ID, and --dry-run submits no job; omit one of them")
+
 // maxScriptLog is the longest log that job logs reads.
 const maxScriptLog = 256 << 20
 
