@@ -35,6 +35,9 @@ func sharedFlagsWork(t *testing.T, a *process) {
 	wantText(t, "each with both spellings", run("each --wait --file one --basefile two -N0 cat one two ::: x"), "1\n2")
 	wantText(t, "submit --workdir", run("submit --wait --workdir", onNode, "--", "cat", "one"), "the node's")
 	a.expect(dir, 1, "does not exist on this node", "submit", "--wait", "--workdir", onNode+"/none", "--", "true")
+	const sendInstead = "without --workdir, and with --file two"
+	a.expect(dir, 1, sendInstead, "submit", "--wait", "--workdir", onNode, "--", "cat", "two")
+	a.expect(dir, 1, sendInstead, "each", "--workdir", onNode, "-N0", "cat", "two", ":::", "x")
 	var last api.JobStatus
 	for _, node := range []string{"b", "c"} {
 		job := run("submit --detach --array 1-3 -j 2 --on", node, "--", "true")

@@ -109,6 +109,9 @@ func (j *Job) Saw(name string) func(fs.FileInfo) bool {
 	return j.packed.Saw(path.Join(j.dir, bundle.FromDir(j.physical, j.Local(name))))
 }
 
+// HasWorkdir reports whether the tasks run in a directory of their node, to which no files can be sent.
+func (j *Job) HasWorkdir() bool { return j.options.Workdir != "" }
+
 // Build writes the job's commands and files to set, which must stay open until the job is submitted.
 // It calls warn for files that it cannot send.
 func Build(o Options, set bundlefile.Writer, warn func(string)) (*Job, error) {

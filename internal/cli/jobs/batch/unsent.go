@@ -83,7 +83,11 @@ func (m *missedLines) add(p []byte) {
 // its exit status.
 func (m *missedLines) report(job *script.Job, returned map[string]bool, stderr io.Writer) {
 	if missed := job.Missed(m.found.String()+string(m.unfinished), returned); len(missed) > 0 {
-		paths, hint := describeUnsent(missed, "submit it again with")
+		lead := "submit it again with"
+		if job.HasWorkdir() {
+			lead = "put that on the node, or submit it again without --workdir, and with"
+		}
+		paths, hint := describeUnsent(missed, lead)
 		fmt.Fprintf(stderr, "meshnode: warning: the script did not find what is only on this machine: %s\nhint: %s\n", paths, hint)
 	}
 }

@@ -49,6 +49,9 @@ func missingFile(p *plan.Plan, x *outcome) string {
 		name := strings.TrimPrefix(word, "./")
 		switch missing := name != "" && advice.Mentions(x.stderr, name); {
 		case !missing || !advice.IsLocalFile(name):
+		case p.Options.Workdir != "" && !wasSent(name):
+			return fmt.Sprintf("%s is a local file; put it on the nodes, or run the commands without --workdir, and with --file %s",
+				name, render.ShellQuote(name))
 		case !wasSent(name):
 			call := ""
 			if x.end.Exit == advice.ExitNoCommand && word == name && !strings.Contains(name, "/") {
