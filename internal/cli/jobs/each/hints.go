@@ -49,13 +49,16 @@ func missingFile(p *plan.Plan, x *outcome) string {
 		name := strings.TrimPrefix(word, "./")
 		switch missing := name != "" && advice.Mentions(x.stderr, name); {
 		case !missing || !advice.IsLocalFile(name):
+		case p.Options.Workdir != "" && !wasSent(name):
+			return fmt.Sprintf("%s is a local file; put it on the nodes, or run the commands without --workdir, and with --file %s",
+				name, render.ShellQuote(name))
 		case !wasSent(name):
 			call := ""
 			if x.end.Exit == advice.ExitNoCommand && word == name && !strings.Contains(name, "/") {
 				call = ", and call it ./" + name
 			}
 			return fmt.Sprintf("%s is a local file, and commands see only the files sent with them: "+
-				"before the command, add --basefile %s%s", name, render.ShellQuote(name), call)
+				"before the command, add --file %s%s", name, render.ShellQuote(name), call)
 		case x.end.Exit == advice.ExitNoCommand && word == name && !strings.Contains(name, "/"):
 			return fmt.Sprintf("the shell does not search the working directory for %s: write ./%s", name, name)
 		case x.end.Exit == advice.ExitNotExecutable:
@@ -72,7 +75,7 @@ func unsentArgument(p *plan.Plan, j *plan.Job, stderr string) string {
 	for _, arg := range j.Args {
 		if inTree, is := strings.CutPrefix(arg, "mesh:/"); is && advice.Mentions(stderr, arg) {
 			return render.Printable(arg) + " is passed as a plain string; to use files of the shared tree, " +
-				"add --basefile " + render.ShellQuote(arg) + ", or run meshnode mount ~/mesh and pass ::: ~/mesh/" + render.ShellQuote(inTree)
+				"add --file " + render.ShellQuote(arg) + ", or run meshnode mount ~/mesh and pass ::: ~/mesh/" + render.ShellQuote(inTree)
 		}
 		if p.Rules.Args == bundle.SendNone || !advice.Mentions(stderr, strings.TrimRight(arg, "/")) {
 			continue
