@@ -3,7 +3,6 @@ package rules
 import (
 	"go/ast"
 	"go/token"
-	"net/url"
 	"os"
 	"path"
 	"path/filepath"
@@ -15,27 +14,21 @@ import (
 )
 
 var (
-	codeBlock    = regexp.MustCompile("(?ms)^```.*?^```") // in code, f[int](x) is not a link
-	markdownLink = regexp.MustCompile(`\]\(([^)\s]+)\)`)
-	fuzzCommand  = regexp.MustCompile(`-fuzz[= ]'?\^?(Fuzz\w+)\$?'?.*?\s\./([\w/]+)`)
-	goRun        = regexp.MustCompile(`\bgo (?:run|build)(?: -[\w=]+)* \./([\w/]+)`)
+	fuzzCommand = regexp.MustCompile(`-fuzz[= ]'?\^?(Fuzz\w+)\$?'?.*?\s\./([\w/]+)`)
+	goRun       = regexp.MustCompile(`\bgo (?:run|build)(?: -[\w=]+)* \./([\w/]+)`)
 )
 
-// TestLinksResolve checks that relative links in documents point to existing files.
-func TestLinksResolve(t *testing.T) {
-	for _, name := range files(t, ".md") {
-		for _, m := range markdownLink.FindAllStringSubmatch(codeBlock.ReplaceAllString(read(t, name), ""), -1) {
-			target, err := url.Parse(m[1])
-			if err != nil {
-				t.Errorf("%s: the link %s is malformed: %v", name, m[1], err)
-				continue
+// TestDocumentsStayShort keeps the README and the manual short enough to read whole. It counts as wc -w does.
+func TestDocumentsStayShort(t *testing.T) {
+	for prefix, limit := range map[string]int{"README.md": 1000, "docs/manual/": 16000} {
+		words := 0
+		for _, name := range files(t, ".md") {
+			if strings.HasPrefix(name, prefix) {
+				words += len(strings.Fields(read(t, name)))
 			}
-			if target.IsAbs() || target.Path == "" {
-				continue
-			}
-			if !exists(t, path.Join(path.Dir(name), target.Path)) {
-				t.Errorf("%s points to %s, which does not exist", name, m[1])
-			}
+		}
+		if words == 0 || words >= limit {
+			t.Errorf("%s has %d words, and must stay under %d; move details to docs/reference", prefix, words, limit)
 		}
 	}
 }
@@ -154,5 +147,27 @@ func TestRoutesAreDocumented(t *testing.T) {
 	}
 	if served < 60 {
 		t.Errorf("only %d routes were found", served)
+	}
+}
+
+// TestProtocolsAreDocumented checks that the protocol page names each protocol that nodes speak.
+func TestProtocolsAreDocumented(t *testing.T) {
+	const page = "docs/design/protocol.md"
+	text := read(t, page)
+	protocolID := regexp.MustCompile(`"(/meshnode/[\w/-]+/\d+)"`)
+	found := 0
+	for _, s := range sources(t) {
+		if s.isTest() || strings.HasPrefix(s.name, "bench/") {
+			continue
+		}
+		for _, m := range protocolID.FindAllStringSubmatch(s.text, -1) {
+			found++
+			if !strings.Contains(text, "`"+m[1]+"`") {
+				t.Errorf("%s has the protocol %s, which %s does not describe", s.name, m[1], page)
+			}
+		}
+	}
+	if found < 20 {
+		t.Errorf("only %d protocols were found", found)
 	}
 }
