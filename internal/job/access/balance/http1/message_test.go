@@ -123,3 +123,35 @@ func FuzzRequest(f *testing.F) {
 		}
 	})
 }
+
+// FuzzResponse checks that a response passes unchanged, and that net/http ends it where this package does.
+func FuzzResponse(f *testing.F) {
+	f.Add("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nokrest")
+	f.Add("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\nrest")
+	f.Add("HTTP/1.1 304 Not Modified\r\nContent-Length: 9\r\n\r\nrest")
+	f.Fuzz(func(t *testing.T, data string) {
+		var m Message
+		var passed strings.Builder
+		r := bufio.NewReader(strings.NewReader(data))
+		if m.ReadResponse(r, http.MethodGet) != nil || m.EndsWithConnection() {
+			return
+		}
+		if err, _ := m.Copy(&passed, r); err != nil {
+			return
+		}
+		if !strings.HasPrefix(data, passed.String()) {
+			t.Fatalf("%q passes as %q", data, &passed)
+		}
+		in := bufio.NewReader(strings.NewReader(passed.String() + "rest"))
+		response, err := http.ReadResponse(in, nil)
+		if err != nil {
+			return
+		}
+		if _, err := io.Copy(io.Discard, response.Body); err != nil {
+			return
+		}
+		if rest, _ := io.ReadAll(in); string(rest) != "rest" {
+			t.Errorf("%q leaves %q", &passed, rest)
+		}
+	})
+}
