@@ -141,7 +141,7 @@ class TestJobs(MeshTest):
         output, errors = self.run_program(source.format([]))
         self.assertEqual(output[0], "('2', '3', '3')")
         self.assertRegex(output[1], r"No module named 'dynamic' on box\d: .*pass packages=\['dynamic'\]")
-        self.assertIn("sending lazy 2 to the mesh", errors[0])
+        self.assertIn("sending lazy 2 and 1 more to the mesh", errors[0])
         self.assertEqual((self.project / "out" / "base").read_text(), "text")
 
         output, errors = self.run_program(source.format(["dynamic"]))

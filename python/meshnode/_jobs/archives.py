@@ -44,7 +44,7 @@ class Archiver:
         stored = dict(zip(sets, concurrently(self._find, list(sets.values()))))
         missing = [name for name in sets if stored[name] is None]
         if missing:  # which thread starts first must not decide what the announcement names
-            self._progress.show(sets[missing[0]].title, "the mesh", 0, 0)
+            self._progress.show(_summary([sets[name].title for name in missing]), "the mesh", 0, 0)
         by_size = sorted(missing, key=lambda name: sets[name].size, reverse=True)
         names = [*reversed(by_size[1::2]), *by_size[::2]]
         added = dict(zip(names, concurrently(self.store, [sets[name] for name in names])))
@@ -124,6 +124,11 @@ def store_interpreter() -> interpreters.Offer | None:
     if (offer := interpreters.offer()) is None:
         return None
     return offer._replace(sets=[Archiver().store(files) for files in interpreters.file_sets()])
+
+
+def _summary(titles: Sequence[str]) -> str:
+    first, *others = titles
+    return f"{first} and {len(others)} more" if others else first
 
 
 def _memo(sets: Sequence[FileSet], links: bool) -> str:
