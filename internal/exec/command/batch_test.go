@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -85,6 +86,7 @@ func TestBatch(t *testing.T) {
 	add(shellcmd.Command{Command: "./run", Files: []shellcmd.File{{Name: "run", Size: 17, Exec: true}}}, "#!/bin/sh\necho hi", outcome{out: "hi\n"})
 	add(shellcmd.Command{Command: "mkdir a; echo made >a/b; : >empty", Returns: []string{"a/b", "empty", "none", "a"}}, "",
 		outcome{files: map[string]string{"a/b": "made\n", "empty": "", "a": ""}, missing: []string{"none"}}) // a directory is returned with its contents
+	add(shellcmd.Command{Command: "true", Dir: "project", Returns: []string{"project/out/none"}}, "", outcome{missing: []string{"out/none"}})
 	add(shellcmd.Command{Command: "[[ a == a* ]] && echo yes", Shell: "bash"}, "", outcome{out: "yes\n"})
 	add(shellcmd.Command{Command: "true", Shell: "nosuchshell", Input: 2}, "xx", outcome{exit: 1, why: "the shell nosuchshell is not installed on this node"})
 	add(shellcmd.Command{Command: "ls -A caf*; cat d/e/f",
@@ -107,7 +109,7 @@ func TestBatch(t *testing.T) {
 		same := (g.out == w.out || w.out == "?" &&
 			strings.HasPrefix(g.out, "abc") && len(g.out) <= 1<<20) && strings.Contains(g.err, w.err) &&
 			g.exit == w.exit && g.signal == w.signal && strings.Contains(g.why, w.why) && (w.why != "") == (g.why != "")
-		if !same || len(g.files) != len(w.files) || len(g.missing) != len(w.missing) {
+		if !same || len(g.files) != len(w.files) || !slices.Equal(g.missing, w.missing) {
 			t.Errorf("command %d: %.300s, want %.300s", i+1, fmt.Sprintf("%+v", g), fmt.Sprintf("%+v", w))
 		}
 		for name, content := range w.files {

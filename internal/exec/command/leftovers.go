@@ -39,7 +39,7 @@ func (h *handler) noteEffects(t *task, e *shellcmd.Command, returned map[string]
 	var left []leftover
 	changed, complete := h.dir.Changed(returned, limit)
 	for _, name := range changed {
-		left = append(left, leftover{filepath.Join(t.Dir, name), fromWorkDir(e, name)})
+		left = append(left, leftover{filepath.Join(t.Dir, name), e.FromWorkDir(name)})
 	}
 	if home := sandbox.HomeDir(t.Dir); t.Sandbox != nil {
 		created, all := workspace.Created(home, limit)
@@ -54,12 +54,6 @@ func (h *handler) noteEffects(t *task, e *shellcmd.Command, returned map[string]
 	if len(left) > 0 && t.Batch.Leftovers.Path != "" {
 		end.Kept = h.keepLeftovers(t, e, left, complete)
 	}
-}
-
-// fromWorkDir returns the path from the working directory to an entry of the task's directory.
-func fromWorkDir(e *shellcmd.Command, name string) string {
-	rel, _ := filepath.Rel(e.WorkDir(), name) // both are relative
-	return filepath.ToSlash(rel)
 }
 
 func shownNames(files []leftover) (names []string) {

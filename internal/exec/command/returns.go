@@ -66,7 +66,7 @@ func returnRemovals(e *shellcmd.Command, dir *workspace.Dir, w *shellcmd.ReportW
 	}
 	slices.Reverse(others)
 	for _, name := range others[:min(len(others), maxEffects)] {
-		end.Removed = append(end.Removed, strings.ToValidUTF8(fromWorkDir(e, name), "?"))
+		end.Removed = append(end.Removed, strings.ToValidUTF8(e.FromWorkDir(name), "?"))
 	}
 	return nil
 }
@@ -88,6 +88,8 @@ func removalAs(e *shellcmd.Command, name string, removed []string) (as string, s
 // returner adds a command's files to its report.
 type returner struct {
 	root string // the directory that the names are relative to
+	// shown returns the name by which the user knows an entry.
+	shown func(name string) string
 	// untouched reports whether the command has left an entry as it was.
 	untouched func(name string, info fs.FileInfo) bool
 	origins   *origins // nil if the caller does not accept them
@@ -100,7 +102,7 @@ type returner struct {
 // returnFiles adds the requested files below root to the report, and notes those that are missing. It
 // returns the names of those that it has added.
 func returnFiles(e *shellcmd.Command, root string, dir *taskDir, w *shellcmd.ReportWriter, end *shellcmd.Outcome) (map[string]bool, error) {
-	r := &returner{root: root, untouched: dir.Untouched, links: e.Patterns, w: w, sent: map[string]bool{}}
+	r := &returner{root: root, shown: e.FromWorkDir, untouched: dir.Untouched, links: e.Patterns, w: w, sent: map[string]bool{}}
 	if root != dir.Path() { // a directory of the node
 		r.untouched = func(_ string, info fs.FileInfo) bool { return workspace.ChangedBefore(info, end.Started) }
 	} else if e.Changes {
@@ -122,7 +124,7 @@ func returnFiles(e *shellcmd.Command, root string, dir *taskDir, w *shellcmd.Rep
 			return nil, err
 		}
 		if !found && from.Glob != shellcmd.Everything {
-			r.miss(name)
+			r.miss(r.shown(name))
 		}
 	}
 	end.Missing = r.missing
@@ -163,7 +165,7 @@ func (r *returner) tree(from shellcmd.Return, as, name string, info fs.FileInfo)
 func (r *returner) entries(from shellcmd.Return, as, dir string) (found bool, err error) {
 	list, err := os.ReadDir(r.local(dir))
 	if _, selected := from.Match(dir); err != nil && selected {
-		r.miss("a readable " + dir)
+		r.miss("a readable " + r.shown(dir))
 	}
 	for _, d := range list {
 		if info, err := d.Info(); err == nil { // otherwise it has just been removed
@@ -195,7 +197,7 @@ func (r *returner) entry(from shellcmd.Return, f shellcmd.File, name string, inf
 	case info.Mode().IsRegular():
 		// In a shared directory, another command may have replaced the file with a named pipe.
 		if content, err = os.OpenFile(r.local(name), os.O_RDONLY|syscall.O_NONBLOCK, 0); err != nil {
-			r.miss("a readable " + name)
+			r.miss("a readable " + r.shown(name))
 			return true, nil
 		}
 		defer content.Close()

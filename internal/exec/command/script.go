@@ -73,11 +73,11 @@ func (h *handler) withhold(e *shellcmd.Command, saved *workspace.Source, returns
 	var again, gone []string
 	for _, name := range slices.Backward(slices.Sorted(slices.Values(saved.Removed))) { // entries before their parents
 		if !slices.ContainsFunc(returns, func(r shellcmd.Return) bool { _, selected := r.Match(name); return selected }) {
-			again = append(again, strings.ToValidUTF8(fromWorkDir(e, name), "?"))
+			again = append(again, strings.ToValidUTF8(e.FromWorkDir(name), "?"))
 		} else if err := h.dir.Withhold(name); err != nil {
 			return err
 		} else {
-			gone = append(gone, strings.ToValidUTF8(fromWorkDir(e, name), "?"))
+			gone = append(gone, strings.ToValidUTF8(e.FromWorkDir(name), "?"))
 		}
 	}
 	if slices.Reverse(gone); len(gone) > 0 { // it may have moved them to a place that is not saved

@@ -10,6 +10,7 @@ import (
 	"io"
 	"math"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -223,6 +224,13 @@ func (e *Command) WorkDir() string {
 		return e.Dir
 	}
 	return "."
+}
+
+// FromWorkDir returns the path from the working directory to an entry of the task's directory, which is the
+// name by which the user knows it.
+func (e *Command) FromWorkDir(name string) string {
+	rel, _ := filepath.Rel(e.WorkDir(), name) // both are relative
+	return filepath.ToSlash(rel)
 }
 
 // SetDir returns the directory that gets the job's file set, relative to the task's directory.

@@ -121,10 +121,11 @@ func (a *attempt) reason(culprit *member) string {
 func (a *attempt) missing(files *mergedFiles) (missing []string) {
 	requested := map[string]bool{}
 	for i, name := range a.command.Returns {
-		requested[validText(name)] = true
+		name = validText(a.command.FromWorkDir(name))
+		requested[name] = true
 		isOptional := a.command.Return(i).Glob == shellcmd.Everything
 		if !isOptional && len(missing) < maxMissing && !files.has(a.command.ReportedAs(i)) {
-			missing = append(missing, protocol.Cut(validText(name), maxText))
+			missing = append(missing, protocol.Cut(name, maxText))
 		}
 	}
 	for _, m := range a.members {
