@@ -52,7 +52,6 @@ class TestText(unittest.TestCase):
             self.assertEqual(references.one_statement(script), want)
 
 
-@unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
 class TestStart(unittest.TestCase):
     def test_the_command_keeps_its_own_bytecode(self):
         with tempfile.TemporaryDirectory() as directory:
@@ -67,6 +66,7 @@ class TestStart(unittest.TestCase):
         self.assertEqual([path for path in compiled if "meshnode" not in path.parts], [])
 
 
+@unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")
 class QueryTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):

@@ -280,7 +280,7 @@ class Encoded(ParquetTable):
         return False
 
     def _query(self, urls: list[str], options: dict[str, str]) -> str:
-        return exchange.decoded(self.columns, [self.files[0].url])
+        return exchange.decoded(self.columns, urls)
 
 
 def _condition(run: list[Group]) -> str:
