@@ -19,7 +19,7 @@ import (
 var (
 	jobColumns = []column{
 		{"JOB", 4}, {"NAME", 0}, {"STATE", 0}, {"TASKS", 0}, {"", 2}, {"RUNNING", 3}, {"WORKERS", 7}, {"SINCE", 0},
-		{"OWNER", 5}, {"WHERE", 1}, {"RUN TIME", 6},
+		{"OWNER", 5}, {"WHERE", 1}, {"LONGEST TASK", 6},
 	}
 	nodeColumns = []column{
 		{"NODE", 0}, {"STATE", 0}, {"BUSY", 0}, {"QUEUED", 2}, {"CPU", 0}, {"MEMORY", 1}, {"GPUS", 0}, {"FREE DISK", 3}, {"LATENCY", 4},

@@ -120,7 +120,7 @@ func TestPrintCutsNothing(t *testing.T) {
 	if err := Print(&out, s, "meshnode"); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"RUN TIME", "LATENCY", "old-29", "much too long for its column"} {
+	for _, want := range []string{"LONGEST TASK", "LATENCY", "old-29", "much too long for its column"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%q is missing in\n%s", want, &out)
 		}

@@ -140,7 +140,7 @@ function facts(v, names) {
     ['job', j.job], ['submitted by', names.of(j.submitter)], ['started', j.started ? clock(j.started) : 'not yet'], ['finished', j.finished && clock(j.finished)],
     ['ranks', j.ranks && count(j.ranks.nodes, 'node') + (j.ranks.host_network ? ' on the machines’ network' : ' on a private network')],
     ['place in the queue', j.place && number(j.place)], ['nodes', j.nodes && j.nodes.map((s) => names.short(s)).join(', ')],
-    ['run time', j.run_time_ns && span(j.run_time_ns / 1e6)], ['peak memory', j.peak_memory && bytes(j.peak_memory)], ['CPU time', j.cpu_time_ns && span(j.cpu_time_ns / 1e6)],
+    ['longest task', j.run_time_ns && span(j.run_time_ns / 1e6)], ['peak memory', j.peak_memory && bytes(j.peak_memory)], ['CPU time', j.cpu_time_ns && span(j.cpu_time_ns / 1e6)],
     ['result', j.root], ['copies', j.copies && String(j.copies)], ['coordinators', j.stewards.map((s) => names.short(s)).join(', ')],
     ['distrusted', j.distrusted && j.distrusted.map((s) => names.short(s)).join(', ')],
     ['ambiguous', j.ambiguous && 'a task gave different results in different runs; the lowest one is used'],
