@@ -22,7 +22,11 @@ const maxItemRecords = 4 << 20
 // failedItems describes the failed items of a run of a durable Python job, up to a limit. One whose record is out
 // of reach has only its task and its worker.
 func (c *Client) failedItems(ctx context.Context, r protocol.TaskRun, limit int) []api.CommandFailure {
-	out := make([]api.CommandFailure, min(r.Outcome().FailedItems, limit))
+	count := min(r.Outcome().FailedItems, limit)
+	if count <= 0 { // a receipt may state any number
+		return nil
+	}
+	out := make([]api.CommandFailure, count)
 	records, _ := c.resultTail(ctx, r) // the records that it has read are still valid
 	copy(out, parseFailedItems(records, len(out)))
 	for i := range out {

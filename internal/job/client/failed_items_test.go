@@ -9,6 +9,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 func TestParseFailedItems(t *testing.T) {
@@ -23,6 +24,13 @@ func TestParseFailedItems(t *testing.T) {
 		{Args: "item 2", Reason: "the interpreter was killed", Log: "the interpreter was killed"},
 	}
 	if got := parseFailedItems([]byte(records), 2); !slices.Equal(got, want) {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestNegativeCountOfFailedItems(t *testing.T) {
+	run := protocol.TaskRun{Counters: []protocol.Counter{protocol.FailedCommands(-1)}}
+	if got := new(Client).failedItems(t.Context(), run, api.MaxCommandFailures); len(got) > 0 {
 		t.Errorf("got %+v", got)
 	}
 }
