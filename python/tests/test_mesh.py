@@ -127,6 +127,13 @@ class TestMesh(unittest.TestCase):
         failures.add(KeyError("hunter2"))
         self.assertEqual((failures.count, failures.latest), (1, "KeyError"))
 
+    def test_the_exceptions_of_a_pool_inside_a_task_have_no_message(self) -> None:
+        for name in ("MESHNODE_JOB", "MESHNODE_INSIDE"):
+            with mock.patch.dict(os.environ, {name: "1"}):
+                failures = Failures(has_secrets=False)
+            failures.add(KeyError("hunter2"))
+            self.assertEqual(failures.latest, "KeyError")
+
     def test_monitors_describe_a_job(self) -> None:
         job = submit(math.sqrt, [4, None], env="node")
         job.errors(LIMIT)

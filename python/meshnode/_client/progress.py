@@ -26,18 +26,19 @@ Counts = tuple[int, int]  # tasks done, and all tasks or 0 if their number is un
 
 
 class Failures:
-    """Counts a pool's failed tasks, and describes the latest. Every member of the mesh can read that."""
+    """Counts a pool's failed tasks, and describes the latest. The local node's monitors show that."""
 
     def __init__(self, has_secrets: bool) -> None:
         self.count = 0
         self.latest = ""
-        self._has_secrets = has_secrets  # a message could contain one, and only the workers know their values
+        # A message could contain a secret of the pool, or of the job or worker that has opened it on someone's node.
+        self._hides_messages = has_secrets or "MESHNODE_JOB" in os.environ or "MESHNODE_INSIDE" in os.environ
 
     def add(self, error: object) -> None:
         if isinstance(error, ClosedError):  # the program has terminated its pool
             return
         message = ""
-        if not self._has_secrets:
+        if not self._hides_messages:
             with contextlib.suppress(Exception):  # __str__ is the user's code
                 message = str(error).strip()[:_MAX_MESSAGE]
         kind = type(error).__name__
