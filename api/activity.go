@@ -31,6 +31,7 @@ type Pool struct {
 	// otherwise 0.
 	Total int64 `json:"total"`
 	// Failed counts the calls that the caller has reported as failed, and Error describes the latest in one line.
+	// Only the pool's own node has Error.
 	Failed int64     `json:"failed,omitempty"`
 	Error  string    `json:"error,omitempty"`
 	Ended  time.Time `json:"ended,omitzero"` // zero while it is open

@@ -63,9 +63,14 @@ func (p pool) invalid() bool {
 	return tooLong || min(int64(p.Age), int64(p.Took), int64(p.Workers), p.Done, p.Pending, p.Total, p.Failed) < 0
 }
 
-func encodePools(pools []api.Pool) (out []pool) {
+// encodePools describes pools to a member. Only a pool's own node gets its error, which may quote credentials or
+// private data of the program.
+func encodePools(pools []api.Pool, member peer.ID) (out []pool) {
 	for _, p := range pools[:min(len(pools), maxPools)] {
-		encoded := pool{p.ID, p.Name, time.Since(p.Started), p.Workers, p.Done, p.Pending, p.Total, p.Failed, p.Error, 0}
+		encoded := pool{p.ID, p.Name, time.Since(p.Started), p.Workers, p.Done, p.Pending, p.Total, p.Failed, "", 0}
+		if member == p.Node {
+			encoded.Error = p.Error
+		}
 		if !p.Ended.IsZero() {
 			encoded.Took = p.Ended.Sub(p.Started)
 		}
@@ -122,7 +127,7 @@ func (s *Service) serve(ctx context.Context, from peer.ID, q *request) (*respons
 	}
 	return &response{
 		Usage: s.meter.measure(ctx), Ports: encodePorts(s.cfg.Ports(ctx, from)),
-		Pools: encodePools(s.cfg.Pools()), FailedPools: encodePools(s.cfg.FailedPools()),
+		Pools: encodePools(s.cfg.Pools(), from), FailedPools: encodePools(s.cfg.FailedPools(), from),
 	}, nil
 }
 

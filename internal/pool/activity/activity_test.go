@@ -1,10 +1,13 @@
 package activity
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
 	jobusage "github.com/meshnode/meshnode/internal/exec/usage"
@@ -30,6 +33,23 @@ func TestResponsesOutOfBoundsAreRefused(t *testing.T) {
 	} {
 		if _, err := activityCall.DecodeAnswer(protocol.Encode(r)); err == nil {
 			t.Errorf("%s was accepted", name)
+		}
+	}
+}
+
+func TestOnlyItsOwnNodeLearnsAPoolsError(t *testing.T) {
+	const text = "KeyError: 'hunter2'"
+	pools := func() []api.Pool { return []api.Pool{{Node: "own", Failed: 2, Error: text}} }
+	s := &Service{cfg: Config{Pools: pools, FailedPools: pools, Ports: func(context.Context, peer.ID) []api.Port { return nil }}}
+	for member, want := range map[peer.ID]string{"own": text, "other": ""} {
+		r, err := s.serve(t.Context(), member, &request{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, p := range []pool{r.Pools[0], r.FailedPools[0]} {
+			if p.Error != want || p.Failed != 2 {
+				t.Errorf("the %s node gets %+v", string(member), p)
+			}
 		}
 	}
 }

@@ -36,7 +36,7 @@ type callerFailures struct {
 	latest string
 }
 
-// SetFailures records how many calls have failed, and the error of the latest. Every member can read its first line.
+// SetFailures records how many calls have failed, and the first line of the latest one's error.
 func (s *Session) SetFailures(count int64, latest string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

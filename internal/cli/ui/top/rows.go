@@ -138,7 +138,8 @@ func (d describer) pool(p api.Pool) entry {
 		age(p.Started, until), owner, "from " + owner, "-",
 	}
 	if e.failed {
-		e.notes = []note{{text: render.Count(int(p.Failed), "call") + " failed: " + p.Error, failed: true}}
+		reason := cmp.Or(p.Error, "run top on "+owner+" to see why")
+		e.notes = []note{{text: render.Count(int(p.Failed), "call") + " failed: " + reason, failed: true}}
 	}
 	return e
 }

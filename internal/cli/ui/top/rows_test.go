@@ -11,6 +11,7 @@ import (
 	"github.com/charmbracelet/x/ansi"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -111,6 +112,14 @@ func TestSmallScreen(t *testing.T) {
 		if strings.Contains(text, "final") || strings.Contains(text, " more") != (failed > 1) {
 			t.Errorf("with %d failed jobs:\n%s", failed, text)
 		}
+	}
+}
+
+func TestFailedPoolOfAnotherNode(t *testing.T) {
+	d := describer{names: render.Names{"other": "box"}}
+	notes := d.pool(api.Pool{Node: "other", Failed: 2}).notes
+	if want := []note{{"2 calls failed: run top on box to see why", true}}; !slices.Equal(notes, want) {
+		t.Errorf("got %v", notes)
 	}
 }
 
