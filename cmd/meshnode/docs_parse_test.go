@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -14,6 +15,9 @@ import (
 //	<!-- test: skip: REASON -->    do not run the block; its meshnode commands are still checked
 //	<!-- test: file NAME -->       save the block in the working directory
 //	<!-- test: needs PROGRAM -->   run the block only if the program is installed
+//	<!-- test: status N -->        the block must fail with that exit status
+//
+// In a recipe, <!-- test: do NAME --> stands alone, and calls the action of that name.
 //
 // Without a comment, sh and python blocks are run, and a text block is the expected output of
 // the block before it. Go blocks are left to TestDocsCompile in internal/testkit/rules.
@@ -25,6 +29,8 @@ type docBlock struct {
 	skip   string
 	file   string
 	needs  string
+	status int
+	action string
 	output string
 }
 
@@ -32,16 +38,24 @@ func (b docBlock) runs() bool {
 	return b.skip == "" && b.file == "" && (b.lang == "sh" || b.lang == "python")
 }
 
-var docDirective = regexp.MustCompile(`^<!-- test: (?:skip: (\S.*)|file (\S+)|needs (\S+)) -->$`)
+var (
+	docDirective = regexp.MustCompile(`^<!-- test: (?:skip: (\S.*)|file (\S+)|needs (\S+)|status ([1-9]\d?)) -->$`)
+	docAction    = regexp.MustCompile(`^<!-- test: do (\S+) -->$`)
+)
 
 // parseDocBlocks returns the code blocks of a page.
 func parseDocBlocks(page string) ([]docBlock, error) {
 	var blocks []docBlock
 	lines := strings.Split(page, "\n")
 	for i := 0; i < len(lines); i++ {
+		if m := docAction.FindStringSubmatch(lines[i]); m != nil {
+			blocks = append(blocks, docBlock{line: i + 1, action: m[1]})
+			continue
+		}
 		var b docBlock
 		if m := docDirective.FindStringSubmatch(lines[i]); m != nil {
 			b.skip, b.file, b.needs = m[1], m[2], m[3]
+			b.status, _ = strconv.Atoi(m[4]) // 0 for the other markers
 			if i++; i == len(lines) || !strings.HasPrefix(lines[i], "```") {
 				return nil, fmt.Errorf("line %d: a test comment must be followed by a code block", i)
 			}
@@ -119,14 +133,17 @@ func meshnodeCommands(script string) [][]string {
 
 func TestParseDocBlocks(t *testing.T) {
 	for page, valid := range map[string]bool{
-		"```sh\ntrue\n```\n\n```text\nx\n```":                true,
-		"<!-- test: skip: needs systemd -->\n```ini\nx\n```": true,
-		"```ini\nx\n```":                         false,
-		"```\nx\n```":                            false,
-		"```text\nx\n```":                        false,
-		"```sh\ntrue":                            false,
-		"  ```sh\n  true\n  ```":                 false,
-		"<!-- test: skip: -->\n```sh\ntrue\n```": false,
+		"```sh\ntrue\n```\n\n```text\nx\n```":                       true,
+		"<!-- test: skip: needs systemd -->\n```ini\nx\n```":        true,
+		"<!-- test: status 1 -->\n```sh\nfalse\n```":                true,
+		"<!-- test: do sleep -->\n\nText.":                          true,
+		"<!-- test: do -->":                                         false,
+		"```ini\nx\n```":                                            false,
+		"```\nx\n```":                                               false,
+		"```text\nx\n```":                                           false,
+		"```sh\ntrue":                                               false,
+		"  ```sh\n  true\n  ```":                                    false,
+		"<!-- test: skip: -->\n```sh\ntrue\n```":                    false,
 		"<!-- test: skip: slow -->\n\n```sh\ntrue\n```":             false,
 		"<!-- test: skip: slow -->\n```sh\nx\n```\n```text\nx\n```": false,
 	} {

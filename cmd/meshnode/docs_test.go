@@ -1,8 +1,6 @@
 package main_test
 
 import (
-	"bytes"
-	"context"
 	"fmt"
 	"maps"
 	"os"
@@ -11,9 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
 
 	cli "github.com/meshnode/meshnode/cmd/meshnode"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
@@ -59,7 +55,7 @@ func docPages(t *testing.T, dirs ...string) map[string]string {
 // TestDocCommands checks every meshnode command in the user documentation against the CLI,
 // including those in skipped blocks and in inline code.
 func TestDocCommands(t *testing.T) {
-	for name, page := range docPages(t, "manual", "reference") {
+	for name, page := range docPages(t, "manual", "recipes", "reference") {
 		var commands [][]string
 		for _, m := range shellBlock.FindAllStringSubmatch(page, -1) {
 			commands = append(commands, meshnodeCommands(m[1])...)
@@ -92,7 +88,7 @@ func TestQuickstart(t *testing.T) {
 }
 
 // runDocExamples runs the code blocks of pages against real nodes on loopback. The blocks of a page
-// run in order and share a working directory. A page gets a mesh of three nodes unless it is one of
+// run in order in one terminal. A page gets a mesh of three nodes unless it is one of
 // firstSteps, or its first runnable block starts a node. See docBlock for the markup.
 //
 // The nodes get execFlag wherever a page says --allow-exec. A page that says --sandbox needs a kernel
@@ -104,11 +100,7 @@ func runDocExamples(t *testing.T, pages map[string]string, execFlag string) {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
-		for _, b := range blocks {
-			if b.skip != "" {
-				t.Logf("%s:%d is not run: %s", name, b.line, b.skip)
-			}
-		}
+		logSkipped(t, name, blocks)
 		first := slices.IndexFunc(blocks, docBlock.runs)
 		if first < 0 {
 			continue
@@ -121,18 +113,51 @@ func runDocExamples(t *testing.T, pages map[string]string, execFlag string) {
 				s.start("two", "--allow-exec", "--join", s.nodes[defaultDir].invite())
 				s.start("three", "--allow-exec", "--join", s.nodes[defaultDir].invite())
 			}
-			for _, b := range blocks {
-				switch {
-				case b.file != "":
-					s.write(t, b.file, b.text)
-				case !b.runs():
-				case startsNode(b):
-					s.startFromBlock(b)
-				case !t.Run(fmt.Sprint("line", b.line), func(t *testing.T) { s.run(t, b) }):
-					t.Fatalf("%s:%d failed; later blocks may depend on it", name, b.line)
-				}
+			runBlocks(t, name, blocks, s)
+		})
+	}
+}
+
+func logSkipped(t *testing.T, page string, blocks []docBlock) {
+	for _, b := range blocks {
+		if b.skip != "" {
+			t.Logf("%s:%d is not run: %s", page, b.line, b.skip)
+		}
+	}
+}
+
+// docReader follows a page, as its reader would.
+type docReader interface {
+	// save writes a file in the terminal's directory.
+	save(name, text string)
+	// arrange does what happens outside the terminal, and reports whether the block was of that kind.
+	arrange(b docBlock) bool
+	// run runs a shell or Python block, and returns its standard output.
+	run(t *testing.T, b docBlock) string
+}
+
+// runBlocks runs the blocks of a page in order, and compares their output with what the page shows.
+func runBlocks(t *testing.T, page string, blocks []docBlock, reader docReader) {
+	for _, b := range blocks {
+		if b.file != "" {
+			reader.save(b.file, b.text)
+			continue
+		}
+		if reader.arrange(b) || !b.runs() {
+			continue
+		}
+		passed := t.Run(fmt.Sprint("line", b.line), func(t *testing.T) {
+			if b.needs != "" {
+				needs.Tools(t, b.needs)
+			}
+			got := reader.run(t, b)
+			if b.output != "" && !matchesOutput(b.output, got) {
+				t.Errorf("the block\n%s\nprinted\n%s\nbut the page shows\n%s", b.text, got, b.output)
 			}
 		})
+		if !passed {
+			t.Fatalf("%s:%d failed; later blocks may depend on it", page, b.line)
+		}
 	}
 }
 
@@ -140,8 +165,7 @@ func runDocExamples(t *testing.T, pages map[string]string, execFlag string) {
 // one directory per node.
 type docSession struct {
 	*machine
-	work  string
-	env   []string
+	term  *terminal
 	nodes map[string]*process // by directory
 	token string              // the last token that a block printed, which replaces TOKEN
 
@@ -149,7 +173,9 @@ type docSession struct {
 }
 
 func newDocSession(t *testing.T) *docSession {
-	s := &docSession{machine: newMachine(t), work: t.TempDir(), nodes: map[string]*process{}}
+	s := &docSession{machine: newMachine(t), nodes: map[string]*process{}}
+	needs.Tools(t, "bash")
+	work := t.TempDir()
 	check := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -157,9 +183,9 @@ func newDocSession(t *testing.T) *docSession {
 		}
 	}
 	for _, dir := range []string{"docs", "examples"} {
-		check(os.CopyFS(filepath.Join(s.work, dir), os.DirFS(filepath.Join(repoRoot, dir))))
+		check(os.CopyFS(filepath.Join(work, dir), os.DirFS(filepath.Join(repoRoot, dir))))
 	}
-	copyFile(t, filepath.Join(repoRoot, "LICENSE"), filepath.Join(s.work, "LICENSE"))
+	copyFile(t, filepath.Join(repoRoot, "LICENSE"), filepath.Join(work, "LICENSE"))
 	bin, err := filepath.Abs(s.bin)
 	check(err)
 	python, err := filepath.Abs(filepath.Join(repoRoot, "python"))
@@ -168,9 +194,12 @@ func newDocSession(t *testing.T) *docSession {
 	check(err)
 	path := t.TempDir()
 	check(os.Symlink(bin, filepath.Join(path, "meshnode")))
-	s.env = append(os.Environ(), "HOME="+s.dir, "MESHNODE_DIR=", "XDG_CACHE_HOME="+cache,
+	bash := exec.Command("bash")
+	bash.Dir = work
+	bash.Env = append(os.Environ(), "HOME="+s.dir, "MESHNODE_DIR=", "XDG_CACHE_HOME="+cache,
 		"PATH="+path+string(os.PathListSeparator)+os.Getenv("PATH"),
 		"PYTHONPATH="+python, "PYTHONDONTWRITEBYTECODE=1")
+	s.term = openTerminal(t, bash, t.TempDir(), longest)
 	return s
 }
 
@@ -199,7 +228,7 @@ func (s *docSession) startFromBlock(b docBlock) {
 	if !ok || strings.Count(rest, "\n") != 1 || b.output != "" {
 		t.Fatalf("line %d: meshnode start must be alone in its block, with no output shown", b.line)
 	}
-	expanded := s.exec(t, "sh", "-ec", `printf '%s\n' `+strings.ReplaceAll(rest, "TOKEN", s.token))
+	expanded := s.term.run(t, `printf '%s\n' `+strings.ReplaceAll(rest, "TOKEN", s.token), 0)
 	args := strings.Split(strings.TrimSuffix(expanded, "\n"), "\n")
 	dir := defaultDir
 	if args[0] == "--dir" {
@@ -246,30 +275,32 @@ func (s *docSession) start(dir string, args ...string) {
 	s.meets(slices.Collect(maps.Values(s.nodes))...)
 }
 
-// run runs a shell or Python block and compares its standard output with what the page shows.
-func (s *docSession) run(t *testing.T, b docBlock) {
-	if b.needs != "" {
-		needs.Tools(t, b.needs)
+func (s *docSession) save(name, text string) { s.term.save(s.t, name, text) }
+
+func (s *docSession) arrange(b docBlock) bool {
+	if b.action != "" {
+		s.t.Fatalf("line %d: only recipes have actions", b.line)
 	}
-	var got string
+	if !b.runs() || !startsNode(b) {
+		return false
+	}
+	s.startFromBlock(b)
+	return true
+}
+
+func (s *docSession) run(t *testing.T, b docBlock) string {
+	script := b.text
 	if b.lang == "python" {
-		python := pythonFor(t, b.text)
-		s.write(t, "example.py", b.text)
-		got = s.exec(t, python, "example.py")
-	} else {
-		needs.Tools(t, "bash")
-		script := b.text
-		if strings.Contains(script, "meshnode sql") {
-			script = fmt.Sprintf("export VIRTUAL_ENV= PATH=%q:$PATH\n%s", filepath.Dir(needs.Python(t, "duckdb", "fsspec")), script)
-		}
-		got = s.exec(t, "bash", "-euo", "pipefail", "-c", script)
+		script = fmt.Sprintf("%q example.py", pythonFor(t, b.text))
+		s.term.save(t, "example.py", b.text)
+	} else if strings.Contains(script, "meshnode sql") {
+		script = fmt.Sprintf("(export VIRTUAL_ENV= PATH=%q:$PATH\n%s)", filepath.Dir(needs.Python(t, "duckdb", "fsspec")), script)
 	}
+	got := s.term.run(t, script, b.status)
 	if token := inviteToken.FindString(got); token != "" {
 		s.token = token
 	}
-	if b.output != "" && !matchesOutput(b.output, got) {
-		t.Errorf("the block\n%s\nprinted\n%s\nbut the page shows\n%s", b.text, got, b.output)
-	}
+	return got
 }
 
 // pythonFor returns an interpreter that has the packages which a Python block needs.
@@ -281,28 +312,4 @@ func pythonFor(t *testing.T, code string) string {
 		}
 	}
 	return needs.Python(t, modules...)
-}
-
-func (s *docSession) write(t *testing.T, name, text string) {
-	t.Helper()
-	if err := os.WriteFile(filepath.Join(s.work, name), []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// exec runs a program that must succeed, and returns its standard output.
-func (s *docSession) exec(t *testing.T, program string, args ...string) string {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), longest)
-	defer cancel()
-	var stdout, stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = s.work, s.env, &stdout, &stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // so that a timeout also kills its children
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	cmd.WaitDelay = 5 * time.Second
-	if err := cmd.Run(); err != nil {
-		t.Fatalf("%s\nfailed: %v\n%s%s", args[len(args)-1], err, &stdout, &stderr)
-	}
-	return stdout.String()
 }

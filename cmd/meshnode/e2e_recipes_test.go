@@ -18,19 +18,6 @@ import (
 // enginesVar lists the environments that have the engines, as PATH does. Every user must be able to read them.
 const enginesVar = "MESHNODE_TEST_ENGINES"
 
-// bareMachine runs meshnode as the user nobody, on a machine that sees no other's directories. Its arguments are the
-// test's directory, the machine's name, and PATH. On some systems, only root may open the real /dev/fuse.
-const bareMachine = `#!/bin/sh
-exec unshare --mount sh -ec '
-for dir in %[1]s/nodes/*/ %[1]s/homes/*/; do case $dir in */%[2]s/) ;; *) mount -t tmpfs none "$dir" ;; esac; done
-mount -t tmpfs none /dev/shm
-mknod -m 666 /dev/shm/fuse c 10 229
-mount --bind /dev/shm/fuse /dev/fuse
-exec setpriv --reuid 65534 --regid 65534 --clear-groups env -i HOME=%[1]s/homes/%[2]s PATH=%[3]s \
-	DOCKER_CONFIG=%[1]s/homes/%[2]s DOCKER_HOST=unix://%[1]s/none.sock %[1]s/meshnode "$@"
-' machine "$@"
-`
-
 // heldTraining runs train.py, whose first run stops after its first checkpoint until it is killed.
 const heldTraining = `import os, runpy, threading, torch
 path, replace = os.environ["MESHNODE_CHECKPOINT"], os.replace
@@ -101,26 +88,6 @@ func newRecipeMesh(t *testing.T) *recipeMesh {
 	m.meets(m.hub, m.workers["a"], m.workers["b"], m.workers["c"])
 	m.hub.expect(m.project, 0, "", "fs", "put", "../texts", "/texts")
 	return m
-}
-
-// installForNobody makes the named nodes of m and their commands run as in bareMachine. It returns their directory.
-func installForNobody(m *machine, path string, names ...string) string {
-	t := m.t
-	dir, err := os.MkdirTemp("", "mn") // sockets need a short path
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
-	m.dir = dir + "/nodes"
-	copyFile(t, m.bin, dir+"/meshnode")
-	for _, name := range names {
-		home, program := filepath.Join(dir, "homes", name), m.dir+"/meshnode-"+name // launch takes it for the program
-		outputOf(t, dir, "mkdir", "-p", "-m", "700", m.dir+"/"+name, home)
-		write(t, program, fmt.Sprintf(bareMachine, dir, name, path))
-		outputOf(t, dir, "chmod", "+x", program)
-	}
-	outputOf(t, dir, "chown", "-R", "65534:65534", dir)
-	return dir
 }
 
 // install creates the machines' directories and programs, and the hub's project.
