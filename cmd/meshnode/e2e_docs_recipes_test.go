@@ -21,6 +21,8 @@ const downloadsVar = "MESHNODE_TEST_DOWNLOADS"
 // longestHeavy bounds one block of a heavy recipe, which may send gigabytes of packages.
 const longestHeavy = 10 * time.Minute
 
+const laptopAddress = "45.10.1.1"
+
 var recipeWorkers = []string{"box1", "box2", "box3"}
 
 // recipeActions holds what a page can call with <!-- test: do NAME -->. An action plays the world around
@@ -40,6 +42,9 @@ func TestHeavyRecipes(t *testing.T) {
 }
 
 func runRecipes(t *testing.T, heavy bool) {
+	if !onLinux() {
+		needs.NotRun(t, "the machines of a recipe need Linux")
+	}
 	for _, page := range recipePages(t) {
 		for _, b := range page.blocks {
 			if b.action != "" && recipeActions[b.action] == nil {
@@ -100,7 +105,7 @@ func downloadsOf(t *testing.T, page string) string {
 // connect creates the machines' networks. The addresses look public, because only such a node relays.
 func (r *recipe) connect() {
 	r.lan = newLAN(r.t)
-	r.lan.host("laptop", "45.10.1.1/16")
+	r.lan.host("laptop", laptopAddress+"/16")
 	for i, name := range recipeWorkers {
 		address := fmt.Sprintf("45.10.%d.1/16", i+2)
 		if r.page.nat {
