@@ -4,19 +4,122 @@ package main_test
 
 import (
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"slices"
 	"strings"
-	"testing"
 	"time"
-
-	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
-// enginesVar lists the environments that have the engines, as PATH does. Every user must be able to read them.
-const enginesVar = "MESHNODE_TEST_ENGINES"
+// These are the actions of the recipes that run models and engines.
+func init() {
+	recipeActions["copy-model"] = copyModel
+	recipeActions["offline-conda"] = useOfflineConda
+	recipeActions["check-speech"] = checkSpeech
+	recipeActions["lose-replica"] = loseReplica
+	recipeActions["add-gpu"] = addGPU
+	recipeActions["wait-for-jupyter"] = waitForJupyter
+	recipeActions["work-in-jupyter"] = workInJupyter
+	recipeActions["kill-ranks"] = killRanks
+}
+
+// copyModel provides what the page's hf command has downloaded in CI's setup.
+func copyModel(r *recipe) { r.sh(`cp -r "$DOWNLOADS/model" .`) }
+
+// useOfflineConda makes micromamba install from the packages that CI's setup has fetched.
+func useOfflineConda(r *recipe) { r.sh(`export MAMBA_OFFLINE=true CONDA_PKGS_DIRS=$DOWNLOADS/pkgs`) }
+
+// await repeats a command in the terminal until it succeeds. The terminal's time limit bounds it.
+func (r *recipe) await(command string) {
+	r.t.Helper()
+	r.sh(fmt.Sprintf("until %s; do sleep 1; done", command))
+}
+
+// countSpeech prints the number of recordings that last half a second or more and are not silent.
+const countSpeech = `python - <<'EOF'
+import glob, wave, numpy
+def is_speech(path):
+    with wave.open(path) as audio:
+        samples = numpy.frombuffer(audio.readframes(audio.getnframes()), numpy.int16)
+        return len(samples) > audio.getframerate() / 2 and samples.std() > 500
+print(sum(is_speech(path) for path in glob.glob("audio/*.wav")))
+EOF`
+
+// checkSpeech checks that a second run converts only the missing files, loads the model at most once
+// for each slot, and leaves a recording of every text.
+func checkSpeech(r *recipe) {
+	out := r.sh("rm audio/1?.wav; python speak.py")
+	mentions(r.t, out, "converted 10 files")
+	slots := 2 * len(recipeWorkers)
+	if loads := strings.Count(out, "loading the model"); loads < 1 || loads > slots {
+		r.t.Errorf("%d slots loaded the model %d times", slots, loads)
+	}
+	if got := r.sh(countSpeech); got != "20\n" {
+		r.t.Errorf("want 20 recordings with speech, got %s", got)
+	}
+}
+
+// loseReplica waits until every worker has answered through the forward, and kills one. No request may fail.
+func loseReplica(r *recipe) {
+	const ask = "curl -fsS http://127.0.0.1:8080/health"
+	for _, name := range recipeWorkers {
+		r.await(fmt.Sprintf(`for n in 1 2 3 4 5 6; do %s; done | grep %s`, ask, name))
+	}
+	r.workers["box1"].kill()
+	answers := r.sh(fmt.Sprintf(`for n in $(seq 20); do %s; done`, ask))
+	if strings.Count(answers, "box2")+strings.Count(answers, "box3") != 20 {
+		r.t.Errorf("after the loss of box1, 20 requests got %s", answers)
+	}
+}
+
+// gpuWorker is the only worker with a GPU, after addGPU.
+const gpuWorker = "box2"
+
+// addGPU restarts gpuWorker with a stand-in for nvidia-smi.
+func addGPU(r *recipe) {
+	driver := r.root + "/driver"
+	r.lan.do("mkdir", "-m", "755", driver)
+	writeScript(r.t, driver+"/nvidia-smi", "#!/bin/sh\necho '0, GPU-aa, Large, 24576'\n")
+	worker := r.workers[gpuWorker]
+	worker.interrupt()
+	writeScript(r.t, worker.bin, fmt.Sprintf("#!/bin/sh\nexec %[1]s/on-%[2]s env PATH=%[3]s:/usr/bin:/bin %[1]s/meshnode \"$@\"\n",
+		r.root, gpuWorker, driver))
+	r.startWorker(gpuWorker)
+	r.meetAll()
+	r.await("meshnode peer ls | grep gpu=0/1")
+}
+
+// waitForJupyter waits until the server answers through the forward.
+func waitForJupyter(r *recipe) {
+	r.await(`python -c 'import urllib.request; urllib.request.urlopen("http://localhost:8888/api")' 2>/dev/null`)
+}
+
+// jupyterBrowser does what a browser would at the address in its argument: it loads the page, runs a cell
+// over a WebSocket, creates a notebook and shuts the server down. It prints the cell's output.
+const jupyterBrowser = `import json, sys, requests, websocket
+host, token = sys.argv[1].removeprefix("http://").split("/?token=")
+def call(method, path, body=None):
+    response = requests.request(method, f"http://{host}/{path}", params={"token": token}, json=body)
+    response.raise_for_status()
+    return response
+assert "JupyterLab" in call("GET", "lab").text
+kernel = call("POST", "api/kernels", {}).json()["id"]
+channels = websocket.create_connection(f"ws://{host}/api/kernels/{kernel}/channels?token={token}")
+cell = "import os; print(os.environ['MESHNODE_NODE'] + ' GPU ' + os.environ['CUDA_VISIBLE_DEVICES'])"
+header = {"msg_id": "1", "msg_type": "execute_request", "session": "test", "username": "", "version": "5.3"}
+channels.send(json.dumps({"channel": "shell", "header": header, "parent_header": {}, "metadata": {},
+                          "content": {"code": cell, "silent": False}}))
+while (message := json.loads(channels.recv()))["msg_type"] not in ("stream", "error"):
+    pass
+print(message["content"])
+channels.close()
+call("POST", "api/contents", {"type": "notebook"})
+call("POST", "api/shutdown")
+`
+
+// workInJupyter uses the address that the page tells the reader to open.
+func workInJupyter(r *recipe) {
+	r.save("../browser.py", jupyterBrowser)
+	out := r.sh(`python ../browser.py "$(meshnode ssh lab jupyter server list | grep -o 'http://[^ ]*')"`)
+	mentions(r.t, out, gpuWorker+" GPU 0")
+}
 
 // heldTraining runs train.py, whose first run stops after its first checkpoint until it is killed.
 const heldTraining = `import os, runpy, threading, torch
@@ -29,135 +132,41 @@ os.replace = replace_and_hold
 runpy.run_path("train.py")
 `
 
-// recipeMesh is a public member that submits jobs, and three sandboxed workers, each behind a NAT that defeats hole punching.
-type recipeMesh struct {
-	*machine
-	lan     *lan
-	engines []string
-	project string
-	hub     *process
-	workers map[string]*process
+// trainAlone runs the two ranks of train.py on the laptop, without the mesh.
+const trainAlone = `(
+	mkdir ../alone
+	cd ../alone
+	export GLOO_SOCKET_IFNAME=lo OMP_NUM_THREADS=1
+	../work/env/bin/torchrun --nproc-per-node 2 --master-addr 127.0.0.1 --master-port 29500 ../work/train.py
+)`
+
+// killRanks checks that the page's training has the same result on one machine, on the mesh, and after
+// the loss of either rank's node.
+func killRanks(r *recipe) {
+	weights := r.sh(trainAlone + " | grep '^weights '")
+	mentions(r.t, r.sh("meshnode job result train"), weights)
+	r.save("held.py", heldTraining)
+	for _, rank := range []int{1, 0} {
+		out := trainWithKill(r, rank)
+		r.t.Logf("without the node of rank %d:\n%s", rank, out)
+		mentions(r.t, out, weights, "rank 0 resumes after step 10", "rank 1 resumes after step 10")
+	}
 }
 
-// TestRecipes runs examples/ranks with the real engines.
-func TestRecipes(t *testing.T) {
-	needs.Time(t, "it starts PyTorch, MPI, Spark, Ray and Dask")
-	m := newRecipeMesh(t)
-	const words = "a 12\nb 8\nc 4\n2 CPUs"
-	const pi = "pi is 3.14159265, from 2 processes on 2 hosts"
-	for _, c := range []struct{ name, args, want string }{
-		{"mpi", "-- mpirun.openmpi python pi.py", pi},
-		{"dask", "dask.sh dask_words.py /data", words},
-		{"ray", "ray.sh ray_words.py /data", words},
-		{"spark", "spark.sh spark_words.py /data", words},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			args := strings.Fields("--first-only --mount mesh:/texts:/data " + c.args)
-			if out := m.submit(t, args...); out != c.want {
-				t.Errorf("got %q, want %q", out, c.want)
-			}
-		})
-	}
-	t.Run("torch", func(t *testing.T) {
-		want := m.trainOnOneMachine(t)
-		if out := m.submit(t, "--", "torchrun", "train.py"); out != want {
-			t.Errorf("got %q, want %q", out, want)
-		}
-		m.trainWithKill(t, 1, want)
-		m.trainWithKill(t, 0, want)
-	})
-}
-
-func newRecipeMesh(t *testing.T) *recipeMesh {
-	m := &recipeMesh{engines: filepath.SplitList(os.Getenv(enginesVar)), workers: map[string]*process{}}
-	if len(m.engines) == 0 {
-		needs.NotRun(t, "%s is not set; bash .ci/long recipes installs the engines", enginesVar)
-	}
-	needs.Tools(t, "setpriv", "mpirun.openmpi")
-	m.lan = newLAN(t)
-	m.lan.host("hub", "45.10.1.1/16")
-	m.lan.behind("a", "ra", "45.10.2.1/16", "192.168.1.2/24", "random")
-	m.lan.behind("b", "rb", "45.10.3.1/16", "192.168.1.2/24", "random")
-	m.lan.behind("c", "rc", "45.10.4.1/16", "192.168.1.2/24", "random")
-	m.machine = newMachine(t)
-	m.install()
-	m.hub = m.startIn(m.lan.space("hub"), "hub")
-	for _, name := range []string{"a", "b", "c"} {
-		m.startWorker(name, "--join", m.hub.invite())
-	}
-	m.meets(m.hub, m.workers["a"], m.workers["b"], m.workers["c"])
-	m.hub.expect(m.project, 0, "", "fs", "put", "../texts", "/texts")
-	return m
-}
-
-// install creates the machines' directories and programs, and the hub's project.
-func (m *recipeMesh) install() {
-	t := m.t
-	dir := installForNobody(m.machine, strings.Join(m.engines, "/bin:")+"/bin:/usr/bin:/bin", "hub", "a", "b", "c")
-	m.project = dir + "/homes/hub/project"
-	m.lan.do("cp", "-r", "../../examples/ranks", m.project)
-	write(t, m.project+"/held.py", heldTraining)
-	for i := range 4 {
-		write(t, fmt.Sprintf("%s/../texts/%d.txt", m.project, i), "a b a\nc b a\n")
-	}
-	m.lan.do("chown", "-R", "65534:65534", dir)
-}
-
-func (m *recipeMesh) startWorker(name string, args ...string) {
-	args = append(args, "--sandbox")
-	for _, dir := range m.engines {
-		args = append(args, "--sandbox-read", dir)
-	}
-	m.workers[name] = m.startIn(m.lan.space(name), name, args...)
-}
-
-// submit runs a job on two nodes that must succeed, and returns its standard output.
-func (m *recipeMesh) submit(t *testing.T, args ...string) string {
-	t.Helper()
-	var log strings.Builder
-	cmd := m.hub.in(m.project, slices.Concat([]string{"submit", "--wait", "--project", "--nodes", "2", "--timeout", "170"}, args)...)
-	cmd.Stderr = &log
-	out, err := cmd.Output()
-	t.Logf("%q:\n%s%s", args, &log, out)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return strings.TrimSpace(string(out))
-}
-
-// trainOnOneMachine returns what train.py prints with two ranks, without a mesh.
-func (m *recipeMesh) trainOnOneMachine(t *testing.T) string {
-	cmd := exec.CommandContext(t.Context(), "ip", "netns", "exec", m.lan.space("hub"), "env", "GLOO_SOCKET_IFNAME=lo", "OMP_NUM_THREADS=1",
-		"PATH="+strings.Join(m.engines, "/bin:")+"/bin:"+os.Getenv("PATH"), "torchrun", "--nproc-per-node", "2",
-		"--master-addr", "127.0.0.1", "--master-port", "29500", filepath.Join(m.project, "train.py"))
-	var log strings.Builder
-	cmd.Dir, cmd.Stderr = t.TempDir(), &log
-	out, err := cmd.Output()
-	if err != nil || !strings.HasPrefix(string(out), "weights ") {
-		t.Fatalf("%v:\n%s%s", err, out, &log)
-	}
-	t.Logf("on one machine: %s", out)
-	return strings.TrimSpace(string(out))
-}
-
-// trainWithKill kills the node of a rank after the first checkpoint, and starts it again when the job has ended.
-func (m *recipeMesh) trainWithKill(t *testing.T, rank int, want string) {
-	job := m.hub.expect(m.project, 0, "", "submit", "--project", "--nodes", "2", "--", "torchrun", "held.py")
-	eventually(t, "a checkpoint is safe", func() bool {
-		time.Sleep(time.Second) // polling interval; the engines need the processor
-		logs, _, _ := m.hub.run("job", "logs", job)
+// trainWithKill kills the node of a rank after the first checkpoint, and starts it again when the job
+// has ended. It returns the job's output.
+func trainWithKill(r *recipe, rank int) string {
+	job := strings.TrimSpace(r.sh("meshnode submit --project --python-env ./env --nodes 2 -- torchrun held.py"))
+	eventually(r.t, "a checkpoint is safe", func() bool {
+		time.Sleep(time.Second) // polling interval; the ranks need the processor
+		logs, _, _ := r.laptop.run("job", "logs", job)
 		return strings.Contains(logs, "saved the first checkpoint")
 	})
-	if status := m.hub.must("job", "status", job); !strings.Contains(status, "ranks 0 and 1 is relayed") {
-		t.Errorf("the status does not show the relay:\n%s", status)
-	}
-	victim := m.hub.jobStatus(job).Attempts[0].Ranks[rank].NodeName
-	m.workers[victim].kill()
-	m.hub.must("job", "wait", job)
-	out := m.hub.expect(m.project, 0, "", "job", "result", job, "--files", "../result-"+job)
-	if !strings.Contains(out, want) || !strings.Contains(out, "rank 1 resumes after step 10") {
-		t.Errorf("want %q after a restart, got:\n%s", want, out)
-	}
-	t.Logf("without the node of rank %d: %s", rank, out)
-	m.startWorker(victim)
+	mentions(r.t, r.laptop.must("job", "status", job), "ranks 0 and 1 is relayed")
+	victim := r.laptop.jobStatus(job).Attempts[0].Ranks[rank].NodeName
+	r.workers[victim].kill()
+	r.sh("meshnode job wait " + job)
+	out := r.sh(fmt.Sprintf("meshnode job result %[1]s --files ../%[1]s; test -s ../%[1]s/model.pt", job))
+	r.startWorker(victim)
+	return out
 }

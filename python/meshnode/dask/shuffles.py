@@ -141,7 +141,7 @@ def rewrite(steps: dict[Key, Step], priorities: dict[Key, int]) -> dict[Key, Key
     if any(type(step.run).__name__ == "P2PBarrierTask" for step in steps.values()):
         raise NotImplementedError(
             'the method "p2p" needs a cluster of distributed: use the default, or "tasks". '
-            "To run distributed itself on the mesh, see examples/ranks/dask.sh"
+            "To run distributed itself on the mesh, see docs/recipes/dask.md"
         )
     producers: dict[Key, Key] = {}
     shuffles = {key: _Shuffle(key, steps, priorities, producers) for key, step in steps.items() if _is_store(step)}

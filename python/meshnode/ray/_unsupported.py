@@ -7,7 +7,7 @@ from typing import Any, NoReturn
 
 _PACKAGE = __name__.rpartition(".")[0]
 
-_REAL_RAY = "For all of its features, run Ray itself on the mesh: see examples/ranks/ray.sh"
+_REAL_RAY = "For all of its features, run Ray itself on the mesh: see docs/recipes/ray.md"
 
 _ENVIRONMENT = "installed packages, modules and os.environ travel by themselves; pass other paths as init(files=...)"
 _PLACEMENT = "use num_cpus, num_gpus and resources, or name machines with nodes and require"

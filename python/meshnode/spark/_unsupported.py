@@ -7,7 +7,7 @@ import importlib.machinery
 import types
 from typing import Any, Callable, NoReturn, cast
 
-RECIPE = "To run Spark itself on the mesh, see examples/ranks/spark.sh"
+RECIPE = "To run Spark itself on the mesh, see docs/recipes/spark.md"
 
 _SESSION = "use meshnode.spark.sql.SparkSession and its DataFrames"
 
