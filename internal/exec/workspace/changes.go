@@ -57,6 +57,16 @@ func IsCache(name string) bool {
 	return isTopLevel && strings.HasPrefix(name, ".") || path.Base(name) == "__pycache__"
 }
 
+// isTaggedCache reports whether a path is a hidden directory that declares itself a cache, as those of pytest,
+// ruff and mypy do. Visible ones do not count, because Cargo tags the directory of its programs too.
+func isTaggedCache(local string, entry fs.DirEntry) bool {
+	if !entry.IsDir() || !strings.HasPrefix(entry.Name(), ".") {
+		return false
+	}
+	_, err := os.Lstat(filepath.Join(local, "CACHEDIR.TAG"))
+	return err == nil
+}
+
 // Changed returns the first entries that the task created or changed, except for those that are in
 // returned. A new directory counts only if it is empty, because otherwise its entries say more. Complete
 // reports that there are no others.
@@ -64,13 +74,14 @@ func (d *Dir) Changed(returned map[string]bool, limit int) (names []string, comp
 	examined, complete := 0, true
 	_ = filepath.WalkDir(d.path, func(local string, entry fs.DirEntry, err error) error {
 		name := filepath.ToSlash(strings.TrimPrefix(local[len(d.path):], string(filepath.Separator)))
+		isNew := d.entries[name] == nil || d.entries[name].role == restored
 		switch {
 		case examined > maxChanged || len(names) == limit:
 			complete = false
 			return fs.SkipAll
 		case err != nil || name == "" || returned[name]:
 			return nil
-		case IsCache(name) && (d.entries[name] == nil || d.entries[name].role == restored):
+		case isNew && (IsCache(name) || isTaggedCache(local, entry)):
 			if entry.IsDir() {
 				return fs.SkipDir
 			}

@@ -135,6 +135,17 @@ func TestChanges(t *testing.T) {
 	}
 }
 
+func TestTaggedCachesAreNoChanges(t *testing.T) {
+	dir := t.TempDir()
+	cmd := exec.Command("sh", "-c", `mkdir -p p/.pytest_cache p/.results p/target; cd p
+		touch .pytest_cache/CACHEDIR.TAG .pytest_cache/v .results/r target/CACHEDIR.TAG`)
+	cmd.Dir = dir
+	must(t, cmd.Run())
+	if created, _ := Created(dir, 9); fmt.Sprint(created) != "[p/.results/r p/target/CACHEDIR.TAG]" {
+		t.Errorf("the changes are %s", created)
+	}
+}
+
 func TestOrigin(t *testing.T) {
 	s := newSlot(t, inputs...)
 	s.open("key")
