@@ -32,7 +32,6 @@ func installForNobody(m *machine, path string, names ...string) string {
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	m.dir = dir + "/nodes"
-	copyFile(t, m.bin, dir+"/meshnode")
 	for _, name := range names {
 		outputOf(t, dir, "mkdir", "-p", "-m", "700", m.dir+"/"+name, filepath.Join(dir, "homes", name))
 		enter := dir + "/on-" + name
@@ -41,6 +40,12 @@ func installForNobody(m *machine, path string, names ...string) string {
 		writeScript(t, m.dir+"/meshnode-"+name, fmt.Sprintf("#!/bin/sh\nexec %s %s/meshnode \"$@\"\n", enter, dir))
 	}
 	outputOf(t, dir, "chown", "-R", "65534:65534", dir)
+	// A link saves a large copy. It comes after chown, which would change the original too.
+	info, err := os.Stat(m.bin)
+	othersMayRun := err == nil && info.Mode()&0o005 == 0o005
+	if !othersMayRun || os.Link(m.bin, dir+"/meshnode") != nil {
+		copyFile(t, m.bin, dir+"/meshnode")
+	}
 	return dir
 }
 

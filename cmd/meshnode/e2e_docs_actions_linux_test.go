@@ -19,15 +19,15 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/remote/remotetest"
 )
 
+// These are the actions of the recipes that run everyday tools.
 func init() {
 	maps.Copy(recipeActions, map[string]func(*recipe){
-		"serve-bucket":        serveBucket,
-		"serve-webhook":       serveWebhook,
-		"await-failure":       awaitRun("failed"),
-		"await-success":       awaitRun("succeeded"),
-		"close-laptop":        closeLaptop,
-		"copy-image":          func(r *recipe) { r.sh(`cp "$DOWNLOADS/graphviz.tar" .`) },
-		"use-conda-downloads": useCondaDownloads,
+		"serve-bucket":  serveBucket,
+		"serve-webhook": serveWebhook,
+		"await-failure": awaitRun("failed"),
+		"await-success": awaitRun("succeeded"),
+		"close-laptop":  closeLaptop,
+		"copy-image":    func(r *recipe) { r.sh(`cp "$DOWNLOADS/graphviz.tar" .`) },
 	})
 }
 
@@ -102,23 +102,28 @@ func serveWebhook(r *recipe) {
 
 // awaitRun returns an action that waits until a run of the rehearsal has the given state.
 func awaitRun(state string) func(*recipe) {
-	return func(r *recipe) {
-		eventually(r.t, "a run has "+state, func() bool {
-			time.Sleep(250 * time.Millisecond) // polling interval; each poll starts a process
-			return strings.Contains(r.laptop.must("job", "runs", "rehearsal"), state)
-		})
-	}
+	return func(r *recipe) { r.await("meshnode job runs rehearsal | grep " + state) }
 }
 
-// closeLaptop takes the laptop's node away without warning until the sweep has ended.
+// closeLaptop takes the laptop's node away without warning until the sweep has ended. Meanwhile, the
+// worker that runs the study crashes after its first checkpoint.
 func closeLaptop(r *recipe) {
 	r.laptop.kill()
+	witness := r.workers["box1"]
+	eventually(r.t, "a checkpoint is safe, or the sweep has ended", func() bool {
+		time.Sleep(500 * time.Millisecond) // polling interval; the trials need the processor
+		logs, _, _ := witness.run("job", "logs", "sweep")
+		return strings.Contains(logs, "saved the first checkpoint") || witness.jobStatus("sweep").Finished != nil
+	})
+	running := witness.jobStatus("sweep").Nodes
+	for _, name := range recipeWorkers {
+		if len(running) > 0 && r.workers[name].id() == running[0].String() {
+			r.workers[name].kill()
+			r.startWorker(name)
+		}
+	}
 	r.workers["box1"].must("job", "wait", "sweep")
+	r.t.Log(r.workers["box1"].must("job", "logs", "sweep"))
 	r.startLaptop()
 	r.meetAll()
-}
-
-// useCondaDownloads makes micromamba install from the packages that CI has fetched.
-func useCondaDownloads(r *recipe) {
-	r.sh(`export MAMBA_OFFLINE=true CONDA_PKGS_DIRS=~/pkgs,$DOWNLOADS/pkgs`)
 }
