@@ -10,6 +10,7 @@ import contextlib
 import importlib.util
 import io
 import json
+import marshal
 import os
 import pickle
 import shlex
@@ -144,10 +145,12 @@ def _package_archive() -> bytes:
     for path in sorted(file.relative_to(root) for file in root.glob("meshnode/**/*.py")):
         if path.parts[1].removesuffix(".py") in PARTS:
             files[str(path)] = (root / path).read_bytes()
+    # Version 2 of marshal is always reproducible, but cannot hold the constant slices in the code of Python 3.14.
+    version = 2 if sys.version_info < (3, 14) else marshal.version
     out = io.BytesIO()
     with zipfile.ZipFile(out, "w") as archive:
-        for name, data in files.items():  # bytecode starts faster, and this version of marshal is reproducible
-            archive.writestr(zipfile.ZipInfo(name + "c", DATE), bytecode(name, data, 2), zipfile.ZIP_DEFLATED)
+        for name, data in files.items():  # bytecode starts faster
+            archive.writestr(zipfile.ZipInfo(name + "c", DATE), bytecode(name, data, version), zipfile.ZIP_DEFLATED)
     with contextlib.suppress(OSError):  # it only saves time
         replace_file(str(kept), out.getvalue())
     return out.getvalue()
