@@ -5,7 +5,6 @@ package main_test
 import (
 	"fmt"
 	"strings"
-	"time"
 )
 
 // These are the actions of the recipes that run models and engines.
@@ -157,11 +156,7 @@ func killRanks(r *recipe) {
 // has ended. It returns the job's output.
 func trainWithKill(r *recipe, rank int) string {
 	job := strings.TrimSpace(r.sh("meshnode submit --project --python-env ./env --nodes 2 -- torchrun held.py"))
-	eventually(r.t, "a checkpoint is safe", func() bool {
-		time.Sleep(time.Second) // polling interval; the ranks need the processor
-		logs, _, _ := r.laptop.run("job", "logs", job)
-		return strings.Contains(logs, "saved the first checkpoint")
-	})
+	r.await("meshnode job logs " + job + " | grep 'saved the first checkpoint'") // a worker may first fetch the environment
 	mentions(r.t, r.laptop.must("job", "status", job), "ranks 0 and 1 is relayed")
 	victim := r.laptop.jobStatus(job).Attempts[0].Ranks[rank].NodeName
 	r.workers[victim].kill()
