@@ -16,6 +16,7 @@ func init() {
 	recipeActions["add-gpu"] = addGPU
 	recipeActions["wait-for-jupyter"] = waitForJupyter
 	recipeActions["work-in-jupyter"] = workInJupyter
+	recipeActions["use-system-mpi"] = useSystemMPI
 	recipeActions["kill-ranks"] = killRanks
 }
 
@@ -118,6 +119,17 @@ func workInJupyter(r *recipe) {
 	r.save("../browser.py", jupyterBrowser)
 	out := r.sh(`python ../browser.py "$(meshnode ssh lab jupyter server list | grep -o 'http://[^ ]*')"`)
 	mentions(r.t, out, gpuWorker+" GPU 0")
+}
+
+// useSystemMPI runs the page's program with Debian's Open MPI 4, which starts its processes differently
+// from conda-forge's version 5.
+func useSystemMPI(r *recipe) {
+	out := r.sh(`python3 -m venv ../venv
+		../venv/bin/pip install -q mpi4py
+		meshnode submit --wait --project --python-env ../venv --nodes 2 --cpus 2 --first-only -- mpirun.openmpi python pi.py`)
+	if want := "pi is 3.14159265, from 4 processes on 2 hosts\n"; out != want {
+		r.t.Errorf("got %q, want %q", out, want)
+	}
 }
 
 // heldTraining runs train.py, whose first run stops after its first checkpoint until it is killed.
