@@ -116,14 +116,19 @@ func closeLaptop(r *recipe) {
 		return strings.Contains(logs, "saved the first checkpoint") || witness.jobStatus("sweep").Finished != nil
 	})
 	running := witness.jobStatus("sweep").Nodes
+	if len(running) == 0 {
+		r.t.Fatal("the sweep ended before its worker could crash; it needs more trials")
+	}
 	for _, name := range recipeWorkers {
-		if len(running) > 0 && r.workers[name].id() == running[0].String() {
+		if r.workers[name].id() == running[0].String() {
 			r.workers[name].kill()
 			r.startWorker(name)
 		}
 	}
 	r.workers["box1"].must("job", "wait", "sweep")
-	r.t.Log(r.workers["box1"].must("job", "logs", "sweep"))
+	if logs := r.workers["box1"].must("job", "logs", "sweep"); !strings.Contains(logs, "resuming from") {
+		r.t.Errorf("the sweep did not resume from its checkpoint:\n%s", logs)
+	}
 	r.startLaptop()
 	r.meetAll()
 }
