@@ -32,6 +32,10 @@ func ReportsMissing(line []byte) bool { return missingText.Match(line) }
 // what the script creates itself, which includes the local names in returned.
 func (j *Job) Missed(stderr string, returned map[string]bool) []Unsent {
 	created := j.createdFiles()
+	filled := map[string]bool{} // the task had these directories, which may be here only because they have come back
+	for name := range returned {
+		filled[path.Dir(j.absolute(name))] = true
+	}
 	var mentions []shelltext.Mention
 	for line := range strings.Lines(stderr) {
 		if missingText.MatchString(line) {
@@ -41,7 +45,7 @@ func (j *Job) Missed(stderr string, returned map[string]bool) []Unsent {
 	mentions = slices.DeleteFunc(mentions, func(m shelltext.Mention) bool {
 		name := j.absolute(withHome(m.Path))
 		isOwn := created[name] || returned[name] || returned[bundle.FromDir(j.physical, name)]
-		return m.Use == shelltext.Reads && isOwn
+		return m.Use == shelltext.Reads && isOwn || m.Use == shelltext.Writes && filled[path.Dir(name)]
 	})
 	f := &finder{Job: j, certain: true}
 	needs := f.findNeeds(mentions)

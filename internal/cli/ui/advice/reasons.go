@@ -43,7 +43,8 @@ func NoCapableNode(lacks []protocol.Lack, text string) string {
 			hints = append(hints, r.hint)
 		}
 	}
-	if len(hints) > 1 && slices.Contains(lacks, protocol.LackExec) {
+	lacksMore := len(hints) > 1 || slices.Contains(lacks, protocol.LackOther)
+	if lacksMore && slices.Contains(lacks, protocol.LackExec) {
 		hints = hints[1:] // other nodes allow commands, and lack something else
 	}
 	if len(hints) == 0 {

@@ -56,6 +56,7 @@ func TestNoCapableNode(t *testing.T) {
 		{[]protocol.Lack{protocol.LackExec}, "native commands run"},
 		{[]protocol.Lack{protocol.LackMemory, protocol.LackExec}, "ask for less with --memory"},
 		{[]protocol.Lack{protocol.LackOther}, "list the live nodes"},
+		{[]protocol.Lack{protocol.LackOther, protocol.LackExec}, "list the live nodes"},
 		{nil, "ask for less with --cpus"},
 	} {
 		if got := NoCapableNode(c.lacks, text); !strings.HasPrefix(got, c.want) {
