@@ -89,6 +89,8 @@ func eachBasics(t *testing.T, a *process) {
 		{args: "[[ {} == a* ]]|:::|ab", status: 1, say: "add --shell bash"},
 		{args: "echo x > {.}.made|:::|d/x y.txt", say: "--return '{.}.made'"},
 		{args: "sh tool {}|:::|a", status: 1, say: "add --file tool"},
+		{args: "nosuchprogram {}|:::|a", status: 1, say: "send your environment with --project or --python-env"},
+		{args: "echo > d/{}.new|:::|a", status: 1, say: "add --return 'd/*'"},
 		{args: "ls {}|:::|d", status: 1, say: "add --transfer to send directories"},
 		{args: "find {}; true|:::|d", say: "warning: d is a local directory"},
 		{args: "--return|{}|echo > {}|:::|d", status: 255, say: "cannot write the returned file d: it is a directory here"},
@@ -287,6 +289,14 @@ func eachResumes(t *testing.T, a *process) {
 	lines := strings.Split(strings.TrimSpace(string(log)), "\n")
 	if err != nil || len(lines) != 6 || !strings.HasPrefix(lines[0], "Seq\tHost\tStarttime\tJobRuntime\tSend\tReceive\tExitval\tSignal\tCommand\t") {
 		t.Errorf("the log is %q, %v", log, err)
+	}
+	making := []string{"--resume", "--joblog", "made.log", "--return", "{}.made", "touch {}.made", ":::", "f"}
+	run("", 0, making...)
+	if err := os.Remove(filepath.Join(dir, "f.made")); err != nil {
+		t.Fatal(err)
+	}
+	if _, errout, _ := a.work(dir, "", making...); !strings.Contains(errout, "returned files are not here: f.made") {
+		t.Errorf("with a missing output, a resumed run printed %q", errout)
 	}
 	write(t, filepath.Join(dir, "log"),
 		"Seq\tHost\tStarttime\tJobRuntime\tSend\tReceive\tExitval\tSignal\tCommand\n1\t:\t1.000\t     0.006\t0\t10\t0\t0\techo x\n")

@@ -183,7 +183,10 @@ func (b *Box) Hints(stderr string) string {
 	hint := b.policy.pathHint(stderr, append(b.own(), b.placement.Placed...), &b.layout)
 	switch {
 	case b.supervisor != nil && b.supervisor.noServer.Load() && connectText.MatchString(stderr):
-		return hint + serverHint
+		if b.policy.Proxied {
+			return hint + fmt.Sprintf(serverHint, " without --host-network")
+		}
+		return hint + fmt.Sprintf(serverHint, " without --network")
 	case b.supervisor == nil || !b.supervisor.networkRefused.Load():
 		return hint
 	case hint == accessHint:

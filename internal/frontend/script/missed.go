@@ -31,27 +31,44 @@ func ReportsMissing(line []byte) bool { return missingText.Match(line) }
 // Missed returns the local paths that were not sent, and that a task's standard error reports as missing. It skips
 // what the script creates itself, which includes the local names in returned.
 func (j *Job) Missed(stderr string, returned map[string]bool) []Unsent {
-	created := j.createdFiles()
-	filled := map[string]bool{} // the task had these directories, which may be here only because they have come back
-	for name := range returned {
-		filled[path.Dir(j.absolute(name))] = true
-	}
-	var mentions []shelltext.Mention
-	for line := range strings.Lines(stderr) {
-		if missingText.MatchString(line) {
-			mentions = append(mentions, missedIn(line)...)
-		}
-	}
-	mentions = slices.DeleteFunc(mentions, func(m shelltext.Mention) bool {
-		name := j.absolute(withHome(m.Path))
-		isOwn := created[name] || returned[name] || returned[bundle.FromDir(j.physical, name)]
-		return m.Use == shelltext.Reads && isOwn || m.Use == shelltext.Writes && filled[path.Dir(name)]
-	})
+	mentions := slices.DeleteFunc(missedMentions(stderr), j.ownTest(returned))
 	f := &finder{Job: j, certain: true}
 	needs := f.findNeeds(mentions)
 	parents := f.sharedDirs(needs, minFiles)
 	grandparents := f.sharedDirs(f.sharedDirs(needs, 1), minDirs) // each input may have a directory of its own
 	return j.remedies(slices.Concat(needs, parents, grandparents))
+}
+
+// MissedOwn reports whether a task's standard error reports something as missing that the job has created. With
+// several ranks, another one may have done that.
+func (j *Job) MissedOwn(stderr string, returned map[string]bool) bool {
+	return slices.ContainsFunc(missedMentions(stderr), j.ownTest(returned))
+}
+
+// ownTest returns a function that reports whether the job has created a missed file, or the directory for it.
+func (j *Job) ownTest(returned map[string]bool) func(shelltext.Mention) bool {
+	created := j.createdFiles()
+	filled := map[string]bool{} // the task had these directories, which may be here only because they have come back
+	for name := range returned {
+		filled[path.Dir(j.absolute(name))] = true
+	}
+	return func(m shelltext.Mention) bool {
+		name := j.absolute(withHome(m.Path))
+		if m.Use == shelltext.Writes {
+			return path.Dir(name) != j.physical && filled[path.Dir(name)]
+		}
+		isOwn := created[name] || returned[name] || returned[bundle.FromDir(j.physical, name)]
+		return m.Use == shelltext.Reads && isOwn
+	}
+}
+
+func missedMentions(stderr string) (mentions []shelltext.Mention) {
+	for line := range strings.Lines(stderr) {
+		if missingText.MatchString(line) {
+			mentions = append(mentions, missedIn(line)...)
+		}
+	}
+	return mentions
 }
 
 // missedIn returns the local paths in a line that reports something as missing.

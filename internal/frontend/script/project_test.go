@@ -198,8 +198,9 @@ func TestMissedPaths(t *testing.T) {
 			t.Errorf("%s: suggested %q; want %q", stderr, got, want)
 		}
 	}
-	if missed := job.Missed("cannot create big/new: Directory nonexistent", map[string]bool{"big/x": true}); len(missed) > 0 {
-		t.Errorf("it suggests to send %v, which the job has returned", missed)
+	stderr, returned := "cannot create big/new: Directory nonexistent", map[string]bool{"big/x": true}
+	if missed := job.Missed(stderr, returned); len(missed) > 0 || !job.MissedOwn(stderr, returned) {
+		t.Errorf("it does not know that the job has returned the directory, and suggests %v", missed)
 	}
 }
 

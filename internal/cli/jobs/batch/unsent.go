@@ -79,10 +79,21 @@ func (m *missedLines) add(p []byte) {
 	}
 }
 
+func (m *missedLines) text() string { return m.found.String() + string(m.unfinished) }
+
+// rankHint returns a hint if a failed rank may have missed what another rank has created, and otherwise "".
+func (m *missedLines) rankHint(job *script.Job, returned map[string]bool) string {
+	if job.Spec.Ranks.Nodes < 2 || !job.MissedOwn(m.text(), returned) {
+		return ""
+	}
+	return "each rank has its own copy of the files, and does not see what the others create: " +
+		"make output directories before you submit, or share one with --mount mesh:/DIR:/DIR:rw"
+}
+
 // report names the local paths among them. A script may have gone on without those, so this does not depend on
 // its exit status.
 func (m *missedLines) report(job *script.Job, returned map[string]bool, stderr io.Writer) {
-	if missed := job.Missed(m.found.String()+string(m.unfinished), returned); len(missed) > 0 {
+	if missed := job.Missed(m.text(), returned); len(missed) > 0 {
 		lead := "submit it again with"
 		if job.HasWorkdir() {
 			lead = "put that on the node, or submit it again without --workdir, and with"

@@ -226,7 +226,7 @@ func (w *waiter) summarize(st api.JobStatus) error {
 			w.failed, render.Count(len(w.indexes), "task"), w.first.Seq, render.Printable(w.first.Text()))
 	}
 	hint := failureHint(st.Job.String(), w.first.Status(), w.stderr.failed && !w.hasEnv)
-	hint = cmp.Or(w.missingProgramHint(), hint)
+	hint = cmp.Or(w.missingProgramHint(), w.stderr.missed.rankHint(w.job, w.returned), hint)
 	return clierr.WithStatus(clierr.WithHint(err, hint), w.first.Status())
 }
 

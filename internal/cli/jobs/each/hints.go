@@ -2,11 +2,13 @@ package each
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"path"
 	"regexp"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
@@ -16,6 +18,9 @@ import (
 
 // maxTail is how much of a command's standard error is kept to diagnose its failure.
 const maxTail = 4 << 10
+
+// maxMissingOutputs bounds the files that a warning names.
+const maxMissingOutputs = 5
 
 // tail is a writer that keeps the last bytes written to it.
 type tail struct{ text []byte }
@@ -32,8 +37,8 @@ func (t *tail) Write(b []byte) (int, error) {
 var bashSyntaxError = regexp.MustCompile(`(?m)^(sh|/bin/sh): .*(\[\[: not found|Syntax error: ` +
 	`(redirection unexpected|"\(" unexpected)|Bad substitution|shopt: not found|declare: not found|source: not found|let: not found)`)
 
-// missingFile returns a hint for a failed command that needed a local file or bash, or "" if its
-// standard error suggests neither.
+// missingFile returns a hint for a failed command that needed a local file or directory, a program or bash. It
+// returns "" if the command's status and standard error suggest none of them.
 func missingFile(p *plan.Plan, x *outcome) string {
 	if p.Shell == "" && bashSyntaxError.MatchString(x.stderr) {
 		return "commands run in sh, which lacks bash syntax: add --shell bash"
@@ -65,7 +70,49 @@ func missingFile(p *plan.Plan, x *outcome) string {
 			return fmt.Sprintf("%s is not executable: run chmod +x on it first, or name its interpreter, as in: sh %s", name, name)
 		}
 	}
+	if x.end.Exit == advice.ExitNoCommand && p.Options.Image == nil {
+		return "the node probably lacks a program: install it there, " +
+			"send your environment with --project or --python-env ENV, or use --image"
+	}
+	return unreturnedOutput(p, x)
+}
+
+// unreturnedOutput returns a hint if a command may have failed to write into a directory that only this machine has.
+func unreturnedOutput(p *plan.Plan, x *outcome) string {
+	if p.Options.Workdir != "" || len(x.job.Shell.Returns) > 0 {
+		return ""
+	}
+	for _, word := range advice.WordSeparator.Split(x.job.Shell.Command, -1) {
+		dir := path.Dir(word)
+		if dir == "." || path.IsAbs(word) || !strings.Contains(x.stderr, word) {
+			continue
+		}
+		_, wasSent := x.job.Packed.Input(path.Join(x.job.Shell.Dir, word))
+		if info, err := os.Stat(dir); err == nil && info.IsDir() && !wasSent {
+			return fmt.Sprintf("if %s is an output, add --return %s, which also creates that directory for the command",
+				render.Printable(word), render.ShellQuote(dir+"/*"))
+		}
+	}
 	return ""
+}
+
+// warnOfMissingOutputs names the returned files that this machine lacks although a resumed run skips their commands.
+func warnOfMissingOutputs(w io.Writer, all, pending []*plan.Job, joblog string) {
+	isPending := map[*plan.Job]bool{}
+	for _, j := range pending {
+		isPending[j] = true
+	}
+	var missing []string
+	for _, j := range all {
+		if !isPending[j] {
+			missing = append(missing, j.Packed.MissingOutputs()...)
+		}
+	}
+	if len(missing) > 0 {
+		fmt.Fprintf(w, "meshnode: warning: the job log skips commands whose returned files are not here: %s\n"+
+			"hint: to run those commands again, remove their lines from %s\n",
+			render.Printable(quantity.JoinUpTo(missing, ", ", maxMissingOutputs)), render.Printable(joblog))
+	}
 }
 
 // unsentArgument returns a hint if a command's standard error mentions an argument that names

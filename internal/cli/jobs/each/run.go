@@ -113,6 +113,8 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 	sent := r.todo
 	if o.OnEveryNode() { // each node has its own pending commands
 		sent = ready.Jobs
+	} else if o.Resumes() {
+		warnOfMissingOutputs(r.errout, ready.Jobs, r.todo, strings.TrimPrefix(o.Joblog, "+"))
 	}
 	if err := r.seal(sent, set); err != nil {
 		return err

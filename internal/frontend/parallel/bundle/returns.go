@@ -121,6 +121,16 @@ func makesDir(command, dir string) bool {
 	return false
 }
 
+// MissingOutputs returns the local paths that the command returns, and that do not exist. Patterns do not count.
+func (p *Packed) MissingOutputs() (missing []string) {
+	for _, r := range p.returns {
+		if _, err := os.Lstat(r.local); r.Glob == "" && os.IsNotExist(err) {
+			missing = append(missing, r.local)
+		}
+	}
+	return missing
+}
+
 // Destination returns the local path of a file that the command returned. It rejects files that were not
 // requested, because the worker chooses the names.
 func (p *Packed) Destination(f shellcmd.File) (to string, err error) {
