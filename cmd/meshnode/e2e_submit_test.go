@@ -152,6 +152,7 @@ func submitRefuses(t *testing.T, a *process) {
 	write(t, filepath.Join(dir, "imports.sh"), "echo ModuleNotFoundError >&2; exit 1")
 	a.expect(dir, 127, "lacks a program", "submit", "--wait", "--", "no-such-program")
 	a.expect(dir, 1, "--python-env active", "submit", "--wait", "imports.sh")
+	a.expect(dir, 0, `no node is named "nope"`, "submit", "--dry-run", "--on", "b,nope", "imports.sh")
 	newest := a.expect(dir, 0, "--gpus is passed to the script", "submit", "imports.sh", "--gpus=1")
 	a.expect(dir, 1, "1 of 1 command failed", "job", "wait", newest)
 	a.expect(dir, 0, `2 jobs are named "imports.sh"; using the newest, `+newest, "job", "status", "imports.sh")

@@ -17,7 +17,7 @@ func TestTopNamesFailedCommands(t *testing.T) {
 	if _, errout, status := a.run("each", "test {} = good || { echo first >&2; echo cannot read {} >&2; exit 3; }", ":::", "good", "bad one"); status != 1 {
 		t.Fatalf("each exited with status %d:\n%s", status, errout)
 	}
-	const want = "failed: bad one (exit status 3 on b): cannot read bad one"
+	const want = "failed on b: bad one (exit status 3): cannot read bad one"
 	eventually(t, "top shows "+want, func() bool {
 		out := a.must("top")
 		return strings.Contains(out, want) && strings.Count(out, "%") == 2 && strings.Index(out, "JOB") < strings.Index(out, "NODE")

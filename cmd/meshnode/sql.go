@@ -54,7 +54,7 @@ This machine needs the Python package "meshnode[sql]"; the other nodes need only
 meshnode sql --table v=visits.csv --table u=users.csv "FROM v JOIN u USING (id)" -o mesh://named.parquet
 # Show how the query would run.
 meshnode sql --explain - < report.sql`,
-		args:  cobra.MaximumNArgs(1),
+		args:  cobra.ArbitraryArgs, // see check
 		json:  true,
 		check: o.check,
 		run:   o.run,
@@ -79,6 +79,8 @@ meshnode sql --explain - < report.sql`,
 func (o *sqlOptions) check(x *invocation) error {
 	submitFlags := o.Out != "" || o.Explain || o.Detach
 	switch {
+	case len(x.args) > 1:
+		return errors.New("the query must be one argument: put it in quotes")
 	case (o.Attach == "") == (len(x.args) == 0):
 		return errors.New("pass either a query or --attach")
 	case o.Attach != "" && submitFlags:

@@ -26,8 +26,8 @@ import (
 // oftenMisplaced are the flags of submit that deserve a warning if they appear only after the
 // script. Scripts often have flags of their own with the other names, such as --name or --file.
 var oftenMisplaced = []string{
-	"after", "after-any", "after-failure", "array", "cpus", "cron", "gpu-memory", "gpus", "memory", "nodes",
-	"project", "python-env", "replicas", "return", "secret", "wait",
+	"after", "after-any", "after-failure", "array", "cpus", "cron", "dry-run", "gpu-memory", "gpus", "memory",
+	"mount", "nodes", "on", "project", "python-env", "replicas", "return", "secret", "wait", "workdir",
 }
 
 // submitFlags binds the flags of submit to its options.
@@ -86,7 +86,7 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	f, spec := cmd.Flags(), &o.Spec
 	f.BoolVar(&o.Wait, "wait", false, "print the script's output as it runs, fetch --return files, and exit with its status")
 	f.Bool("detach", false, "print the job's ID and return (the default)")
-	f.BoolVar(&o.DryRun, "dry-run", false, "print what the job would reserve, and submit nothing")
+	f.BoolVar(&o.DryRun, "dry-run", false, "print what the job would reserve; send and submit nothing")
 	f.StringVar(&spec.Name, "name", "", "name of the job (default: the script)")
 	f.BoolVar(&o.Project, "project", false, projectUsage)
 	f.StringArrayVar(&o.Files, "file", nil, fileUsage)
@@ -133,6 +133,7 @@ func (o *submitFlags) submit(ctx context.Context, x *invocation) (err error) {
 	if o.Spec.Require.Nodes, err = resolve.Nodes(ctx, x.node, o.Spec.Require.Nodes); err != nil {
 		return err
 	}
+	resolve.WarnOfUnknownNodes(ctx, x.node, o.Spec.Require.Nodes, os.Stderr)
 	if o.InImage {
 		img := o.image.provider(x)
 		defer img.Close()

@@ -162,5 +162,6 @@ def _translated(path: str) -> Iterator[None]:
         if e.code == "changed":
             raise ChangedError(f"{url(path)}: {e}") from None
         if e.code in ("not_found", "unreachable", "maybe"):  # not_found is about content, not names
-            raise UnavailableError(f"{url(path)} is unavailable: {e}") from None
+            hint = "to find the nodes that are offline, run: meshnode peer ls"
+            raise UnavailableError(f"{url(path)} is unavailable: {e}; {hint}") from None
         raise error(errno.EIO, path, str(e)) from None

@@ -103,6 +103,7 @@ func describeTest(s *Submission, stderr io.Writer) error {
 		}
 	}
 	fmt.Fprintln(stderr, "meshnode: nothing was submitted in this dry run; the job would have "+s.reservation())
+	fmt.Fprintln(stderr, "meshnode: a dry run does not check the job's other files, its environment or its image")
 	return nil
 }
 

@@ -62,7 +62,11 @@ func (d describer) failureNotes(j api.JobStatus) (notes []note) {
 	}
 	for _, f := range failures[:min(len(failures), limit)] {
 		what := cmp.Or(f.Args, fit(f.Command, maxCommandWidth), "task "+f.Task)
-		text := fmt.Sprintf("failed: %s (%s on %s)", what, cmp.Or(f.Reason, "see its log"), d.names.Short(f.Worker))
+		where := " on " + d.names.Short(f.Worker)
+		if strings.HasPrefix(f.Reason, "rank ") { // it names that rank's node, whereas the worker ran the first
+			where = ""
+		}
+		text := fmt.Sprintf("failed%s: %s (%s)", where, what, cmp.Or(f.Reason, "see its log"))
 		if f.Stderr != "" {
 			text += ": " + f.Stderr
 		}

@@ -40,7 +40,7 @@ func TestPoolsFailuresAndUsage(t *testing.T) {
 	if asked != len(s.Jobs) {
 		t.Errorf("%d queries about %d jobs", asked, len(s.Jobs))
 	}
-	const failure = `  failed: a\u001b[2J.png (exit status 3 on box): oops`
+	const failure = `  failed on box: a\u001b[2J.png (exit status 3): oops`
 	text := strings.Join((&model{shown: s, width: plainWidth, color: true}).tables(100), "\n")
 	rest := text
 	for _, want := range []string{
@@ -102,7 +102,7 @@ func TestSmallScreen(t *testing.T) {
 		for _, want := range []string{
 			"out 3.0 MiB/s", "SINCE", "fit.py", "KeyError: 'rate'", "train with", "ranks on", "2/2 ready", "port 8000: meshnode forward api",
 			`waits for "train" to finish`, "scheduled", "2 runs", "@daily; next run 2100-01-02 03:04:05",
-			"old-0", "3 failed", "item 4 (ValueError on", "bad rate", "MEMORY", "laptop", "300.0 GiB/512.0 GiB", "a-workstation", "arrows scroll",
+			"old-0", "3 failed", "item 4 (ValueError)", "bad rate", "MEMORY", "laptop", "300.0 GiB/512.0 GiB", "a-workstation", "arrows scroll",
 		} {
 			var found bool
 			if _, rest, found = strings.Cut(rest, want); !found {

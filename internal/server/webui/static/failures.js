@@ -66,6 +66,15 @@ function label(job, failure) {
 }
 
 /**
+ * The reason for a rank's failure names its node, which need not be the task's worker.
+ * @param {Failure} failure
+ * @returns {boolean}
+ */
+function namesNode(failure) {
+  return (failure.reason || '').startsWith('rank ');
+}
+
+/**
  * @param {Job} job
  * @param {Failure[]} failures
  * @param {Names} names
@@ -75,7 +84,7 @@ function failureList(job, failures, names) {
   const more = job.commands_failed - failures.length;
   const items = failures.map((f, i) => h('li', { key: f.task + ' ' + i },
     h('strong', { title: f.command }, '✕ ', name(label(job, f))),
-    h('span', null, name(f.reason || 'failed'), ' on ', name(names.short(f.worker))),
+    h('span', null, name(f.reason || 'failed'), ...(namesNode(f) ? [] : [' on ', name(names.short(f.worker))])),
     h('code', { title: f.stderr }, name(f.stderr))));
   return h('ul', { class: 'failures' }, items, more > 0 && h('li', { key: 'more' }, h('small', null, `and ${count(more, 'more', 'more')}`)));
 }

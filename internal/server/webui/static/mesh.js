@@ -15,6 +15,7 @@ const maxSlots = 24; // drawn one by one; of more, a bar tells
 const jobsAtOnce = 25; // that are listed, until somebody wants more
 const jobsAtFirst = 5; // unless more are unfinished, so that the nodes stay in sight
 const endedAtFirst = 3;
+const failuresAmong = 10; // the list grows to show any failure among this many of the latest ended jobs
 
 const up = (p) => p.state === 'alive' || (p.state === 'suspect' && p.doubt === 'probes');
 
@@ -135,7 +136,8 @@ function jobs(mesh, run, act, names) {
   if (!mesh.jobs) return h('p', { class: 'quiet' }, 'Loading jobs…');
   const pools = mesh.pools || [];
   const unfinished = mesh.jobs.filter((j) => !ended(j));
-  const shown = run.jobs || Math.min(jobsAtOnce, Math.max(jobsAtFirst, unfinished.length + endedAtFirst));
+  const upToFailure = mesh.jobs.filter(ended).slice(0, failuresAmong).findLastIndex((j) => j.state === 'failed' || j.commands_failed > 0) + 1;
+  const shown = run.jobs || Math.min(jobsAtOnce, Math.max(jobsAtFirst, unfinished.length + Math.max(endedAtFirst, upToFailure)));
   const rows = unfinished.concat(mesh.jobs.filter(ended)).slice(0, shown).map((j) => [jobRow(j, mesh), noteRow(j, mesh, names), failureRow(j, mesh.failures?.[j.job], names)]);
   rows.splice(unfinished.length, 0, ...(mesh.failed_pools || []).slice(0, endedAtFirst).map((p) => poolRows(p, mesh.at, names)));
   if (!rows.length && !pools.length) {
