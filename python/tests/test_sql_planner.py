@@ -45,14 +45,23 @@ class PlannerTest(unittest.TestCase):
         self.addCleanup(stack.close)
         stack.enter_context(new_directory())
         self.duckdb = stack.enter_context(duckdb.connect())
+        self.duckdb.execute("SET parquet_can_have_nan = true")
 
-    def check(self, query, split, divided=None, ordered=False):
-        """Requires DuckDB's result, or an error if DuckDB has one. Reports whether a divided plan gave the result."""
-        self.plan = None
+    def expected(self, query, ordered):
+        """Returns DuckDB's result, or None if it has an error."""
         try:
-            want = content(self.duckdb.sql(query), ordered)
+            return content(self.duckdb.sql(query), ordered)
         except duckdb.Error:
-            want = None
+            return None
+
+    def check(self, query, split, divided=None, ordered=False, tolerant=None):
+        """Requires DuckDB's result, or an error if DuckDB has one. Reports whether a divided plan gave the result.
+
+        tolerant is the query with NULL in place of errors in single rows. A plan that never reaches those rows
+        may give its result.
+        """
+        self.plan = None
+        want = self.expected(query, ordered)
         with contextlib.redirect_stderr(io.StringIO()) as messages:
             try:
                 plan, rows = sql_local.run(query, split)
@@ -61,6 +70,8 @@ class PlannerTest(unittest.TestCase):
                     return False
                 raise
         self.plan = plan
+        if want is None and tolerant:
+            want = self.expected(tolerant, ordered)
         got = content(rows.relation, ordered)
         self.assertTrue(got == want, f"{query}\n{plan}\n{got!r:.900}\n{want!r:.900}")
         was_divided = not plan.reason and not messages.getvalue()

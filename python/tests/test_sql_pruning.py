@@ -6,6 +6,7 @@ MESHNODE_TEST_LONG=1 adds more random cases.
 import datetime
 import os
 import random
+import re
 import unittest
 from pathlib import Path
 from unittest import mock
@@ -108,7 +109,8 @@ class TestPruning(PlannerTest):
             join = pick(["INNER", "LEFT", "RIGHT", "FULL", "SEMI", "ANTI"])
             query = pick(SHAPES).format(table=pick(TABLES), other=pick(TABLES), join=join, **conditions)
             with self.subTest(query, seed=seed):
-                self.check(query, pick([1500, 6000]))
+                tolerant = re.sub(r"\w\.year::INT", r"TRY(\g<0>)", query)
+                self.check(query, pick([1500, 6000]), tolerant=tolerant)
                 narrowed.append(self.plan and any(table.is_narrowed for table in stages.tables(self.plan.last)))
         self.assertGreater(sum(map(bool, narrowed)), 0.25 * len(narrowed))
 
@@ -133,6 +135,21 @@ class TestPruning(PlannerTest):
         ]:
             self.check(f"SELECT id FROM 'a.parquet' WHERE {condition}", 500)
             self.assertEqual([group.number for group in stages.tables(self.plan.last)[0].groups], want, condition)
+
+    def test_nan_is_found_although_statistics_omit_it(self):
+        rows = pyarrow.table({"x": [1.0, float("nan"), *[1.0] * 198]})
+        pyarrow.parquet.write_table(rows, "a.parquet", row_group_size=50)
+        for query, want in [
+            ("SELECT count(*) FROM 'a.parquet' WHERE x > 30", 1),
+            ("SELECT count(*) FROM 'a.parquet' WHERE x < 30", 199),
+            ("SELECT count(*) FROM 'a.parquet' WHERE x = 1", 199),
+            ("SELECT count(*) FROM (FROM 'a.parquet' WHERE x = 'NaN'::DOUBLE LIMIT 1)", 1),
+            ("SELECT isnan(max(x)) FROM 'a.parquet'", True),
+        ]:
+            for split in (100, 1 << 20):
+                with self.subTest(query, split=split):
+                    _, result = sql_local.run(query, split)
+                    self.assertEqual(result.relation.fetchall(), [(want,)])
 
     def test_a_file_that_changes_before_its_footer_is_read(self):
         pyarrow.parquet.write_table(rows_of(0), "a.parquet", row_group_size=20)

@@ -32,4 +32,6 @@ def _open(settings: dict[str, Any]) -> duckdb.DuckDBPyConnection:
         }
     )
     connection.execute("SET enable_progress_bar = false; SET GLOBAL parquet_metadata_cache = true")
+    # Most writers leave NaN out of their statistics. If DuckDB trusted these, a result would depend on the plan.
+    connection.execute("SET GLOBAL parquet_can_have_nan = true")
     return connection
