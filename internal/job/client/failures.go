@@ -57,7 +57,11 @@ func (c *Client) Failures(ctx context.Context, job protocol.CID) ([]api.CommandF
 
 func (c *Client) failedCommand(ctx context.Context, splits *storage.Splits, m *protocol.Manifest, r protocol.TaskRun) api.CommandFailure {
 	log := c.Log(ctx, r)
-	f := api.CommandFailure{Task: r.Task.String(), Worker: r.Worker, Log: lastLines(log)}
+	f := api.CommandFailure{
+		Task:   r.Task.String(),
+		Worker: r.Worker,
+		Log:    lastLines(log),
+	}
 	full := ""
 	if cmd, err := c.commandOf(ctx, splits, m, r); err == nil { // otherwise the task's name must do
 		full = cmd.Command
