@@ -312,8 +312,14 @@ func (r *prober) confirm(p peer.ID) bool {
 
 // lastChance returns how long to wait for p, which has been declared dead. It pings p first unless a
 // ping is already unanswered, because a node that returns from a partition spreads outdated verdicts.
+//
+// The deadline must not move while p is silent. A watch keeps it, but not for a member that has never sent
+// anything, so such a member gets no time.
 func (r *prober) lastChance(p peer.ID, now time.Time) time.Time {
 	act, members := r.activity.of(p), r.view.NumUp()
+	if act.last().IsZero() {
+		return now
+	}
 	reads := act.reads.Load()
 	r.mu.Lock()
 	w := r.watchOf(p, now)

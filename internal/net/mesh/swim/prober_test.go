@@ -18,6 +18,8 @@ type connections struct {
 
 func (c connections) Peers() []peer.ID { return c.peers }
 
+func (c connections) Connectedness(peer.ID) network.Connectedness { return network.Connected }
+
 // TestVerdictOfOthersStartsSweep covers a node that hears of one member that a partition has cut off, and
 // misses the gossip about another.
 func TestVerdictOfOthersStartsSweep(t *testing.T) {
@@ -26,6 +28,7 @@ func TestVerdictOfOthersStartsSweep(t *testing.T) {
 	r := New(Config{Self: "self", View: view.New("self", everyone), Activity: &Activities{}}).prober
 	r.net = connections{peers: []peer.ID{declared, missed}}
 	r.send = func(peer.ID, []byte) {}
+	r.activity.of(declared).touch(time.Now())
 
 	deadline := r.lastChance(declared, time.Now())
 	if r.watches[missed] != nil {
@@ -34,5 +37,27 @@ func TestVerdictOfOthersStartsSweep(t *testing.T) {
 	r.lastChance(declared, deadline)
 	if r.watches[missed] == nil {
 		t.Error("the other member is not watched")
+	}
+}
+
+// TestLastChanceEnds covers a member that hangs, even just after the handshake of its first connection.
+func TestLastChanceEnds(t *testing.T) {
+	const hung = peer.ID("hung")
+	for _, wasHeard := range []bool{true, false} {
+		now := time.Now()
+		members := view.New("self", func(peer.ID) bool { return true })
+		members.MarkUp(hung, view.Meta{Boot: 1}, now)
+		r := New(Config{Self: "self", View: members, Activity: &Activities{}}).prober
+		r.net = connections{peers: []peer.ID{hung}}
+		r.send = func(peer.ID, []byte) {}
+		if wasHeard {
+			r.activity.of(hung).touch(now)
+		}
+
+		deadline := r.lastChance(hung, now)
+		r.advance(deadline, 0)
+		if extended := r.lastChance(hung, deadline); extended.After(deadline) {
+			t.Errorf("heard before: %v; the member gets another %v", wasHeard, extended.Sub(deadline))
+		}
 	}
 }
