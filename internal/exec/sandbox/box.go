@@ -183,10 +183,7 @@ func (b *Box) Hints(stderr string) string {
 	hint := b.policy.pathHint(stderr, append(b.own(), b.placement.Placed...), &b.layout)
 	switch {
 	case b.supervisor != nil && b.supervisor.noServer.Load() && connectText.MatchString(stderr):
-		if b.policy.Proxied {
-			return hint + fmt.Sprintf(serverHint, " without --host-network")
-		}
-		return hint + fmt.Sprintf(serverHint, " without --network")
+		return hint + fmt.Sprintf(serverHint, b.policy.serverRemedy())
 	case b.supervisor == nil || !b.supervisor.networkRefused.Load():
 		return hint
 	case hint == accessHint:

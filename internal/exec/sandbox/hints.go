@@ -27,14 +27,25 @@ const (
 	networkHint = "hint: the sandbox on this node refused a network connection; request it with --network\n"
 	offlineHint = "hint: the sandbox on this node refused a network connection; the node's owner can allow those with --sandbox-network\n"
 	proxyHint   = "hint: a rank reaches hosts outside its job only through $HTTPS_PROXY; other programs need --host-network\n"
-	serverHint  = "hint: no server listened on the task's own loopback interface; this node's sandbox hides the machine's servers%s\n"
-	readHint    = "hint: %s is outside this node's sandbox; send it with --file or --mount, or ask the node's owner for --sandbox-read or --sandbox-write\n"
+	serverHint  = "hint: no server listened on the task's own loopback interface; this node's sandbox hides the machine's servers %s\n"
+	readHint    = "hint: %s is outside this node's sandbox; send it with --project and --file, use --mount, or ask the node's owner for --sandbox-read or --sandbox-write\n"
 	writeHint   = "hint: %s is read-only in this node's sandbox; write to the working directory, or ask the node's owner for --sandbox-write\n"
 	mountHint   = "hint: %s is mounted read-only; to write there, end the value of --mount with :rw\n"
 	chmodHint   = "hint: if %s is meant to be run, make it executable with chmod +x before you send it\n"
 	accessHint  = "hint: this command ran in a sandbox, where it can write only to its working directory, $HOME and $TMPDIR; " +
 		"the node's owner can open other paths with --sandbox-read and --sandbox-write\n"
 )
+
+// serverRemedy completes serverHint.
+func (p *Policy) serverRemedy() string {
+	switch {
+	case p.Proxied:
+		return "without --host-network"
+	case p.Offline:
+		return "unless the node's owner sets --sandbox-network"
+	}
+	return "without --network, or --host-network for ranks"
+}
 
 // pathHint explains the last error in a command's standard error that the policy may have caused. It never
 // looks at the disk, so it reveals nothing about the paths that it names.

@@ -42,7 +42,11 @@ func (j *Job) Missed(stderr string, returned map[string]bool) []Unsent {
 // MissedOwn reports whether a task's standard error reports something as missing that the job has created. With
 // several ranks, another one may have done that.
 func (j *Job) MissedOwn(stderr string, returned map[string]bool) bool {
-	return slices.ContainsFunc(missedMentions(stderr), j.ownTest(returned))
+	isOwn := j.ownTest(returned)
+	return slices.ContainsFunc(missedMentions(stderr), func(m shelltext.Mention) bool {
+		everyRankHasDir := m.Use == shelltext.Writes && j.finds(path.Dir(m.Path))
+		return isOwn(m) && !everyRankHasDir
+	})
 }
 
 // ownTest returns a function that reports whether the job has created a missed file, or the directory for it.

@@ -202,6 +202,10 @@ func TestMissedPaths(t *testing.T) {
 	if missed := job.Missed(stderr, returned); len(missed) > 0 || !job.MissedOwn(stderr, returned) {
 		t.Errorf("it does not know that the job has returned the directory, and suggests %v", missed)
 	}
+	job, _ = buildCode(t, Options{Files: []string{"big"}}, "true")
+	if job.MissedOwn("cat: big/typo: No such file or directory", returned) {
+		t.Error("it blames another rank for a file in a directory that was sent")
+	}
 }
 
 func TestSuggestedFlagsAreAccepted(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path"
+	"path/filepath"
 	"regexp"
 	"strings"
 
@@ -71,14 +72,25 @@ func missingFile(p *plan.Plan, x *outcome) string {
 		}
 	}
 	if x.end.Exit == advice.ExitNoCommand && p.Options.Image == nil {
-		return "the node probably lacks a program: install it there, " +
-			"send your environment with --project or --python-env ENV, or use --image"
+		return missingProgramHint(p.Options)
 	}
-	return unreturnedOutput(p, x)
+	return unsentDirectory(p, x)
 }
 
-// unreturnedOutput returns a hint if a command may have failed to write into a directory that only this machine has.
-func unreturnedOutput(p *plan.Plan, x *outcome) string {
+// missingProgramHint names the ways to provide a program that the options do not yet use, and do not exclude.
+func missingProgramHint(o *plan.Options) string {
+	const lead = "the node probably lacks a program: install it there"
+	switch {
+	case o.Project || o.PythonEnv != "":
+		return lead + " or in your environment, or use --image"
+	case o.Workdir != "":
+		return lead + ", send your environment with --python-env ENV, or use --image"
+	}
+	return lead + ", send your environment with --project or --python-env ENV, or use --image"
+}
+
+// unsentDirectory returns a hint if a command may have missed a directory that only this machine has.
+func unsentDirectory(p *plan.Plan, x *outcome) string {
 	if p.Options.Workdir != "" || len(x.job.Shell.Returns) > 0 {
 		return ""
 	}
@@ -89,15 +101,26 @@ func unreturnedOutput(p *plan.Plan, x *outcome) string {
 		}
 		_, wasSent := x.job.Packed.Input(path.Join(x.job.Shell.Dir, word))
 		if info, err := os.Stat(dir); err == nil && info.IsDir() && !wasSent {
-			return fmt.Sprintf("if %s is an output, add --return %s, which also creates that directory for the command",
-				render.Printable(word), render.ShellQuote(dir+"/*"))
+			return directoryHint(word)
 		}
 	}
 	return ""
 }
 
+// directoryHint says how a command gets the local directory of a path or pattern. --return creates it empty, so a
+// command that reads there could then succeed with no input.
+func directoryHint(word string) string {
+	dir := path.Dir(word)
+	asOutput := fmt.Sprintf("is an output, add --return %s, which also creates that directory for the command",
+		render.ShellQuote(dir+"/*"))
+	if matches, _ := filepath.Glob(path.Clean(word)); len(matches) == 0 {
+		return fmt.Sprintf("if %s %s", render.Printable(word), asOutput)
+	}
+	return fmt.Sprintf("if %s is an input, add --file %s; if it %s", render.Printable(word), render.ShellQuote(dir), asOutput)
+}
+
 // warnOfMissingOutputs names the returned files that this machine lacks although a resumed run skips their commands.
-func warnOfMissingOutputs(w io.Writer, all, pending []*plan.Job, joblog string) {
+func warnOfMissingOutputs(w io.Writer, all, pending []*plan.Job, o *plan.Options) {
 	isPending := map[*plan.Job]bool{}
 	for _, j := range pending {
 		isPending[j] = true
@@ -108,11 +131,16 @@ func warnOfMissingOutputs(w io.Writer, all, pending []*plan.Job, joblog string) 
 			missing = append(missing, j.Packed.MissingOutputs()...)
 		}
 	}
-	if len(missing) > 0 {
-		fmt.Fprintf(w, "meshnode: warning: the job log skips commands whose returned files are not here: %s\n"+
-			"hint: to run those commands again, remove their lines from %s\n",
-			render.Printable(quantity.JoinUpTo(missing, ", ", maxMissingOutputs)), render.Printable(joblog))
+	if len(missing) == 0 {
+		return
 	}
+	remedy := "remove their lines from " + render.Printable(strings.TrimPrefix(o.Joblog, "+"))
+	if !o.ResumeFailed {
+		remedy += ", or use --resume-failed if they have failed"
+	}
+	fmt.Fprintf(w, "meshnode: warning: the job log skips commands whose returned files are not here: %s\n",
+		render.Printable(quantity.JoinUpTo(missing, ", ", maxMissingOutputs)))
+	fmt.Fprintf(w, "hint: to run those commands again, %s\n", remedy)
 }
 
 // unsentArgument returns a hint if a command's standard error mentions an argument that names

@@ -114,7 +114,7 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 	if o.OnEveryNode() { // each node has its own pending commands
 		sent = ready.Jobs
 	} else if o.Resumes() {
-		warnOfMissingOutputs(r.errout, ready.Jobs, r.todo, strings.TrimPrefix(o.Joblog, "+"))
+		warnOfMissingOutputs(r.errout, ready.Jobs, r.todo, o)
 	}
 	if err := r.seal(sent, set); err != nil {
 		return err

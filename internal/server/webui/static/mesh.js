@@ -136,8 +136,10 @@ function jobs(mesh, run, act, names) {
   if (!mesh.jobs) return h('p', { class: 'quiet' }, 'Loading jobs…');
   const pools = mesh.pools || [];
   const unfinished = mesh.jobs.filter((j) => !ended(j));
-  const upToFailure = mesh.jobs.filter(ended).slice(0, failuresAmong).findLastIndex((j) => j.state === 'failed' || j.commands_failed > 0) + 1;
-  const shown = run.jobs || Math.min(jobsAtOnce, Math.max(jobsAtFirst, unfinished.length + Math.max(endedAtFirst, upToFailure)));
+  const latest = mesh.jobs.filter(ended).slice(0, failuresAmong);
+  const upToFailure = latest.findLastIndex((j) => j.state === 'failed' || j.commands_failed > 0) + 1;
+  const endedShown = Math.max(endedAtFirst, upToFailure);
+  const shown = run.jobs || Math.min(jobsAtOnce, Math.max(jobsAtFirst, unfinished.length + endedShown));
   const rows = unfinished.concat(mesh.jobs.filter(ended)).slice(0, shown).map((j) => [jobRow(j, mesh), noteRow(j, mesh, names), failureRow(j, mesh.failures?.[j.job], names)]);
   rows.splice(unfinished.length, 0, ...(mesh.failed_pools || []).slice(0, endedAtFirst).map((p) => poolRows(p, mesh.at, names)));
   if (!rows.length && !pools.length) {
