@@ -3,11 +3,14 @@ package scheduler
 import (
 	"flag"
 	"fmt"
+	"os"
 	"runtime"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
 var (
@@ -89,7 +92,12 @@ func TestSeedRepeatsRun(t *testing.T) {
 		err := s.run()
 		return fmt.Sprint(s.trace, s.now, s.seq, s.seen.starts, err)
 	}
-	for seed := range uint64(len(classes)) {
+	step := 3 // a seed selects a class of faults
+	if os.Getenv(needs.Long) != "" {
+		step = 1
+	}
+	for i := 0; i < len(classes); i += step {
+		seed := uint64(i)
 		if a, b := trace(seed), trace(seed); a != b {
 			t.Fatalf("seed %d is not deterministic: %s and %s", seed, a, b)
 		}
