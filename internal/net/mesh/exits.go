@@ -29,7 +29,7 @@ import (
 // concurrent use.
 type exitLog struct {
 	ownAddrs func() []ma.Multiaddr // of this machine's interfaces, now
-	onExit   func()
+	onExit   func(p peer.ID, refusal error)
 
 	mu     sync.Mutex
 	absent map[peer.ID]*absence // the members without a connection; the roster bounds them
@@ -99,19 +99,20 @@ func (l *exitLog) FailedDialing(addr ma.Multiaddr, err, _ error) {
 		return
 	}
 	l.mu.Lock()
-	news := false
-	for _, a := range l.absent {
+	var exited []peer.ID
+	for p, a := range l.absent {
 		if a.exited || !slices.ContainsFunc(a.witnesses, addr.Equal) {
 			continue
 		}
 		// On another network, the refusal may come from a stranger or a captive portal.
 		if manet.IsIPLoopback(addr) || len(withIPOf(a.from, l.ownAddrs())) > 0 {
-			a.exited, news = true, true
+			a.exited = true
+			exited = append(exited, p)
 		}
 	}
 	l.mu.Unlock()
-	if news {
-		l.onExit()
+	for _, p := range exited {
+		l.onExit(p, err)
 	}
 }
 
@@ -138,6 +139,13 @@ func (m *Mesh) noteDisconnected(c network.Conn) {
 		theirs = m.host.Peerstore().Addrs(p)
 	}
 	m.exits.disconnected(p, absence{witnesses: witnesses(theirs, c.RemoteMultiaddr(), m.machineAddrs()), from: c.LocalMultiaddr()})
+}
+
+// noteExited suspects p at once. The dial that was refused goes on to ask other members for a relay, and
+// a silent one would delay its failure by seconds.
+func (m *Mesh) noteExited(p peer.ID, refusal error) {
+	m.dialer.Suspect(p, refusal)
+	m.view.Notify() // Exited has changed, even if p was suspected before
 }
 
 func (m *Mesh) isDead(p peer.ID) bool {

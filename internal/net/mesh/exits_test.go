@@ -2,10 +2,13 @@ package mesh
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/meshnode/meshnode/internal/net/mesh/meshtest"
@@ -35,7 +38,7 @@ func TestWhichRefusalsAreEvidence(t *testing.T) {
 func TestRefusalOnAnotherNetworkIsNoEvidence(t *testing.T) {
 	theirs, home, cafe := ma.StringCast("/ip4/192.168.1.5/tcp/4001"), ma.StringCast("/ip4/192.168.1.20"), ma.StringCast("/ip4/192.168.1.77")
 	for _, now := range []ma.Multiaddr{home, cafe} {
-		l := &exitLog{ownAddrs: func() []ma.Multiaddr { return []ma.Multiaddr{now} }, onExit: func() {}}
+		l := &exitLog{ownAddrs: func() []ma.Multiaddr { return []ma.Multiaddr{now} }, onExit: func(peer.ID, error) {}}
 		l.disconnected("member", absence{witnesses: []ma.Multiaddr{theirs}, from: home})
 		l.FailedDialing(theirs, syscall.ECONNREFUSED, nil)
 		if got := l.exited("member"); got != now.Equal(home) {
@@ -54,5 +57,23 @@ func TestKilledMemberHasExited(t *testing.T) {
 		}
 		nodes[1].Kill()
 		meshtest.Await(t, "evidence", func() bool { return nodes[0].Exited(victim) })
+	})
+}
+
+// TestKillIsDetectedWithoutRelays cuts off a member that the survivor would ask for a relay to the victim.
+func TestKillIsDetectedWithoutRelays(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		oneSite := &topology{site: make([]int, 3), region: []string{"r", "r", "r"}}
+		nodes := startAll(t, oneSite, make([]int, 3))
+		awaitAlive(t, 3, nodes...)
+		time.Sleep(10 * time.Second)
+		survivor, victim := nodes[0], nodes[1]
+
+		simulated(t).Unplug(2)
+		victim.Kill()
+		time.Sleep(200 * time.Millisecond)
+		if slices.Contains(survivor.Alive(), victim.ID()) {
+			t.Error("the victim is still alive")
+		}
 	})
 }

@@ -106,7 +106,7 @@ func New(cfg Config) (*Mesh, error) {
 	m.roster.Clock = cfg.Clock
 	m.view = view.New(id.ID, m.roster.IsMember)
 	m.view.Watch = cfg.Watch
-	m.exits.ownAddrs, m.exits.onExit = m.machineAddrs, m.view.Notify
+	m.exits.ownAddrs, m.exits.onExit = m.machineAddrs, m.noteExited
 
 	if err := m.loadState(now); err != nil {
 		return nil, err

@@ -150,11 +150,21 @@ func (k *Dialer) connect(ctx context.Context, p peer.ID) error {
 		k.cfg.OnRefused(refused)
 		return err
 	}
-	if k.cfg.View.MarkUnreachable(p) {
-		k.cfg.Logger.Info("suspecting a member: its connection closed and it cannot be dialed", "peer", p, "err", err)
-	}
+	k.Suspect(p, err)
 	k.warnIsolated(p, err)
 	return err
+}
+
+// Suspect records that a dial to p failed with err. The suspicion ends with p's next connection.
+func (k *Dialer) Suspect(p peer.ID, err error) {
+	if !k.cfg.View.MarkUnreachable(p) {
+		return
+	}
+	if k.net.Connectedness(p) == network.Connected { // that connection may have come before the mark
+		k.cfg.View.MarkConnected(p, time.Now())
+		return
+	}
+	k.cfg.Logger.Info("suspecting a member: its connection closed and it cannot be dialed", "peer", p, "err", err)
 }
 
 // warnIsolated periodically logs that no member is reachable, once all have been tried.
