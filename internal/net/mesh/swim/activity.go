@@ -138,9 +138,12 @@ func (c *trackedConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Track returns a connection that records when bytes arrive on conn.
+// Track returns a connection that records when bytes arrive on conn. Its handshake has just ended, and
+// counts too.
 func (a *Activities) Track(conn sec.SecureConn) sec.SecureConn {
-	return &trackedConn{conn, a.of(conn.RemotePeer())}
+	act := a.of(conn.RemotePeer())
+	act.touch(time.Now())
+	return &trackedConn{conn, act}
 }
 
 // RTT returns the smoothed round trip to p, or 0 if none was measured.
