@@ -42,7 +42,7 @@ func (p *Policy) serverRemedy() string {
 	case p.Proxied:
 		return "without --host-network"
 	case p.Offline:
-		return "unless the node's owner sets --sandbox-network"
+		return "unless its owner sets --sandbox-network and the job has --network"
 	}
 	return "without --network, or --host-network for ranks"
 }

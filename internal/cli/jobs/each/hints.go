@@ -81,10 +81,10 @@ func missingFile(p *plan.Plan, x *outcome) string {
 func missingProgramHint(o *plan.Options) string {
 	const lead = "the node probably lacks a program: install it there"
 	switch {
-	case o.Project || o.PythonEnv != "":
+	case o.PythonEnv != "":
 		return lead + " or in your environment, or use --image"
-	case o.Workdir != "":
-		return lead + ", send your environment with --python-env ENV, or use --image"
+	case o.Project || o.Workdir != "": // a project may have no environment
+		return lead + ", send an environment that has it with --python-env ENV, or use --image"
 	}
 	return lead + ", send your environment with --project or --python-env ENV, or use --image"
 }
@@ -116,7 +116,20 @@ func directoryHint(word string) string {
 	if matches, _ := filepath.Glob(path.Clean(word)); len(matches) == 0 {
 		return fmt.Sprintf("if %s %s", render.Printable(word), asOutput)
 	}
-	return fmt.Sprintf("if %s is an input, add --file %s; if it %s", render.Printable(word), render.ShellQuote(dir), asOutput)
+	return fmt.Sprintf("if %s is an input, %s; if it %s", render.Printable(word), sendingRemedy(word), asOutput)
+}
+
+// sendingRemedy says how to send a local directory, or the files that match a pattern. It never names a directory
+// above the working directory, which may hold much else.
+func sendingRemedy(word string) string {
+	dir := path.Clean(word)
+	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
+		dir = path.Dir(dir)
+	}
+	if path.Base(dir) == ".." {
+		return "add --file for each file that the command reads"
+	}
+	return "add --file " + render.ShellQuote(dir)
 }
 
 // warnOfMissingOutputs names the returned files that this machine lacks although a resumed run skips their commands.

@@ -22,9 +22,28 @@ func TestDirectoryHintOffersToSendWhatExists(t *testing.T) {
 	}
 }
 
+func TestSendingRemedyNamesLittle(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.CopyFS(".", fstest.MapFS{"inputs/a.csv": {}, "b.csv": {}, "work/data/small/c.csv": {}}); err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir("work")
+	for word, want := range map[string]string{
+		"../inputs":       "add --file ../inputs",
+		"../inputs/*.csv": "add --file ../inputs",
+		"data/small/":     "add --file data/small",
+		"../*.csv":        "add --file for each file that the command reads",
+	} {
+		if got := sendingRemedy(word); got != want {
+			t.Errorf("%s: %s, want %s", word, got, want)
+		}
+	}
+}
+
 func TestMissingProgramHintSuitsTheOptions(t *testing.T) {
 	for i, o := range []plan.Options{{}, {Workdir: "/srv"}, {Project: true}, {PythonEnv: "env"}} {
-		if hint := missingProgramHint(&o); strings.Contains(hint, "--project") != (i == 0) {
+		hint := missingProgramHint(&o)
+		if strings.Contains(hint, "--project") != (i == 0) || strings.Contains(hint, "--python-env") != (o.PythonEnv == "") {
 			t.Errorf("%+v: %s", o, hint)
 		}
 	}
