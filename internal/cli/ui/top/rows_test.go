@@ -115,6 +115,16 @@ func TestSmallScreen(t *testing.T) {
 	}
 }
 
+func TestLowScreenShowsAJob(t *testing.T) {
+	for height := 5; height <= 12; height++ {
+		m := &model{shown: busyMesh(1), width: 80, height: height}
+		text := m.View().Content
+		if !strings.Contains(text, "fit.py") || strings.Count(text, "\n") != height-1 {
+			t.Errorf("with %d rows:\n%s", height, text)
+		}
+	}
+}
+
 func TestFailedPoolOfAnotherNode(t *testing.T) {
 	d := describer{names: render.Names{"other": "box"}}
 	notes := d.pool(api.Pool{Node: "other", Failed: 2}).notes

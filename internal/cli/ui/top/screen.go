@@ -172,7 +172,7 @@ func (m *model) View() tea.View {
 }
 
 // tables renders the totals, jobs and nodes in at most height lines. The nodes get at least half of them, if they
-// need that many.
+// need that many. If both tables do not fit, the jobs stay, because the totals describe the nodes.
 func (m *model) tables(height int) []string {
 	entries := m.entries()
 	jobs := table{columns: jobColumns, entries: entries[min(m.skip, len(entries)):], width: m.width, color: m.color}
@@ -182,6 +182,9 @@ func (m *model) tables(height int) []string {
 	}
 	lines := []string{m.totals(), ""}
 	room := height - len(lines) - 1
+	if room < 2*minTableLines && len(jobs.entries) > 0 {
+		return append([]string{m.totals()}, jobs.lines(height-1)...)
+	}
 	forNodes := min(nodes.height(), max(room/2, room-jobs.height()))
 	return slices.Concat(lines, jobs.lines(room-forNodes), []string{""}, nodes.lines(forNodes))
 }

@@ -16,6 +16,8 @@ const (
 	gap = "  "
 	// maxNoteLines bounds the lines over which a note is wrapped.
 	maxNoteLines = 2
+	// minTableLines holds the titles, one entry and the count of the others.
+	minTableLines = 3
 	// A cell takes at most a cellShare-th of the screen, but may always have minCellWidth characters.
 	cellShare    = 4
 	minCellWidth = 20
