@@ -12,6 +12,10 @@ jobs:
   long:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
+    strategy:
+      fail-fast: false
+      matrix: # one machine each, because together they take longer than a job may
+        check: [slow, python, spark, recipes, images, simulate, race, coverage, builds, fuzz]
     steps:
       - uses: actions/checkout@v4
         with:
@@ -24,4 +28,4 @@ jobs:
           python-version: "3.11" # the version that wrote the Python jobs in node/testdata
       - uses: mamba-org/setup-micromamba@v2 # installs Kubo, GoReleaser and actionlint
       # Root installs the missing tools, and runs the tests of network namespaces and mounts.
-      - run: sudo --preserve-env env "PATH=$PATH" bash .ci/long
+      - run: sudo --preserve-env env "PATH=$PATH" bash .ci/long ${{ matrix.check }}
