@@ -68,8 +68,7 @@ func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) error
 			debug.SetGCPercent(gcPercent)
 		}
 	} else {
-		// Keep the heap, including garbage, within the limit. The rest is for the binary itself.
-		debug.SetMemoryLimit(max(o.Config.Memory/5*4, minMemoryLimit))
+		debug.SetMemoryLimit(heapLimit(o.Memory))
 	}
 	if o.Memory > 0 && o.Memory < 1<<20 {
 		fmt.Fprintf(os.Stderr, "meshnode: task-memory is %s, which is too little for most tasks; add a unit, as in 8GiB\n", render.Count(int(o.Memory), "byte"))
@@ -165,6 +164,15 @@ func (o *Options) leaveTerminal(ctx context.Context, log *logFile) error {
 	}
 	return nil
 }
+
+// heapLimit returns the part of a node's memory that its heap may take, including garbage.
+func heapLimit(memory int64) int64 {
+	reserve := max(memory/5, programMemory)
+	return max(memory-reserve, minMemoryLimit)
+}
+
+// programMemory is about how much of the program's file is resident in a busy node.
+const programMemory = 48 << 20
 
 // minMemoryLimit is the memory that an idle node needs. A lower limit would only cause constant
 // garbage collection.
