@@ -14,8 +14,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
+	"time"
 
 	"github.com/meshnode/meshnode/internal/cli/remote/remotetest"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
@@ -126,6 +126,7 @@ func (s *seaweed) interrupted(p *process, args ...string) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
+	peak := watchPeak(cmd.Process.Pid)
 	eventually(t, "the transfer is under way", func() bool { return moved()-before > largeObject/2 })
 	s.kill()
 	s.start()
@@ -134,7 +135,25 @@ func (s *seaweed) interrupted(p *process, args ...string) {
 	if err != nil || !strings.Contains(said.String(), "retrying") {
 		t.Fatalf("%s did not resume: %v", args[0], err)
 	}
-	checkPeak(t, args[0], int64(cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss)<<10)
+	checkPeak(t, args[0], <-peak)
+}
+
+// watchPeak sends a child's peak memory once it has exited. The child's rusage would include the peak of this
+// process, whose memory it shared until exec.
+func watchPeak(pid int) <-chan int64 {
+	peak := make(chan int64, 1)
+	go func() {
+		var last int64
+		for range time.Tick(20 * time.Millisecond) {
+			kib := procValue(pid, "status", "VmHWM:")
+			if kib == 0 {
+				peak <- last << 10
+				return
+			}
+			last = kib
+		}
+	}()
+	return peak
 }
 
 func checkPeak(t *testing.T, who string, bytes int64) {

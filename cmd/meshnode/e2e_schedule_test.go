@@ -84,6 +84,7 @@ func TestStartTimesAndConditions(t *testing.T) {
 func TestAnOldMemberJoinsASchedule(t *testing.T) {
 	needs.Time(t, "it builds an earlier release")
 	m := newMachine(t)
+	release := earlierBinary(t, latest) // first, because the schedules would expire during the build
 	a := m.start("a", "--allow-exec")
 	b := m.start("b", "--allow-exec", "--join", a.invite())
 	c := m.start("c", "--allow-exec", "--join", a.invite())
@@ -92,7 +93,7 @@ func TestAnOldMemberJoinsASchedule(t *testing.T) {
 	for range 12 { // the old node ranks first for a quarter of them, and among the first three for most
 		jobs = append(jobs, strings.TrimSpace(a.must("submit", "--cron", "@every 5s", "--expire", "32s", "--", "true")))
 	}
-	m.bin = earlierBinary(t, latest)
+	m.bin = release
 	old := m.start("old", "--allow-exec", "--join", a.invite())
 	m.meets(a, b, c, old)
 

@@ -3,12 +3,14 @@
 package main_test
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/meshnode/meshnode/internal/testkit/needs"
@@ -22,6 +24,9 @@ const (
 	latest     = "38942461"
 )
 
+// releaseBuilds maps a commit to a func() (string, error) that builds it once for all tests.
+var releaseBuilds sync.Map
+
 // earlierBinary builds the program of an earlier commit from this repository's history, unless
 // MESHNODE_OLD_<commit> names a binary.
 func earlierBinary(t *testing.T, commit string) string {
@@ -30,24 +35,32 @@ func earlierBinary(t *testing.T, commit string) string {
 		return bin
 	}
 	needs.Tools(t, "git", "tar")
-	dir := t.TempDir()
-	packed, source, bin := filepath.Join(dir, "source.tar"), filepath.Join(dir, "source"), filepath.Join(dir, "meshnode")
-	root := filepath.Join("..", "..")
-	if out, err := exec.Command("git", "-C", root, "archive", "--output", packed, commit).CombinedOutput(); err != nil {
+	if out, err := exec.Command("git", "cat-file", "-e", commit).CombinedOutput(); err != nil {
 		needs.NotRun(t, "the history of this repository lacks commit %s: %s", commit, out)
 	}
-	if err := os.Mkdir(source, 0o700); err != nil {
+	build, _ := releaseBuilds.LoadOrStore(commit, sync.OnceValues(func() (string, error) { return buildRelease(commit) }))
+	bin, err := build.(func() (string, error))()
+	if err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.Command("tar", "-C", source, "-xf", packed).CombinedOutput(); err != nil {
-		t.Fatalf("unpacking commit %s: %v\n%s", commit, err, out)
-	}
-	build := exec.Command("go", "build", "-o", bin, "./cmd/meshnode")
-	build.Dir, build.Env = source, append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("building commit %s: %v\n%s", commit, err, out)
-	}
 	return bin
+}
+
+func buildRelease(commit string) (bin string, err error) {
+	source := filepath.Join(os.Getenv("MESHNODE_TEST_SHARED"), commit)
+	if err := os.Mkdir(source, 0o700); err != nil {
+		return "", err
+	}
+	for _, step := range [][]string{
+		{"git", "-C", filepath.Join("..", ".."), "archive", "--output", source + ".tar", commit},
+		{"tar", "-C", source, "-xf", source + ".tar"},
+		{"env", "CGO_ENABLED=0", "go", "build", "-C", source, "./cmd/meshnode"},
+	} {
+		if out, err := exec.Command(step[0], step[1:]...).CombinedOutput(); err != nil {
+			return "", fmt.Errorf("%s: %w\n%s", strings.Join(step, " "), err, out)
+		}
+	}
+	return filepath.Join(source, "meshnode"), nil
 }
 
 // update restarts a node with the machine's current binary.

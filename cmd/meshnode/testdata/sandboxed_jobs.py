@@ -8,7 +8,8 @@ import meshnode
 def packaged(_):
     import joblib
 
-    return os.path.relpath(joblib.__file__, os.environ["MESHNODE_DIR"]).split(os.sep)[0], os.environ["MESHNODE_SANDBOX"]
+    cached = os.path.realpath(joblib.__file__)  # the task's environment links to it
+    return os.path.relpath(cached, os.environ["MESHNODE_DIR"]).split(os.sep)[0], os.environ["MESHNODE_SANDBOX"]
 
 
 @meshnode.cache
