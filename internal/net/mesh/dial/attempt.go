@@ -157,10 +157,10 @@ func (k *Dialer) connect(ctx context.Context, p peer.ID) error {
 
 // Suspect records that a dial to p failed with err. The suspicion ends with p's next connection.
 func (k *Dialer) Suspect(p peer.ID, err error) {
-	if !k.cfg.View.MarkUnreachable(p) {
+	if k.net.Connectedness(p) == network.Connected || !k.cfg.View.MarkUnreachable(p) {
 		return
 	}
-	if k.net.Connectedness(p) == network.Connected { // that connection may have come before the mark
+	if k.net.Connectedness(p) == network.Connected { // it may have connected just before the mark
 		k.cfg.View.MarkConnected(p, time.Now())
 		return
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/sec"
 
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
 )
@@ -59,5 +60,29 @@ func TestLastChanceEnds(t *testing.T) {
 		if extended := r.lastChance(hung, deadline); extended.After(deadline) {
 			t.Errorf("heard before: %v; the member gets another %v", wasHeard, extended.Sub(deadline))
 		}
+	}
+}
+
+// newConn is a connection on which nothing has arrived since its handshake.
+type newConn struct {
+	sec.SecureConn
+	remote peer.ID
+}
+
+func (c newConn) RemotePeer() peer.ID { return c.remote }
+
+// TestNewMemberGetsALastChance covers an outdated verdict that arrives just after a member's first handshake.
+func TestNewMemberGetsALastChance(t *testing.T) {
+	const member = peer.ID("new")
+	members := view.New("self", func(peer.ID) bool { return true })
+	members.MarkUp(member, view.Meta{Boot: 1}, time.Now())
+	r := New(Config{Self: "self", View: members, Activity: &Activities{}}).prober
+	r.net = connections{peers: []peer.ID{member}}
+	r.send = func(peer.ID, []byte) {}
+	r.activity.Track(newConn{remote: member})
+
+	now := time.Now()
+	if !r.lastChance(member, now).After(now) {
+		t.Error("the member gets no time to answer")
 	}
 }
