@@ -126,10 +126,20 @@ func sendingRemedy(word string) string {
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 		dir = path.Dir(dir)
 	}
-	if path.Base(dir) == ".." {
+	if holdsWorkingDirectory(dir) {
 		return "add --file for each file that the command reads"
 	}
 	return "add --file " + render.ShellQuote(dir)
+}
+
+// holdsWorkingDirectory reports whether dir is the working directory or an ancestor, or might be.
+func holdsWorkingDirectory(dir string) bool {
+	cwd, err := os.Getwd()
+	if err != nil {
+		return true
+	}
+	rest, err := filepath.Rel(filepath.Join(cwd, dir), cwd)
+	return err != nil || filepath.IsLocal(rest)
 }
 
 // warnOfMissingOutputs names the returned files that this machine lacks although a resumed run skips their commands.

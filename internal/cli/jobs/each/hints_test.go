@@ -24,15 +24,16 @@ func TestDirectoryHintOffersToSendWhatExists(t *testing.T) {
 
 func TestSendingRemedyNamesLittle(t *testing.T) {
 	t.Chdir(t.TempDir())
-	if err := os.CopyFS(".", fstest.MapFS{"inputs/a.csv": {}, "b.csv": {}, "work/data/small/c.csv": {}}); err != nil {
+	if err := os.CopyFS("proj", fstest.MapFS{"inputs/a.csv": {}, "b.csv": {}, "work/data/small/c.csv": {}}); err != nil {
 		t.Fatal(err)
 	}
-	t.Chdir("work")
+	t.Chdir("proj/work")
 	for word, want := range map[string]string{
-		"../inputs":       "add --file ../inputs",
-		"../inputs/*.csv": "add --file ../inputs",
-		"data/small/":     "add --file data/small",
-		"../*.csv":        "add --file for each file that the command reads",
+		"../inputs":        "add --file ../inputs",
+		"../inputs/*.csv":  "add --file ../inputs",
+		"data/small/":      "add --file data/small",
+		"../../proj/*.csv": "add --file for each file that the command reads",
+		"../*.csv":         "add --file for each file that the command reads",
 	} {
 		if got := sendingRemedy(word); got != want {
 			t.Errorf("%s: %s, want %s", word, got, want)
