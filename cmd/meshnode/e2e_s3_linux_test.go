@@ -12,12 +12,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/cli/remote/remotetest"
+	"github.com/meshnode/meshnode/internal/sys/proc"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
@@ -57,7 +57,8 @@ func TestLargeObjectOutlastsRestarts(t *testing.T) {
 	s.interrupted(p, "submit", "--name", "copy", "--file", "s3://lab/in", "--return", "out", "--", "cp in out")
 	p.must("job", "wait", "copy")
 	s.interrupted(p, "job", "result", "copy", "--files", "s3://lab/result")
-	checkPeak(t, "the node", procValue(p.cmd.Process.Pid, "status", "VmHWM:")<<10)
+	_, peak := proc.RSS(p.cmd.Process.Pid)
+	checkPeak(t, "the node", peak)
 
 	got, read := sha256.New(), s.curl("/lab/result/out")
 	read.Stdout = got
@@ -121,7 +122,13 @@ func (s *seaweed) interrupted(p *process, args ...string) {
 	cmd.Env = append(cmd.Env, "AWS_ENDPOINT_URL="+seaweedURL, "AWS_ACCESS_KEY_ID="+remotetest.AccessKey, "AWS_SECRET_ACCESS_KEY="+remotetest.SecretKey)
 	var said bytes.Buffer
 	cmd.Stderr = &said
-	moved := func() int64 { return procValue(s.server.Process.Pid, "io", "rchar:") }
+	moved := func() int64 {
+		reads, _, err := proc.IO(s.server.Process.Pid)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return reads
+	}
 	before := moved()
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -145,12 +152,12 @@ func watchPeak(pid int) <-chan int64 {
 	go func() {
 		var last int64
 		for range time.Tick(20 * time.Millisecond) {
-			kib := procValue(pid, "status", "VmHWM:")
-			if kib == 0 {
-				peak <- last << 10
+			_, soFar := proc.RSS(pid)
+			if soFar == 0 {
+				peak <- last
 				return
 			}
-			last = kib
+			last = soFar
 		}
 	}()
 	return peak
@@ -161,12 +168,4 @@ func checkPeak(t *testing.T, who string, bytes int64) {
 	if bytes == 0 || bytes > memoryLimit {
 		t.Errorf("%s used %d bytes of memory", who, bytes)
 	}
-}
-
-// procValue returns the number after a label in a file of /proc/PID, or 0.
-func procValue(pid int, file, label string) (n int64) {
-	text, _ := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), file))
-	_, rest, _ := strings.Cut(string(text), label)
-	_, _ = fmt.Sscan(rest, &n)
-	return n
 }
