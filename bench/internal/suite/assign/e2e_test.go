@@ -16,18 +16,15 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// TestSmoke runs a small version of every case. Cases that share a mesh run together, and the
-// meshes run in parallel because they spend much of their time waiting.
+// TestSmoke runs a small version of every case. Cases that share a mesh run together. The meshes
+// take turns: under the race detector, two would starve each other until members seem dead.
 func TestSmoke(t *testing.T) {
 	byShape := map[shape][]string{}
 	for _, e := range experiments() {
 		byShape[e.mesh] = append(byShape[e.mesh], e.name)
 	}
 	for _, cases := range byShape {
-		t.Run(cases[0], func(t *testing.T) {
-			t.Parallel()
-			smoke(t, cases)
-		})
+		t.Run(cases[0], func(t *testing.T) { smoke(t, cases) })
 	}
 }
 
