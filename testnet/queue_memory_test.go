@@ -19,6 +19,7 @@ import (
 // TestQueuedTasksTakeLittle queues many tasks on three nodes. It is not parallel, because it
 // measures the memory of the process.
 func TestQueuedTasksTakeLittle(t *testing.T) {
+	needs.NoRace(t, raceDetector, "the detector pads small allocations, so the heap is larger than a real node's")
 	t.Run("40,000", func(t *testing.T) { queued(t, 5_000) })
 	t.Run("a million", func(t *testing.T) {
 		needs.Time(t, "a million tasks are split and stored")
