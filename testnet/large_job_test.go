@@ -5,11 +5,9 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/testnet"
@@ -95,44 +93,4 @@ func finishWithKill(t *testing.T, ctx context.Context, net *testnet.Net, job pro
 		t.Fatal("no node was killed")
 	}
 	return finish(t, ctx, net.Node(reader), job)
-}
-
-// TestMillionTasksWait submits eight jobs of 125,000 tasks each to a node that is blocked on the
-// first, and checks that queued tasks use little memory.
-func TestMillionTasksWait(t *testing.T) {
-	needs.Time(t, "a million tasks are planned, which takes a minute")
-	const (
-		jobs  = 8
-		tasks = 125_000
-		most  = 600 // bytes of memory per task
-	)
-	wait := func(ctx context.Context, _ io.Reader, _, _ io.Writer) error {
-		<-ctx.Done()
-		return ctx.Err()
-	}
-	net, ctx := start(t, testnet.Config{Nodes: 1, Funcs: map[string]node.Func{"wait": wait}})
-	path, _, split := numbers(t, tasks)
-	before := heap()
-	for i := range jobs {
-		job, err := net.Node(0).Submit(ctx, node.JobSpec{Name: fmt.Sprint("queue ", i), Map: function("wait"), Inputs: []string{path}, Split: split}, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if st, err := net.Node(0).JobStatus(ctx, job); err != nil || st.Total < tasks {
-			t.Fatalf("job %d has %d tasks, %v", i, st.Total, err)
-		}
-	}
-	if each := (heap() - before) / (jobs * tasks); each > most {
-		t.Errorf("a queued task uses %d bytes, want at most %d", each, most)
-	} else {
-		t.Logf("a queued task uses %d bytes", each)
-	}
-}
-
-// heap returns the size of the live heap.
-func heap() int64 {
-	runtime.GC()
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return int64(m.HeapAlloc)
 }

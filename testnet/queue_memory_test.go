@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"runtime/metrics"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,14 +18,14 @@ import (
 	"github.com/meshnode/meshnode/testnet"
 )
 
-// TestQueuedTasksTakeLittle queues many tasks on three nodes. It is not parallel, because it
-// measures the memory of the process.
+// TestQueuedTasksTakeLittle queues many tasks on three nodes.
 func TestQueuedTasksTakeLittle(t *testing.T) {
-	needs.NoRace(t, raceDetector, "the detector pads small allocations, so the heap is larger than a real node's")
-	t.Run("40,000", func(t *testing.T) { queued(t, 5_000) })
+	t.Run("40,000", func(t *testing.T) {
+		needs.OwnProcess(t, func() { queued(t, 5_000) })
+	})
 	t.Run("a million", func(t *testing.T) {
 		needs.Time(t, "a million tasks are split and stored")
-		queued(t, 125_000)
+		needs.OwnProcess(t, func() { queued(t, 125_000) })
 	})
 }
 
@@ -35,6 +37,7 @@ func queued(t *testing.T, tasks int) {
 		<-ctx.Done()
 		return ctx.Err()
 	}
+	runtime.MemProfileRate = 16 << 10 // small enough to sample all of zstd's tables
 	net, err := testnet.Start(t.Context(), testnet.Config{Nodes: nodes, Funcs: map[string]node.Func{"wait": wait}})
 	if err != nil {
 		t.Fatal(err)
@@ -61,16 +64,41 @@ func queued(t *testing.T, tasks int) {
 	}
 	each := float64(inUse()-before) / nodes / jobs / float64(tasks)
 	t.Logf("%d queued tasks use %.1f bytes each on each of %d nodes", total, each, nodes)
-	if len(list) != jobs || total < jobs*tasks || each > most {
-		t.Errorf("%d jobs of %d tasks, %.1f bytes per task: want %d of %d, and at most %d", len(list), total, each, jobs, jobs*tasks, most)
+	if len(list) != jobs || total < jobs*tasks || each <= 0 || each > most {
+		t.Errorf("%d jobs of %d tasks, %.1f bytes per task: want %d of %d, and between 0 and %d", len(list), total, each, jobs, jobs*tasks, most)
 	}
 }
 
-// inUse returns the size of the live heap.
+// inUse returns the size of the live heap, excluding zstd's memory.
 func inUse() int64 {
 	runtime.GC()
 	runtime.GC() // collect the objects that the first cycle finalized
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return int64(m.HeapAlloc)
+	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	metrics.Read(live) // like the heap profile, it dates from the last cycle
+	return int64(live[0].Value.Uint64()) - zstdMemory()
+}
+
+// zstdMemory returns the part of the heap that the profile's samples attribute to zstd. A node
+// allocates up to four encoders of 2 MiB as it serves blocks. How many depends on timing, and not on
+// the number of tasks.
+func zstdMemory() int64 {
+	const most = 32 << 20 // what three nodes may hold; more would be a leak
+	var records []runtime.MemProfileRecord
+	n, complete := runtime.MemProfile(nil, false)
+	for !complete {
+		records = make([]runtime.MemProfileRecord, 2*n)
+		n, complete = runtime.MemProfile(records, false)
+	}
+	var total int64
+	for _, record := range records[:n] {
+		if slices.ContainsFunc(record.Stack(), inZstd) {
+			total += record.InUseBytes()
+		}
+	}
+	return min(total, most)
+}
+
+// inZstd reports whether a program counter lies in package zstd.
+func inZstd(pc uintptr) bool {
+	return strings.HasPrefix(runtime.FuncForPC(pc).Name(), "github.com/klauspost/compress/zstd.")
 }
