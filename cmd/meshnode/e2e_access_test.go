@@ -153,7 +153,7 @@ func openSSHReachesJobs(t *testing.T, m *machine, laptop *process, dir string) {
 		cat back
 		echo three | ssh -F "$0" -W localhost:8123 Upper.mesh`, config)
 	script.Dir = dir
-	if out, err := script.CombinedOutput(); err != nil || string(out) != "one\ntwo\nTHREE\n" {
+	if out, err := script.CombinedOutput(); err != nil || taskOutput(out) != "one\ntwo\nTHREE\n" {
 		t.Errorf("scp, ssh and rsync: %v\n%s", err, out)
 	}
 }

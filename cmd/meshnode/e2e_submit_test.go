@@ -90,9 +90,15 @@ func wantText(t *testing.T, what, got, want string) {
 
 func wantContent(t *testing.T, path, want string) {
 	t.Helper()
-	if got, err := os.ReadFile(path); err != nil || string(got) != want {
+	if got, err := os.ReadFile(path); err != nil || taskOutput(got) != want {
 		t.Errorf("%s has %q, %v; want %q", path, got, err, want)
 	}
+}
+
+// taskOutput returns what a task wrote, without the warning that the program prints there if it was
+// built for coverage. Tasks run it as srun or as an SFTP server, and do not inherit the node's environment.
+func taskOutput(out []byte) string {
+	return strings.ReplaceAll(string(out), "warning: GOCOVERDIR not set, no coverage data emitted\n", "")
 }
 
 // untilExists is shell code that waits for the file $1.
