@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/meshnode/meshnode/internal/base/frame"
+	"github.com/meshnode/meshnode/internal/exec/fdsocket"
 	_ "github.com/meshnode/meshnode/internal/testkit/needs/needstest"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -19,12 +20,15 @@ func FuzzListen(f *testing.F) {
 	f.Add(encodeFrames(frameEventPart, []byte("a"), frameCall, []byte("b"), frameGrace, protocol.Encode(1)))
 	f.Add(encodeFrames(frameResult, protocol.Encode(Result{Kind: protocol.FailExit, Code: 3, Text: "status 3"})))
 	f.Add(encodeFrames(frameOutput, bytes.Repeat([]byte("x"), 300)))
+	f.Add(encodeFrames(frameMount, nil, frameMount, protocol.Encode(0), frameSettle, nil, frameListening, nil))
 	f.Fuzz(func(t *testing.T, wire []byte) {
 		const limit = 200
 		var out bytes.Buffer
 		run := Run{Out: &out, Limits: Limits{Output: limit, Log: limit}}
-		task := newRunning(&child{dirs: &poolDirs{}, conn: newConn(bytes.NewReader(wire), io.Discard)}, run, Plan{}, nil)
+		fake := &child{dirs: &poolDirs{}, conn: newConn(bytes.NewReader(wire), io.Discard), fds: closedSocket(t)}
+		task := newRunning(fake, run, Plan{}, nil)
 		task.listen()
+		task.mounts.finish()
 		close(task.done)
 		task.enforcer.Wait()
 		if out.Len() > limit {
@@ -34,6 +38,17 @@ func FuzzListen(f *testing.F) {
 			t.Fatalf("%d credits, at most %d", len(task.credits), window)
 		}
 	})
+}
+
+// closedSocket returns a socket for descriptors whose other end is closed.
+func closedSocket(t *testing.T) fdsocket.Socket {
+	ours, theirs, err := fdsocket.Pair()
+	if err != nil {
+		t.Fatal(err)
+	}
+	theirs.Close()
+	t.Cleanup(func() { ours.Close() })
+	return ours
 }
 
 // encodeFrames encodes frames from alternating types and contents.
