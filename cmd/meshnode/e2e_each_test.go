@@ -75,6 +75,7 @@ func eachBasics(t *testing.T, a *process) {
 		args          string
 		stdin         string
 		out, err, say string
+		avoid         string
 		status        int
 	}{
 		{args: "-k|echo|:::|a|b c|it's", out: "a\nb c\nit's\n"},
@@ -91,6 +92,10 @@ func eachBasics(t *testing.T, a *process) {
 		{args: "sh tool {}|:::|a", status: 1, say: "add --file tool"},
 		{args: "nosuchprogram {}|:::|a", status: 1, say: "send your environment with --project or --python-env"},
 		{args: "echo > d/{}.new|:::|a", status: 1, say: "add --return 'd/*'"},
+		{args: `cat "{}"|:::|d/x y.txt`, status: 1, say: "No such file", avoid: "--return"},
+		{args: "--return|new/{}|echo > new/{}|:::|a", status: 1, say: "first run mkdir -p new\n"},
+		{args: "--return|new/sub/*|echo > new/sub/{}|:::|a", status: 1, say: "first run mkdir -p new/sub\n"},
+		{args: "--return|new/{}|false|:::|a", status: 1, avoid: "mkdir"},
 		{args: "ls {}|:::|d", status: 1, say: "add --transfer to send directories"},
 		{args: "find {}; true|:::|d", say: "warning: d is a local directory"},
 		{args: "--return|{}|echo > {}|:::|d", status: 255, say: "cannot write the returned file d: it is a directory here"},
@@ -110,6 +115,9 @@ func eachBasics(t *testing.T, a *process) {
 		out, errout, status := a.work(dir, c.stdin, args...)
 		if out != c.out || status != c.status || !strings.HasPrefix(errout, c.err) || !strings.Contains(errout, c.say) {
 			t.Errorf("each %q: status %d, printed %q and %q; want %d, %q and %q with %q", args, status, out, errout, c.status, c.out, c.err, c.say)
+		}
+		if c.avoid != "" && strings.Contains(errout, c.avoid) {
+			t.Errorf("each %q printed %q, which must not mention %q", args, errout, c.avoid)
 		}
 	}
 	if got, err := os.ReadFile(filepath.Join(dir, "d", "x y.up")); err != nil || string(got) != "ONE\nTWO\n" {

@@ -7,6 +7,7 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/quantity"
@@ -74,7 +75,13 @@ func missingFile(p *plan.Plan, x *outcome) string {
 	if x.end.Exit == advice.ExitNoCommand && p.Options.Image == nil {
 		return missingProgramHint(p.Options)
 	}
-	return unsentDirectory(p, x)
+	switch {
+	case p.Options.Workdir != "":
+		return ""
+	case len(x.job.Shell.Returns) > 0:
+		return missingOutputDirectory(x)
+	}
+	return unsentDirectory(x)
 }
 
 // missingProgramHint names the ways to provide a program that the options do not yet use, and do not exclude.
@@ -89,14 +96,24 @@ func missingProgramHint(o *plan.Options) string {
 	return lead + ", send your environment with --project or --python-env ENV, or use --image"
 }
 
-// unsentDirectory returns a hint if a command may have missed a directory that only this machine has.
-func unsentDirectory(p *plan.Plan, x *outcome) string {
-	if p.Options.Workdir != "" || len(x.job.Shell.Returns) > 0 {
-		return ""
+// missingOutputDirectory returns a hint if a command may have missed a directory of --return, which this machine
+// lacks too.
+func missingOutputDirectory(x *outcome) string {
+	for _, dir := range x.job.Packed.MissingOutputDirs() {
+		inTask := strings.TrimPrefix(dir, "/") + "/"
+		if strings.Contains(x.stderr, inTask) {
+			return fmt.Sprintf("commands get a directory of --return only if it exists here: "+
+				"unless they create it, first run mkdir -p %s", render.ShellQuote(dir))
+		}
 	}
+	return ""
+}
+
+// unsentDirectory returns a hint if a command may have missed a directory that only this machine has.
+func unsentDirectory(x *outcome) string {
 	for _, word := range advice.WordSeparator.Split(x.job.Shell.Command, -1) {
 		dir := path.Dir(word)
-		if dir == "." || path.IsAbs(word) || !strings.Contains(x.stderr, word) {
+		if dir == "." || path.IsAbs(word) || !strings.Contains(x.stderr, word) || isPartOfArgument(x.job, word) {
 			continue
 		}
 		_, wasSent := x.job.Packed.Input(path.Join(x.job.Shell.Dir, word))
@@ -105,6 +122,13 @@ func unsentDirectory(p *plan.Plan, x *outcome) string {
 		}
 	}
 	return ""
+}
+
+// isPartOfArgument reports whether word is only a piece of an argument, such as dir/my of "dir/my file".
+func isPartOfArgument(j *plan.Job, word string) bool {
+	return slices.ContainsFunc(j.Args, func(arg string) bool {
+		return arg != word && slices.Contains(advice.WordSeparator.Split(arg, -1), word)
+	})
 }
 
 // directoryHint says how a command gets the local directory of a path or pattern. --return creates it empty, so a

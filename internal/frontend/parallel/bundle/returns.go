@@ -131,6 +131,18 @@ func (p *Packed) MissingOutputs() (missing []string) {
 	return missing
 }
 
+// MissingOutputDirs returns the local directories that are to hold returned files, and that do not exist. The
+// command does not get those.
+func (p *Packed) MissingOutputDirs() (missing []string) {
+	for _, r := range p.returns {
+		dir := path.Dir(r.local)
+		if _, err := os.Stat(dir); os.IsNotExist(err) {
+			missing = append(missing, dir)
+		}
+	}
+	return missing
+}
+
 // Destination returns the local path of a file that the command returned. It rejects files that were not
 // requested, because the worker chooses the names.
 func (p *Packed) Destination(f shellcmd.File) (to string, err error) {
