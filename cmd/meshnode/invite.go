@@ -25,8 +25,8 @@ func newInvite(a *app) *cobra.Command {
 	cmd := a.define(command{
 		use:   "invite [--ssh USER@HOST [-- START_FLAG...]]",
 		short: "Create a token that lets another machine join",
-		details: `The token is the last line of the output. Anyone who has it can join the mesh until it
-expires or is used up, so treat it like a password.
+		details: `The token is the last line of the output, and by default admits one node. Anyone who has it
+can join the mesh until it expires or is used up, so treat it like a password.
 
 Roles: submit (submit jobs and write data), work (run tasks), store (hold blocks) and
 admin (invite and remove members, and cancel their jobs). A node started with --allow-exec

@@ -46,10 +46,10 @@ func newSubmit(a *app) *cobra.Command {
 		details: `Submit prints the job's ID and returns, unless you pass --wait. The job does not need this
 machine. If its node is lost, it runs again elsewhere, from its last $MESHNODE_CHECKPOINT.
 
-The script runs in a temporary directory on a node with --sandbox or --allow-exec. It gets --file
-and the arguments that are files, and only --return files come back; --project sends this whole
-directory instead. Flags go before the script. After --, the words are a command that is
-installed on the nodes.
+The script runs in a temporary directory on a node with --sandbox or --allow-exec. It gets --file,
+the arguments that are files, and the Python files that it imports from its directory. Only --return
+files come back; --project sends this whole directory instead. Flags go before the script. After --,
+the words are a command that is installed on the nodes.
 
 A Slurm script's #SBATCH lines apply, as do sbatch's flags; see docs/reference/slurm.md.`,
 		example: `# Run in a copy of this directory, and bring back what changes.
@@ -116,7 +116,7 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	f.Var(flagvalue.Size(&o.Output), "output-limit", "kill a task that prints more than this (default: no limit)")
 	f.IntVar(&spec.Policy.Priority, "priority", 0, priorityUsage)
 	f.Var(flagvalue.Duration(&spec.Expire), "expire", "fail the job if it is unfinished after this time; its result is kept 7 days longer (default 359d)")
-	f.BoolVar(&o.Strict, "strict", false, "refuse a script that names paths that are not sent, or would not run as under sbatch")
+	f.BoolVar(&o.Strict, "strict", false, "refuse a shell script that names paths that are not sent, or would not run as under sbatch")
 	jsonFlag(cmd, &o.JSON)
 }
 

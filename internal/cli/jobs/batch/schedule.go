@@ -147,7 +147,8 @@ func resolveDependency(ctx context.Context, c *localapi.Client, d sbatch.Depende
 	st, err := findJob(ctx, c, flag, d.Job)
 	if err == nil && d.Condition == protocol.AfterFailure && st.Schedule.Cron != "" {
 		err = clierr.WithHint(fmt.Errorf("%s: job %s is a schedule, which a failed run does not end", flag, d.Job),
-			"let each run report its own failure, as in: --cron @daily -- './nightly.sh || { ./notify.sh; exit 1; }'")
+			"let each run report its own failure, as in: "+
+				"--cron @daily --file nightly.sh --file notify.sh -- './nightly.sh || { ./notify.sh; exit 1; }'")
 	}
 	return st.Job, err
 }
