@@ -41,6 +41,10 @@ func (s *Steward) whyIdle(now time.Time) (string, protocol.Cause) {
 	}
 	if s.once.isBound(keys[0]) {
 		_, chosen := s.once.narrowToChosen(keys, s.cluster.live)
+		if len(chosen) == 0 {
+			return fmt.Sprintf("stage %q waits for node %s, the only node allowed to run its next task: it is offline or has restarted",
+				stage.Name, s.once.chosen(keys[0]).ID), protocol.CauseNoNode
+		}
 		if why := whyPaused(chosen, s.plan.Manifest, keys[0].Stage); why != "" {
 			return why, protocol.CauseNoNode
 		}
@@ -51,6 +55,9 @@ func (s *Steward) whyIdle(now time.Time) (string, protocol.Cause) {
 	capable := s.cluster.capable(keys[0].Stage)
 	if len(capable) == 0 {
 		return s.cluster.whyNoNode(keys[0].Stage), protocol.CauseNoNode
+	}
+	if s.once.isBound(keys[0]) { // the other nodes were not asked
+		_, capable = s.once.narrowToChosen(keys, s.cluster.live)
 	}
 	reasons := Reasons(capable, func(n *Node) string {
 		return cmp.Or(s.backoffs.refused[n.ID], s.space.reason(n.ID), s.auction.tickets.reason(n.ID))

@@ -38,3 +38,25 @@ func TestWhyNothingRuns(t *testing.T) {
 		t.Error("a passive coordinator reports a reason")
 	}
 }
+
+// TestWhyOnceTaskWaits checks that the reason names only the node that may run the task.
+func TestWhyOnceTaskWaits(t *testing.T) {
+	for want, boot := range map[string]uint64{"it did not respond": 0, "it is offline or has restarted": 7} {
+		m := simManifest(1, 0, false)
+		m.Policy.Once = true
+		m.Chosen = []protocol.Chosen{{ID: "b", Boot: boot, Slots: 1}}
+		s, now := aloneCoordinator(3, m)
+		s.Begin(now)
+		now = now.Add(2 * idleDelay)
+		s.Tick(now)
+		why := s.State(now).Waiting
+		if !strings.HasSuffix(why, want) {
+			t.Errorf("the reason is %q, want %q", why, want)
+		}
+		for _, n := range s.cluster.live {
+			if strings.Contains(why, "node "+n.ID.String()) != (n.ID == "b") {
+				t.Errorf("the reason must name only node %s: %q", m.Chosen[0].ID, why)
+			}
+		}
+	}
+}
