@@ -285,7 +285,7 @@ func (r *runner) wave(ctx context.Context, jobs []*plan.Job) error {
 	case ended < len(jobs) && !r.halted:
 		st.Error = r.names.Replace(st.Error)
 		if err := advice.JobError(st); err != nil {
-			return clierr.WithHint(fmt.Errorf("%d of %d commands did not finish: %w%s", len(jobs)-ended, len(jobs), err, r.droppedFiles()),
+			return clierr.WithHint(fmt.Errorf("%d of %d commands did not finish: %w%s", len(jobs)-ended, len(jobs), err, r.dropped()),
 				"with --joblog FILE, --resume runs only the unfinished commands")
 		}
 		return clierr.WithHint(fmt.Errorf("the results of %d of %d commands are out of reach", len(jobs)-ended, len(jobs)),
@@ -296,15 +296,20 @@ func (r *runner) wave(ctx context.Context, jobs []*plan.Job) error {
 
 func (r *runner) noteCancelled() {
 	finished := r.tally.Failed + r.tally.Succeeded
-	fmt.Fprintf(r.errout, "meshnode: cancelled: %d of %d commands had finished%s\n", finished, r.tally.Total, r.droppedFiles())
+	fmt.Fprintf(r.errout, "meshnode: cancelled: %d of %d commands had finished%s\n", finished, r.tally.Total, r.dropped())
 }
 
-// droppedFiles completes the message about a run that has ended early, if its commands return files.
-func (r *runner) droppedFiles() string {
-	if len(r.plan.Rules.Returns) == 0 {
-		return ""
+// dropped completes the message about a run that has ended early, if it drops any results. Held results are
+// neither printed nor logged, so that the output of --resume continues in order.
+func (r *runner) dropped() string {
+	text := ""
+	if len(r.plan.Rules.Returns) > 0 {
+		text += "; the files of unfinished commands are dropped"
 	}
-	return "; the files of unfinished commands are dropped"
+	if held := len(r.order.held); held > 0 {
+		text += fmt.Sprintf("; -k drops the output and files of %s after an unfinished one", render.Count(held, "finished command"))
+	}
+	return text
 }
 
 // isClosedOutput reports whether err comes from writing to a pipe whose reader has exited. Errors of
