@@ -113,7 +113,8 @@ func missingOutputDirectory(x *outcome) string {
 func unsentDirectory(x *outcome) string {
 	for _, word := range advice.WordSeparator.Split(x.job.Shell.Command, -1) {
 		dir := path.Dir(word)
-		if dir == "." || path.IsAbs(word) || !strings.Contains(x.stderr, word) || isPartOfArgument(x.job, word) {
+		isRelativePath := dir != "." && !path.IsAbs(word) && !isPartOfArgument(x.job, word)
+		if !isRelativePath || !strings.Contains(x.stderr, word) {
 			continue
 		}
 		_, wasSent := x.job.Packed.Input(path.Join(x.job.Shell.Dir, word))
