@@ -78,6 +78,7 @@ func TestStartTimesAndConditions(t *testing.T) {
 	a.must("job", "wait", "notice")
 	a.fails(1, "only after a failure", "job", "wait", "needless")
 	a.shows("next run", "job", "ls")
+	a.shows(" 0 runs ", "job", "ls")
 }
 
 // TestAnOldMemberJoinsASchedule lets a node of the latest release join while schedules run.

@@ -42,6 +42,9 @@ func JobFraction(st api.JobStatus) string {
 	if st.Service != nil {
 		return fmt.Sprintf("%d/%d ready", done, total)
 	}
+	if st.Schedule.Cron != "" { // its total counts all future runs
+		return Count(st.CommandsDone, "run")
+	}
 	return fmt.Sprintf("%d/%d", done, total)
 }
 

@@ -18,7 +18,7 @@ import (
 
 var (
 	jobColumns = []column{
-		{"JOB", 4}, {"NAME", 0}, {"STATE", 0}, {"TASKS", 0}, {"", 2}, {"RUNNING", 3}, {"WORKERS", 7}, {"SINCE", 0},
+		{"JOB", 4}, {"NAME", 0}, {"STATE", 0}, {"TASKS", 0}, {"", 2}, {"RUNNING", 3}, {"WORKERS", 7}, {"ELAPSED", 0},
 		{"OWNER", 5}, {"WHERE", 1}, {"LONGEST TASK", 6},
 	}
 	nodeColumns = []column{
@@ -72,22 +72,21 @@ type describer struct {
 }
 
 func (d describer) job(j api.JobStatus) entry {
-	since := "-"
+	elapsed := "-"
 	if j.Started != nil {
-		since = age(*j.Started, *cmp.Or(j.Finished, &d.now))
+		elapsed = age(*j.Started, *cmp.Or(j.Finished, &d.now))
 	}
 	id := j.Job.String()
 	id = "..." + id[max(0, len(id)-8):]
 	done, total, _ := render.JobProgress(j)
 	tasks, progress := render.JobFraction(j), bar(done, total)
 	if j.Schedule.Cron != "" {
-		tasks = render.Count(j.CommandsDone, "run")
 		progress = ""
 	}
 	crashes := j.Service != nil && j.Service.CrashLoop
 	return entry{
 		cells: []string{
-			id, cmp.Or(j.Name, id), jobState(j), tasks, progress, fmt.Sprint(j.Running), fmt.Sprint(len(j.Workers)), since,
+			id, cmp.Or(j.Name, id), jobState(j), tasks, progress, fmt.Sprint(j.Running), fmt.Sprint(len(j.Workers)), elapsed,
 			d.names.Short(j.Submitter), render.JobWhere(j, d.names), render.JobRunTime(j),
 		},
 		notes:  d.notes(j),

@@ -100,7 +100,7 @@ func TestSmallScreen(t *testing.T) {
 		}
 		rest := text
 		for _, want := range []string{
-			"out 3.0 MiB/s", "SINCE", "fit.py", "KeyError: 'rate'", "train with", "ranks on", "2/2 ready", "port 8000: meshnode forward api",
+			"out 3.0 MiB/s", "ELAPSED", "fit.py", "KeyError: 'rate'", "train with", "ranks on", "2/2 ready", "port 8000: meshnode forward api",
 			`waits for "train" to finish`, "scheduled", "2 runs", "@daily; next run 2100-01-02 03:04:05",
 			"old-0", "3 failed", "item 4 (ValueError)", "bad rate", "MEMORY", "laptop", "300.0 GiB/512.0 GiB", "a-workstation", "arrows scroll",
 		} {
