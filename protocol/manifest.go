@@ -256,7 +256,7 @@ func (m *Manifest) check() error {
 	case len(m.Nonce) != 16:
 		return fmt.Errorf("a nonce of %d bytes", len(m.Nonce))
 	case len(m.Name) > MaxName:
-		return fmt.Errorf("a name of %d bytes", len(m.Name))
+		return fmt.Errorf("the job's name has %d bytes; the limit is %d", len(m.Name), MaxName)
 	case len(m.Inputs) > MaxInputs:
 		return fmt.Errorf("%d inputs, at most %d", len(m.Inputs), MaxInputs)
 	case len(m.Stages) == 0 || len(m.Stages) > MaxStages:
