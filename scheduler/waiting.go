@@ -42,8 +42,8 @@ func (s *Steward) whyIdle(now time.Time) (string, protocol.Cause) {
 	if s.once.isBound(keys[0]) {
 		_, chosen := s.once.narrowToChosen(keys, s.cluster.live)
 		if len(chosen) == 0 {
-			return fmt.Sprintf("stage %q waits for node %s, the only node allowed to run its next task: it is offline or has restarted",
-				stage.Name, s.once.chosen(keys[0]).ID), protocol.CauseNoNode
+			return fmt.Sprintf("node %s is offline or has restarted, and only it may run the next task of stage %q",
+				s.once.chosen(keys[0]).ID, stage.Name), protocol.CauseNoNode
 		}
 		if why := whyPaused(chosen, s.plan.Manifest, keys[0].Stage); why != "" {
 			return why, protocol.CauseNoNode
@@ -56,11 +56,13 @@ func (s *Steward) whyIdle(now time.Time) (string, protocol.Cause) {
 	if len(capable) == 0 {
 		return s.cluster.whyNoNode(keys[0].Stage), protocol.CauseNoNode
 	}
-	if s.once.isBound(keys[0]) { // the other nodes were not asked
-		_, capable = s.once.narrowToChosen(keys, s.cluster.live)
+	asked := capable
+	if s.once.isBound(keys[0]) { // the chosen node may have ceased to be capable
+		_, asked = s.once.narrowToChosen(keys, s.cluster.live)
 	}
-	reasons := Reasons(capable, func(n *Node) string {
-		return cmp.Or(s.backoffs.refused[n.ID], s.space.reason(n.ID), s.auction.tickets.reason(n.ID))
+	needs := NeedsOf(s.plan.Manifest, keys[0].Stage)
+	reasons := Reasons(asked, func(n *Node) string {
+		return cmp.Or(n.Can(needs), s.backoffs.refused[n.ID], s.space.reason(n.ID), s.auction.tickets.reason(n.ID))
 	})
 	if s.plan.Manifest.Policy.Script && s.auction.tickets.place() > 0 {
 		return "queued; " + reasons, protocol.CauseOther

@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -41,20 +42,27 @@ func TestWhyNothingRuns(t *testing.T) {
 
 // TestWhyOnceTaskWaits checks that the reason names only the node that may run the task.
 func TestWhyOnceTaskWaits(t *testing.T) {
-	for want, boot := range map[string]uint64{"it did not respond": 0, "it is offline or has restarted": 7} {
+	for want, chosen := range map[string]Node{
+		"it did not respond":          {},
+		"is offline or has restarted": {Boot: 7},
+		DrainRefusal:                  {Draining: true},
+	} {
 		m := simManifest(1, 0, false)
 		m.Policy.Once = true
-		m.Chosen = []protocol.Chosen{{ID: "b", Boot: boot, Slots: 1}}
+		m.Chosen = []protocol.Chosen{{ID: "c", Boot: chosen.Boot, Slots: 1}} // not the coordinator
 		s, now := aloneCoordinator(3, m)
+		nodes := slices.Clone(s.cluster.live)
+		nodes[2].Draining = chosen.Draining
+		s.SetNodes(now, nodes)
 		s.Begin(now)
 		now = now.Add(2 * idleDelay)
 		s.Tick(now)
 		why := s.State(now).Waiting
-		if !strings.HasSuffix(why, want) {
+		if !strings.Contains(why, want) {
 			t.Errorf("the reason is %q, want %q", why, want)
 		}
 		for _, n := range s.cluster.live {
-			if strings.Contains(why, "node "+n.ID.String()) != (n.ID == "b") {
+			if strings.Contains(why, "node "+n.ID.String()) != (n.ID == "c") {
 				t.Errorf("the reason must name only node %s: %q", m.Chosen[0].ID, why)
 			}
 		}
