@@ -100,13 +100,18 @@ func missingProgramHint(o *plan.Options) string {
 // lacks too.
 func missingOutputDirectory(x *outcome) string {
 	for _, dir := range x.job.Packed.MissingOutputDirs() {
-		inTask := strings.TrimPrefix(dir, "/") + "/"
-		if strings.Contains(x.stderr, inTask) {
-			return fmt.Sprintf("commands get a directory of --return only if it exists here: "+
-				"unless they create it, first run mkdir -p %s", render.ShellQuote(dir))
+		if mentionsPathIn(x.stderr, strings.TrimPrefix(dir, "/")) {
+			return fmt.Sprintf("commands get a directory of --return only if it exists here, and %s does not: "+
+				"create such directories with mkdir -p, here or in the command", render.Printable(dir))
 		}
 	}
 	return ""
+}
+
+// mentionsPathIn reports whether log contains a path that starts with the directory dir, or passes through it.
+func mentionsPathIn(log, dir string) bool {
+	words := " " + advice.WordSeparator.ReplaceAllString(plainQuotes.Replace(log), " ")
+	return strings.Contains(words, " "+dir+"/") || strings.Contains(words, "/"+dir+"/")
 }
 
 // unsentDirectory returns a hint if a command may have missed a directory that only this machine has.
@@ -125,10 +130,11 @@ func unsentDirectory(x *outcome) string {
 	return ""
 }
 
-// isPartOfArgument reports whether word is only a piece of an argument, such as dir/my of "dir/my file".
+// isPartOfArgument reports whether word is only a piece of a file argument, such as dir/my of "dir/my file".
 func isPartOfArgument(j *plan.Job, word string) bool {
 	return slices.ContainsFunc(j.Args, func(arg string) bool {
-		return arg != word && slices.Contains(advice.WordSeparator.Split(arg, -1), word)
+		isPiece := arg != word && slices.Contains(advice.WordSeparator.Split(arg, -1), word)
+		return isPiece && advice.IsLocalFile(arg)
 	})
 }
 
