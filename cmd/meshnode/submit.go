@@ -47,9 +47,9 @@ func newSubmit(a *app) *cobra.Command {
 machine. If its node is lost, it runs again elsewhere, from its last $MESHNODE_CHECKPOINT.
 
 The script runs in a temporary directory on a node with --sandbox or --allow-exec. It gets --file,
-the arguments that are files, and the Python files that it imports from its directory. Only --return
-files come back; --project sends this whole directory instead. Flags go before the script. After --,
-the words are a command that is installed on the nodes.
+the arguments that are files, and the modules that a .py script imports from its directory. Only
+--return files come back; --project sends this whole directory instead. Flags go before the script.
+After --, the words are a command that is installed on the nodes.
 
 A Slurm script's #SBATCH lines apply, as do sbatch's flags; see docs/reference/slurm.md.`,
 		example: `# Run in a copy of this directory, and bring back what changes.
