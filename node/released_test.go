@@ -72,8 +72,14 @@ func unpackReleasedStore(t *testing.T, archive string) (dir string, offset time.
 // directory have not expired.
 func startReleasedStore(t *testing.T, dir string, offset time.Duration) (n *node.Node, stop func()) {
 	t.Helper()
+	return startReleasedNode(t, "desk", dir, offset)
+}
+
+// startReleasedNode is like startReleasedStore for a node of any name.
+func startReleasedNode(t *testing.T, name, dir string, offset time.Duration) (n *node.Node, stop func()) {
+	t.Helper()
 	n, err := node.New(node.Config{
-		Dir: dir, Name: "desk", Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Slots: 2, Testing: true, AllowExec: true,
+		Dir: dir, Name: name, Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Slots: 2, Testing: true, AllowExec: true,
 		Faults: &node.Faults{Skew: func() time.Duration { return offset }},
 	})
 	if err != nil {

@@ -371,7 +371,7 @@ func (m *imageMesh) refusesOldNodes(t *testing.T, dir string) {
 	job := m.a.expect(dir, 0, "", "submit", "--image", ref, "--", "cat /version; exit 3")
 	m.a.expect(dir, 1, "", "job", "wait", job)
 
-	previous := &machine{t: t, dir: t.TempDir(), bin: earlierBinary(t, latest)}
+	previous := &machine{t: t, dir: t.TempDir(), bin: earlierBinary(t, plainJobs)}
 	old := previous.start("old", "--allow-exec", "--label", protocol.LabelImages, "--join", m.a.invite())
 	defer old.interrupt()
 	m.meets(m.a, m.b, m.c, old)

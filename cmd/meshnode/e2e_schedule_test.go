@@ -81,11 +81,11 @@ func TestStartTimesAndConditions(t *testing.T) {
 	a.shows(" 0 runs ", "job", "ls")
 }
 
-// TestAnOldMemberJoinsASchedule lets a node of the latest release join while schedules run.
+// TestAnOldMemberJoinsASchedule lets a node that knows no schedules join while schedules run.
 func TestAnOldMemberJoinsASchedule(t *testing.T) {
 	needs.Time(t, "it builds an earlier release")
 	m := newMachine(t)
-	release := earlierBinary(t, latest) // first, because the schedules would expire during the build
+	release := earlierBinary(t, plainJobs) // first, because the schedules would expire during the build
 	a := m.start("a", "--allow-exec")
 	b := m.start("b", "--allow-exec", "--join", a.invite())
 	c := m.start("c", "--allow-exec", "--join", a.invite())

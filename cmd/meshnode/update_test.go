@@ -21,7 +21,8 @@ const (
 	format1    = "d07fb39" // the last commit that wrote stores of format 1
 	earlier    = "c9c2f13"
 	wholeFiles = "cabddc15" // the last release that neither spread files nor started attached jobs early
-	latest     = "38942461"
+	plainJobs  = "38942461" // the last release without images, ranks, schedules and services
+	latest     = "78c05abf"
 )
 
 // releaseBuilds maps a commit to a func() (string, error) that builds it once for all tests.
@@ -96,7 +97,7 @@ func TestMeshIsUpdated(t *testing.T) {
 	t.Parallel()
 	t.Run(format1, updateDuringJob)
 	t.Run(earlier, func(t *testing.T) { updateDuringWrites(t, earlier) })
-	for _, release := range []string{wholeFiles, latest} {
+	for _, release := range []string{wholeFiles, plainJobs, latest} {
 		t.Run(release+"/writes", func(t *testing.T) { updateDuringWrites(t, release) })
 		t.Run(release+"/jobs", func(t *testing.T) { updateBetweenJobs(t, release) })
 		t.Run(release+"/large files", func(t *testing.T) { updateWithLargeFiles(t, release) })

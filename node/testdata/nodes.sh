@@ -54,12 +54,12 @@ stop() {
 	unset "pids[$1]"
 }
 
-# archive NAME stops desk and writes its directory to NAME.tar.gz.
+# archive NAME [DIR...] stops desk and writes its directory, and any others, to NAME.tar.gz.
 archive() {
 	stop desk
 	rm -rf desk/tmp desk/tasks desk/store/ballast # the ballast is 4 MiB of reserved space
 	mv desk node
-	tar --sort=name --owner=0 --group=0 --numeric-owner -cf - node | gzip -9n >"$here/$1.tar.gz"
+	tar --sort=name --owner=0 --group=0 --numeric-owner -cf - node "${@:2}" | gzip -9n >"$here/$1.tar.gz"
 	rm -rf node laptop
 	ls -l "$here/$1.tar.gz"
 }

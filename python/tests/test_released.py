@@ -84,10 +84,11 @@ INTERFACES = {
     "meshnode.spark.sql.readwriter": "DataFrameReader DataFrameWriter",
     "meshnode.spark.sql.types": "*",
     "meshnode.spark.sql.window": "*",
+    "meshnode.ray.util.queue": "*",
 }
 
 # The classes among those that programs construct. They get instances of the others from calls.
-CONSTRUCTED = re.compile(r".*(ActorPool|Error|Type|StructField)")
+CONSTRUCTED = re.compile(r".*(ActorPool|Error|Queue|Type|StructField)")
 
 # Names that only look public, by the last part of their owner's name.
 INTERNAL = {
