@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/meshnode/meshnode/internal/sys/disk"
-	"github.com/meshnode/meshnode/scheduler"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // Errors of any operation.
@@ -23,10 +23,10 @@ var (
 var (
 	// ErrUnreachable reports that too few replicas responded to answer correctly. Nothing was
 	// written.
-	ErrUnreachable = scheduler.ErrNotReached
+	ErrUnreachable = protocol.ErrNoQuorum
 	// ErrMaybe reports that too few replicas acknowledged a write. The write may or may not take
 	// effect.
-	ErrMaybe = scheduler.ErrNotSure
+	ErrMaybe = protocol.ErrUnconfirmed
 	// ErrChanged reports that a conditional write found a different value than it expected.
 	ErrChanged = errors.New("the value has changed")
 	// ErrNoKey reports that a key does not exist.

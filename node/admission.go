@@ -60,14 +60,7 @@ func (n *Node) Revoke(ctx context.Context, invitation peer.ID) (Removed, error) 
 }
 
 // TokenID returns the ID of a token's invitation. It reports false if the token is malformed.
-func TokenID(token string) (peer.ID, bool) {
-	t, err := protocol.ParseToken(token)
-	if err != nil {
-		return "", false
-	}
-	id, err := t.Chain.Subject()
-	return id, err == nil
-}
+func TokenID(token string) (peer.ID, bool) { return protocol.TokenID(token) }
 
 // Admission describes a member's certificate, or its removal. See [api.Admission].
 type Admission = api.Admission

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"path/filepath"
 	"runtime"
 	"sync"
@@ -83,9 +82,4 @@ func CheckupDir(ctx context.Context, dir string) []Finding {
 
 // RemovalOf returns an error that wraps ErrRemoved and names the remover if the node of a directory
 // was removed from its mesh. Otherwise it returns nil.
-func RemovalOf(dir string) error {
-	if state := mesh.Inspect(filepath.Join(dir, meshDir), time.Now()); errors.Is(state.CertErr, ErrRemoved) {
-		return state.CertErr
-	}
-	return nil
-}
+func RemovalOf(dir string) error { return mesh.RemovalOf(dir) }

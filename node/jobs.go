@@ -48,6 +48,18 @@ func (n *Node) ListJobs(ctx context.Context, limit int) (JobList, error) {
 	return list, err
 }
 
+// JobUse says what a caller will do with a job that it names. See [api.JobUse].
+type JobUse = api.JobUse
+
+// ResolvedJob is the job that a name or an ID means. See [api.ResolvedJob].
+type ResolvedJob = api.ResolvedJob
+
+// ResolveJob returns the job with an ID, a part of one, a name or MEMBER/NAME. A name means this node's
+// newest such job, if it has one. ResolveJob fails with ErrUnknownJob, ErrInput and ErrNoAccess.
+func (n *Node) ResolveJob(ctx context.Context, text string, use JobUse) (ResolvedJob, error) {
+	return n.finder.ResolveFor(ctx, text, use)
+}
+
 // JobStatus returns the progress of a job, and the open sessions in its scripts. It fails with ErrUnknownJob.
 func (n *Node) JobStatus(ctx context.Context, job protocol.CID) (JobStatus, error) {
 	st, err := n.jobs.Status(ctx, job)

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/meshnode/meshnode/node"
@@ -60,4 +61,14 @@ func TestCheckRepairsReleasedDamage(t *testing.T) {
 	if tree := again.Tree; len(tree.Folders)+len(tree.Recovered)+len(tree.Repinned)+len(tree.Missing)+len(again.Lost) > 0 || tree.Error != "" {
 		t.Errorf("a second check reports %+v and %+v", tree, again.Lost)
 	}
+}
+
+// textAt returns the content of a file, or "" if it does not exist.
+func textAt(t *testing.T, tree *node.Tree, name string) string {
+	t.Helper()
+	text, err := fs.ReadFile(tree.FS(t.Context()), strings.TrimPrefix(name, "/"))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("reading %s: %v", name, err)
+	}
+	return string(text)
 }

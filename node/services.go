@@ -21,6 +21,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/ipfs"
 	"github.com/meshnode/meshnode/internal/data/lease"
 	"github.com/meshnode/meshnode/internal/data/meshfs"
+	"github.com/meshnode/meshnode/internal/data/meshfs/treewalk"
 	"github.com/meshnode/meshnode/internal/data/register"
 	"github.com/meshnode/meshnode/internal/data/repair"
 	"github.com/meshnode/meshnode/internal/data/replica"
@@ -54,6 +55,7 @@ import (
 	"github.com/meshnode/meshnode/internal/job/submit"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/mesh"
+	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
 	"github.com/meshnode/meshnode/internal/net/pipes"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/internal/pool/activity"
@@ -66,7 +68,7 @@ import (
 // Directories in a node's directory.
 const (
 	storeDir     = "store"
-	meshDir      = content.KeyDir
+	meshDir      = datadir.Name
 	scratchDir   = "tmp"
 	leftoversDir = "leftovers"
 	registersDir = "registers"
@@ -359,7 +361,7 @@ func (n *Node) openJobs() (err error) {
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Content: n.content, Runnable: n.engine.Runnable, Scratch: c.path(scratchDir), Logger: log,
 		Secrets: n.secrets, JobState: jobState, EarlyJobs: early, Stat: n.files.Stat,
 		Glob: func(ctx context.Context, pattern string) ([]FileInfo, error) {
-			files, _, err := meshfs.Glob(ctx, n.files, pattern)
+			files, _, err := treewalk.Glob(ctx, n.files, pattern)
 			return files, err
 		},
 	}
@@ -411,6 +413,7 @@ func (n *Node) openAccess(server *access.Server) {
 	rpc.Handle(n.wire, access.Call, server.Describe)
 	n.finder = &locate.Finder{
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Jobs: n.jobs, Batch: n.batch, Endpoint: endpoint, Attempts: n.ranks.Attempts,
+		Members: n.mesh.Admitted,
 	}
 	n.dialer = locate.NewDialer(n.finder, balance.NewPool(n.group, n.watchService))
 }

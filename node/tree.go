@@ -9,6 +9,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/lease"
 	"github.com/meshnode/meshnode/internal/data/meshfs"
 	"github.com/meshnode/meshnode/internal/data/meshfs/namespace"
+	"github.com/meshnode/meshnode/internal/data/meshfs/treewalk"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -46,7 +47,7 @@ func (t *Tree) List(ctx context.Context, name string) ([]FileInfo, error) {
 // Walk calls each for a path and everything below it: directories before their contents, in name order.
 // It fails with fs.ErrNotExist and with the error of each.
 func (t *Tree) Walk(ctx context.Context, name string, each func(FileInfo) error) error {
-	return meshfs.Walk(ctx, t, name, each)
+	return treewalk.Walk(ctx, t, name, each)
 }
 
 // FindCopies sets Holders, CopiesWanted and Segments of the files in all.
@@ -178,26 +179,26 @@ type Lister interface {
 
 // WalkTree is Tree.Walk for any Lister.
 func WalkTree(ctx context.Context, t Lister, name string, each func(FileInfo) error) error {
-	return meshfs.Walk(ctx, t, name, each)
+	return treewalk.Walk(ctx, t, name, each)
 }
 
 // ResolveTree is like Stat, but follows symbolic links that stay inside the tree. It fails with
 // fs.ErrNotExist, and with ErrInput for a link that leaves the tree or loops.
 func ResolveTree(ctx context.Context, t Lister, name string) (FileInfo, error) {
-	return meshfs.Resolve(ctx, t, name)
+	return treewalk.Resolve(ctx, t, name)
 }
 
 // MatchTree returns the sorted paths of the files, directories and links that a path.Match pattern
 // selects. An element of the pattern that is the literal name of an entry selects only that entry.
 func MatchTree(ctx context.Context, t Lister, pattern string) ([]string, error) {
-	return meshfs.Match(ctx, t, pattern)
+	return treewalk.Match(ctx, t, pattern)
 }
 
 // GlobTree returns the files that a path or pattern selects as in MatchTree, including those below
 // selected directories, sorted by path. It follows the symbolic links that the pattern selects, and only
 // counts the links inside directories.
 func GlobTree(ctx context.Context, t Lister, pattern string) (files []FileInfo, links int, err error) {
-	return meshfs.Glob(ctx, t, pattern)
+	return treewalk.Glob(ctx, t, pattern)
 }
 
 // ConflictOf reports whether a path names a conflict file, NAME.conflict-TIME-WRITER.EXT, and returns

@@ -1,9 +1,9 @@
+//go:build e2e
+
 package node_test
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"strings"
 	"sync"
@@ -11,16 +11,6 @@ import (
 
 	"github.com/meshnode/meshnode/node"
 )
-
-// textAt returns the content of a file, or "" if it does not exist.
-func textAt(t *testing.T, tree *node.Tree, name string) string {
-	t.Helper()
-	text, err := fs.ReadFile(tree.FS(t.Context()), strings.TrimPrefix(name, "/"))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("reading %s: %v", name, err)
-	}
-	return string(text)
-}
 
 // TestMovesLoseNoWrite writes a file while another node moves it. The new content must be under one of
 // the two names.

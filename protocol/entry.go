@@ -32,6 +32,14 @@ const (
 // ErrEntry is returned for an entry that is malformed or has an invalid signature.
 var ErrEntry = errors.New("bad entry")
 
+// Errors of an access to the replicas of an entry.
+var (
+	// ErrNoQuorum reports that too few replicas responded. Nothing was written.
+	ErrNoQuorum = errors.New("unavailable")
+	// ErrUnconfirmed reports that too few replicas acknowledged a write. It may still take effect.
+	ErrUnconfirmed = errors.New("too few replicas confirmed the write, so it may or may not take effect")
+)
+
 // Space is a key space for entries.
 type Space string
 

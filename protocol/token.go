@@ -151,3 +151,13 @@ func oneTimeID(public ed25519.PublicKey) (peer.ID, error) {
 	}
 	return peer.IDFromPublicKey(key)
 }
+
+// TokenID returns the ID of a token's invitation. It reports false if the token is malformed.
+func TokenID(token string) (peer.ID, bool) {
+	t, err := ParseToken(token)
+	if err != nil {
+		return "", false
+	}
+	id, err := t.Chain.Subject()
+	return id, err == nil
+}

@@ -1,7 +1,6 @@
 package scheduler
 
 import (
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -15,9 +14,9 @@ import (
 // Errors returned by [Access.Result].
 var (
 	// ErrNotReached reports that too few replicas of an entry responded. Nothing was written.
-	ErrNotReached = errors.New("unavailable")
+	ErrNotReached = protocol.ErrNoQuorum
 	// ErrNotSure reports that too few replicas acknowledged a write. It may still take effect.
-	ErrNotSure = errors.New("too few replicas confirmed the write, so it may or may not take effect")
+	ErrNotSure = protocol.ErrUnconfirmed
 	// ErrIncomplete reports that no replica has the entry, and that none has a complete copy of its
 	// bucket, so the entry may exist elsewhere. It wraps ErrNotReached.
 	ErrIncomplete = fmt.Errorf("%w: no reachable node has a complete index", ErrNotReached)

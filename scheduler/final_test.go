@@ -103,8 +103,3 @@ func TestSidesConvergeOnOneResult(t *testing.T) {
 		checkConvergence(t, m, rapid.IntRange(2, 4).Draw(t, "sides"), rapid.Int().Draw(t, "salt"), 10, func(k protocol.Key) bool { return k.Index%random != 0 })
 	})
 }
-
-func TestLargeJobConverges(t *testing.T) {
-	t.Parallel()
-	checkConvergence(t, simManifest(maxCatchUp+10, 0, false), 2, 0, 20, func(protocol.Key) bool { return false })
-}

@@ -311,15 +311,15 @@ func (b *batchSim) submitMix(count int, limits bool) (jobs []*batchJob) {
 	return jobs
 }
 
-// manySeeds is the value of -seeds from which the costly simulations of ranks run in full.
-const manySeeds = 300
+// seedsPerTrace is the number of seeds that one costly trace counts for.
+const seedsPerTrace = 300
 
 func ranksScenario(seed uint64) scenario { return scenario{seed: seed, class: "ranks"} }
 
 // TestSimulationOfRanksKeepsSlotsBusy uses time limits of up to twice the run times.
 func TestSimulationOfRanksKeepsSlotsBusy(t *testing.T) {
 	needs.Time(t, "a trace takes seconds")
-	eachSeed(t, max(1, *seeds/manySeeds), ranksScenario, func(c scenario) error {
+	eachSeed(t, max(1, *seeds/seedsPerTrace), ranksScenario, func(c scenario) error {
 		b := newBatchSim(t, c.seed, 6, 4)
 		b.loss = 0.002 * float64(c.seed%2)
 		jobs := b.submitMix(200, true)
@@ -365,11 +365,7 @@ func runRanksWithFaults(t *testing.T, c scenario) error {
 }
 
 func TestSimulationOfRanksWithFaults(t *testing.T) {
-	runs := uint64(2)
-	if *seeds >= manySeeds {
-		runs = *seeds / 20
-	}
-	eachSeed(t, runs, ranksScenario, func(c scenario) error { return runRanksWithFaults(t, c) })
+	eachSeed(t, *seeds, ranksScenario, func(c scenario) error { return runRanksWithFaults(t, c) })
 }
 
 func TestCheckersCatchMutationsOfRanks(t *testing.T) {

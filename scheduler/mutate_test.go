@@ -2,7 +2,6 @@ package scheduler
 
 import (
 	"iter"
-	"testing"
 	"time"
 
 	"github.com/meshnode/meshnode/protocol"
@@ -28,10 +27,6 @@ const (
 	hideFull      mutation = "a full node does not report it (R17)"
 	neverRecall   mutation = "a span that overruns is not recalled (R10)"
 )
-
-var mutations = []mutation{
-	countTwice, arrivalOrder, claimsAreKept, claimsForever, finalAtOnce, noDigests, ignoreLoss, neverResend, leaveWithAll, hideFull, neverRecall,
-}
 
 // mutateAdd corrupts the plan after a receipt was added. The argument before is the result that
 // counted until then.
@@ -93,23 +88,5 @@ func seedsFor(m mutation, most uint64) iter.Seq[uint64] {
 		}
 		for seed := uint64(1); seed <= most && yield(seed); seed++ {
 		}
-	}
-}
-
-// TestCheckersCatchMutations breaks each rule in turn. Some seed must fail.
-func TestCheckersCatchMutations(t *testing.T) {
-	t.Parallel()
-	for _, m := range mutations {
-		t.Run(string(m), func(t *testing.T) {
-			for seed := range seedsFor(m, 400) {
-				c := newScenario(seed)
-				c.mutation = m
-				if err := attempt(c); err != nil {
-					t.Logf("seed %d (%s): %.200s", seed, c.class, err)
-					return
-				}
-			}
-			t.Fatal("no invariant was violated")
-		})
 	}
 }

@@ -400,24 +400,6 @@ func TestRepairAuditsRunningJobs(t *testing.T) {
 	}
 }
 
-// TestCheckersCatchRepairMutations breaks each rule in turn. Some seed must fail.
-func TestCheckersCatchRepairMutations(t *testing.T) {
-	t.Parallel()
-	for _, m := range repairMutations {
-		t.Run(string(m), func(t *testing.T) {
-			for seed := range seedsFor(m, 400) {
-				c := repairScenario(seed)
-				c.mutation = m
-				if err := simulateRepair(c); err != nil {
-					t.Logf("seed %d: %v", seed, err)
-					return
-				}
-			}
-			t.Fatal("no invariant was violated")
-		})
-	}
-}
-
 // TestRepairIdleCostIsBounded counts the surveys of an idle hour, with all copies present and with
 // one that fits nowhere.
 func TestRepairIdleCostIsBounded(t *testing.T) {

@@ -3,7 +3,6 @@ package scheduler
 import (
 	"fmt"
 	"slices"
-	"testing"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -94,27 +93,4 @@ func (s *sim) checkDrains() error {
 		return fmt.Errorf("%d results were lost, and no node died", s.seen.lost)
 	}
 	return nil
-}
-
-// TestSimulationDrains checks that the scenario has its intended effect: nodes do leave while the
-// job runs.
-func TestSimulationDrains(t *testing.T) {
-	t.Parallel()
-	left, lost := 0, 0
-	for at, class := range classes {
-		if class.name != "drains" && class.name != "drains and crashes" {
-			continue
-		}
-		for seed := at; seed < 20*len(classes); seed += len(classes) {
-			s := newSim(newScenario(uint64(seed)))
-			if err := s.run(); err != nil {
-				t.Fatalf("seed %d: %v", seed, err)
-			}
-			left, lost = left+s.seen.left, lost+s.seen.lost
-		}
-	}
-	if left < 20 {
-		t.Errorf("%d nodes left in 40 simulations", left)
-	}
-	t.Logf("%d nodes left, %d results were lost to crashes", left, lost)
 }

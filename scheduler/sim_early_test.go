@@ -133,7 +133,7 @@ func (n *simNode) usurp() {
 func TestSimulationEarly(t *testing.T) {
 	t.Parallel()
 	var committed, uncommitted, abandoned atomic.Int64
-	one := eachSeed(t, *seeds/2, newEarlyScenario, func(c scenario) error {
+	one := eachSeed(t, max(20, *seeds/2), newEarlyScenario, func(c scenario) error {
 		s, err := attemptEarly(c)
 		switch {
 		case !s.over():

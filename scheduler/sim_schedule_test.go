@@ -236,37 +236,51 @@ func (y *year) checkSpace(night int) {
 
 func TestSimulationRunsAScheduleForWeeks(t *testing.T) {
 	t.Parallel()
-	runNights(t, 52)
+	runNights(t, 52, *seeds/5)
 }
 
 func TestSimulationRunsAScheduleForAYear(t *testing.T) {
 	needs.Time(t, "it simulates 350 nights")
 	t.Parallel()
-	runNights(t, 350)
+	runNights(t, 350, *seeds/1000)
 }
 
-func runNights(t *testing.T, nights int) {
-	for seed := range uint64(max(1, *seeds/1000)) {
-		y := newYear(t, seed, nights)
-		y.crash(y.nodes[y.ids[0]], true, 0) // the submitter
-		y.settle(0)
-		for night := 0; night < nights; night++ {
-			night = y.night(night)
-			y.check(night)
-			y.checkSpace(night)
-			if night >= nights/3 && !y.nodes[y.ids[y.size]].up {
-				y.joinOutdated()
-			}
+// runNights runs a schedule for each of several seeds. Together, they must miss some nights and fail in others.
+func runNights(t *testing.T, nights int, runs uint64) {
+	var ran, missed, failed int
+	for seed := range max(1, runs) {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			y := newYear(t, seed, nights)
+			y.runAllNights(t, nights)
+			ran++
+			missed += len(y.missed)
+			failed += y.failed
+		})
+	}
+	if ran == int(max(1, runs)) && (missed == 0 || failed == 0) {
+		t.Errorf("the scenarios have %d missed and %d failed nights", missed, failed)
+	}
+}
+
+func (y *year) runAllNights(t *testing.T, nights int) {
+	y.crash(y.nodes[y.ids[0]], true, 0) // the submitter
+	y.settle(0)
+	for night := 0; night < nights; night++ {
+		night = y.night(night)
+		y.check(night)
+		y.checkSpace(night)
+		if night >= nights/3 && !y.nodes[y.ids[y.size]].up {
+			y.joinOutdated()
 		}
-		for night := range y.missed {
-			if y.seen.begun[protocol.Key{Index: night}] > 0 {
-				t.Errorf("night %d has run, although a later one was due", night)
-			}
+	}
+	for night := range y.missed {
+		if y.seen.begun[protocol.Key{Index: night}] > 0 {
+			t.Errorf("night %d has run, although a later one was due", night)
 		}
-		y.pass(time.Minute)
-		if st := y.coordinators()[0].plan.State(); st.State != protocol.StateFinal || len(y.missed) == 0 || y.failed == 0 {
-			t.Errorf("the job is %s, after %d missed and %d failed nights", st.State, len(y.missed), y.failed)
-		}
+	}
+	y.pass(time.Minute)
+	if st := y.coordinators()[0].plan.State(); st.State != protocol.StateFinal {
+		t.Errorf("the job is %s after its last night", st.State)
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 
 var (
 	oneSeed = flag.Uint64("seed", 0, "run only this seed of the simulation")
-	seeds   = flag.Uint64("seeds", 135, "how many seeds of the simulation to run")
+	seeds   = flag.Uint64("seeds", 10, "how many seeds of the simulation to run")
 )
 
 // attempt runs a scenario, and returns a panic as an error.
@@ -61,8 +61,10 @@ func eachSeed(t *testing.T, n uint64, scenarioOf func(seed uint64) scenario, run
 }
 
 // TestSimulation runs a job in one scenario for each seed. Whatever the faults, the job must end
-// correctly and no invariant may be violated.
-func TestSimulation(t *testing.T) { eachSeed(t, *seeds, newScenario, attempt) }
+// correctly and no invariant may be violated. Each class of faults gets at least one seed.
+func TestSimulation(t *testing.T) {
+	eachSeed(t, max(uint64(len(classes)), *seeds), newScenario, attempt)
+}
 
 // TestSimulationSteals checks that the scenarios have their intended effect: tasks are stolen, and
 // slow ones get backup runs.

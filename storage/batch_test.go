@@ -8,8 +8,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag/dagtest"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/dag/dagtest"
 )
 
 // TestPutBlocks writes overlapping batches of small, large and repeated blocks concurrently. Each

@@ -4,8 +4,8 @@ import (
 	"context"
 	"io"
 
+	"github.com/meshnode/meshnode/internal/ipld/car"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/car"
 )
 
 // ErrCAR is wrapped by errors about the content of a CAR file.

@@ -6,8 +6,9 @@ import (
 	"io"
 	"os"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/ipld/split"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/split"
 )
 
 // This file holds functions that remain for compatibility with the first release.
@@ -22,7 +23,7 @@ func PlanSplits(ctx context.Context, g Getter, p Putter, inputs []protocol.CID, 
 	for i, root := range inputs {
 		sources[i].Root = root
 	}
-	return split.CutEvenly(ctx, g, adderFor(p), sources, size)
+	return split.CutEvenly(ctx, g, dag.AdderFor(p), sources, size)
 }
 
 // ReadSplit returns the ranges of one split of a table. See FindSplit.

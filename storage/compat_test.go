@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/dag"
-	"github.com/meshnode/meshnode/storage/internal/unixfs"
 )
 
 // counting embeds a Store and overrides Put to see every block, as a caller's type might.

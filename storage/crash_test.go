@@ -1,3 +1,5 @@
+//go:build e2e
+
 package storage
 
 import (
@@ -15,9 +17,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag/dagtest"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/dag/dagtest"
 )
 
 var (

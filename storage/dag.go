@@ -3,20 +3,21 @@ package storage
 import (
 	"context"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/dag"
 )
 
 // Getter returns blocks by CID. The result has been verified against the CID and must not be
-// modified.
-type Getter interface {
-	Get(ctx context.Context, c protocol.CID) ([]byte, error)
-}
+// modified. Its only method is
+//
+//	Get(ctx context.Context, c protocol.CID) ([]byte, error)
+type Getter = dag.Getter
 
-// Putter stores a block if data matches its CID. Put must not retain data after it returns.
-type Putter interface {
-	Put(ctx context.Context, c protocol.CID, data []byte) error
-}
+// Putter stores a block if data matches its CID. Put must not retain data after it returns. Its only
+// method is
+//
+//	Put(ctx context.Context, c protocol.CID, data []byte) error
+type Putter = dag.Putter
 
 // Adder is a Putter that can compute CIDs itself. Writing to an Adder is faster, because Put has to
 // hash each block a second time to verify it.
@@ -30,14 +31,7 @@ type Adder interface {
 
 // AddBlock stores a block in p and returns its CID.
 func AddBlock(ctx context.Context, p Putter, codec uint64, data []byte) (protocol.CID, error) {
-	if a, ok := p.(Adder); ok && a.Adder() == p {
-		return a.Add(ctx, codec, data)
-	}
-	c := protocol.NewCID(codec, data)
-	if err := p.Put(ctx, c, data); err != nil {
-		return "", err
-	}
-	return c, nil
+	return dag.AdderFor(p).Add(ctx, codec, data)
 }
 
 // Adder implements the Adder interface.
@@ -50,15 +44,6 @@ var (
 	_ Adder = (*Store)(nil)
 	_ Adder = (*Hold)(nil)
 )
-
-// adderFor adapts p to the interface that the internal packages write to.
-func adderFor(p Putter) dag.Adder { return putterAdder{p} }
-
-type putterAdder struct{ p Putter }
-
-func (a putterAdder) Add(ctx context.Context, codec uint64, data []byte) (protocol.CID, error) {
-	return AddBlock(ctx, a.p, codec, data)
-}
 
 // Links returns the CIDs that block c links to, in order. It returns an error if the block is
 // malformed or links to a type of CID that the mesh does not store.
@@ -77,7 +62,7 @@ func Walk(ctx context.Context, g Getter, root protocol.CID, visit func(c protoco
 
 // PutDoc stores v as a dag-cbor block and returns its CID and encoding.
 func PutDoc(ctx context.Context, p Putter, v any) (protocol.CID, []byte, error) {
-	return dag.PutDoc(ctx, adderFor(p), v)
+	return dag.PutDoc(ctx, dag.AdderFor(p), v)
 }
 
 // GetDoc decodes a block that PutDoc stored into v.

@@ -5,8 +5,9 @@ import (
 	"io/fs"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/unixfs"
 )
 
 // DirEntry is a file, a directory or a symbolic link below a stored directory.
@@ -22,7 +23,7 @@ type DirEntry struct {
 // PutDirectory stores a UnixFS directory with the entries and their attributes. It adds the parents that
 // are not listed. It only links the content of files, which the caller must store.
 func PutDirectory(ctx context.Context, p Putter, entries []DirEntry) (protocol.CID, error) {
-	return unixfs.PutEntries(ctx, adderFor(p), convert(entries, func(e DirEntry) unixfs.Entry { return unixfs.Entry(e) }))
+	return unixfs.PutEntries(ctx, dag.AdderFor(p), convert(entries, func(e DirEntry) unixfs.Entry { return unixfs.Entry(e) }))
 }
 
 // ListDirectory lists everything below a directory, with each parent before its entries. It may fail for

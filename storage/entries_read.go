@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/dag"
 )
 
 // A name with one record is stored as that signed record, a CBOR map. A name with several is stored

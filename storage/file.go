@@ -4,8 +4,9 @@ import (
 	"context"
 	"io"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/unixfs"
 )
 
 // ChunkSize is the size of a file's leaf blocks.
@@ -13,7 +14,7 @@ const ChunkSize = unixfs.ChunkSize
 
 // Write stores the content of r as a file and returns its root and size.
 func Write(ctx context.Context, p Putter, r io.Reader) (root protocol.CID, size int64, err error) {
-	return unixfs.Write(ctx, adderFor(p), r)
+	return unixfs.Write(ctx, dag.AdderFor(p), r)
 }
 
 // File reads a file's content, fetching blocks on demand. It checks sizes as blocks arrive, so an
@@ -72,7 +73,7 @@ type Part struct {
 // their content. It returns the root and size of the result. A single part is returned unchanged,
 // and no parts produce the empty file.
 func Concat(ctx context.Context, p Putter, parts []Part) (protocol.CID, int64, error) {
-	return unixfs.Concat(ctx, adderFor(p), convert(parts, func(part Part) unixfs.Part { return unixfs.Part(part) }))
+	return unixfs.Concat(ctx, dag.AdderFor(p), convert(parts, func(part Part) unixfs.Part { return unixfs.Part(part) }))
 }
 
 // Parts returns the count files that a tree of Concat calls joined, ConcatWidth per node, level by
@@ -89,7 +90,7 @@ type Partitions struct{ impl *unixfs.Partitions }
 // NewPartitions returns a writer that stores partitions in p. With a chunked kind of checksum, each
 // large partition gets blocks of its own.
 func NewPartitions(ctx context.Context, p Putter, sums protocol.SumKind) *Partitions {
-	return &Partitions{unixfs.NewPartitions(ctx, adderFor(p), sums)}
+	return &Partitions{unixfs.NewPartitions(ctx, dag.AdderFor(p), sums)}
 }
 
 // Write appends to the current partition. It returns an error if this or an earlier block could not

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag/dagtest"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/dag/dagtest"
 )
 
 // TestPartitionsOnAFullDisk checks that the writer returns the store's error.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/meshnode/meshnode/internal/ipld/extent"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/extent"
 )
 
 // maxHeld is the number of blocks that a Hold tracks individually, at 16 bytes each. That covers 4

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"testing"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag/dagtest"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/dag/dagtest"
 )
 
 // memory adds test conveniences to an in-memory block store.

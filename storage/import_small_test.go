@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag/dagtest"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/dag/dagtest"
 )
 
 // TestImportSmall checks that ImportSmall agrees with Import, holds what it stores, and leaves every

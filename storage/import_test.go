@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag/dagtest"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/dag/dagtest"
 )
 
 // TestDirectoryRoundTrip imports and exports a directory with links, unusual names and scripts.

@@ -7,8 +7,9 @@ import (
 	"os"
 	"slices"
 
-	"github.com/meshnode/meshnode/storage/internal/extent"
-	"github.com/meshnode/meshnode/storage/internal/unixfs"
+	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/ipld/extent"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 )
 
 // ErrChanged means that a file that is read in place was overwritten or truncated.
@@ -44,7 +45,7 @@ func ImportInPlace(ctx context.Context, p Putter, h *Hold, path string, progress
 		}
 		return nil
 	}
-	imported, err := unixfs.ImportInPlace(ctx, adderFor(p), refer, path, progress)
+	imported, err := unixfs.ImportInPlace(ctx, dag.AdderFor(p), refer, path, progress)
 	return Imported(imported), err
 }
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/dag"
 	"github.com/meshnode/meshnode/storage/internal/integrity"
 )
 

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag/dagtest"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/dag/dagtest"
 )
 
 const leafSize = 100_000

@@ -16,11 +16,11 @@ import (
 
 	"golang.org/x/crypto/chacha20"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/ipld/dag/dagtest"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/dag"
-	"github.com/meshnode/meshnode/storage/internal/dag/dagtest"
-	"github.com/meshnode/meshnode/storage/internal/unixfs"
 )
 
 // TestKubosOwnVectors compares our CIDs with those in Kubo's tests of its unixfs-v1-2025 profile

@@ -4,8 +4,9 @@ import (
 	"context"
 	"io"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/ipld/split"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/split"
 )
 
 // NamedRange is a range of a file that must be read whole, such as a row group of a Parquet file.
@@ -18,7 +19,7 @@ type NamedRange struct {
 // PlanRanges packs ranges, in order, into splits whose weight is at most size, and stores the split
 // table. A heavier range becomes a split of its own. Adjacent ranges within a split are joined.
 func PlanRanges(ctx context.Context, p Putter, ranges []NamedRange, size int64) (table protocol.CID, t protocol.SplitTable, err error) {
-	return split.PlanRanges(ctx, adderFor(p), convert(ranges, func(r NamedRange) split.NamedRange { return split.NamedRange(r) }), size)
+	return split.PlanRanges(ctx, dag.AdderFor(p), convert(ranges, func(r NamedRange) split.NamedRange { return split.NamedRange(r) }), size)
 }
 
 // DefaultSplitSize returns the size that CutInputs chooses for an input size and a number of slots.

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package storage
 
 import (
@@ -18,8 +20,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag/dagtest"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/dag/dagtest"
 )
 
 var outages = flag.Int("outages", 8, "how many stores TestPowerCuts has lose their power, three times each")

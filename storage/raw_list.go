@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/dag"
 )
 
 // listPageSize is the number of small blocks listed per iterator, so that a slow scan does not pin

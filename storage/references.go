@@ -7,8 +7,8 @@ import (
 	"slices"
 	"syscall"
 
+	"github.com/meshnode/meshnode/internal/ipld/extent"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/extent"
 )
 
 // maxInPlaceFiles limits the files that a store keeps open for imports in place, and maxOpenFiles

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/dag"
 )
 
 // Roots describes the content of a store as DAGs.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag/dagtest"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/dag/dagtest"
 )
 
 // TestRoots stores files, directories and loose blocks. Every useful block must be under exactly

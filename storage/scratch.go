@@ -8,9 +8,9 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/meshnode/meshnode/internal/ipld/extent"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/extent"
-	"github.com/meshnode/meshnode/storage/internal/unixfs"
 )
 
 // maxScratchMemory is how much of a store's scratch files is kept in memory, so that a small shuffle

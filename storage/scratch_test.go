@@ -7,8 +7,8 @@ import (
 	"io"
 	"testing"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag/dagtest"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/dag/dagtest"
 )
 
 // partitions are empty, in a shared block, and in blocks of their own.

@@ -3,8 +3,9 @@ package storage
 import (
 	"context"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/unixfs"
 )
 
 // Layout lists the pieces by which a file or directory is spread over several nodes. Every node derives
@@ -17,7 +18,7 @@ type Layout struct {
 // LayOut returns the layout of the DAG under root, and stores the documents of its segments in p. It
 // reads no leaves.
 func LayOut(ctx context.Context, g Getter, p Putter, root protocol.CID) (Layout, error) {
-	l, err := unixfs.LayOut(ctx, g, adderFor(p), root)
+	l, err := unixfs.LayOut(ctx, g, dag.AdderFor(p), root)
 	return Layout{l.Segments, l.Inner}, err
 }
 
@@ -35,21 +36,17 @@ func (s *Segmenter) Add(leaf protocol.CID, size int64) (complete bool) { return 
 // Cut stores the document of the open segment and begins the next one. It returns the zero CID if the
 // segment has no leaves.
 func (s *Segmenter) Cut(ctx context.Context, p Putter) (protocol.CID, error) {
-	return s.impl.Cut(ctx, adderFor(p))
+	return s.impl.Cut(ctx, dag.AdderFor(p))
 }
 
 // ImportInOrder is like Import, but passes the leaves to p one at a time, in the order of the layout.
 func ImportInOrder(ctx context.Context, p Putter, path string, report func(bytes int64)) (Imported, error) {
-	imported, err := unixfs.ImportInOrder(ctx, adderFor(p), path, report)
+	imported, err := unixfs.ImportInOrder(ctx, dag.AdderFor(p), path, report)
 	return Imported(imported), err
 }
 
 // Discard is a Putter that stores nothing, for computing CIDs.
-var Discard Putter = discard{}
-
-type discard struct{}
-
-func (discard) Put(context.Context, protocol.CID, []byte) error { return nil }
+var Discard = dag.Discard
 
 // MaxTail is the length of the longest tail that a File requests from a TailGetter.
 const MaxTail = unixfs.MaxTail

@@ -5,8 +5,9 @@ import (
 	"io"
 
 	"github.com/meshnode/meshnode/internal/dataflow/csvfile"
+	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/ipld/split"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/split"
 )
 
 // ErrBinary is wrapped by the error for a binary file among inputs that must be text. See
@@ -85,7 +86,7 @@ type Source struct {
 // produce the same table, unless Cut.Gather is set.
 func CutInputs(ctx context.Context, g Getter, p Putter, inputs []Source, cut Cut) (table protocol.CID, t protocol.SplitTable, err error) {
 	sources := convert(inputs, func(s Source) split.Source { return split.Source(s) })
-	return split.CutInputs(ctx, g, adderFor(p), sources, split.Cut(cut))
+	return split.CutInputs(ctx, g, dag.AdderFor(p), sources, split.Cut(cut))
 }
 
 // Piece is a byte range of a file.
@@ -102,12 +103,12 @@ func PlanPiecesOf(ctx context.Context, g Getter, p Putter, files []protocol.CID,
 	pieces := convert(splits, func(pieces []Piece) []split.Piece {
 		return convert(pieces, func(piece Piece) split.Piece { return split.Piece(piece) })
 	})
-	return split.PlanPieces(ctx, g, adderFor(p), files, pieces)
+	return split.PlanPieces(ctx, g, dag.AdderFor(p), files, pieces)
 }
 
 // EmptySplits stores a table of n empty splits, for tasks that generate their output.
 func EmptySplits(ctx context.Context, p Putter, n int) (table protocol.CID, err error) {
-	return split.EmptySplits(ctx, adderFor(p), n)
+	return split.EmptySplits(ctx, dag.AdderFor(p), n)
 }
 
 // Split is the input of a task: ranges of files and the format of their records. See

@@ -12,9 +12,10 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/ipld/extent"
 	"github.com/meshnode/meshnode/internal/sys/disk"
 	"github.com/meshnode/meshnode/storage/internal/account"
-	"github.com/meshnode/meshnode/storage/internal/extent"
 	"github.com/meshnode/meshnode/storage/internal/integrity"
 )
 
@@ -23,11 +24,11 @@ var (
 	// ErrInUse means that another process or Store has the directory open.
 	ErrInUse = errors.New("in use by another process")
 	// ErrNotFound means that the block or key is not in this store.
-	ErrNotFound = errors.New("not in this store")
+	ErrNotFound = dag.ErrNotFound
 	// ErrFull means that the disk is full or the quota is exhausted.
 	ErrFull = disk.ErrFull
 	// ErrMismatch means that a block's bytes do not match its CID.
-	ErrMismatch = errors.New("the data does not match the CID")
+	ErrMismatch = dag.ErrMismatch
 	// ErrClosed means that the store was closed.
 	ErrClosed = disk.ErrClosed
 )

@@ -4,8 +4,9 @@ import (
 	"context"
 	"io/fs"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/unixfs"
 )
 
 // Imported is the result of an import.
@@ -26,7 +27,7 @@ type Imported struct {
 // If report is not nil, it is called with the number of bytes stored so far. The calls do not
 // overlap.
 func Import(ctx context.Context, p Putter, path string, report func(bytes int64)) (Imported, error) {
-	imported, err := unixfs.Import(ctx, adderFor(p), path, report)
+	imported, err := unixfs.Import(ctx, dag.AdderFor(p), path, report)
 	return Imported(imported), err
 }
 

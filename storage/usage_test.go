@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag/dagtest"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage/internal/dag/dagtest"
 )
 
 // TestUseSparesCandidates tries each kind of use between two collections.

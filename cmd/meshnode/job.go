@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
@@ -16,6 +17,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/job/jobname"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -26,8 +28,9 @@ func newJob(a *app) *cobra.Command {
 		use:   "job",
 		short: "List jobs, get their logs and results, or cancel them",
 		details: `These commands work from any node, even if the submitter is offline. JOB is a job's ID, a
-prefix of the ID, or its name (--name). A name means the newest such job. For a service
-or a schedule, it prefers your own, and one that has not ended.`,
+prefix of the ID, its name (--name), or MEMBER/NAME. A name means your own newest such job.
+If you have none, it means another member's, but cancel and rm refuse if several members
+have one. For a service or a schedule, it prefers a version that has not ended.`,
 		example: `meshnode job ls
 meshnode job logs -f train
 meshnode job result train --files .
@@ -43,7 +46,7 @@ meshnode job cancel train`,
 // onJob resolves the first argument of a command to a job.
 func onJob(run func(*invocation, protocol.CID) error) func(*invocation) error {
 	return func(x *invocation) error {
-		job, err := x.job(x.args[0])
+		job, err := x.job(x.args[0], api.UseRead)
 		if err != nil {
 			return err
 		}
@@ -51,10 +54,10 @@ func onJob(run func(*invocation, protocol.CID) error) func(*invocation) error {
 	}
 }
 
-// eachJob calls do for the job of each argument. It returns the last error and prints the others.
-func eachJob(x *invocation, do func(text string, job protocol.CID) error) (failed error) {
+// endJobs calls do to cancel or remove the job of each argument. It returns the last error and prints the others.
+func endJobs(x *invocation, do func(text string, job protocol.CID) error) (failed error) {
 	for _, text := range x.args {
-		job, err := x.job(text)
+		job, err := x.job(text, api.UseEnd)
 		if err == nil {
 			err = do(text, job)
 		}
@@ -69,8 +72,8 @@ func eachJob(x *invocation, do func(text string, job protocol.CID) error) (faile
 }
 
 // job resolves a job's name or ID.
-func (x *invocation) job(text string) (protocol.CID, error) {
-	job, err := resolve.Job(x.ctx, x.node, text, os.Stderr)
+func (x *invocation) job(text string, use api.JobUse) (protocol.CID, error) {
+	job, err := resolve.Job(x.ctx, x.node, text, use, os.Stderr)
 	if err != nil {
 		return "", clierr.WithHint(err, "list the jobs with: "+x.Command()+" job ls")
 	}
@@ -156,7 +159,7 @@ cannot be cancelled, the others still are, and the exit status is 1.`,
 		example: "meshnode job cancel JOB\nmeshnode job cancel train evaluate\nmeshnode job cancel sweep --task 17",
 		args:    atLeast(1, "one or more jobs"),
 		onNode: func(x *invocation) error {
-			return eachJob(x, func(text string, job protocol.CID) error { return cancelJob(x, text, job, task) })
+			return endJobs(x, func(text string, job protocol.CID) error { return cancelJob(x, text, job, task) })
 		},
 	})
 	cmd.Flags().StringVar(&task, "task", "", "cancel only this task of submit or each: an index of an array, STAGE/INDEX, or a schedule's next run with next")
@@ -188,7 +191,7 @@ func cancelJob(x *invocation, text string, job protocol.CID, task string) (err e
 // noteOtherVersions names the versions of a service or schedule that outlast a canceled one.
 func noteOtherVersions(x *invocation, job protocol.CID) error {
 	canceled, err := x.node.JobStatus(x.ctx, job)
-	if err != nil || !resolve.HasVersions(canceled) {
+	if err != nil || !jobname.HasVersions(canceled) {
 		return err
 	}
 	versions, err := resolve.OpenVersions(x.ctx, x.node, canceled.Name)
@@ -214,7 +217,7 @@ cannot be removed, the others still are, and the exit status is 1.`,
 		json:    true,
 		onNode: func(x *invocation) error {
 			all, unconfirmed := []node.RemovedJob{}, 0
-			failed := eachJob(x, func(_ string, job protocol.CID) error {
+			failed := endJobs(x, func(_ string, job protocol.CID) error {
 				removed, err := route.RemoveJob.Call(x.ctx, x.node, job)
 				if errors.Is(err, node.ErrNotFinished) {
 					err = cause.Reword(err, fmt.Sprintf("job %s has not ended, so it cannot be removed", job))

@@ -3,6 +3,7 @@ package main_test
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -61,8 +62,9 @@ var testBinary = sync.OnceValues(func() (string, error) {
 		return bin, nil
 	}
 	bin := filepath.Join(os.Getenv("MESHNODE_TEST_SHARED"), "meshnode")
-	// The build inherits the settings of go test. With others, it would compile every package again.
-	cmd := exec.Command("go", "build", "-ldflags=-w", "-o", bin, ".")
+	// The build inherits the settings of go test. With others, it would compile every package again. Unlike
+	// go build, go run keeps the linked program in its cache, where the demo may have left it.
+	cmd := exec.Command("go", "run", "-exec", "cp", ".", bin)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("building the binary: %w\n%s", err, out)
 	}
@@ -284,3 +286,14 @@ func eventually(t *testing.T, what string, yes func() bool) {
 		time.Sleep(20 * time.Millisecond) // polling interval
 	}
 }
+
+// json runs the command with --json and decodes what it prints.
+func (p *process) json(v any, args ...string) {
+	p.t.Helper()
+	out := p.must(append(args, "--json")...)
+	if err := decode(out, v); err != nil {
+		p.t.Fatalf("%v --json prints %q: %v", args, out, err)
+	}
+}
+
+func decode(out string, v any) error { return json.Unmarshal([]byte(out), v) }

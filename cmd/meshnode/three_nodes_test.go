@@ -1,7 +1,8 @@
+//go:build e2e
+
 package main_test
 
 import (
-	"encoding/json"
 	"os/exec"
 	"path/filepath"
 	"strconv"
@@ -128,17 +129,6 @@ type jobStatus struct {
 	Workers    map[string]int `json:"workers"`
 	Error      string         `json:"error"`
 }
-
-// json runs the command with --json and decodes what it prints.
-func (p *process) json(v any, args ...string) {
-	p.t.Helper()
-	out := p.must(append(args, "--json")...)
-	if err := decode(out, v); err != nil {
-		p.t.Fatalf("%v --json prints %q: %v", args, out, err)
-	}
-}
-
-func decode(out string, v any) error { return json.Unmarshal([]byte(out), v) }
 
 // checkVersions checks that peer ls shows the version of the program for every node.
 func checkVersions(t *testing.T, p *process) {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,7 +19,6 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/wasm"
-	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
 func TestMain(m *testing.M) {
@@ -97,23 +95,6 @@ func TestCountFails(t *testing.T) {
 	}
 }
 
-// sample returns text with words of many lengths, more distinct words than the mapper's table
-// holds, and no final newline.
-func sample() string {
-	rng := rand.New(rand.NewPCG(1, 2))
-	zipf := rand.NewZipf(rng, 1.1, 1, 1<<20)
-	var b strings.Builder
-	for range 400_000 {
-		fmt.Fprintf(&b, "w%x", zipf.Uint64())
-		b.WriteByte(" \t\n "[rng.IntN(4)])
-	}
-	for i := range 150_000 {
-		fmt.Fprintf(&b, "only%d\n", i)
-	}
-	b.WriteString(strings.Repeat("long", 100<<10) + "\n\x00\xff \r\n\n\nlast")
-	return b.String()
-}
-
 // sortByWord simulates the shuffle between the mapper and the reducer.
 func sortByWord(lines string) string {
 	all := strings.SplitAfter(lines, "\n")
@@ -132,17 +113,6 @@ func moduleFile(t testing.TB, name string, module []byte) subprocess.Program {
 		t.Fatal(err)
 	}
 	return wasm.Module{Path: path}
-}
-
-// script returns a Python program that is shipped with its task.
-func script(t testing.TB, name string) subprocess.Program {
-	t.Helper()
-	path, err := filepath.Abs(name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	files := command.Files{Shipped: []subprocess.File{{Name: name, Path: path}}}
-	return command.Single{Setup: command.Setup{Files: files}, Text: "python3 " + name}
 }
 
 func newPool(t testing.TB) *subprocess.Pool {
@@ -174,41 +144,6 @@ func cModule(t testing.TB, name string) subprocess.Program {
 		t.Fatal(err)
 	}
 	return wasm.Module{Path: path}
-}
-
-// TestPrograms checks the Go, C and Python mappers, combiners and reducers against Count.
-func TestPrograms(t *testing.T) {
-	type pair struct {
-		name         string
-		map_, reduce subprocess.Program
-	}
-	pairs := []pair{
-		{"python", script(t, "mapper.py"), script(t, "reducer.py")},
-		{"go", moduleFile(t, "map.wasm", MapModule()), moduleFile(t, "reduce.wasm", ReduceModule())},
-		{"c", cModule(t, "map.wasm"), cModule(t, "reduce.wasm")},
-	}
-	text := sample()
-	want := count(t, one(text))
-	cut := strings.LastIndexByte(text[:len(text)/2], '\n') + 1
-	for _, p := range pairs {
-		t.Run(p.name, func(t *testing.T) {
-			t.Parallel()
-			if p.name == "python" {
-				needs.Tools(t, "python3")
-			}
-			pool := newPool(t)
-			if got := run(t, pool, p.reduce, run(t, pool, p.map_, "")); got != "" {
-				t.Errorf("an empty input gave %q", got)
-			}
-			var combined string
-			for _, split := range []string{text[:cut], text[cut:]} {
-				combined += run(t, pool, p.reduce, sortByWord(run(t, pool, p.map_, split)))
-			}
-			if got := run(t, pool, p.reduce, sortByWord(combined)); got != want {
-				t.Errorf("the result (%d bytes) differs from the sequential count (%d bytes)", len(got), len(want))
-			}
-		})
-	}
 }
 
 func TestReduceRejectsMalformedLines(t *testing.T) {

@@ -1,9 +1,13 @@
 package dataset
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -12,6 +16,8 @@ import (
 	"github.com/meshnode/meshnode/internal/dataflow/record"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/frontend/flow/flowtest"
+	"github.com/meshnode/meshnode/internal/server/nodeapi"
+	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -109,4 +115,42 @@ func group[K comparable, V any](pairs []Pair[K, V]) map[K][]V {
 		out[p.Key] = append(out[p.Key], p.Value)
 	}
 	return out
+}
+
+// brokenVar names a directory. A copy of the test binary below it does not start.
+const brokenVar = "TEST_BROKEN_BELOW"
+
+// beforeInit stands for a program's package initialization, and for the dynamic loader.
+func beforeInit() {
+	if os.Getenv("MESHNODE_WORKER") == "" {
+		return
+	}
+	fmt.Println("initializing")
+	if dir := os.Getenv(brokenVar); dir != "" && strings.HasPrefix(os.Args[0], dir) {
+		fmt.Fprintln(os.Stderr, "error while loading shared libraries: libgone.so")
+		syscall.Exit(127) // like the loader, it runs none of the exit hooks of Go
+	}
+}
+
+// connect serves a node's socket and connects to it.
+func connect(t *testing.T, n *node.Node) *Mesh {
+	t.Helper()
+	server, err := nodeapi.Listen(n, n.Status().Dir, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	served := make(chan error, 1)
+	go func() { served <- server.Run(ctx) }()
+	mesh, err := Connect(n.Status().Dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		stop()
+		if err := errors.Join(mesh.Close(), <-served, server.Close()); err != nil {
+			t.Error(err)
+		}
+	})
+	return mesh
 }

@@ -1,8 +1,9 @@
+//go:build e2e
+
 package dataset
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"log"
@@ -17,26 +18,10 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
-	"github.com/meshnode/meshnode/internal/server/nodeapi"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/testnet"
 )
-
-// brokenVar names a directory. A copy of the test binary below it does not start.
-const brokenVar = "TEST_BROKEN_BELOW"
-
-// beforeInit stands for a program's package initialization, and for the dynamic loader.
-func beforeInit() {
-	if os.Getenv("MESHNODE_WORKER") == "" {
-		return
-	}
-	fmt.Println("initializing")
-	if dir := os.Getenv(brokenVar); dir != "" && strings.HasPrefix(os.Args[0], dir) {
-		fmt.Fprintln(os.Stderr, "error while loading shared libraries: libgone.so")
-		syscall.Exit(127) // like the loader, it runs none of the exit hooks of Go
-	}
-}
 
 var (
 	// mixed has a zip, a sort, side inputs, a join that spills, and functions that print.
@@ -91,29 +76,6 @@ var (
 		})
 	})
 )
-
-// connect serves a node's socket and connects to it.
-func connect(t *testing.T, n *node.Node) *Mesh {
-	t.Helper()
-	server, err := nodeapi.Listen(n, n.Status().Dir, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, stop := context.WithCancel(t.Context())
-	served := make(chan error, 1)
-	go func() { served <- server.Run(ctx) }()
-	mesh, err := Connect(n.Status().Dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		stop()
-		if err := errors.Join(mesh.Close(), <-served, server.Close()); err != nil {
-			t.Error(err)
-		}
-	})
-	return mesh
-}
 
 func collect[A, T any](t *testing.T, p *Pipeline[A, T], mesh *Mesh, arg A) (*Result[T], []T) {
 	t.Helper()

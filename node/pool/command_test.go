@@ -1,3 +1,5 @@
+//go:build e2e
+
 package pool_test
 
 import (
@@ -23,43 +25,6 @@ import (
 	"github.com/meshnode/meshnode/internal/server/nodeapi"
 	"github.com/meshnode/meshnode/testnet"
 )
-
-// answerVar makes the test binary act as a worker command.
-const answerVar = "POOL_TEST_ANSWER"
-
-// answerIfAsked runs the worker, if answerVar is set. Each reply has the call's text, the node and
-// the process ID.
-func answerIfAsked() {
-	if os.Getenv(answerVar) == "" {
-		return
-	}
-	out := bufio.NewWriter(os.Stdout)
-	say := func(kind frame.Kind, body string) {
-		_, _ = out.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(body)+1)), byte(kind)))
-		_, _ = out.WriteString(body)
-		_ = out.Flush()
-	}
-	say('H', "")
-	for in := bufio.NewReader(os.Stdin); ; {
-		kind, body, err := calls.ReadFrame(in)
-		if err != nil {
-			os.Exit(0)
-		}
-		text := string(body)
-		switch {
-		case kind == 'M':
-			say('M', "heard "+text)
-			continue
-		case text == "hang":
-			time.Sleep(time.Hour)
-		case text == "die":
-			fmt.Fprintln(os.Stderr, "last words")
-			os.Exit(7)
-		}
-		time.Sleep(5 * time.Millisecond)
-		say('R', fmt.Sprintf("%s %s %d", text, os.Getenv("MESHNODE_NODE"), os.Getpid()))
-	}
-}
 
 // socket is a client of a node's socket, as a program in any language would write it.
 type socket struct {

@@ -1,7 +1,9 @@
 package pool_test
 
 import (
+	"bufio"
 	"context"
+	"encoding/binary"
 	"errors"
 	"flag"
 	"fmt"
@@ -14,7 +16,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/frame"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/pool/calls"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/node/pool"
 	"github.com/meshnode/meshnode/testnet"
@@ -230,4 +234,41 @@ func TestNodesDie(t *testing.T) {
 			t.Errorf("%d values, %v", len(got), err)
 		}
 	})
+}
+
+// answerVar makes the test binary act as a worker command.
+const answerVar = "POOL_TEST_ANSWER"
+
+// answerIfAsked runs the worker, if answerVar is set. Each reply has the call's text, the node and
+// the process ID.
+func answerIfAsked() {
+	if os.Getenv(answerVar) == "" {
+		return
+	}
+	out := bufio.NewWriter(os.Stdout)
+	say := func(kind frame.Kind, body string) {
+		_, _ = out.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(body)+1)), byte(kind)))
+		_, _ = out.WriteString(body)
+		_ = out.Flush()
+	}
+	say('H', "")
+	for in := bufio.NewReader(os.Stdin); ; {
+		kind, body, err := calls.ReadFrame(in)
+		if err != nil {
+			os.Exit(0)
+		}
+		text := string(body)
+		switch {
+		case kind == 'M':
+			say('M', "heard "+text)
+			continue
+		case text == "hang":
+			time.Sleep(time.Hour)
+		case text == "die":
+			fmt.Fprintln(os.Stderr, "last words")
+			os.Exit(7)
+		}
+		time.Sleep(5 * time.Millisecond)
+		say('R', fmt.Sprintf("%s %s %d", text, os.Getenv("MESHNODE_NODE"), os.Getpid()))
+	}
 }

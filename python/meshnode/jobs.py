@@ -15,7 +15,7 @@ from ._files.contents import is_inside
 from ._files.file_receiver import Receiver
 from ._files.project_files import expand, hint, in_tree
 from ._files.stray_files import Unsent
-from ._jobs import lookup, naming, records, submission
+from ._jobs import lookup, naming, records, resolving, submission
 from ._jobs.attempt import Attempt
 from ._jobs.progress import Progress
 from ._pickling import unpickling
@@ -75,12 +75,14 @@ def attach(name_or_id: str) -> Job:
         job = meshnode.attach("sweep")
         print(job.status())
 
-    A name selects the newest job with that name, and a prefix of an ID is enough. It raises
-    UnknownJobError if no job matches.
+    A name selects this node's newest job with that name, or else another member's. MEMBER/NAME and a
+    prefix of an ID work too. Results are unpickled, so a member that has only the role submit must be
+    named in one of these two ways. It raises UnknownJobError if no job matches.
     """
     if not isinstance(name_or_id, str):
         raise TypeError(f"attach takes the name or ID of a job, not {name_or_id!r}")
-    return Job(lookup.find(name_or_id))
+    found = resolving.resolve(name_or_id)
+    return Job(lookup.attempts(found), ambiguous=found.ambiguous)
 
 
 class Job:
@@ -97,8 +99,9 @@ class Job:
     not stop the job. A Job is not safe for concurrent use.
     """
 
-    def __init__(self, attempts: list[Attempt]) -> None:
+    def __init__(self, attempts: list[Attempt], *, ambiguous: bool = False) -> None:
         self._attempts = attempts
+        self._ambiguous = ambiguous
         self._root = os.getcwd()
         self._files = Receiver(self._root, attempts[0].id)
         self._unsent = Unsent(self._root, functools.partial(hint, self._root, ()))
@@ -163,7 +166,9 @@ class Job:
 
     def cancel(self) -> None:
         """Stops the job if it is running. The results so far remain, and retry runs the other items."""
-        self._attempts += lookup.later(self._attempts[-1])
+        if self._ambiguous:
+            raise resolving.ambiguous_cancel(self.name)
+        self._attempts += lookup.later(self._attempts)
         api.cancel(self._attempts[-1].id)
 
     def retry(self, function: Callable[[Any], Any], **options: Any) -> Job:
@@ -174,7 +179,7 @@ class Job:
         submission.check_function(function)
         checked = submission.Options.check(**options).keywords()  # before a long wait
         options = {keyword: checked[keyword] for keyword in options}
-        self._attempts += lookup.later(self._attempts[-1])  # another program may have retried it
+        self._attempts += lookup.later(self._attempts)  # another program may have retried it
         failed = sorted(index for index, owner in self._completed(None) if "error" in owner.outcomes[index])
         if failed:
             last = self._attempts[-1]

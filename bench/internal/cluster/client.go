@@ -8,7 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/data/meshfs"
+	"github.com/meshnode/meshnode/internal/data/meshfs/treewalk"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
@@ -187,7 +187,7 @@ func (c *Client) Tree() *Tree { return &Tree{c.Client.Tree()} }
 
 // Walk calls each for a path and everything below it.
 func (t *Tree) Walk(ctx context.Context, path string, each func(api.FileInfo) error) error {
-	return meshfs.Walk(ctx, t, path, each)
+	return treewalk.Walk(ctx, t, path, each)
 }
 
 // BatchClient is a client for jobs of shell commands.

@@ -11,9 +11,9 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/remote"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage"
 )
 
 // Export is like Download for a target in a bucket. A prefix that has objects counts as a directory.
@@ -72,7 +72,7 @@ func appendFiles(ctx context.Context, t *localapi.Tree, files []remote.File, inf
 // ExportCID writes a file or a directory to a new target in a bucket.
 func ExportCID(ctx context.Context, c *localapi.Client, root protocol.CID, to remote.Target, report api.Progress) error {
 	var files []remote.File
-	err := fs.WalkDir(storage.NewFS(ctx, c.Blocks(), root), ".", func(name string, e fs.DirEntry, err error) error {
+	err := fs.WalkDir(unixfs.NewFS(ctx, c.Blocks(), root), ".", func(name string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() {
 			return err
 		}
@@ -92,7 +92,7 @@ func ExportCID(ctx context.Context, c *localapi.Client, root protocol.CID, to re
 	return err
 }
 
-// fileOf converts an entry of a storage.FS.
+// fileOf converts an entry of a unixfs.FS.
 func fileOf(c *localapi.Client, name string, info fs.FileInfo) remote.File {
 	if name == "." {
 		name = ""

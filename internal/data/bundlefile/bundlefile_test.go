@@ -13,9 +13,10 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	_ "github.com/meshnode/meshnode/internal/testkit/needs/needstest"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage"
 )
 
 // blocks is a store in memory.
@@ -30,7 +31,7 @@ func (b blocks) Get(_ context.Context, c protocol.CID) ([]byte, error) {
 	if data, ok := b[c]; ok {
 		return data, nil
 	}
-	return nil, storage.ErrNotFound
+	return nil, dag.ErrNotFound
 }
 
 func (b blocks) size() (n int) {
@@ -73,7 +74,7 @@ func store(t rapid.TB, b blocks, members [][]byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f, err := storage.NewFile(context.Background(), b, set.CID)
+	f, err := unixfs.NewFile(context.Background(), b, set.CID)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,7 +86,7 @@ func store(t rapid.TB, b blocks, members [][]byte) {
 }
 
 func TestMembersAreAtTheirRanges(t *testing.T) {
-	size := rapid.OneOf(rapid.IntRange(0, 100), rapid.IntRange(packSize-2, packSize+2), rapid.SampledFrom([]int{frameSize, storage.ChunkSize + 1}))
+	size := rapid.OneOf(rapid.IntRange(0, 100), rapid.IntRange(packSize-2, packSize+2), rapid.SampledFrom([]int{frameSize, unixfs.ChunkSize + 1}))
 	rapid.Check(t, func(t *rapid.T) {
 		store(t, blocks{}, randomMembers(0, rapid.SliceOfN(size, 0, 5).Draw(t, "sizes")...))
 	})

@@ -8,8 +8,9 @@ import (
 	"io"
 	"slices"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage"
 )
 
 // packSize is the size from which a member has a DAG of its own, the same as if it were added
@@ -19,7 +20,7 @@ const packSize = 64 << 10
 
 // Store stores the members that an Encoder wrote to r, and returns the bundle. It fails with
 // api.ErrInput if r fails or ends inside a member.
-func Store(ctx context.Context, put storage.Putter, r io.Reader) (storage.Part, error) {
+func Store(ctx context.Context, put dag.Putter, r io.Reader) (unixfs.Part, error) {
 	s := &storer{put: put}
 	buf := make([]byte, packSize)
 	for member := (&decoder{r: bufio.NewReaderSize(r, packSize)}); member.next(); {
@@ -31,19 +32,19 @@ func Store(ctx context.Context, put storage.Putter, r io.Reader) (storage.Part, 
 			err = s.addSmall(ctx, buf[:n])
 		}
 		if err != nil {
-			return storage.Part{}, err
+			return unixfs.Part{}, err
 		}
 	}
 	if err := s.endPack(ctx); err != nil {
-		return storage.Part{}, err
+		return unixfs.Part{}, err
 	}
 	return Join(ctx, put, s.parts)
 }
 
 // storer collects the parts of a bundle: large members, and packs of small ones.
 type storer struct {
-	put   storage.Putter
-	parts []storage.Part
+	put   dag.Putter
+	parts []unixfs.Part
 	pack  bytes.Buffer
 }
 
@@ -58,7 +59,7 @@ func (s *storer) addLarge(ctx context.Context, member io.Reader) error {
 // pack, with a probability proportional to its size, so a change leaves the other packs as they were.
 func (s *storer) addSmall(ctx context.Context, member []byte) error {
 	s.pack.Write(member)
-	if int(crc32.ChecksumIEEE(member)%packSize) < len(member) || s.pack.Len() > storage.ChunkSize-packSize {
+	if int(crc32.ChecksumIEEE(member)%packSize) < len(member) || s.pack.Len() > unixfs.ChunkSize-packSize {
 		return s.endPack(ctx)
 	}
 	return nil
@@ -72,8 +73,8 @@ func (s *storer) endPack(ctx context.Context) error {
 }
 
 func (s *storer) write(ctx context.Context, r io.Reader) error {
-	root, size, err := storage.Write(ctx, s.put, r)
-	s.parts = append(s.parts, storage.Part{CID: root, Size: size})
+	root, size, err := unixfs.Write(ctx, dag.AdderFor(s.put), r)
+	s.parts = append(s.parts, unixfs.Part{CID: root, Size: size})
 	return err
 }
 
@@ -82,9 +83,9 @@ func (s *storer) write(ctx context.Context, r io.Reader) error {
 const joinWidth = 32
 
 // Join concatenates any number of stored files without copying them.
-func Join(ctx context.Context, put storage.Putter, parts []storage.Part) (whole storage.Part, err error) {
+func Join(ctx context.Context, put dag.Putter, parts []unixfs.Part) (whole unixfs.Part, err error) {
 	if len(parts) > protocol.ConcatWidth {
-		var joined []storage.Part
+		var joined []unixfs.Part
 		for group := range slices.Chunk(parts, joinWidth) {
 			if whole, err = Join(ctx, put, group); err != nil {
 				return whole, err
@@ -93,6 +94,6 @@ func Join(ctx context.Context, put storage.Putter, parts []storage.Part) (whole 
 		}
 		return Join(ctx, put, joined)
 	}
-	whole.CID, whole.Size, err = storage.Concat(ctx, put, parts)
+	whole.CID, whole.Size, err = unixfs.Concat(ctx, dag.AdderFor(put), parts)
 	return whole, err
 }

@@ -12,9 +12,6 @@ import (
 	"github.com/meshnode/meshnode/storage"
 )
 
-// KeyDir is the directory in a node's directory that holds its keys.
-const KeyDir = "mesh"
-
 // Import stores a local file or directory in hold. If it fails, it leaves no new blocks behind, so a
 // file that is too large does not fill the disk. It refuses a node's keys with api.ErrInput, because
 // every member could read them.
@@ -70,7 +67,7 @@ func CheckImport(path string) error {
 
 func keyError(key string) error {
 	home := filepath.Dir(key)
-	if filepath.Base(home) == KeyDir {
+	if filepath.Base(home) == datadir.Name {
 		home = filepath.Dir(home)
 	}
 	return fmt.Errorf("%w: %s is the home of a node, and anyone who reads %s in it can impersonate that node; "+

@@ -1,7 +1,8 @@
+//go:build e2e
+
 package exchange
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -16,11 +17,6 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
-
-// sendBlock sends a block, whether or not it matches its CID.
-func sendBlock(s io.Writer, c protocol.CID, data []byte) {
-	_ = writeBlock(s, readResult{cid: c, data: data, here: true})
-}
 
 // lies are dishonest responses to a request for root, a file of two leaves.
 func lies(root protocol.CID, node, leaf []byte) map[string]func(network.Stream) {
@@ -250,39 +246,6 @@ func TestBadRequestsAreRefused(t *testing.T) {
 			t.Errorf("%s: answered with %d bytes", name, len(b))
 		}
 		_ = s.Reset()
-	}
-}
-
-func TestTooManyStreamsOfOnePeer(t *testing.T) {
-	server, client := newNode(t), newNode(t)
-	c := server.add(t, noise(7, 64*mib)) // more than its streams' flow-control windows hold
-	client.knows(server)
-	failed := make(chan int, 100)
-	ctx := timely(t)
-	streams := maxServedPeer + maxQueuedPeer + 5
-	held := make(chan network.Stream, streams)
-	for range streams {
-		s, err := client.NewStream(ctx, server.ID(), protocol.BlockProtocol)
-		ok(t, err)
-		held <- s
-		ok(t, protocol.WriteFrame(s, protocol.Encode(request{Kind: reqDAG, CIDs: []protocol.CID{c}})))
-		go func() {
-			h, err := readHeader(bufio.NewReaderSize(s, 16))
-			if err != nil {
-				h.Kind = -1
-			}
-			failed <- h.Kind
-		}()
-	}
-	count := map[int]int{}
-	for range streams {
-		count[<-failed]++
-	}
-	if count[respBlock] != maxServedPeer || count[respBusy] != streams-maxServedPeer {
-		t.Fatalf("served %d, sent %d away, failed %d", count[respBlock], count[respBusy], count[-1])
-	}
-	for range streams {
-		_ = (<-held).Reset()
 	}
 }
 

@@ -5,8 +5,8 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/ipld/dag"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage"
 )
 
 const (
@@ -23,7 +23,7 @@ type Prefetch func(blocks []protocol.CID)
 
 // Fetch is like Extract for a set that other nodes hold. Its round trips grow with the depth and the size
 // of the set, but not with the number of its files. It fetches one batch while it extracts the last.
-func Fetch(ctx context.Context, get storage.Getter, prefetch Prefetch, root protocol.CID, create shellcmd.CreateFunc) error {
+func Fetch(ctx context.Context, get dag.Getter, prefetch Prefetch, root protocol.CID, create shellcmd.CreateFunc) error {
 	if err := prefetchNodes(ctx, get, prefetch, root); err != nil {
 		return err
 	}
@@ -56,7 +56,7 @@ func Fetch(ctx context.Context, get storage.Getter, prefetch Prefetch, root prot
 }
 
 // prefetchNodes fetches the blocks that have links, one level at a time.
-func prefetchNodes(ctx context.Context, get storage.Getter, prefetch Prefetch, root protocol.CID) error {
+func prefetchNodes(ctx context.Context, get dag.Getter, prefetch Prefetch, root protocol.CID) error {
 	seen := map[protocol.CID]bool{}
 	for level := []protocol.CID{root}; len(level) > 0; {
 		prefetch(level)
@@ -66,7 +66,7 @@ func prefetchNodes(ctx context.Context, get storage.Getter, prefetch Prefetch, r
 			if err != nil {
 				return err
 			}
-			links, _ := storage.Links(c, data) // List reports a malformed node
+			links, _ := dag.Links(c, data) // List reports a malformed node
 			for _, link := range links {
 				if link.Codec() != protocol.CodecRaw && !seen[link] && len(seen) < maxNodes {
 					seen[link], next = true, append(next, link)

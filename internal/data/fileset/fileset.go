@@ -15,8 +15,9 @@ import (
 	"io/fs"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage"
 )
 
 // MaxEntries limits the files, directories and links of a set.
@@ -27,8 +28,8 @@ var ErrTooMany = fmt.Errorf("there are more than %d files; put them into an arch
 
 // Builder stores a file set.
 type Builder struct {
-	Put     storage.Putter
-	entries []storage.DirEntry
+	Put     dag.Putter
+	entries []unixfs.Entry
 }
 
 // Add stores an entry, and returns the CID of its content. It reads content only for a file that is
@@ -36,7 +37,7 @@ type Builder struct {
 func (b *Builder) Add(ctx context.Context, f shellcmd.File, content io.Reader) (c protocol.CID, err error) {
 	if f.Size > 0 {
 		var size int64
-		if c, size, err = storage.Write(ctx, b.Put, io.LimitReader(content, f.Size)); err != nil {
+		if c, size, err = unixfs.Write(ctx, dag.AdderFor(b.Put), io.LimitReader(content, f.Size)); err != nil {
 			return "", err
 		}
 		if size < f.Size {
@@ -51,7 +52,7 @@ func (b *Builder) Link(f shellcmd.File, content protocol.CID) error {
 	if len(b.entries) == MaxEntries {
 		return ErrTooMany
 	}
-	e := storage.DirEntry{Name: f.Name, Size: f.Size, Content: content, Target: f.Link}
+	e := unixfs.Entry{Name: f.Name, Size: f.Size, Content: content, Target: f.Link}
 	if f.Attrs != nil {
 		e.Mode = f.Attrs.Mode()
 		e.ModTime = f.Attrs.ModTime()
@@ -68,7 +69,7 @@ func (b *Builder) Link(f shellcmd.File, content protocol.CID) error {
 
 // Finish stores the directories, and returns the root of the set.
 func (b *Builder) Finish(ctx context.Context) (protocol.CID, error) {
-	return storage.PutDirectory(ctx, b.Put, b.entries)
+	return unixfs.PutEntries(ctx, dag.AdderFor(b.Put), b.entries)
 }
 
 // Entry is an entry of a stored set.
@@ -78,8 +79,8 @@ type Entry struct {
 }
 
 // List returns the entries of a set, with each directory before its own.
-func List(ctx context.Context, get storage.Getter, root protocol.CID) ([]Entry, error) {
-	stored, err := storage.ListDirectory(ctx, get, root, MaxEntries)
+func List(ctx context.Context, get dag.Getter, root protocol.CID) ([]Entry, error) {
+	stored, err := unixfs.Entries(ctx, get, root, MaxEntries)
 	entries := make([]Entry, len(stored))
 	for i, e := range stored {
 		f := shellcmd.File{Name: e.Name, Size: e.Size, Folder: e.Mode.IsDir(), Link: e.Target}
@@ -93,7 +94,7 @@ func List(ctx context.Context, get storage.Getter, root protocol.CID) ([]Entry, 
 }
 
 // Extract passes the entries of a set to create.
-func Extract(ctx context.Context, get storage.Getter, root protocol.CID, create shellcmd.CreateFunc) error {
+func Extract(ctx context.Context, get dag.Getter, root protocol.CID, create shellcmd.CreateFunc) error {
 	entries, err := List(ctx, get, root)
 	for i := 0; err == nil && i < len(entries); i++ {
 		err = entries[i].Extract(ctx, get, create)
@@ -102,11 +103,11 @@ func Extract(ctx context.Context, get storage.Getter, root protocol.CID, create 
 }
 
 // Extract passes the entry to create.
-func (e Entry) Extract(ctx context.Context, get storage.Getter, create shellcmd.CreateFunc) error {
+func (e Entry) Extract(ctx context.Context, get dag.Getter, create shellcmd.CreateFunc) error {
 	if e.Size == 0 {
 		return create.Copy(e.File, nil)
 	}
-	content, err := storage.NewFile(ctx, get, e.Content)
+	content, err := unixfs.NewFile(ctx, get, e.Content)
 	if err != nil {
 		return err
 	}

@@ -15,8 +15,10 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
+	"github.com/meshnode/meshnode/internal/sys/disk"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage"
 )
 
 type blocks struct{ sync.Map }
@@ -71,10 +73,10 @@ func TestRoundTrip(t *testing.T) {
 			t.Errorf("got %+v, want %+v", e.File, want[i])
 		}
 	}
-	if alone, _, _ := storage.Write(ctx, store, strings.NewReader(content[:want[2].Size])); entries[2].Content != alone {
+	if alone, _, _ := unixfs.Write(ctx, dag.AdderFor(store), strings.NewReader(content[:want[2].Size])); entries[2].Content != alone {
 		t.Errorf("a file has the CID %s in the set, and %s alone", entries[2].Content, alone)
 	}
-	if info, err := storage.Stat(ctx, store, root); err != nil || info.Size != want[2].Size+1500 {
+	if info, err := unixfs.Stat(ctx, store, root); err != nil || info.Size != want[2].Size+1500 {
 		t.Errorf("as a plain directory, the set is %+v, %v", info, err)
 	}
 }
@@ -82,11 +84,11 @@ func TestRoundTrip(t *testing.T) {
 // fullDisk is a Putter that always fails.
 type fullDisk struct{}
 
-func (fullDisk) Put(context.Context, protocol.CID, []byte) error { return storage.ErrFull }
+func (fullDisk) Put(context.Context, protocol.CID, []byte) error { return disk.ErrFull }
 
 // TestAddTarAgreesWithAdd stores files of sizes around that of a block in both ways.
 func TestAddTarAgreesWithAdd(t *testing.T) {
-	sizes, ctx := []int{0, 1, 5000, storage.ChunkSize - 1, storage.ChunkSize, storage.ChunkSize + 1}, t.Context()
+	sizes, ctx := []int{0, 1, 5000, unixfs.ChunkSize - 1, unixfs.ChunkSize, unixfs.ChunkSize + 1}, t.Context()
 	for seed := range byte(4) {
 		source := rand.NewChaCha8([32]byte{seed})
 		plain, fast := Builder{Put: &blocks{}}, Builder{Put: &blocks{}}
@@ -122,7 +124,7 @@ func TestAddTarReportsFailures(t *testing.T) {
 	if err := (&Builder{Put: &blocks{}}).AddTar(t.Context(), bytes.NewReader(cut), nil); !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("without the content: %v", err)
 	}
-	if err := (&Builder{Put: fullDisk{}}).AddTar(t.Context(), &archive, nil); !errors.Is(err, storage.ErrFull) {
+	if err := (&Builder{Put: fullDisk{}}).AddTar(t.Context(), &archive, nil); !errors.Is(err, disk.ErrFull) {
 		t.Errorf("on a full disk: %v", err)
 	}
 }

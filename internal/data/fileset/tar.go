@@ -13,8 +13,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage"
 )
 
 // A file whose content is in the mesh has no content in the tar file, but these PAX records.
@@ -136,7 +137,7 @@ func (b *Builder) AddTar(ctx context.Context, r io.Reader, fetch func(Entry) err
 				return err
 			}
 			return b.Link(e.File, e.Content)
-		case e.Size == 0 || e.Size > storage.ChunkSize:
+		case e.Size == 0 || e.Size > unixfs.ChunkSize:
 			_, err := b.Add(ctx, e.File, content)
 			return err
 		}
@@ -146,7 +147,7 @@ func (b *Builder) AddTar(ctx context.Context, r io.Reader, fetch func(Entry) err
 		}
 		leaves[len(b.entries)] = leaf
 		storing.Go(func() (err error) {
-			*leaf, err = storage.AddBlock(storeCtx, b.Put, protocol.CodecRaw, data)
+			*leaf, err = dag.AdderFor(b.Put).Add(storeCtx, protocol.CodecRaw, data)
 			return err
 		})
 		return b.Link(e.File, "")

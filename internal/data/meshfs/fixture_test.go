@@ -14,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/content"
 	"github.com/meshnode/meshnode/internal/data/entries"
+	"github.com/meshnode/meshnode/internal/data/meshfs/treewalk"
 	"github.com/meshnode/meshnode/internal/data/pins"
 	"github.com/meshnode/meshnode/internal/data/replica/replicatest"
 	"github.com/meshnode/meshnode/internal/net/cluster"
@@ -87,7 +88,7 @@ const dir = "(folder)"
 func snapshot(t rapid.TB, tree *Tree, root string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
-	check(t, Walk(context.Background(), tree, root, func(info api.FileInfo) (err error) {
+	check(t, treewalk.Walk(context.Background(), tree, root, func(info api.FileInfo) (err error) {
 		var text strings.Builder
 		switch info.Kind {
 		case api.KindFolder:

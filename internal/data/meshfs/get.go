@@ -17,6 +17,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/base/stream"
+	"github.com/meshnode/meshnode/internal/data/meshfs/treewalk"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -34,7 +35,7 @@ const (
 // Get copies a file, a link or a directory from the tree to a local path. If the content of some files
 // is out of reach, it copies the others and then fails with an error that names them.
 func (t *Tree) Get(ctx context.Context, name, local string, force bool, progress api.Progress) (api.Transferred, error) {
-	all, err := listTree(ctx, t, name)
+	all, err := treewalk.ListAll(ctx, t, name)
 	if err != nil {
 		return api.Transferred{}, err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/data/content"
 	"github.com/meshnode/meshnode/internal/data/meshfs/namespace"
+	"github.com/meshnode/meshnode/internal/data/meshfs/treewalk"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -63,7 +64,7 @@ func (t *Tree) Copy(ctx context.Context, from, to string, o CopyOptions) error {
 // because a listing or some content is on nodes that are offline.
 func (t *Tree) checkCopy(ctx context.Context, dir api.FileInfo, dst string) error {
 	var all []api.FileInfo
-	err := walkFrom(ctx, t, dir, func(info api.FileInfo) error {
+	err := treewalk.WalkFrom(ctx, t, dir, func(info api.FileInfo) error {
 		all = append(all, info)
 		_, err := namespace.Clean(dst + info.Path[len(dir.Path):])
 		return pathError("copy", info.Path, err)

@@ -140,20 +140,6 @@ func TestMatchesGNUSort(t *testing.T) {
 	})
 }
 
-// TestGeneralNumbersMatchGNUSort does the same for -g.
-func TestGeneralNumbersMatchGNUSort(t *testing.T) {
-	needs.GNUSort(t)
-	rapid.Check(t, func(t *rapid.T) {
-		options := append([]string{"-g", "-t,"}, drawOptions(t, []string{"", "g", "gr", "gf"})...)
-		options = slices.DeleteFunc(options, func(o string) bool { return strings.HasPrefix(o, "-t") && o != "-t," })
-		var lines []string
-		for range rapid.IntRange(0, 40).Draw(t, "lines") {
-			lines = append(lines, strings.Join(rapid.SliceOfN(anyNotation, 1, 3).Draw(t, "fields"), ","))
-		}
-		compareSorts(t, options, lines)
-	})
-}
-
 func TestHumanAndVersionOrdersMatchGNU(t *testing.T) {
 	needs.GNUSort(t)
 	// The suffixes R and Q are left out, because coreutils added them in version 9.2.

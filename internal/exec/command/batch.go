@@ -79,7 +79,7 @@ func (h *handler) runBatchCommand(t *task, e *shellcmd.Command, in *bufio.Reader
 	defer func() { h.releaseTaskDir(t, clean) }()
 	root, slot := t.Dir, jobslot.Number(t.Env)
 	e = e.WithSlot(slot)
-	end := shellcmd.Outcome{Seq: e.Seq, Slot: slot, Command: shellcmd.Abbreviate(e.Command)}
+	end := shellcmd.Outcome{Seq: e.Seq, Slot: slot, Command: shellcmd.Abbreviate(shellcmd.WithoutShims(e.Command))}
 	if err := h.prepareCommand(t, e, in, &end); err != nil {
 		return subprocess.Failure(protocol.FailHost, "filling the task's directory: %v", err)
 	}

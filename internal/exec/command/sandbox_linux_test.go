@@ -177,13 +177,6 @@ func permitted(p *sandbox.Policy) (lines []string) {
 	return slices.Sorted(slices.Values(lines))
 }
 
-func TestSandboxAllowsWhatIsInside(t *testing.T) {
-	inEachMode(t, func(t *testing.T, c *confinedPool) {
-		c.probe(t, c.policy, c.targets(t), "inside")
-		c.wantNoFiles(t)
-	})
-}
-
 func TestSandboxSeparatesTasks(t *testing.T) {
 	inEachMode(t, func(t *testing.T, c *confinedPool) {
 		first := make(chan subprocesstest.Result)

@@ -1,7 +1,8 @@
+//go:build e2e
+
 package ranknet
 
 import (
-	"bufio"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -50,13 +51,6 @@ func newMachines(t testing.TB, confined bool) *machines {
 	return m
 }
 
-// rank is a running command in a private network.
-type rank struct {
-	*attach.Task
-	t    testing.TB
-	stop func() // waits for the end of the run
-}
-
 // start runs an idle rank on the member with its number. In a sandbox, only the first asks for the network.
 func (m *machines) start(cfg Config) *rank {
 	m.t.Helper()
@@ -86,35 +80,6 @@ func (m *machines) start(cfg Config) *rank {
 		m.t.Fatalf("rank %d did not start: %v", cfg.Rank, err)
 	}
 	return r
-}
-
-// session is a process inside a rank.
-type session struct {
-	*attach.Session
-	t     testing.TB
-	lines *bufio.Reader
-}
-
-func (r *rank) shell(text string) *session {
-	s := must(r.Start(r.t.Context(), attach.Request{Command: "exec 2>&1; " + text}))
-	r.t.Cleanup(func() { s.Close() })
-	return &session{Session: s, t: r.t, lines: bufio.NewReader(s.Stdout)}
-}
-
-// call starts a function of rank.py.
-func (r *rank) call(args ...any) *session {
-	return r.shell("exec python3 -S rank.py " + fmt.Sprintln(args...))
-}
-
-// want checks the next line of output.
-func (s *session) want(line string) *session {
-	s.t.Helper()
-	if got, _ := s.lines.ReadString('\n'); got != line+"\n" {
-		s.Close()
-		rest, _ := io.ReadAll(s.lines)
-		s.t.Fatalf("got %q, want %q", got+string(rest), line)
-	}
-	return s
 }
 
 // canary returns the port of a listener of the machine, and fails the test if anything connects to it.

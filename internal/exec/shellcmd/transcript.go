@@ -34,7 +34,7 @@ func (t *Transcript) Write(b []byte) (int, error) {
 func (t *Transcript) begin() {
 	if !t.begun {
 		t.begun = true
-		fmt.Fprintf(t.W, "$ %s\n", strings.TrimRight(t.Command, "\n"))
+		fmt.Fprintf(t.W, "$ %s\n", strings.TrimRight(WithoutShims(t.Command), "\n"))
 	}
 }
 
@@ -60,6 +60,9 @@ func Excerpt(log, command string) (reason, stderr string) {
 		return "", ""
 	}
 	reason = Abbreviate(lines[last][1 : len(lines[last])-1])
+	if !strings.HasPrefix(log, "$ "+readShims) { // workers of earlier releases log the whole command
+		command = WithoutShims(command)
+	}
 	first := min(last, 1+strings.Count(strings.TrimRight(command, "\n"), "\n"))
 	for _, line := range slices.Backward(lines[first:last]) {
 		if line = strings.TrimSpace(line); line != "" {

@@ -29,7 +29,7 @@ import (
 //go:embed shims
 var shims embed.FS
 
-const shimDir = ".meshnode-slurm"
+const shimDir = shellcmd.ShimDir
 
 // The working directory is sent only within these limits, unless the user names it.
 const (
@@ -156,19 +156,10 @@ func (t *Translation) sendShims(o *script.Options, commands ...string) (err erro
 	return nil
 }
 
-// afterStart returns code that reads the shim start, and then runs a command. On several nodes, the command gets a
-// subshell, so that its own trap or exec cannot skip the last exchange of files.
-func afterStart(command string, nodes int) string {
-	if nodes > 1 {
-		command = "( " + command + "\n)"
-	}
-	return ". ./" + shimDir + "/start; " + command
-}
-
 // adapt implements script.Options.Adapt.
 func (j *job) adapt(e *shellcmd.Command, task int) {
 	id := strconv.Itoa(j.id + task)
-	e.Command = afterStart(e.Command, j.nodes)
+	e.Command = shellcmd.AfterShims(e.Command, j.nodes)
 	if e.Env = append(slices.Clip(e.Env), "SLURM_JOB_ID="+id, "SLURM_JOBID="+id); len(j.indexes) > 0 {
 		e.Env = append(e.Env, "SLURM_ARRAY_TASK_ID="+strconv.Itoa(j.indexes[task]))
 	}

@@ -86,7 +86,7 @@ func (t *Translation) preparePlainRanks(o *script.Options) error {
 		return nil
 	}
 	if o.Spec.Ranks.FirstOnly {
-		o.Adapt = func(e *shellcmd.Command, _ int) { e.Command = afterStart(e.Command, nodes) }
+		o.Adapt = func(e *shellcmd.Command, _ int) { e.Command = shellcmd.AfterShims(e.Command, nodes) }
 		return t.sendShims(o)
 	}
 	if i := slices.IndexFunc(mpiLaunchers, shelltext.Parse(t.Script).Mentions); i >= 0 {

@@ -19,9 +19,8 @@ import (
 	"github.com/meshnode/meshnode/internal/dataflow/csvfile"
 	"github.com/meshnode/meshnode/internal/dataflow/parquetfile"
 	"github.com/meshnode/meshnode/internal/dataflow/table"
-	"github.com/meshnode/meshnode/internal/job/rowgroups"
+	"github.com/meshnode/meshnode/internal/ipld/split"
 	"github.com/meshnode/meshnode/internal/sys/localfile"
-	"github.com/meshnode/meshnode/storage"
 )
 
 // File is one file of an input.
@@ -101,7 +100,7 @@ func (list Lister) each(inputs []string, examine func(name string, data io.Reade
 			}
 		}
 		for _, f := range files {
-			if storage.IsHidden(f.Below) || len(inputs) > 1 && rowgroups.IsMetadata(f.Name) {
+			if split.IsHidden(f.Below) || len(inputs) > 1 && split.IsMetadata(f.Name) {
 				continue
 			}
 			err := f.Read(func(data io.ReaderAt, size int64) (err error) {
@@ -125,7 +124,7 @@ func (list Lister) IsParquet(inputs []string) (is bool, err error) {
 	_, err = list.each(inputs, func(name string, data io.ReaderAt, size int64) (bool, error) {
 		head, err := io.ReadAll(io.NewSectionReader(data, 0, min(size, 1<<10)))
 		magic := bytes.HasPrefix(head, []byte(parquetfile.Magic)) || bytes.HasPrefix(head, []byte(parquetfile.EncryptedMagic))
-		is = strings.HasSuffix(name, ".parquet") || magic && storage.IsBinary(head)
+		is = strings.HasSuffix(name, ".parquet") || magic && split.IsBinary(head)
 		return is || size > 0, err
 	})
 	return is, err
@@ -164,7 +163,7 @@ func (list Lister) allInside(inputs []string, dir string) bool {
 func (list Lister) CSV(inputs []string, format csvfile.Format) (layout csvfile.Layout, err error) {
 	format.Header = true
 	found, err := list.each(inputs, func(name string, data io.ReaderAt, size int64) (bool, error) {
-		text, err := storage.OpenText(name, io.NewSectionReader(data, 0, size))
+		text, err := split.OpenText(name, io.NewSectionReader(data, 0, size))
 		if err != nil {
 			return false, err
 		}

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/data/meshfs"
+	"github.com/meshnode/meshnode/internal/data/meshfs/treewalk"
 	"github.com/meshnode/meshnode/internal/sys/localfile"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -165,7 +165,7 @@ func subdirectoryError(name string) error {
 
 // CheckTree applies Hadoop's rule for subdirectories to the inputs in the shared tree: they are an
 // error unless the job is recursive. The node itself skips hidden files.
-func (r *Request) CheckTree(ctx context.Context, tree meshfs.Lister) error {
+func (r *Request) CheckTree(ctx context.Context, tree treewalk.Lister) error {
 	if r.conf.recursive {
 		return nil
 	}
@@ -184,8 +184,8 @@ func (r *Request) CheckTree(ctx context.Context, tree meshfs.Lister) error {
 }
 
 // checkFlat returns an error if a directory that matches pattern has a visible subdirectory.
-func checkFlat(ctx context.Context, tree meshfs.Lister, pattern string) error {
-	names, err := meshfs.Match(ctx, tree, pattern)
+func checkFlat(ctx context.Context, tree treewalk.Lister, pattern string) error {
+	names, err := treewalk.Match(ctx, tree, pattern)
 	if err != nil {
 		return err
 	}
@@ -193,7 +193,7 @@ func checkFlat(ctx context.Context, tree meshfs.Lister, pattern string) error {
 		if isHidden(name) && !isHidden(pattern) {
 			continue
 		}
-		info, err := meshfs.Resolve(ctx, tree, name)
+		info, err := treewalk.Resolve(ctx, tree, name)
 		if errors.Is(err, fs.ErrNotExist) || err == nil && info.Kind != api.KindFolder {
 			continue // the node skips or reports a dangling link
 		} else if err != nil {

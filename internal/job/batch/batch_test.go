@@ -13,6 +13,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/replica/replicatest"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/internal/job/jobtest"
 	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
 	"github.com/meshnode/meshnode/protocol"
@@ -26,15 +27,15 @@ func openStore(t *testing.T) *storage.Store {
 	return store
 }
 
-func write(t *testing.T, store *storage.Store, data []byte) storage.Part {
+func write(t *testing.T, store *storage.Store, data []byte) unixfs.Part {
 	root, size, err := storage.Write(t.Context(), store, bytes.NewReader(data))
 	jobtest.Must(t, err)
-	return storage.Part{CID: root, Size: size}
+	return unixfs.Part{CID: root, Size: size}
 }
 
 func TestKeptFileLinksReports(t *testing.T) {
 	store := openStore(t)
-	reports := make([]storage.Part, protocol.ConcatWidth+10)
+	reports := make([]unixfs.Part, protocol.ConcatWidth+10)
 	for i := range reports {
 		if i != 3 {
 			reports[i] = write(t, store, fmt.Append(nil, "report ", i))
@@ -50,7 +51,7 @@ func TestKeptFileLinksReports(t *testing.T) {
 	}
 	linked := map[protocol.CID]bool{"": true}
 	jobtest.Must(t, storage.Walk(t.Context(), store, root, func(c protocol.CID, _ []byte) error { linked[c] = true; return nil }))
-	if i := slices.IndexFunc(reports, func(p storage.Part) bool { return !linked[p.CID] }); i >= 0 {
+	if i := slices.IndexFunc(reports, func(p unixfs.Part) bool { return !linked[p.CID] }); i >= 0 {
 		t.Errorf("report %d is not linked", i)
 	}
 }
@@ -60,7 +61,7 @@ func FuzzDecodeKept(f *testing.F) {
 	f.Add(append([]byte{1, byte(len(entry))}, entry...))
 	f.Fuzz(func(t *testing.T, index []byte) {
 		reports, err := decodeKept(bufio.NewReader(bytes.NewReader(index)), 1)
-		if err == nil && len(slices.DeleteFunc(reports, func(p storage.Part) bool { return p.CID.Defined() })) != 1 {
+		if err == nil && len(slices.DeleteFunc(reports, func(p unixfs.Part) bool { return p.CID.Defined() })) != 1 {
 			t.Error("the index does not leave one command to run")
 		}
 	})

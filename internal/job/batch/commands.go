@@ -17,6 +17,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/image"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -69,7 +70,7 @@ func (s *Service) commands(ctx context.Context, j *job) ([]command, error) {
 	if j.manifest.Schedule.Repeats() {
 		return s.scheduledRuns(ctx, j), ctx.Err()
 	}
-	kept := make([]storage.Part, j.stage.Tasks)
+	kept := make([]unixfs.Part, j.stage.Tasks)
 	if r := j.manifest.Retry; r != nil {
 		var err error
 		if kept, err = readKept(ctx, j.get, r.Kept, j.stage.Tasks); err != nil {

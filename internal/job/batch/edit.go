@@ -17,6 +17,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/internal/job/submit"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -38,7 +39,7 @@ type edit struct {
 
 // replacement is the new version of a file.
 type replacement struct {
-	storage.Part
+	unixfs.Part
 	exec   bool
 	offset int64 // in the retry's file
 	used   bool
@@ -79,7 +80,7 @@ func (s *Service) newEdit(ctx context.Context, hold *storage.Hold, j *job, spec 
 		if err != nil {
 			return nil, err
 		}
-		e.files[name] = &replacement{Part: storage.Part{CID: stored.CID, Size: content.Size()}, exec: stored.Exec}
+		e.files[name] = &replacement{Part: unixfs.Part{CID: stored.CID, Size: content.Size()}, exec: stored.Exec}
 	}
 	if err := e.replaceFolders(first.command, shared, spec); err != nil {
 		return nil, err
@@ -174,7 +175,7 @@ func (e *edit) inputs(ctx context.Context, tasks []int) (protocol.CID, [][]stora
 	if err != nil {
 		return "", nil, err
 	}
-	parts := []storage.Part{{CID: first.ranges[0].File, Size: first.ranges[0].Size}}
+	parts := []unixfs.Part{{CID: first.ranges[0].File, Size: first.ranges[0].Size}}
 	end := parts[0].Size
 	names := slices.Sorted(maps.Keys(e.files))
 	for _, name := range names {
@@ -212,7 +213,7 @@ func (e *edit) inputs(ctx context.Context, tasks []int) (protocol.CID, [][]stora
 		if err != nil {
 			return "", nil, err
 		}
-		parts = append(parts, storage.Part{CID: root, Size: size})
+		parts = append(parts, unixfs.Part{CID: root, Size: size})
 	}
 	file, err := bundlefile.Join(ctx, e.put, parts)
 	return file.CID, splits, err

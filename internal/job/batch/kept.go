@@ -8,6 +8,7 @@ import (
 	"errors"
 
 	"github.com/meshnode/meshnode/internal/data/bundlefile"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -29,9 +30,9 @@ const maxKeptEntry = 128
 var errKept = errors.New("the list of kept results is malformed")
 
 // writeKept stores a kept file. The zero Part stands for a command that runs again.
-func writeKept(ctx context.Context, put storage.Putter, reports []storage.Part) (protocol.CID, error) {
+func writeKept(ctx context.Context, put storage.Putter, reports []unixfs.Part) (protocol.CID, error) {
 	index := binary.AppendUvarint(nil, uint64(len(reports)))
-	parts := make([]storage.Part, 1, 1+len(reports))
+	parts := make([]unixfs.Part, 1, 1+len(reports))
 	for _, r := range reports {
 		entry := protocol.Encode(keptEntry{Report: r.CID, Size: r.Size})
 		index = append(binary.AppendUvarint(index, uint64(len(entry))), entry...)
@@ -48,7 +49,7 @@ func writeKept(ctx context.Context, put storage.Putter, reports []storage.Part) 
 }
 
 // readKept reads the index of a kept file, which must leave exactly tasks commands to run.
-func readKept(ctx context.Context, get storage.Getter, root protocol.CID, tasks int) ([]storage.Part, error) {
+func readKept(ctx context.Context, get storage.Getter, root protocol.CID, tasks int) ([]unixfs.Part, error) {
 	file, err := storage.NewFile(ctx, get, root)
 	if err != nil {
 		return nil, err
@@ -56,7 +57,7 @@ func readKept(ctx context.Context, get storage.Getter, root protocol.CID, tasks 
 	return decodeKept(bufio.NewReader(file), tasks)
 }
 
-func decodeKept(r *bufio.Reader, tasks int) ([]storage.Part, error) {
+func decodeKept(r *bufio.Reader, tasks int) ([]unixfs.Part, error) {
 	count, err := binary.ReadUvarint(r)
 	if err != nil {
 		return nil, err
@@ -64,7 +65,7 @@ func decodeKept(r *bufio.Reader, tasks int) ([]storage.Part, error) {
 	if count > protocol.MaxTasks {
 		return nil, errKept
 	}
-	var reports []storage.Part
+	var reports []unixfs.Part
 	for range count {
 		frame, err := protocol.ReadFrame(r, maxKeptEntry)
 		if err != nil {
@@ -74,7 +75,7 @@ func decodeKept(r *bufio.Reader, tasks int) ([]storage.Part, error) {
 		if protocol.Decode(frame, &e) != nil || e.Size < 0 {
 			return nil, errKept
 		}
-		if reports = append(reports, storage.Part{CID: e.Report, Size: e.Size}); !e.Report.Defined() {
+		if reports = append(reports, unixfs.Part{CID: e.Report, Size: e.Size}); !e.Report.Defined() {
 			tasks--
 		}
 	}

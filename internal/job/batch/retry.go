@@ -9,6 +9,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/fanout"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -111,20 +112,20 @@ func (s *Service) retry(ctx context.Context, j *job, spec api.RetrySpec) (api.Re
 
 // selectFailed returns the report of each command that succeeded, and the tasks of the others. It
 // stores the reports on this node.
-func (s *Service) selectFailed(ctx context.Context, j *job, all []command) (reports []storage.Part, tasks []int, err error) {
+func (s *Service) selectFailed(ctx context.Context, j *job, all []command) (reports []unixfs.Part, tasks []int, err error) {
 	// Every command of a final job has a report, so one that is missing is only out of reach. The
 	// reports of other jobs are not kept for long.
 	final := j.state.State == protocol.StateFinal
 	if final && slices.ContainsFunc(all, func(c command) bool { return c.State == api.CommandUnfinished }) {
 		return nil, nil, fmt.Errorf("%w: no live node knows how all commands of job %s ended", api.ErrNotFound, j.state.Job)
 	}
-	reports, err = fanout.Map(ctx, parallelQueries, all, func(ctx context.Context, c command) (none storage.Part, _ error) {
+	reports, err = fanout.Map(ctx, parallelQueries, all, func(ctx context.Context, c command) (none unixfs.Part, _ error) {
 		if c.State != api.CommandSucceeded {
 			return none, nil
 		}
 		switch err := s.Replicas.FetchDAG(ctx, c.Report, j.state.Stewards...); {
 		case err == nil:
-			return storage.Part{CID: c.Report, Size: c.Size}, nil
+			return unixfs.Part{CID: c.Report, Size: c.Size}, nil
 		case final || c.task < 0:
 			return none, fmt.Errorf("%w: the result of command %d: %w", api.ErrNotFound, c.Index+1, err)
 		}

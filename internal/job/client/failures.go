@@ -66,7 +66,7 @@ func (c *Client) failedCommand(ctx context.Context, splits *storage.Splits, m *p
 	if cmd, err := c.commandOf(ctx, splits, m, r); err == nil { // otherwise the task's name must do
 		full = cmd.Command
 		f.Args = shellcmd.Abbreviate(cmd.Label)
-		f.Command = shellcmd.Abbreviate(cmd.Command)
+		f.Command = shellcmd.Abbreviate(shellcmd.WithoutShims(cmd.Command))
 	}
 	f.Reason, f.Stderr = shellcmd.Excerpt(log, full)
 	// A script's log also has its standard output, whose last line may have arrived after the error.

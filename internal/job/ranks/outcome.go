@@ -66,7 +66,8 @@ func (a *attempt) merge() (report subprocess.Report, err error) {
 
 // outcome returns how the attempt has ended, as if it were one command.
 func (a *attempt) outcome(files *mergedFiles) *shellcmd.Outcome {
-	end := shellcmd.Outcome{Seq: a.command.Seq, Command: shellcmd.Abbreviate(a.command.Command), Started: time.Now()}
+	shown := shellcmd.Abbreviate(shellcmd.WithoutShims(a.command.Command))
+	end := shellcmd.Outcome{Seq: a.command.Seq, Command: shown, Started: time.Now()}
 	if first := a.members[0].outcome; first != nil {
 		end = *first
 	}

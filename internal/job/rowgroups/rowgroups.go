@@ -21,6 +21,7 @@ import (
 	"github.com/meshnode/meshnode/internal/dataflow/ops"
 	"github.com/meshnode/meshnode/internal/dataflow/parquetfile"
 	"github.com/meshnode/meshnode/internal/dataflow/table"
+	"github.com/meshnode/meshnode/internal/ipld/split"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -78,17 +79,11 @@ type file struct {
 	err      error
 }
 
-// IsMetadata reports whether a file that an input names directly, perhaps through a pattern, is a
-// marker or checksum that a writer left next to its data.
-func IsMetadata(name string) bool {
-	return storage.IsHidden(path.Base(name)) && !strings.HasSuffix(name, ".parquet")
-}
-
 func listFiles(ctx context.Context, g storage.Getter, inputs []storage.Source) (files []file, err error) {
 	for _, in := range inputs {
 		err := storage.Files(ctx, g, in.Root, func(below string, cid protocol.CID, size int64) error {
 			name := path.Join(filepath.ToSlash(in.Name), below)
-			if !storage.IsHidden(below) && !IsMetadata(name) {
+			if !storage.IsHidden(below) && !split.IsMetadata(name) {
 				files = append(files, file{name: name, cid: cid, size: size})
 			}
 			return nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"io/fs"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
 	"github.com/meshnode/meshnode/internal/net/mesh/dial"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // DirState describes the contents of a stopped node's directory.
@@ -71,6 +73,15 @@ func Inspect(dir string, now time.Time) DirState {
 	}
 	r.readPeers(h, newcomer, now)
 	return r
+}
+
+// RemovalOf returns an error that wraps protocol.ErrRemoved if the node in nodeDir was removed from its mesh.
+func RemovalOf(nodeDir string) error {
+	state := Inspect(filepath.Join(nodeDir, datadir.Name), time.Now())
+	if errors.Is(state.CertErr, protocol.ErrRemoved) {
+		return state.CertErr
+	}
+	return nil
 }
 
 // damage records the error from reading a file.

@@ -19,6 +19,7 @@ import (
 	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
 	"github.com/meshnode/meshnode/internal/net/mesh/load"
 	"github.com/meshnode/meshnode/internal/net/mesh/meshtest"
+	"github.com/meshnode/meshnode/internal/net/mesh/region"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/internal/net/tcphost"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
@@ -478,4 +479,14 @@ func TestRolesNarrowInvitations(t *testing.T) {
 			t.Error("an unknown role was given")
 		}
 	})
+}
+
+// awaitRegion waits until each node knows that the region has n members.
+func awaitRegion(t *testing.T, name string, n int, nodes ...*testNode) {
+	t.Helper()
+	for _, r := range nodes {
+		meshtest.Await(t, r.Region()+" hears of "+name, func() bool {
+			return slices.ContainsFunc(r.Regions(), func(i region.Info) bool { return i.Name == name && i.Members == n })
+		})
+	}
 }

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package mesh
 
 import (
@@ -30,16 +32,6 @@ func growIn(t *testing.T, inviter *testNode, region string, n int) []*testNode {
 	}
 	awaitAlive(t, n, nodes...)
 	return nodes
-}
-
-// awaitRegion waits until each node knows that the region has n members.
-func awaitRegion(t *testing.T, name string, n int, nodes ...*testNode) {
-	t.Helper()
-	for _, r := range nodes {
-		meshtest.Await(t, r.Region()+" hears of "+name, func() bool {
-			return slices.ContainsFunc(r.Regions(), func(i region.Info) bool { return i.Name == name && i.Members == n })
-		})
-	}
 }
 
 func TestRegionsShareMembershipButNotLiveness(t *testing.T) {

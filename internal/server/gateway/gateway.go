@@ -9,9 +9,9 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag"
 	"github.com/meshnode/meshnode/internal/server/loopback"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage"
 )
 
 // Prefix is the path prefix of all gateway routes.
@@ -27,8 +27,8 @@ const (
 // Source reads DAGs. *node.Node implements it.
 type Source interface {
 	// Blocks returns a getter for the blocks under root, on any node. The getter returns
-	// storage.ErrNotFound for a missing block.
-	Blocks(ctx context.Context, root protocol.CID) storage.Getter
+	// dag.ErrNotFound for a missing block.
+	Blocks(ctx context.Context, root protocol.CID) dag.Getter
 }
 
 // New returns a handler for paths that begin with Prefix.
@@ -107,7 +107,7 @@ func (h *handler) fail(w http.ResponseWriter, r *http.Request, err error) {
 		status = refused.Status
 	case errors.Is(err, fs.ErrNotExist):
 		status, text = http.StatusNotFound, "no such file or folder: "+text
-	case errors.Is(err, storage.ErrNotFound):
+	case errors.Is(err, dag.ErrNotFound):
 		status, text = http.StatusNotFound, "no live node has it: "+text
 	default:
 		h.log.Info("gateway request failed", "path", r.URL.Path, "error", err)

@@ -16,8 +16,10 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/meshnode/meshnode/internal/ipld/car"
+	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -46,7 +48,7 @@ type memSource struct {
 
 func newMemSource() *memSource { return &memSource{blocks: map[protocol.CID][]byte{}} }
 
-func (s *memSource) Blocks(context.Context, protocol.CID) storage.Getter { return s }
+func (s *memSource) Blocks(context.Context, protocol.CID) dag.Getter { return s }
 
 func (s *memSource) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
 	if s.enter != nil {
@@ -62,7 +64,7 @@ func (s *memSource) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
 	if data, found := s.blocks[c]; found {
 		return data, nil
 	}
-	return nil, fmt.Errorf("block %s: %w", c, storage.ErrNotFound)
+	return nil, fmt.Errorf("block %s: %w", c, dag.ErrNotFound)
 }
 
 func (s *memSource) Add(_ context.Context, codec uint64, data []byte) (protocol.CID, error) {
@@ -90,7 +92,7 @@ func (s *memSource) directory(t *testing.T, f files) protocol.CID {
 		ok(t, os.MkdirAll(filepath.Dir(path), 0o700))
 		ok(t, os.WriteFile(path, []byte(text), 0o600))
 	}
-	im, err := storage.Import(t.Context(), s, dir, nil)
+	im, err := unixfs.Import(t.Context(), dag.AdderFor(s), dir, nil)
 	ok(t, err)
 	return im.Root
 }
@@ -98,7 +100,7 @@ func (s *memSource) directory(t *testing.T, f files) protocol.CID {
 // cid returns the CID at a path under root.
 func (s *memSource) cid(t *testing.T, root protocol.CID, path string) protocol.CID {
 	t.Helper()
-	info, err := storage.NewFS(t.Context(), s, root).Stat(path)
+	info, err := unixfs.NewFS(t.Context(), s, root).Stat(path)
 	ok(t, err)
 	return cidOf(info)
 }
@@ -269,7 +271,7 @@ func TestCARs(t *testing.T) {
 		r := request(t, h, "GET", "/ipfs/"+root.String()+target)
 		equal(t, target+": type", r.Header.Get("Content-Type"), "application/vnd.ipld.car; version=1; order=dfs; dups=n")
 		got := &recordingSource{memSource: newMemSource()}
-		roots, err := storage.ReadCAR(t.Context(), got, r.Body, nil)
+		roots, err := car.ReadCAR(t.Context(), got, r.Body, nil)
 		ok(t, err)
 		equal(t, target+": name", r.Header.Get("Content-Disposition"), "attachment; filename="+roots[0].String()+".car")
 		if want == nil {
@@ -376,7 +378,7 @@ func TestSourceFails(t *testing.T) {
 
 type failing struct{}
 
-func (f failing) Blocks(context.Context, protocol.CID) storage.Getter { return f }
+func (f failing) Blocks(context.Context, protocol.CID) dag.Getter { return f }
 func (failing) Get(context.Context, protocol.CID) ([]byte, error) {
 	return nil, errors.New("the disk is broken")
 }

@@ -1,13 +1,15 @@
 package gateway
 
 import (
-	"bytes"
 	"errors"
-	"html/template"
+	"fmt"
+	"html"
 	"io"
 	"io/fs"
 	"net/http"
 	"net/url"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/meshnode/meshnode/protocol"
@@ -16,7 +18,7 @@ import (
 // maxListed limits the entries in a directory listing.
 const maxListed = 2000
 
-// cidOf returns the CID of a file in a storage.FS.
+// cidOf returns the CID of a file in a unixfs.FS.
 func cidOf(info fs.FileInfo) protocol.CID { return info.Sys().(protocol.CID) }
 
 // row is one entry of a directory listing.
@@ -36,28 +38,54 @@ type listing struct {
 	More bool
 }
 
-// page escapes all values, because file names come from other machines.
-var page = template.Must(template.New("folder").Parse(`<!DOCTYPE html>
+const listingHead = `<!DOCTYPE html>
 <html lang="en">
 <meta charset="utf-8">
-<title>{{.Path}}</title>
+<title>%[1]s</title>
 <style>body{font-family:sans-serif;margin:2em}td{padding:.1em 1em .1em 0}td.n{text-align:right}code{color:#666}</style>
-<h1>{{.Path}}</h1>
-<p><code>{{.CID}}</code>
+<h1>%[1]s</h1>
+<p><code>%[2]s</code>
 <table>
-{{- if .Up}}
-<tr><td><a href="../">../</a>
-{{- end}}
-{{- range .Rows}}
-<tr><td>{{if .Link}}<a href="{{.Link}}">{{.Name}}{{if .Dir}}/{{end}}</a>{{else}}{{.Name}} (a symbolic link){{end -}}
-<td class="n">{{if not .Dir}}{{.Size}}{{end}}<td><code>{{.CID}}</code>
-{{- end}}
-</table>
-{{- if .More}}
-<p>There are more entries than are shown here.
-{{- end}}
-</html>
-`))
+`
+
+// render returns the page. Every string passes through escape, because file names come from other machines.
+// A template would keep the linker from dropping the program's unused methods.
+func (l listing) render() string {
+	var page strings.Builder
+	fmt.Fprintf(&page, listingHead, escape(l.Path), escape(l.CID))
+	if l.Up {
+		fmt.Fprintln(&page, `<tr><td><a href="../">../</a>`)
+	}
+	for _, r := range l.Rows {
+		fmt.Fprintln(&page, r.render())
+	}
+	fmt.Fprintln(&page, "</table>")
+	if l.More {
+		fmt.Fprintln(&page, "<p>There are more entries than are shown here.")
+	}
+	fmt.Fprintln(&page, "</html>")
+	return page.String()
+}
+
+func (r row) render() string {
+	name := escape(r.Name)
+	size := strconv.FormatInt(r.Size, 10)
+	if r.Dir {
+		name += "/"
+		size = ""
+	}
+	if r.Link == "" {
+		name += " (a symbolic link)"
+	} else {
+		name = fmt.Sprintf(`<a href="%s">%s</a>`, escape(r.Link), name)
+	}
+	return fmt.Sprintf(`<tr><td>%s<td class="n">%s<td><code>%s</code>`, name, size, escape(r.CID))
+}
+
+// escape makes a string safe as the text of an element, or as a quoted attribute. HTML cannot express NUL.
+func escape(s string) string {
+	return html.EscapeString(strings.ReplaceAll(s, "\x00", "\uFFFD"))
+}
 
 // serveListing writes an HTML directory listing.
 func serveListing(w http.ResponseWriter, r *http.Request, q *query, c protocol.CID, directory fs.ReadDirFile) error {
@@ -77,15 +105,11 @@ func serveListing(w http.ResponseWriter, r *http.Request, q *query, c protocol.C
 		_, err := directory.ReadDir(1)
 		l.More = !errors.Is(err, io.EOF)
 	}
-	var html bytes.Buffer
-	if err := page.Execute(&html, l); err != nil {
-		return err
-	}
 	header := w.Header()
 	header.Set("Content-Type", "text/html; charset=utf-8")
 	header.Set("Cache-Control", cacheListing)
 	header.Set("Etag", `"DirIndex-1_`+c.String()+`"`)
-	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(html.Bytes()))
+	http.ServeContent(w, r, "", time.Time{}, strings.NewReader(l.render()))
 	return nil
 }
 

@@ -8,9 +8,10 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/internal/server/loopback"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage"
 )
 
 // format is the requested response format.
@@ -109,8 +110,8 @@ func carVersion(text string) error {
 
 // resolved is the content that a query refers to.
 type resolved struct {
-	get       storage.Getter
-	fs        *storage.FS // nil for a block or CAR request without a path
+	get       dag.Getter
+	fs        *unixfs.FS // nil for a block or CAR request without a path
 	cid       protocol.CID
 	ancestors []protocol.CID // the blocks read while resolving the path, parents first
 	// only lists the blocks that follow the ancestors in a CAR file. Nil means the whole DAG.
@@ -129,14 +130,14 @@ func (h *handler) resolve(ctx context.Context, q *query) (*resolved, error) {
 		return nil, loopback.Errorf(http.StatusNotAcceptable,
 			"%s is a dag-cbor document, not a file or folder; request it with ?format=raw or ?format=car", q.root)
 	}
-	info, err := storage.NewFS(ctx, read, q.root).Stat(q.name)
+	info, err := unixfs.NewFS(ctx, read, q.root).Stat(q.name)
 	if err != nil {
 		return nil, err
 	}
 	if q.format == asContent && info.Mode()&fs.ModeSymlink != 0 {
 		return nil, loopback.Errorf(http.StatusForbidden, "%s is a symbolic link; the gateway does not follow links", q.name)
 	}
-	out.fs = storage.NewFS(ctx, read.Getter, q.root)
+	out.fs = unixfs.NewFS(ctx, read.Getter, q.root)
 	out.ancestors = read.cids
 	out.cid = info.Sys().(protocol.CID)
 	return out, nil
@@ -144,7 +145,7 @@ func (h *handler) resolve(ctx context.Context, q *query) (*resolved, error) {
 
 // recordingGetter records which blocks were read.
 type recordingGetter struct {
-	storage.Getter
+	dag.Getter
 	cids []protocol.CID // the blocks that were read successfully, in order
 }
 

@@ -7,9 +7,10 @@ import (
 	"io/fs"
 	"net/http"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/internal/server/loopback"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage"
 )
 
 // dagScope selects how much of the target's DAG a CAR file contains. See
@@ -34,7 +35,7 @@ func parseScope(text string) (dagScope, error) {
 
 // blocks returns the blocks under target that are in scope, in depth-first order. It returns nil
 // if the scope is the whole DAG.
-func (s dagScope) blocks(ctx context.Context, get storage.Getter, target protocol.CID) ([]protocol.CID, error) {
+func (s dagScope) blocks(ctx context.Context, get dag.Getter, target protocol.CID) ([]protocol.CID, error) {
 	switch {
 	case s == scopeAll:
 		return nil, nil
@@ -42,7 +43,7 @@ func (s dagScope) blocks(ctx context.Context, get storage.Getter, target protoco
 		return []protocol.CID{target}, nil
 	}
 	read := &recordingGetter{Getter: get}
-	file, err := storage.NewFS(ctx, read, target).Open(".")
+	file, err := unixfs.NewFS(ctx, read, target).Open(".")
 	if err != nil {
 		if len(read.cids) > 0 { // readable, but a symbolic link or not UnixFS
 			return []protocol.CID{target}, nil

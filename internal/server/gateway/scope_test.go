@@ -5,8 +5,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshnode/meshnode/internal/ipld/car"
+	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage"
 )
 
 // fetchEntity returns the blocks of the CAR file for target with dag-scope=entity.
@@ -17,7 +19,7 @@ func fetchEntity(t *testing.T, s Source, target string) *recordingSource {
 		t.Fatalf("%s: status %d: %s", target, r.StatusCode, body(t, r))
 	}
 	got := &recordingSource{memSource: newMemSource()}
-	_, err := storage.ReadCAR(t.Context(), got, r.Body, nil)
+	_, err := car.ReadCAR(t.Context(), got, r.Body, nil)
 	ok(t, err)
 	return got
 }
@@ -26,12 +28,12 @@ func TestEntityScope(t *testing.T) {
 	s, _, root := site(t)
 	deep, er, file := s.cid(t, root, "deep"), s.cid(t, root, "deep/er"), s.cid(t, root, "deep/er/file")
 	big := s.cid(t, root, "large.bin")
-	leaves, err := storage.Links(big, s.blocks[big])
+	leaves, err := dag.Links(big, s.blocks[big])
 	ok(t, err)
 	empty := s.directory(t, files{})
 	link, err := s.Add(t.Context(), protocol.CodecDagPB, []byte("\x0a\x05\x08\x04\x12\x01x"))
 	ok(t, err)
-	doc, _, err := storage.PutDoc(t.Context(), s, protocol.Shuffle{File: file})
+	doc, _, err := dag.PutDoc(t.Context(), dag.AdderFor(s), protocol.Shuffle{File: file})
 	ok(t, err)
 
 	for _, c := range []struct {
@@ -68,7 +70,7 @@ func TestEntityScopeOfShardedDirectory(t *testing.T) {
 		t.Fatalf("got %d blocks, want a sharded folder", len(got.order))
 	}
 	equal(t, "blocks", len(got.order), len(s.blocks)-1) // all files share one block
-	entries, err := storage.NewFS(t.Context(), got, root).ReadDir(".")
+	entries, err := unixfs.NewFS(t.Context(), got, root).ReadDir(".")
 	ok(t, err)
 	equal(t, "entries listed from the response", len(entries), len(f))
 

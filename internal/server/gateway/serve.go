@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/ipld/car"
 	"github.com/meshnode/meshnode/internal/server/loopback"
-	"github.com/meshnode/meshnode/storage"
 )
 
 // Cache-Control values. The content of a CID never changes, but the format of a directory listing
@@ -79,9 +79,9 @@ func (h *handler) serveCAR(w http.ResponseWriter, r *http.Request, q *query, f *
 
 func writeCAR(ctx context.Context, w io.Writer, f *resolved) error {
 	if f.only != nil {
-		return storage.WriteCARBlocks(ctx, w, f.get, f.cid, append(f.ancestors, f.only...))
+		return car.WriteCARBlocks(ctx, w, f.get, f.cid, append(f.ancestors, f.only...))
 	}
-	return storage.WriteCAR(ctx, w, f.get, f.cid, f.ancestors...)
+	return car.WriteCAR(ctx, w, f.get, f.cid, f.ancestors...)
 }
 
 // etagMatches reports whether an If-None-Match list contains tag.

@@ -23,6 +23,9 @@ func handleJobs(mux *http.ServeMux, n *node.Node) {
 	})
 	route.Jobs.Handle(mux, func(ctx context.Context, q route.Limit) ([]api.JobStatus, error) { return n.RecentJobs(ctx, q.N) })
 	route.ListJobs.Handle(mux, func(ctx context.Context, q route.Limit) (api.JobList, error) { return n.ListJobs(ctx, q.N) })
+	route.ResolveJob.Handle(mux, func(ctx context.Context, q route.JobName) (api.ResolvedJob, error) {
+		return n.ResolveJob(ctx, q.Job, api.JobUse(q.Use))
+	})
 	route.JobStatus.Handle(mux, n.JobStatus)
 	route.Wait.Handle(mux, n.Wait)
 	route.Result.HandleResult(mux, n.Result)

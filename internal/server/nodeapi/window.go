@@ -5,12 +5,12 @@ import (
 	"net/http"
 
 	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/internal/server/window"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage"
 )
 
 // handleWindow serves route.Window.
@@ -40,8 +40,8 @@ func handleWindow(mux *http.ServeMux, n *node.Node) {
 // meshContent is the window.Content of all files in the mesh.
 type meshContent struct{ node *node.Node }
 
-func (m meshContent) Open(ctx context.Context, root protocol.CID) (*storage.File, error) {
-	return storage.NewFile(ctx, m.node.Blocks(ctx, root), root)
+func (m meshContent) Open(ctx context.Context, root protocol.CID) (*unixfs.File, error) {
+	return unixfs.NewFile(ctx, m.node.Blocks(ctx, root), root)
 }
 
 func (meshContent) Explain(root protocol.CID, err error) error { return replica.NotFound(root, err) }

@@ -19,14 +19,14 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage"
 )
 
 const (
 	// slotSize holds one leaf of an imported file.
-	slotSize = storage.ChunkSize
+	slotSize = unixfs.ChunkSize
 	// slots is enough for a batch of new leaves and those of the row group before it.
 	slots = 8
 	// memorySize is the size of a window's shared memory.
@@ -56,7 +56,7 @@ type reply struct {
 // Content gives a Window its files.
 type Content interface {
 	// Open opens the file under root. Its reads use ctx.
-	Open(ctx context.Context, root protocol.CID) (*storage.File, error)
+	Open(ctx context.Context, root protocol.CID) (*unixfs.File, error)
 	// Explain returns the error that a user should see for a failure to open or read that file.
 	Explain(root protocol.CID, err error) error
 }
@@ -69,7 +69,7 @@ type Window struct {
 }
 
 type openFile struct {
-	*storage.File
+	*unixfs.File
 	root  protocol.CID
 	close context.CancelFunc // ends its read-ahead
 }
@@ -168,7 +168,7 @@ func (w *Window) use(f openFile, q request) (reply, error) {
 }
 
 // fill reads consecutive leaves into the slots of q. Remote ones beyond the range are fetched meanwhile.
-func (w *Window) fill(f *storage.File, q request) (extents [][2]int64, err error) {
+func (w *Window) fill(f *unixfs.File, q request) (extents [][2]int64, err error) {
 	f.ReadAheadUntil(max(q.End, q.Until))
 	at := q.Offset
 	for _, slot := range q.Slots {

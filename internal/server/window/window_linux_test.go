@@ -13,8 +13,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage"
 )
 
 func ok(t *testing.T, err error) {
@@ -36,9 +37,9 @@ func (b *blocks) Put(_ context.Context, c protocol.CID, data []byte) error {
 	return nil
 }
 
-func (b *blocks) Open(ctx context.Context, root protocol.CID) (*storage.File, error) {
+func (b *blocks) Open(ctx context.Context, root protocol.CID) (*unixfs.File, error) {
 	b.opened = append(b.opened, ctx)
-	return storage.NewFile(ctx, getter{b, len(b.opened)}, root)
+	return unixfs.NewFile(ctx, getter{b, len(b.opened)}, root)
 }
 
 func (*blocks) Explain(_ protocol.CID, err error) error { return err }
@@ -46,7 +47,7 @@ func (*blocks) Explain(_ protocol.CID, err error) error { return err }
 func (b *blocks) add(t *testing.T, size int) (protocol.CID, []byte) {
 	data := make([]byte, size)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(data)
-	root, _, err := storage.Write(t.Context(), b, bytes.NewReader(data))
+	root, _, err := unixfs.Write(t.Context(), dag.AdderFor(b), bytes.NewReader(data))
 	ok(t, err)
 	return root, data
 }
@@ -59,7 +60,7 @@ type getter struct {
 func (g getter) Get(_ context.Context, c protocol.CID) ([]byte, error) {
 	data, found := g.Load(c)
 	if !found || g.number <= g.moved {
-		return nil, storage.ErrNotFound
+		return nil, dag.ErrNotFound
 	}
 	return data.([]byte), nil
 }

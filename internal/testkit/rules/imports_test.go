@@ -10,7 +10,7 @@ import (
 // the longest directory that contains it. It may import its own layer and lower ones.
 var layers = [][]string{
 	{
-		"protocol", "python", "internal/sys", "internal/base/iofs", "internal/base/tailproof", "internal/base/quantity",
+		"protocol", "python", "internal/sys", "internal/ipld", "internal/base/iofs", "internal/base/tailproof", "internal/base/quantity",
 		"internal/dataflow/csvfile", "internal/dataflow/record",
 	},
 	{"storage", "scheduler"},

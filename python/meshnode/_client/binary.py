@@ -45,7 +45,8 @@ def _build() -> str:
     """Builds the binary from the checkout that contains this package."""
     checkout = Path(__file__).resolve().parents[3]
     remedy = (
-        "install meshnode from a wheel that has it, build it in a checkout (CGO_ENABLED=0 go build ./cmd/meshnode) "
+        "install meshnode from a wheel that has it, build it in a checkout "
+        "(CGO_ENABLED=0 go build -ldflags='-s -w' ./cmd/meshnode) "
         "and add it to PATH or set MESHNODE_BIN, or start a node yourself"
     )
     if not (checkout / "cmd" / "meshnode").is_dir():
@@ -56,7 +57,7 @@ def _build() -> str:
     target = cache / "meshnode"
     cache.mkdir(mode=0o700, parents=True, exist_ok=True)
     built = subprocess.run(
-        ["go", "build", "-o", str(target), "./cmd/meshnode"],
+        ["go", "build", "-ldflags=-s -w", "-o", str(target), "./cmd/meshnode"],
         cwd=checkout,
         env={**os.environ, "CGO_ENABLED": "0"},
         stderr=subprocess.PIPE,

@@ -7,6 +7,7 @@ Each layer uses only those before it:
     records, written         the JSON lines that carry items, results and files
     supervisor, task         what a node runs for each share of the items
     submission, attempt      starting one job of the mesh, and collecting its results
+    resolving                asking the node which job a name means
     lookup, progress         finding a job with its retries, and waiting for it, for meshnode.jobs
 
 This module imports none of them, because every task loads it.

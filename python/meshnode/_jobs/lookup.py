@@ -1,20 +1,17 @@
 """Finds a durable job and its retries.
 
 A retry is a job of its own, whose header names the attempt that it continues. The mesh's list of
-jobs is the only index, so there is nothing to update when a job is submitted or expires.
+jobs is the only index, so there is nothing to update when a job is submitted or expires. Any member
+can write such a name and header, so the submitter of every attempt is checked before it is read.
 """
 
 from __future__ import annotations
 
-import difflib
-from typing import Any
-
 from .._client import api
+from .._system.output import report_once
 from ..errors import UnknownJobError
 from .attempt import Attempt
-
-# The length of the ID suffix that top and the web page show.
-_SHORT_ID = 8
+from .resolving import Found, resolve
 
 
 def title(name: str, retry: int) -> str:
@@ -22,46 +19,57 @@ def title(name: str, retry: int) -> str:
     return f"{name} (retry {retry})" if retry else name
 
 
-def find(text: str) -> list[Attempt]:
-    """Returns the attempts of the newest job with a name, or of the job with an ID, oldest first."""
-    jobs = api.call("/v1/jobs")  # newest first
-    named = [job for job in jobs if job["name"] == text]
-    end = text.lstrip(".…")
-    by_id = [job for job in jobs if len(end) >= _SHORT_ID and (job["job"].startswith(text) or job["job"].endswith(end))]
-    if not named and len(by_id) > 1:
-        raise UnknownJobError(f"{text!r} matches {len(by_id)} jobs: use a whole ID")
-    for job in named or by_id:
-        if (attempt := _open(job)) is not None:
-            attempts = [attempt]
-            while attempts[0].number:
-                attempts.insert(0, Attempt(attempts[0].header["continues"]))
-            return attempts + later(attempt, jobs)
-    if named or by_id:
+def attempts(found: Found) -> list[Attempt]:
+    """Returns all attempts of a job, oldest first."""
+    attempt = _open(found.job)
+    if attempt is None:
+        text = found.name or found.job
         raise UnknownJobError(f"the job {text!r} was not started by meshnode.submit: use meshnode job result")
-    names = {job["name"] for job in jobs if job.get("items")}
-    close = "".join(f"did you mean {name!r}? " for name in difflib.get_close_matches(text, names, 1))
-    offline = any(peer["state"] in ("suspect", "dead") for peer in api.call("/v1/peers"))
-    where = " on the nodes that are online" if offline else ""
-    raise UnknownJobError(f"no job{where} has the name or ID {text!r}: {close}meshnode job ls lists all jobs")
-
-
-def later(attempt: Attempt, jobs: list[dict[str, Any]] | None = None) -> list[Attempt]:
-    """Returns the retries that follow an attempt. If two continue the same attempt, the newer one counts."""
-    jobs = jobs or api.call("/v1/jobs")
     chain = [attempt]
+    while chain[0].number:
+        earlier = chain[0].header["continues"]
+        if not found.explicit and not resolve(earlier).trusted:
+            raise UnknownJobError(
+                f"{found.name!r} continues another member's job, and loading it would let that member "
+                f"run code in this program: if you trust it, use the ID {earlier}"
+            )
+        chain.insert(0, Attempt(earlier))
+    return chain + later(chain)
+
+
+def later(known: list[Attempt]) -> list[Attempt]:
+    """Returns the retries that follow the known attempts. If two continue the same attempt, the newer one counts."""
+    jobs = api.call("/v1/jobs")  # newest first
+    chain = list(known)
     while True:
-        wanted = title(attempt.header["name"], chain[-1].number + 1)
-        candidates = (_open(job) for job in jobs if job["name"] == wanted)
-        following = next((c for c in candidates if c and c.header.get("continues") == chain[-1].id), None)
+        wanted = title(known[-1].header["name"], chain[-1].number + 1)
+        following = _following(chain, [job["job"] for job in jobs if job["name"] == wanted])
         if following is None:
-            return chain[1:]
+            return chain[len(known) :]
         chain.append(following)
 
 
-def _open(job: dict[str, Any]) -> Attempt | None:
+def _following(chain: list[Attempt], candidates: list[str]) -> Attempt | None:
+    """Returns the first of the candidates that continues the chain, and whose submitter may do so."""
+    for found in map(resolve, candidates):
+        submitters = (resolve(attempt.id).submitter for attempt in chain)
+        if not found.trusted and found.submitter not in submitters:
+            report_once(
+                ("untrusted", found.job),
+                f"warning: ignoring job {found.job}, which an untrusted member named {found.name!r}: "
+                "to load it, attach that ID",
+            )
+            continue
+        retry = _open(found.job)
+        if retry is not None and retry.header.get("continues") == chain[-1].id:
+            return retry
+    return None
+
+
+def _open(job: str) -> Attempt | None:
     """Returns None for a job of another kind."""
     try:
-        return Attempt(job["job"])
+        return Attempt(job)
     except api.NodeError as e:
         if e.code == "bad_input":  # it has no record
             return None

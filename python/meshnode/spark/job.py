@@ -13,6 +13,7 @@ from typing import Any, Callable
 
 from .._client import api
 from .._files import stray_files
+from .._jobs import resolving
 from .._jobs.progress import Progress
 from .._system.output import show
 from ..errors import MeshError, NotRunningError, UnknownJobError
@@ -48,6 +49,7 @@ class Job:
         self.name = name
         self.folder = folder  # of the private node, if there is one
         self._program = described
+        self._ambiguous = False  # whether attach chose between the jobs of several other members
         self._status: dict[str, Any] = {}
 
     def __repr__(self) -> str:
@@ -66,6 +68,8 @@ class Job:
 
     def cancel(self) -> None:
         """Stops the job, unless it has already ended."""
+        if self._ambiguous:
+            raise resolving.ambiguous_cancel(self.name)
         with api.at(self.folder):
             api.cancel(self.id)
 
@@ -178,13 +182,17 @@ class Job:
 
 
 def attach(name: str) -> Job:
-    """Returns the newest job with a name, which is an appName or the argument of RDD.submit, or the job with an ID."""
-    for job in api.call("/v1/jobs"):  # newest first
-        if name in (job["name"], job["job"]):
-            with contextlib.suppress(api.NodeError, ValueError):
-                described, _ = _program.decode(b"".join(api.read(f"/v1/jobs/{job['job']}/record")))
-                return Job(job["job"], job["name"], described)
-            raise UnknownJobError(
-                f"the job {name!r} has expired, or was not submitted by this version of meshnode.spark"
-            )
-    raise UnknownJobError(f"no job has the name or ID {name!r}: meshnode job ls lists all jobs")
+    """Returns a job by its ID or its name, which is an appName or the argument of RDD.submit.
+
+    It chooses between the jobs of several members as meshnode.attach does, and accepts MEMBER/NAME.
+    """
+    found = resolving.resolve(name)
+    try:
+        described, _ = _program.decode(b"".join(api.read(f"/v1/jobs/{found.job}/record")))
+    except (api.NodeError, ValueError):
+        raise UnknownJobError(
+            f"the job {name!r} has expired, or was not submitted by this version of meshnode.spark"
+        ) from None
+    job = Job(found.job, found.name, described)
+    job._ambiguous = found.ambiguous
+    return job

@@ -11,19 +11,20 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/args/resolve"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/data/meshfs/treewalk"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/sys/disk"
 	"github.com/meshnode/meshnode/internal/sys/localfile"
-	"github.com/meshnode/meshnode/node"
 )
 
 // IsStored reports whether an input is a CID or a path in the shared tree.
-func IsStored(in string) bool { return localapi.IsCID(in) || strings.HasPrefix(in, node.TreePrefix) }
+func IsStored(in string) bool { return localapi.IsCID(in) || strings.HasPrefix(in, api.TreePrefix) }
 
 // Check returns an error if in names a local path that does not exist. The node resolves CIDs
 // and paths in the shared tree.
@@ -36,7 +37,7 @@ func Check(in string) error {
 		return resolve.PathError(in, id)
 	}
 	if errors.Is(err, fs.ErrNotExist) && strings.HasPrefix(in, "/") {
-		return clierr.WithHint(err, "this is a local path; for the shared tree, write "+render.ShellQuote(node.TreePrefix+in))
+		return clierr.WithHint(err, "this is a local path; for the shared tree, write "+render.ShellQuote(api.TreePrefix+in))
 	}
 	return err
 }
@@ -82,7 +83,7 @@ func isWide(head []byte) bool {
 const wasmMagic = "\x00asm"
 
 // CheckProgram checks that a program's file exists and matches its extension.
-func CheckProgram(p *node.ProgramSpec) error {
+func CheckProgram(p *api.ProgramSpec) error {
 	if p == nil || p.Path == "" {
 		return nil
 	}
@@ -132,11 +133,11 @@ func readHead(path string, n int64) []byte {
 
 // countLinks counts the symbolic links in local and shared input directories. Jobs skip them: a link's
 // target is either read under its own name or is outside the input.
-func countLinks(ctx context.Context, tree node.Lister, inputs []string) int {
+func countLinks(ctx context.Context, tree treewalk.Lister, inputs []string) int {
 	n := 0
 	for _, in := range inputs {
-		if name, shared := strings.CutPrefix(in, node.TreePrefix); shared {
-			_, links, _ := node.GlobTree(ctx, tree, name) // the node reports errors on submission
+		if name, shared := strings.CutPrefix(in, api.TreePrefix); shared {
+			_, links, _ := treewalk.Glob(ctx, tree, name) // the node reports errors on submission
 			n += links
 			continue
 		}
@@ -154,7 +155,7 @@ func countLinks(ctx context.Context, tree node.Lister, inputs []string) int {
 }
 
 // NoteLinks prints the number of skipped symbolic links.
-func NoteLinks(ctx context.Context, tree node.Lister, stderr io.Writer, inputs []*[]string) {
+func NoteLinks(ctx context.Context, tree treewalk.Lister, stderr io.Writer, inputs []*[]string) {
 	n := 0
 	for _, list := range inputs {
 		n += countLinks(ctx, tree, *list)

@@ -7,14 +7,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/frontend/jobfile"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 func TestParseProgram(t *testing.T) {
-	for text, want := range map[string]node.ProgramSpec{
+	for text, want := range map[string]api.ProgramSpec{
 		"x.wasm":            {Kind: protocol.Wasm, Path: "x.wasm"},
 		"dir/a:b.wasm":      {Kind: protocol.Wasm, Path: "dir/a:b.wasm"},
 		"./m.go":            {Kind: protocol.Wasm, Path: "./m.go"},

@@ -17,9 +17,9 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage"
 )
 
 // ObjectMode is the mode of a downloaded file.
@@ -238,7 +238,7 @@ func (f *Fetcher) CheckEncoding(inputs []string) error {
 
 // readHead returns the first n bytes of a fetched file, or nil if that fails.
 func (f *Fetcher) readHead(file api.FileInfo, n int64) []byte {
-	content, err := storage.NewFS(f.ctx, f.node.Blocks(), file.CID).Open(".")
+	content, err := unixfs.NewFS(f.ctx, f.node.Blocks(), file.CID).Open(".")
 	if err != nil {
 		return nil // the job reports unreadable files
 	}

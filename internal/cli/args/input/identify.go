@@ -11,8 +11,9 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/storage"
 )
 
 // fileInError matches an input file in a failure message. Nodes know files only by CID.
@@ -59,7 +60,7 @@ func fileOf(ctx context.Context, in, cid string, left *int64) (name string) {
 			return nil
 		}
 		defer f.Close()
-		root, size, err := storage.Write(ctx, storage.Discard, io.LimitReader(f, *left+1))
+		root, size, err := unixfs.Write(ctx, dag.AdderFor(dag.Discard), io.LimitReader(f, *left+1))
 		if *left -= size; err != nil || *left < 0 {
 			return errors.New("search limit reached")
 		}

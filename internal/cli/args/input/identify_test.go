@@ -8,7 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/meshnode/meshnode/storage"
+	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 )
 
 // TestNameInError checks that a failure is traced to the right file in a directory.
@@ -19,7 +20,7 @@ func TestNameInError(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	root, _, err := storage.Write(t.Context(), storage.Discard, bytes.NewReader([]byte("two")))
+	root, _, err := unixfs.Write(t.Context(), dag.AdderFor(dag.Discard), bytes.NewReader([]byte("two")))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,18 +8,19 @@ import (
 	"path"
 	"strings"
 
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/meshfs/treewalk"
 	"github.com/meshnode/meshnode/internal/frontend/schema"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage"
 )
 
 // Lister returns a lister for local paths, CIDs and paths in the shared tree. It calls dial only
 // for the last two.
 func Lister(ctx context.Context, dial func() (*localapi.Client, error)) schema.Lister {
 	return func(in string) (files []schema.File, err error) {
-		pattern, inTree := strings.CutPrefix(in, node.TreePrefix)
+		pattern, inTree := strings.CutPrefix(in, api.TreePrefix)
 		if !inTree && !localapi.IsCID(in) {
 			return schema.Local(in)
 		}
@@ -28,18 +29,18 @@ func Lister(ctx context.Context, dial func() (*localapi.Client, error)) schema.L
 			return nil, err
 		}
 		add := func(name, below string, id protocol.CID, size int64) {
-			data := storedFile{ctx, c.Tree(), node.FileInfo{Path: name, Kind: node.KindFile, CID: id, Size: size}}
+			data := storedFile{ctx, c.Tree(), api.FileInfo{Path: name, Kind: api.KindFile, CID: id, Size: size}}
 			files = append(files, schema.File{Name: name, Below: below, Read: func(use func(io.ReaderAt, int64) error) error { return use(data, size) }})
 		}
 		if !inTree {
 			root, _ := protocol.ParseCID(in) // IsCID has checked it
-			err := storage.Files(ctx, c.Blocks(), root, func(below string, id protocol.CID, size int64) error {
+			err := unixfs.Files(ctx, c.Blocks(), root, func(below string, id protocol.CID, size int64) error {
 				add(path.Join(in, below), below, id, size)
 				return nil
 			})
 			return files, err
 		}
-		found, _, err := node.GlobTree(ctx, c.Tree(), pattern)
+		found, _, err := treewalk.Glob(ctx, c.Tree(), pattern)
 		if err != nil {
 			return nil, fmt.Errorf("the input %s: %w", in, err)
 		}
@@ -49,7 +50,7 @@ func Lister(ctx context.Context, dial func() (*localapi.Client, error)) schema.L
 		depth := strings.Count(path.Join("/", pattern), "/")
 		for _, f := range found {
 			elements := strings.Split(f.Path, "/")
-			add(node.TreePrefix+f.Path, path.Join(elements[min(depth+1, len(elements)):]...), f.CID, f.Size)
+			add(api.TreePrefix+f.Path, path.Join(elements[min(depth+1, len(elements)):]...), f.CID, f.Size)
 		}
 		return files, nil
 	}
@@ -59,7 +60,7 @@ func Lister(ctx context.Context, dial func() (*localapi.Client, error)) schema.L
 type storedFile struct {
 	ctx  context.Context // stored because ReadAt takes no context
 	tree *localapi.Tree
-	info node.FileInfo
+	info api.FileInfo
 }
 
 func (f storedFile) ReadAt(p []byte, offset int64) (int, error) {

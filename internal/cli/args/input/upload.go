@@ -11,7 +11,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/data/fileset"
-	"github.com/meshnode/meshnode/internal/data/meshfs"
+	"github.com/meshnode/meshnode/internal/data/meshfs/treewalk"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
@@ -131,5 +131,5 @@ func (s *FileSet) Share(fill func(*fileset.TarWriter) error) (protocol.CID, erro
 
 // Glob implements bundle.Sharer.
 func (s *FileSet) Glob(pattern string) (files []api.FileInfo, links int, err error) {
-	return meshfs.Glob(s.ctx, s.client.Tree(), pattern)
+	return treewalk.Glob(s.ctx, s.client.Tree(), pattern)
 }

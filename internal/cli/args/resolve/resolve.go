@@ -8,7 +8,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 
@@ -19,7 +18,6 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -62,7 +60,7 @@ func File(ctx context.Context, c *localapi.Client, text string) (protocol.CID, e
 	if _, inside := CIDWithPath(text); err != nil && inside {
 		return "", err
 	}
-	job, err := Job(ctx, c, text, os.Stderr)
+	job, err := Job(ctx, c, text, api.UseRead, os.Stderr)
 	if err != nil {
 		return "", clierr.WithHint(err, "use a CID (meshnode add prints one) or a job (list them with: meshnode job ls)")
 	}
@@ -79,50 +77,8 @@ func File(ctx context.Context, c *localapi.Client, text string) (protocol.CID, e
 	}
 }
 
-// shortJobID is the length of the ID suffix that top and the web page show.
-const shortJobID = 8
-
-// Job resolves text to exactly one job. It accepts an ID, a prefix of one, the suffix that top
-// and the web page show, or a name. A name takes precedence. If several jobs have it, it means the
-// one that chooseNamed returns, and Job says so on stderr.
-func Job(ctx context.Context, c *localapi.Client, text string, stderr io.Writer) (protocol.CID, error) {
-	if job, err := protocol.ParseCID(text); err == nil {
-		return job, nil
-	}
-	jobs, err := c.Jobs(ctx)
-	if err != nil {
-		return "", err
-	}
-	var named []api.JobStatus // newest first
-	var found []protocol.CID
-	end := strings.TrimLeft(text, ".…")
-	for _, st := range jobs {
-		id := st.Job.String()
-		startsID := text != "" && strings.HasPrefix(id, text)
-		endsID := len(end) >= shortJobID && strings.HasSuffix(id, end)
-		if text != "" && st.Name == text {
-			named = append(named, st)
-		} else if startsID || endsID {
-			found = append(found, st.Job)
-		}
-	}
-	if len(named) > 0 {
-		return chooseNamed(ctx, c, named, stderr)
-	}
-	switch len(found) {
-	case 0:
-		if st, err := c.Status(ctx); err == nil && st.Away > 0 {
-			return "", fmt.Errorf("%q matches no job's ID or name on the live nodes; offline nodes (%d) may have it", text, st.Away)
-		}
-		return "", fmt.Errorf("%q matches no job's ID or name", text)
-	case 1:
-		return found[0], nil
-	}
-	return "", fmt.Errorf("%q matches %d jobs; the newest is %s", text, len(found), found[0])
-}
-
 // Member resolves a name, an ID or the end of an ID to exactly one member.
-func Member(text string, all []node.Admission, known render.Names) (peer.ID, error) {
+func Member(text string, all []api.Admission, known render.Names) (peer.ID, error) {
 	var found []peer.ID
 	for _, m := range all {
 		id := m.ID.String()
@@ -147,8 +103,8 @@ func Member(text string, all []node.Admission, known render.Names) (peer.ID, err
 }
 
 // Invitation resolves a token, its ID or the end of its ID to the full ID.
-func Invitation(text string, all []node.Invitation) (peer.ID, error) {
-	key, isToken := node.TokenID(text)
+func Invitation(text string, all []api.Invitation) (peer.ID, error) {
+	key, isToken := protocol.TokenID(text)
 	for _, i := range all {
 		endsID := len(text) >= len(render.ShortID(i.ID)) && strings.HasSuffix(i.ID.String(), text)
 		if endsID || isToken && i.ID == key {

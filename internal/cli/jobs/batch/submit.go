@@ -206,7 +206,7 @@ func resolveAfter(ctx context.Context, c *localapi.Client, texts []string) ([]pr
 
 // findJob returns the status of the job that a flag names.
 func findJob(ctx context.Context, c *localapi.Client, flag, text string) (st api.JobStatus, err error) {
-	job, err := resolve.Job(ctx, c, text, os.Stderr)
+	job, err := resolve.Job(ctx, c, text, api.UseRead, os.Stderr)
 	if err == nil {
 		st, err = c.JobStatus(ctx, job)
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
-	"github.com/meshnode/meshnode/storage"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 )
 
 // maxTail is how much of a command's standard error is kept to diagnose its failure.
@@ -215,7 +215,7 @@ func unsentArgument(p *plan.Plan, j *plan.Job, stderr string) string {
 		}
 		if !info.IsDir() {
 			return fmt.Sprintf("%s is %s, and only regular files are sent as arguments: use --pipe to pass its contents",
-				render.Printable(arg), storage.KindOf(info.Mode()))
+				render.Printable(arg), unixfs.KindOf(info.Mode()))
 		}
 		if p.Rules.Args == bundle.SendFiles {
 			return render.Printable(arg) + " is a local directory: add --transfer to send directories"

@@ -6,9 +6,10 @@ import (
 	"io"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage"
 )
 
 // minEarlyInput is the input size from which a job's result is likely to be worth a head start.
@@ -109,7 +110,7 @@ type partWriter struct {
 	job      protocol.CID
 	w        io.Writer
 	finished map[int]api.TaskDone
-	written  []storage.Part
+	written  []unixfs.Part
 	err      error // of a part, which may be half written
 }
 
@@ -125,7 +126,7 @@ func (p *partWriter) watch(ctx, watching context.Context) {
 				break
 			}
 			p.err = p.source.Cat(ctx, next.Result, p.w)
-			p.written = append(p.written, storage.Part{CID: next.Result, Size: next.Size})
+			p.written = append(p.written, unixfs.Part{CID: next.Result, Size: next.Size})
 		}
 		return p.err
 	})
@@ -136,7 +137,7 @@ func (p *partWriter) check(ctx context.Context, root protocol.CID) error {
 	if p.err != nil {
 		return p.err
 	}
-	got, _, err := storage.Concat(ctx, storage.Discard, p.written)
+	got, _, err := unixfs.Concat(ctx, dag.AdderFor(dag.Discard), p.written)
 	if err == nil && got != root {
 		return errOtherResult
 	}

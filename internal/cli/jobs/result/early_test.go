@@ -10,8 +10,9 @@ import (
 	"testing/synctest"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage"
 )
 
 func cidOf(text string) protocol.CID { return protocol.NewCID(protocol.CodecRaw, []byte(text)) }
@@ -64,11 +65,11 @@ func (j *fakeJob) start(t *testing.T, path string) *Early {
 
 func rootOf(t *testing.T, texts []string) protocol.CID {
 	t.Helper()
-	var parts []storage.Part
+	var parts []unixfs.Part
 	for _, p := range texts {
-		parts = append(parts, storage.Part{CID: cidOf(p), Size: int64(len(p))})
+		parts = append(parts, unixfs.Part{CID: cidOf(p), Size: int64(len(p))})
 	}
-	root, _, err := storage.Concat(t.Context(), storage.Discard, parts)
+	root, _, err := unixfs.Concat(t.Context(), dag.AdderFor(dag.Discard), parts)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/data/content"
+	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 )
 
@@ -58,7 +58,7 @@ func (h Home) IsUnused() bool {
 			return false // a link to a disk that is not mounted
 		}
 	}
-	if _, err := os.Lstat(filepath.Join(dir, content.KeyDir)); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Lstat(filepath.Join(dir, datadir.Name)); !errors.Is(err, fs.ErrNotExist) {
 		return false
 	}
 	c, err := h.Dial() // a testnet keeps only its socket there

@@ -67,8 +67,8 @@ func (p *program) runsOn(machine, uname string) error {
 		return fmt.Errorf("%s runs %q, and meshnode needs Linux or macOS", machine, uname)
 	case system != p.os || arch != p.arch:
 		return clierr.WithHint(fmt.Errorf("%s is %s/%s, but %s was built for %s/%s", machine, system, arch, p.file.Name(), p.os, p.arch),
-			fmt.Sprintf("build one in a clone with: CGO_ENABLED=0 GOOS=%s GOARCH=%s go build -o meshnode-%[2]s "+
-				"./cmd/meshnode; then add --binary meshnode-%[2]s", system, arch))
+			fmt.Sprintf("build one in a clone with: CGO_ENABLED=0 GOOS=%s GOARCH=%s go build -ldflags='-s -w' "+
+				"-o meshnode-%[2]s ./cmd/meshnode; then add --binary meshnode-%[2]s", system, arch))
 	}
 	return nil
 }

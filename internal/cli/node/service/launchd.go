@@ -1,15 +1,15 @@
 package service
 
 import (
-	"bytes"
 	"context"
 	"encoding/xml"
 	"fmt"
+	"html"
+	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-	"text/template"
 	"unicode"
 	"unicode/utf8"
 
@@ -24,24 +24,51 @@ const plistFormat = xml.Header + `<!DOCTYPE plist PUBLIC "-//Apple//DTD PLIST 1.
 <!-- Written by meshnode service install, which replaces this file. -->
 <plist version="1.0">
 <dict>
-	<key>Label</key><string>{{html .Label}}</string>
+	<key>Label</key>%s
 	<key>ProgramArguments</key>
-	<array>{{range .Args}}
-		<string>{{html .}}</string>{{end}}
+	<array>%s
 	</array>
 	<key>EnvironmentVariables</key>
-	<dict>{{range $name, $value := .Env}}
-		<key>{{html $name}}</key><string>{{html $value}}</string>{{end}}
-	</dict>{{with .User}}
-	<key>UserName</key><string>{{html .}}</string>{{end}}
-	<key>StandardErrorPath</key><string>{{html .Log}}</string>
+	<dict>%s
+	</dict>%s
+	<key>StandardErrorPath</key>%s
 	<key>RunAtLoad</key><true/>
 	<key>KeepAlive</key><dict><key>SuccessfulExit</key><false/></dict>
 	<key>ThrottleInterval</key><integer>30</integer>
-	<key>ExitTimeOut</key><integer>{{.KillAfter}}</integer>
+	<key>ExitTimeOut</key><integer>%d</integer>
 </dict>
 </plist>
 `
+
+// plist holds the values of a launchd job's property list.
+type plist struct {
+	label     string
+	args      []string
+	env       map[string]string
+	user      string // empty for a user's own agent
+	log       string
+	killAfter int // seconds
+}
+
+// render returns the file. A template would keep the linker from dropping the program's unused methods.
+func (p plist) render() []byte {
+	var args, env, user string
+	for _, arg := range p.args {
+		args += "\n\t\t" + element("string", arg)
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.env)) {
+		env += "\n\t\t" + element("key", name) + element("string", p.env[name])
+	}
+	if p.user != "" {
+		user = "\n\t<key>UserName</key>" + element("string", p.user)
+	}
+	return fmt.Appendf(nil, plistFormat, element("string", p.label), args, env, user, element("string", p.log), p.killAfter)
+}
+
+// element returns an XML element whose text is escaped.
+func element(name, text string) string {
+	return "<" + name + ">" + html.EscapeString(text) + "</" + name + ">"
+}
 
 func (launchd) definition(s *Service, c Command) (text []byte, err error) {
 	log := filepath.Join(s.dir, daemon.LogName)
@@ -65,11 +92,7 @@ func (launchd) definition(s *Service, c Command) (text []byte, err error) {
 			return nil, err
 		}
 	}
-	var out bytes.Buffer
-	err = template.Must(template.New("plist").Parse(plistFormat)).Execute(&out, map[string]any{
-		"Label": s.Name, "Args": args, "Env": env, "User": user, "Log": log, "KillAfter": c.killAfter(),
-	})
-	return out.Bytes(), err
+	return plist{label: s.Name, args: args, env: env, user: user, log: log, killAfter: c.killAfter()}.render(), nil
 }
 
 // unload stops and unloads the service if it is loaded.

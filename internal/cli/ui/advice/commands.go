@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -24,7 +24,7 @@ const (
 )
 
 // FailedTask returns the hint for a failed job. It extends the general hint if it finds a likely cause.
-func FailedTask(spec node.JobSpec, st node.JobStatus, general string) string {
+func FailedTask(spec api.JobSpec, st api.JobStatus, general string) string {
 	st = withCause(st)
 	if st.Cause == protocol.CauseOperation {
 		return "that node runs an older release: update meshnode there and restart it; meshnode peer ls shows each node's version"
@@ -36,7 +36,7 @@ func FailedTask(spec node.JobSpec, st node.JobStatus, general string) string {
 }
 
 // failedCommand returns the likely cause of a failure in a job's native commands, or "" if it finds none.
-func failedCommand(spec node.JobSpec, st node.JobStatus) string {
+func failedCommand(spec api.JobSpec, st api.JobStatus) string {
 	if st.Cause != protocol.CauseExit {
 		return ""
 	}
@@ -66,7 +66,7 @@ func failedCommand(spec node.JobSpec, st node.JobStatus) string {
 }
 
 // commandWords returns the words of all native commands in a job.
-func commandWords(spec node.JobSpec) []string {
+func commandWords(spec api.JobSpec) []string {
 	var words []string
 	for _, p := range spec.Programs() {
 		if p.Kind == protocol.Exec {

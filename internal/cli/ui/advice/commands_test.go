@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/dataflow/ops"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -33,24 +33,24 @@ func TestCommandAdvice(t *testing.T) {
 		{"./upper", "upper", "ended with exit status 127\nsh: 1: tr: not found", ""},
 		{"upper", "", "took more memory than it may", ""},
 	} {
-		spec := node.JobSpec{Map: node.ProgramSpec{Kind: protocol.Exec, Command: c.command}}
+		spec := api.JobSpec{Map: api.ProgramSpec{Kind: protocol.Exec, Command: c.command}}
 		if c.shipped != "" {
 			spec.Files = []string{c.shipped}
 		}
-		if got := failedCommand(spec, withCause(node.JobStatus{Error: c.failed})); c.want == "" && got != "" || !strings.Contains(got, c.want) {
+		if got := failedCommand(spec, withCause(api.JobStatus{Error: c.failed})); c.want == "" && got != "" || !strings.Contains(got, c.want) {
 			t.Errorf("%q fails with %q: %q, want %q", c.command, c.failed, got, c.want)
 		}
 	}
 }
 
 func TestFailedTask(t *testing.T) {
-	spec := node.JobSpec{Map: node.ProgramSpec{Kind: protocol.Exec, Command: "grep x"}}
+	spec := api.JobSpec{Map: api.ProgramSpec{Kind: protocol.Exec, Command: "grep x"}}
 	for failed, want := range map[string]string{
 		ops.Check("frob", nil).Error(): "shows each node's version",
 		"ended with exit status 1":     "[ $? = 1 ]; general",
 		"took too long":                "general",
 	} {
-		if got := FailedTask(spec, node.JobStatus{Error: failed}, "general"); !strings.HasSuffix(got, want) {
+		if got := FailedTask(spec, api.JobStatus{Error: failed}, "general"); !strings.HasSuffix(got, want) {
 			t.Errorf("%q: %q, want it to end with %q", failed, got, want)
 		}
 	}

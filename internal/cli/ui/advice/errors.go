@@ -16,14 +16,15 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -77,7 +78,7 @@ func nodeHint(home config.Home, err error) string {
 	case errors.As(err, &wrong):
 		return "see: " + wrong.Command + " --help"
 	case errors.As(err, &none):
-		if out := node.RemovalOf(none.Dir); out != nil {
+		if out := mesh.RemovalOf(none.Dir); out != nil {
 			return out.Error() + "; " + Rejoin(none.Dir)
 		}
 		return "start one with: " + home.Command() + " start"
@@ -92,40 +93,40 @@ func nodeHint(home config.Home, err error) string {
 		return "accepted jobs continue; use any other node, or restart this one with: " + home.Command() + " start"
 	case errors.Is(err, route.ErrOldNode):
 		return "restart the node, so that it runs this release; accepted jobs continue: " + home.Command() + " stop, and then " + home.Command() + " start"
-	case errors.Is(err, node.ErrUnknownJob):
+	case errors.Is(err, api.ErrUnknownJob):
 		return "list the jobs with: " + home.Command() + " job ls"
-	case errors.Is(err, node.ErrNotAdmin):
+	case errors.Is(err, protocol.ErrNotAdmin):
 		return "run meshnode invite on a node with the admin role; " +
 			"a node has the roles of the token that it joined with (meshnode invite --roles submit,work,store,admin)"
-	case errors.Is(err, node.ErrNotSubmitter):
+	case errors.Is(err, api.ErrNotSubmitter):
 		return "run this command on the node that submitted the job, or on one with the admin role"
 	case MissingRole(err) != "":
 		return MissingRole(err)
-	case errors.Is(err, node.ErrNotFinished):
+	case errors.Is(err, api.ErrNotFinished):
 		return "wait for it with: " + home.Command() + " job wait JOB"
-	case errors.Is(err, node.ErrDiskFull):
+	case errors.Is(err, api.ErrDiskFull):
 		return "see what uses the space with: " + home.Command() + " df; free it with rm PATH, unpin CID or job rm JOB, and then gc --all" + nodesWithRoom(home)
-	case errors.Is(err, node.ErrNoIPFS):
+	case errors.Is(err, api.ErrNoIPFS):
 		return "start the node with --ipfs-swarm-key and the private IPFS network's swarm.key file"
-	case errors.Is(err, node.ErrNoIPFSPeer):
+	case errors.Is(err, api.ErrNoIPFSPeer):
 		return "connect to a running IPFS node with --from ADDRESS or: meshnode ipfs connect ADDRESS; " +
 			"ipfs id prints its addresses, and it needs the same swarm key"
-	case errors.Is(err, node.ErrNotOnIPFS):
+	case errors.Is(err, api.ErrNotOnIPFS):
 		return "name an IPFS node that has all the blocks with --from ADDRESS (ipfs id prints its addresses), or increase --wait"
-	case errors.Is(err, node.ErrForeign):
+	case errors.Is(err, api.ErrForeign):
 		return ForeignContent
-	case errors.Is(err, node.ErrNotPublished):
+	case errors.Is(err, api.ErrNotPublished):
 		return "list the published content with: meshnode ipfs ls"
-	case errors.Is(err, node.ErrUnreachable):
+	case errors.Is(err, api.ErrUnreachable):
 		return "start or reconnect the offline nodes (see: " + home.Command() +
 			" peer ls); if one is lost permanently, remove it with: " + home.Command() + " member remove NAME"
-	case errors.Is(err, node.ErrMaybe):
+	case errors.Is(err, api.ErrMaybe):
 		return "look at the current value before you repeat the command; to find the nodes that are slow or offline, run: " + home.Command() + " peer ls"
-	case errors.Is(err, node.ErrNotFound):
+	case errors.Is(err, api.ErrNotFound):
 		return "the nodes that hold it may be offline, or their copies may be damaged; see: " + home.Command() + " peer ls"
 	case errors.Is(err, syscall.ENOSPC):
 		return "free some space and try again; no data in the mesh was lost"
-	case errors.Is(err, node.ErrJobFailed):
+	case errors.Is(err, api.ErrJobFailed):
 		return "see what happened with: meshnode job status JOB, and: meshnode job logs JOB"
 	case errors.Is(err, fs.ErrPermission):
 		return "the node also reads and writes these files, so its user needs permission too"
@@ -135,7 +136,7 @@ func nodeHint(home config.Home, err error) string {
 		return "programs must be WASI preview 1 modules; for Go, build with: GOOS=wasip1 GOARCH=wasm go build"
 	case errors.Is(err, cause.ErrNoSecret):
 		return "each node has its own secrets; store one here with: meshnode secret set NAME"
-	case errors.Is(err, node.ErrInput):
+	case errors.Is(err, api.ErrInput):
 		return "check the command's arguments; see its --help"
 	case errors.Is(err, protocol.ErrCID):
 		return "a CID looks like bafkrei... or bafybei...; meshnode add PATH prints one"
@@ -176,8 +177,8 @@ func nodesWithRoom(home config.Home) string {
 	if err != nil {
 		return ""
 	}
-	peers = slices.DeleteFunc(peers, func(p node.Peer) bool { return p.Self || p.State != node.Alive || p.FreeDisk < minSuggestedRoom })
-	slices.SortStableFunc(peers, func(p, q node.Peer) int { return cmp.Compare(q.FreeDisk, p.FreeDisk) })
+	peers = slices.DeleteFunc(peers, func(p api.Peer) bool { return p.Self || p.State != api.Alive || p.FreeDisk < minSuggestedRoom })
+	slices.SortStableFunc(peers, func(p, q api.Peer) int { return cmp.Compare(q.FreeDisk, p.FreeDisk) })
 	var names []string
 	for _, p := range peers[:min(len(peers), 3)] {
 		names = append(names, fmt.Sprintf("%s (%s)", render.Escape(p.Name), quantity.FormatBytes(p.FreeDisk)))
@@ -202,11 +203,11 @@ func Rejoin(dir string) string {
 
 // Drain adds a hint to the error of an incomplete drain. The user sees shown, which is err with
 // node names.
-func Drain(home config.Home, st node.DrainStatus, shown, err error) error {
-	if !errors.Is(err, node.ErrNotDrained) {
+func Drain(home config.Home, st api.DrainStatus, shown, err error) error {
+	if !errors.Is(err, api.ErrNotDrained) {
 		return err
 	}
-	if errors.Is(err, node.ErrNowhere) {
+	if errors.Is(err, api.ErrNowhere) {
 		return clierr.WithHint(shown, "start another node first; or stop this one anyway, "+
 			"which makes its data unavailable until it restarts: "+home.Command()+" drain --force")
 	}
@@ -219,7 +220,7 @@ func Drain(home config.Home, st node.DrainStatus, shown, err error) error {
 	}
 	remedy := "free space on the node that lacks it, or add a node"
 	switch {
-	case st.Phase == node.DrainTasks && st.Running > 0:
+	case st.Phase == api.DrainTasks && st.Running > 0:
 		remedy = "wait for the running tasks, or move them to other nodes with: " + home.Command() + " drain --now"
 	case st.Stranded > 0 && st.Short == 0:
 		remedy = "start or add a storing node, update the nodes of an earlier release, or end the actors with ray.kill"

@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/exec/image"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -22,18 +22,18 @@ func Submit(ctx context.Context, err error) error {
 	switch {
 	case ctx.Err() != nil:
 		return clierr.WithHint(err, "the job was not accepted yet; run the command again")
-	case errors.Is(err, node.ErrNoCapableNode) && image.Reword(err.Error()) != err.Error():
+	case errors.Is(err, api.ErrNoCapableNode) && image.Reword(err.Error()) != err.Error():
 		isLabel := func(lack protocol.Lack) bool { return lack == protocol.LackLabel } // the new text has its remedy
 		others := slices.DeleteFunc(slices.Clone(protocol.LacksOf(err)), isLabel)
 		return clierr.WithHint(cause.Reword(err, image.Reword(err.Error())), NoCapableNode(others, ""))
-	case errors.Is(err, node.ErrNoCapableNode):
+	case errors.Is(err, api.ErrNoCapableNode):
 		return clierr.WithHint(err, NoCapableNode(protocol.LacksOf(err), err.Error()))
 	}
 	return err
 }
 
 // JobError returns the error of a failed or cancelled job, and nil for any other.
-func JobError(st node.JobStatus) error {
+func JobError(st api.JobStatus) error {
 	what := "job " + st.Job.String()
 	if st.Name != "" {
 		what += " (" + render.Printable(st.Name) + ")"
@@ -55,7 +55,7 @@ func JobError(st node.JobStatus) error {
 }
 
 // CommandsError returns an error if any command or item of the job has failed.
-func CommandsError(st node.JobStatus) error {
+func CommandsError(st api.JobStatus) error {
 	if st.CommandsFailed == 0 {
 		return nil
 	}

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -16,7 +16,7 @@ import (
 var exitText = regexp.MustCompile(`ended with exit status (\d+)`)
 
 // withCause fills in Cause and ExitStatus if the status has no cause.
-func withCause(st node.JobStatus) node.JobStatus {
+func withCause(st api.JobStatus) api.JobStatus {
 	if st.Cause != "" {
 		return st
 	}

@@ -4,12 +4,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // IsStuck reports whether a job's reason to wait needs someone to act.
-func IsStuck(st node.JobStatus) bool {
+func IsStuck(st api.JobStatus) bool {
 	return withCause(st).Cause == protocol.CauseNoNode
 }
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -20,14 +20,14 @@ func TestIsStuck(t *testing.T) {
 		{"", `stage "map" waits for a node to resume: node a: it is paused`, true},
 		{"", "its tasks are queued", false},
 	} {
-		if got := IsStuck(node.JobStatus{Cause: c.cause, Waiting: c.waiting}); got != c.want {
+		if got := IsStuck(api.JobStatus{Cause: c.cause, Waiting: c.waiting}); got != c.want {
 			t.Errorf("%q with the cause %q: got %v, want %v", c.waiting, c.cause, got, c.want)
 		}
 	}
 }
 
 func TestCauseOverridesText(t *testing.T) {
-	spec := node.JobSpec{Map: node.ProgramSpec{Kind: protocol.Exec, Command: "grep x"}}
+	spec := api.JobSpec{Map: api.ProgramSpec{Kind: protocol.Exec, Command: "grep x"}}
 	const misleading = "any words\nunknown operation ended with exit status 1"
 	for _, c := range []struct {
 		cause  protocol.Cause
@@ -40,7 +40,7 @@ func TestCauseOverridesText(t *testing.T) {
 		{protocol.CauseOther, 0, "general"},
 		{"of a later release", 0, "general"},
 	} {
-		st := node.JobStatus{Cause: c.cause, ExitStatus: c.status, Error: misleading}
+		st := api.JobStatus{Cause: c.cause, ExitStatus: c.status, Error: misleading}
 		if got := FailedTask(spec, st, "general"); !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s %d: got %q, want %q", c.cause, c.status, got, c.want)
 		}

@@ -7,10 +7,11 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
+	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/node"
 )
 
 // StartNode is the command that gives a user a lasting node in place of a temporary one.
@@ -23,7 +24,7 @@ var nodeCommand = regexp.MustCompile(`meshnode (--dir |job |peer |add |put |fs |
 // temporary one.
 func NoNodeForJob(home config.Home, err error) error {
 	var none *localapi.NotRunningError
-	if home.Temporary != "" || !errors.As(err, &none) || node.RemovalOf(none.Dir) != nil {
+	if home.Temporary != "" || !errors.As(err, &none) || mesh.RemovalOf(none.Dir) != nil {
 		return err
 	}
 	return clierr.WithHint(err, "start one with: "+home.Command()+" start; add --sandbox or --allow-exec for native commands\n"+
@@ -36,7 +37,7 @@ func temporaryHint(err error, hint string) string {
 	switch {
 	case errors.As(err, new(*clierr.SignalError)) && hint != "":
 		return "the temporary node is gone with its job; to keep jobs running, start a lasting one with: " + StartNode
-	case errors.Is(err, node.ErrDiskFull):
+	case errors.Is(err, api.ErrDiskFull):
 		return "set TMPDIR to a directory on a disk with room for several times the input"
 	case errors.Is(err, syscall.ENOSPC):
 		return "free some space, or set TMPDIR to a directory on a larger disk"

@@ -15,9 +15,9 @@ import (
 	"github.com/meshnode/meshnode/internal/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage"
 )
 
 // maxPieces bounds the ranges of the bundle that hold one command's files. A task reads at most
@@ -221,14 +221,14 @@ func (b *Bundle) skip(local string, mode fs.FileMode) {
 	b.skipped[local] = true
 	switch info, err := os.Stat(local); {
 	case mode&fs.ModeSymlink == 0:
-		b.warn(fmt.Sprintf("%q is %s and is not sent", local, storage.KindOf(mode)))
+		b.warn(fmt.Sprintf("%q is %s and is not sent", local, unixfs.KindOf(mode)))
 	case err != nil:
 		b.warn(fmt.Sprintf("%q is a link that leads nowhere, and is not sent", local))
 	case info.IsDir():
 		b.warn(fmt.Sprintf("%q is a link to a directory, and is not followed; to send that directory, add --file %s",
 			local, parallel.Quote(local)))
 	default:
-		b.warn(fmt.Sprintf("%q is a link to %s, and is not sent", local, storage.KindOf(info.Mode())))
+		b.warn(fmt.Sprintf("%q is a link to %s, and is not sent", local, unixfs.KindOf(info.Mode())))
 	}
 }
 

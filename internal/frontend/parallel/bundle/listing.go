@@ -14,7 +14,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/storage"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 )
 
 // entry is a file or a directory that a command gets.
@@ -94,7 +94,7 @@ func (l *listing) add(p Path) error {
 		return err
 	}
 	if !info.IsDir() && !info.Mode().IsRegular() { // opening a named pipe would block
-		return fmt.Errorf("%q is %s, and only files and directories can be sent", p.Local, storage.KindOf(info.Mode()))
+		return fmt.Errorf("%q is %s, and only files and directories can be sent", p.Local, unixfs.KindOf(info.Mode()))
 	}
 	l.addDetours(p.Remote)
 	link, err := l.addTarget(p, info)

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -19,6 +20,7 @@ import (
 	"github.com/meshnode/meshnode/internal/job/access"
 	"github.com/meshnode/meshnode/internal/job/batch"
 	"github.com/meshnode/meshnode/internal/job/client"
+	"github.com/meshnode/meshnode/internal/job/jobname"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/pipes"
 	"github.com/meshnode/meshnode/internal/net/rpc"
@@ -40,28 +42,69 @@ type Finder struct {
 	Jobs     *client.Client
 	Batch    *batch.Service
 	Endpoint *pipes.Endpoint // of access.Protocol
+	// Members returns all known members, including removed ones.
+	Members func() []api.Admission
 	// Attempts returns the ranks of a job's scripts whose first ranks are on the given nodes.
 	Attempts func(ctx context.Context, job protocol.CID, first []peer.ID) []api.Attempt
 }
 
-// Resolve returns the job that a user means; see access.Names.
+// Resolve returns the job that a user means to enter.
 func (f *Finder) Resolve(ctx context.Context, text string) (protocol.CID, error) {
-	if job, err := protocol.ParseCID(text); err == nil {
-		return job, nil
-	}
-	list, _, err := f.Jobs.List(ctx, 0)
-	if err != nil {
-		return "", err
-	}
-	names := access.Names{
-		Self: f.Cluster.ID(), Jobs: list.Jobs,
+	found, err := f.ResolveFor(ctx, text, api.UseEnter)
+	return found.Job, err
+}
+
+// ResolveFor applies jobname.Resolve to what this node knows.
+func (f *Finder) ResolveFor(ctx context.Context, text string, use api.JobUse) (api.ResolvedJob, error) {
+	view := jobname.View{
+		Self:     f.Cluster.ID(),
 		Manifest: func(st api.JobStatus) (*protocol.Manifest, error) { return f.manifest(ctx, st) },
 		Peers: func() []api.Peer {
 			peers, _ := f.Cluster.AllPeers(ctx) // a member of a silent region can be named by its ID
 			return peers
 		},
 	}
-	return names.Resolve(text)
+	job, err := protocol.ParseCID(text)
+	isWholeID := err == nil
+	switch {
+	case !isWholeID:
+		list, _, err := f.Jobs.List(ctx, 0)
+		if err != nil {
+			return api.ResolvedJob{}, err
+		}
+		view.Jobs = list.Jobs
+		view.Offline = list.Offline
+	case use == api.UseLoad: // the status says which nodes have the manifest
+		st, err := f.Jobs.Status(ctx, job)
+		if err != nil {
+			return api.ResolvedJob{}, err
+		}
+		view.Jobs = []api.JobStatus{st}
+	}
+	if len(view.Jobs) > 0 { // a connection to a whole ID should cost nothing here
+		view.Members = f.Members()
+	}
+	view.Roles = func(id peer.ID) []string { return f.submitterRoles(ctx, id, view.Jobs) }
+	return jobname.Resolve(view, text, use)
+}
+
+// submitterRoles returns the roles of a member that submitted one of jobs. This node may lack the certificate
+// of a member that is long absent or in another region, but the job's coordinators have it.
+func (f *Finder) submitterRoles(ctx context.Context, member peer.ID, jobs []api.JobStatus) []string {
+	at := slices.IndexFunc(jobs, func(st api.JobStatus) bool { return st.Submitter == member })
+	if at < 0 {
+		return f.Cluster.Roles(member)
+	}
+	ctx, cancel := context.WithTimeout(ctx, rpc.CallWait)
+	defer cancel()
+	for _, source := range f.Cluster.Sources(jobs[at].Stewards) {
+		isKnown := len(f.Cluster.SignedRoles(member)) > 0
+		if isKnown || ctx.Err() != nil {
+			break
+		}
+		_ = f.Cluster.FetchChains(ctx, source, []peer.ID{member}) // a member without a certificate is not trusted
+	}
+	return f.Cluster.Roles(member)
 }
 
 func (f *Finder) manifest(ctx context.Context, st api.JobStatus) (*protocol.Manifest, error) {

@@ -30,7 +30,7 @@ var ErrNoService = cause.Reword(api.ErrInput, "the job is not a service")
 // Watcher finds the replicas of services.
 type Watcher struct{ Finder *locate.Finder }
 
-// Open returns a Watch of the service that a user means; see access.Names. The caller must call its Run method.
+// Open returns a Watch of the service that a user means; see package jobname. The caller must call its Run method.
 // It fails with ErrNoService, api.ErrUnknownJob, api.ErrNoAccess and api.ErrInput.
 func (wr *Watcher) Open(ctx context.Context, name string) (*Watch, error) {
 	job, err := wr.Finder.Resolve(ctx, name)

@@ -23,6 +23,9 @@ import (
 // written atomically and are readable only by their owner.
 type Dir string
 
+// Name is the name of that directory in a node's directory.
+const Name = "mesh"
+
 const (
 	IdentityFile = "identity.key"
 	MeshKeyFile  = "mesh.key"    // only the founder has it

@@ -13,29 +13,30 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/data/bundlefile"
+	"github.com/meshnode/meshnode/internal/ipld/car"
+	"github.com/meshnode/meshnode/internal/ipld/dag"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage"
 )
 
 // blocks is the block store of a Node. Each file is a single block.
 type blocks struct{ n *Node }
 
-// Get implements storage.Getter.
+// Get implements dag.Getter.
 func (b blocks) Get(_ context.Context, c protocol.CID) ([]byte, error) {
 	b.n.mu.Lock()
 	defer b.n.mu.Unlock()
 	data, ok := b.n.files[c]
 	if !ok {
-		return nil, cause.Mark(fmt.Errorf("%w: %s", api.ErrNotFound, c), storage.ErrNotFound)
+		return nil, cause.Mark(fmt.Errorf("%w: %s", api.ErrNotFound, c), dag.ErrNotFound)
 	}
 	return data, nil
 }
 
-// Put implements storage.Putter.
+// Put implements dag.Putter.
 func (b blocks) Put(_ context.Context, c protocol.CID, data []byte) error {
 	if !c.Verify(data) {
-		return storage.ErrMismatch
+		return dag.ErrMismatch
 	}
 	b.n.mu.Lock()
 	defer b.n.mu.Unlock()
@@ -77,7 +78,7 @@ func (n *Node) handleContent(mux *http.ServeMux) {
 		if _, err := n.file(ctx, "ExportCAR", c); err != nil {
 			return err
 		}
-		return storage.WriteCAR(ctx, w, blocks{n}, c)
+		return car.WriteCAR(ctx, w, blocks{n}, c)
 	})
 	route.Find.Handle(mux, func(ctx context.Context, q route.Pinning) ([]api.Holder, error) {
 		_, err := n.file(ctx, "Find", q.CID)
@@ -150,7 +151,7 @@ func (n *Node) importCAR(ctx context.Context, q route.Content, report api.Progre
 		return out, err
 	}
 	out.Copies = 1
-	out.Roots, err = storage.ReadCAR(ctx, blocks{n}, q.Body, func(bytes int64) {
+	out.Roots, err = car.ReadCAR(ctx, blocks{n}, q.Body, func(bytes int64) {
 		out.Blocks++
 		out.Bytes = bytes
 		report(bytes, max(0, q.Size))

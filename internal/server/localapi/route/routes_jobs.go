@@ -21,6 +21,9 @@ var (
 	// ListJobs returns `{"jobs", "offline", "silent", "silent_regions"}`: the same list, and the number
 	// of members and regions that it does not cover.
 	ListJobs = call[Limit, api.JobList]("GET /v1/regions/jobs")
+	// ResolveJob returns the [`api.ResolvedJob`](../../api/job_names.go) that `?job=` [means](job-names.md).
+	// `&use=` may be `end`, `load` or `enter`. It fails with `unknown_job`, `bad_input` or `no_access`.
+	ResolveJob = call[JobName, api.ResolvedJob]("GET /v1/names/job")
 	// JobStatus returns the job.
 	JobStatus = call[protocol.CID, api.JobStatus]("GET /v1/jobs/{cid}", watched)
 	// Wait reports the job whenever it makes progress, until it ends.
@@ -103,6 +106,11 @@ type (
 	// Limit selects the newest jobs, or all if it is 0. A node of an earlier release ignores it.
 	Limit struct {
 		N int `url:"limit"`
+	}
+	// JobName is what a user calls a job, with an api.JobUse.
+	JobName struct {
+		Job string `url:"job"`
+		Use string `url:"use"`
 	}
 	// Stage names a stage of a job.
 	Stage struct {

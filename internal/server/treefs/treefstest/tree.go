@@ -13,6 +13,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/meshfs"
+	"github.com/meshnode/meshnode/internal/data/meshfs/treewalk"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -109,7 +110,7 @@ func (t *Tree) Content(name string) string {
 
 // Conflicts returns the contents of all conflict files, sorted.
 func (t *Tree) Conflicts() (contents []string) {
-	err := meshfs.Walk(context.Background(), t.Tree, "/", func(info api.FileInfo) error {
+	err := treewalk.Walk(context.Background(), t.Tree, "/", func(info api.FileInfo) error {
 		if info.ConflictOf != "" {
 			contents = append(contents, t.Content(info.Path))
 		}

@@ -10,7 +10,7 @@ import { portsView } from './ports.js';
 import { ranksView } from './ranks.js';
 import { isRepeating, scheduleLead } from './schedule.js';
 import { serviceDetails } from './service.js';
-import { plannedWait, waitsAsPlanned } from './states.js';
+import { plannedWait, unassignedTasks, waitsAsPlanned } from './states.js';
 import { usageView } from './usage.js';
 
 const maxSlow = 8; // tasks that are listed as the slowest
@@ -54,7 +54,7 @@ function lead(v) {
   if (j.finished) parts.push('took ' + span(took));
   else if (j.started) parts.push('running for ' + span(took - (took % 1000)));
   if (j.service) return parts.join(' · ');
-  if (!j.finished) parts.push(`${number(j.running)} running, ${number(j.queued)} queued`);
+  if (!j.finished) parts.push(`${number(j.running)} running, ${number(j.queued + unassignedTasks(j))} queued`);
   if (v.left) parts.push(v.left.replace(/^[^:]*/, '$& left'));
   if (took > 0 && j.done) parts.push(speed(j.done / (took / 1000)) + ' tasks per second');
   if (j.input_bytes > 0 && !j.commands && !j.items) parts.push(bytes(j.bytes_done) + ' of ' + bytes(j.input_bytes) + ' read');

@@ -9,7 +9,7 @@ import { poolRows } from './pools.js';
 import { bytes, clock, count, inOrder, number, percent, shortID, span } from './format.js';
 import { isRepeating, scheduleProgress } from './schedule.js';
 import { serviceLead, servicePill } from './service.js';
-import { specialPill } from './states.js';
+import { specialPill, unassignedTasks } from './states.js';
 
 const maxSlots = 24; // drawn one by one; of more, a bar tells
 const jobsAtOnce = 25; // that are listed, until somebody wants more
@@ -31,7 +31,7 @@ export function meshView(mesh, names, speed, speeds, run, act) {
     urgent && troubles(mesh, names),
     h('section', { key: 'nodes', 'aria-labelledby': 'nodes' },
       h('h2', { id: 'nodes' }, 'Nodes'),
-      numbers(shown, speed, speeds),
+      numbers(shown, mesh.jobs || [], speed, speeds),
       h('ul', { class: 'nodes' }, shown.slice().sort(byName).map((p) => nodeCard(p, mesh.at, act, mesh.usage))),
       away > 0 && h('p', { class: 'quiet' }, count(away, 'node is', 'nodes are') + ' offline')),
     !urgent && troubles(mesh, names),
@@ -60,15 +60,16 @@ function troubles(mesh, names) {
     rest.length > 0 && h('details', null, h('summary', null, count(rest.length, 'more problem')), h('ul', { class: 'troubles' }, rest.map(item))));
 }
 
-function numbers(peers, speed, speeds) {
+function numbers(peers, jobs, speed, speeds) {
   const live = peers.filter(up);
   const sum = (what) => live.reduce((n, p) => n + p[what], 0);
   const slots = sum('slots');
+  const queued = jobs.reduce((n, j) => n + unassignedTasks(j), sum('queued'));
   const tile = (value, what, more) => h('div', { class: 'number' }, h('dt', null, what), h('dd', null, h('b', null, value), more && h('small', null, more)));
   return h('dl', { class: 'numbers', key: 'numbers' },
     tile(number(live.length), 'nodes up', live.length < peers.length ? ' of ' + peers.length : ''),
     tile(number(sum('running')), 'tasks running', ' in ' + count(slots, 'slot')),
-    tile(number(sum('queued')), 'tasks queued'),
+    tile(number(queued), 'tasks queued'),
     tile(speed === null ? '–' : rate(speed), 'tasks per second', curve(speeds)),
     tile(bytes(sum('bytes')), 'stored, ' + bytes(sum('free_disk')) + ' free'));
 }
@@ -202,7 +203,6 @@ export function progress(j) {
   return h('div', { class: 'progress' },
     h('div', { class: 'bar ' + j.state, role: 'progressbar', 'aria-label': 'tasks done', 'aria-valuemin': '0', 'aria-valuemax': String(total), 'aria-valuenow': String(done) },
       h('i', { class: 'done', style: { width: percent(done - j.commands_failed, total) + '%' } }),
-      j.commands_failed > 0 && h('i', { class: 'broken', style: { width: percent(j.commands_failed, total) + '%' } }),
-      h('i', { class: 'running', style: { width: percent(j.running, total) + '%' } })),
+      j.commands_failed > 0 && h('i', { class: 'broken', style: { width: percent(j.commands_failed, total) + '%' } })),
     h('span', null, number(done) + ' of ' + number(total)));
 }

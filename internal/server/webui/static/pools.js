@@ -64,7 +64,6 @@ function progress(pool) {
   return h('div', { class: 'progress' },
     h('div', bar,
       h('i', { class: 'done', style: { width: percent(pool.done - failed, pool.total) + '%' } }),
-      failed > 0 && h('i', { class: 'broken', style: { width: percent(failed, pool.total) + '%' } }),
-      h('i', { class: 'running', style: { width: percent(Math.min(pool.workers, pool.pending), pool.total) + '%' } })),
+      failed > 0 && h('i', { class: 'broken', style: { width: percent(failed, pool.total) + '%' } })),
     h('span', null, `${number(pool.done)} of ${number(pool.total)}`));
 }

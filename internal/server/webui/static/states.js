@@ -28,6 +28,20 @@ export function plannedWait(job) {
 }
 
 /**
+ * Counts the tasks that wait for a node. They stay with their coordinator, so neither the job's field
+ * "queued" nor that of any node includes them.
+ * @param {Job} job
+ * @returns {number}
+ */
+export function unassignedTasks(job) {
+  const waitsForNode = Boolean(job.place) || job.cause === 'no_node';
+  if (job.finished || !waitsForNode) return 0;
+  if (job.service || isRepeating(job)) return 1; // its other tasks are spare replicas or later runs
+  const unfinished = job.commands ? job.parts - job.commands_done : job.total - job.done;
+  return Math.max(0, unfinished - job.running - job.queued);
+}
+
+/**
  * Counts a job's failures, as in "2 items failed".
  * @param {Job} job
  * @returns {string}

@@ -61,6 +61,13 @@
  * @property {string} waiting
  * @property {string} [cause]
  * @property {number} running
+ * @property {number} queued
+ * @property {number} total
+ * @property {number} done
+ * @property {number} [place]
+ * @property {object} [service]
+ * @property {boolean} commands
+ * @property {number} parts
  * @property {number} commands_done
  * @property {number} commands_failed
  * @property {number} [items]

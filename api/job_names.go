@@ -1,0 +1,36 @@
+package api
+
+import (
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// JobUse says what a caller will do with a job that it names. That decides when a name without a member
+// may mean another member's job.
+type JobUse string
+
+// The uses of a job.
+const (
+	UseRead  JobUse = ""      // read it or depend on it; any member's job will do
+	UseEnd   JobUse = "end"   // cancel or remove it; another's only if no third member uses the name
+	UseLoad  JobUse = "load"  // unpickle its record and results; another's only if that member is trusted
+	UseEnter JobUse = "enter" // connect to it or update it; never another's
+)
+
+// ResolvedJob is the job that a name or an ID means.
+type ResolvedJob struct {
+	Job protocol.CID `json:"job"`
+	// Name and Submitter are empty for a whole ID, except with UseLoad.
+	Name      string  `json:"name,omitempty"`
+	Submitter peer.ID `json:"submitter,omitempty"`
+	// Note tells the user which job was chosen, if that may be a surprise.
+	Note string `json:"note,omitempty"`
+	// Explicit reports that the caller gave MEMBER/NAME, an ID or the start of an ID.
+	Explicit bool `json:"explicit"`
+	// Ambiguous reports that several members use the name, and the caller does not. UseEnd would fail.
+	Ambiguous bool `json:"ambiguous"`
+	// Trusted reports that the submitter is this node, or has a role with which it can already run code in
+	// this node's Python programs. It is set only with UseLoad.
+	Trusted bool `json:"trusted"`
+}

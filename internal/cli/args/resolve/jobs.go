@@ -1,0 +1,65 @@
+package resolve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/job/jobname"
+	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Job asks the node which job text means, and prints any note on its choice to stderr. The use must be
+// api.UseRead or api.UseEnd.
+func Job(ctx context.Context, c *localapi.Client, text string, use api.JobUse, stderr io.Writer) (protocol.CID, error) {
+	if job, err := protocol.ParseCID(text); err == nil {
+		return job, nil
+	}
+	found, err := route.ResolveJob.Call(ctx, c, route.JobName{Job: text, Use: string(use)})
+	if errors.Is(err, route.ErrOldNode) {
+		found, err = jobOnOldNode(ctx, c, text, use)
+	}
+	if err != nil {
+		return "", err
+	}
+	if found.Note != "" {
+		fmt.Fprintln(stderr, "meshnode: "+found.Note)
+	}
+	return found.Job, nil
+}
+
+// jobOnOldNode applies the node's rule here, to the lists of a node that does not serve it.
+func jobOnOldNode(ctx context.Context, c *localapi.Client, text string, use api.JobUse) (api.ResolvedJob, error) {
+	jobs, err := c.Jobs(ctx)
+	if err != nil {
+		return api.ResolvedJob{}, err
+	}
+	self, err := c.Status(ctx)
+	if err != nil {
+		return api.ResolvedJob{}, err
+	}
+	members, err := route.Members.Call(ctx, c, route.None{})
+	if err != nil && !errors.Is(err, route.ErrOldNode) {
+		return api.ResolvedJob{}, err
+	}
+
+	view := jobname.View{Self: self.ID, Jobs: jobs, Offline: self.Away, Members: members}
+	view.Peers = func() []api.Peer {
+		peers, _, _ := c.AllPeers(ctx) // without them, a member can still be named by its ID
+		return peers
+	}
+	return jobname.Resolve(view, text, use)
+}
+
+// OpenVersions returns the services and schedules with a name that have not ended, newest first.
+func OpenVersions(ctx context.Context, c *localapi.Client, name string) ([]api.JobStatus, error) {
+	jobs, err := c.Jobs(ctx)
+	return slices.DeleteFunc(jobs, func(st api.JobStatus) bool {
+		return st.Name != name || !jobname.HasVersions(st) || st.State.Ended()
+	}), err
+}

@@ -1,0 +1,151 @@
+package jobname
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/api"
+)
+
+// HasVersions reports whether a job is a service or a schedule. Those run until they are canceled, and are
+// changed by submitting another version under the same name.
+func HasVersions(st api.JobStatus) bool { return st.Service != nil || st.Schedule.Cron != "" }
+
+// byID returns the only job whose ID matches the text.
+func (s search) byID(matches []api.JobStatus) (api.ResolvedJob, error) {
+	if len(matches) == 0 {
+		return api.ResolvedJob{}, nil
+	}
+	st := matches[0]
+	if len(matches) > 1 {
+		return fail(api.ErrInput, "%q matches %d jobs; the newest is %s", s.text, len(matches), st.Job)
+	}
+
+	// The end of an ID is not explicit, because a member can search for an ID that ends in a likely name.
+	explicit := strings.HasPrefix(st.Job.String(), s.text)
+	found := api.ResolvedJob{Job: st.Job, Name: st.Name, Submitter: st.Submitter, Explicit: explicit}
+	if s.use == api.UseLoad {
+		m, err := s.Manifest(st)
+		if err != nil {
+			return api.ResolvedJob{}, err
+		}
+		found.Name = m.Name
+		found.Submitter = m.Submitter
+	}
+	return found, nil
+}
+
+// pick returns the preferred one of the usable candidates. They are some of the namesakes, which its note counts.
+func (s search) pick(candidates, namesakes []api.JobStatus) (api.ResolvedJob, error) {
+	candidates = slices.Clone(candidates)
+	for len(candidates) > 0 {
+		at := s.preferred(candidates)
+		st := candidates[at]
+		usable, err := s.isUsable(st)
+		if err != nil {
+			return api.ResolvedJob{}, err
+		}
+		if usable {
+			return api.ResolvedJob{Job: st.Job, Name: st.Name, Submitter: st.Submitter, Note: s.note(st, namesakes)}, nil
+		}
+		candidates = slices.Delete(candidates, at, at+1)
+	}
+	return api.ResolvedJob{}, nil
+}
+
+// preferred returns the index of the newest job. For a service, a schedule or a job to enter, it prefers
+// one of the same submitter that has not ended. A repeated cancel thus never moves on to another member.
+func (s search) preferred(jobs []api.JobStatus) int {
+	newest := jobs[0]
+	for i, st := range jobs {
+		if st.Submitter != newest.Submitter || st.State.Ended() {
+			continue
+		}
+		isVersion := HasVersions(newest) && HasVersions(st)
+		if isVersion || s.use == api.UseEnter {
+			return i
+		}
+	}
+	return 0
+}
+
+// isUsable checks an entry of the list against the job's manifest, if the job will expose the caller. The
+// other uses must also work for a job whose manifest is out of reach.
+func (s search) isUsable(st api.JobStatus) (bool, error) {
+	if !s.exposesCaller() {
+		return true, nil
+	}
+	m, err := s.Manifest(st)
+	if err != nil {
+		return false, err
+	}
+	if s.use == api.UseLoad && !m.Record.Defined() {
+		return false, nil
+	}
+	return m.Submitter == st.Submitter && m.Name == st.Name, nil
+}
+
+// note says which of several jobs was chosen.
+func (s search) note(chosen api.JobStatus, namesakes []api.JobStatus) string {
+	switch {
+	case len(namesakes) == 1:
+		return ""
+	case s.use == api.UseEnter: // every connection resolves the name, and must not wait for the names of members
+		return ""
+	case s.use == api.UseLoad && len(submitters(namesakes)) == 1: // all actions of a Spark program have one name
+		return ""
+	}
+
+	at := slices.IndexFunc(namesakes, func(st api.JobStatus) bool { return st.Job == chosen.Job })
+	newer := namesakes[:at]
+	rivals := filter(newer, func(st api.JobStatus) bool { return st.Submitter != chosen.Submitter })
+	which := "the newest"
+	if len(rivals) > 0 && chosen.Submitter == s.Self {
+		which = "your newest"
+	}
+	switch {
+	case s.use == api.UseLoad && len(newer) > 0:
+		which += " that can be loaded"
+	case len(newer) > len(rivals):
+		which += " that has not ended"
+	}
+
+	note := fmt.Sprintf("%d jobs are named %q; using %s, %s", len(namesakes), chosen.Name, which, chosen.Job)
+	if chosen.Submitter != s.Self {
+		note += ", which " + s.label(chosen.Submitter) + " submitted"
+	}
+	if len(rivals) > 0 {
+		note += fmt.Sprintf("; %q is newer", s.label(rivals[0].Submitter)+"/"+chosen.Name)
+	}
+	return note
+}
+
+func filter(jobs []api.JobStatus, keep func(api.JobStatus) bool) (kept []api.JobStatus) {
+	for _, st := range jobs {
+		if keep(st) {
+			kept = append(kept, st)
+		}
+	}
+	return kept
+}
+
+func withName(jobs []api.JobStatus, name string) []api.JobStatus {
+	return filter(jobs, func(st api.JobStatus) bool { return name != "" && st.Name == name })
+}
+
+func submittedBy(jobs []api.JobStatus, member peer.ID) []api.JobStatus {
+	return filter(jobs, func(st api.JobStatus) bool { return st.Submitter == member })
+}
+
+// submitters returns each submitter once, in the order of the jobs.
+func submitters(jobs []api.JobStatus) (ids []peer.ID) {
+	for _, st := range jobs {
+		if !slices.Contains(ids, st.Submitter) {
+			ids = append(ids, st.Submitter)
+		}
+	}
+	return ids
+}

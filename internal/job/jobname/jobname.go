@@ -1,0 +1,213 @@
+// Package jobname decides which job a user means by a name, by MEMBER/NAME or by an ID. Any member can
+// submit a job under any name, so the rule ranks the readings of a text by how hard they are to take over.
+// docs/reference/job-names.md states it for users.
+//
+// The package keeps no state, and does no I/O of its own. It is safe for concurrent use.
+package jobname
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// minPartialID is the length of the ID suffix that top and the web page show. A shorter text could match
+// an ID by chance.
+const minPartialID = 8
+
+// View is what a node knows of the mesh. Its functions may be slow, so Resolve calls them only if it must.
+type View struct {
+	Self    peer.ID
+	Jobs    []api.JobStatus // newest first
+	Offline int             // members whose jobs may be missing
+	Members []api.Admission
+	// Peers returns the members whose names are known, online or not.
+	Peers func() []api.Peer
+	// Roles returns a member's current roles. Only api.UseLoad needs it.
+	Roles func(peer.ID) []string
+	// Manifest returns a job's verified manifest, since any node can forge an entry of Jobs. Only
+	// api.UseLoad and api.UseEnter need it.
+	Manifest func(api.JobStatus) (*protocol.Manifest, error)
+}
+
+// search is one call of Resolve. Its methods return the zero job if their reading of the text matches none.
+type search struct {
+	View
+	text  string
+	use   api.JobUse
+	named []api.JobStatus // all members' jobs whose name is the whole text
+}
+
+// Resolve returns the job that text means. It fails with api.ErrUnknownJob, with api.ErrInput if the text is
+// ambiguous, and with api.ErrNoAccess if api.UseLoad finds only jobs of members that are not trusted.
+func Resolve(v View, text string, use api.JobUse) (api.ResolvedJob, error) {
+	if !slices.Contains([]api.JobUse{api.UseRead, api.UseEnd, api.UseLoad, api.UseEnter}, use) {
+		return fail(api.ErrInput, "the use of a job must be end, load, enter or empty, not %q", use)
+	}
+	if text == "" {
+		return fail(api.ErrInput, "the job's name must not be empty")
+	}
+	v.Peers = sync.OnceValue(v.Peers)
+	s := search{View: v, text: text, use: use, named: withName(v.Jobs, text)}
+
+	readings := []func() (api.ResolvedJob, error){s.wholeID, s.ownName, s.qualifiedName, s.partialID, s.othersName, s.shortPrefix}
+	for _, read := range readings {
+		found, err := read()
+		if err != nil {
+			return api.ResolvedJob{}, err
+		}
+		if found.Job.Defined() {
+			return s.checkTrust(found)
+		}
+	}
+	return s.notFound()
+}
+
+func (s search) wholeID() (api.ResolvedJob, error) {
+	job, err := protocol.ParseCID(s.text)
+	if err != nil {
+		return api.ResolvedJob{}, nil
+	}
+	st := api.JobStatus{Job: job}
+	if at := slices.IndexFunc(s.Jobs, func(st api.JobStatus) bool { return st.Job == job }); at >= 0 {
+		st = s.Jobs[at]
+	}
+	return s.byID([]api.JobStatus{st})
+}
+
+func (s search) ownName() (api.ResolvedJob, error) {
+	return s.pick(submittedBy(s.named, s.Self), s.named)
+}
+
+// qualifiedName reads the text as MEMBER/NAME. If there is such a member, no other member's job can match.
+func (s search) qualifiedName() (api.ResolvedJob, error) {
+	member, name, hasSlash := strings.Cut(s.text, "/")
+	if !hasSlash || member == "" {
+		return api.ResolvedJob{}, nil
+	}
+	namesakes := withName(s.Jobs, name)
+	ids := s.membersCalled(member)
+	if len(ids) == 0 {
+		return s.refuseUnnamedMember(member, namesakes)
+	}
+	if len(ids) > 1 {
+		return fail(api.ErrInput, "%d members are named %q; use %s", len(ids), member, s.spellings(ids, name))
+	}
+
+	jobs := submittedBy(namesakes, ids[0])
+	if len(jobs) == 0 { // the member may start the names of its jobs with its own
+		jobs = submittedBy(s.named, ids[0])
+	}
+	found, err := s.pick(jobs, jobs)
+	if err != nil {
+		return found, err
+	}
+
+	rivals := slices.DeleteFunc(submitters(s.named), func(id peer.ID) bool { return id == ids[0] })
+	switch {
+	case found.Job.Defined():
+		// Members choose their own names, so this one may have named itself after the start of a rival's job.
+		found.Explicit = len(rivals) == 0 || member == ids[0].String()
+		return found, nil
+	case len(jobs) > 0 && s.use == api.UseLoad:
+		return s.notLoadable()
+	case len(rivals) > 0:
+		return fail(api.ErrUnknownJob, "%s has no job named %q; for another member's job, use %s",
+			member, name, s.spellings(rivals, s.text))
+	}
+	return fail(api.ErrUnknownJob, "%s has no job named %q", member, name)
+}
+
+// refuseUnnamedMember fails if the caller may mean a submitter whose name this node does not know.
+func (s search) refuseUnnamedMember(member string, namesakes []api.JobStatus) (api.ResolvedJob, error) {
+	for _, id := range submitters(namesakes) {
+		if s.nameOf(id) == "" {
+			return fail(api.ErrUnknownJob, "no known member is named %q, but it may be offline; use the job's ID, or %q",
+				member, id.String()+"/"+namesakes[0].Name)
+		}
+	}
+	return api.ResolvedJob{}, nil
+}
+
+func (s search) partialID() (api.ResolvedJob, error) {
+	part := strings.TrimLeft(s.text, ".…")
+	if len(part) < minPartialID {
+		return api.ResolvedJob{}, nil
+	}
+	return s.byID(filter(s.Jobs, func(st api.JobStatus) bool {
+		id := st.Job.String()
+		return strings.HasPrefix(id, part) || strings.HasSuffix(id, part)
+	}))
+}
+
+func (s search) othersName() (api.ResolvedJob, error) {
+	jobs := filter(s.named, func(st api.JobStatus) bool { return st.Submitter != s.Self })
+	owners := submitters(jobs)
+	switch {
+	case len(jobs) == 0:
+		return api.ResolvedJob{}, nil
+	case s.use == api.UseEnter:
+		return fail(api.ErrUnknownJob, "this node has submitted no job named %q; "+
+			"for that of another member, use its ID, or MEMBER/%s outside OpenSSH", s.text, s.text)
+	case s.use == api.UseEnd && len(owners) > 1:
+		return fail(api.ErrInput, "%d other members have a job named %q; use %s", len(owners), s.text, s.spellings(owners, s.text))
+	case s.use == api.UseLoad:
+		jobs = s.trustedFirst(jobs)
+	}
+
+	found, err := s.pick(jobs, s.named)
+	found.Ambiguous = len(owners) > 1
+	if s.use == api.UseEnd && found.Note == "" {
+		found.Note = fmt.Sprintf("you have no job named %q; using %s, which %s submitted", s.text, found.Job, s.label(found.Submitter))
+	}
+	return found, err
+}
+
+// shortPrefix accepts any start of an ID, unless a match by chance would expose the caller.
+func (s search) shortPrefix() (api.ResolvedJob, error) {
+	if s.exposesCaller() {
+		return api.ResolvedJob{}, nil
+	}
+	return s.byID(filter(s.Jobs, func(st api.JobStatus) bool { return strings.HasPrefix(st.Job.String(), s.text) }))
+}
+
+// exposesCaller reports whether the job will get the caller's traffic, or can run code in the caller.
+func (s search) exposesCaller() bool { return s.use == api.UseEnter || s.use == api.UseLoad }
+
+func (s search) checkTrust(found api.ResolvedJob) (api.ResolvedJob, error) {
+	if s.use != api.UseLoad {
+		return found, nil
+	}
+	found.Trusted = s.trusts(found.Submitter)
+	if found.Trusted || found.Explicit {
+		return found, nil
+	}
+	return fail(api.ErrNoAccess, "%q is a job of %s, and loading it would let that member run code in this program; "+
+		"if you trust it, use MEMBER/NAME or the ID %s", s.text, s.label(found.Submitter), found.Job)
+}
+
+func (s search) notFound() (api.ResolvedJob, error) {
+	switch {
+	case s.use == api.UseLoad && len(s.named) > 0:
+		return s.notLoadable()
+	case s.Offline > 0:
+		return fail(api.ErrUnknownJob, "%q matches no job's ID or name on the live nodes; offline nodes (%d) may have it",
+			s.text, s.Offline)
+	}
+	return fail(api.ErrUnknownJob, "%q matches no job's ID or name", s.text)
+}
+
+func (s search) notLoadable() (api.ResolvedJob, error) {
+	return fail(api.ErrInput, "the job %q was not started by meshnode.submit or meshnode.spark; use meshnode job result", s.text)
+}
+
+func fail(kind error, format string, args ...any) (api.ResolvedJob, error) {
+	return api.ResolvedJob{}, cause.Reword(kind, fmt.Sprintf(format, args...))
+}

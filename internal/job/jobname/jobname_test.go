@@ -1,0 +1,178 @@
+package jobname
+
+import (
+	"crypto/sha256"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+func memberID(key string) peer.ID {
+	sum := sha256.Sum256([]byte(key))
+	return peer.ID("\x12\x20" + string(sum[:]))
+}
+
+func jobID(index int) protocol.CID { return protocol.JobID([]byte{byte(index)}) }
+
+func tail(id string) string { return id[len(id)-minPartialID:] }
+
+// viewOf returns the view of the member "me". Its jobs are "SUBMITTER NAME TRAIT..., ...", newest first.
+func viewOf(jobs string) View {
+	v := View{Self: memberID("me")}
+	var peers []api.Peer
+	roles := map[peer.ID][]string{}
+	for _, m := range []struct{ key, name, role string }{
+		{"me", "me", "submit"}, {"ada", "ada", "work"}, {"bob", "bob", "admin"}, {"nas", "nas", "store"},
+		{"eve", "eve", "submit"}, {"pc1", "pc", "work"}, {"pc2", "pc", "work"}, {"unnamed", "", "work"},
+	} {
+		v.Members = append(v.Members, api.Admission{ID: memberID(m.key)})
+		roles[memberID(m.key)] = []string{m.role}
+		peers = append(peers, api.Peer{ID: memberID(m.key), Name: m.name, State: api.Away})
+	}
+	for key, name := range map[string]string{"gone": "gone", "oldbob": "bob"} {
+		v.Members = append(v.Members, api.Admission{ID: memberID(key), Removed: &api.Removal{Name: name}})
+	}
+	v.Peers = func() []api.Peer { return peers }
+	v.Roles = func(id peer.ID) []string { return roles[id] }
+
+	manifests := map[protocol.CID]*protocol.Manifest{}
+	for i, job := range strings.Split(jobs, ",") {
+		words := strings.Fields(job)
+		st := api.JobStatus{Job: jobID(i), Submitter: memberID(words[0]), Name: words[1], State: protocol.StateRunning}
+		m := &protocol.Manifest{Submitter: st.Submitter, Name: st.Name, Record: st.Job}
+		for _, trait := range words[2:] {
+			switch trait {
+			case "ended":
+				st.State = protocol.StateCancelled
+			case "service":
+				st.Service = &api.ServiceStatus{}
+			case "cron":
+				st.Schedule.Cron = "@daily"
+			case "forged":
+				m.Submitter = memberID("eve")
+			case "script":
+				m.Record = ""
+			case "lost":
+				m = nil
+			}
+		}
+		v.Jobs = append(v.Jobs, st)
+		manifests[st.Job] = m
+	}
+	v.Manifest = func(st api.JobStatus) (*protocol.Manifest, error) {
+		if manifests[st.Job] == nil {
+			return nil, api.ErrNotFound
+		}
+		return manifests[st.Job], nil
+	}
+	return v
+}
+
+func TestResolve(t *testing.T) {
+	uses := []api.JobUse{api.UseRead, api.UseEnd, api.UseLoad, api.UseEnter}
+	failures := map[string]error{"unknown": api.ErrUnknownJob, "input": api.ErrInput, "untrusted": api.ErrNoAccess, "lost": api.ErrNotFound}
+	second := jobID(1).String()
+	eve := memberID("eve").String()
+	// want has a job's index or a failure for each use, or one for all.
+	for _, c := range []struct{ about, jobs, text, want string }{
+		{"own before newer", "ada x, me x, me x", "x", "1"},
+		{"own ended before open", "ada x, me x ended", "x", "1"},
+		{"only entering prefers open", "me x ended, me x", "x", "0 0 0 1"},
+		{"one other member", "ada x, ada x", "x", "0 0 0 unknown"},
+		{"several other members", "bob x, ada x ended", "x", "0 input 0 unknown"},
+		{"no such name", "me x", "y", "unknown"},
+		{"empty", "me x", "", "input"},
+
+		{"canceled update", "me x service ended, me x service", "x", "1"},
+		{"canceled schedule", "ada x cron ended, ada x cron", "ada/x", "1"},
+		{"repeated cancel", "me x service ended, ada x service", "x", "0"},
+		{"versions of one member", "ada x service ended, bob x service, ada x service", "x", "2 input 2 unknown"},
+		{"script after service", "me x ended, me x service", "x", "0 0 0 1"},
+
+		{"qualified", "me x, bob x, ada x", "ada/x", "2"},
+		{"qualified with self", "ada x, me x", "me/x", "1"},
+		{"own name with a slash", "ada x, me ada/x", "ada/x", "1"},
+		{"another's name with a slash", "ada ./run.sh", "./run.sh", "0 0 0 unknown"},
+		{"absolute path", "ada /bin/x", "/bin/x", "0 0 0 unknown"},
+		{"qualified with a slash", "ada runs/1", "ada/runs/1", "0"},
+		{"named after its submitter", "eve ada/x, ada ada/x", "ada/x", "1"},
+		{"job poses as a member", "bob ada/x, ada x", "ada/x", "1"},
+		{"job poses as an idle member", "bob ada/x", "ada/x", "unknown"},
+		{"job poses as an unnamed member", "bob far/x, unnamed x", "far/x", "unknown"},
+		{"member poses as a job", "eve x, ada eve/x", "eve/x", "0 0 untrusted 0"},
+		{"member's ID", "ada " + eve + "/x, eve x", eve + "/x", "1"},
+		{"duplicate members", "pc1 x", "pc/x", "input"},
+		{"end of a member's ID", "pc1 x, pc2 x", tail(memberID("pc2").String()) + "/x", "1"},
+		{"removed member", "eve x, gone x", "gone/x", "1"},
+		{"replaced member", "oldbob x, bob x", "bob/x", "1"},
+
+		{"whole ID", "me " + second + ", eve x", second, "1"},
+		{"start of an ID", "ada " + second[:20] + ", eve x", second[:20], "1"},
+		{"end of an ID", "ada " + tail(second) + ", me x", tail(second), "1"},
+		{"shortened ID", "me x, ada x", "…" + tail(second), "1"},
+		{"own name like an ID", "me " + tail(second) + ", ada x", tail(second), "0"},
+		{"ID like a name", "me x, ada y forged", tail(second), "1 1 untrusted 1"},
+		{"short prefix", "ada x", "b", "0 0 unknown unknown"},
+		{"ambiguous prefix", "ada x, me y", "b", "input input unknown unknown"},
+		{"name before short prefix", "me x, ada b", "b", "1 1 1 unknown"},
+
+		{"submit only", "eve x", "x", "0 0 untrusted unknown"},
+		{"submit only, qualified", "eve x", "eve/x", "0"},
+		{"submit only and newer", "eve x, nas x", "x", "0 input 1 unknown"},
+		{"removed submitter", "gone x", "x", "0 0 untrusted unknown"},
+		{"unknown submitter", "stranger x", "x", "0 0 untrusted unknown"},
+		{"forged entry", "me x forged, me x", "x", "0 0 1 1"},
+		{"newer script", "me x script, ada x", "x", "0 0 1 0"},
+		{"only a script", "me x script", "x", "0 0 input 0"},
+		{"lost manifest", "me x lost, ada x", "x", "0 0 lost lost"},
+	} {
+		wants := strings.Fields(c.want)
+		if len(wants) == 1 {
+			wants = slices.Repeat(wants, len(uses))
+		}
+		for i, use := range uses {
+			var wantJob protocol.CID
+			wantErr := failures[wants[i]]
+			if wantErr == nil {
+				wantJob = jobID(int(wants[i][0] - '0'))
+			}
+			got, err := Resolve(viewOf(c.jobs), c.text, use)
+			if got.Job != wantJob || !errors.Is(err, wantErr) {
+				t.Errorf("%s, use %q: got %+v, %v; want %s", c.about, use, got, err, wants[i])
+			}
+		}
+	}
+}
+
+func TestMessages(t *testing.T) {
+	for _, c := range []struct {
+		jobs string
+		use  api.JobUse
+		want string
+	}{
+		{"ada x", api.UseRead, ""},
+		{"me x, me x", api.UseLoad, ""},
+		{"me x, ada x", api.UseRead, `2 jobs are named "x"; using the newest, ID`},
+		{"ada x, me x", api.UseRead, `2 jobs are named "x"; using your newest, ID; "ada/x" is newer`},
+		{"ada x, bob x", api.UseRead, `2 jobs are named "x"; using the newest, ID, which ada submitted`},
+		{"me x cron ended, me x cron", api.UseEnd, `2 jobs are named "x"; using the newest that has not ended, ID`},
+		{"ada x", api.UseEnd, `you have no job named "x"; using ID, which ada submitted`},
+		{"ada x, pc1 x", api.UseEnd, `2 other members have a job named "x"; use "ada/x" or "` + memberID("pc1").String() + `/x"`},
+		{"me x", "lode", `the use of a job must be end, load, enter or empty, not "lode"`},
+	} {
+		found, err := Resolve(viewOf(c.jobs), "x", c.use)
+		got := found.Note
+		if err != nil {
+			got = err.Error()
+		}
+		if want := strings.Replace(c.want, " ID", " "+found.Job.String(), 1); got != want {
+			t.Errorf("%s, use %q: got %q, want %q", c.jobs, c.use, got, want)
+		}
+	}
+}

@@ -1,0 +1,44 @@
+package webui
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// listingNode is a fakeNode with the given jobs.
+type listingNode struct {
+	*fakeNode
+	jobs []api.JobStatus
+}
+
+func (n listingNode) Jobs(context.Context) ([]api.JobStatus, error) { return n.jobs, nil }
+
+// TestBrowserCountsUnfinishedTasks checks that running tasks fill no bar, and that tasks count as queued
+// while they wait for a node.
+func TestBrowserCountsUnfinishedTasks(t *testing.T) {
+	n := listingNode{newFakeNode(t), []api.JobStatus{
+		{Name: "script", Parts: 1, Running: 1},
+		{Name: "array", Parts: 5, Running: 2, Place: 1},
+		{Name: "needs a GPU", Parts: 1, Waiting: "no node has a GPU", Cause: protocol.CauseNoNode},
+		{Name: "dependent", Parts: 10, Waiting: "it waits for a job", Cause: protocol.CauseDependency},
+	}}
+	for i := range n.jobs {
+		j := &n.jobs[i]
+		j.Job = protocol.NewCID(protocol.CodecDagCBOR, []byte(j.Name))
+		j.State, j.Commands, j.Submitter = protocol.StateRunning, true, n.self
+	}
+	pass, at := open(t, n, time.Minute)
+	b := browse(t, at)
+	b.visit(pass.Link(at), "light", 1200)
+	b.wait("document.querySelector('.jobs')?.textContent.includes('0 of 5')")
+	b.shot("unfinished")
+
+	const filled = `[...document.querySelectorAll('[aria-label="tasks done"] i')].filter((e) => e.offsetWidth).length`
+	equal(t, "bars with progress", eval[int](b, filled), 0)
+	const queued = `[...document.querySelectorAll('dt')].find((e) => e.textContent === 'tasks queued').nextSibling.textContent`
+	equal(t, "tasks queued", eval[string](b, queued), "4")
+}
