@@ -164,27 +164,21 @@ func SignManifest(m Manifest, key crypto.PrivKey) ([]byte, error) {
 
 // Coordinated reports whether m sets a field that requires ManifestCoordinated.
 func (m *Manifest) Coordinated() bool {
-	return slices.Contains([]bool{
-		m.Ranks != Ranks{},
-		!m.Service.IsZero(),
-		!m.Schedule.IsZero(),
-		len(m.Conditions) > 0,
-	}, true)
+	startsLater := !m.Schedule.IsZero() || len(m.Conditions) > 0
+	return startsLater || m.Ranks != Ranks{} || m.Traits().Standing
 }
 
 // extended reports whether m sets a field that requires ManifestExtended.
 func (m *Manifest) extended() bool {
-	return slices.Contains([]bool{
-		m.Policy.JobSlots,
-		m.Policy.NoBackups,
-		m.usesBatch(),
-		m.HasBinary(),
-		m.Require.extended(),
-		m.Policy.Verifies(),
-		m.Secrets != nil,
-		slices.ContainsFunc(m.Stages, func(s Stage) bool { return s.By == ByIndex || s.hasResident() }),
-		len(m.Content) > 0 || m.Record.Defined() || m.Items > 0,
-	}, true)
+	switch {
+	case m.Policy.JobSlots, m.Policy.NoBackups, m.Policy.Verifies(), m.usesBatch():
+		return true
+	case m.HasBinary(), m.Require.extended(), m.Secrets != nil:
+		return true
+	case len(m.Content) > 0, m.Record.Defined(), m.Items > 0:
+		return true
+	}
+	return slices.ContainsFunc(m.Stages, func(s Stage) bool { return s.By == ByIndex || s.hasResident() })
 }
 
 // JobID returns the ID of the job that the signed manifest doc describes.

@@ -19,7 +19,7 @@ const LabelSchedules = "meshnode/schedules"
 // its run i, and all runs read the first split. Nodes know only instants, and never a time zone.
 type Schedule struct {
 	Begin time.Time `cbor:"1,keyasint,omitzero" json:"begin,omitzero"` // of all scripts, or of the first run
-	// Cron says how the user wrote the times. It is only displayed, and empty unless the schedule repeats.
+	// Cron says how the user wrote the times. No node parses it. It is empty unless the schedule repeats.
 	Cron string `cbor:"2,keyasint,omitempty" json:"cron,omitempty"`
 	// Gaps holds the seconds from each run to the next, as varints that are compressed with DEFLATE.
 	Gaps []byte `cbor:"3,keyasint,omitempty" json:"gaps,omitempty"`
@@ -141,6 +141,9 @@ type ScheduleState struct {
 	// LatestFailed means that the run that ended last has failed.
 	LatestFailed bool `cbor:"6,keyasint,omitempty" json:"latest_failed"`
 }
+
+// Repeats is Schedule.Repeats.
+func (s ScheduleState) Repeats() bool { return s.Cron != "" }
 
 func (s ScheduleState) bounded() bool {
 	counts := inRange(s.Due, 0, MaxTasks) && s.Skipped >= 0 && s.Dropped.bounded()

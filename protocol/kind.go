@@ -1,0 +1,151 @@
+package protocol
+
+import "time"
+
+// Kind is what a job is for. It follows from the job's other fields, and is never stored or sent.
+//
+// Code that treats the kinds differently asks for their [Traits], or has one implementation for each kind.
+type Kind uint8
+
+// The kinds of jobs. The programs of the last three are scripts; see Policy.Script.
+const (
+	KindDataflow Kind = iota // a graph of repeatable tasks, such as a map-reduce job or Python's items
+	KindCommands             // the shell commands of "meshnode each"
+	KindScript               // one script or an array of them, perhaps with ranks or a start time
+	KindService              // replicas, which are restarted whenever they end
+	KindSchedule             // one script that runs at given times
+)
+
+// Traits are the rules that differ between the kinds of jobs.
+type Traits struct {
+	// Scripts means that a run may take days. It has a checkpoint and a log of its standard output, is bound
+	// to a node only when it can start there, and outlasts a brief silence of that node.
+	Scripts bool
+	// Standing means that the job is meant to run until it is canceled. Its user changes it by submitting
+	// another version under the same name.
+	Standing bool
+	// Hedged means that a slow run may get a backup run, if the job's policy allows that.
+	Hedged bool
+	// Timeouts are those of the job's coordinators.
+	Timeouts Timeouts
+	// Retention says which results of tasks are kept, besides the job's own.
+	Retention Retention
+	// Options are the ones that a submitter may set.
+	Options Options
+}
+
+// Timeouts determine how soon a coordinator offers a task that a silent node may still be running.
+type Timeouts struct {
+	Claim    time.Duration // the lifetime of a claim
+	Award    time.Duration // how long an award may take to appear as a claim
+	Takeover time.Duration // how long a new coordinator merges ledgers and collects claims
+}
+
+// Retention says which results of its tasks a job keeps.
+type Retention uint8
+
+// The retentions.
+const (
+	// KeepNone keeps no result of a task beyond its use by other tasks.
+	KeepNone Retention = iota
+	// KeepFinished keeps them if the job fails or is canceled, so that a retry runs only the other tasks.
+	KeepFinished
+	// KeepLatest is like KeepFinished for the latest Schedule.Keep runs, and drops the older ones.
+	KeepLatest
+)
+
+// Options is a set of the options that only some kinds of jobs may have.
+type Options uint16
+
+// The options.
+const (
+	OptionAccess    Options = 1 << iota // a port, a shell or shares
+	OptionRanks                         // Manifest.Ranks
+	OptionStartTime                     // Manifest.Schedule
+	OptionAttempts                      // Policy.Tries or Policy.Once
+	OptionThrottle                      // Policy.AtOnce or Policy.Delay
+	OptionVerify                        // Policy.Verify or Policy.SpotCheck
+)
+
+// Has reports whether the set contains an option.
+func (o Options) Has(option Options) bool { return o&option != 0 }
+
+// A second run of an ordinary task is cheap, so its takeover covers just one heartbeat from every worker. A script
+// may have side effects, so its timeouts outlast a stall of a busy worker, and the time that workers need to notice
+// a new coordinator. A spare replica does no harm, because one is stopped when the silent node is heard again.
+var (
+	taskTimeouts    = Timeouts{Claim: ClaimTTL, Award: time.Second, Takeover: PingEvery + 50*time.Millisecond}
+	scriptTimeouts  = Timeouts{Claim: Grace, Award: 10 * time.Second, Takeover: 5 * time.Second}
+	replicaTimeouts = Timeouts{Claim: 5 * time.Second, Award: 3 * time.Second, Takeover: 3 * time.Second}
+)
+
+const (
+	taskOptions   = OptionAttempts | OptionThrottle | OptionVerify
+	scriptOptions = OptionAttempts | OptionThrottle | OptionAccess | OptionRanks | OptionStartTime
+)
+
+var traits = [...]Traits{
+	KindDataflow: {Hedged: true, Timeouts: taskTimeouts, Retention: KeepNone, Options: taskOptions},
+	KindCommands: {Hedged: true, Timeouts: taskTimeouts, Retention: KeepNone, Options: taskOptions},
+	KindScript:   {Scripts: true, Hedged: true, Timeouts: scriptTimeouts, Retention: KeepFinished, Options: scriptOptions},
+	KindService:  {Scripts: true, Standing: true, Timeouts: replicaTimeouts, Retention: KeepFinished, Options: OptionAccess},
+	KindSchedule: {Scripts: true, Standing: true, Timeouts: scriptTimeouts, Retention: KeepLatest, Options: scriptOptions},
+}
+
+// Traits returns the rules for jobs of kind k, which must be one of the constants.
+func (k Kind) Traits() Traits { return traits[k] }
+
+// KindSigns are the properties of a job from which its kind follows.
+type KindSigns struct {
+	Replicas bool // it has a Service
+	Repeats  bool // its Schedule repeats
+	Script   bool // see Policy.Script
+	Commands bool // the parts of its result are the reports of shell commands
+}
+
+// Kind returns the most specific kind that the signs show.
+func (s KindSigns) Kind() Kind {
+	switch {
+	case s.Replicas:
+		return KindService
+	case s.Repeats:
+		return KindSchedule
+	case s.Script:
+		return KindScript
+	case s.Commands:
+		return KindCommands
+	}
+	return KindDataflow
+}
+
+// Kind returns the job's kind.
+func (m *Manifest) Kind() Kind {
+	return KindSigns{Replicas: !m.Service.IsZero(), Repeats: m.Schedule.Repeats(), Script: m.Policy.Script, Commands: m.RunsCommands()}.Kind()
+}
+
+// Traits returns the traits of the job's kind.
+func (m *Manifest) Traits() Traits { return m.Kind().Traits() }
+
+// Kind returns the job's kind.
+func (s *JobState) Kind() Kind {
+	return KindSigns{Replicas: s.Service != nil, Repeats: s.Schedule.Repeats(), Script: s.Policy.Script, Commands: s.Errands}.Kind()
+}
+
+// DataStage returns the stage whose results, concatenated in order, form the job's result.
+func (m *Manifest) DataStage() int {
+	s := len(m.Stages) - 1
+	for s > 0 && m.Stages[s].Kind == ConcatStage {
+		s--
+	}
+	return s
+}
+
+// RunsCommands reports whether the parts of the job's result are the reports of shell commands, as those of
+// scripts are too.
+func (m *Manifest) RunsCommands() bool {
+	if len(m.Stages) == 0 {
+		return false
+	}
+	steps := m.Stages[m.DataStage()].Steps
+	return len(steps) > 0 && steps[len(steps)-1].Errands
+}
