@@ -75,7 +75,8 @@ func (t *claimTracker) held() (running, queued int) {
 			if t.plan.isDone(k) {
 				continue
 			}
-			if open++; t.primary.of[k].running {
+			open++
+			if t.primary.of[k].running {
 				begun++
 			}
 		}

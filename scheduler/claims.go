@@ -59,7 +59,8 @@ func (cs *claimIndex) drop(k protocol.Key) {
 		return
 	}
 	delete(cs.of, k)
-	if delete(cs.by[c.by], k); len(cs.by[c.by]) == 0 {
+	delete(cs.by[c.by], k)
+	if len(cs.by[c.by]) == 0 {
 		delete(cs.by, c.by)
 	}
 }

@@ -70,7 +70,8 @@ func (w *Worker) forecast(now time.Time) *forecast {
 // accept subtracts a task, even if it does not fit yet.
 func (f *forecast) accept(d demand, limit time.Duration) {
 	f.cores -= d.cores
-	if f.pool.Earmark(d.Request); len(f.starting) <= f.w.slots { // further ones change nothing
+	f.pool.Earmark(d.Request)
+	if len(f.starting) <= f.w.slots { // further ones change nothing
 		f.starting = append(f.starting, tenant{demand: d, ends: f.now.Add(limit), limited: limit > 0})
 	}
 }

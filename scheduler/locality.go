@@ -63,7 +63,8 @@ func (l *locality) count(k protocol.Key, unfinished bool) {
 		return
 	}
 	share := 1 / float64(len(holders))
-	if l.counted[k] = unfinished; !unfinished {
+	l.counted[k] = unfinished
+	if !unfinished {
 		share = -share
 	}
 	for _, id := range holders {

@@ -162,11 +162,13 @@ func (j *judge) onceFailure(now time.Time) []Effect {
 			switch {
 			case !j.plan.needed(k):
 			case j.plan.closed(k):
-				if closed++; why == "" {
+				closed++
+				if why == "" {
 					why = j.plan.whyClosed(k)
 				}
 			case j.plan.ready(k):
-				if open++; away && now.Sub(since) >= onceTimeout {
+				open++
+				if away && now.Sub(since) >= onceTimeout {
 					lost.Tasks = append(lost.Tasks, k)
 				}
 			}

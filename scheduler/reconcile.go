@@ -138,7 +138,8 @@ func (r *Reconciler) Due(now time.Time) map[peer.ID][]protocol.JobVersion {
 				c.wait = min(max(minCompareBackoff, 2*c.wait), maxCompareBackoff)
 				c.next = now.Add(c.wait)
 			}
-			if r.pending[job] = true; c.next.Before(r.soonest) {
+			r.pending[job] = true
+			if c.next.Before(r.soonest) {
 				r.soonest = c.next
 			}
 		}

@@ -142,7 +142,8 @@ func (r *Repair) SetMembers(now time.Time, nodes []Node) {
 	boots, capacities, leaving := map[peer.ID]uint64{}, Capacities{}, 0
 	for _, n := range nodes {
 		if n.stores() {
-			if boots[n.ID] = n.Boot; n.Capacity > 0 {
+			boots[n.ID] = n.Boot
+			if n.Capacity > 0 {
 				capacities[n.ID] = n.Capacity
 			}
 			delete(r.absent, n.ID)

@@ -58,7 +58,8 @@ func (p *Plan) State() protocol.JobState {
 	if f := p.Ledger.Fact(protocol.Started); f != nil {
 		st.Started = f.At
 	}
-	if st.Early = p.Manifest.Early; p.Uncommitted() {
+	st.Early = p.Manifest.Early
+	if p.Uncommitted() {
 		st.Uncommitted = p.InputUse() != InputsUnused
 		st.Copies = 1
 	}
@@ -152,7 +153,8 @@ func (s *Steward) State(now time.Time) protocol.JobState {
 			nodes, st.RunTime = append(nodes, c.by), max(st.RunTime, now.Sub(c.began))
 		}
 	}
-	if slices.Sort(nodes); len(nodes) > 0 {
+	slices.Sort(nodes)
+	if len(nodes) > 0 {
 		st.Nodes = first(protocol.MaxSources, slices.Compact(nodes))
 	}
 	if st.State == protocol.StatePending && (st.Running > 0 || st.Queued > 0) {

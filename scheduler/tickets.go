@@ -63,7 +63,8 @@ func (ts *tickets) set(node peer.ID, t issued) {
 
 // note records a node's ticket. If that node should hold room in place of another, it returns both.
 func (ts *tickets) note(node peer.ID, t issued) (changed []peer.ID) {
-	if ts.set(node, t); !t.CanHold || slices.Contains(ts.holders, node) {
+	ts.set(node, t)
+	if !t.CanHold || slices.Contains(ts.holders, node) {
 		return nil
 	}
 	tooSoonToMove := t.asOf.Sub(ts.moved) < minHold<<min(ts.moves, 24)

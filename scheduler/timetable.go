@@ -158,7 +158,8 @@ func (t *table[T]) dropBefore(index int, f func(protocol.Key, *T)) {
 		for i := range dropped {
 			f(protocol.Key{Index: p*pageTasks + i}, &dropped[i])
 		}
-		if clear(dropped); len(dropped) == len(page) {
+		clear(dropped)
+		if len(dropped) == len(page) {
 			t.pages[0][p] = nil
 		}
 	}

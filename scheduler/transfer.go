@@ -68,7 +68,8 @@ func newTraffic(m *protocol.Manifest) traffic {
 // finished records a receipt.
 func (t *traffic) finished(now time.Time, r *protocol.Receipt, moved bool) {
 	stage := &t.stages[r.Task.Stage]
-	if stage.output += float64(r.Size); !moved {
+	stage.output += float64(r.Size)
+	if !moved {
 		stage.progressed = now
 		stage.atHome.add(r.Took)
 	}
@@ -297,7 +298,8 @@ func (g *routeTable) pays(r route, cost time.Duration) bool {
 // assign records that a node gets one more task.
 func (g *routeTable) assign(id peer.ID) {
 	r := g.routes[id]
-	if g.held[id]++; !r.away {
+	g.held[id]++
+	if !r.away {
 		return
 	}
 	fastest := r.in + r.back - g.least

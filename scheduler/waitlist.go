@@ -69,7 +69,8 @@ func (w *Worker) admit(now time.Time, from peer.ID, o *protocol.Offer, d demand,
 		l.noteScript(now, o.Turn.Submitted)
 	}
 	t, known := l.ticketFor(now, from, o)
-	if t.demand, t.large = d, large; t == l.holder && !(large && t.holds) {
+	t.demand, t.large = d, large
+	if t == l.holder && !(large && t.holds) {
 		l.holder = nil
 	}
 	f, at := w.forecastBefore(now, t)
@@ -97,7 +98,8 @@ func (w *Worker) admit(now time.Time, from peer.ID, o *protocol.Offer, d demand,
 	if !waits || !known && !l.add(t) {
 		return tasks, nil
 	}
-	if t.until = now.Add(ticketLives*renewAfter(script, at+1) + maxTrip); script {
+	t.until = now.Add(ticketLives*renewAfter(script, at+1) + maxTrip)
+	if script {
 		t.tasks = o.Tasks - tasks
 	}
 	return tasks, f.describe(t, at+1)
@@ -129,7 +131,8 @@ func (l *waitlist) ticketFor(now time.Time, from peer.ID, o *protocol.Offer) (t 
 	of := jobStage{o.Job, o.Stage}
 	if t, known = l.byStage[of]; !known {
 		t = &ticket{of: of, tasks: 1, owner: ownerOf(&o.Turn), due: now.Add(policyOffset(&o.Turn))}
-		if t.share = l.shareOf(t.owner); o.Turn.Script {
+		t.share = l.shareOf(t.owner)
+		if o.Turn.Script {
 			t.priority, t.due = o.Turn.Priority, o.Turn.Submitted
 		}
 	}
@@ -140,7 +143,8 @@ func (l *waitlist) ticketFor(now time.Time, from peer.ID, o *protocol.Offer) (t 
 // serveWaitlist wakes the coordinators, and grants the leases, whose turn has come.
 func (w *Worker) serveWaitlist(now time.Time) []Effect {
 	l := &w.waitlist
-	if l.slotsHeld = false; len(l.tickets) == 0 || w.paused {
+	l.slotsHeld = false
+	if len(l.tickets) == 0 || w.paused {
 		return nil
 	}
 	l.rank(now, w.running, w.slots)
@@ -169,8 +173,9 @@ func (w *Worker) serveWaitlist(now time.Time) []Effect {
 			out = append(out, Send{To: t.coordinator, Message: t.wake(now)})
 		}
 	}
+	l.slotsHeld = f.slotsHeld || f.cores <= 0
 	// Until the accepted tasks run, their owners rank too high.
-	if l.slotsHeld = f.slotsHeld || f.cores <= 0; f.held != nil && len(f.starting) == 0 {
+	if f.held != nil && len(f.starting) == 0 {
 		l.keepFirst(f.held.by)
 	}
 	if granted {
@@ -210,7 +215,8 @@ func (l *waitlist) expire(now time.Time) {
 		}
 		return !t.until.After(now)
 	})
-	if l.forgetIdle(); len(l.tickets) == 0 {
+	l.forgetIdle()
+	if len(l.tickets) == 0 {
 		clear(l.silent)
 	}
 }

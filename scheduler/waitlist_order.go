@@ -121,7 +121,8 @@ func (l *waitlist) rank(now time.Time, running []workItem, slots int) {
 	for i := range running {
 		l.shareOf(ownerOf(&running[i].turn)).slots += running[i].cores(slots)
 	}
-	if l.ranked = now; l.holder != nil {
+	l.ranked = now
+	if l.holder != nil {
 		l.holder.share.slots = -1
 	}
 	top := 0
@@ -137,7 +138,8 @@ func (l *waitlist) rank(now time.Time, running []workItem, slots int) {
 		}
 		moved, s.rank = moved || s.tickets > 0 && s.rank != rank, rank
 	}
-	if l.top = top; moved {
+	l.top = top
+	if moved {
 		slices.SortStableFunc(l.tickets, l.compare)
 	}
 	l.wound()
@@ -177,7 +179,8 @@ func (l *waitlist) add(t *ticket) bool {
 		l.remove(func(x *ticket) bool { return x == last })
 	}
 	l.tickets = slices.Insert(l.tickets, at, t)
-	if l.count(t, 1); t.lease == nil {
+	l.count(t, 1)
+	if t.lease == nil {
 		l.byStage[t.of] = t
 	}
 	return true
@@ -189,7 +192,8 @@ func (l *waitlist) remove(match func(*ticket) bool) {
 		if !match(t) {
 			return false
 		}
-		if l.count(t, -1); t == l.holder {
+		l.count(t, -1)
+		if t == l.holder {
 			l.holder = nil
 		}
 		if t == l.lead {
@@ -201,7 +205,8 @@ func (l *waitlist) remove(match func(*ticket) bool) {
 }
 
 func (l *waitlist) count(t *ticket, n int) {
-	if t.share.tickets += n; t.lease != nil {
+	t.share.tickets += n
+	if t.lease != nil {
 		l.leases += n
 	} else if t.owner.scripts {
 		l.scripts += n

@@ -155,7 +155,8 @@ func (w *Worker) Offered(now time.Time, from peer.ID, o *protocol.Offer, missing
 		bid.Tasks, bid.Ticket = w.admit(now, from, o, d, max(0, min(room/d.cores, o.Tasks)))
 		smallBuiltin := len(o.Needs.Kinds) == 0 && !w.isLarge(d)
 		spare := smallBuiltin && w.hasSpareSlot() && len(w.reserved) == 0
-		if bid.Start = start; bid.Tasks == 0 && spare {
+		bid.Start = start
+		if bid.Tasks == 0 && spare {
 			bid.Tasks, bid.Start = 1, leadTime // so that an idle node is preferred
 		} else if bid.Tasks == 0 && bid.Ticket != nil {
 			bid.Start = max(start, fullWait) // the coordinator need not ask sooner, because it will be woken

@@ -33,7 +33,8 @@ func (h *Hold) ImportSmall(ctx context.Context, paths []string) ([]Imported, err
 		}
 		c := protocol.NewCID(protocol.CodecRaw, data) // a file of one chunk is its own leaf
 		out[i] = Imported{Root: c, Bytes: int64(len(data)), Files: 1}
-		if h.protect(digestOf(c)); IsSmall(len(data)) {
+		h.protect(digestOf(c))
+		if IsSmall(len(data)) {
 			blocks = append(blocks, Block{c, data})
 		} else if _, err := h.store.putVerified(ctx, c, data); err != nil {
 			return nil, fmt.Errorf("importing %s: %w", path, err)

@@ -80,7 +80,8 @@ meshnode job shell JOB 0/16 -- sh -c 'sh -xc "$MESHNODE_COMMAND"'`,
 			if len(x.args) < 1 || len(x.args) > 2 {
 				return x.usagef("job shell takes a job and a task, and a command only after --")
 			}
-			if o.Task = firstOr(x.args[1:], "0/0"); o.Out != "" {
+			o.Task = firstOr(x.args[1:], "0/0")
+			if o.Out != "" {
 				return pathcheck.IsNew(o.Out)
 			}
 			return nil

@@ -158,7 +158,8 @@ func (o *joinOptions) parseKeys(x *invocation) error {
 	o.keys = [2]string{strconv.Itoa(o.fields[0]), strconv.Itoa(o.fields[1])}
 	if x.changed("by") {
 		first, second, differ := strings.Cut(o.by, "=")
-		if o.keys = [2]string{first, second}; !differ {
+		o.keys = [2]string{first, second}
+		if !differ {
 			o.keys[1] = first
 		}
 	}

@@ -100,7 +100,8 @@ func (o *sqlOptions) check(x *invocation) error {
 }
 
 func (o *sqlOptions) run(x *invocation) error {
-	if o.JSON = x.json; len(x.args) > 0 {
+	o.JSON = x.json
+	if len(x.args) > 0 {
 		o.Query = x.args[0]
 	}
 	if o.Query == "-" {

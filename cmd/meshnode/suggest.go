@@ -78,7 +78,8 @@ func unknownCommand(parent *cobra.Command, word string) error {
 	if len(paths) > 0 {
 		err = fmt.Errorf("%w; did you mean %s?", err, strings.Join(paths, " or "))
 	}
-	if err = clierr.Usage(parent, err); hint != "" {
+	err = clierr.Usage(parent, err)
+	if hint != "" {
 		return clierr.WithHint(err, hint)
 	}
 	return err

@@ -21,7 +21,8 @@ import (
 // the given slots, and lasts until the command has returned. If lasting is not empty, it names a part of
 // the command that makes no sense on such a node, and the command fails instead.
 func (x *invocation) ensureNode(lasting string, slots int) error {
-	if x.runsJob = true; x.ownNode == nil && !x.IsUnused() {
+	x.runsJob = true
+	if x.ownNode == nil && !x.IsUnused() {
 		return nil
 	}
 	if lasting != "" {

@@ -51,7 +51,8 @@ func writeCombined[K, V, A any](s Set[Pair[K, V]], o *op, k keyCodec[K], a codec
 			return nil
 		}
 		err := s.each(r, func(p Pair[K, V]) error {
-			if r.at = o; c.off {
+			r.at = o
+			if c.off {
 				return write(p.Key, first(p.Value))
 			}
 			c.seen++

@@ -87,7 +87,8 @@ func aggregate[K, V, A any](s Set[Pair[K, V]], name string, first func(V) A, add
 			var all A
 			begun := false
 			for v := range values(c, key, a) {
-				if r.at = o; begun {
+				r.at = o
+				if begun {
 					all = merge(all, v)
 				} else {
 					all, begun = v, true
@@ -112,7 +113,8 @@ func aggregateHere[K, V, A any](s Set[Pair[K, V]], name string, first func(V) A,
 		begun := false
 		err := s.each(r, func(p Pair[K, V]) error {
 			next = k.append(next[:0], p.Key)
-			if r.at = o; begun && string(next) == string(key) {
+			r.at = o
+			if begun && string(next) == string(key) {
 				group.Value = add(group.Value, p.Value)
 				return nil
 			}

@@ -171,7 +171,8 @@ func (p *pairing[K, V, W]) product(key []byte, a, b *cursor, kept *spill[W], giv
 	if err != nil {
 		return err
 	}
-	if a.next(); !a.at(key) {
+	a.next()
+	if !a.at(key) {
 		for w := range values(b, key, p.w) {
 			if err := give(first, w); err != nil {
 				return err

@@ -207,7 +207,8 @@ func textCoder(get func(reflect.Value) string, set func(reflect.Value, string)) 
 		func(dst []byte, v reflect.Value) ([]byte, error) {
 			text := get(v)
 			for i := range len(text) {
-				if dst = append(dst, text[i]); text[i] == 0 {
+				dst = append(dst, text[i])
+				if text[i] == 0 {
 					dst = append(dst, textNUL[1])
 				}
 			}

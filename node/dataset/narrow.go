@@ -86,7 +86,8 @@ func Filter[T any](s Set[T], keep func(T) bool, opts ...Option) Set[T] {
 func filtering[T any](s Set[T], keep func(T) bool) step[T] {
 	return func(r *run, o *op, emit func(T) error) error {
 		return s.each(r, func(v T) error {
-			if r.at = o; keep(v) {
+			r.at = o
+			if keep(v) {
 				return emit(v)
 			}
 			return nil

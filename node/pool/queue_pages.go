@@ -118,7 +118,8 @@ func (b *pageStore) update(ctx context.Context, key string, f func(is []byte) ([
 		}
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		if delete(b.seen, key); err == nil && next != nil {
+		delete(b.seen, key)
+		if err == nil && next != nil {
 			b.seen[key] = next
 		}
 		return err

@@ -168,7 +168,8 @@ func (s *Suite) measure(ctx context.Context, _ Options, stderr io.Writer) (trial
 		meshes := &shared{meshes: map[any]*cluster.Cluster{}}
 		for _, step := range steps {
 			t := &Trial{Options: s.Options, Case: step.Case.Name, Run: step.Run, ctx: ctx, root: root, shared: meshes}
-			if err = t.run(step.Case.Run); ctx.Err() != nil {
+			err = t.run(step.Case.Run)
+			if ctx.Err() != nil {
 				err = errors.New("interrupted")
 			} else if t.Problem != "" && (s.StopAtProblem || t.Run < 1) {
 				err = errors.New(t.failure())

@@ -79,7 +79,8 @@ func generateInput(dir string, cores int) (*input, error) {
 			if len(text)+len(word) >= fileSize {
 				break
 			}
-			if text = append(append(text, word...), ' '); n%wordsPerLine == 0 {
+			text = append(append(text, word...), ' ')
+			if n%wordsPerLine == 0 {
 				text[len(text)-1] = '\n'
 			}
 		}

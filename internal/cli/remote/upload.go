@@ -79,7 +79,8 @@ func partSize(first int64, index int) int64 {
 func (u *Upload) Write(p []byte) (written int, err error) {
 	for written < len(p) {
 		n, err := u.fill(p[written:])
-		if written += n; err != nil {
+		written += n
+		if err != nil {
 			return written, u.target.errorf(err)
 		}
 	}

@@ -90,7 +90,8 @@ func (d *decoder) Read(p []byte) (int, error) {
 		return 0, io.EOF
 	}
 	n, err := d.r.Read(p[:min(int64(len(p)), d.left)])
-	if d.left -= int64(n); err != nil {
+	d.left -= int64(n)
+	if err != nil {
 		return n, incomplete(err)
 	}
 	return n, nil

@@ -90,7 +90,8 @@ func (w *segmentStream) advance() error {
 			}
 		}
 	}
-	if w.backlog = w.backlog[:0]; complete { // each leaf now has the guard of its segment
+	w.backlog = w.backlog[:0]
+	if complete { // each leaf now has the guard of its segment
 		w.leaves.Release()
 		w.leaves = w.s.store.Hold()
 		w.makeRoom()

@@ -84,7 +84,8 @@ func (c *coverage) update(change func(*coverageRecord)) error {
 	defer c.mu.Unlock()
 	old := c.state.Load()
 	next := *old
-	if change(&next); next == *old {
+	change(&next)
+	if next == *old {
 		return nil
 	}
 	if err := c.store.SetCoverage(protocol.Encode(next)); err != nil {

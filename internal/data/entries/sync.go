@@ -44,7 +44,8 @@ func (ae *antiEntropy) syncPeer(ctx context.Context, id peer.ID, tasks []*task) 
 	var delivered []int
 	for i, t := range tasks {
 		x := &out[i]
-		if x.err = err; err != nil {
+		x.err = err
+		if err != nil {
 			continue
 		}
 		x.complete = t.namespace && !slices.Contains(answer.Told.Incomplete, t.bucket)
@@ -141,7 +142,8 @@ func (ae *antiEntropy) pushPage(
 		}
 		if len(theirs) > 0 && theirs[0].Name == mine.Name {
 			other := theirs[0]
-			if theirs = theirs[1:]; !supersedes(mine, other) {
+			theirs = theirs[1:]
+			if !supersedes(mine, other) {
 				wanted = append(wanted, mine.Name)
 			}
 			if supersedes(other, mine) {

@@ -253,7 +253,8 @@ func (r *chunkReader) next() error {
 		r.link.in = estimate{float64(h.Rate), time.Now()}
 		r.link.mu.Unlock()
 	}
-	if r.left = h.Size; !h.Compressed {
+	r.left = h.Size
+	if !h.Compressed {
 		return nil
 	}
 	chunk := make([]byte, h.Size)

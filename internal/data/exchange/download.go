@@ -284,7 +284,8 @@ func (d *download) block(ctx context.Context, r io.Reader, h header) error {
 	if err != nil {
 		return &localError{err} // the block matches its CID, so no other source can do better
 	}
-	if d.want(links); d.pending > maxPending {
+	d.want(links)
+	if d.pending > maxPending {
 		return &localError{fmt.Errorf("block %s: more than %d blocks are pending", h.CID, maxPending)}
 	}
 	return nil

@@ -140,7 +140,8 @@ func (r *retained) drop(name string, match func(guard) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if a := r.holders[name]; a != nil {
-		if a.dropIf(match); len(a.guards) == 0 {
+		a.dropIf(match)
+		if len(a.guards) == 0 {
 			a.expiry.Stop()
 			delete(r.holders, name)
 		}

@@ -151,7 +151,8 @@ func (c *treeCheck) recoverEdits(ctx context.Context) error {
 // already shows it, and then removes the pin. It returns the new name, if any.
 func (c *treeCheck) recoverEdit(ctx context.Context, pin pins.Pin) (name string, err error) {
 	original, isConflict := namespace.ConflictOf(pin.Path)
-	if name = pin.Path; !isConflict {
+	name = pin.Path
+	if !isConflict {
 		original, name = pin.Path, namespace.ConflictPath(pin.Path, pin.At, pin.By)
 	}
 	siblings, err := c.tree.children(ctx, path.Dir(name))

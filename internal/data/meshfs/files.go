@@ -204,7 +204,8 @@ func (t *Tree) FindCopies(ctx context.Context, all []api.FileInfo) error {
 		if f.Kind != api.KindFile {
 			continue
 		}
-		if f.Holders = append([]peer.ID{}, found[f.CID]...); f.Spread { // never nil
+		f.Holders = append([]peer.ID{}, found[f.CID]...) // never nil
+		if f.Spread {
 			spread = append(spread, f)
 		} else {
 			f.CopiesWanted = min(f.Copies, storing)

@@ -46,7 +46,8 @@ func (t *Tree) Get(ctx context.Context, name, local string, force bool, progress
 		return d.done, pathError("get", local, fs.ErrExist)
 	}
 	for _, info := range all { // before anything is written
-		if d.total += info.Size; !exists {
+		d.total += info.Size
+		if !exists {
 			continue
 		}
 		if err := checkKind(info, d.target(info)); err != nil {
@@ -238,7 +239,8 @@ func (d *download) writeFile(at string, f *storage.File, mode fs.FileMode) (err 
 	_, err = f.WriteTo(stream.Func(func(b []byte) (int, error) {
 		n, err := out.Write(b)
 		d.locked(func() {
-			if d.written += int64(n); d.progress != nil {
+			d.written += int64(n)
+			if d.progress != nil {
 				d.progress(d.written, d.total)
 			}
 		})

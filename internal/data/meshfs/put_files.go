@@ -131,7 +131,8 @@ func (p *upload) place(ctx context.Context, files []*pendingFile) (b *placedBatc
 func (p *upload) importSmall(ctx context.Context, hold *storage.Hold, files []*pendingFile) error {
 	paths, size := make([]string, len(files)), int64(0)
 	for i, f := range files {
-		if paths[i] = f.local; f.size <= storage.ChunkSize { // a larger file makes room for itself
+		paths[i] = f.local
+		if f.size <= storage.ChunkSize { // a larger file makes room for itself
 			size += f.size
 		}
 	}
@@ -183,7 +184,8 @@ func (p *upload) name(ctx context.Context, batch *placedBatch) error {
 	err := p.t.saveAll(ctx, saves, p.isCreated)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.done.Skipped += len(batch.files) - len(saves); err != nil || len(saves) == 0 {
+	p.done.Skipped += len(batch.files) - len(saves)
+	if err != nil || len(saves) == 0 {
 		return err
 	}
 	wanted := min(p.o.Copies, len(p.t.cfg.Storing()))

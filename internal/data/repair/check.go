@@ -107,7 +107,8 @@ func scrubStore(ctx context.Context, store *storage.Store, rate int64, report fu
 		}
 	}}
 	done, err := store.Scrub(ctx, o, func(block protocol.CID) {
-		if out.Damaged = append(out.Damaged, block); report != nil {
+		out.Damaged = append(out.Damaged, block)
+		if report != nil {
 			report(int64(len(out.Damaged)))
 		}
 	})

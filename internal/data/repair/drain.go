@@ -152,7 +152,8 @@ func (d *Drainer) Drain(ctx context.Context, o api.DrainOptions, report func(api
 	err = run.run(ctx)
 	noRoom := err == nil && run.explainShortage(ctx)
 	failures := d.Submitter.CommitAll(ctx) // after the data, which may have no other copy
-	if run.status.Uncommitted = len(failures); len(failures) > 0 && run.status.Why == "" && ctx.Err() == nil {
+	run.status.Uncommitted = len(failures)
+	if len(failures) > 0 && run.status.Why == "" && ctx.Err() == nil {
 		run.status.Why = failures[0].Error()
 	}
 	if !o.Last { // a stopped node is expected back
@@ -193,7 +194,8 @@ func (d *Drainer) Undrain(ctx context.Context) error {
 	cancel, done := d.cancel, d.done
 	d.mu.Unlock()
 	if cancel != nil {
-		if cancel(errDrainCanceled); !lifetime.Await(ctx, done) {
+		cancel(errDrainCanceled)
+		if !lifetime.Await(ctx, done) {
 			return ctx.Err()
 		}
 	}

@@ -69,7 +69,8 @@ func (p *Pending) Unpinned(pin pins.Pin) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if f := p.files[pin.CID]; f != nil {
-		if delete(f.pins, pin.Name().Key); len(f.pins) == 0 {
+		delete(f.pins, pin.Name().Key)
+		if len(f.pins) == 0 {
 			p.removeLocked(pin.CID)
 		}
 	}

@@ -153,7 +153,8 @@ func (c *Collector) wantedCopies(ctx context.Context, roots []protocol.CID, unco
 			}
 		}
 	}
-	if c.unpinned = unpinned; !slices.Contains(slices.Collect(maps.Values(wanted)), 0) {
+	c.unpinned = unpinned
+	if !slices.Contains(slices.Collect(maps.Values(wanted)), 0) {
 		return wanted
 	}
 	named, err := c.cfg.NamedSpread(ctx) // the tree restores the pins of those

@@ -103,7 +103,8 @@ func (s *Service) replicatePieces(ctx context.Context, p Placement) (placed sche
 		p.leased = order[:n]
 		p.subset = n < len(order)
 		placed, err = s.replicateOn(ctx, p, p.leased)
-		if made = append(made, placed.Made...); err != nil || placed.Copies >= p.Copies {
+		made = append(made, placed.Made...)
+		if err != nil || placed.Copies >= p.Copies {
 			break
 		}
 	}

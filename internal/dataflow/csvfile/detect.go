@@ -162,7 +162,8 @@ func (f Format) sample(data []byte) trial {
 	rows := NewReader(bytes.NewReader(data), f.Dialect)
 	var row [][]byte
 	err := rows.SkipLines(f.Skip)
-	if t.Size = rows.size; err == nil {
+	t.Size = rows.size
+	if err == nil {
 		row, err = rows.Next()
 	}
 	if err != nil {

@@ -83,7 +83,8 @@ func (r *Reader) findRun() bool {
 		r.run = r.lines.Bytes()
 		r.runQuoted = bytes.IndexByte(r.run, '"') >= 0
 	}
-	if r.wantRun = false; len(r.run) < minRun {
+	r.wantRun = false
+	if len(r.run) < minRun {
 		r.backoff = runBackoff
 	}
 	return len(r.run) > 0

@@ -188,7 +188,8 @@ func (r *Reader) SkipTo(offset int64) (int64, error) {
 	for r.size < offset || r.ending == '\r' {
 		r.bulk = offset - r.size
 		line, err := r.nextLine()
-		if r.bulk = 0; err == io.EOF {
+		r.bulk = 0
+		if err == io.EOF {
 			break
 		}
 		if err == nil && r.hasQuotes(line) {

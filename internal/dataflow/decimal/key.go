@@ -58,7 +58,8 @@ func parse(text []byte) (n number, ok bool) {
 	for end > first && text[end-1] <= '0' {
 		end--
 	}
-	if n.exponent += point - first; first > point {
+	n.exponent += point - first
+	if first > point {
 		n.exponent++
 	}
 	n.digits = text[first:end]

@@ -61,7 +61,8 @@ func (c *csvRows) check() error {
 	c.To = cmp.Or(c.To, "json")
 	for _, column := range slices.Sorted(maps.Keys(c.Types)) {
 		cast, err := table.ParseCast(column, c.Types[column])
-		if c.casts = append(c.casts, cast); err != nil {
+		c.casts = append(c.casts, cast)
+		if err != nil {
 			return err
 		}
 	}

@@ -88,7 +88,8 @@ func (d *disorder) merge(t Task, out *output) error {
 		if err != nil {
 			return errors.New("the input is not a summary from the disorder operation")
 		}
-		if number += distance; d.accept(r.Value) {
+		number += distance
+		if d.accept(r.Value) {
 			return nil
 		}
 		_, err = fmt.Fprintf(out, "%d: disorder: %s\n", number, r.Value)

@@ -83,7 +83,8 @@ func (h *Hadoop) cut(line []byte) (key, value []byte, whole bool) {
 		if i < 0 {
 			return line, nil, true
 		}
-		if at += i; n == h.Fields {
+		at += i
+		if n == h.Fields {
 			return line[:at], line[at+len(h.Separator):], false
 		}
 		at += len(h.Separator)

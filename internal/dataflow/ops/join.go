@@ -101,7 +101,8 @@ func (s *side) advance() error {
 	if s.done = err == io.EOF; s.done { // readers return io.EOF unwrapped
 		return nil
 	}
-	if s.n++; err == nil {
+	s.n++
+	if err == nil {
 		_, err = s.keys.next(s.current.Key)
 	}
 	if err != nil {

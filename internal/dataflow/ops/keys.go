@@ -106,7 +106,8 @@ func (v *Values) run(t Task, out *output, _ io.Writer) error {
 				return err
 			}
 		}
-		if out.buf = append(out.buf, r.Value...); !v.Raw {
+		out.buf = append(out.buf, r.Value...)
+		if !v.Raw {
 			if bytes.IndexByte(r.Value, end) >= 0 {
 				return fmt.Errorf("the value %.40q contains a line terminator: set raw to write it", r.Value)
 			}

@@ -90,7 +90,8 @@ func (s *source) each(do func(record.Record) error) error {
 		if err == io.EOF { // readers return io.EOF unwrapped
 			return nil
 		}
-		if s.n++; err == nil {
+		s.n++
+		if err == nil {
 			err = do(r)
 		}
 		if err == nil {

@@ -182,7 +182,8 @@ func (q *quoteDetector) report(log io.Writer) error {
 // quoteWarnings returns the warning for an operation that splits lines at separator.
 func quoteWarnings(separator byte, counted Counted) []string {
 	var q quoteDetector
-	if q.watch(separator); !q.active || counted(quotesGroup, quotesCounter) == 0 {
+	q.watch(separator)
+	if !q.active || counted(quotesGroup, quotesCounter) == 0 {
 		return nil
 	}
 	return []string{fmt.Sprintf("a quoted field contains the separator %q and was split there, as GNU sort and join do: "+

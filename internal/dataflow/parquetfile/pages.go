@@ -79,7 +79,8 @@ func (s *pageStream) ReadAt(p []byte, offset int64) (int, error) {
 	}
 	for {
 		n, err := s.page.Read(p)
-		if s.at += int64(n); n > 0 || err != io.EOF {
+		s.at += int64(n)
+		if n > 0 || err != io.EOF {
 			return n, err
 		}
 		if err := s.nextPage(); err != nil {

@@ -106,7 +106,8 @@ func (s *Scanner) Scan(g RowGroup, open func(offset, length int64) io.ReadCloser
 	defer recoverCorruption(&err)
 	cursors := make([]cursor, len(s.columns))
 	for i, c := range s.columns {
-		if cursors[i].column = c; c.leaf < 0 {
+		cursors[i].column = c
+		if c.leaf < 0 {
 			continue
 		}
 		offset, length := chunkRange(&s.f.file.Metadata().RowGroups[g.index].Columns[c.leaf].MetaData)
@@ -165,7 +166,8 @@ func (c *cursor) appendNext(dst []byte) ([]byte, error) {
 		}
 	}
 	v := c.batch[c.next]
-	if c.next++; v.IsNull() {
+	c.next++
+	if v.IsNull() {
 		return dst, nil
 	}
 	return c.format(dst, v), nil
@@ -176,7 +178,8 @@ func (c *cursor) fill() (err error) {
 	defer recoverCorruption(&err) // here, so that the error names the row and column
 	if c.values != nil {
 		n, err := c.values.ReadValues(c.batch[:batchValues])
-		if c.batch, c.next = c.batch[:n], 0; err != nil && err != io.EOF { // readers return io.EOF unwrapped
+		c.batch, c.next = c.batch[:n], 0
+		if err != nil && err != io.EOF { // readers return io.EOF unwrapped
 			return err
 		}
 		if n > 0 {

@@ -56,7 +56,8 @@ func (r *Reader) Scan(rec *Record) error {
 		}
 	}
 	framed, err := r.Frame()
-	if *rec = (Record{}); err == nil {
+	*rec = (Record{})
+	if err == nil {
 		*rec = r.f.Decode(framed)
 	}
 	return err
@@ -96,7 +97,8 @@ func (r *Reader) fill(size int) {
 	}
 	for range maxEmptyReads {
 		n, err := r.r.Read(r.buf[len(r.buf):cap(r.buf)])
-		if r.buf, r.err = r.buf[:len(r.buf)+n], err; n > 0 || err != nil {
+		r.buf, r.err = r.buf[:len(r.buf)+n], err
+		if n > 0 || err != nil {
 			return
 		}
 	}

@@ -34,7 +34,8 @@ func (c *cutter) write(p []byte, each func(data []byte) error) (at int, err erro
 			return at, err
 		}
 		if n == 0 || n > len(data) {
-			if at += len(data) - seen; seen == 0 {
+			at += len(data) - seen
+			if seen == 0 {
 				c.partial = append(c.partial, data...)
 			}
 			continue

@@ -229,7 +229,8 @@ func parseField(text string) (field, error) {
 	if f.from.bytes == 0 {
 		return f, fmt.Errorf("the sort key %q begins at byte 0: %s", text, keyForm)
 	}
-	if f.from.bytes--; !hasEnd {
+	f.from.bytes--
+	if !hasEnd {
 		return f, nil
 	}
 	f.to = position{}

@@ -44,7 +44,8 @@ func (t Type) appendValue(dst, text []byte) ([]byte, bool) {
 	if !ok {
 		return append(dst, text...), farDate.Match(text)
 	}
-	if at = at.UTC(); t == Date {
+	at = at.UTC()
+	if t == Date {
 		return at.AppendFormat(dst, DateLayout), at.Equal(at.Truncate(24 * time.Hour))
 	}
 	return at.AppendFormat(dst, TimestampLayout), true

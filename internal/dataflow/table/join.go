@@ -45,7 +45,8 @@ func (s *JoinSide) Pack(dst []byte, row Row) ([]byte, bool) {
 		if !s.Unmatched {
 			return dst, false
 		}
-		if dst = append(dst, packed); s.Right { // extra fields, whose number differs between the sides
+		dst = append(dst, packed)
+		if s.Right { // extra fields, whose number differs between the sides
 			dst = append(dst, packed)
 		}
 	}
@@ -90,7 +91,8 @@ func (j *Joined) Unpack(dst, line []byte) ([]byte, error) {
 func appendUnpacked(dst, fields []byte) []byte {
 	for {
 		field, rest, more := bytes.Cut(fields, []byte{packed})
-		if dst = append(dst, field...); !more {
+		dst = append(dst, field...)
+		if !more {
 			return dst
 		}
 		dst, fields = append(dst, '\t'), rest

@@ -131,7 +131,8 @@ func (r Row) AppendCSV(dst []byte, comma string) []byte {
 		}
 		dst = append(dst, '"')
 		for _, c := range text {
-			if dst = append(dst, c); c == '"' {
+			dst = append(dst, c)
+			if c == '"' {
 				dst = append(dst, c)
 			}
 		}

@@ -135,7 +135,8 @@ func appendListeners(sockets []diagSocket, datagram []byte) (_ []diagSocket, don
 	for _, m := range messages {
 		if m.Header.Type == unix.NLMSG_DONE || m.Header.Type == unix.NLMSG_ERROR {
 			var status int32
-			if _, err = binary.Decode(m.Data, binary.NativeEndian, &status); status < 0 {
+			_, err = binary.Decode(m.Data, binary.NativeEndian, &status)
+			if status < 0 {
 				err = syscall.Errno(-status)
 			}
 			return sockets, true, err

@@ -25,7 +25,8 @@ var directGroup = sync.OnceValue(func() int {
 	if errno != 0 {
 		return 0
 	}
-	if groupLeader.Store(int64(pid)); syscall.Setpgid(int(pid), int(pid)) != nil {
+	groupLeader.Store(int64(pid))
+	if syscall.Setpgid(int(pid), int(pid)) != nil {
 		return 0
 	}
 	return int(pid)

@@ -85,7 +85,8 @@ func (h *handler) keepLeftovers(t *task, e *shellcmd.Command, left []leftover, c
 			if _, err := r.entry(shellcmd.Return{}, shellcmd.Describe(name, info), f.local, info); err != nil {
 				return err
 			}
-			if to.Limit -= info.Size(); !r.sent[f.local] {
+			to.Limit -= info.Size()
+			if !r.sent[f.local] {
 				dropped = append(dropped, f)
 			}
 		}

@@ -60,11 +60,13 @@ func (c *process) awaitLimit() (killed subprocess.Result) {
 		}
 		timer.Reset(sampleInterval)
 		used, stopped := sample(c.cmd.Process.Pid, t.Memory)
-		if c.peak = max(c.peak, used); used > t.Memory {
+		c.peak = max(c.peak, used)
+		if used > t.Memory {
 			return subprocess.Failure(protocol.FailMemory, "the command's processes need more memory than its limit of %s%s",
 				resource.FormatBytes(t.Memory), t.MemoryHint)
 		}
-		if still += sampleInterval; !stopped {
+		still += sampleInterval
+		if !stopped {
 			still = 0
 		}
 		if c.maxStopped > 0 && still >= c.maxStopped {

@@ -61,7 +61,8 @@ func (h *handler) startScript(t *task, e *shellcmd.Command, end *shellcmd.Outcom
 	if start.Placed, err = h.dir.Restore(append(saved.Files, empty)); err == nil {
 		err = h.withhold(e, saved, start.Returns)
 	}
-	if end.Warnings = slices.Concat(h.dir.warnings, saved.Warnings); err == nil && t.Single != nil {
+	end.Warnings = slices.Concat(h.dir.warnings, saved.Warnings)
+	if err == nil && t.Single != nil {
 		err = h.describeRestored(saved)
 	}
 	return start, err
@@ -80,11 +81,13 @@ func (h *handler) withhold(e *shellcmd.Command, saved *workspace.Source, returns
 			gone = append(gone, strings.ToValidUTF8(e.FromWorkDir(name), "?"))
 		}
 	}
-	if slices.Reverse(gone); len(gone) > 0 { // it may have moved them to a place that is not saved
+	slices.Reverse(gone)
+	if len(gone) > 0 { // it may have moved them to a place that is not saved
 		saved.Warnings = append(saved.Warnings, "the script resumed without the inputs that it had removed or renamed: "+
 			quantity.JoinUpTo(gone, ", ", maxEffects))
 	}
-	if slices.Reverse(again); len(again) > 0 {
+	slices.Reverse(again)
+	if len(again) > 0 {
 		saved.Warnings = append(saved.Warnings, "the script resumed with inputs that it had already removed or renamed, "+
 			"because --return does not select them: "+quantity.JoinUpTo(again, ", ", maxEffects))
 	}

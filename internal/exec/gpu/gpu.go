@@ -52,7 +52,8 @@ func Detect(ctx context.Context, lookupEnv func(string) (string, bool)) ([]proto
 		return fromVariables(lookupEnv), nil
 	}
 	devices, badLine := parseDevices(text)
-	if err = cmp.Or(badLine, err); len(devices) == 0 {
+	err = cmp.Or(badLine, err)
+	if len(devices) == 0 {
 		return nil, err
 	}
 	list, listErr := query(ctx, "-L")

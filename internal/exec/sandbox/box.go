@@ -76,7 +76,8 @@ func (h *Helper) Open(p *Policy, dir string, l Layout) (_ *Box, err error) {
 		b.placement = l.refuseAll("the node's sandbox has no namespaces (meshnode doctor there says how to allow them)")
 		for _, root := range p.Read {
 			parts := h.partsOf(p, root)
-			if readable = append(readable, parts...); !slices.Contains(parts, root) {
+			readable = append(readable, parts...)
+			if !slices.Contains(parts, root) {
 				listable = append(listable, root) // Python, for one, finds modules by listing directories
 			}
 		}

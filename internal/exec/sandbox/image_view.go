@@ -61,7 +61,8 @@ func (r *Root) newView(dir, scratch string, layer *overlay.Layer, mounts []mount
 		if err != nil {
 			return nil, fmt.Errorf("mounting %s: %w", m.target, err)
 		}
-		if m.target = target; target != "" {
+		m.target = target
+		if target != "" {
 			landed = append(landed, m)
 		}
 	}

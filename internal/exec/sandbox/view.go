@@ -115,7 +115,8 @@ func (v *view) add(m mount) (err error) {
 		}
 		return nil // it has just been removed
 	case unix.S_IFDIR:
-		if create = makeDir; m.noDevices {
+		create = makeDir
+		if m.noDevices {
 			attributes.Attr_set |= unix.MOUNT_ATTR_NODEV
 		}
 	}

@@ -45,7 +45,8 @@ func (s *Store) Set(name, value string) error {
 		return fmt.Errorf("%w: %w", api.ErrInput, err)
 	}
 	return s.change(func(all map[string]stored) error {
-		if all[name] = (stored{value, time.Now()}); len(all) > MaxStored {
+		all[name] = (stored{value, time.Now()})
+		if len(all) > MaxStored {
 			return fmt.Errorf("%w: this node already has %d secrets, which is the limit; remove one with: meshnode secret rm NAME", api.ErrInput, MaxStored)
 		}
 		return nil

@@ -45,7 +45,8 @@ func (t *Transcript) End(e *Outcome) {
 	if !e.Failed() {
 		return
 	}
-	if t.begin(); t.midLine {
+	t.begin()
+	if t.midLine {
 		fmt.Fprintln(t.W)
 	}
 	fmt.Fprintf(t.W, "(%s)\n", e.Text())

@@ -116,7 +116,8 @@ func startChild(cfg Config, dirs *poolDirs, policy *sandbox.Policy, network *net
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		err := c.cmd.Start()
-		if started <- err; err == nil {
+		started <- err
+		if err == nil {
 			cfg.Logger.Debug("subprocess started", "pid", c.pid())
 			_ = c.cmd.Wait() // ProcessState has the outcome
 			cfg.Logger.Debug("subprocess exited", "pid", c.pid())

@@ -40,7 +40,8 @@ func (t *running) enforceStop() {
 		case <-abort:
 		case <-closing:
 		case <-time.After(min(wait, endGrace)):
-			if wait = 0; !hurried && t.killAfter.Load() != nil {
+			wait = 0
+			if !hurried && t.killAfter.Load() != nil {
 				wait = time.Until(*t.killAfter.Load())
 			}
 			continue

@@ -57,7 +57,8 @@ func StartWorker(ctx context.Context, start Runner, log io.Writer) *Worker {
 		defer cancel(nil)
 		defer hangUp()
 		defer context.AfterFunc(ctx, hangUp)()
-		if w.report, w.err = start(ctx, r); ctx.Err() != nil {
+		w.report, w.err = start(ctx, r)
+		if ctx.Err() != nil {
 			w.err = context.Cause(ctx)
 		}
 	}()

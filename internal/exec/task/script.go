@@ -181,7 +181,8 @@ func (t *running) resumeReport(saver Checkpointer, report io.Writer) (io.Writer,
 	earlier := saver.Restored()
 	if t.w.LiveOutput != nil {
 		live := shellcmd.NewReportWriter(t.w.LiveOutput)
-		if report = io.MultiWriter(report, live.LiveCopy()); earlier.Size() > 0 {
+		report = io.MultiWriter(report, live.LiveCopy())
+		if earlier.Size() > 0 {
 			_ = live.Restored(earlier.Size()) // never fails
 		}
 	}
@@ -209,7 +210,8 @@ func (w *scriptWatcher) Ending(terminated bool) {
 }
 
 func (w *scriptWatcher) Exited(exit command.ScriptExit) {
-	if w.Ending(false); !exit.Succeeded { // for the next run or attempt, or for a retry of the job
+	w.Ending(false)
+	if !exit.Succeeded { // for the next run or attempt, or for a retry of the job
 		w.saver.Finish(w.ctx, w.terminated, exit)
 	}
 }

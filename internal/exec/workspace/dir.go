@@ -61,7 +61,8 @@ func (d *Dir) local(name string) string { return filepath.Join(d.path, filepath.
 // had the same key, and is otherwise empty. A key must identify both the files and their owner.
 func (d *Dir) Open(at, key string) error {
 	if key != d.key || key == "" {
-		if d.files = nil; len(d.entries) > 1 {
+		d.files = nil
+		if len(d.entries) > 1 {
 			d.Remove()
 		}
 	}

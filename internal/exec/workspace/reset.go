@@ -61,7 +61,8 @@ func (d *Dir) Reset() {
 func (d *Dir) reset(dir *entry, reuse bool) bool {
 	state, names, err := inspect(d.local(dir.Name), true)
 	d.dirty = d.dirty || len(names) > 0 || state.modified != dir.state.modified
-	if state.modified = dir.state.modified; err != nil || state != dir.state {
+	state.modified = dir.state.modified
+	if err != nil || state != dir.state {
 		return false
 	}
 	if state.mode&0o700 != 0o700 && os.Chmod(d.local(dir.Name), 0o700) != nil {

@@ -41,7 +41,8 @@ func NewSource(dir string) (*Source, error) { return &Source{dir: dir}, os.Mkdir
 // Create implements shellcmd.CreateFunc.
 func (s *Source) Create(f shellcmd.File) (io.WriteCloser, error) {
 	name := strconv.Itoa(len(s.Files))
-	if s.Files = append(s.Files, File{f, name}); !f.IsRegular() {
+	s.Files = append(s.Files, File{f, name})
+	if !f.IsRegular() {
 		return nil, nil
 	}
 	return create(filepath.Join(s.dir, name), f.Exec)

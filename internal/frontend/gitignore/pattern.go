@@ -56,7 +56,8 @@ func (p pattern) matches(name string, isDir bool) bool {
 	if p.dirOnly && !isDir {
 		return false
 	}
-	if name = strings.TrimPrefix(name, p.base); !p.anchored {
+	name = strings.TrimPrefix(name, p.base)
+	if !p.anchored {
 		name = path.Base(name)
 	}
 	matched, _ := doublestar.Match(p.glob, name) // a malformed pattern matches nothing

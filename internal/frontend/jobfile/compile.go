@@ -237,7 +237,8 @@ func (p *pipe) concatenate(tables []table.Schema) {
 		differs := func(t table.Schema) bool {
 			return column.Type != table.Untyped && table.CommonType(t.Read()[i], column) != table.Untyped
 		}
-		if args.Fields = append(args.Fields, i); slices.ContainsFunc(tables, differs) {
+		args.Fields = append(args.Fields, i)
+		if slices.ContainsFunc(tables, differs) {
 			args.Casts = append(args.Casts, table.Cast{Column: column.Name, Field: i, Type: column.Type})
 		}
 	}

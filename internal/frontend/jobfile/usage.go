@@ -171,7 +171,8 @@ func commonColumns(tables []table.Schema) table.Schema {
 				a.Type = table.CommonType(*a, b)
 				mixed[i] = mixed[i] || hasText || a.Type == table.Untyped
 			}
-			if a.Float = a.Float && b.Float; mixed[i] {
+			a.Float = a.Float && b.Float
+			if mixed[i] {
 				a.Type = table.Untyped
 			}
 		}

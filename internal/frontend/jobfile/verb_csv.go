@@ -48,7 +48,8 @@ func readCSV(r *reader, n *yaml.Node, name string) verb {
 	v := &csvVerb{args: csvArgs{To: "tsv"}}
 	r.verbFields(n, name,
 		func(n *yaml.Node) {
-			if v.headerGiven = true; follow(n).Kind == yaml.SequenceNode {
+			v.headerGiven = true
+			if follow(n).Kind == yaml.SequenceNode {
 				v.args.Header = texts(r.list(n, "header"))
 			} else if v.first = r.flag(n, "header"); v.first {
 				v.args.Header = true
@@ -79,7 +80,8 @@ func readCSV(r *reader, n *yaml.Node, name string) verb {
 func (r *reader) types(n *yaml.Node) map[string]string {
 	types := map[string]string{}
 	for _, a := range r.aliases(n, "types") {
-		if types[a.name] = a.column; a.name == "" {
+		types[a.name] = a.column
+		if a.name == "" {
 			r.fail(n, "types must map columns to types, as in types: {day: date DD/MM/YYYY}")
 			return nil
 		}
@@ -103,7 +105,8 @@ func (v *csvVerb) compile(c *compiler, p *pipe) error {
 	}
 	p.escaped = v.args.To == "tsv" && (v.args.Escape || v.args.Quote == csvfile.Escaped)
 	op := "csv"
-	if p.columns = nil; c.after.named && v.args.To == "tsv" {
+	p.columns = nil
+	if c.after.named && v.args.To == "tsv" {
 		var err error
 		if v, err = v.asTable(c, p, direct); err != nil {
 			return err

@@ -119,7 +119,8 @@ func setTypes(columns table.Schema, types map[string]string) (map[string]string,
 			return nil, fmt.Errorf("types: %w", err)
 		}
 		cast, _ := table.ParseCast(name, types[name]) // readCSV has checked it
-		if columns[i].Type = cast.Type; !columns[i].Unread {
+		columns[i].Type = cast.Type
+		if !columns[i].Unread {
 			read[columns[i].Name] = types[name]
 		}
 	}

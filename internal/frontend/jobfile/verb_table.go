@@ -181,7 +181,8 @@ func (v *selectVerb) compile(c *compiler, p *pipe) error {
 		return err
 	}
 	args := ops.Select{Width: p.columns.Width(), Fields: fields}
-	if p.columns = columns; len(fields) == args.Width && slices.IsSorted(fields) && len(slices.Compact(slices.Clone(fields))) == args.Width {
+	p.columns = columns
+	if len(fields) == args.Width && slices.IsSorted(fields) && len(slices.Compact(slices.Clone(fields))) == args.Width {
 		return nil // the source reads exactly these columns
 	}
 	return c.operation(p, flow.Op("table-select", args))

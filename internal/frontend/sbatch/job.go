@@ -160,7 +160,8 @@ func (t *Translation) sendShims(o *script.Options, commands ...string) (err erro
 func (j *job) adapt(e *shellcmd.Command, task int) {
 	id := strconv.Itoa(j.id + task)
 	e.Command = shellcmd.AfterShims(e.Command, j.nodes)
-	if e.Env = append(slices.Clip(e.Env), "SLURM_JOB_ID="+id, "SLURM_JOBID="+id); len(j.indexes) > 0 {
+	e.Env = append(slices.Clip(e.Env), "SLURM_JOB_ID="+id, "SLURM_JOBID="+id)
+	if len(j.indexes) > 0 {
 		e.Env = append(e.Env, "SLURM_ARRAY_TASK_ID="+strconv.Itoa(j.indexes[task]))
 	}
 	if j.stdout != "" {
@@ -177,7 +178,8 @@ func (t *Translation) nameLogs(r *request, j *job, o *script.Options) {
 	if r.stdout == "" && len(j.indexes) > 0 {
 		stdout = "slurm-%A_%a.out"
 	}
-	if j.stdout = t.placeLog(stdout, j, o); r.stderr == "" || r.stderr == stdout {
+	j.stdout = t.placeLog(stdout, j, o)
+	if r.stderr == "" || r.stderr == stdout {
 		j.stderr = j.stdout
 	} else {
 		j.stderr = t.placeLog(r.stderr, j, o)

@@ -172,17 +172,20 @@ func (t *Translation) reserve(r *request, o *script.Options, nodes []Node) {
 		reduced = "the script asks for %v %s on each node, but gets %v, because too few nodes that suit it have more"
 	}
 	if need.Cores == 0 && want.Slots > 1 {
-		if need.Cores = got.Slots; got.Slots < want.Slots {
+		need.Cores = got.Slots
+		if got.Slots < want.Slots {
 			t.problemf(reduced, want.Slots, "CPUs", got.Slots)
 		}
 	}
 	if need.MilliGPUs == 0 && need.GPUMemory == 0 {
-		if need.MilliGPUs = got.GPUs * protocol.WholeGPU; got.GPUs < want.GPUs {
+		need.MilliGPUs = got.GPUs * protocol.WholeGPU
+		if got.GPUs < want.GPUs {
 			t.problemf(reduced, want.GPUs, "of the GPUs", got.GPUs)
 		}
 	}
 	if o.Spec.Memory == 0 && need.Memory == 0 {
-		if o.Spec.Memory = got.Memory; got.Memory < want.Memory {
+		o.Spec.Memory = got.Memory
+		if got.Memory < want.Memory {
 			t.problemf(reduced, quantity.FormatBytes(want.Memory), "of memory", quantity.FormatBytes(got.Memory))
 		}
 	}

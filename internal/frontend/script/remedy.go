@@ -49,7 +49,8 @@ func (j *Job) outermost(needs []need) (kept []need) {
 		for dir := path.Dir(name); dir != "/"; dir = path.Dir(dir) {
 			isCovered = isCovered || inputs[dir]
 		}
-		if seen[name] = true; !isCovered {
+		seen[name] = true
+		if !isCovered {
 			kept = append(kept, n)
 		}
 	}

@@ -165,7 +165,8 @@ func Build(o Options, set bundlefile.Writer, warn func(string)) (*Job, error) {
 		warnBashOnly(o.Words[0], warn)
 	}
 	job := &Job{Spec: jobSpec(o, e.Command), packed: packed, dir: e.Dir, physical: physical, samePaths: rules.SamePaths, places: e.Places}
-	if job.Notes = returnOutside(&o, b, physical); o.Project {
+	job.Notes = returnOutside(&o, b, physical)
+	if o.Project {
 		job.Notes = append(job.Notes, b.ProjectNote())
 	} else if o.Slurm && !rules.SamePaths {
 		job.Notes = append(job.Notes, "the script mentions "+o.hostProgram()+", so absolute paths are the worker's own; "+
@@ -362,14 +363,16 @@ func describe(o Options, physical string, e *shellcmd.Command) (files []string, 
 			return nil, err
 		}
 		script := send(words[0])
-		if words[0] = "./" + script; interpreter != "" {
+		words[0] = "./" + script
+		if interpreter != "" {
 			words = slices.Insert(words, 0, interpreter)
 		}
 		if !utf8.ValidString(script) {
 			return nil, fmt.Errorf("the name of the script %q is not valid UTF-8; rename it", script)
 		}
 		isProjectFile := o.Project && !bundle.Leaves(bundle.FromDir(physical, o.Words[0]))
-		if e.Script = script; strings.HasSuffix(script, ".py") && !isProjectFile {
+		e.Script = script
+		if strings.HasSuffix(script, ".py") && !isProjectFile {
 			local, _ := bundle.Marked(o.Words[0])
 			for _, module := range siblingModules(local) {
 				send(strings.TrimSuffix(local, path.Base(local)) + module)

@@ -199,7 +199,8 @@ func (j *Job) nameOf(name string) (entry string, ok bool) {
 	longest := 0
 	for _, p := range j.places {
 		if rest, below := shellcmd.Below(name, p.Path); below && len(p.Path) > longest {
-			if longest, entry = len(p.Path), ""; p.Name != "" {
+			longest, entry = len(p.Path), ""
+			if p.Name != "" {
 				entry = path.Join(p.Name, rest)
 			}
 		}

@@ -216,7 +216,8 @@ func (f *pathFinder) changeDir(operands []string) {
 	if len(operands) > 0 {
 		to = f.add(operands[0], Reads)
 	}
-	if f.dir = to; to == "" {
+	f.dir = to
+	if to == "" {
 		f.dir = unknown
 	}
 }

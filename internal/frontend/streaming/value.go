@@ -26,7 +26,8 @@ func list(to *[]string) parser { return each(func(value string) { *to = append(*
 
 func nonEmpty(to *string) parser {
 	return func(value string) error {
-		if *to = value; value == "" {
+		*to = value
+		if value == "" {
 			return errors.New("the value must not be empty")
 		}
 		return nil
@@ -35,7 +36,8 @@ func nonEmpty(to *string) parser {
 
 func separator(to *string) parser {
 	return func(value string) error {
-		if *to = value; value == "" || strings.Contains(value, "\n") {
+		*to = value
+		if value == "" || strings.Contains(value, "\n") {
 			return errors.New("the value must not be empty or contain a newline")
 		}
 		return nil
@@ -80,7 +82,8 @@ func only(want string) parser {
 func class(isFirst *bool, known ...string) parser {
 	return func(value string) error {
 		name := simpleName(value)
-		if *isFirst = name == known[0]; !slices.Contains(known, name) {
+		*isFirst = name == known[0]
+		if !slices.Contains(known, name) {
 			return fmt.Errorf("only %s can be used", strings.Join(known, " and "))
 		}
 		return nil

@@ -115,7 +115,8 @@ func (in *carReader) header() ([]protocol.CID, error) {
 func (in *carReader) inner() error {
 	var b [car2Header]byte
 	n, err := io.ReadFull(in.r, b[:])
-	if in.at += int64(n); err != nil {
+	in.at += int64(n)
+	if err != nil {
 		return truncated(err)
 	}
 	offset, size := binary.LittleEndian.Uint64(b[16:]), binary.LittleEndian.Uint64(b[24:])
@@ -125,7 +126,8 @@ func (in *carReader) inner() error {
 		return invalid("invalid data offset %d or size %d", offset, size)
 	}
 	skipped, err := io.CopyN(io.Discard, in.r, int64(offset)-in.at)
-	if in.at += skipped; err != nil {
+	in.at += skipped
+	if err != nil {
 		return truncated(err)
 	}
 	in.end = int64(offset + size)

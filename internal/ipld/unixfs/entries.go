@@ -116,7 +116,8 @@ func (l *entryLister) list(ctx context.Context, dir *Node, name string, depth in
 			if err != nil {
 				return err
 			}
-			if entries[i] = n.entry(path.Join(name, link.Name), link.CID); n.isDir() {
+			entries[i] = n.entry(path.Join(name, link.Name), link.CID)
+			if n.isDir() {
 				dirs[i] = n
 			}
 			return nil
@@ -124,7 +125,8 @@ func (l *entryLister) list(ctx context.Context, dir *Node, name string, depth in
 	}
 	err = group.Wait()
 	for i := 0; err == nil && i < len(links); i++ {
-		if l.entries = append(l.entries, entries[i]); dirs[i] != nil {
+		l.entries = append(l.entries, entries[i])
+		if dirs[i] != nil {
 			err = l.list(ctx, dirs[i], entries[i].Name, depth+1)
 		}
 	}

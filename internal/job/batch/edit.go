@@ -254,7 +254,8 @@ func (r *replacement) describe(f *shellcmd.File) {
 	if f.Attrs == nil {
 		return
 	}
-	if f.Attrs.Seconds = time.Now().Unix(); f.Exec {
+	f.Attrs.Seconds = time.Now().Unix()
+	if f.Exec {
 		f.Attrs.Perm |= 0o100
 	}
 }

@@ -75,7 +75,8 @@ func decodeKept(r *bufio.Reader, tasks int) ([]unixfs.Part, error) {
 		if protocol.Decode(frame, &e) != nil || e.Size < 0 {
 			return nil, errKept
 		}
-		if reports = append(reports, unixfs.Part{CID: e.Report, Size: e.Size}); !e.Report.Defined() {
+		reports = append(reports, unixfs.Part{CID: e.Report, Size: e.Size})
+		if !e.Report.Defined() {
 			tasks--
 		}
 	}

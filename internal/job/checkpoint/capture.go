@@ -61,7 +61,8 @@ func (d *scriptDir) capture(state listing, temporary bool, stored storedFiles) (
 	for _, e := range files {
 		o := output{entry: e}
 		if _, known := stored.find(e); e.IsRegular() && !known {
-			if o.ahead = temporary || e.info.ModTime().After(written); tails < maxTails {
+			o.ahead = temporary || e.info.ModTime().After(written)
+			if tails < maxTails {
 				tails++
 				if err := d.examine(&o); err != nil {
 					return nil, err
@@ -128,7 +129,8 @@ func (d *scriptDir) settle(c *capture) error {
 			return err
 		}
 		writing, known := openForWriting(f)
-		if f.Close(); writing {
+		f.Close()
+		if writing {
 			return errBusy
 		}
 		if !known {

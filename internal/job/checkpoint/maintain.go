@@ -60,7 +60,8 @@ func (s *Service) maintain(ctx context.Context, job protocol.CID, until time.Tim
 		if err != nil {
 			return err
 		}
-		if u.state = st; st.Removal != nil {
+		u.state = st
+		if st.Removal != nil {
 			return s.records.drop(job, all)
 		}
 	}

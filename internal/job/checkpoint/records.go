@@ -182,7 +182,8 @@ func (t *records) remove(r record) error {
 	if err := t.store.Unlease(r.leaseName()); err != nil {
 		return err
 	}
-	if delete(j.tasks, r.Task); len(j.tasks) == 0 {
+	delete(j.tasks, r.Task)
+	if len(j.tasks) == 0 {
 		delete(t.jobs, r.Job)
 	}
 	return nil

@@ -42,7 +42,8 @@ func (s *Service) Restore(ctx context.Context, w task.Work, to *workspace.Source
 	if r != found[0] {
 		note("no live node has " + found[0].name())
 	}
-	if note("resuming from " + r.name()); len(v.doubts) > 0 {
+	note("resuming from " + r.name())
+	if len(v.doubts) > 0 {
 		warning := "the script resumed from a checkpoint that it wrote while these outputs were changing, " +
 			"so check them for missing or repeated parts: " + strings.Join(v.doubts, ", ")
 		to.Warnings = append(to.Warnings, warning)
@@ -75,7 +76,8 @@ func (s *Service) fetchNewest(ctx context.Context, found []record) (_ record, re
 		if err = s.cfg.Replicas.FetchDAG(ctx, r.Root); err == nil {
 			return r, release, nil
 		}
-		if release(); errors.Is(err, storage.ErrFull) {
+		release()
+		if errors.Is(err, storage.ErrFull) {
 			return record{}, nil, fmt.Errorf("fetching %s: %w", r.name(), err)
 		}
 	}

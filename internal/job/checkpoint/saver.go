@@ -81,7 +81,8 @@ func (v *saver) Root() protocol.CID { return v.root }
 // Close implements task.Checkpointer.
 func (v *saver) Close() {
 	v.unstage()
-	if v.spool.close(); v.dir != nil {
+	v.spool.close()
+	if v.dir != nil {
 		v.dir.Close()
 	}
 }
@@ -216,7 +217,8 @@ func (v *saver) stage(ctx context.Context) error {
 	s, err := v.dir.snapshot(ctx, v.pending, v.cfg.Store.Hold(), v.stored)
 	if err != nil {
 		s.hold.Release()
-		if v.rest(began, s); ctx.Err() == nil { // otherwise Finish tries again
+		v.rest(began, s)
+		if ctx.Err() == nil { // otherwise Finish tries again
 			v.pending = nil
 		}
 		return err
@@ -259,7 +261,8 @@ func (v *saver) commit(ctx context.Context) error {
 	if !v.root.Defined() && v.saved == nil {
 		v.note("saved the first checkpoint")
 	}
-	if v.saved, v.stored, v.exact = s.state, s.stored, time.Now(); s.isAhead() {
+	v.saved, v.stored, v.exact = s.state, s.stored, time.Now()
+	if s.isAhead() {
 		v.exact = time.Time{}
 	}
 	v.unstage()

@@ -74,7 +74,8 @@ func (s *spool) first(n int64) *io.SectionReader {
 func (s *spool) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.err = os.ErrClosed; s.file != nil {
+	s.err = os.ErrClosed
+	if s.file != nil {
 		_ = s.file.Close() // it is unlinked, so an error leaks nothing
 	}
 }

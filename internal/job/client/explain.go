@@ -59,7 +59,8 @@ func parseTask(m *protocol.Manifest, text string) (protocol.Key, error) {
 func taskRanges(m *protocol.Manifest) string {
 	parts := make([]string, len(m.Stages))
 	for i, s := range m.Stages {
-		if parts[i] = fmt.Sprintf("%d/0 (%s)", i, s.Name); s.Tasks != 1 {
+		parts[i] = fmt.Sprintf("%d/0 (%s)", i, s.Name)
+		if s.Tasks != 1 {
 			parts[i] = fmt.Sprintf("%d/0 to %d/%d (%s)", i, i, s.Tasks-1, s.Name)
 		}
 	}
@@ -134,7 +135,8 @@ func (c *Client) histories(ctx context.Context, nodes []peer.ID, s protocol.JobS
 				c.log.Debug("failed to read a job's history", "peer", id, "job", s.Job, "error", err)
 				return
 			}
-			if h.now = cmp.Or(h.now, a.Now); len(a.Story) == 0 {
+			h.now = cmp.Or(h.now, a.Now)
+			if len(a.Story) == 0 {
 				return
 			}
 			h.events = append(h.events, a.Story[:min(len(a.Story), protocol.MaxStoryPage)]...)

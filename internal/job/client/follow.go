@@ -62,7 +62,8 @@ func (c *Client) follow(ctx context.Context, job protocol.CID, stage string, fet
 		if !lifetime.Sleep(ctx, min(max(minFollowPoll, time.Since(f.progressed)/8), maxFollowPoll)) {
 			return statusOf(f.state), ctx.Err()
 		}
-		if askAll = false; time.Since(checked) >= stateEvery {
+		askAll = false
+		if time.Since(checked) >= stateEvery {
 			checked, askAll = time.Now(), time.Since(f.progressed) > stateEvery
 			if err := c.Refresh(ctx, &f.state); err != nil {
 				return statusOf(f.state), err
@@ -228,7 +229,8 @@ func (c *Client) fetchResults(ctx context.Context, runs []protocol.TaskRun) []bo
 			return
 		}
 		err := c.replicas.FetchCopy(ctx, protocol.SpaceCache, r.Result, r.Worker)
-		if local[i] = err == nil || errors.Is(err, storage.ErrFull); err != nil {
+		local[i] = err == nil || errors.Is(err, storage.ErrFull)
+		if err != nil {
 			c.log.Debug("failed to fetch a result", "task", r.Task, "error", err)
 		}
 	})

@@ -152,7 +152,8 @@ func (t *tail) poll(ctx context.Context) (parts []api.LogPart, more bool) {
 		}
 		wg.Go(func() {
 			a, err := rpc.Ask(ctx, t.cluster.Wire, id, livelog.Call, q, rpc.CallWait)
-			if source.next = now.Add(tailEvery); err != nil || a.Running == 0 {
+			source.next = now.Add(tailEvery)
+			if err != nil || a.Running == 0 {
 				source.next = now.Add(idleTailEvery)
 			}
 			if err != nil {
@@ -182,7 +183,8 @@ func (t *tail) advance(worker peer.ID, a *livelog.Response) []api.LogPart {
 		if !ledger.HasTask(t.m, c.Task) || offset == livelog.Complete || len(offsets) >= livelog.MaxRuns {
 			continue
 		}
-		if offsets[c.Run] = c.Offset + int64(len(c.Text)); c.Ended {
+		offsets[c.Run] = c.Offset + int64(len(c.Text))
+		if c.Ended {
 			offsets[c.Run] = livelog.Complete
 		}
 		if k := (taskOn{c.Task, worker}); !known {

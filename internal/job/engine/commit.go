@@ -191,7 +191,8 @@ func (cm *committer) record(ctx context.Context, id protocol.CID, kind protocol.
 	err := fmt.Errorf("job %s was not accepted: it has expired, or this node is stopping", id)
 	cm.withJob(ctx, id, func(now time.Time, j *job) {
 		add(now, j)
-		if err = nil; !cm.loop.writer.durable(j, kind) {
+		err = nil
+		if !cm.loop.writer.durable(j, kind) {
 			err = errNotWritten("the start", id)
 		}
 	})

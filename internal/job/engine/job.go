@@ -213,7 +213,8 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 	if !j.ended {
 		l.tickJob(now, j)
 	} else if len(added.Receipts)+len(added.Facts) > 0 {
-		if l.uphold(now, j); was != nil {
+		l.uphold(now, j)
+		if was != nil {
 			l.amend(j, was)
 		}
 		if j.plan.Ledger.Fact(protocol.Removed) != nil { // its result no longer lacks copies

@@ -84,7 +84,8 @@ func (s *loans) borrow(now time.Time) {
 	if s.asking || now.Sub(s.checked) < borrowEvery || len(s.workers) >= maxBorrowed {
 		return
 	}
-	if s.checked = now; len(l.Cluster.RegionContacts()) == 0 {
+	s.checked = now
+	if len(l.Cluster.RegionContacts()) == 0 {
 		return
 	}
 	var q protocol.Lend

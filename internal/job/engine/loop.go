@@ -115,7 +115,8 @@ func (l *loop) run(ctx context.Context) {
 			continue
 		case <-changed:
 			changed = l.Cluster.Changed()
-			if l.members.refreshed = (time.Time{}); len(l.open.byID) > 0 {
+			l.members.refreshed = (time.Time{})
+			if len(l.open.byID) > 0 {
 				l.refresh(l.now())
 			}
 		case <-timer.C:

@@ -171,7 +171,8 @@ func (in *dispatcher) acceptTasks(id protocol.CID, tasks *[]protocol.Awarded, tu
 		return !verifier{in.deps}.hasTask(j.plan.Manifest, t.Task) || !scheduler.MayBegin(id, j.plan.Manifest, t.Task, in.id, in.Cluster.Boot())
 	})
 	given := *turn
-	if *turn = (protocol.Turn{}); len(*tasks) > 0 {
+	*turn = (protocol.Turn{})
+	if len(*tasks) > 0 {
 		*turn = scheduler.TurnOf(j.plan.Manifest, (*tasks)[0].Task.Stage, given.Estimate)
 		turn.Memory = max(turn.Memory, given.Memory)
 		turn.Voters = given.Voters

@@ -239,7 +239,8 @@ func (sr *spanRunner) publishInterruption(now time.Time, j *job, o executor.Outc
 func (sr *spanRunner) publishReceipts(now time.Time, id protocol.CID, receipts []ledger.Receipt) {
 	j, b := sr.loop.jobs[id], ledger.Batch{Receipts: receipts}
 	if j != nil {
-		if sr.loop.add(now, j, b); j.plan.Ledger.Overflowed() { // this node holds the results, so it keeps their receipts
+		sr.loop.add(now, j, b)
+		if j.plan.Ledger.Overflowed() { // this node holds the results, so it keeps their receipts
 			sr.loop.writer.write(j, b)
 		}
 	}

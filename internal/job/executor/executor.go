@@ -201,7 +201,8 @@ func (x *Executor) Run(ctx context.Context, w task.Work) Outcome {
 		o.unguard = x.Store.Guard([]protocol.CID{o.Failure.Log})
 	case ctx.Err() != nil:
 		err = nil // a canceled run has not failed
-		if o.Receipt.Log = x.StoreLog(out.Log); w.Manifest.Policy.Script {
+		o.Receipt.Log = x.StoreLog(out.Log)
+		if w.Manifest.Policy.Script {
 			fmt.Fprintln(live, "meshnode: the node ended this run, because it is paused or stopping, or because the job no longer needs the run")
 		}
 		x.guard(&o)

@@ -94,7 +94,8 @@ func (s *OutputStore) write(ctx context.Context, size int, put func() (isNew boo
 // beginWait sets the deadline, and reports the wait if there is one.
 func (s *OutputStore) beginWait(full error) {
 	s.wait = scheduler.OutputWait(s.manifest, s.receipt.Task.Stage, time.Since(s.began).Round(time.Second))
-	if s.deadline = time.Now().Add(s.wait); s.wait == 0 {
+	s.deadline = time.Now().Add(s.wait)
+	if s.wait == 0 {
 		return
 	}
 	var q replica.Reclaim

@@ -124,7 +124,8 @@ func (s *runs) next(now time.Time) int64 { return max(s.last+1, now.UnixNano()) 
 func (s *runs) of(job protocol.CID) (out []*Buffer, oldest int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if oldest = s.next(time.Now()); len(s.all) > 0 {
+	oldest = s.next(time.Now())
+	if len(s.all) > 0 {
 		oldest = s.all[0].run
 	}
 	for _, b := range s.all {

@@ -52,7 +52,8 @@ func (l *leader) connect(ctx context.Context) (rank int, err error) {
 			return
 		}
 		stream, err := dial(ctx, l.Peers, id)
-		if errs[rank] = err; err == nil {
+		errs[rank] = err
+		if err == nil {
 			l.links[rank] = newLink(stream)
 			l.links[rank].send(frameSeat, protocol.Encode(l.request))
 		}

@@ -123,7 +123,8 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 	if err := b.bind(ctx, b.hold, m, secrets); err != nil {
 		return nil, nil, err
 	}
-	if m.Stored = b.storedInputs(*m); b.early {
+	m.Stored = b.storedInputs(*m)
+	if b.early {
 		_, inline := b.Replicas.Inline(ctx, m.Closure())
 		m.Early = !inline // otherwise the commit takes a few round trips
 	}

@@ -152,7 +152,8 @@ func (j *earlyJob) await(ctx context.Context) error {
 	j.mu.Lock()
 	a := j.next
 	j.mu.Unlock()
-	if j.hurry(); !lifetime.Await(ctx, a.done) {
+	j.hurry()
+	if !lifetime.Await(ctx, a.done) {
 		return ctx.Err()
 	}
 	return a.err

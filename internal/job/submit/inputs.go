@@ -209,7 +209,8 @@ func (b *builder) addInput(name string, root protocol.CID) protocol.CID {
 	if first, known := b.inputs[name]; known {
 		return first
 	}
-	if b.inputs[name] = root; !slices.Contains(b.roots, root) {
+	b.inputs[name] = root
+	if !slices.Contains(b.roots, root) {
 		b.roots = append(b.roots, root)
 	}
 	return root

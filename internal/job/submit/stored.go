@@ -77,7 +77,8 @@ func (b *builder) importInput(ctx context.Context, name string) (imported storag
 	if b.noRoom != nil && errors.Is(err, storage.ErrFull) { // it has the amounts
 		return imported, b.noRoom
 	}
-	if b.imported += imported.Bytes; err == nil && spread && imported.Root.Codec() != protocol.CodecRaw {
+	b.imported += imported.Bytes
+	if err == nil && spread && imported.Root.Codec() != protocol.CodecRaw {
 		b.stored[imported.Root] = storedInput{copies: b.copies(), spread: true, size: imported.Bytes, local: true}
 	} else if err == nil && spread && !b.early { // it is a single block, which goes with the bundle
 		err = b.keepBlock(ctx, imported.Root)
@@ -123,7 +124,8 @@ func (b *builder) noteCID(ctx context.Context, root protocol.CID) {
 	}
 	u := b.Content.NewUpload(b.copies(), false)
 	defer u.Close(nil)
-	if u.Adopt(ctx, root); u.Spread() {
+	u.Adopt(ctx, root)
+	if u.Spread() {
 		b.stored[root] = storedInput{copies: b.copies(), spread: true, size: size, local: true}
 	}
 }

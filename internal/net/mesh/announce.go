@@ -69,7 +69,8 @@ func fromHostPort(text string) (ma.Multiaddr, error) {
 	}
 	family := "dns"
 	if ip, err := netip.ParseAddr(host); err == nil {
-		if family = "ip6"; ip.Unmap().Is4() {
+		family = "ip6"
+		if ip.Unmap().Is4() {
 			family, host = "ip4", ip.Unmap().String()
 		}
 	}

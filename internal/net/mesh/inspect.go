@@ -55,7 +55,8 @@ func Inspect(dir string, now time.Time) DirState {
 	}
 	chain, err := h.Chain()
 	newcomer := chain == nil && err == nil
-	if r.CertErr = err; chain != nil {
+	r.CertErr = err
+	if chain != nil {
 		r.Until = chain.Until()
 		r.Mesh, r.CertErr = chain.Mesh()
 		if r.CertErr == nil && r.KeyErr == nil {

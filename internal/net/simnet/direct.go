@@ -50,7 +50,8 @@ func (d *direct) Write(b []byte) (int, error) {
 			return sent + n, err
 		}
 		n, err := d.callSocket(&d.writing, d.socket.Write, b[sent:])
-		if sent += n; !d.interrupted(err) {
+		sent += n
+		if !d.interrupted(err) {
 			return sent, err
 		}
 	}

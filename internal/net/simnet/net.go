@@ -124,7 +124,8 @@ func (n *Net) Plug(host int) { n.change(func(s *links) { delete(s.off, host) }) 
 // 0 ends that.
 func (n *Net) Slow(host int, limit time.Duration) {
 	n.change(func(s *links) {
-		if s.slow[host] = limit; limit <= 0 {
+		s.slow[host] = limit
+		if limit <= 0 {
 			delete(s.slow, host)
 		}
 	})

@@ -158,7 +158,8 @@ func (h *Host) engage(id peer.ID, delta int) int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	count := h.engaged[id] + delta
-	if h.engaged[id] = count; count == 0 {
+	h.engaged[id] = count
+	if count == 0 {
 		delete(h.engaged, id)
 	}
 	return count
@@ -193,7 +194,8 @@ func (m *sessionMesh) Places() ([]calls.Node, error) {
 		}
 		n := m.cluster.Node(member)
 		place := calls.Node{ID: member.ID, Name: member.Name, Slots: n.Slots, Paused: n.Paused, Load: max(n.Load, m.host.engage(member.ID, 0))}
-		if nodes = append(nodes, n); m.leases {
+		nodes = append(nodes, n)
+		if m.leases {
 			place.Slots = n.Fits(m.needs, protocol.Usage{})
 			free := min(n.Fits(m.needs, m.cluster.UsageOf(member)), (n.Slots-place.Load)/max(1, m.needs.Cores))
 			place.Load = place.Slots - free

@@ -261,7 +261,8 @@ func (s *Session) remove(c *call) {
 func (s *Session) Finish() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.finishing = true; len(s.calls) == 0 {
+	s.finishing = true
+	if len(s.calls) == 0 {
 		s.end(nil)
 	}
 }

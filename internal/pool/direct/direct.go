@@ -108,7 +108,8 @@ func (w *Worker) Call(call []byte) ([]byte, error) {
 	}
 	w.command.CloseInput()
 	_, err := w.command.Wait()
-	if w.command = nil; err != nil || c.Last {
+	w.command = nil
+	if err != nil || c.Last {
 		return nil, err
 	}
 	return nil, errors.New("the command exited before all of its input had arrived")

@@ -208,7 +208,8 @@ func panicLocation() string {
 		if panicking && !strings.HasPrefix(frame.Function, "runtime.") {
 			return fmt.Sprintf(" (at %s:%d)", filepath.Base(frame.File), frame.Line)
 		}
-		if panicking = panicking || frame.Function == "runtime.gopanic"; !more {
+		panicking = panicking || frame.Function == "runtime.gopanic"
+		if !more {
 			return ""
 		}
 	}

@@ -171,7 +171,8 @@ func (c *collector[Out]) add(first int, reply []byte) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.done += copy(c.values[first:], v.Values)
-	if c.failed = append(c.failed, v.Errors(first)...); !c.partial {
+	c.failed = append(c.failed, v.Errors(first)...)
+	if !c.partial {
 		c.done -= len(v.Failed)
 	}
 	return nil

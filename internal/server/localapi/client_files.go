@@ -60,7 +60,8 @@ func (c *Client) withLink(ctx context.Context, name *string, call func() error) 
 	if err != nil {
 		return err
 	}
-	if *name = path; same {
+	*name = path
+	if same {
 		return call()
 	}
 	return c.withCopies(ctx, []*string{name}, true, call)

@@ -143,7 +143,8 @@ func (l *listing) load(kernel context.Context) error {
 
 // Seekdir lists the directory again after a rewind, as rewinddir(3) requires.
 func (l *listing) Seekdir(_ context.Context, off uint64) syscall.Errno {
-	if l.next = off; off == 0 {
+	l.next = off
+	if off == 0 {
 		l.entries = nil
 	}
 	return fs.OK

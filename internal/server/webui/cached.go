@@ -93,7 +93,8 @@ func (w *cached[T]) refresh(ctx context.Context) {
 	took := time.Since(began)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.err = err; err == nil {
+	w.err = err
+	if err == nil {
 		w.value, w.known = value, true
 	}
 	w.next = began.Add(w.interval)

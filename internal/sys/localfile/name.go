@@ -81,7 +81,8 @@ func isPrivate(path string) bool {
 		}
 		links++
 		rest = append(strings.Split(target, "/"), rest...)
-		if at = filepath.Dir(at); filepath.IsAbs(target) {
+		at = filepath.Dir(at)
+		if filepath.IsAbs(target) {
 			at = "/"
 		}
 	}

@@ -84,7 +84,8 @@ func (t *trial) submitAttached(submitter *cluster.Member) (protocol.CID, error) 
 	for lines := bufio.NewScanner(stderr); lines.Scan(); printed = append(printed, lines.Text()) {
 		if strings.Contains(lines.Text(), safeNotice) {
 			jobs, err := submitter.Client.Jobs(ctx)
-			if t.Must(err); len(jobs) != 1 {
+			t.Must(err)
+			if len(jobs) != 1 {
 				t.Fatalf("the submitter lists %d jobs instead of one", len(jobs))
 			}
 			return jobs[0].Job, os.WriteFile(gate, nil, 0o600)

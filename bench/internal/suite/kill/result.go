@@ -58,7 +58,8 @@ func finish(o options, trials suite.Trials) {
 	compare(o, results)
 	for i, t := range trials {
 		r := results[i]
-		if r.Problem = t.Problem; r.Outcome == outcomeExplained && r.scenario.mayLose && !r.incomplete {
+		r.Problem = t.Problem
+		if r.Outcome == outcomeExplained && r.scenario.mayLose && !r.incomplete {
 			t.Problem = "" // it describes a loss that the case allows
 		}
 		r.record(t)

@@ -105,7 +105,8 @@ func (t *trial) submit() {
 // ends first.
 func (t *trial) watch(ready func() bool) bool {
 	for !t.res.End.State.Ended() {
-		if t.poll(); t.statusErr == nil && !t.res.End.State.Ended() && ready() {
+		t.poll()
+		if t.statusErr == nil && !t.res.End.State.Ended() && ready() {
 			return true
 		}
 		if !t.res.End.State.Ended() {
@@ -187,7 +188,8 @@ func (t *trial) conclude() {
 		r.Outcome = outcomeSilent
 		t.Error(errors.New("the job is not final, and its status gives no reason"))
 	}
-	if t.probes.Wait(); len(t.accepted) > 0 && !slices.Contains(t.accepted, never) {
+	t.probes.Wait()
+	if len(t.accepted) > 0 && !slices.Contains(t.accepted, never) {
 		r.Accepted = slices.Max(t.accepted)
 	}
 	log, err := os.ReadFile(t.runs)

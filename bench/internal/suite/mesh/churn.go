@@ -67,7 +67,8 @@ func churn(t *trial) {
 			ctx, cancel := context.WithTimeoutCause(ctx, joinTimeout, late)
 			defer cancel()
 			err := m.Connect(ctx)
-			if t.Error(err); err == nil {
+			t.Error(err)
+			if err == nil {
 				nodes.add(m)
 			}
 		})

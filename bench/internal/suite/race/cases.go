@@ -91,7 +91,8 @@ func poolRace(name, workload string, size int, multiprocessing, ray float64) rac
 	const program = "bench/rivals/pool_race.py"
 	r := race{name: name, workload: workload, size: size, ours: mesh(python(program, meshName, name))}
 	for _, rival := range []entrant{{name: "multiprocessing", target: multiprocessing}, {name: "Ray", target: ray}} {
-		if rival.run = python(program, rival.name, name); rival.target >= 0 {
+		rival.run = python(program, rival.name, name)
+		if rival.target >= 0 {
 			r.rivals = append(r.rivals, rival)
 		}
 	}

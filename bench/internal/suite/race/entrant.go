@@ -144,7 +144,8 @@ func (l *lap) shell(text string, args ...string) (output string, seconds float64
 	cmd := l.command(text, args...)
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	syscall.Sync() // earlier writes, such as those of building a tool, must not slow the script
-	if seconds = timed(func() { err = cmd.Run() }); err != nil {
+	seconds = timed(func() { err = cmd.Run() })
+	if err != nil {
 		l.Fatalf("%s: %w\n%s", l.entrant.name, err, bytes.TrimSpace(stderr.Bytes()))
 	}
 	const blockBytes = 512 // Linux reports the write_bytes of /proc/PID/io in this unit

@@ -109,7 +109,8 @@ func formerSuite(name string) *suite.Suite {
 			if i < 0 {
 				return fmt.Errorf("unknown case %q", want)
 			}
-			if selected = append(selected, f.races[i][1]); !storedOnly {
+			selected = append(selected, f.races[i][1])
+			if !storedOnly {
 				selected = append(selected, f.races[i][2:]...)
 			}
 		}

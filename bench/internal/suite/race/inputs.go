@@ -82,7 +82,8 @@ func sameAsFirst() check {
 		}
 		defer f.Close()
 		hash := sha256.New()
-		if _, err = io.Copy(hash, f); want == nil {
+		_, err = io.Copy(hash, f)
+		if want == nil {
 			want = hash.Sum(nil)
 		}
 		if err == nil && !bytes.Equal(hash.Sum(nil), want) {

@@ -126,7 +126,8 @@ func transfer(move method) func(*lap) float64 {
 				e.Peerstore().AddAddrs(other.ID(), other.Addrs(), time.Hour)
 				other.Peerstore().AddAddrs(e.ID(), e.Addrs(), time.Hour)
 			}
-			if all = append(all, e); i > 0 {
+			all = append(all, e)
+			if i > 0 {
 				l.Must(e.Connect(l.Context(), peer.AddrInfo{ID: all[0].ID()}))
 			}
 		}
@@ -142,7 +143,8 @@ func transfer(move method) func(*lap) float64 {
 func (l *lap) checkComplete(root protocol.CID, receivers []*endpoint) {
 	for _, e := range receivers {
 		complete, err := e.store.Complete(l.Context(), root)
-		if l.Must(err); !complete {
+		l.Must(err)
+		if !complete {
 			l.Fatalf("%s did not transfer all blocks", l.entrant.name)
 		}
 	}
@@ -217,7 +219,8 @@ func byStream(toFile bool) method {
 			l.Must(err)
 			defer s.Close()
 			n, err := io.CopyBuffer(struct{ io.Writer }{w}, s, make([]byte, mib))
-			if l.Must(err); n != int64(l.size) {
+			l.Must(err)
+			if n != int64(l.size) {
 				l.Fatalf("%s transferred %d of %d bytes", l.entrant.name, n, l.size)
 			}
 		})

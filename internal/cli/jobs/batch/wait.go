@@ -157,7 +157,8 @@ func (w *waiter) finish(ctx context.Context, d api.TaskDone) error {
 	}
 	w.lost.Add(end, nil)
 	if end.Failed() {
-		if w.failed++; w.first == nil || end.Seq < w.first.Seq {
+		w.failed++
+		if w.first == nil || end.Seq < w.first.Seq {
 			w.first = end
 		}
 	}

@@ -29,7 +29,8 @@ func (r *runner) watch(ctx context.Context, job protocol.CID) (stop func()) {
 			if note := r.safety.Observe(st); note != "" {
 				fmt.Fprintln(r.errout, note)
 			}
-			if delay = pendingPoll; r.safety.Uncommitted() {
+			delay = pendingPoll
+			if r.safety.Uncommitted() {
 				delay = commitPoll
 			}
 			if err != nil || time.Since(began) < pendingPoll {

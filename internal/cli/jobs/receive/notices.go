@@ -107,7 +107,8 @@ func (r *Receiver) postpone(name string, err error) error {
 	if err == nil || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		return err
 	}
-	if r.failed.add(name, ""); len(r.reasons) < maxNamed {
+	r.failed.add(name, "")
+	if len(r.reasons) < maxNamed {
 		r.reasons = append(r.reasons, err.Error())
 	}
 	return nil

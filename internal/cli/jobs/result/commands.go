@@ -183,7 +183,8 @@ func (r *reportReader) stream(write func(io.Writer) error, index int) error {
 		r.total++
 		r.lost.Add(end, nil)
 		if end.Failed() {
-			if r.failed++; r.first == nil {
+			r.failed++
+			if r.first == nil {
 				r.first = end
 			}
 		}

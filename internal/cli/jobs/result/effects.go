@@ -44,7 +44,8 @@ func (l *LostEffects) Add(end *shellcmd.Outcome, args []bundle.Path) {
 	if len(end.Removed) > 0 && (isFirst || l.removed == nil) {
 		l.removed = end.Removed
 	}
-	if l.commands++; isFirst {
+	l.commands++
+	if isFirst {
 		l.first, l.args = end, args
 	}
 }
@@ -67,7 +68,8 @@ func (l *LostEffects) PrintScript(w io.Writer, job protocol.CID) {
 		return
 	}
 	fmt.Fprintf(w, "meshnode: warning: the script wrote %s only on the worker\n", render.Printable(strings.Join(l.left, ", ")))
-	if fmt.Fprint(w, "hint: name such files with --return"); l.kept {
+	fmt.Fprint(w, "hint: name such files with --return")
+	if l.kept {
 		fmt.Fprintf(w, ", or fetch them within three days with: meshnode job result %s --leftovers --files DIR", job)
 	}
 	fmt.Fprintln(w)

@@ -47,7 +47,8 @@ func (s *Safety) Observe(st api.JobStatus) string {
 		s.warned = true
 		return "meshnode: note: the job depends on this node until its inputs are copied; --safe copies them first"
 	case !st.Uncommitted && s.warned:
-		if s.warned = false; st.Copies < 2 {
+		s.warned = false
+		if st.Copies < 2 {
 			return "meshnode: warning: the job has only one copy of its inputs, because they were stored so or no other node has room"
 		}
 		return "meshnode: note: the job is now safe from the loss of this node"

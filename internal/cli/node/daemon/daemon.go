@@ -62,7 +62,8 @@ func Run(ctx context.Context, home config.Home, o *Options, out io.Writer) error
 	}
 	o.Config.Dir = dir
 	o.Config.Join = strings.TrimSpace(o.Config.Join)
-	if o.Config.Memory = o.Memory; o.Memory == 0 {
+	o.Config.Memory = o.Memory
+	if o.Memory == 0 {
 		o.Config.Memory = machine.Memory() // 0 if unknown, which selects the node's default
 		if os.Getenv("GOGC") == "" {
 			debug.SetGCPercent(gcPercent)

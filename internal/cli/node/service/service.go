@@ -94,12 +94,14 @@ func New(h Host, dir string, system bool) (*Service, error) {
 	switch h.OS {
 	case "linux":
 		s.manager, s.Manager, s.Name = systemd{}, daemon.Systemd, name+".service"
-		if s.File = filepath.Join(h.Config, "systemd/user", s.Name); system {
+		s.File = filepath.Join(h.Config, "systemd/user", s.Name)
+		if system {
 			s.File = filepath.Join(h.Root, "etc/systemd/system", s.Name)
 		}
 	case "darwin":
 		s.manager, s.Manager, s.Name = launchd{}, daemon.Launchd, "io.github.meshnode."+name
-		if s.File = filepath.Join(h.Home, "Library/LaunchAgents", s.Name+".plist"); system {
+		s.File = filepath.Join(h.Home, "Library/LaunchAgents", s.Name+".plist")
+		if system {
 			s.File = filepath.Join(h.Root, "Library/LaunchDaemons", s.Name+".plist")
 		}
 	default:

@@ -80,7 +80,8 @@ func (m *model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	case tea.WindowSizeMsg:
 		m.width, m.height = msg.Width, msg.Height
 	case snapshotMsg:
-		if m.err = msg.err; msg.err == nil {
+		m.err = msg.err
+		if msg.err == nil {
 			m.shown = msg.shot
 		}
 		m.late = false

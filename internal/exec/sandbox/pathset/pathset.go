@@ -132,7 +132,8 @@ func ResolveWith(readlink func(path string) (string, error), path string) (exist
 		case links == MaxLinks:
 			return "", "", &fs.PathError{Op: "resolve", Path: next, Err: syscall.ELOOP}
 		default:
-			if links++; filepath.IsAbs(link) {
+			links++
+			if filepath.IsAbs(link) {
 				existing = "/"
 			}
 			todo = append(strings.Split(link, "/"), todo[1:]...)

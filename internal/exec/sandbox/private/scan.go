@@ -57,7 +57,8 @@ func (s *Scan) Find(path string) []string {
 	}
 	l, ok := s.previous[path]
 	if !ok || !l.modified.Equal(info.ModTime()) {
-		if l = list(path); time.Since(info.ModTime()).Abs() > settleTime {
+		l = list(path)
+		if time.Since(info.ModTime()).Abs() > settleTime {
 			l.modified = info.ModTime()
 		}
 	}

@@ -145,7 +145,8 @@ func (b *Bundle) Pack(e *shellcmd.Command, l *Layout, stdin []byte) (*Packed, er
 	if err := p.addReturns(e, l, list); err != nil {
 		return nil, err
 	}
-	if e.Input = int64(len(stdin)); b.sums != nil {
+	e.Input = int64(len(stdin))
+	if b.sums != nil {
 		if p.Identity, err = b.identity(*e, l, list.dir, stdin); err != nil {
 			return nil, err
 		}

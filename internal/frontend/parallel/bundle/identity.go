@@ -70,7 +70,8 @@ func (b *Bundle) identity(e shellcmd.Command, l *Layout, dir string, stdin []byt
 	e.Files = nil
 	for i, name := range names {
 		f := list.describe(name)
-		if e.Files = append(e.Files, f); f.IsRegular() {
+		e.Files = append(e.Files, f)
+		if f.IsRegular() {
 			var err error
 			if sums[i], err = b.sumOf(list.entries[name].local); err != nil {
 				return "", err

@@ -34,7 +34,8 @@ func (p *projectFiles) locate(at, local string) (name string, inside bool) {
 			at = next
 			continue
 		}
-		if links++; filepath.IsAbs(target) {
+		links++
+		if filepath.IsAbs(target) {
 			at = "/"
 		}
 		todo = append(strings.Split(target, "/"), todo...)

@@ -140,7 +140,8 @@ func (l *listing) addTree(name string, e entry, below string) error {
 	case e.link != "" && e.info.IsDir():
 		maps.DeleteFunc(l.entries, func(other string, _ entry) bool { return strings.HasPrefix(other, name+"/") })
 	}
-	if l.entries[name] = e; len(l.entries) > l.limit {
+	l.entries[name] = e
+	if len(l.entries) > l.limit {
 		return fmt.Errorf("with %q, the command has more than %d files; put them into an archive", e.local, l.limit)
 	}
 	if l.project != nil && !e.inProject && e.link == "" {
@@ -165,7 +166,8 @@ func (l *listing) addTree(name string, e entry, below string) error {
 	}
 	for _, d := range children {
 		child := entry{local: e.local + string(filepath.Separator) + d.Name()} // Join would resolve ".." lexically
-		if child.inProject = e.inProject; e.inProject && l.project.omitted[path.Join(below, d.Name())] {
+		child.inProject = e.inProject
+		if e.inProject && l.project.omitted[path.Join(below, d.Name())] {
 			continue
 		}
 		if child.info, err = os.Stat(child.local); err != nil && d.Type()&fs.ModeSymlink == 0 {

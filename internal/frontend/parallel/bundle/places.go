@@ -167,7 +167,8 @@ func (b *Bundle) placesOf(outside []Path, list *listing) (places []shellcmd.Plac
 		if seen[p.Path] || !p.Valid() {
 			return
 		}
-		if seen[p.Path] = true; !b.rules.Project {
+		seen[p.Path] = true
+		if !b.rules.Project {
 			p.Own = shellcmd.MarkOrigin(p.Path)
 		}
 		places = append(places, p)

@@ -265,7 +265,8 @@ func (p *Plan) job(j parallel.Job) (*Job, error) {
 		Timeout: p.Options.Timeout, Grace: p.Options.Grace, Limit: cmp.Or(p.Options.Output, defaultOutputLimit),
 	}}
 	if p.tag != nil {
-		if out.tag = p.tag.Render(&j); p.Options.Detach { // job result does not know the tag
+		out.tag = p.tag.Render(&j)
+		if p.Options.Detach { // job result does not know the tag
 			out.Shell.Tag = []byte(out.tag)
 		}
 	}

@@ -116,7 +116,8 @@ func (d *Dialer) forward(ctx context.Context, client *ssh.Client, port int) (*Ch
 		var r result
 		request := ssh.Marshal(Forward{Host: "localhost", Port: uint32(port), OriginHost: net.IPv4zero.String()})
 		channel, requests, err := client.OpenChannel(ForwardChannel, request)
-		if r.err = err; err == nil {
+		r.err = err
+		if err == nil {
 			r.channel = newClientChannel(channel, requests)
 		}
 		select {

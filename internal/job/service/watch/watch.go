@@ -104,7 +104,8 @@ func (w *Watch) Run(ctx context.Context) error {
 	wg.Go(func() { w.reportDemand(ctx) })
 	for {
 		w.followWorkers(ctx, &wg)
-		if w.prune(); len(w.versions) == 0 {
+		w.prune()
+		if len(w.versions) == 0 {
 			return w.end
 		}
 		if !lifetime.Rest(ctx, w.refreshPause(), w.wake) {

@@ -66,7 +66,8 @@ func (v *memberView) byRegion() map[string][]view.Member {
 		if m.Self = r == v.self; m.Self {
 			m.State = view.StateAlive
 		}
-		if m.LastSeen = m.Since; m.State == view.StateAlive {
+		m.LastSeen = m.Since
+		if m.State == view.StateAlive {
 			m.LastSeen = time.Now()
 		}
 		out[m.Region] = append(out[m.Region], m)

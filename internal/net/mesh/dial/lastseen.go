@@ -54,7 +54,8 @@ func (m *LastSeen) update(now []sighting) {
 	defer m.mu.Unlock()
 	for _, t := range now {
 		old, known := m.known[t.Peer]
-		if t.Seen = max(t.Seen, old.Seen); !known && len(m.known) >= MaxBook {
+		t.Seen = max(t.Seen, old.Seen)
+		if !known && len(m.known) >= MaxBook {
 			forgetOldest(m.known, func(s sighting) int64 { return s.Seen })
 		}
 		m.dirty = m.dirty || old.Name != t.Name || !known

@@ -77,7 +77,8 @@ func (r *registry) record(p peer.ID, current presence, now time.Time) (answer pr
 				answer.Others = append(answer.Others, s.presence)
 			}
 		}
-		if self.overlapped = old.overlapped; len(answer.Others) > 0 {
+		self.overlapped = old.overlapped
+		if len(answer.Others) > 0 {
 			self.overlapped, isNew = now, now.Sub(old.overlapped) > presenceTTL
 		}
 	}
@@ -90,7 +91,8 @@ func (r *registry) record(p peer.ID, current presence, now time.Time) (answer pr
 func (r *registry) forget(now time.Time) {
 	for p, all := range r.boots {
 		all = slices.DeleteFunc(all, func(s bootRecord) bool { return now.Sub(s.at) > presenceTTL })
-		if r.boots[p] = all; len(all) == 0 {
+		r.boots[p] = all
+		if len(all) == 0 {
 			delete(r.boots, p)
 		}
 	}

@@ -48,7 +48,8 @@ func (s *SparePorts) offer(p peer.ID, outer []ma.Multiaddr) []ma.Multiaddr {
 	if s.of == nil || !tried && len(s.of) >= protocol.MaxRegionMembers {
 		s.of = map[peer.ID]sparePair{}
 	}
-	if pair.own = 0; tried && port != 0 {
+	pair.own = 0
+	if tried && port != 0 {
 		pair.own = port
 		spare := netip.AddrPortFrom(addrPortOf(outer[0]).Addr(), uint16(port))
 		outer = slices.Concat(outer[:min(len(outer), link.MaxAddrs-1)], multiaddrsOf(spare))

@@ -127,7 +127,8 @@ func (v *View) MarkUp(p peer.ID, m Meta, now time.Time) {
 		s.addrs = link.WithID(m.Multiaddrs(), p)
 	}
 	s.meta, s.up, s.left, s.suspect, s.contested = m, true, false, false, false
-	if v.update(); changed {
+	v.update()
+	if changed {
 		v.changed.Notify()
 	}
 }

@@ -246,7 +246,8 @@ func (l *lineWriter) write(e event) error {
 	if err != nil {
 		return fmt.Errorf("encoding an event: %w", err)
 	}
-	if l.began = true; l.events != nil {
+	l.began = true
+	if l.events != nil {
 		return l.events.Send(b)
 	}
 	if _, err := l.w.Write(append(b, '\n')); err != nil {
@@ -257,7 +258,8 @@ func (l *lineWriter) write(e event) error {
 
 // flush sends the response header and what has been written.
 func (l *lineWriter) flush() error {
-	if l.began = true; l.events != nil {
+	l.began = true
+	if l.events != nil {
 		return l.events.Begin()
 	}
 	return http.NewResponseController(l.w).Flush()

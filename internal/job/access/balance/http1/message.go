@@ -138,7 +138,8 @@ func (m *Message) ReadResponse(r *bufio.Reader, method string) error {
 	if m.forbidsBody() || connected || method == http.MethodHead {
 		return nil
 	}
-	if m.unread = f.length; f.length == untilClose {
+	m.unread = f.length
+	if f.length == untilClose {
 		m.KeepAlive = false
 	}
 	return m.readShortBody(r)
