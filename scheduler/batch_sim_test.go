@@ -54,7 +54,7 @@ const batchTick = 250 * time.Millisecond
 
 func newBatchSim(t *testing.T, seed uint64, nodes, slots int) *batchSim {
 	b := &batchSim{
-		sim: &sim{rng: rand.New(rand.NewPCG(seed, 2)), start: noon, now: noon}, t: t,
+		sim: &sim{rng: rand.New(rand.NewPCG(seed, 2)), start: noon, now: noon, trace: newTrace(scenario{class: "batch", seed: seed})}, t: t,
 		workers: map[peer.ID]*Worker{}, jobs: map[protocol.CID]*batchJob{}, hosts: map[peer.ID]*batchHost{},
 	}
 	for i := range nodes {
@@ -111,6 +111,9 @@ func (b *batchSim) tick() {
 		if b.runs(j.steward.self) && needsTick(j.steward, b.now) {
 			b.perform(j.steward.self, j.steward.Tick(b.now))
 		}
+		if b.now.Sub(b.start)%(5*time.Second) == 0 {
+			b.noteState(j.steward, b.now)
+		}
 	}
 	b.watchAttempts()
 	b.after(batchTick, b.tick)
@@ -118,6 +121,7 @@ func (b *batchSim) tick() {
 
 func (b *batchSim) perform(on peer.ID, effects []Effect) {
 	for _, e := range effects {
+		b.noteEffect(on, e)
 		switch e := e.(type) {
 		case Send:
 			if b.rng.Float64() >= b.loss && b.connected(on, e.To) {

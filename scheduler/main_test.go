@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"log"
 	"testing"
 
 	"github.com/meshnode/meshnode/internal/testkit/needs"
@@ -9,4 +10,7 @@ import (
 func TestMain(m *testing.M) {
 	needs.Memory()
 	m.Run()
+	if err := writeTraces(); err != nil {
+		log.Fatal(err)
+	}
 }

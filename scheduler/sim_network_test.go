@@ -86,9 +86,6 @@ func (s *sim) arrive(from, to peer.ID, m protocol.Message) {
 		s.after(n.hangs.Sub(s.now)+time.Microsecond, func() { s.arrive(from, to, m) })
 		return
 	}
-	if s.tracing {
-		s.note(from, to, m)
-	}
 	if from != to {
 		n.received++
 	}

@@ -174,6 +174,7 @@ func (n *simNode) look() {
 			Outdated: s.nodes[id].outdated,
 		})
 	}
+	s.noteState(n.coordinator, n.now())
 	before := n.coordinator.Stewards()
 	if n.inform(); !slices.Equal(before, n.coordinator.Stewards()) {
 		n.announce()

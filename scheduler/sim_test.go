@@ -2,9 +2,7 @@ package scheduler
 
 import (
 	"container/heap"
-	"encoding/binary"
 	"fmt"
-	"hash/fnv"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -35,7 +33,7 @@ type sim struct {
 	life      *life     // nil unless the job's whole lifetime is simulated
 	lastFault time.Time // when the last fault was healed
 	seen      journal
-	trace     uint64
+	trace     *trace
 }
 
 type event struct {
@@ -64,7 +62,7 @@ func newSim(c scenario) *sim {
 		scenario: c, rng: rand.New(rand.NewPCG(c.seed, 1)), start: time.Unix(1e9, 0), nodes: map[peer.ID]*simNode{},
 		job: protocol.NewCID(protocol.CodecDagCBOR, []byte(fmt.Sprint(c.seed))), opens: map[string]any{},
 		parts: map[protocol.CID][]protocol.CID{}, joins: map[protocol.CID][]protocol.CID{},
-		net: network{side: map[peer.ID]int{}, cut: map[[2]peer.ID]bool{}}, seen: newJournal(),
+		net: network{side: map[peer.ID]int{}, cut: map[[2]peer.ID]bool{}}, seen: newJournal(), trace: newTrace(c),
 	}
 	s.now, s.lastFault = s.start, s.start
 	for i := range c.size + c.joiners {
@@ -116,15 +114,6 @@ func (s *sim) after(d time.Duration, do func()) {
 
 // upTo returns a random duration below d.
 func (s *sim) upTo(d time.Duration) time.Duration { return time.Duration(s.rng.Int64N(int64(d))) }
-
-// note adds to the trace, which must be identical in every run of a seed.
-func (s *sim) note(parts ...any) {
-	h := fnv.New64a()
-	h.Write(binary.LittleEndian.AppendUint64(nil, s.trace))
-	h.Write(binary.LittleEndian.AppendUint64(nil, uint64(s.now.UnixNano())))
-	fmt.Fprint(h, parts...)
-	s.trace = h.Sum64()
-}
 
 func (s *sim) each(match func(*simNode) bool, f func(*simNode)) {
 	for _, id := range s.ids {

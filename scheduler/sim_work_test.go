@@ -50,6 +50,7 @@ func (d *disk) fact(f protocol.Signed) {
 // perform carries out effects.
 func (n *simNode) perform(effects []Effect) {
 	for _, e := range effects {
+		n.s.noteEffect(n.id, e)
 		switch e := e.(type) {
 		case Send:
 			if a, award := e.Message.(*protocol.Award); award {

@@ -92,7 +92,7 @@ func TestSeedRepeatsRun(t *testing.T) {
 		c.tracing = true
 		s := newSim(c)
 		err := s.run()
-		return fmt.Sprint(s.trace, s.now, s.seq, s.seen.starts, err)
+		return fmt.Sprint(*s.trace, s.now, s.seq, s.seen.starts, err)
 	}
 	step := 3 // a seed selects a class of faults
 	if os.Getenv(needs.Long) != "" {
