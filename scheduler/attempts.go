@@ -24,8 +24,8 @@ func triesAgain(run *protocol.Failure) bool {
 // attempts returns how often script k has failed, and whether it may come back after its next failure. If
 // not, its worker makes the remaining attempts. That is so if it is the only node, and before the ledger
 // could overflow and forget the count.
-func (a *auction) attempts(k protocol.Key) (failed int, mayMove bool) {
-	if p := &a.plan.Manifest.Policy; !p.Script || p.Tries < 2 {
+func (a *assigner) attempts(k protocol.Key) (failed int, mayMove bool) {
+	if !a.plan.traits.Scripts || a.plan.Manifest.Policy.Tries < 2 {
 		return 0, false
 	}
 	for _, f := range a.plan.Ledger.Failures(k) {
@@ -41,9 +41,9 @@ func (p *Plan) withdrawn(k protocol.Key) bool {
 	return slices.ContainsFunc(p.Ledger.facts.runs[k], func(s statement) bool { return s.open.Run.IsWithdrawal() }) && !p.available(k)
 }
 
-// stopWithdrawn stops the withdrawn tasks that still run, and ends the job if no others remain.
-func (j *judge) stopWithdrawn(now time.Time) (out []Effect) {
-	withdrawn, stage := 0, DataStage(j.plan.Manifest)
+// stopWithdrawn stops the withdrawn tasks that still run. It also counts all withdrawn tasks.
+func (j *judge) stopWithdrawn(now time.Time) (out []Effect, withdrawn int) {
+	stage := DataStage(j.plan.Manifest)
 	for _, k := range j.plan.Ledger.facts.failedTasks() {
 		if k.Stage != stage || !j.plan.withdrawn(k) {
 			continue
@@ -51,12 +51,15 @@ func (j *judge) stopWithdrawn(now time.Time) (out []Effect) {
 		withdrawn++
 		out = append(out, j.claims.stop(now, k)...)
 	}
-	if j.plan.runs.repeats() { // see endWithdrawn
+	return out, withdrawn
+}
+
+// endWithdrawn stops the withdrawn tasks that still run, and ends the job if no others remain.
+func (j *judge) endWithdrawn(now time.Time) []Effect {
+	out, withdrawn := j.stopWithdrawn(now)
+	if withdrawn == 0 || len(out) > 0 || !j.claims.nothingLeft() {
 		return out
 	}
-	if tasks := j.plan.Manifest.Stages[stage].Tasks; withdrawn > 0 && len(out) == 0 && j.claims.nothingLeft() {
-		text := fmt.Sprintf("a user cancelled %d of its %d tasks, and the others have ended", withdrawn, tasks)
-		return []Effect{Conclude{Job: j.plan.Job, Text: text}}
-	}
-	return out
+	tasks := j.plan.Manifest.Stages[DataStage(j.plan.Manifest)].Tasks
+	return j.plan.conclude(fmt.Sprintf("a user cancelled %d of its %d tasks, and the others have ended", withdrawn, tasks))
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// auction hands out ready tasks: it makes offers, collects the bids, and awards the tasks. The selector
+// auction is the ordinary placer: it makes offers, collects the bids, and awards the tasks. The selector
 // decides which nodes are asked and which bids win.
 //
 // Invariants:
@@ -20,7 +20,6 @@ import (
 type auction struct {
 	plan     *Plan
 	rng      *rand.Rand
-	role     *role
 	history  *history
 	took     runTimes
 	cluster  *cluster
@@ -29,35 +28,52 @@ type auction struct {
 	offers   *offerBook
 	retries  *retries
 	space    *spaceWait
-	once     *onceState
 	router   *router
 	selector *selector
+	assigner *assigner
 
 	tickets tickets
 }
 
+func (a *auction) place(now time.Time) ([]Effect, wait) { return a.placeWithin(now, unrestricted{}) }
+
+// placeWithin is place for the tasks and nodes that a restriction leaves.
+func (a *auction) placeWithin(now time.Time, r restriction) ([]Effect, wait) {
+	out, why := a.offerReady(now, r)
+	switch {
+	case why == "":
+		return out, wait{}
+	case a.lacksCapableNode():
+		return out, wait{why, protocol.CauseNoNode}
+	}
+	return out, wait{why, protocol.CauseOther}
+}
+
+func (*auction) returned(time.Time, peer.ID, *protocol.Return) {}
+
+func (a *auction) backlog() backlog {
+	return backlog{hasTickets: len(a.tickets.at) > 0, place: a.tickets.place(), awaitsBids: len(a.offers.open) > 0, mayLeave: maxUnplaced}
+}
+
 // offerReady offers ready tasks until none are left, no node can be asked, or maxOffers are open. It
 // also returns the reason that a task cannot run, if it has met one.
-func (a *auction) offerReady(now time.Time) (out []Effect, waiting string) {
+func (a *auction) offerReady(now time.Time, r restriction) (out []Effect, waiting string) {
 	waiting = a.retries.missingInput()
 	noCandidates := map[protocol.Key]bool{} // tasks for which no node can be asked now
-	unable := map[peer.ID]bool{}            // chosen nodes of at-most-once tasks that cannot be asked
+	setAside := 0                           // how often the restriction has set tasks aside
 	var blocked [][]peer.ID                 // sets of voters beside which no node can be asked now
 	skip := func(k protocol.Key) bool {
-		if noCandidates[k] || a.retries.delayed(now, k) || hasRanks(a.plan.Manifest, k.Stage) {
+		if noCandidates[k] || a.retries.delayed(now, k) {
 			return true
 		}
 		if slices.ContainsFunc(blocked, func(voters []peer.ID) bool { return slices.Equal(voters, a.plan.votes.voters[k]) }) {
 			return true
 		}
-		if a.taken(k) || a.plan.closed(k) {
-			return true
-		}
-		return a.once.isBound(k) && unable[a.once.chosen(k).ID]
+		return a.assigner.taken(k) || a.plan.closed(k) || r.skips(k)
 	}
 	for len(a.offers.open) < maxOffers {
-		keys := a.throttle(now, a.offerable(skip))
-		noneSkipped := len(noCandidates)+len(unable)+len(blocked) == 0
+		keys := a.assigner.throttle(now, a.offerable(skip))
+		noneSkipped := len(noCandidates)+setAside+len(blocked) == 0
 		if len(a.offers.open) == 0 && noneSkipped { // keys shows how many tasks wait
 			if len(keys) == 0 {
 				return a.returnTickets(), waiting
@@ -67,13 +83,9 @@ func (a *auction) offerReady(now time.Time) (out []Effect, waiting string) {
 		if len(keys) == 0 {
 			break
 		}
-		capable := a.cluster.capable(keys[0].Stage)
-		once := a.once.isBound(keys[0])
-		if once {
-			keys, capable = a.once.narrowToChosen(keys, capable)
-		}
-		if len(capable) == 0 && once {
-			unable[a.once.chosen(keys[0]).ID] = true
+		keys, capable := r.narrow(keys, a.cluster.capable(keys[0].Stage))
+		if len(capable) == 0 && r.setAside(keys[0]) {
+			setAside++
 			continue
 		}
 		if len(capable) == 0 {
@@ -95,8 +107,8 @@ func (a *auction) offerReady(now time.Time) (out []Effect, waiting string) {
 		}
 		keys = a.router.locality.sameHolders(keys)
 		ask := a.selector.candidates(now, keys[0], eligible)
-		if len(ask) == 0 && once {
-			unable[a.once.chosen(keys[0]).ID] = true
+		if len(ask) == 0 && r.setAside(keys[0]) {
+			setAside++
 			continue
 		}
 		if len(ask) == 0 && slices.Contains(special, keys[0]) {
@@ -130,12 +142,6 @@ func (a *auction) offerable(skip func(protocol.Key) bool) []protocol.Key {
 	return a.plan.Ready(protocol.MaxOfferBatch, skip)
 }
 
-// taken reports whether task k is claimed or offered.
-func (a *auction) taken(k protocol.Key) bool {
-	_, held := a.claims.primary.of[k]
-	return held || a.offers.has(k)
-}
-
 // isolate gives a task that has failed an offer of its own, because it has fewer candidates than
 // other tasks.
 func isolate(keys, failed []protocol.Key) []protocol.Key {
@@ -154,7 +160,7 @@ func (a *auction) open(now time.Time, keys []protocol.Key, ask []Node, backupFor
 	stage := keys[0].Stage
 	message := protocol.Offer{
 		Job: a.plan.Job, Reservation: id, Tasks: len(keys), Stage: stage,
-		Needs: NeedsOf(a.plan.Manifest, stage), Estimate: min(a.selector.roomUnit(stage), protocol.MaxEstimate), Turn: a.turnFor(keys[0]),
+		Needs: NeedsOf(a.plan.Manifest, stage), Estimate: min(a.selector.roomUnit(stage), protocol.MaxEstimate), Turn: a.assigner.turnFor(keys[0]),
 	}
 	if trip = significantTrip(trip); trip > 0 {
 		message.Wait = bidTTL + trip
@@ -212,8 +218,7 @@ func (a *auction) closeOffers(now time.Time) []Effect {
 	return out
 }
 
-// dropOffers cancels all offers, and gives up all tickets.
-func (a *auction) dropOffers() []Effect {
+func (a *auction) giveUp() []Effect {
 	out := a.returnTickets()
 	for _, id := range a.offers.ids() {
 		for _, n := range a.offers.open[id].asked {

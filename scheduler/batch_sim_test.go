@@ -224,7 +224,7 @@ func (b *batchSim) report(r *protocol.Receipt) {
 	b.perform(s.self, append(s.Received(b.now, r), s.Tick(b.now)...))
 	if s.plan.complete() && j.ended.IsZero() {
 		j.ended = b.now
-		b.perform(s.self, s.dropOffers())
+		b.perform(s.self, s.placer.giveUp())
 	}
 }
 

@@ -23,7 +23,7 @@ func (t *claimTracker) heartbeat(now time.Time, from peer.ID, boot uint64, held 
 		t.claimedBy(now, from, boot, k, i < running)
 	}
 	return t.free(now, from, func(k protocol.Key, c claim) bool {
-		return !holds[k] && (restarted || now.Sub(c.awarded) > timeoutsOf(t.plan.Manifest).award)
+		return !holds[k] && (restarted || now.Sub(c.awarded) > t.plan.traits.Timeouts.Award)
 	}, "its node no longer holds it")
 }
 
@@ -54,7 +54,7 @@ func (t *claimTracker) claimedBy(now time.Time, from peer.ID, boot uint64, k pro
 	if c.by != from {
 		c = claim{by: from}
 	}
-	c.until = now.Add(timeoutsOf(t.plan.Manifest).claim)
+	c.until = now.Add(t.plan.traits.Timeouts.Claim)
 	c.boot = boot
 	if running {
 		t.ran = now
@@ -89,7 +89,7 @@ func (t *claimTracker) stolen(now time.Time, thief peer.ID, m *protocol.Stolen) 
 		c := claim{
 			by:       thief,
 			from:     append(first(maxHolders, was.from), m.From),
-			until:    now.Add(timeoutsOf(t.plan.Manifest).claim),
+			until:    now.Add(t.plan.traits.Timeouts.Claim),
 			awarded:  now,
 			transfer: was.transfer,
 			moved:    was.transfer > 0,
@@ -109,7 +109,7 @@ func (t *claimTracker) expire(now time.Time) []Effect {
 		t.promote()
 		return nil
 	}
-	t.doubted = t.plan.Manifest.Policy.Script
+	t.doubted = t.plan.traits.Scripts
 	return t.free(now, anyNode, func(_ protocol.Key, c claim) bool { return !c.until.After(now) }, "its node stopped sending heartbeats")
 }
 
@@ -137,4 +137,22 @@ func (t *claimTracker) nodesChanged(now time.Time, nodes []Node, change viewChan
 func (t *claimTracker) forgetHeartbeats() {
 	clear(t.boots)
 	clear(t.runs)
+}
+
+// silentHolders returns the offline nodes that keep their claims on scripts until the claims expire.
+// The failure detector gives up on a silent node within seconds, and so short a stall or outage must
+// not restart a script.
+func (t *claimTracker) silentHolders(nodes []Node, alive map[peer.ID]bool) map[peer.ID]bool {
+	if !t.plan.traits.Scripts {
+		return nil
+	}
+	silent := map[peer.ID]bool{}
+	for i := range nodes {
+		n := &nodes[i]
+		holdsClaims := len(t.primary.by[n.ID]) > 0
+		if !alive[n.ID] && n.Silent && holdsClaims {
+			silent[n.ID] = true
+		}
+	}
+	return silent
 }

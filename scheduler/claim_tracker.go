@@ -110,7 +110,7 @@ func (t *claimTracker) wants(k protocol.Key, backupFor peer.ID) bool {
 // awarded records that task k has just been awarded, as its first run or as a backup.
 func (t *claimTracker) awarded(now time.Time, k protocol.Key, c claim, isBackup bool) {
 	c.awarded = now
-	c.until = now.Add(timeoutsOf(t.plan.Manifest).claim)
+	c.until = now.Add(t.plan.traits.Timeouts.Claim)
 	if isBackup {
 		t.backup.set(k, c)
 	} else {
@@ -231,3 +231,6 @@ func (t *claimTracker) promote() {
 		}
 	}
 }
+
+// whyGivenBack is the reason recorded for tasks that a worker returned.
+const whyGivenBack = "the node returned them: it is being stopped, drained or paused, or its disk is full, or other work took the resources that they need, or a rank lost its seat"

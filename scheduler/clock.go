@@ -121,11 +121,21 @@ func (c *Clock) Now(now time.Time) time.Time {
 	return now.Add(c.own + c.offset)
 }
 
+// jobClock tells the time against which a job's deadline and start times are compared.
+type jobClock struct {
+	plan *Plan
+	role *role
+	mesh *Clock // nil means the local clock
+}
+
 // SetClock sets the clock by which the job's deadlines are checked.
-func (s *Steward) SetClock(c *Clock) { s.clock = c }
+func (s *Steward) SetClock(c *Clock) { s.clock.mesh = c }
+
+// at corrects a reading of the local clock.
+func (c *jobClock) at(now time.Time) time.Time { return c.mesh.Now(now) }
 
 // overdue reports whether the job should have ended by now.
-func (s *Steward) overdue(now time.Time) bool {
-	until := s.plan.Manifest.RunUntil
-	return !until.IsZero() && now.Sub(s.since) >= overdueWait && s.clock.Now(now).After(until)
+func (c *jobClock) overdue(now time.Time) bool {
+	until := c.plan.Manifest.RunUntil
+	return !until.IsZero() && now.Sub(c.role.since) >= overdueWait && c.at(now).After(until)
 }

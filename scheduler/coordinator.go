@@ -1,7 +1,6 @@
 package scheduler
 
 import (
-	"cmp"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -14,14 +13,11 @@ import (
 
 // Timeouts and limits of a coordinator. Those that peers must agree on are in package protocol.
 const (
-	// takeoverWait is how long a new coordinator merges ledgers and collects claims before it makes
-	// offers. It covers one heartbeat from every worker.
-	takeoverWait = protocol.PingEvery + 50*time.Millisecond
 	// bidWait is how long to wait for bids, in addition to the longest measured round-trip time to
 	// the bidders. maxTrip caps that round-trip time.
 	bidWait = 150 * time.Millisecond
 	maxTrip = 2 * time.Second
-	// awardGrace is how long an award may take to appear as a claim.
+	// awardGrace is how long an award takes at most to reach a node that is not stalled.
 	awardGrace = time.Second
 	// idleWait is the minimum delay before a node that was full or refused is asked again.
 	idleWait = 50 * time.Millisecond
@@ -44,7 +40,7 @@ const (
 type Steward struct {
 	plan  *Plan
 	self  peer.ID
-	clock *Clock // for absolute deadlines; nil means the local clock
+	clock *jobClock
 	role
 
 	// These parts hold what is known about the job and the nodes.
@@ -62,14 +58,15 @@ type Steward struct {
 	// These parts decide. Each uses only parts that are listed before it.
 	router     *router
 	selector   *selector
+	assigner   *assigner
 	auction    *auction
-	gang       *gang
 	speculator *speculator
 	judge      *judge
-	service    *supervisor
+	placer     placer
+	controller controller
+	service    *supervisor // the controller if the job is a service, and otherwise nil
 
-	waiting       string // why the last tick found no task that can run
-	waitingCause  protocol.Cause
+	waiting       wait      // why the last tick found no task that can run
 	waits         bool      // see noteRest
 	dormant       bool      // see noteDormancy
 	wakesUntil    time.Time // see wakeWait
@@ -80,6 +77,7 @@ type Steward struct {
 // NewSteward returns the coordinator of a plan's job on node self.
 func NewSteward(plan *Plan, self peer.ID, rng *rand.Rand) *Steward {
 	s := &Steward{plan: plan, self: self, role: newRole(self)}
+	s.clock = &jobClock{plan: plan, role: &s.role}
 	s.history = &history{}
 	s.took = make(runTimes, len(plan.Manifest.Stages))
 	s.cluster = &cluster{plan: plan}
@@ -98,18 +96,21 @@ func NewSteward(plan *Plan, self peer.ID, rng *rand.Rand) *Steward {
 		plan: plan, self: self, rng: rng, took: s.took, cluster: s.cluster, backoffs: s.backoffs,
 		claims: s.claims, offers: s.offers, retries: s.retries, space: s.space, router: s.router, pace: pace{},
 	}
-	s.auction = &auction{
-		plan: plan, rng: rng, role: &s.role, history: s.history, took: s.took, cluster: s.cluster,
-		backoffs: s.backoffs, claims: s.claims, offers: s.offers, retries: s.retries, space: s.space,
-		once: s.once, router: s.router, selector: s.selector,
+	s.assigner = &assigner{
+		plan: plan, role: &s.role, history: s.history, took: s.took, cluster: s.cluster, claims: s.claims,
+		offers: s.offers, router: s.router,
 	}
-	s.gang = &gang{auction: s.auction, meshTime: func(now time.Time) time.Time { return s.clock.Now(now) }}
+	s.auction = &auction{
+		plan: plan, rng: rng, history: s.history, took: s.took, cluster: s.cluster,
+		backoffs: s.backoffs, claims: s.claims, offers: s.offers, retries: s.retries, space: s.space,
+		router: s.router, selector: s.selector, assigner: s.assigner,
+	}
 	s.speculator = &speculator{
 		plan: plan, history: s.history, took: s.took, cluster: s.cluster, claims: s.claims, offers: s.offers,
-		router: s.router, selector: s.selector, auction: s.auction,
+		router: s.router, selector: s.selector, assigner: s.assigner, auction: s.auction,
 	}
-	s.judge = &judge{plan: plan, cluster: s.cluster, claims: s.claims, shell: s.shell, once: s.once}
-	s.service = newSupervisor(s)
+	s.judge = &judge{plan: plan, cluster: s.cluster, claims: s.claims}
+	s.chooseController()
 	return s
 }
 
@@ -123,7 +124,7 @@ func (s *Steward) SetSources(ids []peer.ID) { s.router.setSources(ids) }
 func (s *Steward) Acting() bool { return s.role.acting }
 
 // Waiting returns the reason that no task of the job can run, or "".
-func (s *Steward) Waiting() string { return s.waiting }
+func (s *Steward) Waiting() string { return s.waiting.text }
 
 // SetNodes sets the live nodes, and any known ones that are offline. Nodes that are gone or have
 // restarted lose their claims.
@@ -135,7 +136,7 @@ func (s *Steward) SetNodes(now time.Time, nodes []Node) []Effect {
 	}
 	if change.joined && s.claims.doubted { // the scripts may still be running
 		s.claims.doubted = false
-		s.role.collectClaims(now.Add(timeoutsOf(s.plan.Manifest).takeover))
+		s.role.collectClaims(now.Add(s.plan.traits.Timeouts.Takeover))
 	}
 	s.auction.forgetLostTickets(now)
 	s.shell.noteNodes(now, nodes)
@@ -195,118 +196,10 @@ func (s *Steward) FailedRun(now time.Time, by peer.ID, run *protocol.Failure) {
 	s.claims.failed(by, run)
 }
 
-// Tick takes over or steps down, closes offers, decides whether the job has failed, settles the
-// result, and offers ready tasks.
-func (s *Steward) Tick(now time.Time) []Effect {
-	defer s.noteRest(now)
-	s.noteDormancy(now)
-	out := s.updateRole(now)
-	if !s.role.inCharge(now) || now.Before(s.wakesUntil) {
-		return out
-	}
-	if !s.plan.Manifest.Early && !s.plan.mayOffer(s.self) { // it is not committed yet
-		return out
-	}
-	if s.plan.Ended() != nil {
-		s.waiting = ""
-		s.history.shorten()
-		return append(out, s.dropOffers()...)
-	}
-	if !s.plan.mayOffer(s.self) && !s.plan.complete() && !s.overdue(now) { // any coordinator may end the job
-		s.waiting = s.plan.awaitingSubmitter()
-		s.waitingCause = protocol.CauseOther
-		return out
-	}
-	if s.overdue(now) {
-		return append(out, s.judge.missedDeadline())
-	}
-	if effects := s.judge.failure(now); effects != nil {
-		return append(out, effects...)
-	}
-	out = append(out, s.judge.stopWithdrawn(now)...)
-	out = append(out, s.plan.After.record(s.plan.Job, len(s.claims.primary.of) > 0 || s.plan.Done() > 0)...)
-	out = append(out, s.followTimetable(now)...)
-	out = append(out, s.endWithdrawn(now)...)
-	switch {
-	case s.plan.complete():
-		if now.Sub(s.settled) < settleEvery {
-			return out
-		}
-		s.settled = now
-		return append(out, s.plan.settle())
-	case s.plan.Ledger.Fact(protocol.Stopped) != nil:
-		return append(out, s.windDown(now)...)
-	case s.plan.votes.quorums.awaitsSample(s.plan.lastResult()):
-		return append(out, s.plan.drawSample())
-	case len(s.plan.After.pending) > 0:
-		waiting, effects := s.plan.After.decide(s.plan.Job)
-		s.waiting = waiting
-		s.waitingCause = s.plan.After.cause()
-		return append(out, effects...)
-	case !s.awaitedStart(now).IsZero():
-		return append(out, s.awaitStart(now)...)
-	case s.service != nil:
-		return append(out, s.supervise(now)...)
-	}
-	return append(out, s.schedule(now)...)
-}
-
-// schedule frees the tasks of silent nodes, and then offers all that can run.
-func (s *Steward) schedule(now time.Time) []Effect {
-	out := s.claims.expire(now)
-	out = append(out, s.retries.checkInputs()...)
-	out = append(out, s.auction.closeOffers(now)...)
-	if s.claims.empty() && !s.plan.runs.repeats() { // a schedule outlasts a lack of space
-		out = append(out, s.space.next(now, s.cluster.capable, !s.cluster.mayBePartitioned(now))...)
-	}
-	offers, waiting := s.auction.offerReady(now)
-	seats, tooFew := s.gang.tick(now)
-	s.waiting = cmp.Or(tooFew, waiting)
-	s.waitingCause = protocol.CauseOther
-	if tooFew != "" || waiting != "" && s.lacksCapableNode() {
-		s.waitingCause = protocol.CauseNoNode
-	}
-	out = append(out, offers...)
-	out = append(out, seats...)
-	out = append(out, s.speculator.takeBack(now)...)
-	return append(out, s.speculator.speculate(now)...)
-}
-
-// dropOffers cancels all offers, and gives up all tickets and reserved seats.
-func (s *Steward) dropOffers() []Effect { return append(s.auction.dropOffers(), s.gang.giveUp()...) }
-
-// updateRole makes this node active if every higher-ranked coordinator has been silent for
-// protocol.RankWait, and passive otherwise.
-func (s *Steward) updateRole(now time.Time) []Effect {
-	turn := s.role.hasTurn(now)
-	if turn == s.role.acting {
-		return nil
-	}
-	if !turn {
-		return s.stepDown(now, "a higher-ranked coordinator is active")
-	}
-	s.role.takeOver(now.Add(timeoutsOf(s.plan.Manifest).takeover))
-	s.history.note(now, protocol.Event{Kind: protocol.EventSteward, Peer: s.self, Text: "offers the tasks from now on"})
-	out := []Effect{Noted{Job: s.plan.Job, What: "stewardship taken up", Peer: s.self}}
-	for _, id := range s.role.coordinators {
-		if id != s.self {
-			out = append(out, Send{To: id, Message: s.plan.Ledger.Announce(true, true)})
-		}
-	}
-	return out
-}
-
-// stepDown makes this node passive.
-func (s *Steward) stepDown(now time.Time, why string) []Effect {
-	s.role.stepDown()
-	s.history.note(now, protocol.Event{Kind: protocol.EventSteward, Peer: s.self, Text: "steps down: " + why})
-	return append(s.dropOffers(), Noted{Job: s.plan.Job, What: "stewardship given up", Peer: s.self})
-}
-
-// Begin lets the coordinator make offers without waiting for a takeover. The job has just been
-// committed or started early, so there are no claims to collect.
-func (s *Steward) Begin(now time.Time) []Effect {
-	out := s.updateRole(now)
-	s.role.skipTakeover(now)
-	return append(out, s.Tick(now)...)
+// Returned records that a node has given back tasks, which become ready again. The node is not
+// penalized for failing to start them.
+func (s *Steward) Returned(now time.Time, from peer.ID, m *protocol.Return) []Effect {
+	s.placer.returned(now, from, m)
+	out := s.controller.returned(now, from, m)
+	return append(out, s.claims.returned(now, from, m.Tasks)...)
 }

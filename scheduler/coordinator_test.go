@@ -339,7 +339,7 @@ func TestServedClaimsTakeNoRoom(t *testing.T) {
 		t.Fatalf("stages %v are offered, not the next one", got)
 	}
 	s.plan.Lose(done[0])
-	if s.Pinged(now, s.self, 1, done[:1], 1); !s.auction.taken(done[0]) {
+	if s.Pinged(now, s.self, 1, done[:1], 1); !s.assigner.taken(done[0]) {
 		t.Fatal("the claim on a lost result does not count")
 	}
 }

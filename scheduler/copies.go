@@ -39,7 +39,7 @@ type Copies struct {
 // CopiesOf returns the copies to make of task k's result, given its size and computation time. Each
 // part of the job's final result has its own key, so that no node has to hold all parts.
 func CopiesOf(job protocol.CID, m *protocol.Manifest, k protocol.Key, size int64, took time.Duration) Copies {
-	if m.Schedule.Repeats() { // its coordinators learn first when a run is dropped
+	if m.Traits().Retention == protocol.KeepLatest { // its coordinators learn first when a run is dropped
 		return Copies{Key: string(job), Count: m.Copies - 1}
 	}
 	if k.Stage < DataStage(m) {

@@ -123,9 +123,9 @@ func (d *Dependencies) record(job protocol.CID, started bool) []Effect {
 }
 
 // decide returns what a blocked job waits for, or the effect that ends it.
-func (d *Dependencies) decide(job protocol.CID) (waiting string, effects []Effect) {
+func (d *Dependencies) decide(job protocol.CID) ([]Effect, wait) {
 	if d.failure != "" {
-		return "", []Effect{Conclude{Job: job, Text: d.failure, Cause: protocol.CauseDependency}}
+		return []Effect{Conclude{Job: job, Text: d.failure, Cause: protocol.CauseDependency}}, wait{}
 	}
 	first, known := d.waiting[d.pending[0]]
 	if !known {
@@ -134,7 +134,7 @@ func (d *Dependencies) decide(job protocol.CID) (waiting string, effects []Effec
 	if more := len(d.pending) - 1; more > 0 {
 		first += fmt.Sprintf(", and for %d more", more)
 	}
-	return "it waits for " + first, nil
+	return nil, wait{"it waits for " + first, d.cause()}
 }
 
 // cause classifies what decide says that the job waits for. A job that no node knows may never end.

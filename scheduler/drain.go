@@ -1,18 +1,9 @@
 package scheduler
 
-import (
-	"time"
-
-	"github.com/libp2p/go-libp2p/core/peer"
-
-	"github.com/meshnode/meshnode/protocol"
-)
+import "github.com/meshnode/meshnode/protocol"
 
 // DrainRefusal is the reason that a draining node gives for refusing work.
 const DrainRefusal = "it is being drained"
-
-// whyGivenBack is the reason recorded for tasks that a worker returned.
-const whyGivenBack = "the node returned them: it is being stopped, drained or paused, or its disk is full, or other work took the resources that they need, or a rank lost its seat"
 
 // Drain makes the worker refuse new tasks and return its queued ones. If running is true, it also
 // stops and returns the running tasks. It always does so with the servers that have yielded their slots,
@@ -90,14 +81,6 @@ func (r *returns) effects() []Effect {
 		out = append(out, GaveBack{Job: job, Tasks: r.tasks[job]})
 	}
 	return out
-}
-
-// Returned records that a node has given back tasks, which become ready again. The node is not
-// penalized for failing to start them.
-func (s *Steward) Returned(now time.Time, from peer.ID, m *protocol.Return) []Effect {
-	s.gang.noteUnreached(now, from, m)
-	out := s.service.returned(now, from, m)
-	return append(out, s.claims.returned(now, from, m.Tasks)...)
 }
 
 // Dropped reports whether a started task was stopped because its job no longer needs it. Any other task

@@ -93,10 +93,4 @@ func (p *Plan) InputUse() InputUse {
 }
 
 // isRetryable reports whether a new job can run the part of a job that has failed.
-func isRetryable(m *protocol.Manifest) bool { return m.Items > 0 || runsCommands(m) }
-
-// runsCommands reports whether the parts of a job's result are the reports of shell commands.
-func runsCommands(m *protocol.Manifest) bool {
-	steps := m.Stages[DataStage(m)].Steps
-	return len(steps) > 0 && steps[len(steps)-1].Errands
-}
+func isRetryable(m *protocol.Manifest) bool { return m.Items > 0 || m.RunsCommands() }

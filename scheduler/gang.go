@@ -2,8 +2,8 @@ package scheduler
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -21,7 +21,7 @@ func hasRanks(m *protocol.Manifest, stage int) bool {
 	return m.Ranks.Nodes > 0 && len(m.Stages[stage].Steps) > 0
 }
 
-// gang is the part of an auction that hands out tasks with ranks, one at a time. It keeps a ticket on
+// gang is the placer of a job with ranks. It hands out one such task at a time. It keeps a ticket on
 // every node that could run a rank, and tells some of them to hold room. When enough nodes are ready, it
 // asks them to reserve seats, and awards the task if all do. No node has the task until then.
 //
@@ -29,11 +29,31 @@ func hasRanks(m *protocol.Manifest, stage int) bool {
 //   - Either as many nodes hold room as the task has ranks, or none does.
 //   - Every reserved seat is either part of an award, or released by an empty one.
 type gang struct {
-	*auction
-	meshTime func(now time.Time) time.Time // corrects a clock that is far off
-	broken   []brokenLink                  // the latest first
-	leftOut  map[peer.ID]peer.ID           // the result of leaveOut at the last tick
+	plan     *Plan
+	rng      *rand.Rand
+	clock    *jobClock
+	history  *history
+	cluster  *cluster
+	backoffs *nodeBackoffs
+	claims   *claimTracker
+	offers   *offerBook
+	retries  *retries
+	space    *spaceWait
+	selector *selector
+	assigner *assigner
+	auction  *auction // for the tasks that join the results, which have no ranks
+
+	broken  []brokenLink        // the latest first
+	leftOut map[peer.ID]peer.ID // the result of leaveOut at the last tick
 	gangWait
+}
+
+func newGang(s *Steward) *gang {
+	return &gang{
+		plan: s.plan, rng: s.auction.rng, clock: s.clock, history: s.history, cluster: s.cluster, backoffs: s.backoffs,
+		claims: s.claims, offers: s.offers, retries: s.retries, space: s.space, selector: s.selector,
+		assigner: s.assigner, auction: s.auction,
+	}
 }
 
 // gangWait is the state of one task's wait. The zero value means that no task waits.
@@ -62,37 +82,61 @@ type seatTerms struct{ holds, wounds, stalled bool }
 
 func (g *gang) ranks() int { return g.plan.Manifest.Ranks.Nodes }
 
-// deciding reports whether a timeout is near.
-func (g *gang) deciding() bool { return g.reserving != nil || g.id != 0 && !g.surveyed }
+func (g *gang) place(now time.Time) ([]Effect, wait) {
+	out, why := g.auction.placeWithin(now, withoutRanks{manifest: g.plan.Manifest})
+	seats, tooFew := g.tick(now)
+	if tooFew != "" {
+		why = wait{tooFew, protocol.CauseNoNode}
+	}
+	return append(out, seats...), why
+}
+
+// withoutRanks keeps an auction from the tasks that have ranks.
+type withoutRanks struct {
+	unrestricted
+	manifest *protocol.Manifest
+}
+
+func (r withoutRanks) skips(k protocol.Key) bool { return hasRanks(r.manifest, k.Stage) }
+
+func (g *gang) giveUp() []Effect { return append(g.auction.giveUp(), g.leaveQueues()...) }
+
+// backlog lets no task leave, because ranks stay in the job's region.
+func (g *gang) backlog() backlog {
+	joins := g.auction.backlog()
+	surveying := g.id != 0 && !g.surveyed
+	return backlog{
+		hasTickets: len(g.places.at) > 0 || joins.hasTickets,
+		place:      cmp.Or(g.places.place(), joins.place),
+		awaitsBids: g.reserving != nil || surveying || joins.awaitsBids,
+	}
+}
 
 // tick advances the next task with ranks. It also returns the reason that the task cannot run, if the
 // nodes are too few.
 func (g *gang) tick(now time.Time) (out []Effect, waiting string) {
-	if g.ranks() == 0 {
-		return nil, ""
-	}
 	if o := g.reserving; o != nil {
 		if len(o.bids) < len(o.asked) && now.Before(o.closes) {
 			return nil, ""
 		}
 		out = g.awardSeats(now)
 	}
-	keys := g.throttle(now, g.plan.Ready(1, func(k protocol.Key) bool {
+	keys := g.assigner.throttle(now, g.plan.Ready(1, func(k protocol.Key) bool {
 		if !hasRanks(g.plan.Manifest, k.Stage) {
 			return true
 		}
-		return g.retries.delayed(now, k) || g.taken(k) || g.plan.closed(k)
+		return g.retries.delayed(now, k) || g.assigner.taken(k) || g.plan.closed(k)
 	}))
 	if len(keys) == 0 {
-		return append(out, g.giveUp()...), ""
+		return append(out, g.leaveQueues()...), ""
 	}
 	g.leftOut = g.leaveOut(now, g.cluster.capable(keys[0].Stage))
 	nodes := g.eligible(keys[0])
 	if len(nodes) < g.ranks() {
-		return append(out, g.giveUp()...), g.whyTooFew(keys[0].Stage, nodes)
+		return append(out, g.leaveQueues()...), g.whyTooFew(keys[0].Stage, nodes)
 	}
 	if g.id == 0 || g.task.Stage != keys[0].Stage {
-		out = append(out, g.giveUp()...)
+		out = append(out, g.leaveQueues()...)
 		g.gangWait = gangWait{id: g.rng.Uint64() | 1, asked: map[peer.ID]seatQuery{}}
 	}
 	if g.surveyEnds.IsZero() {
@@ -111,16 +155,6 @@ func (g *gang) tick(now time.Time) (out []Effect, waiting string) {
 		g.places.chooseHolders(now, g.ranks())
 	}
 	return append(out, g.renew(now, nodes)...), ""
-}
-
-// allAnswered reports whether every node that was asked has answered once.
-func (g *gang) allAnswered() bool {
-	for _, q := range g.asked {
-		if !q.answered {
-			return false
-		}
-	}
-	return true
 }
 
 // eligible returns the nodes that may run a rank of task k. Ranks stay in the job's region.
@@ -157,7 +191,7 @@ func (g *gang) forgetLost(now time.Time, nodes []Node) (out []Effect) {
 // renew makes offers to the nodes whose tickets are due, or whose terms have changed.
 func (g *gang) renew(now time.Time, nodes []Node) (out []Effect) {
 	if g.turn.IsZero() && g.places.leadsSomewhere() {
-		g.turn = g.meshTime(now).Truncate(turnGrain)
+		g.turn = g.clock.at(now).Truncate(turnGrain)
 	}
 	for _, n := range nodes {
 		terms := seatTerms{
@@ -174,7 +208,7 @@ func (g *gang) offerSeat(now time.Time, to peer.ID, terms seatTerms, attempt uin
 	g.asked[to] = seatQuery{seatTerms: terms, renew: now.Add(fullWait), answered: g.asked[to].answered}
 	stage := g.task.Stage
 	return Send{To: to, Message: &protocol.Offer{
-		Job: g.plan.Job, Reservation: g.id, Tasks: 1, Stage: stage, Needs: NeedsOf(g.plan.Manifest, stage), Turn: g.turnFor(g.task),
+		Job: g.plan.Job, Reservation: g.id, Tasks: 1, Stage: stage, Needs: NeedsOf(g.plan.Manifest, stage), Turn: g.assigner.turnFor(g.task),
 		HoldsElsewhere: !terms.holds,
 		Seat: &protocol.SeatOffer{
 			Task: g.task, Attempt: attempt, Turn: g.turn, Backfill: g.places.lastStart(now), Stalled: terms.stalled,
@@ -239,7 +273,7 @@ func (g *gang) awardSeats(now time.Time) []Effect {
 		return g.releaseSeats()
 	}
 	first := o.asked[0]
-	award := g.assign(now, o, &bidder{id: first, ends: []time.Duration{0}}, o.keys, claim{by: first})
+	award := g.assigner.assign(now, o, &bidder{id: first, ends: []time.Duration{0}}, o.keys, claim{by: first})
 	award.Reservation, award.Others = g.attempt, o.asked[1:]
 	g.offers.lastAward = now
 	// The next task keeps the tickets, but awaits its own turn.
@@ -265,102 +299,12 @@ func (g *gang) release(node peer.ID, reservation uint64) Effect {
 	return Send{To: node, Message: &protocol.Award{Job: g.plan.Job, Reservation: reservation}}
 }
 
-// giveUp releases all seats and tickets.
-func (g *gang) giveUp() []Effect {
+// leaveQueues releases all seats and tickets.
+func (g *gang) leaveQueues() []Effect {
 	out := g.releaseSeats()
 	for _, id := range slices.Sorted(maps.Keys(g.asked)) {
 		out = append(out, g.release(id, g.id))
 	}
 	g.gangWait = gangWait{}
 	return out
-}
-
-// expects reports whether a bid or a wake-up answers one of the current offers.
-func (g *gang) expects(from peer.ID, b *protocol.Bid) bool {
-	if g.reserving != nil && b.Reservation == g.attempt {
-		return slices.Contains(g.reserving.asked, from)
-	}
-	_, asked := g.asked[from]
-	return asked && b.Reservation == g.id
-}
-
-// answered records an expected bid or wake-up. It reports whether that calls for a tick.
-func (g *gang) answered(now time.Time, from peer.ID, b *protocol.Bid) bool {
-	if b.Reservation != g.id {
-		g.reserving.bids[from] = b
-	}
-	g.space.bid(from, b)
-	g.backoffs.forgetRefusal(from)
-	if b.Refusal != "" {
-		g.backoffs.refuse(from, protocol.Cut(b.Refusal, protocol.MaxName), now.Add(fullWait))
-	}
-	q, before := g.asked[from], g.places.at[from]
-	q.answered = true
-	if b.Ticket == nil {
-		g.places.forget(from)
-	} else {
-		n, _ := findNode(g.cluster.live, from)
-		g.places.set(from, issued{*b.Ticket, g.id, n.Boot, now})
-		q.renew = now.Add(renewAfter(true, b.Ticket.Place))
-	}
-	if b.Wake {
-		q.renew = now // the node keeps the room until the next offer
-	}
-	g.asked[from] = q
-	switch o := g.reserving; {
-	case o != nil:
-		return len(o.bids) == len(o.asked)
-	case !g.surveyed:
-		return g.allAnswered()
-	}
-	return b.Wake || g.places.at[from].standing() != before.standing()
-}
-
-// whyTooFew explains that fewer nodes are eligible than a stage's tasks have ranks.
-func (g *gang) whyTooFew(stage int, eligible []Node) string {
-	needs := NeedsOf(g.plan.Manifest, stage)
-	others := slices.DeleteFunc(slices.Clone(g.cluster.live), func(n Node) bool {
-		_, found := findNode(eligible, n.ID)
-		return found || n.Guest
-	})
-	for _, n := range g.cluster.gone {
-		if n.CanLater(needs) && !n.Guest {
-			others = append(others, Node{ID: n.ID, Offline: true})
-		}
-	}
-	why := "start more nodes"
-	if len(others) > 0 {
-		why = Reasons(others, func(n *Node) string {
-			if n.Offline {
-				return "it is offline"
-			}
-			if other := g.leftOut[n.ID]; other != "" {
-				return fmt.Sprintf("it and node %s cannot reach each other (check the network between them)", other)
-			}
-			return cmp.Or(n.Can(needs), g.space.reason(n.ID), PauseRefusal)
-		})
-	}
-	return fmt.Sprintf("it needs %d nodes at once, but only %d can run it now: %s", g.ranks(), len(eligible), why)
-}
-
-// whyQueued explains what the waiting task still needs.
-func (g *gang) whyQueued() string {
-	nodes := g.eligible(g.task)
-	busy := slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return g.places.at[n.ID].Ready })
-	text := fmt.Sprintf("queued; it has room on %d of the %d nodes that it needs at once", min(len(nodes)-len(busy), g.ranks()), g.ranks())
-	if len(busy) == 0 {
-		return text
-	}
-	if len(g.places.unblocked()) < g.ranks() {
-		text += ", and reserves none while too few can become free"
-	}
-	return text + "; " + Reasons(busy, func(n *Node) string {
-		switch t, known := g.places.at[n.ID]; {
-		case !known:
-			return cmp.Or(g.backoffs.refused[n.ID], "it did not respond")
-		case t.Blocked:
-			return blockedReason
-		}
-		return g.places.reason(n.ID)
-	})
 }

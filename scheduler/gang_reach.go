@@ -28,8 +28,8 @@ type brokenLink struct {
 
 func (l brokenLink) has(id peer.ID) bool { return l.from == id || l.to == id }
 
-// noteUnreached records the broken links that the holder of a task reports when it returns the task.
-func (g *gang) noteUnreached(now time.Time, from peer.ID, m *protocol.Return) {
+// returned records the broken links that the holder of a task reports when it returns the task.
+func (g *gang) returned(now time.Time, from peer.ID, m *protocol.Return) {
 	if len(m.Tasks) == 0 || g.claims.primary.of[m.Tasks[0]].by != from {
 		return
 	}

@@ -181,8 +181,8 @@ func TestRanksAvoidNodesThatCannotReachEachOther(t *testing.T) {
 		if ranks == 2 {
 			b.after(time.Second, func() { b.pause(j.steward.self, 4*time.Second) }) // so that the pair is tried first
 			b.finish(seatSilence+10*time.Second, j)
-			if len(j.steward.gang.broken) != 1 {
-				t.Errorf("the job has found the broken links %v", j.steward.gang.broken)
+			if len(j.steward.placer.(*gang).broken) != 1 {
+				t.Errorf("the job has found the broken links %v", j.steward.placer.(*gang).broken)
 			}
 			continue
 		}

@@ -16,46 +16,33 @@ import (
 //
 // Invariants:
 //   - Failed runs and votes are read from the ledger, so a takeover loses no evidence.
-//   - failure finds no reason to fail the job while this node may be partitioned, except the end of
-//     a shell, which rests on evidence or on a much longer wait.
+//   - failure finds no reason to fail the job while this node may be partitioned.
 type judge struct {
 	plan    *Plan
 	cluster *cluster
 	claims  *claimTracker
-	shell   *shellRun
-	once    *onceState
 
 	idleSince time.Time // since when a stopped job has had no claims
 }
 
-// missedDeadline returns the effect that fails an overdue job.
-func (j *judge) missedDeadline() Effect {
-	deadline := j.plan.Manifest.RunUntil.Format(time.RFC3339)
-	if !j.plan.Manifest.Service.IsZero() {
-		return Conclude{Job: j.plan.Job, Text: "the service expired at " + deadline + "; start it again with meshnode job retry"}
-	}
-	return Conclude{Job: j.plan.Job, Text: "the job did not end by its deadline, " + deadline}
+// conclude returns the effects that fail the job with a message.
+func (p *Plan) conclude(text string) []Effect { return []Effect{Conclude{Job: p.Job, Text: text}} }
+
+// missedDeadline returns the effects that fail an overdue job.
+func (j *judge) missedDeadline() []Effect {
+	return j.plan.conclude("the job did not end by its deadline, " + j.plan.Manifest.RunUntil.Format(time.RFC3339))
 }
 
-// failure returns the effects that fail the job, if there is a reason to.
+// failure returns the effects that fail the job, if one of its tasks cannot have a result.
 func (j *judge) failure(now time.Time) []Effect {
-	if text := j.shell.whyEnded(now); text != "" {
-		return []Effect{Conclude{Job: j.plan.Job, Text: text}}
-	}
 	if j.cluster.mayBePartitioned(now) {
 		return nil
 	}
-	if j.plan.runs.repeats() {
-		return j.lastRunFailure()
-	}
 	if text := j.undecidable(); text != "" {
-		return []Effect{Conclude{Job: j.plan.Job, Text: text}}
-	}
-	if j.plan.Manifest.Policy.Once && !isShell(j.plan.Manifest) {
-		return j.onceFailure(now)
+		return j.plan.conclude(text)
 	}
 	if text := j.noNodeAvailable(); text != "" {
-		return []Effect{Conclude{Job: j.plan.Job, Text: text}}
+		return j.plan.conclude(text)
 	}
 	for _, k := range j.plan.Ledger.facts.failedTasks() {
 		if r, _ := j.plan.Result(k); r == "" {
@@ -152,5 +139,5 @@ func (j *judge) endStopped(now time.Time) []Effect {
 	if why := j.plan.Ledger.Fact(protocol.Stopped).Text; why != "" {
 		text += ": " + why
 	}
-	return []Effect{Conclude{Job: j.plan.Job, Text: text}}
+	return j.plan.conclude(text)
 }

@@ -130,62 +130,6 @@ func (p *Plan) outdated(k protocol.Key) bool {
 	return p.tasks.get(k).result == "" && len(p.Ledger.tasks.get(k).receipts) > 0 && p.ready(k)
 }
 
-// narrowToChosen returns the tasks that have the same chosen node as the first, and that node. It
-// returns no node while that node is absent.
-func (o *onceState) narrowToChosen(keys []protocol.Key, capable []Node) ([]protocol.Key, []Node) {
-	c := o.chosen(keys[0])
-	var own []protocol.Key
-	for _, k := range keys {
-		if o.chosen(k).ID == c.ID {
-			own = append(own, k)
-		}
-	}
-	if n, live := findNode(capable, c.ID); live && n.Boot == c.Boot {
-		return own, []Node{n}
-	}
-	return own, nil
-}
-
-// onceFailure declares tasks lost whose chosen node is gone, and fails the job once all other tasks
-// have ended.
-func (j *judge) onceFailure(now time.Time) []Effect {
-	j.once.noteAbsences(now)
-	lost := Unknown{Job: j.plan.Job}
-	open, closed, why := 0, 0, ""
-	for stage := range j.plan.Manifest.Stages {
-		if !isOnce(j.plan.Manifest, stage) {
-			continue
-		}
-		for i := range j.plan.Manifest.Stages[stage].Tasks {
-			k := protocol.Key{Stage: stage, Index: i}
-			since, away := j.once.away[j.once.chosen(k).ID]
-			switch {
-			case !j.plan.needed(k):
-			case j.plan.closed(k):
-				closed++
-				if why == "" {
-					why = j.plan.whyClosed(k)
-				}
-			case j.plan.ready(k):
-				open++
-				if away && now.Sub(since) >= onceTimeout {
-					lost.Tasks = append(lost.Tasks, k)
-				}
-			}
-		}
-	}
-	switch {
-	case len(lost.Tasks) > 0:
-		return []Effect{lost}
-	case closed > 0 && open == 0 && j.claims.nothingLeft():
-		return []Effect{Conclude{
-			Job: j.plan.Job, Text: fmt.Sprintf("%d of the at-most-once tasks have no result, and all other tasks that could run have finished: %s",
-				closed, why),
-		}}
-	}
-	return nil
-}
-
 func (p *Plan) whyClosed(k protocol.Key) string {
 	if failures := p.Ledger.Failures(k); len(failures) > 0 {
 		return fmt.Sprintf("task %s: %.500s", k, failures[0].Run.Text)
@@ -221,4 +165,20 @@ func (b begunTasks) add(job protocol.CID, k protocol.Key) bool {
 func (w *Worker) Forget(job protocol.CID) {
 	delete(w.begun, job)
 	w.sizer.forget(job)
+}
+
+// narrowToChosen returns the tasks that have the same chosen node as the first, and that node. It
+// returns no node while that node is absent.
+func (o *onceState) narrowToChosen(keys []protocol.Key, capable []Node) ([]protocol.Key, []Node) {
+	c := o.chosen(keys[0])
+	var own []protocol.Key
+	for _, k := range keys {
+		if o.chosen(k).ID == c.ID {
+			own = append(own, k)
+		}
+	}
+	if n, live := findNode(capable, c.ID); live && n.Boot == c.Boot {
+		return own, []Node{n}
+	}
+	return own, nil
 }

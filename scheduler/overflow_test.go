@@ -20,7 +20,7 @@ func TestHugeRunTimeKeepsEstimatesValid(t *testing.T) {
 	for i := range 2 {
 		receive(s, now, protocol.Key{Index: i}, "a", math.MaxInt64)
 	}
-	s.auction.dropOffers()
+	s.auction.giveUp()
 	s.claims.primary = newClaimIndex()
 	clear(s.backoffs.askAfter)
 	offers := 0
@@ -84,7 +84,7 @@ func TestContestedInputsAreNotAwarded(t *testing.T) {
 	s.Begin(now)
 	say(s.plan, protocol.Key{}, "a", "one")
 	say(s.plan, protocol.Key{Index: 1}, "a", "two")
-	s.auction.dropOffers()
+	s.auction.giveUp()
 	s.claims.primary = newClaimIndex()
 	clear(s.backoffs.askAfter)
 	next := protocol.Key{Stage: 1}

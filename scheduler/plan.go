@@ -19,10 +19,11 @@ type Plan struct {
 	Ledger   *Ledger
 	After    Dependencies
 
-	graph *protocol.Graph
-	tasks table[task]
-	done  []int   // the number of finished tasks, by stage
-	low   [][]int // by stage and page: all tasks below this offset are done and not lost
+	traits protocol.Traits
+	graph  *protocol.Graph
+	tasks  table[task]
+	done   []int   // the number of finished tasks, by stage
+	low    [][]int // by stage and page: all tasks below this offset are done and not lost
 
 	failedCommands int  // in the results that count
 	ambiguous      bool // a task of a provenance job produced different results
@@ -44,7 +45,7 @@ type task struct {
 func NewPlan(job protocol.CID, m *protocol.Manifest) *Plan {
 	tasks := tasksOf(m)
 	p := &Plan{
-		Job: job, Manifest: m, After: newDependencies(m), Ledger: newLedger(job, tasks), graph: protocol.GraphOf(m),
+		Job: job, Manifest: m, After: newDependencies(m), Ledger: newLedger(job, tasks), traits: m.Traits(), graph: protocol.GraphOf(m),
 		tasks: newTable[task](tasks), done: make([]int, len(tasks)), low: make([][]int, len(tasks)),
 	}
 	p.runs = timetable{starts: m.Schedule.Starts(), open: noRun}
@@ -76,7 +77,7 @@ func (p *Plan) AddReceipt(signed protocol.SignedReceipt, open *protocol.Receipt)
 		return false
 	}
 	if len(p.Manifest.Stages[k.Stage].Steps) > 0 {
-		p.stats.add(open, p.Manifest.Policy.Script)
+		p.stats.add(open, p.traits.Scripts)
 	}
 	p.derive(k)
 	if p.votes.updateDistrust(k) {

@@ -67,10 +67,4 @@ func size(spans []protocol.Span) int {
 }
 
 // DataStage returns the stage whose results, concatenated in order, form the job's result.
-func DataStage(m *protocol.Manifest) int {
-	s := len(m.Stages) - 1
-	for s > 0 && m.Stages[s].Kind == protocol.ConcatStage {
-		s--
-	}
-	return s
-}
+func DataStage(m *protocol.Manifest) int { return m.DataStage() }

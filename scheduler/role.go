@@ -23,7 +23,7 @@ type role struct {
 	heard        map[peer.ID]time.Time // the last heartbeat of each other coordinator
 	awake        time.Time             // this node stays passive until then; see Steward.Woke
 	acting       bool
-	since        time.Time // when this node became active, plus takeoverWait
+	since        time.Time // when this node became active, plus the timeout of a takeover
 }
 
 func newRole(self peer.ID) role { return role{node: self, heard: map[peer.ID]time.Time{}} }
@@ -87,3 +87,50 @@ func (r *role) woke(now time.Time) {
 }
 
 func (r *role) waking(now time.Time) bool { return now.Before(r.awake) }
+
+// updateRole makes this node active if every higher-ranked coordinator has been silent for
+// protocol.RankWait, and passive otherwise.
+func (s *Steward) updateRole(now time.Time) []Effect {
+	turn := s.role.hasTurn(now)
+	if turn == s.role.acting {
+		return nil
+	}
+	if !turn {
+		return s.stepDown(now, "a higher-ranked coordinator is active")
+	}
+	s.role.takeOver(now.Add(s.plan.traits.Timeouts.Takeover))
+	s.history.note(now, protocol.Event{Kind: protocol.EventSteward, Peer: s.self, Text: "offers the tasks from now on"})
+	out := []Effect{Noted{Job: s.plan.Job, What: "stewardship taken up", Peer: s.self}}
+	for _, id := range s.role.coordinators {
+		if id != s.self {
+			out = append(out, Send{To: id, Message: s.plan.Ledger.Announce(true, true)})
+		}
+	}
+	return out
+}
+
+// stepDown makes this node passive.
+func (s *Steward) stepDown(now time.Time, why string) []Effect {
+	s.role.stepDown()
+	s.history.note(now, protocol.Event{Kind: protocol.EventSteward, Peer: s.self, Text: "steps down: " + why})
+	return append(s.placer.giveUp(), Noted{Job: s.plan.Job, What: "stewardship given up", Peer: s.self})
+}
+
+// Woke reports that this node was suspended for so long that its peers have closed their
+// connections. They may have finished the tasks that it considers open, and cannot say so until
+// they reconnect. The coordinator therefore stays passive for a moment, and then takes over like a
+// new one, by first asking what it has missed.
+func (s *Steward) Woke(now time.Time) []Effect {
+	if len(s.role.coordinators) < 2 {
+		return nil // no other node has coordinated the job
+	}
+	s.role.woke(now)
+	if !s.role.acting {
+		return nil
+	}
+	return s.stepDown(now, "this node was suspended")
+}
+
+// Waking reports whether the coordinator is still passive after Woke. The node must not announce
+// itself as a coordinator during that time, so that the node that took over continues.
+func (s *Steward) Waking(now time.Time) bool { return s.role.waking(now) }

@@ -22,50 +22,7 @@ const (
 	replicaSilence = 6 * protocol.PingEvery
 )
 
-// serviceTimeouts are much shorter than those of other scripts. A replacement for a replica that still runs
-// does no harm, and one of the two is stopped when the node is heard again.
-var serviceTimeouts = timeouts{claim: 5 * time.Second, award: 3 * time.Second, takeover: 3 * time.Second}
-
-// replicaClaim is what a claim on a service's task adds.
-type replicaClaim struct {
-	state      protocol.ReplicaState // empty until its worker has reported it
-	heard      time.Time
-	firstReady time.Time
-}
-
-// readyFor reports whether the replica first became ready at least d ago.
-func (r replicaClaim) readyFor(now time.Time, d time.Duration) bool {
-	return !r.firstReady.IsZero() && now.Sub(r.firstReady) >= d
-}
-
-// replica is a claimed task of a service. After a partition, two nodes may run the same task.
-type replica struct {
-	task    protocol.Key
-	node    peer.ID
-	index   *claimIndex // the one that has its claim
-	ready   bool
-	settled bool // it is ready, and first was at least settledAfter ago
-}
-
-// census sorts the replicas of a service by their future. Each list is in the order of the tasks.
-type census struct {
-	staying  []replica
-	leaving  []replica // they serve until they are replaced, because their nodes are paused or drained
-	draining []replica // they were told to stop, or are stopping
-	ready    int       // of those that stay
-	settled  int       // likewise
-}
-
-// perNode counts the staying replicas of each node.
-func (c *census) perNode() map[peer.ID]int {
-	counts := map[peer.ID]int{}
-	for _, r := range c.staying {
-		counts[r.node]++
-	}
-	return counts
-}
-
-// supervisor keeps the wanted number of a service's replicas running. It is nil for other jobs.
+// supervisor is the controller of a service. It keeps the wanted number of replicas running.
 //
 // Invariants:
 //   - It records nothing in the ledger but the job's end. A new coordinator relearns the rest from heartbeats,
@@ -75,12 +32,15 @@ func (c *census) perNode() map[peer.ID]int {
 type supervisor struct {
 	plan    *Plan
 	role    *role
+	clock   *jobClock
 	history *history
 	claims  *claimTracker
+	auction *auction
+	judge   *judge
 
 	scaler     scaler
 	restarts   restartTracker
-	placer     placer
+	spreader   *spreader
 	rollout    rollout    // of this service, if it replaces others
 	succession succession // of a service that replaces this one
 
@@ -89,13 +49,10 @@ type supervisor struct {
 
 func newSupervisor(s *Steward) *supervisor {
 	spec := s.plan.Manifest.Service
-	if spec.IsZero() {
-		return nil
-	}
-	sv := &supervisor{plan: s.plan, role: &s.role, history: s.history, claims: s.claims}
+	sv := &supervisor{plan: s.plan, role: &s.role, clock: s.clock, history: s.history, claims: s.claims, auction: s.auction, judge: s.judge}
 	sv.scaler = newScaler(spec)
 	sv.restarts = restartTracker{nodes: map[peer.ID]nodeFailures{}}
-	sv.placer = placer{auction: s.auction, restarts: &sv.restarts}
+	sv.spreader = &spreader{auction: s.auction, restarts: &sv.restarts}
 	sv.rollout = newRollout(spec)
 	return sv
 }
@@ -130,80 +87,48 @@ func (sv *supervisor) stopUntracked(now time.Time, node peer.ID, r protocol.Repl
 	if r.State == protocol.ReplicaDraining || !sv.role.inCharge(now) {
 		return nil
 	}
-	_, needsRoom := sv.placer.fullNodes(now)
+	_, needsRoom := sv.spreader.fullNodes(now)
 	if !needsRoom && sv.census(now).settled < sv.scaler.level {
 		return nil
 	}
 	return []Effect{Send{To: node, Message: &protocol.Release{Job: sv.plan.Job, Tasks: []protocol.Key{{Index: r.Index}}}}}
 }
 
-// indexOf returns the index that has a node's claim on task k, or nil.
-func (t *claimTracker) indexOf(k protocol.Key, by peer.ID) *claimIndex {
-	for _, index := range []*claimIndex{t.primary, t.backup} {
-		if c, held := index.of[k]; held && c.by == by {
-			return index
-		}
+func (sv *supervisor) outcome(now time.Time) []Effect {
+	if sv.clock.overdue(now) {
+		deadline := sv.plan.Manifest.RunUntil.Format(time.RFC3339)
+		return sv.plan.conclude("the service expired at " + deadline + "; start it again with meshnode job retry")
 	}
-	return nil
+	return sv.judge.failure(now)
 }
 
-func (sv *supervisor) census(now time.Time) census {
-	var out census
-	for _, index := range []*claimIndex{sv.claims.primary, sv.claims.backup} {
-		for _, k := range sortedKeys(index.of) {
-			c := index.of[k]
-			state := c.replica.state
-			answers := state == protocol.ReplicaReady || state == protocol.ReplicaLeaving
-			r := replica{task: k, node: c.by, index: index}
-			r.ready = answers && now.Sub(c.replica.heard) < replicaSilence
-			r.settled = r.ready && c.replica.readyFor(now, settledAfter)
-			switch {
-			case state == protocol.ReplicaDraining || !c.stopped.IsZero():
-				out.draining = append(out.draining, r)
-			case state == protocol.ReplicaLeaving:
-				out.leaving = append(out.leaving, r)
-			default:
-				out.staying = append(out.staying, r)
-			}
-		}
-	}
-	out.ready = countFunc(out.staying, func(r replica) bool { return r.ready })
-	out.settled = countFunc(out.staying, func(r replica) bool { return r.settled })
-	return out
-}
+func (sv *supervisor) review(now time.Time) []Effect { return sv.judge.endWithdrawn(now) }
 
-func countFunc[T any](list []T, match func(T) bool) int {
-	n := 0
-	for _, x := range list {
-		if match(x) {
-			n++
-		}
-	}
-	return n
-}
+func (*supervisor) idleUntil(time.Time) time.Time { return time.Time{} }
 
-// supervise is schedule for a service.
-func (s *Steward) supervise(now time.Time) []Effect {
-	out := s.claims.expire(now)
-	out = append(out, s.auction.closeOffers(now)...)
-	sv := s.service
+// run fills the vacancies, and then stops the replicas that are no longer needed. The restartTracker may keep
+// a vacancy open for a while.
+func (sv *supervisor) run(now time.Time) ([]Effect, wait) {
+	out := sv.claims.expire(now)
+	out = append(out, sv.auction.closeOffers(now)...)
+
 	c := sv.census(now)
 	target := sv.target(now, &c)
 	vacancies := target - len(c.staying) - sv.restarts.delayed(now)
 	updating := sv.succession.isActive(now) || len(sv.rollout.open(now)) > 0
 	steady := len(c.staying) == target && c.settled == target && len(c.leaving) == 0
-	out = append(out, sv.placer.place(now, &c, vacancies, steady && !updating)...)
-	full, starved := sv.placer.fullNodes(now)
+	sv.spreader.want(now, &c, vacancies, steady && !updating)
+	offers, _ := sv.spreader.place(now)
+	out = append(out, offers...)
+
+	full, starved := sv.spreader.fullNodes(now)
 	for _, r := range slices.Concat(c.draining, surplus(&c, target, sv.succession.nodes(now)), replaced(&c, target, starved)) {
 		out = append(out, sv.stop(now, r)...)
 	}
 	sv.rollout.advance(now, progress{
 		wanted: sv.scaler.level, running: len(c.staying), settled: c.settled, crashLoop: sv.isCrashLoop(now, &c), full: full,
 	})
-	why, cause := sv.whyShort(now, &c, target, starved)
-	s.waiting = why
-	s.waitingCause = cause
-	return out
+	return out, sv.whyShort(now, &c, target, starved)
 }
 
 // target returns the number of replicas that should run now.
@@ -224,59 +149,6 @@ func (sv *supervisor) target(now time.Time, c *census) int {
 	return target
 }
 
-// surplus returns the staying replicas that exceed the target. It takes them from the given nodes first, and then
-// from those with the most replicas. If that selects a ready one, it waits until enough others have settled.
-func surplus(c *census, target int, preferred []peer.ID) (out []replica) {
-	if len(c.staying) <= target {
-		return nil
-	}
-	left, counts, settled := slices.Clone(c.staying), c.perNode(), c.settled
-	dispensable := func(a, b replica) int {
-		return cmp.Or(
-			compareBools(slices.Contains(preferred, a.node), slices.Contains(preferred, b.node)),
-			cmp.Compare(counts[a.node], counts[b.node]),
-			compareBools(!a.ready, !b.ready),
-			compareBools(!a.settled, !b.settled),
-			a.task.Compare(b.task),
-			cmp.Compare(a.node, b.node),
-		)
-	}
-	for len(left) > target {
-		r := slices.MaxFunc(left, dispensable)
-		if r.settled {
-			settled--
-		}
-		if r.ready && settled < target {
-			break
-		}
-		left = without(left, r)
-		counts[r.node]--
-		out = append(out, r)
-	}
-	return out
-}
-
-// compareBools orders false before true.
-func compareBools(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return 1
-	}
-	return -1
-}
-
-// replaced returns the leaving replicas that need not wait any longer: their replacements have settled, or
-// have found no room.
-func replaced(c *census, target int, starved bool) []replica {
-	awaited := target - c.settled
-	if starved {
-		awaited = min(awaited, len(c.staying)-c.settled)
-	}
-	return c.leaving[min(max(0, awaited), len(c.leaving)):]
-}
-
 // stop tells a replica's worker to stop it, at most every stopEvery, until the worker confirms that.
 func (sv *supervisor) stop(now time.Time, r replica) []Effect {
 	c := r.index.of[r.task]
@@ -290,9 +162,6 @@ func (sv *supervisor) stop(now time.Time, r replica) []Effect {
 
 // returned handles the replicas that have failed or were told to stop, and leaves other tasks to the claimTracker.
 func (sv *supervisor) returned(now time.Time, from peer.ID, m *protocol.Return) []Effect {
-	if sv == nil {
-		return nil
-	}
 	if m.Exit != nil {
 		sv.exited(now, from, m.Exit)
 	}
@@ -300,23 +169,20 @@ func (sv *supervisor) returned(now time.Time, from peer.ID, m *protocol.Return) 
 	return sv.claims.free(now, from, wasStopped, "the service no longer needed the replica")
 }
 
-// whyShort returns the reason that replicas are missing, or "" if they are merely starting.
-func (sv *supervisor) whyShort(now time.Time, c *census, target int, starved bool) (string, protocol.Cause) {
+// whyShort returns the reason that replicas are missing, unless they are merely starting.
+func (sv *supervisor) whyShort(now time.Time, c *census, target int, starved bool) wait {
 	switch {
 	case c.ready < target && sv.isCrashLoop(now, c):
-		return sv.restarts.describe(), protocol.CauseOther
+		return wait{sv.restarts.describe(), protocol.CauseOther}
 	case starved:
-		why, cause := sv.placer.whyNoRoom()
-		return fmt.Sprintf("there is no room for %d of its %d replicas; %s", sv.placer.vacancies, target, why), cause
+		why := sv.spreader.whyNoRoom()
+		why.text = fmt.Sprintf("there is no room for %d of its %d replicas; %s", sv.spreader.vacancies, target, why.text)
+		return why
 	}
-	return "", ""
+	return wait{}
 }
 
-// describe adds what concerns a service to a job's state. It returns that of any other job as it is.
-func (sv *supervisor) describe(now time.Time, st protocol.JobState) protocol.JobState {
-	if sv == nil {
-		return st
-	}
+func (sv *supervisor) describe(now time.Time, st *protocol.JobState) {
 	spec := sv.plan.Manifest.Service
 	st.Service = &protocol.ServiceState{Min: spec.Min, Max: spec.Max, Restarts: sv.restarts.total}
 	if end := sv.plan.Ended(); end != nil {
@@ -324,7 +190,7 @@ func (sv *supervisor) describe(now time.Time, st protocol.JobState) protocol.Job
 			st.State = protocol.StateCancelled
 			st.Service.Successor = end.Successor
 		}
-		return st
+		return
 	}
 	c := sv.census(now)
 	st.Service.Current = sv.role.inCharge(now)
@@ -339,5 +205,4 @@ func (sv *supervisor) describe(now time.Time, st protocol.JobState) protocol.Job
 	if begun := len(sv.plan.After.pending) == 0; begun && (sv.scaler.level == 0 || sv.restarts.total > 0) {
 		st.State = protocol.StateRunning // although no replica may exist
 	}
-	return st
 }

@@ -18,52 +18,78 @@ const (
 	spreadEvery = 10 * time.Second
 )
 
-// placer chooses the nodes that are offered a service's replicas. It prefers those that are not known to be full,
-// then those where replicas do not keep failing, and then those with the fewest replicas.
+// spreader is the placer of a service. It offers a replica to the nodes that are not known to be full, among them to
+// those where replicas do not keep failing, and then to those with the fewest replicas.
 //
 // Invariant: at most one offer is open, with one task, so each choice knows the outcome of the last.
-type placer struct {
+type spreader struct {
 	auction  *auction
 	restarts *restartTracker
 
+	counts      map[peer.ID]int // the replicas that stay on each node
+	maySpread   bool
 	vacancies   int
 	vacantSince time.Time // zero without vacancies
 	spread      time.Time // the last attempt to spread the replicas
 }
 
-// place offers a replica if there is a vacancy. Otherwise, if maySpread is set, it may offer an extra one to an
-// emptier node, which makes a replica of the fullest node surplus.
-func (p *placer) place(now time.Time, c *census, vacancies int, maySpread bool) []Effect {
-	a := p.auction
+// want sets what the next call of place is to achieve.
+func (p *spreader) want(now time.Time, c *census, vacancies int, maySpread bool) {
+	p.counts = c.perNode()
+	p.maySpread = maySpread
 	p.vacancies = max(0, vacancies)
 	p.vacantSince = cmp.Or(p.vacantSince, now)
 	if p.vacancies == 0 {
 		p.vacantSince = time.Time{}
 	}
-	switch {
-	case len(a.offers.open) > 0:
-		return nil
-	case p.vacancies > 0:
-		a.tickets.setWaiting(p.vacancies, len(a.cluster.live))
-		return p.offer(now, p.bestNodes(now, c))
-	}
-	out := a.returnTickets()
-	if !maySpread || now.Sub(p.spread) < spreadEvery {
-		return out
-	}
-	p.spread = now
-	return append(out, p.offer(now, p.emptierNodes(now, c))...)
 }
 
+// place offers a replica if there is a vacancy. Otherwise it may offer an extra one to an emptier node, which
+// makes a replica of the fullest node surplus. It leaves all reasons to the supervisor.
+func (p *spreader) place(now time.Time) ([]Effect, wait) {
+	a := p.auction
+	switch {
+	case len(a.offers.open) > 0:
+		return nil, wait{}
+	case p.vacancies > 0:
+		a.tickets.setWaiting(p.vacancies, len(a.cluster.live))
+		return p.offer(now, p.bestNodes(now)), wait{}
+	}
+
+	out := a.returnTickets()
+	if p.maySpread && now.Sub(p.spread) >= spreadEvery {
+		p.spread = now
+		out = append(out, p.offer(now, p.emptierNodes(now))...)
+	}
+	return out, wait{}
+}
+
+func (p *spreader) bid(now time.Time, from peer.ID, b *protocol.Bid, tick func(time.Time) []Effect) []Effect {
+	return p.auction.bid(now, from, b, tick)
+}
+
+func (*spreader) returned(time.Time, peer.ID, *protocol.Return) {}
+
+func (p *spreader) giveUp() []Effect { return p.auction.giveUp() }
+
+func (p *spreader) backlog() backlog {
+	b := p.auction.backlog()
+	b.mayLeave = p.vacancies
+	return b
+}
+
+// whyIdle has no reason, because the free tasks of a service are only spares.
+func (*spreader) whyIdle(time.Time) wait { return wait{} }
+
 // offer offers a free task to the least loaded of the nodes that can be asked now.
-func (p *placer) offer(now time.Time, nodes []Node) []Effect {
+func (p *spreader) offer(now time.Time, nodes []Node) []Effect {
 	a := p.auction
 	held := a.claims.perNode()
 	ask := a.selector.askable(now, 0, nodes, held)
 	if len(ask) == 0 {
 		return nil
 	}
-	keys := a.plan.Ready(1, func(k protocol.Key) bool { return a.taken(k) || a.plan.closed(k) })
+	keys := a.plan.Ready(1, func(k protocol.Key) bool { return a.assigner.taken(k) || a.plan.closed(k) })
 	if len(keys) == 0 || keys[0].Stage != 0 { // the spare tasks are still draining
 		return nil
 	}
@@ -73,7 +99,7 @@ func (p *placer) offer(now time.Time, nodes []Node) []Effect {
 
 // bestNodes returns the equally good nodes for the next replica. It waits briefly for one that has room, but is
 // still gathering tickets.
-func (p *placer) bestNodes(now time.Time, c *census) []Node {
+func (p *spreader) bestNodes(now time.Time) []Node {
 	a := p.auction
 	nodes := slices.DeleteFunc(a.cluster.capable(0), func(n Node) bool {
 		_, hasTicket := a.tickets.at[n.ID]
@@ -83,12 +109,11 @@ func (p *placer) bestNodes(now time.Time, c *census) []Node {
 	if len(nodes) == 0 {
 		return nil
 	}
-	counts := c.perNode()
 	order := func(x, y Node) int {
 		return cmp.Or(
 			compareBools(p.isFull(x.ID), p.isFull(y.ID)),
 			compareBools(p.restarts.isSuspect(now, x.ID), p.restarts.isSuspect(now, y.ID)),
-			cmp.Compare(counts[x.ID], counts[y.ID]),
+			cmp.Compare(p.counts[x.ID], p.counts[y.ID]),
 		)
 	}
 	best := slices.MinFunc(nodes, order)
@@ -96,25 +121,25 @@ func (p *placer) bestNodes(now time.Time, c *census) []Node {
 }
 
 // emptierNodes returns the nodes that have at least two replicas fewer than the fullest.
-func (p *placer) emptierNodes(now time.Time, c *census) []Node {
-	counts, most := c.perNode(), 0
-	for _, n := range counts {
+func (p *spreader) emptierNodes(now time.Time) []Node {
+	most := 0
+	for _, n := range p.counts {
 		most = max(most, n)
 	}
 	return slices.DeleteFunc(p.auction.cluster.capable(0), func(n Node) bool {
-		return counts[n.ID]+2 > most || p.restarts.isSuspect(now, n.ID)
+		return p.counts[n.ID]+2 > most || p.restarts.isSuspect(now, n.ID)
 	})
 }
 
 // isFull reports whether a node has answered the last offer by saying that it has no room.
-func (p *placer) isFull(node peer.ID) bool {
+func (p *spreader) isFull(node peer.ID) bool {
 	t := p.auction.tickets.at[node]
 	return t.Lacks != "" || t.Behind.Defined()
 }
 
 // fullNodes reports whether a vacancy has found no room anywhere. If so, it returns the nodes on which room
 // would help.
-func (p *placer) fullNodes(now time.Time) (full []peer.ID, starved bool) {
+func (p *spreader) fullNodes(now time.Time) (full []peer.ID, starved bool) {
 	if p.vacancies == 0 || now.Sub(p.vacantSince) < noRoomAfter {
 		return nil, false
 	}
@@ -129,12 +154,12 @@ func (p *placer) fullNodes(now time.Time) (full []peer.ID, starved bool) {
 }
 
 // whyNoRoom explains why a vacancy has found no room.
-func (p *placer) whyNoRoom() (string, protocol.Cause) {
+func (p *spreader) whyNoRoom() wait {
 	a := p.auction
 	capable := a.cluster.capable(0)
 	if len(capable) == 0 {
-		return a.cluster.whyNoNode(0), protocol.CauseNoNode
+		return wait{a.cluster.whyNoNode(0), protocol.CauseNoNode}
 	}
 	reason := func(n *Node) string { return cmp.Or(a.backoffs.refused[n.ID], a.tickets.reason(n.ID)) }
-	return Reasons(capable, reason), protocol.CauseOther
+	return wait{Reasons(capable, reason), protocol.CauseOther}
 }

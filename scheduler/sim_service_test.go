@@ -173,7 +173,7 @@ func TestSimulationKeepsReplicas(t *testing.T) {
 	eachSeed(t, max(5, *seeds), faultyServiceScenario, func(c scenario) error {
 		s := newSim(c)
 		s.schedule()
-		s.elapse(s.lastFault.Sub(s.now) + 2*serviceTimeouts.claim)
+		s.elapse(s.lastFault.Sub(s.now) + 2*c.m.Traits().Timeouts.Claim)
 		want := c.m.Service.Min
 		if err := s.reaches(want, min(want, len(s.live())), 90*time.Second); err != nil {
 			return err

@@ -208,10 +208,10 @@ func (w *spaceWait) noSpace(nodes []Node) Conclude {
 	if capacity := capacityOf(nodes); capacity > 0 {
 		text += fmt.Sprintf(", and the nodes that can run it store %s in all", quantity.FormatBytes(capacity))
 	}
-	if w.outputDidNotFit() && m.Items == 0 && !m.Policy.Script {
+	if w.outputDidNotFit() && m.Items == 0 && !w.plan.traits.Scripts {
 		text += "; a task's output must fit on one node, and a smaller --split makes it smaller"
 	}
-	freed := !isRetryable(m) && !m.Policy.Script
+	freed := !isRetryable(m) && w.plan.traits.Retention == protocol.KeepNone
 	if freed {
 		text += "; its space is being freed"
 	} else {

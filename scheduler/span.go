@@ -104,3 +104,9 @@ func (w *Worker) Recalled(now time.Time, job protocol.CID, k protocol.Key) []Eff
 	}
 	return append(w.fill(now), w.feedLifelines(now)...)
 }
+
+// Unqueue drops a job's queued tasks, so that no more of them start.
+func (w *Worker) Unqueue(job protocol.CID) []Effect {
+	w.Drop(job) // discard the Stop effects, so that running tasks continue
+	return w.recall(func(x *workItem) bool { return x.job == job })
+}

@@ -40,6 +40,7 @@ type speculator struct {
 	offers   *offerBook
 	router   *router
 	selector *selector
+	assigner *assigner
 	auction  *auction
 
 	searched time.Time // the last search for stragglers
@@ -53,13 +54,13 @@ func (sp *speculator) speculate(now time.Time) []Effect {
 		return nil
 	}
 	sp.searched = now
-	if len(sp.plan.Ready(1, sp.auction.taken)) > 0 {
+	if len(sp.plan.Ready(1, sp.assigner.taken)) > 0 {
 		return nil
 	}
 	sp.abandonStuck(now)
 	var out []Effect
 	for _, k := range sp.stragglers(now) {
-		if len(sp.offers.open) >= maxOffers || len(sp.auction.throttle(now, []protocol.Key{k})) == 0 {
+		if len(sp.offers.open) >= maxOffers || len(sp.assigner.throttle(now, []protocol.Key{k})) == 0 {
 			break
 		}
 		c := sp.claims.primary.of[k]
@@ -138,13 +139,13 @@ func (p *Plan) mayBackUp(k protocol.Key) bool {
 // allowsBackups reports whether a stage's tasks may have backup runs. Shell commands and items often
 // have side effects and differ widely in duration, so their job must opt in.
 func allowsBackups(m *protocol.Manifest, stage int) bool {
-	commands := slices.ContainsFunc(m.Stages[stage].Steps, func(p protocol.Program) bool { return p.Errands })
-	if m.Policy.NoBackups && len(m.Stages[stage].Steps) > 0 {
+	steps := m.Stages[stage].Steps
+	ruledOut := !m.Traits().Hedged || m.Policy.NoBackups
+	runsAlone := m.Policy.Once || m.Ranks.Nodes > 0
+	if len(steps) > 0 && (ruledOut || runsAlone) {
 		return false
 	}
-	if isOnce(m, stage) || hasRanks(m, stage) {
-		return false
-	}
+	commands := slices.ContainsFunc(steps, func(p protocol.Program) bool { return p.Errands })
 	needsOptIn := commands || m.Items != 0
 	return !needsOptIn || m.Policy.Speculate
 }

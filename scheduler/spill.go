@@ -39,17 +39,15 @@ func (s *Steward) Lacks(now time.Time) (protocol.Needs, int) {
 	return needs, len(keys)
 }
 
-// unplaced returns ready tasks of one stage that are neither claimed nor offered. It leaves out
-// tasks that only combine results or have ranks, which stay in the job's region.
+// unplaced returns ready tasks of one stage that are neither claimed nor offered, as far as the placer lets
+// them leave the job's region. Tasks that only combine results stay there.
 func (s *Steward) unplaced() []protocol.Key {
 	if !s.role.acting || s.plan.Ended() != nil || !s.plan.mayOffer(s.self) {
 		return nil
 	}
-	keys := s.plan.Ready(maxUnplaced, func(k protocol.Key) bool { return s.auction.taken(k) || s.plan.withdrawn(k) })
-	if s.service != nil {
-		keys = first(s.service.placer.vacancies, keys)
-	}
-	if m := s.plan.Manifest; len(keys) == 0 || len(m.Stages[keys[0].Stage].Steps) == 0 || hasRanks(m, keys[0].Stage) {
+	keys := s.plan.Ready(maxUnplaced, func(k protocol.Key) bool { return s.assigner.taken(k) || s.plan.withdrawn(k) })
+	keys = first(s.placer.backlog().mayLeave, keys)
+	if len(keys) == 0 || len(s.plan.Manifest.Stages[keys[0].Stage].Steps) == 0 {
 		return nil
 	}
 	return keys

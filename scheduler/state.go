@@ -1,7 +1,6 @@
 package scheduler
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -28,7 +27,7 @@ func (p *Plan) State() protocol.JobState {
 		Total:     m.Tasks(),
 		Done:      p.Done(),
 		Parts:     m.Stages[DataStage(m)].Tasks,
-		Errands:   runsCommands(m),
+		Errands:   m.RunsCommands(),
 		Unwell:    p.failedCommands,
 		Items:     m.Items,
 		ItemsDone: p.itemsDone(),
@@ -45,7 +44,7 @@ func (p *Plan) State() protocol.JobState {
 	if st.Errands {
 		st.CommandsDone = p.done[DataStage(m)]
 	}
-	if m.Service.Max > 0 {
+	if m.Kind() == protocol.KindService {
 		st.Lapses = m.RunUntil
 	}
 	if m.Retry != nil {
@@ -139,14 +138,21 @@ func (p *Plan) itemsDone() int {
 func (s *Steward) State(now time.Time) protocol.JobState {
 	st := s.plan.State()
 	st.Stewards = s.role.coordinators
-	s.describeSchedule(now, &st)
-	if st.State.Ended() {
-		return s.service.describe(now, st)
+	if !st.State.Ended() {
+		s.describeOpen(now, &st)
 	}
-	s.cluster.describeOutdated(&st)
+	s.controller.describe(now, &st)
+	return st
+}
+
+// describeOpen adds what only a coordinator knows about an open job.
+func (s *Steward) describeOpen(now time.Time, st *protocol.JobState) {
+	s.cluster.describeOutdated(st)
 	st.Running, st.Queued = s.claims.held()
-	st.Waiting, st.Cause = s.whyIdle(now)
-	st.Place = cmp.Or(s.gang.places.place(), s.auction.tickets.place())
+	why := s.whyIdle(now)
+	st.Waiting, st.Cause = why.text, why.cause
+	st.Place = s.placer.backlog().place
+
 	var nodes []peer.ID
 	for k, c := range s.claims.primary.of {
 		if c.running && !s.plan.isDone(k) && len(s.plan.Manifest.Stages[k.Stage].Steps) > 0 {
@@ -160,7 +166,6 @@ func (s *Steward) State(now time.Time) protocol.JobState {
 	if st.State == protocol.StatePending && (st.Running > 0 || st.Queued > 0) {
 		st.State = protocol.StateRunning
 	}
-	return s.service.describe(now, st)
 }
 
 // Runs lists all finished runs, sorted by task. Among the runs that produced the result that

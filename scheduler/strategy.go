@@ -260,7 +260,7 @@ func (sel *selector) batchSize(keys []protocol.Key, ask []Node) int {
 		room += sel.room(&ask[i], keys[0].Stage, held)
 	}
 	n := max(1, min(len(keys), room, ceilDiv(len(keys)*len(ask), len(sel.cluster.live))))
-	if sel.plan.Manifest.Policy.Script { // a bid that got nothing would give its slot to a later job
+	if sel.plan.traits.Scripts { // a bid that got nothing would give its slot to a later job
 		n = max(n, min(len(keys), room))
 	}
 	inputs := 0

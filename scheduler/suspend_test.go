@@ -33,7 +33,7 @@ func TestCoordinatorSyncsAfterSuspend(t *testing.T) {
 		}
 		asked = asked || sends[*protocol.Announce](out)
 	}
-	if after := now.Sub(woke); !asked || after < protocol.RankWait+takeoverWait {
+	if after := now.Sub(woke); !asked || after < protocol.RankWait+s.plan.traits.Timeouts.Takeover {
 		t.Errorf("it offers %s after it woke; it has asked the others before: %t", after, asked)
 	}
 }

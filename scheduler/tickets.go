@@ -114,7 +114,7 @@ func (a *auction) noteTicket(now time.Time, from peer.ID, b *protocol.Bid) {
 		a.tickets.forget(from)
 		return
 	}
-	a.backoffs.start(from, now.Add(renewAfter(a.plan.Manifest.Policy.Script, b.Ticket.Place))) // or until it wakes this node
+	a.backoffs.start(from, now.Add(renewAfter(a.plan.traits.Scripts, b.Ticket.Place))) // or until it wakes this node
 	n, _ := findNode(a.cluster.live, from)
 	for _, id := range a.tickets.note(from, issued{*b.Ticket, b.Reservation, n.Boot, now}) {
 		a.backoffs.end(id)
@@ -125,7 +125,7 @@ func (a *auction) noteTicket(now time.Time, from peer.ID, b *protocol.Bid) {
 // those that were not renewed.
 func (a *auction) forgetLostTickets(now time.Time) {
 	for id, t := range a.tickets.at {
-		if n, alive := findNode(a.cluster.live, id); !alive || t.isLost(now, &n, a.plan.Manifest.Policy.Script) {
+		if n, alive := findNode(a.cluster.live, id); !alive || t.isLost(now, &n, a.plan.traits.Scripts) {
 			a.tickets.forget(id)
 			a.backoffs.end(id)
 		}
@@ -160,11 +160,11 @@ func (a *auction) returnTickets() (out []Effect) {
 
 // wakeUp handles a worker's message that a ticket's turn has come. The coordinator makes an offer at
 // once, or returns the ticket if it has nothing to offer.
-func (s *Steward) wakeUp(now time.Time, from peer.ID, b *protocol.Bid) []Effect {
-	s.backoffs.hasRoom(from)
-	out := s.Tick(now)
-	if len(s.offers.open) == 0 {
-		out = append(out, s.auction.returnTicket(from, b.Reservation))
+func (a *auction) wakeUp(now time.Time, from peer.ID, b *protocol.Bid, tick func(time.Time) []Effect) []Effect {
+	a.backoffs.hasRoom(from)
+	out := tick(now)
+	if len(a.offers.open) == 0 {
+		out = append(out, a.returnTicket(from, b.Reservation))
 	}
 	return out
 }

@@ -105,7 +105,7 @@ func TestSpotCheck(t *testing.T) {
 		say(p, k, "a", "wrong")
 	}
 	sampled := draw()
-	if got := p.Ready(10, s.auction.taken); !slices.Equal(got, []protocol.Key{sampled}) || p.Root().Defined() {
+	if got := p.Ready(10, s.assigner.taken); !slices.Equal(got, []protocol.Key{sampled}) || p.Root().Defined() {
 		t.Fatalf("after the sample of %s, the ready tasks are %v", sampled, got)
 	}
 	say(p, sampled, "b", "right")

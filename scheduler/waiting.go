@@ -12,66 +12,65 @@ import (
 // a short gap between two tasks.
 const idleDelay = time.Second
 
-// whyIdle returns the reason that none of the job's tasks is running and its cause, or "". Only the active
-// coordinator knows it. The others return "", so that users never see conflicting reasons.
-func (s *Steward) whyIdle(now time.Time) (string, protocol.Cause) {
+// whyIdle returns the reason that none of the job's tasks is running. Only the active coordinator gives one, so
+// that users never see conflicting reasons.
+func (s *Steward) whyIdle(now time.Time) wait {
 	switch quiet := now.Sub(s.claims.ran) >= idleDelay && now.Sub(s.role.since) >= idleDelay; {
 	case !s.role.acting || s.plan.Ended() != nil:
-		return "", ""
-	case s.waiting != "":
-		return s.waiting, s.waitingCause
-	case !quiet || s.service != nil:
-		return "", ""
+		return wait{}
+	case s.waiting.text != "":
+		return s.waiting
+	case !quiet:
+		return wait{}
 	}
-	if running, queued := s.claims.held(); running > 0 {
-		return "", ""
+	return s.placer.whyIdle(now)
+}
+
+func (a *auction) whyIdle(now time.Time) wait { return a.explainIdle(now, a.whyUnplaced) }
+
+// explainIdle is whyIdle with another explanation of why the next task has found no node.
+func (a *auction) explainIdle(now time.Time, whyUnplaced func(next protocol.Key) wait) wait {
+	if running, queued := a.claims.held(); running > 0 {
+		return wait{}
 	} else if queued > 0 {
-		return "its tasks are queued: their nodes are full with other work", protocol.CauseOther
+		return wait{"its tasks are queued: their nodes are full with other work", protocol.CauseOther}
 	}
-	keys := s.plan.Ready(1, s.plan.closed)
+	keys := a.plan.Ready(1, a.plan.closed)
 	if len(keys) == 0 {
-		return "", "" // copies are being made
+		return wait{} // copies are being made
 	}
-	stage := &s.plan.Manifest.Stages[keys[0].Stage]
-	if next := s.offers.lastAward.Add(s.plan.Manifest.Policy.Delay); len(stage.Steps) > 0 && next.After(now) {
-		return fmt.Sprintf("it waits %s between tasks; the next one starts at %s", s.plan.Manifest.Policy.Delay, next.UTC().Format(time.RFC3339)), protocol.CauseOther
+
+	delay := a.plan.Manifest.Policy.Delay
+	runsPrograms := len(a.plan.Manifest.Stages[keys[0].Stage].Steps) > 0
+	if next := a.offers.lastAward.Add(delay); runsPrograms && next.After(now) {
+		text := fmt.Sprintf("it waits %s between tasks; the next one starts at %s", delay, next.UTC().Format(time.RFC3339))
+		return wait{text, protocol.CauseOther}
 	}
-	if why := s.shell.whyUnreachable(); why != "" {
-		return why, protocol.CauseNoNode
+	return whyUnplaced(keys[0])
+}
+
+func (a *auction) whyUnplaced(next protocol.Key) wait {
+	return a.whyRefused(next.Stage, a.cluster.capable(next.Stage))
+}
+
+// whyRefused explains why the nodes that are asked for a stage's tasks take none.
+func (a *auction) whyRefused(stage int, asked []Node) wait {
+	if len(a.cluster.capable(stage)) == 0 {
+		return wait{a.cluster.whyNoNode(stage), protocol.CauseNoNode}
 	}
-	if s.once.isBound(keys[0]) {
-		_, chosen := s.once.narrowToChosen(keys, s.cluster.live)
-		if len(chosen) == 0 {
-			return fmt.Sprintf("node %s is offline or has restarted, and only it may run the next task of stage %q",
-				s.once.chosen(keys[0]).ID, stage.Name), protocol.CauseNoNode
-		}
-		if why := whyPaused(chosen, s.plan.Manifest, keys[0].Stage); why != "" {
-			return why, protocol.CauseNoNode
-		}
-	}
-	if s.gang.id != 0 {
-		return s.gang.whyQueued(), protocol.CauseOther
-	}
-	capable := s.cluster.capable(keys[0].Stage)
-	if len(capable) == 0 {
-		return s.cluster.whyNoNode(keys[0].Stage), protocol.CauseNoNode
-	}
-	asked := capable
-	if s.once.isBound(keys[0]) { // the chosen node may have ceased to be capable
-		_, asked = s.once.narrowToChosen(keys, s.cluster.live)
-	}
-	needs := NeedsOf(s.plan.Manifest, keys[0].Stage)
+	needs := NeedsOf(a.plan.Manifest, stage)
 	reasons := Reasons(asked, func(n *Node) string {
-		return cmp.Or(n.Can(needs), s.backoffs.refused[n.ID], s.space.reason(n.ID), s.auction.tickets.reason(n.ID))
+		return cmp.Or(n.Can(needs), a.backoffs.refused[n.ID], a.space.reason(n.ID), a.tickets.reason(n.ID))
 	})
-	if s.plan.Manifest.Policy.Script && s.auction.tickets.place() > 0 {
-		return "queued; " + reasons, protocol.CauseOther
+	if a.plan.traits.Scripts && a.tickets.place() > 0 {
+		return wait{"queued; " + reasons, protocol.CauseOther}
 	}
-	return fmt.Sprintf("no live node accepts tasks of stage %q now: %s", stage.Name, reasons), protocol.CauseNoNode
+	text := fmt.Sprintf("no live node accepts tasks of stage %q now: %s", a.plan.Manifest.Stages[stage].Name, reasons)
+	return wait{text, protocol.CauseNoNode}
 }
 
 // lacksCapableNode reports whether no live node can run the next ready task.
-func (s *Steward) lacksCapableNode() bool {
-	next := s.plan.Ready(1, s.plan.closed)
-	return len(next) > 0 && len(s.cluster.capable(next[0].Stage)) == 0
+func (a *auction) lacksCapableNode() bool {
+	next := a.plan.Ready(1, a.plan.closed)
+	return len(next) > 0 && len(a.cluster.capable(next[0].Stage)) == 0
 }

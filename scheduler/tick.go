@@ -1,0 +1,104 @@
+package scheduler
+
+import (
+	"time"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Tick makes the decisions that are due, in a fixed order: whether this node is in charge, whether the job has
+// ended, what its dependencies allow, and then what its controller wants to run.
+func (s *Steward) Tick(now time.Time) []Effect {
+	defer s.noteRest(now)
+	s.noteDormancy(now)
+	out := s.updateRole(now)
+
+	awaitsCommit := !s.plan.Manifest.Early && !s.plan.mayOffer(s.self)
+	if !s.role.inCharge(now) || now.Before(s.wakesUntil) || awaitsCommit {
+		return out
+	}
+	return append(out, s.decide(now)...)
+}
+
+// decide is Tick for the coordinator that is in charge.
+func (s *Steward) decide(now time.Time) []Effect {
+	if s.plan.Ended() != nil {
+		s.waiting = wait{}
+		s.history.shorten()
+		return s.placer.giveUp()
+	}
+	if !s.plan.mayOffer(s.self) && !s.plan.complete() && !s.clock.overdue(now) { // any coordinator may end the job
+		s.waiting = wait{s.plan.awaitingSubmitter(), protocol.CauseOther}
+		return nil
+	}
+	if effects := s.controller.outcome(now); effects != nil {
+		return effects
+	}
+
+	started := len(s.claims.primary.of) > 0 || s.plan.Done() > 0
+	out := s.plan.After.record(s.plan.Job, started)
+	out = append(out, s.controller.review(now)...)
+	return append(out, s.proceed(now)...)
+}
+
+// proceed takes the next step of an open job.
+func (s *Steward) proceed(now time.Time) (out []Effect) {
+	switch {
+	case s.plan.complete():
+		out = s.settle(now)
+	case s.plan.Ledger.Fact(protocol.Stopped) != nil:
+		out, s.waiting = s.windDown(now)
+	case s.plan.votes.quorums.awaitsSample(s.plan.lastResult()):
+		out = []Effect{s.plan.drawSample()}
+	case len(s.plan.After.pending) > 0:
+		out, s.waiting = s.plan.After.decide(s.plan.Job)
+	default:
+		out, s.waiting = s.controller.run(now)
+	}
+	return out
+}
+
+// settle asks for the copies of the job's result, at most every settleEvery.
+func (s *Steward) settle(now time.Time) []Effect {
+	if now.Sub(s.settled) < settleEvery {
+		return nil
+	}
+	s.settled = now
+	return []Effect{s.plan.settle()}
+}
+
+// windDown lets the running tasks of a stopped job finish and starts no more.
+func (s *Steward) windDown(now time.Time) ([]Effect, wait) {
+	out := s.placer.giveUp()
+	out = append(out, s.claims.expire(now)...)
+	out = append(out, s.judge.endStopped(now)...)
+	return out, wait{"it was stopped: running tasks will finish, and no more will start", protocol.CauseOther}
+}
+
+// Begin lets the coordinator make offers without waiting for a takeover. The job has just been
+// committed or started early, so there are no claims to collect.
+func (s *Steward) Begin(now time.Time) []Effect {
+	out := s.updateRole(now)
+	s.role.skipTakeover(now)
+	return append(out, s.Tick(now)...)
+}
+
+// RestEvery is how often a resting coordinator needs a periodic Tick. It is well below the life of a ticket.
+const RestEvery = time.Second
+
+// Resting reports whether the job is a script that only waits: no node holds or has been offered one of its
+// tasks. Thousands of those may be queued, and what concerns them arrives as a message. The caller may then
+// tick it every RestEvery, and omit the heartbeats that claim none of its tasks.
+func (s *Steward) Resting() bool {
+	return s.waits && s.claims.empty() && !s.placer.backlog().awaitsBids
+}
+
+// noteRest records whether a Tick has left nothing to do until an event arrives.
+func (s *Steward) noteRest(now time.Time) {
+	openScript := s.plan.traits.Scripts && !s.plan.complete() && s.plan.Ledger.Fact(protocol.Stopped) == nil
+	blocked := s.role.inCharge(now) && (s.waiting.text != "" || s.placer.backlog().hasTickets)
+	s.waits = openScript && (!s.role.acting || blocked)
+	if s.Resting() { // without heartbeats, these would be outdated when a task is awarded
+		s.claims.forgetHeartbeats()
+	}
+}
