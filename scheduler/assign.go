@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
+	"github.com/meshnode/meshnode/scheduler/internal/worker"
 )
 
 // assigner holds the steps that all placers share: it knows which tasks are free, enforces the job's limits on
@@ -41,7 +43,7 @@ func (a *assigner) throttle(now time.Time, keys []protocol.Key) []protocol.Key {
 		keys = keys[:1]
 	}
 	if p.AtOnce > 0 {
-		keys = first(max(0, p.AtOnce-a.busy()), keys)
+		keys = lists.First(max(0, p.AtOnce-a.busy()), keys)
 	}
 	return keys
 }
@@ -77,7 +79,7 @@ func (a *assigner) assign(now time.Time, o *offer, h *bidder, keys []protocol.Ke
 	if len(keys) == 0 {
 		return award
 	}
-	award.Turn.Voters = voterFilter(a.plan.votes.voters[keys[0]]...)
+	award.Turn.Voters = worker.VoterFilter(a.plan.votes.voters[keys[0]]...)
 	if !c.moved {
 		award.Turn.Transfer = c.transfer
 	}
@@ -104,7 +106,7 @@ func (a *assigner) assign(now time.Time, o *offer, h *bidder, keys []protocol.Ke
 // turnFor returns the queueing parameters for an offer that begins with task k. A task that has failed
 // has an offer of its own.
 func (a *assigner) turnFor(k protocol.Key) protocol.Turn {
-	t := TurnOf(a.plan.Manifest, k.Stage, a.took[k.Stage].mean())
+	t := TurnOf(a.plan.Manifest, k.Stage, a.took[k.Stage].Mean())
 	t.Memory = max(t.Memory, a.plan.retryMemory(k))
 	t.Failed, t.MayMove = a.attempts(k)
 	return t
@@ -128,7 +130,7 @@ func TurnOf(m *protocol.Manifest, stage int, estimate time.Duration) protocol.Tu
 func (a *assigner) inputs(k protocol.Key) []protocol.Input {
 	inputs := a.plan.Inputs(k, a.role.coordinators)
 	if a.plan.Manifest.Stages[k.Stage].IsSource() {
-		inputs[0].Holders = first(maxHolders, a.router.split(k).Holders)
+		inputs[0].Holders = lists.First(maxHolders, a.router.split(k).Holders)
 	}
 	return inputs
 }

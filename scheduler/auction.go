@@ -8,6 +8,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
+	"github.com/meshnode/meshnode/scheduler/internal/timing"
+	"github.com/meshnode/meshnode/scheduler/internal/worker"
 )
 
 // auction is the ordinary placer: it makes offers, collects the bids, and awards the tasks. The selector
@@ -148,14 +151,14 @@ func isolate(keys, failed []protocol.Key) []protocol.Key {
 	if slices.Contains(failed, keys[0]) {
 		return keys[:1]
 	}
-	return without(keys, failed...)
+	return lists.Without(keys, failed...)
 }
 
 // open offers tasks to some nodes. For a backup run, backupFor is the first run's node.
 func (a *auction) open(now time.Time, keys []protocol.Key, ask []Node, backupFor peer.ID) []Effect {
 	id := a.rng.Uint64()
 	trip := longestTrip(ask)
-	o := &offer{keys: keys, backupFor: backupFor, bids: map[peer.ID]*protocol.Bid{}, closes: now.Add(bidWait + trip)}
+	o := &offer{keys: keys, backupFor: backupFor, bids: map[peer.ID]*protocol.Bid{}, closes: now.Add(timing.BidWait + trip)}
 	a.offers.add(id, o)
 	stage := keys[0].Stage
 	message := protocol.Offer{
@@ -163,10 +166,10 @@ func (a *auction) open(now time.Time, keys []protocol.Key, ask []Node, backupFor
 		Needs: NeedsOf(a.plan.Manifest, stage), Estimate: min(a.selector.roomUnit(stage), protocol.MaxEstimate), Turn: a.assigner.turnFor(keys[0]),
 	}
 	if trip = significantTrip(trip); trip > 0 {
-		message.Wait = bidTTL + trip
+		message.Wait = worker.BidTTL + trip
 	}
 	share := a.plan.readers(stage)
-	for _, in := range first(protocol.MaxOfferInputs, a.plan.Inputs(keys[0], nil)) {
+	for _, in := range lists.First(protocol.MaxOfferInputs, a.plan.Inputs(keys[0], nil)) {
 		message.Inputs = append(message.Inputs, protocol.Sized{CID: in.CID, Size: in.Size / share})
 	}
 	var out []Effect
@@ -186,14 +189,14 @@ func significantTrip(trip time.Duration) time.Duration {
 	if trip < distantTrip {
 		return 0
 	}
-	return min(trip, maxTrip)
+	return min(trip, timing.MaxTrip)
 }
 
 // longestTrip returns the longest round-trip time to any of the nodes.
 func longestTrip(nodes []Node) time.Duration {
 	longest := time.Duration(0)
 	for i := range nodes {
-		longest = max(longest, min(nodes[i].Trip, maxTrip))
+		longest = max(longest, min(nodes[i].Trip, timing.MaxTrip))
 	}
 	return longest
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/timing"
 )
 
 // Bid handles a reply to an offer. After the last reply, it awards the tasks.
@@ -41,7 +42,7 @@ func (a *auction) noteBid(now time.Time, from peer.ID, b *protocol.Bid) []Effect
 		a.history.note(now, protocol.Event{Kind: protocol.EventRefused, Tasks: o.keys, Peer: from, Text: why})
 		out = append(out, Noted{Job: a.plan.Job, What: "offer refused", Task: o.keys[0], Peer: from, Why: b.Refusal})
 	case b.Tasks == 0:
-		a.backoffs.start(from, now.Add(min(max(b.Start, idleWait), fullWait))) // or until its next receipt
+		a.backoffs.start(from, now.Add(min(max(b.Start, idleWait), timing.FullWait))) // or until its next receipt
 		a.history.note(now, protocol.Event{Kind: protocol.EventFull, Tasks: o.keys, Peer: from})
 	default:
 		a.history.note(now, protocol.Event{Kind: protocol.EventBid, Tasks: o.keys, Peer: from, Took: b.Start, Room: b.Tasks})
@@ -69,7 +70,7 @@ func (a *auction) award(now time.Time, id uint64) []Effect {
 				h.room = 0
 			}
 		}
-		h := a.selector.choose(bidders, estimate, a.took[o.keys[0].Stage].n == 0)
+		h := a.selector.choose(bidders, estimate, a.took[o.keys[0].Stage].N == 0)
 		if h == nil {
 			break
 		}

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/scheduler/internal/timing"
 )
 
 // A node that bids but never starts its tasks, for example because its disk is full, is asked with
@@ -68,7 +70,7 @@ func (nb *nodeBackoffs) delivered(id peer.ID) {
 func (nb *nodeBackoffs) droppedClaim(now time.Time, id peer.ID) {
 	nb.dropped[id]++
 	if n := nb.dropped[id]; n >= dropThreshold {
-		nb.start(id, now.Add(backoff(dropBackoffUnit, n, maxDropBackoff)))
+		nb.start(id, now.Add(timing.Backoff(dropBackoffUnit, n, maxDropBackoff)))
 	}
 }
 

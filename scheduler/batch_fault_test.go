@@ -16,13 +16,13 @@ type batchHost struct {
 	hangs   time.Time          // until when
 	side    int                // of a partition
 	cutOff  []peer.ID          // the nodes with which it has no link
-	running map[jobTask]*Start // the tasks without ranks
+	running map[simTask]*Start // the tasks without ranks
 	held    []uint64           // the attempts for which it has ever held a seat
 }
 
-func (h *batchHost) start(of jobTask, run *Start) {
+func (h *batchHost) start(of simTask, run *Start) {
 	if h.running == nil {
-		h.running = map[jobTask]*Start{}
+		h.running = map[simTask]*Start{}
 	}
 	h.running[of] = run
 }
@@ -82,7 +82,7 @@ func (b *batchSim) followViews() {
 
 // stop ends a run without a result.
 func (b *batchSim) stop(on peer.ID, e Stop) {
-	of := jobTask{e.Job, e.Task}
+	of := simTask{e.Job, e.Task}
 	if b.hosts[on].running[of] == nil {
 		b.stopRank(on, of)
 		return

@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/worker"
 )
 
 // batchSim runs many jobs of scripts on the real coordinators and workers, in virtual time. Each job has
@@ -48,6 +49,12 @@ type batchJob struct {
 	submitted time.Time
 	starts    []time.Time
 	ended     time.Time
+}
+
+// simTask identifies a task among those of all jobs.
+type simTask struct {
+	job  protocol.CID
+	task protocol.Key
 }
 
 const batchTick = 250 * time.Millisecond
@@ -177,7 +184,7 @@ func (b *batchSim) begin(on peer.ID, e Start) {
 	if e.Task.Stage == 0 {
 		took, j.starts = j.length, append(j.starts, b.now)
 	}
-	h, of, run := b.hosts[on], jobTask{e.Job, e.Task}, &e
+	h, of, run := b.hosts[on], simTask{e.Job, e.Task}, &e
 	h.start(of, run)
 	b.later(on, took, func() {
 		if h.running[of] == run {
@@ -188,14 +195,8 @@ func (b *batchSim) begin(on peer.ID, e Start) {
 }
 
 func (b *batchSim) checkSlots(on peer.ID) {
-	w, scripts := b.workers[on], 0
-	for _, x := range w.running {
-		if x.turn.Script {
-			scripts += x.turn.Cores
-		}
-	}
-	if scripts > w.slots {
-		b.violate("node %s runs scripts in %d of %d slots", string(on), scripts, w.slots)
+	if w := worker.Inspect(b.workers[on]); w.ScriptSlots > w.Slots {
+		b.violate("node %s runs scripts in %d of %d slots", string(on), w.ScriptSlots, w.Slots)
 	}
 }
 

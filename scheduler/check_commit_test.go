@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/timing"
 )
 
 // commits checks I2 after a commit: as many live nodes as it reports hold the closure and the
@@ -62,7 +63,7 @@ func (j *journal) drops(n *simNode) {
 				held++
 			}
 		})
-		if excused := j.lossesSince(s.now.Add(-replyTimeout)); held+excused < min(s.m.Copies, s.size) {
+		if excused := j.lossesSince(s.now.Add(-timing.ReplyTimeout)); held+excused < min(s.m.Copies, s.size) {
 			j.object("I6 (R3): node %s drops the inputs while %d nodes hold %s of the result, %d should", n.id, held, c, min(s.m.Copies, s.size))
 		}
 	}
@@ -97,7 +98,7 @@ func (s *sim) checkLife() error {
 	if l.committed.IsZero() {
 		return nil
 	}
-	if s.quick() && l.committed.Sub(l.began) > 5*hedgeDelay {
+	if s.quick() && l.committed.Sub(l.began) > 5*timing.HedgeDelay {
 		return fmt.Errorf("committed only %s after it was submitted, though only a node hung", l.committed.Sub(l.began))
 	}
 	return s.check() // includes I3: the job has ended successfully

@@ -11,6 +11,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/timing"
+	"github.com/meshnode/meshnode/scheduler/internal/worker"
 )
 
 // journal records what really happened, which no node knows. The checkers compare it with the
@@ -165,9 +167,9 @@ func (j *journal) awarded(n *simNode, a *protocol.Award) {
 
 // reserved checks I11 after a bid: every reservation expires soon, and expired ones are removed.
 func (j *journal) reserved(n *simNode) {
-	for id, r := range n.worker.reserved {
-		if left := r.until.Sub(n.now()); left <= 0 || left > bidTTL {
-			j.object("I11: node %s keeps reservation %v for another %s", n.id, id, left)
+	for _, until := range worker.Inspect(n.worker).Reservations {
+		if left := until.Sub(n.now()); left <= 0 || left > worker.BidTTL {
+			j.object("I11: node %s keeps a reservation for another %s", n.id, left)
 		}
 	}
 }
@@ -175,7 +177,7 @@ func (j *journal) reserved(n *simNode) {
 // finals checks R5 when a node records the job as final: enough running nodes hold every block. It
 // excuses losses that occurred while they were being asked.
 func (j *journal) finals(n *simNode, parts []protocol.CID, copies int) {
-	excused := j.lossesSince(n.s.now.Add(-replyTimeout))
+	excused := j.lossesSince(n.s.now.Add(-timing.ReplyTimeout))
 	for _, c := range parts {
 		held := 0
 		n.s.each(up, func(x *simNode) {

@@ -7,6 +7,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
 
 // heartbeat renews the claims that a node lists, and frees its others. The first running tasks of
@@ -88,7 +89,7 @@ func (t *claimTracker) stolen(now time.Time, thief peer.ID, m *protocol.Stolen) 
 		}
 		c := claim{
 			by:       thief,
-			from:     append(first(maxHolders, was.from), m.From),
+			from:     append(lists.First(maxHolders, was.from), m.From),
 			until:    now.Add(t.plan.traits.Timeouts.Claim),
 			awarded:  now,
 			transfer: was.transfer,

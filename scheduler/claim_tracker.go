@@ -7,6 +7,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
 
 // claimTracker knows which nodes hold the job's tasks. Claims are soft state: awards and heartbeats
@@ -191,7 +192,7 @@ func (t *claimTracker) revoke(now time.Time, k protocol.Key) peer.ID {
 // abandonPrimary makes the backup run of task k its primary run, and stops tracking the former one.
 func (t *claimTracker) abandonPrimary(k protocol.Key) {
 	former, c := t.primary.of[k], t.backup.of[k]
-	c.from = append(first(maxHolders, former.from), former.by)
+	c.from = append(lists.First(maxHolders, former.from), former.by)
 	t.primary.set(k, c)
 	t.backup.drop(k)
 }

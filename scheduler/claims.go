@@ -8,6 +8,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
+	"github.com/meshnode/meshnode/scheduler/internal/worker"
 )
 
 // claim records that a node holds a task, as far as the coordinator knows.
@@ -69,7 +71,7 @@ func (cs *claimIndex) drop(k protocol.Key) {
 // little longer, which must not delay its next run in a verified job.
 func (cs *claimIndex) noteVictims(now time.Time, k protocol.Key) {
 	if from := cs.of[k].from; len(from) > 0 {
-		cs.victims[k] = claim{from: slices.Concat(from, first(maxHolders, cs.victims[k].from)), until: now.Add(stolenClaimTTL + protocol.PingEvery)}
+		cs.victims[k] = claim{from: slices.Concat(from, lists.First(maxHolders, cs.victims[k].from)), until: now.Add(worker.StolenClaimTTL + protocol.PingEvery)}
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	_ "github.com/meshnode/meshnode/internal/testkit/needs/needstest"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/effect/effecttest"
 )
 
 // TestClockAgainstMinority checks that no minority can move an accurate clock, and that a wrong
@@ -24,7 +25,7 @@ func TestClockAgainstMinority(t *testing.T) {
 		}
 		c := NewClock()
 		c.SetPeers(size - 1)
-		for i, id := range peers(size - 1) {
+		for i, id := range effecttest.Peers(size - 1) {
 			says := behind + time.Duration(rapid.Int64Range(-1e9, 1e9).Draw(t, "skew"))
 			if i < wrong {
 				says = time.Duration(rapid.Int64().Draw(t, "lie"))
@@ -41,7 +42,7 @@ func TestClockAgainstMinority(t *testing.T) {
 func TestClockNeedsMajority(t *testing.T) {
 	c := NewClock()
 	c.SetPeers(9)
-	for i, id := range peers(9) {
+	for i, id := range effecttest.Peers(9) {
 		notes := c.Heard(noon, id, noon.Add(time.Hour))
 		if most := i+1 >= 6; most != (c.Offset() == time.Hour) || (len(notes) == 1) != (i+1 == 6) {
 			t.Fatalf("%d of 9 peers are an hour ahead: offset %s, %d notes", i+1, c.Offset(), len(notes))
@@ -54,7 +55,7 @@ func TestClockNeedsMajority(t *testing.T) {
 
 // TestClockReadings checks that the readings are recent and sorted.
 func TestClockReadings(t *testing.T) {
-	c, all := NewClock(), peers(3)
+	c, all := NewClock(), effecttest.Peers(3)
 	c.Heard(noon, all[0], noon.Add(time.Hour))
 	later := noon.Add(readingTTL)
 	c.Heard(later, all[1], later.Add(3*time.Second))
@@ -83,7 +84,7 @@ func TestLifeOf(t *testing.T) {
 
 // TestRelease checks which holders of a result must be confirmed before its inputs are dropped.
 func TestRelease(t *testing.T) {
-	ids := peers(4)
+	ids := effecttest.Peers(4)
 	for _, c := range []struct {
 		name  string
 		kind  protocol.FactKind // "" while the job runs
@@ -112,10 +113,10 @@ func TestRelease(t *testing.T) {
 			members = append(members, Member{ID: ids[i], Alive: true})
 		}
 		r := NewRelease(noon, noon, p, nil, []protocol.CID{someRoot}, members)
-		play(r, func(a Ask, _ time.Time) (Reply, time.Duration) {
+		effecttest.Play(r, noon, func(a Ask, _ time.Time) (Reply, time.Duration) {
 			for i, id := range ids[:len(c.holds)] {
 				if a.To == id {
-					return reply(a, 1, c.holds[i]), time.Millisecond
+					return effecttest.HeldReply(a, 1, c.holds[i]), time.Millisecond
 				}
 			}
 			return Reply{}, 0

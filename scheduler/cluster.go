@@ -4,12 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
+	"github.com/meshnode/meshnode/scheduler/internal/member"
 )
 
 // cluster is a coordinator's view of the nodes. Only update changes it.
@@ -50,7 +51,7 @@ func (cl *cluster) update(now time.Time, nodes []Node) viewChange {
 		} else if known[at].Boot != n.Boot {
 			change.restarted[n.ID] = true
 		}
-		if n.stores() && !cl.cannotRead(&n) {
+		if n.Stores() && !cl.cannotRead(&n) {
 			storing = append(storing, n.ID)
 		}
 	}
@@ -80,16 +81,16 @@ func departed(alive map[peer.ID]bool, lists ...[]Node) []Node {
 // but while it drains only for as long as no other node may lead.
 func (cl *cluster) coordinators() []peer.ID {
 	submitter := cl.plan.Manifest.Submitter
-	leads := func(n Node) bool { return n.ID == submitter && (n.stores() || cl.plan.Uncommitted()) }
+	leads := func(n Node) bool { return n.ID == submitter && (n.Stores() || cl.plan.Uncommitted()) }
 	if !cl.plan.Manifest.Early || !slices.ContainsFunc(cl.live, leads) {
 		return cl.byRank
 	}
-	return append([]peer.ID{submitter}, without(cl.byRank, submitter)...)
+	return append([]peer.ID{submitter}, lists.Without(cl.byRank, submitter)...)
 }
 
 // isLive reports whether a chosen node is live and has not restarted.
 func (cl *cluster) isLive(c protocol.Chosen) bool {
-	n, live := findNode(cl.live, c.ID)
+	n, live := member.Find(cl.live, c.ID)
 	return live && n.Boot == c.Boot
 }
 
@@ -113,7 +114,7 @@ func (cl *cluster) capable(stage int) []Node {
 
 // whyNoNode explains why no live node can run a stage.
 func (cl *cluster) whyNoNode(stage int) string {
-	if why := whyPaused(cl.live, cl.plan.Manifest, stage); why != "" {
+	if why := member.WhyPaused(cl.live, cl.plan.Manifest, stage); why != "" {
 		return why
 	}
 	needs := NeedsOf(cl.plan.Manifest, stage)
@@ -132,35 +133,6 @@ func (cl *cluster) whyNoNode(stage int) string {
 		}
 		return n.Can(needs)
 	}))
-}
-
-// maxReasons is the number of nodes that Reasons lists.
-const maxReasons = 3
-
-// Reasons lists a few nodes, each with the reason that it cannot run a task. If it must leave nodes out, it
-// begins with those that repeat a reason.
-func Reasons(nodes []Node, why func(*Node) string) string {
-	if len(nodes) == 0 {
-		return "no live node is known"
-	}
-	var parts []string
-	listed := map[string]bool{}
-	for i := 0; i < len(nodes) && len(parts) < maxReasons; i++ {
-		reason := why(&nodes[i])
-		othersSuffice := len(nodes)-i > maxReasons-len(parts)
-		if listed[reason] && othersSuffice {
-			continue
-		}
-		listed[reason] = true
-		parts = append(parts, fmt.Sprintf("node %s: %s", nodes[i].ID, reason))
-	}
-	switch more := len(nodes) - maxReasons; {
-	case more == 1:
-		parts = append(parts, "and 1 more node")
-	case more > 1:
-		parts = append(parts, fmt.Sprintf("and %d more nodes", more))
-	}
-	return strings.Join(parts, "; ")
 }
 
 // partitionWait is how long a coordinator refrains from failing a job after it sees fewer nodes
@@ -182,4 +154,24 @@ func (cl *cluster) countNodes(now time.Time) {
 // mayBePartitioned reports whether this node may be cut off from the others.
 func (cl *cluster) mayBePartitioned(now time.Time) bool {
 	return !cl.fewSince.IsZero() && now.Sub(cl.fewSince) < partitionWait
+}
+
+// A node of an earlier release cannot read a manifest of version protocol.ManifestCoordinated. Submission
+// fails while such a node stores data, but it may join later. For such a job it is then neither a
+// coordinator nor a worker, and the job's state says what that costs.
+
+// cannotRead reports whether a node's release is too old for the job.
+func (cl *cluster) cannotRead(n *Node) bool { return n.Outdated && cl.plan.Manifest.Coordinated() }
+
+// describeOutdated adds the storing nodes that cannot read an open job to its state, and lowers the
+// copies if too few others are left.
+func (cl *cluster) describeOutdated(st *protocol.JobState) {
+	for _, n := range cl.live {
+		if n.Stores() && cl.cannotRead(&n) && len(st.Outdated) < protocol.MaxSources {
+			st.Outdated = append(st.Outdated, n.ID)
+		}
+	}
+	if len(st.Outdated) > 0 {
+		st.Copies = min(st.Copies, len(cl.storing))
+	}
 }

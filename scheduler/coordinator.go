@@ -9,20 +9,15 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
 
 // Timeouts and limits of a coordinator. Those that peers must agree on are in package protocol.
 const (
-	// bidWait is how long to wait for bids, in addition to the longest measured round-trip time to
-	// the bidders. maxTrip caps that round-trip time.
-	bidWait = 150 * time.Millisecond
-	maxTrip = 2 * time.Second
 	// awardGrace is how long an award takes at most to reach a node that is not stalled.
 	awardGrace = time.Second
 	// idleWait is the minimum delay before a node that was full or refused is asked again.
 	idleWait = 50 * time.Millisecond
-	// fullWait is the maximum delay before a full node is asked again.
-	fullWait = time.Second
 	// settleEvery is the interval between attempts to replicate the result.
 	settleEvery = 2 * time.Second
 	// maxOffers bounds the open offers for one job.
@@ -147,7 +142,7 @@ func (s *Steward) SetNodes(now time.Time, nodes []Node) []Effect {
 // ended, so that they can forget it.
 func (s *Steward) Involved() []peer.ID {
 	workers := slices.Sorted(maps.Keys(s.plan.Ledger.workers()))
-	return appendNew(workers, s.claims.holders()...)
+	return lists.AppendNew(workers, s.claims.holders()...)
 }
 
 // Fellow records a heartbeat from another coordinator that knows the job.

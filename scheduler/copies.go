@@ -7,6 +7,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
 
 const (
@@ -51,5 +52,5 @@ func CopiesOf(job protocol.CID, m *protocol.Manifest, k protocol.Key, size int64
 
 // Targets returns, in order, the nodes that self should ask to store copies.
 func (c Copies) Targets(self peer.ID, storing []peer.ID) []peer.ID {
-	return without(Rank(c.Key, storing), self)
+	return lists.Without(Rank(c.Key, storing), self)
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
 
 // Dependencies tracks the jobs that must meet their conditions before a job starts; see protocol.Manifest.After.
@@ -38,7 +39,7 @@ func (d *Dependencies) Observe(job protocol.CID, st *protocol.JobState) {
 	if d.waiting == nil {
 		d.waiting = map[protocol.CID]string{}
 	}
-	d.unknown = without(d.unknown, job)
+	d.unknown = lists.Without(d.unknown, job)
 	if st == nil {
 		d.unknown = append(d.unknown, job)
 		d.waiting[job] = fmt.Sprintf("job %s, which no live node knows", job)
@@ -96,8 +97,8 @@ func metBy(f *protocol.Fact) []int {
 func (d *Dependencies) apply(f *protocol.Fact) {
 	for _, i := range metBy(f) {
 		if i >= 0 && i < len(d.all) {
-			d.pending = without(d.pending, d.all[i])
-			d.unrecorded = without(d.unrecorded, d.all[i])
+			d.pending = lists.Without(d.pending, d.all[i])
+			d.unrecorded = lists.Without(d.unrecorded, d.all[i])
 		}
 	}
 }
@@ -119,7 +120,7 @@ func (d *Dependencies) record(job protocol.CID, started bool) []Effect {
 			met.Jobs = append(met.Jobs, i)
 		}
 	}
-	return []Effect{Record{protocol.Fact{Job: job, Kind: protocol.Cleared, Met: met}}}
+	return []Effect{Record{Fact: protocol.Fact{Job: job, Kind: protocol.Cleared, Met: met}}}
 }
 
 // decide returns what a blocked job waits for, or the effect that ends it.

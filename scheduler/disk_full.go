@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/worker"
 )
 
 // A full disk affects only its own node. Other nodes run the tasks, and copies go where there is
@@ -29,21 +30,6 @@ func OutputWait(m *protocol.Manifest, stage int, ran time.Duration) time.Duratio
 	return max(minOutputWait, ran)
 }
 
-// SetRoom sets the reason that this node has no space for results, or "" if it has space. A full
-// worker does not bid or steal, and returns its queued tasks. Running tasks continue, because there
-// may be space by the time they finish.
-func (w *Worker) SetRoom(why string) []Effect {
-	became := why != "" && w.full == ""
-	w.full = why
-	if !became {
-		return nil
-	}
-	return w.emptyQueue().effects()
-}
-
-// accepts reports whether the worker accepts new tasks.
-func (w *Worker) accepts() bool { return !w.draining && !w.paused && w.full == "" }
-
 func lackedRoom(run *protocol.Failure) bool {
 	return run.Kind == protocol.FailHost && run.Code == protocol.NoRoom
 }
@@ -51,6 +37,6 @@ func lackedRoom(run *protocol.Failure) bool {
 // blamesHost reports whether a failure suggests that its node is broken.
 func blamesHost(run *protocol.Failure) bool {
 	lackedResources := run.Memory > 0 || lackedRoom(run)
-	byProgram := isUnavailable(run) || triesAgain(run)
+	byProgram := worker.IsUnavailable(run) || triesAgain(run)
 	return run.Kind == protocol.FailHost && !lackedResources && !byProgram
 }

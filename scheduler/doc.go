@@ -3,23 +3,6 @@
 // The package is low-level: a node and the simulator drive these machines. To run jobs, use package
 // node.
 //
-// These run a job:
-//
-//   - [Ledger] is the set of signed receipts and facts that a node knows about a job.
-//   - [Plan] derives from a ledger which tasks are done, which are ready, and the job's root.
-//   - [Steward] is the job's coordinator. It offers tasks to workers and awards them to bidders.
-//   - [Worker] queues, starts and steals the tasks of one node, and gathers the seats of ranks.
-//   - [Courier] resends receipts and facts until the coordinators acknowledge them.
-//
-// These manage data:
-//
-//   - [Placement] copies content to enough nodes and verifies the copies. [Commit] uses it for a
-//     job's inputs, and [Settlement] for its result.
-//   - [Release] decides when a job's inputs may be dropped.
-//   - [Repair] restores missing copies.
-//   - [Access] reads or writes one replicated entry through a quorum, and [Promises] is the state
-//     of a replica in that protocol.
-//
 // A method takes the current time and an event, and returns effects for the caller to carry out:
 // messages to send, tasks to start or stop, facts to record. The machines start no goroutines, read
 // no clock, use only the random source that they are given, and do not depend on map order, so a
@@ -27,4 +10,54 @@
 // project's documentation.
 //
 // No machine is safe for concurrent use.
+//
+// # What is known about a job
+//
+//   - [Ledger] is the set of signed receipts and facts (ledger.go, facts.go). [Courier] resends them until the
+//     coordinators have them, and [Reconciler] compares the ledgers of ended jobs.
+//   - [Plan] derives from a ledger which tasks are done, which are ready, and the job's root (plan.go, ready.go,
+//     result.go, final.go, loss.go, state.go). votes.go and verify.go decide between different results.
+//   - [Lay] turns a description of a job into its stages, and [Release] decides when its inputs may be dropped.
+//
+// # The coordinator
+//
+// [Steward] is a job's coordinator on one node. coordinator.go creates its parts and passes events to them, and
+// tick.go asks them in order:
+//
+//  1. The role: is this node in charge? (role.go)
+//  2. The dependencies: may the job start? (dependencies.go)
+//  3. The controller: what should run, and has the job failed? (controller.go)
+//  4. The placer: where should it run? (placer.go)
+//
+// The controller and the placer are chosen once. Rules that are only a value are in [protocol.Traits].
+//
+//	Job                           Controller                    Placer
+//	dataflow, commands, script    batch (controller.go)         auction (auction.go, award.go, tickets.go)
+//	  with a start time           delayedBatch (start_times.go)
+//	  with ranks                                                gang (gang*.go)
+//	  at most once, or a shell    onceBatch (once_control.go)   chosenPlacer (once_control.go)
+//	schedule                      schedule (schedule.go)        auction or gang
+//	service                       supervisor (service*.go)      spreader (service_place.go)
+//
+// All of them share these parts:
+//
+//   - Who holds which task: claim*.go, offers.go and assign.go.
+//   - Which nodes are asked, and which bids win: cluster.go, strategy.go, backoffs.go, locality.go, router.go,
+//     transfer.go and spill.go.
+//   - Slow and failed runs: speculate.go, take_back.go, retry.go, attempts.go, space.go and judge.go.
+//   - Explanations: waiting.go and history.go.
+//
+// # Packages below this one
+//
+// The rest is in scheduler/internal, and the files aliases_*.go export it.
+//
+//	worker       [Worker] queues, starts and steals the tasks of one node, and gathers the seats of ranks.
+//	placement    [Placement] copies content to enough nodes, for a [Commit] or a [Settlement].
+//	repair       [Repair] restores missing copies.
+//	quorum       [Access] reads or writes one replicated entry, and [Promises] is the state of a replica.
+//	rendezvous   [Rank] orders the nodes for a job, a piece of content or an entry.
+//	member       [Node] describes a node, and says which tasks it can run.
+//	effect       Each kind of [Effect].
+//
+// Packages alloc, timing and lists hold what several of these need.
 package scheduler

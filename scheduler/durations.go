@@ -1,33 +1,12 @@
 package scheduler
 
 import (
-	"math"
 	"slices"
 	"time"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/timing"
 )
-
-// average is the mean of durations.
-type average struct {
-	sum time.Duration
-	n   int
-}
-
-// add adds a duration, which may come from a peer. The sum saturates, because an overflow would
-// produce negative estimates that other nodes reject.
-func (a *average) add(d time.Duration) {
-	d = min(max(d, 0), protocol.MaxEstimate)
-	a.sum += min(d, math.MaxInt64-a.sum)
-	a.n++
-}
-
-func (a average) mean() time.Duration {
-	if a.n == 0 {
-		return 0
-	}
-	return a.sum / time.Duration(a.n)
-}
 
 // maxDurations bounds the samples of a distribution. The latest ones are enough to detect slow
 // tasks.
@@ -35,7 +14,7 @@ const maxDurations = 1024
 
 // durations is the distribution of the run times in a stage.
 type durations struct {
-	average
+	timing.Average
 	recent []time.Duration // a ring buffer once it is full
 	sorted []time.Duration // a sorted cache of recent; nil if out of date
 }
@@ -49,9 +28,9 @@ func (d *durations) add(took time.Duration) {
 	if len(d.recent) < maxDurations {
 		d.recent = append(d.recent, took)
 	} else {
-		d.recent[d.n%maxDurations] = took
+		d.recent[d.N%maxDurations] = took
 	}
-	d.average.add(took)
+	d.Average.Add(took)
 	d.sorted = nil
 }
 

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/testkit/replay"
 )
 
 func TestScriptsStartByPriorityAndSubmission(t *testing.T) {
@@ -37,7 +39,7 @@ func TestScriptsStartByPriorityAndSubmission(t *testing.T) {
 // twice their run times. The slots must be busy for as long as jobs wait.
 func TestSimulationOfAMixedTrace(t *testing.T) {
 	const nodes, slots = 4, 8
-	for seed := range uint64(1 + *seeds/300) {
+	for seed := range uint64(1 + replay.Seeds()/300) {
 		b := newBatchSim(t, seed, nodes, slots)
 		b.loss = 0.002 * float64(seed%2)
 		var jobs []*batchJob

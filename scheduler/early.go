@@ -27,7 +27,7 @@ const (
 func CommitDelay(bytes int64, nodes []Node) time.Duration {
 	rate := float64(assumedRate)
 	for i := range nodes {
-		rate = min(rate, nodes[i].rate())
+		rate = min(rate, rateOf(&nodes[i]))
 	}
 	if travelTime(float64(bytes), rate) <= cheapCommit {
 		return 0

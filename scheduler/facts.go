@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
 
 // Limits on the facts in a ledger. When a limit is exceeded, the lowest facts are kept, in an order
@@ -109,7 +110,7 @@ func insertBounded(list []statement, s statement, limit int, order func(a, b sta
 	if found || at == limit {
 		return list, false
 	}
-	return first(limit, slices.Insert(list, at, s)), true
+	return lists.First(limit, slices.Insert(list, at, s)), true
 }
 
 // dropLast drops the failed run that sorts last by weight, and returns its ID.

@@ -10,16 +10,13 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/member"
+	"github.com/meshnode/meshnode/scheduler/internal/timing"
 )
 
 // turnGrain is the resolution of the time of a turn. Tasks whose turns come together, as they do when
 // another starts, then go in the order of their submission.
 const turnGrain = 5 * time.Second
-
-// hasRanks reports whether the tasks of a stage run on several nodes at once.
-func hasRanks(m *protocol.Manifest, stage int) bool {
-	return m.Ranks.Nodes > 0 && len(m.Stages[stage].Steps) > 0
-}
 
 // gang is the placer of a job with ranks. It hands out one such task at a time. It keeps a ticket on
 // every node that could run a rank, and tells some of them to hold room. When enough nodes are ready, it
@@ -97,7 +94,7 @@ type withoutRanks struct {
 	manifest *protocol.Manifest
 }
 
-func (r withoutRanks) skips(k protocol.Key) bool { return hasRanks(r.manifest, k.Stage) }
+func (r withoutRanks) skips(k protocol.Key) bool { return member.HasRanks(r.manifest, k.Stage) }
 
 func (g *gang) giveUp() []Effect { return append(g.auction.giveUp(), g.leaveQueues()...) }
 
@@ -122,7 +119,7 @@ func (g *gang) tick(now time.Time) (out []Effect, waiting string) {
 		out = g.awardSeats(now)
 	}
 	keys := g.assigner.throttle(now, g.plan.Ready(1, func(k protocol.Key) bool {
-		if !hasRanks(g.plan.Manifest, k.Stage) {
+		if !member.HasRanks(g.plan.Manifest, k.Stage) {
 			return true
 		}
 		return g.retries.delayed(now, k) || g.assigner.taken(k) || g.plan.closed(k)
@@ -140,7 +137,7 @@ func (g *gang) tick(now time.Time) (out []Effect, waiting string) {
 		g.gangWait = gangWait{id: g.rng.Uint64() | 1, asked: map[peer.ID]seatQuery{}}
 	}
 	if g.surveyEnds.IsZero() {
-		g.surveyEnds = now.Add(bidWait + longestTrip(nodes))
+		g.surveyEnds = now.Add(timing.BidWait + longestTrip(nodes))
 	}
 	g.task = keys[0]
 	out = append(out, g.forgetLost(now, nodes)...)
@@ -162,7 +159,7 @@ func (g *gang) eligible(k protocol.Key) []Node {
 	nodes := slices.DeleteFunc(g.cluster.capable(k.Stage), func(n Node) bool {
 		return n.Guest || g.space.bars(n.ID) || g.leftOut[n.ID] != ""
 	})
-	if large := withMemory(nodes, g.plan.retryMemory(k)); len(large) >= g.ranks() {
+	if large := member.WithMemory(nodes, g.plan.retryMemory(k)); len(large) >= g.ranks() {
 		return large
 	}
 	return nodes
@@ -205,7 +202,7 @@ func (g *gang) renew(now time.Time, nodes []Node) (out []Effect) {
 }
 
 func (g *gang) offerSeat(now time.Time, to peer.ID, terms seatTerms, attempt uint64) Effect {
-	g.asked[to] = seatQuery{seatTerms: terms, renew: now.Add(fullWait), answered: g.asked[to].answered}
+	g.asked[to] = seatQuery{seatTerms: terms, renew: now.Add(timing.FullWait), answered: g.asked[to].answered}
 	stage := g.task.Stage
 	return Send{To: to, Message: &protocol.Offer{
 		Job: g.plan.Job, Reservation: g.id, Tasks: 1, Stage: stage, Needs: NeedsOf(g.plan.Manifest, stage), Turn: g.assigner.turnFor(g.task),
@@ -244,7 +241,7 @@ func (g *gang) chooseReady(now time.Time, nodes []Node) []Node {
 
 // reserve asks the nodes of a new attempt to reserve their seats.
 func (g *gang) reserve(now time.Time, nodes []Node) (out []Effect) {
-	o := &offer{keys: []protocol.Key{g.task}, bids: map[peer.ID]*protocol.Bid{}, closes: now.Add(fullWait + longestTrip(nodes))}
+	o := &offer{keys: []protocol.Key{g.task}, bids: map[peer.ID]*protocol.Bid{}, closes: now.Add(timing.FullWait + longestTrip(nodes))}
 	g.attempt = g.rng.Uint64() | 1
 	g.reserving = o
 	for _, n := range nodes {

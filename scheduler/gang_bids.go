@@ -9,6 +9,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/member"
+	"github.com/meshnode/meshnode/scheduler/internal/timing"
+	"github.com/meshnode/meshnode/scheduler/internal/worker"
 )
 
 // This file handles what the nodes answer a gang, and explains that to users.
@@ -40,16 +43,16 @@ func (g *gang) answered(now time.Time, from peer.ID, b *protocol.Bid) bool {
 	g.space.bid(from, b)
 	g.backoffs.forgetRefusal(from)
 	if b.Refusal != "" {
-		g.backoffs.refuse(from, protocol.Cut(b.Refusal, protocol.MaxName), now.Add(fullWait))
+		g.backoffs.refuse(from, protocol.Cut(b.Refusal, protocol.MaxName), now.Add(timing.FullWait))
 	}
 	q, before := g.asked[from], g.places.at[from]
 	q.answered = true
 	if b.Ticket == nil {
 		g.places.forget(from)
 	} else {
-		n, _ := findNode(g.cluster.live, from)
+		n, _ := member.Find(g.cluster.live, from)
 		g.places.set(from, issued{*b.Ticket, g.id, n.Boot, now})
-		q.renew = now.Add(renewAfter(true, b.Ticket.Place))
+		q.renew = now.Add(worker.RenewAfter(true, b.Ticket.Place))
 	}
 	if b.Wake {
 		q.renew = now // the node keeps the room until the next offer
@@ -61,7 +64,7 @@ func (g *gang) answered(now time.Time, from peer.ID, b *protocol.Bid) bool {
 	case !g.surveyed:
 		return g.allAnswered()
 	}
-	return b.Wake || g.places.at[from].standing() != before.standing()
+	return b.Wake || !g.places.at[from].standsLike(before)
 }
 
 // allAnswered reports whether every node that was asked has answered once.
@@ -87,7 +90,7 @@ func (g *gang) whyIdle(now time.Time) wait {
 func (g *gang) whyTooFew(stage int, eligible []Node) string {
 	needs := NeedsOf(g.plan.Manifest, stage)
 	others := slices.DeleteFunc(slices.Clone(g.cluster.live), func(n Node) bool {
-		_, found := findNode(eligible, n.ID)
+		_, found := member.Find(eligible, n.ID)
 		return found || n.Guest
 	})
 	for _, n := range g.cluster.gone {

@@ -9,12 +9,14 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
 
 // This file decides which nodes hold room for a task with ranks.
 
-func (t issued) standing() standing {
-	return standing{ready: t.Ready, canHold: t.CanHold, leads: t.Leads}
+// standsLike reports whether two tickets agree in all that a coordinator must act on at once.
+func (t issued) standsLike(other issued) bool {
+	return t.Ready == other.Ready && t.CanHold == other.CanHold && t.Leads == other.Leads
 }
 
 // wait returns how much longer the node expects the task to wait.
@@ -38,16 +40,16 @@ func (ts *tickets) chooseHolders(now time.Time, n int) {
 	}
 	sooner := func(a, b peer.ID) int {
 		x, y := ts.at[a], ts.at[b]
-		return cmp.Or(trueFirst(x.CanHold, y.CanHold), trueFirst(x.Ready, y.Ready), cmp.Compare(x.wait(now), y.wait(now)), cmp.Compare(a, b))
+		return cmp.Or(lists.TrueFirst(x.CanHold, y.CanHold), lists.TrueFirst(x.Ready, y.Ready), cmp.Compare(x.wait(now), y.wait(now)), cmp.Compare(a, b))
 	}
 	ts.holders = slices.DeleteFunc(ts.holders, func(id peer.ID) bool { return ts.at[id].Blocked })
 	slices.SortFunc(usable, sooner)
-	others := without(usable, ts.holders...)
+	others := lists.Without(usable, ts.holders...)
 	missing := n - len(ts.holders)
 	ts.holders = append(ts.holders, others[:missing]...)
 	slices.SortFunc(ts.holders, sooner)
 	mayMove, moved := now.Sub(ts.moved) >= minHold<<min(ts.moves, 24), false
-	for i, id := range first(n, others[missing:]) {
+	for i, id := range lists.First(n, others[missing:]) {
 		better, worst := ts.at[id], ts.at[ts.holders[n-1-i]]
 		if !better.CanHold {
 			break
@@ -66,17 +68,6 @@ func (ts *tickets) chooseHolders(now time.Time, n int) {
 		ts.moves++
 		ts.moved = now
 	}
-}
-
-// trueFirst compares two booleans, so that true sorts before false.
-func trueFirst(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return -1
-	}
-	return 1
 }
 
 // leadsSomewhere reports whether the task has its turn on a node that holds room for it.

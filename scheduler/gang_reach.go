@@ -7,13 +7,16 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
+	"github.com/meshnode/meshnode/scheduler/internal/member"
+	"github.com/meshnode/meshnode/scheduler/internal/worker"
 )
 
 // Two nodes may both reach a coordinator, but not each other. This file keeps them out of the same attempt.
 const (
 	// minApart is how long two such nodes are kept apart. It doubles each time that they fail again, up to
 	// maxApart.
-	minApart = 2 * seatSilence
+	minApart = 2 * worker.SeatSilence
 	maxApart = 5 * time.Minute
 	// maxBrokenLinks bounds the links that a job remembers. The oldest is forgotten first.
 	maxBrokenLinks = 2 * protocol.MaxRanks
@@ -40,7 +43,7 @@ func (g *gang) returned(now time.Time, from peer.ID, m *protocol.Return) {
 			g.broken = slices.Delete(g.broken, at, at+1)
 		}
 		link.until = now.Add(link.apart)
-		g.broken = slices.Insert(first(maxBrokenLinks-1, g.broken), 0, link)
+		g.broken = slices.Insert(lists.First(maxBrokenLinks-1, g.broken), 0, link)
 	}
 }
 
@@ -48,8 +51,8 @@ func (g *gang) returned(now time.Time, from peer.ID, m *protocol.Return) {
 // that have the most broken links. It maps each to a node that it cannot reach.
 func (g *gang) leaveOut(now time.Time, nodes []Node) map[peer.ID]peer.ID {
 	links := slices.DeleteFunc(slices.Clone(g.broken), func(l brokenLink) bool {
-		_, hasFrom := findNode(nodes, l.from)
-		_, hasTo := findNode(nodes, l.to)
+		_, hasFrom := member.Find(nodes, l.from)
+		_, hasTo := member.Find(nodes, l.to)
 		return !hasFrom || !hasTo || !now.Before(l.until)
 	})
 	out := map[peer.ID]peer.ID{}

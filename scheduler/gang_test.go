@@ -10,7 +10,10 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/testkit/needs"
+	"github.com/meshnode/meshnode/internal/testkit/replay"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
+	"github.com/meshnode/meshnode/scheduler/internal/worker"
 )
 
 func TestRanksStartWithinRoundTrips(t *testing.T) {
@@ -113,7 +116,7 @@ func TestTooFewNodesHoldNoRoom(t *testing.T) {
 		b.submit(batchJob{on: "a", length: 10 * time.Second})
 		wide := b.submit(batchJob{ranks: 3, length: time.Second})
 		b.advance(5 * time.Second)
-		lose(b, without([]peer.ID{"b", "c"}, wide.steward.self)[0])
+		lose(b, lists.Without([]peer.ID{"b", "c"}, wide.steward.self)[0])
 		b.advance(3 * time.Second)
 		wantWaiting(t, b, wide, "it needs 3 nodes at once, but only 2 can run it now", why)
 		narrow := b.submit(batchJob{length: time.Second})
@@ -121,7 +124,7 @@ func TestTooFewNodesHoldNoRoom(t *testing.T) {
 			b.finish(3*time.Second, narrow)
 		}
 		for id, w := range b.workers {
-			if w.waitlist.lead != nil {
+			if worker.Inspect(w).HasLead {
 				t.Errorf("%s: node %s holds room", why, string(id))
 			}
 		}
@@ -142,11 +145,11 @@ func TestRanksHoldNoRoomBehindAService(t *testing.T) {
 
 func TestRanksHoldNoRoomBehindAnEndlessScript(t *testing.T) {
 	b := newBatchSim(t, 1, 2, 1)
-	endless := b.submit(batchJob{on: "a", length: minEndless + time.Minute})
+	endless := b.submit(batchJob{on: "a", length: worker.MinEndless + time.Minute})
 	wide := b.submit(batchJob{ranks: 2, length: time.Second})
 	b.advance(5 * time.Second)
 	narrow := b.submit(batchJob{tasks: 100, length: 10 * time.Second})
-	if b.advance(minEndless - 10*time.Second); len(narrow.starts) > 0 {
+	if b.advance(worker.MinEndless - 10*time.Second); len(narrow.starts) > 0 {
 		t.Error("the job holds no room behind a young script")
 	}
 	if b.advance(10 * time.Second); len(narrow.starts) == 0 {
@@ -157,9 +160,9 @@ func TestRanksHoldNoRoomBehindAnEndlessScript(t *testing.T) {
 	b.finish(15*time.Second, wide)
 }
 
-// At any time, one of the nodes runs a script that is older than minEndless.
+// At any time, one of the nodes runs a script that is older than worker.MinEndless.
 func TestLongScriptsDoNotStarveRanks(t *testing.T) {
-	const length = 2*minEndless + 2*time.Minute
+	const length = 2*worker.MinEndless + 2*time.Minute
 	b := newBatchSim(t, 1, 2, 1)
 	b.submit(batchJob{on: "a", tasks: 100, length: length})
 	b.advance(length / 2)
@@ -175,18 +178,18 @@ func TestRanksAvoidNodesThatCannotReachEachOther(t *testing.T) {
 		}
 		b.followViews()
 		j := b.submit(batchJob{ranks: ranks, length: time.Second})
-		pair := without([]peer.ID{"a", "b", "c"}, j.steward.self)
+		pair := lists.Without([]peer.ID{"a", "b", "c"}, j.steward.self)
 		b.hosts[pair[0]].cutOff = pair[1:]
 		j.steward.plan.Manifest.Submitter = j.steward.self // so that the first rank is on one of the pair
 		if ranks == 2 {
 			b.after(time.Second, func() { b.pause(j.steward.self, 4*time.Second) }) // so that the pair is tried first
-			b.finish(seatSilence+10*time.Second, j)
+			b.finish(worker.SeatSilence+10*time.Second, j)
 			if len(j.steward.placer.(*gang).broken) != 1 {
 				t.Errorf("the job has found the broken links %v", j.steward.placer.(*gang).broken)
 			}
 			continue
 		}
-		b.advance(seatSilence + 5*time.Second)
+		b.advance(worker.SeatSilence + 5*time.Second)
 		wantWaiting(t, b, j, "only 2 can run it now", "cannot reach each other")
 		if w := b.workers[j.steward.self]; w.Waiting() {
 			t.Error("the job holds room")
@@ -319,7 +322,7 @@ func ranksScenario(seed uint64) scenario { return scenario{seed: seed, class: "r
 // TestSimulationOfRanksKeepsSlotsBusy uses time limits of up to twice the run times.
 func TestSimulationOfRanksKeepsSlotsBusy(t *testing.T) {
 	needs.Time(t, "a trace takes seconds")
-	eachSeed(t, max(1, *seeds/seedsPerTrace), ranksScenario, func(c scenario) error {
+	eachSeed(t, max(1, replay.Seeds()/seedsPerTrace), ranksScenario, func(c scenario) error {
 		b := newBatchSim(t, c.seed, 6, 4)
 		b.loss = 0.002 * float64(c.seed%2)
 		jobs := b.submitMix(200, true)
@@ -365,7 +368,7 @@ func runRanksWithFaults(t *testing.T, c scenario) error {
 }
 
 func TestSimulationOfRanksWithFaults(t *testing.T) {
-	eachSeed(t, *seeds, ranksScenario, func(c scenario) error { return runRanksWithFaults(t, c) })
+	eachSeed(t, replay.Seeds(), ranksScenario, func(c scenario) error { return runRanksWithFaults(t, c) })
 }
 
 func TestCheckersCatchMutationsOfRanks(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
 
 const (
@@ -81,7 +82,7 @@ func (s *Steward) Story(task *protocol.Key, from int) []protocol.Event {
 		}
 		out = append(out, e)
 	}
-	return first(protocol.MaxStoryPage, out[min(from, len(out)):])
+	return lists.First(protocol.MaxStoryPage, out[min(from, len(out)):])
 }
 
 // Now describes the current state of the job, or of one task, and what it is waiting for.

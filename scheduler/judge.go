@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/worker"
 )
 
 // judge decides when a job ends without a result. It only returns effects: the job has failed once the
@@ -140,4 +141,42 @@ func (j *judge) endStopped(now time.Time) []Effect {
 		text += ": " + why
 	}
 	return j.plan.conclude(text)
+}
+
+// failedBy returns the effect that fails the job because of a failed run of task k.
+func (p *Plan) failedBy(k protocol.Key, f *protocol.Fact) Conclude {
+	end := Conclude{Job: p.Job, Text: p.failureMessage(k, f), Cause: f.Run.Cause}
+	if end.Cause == protocol.CauseExit {
+		end.ExitStatus = f.Run.Code
+	}
+	return end
+}
+
+// noNodeAvailable returns the reason to fail a job that no node can run, or "". A job waits instead
+// if it has made progress, or if a node that has not tried it may return.
+func (j *judge) noNodeAvailable() string {
+	if m := j.plan.Manifest; j.plan.Done() > 0 || len(m.Content) == 0 && !m.HasBinary() {
+		return ""
+	}
+	tried := map[peer.ID]bool{}
+	var last *protocol.Fact
+	for _, k := range j.plan.Ledger.facts.failedTasks() {
+		for _, f := range j.plan.Ledger.Failures(k) {
+			if worker.IsUnavailable(f.Run) {
+				tried[f.By], last = true, f
+			}
+		}
+	}
+	if last == nil {
+		return ""
+	}
+	needs := NeedsOf(j.plan.Manifest, last.Run.Task.Stage)
+	untried := func(n Node) bool {
+		n.Draining = false // a node drains before an orderly stop
+		return !tried[n.ID] && n.Can(needs) == ""
+	}
+	if slices.ContainsFunc(j.cluster.live, untried) || slices.ContainsFunc(j.cluster.gone, untried) {
+		return ""
+	}
+	return protocol.Cut("no node can run the job: "+j.plan.failureMessage(last.Run.Task, last), protocol.MaxText)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
 
 // maxReceiptsPerTask bounds the receipts that a hostile member can make other nodes store.
@@ -277,7 +278,7 @@ func (l *Ledger) LackedBy(a *protocol.Announce) []*protocol.Done {
 
 // Lacks reports whether the announcer holds something that this ledger does not.
 func (l *Ledger) Lacks(a *protocol.Announce) bool {
-	for s, bits := range first(len(l.tasks.tasks), a.Have) {
+	for s, bits := range lists.First(len(l.tasks.tasks), a.Have) {
 		for i := range min(l.tasks.tasks[s], 8*len(bits)) {
 			if hasBit(bits, i) && l.wants(protocol.Key{Stage: s, Index: i}) {
 				return true
@@ -295,7 +296,7 @@ func (l *Ledger) Lacks(a *protocol.Announce) bool {
 func Batches(job protocol.CID, receipts []protocol.SignedReceipt, facts []protocol.Signed) []*protocol.Done {
 	var out []*protocol.Done
 	for len(receipts) > 0 || len(facts) > 0 {
-		d := &protocol.Done{Job: job, Receipts: first(protocol.MaxReceiptBatch, receipts), Facts: first(protocol.MaxReceiptBatch, facts)}
+		d := &protocol.Done{Job: job, Receipts: lists.First(protocol.MaxReceiptBatch, receipts), Facts: lists.First(protocol.MaxReceiptBatch, facts)}
 		receipts, facts = receipts[len(d.Receipts):], facts[len(d.Facts):]
 		out = append(out, d)
 	}

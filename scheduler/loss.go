@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
 
 // A task whose result no live node holds runs again. In a provenance job the new result may differ,
@@ -17,11 +18,6 @@ import (
 // The fact names receipts rather than a result, because the next run may produce the same result. A
 // lost result keeps counting until it has a replacement, so nothing is repeated if its holder returns
 // before then, or if no unfinished task reads it.
-
-// Record is an effect that adds a fact to the job's ledger. The caller sets its author and time.
-type Record struct{ Fact protocol.Fact }
-
-func (Record) effect() {}
 
 // Checked handles the outcome of a Check for one task: whether any node holds the given result. It
 // does nothing if that result no longer counts.
@@ -36,7 +32,7 @@ func (p *Plan) Checked(k protocol.Key, result protocol.CID, held bool) []Effect 
 	p.Lose(k)
 	out := []Effect{Noted{Job: p.Job, What: "result lost, to be computed again", Task: k}}
 	if loss := p.Ledger.nextLoss(k, result); loss != nil && p.Manifest.Mode != protocol.Strict {
-		out = append(out, Record{protocol.Fact{Job: p.Job, Kind: protocol.Lost, Loss: loss}})
+		out = append(out, Record{Fact: protocol.Fact{Job: p.Job, Kind: protocol.Lost, Loss: loss}})
 	}
 	return out
 }
@@ -56,7 +52,7 @@ func (l *Ledger) nextLoss(k protocol.Key, result protocol.CID) *protocol.Loss {
 		return nil
 	}
 	if last, known := l.facts.losses[k]; known {
-		next.Receipts = first(protocol.MaxLostReceipts, append(next.Receipts, last.open.Loss.Receipts...))
+		next.Receipts = lists.First(protocol.MaxLostReceipts, append(next.Receipts, last.open.Loss.Receipts...))
 	}
 	return next
 }

@@ -53,7 +53,7 @@ func (n *simNode) mutateAward(a *protocol.Award) {
 func (n *simNode) mutateTick() {
 	switch n.s.mutation {
 	case forgetBegun:
-		clear(n.worker.begun)
+		n.worker.Forget(n.s.job)
 	case anyoneBegins:
 		st := n.coordinator
 		for _, k := range sortedKeys(st.once.cache) {

@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/member"
 )
 
 // If a job's policy requests it, a task that runs a program starts at most once (see
@@ -145,28 +146,6 @@ func LostText(id peer.ID) string {
 	return fmt.Sprintf("whether it ran is not known: node %s, the only node allowed to run it, was lost or restarted", id)
 }
 
-// begunTasks holds the at-most-once tasks that have started on this node, by job. An entry stays until its
-// job has expired. Memory suffices, because a restart changes the node's boot ID.
-type begunTasks map[protocol.CID]map[protocol.Key]bool
-
-// add records the start of a task, and reports whether it is the first.
-func (b begunTasks) add(job protocol.CID, k protocol.Key) bool {
-	if b[job][k] {
-		return false
-	}
-	if b[job] == nil {
-		b[job] = map[protocol.Key]bool{}
-	}
-	b[job][k] = true
-	return true
-}
-
-// Forget drops the record of started tasks for a job that has expired and can send no more.
-func (w *Worker) Forget(job protocol.CID) {
-	delete(w.begun, job)
-	w.sizer.forget(job)
-}
-
 // narrowToChosen returns the tasks that have the same chosen node as the first, and that node. It
 // returns no node while that node is absent.
 func (o *onceState) narrowToChosen(keys []protocol.Key, capable []Node) ([]protocol.Key, []Node) {
@@ -177,7 +156,7 @@ func (o *onceState) narrowToChosen(keys []protocol.Key, capable []Node) ([]proto
 			own = append(own, k)
 		}
 	}
-	if n, live := findNode(capable, c.ID); live && n.Boot == c.Boot {
+	if n, live := member.Find(capable, c.ID); live && n.Boot == c.Boot {
 		return own, []Node{n}
 	}
 	return own, nil

@@ -7,6 +7,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/member"
 )
 
 // onceBatch is the controller of a job whose tasks start at most once. A task that has failed or is lost stays
@@ -119,7 +120,7 @@ func (p *chosenPlacer) whyNotStarted(next protocol.Key) wait {
 			p.once.chosen(next).ID, m.Stages[next.Stage].Name)
 		return wait{text, protocol.CauseNoNode}
 	}
-	if why := whyPaused(chosen, m, next.Stage); why != "" {
+	if why := member.WhyPaused(chosen, m, next.Stage); why != "" {
 		return wait{why, protocol.CauseNoNode}
 	}
 	return p.auction.whyRefused(next.Stage, chosen)

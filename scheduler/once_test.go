@@ -10,6 +10,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/testkit/replay"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -30,7 +31,7 @@ func onceScenario(seed uint64) scenario {
 func TestSimulationOnce(t *testing.T) {
 	t.Parallel()
 	var finals, lost atomic.Int64
-	n := *seeds / 3
+	n := replay.Seeds() / 3
 	one := eachSeed(t, n, onceScenario, func(c scenario) error {
 		s := newSim(c)
 		if err := s.run(); err != nil {

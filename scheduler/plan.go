@@ -6,6 +6,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
 
 // Plan derives from a manifest and a ledger which tasks are done, which may run next, and the job's
@@ -247,12 +248,12 @@ func (p *Plan) Holders(k protocol.Key, coordinators []peer.ID) []peer.ID {
 		if e.open.Result != result {
 			continue
 		}
-		out = appendNew(out, e.open.Worker)
+		out = lists.AppendNew(out, e.open.Worker)
 		if e.signed.Block != nil {
-			out = appendNew(out, coordinators...)
+			out = lists.AppendNew(out, coordinators...)
 		}
 	}
-	return first(maxHolders, out)
+	return lists.First(maxHolders, out)
 }
 
 // Result returns the result that counts for task k and its size, or the zero CID.

@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
 
 const (
@@ -113,7 +114,7 @@ func (r *Reconciler) rank(job protocol.CID, j *endedJob) {
 // Due returns the versions to compare now, by peer. Each is returned again later, unless the caller
 // passes it to Agreed.
 func (r *Reconciler) Due(now time.Time) map[peer.ID][]protocol.JobVersion {
-	batch := first(maxRanked, r.unranked)
+	batch := lists.First(maxRanked, r.unranked)
 	r.unranked = r.unranked[len(batch):]
 	for _, job := range batch {
 		if j := r.jobs[job]; j != nil {

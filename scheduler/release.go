@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/timing"
 )
 
 const (
@@ -129,7 +130,7 @@ func (r *Release) Tick(now time.Time) []Effect {
 		}
 	case slices.Min(r.held) >= r.want:
 		r.ended = true
-	case len(r.open) == 0 || now.Sub(r.since) >= replyTimeout:
+	case len(r.open) == 0 || now.Sub(r.since) >= timing.ReplyTimeout:
 		r.refuse(fmt.Sprintf("only %d of %d nodes are known to hold each part of the result", slices.Min(r.held), r.want))
 	}
 	return out
@@ -137,7 +138,7 @@ func (r *Release) Tick(now time.Time) []Effect {
 
 // Answered handles the reply to an Ask. Each node counts once.
 func (r *Release) Answered(now time.Time, a Reply) []Effect {
-	if r.open[a.Ask.To] && a.ok() && len(a.Held) == len(r.held) {
+	if r.open[a.Ask.To] && a.OK() && len(a.Held) == len(r.held) {
 		for i, held := range a.Held {
 			if held {
 				r.held[i]++

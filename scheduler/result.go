@@ -68,3 +68,24 @@ func size(spans []protocol.Span) int {
 
 // DataStage returns the stage whose results, concatenated in order, form the job's result.
 func DataStage(m *protocol.Manifest) int { return m.DataStage() }
+
+// Results returns the distinct results that count for the given tasks, in a fixed order, and a
+// receipt for each.
+func (p *Plan) Results(keys []protocol.Key) ([]protocol.CID, map[protocol.CID]protocol.SignedReceipt) {
+	vouchers := map[protocol.CID]protocol.SignedReceipt{}
+	var out []protocol.CID
+	for _, k := range keys {
+		result, _ := p.Result(k)
+		if _, known := vouchers[result]; known || !result.Defined() {
+			continue
+		}
+		out = append(out, result)
+		for _, e := range p.Ledger.tasks.get(k).receipts {
+			if e.open.Result == result {
+				vouchers[result] = e.signed
+				break
+			}
+		}
+	}
+	return out, vouchers
+}

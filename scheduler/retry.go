@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/timing"
 )
 
 // An input that no live node can provide does not fail the task, nor the job while the input may
@@ -55,7 +56,7 @@ func (r *retries) failed(now time.Time, run *protocol.Failure) {
 		return
 	}
 	times := r.inputs[run.Task].times
-	wait := backoff(minInputBackoff, times, maxInputBackoff)
+	wait := timing.Backoff(minInputBackoff, times, maxInputBackoff)
 	r.inputs[run.Task] = inputBackoff{times: times + 1, until: now.Add(wait), lost: run.Lost}
 	r.unchecked[run.Task] = true
 }
@@ -92,4 +93,17 @@ func (r *retries) checkInputs() []Effect {
 	}
 	clear(r.unchecked)
 	return out
+}
+
+// maxMemoryRetries bounds the runs of a task that end for lack of memory. Each one doubles the
+// reservation, so only nodes that disagree about the largest node can reach it.
+const maxMemoryRetries = 16
+
+// retryMemory returns the bytes that task k must reserve because of its failed runs, or 0.
+func (p *Plan) retryMemory(k protocol.Key) int64 {
+	most := int64(0)
+	for _, f := range p.Ledger.Failures(k) {
+		most = max(most, f.Run.Memory)
+	}
+	return most
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
 
 // router knows where the data of the job's tasks is, and what it costs to run them elsewhere.
@@ -31,7 +32,7 @@ type router struct {
 	traffic  traffic
 }
 
-func (rt *router) setSources(ids []peer.ID) { rt.sources = first(maxHolders, ids) }
+func (rt *router) setSources(ids []peer.ID) { rt.sources = lists.First(maxHolders, ids) }
 
 func (rt *router) setSplits(splits Splits) { rt.locality.reset(splits, rt.plan) }
 
@@ -50,7 +51,7 @@ func (rt *router) near(k protocol.Key) []peer.ID {
 		return rt.split(k).Holders
 	}
 	holds := map[peer.ID]int64{}
-	for _, dep := range first(maxNearInputs, deps) {
+	for _, dep := range lists.First(maxNearInputs, deps) {
 		_, size := rt.plan.Result(dep)
 		for _, id := range rt.plan.Holders(dep, nil) {
 			holds[id] += 1 + size

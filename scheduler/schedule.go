@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
 
 // schedule is the controller of a repeating job. It opens the latest run whose time has come; see [timetable].
@@ -147,7 +148,7 @@ func (s *schedule) openRuns(at time.Time) (runs []int) {
 		}
 	}
 	if run := s.dueRun(at); run != noRun {
-		runs = appendNew(runs, run)
+		runs = lists.AppendNew(runs, run)
 	}
-	return first(protocol.MaxClaims, runs)
+	return lists.First(protocol.MaxClaims, runs)
 }

@@ -5,10 +5,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/peer"
 	"pgregory.net/rapid"
 
 	"github.com/meshnode/meshnode/protocol"
+)
+
+var (
+	someRoot = protocol.NewCID(protocol.CodecRaw, []byte("root"))
+	noon     = time.Unix(1e9, 0)
 )
 
 // TestLedgerJoin checks that merging ledgers is commutative, associative and idempotent (invariant
@@ -100,17 +104,4 @@ func TestStagesAreValid(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-}
-
-// TestRankMovesLittle checks that removing a node leaves the order of the others unchanged.
-func TestRankMovesLittle(t *testing.T) {
-	ids := []peer.ID{"a", "b", "c", "d", "e", "f"}
-	before := Rank("key", ids)
-	for _, gone := range ids {
-		rest := slices.DeleteFunc(slices.Clone(ids), func(id peer.ID) bool { return id == gone })
-		want := slices.DeleteFunc(slices.Clone(before), func(id peer.ID) bool { return id == gone })
-		if got := Rank("key", rest); !slices.Equal(got, want) {
-			t.Errorf("without %s: %v, want %v", gone, got, want)
-		}
-	}
 }

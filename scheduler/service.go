@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
 
 // A service is a job of identical scripts that never finish. Its coordinator keeps only as many of them
@@ -201,7 +202,7 @@ func (sv *supervisor) describe(now time.Time, st *protocol.JobState) {
 	if sv.succession.isActive(now) {
 		st.Service.Successor = sv.succession.Successor
 	}
-	st.Nodes = first(protocol.MaxSources, slices.Compact(slices.Sorted(slices.Values(sv.claims.holders()))))
+	st.Nodes = lists.First(protocol.MaxSources, slices.Compact(slices.Sorted(slices.Values(sv.claims.holders()))))
 	if begun := len(sv.plan.After.pending) == 0; begun && (sv.scaler.level == 0 || sv.restarts.total > 0) {
 		st.State = protocol.StateRunning // although no replica may exist
 	}

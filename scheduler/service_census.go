@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
 
 // This file derives the replicas of a service from its claims, and chooses those to stop.
@@ -121,7 +122,7 @@ func surplus(c *census, target int, preferred []peer.ID) (out []replica) {
 		if r.ready && settled < target {
 			break
 		}
-		left = without(left, r)
+		left = lists.Without(left, r)
 		counts[r.node]--
 		out = append(out, r)
 	}

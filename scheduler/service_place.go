@@ -8,12 +8,14 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
+	"github.com/meshnode/meshnode/scheduler/internal/worker"
 )
 
 const (
 	// noRoomAfter is how long a vacancy must have lasted before the mesh counts as full. A node that has just
-	// become available refuses scripts for gatherFor.
-	noRoomAfter = gatherFor + time.Second
+	// become available refuses scripts for worker.GatherFor.
+	noRoomAfter = worker.GatherFor + time.Second
 	// spreadEvery is how often a service that has two replicas on one node looks for an emptier node.
 	spreadEvery = 10 * time.Second
 )
@@ -94,7 +96,7 @@ func (p *spreader) offer(now time.Time, nodes []Node) []Effect {
 		return nil
 	}
 	a.selector.sortByLoad(ask, held)
-	return a.open(now, keys, first(protocol.OfferFanout, ask), "")
+	return a.open(now, keys, lists.First(protocol.OfferFanout, ask), "")
 }
 
 // bestNodes returns the equally good nodes for the next replica. It waits briefly for one that has room, but is

@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/timing"
 )
 
 const (
@@ -93,7 +94,7 @@ func (r *restartTracker) isSuspect(now time.Time, node peer.ID) bool {
 
 // delay extends the streak, and delays one replacement.
 func (r *restartTracker) delay(now time.Time, wanted int) {
-	wait := backoff(minRestartDelay, r.streak/wanted, maxRestartDelay)
+	wait := timing.Backoff(minRestartDelay, r.streak/wanted, maxRestartDelay)
 	r.delays = lastOf(wanted, append(r.delays, now.Add(wait)))
 	r.streak++
 	r.failed = now

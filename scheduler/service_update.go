@@ -8,6 +8,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
+	"github.com/meshnode/meshnode/scheduler/internal/timing"
 )
 
 // An update is a new service that names its predecessors. Its coordinator observes them, makes all decisions,
@@ -20,7 +22,7 @@ const (
 	// handoverTTL is how long either counts. It outlasts a change of coordinators.
 	handoverTTL = 10 * time.Second
 	// borrowAfter is how long an update must have lacked room. It outlasts the restart of one of its own replicas.
-	borrowAfter = 2 * fullWait
+	borrowAfter = 2 * timing.FullWait
 	// loanTimeout is how long an update waits for the room of a stopped replica, which first finishes its requests
 	// and uses its grace period. If that room does not help, the update asks for none for loanPause.
 	loanTimeout = 2 * time.Minute
@@ -227,7 +229,7 @@ func (r *rollout) borrow(open []*predecessor, own progress) bool {
 		wanted = max(wanted, p.state.Wanted)
 	}
 	for _, p := range open {
-		nodes := among(p.nodes, own.full)
+		nodes := lists.Among(p.nodes, own.full)
 		hasUnready := p.state.Running > p.state.Ready
 		canSpare := ready > 1 || hasUnready || wanted == 1
 		if len(nodes) == 0 || p.state.Running == 0 || !canSpare {

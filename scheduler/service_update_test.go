@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
 
 // updateMesh runs several versions of a service on shared workers, which the simulator of one job cannot. Each
@@ -172,7 +173,7 @@ func (u *updateMesh) runReplicas(v *updateVersion) {
 			r.state = protocol.ReplicaReady
 			w.SetReplica(v.plan.Job, r.task, r.state)
 		default:
-			v.replicas = without(v.replicas, r)
+			v.replicas = lists.Without(v.replicas, r)
 			u.perform(r.node, w.EndReplica(u.now, v.plan.Job, r.task, time.Second, &protocol.Failure{Task: r.task, Text: "exit status 1"}))
 		}
 	}

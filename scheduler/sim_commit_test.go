@@ -120,7 +120,7 @@ func (t simTurns) Tick(now time.Time) []Effect {
 func (t simTurns) SetNodes(now time.Time, _ []peer.ID) []Effect { return nil }
 
 func (t simTurns) Answered(now time.Time, r Reply) []Effect {
-	t.Hedge.Answered(r.Ask.To, r.why())
+	t.Hedge.Answered(r.Ask.To, r.Why())
 	return t.Tick(now)
 }
 

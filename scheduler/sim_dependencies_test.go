@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/testkit/replay"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -68,7 +69,7 @@ func finishDependencies(s *sim) {
 
 func TestSimulationWaitsForDependencies(t *testing.T) {
 	t.Parallel()
-	eachSeed(t, max(1, *seeds/10), dependentScenario, attempt)
+	eachSeed(t, max(1, replay.Seeds()/10), dependentScenario, attempt)
 }
 
 func TestCheckersCatchForgottenDependencies(t *testing.T) {

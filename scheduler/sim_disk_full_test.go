@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/testkit/replay"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -96,7 +97,7 @@ func attemptFreed(c scenario) error {
 // they do not.
 func TestSimulationFreedDisks(t *testing.T) {
 	t.Parallel()
-	eachSeed(t, *seeds/5, newFreedScenario, attemptFreed)
+	eachSeed(t, replay.Seeds()/5, newFreedScenario, attemptFreed)
 	for seed := range seedsFor(discardOutput, 100) {
 		c := newFreedScenario(seed)
 		if c.mutation = discardOutput; attemptFreed(c) != nil {

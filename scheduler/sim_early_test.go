@@ -10,6 +10,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/testkit/replay"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -133,7 +134,7 @@ func (n *simNode) usurp() {
 func TestSimulationEarly(t *testing.T) {
 	t.Parallel()
 	var committed, uncommitted, abandoned atomic.Int64
-	one := eachSeed(t, max(20, *seeds/2), newEarlyScenario, func(c scenario) error {
+	one := eachSeed(t, max(20, replay.Seeds()/2), newEarlyScenario, func(c scenario) error {
 		s, err := attemptEarly(c)
 		switch {
 		case !s.over():

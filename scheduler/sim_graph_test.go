@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
 
 // simJob generates a MapReduce job, or one with an arbitrary graph of stages.
@@ -103,7 +104,7 @@ func (g *grower) some(shuffled bool, n int) []int {
 		}
 	}
 	g.rng.Shuffle(len(out), func(i, j int) { out[i], out[j] = out[j], out[i] })
-	return first(n, out)
+	return lists.First(n, out)
 }
 
 // all returns the stages that have no reader yet.

@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/testkit/replay"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/placement"
 )
 
 // lives lists the scenario classes that cover a job's whole lifetime.
@@ -131,7 +133,7 @@ func awayForDays(s *sim) {
 func TestSimulationLifetimes(t *testing.T) {
 	t.Parallel()
 	var committed, dropped atomic.Int64
-	one := eachSeed(t, *seeds/3, newLifeScenario, func(c scenario) error {
+	one := eachSeed(t, replay.Seeds()/3, newLifeScenario, func(c scenario) error {
 		s := newSim(c)
 		err := s.runLife()
 		if !s.life.committed.IsZero() {
@@ -140,7 +142,7 @@ func TestSimulationLifetimes(t *testing.T) {
 		dropped.Add(int64(len(s.life.drops)))
 		return err
 	})
-	if !one && (dropped.Load() == 0 || committed.Load() < int64(*seeds/6)) {
+	if !one && (dropped.Load() == 0 || committed.Load() < int64(replay.Seeds()/6)) {
 		t.Errorf("%d jobs were committed and %d copies of inputs released: the scenarios test nothing", committed.Load(), dropped.Load())
 	}
 }
@@ -154,13 +156,8 @@ const (
 
 // mutateCommit makes a commit trust a single confirmation.
 func (n *simNode) mutateCommit(c *Commit) {
-	if n.s.mutation != oneLook {
-		return
-	}
-	for _, p := range c.place.order {
-		if p.holds != nil {
-			p.verified = p.holds
-		}
+	if n.s.mutation == oneLook {
+		placement.TrustOneReply(c)
 	}
 }
 

@@ -9,7 +9,10 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/testkit/replay"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/placement"
+	"github.com/meshnode/meshnode/scheduler/internal/timing"
 )
 
 // uplinks limits each node's bandwidth. A node sends one block at a time, and its messages, requests
@@ -82,19 +85,11 @@ const silentIsDead mutation = "a silent node lowers the number of copies (R17)"
 
 // viewFor returns the live nodes to tell a machine.
 func (n *simNode) viewFor(m asker) []peer.ID {
-	var p *Placement
-	switch m := m.(type) {
-	case *Commit:
-		p = m.place
-	case *Settlement:
-		p = m.place
-	}
-	if p == nil || n.s.mutation != silentIsDead {
+	if n.s.mutation != silentIsDead {
 		return n.view
 	}
 	return slices.DeleteFunc(slices.Clone(n.view), func(id peer.ID) bool {
-		x := p.nodes[id]
-		return x != nil && (x.offline || p.silent(n.now().Add(-replyTimeout), id))
+		return placement.IsQuiet(m, n.now().Add(-timing.ReplyTimeout), id)
 	})
 }
 
@@ -153,7 +148,7 @@ func attemptLinks(c scenario) error {
 // costs a copy but little time.
 func TestSimulationSlowLinks(t *testing.T) {
 	t.Parallel()
-	eachSeed(t, *seeds/9, newLinkScenario, attemptLinks)
+	eachSeed(t, replay.Seeds()/9, newLinkScenario, attemptLinks)
 }
 
 // TestCheckersCatchLinkMutation treats slow nodes as dead. Some seed must violate R17.

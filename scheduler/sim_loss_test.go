@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/testkit/replay"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -165,7 +166,7 @@ func (s *sim) checkLineage() error {
 
 func TestSimulationLosesRandomResults(t *testing.T) {
 	t.Parallel()
-	eachSeed(t, max(uint64(len(lossClasses)), *seeds/3), lossScenario, attempt)
+	eachSeed(t, max(uint64(len(lossClasses)), replay.Seeds()/3), lossScenario, attempt)
 }
 
 func TestCheckersCatchEndlessReruns(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
 
 // simNode drives the machines as a real node does. It keeps a ledger on disk and a view of the live
@@ -144,7 +145,7 @@ func (n *simNode) inform() {
 	n.perform(n.coordinator.SetNodes(n.now(), n.nodes))
 	if n.s.everyone {
 		others := slices.DeleteFunc(Stewards(n.s.job, len(n.view), n.view), func(id peer.ID) bool { return id == n.id })
-		n.coordinator.role.coordinators = append([]peer.ID{n.id}, first(n.s.m.Copies-1, others)...)
+		n.coordinator.role.coordinators = append([]peer.ID{n.id}, lists.First(n.s.m.Copies-1, others)...)
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
+	"github.com/meshnode/meshnode/scheduler/internal/worker"
 )
 
 const (
@@ -48,10 +50,10 @@ func (b *batchSim) deliverSeat(from, to peer.ID, m *protocol.Seat) {
 		b.interrupt(from, to)
 	}
 	b.perform(to, w.SeatAsked(b.now, from, m, TurnOf(manifest, m.Task.Stage, 0), NeedsOf(manifest, m.Task.Stage)))
-	if st := w.seats.find(jobTask{m.Job, m.Task}); st != nil && st.held {
-		b.hosts[to].held = append(b.hosts[to].held, st.attempt)
+	if st := worker.InspectSeat(w, m.Job, m.Task); st.Held {
+		b.hosts[to].held = append(b.hosts[to].held, st.Attempt)
 		if b.mutation == seatsForever {
-			st.asked = b.now.Add(24 * time.Hour)
+			worker.ProlongSeat(w, m.Job, m.Task, b.now.Add(24*time.Hour))
 		}
 	}
 }
@@ -80,23 +82,14 @@ func (b *batchSim) overlookRanks(on peer.ID) (restore func()) {
 	if b.mutation != mixAttempts {
 		return func() {}
 	}
-	s := &b.workers[on].seats
-	var hidden []*seat
-	s.list = slices.DeleteFunc(s.list, func(st *seat) bool {
-		hide := st.inUse && st.first != ""
-		if hide {
-			hidden = append(hidden, st)
-		}
-		return hide
-	})
-	return func() { s.list = append(hidden, s.list...) }
+	return worker.HideUsedSeats(b.workers[on])
 }
 
 // beginAttempt starts a first rank, which then starts the others.
 func (b *batchSim) beginAttempt(on peer.ID, e Start) {
 	j := b.jobs[e.Job]
 	seats, _ := b.workers[on].Attempt(on, e.Job, e.Task)
-	if len(appendNew(nil, seats.Nodes...)) != j.ranks {
+	if len(lists.AppendNew(nil, seats.Nodes...)) != j.ranks {
 		b.violate("%d ranks start on the nodes %q", j.ranks, seats.Nodes)
 		return
 	}
@@ -175,7 +168,7 @@ func (b *batchSim) watch(a *simAttempt) {
 func (b *batchSim) finishAttempt(a *simAttempt) {
 	e := a.start
 	for _, r := range a.ranks {
-		if st := b.workers[r.node].seats.find(jobTask{e.Job, e.Task}); st == nil || st.attempt != a.id || !st.inUse {
+		if st := worker.InspectSeat(b.workers[r.node], e.Job, e.Task); st.Attempt != a.id || !st.InUse {
 			b.violate("the result of attempt %x has a part from the seat %+v", a.id, st)
 		}
 	}
@@ -199,10 +192,10 @@ func (b *batchSim) endRank(a *simAttempt, r *simRank) {
 	})
 }
 
-func (b *batchSim) stopRank(on peer.ID, of jobTask) {
+func (b *batchSim) stopRank(on peer.ID, of simTask) {
 	for _, a := range b.attempts {
 		for _, r := range a.ranks {
-			if r.node == on && b.isAlive(r) && of == (jobTask{a.start.Job, a.start.Task}) {
+			if r.node == on && b.isAlive(r) && of == (simTask{a.start.Job, a.start.Task}) {
 				b.endRank(a, r)
 			}
 		}
@@ -214,8 +207,9 @@ func (b *batchSim) checkVacant() {
 	b.advance(2*protocol.Grace + longestFault)
 	for _, n := range b.nodes {
 		w := b.workers[n.ID]
-		if running, queued := w.Load(); running+queued+len(w.seats.list) > 0 || w.waitlist.lead != nil {
-			b.violate("node %s is left with %d tasks and %d seats", string(n.ID), running+queued, len(w.seats.list))
+		running, queued := w.Load()
+		if left := worker.Inspect(w); running+queued+left.Seats > 0 || left.HasLead {
+			b.violate("node %s is left with %d tasks and %d seats", string(n.ID), running+queued, left.Seats)
 		}
 	}
 }

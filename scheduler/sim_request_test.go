@@ -7,6 +7,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/timing"
 )
 
 // asker is a machine that sends requests until it has ended.
@@ -59,7 +60,7 @@ func (n *simNode) put(a Ask, carry requestHandler, reply func(Reply)) {
 	to, back := s.latency(n.id, a.To), s.latency(a.To, n.id)
 	switch {
 	case !s.net.carries(n.id, a.To) || !s.net.carries(a.To, n.id):
-		n.later(replyTimeout, func() { reply(Reply{Ask: a, Gone: "no answer"}) })
+		n.later(timing.ReplyTimeout, func() { reply(Reply{Ask: a, Gone: "no answer"}) })
 		return
 	case !x.up:
 		n.later(to+back, func() { reply(Reply{Ask: a, Gone: "connection refused"}) })

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/testkit/replay"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/alloc"
 )
@@ -89,4 +90,6 @@ func (n *simNode) checkResources(starting *simSpan) {
 
 // TestSimulationWithResources checks that a job that needs GPUs, licenses, memory or several slots
 // ends correctly, and never oversubscribes a node.
-func TestSimulationWithResources(t *testing.T) { eachSeed(t, *seeds/2, resourceScenario, attempt) }
+func TestSimulationWithResources(t *testing.T) {
+	eachSeed(t, replay.Seeds()/2, resourceScenario, attempt)
+}

@@ -10,7 +10,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/testkit/needs"
+	"github.com/meshnode/meshnode/internal/testkit/replay"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/worker"
 )
 
 const keptRuns = 10
@@ -236,13 +238,13 @@ func (y *year) checkSpace(night int) {
 
 func TestSimulationRunsAScheduleForWeeks(t *testing.T) {
 	t.Parallel()
-	runNights(t, 52, *seeds/5)
+	runNights(t, 52, replay.Seeds()/5)
 }
 
 func TestSimulationRunsAScheduleForAYear(t *testing.T) {
 	needs.Time(t, "it simulates 350 nights")
 	t.Parallel()
-	runNights(t, 350, *seeds/1000)
+	runNights(t, 350, replay.Seeds()/1000)
 }
 
 // runNights runs a schedule for each of several seeds. Together, they must miss some nights and fail in others.
@@ -310,7 +312,7 @@ func TestAStartTimeHoldsBackAllScripts(t *testing.T) {
 	if st := n.coordinator.State(n.now()); y.seen.starts > 0 || st.Cause != protocol.CauseStartTime {
 		t.Fatalf("%d tasks have started, and the job says %q", y.seen.starts, st.Waiting)
 	}
-	if y.pass(gatherFor + time.Second); y.seen.starts == 0 {
+	if y.pass(worker.GatherFor + time.Second); y.seen.starts == 0 {
 		t.Error("no task starts on time:", y.describe())
 	}
 	if err := y.run(); err != nil {

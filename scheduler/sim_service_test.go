@@ -11,7 +11,9 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/testkit/replay"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
 
 // simService is the program of a simulated service, and what its replicas have done.
@@ -85,7 +87,7 @@ func (n *simNode) stopReplica(k protocol.Key) {
 func (r *simReplica) end(exit *protocol.Failure) {
 	n, sv := r.node, r.node.s.service
 	if slices.Contains(sv.replicas, r) {
-		sv.replicas = without(sv.replicas, r)
+		sv.replicas = lists.Without(sv.replicas, r)
 		r.state = ""
 		n.perform(n.worker.EndReplica(n.now(), n.s.job, r.task, time.Second, exit))
 	}
@@ -108,7 +110,7 @@ func (sv *simService) ready() (nodes []peer.ID) {
 // has reports whether exactly n replicas exist, and are ready on so many nodes.
 func (sv *simService) has(n, nodes int) bool {
 	ready := sv.ready()
-	return len(sv.live()) == n && len(ready) == n && len(appendNew(nil, ready...)) == nodes
+	return len(sv.live()) == n && len(ready) == n && len(lists.AppendNew(nil, ready...)) == nodes
 }
 
 // elapse advances time by d.
@@ -170,7 +172,7 @@ func faultyServiceScenario(seed uint64) scenario {
 // TestSimulationKeepsReplicas checks that a service returns to its size, spread over the nodes, and stays there.
 func TestSimulationKeepsReplicas(t *testing.T) {
 	t.Parallel()
-	eachSeed(t, max(5, *seeds), faultyServiceScenario, func(c scenario) error {
+	eachSeed(t, max(5, replay.Seeds()), faultyServiceScenario, func(c scenario) error {
 		s := newSim(c)
 		s.schedule()
 		s.elapse(s.lastFault.Sub(s.now) + 2*c.m.Traits().Timeouts.Claim)

@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/sys/disk/budget"
+	"github.com/meshnode/meshnode/internal/testkit/replay"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -184,7 +185,7 @@ func attemptSpace(c scenario) (*sim, *protocol.Fact, error) {
 func TestSimulationSmallStores(t *testing.T) {
 	t.Parallel()
 	var plain, rescued, failed atomic.Int64
-	one := eachSeed(t, *seeds/2, newSpaceScenario, func(c scenario) error {
+	one := eachSeed(t, replay.Seeds()/2, newSpaceScenario, func(c scenario) error {
 		s, end, err := attemptSpace(c)
 		switch {
 		case end == nil:

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
 
 // simSpan is a series of tasks in one slot. As on a real node, the worker learns of their ends only
@@ -83,7 +84,7 @@ func (n *simNode) runNext(span *simSpan) {
 // collect reports the finished tasks of a span, and recalls the unstarted ones.
 func (n *simNode) collect(span *simSpan) {
 	done, todo := span.done, span.todo
-	span.done, span.todo = nil, first(1, todo)
+	span.done, span.todo = nil, lists.First(1, todo)
 	goesOn := map[protocol.Key]bool{}
 	letGo := func(k protocol.Key) {
 		goesOn[k] = n.running[k]

@@ -9,6 +9,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/testkit/replay"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -124,7 +125,7 @@ func runVerified(c scenario) (*sim, error) {
 
 func TestSimulationVerifies(t *testing.T) {
 	t.Parallel()
-	eachSeed(t, max(uint64(len(verifiedClasses)), *seeds/5), verifiedScenario, func(c scenario) error {
+	eachSeed(t, max(uint64(len(verifiedClasses)), replay.Seeds()/5), verifiedScenario, func(c scenario) error {
 		_, err := runVerified(c)
 		return err
 	})

@@ -1,21 +1,13 @@
 package scheduler
 
 import (
-	"flag"
 	"fmt"
 	"os"
-	"runtime"
 	"runtime/debug"
-	"sync"
-	"sync/atomic"
 	"testing"
 
 	"github.com/meshnode/meshnode/internal/testkit/needs"
-)
-
-var (
-	oneSeed = flag.Uint64("seed", 0, "run only this seed of the simulation")
-	seeds   = flag.Uint64("seeds", 10, "how many seeds of the simulation to run")
+	"github.com/meshnode/meshnode/internal/testkit/replay"
 )
 
 // attempt runs a scenario, and returns a panic as an error.
@@ -28,42 +20,24 @@ func attempt(c scenario) (err error) {
 	return newSim(c).run()
 }
 
-// eachSeed runs a scenario for each seed from 1 to n, one per processor at a time, so run must be
-// safe for concurrent use. With the -seed flag, it runs only that seed and returns true.
+// eachSeed is replay.Each for scenarios. It reports whether only one seed has run.
 func eachSeed(t *testing.T, n uint64, scenarioOf func(seed uint64) scenario, run func(c scenario) error) (one bool) {
 	t.Helper()
-	try := func(seed uint64) bool {
+	replay.Each(t, n, func(seed uint64) error {
 		c := scenarioOf(seed)
-		c.verbose = *oneSeed != 0
-		err := run(c)
-		if err != nil {
-			t.Errorf("seed %d (%s): %v\nrepeat with: go test ./scheduler -run %s$ -seed %d", seed, c.class, err, t.Name(), seed)
+		c.verbose = replay.Single()
+		if err := run(c); err != nil {
+			return fmt.Errorf("%s: %w", c.class, err)
 		}
-		return err == nil
-	}
-	if *oneSeed != 0 {
-		try(*oneSeed)
-		return true
-	}
-	var workers sync.WaitGroup
-	var next, failed atomic.Uint64
-	for range runtime.GOMAXPROCS(0) {
-		workers.Go(func() {
-			for seed := next.Add(1); seed <= n && failed.Load() < 10; seed = next.Add(1) {
-				if !try(seed) {
-					failed.Add(1)
-				}
-			}
-		})
-	}
-	workers.Wait()
-	return false
+		return nil
+	})
+	return replay.Single()
 }
 
 // TestSimulation runs a job in one scenario for each seed. Whatever the faults, the job must end
 // correctly and no invariant may be violated. Each class of faults gets at least one seed.
 func TestSimulation(t *testing.T) {
-	eachSeed(t, max(uint64(len(classes)), *seeds), newScenario, attempt)
+	eachSeed(t, max(uint64(len(classes)), replay.Seeds()), newScenario, attempt)
 }
 
 // TestSimulationSteals checks that the scenarios have their intended effect: tasks are stolen, and

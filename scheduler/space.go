@@ -29,17 +29,6 @@ const (
 	negligibleSpace = 1 << 20
 )
 
-// Shed makes each of Nodes in turn drop its copies of the job's results that another node also has, and
-// evict its caches. With Inputs, the same goes for the job's inputs. The caller then calls
-// [Steward.HasShed].
-type Shed struct {
-	Job    protocol.CID
-	Nodes  []peer.ID
-	Inputs bool
-}
-
-func (Shed) effect() {}
-
 // spaceStep is the last thing that a job has tried for lack of space.
 type spaceStep int
 
@@ -177,7 +166,7 @@ func (w *spaceWait) blockers(capable func(stage int) []Node) (short []Node) {
 func (w *spaceWait) shed(nodes []Node, inputs bool) (out []Effect) {
 	w.shedding = true
 	if commit := w.plan.Ledger.Fact(protocol.Committed); inputs && min(commit.Copies, w.plan.inputCopies()) > 1 {
-		out = append(out, Record{protocol.Fact{Job: w.plan.Job, Kind: protocol.Committed, Copies: commit.Copies, InputCopies: 1}})
+		out = append(out, Record{Fact: protocol.Fact{Job: w.plan.Job, Kind: protocol.Committed, Copies: commit.Copies, InputCopies: 1}})
 	}
 	e := Shed{Job: w.plan.Job, Inputs: inputs}
 	for _, n := range nodes {

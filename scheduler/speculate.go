@@ -71,7 +71,7 @@ func (sp *speculator) speculate(now time.Time) []Effect {
 			continue
 		}
 		why := fmt.Sprintf("it has run for %s; of the %d finished tasks of its stage, 95%% took less than %s",
-			now.Sub(c.began).Round(time.Millisecond), sp.took[k.Stage].n, sp.took[k.Stage].quantile(0.95).Round(time.Millisecond))
+			now.Sub(c.began).Round(time.Millisecond), sp.took[k.Stage].N, sp.took[k.Stage].quantile(0.95).Round(time.Millisecond))
 		out = append(out, sp.offerBackup(now, k, ask, why)...)
 	}
 	return out
@@ -157,11 +157,11 @@ func (sp *speculator) stragglerLimit(stage int, tail bool) (limit time.Duration,
 	took := &sp.took[stage]
 	slow := max(2*took.quantile(0.95), 3*took.quantile(0.5))
 	switch {
-	case took.n == 0:
+	case took.N == 0:
 		return concatStall, tail && sp.plan.Manifest.Stages[stage].Kind == protocol.ConcatStage
 	case tail:
 		return max(minSoloTime, min(slow, 3*took.quantile(0.5)/2)), true
-	case took.n < enoughSamples:
+	case took.N < enoughSamples:
 		return protocol.MaxEstimate, true
 	}
 	return slow, true

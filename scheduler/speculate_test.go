@@ -4,7 +4,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/effect/effecttest"
 )
 
 // TestBackupRuns checks which long tasks are offered to a second node while their worker keeps
@@ -47,4 +50,76 @@ func TestBackupRuns(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestCoordinatorFollowsTheft checks that a coordinator moves the claim to the thief, and ignores
+// the victim's last heartbeats.
+func TestCoordinatorFollowsTheft(t *testing.T) {
+	s, now := aloneCoordinator(3, simManifest(1, 0, false))
+	s.Begin(now)
+	k := protocol.Key{}
+	s.Pinged(now, "victim", 1, []protocol.Key{k}, 0)
+	s.Stolen(now, "thief", &protocol.Stolen{From: "victim", Tasks: []protocol.Key{k, {Stage: 60}}})
+	s.Pinged(now, "victim", 1, []protocol.Key{k}, 0)
+	if c := s.claims.primary.of[k]; c.by != "thief" || len(s.claims.backup.of) > 0 {
+		t.Fatalf("claimed by %q, and beside it %v", c.by, s.claims.backup)
+	}
+	s.Stolen(now, "liar", &protocol.Stolen{From: "somebody", Tasks: []protocol.Key{k}})
+	if c := s.claims.primary.of[k]; c.by != "thief" {
+		t.Fatalf("claimed by %q, which did not steal it from its holder", c.by)
+	}
+	s.Pinged(now.Add(awardGrace+1), "thief", 1, nil, 0)
+	if _, held := s.claims.primary.of[k]; held {
+		t.Fatal("a thief that dropped its stolen tasks keeps the claim")
+	}
+}
+
+// TestSlowTaskRunsTwice checks that a straggler is offered to another node, and that the slower of
+// the two runs is stopped.
+func TestSlowTaskRunsTwice(t *testing.T) {
+	s, now := aloneCoordinator(3, simManifest(30, 0, false))
+	s.Begin(now)
+	slow := protocol.Key{Index: 29}
+	for i := range 29 {
+		receive(s, now, protocol.Key{Index: i}, "fast", 100*time.Millisecond)
+	}
+	s.offers.open = map[uint64]*offer{}
+	slower := s.cluster.live[0].ID
+	for at := now.Add(3 * time.Second); now.Before(at) && len(s.offers.open) == 0; now = now.Add(protocol.PingEvery) {
+		s.Pinged(now, slower, 1, []protocol.Key{slow}, 1)
+		s.Tick(now)
+	}
+	var o *offer
+	for _, open := range s.offers.open {
+		o = open
+	}
+	if o == nil || o.backupFor != slower || len(o.keys) != 1 || o.keys[0] != slow {
+		t.Fatalf("offers %+v", s.offers.open)
+	}
+	if o.asked[0] == slower {
+		t.Fatal("the slow node itself was asked")
+	}
+	second := o.asked[0]
+	for id := range s.offers.open {
+		for _, who := range o.asked {
+			s.Bid(now, who, &protocol.Bid{Job: s.plan.Job, Reservation: id, Tasks: 1, Start: map[peer.ID]time.Duration{second: 0}[who]})
+		}
+	}
+	if s.claims.backup.of[slow].by == "" || s.claims.primary.of[slow].by != slower {
+		t.Fatalf("claims %+v and %+v", s.claims.primary, s.claims.backup)
+	}
+	if len(s.speculator.stragglers(now)) > 0 {
+		t.Fatal("a third run is due")
+	}
+	release := effecttest.Sent[*protocol.Release](t, receive(s, now, slow, s.claims.backup.of[slow].by, 100*time.Millisecond))
+	if release.Tasks[0] != slow {
+		t.Fatalf("released %v", release.Tasks)
+	}
+}
+
+func receive(s *Steward, now time.Time, k protocol.Key, by peer.ID, took time.Duration) []Effect {
+	digest, _ := s.plan.InputsDigest(k)
+	r := &protocol.Receipt{Job: s.plan.Job, Task: k, Inputs: digest, Result: protocol.NewCID(protocol.CodecRaw, []byte(k.String())), Worker: by, Took: took}
+	s.plan.AddReceipt(protocol.SignedReceipt{Body: protocol.Encode(r)}, r)
+	return s.Received(now, r)
 }

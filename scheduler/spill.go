@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
 
 const (
@@ -31,7 +32,7 @@ func (s *Steward) Lacks(now time.Time) (protocol.Needs, int) {
 	for _, n := range s.cluster.capable(stage) {
 		slots += n.Fits(needs, protocol.Usage{})
 	}
-	mean := s.took[stage].mean()
+	mean := s.took[stage].Mean()
 	soon := slots > 0 && mean > 0 && mean*time.Duration(len(keys))/time.Duration(slots) < spillAfter
 	if soon || now.Sub(s.unplacedSince) < spillAfter {
 		return protocol.Needs{}, 0
@@ -46,7 +47,7 @@ func (s *Steward) unplaced() []protocol.Key {
 		return nil
 	}
 	keys := s.plan.Ready(maxUnplaced, func(k protocol.Key) bool { return s.assigner.taken(k) || s.plan.withdrawn(k) })
-	keys = first(s.placer.backlog().mayLeave, keys)
+	keys = lists.First(s.placer.backlog().mayLeave, keys)
 	if len(keys) == 0 || len(s.plan.Manifest.Stages[keys[0].Stage].Steps) == 0 {
 		return nil
 	}

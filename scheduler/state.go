@@ -7,6 +7,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
+	"github.com/meshnode/meshnode/scheduler/internal/worker"
 )
 
 // State returns the job's state according to the plan and its ledger. Only the coordinator knows
@@ -99,7 +101,7 @@ type runStats struct {
 
 // add adds a run. Only scripts report their memory and processor time.
 func (s *runStats) add(r *protocol.Receipt, script bool) {
-	s.ranOn = first(protocol.MaxSources, appendNew(s.ranOn, r.Worker))
+	s.ranOn = lists.First(protocol.MaxSources, lists.AppendNew(s.ranOn, r.Worker))
 	s.longest = max(s.longest, r.Took)
 	if script {
 		used := r.Outcome()
@@ -161,7 +163,7 @@ func (s *Steward) describeOpen(now time.Time, st *protocol.JobState) {
 	}
 	slices.Sort(nodes)
 	if len(nodes) > 0 {
-		st.Nodes = first(protocol.MaxSources, slices.Compact(nodes))
+		st.Nodes = lists.First(protocol.MaxSources, slices.Compact(nodes))
 	}
 	if st.State == protocol.StatePending && (st.Running > 0 || st.Queued > 0) {
 		st.State = protocol.StateRunning
@@ -193,7 +195,7 @@ func (p *Plan) Runs() []protocol.TaskRun {
 		for _, f := range p.Ledger.Failures(k) {
 			out = append(out, protocol.TaskRun{
 				Task: k, Stage: p.Manifest.Stages[k.Stage].Name, Worker: f.By, Failed: f.Run.Text, Log: f.Run.Log, Tail: f.Run.Tail,
-				Item: f.Run.Item, Unavailable: isUnavailable(f.Run), Withdrawn: f.Run.IsWithdrawal(),
+				Item: f.Run.Item, Unavailable: worker.IsUnavailable(f.Run), Withdrawn: f.Run.IsWithdrawal(),
 			})
 		}
 	}

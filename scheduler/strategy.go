@@ -9,6 +9,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
+	"github.com/meshnode/meshnode/scheduler/internal/member"
+	"github.com/meshnode/meshnode/scheduler/internal/worker"
 )
 
 // selector applies the job's strategy: it picks the nodes to ask about a task, and the best of their bids.
@@ -44,7 +47,7 @@ func (sel *selector) finished(now time.Time, c claim) {
 // nodes on which the task has failed only after no other was available for a while.
 func (sel *selector) candidates(now time.Time, k protocol.Key, capable []Node) []Node {
 	failed := sel.plan.failedOn(k)
-	capable = withMemory(capable, sel.plan.retryMemory(k))
+	capable = member.WithMemory(capable, sel.plan.retryMemory(k))
 	held := sel.claims.perNode()
 	open := sel.askable(now, k.Stage, capable, held)
 	if fresh := slices.DeleteFunc(slices.Clone(open), func(n Node) bool { return failed[n.ID] }); len(fresh) > 0 {
@@ -72,7 +75,7 @@ func (sel *selector) candidates(now time.Time, k protocol.Key, capable []Node) [
 	default:
 		open = nearFirst(open, sel.router.near(k), protocol.OfferFanout/2)
 	}
-	return first(protocol.OfferFanout, open)
+	return lists.First(protocol.OfferFanout, open)
 }
 
 // failedOn returns the nodes that task k should avoid, because it has failed there.
@@ -152,7 +155,7 @@ func (sel *selector) room(n *Node, stage int, held map[peer.ID]int) int {
 	if needs.Script { // even a node that is full with this job must keep its place
 		return slots/cores + 1
 	}
-	most := max(1, capacity(slots, estimate, significantTrip(n.Trip))/cores)
+	most := max(1, worker.Capacity(slots, estimate, significantTrip(n.Trip))/cores)
 	room := most - held[n.ID]
 	if waiting := most - slots/cores; waiting > 1 && room < (waiting+1)/2 {
 		return 0
@@ -165,11 +168,11 @@ func (sel *selector) room(n *Node, stage int, held map[peer.ID]int) int {
 // fit only into an empty queue, and would block all other offers until then.
 func (sel *selector) roomUnit(stage int) time.Duration {
 	if data := DataStage(sel.plan.Manifest); stage > data {
-		if short := sel.took[data].mean(); 0 < short && short <= shortTask {
+		if short := sel.took[data].Mean(); 0 < short && short <= worker.ShortTask {
 			return short
 		}
 	}
-	return sel.took[stage].mean()
+	return sel.took[stage].Mean()
 }
 
 // bidder is the state of one bid while tasks are being distributed.
@@ -187,8 +190,8 @@ type bidder struct {
 // finished, it assumes twice the time to fetch all inputs. With less, the node that lacks the least
 // data would get two tasks while others get none.
 func (sel *selector) expected(k protocol.Key) time.Duration {
-	if sel.took[k.Stage].n > 0 {
-		return max(sel.took[k.Stage].mean(), time.Millisecond)
+	if sel.took[k.Stage].N > 0 {
+		return max(sel.took[k.Stage].Mean(), time.Millisecond)
 	}
 	reads, _ := sel.plan.inputBytes(k, Split{sel.router.split(k).Bytes, sel.cluster.storing})
 	return max(travelTime(2*reads, assumedRate), time.Millisecond)
@@ -206,8 +209,8 @@ func (sel *selector) bidders(o *offer) []*bidder {
 		if in := sel.router.split(o.keys[0]); sel.plan.Manifest.Stages[o.keys[0].Stage].IsSource() && len(in.Holders) > 0 && !slices.Contains(in.Holders, who) {
 			missing += float64(in.Bytes)
 		}
-		link, _ := findNode(sel.cluster.live, who)
-		h := &bidder{id: who, bid: b, start: b.Start + travelTime(missing, link.rate()), room: b.Tasks}
+		link, _ := member.Find(sel.cluster.live, who)
+		h := &bidder{id: who, bid: b, start: b.Start + travelTime(missing, rateOf(&link)), room: b.Tasks}
 		if sel.plan.Manifest.Policy.Strategy == protocol.ByLocality {
 			h.score = missing * float64(time.Hour) // bytes first, then time
 		}
@@ -224,7 +227,7 @@ func (sel *selector) choose(bidders []*bidder, estimate time.Duration, guess boo
 	freeOnly := guess && sel.plan.Manifest.Policy.WithDefaults().Strategy == protocol.ByLoad && slices.ContainsFunc(bidders, free)
 	// The machine that submitted detached commands is often a laptop, which may be closed at any time.
 	m := sel.plan.Manifest
-	detachedCommands := !m.Early && (runsCommands(m) || m.Items > 0)
+	detachedCommands := !m.Early && (m.RunsCommands() || m.Items > 0)
 	spareSubmitter := detachedCommands && slices.ContainsFunc(bidders, func(h *bidder) bool { return h.id != m.Submitter && free(h) })
 	var best *bidder
 	var least float64

@@ -1,6 +1,11 @@
 package scheduler
 
-import "github.com/meshnode/meshnode/protocol"
+import (
+	"maps"
+	"slices"
+
+	"github.com/meshnode/meshnode/protocol"
+)
 
 // pageTasks is the number of tasks in one page of a table.
 const pageTasks = 512
@@ -63,4 +68,9 @@ func (t *table[T]) each(f func(protocol.Key, *T)) {
 			}
 		}
 	}
+}
+
+// sortedKeys returns the tasks of a map in order, so that no decision depends on the map's order.
+func sortedKeys[V any](m map[protocol.Key]V) []protocol.Key {
+	return slices.SortedFunc(maps.Keys(m), protocol.Key.Compare)
 }

@@ -83,9 +83,6 @@ func (s *Steward) Begin(now time.Time) []Effect {
 	return append(out, s.Tick(now)...)
 }
 
-// RestEvery is how often a resting coordinator needs a periodic Tick. It is well below the life of a ticket.
-const RestEvery = time.Second
-
 // Resting reports whether the job is a script that only waits: no node holds or has been offered one of its
 // tasks. Thousands of those may be queued, and what concerns them arrives as a message. The caller may then
 // tick it every RestEvery, and omit the heartbeats that claim none of its tasks.

@@ -10,6 +10,9 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
+	"github.com/meshnode/meshnode/scheduler/internal/member"
+	"github.com/meshnode/meshnode/scheduler/internal/worker"
 )
 
 // minHold is how long a job holds room on a node before it may move to one that promises an earlier start.
@@ -37,13 +40,13 @@ type issued struct {
 // setWaiting limits the nodes that hold room to one for each waiting task.
 func (ts *tickets) setWaiting(tasks, nodes int) {
 	ts.ready = min(tasks, nodes)
-	ts.holders = first(tasks, ts.holders)
+	ts.holders = lists.First(tasks, ts.holders)
 }
 
 // holdsOn reports whether a node that is about to be asked may hold room.
 func (ts *tickets) holdsOn(node peer.ID) bool {
 	if len(ts.holders) < ts.ready {
-		ts.holders = appendNew(ts.holders, node)
+		ts.holders = lists.AppendNew(ts.holders, node)
 	}
 	return slices.Contains(ts.holders, node)
 }
@@ -114,8 +117,8 @@ func (a *auction) noteTicket(now time.Time, from peer.ID, b *protocol.Bid) {
 		a.tickets.forget(from)
 		return
 	}
-	a.backoffs.start(from, now.Add(renewAfter(a.plan.traits.Scripts, b.Ticket.Place))) // or until it wakes this node
-	n, _ := findNode(a.cluster.live, from)
+	a.backoffs.start(from, now.Add(worker.RenewAfter(a.plan.traits.Scripts, b.Ticket.Place))) // or until it wakes this node
+	n, _ := member.Find(a.cluster.live, from)
 	for _, id := range a.tickets.note(from, issued{*b.Ticket, b.Reservation, n.Boot, now}) {
 		a.backoffs.end(id)
 	}
@@ -125,7 +128,7 @@ func (a *auction) noteTicket(now time.Time, from peer.ID, b *protocol.Bid) {
 // those that were not renewed.
 func (a *auction) forgetLostTickets(now time.Time) {
 	for id, t := range a.tickets.at {
-		if n, alive := findNode(a.cluster.live, id); !alive || t.isLost(now, &n, a.plan.traits.Scripts) {
+		if n, alive := member.Find(a.cluster.live, id); !alive || t.isLost(now, &n, a.plan.traits.Scripts) {
 			a.tickets.forget(id)
 			a.backoffs.end(id)
 		}
@@ -134,7 +137,7 @@ func (a *auction) forgetLostTickets(now time.Time) {
 
 // isLost reports whether a ticket has expired, or its live node has restarted or stopped accepting work.
 func (t issued) isLost(now time.Time, n *Node, script bool) bool {
-	expired := now.Sub(t.asOf) > ticketLives*renewAfter(script, t.Place)
+	expired := now.Sub(t.asOf) > worker.TicketLives*worker.RenewAfter(script, t.Place)
 	refusesWork := n.Paused || n.Draining
 	return expired || n.Boot != t.boot || refusesWork
 }

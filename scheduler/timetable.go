@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
 
 // noRun is an index that no run has.
@@ -91,7 +92,7 @@ func (p *Plan) prune(due int) []Effect {
 	}
 	past := addRuns(p.Ledger.Past(), ended[:excess])
 	past.Before = ended[excess].index
-	return []Effect{Record{protocol.Fact{Job: p.Job, Kind: protocol.Pruned, Past: &past}}}
+	return []Effect{Record{Fact: protocol.Fact{Job: p.Job, Kind: protocol.Pruned, Past: &past}}}
 }
 
 // dropPruned forgets the runs that the ledger's Pruned fact covers.
@@ -154,7 +155,7 @@ func byProgress(a, b statement) int {
 // pages that have no others.
 func (t *table[T]) dropBefore(index int, f func(protocol.Key, *T)) {
 	for p, page := range t.pages[0] {
-		dropped := first(max(0, index-p*pageTasks), page)
+		dropped := lists.First(max(0, index-p*pageTasks), page)
 		for i := range dropped {
 			f(protocol.Key{Index: p*pageTasks + i}, &dropped[i])
 		}

@@ -10,6 +10,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
+	"github.com/meshnode/meshnode/scheduler/internal/timing"
 )
 
 // The network is not free: a gigabit link takes longer to carry a byte than most programs take to
@@ -36,8 +38,8 @@ const (
 	negligibleTransfer = 5 * time.Millisecond
 )
 
-// rate returns the speed of the link to the node in bytes per second.
-func (n *Node) rate() float64 { return cmp.Or(n.Rate, assumedRate) }
+// rateOf returns the speed of the link to a node in bytes per second.
+func rateOf(n *Node) float64 { return cmp.Or(n.Rate, assumedRate) }
 
 // travelTime returns how long a link takes for a number of bytes.
 func travelTime(bytes, rate float64) time.Duration {
@@ -56,9 +58,9 @@ type traffic struct {
 }
 
 type stageTraffic struct {
-	progressed time.Time // when the stage was first offered, or a task last finished that had not moved
-	output     float64   // the bytes in all results so far
-	atHome     average   // the run times of the tasks that had not moved
+	progressed time.Time      // when the stage was first offered, or a task last finished that had not moved
+	output     float64        // the bytes in all results so far
+	atHome     timing.Average // the run times of the tasks that had not moved
 }
 
 func newTraffic(m *protocol.Manifest) traffic {
@@ -71,7 +73,7 @@ func (t *traffic) finished(now time.Time, r *protocol.Receipt, moved bool) {
 	stage.output += float64(r.Size)
 	if !moved {
 		stage.progressed = now
-		stage.atHome.add(r.Took)
+		stage.atHome.Add(r.Took)
 	}
 }
 
@@ -113,7 +115,7 @@ func (rt *router) survey(now time.Time, k protocol.Key, nodes []Node) *routeTabl
 	}
 	g := &routeTable{
 		routes: rt.routes(k, nodes), least: math.MaxInt64, now: now, traffic: &rt.traffic, held: rt.claims.perNode(),
-		left: m.Stages[k.Stage].Tasks - rt.plan.done[k.Stage], took: stage.atHome.mean(), stalled: now.Sub(stage.progressed),
+		left: m.Stages[k.Stage].Tasks - rt.plan.done[k.Stage], took: stage.atHome.Mean(), stalled: now.Sub(stage.progressed),
 		shuffle: k.Stage < DataStage(m),
 	}
 	willing := func(n *Node) bool {
@@ -162,7 +164,7 @@ func (rt *router) survey(now time.Time, k protocol.Key, nodes []Node) *routeTabl
 func (rt *router) routes(k protocol.Key, nodes []Node) map[peer.ID]route {
 	m := rt.plan.Manifest
 	total, holds := rt.plan.inputBytes(k, rt.split(k))
-	output, finished := total, rt.took[k.Stage].n
+	output, finished := total, rt.took[k.Stage].N
 	if finished > 0 {
 		output = rt.traffic.stages[k.Stage].output / float64(finished)
 	}
@@ -171,13 +173,13 @@ func (rt *router) routes(k protocol.Key, nodes []Node) map[peer.ID]route {
 		if n := &rt.cluster.live[i]; holds[n.ID] > 0 && n.ID == rt.self {
 			source = math.Inf(1)
 		} else if holds[n.ID] > 0 {
-			source = max(source, n.rate())
+			source = max(source, rateOf(n))
 		}
 	}
 	routes, cores := make(map[peer.ID]route, len(nodes)), max(1, NeedsOf(m, k.Stage).Cores)
 	for i := range nodes {
 		n := &nodes[i]
-		r, rate := route{measured: n.Rate > 0, slots: max(1, n.Slots/cores)}, min(n.rate(), cmp.Or(source, assumedRate))
+		r, rate := route{measured: n.Rate > 0, slots: max(1, n.Slots/cores)}, min(rateOf(n), cmp.Or(source, assumedRate))
 		switch {
 		case n.ID == rt.self:
 			r.measured, rate = true, rt.slowestHolder(holds)
@@ -186,7 +188,7 @@ func (rt *router) routes(k protocol.Key, nodes []Node) map[peer.ID]route {
 		}
 		r.in = travelTime(total-holds[n.ID], rate)
 		if m.Early && n.ID != m.Submitter && m.Stages[k.Stage].Kind != protocol.ConcatStage { // the user waits there
-			r.back = travelTime(output, n.rate())
+			r.back = travelTime(output, rateOf(n))
 			handled := total - holds[n.ID] + output
 			if finished == 0 && !rearranges(&m.Stages[k.Stage]) {
 				// The output may be small, and a task that is still running is taken to be half done.
@@ -209,7 +211,7 @@ func (rt *router) slowestHolder(holds map[peer.ID]float64) float64 {
 	rate := 0.0
 	for i := range rt.cluster.live {
 		if n := &rt.cluster.live[i]; holds[n.ID] > 0 && n.ID != rt.self {
-			rate = min(cmp.Or(rate, n.rate()), n.rate())
+			rate = min(cmp.Or(rate, rateOf(n)), rateOf(n))
 		}
 	}
 	return cmp.Or(rate, assumedRate)
@@ -230,7 +232,7 @@ func (p *Plan) inputBytes(k protocol.Key, split Split) (total float64, holds map
 		add(float64(split.Bytes), split.Holders)
 	}
 	deps := p.dependencies(k)
-	sample := first(maxSurveyedInputs, deps)
+	sample := lists.First(maxSurveyedInputs, deps)
 	for i := range sample { // evenly spaced, because adjacent tasks run on the same node
 		dep := deps[i*len(deps)/len(sample)]
 		// A concatenation reads only the first block of each part, which is all of a raw one.

@@ -8,23 +8,6 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-func TestUnavailableWorkerDeclinesOnlyThatJob(t *testing.T) {
-	w := loadedWorker(noon, 0, protocol.Needs{})
-	w.Failed(noon, "other", &protocol.Failure{Kind: protocol.FailExit, Code: protocol.Unavailable})
-	w.Failed(noon, "j", &protocol.Failure{Kind: protocol.FailHost, Code: protocol.Unavailable, Text: "no Python"})
-	if out := w.Tick(noon, "me", victims, wasmHas); len(out) > 0 {
-		t.Errorf("the worker steals: %v", out)
-	}
-	for job, want := range map[protocol.CID]string{"j": "no Python", "other": ""} {
-		if bid := sent[*protocol.Bid](t, w.Offered(noon, "s", &protocol.Offer{Job: job, Tasks: 1}, 0, "")); bid.Refusal != want {
-			t.Errorf("the bid for job %q is %+v, want the refusal %q", string(job), bid, want)
-		}
-	}
-	if bid := sent[*protocol.Bid](t, w.Offered(noon.Add(declineFor), "s", &protocol.Offer{Job: "j", Tasks: 1}, 0, "")); bid.Tasks != 1 {
-		t.Errorf("the later bid is %+v, want one task", bid)
-	}
-}
-
 func TestJobFailsOnlyIfNoNodeIsAvailable(t *testing.T) {
 	for name, c := range map[string]struct {
 		tried             int // of three nodes

@@ -8,8 +8,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -23,14 +21,6 @@ import (
 // seed, which raises the quorum of the tasks that the seed selects. The root counts only if the
 // ledger has a sample for it. A result that changes the root later therefore needs a new sample, and
 // no worker can know the sample that checks its result when it signs.
-
-// Sample is an effect that records a Sampled fact for Root, with a seed that no node can predict.
-type Sample struct {
-	Job  protocol.CID
-	Root protocol.CID
-}
-
-func (Sample) effect() {}
 
 // quorums holds the number of nodes that must agree on each task. It is derived from the manifest
 // and the ledger's facts.
@@ -122,17 +112,6 @@ func (v *voteCounter) sameVoters(keys []protocol.Key) []protocol.Key {
 	}
 	voters := v.voters[keys[0]]
 	return slices.DeleteFunc(keys, func(k protocol.Key) bool { return !slices.Equal(v.voters[k], voters) })
-}
-
-// voterFilter returns the value of protocol.Turn.Voters for some nodes. A peer ID ends in a public
-// key, so its last byte serves as a hash. A false positive only prevents a theft.
-func voterFilter(ids ...peer.ID) (filter uint64) {
-	for _, id := range ids {
-		if id != "" {
-			filter |= 1 << (id[len(id)-1] % 64)
-		}
-	}
-	return filter
 }
 
 // describeNoVoter explains why a task that lacks votes cannot run.

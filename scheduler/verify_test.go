@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/effect/effecttest"
 )
 
 func verifiedCoordinator(nodes, splits int, policy protocol.Policy) (*Steward, time.Time) {
@@ -39,7 +40,10 @@ func TestOneNodeHasOneVote(t *testing.T) {
 	w := NewWorker(1, 1<<30, rand.New(rand.NewPCG(1, 1)))
 	w.Awarded(now, "a", &protocol.Award{Job: "other", Tasks: award.Tasks}, simNeeds) // occupies the slot
 	w.Awarded(now, "a", award, simNeeds)
-	if _, queued := w.Load(); queued != 1 || w.giveHalf(now, "a", 1, 1, simHas) != nil || w.giveHalf(now, "c", 1, 1, simHas) == nil {
+	stolenBy := func(thief peer.ID) int {
+		return len(effecttest.Sent[*protocol.Loot](t, w.Asked(now, thief, &protocol.Steal{Number: 1, Slots: 1, Has: simHas})).Tasks)
+	}
+	if _, queued := w.Load(); queued != 1 || stolenBy("a") != 0 || stolenBy("c") != 1 {
 		t.Fatal("only a node that has not voted on a task may steal it")
 	}
 	if say(p, k, "b", "x"); len(p.NewRuns(0, nil)) != 1 {

@@ -8,6 +8,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
+	"github.com/meshnode/meshnode/scheduler/internal/member"
 )
 
 // Two different results for one task of a strict job prove that a node is broken. Both are kept,
@@ -31,7 +33,7 @@ func voteOf(r *protocol.Receipt) vote { return vote{r.Result, r.Size} }
 // ballot records which workers produced which results for a task from the same inputs.
 type ballot map[peer.ID][]vote
 
-func (b ballot) cast(r *protocol.Receipt) { b[r.Worker] = appendNew(b[r.Worker], voteOf(r)) }
+func (b ballot) cast(r *protocol.Receipt) { b[r.Worker] = lists.AppendNew(b[r.Worker], voteOf(r)) }
 
 // ballots returns a task's ballots by the digest of their inputs.
 func (r *record) ballots() map[protocol.Digest]ballot {
@@ -202,7 +204,7 @@ func (v *voteCounter) voted(k protocol.Key, id peer.ID) bool {
 func (j *judge) undecidable() string {
 	p, policy := j.plan, &j.plan.Manifest.Policy
 	for _, k := range sortedKeys(p.votes.contested) {
-		capable := append(j.cluster.capable(k.Stage), pausedFor(j.cluster.live, NeedsOf(p.Manifest, k.Stage))...)
+		capable := append(j.cluster.capable(k.Stage), member.PausedFor(j.cluster.live, NeedsOf(p.Manifest, k.Stage))...)
 		switch voters := len(p.votes.voters[k]); {
 		case policy.Verifies() && voters > 2*policy.Quorum(): // otherwise the task would run on every node
 			return p.votes.describeDispute(k, fmt.Sprintf("%d nodes ran it without a majority", voters))

@@ -158,7 +158,7 @@ func (p plan) addGoTest(file string) {
 	if isGo(file) {
 		p.add(lint, dir)
 	}
-	if dir == "scheduler" {
+	if matches("scheduler", dir) {
 		p.add(step, "simulate")
 	}
 	if !p.hasE2ETag(file) {

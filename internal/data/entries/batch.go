@@ -82,7 +82,11 @@ func (c *client) enqueue(ctx context.Context, a scheduler.Ask, done func(schedul
 func (c *client) ask(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
 	var reply scheduler.Reply
 	done := make(chan error, 1)
-	if !c.enqueue(ctx, a, func(r scheduler.Reply, err error) { reply = r; done <- err }) {
+	answered := func(r scheduler.Reply, err error) {
+		reply = r
+		done <- err
+	}
+	if !c.enqueue(ctx, a, answered) {
 		return c.sendUnbatched(ctx, a)
 	}
 	select {

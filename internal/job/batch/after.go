@@ -107,10 +107,13 @@ func (s *Service) remainingDependencies(ctx context.Context, j *job) (after, gon
 	if j.state.Executions == 0 {
 		return j.manifest.After, nil
 	}
+	if !j.manifest.Traits().Scripts {
+		return nil, nil
+	}
 	for _, id := range j.manifest.After {
-		if _, err := s.Jobs.State(ctx, id); j.manifest.Policy.Script && isGone(err) {
+		if _, err := s.Jobs.State(ctx, id); isGone(err) {
 			gone = append(gone, id)
-		} else if j.manifest.Policy.Script {
+		} else {
 			after = append(after, id)
 		}
 	}

@@ -57,7 +57,7 @@ func (s *Service) Commands(ctx context.Context, id protocol.CID) ([]api.CommandS
 // stoppedRuns returns the runs of a job's scripts that were stopped permanently. Of those of one task, the one
 // that ran longest comes last.
 func (s *Service) stoppedRuns(ctx context.Context, j *job) []protocol.TaskRun {
-	if !j.manifest.Policy.Script || j.state.State == protocol.StateFinal {
+	if !j.manifest.Traits().Scripts || j.state.State == protocol.StateFinal {
 		return nil
 	}
 	runs := s.Jobs.StoppedRuns(ctx, j.state)
@@ -117,7 +117,7 @@ func (s *Service) Task(ctx context.Context, id protocol.CID, text string) (api.C
 	}
 	m := j.manifest
 	t := api.CommandTask{Task: k.String(), Env: task.Env(task.Work{Job: id, Manifest: m, Task: k}),
-		Files: []api.ProgramFile{}, Cores: m.Require.Cores, Script: m.Policy.Script, Mounts: m.Require.Mounts}
+		Files: []api.ProgramFile{}, Cores: m.Require.Cores, Script: m.Traits().Scripts, Mounts: m.Require.Mounts}
 	if t.Image, err = image.Of(m); err != nil {
 		return api.CommandTask{}, err
 	}

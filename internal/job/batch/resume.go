@@ -60,7 +60,7 @@ func (s *Service) resume(ctx context.Context, j *job, tasks []int, choice *bool,
 
 // withCheckpoints returns the positions in tasks of those that have a checkpoint.
 func (s *Service) withCheckpoints(ctx context.Context, j *job, tasks []int) (saved []int, err error) {
-	if !j.manifest.Policy.Script {
+	if !j.manifest.Traits().Scripts {
 		return nil, nil
 	}
 	has, err := fanout.Map(ctx, parallelQueries, tasks, func(ctx context.Context, index int) (bool, error) {

@@ -89,7 +89,7 @@ func (s *Service) retry(ctx context.Context, j *job, spec api.RetrySpec) (api.Re
 		m.After, gone = s.remainingDependencies(ctx, j)
 		m.Conditions = conditionsFor(j.manifest, m.After)
 	}
-	if spec.Timeout > 0 && m.Policy.Script {
+	if spec.Timeout > 0 && m.Traits().Scripts {
 		m.Policy.TimeLimit = edit.last.TimeLimit(m.Policy.Tries, protocol.MaxLife) // all scripts of a job have the same
 	}
 	if spec.Memory > 0 {

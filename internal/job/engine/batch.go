@@ -38,7 +38,7 @@ func (e *Engine) Scripts(ctx context.Context) map[protocol.CID]*protocol.Manifes
 	jobs := map[protocol.CID]*protocol.Manifest{}
 	e.loop.do(ctx, func(time.Time) {
 		for id, j := range e.loop.open.byID {
-			if j.coordinator.Acting() && j.plan.Manifest.Policy.Script {
+			if j.coordinator.Acting() && j.plan.Manifest.Traits().Scripts {
 				jobs[id] = j.plan.Manifest
 			}
 		}

@@ -34,7 +34,11 @@ func newEventQueue() *eventQueue {
 // do runs f in the loop and waits for it. It returns false if f did not run.
 func (q *eventQueue) do(ctx context.Context, f func(now time.Time)) bool {
 	ran := make(chan struct{})
-	if !q.post(ctx, func(now time.Time) { f(now); close(ran) }) {
+	event := func(now time.Time) {
+		f(now)
+		close(ran)
+	}
+	if !q.post(ctx, event) {
 		return false
 	}
 	select {

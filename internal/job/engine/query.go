@@ -113,8 +113,7 @@ func (e *Engine) List(ctx context.Context, skip, limit int) (page []protocol.Job
 func (e *Engine) Stalled(ctx context.Context) (out []protocol.JobState) {
 	e.loop.do(ctx, func(now time.Time) {
 		for j := range e.loop.open.all() {
-			lasts := j.plan.Manifest.Schedule.Repeats() || j.plan.Manifest.Service.Max > 0
-			if j.coordinator.Acting() && (j.coordinator.Waiting() != "" || lasts) {
+			if j.coordinator.Acting() && (j.coordinator.Waiting() != "" || j.plan.Manifest.Traits().Standing) {
 				out = append(out, j.state(now))
 			}
 		}

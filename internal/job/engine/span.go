@@ -117,7 +117,7 @@ func (sr *spanRunner) stop(e scheduler.Stop) {
 	case t == nil:
 	case t.replica != nil:
 		t.replica.Stop()
-	case t.span.manifest.Policy.Script && sr.loop.worker.Dropped(e.Job, e.Task):
+	case t.span.manifest.Traits().Scripts && sr.loop.worker.Dropped(e.Job, e.Task):
 		t.cancel(task.ErrDropped)
 	default:
 		t.cancel(nil)

@@ -191,7 +191,7 @@ func (x *Executor) Run(ctx context.Context, w task.Work) Outcome {
 	}
 	o.Receipt.Took = time.Since(began)
 	o.memoKey = memoKey(recipes, out)
-	if w.Manifest.Policy.Script {
+	if w.Manifest.Traits().Scripts {
 		o.Report = x.storeReport(store, out)
 	}
 	switch exit := replicaExit(ctx, w.Manifest, out, err); {
@@ -202,7 +202,7 @@ func (x *Executor) Run(ctx context.Context, w task.Work) Outcome {
 	case ctx.Err() != nil:
 		err = nil // a canceled run has not failed
 		o.Receipt.Log = x.StoreLog(out.Log)
-		if w.Manifest.Policy.Script {
+		if w.Manifest.Traits().Scripts {
 			fmt.Fprintln(live, "meshnode: the node ended this run, because it is paused or stopping, or because the job no longer needs the run")
 		}
 		x.guard(&o)
@@ -261,7 +261,7 @@ func (x *Executor) persist(ctx context.Context, o *Outcome) {
 
 // prepareScript adds what a script needs to w, and returns the function that releases it.
 func (x *Executor) prepareScript(w *task.Work) (release func(hasResult bool)) {
-	if !w.Manifest.Policy.Script {
+	if !w.Manifest.Traits().Scripts {
 		return func(bool) {}
 	}
 	if x.Access != nil {

@@ -12,7 +12,7 @@ import (
 
 // HasVersions reports whether a job is a service or a schedule. Those run until they are canceled, and are
 // changed by submitting another version under the same name.
-func HasVersions(st api.JobStatus) bool { return st.Service != nil || st.Schedule.Cron != "" }
+func HasVersions(st api.JobStatus) bool { return st.Kind().Traits().Standing }
 
 // byID returns the only job whose ID matches the text.
 func (s search) byID(matches []api.JobStatus) (api.ResolvedJob, error) {

@@ -172,7 +172,7 @@ func (j jobData) items() (needed []scheduler.Item, obsolete []protocol.CID) {
 	}
 	intermediate := min(protocol.IntermediateCopies, m.Copies)
 	logsUntil := m.KeepUntil
-	if m.Schedule.Repeats() { // a lease must not outlast its run by a year
+	if m.Traits().Retention == protocol.KeepLatest { // a lease must not outlast its run by a year
 		logsUntil = m.InputsUntil(j.now)
 	}
 	add(scheduler.Item{Copies: intermediate, Until: logsUntil}, j.records.Logs()...)
@@ -192,7 +192,9 @@ func (j jobData) items() (needed []scheduler.Item, obsolete []protocol.CID) {
 
 // keepsFinished reports whether a job that fails or is canceled keeps the results of its finished tasks.
 // Scripts and items are costly, and a retry computes only the others.
-func keepsFinished(m *protocol.Manifest) bool { return m.Items > 0 || m.Policy.Script }
+func keepsFinished(m *protocol.Manifest) bool {
+	return m.Items > 0 || m.Traits().Retention != protocol.KeepNone
+}
 
 // Keep implements repair.Retention. Until a job is released, this node keeps its inputs and all its
 // results. After that, it keeps only the job's outcome and record; but see keepsFinished. Of a removed job
@@ -222,7 +224,7 @@ func (p *Policy) Keep(ctx context.Context, job protocol.CID, kept *storage.Kept)
 	}
 	retryable := m != nil && keepsFinished(m)
 	awaitsRetry := retryable && len(outcome.Parts) == 0
-	keepsRuns := m != nil && m.Schedule.Repeats()
+	keepsRuns := m != nil && m.Traits().Retention == protocol.KeepLatest
 	keepsResults := outcome.Memoized || awaitsRetry || keepsRuns
 	if released && !keepsResults {
 		return err
@@ -272,7 +274,7 @@ func (p *Policy) Release(ctx context.Context) {
 // failedLongAgo reports whether a job of scripts has been failed for protocol.KeepFor. Other failed
 // jobs keep their inputs until their deadline, but that of a script is usually a year away.
 func failedLongAgo(m *protocol.Manifest, s *ledger.Summary, now time.Time) bool {
-	return m.Policy.Script && s.End == protocol.Failed && now.Sub(s.State.Finished) > protocol.KeepFor
+	return m.Traits().Scripts && s.End == protocol.Failed && now.Sub(s.State.Finished) > protocol.KeepFor
 }
 
 // outcomes returns what an ended job's result may consist of. A node that did not coordinate the job

@@ -21,8 +21,6 @@ func checkAccess(s *api.JobSpec) error {
 	switch {
 	case !access.IsUsed(s.Access):
 		return nil
-	case !s.Policy.Script:
-		why = "only a job of scripts can have a port or a shell, or be shared"
 	case s.Policy.Speculate || s.Policy.Memo:
 		why = "a job with a port, a shell or --share cannot be combined with --speculate or --memo"
 	case s.Access.Shell && (s.Policy.Tries > 1 || len(s.After) > 0):

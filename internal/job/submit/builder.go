@@ -246,7 +246,7 @@ func (b *builder) needsFileSets() bool {
 	if b.spec.FileSet.Defined() {
 		return true
 	}
-	followsJobs := b.spec.Policy.Script && len(b.spec.After) > 0
+	followsJobs := b.spec.Kind().Traits().Scripts && len(b.spec.After) > 0
 	return followsJobs && slices.ContainsFunc(b.Cluster.Nodes(), isCurrent)
 }
 

@@ -21,7 +21,7 @@ const maxScript = 256 << 10
 // it, and all others must know that it does. A job that may not repeat a task, or that is expected
 // to outlive the caller, gains too little to risk it.
 func (s *Service) mayStartEarly(spec *api.JobSpec) bool {
-	outlivesCaller := !spec.Attached || spec.Policy.Script || len(spec.After) > 0
+	outlivesCaller := !spec.Attached || spec.Kind().Traits().Scripts || len(spec.After) > 0
 	hasImage := spec.Image != nil // each worker would fetch all of it from this node
 	if spec.Policy.Once || outlivesCaller || hasImage {
 		return false

@@ -14,8 +14,8 @@ func checkRanks(s *api.JobSpec) error {
 	switch {
 	case s.Ranks == protocol.Ranks{}:
 		return nil
-	case !s.Policy.Script || !isOneCommand:
-		why = "only a script of meshnode submit can run on several nodes"
+	case !isOneCommand:
+		why = onlyScriptsHaveRanks
 	case s.Access.Shell:
 		why = "a shell cannot run on several nodes; submit a script with --nodes, and enter it with meshnode ssh --rank"
 	case s.Policy.Speculate || s.Policy.Memo:

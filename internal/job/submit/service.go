@@ -24,12 +24,6 @@ func checkService(s *api.JobSpec) error {
 		return nil
 	case spec.Ready != "" && !service.ValidPath(spec.Ready):
 		why = fmt.Sprintf("the check %.100q must be the path of a URL, such as /health", spec.Ready)
-	case s.Ranks.Nodes != 0 || !s.Schedule.IsZero():
-		why = "--replicas cannot be combined with --nodes, --cron or --begin"
-	case s.Policy.Tries > 1 || s.Policy.Once || s.Access.Shell:
-		why = "a replica is restarted whenever it ends, so it cannot have a number of retries, or start at most once"
-	case s.Policy.AtOnce > 0 || s.Policy.Delay > 0:
-		why = "only --replicas can limit the running scripts of a service"
 	default:
 		return nil
 	}

@@ -31,7 +31,7 @@ func checkSpec(s *api.JobSpec) error {
 	if s.Mode != "" && s.Mode != protocol.Strict && s.Mode != protocol.Provenance {
 		return fmt.Errorf("%w: the mode %q is neither %s nor %s", api.ErrInput, s.Mode, protocol.Strict, protocol.Provenance)
 	}
-	if err := cmp.Or(checkMounts(s), checkAccess(s), checkService(s), checkRanks(s), checkVerification(s), checkImage(s)); err != nil {
+	if err := cmp.Or(checkMounts(s), checkKind(s), checkAccess(s), checkService(s), checkRanks(s), checkVerification(s), checkImage(s)); err != nil {
 		return err
 	}
 	if s.Expire < 0 || s.Keep < 0 {
@@ -71,8 +71,6 @@ func checkVerification(s *api.JobSpec) error {
 	case !s.Policy.Verifies():
 	case s.Mode == protocol.Provenance:
 		return fmt.Errorf("%w: --verify and --spot-check need deterministic programs, so they cannot be combined with --mode provenance", api.ErrInput)
-	case s.Policy.Script:
-		return fmt.Errorf("%w: scripts cannot be verified, because their runs share checkpoints", api.ErrInput)
 	}
 	return nil
 }

@@ -79,7 +79,7 @@ var limitConstants = map[string]string{
 	"Jobs that one job waits for":                                            "protocol.MaxAfter",
 	"A checkpoint with its outputs":                                          "checkpoint.MaxSize fileset.MaxEntries",
 	"Working directory that a Slurm script gets without `--file`":            "sbatch.maxSharedBytes sbatch.maxSharedFiles",
-	"Jobs in the queue of one node; further ones wait without a place":       "scheduler.maxTickets",
+	"Jobs in the queue of one node; further ones wait without a place":       "scheduler/internal/worker.maxTickets",
 	"Standard output in a checkpoint":                                        "checkpoint.MaxStdout",
 	"Files that all tasks of `each` or `submit` share":                       "fileset.MaxEntries",
 	"Leftovers of one run, and of one node":                                  "leftover.MaxRun leftover.MaxNode",
@@ -160,7 +160,7 @@ var limitConstants = map[string]string{
 
 	"Value of a register": "consensus.MaxValue",
 	"Registers, one for each durable actor, with a replica on one node": "register.maxRegisters",
-	"Durable actors on one node that take no slot":                      "scheduler.maxYielded",
+	"Durable actors on one node that take no slot":                      "scheduler/internal/worker.maxYielded",
 
 	"Members that a job names with `--share`":              "access.MaxShares",
 	"Sessions that run in a task at once":                  "attach.MaxSessions",

@@ -102,7 +102,7 @@ func (s *search) selectTask(ctx context.Context, st api.JobStatus) (*target, err
 		return nil, err
 	}
 	switch tasks := m.Stages[0].Tasks; {
-	case !m.Policy.Script:
+	case !m.Traits().Scripts:
 		return nil, fmt.Errorf("%w: job %s is not a script, and only the jobs of meshnode submit can be entered", api.ErrInput, s.job)
 	case access.RightOf(m, s.Cluster.ID()) == access.RightNone:
 		return nil, access.NotShared(s.job)

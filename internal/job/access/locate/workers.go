@@ -118,7 +118,7 @@ func (f *Finder) AddAttempts(ctx context.Context, st *api.JobStatus) {
 // Annotate adds the port, the attempts and the sessions to the status of a job of scripts that has not ended. It
 // omits what it cannot learn quickly.
 func (f *Finder) Annotate(ctx context.Context, st *api.JobStatus) {
-	if !st.Policy.Script || st.State.Ended() {
+	if !st.Kind().Traits().Scripts || st.State.Ended() {
 		return
 	}
 	f.AddAttempts(ctx, st)

@@ -1,0 +1,74 @@
+package submit
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/job/access"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+const (
+	onlyScriptsHaveRanks = "only a script of meshnode submit can run on several nodes"
+	replicasStandAlone   = "--replicas cannot be combined with --nodes, --cron or --begin"
+)
+
+// kindOption is an option that some kinds of jobs must not have. Their traits say which.
+type kindOption struct {
+	option protocol.Options
+	isSet  func(*api.JobSpec) bool
+	// why explains the refusal, and whyForService replaces it for a service.
+	why, whyForService string
+}
+
+var kindOptions = []kindOption{
+	{
+		option: protocol.OptionAccess,
+		isSet:  func(s *api.JobSpec) bool { return access.IsUsed(s.Access) },
+		why:    "only a job of scripts can have a port or a shell, or be shared",
+	},
+	{
+		option:        protocol.OptionRanks,
+		isSet:         func(s *api.JobSpec) bool { return s.Ranks != protocol.Ranks{} },
+		why:           onlyScriptsHaveRanks,
+		whyForService: replicasStandAlone,
+	},
+	{
+		option:        protocol.OptionStartTime,
+		isSet:         func(s *api.JobSpec) bool { return !s.Schedule.IsZero() },
+		why:           "only scripts can have start times",
+		whyForService: replicasStandAlone,
+	},
+	{
+		option: protocol.OptionAttempts,
+		isSet:  func(s *api.JobSpec) bool { return s.Policy.Tries > 1 || s.Policy.Once || s.Access.Shell },
+		why:    "a replica is restarted whenever it ends, so it cannot have a number of retries, or start at most once",
+	},
+	{
+		option: protocol.OptionThrottle,
+		isSet:  func(s *api.JobSpec) bool { return s.Policy.AtOnce > 0 || s.Policy.Delay > 0 },
+		why:    "only --replicas can limit the running scripts of a service",
+	},
+	{
+		option: protocol.OptionVerify,
+		isSet:  func(s *api.JobSpec) bool { return s.Policy.Verifies() },
+		why:    "scripts cannot be verified, because their runs share checkpoints",
+	},
+}
+
+// checkKind rejects the options that the job's kind does not allow.
+func checkKind(s *api.JobSpec) error {
+	kind := s.Kind()
+	for _, o := range kindOptions {
+		if !o.isSet(s) || kind.Traits().Options.Has(o.option) {
+			continue
+		}
+		why := o.why
+		if kind == protocol.KindService {
+			why = cmp.Or(o.whyForService, why)
+		}
+		return fmt.Errorf("%w: %s", api.ErrInput, why)
+	}
+	return nil
+}

@@ -1,0 +1,145 @@
+// Package member describes a node as the machines of package scheduler see it, and decides which tasks it can run.
+// It has no state.
+package member
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Node is a live member as a coordinator sees it. Load is only a hint.
+type Node struct {
+	ID    peer.ID
+	Boot  uint64 // changes with every restart
+	Slots int
+	Load  int // tasks running and queued
+	Has   protocol.Needs
+	// NoWork and NoStore mean that the node's membership lacks that role. With NoWork it runs no
+	// tasks, and with NoStore it stores no copies and coordinates no jobs.
+	NoWork, NoStore bool
+	// NoSubmit is like those. Such a node cannot change the shared tree, even for its tasks.
+	NoSubmit bool
+	// Draining means that the node is about to leave. It gets no tasks or copies and coordinates no
+	// jobs.
+	Draining bool
+	// Paused means that the node runs no tasks for now. Can ignores it, because a job may wait.
+	Paused bool
+	// Offline means that the node is absent, and Has is what it last reported. A coordinator uses
+	// it to explain why a job waits.
+	Offline bool
+	// Silent means that an offline node may only be stalled or cut off. There is no evidence that it has
+	// stopped, such as a farewell or a refused connection.
+	Silent bool
+	// Guest means that the node is in another region than the job. It runs the job's programs, but
+	// tasks that only combine results stay in the job's region.
+	Guest bool
+	// Outdated means that the node's release cannot read protocol.ManifestCoordinated.
+	Outdated bool
+	// Trip is the round-trip time to the node, or 0 if it is unknown.
+	Trip time.Duration
+	// Rate is the measured speed of block transfers to or from the node in bytes per second, or 0 if
+	// it is unknown.
+	Rate float64
+	// Capacity is the size of the node's store, or 0 if the node is not known to keep segments.
+	Capacity int64
+}
+
+// Find returns the node with the given ID, or the zero Node.
+func Find(nodes []Node, id peer.ID) (Node, bool) {
+	if at := slices.IndexFunc(nodes, func(n Node) bool { return n.ID == id }); at >= 0 {
+		return nodes[at], true
+	}
+	return Node{}, false
+}
+
+// Can returns the reason that the node cannot run a task with these needs, or "" if it can.
+func (n *Node) Can(needs protocol.Needs) string {
+	_, why := n.obstacle(needs)
+	return why
+}
+
+// obstacle is like Can, and also classifies the reason.
+func (n *Node) obstacle(needs protocol.Needs) (protocol.Lack, string) {
+	if n.Draining {
+		return protocol.LackOther, DrainRefusal
+	}
+	if n.NoWork {
+		return protocol.LackWorkRole, "its membership lacks the role work"
+	}
+	if needs.Recipients != nil && !slices.Contains(needs.Recipients, n.ID) {
+		return protocol.LackOther, "the job's secrets were not encrypted to it (submit the job again to include it)"
+	}
+	for _, k := range needs.Kinds {
+		if !slices.Contains(n.Has.Kinds, k) {
+			if k == protocol.Exec {
+				return protocol.LackExec, "it does not allow exec (start it with --sandbox or --allow-exec)"
+			}
+			return protocol.LackOther, fmt.Sprintf("it runs no %s programs", k)
+		}
+	}
+	if needs.Sandbox && !n.Has.Sandbox {
+		return protocol.LackOther, "it has no sandbox, which the work of a sandboxed task needs"
+	}
+	commandNeedsNetwork := needs.Network && slices.Contains(needs.Kinds, protocol.Exec)
+	if commandNeedsNetwork && n.Has.Sandbox && !n.Has.Network {
+		return protocol.LackNetwork, "its sandbox allows no network access (start it with --sandbox-network)"
+	}
+	if why := n.cannotMount(&needs); why != "" {
+		return protocol.LackOther, why
+	}
+	for _, f := range needs.Funcs {
+		if !slices.Contains(n.Has.Funcs, f) {
+			return protocol.LackFunction, fmt.Sprintf("it has no function %q registered", f)
+		}
+	}
+	for _, l := range needs.Labels {
+		if !slices.Contains(n.Has.Labels, l) {
+			if l == protocol.LabelResident || l == protocol.LabelFileSets || l == protocol.LabelSchedules {
+				return protocol.LackOther, "it runs an earlier release (update it)"
+			}
+			if l == protocol.LabelRanks {
+				return protocol.LackOther, "it cannot run ranks (update it)"
+			}
+			if l == protocol.LabelRankNetwork {
+				return protocol.LackOther, "it cannot give ranks a private network (allow user namespaces there, or submit with --host-network)"
+			}
+			if l == protocol.LabelAccess {
+				return protocol.LackOther, "it does not allow access to its tasks (update it, or start it without --no-access)"
+			}
+			if strings.HasPrefix(l, "os=") || strings.HasPrefix(l, "arch=") {
+				return protocol.LackLabel, fmt.Sprintf("it lacks the label %q (it is of another platform)", l)
+			}
+			return protocol.LackLabel, fmt.Sprintf("it lacks the label %q (start it with --label)", l)
+		}
+	}
+	switch {
+	case needs.Cores > n.Has.Cores:
+		return protocol.LackSlots, fmt.Sprintf("it has %d slots, the task needs %d", n.Has.Cores, needs.Cores)
+	case needs.Memory > n.Has.Memory:
+		return protocol.LackMemory, fmt.Sprintf("it gives tasks %d MiB of memory, the task needs %d MiB", n.Has.Memory>>20, needs.Memory>>20)
+	}
+	return n.lacks(&needs)
+}
+
+// cannotMount returns the reason that the node cannot serve a task's mounts, or "".
+func (n *Node) cannotMount(needs *protocol.Needs) string {
+	switch {
+	case !slices.Contains(needs.Labels, protocol.LabelMounts):
+	case !slices.Contains(n.Has.Labels, protocol.LabelMounts):
+		return "it cannot mount the shared tree (update it, let its user open /dev/fuse and allow user namespaces; meshnode doctor there says which)"
+	case n.Guest:
+		return "it is in another region, which has its own shared tree"
+	case needs.WritesTree && n.NoSubmit:
+		return "its membership lacks the role submit, which a mount with :rw needs"
+	}
+	return ""
+}
+
+// Stores reports whether the node accepts copies and coordinates jobs.
+func (n *Node) Stores() bool { return !n.NoStore && !n.Draining }

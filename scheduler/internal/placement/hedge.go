@@ -1,0 +1,97 @@
+package placement
+
+import (
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/scheduler/internal/timing"
+)
+
+// Hedge sends the same request to nodes in order until enough have succeeded. It starts with as
+// many nodes as are wanted, and adds one for each that refuses or is slow to reply. A late reply
+// still counts.
+type Hedge struct {
+	want        int
+	targets     []peer.ID // not asked yet
+	maxRefusals int       // the number of refusals to tolerate
+	open        []hedged
+	succeeded   []peer.ID
+	failed      int
+	why         string // the reason for the last failure
+}
+
+type hedged struct {
+	id    peer.ID
+	until time.Time // when to ask another node
+}
+
+// NewHedge returns a Hedge that needs want successes from targets, which it asks in order. It gives
+// up after more than most refusals.
+func NewHedge(want int, targets []peer.ID, most int) *Hedge {
+	return &Hedge{want: want, targets: targets, maxRefusals: most}
+}
+
+// Tick returns the nodes to ask now.
+func (h *Hedge) Tick(now time.Time) []peer.ID {
+	var out []peer.ID
+	for len(h.targets) > 0 && h.failed <= h.maxRefusals && len(h.succeeded)+h.awaited(now) < h.want {
+		id := h.targets[0]
+		h.targets = h.targets[1:]
+		h.open = append(h.open, hedged{id, now.Add(timing.HedgeDelay)})
+		out = append(out, id)
+	}
+	return out
+}
+
+// awaited counts the requests that have not timed out.
+func (h *Hedge) awaited(now time.Time) int {
+	n := 0
+	for _, a := range h.open {
+		if a.until.After(now) {
+			n++
+		}
+	}
+	return n
+}
+
+// Alive records a heartbeat from a node that is working on the request.
+func (h *Hedge) Alive(now time.Time, id peer.ID) {
+	for i := range h.open {
+		if h.open[i].id == id {
+			h.open[i].until = now.Add(timing.HeartbeatTimeout)
+		}
+	}
+}
+
+// Answered records a reply. The reason why is empty on success.
+func (h *Hedge) Answered(id peer.ID, why string) {
+	for i := range h.open {
+		if h.open[i].id != id {
+			continue
+		}
+		h.open = append(h.open[:i:i], h.open[i+1:]...)
+		if why == "" {
+			h.succeeded = append(h.succeeded, id)
+		} else {
+			h.failed++
+			h.why = why
+		}
+		return
+	}
+}
+
+// Did returns the nodes that succeeded.
+func (h *Hedge) Did() []peer.ID { return h.succeeded }
+
+// Why returns the reason for the last failure.
+func (h *Hedge) Why() string { return h.why }
+
+// Ended reports whether enough nodes have succeeded, or no more can.
+func (h *Hedge) Ended() bool {
+	if len(h.succeeded) >= h.want {
+		return true
+	}
+	mayAskMore := len(h.targets) > 0 && h.failed <= h.maxRefusals
+	return len(h.open) == 0 && !mayAskMore
+}

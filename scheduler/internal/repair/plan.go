@@ -1,0 +1,337 @@
+package repair
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
+	"github.com/meshnode/meshnode/scheduler/internal/rendezvous"
+)
+
+// ItemKind says what it means to hold an item.
+type ItemKind uint8
+
+// The kinds of items.
+const (
+	ItemDAG    ItemKind = iota // a root and all blocks below it
+	ItemBlock                  // one block, such as a node that links the parts of a result
+	ItemLedger                 // the ledger of the ended job whose ID is the root
+)
+
+// Item is the desired state of one piece of data.
+type Item struct {
+	Root protocol.CID
+	Kind ItemKind
+	// Job is set for a task's result. A copy then counts only together with its receipt.
+	Job protocol.CID
+	// Owner is set for a piece of spread content. A copy then counts only together with the
+	// protocol.SegmentLease that Owner, Copies and Until describe.
+	Owner  protocol.CID
+	Copies int
+	// Until is how long a new holder must keep the copy. It is zero if a pin or a receipt keeps it.
+	Until time.Time
+	// Primary items are restored to all their copies. Others are only kept from being lost.
+	Primary bool
+	// Ranked items belong on the first nodes in the rank order of their group's key.
+	Ranked bool
+}
+
+// counted reports whether Shortage counts the item.
+func (i Item) counted() bool { return i.Primary && i.Kind != ItemLedger }
+
+// class returns what the item has in common with those that can be placed with it.
+func (i Item) class() Item {
+	i.Root = ""
+	return i
+}
+
+// Survey lists the items of a group with their holders.
+type Survey struct {
+	Key     string
+	Items   []Item
+	Holders [][]peer.ID // for each item
+	// Incomplete says that a node that was asked did not respond, or that the items were unreadable.
+	Incomplete bool
+}
+
+// RepairPlacement asks for roots of one class to be held by Target members.
+type RepairPlacement struct {
+	Item   // the class; Root is empty
+	Key    string
+	Roots  []protocol.CID
+	Target int
+	Have   int // the current number of copies
+}
+
+// replicaSet stands for the items of a group that have the same class and the same holders. A group
+// typically has a few, so the memory of a Repair does not grow with the number of items.
+type replicaSet struct {
+	item    Item
+	holders []incarnation
+	count   int
+}
+
+// incarnation is one boot of a node. A node may lose copies while it is down.
+type incarnation struct {
+	id   peer.ID
+	boot uint64
+}
+
+// summarize reduces a survey to replica sets. It leaves out the surplus copies of ranked items,
+// because their holders may drop them without notice.
+func (r *Repair) summarize(s Survey) []replicaSet {
+	type setKey struct {
+		class   Item
+		holders string
+	}
+	var sets []replicaSet
+	index := map[setKey]int{}
+	order := r.ranking(s.Key)
+	for i, item := range s.Items {
+		ids := r.membersOf(s.Holders[i])
+		if item.Ranked && len(ids) > item.Copies {
+			ids = lists.First(item.Copies, lists.Among(order.all(), ids))
+		}
+		slices.Sort(ids)
+		var joined strings.Builder
+		for _, id := range ids {
+			joined.WriteString(string(id))
+		}
+		key := setKey{item.class(), joined.String()}
+		if item.Owner != "" { // a bucket has pieces of every large file
+			key.class.Owner, key.class.Until = "", time.Time{}
+		}
+		at, known := index[key]
+		if !known {
+			at, index[key] = len(sets), len(sets)
+			sets = append(sets, replicaSet{item: key.class})
+			for _, id := range ids {
+				sets[at].holders = append(sets[at].holders, incarnation{id, r.boots[id]})
+			}
+		}
+		sets[at].count++
+	}
+	return sets
+}
+
+func (r *Repair) membersOf(ids []peer.ID) []peer.ID {
+	return slices.DeleteFunc(slices.Clone(ids), func(id peer.ID) bool { _, member := r.boots[id]; return !member })
+}
+
+func (r *Repair) liveHolders(set replicaSet) []peer.ID {
+	var out []peer.ID
+	for _, h := range set.holders {
+		if boot, member := r.boots[h.id]; member && boot == h.boot {
+			out = append(out, h.id)
+		}
+	}
+	return out
+}
+
+// ranking is the rank order of the members for one key. It is computed on first use.
+type ranking struct {
+	r        *Repair
+	key      string
+	segments bool // the key is that of a bucket of pieces
+	order    []peer.ID
+}
+
+func (r *Repair) ranking(key string) *ranking {
+	_, segments := rendezvous.SegmentBucketOf(key)
+	return &ranking{r: r, key: key, segments: segments}
+}
+
+func (o *ranking) all() []peer.ID {
+	if o.order == nil {
+		o.order = o.r.capacities.Rank(o.key, o.r.members)
+	}
+	return o.order
+}
+
+func (o *ranking) top(n int) []peer.ID { return lists.First(n, o.all()) }
+
+// size returns the number of members that can hold the group's items.
+func (o *ranking) size() int {
+	if o.segments {
+		return len(o.r.capacities)
+	}
+	return len(o.r.members)
+}
+
+// leads reports whether a node coordinates the group. Only its holders know of a piece, so every node
+// coordinates the pieces that it holds.
+func (o *ranking) leads(id peer.ID) bool { return o.segments || slices.Contains(o.top(1), id) }
+
+// Coordinates reports whether this node is the coordinator of a group. A coordinator surveys all
+// primary items. Other nodes survey only the items that they hold.
+func (r *Repair) Coordinates(key string) bool { return r.ranking(key).leads(r.cfg.Self) }
+
+// awaited returns the absent nodes that may return with copies of a group's items. Nodes that are
+// known to hold none are left out. Otherwise a mesh in which some node is always absent would never
+// restore a copy.
+func (r *Repair) awaited(g *repairGroup) []peer.ID {
+	var out []peer.ID
+	for id := range r.absent {
+		holds := func(set replicaSet) bool {
+			return slices.ContainsFunc(set.holders, func(h incarnation) bool { return h.id == id })
+		}
+		unknown := g.assumed || g.partial || g.unsure
+		held := slices.Contains(g.earlier, id) || slices.ContainsFunc(g.observed, holds)
+		if unknown || held || slices.Contains(g.awaited, id) {
+			out = append(out, id)
+		}
+	}
+	slices.Sort(out)
+	return out
+}
+
+// rememberHolders keeps what an incomplete survey cannot confirm, before it replaces observed. Otherwise a node
+// that disappears during a survey would be awaited by groups that it has no part in.
+func (g *repairGroup) rememberHolders(incomplete bool) {
+	if !incomplete {
+		g.earlier, g.unsure = nil, false
+		return
+	}
+	g.unsure = g.unsure || g.assumed || g.partial
+	for _, set := range g.observed {
+		for _, h := range set.holders {
+			if !slices.Contains(g.earlier, h.id) {
+				g.earlier = append(g.earlier, h.id)
+			}
+		}
+	}
+}
+
+// target returns the number of copies that this node should bring an item to now, or 0. Each of the
+// awaited nodes may return with a copy.
+func (r *Repair) target(order *ranking, item Item, holders []peer.ID, awaited int) (int, RepairPriority) {
+	responsible := item.Primary && r.responsible(order, item, holders)
+	safe := min(safeCopies, item.Copies, order.size())
+	if len(holders) < safe && (responsible || slices.Contains(holders, r.cfg.Self)) {
+		return safe, RepairLastCopy
+	}
+	if !responsible {
+		return 0, RepairRoutine
+	}
+	target := min(max(item.Copies-awaited, safe), order.size())
+	have := len(holders)
+	if item.Ranked {
+		have = len(lists.Among(order.top(target), holders))
+	}
+	if have < target {
+		return target, RepairRoutine
+	}
+	return 0, RepairRoutine
+}
+
+// responsible reports whether this node restores the missing copies of a primary item. A new
+// coordinator does not know a job until it has the ledger, so the first holder sends that. The same
+// goes for pieces.
+func (r *Repair) responsible(order *ranking, item Item, holders []peer.ID) bool {
+	if item.Kind != ItemLedger && !order.segments {
+		return order.leads(r.cfg.Self)
+	}
+	ranked := lists.Among(order.all(), holders)
+	switch {
+	case len(ranked) > 0:
+		return ranked[0] == r.cfg.Self
+	case !order.segments:
+		return true
+	}
+	// Every copy of a piece is damaged, and the nodes with a lease on it do not know of each other. If those
+	// are the designated nodes, the first is among them. Otherwise one of them is not designated.
+	return r.isMember() && (slices.Contains(order.top(1), r.cfg.Self) || r.misplaced(order, item))
+}
+
+// Plan returns the placements that a survey calls for, fewest copies first.
+func (r *Repair) Plan(s Survey) []RepairPlacement {
+	g := r.groups[s.Key]
+	if g == nil || s.Incomplete && g.silent < silentTries {
+		return nil
+	}
+	order, awaited := r.ranking(s.Key), len(r.awaited(g))
+	return r.placements(s, func(item *Item, holders []peer.ID) int {
+		target, priority := r.target(order, *item, holders, awaited)
+		if priority == RepairLastCopy && item.Kind != ItemLedger {
+			item.Ranked = false // the existing copy counts wherever it is
+		}
+		return target
+	})
+}
+
+// PlanDrain returns the placements that allow this node to leave. There is no grace period. With
+// lastOnly, an item needs just one copy on another member.
+func (r *Repair) PlanDrain(s Survey, lastOnly bool) []RepairPlacement {
+	return r.placements(s, func(item *Item, holders []peer.ID) int {
+		switch {
+		case !lastOnly:
+			return item.Copies // verified even if it seems to have enough
+		case len(holders) == 0:
+			item.Ranked = false
+			return 1
+		}
+		return 0
+	})
+}
+
+// placements groups the items for which target returns a positive number.
+func (r *Repair) placements(s Survey, target func(item *Item, holders []peer.ID) int) []RepairPlacement {
+	type batchKey struct {
+		class        Item
+		target, have int
+	}
+	var out []RepairPlacement
+	index := map[batchKey]int{}
+	for i, item := range s.Items {
+		holders := r.membersOf(s.Holders[i])
+		copies := target(&item, holders)
+		if copies == 0 {
+			continue
+		}
+		key := batchKey{item.class(), copies, len(holders)}
+		at, known := index[key]
+		if !known {
+			at, index[key] = len(out), len(out)
+			out = append(out, RepairPlacement{Item: key.class, Key: s.Key, Target: copies, Have: key.have})
+		}
+		out[at].Roots = append(out[at].Roots, item.Root)
+	}
+	slices.SortStableFunc(out, func(a, b RepairPlacement) int { return cmp.Compare(a.Have, b.Have) })
+	return out
+}
+
+// MayDrop reports whether self may drop its copy of a ranked item, which requires enough of the
+// members that rank before it to have confirmed theirs. Counting only those members keeps two
+// holders from each relying on the other. All members rank before a node that is not one.
+func MayDrop(key string, copies int, self peer.ID, members, confirmed []peer.ID) bool {
+	return mayDrop(rendezvous.Rank(key, members), copies, self, confirmed)
+}
+
+func mayDrop(order []peer.ID, copies int, self peer.ID, confirmed []peer.ID) bool {
+	before := order
+	if at := slices.Index(before, self); at >= 0 {
+		before = before[:at]
+	}
+	return len(lists.Among(before, confirmed)) >= max(1, min(copies, len(order)))
+}
+
+// Surplus returns the pinned pieces of a survey that this node may drop; see [MayDrop].
+func (r *Repair) Surplus(s Survey) (surplus []Item) {
+	order := r.ranking(s.Key)
+	for i, item := range s.Items {
+		if item.Owner != "" && item.Primary && mayDrop(order.all(), item.Copies, r.cfg.Self, s.Holders[i]) {
+			surplus = append(surplus, item)
+		}
+	}
+	return surplus
+}
+
+// misplaced reports whether an item is a pinned piece that belongs on other nodes than this one.
+func (r *Repair) misplaced(order *ranking, item Item) bool {
+	return order.segments && item.Primary && !slices.Contains(order.top(item.Copies), r.cfg.Self)
+}

@@ -1,0 +1,50 @@
+// Package timing holds the timeouts that several machines of package scheduler must agree on, and arithmetic on
+// durations that cannot overflow. It has no shared state.
+package timing
+
+import (
+	"math"
+	"time"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Times on which coordinators and workers must agree.
+const (
+	// BidWait is how long to wait for bids, in addition to the longest measured round-trip time to
+	// the bidders. MaxTrip caps that round-trip time.
+	BidWait = 150 * time.Millisecond
+	MaxTrip = 2 * time.Second
+	// FullWait is the maximum delay before a full node is asked again.
+	FullWait = time.Second
+	// RestEvery is how often a resting coordinator needs a periodic Tick. It is well below the life of a ticket.
+	RestEvery = time.Second
+)
+
+// Backoff returns the first delay doubled n times, up to a limit. It stops doubling after eight
+// times, so that it cannot overflow.
+func Backoff(first time.Duration, n int, limit time.Duration) time.Duration {
+	return min(first<<min(n, 8), limit)
+}
+
+// Average is the mean of durations.
+type Average struct {
+	sum time.Duration
+	N   int
+}
+
+// Add adds a duration, which may come from a peer. The sum saturates, because an overflow would
+// produce negative estimates that other nodes reject.
+func (a *Average) Add(d time.Duration) {
+	d = min(max(d, 0), protocol.MaxEstimate)
+	a.sum += min(d, math.MaxInt64-a.sum)
+	a.N++
+}
+
+// Mean returns the mean, or 0 if nothing was added.
+func (a Average) Mean() time.Duration {
+	if a.N == 0 {
+		return 0
+	}
+	return a.sum / time.Duration(a.N)
+}

@@ -1,0 +1,217 @@
+package worker
+
+import (
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/scheduler/internal/effect"
+)
+
+// Calls, for which a client is waiting, share a node's slots with tasks. A call handler holds a
+// slot while it runs. It gets a free slot before queued tasks do, but never preempts a task. It
+// yields the slot between two calls once it has had its turn and others are waiting.
+const (
+	// callTurn is the minimum time that a handler keeps its slot. It is much longer than a handover
+	// takes.
+	callTurn = 100 * time.Millisecond
+	// maxCallSlots bounds the handlers that hold a slot or wait for one.
+	maxCallSlots = 1 << 14
+)
+
+// callSlots tracks the handlers that hold a slot or wait for one.
+//
+// Invariants:
+//   - A request is in either held or waiting, and together they have at most maxCallSlots.
+//   - waiting is in order of arrival.
+//   - No waiting request is granted while a slot is owed to a task.
+type callSlots struct {
+	held    []callSlot
+	waiting []callSlot
+	// owed means that the next free slot goes to a task, because a handler yielded it for that.
+	owed bool
+}
+
+// callSlot is one handler's request for a slot.
+type callSlot struct {
+	id    uint64
+	by    Caller
+	since time.Time // when the slot was granted
+	lent  bool
+	cores int
+	fixed bool // it was taken with TakeSlot, and is never yielded
+}
+
+// Caller identifies the client of a call handler: one session of a peer.
+type Caller struct {
+	Peer    peer.ID
+	Session uint64
+}
+
+// AskSlot requests a slot for a call handler, under an id that must be new. A Granted effect
+// follows when a slot is free. AskSlot returns false if there are too many requests.
+func (w *Worker) AskSlot(now time.Time, id uint64, by Caller) ([]effect.Effect, bool) {
+	if !w.calls.enqueue(callSlot{id: id, by: by, cores: w.slotSize(id)}) {
+		return nil, false
+	}
+	return w.fill(now), true
+}
+
+// TakeSlot is like AskSlot, but grants the slot at once, even if that oversubscribes the node.
+// Nothing else starts until the excess has ended.
+func (w *Worker) TakeSlot(now time.Time, id uint64, by Caller) ([]effect.Effect, bool) {
+	if !w.calls.hold(callSlot{id: id, by: by, since: now, cores: w.slotSize(id), fixed: true}) {
+		return nil, false
+	}
+	return []effect.Effect{effect.Granted{Slot: id}}, true
+}
+
+// GiveSlot releases a slot, or cancels the request for it.
+func (w *Worker) GiveSlot(now time.Time, id uint64) []effect.Effect {
+	w.calls.remove(id)
+	return w.fill(now)
+}
+
+// LendSlot lets others use a slot while its handler waits for calls of its own. With lent false,
+// the handler takes the slot back and continues at once.
+func (w *Worker) LendSlot(now time.Time, id uint64, lent bool) []effect.Effect {
+	w.calls.lend(id, lent)
+	return w.fill(now)
+}
+
+// SlotWanted reports whether a handler should yield its slot after a call. It should if it has had
+// its turn and another caller is waiting, or if tasks are waiting and it has held the slot for as
+// long as a task takes.
+func (w *Worker) SlotWanted(now time.Time, id uint64) bool {
+	at := slices.IndexFunc(w.calls.held, func(s callSlot) bool { return s.id == id })
+	if at < 0 || w.paused {
+		return true
+	}
+	s := w.calls.held[at]
+	had := now.Sub(s.since)
+	if had < callTurn {
+		return false
+	}
+	if slices.ContainsFunc(w.calls.waiting, func(x callSlot) bool { return x.by != s.by }) {
+		return true
+	}
+	if len(w.queue) == 0 || had < w.took.Mean() {
+		return false
+	}
+	w.calls.setOwed(true)
+	return true
+}
+
+// CallSlots returns the number of slots that call handlers are using.
+func (w *Worker) CallSlots() int { return w.calls.used() }
+
+// grant gives free slots to waiting handlers.
+func (w *Worker) grant(now time.Time) []effect.Effect {
+	if len(w.queue) == 0 {
+		w.calls.setOwed(false)
+	}
+	if w.paused {
+		return nil
+	}
+	return w.calls.grant(now, w.slots-w.usedSlots())
+}
+
+func (c *callSlots) full() bool { return len(c.waiting)+len(c.held) >= maxCallSlots }
+
+// enqueue adds a request, and reports whether there was room for it.
+func (c *callSlots) enqueue(s callSlot) bool {
+	if c.full() {
+		return false
+	}
+	c.waiting = append(c.waiting, s)
+	return true
+}
+
+// hold is like enqueue, but grants the request at once.
+func (c *callSlots) hold(s callSlot) bool {
+	if c.full() {
+		return false
+	}
+	c.held = append(c.held, s)
+	return true
+}
+
+func (c *callSlots) remove(id uint64) {
+	is := func(s callSlot) bool { return s.id == id }
+	c.waiting = slices.DeleteFunc(c.waiting, is)
+	c.held = slices.DeleteFunc(c.held, is)
+}
+
+func (c *callSlots) lend(id uint64, lent bool) {
+	for i := range c.held {
+		if s := &c.held[i]; s.id == id {
+			s.lent = lent
+		}
+	}
+}
+
+// setOwed sets whether the next free slot goes to a task.
+func (c *callSlots) setOwed(owed bool) { c.owed = owed }
+
+// used returns the number of slots that are held and not lent.
+func (c *callSlots) used() int {
+	n := 0
+	for _, s := range c.held {
+		if !s.lent {
+			n += s.cores
+		}
+	}
+	return n
+}
+
+// usedByProcesses returns the part of used that is never yielded.
+func (c *callSlots) usedByProcesses() int {
+	n := 0
+	for _, s := range c.held {
+		if s.fixed && !s.lent {
+			n += s.cores
+		}
+	}
+	return n
+}
+
+// wideCallWaits reports whether free slots are being collected for a handler that needs several.
+func (c *callSlots) wideCallWaits() bool {
+	return !c.owed && slices.ContainsFunc(c.waiting, func(s callSlot) bool { return s.cores > 1 })
+}
+
+// grant gives free slots to waiting handlers. Each goes to the caller with the fewest slots, and
+// among those to the oldest request.
+func (c *callSlots) grant(now time.Time, free int) []effect.Effect {
+	var out []effect.Effect
+	for len(c.waiting) > 0 && free > 0 && !c.owed {
+		has := map[Caller]int{}
+		for _, s := range c.held {
+			has[s.by]++
+		}
+		next := 0
+		for i, s := range c.waiting {
+			if has[s.by] < has[c.waiting[next].by] {
+				next = i
+			}
+		}
+		s := c.waiting[next]
+		if s.cores > free {
+			break
+		}
+		c.waiting = slices.Delete(c.waiting, next, next+1)
+		s.since = now
+		c.held = append(c.held, s)
+		out = append(out, effect.Granted{Slot: s.id})
+		free -= s.cores
+	}
+	return out
+}
+
+// callers adds the peers whose calls hold slots here.
+func (c *callSlots) callers(to map[peer.ID]bool) {
+	for _, s := range c.held {
+		to[s.by.Peer] = true
+	}
+}

@@ -1,0 +1,41 @@
+package worker
+
+import (
+	"slices"
+
+	"github.com/meshnode/meshnode/scheduler/internal/alloc"
+)
+
+// Every job ends with a small built-in task, which must not wait for hours behind the programs of
+// other jobs. The rule is that a small built-in task waits only for other built-in tasks: if none is
+// running, one starts even though all slots are taken or promised. Small means that it needs one slot,
+// and no memory that is in use. A node therefore exceeds its slots by at most one task.
+
+// hasSpareSlot reports whether programs use this node, and no built-in task does.
+func (w *Worker) hasSpareSlot() bool {
+	for i := range w.running {
+		if w.running[i].isBuiltin() {
+			return false
+		}
+	}
+	return w.usedSlots() > 0
+}
+
+// advanceBuiltin moves the first task that can start in the spare slot to the head of the queue, and
+// returns its grant. It reports false if there is no such task.
+func (w *Worker) advanceBuiltin() (alloc.Grant, bool) {
+	if !w.hasSpareSlot() {
+		return alloc.Grant{}, false
+	}
+	for i := range w.queue {
+		if !w.queue[i].isBuiltin() {
+			continue
+		}
+		if grant, free := w.pool.Find(w.sizer.demandOfTask(&w.queue[i]).Request); free {
+			builtin := w.queue[i]
+			w.queue = slices.Insert(slices.Delete(w.queue, i, i+1), 0, builtin)
+			return grant, true
+		}
+	}
+	return alloc.Grant{}, false
+}
