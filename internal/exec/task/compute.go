@@ -32,7 +32,7 @@ func (t *running) compute(ctx context.Context) (Output, error) {
 		return Output{}, err
 	}
 	defer in.close()
-	if t.isReplica() {
+	if t.w.isReplica() {
 		return Output{}, t.steps(ctx, in, io.Discard)
 	}
 	if t.stage.Partitions == 0 {
@@ -85,7 +85,7 @@ func formatOf(s *protocol.Stage) record.Format {
 // store runs the steps and stores their output as a file.
 func (t *running) store(ctx context.Context, in *taskInput) (Output, error) {
 	up := &upload{ctx: ctx, put: t.put}
-	if t.w.Manifest.Policy.Script { // it writes the rest of its report after it is canceled
+	if t.w.Manifest.Traits().Scripts { // it writes the rest of its report after it is canceled
 		up.ctx = cmp.Or(t.w.Lasting, ctx)
 		t.reported = false
 	}

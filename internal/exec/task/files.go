@@ -57,7 +57,7 @@ func (t *running) shareFiles(ctx context.Context, p *protocol.Program, shipped [
 			return files, nil, err
 		}
 	}
-	if m.Policy.Script && len(m.After) > 0 && t.r.cfg.Returned != nil {
+	if m.Traits().Scripts && len(m.After) > 0 && t.r.cfg.Returned != nil {
 		key := protocol.NewCID(protocol.CodecRaw, protocol.Encode(m.After))
 		files.After, releaseAfter, err = t.r.sets.fetchSource(ctx, key, func(to *workspace.Source) error { return t.r.cfg.Returned(ctx, m.After, to) })
 		if err != nil {

@@ -20,3 +20,16 @@ type Prepared struct {
 	Checkpoint protocol.CID      // the one that was restored, if any
 	Note       func(string)      // adds a line to the task's log and to its live streams
 }
+
+// rankHook lets the task's Rank, if it has one, decide when and how the script starts.
+func rankHook(_ context.Context, s *scriptRun) (cleanup func(), err error) {
+	if s.work.Rank == nil {
+		return nil, nil
+	}
+
+	start := s.start
+	s.start = func(ctx context.Context, r subprocess.Run) (subprocess.Report, error) {
+		return s.work.Rank.Run(ctx, Prepared{Run: r, Start: start, Checkpoint: s.saver.Root(), Note: s.note})
+	}
+	return nil, nil
+}

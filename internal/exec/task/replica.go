@@ -1,7 +1,6 @@
 package task
 
 import (
-	"cmp"
 	"context"
 	"io"
 	"strings"
@@ -14,14 +13,22 @@ import (
 // A replica of a service may run for a year, and start any number of times. It therefore has no report, checkpoint
 // or leftovers, and leaves only its log, which is bounded.
 
-func (t *running) isReplica() bool { return !t.w.Manifest.Service.IsZero() }
+func (w *Work) isReplica() bool { return w.Manifest.Kind() == protocol.KindService }
 
-// restore is like Checkpoints.Restore, but restores and saves nothing for a replica.
-func (t *running) restore(ctx context.Context, to *workspace.Source) (Checkpointer, error) {
-	if t.isReplica() {
-		return noCheckpoint{io.Discard}, nil
+// replicaHook keeps a replica away from the stores of checkpoints and leftovers.
+func replicaHook(_ context.Context, s *scriptRun) (cleanup func(), err error) {
+	if s.work.isReplica() {
+		s.checkpoints = noCheckpoints{}
+		s.leftovers = nil
 	}
-	return cmp.Or(t.w.Checkpoints, t.r.cfg.Checkpoints).Restore(ctx, t.w, to, t.note)
+	return nil, nil
+}
+
+// noCheckpoints is a Checkpoints that restores and saves nothing.
+type noCheckpoints struct{}
+
+func (noCheckpoints) Restore(context.Context, Work, *workspace.Source, func(string)) (Checkpointer, error) {
+	return noCheckpoint{io.Discard}, nil
 }
 
 // noCheckpoint is a Checkpointer that saves nothing.

@@ -196,7 +196,7 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 	out, err := t.runAndWait(WithGPUs(ctx, w.Grant.GPUs))
 	if err == nil {
 		out.Outcome = protocol.Outcome{FailedItems: int(t.failedItems.Load()), Skipped: t.skipped, Read: t.inputs.bytesRead()}
-		if w.Manifest.Policy.Script && len(t.stage.Steps) > 0 { // they would make the receipts of short tasks much larger
+		if w.Manifest.Traits().Scripts && len(t.stage.Steps) > 0 { // they would make the receipts of short tasks much larger
 			out.Outcome.PeakMemory = t.peak.Load()
 			out.Outcome.CPUTime = time.Duration(t.cpu.Load())
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
+	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/internal/exec/wasm"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -78,10 +79,38 @@ func (t *running) startSubprocess(ctx context.Context, p *protocol.Program, from
 	t.peak.Store(max(t.peak.Load(), report.PeakMemory))
 	t.cpu.Add(int64(report.CPUTime))
 	t.failedItems.Add(int64(report.FailedCommands))
-	if t.w.Manifest.Policy.Script {
+	if t.w.Manifest.Traits().Scripts {
 		t.reported = report.Commands > 0
 	}
 	return report.Log, t.orUnavailable(err)
+}
+
+// runSubprocess runs a program in a subprocess, in its submitter's sandbox if the node has one. A script also
+// passes through its hooks.
+func (t *running) runSubprocess(ctx context.Context, r subprocess.Run) (subprocess.Report, error) {
+	m := t.w.Manifest
+	isScript := m.Traits().Scripts
+	owner := tenant.Of(m.Submitter, m.Require.Network)
+	if m.Policy.Memo && t.r.cfg.Tenants.CanSeal() {
+		needsOutside := owner.Network || isScript || t.hasEnvironment()
+		owner.Sealed = !needsOutside
+	}
+
+	_, isCommand := command.SetupOf(r.Program)
+	sandboxed := isCommand && t.r.cfg.Tenants != nil
+	guarded := t.r.cfg.Tenants.Guard(t.r.cfg.Subprocesses.Run, owner)
+	start := func(ctx context.Context, r subprocess.Run) (subprocess.Report, error) {
+		report, err := guarded(ctx, r)
+		if sandboxed && (!owner.Sealed || report.UsedNode) {
+			t.personal.Store(true)
+		}
+		return report, err
+	}
+
+	if isScript && isCommand {
+		return t.runScript(ctx, start, r)
+	}
+	return start(ctx, r)
 }
 
 // commandProgram returns the program for a command, and the input that the program does not contain.

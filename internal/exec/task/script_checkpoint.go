@@ -1,0 +1,43 @@
+package task
+
+import (
+	"context"
+	"io"
+
+	"github.com/meshnode/meshnode/internal/exec/command"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Checkpoints stores the checkpoints of scripts; see protocol.Policy.Script.
+type Checkpoints interface {
+	// Restore adds the task's newest checkpoint, if it has one, to a source. The result saves later ones.
+	// Both call note with messages for the user. If the checkpoint is unreachable, the error is a *Failed
+	// of the kind protocol.FailInput.
+	Restore(ctx context.Context, w Work, to *workspace.Source, note func(string)) (Checkpointer, error)
+}
+
+// Checkpointer saves the checkpoints of one run of a script, together with its outputs.
+type Checkpointer interface {
+	// Write takes the script's standard output, and never fails. It may be called at any time.
+	io.Writer
+	// Restored returns the standard output of the earlier runs, up to the restored checkpoint.
+	Restored() *io.SectionReader
+	// Root identifies the restored checkpoint. It is zero if nothing was restored.
+	Root() protocol.CID
+	// Watch saves the checkpoint whenever it changes, until ctx is done.
+	Watch(ctx context.Context, start command.ScriptStart)
+	// Finish saves the last checkpoint after Watch has returned. Terminated means that the script was alive
+	// until then.
+	Finish(ctx context.Context, terminated bool, exit command.ScriptExit)
+	Close()
+}
+
+// checkpointHook restores the task's newest checkpoint, and opens the saver for later ones.
+func checkpointHook(ctx context.Context, s *scriptRun) (cleanup func(), err error) {
+	s.saver, err = s.checkpoints.Restore(ctx, s.work, s.saved, s.note)
+	if err != nil {
+		return nil, err
+	}
+	return s.saver.Close, s.saved.Save()
+}

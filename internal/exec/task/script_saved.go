@@ -1,0 +1,20 @@
+package task
+
+import (
+	"context"
+	"crypto/rand"
+	"path/filepath"
+
+	"github.com/meshnode/meshnode/internal/exec/workspace"
+)
+
+// savedDirHook creates the directory through which the files of earlier runs reach the script's own directory.
+func savedDirHook(_ context.Context, s *scriptRun) (cleanup func(), err error) {
+	s.savedDir, err = filepath.Abs(filepath.Join(s.scratch, "script-"+rand.Text()))
+	if err != nil {
+		return nil, err
+	}
+
+	s.saved, err = workspace.NewSource(s.savedDir)
+	return func() { _ = workspace.RemoveAll(s.savedDir) }, err
+}
