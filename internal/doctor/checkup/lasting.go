@@ -27,12 +27,8 @@ func (f *Facts) AddJobs(states []protocol.JobState) {
 // lasting reports the services and schedules that end soon, and the schedules whose latest run has failed.
 func lasting(states []protocol.JobState, now time.Time) (out []Finding) {
 	for _, s := range states {
-		kind, remedy := "service", "submit it again with --update"
-		if s.Schedule.Cron != "" {
-			kind, remedy = "schedule", "submit it again, and cancel this one with: meshnode job cancel "+s.Job.String()
-		}
 		if s.Lapses.Sub(now) < lapseNotice {
-			out = append(out, problem("jobs", Warn, fmt.Sprintf("%s %s %s ends on %s", kind, s.Name, s.Job, s.Lapses.Local().Format(time.DateTime)), remedy))
+			out = append(out, lapsing(s))
 		}
 		if s.Schedule.LatestFailed {
 			out = append(out, problem("jobs", Warn, fmt.Sprintf("the latest run of schedule %s %s failed", s.Name, s.Job),
@@ -43,4 +39,14 @@ func lasting(states []protocol.JobState, now time.Time) (out []Finding) {
 		out = append(out[:maxWaiting], problem("jobs", Warn, "and more services or schedules", "list them with: meshnode job ls"))
 	}
 	return out
+}
+
+// lapsing reports a service or a schedule that ends soon.
+func lapsing(s protocol.JobState) Finding {
+	kind := s.Kind()
+	if !kind.Traits().Standing { // only a coordinator adds the replicas to the state of a service
+		kind = protocol.KindService
+	}
+	text := fmt.Sprintf("%s %s %s ends on %s", overview.StyleOf(kind).Noun, s.Name, s.Job, s.Lapses.Local().Format(time.DateTime))
+	return problem("jobs", Warn, text, overview.Renewal(kind, s.Job))
 }

@@ -1,6 +1,9 @@
 // Package overview decides what the monitors say about jobs: which waits are expected, which failures to describe,
 // and how to reach a job's ports. The web page, top and doctor share it, so that they agree.
 //
+// Whatever depends on a job's kind is decided by the presenter of that kind; see presenter.go. Package render
+// words those decisions for a terminal, with presenters of its own.
+//
 // All functions are pure.
 package overview
 
@@ -8,7 +11,6 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -32,21 +34,3 @@ func WithJobNames(text string) string { return namedJob.ReplaceAllString(text, "
 
 // WithoutJobIDs is like WithJobNames, and abbreviates the remaining IDs.
 func WithoutJobIDs(text string) string { return jobID.ReplaceAllString(WithJobNames(text), "...$1") }
-
-// HasFailures reports whether a job has failed commands or items that still matter. Those of a schedule no longer
-// do once a later run has succeeded.
-func HasFailures(j api.JobStatus) bool {
-	if j.Schedule.Cron != "" {
-		return j.Schedule.LatestFailed
-	}
-	return j.CommandsFailed > 0
-}
-
-// LacksFailures reports whether the node may describe other failures of a job than the known ones. A schedule
-// keeps replacing its runs.
-func LacksFailures(j api.JobStatus, known []api.CommandFailure) bool {
-	if j.CommandsFailed > 0 && j.Schedule.Cron != "" && !j.State.Ended() {
-		return true
-	}
-	return len(known) < min(j.CommandsFailed, api.MaxCommandFailures)
-}

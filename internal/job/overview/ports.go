@@ -49,25 +49,28 @@ func (v Viewer) Forwards(jobs []api.JobStatus, ports []api.Port) map[string][]Fo
 			taken[j.Name] = true
 			ref = j.Name
 		}
-		command := v.Program + " forward " + ref
-		if list := forwardsOf(j, byJob[id], command); len(list) > 0 {
+		by := forwarder{command: v.Program + " forward " + ref, isSubmitter: own}
+		if list := presenters[j.Kind()].forwards(j, byJob[id], by); len(list) > 0 {
 			all[id] = list
-		} else if own && j.Service != nil {
-			all[id] = []Forward{{Command: command}}
 		}
 	}
 	return all
 }
 
-// forwardsOf returns the ways into one job. A service has one for the port of all its replicas.
-func forwardsOf(j api.JobStatus, ports []api.Port, command string) (list []Forward) {
+// forwarder is how a viewer forwards the ports of one job.
+type forwarder struct {
+	command     string // reaches the job's declared port
+	isSubmitter bool
+}
+
+// list returns the distinct ways to the ports. NeedsTask reports whether the command must name a port's task.
+func (by forwarder) list(ports []api.Port, needsTask func(api.Port) bool) (list []Forward) {
 	for _, p := range ports {
-		f := Forward{Port: p.Port, Listening: p.Listening, Command: command}
+		f := Forward{Port: p.Port, Listening: p.Listening, Command: by.command}
 		if !p.Declared {
 			f.Command += fmt.Sprint(" ", p.Port)
 		}
-		balanced := j.Service != nil && p.Declared
-		if !balanced && (j.Parts > 1 || j.Service != nil) {
+		if needsTask(p) {
 			f.Command += " --task " + p.Task
 		}
 		if !p.Allowed {

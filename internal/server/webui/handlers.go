@@ -91,14 +91,15 @@ func (s *server) mesh(r *http.Request) (any, error) {
 }
 
 // addRunningJobs refreshes the records of a few running jobs, and adds their time estimates, their ranks and
-// recent task transfers to v. It skips the jobs that wait, and services, which never give up their places.
+// recent task transfers to v. It skips the jobs that wait, and the kinds that are not followed.
 func (s *server) addRunningJobs(ctx context.Context, v *meshView) {
 	now, cancel := context.WithCancel(ctx)
 	cancel() // use cached values without waiting
 	followed, all := 0, map[edge]int{}
 	defer func() { v.Moves = sortedMoves(all) }()
 	for _, j := range v.Jobs {
-		if j.State != protocol.StateRunning || j.Service != nil || overview.WaitsAsPlanned(j.Cause, j.Waiting) {
+		isActive := j.State == protocol.StateRunning && !overview.WaitsAsPlanned(j.Cause, j.Waiting)
+		if !isActive || !overview.StyleOf(j.Kind()).Followed {
 			continue
 		}
 		if followed++; followed > maxRecorded {

@@ -10,6 +10,7 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/job/overview"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -76,7 +77,7 @@ func (r *record) explain(ctx context.Context, n Node) (jobSnapshot, error) {
 	if err != nil {
 		return jobSnapshot{}, err
 	}
-	if e.Job.Service != nil { // only its status has the replicas
+	if overview.StyleOf(e.Job.Kind()).NeedsStatus {
 		if e.Job, err = n.JobStatus(ctx, r.job); err != nil {
 			return jobSnapshot{}, err
 		}
