@@ -14,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/job/overview"
 	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // jobsShown is the default number of jobs listed.
@@ -91,11 +92,21 @@ func jobRows(jobs []node.JobStatus, names render.Names, now time.Time) [][]strin
 		if reasons[st.Waiting] == "" {
 			reasons[st.Waiting] = render.OrDash(ansi.Truncate(names.Replace(overview.WithJobNames(st.Waiting)), maxWaitingShown, "..."))
 		}
+		s := render.Summarize(st)
 		rows = append(rows, []string{
-			st.Job.String(), render.OrDash(st.Name), render.JobState(st), render.JobFraction(st), render.Time(st.Started),
+			st.Job.String(), render.OrDash(st.Name), s.State, s.Fraction, render.Time(st.Started),
 			names.Short(st.Submitter), render.JobWhere(st, names), render.JobRunTime(st), render.JobElapsed(st, now),
 			cmp.Or(nextRunNote(st), reasons[st.Waiting]),
 		})
 	}
 	return rows
+}
+
+// nextRunNote returns what job ls shows for a job that waits for its start time, or for a schedule that runs.
+func nextRunNote(st node.JobStatus) string {
+	hasOtherReason := st.Waiting != "" && st.Cause != protocol.CauseStartTime
+	if st.Schedule.Next.IsZero() || hasOtherReason {
+		return ""
+	}
+	return "next run " + render.Time(&st.Schedule.Next)
 }

@@ -1,19 +1,16 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
@@ -68,22 +65,6 @@ A log has a task's standard error and, for meshnode submit, its standard output 
 	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "stream logs until the job ends")
 	cmd.Flags().BoolVar(&failed, "failed", false, "show only the runs and commands that failed")
 	return cmd
-}
-
-var errNegativeRank = errors.New("--rank must not be negative; the first rank is 0")
-
-// checkRank fails unless a job's scripts have a rank.
-func checkRank(ctx context.Context, c *localapi.Client, job protocol.CID, rank int) error {
-	st, err := c.JobStatus(ctx, job)
-	switch {
-	case err != nil:
-		return err
-	case st.Ranks.Nodes == 0 && rank > 0:
-		return fmt.Errorf("job %s runs each task on one node, so it has no rank %d", job, rank)
-	case rank > 0 && rank >= st.Ranks.Nodes:
-		return fmt.Errorf("job %s has no rank %d; its last is %d", job, rank, st.Ranks.Nodes-1)
-	}
-	return nil
 }
 
 // logPrinter prints log entries.
@@ -142,23 +123,6 @@ func hasFailed(e node.LogEntry) bool {
 func (p logPrinter) wants(task, stage string) bool {
 	_, index, _ := strings.Cut(task, "/")
 	return p.task == "" || p.task == task || p.task == stage+"/"+index
-}
-
-var rankTag = regexp.MustCompile(`^\[rank [0-9]+\] `)
-
-// ofRank returns the lines of a log that pass the filter, without their tags. Those that have none are the first rank's.
-func (p logPrinter) ofRank(log string) string {
-	if p.rank == nil {
-		return log
-	}
-	var b strings.Builder
-	for line := range strings.Lines(log) {
-		tag := rankTag.FindString(line)
-		if cmp.Or(tag, shellcmd.RankTag(0)) == shellcmd.RankTag(*p.rank) {
-			b.WriteString(line[len(tag):])
-		}
-	}
-	return b.String()
 }
 
 // heading names a run. Its worker is the node of the first rank.

@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -11,7 +10,6 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -30,7 +28,7 @@ or next.`,
 			if err != nil {
 				return err
 			}
-			if st.Schedule.Cron == "" {
+			if st.Kind() != protocol.KindSchedule {
 				return clierr.WithHint(fmt.Errorf("job %s is not a schedule", x.args[0]), "see its tasks with: "+x.Command()+" job explain "+job.String())
 			}
 			runs := []api.CommandStatus{}
@@ -70,34 +68,4 @@ func runRows(runs []api.CommandStatus, names render.Names) [][]string {
 		rows = append(rows, []string{strconv.Itoa(run.Index), render.Time(&run.Scheduled), string(run.State), where, took})
 	}
 	return rows
-}
-
-// scheduleFacts returns the rows of job status about start times, and about members that are too old for a job.
-func scheduleFacts(st node.JobStatus, known render.Names) [][]string {
-	var rows render.Facts
-	s := st.Schedule
-	if s.Cron != "" {
-		rows.Add("schedule", fmt.Sprintf("%s, until %s", render.Printable(s.Cron), render.Time(st.Lapses)))
-		rows.Add("runs", fmt.Sprintf("%d ended, %d of them failed; %d skipped; list them with: meshnode job runs %s",
-			st.CommandsDone, st.CommandsFailed, s.Skipped, st.Job))
-	}
-	if s.LatestFailed {
-		rows.Add("latest run", "failed")
-	}
-	if !s.Next.IsZero() {
-		rows.Add("next run", render.Time(&s.Next))
-	}
-	if len(st.Outdated) > 0 {
-		rows.Add("old members", strings.Join(render.Map(st.Outdated, known.Short), ", ")+": cannot coordinate or run this job; update meshnode there")
-	}
-	return rows
-}
-
-// nextRunNote returns what job ls shows for a job that waits for its start time, or for a schedule that runs.
-func nextRunNote(st node.JobStatus) string {
-	hasOtherReason := st.Waiting != "" && st.Cause != protocol.CauseStartTime
-	if st.Schedule.Next.IsZero() || hasOtherReason {
-		return ""
-	}
-	return "next run " + render.Time(&st.Schedule.Next)
 }

@@ -1,19 +1,16 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
@@ -41,47 +38,32 @@ final, failed or cancelled. For its history, use meshnode job explain.`,
 			}
 			defer result.WarnModules(x.ctx, x.node, st, os.Stderr)
 			known := x.names()
-			rows := jobFacts(st, known)
-			if st.Commands && st.Parts == 1 && st.Running > 0 { // say where its only command runs
-				if e, err := x.node.Explain(x.ctx, st.Job, "0/0"); err == nil && e.Now.State == "running" && e.Now.Text != "" {
+			d := render.Describe(st, known)
+			rows := jobFacts(st, d, known)
+			if d.SoleTask != "" { // say where it runs
+				if e, err := x.node.Explain(x.ctx, st.Job, d.SoleTask); err == nil && e.Now.State == "running" && e.Now.Text != "" {
 					rows = append(rows, []string{"now", known.Replace(e.Now.Text)})
 				}
 			}
-			details := cmp.Or(known.Replace(st.Error), render.CrashReport(st))
-			if err := x.table(rows); err != nil || details == "" || render.WasReplaced(st) {
+			if err := x.table(rows); err != nil || d.Trouble == "" {
 				return err
 			}
-			return x.printf("\n%s\n", strings.TrimRight(details, "\n"))
+			return x.printf("\n%s\n", strings.TrimRight(d.Trouble, "\n"))
 		}),
 	})
 }
 
-func jobFacts(st node.JobStatus, known render.Names) [][]string {
-	tasks := fmt.Sprintf("%d of %d done, %d running, %d queued; %s", st.Done, st.Total, st.Running, st.Queued, render.Count(st.Executions, "run"))
-	done, total, unit := render.JobProgress(st)
-	if st.Commands {
-		tasks = fmt.Sprintf("%d of %d done, %d failed, %d running, %d queued", done, total, st.CommandsFailed, st.Running, st.Queued)
-	}
-	if st.Items > 0 {
-		tasks = fmt.Sprintf("%d of %d done, %d failed; %s running, %d queued", done, total, st.CommandsFailed, render.Count(st.Running, "task"), st.Queued)
-	}
-	rows := render.Facts{
-		{"job", st.Job.String()}, {"name", render.OrDash(st.Name)}, {"state", render.JobState(st)}, {unit + "s", tasks},
-		{"input", quantity.FormatBytes(st.InputBytes) + ", " + quantity.FormatBytes(st.BytesDone) + " done"},
-		{"copies", copiesText(st)},
-		{"submitter", known.Of(st.Submitter)},
-		{"started", render.Time(st.Started)}, {"finished", render.Time(st.Finished)},
-		{"result", render.OrDash(st.Root.String())},
-	}
-	if st.Service != nil { // it has neither progress nor a result
-		const progressRow = 3
-		rows = slices.DeleteFunc(rows, func(row []string) bool { return row[0] == "input" || row[0] == "result" })
-		rows = slices.Replace(rows, progressRow, progressRow+1, render.ServiceFacts(st, known)...)
-	}
-	if st.Commands && st.Root.Defined() {
-		rows.Add("output", "the result contains command reports; meshnode job result prints their output")
-	}
-	rows = append(rows, policyFacts(st, known)...)
+// jobFacts lays out the rows of job status. Those that depend on the job's kind come from d.
+func jobFacts(st node.JobStatus, d render.Description, known render.Names) [][]string {
+	rows := render.Facts{{"job", st.Job.String()}, {"name", render.OrDash(st.Name)}, {"state", render.JobState(st)}}
+	rows = append(rows, d.Progress...)
+	rows.Add("copies", copiesText(st))
+	rows.Add("submitter", known.Of(st.Submitter))
+	rows.Add("started", render.Time(st.Started))
+	rows.Add("finished", render.Time(st.Finished))
+	rows = append(rows, d.Result...)
+	rows = append(rows, policyFacts(st, d, known)...)
+
 	if st.Place > 0 {
 		rows.Add("queue", fmt.Sprintf("place %d, on the node where it is best", st.Place))
 	}
@@ -91,10 +73,18 @@ func jobFacts(st node.JobStatus, known render.Names) [][]string {
 	}
 	rows = append(rows, rankFacts(st, known)...)
 	rows.Add("usage", render.Usage(st.PeakMemory, st.CPUTime))
-	rows = append(rows, scheduleFacts(st, known)...)
+
+	rows = append(rows, d.Runs...)
+	if next := st.Schedule.Next; !next.IsZero() {
+		rows.Add("next run", render.Time(&next))
+	}
+	if len(st.Outdated) > 0 {
+		rows.Add("old members", strings.Join(render.Map(st.Outdated, known.Short), ", ")+": cannot coordinate or run this job; update meshnode there")
+	}
 	if st.Cause != protocol.CauseStartTime {
 		rows.Add("waiting", known.Replace(st.Waiting))
 	}
+
 	if st.Port != 0 {
 		rows.Add("port", strconv.Itoa(st.Port))
 	}
@@ -107,29 +97,6 @@ func jobFacts(st node.JobStatus, known render.Names) [][]string {
 	}
 	for _, id := range render.ByCount(st.Workers) {
 		rows.Add("worker", known.Of(id)+": "+render.Count(st.Workers[id], "task"))
-	}
-	return rows
-}
-
-// rankFacts returns the rows of a job on several nodes.
-func rankFacts(st node.JobStatus, known render.Names) [][]string {
-	var rows render.Facts
-	rows.Add("ranks", render.RankLayout(st.Ranks))
-	for _, a := range st.Attempts {
-		task := ""
-		if st.Parts > 1 {
-			task = "task " + render.Printable(a.Task) + ": "
-		}
-		for _, r := range a.Ranks {
-			text := task + render.Printable(string(r.State)) + " on " + known.Short(r.Node)
-			if r.Host != "" {
-				text += ", as " + render.Printable(r.Host)
-			}
-			rows.Add("rank "+strconv.Itoa(r.Rank), text)
-		}
-		for _, l := range a.Links {
-			rows.Add("link", task+render.RankLink(l))
-		}
 	}
 	return rows
 }
@@ -152,18 +119,15 @@ func copiesText(st node.JobStatus) string {
 }
 
 // policyFacts returns the rows that are shown only when they differ from the defaults.
-func policyFacts(st node.JobStatus, known render.Names) [][]string {
+func policyFacts(st node.JobStatus, d render.Description, known render.Names) [][]string {
 	var rows render.Facts
 	if p := st.Policy; p != (protocol.Policy{}) && p != (protocol.Policy{}).WithDefaults() {
-		text := fmt.Sprintf("strategy %s, queue %s", p.Strategy, p.Queue)
-		if p.Script {
-			text = "by priority, fair share and submission"
-		}
+		text := d.Order
 		if p.Priority != 0 {
 			text += ", priority " + strconv.Itoa(p.Priority)
 		}
-		if st.Service == nil {
-			text += fmt.Sprintf(", fails after %d node failures of one task", p.Retries)
+		if d.Retries != "" {
+			text += ", " + d.Retries
 		}
 		rows.Add("policy", text)
 	}
@@ -185,11 +149,7 @@ func policyFacts(st node.JobStatus, known render.Names) [][]string {
 	if st.CommandsFailed > 0 {
 		rows.Add("failures", "see: meshnode job logs "+st.Job.String())
 	}
-	if st.Ambiguous && st.Commands { // reports include timings, so two runs always differ
-		rows.Add("repeated", "a command ran more than once; the output of one run counts")
-	} else if st.Ambiguous {
-		rows.Add("ambiguous", "runs of a task gave different results; the lowest CID counts")
-	}
+	rows = append(rows, d.Repeated...)
 	for _, id := range st.Distrusted {
 		rows.Add("distrusted", known.Of(id)+": outvoted, so its results for this job are ignored")
 	}

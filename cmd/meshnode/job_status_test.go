@@ -11,7 +11,8 @@ import (
 // its reports always differ in their timings.
 func TestRepeatedCommandIsNotAmbiguous(t *testing.T) {
 	for want, commands := range map[string]bool{"repeated": true, "ambiguous": false} {
-		rows := policyFacts(node.JobStatus{Ambiguous: true, Commands: commands}, render.NamesOf(nil))
+		st := node.JobStatus{Ambiguous: true, Commands: commands}
+		rows := policyFacts(st, render.Describe(st, nil), nil)
 		if len(rows) != 1 || rows[0][0] != want {
 			t.Errorf("got %q, want %s", rows, want)
 		}

@@ -75,8 +75,8 @@ func (m *meter) eta(total int) time.Duration {
 
 // jobText formats a job's progress as one line.
 func jobText(st api.JobStatus, rate float64, eta time.Duration) string {
-	done, total, unit := render.JobProgress(st)
-	parts := []string{fmt.Sprintf("%d/%d %ss", done, total, unit)}
+	p := render.Summarize(st).Progress
+	parts := []string{fmt.Sprintf("%d/%d %ss", p.Done, p.Total, p.Unit)}
 	if st.CommandsFailed > 0 {
 		parts = append(parts, fmt.Sprintf("%d failed", st.CommandsFailed))
 	}
@@ -127,8 +127,8 @@ func Summary(st api.JobStatus, took time.Duration) string {
 	if st.Started != nil && st.Finished != nil {
 		took = st.Finished.Sub(*st.Started)
 	}
-	done, _, unit := render.JobProgress(st)
-	text := fmt.Sprintf("%s on %s in %s", render.Count(done, unit), render.Count(workers(st), "node"), render.Duration(took))
+	p := render.Summarize(st).Progress
+	text := fmt.Sprintf("%s on %s in %s", render.Count(p.Done, p.Unit), render.Count(workers(st), "node"), render.Duration(took))
 	if again := st.Executions - st.Done; again > 0 {
 		text += fmt.Sprintf(", %d run again", again)
 	}

@@ -7,22 +7,17 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/job/overview"
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// JobProgress returns a job's progress in the unit that its user thinks in. A job of each counts
-// commands, which leaves out the tasks that concatenate their reports.
-func JobProgress(st api.JobStatus) (done, total int, unit string) {
-	if st.Service != nil {
-		return st.Service.Ready, st.Service.Wanted, "replica"
-	}
-	if st.Commands {
-		return st.CommandsDone, st.Parts, "command"
-	}
-	if st.Items > 0 {
-		return st.ItemsDone, st.Items, "item"
-	}
-	return st.Done, st.Total, "task"
+// JobState formats a job's state; see Summary.State.
+func JobState(st api.JobStatus) string { return Summarize(st).State }
+
+// StillRuns says that a version of a service or schedule has not ended, and how to end it with the given program.
+func StillRuns(st api.JobStatus, names Names, command string) string {
+	return fmt.Sprintf("another %s named %q, submitted by %s, still runs; end it with: %s job cancel %s",
+		overview.StyleOf(st.Kind()).Noun, st.Name, names.Short(st.Submitter), command, st.Job)
 }
 
 // FailureUnit returns what a job's CommandsFailed counts.
@@ -31,33 +26,6 @@ func FailureUnit(st api.JobStatus) string {
 		return "item"
 	}
 	return "command"
-}
-
-// JobFraction formats a job's progress for a table.
-func JobFraction(st api.JobStatus) string {
-	done, total, _ := JobProgress(st)
-	if st.Service != nil && st.State.Ended() {
-		return "-"
-	}
-	if st.Service != nil {
-		return fmt.Sprintf("%d/%d ready", done, total)
-	}
-	if st.Schedule.Cron != "" { // its total counts all future runs
-		return Count(st.CommandsDone, "run")
-	}
-	return fmt.Sprintf("%d/%d", done, total)
-}
-
-// JobState formats a job's state. A failed command does not fail its job, so the state alone
-// would look like success.
-func JobState(st api.JobStatus) string {
-	if st.Service != nil {
-		return serviceState(st)
-	}
-	if st.CommandsFailed > 0 {
-		return fmt.Sprintf("%s (%s failed)", st.State, Count(st.CommandsFailed, FailureUnit(st)))
-	}
-	return string(st.State)
 }
 
 // Verification describes how a job's results are verified, or returns "" if they are not.

@@ -12,12 +12,52 @@ import (
 
 // WasReplaced reports whether a job is a service that an update has ended. That is no failure.
 func WasReplaced(st api.JobStatus) bool {
-	return st.Cause == protocol.CauseReplaced && st.Service != nil
+	return st.Cause == protocol.CauseReplaced && st.Kind() == protocol.KindService
 }
 
-// serviceState is like JobState, for a service.
-func serviceState(st api.JobStatus) string {
-	s := st.Service
+// service presents a job with replicas. It has neither input nor a result, and its progress is its ready replicas.
+type service struct{ st api.JobStatus }
+
+func (p service) summary() Summary {
+	st := p.st
+	s := script(p).summary()
+
+	s.count(st.Service.Ready, st.Service.Wanted, "replica")
+	if st.State.Ended() {
+		s.Fraction = "-"
+	} else {
+		s.Fraction += " ready"
+	}
+
+	s.State = p.state()
+	s.ShortState = s.State
+	if st.Service.CrashLoop {
+		s.Troubled = true
+		if !st.State.Ended() {
+			s.ShortState = "crash loop"
+		}
+	}
+
+	s.HeldUp = true // some replicas may lack room while others run
+	return s
+}
+
+func (p service) description(names Names) Description {
+	d := script(p).description(names)
+	d.Progress = p.replicaFacts(names)
+	d.Result = nil
+	d.Retries = "" // replicas always start again
+
+	if WasReplaced(p.st) {
+		d.Trouble = ""
+	} else if d.Trouble == "" {
+		d.Trouble = p.crashReport()
+	}
+	return d
+}
+
+func (p service) state() string {
+	st, s := p.st, p.st.Service
 	switch {
 	case WasReplaced(st):
 		return "replaced"
@@ -42,9 +82,9 @@ func serviceState(st api.JobStatus) string {
 	return fmt.Sprintf("%s (%s)", st.State, strings.Join(notes, ", "))
 }
 
-// ServiceFacts describes the replicas of a service, and its update.
-func ServiceFacts(st api.JobStatus, names Names) Facts {
-	s := st.Service
+// replicaFacts describes the replicas, and the service's update.
+func (p service) replicaFacts(names Names) Facts {
+	st, s := p.st, p.st.Service
 	var rows Facts
 	if !st.State.Ended() {
 		text := fmt.Sprintf("%d of %d ready, %d running", s.Ready, s.Wanted, s.Running)
@@ -77,22 +117,11 @@ func ServiceFacts(st api.JobStatus, names Names) Facts {
 	return rows
 }
 
-// CrashReport returns the last lines of the replica that failed last, or "" unless a job is a service in a crash loop.
-func CrashReport(st api.JobStatus) string {
-	s := st.Service
-	crashes := s != nil && s.CrashLoop
-	if !crashes || s.LastExit == nil || s.LastExit.Tail == "" {
+// crashReport returns the last lines of the replica that failed last, or "" unless the service is in a crash loop.
+func (p service) crashReport() string {
+	s := p.st.Service
+	if !s.CrashLoop || s.LastExit == nil || s.LastExit.Tail == "" {
 		return ""
 	}
 	return fmt.Sprintf("the last lines of replica %s:\n%s", Printable(s.LastExit.Task), Escape(s.LastExit.Tail))
-}
-
-// StillRuns says that a version of a service or schedule has not ended, and how to end it with the given program.
-func StillRuns(st api.JobStatus, names Names, command string) string {
-	kind := "schedule"
-	if st.Service != nil {
-		kind = "service"
-	}
-	return fmt.Sprintf("another %s named %q, submitted by %s, still runs; end it with: %s job cancel %s",
-		kind, st.Name, names.Short(st.Submitter), command, st.Job)
 }

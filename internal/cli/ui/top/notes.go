@@ -21,31 +21,26 @@ const (
 )
 
 // notes returns the remarks on a job, the most important first.
-func (d describer) notes(j api.JobStatus) []note {
-	return slices.Concat(d.failureNotes(j), d.waitNotes(j), d.portNotes(j), rankNotes(j, d.names))
+func (d describer) notes(j api.JobStatus, s render.Summary) []note {
+	return slices.Concat(d.failureNotes(j), d.waitNotes(j, s), d.portNotes(j), rankNotes(j, d.names))
 }
 
 // waitNotes says when a job runs next, or why it does not.
-func (d describer) waitNotes(j api.JobStatus) (notes []note) {
+func (d describer) waitNotes(j api.JobStatus, s render.Summary) (notes []note) {
 	if j.State.Ended() {
 		return nil
 	}
-	lacksWork := j.Running == 0 || j.Service != nil
 	reason := d.names.Replace(overview.WithoutJobIDs(j.Waiting))
 	switch {
-	case j.Waiting == "" || !lacksWork || j.Cause == protocol.CauseStartTime:
+	case j.Waiting == "" || !s.HeldUp || j.Cause == protocol.CauseStartTime:
 	case j.Place > 1: // it waits for the first in the queue, which has the reason
 	case overview.WaitsAsPlanned(j.Cause, j.Waiting):
 		notes = append(notes, note{text: strings.TrimPrefix(reason, "it ")})
 	default:
 		notes = append(notes, note{text: "waiting: " + reason})
 	}
-	switch s := j.Schedule; {
-	case s.Next.IsZero():
-	case s.Cron != "":
-		notes = append(notes, note{text: s.Cron + "; next run " + render.Time(&s.Next)})
-	default:
-		notes = append(notes, note{text: "starts " + render.Time(&s.Next)})
+	if s.NextStart != "" {
+		notes = append(notes, note{text: s.NextStart})
 	}
 	return notes
 }
@@ -56,11 +51,8 @@ func (d describer) failureNotes(j api.JobStatus) (notes []note) {
 		text := strings.Join(strings.Fields(d.names.Replace(overview.WithJobNames(j.Error))), " ")
 		notes = append(notes, note{text: text, failed: true})
 	}
-	failures, limit := d.failures[j.Job.String()], maxFailuresShown
-	if j.Schedule.Cron != "" {
-		limit = 1 // the latest run
-	}
-	for _, f := range failures[:min(len(failures), limit)] {
+	failures := overview.CurrentFailures(j, d.failures[j.Job.String()])
+	for _, f := range failures[:min(len(failures), maxFailuresShown)] {
 		what := cmp.Or(f.Args, fit(f.Command, maxCommandWidth), "task "+f.Task)
 		where := " on " + d.names.Short(f.Worker)
 		if strings.HasPrefix(f.Reason, "rank ") { // it names that rank's node, whereas the worker ran the first

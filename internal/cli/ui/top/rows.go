@@ -51,7 +51,7 @@ func (m *model) entries() []entry {
 	for _, j := range s.Jobs {
 		switch {
 		case !m.ended && !current(j, s.At):
-		case !m.matches(j.Job.String(), j.Name, string(j.State), jobState(j)):
+		case !m.matches(j.Job.String(), j.Name, string(j.State), render.Summarize(j).ShortState):
 		case j.State.Ended():
 			ended = append(ended, d.job(j))
 		case j.Running == 0 && (j.Waiting != "" || j.State == protocol.StatePending):
@@ -78,43 +78,20 @@ func (d describer) job(j api.JobStatus) entry {
 	}
 	id := j.Job.String()
 	id = "..." + id[max(0, len(id)-8):]
-	done, total, _ := render.JobProgress(j)
-	tasks, progress := render.JobFraction(j), bar(done, total)
-	if j.Schedule.Cron != "" {
-		progress = ""
+	s := render.Summarize(j)
+	progress := ""
+	if s.HasBar {
+		progress = bar(s.Done, s.Total)
 	}
-	crashes := j.Service != nil && j.Service.CrashLoop
 	return entry{
 		cells: []string{
-			id, cmp.Or(j.Name, id), jobState(j), tasks, progress, fmt.Sprint(j.Running), fmt.Sprint(len(j.Workers)), elapsed,
+			id, cmp.Or(j.Name, id), s.ShortState, s.Fraction, progress, fmt.Sprint(j.Running), fmt.Sprint(len(j.Workers)), elapsed,
 			d.names.Short(j.Submitter), render.JobWhere(j, d.names), render.JobRunTime(j),
 		},
-		notes:  d.notes(j),
-		failed: j.State == protocol.StateFailed || crashes || overview.HasFailures(j),
+		notes:  d.notes(j, s),
+		failed: s.Troubled,
 		ended:  j.State.Ended(),
 	}
-}
-
-// jobState is like render.JobState, but shorter. It never calls a job with failures final.
-func jobState(j api.JobStatus) string {
-	state := string(j.State)
-	switch {
-	case j.Service != nil && j.Service.CrashLoop && !j.State.Ended():
-		return "crash loop"
-	case j.Service != nil:
-		return render.JobState(j)
-	case j.Running == 0 && j.Cause == protocol.CauseStartTime:
-		state = "scheduled"
-	case j.Running == 0 && j.Waiting != "":
-		state = "waiting"
-	}
-	if !overview.HasFailures(j) || j.Schedule.Cron != "" {
-		return state
-	}
-	if j.State == protocol.StateFinal {
-		return fmt.Sprintf("%d failed", j.CommandsFailed)
-	}
-	return fmt.Sprintf("%s, %d failed", state, j.CommandsFailed)
 }
 
 func (d describer) pool(p api.Pool) entry {

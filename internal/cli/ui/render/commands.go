@@ -1,0 +1,35 @@
+package render
+
+import (
+	"fmt"
+
+	"github.com/meshnode/meshnode/api"
+)
+
+// commands presents a job of shell commands. It counts those, and not the tasks that concatenate their reports.
+type commands struct{ st api.JobStatus }
+
+func (p commands) summary() Summary {
+	s := dataflow(p).summary()
+	s.count(p.st.CommandsDone, p.st.Parts, "command")
+	return s
+}
+
+func (p commands) description(names Names) Description {
+	st := p.st
+	d := dataflow(p).description(names)
+
+	work := fmt.Sprintf("%d of %d done, %d failed, %d running, %d queued", st.CommandsDone, st.Parts, st.CommandsFailed, st.Running, st.Queued)
+	d.Progress = Facts{{"commands", work}, inputRow(st)}
+
+	if st.Root.Defined() {
+		d.Result.Add("output", "the result contains command reports; meshnode job result prints their output")
+	}
+	if st.Ambiguous { // reports include timings, so two runs always differ
+		d.Repeated = Facts{{"repeated", "a command ran more than once; the output of one run counts"}}
+	}
+	if st.Parts == 1 && st.Running > 0 {
+		d.SoleTask = "0/0"
+	}
+	return d
+}

@@ -1,0 +1,95 @@
+package render
+
+import (
+	"fmt"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/job/overview"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// dataflow presents a graph of tasks, or the items of a Python job. All other presenters build on it.
+type dataflow struct{ st api.JobStatus }
+
+func (p dataflow) summary() Summary {
+	st := p.st
+	s := Summary{
+		HasBar:     true,
+		State:      p.state(),
+		ShortState: p.shortState(),
+		Troubled:   st.State == protocol.StateFailed || overview.HasFailures(st),
+		HeldUp:     st.Running == 0,
+	}
+	if st.Items > 0 {
+		s.count(st.ItemsDone, st.Items, "item")
+	} else {
+		s.count(st.Done, st.Total, "task")
+	}
+	return s
+}
+
+// count sets the progress and its fraction.
+func (s *Summary) count(done, total int, unit string) {
+	s.Progress = Progress{Done: done, Total: total, Unit: unit}
+	s.Fraction = fmt.Sprintf("%d/%d", done, total)
+}
+
+func (p dataflow) state() string {
+	st := p.st
+	if st.CommandsFailed > 0 {
+		return fmt.Sprintf("%s (%s failed)", st.State, Count(st.CommandsFailed, FailureUnit(st)))
+	}
+	return string(st.State)
+}
+
+func (p dataflow) shortState() string {
+	st := p.st
+	switch {
+	case st.CommandsFailed == 0:
+		return phase(st)
+	case st.State == protocol.StateFinal:
+		return fmt.Sprintf("%d failed", st.CommandsFailed)
+	}
+	return fmt.Sprintf("%s, %d failed", phase(st), st.CommandsFailed)
+}
+
+// phase returns a job's state in one word, which also tells whether the job waits.
+func phase(st api.JobStatus) string {
+	switch {
+	case st.Running == 0 && st.Cause == protocol.CauseStartTime:
+		return "scheduled"
+	case st.Running == 0 && st.Waiting != "":
+		return "waiting"
+	}
+	return string(st.State)
+}
+
+func (p dataflow) description(names Names) Description {
+	st := p.st
+	d := Description{
+		Progress: Facts{p.workRow(), inputRow(st)},
+		Result:   Facts{{"result", OrDash(st.Root.String())}},
+		Order:    fmt.Sprintf("strategy %s, queue %s", st.Policy.Strategy, st.Policy.Queue),
+		Retries:  fmt.Sprintf("fails after %d node failures of one task", st.Policy.Retries),
+		Trouble:  names.Replace(st.Error),
+	}
+	if st.Ambiguous {
+		d.Repeated = Facts{{"ambiguous", "runs of a task gave different results; the lowest CID counts"}}
+	}
+	return d
+}
+
+func (p dataflow) workRow() []string {
+	st := p.st
+	if st.Items > 0 {
+		return []string{"items", fmt.Sprintf("%d of %d done, %d failed; %s running, %d queued",
+			st.ItemsDone, st.Items, st.CommandsFailed, Count(st.Running, "task"), st.Queued)}
+	}
+	return []string{"tasks", fmt.Sprintf("%d of %d done, %d running, %d queued; %s",
+		st.Done, st.Total, st.Running, st.Queued, Count(st.Executions, "run"))}
+}
+
+func inputRow(st api.JobStatus) []string {
+	return []string{"input", quantity.FormatBytes(st.InputBytes) + ", " + quantity.FormatBytes(st.BytesDone) + " done"}
+}
