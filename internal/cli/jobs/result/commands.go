@@ -67,17 +67,6 @@ func incomplete(st api.JobStatus, names render.Names) error {
 	return clierr.WithHint(err, "run what is missing with: meshnode job retry "+st.Job.String())
 }
 
-// unfinished returns the error for a job of commands that is still running. It leaves out the tasks that only
-// join their reports.
-func unfinished(st api.JobStatus) error {
-	noun := "command"
-	if st.Policy.Script {
-		noun = "script"
-	}
-	err := fmt.Errorf("%w: it is %s, with %d of %s done", api.ErrNotFinished, st.State, st.CommandsDone, render.Count(st.Parts, noun))
-	return clierr.WithHint(err, fmt.Sprintf("a %s returns its output and its files when it ends; wait for it with: meshnode job wait %s", noun, st.Job))
-}
-
 // Stopped returns the commands of a job that were stopped and have left a report. If the job has ended, it
 // waits until its scripts have exited.
 func Stopped(ctx context.Context, c *localapi.Client, job protocol.CID) (stopped []api.CommandStatus, err error) {

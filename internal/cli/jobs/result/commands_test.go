@@ -63,7 +63,8 @@ func TestOutsideFilesAreNamed(t *testing.T) {
 func TestUnfinishedCountsOnlyScripts(t *testing.T) {
 	st := api.JobStatus{Parts: 1, Total: 2}
 	st.Policy.Script = true
-	if err := unfinished(st); !errors.Is(err, api.ErrNotFinished) || !strings.Contains(err.Error(), "0 of 1 script done") {
+	err := presenters[st.Kind()].(batch).unfinished(st)
+	if !errors.Is(err, api.ErrNotFinished) || !strings.Contains(err.Error(), "0 of 1 script done") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
-	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
 	"github.com/meshnode/meshnode/internal/cli/remote"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -97,76 +96,6 @@ func (o Output) CheckTree(ctx context.Context, c *localapi.Client) error {
 		err = &fs.PathError{Op: "open", Path: info.Path, Err: api.ErrNotFolder}
 	}
 	return pathcheck.Simplify(pathcheck.HintMissingParent(err, name))
-}
-
-// Fetch writes the result of any kind of job.
-func (o Output) Fetch(ctx context.Context, c *localapi.Client, job protocol.CID, stdout, stderr io.Writer) error {
-	st, err := c.JobStatus(ctx, job)
-	switch {
-	case err != nil:
-		return err
-	case st.Service != nil:
-		return clierr.WithHint(fmt.Errorf("job %s is a service, which has no result", job), "read its output with: meshnode job logs "+job.String())
-	case o.needsPipe(st):
-		return clierr.WithHint(fmt.Errorf("%s: a partial result, or the output of each, cannot be written directly to the shared tree", o.Path),
-			"use a pipe instead of --out: ... | meshnode put - PATH")
-	case o.Files != "" && !st.Commands:
-		return clierr.WithHint(errors.New("only jobs of submit and each return files"), "remove --files")
-	case o.Leftovers:
-		return o.withReceiver(ctx, c, stderr, func(files *receive.Receiver) error { return fetchLeftovers(ctx, c, job, files, stderr) })
-	case st.Schedule.Cron != "":
-		return o.collectRun(ctx, c, st, stdout, stderr)
-	case o.Run != "":
-		return clierr.WithHint(errors.New("--task selects a run of a schedule, and this job is not a schedule"), "remove --task")
-	case st.Commands && o.takesCommands(st):
-		return o.collectCommands(ctx, c, st, stdout, stderr)
-	case st.Commands && !st.State.Ended() && !Available(st):
-		return unfinished(st)
-	case o.takesPartial(st):
-		return o.collectPartial(ctx, c, st, stdout, stderr)
-	}
-	err = o.FetchPlain(ctx, c, job, stdout, stderr)
-	if err == nil {
-		err = SkippedTasks(ctx, c, st)
-	}
-	return err
-}
-
-// takesCommands reports whether a job of commands has anything that the output takes.
-func (o Output) takesCommands(st api.JobStatus) bool {
-	if !st.State.Ended() {
-		return Available(st) || o.takesReady(st)
-	}
-	return Available(st) || o.takesPartial(st) || o.takesStopped(st)
-}
-
-// takesStopped reports whether the output takes the files of a job that ended without a result. As for
-// takesReady, a file for the output needs Partial.
-func (o Output) takesStopped(st api.JobStatus) bool {
-	return o.Files != "" && o.Path == "" && st.State.Ended()
-}
-
-// takesReady reports whether the output takes the finished commands of a running job. A file that
-// holds only some of them could pass for the result, so it needs Partial.
-func (o Output) takesReady(st api.JobStatus) bool {
-	if st.State.Ended() {
-		return false
-	}
-	mayHaveStopped := o.Files != "" && st.Parts > 1 // one task of an array can be canceled
-	someDone := st.CommandsDone > 0 || st.RetryOf.Defined() || mayHaveStopped
-	return someDone && (o.Path == "" || o.Partial)
-}
-
-// takesPartial reports whether the output takes what is left of a job that ended without a result.
-func (o Output) takesPartial(st api.JobStatus) bool {
-	return o.Partial && st.State.Ended() && !Available(st)
-}
-
-// needsPipe reports whether the destination is in the shared tree while the result is not a single
-// stored file.
-func (o Output) needsPipe(st api.JobStatus) bool {
-	_, inTree := o.InTree()
-	return inTree && (st.Commands || o.takesPartial(st))
 }
 
 // Available reports whether a job has a provisional or final result.

@@ -15,8 +15,11 @@ import (
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 )
 
-// collectRun writes the output and the files of one run of a schedule. It returns an error if that failed.
-func (o Output) collectRun(ctx context.Context, c *localapi.Client, st api.JobStatus, stdout, stderr io.Writer) error {
+// schedule presents a script that runs at given times. Each run has a result of its own.
+type schedule struct{ batch }
+
+// collect writes the output and the files of one run. It returns an error if that failed.
+func (schedule) collect(ctx context.Context, c *localapi.Client, o Output, st api.JobStatus, stdout, stderr io.Writer) error {
 	run, err := findRun(ctx, c, st, cmp.Or(o.Run, "latest"))
 	if err != nil {
 		return clierr.WithHint(err, "list the runs with: meshnode job runs "+st.Job.String())
