@@ -3,17 +3,13 @@ package enter
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"net"
 	"sync"
 	"time"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
-	"github.com/meshnode/meshnode/internal/job/access/sshclient"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 )
 
@@ -31,6 +27,7 @@ type Forward struct {
 	Task api.RunningTask // where the task ran at first
 	Port int
 
+	target   target
 	client   *localapi.Client
 	ref      api.TaskRef
 	listener net.Listener
@@ -40,6 +37,24 @@ type Forward struct {
 	mu        sync.Mutex
 	complaint string    // the last one since a connection succeeded
 	connected time.Time // when that was
+}
+
+// A target is the far end of a forward: one script, or the replicas of a service.
+type target interface {
+	fmt.Stringer
+	// checkPort returns an error if the target cannot serve a port.
+	checkPort(port int) error
+	// mayRunOn reports whether a member may run a task of the target.
+	mayRunOn(p api.Peer) bool
+	// run implements Forward.Run.
+	run(ctx context.Context, f *Forward) error
+}
+
+func targetOf(task api.RunningTask) target {
+	if task.Service {
+		return service{task}
+	}
+	return script{task}
 }
 
 // Listen waits until a script runs, and opens the local end of a forward. The caller must call Run or Close.
@@ -58,6 +73,7 @@ func Listen(ctx context.Context, c *localapi.Client, ref api.TaskRef, ports Port
 	if f.Task, err = Find(ctx, c, ref, note); err != nil {
 		return nil, err
 	}
+	f.target = targetOf(f.Task)
 	f.ref = api.TaskRef{Job: f.Task.Job.String(), Task: ref.Task}
 	f.Port = cmp.Or(ports.Remote, f.Task.Port)
 	switch {
@@ -66,12 +82,12 @@ func Listen(ctx context.Context, c *localapi.Client, ref api.TaskRef, ports Port
 			"name the port on which it listens: meshnode forward JOB PORT")
 	case f.Task.PortOnly && f.Port != f.Task.Port:
 		return nil, fmt.Errorf("%w: job %s shares only port %d with this member", api.ErrNoAccess, f.Task.Job, f.Task.Port)
-	case f.Task.Service && f.Port != f.Task.Port:
-		return nil, clierr.WithHint(fmt.Errorf("the service's port is %d, not %d", f.Task.Port, f.Port),
-			fmt.Sprintf("write %d:%d to listen on that port here, or select one replica with --task", f.Port, f.Task.Port))
+	}
+	if err := f.target.checkPort(f.Port); err != nil {
+		return nil, err
 	}
 	if f.listener == nil {
-		if f.listener, err = listenFor(ctx, c, f.Task, f.Port, note); err != nil {
+		if f.listener, err = listenFor(ctx, c, f.target, f.Port, note); err != nil {
 			return nil, err
 		}
 	}
@@ -83,10 +99,7 @@ func (f *Forward) Address() string { return f.listener.Addr().String() }
 
 // String describes both ends.
 func (f *Forward) String() string {
-	if f.Task.Service {
-		return fmt.Sprintf("forwarding %s to port %d of the replicas of %s", f.Address(), f.Port, f.Task.Name)
-	}
-	return fmt.Sprintf("forwarding %s to port %d of %s on %s", f.Address(), f.Port, f.Task.Name, f.Task.NodeName)
+	return fmt.Sprintf("forwarding %s to port %d of %s", f.Address(), f.Port, f.target)
 }
 
 // Close stops listening.
@@ -98,58 +111,7 @@ func (f *Forward) Close() {
 
 // Run serves connections, and follows the task when it restarts. It returns nil when the task has ended
 // and will not restart, and leaves no connection open.
-func (f *Forward) Run(ctx context.Context) error {
-	if f.Task.Service {
-		return f.balance(ctx)
-	}
-	dialer := sshclient.NewDialer(func(ctx context.Context) (io.ReadWriteCloser, error) { return f.client.OpenSSH(ctx, f.ref) })
-	dialer.Observe = func(interrupted bool) { f.outage.observe(interrupted) }
-	serving, abort := context.WithCancel(ctx)
-	defer abort()
-	served := make(chan struct{})
-	go func() {
-		defer close(served)
-		sshclient.Accept(f.listener, func(conn net.Conn) { f.serve(serving, dialer, conn) }, f.complain)
-	}()
-	err := dialer.Wait(ctx)
-	f.Close()
-	if errors.Is(err, api.ErrEnded) {
-		lifetime.Rest(ctx, DrainTimeout, served)
-		err = nil
-	}
-	abort()
-	dialer.Close()
-	<-served
-	return explain(ctx, err)
-}
-
-// balance lends the listener to the node, which chooses the replicas.
-func (f *Forward) balance(ctx context.Context) error {
-	defer f.Close()
-	err := f.client.ForwardService(ctx, f.ref.Job, f.listener.(*net.TCPListener), f.note)
-	if errors.Is(err, api.ErrEnded) {
-		return nil
-	}
-	return explain(ctx, err)
-}
-
-func (f *Forward) serve(ctx context.Context, dialer *sshclient.Dialer, local net.Conn) {
-	defer context.AfterFunc(ctx, func() { sshclient.Reset(local) })()
-	dialing, cancel := context.WithTimeout(ctx, dialTimeout)
-	slow := time.AfterFunc(slowDial, f.noteSlowDial)
-	remote, err := dialer.Dial(dialing, f.Port)
-	slow.Stop()
-	cancel()
-	if err != nil {
-		if ctx.Err() == nil && !errors.Is(err, api.ErrEnded) {
-			f.complain(fmt.Sprintf("a connection to port %d failed: %v", f.Port, err))
-		}
-		sshclient.Reset(local)
-		return
-	}
-	f.noteSuccess()
-	sshclient.Join(local, remote)
-}
+func (f *Forward) Run(ctx context.Context) error { return f.target.run(ctx, f) }
 
 // noteSlowDial says that a connection waits, unless it is only one of a burst or an outage explains it.
 func (f *Forward) noteSlowDial() {

@@ -14,7 +14,6 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/protocol"
 )
 
 // loopback is where a forward listens by default.
@@ -64,18 +63,15 @@ func listenAt(address string, note Note) (net.Listener, error) {
 	return ln, nil
 }
 
-// listenFor listens on loopback for a port of a task, with the same number if possible.
-func listenFor(ctx context.Context, c *localapi.Client, task api.RunningTask, port int, note Note) (net.Listener, error) {
+// listenFor listens on loopback for a port of a target, with the same number if possible.
+func listenFor(ctx context.Context, c *localapi.Client, to target, port int, note Note) (net.Listener, error) {
 	peers, _, err := c.AllPeers(ctx)
 	own, ownErr := net.InterfaceAddrs()
 	if err := cmp.Or(err, ownErr); err != nil {
 		return nil, err
 	}
-	mayRunIt := func(p api.Peer) bool {
-		return p.ID == task.Node || task.Service && slices.Contains(p.Kinds, protocol.Exec)
-	}
 	// The task may not have opened its port yet, and would fail if the forward took it first.
-	taskNeedsIt := slices.ContainsFunc(peers, func(p api.Peer) bool { return mayRunIt(p) && sharesPorts(p, own) })
+	taskNeedsIt := slices.ContainsFunc(peers, func(p api.Peer) bool { return to.mayRunOn(p) && sharesPorts(p, own) })
 	if taskNeedsIt {
 		note(fmt.Sprintf("the task may need port %d of this machine itself, so the forward uses another", port))
 	} else if ln, err := net.Listen("tcp", net.JoinHostPort(loopback, strconv.Itoa(port))); err == nil {

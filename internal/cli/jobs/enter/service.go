@@ -2,7 +2,9 @@ package enter
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +15,33 @@ import (
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
 )
+
+// service is the target of a forward to the replicas of a service. The node balances the connections among them.
+type service struct{ task api.RunningTask }
+
+func (s service) String() string { return "the replicas of " + s.task.Name }
+
+func (s service) checkPort(port int) error {
+	if port == s.task.Port {
+		return nil
+	}
+	return clierr.WithHint(fmt.Errorf("the service's port is %d, not %d", s.task.Port, port),
+		fmt.Sprintf("write %d:%d to listen on that port here, or select one replica with --task", port, s.task.Port))
+}
+
+func (s service) mayRunOn(p api.Peer) bool {
+	return p.ID == s.task.Node || slices.Contains(p.Kinds, protocol.Exec)
+}
+
+// run lends the listener to the node, which chooses the replicas.
+func (service) run(ctx context.Context, f *Forward) error {
+	defer f.Close()
+	err := f.client.ForwardService(ctx, f.ref.Job, f.listener.(*net.TCPListener), f.note)
+	if errors.Is(err, api.ErrEnded) {
+		return nil
+	}
+	return explain(ctx, err)
+}
 
 // replicaPoll is how often findScript looks for a replica.
 const replicaPoll = 250 * time.Millisecond
