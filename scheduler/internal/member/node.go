@@ -112,6 +112,9 @@ func (n *Node) obstacle(needs protocol.Needs) (protocol.Lack, string) {
 			if l == protocol.LabelAccess {
 				return protocol.LackOther, "it does not allow access to its tasks (update it, or start it without --no-access)"
 			}
+			if l == protocol.LabelImages {
+				return protocol.LackOther, "it cannot run images (update it; meshnode doctor there says what else to change)"
+			}
 			if strings.HasPrefix(l, "os=") || strings.HasPrefix(l, "arch=") {
 				return protocol.LackLabel, fmt.Sprintf("it lacks the label %q (it is of another platform)", l)
 			}
