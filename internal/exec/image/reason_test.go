@@ -8,9 +8,10 @@ import (
 	"github.com/meshnode/meshnode/scheduler"
 )
 
-func TestRewordKnowsTheSchedulersReason(t *testing.T) {
+// The label is automatic, so a reason must not advise --label.
+func TestSchedulerNamesImagesInItsReason(t *testing.T) {
 	reason := (&scheduler.Node{Slots: 1, Has: protocol.Needs{Cores: 1}}).Can(protocol.Needs{Labels: []string{protocol.LabelImages}})
-	if got := Reword(reason); !strings.HasPrefix(got, "it cannot run images") {
-		t.Errorf("%q becomes %q", reason, got)
+	if !strings.HasPrefix(reason, "it cannot run images") {
+		t.Errorf("the reason is %q", reason)
 	}
 }

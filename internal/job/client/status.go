@@ -224,8 +224,8 @@ func statusOf(s protocol.JobState) api.JobStatus {
 	}
 	out := api.JobStatus{
 		Job: s.Job, Name: s.Name, State: s.State, Total: s.Total, Done: s.Done, Running: s.Running, Queued: s.Queued,
-		Executions: s.Executions, Root: s.Root, Stewards: append([]peer.ID{}, s.Stewards...), Workers: s.Workers, Error: image.Reword(s.Error),
-		Submitter: s.Submitter, Copies: s.Copies, InputBytes: s.Bytes, BytesDone: s.BytesDone, Parts: s.Parts, Waiting: image.Reword(s.Waiting),
+		Executions: s.Executions, Root: s.Root, Stewards: append([]peer.ID{}, s.Stewards...), Workers: s.Workers, Error: s.Error,
+		Submitter: s.Submitter, Copies: s.Copies, InputBytes: s.Bytes, BytesDone: s.BytesDone, Parts: s.Parts, Waiting: s.Waiting,
 		Policy: s.Policy.WithDefaults(), Shards: 1, Ambiguous: s.Ambiguous, Distrusted: s.Distrusted,
 		CopiesWanted: s.Wanted, Mode: s.Mode, Require: s.Require, Region: s.Region,
 		Commands: s.Errands, RetryOf: s.RetryOf, CommandsFailed: s.Unwell, CommandsDone: s.CommandsDone,

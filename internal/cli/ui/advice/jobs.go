@@ -5,13 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/exec/image"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
@@ -22,10 +19,6 @@ func Submit(ctx context.Context, err error) error {
 	switch {
 	case ctx.Err() != nil:
 		return clierr.WithHint(err, "the job was not accepted yet; run the command again")
-	case errors.Is(err, api.ErrNoCapableNode) && image.Reword(err.Error()) != err.Error():
-		isLabel := func(lack protocol.Lack) bool { return lack == protocol.LackLabel } // the new text has its remedy
-		others := slices.DeleteFunc(slices.Clone(protocol.LacksOf(err)), isLabel)
-		return clierr.WithHint(cause.Reword(err, image.Reword(err.Error())), NoCapableNode(others, ""))
 	case errors.Is(err, api.ErrNoCapableNode):
 		return clierr.WithHint(err, NoCapableNode(protocol.LacksOf(err), err.Error()))
 	}

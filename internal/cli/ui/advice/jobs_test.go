@@ -12,7 +12,7 @@ import (
 	"github.com/meshnode/meshnode/scheduler"
 )
 
-// TestSubmitWithImage pins the rewording to what the scheduler really says.
+// TestSubmitWithImage checks that a node without images gets no advice about labels.
 func TestSubmitWithImage(t *testing.T) {
 	m := &protocol.Manifest{Stages: []protocol.Stage{{Steps: []protocol.Program{{Kind: protocol.Exec}}}}}
 	m.Require = protocol.Require{Cores: 8, Labels: []string{protocol.LabelImages}}
