@@ -73,4 +73,6 @@ type CommandFailure struct {
 	Stderr  string  `json:"stderr"`  // the last line of its standard error, abbreviated
 	// Log has the last lines of its log, or of an item's traceback.
 	Log string `json:"log,omitempty"`
+	// NamesNode means that Reason names the node of the rank that failed, whereas Worker ran the first rank.
+	NamesNode bool `json:"names_node,omitempty"`
 }

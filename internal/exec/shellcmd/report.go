@@ -35,6 +35,8 @@ type Outcome struct {
 	Warnings []string `cbor:"31,keyasint,omitempty"`
 	// Kept means that the worker has kept the files of Left; see package leftover.
 	Kept bool `cbor:"32,keyasint,omitempty"`
+	// Blame is set only for a script with ranks.
+	Blame Blame `cbor:"33,keyasint,omitempty"`
 }
 
 // maxShown limits the length of the command in a report.

@@ -47,10 +47,10 @@ func TestLastErrorIgnoresLaterOutput(t *testing.T) {
 	w := shellcmd.NewReportWriter(&report)
 	fmt.Fprint(w.Stderr(), "a warning\nthe error\n\n")
 	fmt.Fprint(w.Stdout(), "progress\n")
-	if err := w.End(&shellcmd.Outcome{Exit: 1}); err != nil {
+	if err := w.End(&shellcmd.Outcome{Exit: 1, Blame: shellcmd.BlameRank}); err != nil {
 		t.Fatal(err)
 	}
-	if got := lastError(&report); got != "the error" {
-		t.Errorf("got %q", got)
+	if got, blame := lastError(&report); got != "the error" || blame != shellcmd.BlameRank {
+		t.Errorf("got %q and the blame %d", got, blame)
 	}
 }

@@ -34,7 +34,7 @@ func (c *Client) Failures(ctx context.Context, job protocol.CID) ([]api.CommandF
 		return nil, err
 	}
 	runs := slices.DeleteFunc(c.Runs(ctx, s), func(r protocol.TaskRun) bool { return !r.Counts || r.Outcome().FailedItems == 0 })
-	if m.Schedule.Repeats() {
+	if m.Traits().Retention == protocol.KeepLatest {
 		slices.Reverse(runs)
 	}
 	out, splits := []api.CommandFailure{}, storage.NewSplits()
@@ -69,23 +69,30 @@ func (c *Client) failedCommand(ctx context.Context, splits *storage.Splits, m *p
 		f.Command = shellcmd.Abbreviate(shellcmd.WithoutShims(cmd.Command))
 	}
 	f.Reason, f.Stderr = shellcmd.Excerpt(log, full)
+
 	// A script's log also has its standard output, whose last line may have arrived after the error.
-	if m.Policy.Script && r.Size <= maxFailureReport {
+	blame := shellcmd.BlameUnknown
+	if m.Traits().Scripts && r.Size <= maxFailureReport {
 		if report, err := storage.NewFile(ctx, c.replicas.Getter(r.Worker), r.Result); err == nil {
-			f.Stderr = cmp.Or(lastError(io.LimitReader(report, maxFailureReport)), f.Stderr)
+			var stderr string
+			stderr, blame = lastError(io.LimitReader(report, maxFailureReport))
+			f.Stderr = cmp.Or(stderr, f.Stderr)
 		}
 	}
+	f.NamesNode = f.Reason != "" && blame.NamesNode(m.Ranks)
 	return f
 }
 
-// lastError returns the last line of standard error in a command's report, or "" if that cannot be read.
-func lastError(report io.Reader) string {
+// lastError returns the last line of standard error in a command's report, and what the report blames. Both are
+// zero if it cannot be read.
+func lastError(report io.Reader) (string, shellcmd.Blame) {
 	var stderr strings.Builder
-	if _, err := shellcmd.ReadReport(bufio.NewReader(report), shellcmd.Sink{Stderr: &stderr}); err != nil {
-		return ""
+	end, err := shellcmd.ReadReport(bufio.NewReader(report), shellcmd.Sink{Stderr: &stderr})
+	if err != nil {
+		return "", shellcmd.BlameUnknown
 	}
 	text := strings.TrimSpace(stderr.String())
-	return shellcmd.Abbreviate(strings.TrimSpace(text[strings.LastIndexByte(text, '\n')+1:]))
+	return shellcmd.Abbreviate(strings.TrimSpace(text[strings.LastIndexByte(text, '\n')+1:])), end.Blame
 }
 
 // lastLines returns the end of a log, from the start of a line if it has one.

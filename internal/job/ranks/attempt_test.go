@@ -16,6 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/job/access/sshclient"
 	"github.com/meshnode/meshnode/protocol"
@@ -70,6 +71,9 @@ func TestFailureStopsTheOthers(t *testing.T) {
 	r := m.run(nil)
 	if r.err != nil || r.end.Status() != 3 || r.end.Text() != "rank 1 on node b: exit status 3" || m.returned {
 		t.Fatalf("got %v and %+v", r.err, r.end)
+	}
+	if r.end.Blame != shellcmd.BlameRank {
+		t.Errorf("the blame is %d", r.end.Blame)
 	}
 	if !m.isMarked("term0") || !m.isMarked("term2") || len(r.files) != 2 {
 		t.Errorf("the others must get SIGTERM and return their files, which are %q", r.files)

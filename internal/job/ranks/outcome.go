@@ -78,12 +78,13 @@ func (a *attempt) outcome(files *mergedFiles) *shellcmd.Outcome {
 	}
 	end.Missing = a.missing(files)
 	end.Warnings = slices.Concat(a.fileWarnings(files), a.effectWarnings(&end), a.rankWarnings())
+	end.Blame = shellcmd.BlameScript
 	isUnfinished := func(m *member) bool { return m.isBroken() || wasStopped(m) }
 	switch culprit := a.culprit(); {
 	case culprit != nil:
 		end.Exit = culprit.outcome.Exit
 		end.Signal = culprit.outcome.Signal
-		end.Reason = a.reason(culprit)
+		end.Reason, end.Blame = a.reason(culprit)
 	case slices.ContainsFunc(a.members, isUnfinished):
 		end.Exit = -1
 		end.Signal = int(syscall.SIGTERM)
@@ -96,9 +97,9 @@ func (a *attempt) outcome(files *mergedFiles) *shellcmd.Outcome {
 }
 
 // reason describes the failure of the script that has failed first.
-func (a *attempt) reason(culprit *member) string {
+func (a *attempt) reason(culprit *member) (string, shellcmd.Blame) {
 	if culprit.rank == 0 && a.isFirstAlone() {
-		return culprit.outcome.Reason
+		return culprit.outcome.Reason, shellcmd.BlameScript
 	}
 	own := *culprit.outcome
 	own.Missing = nil
@@ -111,11 +112,11 @@ func (a *attempt) reason(culprit *member) string {
 			later = append(later, m.rank)
 		}
 	}
-	text := protocol.Cut(own.Text(), maxText)
-	if len(later) == 0 {
-		return fmt.Sprintf("%s: %s", a.describe(culprit.rank), text)
+	text := a.describe(culprit.rank) + ": " + protocol.Cut(own.Text(), maxText)
+	if len(later) > 0 {
+		text += "; " + namedRanks(later) + " failed after it"
 	}
-	return fmt.Sprintf("%s: %s; %s failed after it", a.describe(culprit.rank), text, namedRanks(later))
+	return text, shellcmd.BlameRank
 }
 
 // missing returns the requested files that no rank has made, and those that any rank could not read.

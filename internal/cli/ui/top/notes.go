@@ -55,7 +55,7 @@ func (d describer) failureNotes(j api.JobStatus) (notes []note) {
 	for _, f := range failures[:min(len(failures), maxFailuresShown)] {
 		what := cmp.Or(f.Args, fit(f.Command, maxCommandWidth), "task "+f.Task)
 		where := " on " + d.names.Short(f.Worker)
-		if strings.HasPrefix(f.Reason, "rank ") { // it names that rank's node, whereas the worker ran the first
+		if f.NamesNode {
 			where = ""
 		}
 		text := fmt.Sprintf("failed%s: %s (%s)", where, what, cmp.Or(f.Reason, "see its log"))

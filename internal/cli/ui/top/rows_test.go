@@ -133,6 +133,18 @@ func TestFailedPoolOfAnotherNode(t *testing.T) {
 	}
 }
 
+func TestFailureNamesOneNode(t *testing.T) {
+	j := api.JobStatus{Commands: true, CommandsFailed: 2}
+	d := describer{names: render.Names{"first": "a"}, failures: map[string][]api.CommandFailure{j.Job.String(): {
+		{Worker: "first", Command: "train", Reason: "rank 1 on node b: exit status 3", NamesNode: true},
+		{Worker: "first", Command: "train", Reason: "rank deficient"},
+	}}}
+	want := []note{{"failed: train (rank 1 on node b: exit status 3)", true}, {"failed on a: train (rank deficient)", true}}
+	if notes := d.failureNotes(j); !slices.Equal(notes, want) {
+		t.Errorf("got %v", notes)
+	}
+}
+
 func TestPrintCutsNothing(t *testing.T) {
 	s := busyMesh(30)
 	var out strings.Builder
