@@ -115,6 +115,10 @@ type Failure struct {
 	Item *FailedItem `cbor:"10,keyasint,omitempty"`
 	// Cause classifies Text.
 	Cause Cause `cbor:"11,keyasint,omitempty"`
+	// Input and Reason are the parts of a Text that names the task: the file that the task read, if it read only
+	// one, and what went wrong. Both are empty for any other Text, and from a worker of an earlier release.
+	Input  string `cbor:"12,keyasint,omitempty"`
+	Reason string `cbor:"13,keyasint,omitempty"`
 }
 
 // FailedItem is an item that failed its whole run, as in a map without partial results.
@@ -260,7 +264,8 @@ func (f *Failure) bounded() bool {
 	if !f.Kind.known() || !f.Task.valid() || !f.Item.bounded() {
 		return false
 	}
-	return len(f.Tail) <= MaxTail && len(f.Text) <= MaxText && f.Memory >= 0
+	longest := max(len(f.Text), len(f.Input), len(f.Reason))
+	return len(f.Tail) <= MaxTail && longest <= MaxText && f.Memory >= 0
 }
 
 func (l *Loss) bounded() bool {

@@ -1,8 +1,11 @@
 package scheduler
 
 import (
+	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -43,5 +46,22 @@ func TestFailedDependencyIsCause(t *testing.T) {
 		return ok && end.Cause == protocol.CauseDependency
 	}) {
 		t.Errorf("the effects are %+v, want the job to fail because of its dependency", effects)
+	}
+}
+
+func TestFailureMessage(t *testing.T) {
+	p := NewPlan(someRoot, simManifest(1, 0, false))
+	task := fmt.Sprintf(`task 0/0 of stage %q failed on node %s: `, p.Manifest.Stages[0].Name, peer.ID("w"))
+	for _, c := range []struct {
+		run  protocol.Failure
+		want string
+	}{
+		{protocol.Failure{Text: "unused", Reason: "exit status 3", Tail: []byte("why")}, task + "exit status 3\nwhy"},
+		{protocol.Failure{Text: "unused", Input: "a: b.txt", Reason: "exit status 3"}, "a: b.txt: " + task + "exit status 3"},
+		{protocol.Failure{Text: "map task 0/0 over a: from an earlier release"}, task + "map task 0/0 over a: from an earlier release"},
+	} {
+		if got := p.failureMessage(protocol.Key{}, &protocol.Fact{By: "w", Run: &c.run}); got != c.want {
+			t.Errorf("got %q, want %q", got, c.want)
+		}
 	}
 }

@@ -1,9 +1,9 @@
 package scheduler
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -110,14 +110,11 @@ func (j *judge) retriesExhausted(k protocol.Key, runs int, broken map[peer.ID]bo
 // failureMessage formats the message for a task that fails the job. If the task read only one file, the
 // message starts with that file's name.
 func (p *Plan) failureMessage(k protocol.Key, f *protocol.Fact) string {
-	stage := p.Manifest.Stages[k.Stage]
-	input, why := "", strings.TrimPrefix(f.Run.Text, fmt.Sprintf("%s task %s", stage.Kind, k)) // the run's message names the task too
-	if over, found := strings.CutPrefix(why, " over "); found {
-		if name, rest, found := strings.Cut(over, ": "); found {
-			input, why = name+": ", rest
-		}
+	why := cmp.Or(f.Run.Reason, f.Run.Text)
+	text := fmt.Sprintf("task %s of stage %q failed on node %s: %s", k, p.Manifest.Stages[k.Stage].Name, f.By, why)
+	if f.Run.Input != "" {
+		text = f.Run.Input + ": " + text
 	}
-	text := fmt.Sprintf("%stask %s of stage %q failed on node %s: %s", input, k, stage.Name, f.By, strings.TrimPrefix(why, ": "))
 	if len(f.Run.Tail) > 0 {
 		text += "\n" + string(f.Run.Tail)
 	}

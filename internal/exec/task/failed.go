@@ -22,6 +22,8 @@ type Failed struct {
 	// Memory, if Kind is FailHost, asks for another run that reserves this many bytes.
 	Memory int64
 	Item   *protocol.FailedItem // see BlameItem
+	// Input and Reason are the parts of Text; see protocol.Failure. Only the Runner sets them.
+	Input, Reason string
 
 	cause error
 }

@@ -213,7 +213,9 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 		return out, fmt.Errorf("running %s: %w", t, ctx.Err())
 	}
 	failed := *failedIn("", err)
-	failed.Text = oneLine(fmt.Sprintf("%s: %s", t, t.redact(failed.Text)))
+	failed.Input = oneLine(t.soleInput())
+	failed.Reason = oneLine(t.redact(failed.Text))
+	failed.Text = oneLine(fmt.Sprintf("%s: %s", t, failed.Reason))
 	failed.Log = t.log.Bytes()
 	failed.Item = t.blamed.Load()
 	if failed.Kind == protocol.FailHost && failed.Code == protocol.Unavailable {
@@ -297,14 +299,23 @@ func (t *running) runAndWait(ctx context.Context) (Output, error) {
 // String describes the task for messages, including its input if that is a single file.
 func (t *running) String() string {
 	text := fmt.Sprintf("%s task %s", t.stage.Kind, t.w.Task)
-	if t.inputs.split.Name == "" || len(t.inputs.split.Ranges) == 0 {
-		return text
-	}
-	text += " over " + t.inputs.split.Name
-	if part := t.inputs.split.Ranges[0]; part.Length < part.Size {
-		text += fmt.Sprintf(", from byte %d", part.Offset)
+	if input := t.soleInput(); input != "" {
+		text += " over " + input
 	}
 	return text
+}
+
+// soleInput names the file that the task reads, and where it starts if it reads a part. It returns "" unless
+// there is exactly one.
+func (t *running) soleInput() string {
+	split := &t.inputs.split
+	if split.Name == "" || len(split.Ranges) == 0 {
+		return ""
+	}
+	if part := split.Ranges[0]; part.Length < part.Size {
+		return fmt.Sprintf("%s, from byte %d", split.Name, part.Offset)
+	}
+	return split.Name
 }
 
 func (t *running) run(ctx context.Context) (Output, error) {

@@ -71,7 +71,7 @@ function label(job, failure) {
  * @returns {boolean}
  */
 function namesNode(failure) {
-  return (failure.reason || '').startsWith('rank ');
+  return Boolean(failure.names_node);
 }
 
 /**

@@ -35,6 +35,7 @@
  * @property {string} reason
  * @property {string} stderr
  * @property {string} [log]
+ * @property {boolean} [names_node]
  */
 
 /**
