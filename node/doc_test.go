@@ -3,8 +3,8 @@ package node
 import (
 	"go/ast"
 	"go/parser"
+	"go/printer"
 	"go/token"
-	"go/types"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -26,7 +26,7 @@ func TestAliasesLinkToTheirTypes(t *testing.T) {
 			}
 			aliases++
 			comment := spec.Doc.Text() + above[len(above)-1].(*ast.GenDecl).Doc.Text()
-			if link := "[" + types.ExprString(spec.Type) + "]"; !strings.Contains(comment, link) {
+			if link := "[" + exprText(spec.Type) + "]"; !strings.Contains(comment, link) {
 				t.Errorf("%s: the comment of %s lacks the link %s", path, spec.Name, link)
 			}
 			return true
@@ -35,4 +35,11 @@ func TestAliasesLinkToTheirTypes(t *testing.T) {
 	if aliases == 0 {
 		t.Error("found no aliases")
 	}
+}
+
+// exprText formats an expression. Package go/types could, but takes seconds to compile.
+func exprText(x ast.Expr) string {
+	var text strings.Builder
+	_ = printer.Fprint(&text, token.NewFileSet(), x) // a Builder never fails
+	return text.String()
 }

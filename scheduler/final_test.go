@@ -40,7 +40,7 @@ func exchange(from, to *Steward, reply bool) {
 		}
 		for facts := s.plan.Uphold(); len(facts) > 0; facts = s.plan.Uphold() {
 			for _, f := range facts {
-				recordFacts(s.plan, []Effect{Record{f}})
+				recordFacts(s.plan, []Effect{Record{Fact: f}})
 			}
 		}
 	}

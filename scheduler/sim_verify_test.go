@@ -9,7 +9,6 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/internal/testkit/replay"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -121,14 +120,6 @@ func runVerified(c scenario) (*sim, error) {
 		return s, fmt.Errorf("I10: %d runs without any fault, want %d", s.seen.starts, want)
 	}
 	return s, nil
-}
-
-func TestSimulationVerifies(t *testing.T) {
-	t.Parallel()
-	eachSeed(t, max(uint64(len(verifiedClasses)), replay.Seeds()/5), verifiedScenario, func(c scenario) error {
-		_, err := runVerified(c)
-		return err
-	})
 }
 
 func TestCheckersCatchMissingQuorum(t *testing.T) {

@@ -10,36 +10,36 @@ import (
 	"testing"
 	"time"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // doer is a fake Doer that records its calls.
 type doer struct {
 	*fakeNode
-	spec      node.JobSpec
+	spec      api.JobSpec
 	cancelled protocol.CID
 	stored    map[string]string
 }
 
-func (d *doer) Submit(_ context.Context, spec node.JobSpec, _ node.Progress) (protocol.CID, error) {
+func (d *doer) Submit(_ context.Context, spec api.JobSpec, _ api.Progress) (protocol.CID, error) {
 	d.spec = spec
 	return job, nil
 }
 
 func (d *doer) Cancel(_ context.Context, id protocol.CID) error {
 	if id != job {
-		return node.ErrUnknownJob
+		return api.ErrUnknownJob
 	}
 	d.cancelled = id
 	return nil
 }
 
-func (d *doer) Files(_ context.Context, directory string) ([]node.FileInfo, error) {
+func (d *doer) Files(_ context.Context, directory string) ([]api.FileInfo, error) {
 	if directory != "/" {
 		return nil, errors.New("no such folder")
 	}
-	return []node.FileInfo{{Path: "/" + hostile[1], Kind: node.KindFile, CopiesWanted: 3}}, nil
+	return []api.FileInfo{{Path: "/" + hostile[1], Kind: api.KindFile, CopiesWanted: 3}}, nil
 }
 
 func (d *doer) Store(_ context.Context, file string, r io.Reader) error {
@@ -48,15 +48,15 @@ func (d *doer) Store(_ context.Context, file string, r io.Reader) error {
 	return err
 }
 
-func (d *doer) Find(_ context.Context, file string) (node.FileInfo, error) {
+func (d *doer) Find(_ context.Context, file string) (api.FileInfo, error) {
 	text, known := d.stored[file]
 	if !known {
-		return node.FileInfo{}, fs.ErrNotExist
+		return api.FileInfo{}, fs.ErrNotExist
 	}
-	return node.FileInfo{Path: file, Kind: node.KindFile, Size: int64(len(text))}, nil
+	return api.FileInfo{Path: file, Kind: api.KindFile, Size: int64(len(text))}, nil
 }
 
-func (d *doer) Fetch(_ context.Context, file node.FileInfo, w io.Writer) error {
+func (d *doer) Fetch(_ context.Context, file api.FileInfo, w io.Writer) error {
 	_, err := io.WriteString(w, d.stored[file.Path])
 	return err
 }
@@ -129,7 +129,7 @@ func TestActions(t *testing.T) {
 	resp, _ = request(t, "GET", base+"/api/download?once="+link.Once, "")
 	equal(t, "a second time", resp.StatusCode, 401)
 	var list struct {
-		Files []node.FileInfo `json:"files"`
+		Files []api.FileInfo `json:"files"`
 	}
 	ok(t, json.Unmarshal([]byte(does("GET", "/api/files?path=/", "")), &list))
 	equal(t, "a name", list.Files[0].Path, "/"+hostile[1])

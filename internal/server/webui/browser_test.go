@@ -1,3 +1,5 @@
+//go:build e2e
+
 package webui
 
 import (
@@ -202,4 +204,28 @@ func (b *browser) checkTabOrder(view string) {
 	for _, left := range eval[[]string](b, "[...window.left].filter((e) => e.isConnected).map((e) => e.outerHTML)") {
 		b.t.Errorf("%s: the tab key does not reach %s", view, left)
 	}
+}
+
+// TestBrowserShowsPoolsAndFailures checks the parts of the overview, and that jobs come first.
+func TestBrowserShowsPoolsAndFailures(t *testing.T) {
+	pass, at := open(t, variedNode{newFakeNode(t)}, time.Minute)
+	b := browse(t, at)
+	b.visit(pass.Link(at), "light", 1400)
+	shows := func(selector string, texts ...string) {
+		t.Helper()
+		for _, text := range texts {
+			b.wait(fmt.Sprintf("%s?.textContent.includes(%s)", first(selector), quoted(t, text)))
+		}
+	}
+	shows("main section", "Jobs")
+	shows(".pool", "pool "+hostile[0], "2 workers", "3 of 8", "5 calls")
+	shows(".failures:has(li span)", "args "+hostile[1], hostile[4], hostile[0])
+	shows(".jobs", "2 calls failed", "KeyError: "+hostile[1], "1 item failed", "the input is lost", "Port 6006", "meshnode forward baf",
+		`Waits for "train" to finish`, "scheduled", "2 runs", "@daily")
+	equal(t, "a state that looks like success or like a problem", eval[int](b, "document.querySelectorAll('.pill.final, .pill.waits').length"), 0)
+	shows(".meters:has(dt)", "50% of 4 cores", "2.0 of 8.0 GiB")
+	b.click(".jobs a")
+	shows(".box:has(.failures)", "args "+hostile[1], "log "+hostile[1])
+	shows("section[aria-labelledby=ports]", "6006", "meshnode forward baf")
+	shows("section[aria-labelledby=usage]", "up to 1.5 cores", "up to 3.0 GiB", "up to 90%", "up to 5.0 GiB", "for the 15 s", "mean of 4 s")
 }

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 )
 
 // hanging is a Node whose Status blocks until hold is closed.
@@ -17,12 +17,12 @@ type hanging struct {
 	hold chan struct{}
 }
 
-func (h *hanging) Status(ctx context.Context) (node.Status, error) {
+func (h *hanging) Status(ctx context.Context) (api.Status, error) {
 	if h.hold != nil {
 		select {
 		case <-h.hold:
 		case <-ctx.Done():
-			return node.Status{}, ctx.Err()
+			return api.Status{}, ctx.Err()
 		}
 	}
 	return h.fakeNode.Status(ctx)

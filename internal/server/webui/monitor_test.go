@@ -11,35 +11,35 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/node"
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // Activity reports a pool with a hostile name.
-func (a *fakeNode) Activity(context.Context) (node.Activity, error) {
-	return node.Activity{
-		Pools: []node.Pool{{ID: "1", Name: "pool " + hostile[0], Node: a.self, Started: time.Now(), Workers: 2, Done: 3, Pending: 5, Total: 8}},
-		Usage: []node.Usage{{Node: a.self, CPUs: 4, CPU: 0.5, Memory: 8 << 30, MemoryUsed: 2 << 30}},
-		Ports: []node.Port{{Job: job, Task: "0/0", Node: a.self, Port: 6006, Listening: true, Allowed: true}},
-		FailedPools: []node.Pool{{
+func (a *fakeNode) Activity(context.Context) (api.Activity, error) {
+	return api.Activity{
+		Pools: []api.Pool{{ID: "1", Name: "pool " + hostile[0], Node: a.self, Started: time.Now(), Workers: 2, Done: 3, Pending: 5, Total: 8}},
+		Usage: []api.Usage{{Node: a.self, CPUs: 4, CPU: 0.5, Memory: 8 << 30, MemoryUsed: 2 << 30}},
+		Ports: []api.Port{{Job: job, Task: "0/0", Node: a.self, Port: 6006, Listening: true, Allowed: true}},
+		FailedPools: []api.Pool{{
 			ID: "2", Name: "fit.py", Node: a.self, Started: time.Now(), Ended: time.Now(), Done: 2, Failed: 2, Error: "KeyError: " + hostile[1],
 		}},
 	}, nil
 }
 
-func (a *fakeNode) Failures(context.Context, protocol.CID) ([]node.CommandFailure, error) {
-	return []node.CommandFailure{{Task: "0/1", Worker: a.self, Args: "args " + hostile[1], Reason: hostile[4], Stderr: hostile[0], Log: "log " + hostile[1]}}, nil
+func (a *fakeNode) Failures(context.Context, protocol.CID) ([]api.CommandFailure, error) {
+	return []api.CommandFailure{{Task: "0/1", Worker: a.self, Args: "args " + hostile[1], Reason: hostile[4], Stderr: hostile[0], Log: "log " + hostile[1]}}, nil
 }
 
 func (a *fakeNode) Program() string { return "meshnode" }
 
-func (a *fakeNode) JobUsage(context.Context, protocol.CID) (node.JobUsage, error) {
+func (a *fakeNode) JobUsage(context.Context, protocol.CID) (api.JobUsage, error) {
 	end := time.Now()
-	series := node.UsageSeries{
+	series := api.UsageSeries{
 		Start: end.Add(-15 * time.Second), End: end, Step: 4 * time.Second,
-		Points: []node.UsagePoint{{CPU: 1.5, Memory: 3 << 30, GPU: 0.9, GPUMemory: 5 << 30}, {CPU: 0.5, Memory: 1 << 30}, {}, {}},
+		Points: []api.UsagePoint{{CPU: 1.5, Memory: 3 << 30, GPU: 0.9, GPUMemory: 5 << 30}, {CPU: 0.5, Memory: 1 << 30}, {}, {}},
 	}
-	return node.JobUsage{UsageSeries: series, GPUs: true, Nodes: []peer.ID{a.self}}, nil
+	return api.JobUsage{UsageSeries: series, GPUs: true, Nodes: []peer.ID{a.self}}, nil
 }
 
 // countingNode counts the queries for failed commands.
@@ -48,7 +48,7 @@ type countingNode struct {
 	queries atomic.Int64
 }
 
-func (c *countingNode) Failures(ctx context.Context, id protocol.CID) ([]node.CommandFailure, error) {
+func (c *countingNode) Failures(ctx context.Context, id protocol.CID) ([]api.CommandFailure, error) {
 	c.queries.Add(1)
 	return c.fakeNode.Failures(ctx, id)
 }
@@ -74,24 +74,24 @@ type variedNode struct{ *fakeNode }
 
 var waitingJob = protocol.NewCID(protocol.CodecDagCBOR, []byte("report"))
 
-func (v variedNode) Jobs(ctx context.Context) ([]node.JobStatus, error) {
+func (v variedNode) Jobs(ctx context.Context) ([]api.JobStatus, error) {
 	jobs, err := v.fakeNode.Jobs(ctx)
 	id := func(name string) protocol.CID { return protocol.NewCID(protocol.CodecDagCBOR, []byte(name)) }
 	return append(jobs,
-		node.JobStatus{ // as a coordinator of an earlier release describes it
+		api.JobStatus{ // as a coordinator of an earlier release describes it
 			Job: waitingJob, Name: "report", State: protocol.StatePending, Waiting: fmt.Sprintf(`it waits for job %s ("train") to finish`, job),
 		},
-		node.JobStatus{
+		api.JobStatus{
 			Job: id("nightly"), Name: "nightly", State: protocol.StateRunning, Waiting: "it waits until", Cause: protocol.CauseStartTime,
 			Commands: true, Parts: 359, CommandsDone: 2, Schedule: protocol.ScheduleState{Cron: "@daily", Next: time.Now().Add(time.Hour)},
 		},
-		node.JobStatus{Job: id("sweep"), Name: "sweep", State: protocol.StateFinal, Items: 9, ItemsDone: 9, CommandsFailed: 1},
-		node.JobStatus{Job: id("broken"), Name: "broken", State: protocol.StateFailed, Error: "the input is lost"},
+		api.JobStatus{Job: id("sweep"), Name: "sweep", State: protocol.StateFinal, Items: 9, ItemsDone: 9, CommandsFailed: 1},
+		api.JobStatus{Job: id("broken"), Name: "broken", State: protocol.StateFailed, Error: "the input is lost"},
 	), err
 }
 
-func (v variedNode) Checkup(context.Context) ([]node.Finding, error) {
-	return []node.Finding{{Check: "jobs", Level: node.LevelWarn, Text: "job " + job.String() + " is stuck", Hint: "explain " + job.String()}}, nil
+func (v variedNode) Checkup(context.Context) ([]api.Finding, error) {
+	return []api.Finding{{Check: "jobs", Level: api.LevelWarn, Text: "job " + job.String() + " is stuck", Hint: "explain " + job.String()}}, nil
 }
 
 func TestOverviewOfVariedJobs(t *testing.T) {
@@ -111,28 +111,4 @@ func TestOverviewOfVariedJobs(t *testing.T) {
 	var one jobView
 	get("/api/jobs/"+job.String(), &one)
 	equal(t, "a job's use of processors", one.Usage.Points[0].CPU, 1.5)
-}
-
-// TestBrowserShowsPoolsAndFailures checks the parts of the overview, and that jobs come first.
-func TestBrowserShowsPoolsAndFailures(t *testing.T) {
-	pass, at := open(t, variedNode{newFakeNode(t)}, time.Minute)
-	b := browse(t, at)
-	b.visit(pass.Link(at), "light", 1400)
-	shows := func(selector string, texts ...string) {
-		t.Helper()
-		for _, text := range texts {
-			b.wait(fmt.Sprintf("%s?.textContent.includes(%s)", first(selector), quoted(t, text)))
-		}
-	}
-	shows("main section", "Jobs")
-	shows(".pool", "pool "+hostile[0], "2 workers", "3 of 8", "5 calls")
-	shows(".failures:has(li span)", "args "+hostile[1], hostile[4], hostile[0])
-	shows(".jobs", "2 calls failed", "KeyError: "+hostile[1], "1 item failed", "the input is lost", "Port 6006", "meshnode forward baf",
-		`Waits for "train" to finish`, "scheduled", "2 runs", "@daily")
-	equal(t, "a state that looks like success or like a problem", eval[int](b, "document.querySelectorAll('.pill.final, .pill.waits').length"), 0)
-	shows(".meters:has(dt)", "50% of 4 cores", "2.0 of 8.0 GiB")
-	b.click(".jobs a")
-	shows(".box:has(.failures)", "args "+hostile[1], "log "+hostile[1])
-	shows("section[aria-labelledby=ports]", "6006", "meshnode forward baf")
-	shows("section[aria-labelledby=usage]", "up to 1.5 cores", "up to 3.0 GiB", "up to 90%", "up to 5.0 GiB", "for the 15 s", "mean of 4 s")
 }

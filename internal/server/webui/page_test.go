@@ -19,8 +19,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"go.uber.org/goleak"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/server/loopback"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -60,27 +60,27 @@ func newFakeNode(t *testing.T) *fakeNode {
 	return &fakeNode{self: id}
 }
 
-func (a *fakeNode) Status(context.Context) (node.Status, error) {
-	return node.Status{ID: a.self, Name: hostile[0]}, nil
+func (a *fakeNode) Status(context.Context) (api.Status, error) {
+	return api.Status{ID: a.self, Name: hostile[0]}, nil
 }
 
-func (a *fakeNode) Peers(context.Context) ([]node.Peer, error) {
-	var all []node.Peer
+func (a *fakeNode) Peers(context.Context) ([]api.Peer, error) {
+	var all []api.Peer
 	for i, name := range hostile {
 		id := a.self
 		if i > 0 {
 			id = peer.ID(string(a.self[:len(a.self)-1]) + string(rune(i)))
 		}
-		all = append(all, node.Peer{ID: id, Name: name, State: node.Alive, Slots: 2, Self: i == 0})
+		all = append(all, api.Peer{ID: id, Name: name, State: api.Alive, Slots: 2, Self: i == 0})
 	}
 	return all, nil
 }
 
-func (a *fakeNode) Checkup(context.Context) ([]node.Finding, error) {
-	return []node.Finding{{Check: "peers", Level: node.LevelBad, Text: hostile[1], Hint: hostile[0]}}, nil
+func (a *fakeNode) Checkup(context.Context) ([]api.Finding, error) {
+	return []api.Finding{{Check: "peers", Level: api.LevelBad, Text: hostile[1], Hint: hostile[0]}}, nil
 }
 
-func (a *fakeNode) Jobs(ctx context.Context) ([]node.JobStatus, error) {
+func (a *fakeNode) Jobs(ctx context.Context) ([]api.JobStatus, error) {
 	if a.hold != nil {
 		select {
 		case <-a.hold:
@@ -88,34 +88,34 @@ func (a *fakeNode) Jobs(ctx context.Context) ([]node.JobStatus, error) {
 			return nil, ctx.Err()
 		}
 	}
-	return []node.JobStatus{{Job: job, Name: hostile[1], State: protocol.StateRunning, Total: 4, Done: 1, CommandsFailed: 1, Submitter: a.self}}, nil
+	return []api.JobStatus{{Job: job, Name: hostile[1], State: protocol.StateRunning, Total: 4, Done: 1, CommandsFailed: 1, Submitter: a.self}}, nil
 }
 
-func (a *fakeNode) JobStatus(ctx context.Context, id protocol.CID) (node.JobStatus, error) {
+func (a *fakeNode) JobStatus(ctx context.Context, id protocol.CID) (api.JobStatus, error) {
 	e, err := a.Explain(ctx, id, "")
 	return e.Job, err
 }
 
-func (a *fakeNode) Explain(_ context.Context, id protocol.CID, task string) (node.Explanation, error) {
+func (a *fakeNode) Explain(_ context.Context, id protocol.CID, task string) (api.Explanation, error) {
 	if id != job {
-		return node.Explanation{}, node.ErrUnknownJob
+		return api.Explanation{}, api.ErrUnknownJob
 	}
 	began := time.Now().Add(-time.Minute)
-	return node.Explanation{
+	return api.Explanation{
 		Task: task,
-		Job: node.JobStatus{
+		Job: api.JobStatus{
 			Job: job, Name: hostile[1], State: protocol.StateRunning, Total: 4, Done: 1, CommandsFailed: 1,
 			Started: &began, Submitter: a.self, Stewards: []peer.ID{a.self},
 		},
-		Stages: []node.StageShare{{Name: hostile[0], Tasks: 4, Done: 1, Runs: 1, Took: time.Second}},
-		Events: []node.StoryEvent{{At: began, Kind: protocol.EventFailed, Tasks: []string{"0/1"}, Peer: a.self, Text: hostile[0]}},
-		Runs:   []node.RunShare{}, Workers: []node.WorkerShare{},
+		Stages: []api.StageShare{{Name: hostile[0], Tasks: 4, Done: 1, Runs: 1, Took: time.Second}},
+		Events: []api.StoryEvent{{At: began, Kind: protocol.EventFailed, Tasks: []string{"0/1"}, Peer: a.self, Text: hostile[0]}},
+		Runs:   []api.RunShare{}, Workers: []api.WorkerShare{},
 	}, nil
 }
 
-func (a *fakeNode) Logs(_ context.Context, _ protocol.CID, each func(node.LogEntry) error) error {
+func (a *fakeNode) Logs(_ context.Context, _ protocol.CID, each func(api.LogEntry) error) error {
 	for i := range maxLogs + 10 {
-		e := node.LogEntry{Task: "0/1", Stage: hostile[0], Worker: a.self, Log: hostile[1]}
+		e := api.LogEntry{Task: "0/1", Stage: hostile[0], Worker: a.self, Log: hostile[1]}
 		if i%2 == 1 {
 			e.Log = ""
 		}
@@ -129,14 +129,14 @@ func (a *fakeNode) Logs(_ context.Context, _ protocol.CID, each func(node.LogEnt
 	return nil
 }
 
-func (a *fakeNode) FollowLogs(ctx context.Context, _ protocol.CID, each func(node.LogPart) error) (node.JobStatus, error) {
+func (a *fakeNode) FollowLogs(ctx context.Context, _ protocol.CID, each func(api.LogPart) error) (api.JobStatus, error) {
 	for _, text := range hostile {
-		if err := each(node.LogPart{Task: "0/1", Stage: hostile[0], Worker: a.self, Text: text + "\n"}); err != nil {
-			return node.JobStatus{}, err
+		if err := each(api.LogPart{Task: "0/1", Stage: hostile[0], Worker: a.self, Text: text + "\n"}); err != nil {
+			return api.JobStatus{}, err
 		}
 	}
 	<-ctx.Done() // the job keeps running
-	return node.JobStatus{}, ctx.Err()
+	return api.JobStatus{}, ctx.Err()
 }
 
 // open serves a node's page until the test ends. Wait is how long a request waits for the node.

@@ -3,7 +3,6 @@ package rules
 import (
 	"fmt"
 	"go/ast"
-	"go/types"
 	"os/exec"
 	"slices"
 	"strings"
@@ -158,7 +157,7 @@ func TestTypesComeFromAPI(t *testing.T) {
 
 // selected returns Name if n is the expression pkg.Name, and "" otherwise.
 func selected(n ast.Node, pkg string) string {
-	if sel, ok := n.(*ast.SelectorExpr); ok && sel.Sel.IsExported() && types.ExprString(sel.X) == pkg {
+	if sel, ok := n.(*ast.SelectorExpr); ok && sel.Sel.IsExported() && exprText(sel.X) == pkg {
 		return sel.Sel.Name
 	}
 	return ""

@@ -3,7 +3,6 @@ package rules
 import (
 	"go/ast"
 	"go/token"
-	"go/types"
 	"io/fs"
 	"regexp"
 	"slices"
@@ -74,14 +73,14 @@ func messagePatterns(s source) []messagePattern {
 				}
 			}
 		case *ast.CallExpr:
-			switch types.ExprString(n.Fun) {
+			switch exprText(n.Fun) {
 			case "strings.Contains":
 				add(n.Args[1], regexp.QuoteMeta)
 			case "regexp.MustCompile":
 				add(n.Args[0], func(text string) string { return text })
 			}
 		case *ast.CompositeLit:
-			if n.Type != nil && types.ExprString(n.Type) == "[][2]string" {
+			if n.Type != nil && exprText(n.Type) == "[][2]string" {
 				for _, row := range n.Elts {
 					if row, ok := row.(*ast.CompositeLit); ok {
 						add(row.Elts[0], regexp.QuoteMeta)

@@ -3,7 +3,6 @@ package rules
 import (
 	"go/ast"
 	"go/token"
-	"go/types"
 	"slices"
 	"testing"
 )
@@ -39,7 +38,7 @@ func hidesEffect(header *ast.IfStmt) bool {
 
 	for n := range ast.Preorder(header.Cond) {
 		tested, ok := n.(ast.Expr)
-		if ok && slices.ContainsFunc(targets, func(x ast.Expr) bool { return types.ExprString(x) == types.ExprString(tested) }) {
+		if ok && slices.ContainsFunc(targets, func(x ast.Expr) bool { return exprText(x) == exprText(tested) }) {
 			return false
 		}
 	}

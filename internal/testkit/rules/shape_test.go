@@ -2,7 +2,6 @@ package rules
 
 import (
 	"go/ast"
-	"go/types"
 	"path"
 	"regexp"
 	"slices"
@@ -83,7 +82,7 @@ func TestTypesStaySmall(t *testing.T) {
 	for _, s := range sources(t) {
 		for _, decl := range s.ast.Decls {
 			if f, ok := decl.(*ast.FuncDecl); ok && f.Recv != nil && !s.isTest() && !forwards(f) {
-				methods[s.dir()+"."+strings.TrimPrefix(types.ExprString(f.Recv.List[0].Type), "*")]++
+				methods[s.dir()+"."+strings.TrimPrefix(exprText(f.Recv.List[0].Type), "*")]++
 			}
 		}
 	}

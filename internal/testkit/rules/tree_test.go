@@ -3,6 +3,7 @@ package rules
 import (
 	"go/ast"
 	"go/parser"
+	"go/printer"
 	"go/token"
 	"io/fs"
 	"os"
@@ -181,4 +182,11 @@ func sources(t *testing.T) []source {
 	}
 	parsed = out
 	return slices.Clone(out)
+}
+
+// exprText formats an expression. Package go/types could, but takes seconds to compile.
+func exprText(x ast.Expr) string {
+	var text strings.Builder
+	_ = printer.Fprint(&text, token.NewFileSet(), x) // a Builder never fails
+	return text.String()
 }

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"go/ast"
 	"go/parser"
+	"go/printer"
 	"go/token"
-	"go/types"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -58,10 +58,10 @@ func row(t *testing.T, spec *ast.ValueSpec) string {
 		t.Fatalf("the comment of %s must start with its name", name)
 	}
 	pattern := strings.ReplaceAll(made.Args[0].(*ast.BasicLit).Value, `"`, "`")
-	if slices.ContainsFunc(made.Args, func(e ast.Expr) bool { return types.ExprString(e) == "watched" }) {
+	if slices.ContainsFunc(made.Args, func(e ast.Expr) bool { return exprText(e) == "watched" }) {
 		pattern += " *"
 	}
-	constructor, _, _ := strings.Cut(types.ExprString(made.Fun), "[")
+	constructor, _, _ := strings.Cut(exprText(made.Fun), "[")
 	return fmt.Sprintf("| %s | %s | %s |\n", pattern, responses[constructor], strings.ToUpper(text[:1])+text[1:])
 }
 
@@ -91,4 +91,11 @@ func TestReferenceIsCurrent(t *testing.T) {
 	if err != nil {
 		t.Error(err)
 	}
+}
+
+// exprText formats an expression. Package go/types could, but takes seconds to compile.
+func exprText(x ast.Expr) string {
+	var text strings.Builder
+	_ = printer.Fprint(&text, token.NewFileSet(), x) // a Builder never fails
+	return text.String()
 }
