@@ -157,7 +157,8 @@ func (in Input) product(records [][]Record) ([]Record, error) {
 	}
 	total := int64(1)
 	for _, g := range groups {
-		if total *= int64(len(g)); total > int64(in.Limit) {
+		total *= int64(len(g))
+		if total > int64(in.Limit) {
 			return nil, in.tooMany()
 		}
 	}
