@@ -10,6 +10,8 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+
+	"github.com/meshnode/meshnode/internal/base/cause"
 )
 
 // Exit statuses.
@@ -51,26 +53,13 @@ func (e *SignalError) Error() string {
 func (e *SignalError) Is(target error) bool { return target == context.Canceled }
 
 // HintError is an error with advice on what to do next.
-type HintError struct {
-	error
-	Hint   string
-	Remote bool // the hint's commands are meant for another node
-}
-
-func (e *HintError) Unwrap() error { return e.error }
+type HintError = cause.HintError
 
 // WithHint attaches advice to err. It returns nil if err is nil.
-func WithHint(err error, hint string) error {
-	if err == nil {
-		return nil
-	}
-	return &HintError{error: err, Hint: hint}
-}
+func WithHint(err error, hint string) error { return cause.WithHint(err, hint) }
 
 // WithRemoteHint is like WithHint, for advice whose commands are meant for another node.
-func WithRemoteHint(err error, hint string) error {
-	return &HintError{error: err, Hint: hint, Remote: true}
-}
+func WithRemoteHint(err error, hint string) error { return cause.WithRemoteHint(err, hint) }
 
 // PrintedError is an error that has already been printed. It only determines the exit status.
 type PrintedError struct{ error }

@@ -15,30 +15,16 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 )
 
 // Exists returns a clear error for a missing path, without a round trip to the node.
-func Exists(path string) error {
-	_, err := os.Stat(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return clierr.WithHint(cause.Reword(err, path+": no such file or folder"), "relative paths start at the current directory")
-	}
-	return err
-}
+func Exists(path string) error { return location.CheckExists(path) }
 
 // IsFile returns an error unless path exists and is not a directory.
-func IsFile(path string) error {
-	if err := Exists(path); err != nil {
-		return err
-	}
-	info, err := os.Stat(path)
-	if err == nil && info.IsDir() {
-		return clierr.WithHint(errors.New(path+" is a folder, not a file"), "name a file in it")
-	}
-	return err
-}
+func IsFile(path string) error { return location.CheckFile(path) }
 
 // IsNew returns an error if path exists or its directory does not.
 func IsNew(path string) error {
