@@ -7,9 +7,9 @@ import (
 	"os"
 
 	"github.com/meshnode/meshnode/internal/cli/clierr"
-	"github.com/meshnode/meshnode/internal/cli/jobs/envplan"
 	"github.com/meshnode/meshnode/internal/cli/jobs/pythonenv"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
+	"github.com/meshnode/meshnode/internal/frontend/envplan"
 )
 
 // prepareEnvironment stores the environments of a submission, and reports those that its script will miss. The

@@ -20,6 +20,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/cli/node/envtree"
+	"github.com/meshnode/meshnode/internal/frontend/envplan"
 )
 
 // The variables in which a program of the chain passes on the path of the active environments.
@@ -57,7 +58,7 @@ type Launcher struct {
 	Python []byte
 	Tree   *envtree.Tree // the files of that environment that its distributions do not cover
 	Sites  []string      // the directories of editable installs, relative to the working directory
-	Shell  Shell
+	Shell  envplan.Shell
 
 	Dir, Home string // the submitter's
 }
@@ -69,28 +70,6 @@ type Environment struct {
 	IsBase   bool              // conda calls it base
 	Exports  map[string]string // the variables that conda sets for it
 	Tree     *envtree.Tree     // its files, unless Launcher.Python provides it
-}
-
-// Shell says how a task answers the commands with which scripts set up environments.
-type Shell struct {
-	Commands        bool     // the script uses some, so every shell needs them
-	Path            []string // the sent directories of the submitter's PATH that have programs of the script
-	Modules         []Module
-	OptionalModules bool // loading a missing module succeeds, because the script also runs without the command
-	SkipsBase       bool // activating conda's base does nothing
-	StandsIn        bool // the active environment replaces one that is missing
-	ReplacesUV      bool // uv run uses the active environment even if the node has uv
-	UsesAliases     bool // the script turns on aliases, so it keeps those of a profile
-}
-
-// Module is what loading an environment module does on the submitting machine.
-type Module struct {
-	Name  string
-	Dirs  []string          // those that a task must have
-	Paths map[string]string // what it puts first in each variable
-	Sent  bool              // the job brings Dirs along
-	// Remedy says how to send a module that is not sent, such as "add --file /sw/qc". It may be empty.
-	Remedy string
 }
 
 // Description is the argument of meshnode env run.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshnode/meshnode/internal/frontend/envplan"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
@@ -69,14 +70,14 @@ func TestScripts(t *testing.T) {
 	needs.Tools(t, "bash")
 	const bash, lax, sh = "#!/bin/bash\nset -euo pipefail\n", "#!/bin/bash\n", "#!/bin/sh\n"
 	n := newNode(t)
-	conda := Launcher{Shell: Shell{SkipsBase: true}, Environments: []Environment{
+	conda := Launcher{Shell: envplan.Shell{SkipsBase: true}, Environments: []Environment{
 		{Variable: ExtraVar(0), Path: "/data/bio"},
 		{Variable: CondaVar, Path: "/people/u/conda/envs/ml", Exports: map[string]string{"DATA": "it's /people/u/conda/envs/ml/x"}},
 	}}
 	venv := Launcher{Environments: []Environment{{Variable: VirtualVar, Path: "/people/u/p/.venv"}}}
 	placed := Launcher{Environments: []Environment{{Variable: VirtualVar, Path: string(n) + "/job/placed"}}}
-	standIn := Launcher{Environments: venv.Environments, Shell: Shell{StandsIn: true}}
-	modules := Launcher{Shell: Shell{Modules: []Module{
+	standIn := Launcher{Environments: venv.Environments, Shell: envplan.Shell{StandsIn: true}}
+	modules := Launcher{Shell: envplan.Shell{Modules: []envplan.Module{
 		{Name: "qc/1", Dirs: []string{string(n) + "/sw/bin"}, Paths: map[string]string{"PATH": string(n) + "/sw/bin"}, Sent: true},
 		{Name: "unsent/1", Dirs: []string{"/nonexistent"}, Remedy: "add --file /sw"},
 	}}}
@@ -127,10 +128,10 @@ func TestScripts(t *testing.T) {
 		{conda, bash + `IFS=$'\n\t'; module load Sort/9; conda info --base >/dev/null`, "", ""},
 		{conda, bash + "shopt -s nullglob; module load absent", "", "absent is not in this task"},
 		{venv, bash + ". ./.bashrc\npython; bash -c 'workon .venv && declare -F workon'", "venv workon", ""},
-		{Launcher{Shell: Shell{UsesAliases: true}}, bash + ". ./.bashrc\npython", "alias", ""},
+		{Launcher{Shell: envplan.Shell{UsesAliases: true}}, bash + ". ./.bashrc\npython", "alias", ""},
 		{venv, bash + "uv run --frozen", "", "needs a command"},
-		{Launcher{Shell: Shell{Path: []string{string(n) + "/sw/bin"}}}, "#!/bin/bash -l\nqc", "qc", ""},
-		{Launcher{Shell: Shell{OptionalModules: true}}, bash + "module load absent", "", ""},
+		{Launcher{Shell: envplan.Shell{Path: []string{string(n) + "/sw/bin"}}}, "#!/bin/bash -l\nqc", "qc", ""},
+		{Launcher{Shell: envplan.Shell{OptionalModules: true}}, bash + "module load absent", "", ""},
 	} {
 		got, errors, ok := n.run(t, c.launcher, c.script)
 		if got != c.want || ok != (c.reason == "") || !strings.Contains(errors, c.reason) {
@@ -141,7 +142,7 @@ func TestScripts(t *testing.T) {
 
 func TestModuleNotices(t *testing.T) {
 	needs.Tools(t, "bash")
-	l := Launcher{Shell: Shell{Modules: []Module{{Name: "sort/9", Dirs: []string{"/nonexistent"}, Remedy: "add --file /sw"}}}}
+	l := Launcher{Shell: envplan.Shell{Modules: []envplan.Module{{Name: "sort/9", Dirs: []string{"/nonexistent"}, Remedy: "add --file /sw"}}}}
 	_, stderr, ok := newNode(t).run(t, l, "#!/bin/bash\nprintf 50%% >&2; module load absent sort/9; module load absent; true")
 	var notices ModuleNotices
 	for i := range len(stderr) {

@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/meshnode/meshnode/internal/cli/jobs/envplan"
 	"github.com/meshnode/meshnode/internal/cli/jobs/launcher"
 	"github.com/meshnode/meshnode/internal/cli/node/envtree"
+	"github.com/meshnode/meshnode/internal/frontend/envplan"
 )
 
 // besideBase lists what conda keeps in the directory of its base environment without being part of that.

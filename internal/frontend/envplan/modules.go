@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/cli/jobs/launcher"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/frontend/shelltext"
 )
@@ -33,7 +32,7 @@ var (
 )
 
 // askModules returns what this machine's module command does for those of the modules that it knows.
-func (m machine) askModules(ctx context.Context, names []string) (known []launcher.Module) {
+func (m machine) askModules(ctx context.Context, names []string) (known []Module) {
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return strings.Contains(name, shelltext.Unknown) })
 	isExported := func(pair string) bool { return strings.HasPrefix(pair, "BASH_FUNC_module") }
 	if len(names) == 0 || !slices.ContainsFunc(m.environ, isExported) {
@@ -68,8 +67,8 @@ func (m machine) askModules(ctx context.Context, names []string) (known []launch
 }
 
 // compare describes a module by the paths that it has added to variables. Other values may be secret.
-func compare(name string, before, after map[string]string) launcher.Module {
-	module := launcher.Module{Name: name, Paths: map[string]string{}}
+func compare(name string, before, after map[string]string) Module {
+	module := Module{Name: name, Paths: map[string]string{}}
 	for _, variable := range slices.Sorted(maps.Keys(after)) {
 		old := filepath.SplitList(before[variable])
 		added := slices.DeleteFunc(filepath.SplitList(after[variable]), func(path string) bool {
@@ -98,7 +97,7 @@ func installation(dir string) string {
 func (p *planner) checkModules() {
 	var unknown []string
 	for _, name := range p.script.modules {
-		at := slices.IndexFunc(p.Shell.Modules, func(m launcher.Module) bool { return m.Name == name })
+		at := slices.IndexFunc(p.Shell.Modules, func(m Module) bool { return m.Name == name })
 		switch {
 		case p.sendsModule(name) && (at < 0 || !p.sendsAll(p.Shell.Modules[at].Dirs)):
 		case at >= 0:
@@ -114,7 +113,7 @@ func (p *planner) checkModules() {
 }
 
 // checkModule records whether a module is sent, and otherwise reports how to send it.
-func (p *planner) checkModule(m *launcher.Module) {
+func (p *planner) checkModule(m *Module) {
 	var flags []string
 	for _, dir := range m.Dirs {
 		flag := "--file " + parallel.Quote(p.toSend(dir))

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/cli/jobs/launcher"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/frontend/shelltext"
 )
@@ -37,11 +36,33 @@ type Plan struct {
 	Source  string   // as for --python-env; "" if the job has no environment
 	Extra   []string // conda environments that are not active at first
 	Project string   // the directory that --project sends
-	Shell   launcher.Shell
+	Shell   Shell
 
 	Notes []string
 	// Problems describes what the script asks for and will not get, with the remedy.
 	Problems []string
+}
+
+// Shell says how a task answers the commands with which scripts set up environments.
+type Shell struct {
+	Commands        bool     // the script uses some, so every shell needs them
+	Path            []string // the sent directories of the submitter's PATH that have programs of the script
+	Modules         []Module
+	OptionalModules bool // loading a missing module succeeds, because the script also runs without the command
+	SkipsBase       bool // activating conda's base does nothing
+	StandsIn        bool // the active environment replaces one that is missing
+	ReplacesUV      bool // uv run uses the active environment even if the node has uv
+	UsesAliases     bool // the script turns on aliases, so it keeps those of a profile
+}
+
+// Module is what loading an environment module does on the submitting machine.
+type Module struct {
+	Name  string
+	Dirs  []string          // those that a task must have
+	Paths map[string]string // what it puts first in each variable
+	Sent  bool              // the job brings Dirs along
+	// Remedy says how to send a module that is not sent, such as "add --file /sw/qc". It may be empty.
+	Remedy string
 }
 
 // want is an environment that the script activates.
@@ -71,7 +92,7 @@ func Make(ctx context.Context, r Request) Plan {
 	if r.InImage {
 		return p.forImage()
 	}
-	p.Shell = launcher.Shell{Commands: s.needsCommands, OptionalModules: s.probesModule, ReplacesUV: r.Project}
+	p.Shell = Shell{Commands: s.needsCommands, OptionalModules: s.probesModule, ReplacesUV: r.Project}
 	p.Shell.UsesAliases = s.usesAliases
 	if r.Project && exists(r.Dir, "uv.lock") { // a Makefile may call uv too
 		p.Shell.Commands = true
