@@ -48,12 +48,13 @@ type job struct {
 	env            []string
 }
 
-func newJob(r *request, o *script.Options) *job {
+func newJob(a allocation, o *script.Options) *job {
+	r := a.each
 	// Scripts use the ID in file names and arithmetic, so it must be a number that rarely repeats.
 	const firstID, ids = 100_000_000, 800_000_000
 	j := &job{
 		id: firstID + rand.IntN(ids), name: cmp.Or(o.Spec.Name, path.Base(o.Words[0])), user: cmp.Or(os.Getenv("USER"), "user"),
-		indexes: o.Array.Indexes, nodes: max(1, o.Spec.Ranks.Nodes),
+		indexes: o.Array.Indexes, nodes: a.nodes,
 	}
 	j.tasks = cmp.Or(r.tasksInAll, max(1, r.tasks)*j.nodes)
 	j.name = strings.ToValidUTF8(j.name, "?")
@@ -113,7 +114,7 @@ func stepOf(indexes []int) int {
 
 // install makes the job's tasks look as they do under Slurm.
 func (t *Translation) install(j *job, o *script.Options) error {
-	if err := t.sendShims(o, "srun", "scontrol"); err != nil {
+	if err := t.sendShims(o, j.nodes, "srun", "scontrol"); err != nil {
 		return err
 	}
 	isExported := func(pair string) bool {
@@ -130,7 +131,7 @@ func (t *Translation) install(j *job, o *script.Options) error {
 var mpiLaunchers = strings.Fields("mpirun mpiexec orterun mpirun.openmpi mpiexec.openmpi mpirun.mpich mpiexec.mpich mpiexec.hydra")
 
 // sendShims adds start and some commands to a job's files. A job on several nodes also gets mpirun.
-func (t *Translation) sendShims(o *script.Options, commands ...string) (err error) {
+func (t *Translation) sendShims(o *script.Options, nodes int, commands ...string) (err error) {
 	if t.shims, err = os.MkdirTemp("", "meshnode-sbatch-"); err != nil {
 		return err
 	}
@@ -143,7 +144,7 @@ func (t *Translation) sendShims(o *script.Options, commands ...string) (err erro
 	for _, name := range commands {
 		err = cmp.Or(err, write(name, name, 0o755))
 	}
-	if o.Spec.Ranks.Nodes > 1 {
+	if nodes > 1 {
 		for _, name := range mpiLaunchers {
 			err = cmp.Or(err, write(name, "mpirun", 0o755))
 		}

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/protocol"
@@ -27,6 +28,21 @@ type Node struct {
 	NoNetwork   bool // its tasks cannot have the network
 	Away        bool // it would not take a task now
 	Outdated    bool // see api.Peer
+}
+
+// NodeOf describes what a peer offers to commands.
+func NodeOf(p api.Peer) Node {
+	n := Node{ID: p.ID.String(), Name: p.Name, Labels: slices.Concat(p.Labels, p.Platform, p.Capabilities)}
+	n.Away = p.State != api.Alive || p.Draining || p.Paused
+	isOldSelf := p.Self && !slices.Contains(p.Capabilities, protocol.LabelSchedules) // such a node marks no peer
+	n.Outdated = p.Outdated || isOldSelf
+	n.NoNetwork = p.Sandbox && !p.SandboxNetwork
+	if slices.Contains(p.Kinds, protocol.Exec) && p.Memory > 0 {
+		n.Slots = p.Slots
+		n.GPUs = len(p.GPUs)
+		n.Memory = p.Memory
+	}
+	return n
 }
 
 // Suits reports whether the node runs commands, and has the name and the labels that a job requires.
@@ -159,34 +175,30 @@ func offers(want Node, need protocol.Require, nodes []Node) (covered []Node) {
 }
 
 // reserve sets the resources of a task. Scripts often ask for more than a small mesh has, and still run.
-func (t *Translation) reserve(r *request, o *script.Options, nodes []Node) {
+func (t *Translation) reserve(a allocation, o *script.Options) {
 	need := &o.Spec.Require
-	want := r.wanted(*need)
+	want := a.each.wanted(*need)
 	got := want
-	best := offers(want, *need, nodes)
-	for _, n := range best[:min(len(best), max(1, o.Spec.Ranks.Nodes))] {
+	best := offers(want, *need, a.candidates)
+	for _, n := range best[:min(len(best), a.nodes)] {
 		got = Node{Slots: min(got.Slots, n.Slots), GPUs: min(got.GPUs, n.GPUs), Memory: min(got.Memory, n.Memory)}
-	}
-	reduced := "the script asks for %v %s, but gets %v, because no node that suits it has more"
-	if o.Spec.Ranks.Nodes > 1 {
-		reduced = "the script asks for %v %s on each node, but gets %v, because too few nodes that suit it have more"
 	}
 	if need.Cores == 0 && want.Slots > 1 {
 		need.Cores = got.Slots
 		if got.Slots < want.Slots {
-			t.problemf(reduced, want.Slots, "CPUs", got.Slots)
+			t.Problems = append(t.Problems, a.shortfall(want.Slots, "CPUs", got.Slots))
 		}
 	}
 	if need.MilliGPUs == 0 && need.GPUMemory == 0 {
 		need.MilliGPUs = got.GPUs * protocol.WholeGPU
 		if got.GPUs < want.GPUs {
-			t.problemf(reduced, want.GPUs, "of the GPUs", got.GPUs)
+			t.Problems = append(t.Problems, a.shortfall(want.GPUs, "of the GPUs", got.GPUs))
 		}
 	}
 	if o.Spec.Memory == 0 && need.Memory == 0 {
 		o.Spec.Memory = got.Memory
 		if got.Memory < want.Memory {
-			t.problemf(reduced, quantity.FormatBytes(want.Memory), "of memory", quantity.FormatBytes(got.Memory))
+			t.Problems = append(t.Problems, a.shortfall(quantity.FormatBytes(want.Memory), "of memory", quantity.FormatBytes(got.Memory)))
 		}
 	}
 }

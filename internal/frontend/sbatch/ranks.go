@@ -42,11 +42,27 @@ func (r request) onEachOf(nodes int) *request {
 	return &r
 }
 
-// spread gives a job as many of the nodes that it asks for as the mesh has. It returns the request for each, and the
-// nodes that may get it. A job on one node has no ranks, and so runs on nodes of any release.
-func (t *Translation) spread(r *request, o *script.Options, nodes []Node) (*request, []Node) {
+// allocation is the room that a script gets.
+type allocation struct {
+	nodes      int      // at least 1
+	each       *request // what the script asks of each of them
+	candidates []Node   // the members that may be among them
+}
+
+// shortfall tells the user that the script gets less of a resource than it wants.
+func (a allocation) shortfall(want any, resource string, got any) string {
+	if a.nodes > 1 {
+		return fmt.Sprintf("the script asks for %v %s on each node, but gets %v, because too few nodes that suit it have more", want, resource, got)
+	}
+	return fmt.Sprintf("the script asks for %v %s, but gets %v, because no node that suits it has more", want, resource, got)
+}
+
+// spread gives a job as many of the nodes that it asks for as the mesh has. A job on one node has no ranks, and so
+// runs on nodes of any release.
+func (t *Translation) spread(r *request, o *script.Options, nodes []Node) allocation {
+	single := allocation{nodes: 1, each: r, candidates: nodes}
 	if r.nodes.most == 0 {
-		return r, nodes
+		return single
 	}
 	most := min(r.nodes.most, cmp.Or(r.tasksInAll, r.nodes.most))
 	able := ableNodes(o, nodes)
@@ -70,12 +86,12 @@ func (t *Translation) spread(r *request, o *script.Options, nodes []Node) (*requ
 	if count == 1 {
 		o.Spec.Require.Network = o.Spec.Require.Network || o.Spec.Ranks.HostNetwork
 		o.Spec.Ranks = protocol.Ranks{}
-		return r, nodes
+		return single
 	}
 	o.Spec.Ranks.Nodes = count
 	o.Spec.Ranks.FirstOnly = true
 	t.notef("the script runs on the first of %d nodes, and starts processes on the others with srun, mpirun or ssh", count)
-	return r.onEachOf(count), able
+	return allocation{nodes: count, each: r.onEachOf(count), candidates: able}
 }
 
 // preparePlainRanks handles a job on several nodes that is not a Slurm script. With FirstOnly, it shares the
@@ -87,7 +103,7 @@ func (t *Translation) preparePlainRanks(o *script.Options) error {
 	}
 	if o.Spec.Ranks.FirstOnly {
 		o.Adapt = func(e *shellcmd.Command, _ int) { e.Command = shellcmd.AfterShims(e.Command, nodes) }
-		return t.sendShims(o)
+		return t.sendShims(o, nodes)
 	}
 	if i := slices.IndexFunc(mpiLaunchers, shelltext.Parse(t.Script).Mentions); i >= 0 {
 		t.problemf("the script runs on each of %d nodes, so its %s would start the whole MPI job %[1]d times; add --first-only", nodes, mpiLaunchers[i])

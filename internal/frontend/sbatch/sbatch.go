@@ -109,8 +109,9 @@ func Translate(o *script.Options, given []Option, nodes func() ([]Node, error)) 
 	if err := t.place(r, &o.Spec.Require, known); err != nil {
 		return nil, err
 	}
-	r, known = t.spread(r, o, known)
-	t.reserve(r, o, known)
+	room := t.spread(r, o, known)
+	t.reserve(room, o)
+	r = room.each
 	if len(o.Array.Indexes) == 0 {
 		o.Array = r.array
 	}
@@ -120,7 +121,7 @@ func Translate(o *script.Options, given []Option, nodes func() ([]Node, error)) 
 	t.Begin = r.begin
 	t.Export = r.export
 	t.TestOnly = r.testOnly
-	j := newJob(r, o)
+	j := newJob(room, o)
 	j.env = append(j.env, t.optionVariables(r, o)...)
 	if t.IsSlurm {
 		t.checkText(text, j)

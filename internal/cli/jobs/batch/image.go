@@ -18,6 +18,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/image"
 	"github.com/meshnode/meshnode/internal/exec/image/imagecache"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/sbatch"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
@@ -51,7 +52,7 @@ func checkNoImage(ctx context.Context, c *localapi.Client, job protocol.CID) err
 		return err
 	}
 	peers, err := c.Peers(ctx)
-	if slices.ContainsFunc(peers, func(p api.Peer) bool { return p.Self && submit.NodeOf(p).Outdated }) {
+	if slices.ContainsFunc(peers, func(p api.Peer) bool { return p.Self && sbatch.NodeOf(p).Outdated }) {
 		return fmt.Errorf("%w, and cannot provide the job's image", route.ErrOldNode)
 	}
 	return err

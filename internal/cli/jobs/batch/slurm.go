@@ -15,7 +15,6 @@ import (
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
-	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/frontend/sbatch"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -56,7 +55,7 @@ func translate(ctx context.Context, c *localapi.Client, s *Submission, stderr io
 	listNodes := sync.OnceValues(func() (nodes []sbatch.Node, err error) {
 		peers, _, err = c.AllPeers(ctx)
 		for _, p := range peers {
-			nodes = append(nodes, submit.NodeOf(p))
+			nodes = append(nodes, sbatch.NodeOf(p))
 		}
 		return nodes, err
 	})

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/sbatch"
 	"github.com/meshnode/meshnode/protocol"
@@ -63,7 +62,7 @@ func unseal(spec *api.JobSpec, t *sbatch.Translation) {
 func canSeal(peers []api.Peer, spec *api.JobSpec) bool {
 	need := spec.Require
 	return slices.ContainsFunc(peers, func(p api.Peer) bool {
-		n := submit.NodeOf(p)
+		n := sbatch.NodeOf(p)
 		hasRoom := n.Slots >= need.Cores && n.GPUs*protocol.WholeGPU >= need.MilliGPUs
 		hasMemory := n.Memory >= max(need.Memory, spec.Memory)
 		fits := n.Suits(need) && hasRoom && hasMemory

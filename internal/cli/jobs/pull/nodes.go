@@ -12,9 +12,9 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
-	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/exec/image"
+	"github.com/meshnode/meshnode/internal/frontend/sbatch"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
@@ -54,11 +54,11 @@ func Architectures(ctx context.Context, c *localapi.Client, need protocol.Requir
 // checkReleases fails if a node of an earlier release would handle the job. Such a node accepts the label of images
 // from its owner, and its own messages even suggest that. It would then run the commands without their image.
 func checkReleases(peers []api.Peer) error {
-	if slices.ContainsFunc(peers, func(p api.Peer) bool { return p.Self && submit.NodeOf(p).Outdated }) {
+	if slices.ContainsFunc(peers, func(p api.Peer) bool { return p.Self && sbatch.NodeOf(p).Outdated }) {
 		return fmt.Errorf("%w, and does not support --image", route.ErrOldNode)
 	}
 	for _, p := range peers {
-		labels := submit.NodeOf(p).Labels
+		labels := sbatch.NodeOf(p).Labels
 		hasRoom := len(labels) < protocol.MaxLabels // for all automatic labels
 		isEarlier := hasRoom && !slices.Contains(labels, protocol.LabelSchedules)
 		if isEarlier && p.Live() && slices.Contains(labels, protocol.LabelImages) {
@@ -77,7 +77,7 @@ func runsImages(p api.Peer) bool { return slices.Contains(p.Capabilities, protoc
 // architectures is sorted, so that the same mesh gives the same description of an image.
 func architectures(peers []api.Peer, need protocol.Require) (archs []string) {
 	for _, p := range peers {
-		if !runsImages(p) || !submit.NodeOf(p).Suits(need) {
+		if !runsImages(p) || !sbatch.NodeOf(p).Suits(need) {
 			continue
 		}
 		for _, label := range p.Platform {
