@@ -192,7 +192,7 @@ func (t *Translation) placeLog(pattern string, j *job, o *script.Options) string
 	if pattern == os.DevNull {
 		return ""
 	}
-	here, _ := syscall.Getwd() // script.Build reports a failure
+	here, _ := syscall.Getwd() // script.NewPlan reports a failure
 	relative := bundle.FromDir(here, pattern)
 	name := path.Clean(j.expand(relative, 0))
 	reason, advice := "is not below the working directory", ""

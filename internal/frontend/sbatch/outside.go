@@ -28,7 +28,7 @@ type stepPaths struct {
 // sharedOutside returns a path outside the working directory to which a step probably writes, or "". A cluster
 // would share it, and ranks do not.
 func sharedOutside(text string, mounts []protocol.Mount) string {
-	here, _ := os.Getwd() // script.Build reports a failure
+	here, _ := os.Getwd() // script.NewPlan reports a failure
 	s := &stepPaths{here: here, home: os.Getenv("HOME"), mounts: mounts, assigned: map[string]string{}}
 	code := shelltext.Parse(text)
 	var used []string

@@ -49,7 +49,7 @@ type Translation struct {
 	nodesOption string
 }
 
-// Close removes the temporary files, which script.Build reads.
+// Close removes the temporary files, which script.Plan.Pack reads.
 func (t *Translation) Close() {
 	if t.shims != "" {
 		os.RemoveAll(t.shims)
@@ -137,7 +137,7 @@ func readText(o *script.Options) (string, error) {
 		return strings.Join(o.Words, " "), nil
 	}
 	if info, err := os.Stat(o.Words[0]); err != nil || !info.Mode().IsRegular() {
-		return "", nil // script.Build reports a bad script
+		return "", nil // script.NewPlan reports a bad script
 	}
 	head, err := disk.ReadHead(o.Words[0], maxScript)
 	if err != nil || slices.Contains(head, 0) {

@@ -21,8 +21,12 @@ const (
 // interpreters are for scripts without a #! line, by extension. The shell runs any other itself.
 var interpreters = map[string]string{".py": "python3", ".R": "Rscript", ".jl": "julia", ".bash": "bash"}
 
-// ErrNoScript reports that the script is not a local file.
-var ErrNoScript = errors.New("no such script")
+var (
+	// ErrNoScript reports that the script is not a local file.
+	ErrNoScript = errors.New("no such script")
+	// ErrEmpty reports that a job has nothing to run.
+	ErrEmpty = errors.New("the script or command must not be empty")
+)
 
 // interpreterOf returns the program that runs a local script, or "" if it can be executed.
 func interpreterOf(script string) (string, error) {

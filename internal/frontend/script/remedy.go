@@ -12,7 +12,7 @@ import (
 // Unsent is a local path that a task will not find.
 type Unsent struct {
 	Path string
-	// Flags are the flags of submit that provide it, each with its value. Build accepts all of them. It is empty
+	// Flags are the flags of submit that provide it, each with its value. NewPlan accepts all of them. It is empty
 	// if only a project can have the path, and the working directory cannot be one.
 	Flags []string
 }

@@ -36,6 +36,14 @@ func TestParseArray(t *testing.T) {
 	}
 }
 
+func planAndPack(o Options, to bundlefile.Writer, warn func(string)) (*Job, error) {
+	p, err := NewPlan(o)
+	if err != nil {
+		return nil, err
+	}
+	return p.Pack(Destination{Bundle: to}, warn)
+}
+
 // build builds a job in a directory with a few files, and returns it with its commands.
 func build(t *testing.T, o Options) (*Job, []*shellcmd.Command, error) {
 	t.Helper()
@@ -53,7 +61,7 @@ func build(t *testing.T, o Options) (*Job, []*shellcmd.Command, error) {
 		t.Fatal(err)
 	}
 	defer spool.Close()
-	job, err := Build(o, spool, func(text string) { t.Error(text) })
+	job, err := planAndPack(o, spool, func(text string) { t.Error(text) })
 	if err != nil {
 		return nil, nil, err
 	}

@@ -1,18 +1,23 @@
 package script
 
-import "errors"
+import (
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/protocol"
+)
 
 // tasks returns the number of the job's commands.
-func (o Options) tasks() int { return max(1, len(o.Array.Indexes), o.Spec.Service.Tasks()) }
+func (o *Options) tasks() int { return max(1, len(o.Array.Indexes), o.Spec.Service.Tasks()) }
 
-// prepareService removes the returns that a project or a Slurm script implies, because a replica has none.
-func prepareService(o *Options) error {
-	if o.Spec.Service.IsZero() {
-		return nil
+// dropReplicaReturns removes the returns that a project or a Slurm script implies, because a replica has none.
+func dropReplicaReturns(o *Options) {
+	if o.Spec.Kind() == protocol.KindService {
+		o.Returns = nil
 	}
-	if len(o.Array.Indexes) > 0 {
-		return errors.New("a service cannot be an array; remove the script's --array, or --replicas")
+}
+
+// numberReplica gives the i-th task of a service the number that selects it, like an index.
+func (o *Options) numberReplica(e *shellcmd.Command, i int) {
+	if o.Spec.Kind() == protocol.KindService {
+		e.Seq = i
 	}
-	o.Returns = nil
-	return nil
 }

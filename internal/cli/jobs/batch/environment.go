@@ -31,6 +31,5 @@ func prepareEnvironment(ctx context.Context, home config.Home, s *Submission, st
 	}
 	env, err := pythonenv.Prepare(ctx, home, plan, stderr)
 	s.PythonEnv = plan.Source
-	s.Places = append(s.Places, env.Places()...)
 	return env, err
 }

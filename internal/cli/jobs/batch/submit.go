@@ -22,6 +22,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
@@ -39,6 +40,7 @@ type Submission struct {
 	Pull func(context.Context, protocol.Require) (*api.Image, error)
 	// EndPull leaves the image's layers to the job. It is set if Pull is.
 	EndPull func()
+	Fetch   bundle.Fetch // for the URLs among Files
 	// Share and ShareShell name the members for Spec.Access.
 	Share, ShareShell []string
 
@@ -136,7 +138,7 @@ func send(ctx context.Context, c *localapi.Client, s Submission, env *pythonenv.
 	packing := progress.New(stderr, "storing files")
 	storing, release := context.WithCancel(ctx)
 	defer release()
-	s.Sharer = input.NewFileSet(storing, c, packing.Bytes)
+	sharer := input.NewFileSet(storing, c, packing.Bytes)
 	set, err := input.NewBundle(ctx, c, packing.Bytes)
 	if err != nil {
 		packing.Close()
@@ -145,7 +147,15 @@ func send(ctx context.Context, c *localapi.Client, s Submission, env *pythonenv.
 	defer set.Close()
 	defer context.AfterFunc(ctx, func() { set.Close() })() // interrupts the packing of large files
 	var warnings []string
-	job, err := script.Build(s.Options, set, func(text string) { warnings = append(warnings, text) })
+	var job *script.Job
+	planned, err := script.NewPlan(s.Options)
+	if !s.Spec.Service.IsZero() && len(s.Array.Indexes) > 0 {
+		err = errors.New("a service cannot be an array; remove the script's --array, or --replicas")
+	}
+	if err == nil {
+		to := script.Destination{Bundle: set, Sharer: sharer, Fetch: s.Fetch, Places: env.Places()}
+		job, err = planned.Pack(to, func(text string) { warnings = append(warnings, text) })
+	}
 	packing.Close()
 	for _, text := range warnings {
 		fmt.Fprintln(stderr, "meshnode: warning: "+text)

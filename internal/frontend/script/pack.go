@@ -1,0 +1,144 @@
+package script
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/bundlefile"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/parallel"
+	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/shelltext"
+)
+
+// Job is a job that is ready to submit.
+type Job struct {
+	Spec api.JobSpec
+	// Returns selects the files that each task reports. Their names are relative to the directory that
+	// receives them.
+	Returns [][]shellcmd.Return
+
+	Notes  []string // about the files that are sent
+	Unsent []Unsent // the paths that the script names in vain
+
+	options   Options
+	packed    *bundle.Packed
+	dir       string // the tasks' working directory
+	physical  string // the caller's, without links
+	samePaths bool
+	places    []shellcmd.Place
+	outside   []shellcmd.Return // those of Returns that lead out of the project
+	mentions  []shelltext.Mention
+}
+
+// Saw is like bundle.Packed.Saw for the name under which a task reports a file.
+func (j *Job) Saw(name string) func(fs.FileInfo) bool {
+	if len(j.Spec.After) > 0 { // the task may have got another job's version instead
+		return nil
+	}
+	return j.packed.Saw(path.Join(j.dir, bundle.FromDir(j.physical, j.Local(name))))
+}
+
+// HasWorkdir reports whether the tasks run in a directory of their node, to which no files can be sent.
+func (j *Job) HasWorkdir() bool { return j.options.Workdir != "" }
+
+// Destination is where a job's files are stored.
+type Destination struct {
+	Bundle bundlefile.Writer // must stay open until the job is submitted
+	Sharer bundle.Sharer     // see bundle.Rules
+	Fetch  bundle.Fetch      // likewise
+	Places []shellcmd.Place  // those of the job's environments, which are stored already
+}
+
+// Pack stores the job's commands and files. It calls warn for files that it cannot send.
+func (p *Plan) Pack(to Destination, warn func(string)) (*Job, error) {
+	o, e, rules := p.options, p.command, p.rules
+	rules.Sharer = to.Sharer
+	rules.Fetch = to.Fetch
+	rules.Places = to.Places
+	b, err := bundle.New(to.Bundle, &rules, nil, warn)
+	if err != nil {
+		return nil, err
+	}
+	packed, err := b.Pack(&e, p.outputs(), nil)
+	if err != nil {
+		return nil, err
+	}
+	if o.Workdir == "" {
+		warnUnsent(o, &e, packed, warn)
+	}
+	if !o.IsCommand {
+		warnBashOnly(o.Words[0], warn)
+	}
+
+	job := &Job{
+		Spec: jobSpec(o, e.Command), packed: packed, dir: e.Dir, physical: p.physical,
+		samePaths: rules.SamePaths, places: e.Places, mentions: p.mentions,
+	}
+	job.Notes = returnOutside(&o, b, p.physical)
+	job.Notes = append(job.Notes, p.pathNotes(b)...)
+	job.options = o
+	job.Unsent = job.remedies((&finder{Job: job}).findNeeds(p.mentions))
+	job.Spec.FileSet = b.FileSet
+	job.Spec.Policy.TimeLimit = e.TimeLimit(o.Spec.Policy.Tries, MaxRunTime)
+
+	o.placeRanks(&e)
+	if err := job.addTasks(b, e, warn); err != nil {
+		return nil, err
+	}
+	input, err := to.Bundle.Finish()
+	job.Spec.Stages[0].Inputs = []string{input}
+	return job, err
+}
+
+// outputs returns the layout that lets a task find the directories that its outputs go to.
+func (p *Plan) outputs() *bundle.Layout {
+	var layout bundle.Layout
+	for _, name := range p.options.Logs {
+		layout.Logs = append(layout.Logs, bundle.Path{Local: name, Remote: name})
+	}
+	for i, name := range p.options.Returns {
+		if !strings.Contains(path.Dir(name), placeholder) {
+			layout.Returns = append(layout.Returns, bundle.Path{Local: p.typedReturns[i], Remote: name})
+		}
+	}
+	return &layout
+}
+
+// pathNotes says what a project has sent, or why a Slurm script's files are not at the submitter's paths.
+func (p *Plan) pathNotes(b *bundle.Bundle) []string {
+	switch o := &p.options; {
+	case o.Project:
+		return []string{b.ProjectNote()}
+	case o.Slurm && !p.rules.SamePaths:
+		return []string{"the script mentions " + o.hostProgram() + ", so absolute paths are the worker's own; " +
+			"to have your files there, " + ProjectAdvice(p.physical)}
+	}
+	return nil
+}
+
+// warnUnsent warns about arguments that name a local directory, which the task would not find.
+func warnUnsent(o Options, e *shellcmd.Command, packed *bundle.Packed, warn func(string)) {
+	for _, word := range o.Words[1:] {
+		name := path.Clean(word)
+		if path.IsAbs(name) || name == "." {
+			continue
+		}
+		if info, err := os.Stat(word); err != nil || !info.IsDir() {
+			continue
+		}
+		mentions := func(other string) bool { return strings.HasPrefix(path.Clean(other)+"/", name+"/") }
+		if _, sent := packed.Input(path.Join(e.Dir, name)); !sent && !slices.ContainsFunc(slices.Concat(o.Files, o.Returns), mentions) {
+			text := fmt.Sprintf("the argument %[1]s is a local directory, and is not sent; add --file %[1]s if the script reads it", parallel.Quote(word))
+			if checkReturns(Options{Project: o.Project, Array: o.Array, Returns: []string{word}}) == nil {
+				text += ", or --return " + parallel.Quote(word) + " if it writes there"
+			}
+			warn(text)
+		}
+	}
+}
