@@ -13,6 +13,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/jobs/enter"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/frontend/pipeline"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -202,12 +203,6 @@ rsync -a train.mesh:checkpoints .`,
 	})
 }
 
-// notForShells are the flags of submit that mean nothing for a shell.
-var notForShells = []string{
-	"after", "after-any", "after-failure", "array", "begin", "cron", "detach", "dry-run", "entrypoint", "first-only", "host-network",
-	"jobs", "json", "keep-runs", "log-limit", "nodes", "output-limit", "retries", "strict", "timezone", "wait",
-}
-
 func newShell(a *app) *cobra.Command {
 	o := &submitFlags{}
 	cmd := a.define(command{
@@ -235,7 +230,7 @@ meshnode shell --file data --return model.pt --port 6006`,
 	})
 	o.register(cmd)
 	f := cmd.Flags()
-	for _, name := range notForShells {
+	for _, name := range pipeline.NotForShells {
 		f.Lookup(name).Hidden = true
 	}
 	f.Lookup("name").Usage = "name of the job (default: shell)"
@@ -245,17 +240,13 @@ meshnode shell --file data --return model.pt --port 6006`,
 
 // checkShell is like check, for meshnode shell.
 func (o *submitFlags) checkShell(x *invocation) error {
-	for _, name := range notForShells {
-		if x.changed(name) {
-			return errors.New("--" + name + " applies to meshnode submit, but not to a shell")
-		}
-	}
-	if err := o.checkFlags(x); err != nil {
+	o.Shell = true
+	o.Terminal = enter.TerminalType()
+	if err := o.checkOptions(x); err != nil {
 		return err
 	}
 	if !render.IsTerminal(os.Stdin) {
 		return errors.New("standard input must be a terminal; run commands without one with: meshnode submit --wait -- COMMAND")
 	}
-	o.AsShell()
-	return o.checkWorkdir()
+	return nil
 }

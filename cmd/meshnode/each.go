@@ -12,6 +12,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/each"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
+	"github.com/meshnode/meshnode/internal/frontend/pipeline"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -57,8 +58,11 @@ meshnode each --joblog log --resume-failed --retries 3 'check {}' :::: names`,
 func (o *eachFlags) run(x *invocation) error {
 	warn := func(text string) { fmt.Fprintln(x.stderr, "meshnode: warning: "+text) }
 	o.Fetch = x.fetchTaskFiles
-	hasImage, err := o.image.check(x)
-	if err = cmp.Or(err, applyOpposite(x, "detach", "wait"), checkLogLimit(o.LogLimit)); err != nil {
+	hasImage, err := o.image.parse(x)
+	shared := pipeline.Shared{
+		Image: hasImage, EntryPoint: o.image.entryPoint, PullAgain: o.image.again, DryRun: o.DryRun, JSON: o.JSON, LogLimit: o.LogLimit,
+	}
+	if err = cmp.Or(err, applyOpposite(x, "detach", "wait"), pipeline.CheckShared(shared)); err != nil {
 		return x.usage(err)
 	}
 	o.EntryPoint = o.image.entryPoint
@@ -78,7 +82,7 @@ func (o *eachFlags) run(x *invocation) error {
 		defer img.Close()
 		o.Image = img
 		if !o.DryRun {
-			if err := img.checkNodes(x.ctx, protocol.Require{Labels: o.Require.Labels}); err != nil {
+			if err := img.CheckNodes(x.ctx, protocol.Require{Labels: o.Require.Labels}); err != nil {
 				return err
 			}
 		}

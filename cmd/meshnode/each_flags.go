@@ -148,8 +148,6 @@ func (o *eachFlags) runFlags(f *pflag.FlagSet) {
 func (o *eachFlags) checkDetach() error {
 	showsProgress := o.Progress || o.ETA || o.Bar
 	switch {
-	case o.JSON && o.DryRun:
-		return errDryRunJSON
 	case o.JSON && !o.Detach:
 		return clierr.WithHint(errors.New("--json prints the job's ID, so it needs --detach"), "--joblog FILE writes a table of the commands")
 	case o.Detach && o.Results != "":

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 
@@ -19,7 +18,7 @@ type imageOption struct {
 	text       string
 	entryPoint bool
 	again      bool
-	ref        oci.Reference // set by check
+	ref        oci.Reference // set by parse
 }
 
 func (o *imageOption) register(f *pflag.FlagSet) {
@@ -28,15 +27,9 @@ func (o *imageOption) register(f *pflag.FlagSet) {
 	f.BoolVar(&o.again, "pull-again", false, "pull all layers of --image, and replace the mesh's copy")
 }
 
-// check reports whether --image was given.
-func (o *imageOption) check(x *invocation) (given bool, err error) {
+// parse reports whether --image was given.
+func (o *imageOption) parse(x *invocation) (given bool, err error) {
 	if !x.changed("image") {
-		if o.again {
-			return false, errors.New("--pull-again needs --image")
-		}
-		if o.entryPoint {
-			return false, errors.New("--entrypoint needs --image")
-		}
 		return false, nil
 	}
 	if o.ref, err = oci.Parse(o.text); err != nil {
@@ -52,14 +45,14 @@ func (o *imageOption) provider(x *invocation) imageProvider {
 	return imageProvider{puller, x}
 }
 
-// imageProvider pulls an image through the node of a command. It implements plan.Image.
+// imageProvider pulls an image through the node of a command. It implements plan.Image and pipeline.Image.
 type imageProvider struct {
 	*pull.Puller
 	x *invocation
 }
 
-// checkNodes refuses a job that no member could run, before its files are stored.
-func (p imageProvider) checkNodes(ctx context.Context, need protocol.Require) error {
+// CheckNodes refuses a job that no member could run, before its files are stored.
+func (p imageProvider) CheckNodes(ctx context.Context, need protocol.Require) error {
 	if err := p.x.connect(); err != nil {
 		return err
 	}
@@ -67,7 +60,7 @@ func (p imageProvider) checkNodes(ctx context.Context, need protocol.Require) er
 	return err
 }
 
-// Store must follow checkNodes.
+// Store must follow CheckNodes.
 func (p imageProvider) Store(ctx context.Context, need protocol.Require) (*api.Image, error) {
 	return p.Puller.Store(ctx, p.x.node, need)
 }

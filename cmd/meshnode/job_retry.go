@@ -2,20 +2,19 @@ package main
 
 import (
 	"os"
-	"slices"
 
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
 	"github.com/meshnode/meshnode/internal/cli/jobs/batch"
+	"github.com/meshnode/meshnode/internal/frontend/pipeline"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 func newJobRetry(a *app) *cobra.Command {
-	var o batch.RetryOptions
-	var resume bool
+	var o pipeline.RetryOptions
+	var resume, wait bool
 	cmd := a.define(command{
 		use:   "retry JOB [SCRIPT]",
 		short: "Rerun the failed commands of a job",
@@ -31,21 +30,11 @@ meshnode job retry JOB --file config.yaml --timeout 2h`,
 		args: between(1, 2, "a job and optionally a script"),
 		onNode: onJob(func(x *invocation, job protocol.CID) error {
 			o.Script = firstOr(x.args[1:], "")
-			o.JSON = x.json
 			if x.changed("resume") {
 				o.Spec.Resume = &resume
 			}
-			for _, url := range o.Files {
-				if location.IsRemote(url) {
-					copies, err := x.fetcher().Copies(url)
-					if err != nil {
-						return err
-					}
-					o.Spec.Files = append(o.Spec.Files, copies...)
-				}
-			}
-			o.Files = slices.DeleteFunc(o.Files, location.IsRemote)
-			return batch.Retry(x.ctx, x.node, job, o, x.out, os.Stderr)
+			out := batch.Output{Wait: wait, JSON: x.json, Stdout: x.out, Stderr: os.Stderr}
+			return batch.Retry(x.ctx, x.node, x.steps(), job, o, out)
 		}),
 		json: true,
 	})
@@ -55,7 +44,7 @@ meshnode job retry JOB --file config.yaml --timeout 2h`,
 	f.Var(flagvalue.Seconds(&o.Spec.Timeout), "timeout", "new time limit of one command")
 	f.Var(flagvalue.Size(&o.Spec.Memory), "memory", "new memory reservation and limit of one command")
 	f.BoolVar(&resume, "resume", false, "continue from the checkpoints even if a file is replaced; =false starts over")
-	f.BoolVar(&o.Wait, "wait", false, "wait for the new job, as job wait does")
+	f.BoolVar(&wait, "wait", false, "wait for the new job, as job wait does")
 	return cmd
 }
 

@@ -1,34 +1,19 @@
 package main
 
 import (
-	"errors"
 	"fmt"
-	"net/url"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/pflag"
 
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
-	"github.com/meshnode/meshnode/internal/cli/jobs/batch"
+	"github.com/meshnode/meshnode/internal/frontend/pipeline"
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// onlyForServices are the flags of submit that need --replicas.
-var onlyForServices = []string{"ready", "update", "startup", "per-replica", "idle"}
-
-// notForServices are the flags of submit that a service refuses, and why.
-var notForServices = [][2]string{
-	{"array", "its replicas are all alike"},
-	{"nodes", "a replica runs on one node"},
-	{"return", "a replica returns no files; write them to a folder of --mount"},
-	{"retries", "a replica is restarted whenever it ends"},
-	{"begin", "a service starts at once"},
-	{"cron", "a service runs all the time"},
-}
-
 // replicaFlags adds the flags of a service to those of submit.
-func replicaFlags(f *pflag.FlagSet, s *batch.Submission) {
+func replicaFlags(f *pflag.FlagSet, s *pipeline.Options) {
 	service := &s.Spec.Service
 	f.Var((*replicaRange)(service), "replicas", "keep N copies running behind --port, or MIN-MAX to follow the open requests")
 	f.StringVar(&service.Ready, "ready", "", "path of the HTTP check that a replica must pass (default: its port accepts connections)")
@@ -66,44 +51,4 @@ func (r *replicaRange) Set(text string) error {
 	}
 	r.Min, r.Max = least, most
 	return nil
-}
-
-// checkReplicas validates the flags of a service.
-func checkReplicas(x *invocation, s *batch.Submission) error {
-	service := s.Spec.Service
-	if service.IsZero() {
-		for _, name := range onlyForServices {
-			if x.changed(name) {
-				return fmt.Errorf("--%s applies to a service, so it needs --replicas", name)
-			}
-		}
-		return nil
-	}
-	for _, flag := range notForServices {
-		if x.changed(flag[0]) {
-			return fmt.Errorf("--replicas cannot be combined with --%s: %s", flag[0], flag[1])
-		}
-	}
-	scales := service.Min != service.Max
-	switch {
-	case s.Spec.Access.Port == 0:
-		return errors.New("--replicas needs --port, on which each replica listens")
-	case x.changed("ready") && !isRequestPath(service.Ready):
-		return fmt.Errorf("--ready must be a path such as /health, not %q", service.Ready)
-	case x.changed("startup") && service.Startup <= 0:
-		return errors.New("--startup must be positive")
-	case x.changed("idle") && service.Idle <= 0:
-		return errors.New("--idle must be positive")
-	case x.changed("per-replica") && service.PerReplica <= 0:
-		return errors.New("--per-replica must be positive")
-	case !scales && (x.changed("idle") || x.changed("per-replica")):
-		return errors.New("--idle and --per-replica need a range of replicas, such as --replicas 0-4")
-	}
-	return nil
-}
-
-func isRequestPath(text string) bool {
-	_, err := url.ParseRequestURI(text)
-	isPath := err == nil && strings.HasPrefix(text, "/")
-	return isPath && !strings.Contains(text, " ") && len(text) <= protocol.MaxName
 }

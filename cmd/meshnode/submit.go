@@ -3,24 +3,19 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"math"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
-	"github.com/meshnode/meshnode/internal/cli/args/resolve"
 	"github.com/meshnode/meshnode/internal/cli/jobs/batch"
 	"github.com/meshnode/meshnode/internal/cli/jobs/pythonenv"
-	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/frontend/jobenv"
-	"github.com/meshnode/meshnode/internal/frontend/script"
-	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
+	"github.com/meshnode/meshnode/internal/frontend/pipeline"
 )
 
 // oftenMisplaced are the flags of submit that deserve a warning if they appear only after the
@@ -30,12 +25,14 @@ var oftenMisplaced = []string{
 	"mount", "nodes", "on", "project", "python-env", "replicas", "return", "secret", "wait", "workdir",
 }
 
-// submitFlags binds the flags of submit to its options.
+// submitFlags binds the flags of submit and shell to their options. The rules for those are in package pipeline.
 type submitFlags struct {
-	batch.Submission
-	array, jobs string
-	image       imageOption
-	env, on     []string
+	pipeline.Options
+	image    imageOption
+	on       []string
+	parsable bool
+
+	checked pipeline.Checked // set by checkOptions
 }
 
 func newSubmit(a *app) *cobra.Command {
@@ -76,8 +73,8 @@ meshnode submit --name api --replicas 3 --port 8000 server.py`,
 		onNode:     func(x *invocation) error { return o.submit(x.ctx, x) },
 	})
 	o.register(cmd)
-	replicaFlags(cmd.Flags(), &o.Submission)
-	sbatchFlags(cmd, &o.Submission)
+	replicaFlags(cmd.Flags(), &o.Options)
+	o.sbatchFlags(cmd.Flags())
 	cmd.Flags().SetInterspersed(false) // flags after the script belong to the script
 	return cmd
 }
@@ -93,18 +90,18 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	f.StringArrayVar(&o.Returns, "return", nil, "bring back this `PATH`: a file, directory or pattern, or . for all changes; may be repeated")
 	f.StringVar(&o.Workdir, "workdir", "", workdirUsage)
 	f.StringArrayVar(&o.on, "on", nil, "use only this `NODE`, by name or ID; may be repeated")
-	f.StringVar(&o.array, "array", "", "run a task for each of the `INDEXES`, such as 1-100, 0-90:10 or 1,5,7; {} in --return is its index")
-	f.StringVarP(&o.jobs, "jobs", "j", "", "run at most `N` tasks of the array at once")
+	f.StringVar(&o.Array, "array", "", "run a task for each of the `INDEXES`, such as 1-100, 0-90:10 or 1,5,7; {} in --return is its index")
+	f.StringVarP(&o.Jobs, "jobs", "j", "", "run at most `N` tasks of the array at once")
 	f.StringArrayVar(&o.After, "after", nil, "start after this `JOB` has succeeded, with the files that it returned; may be repeated")
-	startFlags(f, &o.StartOptions)
-	f.StringArrayVar(&o.env, "env", nil, "pass `NAME=VALUE`, or your variables NAME,NAME; may be repeated")
+	startFlags(f, &o.Options)
+	f.StringArrayVar(&o.Env, "env", nil, "pass `NAME=VALUE`, or your variables NAME,NAME; may be repeated")
 	o.image.register(f)
 	pythonenv.Flag(f, &o.PythonEnv)
 	f.StringArrayVar(&o.ExtraEnvs, "extra-env", nil, extraEnvUsage)
 	secretFlag(f, &spec.Secrets)
 	f.Var(flagvalue.Size(&spec.Memory), "memory", "memory that each task reserves, and its limit, such as 8G")
 	resourceFlags(f, &spec.Require)
-	rankFlags(f, &o.Submission)
+	rankFlags(f, &o.Options)
 	mountFlag(f, &spec.Require)
 	f.IntVar(&spec.Access.Port, "port", 0, "port on which the script listens, as $PORT; --wait and meshnode forward bring it here")
 	f.StringSliceVar(&o.Share, "share", nil, "let these `MEMBERS`, or all, connect to --port")
@@ -120,45 +117,12 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	jsonFlag(cmd, &o.JSON)
 }
 
-// checkArgs accepts no arguments only with an image, whose entry point then runs.
+// checkArgs accepts no arguments only with --wrap, or with an image, whose entry point then runs.
 func (o *submitFlags) checkArgs(cmd *cobra.Command, args []string) error {
-	if cmd.Flags().Changed("image") {
+	if o.Wrap != "" || cmd.Flags().Changed("image") {
 		return nil
 	}
 	return atLeast(1, "a script, or -- and a command")(cmd, args)
-}
-
-// submit submits the job, with its image if it has one.
-func (o *submitFlags) submit(ctx context.Context, x *invocation) (err error) {
-	if o.Spec.Require.Nodes, err = resolve.Nodes(ctx, x.node, o.Spec.Require.Nodes); err != nil {
-		return err
-	}
-	resolve.WarnOfUnknownNodes(ctx, x.node, o.Spec.Require.Nodes, os.Stderr)
-	if o.InImage {
-		img := o.image.provider(x)
-		defer img.Close()
-		if err := img.checkNodes(ctx, o.Spec.Require); err != nil {
-			return err
-		}
-		o.Pull = img.Store
-		o.EndPull = img.Close
-		o.Spec.Require.Labels = append(o.Spec.Require.Labels, protocol.LabelImages)
-	}
-	return batch.Submit(ctx, x.Home, x.node, o.Submission, x.out, os.Stderr)
-}
-
-// warnMisplaced warns about arguments of the script that were probably meant for submit.
-func (o *submitFlags) warnMisplaced(x *invocation) {
-	if o.IsCommand || o.Wrap != "" {
-		return
-	}
-	for _, word := range o.Words[1:] {
-		flag, _, _ := strings.Cut(word, "=")
-		name, isFlag := strings.CutPrefix(flag, "--")
-		if isFlag && slices.Contains(oftenMisplaced, name) && !x.changed(name) {
-			fmt.Fprintf(os.Stderr, "meshnode: warning: %s is passed to the script; if you meant submit's option, put it before the script\n", flag)
-		}
-	}
 }
 
 // check validates the command line of submit.
@@ -168,81 +132,61 @@ func (o *submitFlags) check(x *invocation) error {
 	if err := cmp.Or(applyOpposite(x, "wait", "detach"), o.adoptImage(x)); err != nil {
 		return err
 	}
-	if err := o.checkFlags(x); err != nil {
-		return err
-	}
-	if o.image.entryPoint || len(o.Words) == 0 && o.Wrap == "" {
-		o.AsEntryPoint(o.image.ref.String())
-	}
-	if err := checkReplicas(x, &o.Submission); err != nil {
-		return err
-	}
-	if err := o.checkStart(x); err != nil {
-		return err
-	}
-	if err := o.checkWorkdir(); err != nil {
+	if err := o.checkOptions(x); err != nil {
 		return err
 	}
 	o.warnMisplaced(x)
 	return nil
 }
 
-// checkWorkdir refuses what needs the task's temporary directory, if --workdir replaces that.
-func (o *submitFlags) checkWorkdir() error {
-	sendsFiles := len(o.Files)+len(o.Returns) > 0 || o.Project
-	sendsHelpers := len(o.Sbatch) > 0 || o.Wrap != "" || o.Spec.Ranks.Nodes > 0
-	switch {
-	case o.Workdir == "":
-		return nil
-	case !strings.HasPrefix(o.Workdir, "/"):
-		return errors.New("--workdir takes an absolute directory on the nodes; without it, the job gets a temporary one")
-	case !o.IsCommand:
-		return errors.New("--workdir sends no script; put -- before a command that is on the node, as in: -- python3 train.py")
-	case sendsFiles:
-		return errors.New("--workdir uses the files on the node and leaves its results there, " +
-			"so it cannot be combined with --file, --return or --project")
-	case sendsHelpers || o.EntryPoint:
-		return errors.New("--workdir cannot be combined with --nodes, --entrypoint or the flags of sbatch; start the command with cd instead")
+// checkOptions completes the options with the flags that only the command can parse, and checks them.
+func (o *submitFlags) checkOptions(x *invocation) error {
+	hasImage, err := o.image.parse(x)
+	if err != nil {
+		return err
 	}
-	return nil
+	if hasImage {
+		o.Image = o.image.ref.String()
+	}
+	o.EntryPoint = o.image.entryPoint
+	o.PullAgain = o.image.again
+	if err := requireNodes(&o.Spec.Require, o.on); err != nil {
+		return err
+	}
+	x.cmd.Flags().Visit(func(f *pflag.Flag) { o.Given = append(o.Given, f.Name) })
+	o.checked, err = pipeline.Check(o.Options)
+	return err
 }
 
-// checkFlags validates the flags, and parses those that are kept as text.
-func (o *submitFlags) checkFlags(x *invocation) (err error) {
-	o.Fetch = x.fetchTaskFiles
-	if o.InImage, err = o.image.check(x); err != nil {
-		return err
+// submit submits the job, with its image if it has one.
+func (o *submitFlags) submit(ctx context.Context, x *invocation) error {
+	steps := x.steps()
+	if o.Image != "" {
+		img := o.image.provider(x)
+		defer img.Close()
+		steps.Image = img
 	}
-	port := o.Spec.Access.Port
-	switch p := o.Spec.Policy; {
-	case p.Tries < 1 || p.Tries > protocol.MaxRetries:
-		return fmt.Errorf("--retries is the number of tries and must be from 1 to %d", protocol.MaxRetries)
-	case p.Priority < -protocol.MaxPriority || p.Priority > protocol.MaxPriority:
-		return fmt.Errorf("--priority must be from %d to %d", -protocol.MaxPriority, protocol.MaxPriority)
-	case x.changed("expire") && (o.Spec.Expire <= 0 || o.Spec.Expire > script.MaxRunTime):
-		return errors.New("--expire must be positive and at most 359d")
-	case x.changed("port") && (port < 1 || port > math.MaxUint16):
-		return fmt.Errorf("--port must be from 1 to %d", math.MaxUint16)
-	case len(o.Share) > 0 && port == 0:
-		return errors.New("--share shares the job's --port, and it has none; --share-shell lets members run commands in it")
-	case o.Wait && o.JSON:
-		return errors.New("--wait prints the script's output, so it cannot be combined with --json")
-	case o.DryRun && o.JSON:
-		return errDryRunJSON
+	out := batch.Output{Wait: o.Wait, JSON: o.JSON, Parsable: o.parsable, Stdout: x.out, Stderr: os.Stderr}
+	return batch.Submit(ctx, x.Home, x.node, steps, o.checked, out)
+}
+
+// steps returns the steps of a submission. The command must be connected.
+func (x *invocation) steps() *pipeline.Steps {
+	p := submit.NewSteps(x.Home, x.node, os.Stderr)
+	p.URLs = x.fetcher()
+	return p
+}
+
+// warnMisplaced warns about arguments of the script that were probably meant for submit.
+func (o *submitFlags) warnMisplaced(x *invocation) {
+	if o.IsCommand || len(o.Words) == 0 {
+		return
 	}
-	if err := cmp.Or(checkLogLimit(o.Spec.LogLimit), shellcmd.CheckReturns(o.Returns), requireNodes(&o.Spec.Require, o.on)); err != nil {
-		return err
-	}
-	if o.jobs != "" {
-		if o.AtOnce, err = strconv.Atoi(o.jobs); err != nil || o.AtOnce < 1 {
-			return fmt.Errorf("--jobs must be a positive number, not %q", o.jobs)
+	for _, word := range o.Words[1:] {
+		flag, _, _ := strings.Cut(word, "=")
+		name, isFlag := strings.CutPrefix(flag, "--")
+		if isFlag && slices.Contains(oftenMisplaced, name) && !x.changed(name) {
+			fmt.Fprintf(os.Stderr, "meshnode: warning: %s is passed to the script; if you meant submit's option, put it before the script\n", flag)
 		}
 	}
-	if o.array != "" {
-		if o.Array, err = script.ParseArray(o.array); err != nil {
-			return fmt.Errorf("--array: %w", err)
-		}
-	}
-	o.Spec.Env, err = jobenv.Parse(jobenv.Split(o.env), os.LookupEnv)
-	return err
 }

@@ -7,13 +7,13 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/meshnode/meshnode/internal/cli/jobs/batch"
+	"github.com/meshnode/meshnode/internal/frontend/pipeline"
 	"github.com/meshnode/meshnode/internal/frontend/sbatch"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // rankFlags adds the flags for a script on several nodes.
-func rankFlags(f *pflag.FlagSet, s *batch.Submission) {
+func rankFlags(f *pflag.FlagSet, s *pipeline.Options) {
 	ranks := &s.Spec.Ranks
 	f.Var(nodesValue{s}, "nodes", "run on this many nodes at once, each with the resources asked for; see docs/reference/ranks.md")
 	f.BoolVar(&ranks.FirstOnly, "first-only", false, "with --nodes, run the script only on the first, which starts the rest with mpirun or ssh")
@@ -21,7 +21,7 @@ func rankFlags(f *pflag.FlagSet, s *batch.Submission) {
 }
 
 // nodesValue is the value of --nodes. A range is sbatch's option of that name.
-type nodesValue struct{ *batch.Submission }
+type nodesValue struct{ *pipeline.Options }
 
 func (nodesValue) Type() string { return "int" }
 

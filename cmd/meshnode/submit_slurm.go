@@ -1,18 +1,16 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"slices"
 
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/meshnode/meshnode/internal/cli/jobs/batch"
 	"github.com/meshnode/meshnode/internal/cli/oci"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/frontend/sbatch"
+	"github.com/meshnode/meshnode/internal/frontend/script"
 )
 
 // noValue is the value of an option of sbatch that was given without one. No argument can contain it.
@@ -20,13 +18,12 @@ const noValue = "\x00"
 
 // sbatchFlags adds the options of sbatch to those of submit, and hides them from its help. Where both
 // have the same long name, it keeps submit's meaning.
-func sbatchFlags(cmd *cobra.Command, s *batch.Submission) {
-	f := cmd.Flags()
+func (o *submitFlags) sbatchFlags(f *pflag.FlagSet) {
 	own := map[string]bool{}
 	f.VisitAll(func(flag *pflag.Flag) { own[flag.Name] = true })
-	f.StringVar(&s.Wrap, "wrap", "", "run this shell code as a Slurm script")
-	f.BoolVar(&s.Parsable, "parsable", false, "print only the job's ID on standard output")
-	f.BoolVarP(&s.Wait, "sbatch-wait", "W", false, "same as --wait")
+	f.StringVar(&o.Wrap, "wrap", "", "run this shell code as a Slurm script")
+	f.BoolVar(&o.parsable, "parsable", false, "print only the job's ID on standard output")
+	f.BoolVarP(&o.Wait, "sbatch-wait", "W", false, "same as --wait")
 	for _, option := range sbatch.Flags() {
 		name := option.Name
 		if f.Lookup(name) != nil {
@@ -43,7 +40,7 @@ func sbatchFlags(cmd *cobra.Command, s *batch.Submission) {
 			if value == noValue {
 				value = ""
 			}
-			s.Sbatch = append(s.Sbatch, sbatch.Option{Name: option.Name, Value: value})
+			o.Sbatch = append(o.Sbatch, sbatch.Option{Name: option.Name, Value: value})
 			return nil
 		})
 		if option.Optional {
@@ -55,17 +52,6 @@ func sbatchFlags(cmd *cobra.Command, s *batch.Submission) {
 			flag.Hidden = true
 		}
 	})
-
-	checkScript := cmd.Args
-	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		switch {
-		case s.Wrap == "":
-			return checkScript(cmd, args)
-		case len(args) > 0:
-			return errors.New("--wrap replaces the script and its arguments; quote the whole command")
-		}
-		return nil
-	}
 }
 
 // adoptImage sets --image to the image that the options of sbatch name, unless it was given.
@@ -73,7 +59,7 @@ func (o *submitFlags) adoptImage(x *invocation) error {
 	if x.changed("image") {
 		return nil
 	}
-	reference, option, err := sbatch.ImageOf(&o.Options, o.Sbatch)
+	reference, option, err := sbatch.ImageOf(&script.Options{Words: o.Words, IsCommand: o.IsCommand}, o.Sbatch)
 	if option == "" {
 		return nil
 	}

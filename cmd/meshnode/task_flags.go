@@ -24,18 +24,6 @@ const (
 	priorityUsage = "jobs with a higher priority start first; from -100 to 100"
 )
 
-var errDryRunJSON = errors.New("--json prints the job's ID, and --dry-run submits no job; omit one of them")
-
-// maxScriptLog is the longest log that job logs reads.
-const maxScriptLog = 256 << 20
-
-func checkLogLimit(limit int64) error {
-	if limit > maxScriptLog {
-		return errors.New("--log-limit must be at most 256MiB; write a longer log to a file, and --return it")
-	}
-	return nil
-}
-
 // requireNodes adds the values of --on, which may be lists, to a requirement.
 func requireNodes(r *protocol.Require, on []string) error {
 	for _, list := range on {

@@ -46,7 +46,8 @@ var areas = []area{
 	{commands: "sql.go", python: "test_sql.py"},
 	{commands: "start*.go stop.go temporary.go", e2e: "e2e_detach* e2e_stop* e2e_temporary* join_* settings_*"},
 	{commands: "streaming.go", files: "examples/streaming", e2e: "e2e_streaming*"},
-	{commands: "submit*.go", dir: cli, files: "jobs/batch", e2e: "e2e_sbatch* e2e_schedule* e2e_submit* e2e_workspace*"},
+	{commands: "submit*.go", dir: "internal", files: "cli/jobs/batch frontend/pipeline",
+		e2e: "e2e_sbatch* e2e_schedule* e2e_submit* e2e_workspace*"},
 	{commands: "ui.go", dir: "internal", files: "cli/ui/dashboard cli/ui/top server/webui", e2e: "e2e_top* e2e_ui*"},
 
 	// The Python package.

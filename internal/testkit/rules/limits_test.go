@@ -84,7 +84,7 @@ var limitConstants = map[string]string{
 	"Files that all tasks of `each` or `submit` share":                       "fileset.MaxEntries",
 	"Leftovers of one run, and of one node":                                  "leftover.MaxRun leftover.MaxNode",
 	"Files in the leftovers of one run, and runs with leftovers on one node": "command.maxLeftovers leftover.maxReports",
-	"`--log-limit` of `submit` and `each`":                                   "main.maxScriptLog",
+	"`--log-limit` of `submit` and `each`":                                   "pipeline.maxScriptLog",
 	"Interrupted runs of one job whose logs are kept":                        "scheduler.maxInterruptions",
 	"Checkpoints from which one `job retry` resumes":                         "batch.maxResumed",
 	"The file lists of all tasks of an array or a retry":                     "shellcmd.MaxHeads",

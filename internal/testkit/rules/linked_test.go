@@ -187,7 +187,8 @@ func (s source) reexported(pkg string) []string {
 func TestLightPackagesStayLight(t *testing.T) {
 	light := []string{
 		"api", "internal/base/lifetime", "internal/net/rpc", "internal/net/mesh/auth", "internal/data/lease",
-		"internal/pool/calls", "internal/server/treefs", "internal/frontend/flow", "internal/cli/ui/render",
+		"internal/pool/calls", "internal/server/treefs", "internal/frontend/flow", "internal/frontend/pipeline",
+		"internal/cli/ui/render",
 	}
 	watchImports(t)
 	list := exec.Command("go", "list", "-f", `{{.ImportPath}} {{join .Deps " "}}`)

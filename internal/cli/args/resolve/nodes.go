@@ -2,8 +2,6 @@ package resolve
 
 import (
 	"context"
-	"fmt"
-	"io"
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
@@ -29,21 +27,4 @@ func Nodes(ctx context.Context, c *localapi.Client, names []string) ([]string, e
 		}
 		return peers[at].ID.String()
 	}), nil
-}
-
-// WarnOfUnknownNodes warns of the names that Nodes has returned and no member has. They are not an error, because
-// such a node may join later.
-func WarnOfUnknownNodes(ctx context.Context, c *localapi.Client, names []string, stderr io.Writer) {
-	if len(names) == 0 {
-		return
-	}
-	peers, _, err := c.AllPeers(ctx)
-	if err != nil {
-		return // the caller's next request reports it
-	}
-	for _, name := range names {
-		if !slices.ContainsFunc(peers, func(p api.Peer) bool { return p.Name == name || p.ID.String() == name }) {
-			fmt.Fprintf(stderr, "meshnode: warning: no node is named %q; list them with: meshnode peer ls\n", name)
-		}
-	}
 }

@@ -1,95 +1,33 @@
 package batch
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/cli/args/resolve"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/enter"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/internal/server/localapi"
-	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )
 
-const (
-	// everyone stands for all members in --share and --share-shell.
-	everyone = "all"
-	// cancelTimeout bounds the cancellation of a shell that the user has not entered.
-	cancelTimeout = 10 * time.Second
-)
-
-// AsShell turns a submission without a script into that of an interactive shell.
-func (s *Submission) AsShell() {
-	s.Words = []string{shellcmd.InteractiveShell}
-	s.IsCommand = true
-	s.Spec.Access.Shell = true
-	s.Spec.Name = cmp.Or(s.Spec.Name, "shell")
-	const term = "TERM="
-	if !slices.ContainsFunc(s.Spec.Env, func(v string) bool { return strings.HasPrefix(v, term) }) {
-		s.Spec.Env = append(s.Spec.Env, term+enter.TerminalType())
-	}
-}
-
-// resolveShares fills in the members that may enter the job.
-func resolveShares(ctx context.Context, c *localapi.Client, s *Submission) error {
-	if len(s.Share)+len(s.ShareShell) == 0 {
-		return nil
-	}
-	members, err := route.Members.Call(ctx, c, route.None{})
-	if err != nil {
-		return err
-	}
-	names := render.FetchNames(ctx, c)
-	if s.Spec.Access.SharePort, err = memberIDs(s.Share, members, names); err != nil {
-		return fmt.Errorf("--share: %w", err)
-	}
-	if s.Spec.Access.ShareShell, err = memberIDs(s.ShareShell, members, names); err != nil {
-		return fmt.Errorf("--share-shell: %w", err)
-	}
-	return nil
-}
-
-func memberIDs(texts []string, members []api.Admission, names render.Names) (ids []string, err error) {
-	for _, text := range texts {
-		id, err := resolve.Member(text, members, names)
-		switch {
-		case text == everyone && err == nil:
-			return nil, fmt.Errorf("a member is named %s; write its ID, %s, or '%s' for every member", everyone, id, api.Everyone)
-		case text == everyone || text == api.Everyone:
-			ids = append(ids, api.Everyone)
-		case text == "":
-			return nil, errors.New("a member's name must not be empty")
-		case err != nil:
-			return nil, clierr.WithHint(err, "list the members with: meshnode member ls")
-		default:
-			ids = append(ids, id.String())
-		}
-	}
-	return ids, nil
-}
+// cancelTimeout bounds the cancellation of a shell that the user has not entered.
+const cancelTimeout = 10 * time.Second
 
 // forwardPort forwards the job's port, if it has one, from the start of its script until stop is called. A
 // failure only causes a warning, because the job goes on. If the script has ended, stop lets clients read
 // the rest of their data first.
-func forwardPort(ctx context.Context, c *localapi.Client, id protocol.CID, s Submission, stderr io.Writer) (stop func()) {
-	note := enter.Notes(stderr)
-	if s.Spec.Access.Port == 0 {
+func forwardPort(ctx context.Context, c *localapi.Client, s submitted, stderr io.Writer) (stop func()) {
+	id, note := s.id, enter.Notes(stderr)
+	if s.job.Spec.Access.Port == 0 {
 		return func() {}
 	}
-	if len(s.Array.Indexes) > 1 {
+	if len(s.indexes()) > 1 {
 		note(fmt.Sprintf("reach the port of one task with: meshnode forward %s --task INDEX", id))
 		return func() {}
 	}
@@ -119,10 +57,10 @@ func forwardPort(ctx context.Context, c *localapi.Client, id protocol.CID, s Sub
 }
 
 // attend connects the terminal to the shell of a new job. When that has ended, it writes the files that it returns.
-func attend(ctx context.Context, c *localapi.Client, id protocol.CID, job *script.Job, s Submission, stdout, stderr io.Writer) error {
-	note := enter.Notes(stderr)
+func attend(ctx context.Context, c *localapi.Client, s submitted, stdout, stderr io.Writer) error {
+	id, note := s.id, enter.Notes(stderr)
 	note(fmt.Sprintf("submitted job %s", id))
-	defer forwardPort(ctx, c, id, s, stderr)()
+	defer forwardPort(ctx, c, s, stderr)()
 	var session *enter.Session
 	task, err := enter.Find(ctx, c, api.TaskRef{Job: id.String()}, note)
 	if err == nil {
@@ -143,7 +81,7 @@ func attend(ctx context.Context, c *localapi.Client, id protocol.CID, job *scrip
 			return enter.Kept(err, id)
 		}
 	}
-	return wait(ctx, c, id, job, s, stdout, stderr)
+	return wait(ctx, c, s, stdout, stderr)
 }
 
 // hasEnded reports whether a task is known to have ended.

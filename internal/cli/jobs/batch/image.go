@@ -3,7 +3,6 @@ package batch
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -12,38 +11,15 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
-	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/image"
 	"github.com/meshnode/meshnode/internal/exec/image/imagecache"
-	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/sbatch"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )
-
-// AsEntryPoint makes a submission run the entry point of its image. Its script or command, if it has one, becomes
-// the arguments.
-func (s *Submission) AsEntryPoint(reference string) {
-	s.EntryPoint = true
-	if s.Wrap != "" || len(s.Words) > 0 && !s.IsCommand {
-		return
-	}
-	s.Words = append([]string{shellcmd.EntryPoint}, s.Words...)
-	s.IsCommand = true
-	s.Spec.Name = cmp.Or(s.Spec.Name, protocol.Cut(reference, submit.MaxTitle))
-}
-
-// checkEntryPoint refuses the options that wrap a command in shell code, which an entry point may not accept.
-func checkEntryPoint(s *Submission) error {
-	if s.EntryPoint && s.IsCommand && s.Adapt != nil {
-		return clierr.WithHint(errors.New("--first-only and the options of sbatch need a script or a command"),
-			"write the whole command after --, without --entrypoint")
-	}
-	return nil
-}
 
 // checkNoImage fails if a job has an image, which a local node of an earlier release leaves out of its tasks.
 func checkNoImage(ctx context.Context, c *localapi.Client, job protocol.CID) error {

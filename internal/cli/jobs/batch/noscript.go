@@ -1,11 +1,26 @@
 package batch
 
 import (
+	"errors"
+	"os"
 	"slices"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/frontend/script"
 )
+
+// explainNoScript adds a hint to script.ErrNoScript. It returns any other error unchanged.
+func explainNoScript(err error, words []string) error {
+	switch {
+	case !errors.Is(err, script.ErrNoScript):
+		return err
+	case script.IsVolume(words[0]): // to sbatch, -v means --verbose
+		return clierr.WithHint(err, script.VolumeAdvice)
+	}
+	return clierr.WithHint(err, "to run a program that is installed on the nodes, put -- before it: "+asCommand(os.Args[1:], words))
+}
 
 // asCommand returns a command line of submit with -- before its words, which are the last of its arguments.
 func asCommand(args, words []string) string {

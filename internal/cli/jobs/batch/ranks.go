@@ -2,30 +2,18 @@ package batch
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
-	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // ranksPoll is how often a waiter asks where the ranks of its script run.
 const ranksPoll = 2 * time.Second
-
-// checkRanks validates the flags for several nodes, once a script's directives have been applied.
-func checkRanks(r protocol.Ranks) error {
-	switch {
-	case r.Nodes == 0 && r.FirstOnly:
-		return clierr.WithHint(errors.New("--first-only applies to a script on several nodes"), "say how many with --nodes")
-	case r.Nodes == 0 && r.HostNetwork:
-		return clierr.WithHint(errors.New("--host-network applies to a script on several nodes"),
-			"say how many with --nodes; a script on one node gets the network with --network")
-	}
-	return nil
-}
 
 // noteRanks says where the ranks of a single script run, and which of their links are slow, until ctx is done. It
 // speaks again when they have moved.
@@ -50,4 +38,21 @@ func (w *waiter) noteRanks(ctx context.Context, job protocol.CID) {
 			w.note(render.SlowLinks(a))
 		}
 	}
+}
+
+// rankHint returns a hint if a failed rank may have missed what another rank has created, and otherwise "".
+func (m *missedLines) rankHint(job *script.Job, returned map[string]bool) string {
+	if job.Spec.Ranks.Nodes < 2 || !job.MissedOwn(m.text(), returned) {
+		return ""
+	}
+	return "each rank has its own copy of the files, and does not see what the others create: " +
+		"make output directories before you submit, or share one with --mount mesh:/DIR:/DIR:rw"
+}
+
+// onEachNode completes the description of what a task reserves.
+func onEachNode(r protocol.Ranks) string {
+	if r.Nodes < 2 {
+		return ""
+	}
+	return fmt.Sprintf(" on each of %d nodes", r.Nodes)
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/internal/frontend/pipeline"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
@@ -46,7 +47,11 @@ type ShellOptions struct {
 // Shell rebuilds a task's directory on this machine, and runs a shell or a command in it with the
 // task's environment. The error has the exit status of that process.
 func Shell(ctx context.Context, c *localapi.Client, job protocol.CID, o ShellOptions, stderr io.Writer) error {
-	if err := checkCommands(ctx, c, job, "see what its tasks printed with: meshnode job logs --failed "+job.String()); err != nil {
+	st, err := c.JobStatus(ctx, job)
+	if err != nil {
+		return err
+	}
+	if err := pipeline.CheckCommands(st, "see what its tasks printed with: meshnode job logs --failed "+job.String()); err != nil {
 		return err
 	}
 	t, err := route.CommandTask.Call(ctx, c, route.Task{Job: job, Name: o.Task})

@@ -51,20 +51,18 @@ type waiter struct {
 }
 
 // wait prints the output of a job's scripts as they run, and writes the files that they return.
-func wait(ctx context.Context, c *localapi.Client, id protocol.CID, job *script.Job, s Submission, stdout, stderr io.Writer) error {
-	if !s.Spec.Service.IsZero() {
-		return followService(ctx, c, id, stdout, stderr)
-	}
+func wait(ctx context.Context, c *localapi.Client, s submitted, stdout, stderr io.Writer) error {
+	id, job := s.id, s.job
 	scripts := stderr
-	if len(s.Array.Indexes) > 1 {
+	if len(s.indexes()) > 1 {
 		scripts = &hintFilter{to: stderr, seen: map[string]bool{}}
 	}
 	w := &waiter{
-		client: c, job: job, indexes: s.Array.Indexes, names: render.FetchNames(ctx, c), hasEnv: s.PythonEnv != "",
+		client: c, job: job, indexes: s.indexes(), names: render.FetchNames(ctx, c), hasEnv: s.hasEnv,
 		stdout: stdout, stderr: &importWatcher{Writer: scripts}, live: map[int]*console{}, finished: map[int]bool{},
 		returned: map[string]bool{},
 	}
-	w.files.Project = s.Project
+	w.files.Project = s.description.Job.Project
 	stop := lifetime.Start(ctx,
 		// The reports have all the output, and any lasting failure affects them too.
 		func(ctx context.Context) { _, _ = route.Output.Call(ctx, c, id, w.printLive) },

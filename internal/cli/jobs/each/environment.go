@@ -6,9 +6,11 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/cli/jobs/pythonenv"
+	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/frontend/envplan"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
+	"github.com/meshnode/meshnode/internal/frontend/pipeline"
 )
 
 // prepareEnvironment stores the environment of --python-env, --extra-env or --project. The caller must apply the result to
@@ -19,10 +21,10 @@ func prepareEnvironment(ctx context.Context, home config.Home, p *plan.Plan, std
 	if !hasEnvironment || o.OnEveryNode() {
 		return nil, nil
 	}
-	planned, err := pythonenv.Plan(ctx, envplan.Request{
+	planned, err := pipeline.PlanEnvironments(ctx, envplan.Request{
 		Source: o.PythonEnv, Extra: o.ExtraEnvs, Words: []string{strings.Join(p.Words, " ")}, IsCommand: true, Files: o.BaseFiles,
 		Project: o.Project, SamePaths: o.Project, InImage: o.Image != nil,
-	}, stderr)
+	}, submit.NoticePrinter(stderr))
 	if err != nil {
 		return nil, err
 	}

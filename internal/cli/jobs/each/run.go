@@ -34,6 +34,7 @@ import (
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
+	"github.com/meshnode/meshnode/internal/frontend/pipeline"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -94,8 +95,9 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 		return err
 	}
 	if o.Project {
-		fmt.Fprintln(stderr, "meshnode: "+render.Printable(ready.Bundle.ProjectNote()))
-		submit.WarnOtherPaths(ctx, c, o.Require, stderr)
+		notify := submit.NoticePrinter(stderr)
+		notify(pipeline.Note(ready.Bundle.ProjectNote()))
+		pipeline.ReportPlaces(ctx, c, o.Require, notify)
 	}
 	r := &runner{plan: p, client: c, bundle: ready.Bundle, python: env, out: stdout, errout: os.Stderr}
 	r.fetch = func(ctx context.Context, d api.TaskDone, w io.Writer) error { return c.Cat(ctx, d.Result, w) }

@@ -23,7 +23,6 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/launcher"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/envplan"
@@ -58,22 +57,6 @@ type sender struct {
 	nodeDir string
 	project string // see envplan.Plan
 	stderr  io.Writer
-}
-
-// Plan completes a request with this process's directory and variables, and prints its plan's notes and problems.
-func Plan(ctx context.Context, r envplan.Request, stderr io.Writer) (_ envplan.Plan, err error) {
-	if r.Dir, err = os.Getwd(); err != nil {
-		return envplan.Plan{}, err
-	}
-	r.Environ = os.Environ()
-	plan := envplan.Make(ctx, r)
-	for _, text := range plan.Notes {
-		fmt.Fprintln(stderr, "meshnode: "+render.Printable(text))
-	}
-	for _, text := range plan.Problems {
-		fmt.Fprintln(stderr, "meshnode: WARNING: "+render.Printable(text))
-	}
-	return plan, nil
 }
 
 // Prepare stores the environments of a plan in the mesh, which keeps them for an hour unless a job

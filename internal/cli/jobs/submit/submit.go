@@ -1,5 +1,6 @@
 // Package submit runs a job from the command line: it submits the job, shows its progress, writes
-// its result and explains failures.
+// its result and explains failures. For scripts, [NewSteps] connects the steps of package pipeline to
+// the node's socket and the terminal.
 //
 // A [Request] is used once, by one goroutine.
 package submit
@@ -28,6 +29,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/frontend/envplan"
+	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -214,7 +216,7 @@ func (o *Request) advise(err error, st api.JobStatus) error {
 }
 
 // MaxTitle bounds the length of a command in job names and messages.
-const MaxTitle = 200
+const MaxTitle = script.MaxTitle
 
 // defaultName returns a job's default name, which lists its programs.
 func defaultName(spec *api.JobSpec) string {

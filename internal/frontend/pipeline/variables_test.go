@@ -1,4 +1,4 @@
-package batch
+package pipeline
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/frontend/sbatch"
+	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -39,9 +40,8 @@ func TestPassVariables(t *testing.T) {
 		if err := os.WriteFile("job.sh", []byte(c.script), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		s := &Submission{Strict: true}
-		s.Words = []string{"job.sh"}
-		got, err := sbatch.Translate(&s.Options, c.given, func() ([]sbatch.Node, error) { return nil, nil })
+		s := &script.Options{Words: []string{"job.sh"}}
+		got, err := sbatch.Translate(s, c.given, func() ([]sbatch.Node, error) { return nil, nil })
 		if err != nil {
 			t.Fatal(err)
 		}

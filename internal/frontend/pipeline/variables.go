@@ -1,4 +1,4 @@
-package batch
+package pipeline
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/sbatch"
+	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -16,16 +17,16 @@ import (
 //
 // Slurm's default is to pass all of them. Here, the default is those that the script names, because the
 // others may hold credentials under any name.
-func passVariables(s *Submission, t *sbatch.Translation, peers []api.Peer) {
-	t.Export.InImage = s.InImage
-	report := jobenv.Inherit(&s.Spec, t.Script, t.Export, os.Environ())
+func passVariables(job *script.Options, t *sbatch.Translation, peers []api.Peer) {
+	t.Export.InImage = job.InImage
+	report := jobenv.Inherit(&job.Spec, t.Script, t.Export, os.Environ())
 	if len(report.Withheld) > 0 && t.IsSlurm {
 		report.Notes = append(report.Notes, fmt.Sprintf("not sending your other variables (%s); "+
 			"if the script's programs read them, add --export=ALL", jobenv.ListNames(report.Withheld)))
 	}
-	if len(s.Spec.SealedEnv) > 0 && !canSeal(peers, &s.Spec) {
+	if len(job.Spec.SealedEnv) > 0 && !canSeal(peers, &job.Spec) {
 		report.Sealed = nil
-		unseal(&s.Spec, t)
+		unseal(&job.Spec, t)
 	}
 	t.Notes = slices.Concat(t.Notes, report.Sealed, report.Notes)
 	t.Problems = append(t.Problems, report.Problems...)

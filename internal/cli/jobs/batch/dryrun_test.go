@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -19,9 +20,7 @@ func TestReservation(t *testing.T) {
 		"1 task, each with 1 CPU and 0 GPUs on each of 2 nodes": {Ranks: protocol.Ranks{Nodes: 2}},
 		"up to 3 replicas, each with 1 CPU and 0 GPUs":          {Service: protocol.Service{Min: 1, Max: 3}},
 	} {
-		var s Submission
-		s.Spec = spec
-		if got := s.reservation(); got != want {
+		if got := reservation(&script.Options{Spec: spec}); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -1,0 +1,53 @@
+package batch
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/frontend/script"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// describeDryRun prints what a job with --dry-run or --test-only would have reserved.
+func describeDryRun(job *script.Options, stderr io.Writer) error {
+	if !job.IsCommand {
+		if err := pathcheck.IsFile(job.Words[0]); err != nil {
+			return err
+		}
+	}
+	fmt.Fprintln(stderr, "meshnode: nothing was submitted in this dry run; the job would have "+reservation(job))
+	fmt.Fprintln(stderr, "meshnode: a dry run does not check the job's other files, its environment or its image")
+	return nil
+}
+
+// reservation describes the job's tasks, and what each of them reserves.
+func reservation(job *script.Options) string {
+	tasks := render.Count(max(1, len(job.Array.Indexes)), "task")
+	if job.Spec.Kind() == protocol.KindService {
+		tasks = "up to " + render.Count(job.Spec.Service.Max, "replica")
+	}
+	need := job.Spec.Require
+	parts := []string{render.Count(cmp.Or(need.Cores, 1), "CPU")}
+	if memory := max(need.Memory, job.Spec.Memory); memory > 0 {
+		parts = append(parts, quantity.FormatBytes(memory)+" of memory")
+	}
+	for _, r := range need.Resources {
+		parts = append(parts, fmt.Sprintf("%d of %s", r.N, r.Name))
+	}
+	return fmt.Sprintf("%s, each with %s and %s%s", tasks, strings.Join(parts, ", "), describeGPUs(need), onEachNode(job.Spec.Ranks))
+}
+
+func describeGPUs(need protocol.Require) string {
+	switch {
+	case need.MilliGPUs == 0 && need.GPUMemory > 0:
+		return quantity.FormatBytes(need.GPUMemory) + " of a GPU"
+	case need.MilliGPUs%protocol.WholeGPU != 0:
+		return quantity.FormatGPUs(need.MilliGPUs) + " of a GPU"
+	}
+	return render.Count(need.MilliGPUs/protocol.WholeGPU, "GPU")
+}

@@ -1,0 +1,89 @@
+package submit
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/frontend/pipeline"
+	"github.com/meshnode/meshnode/internal/frontend/script"
+)
+
+const (
+	// maxNamedPaths bounds the paths that a warning names. Its hint has the flags for all of them.
+	maxNamedPaths = 5
+	// maxNamedNodes bounds the nodes that a warning names.
+	maxNamedNodes = 3
+)
+
+// NoticePrinter returns a function that prints the notices of a submission.
+func NoticePrinter(w io.Writer) func(pipeline.Notice) {
+	return func(n pipeline.Notice) { fmt.Fprintln(w, "meshnode: "+noticeText(n)) }
+}
+
+func noticeText(notice pipeline.Notice) string {
+	switch n := notice.(type) {
+	case pipeline.Note:
+		return render.Printable(string(n))
+	case pipeline.Problem:
+		return "WARNING: " + render.Printable(string(n))
+	case pipeline.FileWarning:
+		return "warning: " + string(n)
+	case pipeline.UnknownNode:
+		return fmt.Sprintf("warning: no node is named %q; list them with: meshnode peer ls", n.Name)
+	case pipeline.UnsentPaths:
+		problem, hint := wordUnsent(&pipeline.UnsentError{Paths: n.Paths})
+		return "warning: " + problem + "\nhint: " + hint
+	case pipeline.NodesWithoutPlaces:
+		named := render.Map(n.Names[:min(len(n.Names), maxNamedNodes)], render.Printable)
+		return fmt.Sprintf("warning: on nodes of an earlier release (%s), the job runs in a temporary directory, "+
+			"and its files do not appear at your absolute paths; update them", render.List(named, len(n.Names)))
+	case pipeline.ServiceStays:
+		return fmt.Sprintf("warning: a service named %q is already running, and stays; --update would replace it", n.Name)
+	case pipeline.VersionReplaced:
+		if n.Serving {
+			return fmt.Sprintf("job %s keeps serving until the new replicas are ready", n.Job)
+		}
+		return fmt.Sprintf("job %s has no ready replica, and ends when the new ones are ready", n.Job)
+	}
+	return render.Printable(fmt.Sprint(notice))
+}
+
+// ExplainUnsent adds the paths and a hint to a pipeline.UnsentError. It returns any other error unchanged.
+func ExplainUnsent(err error) error {
+	unsent, ok := errors.AsType[*pipeline.UnsentError](err)
+	if !ok {
+		return err
+	}
+	problem, hint := wordUnsent(unsent)
+	return clierr.WithHint(cause.Reword(err, problem), hint)
+}
+
+func wordUnsent(err *pipeline.UnsentError) (problem, hint string) {
+	paths, hint := DescribeUnsent(err.Paths, "before the script, add")
+	return err.Error() + ": " + paths, hint
+}
+
+// DescribeUnsent returns a list of some paths, and a hint with the flags that provide them after the given words.
+func DescribeUnsent(unsent []script.Unsent, lead string) (paths, hint string) {
+	var names, all []string
+	for _, u := range unsent {
+		names = append(names, u.Path)
+		for _, flag := range u.Flags {
+			if !slices.Contains(all, flag) {
+				all = append(all, flag)
+			}
+		}
+	}
+	hint = lead + " " + strings.Join(all, " ")
+	if slices.ContainsFunc(unsent, func(u script.Unsent) bool { return len(u.Flags) == 0 }) {
+		hint = "only a project gets such paths, and this directory cannot be one; submit the script from a directory of its own"
+	}
+	return render.Printable(quantity.JoinUpTo(names, ", ", maxNamedPaths)), render.Printable(hint)
+}

@@ -1,0 +1,120 @@
+package submit
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/args/input"
+	"github.com/meshnode/meshnode/internal/cli/args/resolve"
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/pythonenv"
+	"github.com/meshnode/meshnode/internal/cli/node/config"
+	"github.com/meshnode/meshnode/internal/cli/ui/advice"
+	"github.com/meshnode/meshnode/internal/cli/ui/progress"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/data/bundlefile"
+	"github.com/meshnode/meshnode/internal/frontend/envplan"
+	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/frontend/pipeline"
+	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// NewSteps returns the steps of a submission through a node's socket. They print their notices and their progress
+// to stderr. The caller adds the clients for URLs and images.
+func NewSteps(home config.Home, c *localapi.Client, stderr *os.File) *pipeline.Steps {
+	return &pipeline.Steps{
+		Node: socketNode{c}, Names: socketNames{c, stderr}, Store: socketStore{c}, Environments: localEnvironments{home, stderr},
+		Notify: NoticePrinter(stderr),
+		Watch: func(t pipeline.Transfer) (api.Progress, func()) {
+			show := progress.New(stderr, transferLabels[t])
+			return show.Bytes, show.Close
+		},
+	}
+}
+
+var transferLabels = map[pipeline.Transfer]string{pipeline.StoringFiles: "storing files", pipeline.SendingJob: "sending"}
+
+// socketNode implements pipeline.Node. It adds advice to the node's refusals.
+type socketNode struct{ *localapi.Client }
+
+func (n socketNode) CheckServices(ctx context.Context) error {
+	has, err := n.Has(ctx, route.Forward.Route)
+	if err == nil && !has {
+		return fmt.Errorf("%w, and does not support --replicas", route.ErrOldNode)
+	}
+	return err
+}
+
+func (n socketNode) Submit(ctx context.Context, spec api.JobSpec, report api.Progress) (protocol.CID, error) {
+	id, err := n.Client.Submit(ctx, spec, report)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return "", clierr.WithHint(err, "the job was probably not accepted; check with: meshnode job ls")
+	case err != nil:
+		return "", n.explain(ctx, err)
+	}
+	return id, nil
+}
+
+func (n socketNode) Retry(ctx context.Context, job protocol.CID, spec api.RetrySpec) (api.Retried, error) {
+	retried, err := n.Client.Retry(ctx, job, spec)
+	if err != nil {
+		return retried, n.explain(ctx, err)
+	}
+	return retried, nil
+}
+
+func (n socketNode) explain(ctx context.Context, err error) error {
+	return advice.Submit(ctx, render.FetchNames(context.WithoutCancel(ctx), n).ReplaceInError(err))
+}
+
+// socketNames implements pipeline.Names, for the names and shortened IDs that other commands print.
+type socketNames struct {
+	client *localapi.Client
+	stderr io.Writer
+}
+
+func (n socketNames) Nodes(ctx context.Context, names []string) ([]string, error) {
+	return resolve.Nodes(ctx, n.client, names)
+}
+
+func (n socketNames) Job(ctx context.Context, name string) (protocol.CID, error) {
+	return resolve.Job(ctx, n.client, name, api.UseRead, n.stderr)
+}
+
+func (n socketNames) Members(ctx context.Context) (pipeline.FindMember, error) {
+	members, err := route.Members.Call(ctx, n.client, route.None{})
+	if err != nil {
+		return nil, err
+	}
+	names := render.FetchNames(ctx, n.client)
+	return func(name string) (peer.ID, error) { return resolve.Member(name, members, names) }, nil
+}
+
+// socketStore implements pipeline.Store.
+type socketStore struct{ client *localapi.Client }
+
+func (s socketStore) NewBundle(ctx context.Context, report api.Progress) (bundlefile.Writer, error) {
+	return input.NewBundle(ctx, s.client, report)
+}
+
+func (s socketStore) NewFileSet(ctx context.Context, report api.Progress) bundle.Sharer {
+	return input.NewFileSet(ctx, s.client, report)
+}
+
+// localEnvironments implements pipeline.Environments with this machine's Python and installers.
+type localEnvironments struct {
+	home   config.Home
+	stderr io.Writer
+}
+
+func (e localEnvironments) Prepare(ctx context.Context, plan envplan.Plan) (pipeline.Environment, error) {
+	return pythonenv.Prepare(ctx, e.home, plan, e.stderr) // a nil *Env has methods too
+}

@@ -1,0 +1,72 @@
+package pipeline
+
+import (
+	"github.com/meshnode/meshnode/internal/frontend/script"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Notice is something that the user should know, and that does not stop a submission. It has one of the types in
+// this file. Its strings may come from scripts and from other members, and are not escaped.
+type Notice interface{ isNotice() }
+
+// Note says what a step has decided, such as which environment it sends.
+type Note string
+
+// Problem is a reason why the script will not run as it is written. With Options.Strict, an error follows.
+type Problem string
+
+// FileWarning is about a file that is not sent, or that should not be.
+type FileWarning string
+
+// UnknownNode is a required node that is not a member. It may join later.
+type UnknownNode struct{ Name string }
+
+// UnsentPaths are local paths that the script names, and that its tasks will not have.
+type UnsentPaths struct{ Paths []script.Unsent }
+
+// NodesWithoutPlaces are workers that suit the job, and that would not show its files at the submitter's paths.
+type NodesWithoutPlaces struct{ Names []string }
+
+// ServiceStays is a running service that has the new one's name. Only Options.Update would replace it.
+type ServiceStays struct{ Name string }
+
+// VersionReplaced is a job of a service that ends when the replicas of the update are ready.
+type VersionReplaced struct {
+	Job     protocol.CID
+	Serving bool // it has a ready replica
+}
+
+func (Note) isNotice()               {}
+func (Problem) isNotice()            {}
+func (FileWarning) isNotice()        {}
+func (UnknownNode) isNotice()        {}
+func (UnsentPaths) isNotice()        {}
+func (NodesWithoutPlaces) isNotice() {}
+func (ServiceStays) isNotice()       {}
+func (VersionReplaced) isNotice()    {}
+
+// report passes on the notes of a step, and then its problems.
+func report(notify func(Notice), notes, problems []string) {
+	for _, text := range notes {
+		notify(Note(text))
+	}
+	for _, text := range problems {
+		notify(Problem(text))
+	}
+}
+
+// UnsentError is what Options.Strict makes of the notice UnsentPaths.
+type UnsentError struct{ Paths []script.Unsent }
+
+func (e *UnsentError) Error() string {
+	return "the script names local paths that the job will not have"
+}
+
+// Transfer is a part of a submission that moves bytes.
+type Transfer int
+
+// The transfers.
+const (
+	StoringFiles Transfer = iota // to the node, during Upload
+	SendingJob                   // from there to other nodes, during Submit
+)

@@ -1,0 +1,85 @@
+package pipeline
+
+import (
+	"context"
+	"errors"
+	"os"
+
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/frontend/envplan"
+	"github.com/meshnode/meshnode/internal/frontend/script"
+)
+
+// Plan says what a job sends. Every job sends:
+//
+//   - its script, the modules beside it that a .py script imports, the arguments that are relative names of
+//     files, and the paths, patterns and URLs of --file; see script.NewPlan;
+//   - the environments of --python-env and --extra-env, the image of --image, and the variables of --env.
+//
+// A job with --project also sends:
+//
+//   - the working directory, without what Git ignores, .git, .env and its variants, virtual and conda
+//     environments, and .meshnode-backup, unless they are named as above; see scanProject in package bundle;
+//   - one environment, if neither --python-env nor --image is given: the one that the script activates, else the
+//     active one, else the project's own; see package envplan;
+//   - the caller's variables that the script names, sealed if they look like credentials; see variables.go.
+//
+// A Slurm script gets those variables too. Without --file and --project, it sends the entries of the working
+// directory that are not hidden; see package sbatch.
+//
+// Directories are listed only by Upload, because building a project's environment may write its lock file.
+type Plan struct {
+	Environments envplan.Plan
+	Files        *script.Plan
+
+	description *Description
+}
+
+// Plan decides what to send, and reports what the script will miss of its environments. It stores nothing.
+func (p *Steps) Plan(ctx context.Context, d *Description) (Plan, error) {
+	environments, err := p.planEnvironments(ctx, d)
+	if err != nil {
+		return Plan{}, err
+	}
+	if err := d.inEffect().refuse(planConflicts); err != nil {
+		return Plan{}, err
+	}
+	files, err := script.NewPlan(d.Job)
+	if err != nil {
+		return Plan{}, err
+	}
+	return Plan{Environments: environments, Files: files, description: d}, nil
+}
+
+func (p *Steps) planEnvironments(ctx context.Context, d *Description) (envplan.Plan, error) {
+	job := &d.Job
+	if !job.IsCommand && !exists(job.Words[0]) {
+		return envplan.Plan{}, nil // script.NewPlan reports it
+	}
+	planned, err := PlanEnvironments(ctx, envplan.Request{
+		Source: d.options.PythonEnv, Extra: d.options.ExtraEnvs, Words: job.Words, IsCommand: job.IsCommand, Files: job.Files,
+		Project: job.Project, Slurm: job.Slurm, SamePaths: job.SamePaths(), InImage: job.InImage,
+	}, p.Notify)
+	if len(planned.Problems) > 0 && d.options.Strict {
+		return envplan.Plan{}, cause.WithHint(errors.New("the script would not get the environment that it asks for"),
+			"follow the warnings above, or submit it without --strict")
+	}
+	return planned, err
+}
+
+// PlanEnvironments completes a request with this process's directory and variables, and reports its plan's notes
+// and problems.
+func PlanEnvironments(ctx context.Context, r envplan.Request, notify func(Notice)) (_ envplan.Plan, err error) {
+	if r.Dir, err = os.Getwd(); err != nil {
+		return envplan.Plan{}, err
+	}
+	r.Environ = os.Environ()
+	planned := envplan.Make(ctx, r)
+	report(notify, planned.Notes, planned.Problems)
+	return planned, nil
+}
+
+func exists(local string) bool {
+	_, err := os.Stat(local)
+	return err == nil
+}

@@ -1,0 +1,86 @@
+package pipeline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"strings"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// checkServiceValues checks the range of each option of a service.
+func checkServiceValues(service protocol.Service, set optionSet) error {
+	switch {
+	case set["ready"] && !isRequestPath(service.Ready):
+		return fmt.Errorf("--ready must be a path such as /health, not %q", service.Ready)
+	case set["startup"] && service.Startup <= 0:
+		return errors.New("--startup must be positive")
+	case set["idle"] && service.Idle <= 0:
+		return errors.New("--idle must be positive")
+	case set["per-replica"] && service.PerReplica <= 0:
+		return errors.New("--per-replica must be positive")
+	}
+	return nil
+}
+
+func isRequestPath(text string) bool {
+	_, err := url.ParseRequestURI(text)
+	isPath := err == nil && strings.HasPrefix(text, "/")
+	return isPath && !strings.Contains(text, " ") && len(text) <= protocol.MaxName
+}
+
+// checkServiceSupport refuses a service before its files are stored, if the node has no services.
+func (p *Steps) checkServiceSupport(ctx context.Context, spec *api.JobSpec) error {
+	if spec.Kind() != protocol.KindService {
+		return nil
+	}
+	return p.Node.CheckServices(ctx)
+}
+
+// linkVersions makes an update replace the service that has its name. It warns if that was probably forgotten.
+func (p *Steps) linkVersions(ctx context.Context, spec *api.JobSpec, update bool) error {
+	if spec.Kind() != protocol.KindService {
+		return nil
+	}
+	finding, cancel := context.WithCancel(ctx)
+	defer cancel()
+	running, err := p.Node.FindTask(finding, api.TaskRef{Job: spec.Name}, func(api.JobStatus) { cancel() }) // only an ordinary job makes it wait
+	isOrdinary := err == nil || finding.Err() != nil || errors.Is(err, api.ErrUnknownTask)
+	isAbsent := errors.Is(err, api.ErrUnknownJob) || errors.Is(err, api.ErrEnded)
+	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case running.Service && update:
+		spec.Name = running.Name // the user may have written MEMBER/NAME
+		spec.Service.Replaces = []protocol.CID{running.Job}
+		p.reportReplaced(ctx, running.Job)
+	case running.Service:
+		p.Notify(ServiceStays{spec.Name})
+	case !update:
+	case isOrdinary || isAbsent:
+		return cause.WithHint(fmt.Errorf("--update: this node has no running service named %q", spec.Name),
+			"give its name with --name, or leave out --update to start a new one")
+	default:
+		return fmt.Errorf("--update: %w", err)
+	}
+	return nil
+}
+
+// reportReplaced names the versions that serve during an update. The newest may be an update that never got ready.
+func (p *Steps) reportReplaced(ctx context.Context, newest protocol.CID) {
+	versions := []protocol.CID{newest}
+	for i := 0; i < len(versions); i++ {
+		st, err := p.Node.JobStatus(ctx, versions[i])
+		if err != nil || st.Kind() != protocol.KindService || st.State.Ended() {
+			continue
+		}
+		if i == 0 { // it lists all earlier versions
+			versions = append(versions, st.Service.Replaces...)
+		}
+		p.Notify(VersionReplaced{Job: st.Job, Serving: st.Service.Ready > 0})
+	}
+}

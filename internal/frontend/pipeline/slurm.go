@@ -1,0 +1,73 @@
+package pipeline
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+	"sync"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/frontend/sbatch"
+)
+
+// applySlurm applies the options of sbatch that a submission and its script have, and reports what differs from
+// Slurm. It returns the jobs that those options make it wait for.
+func (p *Steps) applySlurm(ctx context.Context, d *Description) ([]sbatch.Dependency, error) {
+	given, err := d.writeWrap()
+	if err != nil {
+		return nil, err
+	}
+	var peers []api.Peer
+	listNodes := sync.OnceValues(func() (nodes []sbatch.Node, err error) {
+		peers, _, err = p.Node.AllPeers(ctx)
+		for _, member := range peers {
+			nodes = append(nodes, sbatch.NodeOf(member))
+		}
+		return nodes, err
+	})
+	t, err := sbatch.Translate(&d.Job, given, listNodes)
+	if err != nil {
+		return nil, err
+	}
+	d.temporary.add(t.Close)
+
+	if t.IsSlurm || d.Job.Project {
+		if _, err := listNodes(); err != nil {
+			return nil, err
+		}
+		passVariables(&d.Job, t, peers)
+	}
+	d.Begin = d.options.chooseBegin(t)
+	if t.TestOnly {
+		d.DryRun = true
+	}
+
+	report(p.Notify, t.Notes, t.Problems)
+	if len(t.Problems) > 0 && d.options.Strict {
+		return nil, cause.WithHint(errors.New("the script would not run as it does under Slurm"), "change it, or submit it without --strict")
+	}
+	return t.After, nil
+}
+
+// writeWrap turns the code of --wrap, if there is any, into a temporary script. It returns the options of sbatch,
+// including the one that --wrap implies.
+func (d *Description) writeWrap() ([]sbatch.Option, error) {
+	o := &d.options
+	if o.Wrap == "" {
+		return o.Sbatch, nil
+	}
+	dir, err := os.MkdirTemp("", "meshnode-wrap-")
+	if err != nil {
+		return nil, err
+	}
+	d.temporary.add(func() { os.RemoveAll(dir) })
+	name := dir + "/./.meshnode-wrap"
+	if err := os.WriteFile(name, []byte("#!/bin/sh\n"+o.Wrap+"\n"), 0o700); err != nil {
+		return nil, err
+	}
+	d.Job.Words = []string{name}
+	d.Job.IsCommand = false
+	return slices.Concat([]sbatch.Option{{Name: "job-name", Value: "wrap"}}, o.Sbatch), nil
+}

@@ -1,0 +1,143 @@
+package pipeline
+
+import (
+	"context"
+	"slices"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/sbatch"
+	"github.com/meshnode/meshnode/internal/frontend/script"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Upload is a job whose environments, files and image are in the mesh. They stay there until Close, and after that
+// only if the job was submitted.
+type Upload struct {
+	Job *script.Job
+
+	update bool // see Options
+	held   cleanups
+}
+
+// Close leaves what was stored to the job, if there is one. It may be called twice.
+func (u *Upload) Close() { u.held.run() }
+
+// Upload stores what a plan sends. The caller must close the result.
+func (p *Steps) Upload(ctx context.Context, plan Plan) (*Upload, error) {
+	u := &Upload{update: plan.description.options.Update}
+	if err := p.store(ctx, plan, u); err != nil {
+		u.Close()
+		return nil, err
+	}
+	return u, nil
+}
+
+// store fills u. The environments come first, because the files' places include theirs. The image comes last,
+// because an environment may restrict the platforms for which it is needed.
+func (p *Steps) store(ctx context.Context, plan Plan, u *Upload) error {
+	d := plan.description
+	env, err := p.Environments.Prepare(ctx, plan.Environments)
+	if err != nil {
+		return err
+	}
+	u.held.add(env.Close)
+
+	if u.Job, err = p.storeFiles(ctx, plan.Files, env.Places(), &u.held); err != nil {
+		return err
+	}
+	if err := p.reportFiles(u.Job, d.options.Strict); err != nil {
+		return err
+	}
+	spec := &u.Job.Spec
+	if d.Job.SamePaths() {
+		ReportPlaces(ctx, p.Node, spec.Require, p.Notify)
+	}
+	if err := env.Apply(spec); err != nil {
+		return err
+	}
+
+	if d.Job.InImage {
+		u.held.add(p.Image.Close)
+		spec.Image, err = p.Image.Store(ctx, spec.Require)
+	}
+	return err
+}
+
+// storeFiles packs a job's commands and files, which the node keeps until held is run.
+func (p *Steps) storeFiles(ctx context.Context, files *script.Plan, places []shellcmd.Place, held *cleanups) (*script.Job, error) {
+	storing, release := context.WithCancel(ctx)
+	held.add(release)
+	progress, done := p.Watch(StoringFiles)
+	set, err := p.Store.NewBundle(storing, progress)
+	if err != nil {
+		done()
+		return nil, err
+	}
+	stop := context.AfterFunc(ctx, func() { set.Close() }) // interrupts the packing of large files
+	held.add(func() {
+		stop()
+		set.Close()
+	})
+
+	to := script.Destination{Bundle: set, Sharer: p.Store.NewFileSet(storing, progress), Places: places}
+	if p.URLs != nil {
+		to.Fetch = p.URLs.TaskFiles
+	}
+	var warnings []string
+	job, err := files.Pack(to, func(text string) { warnings = append(warnings, text) })
+	done()
+	for _, text := range warnings {
+		p.Notify(FileWarning(text))
+	}
+	if ctx.Err() != nil {
+		return nil, cause.WithHint(context.Cause(ctx), "nothing was submitted")
+	}
+	return job, err
+}
+
+// reportFiles says what a job sends, and which of the paths that its script names it does not. With strict, those
+// are an error.
+func (p *Steps) reportFiles(job *script.Job, strict bool) error {
+	report(p.Notify, job.Notes, nil)
+	if len(job.Unsent) == 0 {
+		return nil
+	}
+	if strict {
+		return &UnsentError{job.Unsent}
+	}
+	p.Notify(UnsentPaths{job.Unsent})
+	return nil
+}
+
+// ReportPlaces names the workers that suit a job and would ignore its places. Later releases warn by themselves.
+func ReportPlaces(ctx context.Context, node PeerLister, need protocol.Require, notify func(Notice)) {
+	peers, _, _ := node.AllPeers(ctx) // the submission reports a failure
+	var old []string
+	for _, p := range peers {
+		if ignoresPlaces(p, need) {
+			old = append(old, p.Name)
+		}
+	}
+	if len(old) > 0 {
+		notify(NodesWithoutPlaces{old})
+	}
+}
+
+// ignoresPlaces reports whether a peer can get a job's tasks, and would run them without their places.
+func ignoresPlaces(p api.Peer, need protocol.Require) bool {
+	isEarlier := !slices.Contains(p.Capabilities, protocol.LabelPlaces)
+	return isEarlier && len(need.Mounts) == 0 && sbatch.NodeOf(p).Suits(need)
+}
+
+// Submit makes the mesh accept an uploaded job, and returns its ID.
+func (p *Steps) Submit(ctx context.Context, u *Upload) (protocol.CID, error) {
+	spec := u.Job.Spec
+	if err := p.linkVersions(ctx, &spec, u.update); err != nil {
+		return "", err
+	}
+	progress, done := p.Watch(SendingJob)
+	defer done()
+	return p.Node.Submit(ctx, spec, progress)
+}
