@@ -1,0 +1,98 @@
+package each
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
+	"github.com/meshnode/meshnode/internal/cli/ui/advice"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/data/bundlefile"
+	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// stageName is the stage that runs the commands.
+const stageName = "each"
+
+// seal completes the bundle with the commands. All jobs of the run read this one set, so a retry
+// gets the original files even if a command has overwritten them.
+func (r *runner) seal(jobs []*plan.Job, set bundlefile.Writer) (err error) {
+	for _, j := range jobs {
+		if err := r.bundle.Seal(&j.Shell, j.Packed); err != nil {
+			return err
+		}
+	}
+	r.input, err = set.Finish()
+	return err
+}
+
+// detach submits the commands and prints their job's ID.
+func (r *runner) detach(ctx context.Context) error {
+	switch most := r.plan.MaxPerJob(); {
+	case len(r.todo) == 0:
+		return errors.New("there are no arguments, so there are no commands to run")
+	case len(r.todo) > most:
+		return clierr.WithHint(fmt.Errorf("%d commands exceed the limit of %d for one job, and --detach submits only one job",
+			len(r.todo), most), "submit the arguments in several batches")
+	}
+	r.names = render.FetchNames(ctx, r.client)
+	job, err := r.submit(ctx, r.todo)
+	if err != nil {
+		return err
+	}
+	submit.WarnOnlyCopy(ctx, r.client, job, r.errout)
+	expiry := time.Now().Add(r.plan.Options.Lifetime())
+	fmt.Fprintf(r.errout, "meshnode: note: the job expires in %s, at %s, unless it has finished; --expire sets this limit\n",
+		r.plan.Options.Lifetime(), render.Time(&expiry))
+	return submit.PrintJob(r.out, job, r.plan.Options.JSON)
+}
+
+func (r *runner) submit(ctx context.Context, jobs []*plan.Job) (protocol.CID, error) {
+	spec := r.spec(jobs)
+	if err := r.python.Apply(&spec); err != nil {
+		return "", err
+	}
+	job, err := r.client.Submit(ctx, spec, nil)
+	if err != nil {
+		return "", advice.Submit(ctx, r.names.ReplaceInError(err))
+	}
+	return job, nil
+}
+
+// spec describes the job of some commands.
+func (r *runner) spec(jobs []*plan.Job) api.JobSpec {
+	pieces := make([][]api.Piece, len(jobs))
+	for i, j := range jobs {
+		pieces[i] = j.Packed.Pieces
+	}
+	o, text := r.plan.Options, protocol.Cut(cmp.Or(strings.Join(r.plan.Words, " "), "commands"), submit.MaxTitle)
+	spec := api.JobSpec{
+		Name: protocol.Cut(cmp.Or(o.Name, "each "+text), protocol.MaxName),
+		Stages: []api.StageSpec{{
+			Name: stageName, Inputs: []string{r.input}, Pieces: pieces,
+			Steps: []api.ProgramSpec{{Kind: protocol.Exec, Command: text, Errands: true}},
+		}},
+		FileSet: r.bundle.FileSet, Env: r.plan.Env, Secrets: o.Secrets, Memory: o.Memory, Output: math.MaxInt64,
+		Timeout: o.Lifetime(), Expire: o.Expire, Require: o.Require, Image: r.image, LogLimit: o.LogLimit,
+		Policy: protocol.Policy{Priority: o.Priority, AtOnce: r.atOnce, Delay: o.Delay, Once: o.Once, Speculate: o.Speculate},
+	}
+	spec.Policy.Verify, spec.Policy.SpotCheck = o.Verify, o.SpotCheck
+	spec.Policy.JobSlots = r.plan.UsesSlot()
+	spec.Policy.WaitForNode = o.Detach
+	if o.Detach && o.Retries > 1 { // otherwise this process submits the retries
+		spec.Policy.Tries = o.Retries
+	}
+	spec.Attached = !o.Detach && !o.Safe
+	if o.Priority != 0 {
+		spec.Policy.Queue = protocol.ByPriority
+	}
+	return spec
+}
