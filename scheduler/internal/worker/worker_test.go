@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	_ "github.com/meshnode/meshnode/internal/testkit/needs/needstest"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/effect"
 	"github.com/meshnode/meshnode/scheduler/internal/effect/effecttest"
