@@ -116,6 +116,10 @@ func TestChanges(t *testing.T) {
 		{"types moved", "", "", ""},
 		{"field added", "Count int", "Count, Limit int", ""},
 		{"private type renamed", "size{}", "struct{ size }{}", ""},
+		{"output behind an interface", "printJSON(struct{ Free int }{}) }} }", `printer(disk{}).print() }} }
+type printer interface{ print() }
+type disk struct{}
+func (disk) print() { printJSON(struct{ Free int }{}) }`, ""},
 		{"moved field removed", "Count int", "", "Step.Count: removed"},
 		{"moved field retyped", "Count int", "Count int64", "Step.Count: changed from int to int64"},
 		{"moved type not comparable", "Count int", "Count int; more []int", "Step: old is comparable, new is not"},

@@ -9,7 +9,7 @@ import (
 // The directories that hold the HTTP servers and the command line, now or in the release.
 var (
 	serverDirs = []string{"internal/server", "internal/local", "internal/page"}
-	cliDirs    = []string{"cmd/meshnode", "internal/cli"}
+	cliDirs    = []string{"cmd/meshnode", "internal/cli", "internal/frontend/pipeline"}
 )
 
 // httpFacts lists the routes with their query parameters, and the error codes with their statuses

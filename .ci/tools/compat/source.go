@@ -65,11 +65,14 @@ func (d declarations) reach(visit func(code) bool, start ...code) {
 	}
 }
 
-// resolve returns the code that obj may stand for: its declaration, or all functions that a variable of a
-// private function type can hold.
+// resolve returns the code that obj may stand for: its declaration, the implementations of a method of one of
+// the indexed packages' interfaces, or all functions that a variable of a private function type can hold.
 func (d declarations) resolve(obj types.Object) (all []code) {
 	if c, ok := d[origin(obj)]; ok {
 		return []code{c}
+	}
+	if method, ok := obj.(*types.Func); ok {
+		return d.implementations(method)
 	}
 	v, ok := obj.(*types.Var)
 	if !ok {
@@ -81,6 +84,33 @@ func (d declarations) resolve(obj types.Object) (all []code) {
 				all = append(all, c)
 			}
 		}
+	}
+	return all
+}
+
+// implementations returns the methods that a call through an interface may reach. It leaves out the interfaces of
+// other packages, such as io.Writer, which would connect nearly everything.
+func (d declarations) implementations(method *types.Func) (all []code) {
+	receiver := method.Signature().Recv()
+	if receiver == nil || !types.IsInterface(receiver.Type()) {
+		return nil
+	}
+	wanted := receiver.Type().Underlying().(*types.Interface)
+	isIndexed := false
+	for obj, c := range d {
+		if obj.Pkg() == method.Pkg() {
+			isIndexed = true
+		}
+		f, ok := obj.(*types.Func)
+		if !ok || f.Name() != method.Name() || f.Signature().Recv() == nil {
+			continue
+		}
+		if t := f.Signature().Recv().Type(); types.Implements(t, wanted) || types.Implements(types.NewPointer(t), wanted) {
+			all = append(all, c)
+		}
+	}
+	if !isIndexed {
+		return nil
 	}
 	return all
 }
