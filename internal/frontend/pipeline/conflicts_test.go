@@ -169,6 +169,7 @@ func TestFlagsWithDefaultValues(t *testing.T) {
 		{"shell", "detach", "not to a shell"},
 		{"--json true", "wait", ""},
 		{"true", "entrypoint", ""},
+		{"true", "share", ""},
 		{"--share true", "port", "--port must be from 1"},
 		{"true", "retries", "--retries is the number"},
 		{"true", "expire", "--expire must be positive"},

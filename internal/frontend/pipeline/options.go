@@ -62,40 +62,39 @@ type Options struct {
 
 func (o *Options) given(flag string) bool { return slices.Contains(o.Given, flag) }
 
+// countWhenGiven are the flags that conflict with others even if they are given their default value. All others
+// count by their values, so --wait=false or an empty --share excludes nothing.
+var countWhenGiven = []string{
+	"array", "begin", "cron", "file", "idle", "image", "keep-runs", "nodes", "per-replica", "port", "ready", "replicas", "retries",
+	"return", "startup", "timezone", "update",
+}
+
 // inEffect returns the options that the conflicts name.
 func (o *Options) inEffect() optionSet {
-	service := o.Spec.Service
+	service, ranks := o.Spec.Service, o.Spec.Ranks
 	set := optionSet{
 		"after": len(o.After) > 0, "after-any": len(o.AfterAny) > 0, "after-failure": len(o.AfterFailure) > 0,
 		"array": o.Array != "", "jobs": o.Jobs != "", "retries": o.Spec.Policy.Tries > 1,
 		"begin": o.Begin != "", "cron": o.Cron != "", "timezone": o.Timezone != "",
 		"keep-runs": o.KeepRuns != 0 && o.KeepRuns != DefaultKeepRuns,
-		"file":      len(o.Files) > 0, "return": len(o.Returns) > 0, "image": o.Image != "",
-		"port": o.Spec.Access.Port != 0, "share": len(o.Share) > 0, "nodes": o.Spec.Ranks.Nodes > 0,
+		"file":      len(o.Files) > 0, "return": len(o.Returns) > 0, "project": o.Project, "wrap": o.Wrap != "",
+		"workdir": path.IsAbs(o.Workdir), // checkValues refuses any other
+		"image":   o.Image != "", "pull-again": o.PullAgain, "entrypoint": o.runsEntryPoint(),
+		"port": o.Spec.Access.Port != 0, "share": len(o.Share) > 0,
+		"nodes": ranks.Nodes > 0, "first-only": ranks.FirstOnly, "host-network": ranks.HostNetwork,
 		"log-limit": o.Spec.LogLimit != 0, "output-limit": o.Output != 0, "strict": o.Strict,
 		"replicas": !service.IsZero(), "update": o.Update, "ready": service.Ready != "",
 		"startup": service.Startup != 0, "idle": service.Idle != 0, "per-replica": service.PerReplica != 0,
-	}
-	for _, flag := range o.Given {
-		set[flag] = true
-	}
+		"wait": o.Wait, "json": o.JSON, "dry-run": o.DryRun,
 
-	// These count only by their values, so --wait=false excludes nothing.
-	set["wait"] = o.Wait
-	set["json"] = o.JSON
-	set["dry-run"] = o.DryRun
-	set["project"] = o.Project
-	set["first-only"] = o.Spec.Ranks.FirstOnly
-	set["host-network"] = o.Spec.Ranks.HostNetwork
-	set["pull-again"] = o.PullAgain
-	set["entrypoint"] = o.runsEntryPoint()
-	set["wrap"] = o.Wrap != ""
-	set["workdir"] = path.IsAbs(o.Workdir) // checkValues refuses any other
-
-	set[words] = len(o.Words) > 0
-	set[command] = o.runsCommand()
-	set[sbatchOptions] = len(o.Sbatch) > 0
-	set[replicaRange] = service.Min != service.Max
+		words: len(o.Words) > 0, command: o.runsCommand(), sbatchOptions: len(o.Sbatch) > 0,
+		replicaRange: service.Min != service.Max,
+	}
+	for _, flag := range countWhenGiven {
+		if o.given(flag) {
+			set[flag] = true
+		}
+	}
 	return set
 }
 

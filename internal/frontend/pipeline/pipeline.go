@@ -31,7 +31,7 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// Steps holds what the steps need from their caller.
+// Steps holds what the steps need from their caller. Each field is required, unless its comment says otherwise.
 type Steps struct {
 	Node         Node
 	Names        Names

@@ -88,9 +88,12 @@ func (m *fakeMesh) NewBundle(context.Context, api.Progress) (bundlefile.Writer, 
 
 func (*fakeMesh) NewFileSet(context.Context, api.Progress) bundle.Sharer { return nil }
 
-func (m *fakeMesh) Prepare(context.Context, envplan.Plan) (Environment, error) {
+func (m *fakeMesh) Prepare(_ context.Context, plan envplan.Plan) (_ Environment, err error) {
 	m.record("environment")
-	return fakeEnvironment{m}, nil
+	if plan.Source != "" {
+		err = os.WriteFile("uv.lock", nil, 0o600)
+	}
+	return fakeEnvironment{m}, err
 }
 
 type fakeEnvironment struct{ mesh *fakeMesh }
@@ -157,6 +160,8 @@ func TestOrderOfSteps(t *testing.T) {
 		{Options{Words: words}, "wc data", "environment files UnsentPaths submit -environment", ""},
 		{Options{Words: words, Strict: true}, "wc data", "environment files -environment", "will not have"},
 		{Options{Words: words, Files: []string{"absent"}}, "", "", "--file absent"},
+		{Options{Words: words, Files: []string{"uv.lock"}, PythonEnv: "."}, "", "environment files submit -environment", ""},
+		{Options{Words: words, Files: []string{"absent"}, PythonEnv: "."}, "", "environment -environment", "--file absent"},
 		{Options{Words: []string{"absent"}}, "", "", "no such script"},
 		{Options{}, "", "", "must not be empty"},
 	} {

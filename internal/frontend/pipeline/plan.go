@@ -3,6 +3,7 @@ package pipeline
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"os"
 
 	"github.com/meshnode/meshnode/internal/base/cause"
@@ -27,10 +28,11 @@ import (
 // A Slurm script gets those variables too. Without --file and --project, it sends the entries of the working
 // directory that are not hidden; see package sbatch.
 //
-// Directories are listed only by Upload, because building a project's environment may write its lock file.
+// Building an environment may create files, such as a lock file or a module with the project's version. Upload
+// therefore lists directories only after that, and selects the files again if there was an environment to build.
 type Plan struct {
 	Environments envplan.Plan
-	Files        *script.Plan
+	Files        *script.Plan // nil if a file is missing that building the environments may create
 
 	description *Description
 }
@@ -44,11 +46,26 @@ func (p *Steps) Plan(ctx context.Context, d *Description) (Plan, error) {
 	if err := d.inEffect().refuse(planConflicts); err != nil {
 		return Plan{}, err
 	}
-	files, err := script.NewPlan(d.Job)
-	if err != nil {
+
+	plan := Plan{Environments: environments, description: d}
+	plan.Files, err = script.NewPlan(d.Job)
+	mayBeCreated := errors.Is(err, fs.ErrNotExist) && plan.buildsEnvironment()
+	if err != nil && !mayBeCreated {
 		return Plan{}, err
 	}
-	return Plan{Environments: environments, Files: files, description: d}, nil
+	return plan, nil
+}
+
+func (p Plan) buildsEnvironment() bool {
+	return p.Environments.Source != "" || len(p.Environments.Extra) > 0
+}
+
+// filesAfterBuild returns the files to send once the environments have been built.
+func (p Plan) filesAfterBuild() (*script.Plan, error) {
+	if !p.buildsEnvironment() {
+		return p.Files, nil
+	}
+	return script.NewPlan(p.description.Job)
 }
 
 func (p *Steps) planEnvironments(ctx context.Context, d *Description) (envplan.Plan, error) {
@@ -60,11 +77,14 @@ func (p *Steps) planEnvironments(ctx context.Context, d *Description) (envplan.P
 		Source: d.options.PythonEnv, Extra: d.options.ExtraEnvs, Words: job.Words, IsCommand: job.IsCommand, Files: job.Files,
 		Project: job.Project, Slurm: job.Slurm, SamePaths: job.SamePaths(), InImage: job.InImage,
 	}, p.Notify)
+	if err != nil {
+		return envplan.Plan{}, err
+	}
 	if len(planned.Problems) > 0 && d.options.Strict {
 		return envplan.Plan{}, cause.WithHint(errors.New("the script would not get the environment that it asks for"),
 			"follow the warnings above, or submit it without --strict")
 	}
-	return planned, err
+	return planned, nil
 }
 
 // PlanEnvironments completes a request with this process's directory and variables, and reports its plan's notes

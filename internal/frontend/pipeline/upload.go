@@ -44,7 +44,11 @@ func (p *Steps) store(ctx context.Context, plan Plan, u *Upload) error {
 	}
 	u.held.add(env.Close)
 
-	if u.Job, err = p.storeFiles(ctx, plan.Files, env.Places(), &u.held); err != nil {
+	files, err := plan.filesAfterBuild()
+	if err != nil {
+		return err
+	}
+	if u.Job, err = p.storeFiles(ctx, files, env.Places(), &u.held); err != nil {
 		return err
 	}
 	if err := p.reportFiles(u.Job, d.options.Strict); err != nil {

@@ -58,7 +58,7 @@ func (n socketNode) Submit(ctx context.Context, spec api.JobSpec, report api.Pro
 	case err != nil && ctx.Err() != nil:
 		return "", clierr.WithHint(err, "the job was probably not accepted; check with: meshnode job ls")
 	case err != nil:
-		return "", n.explain(ctx, err)
+		return "", advice.Submit(ctx, render.FetchNames(ctx, n).ReplaceInError(err))
 	}
 	return id, nil
 }
@@ -66,13 +66,10 @@ func (n socketNode) Submit(ctx context.Context, spec api.JobSpec, report api.Pro
 func (n socketNode) Retry(ctx context.Context, job protocol.CID, spec api.RetrySpec) (api.Retried, error) {
 	retried, err := n.Client.Retry(ctx, job, spec)
 	if err != nil {
-		return retried, n.explain(ctx, err)
+		names := render.FetchNames(context.WithoutCancel(ctx), n)
+		return retried, advice.Submit(ctx, names.ReplaceInError(err))
 	}
 	return retried, nil
-}
-
-func (n socketNode) explain(ctx context.Context, err error) error {
-	return advice.Submit(ctx, render.FetchNames(context.WithoutCancel(ctx), n).ReplaceInError(err))
 }
 
 // socketNames implements pipeline.Names, for the names and shortened IDs that other commands print.
