@@ -46,7 +46,7 @@ type Retention uint8
 
 // The retentions.
 const (
-	// KeepNone keeps no result of a task beyond its use by other tasks.
+	// KeepNone keeps no result of a task beyond its use by other tasks, unless the job has Manifest.Items.
 	KeepNone Retention = iota
 	// KeepFinished keeps them if the job fails or is canceled, so that a retry runs only the other tasks.
 	KeepFinished
@@ -129,23 +129,4 @@ func (m *Manifest) Traits() Traits { return m.Kind().Traits() }
 // Kind returns the job's kind.
 func (s *JobState) Kind() Kind {
 	return KindSigns{Replicas: s.Service != nil, Repeats: s.Schedule.Repeats(), Script: s.Policy.Script, Commands: s.Errands}.Kind()
-}
-
-// DataStage returns the stage whose results, concatenated in order, form the job's result.
-func (m *Manifest) DataStage() int {
-	s := len(m.Stages) - 1
-	for s > 0 && m.Stages[s].Kind == ConcatStage {
-		s--
-	}
-	return s
-}
-
-// RunsCommands reports whether the parts of the job's result are the reports of shell commands, as those of
-// scripts are too.
-func (m *Manifest) RunsCommands() bool {
-	if len(m.Stages) == 0 {
-		return false
-	}
-	steps := m.Stages[m.DataStage()].Steps
-	return len(steps) > 0 && steps[len(steps)-1].Errands
 }

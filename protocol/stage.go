@@ -323,3 +323,22 @@ func validName(name string) bool {
 	}
 	return !strings.ContainsAny(name, "/\\\x00")
 }
+
+// DataStage returns the stage whose results, concatenated in order, form the job's result.
+func (m *Manifest) DataStage() int {
+	s := len(m.Stages) - 1
+	for s > 0 && m.Stages[s].Kind == ConcatStage {
+		s--
+	}
+	return s
+}
+
+// RunsCommands reports whether the parts of the job's result are the reports of shell commands, as those of
+// scripts are too.
+func (m *Manifest) RunsCommands() bool {
+	if len(m.Stages) == 0 {
+		return false
+	}
+	steps := m.Stages[m.DataStage()].Steps
+	return len(steps) > 0 && steps[len(steps)-1].Errands
+}

@@ -63,9 +63,6 @@ const (
 	AskCommit = effect.AskCommit
 )
 
-// RestEvery is how often a resting coordinator needs a periodic Tick.
-const RestEvery = timing.RestEvery
-
 // PresumedSign returns the time of a presumed heartbeat from a node that is asked now and has the given
 // round-trip time.
 func PresumedSign(now time.Time, trip time.Duration) time.Time {

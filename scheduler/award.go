@@ -10,11 +10,6 @@ import (
 	"github.com/meshnode/meshnode/scheduler/internal/timing"
 )
 
-// Bid handles a reply to an offer. After the last reply, it awards the tasks.
-func (s *Steward) Bid(now time.Time, from peer.ID, b *protocol.Bid) []Effect {
-	return s.placer.bid(now, from, b, s.Tick)
-}
-
 func (a *auction) bid(now time.Time, from peer.ID, b *protocol.Bid, tick func(time.Time) []Effect) []Effect {
 	if b.Wake {
 		return a.wakeUp(now, from, b, tick)

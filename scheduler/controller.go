@@ -9,10 +9,11 @@ import (
 )
 
 // controller decides what a job should run, and when it ends without a result. A coordinator has the one for
-// its job's kind. It calls outcome, review and run in that order on each tick, and only while it is in charge.
+// its job's kind. It calls outcome, review and run in that order, and only while it is in charge. It calls run
+// only if the job may start tasks.
 //
 // Invariants:
-//   - A controller never chooses a node. It leaves that to its placer.
+//   - A controller never chooses a node. It leaves that to its placer, or for a backup run to the speculator.
 //   - It changes the ledger only through effects, and a new coordinator does without whatever else it holds.
 type controller interface {
 	// outcome returns the effects that end the job without a result, or nil.

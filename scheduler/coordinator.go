@@ -198,3 +198,8 @@ func (s *Steward) Returned(now time.Time, from peer.ID, m *protocol.Return) []Ef
 	out := s.controller.returned(now, from, m)
 	return append(out, s.claims.returned(now, from, m.Tasks)...)
 }
+
+// Bid handles a reply to an offer. After the last reply, it awards the tasks.
+func (s *Steward) Bid(now time.Time, from peer.ID, b *protocol.Bid) []Effect {
+	return s.placer.bid(now, from, b, s.Tick)
+}

@@ -18,6 +18,7 @@
 //   - [Plan] derives from a ledger which tasks are done, which are ready, and the job's root (plan.go, ready.go,
 //     result.go, final.go, loss.go, state.go). votes.go and verify.go decide between different results.
 //   - [Lay] turns a description of a job into its stages, and [Release] decides when its inputs may be dropped.
+//     early.go covers a job that runs before its commit, copies.go the copies of results, and clock.go deadlines.
 //
 // # The coordinator
 //
@@ -25,9 +26,9 @@
 // tick.go asks them in order:
 //
 //  1. The role: is this node in charge? (role.go)
-//  2. The dependencies: may the job start? (dependencies.go)
-//  3. The controller: what should run, and has the job failed? (controller.go)
-//  4. The placer: where should it run? (placer.go)
+//  2. The controller: has the job failed? (controller.go)
+//  3. The dependencies: may the job start? (dependencies.go)
+//  4. The controller again: what should run? It has its placer choose where. (placer.go)
 //
 // The controller and the placer are chosen once. Rules that are only a value are in [protocol.Traits].
 //
@@ -35,16 +36,18 @@
 //	dataflow, commands, script    batch (controller.go)         auction (auction.go, award.go, tickets.go)
 //	  with a start time           delayedBatch (start_times.go)
 //	  with ranks                                                gang (gang*.go)
-//	  at most once, or a shell    onceBatch (once_control.go)   chosenPlacer (once_control.go)
+//	  at most once, or a shell    onceBatch (once_control.go)   chosenPlacer (once_place.go)
 //	schedule                      schedule (schedule.go)        auction or gang
 //	service                       supervisor (service*.go)      spreader (service_place.go)
 //
-// All of them share these parts:
+// timetable.go holds the runs of a schedule, and once.go and shell.go bind tasks to their only nodes. The other
+// parts are shared:
 //
 //   - Who holds which task: claim*.go, offers.go and assign.go.
 //   - Which nodes are asked, and which bids win: cluster.go, strategy.go, backoffs.go, locality.go, router.go,
 //     transfer.go and spill.go.
-//   - Slow and failed runs: speculate.go, take_back.go, retry.go, attempts.go, space.go and judge.go.
+//   - Failed runs: retry.go, attempts.go, space.go, disk_full.go and judge.go.
+//   - Backup runs of slow tasks, which a service does without: speculate.go and take_back.go.
 //   - Explanations: waiting.go and history.go.
 //
 // # Packages below this one

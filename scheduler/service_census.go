@@ -106,10 +106,10 @@ func surplus(c *census, target int, preferred []peer.ID) (out []replica) {
 	left, counts, settled := slices.Clone(c.staying), c.perNode(), c.settled
 	dispensable := func(a, b replica) int {
 		return cmp.Or(
-			compareBools(slices.Contains(preferred, a.node), slices.Contains(preferred, b.node)),
+			lists.TrueFirst(slices.Contains(preferred, b.node), slices.Contains(preferred, a.node)),
 			cmp.Compare(counts[a.node], counts[b.node]),
-			compareBools(!a.ready, !b.ready),
-			compareBools(!a.settled, !b.settled),
+			lists.TrueFirst(a.ready, b.ready),
+			lists.TrueFirst(a.settled, b.settled),
 			a.task.Compare(b.task),
 			cmp.Compare(a.node, b.node),
 		)
@@ -127,17 +127,6 @@ func surplus(c *census, target int, preferred []peer.ID) (out []replica) {
 		out = append(out, r)
 	}
 	return out
-}
-
-// compareBools orders false before true.
-func compareBools(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return 1
-	}
-	return -1
 }
 
 // replaced returns the leaving replicas that need not wait any longer: their replacements have settled, or

@@ -113,8 +113,8 @@ func (p *spreader) bestNodes(now time.Time) []Node {
 	}
 	order := func(x, y Node) int {
 		return cmp.Or(
-			compareBools(p.isFull(x.ID), p.isFull(y.ID)),
-			compareBools(p.restarts.isSuspect(now, x.ID), p.restarts.isSuspect(now, y.ID)),
+			lists.TrueFirst(!p.isFull(x.ID), !p.isFull(y.ID)),
+			lists.TrueFirst(!p.restarts.isSuspect(now, x.ID), !p.restarts.isSuspect(now, y.ID)),
 			cmp.Compare(p.counts[x.ID], p.counts[y.ID]),
 		)
 	}

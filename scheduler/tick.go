@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/timing"
 )
 
 // Tick makes the decisions that are due, in a fixed order: whether this node is in charge, whether the job has
@@ -99,3 +100,6 @@ func (s *Steward) noteRest(now time.Time) {
 		s.claims.forgetHeartbeats()
 	}
 }
+
+// RestEvery is how often a resting coordinator needs a periodic Tick.
+const RestEvery = timing.RestEvery

@@ -95,7 +95,7 @@ func (s *Service) find(ctx context.Context, j *job, text string) (protocol.Key, 
 // The dependency has ended. If its state says otherwise, that is outdated, and every command needs a report.
 func (s *Service) inheritable(ctx context.Context, j *job) ([]command, error) {
 	state, repeats := j.state.State, j.manifest.Schedule.Repeats()
-	keepsFinished := j.manifest.Policy.Script && !j.state.Freed
+	keepsFinished := j.manifest.Traits().Retention != protocol.KeepNone && !j.state.Freed
 	switch {
 	case repeats && !state.Ended():
 		return nil, errors.New("no live node knows the schedule's last run")

@@ -115,7 +115,7 @@ func (s *Service) keep(ctx context.Context, from peer.ID, q *keepRequest) error 
 	if err != nil {
 		return err
 	}
-	if !m.Policy.Script || !ledger.HasTask(m, r.Task) {
+	if !m.Traits().Scripts || !ledger.HasTask(m, r.Task) {
 		return fmt.Errorf("task %s of job %s is not a script", r.Task, r.Job)
 	}
 	if s.records.get(r.Job, r.Task).compare(r) > 0 {

@@ -60,6 +60,9 @@ var kindOptions = []kindOption{
 // checkKind rejects the options that the job's kind does not allow.
 func checkKind(s *api.JobSpec) error {
 	kind := s.Kind()
+	if kind.Traits().Scripts && !s.Policy.Script {
+		return fmt.Errorf("%w: only scripts can have replicas or repeat", api.ErrInput)
+	}
 	for _, o := range kindOptions {
 		if !o.isSet(s) || kind.Traits().Options.Has(o.option) {
 			continue

@@ -18,6 +18,7 @@ import (
 )
 
 func TestCheckSpec(t *testing.T) {
+	script := protocol.Policy{Script: true}
 	ranked := func(policy protocol.Policy, access protocol.Access) api.JobSpec {
 		stage := api.StageSpec{Steps: []api.ProgramSpec{{Kind: protocol.Exec, Errands: true}}}
 		return api.JobSpec{Ranks: protocol.Ranks{Nodes: 2}, Policy: policy, Access: access, Stages: []api.StageSpec{stage}}
@@ -33,12 +34,13 @@ func TestCheckSpec(t *testing.T) {
 		{"an invalid mode", api.JobSpec{Mode: "loose"}, `"loose" is neither strict nor provenance`},
 		{"a negative time", api.JobSpec{Expire: -time.Second}, "must be positive"},
 		{"a reserved variable", api.JobSpec{Env: []string{"MESHNODE_TASK=0/0"}}, "MESHNODE_TASK belongs to the mesh"},
-		{"a service", api.JobSpec{Service: protocol.Service{Max: 1, Ready: "/health"}}, ""},
+		{"a service", api.JobSpec{Policy: script, Service: protocol.Service{Max: 1, Ready: "/health"}}, ""},
 		{"a check without replicas", api.JobSpec{Service: protocol.Service{Ready: "/"}}, "need --replicas"},
-		{"a malformed check", api.JobSpec{Service: protocol.Service{Max: 1, Ready: "health"}}, "path of a URL"},
-		{"replicas with ranks", api.JobSpec{Service: protocol.Service{Max: 1}, Ranks: protocol.Ranks{Nodes: 2}}, "cannot be combined"},
-		{"replicas with retries", api.JobSpec{Service: protocol.Service{Max: 1}, Policy: protocol.Policy{Tries: 2}}, "number of retries"},
-		{"replicas with a limit", api.JobSpec{Service: protocol.Service{Max: 1}, Policy: protocol.Policy{AtOnce: 1}}, "only --replicas can limit"},
+		{"a malformed check", api.JobSpec{Policy: script, Service: protocol.Service{Max: 1, Ready: "health"}}, "path of a URL"},
+		{"replicas with ranks", api.JobSpec{Policy: script, Service: protocol.Service{Max: 1}, Ranks: protocol.Ranks{Nodes: 2}}, "cannot be combined"},
+		{"replicas with retries", api.JobSpec{Service: protocol.Service{Max: 1}, Policy: protocol.Policy{Script: true, Tries: 2}}, "number of retries"},
+		{"replicas with a limit", api.JobSpec{Service: protocol.Service{Max: 1}, Policy: protocol.Policy{Script: true, AtOnce: 1}}, "only --replicas can limit"},
+		{"replicas without a script", api.JobSpec{Service: protocol.Service{Max: 1}}, "only scripts can have replicas"},
 		{"a port without a script", api.JobSpec{Access: protocol.Access{Port: 80}}, "only a job of scripts"},
 		{"a start time without a script", api.JobSpec{Schedule: protocol.Schedule{Begin: time.Unix(1e9, 0)}}, "only scripts can have start times"},
 		{"a verified script", api.JobSpec{Policy: protocol.Policy{Script: true, Verify: 2}}, "scripts cannot be verified"},

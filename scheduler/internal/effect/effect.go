@@ -17,7 +17,7 @@ type Send struct {
 	Message protocol.Message
 }
 
-// Start runs a task. The caller reports its end to [Worker.Ended].
+// Start runs a task. The caller reports its end to scheduler.Worker.Ended.
 type Start struct {
 	Job    protocol.CID
 	Task   protocol.Key
@@ -60,7 +60,7 @@ type GaveBack struct {
 }
 
 // Check finds out whether any node still holds the results of Deps, after a worker failed to read
-// the inputs of Task. The caller reports each result to [Plan.Checked].
+// the inputs of Task. The caller reports each result to scheduler.Plan.Checked.
 type Check struct {
 	Job  protocol.CID
 	Task protocol.Key
@@ -78,7 +78,7 @@ type Conclude struct {
 	Successor  protocol.CID // see protocol.Fact
 }
 
-// Unknown records that it is unknown whether these at-most-once tasks ran; see [LostText].
+// Unknown records that it is unknown whether these at-most-once tasks ran; see scheduler.LostText.
 type Unknown struct {
 	Job   protocol.CID
 	Tasks []protocol.Key
@@ -98,7 +98,7 @@ type Settle struct {
 type Granted struct{ Slot uint64 }
 
 // Recall is an effect that stops the span containing Task from starting more tasks. The caller
-// reports the finished tasks at once, and then reports the running one to [Worker.Recalled].
+// reports the finished tasks at once, and then reports the running one to scheduler.Worker.Recalled.
 type Recall struct {
 	Job  protocol.CID
 	Task protocol.Key
@@ -109,7 +109,7 @@ type Record struct{ Fact protocol.Fact }
 
 // Shed makes each of Nodes in turn drop its copies of the job's results that another node also has, and
 // evict its caches. With Inputs, the same goes for the job's inputs. The caller then calls
-// [Steward.HasShed].
+// scheduler.Steward.HasShed.
 type Shed struct {
 	Job    protocol.CID
 	Nodes  []peer.ID

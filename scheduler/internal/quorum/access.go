@@ -102,7 +102,7 @@ type entryReply struct {
 }
 
 // NewAccess returns an access by node self to the named entry. The entry's replicas are the first
-// copies nodes of ranked, which must be in the order of [Keepers]. For a read, change is nil. A new
+// copies nodes of ranked, which must be in the order of rendezvous.Keepers. For a read, change is nil. A new
 // entry is stamped with the time from clock and signed with sign.
 func NewAccess(
 	name protocol.EntryName, copies int, self peer.ID, ranked []peer.ID, change Change,

@@ -13,7 +13,7 @@ const (
 	// node would slow it further. The failure detector reports a node that hangs meanwhile.
 	HeartbeatTimeout = 10 * time.Second
 	// ReplyTimeout is how long to wait for a node whose reply is not essential. A placement cannot
-	// go on without its nodes; see silenceTimeout.
+	// go on without its nodes; see silenceTimeout in package placement.
 	ReplyTimeout = 2 * time.Second
 )
 
