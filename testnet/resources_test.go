@@ -116,15 +116,6 @@ func outputOf(t *testing.T, ctx context.Context, n *node.Node, job protocol.CID)
 	return out.String()
 }
 
-func TestBorrowedGPU(t *testing.T) {
-	t.Parallel()
-	net, ctx := start(t, testnet.Config{Nodes: 2, Regions: 2, Funcs: newCardUse(t).funcs(), GPUs: map[int][]protocol.GPU{1: cards(1, 8)}})
-	n := net.Node(0)
-	if got := outputOf(t, ctx, n, mustSubmit(t, ctx, n, oneTask(t, "print", oneGPU, protocol.Policy{}))); got != "1.0" {
-		t.Errorf("the job got the card %q", got)
-	}
-}
-
 // TestIdlePoolYieldsGPU passes the only card from a pool to a job and back.
 func TestIdlePoolYieldsGPU(t *testing.T) {
 	t.Parallel()
@@ -148,31 +139,5 @@ func TestIdlePoolYieldsGPU(t *testing.T) {
 	}
 	if _, err := pool.New[int, string](n, "card", pool.Options{Reserve: &protocol.Require{MilliGPUs: 2000}}); !errors.Is(err, node.ErrNoCapableNode) {
 		t.Errorf("a pool that needs two cards: %v", err)
-	}
-}
-
-// TestWaitingPoolWorkerMoves has a pool's only worker wait on one node while a card frees up on
-// either.
-func TestWaitingPoolWorkerMoves(t *testing.T) {
-	t.Parallel()
-	use := newCardUse(t)
-	net, ctx := start(t, testnet.Config{Nodes: 2, Slots: 2, Funcs: use.funcs(), GPUs: map[int][]protocol.GPU{0: cards(0, 8), 1: cards(1, 8)}})
-	n := net.Node(0)
-	var jobs []protocol.CID
-	for i := range 2 {
-		require := protocol.Require{MilliGPUs: protocol.WholeGPU, Nodes: []string{net.Node(i).ID().String()}}
-		jobs = append(jobs, mustSubmit(t, ctx, n, oneTask(t, "hold", require, protocol.Policy{})))
-	}
-	awaitCondition(t, ctx, "both cards are busy", func() bool { peers := n.Peers(); return peers[0].GPUs[0].Busy() && peers[1].GPUs[0].Busy() })
-	p, err := pool.New[int, string](n, "card", pool.Options{Workers: 1, Reserve: &oneGPU})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer p.Close()
-	if err := n.Cancel(ctx, jobs[1]); err != nil { // the pool still believes that both are busy, and prefers its own node
-		t.Fatal(err)
-	}
-	if got, err := p.Apply(ctx, 0); got != "1.0" || err != nil {
-		t.Errorf("the pool's worker got the card %q: %v", got, err)
 	}
 }

@@ -350,25 +350,6 @@ func TestRestartWhileOthersAreDown(t *testing.T) {
 	})
 }
 
-func TestTwelveNodesAndDeath(t *testing.T) {
-	simulate(t, func(t *testing.T) {
-		nodes := grow(t, 12)
-		victim := nodes[5]
-		rest := slices.Concat(nodes[:5], nodes[6:])
-		began := time.Now()
-		victim.Kill()
-		awaitAlive(t, 11, rest...)
-		t.Logf("unnoticed for %v", time.Since(began))
-		for _, r := range rest {
-			if slices.Contains(r.Alive(), victim.ID()) {
-				t.Errorf("%s still counts the victim", r.ID())
-			}
-			meshtest.Await(t, "death", func() bool { return stateOf(r, victim.ID()) == view.StateDead })
-		}
-		t.Logf("all say dead after %v", time.Since(began))
-	})
-}
-
 func TestLeaveDiffersFromDeath(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		nodes := grow(t, 5)

@@ -8,7 +8,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -22,7 +21,7 @@ func event(seconds int, kind protocol.EventKind, who peer.ID, took time.Duration
 	return api.StoryEvent{At: began.Add(time.Duration(seconds) * time.Second), Kind: kind, Peer: who, Took: took, Tasks: tasks}
 }
 
-func running(events ...node.StoryEvent) api.Explanation {
+func running(events ...api.StoryEvent) api.Explanation {
 	return api.Explanation{Job: api.JobStatus{State: protocol.StateRunning}, Events: events}
 }
 

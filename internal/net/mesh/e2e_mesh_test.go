@@ -1,13 +1,18 @@
+//go:build e2e
+
 package mesh
 
 import (
+	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
 	libp2pproto "github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/meshnode/meshnode/internal/net/mesh/meshtest"
+	"github.com/meshnode/meshnode/internal/net/mesh/view"
 )
 
 // TestManyStreams checks that a node accepts as many streams as its peers may open, and refuses
@@ -43,4 +48,23 @@ func TestManyStreams(t *testing.T) {
 	if len(before) == 0 || len(after) == 0 || before[0].ID() != after[0].ID() {
 		t.Errorf("the connection ended: before %v, after %v", before, after)
 	}
+}
+
+func TestTwelveNodesAndDeath(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		nodes := grow(t, 12)
+		victim := nodes[5]
+		rest := slices.Concat(nodes[:5], nodes[6:])
+		began := time.Now()
+		victim.Kill()
+		awaitAlive(t, 11, rest...)
+		t.Logf("unnoticed for %v", time.Since(began))
+		for _, r := range rest {
+			if slices.Contains(r.Alive(), victim.ID()) {
+				t.Errorf("%s still counts the victim", r.ID())
+			}
+			meshtest.Await(t, "death", func() bool { return stateOf(r, victim.ID()) == view.StateDead })
+		}
+		t.Logf("all say dead after %v", time.Since(began))
+	})
 }
