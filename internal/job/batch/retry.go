@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/ipld/unixfs"
@@ -80,7 +82,7 @@ func (s *Service) retry(ctx context.Context, j *job, spec api.RetrySpec) (api.Re
 	}
 	m.Inputs = append(m.Inputs, m.Retry.Kept)
 	if m.Service.IsZero() { // balancers find a service by its name
-		m.Name = retryName(m.Name, recent.Jobs)
+		m.Name = retryName(m.Name, s.Cluster.ID(), recent.Jobs)
 	}
 	m.Service.Replaces = nil
 	var gone []protocol.CID
@@ -169,9 +171,9 @@ var retrySuffix = regexp.MustCompile(`-retry(\d{1,6})$`)
 // recentJobs is the number of jobs whose names a retry avoids.
 const recentJobs = 100
 
-// retryName returns a name for a retry that differs from the earlier job's and from those of other
-// jobs, so that each name selects one job.
-func retryName(name string, others []api.JobStatus) string {
+// retryName returns a name for a retry that differs from the earlier job's and from those of the submitter's
+// other jobs. Another member's names must not count, or NAME-retry1 would mean that member's retry.
+func retryName(name string, submitter peer.ID, others []api.JobStatus) string {
 	n := 0
 	if m := retrySuffix.FindStringSubmatch(name); m != nil {
 		n, _ = strconv.Atoi(m[1]) // the pattern admits only numbers
@@ -181,7 +183,8 @@ func retryName(name string, others []api.JobStatus) string {
 		n++
 		suffix := "-retry" + strconv.Itoa(n)
 		next := protocol.Cut(name, protocol.MaxName-len(suffix)) + suffix
-		if !slices.ContainsFunc(others, func(st api.JobStatus) bool { return st.Name == next }) {
+		hasName := func(st api.JobStatus) bool { return st.Name == next && st.Submitter == submitter }
+		if !slices.ContainsFunc(others, hasName) {
 			return next
 		}
 	}
