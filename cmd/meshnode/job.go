@@ -155,7 +155,9 @@ func newJobCancel(a *app) *cobra.Command {
 		details: `The job's submitter and any admin may cancel it. A job with a final result is not
 affected. The finished tasks of an array stay available to job result --partial and job
 retry, and job result --files fetches what a stopped script had written. If one job
-cannot be cancelled, the others still are, and the exit status is 1.`,
+cannot be cancelled, the others still are, and the exit status is 1.
+
+If you have no job of a name and only one other member has, the name means that member's.`,
 		example: "meshnode job cancel JOB\nmeshnode job cancel train evaluate\nmeshnode job cancel sweep --task 17",
 		args:    atLeast(1, "one or more jobs"),
 		onNode: func(x *invocation) error {
@@ -211,7 +213,9 @@ func newJobRemove(a *app) *cobra.Command {
 job needs them. Garbage is collected automatically, or at once by meshnode gc --all.
 
 The job's submitter and any admin may remove it. Cancel a running job first. If one job
-cannot be removed, the others still are, and the exit status is 1.`,
+cannot be removed, the others still are, and the exit status is 1.
+
+If you have no job of a name and only one other member has, the name means that member's.`,
 		example: "meshnode job rm train\nmeshnode job rm train train-retry1 && meshnode gc --all",
 		args:    atLeast(1, "one or more jobs"),
 		json:    true,

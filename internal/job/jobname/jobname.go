@@ -164,7 +164,7 @@ func (s search) othersName() (api.ResolvedJob, error) {
 
 	found, err := s.pick(jobs, s.named)
 	found.Ambiguous = len(owners) > 1
-	if s.use == api.UseEnd && found.Note == "" {
+	if s.use == api.UseEnd {
 		found.Note = fmt.Sprintf("you have no job named %q; using %s, which %s submitted", s.text, found.Job, s.label(found.Submitter))
 	}
 	return found, err
@@ -194,12 +194,15 @@ func (s search) checkTrust(found api.ResolvedJob) (api.ResolvedJob, error) {
 }
 
 func (s search) notFound() (api.ResolvedJob, error) {
+	member, _, hasSlash := strings.Cut(s.text, "/")
 	switch {
 	case s.use == api.UseLoad && len(s.named) > 0:
 		return s.notLoadable()
 	case s.Offline > 0:
 		return fail(api.ErrUnknownJob, "%q matches no job's ID or name on the live nodes; offline nodes (%d) may have it",
 			s.text, s.Offline)
+	case hasSlash && member != "": // qualifiedName would have answered for a known member
+		return fail(api.ErrUnknownJob, "%q matches no job's ID or name, and no member is named %q", s.text, member)
 	}
 	return fail(api.ErrUnknownJob, "%q matches no job's ID or name", s.text)
 }

@@ -163,6 +163,7 @@ func TestMessages(t *testing.T) {
 		{"ada x, bob x", api.UseRead, `2 jobs are named "x"; using the newest, ID, which ada submitted`},
 		{"me x cron ended, me x cron", api.UseEnd, `2 jobs are named "x"; using the newest that has not ended, ID`},
 		{"ada x", api.UseEnd, `you have no job named "x"; using ID, which ada submitted`},
+		{"ada x, ada x", api.UseEnd, `you have no job named "x"; using ID, which ada submitted`},
 		{"ada x, pc1 x", api.UseEnd, `2 other members have a job named "x"; use "ada/x" or "` + memberID("pc1").String() + `/x"`},
 		{"me x", "lode", `the use of a job must be end, load, enter or empty, not "lode"`},
 	} {
@@ -174,5 +175,12 @@ func TestMessages(t *testing.T) {
 		if want := strings.Replace(c.want, " ID", " "+found.Job.String(), 1); got != want {
 			t.Errorf("%s, use %q: got %q, want %q", c.jobs, c.use, got, want)
 		}
+	}
+}
+
+func TestMisspelledMemberIsNamed(t *testing.T) {
+	_, err := Resolve(viewOf("ada x"), "adda/x", api.UseRead)
+	if want := `no member is named "adda"`; err == nil || !strings.HasSuffix(err.Error(), want) {
+		t.Errorf("got %v, want it to end with %q", err, want)
 	}
 }
