@@ -45,6 +45,9 @@ func Stewards(job protocol.CID, copies int, members []peer.ID) []peer.ID {
 	return rendezvous.Stewards(job, copies, members)
 }
 
+// Portables is a set of nodes that rank after all others. It may be nil.
+type Portables = rendezvous.Portables
+
 // SegmentBucket returns the bucket of a piece.
 func SegmentBucket(piece protocol.CID) int { return rendezvous.SegmentBucket(piece) }
 

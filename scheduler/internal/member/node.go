@@ -41,6 +41,11 @@ type Node struct {
 	Guest bool
 	// Outdated means that the node's release cannot read protocol.ManifestCoordinated.
 	Outdated bool
+	// Portable means that the node is a laptop or the like, which may sleep or leave at any time. Any other node
+	// is stationary.
+	Portable bool
+	// RanksAlike means that the node's release ranks portable nodes like all others.
+	RanksAlike bool
 	// Trip is the round-trip time to the node, or 0 if it is unknown.
 	Trip time.Duration
 	// Rate is the measured speed of block transfers to or from the node in bytes per second, or 0 if
