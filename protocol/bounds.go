@@ -104,7 +104,7 @@ func (m *Ping) bounded() bool {
 	for _, c := range m.Claims {
 		n += 1 + len(c.Tasks)
 		tasksBounded := inRange(c.Running, 0, len(c.Tasks)) && keysBounded(c.Tasks)
-		if !c.Job.Defined() || !tasksBounded || !ReplicasBounded(c.Replicas) {
+		if !c.Job.Defined() || !tasksBounded || !ReplicasBounded(c.Replicas) || len(c.Generations) > c.Running {
 			return false
 		}
 	}
@@ -119,6 +119,9 @@ func (m *Ack) bounded() bool { return m.Job.Defined() && len(m.Numbers) <= MaxAc
 
 func (m *Announce) bounded() bool {
 	bitmapsBounded := len(m.Have) <= MaxStages && all(m.Have, func(b *[]byte) bool { return len(*b) <= MaxTasks/8 })
+	if len(m.Signed) > MaxSources || !countsBounded(m.Signed) {
+		return false
+	}
 	return m.Job.Defined() && bitmapsBounded && len(m.Facts)+len(m.Extensions) <= MaxFacts
 }
 

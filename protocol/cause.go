@@ -18,6 +18,8 @@ const (
 	CauseDependency Cause = "dependency" // the job waits for another one, or that did not end as required
 	CauseStartTime  Cause = "start_time" // the job waits for its start time
 	CauseNoNode     Cause = "no_node"    // the job waits, because no node can or will take its tasks
+	CauseSilent     Cause = "silent"     // the job waits, because the nodes that run its tasks are silent
+	CauseAway       Cause = "away"       // the job waits, because nodes that are out of reach may be running it
 )
 
 // Lack names what keeps a node from running a task. A reader ignores a value that it does not know.

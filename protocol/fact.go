@@ -41,11 +41,16 @@ const (
 	Pruned FactKind = "pruned"
 	// Interrupted means that the author stopped its run of a task. It only records what the run left.
 	Interrupted FactKind = "interrupted"
+	// Reopened means that the author knows of a success or a live run that a failure would have destroyed. It
+	// begins a new epoch; see Fact.Voidable.
+	Reopened FactKind = "reopened"
+	// Assigned means that the job was taken over by portable nodes, or handed back; see Custody.
+	Assigned FactKind = "assigned"
 )
 
 // JobFacts returns the kinds of facts that concern a whole job.
 func JobFacts() []FactKind {
-	return []FactKind{Started, Committed, Cleared, Stopped, Sampled, Final, Failed, Cancelled, Removed, Interrupted, Pruned}
+	return []FactKind{Started, Committed, Cleared, Stopped, Sampled, Final, Failed, Cancelled, Removed, Interrupted, Pruned, Reopened, Assigned}
 }
 
 // FailKind is the reason that a run of a task failed.
@@ -154,7 +159,7 @@ type Fact struct {
 	By   peer.ID   `cbor:"3,keyasint"`
 	At   time.Time `cbor:"4,keyasint"`
 	Root CID       `cbor:"5,keyasint"` // Sampled, Final
-	Text string    `cbor:"6,keyasint"` // Stopped, Failed, Cancelled, Interrupted: why
+	Text string    `cbor:"6,keyasint"` // Stopped, Failed, Cancelled, Interrupted, Reopened: why
 	Run  *Failure  `cbor:"7,keyasint"` // FailedRun
 	// Copies is the number of verified copies when the job was committed or ended.
 	Copies int `cbor:"8,keyasint"`
@@ -176,6 +181,13 @@ type Fact struct {
 	Cause      Cause `cbor:"15,keyasint,omitempty"`
 	ExitStatus int   `cbor:"16,keyasint,omitempty"`
 	Successor  CID   `cbor:"70,keyasint,omitzero"` // with CauseReplaced
+
+	// Epoch, in a Reopened fact, is the epoch that it begins. In a Final, Failed or Lost fact, it is the latest
+	// that the author knew.
+	Epoch   int      `cbor:"90,keyasint,omitempty"`
+	Verdict *Verdict `cbor:"91,keyasint,omitempty"` // Final, Failed
+	Voids   []Voided `cbor:"92,keyasint,omitempty"` // Reopened
+	Custody *Custody `cbor:"93,keyasint,omitempty"` // Assigned
 }
 
 // Interruption describes a run that ended before its program did.
@@ -185,6 +197,8 @@ type Interruption struct {
 	Log  CID           `cbor:"3,keyasint"`
 	// Report has the files of a script that will not run again, as the run left them. It is never a result.
 	Report CID `cbor:"4,keyasint,omitzero"`
+	// Superseded means that the run was stopped in favor of another run of its task.
+	Superseded bool `cbor:"5,keyasint,omitempty"`
 }
 
 // SignFact sets f.By from the key and signs f. The fact's text may quote arbitrary program output,
@@ -256,6 +270,9 @@ func (f *Fact) check() error {
 	}
 	if (f.Kind == Cleared) != (f.Met != nil) || f.Met != nil && len(f.Met.Jobs) > MaxAfter {
 		return fmt.Errorf("%w: a malformed list of dependencies", ErrReceipt)
+	}
+	if !f.epochsBounded() {
+		return fmt.Errorf("%w: a malformed epoch or custody", ErrReceipt)
 	}
 	return nil
 }

@@ -26,6 +26,8 @@ type Traits struct {
 	Standing bool
 	// Hedged means that a slow run may get a backup run, if the job's policy allows that.
 	Hedged bool
+	// Merges means that a failed command is part of its task's result; see Manifest.Merges.
+	Merges bool
 	// Timeouts are those of the job's coordinators.
 	Timeouts Timeouts
 	// Retention says which results of tasks are kept, besides the job's own.
@@ -86,10 +88,10 @@ const (
 
 var traits = [...]Traits{
 	KindDataflow: {Hedged: true, Timeouts: taskTimeouts, Retention: KeepNone, Options: taskOptions},
-	KindCommands: {Hedged: true, Timeouts: taskTimeouts, Retention: KeepNone, Options: taskOptions},
-	KindScript:   {Scripts: true, Hedged: true, Timeouts: scriptTimeouts, Retention: KeepFinished, Options: scriptOptions},
+	KindCommands: {Hedged: true, Merges: true, Timeouts: taskTimeouts, Retention: KeepNone, Options: taskOptions},
+	KindScript:   {Scripts: true, Hedged: true, Merges: true, Timeouts: scriptTimeouts, Retention: KeepFinished, Options: scriptOptions},
 	KindService:  {Scripts: true, Standing: true, Timeouts: replicaTimeouts, Retention: KeepFinished, Options: OptionAccess},
-	KindSchedule: {Scripts: true, Standing: true, Timeouts: scriptTimeouts, Retention: KeepLatest, Options: scriptOptions},
+	KindSchedule: {Scripts: true, Standing: true, Merges: true, Timeouts: scriptTimeouts, Retention: KeepLatest, Options: scriptOptions},
 }
 
 // Traits returns the rules for jobs of kind k, which must be one of the constants.

@@ -177,6 +177,10 @@ type Claim struct {
 	Running int   `cbor:"3,keyasint"` // the number of leading Tasks that are running
 	// Replicas has the states of a service's running tasks.
 	Replicas []Replica `cbor:"70,keyasint,omitempty"`
+	// Generations has a number for each running task. Of two runs of one task, that with the lower number goes
+	// on. It is the Unix time in milliseconds at which the run began or its node last woke from a long sleep, or
+	// 0 if the run is being stopped. Releases before 0.4 send none.
+	Generations []int64 `cbor:"90,keyasint,omitempty"`
 	Folded
 }
 
@@ -210,6 +214,9 @@ type Announce struct {
 	Want bool `cbor:"6,keyasint,omitempty"`
 	// Extensions is like Facts for the newer kinds, which an older node would request forever.
 	Extensions []Digest `cbor:"7,keyasint,omitempty"`
+	// Signed counts the sender's receipts by worker, if the job merges. It reveals a second run of a task that
+	// Have lists.
+	Signed map[peer.ID]int `cbor:"90,keyasint,omitempty"`
 }
 
 // Steal asks a node for half of its queued tasks. A lifeline request stays registered for a while,
@@ -245,6 +252,8 @@ type Stolen struct {
 type Release struct {
 	Job   CID   `cbor:"1,keyasint"`
 	Tasks []Key `cbor:"2,keyasint"`
+	// Superseded means that other runs of the tasks have finished or go on.
+	Superseded bool `cbor:"90,keyasint,omitempty"`
 	Folded
 }
 

@@ -20,14 +20,17 @@ type Outcome struct {
 	// PeakMemory and CPUTime are reported only for a script.
 	PeakMemory int64
 	CPUTime    time.Duration
+	// Portable means that the worker is a portable node. It is reported only for a job that merges.
+	Portable bool
 }
 
 func peakMemory(n int64) Counter { return Counter{Group: controlGroup, Name: "peak memory", N: n} }
 func cpuTime(n int64) Counter    { return Counter{Group: controlGroup, Name: "CPU nanoseconds", N: n} }
+func portableRuns() Counter      { return Counter{Group: controlGroup, Name: "portable", N: 1} }
 
 // IsMeasure reports whether c is a worker's measurement of a run, rather than a count of events.
 func (c Counter) IsMeasure() bool {
-	return c == BytesRead(c.N) || c == peakMemory(c.N) || c == cpuTime(c.N)
+	return c == BytesRead(c.N) || c == peakMemory(c.N) || c == cpuTime(c.N) || c == portableRuns()
 }
 
 // Outcome returns the outcome of the run.
@@ -49,6 +52,7 @@ func (r *Receipt) AddOutcome(o Outcome) {
 	add(BytesRead(o.Read), o.Read > 0)
 	add(peakMemory(o.PeakMemory), o.PeakMemory > 0)
 	add(cpuTime(int64(o.CPUTime)), o.CPUTime > 0)
+	add(portableRuns(), o.Portable)
 }
 
 func outcomeIn(counters []Counter) Outcome {
@@ -56,6 +60,7 @@ func outcomeIn(counters []Counter) Outcome {
 		FailedItems: CountedFailed(counters), Skipped: slices.Contains(counters, SkippedTasks()),
 		Reused: IsReused(counters), Read: CountedRead(counters),
 		PeakMemory: counted(counters, peakMemory(0)), CPUTime: time.Duration(counted(counters, cpuTime(0))),
+		Portable: slices.Contains(counters, portableRuns()),
 	}
 }
 

@@ -41,24 +41,26 @@ func (a ExplainAnswer) Bounded() bool {
 type EventKind string
 
 const (
-	EventOffered   EventKind = "offered"     // to Peers
-	EventBid       EventKind = "bid"         // Peer could start after Took, with up to Tasks
-	EventRefused   EventKind = "refused"     // Peer, for the reason Text
-	EventFull      EventKind = "full"        // Peer has no free capacity
-	EventSilent    EventKind = "silent"      // Peer did not respond
-	EventAwarded   EventKind = "awarded"     // to Peer
-	EventStayed    EventKind = "stayed"      // on Peer, near its data, for the reason Text
-	EventMoved     EventKind = "moved"       // to Peer, away from its data, for the reason Text
-	EventRecalled  EventKind = "recalled"    // from Peer, which was still waiting for its data: Text
-	EventStarted   EventKind = "started"     // on Peer
-	EventStolen    EventKind = "stolen"      // by Peer, from the first of Peers
-	EventLost      EventKind = "lost"        // Peer no longer holds the task, for the reason Text
-	EventSpeculate EventKind = "speculated"  // offered as a backup for Peer, for the reason Text
-	EventReleased  EventKind = "released"    // Peer was told that the task finished elsewhere
-	EventDone      EventKind = "done"        // by Peer, in Took
-	EventFailed    EventKind = "failed"      // on Peer: Text
-	EventResult    EventKind = "result lost" // no node has the result, so the task runs again
-	EventSteward   EventKind = "steward"     // Peer started or stopped coordinating: Text
+	EventOffered    EventKind = "offered"     // to Peers
+	EventBid        EventKind = "bid"         // Peer could start after Took, with up to Tasks
+	EventRefused    EventKind = "refused"     // Peer, for the reason Text
+	EventFull       EventKind = "full"        // Peer has no free capacity
+	EventSilent     EventKind = "silent"      // Peer did not respond
+	EventAwarded    EventKind = "awarded"     // to Peer
+	EventStayed     EventKind = "stayed"      // on Peer, near its data, for the reason Text
+	EventMoved      EventKind = "moved"       // to Peer, away from its data, for the reason Text
+	EventRecalled   EventKind = "recalled"    // from Peer, which was still waiting for its data: Text
+	EventStarted    EventKind = "started"     // on Peer
+	EventStolen     EventKind = "stolen"      // by Peer, from the first of Peers
+	EventLost       EventKind = "lost"        // Peer no longer holds the task, for the reason Text
+	EventSpeculate  EventKind = "speculated"  // offered as a backup for Peer, for the reason Text
+	EventReleased   EventKind = "released"    // Peer was told that the task finished elsewhere
+	EventDone       EventKind = "done"        // by Peer, in Took
+	EventFailed     EventKind = "failed"      // on Peer: Text
+	EventResult     EventKind = "result lost" // no node has the result, so the task runs again
+	EventReopened   EventKind = "reopened"    // the job, by Peer, for the reason Text
+	EventSuperseded EventKind = "superseded"  // Peer was told to stop, because the run on the first of Peers goes on
+	EventSteward    EventKind = "steward"     // Peer started or stopped coordinating: Text
 )
 
 // Event is an entry in the history of some tasks, or of the job if Tasks is empty.

@@ -190,6 +190,8 @@ type JobRef struct {
 	UntilResult bool `cbor:"11,keyasint,omitempty"`
 	// Ended asks for a comparison of ended jobs instead of a status. It applies only to StatusCall.
 	Ended *EndedJobs `cbor:"10,keyasint,omitempty"`
+	// Live asks for RunsAnswer.Live too. It applies only to RunsCall.
+	Live bool `cbor:"90,keyasint,omitempty"`
 }
 
 // Bounded implements Question.
@@ -224,10 +226,14 @@ type RunsAnswer struct {
 	Runs []TaskRun `cbor:"7,keyasint,omitempty"`
 	// Busy means that the answering node itself has runs of the job that have not ended.
 	Busy bool `cbor:"40,keyasint,omitempty"`
+	// Live lists the runs that the answering coordinator knows to be going; see JobRef.Live.
+	Live []LiveRun `cbor:"90,keyasint,omitempty"`
 }
 
 // Bounded implements Answer.
-func (a RunsAnswer) Bounded() bool { return len(a.Runs) <= MaxRuns && all(a.Runs, (*TaskRun).bounded) }
+func (a RunsAnswer) Bounded() bool {
+	return len(a.Runs) <= MaxRuns && all(a.Runs, (*TaskRun).bounded) && liveRunsBounded(a.Live)
+}
 
 // NewRuns asks for the accepted run of each task of a stage that is not in Have.
 type NewRuns struct {
@@ -342,114 +348,3 @@ type CancelAnswer struct {
 
 // Bounded implements Answer.
 func (CancelAnswer) Bounded() bool { return true }
-
-// State is the stage of a job's life cycle.
-type State string
-
-const (
-	StatePending     State = "pending"     // accepted, nothing has run yet
-	StateRunning     State = "running"     // tasks are being run
-	StateProvisional State = "provisional" // the result is known but does not have enough copies yet
-	StateFinal       State = "final"       // succeeded, and the result is replicated
-	StateFailed      State = "failed"      // ended without a result
-	StateCancelled   State = "cancelled"   // ended at a user's request
-)
-
-// Ended reports whether s is a terminal state.
-func (s State) Ended() bool {
-	return s == StateFinal || s == StateFailed || s == StateCancelled
-}
-
-// JobState is one node's view of a job.
-type JobState struct {
-	Job        CID             `cbor:"1,keyasint"`
-	Name       string          `cbor:"2,keyasint"`
-	State      State           `cbor:"3,keyasint"`
-	Total      int             `cbor:"4,keyasint"`
-	Done       int             `cbor:"5,keyasint"`
-	Running    int             `cbor:"6,keyasint"`
-	Queued     int             `cbor:"7,keyasint"`
-	Executions int             `cbor:"8,keyasint"` // finished task runs, including repeats
-	Root       CID             `cbor:"9,keyasint"`
-	Stewards   []peer.ID       `cbor:"10,keyasint"` // in rank order
-	Workers    map[peer.ID]int `cbor:"11,keyasint"` // tasks done
-	Started    time.Time       `cbor:"12,keyasint"`
-	Finished   time.Time       `cbor:"13,keyasint"` // zero until the job has ended
-	Error      string          `cbor:"14,keyasint"`
-	Submitter  peer.ID         `cbor:"15,keyasint,omitempty"`
-	Bytes      int64           `cbor:"16,keyasint"` // of all inputs
-	BytesDone  int64           `cbor:"17,keyasint"` // estimate of the first stage's input bytes processed
-	Parts      int             `cbor:"18,keyasint"` // number of files that Root concatenates
-	Waiting    string          `cbor:"19,keyasint"` // why no task is running, if none is
-	Copies     int             `cbor:"20,keyasint"` // replication factor in effect
-	Policy     Policy          `cbor:"21,keyasint"`
-	Ambiguous  bool            `cbor:"23,keyasint"`           // a task had different results; the lowest root wins
-	Distrusted []peer.ID       `cbor:"24,keyasint,omitempty"` // outvoted workers, whose results this job ignores
-	RunUntil   time.Time       `cbor:"25,keyasint"`
-	Wanted     int             `cbor:"26,keyasint"` // replication factor in the manifest
-	Mode       Mode            `cbor:"27,keyasint"`
-	Require    Require         `cbor:"28,keyasint"`           // omitted in job listings
-	Region     string          `cbor:"29,keyasint"`           // region whose members coordinate the job
-	Errands    bool            `cbor:"30,keyasint,omitempty"` // the results are command reports (see internal/exec/shellcmd)
-	Unwell     int             `cbor:"31,keyasint,omitempty"` // failed commands of such a job
-	RetryOf    CID             `cbor:"42,keyasint,omitzero"`  // see Manifest.Retry
-	// CommandsDone counts the commands of such a job that have ended, including failed ones.
-	CommandsDone int `cbor:"32,keyasint,omitempty"`
-	// Items is Manifest.Items, and ItemsDone counts those of finished tasks. Unwell counts the failed.
-	Items     int `cbor:"50,keyasint,omitempty"`
-	ItemsDone int `cbor:"51,keyasint,omitempty"`
-	// Removal is the job's Removed fact, if it has one. It is signed, so that any node can act on it.
-	Removal *Signed `cbor:"60,keyasint,omitempty"`
-	// Early is Manifest.Early. Uncommitted means that such a job is open, and depends on its submitter.
-	Early       bool `cbor:"61,keyasint,omitempty"`
-	Uncommitted bool `cbor:"62,keyasint,omitempty"`
-	// CommitError says why the last attempt to commit such a job failed. Only its submitter knows it.
-	CommitError string `cbor:"63,keyasint,omitempty"`
-	// Place is the job's best place on the waitlist of any node, from 1, or 0 if it is on none.
-	Place int `cbor:"64,keyasint,omitempty"`
-	// Nodes are some of those that run its programs or, if none does, have run them. RunTime is how long
-	// the longest of those tasks has run.
-	Nodes   []peer.ID     `cbor:"65,keyasint,omitempty"`
-	RunTime time.Duration `cbor:"66,keyasint,omitempty"`
-	// PeakMemory is the largest of its ended scripts, and CPUTime their sum.
-	PeakMemory int64         `cbor:"67,keyasint,omitempty"`
-	CPUTime    time.Duration `cbor:"68,keyasint,omitempty"`
-	// Freed is that of the job's Failed fact.
-	Freed bool `cbor:"69,keyasint,omitempty"`
-	// Cause classifies Error or, until the job ends, Waiting. ExitStatus goes with CauseExit.
-	Cause      Cause `cbor:"70,keyasint,omitempty"`
-	ExitStatus int   `cbor:"71,keyasint,omitempty"`
-	// Service is nil unless the job is a service.
-	Service *ServiceState `cbor:"72,keyasint,omitempty"`
-	// Ranks is Manifest.Ranks.
-	Ranks Ranks `cbor:"79,keyasint,omitzero"`
-
-	Schedule ScheduleState `cbor:"80,keyasint,omitzero"`
-	// Lapses is when a service expires, or the last run of a schedule starts.
-	Lapses time.Time `cbor:"81,keyasint,omitzero"`
-	// Outdated lists storing nodes whose release cannot read the job.
-	Outdated []peer.ID `cbor:"82,keyasint,omitempty"`
-}
-
-// TaskRun describes one run of a task, for the job's log.
-type TaskRun struct {
-	Task   Key           `cbor:"1,keyasint"`
-	Stage  string        `cbor:"2,keyasint"`
-	Worker peer.ID       `cbor:"3,keyasint"`
-	Took   time.Duration `cbor:"4,keyasint"`
-	Failed string        `cbor:"5,keyasint"` // why the run failed, if it did
-	Log    CID           `cbor:"6,keyasint"`
-	Tail   []byte        `cbor:"7,keyasint"`
-
-	Result   CID       `cbor:"8,keyasint"` // the zero CID if it failed
-	Size     int64     `cbor:"9,keyasint,omitempty"`
-	Counters []Counter `cbor:"10,keyasint,omitempty"`
-	Counts   bool      `cbor:"11,keyasint,omitempty"` // this is the first run that produced the accepted result
-
-	Item *FailedItem `cbor:"12,keyasint,omitempty"` // see Failure.Item; coordinators of earlier releases omit it
-	// Unavailable means that the failure has the code [Unavailable]. Those coordinators omit it too.
-	Unavailable bool   `cbor:"13,keyasint,omitempty"`
-	Interrupted string `cbor:"14,keyasint,omitempty"` // why the worker stopped the run, which then has no result
-	Stopped     CID    `cbor:"15,keyasint,omitzero"`  // see Interruption.Report
-	Withdrawn   bool   `cbor:"80,keyasint,omitempty"` // the failure has the code [Withdrawn]
-}

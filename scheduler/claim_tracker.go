@@ -45,6 +45,14 @@ func newClaimTracker(plan *Plan, history *history, backoffs *nodeBackoffs) *clai
 // empty reports whether no node holds a task.
 func (t *claimTracker) empty() bool { return len(t.primary.of) == 0 && len(t.backup.of) == 0 }
 
+// isClaimed reports whether some node holds task k.
+func (t *claimTracker) isClaimed(k protocol.Key) bool {
+	return t.primary.of[k].by != "" || t.backup.of[k].by != ""
+}
+
+// heardAt returns when a claim was last renewed.
+func (t *claimTracker) heardAt(c claim) time.Time { return c.until.Add(-t.plan.traits.Timeouts.Claim) }
+
 // holders returns the node of each claim, in a fixed order.
 func (t *claimTracker) holders() []peer.ID {
 	var out []peer.ID
@@ -135,20 +143,33 @@ func (t *claimTracker) finished(now time.Time, r *protocol.Receipt) (ended []cla
 	return ended
 }
 
-// release tells the nodes that still hold a finished task that they need not run it.
+// release tells the nodes that still hold a finished task that they need not run it. A failure
+// stops no run that may outlive it.
 func (t *claimTracker) release(now time.Time, r *protocol.Receipt) []Effect {
 	if !t.plan.isDone(r.Task) {
 		return nil
 	}
 	var out []Effect
 	for _, c := range []claim{t.primary.of[r.Task], t.backup.of[r.Task]} {
-		if c.by == "" || c.by == r.Worker {
+		mayOutlive := c.running && t.plan.keepsLiveRuns(r.Task) && !t.plan.succeeded(r.Task)
+		if c.by == "" || c.by == r.Worker || mayOutlive {
 			continue
 		}
 		t.history.note(now, protocol.Event{Kind: protocol.EventReleased, Tasks: []protocol.Key{r.Task}, Peer: c.by})
-		out = append(out, Send{To: c.by, Message: &protocol.Release{Job: t.plan.Job, Tasks: []protocol.Key{r.Task}}})
+		out = append(out, t.supersede(c.by, r.Task))
 	}
 	return out
+}
+
+// supersede tells a node to stop task k in favor of another run.
+func (t *claimTracker) supersede(node peer.ID, k protocol.Key) Effect {
+	return Send{To: node, Message: &protocol.Release{Job: t.plan.Job, Tasks: []protocol.Key{k}, Superseded: true}}
+}
+
+// prefer makes the winner of two runs of task k its primary run, and the loser its backup.
+func (t *claimTracker) prefer(k protocol.Key, winner, loser claim) {
+	t.primary.set(k, winner)
+	t.backup.set(k, loser)
 }
 
 // failed drops the claim of a failed run. A withdrawn task stays claimed until its node has stopped it.

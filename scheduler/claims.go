@@ -26,6 +26,9 @@ type claim struct {
 	began     time.Time // when a heartbeat first reported it as running
 	stopped   time.Time // when its node was last told to stop it
 	replica   replicaClaim
+
+	generation int64 // see protocol.Claim
+	stopping   bool  // its node has reported that it is stopping the run
 }
 
 // claimIndex indexes claims by task and by node. A large mesh holds tens of thousands of short tasks,

@@ -3,6 +3,7 @@ package scheduler
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -13,12 +14,12 @@ import (
 	"github.com/meshnode/meshnode/scheduler/internal/member"
 )
 
-// cluster is a coordinator's view of the nodes. Only update changes it.
+// cluster is a coordinator's view of the nodes. Only update changes it, except for held.
 //
 // Invariants:
 //   - live is sorted by ID, and has no offline node.
 //   - gone has at most maxGone nodes, and none of them is live.
-//   - storing is a subset of live, and byRank is always the ranking of storing.
+//   - storing is a subset of live, and byRank is always the ranking of storing with ranksLast at its end.
 type cluster struct {
 	plan *Plan
 
@@ -27,6 +28,10 @@ type cluster struct {
 	storing  []peer.ID // the live nodes that may be coordinators
 	byRank   []peer.ID // the first of those in the job's rank order
 	fewSince time.Time // since when fewer nodes have been live than the job was committed to
+
+	portables Portables // the live nodes that are portable
+	ranksLast Portables // the same, or none while a live node ranks all alike
+	held      wait      // why the job is held, as of the last tick; see absence
 }
 
 // viewChange describes a view of the nodes, compared with the previous one.
@@ -43,8 +48,12 @@ func (cl *cluster) update(now time.Time, nodes []Node) viewChange {
 	slices.SortFunc(cl.live, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
 	change := viewChange{alive: make(map[peer.ID]bool, len(cl.live)), restarted: map[peer.ID]bool{}}
 	var storing []peer.ID
+	cl.portables = Portables{}
 	for _, n := range cl.live {
 		change.alive[n.ID] = true
+		if n.Portable {
+			cl.portables[n.ID] = true
+		}
 		at, wasLive := slices.BinarySearchFunc(known, n.ID, func(k Node, id peer.ID) int { return cmp.Compare(k.ID, id) })
 		if !wasLive {
 			change.joined = true
@@ -56,12 +65,24 @@ func (cl *cluster) update(now time.Time, nodes []Node) viewChange {
 		}
 	}
 	cl.gone = departed(change.alive, nodes, known, cl.gone)
-	if !slices.Equal(storing, cl.storing) { // ranking hashes every member, and update is called every second
-		cl.storing = storing
-		cl.byRank = Stewards(cl.plan.Job, cl.plan.Manifest.Copies, storing)
-	}
+	cl.rank(storing)
 	cl.countNodes(now)
 	return change
+}
+
+// rank chooses the coordinators among the storing nodes. Portable nodes come last, unless a live node ranks all
+// alike. Its heartbeats would then miss the active coordinator, or it would take itself for that.
+func (cl *cluster) rank(storing []peer.ID) {
+	last := cl.portables
+	if slices.ContainsFunc(cl.live, func(n Node) bool { return n.RanksAlike && !n.Guest }) {
+		last = nil
+	}
+	if slices.Equal(storing, cl.storing) && maps.Equal(last, cl.ranksLast) {
+		return // ranking hashes every member, and the view is set every second
+	}
+	cl.storing = storing
+	cl.ranksLast = last
+	cl.byRank = last.Stewards(cl.plan.Job, cl.plan.Manifest.Copies, storing)
 }
 
 // departed returns up to maxGone distinct nodes from the lists that are not alive.
@@ -94,8 +115,21 @@ func (cl *cluster) isLive(c protocol.Chosen) bool {
 	return live && n.Boot == c.Boot
 }
 
-// capable returns the live nodes that can run a stage's tasks.
+// holds reports whether a stage's tasks must not start while the job is held. Those of a plain dataflow are
+// harmless to repeat, and an at-most-once task cannot be repeated.
+func (cl *cluster) holds(stage int) bool {
+	m := cl.plan.Manifest
+	if cl.held.text == "" || len(m.Stages[stage].Steps) == 0 || m.Policy.Once {
+		return false
+	}
+	return m.Kind() != protocol.KindDataflow || m.Items > 0
+}
+
+// capable returns the live nodes that can run a stage's tasks now.
 func (cl *cluster) capable(stage int) []Node {
+	if cl.holds(stage) {
+		return nil
+	}
 	needs := NeedsOf(cl.plan.Manifest, stage)
 	var out []Node
 	for _, n := range cl.live {
@@ -114,6 +148,9 @@ func (cl *cluster) capable(stage int) []Node {
 
 // whyNoNode explains why no live node can run a stage.
 func (cl *cluster) whyNoNode(stage int) string {
+	if cl.holds(stage) {
+		return cl.held.text
+	}
 	if why := member.WhyPaused(cl.live, cl.plan.Manifest, stage); why != "" {
 		return why
 	}

@@ -49,6 +49,8 @@ type Steward struct {
 	space    *spaceWait
 	shell    *shellRun
 	once     *onceState
+	rivals   *rivals
+	absence  *absence
 
 	// These parts decide. Each uses only parts that are listed before it.
 	router     *router
@@ -83,6 +85,8 @@ func NewSteward(plan *Plan, self peer.ID, rng *rand.Rand) *Steward {
 	s.space = newSpaceWait(plan, s.backoffs)
 	s.shell = &shellRun{plan: plan, claims: s.claims}
 	s.once = newOnceState(plan, s.cluster, s.shell)
+	s.rivals = &rivals{plan: plan, history: s.history, claims: s.claims}
+	s.absence = &absence{plan: plan, role: &s.role, cluster: s.cluster}
 	s.router = &router{
 		plan: plan, self: self, took: s.took, cluster: s.cluster, backoffs: s.backoffs, claims: s.claims,
 		space: s.space, traffic: newTraffic(plan.Manifest),
@@ -138,10 +142,13 @@ func (s *Steward) SetNodes(now time.Time, nodes []Node) []Effect {
 	return s.claims.nodesChanged(now, nodes, change)
 }
 
-// Involved returns the nodes that hold or have finished tasks of the job. They must be told how it
-// ended, so that they can forget it.
+// Involved returns the nodes that hold or have finished tasks of the job, or have reopened it. They must be
+// told how it ended, so that they can forget it.
 func (s *Steward) Involved() []peer.ID {
 	workers := slices.Sorted(maps.Keys(s.plan.Ledger.workers()))
+	for _, f := range s.plan.Ledger.facts.job[protocol.Reopened] {
+		workers = lists.AppendNew(workers, f.open.By)
+	}
 	return lists.AppendNew(workers, s.claims.holders()...)
 }
 
@@ -177,6 +184,7 @@ func (s *Steward) Received(now time.Time, r *protocol.Receipt) []Effect {
 	s.took[r.Task.Stage].add(r.Took)
 	s.backoffs.delivered(r.Worker)
 	s.space.progressed()
+	s.rivals.received(r)
 	if !s.role.acting {
 		return nil
 	}

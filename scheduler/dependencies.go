@@ -66,6 +66,19 @@ func (d *Dependencies) Observe(job protocol.CID, st *protocol.JobState) {
 	}
 }
 
+// mayStillHold reports whether this node has seen every dependency succeed, or has watched them and seen none
+// fail.
+func (d *Dependencies) mayStillHold() bool {
+	return len(d.pending) == 0 || d.waiting != nil && d.failure == ""
+}
+
+// forget drops what was observed of the pending jobs, whose outcomes may have changed.
+func (d *Dependencies) forget() {
+	d.waiting = nil
+	d.unknown = nil
+	d.failure = ""
+}
+
 // failureOf says how a job has ended without success, or returns "".
 func failureOf(st *protocol.JobState) string {
 	switch {

@@ -28,10 +28,11 @@ const (
 // facts holds a job's signed statements: those about the whole job, about failed runs, and about
 // lost results.
 type facts struct {
-	job    map[protocol.FactKind][]statement // sorted with byRootAndTime
+	job    map[protocol.FactKind][]statement // sorted with orderOf
 	runs   map[protocol.Key][]statement      // failed runs, sorted with byWeight
 	losses map[protocol.Key]statement        // the highest round of each task
 	failed int                               // the number of failed runs
+	epoch  int                               // the highest of any end or Reopened fact
 }
 
 type statement struct {
@@ -70,6 +71,23 @@ func byRootAndTime(a, b statement) int {
 	return cmp.Or(cmp.Compare(a.open.Root, b.open.Root), len(metBy(b.open))-len(metBy(a.open)), a.open.At.Compare(b.open.At), byID(a, b))
 }
 
+// orderOf returns how many facts of a kind a ledger keeps, and their order. The first is the one in effect.
+func orderOf(kind protocol.FactKind) (limit int, order func(a, b statement) int) {
+	switch kind {
+	case protocol.Final:
+		return maxFactsOfKind, byMerit
+	case protocol.Failed, protocol.Reopened:
+		return maxFactsOfKind, byEpoch
+	case protocol.Interrupted:
+		return maxInterruptions, func(a, b statement) int { return byRootAndTime(b, a) }
+	case protocol.Pruned:
+		return 1, byProgress
+	case protocol.Assigned:
+		return 1, byRound
+	}
+	return maxFactsOfKind, byRootAndTime
+}
+
 // add adds a fact and reports whether it is new and was kept.
 func (f *facts) add(signed protocol.Signed, open *protocol.Fact) bool {
 	s := statement{factID(signed), signed, open}
@@ -82,15 +100,12 @@ func (f *facts) add(signed protocol.Signed, open *protocol.Fact) bool {
 		return true
 	}
 	if open.Run == nil {
-		limit, order := maxFactsOfKind, byRootAndTime
-		if open.Cut != nil {
-			limit, order = maxInterruptions, func(a, b statement) int { return byRootAndTime(b, a) }
-		}
-		if open.Past != nil {
-			limit, order = 1, byProgress
-		}
+		limit, order := orderOf(open.Kind)
 		list, added := insertBounded(f.job[open.Kind], s, limit, order)
 		f.job[open.Kind] = list
+		if added && (open.Kind == protocol.Reopened || open.Verdict != nil) {
+			f.epoch = max(f.epoch, open.Epoch)
+		}
 		return added
 	}
 	k := open.Run.Task

@@ -10,8 +10,8 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// Of several Final facts, the one with the lowest root counts. In a provenance job, the results of the
-// tasks must then lead to that root too, because repair and the users of single tasks rely on them.
+// Of several Final facts, the first in the order byMerit counts. In a provenance job, the results of the
+// tasks must then lead to its root too, because repair and the users of single tasks rely on them.
 // The lowest CIDs do not: after a partition they are a mixture of both sides.
 //
 // A node whose plan has reached the final root knows the right results. When other receipts displace
@@ -39,6 +39,7 @@ func (s *seal) changed(k protocol.Key, was protocol.CID) {
 func (p *Plan) updateSeal() {
 	switch f := p.Ledger.Fact(protocol.Final); {
 	case f == nil || p.Manifest.Mode == protocol.Strict:
+		p.seal = seal{}
 	case f.Root == p.lastResult():
 		p.seal = seal{root: f.Root}
 	case f.Root != p.seal.root:
@@ -66,7 +67,7 @@ func (p *Plan) Uphold() []protocol.Fact {
 			}
 		}
 		if possible { // otherwise an earlier task must be restored first
-			out = append(out, protocol.Fact{Job: p.Job, Kind: protocol.Lost, Loss: loss})
+			out = append(out, p.lossFact(loss))
 		}
 	}
 	return out
@@ -75,7 +76,7 @@ func (p *Plan) Uphold() []protocol.Fact {
 // rivalRoots reports whether the job was declared final with different roots.
 func (p *Plan) rivalRoots() bool {
 	finals := p.Ledger.facts.job[protocol.Final]
-	return len(finals) > 1 && finals[0].open.Root != finals[len(finals)-1].open.Root
+	return slices.ContainsFunc(finals, func(s statement) bool { return s.open.Root != finals[0].open.Root })
 }
 
 // Ending is one node's view of an ended job, for anti-entropy.
@@ -108,8 +109,11 @@ func (e Ending) Version() protocol.Digest {
 		switch kind {
 		case protocol.Started, protocol.Committed, protocol.Cleared, protocol.Sampled, protocol.Interrupted, protocol.Pruned:
 			continue // they do not affect how it has ended, and workers often lack them
+		case protocol.Reopened, protocol.Assigned:
+			continue // an end that is in effect has the latest epoch itself
 		}
-		for _, f := range e.plan.Ledger.facts.job[kind] {
+		sameInAllReleases := slices.SortedFunc(slices.Values(e.plan.Ledger.facts.job[kind]), byRootAndTime)
+		for _, f := range sameInAllReleases {
 			b = append(b, f.id[:]...)
 		}
 	}

@@ -214,16 +214,19 @@ func (g *gang) offerSeat(now time.Time, to peer.ID, terms seatTerms, attempt uin
 }
 
 // chooseReady returns the nodes of an attempt by rank, or nil if too few are ready. It prefers those on
-// which the task has not failed. The machine that submitted the job is often a laptop, and comes last.
+// which the task has not failed. Portable nodes come last, and before them the machine that submitted the job,
+// which is often a laptop too.
 func (g *gang) chooseReady(now time.Time, nodes []Node) []Node {
 	ready := slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return !g.places.at[n.ID].Ready })
 	if len(ready) < g.ranks() {
 		return nil
 	}
-	failed := g.plan.failedOn(g.task)
+	failed, stationary := g.plan.failedOn(g.task), slices.DeleteFunc(slices.Clone(ready), func(n Node) bool { return n.Portable })
 	drawback := func(n Node) int {
 		switch {
 		case failed[n.ID]:
+			return 3
+		case g.plan.prefersStationary(n, stationary):
 			return 2
 		case n.ID == g.plan.Manifest.Submitter:
 			return 1

@@ -29,9 +29,14 @@ type judge struct {
 // conclude returns the effects that fail the job with a message.
 func (p *Plan) conclude(text string) []Effect { return []Effect{Conclude{Job: p.Job, Text: text}} }
 
+// concludeFirmly is like conclude for a reason that no run can void.
+func (p *Plan) concludeFirmly(text string) []Effect {
+	return []Effect{Conclude{Job: p.Job, Text: text, Firm: true}}
+}
+
 // missedDeadline returns the effects that fail an overdue job.
 func (j *judge) missedDeadline() []Effect {
-	return j.plan.conclude("the job did not end by its deadline, " + j.plan.Manifest.RunUntil.Format(time.RFC3339))
+	return j.plan.concludeFirmly("the job did not end by its deadline, " + j.plan.Manifest.RunUntil.Format(time.RFC3339))
 }
 
 // failure returns the effects that fail the job, if one of its tasks cannot have a result.
@@ -46,10 +51,12 @@ func (j *judge) failure(now time.Time) []Effect {
 		return j.plan.conclude(text)
 	}
 	for _, k := range j.plan.Ledger.facts.failedTasks() {
-		if r, _ := j.plan.Result(k); r == "" {
-			if failure := j.verdict(k); failure != nil {
-				return []Effect{j.plan.failedBy(k, failure)}
-			}
+		mayStillSucceed := j.plan.Ledger.merges && j.claims.primary.of[k].running
+		if j.plan.isDone(k) || mayStillSucceed {
+			continue
+		}
+		if failure := j.verdict(k); failure != nil {
+			return []Effect{j.plan.failedBy(k, failure)}
 		}
 	}
 	return nil
@@ -137,7 +144,7 @@ func (j *judge) endStopped(now time.Time) []Effect {
 	if why := j.plan.Ledger.Fact(protocol.Stopped).Text; why != "" {
 		text += ": " + why
 	}
-	return j.plan.conclude(text)
+	return j.plan.concludeFirmly(text)
 }
 
 // failedBy returns the effect that fails the job because of a failed run of task k.

@@ -9,7 +9,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/scheduler/internal/lists"
 )
 
 // maxReceiptsPerTask bounds the receipts that a hostile member can make other nodes store.
@@ -30,6 +29,7 @@ type Ledger struct {
 	// may keep asking for tasks that it was sent, which must not starve the others.
 	resume     [2]protocol.Key
 	overflowed bool
+	merges     bool // see protocol.Manifest.Merges
 
 	// decided is nil unless the job is verified. One receipt then does not finish a task, so only the
 	// plan knows whether a task lacks any.
@@ -163,10 +163,10 @@ func (l *Ledger) AddFact(signed protocol.Signed, open *protocol.Fact) bool {
 	return open.Job == l.job && !l.Past().Supersedes(open) && l.facts.add(signed, open)
 }
 
-// Fact returns a fact of the given kind, or nil. It prefers the lowest root, then the earliest
-// time.
+// Fact returns the fact of the given kind that is in effect, or nil. Among equals it prefers the lowest root,
+// then the earliest time.
 func (l *Ledger) Fact(kind protocol.FactKind) *protocol.Fact {
-	if list := l.facts.job[kind]; len(list) > 0 {
+	if list := l.facts.job[kind]; len(list) > 0 && !l.IsVoid(list[0].open) {
 		return list[0].open
 	}
 	return nil
@@ -186,119 +186,6 @@ func (l *Ledger) Failures(k protocol.Key) []*protocol.Fact {
 	var out []*protocol.Fact
 	for _, s := range l.facts.runs[k] {
 		out = append(out, s.open)
-	}
-	return out
-}
-
-// Announce returns a summary of the ledger for another node to compare with its own. With want, it
-// requests the receipts that are missing here. With reply, it requests the other node's summary.
-func (l *Ledger) Announce(want, reply bool) *protocol.Announce {
-	a := &protocol.Announce{Job: l.job, Have: make([][]byte, len(l.tasks.tasks)), Want: want, Reply: reply}
-	for s, tasks := range l.tasks.tasks {
-		a.Have[s] = make([]byte, (tasks+7)/8)
-	}
-	l.tasks.each(func(k protocol.Key, r *record) {
-		if len(r.receipts) > 0 && !(want && l.wants(k)) {
-			a.Have[k.Stage][k.Index/8] |= 1 << (k.Index % 8)
-		}
-	})
-	for _, s := range l.facts.all() {
-		if s.open.Kind.Extension() {
-			a.Extensions = append(a.Extensions, s.id)
-		} else {
-			a.Facts = append(a.Facts, s.id)
-		}
-	}
-	return a
-}
-
-// wants reports whether task k lacks receipts.
-func (l *Ledger) wants(k protocol.Key) bool {
-	if l.decided != nil {
-		return !l.decided(k)
-	}
-	return len(l.tasks.get(k).receipts) == 0 && !l.pruned(k)
-}
-
-// announced reports whether the announcer has a receipt for task k.
-func announced(a *protocol.Announce, k protocol.Key) bool {
-	return k.Stage < len(a.Have) && hasBit(a.Have[k.Stage], k.Index)
-}
-
-// hasBit reports whether a bitmap of a stage's tasks lists task i.
-func hasBit(bits []byte, i int) bool { return i/8 < len(bits) && bits[i/8]&(1<<(i%8)) != 0 }
-
-// maxCatchUp bounds the receipts sent in reply to one announcement. The next one fetches more.
-const maxCatchUp = 64 * protocol.MaxReceiptBatch
-
-// LackedBy returns the receipts and facts that the announcer wants and lacks. The messages have no
-// number, and are not acknowledged.
-func (l *Ledger) LackedBy(a *protocol.Announce) []*protocol.Done {
-	var lacked, varying []protocol.Key
-	l.tasks.each(func(k protocol.Key, r *record) {
-		switch {
-		case !a.Want || len(r.receipts) == 0:
-		case !announced(a, k):
-			lacked = append(lacked, k)
-		case r.varies(): // the announcer may have a receipt that does not count
-			varying = append(varying, k)
-		}
-	})
-	var receipts []protocol.SignedReceipt
-	var facts []protocol.Signed
-	for i, keys := range [][]protocol.Key{lacked, varying} {
-		at, _ := slices.BinarySearchFunc(keys, l.resume[i], protocol.Key.Compare)
-		for _, k := range slices.Concat(keys[at:], keys[:at]) {
-			if len(receipts) >= maxCatchUp {
-				l.resume[i] = k
-				break
-			}
-			entries := l.tasks.at(k).receipts
-			if l.decided == nil && !l.tasks.at(k).varies() { // otherwise the announcer needs all to decide
-				entries = entries[:1]
-			} else if loss, known := l.facts.losses[k]; known {
-				facts = append(facts, loss.signed)
-			}
-			for _, e := range entries {
-				receipts = append(receipts, e.signed)
-			}
-		}
-	}
-	has := make(map[protocol.Digest]bool, len(a.Facts))
-	for _, id := range slices.Concat(a.Facts, a.Extensions) {
-		has[id] = true
-	}
-	for _, s := range l.facts.all() {
-		if !has[s.id] {
-			facts = append(facts, s.signed)
-		}
-	}
-	return Batches(l.job, receipts, facts)
-}
-
-// Lacks reports whether the announcer holds something that this ledger does not.
-func (l *Ledger) Lacks(a *protocol.Announce) bool {
-	for s, bits := range lists.First(len(l.tasks.tasks), a.Have) {
-		for i := range min(l.tasks.tasks[s], 8*len(bits)) {
-			if hasBit(bits, i) && l.wants(protocol.Key{Stage: s, Index: i}) {
-				return true
-			}
-		}
-	}
-	has := map[protocol.Digest]bool{}
-	for _, s := range l.facts.all() {
-		has[s.id] = true
-	}
-	return slices.ContainsFunc(slices.Concat(a.Facts, a.Extensions), func(id protocol.Digest) bool { return !has[id] })
-}
-
-// Batches splits receipts and facts into messages of bounded size.
-func Batches(job protocol.CID, receipts []protocol.SignedReceipt, facts []protocol.Signed) []*protocol.Done {
-	var out []*protocol.Done
-	for len(receipts) > 0 || len(facts) > 0 {
-		d := &protocol.Done{Job: job, Receipts: lists.First(protocol.MaxReceiptBatch, receipts), Facts: lists.First(protocol.MaxReceiptBatch, facts)}
-		receipts, facts = receipts[len(d.Receipts):], facts[len(d.Facts):]
-		out = append(out, d)
 	}
 	return out
 }

@@ -32,9 +32,14 @@ func (p *Plan) Checked(k protocol.Key, result protocol.CID, held bool) []Effect 
 	p.Lose(k)
 	out := []Effect{Noted{Job: p.Job, What: "result lost, to be computed again", Task: k}}
 	if loss := p.Ledger.nextLoss(k, result); loss != nil && p.Manifest.Mode != protocol.Strict {
-		out = append(out, Record{Fact: protocol.Fact{Job: p.Job, Kind: protocol.Lost, Loss: loss}})
+		out = append(out, Record{Fact: p.lossFact(loss)})
 	}
 	return out
+}
+
+// lossFact returns the fact that states a loss for the current epoch.
+func (p *Plan) lossFact(loss *protocol.Loss) protocol.Fact {
+	return protocol.Fact{Job: p.Job, Kind: protocol.Lost, Loss: loss, Epoch: p.Ledger.facts.epoch}
 }
 
 // id identifies a receipt among those of its task.
@@ -51,10 +56,18 @@ func (l *Ledger) nextLoss(k protocol.Key, result protocol.CID) *protocol.Loss {
 	if len(next.Receipts) == 0 {
 		return nil
 	}
-	if last, known := l.facts.losses[k]; known {
-		next.Receipts = lists.First(protocol.MaxLostReceipts, append(next.Receipts, last.open.Loss.Receipts...))
-	}
+	next.Receipts = lists.First(protocol.MaxLostReceipts, append(next.Receipts, l.lostReceipts(k)...))
 	return next
+}
+
+// lostReceipts returns the receipts of task k that are recorded as lost, the latest loss first. A new epoch
+// voids all losses, because their holders may only have been on the other side of a partition.
+func (l *Ledger) lostReceipts(k protocol.Key) []protocol.Digest {
+	last, known := l.facts.losses[k]
+	if !known || last.open.Epoch < l.facts.epoch {
+		return nil
+	}
+	return last.open.Loss.Receipts
 }
 
 // lossRound returns the round of the last loss of task k, or 0.
@@ -68,15 +81,16 @@ func (l *Ledger) lossRound(k protocol.Key) int {
 // lostRank returns 0 for a receipt whose result is not recorded as lost. Otherwise it returns a
 // number that is higher for earlier losses.
 func (l *Ledger) lostRank(e entry) int {
-	last, known := l.facts.losses[e.open.Task]
-	if !known {
+	lost := l.lostReceipts(e.open.Task)
+	if len(lost) == 0 {
 		return 0
 	}
-	return 1 + slices.Index(last.open.Loss.Receipts, e.id())
+	return 1 + slices.Index(lost, e.id())
 }
 
 // preference returns the order in which the receipts of task k count in a provenance job: those
-// with the current inputs first, then those whose result is not lost, then the lowest result.
+// with the current inputs first, then those whose result is not lost, then the better run if the job merges,
+// then the lowest result.
 func (p *Plan) preference(k protocol.Key) func(a, b entry) int {
 	digest, _ := p.InputsDigest(k)
 	stale := func(e entry) int {
@@ -86,6 +100,11 @@ func (p *Plan) preference(k protocol.Key) func(a, b entry) int {
 		return 1
 	}
 	return func(a, b entry) int {
-		return cmp.Or(stale(a)-stale(b), p.Ledger.lostRank(a)-p.Ledger.lostRank(b), cmp.Compare(a.open.Result, b.open.Result))
+		return cmp.Or(
+			stale(a)-stale(b),
+			p.Ledger.lostRank(a)-p.Ledger.lostRank(b),
+			p.merger.compare(a, b),
+			cmp.Compare(a.open.Result, b.open.Result),
+		)
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 // Plan derives from a manifest and a ledger which tasks are done, which may run next, and the job's
 // root. If a task has several results, the lowest CID that is not lost counts, or the majority's if
-// the job is declared deterministic. A receipt counts only if its inputs are the results that count
+// the job is declared deterministic, or the better run's if it merges. A receipt counts only if its inputs are the results that count
 // for its dependencies. Every node with the same ledger therefore derives the same root, in whatever
 // order its records arrived.
 type Plan struct {
@@ -29,10 +29,11 @@ type Plan struct {
 	failedCommands int  // in the results that count
 	ambiguous      bool // a task of a provenance job produced different results
 
-	votes voteCounter
-	seal  seal
-	runs  timetable
-	stats runStats
+	votes  voteCounter
+	merger merger
+	seal   seal
+	runs   timetable
+	stats  runStats
 }
 
 type task struct {
@@ -51,6 +52,8 @@ func NewPlan(job protocol.CID, m *protocol.Manifest) *Plan {
 	}
 	p.runs = timetable{starts: m.Schedule.Starts(), open: noRun}
 	p.votes = newVoteCounter(m, p.Ledger)
+	p.Ledger.merges = m.Merges()
+	p.merger = merger{grades: p.Ledger.merges}
 	if m.Policy.Verifies() {
 		p.Ledger.decided = p.isDone
 	}
@@ -108,6 +111,7 @@ func (p *Plan) AddFact(signed protocol.Signed, open *protocol.Fact) bool {
 	if open.Loss != nil {
 		p.derive(open.Loss.Task)
 	}
+	p.followEnd(open.Kind)
 	p.updateSeal()
 	return true
 }
@@ -192,10 +196,15 @@ func (p *Plan) counted(k protocol.Key) (result protocol.CID, size int64) {
 	result, size, others := p.votes.lowest(k, counts)
 	if others {
 		p.ambiguous = true
-		best := slices.MinFunc(receipts, p.preference(k)).open
-		return best.Result, best.Size
 	}
-	return result, size
+	if result == "" || !others && len(p.merger.voided) == 0 {
+		return result, size
+	}
+	best := slices.MinFunc(receipts, p.preference(k))
+	if p.merger.ignores(best) {
+		return "", 0
+	}
+	return best.open.Result, best.open.Size
 }
 
 // dependencies returns the tasks that task k reads, in order.

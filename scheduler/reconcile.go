@@ -16,26 +16,32 @@ const (
 	// doubles up to maxCompareBackoff.
 	minCompareBackoff = time.Second
 	maxCompareBackoff = 30 * time.Minute
+	// recheckAfter is how long after a node has joined the ends that it may have voided are compared again.
+	recheckAfter = 15 * time.Second
 	// maxRanked bounds the jobs whose coordinators one call of Due computes. Each hashes all members.
 	maxRanked = 1024
 )
 
 // Reconciler schedules anti-entropy for ended jobs. A node compares its version of a job with each of
 // the job's coordinators until they agree. It compares again only when its version changes or a node
-// becomes a coordinator, so jobs cost nothing while neither happens.
+// becomes a coordinator, so jobs cost nothing while neither happens. An end that a returning node may void is
+// also compared once after each return.
 type Reconciler struct {
-	self     peer.ID
-	members  []peer.ID
-	jobs     map[protocol.CID]*endedJob
-	unranked []protocol.CID        // the jobs whose coordinators may have changed
-	pending  map[protocol.CID]bool // the jobs that may have a comparison left
-	soonest  time.Time             // no comparison is due before then
+	self      peer.ID
+	members   []peer.ID
+	portables Portables // those that rank last
+	joined    bool      // a node has joined since the last call of Due
+	jobs      map[protocol.CID]*endedJob
+	unranked  []protocol.CID        // the jobs whose coordinators may have changed
+	pending   map[protocol.CID]bool // the jobs that may have a comparison left
+	soonest   time.Time             // no comparison is due before then
 }
 
 type endedJob struct {
 	version  protocol.Digest
 	copies   int
 	unranked bool
+	voidable bool
 	peers    []comparison // one for each other coordinator
 }
 
@@ -65,6 +71,13 @@ func (r *Reconciler) Set(job protocol.CID, copies int, version protocol.Digest) 
 	r.rankLater(job)
 }
 
+// SetVoidable records whether the version that was set for a job may become void; see protocol.Fact.Voidable.
+func (r *Reconciler) SetVoidable(job protocol.CID, voidable bool) {
+	if j := r.jobs[job]; j != nil {
+		j.voidable = voidable
+	}
+}
+
 // Version returns the version that was set for a job.
 func (r *Reconciler) Version(job protocol.CID) (version protocol.Digest, known bool) {
 	if j := r.jobs[job]; j != nil {
@@ -84,7 +97,36 @@ func (r *Reconciler) SetMembers(ids []peer.ID) {
 	if ids = slices.Sorted(slices.Values(ids)); slices.Equal(ids, r.members) {
 		return
 	}
+	if len(lists.Without(ids, r.members...)) > 0 {
+		r.joined = true
+	}
 	r.members = ids
+	r.rankAllLater()
+}
+
+// SetPortables sets the nodes that rank last as coordinators.
+func (r *Reconciler) SetPortables(p Portables) {
+	if !maps.Equal(p, r.portables) {
+		r.portables = p
+		r.rankAllLater()
+	}
+}
+
+// recheck makes the voidable ends due again, a while after a node has joined.
+func (r *Reconciler) recheck(now time.Time) {
+	for job, j := range r.jobs {
+		if !j.voidable {
+			continue
+		}
+		for i := range j.peers {
+			j.peers[i] = comparison{with: j.peers[i].with, next: now.Add(recheckAfter)}
+		}
+		r.pending[job] = true
+		r.soonest = time.Time{}
+	}
+}
+
+func (r *Reconciler) rankAllLater() {
 	for _, job := range slices.Sorted(maps.Keys(r.jobs)) {
 		r.rankLater(job)
 	}
@@ -101,7 +143,7 @@ func (r *Reconciler) rankLater(job protocol.CID) {
 func (r *Reconciler) rank(job protocol.CID, j *endedJob) {
 	before := j.peers
 	j.unranked, j.peers = false, nil
-	for _, id := range Stewards(job, j.copies, r.members) {
+	for _, id := range r.portables.Stewards(job, j.copies, r.members) {
 		if at := slices.IndexFunc(before, func(c comparison) bool { return c.with == id }); at >= 0 {
 			j.peers = append(j.peers, before[at])
 		} else if id != r.self {
@@ -114,6 +156,10 @@ func (r *Reconciler) rank(job protocol.CID, j *endedJob) {
 // Due returns the versions to compare now, by peer. Each is returned again later, unless the caller
 // passes it to Agreed.
 func (r *Reconciler) Due(now time.Time) map[peer.ID][]protocol.JobVersion {
+	if r.joined {
+		r.joined = false
+		r.recheck(now)
+	}
 	batch := lists.First(maxRanked, r.unranked)
 	r.unranked = r.unranked[len(batch):]
 	for _, job := range batch {

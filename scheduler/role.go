@@ -52,15 +52,29 @@ func (r *role) hasTurn(now time.Time) bool {
 		return false
 	}
 	for _, id := range r.coordinators[:rank] {
-		last := r.heard[id]
-		if last.Before(r.ranked) {
-			last = r.ranked
-		}
-		if now.Sub(last) < protocol.RankWait {
+		if r.silence(now, id) < protocol.RankWait {
 			return false
 		}
 	}
 	return true
+}
+
+// silence returns how long another coordinator has owed this one a heartbeat. It is 0 for any other node.
+func (r *role) silence(now time.Time, id peer.ID) time.Duration {
+	if !slices.Contains(r.coordinators, id) || !slices.Contains(r.coordinators, r.node) {
+		return 0
+	}
+	return min(now.Sub(r.heard[id]), now.Sub(r.ranked))
+}
+
+// heardSince reports whether another coordinator has sent a heartbeat since the given time.
+func (r *role) heardSince(at time.Time) bool {
+	for id, last := range r.heard {
+		if id != r.node && last.After(at) {
+			return true
+		}
+	}
+	return false
 }
 
 // takeOver makes this node active. It collects claims until the given time.
@@ -121,6 +135,7 @@ func (s *Steward) stepDown(now time.Time, why string) []Effect {
 // they reconnect. The coordinator therefore stays passive for a moment, and then takes over like a
 // new one, by first asking what it has missed.
 func (s *Steward) Woke(now time.Time) []Effect {
+	s.SetAwake(now)
 	if len(s.role.coordinators) < 2 {
 		return nil // no other node has coordinated the job
 	}

@@ -98,7 +98,7 @@ func (sv *supervisor) stopUntracked(now time.Time, node peer.ID, r protocol.Repl
 func (sv *supervisor) outcome(now time.Time) []Effect {
 	if sv.clock.overdue(now) {
 		deadline := sv.plan.Manifest.RunUntil.Format(time.RFC3339)
-		return sv.plan.conclude("the service expired at " + deadline + "; start it again with meshnode job retry")
+		return sv.plan.concludeFirmly("the service expired at " + deadline + "; start it again with meshnode job retry")
 	}
 	return sv.judge.failure(now)
 }

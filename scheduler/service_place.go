@@ -21,7 +21,7 @@ const (
 )
 
 // spreader is the placer of a service. It offers a replica to the nodes that are not known to be full, among them to
-// those where replicas do not keep failing, and then to those with the fewest replicas.
+// those where replicas do not keep failing, then to stationary ones, and then to those with the fewest replicas.
 //
 // Invariant: at most one offer is open, with one task, so each choice knows the outcome of the last.
 type spreader struct {
@@ -111,10 +111,12 @@ func (p *spreader) bestNodes(now time.Time) []Node {
 	if len(nodes) == 0 {
 		return nil
 	}
+	withRoom := p.withRoom(now, nodes)
 	order := func(x, y Node) int {
 		return cmp.Or(
 			lists.TrueFirst(!p.isFull(x.ID), !p.isFull(y.ID)),
 			lists.TrueFirst(!p.restarts.isSuspect(now, x.ID), !p.restarts.isSuspect(now, y.ID)),
+			lists.TrueFirst(!a.plan.prefersStationary(x, withRoom), !a.plan.prefersStationary(y, withRoom)),
 			cmp.Compare(p.counts[x.ID], p.counts[y.ID]),
 		)
 	}
@@ -128,9 +130,16 @@ func (p *spreader) emptierNodes(now time.Time) []Node {
 	for _, n := range p.counts {
 		most = max(most, n)
 	}
-	return slices.DeleteFunc(p.auction.cluster.capable(0), func(n Node) bool {
-		return p.counts[n.ID]+2 > most || p.restarts.isSuspect(now, n.ID)
+	nodes := p.auction.cluster.capable(0)
+	withRoom := p.withRoom(now, nodes)
+	return slices.DeleteFunc(nodes, func(n Node) bool {
+		return p.counts[n.ID]+2 > most || p.restarts.isSuspect(now, n.ID) || p.auction.plan.prefersStationary(n, withRoom)
 	})
+}
+
+// withRoom returns those of some nodes that are not known to be full, and where replicas do not keep failing.
+func (p *spreader) withRoom(now time.Time, nodes []Node) []Node {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return p.isFull(n.ID) || p.restarts.isSuspect(now, n.ID) })
 }
 
 // isFull reports whether a node has answered the last offer by saying that it has no room.

@@ -70,8 +70,10 @@ func (p *Plan) State() protocol.JobState {
 	if st.Root.Defined() {
 		st.State = protocol.StateProvisional
 	}
+	p.describeMerge(&st)
 	end := p.Ended()
 	if end == nil {
+		st.TakenOver = p.takenOver()
 		return st
 	}
 	st.Finished, st.Error = end.At, end.Text
@@ -153,6 +155,7 @@ func (s *Steward) describeOpen(now time.Time, st *protocol.JobState) {
 	st.Running, st.Queued = s.claims.held()
 	why := s.whyIdle(now)
 	st.Waiting, st.Cause = why.text, why.cause
+	s.describeSilence(now, st)
 	st.Place = s.placer.backlog().place
 
 	var nodes []peer.ID
@@ -176,10 +179,7 @@ func (p *Plan) Runs() []protocol.TaskRun {
 	var out []protocol.TaskRun
 	for _, s := range slices.Backward(p.Ledger.facts.job[protocol.Interrupted]) {
 		if f := s.open; f.Cut.Task.Stage < len(p.Manifest.Stages) {
-			stage := p.Manifest.Stages[f.Cut.Task.Stage].Name
-			out = append(out, protocol.TaskRun{
-				Task: f.Cut.Task, Stage: stage, Worker: f.By, Took: f.Cut.Took, Log: f.Cut.Log, Interrupted: f.Text, Stopped: f.Cut.Report,
-			})
+			out = append(out, p.interruptedRun(f))
 		}
 	}
 	p.Ledger.tasks.each(func(k protocol.Key, t *record) {
@@ -201,6 +201,20 @@ func (p *Plan) Runs() []protocol.TaskRun {
 	}
 	slices.SortStableFunc(out, func(a, b protocol.TaskRun) int { return a.Task.Compare(b.Task) })
 	return out
+}
+
+// interruptedRun describes the run that an Interrupted fact records.
+func (p *Plan) interruptedRun(f *protocol.Fact) protocol.TaskRun {
+	run := protocol.TaskRun{
+		Task: f.Cut.Task, Stage: p.Manifest.Stages[f.Cut.Task.Stage].Name, Worker: f.By, Took: f.Cut.Took, Log: f.Cut.Log,
+		Interrupted: f.Text, Superseded: f.Cut.Superseded,
+	}
+	if f.Cut.Superseded {
+		run.Left = f.Cut.Report
+	} else {
+		run.Stopped = f.Cut.Report
+	}
+	return run
 }
 
 // runOf describes the run that a receipt records.

@@ -75,7 +75,20 @@ func (sel *selector) candidates(now time.Time, k protocol.Key, capable []Node) [
 	default:
 		open = nearFirst(open, sel.router.near(k), protocol.OfferFanout/2)
 	}
-	return lists.First(protocol.OfferFanout, open)
+	return lists.First(protocol.OfferFanout, sel.stationaryFirst(open, held))
+}
+
+// stationaryFirst moves the portable nodes to the end that would leave the job's scripts to one of the others,
+// going by their reported loads.
+func (sel *selector) stationaryFirst(nodes []Node, held map[peer.ID]int) []Node {
+	if len(sel.cluster.portables) == 0 {
+		return nodes
+	}
+	withRoom := slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return max(n.Load, held[n.ID]) >= n.Slots })
+	slices.SortStableFunc(nodes, func(a, b Node) int {
+		return lists.TrueFirst(!sel.plan.prefersStationary(a, withRoom), !sel.plan.prefersStationary(b, withRoom))
+	})
+	return nodes
 }
 
 // failedOn returns the nodes that task k should avoid, because it has failed there.
@@ -109,6 +122,9 @@ func (sel *selector) runLocally(k protocol.Key, open []Node, held map[peer.ID]in
 	i := slices.IndexFunc(open, func(n Node) bool { return n.ID == sel.self })
 	idleHere := i >= 0 && open[i].Load+held[sel.self] <= 0
 	if !idleHere || strategy != protocol.ByLoad || longestTrip(open) < distantTrip {
+		return nil
+	}
+	if len(stage.Steps) > 0 && sel.plan.prefersStationary(open[i], open) {
 		return nil
 	}
 	if stage.Kind == protocol.ConcatStage || stage.Tasks == 1 && slices.Contains(sel.router.near(k), sel.self) {
@@ -178,6 +194,7 @@ func (sel *selector) roomUnit(stage int) time.Duration {
 // bidder is the state of one bid while tasks are being distributed.
 type bidder struct {
 	id    peer.ID
+	node  Node
 	bid   *protocol.Bid
 	start time.Duration // the delay until its next task would start
 	room  int
@@ -210,7 +227,7 @@ func (sel *selector) bidders(o *offer) []*bidder {
 			missing += float64(in.Bytes)
 		}
 		link, _ := member.Find(sel.cluster.live, who)
-		h := &bidder{id: who, bid: b, start: b.Start + travelTime(missing, rateOf(&link)), room: b.Tasks}
+		h := &bidder{id: who, node: link, bid: b, start: b.Start + travelTime(missing, rateOf(&link)), room: b.Tasks}
 		if sel.plan.Manifest.Policy.Strategy == protocol.ByLocality {
 			h.score = missing * float64(time.Hour) // bytes first, then time
 		}
@@ -225,16 +242,12 @@ func (sel *selector) bidders(o *offer) []*bidder {
 func (sel *selector) choose(bidders []*bidder, estimate time.Duration, guess bool) *bidder {
 	free := func(h *bidder) bool { return h.room > 0 && h.bid.Start == 0 && h.bid.Free.Cores > len(h.ends) }
 	freeOnly := guess && sel.plan.Manifest.Policy.WithDefaults().Strategy == protocol.ByLoad && slices.ContainsFunc(bidders, free)
-	// The machine that submitted detached commands is often a laptop, which may be closed at any time.
-	m := sel.plan.Manifest
-	detachedCommands := !m.Early && (m.RunsCommands() || m.Items > 0)
-	spareSubmitter := detachedCommands && slices.ContainsFunc(bidders, func(h *bidder) bool { return h.id != m.Submitter && free(h) })
+	spared := sel.spared(bidders, free)
 	var best *bidder
 	var least float64
 	for _, h := range bidders {
 		wouldQueue := freeOnly && !free(h)
-		spared := spareSubmitter && h.id == m.Submitter
-		if h.room == 0 || wouldQueue || spared {
+		if h.room == 0 || wouldQueue || spared[h.id] {
 			continue
 		}
 		var score float64
@@ -252,6 +265,31 @@ func (sel *selector) choose(bidders []*bidder, estimate time.Duration, guess boo
 		}
 	}
 	return best
+}
+
+// spared returns the bidders that may be closed at any time, and need not run the next task because others are
+// free. Those are portable nodes for a script. For other detached commands it is the submitter, which is often a
+// laptop. Some free bidder is always left.
+func (sel *selector) spared(bidders []*bidder, free func(*bidder) bool) map[peer.ID]bool {
+	m := sel.plan.Manifest
+	if detachedCommands := !m.Early && (m.RunsCommands() || m.Items > 0); !detachedCommands && !sel.plan.traits.Scripts {
+		return nil
+	}
+	var withRoom []Node
+	for _, h := range bidders {
+		if free(h) {
+			withRoom = append(withRoom, h.node)
+		}
+	}
+
+	spared := map[peer.ID]bool{}
+	for _, h := range bidders {
+		spared[h.id] = sel.plan.prefersStationary(h.node, withRoom)
+	}
+	if slices.ContainsFunc(withRoom, func(n Node) bool { return n.ID != m.Submitter && !spared[n.ID] }) {
+		spared[m.Submitter] = true
+	}
+	return spared
 }
 
 // batchSize returns the number of ready tasks to put in one offer. It is as many as the candidates

@@ -1,18 +1,23 @@
 package scheduler
 
 import (
+	"slices"
 	"time"
 
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/timing"
 )
 
-// Tick makes the decisions that are due, in a fixed order: whether this node is in charge, whether the job has
-// ended, what its dependencies allow, and then what its controller wants to run.
+// Tick makes the decisions that are due, in a fixed order: whether this node is in charge, whether it may
+// speak for absent ones, whether the job has ended, what its dependencies allow, and then what its controller wants to run.
 func (s *Steward) Tick(now time.Time) []Effect {
 	defer s.noteRest(now)
 	s.noteDormancy(now)
 	out := s.updateRole(now)
+	if custody := s.absence.followCustody(now); custody != nil {
+		return append(out, custody...) // recording the fact causes another tick
+	}
+	s.cluster.held = s.absence.hold(now)
 
 	awaitsCommit := !s.plan.Manifest.Early && !s.plan.mayOffer(s.self)
 	if !s.role.inCharge(now) || now.Before(s.wakesUntil) || awaitsCommit {
@@ -33,13 +38,59 @@ func (s *Steward) decide(now time.Time) []Effect {
 		return nil
 	}
 	if effects := s.controller.outcome(now); effects != nil {
-		return effects
+		return s.end(now, effects)
 	}
 
 	started := len(s.claims.primary.of) > 0 || s.plan.Done() > 0
 	out := s.plan.After.record(s.plan.Job, started)
 	out = append(out, s.controller.review(now)...)
-	return append(out, s.proceed(now)...)
+	out = append(out, s.proceed(now)...)
+	if s.cluster.held.text == "" {
+		return out
+	}
+
+	withoutVerdicts := slices.DeleteFunc(slices.Clone(out), isVerdict)
+	if len(withoutVerdicts) < len(out) || s.waiting.text != "" && !s.awaitsOwnTime() {
+		s.waiting = s.cluster.held
+	}
+	return withoutVerdicts
+}
+
+// awaitsOwnTime reports whether the job would wait for its start time even if it were not held.
+func (s *Steward) awaitsOwnTime() bool { return s.waiting.cause == protocol.CauseStartTime }
+
+// isVerdict reports whether an effect records a failure that rests on what this node can see.
+func isVerdict(e Effect) bool {
+	switch e := e.(type) {
+	case Conclude:
+		return !e.Firm
+	case Unknown:
+		return true
+	}
+	return false
+}
+
+// end returns the effects of a controller's outcome, unless they must wait. No verdict is recorded while the job
+// is held. A job that merges also lets its runs finish before it fails, so that a run which is still going
+// afterward proves that the verdict's author did not know of it.
+func (s *Steward) end(now time.Time, outcome []Effect) []Effect {
+	running, queued := s.claims.held()
+	c, fails := outcome[0].(Conclude)
+	switch {
+	case !isVerdict(outcome[0]):
+		return outcome
+	case s.cluster.held.text != "":
+		s.waiting = s.cluster.held
+	case fails && s.plan.Ledger.merges && running+queued > 0:
+		text := "it fails when its running tasks have finished, and no more will start: " + c.Text
+		s.waiting = wait{protocol.Cut(text, protocol.MaxText), protocol.CauseOther}
+	default:
+		return outcome
+	}
+
+	out, _ := s.judge.stopWithdrawn(now)
+	out = append(out, s.placer.giveUp()...)
+	return append(out, s.claims.expire(now)...)
 }
 
 // proceed takes the next step of an open job.
@@ -81,6 +132,7 @@ func (s *Steward) windDown(now time.Time) ([]Effect, wait) {
 func (s *Steward) Begin(now time.Time) []Effect {
 	out := s.updateRole(now)
 	s.role.skipTakeover(now)
+	s.absence.begun = now
 	return append(out, s.Tick(now)...)
 }
 

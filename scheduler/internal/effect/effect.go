@@ -72,6 +72,8 @@ type Conclude struct {
 	Job   protocol.CID
 	Text  string
 	Freed bool // see protocol.Fact
+	// Firm means that the job ends because of its deadline or a user's request. No run can void that.
+	Firm bool
 
 	Cause      protocol.Cause // may be empty
 	ExitStatus int

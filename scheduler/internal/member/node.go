@@ -63,6 +63,15 @@ func Find(nodes []Node, id peer.ID) (Node, bool) {
 	return Node{}, false
 }
 
+// IDs returns the IDs of the nodes.
+func IDs(nodes []Node) []peer.ID {
+	ids := make([]peer.ID, len(nodes))
+	for i := range nodes {
+		ids[i] = nodes[i].ID
+	}
+	return ids
+}
+
 // Can returns the reason that the node cannot run a task with these needs, or "" if it can.
 func (n *Node) Can(needs protocol.Needs) string {
 	_, why := n.obstacle(needs)

@@ -96,6 +96,8 @@ type workItem struct {
 	returned     bool       // it was returned while running, and is no longer claimed
 	leaving      bool       // it was stopped, and is returned when it has ended
 	dropped      bool       // it is no longer wanted, and is not requeued after a recall
+	superseded   bool       // it was dropped in favor of another run
+	woke         time.Time  // when its node last woke from a sleep that let its claim expire
 	yielded      bool       // it runs without slots; see Worker.Yield
 	seat         *seat      // if it is a rank
 	then         []workItem // the rest of its span

@@ -2,7 +2,7 @@
 //
 // [Worker] is the only machine, apart from the [Health] of a replica. Its parts are:
 //
-//   - Bids, and the life of a task: worker.go, span.go, yield.go, drain.go, decline.go, once.go and replica.go.
+//   - Bids, and the life of a task: worker.go, claims.go, span.go, yield.go, drain.go, decline.go, once.go and replica.go.
 //   - The queue of small tasks: queue.go, fair_share.go, spare_slot.go and steal.go.
 //   - The waitlist of scripts and large tasks: waitlist*.go, forecast.go and memory.go.
 //   - The seats of ranks: seats.go and seat_tickets.go.
@@ -416,7 +416,13 @@ func (w *Worker) Drop(job protocol.CID) []effect.Effect {
 
 // Released drops tasks that another node has finished.
 func (w *Worker) Released(r *protocol.Release) []effect.Effect {
-	return w.drop(func(x workItem) bool { return x.job == r.Job && slices.Contains(r.Tasks, x.task) })
+	released := func(x workItem) bool { return x.job == r.Job && slices.Contains(r.Tasks, x.task) }
+	w.eachStarted(func(x *workItem) {
+		if r.Superseded && !x.dropped && released(*x) {
+			x.superseded = true
+		}
+	})
+	return w.drop(released)
 }
 
 func (w *Worker) drop(match func(workItem) bool) []effect.Effect {
@@ -438,38 +444,4 @@ func (w *Worker) Load() (running, queued int) {
 		queued += len(w.running[i].then)
 	}
 	return len(w.running) - w.Yielded(), queued + len(w.queue)
-}
-
-// Claims returns the tasks that this node holds, by job, with the running ones first. Stolen tasks
-// stay claimed for a moment, until the thief's own claim has arrived.
-func (w *Worker) Claims(now time.Time) []protocol.Claim {
-	w.expire(now)
-	byJob := map[protocol.CID]*protocol.Claim{}
-	var out []protocol.Claim
-	note := func(list []workItem, running int) {
-		for _, x := range list {
-			if x.returned || !x.isClaimed() {
-				continue
-			}
-			c := byJob[x.job]
-			if c == nil {
-				c = &protocol.Claim{Job: x.job, Replicas: w.replicasOf(x.job)}
-				byJob[x.job] = c
-			}
-			c.Tasks = append(c.Tasks, x.task)
-			c.Running += running
-		}
-	}
-	note(w.running, 1)
-	for i := range w.running {
-		note(w.running[i].then, 0)
-	}
-	note(w.ending, 0)
-	note(w.queue, 0)
-	note(w.stolen, 0)
-	for _, c := range byJob {
-		out = append(out, *c)
-	}
-	slices.SortFunc(out, func(a, b protocol.Claim) int { return cmp.Compare(a.Job, b.Job) })
-	return out
 }

@@ -1,0 +1,246 @@
+package scheduler
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
+	"github.com/meshnode/meshnode/scheduler/internal/member"
+)
+
+const (
+	// majorityWait is how long portable nodes that are a majority wait for a stationary one.
+	majorityWait = 10 * time.Minute
+	// handBackAfter is how long a stationary node must have been in view before a job that was taken over is
+	// its responsibility again. By then it has been told of the job twice.
+	handBackAfter = protocol.DigestEvery + time.Second
+	// maxAbsentNamed bounds the nodes that the reason for a wait names.
+	maxAbsentNamed = 4
+)
+
+// absence decides whether this node may speak for the mesh while other members are out of reach (rule R27).
+// Those may be running the job, or may have finished it long ago. While a job is held, its runs go on, but no
+// script or command starts, and no failure or loss is recorded.
+//
+// Invariants:
+//   - A stationary node is held for protocol.Grace at most, and never for a portable one.
+//   - A job is held only if some member that is out of reach could run it.
+type absence struct {
+	plan    *Plan
+	role    *role
+	cluster *cluster
+
+	missing []Node    // the members that are not live
+	awake   time.Time // when this node started or last woke
+	begun   time.Time // when the job began on this node, if it did
+
+	majoritySince time.Time // since when portable nodes alone have been a majority
+	metSince      time.Time // since when this portable node has seen a stationary one
+}
+
+// SetMissing sets all members of the job's region that are not live. The coordinator may keep the slice.
+func (s *Steward) SetMissing(nodes []Node) { s.absence.missing = nodes }
+
+// SetAwake sets the time at which this node started or last woke.
+func (s *Steward) SetAwake(at time.Time) {
+	s.absence.awake = at
+	s.absence.majoritySince = time.Time{}
+	s.absence.metSince = time.Time{}
+}
+
+// TakeOver returns the effect that lets portable nodes run the job until they next meet a stationary one. It
+// returns none unless this node is portable, and reaches no stationary one.
+func (s *Steward) TakeOver(now time.Time) []Effect {
+	if len(s.absence.unreached(now)) == 0 {
+		return nil
+	}
+	return s.absence.assign(true)
+}
+
+// Checked is like Plan.Checked, but ignores a loss while the job is held.
+func (s *Steward) Checked(k protocol.Key, result protocol.CID, held bool) []Effect {
+	if !held && s.cluster.held.text != "" {
+		return nil
+	}
+	return s.plan.Checked(k, result, held)
+}
+
+// takenOver reports whether portable nodes may run the job without a stationary one.
+func (p *Plan) takenOver() bool {
+	f := p.Ledger.Fact(protocol.Assigned)
+	return f != nil && f.Custody.Portable
+}
+
+// byRound orders Assigned facts, with the highest round first.
+func byRound(a, b statement) int {
+	x, y := a.open.Custody, b.open.Custody
+	return cmp.Or(cmp.Compare(y.Round, x.Round), lists.TrueFirst(x.Portable, y.Portable), byID(a, b))
+}
+
+// assign returns the effect that gives the job to the portable nodes, or takes it from them.
+func (a *absence) assign(portable bool) []Effect {
+	custody := &protocol.Custody{Round: 1, Portable: portable}
+	if f := a.plan.Ledger.Fact(protocol.Assigned); f != nil {
+		custody.Round = f.Custody.Round + 1
+	}
+	return []Effect{Record{Fact: protocol.Fact{Job: a.plan.Job, Kind: protocol.Assigned, Custody: custody}}}
+}
+
+// isAnchor reports whether a member is stationary and may coordinate jobs.
+func isAnchor(n Node) bool { return !n.Portable && !n.NoStore }
+
+// self returns this node as it is in the view.
+func (a *absence) self() Node {
+	n, _ := member.Find(a.cluster.live, a.role.node)
+	return n
+}
+
+// unreached returns the stationary storing members if this node is portable and reaches none of them.
+//
+// The failure detector takes seconds, and a takeover less. A coordinator whose heartbeats have stopped therefore
+// counts as out of reach, unless it is still in the view after protocol.Grace. It then only ignores the job.
+func (a *absence) unreached(now time.Time) (out []peer.ID) {
+	if !a.cluster.portables[a.role.node] {
+		return nil
+	}
+	for _, n := range a.cluster.live {
+		if !isAnchor(n) || n.Guest {
+			continue
+		}
+		silence := a.role.silence(now, n.ID)
+		if silence < protocol.RankWait || silence >= protocol.Grace {
+			return nil
+		}
+		out = append(out, n.ID)
+	}
+	for _, n := range a.missing {
+		if isAnchor(n) {
+			out = append(out, n.ID)
+		}
+	}
+	slices.Sort(out)
+	return slices.Compact(out)
+}
+
+// followCustody takes over a job that no stationary node can have, and hands a job back once one has it.
+func (a *absence) followCustody(now time.Time) []Effect {
+	if !a.cluster.portables[a.role.node] || a.self().NoStore || a.plan.Ended() != nil {
+		return nil
+	}
+	if !slices.ContainsFunc(a.cluster.live, isAnchor) {
+		a.metSince = time.Time{}
+		isNew := a.begun.Equal(now) || a.plan.Uncommitted() && a.plan.mayOffer(a.role.node)
+		if isNew && !a.plan.takenOver() && slices.ContainsFunc(a.missing, isAnchor) {
+			return a.assign(true)
+		}
+		return nil
+	}
+
+	a.metSince = cmp.Or(a.metSince, now)
+	if a.plan.takenOver() && now.Sub(a.metSince) >= handBackAfter {
+		return a.assign(false)
+	}
+	return nil
+}
+
+// hold returns why the job is held, or the zero value.
+func (a *absence) hold(now time.Time) wait {
+	unreached := a.unreached(now)
+	if len(unreached) == 0 || !a.isMajority(unreached) {
+		a.majoritySince = time.Time{}
+	} else {
+		a.majoritySince = cmp.Or(a.majoritySince, now)
+	}
+
+	onlyHere := a.plan.Uncommitted() || a.plan.takenOver() && a.cluster.portables[a.role.node]
+	if onlyHere || !a.role.acting {
+		return wait{}
+	}
+	if len(unreached) > 0 && a.mayRunElsewhere(unreached) {
+		if a.majoritySince.IsZero() || now.Sub(a.majoritySince) < majorityWait {
+			return wait{a.describeUnreached(unreached), protocol.CauseAway}
+		}
+	}
+	if until := a.awake.Add(protocol.Grace); now.Before(until) && a.awaitsNews() {
+		text := fmt.Sprintf("node %s has just started or woken, and has not heard from the other nodes, which may have run the job meanwhile; "+
+			"it waits for them until %s", a.role.node, until.UTC().Format(time.RFC3339))
+		return wait{text, protocol.CauseAway}
+	}
+	return wait{}
+}
+
+// isMajority reports whether this node reaches most of the storing members.
+func (a *absence) isMajority(unreached []peer.ID) bool {
+	lead := 0
+	for _, n := range slices.Concat(a.cluster.live, a.missing) {
+		switch {
+		case n.NoStore || n.Guest:
+		case n.Offline || slices.Contains(unreached, n.ID):
+			lead--
+		default:
+			lead++
+		}
+	}
+	return lead > 0
+}
+
+// mayRunElsewhere reports whether a member that is missing, or one of some live ones, could run the job.
+func (a *absence) mayRunElsewhere(doubted []peer.ID) bool {
+	needs := NeedsOf(a.plan.Manifest, DataStage(a.plan.Manifest))
+	could := func(n Node) bool {
+		unknown := n.Has.Cores == 0 && !n.NoWork
+		return unknown || n.CanLater(needs)
+	}
+	isDoubted := func(n Node) bool { return slices.Contains(doubted, n.ID) && could(n) }
+	return slices.ContainsFunc(a.missing, could) || slices.ContainsFunc(a.cluster.live, isDoubted)
+}
+
+// awaitsNews reports whether the job dates from before this node started or woke, and no other coordinator has
+// been heard since, although one may have run it. The view may still be that from before a sleep.
+func (a *absence) awaitsNews() bool {
+	isNew := !a.begun.Before(a.awake) || a.plan.Manifest.Created.After(a.awake)
+	if isNew || a.role.heardSince(a.awake) {
+		return false
+	}
+	portable := a.cluster.portables[a.role.node]
+	matters := func(n Node) bool { return isAnchor(n) || portable && !n.NoStore }
+	isFellow := func(n Node) bool {
+		return n.ID != a.role.node && slices.Contains(a.role.coordinators, n.ID) && matters(n)
+	}
+	if !slices.ContainsFunc(a.missing, matters) && !slices.ContainsFunc(a.cluster.live, isFellow) {
+		return false
+	}
+	others := lists.Without(member.IDs(a.cluster.live), a.role.node)
+	return a.mayRunElsewhere(others)
+}
+
+func (a *absence) describeUnreached(unreached []peer.ID) string {
+	names := strings.Join(idStrings(lists.First(maxAbsentNamed, unreached)), ", ")
+	if more := len(unreached) - maxAbsentNamed; more > 0 {
+		names += fmt.Sprintf(" and %d more", more)
+	}
+	text := fmt.Sprintf("node %s is portable and reaches no stationary node (%s), and those may be running the job; it continues when one is back",
+		a.role.node, names)
+	if !a.majoritySince.IsZero() {
+		text += ", or at " + a.majoritySince.Add(majorityWait).UTC().Format(time.RFC3339)
+	}
+	return text + fmt.Sprintf("; to run it here, use meshnode job takeover %s, or remove nodes that are gone for good with meshnode member remove",
+		a.plan.Job)
+}
+
+// prefersStationary reports whether a portable node should leave the job's scripts to one of some nodes that have
+// room. That takes a stationary one with at least half its cores and memory.
+func (p *Plan) prefersStationary(n Node, withRoom []Node) bool {
+	if !n.Portable || !p.traits.Scripts {
+		return false
+	}
+	return slices.ContainsFunc(withRoom, func(other Node) bool {
+		return !other.Portable && 2*other.Has.Cores >= n.Has.Cores && other.Has.Memory >= n.Has.Memory/2
+	})
+}

@@ -1,0 +1,205 @@
+package scheduler
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
+)
+
+// When the sides of a partition meet, a job that merges loses no work (rule R25). This file derives its outcome
+// from the ledger alone, whatever the order in which the records arrived:
+//
+//   - Of a task's results, a success counts before a failure, and a stationary worker's before a portable one's.
+//   - A Final fact without a failed task is never void. Of several, the one with the fewest results of portable
+//     workers counts, then the one that states more copies, then the lowest root.
+//   - Any other end that has a verdict is void once a later epoch has begun. reopen.go decides when one does.
+//   - A failure that a Reopened fact names does not count, so its task is open again.
+
+// merger ranks the runs of a task. Its zero value ranks all alike.
+//
+// Invariant: it is derived from the ledger's facts. When it changes, the plan derives its results again.
+type merger struct {
+	// grades is false unless the job merges, and also while a Final fact without a verdict is in effect. Its
+	// author took the lowest results, and the plan must lead to its root.
+	grades bool
+	final  bool // a Final fact is in effect, which may have been built on a voided failure
+	voided map[protocol.Voided]bool
+}
+
+// compare orders two receipts of one task, the better first.
+func (m *merger) compare(a, b entry) int {
+	if !m.grades {
+		return 0
+	}
+	x, y := a.open.Outcome(), b.open.Outcome()
+	return cmp.Or(
+		lists.TrueFirst(!m.isVoided(a), !m.isVoided(b)),
+		cmp.Compare(x.FailedItems, y.FailedItems),
+		lists.TrueFirst(!x.Portable, !y.Portable),
+	)
+}
+
+// isVoided reports whether a Reopened fact names a receipt. Only a failure can be voided.
+func (m *merger) isVoided(e entry) bool {
+	return len(m.voided) > 0 && e.failed() && m.voided[e.voided()]
+}
+
+// ignores reports whether a task has no result although e is its best receipt.
+func (m *merger) ignores(e entry) bool { return !m.final && m.isVoided(e) }
+
+func (e entry) failed() bool { return e.open.Outcome().FailedItems > 0 }
+
+func (e entry) voided() protocol.Voided { return protocol.Voided{Task: e.open.Task, Receipt: e.id()} }
+
+// followEnd updates the merger and the results after a fact of the given kind was added.
+func (p *Plan) followEnd(kind protocol.FactKind) {
+	mayChangeEnd := kind == protocol.Final || kind == protocol.Failed || kind == protocol.Reopened || kind == protocol.Removed
+	if !p.Ledger.merges || !mayChangeEnd {
+		return
+	}
+
+	before, final := p.merger, p.Ledger.Fact(protocol.Final)
+	p.merger = merger{grades: final == nil || final.Verdict != nil, final: final != nil, voided: map[protocol.Voided]bool{}}
+	for _, s := range p.Ledger.facts.job[protocol.Reopened] {
+		for _, v := range s.open.Voids {
+			p.merger.voided[v] = true
+		}
+	}
+
+	anyVoided := len(before.voided)+len(p.merger.voided) > 0
+	p.Ledger.tasks.each(func(k protocol.Key, r *record) {
+		if len(r.receipts) > 1 || anyVoided && len(r.receipts) > 0 {
+			p.derive(k)
+		}
+	})
+}
+
+// IsVoid reports whether a fact has ended the job in an epoch that is over. A removed job stays as it has ended.
+func (l *Ledger) IsVoid(f *protocol.Fact) bool {
+	return f.Epoch < l.facts.epoch && f.Voidable() && len(l.facts.job[protocol.Removed]) == 0
+}
+
+// byMerit orders Final facts. The failures of one without a verdict are unknown, so it ranks between those that
+// have none and those that have some.
+func byMerit(a, b statement) int {
+	x, y := a.open, b.open
+	succeeded := func(f *protocol.Fact) bool { return f.Verdict != nil && !f.Voidable() }
+	if order := cmp.Or(lists.TrueFirst(succeeded(x), succeeded(y)), lists.TrueFirst(!x.Voidable(), !y.Voidable())); order != 0 {
+		return order
+	}
+	if x.Verdict == nil {
+		return byRootAndTime(a, b)
+	}
+	if x.Voidable() && x.Epoch != y.Epoch {
+		return cmp.Compare(y.Epoch, x.Epoch)
+	}
+	return cmp.Or(
+		cmp.Compare(x.Verdict.Failed.Len(), y.Verdict.Failed.Len()),
+		cmp.Compare(x.Verdict.Portable, y.Verdict.Portable),
+		cmp.Compare(y.Copies, x.Copies),
+		byRootAndTime(a, b),
+	)
+}
+
+// byEpoch orders Failed or Reopened facts: those that are never void first, and then the latest epoch.
+func byEpoch(a, b statement) int {
+	return cmp.Or(lists.TrueFirst(!a.open.Voidable(), !b.open.Voidable()), cmp.Compare(b.open.Epoch, a.open.Epoch), byRootAndTime(a, b))
+}
+
+// FinalFact returns the fact that ends the job with its current root, which has the given number of copies.
+func (p *Plan) FinalFact(copies int) protocol.Fact {
+	f := protocol.Fact{Job: p.Job, Kind: protocol.Final, Root: p.Root(), Copies: copies}
+	if p.Ledger.merges {
+		f.Epoch = p.Ledger.facts.epoch
+		f.Verdict = p.verdict()
+	}
+	return f
+}
+
+// FailedFact returns the fact that carries out a Conclude.
+func (p *Plan) FailedFact(e Conclude) protocol.Fact {
+	f := protocol.Fact{
+		Job: p.Job, Kind: protocol.Failed, Text: e.Text, Freed: e.Freed, Cause: e.Cause, ExitStatus: e.ExitStatus, Successor: e.Successor,
+	}
+	if !p.Ledger.merges || e.Firm {
+		return f
+	}
+
+	f.Epoch = p.Ledger.facts.epoch
+	f.Verdict = p.verdict()
+	for k := range p.Ledger.facts.runs {
+		if k.Stage == DataStage(p.Manifest) && !p.isDone(k) {
+			f.Verdict.Failed.Add(k.Index)
+		}
+	}
+	return f
+}
+
+// verdict describes the results that count in the data stage.
+func (p *Plan) verdict() *protocol.Verdict {
+	v, data := &protocol.Verdict{}, DataStage(p.Manifest)
+	p.tasks.each(func(k protocol.Key, t *task) {
+		if k.Stage != data || !t.result.Defined() {
+			return
+		}
+		if t.failed > 0 {
+			v.Failed.Add(k.Index)
+		}
+		fromStationary := func(e entry) bool { return e.open.Result == t.result && !e.open.Outcome().Portable }
+		if !slices.ContainsFunc(p.Ledger.tasks.get(k).receipts, fromStationary) {
+			v.Portable++
+		}
+	})
+	return v
+}
+
+// succeeded reports whether task k has a result without failures that is not known to be lost.
+func (p *Plan) succeeded(k protocol.Key) bool { return p.available(k) && p.tasks.get(k).failed == 0 }
+
+// keepsLiveRuns reports whether a run of task k outlives the failure of another, and two live runs are reduced
+// to one. A job that allows backup runs takes the first result instead, or a stuck run would block it.
+func (p *Plan) keepsLiveRuns(k protocol.Key) bool {
+	return p.Ledger.merges && len(p.Manifest.Stages[k.Stage].Steps) > 0 && !allowsBackups(p.Manifest, k.Stage)
+}
+
+// describeMerge adds to a job's state what the merging of partitions has done to it.
+func (p *Plan) describeMerge(st *protocol.JobState) {
+	if !p.Ledger.merges {
+		return
+	}
+	st.Epoch = p.Ledger.facts.epoch
+	if f := p.Ledger.Fact(protocol.Reopened); f != nil {
+		st.Reopened = f.Text
+	}
+	st.Rivals = p.rivals()
+
+	end := p.Ended()
+	st.Voidable = end.Voidable() && p.Ledger.Fact(protocol.Removed) == nil
+	if end == nil || end.Kind != protocol.Final || end.Verdict == nil || end.Root == p.lastResult() {
+		return
+	}
+	st.Unwell = end.Verdict.Failed.Len() // this node lacks some receipts, or counts the wrong ones
+}
+
+// rivals counts the runs of the data stage that have lost against another run of their task.
+func (p *Plan) rivals() int {
+	n := 0
+	for _, s := range p.Ledger.facts.job[protocol.Interrupted] {
+		if s.open.Cut.Superseded {
+			n++
+		}
+	}
+	if p.Ledger.receipts == p.Done() {
+		return n
+	}
+
+	data := DataStage(p.Manifest)
+	p.Ledger.tasks.each(func(k protocol.Key, r *record) {
+		if k.Stage == data {
+			n += len(r.receipts)
+		}
+	})
+	return n - p.done[data]
+}

@@ -1,0 +1,178 @@
+package scheduler
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
+)
+
+// A failure must not destroy a success or a live run that its author did not know of. Any node that has such
+// evidence objects with a Reopened fact, before it acts on the failure. The evidence is first-hand: a run on
+// the node itself, a recent heartbeat, or a result in its own store. An objection therefore ends once its
+// reason is gone, and merge.go derives the outcome from the facts alone.
+
+const (
+	// minReopenWait is how long a coordinator at least collects claims and receipts after its job has reopened.
+	minReopenWait = time.Second
+	// maxEpochs stops the objections of a node whose result the others keep failing to reach.
+	maxEpochs = 256
+)
+
+// Witness is what a node knows of a job first-hand.
+type Witness interface {
+	// Live returns the job's tasks that run on this node, and have not been told to stop.
+	Live() []protocol.Key
+	// Holds reports whether this node stores all of a result.
+	Holds(result protocol.CID) bool
+}
+
+// objection is the evidence against a failure.
+type objection struct {
+	why      string // "" if there is none
+	voids    []protocol.Voided
+	receipts []protocol.SignedReceipt // the successes, which the coordinators may lack
+}
+
+// Object returns the effects that reopen the job, if its ledger has a failure that would destroy work. The
+// caller must call it on every node after it has added records, and before it acts on the job's end.
+func (s *Steward) Object(now time.Time, w Witness) []Effect {
+	suspects := s.rivals.takeSuspects()
+	if !s.mayReopen(now) {
+		return nil
+	}
+
+	var o objection
+	switch end := s.plan.Ended(); {
+	case end == nil:
+		s.rivals.outlive(now, suspects, &o)
+		s.findSuccesses(s.plan.Ledger.demoted(s.plan.isFailure), w, &o)
+	case end.Voidable():
+		s.objectToEnd(now, end, w, &o)
+	}
+	return s.reopen(o)
+}
+
+// mayReopen reports whether the job merges, and neither a user nor its deadline has ended it.
+func (s *Steward) mayReopen(now time.Time) bool {
+	ledger := s.plan.Ledger
+	if !ledger.merges {
+		return false
+	}
+	for _, kind := range []protocol.FactKind{protocol.Cancelled, protocol.Stopped, protocol.Removed} {
+		if ledger.Fact(kind) != nil {
+			return false
+		}
+	}
+	until := s.plan.Manifest.RunUntil
+	return until.IsZero() || !s.clock.at(now).After(until)
+}
+
+// objectToEnd collects the evidence against an end that reports failures.
+func (s *Steward) objectToEnd(now time.Time, end *protocol.Fact, w Witness, o *objection) {
+	data := DataStage(s.plan.Manifest)
+	// A job fails only when no run is left, so any run contradicts that. It is final only when all are done.
+	contradicts := func(k protocol.Key) bool {
+		if end.Kind == protocol.Final {
+			return k.Stage == data && end.Verdict.Failed.Has(k.Index) && s.plan.keepsLiveRuns(k)
+		}
+		return len(s.plan.Manifest.Stages[k.Stage].Steps) > 0 && !s.plan.succeeded(k) && !s.plan.withdrawn(k)
+	}
+
+	for _, k := range w.Live() {
+		if contradicts(k) && !s.plan.votes.voted(k, s.self) {
+			o.why = describeLiveRun(k, s.self)
+		}
+	}
+	// A coordinator that was in touch until now may simply have had a run's end before this node.
+	authorWasAway := end.By != s.self && now.Sub(s.role.heard[end.By]) >= protocol.ClaimTTL
+	for _, k := range sortedKeys(s.claims.primary.of) {
+		by, live := s.rivals.liveRun(now, k)
+		if !live || !contradicts(k) {
+			continue
+		}
+		if authorWasAway {
+			o.why = describeLiveRun(k, by)
+		}
+		s.rivals.outlive(now, []protocol.Key{k}, o)
+	}
+
+	var failed []protocol.Key
+	for index := range end.Verdict.Failed.All() {
+		if k := (protocol.Key{Stage: data, Index: index}); s.plan.tasks.contains(k) {
+			failed = append(failed, k)
+		}
+	}
+	s.findSuccesses(failed, w, o)
+
+	if o.why == "" && end.Cause == protocol.CauseDependency && end.By != s.self && s.plan.After.mayStillHold() {
+		o.why = fmt.Sprintf("node %s saw another outcome of a job that it waits for", s.self)
+	}
+}
+
+func describeLiveRun(k protocol.Key, by peer.ID) string {
+	return fmt.Sprintf("task %s was still running on node %s when another node reported a failure", k, by)
+}
+
+// findSuccesses adds the successful results of some failed tasks that this node holds.
+func (s *Steward) findSuccesses(failed []protocol.Key, w Witness, o *objection) {
+	if s.plan.Ledger.facts.epoch >= maxEpochs {
+		return
+	}
+	for _, k := range failed {
+		inputs, _ := s.plan.InputsDigest(k)
+		for _, e := range s.plan.Ledger.tasks.get(k).receipts {
+			if e.failed() || e.open.Inputs != inputs || !w.Holds(e.open.Result) {
+				continue
+			}
+			o.why = fmt.Sprintf("task %s had succeeded on node %s when another node reported a failure", k, e.open.Worker)
+			o.receipts = append(o.receipts, e.signed)
+			break
+		}
+		if len(o.receipts) == protocol.MaxReceiptBatch { // the announcements bring the others
+			return
+		}
+	}
+}
+
+// isFailure reports whether task k has no successful result, although it has run.
+func (p *Plan) isFailure(k protocol.Key) bool { return !p.isDone(k) || p.tasks.get(k).failed > 0 }
+
+// demoted returns the sorted tasks that match, and have receipts which are recorded as lost.
+func (l *Ledger) demoted(match func(protocol.Key) bool) []protocol.Key {
+	return slices.DeleteFunc(sortedKeys(l.facts.losses), func(k protocol.Key) bool { return len(l.lostReceipts(k)) == 0 || !match(k) })
+}
+
+// reopen returns the effects that state an objection, or nil if it is empty.
+func (s *Steward) reopen(o objection) (out []Effect) {
+	if o.why == "" {
+		return nil
+	}
+	if len(o.receipts) > 0 {
+		for _, id := range lists.Without(s.role.coordinators, s.self) {
+			out = append(out, Send{To: id, Message: &protocol.Done{Job: s.plan.Job, Receipts: o.receipts}})
+		}
+	}
+	return append(out, Record{Fact: protocol.Fact{
+		Job: s.plan.Job, Kind: protocol.Reopened, Epoch: s.plan.Ledger.facts.epoch + 1, Text: o.why,
+		Voids: lists.First(protocol.MaxVoided, o.voids), // the next heartbeats void the others
+	}})
+}
+
+// Reopened reports that the job has entered a new epoch. The coordinator then collects claims and receipts as
+// after a takeover, so that it does not end the job in the same way again.
+func (s *Steward) Reopened(now time.Time) {
+	s.role.expectSilence(now)
+	s.role.collectClaims(now.Add(max(s.plan.traits.Timeouts.Takeover, minReopenWait)))
+	s.plan.After.forget()
+	if f := s.plan.Ledger.Fact(protocol.Reopened); f != nil {
+		s.history.note(now, protocol.Event{Kind: protocol.EventReopened, Peer: f.By, Text: f.Text})
+	}
+}
+
+// Epoch returns the job's epoch, which is 0 until it is reopened.
+func (l *Ledger) Epoch() int { return l.facts.epoch }

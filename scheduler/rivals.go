@@ -1,0 +1,211 @@
+package scheduler
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
+)
+
+// maxSilentRuns bounds the silent runs in a job's state.
+const maxSilentRuns = 16
+
+// rivals watches the runs of a job that merges, where each side of a partition may have started its own. It lets
+// a live run outlive another's failure, and stops all but one of several live runs (rule R26).
+//
+// Invariants:
+//   - It acts only on runs that it has heard of within protocol.ClaimTTL, so it never stops a run in favor of
+//     one whose node has died meanwhile.
+//   - The order of runs depends only on their heartbeats, so two active coordinators stop the same one.
+type rivals struct {
+	plan    *Plan
+	history *history
+	claims  *claimTracker
+
+	suspects []protocol.Key // the claimed tasks that have failed since the last call of takeSuspects
+}
+
+// PingedRuns compares the running tasks in a heartbeat with the other runs of those tasks. It must follow Pinged.
+func (s *Steward) PingedRuns(now time.Time, from peer.ID, c *protocol.Claim) (out []Effect) {
+	if !s.plan.Ledger.merges {
+		return nil
+	}
+	var failed []protocol.Key
+	for i, k := range c.Tasks[:c.Running] {
+		if !s.plan.tasks.contains(k) || s.plan.votes.voted(k, from) && s.plan.available(k) {
+			continue
+		}
+		run := s.rivals.heard(now, from, k, c.Generations, i)
+		if run.stopping {
+			continue
+		}
+		if s.plan.tasks.get(k).failed > 0 {
+			failed = append(failed, k)
+		}
+		if s.role.acting {
+			out = append(out, s.rivals.reduce(now, k, run)...)
+		}
+	}
+
+	if len(failed) > 0 && s.mayReopen(now) {
+		var o objection
+		s.rivals.outlive(now, failed, &o)
+		out = append(out, s.reopen(o)...)
+	}
+	return out
+}
+
+// heard records the generation of the run of task k that is number i in a heartbeat, and returns its claim.
+// That is made up for a third run, which has none.
+func (r *rivals) heard(now time.Time, from peer.ID, k protocol.Key, generations []int64, i int) claim {
+	c := claim{by: from, running: true, began: now, until: now.Add(r.plan.traits.Timeouts.Claim)}
+	index := r.claims.indexOf(k, from)
+	if index != nil {
+		c = index.of[k]
+	}
+
+	c.generation = c.began.UnixMilli() // for a worker that sends none
+	if i < len(generations) {
+		c.generation = generations[i]
+	}
+	c.stopping = c.generation == 0
+
+	if index != nil {
+		index.set(k, c)
+	}
+	return c
+}
+
+// reduce stops the worse of a run of task k that has just been heard and the task's other live run. It also stops
+// the run if the task has succeeded, in case an earlier message was lost.
+func (r *rivals) reduce(now time.Time, k protocol.Key, run claim) []Effect {
+	if r.plan.succeeded(k) {
+		return []Effect{r.claims.supersede(run.by, k)}
+	}
+	if !r.plan.keepsLiveRuns(k) || r.plan.Manifest.Policy.Once { // only the client of a shell knows which run it uses
+		return nil
+	}
+
+	for _, index := range []*claimIndex{r.claims.primary, r.claims.backup} {
+		other := index.of[k]
+		if other.by == run.by || !r.isLive(now, other) {
+			continue
+		}
+		winner, loser := run, other
+		if byGeneration(other, run) < 0 {
+			winner, loser = other, run
+		}
+		r.claims.prefer(k, winner, loser)
+		r.history.note(now, protocol.Event{Kind: protocol.EventSuperseded, Tasks: []protocol.Key{k}, Peer: loser.by, Peers: []peer.ID{winner.by}})
+		return []Effect{r.claims.supersede(loser.by, k)}
+	}
+	return nil
+}
+
+// byGeneration orders two live runs of a task, with the one that should go on first.
+func byGeneration(a, b claim) int {
+	return cmp.Or(cmp.Compare(a.generation, b.generation), cmp.Compare(a.by, b.by))
+}
+
+// isLive reports whether a claim belongs to a run that was going at a recent heartbeat.
+func (r *rivals) isLive(now time.Time, c claim) bool {
+	return c.running && !c.stopping && now.Sub(r.claims.heardAt(c)) < protocol.ClaimTTL
+}
+
+// liveRun returns a node that runs task k, and has not finished it before.
+func (r *rivals) liveRun(now time.Time, k protocol.Key) (by peer.ID, live bool) {
+	for _, c := range []claim{r.claims.primary.of[k], r.claims.backup.of[k]} {
+		if r.isLive(now, c) && !r.plan.votes.voted(k, c.by) {
+			return c.by, true
+		}
+	}
+	return "", false
+}
+
+// received notes a receipt that may have to be voided.
+func (r *rivals) received(receipt *protocol.Receipt) {
+	k := receipt.Task
+	if r.plan.Ledger.merges && r.plan.tasks.get(k).failed > 0 && r.claims.isClaimed(k) {
+		r.suspects = append(r.suspects, k)
+	}
+}
+
+func (r *rivals) takeSuspects() []protocol.Key {
+	tasks := r.suspects
+	r.suspects = nil
+	return tasks
+}
+
+// outlive adds to an objection the failures of those tasks that still have a live run.
+func (r *rivals) outlive(now time.Time, tasks []protocol.Key, o *objection) {
+	for _, k := range tasks {
+		by, live := r.liveRun(now, k)
+		if !live || !r.plan.keepsLiveRuns(k) || r.plan.withdrawn(k) {
+			continue
+		}
+		for _, e := range r.plan.Ledger.tasks.get(k).receipts {
+			if e.failed() && !r.plan.merger.isVoided(e) {
+				o.why = describeLiveRun(k, by)
+				o.voids = lists.AppendNew(o.voids, e.voided())
+			}
+		}
+	}
+}
+
+// LiveRuns lists the runs of the job's programs that have not ended, as far as this coordinator knows, by task.
+func (s *Steward) LiveRuns(now time.Time) (out []protocol.LiveRun) {
+	if s.plan.Ended() != nil {
+		return nil
+	}
+	for _, index := range []*claimIndex{s.claims.primary, s.claims.backup} {
+		for k, c := range index.of {
+			runsProgram := len(s.plan.Manifest.Stages[k.Stage].Steps) > 0
+			if c.running && runsProgram && c.until.After(now) && !s.claims.served(k, c.by) {
+				out = append(out, s.describeRun(now, k, c))
+			}
+		}
+	}
+	slices.SortFunc(out, func(a, b protocol.LiveRun) int {
+		return cmp.Or(a.Task.Compare(b.Task), cmp.Compare(a.Worker, b.Worker))
+	})
+	return lists.First(protocol.MaxRuns, out)
+}
+
+func (s *Steward) describeRun(now time.Time, k protocol.Key, c claim) protocol.LiveRun {
+	run := protocol.LiveRun{Task: k, Worker: c.by, Took: max(0, now.Sub(c.began))}
+	heard := s.claims.heardAt(c)
+	if now.Sub(heard) < protocol.ClaimTTL {
+		return run
+	}
+	run.SilentSince = heard
+	if !s.plan.Manifest.Policy.Once && s.cluster.held.text == "" {
+		run.RepeatAt = c.until
+	}
+	return run
+}
+
+// describeSilence adds the runs of scripts whose nodes are silent to a job's state. If no other run is left,
+// that is why the job waits.
+func (s *Steward) describeSilence(now time.Time, st *protocol.JobState) {
+	if !s.role.acting || !s.plan.traits.Scripts || !s.plan.Ledger.merges {
+		return
+	}
+	live := s.LiveRuns(now)
+	silent := slices.DeleteFunc(slices.Clone(live), func(r protocol.LiveRun) bool { return r.SilentSince.IsZero() })
+	st.Silent = lists.First(maxSilentRuns, silent)
+	if len(silent) == 0 || len(silent) < len(live) || st.Cause == protocol.CauseAway {
+		return
+	}
+
+	first := silent[0]
+	st.Cause = protocol.CauseSilent
+	st.Waiting = fmt.Sprintf("node %s, which runs it, has been silent since %s", first.Worker, first.SilentSince.UTC().Format(time.RFC3339))
+	if !first.RepeatAt.IsZero() {
+		st.Waiting += "; unless that node returns, the run is repeated at " + first.RepeatAt.UTC().Format(time.RFC3339)
+	}
+}
