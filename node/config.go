@@ -58,6 +58,9 @@ type Config struct {
 
 	// WhenIdle pauses the node while other programs need the CPU or the machine is on battery power.
 	WhenIdle bool
+	// Portable marks a node that may sleep or leave at any time, such as a laptop. The mesh then prefers
+	// other nodes as coordinators and as holders of data. It is not detected automatically.
+	Portable bool
 
 	Gateway  string // the address of this process's HTTP gateway, if any, as Status reports it
 	SwarmKey string // a file with the key of a private IPFS network for a second host to join

@@ -187,7 +187,7 @@ func (n *Node) openNetwork() (err error) {
 	n.clock.Skew = faults.Skew
 	n.mesh, err = mesh.New(mesh.Config{
 		Dir: c.path(meshDir), Name: c.Name, Version: c.Version, Listen: c.Listen, Announce: c.Announce, Join: c.Join, Region: c.Region,
-		Holds: n.describeData, Bootstrap: c.Bootstrap, NoNAT: c.NoNAT, NoRelay: c.NoRelay, MDNS: c.MDNS,
+		Holds: n.describeData, Bootstrap: c.Bootstrap, NoNAT: c.NoNAT, NoRelay: c.NoRelay, MDNS: c.MDNS, Portable: c.Portable,
 		Refused: n.refused.Refuse, Boot: boot, Slots: c.Slots, NoDHTRefresh: c.Testing, Volatile: c.Testing, Calm: c.detectorSlowdown(),
 		GreetGap: faults.GreetRest, Seen: faults.Seen, Clock: n.clock.Local, Transport: faults.Transport, Watch: faults.watch(), Logger: c.Logger,
 	})

@@ -77,6 +77,7 @@ type Config struct {
 	Labels    map[int][]string       // labels by node index, which jobs can require
 	GPUs      map[int][]protocol.GPU // devices by node index, which need not exist
 	Quotas    map[int]int64          // maximum bytes of blocks by node index; default: no quota
+	Portable  map[int]bool           // the nodes that are portable, as laptops are, by node index; default: none
 	Builds    map[int]string         // build hash (16 hexadecimal digits) that a node reports instead of its own
 	// Logger returns the logger for node i. By default, nodes do not log.
 	Logger func(i int) *slog.Logger

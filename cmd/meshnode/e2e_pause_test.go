@@ -101,6 +101,32 @@ func TestWhenIdleOnBattery(t *testing.T) {
 	}
 }
 
+func TestBatteryMakesPortable(t *testing.T) {
+	if !onLinux() {
+		needs.NotRun(t, "the stand-in battery is a sysfs directory")
+	}
+	m := newMachine(t)
+	a := m.unstarted("a")
+	m.addFile("sys/class/power_supply/BAT0/type", "Battery\n")
+	for _, c := range []struct {
+		noBattery, flag string
+		want            string // in the banner's row; "" for no row
+	}{
+		{noBattery: "1"},
+		{want: "because this machine has a battery"},
+		{flag: "--portable=false"},
+		{}, // the flag was saved
+		{noBattery: "1", flag: "--portable", want: "prefers stationary nodes"},
+	} {
+		a.env = []string{"HOST_SYS=" + filepath.Join(m.dir, "sys"), "MESHNODE_NO_BATTERY=" + c.noBattery}
+		out := a.must(append([]string{"start", "--detach", onLoopback}, strings.Fields(c.flag)...)...)
+		if strings.Contains(out, "portable ") != (c.want != "") || !strings.Contains(out, c.want) {
+			t.Errorf("%+v: start printed %q", c, out)
+		}
+		a.must("stop")
+	}
+}
+
 // addFile creates an executable file below the machine's directory, and returns its path.
 func (m *machine) addFile(name, text string) string {
 	m.t.Helper()

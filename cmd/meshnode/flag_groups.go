@@ -56,7 +56,7 @@ var shellGroups = []help.Group{
 // only one of them has.
 func nodeGroups(own string) []help.Group {
 	return []help.Group{
-		{Title: "Common flags", Names: own + " sandbox allow-exec join name when-idle"},
+		{Title: "Common flags", Names: own + " sandbox allow-exec join name when-idle portable"},
 		{Title: "What the node offers", Names: "slots task-memory task-disk store-quota spread-above label resource"},
 		{Title: "What commands may do", Names: "sandbox-network sandbox-read sandbox-write no-access"},
 		{Title: "Network", Names: "join-file region listen announce bootstrap mdns no-nat no-relay"},

@@ -21,6 +21,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/localtest"
@@ -43,6 +44,9 @@ func (s suite) Run() int {
 	if err == nil {
 		err = os.Setenv("MESHNODE_TEST_SHARED", dir) // read by the tests of package main_test
 	}
+	if err == nil {
+		err = os.Setenv(config.NoBatteryVariable, "1")
+	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
@@ -59,6 +63,7 @@ func TestScripts(t *testing.T) {
 		RequireExplicitExec: true,
 		Setup: func(env *testscript.Env) error {
 			env.Setenv("MESHNODE_DIR", filepath.Join(env.WorkDir, "home"))
+			env.Setenv(config.NoBatteryVariable, "1")
 			env.Setenv("TZ", "UTC")
 			env.Values[sceneKey{}] = &scene{}
 			env.Setenv("JOB", localtest.Job().String())

@@ -22,6 +22,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/node/nodefile"
 	"github.com/meshnode/meshnode/internal/cli/node/provision"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/doctor/idle"
 	"github.com/meshnode/meshnode/internal/server/gateway"
 	"github.com/meshnode/meshnode/internal/server/taskmount"
 	"github.com/meshnode/meshnode/node"
@@ -131,6 +132,7 @@ func (o *startOptions) addFlags(cmd *cobra.Command) {
 	f.StringVar(&o.Config.IPFSListen, "ipfs-listen", "", "multiaddr to listen on for IPFS nodes (default /ip4/127.0.0.1/tcp/0)")
 	f.Var(flagvalue.LogLevel(&o.LogLevel), "log-level", "log level: debug, info, warn or error (default warn)")
 	f.BoolVar(&o.Config.WhenIdle, "when-idle", false, "pause while other programs need the CPU or the machine is on battery power")
+	f.BoolVar(&o.Config.Portable, "portable", false, "this machine may sleep or leave, so prefer others for data and long runs (default: if it has a battery)")
 	o.backgroundFlags(cmd)
 	for _, name := range []string{"join-file", "ipfs-swarm-key", "log-file", "sandbox-read", "sandbox-write"} {
 		_ = cmd.MarkFlagFilename(name) // fails only for an unknown flag
@@ -209,6 +211,10 @@ func (o *startOptions) readSettings(x *invocation) error {
 		return clierr.WithHint(x.usage(err), "fix that line, or remove it to use the default; the keys are the flags in: meshnode start --help")
 	} else if err != nil {
 		return err
+	}
+	if !x.changed("portable") && os.Getenv(config.NoBatteryVariable) == "" {
+		o.HasBattery = idle.HasBattery(x.ctx)
+		o.Config.Portable = o.HasBattery
 	}
 	o.Config.Mounts = taskmount.New
 	return x.usage(o.sandbox.apply(&o.Config))

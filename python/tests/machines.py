@@ -18,6 +18,8 @@ LIMIT = 120
 WORKERS = ("box1", "box2")
 SLOTS = 2
 
+os.environ["MESHNODE_NO_BATTERY"] = "1"  # the nodes of all tests are stationary, also on a laptop
+
 # Hides the directories before "--" and /dev/shm, and then runs the remaining arguments.
 _HIDE = """
 while [ "$1" != -- ]; do mount -t tmpfs none "$1" || exit; shift; done
@@ -104,7 +106,7 @@ def _start(stack: contextlib.ExitStack, home: Path, flags: Sequence[str], ready:
     if home.name in WORKERS and unshare():
         others = [str(other) for other in homes if other != home]
         command = [*unshare(), "sh", "-c", _HIDE, "sh", *others, "--", *command]
-    environment = {"PATH": path(), "HOME": str(home), "TMPDIR": str(home / "tmp")}
+    environment = {"PATH": path(), "HOME": str(home), "TMPDIR": str(home / "tmp"), "MESHNODE_NO_BATTERY": "1"}
     log = stack.enter_context((home / "log").open("ab"))
     node = stack.enter_context(subprocess.Popen(command, cwd=home, env=environment, stdout=log, stderr=log))
     stack.callback(node.terminate)

@@ -91,7 +91,7 @@ class Node:
     def __init__(self, stack: contextlib.ExitStack, *flags: str, **variables: str) -> None:
         self.home = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         self.directory = str(self.home / "node")
-        self._variables = {"PATH": machines.path(), "HOME": str(self.home), **variables}
+        self._variables = {"PATH": machines.path(), "HOME": str(self.home), "MESHNODE_NO_BATTERY": "1", **variables}
         self.start(*flags)
         stack.callback(self.kill)
 

@@ -58,6 +58,7 @@ class TestMesh(unittest.TestCase):
                     "--allow-exec",
                     "--slots",
                     "1",
+                    "--portable=false",
                     "--stop-timeout",
                     "0",
                     *join,

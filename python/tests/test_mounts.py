@@ -121,7 +121,7 @@ class TestMounts(unittest.TestCase):
         with (home / "log").open("ab") as log:
             node = subprocess.Popen(
                 command,
-                env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": str(home)},
+                env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": str(home), "MESHNODE_NO_BATTERY": "1"},
                 cwd=home,
                 stdout=log,
                 stderr=log,

@@ -128,7 +128,7 @@ class TestSandbox(SparkTest):
         spark_inputs.write(self.home / "project")
         command = [machines.BINARY, "--dir", self.node_folder, "start", "--sandbox", "--listen", "/ip4/127.0.0.1/tcp/0"]
         log = stack.enter_context((root / "log").open("wb"))
-        environment = {"PATH": machines.path(), "HOME": os.fspath(root)}
+        environment = {"PATH": machines.path(), "HOME": os.fspath(root), "MESHNODE_NO_BATTERY": "1"}
         node = stack.enter_context(subprocess.Popen(command, env=environment, stdout=log, stderr=log))
         stack.callback(node.terminate)
         machines.wait(lambda: node.poll() is not None or bool(self.command("status")), [root])

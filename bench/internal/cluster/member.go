@@ -13,6 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/node"
 )
@@ -90,7 +91,9 @@ func (c *Cluster) command(m *Member, token string) (*exec.Cmd, error) {
 	if c.cfg.Pinned {
 		program, args = "taskset", append([]string{"-c", strconv.Itoa(m.Index), program}, args...)
 	}
-	return c.Command(host, program, args...), nil
+	cmd := c.Command(host, program, args...)
+	cmd.Env = append(cmd.Environ(), config.NoBatteryVariable+"=1")
+	return cmd, nil
 }
 
 // Pid returns the node's process ID.

@@ -178,6 +178,9 @@ func (d *Drainer) Drain(ctx context.Context, o api.DrainOptions, report func(api
 	if errors.Is(err, errDrainCanceled) || err != nil && !o.Force {
 		return run.status, err
 	}
+	if !o.Last {
+		d.cluster.Marks().SetDrained(true)
+	}
 	if !o.Stay {
 		run.status.Left = true
 		d.Leave()
@@ -204,6 +207,7 @@ func (d *Drainer) Undrain(ctx context.Context) error {
 
 // resume returns the node to service.
 func (d *Drainer) resume(ctx context.Context) error {
+	d.cluster.Marks().SetDrained(false)
 	broadcast := d.cluster.SetDraining(false)
 	if err := d.Worker.Undrain(ctx); err != nil {
 		return fmt.Errorf("returning the node to service: %w", err)

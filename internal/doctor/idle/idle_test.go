@@ -129,3 +129,32 @@ func TestWatchReportsChanges(t *testing.T) {
 		}
 	})
 }
+
+func TestHasBattery(t *testing.T) {
+	for files, want := range map[string]bool{
+		"": false,
+		"BAT0/type=Battery BAT0/status=Full AC/type=Mains AC/online=1": true,
+		"BAT0/type=Battery BAT0/present=0":                             false,
+		"ups/type=UPS AC/type=Mains":                                   false,
+		"mouse/type=Battery mouse/scope=Device":                        false,
+	} {
+		sys := fstest.MapFS{}
+		for _, f := range strings.Fields(files) {
+			name, text, _ := strings.Cut(f, "=")
+			sys["class/power_supply/"+name] = file("%s\n", text)
+		}
+		if got := (&linuxSampler{sys: sys}).hasBattery(t.Context()); got != want {
+			t.Errorf("%q: has a battery = %v", files, got)
+		}
+	}
+	for output, want := range map[string]bool{
+		"Now drawing from 'AC Power'\n":                                              false,
+		"Now drawing from 'AC Power'\n -InternalBattery-0 (id=1)\t100%; charged\n":   true,
+		"Now drawing from 'UPS Power'\n -Back-UPS ES 700 (id=1)\t90%; discharging\n": false,
+	} {
+		m := &macSampler{run: func(context.Context, string, ...string) ([]byte, error) { return []byte(output), nil }}
+		if got := m.hasBattery(t.Context()); got != want {
+			t.Errorf("%q: has a battery = %v", output, got)
+		}
+	}
+}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -76,25 +75,4 @@ func sum(numbers []string) (total float64) {
 		total += n
 	}
 	return total
-}
-
-// onBattery reports whether a battery is discharging and no power supply is connected. The batteries
-// of devices such as a mouse do not count.
-func (l *linuxSampler) onBattery() bool {
-	supplies, _ := fs.Glob(l.sys, "class/power_supply/*") // the pattern is valid
-	discharging := false
-	for _, dir := range supplies {
-		read := func(name string) string {
-			text, _ := fs.ReadFile(l.sys, path.Join(dir, name)) // all are optional
-			return strings.TrimSpace(string(text))
-		}
-		switch kind := read("type"); {
-		case read("scope") == "Device":
-		case kind == "Battery" || kind == "UPS":
-			discharging = discharging || read("status") == "Discharging"
-		case read("online") == "1":
-			return false
-		}
-	}
-	return discharging
 }

@@ -16,7 +16,15 @@ const commandTimeout = 10 * time.Second
 
 // NewSampler returns a sampler for this machine. On Linux, HOST_SYS replaces /sys, as in other
 // monitoring tools that run in containers.
-func NewSampler() Sampler {
+func NewSampler() Sampler { return newSampler() }
+
+// systemSampler is the sampler of an operating system.
+type systemSampler interface {
+	Sampler
+	hasBattery(context.Context) bool
+}
+
+func newSampler() systemSampler {
 	if runtime.GOOS == "darwin" {
 		return &macSampler{self: os.Getpid(), cpus: runtime.NumCPU(), run: output}
 	}

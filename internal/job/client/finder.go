@@ -11,7 +11,6 @@ import (
 
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/scheduler"
 )
 
 // finder asks the nodes that may know a job for its state, and answers the same question for others. It
@@ -30,7 +29,7 @@ type finder struct {
 
 // coordinators returns the nodes that should coordinate a job.
 func (f *finder) coordinators(region string, job protocol.CID) []peer.ID {
-	return scheduler.Stewards(job, protocol.DefaultCopies, f.cluster.StoringIn(region))
+	return f.cluster.PortableCoordinators().Stewards(job, protocol.DefaultCopies, f.cluster.StoringIn(region))
 }
 
 // coordinatorsOf is like coordinators, but puts the live submitter of an early job first.

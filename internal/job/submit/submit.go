@@ -135,7 +135,7 @@ func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, 
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	q, candidates := &protocol.Submit{Manifest: doc, Sent: inline, InputCopies: inputCopies}, m.Copies+replica.MaxHoldFailures
-	h := scheduler.NewHedge(1, scheduler.Stewards(protocol.JobID(doc), candidates, c.Readers(m, c.Storing())), candidates)
+	h := scheduler.NewHedge(1, c.PortableCoordinators().Stewards(protocol.JobID(doc), candidates, c.Readers(m, c.Storing())), candidates)
 	err = c.Wire.Drive(ctx, rpc.Hedged{Hedge: h}, func(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
 		answer, err := rpc.Ask(ctx, c.Wire, a.To, protocol.SubmitCall, q, rpc.HoldWait)
 		if refusal := noCapableNode(answer); refusal != nil { // the others would say the same

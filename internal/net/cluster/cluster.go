@@ -22,6 +22,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/net/mesh/load"
+	"github.com/meshnode/meshnode/internal/net/mesh/mark"
 	"github.com/meshnode/meshnode/internal/net/mesh/region"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/internal/net/rpc"
@@ -39,6 +40,8 @@ type Membership interface {
 	Alive() []peer.ID
 	Members() []view.Member
 	Away() []view.Member
+	Roll() (ids []peer.ID, known bool)
+	Marks() *mark.Set
 	LegacyMembers() map[peer.ID]time.Time
 	Changed() <-chan struct{}
 	Connected(peer.ID) bool

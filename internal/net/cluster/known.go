@@ -40,6 +40,8 @@ type knownEntry struct {
 	Has protocol.Needs `cbor:"2,keyasint"`
 	// Segments means that the member's release can keep segments.
 	Segments bool `cbor:"3,keyasint,omitempty"`
+	// Marks means that it knows of portable nodes.
+	Marks bool `cbor:"4,keyasint,omitempty"`
 }
 
 func (k *known) get(id peer.ID) (knownEntry, bool) {
@@ -80,13 +82,8 @@ func (c *Cluster) Absent() []scheduler.Node {
 		if slices.Contains(alive, m.ID) {
 			continue
 		}
-		if has, ok := c.lastCapabilities(m); ok {
-			has.Name = m.Name
-			out = append(out, scheduler.Node{
-				ID: m.ID, Slots: has.Cores, Has: has, NoWork: !c.HasRole(m.ID, protocol.RoleWork),
-				NoSubmit: !c.HasRole(m.ID, protocol.RoleSubmit),
-				Offline:  true, Silent: m.State != view.StateAway && !c.Exited(m.ID),
-			})
+		if n, known := c.offlineNode(m); known {
+			out = append(out, n)
 		}
 	}
 	return out
@@ -162,7 +159,8 @@ func (c *Cluster) collectKnown() []knownEntry {
 	var entries []knownEntry
 	for _, m := range slices.Concat(c.Members(), c.Away()) {
 		if has, ok := c.lastCapabilities(m); ok && !m.Self {
-			entries = append(entries, knownEntry{m.ID, has, c.keepsSegments(m.ID)})
+			marks, _ := c.readsMarks(m.ID)
+			entries = append(entries, knownEntry{ID: m.ID, Has: has, Segments: c.keepsSegments(m.ID), Marks: marks})
 		}
 	}
 	slices.SortFunc(entries, func(a, b knownEntry) int { return cmp.Compare(a.ID, b.ID) })

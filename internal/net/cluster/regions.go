@@ -7,7 +7,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/scheduler"
 )
 
 // A job belongs to the region in which it was submitted. Members of that region coordinate it,
@@ -47,7 +46,7 @@ func (c *Cluster) Witnesses(region string, job protocol.CID) []peer.ID {
 	if c.IsLocal(region) {
 		return c.Alive()
 	}
-	return scheduler.Stewards(job, maxRemoteAsked, c.StoringIn(region))
+	return c.PortableCoordinators().Stewards(job, maxRemoteAsked, c.StoringIn(region))
 }
 
 // LearnRegion fetches the addresses and certificates of a region's members unless they are known.

@@ -89,6 +89,7 @@ func (m *Mesh) connected(_ network.Network, c network.Conn) {
 		m.accepted.Add(1)
 	}
 	m.revoker.PeerConnected(p)
+	m.markSync.Schedule(p)
 	m.exits.connected(p)
 	m.dialer.Connected(c)
 	if m.regions.IsForeign(p) {

@@ -58,6 +58,8 @@ type Config struct {
 	Boot uint64
 	// Slots is how many tasks the node runs at once. The default is the number of cores.
 	Slots int
+	// Portable tells the other members that the node may sleep or leave at any time.
+	Portable bool
 	// NoDHTRefresh disables the periodic refresh of the Kademlia table, which dominates the cost of
 	// running many nodes in one process.
 	NoDHTRefresh bool

@@ -13,7 +13,9 @@
 //   - duplicate detects two nodes that run with one identity.
 //   - view holds the state of each member.
 //   - load gossips load reports.
+//   - mark holds what members state about themselves, such as being portable.
 //   - auth holds the identity, the roster, the admission handshake and revocations.
+//   - setsync spreads a set of signed records.
 //   - datadir reads and writes the node's files.
 //   - link has the shared code for addresses and connections.
 //

@@ -70,24 +70,30 @@ func (m *Mesh) Away() []view.Member {
 	return out
 }
 
-// Storing returns the members of this node's region that have the store role and were not removed,
-// whether they are online or not, sorted. Known is false while a node that joined someone else's
-// mesh may not have learned the roster yet.
-func (m *Mesh) Storing() (ids []peer.ID, known bool) {
+// Roll returns the members of this node's region that were not removed, whether they are online or
+// not, sorted. Known is false while a node that joined someone else's mesh may not have learned the
+// roster yet.
+func (m *Mesh) Roll() (ids []peer.ID, known bool) {
 	known = m.joined.Load()
-	// A member's region is learned when it or its region is contacted. In a mesh of one region,
-	// members that were never contacted must be in that region.
+	// A member's region is learned when it or its region is contacted, or from its mark. In a mesh of
+	// one region, members that were never contacted must be in that region.
 	single := len(m.regions.Names()) == 0
 	for _, e := range m.roster.Sample(auth.MaxRoster) {
-		region := m.regions.RegionOf(e.Peer)
+		region := cmp.Or(m.regions.RegionOf(e.Peer), m.marks.Of(e.Peer).Region)
 		presumed := region == "" && single
 		local := e.Peer == m.id.ID || region == m.id.Region || presumed
-		if local && slices.Contains(m.roster.Roles(e.Peer), protocol.RoleStore) {
+		if local && m.roster.IsMember(e.Peer) {
 			ids = append(ids, e.Peer)
 		}
 	}
 	slices.Sort(ids)
 	return ids, known || m.id.Chain.Inviter() == ""
+}
+
+// Storing is like Roll for the members that have the store role.
+func (m *Mesh) Storing() (ids []peer.ID, known bool) {
+	ids, known = m.Roll()
+	return slices.DeleteFunc(ids, func(p peer.ID) bool { return !slices.Contains(m.roster.Roles(p), protocol.RoleStore) }), known
 }
 
 // NameOf returns the name that a member had when it was last seen, or its ID if it never was.

@@ -21,8 +21,10 @@ import (
 	"github.com/meshnode/meshnode/internal/net/mesh/duplicate"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
 	"github.com/meshnode/meshnode/internal/net/mesh/load"
+	"github.com/meshnode/meshnode/internal/net/mesh/mark"
 	"github.com/meshnode/meshnode/internal/net/mesh/nat"
 	"github.com/meshnode/meshnode/internal/net/mesh/region"
+	"github.com/meshnode/meshnode/internal/net/mesh/setsync"
 	"github.com/meshnode/meshnode/internal/net/mesh/swim"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/protocol"
@@ -39,6 +41,9 @@ type Mesh struct {
 	tokens  *auth.TokenLog
 	gate    *auth.Gate
 	revoker *auth.Revoker
+
+	marks    *mark.Set
+	markSync *setsync.Syncer
 
 	host      host.Host
 	listeners *link.Listeners
@@ -134,6 +139,10 @@ func (m *Mesh) assemble() {
 		Host: m.host, Roster: m.roster, Logger: m.log,
 		IsForeign: m.regions.IsForeign, Neighbor: m.randomNeighbor, Enforce: m.enforceRemovals,
 	}
+	m.markSync = setsync.New(setsync.Config{
+		Host: m.host, Protocol: mark.Protocol, Set: m.marks, Logger: m.log,
+		IsMember: m.roster.IsMember, IsForeign: m.regions.IsForeign, Neighbor: m.randomNeighbor,
+	})
 	m.detector = swim.New(swim.Config{
 		Self: self, Region: m.id.Region, Calm: cfg.Calm, View: m.view, Roster: m.roster, Activity: &m.activity, Logger: m.log,
 		Meta: m.meta, IsLocal: m.isLocal, CheckRoom: m.checkRoom,
@@ -180,6 +189,9 @@ func (m *Mesh) loadState(now time.Time) error {
 	}
 	if out := m.roster.RemovalOf(m.id.ID); out != nil {
 		return out
+	}
+	if err := m.loadMarks(); err != nil {
+		m.id.Damaged = append(m.id.Damaged, err)
 	}
 	if m.id.Restored {
 		m.log.Warn("this node's certificate was lost and has been restored from its list of members", "file", m.dir.Path(datadir.CertFile), "mesh", m.id.Mesh)

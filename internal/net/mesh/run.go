@@ -14,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/net/mesh/dial"
 	"github.com/meshnode/meshnode/internal/net/mesh/link"
+	"github.com/meshnode/meshnode/internal/net/mesh/mark"
 	"github.com/meshnode/meshnode/internal/net/mesh/nat"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -63,6 +64,8 @@ func (m *Mesh) Run(ctx context.Context) error {
 func (m *Mesh) serve(ctx context.Context) error {
 	life, end := context.WithCancel(context.WithoutCancel(ctx))
 	defer end()
+	// A peer that connected before this would take the node for one of an earlier release.
+	defer link.Handle(m.host, mark.Protocol, m.markSync.Serve)()
 	if err := listen(m.host.Network().(listener), m.cfg, m.dir); err != nil {
 		return err
 	}
@@ -89,7 +92,7 @@ func (m *Mesh) serve(ctx context.Context) error {
 
 	children := []func(context.Context){
 		m.dialer.Run, m.bridge.Run, m.gossip.Run, m.duplicates.Run, m.revoker.Run, m.detector.Run,
-		m.awaitReady, m.antiEntropy, m.maintain,
+		m.markSync.Run, m.awaitReady, m.antiEntropy, m.maintain,
 	}
 	if m.cfg.external {
 		traversal := nat.New(nat.Config{
@@ -127,6 +130,7 @@ func (m *Mesh) watchConns() (stop func()) {
 			m.dialer.Check(id) // it connected before the notifiee was registered
 		}
 	}
+	m.markSync.Schedule(m.host.Network().Peers()...)
 	return func() { m.host.Network().StopNotify(notifiee) }
 }
 
@@ -136,6 +140,7 @@ func (m *Mesh) leave() error {
 		return nil
 	}
 	m.lastSeen.Observe(m.view.Members(), time.Now()) // record the others while they are still in the view
+	m.announceDrained()
 	m.detector.Leave(m.id.Key, m.cfg.Boot)
 	return m.save(true)
 }

@@ -93,13 +93,15 @@ class _PrivateNode:
         self._log = os.path.join(self.directory, "log")
         command = [program, "--dir", self.directory, "start", "--name", "own", "--listen", "/ip4/127.0.0.1/tcp/0"]
         command += ["--slots", str(slots), "--allow-exec", "--stop-timeout", "0"]
+        environment = {"PATH": os.defpath, **os.environ}  # the node needs PATH to find a shell
+        environment["MESHNODE_NO_BATTERY"] = "1"
         with open(self._log, "wb") as log:
             self._process = subprocess.Popen(
                 ["sh", "-c", _SUPERVISOR, "meshnode", self.directory, *command],
                 stdin=subprocess.PIPE,
                 stdout=log,
                 stderr=log,
-                env={"PATH": os.defpath, **os.environ},  # the node needs PATH to find a shell
+                env=environment,
                 start_new_session=True,  # only the program handles Ctrl-C
             )
         self.lifeline: Any = self._process.stdin  # the node stops once every copy of this pipe is closed

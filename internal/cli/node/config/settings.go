@@ -16,12 +16,16 @@ import (
 // settingsFile is the file in the node's directory that stores flags of start.
 const settingsFile = "config.yaml"
 
+// NoBatteryVariable names the environment variable that keeps start from looking for a battery. Unlike the
+// flag --portable=false, it reaches every node of a test or benchmark, and earlier releases ignore it.
+const NoBatteryVariable = "MESHNODE_NO_BATTERY"
+
 // SavedFlags returns the flags that are saved automatically. It must never include a flag that grants a
 // right or opens another way in.
 func SavedFlags() []string {
 	return []string{
 		"name", "region", "listen", "announce", "slots", "task-memory", "task-disk", "label", "resource", "store-quota", "spread-above",
-		"no-access", "no-nat", "no-relay", "when-idle",
+		"no-access", "no-nat", "no-relay", "when-idle", "portable",
 	}
 }
 

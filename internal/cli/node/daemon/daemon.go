@@ -39,6 +39,7 @@ import (
 type Options struct {
 	Config      node.Config   // Run sets Dir, Memory, Logger and Gateway
 	Memory      int64         // limit on task memory; 0 for the machine's memory
+	HasBattery  bool          // Config.Portable was set because the machine has a battery
 	Gateway     string        // address of the HTTP gateway; "" for none
 	Forwards    []string      // "JOB LOCAL:PORT" of the forwards to keep open
 	StopTimeout time.Duration // time allowed for the handover after a signal

@@ -57,6 +57,7 @@ func printBanner(w io.Writer, home config.Home, n *node.Node, o *Options, forwar
 	rows = append(rows, ForwardFacts(forwards)...)
 	rows.Add("home", st.Dir)
 	rows.Add("tasks", render.Count(st.Slots, "slot")+"; "+may)
+	rows.Add("portable", portableText(o))
 	if st.Paused != nil {
 		rows.Add("paused", "accepts no work "+st.Paused.String())
 	}
@@ -75,6 +76,17 @@ func printBanner(w io.Writer, home config.Home, n *node.Node, o *Options, forwar
 	}
 	_, err := io.WriteString(w, b.String())
 	return err
+}
+
+// portableText says why a node is portable, or returns "".
+func portableText(o *Options) string {
+	switch {
+	case o.HasBattery:
+		return "yes, because this machine has a battery; if it is always on, start with --portable=false"
+	case o.Config.Portable:
+		return "yes; the mesh prefers stationary nodes for data and long runs"
+	}
+	return ""
 }
 
 // inviteText explains how to add a machine. If this node allows native commands, the suggested

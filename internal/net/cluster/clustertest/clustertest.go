@@ -34,6 +34,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/mesh/load"
+	"github.com/meshnode/meshnode/internal/net/mesh/mark"
 	"github.com/meshnode/meshnode/internal/net/mesh/meshtest"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
 	"github.com/meshnode/meshnode/internal/net/rpc"
@@ -63,6 +64,9 @@ type Config struct {
 	Funcs        map[string]string       // see cluster.Config
 	Region       func(member int) string // default: protocol.DefaultRegion for all
 	Logger       *slog.Logger            // default: discard
+	// Portable holds the members that are portable, and Unaware those that act as a release without marks
+	// does. Both are read at each boot.
+	Portable, Unaware map[int]bool
 }
 
 // Mesh is a set of members, numbered from 0. The test's cleanup stops them.
@@ -82,10 +86,11 @@ type Mesh struct {
 // record is what outlives a member's boots. Mesh.mu guards it.
 type record struct {
 	view.Member
-	key     crypto.PrivKey
-	dir     string
-	roles   []string
-	current *Member
+	key      crypto.PrivKey
+	dir      string
+	marksDir string
+	roles    []string
+	current  *Member
 }
 
 // Member is one boot of a node.
@@ -109,6 +114,7 @@ type Member struct {
 	onStop    []func()
 	afterStop []func()
 	stopped   bool
+	unaware   bool // see Config.Unaware
 }
 
 // Run starts a background service once Setup has returned.
@@ -188,7 +194,7 @@ func (c *Mesh) Add() *Member {
 	c.t.Helper()
 	i := len(c.records)
 	key, id := meshtest.NewKey(c.t)
-	r := &record{key: key, dir: c.t.TempDir(), roles: protocol.AllRoles(), Member: view.Member{
+	r := &record{key: key, dir: c.t.TempDir(), marksDir: c.t.TempDir(), roles: protocol.AllRoles(), Member: view.Member{
 		ID: id, Name: fmt.Sprint("node", i), State: view.StateDead, Slots: c.cfg.Capabilities.Cores,
 		Region: protocol.DefaultRegion, Load: load.Load{Has: c.cfg.Capabilities},
 	}}
@@ -243,9 +249,9 @@ func (c *Mesh) boot(i int) *Member {
 	}
 	m := &Member{
 		Index: i, ID: r.ID, Dir: r.dir, Host: h, Group: lifetime.NewGroup(), Logger: c.cfg.Logger.With("node", r.Name), mesh: c,
-		Receive: func(context.Context, peer.ID, protocol.Message) {},
+		Receive: func(context.Context, peer.ID, protocol.Message) {}, unaware: c.cfg.Unaware[i],
 	}
-	v := &memberView{mesh: c, member: m, self: r, boot: r.Boot + 1, ready: make(chan struct{})}
+	v := &memberView{mesh: c, member: m, self: r, boot: r.Boot + 1, ready: make(chan struct{}), marks: c.loadMarks(m, r)}
 	m.Wire = rpc.New(rpc.Config{
 		Host: h, Logger: m.Logger, Refused: m.Refused.Refuse, Alive: v.Alive, Changed: v.Changed, While: v.While,
 		Receive: func(ctx context.Context, from peer.ID, message protocol.Message) { m.Receive(ctx, from, message) },
@@ -260,6 +266,10 @@ func (c *Mesh) boot(i int) *Member {
 	})
 	c.update(i, func(r *record) { r.current, r.Boot, r.Draining = m, v.boot, false })
 	c.t.Cleanup(m.stop)
+	if !m.unaware {
+		m.Wire.List(mark.Protocol)
+		c.exchangeMarks(m)
+	}
 	if c.cfg.Setup != nil {
 		c.cfg.Setup(m)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/mesh/load"
+	"github.com/meshnode/meshnode/internal/net/mesh/mark"
 	"github.com/meshnode/meshnode/internal/net/mesh/region"
 	"github.com/meshnode/meshnode/internal/net/mesh/view"
 )
@@ -25,6 +26,7 @@ type memberView struct {
 	self   *record
 	boot   uint64
 	ready  chan struct{}
+	marks  *mark.Set
 }
 
 func (v *memberView) ID() peer.ID                                           { return v.member.ID }
@@ -33,6 +35,8 @@ func (v *memberView) Key() crypto.PrivKey                                   { re
 func (v *memberView) Host() host.Host                                       { return v.member.Host }
 func (v *memberView) Ready() <-chan struct{}                                { return v.ready }
 func (v *memberView) Away() []view.Member                                   { return nil }
+func (v *memberView) Roll() ([]peer.ID, bool)                               { return ids(v.Members()), true }
+func (v *memberView) Marks() *mark.Set                                      { return v.marks }
 func (v *memberView) LegacyMembers() map[peer.ID]time.Time                  { return nil }
 func (v *memberView) RoundTrip(peer.ID) time.Duration                       { return 0 }
 func (v *memberView) Draining(id peer.ID) bool                              { return v.lookup(id).Draining }
