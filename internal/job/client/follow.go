@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -13,6 +14,8 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/net/cluster"
+	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -53,7 +56,7 @@ func (c *Client) follow(ctx context.Context, job protocol.CID, stage string, fet
 	var checked time.Time
 	for askAll := false; f.remaining > 0; {
 		ended := f.state.State.Ended()
-		if err := cmp.Or(f.deliver(ctx, f.poll(ctx, askAll || ended), each), ctx.Err()); err != nil {
+		if err := cmp.Or(f.deliver(ctx, f.confirm(ctx, f.poll(ctx, askAll || ended)), each), ctx.Err()); err != nil {
 			return statusOf(f.state), err
 		}
 		if f.remaining == 0 || ended && !f.mayReachMore(time.Now()) {
@@ -79,6 +82,7 @@ type follower struct {
 	state      protocol.JobState
 	stage      int
 	fetch      bool // store the results on this node
+	merges     bool // see protocol.Manifest.Merges
 	tasks      int
 	delivered  []byte // a bit for each task
 	remaining  int
@@ -123,7 +127,10 @@ func (c *Client) newFollower(ctx context.Context, job protocol.CID, stage string
 		return nil, fmt.Errorf("%w: job %s has no stage %q", api.ErrInput, job, stage)
 	}
 	tasks := m.Stages[index].Tasks
-	return &follower{Client: c, state: s, stage: index, tasks: tasks, delivered: make([]byte, (tasks+7)/8), remaining: tasks, progressed: time.Now()}, nil
+	return &follower{
+		Client: c, state: s, stage: index, merges: m.Merges(), tasks: tasks, delivered: make([]byte, (tasks+7)/8), remaining: tasks,
+		progressed: time.Now(),
+	}, nil
 }
 
 // poll returns new runs from the first coordinator that responds, preferably this node. With all, it
@@ -152,6 +159,47 @@ func (f *follower) poll(ctx context.Context, all bool) []protocol.TaskRun {
 		}
 		if err == nil && (!all || len(out) == f.remaining) {
 			break
+		}
+	}
+	return out
+}
+
+// confirm drops the failures among some runs that another coordinator contradicts, with a success or with a run
+// that is still going. A node that has just returned from a partition reports such failures for a moment.
+func (f *follower) confirm(ctx context.Context, runs []protocol.TaskRun) []protocol.TaskRun {
+	failed := func(r protocol.TaskRun) bool { return r.Failed != "" || r.Outcome().FailedItems > 0 }
+	coordinators := f.finder.coordinatorsOf(f.state)
+	if !f.merges || len(coordinators) < 2 || !slices.ContainsFunc(runs, failed) {
+		return runs
+	}
+
+	others := bytes.Repeat([]byte{0xff}, len(f.delivered))
+	for _, r := range runs {
+		if failed(r) && f.awaits(r) {
+			others[r.Task.Index/8] &^= 1 << (r.Task.Index % 8)
+		}
+	}
+	q := &protocol.JobRef{Job: f.state.Job, New: &protocol.NewRuns{Stage: f.stage, Have: others}, Live: true}
+	successes, live := map[protocol.Key]protocol.TaskRun{}, map[protocol.Key]bool{}
+	for _, a := range cluster.AskAll(ctx, f.cluster, coordinators, protocol.RunsCall, q, rpc.CallWait, func(*protocol.RunsAnswer) bool { return true }) {
+		for _, r := range a.Runs {
+			if !failed(r) {
+				successes[r.Task] = r
+			}
+		}
+		for _, r := range a.Live {
+			live[r.Task] = live[r.Task] || r.SilentSince.IsZero()
+		}
+	}
+
+	var out []protocol.TaskRun
+	for _, r := range runs {
+		success, contradicted := successes[r.Task]
+		switch {
+		case failed(r) && contradicted:
+			out = append(out, success)
+		case !failed(r) || !live[r.Task]:
+			out = append(out, r)
 		}
 	}
 	return out

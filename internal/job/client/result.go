@@ -25,7 +25,7 @@ type finalJob struct {
 }
 
 func (c *Client) rememberIfFinal(s protocol.JobState) bool {
-	if s.State != protocol.StateFinal || s.Removal != nil {
+	if s.State != protocol.StateFinal || s.Removal != nil || s.Voidable {
 		return false
 	}
 	c.lastFinal.Store(&finalJob{s, time.Now()})

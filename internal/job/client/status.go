@@ -179,7 +179,7 @@ func merge(a, b *protocol.JobState) *protocol.JobState {
 	if current := currentView(a, b); current != nil {
 		return current
 	}
-	if compareProgress(b, a) > 0 {
+	if cmp.Or(compareEpochs(b, a), compareProgress(b, a)) > 0 {
 		a, b = b, a
 	}
 	if a.Removal == nil && b.Removal != nil {
@@ -190,6 +190,10 @@ func merge(a, b *protocol.JobState) *protocol.JobState {
 	if a.Place == 0 && b.Place > 0 && !a.State.Ended() {
 		out := *a
 		out.Place, a = b.Place, &out
+	}
+	if len(a.Silent) == 0 && len(b.Silent) > 0 && !a.State.Ended() {
+		out := *a
+		out.Silent, a = b.Silent, &out
 	}
 	if a.Waiting != "" || b.Waiting == "" || a.State.Ended() {
 		return a
@@ -203,15 +207,29 @@ func merge(a, b *protocol.JobState) *protocol.JobState {
 	return &out
 }
 
+// compareEpochs orders two views of a job that may come from the sides of a partition which have just met. A
+// success or a cancellation is permanent. Any other end yields to a later epoch, and to a run that is still
+// going, whose node is about to reopen the job.
+func compareEpochs(a, b *protocol.JobState) int {
+	rank := func(s, other *protocol.JobState) []int {
+		succeeded := s.State == protocol.StateFinal && !s.Voidable && s.Unwell == 0 && s.Done == s.Total
+		permanent := succeeded || s.State == protocol.StateCancelled
+		outlives := other.Voidable && !s.State.Ended() && s.Running > 0 && s.Cause != protocol.CauseSilent
+		return []int{count(permanent), s.Epoch, count(outlives)}
+	}
+	return slices.Compare(rank(a, b), rank(b, a))
+}
+
+func count(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
+
 // compareProgress orders two views of a job. Ledgers only grow, so the fuller view is the later one.
 func compareProgress(a, b *protocol.JobState) int {
-	ended := func(s *protocol.JobState) int {
-		if s.State.Ended() {
-			return 1
-		}
-		return 0
-	}
-	return cmp.Or(cmp.Compare(ended(a), ended(b)), cmp.Compare(a.Done, b.Done), cmp.Compare(a.Executions, b.Executions),
+	return cmp.Or(cmp.Compare(count(a.State.Ended()), count(b.State.Ended())), cmp.Compare(a.Done, b.Done), cmp.Compare(a.Executions, b.Executions),
 		cmp.Compare(a.Running+a.Queued, b.Running+b.Queued))
 }
 
@@ -303,6 +321,8 @@ func (c *Client) longPoll(ctx context.Context, job protocol.CID, last api.JobSta
 		case err != nil || a.Status == nil || a.Status.Job != job:
 		case c.rememberIfFinal(*a.Status):
 			return a.Status
+		case a.Status.Voidable: // the other coordinators must confirm it
+			deadline = time.Now().Add(minPoll)
 		case q.UntilResult && a.Status.Root.Defined():
 			return nil
 		}

@@ -81,7 +81,7 @@ func (e *Engine) InputUse(ctx context.Context, id protocol.CID) (use scheduler.I
 func (e *Engine) Fail(ctx context.Context, id protocol.CID, why string) {
 	e.withJob(ctx, id, func(now time.Time, j *job) {
 		if !j.ended {
-			e.loop.perform(now, []scheduler.Effect{scheduler.Conclude{Job: id, Text: protocol.Cut(why, protocol.MaxText)}})
+			e.loop.perform(now, []scheduler.Effect{scheduler.Conclude{Job: id, Text: protocol.Cut(why, protocol.MaxText), Firm: true}})
 		}
 	})
 }

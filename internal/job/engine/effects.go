@@ -56,10 +56,9 @@ func (l *loop) perform(now time.Time, effects []scheduler.Effect) {
 		case scheduler.Record:
 			l.publish(now, e.Fact)
 		case scheduler.Conclude:
-			l.publish(now, protocol.Fact{
-				Job: e.Job, Kind: protocol.Failed, Text: e.Text, Freed: e.Freed, Cause: e.Cause, ExitStatus: e.ExitStatus,
-				Successor: e.Successor,
-			})
+			if j := l.jobs[e.Job]; j != nil {
+				l.publish(now, j.plan.FailedFact(e))
+			}
 		case scheduler.Shed:
 			l.shed(e)
 		case scheduler.Unknown:
@@ -134,6 +133,7 @@ func (l *loop) settle(e scheduler.Settle) {
 		return
 	}
 	j.settling = true
+	epoch := j.plan.Ledger.Epoch()
 	parts, receipts := j.plan.Results(e.Parts)
 	last, more := j.plan.Results(e.Last)
 	maps.Copy(receipts, more)
@@ -151,8 +151,8 @@ func (l *loop) settle(e scheduler.Settle) {
 					l.checkResults(scheduler.Check{Job: e.Job, Task: e.Parts[0], Deps: e.Parts})
 					l.checkResults(scheduler.Check{Job: e.Job, Task: e.Last[0], Deps: e.Last})
 				}
-			case j.plan.Root() == e.Root: // otherwise the new root gets its own settlement
-				l.publish(now, protocol.Fact{Job: e.Job, Kind: protocol.Final, Root: e.Root, Copies: s.Copies()})
+			case j.plan.Root() == e.Root && j.plan.Ledger.Epoch() == epoch: // otherwise another settlement follows
+				l.publish(now, j.plan.FinalFact(s.Copies()))
 			}
 		}
 	})
@@ -196,7 +196,7 @@ func (l *loop) checkResults(e scheduler.Check) {
 		return func(now time.Time) {
 			delete(j.checking, e.Task)
 			for i, k := range e.Deps {
-				l.perform(now, j.plan.Checked(k, results[i], len(holders[results[i]]) > 0))
+				l.perform(now, j.coordinator.Checked(k, results[i], len(holders[results[i]]) > 0))
 			}
 			if !j.ended {
 				l.tickJob(now, j)

@@ -182,7 +182,7 @@ func (e *Engine) SendLedger(ctx context.Context, id protocol.CID) error {
 func (e *Engine) SyncLedger(ctx context.Context, id protocol.CID) {
 	e.withJob(ctx, id, func(now time.Time, j *job) {
 		e.loop.refreshIfStale(now)
-		e.loop.perform(now, j.coordinator.SetNodes(now, e.loop.members.candidates(j)))
+		e.loop.setNodes(now, j)
 		e.loop.announce(j)
 	})
 }

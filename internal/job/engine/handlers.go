@@ -61,8 +61,11 @@ func (e *Engine) register(w *rpc.Wire) {
 // runs returns one page of a job's finished runs.
 func (e *Engine) runs(ctx context.Context, _ peer.ID, q *protocol.JobRef) (*protocol.RunsAnswer, error) {
 	a := &protocol.RunsAnswer{}
-	e.withJob(ctx, q.Job, func(_ time.Time, j *job) {
+	e.withJob(ctx, q.Job, func(now time.Time, j *job) {
 		a.Busy = e.loop.spans.isBusy(q.Job)
+		if q.Live {
+			a.Live = j.coordinator.LiveRuns(now)
+		}
 		var runs []protocol.TaskRun
 		if q.New != nil {
 			runs = j.plan.NewRuns(q.New.Stage, q.New.Have)

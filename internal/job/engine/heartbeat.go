@@ -30,6 +30,7 @@ func (h *heartbeat) claim(c protocol.Claim) {
 	if len(c.Tasks) > room {
 		c.Tasks = c.Tasks[:room]
 		c.Running = min(c.Running, room)
+		c.Generations = c.Generations[:min(len(c.Generations), room)]
 	}
 	h.size += len(c.Tasks)
 	if known {
@@ -80,8 +81,11 @@ func (hb *heartbeater) sendAll(now time.Time) {
 	out := heartbeats{}
 	claims := hb.loop.worker.Claims(now)
 	for _, c := range claims { // running tasks of all jobs go before queued ones
+		hb.correctClock(c.Generations)
 		for _, id := range hb.loop.coordinatorsOf(c.Job) {
-			out.to(id).claim(protocol.Claim{Job: c.Job, Tasks: slices.Clone(c.Tasks[:c.Running]), Running: c.Running, Replicas: c.Replicas})
+			running := c
+			running.Tasks = slices.Clone(c.Tasks[:c.Running])
+			out.to(id).claim(running)
 		}
 	}
 	for _, c := range claims {
@@ -94,6 +98,16 @@ func (hb *heartbeater) sendAll(now time.Time) {
 		h.Boot = hb.Cluster.Boot()
 		h.Clock = hb.Cluster.Clock.Local()
 		hb.loop.send(id, &h.Ping)
+	}
+}
+
+// correctClock converts the generations of runs to the mesh's time, by which they are compared with other nodes'.
+func (hb *heartbeater) correctClock(generations []int64) {
+	offset := hb.Cluster.Clock.Error() + hb.Cluster.Clock.Offset()
+	for i, g := range generations {
+		if g != 0 {
+			generations[i] += offset.Milliseconds()
+		}
 	}
 }
 
@@ -152,5 +166,6 @@ func (hb *heartbeater) receive(now time.Time, from peer.ID, p *protocol.Ping) {
 		c := claims[j.plan.Job]
 		hb.loop.perform(now, j.coordinator.Pinged(now, from, p.Boot, c.Tasks, c.Running))
 		hb.loop.perform(now, j.coordinator.PingedReplicas(now, from, c.Replicas))
+		hb.loop.perform(now, j.coordinator.PingedRuns(now, from, &c))
 	}
 }

@@ -106,8 +106,17 @@ func (l *loop) newJob(now time.Time, id protocol.CID, m *protocol.Manifest) *job
 	if !l.Cluster.IsLocal(j.home) && l.members.remote[j.home] == nil {
 		l.members.refreshRemote()
 	}
-	l.perform(now, j.coordinator.SetNodes(now, l.members.candidates(j)))
+	j.coordinator.SetAwake(l.awake)
+	l.setNodes(now, j)
 	return j
+}
+
+// setNodes gives a job's coordinator the loop's view of the nodes.
+func (l *loop) setNodes(now time.Time, j *job) {
+	if l.Cluster.IsLocal(j.home) {
+		j.coordinator.SetMissing(l.members.missing)
+	}
+	l.perform(now, j.coordinator.SetNodes(now, l.members.candidates(j)))
 }
 
 // loadJob adds a job with the records from its ledger on disk. It reports false if the loop is full.
@@ -132,16 +141,21 @@ func (l *loop) loadJob(now time.Time, id protocol.CID, m *protocol.Manifest, sto
 		j.coordinator.SetHistory(history)
 	case !j.ended:
 		l.writer.unarchive(j) // in case the record of its end was lost
-		l.Cluster.DiscoverLater(l.members.nodes)
-		l.Repair.Track(scheduler.RepairGroup{Key: string(id), Copies: min(2, len(l.Cluster.Storing())), Since: now, Growing: true})
+		l.trackOpen(now, j)
 	}
 	return true
+}
+
+// trackOpen tells the other services of a job that has entered the loop's open jobs.
+func (l *loop) trackOpen(now time.Time, j *job) {
+	l.Cluster.DiscoverLater(l.members.nodes)
+	l.Repair.Track(scheduler.RepairGroup{Key: string(j.plan.Job), Copies: min(2, len(l.Cluster.Storing())), Since: now, Growing: true})
 }
 
 // reassign updates a job's view of the nodes, and announces the job if its coordinators change.
 func (l *loop) reassign(now time.Time, j *job) {
 	before := j.coordinator.Stewards()
-	l.perform(now, j.coordinator.SetNodes(now, l.members.candidates(j)))
+	l.setNodes(now, j)
 	if !slices.Equal(before, j.coordinator.Stewards()) {
 		l.announce(j)
 	}
@@ -172,7 +186,7 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 	check := verifier{l.deps}
 	var added ledger.Batch
 	var effects []scheduler.Effect
-	stopped, was := false, j.plan.Ended()
+	stopped, was, epoch := false, j.plan.Ended(), j.plan.Ledger.Epoch()
 	for _, f := range b.Facts { // first, because they decide which receipts a full ledger keeps
 		if !check.allowsFact(j.plan.Manifest, f.Body) || !j.plan.AddFact(f.Signed, f.Body) {
 			continue
@@ -207,8 +221,15 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 		l.broadcast(j, protocol.Stopped)
 	}
 	l.perform(now, effects)
+	if j.plan.Ledger.Epoch() > epoch && !fromDisk {
+		j.coordinator.Reopened(now)
+	}
+	l.perform(now, j.coordinator.Object(now, witness{l, j.plan.Job})) // before the end can stop a run
 	if !j.ended && j.plan.Ended() != nil {
 		l.end(now, j)
+	}
+	if j.ended && j.plan.Ended() == nil {
+		l.reopen(now, j)
 	}
 	if !j.ended {
 		l.tickJob(now, j)

@@ -57,13 +57,14 @@ type loop struct {
 	spans       spanRunner
 	writer      ledgerWriter
 
+	awake   time.Time // when the node started or last woke
 	stepped time.Time // the wall-clock time of the last step
 	full    string    // why the disk was full at the last tick, or ""
 }
 
 func newLoop(d *deps) *loop {
 	l := &loop{
-		deps: d, eventQueue: newEventQueue(),
+		deps: d, eventQueue: newEventQueue(), awake: time.Now(),
 		worker:  scheduler.NewWorkerWith(d.Cluster.Capabilities(), newRand()),
 		courier: scheduler.NewCourier(rand.Uint64() >> 1), clock: scheduler.NewClock(), reconciler: scheduler.NewReconciler(d.id),
 		jobs: map[protocol.CID]*job{}, open: newOpenJobs(),
@@ -83,6 +84,7 @@ func newLoop(d *deps) *loop {
 	for _, entry := range d.archive.Entries() {
 		if d.Cluster.IsLocal(entry.Region) {
 			l.reconciler.Set(entry.Job, entry.Copies, entry.Version)
+			l.reconciler.SetVoidable(entry.Job, entry.Voidable)
 		}
 	}
 	return l
@@ -147,11 +149,13 @@ func (l *loop) shutDown() {
 }
 
 // now returns the time of the next step. If the machine was suspended since the last one, it first
-// tells the coordinators.
+// tells the worker and the coordinators.
 func (l *loop) now() time.Time {
 	now, before := time.Now(), l.stepped
 	l.stepped = now.Round(0) // the monotonic clock stops during a suspend
-	if !before.IsZero() && l.stepped.Sub(before) >= suspendedAfter {
+	if slept := l.stepped.Sub(before); !before.IsZero() && slept >= suspendedAfter {
+		l.awake = now
+		l.worker.Woke(now, slept)
 		for j := range l.open.all() {
 			l.perform(now, j.coordinator.Woke(now))
 		}

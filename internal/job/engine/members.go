@@ -17,6 +17,7 @@ type memberView struct {
 
 	nodes     []scheduler.Node            // of this region, and borrowed workers
 	absent    []scheduler.Node            // members of this region that are offline
+	missing   []scheduler.Node            // the same, with those whose capabilities are unknown, and without those that have drained
 	remote    map[string][]scheduler.Node // of other regions whose jobs have tasks here
 	refreshed time.Time
 }
@@ -26,6 +27,7 @@ func (v *memberView) refresh(now time.Time, borrowed []scheduler.Node) {
 	v.refreshed = now
 	v.nodes = append(v.Cluster.Nodes(), borrowed...)
 	v.absent = v.Cluster.Absent()
+	v.missing = v.Cluster.Missing()
 	v.refreshRemote()
 }
 

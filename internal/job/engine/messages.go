@@ -147,15 +147,17 @@ func (in *dispatcher) handle(now time.Time, from peer.ID, m protocol.Message) {
 }
 
 func (in *dispatcher) onOffer(now time.Time, from peer.ID, o *protocol.Offer, missing int64, full string) {
-	if j := in.loop.jobs[o.Job]; j != nil && j.ended { // the sender was suspended, and would run the rest again
-		in.loop.send(from, &protocol.Done{Job: o.Job, Facts: j.plan.Ledger.Stated(j.plan.Ended().Kind)})
-	}
 	self := scheduler.Node{ID: in.id, Has: in.Cluster.Capabilities()}
+	refusal := self.Can(o.Needs)
+	if j := in.loop.jobs[o.Job]; j != nil && j.ended { // the sender was suspended, or knows that the job is open again
+		in.loop.send(from, &protocol.Done{Job: o.Job, Facts: j.plan.Ledger.Stated(j.plan.Ended().Kind)})
+		refusal = "the job has ended there"
+	}
 	in.loop.perform(now, in.loop.worker.SetRoom(full))
 	if o.Seat != nil && !in.acceptSeatOffer(o) {
 		return
 	}
-	in.loop.perform(now, in.loop.worker.Offered(now, from, o, missing, self.Can(o.Needs)))
+	in.loop.perform(now, in.loop.worker.Offered(now, from, o, missing, refusal))
 }
 
 // acceptTasks sanitizes the tasks that a peer gives to this node, and reports whether the worker
@@ -189,6 +191,7 @@ func (in *dispatcher) onDone(now time.Time, from peer.ID, d *protocol.Done, b le
 		return
 	}
 	in.loop.add(now, j, b)
+	in.loop.correct(j, from, b)
 	if d.Number > 0 && len(j.unwritten) == 0 { // an acknowledgment promises that the records are on disk
 		// While the job runs, the loop ticks often enough to batch acknowledgments.
 		if ack := in.acks.add(peerJob{from, d.Job}, d.Number, !j.ended); ack != nil {

@@ -24,6 +24,7 @@ func newOpenJobs() openJobs {
 }
 
 func (o *openJobs) add(j *job) {
+	j.closed = false
 	o.byID[j.plan.Job], o.awake[j.plan.Job], o.sorted = j, j, nil
 }
 

@@ -10,7 +10,6 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/scheduler"
 )
 
 // Summary returns the summary of an ended job, or nil if the job is open or unknown. It does not
@@ -43,7 +42,7 @@ func (l *loop) stateOf(now time.Time, id protocol.CID) *protocol.JobState {
 		return nil
 	}
 	if st.State.Ended() && l.Cluster.IsLocal(st.Region) { // its coordinator no longer follows the members
-		st.Stewards = scheduler.Stewards(id, st.Wanted, l.Cluster.Storing())
+		st.Stewards = l.Cluster.PortableCoordinators().Stewards(id, st.Wanted, l.Cluster.Storing())
 	}
 	return &st
 }

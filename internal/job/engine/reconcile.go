@@ -23,6 +23,7 @@ func (e *Engine) reconcile(ctx context.Context) {
 		var due map[peer.ID][]protocol.JobVersion
 		e.loop.do(ctx, func(now time.Time) {
 			e.loop.reconciler.SetMembers(e.Cluster.Storing())
+			e.loop.reconciler.SetPortables(e.Cluster.PortableCoordinators())
 			due = e.loop.reconciler.Due(now)
 		})
 		fanout.Each(len(due), slices.Collect(maps.Keys(due)), func(_ int, id peer.ID) { e.compareWith(ctx, id, due[id]) })
@@ -61,7 +62,7 @@ func (e *Engine) compareWith(ctx context.Context, id peer.ID, versions []protoco
 // exchange starts to merge the ledger of an ended job with a coordinator's.
 func (l *loop) exchange(now time.Time, j *job, with peer.ID) {
 	l.refreshIfStale(now)
-	l.perform(now, j.coordinator.SetNodes(now, l.members.candidates(j)))
+	l.setNodes(now, j)
 	l.noteVersion(j)
 	l.perform(now, j.coordinator.Ending().Announce(with, slices.Contains(j.coordinator.Stewards(), l.id), true))
 }
@@ -93,6 +94,7 @@ func (l *loop) noteVersion(j *job) {
 		l.writer.unarchive(j)
 	}
 	l.reconciler.Set(j.plan.Job, j.plan.Manifest.Copies, version)
+	l.reconciler.SetVoidable(j.plan.Job, j.plan.Ended().Voidable())
 }
 
 // amend acts on new records of a job that had already ended with the given fact.

@@ -148,10 +148,14 @@ func (sr *spanRunner) collect(now time.Time, s *span) {
 		return t.ctx.Err() != nil
 	}
 	done, todo := s.cut()
+	superseded := map[protocol.Key]bool{}
 	for i := range done {
 		o := &done[i]
 		if !task.IsDropped(sr.running[jobTask{s.job, o.Receipt.Task}].ctx) {
 			o.Report = ""
+		}
+		if s.manifest.Traits().Scripts {
+			superseded[o.Receipt.Task] = sr.loop.worker.Superseded(s.job, o.Receipt.Task)
 		}
 		if o.Canceled = forget(o.Receipt.Task); o.Peak > 0 && !o.Canceled {
 			sr.loop.worker.Measured(s.job, o.Receipt.Task, o.Peak)
@@ -170,7 +174,7 @@ func (sr *spanRunner) collect(now time.Time, s *span) {
 		o.Uncommitted = uncommitted
 		switch {
 		case o.Canceled:
-			sr.publishInterruption(now, j, o)
+			sr.publishInterruption(now, j, o, superseded[o.Receipt.Task])
 			o.Release()
 			sr.loop.worker.Told(s.job, o.Receipt.Task)
 		case o.Failure != nil:
@@ -205,16 +209,26 @@ func (sr *spanRunner) publishFailure(now time.Time, job protocol.CID, run *proto
 	sr.loop.worker.Told(job, run.Task)
 }
 
-// publishInterruption records the log and the report of a run that was stopped, unless it merely lost
-// against another.
-func (sr *spanRunner) publishInterruption(now time.Time, j *job, o executor.Outcome) {
-	r := &o.Receipt
-	left := slices.DeleteFunc([]protocol.CID{r.Log, o.Report}, func(c protocol.CID) bool { return !c.Defined() })
-	if j == nil || len(left) == 0 || j.plan.HasResult(r.Task) {
+// publishInterruption records the log and the report of a run that was stopped. Of the runs that have merely lost
+// against another, it records only scripts, but those even if they have left nothing.
+func (sr *spanRunner) publishInterruption(now time.Time, j *job, o executor.Outcome, superseded bool) {
+	if j == nil {
 		return
 	}
+	r, fact := &o.Receipt, j.plan.Ended()
+	lost := j.plan.HasResult(r.Task)
+	if lost || fact != nil && fact.Kind == protocol.Final {
+		superseded = o.Manifest.Traits().Scripts
+	}
+	left := slices.DeleteFunc([]protocol.CID{r.Log, o.Report}, func(c protocol.CID) bool { return !c.Defined() })
+	if !superseded && (lost || len(left) == 0) {
+		return
+	}
+
 	why := "its node was paused, drained or stopped"
-	switch fact := j.plan.Ended(); {
+	switch {
+	case superseded:
+		why = "another run of the task was preferred"
 	case fact != nil && fact.Kind == protocol.Cancelled:
 		why = "the job was cancelled"
 	case sr.life(o.Manifest) > scheduler.Running:
@@ -227,9 +241,9 @@ func (sr *spanRunner) publishInterruption(now time.Time, j *job, o executor.Outc
 		why = "the node of a rank was paused, drained, stopped or lost"
 	}
 	j.resendUntil = now.Add(resendFor) // a grace period can be longer
-	cut := &protocol.Interruption{Task: r.Task, Took: r.Took, Log: r.Log, Report: o.Report}
+	cut := &protocol.Interruption{Task: r.Task, Took: r.Took, Log: r.Log, Report: o.Report, Superseded: superseded}
 	sr.loop.publish(now, protocol.Fact{Job: r.Job, Kind: protocol.Interrupted, Text: why, Cut: cut})
-	if targets := sr.Cluster.Others(j.coordinator.Stewards()); o.Manifest.Copies > 1 {
+	if targets := sr.Cluster.Others(j.coordinator.Stewards()); o.Manifest.Copies > 1 && len(left) > 0 {
 		q := &protocol.Hold{Roots: left, Sources: []peer.ID{sr.id}, Job: r.Job, Class: protocol.SpaceCopy}
 		sr.Group.Run(func(ctx context.Context) { sr.Replicas.Offer(ctx, targets, 1, q) })
 	}

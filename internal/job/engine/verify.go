@@ -27,7 +27,7 @@ var factRoles = map[protocol.FactKind]string{
 	protocol.FailedRun: protocol.RoleWork, protocol.Interrupted: protocol.RoleWork, protocol.Started: protocol.RoleStore,
 	protocol.Sampled: protocol.RoleStore, protocol.Lost: protocol.RoleStore, protocol.Cleared: protocol.RoleStore,
 	protocol.Committed: protocol.RoleStore, protocol.Final: protocol.RoleStore, protocol.Failed: protocol.RoleStore,
-	protocol.Pruned: protocol.RoleStore,
+	protocol.Pruned: protocol.RoleStore, protocol.Assigned: protocol.RoleStore, protocol.Reopened: protocol.RoleStore,
 }
 
 // checkRole fails unless id is a member with the role. A valid signature is not enough, because a
@@ -72,6 +72,8 @@ func (v verifier) accept(ctx context.Context, b ledger.Batch) error {
 			role = ""
 		} else if f.Body.Run != nil && f.Body.Run.Kind == protocol.FailUnknown { // a coordinator signs this failure
 			role = protocol.RoleStore
+		} else if f.Body.Kind == protocol.Reopened && !slices.Contains(v.Cluster.SignedRoles(f.Body.By), role) { // or a worker
+			role = protocol.RoleWork
 		}
 		if f.Body.Kind == protocol.Final || f.Body.Kind == protocol.Failed {
 			cause = api.RefusedFinal

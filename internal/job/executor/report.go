@@ -96,6 +96,8 @@ func (x *Executor) publish(ctx context.Context, results []Outcome, replicate boo
 	bodies := make([]protocol.Receipt, len(results))
 	for i, o := range results {
 		bodies[i] = o.Receipt
+		runsProgram := len(o.Manifest.Stages[o.Receipt.Task.Stage].Steps) > 0
+		bodies[i].AddOutcome(protocol.Outcome{Portable: runsProgram && o.Manifest.Merges() && x.Cluster.Portable(x.id)})
 	}
 	release := func() {
 		for i := range results {

@@ -43,6 +43,7 @@ type Entry struct {
 	Region    string
 	Copies    int // that the job requested
 	Version   protocol.Digest
+	Voidable  bool // see protocol.JobState
 }
 
 // Archive stores the summaries of ended jobs, and their histories for "job explain".
@@ -67,6 +68,7 @@ func OpenArchive(store *storage.Store) (*Archive, error) {
 
 func (s *Summary) entry() Entry {
 	e := Entry{Job: s.State.Job, Started: s.State.Started, KeepUntil: s.KeepUntil, Region: s.State.Region, Copies: s.State.Wanted}
+	e.Voidable = s.State.Voidable
 	if e.Version = s.Version; e.Version == (protocol.Digest{}) { // differs from the versions of other ends
 		e.Version = sha256.Sum256([]byte(string(s.End) + string(s.State.Root)))
 	}

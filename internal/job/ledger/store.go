@@ -192,6 +192,11 @@ func (s *Store) Release(job protocol.CID, o Outcome) error {
 	return s.store.PutMeta(releasedPrefix+job.String(), protocol.Encode(o))
 }
 
+// Retain undoes Release for a job that is open again.
+func (s *Store) Retain(job protocol.CID) error {
+	return s.store.DeleteMeta(releasedPrefix + job.String())
+}
+
 // Released returns the outcome that was passed to Release.
 func (s *Store) Released(job protocol.CID) (o Outcome, ok bool) {
 	value, err := s.store.GetMeta(releasedPrefix + job.String())

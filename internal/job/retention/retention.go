@@ -145,7 +145,7 @@ func (j jobData) items() (needed []scheduler.Item, obsolete []protocol.CID) {
 	// The data stage produces the parts of the result. Later stages only link them, so their results
 	// are held as single blocks, unless one is identical to a part.
 	data := scheduler.DataStage(m)
-	hasResult := j.summary == nil || j.summary.End == protocol.Final || keepsFinished(m)
+	hasResult := j.summary == nil || j.summary.End == protocol.Final || keepsFinished(m, j.summary)
 	results := func(item scheduler.Item, stages func(stage int) bool) {
 		for _, r := range j.records.Receipts {
 			if stages(r.Body.Task.Stage) {
@@ -191,10 +191,13 @@ func (j jobData) items() (needed []scheduler.Item, obsolete []protocol.CID) {
 }
 
 // keepsFinished reports whether a job that fails or is canceled keeps the results of its finished tasks.
-// Scripts and items are costly, and a retry computes only the others.
-func keepsFinished(m *protocol.Manifest) bool {
-	return m.Items > 0 || m.Traits().Retention != protocol.KeepNone
+// Scripts and items are costly, and a retry computes only the others. A job that may reopen needs them too.
+func keepsFinished(m *protocol.Manifest, s *ledger.Summary) bool {
+	return m.Items > 0 || m.Traits().Retention != protocol.KeepNone || mayReopen(s)
 }
+
+// mayReopen reports whether a job has ended in a way that another node's success or live run would void.
+func mayReopen(s *ledger.Summary) bool { return s != nil && s.State.Voidable && !isFreed(s) }
 
 // Keep implements repair.Retention. Until a job is released, this node keeps its inputs and all its
 // results. After that, it keeps only the job's outcome and record; but see keepsFinished. Of a removed job
@@ -222,10 +225,11 @@ func (p *Policy) Keep(ctx context.Context, job protocol.CID, kept *storage.Kept)
 	case m != nil && m.Record.Defined():
 		kept.Roots = append(kept.Roots, m.Record)
 	}
-	retryable := m != nil && keepsFinished(m)
+	retryable := m != nil && keepsFinished(m, summary)
 	awaitsRetry := retryable && len(outcome.Parts) == 0
 	keepsRuns := m != nil && m.Traits().Retention == protocol.KeepLatest
-	keepsResults := outcome.Memoized || awaitsRetry || keepsRuns
+	keepsRivals := m != nil && m.Merges() && summary != nil && summary.End == protocol.Final // users can fetch their files
+	keepsResults := outcome.Memoized || awaitsRetry || keepsRuns || keepsRivals
 	if released && !keepsResults {
 		return err
 	}
@@ -255,7 +259,7 @@ func (p *Policy) Release(ctx context.Context) {
 		}
 		s, m := p.Summary(ctx, job), p.manifest(ctx, job)
 		keepsNothing := s.Removed() || isFreed(s)
-		if s == nil || m == nil || keepsNothing {
+		if s == nil || m == nil || keepsNothing || awaitsReopening(m, s, p.Cluster.Clock.Now()) {
 			continue
 		}
 		for _, outcome := range p.outcomes(ctx, s) {
@@ -269,6 +273,14 @@ func (p *Policy) Release(ctx context.Context) {
 			break
 		}
 	}
+}
+
+// awaitsReopening reports whether a final job with failed tasks keeps its inputs, for as long as a failed job would.
+func awaitsReopening(m *protocol.Manifest, s *ledger.Summary, now time.Time) bool {
+	if s.End != protocol.Final || !mayReopen(s) {
+		return false
+	}
+	return scheduler.LifeOf(m, now) == scheduler.Running && now.Sub(s.State.Finished) <= protocol.KeepFor
 }
 
 // failedLongAgo reports whether a job of scripts has been failed for protocol.KeepFor. Other failed
