@@ -205,7 +205,7 @@ func (a *absence) mayRunElsewhere(doubted []peer.ID) bool {
 // been heard since, although one may have run it. The view may still be that from before a sleep.
 func (a *absence) awaitsNews() bool {
 	isNew := !a.begun.Before(a.awake) || a.plan.Manifest.Created.After(a.awake)
-	if isNew || a.role.heardSince(a.awake) {
+	if isNew || a.role.heardSince(a.awake.Add(protocol.RankWait)) { // earlier heartbeats may have waited in a socket
 		return false
 	}
 	portable := a.cluster.portables[a.role.node]

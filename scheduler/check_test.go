@@ -79,7 +79,7 @@ func (j *journal) object(format string, args ...any) {
 func (j *journal) started(n *simNode, k protocol.Key) {
 	j.starts++
 	j.checkConcurrency(n, k)
-	if j.begun[k]++; j.begun[k] > 1 && isOnce(n.s.m, k.Stage) {
+	if j.begun[k]++; j.begun[k] > 1 && isOnce(n.s.m, k.Stage) && !isShell(n.s.m) {
 		j.object("task %s, which begins at most once, begins on node %s for the %d. time", k, n.id, j.begun[k])
 	}
 	if n.plan != nil && n.plan.Ledger.Fact(protocol.Stopped) != nil {
@@ -99,7 +99,7 @@ func (j *journal) checkConcurrency(n *simNode, k protocol.Key) {
 			acting = append(acting, x)
 		}
 	})
-	if most == 0 || len(acting) != 1 {
+	if most == 0 || len(acting) != 1 || s.lab != nil { // a lab's partitions outlast any claim
 		return
 	}
 	counts := func(k protocol.Key, at peer.ID) bool {
@@ -283,7 +283,7 @@ func (s *sim) checkJoin() error {
 		rng.Shuffle(len(receipts), func(i, j int) { receipts[i], receipts[j] = receipts[j], receipts[i] })
 		rng.Shuffle(len(facts), func(i, j int) { facts[i], facts[j] = facts[j], facts[i] })
 		again := s.derive(receipts, facts)
-		if !same(first.Ledger, again.Ledger) || !reflect.DeepEqual(results(first), results(again)) {
+		if !same(first.Ledger, again.Ledger) || !reflect.DeepEqual(results(first), results(again)) || first.Ended() != again.Ended() {
 			return fmt.Errorf("I4: two orders of the same ledgers differ: roots %s and %s", first.Root(), again.Root())
 		}
 	}

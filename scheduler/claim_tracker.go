@@ -151,7 +151,8 @@ func (t *claimTracker) release(now time.Time, r *protocol.Receipt) []Effect {
 	}
 	var out []Effect
 	for _, c := range []claim{t.primary.of[r.Task], t.backup.of[r.Task]} {
-		mayOutlive := c.running && t.plan.keepsLiveRuns(r.Task) && !t.plan.succeeded(r.Task)
+		mayHaveBegun := c.running || t.plan.traits.Scripts // a script is awarded only if it can start at once
+		mayOutlive := mayHaveBegun && t.plan.keepsLiveRuns(r.Task) && !t.plan.succeeded(r.Task)
 		if c.by == "" || c.by == r.Worker || mayOutlive {
 			continue
 		}

@@ -91,9 +91,13 @@ func (s *Steward) Ending() Ending {
 }
 
 // Diverged reports whether this node's results do not lead to the final root, although they should:
-// it is a coordinator, or it may have finished the job with another root.
+// it is a coordinator, or it may have finished the job with another root. A coordinator of a failed job
+// that merges has diverged if it lacks some of the job's successes.
 func (e Ending) Diverged() bool {
 	f := e.plan.Ledger.Fact(protocol.Final)
+	if failed := e.plan.Ledger.Fact(protocol.Failed); f == nil && failed != nil {
+		return e.coordinates && e.plan.lacksSuccesses(failed)
+	}
 	if f == nil || e.plan.Manifest.Mode == protocol.Strict {
 		return false
 	}

@@ -123,37 +123,51 @@ func (p *Plan) FailedFact(e Conclude) protocol.Fact {
 	f := protocol.Fact{
 		Job: p.Job, Kind: protocol.Failed, Text: e.Text, Freed: e.Freed, Cause: e.Cause, ExitStatus: e.ExitStatus, Successor: e.Successor,
 	}
-	if !p.Ledger.merges || e.Firm {
-		return f
-	}
-
-	f.Epoch = p.Ledger.facts.epoch
-	f.Verdict = p.verdict()
-	for k := range p.Ledger.facts.runs {
-		if k.Stage == DataStage(p.Manifest) && !p.isDone(k) {
-			f.Verdict.Failed.Add(k.Index)
-		}
+	if p.Ledger.merges && !e.Firm {
+		f.Epoch = p.Ledger.facts.epoch
+		f.Verdict = p.verdict()
 	}
 	return f
 }
 
-// verdict describes the results that count in the data stage.
+// lacksSuccesses reports whether the author of a Failed fact knew of a success that this ledger has no receipt for.
+func (p *Plan) lacksSuccesses(failed *protocol.Fact) bool {
+	if failed.Verdict == nil {
+		return false
+	}
+	data := DataStage(p.Manifest)
+	for index := range p.Manifest.Stages[data].Tasks {
+		k := protocol.Key{Stage: data, Index: index}
+		if failed.Verdict.Failed.Has(index) || p.Ledger.pruned(k) {
+			continue
+		}
+		if !slices.ContainsFunc(p.Ledger.tasks.get(k).receipts, func(e entry) bool { return !e.failed() }) {
+			return true
+		}
+	}
+	return false
+}
+
+// verdict describes the results that count in the data stage. A task without one has not succeeded either.
 func (p *Plan) verdict() *protocol.Verdict {
 	v, data := &protocol.Verdict{}, DataStage(p.Manifest)
-	p.tasks.each(func(k protocol.Key, t *task) {
-		if k.Stage != data || !t.result.Defined() {
-			return
+	for index := range p.Manifest.Stages[data].Tasks {
+		k := protocol.Key{Stage: data, Index: index}
+		if p.isFailure(k) && !p.Ledger.pruned(k) {
+			v.Failed.Add(index)
 		}
-		if t.failed > 0 {
-			v.Failed.Add(k.Index)
-		}
-		fromStationary := func(e entry) bool { return e.open.Result == t.result && !e.open.Outcome().Portable }
-		if !slices.ContainsFunc(p.Ledger.tasks.get(k).receipts, fromStationary) {
+
+		result, _ := p.Result(k)
+		fromStationary := func(e entry) bool { return e.open.Result == result && !e.open.Outcome().Portable }
+		if result.Defined() && !slices.ContainsFunc(p.Ledger.tasks.get(k).receipts, fromStationary) {
 			v.Portable++
 		}
-	})
+	}
 	return v
 }
+
+// isFailure reports whether task k has no result, or one that reports a failure.
+func (p *Plan) isFailure(k protocol.Key) bool { return !p.isDone(k) || p.tasks.get(k).failed > 0 }
 
 // succeeded reports whether task k has a result without failures that is not known to be lost.
 func (p *Plan) succeeded(k protocol.Key) bool { return p.available(k) && p.tasks.get(k).failed == 0 }

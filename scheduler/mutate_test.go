@@ -70,8 +70,18 @@ func (n *simNode) mutateTick() {
 
 // mutateSend reports whether to drop a message.
 func (n *simNode) mutateSend(m protocol.Message) bool {
-	_, announces := m.(*protocol.Announce)
-	return announces && n.s.mutation == noDigests
+	switch m := m.(type) {
+	case *protocol.Announce:
+		if n.s.mutation == secondRunsHide {
+			m.Signed = nil
+		}
+		return n.s.mutation == noDigests
+	case *protocol.Release:
+		return m.Superseded && n.s.mutation == rivalsGoOn
+	case *protocol.Ping:
+		n.mutateClaims(m.Claims)
+	}
+	return false
 }
 
 // shownBy holds seeds that expose mutations which few seeds do. They are tried first.

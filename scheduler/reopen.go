@@ -84,8 +84,9 @@ func (s *Steward) objectToEnd(now time.Time, end *protocol.Fact, w Witness, o *o
 	}
 
 	for _, k := range w.Live() {
-		if contradicts(k) && !s.plan.votes.voted(k, s.self) {
+		if contradicts(k) {
 			o.why = describeLiveRun(k, s.self)
+			s.rivals.void(k, s.self, o)
 		}
 	}
 	// A coordinator that was in touch until now may simply have had a run's end before this node.
@@ -138,9 +139,6 @@ func (s *Steward) findSuccesses(failed []protocol.Key, w Witness, o *objection) 
 		}
 	}
 }
-
-// isFailure reports whether task k has no successful result, although it has run.
-func (p *Plan) isFailure(k protocol.Key) bool { return !p.isDone(k) || p.tasks.get(k).failed > 0 }
 
 // demoted returns the sorted tasks that match, and have receipts which are recorded as lost.
 func (l *Ledger) demoted(match func(protocol.Key) bool) []protocol.Key {

@@ -117,14 +117,25 @@ func (r *rivals) isLive(now time.Time, c claim) bool {
 	return c.running && !c.stopping && now.Sub(r.claims.heardAt(c)) < protocol.ClaimTTL
 }
 
-// liveRun returns a node that runs task k, and has not finished it before.
+// liveRun returns a node that runs task k. The claim of a node whose receipt is in effect may be that of the run
+// which has produced it.
 func (r *rivals) liveRun(now time.Time, k protocol.Key) (by peer.ID, live bool) {
 	for _, c := range []claim{r.claims.primary.of[k], r.claims.backup.of[k]} {
-		if r.isLive(now, c) && !r.plan.votes.voted(k, c.by) {
+		reported := func(e entry) bool { return e.open.Worker == c.by && !r.plan.merger.isVoided(e) }
+		if r.isLive(now, c) && !slices.ContainsFunc(r.plan.Ledger.tasks.get(k).receipts, reported) {
 			return c.by, true
 		}
 	}
 	return "", false
+}
+
+// outlastJob reports whether a run is still going although the job has its root. That can only be a run of a
+// schedule that has overlapped its last one.
+func (r *rivals) outlastJob() bool {
+	if !r.plan.runs.repeats() {
+		return false
+	}
+	return len(r.claims.primary.matching(anyNode, func(k protocol.Key, c claim) bool { return c.running && !r.plan.isDone(k) })) > 0
 }
 
 // received notes a receipt that may have to be voided.
@@ -144,15 +155,21 @@ func (r *rivals) takeSuspects() []protocol.Key {
 // outlive adds to an objection the failures of those tasks that still have a live run.
 func (r *rivals) outlive(now time.Time, tasks []protocol.Key, o *objection) {
 	for _, k := range tasks {
-		by, live := r.liveRun(now, k)
-		if !live || !r.plan.keepsLiveRuns(k) || r.plan.withdrawn(k) {
-			continue
+		if by, live := r.liveRun(now, k); live {
+			r.void(k, by, o)
 		}
-		for _, e := range r.plan.Ledger.tasks.get(k).receipts {
-			if e.failed() && !r.plan.merger.isVoided(e) {
-				o.why = describeLiveRun(k, by)
-				o.voids = lists.AppendNew(o.voids, e.voided())
-			}
+	}
+}
+
+// void adds the failures of task k to an objection, because a node still runs the task.
+func (r *rivals) void(k protocol.Key, runner peer.ID, o *objection) {
+	if !r.plan.keepsLiveRuns(k) || r.plan.withdrawn(k) {
+		return
+	}
+	for _, e := range r.plan.Ledger.tasks.get(k).receipts {
+		if e.failed() && !r.plan.merger.isVoided(e) {
+			o.why = describeLiveRun(k, runner)
+			o.voids = lists.AppendNew(o.voids, e.voided())
 		}
 	}
 }

@@ -46,6 +46,7 @@ type scenario struct {
 	stores                   *stores       // limits the space of the nodes; may be nil
 	random                   bool          // each run of a task has a new result; see lineage
 	service                  *simService   // nil unless the job is a service
+	lab                      *simLab       // nil unless nodes sleep and travel
 
 	faults   []func(*sim)
 	mutation mutation
@@ -311,8 +312,8 @@ func hangs(s *sim) {
 			s.note("hang", n.id)
 			n.hangs = s.now.Add(lasts)
 			n.later(0, func() { // when it resumes
-				if n.coordinator != nil && lasts >= 5*time.Second {
-					n.perform(n.coordinator.Woke(n.now()))
+				if lasts >= 5*time.Second {
+					n.wake(lasts)
 				}
 			})
 		})

@@ -17,7 +17,7 @@ const (
 )
 
 // omitted holds the kind of fact that a mutation does not record.
-var omitted = map[mutation]protocol.FactKind{lostStillCounts: protocol.Lost, forgetDependencies: protocol.Cleared}
+var omitted = map[mutation]protocol.FactKind{lostStillCounts: protocol.Lost, forgetDependencies: protocol.Cleared, neverReopen: protocol.Reopened}
 
 // lossClasses lists the scenarios in which results are lost, and each run of a task has a new one.
 var lossClasses = []class{

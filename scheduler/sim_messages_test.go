@@ -60,10 +60,12 @@ func (n *simNode) deliver(from peer.ID, m protocol.Message) {
 	}
 	switch m := m.(type) {
 	case *protocol.Offer:
+		refusal := n.whyFull()
 		if n.ended && n.plan != nil && from != n.id {
 			s.send(n, from, &protocol.Done{Job: s.job, Facts: n.plan.Ledger.Stated(n.plan.Ended().Kind)})
+			refusal = "the job has ended there"
 		}
-		n.perform(n.worker.Offered(now, from, m, 0, n.whyFull()))
+		n.perform(n.worker.Offered(now, from, m, 0, refusal))
 		s.seen.reserved(n)
 		return
 	case *protocol.Ack:
@@ -117,6 +119,7 @@ func (n *simNode) deliver(from peer.ID, m protocol.Message) {
 		n.coordinator.Stolen(now, from, m)
 	case *protocol.Done:
 		n.add(m.Receipts, m.Facts)
+		n.correct(from, m)
 		s.seen.arrived(s, n, from, m)
 		if m.Number > 0 && len(n.disk.late) == 0 {
 			s.send(n, from, &protocol.Ack{Job: m.Job, Numbers: []uint64{m.Number}})
@@ -125,7 +128,11 @@ func (n *simNode) deliver(from peer.ID, m protocol.Message) {
 		for _, d := range n.plan.Ledger.LackedBy(m) {
 			s.send(n, from, d)
 		}
-		if m.Reply && n.plan.Ledger.Lacks(m) {
+		switch {
+		case !m.Reply:
+		case s.lab != nil && n.coordinator.Ending().Diverged():
+			n.perform(n.coordinator.Ending().Announce(from, true, false))
+		case n.plan.Ledger.Lacks(m):
 			s.send(n, from, n.plan.Ledger.Announce(true, false))
 		}
 	}
@@ -149,4 +156,5 @@ func (n *simNode) pinged(now time.Time, from peer.ID, p *protocol.Ping) {
 	}
 	n.perform(n.coordinator.Pinged(now, from, p.Boot, held.Tasks, held.Running))
 	n.perform(n.coordinator.PingedReplicas(now, from, held.Replicas))
+	n.perform(n.coordinator.PingedRuns(now, from, &held))
 }

@@ -22,7 +22,11 @@ type simNode struct {
 	up                       bool
 	starts                   uint64 // the number of boots, which is also the boot ID
 	outdated                 bool   // its release cannot read the job
+	portable                 bool
 	hangs                    time.Time
+	awake                    time.Time             // when it started or last woke, by its own clock
+	slept                    time.Duration         // in total
+	sighted                  map[peer.ID]time.Time // when each node was last within reach
 	draining, moving, paused bool
 	offset                   time.Duration // of its clock
 	drift                    float64
@@ -35,6 +39,7 @@ type simNode struct {
 	coordinator *Steward
 	worker      *Worker
 	courier     *Courier
+	reconciler  *Reconciler
 	clock       *Clock
 	lies        time.Duration // the error in the times that it reports
 	ended       bool
@@ -52,7 +57,7 @@ func simNeeds(protocol.Key) protocol.Needs { return protocol.Needs{} }
 
 // needs returns a task's requirements, including whether another node may steal it.
 func (n *simNode) needs(k protocol.Key) protocol.Needs {
-	if n.s.resources || n.s.service != nil {
+	if n.s.resources || n.s.service != nil || n.s.lab != nil {
 		return NeedsOf(n.s.m, k.Stage)
 	}
 	return protocol.Needs{Pinned: isOnce(n.s.m, k.Stage)}
@@ -106,17 +111,34 @@ func (n *simNode) boot() {
 	n.worker, n.courier = NewWorkerWith(n.has(), rand.New(rand.NewPCG(n.s.seed, uint64(n.index)+100*n.starts+50))), NewCourier(1000*n.starts)
 	n.checking, n.running = map[protocol.Key]bool{}, map[protocol.Key]bool{}
 	n.clock, n.spans = NewClock(), map[protocol.Key]*simSpan{}
+	n.awake, n.sighted, n.reconciler = n.now(), map[peer.ID]time.Time{}, NewReconciler(n.id)
 	n.look()
 	if len(n.disk.receipts)+len(n.disk.facts) > 0 {
 		n.know()
 	}
-	n.every(25*time.Millisecond, n.tick)
+	if n.s.lab == nil {
+		n.every(25*time.Millisecond, n.tick)
+	} else { // its jobs take minutes
+		n.every(100*time.Millisecond, n.tick)
+		n.every(time.Second, n.reconcile)
+	}
 	n.every(protocol.PingEvery, n.ping)
 	n.every(time.Second, n.look)
 	n.every(protocol.DigestEvery, n.announce)
 	if n.s.life != nil {
 		n.every(time.Second, n.sweep)
 		n.every(2*time.Second, n.release)
+	}
+}
+
+// wake tells the machines that the node has just resumed.
+func (n *simNode) wake(slept time.Duration) {
+	n.awake = n.now()
+	if n.s.mutation != sleepKeepsRank {
+		n.worker.Woke(n.now(), slept)
+	}
+	if n.coordinator != nil {
+		n.perform(n.coordinator.Woke(n.now()))
 	}
 }
 
@@ -134,6 +156,9 @@ func (n *simNode) know() {
 	}
 	n.coordinator = NewSteward(n.plan, n.id, rand.New(rand.NewPCG(n.s.seed, uint64(n.index)+100*n.starts)))
 	n.coordinator.SetClock(n.clock)
+	if n.s.lab != nil && n.s.mutation != noGraceAtStart {
+		n.coordinator.SetAwake(n.awake)
+	}
 	n.look()
 	n.add(n.s.byStage(n.disk.receipts), n.disk.facts)
 	n.announce()
@@ -142,7 +167,11 @@ func (n *simNode) know() {
 // inform tells the coordinator which nodes are live. In some scenarios, every node believes that it
 // ranks first.
 func (n *simNode) inform() {
-	n.perform(n.coordinator.SetNodes(n.now(), n.nodes))
+	nodes := n.nodes
+	if n.s.lab != nil {
+		nodes = n.withMissing()
+	}
+	n.perform(n.coordinator.SetNodes(n.now(), nodes))
 	if n.s.everyone {
 		others := slices.DeleteFunc(Stewards(n.s.job, len(n.view), n.view), func(id peer.ID) bool { return id == n.id })
 		n.coordinator.role.coordinators = append([]peer.ID{n.id}, lists.First(n.s.m.Copies-1, others)...)
@@ -163,6 +192,9 @@ func (n *simNode) look() {
 			n.view = append(n.view, x.id)
 		}
 	})
+	if s.lab != nil {
+		n.view = n.lingering(n.view)
+	}
 	if n.plan == nil {
 		return
 	}
@@ -172,7 +204,7 @@ func (n *simNode) look() {
 		n.nodes = append(n.nodes, Node{
 			Boot: s.nodes[id].starts, Load: running + queued, ID: id, Slots: 2, Has: s.nodes[id].has(),
 			Draining: s.nodes[id].draining, Paused: s.nodes[id].paused, Rate: s.knownRate(), Capacity: s.nodes[id].capacity(),
-			Outdated: s.nodes[id].outdated,
+			Outdated: s.nodes[id].outdated, Portable: s.nodes[id].portable && s.mutation != allStationary,
 		})
 	}
 	s.noteState(n.coordinator, n.now())
@@ -204,6 +236,7 @@ func (n *simNode) tick() {
 
 // add merges receipts and facts into the ledger, in memory and on disk.
 func (n *simNode) add(receipts []protocol.SignedReceipt, facts []protocol.Signed) {
+	was, epoch := n.plan.Ended(), n.plan.Ledger.Epoch()
 	for _, f := range facts {
 		open := opened[protocol.Fact](n.s, f.Body)
 		if n.plan.AddFact(f, open) {
@@ -233,14 +266,20 @@ func (n *simNode) add(receipts []protocol.SignedReceipt, facts []protocol.Signed
 		n.mutateAdd(open, before)
 		n.s.seen.verified(n, open.Task)
 	}
-	if n.ended {
-		return
+	if n.plan.Ledger.Epoch() > epoch {
+		n.coordinator.Reopened(n.now())
 	}
-	if n.plan.Ended() != nil {
+	n.perform(n.coordinator.Object(n.now(), n))
+	switch end := n.plan.Ended(); {
+	case end == nil && n.ended:
+		n.reopen()
+	case end == nil:
+		n.perform(n.coordinator.Tick(n.now()))
+	case !n.ended:
 		n.end()
-		return
+	case n.s.lab != nil:
+		n.amend(was)
 	}
-	n.perform(n.coordinator.Tick(n.now()))
 }
 
 // end handles the job's end, and tells the nodes that work on it.
@@ -249,6 +288,9 @@ func (n *simNode) end() {
 	n.ended = true
 	n.perform(n.worker.Drop(n.s.job))
 	n.spread(n.plan.Ended().Kind)
+	if n.s.lab != nil {
+		n.amend(n.plan.Ended())
+	}
 }
 
 // spread sends the facts of one kind to the nodes that work on the job.
@@ -286,6 +328,9 @@ func (n *simNode) state(f protocol.Fact) {
 		return
 	}
 	f.Job, f.By, f.At = n.s.job, n.id, n.now()
+	if n.s.lab != nil {
+		n.s.lab.stated(n, &f)
+	}
 	n.tell(nil, []protocol.Signed{{Body: protocol.Encode(f)}})
 }
 

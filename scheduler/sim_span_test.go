@@ -60,7 +60,7 @@ func (n *simNode) runNext(span *simSpan) {
 	if _, stopped := n.running[e.Task]; !stopped {
 		took = n.run(e)
 	}
-	if began := n.s.now; took > heldUpAtMost && len(span.done)+len(span.todo) > 1 {
+	if began := n.s.now; took > heldUpAtMost && n.s.lab == nil && len(span.done)+len(span.todo) > 1 {
 		n.later(heldUpAtMost, func() {
 			if others := len(span.done) + len(span.todo) - 1; others > 0 && !n.ended && !n.hangs.After(began) {
 				n.s.seen.object("R10: on node %s, task %s holds up %d others", n.id, e.Task, others)
@@ -76,6 +76,10 @@ func (n *simNode) runNext(span *simSpan) {
 	}
 	if began := n.s.now; n.s.link != nil {
 		n.s.link.run(n, e, func() { took = n.s.now.Sub(began); ended() })
+		return
+	}
+	if n.s.lab != nil && took > 0 {
+		n.s.lab.run(n, e.Task, took, ended)
 		return
 	}
 	n.later(took, ended)

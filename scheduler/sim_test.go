@@ -68,7 +68,7 @@ func newSim(c scenario) *sim {
 	for i := range c.size + c.joiners {
 		digits := fmt.Sprintf("%02d", i)
 		id := peer.ID(append([]byte{0, byte(len(digits))}, digits...)) // an identity multihash
-		n := &simNode{s: s, id: id, index: i, speed: 1, disk: newDisk()}
+		n := &simNode{s: s, id: id, index: i, speed: 1, disk: newDisk(), portable: c.lab != nil && i >= c.lab.stationary}
 		if c.skew {
 			n.offset = time.Duration(s.rng.Int64N(int64(time.Minute))) - 30*time.Second
 			n.drift = (s.rng.Float64() - 0.5) / 100
@@ -96,7 +96,7 @@ func newSim(c scenario) *sim {
 func (s *sim) commit() {
 	fact := protocol.Fact{Job: s.job, Kind: protocol.Committed, By: s.ids[0], At: s.now, Copies: min(s.m.Copies, s.size)}
 	signed := protocol.Signed{Body: protocol.Encode(fact)}
-	for _, id := range Stewards(s.job, s.m.Copies, s.ids[:s.size]) {
+	for _, id := range s.portables().Stewards(s.job, s.m.Copies, s.ids[:s.size]) {
 		n := s.nodes[id]
 		n.know()
 		n.add(nil, []protocol.Signed{signed})

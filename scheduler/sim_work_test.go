@@ -56,6 +56,7 @@ func (n *simNode) perform(effects []Effect) {
 			if a, award := e.Message.(*protocol.Award); award {
 				n.s.seen.awarded(n, a)
 				n.checkAward(a)
+				n.s.lab.awarded(n, a)
 			}
 			if r, release := e.Message.(*protocol.Release); release && n.s.stores != nil {
 				n.s.seen.released(n, r)
@@ -64,6 +65,7 @@ func (n *simNode) perform(effects []Effect) {
 		case Start:
 			n.begin(e)
 		case Stop:
+			n.s.lab.stop(n, e.Task)
 			n.running[e.Task] = false
 			if n.s.service != nil {
 				n.stopReplica(e.Task)
@@ -92,7 +94,9 @@ func (n *simNode) perform(effects []Effect) {
 				n.state(e.Fact)
 			}
 		case Conclude:
-			n.state(protocol.Fact{Kind: protocol.Failed, Text: e.Text, Freed: e.Freed})
+			if n.plan != nil {
+				n.state(n.plan.FailedFact(e))
+			}
 		case Shed:
 			n.shed(e)
 		case Unknown:
@@ -165,6 +169,9 @@ func inputsOf(e Start) protocol.Digest {
 
 func (n *simNode) failure(e Start) *protocol.Failure {
 	s := n.s
+	if s.lab.outcome(n, e.Task) == hostFails {
+		return &protocol.Failure{Kind: protocol.FailHost}
+	}
 	if s.failing[e.Task] {
 		return &protocol.Failure{Kind: protocol.FailExit, Code: 3}
 	}
@@ -227,6 +234,7 @@ func (n *simNode) finish(e Start, took time.Duration) {
 		r.Size = s.stores.results[e.Task]
 		s.stores.sizes[r.Result] = r.Size
 	}
+	succeeded := s.lab.finish(n, e, &r)
 	signed := protocol.SignedReceipt{Body: protocol.Encode(r)}
 	s.seen.ran[string(signed.Body)] = true
 	n.disk.blocks[r.Result] = true
@@ -234,6 +242,7 @@ func (n *simNode) finish(e Start, took time.Duration) {
 		if n.plan != nil {
 			n.disk.receipt(signed) // even if the ledger has no room for it
 		}
+		succeeded()
 		n.tell([]protocol.SignedReceipt{signed}, nil)
 		n.worker.Told(s.job, e.Task)
 	}
@@ -307,7 +316,7 @@ func (n *simNode) check(e Check) {
 				n.s.seen.lost++
 				n.s.seen.missed[c] = true
 			}
-			n.perform(n.plan.Checked(d, c, held))
+			n.perform(n.coordinator.Checked(d, c, held))
 		}
 		if !n.ended {
 			n.perform(n.coordinator.Tick(n.now()))
@@ -337,16 +346,17 @@ func (n *simNode) settle(e Settle) {
 	maps.Copy(vouchers, more)
 	n.s.parts[e.Root], n.s.joins[e.Root] = parts, append(last, e.Root)
 	m, plan := NewSettlement(e.Job, parts, last, n.s.m.Copies, n.view, n.s.storing(n.view)), n.plan
+	epoch := plan.Ledger.Epoch()
 	n.pursue(m, n.carryBlocks(vouchers), func() {
 		n.settling = false
 		switch {
 		case n.ended || n.plan != plan:
 		case m.Failed() != "":
 			n.check(Check{Task: protocol.Key{Stage: DataStage(n.s.m)}, Deps: deps})
-		case n.plan.Root() == e.Root: // the root has not changed in the meantime
+		case n.plan.Root() == e.Root && plan.Ledger.Epoch() == epoch: // the root has not changed in the meantime
 			n.s.seen.finals(n, joined, m.Copies())
 			n.s.seen.spotChecked(n, e.Root)
-			n.state(protocol.Fact{Kind: protocol.Final, Root: e.Root, Copies: m.Copies()})
+			n.state(n.plan.FinalFact(m.Copies()))
 		}
 	})
 }

@@ -96,6 +96,8 @@ func (s *Steward) end(now time.Time, outcome []Effect) []Effect {
 // proceed takes the next step of an open job.
 func (s *Steward) proceed(now time.Time) (out []Effect) {
 	switch {
+	case s.plan.complete() && s.rivals.outlastJob():
+		out = s.claims.expire(now)
 	case s.plan.complete():
 		out = s.settle(now)
 	case s.plan.Ledger.Fact(protocol.Stopped) != nil:
