@@ -110,6 +110,7 @@ func (a *auction) offerReady(now time.Time, r restriction) (out []Effect, waitin
 		}
 		keys = a.router.locality.sameHolders(keys)
 		ask := a.selector.candidates(now, keys[0], eligible)
+		ask = slices.DeleteFunc(ask, func(n Node) bool { return a.awaitsStationary(now, n) })
 		if len(ask) == 0 && r.setAside(keys[0]) {
 			setAside++
 			continue

@@ -55,6 +55,11 @@ func (a *auction) noteBid(now time.Time, from peer.ID, b *protocol.Bid) []Effect
 func (a *auction) award(now time.Time, id uint64) []Effect {
 	o := a.offers.close(now, id)
 	bidders, estimate := a.selector.bidders(o), a.selector.expected(o.keys[0])
+	for _, h := range bidders {
+		if a.awaitsStationary(now, h.node) {
+			h.room = 0
+		}
+	}
 	// A task may have been claimed or finished since the offer was made.
 	keys := slices.DeleteFunc(slices.Clone(o.keys), func(k protocol.Key) bool { return !a.claims.wants(k, o.backupFor) })
 	var order []*bidder // in the order in which they were first chosen

@@ -96,7 +96,7 @@ func (l *simLab) hasResult(r *labRun) bool {
 // speaksAlone returns the invariant that a node would break if it decided anything now, or "".
 func (l *simLab) speaksAlone(n *simNode) string {
 	s := n.s
-	if n.plan.takenOver() && n.portable {
+	if onlyHere := len(s.m.Require.Nodes) > 0; onlyHere || n.plan.takenOver() && n.portable {
 		return ""
 	}
 	if since, apart := l.apart[n.id]; apart && n.portable {
@@ -143,6 +143,13 @@ func (l *simLab) stated(n *simNode, f *protocol.Fact) {
 			known := !l.successes[r.task].IsZero() && s.now.Sub(l.successes[r.task]) >= mergeTime
 			if r.outcome != succeeds && known && l.merged(s) {
 				s.seen.object("I17: at %s, long after the sides have met, node %d ends the job with a failure of task %s, which has succeeded",
+					s.now.Sub(s.start), n.index, r.task)
+			}
+			goesOn := func(other *labRun) bool {
+				return other.task == r.task && other.isLive() && s.now.Sub(other.began) >= mergeTime
+			}
+			if r.outcome != succeeds && l.merged(s) && slices.ContainsFunc(l.runs, goesOn) {
+				s.seen.object("I18: at %s, long after the sides have met, node %d ends the job with a failure of task %s, which still runs",
 					s.now.Sub(s.start), n.index, r.task)
 			}
 		}

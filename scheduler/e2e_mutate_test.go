@@ -3,6 +3,7 @@
 package scheduler
 
 import (
+	"strings"
 	"testing"
 )
 
@@ -24,6 +25,29 @@ func TestCheckersCatchMutations(t *testing.T) {
 				}
 			}
 			t.Fatal("no invariant was violated")
+		})
+	}
+}
+
+// TestCheckersCatchMergeMutations breaks each rule of a merge in turn. Some seed must fail, and name the invariant
+// that the rule protects.
+func TestCheckersCatchMergeMutations(t *testing.T) {
+	t.Parallel()
+	for m, invariant := range map[mutation]string{
+		endsWithoutVerdicts: "I17", holdersKeepQuiet: "I17", secondRunsHide: "I17", neverReopen: "I18", workersKeepQuiet: "I18",
+		failuresStay: "I18", portablesRankAlike: "I23", copiesRankAlike: "I23", rivalsGoOn: "I19", latestRunWins: "I18",
+		sleepKeepsRank: "I18", allStationary: "I21", noGraceAtStart: "I22",
+	} {
+		t.Run(string(m), func(t *testing.T) {
+			for seed := range seedsFor(m, 1000) {
+				c := labScenario(seed)
+				c.mutation = m
+				if err := newSim(c).runLab(); err != nil && strings.HasPrefix(err.Error(), invariant) {
+					t.Logf("seed %d (%s): %.200s", seed, c.class, err)
+					return
+				}
+			}
+			t.Fatal(invariant, "was not violated")
 		})
 	}
 }

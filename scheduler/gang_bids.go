@@ -51,7 +51,7 @@ func (g *gang) answered(now time.Time, from peer.ID, b *protocol.Bid) bool {
 		g.places.forget(from)
 	} else {
 		n, _ := member.Find(g.cluster.live, from)
-		g.places.set(from, issued{*b.Ticket, g.id, n.Boot, now})
+		g.places.set(from, issued{Ticket: *b.Ticket, offer: g.id, boot: n.Boot, asOf: now})
 		q.renew = now.Add(worker.RenewAfter(true, b.Ticket.Place))
 	}
 	if b.Wake {

@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"runtime/debug"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -74,8 +73,7 @@ func scriptManifest(tasks int) *protocol.Manifest {
 func bindOnce(c *scenario) {
 	c.m.Policy.Once = true
 	for i := range c.size {
-		id := peer.ID(fmt.Appendf([]byte{0, 2}, "%02d", i))
-		c.m.Chosen = append(c.m.Chosen, protocol.Chosen{ID: id, Boot: 1, Slots: 2})
+		c.m.Chosen = append(c.m.Chosen, protocol.Chosen{ID: simID(i), Boot: 1, Slots: 2})
 	}
 }
 
@@ -237,28 +235,5 @@ func TestSimulationMergesSides(t *testing.T) {
 	})
 	if !one && reopened.Load() == 0 {
 		t.Error("no job was reopened: the scenarios test nothing")
-	}
-}
-
-// TestCheckersCatchMergeMutations breaks each rule of a merge in turn. Some seed must fail, and name the invariant
-// that the rule protects.
-func TestCheckersCatchMergeMutations(t *testing.T) {
-	t.Parallel()
-	for m, invariant := range map[mutation]string{
-		endsWithoutVerdicts: "I17", holdersKeepQuiet: "I17", secondRunsHide: "I17", neverReopen: "I18", workersKeepQuiet: "I18",
-		failuresStay: "L1", portablesRankAlike: "I23", copiesRankAlike: "I23", rivalsGoOn: "I19", latestRunWins: "I18",
-		sleepKeepsRank: "I18", allStationary: "I21", noGraceAtStart: "I22",
-	} {
-		t.Run(string(m), func(t *testing.T) {
-			for seed := range seedsFor(m, 1000) {
-				c := labScenario(seed)
-				c.mutation = m
-				if err := newSim(c).runLab(); err != nil && strings.HasPrefix(err.Error(), invariant) {
-					t.Logf("seed %d (%s): %.200s", seed, c.class, err)
-					return
-				}
-			}
-			t.Fatal(invariant, "was not violated")
-		})
 	}
 }

@@ -66,8 +66,7 @@ func newSim(c scenario) *sim {
 	}
 	s.now, s.lastFault = s.start, s.start
 	for i := range c.size + c.joiners {
-		digits := fmt.Sprintf("%02d", i)
-		id := peer.ID(append([]byte{0, byte(len(digits))}, digits...)) // an identity multihash
+		id := simID(i)
 		n := &simNode{s: s, id: id, index: i, speed: 1, disk: newDisk(), portable: c.lab != nil && i >= c.lab.stationary}
 		if c.skew {
 			n.offset = time.Duration(s.rng.Int64N(int64(time.Minute))) - 30*time.Second
@@ -91,6 +90,9 @@ func newSim(c scenario) *sim {
 	}
 	return s
 }
+
+// simID returns the ID of a node, which is an identity multihash.
+func simID(index int) peer.ID { return peer.ID(fmt.Appendf([]byte{0, 2}, "%02d", index)) }
 
 // commit makes the job known to its coordinators, as a submission does.
 func (s *sim) commit() {

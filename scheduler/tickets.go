@@ -35,6 +35,7 @@ type issued struct {
 	offer uint64
 	boot  uint64
 	asOf  time.Time
+	since time.Time // when the node first issued it
 }
 
 // setWaiting limits the nodes that hold room to one for each waiting task.
@@ -119,9 +120,23 @@ func (a *auction) noteTicket(now time.Time, from peer.ID, b *protocol.Bid) {
 	}
 	a.backoffs.start(from, now.Add(worker.RenewAfter(a.plan.traits.Scripts, b.Ticket.Place))) // or until it wakes this node
 	n, _ := member.Find(a.cluster.live, from)
-	for _, id := range a.tickets.note(from, issued{*b.Ticket, b.Reservation, n.Boot, now}) {
+	t := issued{Ticket: *b.Ticket, offer: b.Reservation, boot: n.Boot, asOf: now, since: cmp.Or(a.tickets.at[from].since, now)}
+	for _, id := range a.tickets.note(from, t) {
 		a.backoffs.end(id)
 	}
+}
+
+// awaitsStationary reports whether a portable node should leave the job's scripts to a stationary one that has
+// room, but has just become available and is still gathering tickets.
+func (a *auction) awaitsStationary(now time.Time, n Node) bool {
+	if !n.Portable {
+		return false
+	}
+	gathering := slices.DeleteFunc(slices.Clone(a.cluster.live), func(other Node) bool {
+		t, known := a.tickets.at[other.ID]
+		return !known || t.Lacks != "" || t.Behind.Defined() || now.Sub(t.since) >= noRoomAfter
+	})
+	return a.plan.prefersStationary(n, gathering)
 }
 
 // forgetLostTickets drops the tickets of nodes that have left, restarted or stopped accepting work, and

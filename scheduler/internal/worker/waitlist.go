@@ -80,10 +80,11 @@ func (w *Worker) admit(now time.Time, from peer.ID, o *protocol.Offer, d demand,
 	if !script && large && slices.ContainsFunc(l.tickets[at:], func(x *ticket) bool { return x != t }) { // jobs take turns
 		want = 1
 	}
-	tasks, _ := f.take(t, want)
+	tasks := 0
+	if gathering := script && now.Before(l.opens); !gathering { // otherwise its ticket must not count the room as taken
+		tasks, _ = f.take(t, want)
+	}
 	switch builtin := len(o.Needs.Kinds) == 0; {
-	case script && now.Before(l.opens):
-		tasks = 0
 	case large || script:
 	case builtin && l.scripts == 0, !f.slotsHeld && d.Memory == 0: // built-in tasks, such as a job's last, end soon
 		tasks = room
