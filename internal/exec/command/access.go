@@ -134,14 +134,18 @@ var leaders = awaited{pids: map[int]bool{}}
 
 // awaited lists children whose exit status is needed, so that they are not reaped like orphans.
 type awaited struct {
-	mu   sync.Mutex // is held while one of them starts
-	pids map[int]bool
+	mu     sync.Mutex // is held while one of them starts
+	pids   map[int]bool
+	closed bool // no more may start
 }
 
 // start calls launch, which must start cmd. The caller must call wait, which sets cmd.ProcessState.
 func (a *awaited) start(cmd *exec.Cmd, launch func() error) (wait func(), err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if a.closed {
+		return nil, attach.ErrEnded
+	}
 	if err := launch(); err != nil {
 		return nil, err
 	}
@@ -153,6 +157,13 @@ func (a *awaited) start(cmd *exec.Cmd, launch func() error) (wait func(), err er
 		defer a.mu.Unlock()
 		delete(a.pids, pid)
 	}, nil
+}
+
+// close waits for a child that is starting, and refuses later ones, which nothing would kill.
+func (a *awaited) close() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.closed = true
 }
 
 // unlessAwaited calls reap if a child is certainly not awaited. It never blocks, so its callers must try again.

@@ -94,6 +94,7 @@ func (h *handler) Run(from *subprocess.Task) (result subprocess.Result) {
 // Shutdown implements subprocess.Handler.
 func (h *handler) Shutdown() {
 	h.mu.Lock() // never unlocked, so that nothing else can start
+	leaders.close()
 	killAll(h.group)
 	h.closeBox()
 	h.removeStaging()

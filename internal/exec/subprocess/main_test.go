@@ -1,11 +1,17 @@
 package subprocess_test
 
 import (
+	"context"
+	"fmt"
 	"io"
+	"os"
+	"sync"
 	"testing"
+	"time"
 
 	"go.uber.org/goleak"
 
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/subprocess/subprocesstest"
@@ -19,10 +25,39 @@ var (
 )
 
 func TestMain(m *testing.M) {
-	subprocess.ServeIfChild(command.Kind)
-	subprocesstest.ServeIfNode(func(text string) subprocess.Program { return command.Single{Text: text} })
+	subprocess.ServeIfChild(command.Kind, subprocess.Kind{Name: lockedKind, NewHandler: newLockedWriter})
+	subprocesstest.ServeIfNode(func(text string) subprocess.Program {
+		if text == lockedKind {
+			return &lockedWriter{}
+		}
+		return command.Single{Text: text}
+	})
 	goleak.VerifyTestMain(m)
 }
+
+const lockedKind = "locked"
+
+// lockedWriter is a program and its handler. It prints its process ID, and prints again once its node is gone.
+// Meanwhile it holds the lock of Shutdown, as the handler of commands does while it starts one.
+type lockedWriter struct{ mu sync.Mutex }
+
+func newLockedWriter(string) subprocess.Handler { return &lockedWriter{} }
+
+func (*lockedWriter) Plan() (subprocess.Plan, error) {
+	return subprocess.Plan{Kind: lockedKind, Input: subprocess.InputNone}, nil
+}
+
+func (w *lockedWriter) Run(t *subprocess.Task) subprocess.Result {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	node := os.Getppid()
+	fmt.Fprintln(t.Stdout, os.Getpid())
+	lifetime.Poll(context.Background(), time.Millisecond, func() bool { return os.Getppid() != node })
+	fmt.Fprintln(t.Stdout, "too late")
+	return subprocess.Result{}
+}
+
+func (w *lockedWriter) Shutdown() { w.mu.Lock() }
 
 func runShell(t testing.TB, p *subprocesstest.Pool, text, in string) subprocesstest.Result {
 	t.Helper()

@@ -2,6 +2,7 @@ package subprocess_test
 
 import (
 	"bufio"
+	"fmt"
 	"os"
 	"strings"
 	"syscall"
@@ -31,6 +32,22 @@ func TestKilledNodeLeavesNoProcess(t *testing.T) {
 	if entries, _ := os.ReadDir(dir + "/tasks"); len(entries) != 1 {
 		t.Errorf("stale directories are left: %v", entries)
 	}
+}
+
+func TestChildExitsIfNodeIsKilledWhileItHoldsItsLock(t *testing.T) {
+	node, out := subprocesstest.StartNode(t, t.TempDir(), lockedKind)
+	var pid int
+	_, err := fmt.Fscan(out, &pid)
+	_ = node.Process.Kill()
+	_ = node.Wait()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	subprocesstest.Eventually(t, "the child exits", func() bool {
+		child, err := proc.Read(pid)
+		return err != nil || child.Zombie
+	})
 }
 
 // TestKilledChild kills a child while its command is running.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"sync"
 	"syscall"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
@@ -48,7 +49,7 @@ func ServeIfChild(kinds ...Kind) {
 }
 
 // server is the child's side of the protocol. One goroutine reads from the parent, and another runs
-// tasks one at a time. No write to the parent fails, because the child exits instead.
+// tasks one at a time. A write to a parent that is gone is discarded, and the child exits soon afterward.
 type server struct {
 	*conn
 	stdout, stderr io.Writer // the output and the log of the current task
@@ -71,9 +72,11 @@ func serve(handlers map[string]Handler) int {
 		return 1
 	}
 	s := &server{fds: fds, handlers: handlers, tasks: make(chan *Task, 1), free: make(chan []byte, window+1)}
+	// A writer may hold a lock that Shutdown needs, so it must not wait for the exit.
+	exitSoon := sync.OnceFunc(func() { go s.shutdown() })
 	s.conn = newConn(in, stream.Sink(func(frames []byte) error {
 		if _, err := out.Write(frames); err != nil {
-			s.shutdown()
+			exitSoon()
 		}
 		return nil
 	}))

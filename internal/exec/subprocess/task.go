@@ -116,7 +116,7 @@ func (t *Task) sendEvent(last frame.Kind, event []byte) {
 	t.server.emit(last, event)
 }
 
-// Exit shuts the handlers down and exits the child.
+// Exit shuts the handlers down and exits the child. The caller must hold no lock that Shutdown needs.
 func (t *Task) Exit() { t.server.shutdown() }
 
 // Result is how a task has ended. An empty Kind means success.
