@@ -196,6 +196,7 @@ func (h *handler) runShell(t *task, e *shellcmd.Command, dir string, in io.Reade
 	if len(e.Tag) > 0 {
 		stdout = &shellcmd.Tagged{W: stdout, Tag: string(e.Tag)}
 	}
+	var withholds func() bool
 	if t.isScript() { // a script's output is a log, which is also shown live
 		outLines, errLines := &lineWriter{w: log}, &lineWriter{w: log}
 		defer outLines.flush()
@@ -203,6 +204,7 @@ func (h *handler) runShell(t *task, e *shellcmd.Command, dir string, in io.Reade
 		logged := redact.NewWriter(io.MultiWriter(stdout, files[0].beside(outLines)), t.Redact)
 		defer logged.Flush()
 		stdout, log = logged, files[1].beside(errLines)
+		withholds = func() bool { return logged.Holding() || lifetime.IsClosed(full) }
 	}
 	stderr := redact.NewWriter(io.MultiWriter(w.Stderr(), log), t.Redact)
 	defer stderr.Flush()
@@ -218,7 +220,7 @@ func (h *handler) runShell(t *task, e *shellcmd.Command, dir string, in io.Reade
 	c, err := h.startCommand(t, shell{
 		name: e.Shell, text: e.Command, dir: dir, limit: e.Timeout, full: full, linger: t.Linger,
 		mayBeDirect: !e.Terminal, terminal: e.Terminal, grace: cmp.Or(e.Grace, defaultGrace),
-		env: batchEnv(t, e), input: feed, outputs: [2]io.Writer{write(stdout), write(stderr)},
+		env: batchEnv(t, e), input: feed, outputs: [2]io.Writer{write(stdout), write(stderr)}, withholds: withholds,
 	})
 	if failed := t.Image.blame(err); failed != nil {
 		end.Exit, end.Reason = failed.status, failed.reason

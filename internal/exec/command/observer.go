@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
 )
 
 // ScriptObserver follows a script in order to save its state. Its methods are called in this order, from
@@ -25,6 +26,10 @@ type ScriptStart struct {
 	Returns []shellcmd.Return // the outputs in it
 	Placed  time.Time         // only the inputs have last changed before this
 	Inputs  []string          // their names
+	// HasLogFiles means that some outputs are copies of what the script prints. They are complete only after Flush.
+	HasLogFiles bool
+	// Flush waits for what the script has printed. It may be used from one other goroutine, until Ending.
+	Flush subprocess.Flush
 }
 
 // ScriptExit describes how a script has ended.
@@ -61,11 +66,12 @@ func (e event) encode() []byte {
 
 // observe passes an encoded event to the script's observer. The reply to eventExited is empty unless the
 // script was dropped.
-func (s *Script) observe(encoded []byte) (reply []byte) {
+func (s *Script) observe(encoded []byte, flush subprocess.Flush) (reply []byte) {
 	var e event
 	_ = gob.NewDecoder(bytes.NewReader(encoded)).Decode(&e) // the child is this binary
 	switch e.Kind {
 	case eventStarting:
+		e.Start.Flush = flush
 		s.Observer.Starting(e.Start)
 	case eventEnding:
 		s.Observer.Ending(e.Terminated)

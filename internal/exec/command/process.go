@@ -33,6 +33,8 @@ type shell struct {
 	// all of its descendants have exited. If it is nil, the input is empty.
 	input   func(c *process)
 	outputs [2]io.Writer // receive its standard output and standard error
+	// withholds, if set, reports whether some of what was written to outputs[0] has not been passed on.
+	withholds func() bool
 }
 
 // process is a running command and its descendants.
@@ -44,6 +46,8 @@ type process struct {
 	outs [2]*os.File
 	done chan struct{} // closed when the shell has exited
 	over chan struct{} // closed when lingering has ended too
+
+	copying [2]sync.Mutex // for a script, guards the reading of outs; see flush.go
 
 	started  time.Time
 	direct   bool              // the program was started without the shell
@@ -129,7 +133,8 @@ func (h *handler) finish(c *process) (state *os.ProcessState, clean bool, err er
 	if c.limit > 0 {
 		unwatched = min(unwatched, c.limit)
 	}
-	if c.input == nil && h.finishQuickly(c, c.started.Add(unwatched)) {
+	mayBeQuick := c.input == nil && !c.t.isScript()
+	if mayBeQuick && h.finishQuickly(c, c.started.Add(unwatched)) {
 		state, err = c.cmd.Process.Wait()
 		c.visitors.Close()
 		clean = killAll(c.cmd.Process.Pid)
@@ -168,6 +173,9 @@ func (h *handler) supervise(c *process) (state *os.ProcessState, clean bool, err
 		close(silent)
 	})
 	streams.Go(func() { h.copyOutput(c, 1) })
+	if c.t.isScript() {
+		streams.Go(func() { h.serveFlushes(c) })
+	}
 	watcher.Go(func() { c.watch() })
 
 	state, err = c.cmd.Process.Wait()
@@ -187,18 +195,23 @@ func (h *handler) supervise(c *process) (state *os.ProcessState, clean bool, err
 
 // copyOutput copies c.outs[i] to its end.
 func (h *handler) copyOutput(c *process, i int) {
-	for h.copyChunk(c, i) {
+	if c.t.isScript() {
+		h.copyScriptOutput(c, i)
+		return
+	}
+	for more := true; more; {
+		_, more = h.copyChunk(c, i)
 	}
 }
 
-// copyChunk copies what one read of c.outs[i] returns, and reports whether more may follow.
-func (h *handler) copyChunk(c *process, i int) bool {
+// copyChunk copies what one read of c.outs[i] returns. It returns its size, and whether more may follow.
+func (h *handler) copyChunk(c *process, i int) (n int, more bool) {
 	buf := h.outputs[i][:]
 	n, err := c.outs[i].Read(buf)
 	if n > 0 {
 		_, _ = c.outputs[i].Write(buf[:n]) // see subprocess.Task
 	}
-	return err == nil
+	return n, err == nil
 }
 
 func closeAll(files []*os.File) {

@@ -50,8 +50,11 @@ func (h *handler) finishQuickly(c *process, deadline time.Time) (ended bool) {
 				if fd.Revents == 0 {
 					continue
 				}
-				hasOutput := i != exit && fd.Revents&unix.POLLIN != 0
-				if !hasOutput || !h.copyChunk(c, i) {
+				more := false
+				if i != exit && fd.Revents&unix.POLLIN != 0 {
+					_, more = h.copyChunk(c, i)
+				}
+				if !more {
 					fds[i].Fd = closed
 				}
 			}

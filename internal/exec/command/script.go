@@ -57,6 +57,7 @@ func (h *handler) startScript(t *task, e *shellcmd.Command, end *shellcmd.Outcom
 		start.Returns = append(start.Returns, e.Return(i))
 	}
 	start.Dir = t.Dir
+	start.HasLogFiles = e.Stdout != "" || e.Stderr != ""
 	empty := workspace.File{File: shellcmd.File{Name: shellcmd.CheckpointDir, Folder: true}}
 	if start.Placed, err = h.dir.Restore(append(saved.Files, empty)); err == nil {
 		err = h.withhold(e, saved, start.Returns)

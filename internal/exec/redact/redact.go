@@ -83,6 +83,13 @@ func (w *Writer) Flush() error {
 	return w.release(len(w.held))
 }
 
+// Holding reports whether any bytes are held back.
+func (w *Writer) Holding() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.held) > 0
+}
+
 // undecided returns the offset of the longest ending of held that more data could complete to a
 // value.
 func (w *Writer) undecided() int {

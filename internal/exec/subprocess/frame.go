@@ -22,7 +22,8 @@ import (
 // The child sends grace before it terminates a program, and a second stop ends the grace period. It
 // may send event and call at any time, each after any number of eventPart. The parent answers a call
 // with return. It answers mount and settle in the same way, and a FUSE device precedes mount in the
-// socket. After listening, the parent may send connect, and a file precedes each in the socket.
+// socket. After listening, the parent may send connect, and a file precedes each in the socket. It may send
+// flush, which the child answers with flushed while the program runs.
 const (
 	frameHello     frame.Kind = 'h'
 	frameTask      frame.Kind = 't' // taskFrame
@@ -41,6 +42,8 @@ const (
 	frameSettle    frame.Kind = 'u'
 	frameListening frame.Kind = 'a'
 	frameConnect   frame.Kind = 'y'
+	frameFlush     frame.Kind = 'f'
+	frameFlushed   frame.Kind = 'd' // whether the output is whole
 	frameReturn    frame.Kind = 'v'
 	frameResult    frame.Kind = 'r' // Result
 )
@@ -48,7 +51,7 @@ const (
 const (
 	// helloVersion is the content of the hello frame. It is checked because Config.Executable may
 	// be a different version.
-	helloVersion = "guest 15"
+	helloVersion = "guest 16"
 	// ChunkSize limits the content of input, output and log frames. It is large enough to amortize
 	// the cost of a frame, and small enough to keep a task's memory low.
 	ChunkSize = 128 << 10

@@ -29,7 +29,7 @@ func (t *Task) acceptFile() {
 	}
 }
 
-// link passes files to one run. None is sent after close, so none reaches the child's next task.
+// link passes files and flushes to one run. None is sent after close, so none reaches the child's next task.
 type link struct {
 	mu   sync.Mutex // is held while a file and its frame are sent
 	over bool

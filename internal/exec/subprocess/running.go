@@ -40,6 +40,7 @@ type running struct {
 	started chan struct{} // closed when the program starts
 	done    chan struct{} // closed when the child has sent its last frame
 	credits chan struct{} // one token per input frame that may be sent
+	flushed chan bool     // receives the answer to a flush
 
 	stopOnce  sync.Once
 	stopped   chan struct{} // closed by stop
@@ -59,7 +60,7 @@ type running struct {
 func newRunning(c *child, r Run, plan Plan, closing <-chan struct{}) *running {
 	t := &running{run: r, plan: plan, child: c, closing: closing, log: stream.NewHeadTail(r.Limits.Log),
 		started: make(chan struct{}), done: make(chan struct{}), stopped: make(chan struct{}),
-		credits: make(chan struct{}, window)}
+		credits: make(chan struct{}, window), flushed: make(chan bool, 1)}
 	t.memory = r.Share.Limit(r.Limits, plan.isModule())
 	t.stderr = redact.NewWriter(t.logWriter(), r.Redact)
 	for range window {
@@ -252,6 +253,8 @@ func (t *running) listen() {
 			t.settleMounts()
 		case frameListening:
 			t.offerLink()
+		case frameFlushed:
+			t.endFlush(content)
 		case frameResult:
 			var r Result
 			if protocol.Decode(content, &r) == nil {
@@ -265,7 +268,7 @@ func (t *running) listen() {
 // deliver passes on the event that ends with last.
 func (t *running) deliver(last []byte) (reply []byte) {
 	if t.plan.OnEvent != nil {
-		reply = t.plan.OnEvent(slices.Concat(t.event, last))
+		reply = t.plan.OnEvent(slices.Concat(t.event, last), t.flush)
 	}
 	t.event = nil
 	return reply

@@ -138,6 +138,8 @@ func (s *server) listen() {
 			t.returned <- bytes.Clone(content)
 		case kind == frameConnect:
 			t.acceptFile()
+		case kind == frameFlush:
+			lifetime.Signal(t.flushes)
 		default:
 			return
 		}

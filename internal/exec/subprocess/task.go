@@ -36,6 +36,7 @@ type Task struct {
 	stop     chan struct{} // closed when the parent stops the task
 	kill     chan struct{} // closed when it does so again
 	returned chan []byte   // receives the reply when the parent has handled a call
+	flushes  chan struct{} // see Flushes
 	ended    bool          // owned by listen: input is closed
 
 	accept atomic.Pointer[func(*os.File)] // see Listen
@@ -49,7 +50,7 @@ func (s *server) newTask(content []byte) (*Task, error) {
 	}
 	return &Task{
 		Settings: f.Settings, Stdout: s.stdout, Stderr: s.stderr, server: s, kind: f.Kind, spec: f.Spec,
-		input: make(chan []byte, window), returned: make(chan []byte, 1),
+		input: make(chan []byte, window), returned: make(chan []byte, 1), flushes: make(chan struct{}, 1),
 		stop: make(chan struct{}), kill: make(chan struct{}),
 	}, nil
 }

@@ -32,11 +32,13 @@ type capture struct {
 	at      time.Time
 	settled time.Time // when the checkpoint was found to be complete; zero until then
 
-	// Standard output passes through a pipe, and so arrives later than it was written.
-	stdoutBefore int64 // its length at the moment of the capture
+	// The script's pipe is flushed for the capture. Output that passes through another of its processes, such as
+	// tee, may still arrive later.
+	stdoutBefore int64 // its length after the flush
 	stdout       int64 // when the checkpoint had settled
 	stdoutAfter  int64 // a while later
 	stdoutAhead  bool  // some of it arrived well after the checkpoint was written
+	stdoutLacks  bool  // the flush has withheld some
 }
 
 // output is a file that the script returns.

@@ -2,8 +2,8 @@
 // outputs so far, and restores both when the script runs again.
 //
 // The worker polls the checkpoint in the task's directory. As soon as it changes, the worker notes how
-// long each output is (capture.go). Once no process is writing to the checkpoint, the worker stores all
-// of that as a file set (snapshot.go), and sends a record of it to the
+// long each output is (capture.go), and waits for what the script has printed. Once no process is writing
+// to the checkpoint, the worker stores all of that as a file set (snapshot.go), and sends a record of it to the
 // nodes that rank first for the job (replicate.go). The first few of them fetch the content, and the
 // others only remember that it exists. Each node keeps its newest record of a task as a lease, which
 // protects the content from garbage collection (records.go). When the job has ended, only the records

@@ -13,6 +13,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -99,7 +100,7 @@ func (v *saver) Watch(ctx context.Context, start command.ScriptStart) {
 	var failure error
 	for pause := minPoll; lifetime.Sleep(ctx, pause); {
 		began := time.Now()
-		err := v.observe()
+		err := v.observe(ctx, start.Flush)
 		pause = min(max(minPoll, pollFactor*time.Since(began)), maxPoll)
 		committed := false
 		if err == nil || errors.Is(err, errBusy) {
@@ -124,7 +125,7 @@ func (v *saver) Watch(ctx context.Context, start command.ScriptStart) {
 func (v *saver) isResting() bool { return v.stored != nil && time.Now().Before(v.rested) }
 
 // observe captures a new checkpoint, or checks whether the pending one has settled.
-func (v *saver) observe() error {
+func (v *saver) observe(ctx context.Context, flush subprocess.Flush) error {
 	for _, c := range []*capture{v.pending, v.stagedCapture()} {
 		if c != nil && (c.settled.IsZero() || time.Since(c.settled) < confirmAfter) {
 			c.stdoutAfter = v.spool.size()
@@ -139,17 +140,39 @@ func (v *saver) observe() error {
 	case len(state) == 0 || v.staged != nil && v.staged.state.sameState(state):
 		v.pending = nil
 	case c == nil || !c.state.sameState(state) || v.hasClosed(c):
-		stdout := v.spool.size()
-		if v.pending, err = v.dir.capture(state, temporary, v.stored); err == nil {
-			v.pending.stdoutBefore = stdout
-			v.pending.stdoutAhead = v.spool.wroteAfter(state.changed().Add(quietFile))
-		}
+		v.pending, err = v.capture(ctx, flush, state, temporary)
 	case c.settled.IsZero():
 		err = v.dir.settle(c)
 		c.stdout = v.spool.size()
 	}
 	return err
 }
+
+// capture notes the outputs and the standard output that belong to a checkpoint. They include all that the script had
+// printed before it wrote that checkpoint, unless stdoutLacks is set.
+func (v *saver) capture(ctx context.Context, flush subprocess.Flush, state listing, temporary bool) (*capture, error) {
+	if v.dir.HasLogFiles { // other files must not wait, because the script may soon write more to them
+		if _, err := flush(ctx); err != nil {
+			return nil, err
+		}
+	}
+	c, err := v.dir.capture(state, temporary, v.stored)
+	if err != nil {
+		return nil, err
+	}
+
+	whole, err := flush(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c.stdoutBefore = v.spool.size()
+	c.stdoutAhead = v.spool.wroteAfter(state.changed().Add(quietFile))
+	c.stdoutLacks = !whole
+	return c, nil
+}
+
+// flushed is the subprocess.Flush of a script that has exited, whose output has all arrived.
+func flushed(context.Context) (whole bool, err error) { return true, nil }
 
 func (v *saver) stagedCapture() *capture {
 	if v.staged == nil {
@@ -272,7 +295,9 @@ func (v *saver) commit(ctx context.Context) error {
 // complete stores a snapshot's file set, with the standard output, the doubts and the removed inputs.
 func (v *saver) complete(ctx context.Context, s snapshot) (r record, err error) {
 	doubts := slices.Concat(v.doubts, s.doubts())
-	if s.stdoutAhead || s.stdoutBefore != max(s.stdout, s.stdoutAfter) || v.spool.failure() != nil {
+	mayLack := s.stdoutLacks || v.spool.failure() != nil
+	wasChanging := s.stdoutAhead || s.stdoutBefore != max(s.stdout, s.stdoutAfter)
+	if mayLack || wasChanging {
 		doubts = append(doubts, "its standard output")
 	}
 	doubts = slices.Compact(slices.Sorted(slices.Values(doubts)))
@@ -304,7 +329,7 @@ func (v *saver) Finish(ctx context.Context, terminated bool, exit command.Script
 	if c := v.pending; terminated && c != nil && !c.settled.IsZero() {
 		settled = c
 	}
-	err := v.observe()
+	err := v.observe(ctx, flushed)
 	if c := v.pending; c != nil {
 		c.stdout = max(c.stdout, c.stdoutBefore)
 		writtenByScript := exit.Intact && c.state.changed().After(exit.Since)

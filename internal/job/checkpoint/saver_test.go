@@ -3,17 +3,20 @@ package checkpoint
 import (
 	"archive/tar"
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/job/jobtest"
 	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
@@ -51,9 +54,11 @@ func (s *script) row(text string) {
 }
 
 // look does what Watch does until a checkpoint has settled, if it can.
-func (s *script) look() (err error) {
+func (s *script) look() error { return s.lookWith(flushed) }
+
+func (s *script) lookWith(flush subprocess.Flush) (err error) {
 	for range 2 {
-		err = s.observe()
+		err = s.observe(s.t.Context(), flush)
 		time.Sleep(quietUnknown)
 	}
 	return err
@@ -80,6 +85,40 @@ func TestOutputsAreThoseOfTheCheckpoint(t *testing.T) {
 			s.terminate()
 		}, func(s *script) { s.want("1", first, false) })
 	}
+}
+
+func TestCheckpointWaitsForOutputThatIsUnderWay(t *testing.T) {
+	for _, isLogFile := range []bool{false, true} {
+		resume(t, func(s *script) {
+			s.saver.dir.HasLogFiles = isLogFile
+			arrive := func() { s.row("1") }
+			if !isLogFile {
+				jobtest.Must(s.t, os.WriteFile(s.path("rows"), []byte("1"), 0o600))
+				arrive = func() { _, _ = io.WriteString(s.saver, "1") }
+			}
+			arrive = sync.OnceFunc(arrive)
+			s.checkpoint("1")
+			jobtest.Must(s.t, s.lookWith(func(context.Context) (bool, error) {
+				arrive()
+				return true, nil
+			}))
+			s.terminate()
+		}, func(s *script) {
+			stdout, err := io.ReadAll(s.Restored())
+			if err != nil || s.read(state) != "1" || string(stdout) != "1" || s.read("rows") != "1" {
+				s.t.Errorf("restored %q with the output %q and the file %q: %v", s.read(state), stdout, s.read("rows"), err)
+			}
+		})
+	}
+}
+
+func TestWithheldOutputIsReported(t *testing.T) {
+	resume(t, func(s *script) {
+		s.row("1")
+		s.checkpoint("1")
+		jobtest.Must(s.t, s.lookWith(func(context.Context) (bool, error) { return false, nil }))
+		s.terminate()
+	}, func(s *script) { s.want("1", "1", true) })
 }
 
 func TestOutputBehindALinkIsSaved(t *testing.T) {

@@ -1,0 +1,59 @@
+package subprocess
+
+import (
+	"context"
+	"io"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// A program's output reaches the parent through the child, which a busy machine can delay for any time. A flush
+// therefore asks the child, whose answer follows that output in the same pipe.
+
+// Flush waits until the run's writers have received what its program had printed before the call. It reports whether
+// that output is whole, which it is not if the handler has withheld some.
+//
+// Calls must not overlap, and none may follow an error. A program that has exited does not answer, so a call then
+// fails when ctx or the run ends. Flush must not be called on the goroutine of Pool.Run.
+type Flush func(ctx context.Context) (whole bool, err error)
+
+// Flushes returns a channel that receives a value for each Flush. The handler answers with Flushed.
+func (t *Task) Flushes() <-chan struct{} { return t.flushes }
+
+// Flushed answers a Flush, after the handler has written the program's output. Run must not have returned.
+func (t *Task) Flushed(whole bool) { t.server.emit(frameFlushed, protocol.Encode(whole)) }
+
+// flush implements Flush.
+func (t *running) flush(ctx context.Context) (whole bool, err error) {
+	if err := t.askToFlush(); err != nil {
+		return false, err
+	}
+	select {
+	case whole = <-t.flushed:
+		return whole, nil
+	case <-t.done:
+		return false, io.EOF
+	case <-ctx.Done():
+		return false, ctx.Err()
+	}
+}
+
+// askToFlush sends the request, unless it would reach the child's next task.
+func (t *running) askToFlush() error {
+	t.link.mu.Lock()
+	defer t.link.mu.Unlock()
+	if t.link.over {
+		return io.EOF
+	}
+	return t.child.Send(frameFlush, nil)
+}
+
+// endFlush handles frameFlushed.
+func (t *running) endFlush(content []byte) {
+	var whole bool
+	_ = protocol.Decode(content, &whole) // a malformed answer promises nothing
+	select {
+	case t.flushed <- whole:
+	default: // a duplicate frame must not block the node
+	}
+}
