@@ -22,7 +22,9 @@ func (c *process) watch() {
 	c.killed = c.awaitLimit()
 	c.visitors.Close() // sessions get no grace period
 	deservesGrace := c.killed.Kind == protocol.FailTime || c.t.Stopped()
-	if deservesGrace && c.grace > 0 && !lifetime.IsClosed(c.over) {
+	_, signaled := c.t.Signaled() // the shell may have died of that signal, while other processes handle it
+	mayBeRunning := signaled || !lifetime.IsClosed(c.over)
+	if deservesGrace && c.grace > 0 && mayBeRunning {
 		c.terminate()
 	}
 	if !lifetime.IsClosed(c.over) { // otherwise supervise is about to do that

@@ -14,7 +14,8 @@ import (
 type ScriptObserver interface {
 	// Starting is called when the script's directory is ready.
 	Starting(ScriptStart)
-	// Ending is called before the script gets SIGTERM, if it does, and when its first process has exited.
+	// Ending is called when the script's grace period begins, if it has one, and when its first process has exited.
+	// Terminated means that the script is alive, and has not yet got SIGTERM.
 	Ending(terminated bool)
 	// Exited is called when all of the script's processes are gone. Its directory stays until this returns.
 	Exited(ScriptExit)

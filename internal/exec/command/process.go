@@ -186,6 +186,9 @@ func (h *handler) supervise(c *process) (state *os.ProcessState, clean bool, err
 	if err == nil && state.Success() {
 		c.await(silent)
 	}
+	if err == nil && c.t.isScript() {
+		c.awaitOwnSignal(state)
+	}
 	close(c.over)
 	watcher.Wait()
 	clean = killAll(c.cmd.Process.Pid)

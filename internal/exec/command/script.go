@@ -119,10 +119,15 @@ func (h *handler) describeRestored(saved *workspace.Source) error {
 // Script.Dropped.
 func (t *task) endScript(end *shellcmd.Outcome, terminated time.Time) (dropped bool) {
 	exit := ScriptExit{Succeeded: !end.Failed() && !t.Stopped()}
-	if !terminated.IsZero() {
+	exitedByItself := end.Signal == 0 && end.Reason == "" && end.Exit <= signalStatus
+	_, signaled := t.Signaled()
+	switch {
+	case signaled && exitedByItself: // its handler may have finished before this process noticed the signal
+		exit.Intact = true
+	case !terminated.IsZero():
 		exit.Intact, exit.Since = true, terminated
-	} else if !t.Stopped() {
-		exit.Intact = end.Signal == 0 && end.Reason == "" && end.Exit <= signalStatus
+	case !t.Stopped():
+		exit.Intact = exitedByItself
 	}
 	return len(t.Call(event{Kind: eventExited, Exit: exit}.encode())) > 0
 }

@@ -8,12 +8,15 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/subprocess/subprocesstest"
+	"github.com/meshnode/meshnode/internal/sys/proc"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // runningScript is a script whose run the test follows. The script shares the directory $SHARED with the test.
@@ -103,5 +106,42 @@ func TestFlushWaitsForWhatAScriptHasPrinted(t *testing.T) {
 		if _, err := s.start.Flush(t.Context()); err == nil {
 			t.Error("a flush succeeded after the run")
 		}
+	}
+}
+
+// TestScriptHasItsGraceWhenAllProcessesAreSignaled sends SIGTERM as a machine does that shuts down.
+func TestScriptHasItsGraceWhenAllProcessesAreSignaled(t *testing.T) {
+	t.Parallel()
+	// The handler's sleep is the work of saving, which a second signal would kill.
+	const saves = `trap "sleep 0.1 && : >$SHARED/saved; exit 0" TERM; sh -c ": >$SHARED/ready; exec sleep 1000" & wait`
+	for name, c := range map[string]struct {
+		text      string
+		grace     time.Duration
+		onlyChild bool
+	}{
+		"the shell saves":            {text: saves, grace: time.Minute},
+		"the shell dies":             {text: "(" + saves + "); exit 1", grace: time.Minute},
+		"only the child is signaled": {text: saves, grace: time.Second, onlyChild: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := launchScript(t, shellcmd.Command{Command: c.text, Grace: c.grace})
+			var processes []proc.Process
+			if !c.onlyChild {
+				processes = proc.Descendants(s.child)
+			}
+
+			_ = syscall.Kill(s.child, syscall.SIGTERM)
+			for _, p := range processes {
+				_ = syscall.Kill(p.PID, syscall.SIGTERM)
+			}
+			<-s.done
+
+			s.await("saved")
+			wantKind(t, subprocesstest.Result{Err: s.err}, protocol.FailHost)
+			if s.exit.Succeeded || !s.exit.Intact {
+				t.Errorf("the script's exit is %+v; want one whose checkpoint is saved", s.exit)
+			}
+		})
 	}
 }

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"os"
 	"syscall"
 	"time"
 
@@ -16,29 +17,77 @@ const (
 	// freezeFor is how long a script is stopped before it gets SIGTERM. It spans two ticks of the clock, so
 	// a file's time shows whether it was written before the signal or after it.
 	freezeFor = 24 * time.Millisecond
+	// signalLag is how much later than a script this process may notice a signal that was sent to both.
+	signalLag = 250 * time.Millisecond
 )
 
 // terminate signals the command's processes, and waits until they have exited or must be killed.
 func (c *process) terminate() {
 	aborted := c.t.BeginGrace(c.grace)
+	signaledAt, _ := c.t.Signaled()
+	hasSignal := signaledAt.After(c.started)
+	if c.t.isScript() {
+		c.t.Notify(event{Kind: eventEnding, Terminated: !hasSignal}.encode())
+	}
+
+	remaining := c.grace
+	if hasSignal {
+		// A second signal would interrupt a handler and kill the programs that it runs. It follows after half
+		// of the grace period, in case the first was sent only to the node's own processes.
+		remaining /= 2
+		if c.awaitExit(remaining, aborted) {
+			c.terminated = signaledAt
+			return
+		}
+		if lifetime.IsClosed(aborted) {
+			return
+		}
+	}
+
+	sentAt := c.sendTerm()
+	if c.awaitExit(remaining, aborted) {
+		c.terminated = sentAt
+	}
+}
+
+// sendTerm sends SIGTERM to the command's processes. For a script, it returns a time that separates what they wrote
+// before the signal from what they write afterward.
+func (c *process) sendTerm() (between time.Time) {
 	group, pause := c.cmd.Process.Pid, time.Duration(0)
 	if c.t.isScript() {
-		c.t.Notify(event{Kind: eventEnding, Terminated: true}.encode())
 		pause = freezeFor / 2
 	}
 	// Stopped processes start no others, so the signal reaches all of them, and none that a handler starts.
 	signalAll(group, syscall.SIGSTOP)
 	time.Sleep(pause)
-	between := time.Now()
+	between = time.Now()
 	time.Sleep(pause)
 	if c.terminal { // an interactive shell ignores SIGTERM
 		signalAll(group, syscall.SIGHUP)
 	}
 	signalAll(group, syscall.SIGTERM, syscall.SIGCONT)
-	for deadline := time.Now().Add(c.grace); signalAll(group, 0); {
+	return between
+}
+
+// awaitExit reports whether all of the command's processes exit within the given time.
+func (c *process) awaitExit(within time.Duration, aborted <-chan struct{}) bool {
+	for deadline := time.Now().Add(within); signalAll(c.cmd.Process.Pid, 0); {
 		if lifetime.Within(exitPoll, aborted) || time.Now().After(deadline) {
-			return
+			return false
 		}
 	}
-	c.terminated = between
+	return true
+}
+
+// awaitOwnSignal waits briefly for the task to be stopped if a script's shell has died of a signal that asks it to
+// exit. If all processes got that signal, the script's others must not be killed with the shell.
+func (c *process) awaitOwnSignal(state *os.ProcessState) {
+	status, _ := state.Sys().(syscall.WaitStatus)
+	signal := syscall.Signal(status.ExitStatus() - signalStatus)
+	if status.Signaled() {
+		signal = status.Signal()
+	}
+	if signal == syscall.SIGTERM || signal == syscall.SIGHUP {
+		lifetime.Within(signalLag, c.t.Stopping())
+	}
 }

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
@@ -57,7 +57,8 @@ type server struct {
 	fds      fdsocket.Socket
 	handlers map[string]Handler
 	tasks    chan *Task
-	free     chan []byte // input buffers for reuse
+	free     chan []byte          // input buffers for reuse
+	running  atomic.Pointer[Task] // nil between tasks
 }
 
 func serve(handlers map[string]Handler) int {
@@ -82,12 +83,7 @@ func serve(handlers map[string]Handler) int {
 	}))
 	s.stdout = s.writer(frameOutput)
 	s.stderr = s.writer(frameLog)
-	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
-	go func() {
-		<-signals
-		s.shutdown()
-	}()
+	s.watchSignals()
 	s.emit(frameHello, []byte(helloVersion))
 	go s.listen()
 	for t := range s.tasks {
@@ -128,8 +124,9 @@ func (s *server) listen() {
 		case kind == frameInputEnd && !t.ended:
 			t.ended = true
 			close(t.input)
-		case kind == frameStop && !lifetime.IsClosed(t.stop):
-			close(t.stop)
+		case kind == frameStop && !t.askedToStop:
+			t.askedToStop = true
+			t.halt()
 		case kind == frameStop:
 			if !lifetime.IsClosed(t.kill) {
 				close(t.kill)
@@ -152,7 +149,15 @@ func (s *server) run(t *Task) Result {
 	if h == nil {
 		return Failure(protocol.FailHost, "this program's subprocesses cannot run tasks of the kind %q", t.kind)
 	}
-	return h.Run(t)
+
+	s.running.Store(t)
+	result := h.Run(t)
+	s.running.Store(nil)
+
+	if _, signaled := t.Signaled(); signaled {
+		result.blameSignal()
+	}
+	return result
 }
 
 // shutdown kills the task's processes, removes its directory and exits.

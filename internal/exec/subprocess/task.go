@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -33,13 +34,18 @@ type Task struct {
 	kind     string
 	spec     []byte
 	input    chan []byte   // closed at the end of input
-	stop     chan struct{} // closed when the parent stops the task
-	kill     chan struct{} // closed when it does so again
+	stop     chan struct{} // closed when the parent or a signal stops the task
+	halt     func()        // closes stop
+	kill     chan struct{} // closed when the parent stops it a second time
 	returned chan []byte   // receives the reply when the parent has handled a call
 	flushes  chan struct{} // see Flushes
-	ended    bool          // owned by listen: input is closed
 
-	accept atomic.Pointer[func(*os.File)] // see Listen
+	// These are owned by listen.
+	ended       bool // input is closed
+	askedToStop bool // the parent has sent a stop
+
+	accept   atomic.Pointer[func(*os.File)] // see Listen
+	signaled atomic.Pointer[time.Time]      // see Signaled
 }
 
 // newTask returns the task that a task frame describes.
@@ -48,10 +54,11 @@ func (s *server) newTask(content []byte) (*Task, error) {
 	if err := protocol.Decode(content, &f); err != nil {
 		return nil, err
 	}
+	stop := make(chan struct{})
 	return &Task{
 		Settings: f.Settings, Stdout: s.stdout, Stderr: s.stderr, server: s, kind: f.Kind, spec: f.Spec,
 		input: make(chan []byte, window), returned: make(chan []byte, 1), flushes: make(chan struct{}, 1),
-		stop: make(chan struct{}), kill: make(chan struct{}),
+		stop: stop, halt: sync.OnceFunc(func() { close(stop) }), kill: make(chan struct{}),
 	}, nil
 }
 
@@ -86,10 +93,10 @@ func (t *Task) LastOutput() io.Writer {
 	return stream.Sink(func(b []byte) error { return t.server.Queue(frameOutput, b) })
 }
 
-// Stopping returns a channel that is closed when the parent stops the task.
+// Stopping returns a channel that is closed when the parent or a signal stops the task.
 func (t *Task) Stopping() <-chan struct{} { return t.stop }
 
-// Stopped reports whether the parent has stopped the task.
+// Stopped reports whether the parent or a signal has stopped the task.
 func (t *Task) Stopped() bool { return lifetime.IsClosed(t.stop) }
 
 // BeginGrace keeps the parent from killing the child during a grace period. The channel is closed if
