@@ -116,3 +116,11 @@ type Handed struct {
 	Count int            `json:"count"`
 	Bytes int64          `json:"bytes"`
 }
+
+// KilledScript describes a run of a script whose node did not wait for its whole grace period.
+type KilledScript struct {
+	Job     protocol.CID
+	Name    string        // of the job
+	Grace   time.Duration // what the script had asked for
+	Allowed time.Duration // what it got
+}

@@ -27,6 +27,8 @@ type (
 	Handover = api.Handover
 	// Handed is the data that one node copied from a departing node. See [api.Handed].
 	Handed = api.Handed
+	// KilledScript describes a script whose grace period was cut short. See [api.KilledScript].
+	KilledScript = api.KilledScript
 	// CollectOptions configures a garbage collection. See [storage.CollectOptions].
 	CollectOptions = storage.CollectOptions
 	// Collected is the result of a garbage collection. See [storage.Collected].
@@ -86,6 +88,10 @@ func (n *Node) StopTasks(ctx context.Context) error {
 	}
 	return err
 }
+
+// KillScripts kills the scripts that StopTasks or Drain has stopped and that are still in their grace period, and
+// says so in their logs. Call StopTasks again to wait until their runs have ended.
+func (n *Node) KillScripts() []KilledScript { return n.runner.KillScripts() }
 
 // Undrain returns the node to service, and cancels a Drain in progress.
 func (n *Node) Undrain(ctx context.Context) error { return n.drainer.Undrain(ctx) }

@@ -39,3 +39,28 @@ func TestStop(t *testing.T) {
 		t.Errorf("a negative timeout exits with %d: %s", status, errout)
 	}
 }
+
+// TestStopSaysThatItCutAGraceShort stops a node whose script needs longer than the node allows.
+func TestStopSaysThatItCutAGraceShort(t *testing.T) {
+	m := newMachine(t)
+	a := m.start("a")
+	b := m.start("b", "--join", a.invite(), "--allow-exec", "--stop-timeout", "2s")
+	m.meets(a, b)
+	ready := filepath.Join(m.dir, "ready")
+	job := strings.TrimSpace(a.must("submit", "--grace", "120", "--", `trap "" TERM; : >`+ready+`; sleep 1000`))
+	eventually(t, "the script starts", func() bool {
+		_, err := os.Stat(ready)
+		return err == nil
+	})
+
+	_, report, status := b.run("stop")
+
+	for _, want := range []string{"killed a script of job " + job, "--grace of 2m0s", "--stop-timeout 2m8s"} {
+		if status != 0 || !strings.Contains(report, want) {
+			t.Errorf("stop exits with %d, and its report lacks %q:\n%s", status, want, report)
+		}
+	}
+	if log := a.must("job", "logs", job); !strings.Contains(log, "of its grace period of 2m0s") {
+		t.Errorf("the job's log does not say that the script was killed early:\n%s", log)
+	}
+}

@@ -123,7 +123,7 @@ func (o *startOptions) addFlags(cmd *cobra.Command) {
 	f.BoolVar(&o.Config.NoRelay, "no-relay", false, "do not act as a relay or use one")
 	f.BoolVar(&o.Config.MDNS, "mdns", false, "discover members on the local network")
 	f.DurationVar(&o.StopTimeout, "stop-timeout", daemon.DefaultStopTimeout,
-		"time allowed for handing over data after Ctrl-C or meshnode stop; 0 stops at once")
+		"time allowed for scripts to exit and for handing over data after Ctrl-C or meshnode stop; 0 stops at once")
 	f.Var(flagvalue.Size(&o.Config.Quota), "store-quota", "maximum size of the block store; alias --store-limit (default: the free disk space)")
 	f.Var(flagvalue.Size(&o.Config.SpreadAbove), "spread-above", "spread larger files that are written through this node (default: only those that do not fit whole)")
 	f.StringVar(&o.Gateway, "gateway", "", "serve content and metrics over HTTP on this loopback address, such as 127.0.0.1:8080")

@@ -16,8 +16,9 @@ func newStop(a *app) *cobra.Command {
 		use:   "stop",
 		short: "Stop this node",
 		details: `As after Ctrl-C, the node hands back its tasks and briefly copies the data that no other
-node has. The command returns when the node's process has exited. It fails if no node is
-running.
+node has. Scripts get no more of their --grace than the node's --stop-timeout, and the
+command names those that were killed. It returns when the node's process has exited, and
+fails if no node is running.
 
 To move all data away first, use meshnode drain.`,
 		example: "meshnode stop\nmeshnode --dir /tmp/b stop",

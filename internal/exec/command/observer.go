@@ -45,9 +45,10 @@ type ScriptExit struct {
 // event carries one call of a ScriptObserver from the child to the node.
 type event struct {
 	Kind       eventKind
-	Start      ScriptStart // of eventStarting
-	Terminated bool        // of eventEnding
-	Exit       ScriptExit  // of eventExited
+	Start      ScriptStart   // of eventStarting
+	Terminated bool          // of eventEnding
+	Grace      time.Duration // of eventEnding, if the grace period begins
+	Exit       ScriptExit    // of eventExited
 }
 
 type eventKind int
@@ -75,8 +76,14 @@ func (s *Script) observe(encoded []byte, flush subprocess.Flush) (reply []byte) 
 		e.Start.Flush = flush
 		s.Observer.Starting(e.Start)
 	case eventEnding:
+		if s.OnGrace != nil && e.Grace > 0 {
+			s.OnGrace(e.Grace)
+		}
 		s.Observer.Ending(e.Terminated)
 	case eventExited:
+		if s.OnGrace != nil {
+			s.OnGrace(0)
+		}
 		s.Observer.Exited(e.Exit)
 		if s.Dropped != nil && s.Dropped() {
 			return []byte{1}

@@ -69,6 +69,9 @@ type Script struct {
 	// Dropped, if set, reports whether a script that was stopped will not run again. Only then does the report
 	// of a Batch have its files. It needs an Observer.
 	Dropped func() bool `cbor:"-"`
+	// OnGrace, if set, is called with the script's grace period when that begins, and with 0 when the script's
+	// processes are gone. It needs an Observer.
+	OnGrace func(time.Duration) `cbor:"-"`
 }
 
 // Single is a subprocess.Program that runs one command. The run fails if the command does.

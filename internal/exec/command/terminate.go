@@ -27,7 +27,7 @@ func (c *process) terminate() {
 	signaledAt, _ := c.t.Signaled()
 	hasSignal := signaledAt.After(c.started)
 	if c.t.isScript() {
-		c.t.Notify(event{Kind: eventEnding, Terminated: !hasSignal}.encode())
+		c.t.Notify(event{Kind: eventEnding, Terminated: !hasSignal, Grace: c.grace}.encode())
 	}
 
 	remaining := c.grace

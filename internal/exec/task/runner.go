@@ -147,6 +147,7 @@ type Runner struct {
 	splits    *storage.Splits
 	abandoned abandonedFuncs
 	jobSlots  jobslot.Table
+	graces    gracePeriods
 }
 
 // AbandonedFuncs returns the names of abandoned functions: those that ignored their context and are still

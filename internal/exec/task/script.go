@@ -41,6 +41,7 @@ func (t *running) runScript(ctx context.Context, start subprocess.Runner, r subp
 		note:        t.note,
 		checkpoints: cmp.Or(t.w.Checkpoints, t.r.cfg.Checkpoints),
 		leftovers:   t.r.cfg.Leftovers,
+		graces:      &t.r.graces,
 		run:         r,
 		start:       start,
 	}

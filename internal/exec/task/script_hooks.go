@@ -15,6 +15,7 @@ import (
 //   - checkpointHook precedes reportHook and watchHook, which use its saver. The saver is thus closed only
 //     after the watch has stopped.
 //   - leftoversHook follows the hooks that can fail, so that a script that never starts prepares no leftovers.
+//   - graceHook follows watchHook, which makes the command a script.
 //   - rankHook is last, because the ranks take over the run as the other hooks have completed it.
 var scriptHooks = []scriptHook{
 	replicaHook,
@@ -23,6 +24,7 @@ var scriptHooks = []scriptHook{
 	reportHook,
 	leftoversHook,
 	watchHook,
+	graceHook,
 	rankHook,
 }
 
@@ -39,6 +41,7 @@ type scriptRun struct {
 	note        func(string) // adds a line to the task's log and to its live streams
 	checkpoints Checkpoints
 	leftovers   Leftovers // nil if none are kept
+	graces      *gracePeriods
 
 	// After the last hook, start is called with run. Hooks may change both.
 	run   subprocess.Run // its program is a command

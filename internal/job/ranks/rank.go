@@ -111,7 +111,10 @@ func (r *rank) prepare(run subprocess.Run) (subprocess.Run, error) {
 	batch.Network = r.network.Setup()
 	batch.Rank = dir.RankDir
 	batch.Access = r.offering(batch.Access)
-	batch.Script = &command.Script{Saved: batch.Script.Saved, Observer: observer{batch.Script.Observer, r}, Dropped: r.keepsFiles}
+	script := *batch.Script
+	script.Observer = observer{script.Observer, r}
+	script.Dropped = r.keepsFiles
+	batch.Script = &script
 	if r.table.Rank == 0 {
 		run.Out = io.MultiWriter(run.Out, reportWriter{r.seat.link})
 	} else {

@@ -19,8 +19,10 @@ const (
 	// least ten seconds before they kill a process.
 	DefaultStopTimeout = 8 * time.Second
 	MaxStopTimeout     = 24 * time.Hour
-	// shutdownTimeout bounds the shutdown after the handover: six seconds to kill tasks that do not
-	// exit, plus a margin for a busy machine.
+	// wrapUpTimeout is the time to save the checkpoints and logs of scripts that have used up the stop timeout.
+	wrapUpTimeout = 2 * time.Second
+	// shutdownTimeout bounds the shutdown after the stop timeout: wrapUpTimeout, six seconds to kill tasks that
+	// do not exit, and a margin for a busy machine.
 	shutdownTimeout = 12 * time.Second
 )
 
@@ -34,22 +36,63 @@ func awaitExit(ended <-chan error, stop time.Duration) error {
 	}
 }
 
-// handOver replicates the data that only this node holds, for at most the given time. It reports
-// what went to which node and what remains.
+// handOver stops the node's tasks and replicates the data that only this node holds, for at most the given time
+// and wrapUpTimeout. It reports what went to which node, what remains, and which scripts it had to kill.
 func handOver(n *node.Node, within time.Duration, stderr io.Writer) {
 	if within == 0 {
 		return
 	}
+	ctx, cancel := context.WithTimeout(context.Background(), within)
+	defer cancel()
+	unreported := false // runs have outlasted the drain, so no other node knows how they have ended
 	if st := n.Status(); st.Neighbours() == 0 {
-		ctx, cancel := context.WithTimeout(context.Background(), within)
-		defer cancel()
 		detachJobs(ctx, n, stderr)
 		warnLastNode(ctx, n, st, stderr)
-		_ = n.StopTasks(ctx) // those that take too long are killed
-		return
+	} else {
+		drained, err := drainBriefly(n, within)
+		reportDrain(n, drained, err, stderr)
+		unreported = drained.Running > 0
 	}
+
+	_ = n.StopTasks(ctx) // those that take too long are killed
+	killed := n.KillScripts()
+	fmt.Fprint(stderr, killedText(killed, within))
+
+	// The node exits whether or not the rest succeeds.
+	if unreported {
+		_, _ = drainBriefly(n, wrapUpTimeout)
+	} else if len(killed) > 0 {
+		ctx, cancel := context.WithTimeout(context.Background(), wrapUpTimeout)
+		defer cancel()
+		_ = n.StopTasks(ctx)
+	}
+}
+
+// killedText lists the scripts that did not get their whole grace period, and says how to allow it.
+func killedText(killed []node.KilledScript, within time.Duration) string {
+	if len(killed) == 0 {
+		return ""
+	}
+	var text strings.Builder
+	var longest time.Duration
+	for _, k := range killed {
+		fmt.Fprintf(&text, "meshnode: killed a script of job %s (%q) after %v of its --grace of %v; its last checkpoint may be lost\n",
+			k.Job, k.Name, k.Allowed.Round(time.Second), k.Grace)
+		longest = max(longest, k.Grace)
+	}
+	fmt.Fprintf(&text, "hint: this node waits for at most %v; to allow more, start it or install its service with --stop-timeout %v\n",
+		within, longest+DefaultStopTimeout)
+	return text.String()
+}
+
+// drainBriefly returns the node's tasks, and copies only the data that no other node has.
+func drainBriefly(n *node.Node, within time.Duration) (node.DrainStatus, error) {
 	o := node.DrainOptions{Now: true, Force: true, Stay: true, Last: true, Timeout: within}
-	st, err := n.Drain(context.Background(), o, nil)
+	return n.Drain(context.Background(), o, nil)
+}
+
+// reportDrain prints the outcome of drainBriefly.
+func reportDrain(n *node.Node, st node.DrainStatus, err error, stderr io.Writer) {
 	if err != nil {
 		fmt.Fprintf(stderr, "meshnode: leaving without a handover: %v\n", err)
 		return
