@@ -17,15 +17,6 @@ import (
 	"github.com/meshnode/meshnode/internal/server/treefs"
 )
 
-const (
-	// requestTimeout limits every request except those that save a file or wait for a lock. A
-	// process that waits for an answer cannot be killed.
-	requestTimeout = 2 * time.Minute
-	// grace is how long an interrupted request may continue. The Go runtime interrupts system
-	// calls routinely, without meaning to cancel them.
-	grace = time.Second
-)
-
 // entry is a kernel inode: a file, directory or link. go-fuse tracks its name across renames.
 type entry struct {
 	fs.Inode
@@ -39,16 +30,6 @@ type entry struct {
 	// Later versions keep their inode number, which programs compare to detect a replaced file.
 	superseded map[string]*entry
 	forget     func() // removes this entry from its parent's superseded; may be nil
-}
-
-// request returns the context for one request.
-func (m *mounted) request(kernel context.Context) (context.Context, func()) {
-	ctx, cancel := context.WithTimeout(m.life, requestTimeout)
-	stop := context.AfterFunc(kernel, func() {
-		late := time.AfterFunc(grace, cancel)
-		context.AfterFunc(ctx, func() { late.Stop() })
-	})
-	return ctx, func() { stop(); cancel() }
 }
 
 // path returns the path of the entry, or of a name in it. It fails with errStale if the entry or

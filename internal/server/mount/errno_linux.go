@@ -64,11 +64,16 @@ func errnoOf(err error) syscall.Errno {
 	return syscall.EIO
 }
 
-// errno returns the number of an error, and logs the error if the number does not explain it.
+// errno returns the number of an error, and logs the error if the number does not explain it. If the
+// node is at fault, it first fails the mount's task.
 func (m *mounted) errno(err error) syscall.Errno {
 	errno := errnoOf(err)
 	if errno == syscall.EIO || errno == syscall.ENOLCK {
 		m.log.Warn("a file could not be accessed", "error", err)
+	}
+	nodeIsAtFault := errno == syscall.EIO || errors.Is(err, treefs.ErrOutage)
+	if nodeIsAtFault && m.failTask != nil && m.life.Err() == nil {
+		m.failTask(err)
 	}
 	return errno
 }

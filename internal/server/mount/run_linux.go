@@ -94,6 +94,7 @@ type mounted struct {
 	log      *slog.Logger
 	uid, gid uint32
 	since    time.Time
+	failTask func(error) // nil unless the mount is a task's; see ServeDevice
 
 	generations atomic.Uint64 // tells apart the kernel inodes that share an inode number
 	retries     retries

@@ -4,6 +4,9 @@
 // request can name a path outside it. The kernel resolves ".." and symbolic links among the command's
 // own paths. Every operation on the tree first checks the roles of the command's submitter.
 //
+// An operation waits up to protocol.Grace for nodes that are out of reach. After that the run fails as this
+// node's fault, so that the command never acts on the error and runs again.
+//
 // Concurrency: a Server is safe for concurrent use.
 package taskmount
 
@@ -54,7 +57,7 @@ func New(n *node.Node, log *slog.Logger) task.Mounter {
 func (s *Server) Serve(ctx context.Context, r task.MountRequest) (subprocess.Mount, error) {
 	defer r.Device.Close()
 	tree := &guard{tree: s.Tree, leases: s.Leases, members: s.Members, owner: r.Owner}
-	if err := s.admit(ctx, tree, r); err != nil {
+	if err := s.admit(tree, r); err != nil {
 		return nil, err
 	}
 	log := s.Log.With("mount", r.Path)
@@ -62,8 +65,14 @@ func (s *Server) Serve(ctx context.Context, r task.MountRequest) (subprocess.Mou
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", task.ErrCannotMount, err)
 	}
+	if err := checkRoot(ctx, files); err != nil {
+		return nil, errors.Join(err, files.Close())
+	}
 	ctx, cancel := context.WithCancel(ctx)
-	unmounted, err := mount.ServeDevice(ctx, r.Device, files, log)
+	failed := func(err error) {
+		r.Failed(subprocess.Errorf(protocol.FailHost, "the command could not use mesh:%s: %v", r.Path, err))
+	}
+	unmounted, err := mount.ServeDevice(ctx, r.Device, files, failed, log)
 	if err != nil {
 		cancel()
 		return nil, errors.Join(err, files.Close())
@@ -71,8 +80,8 @@ func (s *Server) Serve(ctx context.Context, r task.MountRequest) (subprocess.Mou
 	return &served{path: r.Path, files: files, log: log, ctx: ctx, cancel: cancel, unmounted: unmounted}, nil
 }
 
-// admit checks that the directory exists, and that both the owner and this node may use it as asked.
-func (s *Server) admit(ctx context.Context, tree *guard, r task.MountRequest) error {
+// admit checks that both the owner and this node may use the directory as asked.
+func (s *Server) admit(tree *guard, r task.MountRequest) error {
 	if r.Region != "" && !s.IsLocal(r.Region) {
 		return fmt.Errorf("%w: it is in another region, which has its own tree", task.ErrCannotMount)
 	}
@@ -84,7 +93,12 @@ func (s *Server) admit(ctx context.Context, tree *guard, r task.MountRequest) er
 			return fmt.Errorf("%w: its membership lacks the role %s, which a mount with :rw needs", task.ErrCannotMount, role)
 		}
 	}
-	info, err := tree.Stat(ctx, r.Path)
+	return nil
+}
+
+// checkRoot checks that the mounted directory exists.
+func checkRoot(ctx context.Context, files *treefs.FS) error {
+	info, err := files.Refresh(ctx, "/")
 	if errors.Is(err, api.ErrNotFolder) || err == nil && info.Kind != api.KindFolder {
 		return fmt.Errorf("it is no longer a directory: %w", fs.ErrNotExist)
 	}
@@ -102,6 +116,7 @@ func open(tree *guard, r task.MountRequest, log *slog.Logger) (*treefs.FS, error
 	}
 	return treefs.New(tree, treefs.Options{
 		Root: r.Path, ReadOnly: !r.Writable, Leases: tree, Log: log, SpoolDir: r.Scratch, SpoolLimit: limit,
+		Grace:      protocol.Grace,
 		SaveFailed: func(path string, err error) { r.Failed(unsaved(path, err)) },
 	})
 }

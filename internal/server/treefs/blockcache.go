@@ -26,15 +26,16 @@ const (
 	readAhead = 3
 	// maxFetches bounds the concurrent fetches.
 	maxFetches = 8
-	// fetchTimeout bounds one fetch.
+	// fetchTimeout bounds one fetch, apart from Options.Grace.
 	fetchTimeout = time.Minute
 )
 
 // blockCache fetches the content of files, and caches the most recently used blocks.
 type blockCache struct {
-	tree  Contents
-	group *lifetime.Group // a fetch outlives its caller, because several readers may wait for it
-	slots *semaphore.Weighted
+	tree    Contents
+	group   *lifetime.Group // a fetch outlives its caller, because several readers may wait for it
+	slots   *semaphore.Weighted
+	timeout time.Duration // of one fetch
 
 	mu     sync.Mutex
 	cached *simplelru.LRU[blockKey, *block] // readers that wait for an evicted block keep their pointer to it
@@ -52,9 +53,9 @@ type block struct {
 	err   error
 }
 
-func newBlockCache(tree Contents, group *lifetime.Group) *blockCache {
+func newBlockCache(tree Contents, group *lifetime.Group, timeout time.Duration) *blockCache {
 	cached, _ := simplelru.NewLRU[blockKey, *block](maxBlocks, nil) // fails only for a size below one
-	return &blockCache{tree: tree, group: group, slots: semaphore.NewWeighted(maxFetches), cached: cached}
+	return &blockCache{tree: tree, group: group, slots: semaphore.NewWeighted(maxFetches), timeout: timeout, cached: cached}
 }
 
 // readAt reads the content of a file, as io.ReaderAt does.
@@ -116,7 +117,7 @@ func (b *blockCache) fetch(one *block, info api.FileInfo) {
 }
 
 func (b *blockCache) read(info api.FileInfo, off int64) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(b.group.Context(), fetchTimeout)
+	ctx, cancel := context.WithTimeout(b.group.Context(), b.timeout)
 	defer cancel()
 	if err := b.slots.Acquire(ctx, 1); err != nil {
 		return nil, err

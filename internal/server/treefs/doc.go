@@ -14,6 +14,8 @@
 // [FS.Stat] may return attributes that are up to [AttributeTTL] old, but never caches that a path is
 // missing. Local changes are visible at once.
 //
+// With [Options].Grace, operations wait for nodes that are out of reach instead of failing (outage.go).
+//
 // All methods are safe for concurrent use. Mutexes are taken in this order: pathLocks.turn,
 // Handle.mu, file.saving, file.content, FS.mu, file.mu.
 package treefs

@@ -90,6 +90,9 @@ type Options struct {
 	ReadOnly bool
 	Leases   Leases // without it, locks are local to the FS and content is not retained
 	Log      *slog.Logger
+	// Grace is how long operations wait for nodes that are out of reach, before they fail with ErrOutage. By
+	// default they fail at once, with the tree's error.
+	Grace time.Duration
 
 	SpoolDir   string // holds the files that are being written; default: the system's temporary directory
 	SpoolLimit int64  // bounds their total size; default: none
@@ -103,7 +106,8 @@ type FS struct {
 	leases   Leases
 	root     string
 	readOnly bool
-	spool    string // a temporary directory, which Close removes
+	grace    time.Duration // is added to the timeouts of operations that wait for it
+	spool    string        // a temporary directory, which Close removes
 	log      *slog.Logger
 	attrs    attributeCache
 	blocks   *blockCache
@@ -127,6 +131,10 @@ func New(tree Tree, o Options) (*FS, error) {
 	if o.Leases == nil {
 		o.Leases = noLeases{}
 	}
+	if o.Grace > 0 {
+		tree = retryingTree{tree, retrier{o.Grace}}
+		o.Leases = retryingLeases{o.Leases, retrier{o.Grace}}
+	}
 	spool, err := os.MkdirTemp(o.SpoolDir, "meshnode-spool-")
 	if err != nil {
 		return nil, fmt.Errorf("creating a folder for files that are being written: %w", err)
@@ -134,8 +142,9 @@ func New(tree Tree, o Options) (*FS, error) {
 	t := &FS{
 		tree: tree, leases: o.Leases, root: path.Join("/", o.Root), readOnly: o.ReadOnly, spool: spool, log: o.Log,
 		group: lifetime.NewGroup(), open: map[string]*openPath{}, spoolLimit: o.SpoolLimit, saveFailed: o.SaveFailed,
+		grace: o.Grace,
 	}
-	t.blocks = newBlockCache(tree, t.group)
+	t.blocks = newBlockCache(tree, t.group, fetchTimeout+t.grace)
 	t.retainer = newRetainer(t)
 	return t, nil
 }

@@ -31,7 +31,7 @@ func (l *pathLease) call(ctx context.Context, op api.LockOp, path string) (bool,
 	if l.holder == "" {
 		l.holder = rand.Text()
 	}
-	ctx, cancel := context.WithTimeout(ctx, leaseTimeout)
+	ctx, cancel := context.WithTimeout(ctx, leaseTimeout+l.t.grace)
 	defer cancel()
 	return l.t.leases.Lock(ctx, api.LockRequest{Op: op, Path: path, Holder: l.holder})
 }

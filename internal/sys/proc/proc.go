@@ -8,8 +8,10 @@ package proc
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/prometheus/procfs"
@@ -65,10 +67,34 @@ func StatusField(pid int, name string) (int, error) {
 	return parseStatusField(string(status), name)
 }
 
-func parseStatusField(status, name string) (int, error) {
+// HasPending reports whether any of the signals awaits delivery to a thread or to its process. A signal that
+// kills the process shows as SIGKILL.
+func HasPending(thread int, signals ...syscall.Signal) (bool, error) {
+	status, err := os.ReadFile(Path(thread, "status"))
+	if err != nil {
+		return false, err
+	}
+	for _, name := range []string{"SigPnd", "ShdPnd"} {
+		set, err := strconv.ParseUint(statusValue(string(status), name), 16, 64)
+		if err != nil {
+			return false, fmt.Errorf("the status of the process has no valid %s", name)
+		}
+		if slices.ContainsFunc(signals, func(s syscall.Signal) bool { return set&(1<<(s-1)) != 0 }) {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// statusValue returns the value in a line of proc_pid_status(5), or "".
+func statusValue(status, name string) string {
 	_, rest, _ := strings.Cut("\n"+status, "\n"+name+":")
 	line, _, _ := strings.Cut(rest, "\n")
-	n, err := strconv.Atoi(strings.TrimSpace(line))
+	return strings.TrimSpace(line)
+}
+
+func parseStatusField(status, name string) (int, error) {
+	n, err := strconv.Atoi(statusValue(status, name))
 	if err != nil || n < 0 {
 		return 0, fmt.Errorf("the status of the process has no valid %s", name)
 	}
