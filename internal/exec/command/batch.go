@@ -90,7 +90,7 @@ func (h *handler) runBatchCommand(t *task, e *shellcmd.Command, in *bufio.Reader
 	end.Started = time.Now()
 	log := &shellcmd.Transcript{W: t.Stderr, Command: e.Command}
 	var r subprocess.Result
-	var terminated time.Time
+	var terminated termination
 	why := h.cannotRun(t, e, dir)
 	files, err := h.openLogFiles(e)
 	if err != nil {
@@ -176,9 +176,9 @@ func (h *handler) cannotRun(t *task, e *shellcmd.Command, dir string) (why strin
 	return why
 }
 
-// runShell runs a command and records in end how it exited. For the time, see process.terminated.
+// runShell runs a command and records in end how it exited.
 func (h *handler) runShell(t *task, e *shellcmd.Command, dir string, in io.Reader, w *shellcmd.ReportWriter,
-	log io.Writer, files *logFiles, end *shellcmd.Outcome) (subprocess.Result, time.Time) {
+	log io.Writer, files *logFiles, end *shellcmd.Outcome) (subprocess.Result, termination) {
 	var printed atomic.Int64
 	var over sync.Once
 	full := make(chan struct{})
@@ -225,15 +225,15 @@ func (h *handler) runShell(t *task, e *shellcmd.Command, dir string, in io.Reade
 	if failed := t.Image.blame(err); failed != nil {
 		end.Exit, end.Reason = failed.status, failed.reason
 		_, _ = io.CopyN(io.Discard, in, e.Input) // reading the next command reports an error
-		return subprocess.Result{}, time.Time{}
+		return subprocess.Result{}, termination{}
 	}
 	if err != nil {
-		return t.sandboxFailure("starting sh", err), time.Time{}
+		return t.sandboxFailure("starting sh", err), termination{}
 	}
 	state, clean, err := h.finish(c)
 	end.Duration = time.Since(end.Started)
 	if err != nil {
-		return subprocess.Failure(protocol.FailHost, "waiting for sh: %v", err), time.Time{}
+		return subprocess.Failure(protocol.FailHost, "waiting for sh: %v", err), termination{}
 	}
 	status, _ := state.Sys().(syscall.WaitStatus)
 	switch {

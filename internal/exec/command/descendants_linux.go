@@ -23,10 +23,9 @@ func dieWithThread() *syscall.SysProcAttr {
 
 func maxResident(u *syscall.Rusage) int64 { return int64(u.Maxrss) << 10 }
 
-// sample returns the resident bytes of all descendants of this process, and whether any is stopped
-// by a signal. It also reaps orphans.
-func sample(group int, limit int64) (used int64, stopped bool) {
-	all := descendants()
+// sample returns the resident bytes of all, which are the descendants of this process, and whether any is
+// stopped by a signal. It also reaps orphans.
+func sample(all []proc.Process, group int, limit int64) (used int64, stopped bool) {
 	for _, p := range all {
 		if p.Stopped {
 			stopped = true

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/meshnode/meshnode/internal/sys/proc"
 )
 
 // Without Linux's subreapers, parent-death signals and /proc, a command's process group is killed with
@@ -31,7 +33,9 @@ func signalAll(group int, signals ...syscall.Signal) (found bool) {
 	return found
 }
 
-func sample(int, int64) (used int64, stopped bool) { return 0, false }
+func descendants() []proc.Process { return nil }
+
+func sample([]proc.Process, int, int64) (used int64, stopped bool) { return 0, false }
 
 func newPipe() (r, w *os.File, err error) { return os.Pipe() }
 

@@ -61,7 +61,9 @@ func (c *process) awaitLimit() (killed subprocess.Result) {
 		case <-timer.C:
 		}
 		timer.Reset(sampleInterval)
-		used, stopped := sample(c.cmd.Process.Pid, t.Memory)
+		all := descendants()
+		c.noteHandler(all)
+		used, stopped := sample(all, c.cmd.Process.Pid, t.Memory)
 		c.peak = max(c.peak, used)
 		if used > t.Memory {
 			return subprocess.Failure(protocol.FailMemory, "the command's processes need more memory than its limit of %s%s",

@@ -40,6 +40,9 @@ type ScriptExit struct {
 	// time, which may be zero.
 	Intact bool
 	Since  time.Time
+	// Handled means that the script's SIGTERM came from the machine, and that the script had a handler for it.
+	// Since is then only when the node noticed the signal, and a quick handler may have finished before.
+	Handled bool
 }
 
 // event carries one call of a ScriptObserver from the child to the node.

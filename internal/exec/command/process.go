@@ -59,8 +59,8 @@ type process struct {
 	peak       int64
 	killed     subprocess.Result // the limit that it exceeded, if any
 	outputHeld bool              // a descendant still held its output after linger
-	// terminated is when it got SIGTERM, if all of its processes then exited in time.
-	terminated time.Time
+	terminated termination
+	hasHandler bool // one of a script's processes has been seen to catch SIGTERM
 }
 
 // startCommand starts a command in its own process group. The caller must call finish.

@@ -22,7 +22,7 @@ const returnTime = time.Hour
 
 // endCommand handles what a command has left below root, however it has ended. The parent discards the report
 // of a command that it has stopped, unless that is a script which will not run again.
-func (h *handler) endCommand(t *task, e *shellcmd.Command, root string, terminated time.Time, w *shellcmd.ReportWriter, end *shellcmd.Outcome) error {
+func (h *handler) endCommand(t *task, e *shellcmd.Command, root string, terminated termination, w *shellcmd.ReportWriter, end *shellcmd.Outcome) error {
 	stopped := t.Stopped()
 	if stopped {
 		if !t.isScript() || !t.endScript(end, terminated) {

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
@@ -117,17 +116,13 @@ func (h *handler) describeRestored(saved *workspace.Source) error {
 
 // endScript waits until the node has saved what it needs of a script's directory. For the result, see
 // Script.Dropped.
-func (t *task) endScript(end *shellcmd.Outcome, terminated time.Time) (dropped bool) {
+func (t *task) endScript(end *shellcmd.Outcome, terminated termination) (dropped bool) {
 	exit := ScriptExit{Succeeded: !end.Failed() && !t.Stopped()}
-	exitedByItself := end.Signal == 0 && end.Reason == "" && end.Exit <= signalStatus
-	_, signaled := t.Signaled()
-	switch {
-	case signaled && exitedByItself: // its handler may have finished before this process noticed the signal
-		exit.Intact = true
-	case !terminated.IsZero():
-		exit.Intact, exit.Since = true, terminated
-	case !t.Stopped():
-		exit.Intact = exitedByItself
+	if !terminated.at.IsZero() {
+		exit.Intact, exit.Since = true, terminated.at
+		exit.Handled = terminated.handled
+	} else if !t.Stopped() {
+		exit.Intact = end.Signal == 0 && end.Reason == "" && end.Exit <= signalStatus
 	}
 	return len(t.Call(event{Kind: eventExited, Exit: exit}.encode())) > 0
 }

@@ -139,7 +139,7 @@ func TestScriptHasItsGraceWhenAllProcessesAreSignaled(t *testing.T) {
 
 			s.await("saved")
 			wantKind(t, subprocesstest.Result{Err: s.err}, protocol.FailHost)
-			if s.exit.Succeeded || !s.exit.Intact {
+			if s.exit.Succeeded || !s.exit.Intact || s.exit.Handled == c.onlyChild {
 				t.Errorf("the script's exit is %+v; want one whose checkpoint is saved", s.exit)
 			}
 		})

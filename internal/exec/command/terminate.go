@@ -2,10 +2,12 @@ package command
 
 import (
 	"os"
+	"slices"
 	"syscall"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/sys/proc"
 )
 
 const (
@@ -21,6 +23,12 @@ const (
 	signalLag = 250 * time.Millisecond
 )
 
+// termination describes the SIGTERM of a command whose processes have all exited in time. Otherwise it is zero.
+type termination struct {
+	at      time.Time
+	handled bool // see ScriptExit.Handled
+}
+
 // terminate signals the command's processes, and waits until they have exited or must be killed.
 func (c *process) terminate() {
 	aborted := c.t.BeginGrace(c.grace)
@@ -30,13 +38,15 @@ func (c *process) terminate() {
 		c.t.Notify(event{Kind: eventEnding, Terminated: !hasSignal, Grace: c.grace}.encode())
 	}
 
+	c.noteHandler(descendants())
+
 	remaining := c.grace
 	if hasSignal {
 		// A second signal would interrupt a handler and kill the programs that it runs. It follows after half
 		// of the grace period, in case the first was sent only to the node's own processes.
 		remaining /= 2
 		if c.awaitExit(remaining, aborted) {
-			c.terminated = signaledAt
+			c.terminated = termination{at: signaledAt, handled: c.hasHandler}
 			return
 		}
 		if lifetime.IsClosed(aborted) {
@@ -46,7 +56,17 @@ func (c *process) terminate() {
 
 	sentAt := c.sendTerm()
 	if c.awaitExit(remaining, aborted) {
-		c.terminated = sentAt
+		_, signaled := c.t.Signaled()
+		overtook := signaled && !hasSignal // the node's stop came before a signal that was sent to all
+		c.terminated = termination{at: sentAt, handled: c.hasHandler && overtook}
+	}
+}
+
+// noteHandler records whether one of a script's processes catches SIGTERM. That must be known beforehand, because a
+// quick handler exits before this process notices the machine's signal.
+func (c *process) noteHandler(all []proc.Process) {
+	if c.t.isScript() && !c.hasHandler {
+		c.hasHandler = slices.ContainsFunc(all, func(p proc.Process) bool { return proc.Catches(p.PID, syscall.SIGTERM) })
 	}
 }
 

@@ -62,6 +62,8 @@ type saver struct {
 	staged  *snapshot
 	rested  time.Time            // when the next snapshot may begin
 	opened  map[string]time.Time // when each output was first found open
+	// unsaved is since when the checkpoint has been found to differ from the committed one, or zero.
+	unsaved time.Time
 
 	// These describe the newest committed checkpoint.
 	version int64
@@ -132,10 +134,17 @@ func (v *saver) observe(ctx context.Context, flush subprocess.Flush) error {
 		}
 	}
 	state, temporary, err := v.dir.state()
-	switch c := v.pending; {
-	case err != nil:
+	if err != nil {
 		return err
-	case v.saved.sameState(state):
+	}
+	isSaved := v.saved.sameState(state)
+	if isSaved {
+		v.unsaved = time.Time{}
+	} else if v.unsaved.IsZero() {
+		v.unsaved = time.Now()
+	}
+	switch c := v.pending; {
+	case isSaved:
 		v.saved, v.pending = state, nil
 	case len(state) == 0 || v.staged != nil && v.staged.state.sameState(state):
 		v.pending = nil
@@ -322,9 +331,14 @@ func (v *saver) Finish(ctx context.Context, terminated bool, exit command.Script
 	if v.dir == nil {
 		return
 	}
-	if !terminated && !exit.Intact {
+	exitedByItself := exit.Intact && exit.Since.IsZero()
+	if !terminated && !exitedByItself { // the staged checkpoint may have been closed by its writer's death
 		v.unstage()
 	}
+	// A handler can be too quick for its file's time to show that it came after the signal. Its checkpoint
+	// counts unless an earlier write may have been under way.
+	wasSaved := v.unsaved.IsZero() || v.unsaved.After(exit.Since.Add(-quietFile))
+	writtenByHandler := exit.Handled && wasSaved
 	var settled *capture
 	if c := v.pending; terminated && c != nil && !c.settled.IsZero() {
 		settled = c
@@ -334,7 +348,7 @@ func (v *saver) Finish(ctx context.Context, terminated bool, exit command.Script
 		c.stdout = max(c.stdout, c.stdoutBefore)
 		writtenByScript := exit.Intact && c.state.changed().After(exit.Since)
 		settledInTime := c == settled
-		if writtenByScript || settledInTime && v.isWanted(c) {
+		if writtenByScript || writtenByHandler || settledInTime && v.isWanted(c) {
 			err = v.stage(ctx)
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/job/jobtest"
 	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
+	"github.com/meshnode/meshnode/internal/sys/disk"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -165,6 +166,31 @@ func TestHalfWrittenCheckpointIsNotSaved(t *testing.T) {
 		jobtest.Must(s.t, f.Close()) // as SIGTERM does
 		s.terminate()
 	}, func(s *script) { s.want("", "", false) })
+}
+
+func TestCheckpointAroundASignalOfTheMachine(t *testing.T) {
+	for name, c := range map[string]struct {
+		handled, underWay bool
+		want              string
+	}{
+		"a quick handler wrote it": {handled: true, want: "last"},
+		"nothing handled it":       {},
+		"a write was under way":    {handled: true, underWay: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			resume(t, func(s *script) {
+				if c.underWay {
+					s.checkpoint("la")
+				}
+				jobtest.Must(s.t, s.look())
+				s.checkpoint("last")
+				info, err := os.Stat(s.path(state))
+				jobtest.Must(s.t, err)
+				noticed := disk.ChangeTime(info).Add(time.Millisecond)
+				s.Finish(s.t.Context(), false, command.ScriptExit{Intact: true, Since: noticed, Handled: c.handled})
+			}, func(s *script) { s.want(c.want, "", false) })
+		})
+	}
 }
 
 func TestOtherWaysToSave(t *testing.T) {

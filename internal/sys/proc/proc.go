@@ -70,11 +70,22 @@ func StatusField(pid int, name string) (int, error) {
 // HasPending reports whether any of the signals awaits delivery to a thread or to its process. A signal that
 // kills the process shows as SIGKILL.
 func HasPending(thread int, signals ...syscall.Signal) (bool, error) {
-	status, err := os.ReadFile(Path(thread, "status"))
+	return inSignalSets(thread, signals, "SigPnd", "ShdPnd")
+}
+
+// Catches reports whether a process exists and has a handler for a signal.
+func Catches(pid int, signal syscall.Signal) bool {
+	caught, _ := inSignalSets(pid, []syscall.Signal{signal}, "SigCgt")
+	return caught
+}
+
+// inSignalSets reports whether any of the named sets in proc_pid_status(5) has any of the signals.
+func inSignalSets(pid int, signals []syscall.Signal, names ...string) (bool, error) {
+	status, err := os.ReadFile(Path(pid, "status"))
 	if err != nil {
 		return false, err
 	}
-	for _, name := range []string{"SigPnd", "ShdPnd"} {
+	for _, name := range names {
 		set, err := strconv.ParseUint(statusValue(string(status), name), 16, 64)
 		if err != nil {
 			return false, fmt.Errorf("the status of the process has no valid %s", name)
