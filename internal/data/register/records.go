@@ -33,6 +33,7 @@ type records struct {
 	dir      string
 	serving  lifetime.Locks[string] // by token
 	promises sync.Map               // token -> protocol.Stamp, for the registers used since the node started
+	deleted  deletions
 
 	indexed sync.Once
 	mu      sync.Mutex
@@ -73,7 +74,11 @@ func (rs *records) serve(ctx context.Context, from peer.ID, q *consensus.Request
 		if err := rs.write(q.Token, a.Record); err != nil {
 			return nil, err
 		}
+		if a.Record == nil || a.Record.Role == consensus.Tombstone {
+			rs.deleted.add(a.Now, q.Token)
+		}
 	}
+	response.Deleted = response.Missing && rs.deleted.has(a.Now, q.Token)
 	if !a.Promised.IsZero() {
 		rs.promises.Store(q.Token, a.Promised)
 	}

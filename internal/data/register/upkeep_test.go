@@ -195,3 +195,71 @@ func TestProbeNamesTheSilentReplicas(t *testing.T) {
 		}
 	})
 }
+
+// A deletion reaches the replicas one by one. An upkeep that finds the first one deleted must not take it
+// for broken, because the record that it reserves for a successor would outlive the deletion.
+func TestAnUpkeepDuringADeletionLeavesNoRecord(t *testing.T) {
+	for _, members := range []int{3, 5} {
+		clustertest.Run(t, func(t *testing.T) {
+			m := start(t, members)
+			m.swap(0, "", "state")
+			replicas, token := m.replicas(), m.id[:26]
+			s := m.services[replicas[1]]
+			record, err := s.records.load(t.Context(), token)
+			if err != nil {
+				t.Fatal(err)
+			}
+			u := consensus.NewUpkeep(s.network.env(token), record, s.view(s.records.list()))
+			round := func(calls []*consensus.Call) (next []*consensus.Call) {
+				for _, call := range calls {
+					next = append(next, u.Answered(time.Now(), call, s.network.send(t.Context(), call, callWait))...)
+				}
+				return next
+			}
+
+			m.deleteAt(replicas[0])
+			calls := round(u.Tick(time.Now())) // the status
+			if err := m.services[0].Delete(t.Context(), m.id); err != nil {
+				t.Fatal(err)
+			}
+			for len(calls) > 0 {
+				calls = round(calls)
+			}
+
+			if left := m.replicas(); len(left) > 0 {
+				t.Errorf("of %d members, %v still have a record", members, left)
+			}
+		})
+	}
+}
+
+func TestAnAbandonedDeletionIsRepaired(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		m := start(t, 3)
+		m.swap(0, "", "state")
+		m.deleteAt(0)
+		m.expectVoters([]int{0, 1, 2}, 1, 2)
+		time.Sleep(deletionMemory + maxRetryDelay)
+		m.expectVoters([]int{0, 1, 2}, 0, 1, 2)
+	})
+}
+
+// replicas returns the members that have a record of the register.
+func (m *mesh) replicas() (members []int) {
+	for i, s := range m.services {
+		if len(s.records.list()) > 0 {
+			members = append(members, i)
+		}
+	}
+	return members
+}
+
+// deleteAt delivers the request of a deletion to only one replica.
+func (m *mesh) deleteAt(i int) {
+	m.t.Helper()
+	token, config, _ := parse(m.id)
+	q := &consensus.Request{Op: consensus.OpDelete, Token: token, Config: &config}
+	if _, err := m.services[i].serve(m.t.Context(), m.ID(0), q); err != nil {
+		m.t.Fatal(err)
+	}
+}

@@ -98,6 +98,8 @@ type Response struct {
 	Verdict  Verdict         `cbor:"24,keyasint,omitempty"`
 	Config   *Config         `cbor:"25,keyasint,omitempty"` // always of an epoch whose seal was chosen
 	Seat     uint64          `cbor:"26,keyasint,omitempty"`
+	// Deleted, with Missing, means that the node has just deleted its record, and has not lost it.
+	Deleted bool `cbor:"27,keyasint,omitempty"`
 }
 
 // Bounded reports whether the response is within its limits.
@@ -114,6 +116,8 @@ func (r *Response) votes() bool {
 func (r *Response) is(v Verdict) bool { return r != nil && !r.Missing && r.Verdict == v }
 
 func (r *Response) missing() bool { return r != nil && r.Missing }
+
+func (r *Response) deleted() bool { return r.missing() && r.Deleted }
 
 // Newer returns the Config in a response, which may be nil, if it is later than c. Otherwise it returns c.
 func (r *Response) Newer(c Config) Config {

@@ -13,11 +13,14 @@ import (
 // ErrOutdated reports that a move did not begin, because a node would lose access to the register.
 var ErrOutdated = errors.New("a node runs a release that cannot follow replicas that move")
 
+// ErrDeleting reports that a move did not begin, because a deletion has reached some of the replicas.
+var ErrDeleting = errors.New("the register is being deleted")
+
 // Upkeep is a Machine that brings a node's record, and its register, up to date. It completes a move that
 // was interrupted, begins one if the view calls for it, and drops a record that is obsolete.
 //
 // Any number may run at once, on any nodes, and each may be abandoned at any point. One fails with
-// ErrOutdated, ErrNoSuccessor and api.ErrUnreachable, and should then be repeated later.
+// ErrOutdated, ErrDeleting, ErrNoSuccessor and api.ErrUnreachable, and should then be repeated later.
 type Upkeep struct {
 	rounds
 	own  *Record // as it was at the start
@@ -92,6 +95,9 @@ func (u *Upkeep) retire(now time.Time, installed responses) []*Call {
 func (u *Upkeep) decide(now time.Time, _ responses) []*Call {
 	if !u.config.Has(u.Self) {
 		return u.end(nil)
+	}
+	if u.status.count((*Response).deleted) > 0 { // a newcomer's record would outlive the deletion
+		return u.stay(now, ErrDeleting)
 	}
 	p, err := u.view.plan(u.Token, u.config, u.status)
 	if p == nil {
