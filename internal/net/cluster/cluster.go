@@ -58,6 +58,9 @@ type Membership interface {
 
 	Roles(peer.ID) []string
 	SignedRoles(peer.ID) []string
+	PastRoles(peer.ID) []string
+	Revoked(peer.ID) (removed, compromised bool)
+	Removals() int
 	FetchChains(ctx context.Context, by peer.ID, ids []peer.ID) error
 
 	Region() string

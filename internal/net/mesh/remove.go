@@ -127,7 +127,8 @@ func (m *Mesh) fetchAllRegions(ctx context.Context) {
 // enforceRemovals saves the revocations and disconnects the removed members. It stops this node if
 // it is one of them.
 func (m *Mesh) enforceRemovals() {
-	if err := m.roster.SaveRemovals(m.dir, !m.cfg.Volatile); err != nil {
+	durable := !m.cfg.Volatile // a removed member cannot present its chain again, so that is saved too
+	if err := errors.Join(m.roster.SaveRemovals(m.dir, durable), m.roster.Save(m.dir, durable)); err != nil {
 		m.log.Error("failed to save revocations; the node will fetch them from others after its next start", "err", err)
 	}
 	if out := m.roster.RemovalOf(m.id.ID); out != nil {
@@ -145,3 +146,12 @@ func (m *Mesh) enforceRemovals() {
 		}
 	}
 }
+
+// PastRoles returns every role that p is known to have or to have had, even if it was compromised.
+func (m *Mesh) PastRoles(p peer.ID) []string { return m.roster.PastRoles(p) }
+
+// Revoked reports whether p is known to be removed, and whether its key may be stolen.
+func (m *Mesh) Revoked(p peer.ID) (removed, compromised bool) { return m.roster.Revoked(p) }
+
+// Removals returns the number of known removals and revocations of tokens, which only grows.
+func (m *Mesh) Removals() int { return m.roster.Removals() }

@@ -42,6 +42,9 @@ func (v *memberView) RoundTrip(peer.ID) time.Duration                       { re
 func (v *memberView) Draining(id peer.ID) bool                              { return v.lookup(id).Draining }
 func (v *memberView) Roles(id peer.ID) []string                             { return v.lookup(id).roles }
 func (v *memberView) SignedRoles(id peer.ID) []string                       { return v.Roles(id) }
+func (v *memberView) PastRoles(id peer.ID) []string                         { return v.Roles(id) }
+func (v *memberView) Revoked(peer.ID) (removed, compromised bool)           { return false, false }
+func (v *memberView) Removals() int                                         { return 0 }
 func (v *memberView) FetchChains(context.Context, peer.ID, []peer.ID) error { return nil }
 func (v *memberView) Region() string                                        { return v.self.Region }
 func (v *memberView) RegionOf(id peer.ID) string                            { return v.lookup(id).Region }

@@ -107,6 +107,9 @@ func (r *Roster) Remove(s protocol.Signed, now time.Time) (isNew bool, err error
 	for p, e := range r.members {
 		e.out = r.removed.revocationOf(p, grantsOf(e.chain))
 	}
+	for p, e := range r.former {
+		e.out = r.removed.revocationOf(p, grantsOf(e.chain))
+	}
 	return true, nil
 }
 
@@ -190,13 +193,6 @@ func grantsOf(encoded []byte) []protocol.Grant {
 		return nil
 	}
 	return chain.Grants()
-}
-
-// hasRemovals reports whether the roster holds any revocation.
-func (r *Roster) hasRemovals() bool {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	return len(r.removed.records) > 0
 }
 
 // removalSums returns the hashes of all records.

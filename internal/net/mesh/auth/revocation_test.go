@@ -3,6 +3,7 @@ package auth
 import (
 	"errors"
 	"log/slog"
+	"slices"
 	"testing"
 	"time"
 
@@ -221,4 +222,44 @@ func TestRevocationsSpread(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A node is removed with its inviter, and joins again with fewer roles.
+func TestPastRolesOutliveARestart(t *testing.T) {
+	founder := newFounder(t)
+	inviter := founder.invite(t)
+	invitee, madeUp := inviter.invite(t), inviter.invite(t)
+	r := rosterOf(t, founder, inviter, invitee)
+	revoke(t, r, founder.remove(t, time.Hour, protocol.Removal{Subject: inviter.id, Compromised: true}))
+	restart := func() {
+		dir := datadir.Dir(t.TempDir())
+		r.dirty = true
+		check(t, errors.Join(r.Save(dir, false), r.SaveRemovals(dir, false)))
+		r = NewRoster(founder.mesh, nil)
+		check(t, r.Load(dir, time.Now()))
+	}
+	allRoles := slices.Sorted(slices.Values(protocol.AllRoles()))
+
+	restart()
+	if _, compromised := r.Revoked(invitee.id); !compromised || r.SignedRoles(invitee.id) != nil {
+		t.Error("the invitee of a compromised member is trusted")
+	}
+	if _, err := r.Admit(madeUp.id, madeUp.chain.Encode(), time.Now()); err == nil || r.PastRoles(madeUp.id) != nil {
+		t.Errorf("a chain that only its holder presents is remembered: %v", err)
+	}
+
+	work := []string{protocol.RoleWork}
+	token, err := protocol.NewTokenFor(1, founder.chain, founder.key, nil, work, yesterday(), time.Now().Add(time.Hour))
+	check(t, err)
+	chain, err := token.Redeem(invitee.id, time.Now())
+	check(t, err)
+	_, err = r.Admit(invitee.id, chain.Encode(), time.Now())
+	check(t, err)
+	restart()
+	if removed, _ := r.Revoked(invitee.id); removed || !slices.Equal(r.SignedRoles(invitee.id), work) {
+		t.Errorf("after joining again: removed %v, with the roles %v", removed, r.SignedRoles(invitee.id))
+	}
+	if got := r.PastRoles(invitee.id); !slices.Equal(got, allRoles) {
+		t.Errorf("got the past roles %v, want all", got)
+	}
 }

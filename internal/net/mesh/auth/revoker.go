@@ -70,7 +70,7 @@ type Revoker struct {
 
 // PeerConnected schedules an exchange with a newly connected peer.
 func (r *Revoker) PeerConnected(p peer.ID) {
-	if r.Roster.hasRemovals() {
+	if r.Roster.Removals() > 0 {
 		r.schedule(time.Now(), p)
 	}
 }
@@ -106,7 +106,7 @@ func (r *Revoker) Run(ctx context.Context) {
 	for now := range lifetime.Ticks(ctx, exchangePoll) {
 		if now.Sub(compared) > exchangeInterval {
 			compared = now
-			if by := r.Neighbor(); by != "" && r.Roster.hasRemovals() {
+			if by := r.Neighbor(); by != "" && r.Roster.Removals() > 0 {
 				r.schedule(now, by)
 			}
 		}

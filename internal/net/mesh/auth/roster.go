@@ -35,6 +35,7 @@ type Roster struct {
 
 	mu      sync.RWMutex
 	members map[peer.ID]*entry
+	former  map[peer.ID]*entry    // see Recall
 	spent   map[peer.ID][]peer.ID // key of an invitation -> the members that used it
 	removed removals
 	dirty   bool
@@ -52,7 +53,10 @@ func (e *entry) validAt(at time.Time) bool { return e.self || at.Before(e.until)
 
 // NewRoster returns an empty roster. The rosters of one process may share seen.
 func NewRoster(mesh peer.ID, seen *protocol.Seen) *Roster {
-	return &Roster{mesh: mesh, seen: seen, Clock: time.Now, members: map[peer.ID]*entry{}, spent: map[peer.ID][]peer.ID{}}
+	return &Roster{
+		mesh: mesh, seen: seen, Clock: time.Now,
+		members: map[peer.ID]*entry{}, former: map[peer.ID]*entry{}, spent: map[peer.ID][]peer.ID{},
+	}
 }
 
 // Admit verifies and stores the chain of p, and reports whether it is new. It returns a
@@ -74,7 +78,7 @@ func (r *Roster) Admit(p peer.ID, encoded []byte, now time.Time) (added bool, er
 	defer r.mu.Unlock()
 	out := r.removed.revocationOf(p, grants)
 	if out != nil && r.removed.out[p] == nil {
-		return false, out.error(p, grants) // p never was a member, so none of its signatures count
+		return false, out.error(p, grants) // the inviter may have made it up; see Recall
 	}
 	for _, g := range grants {
 		if users := r.spent[g.Key]; g.Key != "" && len(users) >= g.Nodes && !slices.Contains(users, g.To) {
@@ -88,6 +92,9 @@ func (r *Roster) Admit(p peer.ID, encoded []byte, now time.Time) (added bool, er
 		if g.Key != "" && !slices.Contains(r.spent[g.Key], g.To) {
 			r.spent[g.Key] = append(r.spent[g.Key], g.To)
 		}
+	}
+	if old := r.members[p]; old != nil && old.out != nil && !slices.Equal(old.chain, encoded) { // it has joined again
+		r.keepFormer(p, old)
 	}
 	r.members[p] = &entry{chain: encoded, roles: roles, until: chain.Until(), out: out}
 	r.dirty = true
@@ -178,22 +185,36 @@ func (r *Roster) Sample(n int) []RosterEntry {
 	return out[:n]
 }
 
-// Entries returns the entries for those of ids that are known.
+// Entries returns the entries for those of ids that are known, including their former chains.
 func (r *Roster) Entries(ids []peer.ID) []RosterEntry {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	var out []RosterEntry
 	for _, p := range ids {
-		if e := r.members[p]; e != nil {
-			out = append(out, RosterEntry{Peer: p, Chain: e.chain})
+		for _, e := range []*entry{r.former[p], r.members[p]} { // the receiver keeps the last as current
+			if e != nil {
+				out = append(out, RosterEntry{Peer: p, Chain: e.chain})
+			}
 		}
 	}
 	return out
 }
 
-// Merge adds encoded entries from another member or from disk, and returns the new peers. It skips
+// Merge adds encoded entries from another member, and returns the new peers. It skips
 // invalid entries and the peers in except.
 func (r *Roster) Merge(b []byte, now time.Time, except ...peer.ID) ([]peer.ID, error) {
+	entries, err := decodeEntries(b, except)
+	var added []peer.ID
+	for _, e := range entries {
+		if ok, err := r.Admit(e.Peer, e.Chain, now); err == nil && ok {
+			added = append(added, e.Peer)
+		}
+	}
+	return added, err
+}
+
+// decodeEntries returns the entries in b, without those of the peers in except.
+func decodeEntries(b []byte, except []peer.ID) ([]RosterEntry, error) {
 	var entries []RosterEntry
 	if err := protocol.Decode(b, &entries); err != nil {
 		return nil, fmt.Errorf("reading members: %w", err)
@@ -201,16 +222,7 @@ func (r *Roster) Merge(b []byte, now time.Time, except ...peer.ID) ([]peer.ID, e
 	if len(entries) > MaxRoster {
 		return nil, fmt.Errorf("reading members: %d are too many", len(entries))
 	}
-	var added []peer.ID
-	for _, e := range entries {
-		if slices.Contains(except, e.Peer) {
-			continue
-		}
-		if ok, err := r.Admit(e.Peer, e.Chain, now); err == nil && ok {
-			added = append(added, e.Peer)
-		}
-	}
-	return added, nil
+	return slices.DeleteFunc(entries, func(e RosterEntry) bool { return slices.Contains(except, e.Peer) }), nil
 }
 
 // Save writes the roster to its file if it has grown.
@@ -222,7 +234,9 @@ func (r *Roster) Save(h datadir.Dir, sync bool) error {
 	if !dirty {
 		return nil
 	}
-	if err := h.Write(datadir.RosterFile, protocol.Encode(r.Sample(MaxRoster)), sync); err != nil {
+	entries := r.Sample(MaxRoster)
+	entries = append(r.formerEntries(MaxRoster-len(entries)), entries...) // as in Entries
+	if err := h.Write(datadir.RosterFile, protocol.Encode(entries), sync); err != nil {
 		r.mu.Lock()
 		r.dirty = true
 		r.mu.Unlock()
@@ -240,8 +254,12 @@ func (r *Roster) Load(h datadir.Dir, now time.Time, except ...peer.ID) error {
 	if b == nil || err != nil {
 		return err
 	}
-	if _, err := r.Merge(b, now, except...); err != nil {
+	entries, err := decodeEntries(b, except)
+	if err != nil {
 		return h.Damaged(datadir.RosterFile, err, "its %d bytes are not a list of members", len(b))
+	}
+	for _, e := range entries {
+		_ = r.Recall(e.Peer, e.Chain, now) // an invalid entry is skipped
 	}
 	return nil
 }

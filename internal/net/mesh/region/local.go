@@ -136,7 +136,7 @@ func (b *Bridge) FetchChains(ctx context.Context, by peer.ID, ids []peer.ID) err
 		return err
 	}
 	for _, e := range resp.Chains[:min(len(resp.Chains), maxChainsPerRequest)] {
-		if _, err := b.local.Roster.Admit(e.Peer, e.Chain, b.local.Roster.Clock()); err != nil {
+		if err := b.local.Roster.Recall(e.Peer, e.Chain, b.local.Roster.Clock()); err != nil {
 			b.log.Debug("ignoring an invalid certificate", "peer", e.Peer, "by", by, "err", err)
 		}
 	}
