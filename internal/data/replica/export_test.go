@@ -14,7 +14,7 @@ import (
 func (s *Service) ServeWithoutVerify(ledgers Ledgers) {
 	server, w := &Server{service: s, ledgers: ledgers, holds: semaphore.NewWeighted(maxHolds)}, s.cluster.Wire
 	rpc.Handle(w, protocol.HoldCall, func(ctx context.Context, _ peer.ID, q *protocol.Hold) (*protocol.PlainAnswer, error) {
-		return &protocol.PlainAnswer{}, server.hold(ctx, q)
+		return &protocol.PlainAnswer{}, server.hold(ctx, "", q)
 	})
 	rpc.Handle(w, protocol.HeldCall, func(ctx context.Context, _ peer.ID, q *protocol.Held) (*protocol.HeldAnswer, error) {
 		held, err := server.held(ctx, q)

@@ -24,8 +24,8 @@ var ErrDraining = errors.New(scheduler.DrainRefusal)
 // Ledgers is the server's access to job ledgers. A copy of a task's result counts only together
 // with its receipt (rule R2).
 type Ledgers interface {
-	// CheckReceipts verifies the receipts of a request. The returned function stores them.
-	CheckReceipts(ctx context.Context, q *protocol.Hold) (store func() error, err error)
+	// CheckReceipts verifies the receipts of a peer's request. The returned function stores them.
+	CheckReceipts(ctx context.Context, from peer.ID, q *protocol.Hold) (store func() error, err error)
 	// Vouched returns the results for which this node has a receipt. The value is true if the
 	// receipt is known to contain the result itself.
 	Vouched(ctx context.Context, job protocol.CID, results []protocol.CID) map[protocol.CID]bool
@@ -46,8 +46,8 @@ func NewServer(service *Service, ledgers Ledgers, shortage func() *protocol.Shor
 	s := &Server{service: service, ledgers: ledgers, holds: semaphore.NewWeighted(maxHolds)}
 	service.Space.evict = evict
 	w := service.cluster.Wire
-	rpc.Handle(w, protocol.HoldCall, func(ctx context.Context, _ peer.ID, q *protocol.Hold) (*protocol.PlainAnswer, error) {
-		err := s.hold(ctx, q)
+	rpc.Handle(w, protocol.HoldCall, func(ctx context.Context, from peer.ID, q *protocol.Hold) (*protocol.PlainAnswer, error) {
+		err := s.hold(ctx, from, q)
 		return &protocol.PlainAnswer{Answerer: service.Room()}, err
 	})
 	rpc.Handle(w, protocol.HeldCall, func(ctx context.Context, _ peer.ID, q *protocol.Held) (*protocol.HeldAnswer, error) {
@@ -80,7 +80,7 @@ func (s *Server) Quiesce(ctx context.Context) error {
 
 // hold fetches the missing blocks of a request. It stores the receipts last: a coordinator that
 // accepted a receipt earlier would start the tasks that read the result before it had arrived.
-func (s *Server) hold(ctx context.Context, q *protocol.Hold) error {
+func (s *Server) hold(ctx context.Context, from peer.ID, q *protocol.Hold) error {
 	if len(q.Roots)+len(q.Blocks) > MaxRoots || len(q.Sources) > protocol.MaxSources {
 		return fmt.Errorf("a request may name at most %d roots and %d sources", MaxRoots, protocol.MaxSources)
 	}
@@ -94,7 +94,7 @@ func (s *Server) hold(ctx context.Context, q *protocol.Hold) error {
 	if s.service.cluster.Leaving() { // checked inside the semaphore, for Quiesce
 		return ErrDraining
 	}
-	storeReceipts, err := s.ledgers.CheckReceipts(ctx, q) // the smallest results arrive in receipts
+	storeReceipts, err := s.ledgers.CheckReceipts(ctx, from, q) // the smallest results arrive in receipts
 	if err != nil {
 		return err
 	}

@@ -115,6 +115,7 @@ func (e *Engine) Run(ctx context.Context) {
 	defer wg.Wait()
 	wg.Go(func() { e.loop.spans.executor.Report(ctx) })
 	wg.Go(func() { e.reconcile(ctx) })
+	wg.Go(func() { e.enforceRemovals(ctx) })
 	wg.Go(func() {
 		e.sweeper.resume(ctx)
 		e.sweeper.run(ctx)

@@ -129,21 +129,17 @@ func (e *Engine) cancel(ctx context.Context, _ peer.ID, q *protocol.Cancel) (*pr
 
 // CheckReceipts implements replica.Ledgers. It refuses the receipts of an expired job, and all data
 // of a removed one.
-func (e *Engine) CheckReceipts(ctx context.Context, q *protocol.Hold) (store func() error, err error) {
+func (e *Engine) CheckReceipts(ctx context.Context, from peer.ID, q *protocol.Hold) (store func() error, err error) {
 	if job := cmp.Or(q.Job, q.For); e.Summary(ctx, job).Removed() {
 		return nil, fmt.Errorf("job %s was removed", job)
 	}
 	if len(q.Receipts) == 0 {
 		return func() error { return nil }, nil
 	}
-	from := e.id
-	if len(q.Sources) > 0 {
-		from = q.Sources[0]
-	}
 	if err := e.ensureJob(ctx, q.Job, from); errors.Is(err, errExpired) {
 		return nil, err
 	}
-	b, err := e.verify.open(ctx, &protocol.Done{Job: q.Job, Receipts: q.Receipts})
+	b, err := e.verify.openAll(ctx, from, &protocol.Done{Job: q.Job, Receipts: q.Receipts})
 	if err != nil {
 		return nil, err
 	}

@@ -82,7 +82,7 @@ func (s *sweeper) loadStrays(ctx context.Context, fetches int) {
 		case s.life(m) == scheduler.Forgotten:
 			s.delete(id)
 		default:
-			err = s.load(id, m)
+			err = s.load(id, m, s.id)
 		}
 		if err != nil && ctx.Err() == nil {
 			s.Logger.Info("failed to load a job from disk", "job", id, "error", err)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -17,7 +18,7 @@ import (
 // loader gives goroutines outside the loop access to jobs, and loads the jobs that are not in memory. It
 // is safe for concurrent use.
 //
-// A job enters the loop only if its submitter may submit and it has not expired, and with the records
+// A job enters the loop only if it passes checkSubmitter and has not expired, and with the records
 // that the disk has of it. The manifest and the ledger are read in the caller's goroutine.
 type loader struct {
 	*deps
@@ -50,23 +51,26 @@ func (ld *loader) ensureJob(ctx context.Context, id protocol.CID, from peer.ID) 
 		if err := ld.Cluster.LearnRegion(ctx, ld.Cluster.Home(m)); err != nil {
 			return fmt.Errorf("job %s belongs to the region %s: %w", id, m.Region, err)
 		}
-		if len(ld.Cluster.SignedRoles(m.Submitter)) == 0 {
+		if !slices.Contains(ld.Cluster.PastRoles(m.Submitter), protocol.RoleSubmit) {
 			if err := ld.Cluster.FetchChains(ctx, from, []peer.ID{m.Submitter}); err != nil {
 				return err
 			}
 		}
 	}
-	return ld.load(id, m)
+	return ld.load(id, m, from)
 }
 
-// load adds a job to the loop, with the records that this node's disk has of it.
-func (ld *loader) load(id protocol.CID, m *protocol.Manifest) error {
-	if err := cmp.Or(ld.Cluster.MaySubmit(m.Submitter), ld.verify.checkLife(id, m)); err != nil {
-		return err
-	}
+// load adds a job to the loop, with the records that this node's disk has of it. From has mentioned the job.
+func (ld *loader) load(id protocol.CID, m *protocol.Manifest, from peer.ID) error {
 	// The work is not wasted if the requester gives up: its retry finds the job loaded.
 	ctx := ld.Group.Context()
+	if err := cmp.Or(ld.verify.checkSubmitter(ctx, id, m, from), ld.verify.checkLife(id, m)); err != nil {
+		return err
+	}
 	stored, err := ld.Ledgers.Load(ctx, id)
+	if err == nil {
+		stored, err = ld.withoutUntrusted(ctx, id, m, stored)
+	}
 	if err != nil {
 		return err
 	}

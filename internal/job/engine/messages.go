@@ -166,7 +166,7 @@ func (in *dispatcher) onOffer(now time.Time, from peer.ID, o *protocol.Offer, mi
 // comes from the manifest.
 func (in *dispatcher) acceptTasks(id protocol.CID, tasks *[]protocol.Awarded, turn *protocol.Turn) (needs func(protocol.Key) protocol.Needs, ok bool) {
 	j := in.loop.open.byID[id]
-	if len(*tasks) > 0 && (j == nil || j.plan.Ledger.Fact(protocol.Stopped) != nil) {
+	if len(*tasks) > 0 && (j == nil || j.plan.Ledger.Fact(protocol.Stopped) != nil || in.isOrphan(j.plan.Manifest)) {
 		return nil, false
 	}
 	*tasks = slices.DeleteFunc(*tasks, func(t protocol.Awarded) bool {

@@ -127,7 +127,7 @@ func (in *dispatcher) acceptSeatOffer(o *protocol.Offer) bool {
 // rankedManifest returns a job's verified manifest, or nil unless task k has ranks and may still start.
 func (in *dispatcher) rankedManifest(id protocol.CID, k protocol.Key) *protocol.Manifest {
 	j := in.loop.open.byID[id]
-	if j == nil || j.plan.Ledger.Fact(protocol.Stopped) != nil {
+	if j == nil || j.plan.Ledger.Fact(protocol.Stopped) != nil || in.isOrphan(j.plan.Manifest) {
 		return nil
 	}
 	manifest := j.plan.Manifest

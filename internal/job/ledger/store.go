@@ -91,15 +91,10 @@ func (s *Store) WriteAny(job protocol.CID, facts []protocol.Signed) bool {
 // scan calls one of two functions with each record of a ledger that decodes.
 func (s *Store) scan(ctx context.Context, job protocol.CID, receipts func(protocol.Receipts), fact func(protocol.Signed)) error {
 	return s.store.ListMeta(jobPrefix(job), func(key string, value []byte) error {
-		var report protocol.Receipts
-		var single protocol.SignedReceipt
 		var signed protocol.Signed
-		switch {
-		case strings.Contains(key, "/"+reportKind+"/") && protocol.Decode(value, &report) == nil:
+		if report := decodeReceipts(key, value); report != nil {
 			receipts(report)
-		case strings.Contains(key, "/"+receiptKind+"/") && protocol.Decode(value, &single) == nil:
-			receipts(protocol.Receipts{single})
-		case protocol.Decode(value, &signed) == nil:
+		} else if protocol.Decode(value, &signed) == nil {
 			fact(signed)
 		}
 		return ctx.Err()

@@ -55,11 +55,6 @@ func (p *Policy) manifest(ctx context.Context, job protocol.CID) *protocol.Manif
 	return m
 }
 
-// Receipts implements repair.Jobs.
-func (p *Policy) Receipts(ctx context.Context, job protocol.CID) replica.Receipts {
-	return p.Ledgers.Receipts(ctx, job)
-}
-
 // Items implements repair.Jobs.
 func (p *Policy) Items(ctx context.Context, job protocol.CID) (needed []scheduler.Item, obsolete []protocol.CID, err error) {
 	records, dropped, err := p.readLedger(ctx, job)
@@ -68,6 +63,7 @@ func (p *Policy) Items(ctx context.Context, job protocol.CID) (needed []schedule
 	}
 	j := jobData{id: job, manifest: p.manifest(ctx, job), records: records, summary: p.Summary(ctx, job), now: p.Cluster.Clock.Now()}
 	j.dropped = dropped
+	_, j.untrusted = p.byResult(j.manifest, records)
 	_, released := p.Ledgers.Released(job)
 	j.released = released || isFreed(j.summary)
 	if j.manifest != nil {
@@ -81,16 +77,17 @@ func (p *Policy) Items(ctx context.Context, job protocol.CID) (needed []schedule
 
 // jobData is what a node knows about a job.
 type jobData struct {
-	id       protocol.CID
-	manifest *protocol.Manifest // nil if only receipts have arrived, along with copies
-	tables   []protocol.CID     // the blocks of its shallow split tables
-	records  ledger.Batch
-	dropped  ledger.Batch    // the records of a schedule's dropped runs
-	summary  *ledger.Summary // nil while the job is open
-	local    bool            // the job belongs to this region
-	expired  bool
-	released bool // its inputs may go
-	now      time.Time
+	id        protocol.CID
+	manifest  *protocol.Manifest // nil if only receipts have arrived, along with copies
+	tables    []protocol.CID     // the blocks of its shallow split tables
+	records   ledger.Batch
+	dropped   ledger.Batch          // the records of a schedule's dropped runs
+	summary   *ledger.Summary       // nil while the job is open
+	untrusted map[protocol.CID]bool // the results that no node accepts a copy of
+	local     bool                  // the job belongs to this region
+	expired   bool
+	released  bool // its inputs may go
+	now       time.Time
 }
 
 // uncommitted reports whether the job has started early and was not committed. Its inputs then have no
@@ -119,6 +116,7 @@ func (j jobData) items() (needed []scheduler.Item, obsolete []protocol.CID) {
 		for _, item.Root = range roots {
 			switch {
 			case seen[item.Root]:
+			case item.Job != "" && j.untrusted[item.Root]:
 			case item.Copies == 0 || j.expired || j.summary.Removed():
 				obsolete = append(obsolete, item.Root)
 			default:

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/internal/data/exchange"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
@@ -109,7 +111,7 @@ func Copies[N interface{ Holds(protocol.CID) bool }](nodes []N, root protocol.CI
 type NoLedgers struct{}
 
 // CheckReceipts implements replica.Ledgers.
-func (NoLedgers) CheckReceipts(context.Context, *protocol.Hold) (func() error, error) {
+func (NoLedgers) CheckReceipts(context.Context, peer.ID, *protocol.Hold) (func() error, error) {
 	return func() error { return nil }, nil
 }
 

@@ -1,0 +1,144 @@
+package engine
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/job/ledger"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
+)
+
+const (
+	// revokedEvery is how often open jobs are compared with the removals of members, if there are any.
+	revokedEvery = 2 * time.Second
+	// orphanGrace is how long the job of a compromised member stays open, although it starts no tasks. The
+	// remover cancels it meanwhile, or a node that has only just loaded it learns how it has ended.
+	orphanGrace = time.Minute
+)
+
+// enforceRemovals applies the removals of members to the open jobs, until ctx is canceled. It never
+// changes a job that has ended.
+func (e *Engine) enforceRemovals(ctx context.Context) {
+	applied := 0
+	var orphans map[protocol.CID]time.Time
+	for lifetime.Sleep(ctx, revokedEvery) {
+		removals := e.Cluster.Removals()
+		if removals == 0 {
+			continue
+		}
+		if removals != applied && e.discardUntrusted(ctx) == nil {
+			applied = removals
+		}
+		e.loop.do(ctx, func(now time.Time) { orphans = e.loop.failStranded(now, orphans) })
+	}
+}
+
+// discardUntrusted makes the open jobs forget what compromised members have computed, so that those tasks
+// run again. It reloads one job at a time, so that the loop is never held up for long.
+func (e *Engine) discardUntrusted(ctx context.Context) error {
+	var open []protocol.CID
+	e.loop.do(ctx, func(time.Time) {
+		for id := range e.loop.open.byID {
+			open = append(open, id)
+		}
+	})
+	for _, id := range open {
+		stored, err := e.Ledgers.Read(ctx, id)
+		if err == nil && e.hasUntrusted(e.manifest(id), stored) {
+			e.loop.do(ctx, func(now time.Time) { err = e.loop.reload(ctx, now, id) })
+		}
+		if err != nil {
+			e.Logger.Warn("failed to discard the results of a compromised member", "job", id, "error", err)
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+func (d *deps) hasUntrusted(m *protocol.Manifest, b ledger.Batch) bool {
+	return slices.ContainsFunc(b.Receipts, func(r ledger.Receipt) bool { return ledger.Untrusted(d.Cluster, m, r.Body) })
+}
+
+// withoutUntrusted returns the stored records of a job that may count. If the job is open, it deletes the
+// receipts for what compromised members have computed.
+func (d *deps) withoutUntrusted(ctx context.Context, id protocol.CID, m *protocol.Manifest, stored ledger.Batch) (ledger.Batch, error) {
+	if slices.ContainsFunc(stored.Facts, endsJob) || !d.hasUntrusted(m, stored) {
+		return stored, nil
+	}
+	d.Logger.Warn("discarding the results of a compromised member; their tasks run again", "job", id)
+	untrusted := func(r *protocol.Receipt) bool { return ledger.Untrusted(d.Cluster, m, r) }
+	if err := d.Ledgers.DeleteReceipts(ctx, id, untrusted); err != nil {
+		return ledger.Batch{}, err
+	}
+	return d.Ledgers.Load(ctx, id)
+}
+
+func endsJob(f ledger.Fact) bool {
+	switch f.Body.Kind {
+	case protocol.Final, protocol.Failed, protocol.Cancelled, protocol.Removed:
+		return true
+	}
+	return false
+}
+
+// reload rebuilds an open job from its trusted records on disk, because a plan cannot take back a receipt.
+// The coordinator starts as it does after a restart. The job's running tasks continue.
+func (l *loop) reload(ctx context.Context, now time.Time, id protocol.CID) error {
+	old := l.open.byID[id]
+	if old == nil {
+		return nil
+	}
+	m := old.plan.Manifest
+	stored, err := l.Ledgers.Read(ctx, id)
+	if err == nil {
+		stored, err = l.withoutUntrusted(ctx, id, m, stored)
+	}
+	if err != nil {
+		return err
+	}
+
+	scratch := old.scratch // the running tasks write to it
+	old.scratch = nil
+	l.remove(id)
+	l.loadJob(now, id, m, stored) // it takes the old one's place, so the loop has room
+	j := l.jobs[id]
+	l.freeScratch(j)
+	j.scratch = scratch
+	j.awaitsCommit = old.awaitsCommit
+	return nil
+}
+
+// failStranded fails the jobs that this node coordinates and that can never finish, because of removals.
+// It takes and returns the times since which the jobs of compromised members have been found open.
+func (l *loop) failStranded(now time.Time, before map[protocol.CID]time.Time) map[protocol.CID]time.Time {
+	orphans := map[protocol.CID]time.Time{}
+	for j := range l.open.all() {
+		if !j.coordinator.Acting() || j.milestone.hasResult {
+			continue
+		}
+		id, why := j.plan.Job, ""
+		if l.isOrphan(j.plan.Manifest) {
+			since, known := before[id]
+			if !known {
+				since = now
+			}
+			orphans[id] = since
+			if now.Sub(since) >= orphanGrace {
+				why = "its submitter was removed as compromised; if you trust the job, submit it again"
+			}
+		}
+		if why != "" {
+			l.perform(now, []scheduler.Effect{scheduler.Conclude{Job: id, Text: why, Cause: protocol.CauseOther}})
+		}
+	}
+	return orphans
+}
+
+// isOrphan reports whether a job's submitter was removed as compromised. No node starts its tasks.
+func (d *deps) isOrphan(m *protocol.Manifest) bool {
+	_, compromised := d.Cluster.Revoked(m.Submitter)
+	return compromised
+}
