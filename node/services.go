@@ -298,8 +298,8 @@ func (n *Node) openJobs() (err error) {
 		return err
 	}
 	n.leftovers = leftover.New(leftover.Config{Cluster: n.cluster, Dir: c.path(leftoversDir), Lookup: lookup})
-	returned := func(ctx context.Context, jobs []protocol.CID, to *workspace.Source) error {
-		return n.batch.Returned(ctx, jobs, to)
+	returned := func(ctx context.Context, w task.Work, partial bool, to *workspace.Source) error {
+		return n.batch.Returned(ctx, w, partial, to)
 	}
 	children := n.children
 	if c.Guests != nil {

@@ -58,14 +58,30 @@ func (t *running) shareFiles(ctx context.Context, p *protocol.Program, shipped [
 		}
 	}
 	if m.Traits().Scripts && len(m.After) > 0 && t.r.cfg.Returned != nil {
-		key := protocol.NewCID(protocol.CodecRaw, protocol.Encode(m.After))
-		files.After, releaseAfter, err = t.r.sets.fetchSource(ctx, key, func(to *workspace.Source) error { return t.r.cfg.Returned(ctx, m.After, to) })
+		files.After, releaseAfter, err = t.fetchReturned(ctx)
 		if err != nil {
 			releaseSet()
 			return files, nil, err
 		}
 	}
 	return files, func() { releaseSet(); releaseAfter() }, nil
+}
+
+// ErrPartial reports that a job lacks some of the files that other jobs with its dependencies may have.
+var ErrPartial = errors.New("the files of an earlier job are missing")
+
+// fetchReturned provides the files of a script's dependencies. Jobs with the same dependencies share them,
+// but only if they are complete.
+func (t *running) fetchReturned(ctx context.Context) (dir string, release func(), err error) {
+	fetch := func(key any, partial bool) (string, func(), error) {
+		fill := func(to *workspace.Source) error { return t.r.cfg.Returned(ctx, t.w, partial, to) }
+		return t.r.sets.fetchSource(ctx, protocol.NewCID(protocol.CodecRaw, protocol.Encode(key)), fill)
+	}
+	dir, release, err = fetch(t.w.Manifest.After, false)
+	if errors.Is(err, ErrPartial) {
+		return fetch(t.w.Job, true)
+	}
+	return dir, release, err
 }
 
 func (t *running) extractSet(ctx context.Context, root protocol.CID, to *workspace.Source) error {

@@ -37,9 +37,10 @@ type Config struct {
 	Residents *subprocess.Pool
 	// Checkpoints stores the checkpoints of scripts. If it is nil, scripts fail.
 	Checkpoints Checkpoints
-	// Returned, if set, adds the files that earlier jobs returned to a source. If they are unreachable,
-	// the error is a *Failed of the kind protocol.FailInput.
-	Returned func(ctx context.Context, jobs []protocol.CID, to *workspace.Source) error
+	// Returned, if set, adds the files that a script's dependencies returned to a source. If they are
+	// unreachable or gone, the error is a *Failed. If the script may run without some, it fails with
+	// ErrPartial unless partial is set.
+	Returned func(ctx context.Context, w Work, partial bool, to *workspace.Source) error
 	// Leftovers, if set, keeps the files that scripts do not return.
 	Leftovers Leftovers
 	// SortMemory is how many bytes a task may sort or merge before it spills to disk. Zero means

@@ -12,26 +12,46 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
-	"github.com/meshnode/meshnode/internal/job/client"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
 
-// Returned adds the files that the commands of some jobs and of all their dependencies returned to a source, for
-// a script that has waited for those jobs. It implements task.Config.Returned.
-func (s *Service) Returned(ctx context.Context, jobs []protocol.CID, to *workspace.Source) error {
-	in := &inheritance{Service: s, to: to, writers: map[string]protocol.CID{}, before: map[protocol.CID]map[protocol.CID]bool{}}
-	in.removed = map[string]bool{}
-	_, err := in.addAll(ctx, jobs, 0)
+// Returned adds the files that the commands of a script's dependencies and of all theirs returned to a source.
+// It implements task.Config.Returned.
+func (s *Service) Returned(ctx context.Context, w task.Work, partial bool, to *workspace.Source) error {
+	in := &inheritance{
+		Service: s, work: w, to: to, release: func() {},
+		writers: map[string]protocol.CID{}, before: map[protocol.CID]map[protocol.CID]bool{}, removed: map[string]bool{},
+	}
+	defer func() { in.release() }()
+	if _, err := in.addAll(ctx, w.Manifest.After, 0); err != nil {
+		return err
+	}
+	if in.partial && !partial {
+		return task.ErrPartial
+	}
+
+	for _, a := range in.order {
+		switch err := in.extract(ctx, a); {
+		case errors.As(err, new(*fs.PathError)): // of this node's disk
+			return err
+		case err != nil:
+			return unreadable(a.id, err)
+		}
+	}
 	to.Files = slices.DeleteFunc(to.Files, func(f workspace.File) bool { return in.removed[f.Name] })
 	if in.repeated != "" {
 		to.Warnings = append(to.Warnings, fmt.Sprintf("several commands before the script returned %q, and it got the last one's version", in.repeated))
 	}
-	return err
+	return nil
+}
+
+// unreadable returns the failure of a run that must wait for the holders of a job's files.
+func unreadable(id protocol.CID, err error) error {
+	return &task.Failed{Kind: protocol.FailInput, Lost: id, Text: fmt.Sprintf("reading the files that job %s returned: %v", id, err)}
 }
 
 // maxInherited bounds a chain of jobs whose files a script gets. In a chain of restarts, each returns a checkpoint.
@@ -40,14 +60,22 @@ const maxInherited = 16
 // inheritance collects the files of earlier jobs, so that those of a job replace those of its dependencies.
 type inheritance struct {
 	*Service
-	to       *workspace.Source
-	writers  map[string]protocol.CID                // the last job that returned each name
-	before   map[protocol.CID]map[protocol.CID]bool // the jobs that each one has waited for, directly or not
-	removed  map[string]bool                        // the names that the last job to change them has removed
-	repeated string                                 // a name from two commands of which neither waited for the other
+	work task.Work
+	to   *workspace.Source
+
+	kept    map[protocol.CID]*ancestor // nil until an ancestor cannot be found
+	release func()                     // of kept
+
+	order   []*ancestor                            // each follows its own dependencies
+	before  map[protocol.CID]map[protocol.CID]bool // the jobs that each one has waited for, directly or not
+	partial bool                                   // an indirect ancestor is missing
+
+	writers  map[string]protocol.CID // the last job that returned each name
+	removed  map[string]bool         // the names that the last job to change them has removed
+	repeated string                  // a name from two commands of which neither waited for the other
 }
 
-// addAll adds the files of jobs, and returns those jobs with all that they have waited for.
+// addAll adds jobs to the order, and returns those jobs with all that they have waited for.
 func (in *inheritance) addAll(ctx context.Context, jobs []protocol.CID, depth int) (map[protocol.CID]bool, error) {
 	all := map[protocol.CID]bool{}
 	if depth == maxInherited && len(jobs) > 0 {
@@ -55,13 +83,8 @@ func (in *inheritance) addAll(ctx context.Context, jobs []protocol.CID, depth in
 		return all, nil
 	}
 	for _, id := range jobs {
-		switch err := in.add(ctx, id, depth); {
-		case errors.As(err, new(*fs.PathError)): // of this node's disk
+		if err := in.add(ctx, id, depth); err != nil {
 			return nil, err
-		case isGone(err):
-			in.to.Warnings = append(in.to.Warnings, fmt.Sprintf("job %s was removed or has expired, so the script lacked any files that it returned", id))
-		case err != nil && !errors.Is(err, api.ErrInput): // only commands return files
-			return nil, &task.Failed{Kind: protocol.FailInput, Lost: id, Text: fmt.Sprintf("reading the files that job %s returned: %v", id, err)}
 		}
 		all[id] = true
 		maps.Copy(all, in.before[id])
@@ -74,32 +97,72 @@ func (in *inheritance) add(ctx context.Context, id protocol.CID, depth int) erro
 		return nil
 	}
 	in.before[id] = nil
-	j, err := in.open(ctx, id)
-	if err == nil {
-		in.before[id], err = in.addAll(ctx, in.endedDependencies(ctx, j), depth+1)
+	a, err := in.find(ctx, id)
+	switch {
+	case errors.Is(err, errForgone):
+		in.partial = true
+		in.to.Warnings = append(in.to.Warnings, fmt.Sprintf("job %s was removed or has expired, so the script lacked any files that it returned", id))
+		return nil
+	case errors.Is(err, errLost):
+		return &task.Failed{Kind: protocol.FailLoad, Text: fmt.Sprintf("job %s was removed or has expired, and no node has kept the files "+
+			"that it returned; submit this job again, after another one or without --after", id)}
+	case err != nil:
+		return unreadable(id, err)
 	}
+	in.before[id], err = in.addAll(ctx, a.after, depth+1)
+	in.order = append(in.order, a)
+	return err
+}
+
+// find returns an ancestor from the mesh, or else from those that the script's job has kept.
+func (in *inheritance) find(ctx context.Context, id protocol.CID) (*ancestor, error) {
+	if a := in.kept[id]; a != nil {
+		return a, nil
+	}
+	a, missing := in.findAncestor(ctx, in.work.Manifest, id, true)
+	if missing == nil || in.kept != nil {
+		return a, missing
+	}
+
+	kept, release, err := in.keptAncestors(ctx, in.work.Job, in.work.Manifest)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return in.extractReturned(ctx, j, func(f shellcmd.File) (io.WriteCloser, error) {
+	in.kept, in.release = kept, release
+	if kept[id] == nil {
+		return nil, missing
+	}
+	return kept[id], nil
+}
+
+// extract adds the files that an ancestor returned.
+func (in *inheritance) extract(ctx context.Context, a *ancestor) error {
+	create := func(f shellcmd.File) (io.WriteCloser, error) {
 		last, known := in.writers[f.Name]
 		if f.Removed {
-			if known && in.before[id][last] { // the job has not seen any other version
+			if known && in.before[a.id][last] { // the job has not seen any other version
 				in.removed[f.Name] = true
 			}
 			return nil, nil
 		}
 		delete(in.removed, f.Name)
-		if known && !f.Folder && !in.before[id][last] {
+		if known && !f.Folder && !in.before[a.id][last] {
 			in.repeated = f.Name
 		}
-		in.writers[f.Name] = id
+		in.writers[f.Name] = a.id
 		return in.to.Create(f)
-	})
+	}
+	for _, r := range a.reports {
+		report, err := storage.NewFile(ctx, in.Replicas.Streamer(a.holders...), r.CID)
+		if err != nil {
+			return err
+		}
+		if _, err := shellcmd.ReadReport(bufio.NewReader(report), shellcmd.Sink{File: create}); err != nil {
+			return err
+		}
+	}
+	return nil
 }
-
-// isGone reports whether err is for a job that was removed or has expired.
-func isGone(err error) bool { return errors.Is(err, api.ErrUnknownJob) && !client.MayReturn(err) }
 
 // remainingDependencies returns the jobs that a retry of j must wait for, and those that are gone. A job
 // that ran has met its dependencies, but a script needs their files again.
@@ -118,23 +181,6 @@ func (s *Service) remainingDependencies(ctx context.Context, j *job) (after, gon
 		}
 	}
 	return after, gone
-}
-
-func (s *Service) extractReturned(ctx context.Context, j *job, create shellcmd.CreateFunc) error {
-	if first, err := j.input(ctx, 0); err == nil && len(first.command.Returns) == 0 { // the inputs expire before the result
-		return nil
-	}
-	all, err := s.inheritable(ctx, j)
-	for i := 0; err == nil && i < len(all); i++ {
-		if !all[i].Report.Defined() {
-			return fmt.Errorf("no live node knows the result of command %d", i+1)
-		}
-		var report *storage.File
-		if report, err = storage.NewFile(ctx, s.Replicas.Streamer(j.state.Stewards...), all[i].Report); err == nil {
-			_, err = shellcmd.ReadReport(bufio.NewReader(report), shellcmd.Sink{File: create})
-		}
-	}
-	return err
 }
 
 // FetchLeftovers writes reports with the files that a job's scripts did not return to w.

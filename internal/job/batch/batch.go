@@ -1,7 +1,7 @@
 // Package batch serves the jobs whose tasks are shell commands, those of "meshnode submit" and
 // "meshnode each". It lists their commands, follows their output and reruns those that failed. It
 // also tells this node's coordinators how the jobs that they wait for have ended, and keeps the
-// inputs of their scripts leased.
+// inputs of their scripts and the files that those inherit.
 //
 // Everything works from any node. Call [Service.Run] once. All methods are safe for concurrent use.
 // The methods of node.Batch with the same names document their errors.
@@ -50,6 +50,8 @@ type Coordinators interface {
 type Checkpoints interface {
 	Has(ctx context.Context, job protocol.CID, m *protocol.Manifest, k protocol.Key) (bool, error)
 	Fetch(ctx context.Context, job protocol.CID, m *protocol.Manifest, k protocol.Key) (root protocol.CID, release func(), err error)
+	KeepInherited(ctx context.Context, job protocol.CID, m *protocol.Manifest, version int, root protocol.CID) error
+	FetchInherited(ctx context.Context, job protocol.CID, m *protocol.Manifest) (root protocol.CID, release func(), err error)
 }
 
 // Service serves jobs of shell commands. Every field is required.
@@ -70,6 +72,7 @@ func (s *Service) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { s.pollDependencies(ctx) })
+	wg.Go(func() { s.keepInherited(ctx) })
 	var leased map[protocol.CID]time.Time
 	for lifetime.Sleep(ctx, renewEvery) {
 		leased = s.renewInputs(ctx, leased)
@@ -91,6 +94,12 @@ func (s *Service) open(ctx context.Context, id protocol.CID) (*job, error) {
 	if err != nil {
 		return nil, err
 	}
+	return s.openAs(ctx, st)
+}
+
+// openAs is like open for a job whose state is known. It may have been removed.
+func (s *Service) openAs(ctx context.Context, st protocol.JobState) (*job, error) {
+	id := st.Job
 	m, err := s.Replicas.Manifest(ctx, id, s.Cluster.Sources(st.Stewards))
 	if err != nil {
 		return nil, replica.NotFound(id, err)

@@ -41,8 +41,9 @@ func TestKeptFileLinksReports(t *testing.T) {
 			reports[i] = write(t, store, fmt.Append(nil, "report ", i))
 		}
 	}
-	root, err := writeKept(t.Context(), store, reports)
+	kept, err := writeKept(t.Context(), store, reports)
 	jobtest.Must(t, err)
+	root := kept.CID
 	if got, err := readKept(t.Context(), store, root, 1); err != nil || !slices.Equal(got, reports) {
 		t.Errorf("read %d reports, %v", len(got), err)
 	}

@@ -30,7 +30,7 @@ const maxKeptEntry = 128
 var errKept = errors.New("the list of kept results is malformed")
 
 // writeKept stores a kept file. The zero Part stands for a command that runs again.
-func writeKept(ctx context.Context, put storage.Putter, reports []unixfs.Part) (protocol.CID, error) {
+func writeKept(ctx context.Context, put storage.Putter, reports []unixfs.Part) (unixfs.Part, error) {
 	index := binary.AppendUvarint(nil, uint64(len(reports)))
 	parts := make([]unixfs.Part, 1, 1+len(reports))
 	for _, r := range reports {
@@ -42,10 +42,9 @@ func writeKept(ctx context.Context, put storage.Putter, reports []unixfs.Part) (
 	}
 	var err error
 	if parts[0].CID, parts[0].Size, err = storage.Write(ctx, put, bytes.NewReader(index)); err != nil {
-		return "", err
+		return unixfs.Part{}, err
 	}
-	whole, err := bundlefile.Join(ctx, put, parts)
-	return whole.CID, err
+	return bundlefile.Join(ctx, put, parts)
 }
 
 // readKept reads the index of a kept file, which must leave exactly tasks commands to run.

@@ -72,10 +72,11 @@ func (s *Service) retry(ctx context.Context, j *job, spec api.RetrySpec) (api.Re
 	if err != nil {
 		return api.Retried{}, err
 	}
-	m.Retry = &protocol.Retry{Job: id}
-	if m.Retry.Kept, err = writeKept(ctx, hold, reports); err != nil {
+	kept, err := writeKept(ctx, hold, reports)
+	if err != nil {
 		return api.Retried{}, err
 	}
+	m.Retry = &protocol.Retry{Job: id, Kept: kept.CID}
 	recent, _, err := s.Jobs.List(ctx, recentJobs)
 	if err != nil {
 		return api.Retried{}, err

@@ -13,5 +13,7 @@
 // content that it can fetch. If there are records but no content, the run fails with
 // protocol.FailInput, and the job waits for a holder to return.
 //
+// A job also keeps the files of its dependencies in such a record (inherited.go).
+//
 // Create the service with [New] and call [Service.Run] once. It is safe for concurrent use.
 package checkpoint

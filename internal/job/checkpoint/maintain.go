@@ -83,8 +83,8 @@ func (s *Service) maintain(ctx context.Context, job protocol.CID, until time.Tim
 	return err
 }
 
-// dropSucceeded drops the records of an ended job's successful tasks. It reports whether that is
-// done: a node can learn that a job is final before it knows all of its runs.
+// dropSucceeded drops the records of an ended job's successful tasks and inherited files. It reports
+// whether that is done: a node can learn that a job is final before it knows all of its runs.
 func (s *Service) dropSucceeded(ctx context.Context, job protocol.CID, st protocol.JobState) (done bool, err error) {
 	succeeded := map[protocol.Key]bool{}
 	for _, r := range s.cfg.Runs(ctx, st) {
@@ -92,7 +92,7 @@ func (s *Service) dropSucceeded(ctx context.Context, job protocol.CID, st protoc
 			succeeded[r.Task] = r.Outcome().FailedItems == 0
 		}
 	}
-	if err := s.records.drop(job, func(k protocol.Key) bool { return succeeded[k] }); err != nil {
+	if err := s.records.drop(job, func(k protocol.Key) bool { return succeeded[k] || isInherited(k) }); err != nil {
 		return false, err
 	}
 	return st.State != protocol.StateFinal || len(succeeded) >= st.Parts || s.cfg.Cluster.Clock.Now().Sub(st.Finished) > keepForRetry, nil

@@ -78,6 +78,7 @@ var limitConstants = map[string]string{
 	"Wait of a script or command for space for its output":                   "scheduler.minOutputWait scheduler.minOnceOutputWait",
 	"Tasks in an array":                                                      "protocol.MaxTasks",
 	"Jobs that one job waits for":                                            "protocol.MaxAfter",
+	"Direct and indirect dependencies whose files a job keeps":               "batch.maxAncestors",
 	"A checkpoint with its outputs":                                          "checkpoint.MaxSize fileset.MaxEntries",
 	"Working directory that a Slurm script gets without `--file`":            "sbatch.maxSharedBytes sbatch.maxSharedFiles",
 	"Jobs in the queue of one node; further ones wait without a place":       "scheduler/internal/worker.maxTickets",

@@ -1,0 +1,118 @@
+package batch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
+	"github.com/meshnode/meshnode/internal/job/client"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// ancestor is a job that another has waited for, directly or not, with what the other inherits from it.
+type ancestor struct {
+	id      protocol.CID
+	after   []protocol.CID // its own dependencies
+	reports []unixfs.Part  // of the commands that may have returned files
+	holders []peer.ID      // the nodes that probably have the reports
+	ended   bool
+}
+
+func (a *ancestor) roots() (roots []protocol.CID) {
+	for _, r := range a.reports {
+		roots = append(roots, r.CID)
+	}
+	return roots
+}
+
+var (
+	// errLost is for an ancestor whose files a job must not run without.
+	errLost = errors.New("its files are gone")
+	// errForgone is for an indirect ancestor whose files a job has never had.
+	errForgone = errors.New("it was gone before")
+)
+
+// isGone reports whether err is for a job that was removed or has expired.
+func isGone(err error) bool { return errors.Is(err, api.ErrUnknownJob) && !client.MayReturn(err) }
+
+// findAncestor asks the mesh about an ancestor of the job with the manifest heir. If heir has started, the
+// ancestor has ended, even if an outdated state says otherwise. It fails with errLost and errForgone.
+//
+// A job that was removed after heir was submitted still counts while its reports have not been collected.
+// They are then on this node.
+func (s *Service) findAncestor(ctx context.Context, heir *protocol.Manifest, id protocol.CID, started bool) (*ancestor, error) {
+	direct := slices.Contains(heir.After, id)
+	st, err := s.Jobs.Lookup(ctx, id)
+	switch {
+	case isGone(err) && direct:
+		return nil, errLost
+	case isGone(err):
+		return nil, errForgone
+	case err != nil:
+		return nil, err
+	case st.Removal == nil:
+		return s.readAncestor(ctx, st, started || st.State.Ended())
+	case !direct && removedBefore(st, heir): // a submission refuses a direct one that was removed
+		return nil, errForgone
+	}
+
+	a, err := s.readAncestor(ctx, st, true)
+	if err == nil {
+		err = s.fetchReports(ctx, a)
+	}
+	if err != nil && ctx.Err() == nil {
+		s.Logger.Debug("failed to read the files of a removed job", "job", id, "error", err)
+		return nil, errLost
+	}
+	return a, err
+}
+
+func removedBefore(st protocol.JobState, heir *protocol.Manifest) bool {
+	removal, err := protocol.OpenFact(*st.Removal)
+	return err == nil && removal.At.Before(heir.Created)
+}
+
+// readAncestor returns the ancestor with a state. One that is still open has no reports yet.
+func (s *Service) readAncestor(ctx context.Context, st protocol.JobState, ended bool) (*ancestor, error) {
+	a := &ancestor{id: st.Job, holders: st.Stewards, ended: ended}
+	j, err := s.openAs(ctx, st)
+	if errors.Is(err, api.ErrInput) { // only commands return files
+		return a, nil
+	} else if err != nil {
+		return nil, err
+	}
+	a.after = s.endedDependencies(ctx, j)
+	if !ended {
+		return a, nil
+	}
+	if first, err := j.input(ctx, 0); err == nil && len(first.command.Returns) == 0 { // the inputs expire before the result
+		return a, nil
+	}
+
+	all, err := s.inheritable(ctx, j)
+	if err != nil {
+		return nil, err
+	}
+	for i, c := range all {
+		if !c.Report.Defined() {
+			return nil, fmt.Errorf("no live node knows the result of command %d", i+1)
+		}
+		a.reports = append(a.reports, unixfs.Part{CID: c.Report, Size: c.Size})
+	}
+	return a, nil
+}
+
+// fetchReports copies an ancestor's reports to this node.
+func (s *Service) fetchReports(ctx context.Context, a *ancestor) error {
+	for _, r := range a.reports {
+		if err := s.Replicas.FetchDAG(ctx, r.CID, a.holders...); err != nil {
+			return err
+		}
+	}
+	return nil
+}

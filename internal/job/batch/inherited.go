@@ -1,0 +1,235 @@
+package batch
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/meshnode/meshnode/internal/base/fanout"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/data/bundlefile"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
+	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
+)
+
+// An open job of scripts keeps the reports of its ancestors, because those may be removed or expire first.
+// Its inherited file starts with an index: a framed inheritedEntry for each ancestor, and an empty frame.
+// A kept file (see kept.go) with the reports of each ancestor follows. They are linked, not copied.
+
+// inheritedEntry describes an ancestor that has ended.
+type inheritedEntry struct {
+	Job     protocol.CID   `cbor:"1,keyasint"`
+	After   []protocol.CID `cbor:"2,keyasint"`
+	Reports protocol.CID   `cbor:"3,keyasint"` // a kept file
+}
+
+const (
+	// maxAncestors bounds the ancestors that one job keeps.
+	maxAncestors = 4096
+	// maxInheritedEntry bounds an encoded inheritedEntry.
+	maxInheritedEntry = 128 * (2 + protocol.MaxAfter)
+	// The ancestors of a job are checked again after a pause that doubles from dependencyPoll to
+	// maxInheritPause, until all have ended. That is well below the interval of garbage collection.
+	maxInheritPause = 30 * time.Second
+)
+
+var errInherited = errors.New("the list of inherited files is malformed")
+
+// writeInherited stores an inherited file. Equal ancestors give an equal file.
+func writeInherited(ctx context.Context, put storage.Putter, ancestors map[protocol.CID]*ancestor) (protocol.CID, error) {
+	var index bytes.Buffer
+	parts := make([]unixfs.Part, 1, 1+len(ancestors))
+	for _, id := range slices.Sorted(maps.Keys(ancestors)) {
+		kept, err := writeKept(ctx, put, ancestors[id].reports)
+		if err != nil {
+			return "", err
+		}
+		entry := inheritedEntry{Job: id, After: ancestors[id].after, Reports: kept.CID}
+		_ = protocol.WriteFrame(&index, protocol.Encode(entry)) // a buffer does not fail
+		parts = append(parts, kept)
+	}
+	index.WriteByte(0) // the empty frame
+
+	var err error
+	if parts[0].CID, parts[0].Size, err = storage.Write(ctx, put, &index); err != nil {
+		return "", err
+	}
+	whole, err := bundlefile.Join(ctx, put, parts)
+	return whole.CID, err
+}
+
+func decodeInherited(r *bufio.Reader) ([]inheritedEntry, error) {
+	var entries []inheritedEntry
+	for len(entries) <= maxAncestors {
+		if next, err := r.Peek(1); err != nil || next[0] == 0 {
+			return entries, err
+		}
+		frame, err := protocol.ReadFrame(r, maxInheritedEntry)
+		if err != nil {
+			return nil, err
+		}
+		var e inheritedEntry
+		if protocol.Decode(frame, &e) != nil || !e.Job.Defined() || !e.Reports.Defined() {
+			return nil, errInherited
+		}
+		entries = append(entries, e)
+	}
+	return nil, errInherited
+}
+
+func readInherited(ctx context.Context, get storage.Getter, root protocol.CID) (map[protocol.CID]*ancestor, error) {
+	file, err := storage.NewFile(ctx, get, root)
+	if err != nil {
+		return nil, err
+	}
+	entries, err := decodeInherited(bufio.NewReader(file))
+	if err != nil {
+		return nil, err
+	}
+	ancestors := map[protocol.CID]*ancestor{}
+	for _, e := range entries {
+		reports, err := readKept(ctx, get, e.Reports, 0)
+		if err != nil {
+			return nil, err
+		}
+		ancestors[e.Job] = &ancestor{id: e.Job, after: e.After, reports: reports, ended: true}
+	}
+	return ancestors, nil
+}
+
+// keptAncestors returns the ancestors that a job has kept. Their reports stay on this node until release is
+// called.
+func (s *Service) keptAncestors(ctx context.Context, id protocol.CID, m *protocol.Manifest) (_ map[protocol.CID]*ancestor, release func(), err error) {
+	root, release, err := s.Checkpoints.FetchInherited(ctx, id, m)
+	if err != nil {
+		return nil, nil, fmt.Errorf("reading the files that job %s has kept: %w", id, err)
+	}
+	if !root.Defined() {
+		return map[protocol.CID]*ancestor{}, release, nil
+	}
+	ancestors, err := readInherited(ctx, s.Store, root)
+	if err != nil {
+		release()
+		return nil, nil, fmt.Errorf("reading the files that job %s has kept: %w", id, err)
+	}
+	return ancestors, release, nil
+}
+
+// inheritProgress says when the ancestors of a job are checked next.
+type inheritProgress struct {
+	complete bool // all are kept
+	due      time.Time
+	pause    time.Duration
+}
+
+// keepInherited keeps the ancestors of the scripts that this node coordinates, until ctx is canceled.
+func (s *Service) keepInherited(ctx context.Context) {
+	var before map[protocol.CID]*inheritProgress
+	for lifetime.Sleep(ctx, dependencyPoll) {
+		manifests, after := s.Coordinators.Scripts(ctx), map[protocol.CID]*inheritProgress{}
+		var due []protocol.CID
+		for id, m := range manifests {
+			if len(m.After) == 0 {
+				continue
+			}
+			p := before[id]
+			if p == nil {
+				p = &inheritProgress{}
+			}
+			after[id] = p
+			if !p.complete && !time.Now().Before(p.due) {
+				due = append(due, id)
+			}
+		}
+
+		fanout.Each(parallelQueries, due, func(_ int, id protocol.CID) {
+			complete, err := s.keepAncestors(ctx, id, manifests[id])
+			if err != nil && ctx.Err() == nil {
+				s.Logger.Debug("failed to keep the files of a job's dependencies; retrying later", "job", id, "error", err)
+			}
+			p := after[id]
+			p.complete = complete && err == nil
+			p.pause = min(max(2*p.pause, dependencyPoll), maxInheritPause)
+			p.due = time.Now().Add(p.pause)
+		})
+		before = after
+	}
+}
+
+// keepAncestors adds the ancestors that have ended to those that a job keeps, and reports whether that was
+// all of them. The set only grows, so its size is its version.
+func (s *Service) keepAncestors(ctx context.Context, id protocol.CID, m *protocol.Manifest) (complete bool, err error) {
+	kept, release, err := s.keptAncestors(ctx, id, m)
+	if err != nil {
+		return false, err
+	}
+	defer release()
+
+	count := len(kept)
+	found, complete := s.newAncestors(ctx, m, kept)
+	for _, a := range found {
+		defer s.Store.Guard(a.roots())()
+		if s.fetchReports(ctx, a) == nil {
+			kept[a.id] = a
+		} else {
+			complete = false
+		}
+	}
+	if len(kept) == count {
+		return complete, nil
+	}
+
+	hold := s.Store.Hold()
+	defer hold.Release()
+	root, err := writeInherited(ctx, hold, kept)
+	if err != nil {
+		return false, err
+	}
+	if err := s.Checkpoints.KeepInherited(ctx, id, m, len(kept), root); err != nil {
+		return false, err
+	}
+	s.Logger.Info("kept the files of a job's dependencies", "job", id, "dependencies", len(kept))
+	return complete, nil
+}
+
+// newAncestors returns the ancestors that have ended and are not kept yet, and whether no others will follow.
+// It also passes through those that are open, whose own ancestors may go before they end.
+func (s *Service) newAncestors(ctx context.Context, m *protocol.Manifest, kept map[protocol.CID]*ancestor) (found []*ancestor, complete bool) {
+	complete = true
+	seen := map[protocol.CID]bool{}
+	for depth, level := 0, m.After; depth < maxInherited; depth++ {
+		var next []protocol.CID
+		for _, id := range level {
+			if seen[id] || len(kept)+len(found) == maxAncestors {
+				continue
+			}
+			seen[id] = true
+			if a := kept[id]; a != nil {
+				next = append(next, a.after...)
+				continue
+			}
+
+			a, err := s.findAncestor(ctx, m, id, false)
+			switch {
+			case errors.Is(err, errForgone):
+				continue
+			case err != nil:
+				complete = false
+				continue
+			case a.ended:
+				found = append(found, a)
+			default:
+				complete = false
+			}
+			next = append(next, a.after...)
+		}
+		level = next
+	}
+	return found, complete
+}
