@@ -222,3 +222,25 @@ func TestOpenJobOfACompromisedMemberNeverRuns(t *testing.T) {
 		}
 	})
 }
+
+func TestJobFailsOnceAllRecipientsOfItsSecretsAreRemoved(t *testing.T) {
+	withRemovalMesh(t, func(t *testing.T, m *removalMesh) {
+		m.restart(newcomerNode, testnet.LoseDisk)
+		m.must(m.Node(serverNode).Secrets().Set("TOKEN", "correct horse"))
+		stranded, _ := m.submit(serverNode, "gated", "laptop", "TOKEN")
+		shared, want := m.submit(serverNode, "gated", "late", "TOKEN")
+		m.Kill(newcomerNode)
+
+		m.remove(m.Node(laptopNode).ID(), node.RemoveOptions{})
+		st := m.awaitStatus(serverNode, stranded, "ends", hasEnded)
+		if st.State != protocol.StateFailed || !strings.Contains(st.Error, "secrets") {
+			t.Errorf("the job without recipients is %s (%s)", st.State, st.Error)
+		}
+
+		close(m.gate)
+		m.restart(newcomerNode, testnet.KeepDisk)
+		if got, _ := finish(t, t.Context(), m.Node(serverNode), shared); got != want {
+			t.Errorf("the job with an offline recipient has the result %q, want %q", got, want)
+		}
+	})
+}

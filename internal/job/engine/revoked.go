@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/protocol"
@@ -130,11 +132,34 @@ func (l *loop) failStranded(now time.Time, before map[protocol.CID]time.Time) ma
 				why = "its submitter was removed as compromised; if you trust the job, submit it again"
 			}
 		}
+		if l.lacksRecipients(j) {
+			why = "every node that could decrypt its secrets was removed from the mesh; submit the job again, " +
+				"which encrypts them to the present members"
+		}
 		if why != "" {
 			l.perform(now, []scheduler.Effect{scheduler.Conclude{Job: id, Text: why, Cause: protocol.CauseOther}})
 		}
 	}
 	return orphans
+}
+
+// lacksRecipients reports whether a job has tasks left that only removed members could run. A recipient that
+// is offline, or unknown to this node, may still return.
+func (l *loop) lacksRecipients(j *job) bool {
+	m := j.plan.Manifest
+	mayReturn := func(id peer.ID) bool {
+		removed, _ := l.Cluster.Revoked(id)
+		return !removed
+	}
+	if m.Secrets == nil || slices.ContainsFunc(m.Secrets.Recipients, mayReturn) {
+		return false
+	}
+	for stage := range m.Stages {
+		if scheduler.NeedsOf(m, stage).Recipients != nil && j.plan.StageDone(stage) < m.Stages[stage].Tasks {
+			return true
+		}
+	}
+	return false
 }
 
 // isOrphan reports whether a job's submitter was removed as compromised. No node starts its tasks.
