@@ -14,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/internal/net/mesh/nat"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // Finding is the result of one health check: its name, its severity, what was found, and the remedy.
@@ -30,14 +31,12 @@ const (
 	LevelBad  = checkup.Bad  // something does not work
 )
 
-// checkupWait bounds the queries to other members. Later responses are ignored.
+// checkupWait bounds the queries to other members. A check that lacks responses by then says so.
 const checkupWait = 2 * time.Second
 
 // Checkup checks the health of this node and its connections. It takes up to a few seconds, because
 // it queries other members; ctx can cut that short.
 func (n *Node) Checkup(ctx context.Context) []Finding {
-	ctx, cancel := context.WithTimeout(ctx, checkupWait)
-	defer cancel()
 	f := checkup.Facts{
 		Self: n.ID(), Version: n.cfg.Version, Exec: n.cfg.AllowExec, Guards: subprocess.SystemGuards(),
 		GPUs: n.cfg.GPUs, GPUError: n.cfg.GPUError,
@@ -48,13 +47,8 @@ func (n *Node) Checkup(ctx context.Context) []Finding {
 	}
 	f.NoRankNetwork = n.offer.noRankNetwork
 	f.Layers, f.NoLayers = sandbox.Probe()
-	var wg sync.WaitGroup
-	wg.Go(func() { f.AddJobs(n.jobs.Stalled(ctx)) })
-	wg.Go(func() { f.Actors = n.actors.Unavailable(ctx) })
-	f.Clocks = n.engine.SampleClocks(ctx, n.cluster.Sources(nil))
+	incomplete := n.askMembers(ctx, &f)
 	f.Future.Names, f.Future.Ahead = n.entries.Future()
-	f.Short = n.Short(ctx)
-	wg.Wait()
 
 	f.Now = time.Now()
 	f.Mesh = n.mesh.Health()
@@ -71,7 +65,26 @@ func (n *Node) Checkup(ctx context.Context) []Finding {
 	f.Store = checkup.InspectStore(n.cfg.Dir)
 	f.Store.Blocks, f.Store.Bytes = n.store.Stats()
 	f.Store.Full = n.store.Room()
-	return f.Findings()
+	return incomplete.Mark(f.Findings())
+}
+
+// askMembers adds the facts that other members know, and returns the checks that lack their answers.
+func (n *Node) askMembers(ctx context.Context, f *checkup.Facts) checkup.Incomplete {
+	ctx, cancel := context.WithTimeout(ctx, checkupWait)
+	defer cancel()
+	var wg sync.WaitGroup
+	var stalled []protocol.JobState
+	var allJobs, allActors, allCopies bool
+	others := n.cluster.Sources(nil)
+	wg.Go(func() { stalled, allJobs = n.jobs.Stalled(ctx) })
+	wg.Go(func() { f.Actors, allActors = n.actors.Unavailable(ctx) })
+	wg.Go(func() { f.Short, allCopies = n.short(ctx) })
+	f.Clocks = n.engine.SampleClocks(ctx, others)
+	wg.Wait()
+
+	f.AddJobs(stalled)
+	noClocks := len(others) > 0 && len(f.Clocks) == 0
+	return checkup.Incomplete{"jobs": !allJobs, "actors": !allActors, "copies": !allCopies, "clock": noClocks}
 }
 
 // CheckupDir checks the directory of a node that is not responding: why it may fail to start, and

@@ -41,3 +41,18 @@ func TestCheckupFindsClockSkew(t *testing.T) {
 	waitFor(t, "the peer is alive", func() bool { return len(n.mesh.Alive()) == 2 })
 	wantFinding(t, n.Checkup(t.Context()), "clock", LevelBad, "ahead of that of the only other member")
 }
+
+// The peer is alive, but answers no request.
+func TestCheckupDoesNotTakeSilenceForHealth(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, nil, Config{})
+	joinBare(t, n, "store")
+	waitFor(t, "the peer is alive", func() bool { return len(n.cluster.Storing()) == 2 })
+	got := n.Checkup(t.Context())
+	for _, check := range []string{"jobs", "copies", "actors", "clock"} {
+		wantFinding(t, got, check, LevelWarn, "incomplete")
+		if slices.ContainsFunc(got, func(f Finding) bool { return f.Check == check && f.Level == LevelOK }) {
+			t.Errorf("the check %s is also reported as OK", check)
+		}
+	}
+}

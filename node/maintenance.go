@@ -108,8 +108,14 @@ func (n *Node) Holdings(ctx context.Context) (roots int, size int64, err error) 
 // seconds after content is added, a job ends or the members change. Members that are not connected,
 // or do not respond within a second, are left out.
 func (n *Node) Short(ctx context.Context) Short {
-	s := n.repair.Shortage(ctx)
-	return Short{Roots: s.Roots, Copies: s.Copies, Results: s.Results, Segments: s.Segments, Keeping: len(n.cluster.Storing())}
+	s, _ := n.short(ctx)
+	return s
+}
+
+// short is like Short, and also reports whether no storing member was left out.
+func (n *Node) short(ctx context.Context) (_ Short, complete bool) {
+	s, complete := n.repair.Shortage(ctx)
+	return Short{Roots: s.Roots, Copies: s.Copies, Results: s.Results, Segments: s.Segments, Keeping: len(n.cluster.Storing())}, complete
 }
 
 // Collect removes the blocks on this node that nothing keeps. The node also does this periodically.

@@ -314,14 +314,14 @@ func (l *Loop) LocalShortage() *protocol.Short {
 
 // Shortage adds up the counts of the live members of this region. It leaves out members that do not
 // respond in time or are not connected: a dial before a direct route is found would leave the
-// connection on a relay.
-func (l *Loop) Shortage(ctx context.Context) protocol.Short {
+// connection on a relay. It reports whether all storing members have responded.
+func (l *Loop) Shortage(ctx context.Context) (total protocol.Short, complete bool) {
 	ctx = network.WithNoDial(ctx, "counting under-replicated content")
-	var total protocol.Short
-	for _, a := range l.cfg.Cluster.Probe(ctx, l.cfg.Cluster.Alive(), shortageWait) {
+	answers := l.cfg.Cluster.Probe(ctx, l.cfg.Cluster.Alive(), shortageWait)
+	for _, a := range answers {
 		if a.Short != nil {
 			total = scheduler.AddShortage(total, *a.Short)
 		}
 	}
-	return total
+	return total, !slices.ContainsFunc(l.cfg.Cluster.Storing(), func(id peer.ID) bool { return answers[id] == nil })
 }

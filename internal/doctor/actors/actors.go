@@ -62,8 +62,8 @@ func (o Outage) Reason() string {
 	return fmt.Sprintf("its state is unavailable: %d of %d replicas respond", o.Replicas-len(o.Silent), o.Replicas)
 }
 
-// Unavailable returns the outages of all actors, sorted by name.
-func (m *Monitor) Unavailable(ctx context.Context) []Outage {
+// Unavailable returns the outages of all actors, sorted by name, and whether each has a verdict.
+func (m *Monitor) Unavailable(ctx context.Context) (outages []Outage, complete bool) {
 	return m.check(ctx, func(string) bool { return true })
 }
 
@@ -78,20 +78,21 @@ func (m *Monitor) Annotate(ctx context.Context, jobs []api.JobStatus) {
 	if len(byActor) == 0 {
 		return
 	}
-	for _, outage := range m.check(ctx, func(name string) bool { return byActor[name] != nil }) {
+	outages, _ := m.check(ctx, func(name string) bool { return byActor[name] != nil })
+	for _, outage := range outages {
 		byActor[outage.Name].Waiting = outage.Reason()
 	}
 }
 
-func (m *Monitor) check(ctx context.Context, wanted func(name string) bool) []Outage {
+func (m *Monitor) check(ctx context.Context, wanted func(name string) bool) (outages []Outage, complete bool) {
 	ctx, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
 	entries, err := m.Keys.List(ctx, protocol.SpaceValues, KeyPrefix)
 	if err != nil {
-		return nil // too many members are silent, which doctor and job ls report themselves
+		return nil, false
 	}
 	keys := slices.Sorted(maps.Keys(entries))
-	outages := make([]Outage, len(keys))
+	outages = make([]Outage, len(keys))
 	fanout.Each(maxParallel, keys, func(i int, key string) {
 		name := strings.TrimPrefix(key, KeyPrefix)
 		if entries[key].Deleted || !wanted(name) {
@@ -102,5 +103,5 @@ func (m *Monitor) check(ctx context.Context, wanted func(name string) bool) []Ou
 			outages[i] = Outage{Name: name, Replicas: lack.Replicas, Silent: lack.Silent}
 		}
 	})
-	return slices.DeleteFunc(outages, func(o Outage) bool { return o.Replicas == 0 })
+	return slices.DeleteFunc(outages, func(o Outage) bool { return o.Replicas == 0 }), ctx.Err() == nil
 }

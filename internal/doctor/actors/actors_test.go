@@ -30,7 +30,7 @@ func TestOnlyActorsWithoutAMajorityAreReported(t *testing.T) {
 		"lost": &consensus.NoMajorityError{Replicas: 3, Silent: []peer.ID{"a", "b"}},
 	}
 	monitor := &Monitor{Keys: mesh, Registers: mesh}
-	if got := monitor.Unavailable(t.Context()); len(got) != 1 || got[0].Name != "lost" {
+	if got, complete := monitor.Unavailable(t.Context()); !complete || len(got) != 1 || got[0].Name != "lost" {
 		t.Errorf("the outages are %+v", got)
 	}
 	jobs := []api.JobStatus{{Name: "actor lost"}, {Name: "actor lost", State: protocol.StateFinal}, {Name: "actor healthy"}, {Name: "lost"}}

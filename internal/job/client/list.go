@@ -147,17 +147,20 @@ func (l *lister) listRegion(ctx context.Context, limit int) *jobSet {
 }
 
 // Stalled returns the jobs of this region in which nothing runs, and its services and schedules. It asks
-// only connected members.
-func (c *Client) Stalled(ctx context.Context) []protocol.JobState {
+// only connected members, and reports whether all that may coordinate a job have answered.
+func (c *Client) Stalled(ctx context.Context) (jobs []protocol.JobState, complete bool) {
 	ctx = network.WithNoDial(ctx, "listing stalled jobs")
 	set := &jobSet{states: map[protocol.CID]protocol.JobState{}}
-	for _, a := range cluster.AskAll(ctx, c.cluster, c.cluster.Alive(), protocol.JobsCall,
-		&protocol.JobList{Idle: true}, rpc.CallWait, func(*protocol.JobsAnswer) bool { return false }) {
+	asked := slices.DeleteFunc(slices.Clone(c.cluster.Alive()), func(id peer.ID) bool { return !c.cluster.HasRole(id, protocol.RoleStore) })
+	never := func(*protocol.JobsAnswer) bool { return false }
+	answers := cluster.AskAll(ctx, c.cluster, asked, protocol.JobsCall, &protocol.JobList{Idle: true}, rpc.CallWait, never)
+	for _, a := range answers {
 		for _, st := range a.Jobs {
 			set.add(st)
 		}
 	}
-	return slices.DeleteFunc(set.sorted(), func(st protocol.JobState) bool { return st.Waiting == "" && st.Lapses.IsZero() || st.State.Ended() })
+	jobs = slices.DeleteFunc(set.sorted(), func(st protocol.JobState) bool { return st.Waiting == "" && st.Lapses.IsZero() || st.State.Ended() })
+	return jobs, len(answers) == len(asked)
 }
 
 // serveList returns one page of this node's jobs, or for a node of another region those of the region.
@@ -181,7 +184,7 @@ func (l *lister) serveList(ctx context.Context, _ peer.ID, q *protocol.JobList) 
 		page, total = l.local.List(ctx, q.From, size)
 	}
 	page = fit(page[:min(size, len(page))])
-	return &protocol.JobsAnswer{Jobs: page, More: max(0, total-q.From-len(page))}, nil
+	return &protocol.JobsAnswer{Jobs: page, More: max(0, total-q.From-len(page))}, ctx.Err() // a timeout leaves the page empty
 }
 
 // fit returns as many of the jobs as fit in one response.
