@@ -18,7 +18,7 @@ const maxEpoch = 1 << 30
 // Verdict describes the tasks of a job that merges, as the author of a Final or Failed fact knew them. An end
 // without a verdict is never void. Releases before 0.4 write none.
 type Verdict struct {
-	// Failed holds the tasks of the data stage that have failed.
+	// Failed holds the tasks of the data stage that have not succeeded.
 	Failed TaskSet `cbor:"1,keyasint,omitempty"`
 	// Portable counts the results that portable nodes have produced.
 	Portable int `cbor:"2,keyasint,omitempty"`

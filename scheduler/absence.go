@@ -44,8 +44,15 @@ type absence struct {
 	metSince      time.Time // since when this portable node has seen a stationary one
 }
 
-// SetMissing sets all members of the job's region that are not live. The coordinator may keep the slice.
-func (s *Steward) SetMissing(nodes []Node) { s.absence.missing = nodes }
+// SetMissing sets all members of the job's region that are not live, but are expected back. The coordinator may
+// keep the slice.
+func (s *Steward) SetMissing(nodes []Node) {
+	s.absence.missing = nodes
+	s.cluster.gone = slices.DeleteFunc(s.cluster.gone, func(n Node) bool {
+		_, expected := member.Find(nodes, n.ID)
+		return !expected && !n.Guest
+	})
+}
 
 // SetAwake sets the time at which this node started or last woke.
 func (s *Steward) SetAwake(at time.Time) {

@@ -67,7 +67,7 @@ func (d *deps) hasUntrusted(m *protocol.Manifest, b ledger.Batch) bool {
 // withoutUntrusted returns the stored records of a job that may count. If the job is open, it deletes the
 // receipts for what compromised members have computed.
 func (d *deps) withoutUntrusted(ctx context.Context, id protocol.CID, m *protocol.Manifest, stored ledger.Batch) (ledger.Batch, error) {
-	if slices.ContainsFunc(stored.Facts, endsJob) || !d.hasUntrusted(m, stored) {
+	if !d.hasUntrusted(m, stored) || hasEnded(id, m, stored) {
 		return stored, nil
 	}
 	d.Logger.Warn("discarding the results of a compromised member; their tasks run again", "job", id)
@@ -78,12 +78,13 @@ func (d *deps) withoutUntrusted(ctx context.Context, id protocol.CID, m *protoco
 	return d.Ledgers.Load(ctx, id)
 }
 
-func endsJob(f ledger.Fact) bool {
-	switch f.Body.Kind {
-	case protocol.Final, protocol.Failed, protocol.Cancelled, protocol.Removed:
-		return true
+// hasEnded reports whether a job's stored facts have an end that is not void.
+func hasEnded(id protocol.CID, m *protocol.Manifest, stored ledger.Batch) bool {
+	plan := scheduler.NewPlan(id, m)
+	for _, f := range stored.Facts {
+		plan.AddFact(f.Signed, f.Body)
 	}
-	return false
+	return plan.Ended() != nil
 }
 
 // reload rebuilds an open job from its trusted records on disk, because a plan cannot take back a receipt.
@@ -137,7 +138,7 @@ func (l *loop) failStranded(now time.Time, before map[protocol.CID]time.Time) ma
 				"which encrypts them to the present members"
 		}
 		if why != "" {
-			l.perform(now, []scheduler.Effect{scheduler.Conclude{Job: id, Text: why, Cause: protocol.CauseOther}})
+			l.perform(now, []scheduler.Effect{scheduler.Conclude{Job: id, Text: why, Cause: protocol.CauseOther, Firm: true}})
 		}
 	}
 	return orphans

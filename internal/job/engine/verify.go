@@ -28,7 +28,7 @@ var factRoles = map[protocol.FactKind]string{
 	protocol.FailedRun: protocol.RoleWork, protocol.Interrupted: protocol.RoleWork, protocol.Started: protocol.RoleStore,
 	protocol.Sampled: protocol.RoleStore, protocol.Lost: protocol.RoleStore, protocol.Cleared: protocol.RoleStore,
 	protocol.Committed: protocol.RoleStore, protocol.Final: protocol.RoleStore, protocol.Failed: protocol.RoleStore,
-	protocol.Pruned: protocol.RoleStore,
+	protocol.Pruned: protocol.RoleStore, protocol.Assigned: protocol.RoleStore, protocol.Reopened: protocol.RoleStore,
 }
 
 // checkRole fails unless id is a member with the role. A valid signature is not enough, because a
@@ -99,18 +99,20 @@ func (v verifier) checkSigners(b ledger.Batch) (unknown []peer.ID, err error) {
 		if f.Body.Kind == protocol.Final || f.Body.Kind == protocol.Failed {
 			cause = api.RefusedFinal
 		}
-		check(f.Body.By, roleFor(f.Body), cause)
+		check(f.Body.By, v.roleFor(f.Body), cause)
 	}
 	return unknown, err
 }
 
 // roleFor returns the role that the signer of a fact needs, or "" if that depends on the job.
-func roleFor(f *protocol.Fact) string {
+func (v verifier) roleFor(f *protocol.Fact) string {
 	switch {
 	case byUser(f):
 		return ""
 	case f.Run != nil && f.Run.Kind == protocol.FailUnknown: // a coordinator signs this failure
 		return protocol.RoleStore
+	case f.Kind == protocol.Reopened && !slices.Contains(v.Cluster.PastRoles(f.By), protocol.RoleStore): // a worker objects too
+		return protocol.RoleWork
 	}
 	return factRoles[f.Kind]
 }
@@ -123,7 +125,7 @@ func (v verifier) counts(signer peer.ID, role string, from peer.ID) bool {
 
 // factCounts is like counts for a fact. The manifest may be nil.
 func (v verifier) factCounts(m *protocol.Manifest, f *protocol.Fact, from peer.ID) bool {
-	role := roleFor(f)
+	role := v.roleFor(f)
 	bySubmitter := m != nil && f.By == m.Submitter
 	if byUser(f) && !bySubmitter && v.wasAdmin(f.By) { // allowsFact refuses the requests of all others
 		role = protocol.RoleAdmin

@@ -33,6 +33,7 @@ type scenario struct {
 	end                                   protocol.FactKind // zero while the job is open
 	released, expired, remote, noManifest bool
 	items                                 bool // the job has items, "content" and a "record"
+	merges                                bool // it is a job of commands
 	allParts                              bool // the second of the two parts is done too
 }
 
@@ -47,6 +48,10 @@ func (s scenario) setUp(t *testing.T) (p *Policy, job protocol.CID, names map[pr
 	m.Copies, m.Inputs = s.copies, []protocol.CID{block("input")}
 	if s.items {
 		m.Items, m.Content, m.Record = 5, []protocol.CID{block("content")}, block("record")
+	}
+	if s.merges {
+		m.Mode = protocol.Provenance
+		m.Stages[m.DataStage()].Steps[0] = protocol.Program{Kind: protocol.Exec, Errands: true}
 	}
 	if s.remote {
 		m.Region = "elsewhere"
@@ -77,7 +82,7 @@ func (s scenario) setUp(t *testing.T) (p *Policy, job protocol.CID, names map[pr
 		outcome = ledger.Outcome{Parts: []protocol.CID{block("part")}, Joins: []protocol.CID{block("join")}}
 		p.Engine = fakeEngine{summary: &ledger.Summary{End: s.end, Outcome: &outcome}}
 	} else if s.end == protocol.Failed {
-		p.Engine = fakeEngine{summary: &ledger.Summary{End: s.end}}
+		p.Engine = fakeEngine{summary: &ledger.Summary{End: s.end, State: protocol.JobState{Voidable: s.merges}}}
 	}
 	if s.released {
 		jobtest.Must(t, p.Ledgers.Release(job, outcome))
@@ -193,6 +198,10 @@ func TestKeep(t *testing.T) {
 		"items, failed": {scenario{copies: 3, end: protocol.Failed, released: true, items: true},
 			[]string{"join", "log", "part", "record", "shuffled"}, []string{"manifest"}},
 		"without a manifest": {scenario{copies: 3, noManifest: true}, []string{"join", "log", "part", "shuffled"}, []string{"manifest"}},
+		"commands keep the results of all runs": {scenario{copies: 3, end: protocol.Final, released: true, merges: true},
+			[]string{"join", "log", "part", "part"}, []string{"join", "manifest"}},
+		"commands that may reopen": {scenario{copies: 3, end: protocol.Failed, released: true, merges: true},
+			[]string{"join", "log", "part", "shuffled"}, []string{"manifest"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p, job, names := c.setUp(t)
@@ -247,5 +256,17 @@ func TestFailedScriptKeepsItsInputsForAWeek(t *testing.T) {
 	}
 	if s.End = protocol.Final; failedLongAgo(m, s, late) {
 		t.Error("a final job must verify the copies of its result first")
+	}
+}
+
+func TestJobWithFailedTasksKeepsItsInputsForAWeek(t *testing.T) {
+	ended := time.Now()
+	m := &protocol.Manifest{RunUntil: ended.Add(protocol.MaxLife), KeepUntil: ended.Add(protocol.MaxLife)}
+	s := &ledger.Summary{End: protocol.Final, State: protocol.JobState{Finished: ended, Voidable: true}}
+	if !awaitsReopening(m, s, ended.Add(protocol.KeepFor)) || awaitsReopening(m, s, ended.Add(protocol.KeepFor+time.Hour)) {
+		t.Error("the inputs must be kept for exactly KeepFor")
+	}
+	if s.State.Voidable = false; awaitsReopening(m, s, ended) {
+		t.Error("a job that has succeeded never reopens")
 	}
 }
