@@ -226,9 +226,9 @@ func (p *Policy) Keep(ctx context.Context, job protocol.CID, kept *storage.Kept)
 	retryable := m != nil && keepsFinished(m, summary)
 	awaitsRetry := retryable && len(outcome.Parts) == 0
 	keepsRuns := m != nil && m.Traits().Retention == protocol.KeepLatest
-	keepsRivals := m != nil && m.Merges() && summary != nil && summary.End == protocol.Final // users can fetch their files
-	keepsResults := outcome.Memoized || awaitsRetry || keepsRuns || keepsRivals
+	keepsResults := outcome.Memoized || awaitsRetry || keepsRuns
 	if released && !keepsResults {
+		kept.Roots = append(kept.Roots, rivalResults(m, records, outcome)...)
 		return err
 	}
 	firstStage := 0
@@ -242,6 +242,24 @@ func (p *Policy) Keep(ctx context.Context, job protocol.CID, kept *storage.Kept)
 		}
 	}
 	return err
+}
+
+// rivalResults returns the results of the runs that have lost against those in a job's outcome. Users can still
+// fetch their files.
+func rivalResults(m *protocol.Manifest, records ledger.Batch, outcome ledger.Outcome) (results []protocol.CID) {
+	if m == nil || !m.Merges() || len(outcome.Parts) == 0 {
+		return nil
+	}
+	counts := make(map[protocol.CID]bool, len(outcome.Parts))
+	for _, part := range outcome.Parts {
+		counts[part] = true
+	}
+	for _, r := range records.Receipts {
+		if r.Body.Task.Stage == m.DataStage() && !counts[r.Body.Result] {
+			results = append(results, r.Body.Result)
+		}
+	}
+	return results
 }
 
 // isFreed reports whether a job has failed for lack of space, and keeps no inputs or results.

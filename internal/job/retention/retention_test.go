@@ -33,7 +33,7 @@ type scenario struct {
 	end                                   protocol.FactKind // zero while the job is open
 	released, expired, remote, noManifest bool
 	items                                 bool // the job has items, "content" and a "record"
-	merges                                bool // it is a job of commands
+	merges                                bool // it is a job of commands, whose first part has a "rival"
 	allParts                              bool // the second of the two parts is done too
 }
 
@@ -51,7 +51,7 @@ func (s scenario) setUp(t *testing.T) (p *Policy, job protocol.CID, names map[pr
 	}
 	if s.merges {
 		m.Mode = protocol.Provenance
-		m.Stages[m.DataStage()].Steps[0] = protocol.Program{Kind: protocol.Exec, Errands: true}
+		m.Stages[m.DataStage()].Steps[0] = protocol.Program{Kind: protocol.Exec, Command: "true", Errands: true}
 	}
 	if s.remote {
 		m.Region = "elsewhere"
@@ -67,6 +67,9 @@ func (s scenario) setUp(t *testing.T) (p *Policy, job protocol.CID, names map[pr
 		{Job: job, Worker: node.ID, Result: block("shuffled"), Log: block("log")},
 		{Job: job, Worker: node.ID, Result: block("part"), Task: protocol.Key{Stage: data}},
 		{Job: job, Worker: node.ID, Result: block("join"), Task: protocol.Key{Stage: data + 1}},
+	}
+	if s.merges {
+		receipts = append(receipts, protocol.Receipt{Job: job, Worker: node.ID, Result: block("rival"), Task: protocol.Key{Stage: data}})
 	}
 	if s.allParts {
 		receipts = append(receipts, protocol.Receipt{Job: job, Worker: node.ID, Result: block("part"), Task: protocol.Key{Stage: data, Index: 1}})
@@ -91,7 +94,7 @@ func (s scenario) setUp(t *testing.T) (p *Policy, job protocol.CID, names map[pr
 		node.Clock.SetOffset(time.Until(m.KeepUntil) + time.Second)
 	}
 	names = map[protocol.CID]string{job: "manifest"}
-	for _, name := range []string{"input", "splits", "shuffled", "log", "part", "join", "content", "record"} {
+	for _, name := range []string{"input", "splits", "shuffled", "log", "part", "join", "content", "record", "rival"} {
 		names[block(name)] = name
 	}
 	return p, job, names
@@ -199,9 +202,9 @@ func TestKeep(t *testing.T) {
 			[]string{"join", "log", "part", "record", "shuffled"}, []string{"manifest"}},
 		"without a manifest": {scenario{copies: 3, noManifest: true}, []string{"join", "log", "part", "shuffled"}, []string{"manifest"}},
 		"commands keep the results of all runs": {scenario{copies: 3, end: protocol.Final, released: true, merges: true},
-			[]string{"join", "log", "part", "part"}, []string{"join", "manifest"}},
+			[]string{"log", "part", "rival"}, []string{"join", "manifest"}},
 		"commands that may reopen": {scenario{copies: 3, end: protocol.Failed, released: true, merges: true},
-			[]string{"join", "log", "part", "shuffled"}, []string{"manifest"}},
+			[]string{"join", "log", "part", "rival", "shuffled"}, []string{"manifest"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p, job, names := c.setUp(t)
