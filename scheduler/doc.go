@@ -13,10 +13,10 @@
 //
 // # What is known about a job
 //
-//   - [Ledger] is the set of signed receipts and facts (ledger.go, facts.go). [Courier] resends them until the
+//   - [Ledger] is the set of signed receipts and facts (ledger.go, facts.go, announce.go). [Courier] resends them until the
 //     coordinators have them, and [Reconciler] compares the ledgers of ended jobs.
 //   - [Plan] derives from a ledger which tasks are done, which are ready, and the job's root (plan.go, ready.go,
-//     result.go, final.go, loss.go, state.go). votes.go and verify.go decide between different results.
+//     result.go, final.go, loss.go, state.go). votes.go, verify.go and merge.go decide between different results.
 //   - [Lay] turns a description of a job into its stages, and [Release] decides when its inputs may be dropped.
 //     early.go covers a job that runs before its commit, copies.go the copies of results, and clock.go deadlines.
 //
@@ -25,7 +25,7 @@
 // [Steward] is a job's coordinator on one node. coordinator.go creates its parts and passes events to them, and
 // tick.go asks them in order:
 //
-//  1. The role: is this node in charge? (role.go)
+//  1. The role: is this node in charge, and may it speak for absent ones? (role.go, absence.go)
 //  2. The controller: has the job failed? (controller.go)
 //  3. The dependencies: may the job start? (dependencies.go)
 //  4. The controller again: what should run? It has its placer choose where. (placer.go)
@@ -48,6 +48,7 @@
 //     transfer.go and spill.go.
 //   - Failed runs: retry.go, attempts.go, space.go, disk_full.go and judge.go.
 //   - Backup runs of slow tasks, which a service does without: speculate.go and take_back.go.
+//   - The runs of two sides of a partition: rivals.go stops one, and reopen.go objects to a failure.
 //   - Explanations: waiting.go and history.go.
 //
 // # Packages below this one
