@@ -65,6 +65,8 @@ type RunShare struct {
 	Reused bool          `json:"reused"` // the result of an earlier job was reused
 	// CommandsFailed counts the run's failed commands in a job of "meshnode each".
 	CommandsFailed int `json:"commands_failed,omitempty"`
+	// Discarded means that the run does not count, because another run of its task was preferred.
+	Discarded bool `json:"discarded,omitempty"`
 }
 
 // StoryEvent is an event in a job's history. The kind determines which fields are set; see

@@ -22,6 +22,8 @@ type LogEntry struct {
 	Unavailable bool `json:"unavailable,omitempty"`
 	// Interrupted says why the run was stopped before its program had ended.
 	Interrupted string `json:"interrupted,omitempty"`
+	// Discarded means that the run does not count, because another run of its task was preferred.
+	Discarded bool `json:"discarded,omitempty"`
 	// Running means that the run has not ended. Log then has only its latest lines.
 	Running bool `json:"running,omitempty"`
 	// PeakMemory and CPUTime are what a script has used. The time leaves out processes that it did not wait for.
@@ -41,6 +43,8 @@ type LogPart struct {
 	// the reason.
 	Took   time.Duration `json:"took_ns"`
 	Failed string        `json:"failed"`
+	// Discarded is as in LogEntry. It is never set for a run that was followed live.
+	Discarded bool `json:"discarded,omitempty"`
 }
 
 type plainPart LogPart

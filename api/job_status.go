@@ -38,7 +38,7 @@ type JobStatus struct {
 	RunUntil   *time.Time      `json:"run_until"`  // the job's deadline; nil until it is known
 	Region     string          `json:"region"`     // region whose members coordinate the job
 	Shards     int             `json:"shards"`     // groups of tasks coordinated together; always 1
-	Ambiguous  bool            `json:"ambiguous"`  // a task had different results; the lowest root wins
+	Ambiguous  bool            `json:"ambiguous"`  // a task had different results, of which one counts
 	Distrusted []peer.ID       `json:"distrusted"` // outvoted workers, whose results this job ignores
 
 	// CopiesWanted is the replication factor that the submitter requested, or 0 until it is known.
@@ -102,6 +102,18 @@ type JobStatus struct {
 	// Sessions, and in an Explanation.
 	Ranks    protocol.Ranks `json:"ranks,omitzero"`
 	Attempts []Attempt      `json:"attempts,omitempty"`
+
+	// Silent lists some of the scripts whose nodes have sent no heartbeat lately. Running includes them.
+	Silent []JobRun `json:"silent,omitempty"`
+	// TakenOver reports that portable nodes run the job even while they reach no stationary one.
+	TakenOver bool `json:"taken_over,omitempty"`
+	// Rivals counts the ended runs that do not count, because another run of their task was preferred.
+	Rivals int `json:"rivals,omitempty"`
+	// Reopened says why a failure in the job was voided, if one was.
+	Reopened string `json:"reopened,omitempty"`
+	// ChangedOutcomes takes further queries, so a node leaves it empty and "meshnode job status" adds it; see
+	// node.Node.ChangedOutcomes.
+	ChangedOutcomes []ChangedOutcome `json:"changed_outcomes,omitempty"`
 }
 
 // Peer IDs need custom JSON encoding for two reasons. An empty ID can be encoded but not decoded.

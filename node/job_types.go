@@ -36,6 +36,10 @@ type (
 	JobStatus = api.JobStatus
 	// TaskDone is a finished task and its result. See [api.TaskDone].
 	TaskDone = api.TaskDone
+	// JobRun describes one run of a task. See [api.JobRun].
+	JobRun = api.JobRun
+	// ChangedOutcome links a job to an earlier one whose failure is void. See [api.ChangedOutcome].
+	ChangedOutcome = api.ChangedOutcome
 	// RemovedJob describes the removal of a job. See [api.RemovedJob].
 	RemovedJob = api.RemovedJob
 	// Counter is a number that the programs of a job have added to. See [api.Counter].

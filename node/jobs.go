@@ -133,6 +133,18 @@ func (n *Node) FollowLogs(ctx context.Context, job protocol.CID, each func(LogPa
 	return n.jobs.FollowLogs(ctx, job, each)
 }
 
+// Runs returns the runs of a job's tasks in task order, including those that have not ended or do not count.
+// It fails with ErrUnknownJob and ErrNotFound.
+func (n *Node) Runs(ctx context.Context, job protocol.CID) ([]JobRun, error) {
+	return n.jobs.ListRuns(ctx, job)
+}
+
+// ChangedOutcomes lists the earlier jobs whose void failures let a job start, and the retries and dependents that
+// its own void failures let start. It fails with ErrUnknownJob.
+func (n *Node) ChangedOutcomes(ctx context.Context, job protocol.CID) ([]ChangedOutcome, error) {
+	return n.jobs.ChangedOutcomes(ctx, job)
+}
+
 // Counters returns the sums of a job's counters over its finished tasks, sorted by group and name.
 // Each task counts once, however often it ran. Counters fails with ErrUnknownJob.
 func (n *Node) Counters(ctx context.Context, job protocol.CID) ([]Counter, error) {
@@ -161,6 +173,13 @@ func (n *Node) Cancel(ctx context.Context, job protocol.CID) error { return n.jo
 // Stop prevents a job from starting more tasks. The job ends when its running tasks do. Stop fails as
 // Cancel does.
 func (n *Node) Stop(ctx context.Context, job protocol.CID) error { return n.jobs.Stop(ctx, job) }
+
+// TakeOver lets this portable node, and those that it reaches, run a job until they next meet a stationary node.
+// The job may then run twice. TakeOver fails with ErrUnknownJob and ErrEnded, and with ErrInput if this node is
+// stationary, reaches a stationary one or stores no data.
+func (n *Node) TakeOver(ctx context.Context, job protocol.CID) error {
+	return n.engine.TakeOver(ctx, job)
+}
 
 // RemoveJob deletes an ended job, after which it is unknown. Its result, logs and inputs become
 // garbage on every node, unless a path, a pin or another job needs them. Jobs that already wait for it

@@ -88,7 +88,7 @@ func (c *Client) Explain(ctx context.Context, job protocol.CID, k *protocol.Key)
 	}
 	if k != nil {
 		out.Task = k.String()
-		out.Runs = runsOf(*k, runs)
+		out.Runs = runsOf(*k, runs, s.Mode)
 		out.Workers = []api.WorkerShare{}
 	}
 	c.addHistory(ctx, &out, s, k)
@@ -172,7 +172,8 @@ func shares(m *protocol.Manifest, runs []protocol.TaskRun) ([]api.StageShare, []
 				failed := r.Outcome().FailedItems
 				s.CommandsFailed, w.CommandsFailed = s.CommandsFailed+failed, w.CommandsFailed+failed
 			}
-			if !done[r.Task] && (r.Counts || !m.Policy.Verifies()) {
+			finishes := r.Counts || !m.Policy.Verifies() && !isDiscarded(r, m.Mode)
+			if finishes && !done[r.Task] {
 				done[r.Task], s.Done = true, s.Done+1
 			}
 		}
@@ -186,11 +187,14 @@ func shares(m *protocol.Manifest, runs []protocol.TaskRun) ([]api.StageShare, []
 }
 
 // runsOf returns the runs of one task.
-func runsOf(k protocol.Key, runs []protocol.TaskRun) []api.RunShare {
+func runsOf(k protocol.Key, runs []protocol.TaskRun, mode protocol.Mode) []api.RunShare {
 	out := []api.RunShare{}
 	for _, r := range runs {
 		if r.Task == k && validPeerID(r.Worker) {
-			out = append(out, api.RunShare{Peer: r.Worker, Took: r.Took, Failed: r.Failed, Reused: r.Outcome().Reused, CommandsFailed: r.Outcome().FailedItems})
+			out = append(out, api.RunShare{
+				Peer: r.Worker, Took: r.Took, Failed: r.Failed, Reused: r.Outcome().Reused, CommandsFailed: r.Outcome().FailedItems,
+				Discarded: isDiscarded(r, mode),
+			})
 		}
 	}
 	return out

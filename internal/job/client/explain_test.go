@@ -170,7 +170,7 @@ func TestShares(t *testing.T) {
 	if !slices.Equal(workers, want) {
 		t.Errorf("the workers are %+v, want %+v", workers, want)
 	}
-	if got := runsOf(protocol.Key{Index: 1}, runs); len(got) != 2 || got[0].Failed == "" || got[1].Failed != "" {
+	if got := runsOf(protocol.Key{Index: 1}, runs, protocol.Strict); len(got) != 2 || got[0].Failed == "" || got[1].Failed != "" {
 		t.Errorf("the runs are %+v", got)
 	}
 }

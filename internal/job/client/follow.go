@@ -167,15 +167,14 @@ func (f *follower) poll(ctx context.Context, all bool) []protocol.TaskRun {
 // confirm drops the failures among some runs that another coordinator contradicts, with a success or with a run
 // that is still going. A node that has just returned from a partition reports such failures for a moment.
 func (f *follower) confirm(ctx context.Context, runs []protocol.TaskRun) []protocol.TaskRun {
-	failed := func(r protocol.TaskRun) bool { return r.Failed != "" || r.Outcome().FailedItems > 0 }
 	coordinators := f.finder.coordinatorsOf(f.state)
-	if !f.merges || len(coordinators) < 2 || !slices.ContainsFunc(runs, failed) {
+	if !f.merges || len(coordinators) < 2 || !slices.ContainsFunc(runs, hasFailed) {
 		return runs
 	}
 
 	others := bytes.Repeat([]byte{0xff}, len(f.delivered))
 	for _, r := range runs {
-		if failed(r) && f.awaits(r) {
+		if hasFailed(r) && f.awaits(r) {
 			others[r.Task.Index/8] &^= 1 << (r.Task.Index % 8)
 		}
 	}
@@ -183,7 +182,7 @@ func (f *follower) confirm(ctx context.Context, runs []protocol.TaskRun) []proto
 	successes, live := map[protocol.Key]protocol.TaskRun{}, map[protocol.Key]bool{}
 	for _, a := range cluster.AskAll(ctx, f.cluster, coordinators, protocol.RunsCall, q, rpc.CallWait, func(*protocol.RunsAnswer) bool { return true }) {
 		for _, r := range a.Runs {
-			if !failed(r) {
+			if !hasFailed(r) {
 				successes[r.Task] = r
 			}
 		}
@@ -196,9 +195,9 @@ func (f *follower) confirm(ctx context.Context, runs []protocol.TaskRun) []proto
 	for _, r := range runs {
 		success, contradicted := successes[r.Task]
 		switch {
-		case failed(r) && contradicted:
+		case hasFailed(r) && contradicted:
 			out = append(out, success)
-		case !failed(r) || !live[r.Task]:
+		case !hasFailed(r) || !live[r.Task]:
 			out = append(out, r)
 		}
 	}

@@ -73,7 +73,11 @@ func (c *Client) longestRuns(ctx context.Context, nodes []peer.ID, s protocol.Jo
 		runs, _ := c.runsAt(ctx, id, protocol.JobRef{Job: s.Job}, detailWait(s))
 		lists[i] = distinctRuns(runs)
 	})
-	return slices.MaxFunc(append(lists, nil), func(a, b []protocol.TaskRun) int { return cmp.Compare(len(a), len(b)) })
+	longest := slices.MaxFunc(append(lists, nil), func(a, b []protocol.TaskRun) int { return cmp.Compare(len(a), len(b)) })
+	if s.Mode == protocol.Strict {
+		return longest
+	}
+	return withSuccesses(longest, lists)
 }
 
 // runsAt reads all pages of runs from one node. If it fails, it also returns what it has read.
@@ -117,7 +121,7 @@ func (c *Client) Logs(ctx context.Context, job protocol.CID, each func(api.LogEn
 		err := each(api.LogEntry{
 			Task: r.Task.String(), Stage: r.Stage, Worker: r.Worker, Took: r.Took, Failed: r.Failed, Interrupted: r.Interrupted,
 			Log: c.Log(ctx, r), CommandsFailed: r.Outcome().FailedItems, Unavailable: r.Unavailable,
-			PeakMemory: r.Outcome().PeakMemory, CPUTime: r.Outcome().CPUTime,
+			PeakMemory: r.Outcome().PeakMemory, CPUTime: r.Outcome().CPUTime, Discarded: isDiscarded(r, s.Mode),
 		})
 		if err != nil {
 			return err

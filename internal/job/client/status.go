@@ -195,6 +195,10 @@ func merge(a, b *protocol.JobState) *protocol.JobState {
 		out := *a
 		out.Silent, a = b.Silent, &out
 	}
+	if a.Rivals < b.Rivals {
+		out := *a
+		out.Rivals, a = b.Rivals, &out
+	}
 	if a.Waiting != "" || b.Waiting == "" || a.State.Ended() {
 		return a
 	}
@@ -251,6 +255,7 @@ func statusOf(s protocol.JobState) api.JobStatus {
 		Place: s.Place, Nodes: s.Nodes, RunTime: s.RunTime, PeakMemory: s.PeakMemory, CPUTime: s.CPUTime,
 		Cause: s.Cause, ExitStatus: s.ExitStatus, Ranks: s.Ranks,
 		Schedule: s.Schedule, Lapses: optional(s.Lapses), Outdated: s.Outdated,
+		Silent: silentRunsOf(s), TakenOver: s.TakenOver, Rivals: s.Rivals, Reopened: s.Reopened,
 		Service: serviceStatusOf(s.Service),
 		Started: optional(s.Started), Finished: optional(s.Finished), RunUntil: optional(s.RunUntil),
 	}
@@ -300,9 +305,12 @@ func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.Job
 }
 
 // progressed reports whether a waiter receives the change from one status to another. It gets every
-// status of an uncommitted job, so that it can warn if that lasts.
+// status of a job that is uncommitted or has silent runs, so that it can warn if that lasts.
 func progressed(a, b api.JobStatus) bool {
 	if a.Uncommitted || b.Uncommitted || replicasChanged(a.Service, b.Service) {
+		return true
+	}
+	if len(a.Silent)+len(b.Silent) > 0 {
 		return true
 	}
 	countsChanged := a.Done != b.Done || a.Running != b.Running || a.Queued != b.Queued

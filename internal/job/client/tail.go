@@ -217,6 +217,7 @@ func (t *tail) deliverStored(ctx context.Context) error {
 			continue
 		}
 		p := api.LogPart{Task: r.Task.String(), Stage: r.Stage, Worker: r.Worker, Text: t.Log(ctx, r), Ended: true, Took: r.Took, Failed: r.Failed}
+		p.Discarded = isDiscarded(r, t.m.Mode)
 		if err := t.each(p); err != nil {
 			return err
 		}

@@ -176,6 +176,16 @@ func (c *Client) Follow(ctx context.Context, job protocol.CID, stage string, eac
 	return route.Follow.Call(ctx, c, route.Stage{Job: job, Name: stage}, each)
 }
 
+// Runs returns the runs of a job's tasks, ended or not, in task order.
+func (c *Client) Runs(ctx context.Context, job protocol.CID) ([]api.JobRun, error) {
+	runs := []api.JobRun{}
+	_, err := route.Runs.Call(ctx, c, job, func(run api.JobRun) error {
+		runs = append(runs, run)
+		return nil
+	})
+	return runs, err
+}
+
 // Counters returns the job's current counters, sorted by group and name.
 func (c *Client) Counters(ctx context.Context, job protocol.CID) ([]api.Counter, error) {
 	return route.Counters.Call(ctx, c, job)

@@ -48,6 +48,14 @@ func handleJobs(mux *http.ServeMux, n *node.Node) {
 		return n.Follow(ctx, q.Job, q.Name, each)
 	})
 	route.Record.Handle(mux, func(ctx context.Context, job protocol.CID, w io.Writer) error { return record(ctx, n, job, w) })
+	route.Runs.Handle(mux, func(ctx context.Context, job protocol.CID, each func(api.JobRun) error) (route.None, error) {
+		all, err := n.Runs(ctx, job)
+		for i := 0; i < len(all) && err == nil; i++ {
+			err = each(all[i])
+		}
+		return route.None{}, err
+	})
+	route.ChangedOutcomes.Handle(mux, n.ChangedOutcomes)
 	route.Counters.Handle(mux, n.Counters)
 	route.Failures.Handle(mux, n.Failures)
 	route.JobUsage.Handle(mux, func(ctx context.Context, job protocol.CID) (api.JobUsage, error) { return n.JobUsage(ctx, job), nil })
@@ -64,6 +72,7 @@ func handleJobs(mux *http.ServeMux, n *node.Node) {
 	route.Detach.Handle(mux, n.Detach)
 	route.Cancel.Handle(mux, n.Cancel)
 	route.Stop.Handle(mux, n.Stop)
+	route.TakeOver.Handle(mux, n.TakeOver)
 	route.RemoveJob.Handle(mux, n.RemoveJob)
 	handleBatch(mux, n.Batch())
 }

@@ -67,7 +67,11 @@ func (n *Node) handleJobs(mux *http.ServeMux) {
 		}
 		return parts
 	})
-	for method, r := range map[string]route.Action[protocol.CID]{"Cancel": route.Cancel, "Stop": route.Stop, "Detach": route.Detach} {
+	describe(n, mux, route.ChangedOutcomes, "ChangedOutcomes", func(api.JobStatus) []api.ChangedOutcome { return n.Changed })
+	actions := map[string]route.Action[protocol.CID]{
+		"Cancel": route.Cancel, "Stop": route.Stop, "Detach": route.Detach, "TakeOver": route.TakeOver,
+	}
+	for method, r := range actions {
 		describe(n, mux, route.Call[protocol.CID, route.None](r), method, func(api.JobStatus) route.None { return route.None{} })
 	}
 	route.Wait.Handle(mux, func(ctx context.Context, job protocol.CID, report func(api.JobStatus)) (api.JobStatus, error) {
@@ -80,6 +84,14 @@ func (n *Node) handleJobs(mux *http.ServeMux) {
 	route.Logs.Handle(mux, func(ctx context.Context, job protocol.CID, each func(api.LogEntry) error) (route.None, error) {
 		_, err := replay(ctx, n, "Logs", job, n.Entries, each)
 		return route.None{}, err
+	})
+	route.Runs.Handle(mux, func(ctx context.Context, job protocol.CID, each func(api.JobRun) error) (route.None, error) {
+		_, err := replay(ctx, n, "Runs", job, n.Runs, each)
+		return route.None{}, err
+	})
+	route.CommandTask.Handle(mux, func(ctx context.Context, q route.Task) (api.CommandTask, error) {
+		_, err := n.job(ctx, "CommandTask", q.Job)
+		return api.CommandTask{Task: "0/" + strings.TrimPrefix(q.Name, "0/")}, err
 	})
 	route.Follow.Handle(mux, func(ctx context.Context, q route.Stage, each func(api.TaskDone) error) (api.JobStatus, error) {
 		return replay(ctx, n, "Follow", q.Job, n.Dones, each)
@@ -108,7 +120,7 @@ func (n *Node) handleJobs(mux *http.ServeMux) {
 func (n *Node) followLogs(ctx context.Context, job protocol.CID, each func(api.LogPart) error) (api.JobStatus, error) {
 	var parts []api.LogPart
 	for _, e := range n.Entries {
-		text := api.LogPart{Task: e.Task, Stage: e.Stage, Worker: e.Worker, Text: strings.TrimSuffix(e.Log, "\n") + "\n"}
+		text := api.LogPart{Task: e.Task, Stage: e.Stage, Worker: e.Worker, Text: strings.TrimSuffix(e.Log, "\n") + "\n", Discarded: e.Discarded}
 		end := text
 		end.Text, end.Ended, end.Took, end.Failed = "", true, e.Took, e.Failed
 		parts = append(parts, text, end)

@@ -35,6 +35,8 @@ type Node struct {
 	PartFiles [][]byte
 	Partial   bool // the result is provisional
 	Entries   []api.LogEntry
+	Runs      []api.JobRun
+	Changed   []api.ChangedOutcome
 	Counted   []api.Counter
 	Dones     []api.TaskDone             // tasks that Follow reports
 	Stories   map[string]api.Explanation // by STAGE/INDEX, or "" for the whole job
@@ -68,6 +70,14 @@ func New(id peer.ID) *Node {
 
 // Job returns the ID of the only job that a Node knows.
 func Job() protocol.CID { return protocol.NewCID(protocol.CodecDagCBOR, []byte("job")) }
+
+// Store makes the node serve a file, and returns its CID.
+func (n *Node) Store(data []byte) protocol.CID {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.files[rawCID(data)] = data
+	return rawCID(data)
+}
 
 // Specs returns the submitted jobs.
 func (n *Node) Specs() []api.JobSpec { return recorded(n, &n.specs) }

@@ -46,6 +46,10 @@ var (
 	Follow = feed[Stage, api.TaskDone, api.JobStatus]("GET /v1/jobs/{cid}/done")
 	// Record returns the file that the specification named as `record`.
 	Record = raw[protocol.CID]("GET /v1/jobs/{cid}/record")
+	// Runs reports each [run of a task](json.md#run), ended or not, in task order.
+	Runs = feed[protocol.CID, api.JobRun, None]("GET /v1/jobs/{cid}/runs")
+	// ChangedOutcomes returns the job's [`changed_outcomes`](json.md#job), which its status leaves out.
+	ChangedOutcomes = call[protocol.CID, []api.ChangedOutcome]("GET /v1/jobs/{cid}/changed-outcomes")
 	// Counters returns the job's counters.
 	Counters = call[protocol.CID, []api.Counter]("GET /v1/jobs/{cid}/counters")
 	// Failures returns the job's first [failed commands](json.md#activity).
@@ -91,6 +95,9 @@ var (
 	CancelTask = action[Task]("POST /v1/jobs/{cid}/task/cancel")
 	// Stop returns once no further task will start. The job ends when its running tasks do.
 	Stop = action[protocol.CID]("POST /v1/jobs/{cid}/stop")
+	// TakeOver lets a portable node run the job although it reaches no stationary one. It fails with
+	// `job_ended` or `bad_input`.
+	TakeOver = action[protocol.CID]("POST /v1/jobs/{cid}/takeover")
 	// RemoveJob deletes a job that has ended, and returns `{"job", "name", "unconfirmed"}` as in
 	// `job rm`. It fails with `not_finished` or `not_submitter`.
 	RemoveJob = call[protocol.CID, api.RemovedJob]("POST /v1/jobs/{cid}/remove")
