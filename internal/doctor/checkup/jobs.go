@@ -14,6 +14,8 @@ type Waiting struct {
 	Job  protocol.CID
 	Name string
 	Why  string
+	// Remedy is what a user can do about it, if the job's coordinator has said so.
+	Remedy string
 }
 
 // maxWaiting limits the jobs that are listed individually.
@@ -42,7 +44,7 @@ func jobs(waiting []Waiting) (out []Finding) {
 			return append(out, problem("jobs", Warn, fmt.Sprintf("and %s", count(len(waiting)-i, "more job")), "list them with: meshnode job ls"))
 		}
 		out = append(out, problem("jobs", Warn, fmt.Sprintf("job %s %s is waiting: %s", w.Name, w.Job, w.Why),
-			"see the details with: meshnode job explain "+w.Job.String()))
+			cmp.Or(w.Remedy, "see the details with: meshnode job explain "+w.Job.String())))
 	}
 	if len(out) == 0 {
 		out = append(out, ok("jobs", "no job is waiting"))

@@ -16,7 +16,8 @@ const lapseNotice = 30 * 24 * time.Hour
 func (f *Facts) AddJobs(states []protocol.JobState) {
 	for _, s := range states {
 		if s.Waiting != "" && !overview.WaitsAsPlanned(s.Cause, s.Waiting) {
-			f.Waiting = append(f.Waiting, Waiting{Job: s.Job, Name: s.Name, Why: s.Waiting})
+			why, remedy := overview.SplitWaiting(s.Cause, overview.WithShortCommands(overview.WithTimesIn(s.Waiting, time.Local)))
+			f.Waiting = append(f.Waiting, Waiting{Job: s.Job, Name: s.Name, Why: why, Remedy: remedy})
 		}
 		if !s.Lapses.IsZero() {
 			f.Lasting = append(f.Lasting, s)

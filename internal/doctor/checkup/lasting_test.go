@@ -31,3 +31,12 @@ func TestServicesAndSchedulesWarnAMonthAhead(t *testing.T) {
 		}
 	}
 }
+
+func TestJobThatWaitsForAbsentNodesHasItsOwnHint(t *testing.T) {
+	var f Facts
+	f.AddJobs([]protocol.JobState{{Name: "fit", Cause: protocol.CauseAway, Waiting: "it is alone; use meshnode job takeover fit"}})
+	findings := jobs(f.Waiting)
+	if len(findings) != 1 || !strings.HasSuffix(findings[0].Text, "it is alone") || findings[0].Hint != "use meshnode job takeover fit" {
+		t.Errorf("got %+v", findings)
+	}
+}

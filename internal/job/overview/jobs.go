@@ -33,4 +33,6 @@ var (
 func WithJobNames(text string) string { return namedJob.ReplaceAllString(text, "$1") }
 
 // WithoutJobIDs is like WithJobNames, and abbreviates the remaining IDs.
-func WithoutJobIDs(text string) string { return jobID.ReplaceAllString(WithJobNames(text), "...$1") }
+func WithoutJobIDs(text string) string {
+	return jobID.ReplaceAllString(WithShortCommands(WithJobNames(text)), "...$1")
+}

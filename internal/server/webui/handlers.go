@@ -151,7 +151,7 @@ func (s *server) logs(r *http.Request, id protocol.CID) (any, error) {
 	v, size := logsView{Logs: []api.LogEntry{}}, 0
 	failed := r.URL.Query().Get("failed") != ""
 	err := s.node.Logs(r.Context(), id, func(e api.LogEntry) error {
-		wanted := !failed || e.CommandsFailed != 0
+		wanted := !failed || e.CommandsFailed != 0 && !e.Discarded
 		shown := e.Failed != "" || wanted && e.Log != ""
 		if !shown {
 			return nil

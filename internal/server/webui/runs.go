@@ -120,7 +120,7 @@ func (r *runs) event(started map[assignment]int64, v api.StoryEvent, task string
 		r.addBroken(started, who, at, howFailed)
 	case protocol.EventLost:
 		r.addBroken(started, who, at, howLost)
-	case protocol.EventReleased:
+	case protocol.EventReleased, protocol.EventSuperseded:
 		r.addBroken(started, who, at, howRedundant)
 	case protocol.EventStolen: // usually from a queue
 		if len(v.Peers) > 0 {

@@ -81,15 +81,14 @@ func File(ctx context.Context, c *localapi.Client, text string) (protocol.CID, e
 func Member(text string, all []api.Admission, known render.Names) (peer.ID, error) {
 	var found []peer.ID
 	for _, m := range all {
-		id := m.ID.String()
-		if id == text {
+		if m.ID.String() == text {
 			return m.ID, nil
 		}
 		name := known[m.ID]
 		if m.Removed != nil {
 			name = "" // another member may use the name now
 		}
-		if name == text || len(text) >= len(render.ShortID(m.ID)) && strings.HasSuffix(id, text) {
+		if render.MeansNode(text, m.ID, name) {
 			found = append(found, m.ID)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -36,11 +37,19 @@ func (r *runner) watch(ctx context.Context, job protocol.CID) (stop func()) {
 			if err != nil || time.Since(began) < pendingPoll {
 				continue
 			}
-			stuck := st.Running+st.Queued == 0 && advice.IsStuck(st)
+			stuck := st.Running+st.Queued == 0 && advice.IsStuck(st) || st.Cause == protocol.CauseAway
 			if stuck && st.Waiting != noted {
 				noted = st.Waiting
-				fmt.Fprintln(r.errout, "meshnode: the commands are pending: "+render.Printable(r.names.Replace(noted)))
+				r.notePending(st)
 			}
 		}
 	})
+}
+
+func (r *runner) notePending(st api.JobStatus) {
+	reason, remedy := render.Waiting(st, r.names)
+	fmt.Fprintln(r.errout, "meshnode: the commands are pending: "+render.Printable(reason))
+	if remedy != "" {
+		fmt.Fprintln(r.errout, "meshnode: "+render.Printable(remedy))
+	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
@@ -75,20 +76,39 @@ func withNames(ctx context.Context, c *localapi.Client, err error) error {
 // waitingPoll is how often NoteWaiting asks why a job is not running.
 const waitingPoll = 2 * time.Second
 
-// NoteWaiting says why a job of scripts is waiting, until ctx is done. A reason must last for two polls,
-// because a script seems to be queued until its node's first heartbeat.
+// NoteWaiting says why a job of scripts is waiting, and which of its nodes are silent, until ctx is done. A reason
+// must last for two polls, because a script seems to be queued until its node's first heartbeat.
 func NoteWaiting(ctx context.Context, c *localapi.Client, job protocol.CID, note Note) {
+	silences := progress.Silences{Runs: func() ([]api.JobRun, error) { return c.Runs(ctx, job) }}
 	var seen, noted string
 	for lifetime.Sleep(ctx, waitingPoll) {
 		st, err := c.JobStatus(ctx, job)
 		if err != nil {
 			continue
 		}
+
+		if len(st.Silent) > 0 {
+			silences.Names = render.FetchNames(ctx, c)
+		}
+		for _, line := range silences.Observe(time.Now(), st) {
+			note(line)
+		}
+
 		if st.Waiting != "" && st.Waiting == seen && seen != noted {
 			noted = seen
-			note("the job is pending: " + render.FetchNames(ctx, c).Replace(noted))
+			notePending(st, render.FetchNames(ctx, c), note)
 		}
 		seen = st.Waiting
+	}
+}
+
+func notePending(st api.JobStatus, names render.Names, note Note) {
+	reason, remedy := render.Waiting(st, names)
+	if reason != "" {
+		note("the job is pending: " + reason)
+	}
+	if remedy != "" {
+		note(remedy)
 	}
 }
 

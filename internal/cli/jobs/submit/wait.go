@@ -29,6 +29,7 @@ func Wait(ctx context.Context, c *localapi.Client, job protocol.CID, stderr *os.
 func wait(ctx context.Context, c *localapi.Client, job protocol.CID, provisional bool, safety *Safety, stderr *os.File) (api.JobStatus, error) {
 	show := progress.New(stderr, "job")
 	show.Names = render.FetchNames(ctx, c)
+	silences := progress.Silences{Names: show.Names, Runs: func() ([]api.JobRun, error) { return c.Runs(ctx, job) }}
 	began := time.Now()
 	waiting, enough := context.WithCancel(ctx)
 	defer enough()
@@ -36,6 +37,9 @@ func wait(ctx context.Context, c *localapi.Client, job protocol.CID, provisional
 	st, err := c.Wait(waiting, job, func(st api.JobStatus) {
 		if safety != nil {
 			show.Note(safety.Observe(st))
+		}
+		for _, line := range silences.Observe(time.Now(), st) {
+			show.Note("meshnode: " + render.Printable(line))
 		}
 		if provisional && st.State == protocol.StateProvisional && withResult == nil {
 			withResult = &st

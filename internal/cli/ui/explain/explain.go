@@ -8,9 +8,11 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/job/overview"
 )
 
 // writer formats an explanation as text.
@@ -46,6 +48,7 @@ func (t *writer) table(rows [][]string) {
 // now writes the current state and its reason.
 func (t *writer) now() {
 	state, text := t.e.Now.State, t.names.Replace(strings.TrimSpace(t.e.Now.Text))
+	text = overview.WithShortCommands(overview.WithTimesIn(text, time.Local))
 	place := regexp.MustCompile(`^(on|to|by) `).MatchString(text)
 	switch {
 	case state == "" && text == "":
@@ -59,7 +62,7 @@ func (t *writer) now() {
 		state += "; " + render.Count(n, render.FailureUnit(t.e.Job)) + " failed"
 	}
 	for _, r := range t.e.Runs {
-		if r.CommandsFailed > 0 {
+		if r.CommandsFailed > 0 && !r.Discarded {
 			state += "; the command failed on " + t.names.Of(r.Peer)
 		}
 	}

@@ -53,6 +53,9 @@ func (t *writer) job() {
 	}
 	if text := render.Verification(j.Policy); text != "" {
 		t.paragraph("verification: %s", text)
+	} else if j.Rivals > 0 {
+		t.paragraph("%s not count, because another run of the same task was preferred; see: %s job runs %s",
+			render.CountAs(j.Rivals, "run does", "runs do"), t.self, j.Job)
 	} else if n := repeats(t.e.Stages); n > 0 {
 		t.paragraph("%s repeated a task whose result was lost with a node, or that was slow", render.Count(n, "run"))
 	}
@@ -154,7 +157,9 @@ type anomaly struct {
 // anomalyKinds lists the unusual events, most significant first.
 func anomalyKinds() []anomaly {
 	return []anomaly{
+		{protocol.EventReopened, ""},
 		{protocol.EventFailed, "failed"},
+		{protocol.EventSuperseded, "running on two nodes, and stopped on one"},
 		{protocol.EventResult, "recomputed because no node held the result"},
 		{protocol.EventLost, "lost with a node and offered again"},
 		{protocol.EventSpeculate, "slow, and offered to a second node"},

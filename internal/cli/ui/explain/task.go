@@ -33,6 +33,9 @@ func (t *writer) task() {
 	}
 	t.ledger()
 	for _, r := range t.e.Runs {
+		if r.Discarded {
+			t.line("a run on %s does not count, because another run was preferred", t.names.Of(r.Peer))
+		}
 		if r.Reused {
 			t.line("nothing ran on %s: it reused the result of an earlier job", t.names.Of(r.Peer))
 		}
@@ -116,6 +119,10 @@ func (t *writer) describe(e api.StoryEvent) string {
 		return "failed on " + who + because(why)
 	case protocol.EventResult:
 		return "no node holds its result, so it runs again" + because(why)
+	case protocol.EventReopened:
+		return who + " voided a failure" + because(why)
+	case protocol.EventSuperseded:
+		return "stopped on " + who + ", because the run on " + t.names.List(e.Peers) + " goes on"
 	case protocol.EventSteward:
 		return "coordinator " + who + " " + why
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // Display shows progress on standard error: a live bar on a terminal, and occasional lines
@@ -25,6 +26,7 @@ type Display struct {
 	screen screen
 	meter  meter
 	now    func() time.Time
+	away   string       // the last reason that noteAway printed
 	Names  render.Names // used to replace peer IDs in a job's messages
 }
 
@@ -59,9 +61,26 @@ func (d *Display) Bytes(done, total int64) {
 func (d *Display) Job(st api.JobStatus) {
 	now := d.now()
 	d.meter.add(sample{now, st.BytesDone, st.Done})
-	st.Waiting = d.Names.Replace(st.Waiting)
+	reason, remedy := render.Waiting(st, d.Names)
+	st.Waiting = reason
+	if st.Cause == protocol.CauseAway { // a bar would cut it off
+		d.noteAway(reason, remedy)
+		st.Waiting = "nodes are out of reach"
+	}
 	text := jobText(st, d.meter.rate(), d.meter.eta(st.Total))
 	d.screen.draw(now, text, string(st.State)+st.Waiting, int64(st.Done), int64(st.Total))
+}
+
+// noteAway says why a job waits for nodes that are out of reach, unless it has just said so.
+func (d *Display) noteAway(reason, remedy string) {
+	if reason == d.away {
+		return
+	}
+	d.away = reason
+	d.Note("meshnode: the job is pending: " + render.Printable(reason))
+	if remedy != "" {
+		d.Note("meshnode: " + render.Printable(remedy))
+	}
 }
 
 // Steps shows text and the estimated time to finish total steps.

@@ -25,10 +25,7 @@ func (p commands) description(names Names) Description {
 	if st.Root.Defined() {
 		d.Result.Add("output", "the result contains command reports; meshnode job result prints their output")
 	}
-	if st.Ambiguous { // reports include timings, so two runs always differ
-		d.Repeated = Facts{{"repeated", "a command ran more than once; the output of one run counts"}}
-	}
-	if st.Parts == 1 && st.Running > 0 {
+	if st.Parts == 1 && st.Running > 0 && len(st.Silent) == 0 {
 		d.SoleTask = "0/0"
 	}
 	return d

@@ -2,6 +2,7 @@ package render
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
@@ -19,7 +20,7 @@ func (p dataflow) summary() Summary {
 		State:      p.state(),
 		ShortState: p.shortState(),
 		Troubled:   st.State == protocol.StateFailed || overview.HasFailures(st),
-		HeldUp:     st.Running == 0,
+		HeldUp:     st.Running == 0 || st.Cause == protocol.CauseAway,
 	}
 	if st.Items > 0 {
 		s.count(st.ItemsDone, st.Items, "item")
@@ -37,10 +38,17 @@ func (s *Summary) count(done, total int, unit string) {
 
 func (p dataflow) state() string {
 	st := p.st
+	var notes []string
 	if st.CommandsFailed > 0 {
-		return fmt.Sprintf("%s (%s failed)", st.State, Count(st.CommandsFailed, FailureUnit(st)))
+		notes = append(notes, Count(st.CommandsFailed, FailureUnit(st))+" failed")
 	}
-	return string(st.State)
+	if nodes := len(SilentByNode(st)); nodes > 0 {
+		notes = append(notes, Count(nodes, "node")+" silent")
+	}
+	if len(notes) == 0 {
+		return string(st.State)
+	}
+	return fmt.Sprintf("%s (%s)", st.State, strings.Join(notes, ", "))
 }
 
 func (p dataflow) shortState() string {
@@ -61,23 +69,22 @@ func phase(st api.JobStatus) string {
 		return "scheduled"
 	case st.Running == 0 && st.Waiting != "":
 		return "waiting"
+	case st.Cause == protocol.CauseSilent:
+		return "silent"
 	}
 	return string(st.State)
 }
 
 func (p dataflow) description(names Names) Description {
 	st := p.st
-	d := Description{
+	return Description{
 		Progress: Facts{p.workRow(), inputRow(st)},
 		Result:   Facts{{"result", OrDash(st.Root.String())}},
 		Order:    fmt.Sprintf("strategy %s, queue %s", st.Policy.Strategy, st.Policy.Queue),
 		Retries:  fmt.Sprintf("fails after %d node failures of one task", st.Policy.Retries),
+		Repeated: repeatedFacts(st, names),
 		Trouble:  names.Replace(st.Error),
 	}
-	if st.Ambiguous {
-		d.Repeated = Facts{{"ambiguous", "runs of a task gave different results; the lowest CID counts"}}
-	}
-	return d
 }
 
 func (p dataflow) workRow() []string {

@@ -18,6 +18,11 @@ func ShortID(id peer.ID) string {
 	return s[max(0, len(s)-last):]
 }
 
+// MeansNode reports whether text is a node's name, its ID, or an end of its ID that identifies it.
+func MeansNode(text string, id peer.ID, name string) bool {
+	return name == text || len(text) >= len(ShortID(id)) && strings.HasSuffix(id.String(), text)
+}
+
 // Names maps peer IDs to node names.
 type Names map[peer.ID]string
 
@@ -33,13 +38,15 @@ func (n Names) Of(id peer.ID) string {
 }
 
 // Replace replaces the peer IDs in text with names.
-func (n Names) Replace(text string) string {
+func (n Names) Replace(text string) string { return replaceIDs(text, n.Of) }
+
+func replaceIDs(text string, name func(peer.ID) string) string {
 	return fullID.ReplaceAllStringFunc(text, func(s string) string {
 		id, err := peer.Decode(s)
 		if err != nil {
 			return s
 		}
-		return n.Of(id)
+		return name(id)
 	})
 }
 

@@ -61,7 +61,7 @@ type Description struct {
 	Progress Facts // the job's work and its input
 	Result   Facts
 	Runs     Facts // of a job that repeats
-	Repeated Facts // what it means that a task had different results
+	Repeated Facts // what became of the tasks that ran more than once
 
 	Order   string // how the job's tasks are ordered among others
 	Retries string // when lost nodes fail the job

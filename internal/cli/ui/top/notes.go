@@ -30,14 +30,21 @@ func (d describer) waitNotes(j api.JobStatus, s render.Summary) (notes []note) {
 	if j.State.Ended() {
 		return nil
 	}
-	reason := d.names.Replace(overview.WithoutJobIDs(j.Waiting))
+	reason, remedy := render.Waiting(j, d.names)
+	reason = overview.WithoutJobIDs(reason)
 	switch {
-	case j.Waiting == "" || !s.HeldUp || j.Cause == protocol.CauseStartTime:
+	case reason == "" || !s.HeldUp || j.Cause == protocol.CauseStartTime:
 	case j.Place > 1: // it waits for the first in the queue, which has the reason
 	case overview.WaitsAsPlanned(j.Cause, j.Waiting):
 		notes = append(notes, note{text: strings.TrimPrefix(reason, "it ")})
 	default:
 		notes = append(notes, note{text: "waiting: " + reason})
+	}
+	if remedy != "" {
+		notes = append(notes, note{text: remedy})
+	}
+	for _, text := range render.Silences(j, d.names) {
+		notes = append(notes, note{text: text})
 	}
 	if s.NextStart != "" {
 		notes = append(notes, note{text: s.NextStart})

@@ -157,3 +157,20 @@ func TestPrintCutsNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestAbsentNodesHaveTheirOwnNotes(t *testing.T) {
+	j := api.JobStatus{
+		State: protocol.StateRunning, Running: 1, Silent: []api.JobRun{{Worker: "a", State: api.RunSilent}},
+		Cause: protocol.CauseAway, Waiting: "it is alone; use meshnode job takeover fit",
+	}
+	notes := describer{names: render.Names{"a": "server"}}.waitNotes(j, render.Summarize(j))
+	want := []string{"waiting: it is alone", "use meshnode job takeover fit", "node server has been silent"}
+	if len(notes) != len(want) {
+		t.Fatalf("got %v, want %q", notes, want)
+	}
+	for i, n := range notes {
+		if !strings.HasPrefix(n.text, want[i]) {
+			t.Errorf("got %q, want %q", n.text, want[i])
+		}
+	}
+}

@@ -46,4 +46,7 @@ export function clock(text) {
   return (d.toDateString() === new Date().toDateString() ? '' : date.format(d) + ' ') + timeOfDay.format(d);
 }
 
+// withClockTimes converts the times in a node's message to the browser's time zone.
+export const withClockTimes = (text) => text.replace(/\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ/g, (time) => clock(time));
+
 export const shortID = (id) => id.slice(-8);

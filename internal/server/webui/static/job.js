@@ -2,7 +2,7 @@
 
 import { h, name } from './dom.js';
 import { failureBox } from './failures.js';
-import { bytes, clock, count, nanos, number, percent, shortID, span } from './format.js';
+import { bytes, clock, count, nanos, number, percent, shortID, span, withClockTimes } from './format.js';
 import { graph } from './graph.js';
 import { logsView } from './logs.js';
 import { pill, progress } from './mesh.js';
@@ -10,7 +10,7 @@ import { portsView } from './ports.js';
 import { ranksView } from './ranks.js';
 import { isRepeating, scheduleLead } from './schedule.js';
 import { serviceDetails } from './service.js';
-import { plannedWait, unassignedTasks, waitsAsPlanned } from './states.js';
+import { plannedWait, unassignedTasks, waitsAsPlanned, waitsForAbsentNodes } from './states.js';
 import { usageView } from './usage.js';
 
 const maxSlow = 8; // tasks that are listed as the slowest
@@ -68,7 +68,8 @@ function trouble(v, names) {
   const j = v.job;
   if (j.cause === 'replaced') return null;
   if (j.error) return h('pre', { class: 'box bad', tabindex: '0' }, names.in(j.error));
-  if (j.waiting && !waitsAsPlanned(j) && (!j.running || j.service)) return h('p', { class: 'box warn' }, 'Waiting: ', name(names.in(j.waiting)));
+  const heldUp = !j.running || j.service || waitsForAbsentNodes(j);
+  if (j.waiting && !waitsAsPlanned(j) && heldUp) return h('p', { class: 'box warn' }, 'Waiting: ', name(withClockTimes(names.in(j.waiting))));
   if (v.now.state === 'provisional') return h('p', { class: 'box' }, name(names.in(v.now.text)));
   return null;
 }

@@ -24,7 +24,7 @@ export function logsView(logs, names, act, ended) {
 function entry(e, i, names, act) {
   return h('details', { key: 'log' + i, open: e.open, ontoggle: (event) => act.unfold(e, event.target.open) },
     h('summary', null, `${e.task} (`, name(e.stage), ') on ', name(names.short(e.worker)), ', ', nanos(e.took_ns), e.failed && h('span', { class: 'failed' }, ' failed'),
-      e.commands_failed > 0 && h('span', { class: 'failed' }, ` ${count(e.commands_failed, 'command')} failed`)),
+      e.commands_failed > 0 && h('span', { class: 'failed' }, ` ${count(e.commands_failed, 'command')} failed`), e.discarded && ' (does not count)'),
     e.open && e.failed && h('pre', { class: 'bad', tabindex: '0' }, names.in(e.failed)), e.open && e.log && h('pre', { tabindex: '0' }, e.log));
 }
 

@@ -9,7 +9,7 @@ import { poolRows } from './pools.js';
 import { bytes, clock, count, inOrder, number, percent, shortID, span } from './format.js';
 import { isRepeating, scheduleProgress } from './schedule.js';
 import { serviceLead, servicePill } from './service.js';
-import { specialPill, unassignedTasks } from './states.js';
+import { specialPill, unassignedTasks, waitsForAbsentNodes } from './states.js';
 
 const maxSlots = 24; // drawn one by one; of more, a bar tells
 const jobsAtOnce = 25; // that are listed, until somebody wants more
@@ -189,7 +189,7 @@ export function pill(j) {
   if (j.cause === 'replaced') return h('span', { class: 'pill final' }, '✓ replaced');
   const special = specialPill(j);
   if (special) return special;
-  const waits = j.waiting && !j.running && !ended(j);
+  const waits = j.waiting && (!j.running || waitsForAbsentNodes(j)) && !ended(j);
   return [h('span', { class: 'pill ' + (waits ? 'waits' : j.state), title: waits ? j.waiting : meanings[j.state] },
     (waits ? '!' : marks[j.state] || '') + ' ' + (waits ? 'waiting' + (j.place ? ', place ' + number(j.place) : '') : j.state)),
   j.service && !ended(j) && servicePill(j.service),

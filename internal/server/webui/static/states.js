@@ -18,6 +18,15 @@ export function waitsAsPlanned(job) {
 }
 
 /**
+ * Reports whether a job waits for nodes that are silent or out of reach. Their runs still count as running.
+ * @param {Job} job
+ * @returns {boolean}
+ */
+export function waitsForAbsentNodes(job) {
+  return job.cause === 'silent' || job.cause === 'away';
+}
+
+/**
  * Says what a job waits for, if it waits as planned.
  * @param {Job} job
  * @returns {string}

@@ -1,0 +1,53 @@
+package render
+
+import (
+	"fmt"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// repeatedFacts says what became of the tasks of a job that ran more than once, and of its earlier outcome.
+func repeatedFacts(st api.JobStatus, names Names) (rows Facts) {
+	// The reports of commands and items include timings, so two runs always differ.
+	hasReports := st.Commands || st.Items > 0
+	switch {
+	case st.Rivals > 0:
+		rows.Add("repeated", fmt.Sprintf("%s not count, because another run of the same task was preferred; see: meshnode job runs %s",
+			CountAs(st.Rivals, "run does", "runs do"), st.Job))
+	case st.Ambiguous && hasReports:
+		rows.Add("repeated", "a task ran more than once; the output of one run counts")
+	case st.Ambiguous:
+		rows.Add("ambiguous", "runs of a task gave different results; the lowest CID counts")
+	}
+
+	rows.Add("reopened", names.Replace(st.Reopened))
+	for _, c := range st.ChangedOutcomes {
+		rows.Add("changed outcome", changedOutcome(st.Job, c))
+	}
+	return rows
+}
+
+// changedOutcome describes a link from the view of one of its two jobs.
+func changedOutcome(job protocol.CID, c api.ChangedOutcome) string {
+	started := "started"
+	if c.Uncertain {
+		started = "may have started"
+	}
+	if c.Job == job {
+		return fmt.Sprintf("this job %s after a failure of job %s, whose outcome has changed since", started, jobLabel(c.Earlier, c.EarlierName))
+	}
+
+	role := "dependent"
+	if c.Retry {
+		role = "retry"
+	}
+	return fmt.Sprintf("the %s %s %s after a failure that no longer counts, and was not undone", role, jobLabel(c.Job, c.Name), started)
+}
+
+func jobLabel(job protocol.CID, name string) string {
+	if name == "" {
+		return job.String()
+	}
+	return fmt.Sprintf("%s (%s)", job, Printable(name))
+}

@@ -1,0 +1,41 @@
+package overview
+
+import (
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+var (
+	// jobInCommand matches a command that takes a job's ID, and captures all but the start of that ID.
+	jobInCommand = regexp.MustCompile(`\b(meshnode job \w+ )bafy[a-z2-7]{47}([a-z2-7]{8})\b`)
+	// utcTime matches a time as a coordinator writes it.
+	utcTime = regexp.MustCompile(`\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ`)
+)
+
+// WithShortCommands abbreviates the job IDs in the commands that a message suggests. The commands stay valid.
+func WithShortCommands(text string) string { return jobInCommand.ReplaceAllString(text, "$1$2") }
+
+// WithTimesIn converts the times in a message to a time zone.
+func WithTimesIn(text string, zone *time.Location) string {
+	return utcTime.ReplaceAllStringFunc(text, func(match string) string {
+		t, err := time.Parse(time.RFC3339, match)
+		if err != nil {
+			return match
+		}
+		return t.In(zone).Format(time.DateTime)
+	})
+}
+
+// SplitWaiting splits off the last clause of the reason for a wait, if that says what a user can do about nodes
+// that are out of reach. A monitor gives it a line of its own, so that it is neither overlooked nor cut off.
+func SplitWaiting(cause protocol.Cause, waiting string) (reason, remedy string) {
+	const separator = "; "
+	at := strings.LastIndex(waiting, separator)
+	if cause != protocol.CauseAway || at < 0 || !strings.Contains(waiting[at:], " meshnode ") {
+		return waiting, ""
+	}
+	return waiting[:at], waiting[at+len(separator):]
+}
