@@ -29,8 +29,8 @@ func newJob(a *app) *cobra.Command {
 		short: "List jobs, get their logs and results, or cancel them",
 		details: `These commands work from any node, even if the submitter is offline. JOB is a job's ID, a
 prefix of the ID, its name (--name), or MEMBER/NAME. A name means your own newest such job.
-If you have none, it means another member's, but cancel and rm refuse if several members
-have one. For a service or a schedule, it prefers a version that has not ended.`,
+If you have none, it means another member's, but cancel, rm and takeover refuse if several
+members have one. For a service or a schedule, it prefers a version that has not ended.`,
 		example: `meshnode job ls
 meshnode job logs -f train
 meshnode job result train --files .
@@ -39,6 +39,7 @@ meshnode job cancel train`,
 		subcommands: []*cobra.Command{
 			newJobList(a), newJobStatus(a), newJobWait(a), newJobResult(a), newJobLogs(a), newJobCounters(a),
 			newJobExplain(a), newJobCancel(a), newJobRemove(a), newJobRetry(a), newJobShell(a), newJobRuns(a),
+			newJobTakeOver(a),
 		},
 	})
 }
@@ -54,8 +55,9 @@ func onJob(run func(*invocation, protocol.CID) error) func(*invocation) error {
 	}
 }
 
-// endJobs calls do to cancel or remove the job of each argument. It returns the last error and prints the others.
-func endJobs(x *invocation, do func(text string, job protocol.CID) error) (failed error) {
+// changeJobs calls do to cancel, remove or take over the job of each argument. It returns the last error and prints
+// the others.
+func changeJobs(x *invocation, do func(text string, job protocol.CID) error) (failed error) {
 	for _, text := range x.args {
 		job, err := x.job(text, api.UseEnd)
 		if err == nil {
@@ -120,7 +122,9 @@ command failed or is unfinished.`,
 meshnode job result JOB --out counts.txt
 meshnode job result JOB --parts --out counts
 # For a job of each, also save the files that its commands returned.
-meshnode job result JOB --files thumbnails`,
+meshnode job result JOB --files thumbnails
+# If a task ran twice, fetch the files of the run that does not count.
+meshnode job result JOB --node laptop --files other`,
 		args:     exactly(1, "one job"),
 		verbatim: true,
 		run: func(x *invocation) error {
@@ -129,6 +133,8 @@ meshnode job result JOB --files thumbnails`,
 				return x.usagef("--parts creates a folder: name it with --out")
 			case out.Leftovers && (out.Files == "" || out.Path != ""):
 				return x.usagef("--leftovers fetches only files: name their directory with --files")
+			case out.Node != "" && (out.Leftovers || out.Parts):
+				return x.usagef("--node selects one run, so it cannot be combined with --leftovers or --parts")
 			case out.Force && out.Files == "":
 				return x.usagef("--force applies only to --files")
 			}
@@ -142,7 +148,8 @@ meshnode job result JOB --files thumbnails`,
 	cmd.Flags().BoolVar(&out.Partial, "partial", false, "for a failed or cancelled job, output the tasks that finished")
 	cmd.Flags().StringVar(&out.Files, "files", "", "directory for the files that commands returned (--return), local, mesh:/PATH or s3://")
 	cmd.Flags().BoolVar(&out.Leftovers, "leftovers", false, "with --files: fetch the files that scripts wrote and did not return")
-	cmd.Flags().StringVar(&out.Run, "task", "", "the run of a schedule, by its number (default: the latest)")
+	cmd.Flags().StringVar(&out.Run, "task", "", "the run of a schedule, by its number (default: the latest); with --node, a task of any job")
+	cmd.Flags().StringVar(&out.Node, "node", "", "take the task's run on this node, even if it does not count; see job runs")
 	cmd.Flags().BoolVar(&out.Force, "force", false, "with --files: replace existing files")
 	return cmd
 }
@@ -161,7 +168,7 @@ If you have no job of a name and only one other member has, the name means that 
 		example: "meshnode job cancel JOB\nmeshnode job cancel train evaluate\nmeshnode job cancel sweep --task 17",
 		args:    atLeast(1, "one or more jobs"),
 		onNode: func(x *invocation) error {
-			return endJobs(x, func(text string, job protocol.CID) error { return cancelJob(x, text, job, task) })
+			return changeJobs(x, func(text string, job protocol.CID) error { return cancelJob(x, text, job, task) })
 		},
 	})
 	cmd.Flags().StringVar(&task, "task", "", "cancel only this task of submit or each: an index of an array, STAGE/INDEX, or a schedule's next run with next")
@@ -221,7 +228,7 @@ If you have no job of a name and only one other member has, the name means that 
 		json:    true,
 		onNode: func(x *invocation) error {
 			all, unconfirmed := []node.RemovedJob{}, 0
-			failed := endJobs(x, func(_ string, job protocol.CID) error {
+			failed := changeJobs(x, func(_ string, job protocol.CID) error {
 				removed, err := route.RemoveJob.Call(x.ctx, x.node, job)
 				if errors.Is(err, node.ErrNotFinished) {
 					err = cause.Reword(err, fmt.Sprintf("job %s has not ended, so it cannot be removed", job))

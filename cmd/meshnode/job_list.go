@@ -90,16 +90,25 @@ func jobRows(jobs []node.JobStatus, names render.Names, now time.Time) [][]strin
 	reasons := map[string]string{} // a queue repeats a few, and finding the names in them is slow
 	for _, st := range jobs {
 		if reasons[st.Waiting] == "" {
-			reasons[st.Waiting] = render.OrDash(ansi.Truncate(names.Replace(overview.WithJobNames(st.Waiting)), maxWaitingShown, "..."))
+			reason, _ := render.Waiting(st, names)
+			reasons[st.Waiting] = render.OrDash(ansi.Truncate(overview.WithJobNames(reason), maxWaitingShown, "..."))
 		}
 		s := render.Summarize(st)
 		rows = append(rows, []string{
 			st.Job.String(), render.OrDash(st.Name), s.State, s.Fraction, render.Time(st.Started),
 			names.Short(st.Submitter), render.JobWhere(st, names), render.JobRunTime(st), render.JobElapsed(st, now),
-			cmp.Or(nextRunNote(st), reasons[st.Waiting]),
+			cmp.Or(silenceNote(st, names), nextRunNote(st), reasons[st.Waiting]),
 		})
 	}
 	return rows
+}
+
+// silenceNote returns what job ls shows for a job with a silent run, unless that is only part of a larger absence.
+func silenceNote(st node.JobStatus, names render.Names) string {
+	if st.Cause == protocol.CauseAway {
+		return ""
+	}
+	return render.BriefSilence(st, names)
 }
 
 // nextRunNote returns what job ls shows for a job that waits for its start time, or for a schedule that runs.

@@ -26,7 +26,8 @@ func newJobLogs(a *app) *cobra.Command {
 		short: "Print or follow the logs of a job's tasks",
 		details: `Each ended run is printed in task order, and then the latest lines of each running one. With
 --follow, the logs are streamed until the job ends. With --json, each entry is one line.
-A log has a task's standard error and, for meshnode submit, its standard output too.`,
+A log has a task's standard error and, for meshnode submit, its standard output too. If a
+task ran twice, the heading marks the run that does not count.`,
 		example: "meshnode job logs JOB\nmeshnode job logs JOB --task 0/12\nmeshnode job logs JOB --failed\n" +
 			"meshnode job logs -f JOB                # Ctrl-C leaves the job running.",
 		args: exactly(1, "one job"),
@@ -67,6 +68,9 @@ A log has a task's standard error and, for meshnode submit, its standard output 
 	return cmd
 }
 
+// discardedLabel marks the heading of a run that is not its task's outcome.
+const discardedLabel = ", does not count"
+
 // logPrinter prints log entries.
 type logPrinter struct {
 	w      io.Writer
@@ -79,9 +83,13 @@ type logPrinter struct {
 }
 
 func printLogs(ctx context.Context, c *localapi.Client, job protocol.CID, p logPrinter) error {
-	printed := 0
+	printed, discarded := 0, 0
 	show := func(e node.LogEntry) error {
 		if !p.wants(e.Task, e.Stage) || p.failed && !hasFailed(e) {
+			return nil
+		}
+		if p.failed && e.Discarded {
+			discarded++
 			return nil
 		}
 		printed++
@@ -107,6 +115,8 @@ func printLogs(ctx context.Context, c *localapi.Client, job protocol.CID, p logP
 		return fmt.Errorf("task %s has no finished run", p.task)
 	case ended && st.Executions == 0 && st.Error != "":
 		note = "the job ended before a task had finished: " + render.Printable(st.Error)
+	case discarded > 0:
+		note = "only runs that do not count have failed; omit --failed to see them"
 	case p.failed:
 		note = "no run has failed"
 	}
@@ -142,6 +152,9 @@ func (p logPrinter) print(e node.LogEntry) error {
 	head := run + ", " + render.Duration(e.Took)
 	if used := render.Usage(e.PeakMemory, e.CPUTime); used != "" {
 		head += ", " + used
+	}
+	if e.Discarded {
+		head += discardedLabel
 	}
 	switch {
 	case e.Running:
@@ -182,6 +195,9 @@ func followLogs(ctx context.Context, c *localapi.Client, job protocol.CID, p log
 			return render.JSONLine(p.w, part)
 		}
 		head := p.heading(part.Task, part.Stage, p.names.Of(part.Worker))
+		if part.Discarded {
+			head += discardedLabel
+		}
 		by := head
 		if part.Ended && part.Failed != "" {
 			head += ", failed: " + render.Printable(part.Failed)

@@ -32,7 +32,7 @@ final, failed or cancelled. For its history, use meshnode job explain.`,
 		args:    exactly(1, "one job"),
 		json:    true,
 		onNode: onJob(func(x *invocation, job protocol.CID) error {
-			st, err := x.node.JobStatus(x.ctx, job)
+			st, err := x.jobStatus(job)
 			if err != nil || x.json {
 				return x.printJSON(st, err)
 			}
@@ -51,6 +51,22 @@ final, failed or cancelled. For its history, use meshnode job explain.`,
 			return x.printf("\n%s\n", strings.TrimRight(d.Trouble, "\n"))
 		}),
 	})
+}
+
+// jobStatus returns a job's status with its changed outcomes. Most jobs can have none, and need no further query.
+func (x *invocation) jobStatus(job protocol.CID) (node.JobStatus, error) {
+	st, err := x.node.JobStatus(x.ctx, job)
+	mayFollowFailure := st.RetryOf.Defined() || st.Policy.Script
+	mayHaveVoidFailure := st.Rivals > 0 || st.Reopened != ""
+	if err != nil || !mayFollowFailure && !mayHaveVoidFailure {
+		return st, err
+	}
+
+	st.ChangedOutcomes, err = route.ChangedOutcomes.Call(x.ctx, x.node, job)
+	if errors.Is(err, route.ErrOldNode) || errors.Is(err, route.ErrSandboxed) { // the rest is still valid
+		return st, nil
+	}
+	return st, err
 }
 
 // jobFacts lays out the rows of job status. Those that depend on the job's kind come from d.
@@ -81,8 +97,14 @@ func jobFacts(st node.JobStatus, d render.Description, known render.Names) [][]s
 	if len(st.Outdated) > 0 {
 		rows.Add("old members", strings.Join(render.Map(st.Outdated, known.Short), ", ")+": cannot coordinate or run this job; update meshnode there")
 	}
+	if st.TakenOver {
+		rows.Add("taken over", "portable nodes run it without a stationary node, until they next meet one")
+	}
+	rows.Add("silent", render.Silences(st, known)...)
 	if st.Cause != protocol.CauseStartTime {
-		rows.Add("waiting", known.Replace(st.Waiting))
+		reason, remedy := render.Waiting(st, known)
+		rows.Add("waiting", reason)
+		rows.Add("hint", remedy)
 	}
 
 	if st.Port != 0 {

@@ -198,6 +198,8 @@ func scenario(ts *testscript.TestScript, name string) *localtest.Node {
 			Index: 0, Worker: first, Content: commandReport(2, "broken\n", 3),
 		}}
 		st.Commands, n.Output = true, slices.Concat(commandReport(1, "broken\n", 3, "made/x"), commandReport(2, "clean\n", 0, "made/y"))
+	case "away", "silent", "met":
+		st = partitioned(n, name, st)
 	case "hangs at chores":
 		n.Hangs["Follow"] = true
 	case "broken":

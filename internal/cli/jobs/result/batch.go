@@ -31,7 +31,7 @@ func (batch) check(o Output, st api.JobStatus) error {
 func (b batch) collect(ctx context.Context, c *localapi.Client, o Output, st api.JobStatus, stdout, stderr io.Writer) error {
 	switch {
 	case o.Run != "":
-		return clierr.WithHint(errors.New("--task selects a run of a schedule, and this job is not a schedule"), "remove --task")
+		return clierr.WithHint(errors.New("--task selects a run of a schedule, and this job is not a schedule"), "remove --task, or select one run of the task with --node")
 	case st.Commands && o.takesCommands(st):
 		return o.collectCommands(ctx, c, st, stdout, stderr)
 	case st.Commands && !st.State.Ended() && !Available(st):

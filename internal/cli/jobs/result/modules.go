@@ -30,7 +30,7 @@ func WarnModules(ctx context.Context, c *localapi.Client, st api.JobStatus, stde
 	var lost LostEffects
 	logs, size := 0, 0
 	read := func(run api.LogEntry) error {
-		if run.Failed == "" && run.Interrupted == "" { // otherwise another run counts
+		if run.Failed == "" && run.Interrupted == "" && !run.Discarded { // otherwise another run counts
 			_, _ = io.WriteString(&lost.Modules, run.Log+"\n") // it never fails
 		}
 		logs++

@@ -30,7 +30,8 @@ type Output struct {
 	Partial bool   // accept the finished tasks of a failed or cancelled job
 	Files   string // directory for the files that commands of each returned; "" discards them
 	Force   bool   // those files replace existing ones
-	Run     string // of a schedule: a number, or "" for the latest
+	Run     string // of a schedule: a number, or "" for the latest; with Node, a task of any job
+	Node    string // selects the run of a task on this node, instead of the one that counts
 	// Leftovers selects the files that scripts did not return, instead of the result.
 	Leftovers bool
 	Remote    *remote.Client // needed if Path or Files is a URL

@@ -41,5 +41,8 @@ func (o Output) Fetch(ctx context.Context, c *localapi.Client, job protocol.CID,
 	if o.Leftovers {
 		return o.withReceiver(ctx, c, stderr, func(files *receive.Receiver) error { return fetchLeftovers(ctx, c, job, files, stderr) })
 	}
+	if o.Node != "" {
+		return o.collectOnNode(ctx, c, st, stdout, stderr)
+	}
 	return p.collect(ctx, c, o, st, stdout, stderr)
 }

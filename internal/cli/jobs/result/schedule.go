@@ -9,7 +9,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
-	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
@@ -25,22 +24,11 @@ func (schedule) collect(ctx context.Context, c *localapi.Client, o Output, st ap
 		return clierr.WithHint(err, "list the runs with: meshnode job runs "+st.Job.String())
 	}
 	fmt.Fprintf(stderr, "meshnode: run %d, scheduled for %s\n", run.Index, render.Time(&run.Scheduled))
-	r := &reportReader{commands: 1}
-	err = o.withReceiver(ctx, c, stderr, func(files *receive.Receiver) error {
-		return o.writePieces(ctx, stdout, func(open openFunc) error {
-			r.open, r.files = open, files
-			return r.stream(func(w io.Writer) error { return c.Cat(ctx, run.Report, w) }, 0)
-		})
-	})
-	r.outside.print(stderr, o.Files)
-	if err != nil {
+	failure, err := o.collectReport(ctx, c, st, run.Report, stdout, stderr)
+	if err != nil || failure == nil {
 		return err
 	}
-	r.failed = 0 // a run cannot be retried, so it has its own error
-	if err := r.summarize(st, stderr); err != nil || r.first == nil {
-		return err
-	}
-	return clierr.WithHint(fmt.Errorf("run %d failed: %s", run.Index, r.first.Text()),
+	return clierr.WithHint(fmt.Errorf("run %d failed: %s", run.Index, failure.Text()),
 		fmt.Sprintf("see its log with: meshnode job logs %s --task %d", st.Job, run.Index))
 }
 
