@@ -88,6 +88,8 @@ var limitConstants = map[string]string{
 	"Files in the leftovers of one run, and runs with leftovers on one node": "command.maxLeftovers leftover.maxReports",
 	"`--log-limit` of `submit` and `each`":                                   "pipeline.maxScriptLog",
 	"Interrupted runs of one job whose logs are kept":                        "scheduler.maxInterruptions",
+	"Silent runs that `job status` names":                                    "scheduler.maxSilentRuns",
+	"Jobs searched for the retries and dependents of a void failure":         "client.maxLaterJobs",
 	"Checkpoints from which one `job retry` resumes":                         "batch.maxResumed",
 	"The file lists of all tasks of an array or a retry":                     "shellcmd.MaxHeads",
 	"Commands in one `each` job":                                             "protocol.MaxTasks protocol.MaxOnce",
