@@ -186,7 +186,7 @@ type Fact struct {
 	// that the author knew.
 	Epoch   int      `cbor:"90,keyasint,omitempty"`
 	Verdict *Verdict `cbor:"91,keyasint,omitempty"` // Final, Failed
-	Voids   []Voided `cbor:"92,keyasint,omitempty"` // Reopened
+	Voids   *Voids   `cbor:"92,keyasint,omitempty"` // Reopened
 	Custody *Custody `cbor:"93,keyasint,omitempty"` // Assigned
 }
 

@@ -19,7 +19,7 @@ func testFacts() []Fact {
 		{Job: link("job"), Kind: Failed, At: at, Text: "task 0/7 failed"},
 		{Job: link("job"), Kind: Cancelled, At: at, Text: "by its submitter"},
 		{Job: link("job"), Kind: Final, At: at, Root: link("root"), Epoch: 2, Verdict: &Verdict{Failed: TaskSet{5}, Portable: 1}},
-		{Job: link("job"), Kind: Reopened, At: at, Epoch: 3, Voids: []Voided{{Task: Key{Index: 2}, Receipt: Digest{1}}}},
+		{Job: link("job"), Kind: Reopened, At: at, Epoch: 3, Voids: &Voids{Receipts: []Voided{{Task: Key{Index: 2}, Receipt: Digest{1}}}}},
 		{Job: link("job"), Kind: Assigned, At: at, Custody: &Custody{Round: 1, Portable: true}},
 	}
 }

@@ -24,6 +24,19 @@ type Verdict struct {
 	Portable int `cbor:"2,keyasint,omitempty"`
 }
 
+// Voids lists the receipts that a Reopened fact voids.
+type Voids struct {
+	Receipts []Voided `cbor:"1,keyasint"`
+}
+
+// All returns the receipts. V may be nil.
+func (v *Voids) All() []Voided {
+	if v == nil {
+		return nil
+	}
+	return v.Receipts
+}
+
 // Voided identifies a receipt that reports a failure, although another run of its task was still going.
 type Voided struct {
 	_       struct{} `cbor:",toarray"`
@@ -65,7 +78,7 @@ func (f *Fact) epochsBounded() bool {
 			return false
 		}
 	}
-	if len(f.Voids) > MaxVoided || !all(f.Voids, func(v *Voided) bool { return v.Task.valid() }) {
+	if voided := f.Voids.All(); len(voided) > MaxVoided || !all(voided, func(v *Voided) bool { return v.Task.valid() }) {
 		return false
 	}
 	if f.Custody == nil {

@@ -30,7 +30,7 @@ func TestVerdictsAreBounded(t *testing.T) {
 		"a verdict without end":   {Fact{Kind: Cancelled, Verdict: &Verdict{}}, false},
 		"a negative epoch":        {Fact{Kind: Failed, Epoch: -1}, false},
 		"reopened in epoch 0":     {Fact{Kind: Reopened}, false},
-		"too many voids":          {Fact{Kind: Reopened, Epoch: 1, Voids: make([]Voided, MaxVoided+1)}, false},
+		"too many voids":          {Fact{Kind: Reopened, Epoch: 1, Voids: &Voids{Receipts: make([]Voided, MaxVoided+1)}}, false},
 		"assigned to nobody":      {Fact{Kind: Assigned}, false},
 		"custody without a round": {Fact{Kind: Assigned, Custody: &Custody{}}, false},
 	} {

@@ -169,6 +169,7 @@ func (t *claimTracker) supersede(node peer.ID, k protocol.Key) Effect {
 
 // prefer makes the winner of two runs of task k its primary run, and the loser its backup.
 func (t *claimTracker) prefer(k protocol.Key, winner, loser claim) {
+	loser.superseded = true
 	t.primary.set(k, winner)
 	t.backup.set(k, loser)
 }
@@ -231,7 +232,7 @@ func (t *claimTracker) free(now time.Time, of peer.ID, match func(protocol.Key, 
 			if !c.running && !c.awarded.IsZero() {
 				never[c.by] = true
 			}
-			if t.plan.available(k) {
+			if t.plan.available(k) || c.superseded {
 				continue
 			}
 			t.history.note(now, protocol.Event{Kind: protocol.EventLost, Tasks: []protocol.Key{k}, Peer: c.by, Text: why})

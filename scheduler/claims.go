@@ -29,6 +29,7 @@ type claim struct {
 
 	generation int64 // see protocol.Claim
 	stopping   bool  // its node has reported that it is stopping the run
+	superseded bool  // this coordinator has preferred another run
 }
 
 // claimIndex indexes claims by task and by node. A large mesh holds tens of thousands of short tasks,

@@ -63,7 +63,7 @@ func (p *Plan) followEnd(kind protocol.FactKind) {
 	before, final := p.merger, p.Ledger.Fact(protocol.Final)
 	p.merger = merger{grades: final == nil || final.Verdict != nil, final: final != nil, voided: map[protocol.Voided]bool{}}
 	for _, s := range p.Ledger.facts.job[protocol.Reopened] {
-		for _, v := range s.open.Voids {
+		for _, v := range s.open.Voids.All() {
 			p.merger.voided[v] = true
 		}
 	}

@@ -155,10 +155,11 @@ func (s *Steward) reopen(o objection) (out []Effect) {
 			out = append(out, Send{To: id, Message: &protocol.Done{Job: s.plan.Job, Receipts: o.receipts}})
 		}
 	}
-	return append(out, Record{Fact: protocol.Fact{
-		Job: s.plan.Job, Kind: protocol.Reopened, Epoch: s.plan.Ledger.facts.epoch + 1, Text: o.why,
-		Voids: lists.First(protocol.MaxVoided, o.voids), // the next heartbeats void the others
-	}})
+	f := protocol.Fact{Job: s.plan.Job, Kind: protocol.Reopened, Epoch: s.plan.Ledger.facts.epoch + 1, Text: o.why}
+	if len(o.voids) > 0 {
+		f.Voids = &protocol.Voids{Receipts: lists.First(protocol.MaxVoided, o.voids)} // the next heartbeats void the others
+	}
+	return append(out, Record{Fact: f})
 }
 
 // Reopened reports that the job has entered a new epoch. The coordinator then collects claims and receipts as

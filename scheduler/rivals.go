@@ -182,7 +182,8 @@ func (s *Steward) LiveRuns(now time.Time) (out []protocol.LiveRun) {
 	for _, index := range []*claimIndex{s.claims.primary, s.claims.backup} {
 		for k, c := range index.of {
 			runsProgram := len(s.plan.Manifest.Stages[k.Stage].Steps) > 0
-			if c.running && runsProgram && c.until.After(now) && !s.claims.served(k, c.by) {
+			goesOn := c.running && !c.stopping && c.until.After(now)
+			if goesOn && runsProgram && !s.claims.served(k, c.by) {
 				out = append(out, s.describeRun(now, k, c))
 			}
 		}
@@ -215,7 +216,11 @@ func (s *Steward) describeSilence(now time.Time, st *protocol.JobState) {
 	live := s.LiveRuns(now)
 	silent := slices.DeleteFunc(slices.Clone(live), func(r protocol.LiveRun) bool { return r.SilentSince.IsZero() })
 	st.Silent = lists.First(maxSilentRuns, silent)
-	if len(silent) == 0 || len(silent) < len(live) || st.Cause == protocol.CauseAway {
+	if len(silent) == 0 || len(silent) < len(live) {
+		return
+	}
+	if held := s.cluster.held; held.text != "" {
+		st.Waiting, st.Cause = held.text, held.cause
 		return
 	}
 

@@ -175,7 +175,7 @@ func (cm *committer) acceptCommit(ctx context.Context, q *protocol.Commit) error
 	if err := cm.ensureJob(ctx, id, cm.id); err != nil {
 		return err
 	}
-	b, err := cm.verify.open(ctx, &protocol.Done{Job: id, Facts: q.Facts})
+	b, err := cm.verify.Open(ctx, &protocol.Done{Job: id, Facts: q.Facts})
 	if err != nil {
 		return err
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/job/executor"
 	"github.com/meshnode/meshnode/internal/job/ledger"
+	"github.com/meshnode/meshnode/internal/job/verify"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -63,6 +64,7 @@ type Config struct {
 // deps is what the parts of an Engine share.
 type deps struct {
 	Config
+	verify    verify.Verifier
 	id        peer.ID
 	archive   *ledger.Archive
 	manifests sync.Map // protocol.CID -> *protocol.Manifest, of the jobs in the loop
@@ -101,7 +103,8 @@ func New(cfg Config) (*Engine, error) {
 		return nil, fmt.Errorf("reading the list of ended jobs: %w", err)
 	}
 	d := &deps{Config: cfg, id: cfg.Cluster.ID(), archive: archive}
-	ld := &loader{deps: d, loop: newLoop(d), verify: verifier{d}}
+	d.verify = verify.Verifier{Cluster: cfg.Cluster, Store: cfg.Store, Ledgers: cfg.Ledgers, Manifest: d.manifest}
+	ld := &loader{deps: d, loop: newLoop(d)}
 	e := &Engine{loader: ld, committer: &committer{ld}}
 	e.sweeper = &sweeper{loader: ld, sampleClocks: e.SampleClocks, resumed: make(chan struct{})}
 	cfg.Cluster.OnCapabilities(func(ctx context.Context) { e.loop.post(ctx, e.loop.refresh) })

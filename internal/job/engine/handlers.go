@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/internal/job/livelog"
 	"github.com/meshnode/meshnode/internal/job/service"
+	"github.com/meshnode/meshnode/internal/job/verify"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -100,13 +101,13 @@ func (e *Engine) explain(ctx context.Context, _ peer.ID, q *protocol.Explain) (*
 
 // cancel records and forwards a fact that cancels, stops or removes a job, or withdraws one of its tasks.
 func (e *Engine) cancel(ctx context.Context, _ peer.ID, q *protocol.Cancel) (*protocol.CancelAnswer, error) {
-	b, err := e.verify.open(ctx, &protocol.Done{Job: q.Job, Facts: []protocol.Signed{q.Fact}})
+	b, err := e.verify.Open(ctx, &protocol.Done{Job: q.Job, Facts: []protocol.Signed{q.Fact}})
 	if err != nil {
 		return &protocol.CancelAnswer{}, err
 	}
 	fact := b.Facts[0].Body
 	known := e.withJob(ctx, q.Job, func(now time.Time, j *job) {
-		if !byUser(fact) || !e.verify.mayCancel(fact.By, j.plan.Manifest) {
+		if !verify.ByUser(fact) || !e.verify.MayCancel(fact.By, j.plan.Manifest) {
 			err = errMayNotCancel
 			return
 		}
@@ -139,12 +140,12 @@ func (e *Engine) CheckReceipts(ctx context.Context, from peer.ID, q *protocol.Ho
 	if err := e.ensureJob(ctx, q.Job, from); errors.Is(err, errExpired) {
 		return nil, err
 	}
-	b, err := e.verify.openAll(ctx, from, &protocol.Done{Job: q.Job, Receipts: q.Receipts})
+	b, err := e.verify.OpenAll(ctx, from, &protocol.Done{Job: q.Job, Receipts: q.Receipts})
 	if err != nil {
 		return nil, err
 	}
 	if m := e.manifest(q.Job); m != nil {
-		b.Receipts = slices.DeleteFunc(b.Receipts, func(r ledger.Receipt) bool { return !e.verify.hasTask(m, r.Body.Task) })
+		b.Receipts = slices.DeleteFunc(b.Receipts, func(r ledger.Receipt) bool { return !e.verify.HasTask(m, r.Body.Task) })
 	}
 	return func() error { return e.storeReceipts(ctx, q.Job, b) }, nil
 }

@@ -183,12 +183,11 @@ func (l *loop) coordinatorsOf(id protocol.CID) []peer.ID {
 func (l *loop) add(now time.Time, j *job, b ledger.Batch) { l.merge(now, j, b, false) }
 
 func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
-	check := verifier{l.deps}
 	var added ledger.Batch
 	var effects []scheduler.Effect
 	stopped, was, epoch := false, j.plan.Ended(), j.plan.Ledger.Epoch()
 	for _, f := range b.Facts { // first, because they decide which receipts a full ledger keeps
-		if !check.allowsFact(j.plan.Manifest, f.Body) || !j.plan.AddFact(f.Signed, f.Body) {
+		if !l.verify.AllowsFact(j.plan.Manifest, f.Body) || !j.plan.AddFact(f.Signed, f.Body) {
 			continue
 		}
 		added.Facts = append(added.Facts, f)
@@ -198,7 +197,7 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 		}
 	}
 	for _, r := range b.Receipts {
-		if check.hasTask(j.plan.Manifest, r.Body.Task) && j.plan.AddReceipt(r.Signed, r.Body) {
+		if l.verify.HasTask(j.plan.Manifest, r.Body.Task) && j.plan.AddReceipt(r.Signed, r.Body) {
 			added.Receipts = append(added.Receipts, r)
 			effects = append(effects, j.coordinator.Received(now, r.Body)...)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
 )
 
 // loader gives goroutines outside the loop access to jobs, and loads the jobs that are not in memory. It
@@ -22,8 +23,7 @@ import (
 // that the disk has of it. The manifest and the ledger are read in the caller's goroutine.
 type loader struct {
 	*deps
-	loop   *loop
-	verify verifier
+	loop *loop
 }
 
 // errStopping is returned when the loop exits before it has handled a request.
@@ -41,7 +41,7 @@ func (ld *loader) do(ctx context.Context, f func(now time.Time)) error {
 // from the peer that mentioned the job. It fails with errExpired.
 func (ld *loader) ensureJob(ctx context.Context, id protocol.CID, from peer.ID) error {
 	if m := ld.manifest(id); m != nil {
-		return ld.verify.checkLife(id, m)
+		return ld.checkLife(id, m)
 	}
 	m, err := ld.Replicas.Manifest(ctx, id, ld.Cluster.Others([]peer.ID{from}))
 	if err != nil {
@@ -64,7 +64,7 @@ func (ld *loader) ensureJob(ctx context.Context, id protocol.CID, from peer.ID) 
 func (ld *loader) load(id protocol.CID, m *protocol.Manifest, from peer.ID) error {
 	// The work is not wasted if the requester gives up: its retry finds the job loaded.
 	ctx := ld.Group.Context()
-	if err := cmp.Or(ld.verify.checkSubmitter(ctx, id, m, from), ld.verify.checkLife(id, m)); err != nil {
+	if err := cmp.Or(ld.verify.CheckSubmitter(ctx, id, m, from), ld.checkLife(id, m)); err != nil {
 		return err
 	}
 	stored, err := ld.Ledgers.Load(ctx, id)
@@ -74,7 +74,7 @@ func (ld *loader) load(id protocol.CID, m *protocol.Manifest, from peer.ID) erro
 	if err != nil {
 		return err
 	}
-	if err := ld.verify.storeInlined(ctx, stored); err != nil && ctx.Err() == nil {
+	if err := ld.verify.StoreInlined(ctx, stored); err != nil && ctx.Err() == nil {
 		ld.Logger.Error("failed to restore the results in a ledger", "job", id, "error", err)
 	}
 	loaded := false
@@ -113,4 +113,22 @@ func (ld *loader) withJob(ctx context.Context, id protocol.CID, f func(now time.
 		ld.loop.do(ctx, visit)
 	}
 	return found
+}
+
+// errExpired is wrapped by the refusal of any message about an expired job (rule R7).
+var errExpired = errors.New("the job has expired")
+
+// maxClockLead is how far a submitter's clock may be ahead.
+const maxClockLead = 24 * time.Hour
+
+// checkLife fails if a job has expired, or if it would have to be kept longer than any job may be.
+func (ld *loader) checkLife(id protocol.CID, m *protocol.Manifest) error {
+	switch {
+	case ld.life(m) >= scheduler.Expired:
+		return rpc.WithCause(api.RefusedExpired, fmt.Errorf("%w: job %s, at %s", errExpired, id, m.KeepUntil.Format(time.RFC3339)))
+	case m.KeepUntil.Sub(ld.Cluster.Clock.Now()) > protocol.MaxLife+maxClockLead:
+		return rpc.WithCause(api.RefusedBounds, fmt.Errorf("job %s would be kept until %s, which is beyond the limit; "+
+			"check the clock of the node that submitted it", id, m.KeepUntil.Format(time.RFC3339)))
+	}
+	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/job/ledger"
+	"github.com/meshnode/meshnode/internal/job/verify"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -53,7 +54,7 @@ func (e *Engine) Receive(ctx context.Context, from peer.ID, m protocol.Message) 
 			known(m.Job) // the loop refuses the seat of a job that it lacks
 		}
 	case *protocol.Steal:
-		if err := checkRole(from, protocol.RoleWork, e.Cluster.Roles); err != nil {
+		if err := verify.CheckRole(from, protocol.RoleWork, e.Cluster.Roles); err != nil {
 			e.Cluster.Refuse(api.RefusedSigner)
 			return
 		}
@@ -61,7 +62,7 @@ func (e *Engine) Receive(ctx context.Context, from peer.ID, m protocol.Message) 
 		if !known(m.Job) {
 			return
 		}
-		b, err := e.verify.openFrom(ctx, from, m)
+		b, err := e.verify.OpenFrom(ctx, from, m)
 		if err != nil {
 			e.Cluster.RefuseErr(err)
 			e.Logger.Warn("dropped invalid receipts", "peer", from, "job", m.Job, "error", err)
@@ -170,7 +171,7 @@ func (in *dispatcher) acceptTasks(id protocol.CID, tasks *[]protocol.Awarded, tu
 		return nil, false
 	}
 	*tasks = slices.DeleteFunc(*tasks, func(t protocol.Awarded) bool {
-		return !verifier{in.deps}.hasTask(j.plan.Manifest, t.Task) || !scheduler.MayBegin(id, j.plan.Manifest, t.Task, in.id, in.Cluster.Boot())
+		return !in.verify.HasTask(j.plan.Manifest, t.Task) || !scheduler.MayBegin(id, j.plan.Manifest, t.Task, in.id, in.Cluster.Boot())
 	})
 	given := *turn
 	*turn = (protocol.Turn{})

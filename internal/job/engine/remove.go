@@ -29,7 +29,7 @@ func (e *Engine) endLeases(ctx context.Context, removal *protocol.Fact) error {
 	if err != nil {
 		return err
 	}
-	if !e.verify.mayCancel(removal.By, m) {
+	if !e.verify.MayCancel(removal.By, m) {
 		return errMayNotCancel
 	}
 	return e.Replicas.Leases.EndJob(removal.Job)

@@ -131,7 +131,7 @@ func (in *dispatcher) rankedManifest(id protocol.CID, k protocol.Key) *protocol.
 		return nil
 	}
 	manifest := j.plan.Manifest
-	if !(verifier{in.deps}).hasTask(manifest, k) || in.life(manifest) != scheduler.Running {
+	if !in.verify.HasTask(manifest, k) || in.life(manifest) != scheduler.Running {
 		return nil
 	}
 	if scheduler.NeedsOf(manifest, k.Stage).Ranks == 0 {

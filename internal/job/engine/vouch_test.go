@@ -5,6 +5,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/job/verify"
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -33,7 +34,7 @@ func (c changedRoles) PastRoles(id peer.ID) []string {
 }
 
 func TestOnlyAnotherStoringMemberVouches(t *testing.T) {
-	v := verifier{&deps{Config: Config{Cluster: &cluster.Cluster{Membership: changedRoles{}}}}}
+	v := verify.Verifier{Cluster: &cluster.Cluster{Membership: changedRoles{}}}
 	m := &protocol.Manifest{Submitter: protocol.RoleSubmit}
 	for _, c := range []struct {
 		kind     protocol.FactKind
@@ -50,7 +51,7 @@ func TestOnlyAnotherStoringMemberVouches(t *testing.T) {
 		{protocol.Cancelled, protocol.RoleSubmit, "", true},
 		{protocol.Final, "demoted", "demoted", true},
 	} {
-		if got := v.factCounts(m, &protocol.Fact{Kind: c.kind, By: c.by}, c.from); got != c.want {
+		if got := v.FactCounts(m, &protocol.Fact{Kind: c.kind, By: c.by}, c.from); got != c.want {
 			t.Errorf("%s by %q from %q counts: %v", c.kind, string(c.by), string(c.from), got)
 		}
 	}

@@ -376,11 +376,12 @@ func (w *Worker) Ended(now time.Time, job protocol.CID, k protocol.Key, took tim
 	if at := slices.IndexFunc(w.running, func(x workItem) bool { return x.is(job, k) }); at >= 0 {
 		x := &w.running[at]
 		w.waitlist.charge(ownerOf(&x.turn), x.cores(w.slots), took)
-		if x.leaving && x.isClaimed() {
+		givesBack := x.leaving || x.superseded && x.needs.Script // its claim would otherwise last for the grace
+		if givesBack && x.isClaimed() {
 			back.add(job, k)
 		}
 		if x.isClaimed() {
-			w.ending = append(w.ending, workItem{job: job, task: k, returned: x.returned || x.leaving})
+			w.ending = append(w.ending, workItem{job: job, task: k, returned: x.returned || givesBack})
 		}
 		if len(x.then) > 0 {
 			next := x.then[0]
