@@ -39,6 +39,7 @@ type absence struct {
 	missing []Node    // the members that are not live
 	awake   time.Time // when this node started or last woke
 	begun   time.Time // when the job began on this node, if it did
+	isNew   bool      // it has begun since the last tick
 
 	majoritySince time.Time // since when portable nodes alone have been a majority
 	metSince      time.Time // since when this portable node has seen a stationary one
@@ -71,11 +72,11 @@ func (s *Steward) TakeOver(now time.Time) []Effect {
 }
 
 // Checked is like Plan.Checked, but ignores a loss while the job is held.
-func (s *Steward) Checked(k protocol.Key, result protocol.CID, held bool) []Effect {
-	if !held && s.cluster.held.text != "" {
+func (s *Steward) Checked(k protocol.Key, result protocol.CID, found bool) []Effect {
+	if !found && s.cluster.onHold() {
 		return nil
 	}
-	return s.plan.Checked(k, result, held)
+	return s.plan.Checked(k, result, found)
 }
 
 // takenOver reports whether portable nodes may run the job without a stationary one.
@@ -99,8 +100,8 @@ func (a *absence) assign(portable bool) []Effect {
 	return []Effect{Record{Fact: protocol.Fact{Job: a.plan.Job, Kind: protocol.Assigned, Custody: custody}}}
 }
 
-// isAnchor reports whether a member is stationary and may coordinate jobs.
-func isAnchor(n Node) bool { return !n.Portable && !n.NoStore }
+// isStationaryStore reports whether a member is stationary and may coordinate jobs.
+func isStationaryStore(n Node) bool { return !n.Portable && !n.NoStore }
 
 // self returns this node as it is in the view.
 func (a *absence) self() Node {
@@ -117,7 +118,7 @@ func (a *absence) unreached(now time.Time) (out []peer.ID) {
 		return nil
 	}
 	for _, n := range a.cluster.live {
-		if !isAnchor(n) || n.Guest {
+		if !isStationaryStore(n) || n.Guest {
 			continue
 		}
 		silence := a.role.silence(now, n.ID)
@@ -127,7 +128,7 @@ func (a *absence) unreached(now time.Time) (out []peer.ID) {
 		out = append(out, n.ID)
 	}
 	for _, n := range a.missing {
-		if isAnchor(n) {
+		if isStationaryStore(n) {
 			out = append(out, n.ID)
 		}
 	}
@@ -135,15 +136,22 @@ func (a *absence) unreached(now time.Time) (out []peer.ID) {
 	return slices.Compact(out)
 }
 
+// begin records that the job has just been committed or started on this node.
+func (a *absence) begin(now time.Time) {
+	a.begun = now
+	a.isNew = true
+}
+
 // followCustody takes over a job that no stationary node can have, and hands a job back once one has it.
 func (a *absence) followCustody(now time.Time) []Effect {
+	isNew := a.isNew || a.plan.Uncommitted() && a.plan.mayOffer(a.role.node)
+	a.isNew = false
 	if !a.cluster.portables[a.role.node] || a.self().NoStore || a.plan.Ended() != nil {
 		return nil
 	}
-	if !slices.ContainsFunc(a.cluster.live, isAnchor) {
+	if !slices.ContainsFunc(a.cluster.live, isStationaryStore) {
 		a.metSince = time.Time{}
-		isNew := a.begun.Equal(now) || a.plan.Uncommitted() && a.plan.mayOffer(a.role.node)
-		if isNew && !a.plan.takenOver() && slices.ContainsFunc(a.missing, isAnchor) {
+		if isNew && !a.plan.takenOver() && slices.ContainsFunc(a.missing, isStationaryStore) {
 			return a.assign(true)
 		}
 		return nil
@@ -175,8 +183,8 @@ func (a *absence) hold(now time.Time) wait {
 		}
 	}
 	if until := a.awake.Add(protocol.Grace); now.Before(until) && a.awaitsNews() {
-		text := fmt.Sprintf("node %s has just started or woken, and has not heard from the other nodes, which may have run the job meanwhile; "+
-			"it waits for them until %s", a.role.node, until.UTC().Format(time.RFC3339))
+		text := fmt.Sprintf("node %s has just started or woken, and has not heard from the other nodes, "+
+			"which may have run the job meanwhile; it waits for them until %s", a.role.node, until.UTC().Format(time.RFC3339))
 		return wait{text, protocol.CauseAway}
 	}
 	return wait{}
@@ -216,7 +224,7 @@ func (a *absence) awaitsNews() bool {
 		return false
 	}
 	portable := a.cluster.portables[a.role.node]
-	matters := func(n Node) bool { return isAnchor(n) || portable && !n.NoStore }
+	matters := func(n Node) bool { return isStationaryStore(n) || portable && !n.NoStore }
 	isFellow := func(n Node) bool {
 		return n.ID != a.role.node && slices.Contains(a.role.coordinators, n.ID) && matters(n)
 	}
@@ -232,13 +240,13 @@ func (a *absence) describeUnreached(unreached []peer.ID) string {
 	if more := len(unreached) - maxAbsentNamed; more > 0 {
 		names += fmt.Sprintf(" and %d more", more)
 	}
-	text := fmt.Sprintf("node %s is portable and reaches no stationary node (%s), and those may be running the job; it continues when one is back",
-		a.role.node, names)
+	text := fmt.Sprintf("node %s is portable and reaches no stationary node (%s), and those may be running the job; "+
+		"it continues when one is back", a.role.node, names)
 	if !a.majoritySince.IsZero() {
 		text += ", or at " + a.majoritySince.Add(majorityWait).UTC().Format(time.RFC3339)
 	}
-	return text + fmt.Sprintf("; to run it here, use meshnode job takeover %s, or remove nodes that are gone for good with meshnode member remove",
-		a.plan.Job)
+	return text + fmt.Sprintf("; to run it here, use meshnode job takeover %s, "+
+		"or remove nodes that are gone for good with meshnode member remove", a.plan.Job)
 }
 
 // prefersStationary reports whether a portable node should leave the job's scripts to one of some nodes that have

@@ -14,7 +14,7 @@ import (
 	"github.com/meshnode/meshnode/scheduler/internal/member"
 )
 
-// cluster is a coordinator's view of the nodes. Only update changes it, except for held.
+// cluster is a coordinator's view of the nodes. Only update changes it, except for hold.
 //
 // Invariants:
 //   - live is sorted by ID, and has no offline node.
@@ -31,7 +31,7 @@ type cluster struct {
 
 	portables Portables // the live nodes that are portable
 	ranksLast Portables // the same, or none while a live node ranks all alike
-	held      wait      // why the job is held, as of the last tick; see absence
+	hold      wait      // why the job is held, as of the last tick; see absence
 }
 
 // viewChange describes a view of the nodes, compared with the previous one.
@@ -115,11 +115,14 @@ func (cl *cluster) isLive(c protocol.Chosen) bool {
 	return live && n.Boot == c.Boot
 }
 
-// holds reports whether a stage's tasks must not start while the job is held. Those of a plain dataflow are
+// onHold reports whether the job was held at the last tick.
+func (cl *cluster) onHold() bool { return cl.hold.text != "" }
+
+// barsStart reports whether a stage's tasks must not start while the job is held. Those of a plain dataflow are
 // harmless to repeat, and an at-most-once task cannot be repeated.
-func (cl *cluster) holds(stage int) bool {
+func (cl *cluster) barsStart(stage int) bool {
 	m := cl.plan.Manifest
-	if cl.held.text == "" || len(m.Stages[stage].Steps) == 0 || m.Policy.Once {
+	if !cl.onHold() || len(m.Stages[stage].Steps) == 0 || m.Policy.Once {
 		return false
 	}
 	return m.Kind() != protocol.KindDataflow || m.Items > 0
@@ -127,7 +130,7 @@ func (cl *cluster) holds(stage int) bool {
 
 // capable returns the live nodes that can run a stage's tasks now.
 func (cl *cluster) capable(stage int) []Node {
-	if cl.holds(stage) {
+	if cl.barsStart(stage) {
 		return nil
 	}
 	needs := NeedsOf(cl.plan.Manifest, stage)
@@ -148,8 +151,8 @@ func (cl *cluster) capable(stage int) []Node {
 
 // whyNoNode explains why no live node can run a stage.
 func (cl *cluster) whyNoNode(stage int) string {
-	if cl.holds(stage) {
-		return cl.held.text
+	if cl.barsStart(stage) {
+		return cl.hold.text
 	}
 	if why := member.WhyPaused(cl.live, cl.plan.Manifest, stage); why != "" {
 		return why

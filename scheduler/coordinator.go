@@ -85,7 +85,7 @@ func NewSteward(plan *Plan, self peer.ID, rng *rand.Rand) *Steward {
 	s.space = newSpaceWait(plan, s.backoffs)
 	s.shell = &shellRun{plan: plan, claims: s.claims}
 	s.once = newOnceState(plan, s.cluster, s.shell)
-	s.rivals = &rivals{plan: plan, history: s.history, claims: s.claims}
+	s.rivals = &rivals{plan: plan, history: s.history, claims: s.claims, suspects: map[protocol.Key]bool{}}
 	s.absence = &absence{plan: plan, role: &s.role, cluster: s.cluster}
 	s.router = &router{
 		plan: plan, self: self, took: s.took, cluster: s.cluster, backoffs: s.backoffs, claims: s.claims,

@@ -20,6 +20,7 @@ type Dependencies struct {
 	waiting    map[protocol.CID]string // what is known about each pending job
 	unknown    []protocol.CID          // the pending jobs that no live node knows
 	failure    string                  // why the job can never start, or ""
+	blamed     protocol.CID            // the job that failure is about
 }
 
 func newDependencies(m *protocol.Manifest) Dependencies {
@@ -40,6 +41,9 @@ func (d *Dependencies) Observe(job protocol.CID, st *protocol.JobState) {
 		d.waiting = map[protocol.CID]string{}
 	}
 	d.unknown = lists.Without(d.unknown, job)
+	if job == d.blamed { // it may have reopened
+		d.failure = ""
+	}
 	if st == nil {
 		d.unknown = append(d.unknown, job)
 		d.waiting[job] = fmt.Sprintf("job %s, which no live node knows", job)
@@ -59,8 +63,10 @@ func (d *Dependencies) Observe(job protocol.CID, st *protocol.JobState) {
 		d.waiting[job] = name + " to finish"
 	case condition == protocol.AfterSuccess && !succeeded:
 		d.failure = DependencyFailed + name + " " + failure
+		d.blamed = job
 	case condition == protocol.AfterFailure && succeeded:
 		d.failure = "it did not start, because it was to run only after a failure, and " + name + " succeeded"
+		d.blamed = job
 	default:
 		d.pending = slices.Delete(d.pending, at, at+1)
 	}
@@ -72,8 +78,9 @@ func (d *Dependencies) mayStillHold() bool {
 	return len(d.pending) == 0 || d.waiting != nil && d.failure == ""
 }
 
-// forget drops what was observed of the pending jobs, whose outcomes may have changed.
+// forget drops what was observed but not recorded of the jobs, whose outcomes may have changed.
 func (d *Dependencies) forget() {
+	d.pending = slices.Clone(d.unrecorded)
 	d.waiting = nil
 	d.unknown = nil
 	d.failure = ""

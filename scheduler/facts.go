@@ -76,8 +76,10 @@ func orderOf(kind protocol.FactKind) (limit int, order func(a, b statement) int)
 	switch kind {
 	case protocol.Final:
 		return maxFactsOfKind, byMerit
-	case protocol.Failed, protocol.Reopened:
+	case protocol.Failed:
 		return maxFactsOfKind, byEpoch
+	case protocol.Reopened:
+		return maxEpochs, byEpoch
 	case protocol.Interrupted:
 		return maxInterruptions, func(a, b statement) int { return byRootAndTime(b, a) }
 	case protocol.Pruned:

@@ -51,7 +51,7 @@ func (j *judge) failure(now time.Time) []Effect {
 		return j.plan.conclude(text)
 	}
 	for _, k := range j.plan.Ledger.facts.failedTasks() {
-		mayStillSucceed := j.plan.Ledger.merges && j.claims.primary.of[k].running
+		mayStillSucceed := j.plan.failsProvisionally() && j.claims.primary.of[k].running
 		if j.plan.isDone(k) || mayStillSucceed {
 			continue
 		}

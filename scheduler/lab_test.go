@@ -107,6 +107,7 @@ var labJobs = []class{
 	{"items", func(c *scenario, rng *rand.Rand) {
 		c.m, c.taskTime = simManifest(1+rng.IntN(4*c.size), 0, false), c.taskTime/3
 		c.m.Mode, c.m.Items = protocol.Provenance, 100
+		c.lab.offline = min(c.lab.offline, exits) // a failure of the whole job is firm
 	}},
 	{"dataflow", func(c *scenario, rng *rand.Rand) {
 		c.m, c.taskTime = simManifest(1+rng.IntN(12), rng.IntN(3), false), c.taskTime/8

@@ -160,6 +160,9 @@ func (l *Ledger) AddFact(signed protocol.Signed, open *protocol.Fact) bool {
 	if open.Loss != nil && !l.tasks.contains(open.Loss.Task) {
 		return false
 	}
+	if open.Epoch > maxEpochs || open.Epoch > 0 && !l.merges {
+		return false
+	}
 	return open.Job == l.job && !l.Past().Supersedes(open) && l.facts.add(signed, open)
 }
 

@@ -86,7 +86,8 @@ func (l *Ledger) IsVoid(f *protocol.Fact) bool {
 func byMerit(a, b statement) int {
 	x, y := a.open, b.open
 	succeeded := func(f *protocol.Fact) bool { return f.Verdict != nil && !f.Voidable() }
-	if order := cmp.Or(lists.TrueFirst(succeeded(x), succeeded(y)), lists.TrueFirst(!x.Voidable(), !y.Voidable())); order != 0 {
+	order := cmp.Or(lists.TrueFirst(succeeded(x), succeeded(y)), lists.TrueFirst(!x.Voidable(), !y.Voidable()))
+	if order != 0 {
 		return order
 	}
 	if x.Verdict == nil {
@@ -105,7 +106,8 @@ func byMerit(a, b statement) int {
 
 // byEpoch orders Failed or Reopened facts: those that are never void first, and then the latest epoch.
 func byEpoch(a, b statement) int {
-	return cmp.Or(lists.TrueFirst(!a.open.Voidable(), !b.open.Voidable()), cmp.Compare(b.open.Epoch, a.open.Epoch), byRootAndTime(a, b))
+	x, y := a.open, b.open
+	return cmp.Or(lists.TrueFirst(!x.Voidable(), !y.Voidable()), cmp.Compare(y.Epoch, x.Epoch), byRootAndTime(a, b))
 }
 
 // FinalFact returns the fact that ends the job with its current root, which has the given number of copies.
@@ -123,7 +125,7 @@ func (p *Plan) FailedFact(e Conclude) protocol.Fact {
 	f := protocol.Fact{
 		Job: p.Job, Kind: protocol.Failed, Text: e.Text, Freed: e.Freed, Cause: e.Cause, ExitStatus: e.ExitStatus, Successor: e.Successor,
 	}
-	if p.Ledger.merges && !e.Firm {
+	if p.failsProvisionally() && !e.Firm {
 		f.Epoch = p.Ledger.facts.epoch
 		f.Verdict = p.verdict()
 	}
@@ -169,8 +171,16 @@ func (p *Plan) verdict() *protocol.Verdict {
 // isFailure reports whether task k has no result, or one that reports a failure.
 func (p *Plan) isFailure(k protocol.Key) bool { return !p.isDone(k) || p.tasks.get(k).failed > 0 }
 
-// succeeded reports whether task k has a result without failures that is not known to be lost.
-func (p *Plan) succeeded(k protocol.Key) bool { return p.available(k) && p.tasks.get(k).failed == 0 }
+// succeeded reports whether task k has a result without failures that no coordinator has found to be lost.
+func (p *Plan) succeeded(k protocol.Key) bool {
+	t := p.tasks.get(k)
+	exists := func(e entry) bool { return e.open.Result == t.result && p.Ledger.lostRank(e) == 0 }
+	return p.available(k) && t.failed == 0 && slices.ContainsFunc(p.Ledger.tasks.get(k).receipts, exists)
+}
+
+// failsProvisionally reports whether a live run voids the job's Failed fact. The caller of a job of items awaits
+// its first error instead.
+func (p *Plan) failsProvisionally() bool { return p.Ledger.merges && p.traits.Merges }
 
 // keepsLiveRuns reports whether a run of task k outlives the failure of another, and two live runs are reduced
 // to one. A job that allows backup runs takes the first result instead, or a stuck run would block it.

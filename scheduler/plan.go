@@ -11,9 +11,9 @@ import (
 
 // Plan derives from a manifest and a ledger which tasks are done, which may run next, and the job's
 // root. If a task has several results, the lowest CID that is not lost counts, or the majority's if
-// the job is declared deterministic, or the better run's if it merges. A receipt counts only if its inputs are the results that count
-// for its dependencies. Every node with the same ledger therefore derives the same root, in whatever
-// order its records arrived.
+// the job is declared deterministic, or the better run's if it merges. A receipt counts only if its
+// inputs are the results that count for its dependencies. Every node with the same ledger therefore
+// derives the same root, in whatever order its records arrived.
 type Plan struct {
 	Job      protocol.CID
 	Manifest *protocol.Manifest

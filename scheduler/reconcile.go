@@ -119,7 +119,9 @@ func (r *Reconciler) recheck(now time.Time) {
 			continue
 		}
 		for i := range j.peers {
-			j.peers[i] = comparison{with: j.peers[i].with, next: now.Add(recheckAfter)}
+			if c := &j.peers[i]; c.agreed {
+				*c = comparison{with: c.with, next: now.Add(recheckAfter)}
+			}
 		}
 		r.pending[job] = true
 		r.soonest = time.Time{}

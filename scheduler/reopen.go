@@ -19,7 +19,7 @@ import (
 const (
 	// minReopenWait is how long a coordinator at least collects claims and receipts after its job has reopened.
 	minReopenWait = time.Second
-	// maxEpochs stops the objections of a node whose result the others keep failing to reach.
+	// maxEpochs bounds how often a job reopens. That stops a node whose result the others keep failing to reach.
 	maxEpochs = 256
 )
 
@@ -54,13 +54,30 @@ func (s *Steward) Object(now time.Time, w Witness) []Effect {
 	case end.Voidable():
 		s.objectToEnd(now, end, w, &o)
 	}
-	return s.reopen(o)
+	return s.stateObjection(o)
+}
+
+// voidFailures returns the effect with which the active coordinator voids the failures of the tasks that recent
+// heartbeats have shown to be running. One fact covers a whole round of heartbeats.
+func (s *Steward) voidFailures(now time.Time) []Effect {
+	if len(s.rivals.suspects) == 0 || now.Sub(s.rivals.voided) < protocol.PingEvery {
+		return nil
+	}
+	s.rivals.voided = now
+	suspects := s.rivals.takeSuspects()
+	if s.plan.Ended() != nil || !s.mayReopen(now) {
+		return nil
+	}
+
+	var o objection
+	s.rivals.outlive(now, suspects, &o)
+	return s.stateObjection(o)
 }
 
 // mayReopen reports whether the job merges, and neither a user nor its deadline has ended it.
 func (s *Steward) mayReopen(now time.Time) bool {
 	ledger := s.plan.Ledger
-	if !ledger.merges {
+	if !ledger.merges || ledger.Epoch() >= maxEpochs {
 		return false
 	}
 	for _, kind := range []protocol.FactKind{protocol.Cancelled, protocol.Stopped, protocol.Removed} {
@@ -84,8 +101,11 @@ func (s *Steward) objectToEnd(now time.Time, end *protocol.Fact, w Witness, o *o
 	}
 
 	for _, k := range w.Live() {
-		if contradicts(k) {
-			o.why = describeLiveRun(k, s.self)
+		if !contradicts(k) {
+			continue
+		}
+		o.why = describeLiveRun(k, s.self)
+		if s.plan.Manifest.Ranks.Nodes == 0 { // a seat may be left over from the very attempt that has failed
 			s.rivals.void(k, s.self, o)
 		}
 	}
@@ -110,7 +130,7 @@ func (s *Steward) objectToEnd(now time.Time, end *protocol.Fact, w Witness, o *o
 	}
 	s.findSuccesses(failed, w, o)
 
-	if o.why == "" && end.Cause == protocol.CauseDependency && end.By != s.self && s.plan.After.mayStillHold() {
+	if o.why == "" && end.Cause == protocol.CauseDependency && authorWasAway && s.plan.After.mayStillHold() {
 		o.why = fmt.Sprintf("node %s saw another outcome of a job that it waits for", s.self)
 	}
 }
@@ -121,13 +141,12 @@ func describeLiveRun(k protocol.Key, by peer.ID) string {
 
 // findSuccesses adds the successful results of some failed tasks that this node holds.
 func (s *Steward) findSuccesses(failed []protocol.Key, w Witness, o *objection) {
-	if s.plan.Ledger.facts.epoch >= maxEpochs {
-		return
-	}
 	for _, k := range failed {
-		inputs, _ := s.plan.InputsDigest(k)
 		for _, e := range s.plan.Ledger.tasks.get(k).receipts {
-			if e.failed() || e.open.Inputs != inputs || !w.Holds(e.open.Result) {
+			if e.failed() {
+				continue
+			}
+			if inputs, _ := s.plan.InputsDigest(k); e.open.Inputs != inputs || !w.Holds(e.open.Result) {
 				continue
 			}
 			o.why = fmt.Sprintf("task %s had succeeded on node %s when another node reported a failure", k, e.open.Worker)
@@ -142,11 +161,12 @@ func (s *Steward) findSuccesses(failed []protocol.Key, w Witness, o *objection) 
 
 // demoted returns the sorted tasks that match, and have receipts which are recorded as lost.
 func (l *Ledger) demoted(match func(protocol.Key) bool) []protocol.Key {
-	return slices.DeleteFunc(sortedKeys(l.facts.losses), func(k protocol.Key) bool { return len(l.lostReceipts(k)) == 0 || !match(k) })
+	other := func(k protocol.Key) bool { return len(l.lostReceipts(k)) == 0 || !match(k) }
+	return slices.DeleteFunc(sortedKeys(l.facts.losses), other)
 }
 
-// reopen returns the effects that state an objection, or nil if it is empty.
-func (s *Steward) reopen(o objection) (out []Effect) {
+// stateObjection returns the effects that reopen the job, or nil if the objection is empty.
+func (s *Steward) stateObjection(o objection) (out []Effect) {
 	if o.why == "" {
 		return nil
 	}

@@ -27,7 +27,8 @@ type rivals struct {
 	history *history
 	claims  *claimTracker
 
-	suspects []protocol.Key // the claimed tasks that have failed since the last call of takeSuspects
+	suspects map[protocol.Key]bool // tasks that were seen with both a failure and a claim
+	voided   time.Time             // when the active coordinator last examined them
 }
 
 // PingedRuns compares the running tasks in a heartbeat with the other runs of those tasks. It must follow Pinged.
@@ -35,27 +36,18 @@ func (s *Steward) PingedRuns(now time.Time, from peer.ID, c *protocol.Claim) (ou
 	if !s.plan.Ledger.merges {
 		return nil
 	}
-	var failed []protocol.Key
 	for i, k := range c.Tasks[:c.Running] {
 		if !s.plan.tasks.contains(k) || s.plan.votes.voted(k, from) && s.plan.available(k) {
 			continue
 		}
 		run := s.rivals.heard(now, from, k, c.Generations, i)
-		if run.stopping {
+		if run.stopping || !s.role.acting {
 			continue
 		}
 		if s.plan.tasks.get(k).failed > 0 {
-			failed = append(failed, k)
+			s.rivals.suspects[k] = true
 		}
-		if s.role.acting {
-			out = append(out, s.rivals.reduce(now, k, run)...)
-		}
-	}
-
-	if len(failed) > 0 && s.mayReopen(now) {
-		var o objection
-		s.rivals.outlive(now, failed, &o)
-		out = append(out, s.reopen(o)...)
+		out = append(out, s.rivals.reduce(now, k, run)...)
 	}
 	return out
 }
@@ -101,7 +93,9 @@ func (r *rivals) reduce(now time.Time, k protocol.Key, run claim) []Effect {
 			winner, loser = other, run
 		}
 		r.claims.prefer(k, winner, loser)
-		r.history.note(now, protocol.Event{Kind: protocol.EventSuperseded, Tasks: []protocol.Key{k}, Peer: loser.by, Peers: []peer.ID{winner.by}})
+		r.history.note(now, protocol.Event{
+			Kind: protocol.EventSuperseded, Tasks: []protocol.Key{k}, Peer: loser.by, Peers: []peer.ID{winner.by},
+		})
 		return []Effect{r.claims.supersede(loser.by, k)}
 	}
 	return nil
@@ -135,20 +129,24 @@ func (r *rivals) outlastJob() bool {
 	if !r.plan.runs.repeats() {
 		return false
 	}
-	return len(r.claims.primary.matching(anyNode, func(k protocol.Key, c claim) bool { return c.running && !r.plan.isDone(k) })) > 0
+	goesOn := func(k protocol.Key, c claim) bool { return c.running && !r.plan.isDone(k) }
+	return len(r.claims.primary.matching(anyNode, goesOn)) > 0
 }
 
 // received notes a receipt that may have to be voided.
 func (r *rivals) received(receipt *protocol.Receipt) {
 	k := receipt.Task
 	if r.plan.Ledger.merges && r.plan.tasks.get(k).failed > 0 && r.claims.isClaimed(k) {
-		r.suspects = append(r.suspects, k)
+		r.suspects[k] = true
 	}
 }
 
 func (r *rivals) takeSuspects() []protocol.Key {
-	tasks := r.suspects
-	r.suspects = nil
+	if len(r.suspects) == 0 {
+		return nil
+	}
+	tasks := sortedKeys(r.suspects)
+	clear(r.suspects)
 	return tasks
 }
 
@@ -201,7 +199,7 @@ func (s *Steward) describeRun(now time.Time, k protocol.Key, c claim) protocol.L
 		return run
 	}
 	run.SilentSince = heard
-	if !s.plan.Manifest.Policy.Once && s.cluster.held.text == "" {
+	if !s.plan.Manifest.Policy.Once && !s.cluster.onHold() {
 		run.RepeatAt = c.until
 	}
 	return run
@@ -219,8 +217,8 @@ func (s *Steward) describeSilence(now time.Time, st *protocol.JobState) {
 	if len(silent) == 0 || len(silent) < len(live) {
 		return
 	}
-	if held := s.cluster.held; held.text != "" {
-		st.Waiting, st.Cause = held.text, held.cause
+	if s.cluster.onHold() {
+		st.Waiting, st.Cause = s.cluster.hold.text, s.cluster.hold.cause
 		return
 	}
 

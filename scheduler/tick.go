@@ -14,10 +14,10 @@ func (s *Steward) Tick(now time.Time) []Effect {
 	defer s.noteRest(now)
 	s.noteDormancy(now)
 	out := s.updateRole(now)
-	if custody := s.absence.followCustody(now); custody != nil {
-		return append(out, custody...) // recording the fact causes another tick
+	if facts := append(s.absence.followCustody(now), s.voidFailures(now)...); len(facts) > 0 {
+		return append(out, facts...) // recording them causes another tick
 	}
-	s.cluster.held = s.absence.hold(now)
+	s.cluster.hold = s.absence.hold(now)
 
 	awaitsCommit := !s.plan.Manifest.Early && !s.plan.mayOffer(s.self)
 	if !s.role.inCharge(now) || now.Before(s.wakesUntil) || awaitsCommit {
@@ -45,13 +45,13 @@ func (s *Steward) decide(now time.Time) []Effect {
 	out := s.plan.After.record(s.plan.Job, started)
 	out = append(out, s.controller.review(now)...)
 	out = append(out, s.proceed(now)...)
-	if s.cluster.held.text == "" {
+	if !s.cluster.onHold() {
 		return out
 	}
 
 	withoutVerdicts := slices.DeleteFunc(slices.Clone(out), isVerdict)
 	if len(withoutVerdicts) < len(out) || s.waiting.text != "" && !s.awaitsOwnTime() {
-		s.waiting = s.cluster.held
+		s.waiting = s.cluster.hold
 	}
 	return withoutVerdicts
 }
@@ -79,10 +79,10 @@ func (s *Steward) end(now time.Time, outcome []Effect) []Effect {
 	switch {
 	case !isVerdict(outcome[0]):
 		return outcome
-	case s.cluster.held.text != "":
-		s.waiting = s.cluster.held
-	case fails && s.plan.Ledger.merges && running+queued > 0:
-		text := "it fails when its running tasks have finished, and no more will start: " + c.Text
+	case s.cluster.onHold():
+		s.waiting = s.cluster.hold
+	case fails && s.plan.failsProvisionally() && running+queued > 0:
+		text := "it fails when the tasks that its nodes hold have finished: " + c.Text
 		s.waiting = wait{protocol.Cut(text, protocol.MaxText), protocol.CauseOther}
 	default:
 		return outcome
@@ -134,7 +134,7 @@ func (s *Steward) windDown(now time.Time) ([]Effect, wait) {
 func (s *Steward) Begin(now time.Time) []Effect {
 	out := s.updateRole(now)
 	s.role.skipTakeover(now)
-	s.absence.begun = now
+	s.absence.begin(now)
 	return append(out, s.Tick(now)...)
 }
 

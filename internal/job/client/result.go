@@ -25,7 +25,7 @@ type finalJob struct {
 }
 
 func (c *Client) rememberIfFinal(s protocol.JobState) bool {
-	if s.State != protocol.StateFinal || s.Removal != nil || s.Voidable {
+	if s.State != protocol.StateFinal || s.Removal != nil || s.Voidable || s.Unwell > 0 {
 		return false
 	}
 	c.lastFinal.Store(&finalJob{s, time.Now()})

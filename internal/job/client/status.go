@@ -215,13 +215,22 @@ func merge(a, b *protocol.JobState) *protocol.JobState {
 // success or a cancellation is permanent. Any other end yields to a later epoch, and to a run that is still
 // going, whose node is about to reopen the job.
 func compareEpochs(a, b *protocol.JobState) int {
-	rank := func(s, other *protocol.JobState) []int {
-		succeeded := s.State == protocol.StateFinal && !s.Voidable && s.Unwell == 0 && s.Done == s.Total
-		permanent := succeeded || s.State == protocol.StateCancelled
-		outlives := other.Voidable && !s.State.Ended() && s.Running > 0 && s.Cause != protocol.CauseSilent
-		return []int{count(permanent), s.Epoch, count(outlives)}
-	}
-	return slices.Compare(rank(a, b), rank(b, a))
+	return cmp.Or(
+		cmp.Compare(count(isPermanent(a)), count(isPermanent(b))),
+		cmp.Compare(a.Epoch, b.Epoch),
+		cmp.Compare(count(outlives(a, b)), count(outlives(b, a))),
+	)
+}
+
+// isPermanent reports whether a view shows an end that nothing voids. A node of an earlier release does not say.
+func isPermanent(s *protocol.JobState) bool {
+	succeeded := s.State == protocol.StateFinal && !s.Voidable && s.Unwell == 0 && s.Done == s.Total
+	return succeeded || s.State == protocol.StateCancelled
+}
+
+// outlives reports whether one view has a live run, and the other an end that such a run voids.
+func outlives(open, ended *protocol.JobState) bool {
+	return ended.Voidable && !open.State.Ended() && open.Running > 0 && open.Cause != protocol.CauseSilent
 }
 
 func count(b bool) int {
@@ -329,7 +338,7 @@ func (c *Client) longPoll(ctx context.Context, job protocol.CID, last api.JobSta
 		case err != nil || a.Status == nil || a.Status.Job != job:
 		case c.rememberIfFinal(*a.Status):
 			return a.Status
-		case a.Status.Voidable: // the other coordinators must confirm it
+		case a.Status.Voidable || a.Status.State == protocol.StateFinal: // the other coordinators must confirm it
 			deadline = time.Now().Add(minPoll)
 		case q.UntilResult && a.Status.Root.Defined():
 			return nil

@@ -25,6 +25,9 @@ func (e *Engine) Dependencies(ctx context.Context) (jobs []protocol.CID) {
 func (e *Engine) ObserveDependency(ctx context.Context, job protocol.CID, st *protocol.JobState) {
 	e.loop.do(ctx, func(now time.Time) {
 		for j := range e.loop.open.all() {
+			if !j.coordinator.Acting() { // it would keep an outcome that may become void, and not record it
+				continue
+			}
 			j.plan.After.Observe(job, st)
 			if st != nil && st.State.Ended() && slices.Contains(j.plan.Manifest.After, job) {
 				e.loop.tickJob(now, j)

@@ -54,7 +54,7 @@ func (cm *committer) commit(ctx context.Context, doc []byte, inputCopies int) (c
 		return 0, err
 	}
 	// The submitter has already asked the nodes that rank before this one, without success.
-	ranked := scheduler.Rank(string(id), cm.Cluster.Readers(m, cm.Cluster.Storing()))
+	ranked := cm.Cluster.PortableCoordinators().Last(scheduler.Rank(string(id), cm.Cluster.Readers(m, cm.Cluster.Storing())))
 	silent := slices.Clone(ranked[:max(0, slices.Index(ranked, cm.id))])
 	silent = append(silent, cm.Cluster.Discover(ctx, silent...)...)
 	if !m.Policy.WaitForNode && !m.Early { // otherwise the submitter has checked, and may know other absent nodes

@@ -221,9 +221,11 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 	}
 	l.perform(now, effects)
 	if j.plan.Ledger.Epoch() > epoch && !fromDisk {
-		j.coordinator.Reopened(now)
+		l.beginEpoch(now, j)
 	}
-	l.perform(now, j.coordinator.Object(now, witness{l, j.plan.Job})) // before the end can stop a run
+	if len(added.Receipts)+len(added.Facts) > 0 {
+		l.perform(now, j.coordinator.Object(now, witness{l, j.plan.Job})) // before the end can stop a run
+	}
 	if !j.ended && j.plan.Ended() != nil {
 		l.end(now, j)
 	}

@@ -29,18 +29,27 @@ func (w witness) Holds(result protocol.CID) bool {
 	return err == nil && complete
 }
 
-// reopen undoes end for a job whose end has become void.
-func (l *loop) reopen(now time.Time, j *job) {
+// beginEpoch acts on a new epoch of a job. Unless that has ended already, it forgets what an earlier end has left,
+// which a job may have even while it is being loaded.
+func (l *loop) beginEpoch(now time.Time, j *job) {
+	j.coordinator.Reopened(now)
+	if j.plan.Ended() != nil {
+		return
+	}
+
 	id := j.plan.Job
 	l.Logger.Info("job reopened", "job", id, "why", j.plan.State().Reopened)
-	j.ended = false
-	l.open.add(j)
 	l.writer.unarchive(j)
 	l.reconciler.Forget(id)
 	if err := l.Ledgers.Retain(id); err != nil {
 		l.Logger.Warn("failed to retain the inputs of a reopened job", "job", id, "error", err)
 	}
+}
 
+// reopen undoes end for a job whose end has become void.
+func (l *loop) reopen(now time.Time, j *job) {
+	j.ended = false
+	l.open.add(j)
 	j.coordinator.SetAwake(l.awake)
 	l.refreshIfStale(now)
 	l.setNodes(now, j)
@@ -61,7 +70,8 @@ func (l *loop) correct(j *job, to peer.ID, sent ledger.Batch) {
 // It fails with api.ErrUnknownJob, api.ErrEnded and api.ErrInput.
 func (e *Engine) TakeOver(ctx context.Context, id protocol.CID) error {
 	if !e.Cluster.HasRole(e.id, protocol.RoleStore) {
-		return fmt.Errorf("%w: this node's membership lacks the role store, so it coordinates no jobs; take the job over on another node", api.ErrInput)
+		return fmt.Errorf("%w: this node's membership lacks the role store, so it coordinates no jobs; "+
+			"take the job over on another node", api.ErrInput)
 	}
 	if err := e.AwaitResumed(ctx); err != nil {
 		return err
