@@ -67,11 +67,13 @@ type Several struct {
 	Looks    []EntryName `cbor:"1,keyasint,omitempty"`
 	Promises []Promise   `cbor:"2,keyasint,omitempty"`
 	Accepts  []Signed    `cbor:"3,keyasint,omitempty"`
+	// Mirrors are stored without a promise. They are sent only to nodes that rank portable ones last.
+	Mirrors []Signed `cbor:"4,keyasint,omitempty"`
 }
 
 // Bounded implements Question.
 func (s Several) Bounded() bool {
-	parts := len(s.Looks) + len(s.Promises) + len(s.Accepts)
+	parts := len(s.Looks) + len(s.Promises) + len(s.Accepts) + len(s.Mirrors)
 	if !inRange(parts, 1, MaxSeveral) {
 		return false
 	}

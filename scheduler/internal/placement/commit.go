@@ -27,8 +27,11 @@ type Commit struct {
 	hedge  *Hedge
 	keep   []peer.ID // the other nodes that store the manifest
 	full   map[peer.ID]bool
+	gone   map[peer.ID]bool // offline or draining
 	ended  bool
 	why    string
+
+	portables rendezvous.Portables // see RankLast
 }
 
 // NewCommit returns the commit of a job on node self, which must have the manifest. The roots are
@@ -36,7 +39,8 @@ type Commit struct {
 // those of the alive nodes that store blocks and ledgers for others.
 func NewCommit(job protocol.CID, roots []protocol.CID, want int, self peer.ID, alive, storing []peer.ID) *Commit {
 	return &Commit{
-		job: job, self: self, full: map[peer.ID]bool{}, place: NewPlacement(string(job), roots, want, alive, storing),
+		job: job, self: self, full: map[peer.ID]bool{}, gone: map[peer.ID]bool{},
+		place:  NewPlacement(string(job), roots, want, alive, storing),
 		ranked: lists.Without(rendezvous.Rank(string(job), storing), self),
 	}
 }
@@ -56,6 +60,9 @@ func (c *Commit) Doubt(ids []peer.ID) { c.place.Doubt(ids) }
 
 // SetNodes sets the live nodes.
 func (c *Commit) SetNodes(now time.Time, alive []peer.ID) []effect.Effect {
+	for _, id := range lists.Without(c.ranked, alive...) {
+		c.gone[id] = true
+	}
 	if c.hedge != nil {
 		for _, id := range lists.Without(c.ranked, alive...) {
 			c.hedge.Answered(id, "it is offline")
@@ -83,6 +90,7 @@ func (c *Commit) Answered(now time.Time, r effect.Reply) []effect.Effect {
 		return append(c.place.Answered(now, r), c.Tick(now)...)
 	case c.step == r.Ask.Question:
 		c.full[r.Ask.To] = r.Full && !r.OK()
+		c.gone[r.Ask.To] = c.gone[r.Ask.To] || r.Draining
 		c.hedge.Answered(r.Ask.To, r.Why())
 	}
 	return c.Tick(now)
@@ -129,7 +137,7 @@ func (c *Commit) closurePlaced(now time.Time) {
 		return
 	}
 	c.step = effect.AskKeep
-	c.hedge = NewHedge(c.copies-1, c.ranked, len(c.ranked))
+	c.hedge = c.newHedge(c.ranked)
 }
 
 // manifestStored moves on to the fact if enough nodes store the manifest.
@@ -140,6 +148,10 @@ func (c *Commit) manifestStored() {
 		c.fail(fmt.Sprintf("only %d of %d nodes could store the job's manifest: %s", len(c.keep)+1, c.copies, c.hedge.Why()))
 		return
 	}
+	if c.lacksStationaryCopy() {
+		c.fail("no stationary node could store the job's manifest: " + c.hedge.Why())
+		return
+	}
 	c.sendFact()
 }
 
@@ -147,7 +159,7 @@ func (c *Commit) manifestStored() {
 func (c *Commit) sendFact() {
 	targets := lists.AppendNew(slices.Clone(c.keep), c.ranked...)
 	c.step = effect.AskCommit
-	c.hedge = NewHedge(c.copies-1, targets, len(c.ranked))
+	c.hedge = c.newHedge(targets)
 }
 
 // discountFull lowers the number of copies if too few nodes remain that have not reported a full
@@ -167,6 +179,10 @@ func (c *Commit) factStored() {
 	if did := len(c.hedge.Did()); did < c.copies-1 {
 		c.fail(fmt.Sprintf("only %d of %d nodes could record the job's commit: %s; submit it again, which will not create a second job",
 			did+1, c.copies, c.hedge.Why()))
+		return
+	}
+	if c.lacksStationaryCopy() {
+		c.fail("no stationary node could record the job's commit: " + c.hedge.Why() + "; submit it again, which will not create a second job")
 		return
 	}
 	c.ended = true

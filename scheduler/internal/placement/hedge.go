@@ -1,10 +1,12 @@
 package placement
 
 import (
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/scheduler/internal/rendezvous"
 	"github.com/meshnode/meshnode/scheduler/internal/timing"
 )
 
@@ -18,7 +20,8 @@ type Hedge struct {
 	open        []hedged
 	succeeded   []peer.ID
 	failed      int
-	why         string // the reason for the last failure
+	why         string               // the reason for the last failure
+	portables   rendezvous.Portables // see RequireStationary
 }
 
 type hedged struct {
@@ -36,12 +39,20 @@ func NewHedge(want int, targets []peer.ID, most int) *Hedge {
 func (h *Hedge) Tick(now time.Time) []peer.ID {
 	var out []peer.ID
 	for len(h.targets) > 0 && h.failed <= h.maxRefusals && len(h.succeeded)+h.awaited(now) < h.want {
-		id := h.targets[0]
-		h.targets = h.targets[1:]
-		h.open = append(h.open, hedged{id, now.Add(timing.HedgeDelay)})
-		out = append(out, id)
+		out = append(out, h.ask(now, 0))
+	}
+	if at := h.nextStationary(now); at >= 0 {
+		out = append(out, h.ask(now, at))
 	}
 	return out
+}
+
+// ask opens the request to the target at an index.
+func (h *Hedge) ask(now time.Time, at int) peer.ID {
+	id := h.targets[at]
+	h.targets = slices.Concat(h.targets[:at], h.targets[at+1:])
+	h.open = append(h.open, hedged{id, now.Add(timing.HedgeDelay)})
+	return id
 }
 
 // awaited counts the requests that have not timed out.
@@ -89,6 +100,9 @@ func (h *Hedge) Why() string { return h.why }
 
 // Ended reports whether enough nodes have succeeded, or no more can.
 func (h *Hedge) Ended() bool {
+	if h.awaitsStationary() {
+		return false
+	}
 	if len(h.succeeded) >= h.want {
 		return true
 	}

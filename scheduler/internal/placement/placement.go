@@ -65,6 +65,7 @@ type Placement struct {
 type placementNode struct {
 	id       peer.ID
 	counts   bool // it stores blocks for others
+	portable bool // see RankLast
 	offline  bool // it has left the live view
 	gone     bool // it is offline, is unreachable or has timed out, so its copies do not count
 	doubted  bool // it timed out before the placement began, and has not replied since
@@ -129,42 +130,6 @@ func (p *Placement) Doubt(ids []peer.ID) {
 // Ended reports whether the placement has succeeded or failed.
 func (p *Placement) Ended() bool { return p.ended }
 
-// Copies returns the target, which is lower than requested if too few live nodes have free space. A
-// node is discounted only if it is offline or reports a full disk. One that is silent, unreachable
-// or refuses for another reason may just be slow, which must not cost a copy (rule R17).
-func (p *Placement) Copies() int {
-	roomy := 0
-	var full []*placementNode
-	for _, n := range p.order {
-		switch {
-		case !n.counts || n.offline:
-		case n.full:
-			full = append(full, n)
-		default:
-			roomy++
-		}
-	}
-	if roomy >= p.want {
-		return p.want
-	}
-	return min(p.want, roomy+p.fewestAmong(full))
-}
-
-// fewestAmong returns the lowest number of copies of any root that some nodes have reported.
-func (p *Placement) fewestAmong(nodes []*placementNode) int {
-	fewest := len(nodes)
-	for i := 0; i < len(p.roots) && fewest > 0; i++ {
-		copies := 0
-		for _, n := range nodes {
-			if len(n.holds) > 0 && n.holds[i] {
-				copies++
-			}
-		}
-		fewest = min(fewest, copies)
-	}
-	return fewest
-}
-
 // usable reports whether the node's copies count.
 func (n *placementNode) usable() bool { return n.counts && !n.gone }
 
@@ -207,11 +172,11 @@ func (p *Placement) Tick(now time.Time) []effect.Effect {
 		return p.ask(now)
 	case p.opening:
 		return p.afterInline(now, copies)
-	case p.reaches(copies, p.verified):
+	case p.reaches(now, copies, p.verified):
 		p.ended, p.why = true, ""
 		return nil
 	}
-	if p.reaches(copies, p.current) && (p.round == 1 || !p.awaits(now)) {
+	if p.reaches(now, copies, p.current) && (p.round == 1 || !p.awaits(now)) {
 		return p.ask(now)
 	}
 	if p.awaits(now) {
@@ -259,7 +224,7 @@ func (n *placementNode) startCopying(now time.Time, roots map[int]bool) {
 // afterInline verifies the inline copies once all have succeeded. If a node times out or refuses,
 // it starts over with an inventory.
 func (p *Placement) afterInline(now time.Time, copies int) []effect.Effect {
-	if p.reaches(copies, p.reported) {
+	if p.reaches(now, copies, p.reported) {
 		p.opening = false
 		return p.ask(now)
 	}
@@ -334,7 +299,11 @@ func (p *Placement) outstanding() bool { return slices.ContainsFunc(p.order, (*p
 // requests are overdue.
 func (p *Placement) copy(now time.Time) []effect.Effect {
 	// Count the existing copies and those in progress.
-	coming := p.count(func(n *placementNode, i int) bool { return p.reported(n, i) || n.copying[i] && n.until.After(now) })
+	expected := func(n *placementNode, i int) bool { return p.reported(n, i) || n.copying[i] && n.until.After(now) }
+	coming := tally{
+		all:        p.count(expected),
+		stationary: p.count(func(n *placementNode, i int) bool { return !n.portable && expected(n, i) }),
+	}
 	var out []effect.Effect
 	copies := p.Copies()
 	for _, n := range p.order {
@@ -344,10 +313,10 @@ func (p *Placement) copy(now time.Time) []effect.Effect {
 			continue
 		}
 		// First copies get a request of their own, because they may take space that others may not.
-		a, ok := p.assign(now, n, coming, 1)
+		a, ok := p.assign(now, n, coming, func(i int) bool { return coming.all[i] == 0 })
 		a.First = ok
 		if !ok {
-			a, ok = p.assign(now, n, coming, copies)
+			a, ok = p.assign(now, n, coming, func(i int) bool { return coming.before(n, i) < copies })
 		}
 		if ok {
 			out = append(out, a)
@@ -356,14 +325,14 @@ func (p *Placement) copy(now time.Time) []effect.Effect {
 	return out
 }
 
-// assign asks a node for the roots that have fewer than so many copies, and adds them to coming.
-func (p *Placement) assign(now time.Time, n *placementNode, coming []int, copies int) (a effect.Ask, ok bool) {
+// assign asks a node for the roots that need a copy, and adds them to coming.
+func (p *Placement) assign(now time.Time, n *placementNode, coming tally, needsCopy func(i int) bool) (a effect.Ask, ok bool) {
 	var sources []peer.ID
 	var roots []protocol.CID
 	copying := map[int]bool{}
 	for i, c := range p.roots {
-		if coming[i] < copies && !p.reported(n, i) && p.addSource(&sources, i) {
-			coming[i]++
+		if needsCopy(i) && !p.reported(n, i) && p.addSource(&sources, i) {
+			coming.add(n, i)
 			copying[i] = true
 			roots = append(roots, c)
 		}

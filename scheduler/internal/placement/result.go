@@ -30,6 +30,8 @@ type Placed struct {
 	Holders [][]peer.ID
 	// Nodes is the number of live nodes whose copies would count. Unlike Want, it includes the full ones.
 	Nodes int
+	// Skipped lists the stationary nodes that were full, if some root is therefore only on portable ones.
+	Skipped []peer.ID
 }
 
 // Enough reports whether all roots have enough verified copies.
@@ -46,6 +48,9 @@ func (p *Placement) Result() Placed {
 	sure := p.count(p.verified)
 	for i, c := range p.roots {
 		out.Holders = append(out.Holders, p.ids(func(n *placementNode) bool { return n.usable() && p.verified(n, i) }))
+		if sure[i] > 0 && p.lacksStationaryCopy(i, p.verified) {
+			sure[i] = min(sure[i], out.Want-1)
+		}
 		out.Copies = min(out.Copies, sure[i])
 		if sure[i] < out.Want {
 			out.Lacks = cmp.Or(out.Lacks, c)
@@ -55,5 +60,6 @@ func (p *Placement) Result() Placed {
 			out.Lost = append(out.Lost, c)
 		}
 	}
+	out.Skipped = p.skipped(out.Holders)
 	return out
 }

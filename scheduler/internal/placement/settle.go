@@ -9,6 +9,7 @@ import (
 
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/effect"
+	"github.com/meshnode/meshnode/scheduler/internal/rendezvous"
 )
 
 // Settlement decides when a job may be recorded as final: when enough live nodes hold each block of
@@ -26,6 +27,8 @@ type Settlement struct {
 	ended   bool
 	why     string
 	lost    bool
+
+	portables rendezvous.Portables // see RankLast
 }
 
 // NewSettlement returns the settlement of a job's parts, and of the blocks in last that link them,
@@ -79,6 +82,7 @@ func (s *Settlement) step(now time.Time, out []effect.Effect) []effect.Effect {
 		s.parts = p.Want
 		s.place = NewJoining(s.key, s.last, s.want, s.alive, s.storing)
 		s.place.last = true
+		s.place.RankLast(s.portables)
 		out = append(out, s.place.Tick(now)...)
 	}
 	return out

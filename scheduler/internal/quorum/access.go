@@ -66,6 +66,7 @@ type Access struct {
 	needEvidence  bool             // see RequireEvidence
 	local         protocol.Records // see Include
 	localComplete bool
+	mirrors       mirrors // see RequireStationary
 
 	began   time.Time
 	phase   effect.Question
@@ -146,6 +147,7 @@ func (a *Access) Result() (*protocol.Entry, error) { return a.result, a.err }
 func (a *Access) SetNodes(now time.Time, alive []peer.ID) []effect.Effect {
 	gone := func(id peer.ID) bool { return !a.fixed && !slices.Contains(alive, id) }
 	a.ranked = slices.DeleteFunc(a.ranked, gone)
+	a.mirrors.nodes = slices.DeleteFunc(a.mirrors.nodes, gone)
 	if a.ended || !slices.ContainsFunc(a.replicas, gone) {
 		return a.Tick(now)
 	}
@@ -177,7 +179,11 @@ func (a *Access) giveUp() {
 	if len(a.mine) > 0 {
 		err = ErrNotSure
 	}
-	a.end(nil, fmt.Errorf("%w: %d of %d replicas responded", err, len(a.replies), len(a.replicas)))
+	err = fmt.Errorf("%w: %d of %d replicas responded", err, len(a.replies), len(a.replicas))
+	if a.mirrors.awaited() {
+		err = fmt.Errorf("%w, and no stationary node has confirmed", err)
+	}
+	a.end(nil, err)
 }
 
 // Free returns the requests to send after the access has ended. An access that wrote nothing
@@ -220,7 +226,8 @@ func (a *Access) ask(now time.Time, q effect.Question) []effect.Effect {
 	for _, id := range a.replicas {
 		out = append(out, a.request(id, q))
 	}
-	return out
+	a.mirrors.beginRound(now, q, a.replicas)
+	return append(out, a.consult(now)...)
 }
 
 func (a *Access) request(to peer.ID, q effect.Question) effect.Ask {
@@ -241,6 +248,13 @@ func (a *Access) Answered(now time.Time, r effect.Reply) []effect.Effect {
 	if a.ended || r.Ask.Round != a.round {
 		return nil
 	}
+	if blocked := a.noteStationary(now, r); blocked {
+		a.retry(now)
+		return nil
+	}
+	if r.Ask.Question == AskConsult || r.Ask.Question == AskMirror {
+		return a.step(now)
+	}
 	if r.Ask.Question == AskCopy {
 		a.pending--
 		if r.OK() {
@@ -258,13 +272,10 @@ func (a *Access) Answered(now time.Time, r effect.Reply) []effect.Effect {
 		boot: r.Boot, young: r.Told.Young, complete: len(r.Told.Incomplete) == 0,
 		refused: a.phase != AskLook && (r.Told.Promised == nil || *r.Told.Promised != a.ballot),
 	}
-	for _, signed := range r.Told.Entries {
-		if e, err := protocol.ReadEntry(signed); err == nil && e.EntryName == a.name {
-			is.records = is.records.Merge(protocol.Record{Signed: signed, Entry: e})
-			a.observe(e.Stamp)
-			// An earlier write of this node in the same microsecond has used the ballot.
-			is.refused = is.refused || a.phase == AskPromise && e.Stamp == a.ballot
-		}
+	for _, record := range a.readRecords(r.Told.Entries) {
+		is.records = is.records.Merge(record)
+		// An earlier write of this node in the same microsecond has used the ballot.
+		is.refused = is.refused || a.phase == AskPromise && record.Entry.Stamp == a.ballot
 	}
 	if r.Told.Promised != nil {
 		a.observe(*r.Told.Promised)
@@ -320,6 +331,9 @@ func (a *Access) step(now time.Time) []effect.Effect {
 		a.retry(now)
 		return nil
 	}
+	if a.phase != AskAccept && a.mirrors.awaited() {
+		return a.consult(now)
+	}
 	switch a.phase {
 	case AskLook:
 		if !enough || a.lacksEvidence() {
@@ -327,13 +341,17 @@ func (a *Access) step(now time.Time) []effect.Effect {
 		}
 		newest, have := a.newest()
 		switch late := now.Sub(a.asked) >= timing.HedgeDelay; {
-		case have >= a.quorum():
+		case have >= a.quorum() && !a.mirrors.lack(newest):
 			a.end(newest.Entry(), nil)
+		case have >= a.quorum() && len(newest) == 1:
+			return a.mirror(now, newest[0])
 		case late || count == len(a.replicas):
 			a.retry(now) // read repair: what one reader has seen, all later readers must see
 		}
 	case AskPromise:
-		if enough && !a.lacksEvidence() {
+		if a.outbidden() {
+			a.retry(now)
+		} else if enough && !a.lacksEvidence() {
 			return a.decide(now)
 		}
 	case AskAccept:
@@ -362,7 +380,8 @@ func (a *Access) decide(now time.Time) []effect.Effect {
 		}
 		next, keeps = changed, false
 	}
-	if keeps && (have >= a.quorum() || current == nil) {
+	settled := have >= a.quorum() && !a.mirrors.lack(records)
+	if keeps && (settled || current == nil) {
 		a.end(current, a.changeErr)
 		return nil
 	}
@@ -427,8 +446,12 @@ func (a *Access) accepting(now time.Time, enough bool, count int) []effect.Effec
 	if !enough {
 		return nil
 	}
+	var out []effect.Effect
+	chosen := protocol.Record{Signed: a.signed, Entry: a.entry}
 	allStored := count+a.copied >= len(a.replicas)
-	if a.fixed || allStored || waited >= timing.ReplyTimeout { // no other node is left to ask
+	if a.mirrors.lack(protocol.Records{chosen}) {
+		out = a.mirror(now, chosen)
+	} else if a.fixed || allStored || waited >= timing.ReplyTimeout { // no other node is left to ask
 		a.end(a.entry, a.changeErr)
 		return nil
 	}
@@ -436,7 +459,6 @@ func (a *Access) accepting(now time.Time, enough bool, count int) []effect.Effec
 	if waited < timing.HedgeDelay {
 		lacks -= len(a.replicas) - len(a.replies) // they may still reply
 	}
-	var out []effect.Effect
 	for _, id := range a.ranked {
 		if lacks <= 0 || slices.Contains(a.copying, id) {
 			continue

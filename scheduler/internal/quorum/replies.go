@@ -7,9 +7,20 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
+// readRecords returns the records of the name among some entries, and notes their stamps.
+func (a *Access) readRecords(entries []protocol.Signed) (records []protocol.Record) {
+	for _, signed := range entries {
+		if e, err := protocol.ReadEntry(signed); err == nil && e.EntryName == a.name {
+			records = append(records, protocol.Record{Signed: signed, Entry: e})
+			a.observe(e.Stamp)
+		}
+	}
+	return records
+}
+
 // newest merges the records in the replies, and counts the replicas that have exactly the result.
 func (a *Access) newest() (records protocol.Records, count int) {
-	records = a.local
+	records = a.local.Merge(a.mirrors.records...)
 	for _, r := range a.replies {
 		if !r.refused {
 			records = records.Merge(r.records...)
@@ -27,6 +38,9 @@ func (a *Access) newest() (records protocol.Records, count int) {
 // Once every replica has replied, it ends the access.
 func (a *Access) lacksEvidence() bool {
 	if !a.needEvidence || a.localComplete || len(a.local) > 0 {
+		return false
+	}
+	if a.mirrors.complete || len(a.mirrors.records) > 0 {
 		return false
 	}
 	for _, r := range a.replies {

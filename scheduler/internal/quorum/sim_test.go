@@ -33,6 +33,11 @@ type accessSim struct {
 	ops   []porcupine.Operation
 
 	refused int // entries refused by full disks
+
+	portables    rendezvous.Portables
+	losesMirrors bool // every AskMirror is lost
+	mutation     mutation
+	clients      int // that have run so far
 }
 
 type accessNode struct {
@@ -130,11 +135,12 @@ func (n *accessNode) serve(now time.Time, a effect.Ask) *protocol.Told {
 	case AskPromise:
 		held := n.promises.Promise(now, a.Name, a.Ballot, current)
 		told.Promised = &held
-	case AskAccept, AskCopy:
+	case AskAccept, AskCopy, AskMirror:
 		if held := n.promises.Held(now, a.Name); !held.IsZero() {
 			told.Promised = &held
 		}
-		if n.promises.Takes(now, a.Name, a.Ballot, a.Question == AskAccept) {
+		superseded := a.Question == AskMirror && a.Ballot.Compare(current) <= 0
+		if superseded || n.promises.Takes(now, a.Name, a.Ballot, a.Question == AskAccept) {
 			n.keep(a.Entry)
 			told.Promised = &a.Ballot
 		}
@@ -160,18 +166,32 @@ func (s *accessSim) access(by peer.ID, change Change, ended func(*protocol.Entry
 	}
 	skew := s.nodes[by].skew
 	a := NewAccess(accessName, 3, by, rendezvous.Keepers(accessName.Bucket(), s.alive(by)), change, sign, func() time.Time { return s.now.Add(skew) }, s.rnd)
+	if s.mutation != noMirror && (s.mutation != readsAlone || change != nil) {
+		a.RequireStationary(s.portables)
+	}
 	var perform func([]effect.Effect)
 	perform = func(effects []effect.Effect) {
 		for _, e := range effects {
 			ask := e.(effect.Ask)
+			s.checkMirrored(a, ask)
+			if ask.Question == AskMirror && s.mutation == readsKeepQuiet && change == nil {
+				perform(a.Answered(s.now.Add(skew), effect.Reply{Ask: ask, Told: &protocol.Told{Promised: &ask.Ballot}}))
+				continue
+			}
+			if ask.Question == AskMirror && s.losesMirrors {
+				continue
+			}
 			s.deliver(by, ask.To, func() {
-				if s.nodes[ask.To].full && ask.Question != AskLook && ask.Question != AskPromise {
+				if s.nodes[ask.To].full && ask.Question != AskLook && ask.Question != AskPromise && ask.Question != AskConsult {
 					s.refused++
 					r := effect.Reply{Ask: ask, Refused: "its disk is full", Full: true}
 					s.deliver(ask.To, by, func() { perform(a.Answered(s.now.Add(skew), r)) })
 					return
 				}
 				told := s.nodes[ask.To].serve(s.now, ask)
+				if s.mutation == neverConsults && ask.Question == AskConsult {
+					told.Entries = nil
+				}
 				r := effect.Reply{Ask: ask, Told: told}
 				if ask.Question == AskCopy && (told.Promised == nil || *told.Promised != ask.Ballot) {
 					r.Refused = "it has promised otherwise"

@@ -3,16 +3,21 @@
 package repair
 
 import (
+	"slices"
 	"testing"
 )
 
 // TestCheckersCatchRepairMutations breaks each rule in turn. Some seed must fail.
 func TestCheckersCatchRepairMutations(t *testing.T) {
 	t.Parallel()
-	for _, m := range repairMutations {
+	for _, m := range slices.Concat(repairMutations, labMutations) {
+		simulate := simulateRepair
+		if slices.Contains(labMutations, m) {
+			simulate = simulateLab
+		}
 		t.Run(string(m), func(t *testing.T) {
 			for seed := uint64(1); seed <= 400; seed++ {
-				if err := simulateRepair(seed, m); err != nil {
+				if err := simulate(seed, m); err != nil {
 					t.Logf("seed %d: %v", seed, err)
 					return
 				}

@@ -39,6 +39,9 @@ type Item struct {
 	Primary bool
 	// Ranked items belong on the first nodes in the rank order of their group's key.
 	Ranked bool
+	// Written is when the item was created, or zero if that is unknown. A portable node that has been absent
+	// since before then has no copy.
+	Written time.Time
 }
 
 // counted reports whether Shortage counts the item.
@@ -46,7 +49,7 @@ func (i Item) counted() bool { return i.Primary && i.Kind != ItemLedger }
 
 // class returns what the item has in common with those that can be placed with it.
 func (i Item) class() Item {
-	i.Root = ""
+	i.Root, i.Written = "", time.Time{}
 	return i
 }
 
@@ -66,6 +69,8 @@ type RepairPlacement struct {
 	Roots  []protocol.CID
 	Target int
 	Have   int // the current number of copies
+	// Keep lists the portable nodes that hold the roots. They rank before the other portable ones.
+	Keep []peer.ID
 }
 
 // replicaSet stands for the items of a group that have the same class and the same holders. A group
@@ -95,14 +100,10 @@ func (r *Repair) summarize(s Survey) []replicaSet {
 	for i, item := range s.Items {
 		ids := r.membersOf(s.Holders[i])
 		if item.Ranked && len(ids) > item.Copies {
-			ids = lists.First(item.Copies, lists.Among(order.all(), ids))
+			ids = lists.First(item.Copies, lists.Among(order.of(item), ids))
 		}
 		slices.Sort(ids)
-		var joined strings.Builder
-		for _, id := range ids {
-			joined.WriteString(string(id))
-		}
-		key := setKey{item.class(), joined.String()}
+		key := setKey{item.class(), joinIDs(ids)}
 		if item.Owner != "" { // a bucket has pieces of every large file
 			key.class.Owner, key.class.Until = "", time.Time{}
 		}
@@ -115,8 +116,20 @@ func (r *Repair) summarize(s Survey) []replicaSet {
 			}
 		}
 		sets[at].count++
+		if item.Written.After(sets[at].item.Written) { // the newest item has the fewest absent copies
+			sets[at].item.Written = item.Written
+		}
 	}
 	return sets
+}
+
+// joinIDs returns a map key for some nodes.
+func joinIDs(ids []peer.ID) string {
+	var joined strings.Builder
+	for _, id := range ids {
+		joined.WriteString(string(id))
+	}
+	return joined.String()
 }
 
 func (r *Repair) membersOf(ids []peer.ID) []peer.ID {
@@ -132,40 +145,6 @@ func (r *Repair) liveHolders(set replicaSet) []peer.ID {
 	}
 	return out
 }
-
-// ranking is the rank order of the members for one key. It is computed on first use.
-type ranking struct {
-	r        *Repair
-	key      string
-	segments bool // the key is that of a bucket of pieces
-	order    []peer.ID
-}
-
-func (r *Repair) ranking(key string) *ranking {
-	_, segments := rendezvous.SegmentBucketOf(key)
-	return &ranking{r: r, key: key, segments: segments}
-}
-
-func (o *ranking) all() []peer.ID {
-	if o.order == nil {
-		o.order = o.r.capacities.Rank(o.key, o.r.members)
-	}
-	return o.order
-}
-
-func (o *ranking) top(n int) []peer.ID { return lists.First(n, o.all()) }
-
-// size returns the number of members that can hold the group's items.
-func (o *ranking) size() int {
-	if o.segments {
-		return len(o.r.capacities)
-	}
-	return len(o.r.members)
-}
-
-// leads reports whether a node coordinates the group. Only its holders know of a piece, so every node
-// coordinates the pieces that it holds.
-func (o *ranking) leads(id peer.ID) bool { return o.segments || slices.Contains(o.top(1), id) }
 
 // Coordinates reports whether this node is the coordinator of a group. A coordinator surveys all
 // primary items. Other nodes survey only the items that they hold.
@@ -209,22 +188,30 @@ func (g *repairGroup) rememberHolders(incomplete bool) {
 
 // target returns the number of copies that this node should bring an item to now, or 0. Each of the
 // awaited nodes may return with a copy.
-func (r *Repair) target(order *ranking, item Item, holders []peer.ID, awaited int) (int, RepairPriority) {
+func (r *Repair) target(order *ranking, item Item, holders, awaited []peer.ID) (int, RepairPriority) {
 	responsible := item.Primary && r.responsible(order, item, holders)
+	expected, resting := r.absentCopies(order, item, holders, awaited)
 	safe := min(safeCopies, item.Copies, order.size())
+	if resting > 0 { // they stand in for every copy that is not due on a stationary node
+		safe = min(safe, r.stationary)
+	}
 	if len(holders) < safe && (responsible || slices.Contains(holders, r.cfg.Self)) {
 		return safe, RepairLastCopy
 	}
-	if !responsible {
-		return 0, RepairRoutine
+
+	priority := RepairRoutine
+	if order.exposed(item, holders) {
+		priority = RepairLastCopy
 	}
-	target := min(max(item.Copies-awaited, safe), order.size())
-	have := len(holders)
-	if item.Ranked {
-		have = len(lists.Among(order.top(target), holders))
+	var target int
+	switch {
+	case responsible:
+		target = min(max(item.Copies-expected, safe), order.size())
+	case r.secures(order, item, holders):
+		target, item.Ranked = min(safe, r.stationary), false
 	}
-	if have < target {
-		return target, RepairRoutine
+	if order.counting(item, holders, target) < target {
+		return target, priority
 	}
 	return 0, RepairRoutine
 }
@@ -236,7 +223,7 @@ func (r *Repair) responsible(order *ranking, item Item, holders []peer.ID) bool 
 	if item.Kind != ItemLedger && !order.segments {
 		return order.leads(r.cfg.Self)
 	}
-	ranked := lists.Among(order.all(), holders)
+	ranked := lists.Among(order.of(item), holders)
 	switch {
 	case len(ranked) > 0:
 		return ranked[0] == r.cfg.Self
@@ -245,16 +232,18 @@ func (r *Repair) responsible(order *ranking, item Item, holders []peer.ID) bool 
 	}
 	// Every copy of a piece is damaged, and the nodes with a lease on it do not know of each other. If those
 	// are the designated nodes, the first is among them. Otherwise one of them is not designated.
-	return r.isMember() && (slices.Contains(order.top(1), r.cfg.Self) || r.misplaced(order, item))
+	rank := slices.Index(order.holders(), r.cfg.Self)
+	designated := rank >= 0 && rank < item.Copies
+	return r.isMember() && (rank == 0 || item.Primary && !designated)
 }
 
 // Plan returns the placements that a survey calls for, fewest copies first.
 func (r *Repair) Plan(s Survey) []RepairPlacement {
 	g := r.groups[s.Key]
-	if g == nil || s.Incomplete && g.silent < silentTries {
+	if g == nil || g.overtaken || s.Incomplete && g.silent < silentTries {
 		return nil
 	}
-	order, awaited := r.ranking(s.Key), len(r.awaited(g))
+	order, awaited := r.ranking(s.Key), r.awaited(g)
 	return r.placements(s, func(item *Item, holders []peer.ID) int {
 		target, priority := r.target(order, *item, holders, awaited)
 		if priority == RepairLastCopy && item.Kind != ItemLedger {
@@ -284,6 +273,7 @@ func (r *Repair) placements(s Survey, target func(item *Item, holders []peer.ID)
 	type batchKey struct {
 		class        Item
 		target, have int
+		keep         string
 	}
 	var out []RepairPlacement
 	index := map[batchKey]int{}
@@ -293,11 +283,12 @@ func (r *Repair) placements(s Survey, target func(item *Item, holders []peer.ID)
 		if copies == 0 {
 			continue
 		}
-		key := batchKey{item.class(), copies, len(holders)}
+		keep := r.portableHolders(item, holders)
+		key := batchKey{item.class(), copies, len(holders), joinIDs(keep)}
 		at, known := index[key]
 		if !known {
 			at, index[key] = len(out), len(out)
-			out = append(out, RepairPlacement{Item: key.class, Key: s.Key, Target: copies, Have: key.have})
+			out = append(out, RepairPlacement{Item: key.class, Key: s.Key, Target: copies, Have: key.have, Keep: keep})
 		}
 		out[at].Roots = append(out[at].Roots, item.Root)
 	}
@@ -305,33 +296,31 @@ func (r *Repair) placements(s Survey, target func(item *Item, holders []peer.ID)
 	return out
 }
 
-// MayDrop reports whether self may drop its copy of a ranked item, which requires enough of the
-// members that rank before it to have confirmed theirs. Counting only those members keeps two
-// holders from each relying on the other. All members rank before a node that is not one.
+// MayDrop is [rendezvous.HolderRanking.MayDrop] for members that all rank alike.
 func MayDrop(key string, copies int, self peer.ID, members, confirmed []peer.ID) bool {
-	return mayDrop(rendezvous.Rank(key, members), copies, self, confirmed)
-}
-
-func mayDrop(order []peer.ID, copies int, self peer.ID, confirmed []peer.ID) bool {
-	before := order
-	if at := slices.Index(before, self); at >= 0 {
-		before = before[:at]
-	}
-	return len(lists.Among(before, confirmed)) >= max(1, min(copies, len(order)))
+	return rendezvous.HolderRanking{}.MayDrop(rendezvous.Rank(key, members), copies, self, confirmed)
 }
 
 // Surplus returns the pinned pieces of a survey that this node may drop; see [MayDrop].
 func (r *Repair) Surplus(s Survey) (surplus []Item) {
 	order := r.ranking(s.Key)
 	for i, item := range s.Items {
-		if item.Owner != "" && item.Primary && mayDrop(order.all(), item.Copies, r.cfg.Self, s.Holders[i]) {
+		if item.Owner != "" && item.Primary && r.holders.MayDrop(order.plain(), item.Copies, r.cfg.Self, s.Holders[i]) {
 			surplus = append(surplus, item)
 		}
 	}
 	return surplus
 }
 
-// misplaced reports whether an item is a pinned piece that belongs on other nodes than this one.
-func (r *Repair) misplaced(order *ranking, item Item) bool {
-	return order.segments && item.Primary && !slices.Contains(order.top(item.Copies), r.cfg.Self)
+// misplaced reports whether an item is a pinned piece that belongs on other nodes than this one: the stationary
+// ones that rank before it, and the portable ones among those that hold it.
+func (r *Repair) misplaced(order *ranking, item Item, holders []peer.ID) bool {
+	if !order.segments || !item.Primary {
+		return false
+	}
+	if !slices.Contains(order.plain(), r.cfg.Self) {
+		return true
+	}
+	successors := slices.Concat(r.holders.Portables.Stationary(order.plain()), holders)
+	return r.holders.MayDrop(order.plain(), item.Copies, r.cfg.Self, successors)
 }

@@ -5,7 +5,6 @@ package repair
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
@@ -13,7 +12,6 @@ import (
 
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/lists"
-	"github.com/meshnode/meshnode/scheduler/internal/member"
 	"github.com/meshnode/meshnode/scheduler/internal/rendezvous"
 	"github.com/meshnode/meshnode/scheduler/internal/timing"
 )
@@ -87,6 +85,7 @@ type RepairGroup struct {
 //   - A target is capped by the number of members, and rises again when members join.
 //   - A node that does not respond is asked again before its copies are replaced.
 //   - An idle mesh does a bounded amount of work, whatever the number of items.
+//   - Portable nodes have further rules, which portable.go states.
 //
 // The caller takes due groups from Next, finds the holders of their items, carries out the
 // placements from Plan, and reports the resulting holders to Done. Repair is not safe for
@@ -101,6 +100,12 @@ type Repair struct {
 	leaving    int                   // the live nodes that are draining
 	absent     map[peer.ID]time.Time // when former members disappeared, during their grace period
 	lost       map[peer.ID]time.Time // when nodes last disappeared or restarted; the latest few
+
+	holders      rendezvous.HolderRanking
+	coordinators rendezvous.Portables
+	stationary   int              // the members that do not rank last as holders
+	overdue      map[peer.ID]bool // the portable nodes in absent whose usual grace period is over
+	doubted      time.Time        // see doubtPlaces
 
 	groups   map[string]*repairGroup
 	queue    map[string]*repairGroup // the groups that need a survey
@@ -120,6 +125,10 @@ type repairGroup struct {
 	earlier []peer.ID
 	unsure  bool
 	awaited []peer.ID // the nodes that were absent during the last survey and may hold copies
+	// unplaced says that items may be only on portable nodes, although a stationary one could hold them.
+	unplaced bool
+	// overtaken says that a portable node has returned during the survey, which therefore lacks its copies.
+	overtaken bool
 
 	dueAt    time.Time // valid while the group is in the queue
 	changed  time.Time // the first change since the last survey
@@ -139,83 +148,8 @@ func NewRepair(now time.Time, cfg RepairConfig) *Repair {
 	cfg.MaxRetry = cmp.Or(cfg.MaxRetry, time.Minute)
 	return &Repair{
 		cfg: cfg, started: now, audit: auditState{at: now.Add(auditEvery), began: now, lacking: map[string]time.Time{}},
-		boots: map[peer.ID]uint64{}, absent: map[peer.ID]time.Time{}, lost: map[peer.ID]time.Time{},
+		boots: map[peer.ID]uint64{}, absent: map[peer.ID]time.Time{}, lost: map[peer.ID]time.Time{}, overdue: map[peer.ID]bool{},
 		groups: map[string]*repairGroup{}, queue: map[string]*repairGroup{},
-	}
-}
-
-// SetMembers sets the live members from nodes, leaving out those that drain or do not store.
-func (r *Repair) SetMembers(now time.Time, nodes []member.Node) {
-	boots, capacities, leaving := map[peer.ID]uint64{}, rendezvous.Capacities{}, 0
-	for _, n := range nodes {
-		if n.Stores() {
-			boots[n.ID] = n.Boot
-			if n.Capacity > 0 {
-				capacities[n.ID] = n.Capacity
-			}
-			delete(r.absent, n.ID)
-		} else if n.Draining {
-			leaving++
-		}
-	}
-	if leaving < r.leaving { // a drain has ended, and Shortage must count the copies that it made
-		r.review(now.Add(memberDebounce))
-	}
-	r.leaving = leaving
-	if !maps.Equal(capacities, r.capacities) {
-		r.capacities = capacities
-		r.review(now.Add(memberDebounce))
-	}
-	if maps.Equal(boots, r.boots) {
-		return
-	}
-	for id, boot := range r.boots {
-		current, present := boots[id]
-		if !present {
-			r.absent[id] = now
-		}
-		if !present || current != boot {
-			r.lost[id] = now
-		}
-	}
-	// No lower bound exceeds MaxCopies, so earlier losses cannot change a decision.
-	latest := slices.SortedFunc(maps.Keys(r.lost), func(a, b peer.ID) int { return cmp.Or(r.lost[b].Compare(r.lost[a]), cmp.Compare(a, b)) })
-	for _, id := range latest[min(len(latest), protocol.MaxCopies):] {
-		delete(r.lost, id)
-	}
-	r.boots = boots
-	r.members = slices.Sorted(maps.Keys(boots))
-	r.review(now.Add(memberDebounce))
-	for _, g := range r.groups {
-		g.silent, g.failures = 0, 0
-		if g.busy {
-			g.stale = true
-		}
-		if g.Want > 0 && len(g.observed) > 0 && !r.Coordinates(g.Key) {
-			g.partial = true
-		}
-	}
-}
-
-// SetAbsent records a storing node that disappeared before this Repair was created.
-func (r *Repair) SetAbsent(id peer.ID, since time.Time) {
-	if _, member := r.boots[id]; !member {
-		r.absent[id] = since
-		r.review(since.Add(r.cfg.Grace))
-		for _, g := range r.groups {
-			g.awaited = append(g.awaited, id)
-		}
-	}
-}
-
-// EndGrace ends the grace period of the absent nodes that removed reports, because they cannot
-// return with their copies.
-func (r *Repair) EndGrace(now time.Time, removed func(peer.ID) bool) {
-	for id := range r.absent {
-		if removed(id) {
-			delete(r.absent, id)
-			r.review(now.Add(memberDebounce))
-		}
 	}
 }
 
@@ -242,13 +176,17 @@ func (r *Repair) Track(now time.Time, desired RepairGroup) {
 	}
 	g.RepairGroup = desired
 	g.assumed = true
+	if !desired.Since.After(r.doubted) && r.holders.Portables[r.cfg.Self] {
+		g.unplaced = true
+	}
 	g.changed = cmp.Or(g.changed, now)
 	if g.busy {
 		g.stale = true
 	}
 	if desired.Ledger && desired.Copies > 0 && len(g.observed) == 0 {
 		ledger := Item{Kind: ItemLedger, Copies: g.Want, Primary: true, Ranked: true}
-		g.observed = r.summarize(Survey{Key: g.Key, Items: []Item{ledger}, Holders: [][]peer.ID{r.ranking(g.Key).top(g.Want)}})
+		holders := lists.First(g.Want, r.ranking(g.Key).coordinators())
+		g.observed = r.summarize(Survey{Key: g.Key, Items: []Item{ledger}, Holders: [][]peer.ID{holders}})
 	}
 	if g.busy {
 		return
@@ -310,7 +248,13 @@ func (r *Repair) evaluate(g *repairGroup, at time.Time, surveyed bool) {
 	if g.stale || g.partial && order.leads(r.cfg.Self) { // the observations may hide a last copy
 		need(RepairLastCopy, safeCopies)
 	}
-	awaited := len(r.awaited(g))
+	if g.unplaced && len(r.holders.Portables) > 0 && r.stationary > 0 {
+		if r.holders.Portables[r.cfg.Self] {
+			need(RepairLastCopy, safeCopies)
+		}
+		need(RepairRoutine, safeCopies)
+	}
+	awaited := r.awaited(g)
 	for _, set := range g.observed {
 		holders := r.liveHolders(set)
 		lacksCopies := set.item.counted() && len(holders) < set.item.Copies
@@ -319,10 +263,14 @@ func (r *Repair) evaluate(g *repairGroup, at time.Time, surveyed bool) {
 				need(RepairLastCopy, 0)
 			}
 		} else if target, p := r.target(order, set.item, holders, awaited); target > 0 {
-			need(p, len(holders))
+			if g.failures < stationaryTries || len(holders) < safeCopies || !order.exposed(set.item, holders) {
+				need(p, len(holders))
+			} else if g.Want > 0 && order.leads(r.cfg.Self) { // the others leave it to the coordinator and the audit
+				need(RepairRoutine, len(holders))
+			}
 		} else if !surveyed && lacksCopies && order.leads(r.cfg.Self) {
 			need(RepairRoutine, len(holders)) // the count for Shortage may be out of date
-		} else if r.misplaced(order, set.item) {
+		} else if r.misplaced(order, set.item, holders) {
 			need(RepairRoutine, protocol.MaxCopies)
 		}
 	}
@@ -340,13 +288,7 @@ func (r *Repair) evaluate(g *repairGroup, at time.Time, surveyed bool) {
 func (r *Repair) advance(now time.Time) {
 	if !r.reviewAt.IsZero() && !now.Before(r.reviewAt) {
 		r.reviewAt = time.Time{}
-		for id, since := range r.absent {
-			if end := since.Add(r.cfg.Grace); now.Before(end) {
-				r.review(end)
-			} else {
-				delete(r.absent, id)
-			}
-		}
+		r.expireAbsent(now)
 		for _, g := range r.groups {
 			if !g.busy {
 				r.evaluate(g, now, false)
@@ -374,6 +316,7 @@ func (r *Repair) Next(now time.Time, priority RepairPriority, limit int) []strin
 	for _, g := range lists.First(limit, due) {
 		delete(r.queue, g.Key)
 		g.busy, g.stale, g.changed = true, false, time.Time{}
+		g.unplaced, g.overtaken = false, false
 		keys = append(keys, g.Key)
 	}
 	return keys

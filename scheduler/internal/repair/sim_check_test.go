@@ -64,7 +64,7 @@ func (n *repairNode) checkPlan(survey *Survey, plan []RepairPlacement) {
 
 func (n *repairNode) checkDrop(g *simGroup, item *simItem) {
 	before := 0
-	for _, id := range n.s.capacities.Rank(g.key, n.storing) {
+	for _, id := range n.order(g.key) {
 		if id == n.id {
 			break
 		}
@@ -99,10 +99,14 @@ func (n *repairNode) checkDrained(lastOnly bool) {
 func (s *repairSim) checkLastCopies() {
 	members := s.nodesWhere((*repairNode).member)
 	room := members &^ s.nodesWhere(func(n *repairNode) bool { return n.full })
+	asleep := s.nodesWhere((*repairNode).portable) &^ members
 	for _, g := range s.groups {
 		for _, item := range g.items {
 			if s.now <= item.auditBy+lastCopyTime {
 				continue
+			}
+			if item.holders&members&s.servers() != 0 && asleep != 0 {
+				continue // their copies count
 			}
 			if item.Copies > 1 && (item.holders&members).size() == 1 && room&^item.holders != 0 {
 				s.failf("%s still has only one copy, on %b", string(item.Root), item.holders&members)
@@ -112,7 +116,7 @@ func (s *repairSim) checkLastCopies() {
 }
 
 // checkRestored checks that the primary items of a group have min(requested, live) copies, and that
-// ranked items are on their designated nodes. Nodes without room are excused.
+// ranked items are on their designated stationary nodes. Nodes without room are excused.
 func (s *repairSim) checkRestored(g *simGroup) {
 	members := s.nodesWhere((*repairNode).member)
 	room := members &^ s.nodesWhere(func(n *repairNode) bool { return n.full })
@@ -126,7 +130,7 @@ func (s *repairSim) checkRestored(g *simGroup) {
 			s.failf("%s has %d of %d copies", string(item.Root), holders.size(), want)
 		}
 		for _, id := range lists.First(item.Copies, order) {
-			if item.Ranked && s.node(id).bit&room&^holders != 0 {
+			if item.Ranked && !s.node(id).portable() && s.node(id).bit&room&^holders != 0 {
 				s.failf("%s is not on its designated node %s", string(item.Root), string(id))
 			}
 		}

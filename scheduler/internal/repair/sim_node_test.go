@@ -11,6 +11,7 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/lists"
 	"github.com/meshnode/meshnode/scheduler/internal/member"
+	"github.com/meshnode/meshnode/scheduler/internal/rendezvous"
 )
 
 // repairNode drives a Repair as a real node does: two lanes of rounds, drains and collections.
@@ -87,6 +88,7 @@ func (n *repairNode) refresh() {
 			n.storing = append(n.storing, other.id)
 		}
 	}
+	n.machine.SetRanking(n.s.time(), n.ranking(), n.coordinators())
 	n.machine.SetMembers(n.s.time(), n.mutateView())
 	n.wake()
 }
@@ -178,7 +180,7 @@ func (n *repairNode) load(g *simGroup, always func(*simItem) bool) *Survey {
 
 // survey asks the members in growing waves, and stops for an item when it has enough holders.
 func (n *repairNode) survey(survey *Survey, enough int) {
-	order := n.s.capacities.Rank(survey.Key, n.storing)
+	order := n.order(survey.Key)
 	survey.Holders = make([][]peer.ID, len(survey.Items))
 	for from, size := 0, 3; from < len(order); from, size = from+size, 2*size {
 		wave := slices.DeleteFunc(slices.Clone(order[from:min(from+size, len(order))]), func(id peer.ID) bool { return id == n.id })
@@ -187,7 +189,8 @@ func (n *repairNode) survey(survey *Survey, enough int) {
 		}
 		for i, item := range survey.Items {
 			found := len(survey.Holders[i])
-			if item.Owner != "" && slices.Index(order, n.id) >= from && slices.Contains(survey.Holders[i], n.id) {
+			waitsItsTurn := item.Owner != "" || n.ranking().Portables[n.id]
+			if waitsItsTurn && slices.Index(order, n.id) >= from && slices.Contains(survey.Holders[i], n.id) {
 				found-- // its own piece may be surplus
 			}
 			if want := min(item.Copies, enough); found >= want && (!item.Ranked || from >= want) {
@@ -206,7 +209,8 @@ func (n *repairNode) survey(survey *Survey, enough int) {
 
 // place carries out a placement. A ranked one falls back to any member if a designated one fails.
 func (n *repairNode) place(p RepairPlacement) {
-	s, order := n.s, n.s.capacities.Rank(p.Key, n.storing)
+	s, portables := n.s, n.ranking().Portables
+	order := portables.LastKeeping(s.capacities.Rank(p.Key, n.storing), p.Keep)
 	responding := s.nodesWhere((*repairNode).responds)
 	for _, root := range p.Roots {
 		item := s.items[root]
@@ -214,14 +218,18 @@ func (n *repairNode) place(p RepairPlacement) {
 			counts := responding & s.nodesWhere(func(x *repairNode) bool { return x.member() && slices.Contains(ids, x.id) })
 			for _, id := range ids {
 				to := s.node(id)
-				if (item.holders&counts).size() < target && counts&^item.holders&to.bit != 0 && (!to.full || p.Kind == ItemLedger) {
+				rivals := item.holders & counts
+				if !portables[id] && p.Kind != ItemLedger {
+					rivals &= s.nodesWhere(func(x *repairNode) bool { return !portables[x.id] })
+				}
+				if rivals.size() < target && counts&^item.holders&to.bit != 0 && (!to.full || p.Kind == ItemLedger) {
 					s.copyTo(to, item)
 				}
 			}
 		}
 		switch {
 		case p.Kind == ItemLedger: // any node that knows the job can send what it has
-			fill(lists.First(p.Copies, order), p.Copies)
+			fill(lists.First(p.Copies, n.coordinators().Last(s.capacities.Rank(p.Key, n.storing))), p.Copies)
 		case item.holders&responding == 0:
 		case p.Owner != "": // a node that does not take a piece passes it to the next
 			for size := min(p.Target, len(order)); size <= len(order); size++ {
@@ -272,7 +280,12 @@ func (n *repairNode) collect() {
 					confirmed = append(confirmed, other.id)
 				}
 			}
-			if MayDrop(g.key, item.Copies, n.id, n.storing, confirmed) || n.s.mutation == dropUnranked && len(confirmed) > item.Copies {
+			ranking := n.ranking()
+			if n.s.mutation == dropAlike {
+				ranking = rendezvous.HolderRanking{}
+			}
+			mayDrop := ranking.MayDrop(rendezvous.Rank(g.key, n.storing), item.Copies, n.id, confirmed)
+			if mayDrop || n.s.mutation == dropUnranked && len(confirmed) > item.Copies {
 				n.checkDrop(g, item)
 				item.holders &^= n.bit
 				// A holder that this drop relies on may leave before a lagging coordinator has
@@ -338,6 +351,8 @@ func (n *repairNode) mutateMachine() {
 		for _, g := range m.groups {
 			g.awaited = slices.Sorted(maps.Keys(m.absent))
 		}
+	case forgetLaptops:
+		maps.DeleteFunc(m.absent, func(_ peer.ID, since time.Time) bool { return now.Sub(since) > m.cfg.Grace })
 	case auditAll:
 		for !now.Before(m.audit.at) {
 			if m.advance(now); len(m.audit.keys) > 0 {
@@ -372,7 +387,8 @@ func (n *repairNode) surplus(survey Survey) []Item {
 	case keepSurplus:
 		return nil
 	case dropMisplaced:
-		return slices.DeleteFunc(slices.Clone(survey.Items), func(item Item) bool { return !n.machine.misplaced(n.machine.ranking(survey.Key), item) })
+		order := n.machine.ranking(survey.Key)
+		return slices.DeleteFunc(slices.Clone(survey.Items), func(item Item) bool { return !n.machine.misplaced(order, item, nil) })
 	}
 	return n.machine.Surplus(survey)
 }

@@ -26,6 +26,8 @@ const (
 	settleTime = 2*simGrace + 240
 )
 
+const maxSimNodes = 12
+
 var repairEpoch = time.Unix(1_700_000_000, 0)
 
 func seconds(d time.Duration) int { return int(d / time.Second) }
@@ -66,11 +68,13 @@ type repairSim struct {
 	joined     nodeSet // the nodes that started later
 	downSince  map[peer.ID]time.Time
 	capacities rendezvous.Capacities
+	ranking    rendezvous.HolderRanking // zero except in a lab
 	groups     []*simGroup
 	items      map[protocol.CID]*simItem
 
 	disturbed int  // the time of the last fault
 	inGrace   bool // only last copies may be duplicated
+	atNight   bool // nothing may be copied
 }
 
 func (s *repairSim) time() time.Time { return repairEpoch.Add(time.Duration(s.now) * time.Second) }
@@ -110,7 +114,7 @@ func (s *repairSim) rank(g *simGroup) []peer.ID {
 			ids = append(ids, n.id)
 		}
 	}
-	return s.capacities.Rank(g.key, ids)
+	return s.order(g.key, ids)
 }
 
 // victim returns a random member, or nil if there is only one.
@@ -159,6 +163,9 @@ func (s *repairSim) copyTo(to *repairNode, item *simItem) {
 	if have := (item.holders & s.nodesWhere((*repairNode).member)).size(); s.inGrace && have >= safeCopies && item.Kind != ItemLedger {
 		s.failf("%s has %d copies, and gets another during the grace period", string(item.Root), have)
 	}
+	if s.atNight {
+		s.failf("%s is copied to %s, although no copy was lost", string(item.Root), string(to.id))
+	}
 	if item.holders |= to.bit; item.group.job {
 		to.track(item.group, 0, time.Time{})
 	} else if item.group.pieces {
@@ -167,7 +174,7 @@ func (s *repairSim) copyTo(to *repairNode, item *simItem) {
 }
 
 func (s *repairSim) join() {
-	if i := len(s.nodes); i < 12 {
+	if i := len(s.nodes); i < maxSimNodes {
 		n := &repairNode{s: s, id: peer.ID(rune('a' + i)), bit: 1 << i}
 		s.capacities[n.id] = 1 << s.rng.IntN(4)
 		if s.nodes = append(s.nodes, n); s.now > 0 {
@@ -184,12 +191,14 @@ func (s *repairSim) write(g *simGroup, item Item) int {
 	copies := min(item.Copies, len(order))
 	if !item.Ranked {
 		s.rng.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })
+		s.ranking.Portables.Last(order)
 	}
 	order = slices.DeleteFunc(order, func(id peer.ID) bool { return s.node(id).full && item.Kind != ItemLedger })
 	if len(order) < copies {
 		return 0
 	}
 	item.Root = protocol.CID(fmt.Sprintf("%s/%d", g.key, len(g.items)))
+	item.Written = s.time()
 	stored := &simItem{Item: item, group: g}
 	for _, id := range order[:copies] {
 		stored.holders |= s.node(id).bit
@@ -349,12 +358,16 @@ func (s *repairSim) settle() {
 	s.checkShortage()
 }
 
-func simulateRepair(seed uint64, m mutation) error {
-	s := &repairSim{
+func newRepairSim(seed uint64, m mutation) *repairSim {
+	return &repairSim{
 		rng: rand.New(rand.NewPCG(seed, 0)), mutation: m, verbose: replay.Single(),
 		downSince: map[peer.ID]time.Time{}, items: map[protocol.CID]*simItem{}, capacities: rendezvous.Capacities{},
 	}
-	for range 2 + s.rng.IntN(9) {
+}
+
+// populate starts some nodes, and gives them data of every kind.
+func (s *repairSim) populate(seed uint64, nodes int) {
+	for range nodes {
 		s.join()
 	}
 	s.run(maxViewLag)
@@ -371,6 +384,11 @@ func simulateRepair(seed uint64, m mutation) error {
 	s.spread()
 	s.spread()
 	s.run(lastCopyTime)
+}
+
+func simulateRepair(seed uint64, m mutation) error {
+	s := newRepairSim(seed, m)
+	s.populate(seed, 2+s.rng.IntN(9))
 	for range 4 {
 		episodes := []func(){s.outage, s.churn, s.storm, s.storm}
 		i := s.rng.IntN(len(episodes))

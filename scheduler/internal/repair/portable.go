@@ -1,0 +1,174 @@
+package repair
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
+	"github.com/meshnode/meshnode/scheduler/internal/rendezvous"
+)
+
+// Where portable nodes rank last, these rules are added:
+//
+//   - Copies on portable nodes count only for the part of a target that the stationary members cannot fill.
+//     An item that no stationary member holds is therefore as urgent as a last copy.
+//   - They count on whichever portable node has them, so they never move from one to another.
+//   - While a stationary member holds an item, its copies on absent portable nodes count for PortableGrace.
+
+const (
+	// PortableGrace is how long the copies of an absent portable node count. It covers a long weekend.
+	PortableGrace = 4 * 24 * time.Hour
+	// stationaryTries is how often a copy for a stationary node is attempted as urgent. If that node is full,
+	// every group would otherwise keep the lane of last copies busy.
+	stationaryTries = 3
+)
+
+// SetRanking sets the nodes that rank last as holders, and those that do as the coordinators of jobs. The two
+// differ while some member runs an earlier release.
+func (r *Repair) SetRanking(now time.Time, holders rendezvous.HolderRanking, coordinators rendezvous.Portables) {
+	reranked := !holders.Equal(r.holders)
+	if !reranked && maps.Equal(coordinators, r.coordinators) {
+		return
+	}
+	r.holders, r.coordinators = holders, coordinators
+	r.countStationary()
+	if reranked {
+		r.doubtPlaces(now)
+	}
+	r.reconsider(now)
+}
+
+func (r *Repair) countStationary() { r.stationary = len(r.holders.Portables.Stationary(r.members)) }
+
+// noteArrivals reacts to the members in boots that are new.
+func (r *Repair) noteArrivals(now time.Time, boots map[peer.ID]uint64) {
+	if len(r.holders.Portables) == 0 {
+		return
+	}
+	var portable, stationary bool
+	for id := range boots {
+		if _, present := r.boots[id]; !present {
+			portable = portable || r.holders.Portables[id]
+			stationary = stationary || !r.holders.Portables[id]
+		}
+	}
+
+	if stationary && r.holders.Portables[r.cfg.Self] {
+		r.doubtPlaces(now)
+	}
+	for _, g := range r.groups {
+		if portable && g.busy {
+			g.overtaken = true
+		}
+	}
+}
+
+// doubtPlaces makes every group look for items that belong on a stationary node, and are not there.
+func (r *Repair) doubtPlaces(now time.Time) {
+	r.doubted = now
+	for _, g := range r.groups {
+		g.unplaced = true
+	}
+}
+
+// graceOf returns how long an absent node is remembered.
+func (r *Repair) graceOf(id peer.ID) time.Duration {
+	if r.holders.Portables[id] && !r.holders.Unaware[id] {
+		return max(r.cfg.Grace, PortableGrace)
+	}
+	return r.cfg.Grace
+}
+
+// expireAbsent ends the grace periods that are over, and schedules a review for the next.
+func (r *Repair) expireAbsent(now time.Time) {
+	clear(r.overdue)
+	for id, since := range r.absent {
+		short, long := since.Add(r.cfg.Grace), since.Add(r.graceOf(id))
+		switch {
+		case now.Before(short):
+			r.review(short)
+		case now.Before(long):
+			r.overdue[id] = true
+			r.review(long)
+		default:
+			delete(r.absent, id)
+		}
+	}
+}
+
+// absentCopies estimates the copies of an item on the awaited nodes. Expected counts all that delay a routine
+// repair. Resting counts those among them that stand in for a second copy too: the copies on portable nodes,
+// of an item that a stationary member holds.
+func (r *Repair) absentCopies(order *ranking, item Item, holders, awaited []peer.ID) (expected, resting int) {
+	var stationary, recent, portable int
+	for _, id := range awaited {
+		if r.graceOf(id) == r.cfg.Grace {
+			stationary++
+			continue
+		}
+		if !r.overdue[id] {
+			recent++
+		}
+		if !item.Written.After(r.absent[id]) {
+			portable++
+		}
+	}
+	if portables := order.portables(item); len(portables) > 0 && len(portables.Stationary(holders)) > 0 {
+		resting = min(portable, max(0, item.Copies-r.stationary))
+	}
+	return stationary + max(recent, resting), resting
+}
+
+// portables returns the nodes that rank last for an item. A ledger can only be sent to its job's coordinators,
+// so it has none while those rank alike.
+func (o *ranking) portables(item Item) rendezvous.Portables {
+	if item.Kind == ItemLedger && len(o.r.coordinators) == 0 {
+		return nil
+	}
+	return o.r.holders.Portables
+}
+
+// counting returns how many of an item's holders count toward a target.
+func (o *ranking) counting(item Item, holders []peer.ID, target int) int {
+	portables := o.portables(item)
+	stationary := portables.Stationary(holders)
+	onPortables := min(len(holders)-len(stationary), max(0, target-o.r.stationary))
+	if item.Ranked {
+		stationary = lists.Among(lists.First(target, o.of(item)), stationary)
+	}
+	return len(stationary) + onPortables
+}
+
+// exposed reports whether only portable nodes hold an item, although a stationary one is a member.
+func (o *ranking) exposed(item Item, holders []peer.ID) bool {
+	portables := o.portables(item)
+	return len(portables) > 0 && o.r.stationary > 0 && len(holders) > 0 && len(portables.Stationary(holders)) == 0
+}
+
+// secures reports whether this node brings an item to the stationary nodes without being responsible for it.
+// The first holder may not know the item's group, and the coordinator may not know of the item yet, so both do.
+func (r *Repair) secures(order *ranking, item Item, holders []peer.ID) bool {
+	if len(order.portables(item)) == 0 || len(holders) == 0 {
+		return false
+	}
+	isFirst := slices.Index(lists.Among(order.of(item), holders), r.cfg.Self) == 0
+	coordinates := item.Kind != ItemLedger && !order.segments && order.leads(r.cfg.Self)
+	return isFirst || coordinates
+}
+
+// portableHolders returns the holders whose copies of an item stay where they are.
+func (r *Repair) portableHolders(item Item, holders []peer.ID) (ids []peer.ID) {
+	for _, id := range holders {
+		if r.holders.Portables[id] && (item.Ranked || item.Owner != "") {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// RanksPortables reports whether some nodes rank last as holders.
+func (r *Repair) RanksPortables() bool { return len(r.holders.Portables) > 0 }

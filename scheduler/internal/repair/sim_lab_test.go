@@ -1,0 +1,175 @@
+package repair
+
+import (
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/internal/testkit/replay"
+	"github.com/meshnode/meshnode/scheduler/internal/rendezvous"
+)
+
+// The mutations of a lab. Each breaks one rule about portable nodes.
+const (
+	rankAlike     mutation = "portable nodes rank like all others"
+	forgetLaptops mutation = "an absent portable node is forgotten like any other"
+	dropAlike     mutation = "a stationary node drops its copy on the word of portable ones"
+	ignoreUnaware mutation = "an unaware member is taken for a stationary one"
+)
+
+var labMutations = []mutation{rankAlike, forgetLaptops, dropAlike, ignoreUnaware}
+
+// order returns some nodes in the order in which they get copies.
+func (s *repairSim) order(key string, ids []peer.ID) []peer.ID {
+	return s.ranking.Portables.Last(s.capacities.Rank(key, ids))
+}
+
+// ranking returns the ranking that the node follows.
+func (n *repairNode) ranking() rendezvous.HolderRanking {
+	s := n.s
+	switch {
+	case s.ranking.Unaware[n.id] || s.mutation == rankAlike:
+		return rendezvous.HolderRanking{}
+	case s.mutation == ignoreUnaware:
+		portables := maps.Clone(s.ranking.Portables)
+		maps.DeleteFunc(portables, func(id peer.ID, _ bool) bool { return s.ranking.Unaware[id] })
+		return rendezvous.HolderRanking{Portables: portables}
+	}
+	return s.ranking
+}
+
+// order returns the members in the node's view, in the order in which it gives them copies.
+func (n *repairNode) order(key string) []peer.ID {
+	return n.ranking().Portables.Last(n.s.capacities.Rank(key, n.storing))
+}
+
+// coordinators returns the nodes that rank last as coordinators, which none do while an unaware one is live.
+func (n *repairNode) coordinators() rendezvous.Portables {
+	if slices.ContainsFunc(n.storing, func(id peer.ID) bool { return n.s.ranking.Unaware[id] }) {
+		return nil
+	}
+	return n.ranking().Portables
+}
+
+func (n *repairNode) portable() bool { return n.s.ranking.Portables[n.id] }
+
+func (s *repairSim) servers() nodeSet {
+	return s.nodesWhere(func(n *repairNode) bool { return !n.portable() })
+}
+
+// laptops returns the portable nodes in a random order.
+func (s *repairSim) laptops() []*repairNode {
+	all := slices.DeleteFunc(slices.Clone(s.nodes), func(n *repairNode) bool { return !n.portable() })
+	s.rng.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	return all
+}
+
+// night lets the laptops leave and return one by one. That must move nothing, even if a server restarts.
+func (s *repairSim) night() {
+	s.atNight = true
+	for _, n := range s.laptops() {
+		n.stop()
+		s.run(s.rng.IntN(2) * s.rng.IntN(2*simGrace))
+	}
+	s.run(2 * simGrace)
+	s.collect()
+	if s.rng.IntN(2) == 0 {
+		s.nodes[0].start()
+		s.run(lastCopyTime)
+	}
+	for _, n := range s.laptops() {
+		n.start()
+		s.run(s.rng.IntN(2) * s.rng.IntN(2*simGrace))
+	}
+	s.run(2 * simGrace)
+	s.atNight = false
+}
+
+// trip writes on the laptops while no server is reachable. The servers must have it all soon after they meet.
+func (s *repairSim) trip() {
+	servers := slices.DeleteFunc(slices.Clone(s.nodes), (*repairNode).portable)
+	for _, n := range servers {
+		n.stop()
+	}
+	s.run(maxViewLag + s.rng.IntN(2*simGrace))
+	for range 3 {
+		s.pin()
+		s.submit()
+	}
+	s.spread()
+	s.run(s.rng.IntN(simGrace))
+	for _, n := range servers {
+		n.start()
+	}
+	s.run(lastCopyTime)
+	s.checkOnServers()
+}
+
+// labStorm is a storm after which all nodes return, with room.
+func (s *repairSim) labStorm() {
+	s.storm()
+	for _, n := range s.nodes {
+		if n.full = false; !n.member() {
+			n.start()
+		}
+	}
+}
+
+// checkOnServers checks that a server has every item that any node has.
+func (s *repairSim) checkOnServers() {
+	for _, g := range s.groups {
+		for _, item := range g.items {
+			unreachableLedger := item.Kind == ItemLedger && len(s.ranking.Unaware) > 0
+			if item.holders != 0 && item.holders&s.servers() == 0 && !unreachableLedger {
+				s.failf("%s is only on the portable nodes %b", string(item.Root), item.holders)
+			}
+		}
+	}
+}
+
+// admitUnaware adds a node that ranks all others alike. Copying must come to an end, and lose nothing.
+func (s *repairSim) admitUnaware() {
+	if len(s.nodes) == maxSimNodes {
+		return
+	}
+	id := peer.ID(rune('a' + len(s.nodes)))
+	s.ranking = rendezvous.HolderRanking{Portables: maps.Clone(s.ranking.Portables), Unaware: map[peer.ID]bool{id: true}}
+	s.ranking.Portables[id] = true
+	s.join()
+	for round := range 5 {
+		s.atNight = round >= 3
+		s.run(settleTime)
+		s.collect()
+		s.checkOnServers()
+	}
+}
+
+// simulateLab simulates one to three servers and two to five laptops.
+func simulateLab(seed uint64, m mutation) error {
+	s := newRepairSim(seed, m)
+	servers, laptops := 1+s.rng.IntN(3), 2+s.rng.IntN(4)
+	s.ranking.Portables = rendezvous.Portables{}
+	for i := range laptops {
+		s.ranking.Portables[peer.ID(rune('a'+servers+i))] = true
+	}
+	s.populate(seed, servers+laptops)
+	for range 3 {
+		episodes := []func(){s.night, s.trip, s.labStorm}
+		i := s.rng.IntN(len(episodes))
+		s.logf("episode %d", i)
+		episodes[i]()
+		s.settle()
+		s.checkOnServers()
+	}
+	s.checkIdle()
+	s.admitUnaware()
+	return s.err
+}
+
+// TestSimulationLab checks the rules for portable nodes.
+func TestSimulationLab(t *testing.T) {
+	t.Parallel()
+	replay.Each(t, replay.Seeds(), func(seed uint64) error { return simulateLab(seed, "") })
+}
