@@ -74,6 +74,8 @@ type Peer struct {
 	Draining bool `json:"draining"`
 	// Paused reports that the member runs no tasks for now, but still stores data.
 	Paused bool `json:"paused"`
+	// Portable reports that the member may sleep or leave at any time, as a laptop does.
+	Portable bool `json:"portable"`
 	// Outdated reports that the member is live and stores data, and that its release causes ErrOldMembers.
 	Outdated bool `json:"outdated,omitempty"`
 	// LastSeen is the time of the last contact. It is nil for members of other regions.

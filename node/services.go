@@ -62,6 +62,7 @@ import (
 	"github.com/meshnode/meshnode/internal/pool/callhost"
 	"github.com/meshnode/meshnode/internal/pool/mapfunc"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
 )
 
@@ -228,6 +229,7 @@ func (n *Node) openData() (err error) {
 	n.entries, err = entries.New(entries.Config{
 		ID: n.ID(), Boot: n.mesh.Boot(), Mesh: n.mesh, Region: n.mesh, Wire: n.wire, Store: n.store.Entries(), Logger: log,
 		Live: n.cluster.Storing, Clock: n.clock.Now, Over: n.group.Err, MayWrite: n.mayWrite, Refused: n.refused.Refuse,
+		Portables: func() scheduler.Portables { return n.cluster.HolderRanking().Portables }, Skipped: n.cluster.WarnSkipped,
 		Stored: n.entryStored, HandedOver: func(e *protocol.Entry) { n.content.HandedOver(e) },
 	})
 	if err != nil {
@@ -431,6 +433,7 @@ func (n *Node) startServices() error {
 	n.group.Run(n.checkpoints.Run)
 	n.group.Run(n.leftovers.Run)
 	n.group.Run(n.registers.Run)
+	n.group.Run(n.cluster.BeginRanking)
 	n.group.Run(func(ctx context.Context) {
 		if lifetime.Await(ctx, n.Ready()) {
 			n.files.Run(ctx)

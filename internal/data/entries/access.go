@@ -114,6 +114,7 @@ func (e *Entries) accessOnce(ctx context.Context, name protocol.EntryName, chang
 	bucket := name.Bucket()
 	ranked := scheduler.Keepers(bucket, e.cfg.Live())
 	a := scheduler.NewAccess(name, entryCopies, e.cfg.ID, ranked, change, e.verifier.sign, e.cfg.Clock, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
+	a.RequireStationary(e.cfg.Portables())
 	if evidence {
 		a.RequireEvidence()
 	}
@@ -130,6 +131,7 @@ func (e *Entries) accessOnce(ctx context.Context, name protocol.EntryName, chang
 	if err := e.cfg.Wire.DriveQueued(ctx, a, e.client.enqueue, e.client.sendUnbatched); err != nil {
 		return nil, err
 	}
+	e.cfg.Skipped(a.Skipped())
 	for _, free := range a.Free() {
 		rpc.Tell(e.cfg.Wire, free.To, protocol.PromiseCall, &protocol.Promise{Name: free.Name, Ballot: free.Ballot, Over: true})
 	}

@@ -3,6 +3,7 @@ package entries
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -210,18 +211,20 @@ func (c *client) sendBatch(all []*request) {
 // encodeBatch returns the message for a batch, and the requests in the order of their answers.
 func encodeBatch(all []*request) (*protocol.Several, []*request) {
 	s := &protocol.Several{}
-	var looks, promises, accepts []*request
+	var looks, promises, accepts, mirrors []*request
 	for _, q := range all {
 		switch q.ask.Question {
-		case scheduler.AskLook:
+		case scheduler.AskLook, scheduler.AskConsult:
 			s.Looks, looks = append(s.Looks, q.ask.Name), append(looks, q)
 		case scheduler.AskPromise:
 			s.Promises, promises = append(s.Promises, protocol.Promise{Name: q.ask.Name, Ballot: q.ask.Ballot}), append(promises, q)
+		case scheduler.AskMirror:
+			s.Mirrors, mirrors = append(s.Mirrors, q.ask.Entry), append(mirrors, q)
 		default:
 			s.Accepts, accepts = append(s.Accepts, q.ask.Entry), append(accepts, q)
 		}
 	}
-	return s, append(append(looks, promises...), accepts...)
+	return s, slices.Concat(looks, promises, accepts, mirrors)
 }
 
 // replyOf verifies one part of a batch's answer. Common holds the fields that all parts share.

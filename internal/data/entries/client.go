@@ -47,7 +47,7 @@ func (c *client) sendUnbatched(ctx context.Context, a scheduler.Ask) (scheduler.
 	var answer *protocol.EntryAnswer
 	var err error
 	switch a.Question {
-	case scheduler.AskLook:
+	case scheduler.AskLook, scheduler.AskConsult:
 		answer, err = askEntries(ctx, c, a.To, protocol.LookCall, &protocol.Look{Names: []protocol.EntryName{a.Name}}, rpc.CallWait)
 	case scheduler.AskPromise:
 		answer, err = askEntries(ctx, c, a.To, protocol.PromiseCall, &protocol.Promise{Name: a.Name, Ballot: a.Ballot}, rpc.CallWait)

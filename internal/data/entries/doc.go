@@ -6,6 +6,9 @@
 // side of a partition has its own replicas, and anti-entropy merges the sides afterwards (rounds.go,
 // sync.go). A wrong clock affects only which of two concurrent writes wins (clocks.go).
 //
+// Where portable nodes rank last as holders, the replicas stay the same, but the first stationary nodes in a
+// bucket's rank order hold it too (plan.go). Every read and write waits for one of them.
+//
 // Files and keys, together the namespace, get two more guarantees:
 //
 //   - A name is reported as absent, and a listing succeeds, only on the word of a replica whose copy

@@ -61,6 +61,10 @@ type Config struct {
 	Logger *slog.Logger
 	// Live returns the live storing nodes that are not draining.
 	Live func() []peer.ID
+	// Portables returns the nodes that rank last as holders. Entries then get a copy on a node that does not.
+	Portables func() scheduler.Portables
+	// Skipped is called with the stationary nodes that a write has skipped because they are full.
+	Skipped func([]peer.ID)
 	// Clock returns the time that stamps are based on.
 	Clock func() time.Time
 	// Over fails once the node has stopped.
@@ -123,7 +127,8 @@ func New(cfg Config) (*Entries, error) {
 	}
 	e.antiEntropy = &antiEntropy{
 		cfg: e.cfg, store: e.store, local: e.local, clocks: e.clocks, verifier: e.verifier, client: e.client,
-		requested: make(chan chan bool), ranking: scheduler.NewKeeping(), leaving: map[shard]time.Time{},
+		requested: make(chan chan bool), ranking: scheduler.NewKeeping(), mirroring: scheduler.NewKeeping(),
+		leaving: map[shard]time.Time{},
 	}
 	return e, nil
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // formerRanks is how many nodes in a bucket's rank order a new replica asks: the ones after the
@@ -17,6 +19,9 @@ type membership struct {
 	storing []peer.ID // all storing members, online or not
 	online  []peer.ID // those of storing that are alive
 	known   bool      // storing lists every member
+	// mirrors holds, for each bucket, the first live stationary nodes in its rank order. They will be its replicas
+	// when the portable nodes leave, and they hold the content of its pins. It is empty unless those rank last.
+	mirrors *[protocol.EntryBuckets][]peer.ID
 }
 
 func (m membership) small() bool { return len(m.live) <= SmallRegion }
@@ -24,9 +29,20 @@ func (m membership) small() bool { return len(m.live) <= SmallRegion }
 // holders returns the nodes that should hold a shard, given the first nodes in its rank order.
 func (m membership) holders(s shard, ranked []peer.ID) []peer.ID {
 	if !s.namespace || !m.small() {
-		return ranked[:min(entryCopies, len(ranked))]
+		return m.keepers(s, ranked)
 	}
 	return m.live
+}
+
+// keepers returns the replicas of a shard, followed by its other mirrors.
+func (m membership) keepers(s shard, ranked []peer.ID) []peer.ID {
+	keepers := slices.Clone(ranked[:min(entryCopies, len(ranked))])
+	for _, id := range m.mirrors[s.bucket] {
+		if !slices.Contains(keepers, id) {
+			keepers = append(keepers, id)
+		}
+	}
+	return keepers
 }
 
 // isEveryone reports whether this node and peers together are all storing members.
@@ -57,7 +73,7 @@ func (m membership) plan(s shard, ranked []peer.ID, is shardState) *task {
 	holders := m.holders(s, ranked)
 	t := &task{shard: s, holder: slices.Contains(holders, m.self), complete: is.complete, peers: slices.Clone(holders)}
 	if !t.holder {
-		t.peers = slices.Clone(ranked[:min(entryCopies, len(ranked))])
+		t.peers = m.keepers(s, ranked)
 		t.retain = s.namespace && m.small() // a draining node may start alone next time
 	}
 	incomplete := s.namespace && !is.complete

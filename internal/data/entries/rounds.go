@@ -47,6 +47,7 @@ type antiEntropy struct {
 
 	requested chan chan bool // asks for a round now; the reply says whether nothing is left to send
 	ranking   *scheduler.Keeping
+	mirroring *scheduler.Keeping               // ranks the stationary nodes
 	leaving   map[shard]time.Time              // shards that others hold now, and since when
 	confirmed [protocol.EntryBuckets][]peer.ID // see shardState
 	expiredAt time.Time                        // when expired entries were last dropped
@@ -124,6 +125,12 @@ func (e *Entries) HandAll(ctx context.Context) error {
 
 func (ae *antiEntropy) membership() membership {
 	m := membership{self: ae.cfg.ID, live: ae.cfg.Live()}
+	var stationary []peer.ID
+	if portables := ae.cfg.Portables(); len(portables) > 0 {
+		stationary = portables.Stationary(m.live)
+	}
+	m.mirrors = new(ae.mirroring.Of(stationary, entryCopies))
+
 	m.storing, m.known = ae.cfg.Region.Storing()
 	alive := ae.cfg.Region.Alive()
 	m.online = slices.DeleteFunc(slices.Clone(m.storing), func(id peer.ID) bool { return !slices.Contains(alive, id) })

@@ -36,7 +36,10 @@ func (m fixedMesh) FetchChains(context.Context, peer.ID, []peer.ID) error { retu
 func (m fixedMesh) Changed() <-chan struct{}                              { return nil }
 
 // fixedRegion is a region whose membership a test sets.
-type fixedRegion struct{ storing, alive []peer.ID }
+type fixedRegion struct {
+	storing, alive []peer.ID
+	portables      scheduler.Portables
+}
 
 func (*fixedRegion) MeshID() string               { return "mesh" }
 func (*fixedRegion) Region() string               { return "region" }
@@ -75,6 +78,7 @@ func newReplica(t *testing.T, h host.Host, region *fixedRegion, handle func(*Ent
 	e, err := New(Config{
 		ID: h.ID(), Boot: 1, Mesh: fixedMesh{h}, Region: region, Wire: w, Store: store.Entries(), Logger: slog.New(slog.DiscardHandler),
 		Live: region.Alive, Clock: time.Now, Over: func() error { return nil }, MayWrite: func(protocol.Space) error { return nil },
+		Portables: func() scheduler.Portables { return region.portables }, Skipped: func([]peer.ID) {},
 		Refused: func(api.Refusal) {}, Stored: func(_, _ *protocol.Entry) {}, HandedOver: func(*protocol.Entry) {},
 	})
 	must(t, err)

@@ -21,6 +21,7 @@ import (
 	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
 	_ "github.com/meshnode/meshnode/internal/testkit/needs/needstest"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
 )
 
 // alone adds what package entries needs to the membership of a single node.
@@ -44,6 +45,7 @@ func newTree(t *testing.T) (tree *Tree) {
 		n, mesh := replicatest.Open(t, m), alone{m.Cluster}
 		n.Serve()
 		names, err := entries.New(entries.Config{
+			Portables: func() scheduler.Portables { return nil }, Skipped: m.Cluster.WarnSkipped,
 			ID: m.ID, Boot: mesh.Boot(), Mesh: mesh, Region: mesh, Wire: m.Wire, Store: n.Store.Entries(), Logger: m.Logger,
 			Live: m.Cluster.Storing, Clock: time.Now, Over: m.Group.Err, Refused: m.Refused.Refuse,
 			MayWrite:   func(protocol.Space) error { return nil },

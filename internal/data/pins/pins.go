@@ -73,8 +73,8 @@ func IsUserPin(name protocol.EntryName) bool {
 func Bucket(root protocol.CID) int { return Pin{CID: root}.Name().Bucket() }
 
 // Replicas returns the members that should hold the given number of copies of a pinned DAG, in rank order.
-func Replicas(root protocol.CID, copies int, members []peer.ID) []peer.ID {
-	return scheduler.Keepers(Bucket(root), members)[:min(copies, len(members))]
+func Replicas(root protocol.CID, copies int, members []peer.ID, last scheduler.Portables) []peer.ID {
+	return last.Last(scheduler.Keepers(Bucket(root), members))[:min(copies, len(members))]
 }
 
 // Encode returns the value of the pin's entry.

@@ -234,9 +234,9 @@ func (c *Checker) incomplete(ctx context.Context) (incomplete []api.Lack, absent
 
 // underReplicated returns the absent DAGs that belong on this node and have too few copies.
 func (c *Checker) underReplicated(ctx context.Context, absent []pins.Pin) []api.Lack {
-	members := c.cfg.Cluster.Storing()
+	members, last := c.cfg.Cluster.Storing(), c.cfg.Cluster.HolderRanking().Portables
 	absent = slices.DeleteFunc(absent, func(p pins.Pin) bool {
-		return !slices.Contains(pins.Replicas(p.CID, p.Copies, members), c.cfg.Cluster.ID())
+		return !slices.Contains(pins.Replicas(p.CID, p.Copies, members, last), c.cfg.Cluster.ID())
 	})
 	if len(absent) == 0 {
 		return nil

@@ -228,7 +228,7 @@ func (c *Collector) fileRoots(ctx context.Context, o storage.CollectOptions) (fi
 // isPinReplica reports whether this node is one of the members that store the pins of root, and so
 // receives their changes.
 func (c *Collector) isPinReplica(root protocol.CID, members []peer.ID) bool {
-	return slices.Contains(pins.Replicas(root, protocol.DefaultCopies, members), c.cfg.Cluster.ID())
+	return slices.Contains(pins.Replicas(root, protocol.DefaultCopies, members, nil), c.cfg.Cluster.ID())
 }
 
 // dropStalePins removes the roots whose pins the region has deleted. A former replica, such as the
@@ -302,7 +302,7 @@ func (c *Collector) judgeLeases(ctx context.Context, began map[protocol.CID]time
 	if len(pinned) > 0 {
 		holders = c.cfg.Replicas.Find(ctx, replica.Query{Roots: pinned})
 	}
-	allPinsSeen := c.allPinsSeen()
+	allPinsSeen, ranking := c.allPinsSeen(), c.cfg.Cluster.HolderRanking()
 	for _, root := range roots {
 		state, found := remote[root]
 		placedAgain := state.copies == 0 && state.ended.Before(began[root]) && c.isPinReplica(root, members)
@@ -310,7 +310,7 @@ func (c *Collector) judgeLeases(ctx context.Context, began map[protocol.CID]time
 		beingWritten := state.copies == 0 && writes[root] == replica.WriteRunning
 		pinMayFollow := (!found || placedAgain) && !abandoned
 		switch {
-		case state.copies > 0 && !scheduler.MayDrop(replica.PinKey(root), state.copies, c.cfg.Cluster.ID(), members, holders[root]):
+		case state.copies > 0 && !ranking.MayDrop(scheduler.Rank(replica.PinKey(root), members), state.copies, c.cfg.Cluster.ID(), holders[root]):
 			v.needed = append(v.needed, root)
 		case beingWritten || pinMayFollow:
 			v.awaited = append(v.awaited, root)

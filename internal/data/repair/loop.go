@@ -138,9 +138,15 @@ func (l *Loop) PinsChanged(bucket int) {
 }
 
 func (l *Loop) refreshMembers() {
+	c := l.cfg.Cluster
+	willNotReturn := func(id peer.ID) bool {
+		mark := c.Marks().Of(id)
+		return !c.HasRole(id, protocol.RoleStore) || mark.Portable && mark.Drained
+	}
 	l.update(func(now time.Time, m *scheduler.Repair) {
-		m.SetMembers(now, l.cfg.Cluster.Nodes())
-		m.EndGrace(now, func(id peer.ID) bool { return !l.cfg.Cluster.HasRole(id, protocol.RoleStore) })
+		m.SetRanking(now, c.HolderRanking(), c.PortableCoordinators())
+		m.SetMembers(now, c.Nodes())
+		m.EndGrace(now, willNotReturn)
 		l.shortage = nil
 	})
 }
@@ -161,6 +167,7 @@ func (l *Loop) Run(ctx context.Context) {
 	changed := l.cfg.Cluster.Changed()
 	l.trackSegments()
 	l.refreshMembers()
+	l.awaitPortables()
 	wg.Go(func() { (&restorer{loop: l, verified: map[protocol.CID]bool{}}).run(ctx) })
 	wg.Go(func() { l.lane(ctx, scheduler.RepairLastCopy) })
 	wg.Go(func() {
@@ -173,6 +180,19 @@ func (l *Loop) Run(ctx context.Context) {
 		l.refreshMembers()
 		l.refreshCapacities(ctx)
 	}
+}
+
+// awaitPortables starts the grace period of the offline portable nodes. That cannot wait for the warm-up, because
+// their copies also keep an item from being a last copy.
+func (l *Loop) awaitPortables() {
+	l.update(func(_ time.Time, m *scheduler.Repair) {
+		for _, member := range l.cfg.Cluster.Offline() {
+			if l.cfg.Cluster.Portable(member.ID) && l.cfg.Cluster.HasRole(member.ID, protocol.RoleStore) {
+				m.SetAbsent(member.ID, member.Turned)
+			}
+		}
+	})
+	l.refreshMembers() // some may have drained
 }
 
 // warmUp waits for the members to come online, and starts the grace period of those that do not.
@@ -216,6 +236,7 @@ func (l *Loop) lane(ctx context.Context, priority scheduler.RepairPriority) {
 
 // round surveys some groups, makes the copies that they need, and reports the outcome.
 func (l *Loop) round(ctx context.Context, keys []string) {
+	l.refreshMembers() // the release of a new member becomes known without notice
 	l.refreshCapacities(ctx)
 	surveys := make([]*scheduler.Survey, len(keys))
 	for i, key := range keys {
@@ -278,6 +299,7 @@ func (l *Loop) batches(ctx context.Context, p scheduler.RepairPlacement) []repli
 	if _, isBucket := l.buckets[p.Key]; !isBucket && !p.Until.IsZero() && p.Owner == "" {
 		request.For = protocol.CID(p.Key)
 	}
+	request.Keep = p.Keep
 	request.Class = protocol.SpaceStandby
 	if p.Primary {
 		request.Class = protocol.SpaceCopy

@@ -18,13 +18,19 @@ import (
 )
 
 // load returns the items of a group that this node must survey: those that it holds, the ledger,
-// and all primary items if it is the coordinator.
+// and those that it oversees if it is the coordinator.
 func (l *Loop) load(ctx context.Context, key string) *scheduler.Survey {
-	var coordinator bool
-	l.read(func(_ time.Time, m *scheduler.Repair) { coordinator = m.Coordinates(key) })
+	var coordinator, hasPortables bool
+	l.read(func(_ time.Time, m *scheduler.Repair) {
+		coordinator, hasPortables = m.Coordinates(key), m.RanksPortables()
+	})
 	items, err := l.items(ctx, key)
 	if err == nil {
-		items, err = l.keepLocal(ctx, items, func(item scheduler.Item) bool { return item.Primary && coordinator })
+		items, err = l.keepLocal(ctx, items, func(item scheduler.Item) bool {
+			// The holders of a job's inputs and logs need not know the job, and may all be portable.
+			leased := !item.Until.IsZero() && item.Owner == ""
+			return coordinator && (item.Primary || leased && hasPortables)
+		})
 	}
 	if err != nil && ctx.Err() == nil {
 		l.cfg.Logger.Warn("failed to read what must be kept", "error", err)
@@ -64,9 +70,15 @@ func (l *Loop) items(ctx context.Context, key string) ([]scheduler.Item, error) 
 		switch p, ok := pins.Decode(e); {
 		case !ok || p.Expired(now) || p.Spread:
 		case len(items) > 0 && items[len(items)-1].Root == p.CID: // the pins of a root are adjacent
-			items[len(items)-1].Copies = max(items[len(items)-1].Copies, p.Copies)
+			item := &items[len(items)-1]
+			item.Copies = max(item.Copies, p.Copies)
+			if p.At.Before(item.Written) {
+				item.Written = p.At
+			}
 		default:
-			items = append(items, pinnedItem(p.CID, p.Copies))
+			item := pinnedItem(p.CID, p.Copies)
+			item.Written = p.At
+			items = append(items, item)
 		}
 	}
 	return items, nil
@@ -114,7 +126,7 @@ func (l *Loop) survey(ctx context.Context, surveys []*scheduler.Survey, nodes []
 		survey *scheduler.Survey
 		index  int
 	}
-	self := l.cfg.Cluster.ID()
+	self, last := l.cfg.Cluster.ID(), l.cfg.Cluster.HolderRanking().Portables
 	orders := make([][]peer.ID, len(surveys))
 	var capacities scheduler.Capacities
 	for i, s := range surveys {
@@ -122,7 +134,7 @@ func (l *Loop) survey(ctx context.Context, surveys []*scheduler.Survey, nodes []
 			capacities = l.cfg.Cluster.Capacities(ctx)
 		}
 		s.Holders = make([][]peer.ID, len(s.Items))
-		orders[i] = capacities.Rank(s.Key, nodes)
+		orders[i] = last.Last(capacities.Rank(s.Key, nodes))
 	}
 	for from, size := 0, firstWave; from < len(nodes); from, size = from+size, 2*size {
 		questions := map[peer.ID][]position{}
@@ -133,9 +145,11 @@ func (l *Loop) survey(ctx context.Context, surveys []*scheduler.Survey, nodes []
 			}
 			for j, item := range s.Items {
 				// A ranked item needs answers from all its designated nodes, wherever else it is.
-				// This node's piece does not count before its turn, because it may be surplus.
+				// This node's piece does not count before its turn, because it may be surplus. Nor
+				// does any copy of a portable node, because a stationary one may have its place.
 				found := len(s.Holders[j])
-				if item.Owner != "" && slices.Index(orders[i], self) >= from && slices.Contains(s.Holders[j], self) {
+				waitsItsTurn := item.Owner != "" || last[self]
+				if waitsItsTurn && slices.Index(orders[i], self) >= from && slices.Contains(s.Holders[j], self) {
 					found--
 				}
 				if found >= min(item.Copies, enough) && (!item.Ranked || from >= min(item.Copies, enough)) {

@@ -89,9 +89,8 @@ func (s *Service) Find(ctx context.Context, q Query) Holders {
 
 // Surplus returns the roots whose local copies this node may drop, given the copies that each root needs.
 //
-// A node that is not one of a root's replicas may drop its copy once all of them confirm that they
-// have it. They rank before this node in an order that all nodes share, so two nodes never drop
-// their copies on each other's word.
+// A node that is not one of a root's replicas may drop its copy once enough nodes confirm that they have it;
+// see scheduler.HolderRanking.MayDrop.
 func (s *Service) Surplus(ctx context.Context, copies map[protocol.CID]int) map[protocol.CID]bool {
 	type group struct{ bucket, copies int }
 	groups := map[group][]protocol.CID{}
@@ -100,10 +99,14 @@ func (s *Service) Surplus(ctx context.Context, copies map[protocol.CID]int) map[
 		groups[g] = append(groups[g], root)
 	}
 	surplus, live := map[protocol.CID]bool{}, s.cluster.Storing()
+	self, ranking := s.cluster.ID(), s.cluster.HolderRanking()
 	for g, roots := range groups {
-		replicas := pins.Replicas(roots[0], g.copies, live)
-		if len(replicas) == 0 || slices.Contains(replicas, s.cluster.ID()) {
+		replicas := pins.Replicas(roots[0], g.copies, live, ranking.Portables)
+		if len(replicas) == 0 || slices.Contains(replicas, self) {
 			continue
+		}
+		if ranking.Portables[replicas[len(replicas)-1]] { // the copies stay on whichever portable nodes have them
+			replicas = s.cluster.Others(live)
 		}
 		roots = slices.DeleteFunc(roots, func(root protocol.CID) bool {
 			_, err := s.store.Size(ctx, root) // unlike Has, Size does not count as a use
@@ -112,8 +115,9 @@ func (s *Service) Surplus(ctx context.Context, copies map[protocol.CID]int) map[
 		if len(roots) == 0 {
 			continue
 		}
+		plain := scheduler.Keepers(g.bucket, live)
 		for root, holders := range s.Find(ctx, Query{Roots: roots, Among: replicas}) {
-			surplus[root] = len(holders) == len(replicas)
+			surplus[root] = ranking.MayDrop(plain, g.copies, self, holders)
 		}
 	}
 	return surplus

@@ -44,6 +44,8 @@ type Placement struct {
 	// Ranked counts only the copies on the first nodes in rank order, unless these cannot take one.
 	// Otherwise existing copies count wherever they are.
 	Ranked bool
+	// Keep lists the portable nodes that hold the roots already. They rank before the other portable ones.
+	Keep []peer.ID
 	// Background makes the transfers yield to those that tasks and readers wait for.
 	Background bool
 	// Class decides how much of a holder's store the copies may take. Unless the placement is in the
@@ -108,7 +110,8 @@ func (s *Service) Replicate(ctx context.Context, p Placement) (scheduler.Placed,
 	}
 	first := p
 	first.subset = true
-	placed, err := s.replicateOn(ctx, first, scheduler.Rank(p.Key, storing)[:p.Copies])
+	order := s.cluster.HolderRanking().Portables.LastKeeping(scheduler.Rank(p.Key, storing), p.Keep)
+	placed, err := s.replicateOn(ctx, first, order[:p.Copies])
 	if err != nil || placed.Copies >= p.Copies || len(placed.Lost) == len(p.Roots) {
 		return placed, err
 	}
@@ -145,10 +148,15 @@ func (s *Service) storingFor(ctx context.Context, job protocol.CID) []peer.ID {
 func (s *Service) replicateOn(ctx context.Context, p Placement, nodes []peer.ID) (scheduler.Placed, error) {
 	run := func(begin func(string, []protocol.CID, int, []peer.ID, []peer.ID) *scheduler.Placement) (scheduler.Placed, error) {
 		machine := begin(p.Key, p.Roots, p.Copies, s.cluster.Alive(), nodes)
+		machine.RankLast(s.cluster.HolderRanking().Portables)
 		if err := s.cluster.Wire.Drive(ctx, machine, s.Asker(p)); err != nil {
 			return scheduler.Placed{}, err
 		}
-		return machine.Result(), nil
+		placed := machine.Result()
+		if placed.Copies >= p.Copies || !p.subset { // otherwise further stationary nodes are still to be asked
+			s.cluster.WarnSkipped(placed.Skipped)
+		}
+		return placed, nil
 	}
 	if p.Shallow {
 		return run(scheduler.NewJoining)
@@ -197,10 +205,10 @@ func (s *Service) PlacePinned(ctx context.Context, roots []protocol.CID, copies 
 
 // PlaceForPins is like PlacePinned, with the copies and the other options of p.
 func (s *Service) PlaceForPins(ctx context.Context, roots []protocol.CID, p Placement) (int, error) {
-	storing := s.cluster.Storing()
+	storing, last := s.cluster.Storing(), s.cluster.HolderRanking().Portables
 	byHolders := map[string][]protocol.CID{}
 	for _, c := range roots {
-		key := fmt.Sprint(slices.Sorted(slices.Values(pins.Replicas(c, p.Copies, storing))))
+		key := fmt.Sprint(slices.Sorted(slices.Values(pins.Replicas(c, p.Copies, storing, last))))
 		byHolders[key] = append(byHolders[key], c)
 	}
 	p.Ranked = true
@@ -326,9 +334,23 @@ func (s *Service) Hold(ctx context.Context, id peer.ID, q *protocol.Hold) (sched
 }
 
 // Offer asks the targets in order until enough of them have stored copies. It is best effort, and
-// does not verify the copies.
+// does not verify the copies. The targets must be of one region.
+//
+// Portable targets are asked last. The copy of a portable node does not replace one on a stationary target,
+// and it waits for at least one of those.
 func (s *Service) Offer(ctx context.Context, targets []peer.ID, copies int, q *protocol.Hold) {
-	h := scheduler.NewHedge(copies, targets, MaxHoldFailures)
+	if len(targets) == 0 {
+		return
+	}
+	portables := s.cluster.PortableHolders(s.cluster.RegionOf(targets[0]))
+	isPortable := portables[s.cluster.ID()]
+	if isPortable && len(portables.Stationary(targets)) > copies {
+		copies++
+	}
+	h := scheduler.NewHedge(copies, portables.Last(slices.Clone(targets)), MaxHoldFailures)
+	if isPortable {
+		h.RequireStationary(portables)
+	}
 	_ = s.cluster.Wire.Drive(ctx, rpc.Hedged{Hedge: h}, func(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
 		return s.Hold(ctx, a.To, q)
 	})

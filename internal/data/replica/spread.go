@@ -68,6 +68,7 @@ func (s *Service) PinnedPieces(ctx context.Context, root protocol.CID, copies in
 // lowest number of copies of any. This node must have the documents of the segments.
 func (s *Service) PlacePieces(ctx context.Context, pieces storage.Layout, p Placement) (int, error) {
 	capacities, storing := s.cluster.AwaitCapacities(ctx, p.Copies), s.cluster.Storing()
+	last := s.cluster.HolderRanking().Portables
 	var batches []Placement
 	for _, p.Shallow = range []bool{false, true} {
 		all, byHolders := pieces.Segments, map[string][]protocol.CID{}
@@ -75,7 +76,7 @@ func (s *Service) PlacePieces(ctx context.Context, pieces storage.Layout, p Plac
 			all = pieces.Inner
 		}
 		for _, c := range all {
-			order := capacities.Rank(pieceKey(c), storing)
+			order := last.Last(capacities.Rank(pieceKey(c), storing))
 			holders := fmt.Sprint(order[:min(p.Copies+1, len(order))]) // with the substitute for a full node
 			byHolders[holders] = append(byHolders[holders], c)
 		}
@@ -95,6 +96,7 @@ func pieceKey(piece protocol.CID) string { return scheduler.SegmentKey(scheduler
 // them passes them to the next. Copies on later nodes, such as a writer's cache, neither count nor get a lease.
 func (s *Service) replicatePieces(ctx context.Context, p Placement) (placed scheduler.Placed, err error) {
 	order := s.cluster.Capacities(ctx).Rank(p.Key, s.cluster.Storing())
+	order = s.cluster.HolderRanking().Portables.LastKeeping(order, p.Keep)
 	if self := s.cluster.ID(); p.SelfLast && slices.Contains(order, self) {
 		order = append(s.cluster.Others(order), self)
 	}

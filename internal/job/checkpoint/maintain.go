@@ -76,7 +76,7 @@ func (s *Service) maintain(ctx context.Context, job protocol.CID, until time.Tim
 		}
 	}
 	if now := s.witnesses(job, u.state.Region, u.state.Wanted); !slices.Equal(now, u.sentTo) {
-		if err = s.replicateAll(ctx, job, now, u.state.Wanted); err == nil {
+		if err = s.replicateAll(ctx, job, now, s.copiesToRestore(u.state.Region, now, u.state.Wanted)); err == nil {
 			u.sentTo = now
 		}
 	}

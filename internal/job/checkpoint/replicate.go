@@ -101,8 +101,27 @@ func New(cfg Config) (*Service, error) {
 
 // witnesses returns the nodes that should have the records of a job, in rank order. The first of
 // them are the job's coordinators.
+//
+// Where portable nodes rank last, those that would be witnesses otherwise follow. They may have records from
+// before that began, and a worker of an earlier release asks only them.
 func (s *Service) witnesses(job protocol.CID, region string, copies int) []peer.ID {
-	return scheduler.Stewards(job, copies+extraWitnesses, s.cfg.Cluster.StoringIn(region))
+	storing := s.cfg.Cluster.StoringIn(region)
+	witnesses := s.cfg.Cluster.PortableHolders(region).Stewards(job, copies+extraWitnesses, storing)
+	for _, id := range scheduler.Stewards(job, copies+extraWitnesses, storing) {
+		if !slices.Contains(witnesses, id) {
+			witnesses = append(witnesses, id)
+		}
+	}
+	return witnesses
+}
+
+// copiesToRestore returns the copies to make of a checkpoint whose witnesses have changed. Portable ones come
+// and go all day, so they get none while a stationary one is live.
+func (s *Service) copiesToRestore(region string, witnesses []peer.ID, copies int) int {
+	if stationary := s.cfg.Cluster.PortableHolders(region).Stationary(witnesses); len(stationary) > 0 {
+		return min(copies, len(stationary))
+	}
+	return copies
 }
 
 // keep handles a keepRequest.
@@ -139,29 +158,46 @@ func (s *Service) keep(ctx context.Context, from peer.ID, q *keepRequest) error 
 
 // replicate copies a checkpoint to the first witnesses that accept it, and then tells the remaining
 // ones about it. A node that refuses keeps its older checkpoint. Replicate fails if it made fewer
-// copies than it could have.
+// copies than it could have, or none on a stationary witness although one is live and has room.
 func (s *Service) replicate(ctx context.Context, r record, witnesses []peer.ID, copies int) error {
-	send := func(to []peer.ID, content bool, wait time.Duration) (accepted int, err error) {
-		errs := make([]error, len(to))
-		fanout.Each(len(to), to, func(i int, id peer.ID) {
-			_, errs[i] = rpc.Ask(ctx, s.cfg.Cluster.Wire, id, keepCall, &keepRequest{r, content}, wait)
-		})
-		errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
-		return len(to) - len(errs), errors.Join(errs...)
+	if len(witnesses) == 0 {
+		return nil
 	}
-	var err error
+	c := s.cfg.Cluster
+	portables := c.PortableHolders(c.RegionOf(witnesses[0]))
+	var onStationary bool
+	var err, stationaryErr error
 	missing := min(copies, len(witnesses))
 	for missing > 0 && len(witnesses) > 0 {
 		n := min(missing, len(witnesses))
-		var accepted int
-		accepted, err = send(witnesses[:n], true, rpc.HoldWait)
-		missing, witnesses = missing-accepted, witnesses[n:]
+		answers, errs := s.send(ctx, witnesses[:n], &keepRequest{r, true}, rpc.HoldWait)
+		for i, id := range witnesses[:n] {
+			switch {
+			case errs[i] == nil:
+				missing--
+				onStationary = onStationary || !portables[id]
+			case !portables[id] && !rpc.ReplyOf(answers[i]).Full && !c.Gone(id):
+				stationaryErr = errs[i]
+			}
+		}
+		err, witnesses = errors.Join(errs...), witnesses[n:]
 	}
 	if missing > 0 {
 		return err
 	}
-	_, _ = send(witnesses, false, rpc.CallWait) // best effort, because the copies are made
-	return nil
+
+	s.send(ctx, witnesses, &keepRequest{r, false}, rpc.CallWait) // best effort, because the copies are made
+	if onStationary {
+		return nil
+	}
+	return stationaryErr
+}
+
+// send sends a request to some nodes at once.
+func (s *Service) send(ctx context.Context, to []peer.ID, q *keepRequest, wait time.Duration) ([]*protocol.PlainAnswer, []error) {
+	answers, errs := make([]*protocol.PlainAnswer, len(to)), make([]error, len(to))
+	fanout.Each(len(to), to, func(i int, id peer.ID) { answers[i], errs[i] = rpc.Ask(ctx, s.cfg.Cluster.Wire, id, keepCall, q, wait) })
+	return answers, errs
 }
 
 // find returns the records of a task, newest first. It waits until every live witness has

@@ -71,6 +71,7 @@ func (cm *committer) commit(ctx context.Context, doc []byte, inputCopies int) (c
 		c.inline = protocol.Sent{{CID: id, Data: doc}}
 	}
 	machine := begin(id, m.Bundle(), m.Copies, cm.id, cm.Cluster.Alive(), cm.Cluster.Readers(m, cm.Cluster.Storing()))
+	machine.RankLast(cm.Cluster.HolderRanking().Portables)
 	machine.Doubt(silent)
 	if err := cm.Cluster.Wire.Drive(ctx, machine, c.ask); err != nil {
 		return 0, err

@@ -139,6 +139,7 @@ func (l *loop) settle(e scheduler.Settle) {
 	maps.Copy(receipts, more)
 	storing := l.Cluster.Readers(j.plan.Manifest, l.Cluster.Storing())
 	s := scheduler.NewSettlement(e.Job, parts, last, j.plan.Manifest.Copies, l.Cluster.Alive(), storing)
+	s.RankLast(l.Cluster.HolderRanking().Portables)
 	l.background(func(ctx context.Context) func(time.Time) {
 		err := l.Cluster.Wire.Drive(ctx, s, l.Replicas.Asker(replica.Placement{Job: e.Job, Receipts: receipts, Class: protocol.SpaceCopy}))
 		return func(now time.Time) {

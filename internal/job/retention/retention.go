@@ -136,8 +136,10 @@ func (j jobData) items() (needed []scheduler.Item, obsolete []protocol.CID) {
 	if j.summary != nil && j.local && !j.expired {
 		needed = append(needed, scheduler.Item{Root: j.id, Kind: scheduler.ItemLedger, Copies: m.Copies, Primary: true, Ranked: true})
 		if o := j.summary.Outcome; o != nil {
-			add(scheduler.Item{Job: j.id, Copies: m.Copies, Primary: true}, o.Parts...)
-			add(scheduler.Item{Job: j.id, Copies: m.Copies, Primary: true, Kind: scheduler.ItemBlock}, o.Joins...)
+			result := scheduler.Item{Job: j.id, Copies: m.Copies, Primary: true, Written: j.summary.State.Finished}
+			add(result, o.Parts...)
+			result.Kind = scheduler.ItemBlock
+			add(result, o.Joins...)
 		}
 	}
 	// The data stage produces the parts of the result. Later stages only link them, so their results

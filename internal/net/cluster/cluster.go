@@ -13,6 +13,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
@@ -100,6 +101,7 @@ type Cluster struct {
 	usage          sync.Map // peer.ID -> usage
 	spaces         sync.Map // peer.ID -> space
 	known          known
+	warnedSkipped  atomic.Int64 // the Unix time of the last WarnSkipped that was logged
 	onCapabilities func(context.Context)
 }
 

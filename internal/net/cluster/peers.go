@@ -116,7 +116,7 @@ func (c *Cluster) peer(m view.Member) api.Peer {
 		Blocks: m.Load.Blocks, Bytes: m.Load.Bytes, Latency: m.RTT.Seconds(), Rate: int64(c.cfg.Rate(m.ID)),
 		Sandbox: has.Sandbox, SandboxNetwork: has.Network,
 		Kinds: has.Kinds, Funcs: has.Funcs, Region: m.Region, Conns: len(c.Host().Network().ConnsToPeer(m.ID)),
-		Link: c.Link(m.ID), Since: m.Since, Turned: m.Turned, Suspected: m.Suspected, Died: m.Died,
+		Link: c.Link(m.ID), Since: m.Since, Turned: m.Turned, Suspected: m.Suspected, Died: m.Died, Portable: c.Portable(m.ID),
 		Draining: m.Draining && m.State != view.StateLeft && m.State != view.StateDead,
 	}
 	stores := !m.Draining && c.HasRole(m.ID, protocol.RoleStore)

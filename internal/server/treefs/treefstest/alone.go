@@ -14,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
 )
 
 // startAlone returns the tree of a node that is alone in its mesh.
@@ -24,6 +25,7 @@ func startAlone(t testing.TB) (tree *meshfs.Tree) {
 		names, err := entries.New(entries.Config{
 			ID: m.ID, Boot: mesh.Boot(), Mesh: mesh, Region: mesh, Wire: m.Wire, Store: n.Store.Entries(), Logger: m.Logger,
 			Live: m.Cluster.Storing, Clock: time.Now, Over: m.Group.Err, Refused: m.Refused.Refuse,
+			Portables: func() scheduler.Portables { return nil }, Skipped: m.Cluster.WarnSkipped,
 			MayWrite: func(protocol.Space) error { return nil },
 			Stored:   func(_, _ *protocol.Entry) {}, HandedOver: func(*protocol.Entry) {},
 		})
