@@ -21,8 +21,9 @@ type Status struct {
 	Slots    int      `json:"slots"`   // tasks that it can run at once
 	Running  int      `json:"running"`
 	Queued   int      `json:"queued"`
-	Draining bool     `json:"draining"` // it accepts no new work and no new copies
-	Paused   *Pause   `json:"paused"`   // why it accepts no work for now; normally nil
+	Draining bool     `json:"draining"`           // it accepts no new work and no new copies
+	Paused   *Pause   `json:"paused"`             // why it accepts no work for now; normally nil
+	Portable bool     `json:"portable,omitempty"` // it may sleep or leave at any time
 	Blocks   int64    `json:"blocks"`
 	Bytes    int64    `json:"bytes"`     // in those blocks
 	Full     string   `json:"full"`      // why the disk accepts no more data; normally empty

@@ -79,6 +79,10 @@ func (n *Node) askMembers(ctx context.Context, f *checkup.Facts) checkup.Incompl
 	wg.Go(func() { stalled, allJobs = n.jobs.Stalled(ctx) })
 	wg.Go(func() { f.Actors, allActors = n.actors.Unavailable(ctx) })
 	wg.Go(func() { f.Short, allCopies = n.short(ctx) })
+	wg.Go(func() { f.Exposure = n.Exposure(ctx) })
+	if len(n.cluster.Marks().Portables()) > 0 {
+		wg.Go(func() { f.PortableActors = n.actors.Needing(ctx, n.cluster.Portable) })
+	}
 	f.Clocks = n.engine.SampleClocks(ctx, others)
 	wg.Wait()
 

@@ -42,6 +42,8 @@ type (
 	Lack = api.Lack
 	// Short counts the content of a region that has fewer copies than requested. See [api.Short].
 	Short = api.Short
+	// Exposure describes what would be unavailable if all portable nodes left. See [api.Exposure].
+	Exposure = api.Exposure
 )
 
 // The phases of a drain, in order.
@@ -103,6 +105,10 @@ func (n *Node) Draining() bool { return n.cluster.Leaving() }
 func (n *Node) Holdings(ctx context.Context) (roots int, size int64, err error) {
 	return n.repair.Holdings(ctx)
 }
+
+// Exposure asks the live portable nodes of this region what would be unavailable if all of them left now. It
+// waits for them for at most two seconds.
+func (n *Node) Exposure(ctx context.Context) Exposure { return n.exposure.Survey(ctx) }
 
 // Short asks the live members of this region how much content has too few copies. They recount a few
 // seconds after content is added, a job ends or the members change. Members that are not connected,

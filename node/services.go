@@ -26,6 +26,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/repair"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/doctor/actors"
+	"github.com/meshnode/meshnode/internal/doctor/exposure"
 	"github.com/meshnode/meshnode/internal/exec/envcache"
 	"github.com/meshnode/meshnode/internal/exec/image/imagecache"
 	"github.com/meshnode/meshnode/internal/exec/ranknet"
@@ -110,6 +111,7 @@ type services struct {
 	drainer   *repair.Drainer
 	collector *repair.Collector
 	checker   *repair.Checker
+	exposure  *exposure.Service
 
 	secrets  *secret.Store
 	children *subprocess.Pool
@@ -329,6 +331,9 @@ func (n *Node) openJobs() (err error) {
 	}
 	n.repair = repair.NewLoop(shared)
 	n.checker = repair.NewChecker(shared, n.files.Check)
+	n.exposure = exposure.New(exposure.Config{
+		Cluster: n.cluster, Group: n.group, NameOf: n.mesh.NameOf, Content: n.repair.MissingFrom, Names: n.entries.MissingFrom,
+	})
 	n.collector = repair.NewCollector(repair.CollectorConfig{
 		Config: shared, Retention: policy, Pins: n.content, Named: n.files.Retained, NamedSpread: n.files.SpreadRoots,
 		EnvBytes: envcache.In(c.Dir).Size,

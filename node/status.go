@@ -45,7 +45,7 @@ func (n *Node) Status() Status {
 	st := Status{
 		ID: n.ID(), Name: n.cfg.Name, Dir: n.cfg.Dir, Version: n.cfg.Version, Gateway: n.cfg.Gateway, Slots: n.cfg.Slots,
 		Addrs: m.Addrs(), Mesh: m.MeshID(), Region: m.Region(), Regions: regions, Roles: m.Roles(n.ID()),
-		Peers: len(n.cluster.Others(m.Alive())), Draining: n.Draining(), Paused: n.pause.State(),
+		Peers: len(n.cluster.Others(m.Alive())), Draining: n.Draining(), Paused: n.pause.State(), Portable: n.cfg.Portable,
 		Copying: n.pending.Count(), ClockOffset: n.clock.Offset().Seconds(),
 		Health: m.HealthScore(), GossipBytes: m.GossipBytes(), Reachability: n.Reachability(), Traffic: m.Traffic(), Twin: m.Twin(),
 		Refused: n.refused.All(), Sent: n.wire.Sent(), Received: n.wire.Received(),

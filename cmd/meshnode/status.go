@@ -24,13 +24,17 @@ func newStatus(a *app) *cobra.Command {
 		use:   "status",
 		short: "Show this node's addresses, tasks and storage",
 		details: `It also reports whether others can reach the node, rejected messages, and any content that
-has too few copies. For all nodes, see meshnode peer ls; for jobs, see meshnode job ls.`,
+has too few copies or is only on portable nodes. For all nodes, see meshnode peer ls; for
+jobs, see meshnode job ls.`,
 		example: "meshnode status\nmeshnode status --json | jq -r .id",
 		json:    true,
 		onNode: func(x *invocation) error {
 			st, err := x.fullStatus()
 			if err == nil {
 				st.Forwards, err = standingForwards(st.Dir)
+			}
+			if err == nil {
+				st.Exposure, _ = route.Exposure.Call(x.ctx, x.node, route.None{}) // older nodes lack this route
 			}
 			if err != nil || x.json {
 				return x.printJSON(st, err)
@@ -44,6 +48,7 @@ has too few copies. For all nodes, see meshnode peer ls; for jobs, see meshnode 
 type fullStatus struct {
 	node.Status
 	Short    *node.Short      `json:"too_few_copies"` // null if the node does not report it
+	Exposure node.Exposure    `json:"only_on_portable,omitzero"`
 	Forwards []daemon.Forward `json:"forwards,omitempty"`
 }
 
@@ -72,6 +77,13 @@ func (st fullStatus) rows() [][]string {
 	if st.Short != nil && st.Short.Text() != "" {
 		rows = append(rows, []string{"copies", st.Short.Text() + "; " + st.Short.Hint()})
 	}
+	if e := st.Exposure; e.Members > 0 {
+		text := render.Count(e.Members, "portable node") + ": " + e.Text()
+		if e.AtRisk() {
+			text += "; " + e.Hint()
+		}
+		rows = append(rows, []string{"laptops", text})
+	}
 	return rows
 }
 
@@ -89,6 +101,9 @@ func statusRows(st node.Status) [][]string {
 	}
 	if st.ClockOffset != 0 {
 		rows.Add("clock", clockText(st.ClockOffset))
+	}
+	if st.Portable {
+		rows.Add("portable", "yes")
 	}
 	if st.Draining {
 		rows.Add("drained", "accepts no work or copies until you run: meshnode drain --cancel")

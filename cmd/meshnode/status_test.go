@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"testing"
 
@@ -44,5 +45,45 @@ func TestStatusShowsMissingCopies(t *testing.T) {
 	want := "2 files and folders have too few copies (lowest: 1); only 2 live nodes keep copies: add a node"
 	if got := show(&node.Short{Roots: 2, Copies: 1, Keeping: 2}); !strings.Contains(got, want) {
 		t.Errorf("got:\n%s", got)
+	}
+}
+
+func TestStatusShowsWhatOnlyLaptopsHold(t *testing.T) {
+	tests := []struct {
+		exposure node.Exposure
+		want     string
+	}{
+		{},
+		{
+			node.Exposure{Members: 2, Portable: 2, Stationary: 1, Ranked: true},
+			"2 portable nodes: if all of them left now, every file, key and job would stay available",
+		},
+		{
+			node.Exposure{Members: 1, Portable: 1, Stationary: 1, Files: 3, Jobs: 1, Ranked: true, Full: []string{"nas"}},
+			"1 portable node: if all of them left now, this would be unavailable: 3 files, 1 job; free some space on nas",
+		},
+	}
+	for _, tt := range tests {
+		var got string
+		for _, row := range (fullStatus{Exposure: tt.exposure}).rows() {
+			if row[0] == "laptops" {
+				got = row[1]
+			}
+		}
+		if got != tt.want {
+			t.Errorf("%+v: got %q, want %q", tt.exposure, got, tt.want)
+		}
+	}
+}
+
+func TestPeerListShowsPortableNodes(t *testing.T) {
+	peers := []node.Peer{{Name: "server"}, {Name: "laptop"}}
+	if head := peerRows(peers, false)[0]; slices.Contains(head, "PORTABLE") {
+		t.Errorf("no node is portable, but the columns are %v", head)
+	}
+	peers[1].Portable = true
+	rows := peerRows(peers, false)
+	if at := slices.Index(rows[0], "PORTABLE"); at < 0 || rows[1][at] != "no" || rows[2][at] != "yes" {
+		t.Errorf("got %v", rows)
 	}
 }

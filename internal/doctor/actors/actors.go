@@ -42,6 +42,7 @@ type Keys interface {
 // Registers checks whether a register can serve.
 type Registers interface {
 	Probe(ctx context.Context, id string) error
+	Replicas(ctx context.Context, id string) ([]peer.ID, error)
 }
 
 // Monitor checks the durable actors of this node's region.
@@ -84,24 +85,48 @@ func (m *Monitor) Annotate(ctx context.Context, jobs []api.JobStatus) {
 	}
 }
 
+// Needing returns the sorted names of the actors that would lack a majority of their replicas without the nodes
+// that mayLeave reports. It leaves out those that lack one already.
+func (m *Monitor) Needing(ctx context.Context, mayLeave func(peer.ID) bool) []string {
+	names, _ := visit(ctx, m.Keys, func(ctx context.Context, name, register string) string {
+		replicas, err := m.Registers.Replicas(ctx, register)
+		staying := slices.DeleteFunc(slices.Clone(replicas), mayLeave)
+		if err != nil || 2*len(staying) > len(replicas) {
+			return ""
+		}
+		return name
+	})
+	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
+}
+
 func (m *Monitor) check(ctx context.Context, wanted func(name string) bool) (outages []Outage, complete bool) {
+	outages, complete = visit(ctx, m.Keys, func(ctx context.Context, name, register string) Outage {
+		if !wanted(name) {
+			return Outage{}
+		}
+		err := m.Registers.Probe(ctx, register)
+		if lack, ok := errors.AsType[*consensus.NoMajorityError](err); ok && ctx.Err() == nil {
+			return Outage{Name: name, Replicas: lack.Replicas, Silent: lack.Silent}
+		}
+		return Outage{}
+	})
+	return slices.DeleteFunc(outages, func(o Outage) bool { return o.Replicas == 0 }), complete
+}
+
+// visit calls f concurrently for each actor, and returns the results in the order of their names. Complete is
+// false if too many members were silent.
+func visit[T any](ctx context.Context, keys Keys, f func(ctx context.Context, name, register string) T) (results []T, complete bool) {
 	ctx, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
-	entries, err := m.Keys.List(ctx, protocol.SpaceValues, KeyPrefix)
+	entries, err := keys.List(ctx, protocol.SpaceValues, KeyPrefix)
 	if err != nil {
 		return nil, false
 	}
-	keys := slices.Sorted(maps.Keys(entries))
-	outages = make([]Outage, len(keys))
-	fanout.Each(maxParallel, keys, func(i int, key string) {
-		name := strings.TrimPrefix(key, KeyPrefix)
-		if entries[key].Deleted || !wanted(name) {
-			return
-		}
-		err := m.Registers.Probe(ctx, string(entries[key].Value))
-		if lack, ok := errors.AsType[*consensus.NoMajorityError](err); ok && ctx.Err() == nil {
-			outages[i] = Outage{Name: name, Replicas: lack.Replicas, Silent: lack.Silent}
-		}
+	maps.DeleteFunc(entries, func(_ string, e *protocol.Entry) bool { return e.Deleted })
+
+	results = make([]T, len(entries))
+	fanout.Each(maxParallel, slices.Sorted(maps.Keys(entries)), func(i int, key string) {
+		results[i] = f(ctx, strings.TrimPrefix(key, KeyPrefix), string(entries[key].Value))
 	})
-	return slices.DeleteFunc(outages, func(o Outage) bool { return o.Replicas == 0 }), ctx.Err() == nil
+	return results, ctx.Err() == nil
 }

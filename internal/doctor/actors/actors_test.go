@@ -2,6 +2,8 @@ package actors
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -15,6 +17,14 @@ import (
 type fakeMesh map[string]error
 
 func (m fakeMesh) Probe(_ context.Context, id string) error { return m[id] }
+
+// Replicas returns one node for each letter of the name.
+func (m fakeMesh) Replicas(_ context.Context, id string) (nodes []peer.ID, err error) {
+	for _, letter := range strings.Split(id, "") {
+		nodes = append(nodes, peer.ID(letter))
+	}
+	return nodes, m[id]
+}
 
 func (m fakeMesh) List(_ context.Context, _ protocol.Space, prefix string) (map[string]*protocol.Entry, error) {
 	entries := map[string]*protocol.Entry{}
@@ -39,5 +49,14 @@ func TestOnlyActorsWithoutAMajorityAreReported(t *testing.T) {
 		if jobs[i].Waiting != want {
 			t.Errorf("job %d is waiting for %q, want %q", i, jobs[i].Waiting, want)
 		}
+	}
+}
+
+func TestActorsThatNeedPortableNodes(t *testing.T) {
+	mesh := fakeMesh{"sss": nil, "ssp": nil, "spp": nil, "sp": nil, "ppp": consensus.ErrDeleted}
+	monitor := &Monitor{Keys: mesh, Registers: mesh}
+	got := monitor.Needing(t.Context(), func(id peer.ID) bool { return id == "p" })
+	if want := []string{"sp", "spp"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -52,6 +52,9 @@ type Facts struct {
 	Peers     []api.Peer
 
 	NoRankNetwork error // why ranks cannot have a private network
+
+	Exposure       api.Exposure
+	PortableActors []string // the durable actors whose majority needs a portable node
 }
 
 // Findings runs all checks.
@@ -64,6 +67,6 @@ func (f Facts) Findings() []Finding {
 		gpus(f.GPUs, f.GPUError), pauses(f.Pause, f.Peers), confinement(f.Sandbox), isolation(f.Exec, f.Guards),
 		mounts(f.Exec || f.Sandbox != nil, f.NoMounts), ranks(f.Exec || f.Sandbox != nil, f.NoRankNetwork),
 		images(f.Exec || f.Sandbox != nil, f.NoImages), kernel(f.Layers, f.NoLayers), jobs(f.waitingWithNames()), lasting(f.Lasting, f.Now),
-		outages(f.Actors, f.Mesh), refused(f.Refused),
+		outages(f.Actors, f.Mesh), portables(f.Exposure, f.PortableActors), refused(f.Refused),
 	)
 }

@@ -77,6 +77,7 @@ func handleMesh(mux *http.ServeMux, n *node.Node) {
 	route.Activity.Handle(mux, survey(n.Activity))
 	route.Checkup.Handle(mux, survey(n.Checkup))
 	route.Short.Handle(mux, survey(n.Short))
+	route.Exposure.Handle(mux, survey(n.Exposure))
 	route.Members.Handle(mux, local(n.Admitted))
 	route.RemoveMember.Handle(mux, func(ctx context.Context, q route.Removal) (api.Removed, error) {
 		return n.RemoveMember(ctx, q.ID, q.RemoveOptions)

@@ -16,6 +16,7 @@ func (n *Node) handleMesh(mux *http.ServeMux) {
 	answer(n, mux, route.Peers, "Peers", func(route.None) []api.Peer { return n.Members })
 	answer(n, mux, route.AllPeers, "Peers", func(route.None) route.PeersReply { return route.PeersReply{Peers: n.Members} })
 	answer(n, mux, route.Checkup, "Checkup", func(route.None) []api.Finding { return n.Found })
+	answer(n, mux, route.Exposure, "Exposure", func(route.None) api.Exposure { return n.Exposed })
 	answer(n, mux, route.Short, "Short", func(route.None) api.Short { return n.Lacking })
 	answer(n, mux, route.Members, "Members", func(route.None) []api.Admission { return n.admitted() })
 	answer(n, mux, route.RemoveMember, "RemoveMember", func(q route.Removal) api.Removed {

@@ -25,6 +25,7 @@ type Node struct {
 	Members []api.Peer
 	Found   []api.Finding
 	Lacking api.Short
+	Exposed api.Exposure
 	Token   string
 	Errs    map[string]error // the error that each method returns, by name
 	Hangs   map[string]bool  // methods that block until their context is done

@@ -26,6 +26,8 @@ var (
 	Checkup = call[None, []api.Finding]("GET /v1/checkup", quick, watched)
 	// Short counts the under-replicated content, as in `too_few_copies` of `status`.
 	Short = call[None, api.Short]("GET /v1/short", quick)
+	// Exposure counts what only portable nodes hold, as in `only_on_portable` of `status`.
+	Exposure = call[None, api.Exposure]("GET /v1/exposure", quick)
 	// Members returns the admitted and removed members.
 	Members = call[None, []api.Admission]("GET /v1/members", quick)
 	// RemoveMember takes `{"id", "compromised", "with_invited"}`, and returns the outcome as in

@@ -1,0 +1,42 @@
+package checkup
+
+import (
+	"fmt"
+
+	"github.com/meshnode/meshnode/api"
+)
+
+// portables reports what depends on the portable nodes, and why. The actors are those whose majority needs one.
+func portables(e api.Exposure, actors []string) (out []Finding) {
+	const check = "portable"
+	if e.Members == 0 {
+		return nil
+	}
+	text := count(e.Members, "portable node") + ": " + e.Text()
+	if e.AtRisk() {
+		out = append(out, problem(check, Warn, text, e.Hint()))
+	} else {
+		out = append(out, ok(check, "%s", text))
+	}
+
+	if len(e.Outdated) > 0 {
+		text := "data is not kept on stationary nodes first until all storing members support that; these are not known to: "
+		if e.Ranked {
+			text = "these members are not known to keep data for portable nodes, so they rank like those: "
+		}
+		out = append(out, problem(check, Warn, text+firstFew(e.Outdated), "update meshnode there and start it, or remove the member (meshnode member remove)"))
+	}
+	if len(e.Full) > 0 {
+		text := "these stationary nodes are full, so new data skips them: " + firstFew(e.Full)
+		out = append(out, problem(check, Warn, text, "see what takes their space with: meshnode df"))
+	}
+	if len(actors) > 0 {
+		var quoted []string
+		for _, name := range actors {
+			quoted = append(quoted, fmt.Sprintf("%q", name))
+		}
+		text := "these durable actors cannot answer calls while the portable nodes are away, because most of their replicas are there: " + firstFew(quoted)
+		out = append(out, problem(check, Warn, text, "keep those nodes online; to move a node's replicas elsewhere, drain it (meshnode drain)"))
+	}
+	return out
+}
