@@ -144,6 +144,7 @@ var limitConstants = map[string]string{
 	"Reserve of a store":              "budget.minReserve budget.maxReserve",
 
 	"Input files that a node reads in place; it copies the others": "storage.maxInPlaceFiles",
+	"Time that the copies of an offline portable node count":       "repair.PortableGrace",
 
 	"A call in the socket protocol":           "protocol.MaxCall",
 	"A message in the socket protocol":        "-",
