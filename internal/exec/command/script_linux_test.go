@@ -33,10 +33,11 @@ type runningScript struct {
 	err     error
 
 	starting chan ScriptStart
+	ending   atomic.Bool
 }
 
 func (s *runningScript) Starting(start ScriptStart) { s.starting <- start }
-func (s *runningScript) Ending(bool)                {}
+func (s *runningScript) Ending(bool)                { s.ending.Store(true) }
 func (s *runningScript) Exited(exit ScriptExit)     { s.exit = exit }
 
 // launchScript runs a script until it has created the file $SHARED/ready.
@@ -143,5 +144,25 @@ func TestScriptHasItsGraceWhenAllProcessesAreSignaled(t *testing.T) {
 				t.Errorf("the script's exit is %+v; want one whose checkpoint is saved", s.exit)
 			}
 		})
+	}
+}
+
+// TestWriteIsCutShortByALateSignal signals a script after its node's child, as a service manager may.
+func TestWriteIsCutShortByALateSignal(t *testing.T) {
+	t.Parallel()
+	// The script ignores SIGTERM until it is ready, so that no handler of a shell is ever seen.
+	const text = `trap "" TERM; : >$SHARED/ready; until [ -e $SHARED/go ]; do sleep 0.01; done; ` +
+		`trap - TERM; echo half >$MESHNODE_CHECKPOINT; kill -TERM $$`
+	s := launchScript(t, shellcmd.Command{Command: text, Grace: time.Minute})
+
+	_ = syscall.Kill(s.child, syscall.SIGTERM)
+	subprocesstest.Eventually(t, "the grace period begins", s.ending.Load)
+	if err := os.WriteFile(filepath.Join(s.shared, "go"), nil, 0o600); err != nil {
+		t.Error(err)
+	}
+	<-s.done
+
+	if s.exit.Intact {
+		t.Errorf("the script's exit is %+v; want one whose checkpoint is not saved", s.exit)
 	}
 }

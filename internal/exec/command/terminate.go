@@ -2,6 +2,7 @@ package command
 
 import (
 	"os"
+	"runtime"
 	"slices"
 	"syscall"
 	"time"
@@ -23,7 +24,11 @@ const (
 	signalLag = 250 * time.Millisecond
 )
 
-// termination describes the SIGTERM of a command whose processes have all exited in time. Otherwise it is zero.
+// seesHandlers reports whether this system shows which signals a process catches.
+const seesHandlers = runtime.GOOS == "linux"
+
+// termination describes the SIGTERM of a command whose processes have all exited in time. It is zero otherwise,
+// and if the signal may have cut a later write short.
 type termination struct {
 	at      time.Time
 	handled bool // see ScriptExit.Handled
@@ -46,7 +51,11 @@ func (c *process) terminate() {
 		// of the grace period, in case the first was sent only to the node's own processes.
 		remaining /= 2
 		if c.awaitExit(remaining, aborted) {
-			c.terminated = termination{at: signaledAt, handled: c.hasHandler}
+			// The signal may have reached the script later than this process. Without a handler, what the
+			// script wrote in between was cut short.
+			if c.hasHandler || !seesHandlers {
+				c.terminated = termination{at: signaledAt, handled: c.hasHandler}
+			}
 			return
 		}
 		if lifetime.IsClosed(aborted) {
