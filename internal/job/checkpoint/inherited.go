@@ -14,7 +14,7 @@ func inheritedKey(m *protocol.Manifest) protocol.Key { return protocol.Key{Stage
 // isInherited reports whether the record of a task holds inherited files. Only the first stage has scripts.
 func isInherited(k protocol.Key) bool { return k.Stage > 0 }
 
-// KeepInherited replicates a local DAG with the files that a job inherits, and keeps it until the job ends.
+// KeepInherited replicates a local DAG with the files that a job inherits, and keeps it until the job is over.
 // It replaces one with a lower version, which must be positive.
 func (s *Service) KeepInherited(ctx context.Context, job protocol.CID, m *protocol.Manifest, version int, root protocol.CID) error {
 	r := record{Job: job, Task: inheritedKey(m), Version: int64(version), Root: root}

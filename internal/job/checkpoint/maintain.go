@@ -15,7 +15,7 @@ const (
 	// maintainEvery is how often a node checks whether the jobs of its records have ended, or have
 	// new witnesses.
 	maintainEvery = 5 * time.Second
-	// recheckEvery is how often a node checks whether an ended job has been removed.
+	// recheckEvery is how often a node checks whether an ended job has been removed or reopened.
 	recheckEvery = 30 * time.Second
 	// keepForRetry is how long the checkpoint of a task that did not succeed outlives its job. It
 	// covers a weekend.
@@ -27,8 +27,17 @@ type upkeep struct {
 	state  protocol.JobState
 	asked  time.Time // when state was requested
 	sentTo []peer.ID // the witnesses that were last sent the records
-	// settled means that the job has ended, and that the records of its successful tasks are gone.
+	// settled means that the job has ended in the epoch of state, and that the records of its successful
+	// tasks are gone.
 	settled bool
+}
+
+// isOver reports whether a job has ended and cannot reopen. Until then, a node that is out of reach may
+// still run it.
+func isOver(st protocol.JobState, now time.Time) bool {
+	inTime := st.RunUntil.IsZero() || !now.After(st.RunUntil)
+	mayReopen := st.Voidable && !st.Freed && inTime
+	return st.State.Ended() && !mayReopen
 }
 
 // Run maintains this node's records until ctx is canceled. It drops those that no run or retry
@@ -51,7 +60,9 @@ func (s *Service) Run(ctx context.Context) {
 // maintain does one round of Run for a job that expires at until.
 func (s *Service) maintain(ctx context.Context, job protocol.CID, until time.Time, u *upkeep) (err error) {
 	all := func(protocol.Key) bool { return true }
-	if now := s.cfg.Cluster.Clock.Now(); now.After(until) || u.settled && now.Sub(u.state.Finished) > keepForRetry {
+	now := s.cfg.Cluster.Clock.Now()
+	tooLateForRetry := isOver(u.state, now) && now.Sub(u.state.Finished) > keepForRetry
+	if now.After(until) || tooLateForRetry {
 		return s.records.drop(job, all)
 	}
 	if !u.settled || time.Since(u.asked) >= recheckEvery {
@@ -59,6 +70,9 @@ func (s *Service) maintain(ctx context.Context, job protocol.CID, until time.Tim
 		st, err := s.cfg.JobState(ctx, job)
 		if err != nil {
 			return err
+		}
+		if st.Epoch != u.state.Epoch || !st.State.Ended() {
+			u.settled = false
 		}
 		u.state = st
 		if st.Removal != nil {
@@ -70,20 +84,25 @@ func (s *Service) maintain(ctx context.Context, job protocol.CID, until time.Tim
 			return err
 		}
 	}
+	if isOver(u.state, now) {
+		if err := s.records.drop(job, isInherited); err != nil {
+			return err
+		}
+	}
 	if !u.settled && u.state.State.Ended() {
 		if u.settled, err = s.dropSucceeded(ctx, job, u.state); err != nil {
 			return err
 		}
 	}
-	if now := s.witnesses(job, u.state.Region, u.state.Wanted); !slices.Equal(now, u.sentTo) {
-		if err = s.replicateAll(ctx, job, now, s.copiesToRestore(u.state.Region, now, u.state.Wanted)); err == nil {
-			u.sentTo = now
+	if witnesses := s.witnesses(job, u.state.Region, u.state.Wanted); !slices.Equal(witnesses, u.sentTo) {
+		if err = s.replicateAll(ctx, job, witnesses, s.copiesToRestore(u.state.Region, witnesses, u.state.Wanted)); err == nil {
+			u.sentTo = witnesses
 		}
 	}
 	return err
 }
 
-// dropSucceeded drops the records of an ended job's successful tasks and inherited files. It reports
+// dropSucceeded drops the records of an ended job's successful tasks, which stay so if it reopens. It reports
 // whether that is done: a node can learn that a job is final before it knows all of its runs.
 func (s *Service) dropSucceeded(ctx context.Context, job protocol.CID, st protocol.JobState) (done bool, err error) {
 	succeeded := map[protocol.Key]bool{}
@@ -92,7 +111,7 @@ func (s *Service) dropSucceeded(ctx context.Context, job protocol.CID, st protoc
 			succeeded[r.Task] = r.Outcome().FailedItems == 0
 		}
 	}
-	if err := s.records.drop(job, func(k protocol.Key) bool { return succeeded[k] || isInherited(k) }); err != nil {
+	if err := s.records.drop(job, func(k protocol.Key) bool { return succeeded[k] }); err != nil {
 		return false, err
 	}
 	return st.State != protocol.StateFinal || len(succeeded) >= st.Parts || s.cfg.Cluster.Clock.Now().Sub(st.Finished) > keepForRetry, nil

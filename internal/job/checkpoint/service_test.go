@@ -5,10 +5,12 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/task"
@@ -28,19 +30,23 @@ type fixture struct {
 	ended    atomic.Bool
 	failed   atomic.Bool // the job failed so long ago that a retry has one minute left
 	removed  atomic.Bool
-	ranked   []int // the members, in the job's rank order
+	state    atomic.Pointer[protocol.JobState] // if set, the job's state; no task has succeeded
+	ranked   []int                             // the members, in the job's rank order
 }
 
 func newFixture(t *testing.T, members int) *fixture {
 	f := &fixture{t: t, services: map[int]*Service{}}
 	began := time.Now()
 	runs := func(context.Context, protocol.JobState) []protocol.TaskRun {
-		if f.failed.Load() {
+		if f.failed.Load() || f.state.Load() != nil {
 			return nil
 		}
 		return []protocol.TaskRun{{Counts: true}}
 	}
 	jobState := func(context.Context, protocol.CID) (protocol.JobState, error) {
+		if st := f.state.Load(); st != nil {
+			return *st, nil
+		}
 		if f.removed.Load() {
 			return protocol.JobState{State: protocol.StateFailed, Finished: began, Removal: &protocol.Signed{}}, nil
 		} else if f.failed.Load() {
@@ -144,6 +150,16 @@ func (f *fixture) leases(member int) (n int) {
 	return n
 }
 
+// await waits for a condition, in virtual time.
+func (f *fixture) await(what string, done func() bool) {
+	f.t.Helper()
+	ctx, cancel := context.WithTimeout(f.t.Context(), 2*recheckEvery)
+	defer cancel()
+	if !lifetime.Poll(ctx, 100*time.Millisecond, done) {
+		f.t.Fatalf("timed out waiting until %s", what)
+	}
+}
+
 func TestNewestIsRestored(t *testing.T) {
 	clustertest.Run(t, func(t *testing.T) {
 		f := newFixture(t, 4)
@@ -230,5 +246,49 @@ func TestRemovedJobKeepsNoCheckpoint(t *testing.T) {
 		if a, b := f.leases(0), f.leases(1); a+b != 0 {
 			t.Errorf("the members have %d and %d leases", a, b)
 		}
+	})
+}
+
+func TestEndThatMayBecomeVoidKeepsEverything(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		f := newFixture(t, 3)
+		first, third := f.services[f.ranked[0]], f.services[f.ranked[2]]
+		f.wantRun(f.ranked[0], "", "one")
+		files, err := first.cfg.Store.Add(t.Context(), protocol.CodecRaw, []byte("inherited"))
+		jobtest.Must(t, err)
+		inherited := record{Job: f.work.Job, Task: protocol.Key{Stage: 1}, Version: 1, Root: files}
+		jobtest.Must(t, first.records.put(inherited, f.work.Manifest.KeepUntil))
+		var u upkeep
+		round := func(st protocol.JobState, wantLeases int) {
+			t.Helper()
+			f.state.Store(&st)
+			for range 2 {
+				u.asked = time.Time{}
+				jobtest.Must(t, first.maintain(t.Context(), f.work.Job, f.work.Manifest.KeepUntil, &u))
+			}
+			if got := f.leases(f.ranked[0]); got != wantLeases {
+				t.Fatalf("a job that is %s in epoch %d has %d leases; want %d", st.State, st.Epoch, got, wantLeases)
+			}
+		}
+
+		longAgo := time.Now().Add(-2 * keepForRetry)
+		round(protocol.JobState{State: protocol.StateFailed, Wanted: 2, Finished: longAgo, Voidable: true}, 2)
+		f.Kill(f.ranked[1])
+		f.await("the lost copy is replaced", func() bool {
+			return slices.ContainsFunc(first.records.of(f.work.Job), func(r record) bool {
+				complete, _ := third.cfg.Store.Complete(t.Context(), r.Root)
+				return complete && r.Task == f.work.Task
+			})
+		})
+
+		round(protocol.JobState{State: protocol.StateRunning, Wanted: 2, Epoch: 1}, 2)
+		if u.settled {
+			t.Error("the reopened job is still settled")
+		}
+		ended := protocol.JobState{State: protocol.StateFailed, Wanted: 2, Epoch: 1, Finished: time.Now(), Voidable: true}
+		ended.RunUntil = time.Now().Add(-time.Minute)
+		round(ended, 1)
+		ended.Finished = longAgo
+		round(ended, 0)
 	})
 }
