@@ -11,7 +11,7 @@ import (
 
 // Copies on portable nodes count only as far as stationary nodes cannot take them. A stationary node that is
 // slow or refuses is passed over like any other, except that a root needs one stationary copy for as long as
-// any such node is live and has room (rule R25).
+// any such node is live and has room (rule R28).
 
 // RankLast makes the placement prefer all other nodes to the portable ones. Call it before the first Tick.
 func (p *Placement) RankLast(portables rendezvous.Portables) {
