@@ -40,4 +40,5 @@ func (noCheckpoint) Restored() *io.SectionReader {
 func (noCheckpoint) Root() protocol.CID                               { return "" }
 func (noCheckpoint) Watch(context.Context, command.ScriptStart)       {}
 func (noCheckpoint) Finish(context.Context, bool, command.ScriptExit) {}
+func (noCheckpoint) Withdraw(context.Context)                         {}
 func (noCheckpoint) Close()                                           {}

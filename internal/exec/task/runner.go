@@ -92,6 +92,8 @@ type Work struct {
 	Task     protocol.Key
 	Inputs   []protocol.Input // the results that the task reads, in task order
 	Grant    Grant
+	// Run distinguishes a run of a script from the task's other runs on any node. Its attempts share it.
+	Run uint64
 	// Failed and MayMove are those of a script; see protocol.Turn.
 	Failed  int
 	MayMove bool

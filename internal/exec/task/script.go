@@ -16,6 +16,9 @@ var ErrDropped = fmt.Errorf("the job no longer needs the task: %w", context.Canc
 // IsDropped reports whether ctx was canceled with ErrDropped.
 func IsDropped(ctx context.Context) bool { return errors.Is(context.Cause(ctx), ErrDropped) }
 
+// ErrSuperseded is the ErrDropped of a script that is stopped in favor of another run of its task.
+var ErrSuperseded = fmt.Errorf("another run was preferred: %w", ErrDropped)
+
 // stoppedReport completes the upload of a dropped script's report. Without one, the output is empty.
 func (t *running) stoppedReport(ctx context.Context, up *upload) Output {
 	if !t.reported || !IsDropped(ctx) {

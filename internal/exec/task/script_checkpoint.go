@@ -30,6 +30,9 @@ type Checkpointer interface {
 	// Finish saves the last checkpoint after Watch has returned. Terminated means that the script was alive
 	// until then.
 	Finish(ctx context.Context, terminated bool, exit command.ScriptExit)
+	// Withdraw takes the place of Finish if another run of the task goes on. No later run resumes from this
+	// one's checkpoints. It may be called more than once.
+	Withdraw(ctx context.Context)
 	Close()
 }
 

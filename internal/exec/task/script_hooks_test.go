@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -55,6 +56,12 @@ func (w *scriptWorld) Watch(ctx context.Context, _ command.ScriptStart) {
 
 func (w *scriptWorld) Finish(context.Context, bool, command.ScriptExit) { _ = w.record("finish") }
 
+func (w *scriptWorld) Withdraw(context.Context) {
+	if !slices.Contains(w.effects, "withdraw") {
+		_ = w.record("withdraw")
+	}
+}
+
 func (w *scriptWorld) Close() { _ = w.record("close") }
 
 func (w *scriptWorld) Prepare(Work) (command.Leftovers, func()) {
@@ -101,11 +108,12 @@ func (r *reportRecorder) Write(p []byte) (int, error) {
 func TestOrderOfScriptHooks(t *testing.T) {
 	const whole = "restore resume leftovers start watch unwatch finish done close"
 	for name, c := range map[string]struct {
-		single, replica, ranked, canceled bool
-		failAt, want                      string
+		single, replica, ranked, canceled, superseded bool
+		failAt, want                                  string
 	}{
 		"script":         {want: whole},
 		"canceled":       {canceled: true, want: whole},
+		"superseded":     {superseded: true, want: "restore resume leftovers start watch unwatch withdraw done close"},
 		"without report": {single: true, want: "restore start watch unwatch finish close"},
 		"replica":        {replica: true, want: "start"},
 		"rank":           {ranked: true, want: "restore resume leftovers rank start watch unwatch finish done close"},
@@ -120,8 +128,8 @@ func TestOrderOfScriptHooks(t *testing.T) {
 			m := &protocol.Manifest{Policy: protocol.Policy{Script: true}, Stages: []protocol.Stage{{}}}
 			work := Work{Manifest: m, Lasting: t.Context()}
 			run := subprocess.Run{Program: command.Batch{}, Out: &reportRecorder{world: world}}
-			ctx, cancel := context.WithCancel(t.Context())
-			defer cancel()
+			ctx, cancel := context.WithCancelCause(t.Context())
+			defer cancel(nil)
 			switch {
 			case c.single:
 				run.Program = command.Single{}
@@ -130,7 +138,9 @@ func TestOrderOfScriptHooks(t *testing.T) {
 			case c.ranked:
 				work.Rank = world
 			case c.canceled:
-				cancel()
+				cancel(ErrDropped)
+			case c.superseded:
+				cancel(ErrSuperseded)
 			}
 
 			runner := NewRunner(Config{Dir: dir, Checkpoints: world, Leftovers: world})

@@ -3,6 +3,7 @@ package task
 import (
 	"cmp"
 	"context"
+	"errors"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/exec/command"
@@ -12,6 +13,7 @@ import (
 // The cleanup stops the watch of a script whose subprocess never reported its end.
 func watchHook(ctx context.Context, s *scriptRun) (cleanup func(), err error) {
 	watcher := &scriptWatcher{ctx: cmp.Or(s.work.Lasting, ctx), saver: s.saver}
+	watcher.superseded = func() bool { return errors.Is(context.Cause(ctx), ErrSuperseded) }
 
 	setup, _ := command.SetupOf(s.run.Program)
 	setup.Script = &command.Script{
@@ -28,6 +30,7 @@ func watchHook(ctx context.Context, s *scriptRun) (cleanup func(), err error) {
 type scriptWatcher struct {
 	ctx        context.Context // stored because the observer's methods take none
 	saver      Checkpointer
+	superseded func() bool
 	stop       func() // nil unless the saver is watching
 	terminated bool
 }
@@ -42,11 +45,14 @@ func (w *scriptWatcher) Ending(terminated bool) {
 		w.stop = nil
 		w.terminated = terminated
 	}
+	if w.superseded() { // at once, because the grace period may be long
+		w.saver.Withdraw(w.ctx)
+	}
 }
 
 func (w *scriptWatcher) Exited(exit command.ScriptExit) {
 	w.Ending(false)
-	if !exit.Succeeded { // for the next run or attempt, or for a retry of the job
+	if !exit.Succeeded && !w.superseded() { // for the next run or attempt, or for a retry of the job
 		w.saver.Finish(w.ctx, w.terminated, exit)
 	}
 }

@@ -102,4 +102,6 @@ func (b *borrowed) Root() protocol.CID { return b.root }
 
 func (b *borrowed) Finish(context.Context, bool, command.ScriptExit) {}
 
+func (b *borrowed) Withdraw(context.Context) {}
+
 func (b *borrowed) Close() {}

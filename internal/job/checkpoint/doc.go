@@ -5,9 +5,14 @@
 // long each output is (capture.go), and waits for what the script has printed. Once no process is writing
 // to the checkpoint, the worker stores all of that as a file set (snapshot.go), and sends a record of it to the
 // nodes that rank first for the job (replicate.go). The first few of them fetch the content, and the
-// others only remember that it exists. Each node keeps its newest record of a task as a lease, which
-// protects the content from garbage collection (records.go). When the job has ended, only the records
-// of tasks that did not succeed remain for a few days, so that a retry can use them (maintain.go).
+// others only remember that it exists. Each node keeps the newest records of a task's last two runs as
+// leases, which protect the content from garbage collection (records.go). When the job has ended, only
+// the records of tasks that did not succeed remain for a few days, so that a retry can use them, and
+// while the job may reopen (maintain.go).
+//
+// A record names its run, and its file set holds only what that run had restored and written. If a task
+// runs on both sides of a partition, the records of the run that goes on prevail (publisher.go), and
+// history.go decides which ones a new run may use.
 //
 // Before a script starts, its worker asks the same nodes for their records. It restores the newest
 // content that it can fetch. If there are records but no content, the run fails with

@@ -123,7 +123,7 @@ func (s *Service) replicateAll(ctx context.Context, job protocol.CID, witnesses 
 	for _, r := range s.records.of(job) {
 		local, err := s.cfg.Store.Complete(ctx, r.Root)
 		if err == nil && local {
-			err = s.replicate(ctx, r, witnesses, copies)
+			err = s.replicate(ctx, r, witnesses, r.copies(copies))
 		}
 		if err != nil {
 			return err

@@ -1,77 +1,17 @@
 package checkpoint
 
 import (
-	"cmp"
-	"fmt"
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
 
-// leasePrefix starts the name of a record's lease. JOB/STAGE/INDEX/VERSION follows.
-const leasePrefix = replica.CheckpointLeasePrefix
-
-// record identifies one checkpoint of a task.
-type record struct {
-	Job  protocol.CID `cbor:"1,keyasint"`
-	Task protocol.Key `cbor:"2,keyasint"`
-	// Version counts the task's checkpoints across all its runs. It does not depend on clocks.
-	// Version 0 is the checkpoint that a retry has from the earlier job, which is never sent.
-	Version int64        `cbor:"3,keyasint"`
-	Root    protocol.CID `cbor:"4,keyasint"` // a file set, or from earlier releases a tar file
-}
-
-// maxVersion keeps the next version from overflowing.
-const maxVersion = 1 << 53
-
-func (r record) bounded() bool {
-	validVersion := r.Version > 0 && r.Version < maxVersion
-	return r.Job.Defined() && r.Root.Defined() && validVersion
-}
-
-// compare orders the records of one task, oldest first. Two runs on opposite sides of a partition
-// may use the same version.
-func (r record) compare(o record) int {
-	return cmp.Or(cmp.Compare(r.Version, o.Version), cmp.Compare(r.Root, o.Root))
-}
-
-// name names the checkpoint in messages.
-func (r record) name() string {
-	if r.Version == 0 {
-		return "the checkpoint of the earlier job"
-	}
-	return fmt.Sprintf("checkpoint %d", r.Version)
-}
-
-func (r record) leaseName() string {
-	return fmt.Sprintf("%s%s/%s/%d", leasePrefix, r.Job, r.Task, r.Version)
-}
-
-// parseLease reverses leaseName.
-func parseLease(l storage.Lease) (r record, ok bool) {
-	rest, ok := strings.CutPrefix(l.Name, leasePrefix)
-	fields := strings.Split(rest, "/")
-	if !ok || len(fields) != 4 || len(l.Roots) != 1 {
-		return r, false
-	}
-	var errs [4]error
-	r.Root = l.Roots[0]
-	r.Job, errs[0] = protocol.ParseCID(fields[0])
-	r.Task.Stage, errs[1] = strconv.Atoi(fields[1])
-	r.Task.Index, errs[2] = strconv.Atoi(fields[2])
-	r.Version, errs[3] = strconv.ParseInt(fields[3], 10, 64)
-	return r, cmp.Or(errs[:]...) == nil
-}
-
-// records holds this node's newest record of each task. The leases in the store are the durable
-// copy. The tasks of unfinished and recently failed jobs bound its size.
+// records holds this node's history of each task. The leases in the store are the durable copy. The
+// tasks of unfinished and recently failed jobs bound its size.
 type records struct {
 	store *storage.Store
 
@@ -81,7 +21,7 @@ type records struct {
 
 type jobRecords struct {
 	until time.Time // when the job expires
-	tasks map[protocol.Key]record
+	tasks map[protocol.Key]history
 }
 
 // loadRecords reads the records from the store's leases.
@@ -95,29 +35,31 @@ func loadRecords(store *storage.Store) (*records, error) {
 	})
 }
 
-// remember keeps the newer of r and the task's known record, and ends the lease of the other. The
+// remember adds a leased record to its task's history, and ends the leases of those that drop out. The
 // caller holds mu, or has the only reference to t.
 func (t *records) remember(r record, until time.Time) {
 	j := t.jobs[r.Job]
 	if j == nil {
-		j = &jobRecords{until: until, tasks: map[protocol.Key]record{}}
+		j = &jobRecords{until: until, tasks: map[protocol.Key]history{}}
 		t.jobs[r.Job] = j
 	}
-	old, known := j.tasks[r.Task]
-	if known && old.compare(r) > 0 {
-		old, r = r, old
-	}
-	j.tasks[r.Task] = r
-	if known && old.Version != r.Version {
-		_ = t.store.Unlease(old.leaseName()) // if this fails, the lease expires with the job
+	before := j.tasks[r.Task]
+	kept := before.with(r)
+	j.tasks[r.Task] = kept
+
+	for _, old := range slices.Concat(before, history{r}) {
+		sharesLease := func(k record) bool { return k.leaseName() == old.leaseName() }
+		if !slices.ContainsFunc(kept, sharesLease) {
+			_ = t.store.Unlease(old.leaseName()) // if this fails, the lease expires with the job
+		}
 	}
 }
 
-// put stores a record, unless the task has a newer one.
+// put stores a record, unless it adds nothing to its task's history.
 func (t *records) put(r record, until time.Time) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if j := t.jobs[r.Job]; j != nil && j.tasks[r.Task].compare(r) >= 0 {
+	if j := t.jobs[r.Job]; j != nil && slices.Equal(j.tasks[r.Task].with(r), j.tasks[r.Task]) {
 		return nil
 	}
 	if err := t.store.Lease(r.leaseName(), []protocol.CID{r.Root}, nil, until); err != nil {
@@ -127,14 +69,14 @@ func (t *records) put(r record, until time.Time) error {
 	return nil
 }
 
-// get returns a task's record, which is zero if there is none.
-func (t *records) get(job protocol.CID, k protocol.Key) record {
+// get returns a task's history.
+func (t *records) get(job protocol.CID, k protocol.Key) history {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if j := t.jobs[job]; j != nil {
 		return j.tasks[k]
 	}
-	return record{}
+	return nil
 }
 
 // deadlines returns when each job that has records expires.
@@ -153,7 +95,7 @@ func (t *records) of(job protocol.CID) []record {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if j := t.jobs[job]; j != nil {
-		return slices.Collect(maps.Values(j.tasks))
+		return slices.Concat(slices.Collect(maps.Values(j.tasks))...)
 	}
 	return nil
 }
@@ -176,13 +118,16 @@ func (t *records) remove(r record) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	j := t.jobs[r.Job]
-	if j == nil || j.tasks[r.Task] != r {
+	if j == nil || !slices.Contains(j.tasks[r.Task], r) {
 		return nil
 	}
 	if err := t.store.Unlease(r.leaseName()); err != nil {
 		return err
 	}
-	delete(j.tasks, r.Task)
+	j.tasks[r.Task] = j.tasks[r.Task].without(func(o record) bool { return o == r })
+	if len(j.tasks[r.Task]) == 0 {
+		delete(j.tasks, r.Task)
+	}
 	if len(j.tasks) == 0 {
 		delete(t.jobs, r.Job)
 	}

@@ -43,7 +43,7 @@ type keepRequest struct {
 // Bounded implements protocol.Question.
 func (q keepRequest) Bounded() bool { return q.Record.bounded() }
 
-// findRequest asks a node for its record of a task.
+// findRequest asks a node for its records of a task.
 type findRequest struct {
 	Job  protocol.CID `cbor:"1,keyasint"`
 	Task protocol.Key `cbor:"2,keyasint"`
@@ -54,11 +54,30 @@ func (q findRequest) Bounded() bool { return q.Job.Defined() }
 
 type findResponse struct {
 	protocol.Answerer
-	Record *record `cbor:"2,keyasint,omitempty"`
+	// Record is the newest whose run has not withdrawn. Workers of earlier releases see only that.
+	Record *record  `cbor:"2,keyasint,omitempty"`
+	Others []record `cbor:"3,keyasint,omitempty"`
+}
+
+func newFindResponse(h history) *findResponse {
+	standing := h.standing()
+	if len(standing) == 0 {
+		return &findResponse{Others: h}
+	}
+	return &findResponse{Record: &standing[0], Others: h.without(func(r record) bool { return r == standing[0] })}
+}
+
+func (a findResponse) records() []record {
+	if a.Record == nil {
+		return a.Others
+	}
+	return append([]record{*a.Record}, a.Others...)
 }
 
 // Bounded implements protocol.Answer.
-func (a findResponse) Bounded() bool { return a.Record == nil || a.Record.bounded() }
+func (a findResponse) Bounded() bool {
+	return len(a.Others) <= maxRuns && !slices.ContainsFunc(a.records(), func(r record) bool { return !r.bounded() })
+}
 
 // Config holds the dependencies of a Service. Every field is required.
 type Config struct {
@@ -91,10 +110,7 @@ func New(cfg Config) (*Service, error) {
 		return &protocol.PlainAnswer{}, s.keep(ctx, from, q)
 	})
 	rpc.Handle(cfg.Cluster.Wire, findCall, func(_ context.Context, _ peer.ID, q *findRequest) (*findResponse, error) {
-		if r := records.get(q.Job, q.Task); r.Root.Defined() {
-			return &findResponse{Record: &r}, nil
-		}
-		return &findResponse{}, nil
+		return newFindResponse(records.get(q.Job, q.Task)), nil
 	})
 	return s, nil
 }
@@ -137,7 +153,7 @@ func (s *Service) keep(ctx context.Context, from peer.ID, q *keepRequest) error 
 	if !m.Traits().Scripts || !ledger.HasTask(m, r.Task) {
 		return fmt.Errorf("task %s of job %s is not a script", r.Task, r.Job)
 	}
-	if s.records.get(r.Job, r.Task).compare(r) > 0 {
+	if kept := s.records.get(r.Job, r.Task).with(r); !slices.ContainsFunc(kept, r.sameCheckpoint) {
 		return nil
 	}
 	if q.Content {
@@ -203,9 +219,9 @@ func (s *Service) send(ctx context.Context, to []peer.ID, q *keepRequest, wait t
 // find returns the records of a task, newest first. It waits until every live witness has
 // responded, because a slow one may be the only one that knows. A dead one soon stops being a
 // witness.
-func (s *Service) find(ctx context.Context, m *protocol.Manifest, q *findRequest) ([]record, error) {
+func (s *Service) find(ctx context.Context, m *protocol.Manifest, q *findRequest) (history, error) {
 	c := s.cfg.Cluster
-	found := []record{s.records.get(q.Job, q.Task)}
+	found := slices.Clone(s.records.get(q.Job, q.Task))
 	if root := m.FirstCheckpoint(q.Task); root.Defined() {
 		found = append(found, record{Job: q.Job, Task: q.Task, Root: root})
 	}
@@ -219,14 +235,13 @@ func (s *Service) find(ctx context.Context, m *protocol.Manifest, q *findRequest
 			var refused rpc.RemoteError // a node of an earlier release has no checkpoints
 			answered[id] = errs[i] == nil || errors.As(errs[i], &refused)
 			complete = complete && answered[id]
-			if errs[i] == nil && answers[i].Record != nil {
-				found = append(found, *answers[i].Record)
+			if errs[i] == nil {
+				found = append(found, answers[i].records()...)
 			}
 		}
 		if complete {
 			found = slices.DeleteFunc(found, func(r record) bool { return r.Job != q.Job || r.Task != q.Task })
-			slices.SortFunc(found, func(a, b record) int { return b.compare(a) })
-			return slices.Compact(found), nil
+			return newHistory(found...), nil
 		}
 	}
 	return nil, ctx.Err()

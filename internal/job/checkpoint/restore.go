@@ -19,22 +19,26 @@ import (
 
 // Restore implements task.Checkpoints.
 func (s *Service) Restore(ctx context.Context, w task.Work, to *workspace.Source, note func(string)) (task.Checkpointer, error) {
-	found, err := s.find(ctx, w.Manifest, &findRequest{w.Job, w.Task})
+	all, err := s.find(ctx, w.Manifest, &findRequest{w.Job, w.Task})
 	if err != nil {
 		return nil, err
 	}
-	v := &saver{Service: s, work: w, note: note, spool: &spool{dir: s.cfg.Scratch}}
+	v := &saver{Service: s, note: note, spool: &spool{dir: s.cfg.Scratch}}
+	v.publisher = publisher{service: s, work: w}
+	if len(all) > 0 {
+		v.publisher.version = all[0].Version
+	}
+	found := all.resumable()
 	if len(found) == 0 {
 		return v, nil
 	}
-	v.version = found[0].Version
 	r, release, err := s.fetchNewest(ctx, found)
 	if errors.Is(err, storage.ErrFull) {
 		return nil, err
 	} else if err != nil {
 		return nil, &task.Failed{Kind: protocol.FailInput, Lost: found[0].Root, Text: err.Error()}
 	}
-	defer release()
+	v.publisher.resume(r, release)
 	if err := v.extract(ctx, r.Root, to); err != nil {
 		v.Close()
 		return nil, fmt.Errorf("restoring %s: %w", r.name(), err)
@@ -55,13 +59,14 @@ func (s *Service) Restore(ctx context.Context, w task.Work, to *workspace.Source
 // Has reports whether a task has a checkpoint.
 func (s *Service) Has(ctx context.Context, job protocol.CID, m *protocol.Manifest, k protocol.Key) (bool, error) {
 	found, err := s.find(ctx, m, &findRequest{job, k})
-	return len(found) > 0, err
+	return len(found.resumable()) > 0, err
 }
 
 // Fetch copies a task's newest reachable checkpoint to this node, and protects it from garbage
 // collection until release is called. It returns the zero CID if the task has no checkpoint.
 func (s *Service) Fetch(ctx context.Context, job protocol.CID, m *protocol.Manifest, k protocol.Key) (root protocol.CID, release func(), err error) {
 	found, err := s.find(ctx, m, &findRequest{job, k})
+	found = found.resumable()
 	if err != nil || len(found) == 0 {
 		return "", func() {}, err
 	}
@@ -70,7 +75,7 @@ func (s *Service) Fetch(ctx context.Context, job protocol.CID, m *protocol.Manif
 }
 
 // fetchNewest fetches the first of the records whose content is reachable, and guards that content.
-func (s *Service) fetchNewest(ctx context.Context, found []record) (_ record, release func(), err error) {
+func (s *Service) fetchNewest(ctx context.Context, found history) (_ record, release func(), err error) {
 	for _, r := range found {
 		release = s.cfg.Store.Guard([]protocol.CID{r.Root})
 		if err = s.cfg.Replicas.FetchDAG(ctx, r.Root); err == nil {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -14,7 +13,6 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -48,7 +46,8 @@ const (
 // stored as a snapshot, and finally committed.
 type saver struct {
 	*Service
-	work  task.Work
+	publisher publisher
+
 	note  func(string)
 	spool *spool
 	dir   *scriptDir // nil until Watch has opened it
@@ -66,10 +65,9 @@ type saver struct {
 	unsaved time.Time
 
 	// These describe the newest committed checkpoint.
-	version int64
-	saved   listing
-	stored  storedFiles
-	exact   time.Time // when it was committed, unless its outputs may be ahead
+	saved  listing
+	stored storedFiles
+	exact  time.Time // when it was committed, unless its outputs may be ahead
 }
 
 // Write implements task.Checkpointer.
@@ -84,6 +82,7 @@ func (v *saver) Root() protocol.CID { return v.root }
 // Close implements task.Checkpointer.
 func (v *saver) Close() {
 	v.unstage()
+	v.publisher.close()
 	v.spool.close()
 	if v.dir != nil {
 		v.dir.Close()
@@ -98,6 +97,9 @@ func (v *saver) Watch(ctx context.Context, start command.ScriptStart) {
 		return
 	}
 	v.dir, v.opened = dir, map[string]time.Time{}
+	stop := lifetime.Start(ctx, func(ctx context.Context) { v.publisher.defend(ctx, v.root.Defined()) })
+	defer stop()
+
 	safe, warned := time.Now(), false
 	var failure error
 	for pause := minPoll; lifetime.Sleep(ctx, pause); {
@@ -272,16 +274,9 @@ func (v *saver) unstage() {
 // commit completes the staged snapshot, and makes it the task's newest checkpoint on enough nodes.
 func (v *saver) commit(ctx context.Context) error {
 	s := v.staged
-	r, err := v.complete(ctx, *s)
+	root, err := v.complete(ctx, *s)
 	if err == nil {
-		err = v.records.put(r, v.work.Manifest.KeepUntil)
-	}
-	if err == nil {
-		m := v.work.Manifest
-		v.version = r.Version
-		if err = v.replicate(ctx, r, v.witnesses(r.Job, m.Region, m.Copies), m.Copies); err != nil {
-			err = fmt.Errorf("copying it to other nodes: %w", err)
-		}
+		err = v.publisher.publish(ctx, root)
 	}
 	if err != nil {
 		if ctx.Err() == nil { // otherwise Finish tries again
@@ -302,7 +297,7 @@ func (v *saver) commit(ctx context.Context) error {
 }
 
 // complete stores a snapshot's file set, with the standard output, the doubts and the removed inputs.
-func (v *saver) complete(ctx context.Context, s snapshot) (r record, err error) {
+func (v *saver) complete(ctx context.Context, s snapshot) (protocol.CID, error) {
 	doubts := slices.Concat(v.doubts, s.doubts())
 	mayLack := s.stdoutLacks || v.spool.failure() != nil
 	wasChanging := s.stdoutAhead || s.stdoutBefore != max(s.stdout, s.stdoutAfter)
@@ -313,16 +308,21 @@ func (v *saver) complete(ctx context.Context, s snapshot) (r record, err error) 
 	list := strings.ToValidUTF8(strings.Join(doubts[:min(len(doubts), maxDoubts)], "\x00"), "?")
 	v.staged.read += s.stdout
 	if _, err := s.set.Add(ctx, shellcmd.File{Name: stdoutName, Size: s.stdout}, v.spool.first(s.stdout)); err != nil {
-		return r, err
+		return "", err
 	}
 	for name, list := range map[string]string{doubtsName: list, removedName: strings.Join(s.removed, "\x00")} {
 		if _, err := s.set.Add(ctx, shellcmd.File{Name: name, Size: int64(len(list))}, strings.NewReader(list)); err != nil {
-			return r, err
+			return "", err
 		}
 	}
-	r = record{Job: v.work.Job, Task: v.work.Task, Version: v.version + 1}
-	r.Root, err = s.set.Finish(ctx)
-	return r, err
+	return s.set.Finish(ctx)
+}
+
+// Withdraw implements task.Checkpointer.
+func (v *saver) Withdraw(ctx context.Context) {
+	if err := v.publisher.withdraw(ctx); err != nil { // the surviving run overtakes them anyway
+		v.cfg.Logger.Debug("failed to withdraw checkpoints", "job", v.publisher.work.Job, "error", err)
+	}
 }
 
 // Finish implements task.Checkpointer. A checkpoint counts if it was complete while the script was alive,

@@ -92,6 +92,7 @@ func (f *fixture) start(member int) (*script, error) {
 	top := f.t.TempDir()
 	source, err := workspace.NewSource(top + "/source")
 	jobtest.Must(f.t, err)
+	f.work.Run++
 	v, err := f.services[member].Restore(f.t.Context(), f.work, source, func(text string) { f.t.Log(text) })
 	if err != nil {
 		return nil, err

@@ -117,6 +117,8 @@ func (sr *spanRunner) stop(e scheduler.Stop) {
 	case t == nil:
 	case t.replica != nil:
 		t.replica.Stop()
+	case t.span.manifest.Traits().Scripts && sr.loop.worker.Superseded(e.Job, e.Task):
+		t.cancel(task.ErrSuperseded)
 	case t.span.manifest.Traits().Scripts && sr.loop.worker.Dropped(e.Job, e.Task):
 		t.cancel(task.ErrDropped)
 	default:

@@ -264,6 +264,7 @@ func (x *Executor) prepareScript(w *task.Work) (release func(hasResult bool)) {
 	if !w.Manifest.Traits().Scripts {
 		return func(bool) {}
 	}
+	w.Run = max(1, rand.Uint64())
 	if x.Access != nil {
 		w.Access = x.Access(w.Job, w.Manifest, w.Task, w.Note)
 	}
