@@ -59,7 +59,7 @@ func (p *publisher) publish(ctx context.Context, root protocol.CID) error {
 	if err != nil {
 		return err
 	}
-	return p.service.send(ctx, r, p.work.Manifest)
+	return p.service.sendRecord(ctx, r, p.work.Manifest)
 }
 
 // advance stores the run's next record on this node. The caller holds mu.
@@ -125,7 +125,7 @@ func (p *publisher) overtake(ctx context.Context, failed bool) error {
 	if err != nil {
 		return err
 	}
-	return s.send(ctx, r, w.Manifest)
+	return s.sendRecord(ctx, r, w.Manifest)
 }
 
 // withdraw declares the run's records void. The run must publish none afterward.
@@ -138,12 +138,12 @@ func (p *publisher) withdraw(ctx context.Context) error {
 	p.last.Withdrawn = true
 	return errors.Join(
 		p.service.records.put(p.last, p.work.Manifest.KeepUntil),
-		p.service.send(ctx, p.last, p.work.Manifest),
+		p.service.sendRecord(ctx, p.last, p.work.Manifest),
 	)
 }
 
-// send replicates a record to its job's witnesses.
-func (s *Service) send(ctx context.Context, r record, m *protocol.Manifest) error {
+// sendRecord replicates a record to its job's witnesses.
+func (s *Service) sendRecord(ctx context.Context, r record, m *protocol.Manifest) error {
 	if err := s.replicate(ctx, r, s.witnesses(r.Job, m.Region, m.Copies), r.copies(m.Copies)); err != nil {
 		return fmt.Errorf("copying it to other nodes: %w", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -69,6 +70,9 @@ func (l *loop) correct(j *job, to peer.ID, sent ledger.Batch) {
 // TakeOver lets this node and the portable nodes that it reaches run a job, until they next meet a stationary one.
 // It fails with api.ErrUnknownJob, api.ErrEnded and api.ErrInput.
 func (e *Engine) TakeOver(ctx context.Context, id protocol.CID) error {
+	if err := replica.CheckCID(id); err != nil {
+		return err
+	}
 	if !e.Cluster.HasRole(e.id, protocol.RoleStore) {
 		return fmt.Errorf("%w: this node's membership lacks the role store, so it coordinates no jobs; "+
 			"take the job over on another node", api.ErrInput)

@@ -88,7 +88,7 @@ func (m *Mesh) connected(_ network.Network, c network.Conn) {
 	if c.Stat().Direction == network.DirInbound {
 		m.accepted.Add(1)
 	}
-	m.revoker.PeerConnected(p)
+	m.revoker.Schedule(p)
 	m.markSync.Schedule(p)
 	m.exits.connected(p)
 	m.dialer.Connected(c)

@@ -40,7 +40,7 @@ type Mesh struct {
 	roster  *auth.Roster
 	tokens  *auth.TokenLog
 	gate    *auth.Gate
-	revoker *auth.Revoker
+	revoker *setsync.Syncer
 
 	marks    *mark.Set
 	markSync *setsync.Syncer
@@ -135,10 +135,11 @@ func New(cfg Config) (*Mesh, error) {
 func (m *Mesh) assemble() {
 	cfg, self := m.cfg, m.id.ID
 	m.tokens = &auth.TokenLog{Dir: m.dir, Roster: m.roster, Sync: !cfg.Volatile, Logger: m.log}
-	m.revoker = &auth.Revoker{
-		Host: m.host, Roster: m.roster, Logger: m.log,
-		IsForeign: m.regions.IsForeign, Neighbor: m.randomNeighbor, Enforce: m.enforceRemovals,
-	}
+	revocations := auth.Revocations{Roster: m.roster, Logger: m.log, Enforce: m.enforceRemovals}
+	m.revoker = setsync.New(setsync.Config{
+		Host: m.host, Protocol: protocol.RemovalProtocol, Set: revocations, Logger: m.log,
+		IsMember: m.roster.IsMember, IsForeign: m.regions.IsForeign, Neighbor: m.randomNeighbor,
+	})
 	m.markSync = setsync.New(setsync.Config{
 		Host: m.host, Protocol: mark.Protocol, Set: m.marks, Logger: m.log,
 		IsMember: m.roster.IsMember, IsForeign: m.regions.IsForeign, Neighbor: m.randomNeighbor,

@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
+	"github.com/meshnode/meshnode/internal/net/mesh/setsync"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -20,7 +21,7 @@ import (
 
 const (
 	// maxRemovals bounds the number of records, and maxRemovalsBytes their total size.
-	maxRemovals      = 4096
+	maxRemovals      = setsync.MaxRecords
 	maxRemovalsBytes = 8 << 20
 )
 
@@ -216,7 +217,7 @@ func (r *Roster) removalsMissingFrom(have [][]byte) []protocol.Signed {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	var out []protocol.Signed
-	room := maxRecordBytes
+	room := setsync.MaxRecordBytes
 	for _, rec := range r.removed.sorted() {
 		size := len(rec.signed.Body) + len(rec.signed.Sig) + 32
 		if known[string(rec.sum[:])] || size > room {

@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
+	"github.com/libp2p/go-libp2p/core/host"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"pgregory.net/rapid"
 
 	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
 	"github.com/meshnode/meshnode/internal/net/mesh/meshtest"
+	"github.com/meshnode/meshnode/internal/net/mesh/setsync"
 	_ "github.com/meshnode/meshnode/internal/testkit/needs/needstest"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -189,35 +191,39 @@ func TestRevocationsSpread(t *testing.T) {
 	meshtest.Simulate(t, func(t *testing.T, sim *meshtest.Net) {
 		founder := newFounder(t)
 		var members []member
-		var line []*Revoker
+		var hosts []host.Host
 		for range 3 {
 			h := sim.NewHost()
 			chain, err := founder.token(t, 1).Redeem(h.ID(), yesterday())
 			check(t, err)
 			members = append(members, member{id: h.ID(), mesh: founder.mesh, chain: chain})
-			line = append(line, &Revoker{
-				Host: h, Logger: slog.New(slog.DiscardHandler), Enforce: func() {},
-				IsForeign: func(peer.ID) bool { return false }, Neighbor: func() peer.ID { return "" },
-			})
+			hosts = append(hosts, h)
 		}
-		for _, r := range line {
-			r.Roster = rosterOf(t, members...)
-			r.Host.SetStreamHandler(protocol.RemovalProtocol, r.Serve)
-			go r.Run(t.Context())
+		var line []*setsync.Syncer
+		var rosters []*Roster
+		for _, h := range hosts {
+			roster, logger := rosterOf(t, members...), slog.New(slog.DiscardHandler)
+			syncer := setsync.New(setsync.Config{
+				Host: h, Protocol: protocol.RemovalProtocol, Set: Revocations{Roster: roster, Logger: logger, Enforce: func() {}}, Logger: logger,
+				IsMember: roster.IsMember, IsForeign: func(peer.ID) bool { return false }, Neighbor: func() peer.ID { return "" },
+			})
+			h.SetStreamHandler(protocol.RemovalProtocol, syncer.Serve)
+			go syncer.Run(t.Context())
+			line, rosters = append(line, syncer), append(rosters, roster)
 		}
 		subjects := []peer.ID{meshtest.NewID(t), meshtest.NewID(t)}
 		forged := founder.remove(t, 0, protocol.Removal{Subject: members[1].id})
 		forged.Sig[0] ^= 1
 		line[0].Apply([]protocol.Signed{forged, founder.remove(t, 0, protocol.Removal{Subject: subjects[0]})})
 		line[2].Apply([]protocol.Signed{founder.remove(t, 0, protocol.Removal{Subject: subjects[1]})})
-		sim.ConnectDirectly(line[0].Host, line[1].Host)
-		sim.ConnectDirectly(line[1].Host, line[2].Host)
-		line[0].PeerConnected(members[1].id)
-		for _, r := range line {
+		sim.ConnectDirectly(hosts[0], hosts[1])
+		sim.ConnectDirectly(hosts[1], hosts[2])
+		line[0].Schedule(members[1].id)
+		for _, r := range rosters {
 			meshtest.Await(t, "both revocations", func() bool {
-				return r.Roster.RemovalOf(subjects[0]) != nil && r.Roster.RemovalOf(subjects[1]) != nil
+				return r.RemovalOf(subjects[0]) != nil && r.RemovalOf(subjects[1]) != nil
 			})
-			if !r.Roster.IsMember(members[1].id) {
+			if !r.IsMember(members[1].id) {
 				t.Error("a revocation with a damaged signature took effect")
 			}
 		}
