@@ -379,10 +379,11 @@ func cancel(s *sim) {
 	d := s.upTo(s.span())
 	s.healed(d)
 	s.after(d, func() {
-		n := s.nodes[Stewards(s.job, s.m.Copies, s.storing(s.live()))[0]]
-		if n.plan != nil {
-			s.seen.cancelled = true
-			n.state(protocol.Fact{Kind: protocol.Cancelled})
+		for _, id := range Stewards(s.job, 1, s.storing(s.live())) { // all nodes may be off
+			if n := s.nodes[id]; n.plan != nil {
+				s.seen.cancelled = true
+				n.state(protocol.Fact{Kind: protocol.Cancelled})
+			}
 		}
 	})
 }
