@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/exec/spill"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -15,8 +16,8 @@ func (t *running) startComparable(ctx context.Context, p *protocol.Program, from
 	if !p.Errands || !t.w.Manifest.Policy.Verifies() {
 		return t.start(ctx, p, from, streams, out)
 	}
-	stderr := &stderrSpool{spillBuffer{dir: t.r.scratch, memory: minSort}}
-	defer stderr.close()
+	stderr := stderrSpool{spill.New(t.r.scratch, minSort)}
+	defer stderr.Close()
 	r, w := io.Pipe()
 	normalized := make(chan error, 1)
 	go func() {
@@ -30,14 +31,13 @@ func (t *running) startComparable(ctx context.Context, p *protocol.Program, from
 }
 
 // stderrSpool implements shellcmd.Spool.
-type stderrSpool struct{ spillBuffer }
+type stderrSpool struct{ *spill.Buffer }
 
-func (s *stderrSpool) Drain(w io.Writer) error {
-	r, err := s.reader()
+func (s stderrSpool) Drain(w io.Writer) error {
+	r, err := s.Reader()
 	if err == nil {
 		_, err = io.Copy(w, r)
 	}
-	s.close()
-	s.spillBuffer = spillBuffer{dir: s.dir, memory: s.memory}
+	s.Reset()
 	return err
 }

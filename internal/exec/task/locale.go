@@ -5,6 +5,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/internal/base/stream"
+	"github.com/meshnode/meshnode/internal/exec/spill"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -22,11 +23,11 @@ func (t *running) chooseLocale(p *protocol.Program, env []string, in io.Reader) 
 	if p.Kind != protocol.Exec || !t.isStreaming(p) || setsAny(env, "LANG", "LC_ALL", "LC_CTYPE") {
 		return env, in, func() {}, nil
 	}
-	kept := &spillBuffer{dir: t.r.scratch, memory: t.sortMemory()}
+	kept := spill.New(t.r.scratch, t.sortMemory())
 	valid, binary, err := scanUTF8(in, kept)
-	again, failed := kept.reader()
+	again, failed := kept.Reader()
 	if failed != nil {
-		kept.close()
+		kept.Close()
 		return env, in, nil, failed
 	}
 	if !valid {
@@ -38,7 +39,7 @@ func (t *running) chooseLocale(p *protocol.Program, env []string, in io.Reader) 
 	if err != nil {
 		in = stream.Fail(err)
 	}
-	return env, io.MultiReader(again, in), kept.close, nil
+	return env, io.MultiReader(again, in), kept.Close, nil
 }
 
 // scanUTF8 copies in to kept until it finds invalid UTF-8 or has read maxLocaleScan bytes. It

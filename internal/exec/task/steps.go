@@ -7,6 +7,7 @@ import (
 	"io"
 	"sync"
 
+	"github.com/meshnode/meshnode/internal/exec/spill"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -45,12 +46,12 @@ func (t *running) steps(ctx context.Context, in *taskInput, out io.Writer) error
 		if n == len(steps) {
 			return t.pipeline(ctx, in.from, steps, streams, out)
 		}
-		kept := &spillBuffer{dir: t.r.scratch, memory: t.sortMemory()}
-		defer kept.close()
+		kept := spill.New(t.r.scratch, t.sortMemory())
+		defer kept.Close()
 		if err := t.pipeline(ctx, in.from, steps[:n], streams, kept); err != nil {
 			return err
 		}
-		r, err := kept.reader()
+		r, err := kept.Reader()
 		if err != nil {
 			return err
 		}

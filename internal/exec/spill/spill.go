@@ -1,4 +1,7 @@
-package task
+// Package spill buffers a stream of any length, such as a program's output, until it is read once.
+//
+// A [Buffer] is not safe for concurrent use.
+package spill
 
 import (
 	"io"
@@ -8,14 +11,17 @@ import (
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
 )
 
-// page is the unit of memory in a spillBuffer.
-type page [programBuffer]byte
+// pageSize is the usual capacity of a pipe, from which most streams come.
+const pageSize = 64 << 10
+
+// page is the unit of memory in a Buffer.
+type page [pageSize]byte
 
 // pages are reused across tasks, because allocating fresh memory costs more than filling it.
 var pages = sync.Pool{New: func() any { return new(page) }}
 
-// spillBuffer holds data in memory up to a limit, and in a scratch file beyond it.
-type spillBuffer struct {
+// Buffer holds data in memory up to a limit, and in a scratch file beyond it.
+type Buffer struct {
 	dir    string
 	memory int64
 
@@ -23,7 +29,11 @@ type spillBuffer struct {
 	file *os.File
 }
 
-func (o *spillBuffer) Write(p []byte) (int, error) {
+// New returns an empty Buffer that holds up to memory bytes, and creates its scratch file in dir.
+func New(dir string, memory int64) *Buffer { return &Buffer{dir: dir, memory: memory} }
+
+// Write implements io.Writer.
+func (o *Buffer) Write(p []byte) (int, error) {
 	if o.file == nil && int64(o.held.written+len(p)) <= o.memory {
 		o.held.write(p)
 		return len(p), nil
@@ -41,8 +51,8 @@ func (o *spillBuffer) Write(p []byte) (int, error) {
 	return o.file.Write(p)
 }
 
-// reader returns a reader for everything written. It may be called once.
-func (o *spillBuffer) reader() (io.Reader, error) {
+// Reader returns a reader for everything written. It may be called once.
+func (o *Buffer) Reader() (io.Reader, error) {
 	if o.file == nil {
 		return &o.held, nil
 	}
@@ -50,10 +60,17 @@ func (o *spillBuffer) reader() (io.Reader, error) {
 	return o.file, err
 }
 
-func (o *spillBuffer) close() {
+// Close frees the scratch file.
+func (o *Buffer) Close() {
 	if o.file != nil {
 		_ = o.file.Close() // the file is unlinked, so an error leaks nothing
 	}
+}
+
+// Reset closes and empties the Buffer, which may then be written again.
+func (o *Buffer) Reset() {
+	o.Close()
+	*o = Buffer{dir: o.dir, memory: o.memory}
 }
 
 // pagedBuffer is written completely and then read. Each page returns to the pool once it is read.

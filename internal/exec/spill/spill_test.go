@@ -1,4 +1,4 @@
-package task
+package spill
 
 import (
 	"bytes"
@@ -9,31 +9,31 @@ import (
 	"testing/iotest"
 )
 
-func TestSpillBufferRoundTrip(t *testing.T) {
-	for _, size := range []int{0, 1, programBuffer - 1, programBuffer, programBuffer + 1, 2 * programBuffer, 2*programBuffer + 1} {
+func TestBufferRoundTrip(t *testing.T) {
+	for _, size := range []int{0, 1, pageSize - 1, pageSize, pageSize + 1, 2 * pageSize, 2*pageSize + 1} {
 		data := make([]byte, size)
 		_, _ = rand.NewChaCha8([32]byte{}).Read(data)
-		o := &spillBuffer{dir: t.TempDir(), memory: 2 * programBuffer}
+		o := New(t.TempDir(), 2*pageSize)
 		for part := range slices.Chunk(data, 50_000) {
 			if _, err := o.Write(part); err != nil {
 				t.Fatal(err)
 			}
 		}
-		r, err := o.reader()
+		r, err := o.Reader()
 		if err == nil {
 			err = iotest.TestReader(iotest.HalfReader(r), data)
 		}
-		if spilled := o.file != nil; err != nil || spilled != (size > 2*programBuffer) {
+		if spilled := o.file != nil; err != nil || spilled != (size > 2*pageSize) {
 			t.Errorf("%d bytes, spilled %v: %.200v", size, spilled, err)
 		}
-		o.close()
+		o.Close()
 	}
 }
 
 func TestWriteToResumesAfterRead(t *testing.T) {
-	data := make([]byte, 2*programBuffer+7)
+	data := make([]byte, 2*pageSize+7)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(data)
-	for _, read := range []int64{0, 1, programBuffer, int64(len(data))} {
+	for _, read := range []int64{0, 1, pageSize, int64(len(data))} {
 		var held pagedBuffer
 		var got bytes.Buffer
 		held.write(data)
