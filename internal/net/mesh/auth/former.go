@@ -12,13 +12,26 @@ import (
 
 // A node that was removed together with its inviter has a former chain. It admits no one, and only shows
 // which roles the node had when it signed the records that the mesh still holds. A removed inviter can
-// make up any number of such chains, so the roster takes them only from its own file and from members.
+// make up any number of such chains, so the roster takes them only from its own file, and from storing
+// members that it has asked for them.
 
 // maxFormer bounds the former chains in the roster.
 const maxFormer = 1024
 
-// Recall is like Admit, but also keeps a chain whose inviter or token was revoked, as a former one.
-func (r *Roster) Recall(p peer.ID, encoded []byte, now time.Time) error {
+// Learn stores an entry with which the member from has answered a request for the chains of asked.
+func (r *Roster) Learn(from peer.ID, asked []peer.ID, e RosterEntry, now time.Time) error {
+	if !slices.Contains(asked, e.Peer) {
+		return errors.New("the certificate was not requested")
+	}
+	if slices.Contains(r.Roles(from), protocol.RoleStore) {
+		return r.recall(e.Peer, e.Chain, now)
+	}
+	_, err := r.Admit(e.Peer, e.Chain, now)
+	return err
+}
+
+// recall is like Admit, but also keeps a chain whose inviter or token was revoked, as a former one.
+func (r *Roster) recall(p peer.ID, encoded []byte, now time.Time) error {
 	_, err := r.Admit(p, encoded, now)
 	if !errors.As(err, new(*RemovedError)) {
 		return err

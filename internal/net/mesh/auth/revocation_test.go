@@ -269,3 +269,32 @@ func TestPastRolesOutliveARestart(t *testing.T) {
 		t.Errorf("got the past roles %v, want all", got)
 	}
 }
+
+func TestFormerChainsComeOnlyFromStoringMembersOnRequest(t *testing.T) {
+	founder := newFounder(t)
+	inviter := founder.invite(t)
+	token, err := protocol.NewTokenFor(1, founder.chain, founder.key, nil, []string{protocol.RoleWork}, yesterday(), time.Now().Add(time.Hour))
+	check(t, err)
+	worker := redeem(t, token)
+	r := rosterOf(t, founder, inviter, worker)
+	revoke(t, r, founder.remove(t, time.Hour, protocol.Removal{Subject: inviter.id}))
+
+	for name, c := range map[string]struct {
+		subject, from member
+		asked, want   bool
+	}{
+		"a former chain from a storing member": {inviter.invite(t), founder, true, true},
+		"a former chain that nobody asked for": {inviter.invite(t), founder, false, false},
+		"a former chain from a worker":         {inviter.invite(t), worker, true, false},
+		"a valid chain from a worker":          {founder.invite(t), worker, true, true},
+	} {
+		var asked []peer.ID
+		if c.asked {
+			asked = append(asked, c.subject.id)
+		}
+		err := r.Learn(c.from.id, asked, RosterEntry{Peer: c.subject.id, Chain: c.subject.chain.Encode()}, time.Now())
+		if kept := r.PastRoles(c.subject.id) != nil; kept != c.want || (err == nil) != c.want {
+			t.Errorf("%s: kept=%v, %v", name, kept, err)
+		}
+	}
+}

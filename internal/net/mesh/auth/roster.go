@@ -35,7 +35,7 @@ type Roster struct {
 
 	mu      sync.RWMutex
 	members map[peer.ID]*entry
-	former  map[peer.ID]*entry    // see Recall
+	former  map[peer.ID]*entry    // see former.go
 	spent   map[peer.ID][]peer.ID // key of an invitation -> the members that used it
 	removed removals
 	dirty   bool
@@ -78,7 +78,7 @@ func (r *Roster) Admit(p peer.ID, encoded []byte, now time.Time) (added bool, er
 	defer r.mu.Unlock()
 	out := r.removed.revocationOf(p, grants)
 	if out != nil && r.removed.out[p] == nil {
-		return false, out.error(p, grants) // the inviter may have made it up; see Recall
+		return false, out.error(p, grants) // the inviter may have made it up; see former.go
 	}
 	for _, g := range grants {
 		if users := r.spent[g.Key]; g.Key != "" && len(users) >= g.Nodes && !slices.Contains(users, g.To) {
@@ -259,7 +259,7 @@ func (r *Roster) Load(h datadir.Dir, now time.Time, except ...peer.ID) error {
 		return h.Damaged(datadir.RosterFile, err, "its %d bytes are not a list of members", len(b))
 	}
 	for _, e := range entries {
-		_ = r.Recall(e.Peer, e.Chain, now) // an invalid entry is skipped
+		_ = r.recall(e.Peer, e.Chain, now) // an invalid entry is skipped
 	}
 	return nil
 }

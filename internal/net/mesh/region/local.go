@@ -131,12 +131,13 @@ func (b *Bridge) Regions() []Info {
 
 // FetchChains asks the member by for the certificates of ids, and stores the valid ones.
 func (b *Bridge) FetchChains(ctx context.Context, by peer.ID, ids []peer.ID) error {
-	resp, err := b.request(ctx, by, regionRequest{Chains: ids[:min(len(ids), maxChainsPerRequest)]})
+	ids = ids[:min(len(ids), maxChainsPerRequest)]
+	resp, err := b.request(ctx, by, regionRequest{Chains: ids})
 	if err != nil {
 		return err
 	}
 	for _, e := range resp.Chains[:min(len(resp.Chains), maxChainsPerRequest)] {
-		if err := b.local.Roster.Recall(e.Peer, e.Chain, b.local.Roster.Clock()); err != nil {
+		if err := b.local.Roster.Learn(by, ids, e, b.local.Roster.Clock()); err != nil {
 			b.log.Debug("ignoring an invalid certificate", "peer", e.Peer, "by", by, "err", err)
 		}
 	}
