@@ -16,8 +16,8 @@ import (
 const (
 	// revokedEvery is how often open jobs are compared with the removals of members, if there are any.
 	revokedEvery = 2 * time.Second
-	// orphanGrace is how long the job of a compromised member stays open, although it starts no tasks. The
-	// remover cancels it meanwhile, or a node that has only just loaded it learns how it has ended.
+	// orphanGrace is how long a job stays open once isOrphan is true, although it starts no tasks. The
+	// remover may cancel it meanwhile, or a node that has only just loaded it learns how it has ended.
 	orphanGrace = time.Minute
 )
 
@@ -115,7 +115,7 @@ func (l *loop) reload(ctx context.Context, now time.Time, id protocol.CID) error
 }
 
 // failStranded fails the jobs that this node coordinates and that can never finish, because of removals.
-// It takes and returns the times since which the jobs of compromised members have been found open.
+// It takes and returns the times since which orphans have been found open.
 func (l *loop) failStranded(now time.Time, before map[protocol.CID]time.Time) map[protocol.CID]time.Time {
 	orphans := map[protocol.CID]time.Time{}
 	for j := range l.open.all() {
@@ -130,7 +130,7 @@ func (l *loop) failStranded(now time.Time, before map[protocol.CID]time.Time) ma
 			}
 			orphans[id] = since
 			if now.Sub(since) >= orphanGrace {
-				why = "its submitter was removed as compromised; if you trust the job, submit it again"
+				why = l.whyOrphan(j.plan.Manifest)
 			}
 		}
 		if l.lacksRecipients(j) {
@@ -163,8 +163,15 @@ func (l *loop) lacksRecipients(j *job) bool {
 	return false
 }
 
-// isOrphan reports whether a job's submitter was removed as compromised. No node starts its tasks.
-func (d *deps) isOrphan(m *protocol.Manifest) bool {
-	_, compromised := d.Cluster.Revoked(m.Submitter)
-	return compromised
+// isOrphan reports whether a job's submitter has lost the right to submit. No node starts its tasks, because
+// a storing member may vouch for a job that a stolen key or a made-up node has signed since.
+func (d *deps) isOrphan(m *protocol.Manifest) bool { return d.Cluster.MaySubmit(m.Submitter) != nil }
+
+// whyOrphan returns the error of a job for which isOrphan is true.
+func (d *deps) whyOrphan(m *protocol.Manifest) string {
+	const advice = "; if you trust the job, submit it again"
+	if _, compromised := d.Cluster.Revoked(m.Submitter); compromised {
+		return "its submitter was removed as compromised" + advice
+	}
+	return "its submitter was removed with its inviter, or has lost the role submit" + advice
 }

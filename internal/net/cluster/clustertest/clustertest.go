@@ -91,6 +91,9 @@ type record struct {
 	marksDir string
 	roles    []string
 	current  *Member
+
+	pastRoles            []string // those that it had when it was revoked
+	revoked, compromised bool
 }
 
 // Member is one boot of a node.
@@ -231,6 +234,16 @@ func (c *Mesh) Drain(i int, on bool) { c.update(i, func(r *record) { r.Draining 
 // SetRoles replaces the roles of member i.
 func (c *Mesh) SetRoles(i int, roles ...string) {
 	c.update(i, func(r *record) { r.roles = slices.Sorted(slices.Values(roles)) })
+}
+
+// Revoke takes all rights from a member's signatures, as the removal of its inviter does. It stays connected.
+func (c *Mesh) Revoke(i int, compromised bool) {
+	c.update(i, func(r *record) {
+		r.pastRoles = r.roles
+		r.roles = nil
+		r.revoked = true
+		r.compromised = compromised
+	})
 }
 
 func (c *Mesh) update(i int, f func(*record)) {

@@ -42,14 +42,32 @@ func (v *memberView) RoundTrip(peer.ID) time.Duration                       { re
 func (v *memberView) Draining(id peer.ID) bool                              { return v.lookup(id).Draining }
 func (v *memberView) Roles(id peer.ID) []string                             { return v.lookup(id).roles }
 func (v *memberView) SignedRoles(id peer.ID) []string                       { return v.Roles(id) }
-func (v *memberView) PastRoles(id peer.ID) []string                         { return v.Roles(id) }
-func (v *memberView) Revoked(peer.ID) (removed, compromised bool)           { return false, false }
-func (v *memberView) Removals() int                                         { return 0 }
 func (v *memberView) FetchChains(context.Context, peer.ID, []peer.ID) error { return nil }
 func (v *memberView) Region() string                                        { return v.self.Region }
 func (v *memberView) RegionOf(id peer.ID) string                            { return v.lookup(id).Region }
 func (v *memberView) Members() []view.Member                                { return v.byRegion()[v.Region()] }
 func (v *memberView) Alive() []peer.ID                                      { return ids(live(v.Members())) }
+
+func (v *memberView) PastRoles(id peer.ID) []string {
+	r := v.lookup(id)
+	return slices.Concat(r.roles, r.pastRoles)
+}
+
+func (v *memberView) Revoked(id peer.ID) (removed, compromised bool) {
+	r := v.lookup(id)
+	return r.revoked, r.compromised
+}
+
+func (v *memberView) Removals() (n int) {
+	v.mesh.mu.Lock()
+	defer v.mesh.mu.Unlock()
+	for _, r := range v.mesh.records {
+		if r.revoked {
+			n++
+		}
+	}
+	return n
+}
 
 // lookup returns a copy of a member's record, or the zero value.
 func (v *memberView) lookup(id peer.ID) record {
