@@ -196,7 +196,11 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 			j.coordinator.FailedRun(now, f.Body.By, f.Body.Run)
 		}
 	}
+	isOpen := j.plan.Ended() == nil
 	for _, r := range b.Receipts {
+		if isOpen && ledger.Compromised(l.Cluster, r.Body) {
+			continue
+		}
 		if l.verify.HasTask(j.plan.Manifest, r.Body.Task) && j.plan.AddReceipt(r.Signed, r.Body) {
 			added.Receipts = append(added.Receipts, r)
 			effects = append(effects, j.coordinator.Received(now, r.Body)...)

@@ -49,7 +49,7 @@ func (e *Engine) discardUntrusted(ctx context.Context) error {
 	})
 	for _, id := range open {
 		stored, err := e.Ledgers.Read(ctx, id)
-		if err == nil && e.hasUntrusted(e.manifest(id), stored) {
+		if err == nil && e.hasCompromised(stored) {
 			e.loop.do(ctx, func(now time.Time) { err = e.loop.reload(ctx, now, id) })
 		}
 		if err != nil {
@@ -60,18 +60,18 @@ func (e *Engine) discardUntrusted(ctx context.Context) error {
 	return ctx.Err()
 }
 
-func (d *deps) hasUntrusted(m *protocol.Manifest, b ledger.Batch) bool {
-	return slices.ContainsFunc(b.Receipts, func(r ledger.Receipt) bool { return ledger.Untrusted(d.Cluster, m, r.Body) })
+func (d *deps) hasCompromised(b ledger.Batch) bool {
+	return slices.ContainsFunc(b.Receipts, func(r ledger.Receipt) bool { return ledger.Compromised(d.Cluster, r.Body) })
 }
 
 // withoutUntrusted returns the stored records of a job that may count. If the job is open, it deletes the
-// receipts for what compromised members have computed.
+// receipts of compromised members.
 func (d *deps) withoutUntrusted(ctx context.Context, id protocol.CID, m *protocol.Manifest, stored ledger.Batch) (ledger.Batch, error) {
-	if !d.hasUntrusted(m, stored) || hasEnded(id, m, stored) {
+	if !d.hasCompromised(stored) || hasEnded(id, m, stored) {
 		return stored, nil
 	}
 	d.Logger.Warn("discarding the results of a compromised member; their tasks run again", "job", id)
-	untrusted := func(r *protocol.Receipt) bool { return ledger.Untrusted(d.Cluster, m, r) }
+	untrusted := func(r *protocol.Receipt) bool { return ledger.Compromised(d.Cluster, r) }
 	if err := d.Ledgers.DeleteReceipts(ctx, id, untrusted); err != nil {
 		return ledger.Batch{}, err
 	}

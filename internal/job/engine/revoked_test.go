@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
 )
 
 // A storing member makes up a submitter with a revoked token, and vouches for its job.
@@ -29,5 +30,37 @@ func TestJobOfAFormerMemberStartsNoTask(t *testing.T) {
 		if st.Executions > 0 || st.State != protocol.StateFailed || !strings.Contains(st.Error, "its submitter was removed") {
 			t.Errorf("the job is %s (%s), after %d runs", st.State, st.Error, st.Executions)
 		}
+	})
+}
+
+// receipts returns the number of receipts in the node's ledger of a job.
+func (n *testNode) receipts(t *testing.T, job protocol.CID) (count int) {
+	t.Helper()
+	n.inLoop(t, func(_ time.Time, l *loop) {
+		for _, d := range l.jobs[job].plan.Ledger.LackedBy(&protocol.Announce{Job: job, Want: true}) {
+			count += len(d.Receipts)
+		}
+	})
+	return count
+}
+
+func TestConcatReceiptOfACompromisedMemberCountsOnlyAfterTheEnd(t *testing.T) {
+	withNode(t, func(t *testing.T, n *testNode) {
+		job := n.hangingJob(t)
+		storing, stolen := n.addPeer(protocol.RoleStore), n.addPeer(protocol.RoleWork)
+		concat := stolen.done(t, job, protocol.Key{Stage: scheduler.DataStage(n.manifest(job)) + 1})
+		stolen.send(t, concat)
+		await(t, "the receipt to be accepted", func() bool { return n.receipts(t, job) == 1 })
+
+		n.mesh.Revoke(stolen.Index, true)
+		await(t, "the receipt to be discarded", func() bool { return n.receipts(t, job) == 0 })
+		storing.send(t, concat)
+		if n.receipts(t, job) > 0 {
+			t.Error("the open job has accepted the receipt again")
+		}
+
+		concat.Facts = []protocol.Signed{storing.fact(t, protocol.Fact{Job: job, Kind: protocol.Failed, Text: "over"})}
+		storing.send(t, concat)
+		await(t, "the receipt to be accepted with the job's end", func() bool { return n.receipts(t, job) == 1 })
 	})
 }

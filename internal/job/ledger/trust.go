@@ -15,11 +15,18 @@ type Revocations interface {
 	Revoked(peer.ID) (removed, compromised bool)
 }
 
-// Untrusted reports whether a member that was removed as compromised has computed a receipt's result. A
-// concat task computes nothing, and only links the results of others. The manifest may be nil, and then
-// no task is known to be one.
+// Compromised reports whether a member that was removed as compromised has signed a receipt. An open job
+// counts no such receipt, not even that of a concat task: nothing checks that its result links its inputs.
+func Compromised(members Revocations, r *protocol.Receipt) bool {
+	_, compromised := members.Revoked(r.Worker)
+	return compromised
+}
+
+// Untrusted reports whether a receipt is not passed on even if its job has ended, because a compromised member
+// has computed its result. That exempts concat tasks, whose receipts lead from the job's root, which is
+// fixed by then, to the results of others. The manifest may be nil, and then no task is known to be one.
 func Untrusted(members Revocations, m *protocol.Manifest, r *protocol.Receipt) bool {
-	if _, compromised := members.Revoked(r.Worker); !compromised {
+	if !Compromised(members, r) {
 		return false
 	}
 	onlyLinks := m != nil && HasTask(m, r.Task) && m.Stages[r.Task.Stage].Kind == protocol.ConcatStage
