@@ -47,6 +47,10 @@ type job struct {
 	commitError  string // why the last attempt to commit it failed
 	milestone    milestone
 
+	// removalsApplied is the number of removals with which the job's receipts were compared while it was open.
+	removalsApplied int
+	arrivals        *ledger.Batch // the new records, while discardUntrusted reads the others; otherwise nil
+
 	closed      bool // it has left the loop's open jobs
 	ended       bool
 	resendUntil time.Time
@@ -96,6 +100,7 @@ func (l *loop) newJob(now time.Time, id protocol.CID, m *protocol.Manifest) *job
 	j := &job{
 		home: l.Cluster.Home(m), plan: scheduler.NewPlan(id, m), started: m.Created,
 		checking: map[protocol.Key]bool{}, milestone: milestone{next: make(chan struct{})}, used: now,
+		removalsApplied: l.Cluster.Removals(), // by merge
 	}
 	j.coordinator = scheduler.NewSteward(j.plan, l.id, newRand())
 	l.clock.SetOwn(l.Cluster.Clock.Error()) // a job may be loaded before the first tick
@@ -210,6 +215,9 @@ func (l *loop) merge(now time.Time, j *job, b ledger.Batch, fromDisk bool) {
 		j.started = f.At
 	}
 	j.used = now
+	if j.arrivals != nil {
+		j.arrivals.Append(added)
+	}
 	if !j.hasLogs {
 		j.hasLogs = len(added.Logs()) > 0
 	}

@@ -68,8 +68,8 @@ func (ld *loader) load(id protocol.CID, m *protocol.Manifest, from peer.ID) erro
 		return err
 	}
 	stored, err := ld.Ledgers.Load(ctx, id)
-	if err == nil {
-		stored, err = ld.withoutUntrusted(ctx, id, m, stored)
+	if err == nil && ld.hasCompromised(stored) && !hasEnded(id, m, stored) {
+		err = ld.deleteCompromised(ctx, id) // the merge leaves them out
 	}
 	if err != nil {
 		return err

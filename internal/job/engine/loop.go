@@ -50,6 +50,8 @@ type loop struct {
 	seated  map[jobTask]context.CancelCauseFunc // of the ranks in RunSeat
 	inbox   []protocol.Message                  // from this node to itself
 
+	reopened chan struct{} // wakes enforceRemovals
+
 	members     memberView
 	loans       loans
 	dispatcher  dispatcher
@@ -67,7 +69,7 @@ func newLoop(d *deps) *loop {
 		deps: d, eventQueue: newEventQueue(), awake: time.Now(),
 		worker:  scheduler.NewWorkerWith(d.Cluster.Capabilities(), newRand()),
 		courier: scheduler.NewCourier(rand.Uint64() >> 1), clock: scheduler.NewClock(), reconciler: scheduler.NewReconciler(d.id),
-		jobs: map[protocol.CID]*job{}, open: newOpenJobs(),
+		jobs: map[protocol.CID]*job{}, open: newOpenJobs(), reopened: make(chan struct{}, 1),
 		granted: map[uint64]chan struct{}{}, seated: map[jobTask]context.CancelCauseFunc{},
 	}
 	l.loans = loans{loop: l, workers: map[peer.ID]*borrowed{}}

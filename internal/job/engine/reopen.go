@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/protocol"
@@ -51,6 +52,8 @@ func (l *loop) beginEpoch(now time.Time, j *job) {
 func (l *loop) reopen(now time.Time, j *job) {
 	j.ended = false
 	l.open.add(j)
+	j.removalsApplied = 0 // an ended job keeps the results of compromised members
+	lifetime.Signal(l.reopened)
 	j.coordinator.SetAwake(l.awake)
 	l.refreshIfStale(now)
 	l.setNodes(now, j)

@@ -24,58 +24,66 @@ const (
 // enforceRemovals applies the removals of members to the open jobs, until ctx is canceled. It never
 // changes a job that has ended.
 func (e *Engine) enforceRemovals(ctx context.Context) {
-	applied := 0
 	var orphans map[protocol.CID]time.Time
-	for lifetime.Sleep(ctx, revokedEvery) {
+	for lifetime.Rest(ctx, revokedEvery, e.loop.reopened) {
 		removals := e.Cluster.Removals()
 		if removals == 0 {
 			continue
 		}
-		if removals != applied && e.discardUntrusted(ctx) == nil {
-			applied = removals
+
+		var unchecked []*job
+		e.loop.do(ctx, func(now time.Time) {
+			orphans = e.loop.failStranded(now, orphans)
+			for j := range e.loop.open.all() {
+				if j.removalsApplied < removals {
+					j.removalsApplied = removals
+					unchecked = append(unchecked, j)
+				}
+			}
+		})
+		for _, j := range unchecked {
+			if err := e.discardUntrusted(ctx, j); err != nil && ctx.Err() == nil {
+				e.Logger.Warn("failed to discard the results of a compromised member", "job", j.plan.Job, "error", err)
+				e.loop.do(ctx, func(time.Time) { j.removalsApplied = 0 })
+			}
 		}
-		e.loop.do(ctx, func(now time.Time) { orphans = e.loop.failStranded(now, orphans) })
 	}
 }
 
-// discardUntrusted makes the open jobs forget what compromised members have computed, so that those tasks
-// run again. It reloads one job at a time, so that the loop is never held up for long.
-func (e *Engine) discardUntrusted(ctx context.Context) error {
-	var open []protocol.CID
-	e.loop.do(ctx, func(time.Time) {
-		for id := range e.loop.open.byID {
-			open = append(open, id)
+// discardUntrusted makes an open job forget the receipts of compromised members, so that their tasks run
+// again. It reads and verifies the ledger outside the loop, which meanwhile notes the job's new records.
+func (e *Engine) discardUntrusted(ctx context.Context, j *job) error {
+	id := j.plan.Job
+	if stored, err := e.Ledgers.Read(ctx, id); err != nil || !e.hasCompromised(stored) {
+		return err
+	}
+
+	e.loop.do(ctx, func(time.Time) { j.arrivals = &ledger.Batch{} })
+	stored, err := e.Ledgers.Load(ctx, id)
+	reloaded := false
+	e.loop.do(ctx, func(now time.Time) {
+		arrivals := j.arrivals
+		j.arrivals = nil
+		if err == nil && !j.closed {
+			stored.Append(*arrivals)
+			e.loop.reload(now, j, stored)
+			reloaded = true
 		}
 	})
-	for _, id := range open {
-		stored, err := e.Ledgers.Read(ctx, id)
-		if err == nil && e.hasCompromised(stored) {
-			e.loop.do(ctx, func(now time.Time) { err = e.loop.reload(ctx, now, id) })
-		}
-		if err != nil {
-			e.Logger.Warn("failed to discard the results of a compromised member", "job", id, "error", err)
-			return err
-		}
+	if !reloaded {
+		return err
 	}
-	return ctx.Err()
+	return e.deleteCompromised(ctx, id)
 }
 
 func (d *deps) hasCompromised(b ledger.Batch) bool {
 	return slices.ContainsFunc(b.Receipts, func(r ledger.Receipt) bool { return ledger.Compromised(d.Cluster, r.Body) })
 }
 
-// withoutUntrusted returns the stored records of a job that may count. If the job is open, it deletes the
-// receipts of compromised members.
-func (d *deps) withoutUntrusted(ctx context.Context, id protocol.CID, m *protocol.Manifest, stored ledger.Batch) (ledger.Batch, error) {
-	if !d.hasCompromised(stored) || hasEnded(id, m, stored) {
-		return stored, nil
-	}
+// deleteCompromised deletes the receipts of compromised members from the disk. The job must be open.
+func (d *deps) deleteCompromised(ctx context.Context, id protocol.CID) error {
 	d.Logger.Warn("discarding the results of a compromised member; their tasks run again", "job", id)
-	untrusted := func(r *protocol.Receipt) bool { return ledger.Compromised(d.Cluster, r) }
-	if err := d.Ledgers.DeleteReceipts(ctx, id, untrusted); err != nil {
-		return ledger.Batch{}, err
-	}
-	return d.Ledgers.Load(ctx, id)
+	return d.Ledgers.DeleteReceipts(ctx, id, func(r *protocol.Receipt) bool { return ledger.Compromised(d.Cluster, r) })
 }
 
 // hasEnded reports whether a job's stored facts have an end that is not void.
@@ -87,31 +95,21 @@ func hasEnded(id protocol.CID, m *protocol.Manifest, stored ledger.Batch) bool {
 	return plan.Ended() != nil
 }
 
-// reload rebuilds an open job from its trusted records on disk, because a plan cannot take back a receipt.
-// The coordinator starts as it does after a restart. The job's running tasks continue.
-func (l *loop) reload(ctx context.Context, now time.Time, id protocol.CID) error {
-	old := l.open.byID[id]
-	if old == nil {
-		return nil
-	}
-	m := old.plan.Manifest
-	stored, err := l.Ledgers.Read(ctx, id)
-	if err == nil {
-		stored, err = l.withoutUntrusted(ctx, id, m, stored)
-	}
-	if err != nil {
-		return err
-	}
-
+// reload rebuilds an open job from its records, because a plan cannot take back a receipt. The merge leaves
+// out those of compromised members. The coordinator starts as it does after a restart, and the job's running
+// tasks continue.
+func (l *loop) reload(now time.Time, old *job, records ledger.Batch) {
+	id := old.plan.Job
 	scratch := old.scratch // the running tasks write to it
 	old.scratch = nil
 	l.remove(id)
-	l.loadJob(now, id, m, stored) // it takes the old one's place, so the loop has room
+	l.loadJob(now, id, old.plan.Manifest, records) // it takes the old one's place, so the loop has room
+
 	j := l.jobs[id]
 	l.freeScratch(j)
 	j.scratch = scratch
 	j.awaitsCommit = old.awaitsCommit
-	return nil
+	j.unwritten = slices.Concat(old.unwritten, j.unwritten)
 }
 
 // failStranded fails the jobs that this node coordinates and that can never finish, because of removals.

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/job/jobtest"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
@@ -62,5 +63,33 @@ func TestConcatReceiptOfACompromisedMemberCountsOnlyAfterTheEnd(t *testing.T) {
 		concat.Facts = []protocol.Signed{storing.fact(t, protocol.Fact{Job: job, Kind: protocol.Failed, Text: "over"})}
 		storing.send(t, concat)
 		await(t, "the receipt to be accepted with the job's end", func() bool { return n.receipts(t, job) == 1 })
+	})
+}
+
+func TestReopenedJobDiscardsTheResultsOfACompromisedMember(t *testing.T) {
+	withNode(t, func(t *testing.T, n *testNode) {
+		m := *n.manifest(n.hangingJob(t))
+		m.Items = 1 // so that the job merges
+		m.Mode = protocol.Provenance
+		job := jobtest.JobID(1)
+		must(t, n.load(job, &m, n.id))
+		storing, stolen := n.addPeer(protocol.RoleStore), n.addPeer(protocol.RoleWork)
+		failure := stolen.done(t, job, protocol.Key{})
+		failure.Facts = []protocol.Signed{storing.fact(t, protocol.Fact{Job: job, Kind: protocol.Failed, Verdict: &protocol.Verdict{}})}
+		storing.send(t, failure)
+
+		n.mesh.Revoke(stolen.Index, true)
+		time.Sleep(2 * revokedEvery)
+		if st := n.State(t.Context(), job); !st.Voidable || n.receipts(t, job) != 1 {
+			t.Fatalf("the job is %s, with %d receipts; want a failure that has kept its receipt", st.State, n.receipts(t, job))
+		}
+
+		reopened := storing.fact(t, protocol.Fact{Job: job, Kind: protocol.Reopened, Epoch: 1})
+		storing.send(t, &protocol.Done{Job: job, Facts: []protocol.Signed{reopened}})
+		time.Sleep(revokedEvery / 10)
+		st := n.State(t.Context(), job)
+		if onDisk := n.Ledgers.Receipts(t.Context(), job); st.Epoch != 1 || n.receipts(t, job)+len(onDisk) > 0 {
+			t.Errorf("in epoch %d, the job has %d receipts in memory and %d on disk", st.Epoch, n.receipts(t, job), len(onDisk))
+		}
 	})
 }

@@ -15,6 +15,12 @@ type Batch struct {
 	Facts    []Fact
 }
 
+// Append adds the records of another batch.
+func (b *Batch) Append(more Batch) {
+	b.Receipts = append(b.Receipts, more.Receipts...)
+	b.Facts = append(b.Facts, more.Facts...)
+}
+
 // Receipt is a receipt in its signed and decoded forms.
 type Receipt struct {
 	Signed protocol.SignedReceipt
