@@ -116,23 +116,25 @@ func (in *inheritance) add(ctx context.Context, id protocol.CID, depth int) erro
 
 // find returns an ancestor from the mesh, or else from those that the script's job has kept.
 func (in *inheritance) find(ctx context.Context, id protocol.CID) (*ancestor, error) {
-	if a := in.kept[id]; a != nil {
+	if a := in.kept[id]; a != nil && !a.end.Voidable {
 		return a, nil
 	}
 	a, missing := in.findAncestor(ctx, in.work.Manifest, id, true)
-	if missing == nil || in.kept != nil {
-		return a, missing
+	if missing == nil {
+		return a, nil
 	}
 
-	kept, release, err := in.keptAncestors(ctx, in.work.Job, in.work.Manifest)
-	if err != nil {
-		return nil, err
+	if in.kept == nil {
+		kept, release, err := in.keptAncestors(ctx, in.work.Job, in.work.Manifest)
+		if err != nil {
+			return nil, err
+		}
+		in.kept, in.release = kept, release
 	}
-	in.kept, in.release = kept, release
-	if kept[id] == nil {
+	if in.kept[id] == nil {
 		return nil, missing
 	}
-	return kept[id], nil
+	return in.kept[id], nil
 }
 
 // extract adds the files that an ancestor returned.

@@ -21,6 +21,46 @@ type ancestor struct {
 	reports []unixfs.Part  // of the commands that may have returned files
 	holders []peer.ID      // the nodes that probably have the reports
 	ended   bool
+	end     ending // valid if ended
+}
+
+// ending says how an ancestor has ended. The zero value is a success.
+type ending struct {
+	Failed   bool `cbor:"1,keyasint,omitempty"`
+	Voidable bool `cbor:"2,keyasint,omitempty"` // the job may reopen
+	Epoch    int  `cbor:"3,keyasint,omitempty"` // of a voidable end
+}
+
+func endingOf(st protocol.JobState) ending {
+	if st.Voidable {
+		return ending{Failed: true, Voidable: true, Epoch: st.Epoch}
+	}
+	succeeded := st.State == protocol.StateFinal && st.Unwell == 0
+	return ending{Failed: !succeeded && st.Cause != protocol.CauseReplaced}
+}
+
+// The ranks of ends that cannot become void. They exceed the number of epochs that a job can have.
+const (
+	failureRank = 1 << 10
+	successRank = 2 * failureRank
+)
+
+// rank is positive, and higher for an end that replaces another of the same job.
+func (e ending) rank() int {
+	switch {
+	case e.Voidable:
+		return min(1+max(e.Epoch, 0), failureRank-1)
+	case e.Failed:
+		return failureRank
+	}
+	return successRank
+}
+
+// blocks reports whether an ancestor keeps heir from starting for now, because it is open or has to succeed.
+// A success never does: if heir needs a failure, it either ends at once or has started after a void one.
+func (a *ancestor) blocks(heir *protocol.Manifest) bool {
+	mustSucceed := slices.Contains(heir.After, a.id) && heir.ConditionOf(a.id) == protocol.AfterSuccess
+	return !a.ended || mustSucceed && a.end.Failed
 }
 
 func (a *ancestor) roots() (roots []protocol.CID) {
@@ -79,7 +119,7 @@ func removedBefore(st protocol.JobState, heir *protocol.Manifest) bool {
 
 // readAncestor returns the ancestor with a state. One that is still open has no reports yet.
 func (s *Service) readAncestor(ctx context.Context, st protocol.JobState, ended bool) (*ancestor, error) {
-	a := &ancestor{id: st.Job, holders: st.Stewards, ended: ended}
+	a := &ancestor{id: st.Job, holders: st.Stewards, ended: ended, end: endingOf(st)}
 	j, err := s.openAs(ctx, st)
 	if errors.Is(err, api.ErrInput) { // only commands return files
 		return a, nil

@@ -27,6 +27,7 @@ type inheritedEntry struct {
 	Job     protocol.CID   `cbor:"1,keyasint"`
 	After   []protocol.CID `cbor:"2,keyasint"`
 	Reports protocol.CID   `cbor:"3,keyasint"` // a kept file
+	End     ending         `cbor:"4,keyasint"`
 }
 
 const (
@@ -41,6 +42,15 @@ const (
 
 var errInherited = errors.New("the list of inherited files is malformed")
 
+// inheritedVersion returns the version of an inherited file. It rises with each ancestor that is added or
+// replaced. Of the files from two sides of a partition, that with a success thus beats that with its failure.
+func inheritedVersion(ancestors map[protocol.CID]*ancestor) (version int) {
+	for _, a := range ancestors {
+		version += a.end.rank()
+	}
+	return version
+}
+
 // writeInherited stores an inherited file. Equal ancestors give an equal file.
 func writeInherited(ctx context.Context, put storage.Putter, ancestors map[protocol.CID]*ancestor) (protocol.CID, error) {
 	var index bytes.Buffer
@@ -50,7 +60,7 @@ func writeInherited(ctx context.Context, put storage.Putter, ancestors map[proto
 		if err != nil {
 			return "", err
 		}
-		entry := inheritedEntry{Job: id, After: ancestors[id].after, Reports: kept.CID}
+		entry := inheritedEntry{Job: id, After: ancestors[id].after, Reports: kept.CID, End: ancestors[id].end}
 		_ = protocol.WriteFrame(&index, protocol.Encode(entry)) // a buffer does not fail
 		parts = append(parts, kept)
 	}
@@ -98,7 +108,7 @@ func readInherited(ctx context.Context, get storage.Getter, root protocol.CID) (
 		if err != nil {
 			return nil, err
 		}
-		ancestors[e.Job] = &ancestor{id: e.Job, after: e.After, reports: reports, ended: true}
+		ancestors[e.Job] = &ancestor{id: e.Job, after: e.After, reports: reports, ended: true, end: e.End}
 	}
 	return ancestors, nil
 }
@@ -163,7 +173,7 @@ func (s *Service) keepInherited(ctx context.Context) {
 }
 
 // keepAncestors adds the ancestors that have ended to those that a job keeps, and reports whether that was
-// all of them. The set only grows, so its size is its version.
+// all of them, for good.
 func (s *Service) keepAncestors(ctx context.Context, id protocol.CID, m *protocol.Manifest) (complete bool, err error) {
 	kept, release, err := s.keptAncestors(ctx, id, m)
 	if err != nil {
@@ -171,7 +181,7 @@ func (s *Service) keepAncestors(ctx context.Context, id protocol.CID, m *protoco
 	}
 	defer release()
 
-	count := len(kept)
+	before := inheritedVersion(kept)
 	found, complete := s.newAncestors(ctx, m, kept)
 	for _, a := range found {
 		defer s.Store.Guard(a.roots())()
@@ -181,7 +191,8 @@ func (s *Service) keepAncestors(ctx context.Context, id protocol.CID, m *protoco
 			complete = false
 		}
 	}
-	if len(kept) == count {
+	version := inheritedVersion(kept)
+	if version == before {
 		return complete, nil
 	}
 
@@ -191,43 +202,47 @@ func (s *Service) keepAncestors(ctx context.Context, id protocol.CID, m *protoco
 	if err != nil {
 		return false, err
 	}
-	if err := s.Checkpoints.KeepInherited(ctx, id, m, len(kept), root); err != nil {
+	if err := s.Checkpoints.KeepInherited(ctx, id, m, version, root); err != nil {
 		return false, err
 	}
 	s.Logger.Info("kept the files of a job's dependencies", "job", id, "dependencies", len(kept))
 	return complete, nil
 }
 
-// newAncestors returns the ancestors that have ended and are not kept yet, and whether no others will follow.
-// It also passes through those that are open, whose own ancestors may go before they end.
+// newAncestors returns the ancestors whose ends are not kept yet, and whether no others will follow. It also
+// passes through those that are open, whose own ancestors may go before they end.
 func (s *Service) newAncestors(ctx context.Context, m *protocol.Manifest, kept map[protocol.CID]*ancestor) (found []*ancestor, complete bool) {
 	complete = true
 	seen := map[protocol.CID]bool{}
 	for depth, level := 0, m.After; depth < maxInherited; depth++ {
 		var next []protocol.CID
 		for _, id := range level {
-			if seen[id] || len(kept)+len(found) == maxAncestors {
+			old := kept[id]
+			if seen[id] || old == nil && len(kept)+len(found) >= maxAncestors {
 				continue
 			}
 			seen[id] = true
-			if a := kept[id]; a != nil {
-				next = append(next, a.after...)
+			if old != nil {
+				next = append(next, old.after...)
+			}
+			if old != nil && !old.end.Voidable {
 				continue
 			}
 
 			a, err := s.findAncestor(ctx, m, id, false)
-			switch {
-			case errors.Is(err, errForgone):
+			if err != nil {
+				isSettled := errors.Is(err, errForgone) || errors.Is(err, errLost) && old != nil
+				complete = complete && isSettled
 				continue
-			case err != nil:
-				complete = false
-				continue
-			case a.ended:
-				found = append(found, a)
-			default:
-				complete = false
 			}
 			next = append(next, a.after...)
+			if a.blocks(m) || a.end.Voidable {
+				complete = false
+			}
+			isNews := old == nil || a.end.rank() > old.end.rank()
+			if isNews && !a.blocks(m) {
+				found = append(found, a)
+			}
 		}
 		level = next
 	}

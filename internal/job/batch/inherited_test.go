@@ -5,14 +5,19 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"maps"
 	"reflect"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/internal/job/jobtest"
+	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -22,7 +27,7 @@ func TestInheritedFileLinksReports(t *testing.T) {
 	report := write(t, store, []byte("report"))
 	want := map[protocol.CID]*ancestor{
 		first:  {id: first, ended: true},
-		second: {id: second, ended: true, after: []protocol.CID{first}, reports: []unixfs.Part{report}},
+		second: {id: second, ended: true, after: []protocol.CID{first}, reports: []unixfs.Part{report}, end: ending{Failed: true}},
 	}
 	root, err := writeInherited(t.Context(), store, want)
 	jobtest.Must(t, err)
@@ -98,4 +103,123 @@ func TestScriptNeedsTheFilesOfAnExpiredDependency(t *testing.T) {
 	if warnings, err := returned(true, last); err != nil || len(warnings) != 1 {
 		t.Errorf("without the indirect dependency: %q, %v", warnings, err)
 	}
+}
+
+// queue is a mesh of one node, which keeps the inherited files of the scripts that a test adds.
+type queue struct {
+	Jobs
+	Coordinators
+	Checkpoints
+	t       *testing.T
+	service *Service
+
+	mu       sync.Mutex
+	scripts  map[protocol.CID]*protocol.Manifest
+	states   map[protocol.CID]protocol.JobState
+	roots    map[protocol.CID]protocol.CID
+	versions map[protocol.CID]int
+}
+
+func withQueue(t *testing.T, f func(t *testing.T, q *queue)) {
+	clustertest.Run(t, func(t *testing.T) {
+		q := &queue{
+			t: t, scripts: map[protocol.CID]*protocol.Manifest{}, states: map[protocol.CID]protocol.JobState{},
+			roots: map[protocol.CID]protocol.CID{}, versions: map[protocol.CID]int{},
+		}
+		clustertest.New(t, clustertest.Config{Members: 1, Setup: func(m *clustertest.Member) {
+			store, replicas := jobtest.Storage(t, m)
+			q.service = &Service{Cluster: m.Cluster, Store: store, Replicas: replicas, Jobs: q, Coordinators: q, Checkpoints: q, Logger: m.Logger}
+		}})
+		defer lifetime.Start(t.Context(), q.service.keepInherited)()
+		f(t, q)
+	})
+}
+
+// dependency adds a job that is running.
+func (q *queue) dependency() protocol.CID {
+	doc, err := protocol.SignManifest(*jobtest.Manifest(1), q.service.Cluster.Key())
+	jobtest.Must(q.t, err)
+	id := protocol.JobID(doc)
+	jobtest.Must(q.t, q.service.Store.Put(q.t.Context(), id, doc))
+	q.set(protocol.JobState{Job: id, State: protocol.StateRunning})
+	return id
+}
+
+// script adds a script that waits for a job.
+func (q *queue) script(after protocol.CID, condition protocol.Condition) protocol.CID {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	id := jobtest.JobID(len(q.scripts))
+	q.scripts[id] = &protocol.Manifest{After: []protocol.CID{after}, Conditions: []protocol.Condition{condition}}
+	return id
+}
+
+func (q *queue) set(st protocol.JobState) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.states[st.Job] = st
+}
+
+// kept returns what a script keeps of a job, or nil, and the version of its inherited file.
+func (q *queue) kept(script, job protocol.CID) (*ancestor, int) {
+	all, release, err := q.service.keptAncestors(q.t.Context(), script, nil)
+	jobtest.Must(q.t, err)
+	defer release()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return all[job], q.versions[script]
+}
+
+func (q *queue) Scripts(context.Context) map[protocol.CID]*protocol.Manifest {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return maps.Clone(q.scripts)
+}
+
+func (q *queue) Lookup(_ context.Context, job protocol.CID) (protocol.JobState, error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.states[job], nil
+}
+
+func (q *queue) FetchInherited(_ context.Context, job protocol.CID, _ *protocol.Manifest) (protocol.CID, func(), error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.roots[job], func() {}, nil
+}
+
+func (q *queue) KeepInherited(_ context.Context, job protocol.CID, _ *protocol.Manifest, version int, root protocol.CID) error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if version > q.versions[job] {
+		q.roots[job], q.versions[job] = root, version
+	}
+	return nil
+}
+
+func TestVoidFailureIsNotInheritedForGood(t *testing.T) {
+	withQueue(t, func(t *testing.T, q *queue) {
+		job := q.dependency()
+		afterSuccess, afterAny := q.script(job, protocol.AfterSuccess), q.script(job, protocol.AfterAny)
+		for _, st := range []protocol.JobState{
+			{Job: job, State: protocol.StateFailed, Voidable: true},
+			{Job: job, State: protocol.StateFinal, Unwell: 1, Voidable: true, Epoch: 1},
+			{Job: job, State: protocol.StateFinal, Epoch: 2},
+		} {
+			_, before := q.kept(afterAny, job)
+			q.set(st)
+			time.Sleep(2 * maxInheritPause)
+
+			want := ending{}
+			if st.Voidable {
+				want = ending{Failed: true, Voidable: true, Epoch: st.Epoch}
+			}
+			if a, version := q.kept(afterAny, job); a == nil || a.end != want || version <= before {
+				t.Errorf("epoch %d: the script that accepts any end keeps %+v as version %d, after %d", st.Epoch, a, version, before)
+			}
+			if a, _ := q.kept(afterSuccess, job); (a == nil) != want.Failed {
+				t.Errorf("epoch %d: the script that needs a success keeps %+v", st.Epoch, a)
+			}
+		}
+	})
 }
