@@ -23,7 +23,7 @@ import (
 // It implements task.Config.Returned.
 func (s *Service) Returned(ctx context.Context, w task.Work, partial bool, to *workspace.Source) error {
 	in := &inheritance{
-		Service: s, work: w, to: to, release: func() {},
+		Service: s, work: w, to: to, finder: &ancestorFinder{service: s, started: true}, release: func() {},
 		writers: map[string]protocol.CID{}, before: map[protocol.CID]map[protocol.CID]bool{}, removed: map[string]bool{},
 	}
 	defer func() { in.release() }()
@@ -63,6 +63,7 @@ type inheritance struct {
 	work task.Work
 	to   *workspace.Source
 
+	finder  *ancestorFinder
 	kept    map[protocol.CID]*ancestor // nil until an ancestor cannot be found
 	release func()                     // of kept
 
@@ -119,7 +120,7 @@ func (in *inheritance) find(ctx context.Context, id protocol.CID) (*ancestor, er
 	if a := in.kept[id]; a != nil && !a.end.Voidable {
 		return a, nil
 	}
-	a, missing := in.findAncestor(ctx, in.work.Manifest, id, true)
+	a, missing := in.finder.find(ctx, in.work.Manifest, id)
 	if missing == nil {
 		return a, nil
 	}

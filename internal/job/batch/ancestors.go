@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -80,14 +81,34 @@ var (
 // isGone reports whether err is for a job that was removed or has expired.
 func isGone(err error) bool { return errors.Is(err, api.ErrUnknownJob) && !client.MayReturn(err) }
 
-// findAncestor asks the mesh about an ancestor of the job with the manifest heir. If heir has started, the
-// ancestor has ended, even if an outdated state says otherwise. It fails with errLost and errForgone.
+// ancestorFinder asks the mesh about ancestors, and about each only once, however many heirs share it. It
+// serves one run of a script or one round of keepInherited. It is safe for concurrent use, and callers must not
+// modify the ancestors that it returns.
+type ancestorFinder struct {
+	service *Service
+	// started means that the heirs have started. Their ancestors have then ended, even if an outdated state says
+	// otherwise.
+	started bool
+
+	states    perJob[protocol.JobState]
+	ancestors perJob[*ancestor]
+}
+
+// perJob computes a value once for each job.
+type perJob[V any] struct{ results sync.Map }
+
+func (p *perJob[V]) get(id protocol.CID, compute func() (V, error)) (V, error) {
+	result, _ := p.results.LoadOrStore(id, sync.OnceValues(compute))
+	return result.(func() (V, error))()
+}
+
+// find returns an ancestor of the job with the manifest heir. It fails with errLost and errForgone.
 //
 // A job that was removed after heir was submitted still counts while its reports have not been collected.
 // They are then on this node.
-func (s *Service) findAncestor(ctx context.Context, heir *protocol.Manifest, id protocol.CID, started bool) (*ancestor, error) {
+func (f *ancestorFinder) find(ctx context.Context, heir *protocol.Manifest, id protocol.CID) (*ancestor, error) {
 	direct := slices.Contains(heir.After, id)
-	st, err := s.Jobs.Lookup(ctx, id)
+	st, err := f.states.get(id, func() (protocol.JobState, error) { return f.service.Jobs.Lookup(ctx, id) })
 	switch {
 	case isGone(err) && direct:
 		return nil, errLost
@@ -96,17 +117,21 @@ func (s *Service) findAncestor(ctx context.Context, heir *protocol.Manifest, id 
 	case err != nil:
 		return nil, err
 	case st.Removal == nil:
-		return s.readAncestor(ctx, st, started || st.State.Ended())
+		return f.ancestors.get(id, func() (*ancestor, error) { return f.service.readAncestor(ctx, st, f.started || st.State.Ended()) })
 	case !direct && removedBefore(st, heir): // a submission refuses a direct one that was removed
 		return nil, errForgone
 	}
+	return f.ancestors.get(id, func() (*ancestor, error) { return f.service.readRemoved(ctx, st) })
+}
 
+// readRemoved returns an ancestor that was removed, and fetches its reports. It fails with errLost.
+func (s *Service) readRemoved(ctx context.Context, st protocol.JobState) (*ancestor, error) {
 	a, err := s.readAncestor(ctx, st, true)
 	if err == nil {
 		err = s.fetchReports(ctx, a)
 	}
 	if err != nil && ctx.Err() == nil {
-		s.Logger.Debug("failed to read the files of a removed job", "job", id, "error", err)
+		s.Logger.Debug("failed to read the files of a removed job", "job", st.Job, "error", err)
 		return nil, errLost
 	}
 	return a, err

@@ -8,10 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
-	"github.com/meshnode/meshnode/internal/base/fanout"
-	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/protocol"
@@ -35,9 +32,6 @@ const (
 	maxAncestors = 4096
 	// maxInheritedEntry bounds an encoded inheritedEntry.
 	maxInheritedEntry = 128 * (2 + protocol.MaxAfter)
-	// The ancestors of a job are checked again after a pause that doubles from dependencyPoll to
-	// maxInheritPause, until all have ended. That is well below the interval of garbage collection.
-	maxInheritPause = 30 * time.Second
 )
 
 var errInherited = errors.New("the list of inherited files is malformed")
@@ -129,122 +123,4 @@ func (s *Service) keptAncestors(ctx context.Context, id protocol.CID, m *protoco
 		return nil, nil, fmt.Errorf("reading the files that job %s has kept: %w", id, err)
 	}
 	return ancestors, release, nil
-}
-
-// inheritProgress says when the ancestors of a job are checked next.
-type inheritProgress struct {
-	complete bool // all are kept
-	due      time.Time
-	pause    time.Duration
-}
-
-// keepInherited keeps the ancestors of the scripts that this node coordinates, until ctx is canceled.
-func (s *Service) keepInherited(ctx context.Context) {
-	var before map[protocol.CID]*inheritProgress
-	for lifetime.Sleep(ctx, dependencyPoll) {
-		manifests, after := s.Coordinators.Scripts(ctx), map[protocol.CID]*inheritProgress{}
-		var due []protocol.CID
-		for id, m := range manifests {
-			if len(m.After) == 0 {
-				continue
-			}
-			p := before[id]
-			if p == nil {
-				p = &inheritProgress{}
-			}
-			after[id] = p
-			if !p.complete && !time.Now().Before(p.due) {
-				due = append(due, id)
-			}
-		}
-
-		fanout.Each(parallelQueries, due, func(_ int, id protocol.CID) {
-			complete, err := s.keepAncestors(ctx, id, manifests[id])
-			if err != nil && ctx.Err() == nil {
-				s.Logger.Debug("failed to keep the files of a job's dependencies; retrying later", "job", id, "error", err)
-			}
-			p := after[id]
-			p.complete = complete && err == nil
-			p.pause = min(max(2*p.pause, dependencyPoll), maxInheritPause)
-			p.due = time.Now().Add(p.pause)
-		})
-		before = after
-	}
-}
-
-// keepAncestors adds the ancestors that have ended to those that a job keeps, and reports whether that was
-// all of them, for good.
-func (s *Service) keepAncestors(ctx context.Context, id protocol.CID, m *protocol.Manifest) (complete bool, err error) {
-	kept, release, err := s.keptAncestors(ctx, id, m)
-	if err != nil {
-		return false, err
-	}
-	defer release()
-
-	before := inheritedVersion(kept)
-	found, complete := s.newAncestors(ctx, m, kept)
-	for _, a := range found {
-		defer s.Store.Guard(a.roots())()
-		if s.fetchReports(ctx, a) == nil {
-			kept[a.id] = a
-		} else {
-			complete = false
-		}
-	}
-	version := inheritedVersion(kept)
-	if version == before {
-		return complete, nil
-	}
-
-	hold := s.Store.Hold()
-	defer hold.Release()
-	root, err := writeInherited(ctx, hold, kept)
-	if err != nil {
-		return false, err
-	}
-	if err := s.Checkpoints.KeepInherited(ctx, id, m, version, root); err != nil {
-		return false, err
-	}
-	s.Logger.Info("kept the files of a job's dependencies", "job", id, "dependencies", len(kept))
-	return complete, nil
-}
-
-// newAncestors returns the ancestors whose ends are not kept yet, and whether no others will follow. It also
-// passes through those that are open, whose own ancestors may go before they end.
-func (s *Service) newAncestors(ctx context.Context, m *protocol.Manifest, kept map[protocol.CID]*ancestor) (found []*ancestor, complete bool) {
-	complete = true
-	seen := map[protocol.CID]bool{}
-	for depth, level := 0, m.After; depth < maxInherited; depth++ {
-		var next []protocol.CID
-		for _, id := range level {
-			old := kept[id]
-			if seen[id] || old == nil && len(kept)+len(found) >= maxAncestors {
-				continue
-			}
-			seen[id] = true
-			if old != nil {
-				next = append(next, old.after...)
-			}
-			if old != nil && !old.end.Voidable {
-				continue
-			}
-
-			a, err := s.findAncestor(ctx, m, id, false)
-			if err != nil {
-				isSettled := errors.Is(err, errForgone) || errors.Is(err, errLost) && old != nil
-				complete = complete && isSettled
-				continue
-			}
-			next = append(next, a.after...)
-			if a.blocks(m) || a.end.Voidable {
-				complete = false
-			}
-			isNews := old == nil || a.end.rank() > old.end.rank()
-			if isNews && !a.blocks(m) {
-				found = append(found, a)
-			}
-		}
-		level = next
-	}
-	return found, complete
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"reflect"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -118,6 +119,9 @@ type queue struct {
 	states   map[protocol.CID]protocol.JobState
 	roots    map[protocol.CID]protocol.CID
 	versions map[protocol.CID]int
+
+	lookups, fetches atomic.Int64
+	lookupTime       atomic.Int64 // a time.Duration
 }
 
 func withQueue(t *testing.T, f func(t *testing.T, q *queue)) {
@@ -177,12 +181,15 @@ func (q *queue) Scripts(context.Context) map[protocol.CID]*protocol.Manifest {
 }
 
 func (q *queue) Lookup(_ context.Context, job protocol.CID) (protocol.JobState, error) {
+	q.lookups.Add(1)
+	time.Sleep(time.Duration(q.lookupTime.Load()))
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.states[job], nil
 }
 
 func (q *queue) FetchInherited(_ context.Context, job protocol.CID, _ *protocol.Manifest) (protocol.CID, func(), error) {
+	q.fetches.Add(1)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.roots[job], func() {}, nil
@@ -220,6 +227,38 @@ func TestVoidFailureIsNotInheritedForGood(t *testing.T) {
 			if a, _ := q.kept(afterSuccess, job); (a == nil) != want.Failed {
 				t.Errorf("epoch %d: the script that needs a success keeps %+v", st.Epoch, a)
 			}
+		}
+	})
+}
+
+func TestWaitingScriptsShareTheirQueries(t *testing.T) {
+	withQueue(t, func(t *testing.T, q *queue) {
+		const scripts, wait = 50, 2 * time.Minute
+		job := q.dependency()
+		for range scripts {
+			q.script(job, protocol.AfterSuccess)
+		}
+		time.Sleep(wait)
+		if lookups, fetches := q.lookups.Load(), q.fetches.Load(); lookups == 0 || lookups > 10 || fetches > 0 {
+			t.Errorf("the waiting scripts caused %d lookups, and read their files %d times", lookups, fetches)
+		}
+
+		q.set(protocol.JobState{Job: job, State: protocol.StateFinal})
+		time.Sleep(wait)
+		if fetches := q.fetches.Load(); fetches != scripts {
+			t.Errorf("%d scripts read their files %d times after the end of their dependency", scripts, fetches)
+		}
+	})
+}
+
+func TestSlowQueriesLengthenTheRest(t *testing.T) {
+	withQueue(t, func(t *testing.T, q *queue) {
+		const rounds = 3
+		q.lookupTime.Store(int64(maxInheritPause))
+		q.script(q.dependency(), protocol.AfterSuccess)
+		time.Sleep(rounds * (1 + dependencyRest) * maxInheritPause)
+		if lookups := q.lookups.Load(); lookups != rounds {
+			t.Errorf("got %d lookups, want %d", lookups, rounds)
 		}
 	})
 }
