@@ -358,7 +358,7 @@ func (n *Node) openJobs() (err error) {
 		Cluster: n.cluster, Store: n.store, Replicas: n.replicas, Engine: n.engine, Group: n.group, Logger: log,
 	})
 	n.drainer = repair.NewDrainer(repair.DrainConfig{
-		Loop: n.repair, Worker: n.engine, Submitter: early, Leave: n.stop, Registers: n.registers,
+		Loop: n.repair, Worker: n.engine, Submitter: early, Leave: n.stop, Registers: n.registers, Checkpoints: n.checkpoints,
 		Processes: func() int { return n.calls.Processes() }, // n.calls is set below
 		Quiesce:   func(ctx context.Context) error { return cmp.Or(server.Quiesce(ctx), n.content.AdoptLegacy(ctx)) },
 	})

@@ -72,6 +72,13 @@ type Registers interface {
 	HandOver(ctx context.Context) (stranded int, why error)
 }
 
+// Checkpoints holds this node's records of the checkpoints of scripts, and of the files that jobs inherit.
+type Checkpoints interface {
+	// HandOver sends them to the nodes that will be asked for them, and with makeCopies their content too. It
+	// returns the number of jobs for which that has failed, and why.
+	HandOver(ctx context.Context, makeCopies bool) (failed int, why error)
+}
+
 // DrainConfig holds the dependencies of a Drainer. Every field is required.
 type DrainConfig struct {
 	Loop      *Loop
@@ -79,8 +86,9 @@ type DrainConfig struct {
 	Submitter Submitter
 	// Processes counts the running workers of calls that cannot be repeated on another node. A drain
 	// waits for them as it does for tasks.
-	Processes func() int
-	Registers Registers
+	Processes   func() int
+	Registers   Registers
+	Checkpoints Checkpoints
 	// Quiesce waits for incoming copies, and pins legacy content, which other nodes would otherwise
 	// keep only for a time.
 	Quiesce func(context.Context) error
@@ -151,6 +159,9 @@ func (d *Drainer) Drain(ctx context.Context, o api.DrainOptions, report func(api
 	wasInService := !d.cluster.Leaving()
 	err = run.run(ctx)
 	noRoom := err == nil && run.explainShortage(ctx)
+	if err == nil {
+		run.handCheckpoints(ctx)
+	}
 	failures := d.Submitter.CommitAll(ctx) // after the data, which may have no other copy
 	run.status.Uncommitted = len(failures)
 	if len(failures) > 0 && run.status.Why == "" && ctx.Err() == nil {
@@ -369,6 +380,24 @@ func (d *drain) sendLedgers(ctx context.Context) error {
 		}
 	}
 	return d.awaitAcks(ctx, 0)
+}
+
+// handCheckpoints sends the records of checkpoints, without which no node finds the content that moveData has
+// copied. A stopping node makes no further copies, and is expected back, so a failure does not count.
+func (d *drain) handCheckpoints(ctx context.Context) {
+	if d.options.Last {
+		if d.status.Short == 0 { // no node may give up an older checkpoint for one that it cannot fetch
+			_, _ = d.Checkpoints.HandOver(ctx, false)
+		}
+		return
+	}
+
+	failed, why := d.Checkpoints.HandOver(ctx, true)
+	if failed > 0 && d.status.Short == 0 {
+		d.status.Why = why.Error()
+	}
+	d.status.Roots += failed
+	d.status.Short += failed
 }
 
 // handRegisters moves the replicas of durable actors. Other failures take precedence in the status.

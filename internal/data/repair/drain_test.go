@@ -60,6 +60,23 @@ func TestDrainKeepsTheMajorityOfADurableActor(t *testing.T) {
 	})
 }
 
+func TestDrainHandsOverCheckpoints(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		r := start(t, 2)
+		r.checkpoints.err = errors.New("no witness answers")
+		drainer := r.nodes[0].drainer
+		status, err := drainer.Drain(t.Context(), api.DrainOptions{}, nil)
+		if !errors.Is(err, api.ErrNotDrained) || status.Why != r.checkpoints.err.Error() || r.departed {
+			t.Errorf("Drain returned %+v, %v", status, err)
+		}
+		_, err = drainer.Drain(t.Context(), api.DrainOptions{Last: true, Stay: true}, nil)
+		must(t, err)
+		if !slices.Equal(r.checkpoints.calls, []bool{true, false}) {
+			t.Errorf("the two drains asked for copies: %v; want only the full one to", r.checkpoints.calls)
+		}
+	})
+}
+
 func TestDrainLastSkipsSafeJobs(t *testing.T) {
 	clustertest.Run(t, func(t *testing.T) {
 		r := start(t, 4)

@@ -35,6 +35,8 @@ type region struct {
 	handAll  func(context.Context) error
 	departed bool
 	stranded int
+
+	checkpoints checkpoints
 }
 
 type job struct {
@@ -51,6 +53,20 @@ type node struct {
 }
 
 func (r *region) HandOver(context.Context) (int, error) { return r.stranded, nil }
+
+// checkpoints fails to hand over the records of one job if err is set.
+type checkpoints struct {
+	err   error
+	calls []bool // the arguments of HandOver
+}
+
+func (c *checkpoints) HandOver(_ context.Context, makeCopies bool) (int, error) {
+	c.calls = append(c.calls, makeCopies)
+	if c.err != nil {
+		return 1, c.err
+	}
+	return 0, nil
+}
 
 func start(t *testing.T, size int) *region {
 	r := &region{
@@ -70,7 +86,7 @@ func start(t *testing.T, size int) *region {
 		server := replica.NewServer(n.Replicas, ledgers{r: r}, func() *protocol.Short { return nil }, func(context.Context) bool { return false })
 		n.drainer = NewDrainer(DrainConfig{
 			Loop: n.loop, Worker: worker{r}, Submitter: noEarlyJobs{}, Quiesce: server.Quiesce, Leave: func() { r.departed = true },
-			Processes: func() int { return 0 }, Registers: r,
+			Processes: func() int { return 0 }, Registers: r, Checkpoints: &r.checkpoints,
 		})
 		m.Run(n.loop.Run)
 		r.nodes[m.Index] = n
