@@ -63,10 +63,14 @@ func (x *invocation) jobStatus(job protocol.CID) (node.JobStatus, error) {
 	}
 
 	st.ChangedOutcomes, err = route.ChangedOutcomes.Call(x.ctx, x.node, job)
-	if errors.Is(err, route.ErrOldNode) || errors.Is(err, route.ErrSandboxed) { // the rest is still valid
-		return st, nil
+	switch {
+	case err == nil || errors.Is(err, route.ErrOldNode) || errors.Is(err, route.ErrSandboxed):
+	case x.ctx.Err() != nil:
+		return st, err
+	default: // the rest is still valid
+		fmt.Fprintln(x.stderr, "meshnode: warning: changed outcomes of related jobs are not shown:", err)
 	}
-	return st, err
+	return st, nil
 }
 
 // jobFacts lays out the rows of job status. Those that depend on the job's kind come from d.

@@ -11,21 +11,22 @@ import (
 var (
 	// jobInCommand matches a command that takes a job's ID, and captures all but the start of that ID.
 	jobInCommand = regexp.MustCompile(`\b(meshnode job \w+ )bafy[a-z2-7]{47}([a-z2-7]{8})\b`)
-	// utcTime matches a time as a coordinator writes it.
-	utcTime = regexp.MustCompile(`\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ`)
+	// utcTime matches a time as a coordinator writes it, with its preposition, or else a user's text in quotes.
+	utcTime = regexp.MustCompile(`"(?:[^"\\]|\\.)*"| (?:at|since|until) \d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ`)
 )
 
 // WithShortCommands abbreviates the job IDs in the commands that a message suggests. The commands stay valid.
 func WithShortCommands(text string) string { return jobInCommand.ReplaceAllString(text, "$1$2") }
 
-// WithTimesIn converts the times in a message to a time zone.
+// WithTimesIn converts the times in a message to a time zone. It leaves those in the names of jobs alone.
 func WithTimesIn(text string, zone *time.Location) string {
 	return utcTime.ReplaceAllStringFunc(text, func(match string) string {
-		t, err := time.Parse(time.RFC3339, match)
+		at := strings.LastIndex(match, " ") + 1
+		t, err := time.Parse(time.RFC3339, match[at:])
 		if err != nil {
 			return match
 		}
-		return t.In(zone).Format(time.DateTime)
+		return match[:at] + t.In(zone).Format(time.DateTime)
 	})
 }
 

@@ -8,8 +8,9 @@ import (
 )
 
 func TestWithTimesIn(t *testing.T) {
-	got := WithTimesIn("at 2026-01-02T23:04:05Z; not 2026-13-02T23:04:05Z", time.FixedZone("", 2*60*60))
-	if want := "at 2026-01-03 01:04:05; not 2026-13-02T23:04:05Z"; got != want {
+	const others = `; not at 2026-13-02T23:04:05Z, run-2026-01-02T23:04:05Z or "backup at 2026-01-02T23:04:05Z"`
+	got := WithTimesIn("it waits until 2026-01-02T23:04:05Z"+others, time.FixedZone("", 2*60*60))
+	if want := "it waits until 2026-01-03 01:04:05" + others; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -73,6 +73,10 @@ func (o Output) findOnNode(ctx context.Context, c *localapi.Client, st api.JobSt
 	if len(runs) == 0 {
 		return api.JobRun{}, fmt.Errorf("task %s has no run on a node with the name or ID %q", task.Task, o.Node)
 	}
+	if i := slices.IndexFunc(runs, func(r api.JobRun) bool { return r.Worker != runs[0].Worker }); i >= 0 {
+		return api.JobRun{}, fmt.Errorf("task %s has run on several nodes named %q; use an ID, such as %s or %s",
+			task.Task, o.Node, render.ShortID(runs[0].Worker), render.ShortID(runs[i].Worker))
+	}
 	best := slices.MaxFunc(runs, byInterest)
 	if !best.Result.Defined() {
 		return best, fmt.Errorf("the run of task %s on %s has no output or files; its state is %s", task.Task, o.Node, best.State)

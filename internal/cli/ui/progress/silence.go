@@ -16,6 +16,9 @@ import (
 // heartbeats.
 const minSilence = 1500 * time.Millisecond
 
+// listEvery limits how often a job's runs are listed, which costs far more than its status.
+const listEvery = 1500 * time.Millisecond
+
 // Silences tells a waiter when a node that runs its job falls silent, and how that has ended. It is not safe for
 // concurrent use.
 type Silences struct {
@@ -32,6 +35,7 @@ type silence struct {
 	seen  time.Time
 	tasks []string
 	noted bool
+	asked time.Time // when the runs were last listed to learn how it has ended
 }
 
 // Observe returns the lines that describe what has changed since the job's last status.
@@ -60,7 +64,8 @@ func (s *Silences) Observe(now time.Time, st api.JobStatus) (lines []string) {
 		case listed[id]:
 		case !s.nodes[id].noted:
 			delete(s.nodes, id)
-		default:
+		case now.Sub(s.nodes[id].asked) >= listEvery:
+			s.nodes[id].asked = now
 			if line := s.describeEnd(id); line != "" {
 				lines = append(lines, line)
 				delete(s.nodes, id)

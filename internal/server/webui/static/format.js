@@ -46,7 +46,11 @@ export function clock(text) {
   return (d.toDateString() === new Date().toDateString() ? '' : date.format(d) + ' ') + timeOfDay.format(d);
 }
 
-// withClockTimes converts the times in a node's message to the browser's time zone.
-export const withClockTimes = (text) => text.replace(/\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ/g, (time) => clock(time));
+// withClockTimes converts the times in a node's message to the browser's time zone. It leaves those in the names
+// of jobs alone.
+export function withClockTimes(text) {
+  const quoteOrTime = /"(?:[^"\\]|\\.)*"|( (?:at|since|until) )(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ)/g;
+  return text.replace(quoteOrTime, (match, preposition, time) => (Date.parse(time) ? preposition + clock(time) : match));
+}
 
 export const shortID = (id) => id.slice(-8);
