@@ -79,6 +79,8 @@ func TestReopenedJobDiscardsTheResultsOfACompromisedMember(t *testing.T) {
 		storing.send(t, failure)
 
 		n.mesh.Revoke(stolen.Index, true)
+		n.inLoop(t, func(_ time.Time, l *loop) { l.remove(job) })
+		must(t, n.load(job, &m, n.id)) // as from the archive
 		time.Sleep(2 * revokedEvery)
 		if st := n.State(t.Context(), job); !st.Voidable || n.receipts(t, job) != 1 {
 			t.Fatalf("the job is %s, with %d receipts; want a failure that has kept its receipt", st.State, n.receipts(t, job))
