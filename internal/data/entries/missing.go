@@ -27,7 +27,8 @@ func (e *Entries) MissingFrom(ctx context.Context, nodes []peer.ID) ([]protocol.
 		if err != nil {
 			return nil, err
 		}
-		q.Sums = slices.DeleteFunc(q.Sums, func(s protocol.BucketSum) bool { return !slices.Contains(answer.Told.Buckets, s.Bucket) })
+		isEqual := func(s protocol.BucketSum) bool { return !slices.Contains(answer.Told.Buckets, s.Bucket) }
+		q.Sums = slices.DeleteFunc(q.Sums, isEqual)
 	}
 
 	var names []protocol.EntryName
@@ -38,7 +39,7 @@ func (e *Entries) MissingFrom(ctx context.Context, nodes []peer.ID) ([]protocol.
 			return true
 		})
 		for i := 0; i < len(nodes) && len(later) > 0 && err == nil; i++ {
-			err = e.client.strikeKnown(ctx, nodes[i], s, later)
+			err = e.client.removeStored(ctx, nodes[i], s, later)
 		}
 		if err != nil {
 			return nil, err
@@ -50,8 +51,10 @@ func (e *Entries) MissingFrom(ctx context.Context, nodes []peer.ID) ([]protocol.
 	return names, nil
 }
 
-// strikeKnown removes from stamps the names of a shard of which a node has that version or a later one.
-func (c *client) strikeKnown(ctx context.Context, id peer.ID, s shard, stamps map[protocol.EntryName]protocol.Stamp) error {
+// removeStored removes from stamps the names of a shard of which a node has that version or a later one.
+func (c *client) removeStored(
+	ctx context.Context, id peer.ID, s shard, stamps map[protocol.EntryName]protocol.Stamp,
+) error {
 	q := &protocol.Versions{Bucket: s.bucket, Namespace: s.namespace}
 	for seen := 0; seen <= maxShard; seen += protocol.MaxVersions {
 		answer, err := askEntries(ctx, c, id, protocol.VersionsCall, q, rpc.CallWait)

@@ -29,20 +29,20 @@ func (m membership) small() bool { return len(m.live) <= SmallRegion }
 // holders returns the nodes that should hold a shard, given the first nodes in its rank order.
 func (m membership) holders(s shard, ranked []peer.ID) []peer.ID {
 	if !s.namespace || !m.small() {
-		return m.keepers(s, ranked)
+		return m.replicasAndMirrors(s, ranked)
 	}
 	return m.live
 }
 
-// keepers returns the replicas of a shard, followed by its other mirrors.
-func (m membership) keepers(s shard, ranked []peer.ID) []peer.ID {
-	keepers := slices.Clone(ranked[:min(entryCopies, len(ranked))])
+// replicasAndMirrors returns the replicas of a shard, followed by its other mirrors.
+func (m membership) replicasAndMirrors(s shard, ranked []peer.ID) []peer.ID {
+	nodes := slices.Clone(ranked[:min(entryCopies, len(ranked))])
 	for _, id := range m.mirrors[s.bucket] {
-		if !slices.Contains(keepers, id) {
-			keepers = append(keepers, id)
+		if !slices.Contains(nodes, id) {
+			nodes = append(nodes, id)
 		}
 	}
-	return keepers
+	return nodes
 }
 
 // isEveryone reports whether this node and peers together are all storing members.
@@ -73,7 +73,7 @@ func (m membership) plan(s shard, ranked []peer.ID, is shardState) *task {
 	holders := m.holders(s, ranked)
 	t := &task{shard: s, holder: slices.Contains(holders, m.self), complete: is.complete, peers: slices.Clone(holders)}
 	if !t.holder {
-		t.peers = m.keepers(s, ranked)
+		t.peers = m.replicasAndMirrors(s, ranked)
 		t.retain = s.namespace && m.small() // a draining node may start alone next time
 	}
 	incomplete := s.namespace && !is.complete

@@ -115,8 +115,8 @@ func New(cfg Config) (*Service, error) {
 	return s, nil
 }
 
-// witnesses returns the nodes that should have the records of a job, in rank order. The first of
-// them are the job's coordinators.
+// witnesses returns the nodes that should have the records of a job, in the rank order of holders. The
+// first of them are the job's coordinators, unless only one of the two rankings puts portable nodes last.
 //
 // Where portable nodes rank last, those that would be witnesses otherwise follow. They may have records from
 // before that began, and a worker of an earlier release asks only them.

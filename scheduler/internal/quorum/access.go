@@ -248,7 +248,8 @@ func (a *Access) Answered(now time.Time, r effect.Reply) []effect.Effect {
 	if a.ended || r.Ask.Round != a.round {
 		return nil
 	}
-	if blocked := a.noteStationary(now, r); blocked {
+	blocked := a.noteStationary(now, r)
+	if blocked {
 		a.retry(now)
 		return nil
 	}
@@ -349,7 +350,7 @@ func (a *Access) step(now time.Time) []effect.Effect {
 			a.retry(now) // read repair: what one reader has seen, all later readers must see
 		}
 	case AskPromise:
-		if a.outbidden() {
+		if a.mirrorIsNewer() {
 			a.retry(now)
 		} else if enough && !a.lacksEvidence() {
 			return a.decide(now)

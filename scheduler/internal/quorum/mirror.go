@@ -162,8 +162,8 @@ func (a *Access) mirror(now time.Time, chosen protocol.Record) []effect.Effect {
 	return []effect.Effect{ask}
 }
 
-// outbidden reports whether a stationary node has a value that the ballot could not replace.
-func (a *Access) outbidden() bool {
+// mirrorIsNewer reports whether a stationary node has a value that the ballot could not replace.
+func (a *Access) mirrorIsNewer() bool {
 	records := a.mirrors.records
 	return len(records) > 0 && records[0].Entry.Stamp.Compare(a.ballot) >= 0
 }

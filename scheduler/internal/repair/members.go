@@ -49,7 +49,8 @@ func (r *Repair) SetMembers(now time.Time, nodes []member.Node) {
 		}
 	}
 	// No lower bound exceeds MaxCopies, so earlier losses cannot change a decision.
-	latest := slices.SortedFunc(maps.Keys(r.lost), func(a, b peer.ID) int { return cmp.Or(r.lost[b].Compare(r.lost[a]), cmp.Compare(a, b)) })
+	latestFirst := func(a, b peer.ID) int { return cmp.Or(r.lost[b].Compare(r.lost[a]), cmp.Compare(a, b)) }
+	latest := slices.SortedFunc(maps.Keys(r.lost), latestFirst)
 	for _, id := range latest[min(len(latest), protocol.MaxCopies):] {
 		delete(r.lost, id)
 	}

@@ -207,7 +207,7 @@ func (r *Repair) target(order *ranking, item Item, holders, awaited []peer.ID) (
 	switch {
 	case responsible:
 		target = min(max(item.Copies-expected, safe), order.size())
-	case r.secures(order, item, holders):
+	case r.copiesToStationary(order, item, holders):
 		target, item.Ranked = min(safe, r.stationary), false
 	}
 	if order.counting(item, holders, target) < target {
@@ -240,7 +240,7 @@ func (r *Repair) responsible(order *ranking, item Item, holders []peer.ID) bool 
 // Plan returns the placements that a survey calls for, fewest copies first.
 func (r *Repair) Plan(s Survey) []RepairPlacement {
 	g := r.groups[s.Key]
-	if g == nil || g.overtaken || s.Incomplete && g.silent < silentTries {
+	if g == nil || g.missedReturn || s.Incomplete && g.silent < silentTries {
 		return nil
 	}
 	order, awaited := r.ranking(s.Key), r.awaited(g)

@@ -36,7 +36,7 @@ func (r *Repair) SetRanking(now time.Time, holders rendezvous.HolderRanking, coo
 	r.holders, r.coordinators = holders, coordinators
 	r.countStationary()
 	if reranked {
-		r.doubtPlaces(now)
+		r.recheckStationary(now)
 	}
 	r.reconsider(now)
 }
@@ -57,20 +57,20 @@ func (r *Repair) noteArrivals(now time.Time, boots map[peer.ID]uint64) {
 	}
 
 	if stationary && r.holders.Portables[r.cfg.Self] {
-		r.doubtPlaces(now)
+		r.recheckStationary(now)
 	}
 	for _, g := range r.groups {
 		if portable && g.busy {
-			g.overtaken = true
+			g.missedReturn = true
 		}
 	}
 }
 
-// doubtPlaces makes every group look for items that belong on a stationary node, and are not there.
-func (r *Repair) doubtPlaces(now time.Time) {
-	r.doubted = now
+// recheckStationary makes every group look for items that belong on a stationary node, and are not there.
+func (r *Repair) recheckStationary(now time.Time) {
+	r.recheckedAt = now
 	for _, g := range r.groups {
-		g.unplaced = true
+		g.mayLackStationary = true
 	}
 }
 
@@ -148,9 +148,9 @@ func (o *ranking) exposed(item Item, holders []peer.ID) bool {
 	return len(portables) > 0 && o.r.stationary > 0 && len(holders) > 0 && len(portables.Stationary(holders)) == 0
 }
 
-// secures reports whether this node brings an item to the stationary nodes without being responsible for it.
+// copiesToStationary reports whether this node brings an item to the stationary nodes without being responsible for it.
 // The first holder may not know the item's group, and the coordinator may not know of the item yet, so both do.
-func (r *Repair) secures(order *ranking, item Item, holders []peer.ID) bool {
+func (r *Repair) copiesToStationary(order *ranking, item Item, holders []peer.ID) bool {
 	if len(order.portables(item)) == 0 || len(holders) == 0 {
 		return false
 	}

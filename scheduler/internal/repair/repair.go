@@ -105,7 +105,7 @@ type Repair struct {
 	coordinators rendezvous.Portables
 	stationary   int              // the members that do not rank last as holders
 	overdue      map[peer.ID]bool // the portable nodes in absent whose usual grace period is over
-	doubted      time.Time        // see doubtPlaces
+	recheckedAt  time.Time        // see recheckStationary
 
 	groups   map[string]*repairGroup
 	queue    map[string]*repairGroup // the groups that need a survey
@@ -125,10 +125,10 @@ type repairGroup struct {
 	earlier []peer.ID
 	unsure  bool
 	awaited []peer.ID // the nodes that were absent during the last survey and may hold copies
-	// unplaced says that items may be only on portable nodes, although a stationary one could hold them.
-	unplaced bool
-	// overtaken says that a portable node has returned during the survey, which therefore lacks its copies.
-	overtaken bool
+	// mayLackStationary says that items may be only on portable nodes, although a stationary one could hold them.
+	mayLackStationary bool
+	// missedReturn says that a portable node has returned during the survey, which therefore lacks its copies.
+	missedReturn bool
 
 	dueAt    time.Time // valid while the group is in the queue
 	changed  time.Time // the first change since the last survey
@@ -176,8 +176,8 @@ func (r *Repair) Track(now time.Time, desired RepairGroup) {
 	}
 	g.RepairGroup = desired
 	g.assumed = true
-	if !desired.Since.After(r.doubted) && r.holders.Portables[r.cfg.Self] {
-		g.unplaced = true
+	if !desired.Since.After(r.recheckedAt) && r.holders.Portables[r.cfg.Self] {
+		g.mayLackStationary = true
 	}
 	g.changed = cmp.Or(g.changed, now)
 	if g.busy {
@@ -248,7 +248,7 @@ func (r *Repair) evaluate(g *repairGroup, at time.Time, surveyed bool) {
 	if g.stale || g.partial && order.leads(r.cfg.Self) { // the observations may hide a last copy
 		need(RepairLastCopy, safeCopies)
 	}
-	if g.unplaced && len(r.holders.Portables) > 0 && r.stationary > 0 {
+	if g.mayLackStationary && len(r.holders.Portables) > 0 && r.stationary > 0 {
 		if r.holders.Portables[r.cfg.Self] {
 			need(RepairLastCopy, safeCopies)
 		}
@@ -316,7 +316,7 @@ func (r *Repair) Next(now time.Time, priority RepairPriority, limit int) []strin
 	for _, g := range lists.First(limit, due) {
 		delete(r.queue, g.Key)
 		g.busy, g.stale, g.changed = true, false, time.Time{}
-		g.unplaced, g.overtaken = false, false
+		g.mayLackStationary, g.missedReturn = false, false
 		keys = append(keys, g.Key)
 	}
 	return keys
