@@ -50,8 +50,8 @@ func (r *Repair) SetMembers(now time.Time, nodes []member.Node) {
 	}
 	// No lower bound exceeds MaxCopies, so earlier losses cannot change a decision.
 	latestFirst := func(a, b peer.ID) int { return cmp.Or(r.lost[b].Compare(r.lost[a]), cmp.Compare(a, b)) }
-	latest := slices.SortedFunc(maps.Keys(r.lost), latestFirst)
-	for _, id := range latest[min(len(latest), protocol.MaxCopies):] {
+	losses := slices.SortedFunc(maps.Keys(r.lost), latestFirst)
+	for _, id := range losses[min(len(losses), protocol.MaxCopies):] {
 		delete(r.lost, id)
 	}
 	r.noteArrivals(now, boots)
@@ -91,7 +91,7 @@ func (r *Repair) SetAbsent(id peer.ID, since time.Time) {
 func (r *Repair) EndGrace(now time.Time, removed func(peer.ID) bool) {
 	for id := range r.absent {
 		if removed(id) {
-			delete(r.absent, id)
+			r.giveUp(id)
 			r.review(now.Add(memberDebounce))
 		}
 	}

@@ -39,8 +39,8 @@ type Item struct {
 	Primary bool
 	// Ranked items belong on the first nodes in the rank order of their group's key.
 	Ranked bool
-	// Written is when the item was created, or zero if that is unknown. A portable node that has been absent
-	// since before then has no copy.
+	// Written is a lower bound on when the item was created, and may be zero. A portable node that has been
+	// absent since before then has no copy.
 	Written time.Time
 }
 
@@ -74,11 +74,15 @@ type RepairPlacement struct {
 }
 
 // replicaSet stands for the items of a group that have the same class and the same holders. A group
-// typically has a few, so the memory of a Repair does not grow with the number of items.
+// typically has a few, so the memory of a Repair does not grow with the number of items, except for
+// eight bytes each where portable nodes rank last.
 type replicaSet struct {
 	item    Item
 	holders []incarnation
 	count   int
+
+	absent       absentHolders
+	fingerprints []uint64 // of the items, sorted; only where portable nodes rank last
 }
 
 // incarnation is one boot of a node. A node may lose copies while it is down.
@@ -89,36 +93,40 @@ type incarnation struct {
 
 // summarize reduces a survey to replica sets. It leaves out the surplus copies of ranked items,
 // because their holders may drop them without notice.
-func (r *Repair) summarize(s Survey) []replicaSet {
+func (r *Repair) summarize(g *repairGroup, s Survey) []replicaSet {
 	type setKey struct {
-		class   Item
-		holders string
+		class                    Item
+		holders, known, presumed string
 	}
 	var sets []replicaSet
 	index := map[setKey]int{}
 	order := r.ranking(s.Key)
 	for i, item := range s.Items {
 		ids := r.membersOf(s.Holders[i])
+		absent := r.absentHoldersOf(g, s, item, s.Holders[i])
 		if item.Ranked && len(ids) > item.Copies {
 			ids = lists.First(item.Copies, lists.Among(order.of(item), ids))
 		}
 		slices.Sort(ids)
-		key := setKey{item.class(), joinIDs(ids)}
+		key := setKey{item.class(), joinIDs(ids), joinIDs(absent.known), joinIDs(absent.presumed)}
 		if item.Owner != "" { // a bucket has pieces of every large file
 			key.class.Owner, key.class.Until = "", time.Time{}
 		}
 		at, known := index[key]
 		if !known {
 			at, index[key] = len(sets), len(sets)
-			sets = append(sets, replicaSet{item: key.class})
+			sets = append(sets, replicaSet{item: key.class, absent: absent})
 			for _, id := range ids {
 				sets[at].holders = append(sets[at].holders, incarnation{id, r.boots[id]})
 			}
 		}
 		sets[at].count++
-		if item.Written.After(sets[at].item.Written) { // the newest item has the fewest absent copies
-			sets[at].item.Written = item.Written
+		if r.RanksPortables() {
+			sets[at].fingerprints = append(sets[at].fingerprints, item.fingerprint())
 		}
+	}
+	for _, set := range sets {
+		slices.Sort(set.fingerprints)
 	}
 	return sets
 }
@@ -186,13 +194,11 @@ func (g *repairGroup) rememberHolders(incomplete bool) {
 	}
 }
 
-// target returns the number of copies that this node should bring an item to now, or 0. Each of the
-// awaited nodes may return with a copy.
-func (r *Repair) target(order *ranking, item Item, holders, awaited []peer.ID) (int, RepairPriority) {
+// target returns the number of copies that this node should bring an item to now, or 0.
+func (r *Repair) target(order *ranking, item Item, holders []peer.ID, absent absentCopies) (int, RepairPriority) {
 	responsible := item.Primary && r.responsible(order, item, holders)
-	expected, resting := r.absentCopies(order, item, holders, awaited)
 	safe := min(safeCopies, item.Copies, order.size())
-	if resting > 0 { // they stand in for every copy that is not due on a stationary node
+	if absent.portable > 0 { // they stand in for every copy that is not due on a stationary node
 		safe = min(safe, r.stationary)
 	}
 	if len(holders) < safe && (responsible || slices.Contains(holders, r.cfg.Self)) {
@@ -206,7 +212,7 @@ func (r *Repair) target(order *ranking, item Item, holders, awaited []peer.ID) (
 	var target int
 	switch {
 	case responsible:
-		target = min(max(item.Copies-expected, safe), order.size())
+		target = min(max(item.Copies-absent.expected, safe), order.size())
 	case r.copiesToStationary(order, item, holders):
 		target, item.Ranked = min(safe, r.stationary), false
 	}
@@ -245,7 +251,9 @@ func (r *Repair) Plan(s Survey) []RepairPlacement {
 	}
 	order, awaited := r.ranking(s.Key), r.awaited(g)
 	return r.placements(s, func(item *Item, holders []peer.ID) int {
-		target, priority := r.target(order, *item, holders, awaited)
+		onPortables := r.countAbsent(replicaSet{absent: r.absentHoldersOf(g, s, *item, holders)})
+		absent := r.absentCopiesOf(order, *item, holders, awaited, onPortables)
+		target, priority := r.target(order, *item, holders, absent)
 		if priority == RepairLastCopy && item.Kind != ItemLedger {
 			item.Ranked = false // the existing copy counts wherever it is
 		}

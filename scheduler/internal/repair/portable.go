@@ -17,6 +17,7 @@ import (
 //     An item that no stationary member holds is therefore as urgent as a last copy.
 //   - They count on whichever portable node has them, so they never move from one to another.
 //   - While a stationary member holds an item, its copies on absent portable nodes count for PortableGrace.
+//     absent.go says how those are known.
 
 const (
 	// PortableGrace is how long the copies of an absent portable node count. It covers a long weekend.
@@ -74,9 +75,14 @@ func (r *Repair) recheckStationary(now time.Time) {
 	}
 }
 
+// hasLongGrace reports whether the copies of a node count for PortableGrace.
+func (r *Repair) hasLongGrace(id peer.ID) bool {
+	return r.holders.Portables[id] && !r.holders.Unaware[id]
+}
+
 // graceOf returns how long an absent node is remembered.
 func (r *Repair) graceOf(id peer.ID) time.Duration {
-	if r.holders.Portables[id] && !r.holders.Unaware[id] {
+	if r.hasLongGrace(id) {
 		return max(r.cfg.Grace, PortableGrace)
 	}
 	return r.cfg.Grace
@@ -94,32 +100,35 @@ func (r *Repair) expireAbsent(now time.Time) {
 			r.overdue[id] = true
 			r.review(long)
 		default:
-			delete(r.absent, id)
+			r.giveUp(id)
 		}
 	}
 }
 
-// absentCopies estimates the copies of an item on the awaited nodes. Expected counts all that delay a routine
-// repair. Resting counts those among them that stand in for a second copy too: the copies on portable nodes,
-// of an item that a stationary member holds.
-func (r *Repair) absentCopies(order *ranking, item Item, holders, awaited []peer.ID) (expected, resting int) {
-	var stationary, recent, portable int
+// absentCopies counts the copies of an item that may return.
+type absentCopies struct {
+	expected int // all that delay a routine repair
+	portable int // those among them that stand in for a second copy too
+}
+
+// absentCopiesOf estimates the absent copies of an item that some absent portable nodes hold. Those count only
+// while a stationary member holds it too. During the usual grace period, any awaited node may have a copy.
+func (r *Repair) absentCopiesOf(order *ranking, item Item, holders, awaited []peer.ID, onPortables int) absentCopies {
+	var stationary, recent int
 	for _, id := range awaited {
-		if r.graceOf(id) == r.cfg.Grace {
+		switch {
+		case !r.hasLongGrace(id):
 			stationary++
-			continue
-		}
-		if !r.overdue[id] {
+		case !r.overdue[id]:
 			recent++
 		}
-		if !item.Written.After(r.absent[id]) {
-			portable++
-		}
 	}
+
+	var portable int
 	if portables := order.portables(item); len(portables) > 0 && len(portables.Stationary(holders)) > 0 {
-		resting = min(portable, max(0, item.Copies-r.stationary))
+		portable = min(onPortables, max(0, item.Copies-r.stationary))
 	}
-	return stationary + max(recent, resting), resting
+	return absentCopies{expected: stationary + max(recent, portable), portable: portable}
 }
 
 // portables returns the nodes that rank last for an item. A ledger can only be sent to its job's coordinators,

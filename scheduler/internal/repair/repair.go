@@ -106,6 +106,7 @@ type Repair struct {
 	stationary   int              // the members that do not rank last as holders
 	overdue      map[peer.ID]bool // the portable nodes in absent whose usual grace period is over
 	recheckedAt  time.Time        // see recheckStationary
+	givenUp      time.Time        // the latest departure of a portable node that is no longer awaited
 
 	groups   map[string]*repairGroup
 	queue    map[string]*repairGroup // the groups that need a survey
@@ -129,9 +130,12 @@ type repairGroup struct {
 	mayLackStationary bool
 	// missedReturn says that a portable node has returned during the survey, which therefore lacks its copies.
 	missedReturn bool
+	// coveredUntil is a lower bound on when the items that observed lacks were added, and may be zero.
+	coveredUntil time.Time
 
 	dueAt    time.Time // valid while the group is in the queue
 	changed  time.Time // the first change since the last survey
+	began    time.Time // when the last survey began
 	priority RepairPriority
 	fewest   int
 	busy     bool      // between Next and Done
@@ -165,8 +169,12 @@ func (r *Repair) review(at time.Time) {
 func (r *Repair) Track(now time.Time, desired RepairGroup) {
 	g := r.groups[desired.Key]
 	if g == nil {
-		g = &repairGroup{}
+		g = &repairGroup{coveredUntil: desired.Since}
 		r.groups[desired.Key] = g
+	}
+	mayPredateStart := desired.Growing || desired.Since.Before(r.started)
+	if mayPredateStart && g.began.IsZero() {
+		g.coveredUntil = time.Time{}
 	}
 	if desired.Since.Before(r.started) { // losses before the start are unknown
 		desired.Copies, desired.Since = 0, r.started
@@ -186,7 +194,7 @@ func (r *Repair) Track(now time.Time, desired RepairGroup) {
 	if desired.Ledger && desired.Copies > 0 && len(g.observed) == 0 {
 		ledger := Item{Kind: ItemLedger, Copies: g.Want, Primary: true, Ranked: true}
 		holders := lists.First(g.Want, r.ranking(g.Key).coordinators())
-		g.observed = r.summarize(Survey{Key: g.Key, Items: []Item{ledger}, Holders: [][]peer.ID{holders}})
+		g.observed = r.summarize(g, Survey{Key: g.Key, Items: []Item{ledger}, Holders: [][]peer.ID{holders}})
 	}
 	if g.busy {
 		return
@@ -257,12 +265,13 @@ func (r *Repair) evaluate(g *repairGroup, at time.Time, surveyed bool) {
 	awaited := r.awaited(g)
 	for _, set := range g.observed {
 		holders := r.liveHolders(set)
+		absent := r.absentCopiesOf(order, set.item, holders, awaited, r.countAbsent(set))
 		lacksCopies := set.item.counted() && len(holders) < set.item.Copies
 		if len(holders) == 0 {
 			if !surveyed { // otherwise there is no source until the members change
 				need(RepairLastCopy, 0)
 			}
-		} else if target, p := r.target(order, set.item, holders, awaited); target > 0 {
+		} else if target, p := r.target(order, set.item, holders, absent); target > 0 {
 			if g.failures < stationaryTries || len(holders) < safeCopies || !order.exposed(set.item, holders) {
 				need(p, len(holders))
 			} else if g.Want > 0 && order.leads(r.cfg.Self) { // the others leave it to the coordinator and the audit
@@ -317,6 +326,7 @@ func (r *Repair) Next(now time.Time, priority RepairPriority, limit int) []strin
 		delete(r.queue, g.Key)
 		g.busy, g.stale, g.changed = true, false, time.Time{}
 		g.mayLackStationary, g.missedReturn = false, false
+		g.began = now
 		keys = append(keys, g.Key)
 	}
 	return keys
@@ -341,7 +351,7 @@ func (r *Repair) Wake(priority RepairPriority) time.Time {
 func (r *Repair) Observe(s Survey) {
 	if g := r.groups[s.Key]; g != nil && g.busy && !s.Incomplete {
 		g.awaited = r.awaited(g)
-		g.observed = r.summarize(s)
+		g.observed = r.summarize(g, s)
 	}
 }
 
@@ -361,7 +371,12 @@ func (r *Repair) Done(now time.Time, s Survey) {
 	g.rememberHolders(s.Incomplete)
 	g.busy = false
 	g.partial = partial
-	g.observed = r.summarize(s)
+	g.observed = r.summarize(g, s)
+	if !r.RanksPortables() || s.Incomplete && len(s.Items) == 0 { // observed identifies no items
+		g.coveredUntil = time.Time{}
+	} else {
+		g.coveredUntil = g.began
+	}
 	r.scheduleRecount(now, g)
 	if !s.Incomplete {
 		g.silent = 0
@@ -420,6 +435,13 @@ func (r *Repair) isMember() bool {
 
 func earliest(a, b time.Time) time.Time {
 	if a.Before(b) {
+		return a
+	}
+	return b
+}
+
+func latest(a, b time.Time) time.Time {
+	if a.After(b) {
 		return a
 	}
 	return b

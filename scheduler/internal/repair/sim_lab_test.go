@@ -107,6 +107,32 @@ func (s *repairSim) trip() {
 	s.checkOnServers()
 }
 
+// lateWrite writes while all laptops are away. The first to return must get a second copy, although the others
+// are still absent.
+func (s *repairSim) lateWrite() {
+	laptops := s.laptops()
+	for _, n := range laptops {
+		n.stop()
+	}
+	s.run(2 * simGrace)
+	earlier := maps.Clone(s.items)
+	s.pin()
+	s.submit()
+	s.spread()
+	s.run(s.rng.IntN(simGrace))
+
+	laptops[0].start()
+	s.run(lastCopyTime)
+	for root, item := range s.items {
+		if earlier[root] == nil && item.holders.size() < min(safeCopies, item.Copies) {
+			s.failf("%s has only one copy, although no absent node has ever held it", string(root))
+		}
+	}
+	for _, n := range laptops[1:] {
+		n.start()
+	}
+}
+
 // labStorm is a storm after which all nodes return, with room.
 func (s *repairSim) labStorm() {
 	s.storm()
@@ -156,7 +182,7 @@ func simulateLab(seed uint64, m mutation) error {
 	}
 	s.populate(seed, servers+laptops)
 	for range 3 {
-		episodes := []func(){s.night, s.trip, s.labStorm}
+		episodes := []func(){s.night, s.trip, s.lateWrite, s.labStorm}
 		i := s.rng.IntN(len(episodes))
 		s.logf("episode %d", i)
 		episodes[i]()

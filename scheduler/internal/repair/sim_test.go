@@ -198,7 +198,9 @@ func (s *repairSim) write(g *simGroup, item Item) int {
 		return 0
 	}
 	item.Root = protocol.CID(fmt.Sprintf("%s/%d", g.key, len(g.items)))
-	item.Written = s.time()
+	if item.Owner == "" { // a lease on a piece does not say when it was written
+		item.Written = s.time()
+	}
 	stored := &simItem{Item: item, group: g}
 	for _, id := range order[:copies] {
 		stored.holders |= s.node(id).bit
