@@ -194,32 +194,43 @@ func (g *repairGroup) rememberHolders(incomplete bool) {
 	}
 }
 
-// target returns the number of copies that this node should bring an item to now, or 0.
-func (r *Repair) target(order *ranking, item Item, holders []peer.ID, absent absentCopies) (int, RepairPriority) {
+// goal is what this node should do about an item now.
+type goal struct {
+	copies   int // the number to bring it to, or 0
+	priority RepairPriority
+	// onlyMoves says that the item survives the loss of a node, or wants one copy, and only lacks a stationary
+	// holder. If that node is full, further attempts gain nothing.
+	onlyMoves bool
+}
+
+// goalOf returns the goal of an item.
+func (r *Repair) goalOf(order *ranking, item Item, holders []peer.ID, absent absentCopies) goal {
 	responsible := item.Primary && r.responsible(order, item, holders)
+	isSafe := len(holders)+absent.portable >= min(safeCopies, item.Copies)
 	safe := min(safeCopies, item.Copies, order.size())
 	if absent.portable > 0 { // they stand in for every copy that is not due on a stationary node
 		safe = min(safe, r.stationary)
 	}
 	if len(holders) < safe && (responsible || slices.Contains(holders, r.cfg.Self)) {
-		return safe, RepairLastCopy
+		return goal{copies: safe, priority: RepairLastCopy, onlyMoves: isSafe}
 	}
 
-	priority := RepairRoutine
-	if order.exposed(item, holders) {
-		priority = RepairLastCopy
-	}
 	var target int
+	counted := holders
 	switch {
 	case responsible:
 		target = min(max(item.Copies-absent.expected, safe), order.size())
+		counted = order.withoutMisplaced(item, holders, target)
 	case r.copiesToStationary(order, item, holders):
-		target, item.Ranked = min(safe, r.stationary), false
+		target = min(safe, r.stationary)
 	}
-	if order.counting(item, holders, target) < target {
-		return target, priority
+	switch {
+	case order.counting(item, counted, target) >= target:
+		return goal{priority: RepairRoutine}
+	case order.exposed(item, holders):
+		return goal{copies: target, priority: RepairLastCopy, onlyMoves: isSafe}
 	}
-	return 0, RepairRoutine
+	return goal{copies: target, priority: RepairRoutine, onlyMoves: isSafe && !responsible}
 }
 
 // responsible reports whether this node restores the missing copies of a primary item. A new
@@ -253,11 +264,11 @@ func (r *Repair) Plan(s Survey) []RepairPlacement {
 	return r.placements(s, func(item *Item, holders []peer.ID) int {
 		onPortables := r.countAbsent(replicaSet{absent: r.absentHoldersOf(g, s, *item, holders)})
 		absent := r.absentCopiesOf(order, *item, holders, awaited, onPortables)
-		target, priority := r.target(order, *item, holders, absent)
-		if priority == RepairLastCopy && item.Kind != ItemLedger {
+		goal := r.goalOf(order, *item, holders, absent)
+		if goal.priority == RepairLastCopy && item.Kind != ItemLedger {
 			item.Ranked = false // the existing copy counts wherever it is
 		}
-		return target
+		return goal.copies
 	})
 }
 

@@ -22,8 +22,8 @@ import (
 const (
 	// PortableGrace is how long the copies of an absent portable node count. It covers a long weekend.
 	PortableGrace = 4 * 24 * time.Hour
-	// stationaryTries is how often a copy for a stationary node is attempted as urgent. If that node is full,
-	// every group would otherwise keep the lane of last copies busy.
+	// stationaryTries is how often a copy for a stationary node is attempted before it is left to the audit.
+	// If that node is full, every group would otherwise be retried without end.
 	stationaryTries = 3
 )
 
@@ -140,15 +140,21 @@ func (o *ranking) portables(item Item) rendezvous.Portables {
 	return o.r.holders.Portables
 }
 
+// withoutMisplaced leaves out the stationary holders of a ranked item that are not among the first target nodes.
+func (o *ranking) withoutMisplaced(item Item, holders []peer.ID, target int) []peer.ID {
+	if !item.Ranked {
+		return holders
+	}
+	portables, designated := o.portables(item), lists.First(target, o.of(item))
+	isMisplaced := func(id peer.ID) bool { return !portables[id] && !slices.Contains(designated, id) }
+	return slices.DeleteFunc(slices.Clone(holders), isMisplaced)
+}
+
 // counting returns how many of an item's holders count toward a target.
 func (o *ranking) counting(item Item, holders []peer.ID, target int) int {
-	portables := o.portables(item)
-	stationary := portables.Stationary(holders)
-	onPortables := min(len(holders)-len(stationary), max(0, target-o.r.stationary))
-	if item.Ranked {
-		stationary = lists.Among(lists.First(target, o.of(item)), stationary)
-	}
-	return len(stationary) + onPortables
+	stationary := len(o.portables(item).Stationary(holders))
+	onPortables := min(len(holders)-stationary, max(0, target-o.r.stationary))
+	return stationary + onPortables
 }
 
 // exposed reports whether only portable nodes hold an item, although a stationary one is a member.

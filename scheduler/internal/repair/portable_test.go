@@ -9,6 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/lists"
 	"github.com/meshnode/meshnode/scheduler/internal/member"
 	"github.com/meshnode/meshnode/scheduler/internal/rendezvous"
 )
@@ -99,4 +100,38 @@ func TestAbsentLaptopCountsOnlyForItsOwnCopies(t *testing.T) {
 			t.Errorf("%s: the target is %d, want %d", name, target, c.target)
 		}
 	}
+}
+
+// TestFullServerIsLeftToTheAudit counts the surveys of a group in an hour in which server T takes no copy.
+func TestFullServerIsLeftToTheAudit(t *testing.T) {
+	for name, c := range map[string]struct {
+		self          peer.ID
+		live, holders string
+		copies        int
+	}{
+		"one of two servers":     {self: "S", live: "ST12", holders: "S12", copies: 3},
+		"a single copy":          {self: "1", live: "T12", holders: "1", copies: 1},
+		"three copies elsewhere": {self: "1", live: "T123", holders: "123", copies: 3},
+	} {
+		for _, primary := range []bool{false, true} {
+			n := newLabNode(c.self, c.live)
+			key := "job"
+			for slices.Index(n.ranking(key).holders(), "T") != 0 || n.firstOf(key, c.holders) != c.self {
+				key += "+"
+			}
+			n.Track(n.now, RepairGroup{Key: key, Want: c.copies})
+			item := Item{Root: "root", Copies: c.copies, Primary: primary, Ranked: primary}
+			if _, target := n.run(item, c.holders); target == 0 {
+				t.Errorf("%s: no copy is attempted", name)
+			}
+			if surveys, _ := n.run(item, c.holders); surveys > 0 {
+				t.Errorf("%s: %d surveys in the second hour on a node that does not audit the group", name, surveys)
+			}
+		}
+	}
+}
+
+// firstOf returns the one of some nodes that ranks first for a key.
+func (n *labNode) firstOf(key, names string) peer.ID {
+	return lists.Among(n.ranking(key).holders(), idsOf(names))[0]
 }

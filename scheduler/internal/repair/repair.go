@@ -271,9 +271,9 @@ func (r *Repair) evaluate(g *repairGroup, at time.Time, surveyed bool) {
 			if !surveyed { // otherwise there is no source until the members change
 				need(RepairLastCopy, 0)
 			}
-		} else if target, p := r.target(order, set.item, holders, absent); target > 0 {
-			if g.failures < stationaryTries || len(holders) < safeCopies || !order.exposed(set.item, holders) {
-				need(p, len(holders))
+		} else if goal := r.goalOf(order, set.item, holders, absent); goal.copies > 0 {
+			if !goal.onlyMoves || g.failures < stationaryTries {
+				need(goal.priority, len(holders))
 			} else if g.Want > 0 && order.leads(r.cfg.Self) { // the others leave it to the coordinator and the audit
 				need(RepairRoutine, len(holders))
 			}
