@@ -337,7 +337,7 @@ func (s *Service) Hold(ctx context.Context, id peer.ID, q *protocol.Hold) (sched
 // does not verify the copies. The targets must be of one region.
 //
 // Portable targets are asked last. The copy of a portable node does not replace one on a stationary target,
-// and it waits for at least one of those.
+// and it waits for at least one of those for as long as that one sends heartbeats.
 func (s *Service) Offer(ctx context.Context, targets []peer.ID, copies int, q *protocol.Hold) {
 	if len(targets) == 0 {
 		return
@@ -349,7 +349,7 @@ func (s *Service) Offer(ctx context.Context, targets []peer.ID, copies int, q *p
 	}
 	h := scheduler.NewHedge(copies, portables.Last(slices.Clone(targets)), MaxHoldFailures)
 	if isPortable {
-		h.RequireStationary(portables)
+		h.PreferStationary(portables)
 	}
 	_ = s.cluster.Wire.Drive(ctx, rpc.Hedged{Hedge: h}, func(ctx context.Context, a scheduler.Ask) (scheduler.Reply, error) {
 		return s.Hold(ctx, a.To, q)

@@ -22,11 +22,14 @@ type Hedge struct {
 	failed      int
 	why         string               // the reason for the last failure
 	portables   rendezvous.Portables // see RequireStationary
+	bestEffort  bool                 // see PreferStationary
 }
 
 type hedged struct {
 	id    peer.ID
 	until time.Time // when to ask another node
+	heard time.Time // when it was asked, or its last heartbeat
+	late  bool      // until had passed at the last Tick
 }
 
 // NewHedge returns a Hedge that needs want successes from targets, which it asks in order. It gives
@@ -37,6 +40,7 @@ func NewHedge(want int, targets []peer.ID, most int) *Hedge {
 
 // Tick returns the nodes to ask now.
 func (h *Hedge) Tick(now time.Time) []peer.ID {
+	h.expire(now)
 	var out []peer.ID
 	for len(h.targets) > 0 && h.failed <= h.maxRefusals && len(h.succeeded)+h.awaited(now) < h.want {
 		out = append(out, h.ask(now, 0))
@@ -51,7 +55,7 @@ func (h *Hedge) Tick(now time.Time) []peer.ID {
 func (h *Hedge) ask(now time.Time, at int) peer.ID {
 	id := h.targets[at]
 	h.targets = slices.Concat(h.targets[:at], h.targets[at+1:])
-	h.open = append(h.open, hedged{id, now.Add(timing.HedgeDelay)})
+	h.open = append(h.open, hedged{id: id, until: now.Add(timing.HedgeDelay), heard: now})
 	return id
 }
 
@@ -69,8 +73,13 @@ func (h *Hedge) awaited(now time.Time) int {
 // Alive records a heartbeat from a node that is working on the request.
 func (h *Hedge) Alive(now time.Time, id peer.ID) {
 	for i := range h.open {
-		if h.open[i].id == id {
-			h.open[i].until = now.Add(timing.HeartbeatTimeout)
+		a := &h.open[i]
+		if a.id != id {
+			continue
+		}
+		a.until = now.Add(timing.HeartbeatTimeout)
+		if now.After(a.heard) { // a presumed heartbeat is in the past
+			a.heard = now
 		}
 	}
 }

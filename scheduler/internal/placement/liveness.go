@@ -24,6 +24,9 @@ const (
 	maxPlacementRetries = 9
 )
 
+// whySilent is the reason for giving up on a node after silenceTimeout.
+const whySilent = "it is online but does not respond"
+
 // SetNodes sets the live nodes. A node that is offline no longer counts, unless it returns. New
 // nodes are left to the next placement.
 func (p *Placement) SetNodes(now time.Time, alive []peer.ID) []effect.Effect {
@@ -75,7 +78,7 @@ func (p *Placement) unreachable(now time.Time, n *placementNode, why string) {
 func (p *Placement) dropUnresponsive(now time.Time) {
 	for _, n := range p.order {
 		if n.busy() && min(now.Sub(n.asked), now.Sub(n.heard)) >= silenceTimeout {
-			p.drop(n, "it is online but does not respond")
+			p.drop(n, whySilent)
 		}
 	}
 }

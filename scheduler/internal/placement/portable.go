@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -95,8 +96,31 @@ func (c *Commit) lacksStationaryCopy() bool {
 }
 
 // RequireStationary makes the hedge go on until a target that is not portable has succeeded, or all of them
-// have failed. Call it before the first Tick.
+// have failed. One that is silent for silenceTimeout has failed. Call it before the first Tick.
 func (h *Hedge) RequireStationary(portables rendezvous.Portables) { h.portables = portables }
+
+// PreferStationary is like RequireStationary, but does not wait for a target that is late.
+func (h *Hedge) PreferStationary(portables rendezvous.Portables) {
+	h.portables = portables
+	h.bestEffort = true
+}
+
+// expire notes the requests that are late, and gives up on the stationary targets that are silent.
+func (h *Hedge) expire(now time.Time) {
+	if len(h.portables) == 0 {
+		return
+	}
+	var silent []peer.ID
+	for i, a := range h.open {
+		h.open[i].late = !a.until.After(now)
+		if !h.portables[a.id] && now.Sub(a.heard) >= silenceTimeout {
+			silent = append(silent, a.id)
+		}
+	}
+	for _, id := range silent {
+		h.Answered(id, fmt.Sprintf("node %s: %s", id, whySilent))
+	}
+}
 
 // lacksStationary reports whether a stationary target must succeed, and none has.
 func (h *Hedge) lacksStationary() bool {
@@ -117,6 +141,9 @@ func (h *Hedge) awaitsStationary() bool {
 	if !h.lacksStationary() {
 		return false
 	}
-	isOpen := slices.ContainsFunc(h.open, func(a hedged) bool { return !h.portables[a.id] })
-	return isOpen || len(h.portables.Stationary(h.targets)) > 0
+	isAwaited := func(a hedged) bool {
+		passedOver := h.bestEffort && a.late
+		return !h.portables[a.id] && !passedOver
+	}
+	return slices.ContainsFunc(h.open, isAwaited) || len(h.portables.Stationary(h.targets)) > 0
 }

@@ -2,6 +2,7 @@ package placement
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/meshnode/meshnode/scheduler/internal/effect"
 	"github.com/meshnode/meshnode/scheduler/internal/effect/effecttest"
 	"github.com/meshnode/meshnode/scheduler/internal/rendezvous"
+	"github.com/meshnode/meshnode/scheduler/internal/timing"
 )
 
 // lab has four laptops, of which the first three hold the root, and then some servers.
@@ -114,7 +116,8 @@ func TestLaptopCommitsOnAServer(t *testing.T) {
 			commit := NewCommit("job", []protocol.CID{someRoot}, copies, l.ids[0], l.ids, l.ids)
 			commit.RankLast(l.portables)
 			effecttest.Play(commit, noon, l.answer)
-			if succeeded := commit.Ended() && commit.Failed() == ""; succeeded != c.succeeds || (l.onServers(l.committed) > 0) != (c.onServers > 0) {
+			succeeded := commit.Ended() && commit.Failed() == ""
+			if succeeded != c.succeeds || (l.onServers(l.committed) > 0) != (c.onServers > 0) {
 				t.Errorf("%v, %d copies: these have the fact: %v, after %q", c.servers, copies, l.committed, commit.Failed())
 			}
 		}
@@ -133,5 +136,54 @@ func TestHedgeWaitsForASlowServer(t *testing.T) {
 	}
 	if h.Answered("server", ""); !h.Ended() {
 		t.Error("the server's answer did not")
+	}
+}
+
+func TestHedgeGivesUpOnASilentServer(t *testing.T) {
+	for name, c := range map[string]struct {
+		begin func(*Hedge, rendezvous.Portables)
+		wait  time.Duration
+	}{
+		"preferred": {(*Hedge).PreferStationary, timing.HeartbeatTimeout},
+		"required":  {(*Hedge).RequireStationary, silenceTimeout},
+	} {
+		h := NewHedge(2, []peer.ID{"server", "laptop", "other"}, 2)
+		c.begin(h, rendezvous.Portables{"laptop": true, "other": true})
+		tick := func(now time.Time) {
+			for _, id := range h.Tick(now) {
+				if id != "server" {
+					h.Answered(id, "")
+				}
+			}
+		}
+		tick(noon)
+		lastHeartbeat := noon.Add(time.Minute)
+		h.Alive(lastHeartbeat, "server")
+
+		tick(lastHeartbeat.Add(c.wait - 1))
+		if h.Ended() {
+			t.Errorf("%s: the hedge ended early", name)
+		}
+		tick(lastHeartbeat.Add(c.wait))
+		if !h.Ended() {
+			t.Errorf("%s: the hedge waits for more than %v", name, c.wait)
+		}
+	}
+}
+
+// TestCommitNamesASilentServer hangs the server once it holds the closure.
+func TestCommitNamesASilentServer(t *testing.T) {
+	l := newLab("ok")
+	server := l.ids[4]
+	commit := NewCommit("job", []protocol.CID{someRoot}, 3, l.ids[0], l.ids, l.ids)
+	commit.RankLast(l.portables)
+	effecttest.Play(commit, noon, func(a effect.Ask, now time.Time) (effect.Reply, time.Duration) {
+		if a.Question == effect.AskKeep {
+			l.states[server] = "hung"
+		}
+		return l.answer(a, now)
+	})
+	if !strings.Contains(commit.Failed(), server.String()) {
+		t.Errorf("the commit has ended: %v, with %q", commit.Ended(), commit.Failed())
 	}
 }
