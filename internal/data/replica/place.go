@@ -112,7 +112,7 @@ func (s *Service) Replicate(ctx context.Context, p Placement) (scheduler.Placed,
 	first.subset = true
 	order := s.cluster.HolderRanking().Portables.LastKeeping(scheduler.Rank(p.Key, storing), p.Keep)
 	placed, err := s.replicateOn(ctx, first, order[:p.Copies])
-	if err != nil || placed.Copies >= p.Copies || len(placed.Lost) == len(p.Roots) {
+	if err != nil || placed.Reaches(p.Copies) || len(placed.Lost) == len(p.Roots) {
 		return placed, err
 	}
 	made := placed.Made
@@ -153,7 +153,7 @@ func (s *Service) replicateOn(ctx context.Context, p Placement, nodes []peer.ID)
 			return scheduler.Placed{}, err
 		}
 		placed := machine.Result()
-		if placed.Copies >= p.Copies || !p.subset { // otherwise further stationary nodes are still to be asked
+		if placed.Reaches(p.Copies) || !p.subset { // otherwise further stationary nodes are still to be asked
 			s.cluster.WarnSkipped(placed.Skipped)
 		}
 		return placed, nil
@@ -183,6 +183,8 @@ func PlacementError(p Placement, placed scheduler.Placed) error {
 		return cause.Mark(fmt.Errorf("no node has room for %s: %s", p.Roots[0], placed.Why), storage.ErrFull)
 	case placed.Want == 0:
 		return fmt.Errorf("no copy of %s could be made: %s", p.Roots[0], placed.Why)
+	case placed.LacksStationary:
+		return fmt.Errorf("no copy of %s could be made on a stationary node: %s", placed.Lacks, placed.Why)
 	}
 	return fmt.Errorf("only %d of %d copies of %s could be made: %s", placed.Copies, placed.Want, placed.Lacks, placed.Why)
 }

@@ -106,7 +106,7 @@ func (s *Service) replicatePieces(ctx context.Context, p Placement) (placed sche
 		p.subset = n < len(order)
 		placed, err = s.replicateOn(ctx, p, p.leased)
 		made = append(made, placed.Made...)
-		if err != nil || placed.Copies >= p.Copies {
+		if err != nil || placed.Reaches(p.Copies) {
 			break
 		}
 	}

@@ -117,7 +117,10 @@ func (v *verification) verify(ctx context.Context, holders [][]peer.ID) (failure
 // discount removes the copies that are not known to be intact from the outcome of a placement.
 func (v *verification) discount(placed *scheduler.Placed, why error) {
 	placed.Why = why.Error()
-	placed.Lacks, placed.Short = "", nil
+	placed.Short = nil
+	if !placed.LacksStationary {
+		placed.Lacks = ""
+	}
 	for i, root := range v.placement.Roots {
 		doubtful := func(id peer.ID) bool { return !v.intact[id][i] }
 		placed.Holders[i] = slices.DeleteFunc(placed.Holders[i], doubtful)

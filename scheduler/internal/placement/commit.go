@@ -125,7 +125,7 @@ func (c *Commit) Tick(now time.Time) []effect.Effect {
 func (c *Commit) closurePlaced(now time.Time) {
 	p := c.place.Result()
 	if !p.Enough() {
-		c.fail(fmt.Sprintf("only %d of %d nodes hold %s, which the job needs: %s", p.Copies, p.Want, p.Lacks, p.Why))
+		c.fail(fmt.Sprintf("%s %s, which the job needs: %s", p.holdersText(), p.Lacks, p.Why))
 		return
 	}
 	c.copies = p.Want

@@ -56,6 +56,12 @@ func (p *Placement) lacksStationaryCopy(i int, holds func(*placementNode, int) b
 	return p.stationaryCopies(i, holds) == 0 && slices.ContainsFunc(p.order, (*placementNode).hasStationaryRoom)
 }
 
+// isOnlyOnPortables is like lacksStationaryCopy, but false for a root without any copy.
+func (p *Placement) isOnlyOnPortables(i int, holds func(*placementNode, int) bool) bool {
+	hasCopy := func(n *placementNode) bool { return n.usable() && holds(n, i) }
+	return p.lacksStationaryCopy(i, holds) && slices.ContainsFunc(p.order, hasCopy)
+}
+
 // awaitsStationary reports whether root i must still get a copy on a stationary node, whatever the portable
 // ones hold.
 func (p *Placement) awaitsStationary(now time.Time, i, copies int, holds func(*placementNode, int) bool) bool {

@@ -90,6 +90,9 @@ func TestLaptopsAloneDoNotCompleteAPlacement(t *testing.T) {
 		if r.Enough() != c.succeeds || l.onServers(l.holds) != c.onServers || l.holds[l.ids[3]] {
 			t.Errorf("%v: the holders are %v after %+v", c.servers, l.holds, r)
 		}
+		if strings.Contains(r.holdersText(), "no stationary node") == c.succeeds {
+			t.Errorf("%v: the outcome is that %s the root", c.servers, r.holdersText())
+		}
 		if skipped := slices.Equal(c.servers, []string{"full"}); (len(r.Skipped) > 0) != skipped {
 			t.Errorf("%v: these were skipped: %v", c.servers, r.Skipped)
 		}

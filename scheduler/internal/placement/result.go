@@ -2,6 +2,7 @@ package placement
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -21,8 +22,8 @@ type Placed struct {
 	Want   int       // the target, which is at most the number of live nodes
 	All    []peer.ID // the nodes that hold every root
 	Lost   []protocol.CID
-	Lacks  protocol.CID   // the first root with too few copies
-	Short  []protocol.CID // all roots with too few copies
+	Lacks  protocol.CID   // the first root of Short, or the first that lacks a stationary copy
+	Short  []protocol.CID // all roots with too few copies, or without the stationary one that they need
 	Why    string         // the last error
 	Made   []Made         // the new copies
 	Full   bool           // some node had no space
@@ -32,10 +33,23 @@ type Placed struct {
 	Nodes int
 	// Skipped lists the stationary nodes that were full, if some root is therefore only on portable ones.
 	Skipped []peer.ID
+	// LacksStationary says that some root is only on portable nodes, although a stationary one has room.
+	LacksStationary bool
 }
 
 // Enough reports whether all roots have enough verified copies.
-func (r *Placed) Enough() bool { return r.Want > 0 && r.Copies >= r.Want }
+func (r *Placed) Enough() bool { return r.Want > 0 && r.Reaches(r.Want) }
+
+// Reaches reports whether all roots have a number of verified copies, and none lacks a stationary one.
+func (r *Placed) Reaches(copies int) bool { return r.Copies >= copies && !r.LacksStationary }
+
+// holdersText describes the holders of Lacks, as the subject and verb of a sentence.
+func (r *Placed) holdersText() string {
+	if r.LacksStationary {
+		return "no stationary node holds"
+	}
+	return fmt.Sprintf("only %d of %d nodes hold", r.Copies, r.Want)
+}
 
 // Result returns the outcome of the placement.
 func (p *Placement) Result() Placed {
@@ -48,11 +62,16 @@ func (p *Placement) Result() Placed {
 	sure := p.count(p.verified)
 	for i, c := range p.roots {
 		out.Holders = append(out.Holders, p.ids(func(n *placementNode) bool { return n.usable() && p.verified(n, i) }))
-		if sure[i] > 0 && p.lacksStationaryCopy(i, p.verified) {
-			sure[i] = min(sure[i], out.Want-1)
+		holds := p.verified
+		if sure[i] == 0 { // a placement that cannot reach its target verifies nothing
+			holds = p.reported
+		}
+		lacksStationary := p.round > 0 && p.isOnlyOnPortables(i, holds)
+		if lacksStationary && !out.LacksStationary {
+			out.LacksStationary, out.Lacks = true, c
 		}
 		out.Copies = min(out.Copies, sure[i])
-		if sure[i] < out.Want {
+		if sure[i] < out.Want || lacksStationary {
 			out.Lacks = cmp.Or(out.Lacks, c)
 			out.Short = append(out.Short, c)
 		}

@@ -75,7 +75,7 @@ func (s *Settlement) step(now time.Time, out []effect.Effect) []effect.Effect {
 	case !p.Enough():
 		s.ended = true
 		s.lost = len(p.Lost) > 0
-		s.why = fmt.Sprintf("only %d of %d nodes hold %s of the result: %s", p.Copies, p.Want, p.Lacks, p.Why)
+		s.why = fmt.Sprintf("%s %s of the result: %s", p.holdersText(), p.Lacks, p.Why)
 	case s.place.last:
 		s.ended = true
 	default: // the linking blocks are stored singly
