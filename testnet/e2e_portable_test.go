@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"fmt"
 	"log/slog"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -48,7 +49,8 @@ func TestNightMovesNoData(t *testing.T) {
 			}
 			addSpread(t, net.Node(laptops[0]))
 			time.Sleep(2 * time.Minute)
-			if e := net.Node(laptops[0]).Exposure(t.Context()); e.AtRisk() || e.Incomplete || !e.Ranked || e.Portable != len(laptops) {
+			e := net.Node(laptops[0]).Exposure(t.Context())
+			if e.AtRisk() || e.Incomplete || !e.Ranked || e.Portable != len(laptops) {
 				t.Errorf("in the evening: %+v", e)
 			}
 
@@ -104,6 +106,43 @@ func TestOfflineWritesReachTheServer(t *testing.T) {
 		var got bytes.Buffer
 		if err := net.Node(0).Cat(t.Context(), root, &got); err != nil || !bytes.Equal(got.Bytes(), content) {
 			t.Errorf("read %d bytes of the spread file, %v", got.Len(), err)
+		}
+	})
+}
+
+// TestOfflineLaptopKeepsItsCopies collects on laptops that hold files whose pins are on other nodes.
+func TestOfflineLaptopKeepsItsCopies(t *testing.T) {
+	t.Parallel()
+	cfg, laptops := labConfig(1, 4)
+	simulate(t, cfg, func(t *testing.T, net *testnet.Net) {
+		time.Sleep(time.Second)
+		// The first two laptops get all copies, and keep them when the others become replicas of the pins.
+		closeLids(t, net, laptops[2:])
+		var roots []protocol.CID
+		for i := range 12 {
+			added, err := net.Node(0).Add(t.Context(), write(t, filepath.Join(t.TempDir(), "file"), fmt.Append(nil, i)), nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			roots = append(roots, added.CID)
+		}
+		for _, i := range laptops[2:] {
+			if err := net.Restart(t.Context(), i, testnet.KeepDisk); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(2 * time.Minute)
+
+		closeLids(t, net, []int{0, laptops[1], laptops[2], laptops[3]})
+		time.Sleep(61 * time.Minute) // the leases last an hour
+		laptop := net.Node(laptops[0])
+		if _, err := laptop.Collect(t.Context(), node.CollectOptions{All: true}); err != nil {
+			t.Fatal(err)
+		}
+		for i, root := range roots {
+			if len(laptop.Holders(t.Context(), root)) == 0 {
+				t.Errorf("the laptop has deleted file %d", i)
+			}
 		}
 	})
 }

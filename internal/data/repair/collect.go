@@ -292,10 +292,12 @@ func (c *Collector) reviewLeases(ctx context.Context, pinnedHere map[protocol.CI
 func (c *Collector) judgeLeases(ctx context.Context, began map[protocol.CID]time.Time) (v leaseVerdicts) {
 	roots := slices.Sorted(maps.Keys(began))
 	writes := c.cfg.Replicas.Writes.States(ctx, roots) // first, because a write ends after its pin
+	awayBefore := c.pinsMayBeAway()
 	remote, err := remotePins(ctx, c.cfg.Config, roots)
 	if err != nil {
 		return leaseVerdicts{needed: roots}
 	}
+	pinsMayBeAway := awayBefore || c.pinsMayBeAway()
 	pinned := slices.DeleteFunc(slices.Clone(roots), func(root protocol.CID) bool { return remote[root].copies == 0 })
 	members := c.cfg.Cluster.Storing()
 	holders := replica.Holders{}
@@ -309,8 +311,11 @@ func (c *Collector) judgeLeases(ctx context.Context, began map[protocol.CID]time
 		abandoned := writes[root].Ended() && allPinsSeen
 		beingWritten := state.copies == 0 && writes[root] == replica.WriteRunning
 		pinMayFollow := (!found || placedAgain) && !abandoned
+		order := scheduler.Rank(replica.PinKey(root), members)
 		switch {
-		case state.copies > 0 && !ranking.MayDrop(scheduler.Rank(replica.PinKey(root), members), state.copies, c.cfg.Cluster.ID(), holders[root]):
+		case state.copies > 0 && !ranking.MayDrop(order, state.copies, c.cfg.Cluster.ID(), holders[root]):
+			v.needed = append(v.needed, root)
+		case state.copies == 0 && pinsMayBeAway && !abandoned:
 			v.needed = append(v.needed, root)
 		case beingWritten || pinMayFollow:
 			v.awaited = append(v.awaited, root)
@@ -319,6 +324,18 @@ func (c *Collector) judgeLeases(ctx context.Context, began map[protocol.CID]time
 		}
 	}
 	return v
+}
+
+// pinsMayBeAway reports whether this node is portable and lacks a stationary member. A portable node keeps content
+// whose pins are on others. The laptops that it meets may lack a pin, or have only an earlier deletion of it, so
+// only the stationary members together can tell that there is none.
+func (c *Collector) pinsMayBeAway() bool {
+	cluster := c.cfg.Cluster
+	if !cluster.HolderRanking().Portables[cluster.ID()] {
+		return false
+	}
+	live := cluster.Storing()
+	return slices.ContainsFunc(cluster.Stores().Stationary, func(id peer.ID) bool { return !slices.Contains(live, id) })
 }
 
 // pinState summarizes the pins of a root.

@@ -77,6 +77,34 @@ func TestLeaseLastsWhilePinsAreUnknown(t *testing.T) {
 	})
 }
 
+// TestLaptopKeepsLeasesWhileAServerIsAway lets a laptop see no pin of one root, and only an old deletion of
+// another's.
+func TestLaptopKeepsLeasesWhileAServerIsAway(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		r := startLab(t, 2, 1)
+		laptop := r.nodes[2]
+		r.pin(cidOf("added again"), 0)
+		time.Sleep(time.Minute)
+		roots := []protocol.CID{laptop.leased(t, "new"), laptop.leased(t, "added again")}
+
+		r.Kill(0)
+		time.Sleep(replica.PinLease + time.Minute)
+		for i, root := range roots {
+			if !laptop.survives(t, root, collectAll) {
+				t.Errorf("file %d was collected although a server may have its pin", i)
+			}
+		}
+
+		r.Restart(0)
+		time.Sleep(time.Minute)
+		for i, root := range roots {
+			if laptop.survives(t, root, collectAll) {
+				t.Errorf("file %d remains although no server has its pin", i)
+			}
+		}
+	})
+}
+
 // TestLeaseAwaitsASilentWriter loses the writer, which may only have stalled before its pin.
 func TestLeaseAwaitsASilentWriter(t *testing.T) {
 	clustertest.Run(t, func(t *testing.T) {

@@ -68,12 +68,19 @@ func (c *checkpoints) HandOver(_ context.Context, makeCopies bool) (int, error) 
 	return 0, nil
 }
 
-func start(t *testing.T, size int) *region {
+func start(t *testing.T, size int) *region { return startLab(t, size, 0) }
+
+// startLab starts some stationary nodes, followed by some portable ones.
+func startLab(t *testing.T, servers, laptops int) *region {
+	size, portable := servers+laptops, map[int]bool{}
+	for i := servers; i < size; i++ {
+		portable[i] = true
+	}
 	r := &region{
 		t: t, nodes: make([]*node, size), entries: map[string]*protocol.Entry{}, jobs: map[protocol.CID]job{},
 		handAll: func(context.Context) error { return nil },
 	}
-	r.Mesh = clustertest.New(t, clustertest.Config{Members: size, Setup: func(m *clustertest.Member) {
+	r.Mesh = clustertest.New(t, clustertest.Config{Members: size, Portable: portable, Setup: func(m *clustertest.Member) {
 		n := &node{Node: replicatest.Open(t, m), pending: NewPending()}
 		cfg := Config{
 			Cluster: m.Cluster, Store: n.Store, Replicas: n.Replicas, Entries: r, Jobs: r, Pending: n.pending, Group: m.Group, Logger: m.Logger,
@@ -89,6 +96,7 @@ func start(t *testing.T, size int) *region {
 			Processes: func() int { return 0 }, Registers: r, Checkpoints: &r.checkpoints,
 		})
 		m.Run(n.loop.Run)
+		m.Run(m.Cluster.BeginRanking)
 		r.nodes[m.Index] = n
 	}})
 	time.Sleep(2 * minWarmUp)
