@@ -343,6 +343,7 @@ type pinState struct {
 	copies int       // the whole copies that the pins in effect ask for
 	spread int       // the same for those that are spread
 	ended  time.Time // when a pin was last deleted or expired
+	began  time.Time // when the earliest pin in effect was written
 }
 
 // remotePins returns the state of the roots' pins in the region.
@@ -371,7 +372,11 @@ func remotePins(ctx context.Context, cfg Config, roots []protocol.CID) (map[prot
 			if !ok {
 				p.Until = time.UnixMicro(e.Stamp.At)
 			}
-			switch live := ok && !p.Expired(now); {
+			live := ok && !p.Expired(now)
+			if live && (state.began.IsZero() || p.At.Before(state.began)) {
+				state.began = p.At
+			}
+			switch {
 			case live && p.Spread:
 				state.spread = max(state.spread, p.Copies)
 			case live:

@@ -139,16 +139,18 @@ func (l *Loop) PinsChanged(bucket int) {
 
 func (l *Loop) refreshMembers() {
 	c := l.cfg.Cluster
-	willNotReturn := func(id peer.ID) bool {
-		mark := c.Marks().Of(id)
-		return !c.HasRole(id, protocol.RoleStore) || mark.Portable && mark.Drained
-	}
 	l.update(func(now time.Time, m *scheduler.Repair) {
 		m.SetRanking(now, c.HolderRanking(), c.PortableCoordinators())
 		m.SetMembers(now, c.Nodes())
-		m.EndGrace(now, willNotReturn)
+		m.EndGrace(now, l.willNotReturn)
 		l.shortage = nil
 	})
+}
+
+// willNotReturn reports whether an absent node's copies are gone for good.
+func (l *Loop) willNotReturn(id peer.ID) bool {
+	mark := l.cfg.Cluster.Marks().Of(id)
+	return !l.cfg.Cluster.HasRole(id, protocol.RoleStore) || mark.Portable && mark.Drained
 }
 
 // Run repairs until ctx is canceled.
@@ -187,18 +189,17 @@ func (l *Loop) Run(ctx context.Context) {
 func (l *Loop) awaitPortables() {
 	l.update(func(_ time.Time, m *scheduler.Repair) {
 		for _, member := range l.cfg.Cluster.Offline() {
-			if l.cfg.Cluster.Portable(member.ID) && l.cfg.Cluster.HasRole(member.ID, protocol.RoleStore) {
+			if l.cfg.Cluster.Portable(member.ID) && !l.willNotReturn(member.ID) {
 				m.SetAbsent(member.ID, member.Turned)
 			}
 		}
 	})
-	l.refreshMembers() // some may have drained
 }
 
 // warmUp waits for the members to come online, and starts the grace period of those that do not.
 func (l *Loop) warmUp(ctx context.Context) bool {
 	offline := func() []view.Member {
-		return slices.DeleteFunc(l.cfg.Cluster.Offline(), func(m view.Member) bool { return !l.cfg.Cluster.HasRole(m.ID, protocol.RoleStore) })
+		return slices.DeleteFunc(l.cfg.Cluster.Offline(), func(m view.Member) bool { return l.willNotReturn(m.ID) })
 	}
 	deadline := time.Now().Add(l.cfg.Scale(maxWarmUp))
 	for lifetime.Sleep(ctx, minWarmUp) {

@@ -56,7 +56,8 @@ func (l *Loop) refreshCapacities(ctx context.Context) {
 
 // disregardUnpinned makes surveys ask for no copies of the pieces whose pins are gone. Their holders drop them
 // at different times, and would otherwise keep reporting and restoring each other's copies. The items stay,
-// so that the audit returns to them: the pin may still be on its way.
+// so that the audit returns to them: the pin may still be on its way. The other unsettled pieces get the time of
+// their pins, which their leases lack.
 func (l *Loop) disregardUnpinned(ctx context.Context, surveys []*scheduler.Survey) {
 	owners := l.unsettledOwners(surveys)
 	states, err := remotePins(ctx, l.cfg, slices.Collect(maps.Keys(owners)))
@@ -65,8 +66,11 @@ func (l *Loop) disregardUnpinned(ctx context.Context, surveys []*scheduler.Surve
 	}
 	for _, s := range surveys {
 		for i, item := range s.Items {
-			pinned := states[item.Owner].copies+states[item.Owner].spread > 0
-			if item.Primary && owners[item.Owner] && !pinned {
+			switch state := states[item.Owner]; {
+			case !item.Primary || !owners[item.Owner]:
+			case state.copies+state.spread > 0:
+				s.Items[i].Written = state.began
+			default:
 				s.Items[i].Primary = false
 				s.Items[i].Copies = 0
 			}

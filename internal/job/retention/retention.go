@@ -187,7 +187,21 @@ func (j jobData) items() (needed []scheduler.Item, obsolete []protocol.CID) {
 		add(scheduler.Item{}, r.Body.Result)
 	}
 	add(scheduler.Item{}, j.dropped.Logs()...)
+	setWritten(needed, m)
 	return needed, obsolete
+}
+
+// setWritten dates the items that have no time of their own. Only a job's stored inputs are older than the job.
+func setWritten(items []scheduler.Item, m *protocol.Manifest) {
+	stored := map[protocol.CID]bool{}
+	for _, in := range m.Stored {
+		stored[in.Root] = true
+	}
+	for i, item := range items {
+		if item.Written.IsZero() && !stored[item.Root] {
+			items[i].Written = m.Created
+		}
+	}
 }
 
 // keepsFinished reports whether a job that fails or is canceled keeps the results of its finished tasks.
