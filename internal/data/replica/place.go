@@ -62,7 +62,8 @@ type Placement struct {
 	Leases []protocol.SegmentLease
 	// Rolling, if it is set, makes each lease that is not pinned end this long after the request for it.
 	Rolling time.Duration
-	// SelfLast moves this node to the end of the rank order of pieces, because it needs its space.
+	// SelfLast moves this node to the end of the rank order of pieces, because it needs its space. That may
+	// skip the only stationary node, so the pieces must be placed again without it before a write returns.
 	SelfLast bool
 	// Verify counts a copy only after all its blocks have been read and hashed, and replaces the damaged
 	// ones. OnVerified, if it is set, is called concurrently with the bytes of each step.

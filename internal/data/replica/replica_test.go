@@ -64,6 +64,38 @@ func TestPlacePinnedUsesRankOrder(t *testing.T) {
 	})
 }
 
+// TestPiecesAwaitASilentServer cuts the links of a server that has not reported its capacity, but counts as live.
+func TestPiecesAwaitASilentServer(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		nodes := make([]*node, 4)
+		mesh := clustertest.New(t, clustertest.Config{
+			Members: len(nodes), Portable: map[int]bool{1: true, 2: true, 3: true},
+			Setup: func(m *clustertest.Member) {
+				nodes[m.Index] = replicatest.Open(t, m)
+				nodes[m.Index].Serve()
+			},
+		})
+		time.Sleep(time.Second) // the members identify each other
+		server, writer := nodes[0], nodes[1]
+		writer.Cluster.BeginRanking(t.Context())
+		piece := writer.Write("piece")
+		p := replica.Placement{Copies: 3, Leases: []protocol.SegmentLease{{Owner: piece, Copies: 3}}}
+		place := func() error {
+			_, err := writer.Replicas.PlacePieces(t.Context(), storage.Layout{Inner: []protocol.CID{piece}}, p)
+			return err
+		}
+
+		mesh.Net.Partition([]int{0}, []int{1, 2, 3})
+		if err := place(); err == nil || !strings.Contains(err.Error(), server.ID.String()) {
+			t.Errorf("without the server, the error is %v", err)
+		}
+		time.AfterFunc(5*time.Second, mesh.Net.Heal)
+		if err := place(); err != nil || !server.Holds(piece) {
+			t.Errorf("a slow server holds the piece: %v, after %v", server.Holds(piece), err)
+		}
+	})
+}
+
 func TestPlacedCopySurvivesCollection(t *testing.T) {
 	clustertest.Run(t, func(t *testing.T) {
 		_, nodes := start(t, 2, serve)

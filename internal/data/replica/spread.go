@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -68,6 +69,10 @@ func (s *Service) PinnedPieces(ctx context.Context, root protocol.CID, copies in
 // lowest number of copies of any. This node must have the documents of the segments.
 func (s *Service) PlacePieces(ctx context.Context, pieces storage.Layout, p Placement) (int, error) {
 	capacities, storing := s.cluster.AwaitCapacities(ctx, p.Copies), s.cluster.Storing()
+	if silent := s.cluster.SilentStationary(capacities); len(silent) > 0 {
+		err := fmt.Errorf("no copy could be made on a stationary node: node %s is online but does not respond", silent[0])
+		return 0, cmp.Or(ctx.Err(), err)
+	}
 	last := s.cluster.HolderRanking().Portables
 	var batches []Placement
 	for _, p.Shallow = range []bool{false, true} {

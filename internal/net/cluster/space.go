@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -12,6 +13,10 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
+
+// stationaryWait is how long a write waits for the first report of a stationary node. A placement waits as long
+// for a silent one.
+const stationaryWait = 30 * time.Second
 
 // space is what a member last reported about its store.
 type space struct {
@@ -72,8 +77,10 @@ func (c *Cluster) Capacities(ctx context.Context) scheduler.Capacities {
 }
 
 // AwaitCapacities is like Capacities, but waits until n storing members have reported theirs, or all have. A
-// slow member then delays a write instead of reducing its copies.
+// slow member then delays a write instead of reducing its copies. It also waits up to stationaryWait while there
+// are SilentStationary nodes.
 func (c *Cluster) AwaitCapacities(ctx context.Context, n int) scheduler.Capacities {
+	deadline := time.Now().Add(stationaryWait)
 	for {
 		capacities, known, silent := c.Capacities(ctx), 0, false
 		for _, id := range c.Storing() {
@@ -83,10 +90,29 @@ func (c *Cluster) AwaitCapacities(ctx context.Context, n int) scheduler.Capaciti
 				silent = true
 			}
 		}
-		if known >= n || !silent || !lifetime.Sleep(ctx, rpc.CallWait/10) {
+		awaitsMembers := known < n && silent
+		awaitsStationary := len(c.SilentStationary(capacities)) > 0 && time.Now().Before(deadline)
+		if !awaitsMembers && !awaitsStationary {
+			return capacities
+		}
+		if !lifetime.Sleep(ctx, rpc.CallWait/10) {
 			return capacities
 		}
 	}
+}
+
+// SilentStationary returns the live stationary storing nodes if portable ones rank last, and none of the former
+// has a capacity. Segments would then go only to portable nodes.
+func (c *Cluster) SilentStationary(capacities scheduler.Capacities) []peer.ID {
+	portables := c.HolderRanking().Portables
+	if len(portables) == 0 {
+		return nil
+	}
+	stationary := portables.Stationary(c.Storing())
+	if slices.ContainsFunc(stationary, func(id peer.ID) bool { return capacities[id] > 0 }) {
+		return nil
+	}
+	return stationary
 }
 
 // WithoutSegments returns the names of the storing members whose release cannot keep segments. That
