@@ -64,6 +64,7 @@ type Access struct {
 
 	fixed         bool             // see FixReplicas
 	needEvidence  bool             // see RequireEvidence
+	readOnly      bool             // see ReadOnly
 	local         protocol.Records // see Include
 	localComplete bool
 	mirrors       mirrors // see RequireStationary
@@ -115,6 +116,10 @@ func NewAccess(
 // RequireEvidence makes the access fail with ErrIncomplete, instead of treating the name as absent,
 // unless a complete replica vouches for that. Call it before the first Tick.
 func (a *Access) RequireEvidence() { a.needEvidence = true }
+
+// ReadOnly is for a read by a node that may not write the entry. It then never asks for a promise, which it could
+// not use, and which would keep the replicas from catching up. Call it before the first Tick.
+func (a *Access) ReadOnly() { a.readOnly = true }
 
 // FixReplicas keeps the replicas even if they are offline, and completes a write at a quorum of them.
 // If they store their promises, accesses are then linearizable in a partition too. Call it before the
@@ -180,7 +185,7 @@ func (a *Access) giveUp() {
 		err = ErrNotSure
 	}
 	err = fmt.Errorf("%w: %d of %d replicas responded", err, len(a.replies), len(a.replicas))
-	if a.mirrors.awaited() {
+	if len(a.Unconfirmed()) > 0 {
 		err = fmt.Errorf("%w, and no stationary node has confirmed", err)
 	}
 	a.end(nil, err)
@@ -211,7 +216,7 @@ func (a *Access) begin(now time.Time) []effect.Effect {
 		a.giveUp()
 		return nil
 	}
-	if a.change == nil && a.tries == 0 {
+	if a.change == nil && (a.tries == 0 || a.readOnly) {
 		return a.ask(now, AskLook)
 	}
 	a.ballot = protocol.Stamp{At: max(a.clock().UnixMicro(), a.highest.At+1), By: a.self}
@@ -232,6 +237,13 @@ func (a *Access) ask(now time.Time, q effect.Question) []effect.Effect {
 
 func (a *Access) request(to peer.ID, q effect.Question) effect.Ask {
 	return effect.Ask{To: to, Question: q, Round: a.round, Name: a.name, Ballot: a.ballot, Entry: a.signed}
+}
+
+// requestWith returns a request that carries a record which is already signed.
+func (a *Access) requestWith(to peer.ID, q effect.Question, record protocol.Record) effect.Ask {
+	ask := a.request(to, q)
+	ask.Entry, ask.Ballot = record.Signed, record.Entry.Stamp
+	return ask
 }
 
 // retry schedules another attempt with randomized exponential backoff, because another node is
@@ -344,10 +356,10 @@ func (a *Access) step(now time.Time) []effect.Effect {
 		switch late := now.Sub(a.asked) >= timing.HedgeDelay; {
 		case have >= a.quorum() && !a.mirrors.lack(newest):
 			a.end(newest.Entry(), nil)
-		case have >= a.quorum() && len(newest) == 1:
-			return a.mirror(now, newest[0])
+		case have >= a.quorum() && (len(newest) == 1 || a.readOnly):
+			return a.mirror(now, a.mirrors.firstLacking(newest))
 		case late || count == len(a.replicas):
-			a.retry(now) // read repair: what one reader has seen, all later readers must see
+			return a.repair(now, newest)
 		}
 	case AskPromise:
 		if a.mirrorIsNewer() {

@@ -61,6 +61,16 @@ func (a *Access) Skipped() []peer.ID {
 	return a.mirrors.skipped
 }
 
+// Unconfirmed returns the stationary nodes that were asked in the last round, if it still waits for one of them.
+func (a *Access) Unconfirmed() []peer.ID {
+	m := &a.mirrors
+	awaitsCopy := a.phase == AskLook && m.question == AskMirror
+	if !m.awaited() && !awaitsCopy {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(m.nodes), func(id peer.ID) bool { return m.due[id].IsZero() })
+}
+
 // beginRound forgets the last round. A stationary replica is asked anyway, and gets its time to reply.
 func (m *mirrors) beginRound(now time.Time, q effect.Question, replicas []peer.ID) {
 	if len(m.nodes) == 0 {
@@ -114,6 +124,11 @@ func (m *mirrors) lack(records protocol.Records) bool {
 	return len(m.nodes) > 0 && !m.records.Merge(records...).Equal(m.records)
 }
 
+// firstLacking returns the first of some records that must still reach a stationary node. There must be one.
+func (m *mirrors) firstLacking(records protocol.Records) protocol.Record {
+	return records[slices.IndexFunc(records, func(r protocol.Record) bool { return m.lack(protocol.Records{r}) })]
+}
+
 // noteStationary records any reply of a stationary node. It reports whether a higher promise keeps that node
 // from mirroring a chosen value, which only a new ballot can overcome.
 func (a *Access) noteStationary(now time.Time, r effect.Reply) (blocked bool) {
@@ -129,6 +144,7 @@ func (a *Access) noteStationary(now time.Time, r effect.Reply) (blocked bool) {
 	case r.Told.Promised != nil && *r.Told.Promised == r.Ask.Ballot:
 		m.heard = true
 		m.records = m.records.Merge(a.readRecords([]protocol.Signed{r.Ask.Entry})...)
+		m.next, m.due[r.Ask.To] = now, now // another record may follow
 	case q == AskAccept: // the request may only have overtaken its promise
 		m.failed(now, r, 0)
 	default:
@@ -157,9 +173,7 @@ func (a *Access) mirror(now time.Time, chosen protocol.Record) []effect.Effect {
 	if !ok {
 		return nil
 	}
-	ask := a.request(id, AskMirror)
-	ask.Entry, ask.Ballot = chosen.Signed, chosen.Entry.Stamp
-	return []effect.Effect{ask}
+	return []effect.Effect{a.requestWith(id, AskMirror, chosen)}
 }
 
 // mirrorIsNewer reports whether a stationary node has a value that the ballot could not replace.

@@ -69,6 +69,7 @@ func (s *accessSim) gossip(times int) {
 func simulateDays(t *testing.T, seed uint64, m mutation) (s *accessSim, linearizable bool) {
 	s, servers := newLab(t, seed, [][]int{{3}, {5}, {2}, {3, 4}, {0, 5}}[seed%5]...)
 	s.mutation = m
+	s.readOnly = seed%7 < 2
 	s.loss = []float64{0, 0.02, 0.1}[seed%3]
 	last := make([]string, 3)
 	for i := range last {
@@ -142,6 +143,26 @@ func (s *accessSim) checkMirrored(a *Access, ask effect.Ask) {
 	}
 }
 
+// TestReadOnlyAccessCatchesUp reads on a laptop what the server has written while all replicas were away.
+func TestReadOnlyAccessCatchesUp(t *testing.T) {
+	s, servers := newLab(t, 1, 4)
+	s.readOnly = true
+	s.alive = func(peer.ID) []peer.ID { return servers }
+	put := func(*protocol.Entry) (*protocol.Entry, error) { return &protocol.Entry{Value: []byte("v")}, nil }
+	s.access(servers[0], put, func(*protocol.Entry, error) {})
+	s.run()
+
+	s.alive = func(peer.ID) []peer.ID { return s.ids }
+	replicas := rendezvous.Keepers(accessName.Bucket(), s.ids)[:3]
+	var got string
+	s.access(replicas[0], nil, func(e *protocol.Entry, _ error) { got = valueOf(e) })
+	s.run()
+	stale := slices.DeleteFunc(replicas, func(id peer.ID) bool { return s.nodes[id].entry != nil })
+	if got != "v" || len(stale) > 1 {
+		t.Errorf("the value is %q, and %d replicas lack it", got, len(stale))
+	}
+}
+
 func TestFullOrSilentStationaryNode(t *testing.T) {
 	put := func(*protocol.Entry) (*protocol.Entry, error) { return &protocol.Entry{Value: []byte("v")}, nil }
 	for name, c := range map[string]struct {
@@ -164,8 +185,12 @@ func TestFullOrSilentStationaryNode(t *testing.T) {
 			return 0
 		}
 		got := errors.New("the access did not end")
-		s.access(rendezvous.Keepers(accessName.Bucket(), s.ids)[0], put, func(_ *protocol.Entry, err error) { got = err })
+		writer := rendezvous.Keepers(accessName.Bucket(), s.ids)[0]
+		a := s.access(writer, put, func(_ *protocol.Entry, err error) { got = err })
 		s.run()
+		if c.want != nil && !slices.Equal(a.Unconfirmed(), servers) {
+			t.Errorf("%s: the access waits for %v", name, a.Unconfirmed())
+		}
 		if mirrored := s.nodes[servers[len(servers)-1]].entry != nil; !errors.Is(got, c.want) || mirrored != c.mirrored {
 			t.Errorf("%s: the error is %v, and a stationary node has the value: %v", name, got, mirrored)
 		}

@@ -3,8 +3,10 @@ package quorum
 import (
 	"encoding/binary"
 	"hash/fnv"
+	"time"
 
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler/internal/effect"
 )
 
 // readRecords returns the records of the name among some entries, and notes their stamps.
@@ -71,4 +73,20 @@ func (a *Access) epoch() uint64 {
 		}
 	}
 	return h.Sum64()
+}
+
+// repair brings the newest records to a quorum, because all later readers must see what one reader has seen. The
+// next attempt writes them again. A read-only access passes them on as they are signed, as anti-entropy does, and
+// then looks again.
+func (a *Access) repair(now time.Time, newest protocol.Records) (out []effect.Effect) {
+	for _, id := range a.replicas {
+		if !a.readOnly || a.replies[id].records.Equal(newest) {
+			continue
+		}
+		for _, record := range newest {
+			out = append(out, a.requestWith(id, AskCopy, record))
+		}
+	}
+	a.retry(now)
+	return out
 }

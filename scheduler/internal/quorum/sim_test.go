@@ -36,6 +36,7 @@ type accessSim struct {
 
 	portables    rendezvous.Portables
 	losesMirrors bool // every AskMirror is lost
+	readOnly     bool // reads are by nodes that may not write
 	mutation     mutation
 	clients      int // that have run so far
 }
@@ -160,7 +161,7 @@ func (n *accessNode) keep(signed protocol.Signed) {
 }
 
 // access runs an Access to completion and then calls ended.
-func (s *accessSim) access(by peer.ID, change Change, ended func(*protocol.Entry, error)) {
+func (s *accessSim) access(by peer.ID, change Change, ended func(*protocol.Entry, error)) *Access {
 	sign := func(e *protocol.Entry) (protocol.Signed, error) {
 		return protocol.Signed{Body: protocol.Encode(e)}, nil
 	}
@@ -169,11 +170,18 @@ func (s *accessSim) access(by peer.ID, change Change, ended func(*protocol.Entry
 	if s.mutation != noMirror && (s.mutation != readsAlone || change != nil) {
 		a.RequireStationary(s.portables)
 	}
+	readOnly := s.readOnly && change == nil
+	if readOnly {
+		a.ReadOnly()
+	}
 	var perform func([]effect.Effect)
 	perform = func(effects []effect.Effect) {
 		for _, e := range effects {
 			ask := e.(effect.Ask)
 			s.checkMirrored(a, ask)
+			if readOnly && (ask.Question == AskPromise || ask.Question == AskAccept) {
+				s.t.Errorf("a node that may not write sends a request to %s", ask.Question)
+			}
 			if ask.Question == AskMirror && s.mutation == readsKeepQuiet && change == nil {
 				perform(a.Answered(s.now.Add(skew), effect.Reply{Ask: ask, Told: &protocol.Told{Promised: &ask.Ballot}}))
 				continue
@@ -213,6 +221,7 @@ func (s *accessSim) access(by peer.ID, change Change, ended func(*protocol.Entry
 		s.after(5*time.Millisecond, tick)
 	}
 	tick()
+	return a
 }
 
 type accessInput struct {
