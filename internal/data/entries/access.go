@@ -24,7 +24,7 @@ const (
 	// waiting is unlikely to help.
 	retryOfflineFor = 3 * time.Second
 	retryEvery      = 200 * time.Millisecond
-	// maxNamed bounds the offline nodes that an error names.
+	// maxNamed bounds the nodes that an error names.
 	maxNamed = 8
 )
 
@@ -97,17 +97,22 @@ func (e *Entries) retry(ctx context.Context, try func() error) error {
 
 // nameOffline adds to err the nodes that could supply the answer.
 func (e *Entries) nameOffline(err error, offline []peer.ID) error {
-	if len(offline) == 0 {
+	return e.nameNodes(err, "offline", offline)
+}
+
+// nameNodes adds some nodes to err, after a label.
+func (e *Entries) nameNodes(err error, label string, ids []peer.ID) error {
+	if len(ids) == 0 {
 		return err
 	}
 	var names []string
-	for _, id := range offline[:min(len(offline), maxNamed)] {
+	for _, id := range ids[:min(len(ids), maxNamed)] {
 		names = append(names, e.cfg.Region.NameOf(id))
 	}
-	if more := len(offline) - len(names); more > 0 {
+	if more := len(ids) - len(names); more > 0 {
 		names = append(names, fmt.Sprintf("and %d more", more))
 	}
-	return fmt.Errorf("%w (offline: %s)", err, strings.Join(names, ", "))
+	return fmt.Errorf("%w (%s: %s)", err, label, strings.Join(names, ", "))
 }
 
 func (e *Entries) accessOnce(ctx context.Context, name protocol.EntryName, change scheduler.Change, evidence bool) (*protocol.Entry, error) {
@@ -118,9 +123,13 @@ func (e *Entries) accessOnce(ctx context.Context, name protocol.EntryName, chang
 	if evidence {
 		a.RequireEvidence()
 	}
+	mayWrite := e.cfg.MayWrite(name.Space) == nil
+	if !mayWrite {
+		a.ReadOnly()
+	}
 	// Including a record that the replicas lack makes a read repair them, which needs the right to
 	// write. A sole replica's reply is the local copy anyway.
-	if name.Space.IsNamespace() && len(ranked) > 1 && e.cfg.MayWrite(name.Space) == nil {
+	if name.Space.IsNamespace() && len(ranked) > 1 && mayWrite {
 		complete := e.local.coverage.has(bucket)
 		local, err := e.store.Records(name)
 		if err != nil {
@@ -138,11 +147,23 @@ func (e *Entries) accessOnce(ctx context.Context, name protocol.EntryName, chang
 	if record, wrote := a.Written(); wrote {
 		e.forward(record, ranked)
 	}
-	return a.Result()
+	entry, err := a.Result()
+	if errors.Is(err, scheduler.ErrNotReached) || errors.Is(err, scheduler.ErrNotSure) {
+		err = e.nameNodes(err, "waiting for", a.Unconfirmed())
+	}
+	return entry, err
 }
 
 // replicasOf returns the replicas of a bucket among members.
 func replicasOf(bucket int, members []peer.ID) []peer.ID {
 	ranked := scheduler.Keepers(bucket, members)
 	return ranked[:min(entryCopies, len(ranked))]
+}
+
+// mirrorsOf returns the stationary members that mirror a bucket. There are none unless some nodes rank last.
+func mirrorsOf(bucket int, members []peer.ID, portables scheduler.Portables) []peer.ID {
+	if len(portables) == 0 {
+		return nil
+	}
+	return replicasOf(bucket, portables.Stationary(members))
 }

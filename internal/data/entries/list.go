@@ -2,6 +2,7 @@ package entries
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -74,9 +75,12 @@ func (l *listing) entries() map[string]*protocol.Entry {
 	return out
 }
 
-// covers returns an error unless a quorum of the shard's replicas has answered, and some node that
-// answered has a complete copy.
-func (l *listing) covers(s shard, members []peer.ID) error {
+// errNoMirror reports that a listing may lack what was written while the portable replicas were away.
+var errNoMirror = fmt.Errorf("%w: no stationary node responded", scheduler.ErrNotReached)
+
+// covers returns an error unless a quorum of the shard's replicas has answered, one of its mirrors has if there
+// are any, and some node that answered has a complete copy.
+func (l *listing) covers(s shard, members, mirrors []peer.ID) error {
 	replicas := replicasOf(s.bucket, members)
 	all, old := 0, 0
 	for _, id := range replicas {
@@ -90,6 +94,13 @@ func (l *listing) covers(s shard, members []peer.ID) error {
 	if len(replicas) == 0 || all < len(replicas) && old <= len(replicas)/2 {
 		return fmt.Errorf("%w: %d of %d replicas responded", scheduler.ErrNotReached, all, len(replicas))
 	}
+	hasAnswered := func(id peer.ID) bool {
+		_, answered := l.answered[id]
+		return answered
+	}
+	if len(mirrors) > 0 && !slices.ContainsFunc(mirrors, hasAnswered) {
+		return errNoMirror
+	}
 	for _, gaps := range l.answered {
 		if !slices.Contains(gaps.incomplete, s.bucket) {
 			return nil
@@ -98,20 +109,33 @@ func (l *listing) covers(s shard, members []peer.ID) error {
 	return scheduler.ErrIncomplete
 }
 
-// listAll runs a listing on the nodes that replicas picks from the live members, and on this node.
-func (e *Entries) listAll(ctx context.Context, q protocol.List, replicas func(members []peer.ID) []peer.ID) (all map[string]*protocol.Entry, err error) {
+// listAll runs a listing on this node and on the live members. That of a folder needs only its replicas and mirrors.
+func (e *Entries) listAll(ctx context.Context, q protocol.List) (all map[string]*protocol.Entry, err error) {
+	shards := shardsOf(q)
 	err = e.retry(ctx, func() error {
-		members := e.cfg.Live()
-		ask := slices.Clone(replicas(members))
-		if e.cfg.stores(e.cfg.ID) && !slices.Contains(ask, e.cfg.ID) {
+		members, portables := e.cfg.Live(), e.cfg.Portables()
+		ask := slices.Clone(members)
+		if q.InFolder {
+			bucket := shards[0].bucket
+			ask = slices.Concat(replicasOf(bucket, members), mirrorsOf(bucket, members, portables))
+		}
+		if e.cfg.stores(e.cfg.ID) {
 			ask = append(ask, e.cfg.ID)
 		}
+		slices.Sort(ask)
+		ask = slices.Compact(ask)
+
 		l := e.client.gather(ctx, q, ask)
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		for _, s := range shardsOf(q) {
-			if err := l.covers(s, members); err != nil {
+		for _, s := range shards {
+			mirrors := mirrorsOf(s.bucket, members, portables)
+			err := l.covers(s, members, mirrors)
+			if errors.Is(err, errNoMirror) {
+				return e.nameNodes(err, "waiting for", mirrors)
+			}
+			if err != nil {
 				return err
 			}
 		}
@@ -125,13 +149,12 @@ func (e *Entries) listAll(ctx context.Context, q protocol.List, replicas func(me
 // Each is the value of its name at some moment during the call. It fails with
 // scheduler.ErrNotReached.
 func (e *Entries) List(ctx context.Context, space protocol.Space, prefix string) (map[string]*protocol.Entry, error) {
-	return e.listAll(ctx, protocol.List{Space: space, Prefix: prefix}, func(members []peer.ID) []peer.ID { return members })
+	return e.listAll(ctx, protocol.List{Space: space, Prefix: prefix})
 }
 
 // ListDir is like List for the paths directly inside a directory, which must end in "/".
 func (e *Entries) ListDir(ctx context.Context, path string) (map[string]*protocol.Entry, error) {
-	q := protocol.List{Space: protocol.SpaceFiles, Prefix: path, InFolder: true}
-	return e.listAll(ctx, q, func(members []peer.ID) []peer.ID { return replicasOf(shardsOf(q)[0].bucket, members) })
+	return e.listAll(ctx, protocol.List{Space: protocol.SpaceFiles, Prefix: path, InFolder: true})
 }
 
 // HoldsNamespace reports whether this node has a complete copy of the whole namespace.
