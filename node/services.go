@@ -333,6 +333,10 @@ func (n *Node) openJobs() (err error) {
 	n.checker = repair.NewChecker(shared, n.files.Check)
 	n.exposure = exposure.New(exposure.Config{
 		Cluster: n.cluster, Group: n.group, NameOf: n.mesh.NameOf, Content: n.repair.MissingFrom, Names: n.entries.MissingFrom,
+		Version: func() exposure.Version {
+			blocks, bytes := n.store.Stats()
+			return exposure.Version{Blocks: blocks, Bytes: bytes, Entries: n.entries.Changes()}
+		},
 	})
 	n.collector = repair.NewCollector(repair.CollectorConfig{
 		Config: shared, Retention: policy, Pins: n.content, Named: n.files.Retained, NamedSpread: n.files.SpreadRoots,

@@ -51,6 +51,14 @@ func (e *Entries) MissingFrom(ctx context.Context, nodes []peer.ID) ([]protocol.
 	return names, nil
 }
 
+// Changes returns the number of records that this node has stored since it started.
+func (e *Entries) Changes() uint64 {
+	log := &e.local.changes
+	log.mu.Lock()
+	defer log.mu.Unlock()
+	return log.upTo
+}
+
 // removeStored removes from stamps the names of a shard of which a node has that version or a later one.
 func (c *client) removeStored(
 	ctx context.Context, id peer.ID, s shard, stamps map[protocol.EntryName]protocol.Stamp,

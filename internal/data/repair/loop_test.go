@@ -2,11 +2,15 @@ package repair
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/internal/data/pins"
 	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
+	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
 
@@ -94,5 +98,22 @@ func TestAnyHolderDuplicatesLastCopy(t *testing.T) {
 		r.Kill(0)
 		time.Sleep(10 * time.Second)
 		r.wantCopies("after the loss of a holder", root, 2)
+	})
+}
+
+func TestInputOfAnUnknownJobIsMissing(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		r := startLab(t, 1, 1)
+		server, laptop := r.nodes[0], r.nodes[1]
+		job, input := cidOf("job"), laptop.Write("input")
+		until := time.Now().Add(48 * time.Hour).Unix()
+		q := &protocol.Hold{Roots: []protocol.CID{input}, For: job, Until: until}
+		_, err := laptop.Replicas.Hold(t.Context(), laptop.ID, q)
+		must(t, err)
+
+		files, jobs, err := laptop.loop.MissingFrom(t.Context(), []peer.ID{server.ID})
+		if err != nil || len(files) > 0 || !slices.Equal(jobs, []protocol.CID{job}) {
+			t.Errorf("the server lacks the files %v and the jobs %v, %v", files, jobs, err)
+		}
 	})
 }

@@ -32,6 +32,11 @@ func (l *Loop) MissingFrom(ctx context.Context, nodes []peer.ID) (files, jobs []
 		s.Items = slices.DeleteFunc(s.Items, func(item scheduler.Item) bool { return item.Job != "" && !item.Primary })
 	}
 
+	leasedFor, err := l.cfg.Replicas.Leases.JobsByRoot() // this node need not know those jobs
+	if err != nil {
+		return nil, nil, err
+	}
+
 	l.survey(ctx, surveys, nodes, 1)
 	for _, s := range surveys {
 		if s.Incomplete {
@@ -48,6 +53,8 @@ func (l *Loop) MissingFrom(ctx context.Context, nodes []peer.ID) (files, jobs []
 			case item.Owner != "": // a write in progress
 			case !ofPins:
 				jobs = append(jobs, protocol.CID(s.Key))
+			case pinned[item.Root] == 0 && len(leasedFor[item.Root]) > 0:
+				jobs = append(jobs, leasedFor[item.Root]...)
 			case item.Until.IsZero(): // otherwise it is leased, and not for a pin
 				files = append(files, item.Root)
 			}

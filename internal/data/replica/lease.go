@@ -75,6 +75,21 @@ func (s *Leases) Jobs() (jobs []protocol.CID, err error) {
 	return jobs, err
 }
 
+// JobsByRoot returns the jobs for which each whole DAG is leased here.
+func (s *Leases) JobsByRoot() (map[protocol.CID][]protocol.CID, error) {
+	jobs := map[protocol.CID][]protocol.CID{}
+	err := s.store.LeasesUnder(JobLeasePrefix, func(l storage.Lease) error {
+		text, _, _ := strings.Cut(strings.TrimPrefix(l.Name, JobLeasePrefix), "/")
+		if job, err := protocol.ParseCID(text); err == nil {
+			for _, root := range l.Roots {
+				jobs[root] = append(jobs[root], job)
+			}
+		}
+		return nil
+	})
+	return jobs, err
+}
+
 // endItem ends a job's lease on one item. A result has none.
 func (s *Leases) endItem(job protocol.CID, item scheduler.Item) error {
 	switch {

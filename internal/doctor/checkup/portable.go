@@ -13,9 +13,12 @@ func portables(e api.Exposure, actors []string) (out []Finding) {
 		return nil
 	}
 	text := count(e.Members, "portable node") + ": " + e.Text()
-	if e.AtRisk() {
+	switch {
+	case e.AtRisk():
 		out = append(out, problem(check, Warn, text, e.Hint()))
-	} else {
+	case e.Incomplete:
+		out = append(out, problem(check, Warn, text, "keep them online, and run meshnode doctor again"))
+	default:
 		out = append(out, ok(check, "%s", text))
 	}
 
@@ -24,7 +27,8 @@ func portables(e api.Exposure, actors []string) (out []Finding) {
 		if e.Ranked {
 			text = "these members are not known to keep data for portable nodes, so they rank like those: "
 		}
-		out = append(out, problem(check, Warn, text+firstFew(e.Outdated), "update meshnode there and start it, or remove the member (meshnode member remove)"))
+		hint := "update meshnode there and start it, or remove the member (meshnode member remove)"
+		out = append(out, problem(check, Warn, text+firstFew(e.Outdated), hint))
 	}
 	if len(e.Full) > 0 {
 		text := "these stationary nodes are full, so new data skips them: " + firstFew(e.Full)
@@ -35,8 +39,10 @@ func portables(e api.Exposure, actors []string) (out []Finding) {
 		for _, name := range actors {
 			quoted = append(quoted, fmt.Sprintf("%q", name))
 		}
-		text := "these durable actors cannot answer calls while the portable nodes are away, because most of their replicas are there: " + firstFew(quoted)
-		out = append(out, problem(check, Warn, text, "keep those nodes online; to move a node's replicas elsewhere, drain it (meshnode drain)"))
+		text := "these durable actors cannot answer calls while the portable nodes are away, " +
+			"because most of their replicas are there: " + firstFew(quoted)
+		hint := "keep those nodes online; to move a node's replicas elsewhere, drain it (meshnode drain)"
+		out = append(out, problem(check, Warn, text, hint))
 	}
 	return out
 }

@@ -20,7 +20,7 @@ func TestPortables(t *testing.T) {
 		want   string
 	}{
 		{func(*api.Exposure) {}, nil, OK, "would stay available"},
-		{func(e *api.Exposure) { e.Incomplete = true }, nil, OK, "have not said yet"},
+		{func(e *api.Exposure) { e.Incomplete = true }, nil, Warn, "have not said yet"},
 		{func(e *api.Exposure) { e.Stationary = 0 }, nil, Warn, "no stationary node is online"},
 		{func(e *api.Exposure) { e.Files, e.Keys, e.Jobs = 2, 1, 3 }, nil, Warn, "unavailable: 2 files, 1 key or path, 3 jobs"},
 		{func(e *api.Exposure) { e.Files, e.Full = 1, []string{"attic"} }, nil, Warn, "free some space on attic"},

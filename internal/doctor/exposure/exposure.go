@@ -2,7 +2,7 @@
 //
 // Each portable node compares what it keeps with the stationary nodes, and the node that asks adds up their
 // answers. That reads a node's whole inventory, so it reuses an answer for a multiple of the time that it
-// took. All methods are safe for concurrent use.
+// took, while neither its contents nor the members change. All methods are safe for concurrent use.
 package exposure
 
 import (
@@ -27,8 +27,6 @@ import (
 const (
 	// askWait bounds the wait for the portable nodes. One that needs longer has its answer ready next time.
 	askWait = 1500 * time.Millisecond
-	// A count that took t is reused for reuseFactor*t.
-	reuseFactor = 20
 	// maxListed bounds the files, the keys and the jobs in one answer.
 	maxListed = 1 << 14
 	// minRoom is the free space below which a stationary node counts as full: one chunk of a file.
@@ -64,53 +62,23 @@ type Config struct {
 	// Content and Names return what this node keeps that none of some nodes has.
 	Content func(context.Context, []peer.ID) (files, jobs []protocol.CID, err error)
 	Names   func(context.Context, []peer.ID) ([]protocol.EntryName, error)
+	// Version must be cheap.
+	Version func() Version
 }
 
 // Service counts what only portable nodes hold.
 type Service struct {
 	cfg Config
-
-	mu     sync.Mutex
-	latest *count // nil before the first
-}
-
-// count is one comparison of this node with the stationary ones. Its other fields are set when done is closed.
-type count struct {
-	done    chan struct{}
-	answer  answer
-	err     error
-	expires time.Time
 }
 
 // New returns a Service and registers its RPC handler. It starts nothing.
 func New(cfg Config) *Service {
 	s := &Service{cfg: cfg}
+	local := &counter{group: cfg.Group, version: cfg.Version, changed: cfg.Cluster.Changed, compare: s.compare}
 	rpc.Handle(cfg.Cluster.Wire, call, func(ctx context.Context, _ peer.ID, _ *request) (*answer, error) {
-		c := s.current()
-		if !lifetime.Await(ctx, c.done) {
-			return nil, ctx.Err()
-		}
-		return new(c.answer), c.err
+		return local.serve(ctx)
 	})
 	return s
-}
-
-// current returns the count that is running or recent, or else starts one.
-func (s *Service) current() *count {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if c := s.latest; c != nil && (!lifetime.IsClosed(c.done) || time.Now().Before(c.expires)) {
-		return c
-	}
-	c := &count{done: make(chan struct{})}
-	s.latest = c
-	s.cfg.Group.Run(func(ctx context.Context) {
-		defer close(c.done)
-		began := time.Now()
-		c.answer, c.err = s.compare(ctx)
-		c.expires = time.Now().Add(reuseFactor * time.Since(began))
-	})
-	return c
 }
 
 func (s *Service) compare(ctx context.Context) (answer, error) {
