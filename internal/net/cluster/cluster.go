@@ -101,6 +101,7 @@ type Cluster struct {
 	usage          sync.Map // peer.ID -> usage
 	spaces         sync.Map // peer.ID -> space
 	known          known
+	ranking        atomic.Pointer[cachedRanking]
 	warnedSkipped  atomic.Int64 // the Unix time of the last WarnSkipped that was logged
 	onCapabilities func(context.Context)
 }

@@ -18,25 +18,49 @@ import (
 // portable nodes last only once every storing member can, and then for good.
 
 const (
-	// rollWait is how long a node that has not founded the mesh takes to be sure that it knows all members.
+	// rollWait is how long a node whose list of members may be incomplete waits for the rest.
 	rollWait = 2 * time.Second
 	// A member's release is learned shortly after its arrival, and without notice. It is looked up after
 	// firstReleaseCheck, and again with exponential backoff up to knownInterval.
 	firstReleaseCheck = 50 * time.Millisecond
+	// rankingTTL bounds the reuse of a ranking, because roles and offline members are learned without notice.
+	rankingTTL = time.Second
 )
 
+// cachedRanking is a result of HolderRanking. It is immutable.
+type cachedRanking struct {
+	ranking scheduler.HolderRanking
+	changed <-chan struct{}
+	expires time.Time
+}
+
 // HolderRanking returns how this region ranks the holders of data. It ranks all nodes alike until that has
-// begun, and while the region has no stationary storing member.
+// begun, and while the region has no stationary storing member. The caller must not change the sets.
 func (c *Cluster) HolderRanking() scheduler.HolderRanking {
 	if !c.Marks().Of(c.ID()).RanksHolders {
 		return scheduler.HolderRanking{}
 	}
+	now := time.Now()
+	if last := c.ranking.Load(); last != nil && now.Before(last.expires) && !lifetime.IsClosed(last.changed) {
+		return last.ranking
+	}
+
+	changed := c.Changed()
 	stores := c.Stores()
+	ranking := rankingOf(stores, c.Marks().Portables())
+	// A member that has just arrived is unaware only until its release is learned.
+	if len(stores.Unaware) == 0 {
+		c.ranking.Store(&cachedRanking{ranking: ranking, changed: changed, expires: now.Add(rankingTTL)})
+	}
+	return ranking
+}
+
+func rankingOf(stores Stores, portables scheduler.Portables) scheduler.HolderRanking {
 	if len(stores.Stationary) == 0 || len(stores.Portable) == 0 {
 		return scheduler.HolderRanking{}
 	}
-
-	ranking := scheduler.HolderRanking{Portables: maps.Clone(c.Marks().Portables())}
+	ranking := scheduler.HolderRanking{Portables: scheduler.Portables{}}
+	maps.Copy(ranking.Portables, portables)
 	for _, id := range stores.Unaware {
 		if ranking.Unaware == nil {
 			ranking.Unaware = map[peer.ID]bool{}
@@ -89,7 +113,7 @@ func (c *Cluster) Stores() (s Stores) {
 // unaware. It then records that portable nodes rank last as holders. It also returns once another member has
 // recorded that, or ctx is done.
 func (c *Cluster) BeginRanking(ctx context.Context) {
-	if _, founder := c.Roll(); !founder && !(lifetime.Await(ctx, c.Ready()) && lifetime.Sleep(ctx, rollWait)) {
+	if !c.awaitRoll(ctx) {
 		return
 	}
 	for delay := firstReleaseCheck; ctx.Err() == nil; delay = min(2*delay, knownInterval) {
@@ -99,15 +123,37 @@ func (c *Cluster) BeginRanking(ctx context.Context) {
 		}
 		if len(c.Marks().Portables()) == 0 {
 			lifetime.Await(ctx, changed)
-		} else if s := c.Stores(); len(s.Stationary) > 0 && len(s.Portable) > 0 && len(s.Unaware) == 0 {
-			c.cfg.Logger.Info("portable nodes rank last as holders of data from now on")
-			c.Marks().RankHolders()
 		} else {
+			c.rankIfAllAware()
 			lifetime.Rest(ctx, delay, changed)
 		}
 		if lifetime.IsClosed(changed) {
 			delay = firstReleaseCheck / 2
 		}
+	}
+}
+
+// awaitRoll waits until this node can be taken to know all members. It returns false if ctx is done first.
+func (c *Cluster) awaitRoll(ctx context.Context) bool {
+	if _, known := c.Roll(); known {
+		return true
+	}
+	if !lifetime.Await(ctx, c.Ready()) {
+		return false
+	}
+	return lifetime.Sleep(ctx, rollWait)
+}
+
+// rankIfAllAware records the start of the ranking if the members allow that. It has no effect while this node
+// cannot sign a new mark.
+func (c *Cluster) rankIfAllAware() {
+	s := c.Stores()
+	if len(s.Stationary) == 0 || len(s.Portable) == 0 || len(s.Unaware) > 0 {
+		return
+	}
+	c.Marks().RankHolders()
+	if c.Marks().Of(c.ID()).RanksHolders {
+		c.cfg.Logger.Info("portable nodes rank last as holders of data from now on")
 	}
 }
 

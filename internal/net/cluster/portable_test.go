@@ -5,7 +5,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
+	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
+	"github.com/meshnode/meshnode/internal/net/mesh/mark"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -84,6 +88,35 @@ func TestOfflineMemberHoldsBackHolderRanking(t *testing.T) {
 		mesh.SetRoles(2, protocol.RoleWork)
 		if got := mesh.Member(1).Cluster.HolderRanking(); got.Portables != nil {
 			t.Errorf("without a stationary storing member, the ranking is %v", got)
+		}
+	})
+}
+
+// TestBeginRankingWaitsWhileItCannotSign has a second node with the same key, so that the first stops signing
+// marks. Virtual time would never pass if BeginRanking did not block.
+func TestBeginRankingWaitsWhileItCannotSign(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		m := clustertest.New(t, clustertest.Config{Members: 2, Portable: map[int]bool{1: true}}).Member(1)
+		marks := m.Cluster.Marks()
+		twin, err := mark.Load(mark.Config{
+			Dir: datadir.Dir(t.TempDir()), Key: m.Cluster.Key(), Self: marks.Of(m.ID), Logger: m.Logger,
+			IsMember: func(peer.ID) bool { return true }, Changed: func(bool) {},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 5 {
+			for _, drained := range []bool{false, true, false, true} {
+				twin.SetDrained(drained)
+			}
+			marks.Add(twin.MissingFrom(nil))
+		}
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		m.Cluster.BeginRanking(ctx)
+		if ctx.Err() == nil || marks.Of(m.ID).RanksHolders {
+			t.Errorf("it returned with %v, and the mark is %+v", ctx.Err(), marks.Of(m.ID))
 		}
 	})
 }
