@@ -63,12 +63,18 @@ func (s *Steward) SetAwake(at time.Time) {
 }
 
 // TakeOver returns the effect that lets portable nodes run the job until they next meet a stationary one. It
-// returns none unless this node is portable, and reaches no stationary one.
-func (s *Steward) TakeOver(now time.Time) []Effect {
-	if len(s.absence.unreached(now)) == 0 {
+// returns none unless this node is portable, and reaches no stationary one. It stops waiting for the silent runs
+// on those, because the user wants the job to run now.
+func (s *Steward) TakeOver(now time.Time) (out []Effect) {
+	unreached := s.absence.unreached(now)
+	if len(unreached) == 0 {
 		return nil
 	}
-	return s.absence.assign(true)
+	isSilent := func(_ protocol.Key, c claim) bool { return now.Sub(s.claims.heardAt(c)) >= protocol.ClaimTTL }
+	for _, id := range unreached {
+		out = append(out, s.claims.free(now, id, isSilent, "its node is out of reach, and the job was taken over")...)
+	}
+	return append(out, s.absence.assign(true)...)
 }
 
 // Checked is like Plan.Checked, but ignores a loss while the job is held.

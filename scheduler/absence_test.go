@@ -107,6 +107,17 @@ func TestLoneLaptopWaitsForATakeover(t *testing.T) {
 	s.wantRunners(t, "on the next trip", 0)
 }
 
+func TestTakeoverDoesNotWaitForASilentRun(t *testing.T) {
+	t.Parallel()
+	s := quietLab(1, scriptManifest(1), 1, 1)
+	laptop := s.node(1)
+	s.net.side[laptop.id] = 1
+	s.elapse(10 * time.Second)
+	s.takeOver(laptop)
+	s.elapse(15 * time.Second)
+	s.wantRunners(t, "after the takeover", 0, 1)
+}
+
 func TestMajorityOfLaptopsGoesOn(t *testing.T) {
 	t.Parallel()
 	s := quietLab(1, scriptManifest(1), 1, 2)

@@ -48,7 +48,8 @@
 //     transfer.go and spill.go.
 //   - Failed runs: retry.go, attempts.go, space.go, disk_full.go and judge.go.
 //   - Backup runs of slow tasks, which a service does without: speculate.go and take_back.go.
-//   - The runs of two sides of a partition: rivals.go stops one, and reopen.go objects to a failure.
+//   - The runs of two sides of a partition: rivals.go stops one, reopen.go objects to a failure, and
+//     premature.go waits for the result of a success.
 //   - Explanations: waiting.go and history.go.
 //
 // # Packages below this one

@@ -314,8 +314,11 @@ func (p *Plan) Done() int {
 func (p *Plan) StageDone(stage int) int { return p.done[stage] }
 
 // Ended returns the fact that ended the job, or nil if it has not ended. Cancelled takes precedence
-// over Final, and Final over Failed.
+// over Final, and Final over Failed. The exception is a success that the canceling node could not know of.
 func (p *Plan) Ended() *protocol.Fact {
+	if success := p.Ledger.overlookedSuccess(); success != nil {
+		return success
+	}
 	for _, kind := range []protocol.FactKind{protocol.Cancelled, protocol.Final, protocol.Failed, protocol.Removed} {
 		if f := p.Ledger.Fact(kind); f != nil {
 			return f

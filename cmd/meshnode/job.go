@@ -94,6 +94,7 @@ or each failed. Ctrl-C stops waiting and leaves the job running.`,
 		onNode: onJob(func(x *invocation, job protocol.CID) error {
 			st, err := submit.Wait(x.ctx, x.node, job, os.Stderr)
 			if err == nil {
+				x.warnOfChangedOutcomes(job)
 				err = advice.CommandsError(st)
 			}
 			if errors.As(err, new(*clierr.SignalError)) {
@@ -141,7 +142,13 @@ meshnode job result JOB --node laptop --files other`,
 			out.Remote = &x.remote
 			return cmp.Or(out.Check(), out.CheckBucket(x.ctx))
 		},
-		onNode: onJob(func(x *invocation, job protocol.CID) error { return out.Fetch(x.ctx, x.node, job, x.out, os.Stderr) }),
+		onNode: onJob(func(x *invocation, job protocol.CID) error {
+			if err := out.Fetch(x.ctx, x.node, job, x.out, os.Stderr); err != nil {
+				return err
+			}
+			x.warnOfChangedOutcomes(job)
+			return nil
+		}),
 	})
 	cmd.Flags().StringVarP(&out.Path, "out", "o", "", "file for the result, local, mesh:/PATH or s3://; with --parts, a new folder")
 	cmd.Flags().BoolVar(&out.Parts, "parts", false, "write one file per partition: part-00000, part-00001, ...")

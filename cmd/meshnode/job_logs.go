@@ -115,6 +115,8 @@ func printLogs(ctx context.Context, c *localapi.Client, job protocol.CID, p logP
 		return fmt.Errorf("task %s has no finished run", p.task)
 	case ended && st.Executions == 0 && st.Error != "":
 		note = "the job ended before a task had finished: " + render.Printable(st.Error)
+	case len(st.Silent) > 0 && !p.failed:
+		note = "no task has finished, and the log of a running one is on a node that is silent; see: meshnode job status " + job.String()
 	case discarded > 0:
 		note = "only runs that do not count have failed; omit --failed to see them"
 	case p.failed:

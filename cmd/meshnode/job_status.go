@@ -73,6 +73,16 @@ func (x *invocation) jobStatus(job protocol.CID) (node.JobStatus, error) {
 	return st, nil
 }
 
+// warnOfChangedOutcomes warns if a job has started because of an outcome that may no longer count.
+func (x *invocation) warnOfChangedOutcomes(job protocol.CID) {
+	st, _ := x.jobStatus(job) // the caller has reported why it is unavailable
+	for _, c := range st.ChangedOutcomes {
+		if c.Job == job {
+			fmt.Fprintln(x.stderr, "meshnode: warning: "+render.ChangedOutcome(job, c))
+		}
+	}
+}
+
 // jobFacts lays out the rows of job status. Those that depend on the job's kind come from d.
 func jobFacts(st node.JobStatus, d render.Description, known render.Names) [][]string {
 	rows := render.Facts{{"job", st.Job.String()}, {"name", render.OrDash(st.Name)}, {"state", render.JobState(st)}}
@@ -132,6 +142,9 @@ func copiesText(st node.JobStatus) string {
 	text := strconv.Itoa(st.Copies)
 	if st.Copies < st.CopiesWanted && st.State != protocol.StatePending {
 		text += " of " + strconv.Itoa(st.CopiesWanted)
+	}
+	if st.Copies < st.CopiesWanted && st.State == protocol.StateFinal && st.Rivals > 0 {
+		text += " when it ended" // on one side of a partition; repair has made the others since
 	}
 	if st.Uncommitted && st.State.Ended() {
 		text += "; a retry depends on the job's submitter until its inputs are copied"

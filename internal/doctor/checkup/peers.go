@@ -28,6 +28,7 @@ const failureWindow = 10 * time.Second
 // peerGroups classifies the other members by reachability.
 type peerGroups struct {
 	alive, left int
+	away        int            // portable members that are offline
 	lost        []mesh.Contact // dead or suspect
 	unreachable []mesh.Contact // alive according to others, but unreachable from here
 	oneWay      []mesh.Contact // can dial this node, but cannot be dialed from here
@@ -44,6 +45,8 @@ func groupPeers(h mesh.Health) (m peerGroups) {
 		case c.State == view.StateLeft:
 			m.left++
 		case c.Expired:
+		case c.Visits && c.State != view.StateAlive:
+			m.away++
 		case c.State == "":
 			m.waiting = append(m.waiting, c)
 		case c.State != view.StateAlive:
@@ -115,7 +118,7 @@ func (m peerGroups) summary(h mesh.Health) Finding {
 	for _, p := range []struct {
 		n    int
 		what string
-	}{{m.left, "left"}, {len(m.waiting), unseen}, {len(m.lost), "suspected or dead"}} {
+	}{{m.left, "left"}, {m.away, "portable and away"}, {len(m.waiting), unseen}, {len(m.lost), "suspected or dead"}} {
 		if p.n > 0 {
 			parts = append(parts, fmt.Sprintf("; %d %s", p.n, p.what))
 		}
@@ -127,10 +130,12 @@ func (m peerGroups) summary(h mesh.Health) Finding {
 			"check that a node named in the token is running and that no firewall blocks its port")
 	case m.alive+len(m.unreachable) > 0:
 		return ok("peers", "%s alive and reachable%s", count(m.alive, "other member"), rest)
+	case m.away > 0 && gone == 0:
+		return ok("peers", "no other member is online%s", rest)
 	case gone > 0:
 		text := "the only other member cannot be reached"
-		if gone > 1 {
-			text = fmt.Sprintf("none of the %d other members can be reached%s", gone, rest)
+		if others := gone + m.away; others > 1 {
+			text = fmt.Sprintf("none of the %d other members can be reached%s", others, rest)
 		}
 		return problem("peers", Bad, text,
 			"start one of them (meshnode start): it rejoins automatically, and this node keeps dialing; "+
@@ -191,7 +196,7 @@ const slowScore = 3
 // other nodes.
 func timing(h mesh.Health) []Finding {
 	score, m := h.Score, groupPeers(h)
-	reflectsOthers := m.alive == 0 || len(m.lost) > 0 || h.Twin != nil
+	reflectsOthers := m.alive == 0 || len(m.lost)+m.away > 0 || h.Twin != nil
 	if score < slowScore || reflectsOthers {
 		return nil
 	}

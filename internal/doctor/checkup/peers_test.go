@@ -100,6 +100,10 @@ func TestPeers(t *testing.T) {
 			contacts: []mesh.Contact{dead("kitchen", refusal)}, worst: Bad, level: Warn, text: "kitchen (" + peer.ID("kitchen").String()[2:] +
 				") has been dead for 3 minutes: nothing listens at 10.0.0.1:5", hint: "(meshnode start)", second: "the only other member cannot",
 		},
+		"closed laptops": {
+			contacts: []mesh.Contact{{ID: "a", State: view.StateDead, Visits: true}, {ID: "b", Visits: true}}, worst: OK, level: OK,
+			text: "2 portable and away",
+		},
 		"some dead": {
 			contacts: []mesh.Contact{alive("a"), dead("d", silent)}, worst: Warn, level: Warn, text: "10.0.0.1:5 does not answer", hint: "tcp port 5",
 		},

@@ -142,7 +142,9 @@ func (s *Setup) resolve() (plan subprocess.Plan, err error) {
 	plan = subprocess.Plan{Kind: kindName, Files: s.Files.key(), Sandbox: s.Sandbox, ServeMount: s.Mounts.Serve}
 	plan.Network = s.Network.Private
 	if s.Script != nil && s.Script.Observer != nil {
-		plan.OnEvent = s.Script.observe
+		flush := new(subprocess.Flush)
+		plan.Flush = flush
+		plan.OnEvent = func(event []byte) []byte { return s.Script.observe(event, *flush) }
 	}
 	if s.Access != nil {
 		plan.OnListen = s.Access.Announce

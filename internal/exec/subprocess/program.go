@@ -38,8 +38,10 @@ type Plan struct {
 	KillIfEvicted bool
 	// OnEvent, if set, receives what the handler passes to Task.Notify and Task.Call, on the goroutine
 	// of Pool.Run. Output is then forwarded even after a stop, because later events may refer to it.
-	// Call returns its reply, which has at most ChunkSize bytes. It may keep flush for later use.
-	OnEvent func(event []byte, flush Flush) (reply []byte)
+	// Call returns its reply, which has at most ChunkSize bytes.
+	OnEvent func(event []byte) (reply []byte)
+	// Flush, if set, receives the run's Flush before any event is delivered.
+	Flush *Flush
 	// ServeMount, if set, serves what the handler passes to Task.Mount.
 	ServeMount ServeMount
 	// OnListen, if set, is called for each Task.Listen, on the goroutine of Pool.Run. The function connect

@@ -267,8 +267,11 @@ func (t *running) listen() {
 
 // deliver passes on the event that ends with last.
 func (t *running) deliver(last []byte) (reply []byte) {
+	if t.plan.Flush != nil {
+		*t.plan.Flush = t.flush
+	}
 	if t.plan.OnEvent != nil {
-		reply = t.plan.OnEvent(slices.Concat(t.event, last), t.flush)
+		reply = t.plan.OnEvent(slices.Concat(t.event, last))
 	}
 	t.event = nil
 	return reply

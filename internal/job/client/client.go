@@ -98,6 +98,7 @@ func (c *Client) end(ctx context.Context, f protocol.Fact) error {
 		return err
 	}
 	f.At = c.cluster.Clock.Local()
+	f.CutOff = f.Kind == protocol.Cancelled && c.cluster.CutOff()
 	signed, err := protocol.SignFact(f, c.cluster.Key())
 	if err != nil {
 		return err

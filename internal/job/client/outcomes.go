@@ -12,7 +12,7 @@ import (
 
 // A job's failure may be voided after a retry or a dependent has started because of it. Nothing records which
 // outcome those saw, and clocks cannot tell. Their own conditions can: a job that ran only after a failure must
-// have seen one.
+// have seen one. A dependent of a job that succeeded twice may have read the files of either run.
 
 const (
 	// maxLaterJobs bounds the newest jobs among which the retries and dependents of a job are sought.
@@ -32,8 +32,8 @@ func (c *Client) ChangedOutcomes(ctx context.Context, job protocol.CID) ([]api.C
 	defer cancel()
 
 	out := append([]api.ChangedOutcome{}, c.changedBefore(search, s)...)
-	if c.hasVoidFailure(search, s) {
-		out = append(out, c.startedAfter(search, s)...)
+	if lost := c.lostOutcomes(search, s); lost.failure || lost.success {
+		out = append(out, c.startedAfter(search, s, lost)...)
 	}
 	return out, ctx.Err()
 }
@@ -47,16 +47,13 @@ func (c *Client) changedBefore(ctx context.Context, s protocol.JobState) []api.C
 		if err != nil {
 			return
 		}
-		link := t.link(s, earlier)
-		if !link.Uncertain || c.hasVoidFailure(ctx, earlier) {
-			links[i] = link
-		}
+		links[i] = t.link(s, earlier, c.lostOutcomes(ctx, earlier))
 	})
 	return slices.DeleteFunc(links, isNoLink)
 }
 
-// startedAfter returns the links from later jobs to one that has a void failure.
-func (c *Client) startedAfter(ctx context.Context, earlier protocol.JobState) []api.ChangedOutcome {
+// startedAfter returns the links from later jobs to one that has lost some outcomes.
+func (c *Client) startedAfter(ctx context.Context, earlier protocol.JobState, lost lostOutcomes) []api.ChangedOutcome {
 	set, _ := c.lister.listRegions(ctx, maxLaterJobs)
 	jobs := set.sorted()
 	jobs = jobs[:min(len(jobs), maxLaterJobs)]
@@ -68,7 +65,7 @@ func (c *Client) startedAfter(ctx context.Context, earlier protocol.JobState) []
 		}
 		triggers := c.triggersOf(ctx, later)
 		if at := slices.IndexFunc(triggers, func(t trigger) bool { return t.job == earlier.Job }); at >= 0 {
-			links[i] = triggers[at].link(later, earlier)
+			links[i] = triggers[at].link(later, earlier, lost)
 		}
 	})
 	return slices.DeleteFunc(links, isNoLink)
@@ -76,20 +73,37 @@ func (c *Client) startedAfter(ctx context.Context, earlier protocol.JobState) []
 
 func isNoLink(link api.ChangedOutcome) bool { return !link.Job.Defined() }
 
-// hasVoidFailure reports whether a job was reopened, or has a failed run that another one has outranked.
-func (c *Client) hasVoidFailure(ctx context.Context, s protocol.JobState) bool {
-	outranked := func(r protocol.TaskRun) bool { return isDiscarded(r, s.Mode) && r.Outcome().FailedItems > 0 }
-	return s.Epoch > 0 || s.Rivals > 0 && slices.ContainsFunc(c.Runs(ctx, s), outranked)
+// lostOutcomes says which kinds of outcomes a job has had that no longer count.
+type lostOutcomes struct {
+	failure bool // it was reopened, or has a failed run that another one has outranked
+	success bool // a task has succeeded twice, with different results
 }
 
-// trigger is an earlier job whose failure may have let another one start.
+func (c *Client) lostOutcomes(ctx context.Context, s protocol.JobState) lostOutcomes {
+	lost := lostOutcomes{failure: s.Epoch > 0}
+	if s.Rivals == 0 {
+		return lost
+	}
+	for _, r := range c.Runs(ctx, s) {
+		switch {
+		case !isDiscarded(r, s.Mode):
+		case r.Outcome().FailedItems > 0:
+			lost.failure = true
+		case r.Result.Defined() && !r.Superseded:
+			lost.success = s.Ambiguous
+		}
+	}
+	return lost
+}
+
+// trigger is an earlier job whose outcome has let another one start.
 type trigger struct {
 	job       protocol.CID
 	retry     bool
 	condition protocol.Condition // of a dependent
 }
 
-// triggersOf returns the triggers of a job. Only a script can wait for anything but a success.
+// triggersOf returns the triggers of a job. Only a script can wait for anything but a success, or gets files.
 func (c *Client) triggersOf(ctx context.Context, s protocol.JobState) (out []trigger) {
 	if s.RetryOf.Defined() {
 		out = append(out, trigger{job: s.RetryOf, retry: true})
@@ -105,30 +119,35 @@ func (c *Client) triggersOf(ctx context.Context, s protocol.JobState) (out []tri
 		return out
 	}
 	for _, job := range m.After {
-		if condition := m.ConditionOf(job); condition != protocol.AfterSuccess {
-			out = append(out, trigger{job: job, condition: condition})
-		}
+		out = append(out, trigger{job: job, condition: m.ConditionOf(job)})
 	}
 	return out
 }
 
 // link returns the link from a job to its trigger, or the zero value if the trigger's state still explains why
-// the job has started. An uncertain link holds only if the trigger has a void failure.
-func (t trigger) link(later, earlier protocol.JobState) api.ChangedOutcome {
+// the job has started, and which files it got.
+func (t trigger) link(later, earlier protocol.JobState, lost lostOutcomes) api.ChangedOutcome {
 	link := api.ChangedOutcome{Job: later.Job, Name: later.Name, Earlier: earlier.Job, EarlierName: earlier.Name, Retry: t.retry}
 	isFinal := earlier.State == protocol.StateFinal
 	hasAllResults := earlier.Done == earlier.Total // otherwise Unwell may be too low
 
 	var changed bool
 	switch {
+	case !t.retry && lost.success:
+		changed = true
+		link.Uncertain = true
+		link.Files = true
+	case !t.retry && t.condition == protocol.AfterSuccess:
 	case !earlier.State.Ended(): // unless it was reopened, the nodes in reach have merely missed its end
 		changed = earlier.Epoch > 0
 	case !isFinal || !hasAllResults:
 	case t.retry:
 		changed = later.Parts > earlier.Unwell
+	case t.condition == protocol.AfterAny:
+		changed = earlier.Unwell == 0 && lost.failure
+		link.Uncertain = true
 	default:
 		changed = earlier.Unwell == 0
-		link.Uncertain = t.condition == protocol.AfterAny
 	}
 	if !changed {
 		return api.ChangedOutcome{}

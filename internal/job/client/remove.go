@@ -22,6 +22,9 @@ func (c *Client) Remove(ctx context.Context, job protocol.CID) (api.RemovedJob, 
 		return api.RemovedJob{}, fmt.Errorf("%w: job %s belongs to node %s", api.ErrNotSubmitter, job, s.Submitter)
 	case !s.State.Ended():
 		return api.RemovedJob{}, fmt.Errorf("%w: job %s is %s, and only a job that has ended can be removed", api.ErrNotFinished, job, s.State)
+	case s.Voidable && c.cluster.CutOff():
+		return api.RemovedJob{}, fmt.Errorf("%w: job %s has failed here, but this node reaches no stationary one, where the job may "+
+			"still succeed; remove it once they have met", api.ErrNotFinished, job)
 	}
 	fact := protocol.Fact{Job: job, Kind: protocol.Removed, At: c.cluster.Clock.Local(), Text: "removed on node " + c.cluster.Name()}
 	signed, err := protocol.SignFact(fact, c.cluster.Key())

@@ -191,9 +191,10 @@ func (in *dispatcher) onDone(now time.Time, from peer.ID, d *protocol.Done, b le
 	if j == nil {
 		return
 	}
+	b, isWhole := in.loop.withoutPremature(now, j, from, b)
 	in.loop.add(now, j, b)
 	in.loop.correct(j, from, b)
-	if d.Number > 0 && len(j.unwritten) == 0 { // an acknowledgment promises that the records are on disk
+	if d.Number > 0 && isWhole && len(j.unwritten) == 0 { // an acknowledgment promises that the records are on disk
 		// While the job runs, the loop ticks often enough to batch acknowledgments.
 		if ack := in.acks.add(peerJob{from, d.Job}, d.Number, !j.ended); ack != nil {
 			in.loop.send(from, ack)

@@ -100,10 +100,12 @@ func (l *loop) noteVersion(j *job) {
 // amend acts on new records of a job that had already ended with the given fact.
 func (l *loop) amend(j *job, was *protocol.Fact) {
 	id := j.plan.Job
-	if end := j.plan.Ended(); end != was {
+	end := j.plan.Ended()
+	if end != was {
 		l.broadcast(j, end.Kind)
 	}
-	if !j.plan.State().Ambiguous {
+	hasGainedResult := was.Kind == protocol.Cancelled && end.Kind == protocol.Final
+	if !hasGainedResult && !j.plan.State().Ambiguous {
 		return
 	}
 	outcome := j.outcome()

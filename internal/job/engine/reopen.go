@@ -25,10 +25,23 @@ type witness struct {
 
 func (w witness) Live() []protocol.Key { return w.loop.worker.Live(w.job) }
 
-// Holds may read the disk in the loop, but only for a success that a failure has displaced.
+// Holds may read the disk in the loop, but only for a success that competes with another run.
 func (w witness) Holds(result protocol.CID) bool {
 	complete, err := w.loop.Store.Complete(w.loop.Group.Context(), result)
 	return err == nil && complete
+}
+
+// withoutPremature removes the records that would stop a run in favor of a result that only a laptop has. It
+// reports whether there were none.
+func (l *loop) withoutPremature(now time.Time, j *job, from peer.ID, b ledger.Batch) (_ ledger.Batch, isWhole bool) {
+	arrival := j.coordinator.Arriving(now, from, witness{l, j.plan.Job})
+	if arrival == nil {
+		return b, true
+	}
+	count := len(b.Receipts) + len(b.Facts)
+	b.Receipts = slices.DeleteFunc(b.Receipts, func(r ledger.Receipt) bool { return arrival.IsPrematureReceipt(r.Body) })
+	b.Facts = slices.DeleteFunc(b.Facts, func(f ledger.Fact) bool { return arrival.IsPrematureFact(f.Body) })
+	return b, len(b.Receipts)+len(b.Facts) == count
 }
 
 // beginEpoch acts on a new epoch of a job. Unless that has ended already, it forgets what an earlier end has left,

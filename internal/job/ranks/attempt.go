@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/base/frame"
@@ -20,7 +21,7 @@ const eventsPerMember = 3
 // attempt starts all ranks together, and decides how they have ended. One goroutine uses it.
 //
 // No script starts before every rank is ready. A script's failure counts only if every node answers after all
-// ranks have ended, because the loss of one makes the scripts on the others fail.
+// ranks have ended, and none was away around that time. The loss of one makes the scripts on the others fail.
 type attempt struct {
 	*leader
 	command    *shellcmd.Command
@@ -34,12 +35,14 @@ type attempt struct {
 	idling   map[*member]bool // with FirstOnly, the other ranks that have started
 	stopping bool
 	broken   *member // the first that has ended the attempt without a result
+	outages  outages
 }
 
 func newAttempt(l *leader, e *shellcmd.Command, out *output, first *link, checkpoint protocol.CID) *attempt {
 	a := &attempt{
 		leader: l, command: e, checkpoint: checkpoint, out: out,
 		events: make(chan event, eventsPerMember*len(l.nodes)), idling: map[*member]bool{},
+		outages: outages{peers: l.Peers, nodes: l.nodes},
 	}
 	for rank, link := range l.links {
 		if rank == 0 {
@@ -81,6 +84,8 @@ func (a *attempt) run(ctx context.Context) (report subprocess.Report, err error)
 		err = ctx.Err()
 	case a.broken != nil:
 		err = a.giveUp(ctx)
+	case a.outages.explainFailure():
+		err = a.restart(ctx, a.out.note, "a script failed while "+a.describe(a.outages.rank)+" was out of reach")
 	case a.culprit() == nil && slices.ContainsFunc(a.members, wasStopped):
 		err = a.restart(ctx, a.out.note, "a node has stopped its rank")
 	default:
@@ -101,11 +106,15 @@ func (a *attempt) supervise(ctx context.Context) {
 		m.link.send(frameBegin, protocol.Encode(table{Try: a.tries, Rank: m.rank, Nodes: a.nodes, Checkpoint: a.checkpoint}))
 	}
 	canceled := ctx.Done()
+	ticker := time.NewTicker(outageEvery)
+	defer ticker.Stop()
 	for running := len(a.members); running > 0; {
 		select {
 		case <-canceled:
 			canceled = nil
 			a.stop(task.IsDropped(ctx))
+		case <-ticker.C:
+			a.outages.check(time.Now())
 		case e := <-a.events:
 			switch e.kind {
 			case frameReady:
@@ -152,7 +161,10 @@ func (a *attempt) noteEnded(m *member, dropped bool) {
 		}
 		m.link.abort() // nothing reads it any longer
 		a.stop(false)
-	case m.hasFailed() || m.ending.Stopped:
+	case m.hasFailed():
+		a.outages.noteFailure(time.Now())
+		a.stop(true)
+	case m.ending.Stopped:
 		a.stop(true)
 	case m.rank == 0 && a.work.Manifest.Ranks.FirstOnly:
 		tell(a.members[1:], frameFinish)

@@ -63,6 +63,7 @@ type node struct {
 
 	fault     error // of preparing its rank
 	relayed   bool
+	isAway    bool
 	held      context.Context
 	vacate    context.CancelCauseFunc
 	borrowed  protocol.CID
@@ -223,6 +224,8 @@ func (appender) Close() error { return nil }
 func (n *node) ID() peer.ID              { return ids(n.name)[0] }
 func (n *node) NameOf(id peer.ID) string { return string(id[len(idPrefix):]) }
 func (n *node) Exited(peer.ID) bool      { return true }
+
+func (n *node) IsAway(id peer.ID) bool { return n.peer(id).isAway }
 
 func (n *node) HasRole(_ peer.ID, role string) bool { return role == protocol.RoleWork }
 

@@ -3,6 +3,7 @@ package ranks
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -21,6 +22,8 @@ type Peers interface {
 	ID() peer.ID
 	NameOf(peer.ID) string
 	Exited(peer.ID) bool
+	// IsAway reports whether the failure detector has given up on a node.
+	IsAway(peer.ID) bool
 	HasRole(id peer.ID, role string) bool
 	// Route describes the connection to a node. The round trip is 0 if it is unknown.
 	Route(peer.ID) (relayed bool, roundTrip time.Duration)
@@ -62,6 +65,11 @@ type meshPeers struct {
 
 func (p meshPeers) NameOf(id peer.ID) string {
 	return cmp.Or(p.member(id).Name, id.String())
+}
+
+func (p meshPeers) IsAway(id peer.ID) bool {
+	isWatched := p.member(id).ID != "" // a node of another region is not
+	return isWatched && !slices.Contains(p.Alive(), id)
 }
 
 // member returns the zero value for an unknown node.

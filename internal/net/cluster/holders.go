@@ -109,6 +109,18 @@ func (c *Cluster) Stores() (s Stores) {
 	return s
 }
 
+// CutOff reports whether this node is portable, and reaches none of the region's stationary storing members,
+// although there are some.
+func (c *Cluster) CutOff() bool {
+	if !c.Portable(c.ID()) {
+		return false
+	}
+	stores, alive := c.Stores(), c.Alive()
+	stationary := slices.DeleteFunc(slices.Concat(stores.Stationary, stores.Unaware), c.Portable)
+	isAlive := func(id peer.ID) bool { return slices.Contains(alive, id) }
+	return len(stationary) > 0 && !slices.ContainsFunc(stationary, isAlive)
+}
+
 // BeginRanking waits until the region has both portable and stationary storing members, and none that is
 // unaware. It then records that portable nodes rank last as holders. It also returns once another member has
 // recorded that, or ctx is done.

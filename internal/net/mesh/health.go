@@ -51,6 +51,8 @@ type Contact struct {
 	Link      api.Link
 	// Foreign is set if the member is connected but runs another major version of the protocols.
 	Foreign bool
+	// Visits is set if the member is portable and this node is not, so that its absence is no fault.
+	Visits  bool
 	Expired bool          // its certificate has expired
 	Failure *dial.Failure // nil if the last dial succeeded or none was needed
 }
@@ -118,9 +120,10 @@ func (m *Mesh) inbound() int64 {
 // about the other members.
 func (m *Mesh) contacts(now time.Time) []Contact {
 	all := map[peer.ID]*Contact{}
+	portables := m.Marks().Portables()
 	at := func(p peer.ID) *Contact {
 		if all[p] == nil {
-			all[p] = &Contact{ID: p}
+			all[p] = &Contact{ID: p, Visits: portables[p] && !portables[m.ID()]}
 		}
 		return all[p]
 	}

@@ -27,7 +27,8 @@ type Silences struct {
 	// mean that the node is back.
 	Runs func() ([]api.JobRun, error)
 
-	nodes map[peer.ID]*silence
+	nodes   map[peer.ID]*silence
+	running int // the job's tasks, in its last status
 }
 
 // silence is the absence of one node.
@@ -43,6 +44,9 @@ func (s *Silences) Observe(now time.Time, st api.JobStatus) (lines []string) {
 	if s.nodes == nil {
 		s.nodes = map[peer.ID]*silence{}
 	}
+
+	hasChanged := st.Running != s.running
+	s.running = st.Running
 
 	listed := map[peer.ID]bool{}
 	for _, runs := range render.SilentByNode(st) {
@@ -64,7 +68,7 @@ func (s *Silences) Observe(now time.Time, st api.JobStatus) (lines []string) {
 		case listed[id]:
 		case !s.nodes[id].noted:
 			delete(s.nodes, id)
-		case now.Sub(s.nodes[id].asked) >= listEvery:
+		case hasChanged || now.Sub(s.nodes[id].asked) >= listEvery:
 			s.nodes[id].asked = now
 			if line := s.describeEnd(id); line != "" {
 				lines = append(lines, line)
@@ -82,22 +86,22 @@ func (s *Silences) describeEnd(id peer.ID) string {
 		return ""
 	}
 
-	var own, replaced bool
+	var own, silent, replaced bool
 	for _, run := range runs {
 		switch {
 		case !slices.Contains(s.nodes[id].tasks, run.Task):
 		case run.Worker != id:
 			replaced = replaced || run.State == api.RunRunning || run.Counts
 		case run.State == api.RunSilent:
-			return ""
+			silent = true
 		default:
 			own = own || run.State == api.RunRunning || run.Counts
 		}
 	}
 	switch name := s.Names.Short(id); {
-	case own:
+	case own && !silent:
 		return fmt.Sprintf("node %s is back", name)
-	case replaced:
+	case replaced && !own: // a standby may still list the old run as silent
 		return fmt.Sprintf("another node has taken over the work of node %s", name)
 	}
 	return ""

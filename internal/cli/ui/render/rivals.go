@@ -23,13 +23,21 @@ func repeatedFacts(st api.JobStatus, names Names) (rows Facts) {
 
 	rows.Add("reopened", names.Replace(st.Reopened))
 	for _, c := range st.ChangedOutcomes {
-		rows.Add("changed outcome", changedOutcome(st.Job, c))
+		rows.Add("changed outcome", ChangedOutcome(st.Job, c))
 	}
 	return rows
 }
 
-// changedOutcome describes a link from the view of one of its two jobs.
-func changedOutcome(job protocol.CID, c api.ChangedOutcome) string {
+// ChangedOutcome describes a link from the view of one of its two jobs.
+func ChangedOutcome(job protocol.CID, c api.ChangedOutcome) string {
+	switch {
+	case c.Files && c.Job == job:
+		return fmt.Sprintf("job %s has succeeded twice, and this job may have used the files of the run that does not count; "+
+			"to be sure, submit this job again", jobLabel(c.Earlier, c.EarlierName))
+	case c.Files:
+		return fmt.Sprintf("the dependent %s may have used the files of a run that does not count", jobLabel(c.Job, c.Name))
+	}
+
 	started := "started"
 	if c.Uncertain {
 		started = "may have started"

@@ -101,7 +101,7 @@ function nodeCard(p, now, act, usage) {
     h('div', { class: 'who' }, h('button', { class: 'link', title: 'Show details', onclick: () => act.node(p) }, name(p.name || shortID(p.id))), state && h('span', { class: 'state' }, state)),
     alive && slots(p),
     h('div', { class: 'facts' },
-      alive ? h('span', null, load) : h('span', null, 'its tasks were reassigned'),
+      alive ? h('span', null, load) : h('span', null, 'it gets no tasks'),
       alive && h('span', null, bytes(p.bytes) + ' stored', p.latency > 0 && ' · ' + span(p.latency * 1000) + ' latency')),
     alive && meters(p, usage));
 }
