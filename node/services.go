@@ -27,6 +27,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/doctor/actors"
 	"github.com/meshnode/meshnode/internal/doctor/exposure"
+	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/envcache"
 	"github.com/meshnode/meshnode/internal/exec/image/imagecache"
 	"github.com/meshnode/meshnode/internal/exec/ranknet"
@@ -305,10 +306,6 @@ func (n *Node) openJobs() (err error) {
 	returned := func(ctx context.Context, w task.Work, partial bool, to *workspace.Source) error {
 		return n.batch.Returned(ctx, w, partial, to)
 	}
-	children := n.children
-	if c.Guests != nil {
-		children = c.Guests.Pool
-	}
 	var mounter task.Mounter
 	if n.offer.noMounts == nil {
 		mounter = c.Mounts(n, log)
@@ -316,7 +313,7 @@ func (n *Node) openJobs() (err error) {
 	recorder := usage.NewRecorder(n.group)
 	n.runner = task.NewRunner(task.Config{
 		Checkpoints: n.checkpoints, Returned: returned, Leftovers: n.leftovers, Residents: n.children,
-		Store: n.store, Subprocesses: children, Tenants: n.tenants, Funcs: funcs, Dir: c.path(tasksDir), Key: n.cluster.Key(),
+		Store: n.store, Subprocesses: n.subprocesses(), Tenants: n.tenants, Funcs: funcs, Dir: c.path(tasksDir), Key: n.cluster.Key(),
 		Inputs: executor.Inputs{Replicas: n.replicas, Logger: log}, SortMemory: c.sortMemory(),
 		Host:   task.Host{Dir: c.Dir, Name: n.cluster.Name(), Memory: c.Memory},
 		Memory: resource.NewBudget(c.Memory), Usage: recorder, Disk: c.TaskDisk, Mounter: mounter,
@@ -350,7 +347,7 @@ func (n *Node) openJobs() (err error) {
 	n.engine, err = engine.New(engine.Config{
 		Cluster: n.cluster, Store: n.store, Ledgers: n.ledgers, Replicas: n.replicas, Runner: n.runner, Memos: n.entries,
 		Repair: n.repair, Group: n.group, Logger: log, DiskFull: n.collector.DiskFull, Lies: c.faults().lieShare(),
-		Access: sshServer.Attach, Connections: sshServer.Forwards, Ranks: n.ranks.Lead,
+		Access: sshServer.Attach, Connections: sshServer.Forwards, Ranks: n.ranks.Lead, AwaitWake: c.faults().AwaitWake,
 	})
 	if err != nil {
 		return err
@@ -396,6 +393,17 @@ func (n *Node) openJobs() (err error) {
 		Group: n.group, Scratch: c.path(scratchDir), Logger: log,
 	}
 	return nil
+}
+
+// subprocesses returns what runs the modules and commands of tasks.
+func (n *Node) subprocesses() task.Subprocesses {
+	if shell := n.cfg.faults().Shell; shell != nil {
+		return command.SimulatedShell(shell)
+	}
+	if n.cfg.Guests != nil {
+		return n.cfg.Guests.Pool
+	}
+	return n.children
 }
 
 // openRanks creates the service that runs scripts on several nodes. The caller sets its seats.

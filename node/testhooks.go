@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"io"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -41,6 +42,12 @@ type Faults struct {
 	Lies bool
 	// LieShare limits Lies to a random share of the runs. Zero means all of them.
 	LieShare float64
+	// Shell runs scripts and the commands of "meshnode each" instead of a subprocess, and returns their exit status.
+	// The node then runs no other commands and no WebAssembly.
+	Shell func(ctx context.Context, command string, stdout io.Writer) (status int)
+	// AwaitWake is called before each step of the node's job engine. It blocks while the machine is to seem
+	// suspended, but only until ctx is done.
+	AwaitWake func(ctx context.Context)
 }
 
 // lieShare returns the share of runs that return wrong results.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/meshnode/meshnode/internal/base/lifetime"
 )
 
 // Kill stops node i as SIGKILL would: its connections close, but it does not announce its
@@ -38,8 +40,8 @@ const (
 	LoseDisk Disk = false // the node joins as a new member
 )
 
-// Restart starts node i again, killing it first if it is running. It also ends a Hang. It returns
-// once the node has found the mesh.
+// Restart starts node i again, killing it first if it is running. It also ends a Hang or a Suspend.
+// It returns once the node has found the mesh.
 func (t *Net) Restart(ctx context.Context, i int, disk Disk) error {
 	m := t.members[i]
 	m.lifecycle.Lock()
@@ -58,6 +60,7 @@ func (t *Net) Restart(ctx context.Context, i int, disk Disk) error {
 		}
 	}
 	t.setHung(i, false)
+	t.wake(m)
 	t.links.Plug(i)
 	t.links.Resume(i)
 	return t.launch(ctx, m, token)
@@ -72,8 +75,45 @@ func (t *Net) Hang(i int) {
 	t.events.add(Event{Kind: Hung, Node: i, Peer: Nobody})
 }
 
-// Resume undoes Hang.
+// Suspend puts node i to sleep until Resume, as closing a laptop would. Its links are cut without notice, its jobs
+// make no progress, and it notices the gap afterward. Its other services keep running as during a Hang, so it
+// wakes knowing that the others are out of reach.
+func (t *Net) Suspend(i int) {
+	t.links.Unplug(i)
+	t.setHung(i, true)
+	t.mu.Lock()
+	if m := t.members[i]; m.woken == nil {
+		m.woken = make(chan struct{})
+	}
+	t.mu.Unlock()
+	t.events.add(Event{Kind: Hung, Node: i, Peer: Nobody, Text: "suspended"})
+}
+
+// awaitWake blocks while a member is suspended, or until ctx is done.
+func (t *Net) awaitWake(ctx context.Context, m *member) {
+	t.mu.Lock()
+	woken := m.woken
+	t.mu.Unlock()
+	if woken != nil {
+		lifetime.Await(ctx, woken)
+	}
+}
+
+// wake ends a member's suspension, if it has one.
+func (t *Net) wake(m *member) {
+	t.mu.Lock()
+	woken := m.woken
+	m.woken = nil
+	t.mu.Unlock()
+	if woken != nil {
+		t.links.Plug(m.num)
+		close(woken)
+	}
+}
+
+// Resume undoes Hang and Suspend.
 func (t *Net) Resume(i int) {
+	t.wake(t.members[i])
 	t.links.Resume(i)
 	t.setHung(i, false)
 	t.events.add(Event{Kind: Resumed, Node: i, Peer: Nobody})

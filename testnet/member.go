@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"sync"
@@ -37,6 +38,7 @@ type member struct {
 	dead   bool
 	hung   bool
 	starts int
+	woken  chan struct{} // closed when a suspended node resumes; nil if it is not suspended
 }
 
 func (t *Net) newMember(i int) *member {
@@ -89,7 +91,15 @@ func (t *Net) nodeConfig(m *member, token string) node.Config {
 			Seen: &t.seen, Lies: m.lies, LieShare: t.cfg.BadShare, Build: t.cfg.Builds[m.num], Patient: t.cfg.Simulated,
 			Skew:  func() time.Duration { return time.Duration(m.skew.Load()) },
 			Watch: func(id peer.ID, s node.PeerState) { t.events.observe(m.num, id, s) },
+
+			AwaitWake: func(ctx context.Context) { t.awaitWake(ctx, m) },
 		},
+	}
+	if t.cfg.Shell != nil {
+		cfg.Faults.Shell = func(ctx context.Context, command string, stdout io.Writer) int {
+			defer t.awaitWake(ctx, m)
+			return t.cfg.Shell(ctx, m.num, command, stdout)
+		}
 	}
 	if t.cfg.Logger != nil {
 		cfg.Logger = t.cfg.Logger(m.num)

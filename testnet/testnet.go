@@ -26,6 +26,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -79,6 +80,10 @@ type Config struct {
 	Quotas    map[int]int64          // maximum bytes of blocks by node index; default: no quota
 	Portable  map[int]bool           // the nodes that are portable, as laptops are, by node index; default: none
 	Builds    map[int]string         // build hash (16 hexadecimal digits) that a node reports instead of its own
+	// Shell, if set, runs scripts and the commands of "meshnode each" for node i instead of a subprocess, for which
+	// virtual time cannot wait. It returns the exit status, and must return when ctx is done. It needs AllowExec.
+	// The commands must have no files or input, and the nodes run no other commands and no WebAssembly.
+	Shell func(ctx context.Context, i int, command string, stdout io.Writer) (status int)
 	// Logger returns the logger for node i. By default, nodes do not log.
 	Logger func(i int) *slog.Logger
 

@@ -38,7 +38,8 @@ type Repair interface {
 	Forget(job protocol.CID)
 }
 
-// Config holds the dependencies of an Engine. Every field but Access, Ranks, Connections and Lies is required.
+// Config holds the dependencies of an Engine. Every field but Access, Ranks, Connections, Lies and AwaitWake is
+// required.
 type Config struct {
 	Cluster  *cluster.Cluster
 	Store    *storage.Store
@@ -59,6 +60,8 @@ type Config struct {
 	Connections func(job protocol.CID, k protocol.Key) int
 	// Lies is the share of runs that return a wrong result, for tests of voting.
 	Lies float64
+	// AwaitWake is called before each step of the loop. A test blocks in it to imitate a suspended machine.
+	AwaitWake func(context.Context)
 }
 
 // deps is what the parts of an Engine share.

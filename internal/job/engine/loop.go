@@ -153,6 +153,10 @@ func (l *loop) shutDown() {
 // now returns the time of the next step. If the machine was suspended since the last one, it first
 // tells the worker and the coordinators.
 func (l *loop) now() time.Time {
+	if l.AwaitWake != nil {
+		l.AwaitWake(l.Group.Context())
+	}
+
 	now, before := time.Now(), l.stepped
 	l.stepped = now.Round(0) // the monotonic clock stops during a suspend
 	if slept := l.stepped.Sub(before); !before.IsZero() && slept >= suspendedAfter {
