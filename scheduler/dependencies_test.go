@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -74,6 +75,58 @@ func TestClaimProvesDependencies(t *testing.T) {
 	s.Tick(now)
 	if pending, waiting := s.plan.After.Pending(), s.State(now).Waiting; len(pending) > 0 || waiting != "" {
 		t.Errorf("%v pending, and the job waits with %q", pending, waiting)
+	}
+}
+
+// noWitness is a node that runs and stores nothing.
+type noWitness struct{}
+
+func (noWitness) Live() []protocol.Key    { return nil }
+func (noWitness) Holds(protocol.CID) bool { return false }
+
+// A coordinator that has watched a dependency during a partition objects to the other side's failure, even if the
+// heartbeats of its author arrive first.
+func TestObjectionToFailedDependency(t *testing.T) {
+	for name, c := range map[string]struct {
+		inTouch time.Duration // before the failure arrives
+		objects bool
+	}{
+		"while active":             {0, true},
+		"just after stepping down": {protocol.DigestEvery, true},
+		"long after":               {time.Minute, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dependency := protocol.NewCID(protocol.CodecDagCBOR, []byte("dependency"))
+			m := simManifest(1, 0, false)
+			m.Mode = protocol.Provenance
+			m.Policy.Script = true
+			m.After = []protocol.CID{dependency}
+			author, now := aloneCoordinator(3, m)
+			s := NewSteward(author.plan, author.Stewards()[1], rand.New(rand.NewPCG(1, 1)))
+			s.SetNodes(now, author.cluster.live)
+
+			now = now.Add(10 * time.Second)
+			if s.Tick(now); !s.Acting() {
+				t.Fatal("the second coordinator has not taken over")
+			}
+			s.plan.After.Observe(dependency, &protocol.JobState{State: protocol.StateRunning})
+			s.Fellow(now, author.self)
+			for end := now.Add(c.inTouch); now.Before(end); now = now.Add(protocol.PingEvery) {
+				s.Fellow(now, author.self)
+				s.Tick(now)
+			}
+
+			failed := s.plan.FailedFact(Conclude{Job: s.plan.Job, Text: DependencyFailed, Cause: protocol.CauseDependency})
+			failed.By = author.self
+			s.plan.AddFact(protocol.Signed{Body: []byte("failed")}, &failed)
+			if !s.plan.Ended().Voidable() {
+				t.Fatal("the job has not failed provisionally")
+			}
+			recordFacts(s.plan, s.Object(now, noWitness{}))
+			if reopened := s.plan.Ended() == nil; reopened != c.objects {
+				t.Errorf("the job has reopened: %t, want %t", reopened, c.objects)
+			}
+		})
 	}
 }
 

@@ -19,6 +19,9 @@ import (
 const (
 	// minReopenWait is how long a coordinator at least collects claims and receipts after its job has reopened.
 	minReopenWait = time.Second
+	// rivalWindow is how long after a coordinator has stepped down it may still get an end that another stated
+	// while both were active. The fact comes with an announcement at the latest.
+	rivalWindow = 2 * protocol.DigestEvery
 	// maxEpochs bounds how often a job reopens. That stops a node whose result the others keep failing to reach.
 	maxEpochs = 256
 )
@@ -130,7 +133,11 @@ func (s *Steward) objectToEnd(now time.Time, end *protocol.Fact, w Witness, o *o
 	}
 	s.findSuccesses(failed, w, o)
 
-	if o.why == "" && end.Cause == protocol.CauseDependency && authorWasAway && s.plan.After.mayStillHold() {
+	// After a short partition, the heartbeats that a connection has held back arrive just before the end. That
+	// both nodes were active then shows that they were apart.
+	bothActed := end.By != s.self && s.role.actedSince(now.Add(-rivalWindow))
+	wereApart := authorWasAway || bothActed
+	if o.why == "" && end.Cause == protocol.CauseDependency && wereApart && s.plan.After.mayStillHold() {
 		o.why = fmt.Sprintf("node %s saw another outcome of a job that it waits for", s.self)
 	}
 }

@@ -24,6 +24,7 @@ type role struct {
 	awake        time.Time             // this node stays passive until then; see Steward.Woke
 	acting       bool
 	since        time.Time // when this node became active, plus the timeout of a takeover
+	steppedDown  time.Time // when it last became passive
 }
 
 func newRole(self peer.ID) role { return role{node: self, heard: map[peer.ID]time.Time{}} }
@@ -89,7 +90,13 @@ func (r *role) collectClaims(until time.Time) { r.since = until }
 // skipTakeover ends the wait for claims.
 func (r *role) skipTakeover(now time.Time) { r.since = now }
 
-func (r *role) stepDown() { r.acting = false }
+func (r *role) stepDown(now time.Time) {
+	r.acting = false
+	r.steppedDown = now
+}
+
+// actedSince reports whether this node has been active since the given time.
+func (r *role) actedSince(at time.Time) bool { return r.acting || r.steppedDown.After(at) }
 
 // inCharge reports whether this node is active and has finished taking over.
 func (r *role) inCharge(now time.Time) bool { return r.acting && !now.Before(r.since) }
@@ -125,7 +132,7 @@ func (s *Steward) updateRole(now time.Time) []Effect {
 
 // stepDown makes this node passive.
 func (s *Steward) stepDown(now time.Time, why string) []Effect {
-	s.role.stepDown()
+	s.role.stepDown(now)
 	s.history.note(now, protocol.Event{Kind: protocol.EventSteward, Peer: s.self, Text: "steps down: " + why})
 	return append(s.placer.giveUp(), Noted{Job: s.plan.Job, What: "stewardship given up", Peer: s.self})
 }
