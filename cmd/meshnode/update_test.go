@@ -65,13 +65,13 @@ func buildRelease(commit string) (bin string, err error) {
 }
 
 // update restarts a node with the machine's current binary.
-func (m *machine) update(p *process) *process {
+func (m *machine) update(p *process, args ...string) *process {
 	m.t.Helper()
 	p.interrupt()
 	if err := os.Remove(p.bin); err != nil {
 		m.t.Fatal(err)
 	}
-	return m.start(p.name, "--allow-exec")
+	return m.start(p.name, append(args, "--allow-exec")...)
 }
 
 // states returns the sorted states in which a node sees the others.
@@ -102,6 +102,7 @@ func TestMeshIsUpdated(t *testing.T) {
 		t.Run(release+"/jobs", func(t *testing.T) { updateBetweenJobs(t, release) })
 		t.Run(release+"/large files", func(t *testing.T) { updateWithLargeFiles(t, release) })
 	}
+	t.Run(latest+"/laptops", func(t *testing.T) { updateWithLaptops(t, latest) })
 }
 
 // updateWithLargeFiles spreads a file as soon as all nodes support that. Its segments outlast the
