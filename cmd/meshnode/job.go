@@ -94,7 +94,7 @@ or each failed. Ctrl-C stops waiting and leaves the job running.`,
 		onNode: onJob(func(x *invocation, job protocol.CID) error {
 			st, err := submit.Wait(x.ctx, x.node, job, os.Stderr)
 			if err == nil {
-				x.warnOfChangedOutcomes(job)
+				x.warnOfRivalFiles(job)
 				err = advice.CommandsError(st)
 			}
 			if errors.As(err, new(*clierr.SignalError)) {
@@ -146,7 +146,7 @@ meshnode job result JOB --node laptop --files other`,
 			if err := out.Fetch(x.ctx, x.node, job, x.out, os.Stderr); err != nil {
 				return err
 			}
-			x.warnOfChangedOutcomes(job)
+			x.warnOfRivalFiles(job)
 			return nil
 		}),
 	})

@@ -73,11 +73,11 @@ func (x *invocation) jobStatus(job protocol.CID) (node.JobStatus, error) {
 	return st, nil
 }
 
-// warnOfChangedOutcomes warns if a job has started because of an outcome that may no longer count.
-func (x *invocation) warnOfChangedOutcomes(job protocol.CID) {
+// warnOfRivalFiles warns if a job may have got the files of a dependency's run that does not count.
+func (x *invocation) warnOfRivalFiles(job protocol.CID) {
 	st, _ := x.jobStatus(job) // the caller has reported why it is unavailable
 	for _, c := range st.ChangedOutcomes {
-		if c.Job == job {
+		if c.Job == job && c.Files {
 			fmt.Fprintln(x.stderr, "meshnode: warning: "+render.ChangedOutcome(job, c))
 		}
 	}
