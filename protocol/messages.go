@@ -266,6 +266,8 @@ type Return struct {
 	Unreached []peer.ID `cbor:"60,keyasint,omitempty"`
 	// Exit says why the replica of a service has ended, unless it was stopped on purpose.
 	Exit *Failure `cbor:"70,keyasint,omitempty"`
+	// Superseded means that a coordinator has stopped the runs in favor of others.
+	Superseded bool `cbor:"90,keyasint,omitempty"`
 	Folded
 }
 

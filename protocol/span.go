@@ -66,7 +66,10 @@ func fold(m Message) Message {
 	case *Release:
 		return &Release{Job: m.Job, Superseded: m.Superseded, Folded: Folded{SpansOf(m.Tasks)}}
 	case *Return:
-		return &Return{Job: m.Job, Unreached: m.Unreached, Exit: m.Exit, Folded: Folded{SpansOf(m.Tasks)}}
+		c := *m
+		c.Spans = SpansOf(c.Tasks)
+		c.Tasks = nil
+		return &c
 	}
 	return m
 }

@@ -118,6 +118,19 @@ func TestTakeoverDoesNotWaitForASilentRun(t *testing.T) {
 	s.wantRunners(t, "after the takeover", 0, 1)
 }
 
+func TestSupersededRunIsNotRepeatedBeforeItsWinnerIsHeard(t *testing.T) {
+	t.Parallel()
+	for _, superseded := range []bool{false, true} {
+		s := quietLab(1, scriptManifest(1), 1, 0)
+		n := s.node(0)
+		back := &protocol.Return{Job: n.status().Job, Tasks: []protocol.Key{{}}, Superseded: superseded}
+		n.coordinator.Returned(n.now(), n.id, back)
+		if waits := len(n.coordinator.Tick(n.now())) == 0; waits != superseded {
+			t.Errorf("after a return with superseded=%t, the coordinator waits: %t", superseded, waits)
+		}
+	}
+}
+
 func TestMajorityOfLaptopsGoesOn(t *testing.T) {
 	t.Parallel()
 	s := quietLab(1, scriptManifest(1), 1, 2)

@@ -202,6 +202,9 @@ func (s *Steward) FailedRun(now time.Time, by peer.ID, run *protocol.Failure) {
 // Returned records that a node has given back tasks, which become ready again. The node is not
 // penalized for failing to start them.
 func (s *Steward) Returned(now time.Time, from peer.ID, m *protocol.Return) []Effect {
+	if m.Superseded {
+		s.awaitWinners(now, from, m.Tasks)
+	}
 	s.placer.returned(now, from, m)
 	out := s.controller.returned(now, from, m)
 	return append(out, s.claims.returned(now, from, m.Tasks)...)

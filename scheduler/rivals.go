@@ -52,6 +52,18 @@ func (s *Steward) PingedRuns(now time.Time, from peer.ID, c *protocol.Claim) (ou
 	return out
 }
 
+// awaitWinners collects claims again if a node's runs have lost against some that this coordinator does not know.
+// The other side's coordinator may have heard both first, and this one would otherwise start a third run.
+func (s *Steward) awaitWinners(now time.Time, loser peer.ID, tasks []protocol.Key) {
+	lacksWinner := func(k protocol.Key) bool {
+		_, hasBackup := s.claims.backup.of[k]
+		return s.claims.primary.of[k].by == loser && !hasBackup && !s.plan.available(k)
+	}
+	if s.role.inCharge(now) && slices.ContainsFunc(tasks, lacksWinner) {
+		s.role.collectClaims(now.Add(protocol.ClaimTTL))
+	}
+}
+
 // heard records the generation of the run of task k that is number i in a heartbeat, and returns its claim.
 // That is made up for a third run, which has none.
 func (r *rivals) heard(now time.Time, from peer.ID, k protocol.Key, generations []int64, i int) claim {

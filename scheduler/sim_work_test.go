@@ -81,7 +81,7 @@ func (n *simNode) perform(effects []Effect) {
 			}
 		case GaveBack:
 			for _, id := range n.coordinator.Stewards() {
-				n.s.send(n, id, &protocol.Return{Job: e.Job, Tasks: e.Tasks, Exit: e.Exit})
+				n.s.send(n, id, &protocol.Return{Job: e.Job, Tasks: e.Tasks, Exit: e.Exit, Superseded: e.Superseded})
 			}
 		case Check:
 			n.check(e)

@@ -57,6 +57,8 @@ type GaveBack struct {
 	Tasks     []protocol.Key
 	Unreached []peer.ID         // see protocol.Return
 	Exit      *protocol.Failure // see protocol.Return
+
+	Superseded bool // see protocol.Return
 }
 
 // Check finds out whether any node still holds the results of Deps, after a worker failed to read

@@ -65,6 +65,8 @@ func (w *Worker) returned(job protocol.CID, tasks []protocol.Awarded) []effect.E
 type returns struct {
 	order []protocol.CID
 	tasks map[protocol.CID][]protocol.Key
+
+	superseded bool // all were stopped in favor of other runs
 }
 
 func (r *returns) add(job protocol.CID, k protocol.Key) {
@@ -80,7 +82,7 @@ func (r *returns) add(job protocol.CID, k protocol.Key) {
 func (r *returns) effects() []effect.Effect {
 	var out []effect.Effect
 	for _, job := range r.order {
-		out = append(out, effect.GaveBack{Job: job, Tasks: r.tasks[job]})
+		out = append(out, effect.GaveBack{Job: job, Tasks: r.tasks[job], Superseded: r.superseded})
 	}
 	return out
 }

@@ -379,6 +379,7 @@ func (w *Worker) Ended(now time.Time, job protocol.CID, k protocol.Key, took tim
 		givesBack := x.leaving || x.superseded && x.needs.Script // its claim would otherwise last for the grace
 		if givesBack && x.isClaimed() {
 			back.add(job, k)
+			back.superseded = x.superseded
 		}
 		if x.isClaimed() {
 			w.ending = append(w.ending, workItem{job: job, task: k, returned: x.returned || givesBack})
