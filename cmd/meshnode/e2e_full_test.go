@@ -127,21 +127,29 @@ func TestRepairOnSmallDisks(t *testing.T) {
 	}
 	a.must("put", "--spread", "--copies", "2", random("big", 75<<20), "/big")
 	a.must("gc", "--all")
+	type row struct {
+		Name    string `json:"name"`
+		Stored  int64  `json:"stored_bytes"`
+		Free    int64  `json:"free_bytes"`
+		Reserve *int64 `json:"reserve_bytes"`
+	}
+	df := func() (rows []row) {
+		a.json(&rows, "df")
+		return rows
+	}
+	written := map[string]int64{} // the user's write may take a part of the reserve, if its pieces fall unevenly
+	for _, r := range df() {
+		written[r.Name] = r.Stored
+	}
+
 	c.kill()
 	eventually(t, "repair has filled a disk up to its reserve", func() (filled bool) {
-		var rows []struct {
-			Name    string `json:"name"`
-			Stored  int64  `json:"stored_bytes"`
-			Free    int64  `json:"free_bytes"`
-			Reserve *int64 `json:"reserve_bytes"`
-		}
-		a.json(&rows, "df")
-		for _, r := range rows {
+		for _, r := range df() {
 			if r.Reserve == nil {
 				continue
 			}
 			reserve := (r.Stored + r.Free) / 4
-			if r.Free < reserve-1<<20 { // the database grows too
+			if r.Stored > written[r.Name] && r.Free < reserve-1<<20 { // the database grows too
 				t.Fatalf("node %s has %d bytes free, and a reserve of %d", r.Name, r.Free, reserve)
 			}
 			filled = filled || r.Free < reserve+8<<20
