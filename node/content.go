@@ -147,6 +147,13 @@ func (n *Node) StoreFileSet(ctx context.Context, r io.Reader) (root protocol.CID
 	return n.content.StoreFileSet(ctx, r)
 }
 
+// HoldStored reports for each root whether this node itself has all of that content, and keeps it until release
+// is called. A file set can then name the content instead of repeating it. HoldStored fails with ErrInput for a
+// malformed CID.
+func (n *Node) HoldStored(ctx context.Context, roots []protocol.CID) (held []bool, release func(), err error) {
+	return n.content.HoldStored(ctx, roots)
+}
+
 // ExportFileSet writes a stored directory to w as a tar file. It fails with ErrNotFound.
 func (n *Node) ExportFileSet(ctx context.Context, root protocol.CID, w io.Writer) error {
 	return n.content.ExportFileSet(ctx, root, w)

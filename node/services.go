@@ -63,6 +63,7 @@ import (
 	"github.com/meshnode/meshnode/internal/pool/activity"
 	"github.com/meshnode/meshnode/internal/pool/callhost"
 	"github.com/meshnode/meshnode/internal/pool/mapfunc"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -178,7 +179,7 @@ func (n *Node) openStore() (err error) {
 			"bytes", m.Bytes, "kept_aside", m.Aside)
 	}
 	for _, dir := range []string{n.cfg.path(scratchDir), n.cfg.path(tasksDir)} { // left by an earlier run
-		if err := errors.Join(workspace.RemoveAll(dir), os.MkdirAll(dir, 0o700)); err != nil {
+		if err := errors.Join(filetree.RemoveAll(dir), os.MkdirAll(dir, 0o700)); err != nil {
 			return errors.Join(fmt.Errorf("clearing temporary files: %w", err), n.store.Close())
 		}
 	}

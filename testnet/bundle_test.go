@@ -98,3 +98,39 @@ func TestFileSetIsExportedThroughAFullStore(t *testing.T) {
 		}
 	})
 }
+
+func TestNodeHoldsOnlyWhatItStores(t *testing.T) {
+	t.Parallel()
+	simulate(t, testnet.Config{Nodes: 2, Brisk: true}, func(t *testing.T, net *testnet.Net) {
+		var sent bytes.Buffer
+		archive := tar.NewWriter(&sent)
+		if err := errors.Join(archive.AddFS(fstest.MapFS{"f": {Data: []byte("text"), Mode: 0o644}}), archive.Close()); err != nil {
+			t.Fatal(err)
+		}
+		root, unstore, err := net.Node(0).StoreFileSet(t.Context(), &sent)
+		if err != nil {
+			t.Fatal(err)
+		}
+		hold := func(i int, want bool) (release func()) {
+			t.Helper()
+			held, release, err := net.Node(i).HoldStored(t.Context(), []protocol.CID{root, protocol.NewCID(protocol.CodecRaw, []byte("none"))})
+			if err != nil || held[0] != want || held[1] {
+				t.Fatalf("node %d: got %v and %v, want %t and false", i, held, err, want)
+			}
+			return release
+		}
+		collect := func() {
+			t.Helper()
+			if _, err := net.Node(0).Collect(t.Context(), node.CollectOptions{All: true}); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		hold(1, false)()
+		release := hold(0, true)
+		unstore()
+		collect()
+		hold(0, true)()
+		release()
+	})
+}

@@ -150,6 +150,11 @@ files with the same size and time, so it also resumes an interrupted download.`,
 			if err := treeops.CheckCollisions(found, treeops.ListTree(x.ctx, x.tree)); err != nil {
 				return err
 			}
+			if needsLocalDir {
+				if err := treeops.CheckFolding(found, to); err != nil {
+					return err
+				}
+			}
 			var all node.Transferred
 			show := progress.New(os.Stderr, "getting")
 			err = eachPath(x, found, func(name string) error {

@@ -12,6 +12,8 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
+	"github.com/meshnode/meshnode/internal/sys/localfile"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -62,6 +64,17 @@ func CheckCollisions(sources []string, list ListFunc) error {
 	for _, group := range groupByName(placed) {
 		if err := checkGroup(group, list); err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// CheckFolding returns an error if the disk of a local directory takes the names of two sources for one.
+func CheckFolding(sources []string, dir string) error {
+	var names filetree.Names
+	for _, src := range sources {
+		if err := names.Add(localfile.Join(dir, path.Base(src))); err != nil {
+			return clierr.WithHint(err, "nothing was changed; give each a different target, in separate commands")
 		}
 	}
 	return nil

@@ -17,6 +17,7 @@ import (
 	"github.com/meshnode/meshnode/internal/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/ipld/dag"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -85,6 +86,48 @@ func (s *Service) StoreFileSet(ctx context.Context, r io.Reader) (root protocol.
 		return "", nil, err
 	}
 	return root, func() { unhold(); unguard() }, nil
+}
+
+// HoldStored reports for each root whether this node has every block, and keeps those until release is called.
+// It asks no other node.
+func (s *Service) HoldStored(ctx context.Context, roots []protocol.CID) (held []bool, release func(), err error) {
+	if err := s.group.Err(); err != nil {
+		return nil, nil, err
+	}
+	for _, root := range roots {
+		if err := replica.CheckCID(root); err != nil {
+			return nil, nil, err
+		}
+	}
+
+	release = s.store.Guard(roots)
+	held = make([]bool, len(roots))
+	for i, root := range roots {
+		held[i] = s.hasEveryBlock(ctx, root)
+	}
+	if err := ctx.Err(); err != nil {
+		release()
+		return nil, nil, err
+	}
+	return held, release, nil
+}
+
+// hasEveryBlock looks for each block of a DAG. Store.Complete would trust an earlier answer, and sync a new one.
+func (s *Service) hasEveryBlock(ctx context.Context, root protocol.CID) bool {
+	err := dag.Traverse(ctx, root, func(c protocol.CID) ([]protocol.CID, error) {
+		if has, err := s.store.Has(ctx, c); err != nil || !has {
+			return nil, storage.ErrNotFound
+		}
+		if c.Codec() == protocol.CodecRaw {
+			return nil, nil
+		}
+		data, err := s.store.Get(ctx, c)
+		if err != nil {
+			return nil, err
+		}
+		return dag.Links(c, data)
+	})
+	return err == nil
 }
 
 // ExportFileSet writes a file set to w as a tar file. This node keeps the blocks for as long as it has room,

@@ -2,6 +2,7 @@ package fileset
 
 import (
 	"context"
+	"io"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
@@ -24,6 +25,15 @@ type Prefetch func(blocks []protocol.CID)
 // Fetch is like Extract for a set that other nodes hold. Its round trips grow with the depth and the size
 // of the set, but not with the number of its files. It fetches one batch while it extracts the last.
 func Fetch(ctx context.Context, get dag.Getter, prefetch Prefetch, root protocol.CID, create shellcmd.CreateFunc) error {
+	all := func(Entry) bool { return true }
+	return FetchSome(ctx, get, prefetch, root, all, func(e Entry) (io.WriteCloser, error) { return create(e.File) })
+}
+
+// FetchSome is like Fetch. It first calls wanted for every entry in order, and then fetches and creates only
+// those that it accepts.
+func FetchSome(ctx context.Context, get dag.Getter, prefetch Prefetch, root protocol.CID,
+	wanted func(Entry) bool, create func(Entry) (io.WriteCloser, error),
+) error {
 	if err := prefetchNodes(ctx, get, prefetch, root); err != nil {
 		return err
 	}
@@ -31,10 +41,17 @@ func Fetch(ctx context.Context, get dag.Getter, prefetch Prefetch, root protocol
 	if err != nil {
 		return err
 	}
+	var missing []Entry
+	for _, e := range entries {
+		if wanted(e) {
+			missing = append(missing, e)
+		}
+	}
+
 	fetched := make(chan []Entry)
 	defer lifetime.Start(ctx, func(ctx context.Context) {
 		defer close(fetched)
-		for rest := entries; len(rest) > 0; {
+		for rest := missing; len(rest) > 0; {
 			count, blocks := nextBatch(rest)
 			prefetch(blocks)
 			select {
@@ -47,7 +64,7 @@ func Fetch(ctx context.Context, get dag.Getter, prefetch Prefetch, root protocol
 	})()
 	for batch := range fetched {
 		for _, e := range batch {
-			if err := e.Extract(ctx, get, create); err != nil {
+			if err := e.Extract(ctx, get, func(shellcmd.File) (io.WriteCloser, error) { return create(e) }); err != nil {
 				return err
 			}
 		}

@@ -1,12 +1,14 @@
 package meshfs
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -19,6 +21,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/data/meshfs/treewalk"
 	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -33,7 +36,8 @@ const (
 )
 
 // Get copies a file, a link or a directory from the tree to a local path. If the content of some files
-// is out of reach, it copies the others and then fails with an error that names them.
+// is out of reach, or the local disk takes their names for those of others, it copies the rest and then
+// fails with an error that names them.
 func (t *Tree) Get(ctx context.Context, name, local string, force bool, progress api.Progress) (api.Transferred, error) {
 	all, err := treewalk.ListAll(ctx, t, name)
 	if err != nil {
@@ -45,7 +49,10 @@ func (t *Tree) Get(ctx context.Context, name, local string, force bool, progress
 	if exists && !force {
 		return d.done, pathError("get", local, fs.ErrExist)
 	}
-	for _, info := range all { // before anything is written
+	if err := d.dropFolded(&filetree.Names{}); err != nil {
+		return d.done, err
+	}
+	for _, info := range d.all { // before anything is written
 		d.total += info.Size
 		if !exists {
 			continue
@@ -54,8 +61,10 @@ func (t *Tree) Get(ctx context.Context, name, local string, force bool, progress
 			return d.done, err
 		}
 	}
-	err = d.run(ctx)
-	return d.done, err
+	if err := d.run(ctx); err != nil {
+		return d.done, err
+	}
+	return d.done, d.foldError()
 }
 
 // download is one call of Get.
@@ -67,10 +76,20 @@ type download struct {
 	all      []api.FileInfo // directories precede their contents
 	total    int64
 
+	folded    []api.FileInfo // the outermost entries that dropFolded has left out
+	firstFold error
+	readOnly  []localDir // directories that are writable only for the download, outermost first
+
 	mu      sync.Mutex
 	done    api.Transferred
 	written int64            // bytes, including those of unfinished files
 	missing map[string]error // by path: why its content is out of reach
+}
+
+// localDir is a local directory with the mode that it is to get.
+type localDir struct {
+	path string
+	mode fs.FileMode
 }
 
 // opener opens the content of a file. It fails with api.ErrNotFound.
@@ -81,7 +100,46 @@ func (d *download) target(info api.FileInfo) string {
 	return filepath.Join(d.local, filepath.FromSlash(strings.TrimPrefix(info.Path, d.all[0].Path)))
 }
 
+// dropFolded leaves out each entry whose name the local disk takes for an earlier one's, with all below it.
+func (d *download) dropFolded(names *filetree.Names) error {
+	var kept []api.FileInfo
+	dropped := map[string]bool{}
+	for _, info := range d.all {
+		if dropped[path.Dir(info.Path)] {
+			dropped[info.Path] = true
+			continue
+		}
+		err := names.Add(d.target(info))
+		switch _, isFolded := errors.AsType[*filetree.FoldError](err); {
+		case isFolded:
+			dropped[info.Path] = true
+			d.folded = append(d.folded, info)
+			d.firstFold = cmp.Or(d.firstFold, err)
+		case err != nil:
+			return err
+		default:
+			kept = append(kept, info)
+		}
+	}
+	d.all = kept
+	return nil
+}
+
+// foldError returns an error if dropFolded has left anything out.
+func (d *download) foldError() error {
+	if d.firstFold == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: the copy lacks %s, because %w; get those under other names, or use another disk",
+		api.ErrInput, listPaths(d.folded), d.firstFold)
+}
+
 func (d *download) run(ctx context.Context) error {
+	defer func() {
+		for _, dir := range slices.Backward(d.readOnly) {
+			_ = os.Chmod(dir.path, dir.mode) // some disks have no modes
+		}
+	}()
 	var dirs, small, others []api.FileInfo
 	for _, info := range d.all {
 		switch {
@@ -181,10 +239,7 @@ func (d *download) one(ctx context.Context, info api.FileInfo, open opener) erro
 	switch {
 	case info.Kind == api.KindFolder:
 		d.locked(func() { d.done.Folders++ })
-		if exists && existing.IsDir() {
-			return nil
-		}
-		return os.Mkdir(to, fs.FileMode(info.Mode)|0o700)
+		return d.directory(to, fs.FileMode(info.Mode), exists && existing.IsDir())
 	case exists && existing.IsDir():
 		return fmt.Errorf("%s is a folder: %w", to, fs.ErrExist)
 	case info.Kind == api.KindLink:
@@ -198,6 +253,34 @@ func (d *download) one(ctx context.Context, info api.FileInfo, open opener) erro
 		return nil
 	}
 	return d.file(ctx, info, to, open)
+}
+
+// directory creates a directory with a mode less the umask. One that exists keeps its own mode. If the tree
+// denies the owner a permission, the directory has that one only until run returns.
+func (d *download) directory(to string, mode fs.FileMode, exists bool) error {
+	const ownerBits = 0o700
+	if !exists {
+		if err := os.Mkdir(to, mode|ownerBits); err != nil {
+			return err
+		}
+	}
+	denied := ownerBits &^ mode
+	if denied == 0 || mode == 0 { // 0 means that the tree has no mode
+		return nil
+	}
+
+	local, err := os.Lstat(to)
+	if err != nil {
+		return err
+	}
+	final := local.Mode()
+	if exists {
+		_ = os.Chmod(to, final|denied) // if another user owns it, writing reports that
+	} else {
+		final &^= denied
+	}
+	d.readOnly = append(d.readOnly, localDir{to, final})
+	return nil
 }
 
 // upToDate reports whether a local file has the size and the time of a file in the tree.

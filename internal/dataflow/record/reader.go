@@ -97,7 +97,8 @@ func (r *Reader) fill(size int) {
 	}
 	for range maxEmptyReads {
 		n, err := r.r.Read(r.buf[len(r.buf):cap(r.buf)])
-		r.buf, r.err = r.buf[:len(r.buf)+n], err
+		r.buf = r.buf[:len(r.buf)+n]
+		r.err = err
 		if n > 0 || err != nil {
 			return
 		}

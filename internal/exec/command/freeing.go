@@ -7,7 +7,7 @@ import (
 	"syscall"
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox/overlay"
-	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
 // dirFreer keeps the removal of a command's directories from waiting for the disk. A file system frees a
@@ -52,6 +52,6 @@ func (h *handler) removeSiblings() {
 	release := h.freer.hold(append(overlay.InnerWorkDirs(parent), paths...))
 	defer release()
 	for _, path := range paths {
-		_ = workspace.RemoveAll(path)
+		_ = filetree.RemoveAll(path)
 	}
 }

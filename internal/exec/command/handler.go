@@ -8,7 +8,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/fusemount"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -99,6 +99,6 @@ func (h *handler) Shutdown() {
 	h.closeBox()
 	h.removeStaging()
 	if h.root != "" {
-		_ = workspace.RemoveAll(h.root) // the pool tries again when it closes
+		_ = filetree.RemoveAll(h.root) // the pool tries again when it closes
 	}
 }

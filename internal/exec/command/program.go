@@ -51,10 +51,17 @@ type Files struct {
 	Owner string
 }
 
+// keptFor returns the owner whose later runs may reuse the files. It is "" if the run shares no files.
+func (f Files) keptFor() string {
+	if len(f.Shipped) == 0 && f.Set == "" && f.After == "" {
+		return ""
+	}
+	return f.Owner
+}
+
 // key identifies the files that a run may share with others. It is "" if the run shares no files.
 func (f Files) key() string {
-	hasFiles := len(f.Shipped) > 0 || f.Set != "" || f.After != ""
-	if f.Owner == "" || !hasFiles {
+	if f.keptFor() == "" {
 		return ""
 	}
 	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q %q %q %#v", f.Owner, f.Set, f.After, f.Shipped)))
@@ -140,6 +147,7 @@ func (s *Setup) resolve() (plan subprocess.Plan, err error) {
 	s.resolveNetwork()
 	s.resolveImage()
 	plan = subprocess.Plan{Kind: kindName, Files: s.Files.key(), Sandbox: s.Sandbox, ServeMount: s.Mounts.Serve}
+	plan.Owner = s.Files.keptFor()
 	plan.Network = s.Network.Private
 	if s.Script != nil && s.Script.Observer != nil {
 		flush := new(subprocess.Flush)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
 // maxMissing bounds the missing files that a report names, so that its ending fits into one part.
@@ -104,7 +105,7 @@ type returner struct {
 func returnFiles(e *shellcmd.Command, root string, dir *taskDir, w *shellcmd.ReportWriter, end *shellcmd.Outcome) (map[string]bool, error) {
 	r := &returner{root: root, shown: e.FromWorkDir, untouched: dir.Untouched, links: e.Patterns, w: w, sent: map[string]bool{}}
 	if root != dir.Path() { // a directory of the node
-		r.untouched = func(_ string, info fs.FileInfo) bool { return workspace.ChangedBefore(info, end.Started) }
+		r.untouched = func(_ string, info fs.FileInfo) bool { return filetree.StampOf(info).SettledAt(end.Started) }
 	} else if e.Changes {
 		r.origins = &origins{e, dir}
 	}
@@ -205,7 +206,9 @@ func (r *returner) entry(from shellcmd.Return, f shellcmd.File, name string, inf
 		return false, nil
 	}
 	r.sent[name] = true
-	return true, r.w.File(r.origins.describe(f, name), content)
+	f = r.origins.describe(f, name)
+	f.Edited = f.IsRegular() && f.Was.Matches(info) && r.origins.dir.Edited(name, info)
+	return true, r.w.File(f, content)
 }
 
 // linkTarget returns the relative target with which a link is reported, or "" if it cannot stay a link. From must

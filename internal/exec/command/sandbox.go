@@ -12,7 +12,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/sandbox/overlay"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -59,7 +59,7 @@ func (h *handler) closeBox() {
 // namespace, so this never reaches the machine's files. The caller must hold h.mu.
 func (h *handler) removeStaging() {
 	if h.staging != "" {
-		_ = workspace.RemoveAll(h.staging) // the pool tries again when it closes
+		_ = filetree.RemoveAll(h.staging) // the pool tries again when it closes
 		h.staging = ""
 	}
 }

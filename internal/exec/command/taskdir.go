@@ -24,7 +24,11 @@ type taskDir struct {
 // fill provides the directory of a command with its files. It reads those that the command lists from in.
 // The command of a Single is empty.
 func (d *taskDir) fill(t *task, e *shellcmd.Command, in io.Reader) error {
-	if err := d.Share(func() ([]workspace.File, error) { return d.list(t, e) }); err != nil {
+	key := t.FilesKey
+	if key != "" {
+		key += fmt.Sprintf("%q %d %x", e.WorkDir(), e.SetDepth, protocol.Encode(e.Shared))
+	}
+	if err := d.Share(key, func() ([]workspace.File, error) { return d.list(t, e) }); err != nil {
 		return err
 	}
 	if err := d.Add(shellcmd.File{Name: e.WorkDir(), Folder: true}, nil); err != nil {
@@ -77,12 +81,8 @@ func (d *taskDir) list(t *task, e *shellcmd.Command) ([]workspace.File, error) {
 
 // openTaskDir provides a filled directory for a command. It blocks forever if the child is exiting.
 func (h *handler) openTaskDir(t *task, e *shellcmd.Command, in io.Reader) error {
-	key := t.FilesKey
-	if key != "" {
-		key += fmt.Sprintf("%q %d %x", e.WorkDir(), e.SetDepth, protocol.Encode(e.Shared))
-	}
 	h.mu.Lock()
-	err := h.dir.Open(t.Dir, key)
+	err := h.dir.Open(t.Dir, t.Files.keptFor())
 	h.root = h.dir.Path()
 	h.mu.Unlock()
 	if err != nil {

@@ -29,8 +29,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/meshnode/meshnode/internal/exec/tenant"
-	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/internal/sys/disk"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
 const (
@@ -144,7 +144,7 @@ func (c Cache) Remove(p Package) error {
 		if err := os.Rename(path, garbage); err != nil {
 			return err
 		}
-		return workspace.RemoveAll(garbage)
+		return filetree.RemoveAll(garbage)
 	})
 }
 
@@ -156,7 +156,7 @@ func (c Cache) Sweep() error {
 			continue
 		}
 		path := c.path(e.sandbox, e.name)
-		if failed := ifUnused(path, func() error { return workspace.RemoveAll(path) }); !errors.Is(failed, ErrInUse) {
+		if failed := ifUnused(path, func() error { return filetree.RemoveAll(path) }); !errors.Is(failed, ErrInUse) {
 			err = errors.Join(err, failed)
 		}
 	}

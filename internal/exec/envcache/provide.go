@@ -13,8 +13,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/internal/sys/disk"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
 // filesName is the directory of an entry that has its files.
@@ -109,12 +109,12 @@ func install(path string, create func(entry string) error) (*os.File, error) {
 	if !disk.IsAt(working, partial) {
 		return nil, nil
 	}
-	defer func() { _ = workspace.RemoveAll(partial) }() // otherwise the next installation removes it
+	defer func() { _ = filetree.RemoveAll(partial) }() // otherwise the next installation removes it
 	if held := use(path); held != nil {
 		return held, nil
 	}
 	fresh, damaged := filepath.Join(partial, "new"), filepath.Join(partial, "old")
-	if err := cmp.Or(workspace.RemoveAll(fresh), workspace.RemoveAll(damaged)); err != nil {
+	if err := cmp.Or(filetree.RemoveAll(fresh), filetree.RemoveAll(damaged)); err != nil {
 		return nil, err
 	}
 	if err := create(fresh); err != nil {

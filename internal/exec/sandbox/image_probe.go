@@ -11,7 +11,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
 // imageProbe names the conditions under which commands have been found to run in images.
@@ -49,9 +49,9 @@ func ProbeImages(dir string, confined bool) error {
 	}
 	staging := filepath.Join(dir, "image-probe")
 	l := &Layout{Staging: staging, Root: &Root{Image: filepath.Join(staging, "empty"), Home: "/"}}
-	l.Places = []Place{{Path: "/srv/place"}}            // shows whether the image's directories can be written
-	defer func() { _ = workspace.RemoveAll(staging) }() // the next probe tries again
-	if err := errors.Join(workspace.RemoveAll(staging), os.MkdirAll(filepath.Join(l.Root.Image, "srv"), 0o700)); err != nil {
+	l.Places = []Place{{Path: "/srv/place"}}           // shows whether the image's directories can be written
+	defer func() { _ = filetree.RemoveAll(staging) }() // the next probe tries again
+	if err := errors.Join(filetree.RemoveAll(staging), os.MkdirAll(filepath.Join(l.Root.Image, "srv"), 0o700)); err != nil {
 		return err
 	}
 	stage, placement, err := startStage(&exec.Cmd{Dir: "/"}, l, attr)

@@ -104,6 +104,9 @@ type File struct {
 	// Name is not its path from the working directory.
 	Placed  bool   `cbor:"53,keyasint,omitempty"`
 	Outside string `cbor:"54,keyasint,omitempty"`
+	// Edited means that the command has changed the content, although the size and time are those of Was. Workers
+	// of earlier releases never set it.
+	Edited bool `cbor:"55,keyasint,omitempty"`
 }
 
 // valid reports whether the name stays inside its directory, and only a regular file has content.

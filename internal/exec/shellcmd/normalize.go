@@ -29,6 +29,7 @@ func Normalize(to io.Writer, from io.Reader, stderr Spool) error {
 				return nil, err
 			}
 			f.Attrs, f.Was = nil, nil
+			f.Edited = false
 			return stream, w.part(partFile, protocol.Encode(f.widened()))
 		}})
 		if err == io.EOF { // ReadReport does not wrap it

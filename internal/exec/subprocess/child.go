@@ -15,7 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/fdsocket"
 	"github.com/meshnode/meshnode/internal/exec/netns"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
-	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
 // childVar is the environment variable that makes the binary run as a child. Its value is the
@@ -57,8 +57,8 @@ type child struct {
 	received, unsent []byte // buffers for the content of frames
 
 	modules []string // the modules that it has compiled, most recently used last
-	// The directory of its last command, and the key of the files that it keeps there.
-	dir, files string
+	// The directory of its last command, and the key and the owner of the files that it keeps there.
+	dir, files, owner string
 	// If it confines commands, their domain and the parent of their directories.
 	domain, own string
 }
@@ -207,7 +207,7 @@ func (c *child) removeDirs(more ...string) {
 	}
 	for _, dir := range more {
 		if dir != "" {
-			_ = workspace.RemoveAll(dir)
+			_ = filetree.RemoveAll(dir)
 		}
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/internal/sys/disk"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
 // poolDirs are a pool's directories:
@@ -69,7 +69,7 @@ func (f *poolDirs) close() error {
 	if f == nil {
 		return nil
 	}
-	err := workspace.RemoveAll(f.own)
+	err := filetree.RemoveAll(f.own)
 	return errors.Join(err, f.lock.Close())
 }
 
@@ -93,7 +93,7 @@ func removeStale(tasks string) {
 			continue
 		}
 		killByDir(own)
-		_ = workspace.RemoveAll(own)
+		_ = filetree.RemoveAll(own)
 		lock.Close()
 	}
 }

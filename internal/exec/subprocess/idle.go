@@ -12,6 +12,11 @@ type idleList[P any] struct {
 	timeout time.Duration
 	stop    func(P) // is called with mu held, so it must not wait for the process
 
+	// keeps, if set, names what a process keeps for later tasks, or returns "". Of the processes with one such
+	// name, the most recently used stays longer by the extension.
+	keeps     func(P) string
+	extension time.Duration
+
 	mu      sync.Mutex
 	entries []idleEntry[P] // least recently used first
 }
@@ -26,14 +31,29 @@ func (l *idleList[P]) put(process P) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var timer *time.Timer
+	extended := false
 	timer = time.AfterFunc(l.timeout, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if i := slices.IndexFunc(l.entries, func(e idleEntry[P]) bool { return e.timer == timer }); i >= 0 {
+		switch i := slices.IndexFunc(l.entries, func(e idleEntry[P]) bool { return e.timer == timer }); {
+		case i < 0:
+		case !extended && l.isLastToKeep(i):
+			extended = true
+			timer.Reset(l.extension)
+		default:
 			l.stop(l.remove(i))
 		}
 	})
 	l.entries = append(l.entries, idleEntry[P]{process, timer})
+}
+
+// isLastToKeep reports whether an entry keeps something that no later one does. The caller must hold mu.
+func (l *idleList[P]) isLastToKeep(i int) bool {
+	if l.keeps == nil {
+		return false
+	}
+	name := l.keeps(l.entries[i].process)
+	return name != "" && !slices.ContainsFunc(l.entries[i+1:], func(e idleEntry[P]) bool { return l.keeps(e.process) == name })
 }
 
 // take removes and returns the most recently used process that matches.

@@ -20,6 +20,10 @@ import (
 // this only guards against a caller that has no limit itself.
 const maxWaiting = 1 << 16
 
+// keepFilesFactor multiplies Config.Idle for the last child that has an owner's files. The next run often
+// follows an edit, which takes minutes, and a new child would have to copy all files again.
+const keepFilesFactor = 30
+
 // Config configures a pool. The zero value of a field selects its default.
 type Config struct {
 	Size       int           // runs at a time, apart from immediate ones; default: the number of cores
@@ -62,6 +66,8 @@ func NewPool(cfg Config) *Pool {
 	cfg = cfg.withDefaults()
 	p := &Pool{cfg: cfg, group: lifetime.NewGroup(), turns: make(chan struct{}, cfg.Size)}
 	p.children.timeout = cfg.Idle
+	p.children.keeps = func(c *child) string { return c.owner }
+	p.children.extension = (keepFilesFactor - 1) * cfg.Idle
 	p.children.stop = func(c *child) { p.group.Go(c.end) }
 	p.workers.timeout = cfg.Idle
 	p.workers.stop = func(w *Worker) { w.Stop(nil) }
@@ -161,21 +167,31 @@ func (p *Pool) awaitTurn(ctx context.Context) error {
 	}
 }
 
-// acquire returns an idle child of the run's domain, preferably one that has the files or suits the module, or
-// else starts one.
+// takeIdle returns the idle child of the run's domain that suits it best. That is one with the run's files, then
+// one with other files of their owner, and then one that loses nothing by the run.
+func (p *Pool) takeIdle(plan *Plan) (*child, bool) {
+	domain := plan.Sandbox.Domain()
+	for _, isPreferred := range []func(*child) bool{
+		func(c *child) bool { return c.files == plan.Files && c.suits(plan.Module) },
+		func(c *child) bool { return c.owner == plan.Owner && c.suits(plan.Module) },
+		func(c *child) bool { return c.owner == "" && c.suits(plan.Module) },
+		func(c *child) bool { return c.suits(plan.Module) },
+		func(*child) bool { return true },
+	} {
+		if c, ok := p.children.take(func(c *child) bool { return c.domain == domain && isPreferred(c) }); ok {
+			return c, true
+		}
+	}
+	return nil, false
+}
+
+// acquire returns an idle child, or else starts one.
 func (p *Pool) acquire(plan *Plan) (*child, error) {
-	module, domain := plan.Module, plan.Sandbox.Domain()
 	for p.group.Err() == nil {
 		if plan.Network != nil {
 			return p.start(plan)
 		}
-		c, ok := p.children.take(func(c *child) bool { return c.domain == domain && c.files == plan.Files && c.suits(module) })
-		if !ok {
-			c, ok = p.children.take(func(c *child) bool { return c.domain == domain && c.suits(module) })
-		}
-		if !ok {
-			c, ok = p.children.take(func(c *child) bool { return c.domain == domain })
-		}
+		c, ok := p.takeIdle(plan)
 		switch {
 		case !ok:
 			p.children.trim(workersPerSlot * p.cfg.Size) // these serve other domains

@@ -29,6 +29,8 @@ type Plan struct {
 	Module string
 	// Files identifies the files that the child keeps for later tasks with the same value, or is "".
 	Files string
+	// Owner is set with Files. A child keeps those files for this owner's tasks with other files too.
+	Owner string
 	// Sandbox, if set, selects a child that serves the policy's domain.
 	Sandbox *sandbox.Policy
 	// Network, if set, selects a new child in that network, which exits after the run.

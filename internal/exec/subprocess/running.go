@@ -69,7 +69,8 @@ func newRunning(c *child, r Run, plan Plan, closing <-chan struct{}) *running {
 	if !plan.isModule() {
 		t.dir = c.dirs.next(c.own)
 		t.lastDir = c.dir
-		c.dir, c.files = t.dir, plan.Files
+		c.dir = t.dir
+		c.files, c.owner = plan.Files, plan.Owner
 	}
 	return t
 }

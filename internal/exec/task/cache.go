@@ -19,7 +19,8 @@ import (
 type cache struct {
 	dir, suffix string
 	capacity    int
-	limit       int64 // maximum size of one file, or of all unused sources
+	limit       int64               // maximum size of one file, or of all unused sources
+	contents    *workspace.Contents // of the sources
 
 	mu      sync.Mutex
 	cleared bool // files left by an earlier process, possibly incomplete, were removed
@@ -30,13 +31,17 @@ type cache struct {
 type cacheEntry struct {
 	token chan struct{} // a one-token semaphore; its holder may fetch the file
 	ready bool          // guarded by the token
-	users int           // users, used and size are guarded by cache.mu
+	users int           // it and the rest are guarded by cache.mu
 	used  int64
-	size  int64 // of a source
+	size  int64            // of a source
+	claim *workspace.Claim // likewise
 }
 
 func newCache(dir, suffix string, keep int, limit int64) *cache {
-	return &cache{dir: dir, suffix: suffix, capacity: keep, limit: limit, entries: map[protocol.CID]*cacheEntry{}}
+	return &cache{
+		dir: dir, suffix: suffix, capacity: keep, limit: limit,
+		contents: workspace.NewContents(filepath.Join(dir, "contents")), entries: map[protocol.CID]*cacheEntry{},
+	}
 }
 
 // fetch returns the path of a local copy of file c. The copy stays until release is called.
@@ -44,25 +49,35 @@ func (k *cache) fetch(ctx context.Context, g *tracker, c protocol.CID) (path str
 	return k.provide(ctx, c, func(path string) error { return k.load(ctx, g, c, path) })
 }
 
-// fetchSource is like fetch for a workspace.Source, which fill completes if the cache lacks it.
-func (k *cache) fetchSource(ctx context.Context, c protocol.CID, fill func(*workspace.Source) error) (dir string, release func(), err error) {
+// fillFunc completes a source. It may refer to contents that it has added to the claim.
+type fillFunc func(*workspace.Source, *workspace.Claim) error
+
+// fetchSource is like fetch for an owner's workspace.Source, which fill completes if the cache lacks it.
+func (k *cache) fetchSource(ctx context.Context, owner string, key any, fill fillFunc) (dir string, release func(), err error) {
+	c := protocol.NewCID(protocol.CodecRaw, protocol.Encode([]any{owner, key}))
 	return k.provide(ctx, c, func(dir string) error {
+		claim, err := k.contents.Claim(owner)
+		if err != nil {
+			return err
+		}
 		source, err := workspace.NewSource(dir)
 		if err == nil {
-			err = fill(source)
+			err = fill(source, claim)
 		}
 		if err == nil {
-			k.setSize(c, source.Size())
-			return source.Save()
+			err = source.Save()
 		}
-		return errors.Join(err, os.RemoveAll(dir))
-	})
-}
+		if err != nil {
+			claim.Release()
+			return errors.Join(err, os.RemoveAll(dir))
+		}
 
-func (k *cache) setSize(c protocol.CID, size int64) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.entries[c].size = size
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		k.entries[c].size = source.Size()
+		k.entries[c].claim = claim
+		return nil
+	})
 }
 
 // isOverfull reports whether there are too many entries, or unused sources take more than the limit. The
@@ -89,7 +104,7 @@ func (k *cache) provide(ctx context.Context, c protocol.CID, load func(path stri
 	select {
 	case <-e.token:
 	case <-ctx.Done():
-		k.release(e)
+		k.release(c)
 		return "", nil, ctx.Err()
 	}
 	if !e.ready {
@@ -98,10 +113,10 @@ func (k *cache) provide(ctx context.Context, c protocol.CID, load func(path stri
 	}
 	e.token <- struct{}{}
 	if err != nil {
-		k.release(e)
+		k.release(c)
 		return "", nil, err
 	}
-	return path, sync.OnceFunc(func() { k.release(e) }), nil
+	return path, sync.OnceFunc(func() { k.release(c) }), nil
 }
 
 func (k *cache) acquire(c protocol.CID) (*cacheEntry, error) {
@@ -126,11 +141,15 @@ func (k *cache) acquire(c protocol.CID) (*cacheEntry, error) {
 	return e, nil
 }
 
-// release drops a reference to e and evicts unused entries beyond the capacity.
-func (k *cache) release(e *cacheEntry) {
+// release drops a reference to an entry, and evicts unused entries beyond the capacity.
+func (k *cache) release(c protocol.CID) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	e := k.entries[c]
 	e.users--
+	if e.users == 0 && !e.ready { // a failed load must not displace an entry; nobody holds the token now
+		delete(k.entries, c)
+	}
 	for k.isOverfull() {
 		var oldest protocol.CID
 		for c, e := range k.entries {
@@ -141,8 +160,11 @@ func (k *cache) release(e *cacheEntry) {
 		if !oldest.Defined() {
 			return // all entries are in use; the slot count limits how many
 		}
+		if claim := k.entries[oldest].claim; claim != nil {
+			claim.Release()
+		}
 		delete(k.entries, oldest)
-		_ = os.RemoveAll(filepath.Join(k.dir, oldest.String()+k.suffix)) // it may never have been loaded
+		_ = os.RemoveAll(filepath.Join(k.dir, oldest.String()+k.suffix)) // the node tries again when it starts
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"slices"
 
@@ -52,13 +53,14 @@ func (t *running) shareFiles(ctx context.Context, p *protocol.Program, shipped [
 	files = command.Files{Shipped: shipped, Owner: fmt.Sprint(tenant.Of(m.Submitter, m.Require.Network))}
 	if at := slices.IndexFunc(p.Files, func(f protocol.File) bool { return f.Name == protocol.FileSetName }); at >= 0 {
 		root := p.Files[at].CID
-		files.Set, releaseSet, err = t.r.sets.fetchSource(ctx, root, func(to *workspace.Source) error { return t.extractSet(ctx, root, to) })
+		fill := func(to *workspace.Source, claim *workspace.Claim) error { return t.extractSet(ctx, root, to, claim) }
+		files.Set, releaseSet, err = t.r.sets.fetchSource(ctx, files.Owner, root, fill)
 		if err != nil {
 			return files, nil, err
 		}
 	}
 	if m.Traits().Scripts && len(m.After) > 0 && t.r.cfg.Returned != nil {
-		files.After, releaseAfter, err = t.fetchReturned(ctx)
+		files.After, releaseAfter, err = t.fetchReturned(ctx, files.Owner)
 		if err != nil {
 			releaseSet()
 			return files, nil, err
@@ -70,12 +72,12 @@ func (t *running) shareFiles(ctx context.Context, p *protocol.Program, shipped [
 // ErrPartial reports that a job lacks some of the files that other jobs with its dependencies may have.
 var ErrPartial = errors.New("the files of an earlier job are missing")
 
-// fetchReturned provides the files of a script's dependencies. Jobs with the same dependencies share them,
-// but only if they are complete.
-func (t *running) fetchReturned(ctx context.Context) (dir string, release func(), err error) {
+// fetchReturned provides the files of a script's dependencies. An owner's jobs with the same dependencies
+// share them, but only if they are complete.
+func (t *running) fetchReturned(ctx context.Context, owner string) (dir string, release func(), err error) {
 	fetch := func(key any, partial bool) (string, func(), error) {
-		fill := func(to *workspace.Source) error { return t.r.cfg.Returned(ctx, t.w, partial, to) }
-		return t.r.sets.fetchSource(ctx, protocol.NewCID(protocol.CodecRaw, protocol.Encode(key)), fill)
+		fill := func(to *workspace.Source, _ *workspace.Claim) error { return t.r.cfg.Returned(ctx, t.w, partial, to) }
+		return t.r.sets.fetchSource(ctx, owner, key, fill)
 	}
 	dir, release, err = fetch(t.w.Manifest.After, false)
 	if errors.Is(err, ErrPartial) {
@@ -84,9 +86,23 @@ func (t *running) fetchReturned(ctx context.Context) (dir string, release func()
 	return dir, release, err
 }
 
-func (t *running) extractSet(ctx context.Context, root protocol.CID, to *workspace.Source) error {
+// extractSet lists a file set in a source. It fetches and writes only the contents that no other source of the
+// claim's owner has.
+func (t *running) extractSet(ctx context.Context, root protocol.CID, to *workspace.Source, claim *workspace.Claim) error {
+	id := func(e fileset.Entry) string { return fmt.Sprintf("%x %d", string(e.Content), e.Size) }
+	add := func(e fileset.Entry) (missing bool) {
+		if !e.IsRegular() {
+			to.Refer(e.File, "")
+			return false
+		}
+		content, stored := claim.Add(id(e))
+		to.Refer(e.File, content)
+		return !stored
+	}
+	create := func(e fileset.Entry) (io.WriteCloser, error) { return claim.Create(id(e)) }
+
 	prefetch := func(blocks []protocol.CID) { t.r.cfg.Inputs.Prefetch(ctx, blocks, t.w.Inputs) }
-	switch err := fileset.Fetch(ctx, t.get, prefetch, root, to.Create); {
+	switch err := fileset.FetchSome(ctx, t.get, prefetch, root, add, create); {
 	case errors.As(err, new(*fs.PathError)): // of this node's disk
 		return fmt.Errorf("writing the job's files: %w", err)
 	case err != nil:

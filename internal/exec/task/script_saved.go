@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
 // savedDirHook creates the directory through which the files of earlier runs reach the script's own directory.
@@ -16,5 +17,5 @@ func savedDirHook(_ context.Context, s *scriptRun) (cleanup func(), err error) {
 	}
 
 	s.saved, err = workspace.NewSource(s.savedDir)
-	return func() { _ = workspace.RemoveAll(s.savedDir) }, err
+	return func() { _ = filetree.RemoveAll(s.savedDir) }, err
 }

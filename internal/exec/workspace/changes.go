@@ -2,6 +2,7 @@ package workspace
 
 import (
 	"errors"
+	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -9,11 +10,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
-	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/sys/disk"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
 // maxChanged bounds the changed entries that a search examines.
@@ -22,32 +21,55 @@ const maxChanged = 10_000
 // Untouched reports whether a file, a link or a directory is an input with the content and mode that the
 // task found. It ignores the entries of a directory.
 func (d *Dir) Untouched(name string, now fs.FileInfo) bool {
+	return d.untouched(name, filetree.StampOf(now))
+}
+
+func (d *Dir) untouched(name string, now filetree.Stamp) bool {
 	switch e := d.entries[name]; {
 	case e == nil || e.role == restored:
 		return false
 	case e.Folder:
-		return now.Mode() == e.state.mode
-	case !disk.SameVersion(now, e.info):
+		return now.Mode == e.state.mode
+	default:
+		return now.Resembles(e.stamp) && !d.edited(name, now)
+	}
+}
+
+// Edited reports whether a regular file is an input whose content the task has changed.
+func (d *Dir) Edited(name string, now fs.FileInfo) bool { return d.edited(name, filetree.StampOf(now)) }
+
+func (d *Dir) edited(name string, now filetree.Stamp) bool {
+	e := d.entries[name]
+	if e == nil || e.role == restored || !e.IsRegular() || now == e.stamp {
 		return false
 	}
-	return d.entries[name].hasOriginal(d.local(name), now)
-}
-
-// hasOriginal reports whether a file whose size and times are unchanged still has its content. An edit may
-// have restored the modification time, but a new link or a chmod to the same mode sets the change time too.
-func (e *entry) hasOriginal(local string, now fs.FileInfo) bool {
-	switch {
-	case !e.IsRegular() || disk.ChangeTime(now).Equal(disk.ChangeTime(e.info)):
-		return true
-	case e.original == "":
-		return now.Sys().(*syscall.Stat_t).Nlink > 1
+	if e.sum == nil {
+		e.sum = sumOfOriginal(e.Path)
 	}
-	return disk.SameContent(local, e.original)
+	f, err := os.Open(d.local(name))
+	if err != nil {
+		return true
+	}
+	defer f.Close()
+	return e.sum == nil || !e.sum.Matches(f)
 }
 
-// ChangedBefore reports whether a file has certainly not changed since the given time.
-func ChangedBefore(info fs.FileInfo, t time.Time) bool {
-	return disk.ChangeTime(info).Before(t.Add(-clockTick))
+// sumOfOriginal returns the checksum of a source's file, or nil if that cannot be read. It reads on another
+// goroutine, because the caller's thread may have only the task's access to files, which excludes the sources.
+func sumOfOriginal(name string) *filetree.Sum {
+	sum, failed := new(filetree.Sum), make(chan error)
+	go func() {
+		f, err := os.Open(name)
+		if err == nil {
+			_, err = io.Copy(sum, f)
+			f.Close()
+		}
+		failed <- err
+	}()
+	if <-failed != nil {
+		return nil
+	}
+	return sum
 }
 
 // IsCache reports whether an entry of a task's directory or home is likely a tool's own state. The two
@@ -59,8 +81,8 @@ func IsCache(name string) bool {
 
 // isTaggedCache reports whether a path is a hidden directory that declares itself a cache, as those of pytest,
 // ruff and mypy do. Visible ones do not count, because Cargo tags the directory of its programs too.
-func isTaggedCache(local string, entry fs.DirEntry) bool {
-	if !entry.IsDir() || !strings.HasPrefix(entry.Name(), ".") {
+func isTaggedCache(local string, e filetree.Entry) bool {
+	if !e.Mode.IsDir() || !strings.HasPrefix(path.Base(e.Name), ".") {
 		return false
 	}
 	_, err := os.Lstat(filepath.Join(local, "CACHEDIR.TAG"))
@@ -71,33 +93,31 @@ func isTaggedCache(local string, entry fs.DirEntry) bool {
 // returned. A new directory counts only if it is empty, because otherwise its entries say more. Complete
 // reports that there are no others.
 func (d *Dir) Changed(returned map[string]bool, limit int) (names []string, complete bool) {
-	examined, complete := 0, true
-	_ = filepath.WalkDir(d.path, func(local string, entry fs.DirEntry, err error) error {
-		name := filepath.ToSlash(strings.TrimPrefix(local[len(d.path):], string(filepath.Separator)))
-		isNew := d.entries[name] == nil || d.entries[name].role == restored
+	changed, err := d.scan(maxChanged, func(now filetree.Entry) filetree.Verdict {
+		e := d.entries[now.Name]
+		isNew := e == nil || e.role == restored
 		switch {
-		case examined > maxChanged || len(names) == limit:
-			complete = false
-			return fs.SkipAll
-		case err != nil || name == "" || returned[name]:
-			return nil
-		case isNew && (IsCache(name) || isTaggedCache(local, entry)):
-			if entry.IsDir() {
-				return fs.SkipDir
-			}
-			return nil
+		case now.Name == "." || returned[now.Name]:
+			return filetree.Descend
+		case isNew && (IsCache(now.Name) || isTaggedCache(d.local(now.Name), now)):
+			return filetree.Skip
+		case d.untouched(now.Name, now.Stamp):
+			return filetree.Descend
 		}
-		if info, err := entry.Info(); err == nil && !d.Untouched(name, info) {
-			examined++
-			e := d.entries[name]
-			wasInputDir := e != nil && e.role != restored && e.Folder
-			if !entry.IsDir() || wasInputDir || isEmpty(local) {
-				names = append(names, name)
-			}
-		}
-		return nil
+		return filetree.Keep
 	})
-	return names, complete
+	for _, now := range changed {
+		e := d.entries[now.Name]
+		wasInputDir := e != nil && e.role != restored && e.Folder
+		if now.Mode.IsDir() && !wasInputDir && !isEmpty(d.local(now.Name)) {
+			continue
+		}
+		if len(names) == limit {
+			return names, false
+		}
+		names = append(names, now.Name)
+	}
+	return names, !errors.Is(err, filetree.ErrTooMany) // what cannot be read cannot be kept either
 }
 
 func isEmpty(dir string) bool {
@@ -128,9 +148,9 @@ func (e *entry) isInput() bool {
 // Input returns the version of an input that the task got. It is nil for any other name, and if it is unknown.
 func (d *Dir) Input(name string) *shellcmd.Version {
 	if e := d.entries[name]; e != nil && e.role != restored {
-		f := e.File
-		if f.IsRegular() && e.info != nil {
-			f.Size = e.info.Size() // a shipped file is listed without it
+		f := e.File.File
+		if f.IsRegular() {
+			f.Size = e.stamp.Size // a shipped file is listed without it
 		}
 		return f.Version()
 	}
@@ -160,7 +180,7 @@ func (d *Dir) isDir(name string) bool {
 func (d *Dir) Removed() (names []string) {
 	for _, name := range d.Inputs() {
 		_, err := os.Lstat(d.local(name))
-		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) { // one that is out of reach may still exist
+		if filetree.IsAbsent(err) { // one that is out of reach may still exist
 			names = append(names, name)
 		}
 	}

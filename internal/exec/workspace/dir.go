@@ -2,7 +2,6 @@ package workspace
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -16,10 +15,8 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
-
-// clockTick exceeds the resolution of file times on Linux and macOS.
-const clockTick = 12 * time.Millisecond
 
 // role says where an entry of a task's directory came from.
 type role int
@@ -32,24 +29,28 @@ const (
 
 // entry is a file, a link or a directory that the Dir has created.
 type entry struct {
-	shellcmd.File
-	original string // the local path of a shared file's content
+	File
+	role role
 
-	role  role
-	info  fs.FileInfo // of a file or a link, when the task began
-	state dirState    // of a directory, when the task began
-	kept  bool        // set while a reset is in progress
+	// These describe it as the task found it.
+	stamp filetree.Stamp // of a file or a link
+	sum   *filetree.Sum  // of a file; for a shared one, nil until it is needed
+	state dirState       // of a directory
+
+	withheld bool
 }
 
 // Dir is the directory of one slot. A task calls Open, then any of Share, Add and Restore, then Seal,
 // and finally Reset or Remove. The zero value is ready to use.
 type Dir struct {
 	path    string            // "" if there is no directory
-	key     string            // identifies files; "" if they must not be reused
-	files   []File            // the shared ones; nil until Share has listed them
+	owner   string            // "" if files must not be reused
+	key     string            // identifies files; "" if they must be listed again
+	files   map[string]File   // the shared ones, by name
 	entries map[string]*entry // by name; "." is the directory itself
 	dirty   bool              // the state of a directory may differ from its entry
 	fresh   bool              // a shared file was written since the clock last ticked
+	sealed  time.Time         // no task has had the current shared files before then
 }
 
 // Path returns where the directory is, or "" if it does not exist.
@@ -57,16 +58,16 @@ func (d *Dir) Path() string { return d.path }
 
 func (d *Dir) local(name string) string { return filepath.Join(d.path, filepath.FromSlash(name)) }
 
-// Open provides a directory at the given path. It has the shared files of the previous task if that
-// had the same key, and is otherwise empty. A key must identify both the files and their owner.
-func (d *Dir) Open(at, key string) error {
-	if key != d.key || key == "" {
-		d.files = nil
-		if len(d.entries) > 1 {
+// Open provides a directory at the given path. If the previous task had the same owner, and that is not "", it
+// has the shared files that this task left untouched, and the caller must call Share. Otherwise it is empty.
+func (d *Dir) Open(at, owner string) error {
+	if owner != d.owner || owner == "" {
+		d.key, d.files = "", nil
+		if d.owner != "" || len(d.entries) > 1 {
 			d.Remove()
 		}
 	}
-	d.key = key
+	d.owner = owner
 	// Creating and removing a directory costs a journaling file system a fifth as much as running a short
 	// command. Unlike os.Rename, this accepts the same name twice, as the commands of one batch have.
 	if d.path != "" && syscall.Rename(d.path, at) == nil {
@@ -78,55 +79,26 @@ func (d *Dir) Open(at, key string) error {
 		return err
 	}
 	d.path, d.dirty = at, true
-	d.entries = map[string]*entry{".": {File: shellcmd.File{Name: ".", Folder: true}}}
+	d.entries = map[string]*entry{".": {File: folder(".")}}
 	return nil
 }
 
-// Share copies the shared files that the directory lacks. It calls list only once for a key.
-func (d *Dir) Share(list func() ([]File, error)) error {
-	if d.files == nil {
-		all, err := list()
-		if err != nil {
-			return err
-		}
-		d.files = lastOfEachName(all)
-	}
-	for _, f := range d.files {
-		if d.entries[f.Name] != nil {
-			continue
-		}
-		if err := d.copyIn(f, shared); err != nil {
-			return err
-		}
-		d.entries[f.Name].original, d.fresh = f.Path, d.key != ""
-	}
-	return nil
-}
-
-// lastOfEachName returns a list that is not nil, with parents before their entries.
-func lastOfEachName(files []File) []File {
-	byName := map[string]File{}
-	for _, f := range files {
-		byName[f.Name] = f
-	}
-	files = slices.AppendSeq([]File{}, maps.Values(byName))
-	slices.SortFunc(files, func(a, b File) int { return cmp.Compare(a.Name, b.Name) })
-	return files
-}
+func folder(name string) File { return File{File: shellcmd.File{Name: name, Folder: true}} }
 
 // Add creates an input of this task alone. It reads f.Size bytes of content.
 func (d *Dir) Add(f shellcmd.File, content io.Reader) error {
-	return d.place(f, input, func(to string) error { return write(to, f, content) })
+	e := &entry{File: File{File: f}, role: input, sum: new(filetree.Sum)}
+	return d.place(e, filetree.Content{Reader: io.TeeReader(content, e.sum)})
 }
 
 // Restore moves in what an earlier run wrote. It returns a time after which those files have changed,
 // and before which the inputs have.
 func (d *Dir) Restore(files []File) (between time.Time, err error) {
 	between = time.Now()
-	time.Sleep(clockTick)
+	time.Sleep(filetree.Tick)
 	d.fresh = false
 	for _, f := range files {
-		if err := d.copyIn(f, restored); err != nil {
+		if err := d.place(&entry{File: f, role: restored}, filetree.Content{Path: f.Path, Move: true}); err != nil {
 			return between, err
 		}
 	}
@@ -135,75 +107,59 @@ func (d *Dir) Restore(files []File) (between time.Time, err error) {
 
 // Withhold removes an input that an earlier run has removed. A directory stays unless it is empty.
 func (d *Dir) Withhold(name string) error {
-	if e := d.entries[name]; e == nil || e.role == restored {
+	e := d.entries[name]
+	if e == nil || e.role == restored {
 		return nil
 	}
 	d.dirty = true
-	if err := os.Remove(d.local(name)); err != nil && !d.entries[name].Folder {
+	err := os.Remove(d.local(name))
+	e.withheld = e.withheld || err == nil
+	if e.Folder {
+		return nil
+	}
+	return err
+}
+
+// place creates an entry and its parents, in place of whatever has their names.
+func (d *Dir) place(e *entry, content filetree.Content) error {
+	old, wanted := d.entries[e.Name], e.unsealed()
+	change := filetree.Change{New: &wanted}
+	switch {
+	case old != nil && old.Folder && e.Folder:
+		if old.role == e.role && e.Attrs != nil {
+			old.Attrs = e.Attrs
+		}
+		return nil
+	case !shellcmd.Inside(e.Name):
+		return fmt.Errorf("invalid file name %q", e.Name)
+	case old != nil:
+		change.Old = &filetree.Entry{Name: e.Name}
+		if old.Folder {
+			maps.DeleteFunc(d.entries, func(name string, _ *entry) bool { return strings.HasPrefix(name, e.Name+"/") })
+		}
+	default:
+		if err := d.place(&entry{File: folder(path.Dir(e.Name)), role: e.role}, filetree.Content{}); err != nil {
+			return err
+		}
+	}
+	if err := d.apply([]filetree.Change{change}, func(*filetree.Entry) filetree.Content { return content }); err != nil {
 		return err
 	}
+	e.stamp = wanted.Stamp
+	d.entries[e.Name] = e
 	return nil
 }
 
-func (d *Dir) copyIn(f File, as role) error {
-	return d.place(f.File, as, func(to string) error {
-		if as == restored && os.Rename(f.Path, to) == nil {
-			return nil
-		}
-		content, err := os.Open(f.Path) // a hard link would let the task modify the original
-		if err != nil {
-			return err
-		}
-		defer content.Close()
-		info, err := content.Stat()
-		if err != nil {
-			return err
-		}
-		f.Size = info.Size()
-		return write(to, f.File, content)
-	})
-}
-
-func write(to string, f shellcmd.File, content io.Reader) error {
-	return shellcmd.CreateFunc(func(shellcmd.File) (io.WriteCloser, error) { return create(to, f.Exec) }).Copy(f, content)
-}
-
-// place creates an entry and its parents, in place of whatever has their names. It calls fill for a
-// regular file.
-func (d *Dir) place(f shellcmd.File, as role, fill func(to string) error) (err error) {
-	old, to := d.entries[f.Name], d.local(f.Name)
-	switch {
-	case old != nil && old.Folder && f.Folder:
-		if old.role == as && f.Attrs != nil {
-			old.Attrs = f.Attrs
-		}
+// apply changes the directory. After an error its entries are in doubt, so no later task gets any of them.
+func (d *Dir) apply(changes []filetree.Change, content func(*filetree.Entry) filetree.Content) error {
+	if len(changes) == 0 {
 		return nil
-	case !shellcmd.Inside(f.Name):
-		return fmt.Errorf("invalid file name %q", f.Name)
-	case old != nil:
-		maps.DeleteFunc(d.entries, func(name string, _ *entry) bool { return old.Folder && strings.HasPrefix(name, f.Name+"/") })
-		err = RemoveAll(to)
-	default:
-		err = d.place(shellcmd.File{Name: path.Dir(f.Name), Folder: true}, as, nil)
 	}
+	d.dirty = true
+	err := filetree.Apply(d.path, changes, content)
 	if err != nil {
-		return err
+		d.owner = ""
 	}
-	e := &entry{File: f, role: as}
-	switch d.dirty = true; {
-	case f.Folder:
-		err = os.Mkdir(to, 0o700)
-	case f.Link != "":
-		err = os.Symlink(f.Link, to)
-	default:
-		if err = fill(to); err == nil {
-			err = f.Attrs.Apply(to)
-		}
-	}
-	if err == nil && !f.Folder {
-		e.info, err = os.Lstat(to)
-	}
-	d.entries[f.Name] = e
 	return err
 }
 
@@ -212,32 +168,48 @@ func (d *Dir) Seal() error {
 	if !d.dirty {
 		return nil
 	}
-	var dirs []*entry
+	var changes []filetree.Change
 	for _, e := range d.entries {
-		if e.Folder {
-			dirs = append(dirs, e)
+		if e.Folder && !e.withheld {
+			attrs := cmp.Or(e.Attrs, shellcmd.NewAttrs(0o700, time.Now()))
+			old := e.unsealed()
+			sealed := filetree.Entry{Name: e.Name, Mode: fs.ModeDir | attrs.Mode(), ModTime: attrs.ModTime()}
+			changes = append(changes, filetree.Change{Old: &old, New: &sealed})
 		}
 	}
-	// Entries come before their parents, whose mode may forbid access to them.
-	slices.SortFunc(dirs, func(a, b *entry) int { return len(b.Name) - len(a.Name) })
-	var errs []error
-	for _, e := range dirs {
-		if err := cmp.Or(e.Attrs, shellcmd.NewAttrs(0o700, time.Now())).Apply(d.local(e.Name)); !errors.Is(err, fs.ErrNotExist) {
-			errs = append(errs, err) // otherwise it was withheld
-		}
-		e.state, _, _ = inspect(d.local(e.Name), false) // one that cannot be read is not reused
+	slices.SortFunc(changes, func(a, b filetree.Change) int { return cmp.Compare(a.New.Name, b.New.Name) })
+	if err := d.apply(changes, nil); err != nil {
+		return err
 	}
+	for _, c := range changes {
+		d.entries[c.New.Name].state, _, _ = inspect(d.local(c.New.Name), false) // one that cannot be read is not reused
+	}
+
 	if d.fresh {
-		time.Sleep(clockTick) // so that any write changes a file's times
+		time.Sleep(filetree.Tick) // so that any write changes a file's stamp
 	}
 	d.dirty, d.fresh = false, false
-	return errors.Join(errs...)
+	d.sealed = time.Now()
+	return nil
+}
+
+// scan lists the directory, unless the task has replaced it.
+func (d *Dir) scan(limit int, filter func(filetree.Entry) filetree.Verdict) (filetree.Listing, error) {
+	if !d.isDir(".") {
+		return nil, syscall.ENOTDIR
+	}
+	root, err := os.OpenRoot(d.path)
+	if err != nil {
+		return nil, err
+	}
+	defer root.Close()
+	return filetree.Scan(root, ".", limit, filter)
 }
 
 // Remove removes the directory.
 func (d *Dir) Remove() {
 	if d.path != "" {
-		_ = RemoveAll(d.path) // the pool tries again when it closes
+		_ = filetree.RemoveAll(d.path) // the pool tries again when it closes
 	}
 	d.path, d.entries = "", nil
 }

@@ -2,16 +2,17 @@ package workspace
 
 import (
 	"io/fs"
-	"maps"
 	"os"
-	"path"
-	"path/filepath"
 	"syscall"
 
 	"golang.org/x/sys/unix"
 
-	"github.com/meshnode/meshnode/internal/sys/disk"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
+
+// maxGrownDir is the size to which a task may grow a directory with shared files that is then kept. Some file
+// systems count every entry in that size, and others never shrink it.
+const maxGrownDir = 64 << 10
 
 // dirState holds the attributes of a directory that a later task could notice.
 type dirState struct {
@@ -45,80 +46,73 @@ func inspect(dir string, list bool) (state dirState, names []string, err error) 
 
 // Reset removes everything but the shared files that the task left untouched.
 func (d *Dir) Reset() {
-	reuse := d.key != "" && len(d.files) > 0 && timesShowWrites(d.path)
-	if d.path == "" || !d.reset(d.entries["."], reuse) {
+	if d.path == "" || !d.reset() {
 		d.Remove()
-		return
 	}
-	maps.DeleteFunc(d.entries, func(name string, e *entry) bool {
-		kept := e.kept
-		e.kept = false
-		return !kept && name != "."
-	})
 }
 
-// reset cleans a directory and marks the entries that remain. It reports false if the directory must go.
-func (d *Dir) reset(dir *entry, reuse bool) bool {
-	state, names, err := inspect(d.local(dir.Name), true)
-	d.dirty = d.dirty || len(names) > 0 || state.modified != dir.state.modified
-	state.modified = dir.state.modified
-	if err != nil || state != dir.state {
+// reset cleans the directory. It reports false if the directory must go.
+func (d *Dir) reset() bool {
+	reuse := d.owner != "" && len(d.files) > 0 && filetree.TimesShowWrites(d.path)
+	top := d.entries["."]
+	state, names, err := inspect(d.path, true)
+	if err != nil || !top.state.allows(state, reuse) {
 		return false
 	}
-	if state.mode&0o700 != 0o700 && os.Chmod(d.local(dir.Name), 0o700) != nil {
-		return false
-	}
-	for _, name := range names {
-		name = path.Join(dir.Name, name)
-		if e := d.entries[name]; reuse && e != nil && e.role == shared {
-			if e.Folder {
-				e.kept = d.reset(e, reuse)
-			} else {
-				e.kept = d.intact(e)
-			}
-			if e.kept {
-				continue
-			}
+	d.dirty = d.dirty || len(d.entries) > 1 || len(names) > 0 || state != top.state
+
+	kept := map[string]*entry{".": top}
+	if reuse {
+		if names, err = d.sift(kept); err != nil {
+			return false
 		}
-		if RemoveAll(d.local(name)) != nil {
+	}
+	d.entries = kept
+	for _, name := range names {
+		if filetree.RemoveAll(d.local(name)) != nil {
 			return false
 		}
 	}
 	return true
 }
 
-// intact reports whether nothing about a file has changed, including its owner and its other names.
-func (d *Dir) intact(e *entry) bool {
-	now, err := os.Lstat(d.local(e.Name))
-	return err == nil && disk.SameVersion(now, e.info) && disk.ChangeTime(now).Equal(disk.ChangeTime(e.info))
+// sift adds the intact shared entries to kept, and returns the names of the others.
+func (d *Dir) sift(kept map[string]*entry) (others []string, err error) {
+	intact, err := d.scan(len(d.entries), func(now filetree.Entry) filetree.Verdict {
+		if now.Name == "." || d.reclaim(now) {
+			return filetree.Keep
+		}
+		others = append(others, now.Name)
+		return filetree.Skip
+	})
+	for _, e := range intact {
+		kept[e.Name] = d.entries[e.Name]
+	}
+	return others, err
 }
 
-// RemoveAll is like os.RemoveAll, even if a program has made subdirectories read-only. Whatever a
-// program may have written must be removed with it.
-func RemoveAll(dir string) error {
-	if os.RemoveAll(dir) == nil {
-		return nil
+// reclaim reports whether an entry is a shared one about which nothing has changed, including its owner and its
+// other names. It makes such a directory writable again.
+func (d *Dir) reclaim(now filetree.Entry) bool {
+	e := d.entries[now.Name]
+	switch {
+	case e == nil || e.role != shared || e.withheld:
+		return false
+	case !e.Folder:
+		return now.Stamp == e.stamp && e.stamp.SettledAt(d.sealed)
 	}
-	if parent, err := os.OpenRoot(filepath.Dir(dir)); err == nil {
-		makeWritable(parent, filepath.Base(dir))
-		parent.Close()
+	state, _, err := inspect(d.local(e.Name), false)
+	if err != nil || !e.state.allows(state, true) {
+		return false
 	}
-	return os.RemoveAll(dir)
+	return state.mode&0o700 == 0o700 || os.Chmod(d.local(e.Name), 0o700) == nil
 }
 
-// makeWritable gives the owner full access to a tree of directories, as far as it can. It uses
-// descriptors, because the tree may be deeper than a path can be long.
-func makeWritable(parent *os.Root, name string) {
-	if info, err := parent.Lstat(name); err != nil || !info.IsDir() || parent.Chmod(name, 0o700) != nil {
-		return
+// allows reports whether a directory that had the state s can serve another task. Seal sets its time again.
+func (s dirState) allows(now dirState, mayGrow bool) bool {
+	now.modified = s.modified
+	if mayGrow && now.size <= max(s.size, maxGrownDir) {
+		now.size = s.size
 	}
-	dir, err := parent.OpenRoot(name)
-	if err != nil {
-		return
-	}
-	defer dir.Close()
-	entries, _ := fs.ReadDir(dir.FS(), ".")
-	for _, e := range entries {
-		makeWritable(dir, e.Name())
-	}
+	return now == s
 }

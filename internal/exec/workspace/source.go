@@ -1,6 +1,7 @@
 package workspace
 
 import (
+	"crypto/rand"
 	"encoding/gob"
 	"errors"
 	"io"
@@ -21,6 +22,8 @@ const indexFile = "index"
 type File struct {
 	shellcmd.File
 	Path string // the local path of a regular file's content
+
+	content string // identifies that content, if the path may later have another
 }
 
 // Source is a list of files on the local disk, from which tasks' directories are filled. Of two files
@@ -31,21 +34,31 @@ type Source struct {
 	Warnings []string
 	// Removed lists the inputs that the run which saved these files had removed.
 	Removed []string
+	// ID tells this source from earlier ones in its directory.
+	ID string
 
 	dir string
 }
 
 // NewSource returns an empty Source in the directory dir, which it creates. The caller must call Save.
-func NewSource(dir string) (*Source, error) { return &Source{dir: dir}, os.MkdirAll(dir, 0o700) }
+func NewSource(dir string) (*Source, error) {
+	return &Source{ID: rand.Text(), dir: dir}, os.MkdirAll(dir, 0o700)
+}
 
 // Create implements shellcmd.CreateFunc.
 func (s *Source) Create(f shellcmd.File) (io.WriteCloser, error) {
 	name := strconv.Itoa(len(s.Files))
-	s.Files = append(s.Files, File{f, name})
+	s.Files = append(s.Files, File{File: f, Path: name})
 	if !f.IsRegular() {
 		return nil, nil
 	}
 	return create(filepath.Join(s.dir, name), f.Exec)
+}
+
+// Refer adds an entry whose content, if it has any, is at an absolute path outside the source. The bytes at that
+// path must never change; see Contents.
+func (s *Source) Refer(f shellcmd.File, content string) {
+	s.Files = append(s.Files, File{File: f, Path: content})
 }
 
 // Size returns the total size of the files.
@@ -83,7 +96,10 @@ func ReadSource(dir, under string) (*Source, error) {
 	for i := range s.Files {
 		f := &s.Files[i]
 		f.Name = path.Join(under, f.Name)
-		f.Path = filepath.Join(dir, f.Path)
+		if !filepath.IsAbs(f.Path) {
+			f.content = s.ID + f.Path
+			f.Path = filepath.Join(dir, f.Path)
+		}
 	}
 	return s, err
 }

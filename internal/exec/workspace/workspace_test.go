@@ -11,6 +11,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/sys/disk"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
@@ -24,14 +25,15 @@ func must(t *testing.T, err error) {
 // slot runs commands in one Dir.
 type slot struct {
 	Dir
-	t     *testing.T
-	top   string
-	files []File
-	runs  int
+	t      *testing.T
+	top    string
+	source string
+	files  []File
+	runs   int
 }
 
 func newSlot(t *testing.T, files ...shellcmd.File) *slot {
-	s := &slot{t: t, top: t.TempDir()}
+	s := &slot{t: t, top: t.TempDir(), source: "first"}
 	source, err := NewSource(filepath.Join(s.top, "source"))
 	must(t, err)
 	for _, f := range files {
@@ -45,15 +47,15 @@ func newSlot(t *testing.T, files ...shellcmd.File) *slot {
 	return s
 }
 
-func (s *slot) open(key string) {
+func (s *slot) open(owner string) {
 	s.runs++
-	must(s.t, s.Open(filepath.Join(s.top, fmt.Sprint(s.runs)), key))
-	must(s.t, s.Share(func() ([]File, error) { return s.files, nil }))
+	must(s.t, s.Open(filepath.Join(s.top, fmt.Sprint(s.runs)), owner))
+	must(s.t, s.Share(s.source, func() ([]File, error) { return s.files, nil }))
 }
 
-func (s *slot) run(key, command string) string {
+func (s *slot) run(owner, command string) string {
 	s.t.Helper()
-	s.open(key)
+	s.open(owner)
 	must(s.t, s.Seal())
 	defer s.Reset()
 	cmd := exec.Command("sh", "-c", command)
@@ -91,7 +93,7 @@ func TestNoTaskAffectsTheNext(t *testing.T) {
 
 func TestOnlyChangedFilesAreCopiedAgain(t *testing.T) {
 	s := newSlot(t, inputs...)
-	if !timesShowWrites(s.top) {
+	if !filetree.TimesShowWrites(s.top) {
 		needs.NotRun(t, "the temporary directory is in memory, where files are not reused")
 	}
 	copied := func(key, command string) time.Time {
@@ -132,6 +134,28 @@ func TestChanges(t *testing.T) {
 	}
 	if got := fmt.Sprint(changed, s.Removed()); got != "[hollow new/full/f plain] [dir/ref]" {
 		t.Errorf("the changes are %s", got)
+	}
+}
+
+func TestOnlyTheContentTellsAnEditFromALink(t *testing.T) {
+	for command, want := range map[string]bool{
+		"ln $f .other": false, "chmod 755 $f": false,
+		"cp -p $f .old; ln $f .other; printf X | dd of=$f conv=notrunc; touch -r .old $f": true,
+	} {
+		for _, name := range []string{"dir/ref", "own"} {
+			s := newSlot(t, inputs...)
+			s.open("key")
+			must(t, s.Add(shellcmd.File{Name: "own", Size: 3, Attrs: attrs}, strings.NewReader("own")))
+			must(t, s.Seal())
+			cmd := exec.Command("sh", "-c", "f="+name+"; "+command)
+			cmd.Dir = s.Path()
+			must(t, cmd.Run())
+			info, err := os.Lstat(s.local(name))
+			must(t, err)
+			if changed, _ := s.Changed(nil, 9); (len(changed) > 0) != want || s.Edited(name, info) != want {
+				t.Errorf("after %q on %s, the changes are %q", command, name, changed)
+			}
+		}
 	}
 }
 

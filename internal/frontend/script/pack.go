@@ -41,7 +41,20 @@ func (j *Job) Saw(name string) func(fs.FileInfo) bool {
 	if len(j.Spec.After) > 0 { // the task may have got another job's version instead
 		return nil
 	}
-	return j.packed.Saw(path.Join(j.dir, bundle.FromDir(j.physical, j.Local(name))))
+	return j.packed.Saw(j.inTask(name))
+}
+
+// TrueAttrs is like bundle.Packed.TrueAttrs for a file as a task reports it.
+func (j *Job) TrueAttrs(f shellcmd.File) *shellcmd.Attrs {
+	if !f.Folder || len(j.Spec.After) > 0 {
+		return f.Attrs
+	}
+	return j.packed.TrueAttrs(f, j.inTask(f.Name))
+}
+
+// inTask returns the name in a task's directory of a reported file.
+func (j *Job) inTask(name string) string {
+	return path.Join(j.dir, bundle.FromDir(j.physical, j.Local(name)))
 }
 
 // HasWorkdir reports whether the tasks run in a directory of their node, to which no files can be sent.

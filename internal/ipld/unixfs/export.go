@@ -1,6 +1,7 @@
 package unixfs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"path/filepath"
 
 	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -79,11 +81,21 @@ func (ex *exporter) write(ctx context.Context, c protocol.CID, path, name string
 	if err != nil {
 		return fmt.Errorf("folder %q: %w", name, err)
 	}
-	if err := os.Mkdir(path, 0o755); err != nil {
+	// The owner must be able to fill the directory, and to remove it after a failure.
+	if err := os.Mkdir(path, cmp.Or(n.attrs.perm, 0o755)|0o700); err != nil {
 		return err
 	}
+	var names filetree.Names
 	for _, e := range entries {
-		if err := ex.write(ctx, e.CID, filepath.Join(path, e.Name), name+"/"+e.Name, depth+1); err != nil {
+		local := filepath.Join(path, e.Name)
+		err := names.Add(local)
+		if fold, ok := errors.AsType[*filetree.FoldError](err); ok { // its paths are temporary
+			return &filetree.FoldError{Path: name + "/" + e.Name, Other: name + "/" + filepath.Base(fold.Other)}
+		}
+		if err == nil {
+			err = ex.write(ctx, e.CID, local, name+"/"+e.Name, depth+1)
+		}
+		if err != nil {
 			return err
 		}
 	}

@@ -32,7 +32,10 @@ type borrowed struct {
 	service *Service
 	root    protocol.CID
 	note    func(string)
-	state   listing // as it was restored
+
+	// These describe the checkpoint as it was restored.
+	state    listing
+	versions versions
 }
 
 func (b *borrowed) Restore(ctx context.Context, _ task.Work, to *workspace.Source, note func(string)) (task.Checkpointer, error) {
@@ -53,6 +56,7 @@ func (b *borrowed) Restore(ctx context.Context, _ task.Work, to *workspace.Sourc
 		return nil, fmt.Errorf("restoring the checkpoint: %w", err)
 	}
 	b.state = v.saved
+	b.versions = v.versions
 	to.Files = stateOf(to.Files)
 	to.Removed = nil
 	return b, nil
@@ -78,7 +82,7 @@ func stateOf(files []workspace.File) []workspace.File {
 
 // Watch warns if the script writes a checkpoint.
 func (b *borrowed) Watch(ctx context.Context, start command.ScriptStart) {
-	dir, err := openScriptDir(start)
+	dir, err := openScriptDir(start, b.versions)
 	if err != nil {
 		return // the script cannot write to it either
 	}

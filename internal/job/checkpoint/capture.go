@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/sys/disk"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
 const (
@@ -63,7 +63,7 @@ func (d *scriptDir) capture(state listing, temporary bool, stored storedFiles) (
 	for _, e := range files {
 		o := output{entry: e}
 		if _, known := stored.find(e); e.IsRegular() && !known {
-			o.ahead = temporary || e.info.ModTime().After(written)
+			o.ahead = temporary || e.Attrs.ModTime().After(written)
 			if tails < maxTails {
 				tails++
 				if err := d.examine(&o); err != nil {
@@ -81,7 +81,11 @@ func (d *scriptDir) capture(state listing, temporary bool, stored storedFiles) (
 // changed returns when the last of the files was written or renamed.
 func (l listing) changed() (last time.Time) {
 	for _, e := range l {
-		if t := disk.ChangeTime(e.info); t.After(last) {
+		t := time.Unix(0, e.stamp.Changed)
+		if e.version != nil {
+			t = e.version.written
+		}
+		if t.After(last) {
 			last = t
 		}
 	}
@@ -95,7 +99,7 @@ func (d *scriptDir) examine(o *output) error {
 		return err
 	}
 	defer f.Close()
-	o.open, _ = openForWriting(f)
+	o.open, _ = filetree.OpenForWriting(f)
 	o.tail, err = readTail(f, o.Size)
 	return err
 }
@@ -130,7 +134,7 @@ func (d *scriptDir) settle(c *capture) error {
 		if err != nil {
 			return err
 		}
-		writing, known := openForWriting(f)
+		writing, known := filetree.OpenForWriting(f)
 		f.Close()
 		if writing {
 			return errBusy

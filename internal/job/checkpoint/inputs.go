@@ -1,15 +1,13 @@
 package checkpoint
 
 import (
-	"errors"
-	"io/fs"
 	"os"
 	"path"
 	"slices"
 	"syscall"
 	"time"
 
-	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
 // inputDir is a directory with inputs of a script. It is listed again only after it has changed, so that
@@ -36,7 +34,7 @@ func groupInputs(names []string) map[string]*inputDir {
 // removedInputs returns the sorted inputs that the script has removed or renamed.
 func (d *scriptDir) removedInputs() (names []string) {
 	for name, dir := range d.inputs {
-		if info, err := d.Stat(name); err != nil || !workspace.ChangedBefore(info, dir.listed) {
+		if info, err := d.Stat(name); err != nil || !filetree.StampOf(info).SettledAt(dir.listed) {
 			dir.listed = time.Now()
 			dir.removed = d.absent(name, dir.inputs)
 		}
@@ -49,7 +47,7 @@ func (d *scriptDir) removedInputs() (names []string) {
 // absent returns those of the entries that a directory lacks. One that cannot be read lacks none.
 func (d *scriptDir) absent(name string, entries []string) []string {
 	dir, err := d.OpenFile(name, os.O_RDONLY|syscall.O_DIRECTORY, 0)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
+	if filetree.IsAbsent(err) {
 		return entries
 	} else if err != nil {
 		return nil

@@ -11,13 +11,12 @@ import (
 	"slices"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
-	"github.com/meshnode/meshnode/internal/sys/disk"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
 // The script controls everything in its directory, so all access goes through an os.Root, which no
@@ -37,7 +36,8 @@ var (
 // entry is a file, a directory or a symbolic link in a script's directory.
 type entry struct {
 	shellcmd.File
-	info fs.FileInfo // nil if it was restored
+	stamp   filetree.Stamp // zero if it was restored
+	version *version       // of a regular file of the checkpoint; nil for an output
 }
 
 // same reports whether two entries are one version of a file.
@@ -49,10 +49,10 @@ func (e entry) same(o entry) bool {
 	if !e.IsRegular() {
 		return true
 	}
-	if e.Attrs == nil || *e.Attrs != *o.Attrs {
-		return false
+	if e.version != nil && o.version != nil {
+		return e.version == o.version
 	}
-	return e.info == nil || os.SameFile(e.info, o.info)
+	return e.stamp == o.stamp
 }
 
 // listing lists entries, with directories before their own.
@@ -63,7 +63,7 @@ func (l listing) sameState(o listing) bool {
 	inside := func(l listing) listing {
 		return slices.DeleteFunc(slices.Clone(l), func(e entry) bool { return !strings.HasPrefix(e.Name, shellcmd.CheckpointDir+"/") })
 	}
-	if len(l) > 0 && l[0].info == nil { // a restored listing lacks the targets of links
+	if len(l) > 0 && l[0].stamp == (filetree.Stamp{}) { // a restored listing lacks the targets of links
 		l, o = inside(l), inside(o)
 	}
 	return slices.EqualFunc(l, o, entry.same)
@@ -82,61 +82,54 @@ type scriptDir struct {
 	command.ScriptStart
 	physical string // Dir without symbolic links, as the script's getcwd returns it
 	inputs   map[string]*inputDir
+	versions versions
 }
 
-func openScriptDir(start command.ScriptStart) (*scriptDir, error) {
+// openScriptDir opens a directory. It takes over the versions of the restored files, which may be nil.
+func openScriptDir(start command.ScriptStart, restored versions) (*scriptDir, error) {
 	physical, err := filepath.EvalSymlinks(start.Dir)
 	if err != nil {
 		return nil, err
 	}
+	if restored == nil {
+		restored = versions{}
+	}
 	root, err := os.OpenRoot(start.Dir)
-	return &scriptDir{root, start, physical, groupInputs(start.Inputs)}, err
+	return &scriptDir{root, start, physical, groupInputs(start.Inputs), restored}, err
 }
 
-// walk calls visit for an entry and, while that returns true, for its descendants. It leaves out special
-// files, and what disappears meanwhile.
-func (d *scriptDir) walk(name string, visit func(entry) (descend bool, err error)) error {
-	info, err := d.Lstat(name)
-	switch {
-	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR):
-		return nil
-	case err != nil:
-		return err
-	case info.Mode().Type()&^(fs.ModeDir|fs.ModeSymlink) != 0:
-		return nil // a special file
-	}
-	e := entry{shellcmd.Describe(name, info), info}
-	if info.Mode()&fs.ModeSymlink != 0 {
-		if e.File, err = d.link(name); err != nil {
-			return errBusy
+// scan appends an entry and its descendants to files, as far as filter keeps them. It leaves out special files.
+func (d *scriptDir) scan(files listing, name string, filter func(filetree.Entry) filetree.Verdict) (listing, error) {
+	found, err := filetree.Scan(d.Root, name, MaxEntries-len(files), func(e filetree.Entry) filetree.Verdict {
+		if isSpecial := e.Mode.Type()&^(fs.ModeDir|fs.ModeSymlink) != 0; isSpecial {
+			return filetree.Skip
 		}
+		return filter(e)
+	})
+	if errors.Is(err, filetree.ErrTooMany) {
+		return files, errTooLarge
 	}
-	if descend, err := visit(e); err != nil || !descend || !e.Folder {
-		return err
+	for _, e := range found {
+		files = append(files, entry{File: d.describe(e), stamp: e.Stamp})
 	}
-	dir, err := d.OpenFile(name, os.O_RDONLY|syscall.O_DIRECTORY, 0) // it may have become a named pipe
-	if err != nil {
-		return errBusy
-	}
-	names, err := dir.Readdirnames(-1)
-	dir.Close()
-	slices.Sort(names)
-	for i := 0; err == nil && i < len(names); i++ {
-		err = d.walk(path.Join(name, names[i]), visit)
-	}
-	return err
+	return files, err
 }
 
-// link describes a symbolic link. A target in the script's directory becomes relative, because the next
-// run has another directory.
-func (d *scriptDir) link(name string) (shellcmd.File, error) {
-	target, err := d.Readlink(name)
+// describe returns an entry as it is saved. A link's target in the script's directory becomes relative, because
+// the next run has another directory.
+func (d *scriptDir) describe(e filetree.Entry) shellcmd.File {
+	if e.Target == "" {
+		f := shellcmd.File{Name: e.Name, Size: e.Size, Folder: e.Mode.IsDir(), Attrs: shellcmd.NewAttrs(e.Mode, e.ModTime)}
+		f.Exec = e.Mode.IsRegular() && e.Mode&0o111 != 0
+		return f
+	}
 	for _, root := range []string{d.Dir, d.physical} {
-		if inside, ok := strings.CutPrefix(target, root+"/"); ok {
-			target, err = filepath.Rel(path.Dir(name), inside)
+		if inside, ok := strings.CutPrefix(e.Target, root+"/"); ok {
+			relative, _ := filepath.Rel(path.Dir(e.Name), path.Join(".", inside)) // both are relative
+			return shellcmd.File{Name: e.Name, Link: relative}
 		}
 	}
-	return shellcmd.File{Name: name, Link: target}, err
+	return shellcmd.File{Name: e.Name, Link: e.Target}
 }
 
 // isTemporary reports whether an entry is one that the script is about to rename to its checkpoint.
@@ -147,43 +140,42 @@ func isTemporary(name string) bool {
 // state lists the checkpoint, and the files elsewhere in the directory to which it links. Temporary
 // reports that the script has begun to write the next one.
 func (d *scriptDir) state() (files listing, temporary bool, err error) {
-	add := func(e entry) (bool, error) {
+	filter := func(e filetree.Entry) filetree.Verdict {
 		switch {
 		case isTemporary(e.Name):
 			temporary = true
-			return false, nil
-		case len(files) == MaxEntries:
-			return false, errTooLarge
-		case e.Name != shellcmd.CheckpointDir:
-			files = append(files, e)
+			return filetree.Skip
+		case e.Name == shellcmd.CheckpointDir:
+			return filetree.Descend
 		}
-		return true, nil
+		return filetree.Keep
 	}
-	err = d.walk(shellcmd.CheckpointDir, add)
+	files, err = d.scan(nil, shellcmd.CheckpointDir, filter)
 	for _, e := range files { // only those so far
-		if target, inside := e.target(); inside {
-			err = cmp.Or(err, d.walk(target, add))
+		if target, inside := e.target(); inside && err == nil {
+			files, err = d.scan(files, target, filter)
 		}
+	}
+	if err == nil {
+		d.identify(files)
 	}
 	return files, temporary, err
 }
 
 // outputs lists what the script has written of the files that it returns, and of those that they link to.
 func (d *scriptDir) outputs() (files listing, err error) {
-	add := func(r shellcmd.Return) error {
+	add := func(r shellcmd.Return) (err error) {
 		skipsCaches := r.Glob != "" && r.Glob[0] != '.'
-		return d.walk(r.Root(), func(e entry) (bool, error) {
+		files, err = d.scan(files, r.Root(), func(e filetree.Entry) filetree.Verdict {
 			if e.Name == shellcmd.CheckpointDir || skipsCaches && workspace.IsCache(e.Name) {
-				return false, nil
+				return filetree.Skip
 			}
-			if _, selected := r.Match(e.Name); selected && d.isWritten(e) {
-				files = append(files, e)
+			if _, selected := r.Match(e.Name); selected && d.isWritten(e.Stamp) {
+				return filetree.Keep
 			}
-			if len(files) > MaxEntries {
-				return false, errTooLarge
-			}
-			return true, nil
+			return filetree.Descend
 		})
+		return err
 	}
 	for _, r := range d.Returns {
 		err = cmp.Or(err, add(r))
@@ -207,13 +199,9 @@ func (e entry) target() (name string, inside bool) {
 	return name, shellcmd.Inside(name) && !inCheckpoint
 }
 
-// isWritten reports whether an entry may be more than an input.
-func (d *scriptDir) isWritten(e entry) bool {
-	changed := disk.ChangeTime(e.info)
-	if changed.Nanosecond() == 0 { // the file system may count whole seconds
-		changed = changed.Add(time.Second)
-	}
-	return changed.After(d.Placed)
+// isWritten reports whether an entry may be more than an input. A tick of the clock has followed Placed.
+func (d *scriptDir) isWritten(s filetree.Stamp) bool {
+	return !s.SettledAt(d.Placed.Add(filetree.Tick))
 }
 
 // open opens a listed file, and fails with errBusy if another file has taken its name.
@@ -224,7 +212,7 @@ func (d *scriptDir) open(e entry) (*os.File, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	if info, err := f.Stat(); err != nil || !os.SameFile(info, e.info) {
+	if info, err := f.Stat(); err != nil || !filetree.StampOf(info).SameFile(e.stamp) {
 		f.Close()
 		return nil, errBusy
 	}

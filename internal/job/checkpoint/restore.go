@@ -92,6 +92,7 @@ func (s *Service) fetchNewest(ctx context.Context, found history) (_ record, rel
 // extract adds the files of a local checkpoint to a source, and makes the rest the state of v.
 func (v *saver) extract(ctx context.Context, root protocol.CID, to *workspace.Source) (err error) {
 	var doubts, removed bytes.Buffer
+	v.versions = versions{}
 	create := shellcmd.CreateFunc(func(f shellcmd.File) (io.WriteCloser, error) {
 		switch {
 		case f.Name == stdoutName:
@@ -102,10 +103,16 @@ func (v *saver) extract(ctx context.Context, root protocol.CID, to *workspace.So
 			return keepOpen{&removed}, nil
 		case f.Name == runDir:
 			return nil, nil
-		case strings.HasPrefix(f.Name, shellcmd.CheckpointDir+"/") || f.Name == shellcmd.CheckpointDir:
-			v.saved = append(v.saved, entry{File: f})
 		}
-		return to.Create(f)
+		w, err := to.Create(f)
+		if err != nil {
+			return nil, err
+		}
+		w = v.versions.restore(f, w)
+		if strings.HasPrefix(f.Name+"/", shellcmd.CheckpointDir+"/") {
+			v.saved = append(v.saved, entry{File: f, version: v.versions[f.Name]})
+		}
+		return w, nil
 	})
 	if archive, notFile := storage.NewFile(ctx, v.cfg.Store, root); notFile == nil {
 		doubts.WriteString("all of them, which an earlier release did not save")

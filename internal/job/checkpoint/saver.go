@@ -54,6 +54,7 @@ type saver struct {
 
 	// These come from the restored checkpoint.
 	root     protocol.CID
+	versions versions
 	restored int64    // the bytes of standard output
 	doubts   []string // they last, because the outputs have kept any error
 
@@ -91,7 +92,7 @@ func (v *saver) Close() {
 
 // Watch implements task.Checkpointer.
 func (v *saver) Watch(ctx context.Context, start command.ScriptStart) {
-	dir, err := openScriptDir(start)
+	dir, err := openScriptDir(start, v.versions)
 	if err != nil {
 		v.note("warning: checkpoints cannot be saved: " + err.Error())
 		return
@@ -145,12 +146,16 @@ func (v *saver) observe(ctx context.Context, flush subprocess.Flush) error {
 	} else if v.unsaved.IsZero() {
 		v.unsaved = time.Now()
 	}
+	isPending := v.pending != nil && v.pending.state.sameState(state)
+	if isPending {
+		v.pending.state = state // for its stamps
+	}
 	switch c := v.pending; {
 	case isSaved:
 		v.saved, v.pending = state, nil
 	case len(state) == 0 || v.staged != nil && v.staged.state.sameState(state):
 		v.pending = nil
-	case c == nil || !c.state.sameState(state) || v.hasClosed(c):
+	case !isPending || v.hasClosed(c):
 		v.pending, err = v.capture(ctx, flush, state, temporary)
 	case c.settled.IsZero():
 		err = v.dir.settle(c)
@@ -288,7 +293,9 @@ func (v *saver) commit(ctx context.Context) error {
 	if !v.root.Defined() && v.saved == nil {
 		v.note("saved the first checkpoint")
 	}
-	v.saved, v.stored, v.exact = s.state, s.stored, time.Now()
+	v.saved = s.state
+	v.stored = s.stored
+	v.exact = time.Now()
 	if s.isAhead() {
 		v.exact = time.Time{}
 	}

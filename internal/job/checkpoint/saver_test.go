@@ -20,6 +20,7 @@ import (
 	"github.com/meshnode/meshnode/internal/job/jobtest"
 	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
 	"github.com/meshnode/meshnode/internal/sys/disk"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -151,11 +152,86 @@ func TestOutputAheadOfTheCheckpointIsReported(t *testing.T) {
 	}, func(s *script) { s.want("1", "12", true) })
 }
 
+// editQuietly changes the checkpoint in place, and keeps its size and modification time.
+func (s *script) editQuietly(text string) {
+	s.keepingTime(func() error { return os.WriteFile(s.path(state), []byte(text), 0o600) })
+}
+
+// keepingTime repeats a change of the checkpoint until the disk's clock shows it. The test's clock is not real.
+func (s *script) keepingTime(change func() error) {
+	before, err := os.Stat(s.path(state))
+	jobtest.Must(s.t, err)
+	for now := before; filetree.StampOf(now) == filetree.StampOf(before); {
+		jobtest.Must(s.t, errors.Join(change(), os.Chtimes(s.path(state), time.Time{}, before.ModTime())))
+		now, err = os.Stat(s.path(state))
+		jobtest.Must(s.t, err)
+	}
+}
+
+func TestEditThatKeepsSizeAndTimeIsSaved(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		f := newFixture(t, 1)
+		s, err := f.start(0)
+		jobtest.Must(t, err)
+		s.checkpoint("1")
+		s.exit()
+		s.editQuietly("2")
+		s.exit()
+
+		s, err = f.start(0)
+		jobtest.Must(t, err)
+		s.want("2", "", false)
+		s.editQuietly("3") // before the worker has looked at the restored file
+		s.exit()
+		f.wantRun(0, "3")
+	})
+}
+
+func TestNewLinkIsNoNewCheckpoint(t *testing.T) {
+	moveOn := func(s *script) {
+		s.row("2")
+		jobtest.Must(s.t, os.Link(s.path(state), s.path("backup")))
+		s.keepingTime(func() error { return os.Chmod(s.path(state), 0o600) })
+		jobtest.Must(s.t, s.look())
+		if s.pending != nil {
+			s.t.Error("the old checkpoint would be saved with newer outputs")
+		}
+	}
+	resume(t, func(s *script) {
+		s.row("1")
+		s.checkpoint("1")
+		s.exit()
+		moveOn(s)
+	}, func(s *script) {
+		s.want("1", "1", false)
+		moveOn(s)
+	})
+}
+
+func TestCheckpointThatIsReplacedWhileOpenIsIntact(t *testing.T) {
+	resume(t, func(s *script) {
+		s.checkpoint("1")
+		jobtest.Must(s.t, s.look())
+		o := output{entry: s.pending.state[0]}
+		f, err := s.saver.dir.open(o.entry)
+		jobtest.Must(s.t, err)
+		defer f.Close()
+		s.editQuietly("1")
+		if s.saver.dir.isUnchanged(o, f) {
+			s.t.Error("an edit went unnoticed")
+		}
+		s.checkpoint("2")
+		if !s.saver.dir.isUnchanged(o, f) {
+			s.t.Error("the open file counts as changed")
+		}
+	}, func(*script) {})
+}
+
 func TestHalfWrittenCheckpointIsNotSaved(t *testing.T) {
 	resume(t, func(s *script) {
 		f, err := os.Create(s.path(state))
 		jobtest.Must(s.t, err)
-		if _, known := openForWriting(f); !known {
+		if _, known := filetree.OpenForWriting(f); !known {
 			needs.NotRun(s.t, "this system cannot tell whether a file is open for writing")
 		}
 		_, err = f.WriteString("the first half")

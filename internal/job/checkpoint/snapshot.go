@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/data/fileset"
-	"github.com/meshnode/meshnode/internal/sys/disk"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -86,25 +86,40 @@ func (s *snapshot) add(ctx context.Context, d *scriptDir, o output, before store
 		return err
 	}
 	defer f.Close()
-	if !o.isUnchanged(f) && !o.isPrefix(f) {
+	if !d.isUnchanged(o, f) && !o.isPrefix(f) {
 		return errBusy
 	}
-	switch content, err = s.set.Add(ctx, o.File, f); {
+	sum := new(filetree.Sum)
+	switch content, err = s.set.Add(ctx, o.File, io.TeeReader(f, sum)); {
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		return errBusy
 	case err != nil:
 		return err
-	case o.isUnchanged(f):
+	case d.isUnchanged(o, f):
 		s.stored[o.Name] = storedFile{o, content}
+		if o.version != nil {
+			o.version.sum = sum
+		}
 	case !o.isPrefix(f):
 		return errBusy
 	}
 	return nil
 }
 
-func (o output) isUnchanged(f *os.File) bool {
-	now, err := f.Stat()
-	return err == nil && disk.SameVersion(now, o.info)
+// isUnchanged reports whether an open file is as it was captured. Losing its name to a newer file sets its change
+// time, and does not count.
+func (d *scriptDir) isUnchanged(o output, f *os.File) bool {
+	info, err := f.Stat()
+	if err != nil {
+		return false
+	}
+	now := filetree.StampOf(info)
+	if now == o.stamp {
+		return true
+	}
+	named, err := filetree.Stat(d.Root, o.Name)
+	hasName := err == nil && named.Stamp.SameFile(now)
+	return !hasName && now.Resembles(o.stamp)
 }
 
 // isPrefix reports whether the file has grown, and still has the captured tail in its place.

@@ -187,7 +187,8 @@ func (s *Service) read(_ context.Context, from peer.ID, q *readRequest) (*readRe
 	defer f.Close()
 	data := make([]byte, chunkSize+1)
 	n, err := f.ReadAt(data, q.Offset)
-	a.Data, a.Last = data[:min(n, chunkSize)], n <= chunkSize
+	a.Data = data[:min(n, chunkSize)]
+	a.Last = n <= chunkSize
 	if err == io.EOF { // ReadAt does not wrap it
 		err = nil
 	}
@@ -217,7 +218,8 @@ func (s *Service) Fetch(ctx context.Context, st protocol.JobState, workers []pee
 			if _, err := w.Write(a.Data); err != nil {
 				return err
 			}
-			q.Task, q.Offset = a.Task, q.Offset+int64(len(a.Data))
+			q.Task = a.Task
+			q.Offset += int64(len(a.Data))
 			if a.Last {
 				q.Task, q.Offset = a.Task+1, 0
 			}

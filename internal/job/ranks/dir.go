@@ -12,7 +12,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/rankenv"
-	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 	"github.com/meshnode/meshnode/internal/sys/socketpath"
 )
 
@@ -99,5 +99,5 @@ func (d *rankDir) close() {
 		d.stopServing()
 	}
 	d.wakePipe.Close()
-	_ = workspace.RemoveAll(d.Path) // the node tries again when it starts
+	_ = filetree.RemoveAll(d.Path) // the node tries again when it starts
 }

@@ -61,10 +61,11 @@ func (v *version) equals(o *version) bool {
 	return sameKind && v.sum == o.sum
 }
 
-// isUntouched reports whether an entry looks like the input that its rank got.
+// isUntouched reports whether an entry is the input that its rank got. Only the rank's node has the stamps that
+// show an edit which keeps the size and time, and it reports one as Edited.
 func (v *version) isUntouched() bool {
 	was, now := v.Was, v.Version()
-	if was == nil || now == nil || v.New > 0 {
+	if was == nil || now == nil || v.New > 0 || v.Edited {
 		return false
 	}
 	sameKind := was.Folder == now.Folder && string(was.Link) == string(now.Link)
@@ -101,6 +102,9 @@ func dropLogCopies(ranks []*returned, stdout, stderr string) {
 //
 // Every version that a rank has written is in it. The lowest rank's has the name, and each different one is under
 // shellcmd.RankDir. A change wins against a removal, and both win against an untouched input.
+//
+// Equal versions are one file. Unlike package dirsync, this does not stand in for a shared disk: each rank has
+// written a whole file of its own, and the merged one has all of it.
 type mergedFiles struct {
 	files    map[string]*version
 	parents  map[string]bool // the directories above files
@@ -137,7 +141,7 @@ func mergeFiles(ranks []*returned) *mergedFiles {
 		m.remove(v)
 	}
 	for _, v := range untouched {
-		if !m.isSuperseded(v) && !m.add(v) { // a rank has changed it, and restored its time
+		if !m.isSuperseded(v) && !m.add(v) { // its mode differs, or a node of an earlier release has missed an edit
 			displaced = append(displaced, v)
 		}
 	}
@@ -196,6 +200,7 @@ func (m *mergedFiles) setAside(v *version) {
 	moved.Name = path.Join(shellcmd.RankDir(v.from.rank), v.Name)
 	moved.New = strings.Count(moved.Name, "/") + 1
 	moved.Was, moved.Outside = nil, ""
+	moved.Edited = false
 	if !m.add(&moved) {
 		m.homeless = append(m.homeless, moved.Name)
 	} else if !v.Folder {

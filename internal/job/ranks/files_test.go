@@ -11,17 +11,18 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
 
-// returnedBy returns the files of a rank. Each is NAME=CONTENT, NAME/ or -NAME. The prefix ~ marks an untouched input.
+// returnedBy returns the files of a rank. Each is NAME=CONTENT, NAME/ or -NAME. The prefix ~ marks an untouched input,
+// and ! one that was edited without a change of its size and time.
 func returnedBy(t *testing.T, rank int, entries string) *returned {
 	r := &returned{rank: rank, content: spool{dir: t.TempDir()}}
 	t.Cleanup(r.content.close)
 	for entry := range strings.FieldsSeq(entries) {
 		name, content, _ := strings.Cut(entry, "=")
 		f := shellcmd.File{
-			Name: strings.Trim(name, "~-/"), Size: int64(len(content)), Attrs: shellcmd.NewAttrs(0o644, time.Unix(1, 0)),
-			Folder: strings.HasSuffix(name, "/"), Removed: name[0] == '-',
+			Name: strings.Trim(name, "~!-/"), Size: int64(len(content)), Attrs: shellcmd.NewAttrs(0o644, time.Unix(1, 0)),
+			Folder: strings.HasSuffix(name, "/"), Removed: name[0] == '-', Edited: name[0] == '!',
 		}
-		if name[0] == '~' {
+		if name[0] == '~' || name[0] == '!' {
 			f.Was = f.Version()
 		}
 		if err := shellcmd.CreateFunc(r.create).Copy(f, strings.NewReader(content)); err != nil {
@@ -43,6 +44,9 @@ func TestMergeFiles(t *testing.T) {
 		"changed by one":       {"~a=1", "a=2", files{"a": "2"}, 0},
 		"untouched by both":    {"~a=1", "~a=1", files{"a": "1"}, 0},
 		"changed in secret":    {"~a=1", "~a=2", files{"a": "1", "meshnode-rank-1/a": "2"}, 1},
+		"edited by one":        {"~a=1", "!a=2", files{"a": "2"}, 0},
+		"edited and changed":   {"a=33", "!a=2", files{"a": "33", "meshnode-rank-1/a": "2"}, 1},
+		"edited and removed":   {"-a", "!a=2", files{"a": "2"}, 1},
 		"removed by one":       {"~d/ ~d/a=1", "-d/a -d", files{"d": "-", "d/a": "-"}, 0},
 		"removed and changed":  {"-a", "a=2", files{"a": "2"}, 1},
 		"removed and added to": {"-d/a -d", "~d/ ~d/a=1 d/b=2", files{"d": "/", "d/a": "-", "d/b": "2"}, 0},

@@ -29,6 +29,16 @@ func handleContent(mux *http.ServeMux, n *node.Node) {
 	})
 	route.Bundle.Handle(mux, holdUpload(n.StoreBundle))
 	route.FileSet.Handle(mux, holdUpload(n.StoreFileSet))
+	route.Hold.Handle(mux, func(ctx context.Context, q route.Roots, report func(route.Held)) (route.None, error) {
+		held, release, err := n.HoldStored(ctx, q.CIDs)
+		if err != nil {
+			return route.None{}, err
+		}
+		defer release()
+		report(route.Held{Held: held})
+		<-ctx.Done()
+		return route.None{}, ctx.Err()
+	})
 	route.ExportFileSet.Handle(mux, n.ExportFileSet)
 	route.Pin.Handle(mux, func(ctx context.Context, q route.Pinning, _ api.Progress) (api.Pin, error) {
 		return n.PinWith(ctx, q.CID, api.PinOptions{Copies: q.Copies, Keep: q.Keep, Spread: q.Spread})

@@ -166,8 +166,10 @@ class Sender:
         elif stat.S_ISLNK(after.mode) and (target := self._target(path)):
             self._links.add(path)
             yield Update(LINK, path, data=os.fsencode(target))
+        elif after.is_directory:
+            yield Update(MKDIR, path, stat.S_IMODE(after.mode))
         else:
-            yield Update(MKDIR if after.is_directory else SKIP, path)
+            yield Update(SKIP, path)
 
     def _target(self, link: str) -> str:
         """Returns the target of a link if it means the same in the program's directory, and otherwise nothing."""

@@ -96,7 +96,7 @@ type FileSet struct {
 	report api.Progress
 }
 
-// NewFileSet returns a FileSet. Report is as in NewBundle.
+// NewFileSet returns a FileSet. Report may be nil.
 func NewFileSet(ctx context.Context, c *localapi.Client, report api.Progress) *FileSet {
 	return &FileSet{ctx, c, report}
 }
@@ -109,7 +109,7 @@ func (s *FileSet) Share(fill func(*fileset.TarWriter) error) (protocol.CID, erro
 	u := startUpload(s.ctx, func(ctx context.Context, q route.Content, report func(route.Root)) (route.None, error) {
 		return route.FileSet.Call(ctx, s.client, q, report)
 	})
-	buffered := bufio.NewWriterSize(progress.Writer(u, s.report), 256<<10)
+	buffered := bufio.NewWriterSize(u, 256<<10)
 	archive := fileset.NewTarWriter(buffered)
 	var root protocol.CID
 	err := fill(archive)
@@ -123,10 +123,44 @@ func (s *FileSet) Share(fill func(*fileset.TarWriter) error) (protocol.CID, erro
 		<-u.ended
 		err = u.err
 	}
+	if err != nil {
+		u.Close()
+	}
 	if errors.Is(err, api.ErrNoCapableNode) {
 		return "", nil
 	}
 	return root, err
+}
+
+// Hold implements bundle.Sharer. A node of an earlier release holds nothing.
+func (s *FileSet) Hold(content []protocol.CID) (held map[protocol.CID]bool, release func()) {
+	ctx, cancel := context.WithCancel(s.ctx)
+	reported, ended := make(chan []bool, 1), make(chan struct{})
+	go func() {
+		defer close(ended)
+		// After any failure, the content is sent.
+		_, _ = route.Hold.Call(ctx, s.client, route.Roots{CIDs: content}, func(r route.Held) { reported <- r.Held })
+	}()
+
+	held = map[protocol.CID]bool{}
+	select {
+	case answers := <-reported:
+		for i := range min(len(answers), len(content)) {
+			held[content[i]] = answers[i]
+		}
+	case <-ended:
+	}
+	return held, func() {
+		cancel()
+		<-ended
+	}
+}
+
+// Report implements bundle.Sharer.
+func (s *FileSet) Report(done, total int64) {
+	if s.report != nil {
+		s.report(done, total)
+	}
 }
 
 // Glob implements bundle.Sharer.

@@ -27,6 +27,7 @@ import (
 	"github.com/meshnode/meshnode/internal/frontend/pipeline"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -72,7 +73,7 @@ func Shell(ctx context.Context, c *localapi.Client, job protocol.CID, o ShellOpt
 	if err != nil {
 		return err
 	}
-	defer workspace.RemoveAll(temp)
+	defer filetree.RemoveAll(temp)
 	root, err := filepath.Abs(cmp.Or(o.Out, filepath.Join(temp, "task")))
 	if err == nil {
 		err = pathcheck.IsNew(root)
@@ -82,7 +83,7 @@ func Shell(ctx context.Context, c *localapi.Client, job protocol.CID, o ShellOpt
 	}
 	e, cmd, layout, err := rebuild(ctx, c, job, t, img, temp, root)
 	if err != nil {
-		return errors.Join(fmt.Errorf("rebuilding task %s: %w", t.Task, err), workspace.RemoveAll(root))
+		return errors.Join(fmt.Errorf("rebuilding task %s: %w", t.Task, err), filetree.RemoveAll(root))
 	}
 	noteMounts(stderr, t.Mounts)
 	args := o.Command

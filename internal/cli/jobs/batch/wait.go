@@ -194,6 +194,7 @@ func (w *waiter) receiver(task int) shellcmd.CreateFunc {
 		if w.job.Admits(task, f) {
 			local := w.job.Local(f.Name)
 			w.returned[local] = true
+			f.Attrs = w.job.TrueAttrs(f)
 			return w.files.Create(f, filepath.FromSlash(local), w.job.Saw(f.Name))
 		}
 		return nil, fmt.Errorf("a worker returned %q, which was not requested", f.Name)

@@ -2,7 +2,6 @@ package dirsync
 
 import (
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -11,9 +10,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 
-	"github.com/meshnode/meshnode/internal/sys/disk"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
 const (
@@ -21,9 +19,12 @@ const (
 	ownPrefix = ".meshnode"
 	// pythonCache is a directory that each machine fills for itself.
 	pythonCache = "__pycache__"
+	// maxEntries limits a listing, which both sides hold in memory.
+	maxEntries = 1 << 22
 )
 
 // Entry describes a file, a directory or a link, so that a change of it shows. The zero value is an absent one.
+// It is the part of a filetree.Stamp that ranks of all releases exchange.
 type Entry struct {
 	Exists     bool
 	Mode       fs.FileMode // only the type, unless it is a file
@@ -80,58 +81,69 @@ func mountsBelow(dir string) map[string]bool {
 }
 
 func (d *Dir) list() (Listing, error) {
+	found, err := filetree.Scan(d.root, ".", maxEntries, d.filter)
+	if err != nil {
+		return nil, err
+	}
 	listing := Listing{}
-	return listing, d.listInto(listing, ".")
-}
-
-func (d *Dir) listInto(listing Listing, dir string) error {
-	children, err := os.ReadDir(filepath.Join(d.root.Name(), dir))
-	if err != nil && !isAbsent(err) {
-		return err
+	for _, e := range found {
+		listing[e.Name] = entryOf(e)
 	}
-	for _, child := range children {
-		name := path.Join(dir, child.Name())
-		if strings.HasPrefix(child.Name(), ownPrefix) || child.Name() == pythonCache || d.mounted[name] {
-			continue
-		}
-		e, err := d.entry(name)
-		if err == nil && e.Mode.IsDir() {
-			err = d.listInto(listing, name)
-		}
-		if err != nil {
-			return err
-		}
-		if isPrivate := d.private != "" && strings.HasPrefix(e.Target, d.private+"/"); e.Exists && !isPrivate {
-			listing[name] = e
-		}
-	}
-	return nil
+	return listing, nil
 }
 
-func isAbsent(err error) bool {
-	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
-}
-
-// entry describes a name. Sockets, pipes and devices count as absent.
-func (d *Dir) entry(name string) (Entry, error) {
-	info, err := d.root.Lstat(name)
+// filter keeps the entries that both sides share.
+func (d *Dir) filter(e filetree.Entry) filetree.Verdict {
+	base := path.Base(e.Name)
+	isLocal := strings.HasPrefix(base, ownPrefix) || base == pythonCache || d.mounted[e.Name]
+	isPrivate := d.private != "" && strings.HasPrefix(e.Target, d.private+"/")
 	switch {
-	case isAbsent(err):
-		return Entry{}, nil
-	case err != nil:
-		return Entry{}, err
-	case info.Mode().IsRegular():
-		return Entry{
-			Exists: true, Mode: info.Mode().Perm(), Size: info.Size(),
-			Time: info.ModTime().UnixNano(), Changed: disk.ChangeTime(info).UnixNano(),
-		}, nil
-	case info.IsDir():
-		return Entry{Exists: true, Mode: fs.ModeDir}, nil
-	case info.Mode().Type() == fs.ModeSymlink:
-		target, err := d.root.Readlink(name)
-		return Entry{Exists: true, Mode: fs.ModeSymlink, Target: target}, err
+	case e.Name == ".":
+		return filetree.Descend
+	case isLocal || isPrivate || !entryOf(e).Exists:
+		return filetree.Skip
 	}
-	return Entry{}, nil
+	return filetree.Keep
+}
+
+// entry describes a name.
+func (d *Dir) entry(name string) (Entry, error) {
+	e, err := d.stat(name)
+	return entryOf(e), err
+}
+
+// stat returns the zero value for a name that is absent.
+func (d *Dir) stat(name string) (filetree.Entry, error) {
+	e, err := filetree.Stat(d.root, name)
+	if filetree.IsAbsent(err) {
+		return filetree.Entry{}, nil
+	}
+	return e, err
+}
+
+// entryOf converts an entry. Sockets, pipes and devices count as absent.
+func entryOf(e filetree.Entry) Entry {
+	switch {
+	case e.Name == "":
+	case e.Mode.IsRegular():
+		return Entry{Exists: true, Mode: e.Mode.Perm(), Size: e.Size, Time: e.Stamp.Modified, Changed: e.Stamp.Changed}
+	case e.Mode.IsDir():
+		return Entry{Exists: true, Mode: fs.ModeDir}
+	case e.Mode.Type() == fs.ModeSymlink:
+		return Entry{Exists: true, Mode: fs.ModeSymlink, Target: e.Target}
+	}
+	return Entry{}
+}
+
+// isBeingWritten reports whether a process is known to have a file open for writing.
+func (d *Dir) isBeingWritten(name string) bool {
+	f, err := d.root.Open(name)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	writing, _ := filetree.OpenForWriting(f)
+	return writing
 }
 
 // sums maps names to strings that are equal if the contents are. It leaves out those that it cannot read.

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
 // chunkSize bounds one message with a part of a file.
@@ -62,7 +64,8 @@ func (d *Dir) send(p peer, changes []change) error {
 // sendEntry skips a name that has vanished since it was listed. The entry that it sends is older than the content,
 // so a file that changes meanwhile is sent again next time.
 func (d *Dir) sendEntry(p peer, c change, buffer []byte) error {
-	e, err := d.entry(c.Name)
+	local, err := d.stat(c.Name)
+	e := entryOf(local)
 	if err != nil || !e.Exists {
 		return err
 	}
@@ -70,8 +73,9 @@ func (d *Dir) sendEntry(p peer, c change, buffer []byte) error {
 	if !e.isFile() {
 		return p.Encode(h)
 	}
+	local.Stamp.AwaitSettled()
 	f, err := d.root.Open(c.Name)
-	if isAbsent(err) {
+	if filetree.IsAbsent(err) {
 		return nil
 	} else if err != nil {
 		return err

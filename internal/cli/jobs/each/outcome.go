@@ -271,6 +271,9 @@ func (r *runner) host(x *outcome) string {
 func (r *runner) resultFiles(j *plan.Job) ([2]*os.File, error) {
 	var files [2]*os.File
 	stdout, stderr, seq := parallel.ResultFiles(r.plan.Results, &j.Job, r.plan.Names)
+	if err := r.resultNames.Add(stdout); err != nil {
+		return files, clierr.WithHint(fmt.Errorf("--results: %w", err), "name the results by number, as in --results out/{#}/")
+	}
 	if err := os.MkdirAll(filepath.Dir(stdout), 0o777); err != nil {
 		return files, err
 	}

@@ -62,7 +62,7 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 	} else {
 		storing, release := context.WithCancel(ctx)
 		defer release()
-		p.Rules.Sharer = input.NewFileSet(storing, c, nil)
+		p.Rules.Sharer = input.NewFileSet(storing, c, progress.Uploads(stderr, "storing files"))
 		set, err = input.NewBundle(storing, c, nil)
 	}
 	if err != nil {

@@ -25,6 +25,7 @@ import (
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -61,6 +62,8 @@ type runner struct {
 	safety submit.Safety
 	halted bool
 	atHalt parallel.Tally // the tally when the --halt condition was met
+
+	resultNames filetree.Names // the files of --results
 }
 
 func (r *runner) openLog() (err error) {

@@ -5,18 +5,19 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/node/envtree"
+	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/data/fileset"
+	"github.com/meshnode/meshnode/internal/data/localset"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
-	"github.com/meshnode/meshnode/internal/sys/disk"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -33,7 +34,6 @@ var errNoSets = errors.New("a worker's release is too old for it; update that no
 
 // storeTree stores the selected files, and names those that cannot travel.
 func (s *sender) storeTree(ctx context.Context, selection envtree.Selection) (*envtree.Tree, error) {
-	now := time.Now()
 	listing, err := envtree.Scan(selection)
 	if err != nil {
 		return nil, err
@@ -45,23 +45,22 @@ func (s *sender) storeTree(ctx context.Context, selection envtree.Selection) (*e
 		s.warnf("these parts of the environment %s are not sent: %s", selection.Root, render.Printable(strings.Join(omitted, ", ")))
 	}
 	tree := &envtree.Tree{Name: filepath.Base(selection.Root), Size: listing.Size}
-	announce := listing.Size >= announced
-	for i, part := range listing.Parts {
-		memo := memo{key: fmt.Sprint(selection.Root, i), stamp: part.Stamp(now)}
-		if selection.Temporary {
-			memo.stamp = ""
+	files := &localset.Sender{Reader: localset.Reader{NoLogs: true}}
+	if !selection.Temporary {
+		files.Index = filetree.OpenIndex("environment " + selection.Root)
+		defer files.Index.Save()
+	}
+	files.Reading = func(size int64) {
+		if size >= announced {
+			fmt.Fprintf(s.stderr, "meshnode: storing %s (%s) in the mesh; later runs store only changes\n",
+				selection.Root, quantity.FormatBytes(listing.Size))
+			files.Reading = nil
 		}
-		set := memo.load()
-		if !set.Defined() || s.keep(ctx, set) != nil {
-			if announce {
-				fmt.Fprintf(s.stderr, "meshnode: storing %s (%s) in the mesh; later runs store only changes\n",
-					selection.Root, quantity.FormatBytes(listing.Size))
-				announce = false
-			}
-			if set, err = s.storeSet(ctx, part); err != nil {
-				return nil, err
-			}
-			memo.save(set)
+	}
+	for _, part := range listing.Parts {
+		set, err := s.storeSet(ctx, files, part.Files())
+		if err != nil {
+			return nil, err
 		}
 		tree.Sets = append(tree.Sets, set.String())
 	}
@@ -70,12 +69,17 @@ func (s *sender) storeTree(ctx context.Context, selection envtree.Selection) (*e
 	return tree, nil
 }
 
-func (s *sender) storeSet(ctx context.Context, part envtree.Part) (protocol.CID, error) {
+// storeSet stores and pins a set. An unchanged one that the mesh still has needs no upload.
+func (s *sender) storeSet(ctx context.Context, files *localset.Sender, entries []localset.File) (protocol.CID, error) {
+	readsFiles := slices.ContainsFunc(entries, func(f localset.File) bool { return f.Path != "" })
+	if set, known := files.Predict(ctx, entries); known && readsFiles && s.keep(ctx, set) == nil {
+		return set, nil
+	}
+
 	held, release := context.WithCancel(ctx)
 	defer release()
-	set, err := input.NewFileSet(held, s.node, func(int64, int64) {}).Share(func(w *fileset.TarWriter) error {
-		return part.Write(w.Create)
-	})
+	files.Node = input.NewFileSet(held, s.node, progress.Uploads(s.stderr, "storing the environment"))
+	set, err := files.Send(entries)
 	if err != nil {
 		return "", err
 	}
@@ -89,32 +93,4 @@ func (s *sender) storeSet(ctx context.Context, part envtree.Part) (protocol.CID,
 func (s *sender) keep(ctx context.Context, set protocol.CID) error {
 	_, err := route.Pin.Call(ctx, s.node, route.Pinning{CID: set, Keep: keepFor}, nil)
 	return err
-}
-
-// memo remembers the set that some files formed while they had a stamp. It only saves time.
-type memo struct{ key, stamp string }
-
-// path returns "" if nothing can be remembered.
-func (m memo) path() string {
-	cache, err := os.UserCacheDir()
-	if err != nil || m.stamp == "" {
-		return ""
-	}
-	return filepath.Join(cache, "meshnode", "trees", fmt.Sprintf("%x", sha256.Sum256([]byte(m.key))))
-}
-
-func (m memo) load() protocol.CID {
-	data, _ := os.ReadFile(m.path())
-	stamp, text, _ := strings.Cut(string(data), " ")
-	set, err := protocol.ParseCID(text)
-	if err != nil || stamp != m.stamp {
-		return ""
-	}
-	return set
-}
-
-func (m memo) save(set protocol.CID) {
-	if path := m.path(); path != "" && os.MkdirAll(filepath.Dir(path), 0o700) == nil {
-		_ = disk.ReplaceFile(path, []byte(m.stamp+" "+set.String()), false)
-	}
 }

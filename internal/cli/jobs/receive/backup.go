@@ -22,6 +22,16 @@ func (r *Receiver) backupDir() string {
 	return r.backups
 }
 
+// makeBackupDir creates the directory of one Receiver's backups. It is private, because they may come from a
+// private directory. Its parent serves all users.
+func makeBackupDir(dir string) error {
+	parent, _ := filepath.Split(dir)
+	if err := os.MkdirAll(parent+".", 0o777); err != nil {
+		return err
+	}
+	return os.MkdirAll(dir, 0o700)
+}
+
 // backUp keeps file as a version of the path name, and counts it unless the backups already have that version.
 // The file may be gone afterward. A path outside r.Dir, or on another file system, gets backups in its own
 // directory. For last, see pendingFile.lastBackup.
@@ -30,11 +40,11 @@ func (r *Receiver) backUp(file, name string, counted *tally, last *string) (err 
 	fromDir, _ := filepath.Rel(filepath.Clean(r.Dir), name) // "" is not local
 	isBelow := filepath.IsLocal(fromDir)
 	if isBelow {
-		backup, err = keep(file, filepath.Join(r.Dir, r.backupDir(), fromDir))
+		backup, err = keep(file, filepath.Join(r.Dir, r.backupDir()), fromDir)
 	}
 	if !isBelow || err != nil {
 		dir, base := filepath.Split(name)
-		backup, err = keep(file, dir+filepath.Join(r.backupDir(), base))
+		backup, err = keep(file, dir+r.backupDir(), base)
 	}
 	switch {
 	case err != nil:
@@ -50,14 +60,18 @@ func (r *Receiver) backUp(file, name string, counted *tally, last *string) (err 
 	return nil
 }
 
-// keep gives a file a name that is free: to, or else to with its modification time. It returns "" if one of
-// those names already has this version. Where it can, it leaves the file in place, so that it is never missing
-// while it is replaced.
-func keep(file, to string) (string, error) {
+// keep gives a file a free name in a directory of backups: the given one, or else that with its modification
+// time. It returns "" if one of those names already has this version. Where it can, it leaves the file in
+// place, so that it is never missing while it is replaced.
+func keep(file, backups, name string) (string, error) {
 	info, err := os.Lstat(file)
 	if err != nil {
 		return "", err
 	}
+	if err := makeBackupDir(backups); err != nil {
+		return "", err
+	}
+	to := backups + "/" + name
 	dir, base := filepath.Split(to)
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return "", err

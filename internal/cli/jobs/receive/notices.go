@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"strings"
 	"syscall"
 
@@ -120,7 +121,7 @@ func (r *Receiver) Failures() int { return r.failed.count }
 // Written counts the files and links that have arrived at their own paths.
 func (r *Receiver) Written() (count int) {
 	for name, info := range r.written {
-		isAside := r.aside != "" && strings.HasPrefix(name, r.aside+"/")
+		isAside := r.backups != "" && strings.HasPrefix(name, filepath.Join(r.Dir, r.backups)+"/")
 		if info != nil && !isAside {
 			count++
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/sys/disk"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
 // pendingFile is a temporary file that Close renames into place.
@@ -59,18 +60,29 @@ func (p *pendingFile) commit() error {
 	if err == nil {
 		err = os.Rename(p.temp, p.to)
 	}
-	if err == nil {
-		p.r.record(p.to, info)
+	if err != nil {
+		return err
 	}
-	return err
+	// The rename has set the change time. Anything else that differs is another program's change.
+	if renamed, err := os.Lstat(p.to); err == nil && filetree.StampOf(info).Resembles(filetree.StampOf(renamed)) {
+		info = renamed
+	}
+	p.r.record(p.to, info)
+	return nil
+}
+
+// isVersion reports whether a file is still the recorded version, which may be nil.
+func isVersion(recorded, now fs.FileInfo) bool {
+	return recorded != nil && filetree.StampOf(recorded) == filetree.StampOf(now)
 }
 
 // makeWay decides whether the existing version is replaced, and first backs it up if it must not be dropped.
 func (p *pendingFile) makeWay(old fs.FileInfo) (replace bool, err error) {
 	r, known := p.r, p.knows(old)
 	last := r.written[filepath.Clean(p.to)]
-	isReturned := last != nil && disk.SameVersion(last, old)
-	isMeant := known == input || r.Existing == Replace && !isReturned
+	isReturned := isVersion(last, old)
+	isForced := r.Existing == Replace && last == nil && !r.hasOtherSpelling(p.to)
+	isMeant := known == input || isForced
 	// The task may have moved a file to where it is lost, or its link may have come back as a copy.
 	changesKind := (p.file == nil) != isLink(old)
 	isInputInDoubt := known == input && (changesKind || r.isBehindLink(p.to))

@@ -69,18 +69,28 @@ func holdsPrivate(dir string) (found bool) {
 
 // createAside is like create for an entry that must not touch a private one.
 func (r *Receiver) createAside(f shellcmd.File, to, private string) (*pendingFile, error) {
+	if !slices.Contains(r.withheld, private) {
+		r.withheld = append(r.withheld, private)
+	}
+	r.aside = filepath.Join(r.Dir, r.backupDir(), asideDir)
+	return r.openAside(f, to, r.aside)
+}
+
+// openAside is like open, but writes the entry below a directory among the backups.
+func (r *Receiver) openAside(f shellcmd.File, to, aside string) (*pendingFile, error) {
 	name, below := r.relative(to)
 	if !below {
 		name = f.Name
 	}
-	aside := filepath.Join(r.Dir, r.backupDir(), asideDir)
 	to = filepath.Join(aside, name)
 	if err := r.checkPath(f, to); err != nil {
 		return nil, err
 	}
-	if !slices.Contains(r.withheld, private) {
-		r.withheld = append(r.withheld, private)
+	if err := makeBackupDir(filepath.Dir(aside)); err != nil {
+		return nil, err
 	}
-	r.aside = aside
+	if err := r.claim(to); err != nil {
+		return nil, err
+	}
 	return r.open(f, to, func(fs.FileInfo) knowledge { return unknown })
 }

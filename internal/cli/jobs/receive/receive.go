@@ -20,6 +20,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
 // Existing says what happens to a file that was there before the Receiver, and that a task has not seen.
@@ -44,6 +45,10 @@ type Receiver struct {
 	backups string                 // their directory below Dir, once it has a name
 	private map[string]bool        // whether a path that a task did not get was private before anything was written
 	notices
+
+	names    filetree.Names      // the paths that were returned, and their parents
+	folded   []string            // those that names has refused
+	listings map[string][]string // the sorted names in the directories that hasOtherSpelling has read
 }
 
 // knowledge says how well a task knows a version of a local file.
@@ -91,6 +96,12 @@ func (r *Receiver) create(f shellcmd.File, to string, knows knowsFunc) (*pending
 	if f.Removed {
 		return nil, r.remove(to, knows)
 	}
+	err := r.claim(to)
+	if fold, ok := errors.AsType[*filetree.FoldError](err); ok {
+		return r.createFolded(f, to, fold)
+	} else if err != nil {
+		return nil, err
+	}
 	if private := r.privatePart(f, to, knows); private != "" {
 		return r.createAside(f, to, private)
 	}
@@ -103,7 +114,7 @@ func (r *Receiver) create(f shellcmd.File, to string, knows knowsFunc) (*pending
 // open is like create once the path is settled.
 func (r *Receiver) open(f shellcmd.File, to string, knows knowsFunc) (*pendingFile, error) {
 	if f.Folder {
-		return nil, os.MkdirAll(to, 0o777)
+		return nil, r.openDir(f, to, knows)
 	}
 	p, err := r.begin(f, to, "", knows)
 	switch {
@@ -171,6 +182,8 @@ func (r *Receiver) remove(name string, knows knowsFunc) error {
 		return err
 	}
 	switch known := knows(info); {
+	case r.wasRespelled(name):
+		return nil
 	case known == unknown:
 		r.kept.add(name, "")
 		return nil

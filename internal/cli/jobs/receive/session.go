@@ -15,6 +15,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/sys/disk"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
 // session receives the files of one pool or Python job. It tells its Receiver which versions a task knows,
@@ -36,7 +37,7 @@ type writer struct {
 	pending *pendingFile           // the change whose last piece has not arrived
 }
 
-// stamp identifies a version of a file, even after an edit that restores its size and its modification time.
+// stamp is the part of a filetree.Stamp that a Python program sends.
 type stamp struct {
 	Inode    uint64 `json:"inode"`
 	Size     int64  `json:"size"`
@@ -45,7 +46,8 @@ type stamp struct {
 }
 
 func stampOf(info fs.FileInfo) stamp {
-	return stamp{info.Sys().(*syscall.Stat_t).Ino, info.Size(), info.ModTime().UnixNano(), disk.ChangeTime(info).UnixNano()}
+	s := filetree.StampOf(info)
+	return stamp{s.Inode, s.Size, s.Modified, s.Changed}
 }
 
 func newSession(dir string) *session {
@@ -66,7 +68,7 @@ func (w *writer) discard() {
 }
 
 func (w *writer) wrote(name string, version fs.FileInfo) bool {
-	return w.seen[name] != nil && disk.SameVersion(w.seen[name], version)
+	return isVersion(w.seen[name], version)
 }
 
 // knows returns what the writer knows of the versions of the path in a request.
@@ -124,9 +126,12 @@ func (s *session) apply(w *writer, q *request, data []byte) error {
 	}
 	switch q.Action {
 	case actionMkdir:
-		return os.MkdirAll(to, 0o777)
+		if err := s.claim(to); err != nil {
+			return err
+		}
+		return s.makeDir(to, cmp.Or(fs.FileMode(q.Mode), 0o777), false) // earlier packages send no mode
 	case actionRmdir:
-		if !s.leavesThroughLink(to) {
+		if !s.leavesThroughLink(to) && !s.wasRespelled(to) {
 			_ = syscall.Rmdir(to) // it may have files that the writer never had
 		}
 		return nil
@@ -135,6 +140,9 @@ func (s *session) apply(w *writer, q *request, data []byte) error {
 	case actionWrite, actionAppend, actionLink:
 	default:
 		return fmt.Errorf("this meshnode program does not know the action %q; update it", q.Action)
+	}
+	if err := s.claim(to); err != nil {
+		return err
 	}
 	f.Attrs = &shellcmd.Attrs{Perm: q.Mode | 0o600}
 	p, err := s.begin(f, to, rand.Text(), w.knows(q))
@@ -175,6 +183,9 @@ func (s *session) continueFile(w *writer, q *request, data []byte) error {
 		return fmt.Errorf("its transfer was interrupted: %w", syscall.EPIPE)
 	}
 	if _, err := p.Write(data); err != nil || !q.Last {
+		return err
+	}
+	if err := s.claim(filepath.Join(s.Dir, string(q.Path))); err != nil { // another writer may have been faster
 		return err
 	}
 	old, err := os.Lstat(p.to)

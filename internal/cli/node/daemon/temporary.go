@@ -17,8 +17,8 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/doctor/machine"
-	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -66,7 +66,7 @@ func StartTemporary(ctx context.Context, slots int) (*Temporary, error) {
 		if exit := new(exec.ExitError); errors.As(err, &exit) && exit.Exited() {
 			return nil, errors.New("cannot start a temporary node in " + parent) // it has printed why
 		}
-		return nil, errors.Join(fmt.Errorf("starting a temporary node: %w", err), workspace.RemoveAll(root))
+		return nil, errors.Join(fmt.Errorf("starting a temporary node: %w", err), filetree.RemoveAll(root))
 	}
 	return t, nil
 }
@@ -103,7 +103,7 @@ func (t *Temporary) UntilFull(ctx context.Context) context.Context {
 func (t *Temporary) Close() error {
 	_ = t.lifeline.Close() // fails if the node has exited
 	t.process.await(shutdownTimeout)
-	if err := workspace.RemoveAll(t.root); err != nil {
+	if err := filetree.RemoveAll(t.root); err != nil {
 		return fmt.Errorf("removing the temporary node: %w", err)
 	}
 	return nil
@@ -123,7 +123,7 @@ func ServeTemporary(ctx context.Context) error {
 	if err := os.Mkdir(t.root, 0o700); err != nil { // so this process removes only what it has created
 		return err
 	}
-	defer workspace.RemoveAll(t.root)
+	defer filetree.RemoveAll(t.root)
 	if err := os.Mkdir(t.Scratch(), 0o700); err != nil {
 		return err
 	}

@@ -1,21 +1,20 @@
 package envtree
 
 import (
-	"archive/tar"
 	"bytes"
+	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
-	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/data/fileset"
+	"github.com/meshnode/meshnode/internal/data/localset"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 func check(t *testing.T, err error) {
@@ -40,9 +39,21 @@ func scan(t *testing.T, root string) *Listing {
 	return listing
 }
 
-type flusher struct{ *tar.Writer }
+// unpacker is a node that unpacks each set.
+type unpacker struct{ dir *os.Root }
 
-func (f flusher) Close() error { return f.Flush() }
+func (u unpacker) Share(fill func(*fileset.TarWriter) error) (protocol.CID, error) {
+	var b bytes.Buffer
+	w := fileset.NewTarWriter(&b)
+	if err := errors.Join(fill(w), w.Close()); err != nil {
+		return "", err
+	}
+	return "", Unpack(u.dir, &b)
+}
+
+func (unpacker) Hold([]protocol.CID) (map[protocol.CID]bool, func()) { return nil, func() {} }
+
+func (unpacker) Report(int64, int64) {}
 
 // relocateInPython is Relocate as a task with Python does it.
 func relocateInPython(dir *os.Root, final string) error {
@@ -70,16 +81,9 @@ func transfer(t *testing.T, listing *Listing, final string, relocate func(*os.Ro
 	check(t, err)
 	t.Cleanup(func() { dir.Close() })
 	for _, part := range listing.Parts {
-		var b bytes.Buffer
-		archive := tar.NewWriter(&b)
-		check(t, part.Write(func(f shellcmd.File) (io.WriteCloser, error) {
-			h := &tar.Header{Name: f.Name, Size: f.Size, Mode: int64(f.Attrs.Mode()), Typeflag: tar.TypeReg}
-			if f.Folder {
-				h.Typeflag = tar.TypeDir
-			}
-			return flusher{archive}, archive.WriteHeader(h)
-		}))
-		check(t, Unpack(dir, &b))
+		sender := localset.Sender{Node: unpacker{dir}}
+		_, err := sender.Send(part.Files())
+		check(t, err)
 	}
 	check(t, relocate(dir, final))
 	return dir
@@ -144,23 +148,6 @@ func TestRootMayLeadThroughALink(t *testing.T) {
 		if got, _ := transfer(t, scan(t, parent+"/link"), "/e", Relocate).ReadFile("bin/tool"); string(got) != "/e/lib" {
 			t.Errorf("an environment that was installed as %s has %q", recorded, got)
 		}
-	}
-}
-
-func TestStampFollowsTheFiles(t *testing.T) {
-	root, start := t.TempDir(), time.Now()
-	var stamps []string
-	for _, files := range []map[string]string{{"a": "1"}, {"a": "22"}, {"b": ""}} {
-		write(t, root, files)
-		later := time.Now().Add(time.Second)
-		stamp := scan(t, root).Parts[0].Stamp(later)
-		if slices.Contains(stamps, stamp) || stamp != scan(t, root).Parts[0].Stamp(later) {
-			t.Errorf("after writing %v, the stamp %q is old or unstable", files, stamp)
-		}
-		stamps = append(stamps, stamp)
-	}
-	if stamp := scan(t, root).Parts[0].Stamp(start); stamp != "" {
-		t.Errorf("new files have the stamp %q", stamp)
 	}
 }
 

@@ -11,11 +11,8 @@ package envtree
 import (
 	"bytes"
 	"cmp"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -26,6 +23,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/meshnode/meshnode/internal/data/localset"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/sys/disk"
 )
@@ -34,8 +32,6 @@ const (
 	manifestName = ".meshnode-links"
 	// partFiles keeps a set, with the directories above its files, below fileset.MaxEntries.
 	partFiles = 20_000
-	// timestampStep is how long a file can change again without getting a newer timestamp.
-	timestampStep = 50 * time.Millisecond
 )
 
 // modified is the time of all files, so that equal files form equal sets.
@@ -183,7 +179,7 @@ func (s *scanner) installedAt() string {
 		if filepath.Dir(e.name) != "bin" {
 			return false
 		}
-		head, _ := disk.ReadHead(e.path, searched) // Write reports a file that cannot be read
+		head, _ := disk.ReadHead(e.path, searched) // sending reports a file that cannot be read
 		return bytes.Contains(head, []byte(s.Root))
 	}
 	if s.Root == s.real || slices.ContainsFunc(s.entries, mentionsRoot) {
@@ -192,63 +188,27 @@ func (s *scanner) installedAt() string {
 	return s.real
 }
 
-// Stamp returns a digest that changes whenever a file of the part does. It returns "" if a file is too
-// new to tell.
-func (p Part) Stamp(now time.Time) string {
-	digest := sha256.New()
-	for _, e := range p {
-		fmt.Fprintf(digest, "%q %q %q", e.name, e.path, e.text)
-		if e.info == nil {
-			continue
-		}
-		changed := disk.ChangeTime(e.info)
-		if now.Sub(changed) < timestampStep {
-			return ""
-		}
-		fmt.Fprintln(digest, e.info.Size(), e.info.Mode(), e.info.ModTime().UnixNano(), changed.UnixNano())
-	}
-	return hex.EncodeToString(digest.Sum(nil))
-}
-
-// Write passes the part's files to create.
-func (p Part) Write(create func(shellcmd.File) (io.WriteCloser, error)) error {
-	for _, e := range p {
-		w, err := create(e.file())
-		if err != nil {
-			return err
-		}
-		if err := cmp.Or(e.copyTo(w), w.Close()); err != nil {
-			return fmt.Errorf("sending %s: %w", e.name, err)
+// Files returns the entries of the part's set.
+func (p Part) Files() []localset.File {
+	files := make([]localset.File, len(p))
+	for i, e := range p {
+		files[i] = localset.File{Describe: e.describe, Info: e.info, Text: e.text}
+		if e.info != nil && !e.info.IsDir() {
+			files[i].Path = e.path
 		}
 	}
-	return nil
+	return files
 }
 
-func (e entry) file() shellcmd.File {
+// describe returns the entry for a version of its file, which is nil for an added one.
+func (e entry) describe(info fs.FileInfo) shellcmd.File {
 	f := shellcmd.File{Name: e.name, Size: int64(len(e.text))}
-	if e.info != nil {
-		f = shellcmd.Describe(e.name, e.info)
+	if info != nil {
+		f = shellcmd.Describe(e.name, info)
 	}
 	f.Attrs = shellcmd.NewAttrs(0o644, modified)
 	if f.Exec || f.Folder {
 		f.Attrs = shellcmd.NewAttrs(0o755, modified)
 	}
 	return f
-}
-
-func (e entry) copyTo(w io.Writer) error {
-	if e.info == nil || e.info.IsDir() {
-		_, err := io.Copy(w, strings.NewReader(e.text))
-		return err
-	}
-	f, err := os.Open(e.path)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	_, err = io.CopyN(w, f, e.info.Size())
-	if now, statErr := f.Stat(); statErr == nil && !disk.SameVersion(now, e.info) {
-		return errors.New("it changed while it was being sent; submit again")
-	}
-	return err
 }

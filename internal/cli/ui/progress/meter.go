@@ -3,6 +3,7 @@ package progress
 import (
 	"fmt"
 	"io"
+	"math"
 	"strings"
 	"time"
 
@@ -19,6 +20,8 @@ const (
 	rateWindow = 10 * time.Second
 	// maxSamples bounds the samples in the window.
 	maxSamples = 64
+	// maxLeft bounds the estimate for a transfer that has nearly stalled.
+	maxLeft = 1000 * time.Hour
 )
 
 // meter measures the speed of a job or transfer.
@@ -118,6 +121,10 @@ func bytesText(done, total int64, rate float64) string {
 	}
 	if rate >= 1 {
 		text += ", " + quantity.FormatBytes(int64(rate)) + "/s"
+	}
+	if rate >= 1 && done < total {
+		left := min(float64(total-done)/rate, maxLeft.Seconds())
+		text += ", " + render.Duration(time.Duration(math.Ceil(left))*time.Second) + " left"
 	}
 	return text
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -45,7 +46,7 @@ func TestJobText(t *testing.T) {
 func TestBytesText(t *testing.T) {
 	for got, want := range map[string]string{
 		bytesText(1, 0, 0):             "1 B",
-		bytesText(1<<20, 4<<20, 1<<10): "1.0 MiB of 4.0 MiB, 1.0 KiB/s",
+		bytesText(1<<20, 4<<20, 1<<10): "1.0 MiB of 4.0 MiB, 1.0 KiB/s, " + render.Duration(3072*time.Second) + " left",
 	} {
 		if got != want {
 			t.Errorf("got %q, want %q", got, want)

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/internal/exec/image/imagetest"
-	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
 
@@ -71,7 +71,7 @@ func TestTreesEqualUmoci(t *testing.T) {
 func compareWithUmoci(t *testing.T, all layers) {
 	scratch, began := t.TempDir(), time.Now()
 	layout, bundle, blob := filepath.Join(scratch, "oci"), filepath.Join(scratch, "bundle"), filepath.Join(scratch, "layer.tar")
-	defer workspace.RemoveAll(bundle)
+	defer filetree.RemoveAll(bundle)
 	run(t, "umoci", "init", "--layout", layout)
 	run(t, "umoci", "new", "--image", layout+":x")
 	for _, l := range all {

@@ -21,7 +21,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/envcache"
 	"github.com/meshnode/meshnode/internal/exec/image/imagetest"
 	"github.com/meshnode/meshnode/internal/exec/image/layer"
-	"github.com/meshnode/meshnode/internal/exec/workspace"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -37,7 +37,7 @@ type fixture struct {
 
 func newFixture(t testing.TB) *fixture {
 	nodeDir := filepath.Join(t.TempDir(), "node")
-	t.Cleanup(func() { _ = workspace.RemoveAll(nodeDir) }) // otherwise TempDir reports it
+	t.Cleanup(func() { _ = filetree.RemoveAll(nodeDir) }) // otherwise TempDir reports it
 	return &fixture{Cache: New(Config{NodeDir: nodeDir}), t: t}
 }
 

@@ -2,6 +2,7 @@ package bundle
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"io"
@@ -13,10 +14,12 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/bundlefile"
+	"github.com/meshnode/meshnode/internal/data/localset"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -34,6 +37,7 @@ type Bundle struct {
 	self     fs.FileInfo          // the file that set writes, if any
 	script   fs.FileInfo          // see Rules.Script
 	stored   map[string]api.Piece // by local path
+	reader   localset.Reader
 	dir      string
 	rules    *Rules
 	base     []Path
@@ -46,9 +50,10 @@ type Bundle struct {
 	warn     func(string)
 
 	// These are used for the commands' identities.
-	sums         map[string][32]byte // by local path; nil without Rules.Identify
-	context      []string            // what all commands depend on
-	contextFiles []string            // the base files that are part of it
+	sums         map[string][32]byte         // by local path; nil without Rules.Identify
+	sentSums     map[filetree.Stamp][32]byte // those of the file set
+	context      []string                    // what all commands depend on
+	contextFiles []string                    // the base files that are part of it
 }
 
 // Packed is a command whose files are in a bundle.
@@ -92,11 +97,13 @@ func New(set bundlefile.Adder, r *Rules, env []string, warn func(string)) (*Bund
 			return nil, err
 		}
 	}
+	if r.Identify {
+		b.sums, b.sentSums = map[string][32]byte{}, map[filetree.Stamp][32]byte{}
+	}
 	if err == nil {
 		err = b.share(r)
 	}
 	if err == nil && r.Identify {
-		b.sums = map[string][32]byte{}
 		err = b.setContext(env)
 	}
 	if err != nil {
@@ -261,23 +268,53 @@ func (b *Bundle) content(local string) (api.Piece, error) {
 	if known {
 		return piece, nil
 	}
-	f, err := open(local)
-	if err != nil {
+	if err := refuseKey(local); err != nil {
 		return piece, err
 	}
-	defer f.Close()
-	var content io.Reader = f
-	if b.sums != nil {
-		h := sha256.New()
-		content = io.TeeReader(f, h)
-		defer func() { b.sums[local] = [32]byte(h.Sum(nil)) }()
-	}
-	if piece, err = b.set.Add(content); err != nil {
+	err := localset.Retry(func() (err error) {
+		piece, err = b.copy(local)
+		return err
+	})
+	if err != nil {
 		return piece, fmt.Errorf("copying %q: %w", local, err)
 	}
 	b.stored[local] = piece
 	return piece, nil
 }
+
+// copy adds a file to the bundlefile. If the file changes meanwhile, no command refers to what was added.
+func (b *Bundle) copy(local string) (api.Piece, error) {
+	version, err := b.reader.Open(local)
+	if err != nil {
+		return api.Piece{}, err
+	}
+	defer version.Close()
+
+	// An error would spoil the bundlefile, so the member just ends.
+	sum := sha256.New()
+	var failed error
+	piece, err := b.set.Add(readerFunc(func(p []byte) (int, error) {
+		n, err := version.Read(p)
+		if b.sums != nil {
+			sum.Write(p[:n])
+		}
+		if err != nil && err != io.EOF { // readers do not wrap it
+			failed, err = err, io.EOF
+		}
+		return n, err
+	}))
+	if err := cmp.Or(err, failed); err != nil {
+		return api.Piece{}, err
+	}
+	if b.sums != nil {
+		b.sums[local] = [32]byte(sum.Sum(nil))
+	}
+	return piece, nil
+}
+
+type readerFunc func([]byte) (int, error)
+
+func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 
 // Seal stores the description of a packed command that is about to be submitted.
 func (b *Bundle) Seal(e *shellcmd.Command, p *Packed) (err error) {

@@ -11,7 +11,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/internal/data/fileset"
+	"github.com/meshnode/meshnode/internal/data/localset"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
 // Job logs hold the identities of commands, so they must not depend on how the files travel. A base file in
@@ -81,10 +83,25 @@ func (b *Bundle) identity(e shellcmd.Command, l *Layout, dir string, stdin []byt
 	return shellcmd.Identity(&e, sums, sha256.Sum256(stdin), strings.Join(b.context, "\x00")), nil
 }
 
-// sumOf returns the SHA-256 of a file. It reads each only once.
+// noteSent records the SHA-256 of a file in the file set, also for the links that lead to it.
+func (b *Bundle) noteSent(f localset.File) {
+	b.sums[f.Path] = f.Sum
+	b.sums[strings.TrimPrefix(f.Path, "./")] = f.Sum // as the project names it
+	if f.Info.Size() > 0 {
+		b.sentSums[filetree.StampOf(f.Info)] = f.Sum
+	}
+}
+
+// sumOf returns the SHA-256 of a file. It reads each only once, and none that is in the file set.
 func (b *Bundle) sumOf(local string) (sum [32]byte, err error) {
 	if sum, known := b.sums[local]; known {
 		return sum, nil
+	}
+	if info, err := os.Stat(local); err == nil {
+		if sum, sent := b.sentSums[filetree.StampOf(info)]; sent {
+			b.sums[local] = sum
+			return sum, nil
+		}
 	}
 	f, err := open(local)
 	if err != nil {

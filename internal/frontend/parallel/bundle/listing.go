@@ -52,6 +52,11 @@ func (l *listing) names() []string { return slices.Sorted(maps.Keys(l.entries)) 
 
 // describe returns an entry as the command gets it.
 func (l *listing) describe(name string) shellcmd.File {
+	return l.describeAs(name, l.entries[name].info)
+}
+
+// describeAs is like describe for the given version of a local file.
+func (l *listing) describeAs(name string, info fs.FileInfo) shellcmd.File {
 	switch e := l.entries[name]; {
 	case e.stored != nil:
 		mode := cmp.Or(fs.FileMode(e.stored.Mode).Perm(), 0o644)
@@ -61,7 +66,7 @@ func (l *listing) describe(name string) shellcmd.File {
 	case e.info == nil:
 		return shellcmd.File{Name: name, Folder: true}
 	default:
-		f := shellcmd.Describe(name, e.info)
+		f := shellcmd.Describe(name, info)
 		if os.SameFile(e.info, l.script) {
 			f.Exec, f.Attrs.Perm = true, f.Attrs.Perm|0o100
 		}

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/sys/disk"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
 // returned is one of the paths or patterns that a command returns.
@@ -64,9 +64,29 @@ func (b *Bundle) nameReturns(e *shellcmd.Command) {
 	}
 }
 
-// InTask returns a reported file under its name in the task's directory. A worker of an earlier release reports
-// that name anyway, and reports neither places nor removals.
+// InTask returns a reported file under its name in the task's directory, and with its TrueAttrs.
 func (p *Packed) InTask(f shellcmd.File) shellcmd.File {
+	f = p.rename(f)
+	f.Attrs = p.TrueAttrs(f, f.Name)
+	return f
+}
+
+// TrueAttrs returns the attributes of a reported file, which has the given name in the task's directory. They
+// are nil for a directory that was sent without any, because the worker has made those up.
+func (p *Packed) TrueAttrs(f shellcmd.File, name string) *shellcmd.Attrs {
+	wasThere := f.Folder && f.New == 0 && f.Was != nil && f.Was.Folder
+	if !wasThere {
+		return f.Attrs
+	}
+	if sent, _ := p.Input(name); sent.Attrs == nil {
+		return nil
+	}
+	return f.Attrs
+}
+
+// rename undoes nameReturns. A worker of an earlier release reports the name in the task's directory anyway, and
+// reports neither places nor removals.
+func (p *Packed) rename(f shellcmd.File) shellcmd.File {
 	if !f.Placed && !f.Removed {
 		return f
 	}
@@ -178,7 +198,23 @@ func (p *Packed) Saw(name string) func(fs.FileInfo) bool {
 		if sent.Folder { // its entries count by themselves
 			return wasSent && local.IsDir()
 		}
+		if shared := p.sharedVersion(name); shared != nil && local.Mode().IsRegular() {
+			return filetree.StampOf(shared) == filetree.StampOf(local)
+		}
 		looksSame := sent.Version().Matches(local) || sent.Link != "" && local.Mode()&fs.ModeSymlink != 0
-		return looksSame && disk.ChangeTime(local).Before(p.at)
+		return looksSame && filetree.StampOf(local).Changed < p.at.UnixNano()
 	}
+}
+
+// sharedVersion returns the version of a local file that the command gets from the file set, or nil.
+func (p *Packed) sharedVersion(name string) fs.FileInfo {
+	inSet, ok := setName(p.command, name)
+	isOwn := slices.ContainsFunc(p.command.Files, func(f shellcmd.File) bool { return f.Name == name })
+	if !ok || isOwn || p.bundle.shared == nil {
+		return nil
+	}
+	if e := p.bundle.shared.entries[inSet]; e.link == "" {
+		return e.info
+	}
+	return nil
 }

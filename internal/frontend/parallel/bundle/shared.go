@@ -1,11 +1,10 @@
 package bundle
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
+	"io/fs"
 	"os"
 	"path"
 	"strings"
@@ -13,16 +12,15 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/data/fileset"
+	"github.com/meshnode/meshnode/internal/data/localset"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
-	"github.com/meshnode/meshnode/internal/sys/disk"
+	"github.com/meshnode/meshnode/internal/sys/filetree"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // Sharer stores the files that all commands of a run share.
 type Sharer interface {
-	// Share stores the file set that fill writes. It returns the zero CID if the mesh has nodes that
-	// cannot use one.
-	Share(fill func(*fileset.TarWriter) error) (protocol.CID, error)
+	localset.Node
 	// Glob is a fileset.Glob.
 	Glob(pattern string) (files []api.FileInfo, links int, err error)
 }
@@ -82,7 +80,7 @@ func (b *Bundle) share(r *Rules) error {
 	}
 	var err error
 	if r.Sharer != nil && len(set.entries) > 0 {
-		b.FileSet, err = r.Sharer.Share(set.writeTo)
+		b.FileSet, err = b.send(set)
 	}
 	switch {
 	case b.FileSet.Defined():
@@ -107,44 +105,42 @@ func (r *Rules) globTree(name string, files map[string]api.FileInfo, warn func(s
 	return cmp.Or(err, addStored(files, selected.Files))
 }
 
-// maxGenerated bounds a file such as /proc/cpuinfo, which is read into memory to learn its size.
-const maxGenerated = 64 << 20
-
-// writeTo writes the listed files as a file set.
-func (l *listing) writeTo(w *fileset.TarWriter) error {
-	for _, name := range l.names() {
-		if err := l.write(w, name); err != nil {
-			return err
+// send stores the listed files as a file set. The listing then describes the versions that were sent.
+func (b *Bundle) send(set *listing) (protocol.CID, error) {
+	names := set.names()
+	files := make([]localset.File, len(names))
+	for i, name := range names {
+		e := set.entries[name]
+		files[i].Info = e.info
+		files[i].Describe = func(info fs.FileInfo) shellcmd.File { return set.describeAs(name, info) }
+		switch {
+		case e.stored != nil:
+			files[i].Stored = e.stored.CID
+		case set.describe(name).IsRegular():
+			files[i].Path = e.local
 		}
 	}
-	return nil
-}
 
-func (l *listing) write(w *fileset.TarWriter, name string) error {
-	e, f, create := l.entries[name], l.describe(name), shellcmd.CreateFunc(w.Create)
-	switch {
-	case e.stored != nil && f.Size > 0:
-		return w.Link(f, e.stored.CID)
-	case e.stored != nil || !f.IsRegular():
-		return create.Copy(f, nil)
+	sender := localset.Sender{Node: b.rules.Sharer, Sums: b.rules.Identify}
+	sender.Index = filetree.OpenIndex("files of " + b.dir)
+	defer sender.Index.Save() // even an interrupted upload has stored files
+	root, err := sender.Send(files)
+	if err != nil || !root.Defined() {
+		return "", err
 	}
-	content, err := open(e.local)
-	if err != nil {
-		return err
+
+	for i, f := range files {
+		if f.Path == "" {
+			continue
+		}
+		e := set.entries[names[i]]
+		e.info = f.Info
+		set.entries[names[i]] = e
+		if b.rules.Identify {
+			b.noteSent(f)
+		}
 	}
-	defer content.Close()
-	if disk.HasTrueSize(e.local, e.info) {
-		return create.Copy(f, content)
-	}
-	generated, err := io.ReadAll(io.LimitReader(content, maxGenerated+1))
-	if err != nil {
-		return err
-	}
-	if len(generated) > maxGenerated {
-		return fmt.Errorf("%q has no size, and is too long to be measured; copy it to an ordinary file", e.local)
-	}
-	f.Size = int64(len(generated))
-	return create.Copy(f, bytes.NewReader(generated))
+	return root, nil
 }
 
 // dropShared removes the entries of a command that the file set provides.

@@ -29,11 +29,16 @@ func (l *lister) Share(fill func(*fileset.TarWriter) error) (protocol.CID, error
 	})
 }
 
+func (l *lister) Hold([]protocol.CID) (map[protocol.CID]bool, func()) { return nil, func() {} }
+
+func (l *lister) Report(int64, int64) {}
+
 func (l *lister) Glob(string) ([]api.FileInfo, int, error) {
 	return []api.FileInfo{{Path: "/lab/ref/a", Size: 1, CID: protocol.NewCID(protocol.CodecRaw, []byte("a"))}}, 0, nil
 }
 
 func TestSharedFiles(t *testing.T) {
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	top := project(t, "data/x", "data/y.csv", "data/.env", "project/model/blobs/1", "project/.meshnode-backup/old")
 	if err := errors.Join(os.Symlink("blobs/1", "model/weights"), os.Symlink("blobs", "model/current"), os.Symlink("../f", "model/f")); err != nil {
 		t.Fatal(err)

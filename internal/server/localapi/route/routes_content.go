@@ -30,6 +30,9 @@ var (
 	Bundle = watch[Content, Root, None]("POST /v1/bundles")
 	// FileSet takes a directory as a tar file, and reports `{"cid"}` once it is stored. It stays open.
 	FileSet = watch[Content, Root, None]("POST /v1/filesets")
+	// Hold takes `{"cids"}`, and reports `{"held"}`, which says for each whether this node has all of it. It
+	// stays open, and the node keeps that content until it ends.
+	Hold = watch[Roots, Held, None]("POST /v1/holds")
 	// Identify takes `{"paths"}`, a list of local paths in base64. For each, it returns the
 	// `"DEVICE:INODE"` of the file that the node finds there, or `""` if it can read none.
 	Identify = call[Paths, []string]("POST /v1/local/identify")
@@ -116,6 +119,14 @@ type (
 	// Root names a DAG.
 	Root struct {
 		CID protocol.CID `json:"cid"`
+	}
+	// Roots names several DAGs.
+	Roots struct {
+		CIDs []protocol.CID `json:"cids"`
+	}
+	// Held says for each of some Roots whether a node has it.
+	Held struct {
+		Held []bool `json:"held"`
 	}
 	// BlockRequest names a block.
 	BlockRequest struct {

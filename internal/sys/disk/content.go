@@ -4,18 +4,8 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"io"
-	"io/fs"
 	"os"
 )
-
-// SameVersion reports whether two descriptions are of one file with the same size, mode and
-// modification time.
-func SameVersion(a, b fs.FileInfo) bool {
-	if !os.SameFile(a, b) {
-		return false
-	}
-	return a.Size() == b.Size() && a.Mode() == b.Mode() && a.ModTime().Equal(b.ModTime())
-}
 
 // SameContent reports whether two paths are regular files with equal bytes, or links with one target.
 func SameContent(a, b string) bool {

@@ -1,0 +1,50 @@
+package task
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/exec/workspace"
+)
+
+func TestSourcesReleaseTheirContents(t *testing.T) {
+	dir := t.TempDir()
+	k := newCache(dir, "", 1, 100)
+	for _, c := range []struct {
+		owner, texts    string
+		failure         error
+		written, stored int
+	}{
+		{"ann", "a b", nil, 2, 2},
+		{"ann", "a c", syscall.ENOSPC, 1, 2},
+		{"ann", "a c", nil, 1, 2},
+		{"bob", "a c", nil, 2, 2},
+	} {
+		written := 0
+		_, release, err := k.fetchSource(t.Context(), c.owner, c.texts, func(_ *workspace.Source, claim *workspace.Claim) error {
+			for text := range strings.FieldsSeq(c.texts) {
+				if _, stored := claim.Add(text); stored {
+					continue
+				}
+				written++
+				create := shellcmd.CreateFunc(func(shellcmd.File) (io.WriteCloser, error) { return claim.Create(text) })
+				if err := create.Copy(shellcmd.File{Size: 1}, strings.NewReader(text)); err != nil {
+					return err
+				}
+			}
+			return c.failure
+		})
+		if err == nil {
+			release()
+		}
+		stored, _ := os.ReadDir(filepath.Join(dir, "contents"))
+		if (err == nil) != (c.failure == nil) || written != c.written || len(stored) != c.stored {
+			t.Errorf("%+v: wrote %d contents and kept %d, %v", c, written, len(stored), err)
+		}
+	}
+}

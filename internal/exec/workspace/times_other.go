@@ -1,5 +1,0 @@
-//go:build !linux
-
-package workspace
-
-func timesShowWrites(string) bool { return true }
