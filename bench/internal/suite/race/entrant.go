@@ -26,8 +26,9 @@ type race struct {
 	ours     entrant
 	rivals   []entrant
 
-	cpuBound bool // the race measures scaling, with or without --scaling
-	faults   bool // its jobs obey --kill and --churn
+	cpuBound  bool // the race measures scaling, with or without --scaling
+	faults    bool // its jobs obey --kill and --churn
+	needsVenv bool
 }
 
 // entrant does a race's work.
@@ -148,8 +149,14 @@ func (l *lap) shell(text string, args ...string) (output string, seconds float64
 	if err != nil {
 		l.Fatalf("%s: %w\n%s", l.entrant.name, err, bytes.TrimSpace(stderr.Bytes()))
 	}
-	const blockBytes = 512 // Linux reports the write_bytes of /proc/PID/io in this unit
-	l.written += int64(cmd.ProcessState.SysUsage().(*syscall.Rusage).Oublock) * blockBytes
-	l.cpu += (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds()
+	cpu, written := costsOf(cmd.ProcessState)
+	l.cpu += cpu
+	l.written += written
 	return strings.TrimSpace(stdout.String()), seconds
+}
+
+// costsOf returns the CPU seconds of a process that has exited, and the bytes that it wrote to disk.
+func costsOf(p *os.ProcessState) (cpu float64, written int64) {
+	const blockBytes = 512 // Linux reports the write_bytes of /proc/PID/io in this unit
+	return (p.UserTime() + p.SystemTime()).Seconds(), int64(p.SysUsage().(*syscall.Rusage).Oublock) * blockBytes
 }

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"syscall"
@@ -36,14 +37,14 @@ var environmentRaces = []race{
 func environmentRace(suffix, how, command string) race {
 	return race{
 		name: "environment" + suffix, workload: "%d task on a bare machine, " + how + "; needs --venv", size: 1,
-		generate: writeEnvironment,
-		ours:     entrant{name: meshName, on: bareNode, run: script(asUser + command + ` >"$OUT"`)},
-		rivals:   []entrant{{name: "tar", on: bareHost, run: byTar, target: 1.5}},
+		generate: writeEnvironment, needsVenv: true,
+		ours:   entrant{name: meshName, on: bareNode, run: script(asUser + command + ` >"$OUT"`)},
+		rivals: []entrant{{name: "tar", on: bareHost, run: byTar, target: 1.5}},
 	}
 }
 
-// checkBare returns why the races on a bare machine cannot run.
-func (o *options) checkBare() error {
+// checkVenv returns why the environment races cannot run.
+func (o *options) checkVenv() error {
 	if _, err := os.Stat(filepath.Join(o.venv, "pyvenv.cfg")); o.venv == "" || err != nil {
 		return errors.New("needs --venv, a virtual environment with numpy, pandas, scikit-learn and cloudpickle")
 	}
@@ -62,10 +63,14 @@ func writeEnvironment(l *lap) check {
 
 // startBare starts two new hosts with a link between them, and with the given number of nodes.
 func (l *lap) startBare(nodes int) *cluster.Cluster {
-	venv, err := filepath.Abs(l.venv)
-	l.Must(err)
+	private := []string{l.in}
+	if l.race.needsVenv {
+		venv, err := filepath.Abs(l.venv)
+		l.Must(err)
+		private = append(private, venv)
+	}
 	c, _ := l.Start(cluster.Config{
-		Nodes: nodes, Hosts: 2, Slots: l.slots, Dir: l.out + ".hosts", Private: []string{l.in, venv},
+		Nodes: nodes, Hosts: 2, Slots: l.slots, Dir: l.out + ".hosts", Private: private,
 		Net: cluster.InNamespaces, Link: cluster.Gbit,
 	})
 	return c
@@ -73,24 +78,51 @@ func (l *lap) startBare(nodes int) *cluster.Cluster {
 
 // byTar pipes the environment to the bare host, which is already listening, and runs the task there.
 func byTar(l *lap) float64 {
-	socket, address := l.Build("socket", "bench/rivals/socket.go"), l.mesh.Network.Address(1)+tarPort
-	receiver := l.mesh.Command(1, socket, "serve", address, tarReceiver+strconv.FormatUint(l.seed, 10))
-	receiver.Stderr = os.Stderr
-	receiver.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	listening, err := receiver.StdoutPipe()
-	l.Must(err)
-	l.Must(receiver.Start())
-	defer func() {
-		if receiver.ProcessState == nil {
-			_ = syscall.Kill(-receiver.Process.Pid, syscall.SIGKILL) // the trial has failed
-			_ = receiver.Wait()
-		}
-	}()
-	_, err = bufio.NewReader(listening).ReadString('\n')
-	l.Must(err)
-	sender := l.mesh.Command(0, socket, "call", address, tarSender)
+	address := l.mesh.Network.Address(1) + tarPort
+	receiver := l.listen(address, tarReceiver+strconv.FormatUint(l.seed, 10))
+	defer receiver.stop()
+	sender := l.mesh.Command(0, l.socket(), "call", address, tarSender)
 	_, seconds := l.shell(`cd "$IN" && exec "$@" >"$OUT"`, sender.Args...)
-	l.Must(receiver.Wait())
-	l.cpu += (receiver.ProcessState.UserTime() + receiver.ProcessState.SystemTime()).Seconds()
+	receiver.wait()
 	return seconds
+}
+
+func (l *lap) socket() string { return l.Build("socket", "bench/rivals/socket.go") }
+
+// listener is a script on the bare host that serves one connection.
+type listener struct {
+	lap *lap
+	cmd *exec.Cmd
+}
+
+// listen returns once the script is listening. The caller must stop it.
+func (l *lap) listen(address, script string) listener {
+	cmd := l.mesh.Command(1, l.socket(), "serve", address, script)
+	cmd.Stderr = os.Stderr
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	listening, err := cmd.StdoutPipe()
+	l.Must(err)
+	l.Must(cmd.Start())
+	s := listener{l, cmd}
+	if _, err := bufio.NewReader(listening).ReadString('\n'); err != nil {
+		s.stop()
+		l.Must(err)
+	}
+	return s
+}
+
+// wait waits for the script to end, and adds its costs to the lap's.
+func (s listener) wait() {
+	s.lap.Must(s.cmd.Wait())
+	cpu, written := costsOf(s.cmd.ProcessState)
+	s.lap.cpu += cpu
+	s.lap.writtenElsewhere += written
+}
+
+// stop kills the script if the trial has failed before its end.
+func (s listener) stop() {
+	if s.cmd.ProcessState == nil {
+		_ = syscall.Kill(-s.cmd.Process.Pid, syscall.SIGKILL)
+		_ = s.cmd.Wait()
+	}
 }

@@ -62,6 +62,8 @@ type lap struct {
 	cpu     float64          // seconds that the entrant's scripts used
 	written int64            // bytes that they wrote to disk
 	victim  *cluster.Member  // the node that --kill killed
+
+	writtenElsewhere int64 // bytes that its scripts on the bare host wrote to disk
 }
 
 func newHeat(t *suite.Trial, o options, r race) *heat {
@@ -171,9 +173,9 @@ func (l *lap) run() {
 	if e.prepare != nil {
 		e.prepare(l)
 	}
+	runtime.GC()   // the previous entrant's garbage must not slow this one,
+	syscall.Sync() // and neither must its writes
 	before := l.counters()
-	runtime.GC()                            // the previous entrant's garbage must not slow this one,
-	syscall.Sync()                          // and neither must its writes
 	took := l.add(elapsed, "s", math.NaN()) // the first column
 	took.Value = e.run(l)
 	if e.minRate > 0 {
@@ -229,6 +231,9 @@ func (l *lap) submitter() *cluster.Member {
 type counters struct {
 	cpu           float64
 	sent, written int64 // by the submitter
+
+	// Only the races on a bare machine have these.
+	writtenByAll, flushes int64
 }
 
 func (l *lap) counters() counters {
@@ -242,7 +247,32 @@ func (l *lap) counters() counters {
 		c.cpu += l.mesh.FamilyCPUSeconds()
 		c.written += m.Written()
 	}
+	if l.isBare() {
+		c.writtenByAll = l.written + l.writtenElsewhere
+		for _, m := range l.mesh.Members {
+			c.writtenByAll += m.Written()
+		}
+		c.flushes, _ = cluster.Flushes(l.Dir)
+	}
 	return c
+}
+
+func (l *lap) isBare() bool { return l.entrant.on == bareNode || l.entrant.on == bareHost }
+
+// awaitJobs waits until all jobs of a node have ended, and returns their number.
+func (l *lap) awaitJobs(m *cluster.Member) int {
+	jobs, err := m.Client.Jobs(l.Context())
+	l.Must(err)
+	for _, job := range jobs {
+		if !job.State.Ended() {
+			job, err = m.Client.Wait(l.Context(), job.Job, nil)
+			l.Must(err)
+		}
+		if job.State == protocol.StateFailed {
+			l.Fatalf("%s succeeded, but job %s failed: %s", l.entrant.name, job.Job, job.Error)
+		}
+	}
+	return len(jobs)
 }
 
 // recordCosts waits until the entrant's jobs are final, and records what they cost.
@@ -252,18 +282,7 @@ func (l *lap) recordCosts(before counters, seconds float64) {
 		l.add(cpu, "s", used)
 	}
 	if m != nil {
-		jobs, err := m.Client.Jobs(l.Context())
-		l.Must(err)
-		for _, job := range jobs {
-			if !job.State.Ended() {
-				job, err = m.Client.Wait(l.Context(), job.Job, nil)
-				l.Must(err)
-			}
-			if job.State == protocol.StateFailed {
-				l.Fatalf("%s succeeded, but job %s failed: %s", l.entrant.name, job.Job, job.Error)
-			}
-		}
-		if len(jobs) > 0 {
+		if l.awaitJobs(m) > 0 {
 			l.add("Final", "s", seconds+time.Since(returned).Seconds())
 		}
 		var most int64
@@ -272,9 +291,16 @@ func (l *lap) recordCosts(before counters, seconds float64) {
 		}
 		l.add(peak, "MiB", float64(most)/mib)
 	}
-	if after := l.counters(); l.bytes > 0 && after != before {
+	after := l.counters()
+	if l.bytes > 0 && after != before {
 		l.add(sent, "", float64(after.sent-before.sent)/float64(l.bytes))
 		l.add("Written", "", float64(after.written-before.written)/float64(l.bytes))
+	}
+	if l.isBare() {
+		l.add("Disk", "MiB", float64(after.writtenByAll-before.writtenByAll)/mib)
+	}
+	if before.flushes > 0 {
+		l.add("Syncs", "", float64(after.flushes-before.flushes))
 	}
 }
 

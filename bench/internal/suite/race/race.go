@@ -40,10 +40,12 @@ Columns:
   Final    seconds until the job is final; the next entrant starts only then
   Sent     bytes that the submitter's node sends until then, per byte of input
   Written  bytes that this node and the command write to disk, per byte of input
+  Disk     on a bare machine, MiB that all processes of both machines write to disk until then
+  Syncs    there, flushes of the disk's cache until then; other programs' flushes count too
   Peak     the largest resident set of a node since the case began
 
-The environment cases start two new nodes for each trial, with a link of 1gbit between them. The
-worker cannot see the submitter's files. They need Linux, root, ip and tc.
+The environment cases and edit start two new nodes for each trial, with a link of 1gbit between
+them. The worker cannot see the submitter's files. They need Linux, root, ip and tc.
 
 With --link, the submitter is behind a link of that rate, and the only rival is one node.
 This needs Linux, root, ip and tc. Its cases are these, with smaller inputs below 1gbit:
@@ -125,7 +127,8 @@ func (o *options) canLoseProcess() bool {
 }
 
 func allRaces() []race {
-	return slices.Concat(races, flowRaces(), loopRaces, partRaces, transferRaces(), []race{spreadRace, spreadSQLRace}, environmentRaces)
+	return slices.Concat(races, flowRaces(), loopRaces, partRaces, transferRaces(), []race{spreadRace, spreadSQLRace},
+		environmentRaces, []race{editRace})
 }
 
 // cases returns the races as cases of the harness.
@@ -162,8 +165,8 @@ func (o *options) unfit(r race, bin string) error {
 		return errors.New("cannot run with --testnet")
 	case bin != "" && on == thisProgram:
 		return errors.New("cannot run with --bin, because its tasks are Go functions")
-	case on == bareNode:
-		return o.checkBare()
+	case r.needsVenv:
+		return o.checkVenv()
 	}
 	return nil
 }
