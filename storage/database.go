@@ -183,12 +183,29 @@ func (f *lazyFile) Close() error {
 var _ vfs.FS = (*lazyFS)(nil)
 
 // syncAll flushes blocks and logs to disk.
-func (s *Store) syncAll() {
+func (s *Store) syncAll() error {
+	s.syncing.Lock()
+	defer s.syncing.Unlock()
 	began := time.Now()
-	if err := errors.Join(s.meta.logs.sync(), s.raw.unsynced.Sync()); err != nil {
+	if err := errors.Join(s.meta.logs.sync(), s.raw.sync()); err != nil {
 		// Make the next Open treat the shutdown as unclean.
 		s.counts.exact.Store(false)
-		return
+		return fmt.Errorf("flushing the store in %s: %w", s.dir, wrapFull(err))
 	}
 	s.synced.advance(began)
+	return nil
+}
+
+// Sync returns when no power failure can lose an earlier write. The store otherwise flushes by itself, within
+// about a second. Sync does nothing in a volatile store.
+func (s *Store) Sync() error {
+	release, err := s.use()
+	if err != nil {
+		return err
+	}
+	defer release()
+	if s.raw.unsynced == nil {
+		return nil
+	}
+	return s.syncAll()
 }

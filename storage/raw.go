@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/ipfs/go-datastore"
@@ -18,6 +19,10 @@ import (
 // file for each result of many small tasks would cost ten times as much.
 const smallBlock = protocol.MaxInline
 
+// manyFiles is the number of new files below a chunk's size from which one flush of the file system is cheaper
+// than one for each. Whole chunks do not count, because jobs write those beside scratch files that need no flush.
+const manyFiles = 256
+
 // rawBlocks is the physical block storage: small blocks in the database and the others in files.
 // It does no verification, accounting or locking, which are the Store's job.
 type rawBlocks struct {
@@ -25,6 +30,7 @@ type rawBlocks struct {
 	meta       *database
 	data       *flatfs.Datastore
 	unsynced   *disk.Unsynced // nil in a volatile store
+	newFiles   atomic.Int64   // since the last sync; see manyFiles
 	writeCache writeCache
 	large      func(protocol.CID) bool // reports blocks that are known to be too large for the database
 }
@@ -101,7 +107,18 @@ func (r *rawBlocks) save(ctx context.Context, c protocol.CID, data []byte) error
 	if err == nil {
 		r.record(c, int64(len(data)))
 	}
+	if len(data) < ChunkSize {
+		r.newFiles.Add(1)
+	}
 	return err
+}
+
+// sync flushes the block files. Calls must not overlap.
+func (r *rawBlocks) sync() error {
+	if r.newFiles.Swap(0) >= manyFiles {
+		return r.unsynced.SyncTogether(filepath.Join(r.dir, "blocks"))
+	}
+	return r.unsynced.Sync()
 }
 
 func (r *rawBlocks) erase(ctx context.Context, c protocol.CID) error {

@@ -47,6 +47,8 @@ type Store struct {
 	disk   vfs.FS // the file system under meta
 	flush  *flusher
 
+	syncing sync.Mutex // serializes flushes
+
 	ballast      *ballast
 	repairedLogs []Mended // set by open
 	unclean      bool     // set by open
@@ -144,7 +146,7 @@ func (s *Store) open(volatile bool) error {
 	s.raw.meta = s.meta
 	s.marks.meta = s.meta
 	s.counts.account = &s.account
-	s.flush = newFlusher(s.syncAll)
+	s.flush = newFlusher(func() { _ = s.syncAll() }) // the next Open deals with a failure
 	if volatile {
 		s.flush.stop()
 	}

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+
+	"github.com/meshnode/meshnode/internal/sys/disk"
 )
 
 // An image has too many files to check at each use, and too many bytes to flush before its first. So its
@@ -51,7 +53,7 @@ func (c Cache) Flush(digests []string) error {
 	if len(marks) == 0 {
 		return nil
 	}
-	if err := syncFileSystem(marks[0]); err != nil {
+	if err := disk.SyncFileSystem(marks[0]); err != nil {
 		return err
 	}
 	for _, mark := range marks {

@@ -77,10 +77,35 @@ func (u *Unsynced) Sync() error {
 	if u == nil {
 		return nil
 	}
+	return u.flushEach(u.take())
+}
+
+// SyncTogether is like Sync, but flushes the whole file system of dir, where one call can do that. This is
+// cheaper for many small files. All changes must be on that file system.
+func (u *Unsynced) SyncTogether(dir string) error {
+	if u == nil {
+		return nil
+	}
+	paths := u.take()
+	if f, err := os.Open(dir); err == nil {
+		defer f.Close()
+		if SyncFileSystem(f) == nil { // a failure may be about another program's file
+			paths = nil
+		}
+	}
+	return u.flushEach(paths)
+}
+
+// take returns the paths of all changes that have begun, and stops tracking them.
+func (u *Unsynced) take() map[string]struct{} {
 	u.changing.Lock()
+	defer u.changing.Unlock()
 	paths := u.paths
 	u.paths = map[string]struct{}{}
-	u.changing.Unlock()
+	return paths
+}
+
+func (u *Unsynced) flushEach(paths map[string]struct{}) error {
 	var group errgroup.Group
 	group.SetLimit(parallelSyncs)
 	for path := range paths {
