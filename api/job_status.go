@@ -103,6 +103,8 @@ type JobStatus struct {
 	Ranks    protocol.Ranks `json:"ranks,omitzero"`
 	Attempts []Attempt      `json:"attempts,omitempty"`
 
+	// Preparing lists some of what workers are fetching and unpacking for tasks that count as running.
+	Preparing []protocol.Preparation `json:"preparing,omitempty"`
 	// Silent lists some of the scripts whose nodes have sent no heartbeat lately. Running includes them.
 	Silent []JobRun `json:"silent,omitempty"`
 	// TakenOver reports that portable nodes run the job even while they reach no stationary one.

@@ -104,6 +104,9 @@ type JobState struct {
 	Rivals int `cbor:"94,keyasint,omitempty"`
 	// TakenOver means that portable nodes run the job although they reach no stationary one; see Custody.
 	TakenOver bool `cbor:"95,keyasint,omitempty"`
+
+	// Preparing lists some of what the job's workers are fetching and unpacking.
+	Preparing []Preparation `cbor:"100,keyasint,omitempty"`
 }
 
 // LiveRun is a run that has not ended, as far as a coordinator knows.

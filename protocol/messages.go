@@ -168,6 +168,8 @@ type Ping struct {
 	// Jobs lists the jobs that the sender coordinates together with the receiver. The sender may be
 	// unaware of other jobs even if it ranks among their coordinators.
 	Jobs []CID `cbor:"6,keyasint,omitempty"`
+	// Preparing lists some of the sender's preparations for the receiver's jobs.
+	Preparing []Preparation `cbor:"100,keyasint,omitempty"`
 }
 
 // Claim lists a worker's tasks of one job, running tasks first and then queued ones.

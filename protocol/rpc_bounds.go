@@ -19,7 +19,7 @@ func (s *JobState) bounded() bool {
 	if !noneNegative(s.Epoch, s.Rivals) || len(s.Reopened) > MaxText || !liveRunsBounded(s.Silent) {
 		return false
 	}
-	if !s.stringsBounded() || !s.countsBounded() {
+	if !s.stringsBounded() || !s.countsBounded() || !preparationsBounded(s.Preparing) {
 		return false
 	}
 	return s.timesBounded() && s.nodesBounded() && s.Service.bounded()

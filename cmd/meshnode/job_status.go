@@ -87,6 +87,9 @@ func (x *invocation) warnOfRivalFiles(job protocol.CID) {
 func jobFacts(st node.JobStatus, d render.Description, known render.Names) [][]string {
 	rows := render.Facts{{"job", st.Job.String()}, {"name", render.OrDash(st.Name)}, {"state", render.JobState(st)}}
 	rows = append(rows, d.Progress...)
+	for _, p := range st.Preparing {
+		rows.Add("preparing", render.Preparation(p, known))
+	}
 	rows.Add("copies", copiesText(st))
 	rows.Add("submitter", known.Of(st.Submitter))
 	rows.Add("started", render.Time(st.Started))

@@ -7,7 +7,6 @@ import (
 	"io"
 	"runtime"
 	"slices"
-	"sync"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -19,9 +18,6 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
-
-// minNotedLayer is the size of a layer from which the user learns why the task has not started.
-const minNotedLayer = 64 << 20
 
 // Images provides the images of jobs.
 type Images struct {
@@ -47,12 +43,11 @@ func (t *running) provideImage(ctx context.Context) (root *command.Image, releas
 	case platform == nil:
 		return nil, nil, imageFailure(img, fmt.Errorf("it has no variant for linux/%s", runtime.GOARCH))
 	}
-	note := sync.OnceFunc(func() { t.w.Note(fmt.Sprintf("unpacking the image %s on node %s", img.Reference, t.r.cfg.Host.Name)) })
+	progress := &preparation{w: &t.w, what: "the image " + img.Reference}
+	defer progress.end()
 	dir, release, err := cache.Provide(ctx, img.Reference, platform.Layers, func(ctx context.Context, l api.ImageLayer) (io.ReadCloser, error) {
-		if l.Size >= minNotedLayer {
-			note()
-		}
-		return t.openLayer(ctx, l.CID)
+		progress.expect(l.Size) // cached layers are never opened
+		return t.openLayer(ctx, l.CID, progress)
 	})
 	if err != nil {
 		return nil, nil, imageFailure(img, err)
@@ -93,7 +88,7 @@ func (r *layerReader) Close() error {
 	return nil
 }
 
-func (t *running) openLayer(ctx context.Context, root protocol.CID) (io.ReadCloser, error) {
+func (t *running) openLayer(ctx context.Context, root protocol.CID, progress io.Writer) (io.ReadCloser, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	sources := protocol.Input{CID: root, Holders: t.layerSources(ctx, root)}
 	r := &layerReader{get: &tracker{Getter: t.r.cfg.Inputs.Getter([]protocol.Input{sources})}, cancel: cancel}
@@ -102,7 +97,7 @@ func (t *running) openLayer(ctx context.Context, root protocol.CID) (io.ReadClos
 		defer r.Close()
 		return nil, r.get.failure(root, err)
 	}
-	r.Reader = r.get.reader(root, file)
+	r.Reader = io.TeeReader(r.get.reader(root, file), progress)
 	return r, nil
 }
 

@@ -102,6 +102,8 @@ type Work struct {
 	LiveLog io.Writer
 	// LiveOutput is like LiveLog for the live output of a script; see package shellcmd.
 	LiveOutput io.Writer
+	// Observer, if not nil, follows the task's preparation.
+	Observer Observer
 	// Store, if not nil, stores the task's result instead of Config.Store.
 	Store storage.Putter
 	// Scratch, if not nil, keeps the job's shuffles on this node.

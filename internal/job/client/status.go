@@ -195,6 +195,10 @@ func merge(a, b *protocol.JobState) *protocol.JobState {
 		out := *a
 		out.Silent, a = b.Silent, &out
 	}
+	if len(a.Preparing) == 0 && len(b.Preparing) > 0 && !a.State.Ended() { // earlier releases report none
+		out := *a
+		out.Preparing, a = b.Preparing, &out
+	}
 	if a.Rivals < b.Rivals {
 		out := *a
 		out.Rivals, a = b.Rivals, &out
@@ -265,7 +269,7 @@ func statusOf(s protocol.JobState) api.JobStatus {
 		Cause: s.Cause, ExitStatus: s.ExitStatus, Ranks: s.Ranks,
 		Schedule: s.Schedule, Lapses: optional(s.Lapses), Outdated: s.Outdated,
 		Silent: silentRunsOf(s), TakenOver: s.TakenOver, Rivals: s.Rivals, Reopened: s.Reopened,
-		Service: serviceStatusOf(s.Service),
+		Service: serviceStatusOf(s.Service), Preparing: s.Preparing,
 		Started: optional(s.Started), Finished: optional(s.Finished), RunUntil: optional(s.RunUntil),
 	}
 	if s.Errands && s.CommandsDone == 0 { // coordinators of earlier releases do not report it
@@ -314,12 +318,12 @@ func (c *Client) Wait(ctx context.Context, job protocol.CID, report func(api.Job
 }
 
 // progressed reports whether a waiter receives the change from one status to another. It gets every
-// status of a job that is uncommitted or has silent runs, so that it can warn if that lasts.
+// status of a job that is uncommitted, is being prepared or has silent runs, so that it can warn if that lasts.
 func progressed(a, b api.JobStatus) bool {
 	if a.Uncommitted || b.Uncommitted || replicasChanged(a.Service, b.Service) {
 		return true
 	}
-	if len(a.Silent)+len(b.Silent) > 0 {
+	if len(a.Silent)+len(b.Silent) > 0 || len(a.Preparing)+len(b.Preparing) > 0 {
 		return true
 	}
 	countsChanged := a.Done != b.Done || a.Running != b.Running || a.Queued != b.Queued

@@ -93,11 +93,23 @@ func (hb *heartbeater) sendAll(now time.Time) {
 			out.to(id).claim(protocol.Claim{Job: c.Job, Tasks: c.Tasks[c.Running:]})
 		}
 	}
+	hb.addPreparations(now, out)
 	hb.addCoordinated(now, out)
 	for id, h := range out {
 		h.Boot = hb.Cluster.Boot()
 		h.Clock = hb.Cluster.Clock.Local()
 		hb.loop.send(id, &h.Ping)
+	}
+}
+
+// addPreparations tells each job's coordinators what this node is fetching and unpacking for it.
+func (hb *heartbeater) addPreparations(now time.Time, out heartbeats) {
+	for _, p := range hb.loop.spans.preparing.List(now, hb.id) {
+		for _, id := range hb.loop.coordinatorsOf(p.Job) {
+			if h := out.to(id); len(h.Preparing) < protocol.MaxPreparations {
+				h.Preparing = append(h.Preparing, p)
+			}
+		}
 	}
 }
 
@@ -163,6 +175,7 @@ func (hb *heartbeater) receive(now time.Time, from peer.ID, p *protocol.Ping) {
 		}
 	}
 	for j := range hb.loop.open.active() {
+		j.preparing.Observe(now, j.plan.Job, from, p.Preparing)
 		c := claims[j.plan.Job]
 		hb.loop.perform(now, j.coordinator.Pinged(now, from, p.Boot, c.Tasks, c.Running))
 		hb.loop.perform(now, j.coordinator.PingedReplicas(now, from, c.Replicas))

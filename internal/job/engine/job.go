@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/job/ledger"
+	"github.com/meshnode/meshnode/internal/job/preparing"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
@@ -42,6 +43,7 @@ type job struct {
 	checking  map[protocol.Key]bool
 	scratch   *storage.Scratch // see scratchOf
 	exitLogs  []func()         // see keepLog
+	preparing preparing.Reports
 
 	awaitsCommit bool   // this node has started the job early, and its commit has not returned
 	commitError  string // why the last attempt to commit it failed
@@ -66,6 +68,9 @@ func (j *job) state(now time.Time) protocol.JobState {
 	st.Uncommitted = st.Uncommitted || j.awaitsCommit && j.plan.InputUse() != scheduler.InputsUnused
 	if st.Uncommitted {
 		st.CommitError = j.commitError
+	}
+	if !j.ended {
+		st.Preparing = j.preparing.List(now)
 	}
 	done, total := 0, 0
 	for i := range m.Stages {

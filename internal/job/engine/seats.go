@@ -68,7 +68,10 @@ func (e *Engine) RunSeat(
 		return fmt.Errorf("a rank of task %s of job %s: %w", k, job, errNoSeat)
 	}
 	began := time.Now()
+	observer := l.spans.preparing.Begin(job)
+	w.Observer = observer
 	failure := run(ctx, w)
+	observer.End()
 	l.do(e.Group.Context(), func(now time.Time) {
 		delete(l.seated, of)
 		if failure != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/task"
 	"github.com/meshnode/meshnode/internal/job/executor"
 	"github.com/meshnode/meshnode/internal/job/ledger"
+	"github.com/meshnode/meshnode/internal/job/preparing"
 	"github.com/meshnode/meshnode/internal/job/service"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -73,10 +74,11 @@ func (s *span) cut() (done []executor.Outcome, todo []startedTask) {
 // until its receipt or failure has been passed to the job's ledger.
 type spanRunner struct {
 	*deps
-	loop     *loop
-	executor *executor.Executor
-	running  map[jobTask]*startedTask
-	replicas *service.Host
+	preparing preparing.Local
+	loop      *loop
+	executor  *executor.Executor
+	running   map[jobTask]*startedTask
+	replicas  *service.Host
 }
 
 func (sr *spanRunner) start(now time.Time, e scheduler.Start) {
@@ -105,7 +107,11 @@ func (sr *spanRunner) start(now time.Time, e scheduler.Start) {
 	sr.loop.background(func(context.Context) func(time.Time) {
 		for t := first; t != nil; {
 			w.Task, w.Inputs = t.Task, t.Inputs
-			t = s.advance(sr.executor.Run(t.ctx, w))
+			observer := sr.preparing.Begin(s.job)
+			w.Observer = observer
+			outcome := sr.executor.Run(t.ctx, w)
+			observer.End()
+			t = s.advance(outcome)
 		}
 		return func(now time.Time) { sr.collect(now, s) }
 	})

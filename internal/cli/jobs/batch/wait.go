@@ -18,6 +18,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
+	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/script"
@@ -48,6 +49,8 @@ type waiter struct {
 	files    receive.Receiver
 	returned map[string]bool // the local names of those files
 	lost     result.LostEffects
+
+	preparations progress.Preparations
 }
 
 // wait prints the output of a job's scripts as they run, and writes the files that they return.
@@ -63,13 +66,15 @@ func wait(ctx context.Context, c *localapi.Client, s submitted, stdout, stderr i
 		returned: map[string]bool{},
 	}
 	w.files.Project = s.description.Job.Project
+	w.preparations = progress.Preparations{Names: w.names, Stderr: stderr}
 	stop := lifetime.Start(ctx,
 		// The reports have all the output, and any lasting failure affects them too.
 		func(ctx context.Context) { _, _ = route.Output.Call(ctx, c, id, w.printLive) },
-		func(ctx context.Context) { enter.NoteWaiting(ctx, c, id, w.note) },
+		func(ctx context.Context) { enter.Watch(ctx, c, id, w.note, w.observe) },
 		func(ctx context.Context) { w.noteRanks(ctx, id) })
 	st, err := c.Follow(ctx, id, script.Stage, func(d api.TaskDone) error { return w.finish(ctx, d) })
 	stop()
+	w.preparations.Close()
 	if err == nil && !st.State.Ended() { // so that a following command finds the job ended
 		st, err = c.Wait(ctx, id, nil)
 	}
@@ -110,7 +115,18 @@ func interruptedHint(ctx context.Context, c *localapi.Client, id protocol.CID, f
 func (w *waiter) note(text string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.preparations.Clear()
 	fmt.Fprintln(w.stderr, "meshnode: "+render.Printable(text))
+}
+
+// observe shows what the job's workers are preparing.
+func (w *waiter) observe(st api.JobStatus) {
+	w.mu.Lock()
+	text := w.preparations.Observe(st)
+	w.mu.Unlock()
+	if text != "" {
+		w.note(text)
+	}
 }
 
 // console returns the printer of a task. The caller holds mu.
@@ -120,7 +136,10 @@ func (w *waiter) console(task int) *console {
 		if len(w.indexes) > 0 {
 			prefix += fmt.Sprintf("index %d: ", w.indexes[task])
 		}
-		note := func(text string) { fmt.Fprintln(w.stderr, prefix+render.Printable(w.names.Replace(text))) }
+		note := func(text string) {
+			w.preparations.Clear()
+			fmt.Fprintln(w.stderr, prefix+render.Printable(w.names.Replace(text)))
+		}
 		w.live[task] = newConsole(w.stdout, w.stderr, len(w.indexes) > 1, note)
 	}
 	return w.live[task]
@@ -132,6 +151,9 @@ func (w *waiter) printLive(c api.OutputChunk) error {
 	if c.Index < 0 || c.Index >= len(w.job.Returns) || w.finished[c.Index] {
 		return nil
 	}
+	if len(c.Data) > 0 { // a live line would overwrite an unfinished line of the script
+		w.preparations.Close()
+	}
 	return w.console(c.Index).live(c)
 }
 
@@ -142,6 +164,7 @@ func (w *waiter) finish(ctx context.Context, d api.TaskDone) error {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.preparations.Close()
 	out := w.console(d.Index)
 	w.finished[d.Index] = true
 	delete(w.live, d.Index)

@@ -73,19 +73,41 @@ func withNames(ctx context.Context, c *localapi.Client, err error) error {
 	return cause.Reword(err, render.FetchNames(ctx, c).Replace(err.Error()))
 }
 
-// waitingPoll is how often NoteWaiting asks why a job is not running.
+// waitingPoll is the least time between two looks at why a job is not running.
 const waitingPoll = 2 * time.Second
 
-// NoteWaiting says why a job of scripts is waiting, and which of its nodes are silent, until ctx is done. A reason
-// must last for two polls, because a script seems to be queued until its node's first heartbeat.
+// NoteWaiting says why a job of scripts is waiting, which of its nodes are silent, and whether its preparation takes
+// long, until ctx is done.
 func NoteWaiting(ctx context.Context, c *localapi.Client, job protocol.CID, note Note) {
+	var preparations progress.Preparations
+	Watch(ctx, c, job, note, func(st api.JobStatus) {
+		if len(st.Preparing) > 0 {
+			preparations.Names = render.FetchNames(ctx, c)
+		}
+		if text := preparations.Observe(st); text != "" {
+			note(text)
+		}
+	})
+}
+
+// Watch is like NoteWaiting, but leaves preparations to observe, which gets every status. A reason to wait must last
+// for two looks, because a script seems to be queued until its node's first heartbeat.
+func Watch(ctx context.Context, c *localapi.Client, job protocol.CID, note Note, observe func(api.JobStatus)) {
 	silences := progress.Silences{Runs: func() ([]api.JobRun, error) { return c.Runs(ctx, job) }}
 	var seen, noted string
-	for lifetime.Sleep(ctx, waitingPoll) {
+	began := time.Now()
+	looked := began
+	for delay := progress.QuickPoll; lifetime.Sleep(ctx, delay); {
 		st, err := c.JobStatus(ctx, job)
+		delay = progress.NextPoll(st, time.Since(began), waitingPoll)
 		if err != nil {
 			continue
 		}
+		observe(st)
+		if time.Since(looked) < waitingPoll {
+			continue
+		}
+		looked = time.Now()
 
 		if len(st.Silent) > 0 {
 			silences.Names = render.FetchNames(ctx, c)

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -28,6 +29,16 @@ type Display struct {
 	now    func() time.Time
 	away   string       // the last reason that noteAway printed
 	Names  render.Names // used to replace peer IDs in a job's messages
+
+	mu        sync.Mutex // lets Steps and Preparing run concurrently
+	steps     steps
+	preparing string
+}
+
+// steps is what Display.Steps has last shown.
+type steps struct {
+	text        string
+	done, total int
 }
 
 // screen is the output of a display.
@@ -68,6 +79,9 @@ func (d *Display) Job(st api.JobStatus) {
 		st.Waiting = "nodes are out of reach"
 	}
 	text := jobText(st, d.meter.rate(), d.meter.eta(st.Total))
+	if _, preparing := render.BriefPreparation(st, d.Names); preparing != "" {
+		text += ", preparing " + preparing
+	}
 	d.screen.draw(now, text, string(st.State)+st.Waiting, int64(st.Done), int64(st.Total))
 }
 
@@ -85,12 +99,36 @@ func (d *Display) noteAway(reason, remedy string) {
 
 // Steps shows text and the estimated time to finish total steps.
 func (d *Display) Steps(text string, done, total int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	now := d.now()
 	d.meter.add(sample{at: now, tasks: done})
 	if eta := d.meter.eta(total); eta > 0 {
 		text += ", " + render.Duration(eta) + " left"
 	}
-	d.screen.draw(now, text, "", int64(done), int64(total))
+	d.steps = steps{text, done, total}
+	d.drawSteps(now)
+}
+
+// Preparing adds a job's preparations to the line of Steps, with which it may run concurrently.
+func (d *Display) Preparing(st api.JobStatus, names render.Names) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if _, text := render.BriefPreparation(st, names); text != d.preparing {
+		d.preparing = text
+		d.drawSteps(d.now())
+	}
+}
+
+func (d *Display) drawSteps(now time.Time) {
+	var parts []string
+	if d.steps.text != "" {
+		parts = append(parts, d.steps.text)
+	}
+	if d.preparing != "" {
+		parts = append(parts, "preparing "+d.preparing)
+	}
+	d.screen.draw(now, strings.Join(parts, ", "), "", int64(d.steps.done), int64(d.steps.total))
 }
 
 // Note prints a line above the progress, unless it is empty.

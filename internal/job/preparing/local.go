@@ -1,0 +1,111 @@
+// Package preparing tracks what workers fetch and unpack before a job's commands start.
+//
+// A worker records that in a [Local], which is safe for concurrent use, and sends it with its heartbeats. A
+// coordinator collects it in a [Reports] for each job, which is not.
+package preparing
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// maxLeft bounds the estimate for work that has nearly stalled.
+const maxLeft = 1000 * time.Hour
+
+// Local holds the preparations of this node's runs. The zero value is ready to use.
+type Local struct {
+	mu   sync.Mutex // also guards the runs
+	runs map[*Run]bool
+}
+
+// Run is one run of a task.
+type Run struct {
+	local *Local
+	job   protocol.CID
+	steps map[string]step // by what they prepare
+}
+
+// step is one preparation of a run.
+type step struct {
+	began       time.Time
+	first       int64 // the bytes in the first report, which say nothing about the speed
+	done, total int64
+}
+
+// Begin adds a run, which the caller must end.
+func (l *Local) Begin(job protocol.CID) *Run {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.runs == nil {
+		l.runs = map[*Run]bool{}
+	}
+	r := &Run{local: l, job: job}
+	l.runs[r] = true
+	return r
+}
+
+// End removes the run, even if it has not finished its preparations.
+func (r *Run) End() {
+	r.local.mu.Lock()
+	defer r.local.mu.Unlock()
+	delete(r.local.runs, r)
+}
+
+// Preparing implements task.Observer. Concurrent reports may overtake each other, so progress toward the same total
+// never falls.
+func (r *Run) Preparing(what string, done, total int64) {
+	r.local.mu.Lock()
+	defer r.local.mu.Unlock()
+	if r.steps == nil {
+		r.steps = map[string]step{}
+	}
+
+	s, known := r.steps[what]
+	if !known {
+		s = step{began: time.Now(), first: done}
+	}
+	if total == s.total {
+		done = max(done, s.done)
+	}
+	s.done, s.total = max(0, done), total
+	r.steps[what] = s
+}
+
+// List returns the unfinished preparations. Of several runs of a job that prepare the same thing, it lists the one
+// that is furthest.
+func (l *Local) List(now time.Time, self peer.ID) (list []protocol.Preparation) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for r := range l.runs {
+		for what, s := range r.steps {
+			if s.done >= s.total {
+				continue
+			}
+			took := max(0, now.Sub(s.began))
+			list = append(list, protocol.Preparation{
+				Job: r.job, Worker: self, What: protocol.Cut(what, protocol.MaxName),
+				Done: s.done, Total: s.total, Took: took, Left: s.left(took),
+			})
+		}
+	}
+
+	slices.SortFunc(list, func(a, b protocol.Preparation) int {
+		return cmp.Or(cmp.Compare(a.Job, b.Job), cmp.Compare(a.What, b.What), cmp.Compare(b.Done, a.Done))
+	})
+	return slices.CompactFunc(list, func(a, b protocol.Preparation) bool { return a.Job == b.Job && a.What == b.What })
+}
+
+// left estimates the remaining time from the average speed so far. It returns 0 if that is unknown.
+func (s step) left(took time.Duration) time.Duration {
+	if s.done <= s.first {
+		return 0
+	}
+	perByte := float64(took) / float64(s.done-s.first)
+	return time.Duration(min(perByte*float64(s.total-s.done), float64(maxLeft)))
+}
