@@ -264,8 +264,12 @@ func (s *Store) removeIf(ctx context.Context, c protocol.CID, condition func() (
 	}
 	defer s.marks.endRemoval()
 	s.readCache.clear()
+	_, notJoined := s.raw.joined.Size(c)
 	_, gone, err = s.drop(ctx, c, condition)
 	s.usage.forget(digestOf(c))
+	if notJoined == nil {
+		tidyJoined(ctx, s)
+	}
 	return gone, err
 }
 

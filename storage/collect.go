@@ -91,6 +91,9 @@ func (s *Store) CollectFunc(ctx context.Context, keep func() (Kept, error), o Co
 	if err = r.run(ctx, keep); err != nil {
 		err = fmt.Errorf("collecting in the store in %s: %w", s.dir, wrapFull(err))
 	}
+	if !o.DryRun {
+		tidyJoined(ctx, s)
+	}
 	return r.done, err
 }
 

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/sys/disk"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage/internal/account"
 )
@@ -104,22 +105,36 @@ func (n *blockCounts) recount(raw *rawBlocks, doubtful time.Time) error {
 	if err := errors.Join(n.countSmall(raw.meta), raw.clearRecords()); err != nil {
 		return err
 	}
+	for _, leaf := range raw.joined.Leaves() { // they were verified when they were loaded
+		n.add(int64(leaf.Size))
+		raw.record(leaf.CID, int64(leaf.Size))
+	}
 	return raw.eachBlockFile(context.Background(), func(path string, c protocol.CID, d fs.DirEntry) error {
 		info, err := d.Info()
 		if err != nil {
 			return err
 		}
-		recent := info.ModTime().After(doubtful)
+		recent := lastWrite(info).After(doubtful)
 		if info.Size() == 0 || recent && isDamaged(path, c) {
 			return raw.unsynced.Change(path, func() error { return os.Remove(path) })
 		}
 		if recent { // after a crash of the process, it may still be only in the page cache
 			raw.unsynced.Add(path)
 		}
-		n.add(info.Size())
-		raw.record(c, info.Size())
+		if _, notJoined := raw.joined.Size(c); notJoined != nil { // a crash may have interrupted its move
+			n.add(info.Size())
+			raw.record(c, info.Size())
+		}
 		return nil
 	}, func(string) {})
+}
+
+// lastWrite returns a time after which a block's file was not written. Link resets the modification time.
+func lastWrite(info fs.FileInfo) time.Time {
+	if info.ModTime().Equal(disk.SharedTime) {
+		return disk.ChangeTime(info)
+	}
+	return info.ModTime()
 }
 
 func isDamaged(path string, c protocol.CID) bool {

@@ -16,6 +16,7 @@
 //
 // [ImportInPlace] makes the leaves of a local file readable without copying them, and a
 // [Scratch] does the same for shuffles. Such a reference never counts as a stored block.
+// [Link] goes the other way, and gives a stored file a name outside the store.
 //
 // All methods of a Store are safe for concurrent use. A [File] and the reader returned by
 // [Split.Open] are not, except for File.ReadAt. No goroutine outlives the function that started it,

@@ -19,10 +19,11 @@ import (
 //   - Format 3 writes the receipts of a report together, which earlier releases cannot read.
 //   - Format 4 gives a path a version vector and possibly several records, which earlier releases
 //     would drop.
+//   - Format 5 may keep the leaves of a file joined, where earlier releases would not find them.
 
 const (
 	formatKey = "format"
-	format    = 4
+	format    = 5
 	// witnessKey is where format 1 releases save their counts on a clean shutdown. They delete or
 	// overwrite it when they open the store. If it still matches the copy in formatKey, no such
 	// release has run since and added content that has no root.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"sync/atomic"
 
@@ -13,6 +14,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/sys/disk"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage/internal/joined"
 )
 
 // smallBlock is the size of the largest block that is stored in the database instead of a file. A
@@ -23,12 +25,14 @@ const smallBlock = protocol.MaxInline
 // than one for each. Whole chunks do not count, because jobs write those beside scratch files that need no flush.
 const manyFiles = 256
 
-// rawBlocks is the physical block storage: small blocks in the database and the others in files.
-// It does no verification, accounting or locking, which are the Store's job.
+// rawBlocks is the physical block storage: small blocks in the database and the others in files,
+// either one to a file or joined; see Link. It does no verification, accounting or locking, which are the
+// Store's job.
 type rawBlocks struct {
 	dir        string // the store's directory
 	meta       *database
 	data       *flatfs.Datastore
+	joined     *joined.Set
 	unsynced   *disk.Unsynced // nil in a volatile store
 	newFiles   atomic.Int64   // since the last sync; see manyFiles
 	writeCache writeCache
@@ -48,16 +52,23 @@ func (r *rawBlocks) size(ctx context.Context, c protocol.CID) (int, error) {
 	if data, err := r.small(c); !errors.Is(err, ErrNotFound) {
 		return len(data), err
 	}
-	size, err := r.data.GetSize(ctx, blockKey(c))
-	return size, fileError(err)
+	return inFiles(c, r.joined.Size, func() (int, error) { return r.data.GetSize(ctx, blockKey(c)) })
 }
 
-// fileError translates the error of flatfs for a block that has no file.
-func fileError(err error) error {
-	if errors.Is(err, datastore.ErrNotFound) {
-		return ErrNotFound
+// inFiles looks for a block in the joined files and in its own. A block that moves between them is in its new
+// place before it leaves the old one, so a second look at the first finds it.
+func inFiles[T any](c protocol.CID, inJoined func(protocol.CID) (T, error), alone func() (T, error)) (T, error) {
+	found, err := inJoined(c)
+	if errors.Is(err, fs.ErrNotExist) {
+		found, err = alone()
 	}
-	return err
+	if errors.Is(err, datastore.ErrNotFound) {
+		found, err = inJoined(c)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return found, ErrNotFound
+	}
+	return found, err
 }
 
 // smallSizes returns the stored size of each small block, or -1 if it is absent. Blocks sorted by
@@ -78,9 +89,9 @@ func (r *rawBlocks) smallSizes(blocks []Block) ([]int, error) {
 func (r *rawBlocks) load(ctx context.Context, c protocol.CID) ([]byte, error) {
 	data, err := r.small(c)
 	if errors.Is(err, ErrNotFound) {
-		data, err = r.data.Get(ctx, blockKey(c))
+		data, err = inFiles(c, r.joined.Read, func() ([]byte, error) { return r.data.Get(ctx, blockKey(c)) })
 	}
-	if errors.Is(fileError(err), ErrNotFound) {
+	if errors.Is(err, ErrNotFound) {
 		return nil, fmt.Errorf("block %s: %w", c, ErrNotFound)
 	}
 	if err != nil {
@@ -103,7 +114,10 @@ func (r *rawBlocks) save(ctx context.Context, c protocol.CID, data []byte) error
 	if len(data) <= smallBlock {
 		return r.meta.Set(smallKey(c), data, pebble.Sync)
 	}
-	err := r.unsynced.Change(r.path(c), func() error { return r.data.Put(ctx, blockKey(c), data) })
+	expected, err := r.joined.Write(c, data)
+	if err == nil && !expected {
+		err = r.unsynced.Change(r.path(c), func() error { return r.data.Put(ctx, blockKey(c), data) })
+	}
 	if err == nil {
 		r.record(c, int64(len(data)))
 	}
@@ -116,7 +130,7 @@ func (r *rawBlocks) save(ctx context.Context, c protocol.CID, data []byte) error
 // sync flushes the block files. Calls must not overlap.
 func (r *rawBlocks) sync() error {
 	if r.newFiles.Swap(0) >= manyFiles {
-		return r.unsynced.SyncTogether(filepath.Join(r.dir, "blocks"))
+		return r.unsynced.SyncTogether(r.dir)
 	}
 	return r.unsynced.Sync()
 }
@@ -133,7 +147,13 @@ func (r *rawBlocks) erase(ctx context.Context, c protocol.CID) error {
 	if err := r.unrecord(c); err != nil {
 		return err
 	}
-	err = r.unsynced.Change(r.path(c), func() error { return r.data.Delete(ctx, blockKey(c)) })
+	r.joined.Drop(c)
+	return r.eraseFile(ctx, c)
+}
+
+// eraseFile removes the block's own file, if it has one.
+func (r *rawBlocks) eraseFile(ctx context.Context, c protocol.CID) error {
+	err := r.unsynced.Change(r.path(c), func() error { return r.data.Delete(ctx, blockKey(c)) })
 	if errors.Is(err, datastore.ErrNotFound) {
 		return nil
 	}

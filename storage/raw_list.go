@@ -22,7 +22,27 @@ func (r *rawBlocks) eachBlock(ctx context.Context, fn func(c protocol.CID) error
 	if err := r.eachSmallBlock(ctx, fn); err != nil {
 		return err
 	}
-	return r.eachBlockFile(ctx, func(_ string, c protocol.CID, _ fs.DirEntry) error { return fn(c) }, func(string) {})
+	return r.eachLargeBlock(ctx, fn, func(string) {})
+}
+
+// eachLargeBlock calls fn once with the CID of every other block, and other for each stray file.
+func (r *rawBlocks) eachLargeBlock(ctx context.Context, fn func(c protocol.CID) error, other func(path string)) error {
+	seen := map[protocol.CID]bool{}
+	for _, leaf := range r.joined.Leaves() {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if err := fn(leaf.CID); err != nil {
+			return err
+		}
+		seen[leaf.CID] = true
+	}
+	return r.eachBlockFile(ctx, func(_ string, c protocol.CID, _ fs.DirEntry) error {
+		if seen[c] {
+			return nil
+		}
+		return fn(c)
+	}, other)
 }
 
 // eachSmallBlock calls fn with the CID of every block in the database.

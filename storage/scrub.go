@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"syscall"
 
 	"github.com/meshnode/meshnode/protocol"
@@ -48,8 +47,7 @@ func (s *Store) Scrub(ctx context.Context, o ScrubOptions, report func(damaged p
 	r := scrubber{store: s, report: report, progress: o.Progress, limiter: integrity.NewLimiter(cmp.Or(o.BytesPerSecond, DefaultScrubRate))}
 	err = s.raw.eachSmallBlock(ctx, func(c protocol.CID) error { return r.check(ctx, c) })
 	if err == nil {
-		err = s.raw.eachBlockFile(ctx, func(_ string, c protocol.CID, _ fs.DirEntry) error { return r.check(ctx, c) },
-			func(string) { r.done.Others++ })
+		err = s.raw.eachLargeBlock(ctx, func(c protocol.CID) error { return r.check(ctx, c) }, func(string) { r.done.Others++ })
 	}
 	if err == nil {
 		err = s.integrity.findMissing(ctx)

@@ -17,6 +17,7 @@ import (
 	"github.com/meshnode/meshnode/internal/sys/disk"
 	"github.com/meshnode/meshnode/storage/internal/account"
 	"github.com/meshnode/meshnode/storage/internal/integrity"
+	"github.com/meshnode/meshnode/storage/internal/joined"
 )
 
 // Errors that callers can test for with errors.Is.
@@ -48,6 +49,7 @@ type Store struct {
 	flush  *flusher
 
 	syncing sync.Mutex // serializes flushes
+	tidying sync.Mutex // serializes tidyJoined
 
 	ballast      *ballast
 	repairedLogs []Mended // set by open
@@ -140,6 +142,9 @@ func (s *Store) open(volatile bool) error {
 	if s.raw.data, err = openBlocks(filepath.Join(s.dir, "blocks")); err != nil {
 		return err
 	}
+	if s.raw.joined, err = joined.Open(filepath.Join(s.dir, "joined"), s.raw.unsynced, s.synced.unsyncedSince()); err != nil {
+		return err
+	}
 	if err := s.openRepairing(volatile); err != nil {
 		return err
 	}
@@ -187,7 +192,7 @@ func (s *Store) close() error {
 	if s.flush != nil {
 		s.flush.stop()
 	}
-	if s.counts.exact.Load() {
+	if s.counts.exact.Load() && s.raw.joined.AllSealed() {
 		errs = append(errs, s.putInternal(countsKey, s.counts.encode()))
 	}
 	if s.meta != nil {
