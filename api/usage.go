@@ -28,7 +28,8 @@ type StoreUsage struct {
 	Reserve int64 `cbor:"7,keyasint" json:"reserve_bytes"`
 	// LargestJobs are the largest parts of Jobs, in descending order.
 	LargestJobs []JobBytes `cbor:"8,keyasint,omitempty" json:"largest_jobs,omitempty"`
-	// Envs is the size of the node's cache of unpacked images and Python packages, which is outside the store.
+	// Envs is the size of the node's cache of unpacked images, environments and Python packages. It counts each
+	// file once, and not at all if one of the other fields does.
 	Envs int64 `cbor:"9,keyasint,omitempty" json:"env_bytes,omitempty"`
 }
 

@@ -154,6 +154,13 @@ func (n *Node) HoldStored(ctx context.Context, roots []protocol.CID) (held []boo
 	return n.content.HoldStored(ctx, roots)
 }
 
+// CacheFiles returns a directory in the node's cache with the files of some sets, which the caller must not change.
+// It stays while a process holds a shared flock on its parent. Progress may be nil. CacheFiles fails with ErrInput
+// and ErrNotFound.
+func (n *Node) CacheFiles(ctx context.Context, q api.CachedFiles, progress Progress) (dir string, err error) {
+	return n.environments.Serve(ctx, n.tenants, q, progress)
+}
+
 // ExportFileSet writes a stored directory to w as a tar file. It fails with ErrNotFound.
 func (n *Node) ExportFileSet(ctx context.Context, root protocol.CID, w io.Writer) error {
 	return n.content.ExportFileSet(ctx, root, w)

@@ -115,18 +115,19 @@ type services struct {
 	checker   *repair.Checker
 	exposure  *exposure.Service
 
-	secrets  *secret.Store
-	children *subprocess.Pool
-	tenants  *tenant.Set // nil without a sandbox
-	offer    *offer
-	runner   *task.Runner
-	ledgers  *ledger.Store
-	engine   *engine.Engine
-	jobs     *client.Client
-	submit   *submit.Service
-	calls    *callhost.Host
-	maps     *mapfunc.Mesh
-	activity *activity.Service
+	secrets      *secret.Store
+	children     *subprocess.Pool
+	tenants      *tenant.Set // nil without a sandbox
+	offer        *offer
+	runner       *task.Runner
+	environments *envcache.Trees
+	ledgers      *ledger.Store
+	engine       *engine.Engine
+	jobs         *client.Client
+	submit       *submit.Service
+	calls        *callhost.Host
+	maps         *mapfunc.Mesh
+	activity     *activity.Service
 
 	pause *pause.Switch
 
@@ -311,6 +312,11 @@ func (n *Node) openJobs() (err error) {
 	if n.offer.noMounts == nil {
 		mounter = c.Mounts(n, log)
 	}
+	dir, err := sandbox.Resolve(c.Dir)
+	if err != nil {
+		return fmt.Errorf("finding the node's directory: %w", err)
+	}
+	n.environments = envcache.NewTrees(dir, n.content.OpenFileSets)
 	recorder := usage.NewRecorder(n.group)
 	n.runner = task.NewRunner(task.Config{
 		Checkpoints: n.checkpoints, Returned: returned, Leftovers: n.leftovers, Residents: n.children,
@@ -318,6 +324,7 @@ func (n *Node) openJobs() (err error) {
 		Inputs: executor.Inputs{Replicas: n.replicas, Logger: log}, SortMemory: c.sortMemory(),
 		Host:   task.Host{Dir: c.Dir, Name: n.cluster.Name(), Memory: c.Memory},
 		Memory: resource.NewBudget(c.Memory), Usage: recorder, Disk: c.TaskDisk, Mounter: mounter,
+		Environments: n.environments, Link: n.content.LinkFile,
 		Images: task.Images{Cache: imagecache.New(imagecache.Config{NodeDir: c.Dir, Group: n.group}), Holders: n.replicas.SourcesOf},
 	})
 
@@ -338,7 +345,7 @@ func (n *Node) openJobs() (err error) {
 	})
 	n.collector = repair.NewCollector(repair.CollectorConfig{
 		Config: shared, Retention: policy, Pins: n.content, Named: n.files.Retained, NamedSpread: n.files.SpreadRoots,
-		EnvBytes: envcache.In(c.Dir).Size,
+		Envs: envcache.In(c.Dir),
 	})
 	sshServer := access.NewServer(func(id peer.ID) bool { return id == n.ID() || n.mesh.IsMember(id) })
 	sshServer.Closed = c.NoAccess

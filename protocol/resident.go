@@ -13,6 +13,9 @@ const LabelResident = "meshnode/resident"
 // LabelFileSets is like LabelResident for the nodes that know FileSetName.
 const LabelFileSets = "meshnode/filesets"
 
+// LabelEnvironments is like LabelResident for the nodes that provide the environments of commands themselves.
+const LabelEnvironments = "meshnode/environments"
+
 // LabelPlaces is an automatic label of the nodes that can give a command its submitter's paths. No job requires
 // it, but the submitter warns if a worker lacks it.
 const LabelPlaces = "meshnode/places"

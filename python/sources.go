@@ -9,3 +9,8 @@ import "embed"
 //
 //go:embed meshnode/*.py meshnode/_*/*.py meshnode/fsspec/*.py meshnode/spark/*.py meshnode/spark/sql/*.py
 var Sources embed.FS
+
+// BytecodeCache is the module that keeps what Python compiles outside of a node's environments.
+//
+//go:embed meshnode/_worker/bytecode_cache.py
+var BytecodeCache string

@@ -106,7 +106,7 @@ func newEnvExport(a *app) *cobra.Command {
 	return a.define(command{
 		use:     "export CID",
 		short:   "Print a stored set of files as a tar file",
-		details: "A worker on a node without Python runs this command to get its program's interpreter.",
+		details: "The set is a directory that a program or a job has stored, such as a package.",
 		example: "meshnode env export CID | tar -x",
 		args:    cobra.ExactArgs(1),
 		onNode: func(x *invocation) error {
@@ -123,7 +123,7 @@ func newEnvRun(a *app) *cobra.Command {
 	return a.define(command{
 		use:     "run DESCRIPTION -- COMMAND...",
 		short:   "Unpack a stored conda environment, and run a command",
-		details: "A task runs this command to get a conda environment that has no Python.",
+		details: "A worker on a node without Python runs this command to get its program's interpreter.",
 		example: `meshnode env run "$description" -- samtools --version`,
 		args:    cobra.MinimumNArgs(2),
 		run: func(x *invocation) error {
@@ -191,6 +191,7 @@ func removePackages(cache envcache.Cache, packages []envcache.Package) (envRemov
 			failed = errors.Join(failed, fmt.Errorf("removing %s %s: %w", p.Name, p.Version, err))
 		}
 	}
+	done.Bytes += cache.FreePooled()
 	if len(inUse) > 0 {
 		err := fmt.Errorf("workers are using %s", strings.Join(inUse, ", "))
 		failed = errors.Join(failed, clierr.WithHint(err, "try again when their programs have ended"))

@@ -35,6 +35,7 @@ class StandIn:
         self.environment: dict[str, str] = {}  # of workers
         self.deaf = False  # whether new connections get no answer
         self.drops = 0  # how many new connections it closes, as a node does with one that stays unused
+        self.cache: Any = None  # a FakeCache; without one, the program relays its files, as for an earlier release
         self.sessions: list[_Session] = []
         self._listener = socket.socket(socket.AF_UNIX)
         self._listener.bind(os.path.join(self.folder, "meshnode.sock"))
@@ -134,10 +135,11 @@ class _Session:
         stream = self.connection.makefile("rb")
         while (head := b"".join(iter(lambda: stream.readline().strip(), b""))).startswith(b"HEAD"):  # a probe
             self.connection.sendall(b"HTTP/1.1 405 Method Not Allowed\r\nX-Meshnode-Strict: true\r\n\r\n")
-        if b" /v1/filesets" in head:  # as in an earlier release, so the program relays its files
+        if (route := head.partition(b" ")[2].partition(b" ")[0]).startswith((b"/v1/filesets", b"/v1/envs", b"/v1/fs/")):
             self.node.sessions.remove(self)
+            status, body = (200, self.node.cache.answer(route, head, stream)) if self.node.cache else (404, b"")
             with self.connection, stream:
-                self.connection.sendall(b"HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n")
+                self.connection.sendall(b"HTTP/1.1 %d -\r\nContent-Length: %d\r\n\r\n%s" % (status, len(body), body))
             return
         self.connection.sendall(
             b"HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: meshnode-calls/1\r\n\r\n"

@@ -260,7 +260,7 @@ class TestReturn(PoolTest):
     def test_later_workers_get_the_original(self) -> None:
         write("input", "original")
         with meshnode.Pool(1, maxtasksperchild=1, files=["input"]) as pool:
-            pool.apply(os.system, ('echo changed >input && rm -r "$MESHNODE_DIR/envs"',))
+            pool.apply(os.system, ('echo changed >input && rm -rf "$MESHNODE_DIR/pkgs"',))
             self.assertEqual(pool.apply(Path("input").read_text), "original")
         self.assertEqual(listing(Path()), {"input": b"changed\n"})
 
@@ -300,7 +300,7 @@ class TestReturn(PoolTest):
     def test_input_that_becomes_a_link_is_kept(self) -> None:
         write("input", "original")
         with meshnode.Pool(1, maxtasksperchild=1, files=["input"]) as pool:
-            pool.apply(os.system, ('ln -sf other input && rm -r "$MESHNODE_DIR/envs"',))
+            pool.apply(os.system, ('ln -sf other input && rm -rf "$MESHNODE_DIR/pkgs"',))
             self.assertEqual(pool.apply(Path("input").read_text), "original")
         self.assertEqual((os.readlink("input"), self.backups()), ("other", ["original"]))
 

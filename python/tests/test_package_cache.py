@@ -1,4 +1,4 @@
-"""The package cache, digests and wheel tags, without workers."""
+"""A worker's own copies of packages, digests and wheel tags, without workers."""
 
 from __future__ import annotations
 
@@ -9,7 +9,6 @@ import itertools
 import os
 import py_compile
 import random
-import signal
 import sys
 import tarfile
 import tempfile
@@ -25,8 +24,8 @@ from fake_packages import compile_as, install
 
 from meshnode._files import contents, filesets, tar
 from meshnode._files.contents import File, FileSet, MismatchError
-from meshnode._files.package_cache import Cache, Label
-from meshnode._packages import bytecode, distributions, environments, package_source, wheel_tags
+from meshnode._files.package_cache import Cache
+from meshnode._packages import bytecode, distributions, package_source, wheel_tags
 from meshnode._packages.wheel_tags import Platform
 from meshnode._system.threads import concurrently
 
@@ -37,17 +36,15 @@ class Package:
     def __init__(self, path: str) -> None:
         self.file = File(path, 100, False)
         self.digest = hashlib.sha256(self.file.header() + b"x" * 100).hexdigest()
-        self.downloads = 0
 
     def second_piece(self) -> bytes:
         return b"x" * 50 + bytes(412 + 1024)
 
     def provide(self, cache: Cache) -> Path:
-        site = cache.provide(Label("p", "1"), self.digest, lambda: (100, filesets.decode(self._pieces())))
+        site = cache.unpack(self.digest, filesets.decode(self._pieces()))
         return Path(site, self.file.path)
 
     def _pieces(self) -> Iterator[bytes]:
-        self.downloads += 1
         info = tarfile.TarInfo(self.file.path)
         info.size = self.file.size
         yield info.tobuf() + b"x" * 50
@@ -61,38 +58,19 @@ class TestCache(unittest.TestCase):
         self.home = Path(directory.name)
         self.root = self.home / "envs"
 
-    def open(self, limit: int = 1000) -> Cache:
-        cache = Cache(str(self.root), limit)
+    def open(self) -> Cache:
+        with mock.patch.dict(os.environ, MESHNODE_DIR=str(self.home)):
+            cache = Cache(str(self.root))
         self.addCleanup(cache.close)
         return cache
 
-    def test_concurrent_workers_download_once(self) -> None:
-        package, found = Package("a.py"), []
-
-        def work(cache: Cache) -> None:
-            found.append(package.provide(cache).read_bytes())
-
-        threads = [threading.Thread(target=work, args=(self.open(),)) for _ in range(8)]
-        for thread in threads:
-            thread.start()
-        for thread in threads:
-            thread.join()
-        self.assertEqual((found, package.downloads), ([b"x" * 100] * 8, 1))
-        self.assertEqual(os.listdir(self.root), [package.digest])
-
-    def test_killed_install(self) -> None:
-        killed = Package("a.py")
-        for following in (Package("b.py"), killed):
-            if (child := os.fork()) == 0:
-                try:
-                    with mock.patch.object(killed, "second_piece", lambda: os.kill(os.getpid(), signal.SIGKILL)):
-                        killed.provide(self.open())
-                finally:
-                    os._exit(1)
-            self.assertEqual(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]), -signal.SIGKILL)
-            self.assertEqual([path.suffix for path in self.root.glob(killed.digest + "*")], [".partial"])
-            self.assertEqual(following.provide(self.open()).read_bytes(), b"x" * 100)
-            self.assertEqual(list(self.root.glob("*.partial")), [])
+    def test_copy_lasts_until_the_cache_is_closed(self) -> None:
+        package, cache = Package("a.py"), self.open()
+        self.assertEqual(cache.find(package.digest), "")
+        package.provide(cache)
+        self.assertEqual(Path(cache.find(package.digest), "a.py").read_bytes(), b"x" * 100)
+        cache.close()
+        self.assertEqual(os.listdir(self.root), [])
 
     def test_failed_install_leaves_nothing(self) -> None:
         package = Package("a.py")
@@ -109,28 +87,7 @@ class TestCache(unittest.TestCase):
         for path in ("../../../../outside.py", "a/../../../../../outside.py", str(self.home / "outside.py")):
             with self.subTest(path):
                 self.assertRaises(ValueError, Package(path).provide, self.open())
-        package = Package("a.py")
-        package.digest = "../outside"
-        self.assertRaises(ValueError, package.provide, self.open())
         self.assertEqual(list(self.home.rglob("*")), [self.root])
-
-    def test_damaged_entry_is_replaced(self) -> None:
-        package = Package("a.py")
-        package.provide(self.open()).write_bytes(b"")
-        self.assertEqual(package.provide(self.open()).read_bytes(), b"x" * 100)
-
-    def test_least_recently_used_is_evicted_unless_in_use(self) -> None:
-        in_use, reused, idle, new = (Package(f"{name}.py") for name in "abcd")
-        in_use.provide(self.open())
-        cache = self.open(limit=300)
-        for second, package in enumerate((in_use, reused, idle)):
-            package.provide(cache)
-            os.utime(self.root / package.digest, (second, second))
-        cache.close()
-        reused.provide(cache)
-        cache.close()
-        new.provide(cache)
-        self.assertEqual(set(os.listdir(self.root)), {in_use.digest, reused.digest, new.digest})
 
     def test_unchanged_files_are_hashed_once(self) -> None:
         distribution = distributions.read(str(install(self.home / "site", "app")))
@@ -261,29 +218,14 @@ class TestBytecode(unittest.TestCase):
         sent = [self.home / path for path, _ in bytecode.compiled(distributions.read(str(info)))]
         self.assertEqual(sent, [cached["current"], cached["hashed"]])
 
-    def test_bytecode_is_no_part_of_an_entry(self) -> None:
+    def test_bytecode_is_no_part_of_a_digest(self) -> None:
         info = install(self.home / "site", "app")
         with mock.patch.object(package_source, "memos", return_value=str(self.home)):
             plain = package_source.file_set(distributions.read(str(info)))
             name = compile_as(self.home / "site" / "app" / "__init__.py", "").relative_to(self.home / "site")
             files = package_source.file_set(distributions.read(str(info)))
         self.assertEqual(files.contents, plain.contents)
-        cache, entries = Cache(str(self.home / "envs")), filesets.decode(filesets.encode([files]))
-        self.addCleanup(cache.close)
-        site = cache.provide(Label("app", "1.0", info.name), files.contents.digest, lambda: (files.size, entries))
-        Path(site, name).unlink()
-        cache.close()
-        self.assertEqual(cache.find(files.contents.digest), site)
-
-    def test_bytecode_of_a_shadowed_module_is_not_merged(self) -> None:
-        install(self.home / "a", "a", files={"shared.py": "x = 1"})
-        install(self.home / "b", "b", files={"shared.py": "x = 2", "own.py": ""})
-        compile_as(self.home / "b" / "shared.py", "x = 2")
-        own = compile_as(self.home / "b" / "own.py", "")
-        merged = environments.Environment(str(self.home / "merged"), sys.executable, [], lasting=True)
-        merged.add(str(self.home / "a"))
-        merged.add(str(self.home / "b"))
-        self.assertEqual(os.listdir(Path(merged.site, "__pycache__")), [own.name])
+        self.assertIn(str(name), [file.path for file, _ in filesets.decode(filesets.encode([files]))])
 
 
 class TestConcurrently(unittest.TestCase):

@@ -16,6 +16,7 @@ import machines
 from fake_packages import compile_as, create_environment, install
 from isolated import ProgramTest
 from standin import StandIn
+from standin_cache import FakeCache
 
 import meshnode
 
@@ -28,14 +29,20 @@ class TestPackages(ProgramTest):
         self.addCleanup(directory.cleanup)
         self.create_caller(Path(directory.name))
         self.node = create_environment(self.home / "node")
-        standin = StandIn(slots=2)
+        standin = self.standin = StandIn(slots=2)
+        standin.cache = FakeCache(standin.folder)
         self.addCleanup(standin.close)
         standin.environment = {"PATH": f"{self.home}/node/bin:{os.environ['PATH']}", "PYTHONPATH": ""}
         self.node_folder = standin.folder
 
     def cached(self) -> list[str]:
-        entries = (json.loads(path.read_text()) for path in Path(self.node_folder).glob("envs/*/package.json"))
-        return sorted(f"{entry['name']} {entry['version']}" for entry in entries)
+        return sorted(self.standin.cache.labels.values())
+
+    def test_workers_of_an_earlier_release_unpack_for_themselves(self) -> None:
+        self.standin.cache = None
+        install(self.caller, "app", requires=["base"])
+        install(self.caller, "base", "2")
+        self.assertEqual(self.run_program("run(versions, 'app', 'base')")[0], ["1.0 2"])
 
     def test_used_distributions_and_their_dependencies_travel_once(self) -> None:
         install(self.caller, "app", requires=["Base.Lib>=1", "unused; extra == 'all'", "absent; os_name == 'nt'"])
@@ -195,10 +202,9 @@ class TestPackages(ProgramTest):
 
     def test_failed_copy_is_an_error_even_for_an_optional_import(self) -> None:
         install(self.caller, "app")
+        self.standin.cache.failures.append("disk_full")
         output, _ = self.run_program("""
             def optional():
-                import shutil, types
-                shutil.disk_usage = lambda path: types.SimpleNamespace(free=3)
                 try:
                     import app
                 except ImportError:
@@ -206,7 +212,7 @@ class TestPackages(ProgramTest):
             run(optional)
             run(versions, "app")
         """)
-        self.assertRegex(output[0], "^MeshError: cannot copy app 1.0 to standin: .*only 3 free.*meshnode df")
+        self.assertRegex(output[0], "^MeshError: cannot copy app 1.0 to standin: .*too full.*meshnode df")
         self.assertEqual(output[1], "1.0")
 
 
@@ -228,7 +234,7 @@ class TestOnMesh(ProgramTest):
                 transfer.Sender._store = lambda *args: sent.append(args[-1]) or store(*args)
                 with meshnode.Pool() as pool:
                     print(sorted(set(pool.map(work, [meshnode.Barrier({count})] * {count}, 1))))
-                print(*sorted(sent))
+                print(*sorted(set(sent)))
             """
             results = str([(name, "1.0") for name in machines.WORKERS])
             self.assertEqual(self.run_program(program)[0], [results, "box1 box2"])

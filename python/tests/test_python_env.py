@@ -7,16 +7,12 @@ import functools
 import importlib
 import itertools
 import json
-import marshal
 import os
 import subprocess
 import sys
 import tempfile
 import unittest
-import zipimport
 from pathlib import Path
-from typing import Any
-from unittest import mock
 
 import machines
 import uv
@@ -24,7 +20,7 @@ from fake_packages import build_wheel, compile_as, create_environment, install
 from packaging.specifiers import Specifier
 
 from meshnode import MeshError
-from meshnode._jobs import command_submit, requirements
+from meshnode._jobs import requirements
 
 SHOW = "python -c 'import app, base; print(app.version, base.version)'"
 SCRIPT = """# /// script
@@ -212,29 +208,6 @@ class TestCommands(unittest.TestCase):
         install(self.site, "core", tag="cp39-abi3-manylinux_2_17_nosucharch")
         _, errors = self.run_command("each", "--python-env", "active", "true", ":::", "a", status=255)
         self.assertRegex(errors, "core 1.0 cannot be copied.*nosucharch.*install that version there")
-
-
-class TestLauncherArchive(unittest.TestCase):
-    def test_it_holds_the_constant_slices_of_python_3_14(self) -> None:
-        """An older interpreter imitates that one, whose marshal has slices only in the newest format."""
-        real_dumps = marshal.dumps
-
-        def dumps(value: Any, version: int) -> bytes:
-            if version < marshal.version:
-                raise ValueError("unmarshallable object")
-            return real_dumps(value, version)
-
-        with tempfile.TemporaryDirectory() as root, contextlib.ExitStack() as patches:
-            source = Path(root, "meshnode/_jobs/sliced.py")
-            write(source, "def tail(text): return text[1:]\n")
-            patches.enter_context(mock.patch.object(command_submit, "__file__", str(source)))
-            if sys.version_info < (3, 14):
-                patches.enter_context(mock.patch.object(command_submit, "sys", version_info=(3, 14)))
-                patches.enter_context(mock.patch.object(marshal, "dumps", dumps))
-            Path(root, "archive.zip").write_bytes(command_submit._package_archive())
-            names: dict[str, Any] = {}
-            exec(zipimport.zipimporter(f"{root}/archive.zip/meshnode/_jobs").get_code("sliced"), names)
-        self.assertEqual(names["tail"]("abc"), "bc")
 
 
 class TestScriptBlocks(unittest.TestCase):

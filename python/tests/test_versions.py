@@ -17,7 +17,6 @@ from fake_packages import install
 from isolated import MeshTest
 
 from meshnode._files import filesets
-from meshnode._files.package_cache import Cache, Label
 from meshnode._packages import interpreters
 from meshnode._worker import changes
 
@@ -605,7 +604,7 @@ class TestInterpreter(KnobsTest):
             # As for a conda environment, a node's own interpreter of this version will not do.
             interpreters.offer, interpreters.file_sets = lambda: offer._replace(prefix="/env"), lambda: [alone]
             def started_by(_):
-                return "/.meshnode/envs/" in os.environ["STARTED_BY"]
+                return "/.meshnode/pkgs/" in os.environ["STARTED_BY"]
             run(started_by, 0)
             print(*meshnode.submit(started_by, [0]).results())
         """
@@ -628,17 +627,11 @@ class TestOverwrite(unittest.TestCase):
             self.assertEqual((changes._overwrite(target, np.ones(2)), target.any()), (fits, fits))
 
 
-class TestRelocation(unittest.TestCase):
-    def test_a_conda_environment_works_in_the_cache(self) -> None:
+class TestCondaSet(unittest.TestCase):
+    def test_it_has_the_needed_files_and_a_manifest(self) -> None:
         with tempfile.TemporaryDirectory() as folder:
-            root, cache = os.path.realpath(folder) + "/env", Cache(folder + "/envs")
-            old = os.fsencode(root)
-            files = {
-                "bin/tool": b"#!%s/bin/python\n%s2\n" % (old, old),
-                "lib/libx.so.1": b"\x7fELF\0" + (old + b"/ssl").ljust(259, b"\0") + b"\0next\0" + old + b"\0last\0",
-                "include/x.h": b"unneeded",
-                "lib/libx.so": b"",
-            }
+            root = os.path.realpath(folder) + "/env"
+            files = {"bin/tool": b"tool", "lib/libx.so.1": b"library", "include/x.h": b"unneeded", "lib/libx.so": b""}
             records = {"python-3-0": ["bin/tool", "include/x.h"], "x-1-0": [*files][1:], "conda-1-0": ["bin/conda"]}
             files["bin/conda"] = b"unneeded"
             files.update({f"conda-meta/{n}.json": json.dumps({"files": f}).encode() for n, f in records.items()})
@@ -649,15 +642,7 @@ class TestRelocation(unittest.TestCase):
             os.symlink(root + "/lib/libx.so.1", root + "/lib/libx.so")
             with mock.patch.object(sys, "base_prefix", root), mock.patch.dict(os.environ, XDG_CACHE_HOME=folder):
                 self.addCleanup(interpreters._conda_records.cache_clear)
-                found = interpreters._conda_set(True)
-                entries = filesets.decode(list(filesets.encode([found])))
-            copy = Path(cache.provide(Label("conda environment", "3"), found.contents.digest, lambda: (0, entries)))
-            cache.close()
-            new = os.fsencode(copy)
-            self.assertEqual((copy / "bin/tool").read_bytes(), b"#!%s/bin/python\n%s2\n" % (new, old))
-            self.assertEqual(
-                (copy / "lib/libx.so").read_bytes(),
-                b"\x7fELF\0" + (new + b"/ssl").ljust(259, b"\0") + b"\0next\0" + old + b"\0last\0",
-            )
-            self.assertEqual(os.readlink(copy / "lib/libx.so"), "libx.so.1")
-            self.assertFalse((copy / "include").exists() or (copy / "bin/conda").exists())
+                entries = filesets.decode(filesets.encode([interpreters.installation(True).read()]))
+                sent = {file.path: b"".join(content).decode() for file, content in entries}
+            manifest = f"{root}\nlibx.so.1\nlib/libx.so\n"
+            self.assertEqual(sent, {"bin/tool": "tool", "lib/libx.so.1": "library", interpreters.MANIFEST: manifest})

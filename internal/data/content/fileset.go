@@ -136,32 +136,53 @@ func (s *Service) ExportFileSet(ctx context.Context, root protocol.CID, w io.Wri
 	if err := replica.CheckCID(root); err != nil {
 		return err
 	}
-	var holders []peer.ID
-	local, _ := s.store.Complete(ctx, root)
-	if !local {
-		holders = s.replicas.Lookup(ctx, []protocol.CID{root}, rpc.CallWait)[root]
-	}
-	get := &cachingGetter{storing: s.replicas.Getter(holders...), reader: sync.OnceValue(func() storage.Getter { return s.replicas.Reader(ctx, root) })}
-	if _, notFile := storage.NewFile(ctx, get, root); notFile == nil {
+	source, release := s.OpenFileSets(ctx, []protocol.CID{root})
+	defer release()
+	if _, notFile := storage.NewFile(ctx, source.Get, root); notFile == nil {
 		return fmt.Errorf("%w: %s is not a folder", api.ErrInput, root)
+	}
+	buffered := bufio.NewWriterSize(w, exportBuffer)
+	archive := fileset.NewTarWriter(buffered)
+	var err error
+	if source.Local {
+		err = fileset.Extract(ctx, source.Get, root, archive.Create)
+	} else {
+		err = fileset.Fetch(ctx, source.Get, source.Prefetch, root, archive.Create)
+	}
+	if err != nil {
+		return replica.NotFound(root, err)
+	}
+	return cmp.Or(archive.Close(), buffered.Flush())
+}
+
+// OpenFileSets returns a source for sets anywhere in the mesh. It caches their blocks on this node while there is
+// room, and protects them until release is called.
+func (s *Service) OpenFileSets(ctx context.Context, roots []protocol.CID) (_ fileset.Source, release func()) {
+	release = s.store.Guard(roots)
+	remote := slices.DeleteFunc(slices.Clone(roots), func(root protocol.CID) bool {
+		complete, _ := s.store.Complete(ctx, root) // a read reports the error
+		return complete
+	})
+	var holders []peer.ID
+	if len(remote) > 0 {
+		holders = s.replicas.Lookup(ctx, remote, rpc.CallWait).OfAll(remote)
+	}
+
+	get := &cachingGetter{
+		storing: s.replicas.Getter(holders...),
+		reader:  sync.OnceValue(func() storage.Getter { return s.replicas.Reader(ctx, roots...) }),
 	}
 	prefetch := func(blocks []protocol.CID) {
 		if !get.failed.Load() {
 			_ = s.replicas.FetchBlocks(storage.WithClass(ctx, protocol.SpaceCache), blocks, holders...)
 		}
 	}
-	buffered := bufio.NewWriterSize(w, exportBuffer)
-	archive := fileset.NewTarWriter(buffered)
-	var err error
-	if local {
-		err = fileset.Extract(ctx, get, root, archive.Create)
-	} else {
-		err = fileset.Fetch(ctx, get, prefetch, root, archive.Create)
-	}
-	if err != nil {
-		return replica.NotFound(root, err)
-	}
-	return cmp.Or(archive.Close(), buffered.Flush())
+	return fileset.Source{Get: get, Prefetch: prefetch, Link: s.LinkFile, Local: len(remote) == 0}, release
+}
+
+// LinkFile implements fileset.LinkFunc.
+func (s *Service) LinkFile(ctx context.Context, e fileset.Entry, path string, fetch func([]protocol.CID) error) error {
+	return storage.Link(ctx, s.store, storage.HardLink{Root: e.Content, Size: e.Size, Executable: e.Exec, Path: path, Fetch: fetch})
 }
 
 // exportBuffer spares an export several writes for each small file.

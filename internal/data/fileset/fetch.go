@@ -2,7 +2,6 @@ package fileset
 
 import (
 	"context"
-	"io"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
@@ -11,7 +10,7 @@ import (
 )
 
 const (
-	// batchFiles and batchBytes bound the files of one block each that are fetched together.
+	// batchFiles and batchBytes bound the files that are fetched together.
 	batchFiles = 1024
 	batchBytes = 16 << 20
 	// maxNodes bounds the inner nodes that are fetched ahead. The others are fetched when they are read.
@@ -25,33 +24,15 @@ type Prefetch func(blocks []protocol.CID)
 // Fetch is like Extract for a set that other nodes hold. Its round trips grow with the depth and the size
 // of the set, but not with the number of its files. It fetches one batch while it extracts the last.
 func Fetch(ctx context.Context, get dag.Getter, prefetch Prefetch, root protocol.CID, create shellcmd.CreateFunc) error {
-	all := func(Entry) bool { return true }
-	return FetchSome(ctx, get, prefetch, root, all, func(e Entry) (io.WriteCloser, error) { return create(e.File) })
-}
-
-// FetchSome is like Fetch. It first calls wanted for every entry in order, and then fetches and creates only
-// those that it accepts.
-func FetchSome(ctx context.Context, get dag.Getter, prefetch Prefetch, root protocol.CID,
-	wanted func(Entry) bool, create func(Entry) (io.WriteCloser, error),
-) error {
-	if err := prefetchNodes(ctx, get, prefetch, root); err != nil {
-		return err
-	}
-	entries, err := List(ctx, get, root)
+	entries, err := Source{Get: get, Prefetch: prefetch}.List(ctx, root)
 	if err != nil {
 		return err
-	}
-	var missing []Entry
-	for _, e := range entries {
-		if wanted(e) {
-			missing = append(missing, e)
-		}
 	}
 
 	fetched := make(chan []Entry)
 	defer lifetime.Start(ctx, func(ctx context.Context) {
 		defer close(fetched)
-		for rest := missing; len(rest) > 0; {
+		for rest := entries; len(rest) > 0; {
 			count, blocks := nextBatch(rest)
 			prefetch(blocks)
 			select {
@@ -64,7 +45,7 @@ func FetchSome(ctx context.Context, get dag.Getter, prefetch Prefetch, root prot
 	})()
 	for batch := range fetched {
 		for _, e := range batch {
-			if err := e.Extract(ctx, get, func(shellcmd.File) (io.WriteCloser, error) { return create(e) }); err != nil {
+			if err := e.Extract(ctx, get, create); err != nil {
 				return err
 			}
 		}
@@ -98,8 +79,10 @@ func prefetchNodes(ctx context.Context, get dag.Getter, prefetch Prefetch, root 
 // nextBatch returns how many of the first entries form a batch, and the blocks of its small files.
 func nextBatch(entries []Entry) (count int, blocks []protocol.CID) {
 	for size := int64(0); count < len(entries) && len(blocks) < batchFiles && size < batchBytes; count++ {
-		if e := entries[count]; e.Content.Defined() && e.Content.Codec() == protocol.CodecRaw {
-			blocks, size = append(blocks, e.Content), size+e.Size
+		e := entries[count]
+		size += e.Size
+		if e.Content.Defined() && e.Content.Codec() == protocol.CodecRaw {
+			blocks = append(blocks, e.Content)
 		}
 	}
 	return count, blocks

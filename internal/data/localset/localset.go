@@ -49,6 +49,7 @@ type File struct {
 	// replaces Info with the version that it has sent.
 	Path string
 	Info fs.FileInfo
+	Edit *Edit // may be nil
 	// Without a Path, the content is Stored in the mesh, or else is Text.
 	Stored protocol.CID
 	Text   string
@@ -109,7 +110,7 @@ func (s *Sender) Predict(ctx context.Context, files []File) (root protocol.CID, 
 }
 
 func (s *Sender) lookup(f File) (content filetree.Identity, known bool) {
-	content, known = s.Index.Lookup(f.Path, filetree.StampOf(f.Info))
+	content, known = s.Index.Lookup(f.Path, f.Edit.key(), filetree.StampOf(f.Info))
 	lacksSum := s.Sums && content.Sum == [sha256.Size]byte{}
 	return content, known && !lacksSum
 }
@@ -207,6 +208,9 @@ func (s *Sender) read(w *fileset.TarWriter, f *File, count func(int)) error {
 		entry.Size = int64(len(generated))
 		v.Reader = bytes.NewReader(generated)
 	}
+	if v.Reader, err = f.Edit.reader(v.Reader); err != nil {
+		return err
+	}
 
 	out, err := w.Create(entry)
 	if err != nil {
@@ -222,7 +226,7 @@ func (s *Sender) read(w *fileset.TarWriter, f *File, count func(int)) error {
 
 	f.Info, f.Sum = v.Info, content.Sum
 	if v.indexable {
-		s.Index.Remember(f.Path, filetree.StampOf(v.Info), content)
+		s.Index.Remember(f.Path, f.Edit.key(), filetree.StampOf(v.Info), content)
 	}
 	return out.Close()
 }

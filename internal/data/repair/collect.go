@@ -48,6 +48,14 @@ type Pins interface {
 	ExpirePins(ctx context.Context) error
 }
 
+// Envs is a node's cache of environments, which shares files with its store. The methods of envcache.Cache
+// document it.
+type Envs interface {
+	Size() (int64, error)
+	Roots() []protocol.CID
+	Yield(limit int64) bool
+}
+
 // CollectorConfig holds the dependencies of a Collector. Every field is required.
 type CollectorConfig struct {
 	Config
@@ -57,8 +65,8 @@ type CollectorConfig struct {
 	Named func(context.Context) ([]protocol.CID, error)
 	// NamedSpread returns the spread content that the shared tree needs, as far as this node knows.
 	NamedSpread func(context.Context) ([]protocol.CID, error)
-	// EnvBytes, if set, returns the value of api.StoreUsage.Envs.
-	EnvBytes func() (int64, error)
+	// Envs may be nil.
+	Envs Envs
 }
 
 // Collector removes the blocks that no pin, file, job, lease or reader keeps.
@@ -158,7 +166,7 @@ func (c *Collector) collect(ctx context.Context, o storage.CollectOptions, job p
 	}
 	// Ledgers are read within the collection, because a receipt takes over from a guard at any time.
 	return c.cfg.Store.CollectFunc(ctx, func() (storage.Kept, error) {
-		kept := storage.Kept{Roots: files}
+		kept := storage.Kept{Roots: append(files, c.envRoots()...)}
 		if o.Held && o.DryRun {
 			kept.IgnoredLeases = []string{replica.HeldLeasePrefix, replica.BlockLeasePrefix}
 		}
@@ -179,6 +187,13 @@ func (c *Collector) collect(ctx context.Context, o storage.CollectOptions, job p
 		}
 		return kept, ctx.Err() // a manifest may have been skipped
 	}, o)
+}
+
+func (c *Collector) envRoots() []protocol.CID {
+	if c.cfg.Envs == nil {
+		return nil
+	}
+	return c.cfg.Envs.Roots()
 }
 
 // release ends the pins and leases that are no longer needed.

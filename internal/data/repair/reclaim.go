@@ -33,8 +33,17 @@ func (c *Collector) Evict(ctx context.Context) (freed bool) {
 	}
 	began := time.Now()
 	done := c.collectAndLog(ctx, storage.CollectOptions{All: true}) // no time for a second pass
+	if c.yieldEnvs() {
+		done.Blocks += c.collectAndLog(ctx, storage.CollectOptions{All: true}).Blocks
+	}
 	c.lastEviction = eviction{ended: time.Now(), took: time.Since(began), freed: done.Blocks > 0}
 	return c.lastEviction.freed
+}
+
+// yieldEnvs removes unused environments while they take more of the store than is free. It reports whether another
+// collection is worthwhile.
+func (c *Collector) yieldEnvs() bool {
+	return c.cfg.Envs != nil && c.cfg.Envs.Yield(c.cfg.Store.FreeDisk())
 }
 
 // eviction is the outcome of a collection that a lack of space has caused.
@@ -57,6 +66,9 @@ func (c *Collector) restLeft(ctx context.Context) time.Duration {
 func (c *Collector) reclaim(ctx context.Context, _ peer.ID, q *replica.Reclaim) (*protocol.PlainAnswer, error) {
 	remove := func(shed map[protocol.CID]bool) error {
 		_, err := c.collect(ctx, storage.CollectOptions{All: true}, q.Job, shed)
+		if err == nil && c.yieldEnvs() {
+			_, err = c.collect(ctx, storage.CollectOptions{All: true}, q.Job, shed)
+		}
 		return err
 	}
 	if !q.Job.Defined() {

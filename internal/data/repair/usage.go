@@ -84,7 +84,7 @@ func (c *Collector) localUsage(ctx context.Context) (api.StoreUsage, error) {
 	for _, id := range jobs {
 		order = append(order, *o.jobs[id])
 	}
-	m, err := c.cfg.Store.Measure(ctx, append(order, o.writes))
+	m, err := c.cfg.Store.Measure(ctx, append(order, o.writes, storage.Kept{Roots: c.envRoots()}))
 	if err != nil {
 		return api.StoreUsage{}, err
 	}
@@ -93,8 +93,9 @@ func (c *Collector) localUsage(ctx context.Context) (api.StoreUsage, error) {
 		Files: m.Owned[0], Held: m.Owned[1], Jobs: m.Scratch, Writes: m.Owned[len(order)] + m.Held, Caches: m.Unowned,
 		Free: space.Free, Reserve: space.Reserve,
 	}
-	if c.cfg.EnvBytes != nil {
-		u.Envs, _ = c.cfg.EnvBytes() // an unreadable cache must not hide the store's figures
+	if c.cfg.Envs != nil {
+		outside, _ := c.cfg.Envs.Size() // an unreadable cache must not hide the store's figures
+		u.Envs = outside + m.Owned[len(order)+1]
 	}
 	for i, id := range jobs {
 		if size := m.Owned[firstJob+i]; size > 0 {

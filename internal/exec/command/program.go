@@ -86,6 +86,7 @@ type Single struct {
 	Setup
 	Text   string // for sh -c
 	InPath bool   // the task's directory comes first in PATH
+	Aside  bool   // it precedes a task, whose kept files must stay; see subprocess.Plan
 	// MaxStopped is how long one of its processes may stay stopped by a signal before the command is
 	// killed. It applies on Linux only, and 0 means no limit.
 	MaxStopped time.Duration
@@ -103,6 +104,7 @@ func (s Single) Plan() (plan subprocess.Plan, err error) {
 	plan, err = s.resolve()
 	plan.Spec = spec{Single: &s, FilesKey: plan.Files}
 	plan.Input = subprocess.InputPipe
+	plan.Aside = s.Aside
 	return plan, err
 }
 

@@ -27,7 +27,7 @@ var currentBoot = sync.OnceValue(func() string {
 })
 
 // isDurable reports whether no power failure can have damaged an entry that Install has made. It is true
-// of other entries, which list their files instead.
+// of trees, whose content is checked instead.
 func isDurable(path string, d description) bool {
 	return d.Boot == "" || d.Boot == currentBoot() || isFlushed(path)
 }

@@ -1,13 +1,19 @@
 // Package envcache manages the Python packages, environments and images that are cached in a node's
-// directory. Python workers fill the cache themselves, other tasks call [Cache.Provide], and the node
-// calls [Cache.Install] for images.
-// python/meshnode/_files/package_cache.py describes its layout.
+// directory. [Trees] makes the first two from file sets, and [Cache.Install] adds images.
 //
-// A worker holds a shared flock on the directory of each package that it uses. Removal takes an
-// exclusive one, so all functions are safe to call while workers and other commands run.
+//	pkgs/DIGEST/package.json     the description of a tree
+//	pkgs/DIGEST/site-packages/   its files, which are hard links into a pool
+//	pool/                        those files, by content
+//	envs/DIGEST/                 an image or a layer, or what a released Python package has unpacked
+//	envs/bytecode/               what Python has compiled from trees
+//	*.partial/                   an entry that is being made or removed
 //
-// A node with a sandbox has another cache for each tenant. Confined tasks control its entries, so
-// listing and removal follow no symbolic link and wait for no named pipe.
+// A user holds a shared flock on the directory of an entry, whose modification time is that of its last use.
+// Removal takes an exclusive one, and so does working in a partial directory. All functions are therefore safe to
+// call while workers and other commands run, and an unlocked partial directory is garbage.
+//
+// A node with a sandbox has pkgs and envs for each tenant too. Confined tasks can only read the former. They
+// control the latter, so listing and removal follow no symbolic link and wait for no named pipe.
 package envcache
 
 import (
@@ -36,6 +42,11 @@ import (
 const (
 	// partialSuffix marks a directory that is being unpacked or removed.
 	partialSuffix = ".partial"
+	// treesName is the directory of the trees, beside tenant.CacheName. It is as short, because the first line of
+	// a script and the paths in conda's programs have limited lengths.
+	treesName = "pkgs"
+	// bytecodeName is the directory in tenant.CacheName that python.BytecodeCache fills.
+	bytecodeName = "bytecode"
 	// ShortDigest is the length of the digest prefix that listings show, and of the shortest prefix
 	// that selects a package.
 	ShortDigest = 12
@@ -65,6 +76,9 @@ type Package struct {
 	Sandbox string `json:"sandbox,omitempty"`
 	// Layers has the digests of the entries whose files an image links to.
 	Layers []string `json:"layers,omitempty"`
+
+	tree   bool
+	pooled int64 // see description
 }
 
 // Matches reports whether selector is the package's name, in any spelling that pip accepts, a prefix
@@ -84,12 +98,27 @@ type Cache struct{ nodeDir string }
 // In returns the cache in a node's directory. The cache need not exist.
 func In(nodeDir string) Cache { return Cache{nodeDir} }
 
-// path returns the path of an entry in a tenant's cache, or in the node's own if sandbox is "".
-func (c Cache) path(sandbox, name string) string {
-	if sandbox == "" {
-		return filepath.Join(c.nodeDir, tenant.CacheName, name)
+// entry is a name in one of the node's caches.
+type entry struct {
+	sandbox string // see Package
+	name    string
+	tree    bool
+}
+
+func (c Cache) pathOf(e entry) string {
+	dir := c.nodeDir
+	if e.sandbox != "" {
+		dir = filepath.Join(dir, tenant.DirName, e.sandbox)
 	}
-	return filepath.Join(c.nodeDir, tenant.DirName, sandbox, tenant.CacheName, name)
+	if e.tree {
+		return filepath.Join(dir, treesName, e.name)
+	}
+	return filepath.Join(dir, tenant.CacheName, e.name)
+}
+
+// path is like pathOf for an entry that is not a tree.
+func (c Cache) path(sandbox, name string) string {
+	return c.pathOf(entry{sandbox: sandbox, name: name})
 }
 
 // List returns the packages, sorted by name and version. An image's size includes its layers, which
@@ -102,13 +131,10 @@ func (c Cache) List() ([]Package, error) {
 	return foldLayers(packages), nil
 }
 
-// Size returns the bytes of all entries.
+// Size returns the bytes of all entries. It counts each file once, and not at all if the store counts it.
 func (c Cache) Size() (size int64, err error) {
 	packages, err := c.all()
-	for _, p := range packages {
-		size += min(max(0, p.Bytes), maxClaimed)
-	}
-	return min(size, maxClaimed), err
+	return min(ownBytes(packages)+c.sweepPools().own, maxClaimed), err
 }
 
 // all is like List, but returns each entry with its own size.
@@ -135,10 +161,17 @@ func (c Cache) all() ([]Package, error) {
 	return packages, nil
 }
 
-// Remove removes a package, or returns ErrInUse. It renames the directory first, so that an
-// interrupted removal leaves no incomplete package.
+// Remove removes a package, or returns ErrInUse.
 func (c Cache) Remove(p Package) error {
-	path := c.path(p.Sandbox, p.Digest)
+	err := removeEntry(c.pathOf(entry{sandbox: p.Sandbox, name: p.Digest, tree: p.tree}))
+	if err == nil && p.tree {
+		_ = filetree.RemoveAll(c.path(p.Sandbox, bytecodeName)) // tasks may be filling it again
+	}
+	return err
+}
+
+// removeEntry renames the directory first, so that an interrupted removal leaves no incomplete package.
+func removeEntry(path string) error {
 	return ifUnused(path, func() error {
 		garbage := path + "." + rand.Text() + partialSuffix
 		if err := os.Rename(path, garbage); err != nil {
@@ -155,16 +188,13 @@ func (c Cache) Sweep() error {
 		if !strings.HasSuffix(e.name, partialSuffix) {
 			continue
 		}
-		path := c.path(e.sandbox, e.name)
+		path := c.pathOf(e)
 		if failed := ifUnused(path, func() error { return filetree.RemoveAll(path) }); !errors.Is(failed, ErrInUse) {
 			err = errors.Join(err, failed)
 		}
 	}
 	return err
 }
-
-// entry is a name in one of the node's caches.
-type entry struct{ sandbox, name string }
 
 func (c Cache) entries() ([]entry, error) {
 	tenants, err := readNames(filepath.Join(c.nodeDir, tenant.DirName))
@@ -182,7 +212,15 @@ func (c Cache) entries() ([]entry, error) {
 			return nil, err
 		}
 		for _, name := range names {
-			entries = append(entries, entry{sandbox, name})
+			entries = append(entries, entry{sandbox: sandbox, name: name})
+		}
+
+		trees, err := readNames(c.pathOf(entry{sandbox: sandbox, tree: true}))
+		if err != nil {
+			return nil, err
+		}
+		for _, name := range trees {
+			entries = append(entries, entry{sandbox: sandbox, name: name, tree: true})
 		}
 	}
 	return entries, nil
@@ -201,15 +239,17 @@ func readNames(dir string) (names []string, err error) {
 }
 
 func (c Cache) describe(e entry) (Package, error) {
-	path := c.path(e.sandbox, e.name)
+	path := c.pathOf(e)
 	info, err := os.Lstat(path)
 	if err != nil {
 		return Package{}, err
 	}
-	p := readDescription(path)
-	p.Digest, p.Sandbox = e.name, e.sandbox
-	if e.sandbox != "" { // only the node caches images
-		p.Layers = nil
+	d := readDescription(path)
+	p := Package{Name: d.Name, Version: d.Version, Bytes: d.Bytes, Digest: e.name, Sandbox: e.sandbox, tree: e.tree}
+	if e.tree {
+		p.pooled = d.Pooled
+	} else if e.sandbox == "" { // only the node caches images
+		p.Layers = d.Layers
 	}
 	p.LastUsed = info.ModTime().UTC()
 	err = ifUnused(path, func() error { return nil })
@@ -221,22 +261,22 @@ func (c Cache) describe(e entry) (Package, error) {
 
 // readDescription returns what it can read of an entry's package.json. A damaged package is still
 // listed, so that it can be removed.
-func readDescription(path string) (p Package) {
+func readDescription(path string) (d description) {
 	dir, err := os.OpenFile(path, dirFlags, 0)
 	if err != nil {
-		return p
+		return d
 	}
 	defer dir.Close()
 	fd, err := unix.Openat(int(dir.Fd()), "package.json", unix.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return p
+		return d
 	}
 	f := os.NewFile(uintptr(fd), "package.json")
 	defer f.Close()
 	if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
-		_ = json.NewDecoder(io.LimitReader(f, maxDescription)).Decode(&p)
+		_ = json.NewDecoder(io.LimitReader(f, maxDescription)).Decode(&d)
 	}
-	return p
+	return d
 }
 
 // ifUnused calls f while no worker can use an entry, or returns ErrInUse. It does nothing if the

@@ -2,6 +2,7 @@ package envcache
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -43,7 +44,10 @@ func (c Cache) Use(digest string) *Held {
 // Install locks an entry of the node's own cache. If the cache lacks it, fill writes it into a directory,
 // and returns its size. The caller must call Trim afterward, and should call Flush.
 func (c Cache) Install(p Package, fill func(dir string) (bytes int64, err error)) (*Held, error) {
-	lock, err := c.obtain(p.Digest, func(entry string) (err error) {
+	if !digestPattern.MatchString(p.Digest) {
+		return nil, fmt.Errorf("%q is not a digest", p.Digest)
+	}
+	lock, err := obtain(c.path("", p.Digest), func(entry string) (err error) {
 		if err := os.Mkdir(entry, 0o700); err != nil {
 			return err
 		}
@@ -60,10 +64,10 @@ func (c Cache) Install(p Package, fill func(dir string) (bytes int64, err error)
 }
 
 // RemoveWithLayers is like Remove, but also removes the layers that no other image has. It takes a package
-// from List, and returns the bytes that it has freed.
+// from List, and returns the bytes that it has freed. The caller must call FreePooled after the last.
 func (c Cache) RemoveWithLayers(p Package) (freed int64, err error) {
 	if !p.isImage() {
-		return p.Bytes, c.Remove(p)
+		return p.Bytes - p.pooled, c.Remove(p)
 	}
 	freed = readDescription(c.path("", p.Digest)).Bytes
 	if err := c.Remove(p); err != nil {

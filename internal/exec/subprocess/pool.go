@@ -171,6 +171,7 @@ func (p *Pool) awaitTurn(ctx context.Context) error {
 // one with other files of their owner, and then one that loses nothing by the run.
 func (p *Pool) takeIdle(plan *Plan) (*child, bool) {
 	domain := plan.Sandbox.Domain()
+	mayTake := func(c *child) bool { return c.domain == domain && (c.owner == "" || !plan.Aside) }
 	for _, isPreferred := range []func(*child) bool{
 		func(c *child) bool { return c.files == plan.Files && c.suits(plan.Module) },
 		func(c *child) bool { return c.owner == plan.Owner && c.suits(plan.Module) },
@@ -178,7 +179,7 @@ func (p *Pool) takeIdle(plan *Plan) (*child, bool) {
 		func(c *child) bool { return c.suits(plan.Module) },
 		func(*child) bool { return true },
 	} {
-		if c, ok := p.children.take(func(c *child) bool { return c.domain == domain && isPreferred(c) }); ok {
+		if c, ok := p.children.take(func(c *child) bool { return mayTake(c) && isPreferred(c) }); ok {
 			return c, true
 		}
 	}

@@ -31,6 +31,8 @@ type Plan struct {
 	Files string
 	// Owner is set with Files. A child keeps those files for this owner's tasks with other files too.
 	Owner string
+	// Aside selects a child that keeps no files, which the run would displace.
+	Aside bool
 	// Sandbox, if set, selects a child that serves the policy's domain.
 	Sandbox *sandbox.Policy
 	// Network, if set, selects a new child in that network, which exits after the run.

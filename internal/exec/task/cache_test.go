@@ -1,14 +1,13 @@
 package task
 
 import (
-	"io"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 
-	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
 )
 
@@ -28,12 +27,11 @@ func TestSourcesReleaseTheirContents(t *testing.T) {
 		written := 0
 		_, release, err := k.fetchSource(t.Context(), c.owner, c.texts, func(_ *workspace.Source, claim *workspace.Claim) error {
 			for text := range strings.FieldsSeq(c.texts) {
-				if _, stored := claim.Add(text); stored {
+				if _, mustWrite := claim.Add(text); !mustWrite {
 					continue
 				}
 				written++
-				create := shellcmd.CreateFunc(func(shellcmd.File) (io.WriteCloser, error) { return claim.Create(text) })
-				if err := create.Copy(shellcmd.File{Size: 1}, strings.NewReader(text)); err != nil {
+				if err := errors.Join(os.WriteFile(claim.Draft(text), []byte(text), 0o600), claim.Store(text)); err != nil {
 					return err
 				}
 			}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"slices"
 
@@ -89,20 +88,33 @@ func (t *running) fetchReturned(ctx context.Context, owner string) (dir string, 
 // extractSet lists a file set in a source. It fetches and writes only the contents that no other source of the
 // claim's owner has.
 func (t *running) extractSet(ctx context.Context, root protocol.CID, to *workspace.Source, claim *workspace.Claim) error {
+	prefetch := func(blocks []protocol.CID) { t.r.cfg.Inputs.Prefetch(ctx, blocks, t.w.Inputs) }
+	source := fileset.Source{Get: t.get, Prefetch: prefetch, Link: t.r.cfg.Link}
+	entries, err := source.List(ctx, root)
+	if err != nil {
+		return t.get.failure(root, err)
+	}
+
 	id := func(e fileset.Entry) string { return fmt.Sprintf("%x %d", string(e.Content), e.Size) }
-	add := func(e fileset.Entry) (missing bool) {
+	var missing []fileset.Entry
+	for _, e := range entries {
 		if !e.IsRegular() {
 			to.Refer(e.File, "")
-			return false
+			continue
 		}
-		content, stored := claim.Add(id(e))
+		content, mustWrite := claim.Add(id(e))
 		to.Refer(e.File, content)
-		return !stored
+		if mustWrite {
+			missing = append(missing, e)
+		}
 	}
-	create := func(e fileset.Entry) (io.WriteCloser, error) { return claim.Create(id(e)) }
 
-	prefetch := func(blocks []protocol.CID) { t.r.cfg.Inputs.Prefetch(ctx, blocks, t.w.Inputs) }
-	switch err := fileset.FetchSome(ctx, t.get, prefetch, root, add, create); {
+	err = source.Write(ctx, missing, fileset.Target{
+		Path:     func(i int) string { return claim.Draft(id(missing[i])) },
+		Done:     func(i int, _ bool) error { return claim.Store(id(missing[i])) },
+		Progress: func(done, total int64) { t.w.Preparing("the job's files", done, total) },
+	})
+	switch {
 	case errors.As(err, new(*fs.PathError)): // of this node's disk
 		return fmt.Errorf("writing the job's files: %w", err)
 	case err != nil:

@@ -12,8 +12,10 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 
 	"github.com/meshnode/meshnode/internal/base/stream"
+	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
 	"github.com/meshnode/meshnode/internal/exec/attach"
+	"github.com/meshnode/meshnode/internal/exec/envcache"
 	"github.com/meshnode/meshnode/internal/exec/jobslot"
 	"github.com/meshnode/meshnode/internal/exec/resource"
 	"github.com/meshnode/meshnode/internal/exec/secret"
@@ -58,6 +60,10 @@ type Config struct {
 	// Mounter serves the mounts of commands. If it is nil, commands with mounts fail.
 	Mounter Mounter
 	Images  Images
+	// Environments provides the environments of commands. If it is nil, the node declines jobs that have any.
+	Environments *envcache.Trees
+	// Link, if set, saves a copy of each file that tasks share. They never get the links themselves.
+	Link fileset.LinkFunc
 }
 
 // Inputs fetches the data that tasks read. It must be safe for concurrent use.
@@ -143,6 +149,7 @@ type Output struct {
 
 // Runner runs tasks.
 type Runner struct {
+	answers   answers
 	cfg       Config
 	scratch   string
 	modules   *cache

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
@@ -42,6 +43,12 @@ func (t *running) startSubprocess(ctx context.Context, p *protocol.Program, from
 		return nil, err
 	}
 	defer releaseImage()
+	environments, err := t.provideEnvironments(ctx, &local, root)
+	if err != nil {
+		return nil, err
+	}
+	defer environments.close()
+	env = slices.Concat(env, environments.variables)
 	if p.Kind == protocol.Exec && t.w.Manifest.Streaming() && root == nil { // an image lacks the node's home
 		env = WithHome(env)
 	}

@@ -21,7 +21,7 @@ const (
 	DirName = sandbox.DirName
 	// SocketName is the name under which clients look for a node's socket.
 	SocketName = "meshnode.sock"
-	// CacheName is the directory in which workers cache Python packages.
+	// CacheName is the directory in which commands keep files for later ones.
 	CacheName = "envs"
 )
 
@@ -74,6 +74,14 @@ func (s *Set) Describe() *sandbox.Description {
 		return nil
 	}
 	return s.survey.Describe()
+}
+
+// NameOf returns the name of a tenant's directory, or "" for a nil Set.
+func (s *Set) NameOf(t Tenant) string {
+	if s == nil {
+		return ""
+	}
+	return t.dirName()
 }
 
 // CanSeal reports whether commands can be kept from all that other commands write.

@@ -4,7 +4,8 @@
 // their tenant, which outlasts them:
 //
 //	sandbox/TENANT/meshnode.sock   a restricted API, which knows the tenant
-//	sandbox/TENANT/envs/           the tenant's cache of Python packages
+//	sandbox/TENANT/pkgs/           its packages and environments, which only the node writes
+//	sandbox/TENANT/envs/           the cache that its commands write
 //
 // One member therefore cannot change what another member's tasks import.
 //
@@ -12,6 +13,7 @@
 package tenant
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -92,4 +94,17 @@ func (t Tenant) dirName() string {
 func digest(name string) string {
 	sum := sha256.Sum256([]byte(name))
 	return hex.EncodeToString(sum[:16])
+}
+
+type contextKey struct{}
+
+// NewContext marks the requests that are made with the result as those of t's commands.
+func NewContext(ctx context.Context, t Tenant) context.Context {
+	return context.WithValue(ctx, contextKey{}, t)
+}
+
+// FromContext returns the tenant of a request, unless the node's owner has made it.
+func FromContext(ctx context.Context) (t Tenant, confined bool) {
+	t, confined = ctx.Value(contextKey{}).(Tenant)
+	return t, confined
 }

@@ -1,9 +1,9 @@
 package workspace
 
 import (
+	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -39,7 +39,8 @@ type Claim struct {
 	contents *Contents
 	dir      string // absolute
 	owner    string
-	held     []*content
+	suffix   string                  // of its drafts
+	held     map[contentKey]*content // guarded by Contents.mu
 }
 
 // Claim returns an empty claim, which shares files with the other claims of its owner.
@@ -48,7 +49,8 @@ func (c *Contents) Claim(owner string) (*Claim, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Claim{contents: c, dir: dir, owner: owner}, os.MkdirAll(dir, 0o700)
+	claim := &Claim{contents: c, dir: dir, owner: owner, suffix: "." + rand.Text(), held: map[contentKey]*content{}}
+	return claim, os.MkdirAll(dir, 0o700)
 }
 
 func (c *Claim) key(id string) contentKey {
@@ -57,36 +59,41 @@ func (c *Claim) key(id string) contentKey {
 
 func (c *Claim) path(key contentKey) string { return filepath.Join(c.dir, fmt.Sprintf("%x", key[:])) }
 
-// Add claims a content, and returns its path. Unless it is stored, the caller must write it with Create.
-func (c *Claim) Add(id string) (path string, stored bool) {
+// Add claims a content, and returns its path. If it is neither stored nor already part of this claim, the caller
+// must create it at Draft, and then call Store.
+func (c *Claim) Add(id string) (path string, mustWrite bool) {
 	key := c.key(id)
 	c.contents.mu.Lock()
 	defer c.contents.mu.Unlock()
+	if c.held[key] != nil {
+		return c.path(key), false
+	}
 	file := c.contents.files[key]
 	if file == nil {
 		file = &content{key: key}
 		c.contents.files[key] = file
 	}
 	file.users++
-	c.held = append(c.held, file)
-	return c.path(key), file.stored
+	c.held[key] = file
+	return c.path(key), !file.stored
 }
 
-// Create returns a writer for a content that was added, or nil if that has been stored since. As for a
-// shellcmd.CreateFunc, closing the writer means that the content is complete.
-func (c *Claim) Create(id string) (io.WriteCloser, error) {
+// Draft returns a path of this claim's own, because two claims may write one content at the same time.
+func (c *Claim) Draft(id string) string { return c.path(c.key(id)) + c.suffix }
+
+// Store makes a complete draft the content.
+func (c *Claim) Store(id string) error {
+	key := c.key(id)
 	c.contents.mu.Lock()
-	file := c.contents.files[c.key(id)]
-	stored := file.stored
-	c.contents.mu.Unlock()
-	if stored {
-		return nil, nil
+	defer c.contents.mu.Unlock()
+	if c.held[key].stored {
+		return os.Remove(c.Draft(id))
 	}
-	temp, err := os.CreateTemp(c.dir, "new-*")
-	if err != nil {
-		return nil, err
+	if err := os.Rename(c.Draft(id), c.path(key)); err != nil {
+		return &fs.PathError{Op: "store", Path: c.path(key), Err: err}
 	}
-	return &contentWriter{Writer: temp, temp: temp, claim: c, file: file}, nil
+	c.held[key].stored = true
+	return nil
 }
 
 // Release removes the contents that no other claim has. It may be called twice.
@@ -100,36 +107,5 @@ func (c *Claim) Release() {
 			_ = os.Remove(c.path(file.key)) // it may never have been stored
 		}
 	}
-	c.held = nil
-}
-
-// contentWriter writes under a temporary name, because two claims may write one content at the same time.
-type contentWriter struct {
-	io.Writer
-	temp  *os.File
-	claim *Claim
-	file  *content
-}
-
-// Close stores the content.
-func (w *contentWriter) Close() error {
-	to := w.claim.path(w.file.key)
-	err := w.temp.Close()
-	if err == nil {
-		err = os.Rename(w.temp.Name(), to)
-	}
-	if err != nil {
-		w.Abort()
-		return &fs.PathError{Op: "store", Path: to, Err: err}
-	}
-	w.claim.contents.mu.Lock()
-	defer w.claim.contents.mu.Unlock()
-	w.file.stored = true
-	return nil
-}
-
-// Abort discards an incomplete content.
-func (w *contentWriter) Abort() {
-	w.temp.Close()
-	_ = os.Remove(w.temp.Name()) // the node tries again when it starts
+	clear(c.held)
 }

@@ -2,13 +2,11 @@ package workspace
 
 import (
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -20,12 +18,12 @@ import (
 // store adds a text to a claim, and reports whether it had to be written.
 func store(t *testing.T, claim *Claim, text string) (path string, written bool) {
 	t.Helper()
-	path, stored := claim.Add(text)
-	if !stored {
-		create := shellcmd.CreateFunc(func(shellcmd.File) (io.WriteCloser, error) { return claim.Create(text) })
-		must(t, create.Copy(shellcmd.File{Size: int64(len(text))}, strings.NewReader(text)))
+	path, mustWrite := claim.Add(text)
+	if mustWrite {
+		must(t, os.WriteFile(claim.Draft(text), []byte(text), 0o600))
+		must(t, claim.Store(text))
 	}
-	return path, !stored
+	return path, mustWrite
 }
 
 func newClaim(t *testing.T, contents *Contents, owner string) *Claim {
@@ -40,14 +38,12 @@ func TestContentsAreSharedByOneOwner(t *testing.T) {
 	first, second, foreign := newClaim(t, contents, "ann"), newClaim(t, contents, "ann"), newClaim(t, contents, "bob")
 
 	first.Add("text")
-	cut := shellcmd.CreateFunc(func(shellcmd.File) (io.WriteCloser, error) { return first.Create("text") })
-	if cut.Copy(shellcmd.File{Size: 4}, strings.NewReader("te")) == nil {
-		t.Fatal("stored half a file")
-	}
+	must(t, os.WriteFile(first.Draft("text"), []byte("te"), 0o600))
 	path, written := store(t, second, "text")
 	if !written {
 		t.Error("half a file passed as whole")
 	}
+	must(t, first.Store("text")) // it comes too late
 	if _, written := store(t, first, "text"); written {
 		t.Error("a content was written twice")
 	}

@@ -15,16 +15,9 @@ import (
 // A session that a confined command opens is sent under this node's identity. Its workers must
 // therefore be confined too, and get no more than the command has.
 
-type tenantKey struct{}
-
-// WithTenant marks the sessions opened with the result as those of a confined command.
-func WithTenant(ctx context.Context, t tenant.Tenant) context.Context {
-	return context.WithValue(ctx, tenantKey{}, t)
-}
-
 // confinementOf returns what a session's workers need from a sandbox.
 func confinementOf(ctx context.Context, spec api.CallSpec) (protocol.Confinement, error) {
-	t, confined := ctx.Value(tenantKey{}).(tenant.Tenant)
+	t, confined := tenant.FromContext(ctx)
 	switch {
 	case !confined:
 		return protocol.Confinement{Network: spec.Reserve.Network}, nil

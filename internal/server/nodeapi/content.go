@@ -40,6 +40,10 @@ func handleContent(mux *http.ServeMux, n *node.Node) {
 		return route.None{}, ctx.Err()
 	})
 	route.ExportFileSet.Handle(mux, n.ExportFileSet)
+	route.CacheFiles.Handle(mux, func(ctx context.Context, q api.CachedFiles, report api.Progress) (route.Directory, error) {
+		dir, err := n.CacheFiles(ctx, q, report)
+		return route.Directory{Path: dir}, err
+	})
 	route.Pin.Handle(mux, func(ctx context.Context, q route.Pinning, _ api.Progress) (api.Pin, error) {
 		return n.PinWith(ctx, q.CID, api.PinOptions{Copies: q.Copies, Keep: q.Keep, Spread: q.Spread})
 	})

@@ -17,7 +17,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
-	"github.com/meshnode/meshnode/internal/pool/callhost"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -54,7 +53,8 @@ func (h tenants) handler(t tenant.Tenant) http.Handler {
 	has := func(role string) func() error { return func() error { return t.Check(h.members(), role) } }
 	// A pipe leads only to a program that was given its random name.
 	allow(h.owner, func() error { return nil },
-		route.Cat.Route, route.Size.Route, route.ExportFileSet.Route, route.GetCached.Route, route.OfferPipe.Route, route.JoinPipe.Route)
+		route.Cat.Route, route.Size.Route, route.ExportFileSet.Route, route.CacheFiles.Route, route.GetCached.Route,
+		route.OfferPipe.Route, route.JoinPipe.Route)
 	allow(h.owner, has(""),
 		route.Stat.Route, route.List.Route, route.Select.Route, route.Read.Route, route.Window.Route, route.FileSet.Route, route.JobStatus.Route)
 	allow(h.owner, has(protocol.SpaceMemo.Writer()), route.PutCached.Route)
@@ -89,7 +89,7 @@ func (h tenants) handler(t tenant.Tenant) http.Handler {
 		route.Fail(w, r, fmt.Errorf("%w: %s %s", route.ErrSandboxed, r.Method, r.URL.Path))
 	})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		mux.ServeHTTP(w, r.WithContext(callhost.WithTenant(r.Context(), t)))
+		mux.ServeHTTP(w, r.WithContext(tenant.NewContext(r.Context(), t)))
 	})
 }
 

@@ -66,12 +66,13 @@ func OpenIndex(scope string) *Index {
 	return x
 }
 
-// Lookup returns the content of the file at path, which has the given stamp, if the index knows that version.
-func (x *Index) Lookup(path string, stamp Stamp) (_ Identity, known bool) {
+// Lookup returns the content of the file at path, which has the given stamp, if the index knows that version. Variant
+// names what the caller has made of the file, and is empty for its own bytes.
+func (x *Index) Lookup(path, variant string, stamp Stamp) (_ Identity, known bool) {
 	if x == nil {
 		return Identity{}, false
 	}
-	key := keyOf(path)
+	key := keyOf(path + "\x00" + variant)
 	r, known := x.records[key]
 	if !known || r.stamp != stamp {
 		return Identity{}, false
@@ -114,8 +115,8 @@ func (x *Index) Admits(f *os.File, stamp Stamp, taken time.Time) bool {
 }
 
 // Remember records the content of a file that Admits has accepted, and that still had its stamp after it was read.
-func (x *Index) Remember(path string, stamp Stamp, content Identity) {
-	key, r := keyOf(path), record{stamp, content, x.today}
+func (x *Index) Remember(path, variant string, stamp Stamp, content Identity) {
+	key, r := keyOf(path+"\x00"+variant), record{stamp, content, x.today}
 	if x.records[key] != r {
 		x.records[key] = r
 		x.dirty = true

@@ -53,18 +53,18 @@ func TestIndexKnowsOneVersion(t *testing.T) {
 	for range 4 {
 		commands.Go(func() {
 			x := OpenIndex("scope")
-			x.Remember(f.Name(), stamp, indexed)
+			x.Remember(f.Name(), "", stamp, indexed)
 			x.Save()
 		})
 	}
 	commands.Wait()
 
 	x := OpenIndex("scope")
-	if got, known := x.Lookup(f.Name(), stamp); !known || got != indexed || x.dirty {
+	if got, known := x.Lookup(f.Name(), "", stamp); !known || got != indexed || x.dirty {
 		t.Errorf("got %v, %t; dirty: %t", got, known, x.dirty)
 	}
 	stamp.Changed++
-	if _, known := x.Lookup(f.Name(), stamp); known {
+	if _, known := x.Lookup(f.Name(), "", stamp); known {
 		t.Error("it knows a later version")
 	}
 }
@@ -72,7 +72,7 @@ func TestIndexKnowsOneVersion(t *testing.T) {
 func TestDamagedIndexIsEmpty(t *testing.T) {
 	f, stamp := newIndexedFile(t)
 	x := OpenIndex("scope")
-	x.Remember(f.Name(), stamp, indexed)
+	x.Remember(f.Name(), "", stamp, indexed)
 	data := x.encode(maxIndexed)
 	for i := range data {
 		flipped := slices.Clone(data)
@@ -84,7 +84,7 @@ func TestDamagedIndexIsEmpty(t *testing.T) {
 
 	t.Setenv("HOME", f.Name()) // which cannot hold a cache
 	x = OpenIndex("scope")
-	x.Remember(f.Name(), stamp, indexed)
+	x.Remember(f.Name(), "", stamp, indexed)
 	x.Save()
 }
 

@@ -6,13 +6,13 @@ those. The rest of the environment reaches workers on the caller's machine later
 
 from __future__ import annotations
 
+import json
 import os
 import shlex
 import sys
 from collections.abc import Mapping
 
 from .._files.contents import Archive
-from .._files.relocation import MANIFEST
 from .._packages import interpreters
 from .._packages.interpreters import VERSION, Offer
 from .._system import machine
@@ -39,24 +39,24 @@ _LOCAL = ("PYTHON", "LD_", "DYLD_", "LC_", "LANG", "MALLOC_")
 _NEVER = ("PYTHONINSPECT", "PYTHONSTARTUP")
 
 
-# Sets $p to a copy of the program's interpreter on a node that has none, which the node's own program unpacks.
-_BOOTSTRAP = """p="$MESHNODE_DIR/envs/{digest}/site-packages/{executable}"
-m="${{MESHNODE_PROGRAM:-meshnode}}"
-if [ "$(uname -sm)" = {platform} ] && ! "$p" -c '' 2>/dev/null </dev/null && command -v "$m" >/dev/null; then
-    p="$PWD/{directory}/{executable}"
-    mkdir {directory} && "$m" env export {cid} </dev/null | tar -x -f - -C {directory} &&
-        (cd {directory} && tail -n +2 {links} | while read -r to && read -r at; do ln -s "$to" "$at"; done) 2>/dev/null
-fi
-"$p" -c '' 2>/dev/null </dev/null && exec "$p" {arguments}"""
+# Runs the program's interpreter on a node that has none, if the node's own program can provide it and it starts.
+_BOOTSTRAP = """m="${{MESHNODE_PROGRAM:-meshnode}}"
+set -- "$m" env run {description} -- sh -c 'exec "$MESHNODE_INTERPRETER/{executable}" "$@"' sh
+if [ "$(uname -sm)" = {platform} ] && "$@" -c '' 2>/dev/null </dev/null; then
+    exec "$@" {arguments}
+fi"""
 
 
-def bootstrap(archive: Archive | None, arguments: str) -> list[str]:
+def _bootstrap(archive: Archive | None, arguments: str) -> list[str]:
     """Returns commands that run the offered interpreter on a node that has none, if it can get that."""
     if archive is None or archive.plain:
         return []
-    platform = shlex.quote(f"{os.uname().sysname} {os.uname().machine}")
-    names = {"directory": interpreters.BOOTSTRAP, "executable": interpreters.EXECUTABLE, "links": MANIFEST}
-    return [_BOOTSTRAP.format(digest=archive.digest, cid=archive.cid, platform=platform, arguments=arguments, **names)]
+    tree = {"kind": "python", "name": VERSION, "digest": archive.digest, "size": archive.size, "sets": [archive.cid]}
+    fields = {
+        "description": shlex.quote(json.dumps({**tree, "variable": "MESHNODE_INTERPRETER"})),
+        "platform": shlex.quote(f"{os.uname().sysname} {os.uname().machine}"),
+    }
+    return [_BOOTSTRAP.format(executable=interpreters.EXECUTABLE, arguments=arguments, **fields)]
 
 
 def command(overrides: Mapping[str, str], python: Offer | None = None, alone: Archive | None = None) -> str:
@@ -80,7 +80,7 @@ def command(overrides: Mapping[str, str], python: Offer | None = None, alone: Ar
     pythons = f'"$own" python{VERSION} python3 python'
     arguments = shlex.join([*machine.interpreter_options(), "worker.pyz", VERSION])
     lines.append(f'for p in {pythons}; do command -v "$p" >/dev/null 2>&1 && exec "$p" {arguments}; done')
-    lines += bootstrap(alone or next(iter(python.archives() if python else ()), None), arguments)
+    lines += _bootstrap(alone or next(iter(python.archives() if python else ()), None), arguments)
     lines.append('echo "no Python is installed on $MESHNODE_NODE" >&2; exit 69')
     return "\n".join(lines)
 

@@ -61,7 +61,7 @@ class Supplier:
         if package_source.inherited is not None:
             return package_source.inherited[1].ask("python_build", worker, own)  # type: ignore[no-any-return]
         try:
-            sets = self._own_interpreter if own else [interpreters.standalone_set(uv_builds.interpreter(worker))]
+            sets = self._own_interpreter if own else [interpreters.standalone(uv_builds.interpreter(worker)).read()]
         except uv_builds.UnavailableError as e:
             return str(e)
         return [self._offer(files) for files in sets]

@@ -37,9 +37,9 @@ def worker_file() -> str:
     return target
 
 
-def bytecode(name: str, source: bytes, version: int = marshal.version) -> bytes:
-    """Returns a hash-based .pyc file that is not checked against its source. version is that of marshal."""
-    code = marshal.dumps(compile(source, name, "exec", dont_inherit=True), version)
+def _bytecode(name: str, source: bytes) -> bytes:
+    """Returns a hash-based .pyc file that is not checked against its source."""
+    code = marshal.dumps(compile(source, name, "exec", dont_inherit=True))
     return importlib.util.MAGIC_NUMBER + b"\x01" + bytes(11) + code
 
 
@@ -49,7 +49,7 @@ def _read(path: str) -> bytes:
 
 
 def _sources() -> list[tuple[str, str]]:
-    import cloudpickle  # imported late, since --python-env works without it
+    import cloudpickle  # imported late, since the meshnode command runs parts of this package without it
 
     found = []
     for package in (_PACKAGE, Path(cloudpickle.__file__).parent):
@@ -68,6 +68,6 @@ def _archive(sources: list[tuple[str, str]]) -> bytes:
             if name == "meshnode/_worker/main.py":
                 name = "__main__.py"
             else:
-                archive.writestr(zipfile.ZipInfo(name + "c", DATE), bytecode(name, data))
+                archive.writestr(zipfile.ZipInfo(name + "c", DATE), _bytecode(name, data))
             archive.writestr(zipfile.ZipInfo(name, DATE), data)
     return out.getvalue()

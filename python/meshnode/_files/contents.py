@@ -72,7 +72,7 @@ class FileSet(NamedTuple):
     contents: Contents
     moved: Mapping[str, str] = {}  # where the files are that are no longer under root
     prefix: str = ""  # precedes the paths when it is sent
-    bytecode: Callable[[], Iterable[tuple[str, bytes]]] = tuple  # returns further files, which the digest leaves out
+    generated: Callable[[], Iterable[tuple[str, bytes]]] = tuple  # returns further files, which the digest leaves out
 
     @classmethod
     def directory(cls, path: str) -> FileSet:

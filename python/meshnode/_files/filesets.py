@@ -79,7 +79,7 @@ def _entries(files: FileSet, links: bool) -> Iterator[bytes]:
         yield tar.padding(file.size)
     if digest.hexdigest() != files.contents.digest:
         raise MismatchError(f"{files.title} changed while it was being sent")
-    for path, data in files.bytecode():
+    for path, data in files.generated():
         yield _header(files, File(path, len(data), False)) + data + tar.padding(len(data))
 
 

@@ -327,7 +327,7 @@ class Copies:
     def _place(self, path: str, writing: Callable[[str], object]) -> set[str]:
         """Copies one path, and returns its entries, with a slash after each directory."""
         label = Label("files", path)
-        with explained(path, ALTERNATIVE), contextlib.closing(Cache.of_node()) as cache:
+        with explained(path, ALTERNATIVE), contextlib.closing(Cache()) as cache:
             try:
                 cached = fetch(cache, self._ask, label, self._ask("project_digest", path))
             except MismatchError:  # the program may have read it again during the transfer
@@ -336,9 +336,7 @@ class Copies:
 
 
 def fetch(cache: Cache, ask: Callable[..., Any], label: Label, digest: str) -> str:
-    """Is transfer.fetch, which is slow to import and needed only if the cache lacks the set."""
-    if site := cache.find(digest):
-        return site
+    """Is transfer.fetch, which is slow to import and which many workers do not need."""
     from . import transfer
 
     return transfer.fetch(cache, ask, label, digest)

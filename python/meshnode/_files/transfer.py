@@ -1,13 +1,14 @@
 """Moves file sets from a program to the caches of its workers' nodes.
 
-When a node first lacks a set, the program stores it on its own node. The worker reads it through its
-node, which fetches the missing blocks from any node that has them. If one of the two cannot do that,
+When a node first lacks a set, the program stores it on its own node. The worker asks its
+node for it, which fetches the missing blocks from any node that has them. If one of the two cannot do that,
 for example because it runs an earlier release or serves no socket, the program relays the same tar file.
 """
 
 from __future__ import annotations
 
 import contextlib
+import errno
 import functools
 import os
 import threading
@@ -22,8 +23,8 @@ from .._system.output import is_terminal, report, show
 from .._wire.link import Link, in_thread
 from ..errors import MeshError
 from . import filesets
-from .contents import Archive, Entry, FileSet, MismatchError
-from .package_cache import Cache, Label
+from .contents import Archive, FileSet, MismatchError
+from .package_cache import INTERPRETERS, Cache, Label
 
 # A node keeps a set for five minutes after the program has asked it to. A transfer asks this often.
 _RENEW_SECONDS = 60
@@ -148,31 +149,52 @@ class Sender:
 
 
 def fetch(cache: Cache, ask: Callable[..., Any], label: Label, digest: str) -> str:
-    """Returns the directory of a worker's cache that has one of its program's sets."""
+    """Returns a directory on a worker's node that has one of its program's sets."""
+    if site := cache.find(digest):
+        return site
+    _, cid = ask("set_store", digest, node_name())
+    stream = os.urandom(12)
 
-    def download(relayed: bool) -> tuple[int, Iterator[Entry]]:
-        size, cid = ask("set_store", digest, node_name())
-        stream = os.urandom(12)
-        pieces = filesets.read(cid) if cid and not relayed else _relay(lambda: ask("set_piece", digest, stream))
-        return size, filesets.decode(reported(pieces))
-
-    def reported(pieces: Iterator[bytes]) -> Iterator[bytes]:
-        yield from counted(pieces, lambda done: done and ask("set_progress", digest, node_name(), done))
-        ask("set_progress", digest, node_name(), None)
+    def report(done: int | None) -> None:
+        if done != 0:
+            ask("set_progress", digest, node_name(), done)
 
     try:
-        return cache.provide(label, digest, functools.partial(download, False))
+        site = _fetch_stored(cache, label, digest, cid, report) if cid else ""
     except (MeshError, PermissionError):  # of this worker's node
-        return cache.provide(label, digest, functools.partial(download, True))
+        if label.name in INTERPRETERS:
+            raise
+    site = site or _unpack(cache, label, digest, counted(_relay(lambda: ask("set_piece", digest, stream)), report))
+    report(None)
+    return site
 
 
 def fetch_archive(cache: Cache, label: Label, archive: Archive) -> str:
-    """Returns the directory of a cache that has a set that the mesh keeps for a job."""
+    """Returns a directory that has a set that the mesh keeps for a job."""
 
-    def pieces() -> Iterator[bytes]:
-        return api.read(f"/v1/files/{archive.cid}") if archive.plain else filesets.read(archive.cid)
+    def attempt() -> str:
+        if not archive.plain:
+            return _fetch_stored(cache, label, archive.digest, archive.cid, bool)
+        return cache.find(archive.digest) or _unpack(cache, label, archive.digest, api.read(f"/v1/files/{archive.cid}"))
 
-    return api.retried(lambda: cache.provide(label, archive.digest, lambda: (archive.size, filesets.decode(pieces()))))
+    return api.retried(attempt)
+
+
+def _fetch_stored(cache: Cache, label: Label, digest: str, cid: str, report: Callable[[int], object]) -> str:
+    try:
+        return cache.provide(label, digest, cid, report)
+    except api.NodeError as e:
+        if e.code == "disk_full":
+            raise OSError(errno.ENOSPC, "the disk is too full") from None
+        if e.code not in (api.NO_ROUTE, "sandboxed"):  # with which earlier releases refuse the request
+            raise
+    return _unpack(cache, label, digest, counted(filesets.read(cid), report))
+
+
+def _unpack(cache: Cache, label: Label, digest: str, pieces: Iterable[bytes]) -> str:
+    if label.name in INTERPRETERS:
+        raise ValueError("only an updated node can unpack an interpreter, and only if the mesh has room to store it")
+    return cache.unpack(digest, filesets.decode(pieces))
 
 
 def keep(files: FileSet) -> Archive | None:

@@ -28,6 +28,9 @@ from ..errors import MeshError
 PIN_SECONDS = 3600
 _PIN_NS = PIN_SECONDS * 10**9
 
+# Tells the memos apart from those of releases whose distributions have no RECORD.
+_FORMAT = 2
+
 
 class Archiver:
     """Stores the sets of one submission."""
@@ -133,7 +136,7 @@ def _summary(titles: Sequence[str]) -> str:
 
 def _memo(sets: Sequence[FileSet], links: bool) -> str:
     """Returns the path of the file that remembers the CID of some sets."""
-    key = ascii([links, *((files.prefix, files.contents.digest) for files in sets)])
+    key = ascii([_FORMAT, links, *((files.prefix, files.contents.digest) for files in sets)])
     return os.path.join(cache_directory(), "sets", hashlib.sha256(key.encode()).hexdigest())
 
 

@@ -110,20 +110,19 @@ class Provider:
 
     give_up is called if the node cannot get a part of it. It must call unavailable and end the
     task, because the task's own code could catch an exception and continue without the package.
+    directory is the task's own.
     """
 
-    def __init__(
-        self, environment: Environment, give_up: Callable[[str], NoReturn], cache: Cache | None = None
-    ) -> None:
+    def __init__(self, environment: Environment, give_up: Callable[[str], NoReturn], directory: str) -> None:
         self._environment = environment
         self._give_up = give_up
-        self._cache = cache or Cache.of_node()
+        self._prefix = os.path.join(directory, ENVIRONMENT)
+        self._cache = Cache(self._prefix)
 
-    def install(self, directory: str) -> package_finder.Finder:
+    def install(self) -> package_finder.Finder:
         """Makes the distributions importable. Each is unpacked when it is first imported on this node."""
-        prefix = os.path.join(directory, ENVIRONMENT)
         finder = package_finder.Finder(
-            self._environment.catalog, self._cache, self._ask, lambda label, digest: self.site(label.name), prefix
+            self._environment.catalog, self._cache, self._ask, lambda label, digest: self.site(label.name), self._prefix
         )
         finder.install()
         package_source.unpack_all = finder.provide_all
@@ -132,7 +131,7 @@ class Provider:
     def site(self, name: str) -> str:
         """Returns the directory with a copy of a distribution that was installed from a wheel."""
         wanted = self._environment.catalog.installed[name]
-        label = Label(name, wanted.version, os.path.basename(wanted.info))
+        label = Label(name, wanted.version)
         return self._fetch(label, self._environment.archives[name], 'install it there and pass env="node"')
 
     def place_files(self, top: str) -> tuple[str, set[str]]:
@@ -154,9 +153,7 @@ class Provider:
     def _fetch(self, label: Label, archive: Archive, alternative: str) -> str:
         try:
             with explained(f"{label.name} {label.version}", alternative):
-                if site := self._cache.find(archive.digest):
-                    return site
-                from .._files import transfer  # imported late, since most tasks find everything in the cache
+                from .._files import transfer  # imported late, since many tasks need no packages
 
                 return transfer.fetch_archive(self._cache, label, archive)
         except Exception as e:

@@ -180,7 +180,7 @@ class Loaded:
         (start,) = NUMBER.unpack(os.pread(self._descriptor, NUMBER.size, end))
         self._index: dict[tuple[str, Any], tuple[int, int]] = self._read(start, end)
         self._setup: _Setup = self._ask("setup", None)
-        self._provider = environment.Provider(self._setup.environment, give_up)
+        self._provider = environment.Provider(self._setup.environment, give_up, self._home)
         self.place_files, self.place = self._provider.place_files, self._provider.place
         self._explain: Callable[[str], str] = lambda module: ""
         self._mirror = importer.Mirror(os.path.join(self._home, MODULES), self._ask)
@@ -203,7 +203,7 @@ class Loaded:
         """Makes this process resemble the submitting program, and returns the shipped value."""
         setup = self._setup
         unpickling.replace_main(self._ask, setup.main, setup.argv)
-        self._explain = self._provider.install(self._home).explain
+        self._explain = self._provider.install().explain
         importer.install(self._mirror, setup.modules, [])
         return unpickling.unpack(setup.value)
 

@@ -125,7 +125,13 @@ def read_text(directory: str, name: str) -> str | None:
 
 def recorded(info: str) -> list[str]:
     """Returns the paths in a distribution's RECORD, except bytecode caches and those outside its root."""
-    return sorted(filter(is_inside, _record(info)))
+    return list(_recorded(read_text(info, "RECORD") or ""))
+
+
+@functools.lru_cache(maxsize=256)
+def _recorded(text: str) -> list[str]:
+    """Reading a RECORD again takes far less time than parsing it."""
+    return sorted(filter(is_inside, _parse_record(text)))
 
 
 def recorded_outside(info: str) -> list[str]:
@@ -139,8 +145,12 @@ def checksums(info: str) -> dict[str, str]:
 
 
 def _record(info: str) -> dict[str, str]:
+    return _parse_record(read_text(info, "RECORD") or "")
+
+
+def _parse_record(text: str) -> dict[str, str]:
     paths = {}
-    for line in (read_text(info, "RECORD") or "").splitlines():
+    for line in text.splitlines():
         path, *fields = line.rsplit(",", 2)
         if path.startswith('"'):
             path = path[1:-1].replace('""', '"')
@@ -149,13 +159,23 @@ def _record(info: str) -> dict[str, str]:
     return paths
 
 
-def read_contents(distribution: Distribution, memos: str) -> Contents:
-    """Returns a distribution's files and digest. The hashes in RECORD would miss a file that was edited."""
+def portable(distribution: Distribution) -> list[str]:
+    """Returns the recorded paths, except for those that describe this installation."""
     omitted = {f"{os.path.basename(distribution.info)}/{name}" for name in _INSTALLER_FILES}
     paths = [path for path in recorded(distribution.info) if path not in omitted]
     if not paths:
         raise FileNotFoundError(f"{distribution.info} has been removed")
-    return contents.read(distribution.root, paths, memos, distribution.name)
+    return paths
+
+
+def record_of(paths: Iterable[str]) -> str:
+    """Returns a RECORD for the copy of a distribution, from which importlib.metadata lists its files."""
+    return "".join('"{}",,\n'.format(path.replace('"', '""')) for path in sorted(paths))
+
+
+def read_contents(distribution: Distribution, memos: str) -> Contents:
+    """Returns a distribution's files and digest. The hashes in RECORD would miss a file that was edited."""
+    return contents.read(distribution.root, portable(distribution), memos, distribution.name)
 
 
 def is_system(path: str) -> bool:

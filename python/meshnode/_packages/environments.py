@@ -9,7 +9,6 @@ from __future__ import annotations
 import contextlib
 import os
 import re
-import shutil
 import sys
 from collections.abc import Container
 
@@ -36,13 +35,12 @@ def node_sites() -> list[str]:
 class Environment:
     """An environment in the directory prefix. The packages in sites come after its own.
 
-    A lasting one has hard links, so that it outlives the cache's entries. Any other has as few symbolic
-    links as possible, which takes a worker only milliseconds.
+    It has as few symbolic links into the cache as possible, which takes a worker only milliseconds.
     """
 
-    def __init__(self, prefix: str, interpreter: str, sites: list[str], lasting: bool = False) -> None:
+    def __init__(self, prefix: str, interpreter: str, sites: list[str]) -> None:
         version = "python%d.%d" % sys.version_info[:2]
-        self.prefix, self._lasting = prefix, lasting
+        self.prefix = prefix
         self.site = os.path.join(prefix, "lib", version, "site-packages")
         self.scripts = os.path.join(prefix, "bin")
         os.makedirs(self.site, exist_ok=True)  # a job's interpreter may have crashed
@@ -64,9 +62,9 @@ class Environment:
         )
         real = {os.path.join(copy, *parts[:end]) for parts in libraries for end in range(1, len(parts))}
         self._merge(copy, self.site, real)
-        for name, module, function in (script for info in infos for script in console_scripts(info)):
+        for name, text in (script for info in infos for script in scripts(info).items()):
             if not os.path.lexists(path := os.path.join(self.scripts, name)):
-                write(path, _SCRIPT.format(module=module, name=function.partition(".")[0], function=function))
+                write(path, text)
                 os.chmod(path, 0o755)
 
     def _merge(self, source: str, target: str, real: Container[str]) -> None:
@@ -77,27 +75,15 @@ class Environment:
                 if entry.name in present:
                     merges = entry.name != BYTECODE and entry.is_dir() and os.path.isdir(path)
                 else:
-                    merges = entry.is_dir() and (self._lasting or entry.path in real)
+                    merges = entry.is_dir() and entry.path in real
                 if merges:
                     self._make_real(path)
                     self._merge(entry.path, path, real)
                 elif entry.name not in present:  # several distributions can have the same file
-                    self._link(entry.path, path)
-        with contextlib.suppress(OSError):  # bytecode only saves time
-            self._share_bytecode(os.path.join(source, BYTECODE), os.path.join(target, BYTECODE), present)
-
-    def _share_bytecode(self, source: str, target: str, taken: Container[str]) -> None:
-        """Shares a directory of bytecode. The files named in taken came from another distribution."""
-        if not self._lasting:  # later workers then need not compile the modules again
-            os.makedirs(source, exist_ok=True)
-            os.symlink(source, target)
-            return
-        names = [name for name in os.listdir(source) if name.endswith(".pyc")]  # a worker may be writing others
-        os.makedirs(target, exist_ok=True)
-        for name in set(names).difference(os.listdir(target)):
-            module = name.partition(".")[0]
-            if f"{module}.py" not in taken:  # a worker's bytecode fits any source of the same size and time
-                self._link(f"{source}/{name}", f"{target}/{name}")
+                    os.symlink(entry.path, path)
+        if os.path.isdir(compiled := os.path.join(source, BYTECODE)):
+            with contextlib.suppress(OSError):  # bytecode only saves time
+                os.symlink(compiled, os.path.join(target, BYTECODE))
 
     def _make_real(self, directory: str) -> None:
         earlier = os.readlink(directory) if os.path.islink(directory) else ""
@@ -107,19 +93,10 @@ class Environment:
         if earlier:
             self._merge(earlier, directory, ())
 
-    def _link(self, source: str, target: str) -> None:
-        if not self._lasting:
-            os.symlink(source, target)
-            return
-        try:
-            os.link(source, target)
-        except OSError:  # the file system has no hard links
-            shutil.copy(source, target)
 
-
-def console_scripts(info: str) -> list[tuple[str, str, str]]:
-    """Returns the name, module and function of each script that a distribution declares."""
-    found, section = [], ""
+def scripts(info: str) -> dict[str, str]:
+    """Returns the text of each console script that a distribution declares, by name."""
+    found, section = {}, ""
     for line in map(str.strip, (distributions.read_text(info, "entry_points.txt") or "").splitlines()):
         if line.startswith("["):
             section = line
@@ -127,7 +104,7 @@ def console_scripts(info: str) -> list[tuple[str, str, str]]:
             name, _, reference = map(str.strip, line.partition("="))
             module, _, function = map(str.strip, reference.partition("[")[0].partition(":"))
             if name and "/" not in name and all(part.isidentifier() for part in f"{module}.{function}".split(".")):
-                found.append((name, module, function))
+                found[name] = _SCRIPT.format(module=module, name=function.partition(".")[0], function=function)
     return found
 
 

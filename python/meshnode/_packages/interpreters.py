@@ -15,7 +15,6 @@ from typing import Any, NamedTuple
 
 from .._files import contents
 from .._files.contents import Archive, FileSet
-from .._files.relocation import MANIFEST
 from .._system.machine import writable_cache
 from .._system.streams import replace_file
 from . import wheel_tags
@@ -23,8 +22,8 @@ from . import wheel_tags
 VERSION = "%d.%d" % sys.version_info[:2]
 EXECUTABLE = f"bin/python{VERSION}"
 
-# Where a worker on a node without Python unpacks the interpreter that then fills the cache.
-BOOTSTRAP = ".python"
+# Lists the path to replace in an installation, and its links; see the Go package internal/exec/relocate.
+MANIFEST = ".meshnode-links"
 
 # The variable in which a worker's command has an Offer.
 VARIABLE = "MESHNODE_PYTHON"
@@ -61,6 +60,24 @@ class Offer(NamedTuple):
         return [Archive(*fields) for fields in self.sets]
 
 
+class Installation(NamedTuple):
+    """The files of an interpreter or of a conda environment."""
+
+    title: str
+    root: str
+    files: list[str]
+    manifest: str  # the path of its MANIFEST
+
+    def locations(self) -> dict[str, str]:
+        """Returns the local path of each file."""
+        return {**{name: f"{self.root}/{name}" for name in self.files}, MANIFEST: self.manifest}
+
+    def read(self) -> FileSet:
+        moved = {MANIFEST: self.manifest}
+        found = contents.read(self.root, [*self.files, MANIFEST], contents.memos(), self.title, moved)
+        return FileSet(self.title, self.root, found, moved)
+
+
 def received() -> Offer | None:
     """Returns the offer in this worker's command."""
     return Offer(*json.loads(os.environ[VARIABLE])) if os.environ.get(VARIABLE) else None
@@ -70,9 +87,9 @@ def received() -> Offer | None:
 def offer() -> Offer | None:
     """Describes this program's interpreter, or returns None if it cannot travel."""
     root, here = sys.base_prefix, wheel_tags.current()
-    standalone = sysconfig.get_config_var("PYTHON_BUILD_STANDALONE") or os.path.isfile(f"{root}/BUILD")
-    standalone = standalone or re.search(rf"/uv/python/cpython-{VERSION}[^/]*$", os.path.realpath(root))
-    if not (standalone or "python" in _conda_records()) or not os.path.exists(os.path.join(root, EXECUTABLE)):
+    movable = sysconfig.get_config_var("PYTHON_BUILD_STANDALONE") or os.path.isfile(f"{root}/BUILD")
+    movable = movable or re.search(rf"/uv/python/cpython-{VERSION}[^/]*$", os.path.realpath(root))
+    if not (movable or "python" in _conda_records()) or not os.path.exists(os.path.join(root, EXECUTABLE)):
         return None
     whole = bool(_conda_records()) and sys.prefix == root
     needs = [line for name in _packages(whole) for line in _record(name)["depends"]]
@@ -84,23 +101,28 @@ def offer() -> Offer | None:
 def file_sets() -> list[FileSet]:
     """Returns the interpreter alone, and then its whole conda environment if workers must use that."""
     found = offer()
-    return [alone(), *([_conda_set(True)] if found and found.prefix else [])]
+    return [alone(), *([installation(True).read()] if found and found.prefix else [])]
 
 
 @functools.cache
 def alone() -> FileSet:
     """Returns the interpreter without packages."""
-    return _conda_set(False) if _conda_records() else standalone_set(sys.base_prefix)
+    return installation(False).read()
 
 
-def standalone_set(root: str) -> FileSet:
+def installation(whole: bool) -> Installation:
+    """Lists the interpreter without packages, or its whole conda environment."""
+    return _conda(whole) if whole or _conda_records() else standalone(sys.base_prefix)
+
+
+def standalone(root: str) -> Installation:
     """Returns the files of one of uv's interpreters."""
     walk = os.walk(os.path.join(root, "lib"))
     paths = [
         os.path.relpath(f"{parent}/{name}", root) for parent, directories, files in walk for name in directories + files
     ]
     needed = (path for path in [EXECUTABLE, *paths] if "/site-packages/" not in path and not _FOR_COMPILERS.match(path))
-    return _file_set(f"Python {VERSION}", root, needed, "")
+    return _list(f"Python {VERSION}", root, needed, "")
 
 
 @functools.cache
@@ -127,7 +149,7 @@ def _packages(whole: bool) -> list[str]:
     return found
 
 
-def _conda_set(whole: bool) -> FileSet:
+def _conda(whole: bool) -> Installation:
     if whole:  # a notebook may have installed packages since the last pool
         _conda_records.cache_clear()
         _record.cache_clear()
@@ -135,18 +157,17 @@ def _conda_set(whole: bool) -> FileSet:
     compiles = whole and any(map(_COMPILERS.fullmatch, names))
     paths = (path for name in names for path in _record(name)["files"] if compiles or not _FOR_COMPILERS.match(path))
     title = f"the conda environment {os.path.basename(sys.base_prefix)}" if whole else f"Python {VERSION}"
-    return _file_set(title, sys.base_prefix, paths, sys.base_prefix)
+    return _list(title, sys.base_prefix, paths, sys.base_prefix)
 
 
-def _file_set(title: str, root: str, paths: Iterable[str], replaced: str) -> FileSet:
+def _list(title: str, root: str, paths: Iterable[str], replaced: str) -> Installation:
     files, lines, real = [], [replaced], os.path.realpath(root)
     for path in sorted({path for path in paths if not _UNNEEDED.match(path) and "\n" not in path}):
         if os.path.islink(full := f"{real}/{path}") and (target := os.path.realpath(full)).startswith(real + os.sep):
             lines += [os.path.relpath(target, os.path.dirname(full)), path]
         else:
             files.append(path)
-    moved = {MANIFEST: _saved(os.fsencode("".join(line + "\n" for line in lines)))}
-    return FileSet(title, root, contents.read(root, [*files, MANIFEST], contents.memos(), title, moved), moved)
+    return Installation(title, root, files, _saved(os.fsencode("".join(line + "\n" for line in lines))))
 
 
 def _saved(manifest: bytes) -> str:

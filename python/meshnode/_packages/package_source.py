@@ -6,7 +6,7 @@ import functools
 import importlib.machinery
 import os
 import threading
-from collections.abc import Container
+from collections.abc import Container, Iterator
 from typing import Any, Callable, NamedTuple
 
 from .._files.contents import FileSet, is_inside, memos
@@ -101,7 +101,13 @@ class Source:
 def file_set(distribution: Distribution) -> FileSet:
     """Returns the current files of a distribution."""
     found = distributions.read_contents(distribution, memos())
-    return FileSet(str(distribution), distribution.root, found, bytecode=lambda: bytecode.compiled(distribution))
+
+    def generated() -> Iterator[tuple[str, bytes]]:
+        record = distributions.record_of(file.path for file in found.files)
+        yield f"{os.path.basename(distribution.info)}/RECORD", record.encode(errors="surrogateescape")
+        yield from bytecode.compiled(distribution)
+
+    return FileSet(str(distribution), distribution.root, found, generated=generated)
 
 
 def _scan(only: Container[str] | None = None) -> dict[str, Distribution]:

@@ -16,11 +16,8 @@ from .._system import machine
 def serve(environment: Environment) -> None:
     """Makes sys.executable and python in PATH the environment's interpreter, and answers its requests."""
     prefix = environment.prefix
-    source = __loader__.get_data(os.path.join(os.path.dirname(__file__), "child_finder.py"))  # type: ignore[name-defined]
-    write(os.path.join(environment.site, "_meshnode_child.py"), source.decode())
-    write(
-        os.path.join(environment.site, "zz-worker.pth"), f"import _meshnode_child as m; m.Finder({prefix!a}).install()"
-    )
+    _add_hook(environment, "child_finder.py", "_meshnode_child", f"Finder({prefix!a}).install()")
+    _add_hook(environment, "bytecode_cache.py", "_meshnode_bytecode", "install()")
     os.makedirs(answers := os.path.join(prefix, "answers"), exist_ok=True)
     with contextlib.suppress(FileExistsError):
         os.mkfifo(os.path.join(prefix, "requests"))
@@ -31,6 +28,13 @@ def serve(environment: Environment) -> None:
     signal.pthread_sigmask(signal.SIG_SETMASK, mask)
     machine.replaced_executable, sys.executable = sys.executable, os.path.join(environment.scripts, "python")
     os.environ["PATH"] = os.pathsep.join([environment.scripts, *os.get_exec_path()])
+
+
+def _add_hook(environment: Environment, file: str, module: str, call: str) -> None:
+    """Makes the environment's interpreter import a file of this directory when it starts, and call into it."""
+    source = __loader__.get_data(os.path.join(os.path.dirname(__file__), file))  # type: ignore[name-defined]
+    write(os.path.join(environment.site, f"{module}.py"), source.decode())
+    write(os.path.join(environment.site, f"zz{module}.pth"), f"import {module} as m; m.{call}")
 
 
 def _answer(requests: int, answers: str) -> None:

@@ -8,15 +8,13 @@ from __future__ import annotations
 
 import functools
 import os
-import shutil
 import sys
 from typing import Any, Callable, TypeVar
 
 from .._files import transfer
 from .._files.package_cache import INTERPRETERS, Cache, Label, explained
-from .._files.relocation import MANIFEST
 from .._packages import interpreters, wheel_tags
-from .._packages.interpreters import Offer
+from .._packages.interpreters import MANIFEST, Offer
 from .._system.machine import interpreter_options
 from .._wire import frames
 from .._wire.link import Answer, Link
@@ -37,7 +35,7 @@ def restart_if_needed(version: str, problem: str) -> None:
     needs_other = is_outdated(offer) or (problem and has_alternative)
     if not needs_other:
         return
-    cache = Cache.of_node()
+    cache = Cache()
     try:
         with explained(f"Python {version}", 'install it there, and pass env="node"'):
             root = (
@@ -62,7 +60,7 @@ def restart_if_needed(version: str, problem: str) -> None:
 
 def is_outdated(offer: Offer | None) -> bool:
     """Reports whether the offered interpreter must replace this one, even if their versions are equal."""
-    borrowed = os.path.exists(os.path.join(sys.base_prefix, MANIFEST))  # the shell has started it without a lock
+    borrowed = os.path.exists(os.path.join(sys.base_prefix, MANIFEST))  # the shell has started it without calling enter
     return offer is not None and (offer.prefix not in ("", sys.base_prefix) or borrowed)
 
 
@@ -76,13 +74,11 @@ def enter(root: str) -> None:
     os.environ["PATH"] = os.pathsep.join([os.path.join(root, "bin"), *os.get_exec_path()])
     if os.path.isdir(os.path.join(root, "share")):
         os.environ["CONDA_PREFIX"] = root
-    shutil.rmtree(interpreters.BOOTSTRAP, ignore_errors=True)
 
 
 def _obtain(version: str, sets: list[T], fetch: Callable[[Label, T], str]) -> str:
-    """Fetches the last set, and the first too if this node has no Python, so that the next worker finds that."""
-    labeled = [(Label(name, version), found) for name, found in zip(INTERPRETERS, sets)]
-    return [fetch(*pair) for pair in (labeled if os.path.isdir(interpreters.BOOTSTRAP) else labeled[-1:])][-1]
+    """Fetches the last set, which has all of the first."""
+    return fetch(Label(INTERPRETERS[len(sets) - 1], version), sets[-1])
 
 
 def _request(cache: Cache, version: str, own: bool) -> str:

@@ -16,7 +16,7 @@ if found != wanted:
     problem = "the program runs on Python {}, and {} has {}: install python{} there".format(
         wanted, os.environ.get("MESHNODE_NODE", "this node"), found, wanted
     )
-# Most workers spare themselves the import. See interpreters.Offer, and relocation for the file.
+# Most workers spare themselves the import. See Offer and MANIFEST in interpreters.
 fitting = ('["",', '["%s",' % sys.base_prefix)
 replaceable = problem or not os.environ.get("MESHNODE_PYTHON", fitting[0]).startswith(fitting)
 replaceable = replaceable or os.path.exists(os.path.join(sys.base_prefix, ".meshnode-links"))

@@ -28,7 +28,7 @@ from .._packages.environments import Environment, node_sites
 from .._packages.package_choice import COPY, MISSING, NODE, SOURCE, Choice
 from .._packages.package_source import Catalog
 from .._system.machine import node_name
-from . import children
+from . import bytecode_cache, children
 
 _ALTERNATIVE = 'install the package there and pass env="node"'
 
@@ -71,6 +71,7 @@ class Finder:
         finders.insert(finders.index(PathFinder) if PathFinder in finders else 0, self)
         sites = node_sites()
         sys.path.insert(sys.path.index(sites[0]) if sites else len(sys.path), self._environment.site)
+        bytecode_cache.install()
         children.serve(self._environment)
 
     def find_spec(self, name: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
@@ -154,9 +155,8 @@ class Finder:
         wanted = self._installed[name]
         with explained(wanted, _ALTERNATIVE):
             digest = self._ask("package_digest", self._builds.get(name, name))
-            if not (site := self._cache.find(digest)):
-                _import_transfer()
-                site = self._fetch(Label(name, wanted.version, os.path.basename(wanted.info)), digest)
+            _import_transfer()
+            site = self._fetch(Label(name, wanted.version), digest)
         if name not in self._copies:  # another thread may have run during the import
             self._environment.add(site)
             self._copies.add(name)
@@ -217,7 +217,7 @@ class Finder:
 
     def _identical(self, name: str) -> bool:
         try:
-            own = distributions.read_contents(distributions.read(self._on_node[name]), f"{self._cache.root}/digests")
+            own = distributions.read_contents(distributions.read(self._on_node[name]), self._cache.memos)
         except OSError:
             return False
         with explained(self._installed[name], _ALTERNATIVE):
@@ -256,7 +256,7 @@ def _is_loaded(local: Distribution) -> bool:
 
 
 def _import_transfer() -> None:
-    """Imports the modules that a download needs, which would slow the start of every worker.
+    """Imports the modules that a request to the node needs, which would slow the start of every worker.
 
     It releases the import lock meanwhile. Another thread may be importing one of them, and need the lock to finish.
     """

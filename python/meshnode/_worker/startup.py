@@ -89,9 +89,10 @@ def _use_packages(link: Link, catalog: Catalog, directory: str) -> list[str]:
 
     global packages
     package_source.inherited = catalog, link
-    cache = package_cache.Cache.of_node()
+    prefix = os.path.join(directory, lookups.ENVIRONMENT)
+    cache = package_cache.Cache(prefix)
     fetch = functools.partial(project_files.fetch, cache, link.ask)
-    packages = package_finder.Finder(catalog, cache, link.ask, fetch, os.path.join(directory, lookups.ENVIRONMENT))
+    packages = package_finder.Finder(catalog, cache, link.ask, fetch, prefix)
     packages.install()
     return packages.editable
 

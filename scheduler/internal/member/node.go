@@ -114,7 +114,7 @@ func (n *Node) obstacle(needs protocol.Needs) (protocol.Lack, string) {
 	}
 	for _, l := range needs.Labels {
 		if !slices.Contains(n.Has.Labels, l) {
-			if l == protocol.LabelResident || l == protocol.LabelFileSets || l == protocol.LabelSchedules {
+			if l == protocol.LabelResident || l == protocol.LabelFileSets || l == protocol.LabelSchedules || l == protocol.LabelEnvironments {
 				return protocol.LackOther, "it runs an earlier release (update it)"
 			}
 			if l == protocol.LabelRanks {

@@ -19,6 +19,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/exec/command"
+	"github.com/meshnode/meshnode/internal/exec/envspec"
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
@@ -108,6 +109,9 @@ func rebuild(ctx context.Context, c *localapi.Client, job protocol.CID, t api.Co
 	for i, f := range t.Files {
 		if !shellcmd.Inside(f.Name) {
 			return nil, nil, layout, fmt.Errorf("invalid file name %q", f.Name)
+		}
+		if f.Name == envspec.FileName {
+			continue
 		}
 		local := filepath.Join(temp, fmt.Sprint("file-", i))
 		if err := result.WriteFile(local, func(w io.Writer) error { return c.Cat(ctx, f.CID, w) }); err != nil {

@@ -1,8 +1,7 @@
 // Package launcher writes the script with which a node starts each command of a job that has or asks for an
 // environment; see command.Launcher.
 //
-// The script passes the command along a chain of programs, each of which executes the next: those that put the
-// environments into the node's cache and lock them there, and then the script itself, which activates them.
+// The node provides the environments, and names them in the variables of package envspec. The script activates them.
 // A Launcher is safe for concurrent use while nothing changes it.
 package launcher
 
@@ -10,23 +9,14 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"embed"
-	"encoding/json"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/cli/node/envtree"
 	"github.com/meshnode/meshnode/internal/frontend/envplan"
-)
-
-// The variables in which a program of the chain passes on the path of the active environments.
-const (
-	CondaVar   = "MESHNODE_CONDA"
-	VirtualVar = "VIRTUAL_ENV"
 )
 
 var (
@@ -53,12 +43,8 @@ var variableName = regexp.MustCompile(`^[A-Za-z_]\w*$`)
 // Launcher describes the environments of a job's commands.
 type Launcher struct {
 	Environments []Environment
-	// Python is a script that provides the active environment with Python, and executes its arguments. An
-	// archive follows it.
-	Python []byte
-	Tree   *envtree.Tree // the files of that environment that its distributions do not cover
-	Sites  []string      // the directories of editable installs, relative to the working directory
-	Shell  envplan.Shell
+	Sites        []string // the directories of editable installs, relative to the working directory
+	Shell        envplan.Shell
 
 	Dir, Home string // the submitter's
 }
@@ -69,50 +55,18 @@ type Environment struct {
 	Path     string            // the submitter's; "" if it was made for the job
 	IsBase   bool              // conda calls it base
 	Exports  map[string]string // the variables that conda sets for it
-	Tree     *envtree.Tree     // its files, unless Launcher.Python provides it
 }
 
-// Description is the argument of meshnode env run.
-type Description struct {
-	envtree.Tree
-	Variable string `json:"variable"`
-}
-
-// ExtraVar returns the Environment.Variable of the i-th environment that is not active.
-func ExtraVar(i int) string { return fmt.Sprintf("MESHNODE_EXTRA_%d", i) }
-
-// Save writes the launcher to a file, unless that has it already.
-func (l *Launcher) Save(path string) error {
+// Script returns the launcher's text.
+func (l *Launcher) Script() []byte {
 	var b bytes.Buffer
 	assign := func(name, value string) { b.WriteString(name + "=" + quote(value) + "\n") }
 	assign("_mn_job", l.job())
-	assign("_mn_fetchers", l.fetchers())
-	assign("_mn_tree", "")
-	if l.Tree != nil {
-		assign("_mn_tree", encode(l.Tree))
-	}
 	assign("_mn_library", library())
 	assign("_mn_sourcer", sourcer)
 	assign("_mn_version", fmt.Sprintf("%x", sha256.Sum256([]byte(library()+sourcer+script)))[:16])
 	b.WriteString(script)
-	if len(l.Python) == 0 {
-		b.WriteString("exec \"$@\"\n")
-	}
-	b.Write(l.Python)
-	if saved, err := os.ReadFile(path); err == nil && bytes.Equal(saved, b.Bytes()) {
-		return nil // a node may be reading it for an earlier job
-	}
-	return os.WriteFile(path, b.Bytes(), 0o644)
-}
-
-// fetchers returns the words that start the chain for the environments that the node's program provides.
-func (l *Launcher) fetchers() (words string) {
-	for _, e := range l.Environments {
-		if e.Tree != nil {
-			words += `"$MESHNODE_PROGRAM" env run ` + quote(encode(Description{*e.Tree, e.Variable})) + " -- "
-		}
-	}
-	return words
+	return b.Bytes()
 }
 
 // job returns the code that describes the job to the library; see shell/1-common.sh.
@@ -188,11 +142,6 @@ func (e Environment) exports() (code string) {
 // sortedNames returns the names that a shell accepts for variables.
 func sortedNames(variables map[string]string) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(variables)), func(name string) bool { return !variableName.MatchString(name) })
-}
-
-func encode(value any) string {
-	text, _ := json.Marshal(value) // it has only strings and numbers
-	return string(text)
 }
 
 func quote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }

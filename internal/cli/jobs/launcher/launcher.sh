@@ -17,30 +17,23 @@ _mn_install() {
     fi
 }
 
-if [ "$1" = --enter ]; then # the environments are in the cache
+if [ "$1" = --enter ]; then
     shift
-    export MESHNODE_START="$PWD" MESHNODE_SHELL="$MESHNODE_DIR/envs/shell-$_mn_version" MESHNODE_SETUP="$_mn_job"
-    [ -s "$MESHNODE_SHELL/shell.sh" ] || _mn_install
-    if [ ! -s "$MESHNODE_SHELL/shell.sh" ]; then
-        echo "reporter:unavailable:it cannot write to $MESHNODE_DIR/envs: free disk space there" >&2
-        exit 69
-    fi
-    # shellcheck disable=SC1091
-    . "$MESHNODE_SHELL/shell.sh"
-    _mn_start </dev/null >&2
-    exec "$@"
+else
+    case $_mn_job in *MESHNODE_CONDA*) ! command -v bash >/dev/null || exec bash "$0" --enter "$@" ;; esac # for activate.d
 fi
 
-if [ "$1" != --python ]; then
-    _mn_shell="sh"
-    case $_mn_job in *MESHNODE_CONDA*) ! command -v bash >/dev/null || _mn_shell=bash ;; esac # for activate.d
-    set -- "$_mn_shell" "$0" --enter "$@"
-    if [ -n "$_mn_fetchers" ]; then
-        [ ! -x "${MESHNODE_PROGRAM-}" ] || eval "exec $_mn_fetchers"'sh "$0" --python "$@"'
-        echo "reporter:unavailable:it cannot unpack the job's conda environment: update meshnode there" >&2
-        exit 69
-    fi
-else
-    shift
+export MESHNODE_START="$PWD" MESHNODE_SHELL="$MESHNODE_DIR/envs/shell-$_mn_version" MESHNODE_SETUP="$_mn_job"
+[ -s "$MESHNODE_SHELL/shell.sh" ] || _mn_install
+if [ ! -s "$MESHNODE_SHELL/shell.sh" ]; then
+    echo "reporter:unavailable:it cannot write to $MESHNODE_DIR/envs: free disk space there" >&2
+    exit 69
 fi
-[ -z "$_mn_tree" ] || export MESHNODE_TREE="$_mn_tree"
+if [ -n "${MESHNODE_INTERPRETER-}" ]; then
+    PATH=$MESHNODE_INTERPRETER/bin:$PATH
+    [ ! -d "$MESHNODE_INTERPRETER/share" ] || export CONDA_PREFIX="$MESHNODE_INTERPRETER"
+fi
+# shellcheck disable=SC1091
+. "$MESHNODE_SHELL/shell.sh"
+_mn_start </dev/null >&2
+exec "$@"

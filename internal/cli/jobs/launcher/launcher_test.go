@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshnode/meshnode/internal/exec/envspec"
 	"github.com/meshnode/meshnode/internal/frontend/envplan"
 	"github.com/meshnode/meshnode/internal/testkit/needs"
 )
@@ -42,12 +43,12 @@ func newNode(t *testing.T) node {
 	return node(root)
 }
 
-// run runs a script with the launcher, as if the programs of the chain had provided its environments.
+// run runs a script with the launcher, as if the node had provided its environments.
 func (n node) run(t *testing.T, l Launcher, script string) (stdout, stderr string, ok bool) {
 	t.Helper()
 	root := string(n)
 	l.Dir, l.Home, l.Shell.Commands = "/people/u/p", "/people/u", true
-	if err := l.Save(root + "/launcher"); err != nil {
+	if err := os.WriteFile(root+"/launcher", l.Script(), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(root+"/script", []byte(script), 0o755); err != nil {
@@ -57,7 +58,7 @@ func (n node) run(t *testing.T, l Launcher, script string) (stdout, stderr strin
 	cmd.Dir = root + "/job"
 	cmd.Env = []string{"PATH=/usr/bin:/bin", "HOME=" + root + "/task", "MESHNODE_DIR=" + root, "MESHNODE_PLACES=" + root + "/job/placed"}
 	for _, e := range l.Environments {
-		name := map[string]string{CondaVar: "ml", ExtraVar(0): "bio", VirtualVar: "venv"}[e.Variable]
+		name := map[string]string{envspec.CondaVar: "ml", envspec.ExtraVar(0): "bio", envspec.VirtualVar: "venv"}[e.Variable]
 		cmd.Env = append(cmd.Env, e.Variable+"="+root+"/cache/"+name)
 	}
 	var errors strings.Builder
@@ -71,11 +72,11 @@ func TestScripts(t *testing.T) {
 	const bash, lax, sh = "#!/bin/bash\nset -euo pipefail\n", "#!/bin/bash\n", "#!/bin/sh\n"
 	n := newNode(t)
 	conda := Launcher{Shell: envplan.Shell{SkipsBase: true}, Environments: []Environment{
-		{Variable: ExtraVar(0), Path: "/data/bio"},
-		{Variable: CondaVar, Path: "/people/u/conda/envs/ml", Exports: map[string]string{"DATA": "it's /people/u/conda/envs/ml/x"}},
+		{Variable: envspec.ExtraVar(0), Path: "/data/bio"},
+		{Variable: envspec.CondaVar, Path: "/people/u/conda/envs/ml", Exports: map[string]string{"DATA": "it's /people/u/conda/envs/ml/x"}},
 	}}
-	venv := Launcher{Environments: []Environment{{Variable: VirtualVar, Path: "/people/u/p/.venv"}}}
-	placed := Launcher{Environments: []Environment{{Variable: VirtualVar, Path: string(n) + "/job/placed"}}}
+	venv := Launcher{Environments: []Environment{{Variable: envspec.VirtualVar, Path: "/people/u/p/.venv"}}}
+	placed := Launcher{Environments: []Environment{{Variable: envspec.VirtualVar, Path: string(n) + "/job/placed"}}}
 	standIn := Launcher{Environments: venv.Environments, Shell: envplan.Shell{StandsIn: true}}
 	modules := Launcher{Shell: envplan.Shell{Modules: []envplan.Module{
 		{Name: "qc/1", Dirs: []string{string(n) + "/sw/bin"}, Paths: map[string]string{"PATH": string(n) + "/sw/bin"}, Sent: true},

@@ -11,29 +11,33 @@ import (
 
 	"github.com/meshnode/meshnode/internal/cli/jobs/launcher"
 	"github.com/meshnode/meshnode/internal/cli/node/envtree"
+	"github.com/meshnode/meshnode/internal/exec/envspec"
 	"github.com/meshnode/meshnode/internal/frontend/envplan"
 )
 
 // besideBase lists what conda keeps in the directory of its base environment without being part of that.
 var besideBase = []string{"pkgs", "envs", "conda-bld"}
 
-// sendWhole sends a conda environment that the node's program provides, so that neither side needs Python.
+// sendWhole sends a conda environment as it is, so that neither side needs Python.
 func (s *sender) sendWhole(ctx context.Context, prefix, variable string) error {
 	prefix, err := filepath.Abs(prefix)
 	if err != nil {
 		return err
 	}
-	tree, err := s.storeTree(ctx, envtree.Selection{Root: prefix, Skip: oneOf(besideBase)})
+	sets, err := s.storeTree(ctx, envtree.Selection{Root: prefix, Skip: oneOf(besideBase)})
 	if err != nil {
 		return err
 	}
-	return s.addConda(launcher.Environment{Variable: variable, Path: prefix, Tree: tree})
+	return s.addConda(prefix, envspec.Conda{Variable: variable, Tree: envspec.Tree{Installation: sets}})
 }
 
-func (s *sender) addConda(e launcher.Environment) (err error) {
+func (s *sender) addConda(prefix string, conda envspec.Conda) (err error) {
+	conda.Name = filepath.Base(prefix)
+	s.spec.Conda = append(s.spec.Conda, conda)
+
+	e := launcher.Environment{Variable: conda.Variable, Path: prefix}
 	e.IsBase = envplan.IsBase(e.Path)
 	e.Exports, err = condaVariables(e.Path)
-	s.hasConda = true
 	s.launcher.Environments = append(s.launcher.Environments, e)
 	return err
 }

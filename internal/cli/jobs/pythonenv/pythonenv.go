@@ -1,13 +1,15 @@
 // Package pythonenv implements --python-env, which gives the commands of a job a virtual environment or a
 // conda environment on nodes that lack it. See docs/reference/environments.md.
 //
-// An environment travels as its distributions, which the module meshnode._jobs.command_submit stores, and as
-// a tree of all its other files. The job carries a launcher, which puts both into the node's cache and
-// then runs each command. An Env must not be used concurrently with its Close method.
+// An environment travels as its distributions, which the module meshnode._jobs.command_submit lists, and as
+// all its other files. The job describes both to its workers' nodes, and carries a launcher that activates what
+// those provide. An Env must not be used concurrently with its Close method.
 package pythonenv
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -24,6 +26,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/jobs/launcher"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/exec/command"
+	"github.com/meshnode/meshnode/internal/exec/envspec"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/envplan"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -42,25 +45,25 @@ var platform = []string{"os=" + runtime.GOOS, "arch=" + runtime.GOARCH}
 // Flag registers --python-env, whose value is envplan.Plan.Source.
 func Flag(f *pflag.FlagSet, source *string) { f.StringVar(source, "python-env", "", usage) }
 
-// Env is an environment whose files the mesh has. A nil Env stands for none.
+// Env is an environment whose files the local node keeps. A nil Env stands for none.
 type Env struct {
 	dir      string // temporary; it has the launcher
 	launcher launcher.Launcher
 	content  []string
-	hasConda bool
+	spec     envspec.Job
+	release  func()
 }
 
 // sender stores the parts of one Env.
 type sender struct {
 	*Env
 	node    *localapi.Client
-	nodeDir string
 	project string // see envplan.Plan
 	stderr  io.Writer
 }
 
-// Prepare stores the environments of a plan in the mesh, which keeps them for an hour unless a job
-// retains them. Progress, warnings and the output of installers go to stderr. Prepare returns nil if the job
+// Prepare stores the environments of a plan on the local node, which keeps them until ctx is done or
+// the Env is closed. Progress, warnings and the output of installers go to stderr. Prepare returns nil if the job
 // needs no launcher. The caller must close the Env once its jobs are submitted.
 func Prepare(ctx context.Context, home config.Home, plan envplan.Plan, stderr io.Writer) (_ *Env, err error) {
 	hasEnvironment := plan.Source != "" || len(plan.Extra) > 0
@@ -73,17 +76,18 @@ func Prepare(ctx context.Context, home config.Home, plan envplan.Plan, stderr io
 	if s.launcher.Dir, err = os.Getwd(); err != nil {
 		return nil, err
 	}
-	if s.nodeDir, err = home.Path(); err != nil {
-		return nil, err
-	}
 	if s.node, err = home.Dial(); err != nil {
 		return nil, err
 	}
-	defer s.node.Close()
-	if s.dir, err = os.MkdirTemp("", "meshnode-python-"); err != nil {
-		return nil, err
+	ctx, cancel := context.WithCancel(ctx)
+	s.release = func() {
+		cancel()
+		s.node.Close()
 	}
-	if err := s.send(ctx, plan); err != nil {
+	if s.dir, err = os.MkdirTemp("", "meshnode-python-"); err == nil {
+		err = s.send(ctx, plan)
+	}
+	if err != nil {
 		s.Close()
 		return nil, err
 	}
@@ -95,7 +99,7 @@ func (s *sender) send(ctx context.Context, plan envplan.Plan) error {
 		if !envplan.IsConda(prefix) {
 			return clierr.WithHint(fmt.Errorf("--extra-env: %s is not a conda environment", prefix), "pass a directory that has conda-meta")
 		}
-		if err := s.sendWhole(ctx, prefix, launcher.ExtraVar(i)); err != nil {
+		if err := s.sendWhole(ctx, prefix, envspec.ExtraVar(i)); err != nil {
 			return fmt.Errorf("--extra-env %s: %w", prefix, err)
 		}
 	}
@@ -114,7 +118,7 @@ func (s *sender) send(ctx context.Context, plan envplan.Plan) error {
 		return clierr.WithHint(fmt.Errorf("--python-env: %w", err), "pass "+sources)
 	}
 	if parts.tools != "" {
-		err = s.sendWhole(ctx, parts.tools, launcher.CondaVar)
+		err = s.sendWhole(ctx, parts.tools, envspec.CondaVar)
 	}
 	if err == nil && parts.project != "" {
 		parts.interpreter, err = installProject(ctx, parts.project, s.stderr)
@@ -160,24 +164,44 @@ func (e *Env) Apply(spec *api.JobSpec) error {
 	if !slices.ContainsFunc(spec.Programs(), func(p *api.ProgramSpec) bool { return p.Kind == protocol.Exec }) {
 		return errors.New("--python-env applies to commands, and this job has none")
 	}
-	file := filepath.Join(e.dir, command.Launcher)
-	if err := e.launcher.Save(file); err != nil {
+	file, err := e.attach(spec, command.Launcher, e.launcher.Script())
+	if err != nil {
 		return err
 	}
-	spec.Files = append(slices.Clip(spec.Files), file)
 	// The launcher is content too, because only a job with content can reach its nodes' caches.
 	spec.Content = slices.Concat(spec.Content, []string{file}, e.content)
-	for _, label := range platform {
-		if e.hasConda && !slices.Contains(spec.Require.Labels, label) {
+	if len(e.content) == 0 {
+		return nil
+	}
+
+	labels := []string{protocol.LabelEnvironments}
+	if len(e.spec.Conda) > 0 {
+		labels = append(labels, platform...)
+	}
+	for _, label := range labels {
+		if !slices.Contains(spec.Require.Labels, label) {
 			spec.Require.Labels = append(slices.Clip(spec.Require.Labels), label)
 		}
 	}
-	return nil
+	description, _ := json.Marshal(e.spec) // it has only strings
+	_, err = e.attach(spec, envspec.FileName, description)
+	return err
 }
 
-// Close removes the environment's local files.
+// attach adds a file to the programs of a job, and returns its path.
+func (e *Env) attach(spec *api.JobSpec, name string, data []byte) (path string, err error) {
+	path = filepath.Join(e.dir, name)
+	spec.Files = append(slices.Clip(spec.Files), path)
+	if saved, err := os.ReadFile(path); err == nil && bytes.Equal(saved, data) {
+		return path, nil // the node may be reading it for an earlier job
+	}
+	return path, os.WriteFile(path, data, 0o644)
+}
+
+// Close lets the node remove the environment's files, unless a job retains them.
 func (e *Env) Close() {
 	if e != nil {
-		_ = os.RemoveAll(e.dir) // they are temporary
+		e.release()
+		_ = os.RemoveAll(e.dir) // it is temporary
 	}
 }

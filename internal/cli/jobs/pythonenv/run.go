@@ -1,7 +1,6 @@
 package pythonenv
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -12,41 +11,37 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/meshnode/meshnode/internal/cli/jobs/launcher"
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
-	"github.com/meshnode/meshnode/internal/cli/node/envtree"
 	"github.com/meshnode/meshnode/internal/exec/envcache"
+	"github.com/meshnode/meshnode/internal/exec/envspec"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// Run is the launcher's way to a conda environment that needs no Python. It puts the tree that described names into
-// the cache of the task's node, and replaces this process with a command, which inherits the entry's lock.
-// If it fails, the task moves to another node.
+// description is the argument of meshnode env run.
+type description struct {
+	Kind     string         `json:"kind"` // with Name, it describes the entry in the node's cache
+	Name     string         `json:"name"`
+	Digest   string         `json:"digest"`
+	Sets     []protocol.CID `json:"sets"`
+	Variable string         `json:"variable"` // gets its path
+}
+
+// Run has the task's node provide an interpreter or a conda environment, and replaces this process with a
+// command, which inherits the entry's lock. If it fails, the task moves to another node.
 func Run(ctx context.Context, home config.Home, described string, words []string, stderr io.Writer) error {
-	tree := launcher.Description{Variable: launcher.CondaVar}
+	tree := description{Kind: "conda environment", Variable: envspec.CondaVar}
 	if err := json.Unmarshal([]byte(described), &tree); err != nil {
 		return fmt.Errorf("reading the description of the environment: %w", err)
-	}
-	nodeDir, err := home.Path()
-	if err != nil {
-		return err
 	}
 	program, err := exec.LookPath(words[0])
 	if err != nil {
 		return err
 	}
-	entry := envcache.Package{Name: "conda environment", Version: tree.Name, Digest: tree.Digest, Bytes: tree.Size}
-	prefix, lock, err := envcache.In(nodeDir).Provide(entry, func(dir *os.Root, final string) error {
-		for _, set := range tree.Sets {
-			if err := fetch(ctx, home, set, dir); err != nil {
-				return err
-			}
-		}
-		return envtree.Relocate(dir, final)
-	})
+	prefix, lock, err := provide(ctx, home, tree)
 	if err != nil {
-		fmt.Fprintf(stderr, "reporter:unavailable:cannot copy the conda environment %s: %v\n", tree.Name, err)
+		fmt.Fprintf(stderr, "reporter:unavailable:cannot copy the %s %s: %v\n", tree.Kind, tree.Name, err)
 		return err
 	}
 	defer lock.Close()
@@ -60,17 +55,17 @@ func Run(ctx context.Context, home config.Home, described string, words []string
 	return syscall.Exec(program, words, os.Environ())
 }
 
-func fetch(ctx context.Context, home config.Home, set string, dir *os.Root) error {
-	root, err := protocol.ParseCID(set)
-	if err != nil {
-		return err
-	}
+func provide(ctx context.Context, home config.Home, tree description) (prefix string, lock *os.File, err error) {
 	node, err := home.Dial()
 	if err != nil {
-		return err
+		return "", nil, err
 	}
 	defer node.Close()
-	r, w := io.Pipe()
-	go func() { w.CloseWithError(route.ExportFileSet.Call(ctx, node, root, w)) }()
-	return cmp.Or(envtree.Unpack(dir, r), r.Close())
+	q := api.CachedFiles{Key: tree.Digest, Name: tree.Kind, Version: tree.Name, Sets: tree.Sets, Relocate: true}
+	dir, err := route.CacheFiles.Call(ctx, node, q, nil)
+	if err != nil {
+		return "", nil, err
+	}
+	lock, err = envcache.Lock(dir.Path)
+	return dir.Path, lock, err
 }

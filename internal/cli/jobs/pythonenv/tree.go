@@ -2,28 +2,22 @@ package pythonenv
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"path/filepath"
-	"slices"
 	"strings"
-	"time"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/node/envtree"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/data/localset"
-	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/internal/sys/filetree"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 const (
-	// keepFor covers the time until a job retains a set.
-	keepFor = time.Hour
 	// announced is the size from which sending takes long enough to say so.
 	announced = 16 << 20
 	// maxNamed limits the files that a warning names.
@@ -33,7 +27,7 @@ const (
 var errNoSets = errors.New("a worker's release is too old for it; update that node")
 
 // storeTree stores the selected files, and names those that cannot travel.
-func (s *sender) storeTree(ctx context.Context, selection envtree.Selection) (*envtree.Tree, error) {
+func (s *sender) storeTree(ctx context.Context, selection envtree.Selection) ([]protocol.CID, error) {
 	listing, err := envtree.Scan(selection)
 	if err != nil {
 		return nil, err
@@ -44,53 +38,73 @@ func (s *sender) storeTree(ctx context.Context, selection envtree.Selection) (*e
 		}
 		s.warnf("these parts of the environment %s are not sent: %s", selection.Root, render.Printable(strings.Join(omitted, ", ")))
 	}
-	tree := &envtree.Tree{Name: filepath.Base(selection.Root), Size: listing.Size}
-	files := &localset.Sender{Reader: localset.Reader{NoLogs: true}}
-	if !selection.Temporary {
-		files.Index = filetree.OpenIndex("environment " + selection.Root)
+	return s.store(ctx, listing, selection.Root, selection.Temporary)
+}
+
+// store stores a listing on the local node, which keeps it until ctx is done. Title names it for the user, and
+// selects its index unless the files are temporary.
+func (s *sender) store(ctx context.Context, listing *envtree.Listing, title string, temporary bool) (sets []protocol.CID, err error) {
+	bar := &uploadBar{show: progress.Uploads(s.stderr, "storing the environment")}
+	for _, part := range listing.Parts {
+		bar.later += part.Size()
+	}
+	defer bar.show(0, 0)
+	size := bar.later
+
+	files := &localset.Sender{Reader: localset.Reader{NoLogs: true}, Node: input.NewFileSet(ctx, s.node, bar.report)}
+	if !temporary {
+		files.Index = filetree.OpenIndex("environment " + title)
 		defer files.Index.Save()
 	}
-	files.Reading = func(size int64) {
-		if size >= announced {
+	files.Reading = func(unread int64) {
+		if unread >= announced {
 			fmt.Fprintf(s.stderr, "meshnode: storing %s (%s) in the mesh; later runs store only changes\n",
-				selection.Root, quantity.FormatBytes(listing.Size))
+				render.Printable(title), quantity.FormatBytes(size))
 			files.Reading = nil
 		}
 	}
+
 	for _, part := range listing.Parts {
-		set, err := s.storeSet(ctx, files, part.Files())
+		bar.begin(part.Size())
+		set, err := storeSet(ctx, files, part.Files())
 		if err != nil {
 			return nil, err
 		}
-		tree.Sets = append(tree.Sets, set.String())
+		sets = append(sets, set)
+		s.content = append(s.content, set.String())
 	}
-	tree.Digest = fmt.Sprintf("%x", sha256.Sum256([]byte(strings.Join(tree.Sets, " "))))
-	s.content = append(s.content, tree.Sets...)
-	return tree, nil
+	return sets, nil
 }
 
-// storeSet stores and pins a set. An unchanged one that the mesh still has needs no upload.
-func (s *sender) storeSet(ctx context.Context, files *localset.Sender, entries []localset.File) (protocol.CID, error) {
-	readsFiles := slices.ContainsFunc(entries, func(f localset.File) bool { return f.Path != "" })
-	if set, known := files.Predict(ctx, entries); known && readsFiles && s.keep(ctx, set) == nil {
-		return set, nil
+// storeSet uploads a set, unless it is unchanged and the node still has it.
+func storeSet(ctx context.Context, files *localset.Sender, entries []localset.File) (protocol.CID, error) {
+	if set, known := files.Predict(ctx, entries); known {
+		held, release := files.Node.Hold([]protocol.CID{set})
+		if held[set] {
+			return set, nil // the hold ends with ctx
+		}
+		release()
 	}
-
-	held, release := context.WithCancel(ctx)
-	defer release()
-	files.Node = input.NewFileSet(held, s.node, progress.Uploads(s.stderr, "storing the environment"))
 	set, err := files.Send(entries)
-	if err != nil {
-		return "", err
+	if err == nil && !set.Defined() {
+		err = errNoSets
 	}
-	if !set.Defined() {
-		return "", errNoSets
-	}
-	return set, s.keep(ctx, set)
+	return set, err
 }
 
-// keep pins a set. It fails unless the mesh has every block.
-func (s *sender) keep(ctx context.Context, set protocol.CID) error {
-	_, err := route.Pin.Call(ctx, s.node, route.Pinning{CID: set, Keep: keepFor}, nil)
-	return err
+// uploadBar shows the uploads of several sets as one. It assumes that the later ones must be read in full.
+type uploadBar struct {
+	show                    api.Progress
+	earlier, current, later int64
+}
+
+func (b *uploadBar) begin(size int64) {
+	b.earlier += b.current
+	b.current = 0
+	b.later -= size
+}
+
+func (b *uploadBar) report(done, total int64) {
+	b.current = done
+	b.show(b.earlier+done, b.earlier+total+b.later)
 }

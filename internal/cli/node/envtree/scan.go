@@ -1,9 +1,5 @@
-// Package envtree turns the directory of an environment into file sets, and those into a copy that
-// works at another path.
-//
-// A set has no symbolic links. The last one has a manifest instead, whose first line is the path to
-// replace in the files. Each further pair of lines is a link's target and its name.
-// python/meshnode/_files/relocation.py reads the same format.
+// Package envtree lists the files of an environment as file sets, from which a node makes a copy that works at
+// another path; see package relocate.
 //
 // A [Listing] does not change after [Scan], and is safe for concurrent use.
 package envtree
@@ -14,34 +10,26 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/meshnode/meshnode/internal/data/localset"
+	"github.com/meshnode/meshnode/internal/exec/relocate"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/sys/disk"
 )
 
-const (
-	manifestName = ".meshnode-links"
-	// partFiles keeps a set, with the directories above its files, below fileset.MaxEntries.
-	partFiles = 20_000
-)
-
-// modified is the time of all files, so that equal files form equal sets.
-var modified = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
+// partFiles keeps a set, with the directories above its files, below fileset.MaxEntries.
+const partFiles = 20_000
 
 // Selection says which files make up an environment. Names are relative to Root.
 type Selection struct {
-	Root  string                 // absolute
-	Skip  func(name string) bool // reports the files and directories that are not part of it
-	Added map[string]string      // further files, with their contents
+	Root string                 // absolute
+	Skip func(name string) bool // reports the files and directories that are not part of it
 	// Temporary means that no file mentions Root, so that the sets need not depend on it.
 	Temporary bool
 }
@@ -49,7 +37,6 @@ type Selection struct {
 // Listing describes the files of an environment.
 type Listing struct {
 	Parts []Part
-	Size  int64
 	// Omitted names each file that cannot travel, with the reason.
 	Omitted []string
 }
@@ -62,6 +49,7 @@ type entry struct {
 	path string      // of the local file
 	info fs.FileInfo // nil for an added file
 	text string      // the content of an added file
+	edit *localset.Edit
 }
 
 type scanner struct {
@@ -69,10 +57,10 @@ type scanner struct {
 	real    string // Root without links
 	entries []entry
 	links   strings.Builder
-	listing Listing
+	omitted []string
 }
 
-// Scan lists an environment, without Python's caches of bytecode.
+// Scan lists the directory of an environment.
 func Scan(selection Selection) (*Listing, error) {
 	real, err := filepath.EvalSymlinks(selection.Root)
 	if err != nil {
@@ -82,14 +70,10 @@ func Scan(selection Selection) (*Listing, error) {
 	if err := s.addDirectory(""); err != nil {
 		return nil, err
 	}
-	for _, name := range slices.Sorted(maps.Keys(s.Added)) {
-		s.entries = append(s.entries, entry{name: name, text: s.Added[name]})
-	}
-	s.entries = append(s.entries, entry{name: manifestName, text: s.installedAt() + "\n" + s.links.String()})
-	for part := range slices.Chunk(s.entries, partFiles) {
-		s.listing.Parts = append(s.listing.Parts, part)
-	}
-	return &s.listing, nil
+	s.entries = append(s.entries, entry{name: relocate.ManifestName, text: s.installedAt() + "\n" + s.links.String()})
+	listing := newListing(s.entries)
+	listing.Omitted = s.omitted
+	return listing, nil
 }
 
 func (s *scanner) addDirectory(dir string) error {
@@ -102,13 +86,12 @@ func (s *scanner) addDirectory(dir string) error {
 	}
 	for _, child := range children {
 		name := filepath.Join(dir, child.Name())
-		_, replaced := s.Added[name]
-		generated := child.Name() == "__pycache__" || name == manifestName
-		if replaced || generated || s.Skip(name) {
+		generated := child.Name() == bytecodeDir || name == relocate.ManifestName
+		if generated || s.Skip(name) {
 			continue
 		}
 		if err := s.add(name, child.Type()); err != nil {
-			s.listing.Omitted = append(s.listing.Omitted, fmt.Sprintf("%s (%v)", name, cmp.Or(errors.Unwrap(err), err)))
+			s.omitted = append(s.omitted, fmt.Sprintf("%s (%v)", name, cmp.Or(errors.Unwrap(err), err)))
 		}
 	}
 	return nil
@@ -162,9 +145,6 @@ func (s *scanner) addFile(name string) error {
 		return err
 	}
 	s.entries = append(s.entries, entry{name: name, path: path, info: info})
-	if !info.IsDir() {
-		s.listing.Size += info.Size()
-	}
 	return nil
 }
 
@@ -192,7 +172,7 @@ func (s *scanner) installedAt() string {
 func (p Part) Files() []localset.File {
 	files := make([]localset.File, len(p))
 	for i, e := range p {
-		files[i] = localset.File{Describe: e.describe, Info: e.info, Text: e.text}
+		files[i] = localset.File{Describe: e.describe, Info: e.info, Text: e.text, Edit: e.edit}
 		if e.info != nil && !e.info.IsDir() {
 			files[i].Path = e.path
 		}
@@ -200,15 +180,16 @@ func (p Part) Files() []localset.File {
 	return files
 }
 
-// describe returns the entry for a version of its file, which is nil for an added one.
+// describe returns the entry for a version of its file, which is nil for an added one. All have one time, so that
+// equal files form equal sets.
 func (e entry) describe(info fs.FileInfo) shellcmd.File {
-	f := shellcmd.File{Name: e.name, Size: int64(len(e.text))}
+	f := shellcmd.File{Name: e.name, Size: int64(len(e.text)), Exec: strings.HasPrefix(e.text, "#!")}
 	if info != nil {
 		f = shellcmd.Describe(e.name, info)
 	}
-	f.Attrs = shellcmd.NewAttrs(0o644, modified)
+	f.Attrs = shellcmd.NewAttrs(0o644, disk.SharedTime)
 	if f.Exec || f.Folder {
-		f.Attrs = shellcmd.NewAttrs(0o755, modified)
+		f.Attrs = shellcmd.NewAttrs(0o755, disk.SharedTime)
 	}
 	return f
 }

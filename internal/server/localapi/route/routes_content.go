@@ -41,6 +41,9 @@ var (
 	Copies = watch[Content, Directory, None]("POST /v1/local/copies")
 	// ExportFileSet returns a stored directory as a tar file.
 	ExportFileSet = raw[protocol.CID]("GET /v1/filesets/{cid}")
+	// CacheFiles takes `{"key", "name", "version", "sets", "relocate"}`, and returns the `{"path"}` of a directory in
+	// the node's cache with the files of those sets. A shared `flock` on its parent keeps it there.
+	CacheFiles = transfer[api.CachedFiles, Directory]("POST /v1/envs")
 )
 
 // The routes of pins and of the store's maintenance.

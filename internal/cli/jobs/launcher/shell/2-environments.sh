@@ -3,10 +3,7 @@
 
 # Selects an environment, given the arguments from _mn_each_environment.
 _mn_select() {
-    case $1 in
-    VIRTUAL_ENV) _mn_root=$MESHNODE_VENV ;; # the script's own activations change VIRTUAL_ENV
-    *) eval "_mn_root=\$$1" ;;
-    esac
+    eval "_mn_root=\$$1"
     _mn_exports=$2 _mn_name=$3
 }
 
@@ -98,7 +95,7 @@ ${MESHNODE_PLACES-}
 $_mn_other
 "*) [ ! -e "$_mn_other/bin" ] || continue ;; *) continue ;; esac
         ln -s "$_mn_root"/* "$_mn_other/" || _mn_stop "cannot show the environment at $_mn_other"
-        if [ "$_mn_variable" = VIRTUAL_ENV ] && [ "$_mn_other" = "$_mn_first" ]; then MESHNODE_VENV=$_mn_other; fi
+        if [ "$_mn_variable" = MESHNODE_VENV ] && [ "$_mn_other" = "$_mn_first" ]; then MESHNODE_VENV=$_mn_other; fi
     done
     return 1
 }
@@ -112,7 +109,7 @@ _mn_enter_if_active() {
 # Prepares the variables of a command. The launcher calls it once.
 _mn_start() {
     unset MESHNODE_ENVS MESHNODE_ACTIVE
-    export MESHNODE_VENV="${VIRTUAL_ENV-}"
+    export MESHNODE_VENV="${MESHNODE_VENV-${VIRTUAL_ENV-}}"
     [ -z "${MESHNODE_CONDA-}" ] || unset CONDA_PREFIX
     _mn_each_environment _mn_place
     PATH=${_mn_sent_path:+$_mn_sent_path:}$PATH

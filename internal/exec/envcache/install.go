@@ -4,54 +4,42 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"syscall"
 	"time"
-	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/internal/sys/disk"
 	"github.com/meshnode/meshnode/internal/sys/filetree"
+	"github.com/meshnode/meshnode/protocol"
 )
 
-// filesName is the directory of an entry that has its files.
-const filesName = "site-packages"
+const (
+	// filesName is the directory of an entry that has its files. Python recognizes packages by this name.
+	filesName = "site-packages"
+	// maxLabel limits the name and the version of a tree.
+	maxLabel = 1 << 10
+)
 
 // description is the content of an entry's package.json.
 type description struct {
 	Name    string   `json:"name"`
 	Version string   `json:"version"`
 	Bytes   int64    `json:"bytes"`
-	Files   []string `json:"files"` // those that are not empty
+	Files   []string `json:"files"` // released Python packages count only the entries that have this key
 	Layers  []string `json:"layers,omitempty"`
 	Boot    string   `json:"boot,omitempty"` // see isDurable
-}
 
-// FillFunc writes the files of an entry into dir, which then moves to final.
-type FillFunc func(dir *os.Root, final string) error
-
-// Provide returns the directory with the files of a package, and calls fill if the cache lacks them. The
-// entry stays until the caller closes the lock. Only a task may call it, because it trusts the cache.
-func (c Cache) Provide(p Package, fill FillFunc) (dir string, lock *os.File, err error) {
-	dir = filepath.Join(c.path("", p.Digest), filesName)
-	lock, err = c.obtain(p.Digest, func(entry string) error {
-		if err := c.makeRoom(p.Bytes); err != nil {
-			return err
-		}
-		return build(p, entry, dir, fill)
-	})
-	return dir, lock, err
+	// Only trees have the rest.
+	Pooled  int64          `json:"pooled,omitempty"`  // the part of Bytes that is in a pool
+	Content string         `json:"content,omitempty"` // see survey.content
+	Sets    []protocol.CID `json:"sets,omitempty"`    // see Cache.Roots
+	Foreign []string       `json:"-"`                 // see Tree
 }
 
 // obtain locks an entry. If the cache lacks it, create makes it in the directory that it is given.
-func (c Cache) obtain(digest string, create func(entry string) error) (lock *os.File, err error) {
-	if !digestPattern.MatchString(digest) {
-		return nil, fmt.Errorf("%q is not a digest", digest)
-	}
-	path := c.path("", digest)
+func obtain(path string, create func(entry string) error) (lock *os.File, err error) {
 	for lock == nil && err == nil {
 		if lock = use(path); lock == nil {
 			lock, err = install(path, create)
@@ -79,17 +67,11 @@ func touch(path string) {
 	_ = os.Chtimes(path, time.Time{}, time.Now()) // a read-only cache is still usable
 }
 
-// isIntact detects the missing and empty files that a power failure leaves.
+// isIntact reports whether an entry is described, and is no image that a power failure may have damaged.
 func isIntact(path string) bool {
 	var d description
 	data, err := os.ReadFile(filepath.Join(path, "package.json"))
-	if err != nil || json.Unmarshal(data, &d) != nil || !isDurable(path, d) {
-		return false
-	}
-	return !slices.ContainsFunc(d.Files, func(name string) bool {
-		info, err := os.Stat(filepath.Join(path, filesName, name))
-		return err != nil || info.Size() == 0
-	})
+	return err == nil && json.Unmarshal(data, &d) == nil && isDurable(path, d)
 }
 
 // install creates an entry and locks it. It returns no lock if another task has finished or given up meanwhile.
@@ -130,38 +112,6 @@ func install(path string, create func(entry string) error) (*os.File, error) {
 		return nil, err
 	}
 	return held, nil
-}
-
-// build fills and describes an entry.
-func build(p Package, entry, final string, fill FillFunc) error {
-	files := filepath.Join(entry, filesName)
-	if err := os.MkdirAll(files, 0o755); err != nil {
-		return err
-	}
-	dir, err := os.OpenRoot(files)
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	if err := fill(dir, final); err != nil {
-		return err
-	}
-	d := description{Name: p.Name, Version: p.Version, Files: []string{}}
-	err = filepath.WalkDir(files, func(path string, e fs.DirEntry, err error) error {
-		if err != nil || !e.Type().IsRegular() {
-			return err
-		}
-		info, err := e.Info()
-		if err != nil {
-			return err
-		}
-		d.Bytes += info.Size()
-		if info.Size() > 0 && utf8.ValidString(path) { // JSON would change any other name
-			d.Files = append(d.Files, path[len(files)+1:])
-		}
-		return nil
-	})
-	return cmp.Or(err, d.write(entry))
 }
 
 func (d description) write(entry string) error {

@@ -1,0 +1,194 @@
+// Package relocate makes the copy of an installation work at another path, as conda does when it installs a
+// package.
+//
+// The file sets of an installation have no symbolic links. They have a manifest instead, whose first line is the
+// path to replace in the files, if any. Each further pair of lines is a link's target and its name.
+//
+// A Move is not safe for concurrent use.
+package relocate
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// ManifestName is the name of the manifest in an installation.
+	ManifestName = ".meshnode-links"
+	// MaxManifest limits its size.
+	MaxManifest = 16 << 20
+
+	// placeholder is the length of the path under which conda builds its packages. In a binary file, it pads
+	// the path that replaces that one with zeros.
+	placeholder = 255
+	// window is how much of a file is searched at once. It also bounds a path, and a string of a binary file.
+	window = 256 << 10
+)
+
+// Manifest describes an installation.
+type Manifest struct {
+	Prefix string
+	Links  []Link
+}
+
+// Link is a symbolic link.
+type Link struct{ Target, Name string }
+
+// ParseManifest fails if a link names a target outside the installation.
+func ParseManifest(text string) (m Manifest, err error) {
+	lines := strings.Split(text, "\n")
+	m.Prefix = lines[0]
+	if len(m.Prefix) > window/2 {
+		return m, errors.New("the environment's path is too long")
+	}
+	for rest := lines[1:]; len(rest) >= 2; rest = rest[2:] {
+		l := Link{Target: rest[0], Name: rest[1]}
+		reached := filepath.Join(filepath.Dir(l.Name), l.Target)
+		if !filepath.IsLocal(l.Name) || !filepath.IsLocal(reached) || filepath.IsAbs(l.Target) {
+			return m, fmt.Errorf("the link %q leads out of the environment", l.Name)
+		}
+		m.Links = append(m.Links, l)
+	}
+	return m, nil
+}
+
+// Move replaces one path with another. It replaces nothing if From is empty.
+type Move struct {
+	From, To string
+
+	buffer []byte
+}
+
+var pythonScript = regexp.MustCompile(`^(#!/\S*/python[\d.]*)\s`)
+
+// Rewrite replaces a file with a new one if it must change, and never writes to the old one. If python is set, a
+// script that names any Python by its path gets that one.
+func (m *Move) Rewrite(path, python string) (replaced bool, err error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	if found, err := m.search(f, python != ""); err != nil || !found {
+		return false, err
+	}
+
+	info, err := f.Stat()
+	if err != nil {
+		return false, err
+	}
+	// A library may be larger than the node's memory.
+	data, err := unix.Mmap(int(f.Fd()), 0, int(info.Size()), unix.PROT_READ, unix.MAP_SHARED)
+	if err != nil {
+		return false, fmt.Errorf("reading %s: %w", path, err)
+	}
+	defer func() { _ = unix.Munmap(data) }()
+
+	isBinary := bytes.IndexByte(data, 0) >= 0
+	if isBinary && runtime.GOOS == "darwin" { // which would reject the program's signature
+		return false, nil
+	}
+	return true, replaceFile(path, info.Mode(), func(w io.Writer) {
+		rest := data
+		if line := pythonScript.FindSubmatch(data[:min(len(data), window)]); python != "" && line != nil {
+			fmt.Fprint(w, "#!", python)
+			rest = data[len(line[1]):]
+		}
+		if isBinary {
+			m.patch(w, rest)
+		} else {
+			m.replace(w, rest)
+		}
+	})
+}
+
+// search reports whether a file has the old path, or with scripts whether it is one for Python.
+func (m *Move) search(f *os.File, scripts bool) (found bool, err error) {
+	if m.buffer == nil {
+		m.buffer = make([]byte, window)
+	}
+	for offset := int64(0); ; offset += int64(window - len(m.From)) {
+		n, err := f.ReadAt(m.buffer, offset)
+		switch {
+		case offset == 0 && scripts && pythonScript.Match(m.buffer[:n]), m.index(m.buffer[:n]) >= 0:
+			return true, nil
+		case err == io.EOF: // ReadAt does not wrap it
+			return false, nil
+		case err != nil || m.From == "":
+			return false, err
+		}
+	}
+}
+
+// index returns the position of the old path, or -1.
+func (m *Move) index(data []byte) int {
+	if m.From == "" {
+		return -1
+	}
+	return bytes.Index(data, []byte(m.From))
+}
+
+// replaceFile gives a path a new file. The writer that fill gets remembers its errors.
+func replaceFile(path string, mode os.FileMode, fill func(io.Writer)) error {
+	if err := os.Remove(path); err != nil {
+		return err
+	}
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
+	if err != nil {
+		return err
+	}
+	w := bufio.NewWriter(f)
+	fill(w)
+	return errors.Join(w.Flush(), f.Chmod(mode), f.Close())
+}
+
+// patch copies a binary file, with the new path in those strings that conda has padded.
+func (m *Move) patch(w io.Writer, data []byte) {
+	for start := m.index(data); start >= 0; start = m.index(data) {
+		text, _, _ := bytes.Cut(data[start:], []byte{0})
+		rest := bytes.TrimLeft(data[start+len(text):], "\x00")
+		field := data[start : len(data)-len(rest)]
+		_, _ = w.Write(data[:start])
+		data = rest
+
+		var replaced bytes.Buffer
+		if padded := len(field)-len(text) > placeholder-len(m.From); padded && len(text) <= window {
+			m.replace(&replaced, text)
+		}
+		if 0 < replaced.Len() && replaced.Len() < len(field) {
+			replaced.Write(make([]byte, max(0, len(text)-replaced.Len())))
+			field = field[replaced.Len():] // only zeros remain
+			_, _ = replaced.WriteTo(w)
+		}
+		_, _ = w.Write(field)
+	}
+	_, _ = w.Write(data)
+}
+
+// replace copies a text with the new path, except where the old one only starts a longer name.
+func (m *Move) replace(w io.Writer, text []byte) {
+	for start := m.index(text); start >= 0; start = m.index(text) {
+		_, _ = w.Write(text[:start])
+		text = text[start+len(m.From):]
+		if len(text) > 0 && continuesName(text[0]) {
+			fmt.Fprint(w, m.From)
+		} else {
+			fmt.Fprint(w, m.To)
+		}
+	}
+	_, _ = w.Write(text)
+}
+
+func continuesName(c byte) bool {
+	return strings.IndexByte("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-", c) >= 0
+}

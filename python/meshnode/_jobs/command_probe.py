@@ -1,0 +1,54 @@
+"""Tells a node whether one of its interpreters suits the environment of --python-env; see envspec.Answer in Go.
+
+The job carries this file as text (see command_submit), so it must import nothing from this package.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import sys
+import types
+from typing import Any
+
+
+def main(wheel_tags_source: str, submitter: list[Any], oldest: list[int], compiled: list[Any]) -> None:
+    """Prints the answer.
+
+    submitter is the submitter's Platform, and oldest the oldest release of its system that can run its interpreter.
+    compiled has the name, version and tags of each distribution that needs a certain platform.
+    """
+    wheel_tags = sys.modules["wheel_tags"] = types.ModuleType("wheel_tags")
+    exec(wheel_tags_source, vars(wheel_tags))
+    here, there = wheel_tags.current(), wheel_tags.Platform(*submitter)
+    foreign = (here.system, here.arch) != (there.system, there.arch)
+
+    problems, omit = [], []
+    if sys.argv[1] == "sent" and (foreign or list(here.release) < oldest):
+        problems.append(f"it runs {here}, for which the job's Python was not built")
+    for name, version, tags in compiled:
+        if wheel_tags.supports(here, there, tags):
+            continue
+        omit.append(name)
+        if _own_version(name) != version:
+            why = f"it is built for {tags[0]}, and the node runs {here}"
+            remedy = f"install that version there for {sys.executable}"
+            problems.append(f"{name} {version} cannot be copied, because {why}: {remedy}")
+
+    answer = {
+        "problem": next(iter(problems), ""),
+        "executable": os.path.realpath(sys.executable),
+        "sites": [entry for entry in sys.path if entry.endswith("-packages")],
+        "omit": omit,
+        "foreign": foreign,
+    }
+    sys.stdout.write("\n" + json.dumps(answer))
+
+
+def _own_version(name: str) -> str:
+    import importlib.metadata  # imported late, since it is slow and seldom needed
+
+    try:
+        return importlib.metadata.version(name)
+    except importlib.metadata.PackageNotFoundError:
+        return ""
