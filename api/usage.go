@@ -29,8 +29,10 @@ type StoreUsage struct {
 	// LargestJobs are the largest parts of Jobs, in descending order.
 	LargestJobs []JobBytes `cbor:"8,keyasint,omitempty" json:"largest_jobs,omitempty"`
 	// Envs is the size of the node's cache of unpacked images, environments and Python packages. It counts each
-	// file once, and not at all if one of the other fields does.
+	// file once, and not at all if the store has it.
 	Envs int64 `cbor:"9,keyasint,omitempty" json:"env_bytes,omitempty"`
+	// StoredEnvs is the part of Caches that the store shares with that cache.
+	StoredEnvs int64 `cbor:"10,keyasint,omitempty" json:"stored_env_bytes,omitempty"`
 }
 
 // JobBytes is the space that one job takes.
@@ -44,7 +46,7 @@ func (u *StoreUsage) Used() int64 { return u.Files + u.Held + u.Jobs + u.Writes 
 
 // Bounded reports whether an honest node could have sent the usage.
 func (u *StoreUsage) Bounded() bool {
-	sizes := []int64{u.Files, u.Held, u.Jobs, u.Writes, u.Caches, u.Free, u.Reserve, u.Envs}
+	sizes := []int64{u.Files, u.Held, u.Jobs, u.Writes, u.Caches, u.Free, u.Reserve, u.Envs, u.StoredEnvs}
 	for _, j := range u.LargestJobs {
 		sizes = append(sizes, j.Bytes)
 	}

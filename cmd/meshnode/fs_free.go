@@ -39,6 +39,8 @@ type diskUsage struct {
 	Reserve *int64 `json:"reserve_bytes,omitempty"`
 	// Envs is the size of the cache of images and Python packages, which is outside the store.
 	Envs int64 `json:"env_bytes,omitempty"`
+	// StoredEnvs is the part of Garbage that this cache keeps.
+	StoredEnvs int64 `json:"stored_env_bytes,omitempty"`
 
 	LargestJobs []api.JobBytes `json:"largest_jobs,omitempty"`
 	// Segments counts the node's segments of spread files.
@@ -107,7 +109,7 @@ func fetchDiskUsage(x *invocation, spread api.Segments) ([]diskUsage, error) {
 			r.Free, r.Reserve = u.Free, &u.Reserve
 			r.Files, r.Held, r.Writes, r.Garbage = &u.Files, &u.Held, &u.Writes, &u.Caches
 			r.Jobs, r.LargestJobs = &u.Jobs, u.LargestJobs
-			r.Envs = u.Envs
+			r.Envs, r.StoredEnvs = u.Envs, u.StoredEnvs
 		case p.Self:
 			unkept, err := route.Collect.Call(x.ctx, x.node, route.CollectOptions{All: true, DryRun: true}, nil)
 			if err != nil {
@@ -206,12 +208,16 @@ func jobNotes(all []diskUsage, known []api.JobStatus) (notes []string) {
 	return notes
 }
 
-// envNotes names the nodes whose caches of images and Python packages take space besides their stores.
+// envNotes names the nodes whose caches of images and Python packages take space.
 func envNotes(all []diskUsage) (notes []string) {
 	for _, r := range all {
 		if r.Envs >= minNoted {
 			notes = append(notes, fmt.Sprintf("%s also caches %s of images and Python packages; to free it: meshnode env rm --all on that node",
 				render.Printable(r.Name), quantity.FormatBytes(r.Envs)))
+		}
+		if r.StoredEnvs >= minNoted {
+			notes = append(notes, fmt.Sprintf("%s of the CACHES of %s are environments, which gc frees only after: meshnode env rm --all on that node",
+				quantity.FormatBytes(r.StoredEnvs), render.Printable(r.Name)))
 		}
 	}
 	return notes

@@ -177,7 +177,8 @@ func (s *Service) OpenFileSets(ctx context.Context, roots []protocol.CID) (_ fil
 			_ = s.replicas.FetchBlocks(storage.WithClass(ctx, protocol.SpaceCache), blocks, holders...)
 		}
 	}
-	return fileset.Source{Get: get, Prefetch: prefetch, Link: s.LinkFile, Local: len(remote) == 0}, release
+	stream := func() dag.Getter { return get.reader() }
+	return fileset.Source{Get: get, Prefetch: prefetch, Stream: stream, Link: s.LinkFile, Local: len(remote) == 0}, release
 }
 
 // LinkFile implements fileset.LinkFunc.

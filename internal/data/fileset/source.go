@@ -31,6 +31,8 @@ type Source struct {
 	Prefetch Prefetch
 	// Link, if set, is tried before a file is copied. It must be nil if anything may write to the files.
 	Link LinkFunc
+	// Stream, if set, returns a getter that stores nothing.
+	Stream func() dag.Getter
 	// Local means that the node's store is known to have all blocks.
 	Local bool
 }
@@ -44,6 +46,14 @@ func (s Source) List(ctx context.Context, root protocol.CID) ([]Entry, error) {
 		return nil, err
 	}
 	return List(ctx, s.Get, root)
+}
+
+// Uncached returns a source that adds no blocks to the store, if s can do that.
+func (s Source) Uncached() Source {
+	if s.Stream == nil {
+		return s
+	}
+	return Source{Get: s.Stream(), Prefetch: func([]protocol.CID) {}}
 }
 
 // Target receives the files that a Source writes. Its functions are called concurrently.

@@ -69,7 +69,8 @@ func (o *owners) job(id protocol.CID) *storage.Kept {
 	return o.jobs[id]
 }
 
-// localUsage measures this node's store. Caches are what a collection with All would remove, but for readers.
+// localUsage measures this node's store. Caches are what a collection with All would remove, but for readers
+// and environments.
 func (c *Collector) localUsage(ctx context.Context) (api.StoreUsage, error) {
 	if err := c.cfg.Store.Integrity().FindMissing(ctx); err != nil { // they would still count as used
 		return api.StoreUsage{}, err
@@ -93,9 +94,10 @@ func (c *Collector) localUsage(ctx context.Context) (api.StoreUsage, error) {
 		Files: m.Owned[0], Held: m.Owned[1], Jobs: m.Scratch, Writes: m.Owned[len(order)] + m.Held, Caches: m.Unowned,
 		Free: space.Free, Reserve: space.Reserve,
 	}
+	u.StoredEnvs = m.Owned[len(order)+1]
+	u.Caches += u.StoredEnvs
 	if c.cfg.Envs != nil {
-		outside, _ := c.cfg.Envs.Size() // an unreadable cache must not hide the store's figures
-		u.Envs = outside + m.Owned[len(order)+1]
+		u.Envs, _ = c.cfg.Envs.Size() // an unreadable cache must not hide the store's figures
 	}
 	for i, id := range jobs {
 		if size := m.Owned[firstJob+i]; size > 0 {

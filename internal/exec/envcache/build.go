@@ -20,6 +20,9 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
+// roomyFactor is how many times the size of some files must be free for the store to cache a second copy.
+const roomyFactor = 3
+
 // errTouched means that a task has written to a file of the pool while another tree was being made from it.
 var errTouched = errors.New("a task keeps writing to its files")
 
@@ -119,6 +122,10 @@ func (b *builder) fetch(ctx context.Context, files []fileset.Entry) error {
 	}
 	if err := b.cache.MakeSpace(needed); err != nil {
 		return err
+	}
+	writesTwice := !source.Local && source.Link == nil
+	if space, err := disk.SpaceOf(b.dir); err == nil && writesTwice && space.Free < roomyFactor*needed {
+		source = source.Uncached()
 	}
 
 	return source.Write(ctx, files, fileset.Target{

@@ -155,7 +155,8 @@ var limitConstants = map[string]string{
 	"A result of `meshnode.cache`":            "resultcache.MaxResult resultcache.lifetime",
 
 	// The Python package defines these.
-	"A node's cache of Python packages, interpreters, `files` and images":  "-",   // package_cache.MAX_BYTES
+	"A node's cache of Python packages, interpreters, `files` and images": "envcache.maxBytes",
+	"Files of one environment":                                             "envcache.MaxEntries",
 	"Files and directories under one path in `files`":                      "-",   // project_files.MAX_ENTRIES
 	"Files and variables that one cached call reads":                       "-",   // inputs.MAX_INPUTS
 	"A changed attribute of one of a Python program's modules":             "-",   // versions.MAX_ATTRIBUTE

@@ -29,6 +29,8 @@ type race struct {
 	cpuBound  bool // the race measures scaling, with or without --scaling
 	faults    bool // its jobs obey --kill and --churn
 	needsVenv bool
+	// bareSandbox starts the node of the bare host with --sandbox.
+	bareSandbox bool
 }
 
 // entrant does a race's work.

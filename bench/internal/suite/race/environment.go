@@ -19,6 +19,7 @@ const (
 		tar -C "$1" --exclude __pycache__ -cf - . | tar -C "$IN/venv" -xf -`
 	asUser = `cd "$IN/project" && export HOME="$IN/home" VIRTUAL_ENV="$IN/venv" PATH="$IN/venv/bin:$PATH" &&
 		unset XDG_CACHE_HOME PYTHONDONTWRITEBYTECODE PYTHONPYCACHEPREFIX && `
+	byEach = `"$MESHNODE" each --python-env active --basefile first_task.py python first_task.py ::: "$SEED"`
 
 	// Both ends of tar use records of 256 KiB, which is faster than the default.
 	tarSender   = `tar -b 512 -cf - venv project`
@@ -27,8 +28,8 @@ const (
 )
 
 var environmentRaces = []race{
-	environmentRace("", "with each --python-env",
-		`"$MESHNODE" each --python-env active --basefile first_task.py python first_task.py ::: "$SEED"`),
+	environmentRace("", "with each --python-env", byEach),
+	inSandbox(environmentRace("-sandbox", "in a sandbox", byEach)),
 	environmentRace("-project", "with submit --project",
 		`"$MESHNODE" submit --wait --project -- python first_task.py "$SEED"`),
 	environmentRace("-pool", "as a call of a pool", `python first_task.py "$SEED" pool`),
@@ -39,8 +40,13 @@ func environmentRace(suffix, how, command string) race {
 		name: "environment" + suffix, workload: "%d task on a bare machine, " + how + "; needs --venv", size: 1,
 		generate: writeEnvironment, needsVenv: true,
 		ours:   entrant{name: meshName, on: bareNode, run: script(asUser + command + ` >"$OUT"`)},
-		rivals: []entrant{{name: "tar", on: bareHost, run: byTar, target: 1.5}},
+		rivals: []entrant{{name: "tar", on: bareHost, run: byTar, target: 1.3}},
 	}
+}
+
+func inSandbox(r race) race {
+	r.bareSandbox = true
+	return r
 }
 
 // checkVenv returns why the environment races cannot run.
@@ -71,7 +77,7 @@ func (l *lap) startBare(nodes int) *cluster.Cluster {
 	}
 	c, _ := l.Start(cluster.Config{
 		Nodes: nodes, Hosts: 2, Slots: l.slots, Dir: l.out + ".hosts", Private: private,
-		Net: cluster.InNamespaces, Link: cluster.Gbit,
+		Net: cluster.InNamespaces, Link: cluster.Gbit, Sandbox: l.race.bareSandbox,
 	})
 	return c
 }
