@@ -222,11 +222,14 @@ func (a *absence) mayRunElsewhere(doubted []peer.ID) bool {
 	return slices.ContainsFunc(a.missing, could) || slices.ContainsFunc(a.cluster.live, isDoubted)
 }
 
+// freshFrom returns the time from which heartbeats are news. Earlier ones may have waited in a socket during a sleep.
+func (a *absence) freshFrom() time.Time { return a.awake.Add(protocol.RankWait) }
+
 // awaitsNews reports whether the job dates from before this node started or woke, and no other coordinator has
 // been heard since, although one may have run it. The view may still be that from before a sleep.
 func (a *absence) awaitsNews() bool {
 	isNew := !a.begun.Before(a.awake) || a.plan.Manifest.Created.After(a.awake)
-	if isNew || a.role.heardSince(a.awake.Add(protocol.RankWait)) { // earlier heartbeats may have waited in a socket
+	if isNew || a.role.heardSince(a.freshFrom()) {
 		return false
 	}
 	portable := a.cluster.portables[a.role.node]

@@ -131,6 +131,26 @@ func TestSupersededRunIsNotRepeatedBeforeItsWinnerIsHeard(t *testing.T) {
 	}
 }
 
+func TestHeartbeatFromASleepStopsNoRun(t *testing.T) {
+	s, now := aloneCoordinator(3, scriptManifest(1))
+	s.Begin(now)
+	s.SetAwake(now)
+	older, newer := s.Stewards()[1], s.Stewards()[2]
+	hear := func(after time.Duration, from peer.ID, generation int64) []Effect {
+		c := &protocol.Claim{Tasks: []protocol.Key{{}}, Running: 1, Generations: []int64{generation}}
+		s.Pinged(now.Add(after), from, 1, c.Tasks, c.Running)
+		return s.PingedRuns(now.Add(after), from, c)
+	}
+
+	hear(0, older, 1)
+	if effects := hear(protocol.RankWait, newer, 2); len(effects) > 0 {
+		t.Fatalf("a heartbeat that may have waited in a socket causes %+v", effects)
+	}
+	if effects := hear(protocol.RankWait, older, 1); len(effects) != 1 || effects[0].(Send).To != newer {
+		t.Errorf("a fresh heartbeat causes %+v, want the newer run to stop", effects)
+	}
+}
+
 func TestMajorityOfLaptopsGoesOn(t *testing.T) {
 	t.Parallel()
 	s := quietLab(1, scriptManifest(1), 1, 2)

@@ -47,7 +47,7 @@ func (s *Steward) PingedRuns(now time.Time, from peer.ID, c *protocol.Claim) (ou
 		if s.plan.tasks.get(k).failed > 0 {
 			s.rivals.suspects[k] = true
 		}
-		out = append(out, s.rivals.reduce(now, k, run)...)
+		out = append(out, s.rivals.reduce(now, k, run, s.absence.freshFrom())...)
 	}
 	return out
 }
@@ -86,8 +86,9 @@ func (r *rivals) heard(now time.Time, from peer.ID, k protocol.Key, generations 
 }
 
 // reduce stops the worse of a run of task k that has just been heard and the task's other live run. It also stops
-// the run if the task has succeeded, in case an earlier message was lost.
-func (r *rivals) reduce(now time.Time, k protocol.Key, run claim) []Effect {
+// the run if the task has succeeded, in case an earlier message was lost. A heartbeat that arrived before
+// freshFrom may be that of a run which has ended long ago, so it stops no other.
+func (r *rivals) reduce(now time.Time, k protocol.Key, run claim, freshFrom time.Time) []Effect {
 	if r.plan.succeeded(k) {
 		return []Effect{r.claims.supersede(run.by, k)}
 	}
@@ -97,7 +98,7 @@ func (r *rivals) reduce(now time.Time, k protocol.Key, run claim) []Effect {
 
 	for _, index := range []*claimIndex{r.claims.primary, r.claims.backup} {
 		other := index.of[k]
-		if other.by == run.by || !r.isLive(now, other) {
+		if other.by == run.by || !r.isLive(now, other) || r.claims.heardAt(other).Before(freshFrom) {
 			continue
 		}
 		winner, loser := run, other
