@@ -167,8 +167,8 @@ func (j *journal) awarded(n *simNode, a *protocol.Award) {
 
 // reserved checks I11 after a bid: every reservation expires soon, and expired ones are removed.
 func (j *journal) reserved(n *simNode) {
-	for _, until := range worker.Inspect(n.worker).Reservations {
-		if left := until.Sub(n.now()); left <= 0 || left > worker.BidTTL {
+	for _, e := range worker.Inspect(n.worker).Reservations {
+		if left := e.At.Sub(n.now()); left <= 0 || left > e.TTL {
 			j.object("I11: node %s keeps a reservation for another %s", n.id, left)
 		}
 	}

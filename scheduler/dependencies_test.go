@@ -82,6 +82,7 @@ func TestClaimProvesDependencies(t *testing.T) {
 type noWitness struct{}
 
 func (noWitness) Live() []protocol.Key    { return nil }
+func (noWitness) Leads(protocol.Key) bool { return false }
 func (noWitness) Holds(protocol.CID) bool { return false }
 
 // A coordinator that has watched a dependency during a partition objects to the other side's failure, even if the

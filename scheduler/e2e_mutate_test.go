@@ -40,14 +40,48 @@ func TestCheckersCatchMergeMutations(t *testing.T) {
 	} {
 		t.Run(string(m), func(t *testing.T) {
 			for seed := range seedsFor(m, 1000) {
-				c := labScenario(seed)
-				c.mutation = m
-				if err := newSim(c).runLab(); err != nil && strings.HasPrefix(err.Error(), invariant) {
-					t.Logf("seed %d (%s): %.200s", seed, c.class, err)
+				if violates(t, labScenario(seed), m, invariant) {
 					return
 				}
 			}
 			t.Fatal(invariant, "was not violated")
 		})
 	}
+}
+
+// TestCheckersCatchMergeMutationsWithRanks shows that the checkers see the attempts of a job with ranks.
+func TestCheckersCatchMergeMutationsWithRanks(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		mutation  mutation
+		invariant string
+		firstSeed uint64
+	}{
+		{endsWithoutVerdicts, "I17", 1},
+		{neverReopen, "I18", 8},
+		{firstRanksKeepQuiet, "I18", 2231},
+		{latestRunWins, "I18", 9},
+		{rivalsGoOn, "I19", 75},
+		{allStationary, "I21", 15},
+	} {
+		t.Run(string(c.mutation), func(t *testing.T) {
+			for seed := c.firstSeed; seed < c.firstSeed+1000; seed++ {
+				if violates(t, labScenarioWithRanks(seed), c.mutation, c.invariant) {
+					return
+				}
+			}
+			t.Fatal(c.invariant, "was not violated")
+		})
+	}
+}
+
+// violates reports whether a mutation breaks an invariant in a lab's scenario.
+func violates(t *testing.T, c scenario, m mutation, invariant string) bool {
+	c.mutation = m
+	err := newSim(c).runLab()
+	if err == nil || !strings.HasPrefix(err.Error(), invariant) {
+		return false
+	}
+	t.Logf("seed %d (%s): %.200s", c.seed, c.class, err)
+	return true
 }

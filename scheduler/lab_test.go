@@ -23,6 +23,7 @@ const (
 	neverReopen         mutation = "a job is never reopened (R25)"
 	workersKeepQuiet    mutation = "a worker does not object to the end of its job (R25)"
 	failuresStay        mutation = "a live run voids no failure (R25)"
+	firstRanksKeepQuiet mutation = "a first rank voids no failure (R25)"
 	portablesRankAlike  mutation = "a portable worker's success is as good as any (R25)"
 	copiesRankAlike     mutation = "the number of copies does not decide between roots (R25)"
 	rivalsGoOn          mutation = "a second run is not stopped (R26)"
@@ -77,7 +78,27 @@ func bindOnce(c *scenario) {
 	}
 }
 
-// labJobs lists every kind of job.
+func scheduledScript(c *scenario, rng *rand.Rand) {
+	var starts []int64
+	for run := range 2 + rng.IntN(2) {
+		starts = append(starts, 1e9+int64(10+150*run))
+	}
+	c.m, c.taskTime = scriptManifest(len(starts)), c.taskTime/2
+	c.m.Policy.NoBackups, c.m.Policy.AtOnce = true, 1
+	c.m.Schedule = protocol.NewSchedule("@every 150s", starts, keptRuns)
+}
+
+// addRanks makes a job's scripts run on several nodes. The mesh grows, so that two sides can often
+// have an attempt each.
+func addRanks(c *scenario, rng *rand.Rand) {
+	c.m.Ranks.Nodes = []int{2, 2, 3}[rng.IntN(3)]
+	if c.lab.stationary == c.size {
+		c.lab.stationary += c.m.Ranks.Nodes - 1
+	}
+	c.size += c.m.Ranks.Nodes - 1
+}
+
+// labJobs lists every kind of job without ranks.
 var labJobs = []class{
 	{"script", func(c *scenario, _ *rand.Rand) { c.m = scriptManifest(1) }},
 	{"array", func(c *scenario, rng *rand.Rand) {
@@ -86,15 +107,7 @@ var labJobs = []class{
 	{"commands", func(c *scenario, rng *rand.Rand) {
 		c.m, c.taskTime = commandsManifest(1+rng.IntN(8*c.size)), c.taskTime/4
 	}},
-	{"schedule", func(c *scenario, rng *rand.Rand) {
-		var starts []int64
-		for run := range 2 + rng.IntN(2) {
-			starts = append(starts, 1e9+int64(10+150*run))
-		}
-		c.m, c.taskTime = scriptManifest(len(starts)), c.taskTime/2
-		c.m.Policy.NoBackups, c.m.Policy.AtOnce = true, 1
-		c.m.Schedule = protocol.NewSchedule("@every 150s", starts, keptRuns)
-	}},
+	{"schedule", scheduledScript},
 	{"once", func(c *scenario, rng *rand.Rand) {
 		c.m = commandsManifest(1 + rng.IntN(2*c.size))
 		bindOnce(c)
@@ -119,6 +132,22 @@ var labJobs = []class{
 	}},
 }
 
+// labJobsWithRanks has its own seeds, so that those of labJobs in shownBy keep their scenarios.
+var labJobsWithRanks = []class{
+	{"ranks", func(c *scenario, rng *rand.Rand) {
+		c.m = scriptManifest(1)
+		addRanks(c, rng)
+	}},
+	{"array with ranks", func(c *scenario, rng *rand.Rand) {
+		c.m, c.taskTime = scriptManifest(2+rng.IntN(c.size)), c.taskTime/2
+		addRanks(c, rng)
+	}},
+	{"schedule with ranks", func(c *scenario, rng *rand.Rand) {
+		scheduledScript(c, rng)
+		addRanks(c, rng)
+	}},
+}
+
 func newLab(stationary int) *simLab {
 	return &simLab{
 		stationary: stationary, detection: 4 * time.Second,
@@ -127,9 +156,13 @@ func newLab(stationary int) *simLab {
 	}
 }
 
-// labScenario returns a job in a small mesh whose nodes come and go. In half of them no node is portable, which
-// leaves most to the merge.
-func labScenario(seed uint64) scenario {
+func labScenario(seed uint64) scenario { return labScenarioOf(labJobs, seed) }
+
+func labScenarioWithRanks(seed uint64) scenario { return labScenarioOf(labJobsWithRanks, seed) }
+
+// labScenarioOf returns a job in a small mesh whose nodes come and go. In half of them no node is portable,
+// which leaves most to the merge.
+func labScenarioOf(jobs []class, seed uint64) scenario {
 	rng := rand.New(rand.NewPCG(seed, 29))
 	c := scenario{
 		seed: seed, size: 2 + rng.IntN(4), taskTime: time.Duration(60+rng.IntN(300)) * time.Second,
@@ -145,7 +178,7 @@ func labScenario(seed uint64) scenario {
 	c.lab.offline = []runOutcome{exits, exits, hostFails, succeeds}[rng.IntN(4)]
 	c.lab.flaky = []float64{0, 0.3}[rng.IntN(2)]
 
-	job := labJobs[seed%uint64(len(labJobs))]
+	job := jobs[seed%uint64(len(jobs))]
 	c.class = job.name
 	job.set(&c, rng)
 	if rng.IntN(20) == 0 {
@@ -165,6 +198,12 @@ func journeys(s *sim) {
 		nodes := []*simNode{s.anyNode()}
 		for s.rng.IntN(3) == 0 {
 			nodes = append(nodes, s.anyNode())
+		}
+		if ranks := s.m.Ranks.Nodes; ranks > 0 && s.rng.IntN(3) > 0 { // enough for an attempt of their own
+			nodes = nil
+			for _, i := range s.rng.Perm(s.size)[:ranks] {
+				nodes = append(nodes, s.nodes[s.ids[i]])
+			}
 		}
 		s.healed(begins + lasts + time.Second)
 		s.after(begins, func() { s.travel(1+trip, lasts, nodes...) })
@@ -212,7 +251,7 @@ func (s *sim) runLab() (err error) {
 	if end := s.derive(s.union()).Ended(); s.m.Mode == protocol.Strict && end.Kind == protocol.Final && end.Root != sequentialRoot(s.m) {
 		return fmt.Errorf("I1: the root is %s, a sequential run gives %s", end.Root, sequentialRoot(s.m))
 	}
-	return cmp.Or(s.checkLedgers(), s.checkJoin(), s.lab.checkMerge(s))
+	return cmp.Or(s.checkLedgers(), s.checkJoin(), s.lab.checkMerge(s), s.checkSeats())
 }
 
 // awaitReplicas checks that a service returns to its size.
@@ -227,8 +266,17 @@ func (s *sim) awaitReplicas(want int) error {
 // TestSimulationMergesSides runs every kind of job while nodes sleep, travel and start without a network.
 func TestSimulationMergesSides(t *testing.T) {
 	t.Parallel()
+	runLabs(t, max(2*uint64(len(labJobs)), replay.Seeds()), labScenario)
+}
+
+func TestSimulationMergesRanks(t *testing.T) {
+	t.Parallel()
+	runLabs(t, max(3*uint64(len(labJobsWithRanks)), replay.Seeds()), labScenarioWithRanks)
+}
+
+func runLabs(t *testing.T, seeds uint64, scenarioOf func(seed uint64) scenario) {
 	var reopened atomic.Int64
-	one := eachSeed(t, max(2*uint64(len(labJobs)), replay.Seeds()), labScenario, func(c scenario) error {
+	one := eachSeed(t, seeds, scenarioOf, func(c scenario) error {
 		s := newSim(c)
 		err := s.runLab()
 		reopened.Add(int64(s.lab.reopened))

@@ -11,6 +11,7 @@ import (
 type storeWitness bool
 
 func (storeWitness) Live() []protocol.Key      { return nil }
+func (storeWitness) Leads(protocol.Key) bool   { return false }
 func (w storeWitness) Holds(protocol.CID) bool { return bool(w) }
 
 func TestLaptopsSuccessStopsNoRunBeforeItIsCopied(t *testing.T) {

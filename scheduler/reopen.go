@@ -30,6 +30,8 @@ const (
 type Witness interface {
 	// Live returns the job's tasks that run on this node, and have not been told to stop.
 	Live() []protocol.Key
+	// Leads reports whether the first rank of a task has started on this node.
+	Leads(k protocol.Key) bool
 	// Holds reports whether this node stores all of a result.
 	Holds(result protocol.CID) bool
 }
@@ -53,6 +55,7 @@ func (s *Steward) Object(now time.Time, w Witness) []Effect {
 	switch end := s.plan.Ended(); {
 	case end == nil:
 		s.rivals.outlive(now, suspects, &o)
+		s.defendAttempts(w, &o)
 		s.findSuccesses(s.plan.Ledger.demoted(s.plan.isFailure), w, &o)
 	case end.Voidable():
 		s.objectToEnd(now, end, w, &o)
@@ -108,7 +111,7 @@ func (s *Steward) objectToEnd(now time.Time, end *protocol.Fact, w Witness, o *o
 			continue
 		}
 		o.why = describeLiveRun(k, s.self)
-		if s.plan.Manifest.Ranks.Nodes == 0 { // a seat may be left over from the very attempt that has failed
+		if s.plan.Manifest.Ranks.Nodes == 0 || w.Leads(k) { // another seat may be left over from the failed attempt
 			s.rivals.void(k, s.self, o)
 		}
 	}
@@ -139,6 +142,19 @@ func (s *Steward) objectToEnd(now time.Time, end *protocol.Fact, w Witness, o *o
 	wereApart := authorWasAway || bothActed
 	if o.why == "" && end.Cause == protocol.CauseDependency && wereApart && s.plan.After.mayStillHold() {
 		o.why = fmt.Sprintf("node %s saw another outcome of a job that it waits for", s.self)
+	}
+}
+
+// defendAttempts voids the failures of the tasks whose first rank runs here. This node cannot wait for the job's end,
+// because the node of another rank may reopen the job first, each time, without voiding anything.
+func (s *Steward) defendAttempts(w Witness, o *objection) {
+	if s.plan.Manifest.Ranks.Nodes == 0 {
+		return
+	}
+	for _, k := range w.Live() {
+		if w.Leads(k) && !s.plan.succeeded(k) {
+			s.rivals.void(k, s.self, o)
+		}
 	}
 }
 

@@ -50,6 +50,7 @@ type labRun struct {
 	since    time.Time // began, or the end of its node's last long sleep
 	stopped  time.Time // when it ended or was told to
 	finished func()
+	attempt  *labAttempt // nil unless the task has ranks
 }
 
 func (r *labRun) isLive() bool { return r.stopped.IsZero() }
@@ -84,14 +85,21 @@ func (l *simLab) run(n *simNode, k protocol.Key, took time.Duration, ended func(
 		r.outcome = exits
 	}
 	l.runs = append(l.runs, r)
+	if s.m.Ranks.Nodes > 0 {
+		r.attempt = beginRanks(r)
+	}
 
 	var work func(time.Duration)
 	work = func(left time.Duration) {
 		began, slept := s.now, n.slept
 		n.later(left, func() {
-			if left -= s.now.Sub(began) - (n.slept - slept); left > 0 && r.isLive() {
+			left -= s.now.Sub(began) - (n.slept - slept)
+			switch {
+			case left > 0 && r.isLive():
 				work(left)
-			} else {
+			case r.attempt != nil:
+				r.attempt.exited = s.now
+			default:
 				r.finish()
 			}
 		})
@@ -99,10 +107,14 @@ func (l *simLab) run(n *simNode, k protocol.Key, took time.Duration, ended func(
 	work(took)
 }
 
-func (r *labRun) finish() {
+func (r *labRun) markStopped() {
 	if r.isLive() {
 		r.stopped = r.node.s.now
 	}
+}
+
+func (r *labRun) finish() {
+	r.markStopped()
 	if ended := r.finished; ended != nil {
 		r.finished = nil
 		ended()
@@ -114,10 +126,23 @@ func (l *simLab) stop(n *simNode, k protocol.Key) {
 	if !l.runsProgram(n, k) {
 		return
 	}
-	if r := l.latest(n, k); r != nil && r.isLive() {
+	l.stopRank(n, k)
+	r := l.latest(n, k)
+	if r == nil || !n.running[k] {
+		return
+	}
+	l.interrupt(r)
+	if r.attempt != nil {
+		r.attempt.closed = true
+	}
+	n.later(n.s.upTo(n.s.taskTime/5), r.finish)
+}
+
+// interrupt checks and records that a node has stopped a run.
+func (l *simLab) interrupt(r *labRun) {
+	if r.isLive() {
 		l.checkStop(r)
-		r.stopped = n.s.now
-		n.later(n.s.upTo(n.s.taskTime/5), r.finish)
+		r.markStopped()
 	}
 }
 
@@ -210,6 +235,12 @@ func (n *simNode) Live() []protocol.Key {
 		return nil
 	}
 	return n.worker.Live(n.s.job)
+}
+
+// Leads implements Witness.
+func (n *simNode) Leads(k protocol.Key) bool {
+	_, leads := n.worker.Attempt(n.id, n.s.job, k)
+	return leads && n.s.mutation != firstRanksKeepQuiet
 }
 
 // Holds implements Witness.

@@ -60,6 +60,9 @@ func (n *simNode) deliver(from peer.ID, m protocol.Message) {
 	}
 	switch m := m.(type) {
 	case *protocol.Offer:
+		if m.Seat != nil {
+			n.know()
+		}
 		refusal := n.whyFull()
 		if n.ended && n.plan != nil && from != n.id {
 			s.send(n, from, &protocol.Done{Job: s.job, Facts: n.plan.Ledger.Stated(n.plan.Ended().Kind)})
@@ -67,6 +70,9 @@ func (n *simNode) deliver(from peer.ID, m protocol.Message) {
 		}
 		n.perform(n.worker.Offered(now, from, m, 0, refusal))
 		s.seen.reserved(n)
+		return
+	case *protocol.Seat:
+		n.deliverSeat(from, m)
 		return
 	case *protocol.Ack:
 		n.courier.Acked(from, m)

@@ -19,6 +19,9 @@ func (n *simNode) has() protocol.Needs {
 	if n.s.service != nil {
 		has.Cores = n.s.service.slots
 	}
+	if n.s.m.Ranks.Nodes > 0 {
+		has.Labels = []string{protocol.LabelRanks, protocol.LabelRankNetwork}
+	}
 	if !n.s.resources {
 		return has
 	}

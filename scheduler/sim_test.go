@@ -109,7 +109,13 @@ func (s *sim) commit() {
 // pop takes the next event.
 func (s *sim) pop() event { return heap.Pop(&s.queue).(event) }
 
+// maxLabEvents bounds the pending events of a lab. A mutation can make its messages multiply until memory runs out.
+const maxLabEvents = 100_000
+
 func (s *sim) after(d time.Duration, do func()) {
+	if s.lab != nil && len(s.queue) >= maxLabEvents {
+		panic("the messages multiply")
+	}
 	s.seq++
 	heap.Push(&s.queue, event{s.now.Add(d), s.seq, do})
 }

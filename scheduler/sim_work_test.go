@@ -66,7 +66,9 @@ func (n *simNode) perform(effects []Effect) {
 			n.begin(e)
 		case Stop:
 			n.s.lab.stop(n, e.Task)
-			n.running[e.Task] = false
+			if isSeat := n.s.m.Ranks.Nodes > 0 && n.spans[e.Task] == nil; !isSeat {
+				n.running[e.Task] = false
+			}
 			if n.s.service != nil {
 				n.stopReplica(e.Task)
 			}
@@ -81,7 +83,7 @@ func (n *simNode) perform(effects []Effect) {
 			}
 		case GaveBack:
 			for _, id := range n.coordinator.Stewards() {
-				n.s.send(n, id, &protocol.Return{Job: e.Job, Tasks: e.Tasks, Exit: e.Exit, Superseded: e.Superseded})
+				n.s.send(n, id, &protocol.Return{Job: e.Job, Tasks: e.Tasks, Exit: e.Exit, Superseded: e.Superseded, Unreached: e.Unreached})
 			}
 		case Check:
 			n.check(e)

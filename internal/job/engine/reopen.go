@@ -25,6 +25,11 @@ type witness struct {
 
 func (w witness) Live() []protocol.Key { return w.loop.worker.Live(w.job) }
 
+func (w witness) Leads(k protocol.Key) bool {
+	_, leads := w.loop.worker.Attempt(w.loop.id, w.job, k)
+	return leads
+}
+
 // Holds may read the disk in the loop, but only for a success that competes with another run.
 func (w witness) Holds(result protocol.CID) bool {
 	complete, err := w.loop.Store.Complete(w.loop.Group.Context(), result)

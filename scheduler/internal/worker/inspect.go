@@ -13,10 +13,16 @@ import (
 // Snapshot describes what a worker holds.
 type Snapshot struct {
 	Slots        int
-	ScriptSlots  int         // those that running scripts have asked for
-	Reservations []time.Time // when each open bid expires, in any order
+	ScriptSlots  int      // those that running scripts have asked for
+	Reservations []Expiry // of the open bids, in any order
 	Seats        int
 	HasLead      bool // a ticket for a seat stays first on the waitlist
+}
+
+// Expiry is when a reservation ends, and how long one of its kind may last.
+type Expiry struct {
+	At  time.Time
+	TTL time.Duration
 }
 
 // Inspect returns what a worker holds now.
@@ -28,7 +34,11 @@ func Inspect(w *Worker) Snapshot {
 		}
 	}
 	for _, r := range w.reserved {
-		s.Reservations = append(s.Reservations, r.until)
+		e := Expiry{At: r.until, TTL: BidTTL}
+		if r.seat != (jobTask{}) {
+			e.TTL = seatReservationTTL
+		}
+		s.Reservations = append(s.Reservations, e)
 	}
 	return s
 }
