@@ -18,6 +18,8 @@ type Added struct {
 	CopiesWanted int `json:"copies_wanted"`
 	// Segments is set if the content was spread. It then needs no whole copies, and CopiesWanted is 0.
 	Segments *Segments `json:"segments,omitempty"`
+	// OnlyPortable reports that some of it is only on portable nodes, because the stationary ones are full.
+	OnlyPortable bool `json:"only_portable,omitempty"`
 	// LinksLeft counts the symbolic links that were skipped because they point outside the directory.
 	LinksLeft int `json:"links_left,omitempty"`
 	// Until is when the content is released automatically, if it was added for a limited time.

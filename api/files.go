@@ -47,6 +47,9 @@ type FileInfo struct {
 	// Segments describes the copies of a spread file, which needs no whole ones. Only Tree.FindCopies
 	// sets it.
 	Segments *Segments `json:"segments,omitempty"`
+	// OnlyPortable reports that some of the file is only on portable nodes, although a stationary one is
+	// live. Only Tree.FindCopies sets it.
+	OnlyPortable bool `json:"only_portable,omitempty"`
 
 	// New makes a write fail with fs.ErrExist if the path holds a different file.
 	New bool `json:"new,omitempty"`
@@ -101,6 +104,8 @@ type Transferred struct {
 	// replicated segment.
 	Spread        int `json:"spread,omitempty"`
 	SegmentCopies int `json:"segment_copies,omitempty"`
+	// OnlyPortable reports that some content is only on portable nodes, because the stationary ones are full.
+	OnlyPortable bool `json:"only_portable,omitempty"`
 }
 
 // Progress reports the bytes transferred so far. Total is 0 while it is unknown.

@@ -43,6 +43,8 @@ type Segments struct {
 	CopiesWanted int           `json:"copies_wanted"`
 	Missing      int           `json:"missing"` // segments that no live node has
 	Holders      SegmentCounts `json:"holders"`
+	// OnlyPortable reports that some piece is only on portable nodes, although a stationary one is live.
+	OnlyPortable bool `json:"only_portable,omitempty"`
 }
 
 // SegmentCounts holds the number of segments on each node.

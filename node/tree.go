@@ -50,7 +50,7 @@ func (t *Tree) Walk(ctx context.Context, name string, each func(FileInfo) error)
 	return treewalk.Walk(ctx, t, name, each)
 }
 
-// FindCopies sets Holders, CopiesWanted and Segments of the files in all.
+// FindCopies sets Holders, CopiesWanted, Segments and OnlyPortable of the files in all.
 func (t *Tree) FindCopies(ctx context.Context, all []FileInfo) error {
 	return t.n.files.FindCopies(ctx, all)
 }

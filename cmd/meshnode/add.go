@@ -60,6 +60,7 @@ meshnode run --map 'exec:tr a-z A-Z' --in $(meshnode add docs)`,
 			} else {
 				warnFewCopies(added.Copies, added.CopiesWanted, q.Copies, os.Stderr)
 			}
+			warnOnlyPortable(added.OnlyPortable, os.Stderr)
 			if x.json {
 				return render.JSON(x.out, added)
 			}
@@ -96,5 +97,13 @@ func warnFewCopies(made, wanted, asked int, stderr io.Writer) {
 		fmt.Fprintf(stderr, "meshnode: 1 copy instead of %d: too few nodes are online, so this is the only copy; more copies are made when nodes join\n", asked)
 	case made > 1 && made < asked:
 		fmt.Fprintf(stderr, "meshnode: %s instead of %d: too few nodes are online; more copies are made when nodes join\n", render.Copies(made), asked)
+	}
+}
+
+// warnOnlyPortable warns if content that was just written would leave with the laptops.
+func warnOnlyPortable(onlyPortable bool, stderr io.Writer) {
+	if onlyPortable {
+		fmt.Fprintln(stderr, "meshnode: warning: the stationary nodes are full, so some of this is only on portable ones, "+
+			"and is unavailable while they are away; free some space (see: meshnode df)")
 	}
 }

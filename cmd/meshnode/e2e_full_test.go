@@ -237,3 +237,39 @@ func (p *process) during(do func(), args ...string) string {
 	p.must("job", "wait", job)
 	return p.must("job", "result", job)
 }
+
+// TestWritesWarnOfAFullServer asks for one copy, so that no write lacks copies.
+func TestWritesWarnOfAFullServer(t *testing.T) {
+	m := newMachine(t)
+	server := m.start("server", "--store-quota", "4MiB")
+	laptop := m.start("laptop", "--portable", "--join", server.invite())
+	m.meets(server, laptop)
+	laptop.wantRanking(true, "")
+
+	for _, c := range []struct {
+		args  string
+		size  int
+		warns bool
+	}{
+		{"put file /small", 100, false},
+		{"put - /small-input", 100, false},
+		{"add file", 100, false},
+		{"put file /large", 6 << 20, true},
+		{"put --spread file /spread", 6 << 20, true},
+		{"put - /input", 6 << 20, true},
+		{"put --spread - /spread-input", 6 << 20, true},
+		{"add file", 6 << 20, true},
+	} {
+		data := make([]byte, c.size)
+		_, _ = rand.Read(data) // never fails
+		if err := os.WriteFile(filepath.Join(m.dir, "file"), data, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		cmd := laptop.in(m.dir, strings.Fields(c.args+" --copies 1")...)
+		cmd.Stdin = strings.NewReader(string(data))
+		out, err := cmd.CombinedOutput()
+		if warns := strings.Contains(string(out), "only on portable ones"); err != nil || warns != c.warns {
+			t.Errorf("%s of %d bytes prints %q (%v); want a warning: %t", c.args, c.size, out, err, c.warns)
+		}
+	}
+}

@@ -96,6 +96,7 @@ if too few nodes have room. A file that does not fit on one node is spread over 
 				fmt.Fprintf(os.Stderr, "meshnode: %s instead of %d: too few nodes are online or have room; more copies are made when that changes\n",
 					render.Copies(all.SegmentCopies), o.Copies)
 			}
+			warnOnlyPortable(all.OnlyPortable, os.Stderr)
 			return errors.Join(x.printJSON(all, nil), err)
 		}),
 	})
@@ -116,12 +117,14 @@ func putInput(x *invocation, name string, o node.PutOptions) error {
 	if _, err := x.tree.Write(x.ctx, info, x.in); err != nil {
 		return pathcheck.HintMissingParent(err, name)
 	}
-	if is, err := x.tree.StatHolders(x.ctx, name); err == nil && is.Segments != nil {
+	is, _ := x.tree.StatHolders(x.ctx, name) // it only enables the warnings
+	if is.Segments != nil {
 		noteSpread("it", is.Segments.Copies, o.Spread, os.Stderr)
 		warnFewCopies(is.Segments.Copies, is.Segments.CopiesWanted, o.Copies, os.Stderr)
-	} else if err == nil {
+	} else {
 		warnFewCopies(len(is.Holders), is.CopiesWanted, o.Copies, os.Stderr)
 	}
+	warnOnlyPortable(is.OnlyPortable, os.Stderr)
 	return nil
 }
 
@@ -186,6 +189,9 @@ func addMoved(all *node.Transferred, one node.Transferred) {
 	all.Links += one.Links
 	all.Bytes += one.Bytes
 	all.Skipped += one.Skipped
+	if one.OnlyPortable {
+		all.OnlyPortable = true
+	}
 	lacksMore := all.CopiesWanted == 0 || one.Copies-one.CopiesWanted < all.Copies-all.CopiesWanted
 	if one.CopiesWanted > 0 && lacksMore {
 		all.Copies, all.CopiesWanted = one.Copies, one.CopiesWanted

@@ -176,9 +176,9 @@ type copies api.Transferred
 
 func copiesOf(info api.FileInfo) copies {
 	if info.Segments != nil {
-		return copies{Spread: 1, SegmentCopies: info.Segments.Copies}
+		return copies{Spread: 1, SegmentCopies: info.Segments.Copies, OnlyPortable: info.OnlyPortable}
 	}
-	return copies{Copies: len(info.Holders), CopiesWanted: info.CopiesWanted}
+	return copies{Copies: len(info.Holders), CopiesWanted: info.CopiesWanted, OnlyPortable: info.OnlyPortable}
 }
 
 func (c copies) hasContent() bool { return c.Copies > 0 || c.SegmentCopies > 0 }

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -83,6 +84,7 @@ func (s *Service) Add(ctx context.Context, path string, o api.PinOptions, progre
 	u := s.NewUpload(pin.Copies, o.Spread)
 	defer func() { u.Close(err) }()
 	u.Verify = true
+	u.Skipped = new(atomic.Bool)
 	var imported storage.Imported
 	if err = RefuseKeys(ctx, path); err == nil {
 		imported, err = u.Import(ctx, path, LocalSize(ctx, path), WithoutTotal(progress))
@@ -99,6 +101,7 @@ func (s *Service) Add(ctx context.Context, path string, o api.PinOptions, progre
 		return api.Added{}, err
 	}
 	added := api.Added{CID: pin.CID, Bytes: imported.Bytes, Files: imported.Files, Copies: copies, LinksLeft: imported.LinksLeft, Until: stored.Until}
+	added.OnlyPortable = u.Skipped.Load()
 	if !u.Spread() {
 		added.CopiesWanted = min(pin.Copies, len(s.cluster.Storing()))
 		return added, nil

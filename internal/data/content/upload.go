@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/meshnode/meshnode/api"
@@ -29,6 +30,8 @@ type Upload struct {
 	// Confirm, if it is set, is the lower number of copies that Place makes sure of. It is for content
 	// that is already pinned in the same way, and whose other copies repair maintains.
 	Confirm int
+	// Skipped, unless it is nil, is set if Place has skipped full stationary nodes; see replica.Placement.
+	Skipped *atomic.Bool
 
 	s      *Service
 	copies int
@@ -97,7 +100,8 @@ func (u *Upload) Place(ctx context.Context, root protocol.CID) (copies int, err 
 	if !u.spread {
 		u.root = root
 		u.endWrites = append(u.endWrites, u.s.replicas.Writes.Mark(root))
-		return u.s.replicas.PlaceForPins(ctx, []protocol.CID{root}, replica.Placement{Copies: cmp.Or(u.Confirm, u.copies), Verify: u.Verify})
+		p := replica.Placement{Copies: cmp.Or(u.Confirm, u.copies), Verify: u.Verify, Skipped: u.Skipped}
+		return u.s.replicas.PlaceForPins(ctx, []protocol.CID{root}, p)
 	}
 	defer func() {
 		if errors.Is(err, api.ErrNotFound) && len(u.placed) > 0 {
@@ -115,6 +119,7 @@ func (u *Upload) Place(ctx context.Context, root protocol.CID) (copies int, err 
 		return 0, err
 	}
 	p.Verify = false // the earlier placements have verified every piece
+	p.Skipped = u.Skipped
 	p.Leases = append(p.Leases, protocol.SegmentLease{Owner: root, Copies: u.copies})
 	return u.s.replicas.PlacePieces(ctx, layout, p)
 }

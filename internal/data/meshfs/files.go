@@ -191,7 +191,7 @@ func linkInfo(target, name string) (api.FileInfo, error) {
 	return api.FileInfo{Path: clean, Kind: api.KindLink, Mode: 0o777, ModTime: time.Now(), Target: target}, err
 }
 
-// FindCopies sets Holders, CopiesWanted and Segments of the files in all.
+// FindCopies sets Holders, CopiesWanted, Segments and OnlyPortable of the files in all.
 func (t *Tree) FindCopies(ctx context.Context, all []api.FileInfo) error {
 	roots := rootsOf(all)
 	if len(roots) == 0 {
@@ -209,10 +209,14 @@ func (t *Tree) FindCopies(ctx context.Context, all []api.FileInfo) error {
 			spread = append(spread, f)
 		} else {
 			f.CopiesWanted = min(f.Copies, storing)
+			f.OnlyPortable = t.cfg.Replicas.OnlyPortable(f.Holders)
 		}
 	}
 	return cmp.Or(fanout.Do(ctx, parallelSpread, spread, func(ctx context.Context, f *api.FileInfo) (err error) {
 		f.Segments, err = t.cfg.Replicas.FindSegments(ctx, f.CID, f.Copies)
+		if err == nil {
+			f.OnlyPortable = f.Segments.OnlyPortable
+		}
 		return err
 	}), ctx.Err())
 }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"unicode/utf8"
 
 	"github.com/meshnode/meshnode/api"
@@ -51,6 +52,7 @@ func (t *Tree) Put(ctx context.Context, local, name string, o api.PutOptions, pr
 	if err = p.scan(ctx, local, clean); err == nil {
 		err = p.run(ctx)
 	}
+	p.done.OnlyPortable = p.onlyPortable.Load()
 	return p.done, err
 }
 
@@ -63,6 +65,8 @@ type upload struct {
 	created  map[string]bool // directories that this upload made
 	total    int64           // bytes
 	imported int64           // bytes
+
+	onlyPortable atomic.Bool // some content has skipped the stationary nodes
 
 	mu   sync.Mutex // guards done while batches are being named
 	done api.Transferred

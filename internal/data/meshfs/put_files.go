@@ -122,7 +122,8 @@ func (p *upload) place(ctx context.Context, files []*pendingFile) (b *placedBatc
 	}
 	if len(whole) > 0 {
 		b.endWriting = p.t.cfg.Replicas.Writes.Mark(rootsOf(whole)...)
-		b.copies, err = p.t.cfg.Replicas.PlaceForPins(ctx, rootsOf(whole), replica.Placement{Copies: p.o.Copies, Verify: p.o.Force})
+		placement := replica.Placement{Copies: p.o.Copies, Verify: p.o.Force, Skipped: &p.onlyPortable}
+		b.copies, err = p.t.cfg.Replicas.PlaceForPins(ctx, rootsOf(whole), placement)
 	}
 	return b, err
 }
@@ -152,6 +153,7 @@ func (p *upload) importSmall(ctx context.Context, hold *storage.Hold, files []*p
 func (p *upload) importLarge(ctx context.Context, b *placedBatch, f *pendingFile) error {
 	u := p.t.cfg.Content.NewUpload(p.o.Copies, p.o.Spread)
 	u.Verify = p.o.Force
+	u.Skipped = &p.onlyPortable
 	b.uploads = append(b.uploads, u)
 	imported, err := u.Import(ctx, f.local, f.size, p.report)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -69,6 +70,9 @@ type Placement struct {
 	// ones. OnVerified, if it is set, is called concurrently with the bytes of each step.
 	Verify     bool
 	OnVerified func(bytes int64)
+	// Skipped, unless it is nil, is set by Place if a root is only on portable nodes because the stationary
+	// ones are full.
+	Skipped *atomic.Bool
 
 	leased []peer.ID // the nodes that get Leases
 	subset bool      // only some of the storing nodes count
@@ -196,6 +200,9 @@ func (s *Service) Place(ctx context.Context, p Placement) (copies int, err error
 	placed, err := s.Replicate(ctx, p)
 	if err != nil {
 		return 0, err
+	}
+	if p.Skipped != nil && len(placed.Skipped) > 0 {
+		p.Skipped.Store(true)
 	}
 	return placed.Copies, PlacementError(p, placed)
 }

@@ -133,6 +133,9 @@ func (s *Service) FindSegments(ctx context.Context, root protocol.CID, copies in
 	out.Copies = len(s.cluster.Alive()) // lowered to that of the rarest piece
 	for _, c := range slices.Concat(layout.Segments, layout.Inner) {
 		out.Copies = min(out.Copies, len(found[c]))
+		if s.OnlyPortable(found[c]) {
+			out.OnlyPortable = true
+		}
 	}
 	for _, c := range layout.Segments {
 		if len(found[c]) == 0 {
@@ -143,4 +146,13 @@ func (s *Service) FindSegments(ctx context.Context, root protocol.CID, copies in
 		}
 	}
 	return out, ctx.Err()
+}
+
+// OnlyPortable reports whether something has only portable holders, although a stationary storing node is live.
+func (s *Service) OnlyPortable(holders []peer.ID) bool {
+	portables := s.cluster.HolderRanking().Portables
+	if len(holders) == 0 || len(portables.Stationary(holders)) > 0 {
+		return false
+	}
+	return len(portables.Stationary(s.cluster.Storing())) > 0
 }
