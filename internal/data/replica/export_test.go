@@ -12,7 +12,7 @@ import (
 
 // ServeWithoutVerify serves placements as a release does that ignores the Verify of an inventory.
 func (s *Service) ServeWithoutVerify(ledgers Ledgers) {
-	server, w := &Server{service: s, ledgers: ledgers, holds: semaphore.NewWeighted(maxHolds)}, s.cluster.Wire
+	server, w := &Server{service: s, ledgers: ledgers, holds: semaphore.NewWeighted(maxHolds), flush: s.store.Sync}, s.cluster.Wire
 	rpc.Handle(w, protocol.HoldCall, func(ctx context.Context, _ peer.ID, q *protocol.Hold) (*protocol.PlainAnswer, error) {
 		return &protocol.PlainAnswer{}, server.hold(ctx, "", q)
 	})
@@ -24,3 +24,6 @@ func (s *Service) ServeWithoutVerify(ledgers Ledgers) {
 		return server.inventory(ctx, from, &inventoryRequest{Items: q.Items})
 	})
 }
+
+// SetFlush replaces the store's Sync.
+func (s *Server) SetFlush(flush func() error) { s.flush = flush }

@@ -38,16 +38,20 @@ type Server struct {
 	service *Service
 	ledgers Ledgers
 	holds   *semaphore.Weighted
+	flush   func() error // the store's Sync
 }
 
 // NewServer returns a Server and registers its RPC handlers. Shortage returns the count that goes
 // with each response to a probe. Evict makes room for a copy, and reports whether it has freed any.
 func NewServer(service *Service, ledgers Ledgers, shortage func() *protocol.Short, evict func(context.Context) bool) *Server {
-	s := &Server{service: service, ledgers: ledgers, holds: semaphore.NewWeighted(maxHolds)}
+	s := &Server{service: service, ledgers: ledgers, holds: semaphore.NewWeighted(maxHolds), flush: service.store.Sync}
 	service.Space.evict = evict
 	w := service.cluster.Wire
 	rpc.Handle(w, protocol.HoldCall, func(ctx context.Context, from peer.ID, q *protocol.Hold) (*protocol.PlainAnswer, error) {
 		err := s.hold(ctx, from, q)
+		if err == nil && !isSmallCommit(q) {
+			err = s.flushInputs(q.For, q.Leases)
+		}
 		return &protocol.PlainAnswer{Answerer: service.Room()}, err
 	})
 	rpc.Handle(w, protocol.HeldCall, func(ctx context.Context, _ peer.ID, q *protocol.Held) (*protocol.HeldAnswer, error) {
@@ -148,12 +152,30 @@ func (s *Server) held(ctx context.Context, q *protocol.Held) ([]bool, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := s.flushInputs(q.For, q.Leases); err != nil {
+		return nil, err
+	}
 	still, err := s.check(ctx, items, true) // a collection may have run before the lease began
 	for i := range still {
 		still[i] = still[i] && held[i] // what has arrived since has no lease
 	}
 	return still, err
 }
+
+// flushInputs makes the copies and leases of a request durable, if they are a job's inputs. A placement counts a copy
+// only once its holder has confirmed it, so this covers the submitter's own, and what a worker has fetched for a
+// task. Results and other content rely on the store's periodic flush.
+func (s *Server) flushInputs(job protocol.CID, leases []protocol.SegmentLease) error {
+	isForJob := func(l protocol.SegmentLease) bool { return ForJob(scheduler.Item{Owner: l.Owner, Primary: l.Pinned()}) }
+	if !job.Defined() && !slices.ContainsFunc(leases, isForJob) {
+		return nil
+	}
+	return s.flush()
+}
+
+// isSmallCommit reports whether a request carries a job's inputs with its manifest. One flush is enough for those,
+// when they are confirmed. Larger copies are also flushed before, because a slow confirmation causes further copies.
+func isSmallCommit(q *protocol.Hold) bool { return len(q.Sent) > 1 }
 
 // check reports which items this node holds. A shuffle in scratch files ends with its job, so it
 // counts as the result of a task, but not as content that must last.
