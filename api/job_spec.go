@@ -102,6 +102,7 @@ type JobSpec struct {
 	// are local. The submission may then return while the job still depends on this node and on the
 	// input files; see JobStatus.Uncommitted. Appending to such a file, renaming it or removing it does
 	// no harm, but overwriting it fails the job. In the socket API this is a query parameter.
+	// A script starts early only if its file set and content are large, and mostly on this node alone.
 	Attached bool `json:"-"`
 }
 

@@ -63,7 +63,8 @@ type JobState struct {
 	ItemsDone int `cbor:"51,keyasint,omitempty"`
 	// Removal is the job's Removed fact, if it has one. It is signed, so that any node can act on it.
 	Removal *Signed `cbor:"60,keyasint,omitempty"`
-	// Early is Manifest.Early. Uncommitted means that such a job is open, and depends on its submitter.
+	// Early is Manifest.Early, until the submitter hands the job over to the ranked coordinators.
+	// Uncommitted means that such a job is open, and depends on its submitter.
 	Early       bool `cbor:"61,keyasint,omitempty"`
 	Uncommitted bool `cbor:"62,keyasint,omitempty"`
 	// CommitError says why the last attempt to commit such a job failed. Only its submitter knows it.

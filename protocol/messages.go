@@ -183,6 +183,8 @@ type Claim struct {
 	// on. It is the Unix time in milliseconds at which the run began or its node last woke from a long sleep, or
 	// 0 if the run is being stopped. Releases before 0.4 send none.
 	Generations []int64 `cbor:"90,keyasint,omitempty"`
+	// Fetching means that the job is uncommitted, and that none of the running tasks has its files yet.
+	Fetching bool `cbor:"100,keyasint,omitempty"`
 	Folded
 }
 

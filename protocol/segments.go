@@ -78,6 +78,22 @@ func (m *Manifest) Bundle() []CID {
 	return slices.DeleteFunc(m.Closure(), func(c CID) bool { return apart[c] })
 }
 
+// SharedFiles returns the roots that every worker needs whole before it starts the first stage's command: the file
+// set and the content. There are none unless that stage begins with a command that is not resident.
+func (m *Manifest) SharedFiles() []CID {
+	steps := m.Stages[0].Steps
+	if len(steps) == 0 || steps[0].Kind != Exec || steps[0].Resident {
+		return nil
+	}
+	roots := slices.Clone(m.Content)
+	for _, f := range steps[0].Files {
+		if f.Name == FileSetName {
+			roots = append(roots, f.CID)
+		}
+	}
+	return roots
+}
+
 // ShallowTables returns the split tables that are placed without the files that they link to.
 func (m *Manifest) ShallowTables() (tables []CID) {
 	for _, s := range m.Stages {

@@ -148,9 +148,13 @@ func (a *absence) begin(now time.Time) {
 	a.isNew = true
 }
 
+// needsOnlySubmitter reports whether the job goes on wherever its submitter is, because no other side could finish
+// it. An uncommitted script may be running on a worker that has all its files.
+func (a *absence) needsOnlySubmitter() bool { return a.plan.Uncommitted() && !a.plan.traits.Scripts }
+
 // followCustody takes over a job that no stationary node can have, and hands a job back once one has it.
 func (a *absence) followCustody(now time.Time) []Effect {
-	isNew := a.isNew || a.plan.Uncommitted() && a.plan.mayOffer(a.role.node)
+	isNew := a.isNew || a.needsOnlySubmitter() && a.plan.mayOffer(a.role.node)
 	a.isNew = false
 	if !a.cluster.portables[a.role.node] || a.self().NoStore || a.plan.Ended() != nil {
 		return nil
@@ -179,7 +183,7 @@ func (a *absence) hold(now time.Time) wait {
 		a.majoritySince = cmp.Or(a.majoritySince, now)
 	}
 
-	onlyHere := a.plan.Uncommitted() || a.plan.takenOver() && a.cluster.portables[a.role.node]
+	onlyHere := a.needsOnlySubmitter() || a.plan.takenOver() && a.cluster.portables[a.role.node]
 	if onlyHere || !a.role.acting {
 		return wait{}
 	}

@@ -106,7 +106,17 @@ func (cl *cluster) coordinators() []peer.ID {
 	if !cl.plan.Manifest.Early || !slices.ContainsFunc(cl.live, leads) {
 		return cl.byRank
 	}
+	if cl.submitterYields() { // it still follows the ledger, for its user
+		return lists.AppendNew(slices.Clone(cl.byRank), submitter)
+	}
 	return append([]peer.ID{submitter}, lists.Without(cl.byRank, submitter)...)
+}
+
+// submitterYields reports whether the submitter of an early job has stopped leading it. A script may run for days, so
+// a portable node leads it only until the commit.
+func (cl *cluster) submitterYields() bool {
+	m := cl.plan.Manifest
+	return m.Early && cl.plan.traits.Scripts && cl.ranksLast[m.Submitter] && !cl.plan.Uncommitted()
 }
 
 // isLive reports whether a chosen node is live and has not restarted.

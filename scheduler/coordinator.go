@@ -69,6 +69,8 @@ type Steward struct {
 	wakesUntil    time.Time // see wakeWait
 	settled       time.Time // when the result was last replicated
 	unplacedSince time.Time // since when ready tasks have found no room
+
+	supply *supply // nil unless the job began here before its commit
 }
 
 // NewSteward returns the coordinator of a plan's job on node self.
@@ -174,6 +176,9 @@ func (s *Steward) Stolen(now time.Time, by peer.ID, m *protocol.Stolen) {
 // Received handles a receipt that has just entered the ledger. It ends the task's claim, notes that
 // the worker has room, and tells other nodes that run the task to stop.
 func (s *Steward) Received(now time.Time, r *protocol.Receipt) []Effect {
+	if s.tracksSupply(r.Worker) {
+		s.supply.addRelay(now, r.Worker)
+	}
 	s.router.finished(now, r) // before the claim is dropped, because it says whether the task had moved
 	for _, c := range s.claims.finished(now, r) {
 		s.selector.finished(now, c)

@@ -19,6 +19,7 @@
 //     result.go, final.go, loss.go, state.go). votes.go, verify.go and merge.go decide between different results.
 //   - [Lay] turns a description of a job into its stages, and [Release] decides when its inputs may be dropped.
 //     early.go covers a job that runs before its commit, copies.go the copies of results, and clock.go deadlines.
+//     supply.go decides when the workers of such a job have its files, so that its commit may begin.
 //
 // # The coordinator
 //

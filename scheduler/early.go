@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -12,7 +13,8 @@ import (
 // An early job runs before it is committed, so that no input has to cross the network first. Until the
 // commit, only its submitter has the inputs, and only that node offers tasks (rule R23). The other
 // coordinators follow the ledger from the start, and can take over once the job is committed. The
-// submitter stays the first coordinator after the commit, so that the commit interrupts nothing.
+// submitter stays the first coordinator after the commit, so that the commit interrupts nothing. The
+// exception is the portable submitter of a script; see followHandover.
 
 const (
 	// commitDelay is how long an early job runs before its inputs are copied. A job that ends sooner is
@@ -43,9 +45,34 @@ func (p *Plan) Uncommitted() bool {
 // mayOffer reports whether a coordinator may offer the job's tasks (rules R1 and R23).
 func (p *Plan) mayOffer(coordinator peer.ID) bool {
 	if p.Uncommitted() {
-		return coordinator == p.Manifest.Submitter && p.Ledger.Fact(protocol.Started) != nil
+		mayLead := coordinator == p.Manifest.Submitter || p.onlyJoinRemains()
+		return mayLead && p.Ledger.Fact(protocol.Started) != nil
 	}
 	return p.Ledger.Fact(protocol.Committed) != nil
+}
+
+// onlyJoinRemains reports whether the job is a single script that has its report. The remaining task needs no input
+// from the submitter.
+func (p *Plan) onlyJoinRemains() bool {
+	return p.traits.Scripts && p.Manifest.Stages[0].Tasks == 1 && p.available(protocol.Key{})
+}
+
+// followHandover passes a script from its portable submitter to the ranked coordinators, once it is committed. The
+// new coordinator need not collect claims if it knows that the only task has begun.
+func (s *Steward) followHandover(now time.Time) []Effect {
+	if !s.cluster.submitterYields() || slices.Equal(s.role.coordinators, s.cluster.coordinators()) {
+		return nil
+	}
+	wasActing := s.role.acting
+	s.role.setCoordinators(now, s.cluster.coordinators())
+	out := s.updateRole(now)
+
+	only := protocol.Key{}
+	hasBegun := s.plan.isDone(only) || s.claims.isClaimed(only)
+	if s.role.acting && !wasActing && hasBegun && s.plan.Manifest.Stages[0].Tasks == 1 {
+		s.role.skipTakeover(now)
+	}
+	return out
 }
 
 // awaitingSubmitter explains why another coordinator does not run an uncommitted job.
@@ -64,7 +91,7 @@ const (
 	InputsSpare
 	// InputsNeeded means that tasks remain, or that commands or items have failed so far.
 	InputsNeeded
-	// InputsForRetry means that the job has ended, and has commands or items to retry.
+	// InputsForRetry means that the job has ended, and has commands or items to retry, or a script.
 	InputsForRetry
 )
 
@@ -72,7 +99,8 @@ const (
 func (u InputUse) NeedCopies() bool { return u == InputsNeeded || u == InputsForRetry }
 
 // InputUse returns the current use of the job's inputs. An early job is committed only while they are
-// needed, so one that succeeds quickly copies nothing but its result.
+// needed, so one that succeeds quickly copies nothing but its result. A script always needs them, because
+// its directory can be rebuilt even after a success.
 func (p *Plan) InputUse() InputUse {
 	if p.Ledger.Fact(protocol.Removed) != nil {
 		return InputsUnused
@@ -80,13 +108,13 @@ func (p *Plan) InputUse() InputUse {
 	retryable := isRetryable(p.Manifest)
 	if end := p.Ended(); end != nil {
 		workRemains := p.failedCommands > 0 || end.Kind != protocol.Final
-		if retryable && workRemains {
+		if retryable && workRemains || p.traits.Scripts {
 			return InputsForRetry
 		}
 		return InputsUnused
 	}
 	mayBeRetried := retryable && p.failedCommands > 0
-	if p.complete() && !mayBeRetried {
+	if p.complete() && !mayBeRetried && !p.traits.Scripts {
 		return InputsSpare
 	}
 	return InputsNeeded

@@ -33,6 +33,9 @@ type rivals struct {
 
 // PingedRuns compares the running tasks in a heartbeat with the other runs of those tasks. It must follow Pinged.
 func (s *Steward) PingedRuns(now time.Time, from peer.ID, c *protocol.Claim) (out []Effect) {
+	if s.tracksSupply(from) {
+		s.supply.pinged(now, from, c)
+	}
 	if !s.plan.Ledger.merges {
 		return nil
 	}

@@ -142,6 +142,9 @@ func (p *Plan) itemsDone() int {
 func (s *Steward) State(now time.Time) protocol.JobState {
 	st := s.plan.State()
 	st.Stewards = s.role.coordinators
+	if s.cluster.submitterYields() {
+		st.Early = false
+	}
 	if !st.State.Ended() {
 		s.describeOpen(now, &st)
 	}

@@ -13,7 +13,7 @@ import (
 func (s *Steward) Tick(now time.Time) []Effect {
 	defer s.noteRest(now)
 	s.noteDormancy(now)
-	out := s.updateRole(now)
+	out := append(s.followHandover(now), s.updateRole(now)...)
 	if facts := append(s.absence.followCustody(now), s.voidFailures(now)...); len(facts) > 0 {
 		return append(out, facts...) // recording them causes another tick
 	}
@@ -132,6 +132,9 @@ func (s *Steward) windDown(now time.Time) ([]Effect, wait) {
 // Begin lets the coordinator make offers without waiting for a takeover. The job has just been
 // committed or started early, so there are no claims to collect.
 func (s *Steward) Begin(now time.Time) []Effect {
+	if s.plan.Uncommitted() {
+		s.supply = newSupply(now)
+	}
 	out := s.updateRole(now)
 	s.role.skipTakeover(now)
 	s.absence.begin(now)

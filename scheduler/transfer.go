@@ -187,7 +187,8 @@ func (rt *router) routes(k protocol.Key, nodes []Node) map[peer.ID]route {
 			rate = cautiousRate
 		}
 		r.in = travelTime(total-holds[n.ID], rate)
-		if m.Early && n.ID != m.Submitter && m.Stages[k.Stage].Kind != protocol.ConcatStage { // the user waits there
+		returnsToSubmitter := m.Early && !rt.plan.traits.Scripts
+		if returnsToSubmitter && n.ID != m.Submitter && m.Stages[k.Stage].Kind != protocol.ConcatStage { // the user waits there
 			r.back = travelTime(output, rateOf(n))
 			handled := total - holds[n.ID] + output
 			if finished == 0 && !rearranges(&m.Stages[k.Stage]) {

@@ -82,6 +82,7 @@ meshnode submit --name api --replicas 3 --port 8000 server.py`,
 func (o *submitFlags) register(cmd *cobra.Command) {
 	f, spec := cmd.Flags(), &o.Spec
 	f.BoolVar(&o.Wait, "wait", false, "print the script's output as it runs, fetch --return files, and exit with its status")
+	f.BoolVar(&o.Safe, "safe", false, "with --wait, copy the job's files to other nodes before the script starts")
 	f.Bool("detach", false, "print the job's ID and return (the default)")
 	f.BoolVar(&o.DryRun, "dry-run", false, "print what the job would reserve; send and submit nothing")
 	f.StringVar(&spec.Name, "name", "", "name of the job (default: the script)")

@@ -133,7 +133,7 @@ func (x *Exchange) fetch(ctx context.Context, sources []peer.ID, w fetchSpec) er
 		w.missing = x.notReferenced(ctx, w.missing)
 	}
 	return x.retryBusy(ctx, func(failed *failures) (done bool, err error) {
-		sources := x.others(sources)
+		sources := sparedIn(ctx).order(x.others(sources))
 		for i, source := range sources {
 			if done, err := x.drain(ctx, source, w, i < len(sources)-1, failed); done || err != nil {
 				return done, err
@@ -177,7 +177,7 @@ func (x *Exchange) drain(ctx context.Context, source peer.ID, w fetchSpec, guess
 			req.Shared = w.stores && !checked
 			req.Purpose = w.why
 			req.Guess = guess
-			received, err = x.download(ctx, source, req, w.sink)
+			received, err = x.download(ctx, source, sparedIn(ctx).adapt(req, source), w.sink)
 			var others *redirectError
 			if errors.As(err, &others) {
 				received, err = x.followRedirects(ctx, source, req, others.peers, w.sink)

@@ -32,12 +32,16 @@ type JobInputs struct {
 
 // Place places what a job needs in order to run, and leases it until a time. It verifies stored inputs
 // where they are, and returns the lowest number of copies of any, or 0 without such inputs. The bundle goes
-// to the nodes that rank first for key, unless key is empty.
-func (j *JobInputs) Place(ctx context.Context, job protocol.CID, m *protocol.Manifest, key string, until time.Time) (copies int, err error) {
+// to the nodes that rank first for key, unless key is empty. It comes from the submitter only as far as its
+// holders and the relays lack it.
+func (j *JobInputs) Place(ctx context.Context, job protocol.CID, m *protocol.Manifest, key string, until time.Time, relays ...peer.ID) (copies int, err error) {
 	base := Placement{Key: key, Copies: m.Copies, Until: until, For: job, Background: m.Early, Class: protocol.SpaceStandby}
 	var all []Placement
 	if base.Roots = m.Bundle(); key != "" && len(base.Roots) > 0 {
-		all = append(all, base)
+		p := base
+		p.Spared = m.Submitter
+		p.Relays = relays
+		all = append(all, p)
 	}
 	tables, err := TableBlocks(ctx, j.service.Streamer(), m)
 	if err != nil {
@@ -57,6 +61,11 @@ func (j *JobInputs) Place(ctx context.Context, job protocol.CID, m *protocol.Man
 	}
 	_, err = j.service.placeAll(ctx, all)
 	return copies, err
+}
+
+// Keep leases what this node has of a job's bundle, as the job's commit will.
+func (j *JobInputs) Keep(job protocol.CID, m *protocol.Manifest) error {
+	return j.service.Leases.take(m.Bundle(), nil, Unix(m.InputsUntil(m.Created)), job)
 }
 
 // placeStored places stored inputs as base describes, and returns the lowest number of copies of any.

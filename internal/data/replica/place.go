@@ -46,6 +46,9 @@ type Placement struct {
 	Ranked bool
 	// Keep lists the portable nodes that hold the roots already. They rank before the other portable ones.
 	Keep []peer.ID
+	// Spared, if it is set, is the last resort as a source. Relays may have a part of the roots, and are asked before it.
+	Spared peer.ID
+	Relays []peer.ID
 	// Background makes the transfers yield to those that tasks and readers wait for.
 	Background bool
 	// Class decides how much of a holder's store the copies may take. Unless the placement is in the
@@ -150,6 +153,7 @@ func (s *Service) replicateOn(ctx context.Context, p Placement, nodes []peer.ID)
 	run := func(begin func(string, []protocol.CID, int, []peer.ID, []peer.ID) *scheduler.Placement) (scheduler.Placed, error) {
 		machine := begin(p.Key, p.Roots, p.Copies, s.cluster.Alive(), nodes)
 		machine.RankLast(s.cluster.HolderRanking().Portables)
+		machine.Spare(p.Spared, p.Relays)
 		if err := s.cluster.Wire.Drive(ctx, machine, s.Asker(p)); err != nil {
 			return scheduler.Placed{}, err
 		}

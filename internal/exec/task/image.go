@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/image"
 	"github.com/meshnode/meshnode/internal/exec/image/imagecache"
@@ -43,10 +44,11 @@ func (t *running) provideImage(ctx context.Context) (root *command.Image, releas
 	case platform == nil:
 		return nil, nil, imageFailure(img, fmt.Errorf("it has no variant for linux/%s", runtime.GOARCH))
 	}
-	progress := &preparation{w: &t.w, what: "the image " + img.Reference}
-	defer progress.end()
+	what := "the image " + img.Reference
+	progress := &stream.Progress{Report: func(done, total int64) { t.w.Preparing(what, done, total) }}
+	defer progress.End()
 	dir, release, err := cache.Provide(ctx, img.Reference, platform.Layers, func(ctx context.Context, l api.ImageLayer) (io.ReadCloser, error) {
-		progress.expect(l.Size) // cached layers are never opened
+		progress.Expect(l.Size) // cached layers are never opened
 		return t.openLayer(ctx, l.CID, progress)
 	})
 	if err != nil {

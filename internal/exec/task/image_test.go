@@ -3,6 +3,7 @@ package task
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -34,7 +35,17 @@ func (p *preferring) Getter(in []protocol.Input) storage.Getter {
 	return p.blocks
 }
 
+// observed records the calls of a task that prepares one thing at a time.
+type observed []string
+
+func (o *observed) Preparing(what string, done, total int64) {
+	*o = append(*o, fmt.Sprintf("%s, finished: %t", what, done == total))
+}
+
+func (o *observed) Prepared() { *o = append(*o, "prepared") }
+
 func TestImages(t *testing.T) {
+	var calls observed
 	b, pool, nodeDir := newBlocks(), &fakePool{}, t.TempDir()
 	inputs := &preferring{blocks: b}
 	holders := func(context.Context, protocol.CID) []peer.ID { return []peer.ID{"submitter", "other"} }
@@ -46,14 +57,18 @@ func TestImages(t *testing.T) {
 		}})
 		images := Images{Cache: imagecache.New(imagecache.Config{NodeDir: nodeDir}), Holders: holders}
 		r := NewRunner(Config{Store: b, Inputs: inputs, Subprocesses: pool, Dir: t.TempDir(), Images: images})
-		_, err := r.Run(t.Context(), Work{Manifest: m, Inputs: []protocol.Input{{CID: m.Stages[0].Splits}}})
+		_, err := r.Run(t.Context(), Work{Manifest: m, Observer: &calls, Inputs: []protocol.Input{{CID: m.Stages[0].Splits}}})
 		return err
 	}
 	blob := imagetest.Tar(imagetest.File("hello", 0o644, "world")).Gzip()
-	good := api.ImageLayer{CID: b.add(t, string(blob.Blob)), DiffID: blob.DiffID}
+	good := api.ImageLayer{CID: b.add(t, string(blob.Blob)), DiffID: blob.DiffID, Size: int64(len(blob.Blob))}
 
 	if err := run(nodeDir, runtime.GOARCH, good); err != nil {
 		t.Fatal(err)
+	}
+	want := observed{"the image tool:1, finished: false", "the image tool:1, finished: true", "prepared"}
+	if got := slices.Compact(calls); !slices.Equal(got, want) {
+		t.Errorf("the task reported %q, want %q", got, want)
 	}
 	setup, _ := command.SetupOf(pool.runs[0].Program)
 	if got, err := os.ReadFile(filepath.Join(setup.Image.Root, "hello")); string(got) != "world" {

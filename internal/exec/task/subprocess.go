@@ -72,6 +72,7 @@ func (t *running) startSubprocess(ctx context.Context, p *protocol.Program, from
 	}
 	run = t.r.Confine(run, t.w.Grant)
 	t.watchYield(&run)
+	t.w.prepared()
 	watch := t.watchUsage(p.Kind == protocol.Wasm)
 	run.Hosted = watch.Begin
 	report, err := runWatched(ctx, t.runSubprocess, run)

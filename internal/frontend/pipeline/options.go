@@ -53,8 +53,9 @@ type Options struct {
 	Strict            bool     // refuse a script that cannot run as written
 	DryRun            bool
 
-	// These concern only the command. They are here because other options exclude them.
-	Wait, JSON bool
+	Wait bool // the user follows the job, so it may start before its commit
+	Safe bool // commit first, even with Wait
+	JSON bool // concerns only the command, but other options exclude it
 
 	// Given names the flags on the command line, if there is one. Some are refused even with their default value.
 	Given []string

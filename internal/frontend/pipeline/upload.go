@@ -55,6 +55,7 @@ func (p *Steps) store(ctx context.Context, plan Plan, u *Upload) error {
 		return err
 	}
 	spec := &u.Job.Spec
+	spec.Attached = d.options.Wait && !d.options.Safe
 	if d.Job.SamePaths() {
 		ReportPlaces(ctx, p.Node, spec.Require, p.Notify)
 	}

@@ -77,6 +77,13 @@ func (e *Engine) InputUse(ctx context.Context, id protocol.CID) (use scheduler.I
 	return use, changed
 }
 
+// Supply reports whether the commit of an early job should wait for workers that fetch its files, and returns some
+// that have them; see scheduler.Steward.Supply.
+func (e *Engine) Supply(ctx context.Context, id protocol.CID) (waits bool, relays []peer.ID) {
+	e.withJob(ctx, id, func(now time.Time, j *job) { waits, relays = j.coordinator.Supply(now) })
+	return waits, relays
+}
+
 // Fail fails a job, unless it has ended.
 func (e *Engine) Fail(ctx context.Context, id protocol.CID, why string) {
 	e.withJob(ctx, id, func(now time.Time, j *job) {

@@ -82,6 +82,9 @@ func (hb *heartbeater) sendAll(now time.Time) {
 	claims := hb.loop.worker.Claims(now)
 	for _, c := range claims { // running tasks of all jobs go before queued ones
 		hb.correctClock(c.Generations)
+		if j := hb.loop.jobs[c.Job]; j != nil && j.plan.Uncommitted() {
+			c.Fetching = hb.loop.spans.preparing.Fetching(now, c.Job)
+		}
 		for _, id := range hb.loop.coordinatorsOf(c.Job) {
 			running := c
 			running.Tasks = slices.Clone(c.Tasks[:c.Running])

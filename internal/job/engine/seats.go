@@ -10,6 +10,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/job/executor"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
@@ -70,6 +71,7 @@ func (e *Engine) RunSeat(
 	began := time.Now()
 	observer := l.spans.preparing.Begin(job)
 	w.Observer = observer
+	ctx = executor.SpareSubmitter(ctx, &w)
 	failure := run(ctx, w)
 	observer.End()
 	l.do(e.Group.Context(), func(now time.Time) {

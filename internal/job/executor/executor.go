@@ -221,6 +221,7 @@ func (x *Executor) Run(ctx context.Context, w task.Work) Outcome {
 
 // run runs a task on this node, or as the first of its ranks.
 func (x *Executor) run(ctx context.Context, w task.Work) (task.Output, error) {
+	ctx = SpareSubmitter(ctx, &w)
 	joinsReports := len(w.Manifest.Stages[w.Task.Stage].Steps) == 0
 	switch {
 	case w.Manifest.Ranks.Nodes == 0 || joinsReports:

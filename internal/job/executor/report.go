@@ -131,7 +131,7 @@ func (x *Executor) replicate(ctx context.Context, o Outcome, receipt protocol.Si
 	}
 	plan := scheduler.CopiesOf(r.Job, m, r.Task, r.Size, r.Took)
 	targets, copies := plan.Targets(x.id, x.Cluster.Readers(m, x.Cluster.StoringIn(x.Cluster.Home(m)))), plan.Count
-	if o.Uncommitted {
+	if o.Uncommitted && !m.Traits().Scripts { // the result of a script is all that its job needs
 		copies = 0
 	}
 	if len(o.holders) > 0 { // a reused result stays where it is, and this node has no copy to count

@@ -18,6 +18,9 @@ import (
 // maxLeft bounds the estimate for work that has nearly stalled.
 const maxLeft = 1000 * time.Hour
 
+// stallTimeout is how long a run counts as fetching without a report. A stuck one must not keep its job uncommitted.
+const stallTimeout = time.Minute
+
 // Local holds the preparations of this node's runs. The zero value is ready to use.
 type Local struct {
 	mu   sync.Mutex // also guards the runs
@@ -29,6 +32,9 @@ type Run struct {
 	local *Local
 	job   protocol.CID
 	steps map[string]step // by what they prepare
+
+	reported time.Time // when it began or last reported progress
+	prepared bool
 }
 
 // step is one preparation of a run.
@@ -45,7 +51,7 @@ func (l *Local) Begin(job protocol.CID) *Run {
 	if l.runs == nil {
 		l.runs = map[*Run]bool{}
 	}
-	r := &Run{local: l, job: job}
+	r := &Run{local: l, job: job, reported: time.Now()}
 	l.runs[r] = true
 	return r
 }
@@ -66,15 +72,41 @@ func (r *Run) Preparing(what string, done, total int64) {
 		r.steps = map[string]step{}
 	}
 
+	r.reported = time.Now()
 	s, known := r.steps[what]
 	if !known {
-		s = step{began: time.Now(), first: done}
+		s = step{began: r.reported, first: done}
 	}
 	if total == s.total {
 		done = max(done, s.done)
 	}
 	s.done, s.total = max(0, done), total
 	r.steps[what] = s
+}
+
+// Prepared implements task.Observer.
+func (r *Run) Prepared() {
+	r.local.mu.Lock()
+	defer r.local.mu.Unlock()
+	r.prepared = true
+}
+
+// Fetching reports whether the runs of a job still lack their files, and have not stalled. That includes a job whose
+// first run is about to begin.
+func (l *Local) Fetching(now time.Time, job protocol.CID) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var latest time.Time // runs may wait for the one that fetches
+	for r := range l.runs {
+		switch {
+		case r.job != job:
+		case r.prepared:
+			return false
+		case r.reported.After(latest):
+			latest = r.reported
+		}
+	}
+	return latest.IsZero() || now.Sub(latest) < stallTimeout
 }
 
 // List returns the unfinished preparations. Of several runs of a job that prepare the same thing, it lists the one

@@ -50,3 +50,18 @@ func TestReports(t *testing.T) {
 		t.Errorf("a finished worker still has %+v", got)
 	}
 }
+
+func TestFetching(t *testing.T) {
+	var l Local
+	run := l.Begin("job")
+	l.Begin("job")
+	l.Begin("other").Prepared()
+	now := time.Now()
+	if !l.Fetching(now, "job") || l.Fetching(now.Add(stallTimeout), "job") {
+		t.Error("a job must count as fetching until it stalls")
+	}
+	run.Prepared()
+	if l.Fetching(now, "job") {
+		t.Error("a job is fetching although one of its runs has the files")
+	}
+}

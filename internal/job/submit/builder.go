@@ -37,6 +37,7 @@ type builder struct {
 	progress api.Progress
 	slots    int  // of the mesh, fixed for all stages
 	early    bool // the job may start before its commit
+	relayed  bool // it does, and its holders get its shared files from its workers
 
 	files    []protocol.File // that accompany the programs
 	programs map[string]*protocol.Program
@@ -124,10 +125,7 @@ func (b *builder) build(ctx context.Context) (m *protocol.Manifest, doc []byte, 
 		return nil, nil, err
 	}
 	m.Stored = b.storedInputs(*m)
-	if b.early {
-		_, inline := b.Replicas.Inline(ctx, m.Closure())
-		m.Early = !inline // otherwise the commit takes a few round trips
-	}
+	b.decideStart(ctx, m)
 	if doc, err = protocol.SignManifest(*m, b.Cluster.Key()); err != nil {
 		return nil, nil, fmt.Errorf("%w: %w", api.ErrInput, err)
 	}

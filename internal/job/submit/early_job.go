@@ -26,6 +26,9 @@ type earlyJob struct {
 	manifest *protocol.Manifest
 	doc      []byte
 	hold     *storage.Hold // of the inputs, some of which are read in place
+	unguard  func()        // releases the inputs that the caller had stored, and may no longer hold
+	relayed  bool          // the workers fetch the files before the holders; see scheduler.Steward.Supply
+	yielded  bool          // an attempt has given way to a worker; only run uses it
 	spread   int64         // the size of those if they do not fit in this node's store, and are placed from where they are
 	resumed  bool          // the node has restarted, so those that were read in place are gone
 	admitted bool          // the mesh had room for the copies of spread inputs; only run uses it
@@ -64,6 +67,8 @@ func (j *earlyJob) run(ctx context.Context, delay time.Duration) {
 				j.Engine.Fail(ctx, j.id, "its submitter restarted before the job's inputs were copied; "+
 					"some of its tasks or commands may have run; submit it again")
 				return
+			case errors.Is(err, errYielded):
+				j.yielded = true
 			case !errors.Is(err, errOvertaken):
 				j.Logger.Warn("failed to commit a running job", "job", j.id, "retry", backoff, "error", err)
 				j.Engine.CommitFailed(ctx, j.id, err.Error())
@@ -102,12 +107,50 @@ func (j *earlyJob) commit(ctx context.Context, changed <-chan struct{}) error {
 	})()
 	err := j.prepare(ctx)
 	if err == nil {
-		err = commit(ctx, j.Cluster, j.Replicas, j.manifest, j.doc)
+		err = j.copyAfterWorkers(ctx)
 	}
 	if j.admitted && errors.Is(err, storage.ErrFull) { // a part of the input would only take the tasks' space
 		j.admitted = false
 		j.Replicas.Renew(ctx, j.id, time.Time{})
 	}
+	if err != nil && ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return err
+}
+
+// supplyPoll is how often a commit checks whether workers are fetching the job's files.
+const supplyPoll = 50 * time.Millisecond
+
+// errYielded interrupts the commit of a queued job whose first task has started. The holders keep what they have got.
+var errYielded = errors.New("a worker is fetching the job's files")
+
+// copyAfterWorkers commits the job, but lets the workers of a relayed one fetch its files first. It gives way to a
+// later worker only once, so that tasks which keep failing cannot prevent the commit.
+func (j *earlyJob) copyAfterWorkers(ctx context.Context) error {
+	if !j.relayed {
+		return commit(ctx, j.Cluster, j.Replicas, j.manifest, j.doc)
+	}
+	waits, relays := j.Engine.Supply(ctx, j.id)
+	for waits {
+		if !lifetime.Sleep(ctx, supplyPoll) {
+			return ctx.Err()
+		}
+		waits, relays = j.Engine.Supply(ctx, j.id)
+	}
+
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	if len(relays) == 0 && !j.yielded {
+		defer lifetime.Start(ctx, func(ctx context.Context) {
+			for lifetime.Sleep(ctx, supplyPoll) {
+				if waits, _ := j.Engine.Supply(ctx, j.id); waits {
+					cancel(errYielded)
+				}
+			}
+		})()
+	}
+	err := commit(ctx, j.Cluster, j.Replicas, j.manifest, j.doc, relays...)
 	if err != nil && ctx.Err() != nil {
 		return context.Cause(ctx)
 	}

@@ -26,6 +26,7 @@ type Engine interface {
 	EndEarly(ctx context.Context, job protocol.CID)
 	CommitFailed(ctx context.Context, job protocol.CID, why string)
 	InputUse(ctx context.Context, job protocol.CID) (use scheduler.InputUse, changed <-chan struct{})
+	Supply(ctx context.Context, job protocol.CID) (waits bool, relays []peer.ID)
 	Fail(ctx context.Context, job protocol.CID, why string)
 }
 
@@ -61,28 +62,38 @@ func NewEarlyJobs(cfg EarlyConfig) *EarlyJobs {
 	return e
 }
 
-// start starts an early job that has imported so many bytes into hold. It releases the hold. Spread means
-// that they are to be spread.
-func (e *EarlyJobs) start(ctx context.Context, m *protocol.Manifest, doc []byte, hold *storage.Hold, imported int64, spread bool) error {
-	sources, uncopied := []peer.ID{e.cfg.Cluster.ID()}, imported
-	if imported < m.Bytes/2 && len(m.Stored) == 0 { // most of the input was stored earlier, and is still to be copied
+// start starts the early job that b has built. It releases b's hold.
+func (e *EarlyJobs) start(ctx context.Context, m *protocol.Manifest, doc []byte, b *builder) error {
+	sources, uncopied := []peer.ID{e.cfg.Cluster.ID()}, b.imported
+	if b.imported < m.Bytes/2 && len(m.Stored) == 0 { // most of the input was stored earlier, and is still to be copied
 		sources = e.cfg.Replicas.Find(ctx, replica.Query{Roots: m.Inputs}).OfAll(m.Inputs)
 		if len(e.cfg.Cluster.Others(sources)) == 0 {
 			uncopied += m.Bytes
 		}
 	}
 	spreadBytes := int64(0)
-	if spread {
-		spreadBytes = imported
+	if b.upload.Spread() {
+		spreadBytes = b.imported
 	}
-	job := e.add(m, doc, hold, spreadBytes) // first, so that Resume does not take it for an earlier one
+	job := e.add(m, doc, b.hold, spreadBytes) // first, so that Resume does not take it for an earlier one
 	// A job that has started must be tracked, even if the caller is gone.
 	if err := e.cfg.Engine.StartEarly(context.WithoutCancel(ctx), doc, sources); err != nil {
 		e.cfg.Engine.Fail(context.WithoutCancel(ctx), job.id, err.Error())
 		e.end(job)
 		return err
 	}
-	e.keep(job, scheduler.CommitDelay(uncopied, e.cfg.Cluster.Nodes()))
+	if b.relayed {
+		job.relayed = true
+		if err := e.cfg.Replicas.JobInputs.Keep(job.id, m); err != nil {
+			e.cfg.Logger.Warn("the files of an uncommitted job may not outlast a restart", "job", job.id, "error", err)
+		}
+	}
+
+	delay := scheduler.CommitDelay(uncopied, e.cfg.Cluster.Nodes())
+	if m.Traits().Scripts { // even a short one is committed
+		delay = 0
+	}
+	e.keep(job, delay)
 	return nil
 }
 
@@ -144,6 +155,7 @@ func (e *EarlyJobs) CommitAll(ctx context.Context) (failures []error) {
 
 func (e *EarlyJobs) add(m *protocol.Manifest, doc []byte, hold *storage.Hold, spread int64) *earlyJob {
 	job := &earlyJob{EarlyConfig: &e.cfg, id: protocol.JobID(doc), manifest: m, doc: doc, hold: hold, spread: spread, urgent: make(chan struct{}, 1)}
+	job.unguard = e.cfg.Store.Guard(m.Bundle())
 	job.next = &attempt{done: make(chan struct{})}
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -164,6 +176,7 @@ func (e *EarlyJobs) end(job *earlyJob) {
 	delete(e.jobs, job.id)
 	e.mu.Unlock()
 	job.hold.Release()
+	job.unguard()
 	job.report(e.cfg.Group.Err(), true)
 }
 

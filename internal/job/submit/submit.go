@@ -14,6 +14,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/data/content"
@@ -80,7 +82,7 @@ func (s *Service) Submit(ctx context.Context, spec api.JobSpec, progress api.Pro
 		return "", err
 	}
 	release = func() {}
-	return protocol.JobID(doc), s.EarlyJobs.start(ctx, m, doc, hold, b.imported, b.upload.Spread())
+	return protocol.JobID(doc), s.EarlyJobs.start(ctx, m, doc, b)
 }
 
 // checkRunnable makes the check that the coordinators leave out for a job that is early or waits for
@@ -122,16 +124,21 @@ func (s *Service) deliver(ctx context.Context, m *protocol.Manifest, doc []byte)
 
 // commit replicates a job's inputs, or inlines them if they are small, and asks the coordinators in
 // rank order to commit the job. If one is slow it also asks the next: a second commit is harmless.
-func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, m *protocol.Manifest, doc []byte) error {
+// Relays are workers that have fetched the inputs.
+func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, m *protocol.Manifest, doc []byte, relays ...peer.ID) error {
 	key := ""
 	inline, small := replicas.Inline(ctx, m.Bundle())
 	if !small {
 		key = placementKey(m)
 	}
-	inputCopies, err := replicas.JobInputs.Place(ctx, protocol.JobID(doc), m, key, m.InputsUntil(m.Created))
+	inputCopies, err := replicas.JobInputs.Place(ctx, protocol.JobID(doc), m, key, m.InputsUntil(m.Created), relays...)
 	if err != nil {
 		return fmt.Errorf("copying the job's inputs to other nodes: %w", err)
 	}
+	if m.Early && m.Traits().Scripts && isIsolated(c) { // the others may finish it, and would never get its files
+		return errors.New("the nodes that should hold the job's files are out of reach")
+	}
+
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	q, candidates := &protocol.Submit{Manifest: doc, Sent: inline, InputCopies: inputCopies}, m.Copies+replica.MaxHoldFailures
@@ -150,6 +157,12 @@ func commit(ctx context.Context, c *cluster.Cluster, replicas *replica.Service, 
 		return context.Cause(ctx)
 	}
 	return fmt.Errorf("no steward accepted the job: %s", h.Why())
+}
+
+// isIsolated reports whether this node has lost all other storing nodes, or as a portable one all stationary ones.
+func isIsolated(c *cluster.Cluster) bool {
+	isAlone := len(c.Others(c.Storing())) == 0 && len(c.NotAlive()) > 0
+	return isAlone || c.CutOff()
 }
 
 // noCapableNode returns an api.ErrNoCapableNode if a coordinator refused a job because no node can run

@@ -54,6 +54,9 @@ type Placement struct {
 	some      bool    // only some nodes were asked for their inventory
 	waited    bool    // an inline copy timed out
 
+	spared peer.ID // see Spare
+	relays []peer.ID
+
 	made    []Made
 	round   int
 	ended   bool
@@ -341,7 +344,7 @@ func (p *Placement) assign(now time.Time, n *placementNode, coming tally, needsC
 		return effect.Ask{}, false
 	}
 	n.startCopying(now, copying)
-	return p.request(n, effect.AskHold, roots, sources), true
+	return p.request(n, effect.AskHold, roots, p.sparing(sources)), true
 }
 
 // request returns a request of this round about some roots, as DAGs or as single blocks.
@@ -353,27 +356,6 @@ func (p *Placement) request(n *placementNode, q effect.Question, roots []protoco
 		a.Roots = roots
 	}
 	return a
-}
-
-// addSource makes sure that sources lists a holder of root i. It returns false if there is no
-// holder or the list is full.
-func (p *Placement) addSource(sources *[]peer.ID, i int) bool {
-	if p.scattered {
-		*sources = lists.First(protocol.MaxSources, p.ids(func(n *placementNode) bool { return !n.gone }))
-		return true
-	}
-	for from := range p.order {
-		n := p.order[(from+p.sources)%len(p.order)]
-		if n.gone || !p.reported(n, i) || slices.Contains(*sources, n.id) {
-			continue
-		}
-		if len(*sources) < maxSourcesNamed {
-			*sources = append(*sources, n.id)
-			p.sources++
-		}
-		break
-	}
-	return slices.ContainsFunc(*sources, func(id peer.ID) bool { return p.reported(p.nodes[id], i) })
 }
 
 // ids returns the matching nodes, in rank order.

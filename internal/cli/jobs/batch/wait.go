@@ -9,7 +9,6 @@ import (
 	"io"
 	"path/filepath"
 	"sync"
-	"time"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
@@ -17,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/jobs/enter"
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
+	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -26,9 +26,6 @@ import (
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )
-
-// statusTimeout bounds the query for a job's status after an interrupt.
-const statusTimeout = 2 * time.Second
 
 // waiter follows a job of scripts.
 type waiter struct {
@@ -51,6 +48,7 @@ type waiter struct {
 	lost     result.LostEffects
 
 	preparations progress.Preparations
+	safety       submit.Safety
 }
 
 // wait prints the output of a job's scripts as they run, and writes the files that they return.
@@ -88,9 +86,9 @@ func wait(ctx context.Context, c *localapi.Client, s submitted, stdout, stderr i
 	}
 	switch {
 	case ctx.Err() != nil:
-		return clierr.WithHint(context.Cause(ctx), interruptedHint(ctx, c, id, files))
+		return clierr.WithHint(context.Cause(ctx), interruptedHint(w.awaitSafety(ctx, id, stderr), id, files))
 	case advice.IsDisconnected(err):
-		return advice.Disconnected(err, id, files, "")
+		return w.safety.Disconnected(err, id, files, "")
 	case err != nil:
 		return clierr.WithHint(err, fmt.Sprintf("the job is not affected; get its result with: meshnode job result %s%s", id, files))
 	}
@@ -100,11 +98,9 @@ func wait(ctx context.Context, c *localapi.Client, s submitted, stdout, stderr i
 
 // interruptedHint says what became of a job whose waiter was interrupted. The argument files is
 // appended to "job result".
-func interruptedHint(ctx context.Context, c *localapi.Client, id protocol.CID, files string) string {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), statusTimeout)
-	defer cancel()
+func interruptedHint(st api.JobStatus, id protocol.CID, files string) string {
 	result := fmt.Sprintf("get its result with: meshnode job result %s%s", id, files)
-	if st, err := c.JobStatus(ctx, id); err == nil && st.State.Ended() {
+	if st.State.Ended() {
 		return fmt.Sprintf("job %s had already ended, and is %s\n%s", id, render.JobState(st), result)
 	}
 	return fmt.Sprintf("job %[1]s was not cancelled, and continues in the mesh\n"+
@@ -119,13 +115,16 @@ func (w *waiter) note(text string) {
 	fmt.Fprintln(w.stderr, "meshnode: "+render.Printable(text))
 }
 
-// observe shows what the job's workers are preparing.
+// observe shows whether the job is safe, and what its workers are preparing.
 func (w *waiter) observe(st api.JobStatus) {
 	w.mu.Lock()
-	text := w.preparations.Observe(st)
-	w.mu.Unlock()
-	if text != "" {
-		w.note(text)
+	defer w.mu.Unlock()
+	if line := w.safety.Observe(st); line != "" {
+		w.preparations.Clear()
+		fmt.Fprintln(w.stderr, line)
+	}
+	if text := w.preparations.Observe(st); text != "" {
+		fmt.Fprintln(w.stderr, "meshnode: "+text)
 	}
 }
 

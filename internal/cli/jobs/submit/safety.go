@@ -42,18 +42,26 @@ func (s *Safety) Observe(st api.JobStatus) string {
 	switch {
 	case st.CommitError != "" && !s.explained && hasOtherNodes:
 		s.warned, s.explained = true, true
-		return "meshnode: warning: the job depends on this node, because its inputs cannot be copied yet: " + render.Printable(st.CommitError)
+		return CommitOutcome(st)
 	case overdue && !s.warned && hasOtherNodes:
 		s.warned = true
 		return "meshnode: note: the job depends on this node until its inputs are copied; --safe copies them first"
 	case !st.Uncommitted && s.warned:
 		s.warned = false
-		if st.Copies < 2 {
-			return "meshnode: warning: the job has only one copy of its inputs, because they were stored so or no other node has room"
-		}
-		return "meshnode: note: the job is now safe from the loss of this node"
+		return CommitOutcome(st)
 	}
 	return ""
+}
+
+// CommitOutcome returns the line for a job whose commit has succeeded or failed.
+func CommitOutcome(st api.JobStatus) string {
+	switch {
+	case st.CommitError != "":
+		return "meshnode: warning: the job depends on this node, because its inputs cannot be copied yet: " + render.Printable(st.CommitError)
+	case st.Copies < 2:
+		return "meshnode: warning: the job has only one copy of its inputs, because they were stored so or no other node has room"
+	}
+	return "meshnode: note: the job is now safe from the loss of this node"
 }
 
 // Disconnected adds a hint to the error for a lost submitting node; see advice.Disconnected.
