@@ -56,7 +56,7 @@ type findResponse struct {
 	protocol.Answerer
 	// Record is the newest whose run has not withdrawn. Workers of earlier releases see only that.
 	Record *record  `cbor:"2,keyasint,omitempty"`
-	Others []record `cbor:"3,keyasint,omitempty"`
+	Others []record `cbor:"90,keyasint,omitempty"`
 }
 
 func newFindResponse(h history) *findResponse {
