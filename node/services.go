@@ -29,6 +29,7 @@ import (
 	"github.com/meshnode/meshnode/internal/doctor/exposure"
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/envcache"
+	"github.com/meshnode/meshnode/internal/exec/envsetup"
 	"github.com/meshnode/meshnode/internal/exec/image/imagecache"
 	"github.com/meshnode/meshnode/internal/exec/ranknet"
 	"github.com/meshnode/meshnode/internal/exec/resource"
@@ -324,7 +325,7 @@ func (n *Node) openJobs() (err error) {
 		Inputs: executor.Inputs{Replicas: n.replicas, Logger: log}, SortMemory: c.sortMemory(),
 		Host:   task.Host{Dir: c.Dir, Name: n.cluster.Name(), Memory: c.Memory},
 		Memory: resource.NewBudget(c.Memory), Usage: recorder, Disk: c.TaskDisk, Mounter: mounter,
-		Environments: n.environments, Link: n.content.LinkFile,
+		Environments: &envsetup.Provider{Trees: n.environments}, Link: n.content.LinkFile,
 		Images: task.Images{Cache: imagecache.New(imagecache.Config{NodeDir: c.Dir, Group: n.group}), Holders: n.replicas.SourcesOf},
 	})
 

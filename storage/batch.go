@@ -120,7 +120,9 @@ func (s *Store) writeSmall(ctx context.Context, blocks []Block) (again []Block, 
 			return nil, err
 		}
 		s.counts.blocks.Add(int64(len(added)))
-		s.raw.writeCache.put(added)
+		for _, b := range added {
+			s.raw.writeCache.Put(b.CID, b.Data)
+		}
 	}
 	for _, b := range blocks {
 		if _, busy := s.usage.note(b.CID); busy != nil {

@@ -39,7 +39,7 @@ func (s *Store) Has(ctx context.Context, c protocol.CID) (bool, error) {
 }
 
 func (s *Store) has(ctx context.Context, c protocol.CID) (bool, error) {
-	if s.readCache.get(c) != nil { // typically a block from which many tasks each read a few lines
+	if s.readCache.Get(c) != nil { // typically a block from which many tasks each read a few lines
 		return true, nil
 	}
 	size, err := s.sizeOf(ctx, c)
@@ -90,12 +90,12 @@ func (s *Store) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
 
 // get returns a stored block, without protecting it from garbage collection.
 func (s *Store) get(ctx context.Context, c protocol.CID) ([]byte, error) {
-	if data := s.readCache.get(c); data != nil {
+	if data := s.readCache.Get(c); data != nil {
 		return data, nil
 	}
 	data, err := s.integrity.loadVerified(ctx, c)
 	if err == nil {
-		s.readCache.put(c, data)
+		s.readCache.Put(c, data)
 	}
 	return data, err
 }
@@ -263,7 +263,7 @@ func (s *Store) removeIf(ctx context.Context, c protocol.CID, condition func() (
 		return false, fmt.Errorf("removing block %s: %w", c, err)
 	}
 	defer s.marks.endRemoval()
-	s.readCache.clear()
+	s.readCache.Clear()
 	_, notJoined := s.raw.joined.Size(c)
 	_, gone, err = s.drop(ctx, c, condition)
 	s.usage.forget(digestOf(c))

@@ -132,7 +132,7 @@ func (i *Integrity) noticeMissing(ctx context.Context, c protocol.CID) error {
 		return fmt.Errorf("recording the loss of block %s: %w", c, err)
 	}
 	defer s.marks.endRemoval()
-	s.readCache.clear()
+	s.readCache.Clear()
 	i.lost.Add(c)
 	if err := s.raw.erase(ctx, c); err != nil {
 		return fmt.Errorf("recording the loss of block %s: %w", c, err)

@@ -63,7 +63,7 @@ func TestReadsRecordLosses(t *testing.T) {
 			t.Log(kind, name)
 			wantComplete(t, s, root, true)
 			damage(t, blockFile(t, dir, leaf))
-			s.readCache.clear()
+			s.readCache.Clear()
 			read(t, s, root, leaf)
 			wantLosses(t, s, leaf)
 			wantComplete(t, s, root, false)

@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/sys/disk"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage/internal/joined"
+	"github.com/meshnode/meshnode/storage/internal/recent"
 )
 
 // smallBlock is the size of the largest block that is stored in the database instead of a file. A
@@ -35,7 +36,7 @@ type rawBlocks struct {
 	joined     *joined.Set
 	unsynced   *disk.Unsynced // nil in a volatile store
 	newFiles   atomic.Int64   // since the last sync; see manyFiles
-	writeCache writeCache
+	writeCache recent.Writes
 	large      func(protocol.CID) bool // reports blocks that are known to be too large for the database
 }
 
@@ -101,7 +102,7 @@ func (r *rawBlocks) load(ctx context.Context, c protocol.CID) ([]byte, error) {
 }
 
 func (r *rawBlocks) small(c protocol.CID) ([]byte, error) {
-	if data, known := r.writeCache.get(c); known {
+	if data, known := r.writeCache.Get(c); known {
 		return data, nil
 	}
 	if r.large(c) {
@@ -136,7 +137,7 @@ func (r *rawBlocks) sync() error {
 }
 
 func (r *rawBlocks) erase(ctx context.Context, c protocol.CID) error {
-	r.writeCache.clear()
+	r.writeCache.Clear()
 	_, err := r.small(c)
 	if err == nil {
 		err = r.meta.Delete(smallKey(c), pebble.Sync)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/ipld/extent"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage/internal/recent"
 )
 
 // maxInPlaceFiles limits the files that a store keeps open for imports in place, and maxOpenFiles
@@ -44,17 +45,17 @@ func shareOf(files int, descriptors uint64) int {
 // A read of a user's file may take arbitrarily long, so no lock is held during one.
 type references struct {
 	extent.Index
-	cache readCache // apart from the store's, whose blocks count as stored
+	cache recent.Reads // apart from the store's, whose blocks count as stored
 }
 
 // read returns a leaf from the first of refs that still has it, or nil.
 func (r *references) read(refs []extent.Ref) []byte {
 	for _, ref := range refs {
-		if data := r.cache.get(ref.CID); data != nil {
+		if data := r.cache.Get(ref.CID); data != nil {
 			return data
 		}
 		if data, err := ref.Read(make([]byte, ref.Size)); err == nil {
-			r.cache.put(ref.CID, data)
+			r.cache.Put(ref.CID, data)
 			return data
 		}
 	}

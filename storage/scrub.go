@@ -42,8 +42,8 @@ func (s *Store) Scrub(ctx context.Context, o ScrubOptions, report func(damaged p
 		return Scrubbed{}, err
 	}
 	defer release()
-	s.readCache.clear() // read from the disk, not from the caches
-	s.raw.writeCache.clear()
+	s.readCache.Clear() // read from the disk, not from the caches
+	s.raw.writeCache.Clear()
 	r := scrubber{store: s, report: report, progress: o.Progress, limiter: integrity.NewLimiter(cmp.Or(o.BytesPerSecond, DefaultScrubRate))}
 	err = s.raw.eachSmallBlock(ctx, func(c protocol.CID) error { return r.check(ctx, c) })
 	if err == nil {

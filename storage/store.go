@@ -18,6 +18,7 @@ import (
 	"github.com/meshnode/meshnode/storage/internal/account"
 	"github.com/meshnode/meshnode/storage/internal/integrity"
 	"github.com/meshnode/meshnode/storage/internal/joined"
+	"github.com/meshnode/meshnode/storage/internal/recent"
 )
 
 // Errors that callers can test for with errors.Is.
@@ -61,7 +62,7 @@ type Store struct {
 	account   account.Accountant
 	counts    blockCounts
 	named     atomic.Bool // see Named
-	readCache readCache
+	readCache recent.Reads
 	verified  *integrity.Verified
 
 	refs           references

@@ -96,7 +96,7 @@ func (r *collection) flush(ctx context.Context) error {
 	defer r.usage.unclaim()
 	r.done.Kept += int64(len(batch) - len(picked))
 	r.done.Waiting += int64(len(batch) - len(picked))
-	r.store.readCache.clear()
+	r.store.readCache.Clear()
 	for _, c := range picked {
 		if err := ctx.Err(); err != nil {
 			return err

@@ -33,7 +33,7 @@ var areas = []area{
 	{commands: "doctor.go status.go", dir: cli, files: "node/diagnose", e2e: "e2e_alone* e2e_doctor* e2e_top*"},
 	{commands: "drain.go pause.go", e2e: "e2e_drain* e2e_pause*"},
 	{commands: "each*.go", dir: cli, files: "jobs/each", e2e: "e2e_each* each_*"},
-	{commands: "env.go", dir: "internal", files: "frontend/envplan cli/jobs/launcher cli/jobs/pythonenv cli/node/envtree exec/envspec exec/relocate",
+	{commands: "env.go", dir: "internal", files: "frontend/envplan cli/jobs/launcher cli/jobs/pythonenv cli/node/envtree exec/envsetup exec/envspec exec/relocate",
 		e2e: "e2e_env*", python: "test_python_env.py"},
 	{commands: "help.go service.go suggest.go testnet.go version.go", dir: cli, files: "demo node/service testmesh ui/help"},
 	{commands: "image.go", dir: cli, files: "jobs/pull oci", e2e: "e2e_image*"},

@@ -22,7 +22,7 @@ func (t *running) runBinary(ctx context.Context, p *protocol.Program, streams []
 	if t.r.cfg.Residents == nil {
 		return errNoSubprocesses
 	}
-	path, release, err := t.r.binaries.fetch(ctx, t.get, p.Module)
+	path, release, err := fetchFile(ctx, t.r.binaries, t.get, p.Module)
 	if err != nil {
 		return err
 	}

@@ -4,11 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/exec/command"
+	"github.com/meshnode/meshnode/internal/exec/filecache"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/tenant"
 	"github.com/meshnode/meshnode/internal/exec/workspace"
@@ -34,7 +38,7 @@ func (r *Runner) fetchFiles(ctx context.Context, get *tracker, files []protocol.
 		if f.Name == protocol.FileSetName {
 			continue // see shareFiles
 		}
-		path, done, err := r.files.fetch(ctx, get, f.CID)
+		path, done, err := fetchFile(ctx, r.files, get, f.CID)
 		if err != nil {
 			release()
 			return nil, nil, err
@@ -53,7 +57,7 @@ func (t *running) shareFiles(ctx context.Context, p *protocol.Program, shipped [
 	if at := slices.IndexFunc(p.Files, func(f protocol.File) bool { return f.Name == protocol.FileSetName }); at >= 0 {
 		root := p.Files[at].CID
 		fill := func(to *workspace.Source, claim *workspace.Claim) error { return t.extractSet(ctx, root, to, claim) }
-		files.Set, releaseSet, err = t.r.sets.fetchSource(ctx, files.Owner, root, fill)
+		files.Set, releaseSet, err = t.r.sets.Source(ctx, files.Owner, root, fill)
 		if err != nil {
 			return files, nil, err
 		}
@@ -76,7 +80,7 @@ var ErrPartial = errors.New("the files of an earlier job are missing")
 func (t *running) fetchReturned(ctx context.Context, owner string) (dir string, release func(), err error) {
 	fetch := func(key any, partial bool) (string, func(), error) {
 		fill := func(to *workspace.Source, _ *workspace.Claim) error { return t.r.cfg.Returned(ctx, t.w, partial, to) }
-		return t.r.sets.fetchSource(ctx, owner, key, fill)
+		return t.r.sets.Source(ctx, owner, key, fill)
 	}
 	dir, release, err = fetch(t.w.Manifest.After, false)
 	if errors.Is(err, ErrPartial) {
@@ -119,6 +123,35 @@ func (t *running) extractSet(ctx context.Context, root protocol.CID, to *workspa
 		return fmt.Errorf("writing the job's files: %w", err)
 	case err != nil:
 		return t.get.failure(root, err)
+	}
+	return nil
+}
+
+// fetchFile returns the path of a local copy of file c. The copy stays until release is called.
+func fetchFile(ctx context.Context, k *filecache.Cache, g *tracker, c protocol.CID) (path string, release func(), err error) {
+	return k.Provide(ctx, c, func(path string) error { return loadFile(ctx, g, c, path, k.Limit()) })
+}
+
+// loadFile atomically writes file c to path.
+func loadFile(ctx context.Context, g *tracker, c protocol.CID, path string, limit int64) error {
+	f, err := storage.NewFile(ctx, g, c)
+	if err != nil {
+		return g.failure(c, err)
+	}
+	if f.Size() > limit {
+		return &Failed{Kind: protocol.FailLoad, Text: fmt.Sprintf("the program's file %s has %d bytes; the limit is %d", c, f.Size(), limit)}
+	}
+	temp, err := os.CreateTemp(filepath.Dir(path), "new-*")
+	if err == nil {
+		defer os.Remove(temp.Name()) // fails harmlessly after the rename
+		_, err = io.Copy(temp, g.reader(c, f))
+		err = errors.Join(err, temp.Close())
+	}
+	if err == nil {
+		err = os.Rename(temp.Name(), path)
+	}
+	if err != nil {
+		return fmt.Errorf("writing a program's file: %w", err)
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/meshnode/meshnode/internal/exec/filecache"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/wasm"
 	"github.com/meshnode/meshnode/protocol"
@@ -146,14 +147,14 @@ func TestCache(t *testing.T) {
 	var mu sync.Mutex
 	gets := map[protocol.CID]int{}
 	b.before = func(c protocol.CID) { mu.Lock(); gets[c]++; mu.Unlock() }
-	k := newCache(dir, ".x", 2, 100)
+	k := filecache.New(dir, ".x", 2, 100)
 	get := &tracker{Getter: b}
 
 	file := b.add(t, "content")
 	var wg sync.WaitGroup
 	for range 8 {
 		wg.Go(func() {
-			path, release, err := k.fetch(t.Context(), get, file)
+			path, release, err := fetchFile(t.Context(), k, get, file)
 			if err != nil {
 				t.Error(err)
 				return
@@ -168,12 +169,12 @@ func TestCache(t *testing.T) {
 	if gets[file] != 1 {
 		t.Errorf("fetched %d times", gets[file])
 	}
-	held, release, err := k.fetch(t.Context(), get, file)
+	held, release, err := fetchFile(t.Context(), k, get, file)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i := range 5 {
-		_, release, err := k.fetch(t.Context(), get, b.add(t, fmt.Sprint(i)))
+		_, release, err := fetchFile(t.Context(), k, get, b.add(t, fmt.Sprint(i)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -191,17 +192,17 @@ func TestCache(t *testing.T) {
 
 	gone := b.add(t, "will be back")
 	b.forget(gone)
-	if _, _, err := k.fetch(t.Context(), get, gone); err == nil {
+	if _, _, err := fetchFile(t.Context(), k, get, gone); err == nil {
 		t.Error("a missing file was fetched")
 	}
 	b.add(t, "will be back")
-	if _, release, err := k.fetch(t.Context(), get, gone); err != nil {
+	if _, release, err := fetchFile(t.Context(), k, get, gone); err != nil {
 		t.Errorf("a failure was remembered: %v", err)
 	} else {
 		release()
 	}
 	var failed *Failed
-	if _, _, err := k.fetch(t.Context(), get, b.add(t, strings.Repeat("x", 101))); !errors.As(err, &failed) || failed.Kind != protocol.FailLoad {
+	if _, _, err := fetchFile(t.Context(), k, get, b.add(t, strings.Repeat("x", 101))); !errors.As(err, &failed) || failed.Kind != protocol.FailLoad {
 		t.Errorf("too large a file: %v", err)
 	}
 }

@@ -15,7 +15,8 @@ import (
 	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
 	"github.com/meshnode/meshnode/internal/exec/attach"
-	"github.com/meshnode/meshnode/internal/exec/envcache"
+	"github.com/meshnode/meshnode/internal/exec/envsetup"
+	"github.com/meshnode/meshnode/internal/exec/filecache"
 	"github.com/meshnode/meshnode/internal/exec/jobslot"
 	"github.com/meshnode/meshnode/internal/exec/resource"
 	"github.com/meshnode/meshnode/internal/exec/secret"
@@ -61,7 +62,7 @@ type Config struct {
 	Mounter Mounter
 	Images  Images
 	// Environments provides the environments of commands. If it is nil, the node declines jobs that have any.
-	Environments *envcache.Trees
+	Environments *envsetup.Provider
 	// Link, if set, saves a copy of each file that tasks share. They never get the links themselves.
 	Link fileset.LinkFunc
 }
@@ -149,13 +150,12 @@ type Output struct {
 
 // Runner runs tasks.
 type Runner struct {
-	answers   answers
 	cfg       Config
 	scratch   string
-	modules   *cache
-	files     *cache
-	binaries  *cache
-	sets      *cache
+	modules   *filecache.Cache
+	files     *filecache.Cache
+	binaries  *filecache.Cache
+	sets      *filecache.Cache
 	splits    *storage.Splits
 	abandoned abandonedFuncs
 	jobSlots  jobslot.Table
@@ -181,12 +181,12 @@ func NewRunner(cfg Config) *Runner {
 	return &Runner{
 		cfg:     cfg,
 		scratch: filepath.Join(cfg.Dir, "scratch"),
-		modules: newCache(filepath.Join(cfg.Dir, "modules"), ".wasm", keepModules, maxModule),
-		files:   newCache(filepath.Join(cfg.Dir, "files"), "", keepFiles, maxFile),
+		modules: filecache.New(filepath.Join(cfg.Dir, "modules"), ".wasm", keepModules, maxModule),
+		files:   filecache.New(filepath.Join(cfg.Dir, "files"), "", keepFiles, maxFile),
 		splits:  storage.NewSplits(),
 
-		binaries: newCache(filepath.Join(cfg.Dir, "binaries"), "", keepBinaries, maxFile),
-		sets:     newCache(filepath.Join(cfg.Dir, "sets"), "", keepSets, maxFile),
+		binaries: filecache.New(filepath.Join(cfg.Dir, "binaries"), "", keepBinaries, maxFile),
+		sets:     filecache.New(filepath.Join(cfg.Dir, "sets"), "", keepSets, maxFile),
 	}
 }
 

@@ -47,8 +47,8 @@ func (t *running) startSubprocess(ctx context.Context, p *protocol.Program, from
 	if err != nil {
 		return nil, err
 	}
-	defer environments.close()
-	env = slices.Concat(env, environments.variables)
+	defer environments.Close()
+	env = slices.Concat(env, environments.Variables)
 	if p.Kind == protocol.Exec && t.w.Manifest.Streaming() && root == nil { // an image lacks the node's home
 		env = WithHome(env)
 	}
@@ -166,7 +166,7 @@ func (t *running) prepare(ctx context.Context, p *protocol.Program) (out localPr
 	}
 	releaseModule := func() {}
 	if p.Kind == protocol.Wasm {
-		if out.module, releaseModule, err = t.r.modules.fetch(ctx, t.get, p.Module); err != nil {
+		if out.module, releaseModule, err = fetchFile(ctx, t.r.modules, t.get, p.Module); err != nil {
 			return out, nil, err
 		}
 	}

@@ -6,62 +6,10 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/meshnode/meshnode/internal/job/heartbeat"
 	"github.com/meshnode/meshnode/internal/net/mesh/load"
 	"github.com/meshnode/meshnode/protocol"
 )
-
-// heartbeat builds a protocol.Ping within its limits. A peer rejects an oversized one entirely.
-type heartbeat struct {
-	protocol.Ping
-	index map[protocol.CID]int // of each job's claim
-	size  int                  // the jobs and tasks in Claims
-}
-
-// claim adds as much of a claim as fits, running tasks first. The rest is offered again.
-func (h *heartbeat) claim(c protocol.Claim) {
-	at, known := h.index[c.Job]
-	room := protocol.MaxClaims - h.size
-	if !known {
-		room--
-	}
-	if room <= 0 || len(c.Tasks) == 0 {
-		return
-	}
-	if len(c.Tasks) > room {
-		c.Tasks = c.Tasks[:room]
-		c.Running = min(c.Running, room)
-		c.Generations = c.Generations[:min(len(c.Generations), room)]
-	}
-	h.size += len(c.Tasks)
-	if known {
-		old := &h.Claims[at]
-		old.Tasks = slices.Insert(old.Tasks, old.Running, c.Tasks...)
-		old.Running += c.Running
-		return
-	}
-	h.size++
-	h.index[c.Job] = len(h.Claims)
-	h.Claims = append(h.Claims, c)
-}
-
-// coordinates adds a job that this node coordinates, and reports whether it fit.
-func (h *heartbeat) coordinates(job protocol.CID) bool {
-	if len(h.Jobs) >= protocol.MaxInputs {
-		return false
-	}
-	h.Jobs = append(h.Jobs, job)
-	return true
-}
-
-// heartbeats holds the heartbeats of one round, by recipient.
-type heartbeats map[peer.ID]*heartbeat
-
-func (all heartbeats) to(id peer.ID) *heartbeat {
-	if all[id] == nil {
-		all[id] = &heartbeat{index: map[protocol.CID]int{}}
-	}
-	return all[id]
-}
 
 // heartbeater sends this node's heartbeats and its load, and passes the heartbeats of others to the
 // coordinators. The loop owns it.
@@ -78,7 +26,7 @@ type heartbeater struct {
 // sendAll tells the coordinators of this node's tasks, and its fellow coordinators, that it
 // is alive and what it holds.
 func (hb *heartbeater) sendAll(now time.Time) {
-	out := heartbeats{}
+	out := heartbeat.Round{}
 	claims := hb.loop.worker.Claims(now)
 	for _, c := range claims { // running tasks of all jobs go before queued ones
 		hb.correctClock(c.Generations)
@@ -88,12 +36,12 @@ func (hb *heartbeater) sendAll(now time.Time) {
 		for _, id := range hb.loop.coordinatorsOf(c.Job) {
 			running := c
 			running.Tasks = slices.Clone(c.Tasks[:c.Running])
-			out.to(id).claim(running)
+			out.To(id).Claim(running)
 		}
 	}
 	for _, c := range claims {
 		for _, id := range hb.loop.coordinatorsOf(c.Job) {
-			out.to(id).claim(protocol.Claim{Job: c.Job, Tasks: c.Tasks[c.Running:]})
+			out.To(id).Claim(protocol.Claim{Job: c.Job, Tasks: c.Tasks[c.Running:]})
 		}
 	}
 	hb.addPreparations(now, out)
@@ -106,10 +54,10 @@ func (hb *heartbeater) sendAll(now time.Time) {
 }
 
 // addPreparations tells each job's coordinators what this node is fetching and unpacking for it.
-func (hb *heartbeater) addPreparations(now time.Time, out heartbeats) {
+func (hb *heartbeater) addPreparations(now time.Time, out heartbeat.Round) {
 	for _, p := range hb.loop.spans.preparing.List(now, hb.id) {
 		for _, id := range hb.loop.coordinatorsOf(p.Job) {
-			if h := out.to(id); len(h.Preparing) < protocol.MaxPreparations {
+			if h := out.To(id); len(h.Preparing) < protocol.MaxPreparations {
 				h.Preparing = append(h.Preparing, p)
 			}
 		}
@@ -128,7 +76,7 @@ func (hb *heartbeater) correctClock(generations []int64) {
 
 // addCoordinated names the jobs that this node coordinates to their other coordinators. The next
 // round begins with the first job that did not fit in this one.
-func (hb *heartbeater) addCoordinated(now time.Time, out heartbeats) {
+func (hb *heartbeater) addCoordinated(now time.Time, out heartbeat.Round) {
 	jobs := slices.Collect(hb.loop.open.all())
 	first, overflowed := min(hb.firstJob, len(jobs)), false
 	hb.firstJob = 0
@@ -139,7 +87,7 @@ func (hb *heartbeater) addCoordinated(now time.Time, out heartbeats) {
 			continue
 		}
 		for _, id := range coordinators {
-			if id != hb.id && !out.to(id).coordinates(jobs[at].plan.Job) && !overflowed {
+			if id != hb.id && !out.To(id).Coordinates(jobs[at].plan.Job) && !overflowed {
 				hb.firstJob, overflowed = at, true
 			}
 		}

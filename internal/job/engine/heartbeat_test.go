@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/job/heartbeat"
 	"github.com/meshnode/meshnode/internal/job/jobtest"
 	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
 	"github.com/meshnode/meshnode/protocol"
@@ -17,15 +18,15 @@ func TestHeartbeatStaysWithinLimits(t *testing.T) {
 	for i := range tasks {
 		tasks[i] = protocol.Key{Index: i}
 	}
-	h := heartbeats{}.to("peer")
+	h := heartbeat.Round{}.To("peer")
 	for _, job := range jobs {
-		h.claim(protocol.Claim{Job: job, Tasks: tasks[:10:10], Running: 10})
+		h.Claim(protocol.Claim{Job: job, Tasks: tasks[:10:10], Running: 10})
 	}
 	for _, job := range jobs {
-		h.claim(protocol.Claim{Job: job, Tasks: tasks[10:]})
+		h.Claim(protocol.Claim{Job: job, Tasks: tasks[10:]})
 	}
 	for range protocol.MaxInputs + 1 {
-		h.coordinates(jobs[0])
+		h.Coordinates(jobs[0])
 	}
 	m, err := protocol.DecodeMessage(protocol.EncodeMessage(&h.Ping))
 	must(t, err)
@@ -47,9 +48,9 @@ func TestHeartbeatsRotateThroughJobs(t *testing.T) {
 				j.coordinator.SetNodes(now, append([]scheduler.Node{fellow}, l.members.nodes...))
 			}
 			for range rounds {
-				out := heartbeats{}
+				out := heartbeat.Round{}
 				l.heartbeater.addCoordinated(now, out)
-				for _, job := range out.to(fellow.ID).Jobs {
+				for _, job := range out.To(fellow.ID).Jobs {
 					named[job] = true
 				}
 			}
@@ -65,7 +66,7 @@ func TestSuspendedNodeDoesNotCoordinateAtOnce(t *testing.T) {
 		nodes := startMesh(t, 2).nodes
 		job := nodes[0].hangingJob(t)
 		for _, n := range nodes {
-			before, after, acting := heartbeats{}, heartbeats{}, false
+			before, after, acting := heartbeat.Round{}, heartbeat.Round{}, false
 			n.inLoop(t, func(now time.Time, l *loop) {
 				l.heartbeater.addCoordinated(now, before)
 				l.stepped = l.stepped.Add(-suspendedAfter)

@@ -1,4 +1,4 @@
-package task
+package filecache
 
 import (
 	"errors"
@@ -13,7 +13,7 @@ import (
 
 func TestSourcesReleaseTheirContents(t *testing.T) {
 	dir := t.TempDir()
-	k := newCache(dir, "", 1, 100)
+	k := New(dir, "", 1, 100)
 	for _, c := range []struct {
 		owner, texts    string
 		failure         error
@@ -25,7 +25,7 @@ func TestSourcesReleaseTheirContents(t *testing.T) {
 		{"bob", "a c", nil, 2, 2},
 	} {
 		written := 0
-		_, release, err := k.fetchSource(t.Context(), c.owner, c.texts, func(_ *workspace.Source, claim *workspace.Claim) error {
+		_, release, err := k.Source(t.Context(), c.owner, c.texts, func(_ *workspace.Source, claim *workspace.Claim) error {
 			for text := range strings.FieldsSeq(c.texts) {
 				if _, mustWrite := claim.Add(text); !mustWrite {
 					continue

@@ -1,22 +1,22 @@
-package task
+// Package filecache keeps the programs and the shared files of tasks on the local disk. A Cache is safe for
+// concurrent use.
+package filecache
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"sync"
 
 	"github.com/meshnode/meshnode/internal/exec/workspace"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/storage"
 )
 
-// cache stores program files on disk for subprocesses to open. Concurrent tasks share one fetch of
+// Cache stores program files on disk for subprocesses to open. Concurrent tasks share one fetch of
 // a file. The least recently used files are evicted.
-type cache struct {
+type Cache struct {
 	dir, suffix string
 	capacity    int
 	limit       int64               // maximum size of one file, or of all unused sources
@@ -31,31 +31,30 @@ type cache struct {
 type cacheEntry struct {
 	token chan struct{} // a one-token semaphore; its holder may fetch the file
 	ready bool          // guarded by the token
-	users int           // it and the rest are guarded by cache.mu
+	users int           // it and the rest are guarded by Cache.mu
 	used  int64
 	size  int64            // of a source
 	claim *workspace.Claim // likewise
 }
 
-func newCache(dir, suffix string, keep int, limit int64) *cache {
-	return &cache{
+// New returns a Cache of up to keep entries, whose names end with a suffix. It clears dir when it is first used.
+func New(dir, suffix string, keep int, limit int64) *Cache {
+	return &Cache{
 		dir: dir, suffix: suffix, capacity: keep, limit: limit,
 		contents: workspace.NewContents(filepath.Join(dir, "contents")), entries: map[protocol.CID]*cacheEntry{},
 	}
 }
 
-// fetch returns the path of a local copy of file c. The copy stays until release is called.
-func (k *cache) fetch(ctx context.Context, g *tracker, c protocol.CID) (path string, release func(), err error) {
-	return k.provide(ctx, c, func(path string) error { return k.load(ctx, g, c, path) })
-}
+// Limit returns the maximum size of one file.
+func (k *Cache) Limit() int64 { return k.limit }
 
-// fillFunc completes a source. It may refer to contents that it has added to the claim.
-type fillFunc func(*workspace.Source, *workspace.Claim) error
+// FillFunc completes a source. It may refer to contents that it has added to the claim.
+type FillFunc func(*workspace.Source, *workspace.Claim) error
 
-// fetchSource is like fetch for an owner's workspace.Source, which fill completes if the cache lacks it.
-func (k *cache) fetchSource(ctx context.Context, owner string, key any, fill fillFunc) (dir string, release func(), err error) {
+// Source is like Provide for an owner's workspace.Source, which fill completes if the cache lacks it.
+func (k *Cache) Source(ctx context.Context, owner string, key any, fill FillFunc) (dir string, release func(), err error) {
 	c := protocol.NewCID(protocol.CodecRaw, protocol.Encode([]any{owner, key}))
-	return k.provide(ctx, c, func(dir string) error {
+	return k.Provide(ctx, c, func(dir string) error {
 		claim, err := k.contents.Claim(owner)
 		if err != nil {
 			return err
@@ -82,7 +81,7 @@ func (k *cache) fetchSource(ctx context.Context, owner string, key any, fill fil
 
 // isOverfull reports whether there are too many entries, or unused sources take more than the limit. The
 // last of those may stay, however large it is. The caller holds mu.
-func (k *cache) isOverfull() bool {
+func (k *Cache) isOverfull() bool {
 	unused, size := 0, int64(0)
 	for _, e := range k.entries {
 		if e.users == 0 && e.size > 0 {
@@ -92,8 +91,8 @@ func (k *cache) isOverfull() bool {
 	return len(k.entries) > k.capacity || unused > 1 && size > k.limit
 }
 
-// provide returns the absolute path of an entry, which load creates if necessary.
-func (k *cache) provide(ctx context.Context, c protocol.CID, load func(path string) error) (path string, release func(), err error) {
+// Provide returns the absolute path of an entry, which load creates if necessary. It stays until release is called.
+func (k *Cache) Provide(ctx context.Context, c protocol.CID, load func(path string) error) (path string, release func(), err error) {
 	if path, err = filepath.Abs(filepath.Join(k.dir, c.String()+k.suffix)); err != nil {
 		return "", nil, err
 	}
@@ -119,7 +118,7 @@ func (k *cache) provide(ctx context.Context, c protocol.CID, load func(path stri
 	return path, sync.OnceFunc(func() { k.release(c) }), nil
 }
 
-func (k *cache) acquire(c protocol.CID) (*cacheEntry, error) {
+func (k *Cache) acquire(c protocol.CID) (*cacheEntry, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if !k.cleared {
@@ -142,7 +141,7 @@ func (k *cache) acquire(c protocol.CID) (*cacheEntry, error) {
 }
 
 // release drops a reference to an entry, and evicts unused entries beyond the capacity.
-func (k *cache) release(c protocol.CID) {
+func (k *Cache) release(c protocol.CID) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	e := k.entries[c]
@@ -166,28 +165,4 @@ func (k *cache) release(c protocol.CID) {
 		delete(k.entries, oldest)
 		_ = os.RemoveAll(filepath.Join(k.dir, oldest.String()+k.suffix)) // the node tries again when it starts
 	}
-}
-
-// load atomically writes file c to path.
-func (k *cache) load(ctx context.Context, g *tracker, c protocol.CID, path string) error {
-	f, err := storage.NewFile(ctx, g, c)
-	if err != nil {
-		return g.failure(c, err)
-	}
-	if f.Size() > k.limit {
-		return &Failed{Kind: protocol.FailLoad, Text: fmt.Sprintf("the program's file %s has %d bytes; the limit is %d", c, f.Size(), k.limit)}
-	}
-	temp, err := os.CreateTemp(k.dir, "new-*")
-	if err == nil {
-		defer os.Remove(temp.Name()) // fails harmlessly after the rename
-		_, err = io.Copy(temp, g.reader(c, f))
-		err = errors.Join(err, temp.Close())
-	}
-	if err == nil {
-		err = os.Rename(temp.Name(), path)
-	}
-	if err != nil {
-		return fmt.Errorf("writing a program's file: %w", err)
-	}
-	return nil
 }

@@ -1,4 +1,4 @@
-package task
+package envsetup
 
 import (
 	"bytes"
@@ -76,36 +76,36 @@ func (a *answers) put(q question, answer envspec.Answer) {
 
 // ask runs a probe on the first of some interpreters that has its version. If none has, the answer names no
 // executable. Origin is the probe's argument.
-func (e *environments) ask(ctx context.Context, probe envspec.Probe, origin string, interpreters []string) (envspec.Answer, error) {
+func (e *Environments) ask(ctx context.Context, probe envspec.Probe, origin string, interpreters []string) (envspec.Answer, error) {
 	script := fmt.Sprintf("version=%s origin=%s\nset --", probe.Version, origin)
 	for _, name := range interpreters {
 		script += " '" + strings.ReplaceAll(name, "'", `'\''`) + "'"
 	}
-	q := question{e.t.w.Job, script + "\n" + probeScript}
-	answer, known := e.t.r.answers.get(q)
+	q := question{e.task.Job, script + "\n" + probeScript}
+	answer, known := e.provider.answers.get(q)
 	if known {
 		return answer, nil
 	}
 
 	answer, err := e.runProbe(ctx, q.script, probe.Program)
 	if err == nil {
-		e.t.r.answers.put(q, answer)
+		e.provider.answers.put(q, answer)
 	}
 	return answer, err
 }
 
 // runProbe runs a script where the job's commands will run: in their sandbox and their image.
-func (e *environments) runProbe(ctx context.Context, script, input string) (answer envspec.Answer, err error) {
-	t := e.t
+func (e *Environments) runProbe(ctx context.Context, script, input string) (answer envspec.Answer, err error) {
 	var out bytes.Buffer
-	run := subprocess.Run{
-		Program: command.Single{Setup: command.Setup{Image: e.image}, Text: script, Aside: true},
-		Limits:  t.w.Manifest.Limits,
-		Env:     t.withHost(t.jobEnv()), Redact: t.secrets.Redacted(),
-		In: strings.NewReader(input), Out: &out, Err: io.Discard, RawErr: io.Discard,
-	}
-	run.Limits.Timeout, run.Limits.Output, run.Limits.Idle = probeTimeout, maxAnswer, 0
-	report, err := t.r.cfg.Tenants.Guard(t.r.cfg.Subprocesses.Run, e.owner)(ctx, run)
+	run := e.task.Base
+	run.Program = command.Single{Setup: command.Setup{Image: e.task.Image}, Text: script, Aside: true}
+	run.In, run.Out = strings.NewReader(input), &out
+	run.Err, run.RawErr = io.Discard, io.Discard
+	run.Limits.Timeout = probeTimeout
+	run.Limits.Output = maxAnswer
+	run.Limits.Idle = 0
+
+	report, err := e.task.Start(ctx, run)
 	if failed, is := errors.AsType[*subprocess.Error](err); is && failed.Kind != protocol.FailLoad && failed.Kind != protocol.FailHost {
 		return answer, unavailable("its Python has failed: %v: %s", err, finalLine(report.Log))
 	}

@@ -1,0 +1,65 @@
+// Package heartbeat assembles the heartbeats that a node sends about its jobs. Its types are not safe for
+// concurrent use.
+package heartbeat
+
+import (
+	"slices"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// Builder builds a protocol.Ping within its limits. A peer rejects an oversized one entirely.
+type Builder struct {
+	protocol.Ping
+	index map[protocol.CID]int // of each job's claim
+	size  int                  // the jobs and tasks in Claims
+}
+
+// Claim adds as much of a claim as fits, running tasks first. The rest is offered again.
+func (h *Builder) Claim(c protocol.Claim) {
+	at, known := h.index[c.Job]
+	room := protocol.MaxClaims - h.size
+	if !known {
+		room--
+	}
+	if room <= 0 || len(c.Tasks) == 0 {
+		return
+	}
+	if len(c.Tasks) > room {
+		c.Tasks = c.Tasks[:room]
+		c.Running = min(c.Running, room)
+		c.Generations = c.Generations[:min(len(c.Generations), room)]
+	}
+	h.size += len(c.Tasks)
+	if known {
+		old := &h.Claims[at]
+		old.Tasks = slices.Insert(old.Tasks, old.Running, c.Tasks...)
+		old.Running += c.Running
+		return
+	}
+	h.size++
+	h.index[c.Job] = len(h.Claims)
+	h.Claims = append(h.Claims, c)
+}
+
+// Coordinates adds a job that this node coordinates, and reports whether it fit.
+func (h *Builder) Coordinates(job protocol.CID) bool {
+	if len(h.Jobs) >= protocol.MaxInputs {
+		return false
+	}
+	h.Jobs = append(h.Jobs, job)
+	return true
+}
+
+// Round holds the heartbeats of one round, by recipient.
+type Round map[peer.ID]*Builder
+
+// To returns the heartbeat for a recipient.
+func (all Round) To(id peer.ID) *Builder {
+	if all[id] == nil {
+		all[id] = &Builder{index: map[protocol.CID]int{}}
+	}
+	return all[id]
+}
