@@ -26,7 +26,7 @@ const chunkedMark = 0
 // The acknowledgments.
 const (
 	ackRead    = 0 // the client has read the next chunk
-	ackDelayed = 1 // the same, but the client's disk had kept it from reading for maxReadPause
+	ackDelayed = 1 // the same, but the client's disk had kept it from reading; see pace
 )
 
 const (
@@ -186,11 +186,11 @@ type chunkReader struct {
 	link  *link
 	codec codec
 
-	left     int    // the bytes of the current chunk that are still to be received
-	content  []byte // the unread content of a compressed chunk, in buf
-	buf      []byte
-	returned time.Time // when Read last returned
-	ack      byte      // for the current chunk
+	left    int    // the bytes of the current chunk that are still to be received
+	content []byte // the unread content of a compressed chunk, in buf
+	buf     []byte
+	pace    pace
+	ack     byte // for the current chunk
 }
 
 // openResponse returns the content of the response that arrives on s, whether it is chunked or not.
@@ -204,14 +204,14 @@ func (x *Exchange) openResponse(s io.ReadWriter, l *link) (io.Reader, error) {
 		return in, nil
 	}
 	_, _ = in.Discard(1)
-	return &chunkReader{in: in, acks: s, link: l, codec: x.codec, returned: time.Now()}, nil
+	return &chunkReader{in: in, acks: s, link: l, codec: x.codec, pace: pace{returned: time.Now()}}, nil
 }
 
-func (r *chunkReader) Read(p []byte) (int, error) {
-	if time.Since(r.returned) > maxReadPause {
+func (r *chunkReader) Read(p []byte) (n int, err error) {
+	if r.pace.begin(time.Now()) {
 		r.ack = ackDelayed
 	}
-	defer func() { r.returned = time.Now() }()
+	defer func() { r.pace.end(time.Now(), n) }()
 	if r.left == 0 && len(r.content) == 0 {
 		if err := r.next(); err != nil {
 			return 0, err
@@ -220,7 +220,7 @@ func (r *chunkReader) Read(p []byte) (int, error) {
 	if len(r.content) == 0 {
 		return r.receive(p)
 	}
-	n := copy(p, r.content)
+	n = copy(p, r.content)
 	r.content = r.content[n:]
 	return n, nil
 }

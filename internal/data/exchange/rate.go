@@ -119,3 +119,33 @@ func (x *Exchange) Rate(p peer.ID) float64 {
 	}
 	return min(out, in)
 }
+
+// pace tells when a client, and not its link, limits a response. That takes one long pause between two reads, or
+// many short ones, as it does to store small blocks.
+type pace struct {
+	began, returned time.Time // of the last read
+
+	// Since the last verdict on short pauses:
+	bytes          int
+	paused, waited time.Duration // between reads, and in them
+}
+
+// begin precedes a read, and reports whether the client has made the link look slow.
+func (p *pace) begin(now time.Time) (delayed bool) {
+	pause := now.Sub(p.returned)
+	p.began = now
+	p.paused += pause
+	if p.bytes >= warmupBytes {
+		isSlow := float64(p.bytes) < fastRate*(p.paused+p.waited).Seconds()
+		delayed = isSlow && p.paused > p.waited
+		*p = pace{began: now}
+	}
+	return delayed || pause > maxReadPause
+}
+
+// end follows a read of n bytes.
+func (p *pace) end(now time.Time, n int) {
+	p.returned = now
+	p.waited += now.Sub(p.began)
+	p.bytes += n
+}
