@@ -131,7 +131,7 @@ func TestSupersededRunIsNotRepeatedBeforeItsWinnerIsHeard(t *testing.T) {
 	}
 }
 
-func TestHeartbeatFromASleepStopsNoRun(t *testing.T) {
+func TestHeldBackHeartbeatStopsNoRun(t *testing.T) {
 	s, now := aloneCoordinator(3, scriptManifest(1))
 	s.Begin(now)
 	s.SetAwake(now)
@@ -146,7 +146,11 @@ func TestHeartbeatFromASleepStopsNoRun(t *testing.T) {
 	if effects := hear(protocol.RankWait, newer, 2); len(effects) > 0 {
 		t.Fatalf("a heartbeat that may have waited in a socket causes %+v", effects)
 	}
-	if effects := hear(protocol.RankWait, older, 1); len(effects) != 1 || effects[0].(Send).To != newer {
+	burst := append(hear(protocol.RankWait, older, 1), hear(protocol.RankWait+time.Millisecond, older, 1)...)
+	if effects := append(burst, hear(2*protocol.RankWait, newer, 2)...); len(effects) > 0 {
+		t.Fatalf("heartbeats that have arrived all at once cause %+v", effects)
+	}
+	if effects := hear(2*protocol.RankWait, older, 1); len(effects) != 1 || effects[0].(Send).To != newer {
 		t.Errorf("a fresh heartbeat causes %+v, want the newer run to stop", effects)
 	}
 }

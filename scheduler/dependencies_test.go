@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -81,9 +83,9 @@ func TestClaimProvesDependencies(t *testing.T) {
 // noWitness is a node that runs and stores nothing.
 type noWitness struct{}
 
-func (noWitness) Live() []protocol.Key    { return nil }
-func (noWitness) Leads(protocol.Key) bool { return false }
-func (noWitness) Holds(protocol.CID) bool { return false }
+func (noWitness) Live() []protocol.Key           { return nil }
+func (noWitness) FirstRank(protocol.Key) peer.ID { return "" }
+func (noWitness) Holds(protocol.CID) bool        { return false }
 
 // A coordinator that has watched a dependency during a partition objects to the other side's failure, even if the
 // heartbeats of its author arrive first.

@@ -4,15 +4,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // storeWitness is a node without runs of its own, which holds every result or none.
 type storeWitness bool
 
-func (storeWitness) Live() []protocol.Key      { return nil }
-func (storeWitness) Leads(protocol.Key) bool   { return false }
-func (w storeWitness) Holds(protocol.CID) bool { return bool(w) }
+func (storeWitness) Live() []protocol.Key           { return nil }
+func (storeWitness) FirstRank(protocol.Key) peer.ID { return "" }
+func (w storeWitness) Holds(protocol.CID) bool      { return bool(w) }
 
 func TestLaptopsSuccessStopsNoRunBeforeItIsCopied(t *testing.T) {
 	t.Parallel()

@@ -30,8 +30,8 @@ const (
 type Witness interface {
 	// Live returns the job's tasks that run on this node, and have not been told to stop.
 	Live() []protocol.Key
-	// Leads reports whether the first rank of a task has started on this node.
-	Leads(k protocol.Key) bool
+	// FirstRank returns the node of the first rank of a task that has started a rank on this node, or "".
+	FirstRank(k protocol.Key) peer.ID
 	// Holds reports whether this node stores all of a result.
 	Holds(result protocol.CID) bool
 }
@@ -111,9 +111,7 @@ func (s *Steward) objectToEnd(now time.Time, end *protocol.Fact, w Witness, o *o
 			continue
 		}
 		o.why = describeLiveRun(k, s.self)
-		if s.plan.Manifest.Ranks.Nodes == 0 || w.Leads(k) { // another seat may be left over from the failed attempt
-			s.rivals.void(k, s.self, o)
-		}
+		s.defend(k, w, o)
 	}
 	// A coordinator that was in touch until now may simply have had a run's end before this node.
 	authorWasAway := end.By != s.self && now.Sub(s.role.heard[end.By]) >= protocol.ClaimTTL
@@ -145,15 +143,26 @@ func (s *Steward) objectToEnd(now time.Time, end *protocol.Fact, w Witness, o *o
 	}
 }
 
-// defendAttempts voids the failures of the tasks whose first rank runs here. This node cannot wait for the job's end,
-// because the node of another rank may reopen the job first, each time, without voiding anything.
+// defend voids the failures of a task that runs here. A later rank may be left over from the very attempt that has
+// failed, so it leaves a failure of its own first rank's node to that node.
+func (s *Steward) defend(k protocol.Key, w Witness, o *objection) {
+	switch first := w.FirstRank(k); {
+	case s.plan.Manifest.Ranks.Nodes == 0 || first == s.self:
+		s.rivals.void(k, s.self, "", o)
+	case first != "":
+		s.rivals.void(k, s.self, first, o)
+	}
+}
+
+// defendAttempts defends the tasks that have a rank here. This node cannot wait for the job's end, because the node
+// of another rank may reopen the job first, each time, without voiding anything.
 func (s *Steward) defendAttempts(w Witness, o *objection) {
 	if s.plan.Manifest.Ranks.Nodes == 0 {
 		return
 	}
 	for _, k := range w.Live() {
-		if w.Leads(k) && !s.plan.succeeded(k) {
-			s.rivals.void(k, s.self, o)
+		if !s.plan.succeeded(k) {
+			s.defend(k, w, o)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package scheduler
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -21,6 +22,8 @@ const maxSilentRuns = 16
 // Invariants:
 //   - It acts only on runs that it has heard of within protocol.ClaimTTL, so it never stops a run in favor of
 //     one whose node has died meanwhile.
+//   - The winner has sent heartbeats for protocol.RankWait beside the loser. A connection may hold heartbeats
+//     back, and deliver them all at once after their run has ended.
 //   - The order of runs depends only on their heartbeats, so two active coordinators stop the same one.
 type rivals struct {
 	plan    *Plan
@@ -29,7 +32,19 @@ type rivals struct {
 
 	suspects map[protocol.Key]bool // tasks that were seen with both a failure and a claim
 	voided   time.Time             // when the active coordinator last examined them
+
+	leads  map[taskRun]lead // of the runs that have recently been the better of two
+	pruned time.Time        // when the old ones were last dropped
 }
+
+// taskRun names a node's run of a task.
+type taskRun struct {
+	task protocol.Key
+	by   peer.ID
+}
+
+// lead is the time during which a run has been seen beside a worse one.
+type lead struct{ first, last time.Time }
 
 // PingedRuns compares the running tasks in a heartbeat with the other runs of those tasks. It must follow Pinged.
 func (s *Steward) PingedRuns(now time.Time, from peer.ID, c *protocol.Claim) (out []Effect) {
@@ -108,6 +123,9 @@ func (r *rivals) reduce(now time.Time, k protocol.Key, run claim, freshFrom time
 		if byGeneration(other, run) < 0 {
 			winner, loser = other, run
 		}
+		if !r.confirmLead(now, k, winner) {
+			continue
+		}
 		r.claims.prefer(k, winner, loser)
 		r.history.note(now, protocol.Event{
 			Kind: protocol.EventSuperseded, Tasks: []protocol.Key{k}, Peer: loser.by, Peers: []peer.ID{winner.by},
@@ -115,6 +133,27 @@ func (r *rivals) reduce(now time.Time, k protocol.Key, run claim, freshFrom time
 		return []Effect{r.claims.supersede(loser.by, k)}
 	}
 	return nil
+}
+
+// confirmLead notes that a run is the better of two, and reports whether later heartbeats have shown that it goes on.
+func (r *rivals) confirmLead(now time.Time, k protocol.Key, winner claim) bool {
+	isOver := func(_ taskRun, l lead) bool { return now.Sub(l.last) >= protocol.ClaimTTL }
+	if r.leads == nil {
+		r.leads = map[taskRun]lead{}
+	}
+	if now.Sub(r.pruned) >= protocol.ClaimTTL {
+		maps.DeleteFunc(r.leads, isOver)
+		r.pruned = now
+	}
+
+	run := taskRun{k, winner.by}
+	l := r.leads[run]
+	if isOver(run, l) {
+		l.first = now
+	}
+	l.last = now
+	r.leads[run] = l
+	return r.claims.heardAt(winner).Sub(l.first) >= protocol.RankWait
 }
 
 // byGeneration orders two live runs of a task, with the one that should go on first.
@@ -170,18 +209,19 @@ func (r *rivals) takeSuspects() []protocol.Key {
 func (r *rivals) outlive(now time.Time, tasks []protocol.Key, o *objection) {
 	for _, k := range tasks {
 		if by, live := r.liveRun(now, k); live {
-			r.void(k, by, o)
+			r.void(k, by, "", o)
 		}
 	}
 }
 
-// void adds the failures of task k to an objection, because a node still runs the task.
-func (r *rivals) void(k protocol.Key, runner peer.ID, o *objection) {
+// void adds the failures of task k to an objection, because a node still runs the task. It leaves out those of
+// the node except.
+func (r *rivals) void(k protocol.Key, runner, except peer.ID, o *objection) {
 	if !r.plan.keepsLiveRuns(k) || r.plan.withdrawn(k) {
 		return
 	}
 	for _, e := range r.plan.Ledger.tasks.get(k).receipts {
-		if e.failed() && !r.plan.merger.isVoided(e) {
+		if e.failed() && !r.plan.merger.isVoided(e) && e.open.Worker != except {
 			o.why = describeLiveRun(k, runner)
 			o.voids = lists.AppendNew(o.voids, e.voided())
 		}

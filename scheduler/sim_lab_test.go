@@ -237,10 +237,12 @@ func (n *simNode) Live() []protocol.Key {
 	return n.worker.Live(n.s.job)
 }
 
-// Leads implements Witness.
-func (n *simNode) Leads(k protocol.Key) bool {
-	_, leads := n.worker.Attempt(n.id, n.s.job, k)
-	return leads && n.s.mutation != firstRanksKeepQuiet
+// FirstRank implements Witness.
+func (n *simNode) FirstRank(k protocol.Key) peer.ID {
+	if n.s.mutation == firstRanksKeepQuiet {
+		return ""
+	}
+	return n.worker.FirstRank(n.id, n.s.job, k)
 }
 
 // Holds implements Witness.

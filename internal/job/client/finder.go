@@ -72,6 +72,9 @@ func (f *finder) askCoordinators(ctx context.Context, region string, job protoco
 		return local
 	}
 	s, _ := f.ask(ctx, asked, job, coordinatorsWait)
+	if s != nil && local != nil && mayBeVoid(s) { // this node may have followed the job on the other side
+		s = merge(s, local)
+	}
 	if s == nil || !s.Early {
 		return s
 	}
@@ -110,7 +113,8 @@ func (f *finder) askRegions(ctx context.Context, job protocol.CID) *protocol.Job
 // ask returns the merged state of a job on some nodes, or nil, and the number that responded.
 func (f *finder) ask(ctx context.Context, nodes []peer.ID, job protocol.CID, wait time.Duration) (best *protocol.JobState, answered int) {
 	knows := func(a *protocol.StatusAnswer) bool { return a.Status != nil && a.Status.Job == job }
-	answers := cluster.AskAll(ctx, f.cluster, nodes, protocol.StatusCall, &protocol.JobRef{Job: job}, wait, knows)
+	suffices := func(a *protocol.StatusAnswer) bool { return knows(a) && !mayBeVoid(a.Status) } // a slower node may know better
+	answers := cluster.AskAll(ctx, f.cluster, nodes, protocol.StatusCall, &protocol.JobRef{Job: job}, wait, suffices)
 	for _, a := range answers {
 		if knows(a) {
 			best = merge(best, a.Status)

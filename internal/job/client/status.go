@@ -232,9 +232,15 @@ func isPermanent(s *protocol.JobState) bool {
 	return succeeded || s.State == protocol.StateCancelled
 }
 
-// outlives reports whether one view has a live run, and the other an end that such a run voids.
+// outlives reports whether one view has a live run, and the other an end that such a run voids. A run that has just
+// begun counts as queued until its first heartbeat.
 func outlives(open, ended *protocol.JobState) bool {
-	return ended.Voidable && !open.State.Ended() && open.Running > 0 && open.Cause != protocol.CauseSilent
+	return mayBeVoid(ended) && !mayBeVoid(open) && !open.State.Ended() && open.Running+open.Queued > 0 && open.Cause != protocol.CauseSilent
+}
+
+// mayBeVoid reports whether a view shows an outcome with a failure, which a run on another node may yet void.
+func mayBeVoid(s *protocol.JobState) bool {
+	return s.Voidable || s.State == protocol.StateProvisional && s.Unwell > 0
 }
 
 func count(b bool) int {

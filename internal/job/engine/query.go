@@ -36,6 +36,9 @@ func (l *loop) stateOf(now time.Time, id protocol.CID) *protocol.JobState {
 	var st protocol.JobState
 	if j := l.jobs[id]; j != nil {
 		st = j.state(now)
+		if !j.ended && st.Running+st.Queued == 0 && j.plan.Manifest.Merges() { // only coordinators have claims
+			st.Running = min(1, len(l.worker.Live(id)))
+		}
 	} else if s := l.archive.Summary(id); s != nil {
 		st = s.State
 	} else {

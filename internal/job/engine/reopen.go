@@ -25,9 +25,8 @@ type witness struct {
 
 func (w witness) Live() []protocol.Key { return w.loop.worker.Live(w.job) }
 
-func (w witness) Leads(k protocol.Key) bool {
-	_, leads := w.loop.worker.Attempt(w.loop.id, w.job, k)
-	return leads
+func (w witness) FirstRank(k protocol.Key) peer.ID {
+	return w.loop.worker.FirstRank(w.loop.id, w.job, k)
 }
 
 // Holds may read the disk in the loop, but only for a success that competes with another run.

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -278,6 +279,15 @@ func (w *Worker) Attempt(self peer.ID, job protocol.CID, k protocol.Key) (protoc
 		a.Nodes = append(a.Nodes, o.node)
 	}
 	return a, true
+}
+
+// FirstRank returns the first rank's node of a task that has started a rank here, or "".
+func (w *Worker) FirstRank(self peer.ID, job protocol.CID, k protocol.Key) peer.ID {
+	st := w.seats.find(jobTask{job, k})
+	if st == nil || !st.inUse {
+		return ""
+	}
+	return cmp.Or(st.first, self)
 }
 
 // ReturnAttempt stops a task whose first rank runs here, and returns it to its coordinator once it has
