@@ -88,7 +88,7 @@ func (n *simNode) mutateSend(m protocol.Message) bool {
 var shownBy = map[mutation]uint64{
 	noDigests: 6, ignoreLoss: 13, neverResend: 59, arrivalOrder: 81, leaveWithAll: 169, hideFull: 55, neverRecall: 27, oneLook: 262, onItsWord: 68,
 	seatsForever: 5, startAtOnce: 8,
-	endsWithoutVerdicts: 22, holdersKeepQuiet: 55, secondRunsHide: 852, neverReopen: 3, workersKeepQuiet: 310, failuresStay: 398,
+	endsWithoutVerdicts: 22, holdersKeepQuiet: 55, secondRunsHide: 1487, neverReopen: 3, workersKeepQuiet: 310, failuresStay: 398,
 	portablesRankAlike: 29, copiesRankAlike: 24, rivalsGoOn: 118, latestRunWins: 118, sleepKeepsRank: 118, allStationary: 11,
 }
 

@@ -216,7 +216,7 @@ func (s *Store) write(ctx context.Context, c protocol.CID, data []byte) (isNew b
 	lock := &s.writing[s.stripe(c)]
 	lock.Lock()
 	defer lock.Unlock()
-	size, err := s.raw.size(ctx, c)
+	size, err := s.raw.sizeBeforeWrite(ctx, c, len(data))
 	absent := errors.Is(err, ErrNotFound)
 	switch {
 	case absent:

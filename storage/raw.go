@@ -56,6 +56,15 @@ func (r *rawBlocks) size(ctx context.Context, c protocol.CID) (int, error) {
 	return inFiles(c, r.joined.Size, func() (int, error) { return r.data.GetSize(ctx, blockKey(c)) })
 }
 
+// sizeBeforeWrite is like size, but looks only where a block of n bytes belongs.
+func (r *rawBlocks) sizeBeforeWrite(ctx context.Context, c protocol.CID, n int) (int, error) {
+	if IsSmall(n) {
+		data, err := r.small(c)
+		return len(data), err
+	}
+	return r.size(ctx, c)
+}
+
 // inFiles looks for a block in the joined files and in its own. A block that moves between them is in its new
 // place before it leaves the old one, so a second look at the first finds it.
 func inFiles[T any](c protocol.CID, inJoined func(protocol.CID) (T, error), alone func() (T, error)) (T, error) {

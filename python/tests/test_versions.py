@@ -609,6 +609,12 @@ class TestInterpreter(KnobsTest):
             print(*meshnode.submit(started_by, [0]).results())
         """
         self.expect(source, ["True", "True"])
+        without_python = """
+            from meshnode._caller import launch
+            command = launch.command
+            launch.command = lambda *args: command(*args).replace('command -v "$p"', "false")
+        """
+        self.expect(without_python + source.replace("run(started_by, 0)", ""), ["True"])
 
 
 class TestOverwrite(unittest.TestCase):

@@ -120,3 +120,25 @@ func TestClientWithoutChunks(t *testing.T) {
 		t.Error("the bytes differ")
 	}
 }
+
+func TestPaceBlamesOnlyASlowClient(t *testing.T) {
+	for _, c := range []struct {
+		pause, wait time.Duration // for each 16 KiB
+		delayed     bool
+	}{
+		{time.Millisecond, 10 * time.Microsecond, true},
+		{time.Millisecond, 10 * time.Millisecond, false},
+		{50 * time.Microsecond, 10 * time.Microsecond, false},
+		{2 * maxReadPause, time.Second, true},
+	} {
+		p, delayed := pace{}, false
+		for range 64 {
+			now := p.returned.Add(c.pause)
+			delayed = p.begin(now) || delayed
+			p.end(now.Add(c.wait), 16<<10)
+		}
+		if delayed != c.delayed {
+			t.Errorf("with pauses of %v and waits of %v, delayed is %t", c.pause, c.wait, delayed)
+		}
+	}
+}

@@ -12,7 +12,7 @@ import (
 const (
 	// batchFiles and batchBytes bound the files that are fetched together.
 	batchFiles = 1024
-	batchBytes = 16 << 20
+	batchBytes = 4 << 20
 	// maxNodes bounds the inner nodes that are fetched ahead. The others are fetched when they are read.
 	maxNodes = 4 * MaxEntries
 )

@@ -20,7 +20,7 @@ import (
 const (
 	// maxBatches is the number of batches that are in progress at once, so that the link stays busy while one
 	// of them is written.
-	maxBatches = 3
+	maxBatches = 4
 	// batchLeaves is the number of a large file's leaves that are fetched together.
 	batchLeaves = batchBytes / unixfs.ChunkSize
 )

@@ -39,7 +39,8 @@ type builder struct {
 	dir      string // where the tree is made
 	final    string // where it will be
 
-	description description
+	description  description
+	total, found int64 // the bytes of all files, and of those that the pool had
 
 	mu     sync.Mutex
 	pooled map[string]version // the files that are linked to the pool, by name
@@ -57,6 +58,12 @@ func (b *builder) build(ctx context.Context) (stamps string, err error) {
 	if err != nil {
 		return "", err
 	}
+	for _, e := range l.files {
+		b.total += e.Size
+	}
+	b.report(0)
+	defer b.progress(b.total, b.total)
+
 	if err := b.makeSkeleton(l); err != nil {
 		return "", err
 	}
@@ -77,6 +84,9 @@ func (b *builder) build(ctx context.Context) (stamps string, err error) {
 	return b.describe(ctx)
 }
 
+// report passes on the progress, which reaches the total only when the tree is complete.
+func (b *builder) report(fetched int64) { b.progress(max(0, min(b.found+fetched, b.total-1)), b.total) }
+
 func (b *builder) path(name string) string { return filepath.Join(b.dir, name) }
 
 func (b *builder) makeSkeleton(l *layout) error {
@@ -89,7 +99,7 @@ func (b *builder) makeSkeleton(l *layout) error {
 		}
 	}
 	for name, text := range l.texts {
-		if err := os.WriteFile(b.path(name), []byte(text), 0o644); err != nil {
+		if err := errors.Join(os.WriteFile(b.path(name), []byte(text), 0o644), disk.MakeShared(b.path(name), false)); err != nil {
 			return err
 		}
 	}
@@ -98,9 +108,14 @@ func (b *builder) makeSkeleton(l *layout) error {
 
 // linkPooled links the files that the pool has, and returns the others.
 func (b *builder) linkPooled(ctx context.Context, files []fileset.Entry) (missing []fileset.Entry, err error) {
+	if b.pool.isEmpty() {
+		return files, nil
+	}
 	for _, e := range files {
 		if stamp, found := b.pool.link(ctx, e, b.path(e.Name)); found {
 			b.pooled[e.Name] = version{e.Content, stamp}
+			b.found += e.Size
+			b.report(0)
 		} else {
 			missing = append(missing, e)
 		}
@@ -131,7 +146,7 @@ func (b *builder) fetch(ctx context.Context, files []fileset.Entry) error {
 	return source.Write(ctx, files, fileset.Target{
 		Path:     func(i int) string { return b.path(files[i].Name) },
 		Done:     func(i int, linked bool) error { return b.addToPool(files[i], linked) },
-		Progress: b.progress,
+		Progress: func(done, _ int64) { b.report(done) },
 	})
 }
 

@@ -82,9 +82,10 @@ type Package struct {
 }
 
 // Matches reports whether selector is the package's name, in any spelling that pip accepts, a prefix
-// of its digest, or the reference of an image.
+// of its digest, the reference of an image, or the name of an environment.
 func (p Package) Matches(selector string) bool {
-	if p.isImage() && selector == p.Version {
+	isEnvironment := p.Name == virtualName || p.Name == condaName
+	if (p.isImage() || isEnvironment) && selector == p.Version {
 		return true
 	}
 	selector = strings.ToLower(selector)

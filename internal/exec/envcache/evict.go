@@ -113,8 +113,11 @@ func (c Cache) evict(packages []Package, wanted int64) (freed int64) {
 	return freed
 }
 
-// FreePooled removes the files that only removed trees had, and returns their size.
-func (c Cache) FreePooled() int64 { return c.sweepPools().freed }
+// FreePooled removes the files that only removed trees had, and returns the size of those that the store lacks.
+func (c Cache) FreePooled() int64 {
+	u := c.sweepPools()
+	return u.freed - u.uncollected
+}
 
 // totalBytes counts a file for each tree that has it.
 func totalBytes(packages []Package) (total int64) {

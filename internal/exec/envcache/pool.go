@@ -46,6 +46,16 @@ func (p pool) path(e fileset.Entry, stored bool) string {
 	return filepath.Join(p.dir, name)
 }
 
+func (p pool) isEmpty() bool {
+	dir, err := os.Open(p.dir)
+	if err != nil {
+		return true
+	}
+	defer dir.Close()
+	names, _ := dir.Readdirnames(1)
+	return len(names) == 0
+}
+
 // add reports whether the pool now has the file at path. It does not if it has another with that content, or
 // if the file system has no hard links.
 func (p pool) add(e fileset.Entry, path string, stored bool) bool {
@@ -84,9 +94,10 @@ func verify(ctx context.Context, e fileset.Entry, path string) (_ filetree.Stamp
 
 // poolUsage divides the bytes of the pools' files.
 type poolUsage struct {
-	own    int64 // in trees only
-	stored int64 // in trees and in the store
-	freed  int64 // in no tree, and therefore removed
+	own         int64 // in trees only
+	stored      int64 // in trees and in the store
+	freed       int64 // in no tree, and therefore removed
+	uncollected int64 // the part of freed that the store still has
 }
 
 // sweepPools removes the files that no tree has, and measures the others.
@@ -107,6 +118,9 @@ func (c Cache) sweepPools() (u poolUsage) {
 				u.own += info.Size()
 			case os.Remove(path) == nil:
 				u.freed += info.Size()
+				if links > 1 {
+					u.uncollected += info.Size()
+				}
 			}
 		}
 	}

@@ -14,6 +14,12 @@ import (
 	"github.com/meshnode/meshnode/python"
 )
 
+// Names of the entries that hold environments. Their version is the submitter's name for them.
+const (
+	virtualName = "environment"
+	condaName   = "conda environment"
+)
+
 // Recipe says how to make a tree. Of two entries with one name, that of the earlier field counts.
 type Recipe struct {
 	Name, Version string // see Package
@@ -49,12 +55,12 @@ func (r *Recipe) digest(generation int) string {
 
 // CondaRecipe returns the recipe of a conda environment.
 func CondaRecipe(t envspec.Tree) Recipe {
-	return Recipe{Name: "conda environment", Version: t.Name, Packages: t.Packages, Installation: t.Installation}
+	return Recipe{Name: condaName, Version: t.Name, Packages: t.Packages, Installation: t.Installation}
 }
 
 // InterpreterRecipe returns the recipe of a Python that has come with a job.
 func InterpreterRecipe(t envspec.Tree) Recipe {
-	return Recipe{Name: "python", Version: t.Name, Installation: t.Installation}
+	return Recipe{Name: "interpreter", Version: t.Name, Installation: t.Installation}
 }
 
 // VirtualRecipe returns the recipe of a virtual environment for an interpreter, whose own packages come last.
@@ -66,7 +72,7 @@ func VirtualRecipe(v *envspec.Virtual, interpreter envspec.Answer) Recipe {
 	}
 
 	r := Recipe{
-		Name: "environment", Version: v.Name, Packages: v.Packages, Installation: v.Installation,
+		Name: virtualName, Version: v.Name, Packages: v.Packages, Installation: v.Installation,
 		Omit: interpreter.Omit, Foreign: interpreter.Foreign, OwnPython: true,
 		Links: []relocate.Link{{Target: "lib", Name: "lib64"}},
 		Texts: map[string]string{

@@ -26,6 +26,7 @@ func isBytecode(name string) bool { return path.Base(path.Dir(name)) == bytecode
 // survey lists a tree, without what tasks have added to directories of bytecode.
 type survey filetree.Listing
 
+// takeSurvey also removes the modules that tasks have compiled into the tree, whose sources they may have patched.
 func takeSurvey(dir string) (survey, error) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
@@ -37,7 +38,9 @@ func takeSurvey(dir string) (survey, error) {
 		case e.Mode.IsDir() && path.Base(e.Name) == bytecodeDir:
 			return filetree.Descend
 		case !e.ModTime.Equal(disk.SharedTime) && isBytecode(e.Name):
-			return filetree.Skip
+			if path.Ext(e.Name) != ".pyc" || root.RemoveAll(e.Name) == nil {
+				return filetree.Skip
+			}
 		}
 		return filetree.Keep
 	})
@@ -66,7 +69,8 @@ func (s survey) stamps() string {
 	return string(sum.Sum(nil))
 }
 
-// content returns a digest of the names, the modes, the links' targets, and what identify returns for each file.
+// content returns a digest of the names, the modes, the links' targets, what identify returns for each file, and
+// whether that still has its time.
 func (s survey) content(identify func(filetree.Entry) (protocol.CID, error)) (digest string, err error) {
 	sum := sha256.New()
 	for _, e := range s {
@@ -76,6 +80,7 @@ func (s survey) content(identify func(filetree.Entry) (protocol.CID, error)) (di
 			if content, err = identify(e); err != nil {
 				return "", err
 			}
+			fmt.Fprint(sum, e.ModTime.Equal(disk.SharedTime)) // only the first write to a mapped page leaves a trace
 		}
 		fmt.Fprintf(sum, "%s\x00%o %s\x00%x\n", e.Name, uint32(e.Mode), e.Target, string(content))
 	}

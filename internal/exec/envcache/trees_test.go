@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/meshnode/meshnode/api"
@@ -223,6 +224,23 @@ func TestNewBytecodeIsNoDamage(t *testing.T) {
 	tree, err = w.try("", Recipe{Alias: r.Alias})
 	must(t, err)
 	tree.Close()
+	if got := filesIn(tree.Dir); len(got) != 1 {
+		t.Errorf("the next task finds %q", got)
+	}
+}
+
+func TestWriteThroughAMappingReachesNoLaterTask(t *testing.T) {
+	w, files := newWorker(t), map[string]string{"data": "right"}
+	f, err := os.OpenFile(w.use("", files).Dir+"/data", os.O_RDWR, 0)
+	must(t, err)
+	defer f.Close()
+	page, err := syscall.Mmap(int(f.Fd()), 0, 5, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_SHARED)
+	must(t, err)
+	for _, text := range []string{"right", "wrong"} {
+		copy(page, text)
+		w.use("", files)
+	}
+	must(t, syscall.Munmap(page))
 }
 
 func TestVirtualEnvironment(t *testing.T) {

@@ -197,6 +197,9 @@ func (cm *committer) record(ctx context.Context, id protocol.CID, kind protocol.
 			err = errNotWritten("the start", id)
 		}
 	})
+	if err == nil && kind == protocol.Committed { // the submitter may leave, and the power may fail
+		err = cm.Store.Sync()
+	}
 	return err
 }
 

@@ -42,7 +42,7 @@ _NEVER = ("PYTHONINSPECT", "PYTHONSTARTUP")
 # Runs the program's interpreter on a node that has none, if the node's own program can provide it and it starts.
 _BOOTSTRAP = """m="${{MESHNODE_PROGRAM:-meshnode}}"
 set -- "$m" env run {description} -- sh -c 'exec "$MESHNODE_INTERPRETER/{executable}" "$@"' sh
-if [ "$(uname -sm)" = {platform} ] && "$@" -c '' 2>/dev/null </dev/null; then
+if [ "$(uname -sm)" = {platform} ] && "$@" -c pass 2>/dev/null </dev/null; then
     exec "$@" {arguments}
 fi"""
 

@@ -51,7 +51,7 @@ func (s *sender) sendPython(ctx context.Context, parts parts) error {
 	s.launcher.Sites = r.Sites
 	origin, temporary := cmp.Or(parts.requirements, r.Prefix, parts.interpreter), parts.requirements != ""
 
-	tree := envspec.Tree{Name: filepath.Base(cmp.Or(parts.project, origin))}
+	tree := envspec.Tree{Name: filepath.Base(strings.TrimSuffix(cmp.Or(parts.project, origin), "/"+envplan.DefaultName))}
 	if tree.Packages, err = s.storeList(ctx, "packages", r.Texts, origin, temporary); err != nil {
 		return err
 	}
@@ -84,7 +84,7 @@ func (s *sender) addVirtual(ctx context.Context, parts parts, r report, tree env
 	sets, err := s.storeList(ctx, "interpreter", nil, "Python "+r.Probe.Version, false)
 	if len(sets) > 0 {
 		s.spec.Virtual.Interpreter = &envspec.Interpreter{
-			Tree: envspec.Tree{Name: r.Probe.Version, Installation: sets},
+			Tree: envspec.Tree{Name: "Python " + r.Probe.Version, Installation: sets},
 			OS:   runtime.GOOS, Arch: runtime.GOARCH, Preferred: r.PrefersInterpreter,
 		}
 	}

@@ -184,6 +184,10 @@ func WarnOnlyCopy(ctx context.Context, c *localapi.Client, job protocol.CID, std
 	if st.Copies != 1 || st.CopiesWanted == 1 || len(st.Stewards) == 0 {
 		return
 	}
+	if len(st.Stewards) > 1 { // any of them may be the holder
+		fmt.Fprintln(stderr, CommitOutcome(st)+"; keep all nodes running, and see: meshnode df")
+		return
+	}
 	fmt.Fprintf(stderr, "meshnode: warning: %s has the only copy of the job, so keep it running; add a node with: meshnode invite\n",
 		render.Printable(render.FetchNames(ctx, c).Of(st.Stewards[0])))
 }
