@@ -2,6 +2,7 @@ package fileset
 
 import (
 	"archive/tar"
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"io"
 	"strconv"
 	"strings"
+	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -122,13 +124,19 @@ func entryOf(h *tar.Header) (e Entry, err error) {
 // longer than receiving it.
 const maxStoring = 4
 
+// readBuffer spares AddTar several reads for each small file.
+const readBuffer = 128 << 10
+
+// chunks holds the buffers for those files.
+var chunks = sync.Pool{New: func() any { return new([unixfs.ChunkSize]byte) }}
+
 // AddTar adds the entries of a tar file. It calls fetch for those whose content is in the mesh. It uses
 // b.Put concurrently, but not after it has returned. If it fails, b must not be finished.
 func (b *Builder) AddTar(ctx context.Context, r io.Reader, fetch func(Entry) error) error {
 	storing, storeCtx := errgroup.WithContext(ctx)
 	storing.SetLimit(maxStoring)
 	leaves := map[int]*protocol.CID{} // by the index of their entry; valid after storing.Wait
-	err := ReadTar(r, func(e Entry, content io.Reader) error {
+	err := ReadTar(bufio.NewReaderSize(r, readBuffer), func(e Entry, content io.Reader) error {
 		switch {
 		case storeCtx.Err() != nil:
 			return context.Cause(storeCtx)
@@ -141,12 +149,14 @@ func (b *Builder) AddTar(ctx context.Context, r io.Reader, fetch func(Entry) err
 			_, err := b.Add(ctx, e.File, content)
 			return err
 		}
-		data, leaf := make([]byte, e.Size), new(protocol.CID)
+		buffer := chunks.Get().(*[unixfs.ChunkSize]byte)
+		data, leaf := buffer[:e.Size], new(protocol.CID)
 		if _, err := io.ReadFull(content, data); err != nil {
 			return fmt.Errorf("reading %q: %w", e.Name, err)
 		}
 		leaves[len(b.entries)] = leaf
 		storing.Go(func() (err error) {
+			defer chunks.Put(buffer)
 			*leaf, err = dag.AdderFor(b.Put).Add(storeCtx, protocol.CodecRaw, data)
 			return err
 		})

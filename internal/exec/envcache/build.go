@@ -49,7 +49,7 @@ type builder struct {
 // version says what a file contains for as long as it has a stamp.
 type version struct {
 	content protocol.CID
-	stamp   filetree.Stamp
+	stamp   *filetree.Stamp // nil if nothing can write to it
 }
 
 // build makes the tree, completes the description, and returns the digest of the files' stamps.
@@ -113,7 +113,7 @@ func (b *builder) linkPooled(ctx context.Context, files []fileset.Entry) (missin
 	}
 	for _, e := range files {
 		if stamp, found := b.pool.link(ctx, e, b.path(e.Name)); found {
-			b.pooled[e.Name] = version{e.Content, stamp}
+			b.remember(e, stamp)
 			b.found += e.Size
 			b.report(0)
 		} else {
@@ -158,10 +158,18 @@ func (b *builder) addToPool(e fileset.Entry, stored bool) error {
 	if err != nil {
 		return err
 	}
+	b.remember(e, filetree.StampOf(info))
+	return nil
+}
+
+func (b *builder) remember(e fileset.Entry, stamp filetree.Stamp) {
+	v := version{content: e.Content}
+	if !b.pool.readOnly {
+		v.stamp = new(stamp)
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.pooled[e.Name] = version{e.Content, filetree.StampOf(info)}
-	return nil
+	b.pooled[e.Name] = v
 }
 
 // relocate adapts the files of the installation to the tree's path, and returns its links.
@@ -277,11 +285,11 @@ func (b *builder) describe(ctx context.Context) (stamps string, err error) {
 
 // confirm fails with errTouched if a file has changed since it was linked.
 func (b *builder) confirm(ctx context.Context, e filetree.Entry, known version) error {
-	if b.pool.readOnly || e.Stamp == known.stamp {
+	if known.stamp == nil || e.Stamp == *known.stamp {
 		return nil
 	}
 	content, err := identify(ctx, b.path(e.Name))
-	if err == nil && (content != known.content || !e.Stamp.Resembles(known.stamp)) {
+	if err == nil && (content != known.content || !e.Stamp.Resembles(*known.stamp)) {
 		return errTouched
 	}
 	return err

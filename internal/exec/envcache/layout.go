@@ -70,6 +70,7 @@ func layOut(ctx context.Context, source fileset.Source, r *Recipe) (*layout, err
 	if len(r.Plain) == 0 {
 		l.addBytecodeCache()
 	}
+	l.isDir = nil // it takes much memory, and no name follows
 	return l, nil
 }
 
@@ -80,6 +81,7 @@ func (l *layout) addSets(ctx context.Context, source fileset.Source, sets []prot
 		if err != nil {
 			return err
 		}
+		l.files = slices.Grow(l.files, len(entries))
 		for _, e := range entries {
 			e.Name = rename(e.Name)
 			switch {
@@ -87,6 +89,7 @@ func (l *layout) addSets(ctx context.Context, source fileset.Source, sets []prot
 			case !shellcmd.Inside(e.Name) || e.Link != "":
 				return fmt.Errorf("%w: %q is neither a file nor a directory in it", ErrInvalid, e.Name)
 			case l.take(e.Name, e.Folder) && !e.Folder:
+				e.Attrs = nil // all files get the same
 				l.files = append(l.files, e)
 			}
 		}
