@@ -119,13 +119,12 @@ var onlyIn = map[string]map[string]string{
 	"each": {
 		"a script has no list of arguments": "arg-file null delimiter colsep header trim no-run-if-empty link replace quote " +
 			"max-args max-replace-args max-lines multiple context-replace xargs pipe pipepart block recstart recend transfer transferfile trc",
-		"the output of a script is a live log":            "keep-order tag tagstring show-command verbose results progress",
-		"job retry continues the tasks of an array":       "joblog resume resume-failed halt delay",
-		"a script runs again only from its checkpoint":    "once speculate verify spot-check",
-		"a script waits for room":                         "onall nonall",
-		"a script names its interpreter":                  "shell",
-		"submit always copies the files before it starts": "safe",
-		"they only keep scripts of GNU parallel working":  "basefile max-procs wd eta bar line-buffer ungroup group cleanup will-cite",
+		"the output of a script is a live log":           "keep-order tag tagstring show-command verbose results progress",
+		"job retry continues the tasks of an array":      "joblog resume resume-failed halt delay",
+		"a script runs again only from its checkpoint":   "once speculate verify spot-check",
+		"a script waits for room":                        "onall nonall",
+		"a script names its interpreter":                 "shell",
+		"they only keep scripts of GNU parallel working": "basefile max-procs wd eta bar line-buffer ungroup group cleanup will-cite",
 	},
 	"submit": {
 		"each has arguments instead":         "array",

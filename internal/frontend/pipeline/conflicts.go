@@ -34,7 +34,7 @@ const (
 // NotForShells are the flags of submit that meshnode shell refuses, whatever their values.
 var NotForShells = []string{
 	"after", "after-any", "after-failure", "array", "begin", "cron", "detach", "dry-run", "entrypoint", "first-only", "host-network",
-	"jobs", "json", "keep-runs", "log-limit", "nodes", "output-limit", "retries", "strict", "timezone", "wait",
+	"jobs", "json", "keep-runs", "log-limit", "nodes", "output-limit", "retries", "safe", "strict", "timezone", "wait",
 }
 
 // sharedConflicts apply to meshnode each too; see CheckShared.

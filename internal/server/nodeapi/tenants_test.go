@@ -77,7 +77,7 @@ func TestTenantsHaveTheirSubmittersRightsInTheTree(t *testing.T) {
 func TestTenantsReachOnlyTheirRoutes(t *testing.T) {
 	open := []route.Route{
 		route.Status.Route, route.Cat.Route, route.Size.Route, route.GetCached.Route, route.PutCached.Route,
-		route.Calls.Route, route.OfferPipe.Route, route.JoinPipe.Route, route.Retain.Route,
+		route.Calls.Route, route.OfferPipe.Route, route.JoinPipe.Route, route.Retain.Route, route.CacheFiles.Route,
 		route.Stat.Route, route.List.Route, route.Read.Route, route.Write.Route, route.Mkdir.Route,
 		route.SetAttributes.Route, route.Remove.Route, route.Copy.Route, route.Rename.Route,
 		route.Select.Route, route.FileSet.Route, route.ExportFileSet.Route, route.Window.Route,
