@@ -13,7 +13,6 @@ from pathlib import Path
 import meshnode
 from meshnode import _aliases, jobs
 from meshnode._cache import digests
-from meshnode._jobs import command_submit
 from meshnode._pickling import split_pickles
 from meshnode.spark import _program
 
@@ -114,10 +113,8 @@ class TestLayers(unittest.TestCase):
         graphlib.TopologicalSorter(graph()).prepare()  # its CycleError lists the modules
 
     def test_launcher_has_all_that_it_can_import(self) -> None:
-        imported, reached = graph(), ["_jobs.command_task"]
-        for module in reached:
-            reached += imported[module].difference(reached)
-        self.assertLessEqual({module.partition(".")[0] for module in reached}, set(command_submit.PARTS))
+        for module in "_jobs.command_probe", "_worker.bytecode_cache":  # each is sent without the package
+            self.assertEqual(graph()[module], set())
 
     def test_annotations_add_no_cycles(self) -> None:
         merged = {module: min(group) for group in MUTUAL_TYPES for module in group}
