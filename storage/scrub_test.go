@@ -99,10 +99,11 @@ func TestScrubCancellation(t *testing.T) {
 	s := open(t, t.TempDir())
 	rawBlock(t, s, 1, 100_000)
 	rawBlock(t, s, 2, 100_000)
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
+	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	got, err := s.Scrub(ctx, ScrubOptions{BytesPerSecond: 1000}, nil)
-	if !errors.Is(err, context.DeadlineExceeded) {
+	cancelInPause := func(int64) { time.AfterFunc(10*time.Millisecond, cancel) }
+	got, err := s.Scrub(ctx, ScrubOptions{BytesPerSecond: 1000, Progress: cancelInPause}, nil)
+	if !errors.Is(err, context.Canceled) {
 		t.Fatalf("got %v", err)
 	}
 	equal(t, "read", got.Blocks, 1)
