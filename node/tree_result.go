@@ -17,8 +17,8 @@ const parallelParts = 64
 
 // NameResult puts the result of a job in the tree. It creates or replaces a file, or with parts
 // creates a directory of part-00000, part-00001 and so on. Content is transferred only to nodes that must
-// now hold it. NameResult fails as Node.Result does, and with fs.ErrNotExist, ErrIsFolder and, if the
-// directory exists, fs.ErrExist.
+// now hold it, and a large file is spread over the nodes that have its parts. NameResult fails as Node.Result
+// does, and with fs.ErrNotExist, ErrIsFolder and, if the directory exists, fs.ErrExist.
 func (t *Tree) NameResult(ctx context.Context, job protocol.CID, name string, parts bool) (provisional bool, err error) {
 	clean, err := namespace.Clean(name)
 	if err != nil {
@@ -33,6 +33,9 @@ func (t *Tree) NameResult(ctx context.Context, job protocol.CID, name string, pa
 		size, err := t.n.Size(ctx, s.Root)
 		if err != nil {
 			return false, err
+		}
+		if s.Parts > 1 {
+			return provisional, t.n.files.LinkResult(ctx, resultFile(clean, s.Root, size))
 		}
 		return provisional, t.Link(ctx, resultFile(clean, s.Root, size))
 	}

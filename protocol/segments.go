@@ -22,6 +22,9 @@ type SegmentLease struct {
 	Copies int `cbor:"2,keyasint"` // the number of nodes that should have this lease
 	// Until is the Unix time at which the lease ends. Zero means that it lasts while Owner is pinned.
 	Until int64 `cbor:"3,keyasint,omitempty"`
+	// Stays means that a pinned piece remains on its holders, whatever their rank. A node of an earlier release
+	// ignores it and moves the piece, which costs only the transfer.
+	Stays bool `cbor:"4,keyasint,omitempty"`
 }
 
 // Pinned reports whether the lease lasts for as long as its owner is pinned.

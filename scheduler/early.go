@@ -17,9 +17,11 @@ import (
 // exception is the portable submitter of a script; see followHandover.
 
 const (
-	// commitDelay is how long an early job runs before its inputs are copied. A job that ends sooner is
-	// cheaper to submit again than to protect.
-	commitDelay = 10 * time.Second
+	// An early job runs for commitPayback times as long as the copy of its inputs would take, within these
+	// bounds, before they are copied. A job that ends sooner is cheaper to submit again than to protect.
+	commitPayback  = 4
+	minCommitDelay = 10 * time.Second
+	maxCommitDelay = 10 * time.Minute
 	// cheapCommit is the longest copy that is made at once.
 	cheapCommit = 50 * time.Millisecond
 )
@@ -31,10 +33,11 @@ func CommitDelay(bytes int64, nodes []Node) time.Duration {
 	for i := range nodes {
 		rate = min(rate, rateOf(&nodes[i]))
 	}
-	if travelTime(float64(bytes), rate) <= cheapCommit {
+	copying := travelTime(float64(bytes), rate)
+	if copying <= cheapCommit {
 		return 0
 	}
-	return commitDelay
+	return min(max(commitPayback*copying, minCommitDelay), maxCommitDelay)
 }
 
 // Uncommitted reports whether the job is early, and its ledger has no commit.
@@ -73,6 +76,18 @@ func (s *Steward) followHandover(now time.Time) []Effect {
 		s.role.skipTakeover(now)
 	}
 	return out
+}
+
+// minReadFirst is the size of the smallest result whose copies would noticeably delay its reader.
+const minReadFirst = 32 << 20
+
+// IsReadFirst reports whether a coordinator should let the submitter's command read the job's result before
+// the settlement copies it.
+func (p *Plan) IsReadFirst(coordinator peer.ID) bool {
+	m := p.Manifest
+	_, size := p.Result(protocol.Key{Stage: len(m.Stages) - 1})
+	isAwaitedHere := m.Early && m.Submitter == coordinator
+	return isAwaitedHere && Repeatable(m) && m.Copies > 1 && size >= minReadFirst
 }
 
 // awaitingSubmitter explains why another coordinator does not run an uncommitted job.

@@ -37,6 +37,19 @@ func (p *Plan) settle() Settle {
 	return e
 }
 
+// Turns returns the argument of Settlement.TakeTurns for the parts of the job's result. The settlement then
+// chooses the same holders as the workers, whose copies may still be on their way; see CopiesOf.
+func (p *Plan) Turns(parts []protocol.Key) map[protocol.CID]int {
+	turns := map[protocol.CID]int{}
+	for _, k := range parts {
+		result, size := p.Result(k)
+		if size > protocol.MaxInline && !p.runs.repeats() { // the coordinators have the others, in their receipts
+			turns[result] = turnOf(k, size)
+		}
+	}
+	return turns
+}
+
 // Outcome returns the parts of a job's result, which are stored as whole DAGs, and the blocks that
 // link them, which are stored singly. They are known once the job is final.
 func (p *Plan) Outcome() (parts, joins []protocol.CID, known bool) {

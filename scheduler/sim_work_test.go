@@ -259,6 +259,10 @@ func (n *simNode) finish(e Start, took time.Duration) {
 		return
 	}
 	copies := CopiesOf(s.job, s.m, e.Task, r.Size, r.Took)
+	if Repeatable(s.m) {
+		told()
+		told = func() {}
+	}
 	n.place(signed, copies.Targets(n.id, n.view), copies.Count, told)
 }
 
@@ -348,6 +352,7 @@ func (n *simNode) settle(e Settle) {
 	maps.Copy(vouchers, more)
 	n.s.parts[e.Root], n.s.joins[e.Root] = parts, append(last, e.Root)
 	m, plan := NewSettlement(e.Job, parts, last, n.s.m.Copies, n.view, n.s.storing(n.view)), n.plan
+	m.TakeTurns(plan.Turns(e.Parts))
 	epoch := plan.Ledger.Epoch()
 	n.pursue(m, n.carryBlocks(vouchers), func() {
 		n.settling = false

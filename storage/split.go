@@ -62,8 +62,15 @@ type CSVFormat = csvfile.Format
 
 // Locator finds where blocks are stored.
 type Locator = interface {
-	// Places returns a name for the holders of each block. Blocks with the same holders get the same one.
+	// Places returns a name for each block. Some node holds all blocks that have the same one.
 	Places(ctx context.Context, blocks []protocol.CID) map[protocol.CID]string
+}
+
+// SizedLocator is a Locator that can balance the bytes among the places.
+type SizedLocator = interface {
+	Locator
+	// PlacesBySize is like Places, given the bytes of input that are stored with each block.
+	PlacesBySize(ctx context.Context, sizes map[protocol.CID]int64) map[protocol.CID]string
 }
 
 // Source is an input file or directory and its name.

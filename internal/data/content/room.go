@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/libp2p/go-libp2p/core/peer"
@@ -142,7 +141,13 @@ func (u *Upload) Adopt(ctx context.Context, root protocol.CID) {
 		return
 	}
 	all, _ := s.Pins(ctx, root) // without them, the sizes decide
-	if u.spread = slices.ContainsFunc(all, func(p api.Pin) bool { return p.Spread }); u.spread {
+	for _, p := range all {
+		if p.Spread {
+			u.pinnedCopies = max(u.pinnedCopies, p.Copies)
+		}
+	}
+	u.spread = u.pinnedCopies > 0
+	if u.spread {
 		return
 	}
 	if size == 0 || !u.prefersSpread(size) && s.surelyFits(size, u.copies) {
@@ -156,6 +161,21 @@ func (u *Upload) Adopt(ctx context.Context, root protocol.CID) {
 	fitsOnlySpread := r.whole < r.wanted && r.spread >= r.wanted
 	better := u.prefersSpread(size) || r.whole == 0 || fitsOnlySpread
 	u.spread = better && s.CheckSpread(ctx) == nil
+}
+
+// minSpreadResult is the size of the smallest result that is spread to save gathering it. Whole content is more
+// likely to survive the loss of as many nodes as it has copies.
+const minSpreadResult = 64 << 20
+
+// AdoptResult is like Adopt for a job's result of several parts. A large one is spread over the nodes that have
+// those parts.
+func (u *Upload) AdoptResult(ctx context.Context, root protocol.CID) {
+	s := u.s
+	if len(s.cluster.Storing()) > u.copies && s.Weigh(ctx, root) >= minSpreadResult {
+		u.prefer = true
+	}
+	u.Adopt(ctx, root)
+	u.inParts = u.pinnedCopies == 0
 }
 
 // Weigh returns the size that a root block claims for all below it, or 0 if it has no links or is out of

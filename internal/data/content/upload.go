@@ -37,6 +37,9 @@ type Upload struct {
 	copies int
 	prefer bool // spread it even if it fits whole
 	spread bool
+	// At most one of these says where the pieces of adopted content are; see shares.
+	pinnedCopies int  // of its spread pin
+	inParts      bool // it is a job's result
 
 	hold      *storage.Hold         // of everything but the leaves of a stream
 	cleanups  []func()              // for Close
@@ -115,6 +118,9 @@ func (u *Upload) Place(ctx context.Context, root protocol.CID) (copies int, err 
 	// The pinned leases come last, because they would outlast a failure.
 	rest := storage.Layout{Inner: layout.Inner, Segments: slices.DeleteFunc(slices.Clone(layout.Segments), func(c protocol.CID) bool { return u.placed[c] })}
 	p := u.placement()
+	if p.Shares, err = u.shares(ctx, root, layout); err != nil {
+		return 0, err
+	}
 	if _, err := u.s.replicas.PlacePieces(ctx, rest, p); err != nil {
 		return 0, err
 	}
@@ -122,6 +128,17 @@ func (u *Upload) Place(ctx context.Context, root protocol.CID) (copies int, err 
 	p.Skipped = u.Skipped
 	p.Leases = append(p.Leases, protocol.SegmentLease{Owner: root, Copies: u.copies})
 	return u.s.replicas.PlacePieces(ctx, layout, p)
+}
+
+// shares returns the nodes on which the pieces of adopted content stay, or nil if they go by rank.
+func (u *Upload) shares(ctx context.Context, root protocol.CID, layout storage.Layout) (replica.Shares, error) {
+	switch {
+	case u.pinnedCopies > 0:
+		return u.s.replicas.PinnedShares(ctx, layout, protocol.SegmentLease{Owner: root, Copies: u.pinnedCopies}), nil
+	case u.inParts:
+		return u.s.replicas.LeafShares(ctx, layout)
+	}
+	return nil, nil
 }
 
 // placement returns the placement of pieces under the upload's own lease, which it renews from then on.

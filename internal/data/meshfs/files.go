@@ -14,6 +14,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/fanout"
+	"github.com/meshnode/meshnode/internal/data/content"
 	"github.com/meshnode/meshnode/internal/data/meshfs/namespace"
 	"github.com/meshnode/meshnode/internal/data/pins"
 	"github.com/meshnode/meshnode/internal/data/replica"
@@ -80,6 +81,15 @@ func fileInfo(info api.FileInfo) (api.FileInfo, error) {
 
 // Link gives a name to content that some live node has.
 func (t *Tree) Link(ctx context.Context, info api.FileInfo) error {
+	return t.linkFile(ctx, info, (*content.Upload).Adopt)
+}
+
+// LinkResult is like Link for a job's result of several parts; see content.Upload.AdoptResult.
+func (t *Tree) LinkResult(ctx context.Context, info api.FileInfo) error {
+	return t.linkFile(ctx, info, (*content.Upload).AdoptResult)
+}
+
+func (t *Tree) linkFile(ctx context.Context, info api.FileInfo, adopt adopter) error {
 	info, err := fileInfo(info)
 	if err != nil {
 		return err
@@ -93,7 +103,7 @@ func (t *Tree) Link(ctx context.Context, info api.FileInfo) error {
 	if err != nil {
 		return pathError("write", info.Path, err)
 	}
-	s, err := t.link(ctx, info)
+	s, err := t.linkWith(ctx, info, adopt)
 	if err == nil {
 		t.spillConflicts(ctx, s.conflicts)
 	}

@@ -186,7 +186,14 @@ func (t *Tree) spillConflicts(ctx context.Context, conflicts []namespace.Entry) 
 }
 
 // link places the content of a file, if it is one, and writes its name.
-func (t *Tree) link(ctx context.Context, info api.FileInfo) (_ *save, err error) {
+func (t *Tree) link(ctx context.Context, info api.FileInfo) (*save, error) {
+	return t.linkWith(ctx, info, (*content.Upload).Adopt)
+}
+
+// adopter is the method of an upload that decides how existing content is placed.
+type adopter func(*content.Upload, context.Context, protocol.CID)
+
+func (t *Tree) linkWith(ctx context.Context, info api.FileInfo, adopt adopter) (_ *save, err error) {
 	s := newSave(info)
 	if info.Kind != api.KindFile {
 		return s, t.saveAll(ctx, []*save{s}, nil)
@@ -194,7 +201,7 @@ func (t *Tree) link(ctx context.Context, info api.FileInfo) (_ *save, err error)
 	s.Info.Copies = cmp.Or(info.Copies, protocol.DefaultCopies)
 	u := t.cfg.Content.NewUpload(s.Info.Copies, info.Spread)
 	defer func() { u.Close(err) }()
-	u.Adopt(ctx, info.CID)
+	adopt(u, ctx, info.CID)
 	return s, t.placeAndSave(ctx, u, s)
 }
 

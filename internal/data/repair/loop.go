@@ -301,6 +301,7 @@ func (l *Loop) batches(ctx context.Context, p scheduler.RepairPlacement) []repli
 		request.For = protocol.CID(p.Key)
 	}
 	request.Keep = p.Keep
+	request.Stays = p.Stays
 	request.Class = protocol.SpaceStandby
 	if p.Primary {
 		request.Class = protocol.SpaceCopy

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -88,7 +87,11 @@ func (j *JobInputs) placeStored(ctx context.Context, inputs []protocol.StoredInp
 		p := base
 		p.Key = PinKey(roots[0])
 		p.Roots = roots
-		p.Copies = j.copiesToLease(ctx, roots, copies)
+		p.Copies = copies
+		if copies > safeCopies {
+			found := j.service.Find(ctx, Query{Roots: roots, Among: j.cluster.Storing()})
+			p.Copies = copiesToLease(found, roots, copies)
+		}
 		all = append(all, p)
 		fewest = min(fewest, p.Copies)
 	}
@@ -104,19 +107,18 @@ func (j *JobInputs) placeSpreadInput(ctx context.Context, in protocol.StoredInpu
 		return 0, err
 	}
 	lease := protocol.SegmentLease{Owner: base.For, Copies: in.Copies, Until: Unix(base.Until)}
+	found := j.service.Find(ctx, Query{Roots: layout.Segments, Blocks: layout.Inner, Among: j.cluster.Storing()})
+	copies = copiesToLease(found, layout.Segments, in.Copies)
 	return j.service.PlacePieces(ctx, layout, Placement{
-		Copies: j.copiesToLease(ctx, layout.Segments, in.Copies), Leases: []protocol.SegmentLease{lease},
+		Copies: copies, Leases: []protocol.SegmentLease{lease}, Shares: wholeShares(found, copies),
 		Background: base.Background, Class: base.Class,
 	})
 }
 
 // copiesToLease returns the wanted number of copies, or the number that exists of all roots if that is
 // lower and safe.
-func (j *JobInputs) copiesToLease(ctx context.Context, roots []protocol.CID, wanted int) int {
-	if wanted <= safeCopies {
-		return wanted
-	}
-	existing, found := wanted, j.service.Find(ctx, Query{Roots: roots, Among: j.cluster.Storing()})
+func copiesToLease(found Holders, roots []protocol.CID, wanted int) int {
+	existing := wanted
 	for _, root := range roots {
 		existing = min(existing, len(found[root]))
 	}
@@ -141,20 +143,11 @@ func TableBlocks(ctx context.Context, g storage.Getter, m *protocol.Manifest) (b
 const (
 	// splitSamples is the number of leaves by which a split is located, and maxSamples bounds those of a
 	// stage, down to one for each split.
-	splitSamples = 4
+	splitSamples = 8
 	maxSamples   = 1 << 14
 	// parallelSamples bounds the splits whose leaves are looked up at once.
 	parallelSamples = 8
 )
-
-// Places implements storage.Locator.
-func (s *Service) Places(ctx context.Context, blocks []protocol.CID) map[protocol.CID]string {
-	places := map[protocol.CID]string{}
-	for c, holders := range s.Find(ctx, Query{Blocks: blocks}) {
-		places[c] = fmt.Sprint(slices.Sorted(slices.Values(holders)))
-	}
-	return places
-}
 
 // FindSplits returns the holders of the splits of a job with stored inputs. They are only a hint, so it
 // leaves out the splits that it cannot read.

@@ -47,6 +47,10 @@ type Placement struct {
 	Ranked bool
 	// Keep lists the portable nodes that hold the roots already. They rank before the other portable ones.
 	Keep []peer.ID
+	// Stays makes the stationary nodes of Keep rank first too. It applies only to pieces.
+	Stays bool
+	// Shares, if it is set, makes PlacePieces leave each piece on the nodes that have most of it.
+	Shares Shares
 	// Spared, if it is set, is the last resort as a source. Relays may have a part of the roots, and are asked before it.
 	Spared peer.ID
 	Relays []peer.ID
@@ -62,7 +66,7 @@ type Placement struct {
 	// Job and Receipts are set for the results of tasks, which count only with their receipts.
 	Job      protocol.CID
 	Receipts Receipts
-	// Leases is set for pieces of spread content, which are always ranked. It replaces Until and For.
+	// Leases is set for pieces of spread content. It replaces Until and For.
 	Leases []protocol.SegmentLease
 	// Rolling, if it is set, makes each lease that is not pinned end this long after the request for it.
 	Rolling time.Duration
@@ -79,6 +83,7 @@ type Placement struct {
 
 	leased []peer.ID // the nodes that get Leases
 	subset bool      // only some of the storing nodes count
+	among  []peer.ID // the nodes that together have all blocks of the roots, or nil if those are unknown
 }
 
 // classFor returns the class of the copies in a request.
@@ -96,6 +101,7 @@ func (p *Placement) leasesFor(id peer.ID, now time.Time) []protocol.SegmentLease
 	}
 	leases := slices.Clone(p.Leases)
 	for i, l := range leases {
+		leases[i].Stays = p.Stays && l.Pinned()
 		if p.Rolling > 0 && !l.Pinned() {
 			leases[i].Until = now.Add(p.Rolling).Unix()
 		}
@@ -154,8 +160,13 @@ func (s *Service) storingFor(ctx context.Context, job protocol.CID) []peer.ID {
 // replicateOn counts only the copies on the given nodes. If no node holds a whole DAG, as with a
 // result whose parts are on different nodes, the new holders gather it.
 func (s *Service) replicateOn(ctx context.Context, p Placement, nodes []peer.ID) (scheduler.Placed, error) {
+	alive := s.cluster.Alive()
+	if p.among != nil {
+		isUninvolved := func(id peer.ID) bool { return !slices.Contains(p.among, id) && !slices.Contains(nodes, id) }
+		alive = slices.DeleteFunc(slices.Clone(alive), isUninvolved)
+	}
 	run := func(begin func(string, []protocol.CID, int, []peer.ID, []peer.ID) *scheduler.Placement) (scheduler.Placed, error) {
-		machine := begin(p.Key, p.Roots, p.Copies, s.cluster.Alive(), nodes)
+		machine := begin(p.Key, p.Roots, p.Copies, alive, nodes)
 		machine.RankLast(s.cluster.HolderRanking().Portables)
 		machine.Spare(p.Spared, p.Relays)
 		if err := s.cluster.Wire.Drive(ctx, machine, s.Asker(p)); err != nil {
@@ -169,6 +180,9 @@ func (s *Service) replicateOn(ctx context.Context, p Placement, nodes []peer.ID)
 	}
 	if p.Shallow {
 		return run(scheduler.NewJoining)
+	}
+	if p.among != nil {
+		return run(scheduler.NewGathering)
 	}
 	placed, err := run(scheduler.NewPlacement)
 	if err != nil || len(placed.Lost) == 0 {

@@ -29,6 +29,9 @@ func (s *Service) Reader(ctx context.Context, roots ...protocol.CID) storage.Get
 func (s *Service) FilesReader(ctx context.Context, roots []protocol.CID, sizes []int64) storage.Getter {
 	r := &reader{service: s, locations: map[protocol.CID]*location{}, batcher: newBatcher(s.exchange.Pass)}
 	r.remote = s.exchange.Reader(func(_ context.Context, c protocol.CID) []peer.ID { return s.cluster.Sources(r.holders(c)) })
+	if len(roots) == 1 {
+		r.root = roots[0]
+	}
 	r.locate(ctx, roots)
 	r.batcher.addSiblings(roots, sizes)
 	return r
@@ -44,6 +47,7 @@ func (s *Service) Open(ctx context.Context, root protocol.CID) (*storage.File, e
 // nodes.
 type reader struct {
 	service *Service
+	root    protocol.CID // for Reads; zero if there are several
 	remote  storage.Getter
 	batcher *batcher
 
@@ -52,6 +56,7 @@ type reader struct {
 }
 
 func (r *reader) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
+	defer r.service.Reads.begin(r.root)()
 	r.mu.Lock()
 	at := r.locations[c]
 	r.mu.Unlock()
@@ -76,6 +81,7 @@ func (r *reader) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
 
 // GetInto implements storage.BufferGetter.
 func (r *reader) GetInto(ctx context.Context, c protocol.CID, buf []byte) bool {
+	defer r.service.Reads.begin(r.root)()
 	return r.service.store.GetInto(ctx, c, buf)
 }
 

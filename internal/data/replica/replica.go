@@ -47,6 +47,7 @@ type Config struct {
 type Service struct {
 	JobInputs *JobInputs
 	Leases    *Leases
+	Reads     Reads
 	Segments  *Segments
 	Shedder   *Shedder
 	Space     *Space

@@ -23,6 +23,10 @@ import (
 // that does not know the prefix keeps the piece too.
 const SegmentLeasePrefix = "segment/"
 
+// staysSuffix ends the stored name of a lease that has Stays. It is no part of the lease's identity. If both
+// names are stored, the one without it counts.
+const staysSuffix = "/stays"
+
 var (
 	forever     = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
 	errDropping = errors.New("the node is dropping its copy")
@@ -56,12 +60,12 @@ func (s *Segments) OnChange(f func(bucket int)) { s.changed = f }
 
 // LeaseOf returns the lease that a piece's item stands for.
 func LeaseOf(item scheduler.Item) protocol.SegmentLease {
-	return protocol.SegmentLease{Owner: item.Owner, Copies: item.Copies, Until: Unix(item.Until)}
+	return protocol.SegmentLease{Owner: item.Owner, Copies: item.Copies, Until: Unix(item.Until), Stays: item.Stays}
 }
 
 // itemOf reverses LeaseOf. As with whole content, only pins have all their copies restored.
 func itemOf(piece protocol.CID, kind scheduler.ItemKind, l protocol.SegmentLease) scheduler.Item {
-	item := scheduler.Item{Root: piece, Kind: kind, Owner: l.Owner, Copies: l.Copies, Primary: l.Pinned(), Ranked: true}
+	item := scheduler.Item{Root: piece, Kind: kind, Owner: l.Owner, Copies: l.Copies, Primary: l.Pinned(), Ranked: !l.Stays, Stays: l.Stays}
 	if !l.Pinned() {
 		item.Until = time.Unix(l.Until, 0)
 	}
@@ -86,6 +90,9 @@ func leaseName(item scheduler.Item) string {
 
 func storedLease(item scheduler.Item) storage.Lease {
 	l := storage.Lease{Name: leaseName(item), Roots: []protocol.CID{item.Root}, Until: cmp.Or(item.Until, forever)}
+	if item.Stays {
+		l.Name += staysSuffix
+	}
 	if item.Kind == scheduler.ItemBlock {
 		l.Roots, l.Alone = nil, l.Roots
 	}
@@ -93,13 +100,14 @@ func storedLease(item scheduler.Item) storage.Lease {
 }
 
 func parseLease(l storage.Lease) (scheduler.Item, error) {
-	fields, pieces := strings.Split(l.Name, "/"), slices.Concat(l.Roots, l.Alone)
+	name, stays := strings.CutSuffix(l.Name, staysSuffix)
+	fields, pieces := strings.Split(name, "/"), slices.Concat(l.Roots, l.Alone)
 	if len(fields) != 5 || len(pieces) != 1 {
 		return scheduler.Item{}, fmt.Errorf("the lease %q is malformed", l.Name)
 	}
 	owner, badOwner := protocol.ParseCID(fields[3])
 	copies, badCopies := strconv.Atoi(fields[4])
-	lease, kind := protocol.SegmentLease{Owner: owner, Copies: copies}, scheduler.ItemDAG
+	lease, kind := protocol.SegmentLease{Owner: owner, Copies: copies, Stays: stays}, scheduler.ItemDAG
 	if !Permanent(l) {
 		lease.Until = l.Until.Unix()
 	}
@@ -111,8 +119,12 @@ func parseLease(l storage.Lease) (scheduler.Item, error) {
 
 // each calls fn for the unexpired leases whose names have a prefix. Those of a piece are adjacent.
 func (s *Segments) each(prefix string, fn func(scheduler.Item)) error {
-	now := s.now()
+	now, previous := s.now(), ""
 	return s.store.LeasesUnder(prefix, func(l storage.Lease) error {
+		if strings.TrimSuffix(l.Name, staysSuffix) == previous {
+			return nil
+		}
+		previous = l.Name
 		item, err := parseLease(l)
 		if err == nil && l.Until.After(now) {
 			fn(item)
@@ -167,12 +179,21 @@ func (s *Segments) replace(removed, added []scheduler.Item) error {
 	}
 	err := s.store.LeaseAll(leases)
 	for i := 0; i < len(removed) && err == nil; i++ {
-		err = s.store.Unlease(leaseName(removed[i]))
+		err = s.unlease(removed[i])
 	}
 	for _, item := range slices.Concat(removed, added) {
 		s.changed(scheduler.SegmentBucket(item.Root))
 	}
 	return err
+}
+
+// unlease removes a lease under both of its names. Only a pinned one can have the second.
+func (s *Segments) unlease(item scheduler.Item) error {
+	name := leaseName(item)
+	if err := s.store.Unlease(name); err != nil || !item.Primary {
+		return err
+	}
+	return s.store.Unlease(name + staysSuffix)
 }
 
 // Renew moves the end of an owner's leases, except pinned ones. The zero time ends them now.

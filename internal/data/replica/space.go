@@ -154,6 +154,7 @@ func (s *Service) fetchCopies(ctx context.Context, roots, blocks []protocol.CID,
 // FetchCopy is like FetchDAG for a copy of some class. It checks for room before it fetches more than the
 // root.
 func (s *Service) FetchCopy(ctx context.Context, class protocol.SpaceClass, root protocol.CID, preferred ...peer.ID) error {
+	defer s.Reads.begin(root)()
 	ctx = storage.WithClass(ctx, class)
 	if err := s.FetchBlocks(ctx, []protocol.CID{root}, preferred...); err != nil {
 		return err

@@ -74,25 +74,12 @@ func (s *Service) PlacePieces(ctx context.Context, pieces storage.Layout, p Plac
 		return 0, cmp.Or(ctx.Err(), err)
 	}
 	last := s.cluster.HolderRanking().Portables
-	var batches []Placement
-	for _, p.Shallow = range []bool{false, true} {
-		all, byHolders := pieces.Segments, map[string][]protocol.CID{}
-		if p.Shallow {
-			all = pieces.Inner
-		}
-		for _, c := range all {
-			order := last.Last(capacities.Rank(pieceKey(c), storing))
-			holders := fmt.Sprint(order[:min(p.Copies+1, len(order))]) // with the substitute for a full node
-			byHolders[holders] = append(byHolders[holders], c)
-		}
-		for _, roots := range byHolders {
-			for p.Roots = range slices.Chunk(roots, MaxPiecesPlaced) {
-				p.Key = pieceKey(p.Roots[0])
-				batches = append(batches, p)
-			}
-		}
-	}
-	return s.placeAll(ctx, batches)
+	rank := func(c protocol.CID) []peer.ID { return capacities.Rank(pieceKey(c), storing) }
+	batcher := pieceBatcher{self: s.cluster.ID(), rank: rank, portables: last}
+	p.Shallow = false
+	segments := batcher.batches(p, pieces.Segments)
+	p.Shallow = true
+	return s.placeAll(ctx, append(segments, batcher.batches(p, pieces.Inner)...))
 }
 
 func pieceKey(piece protocol.CID) string { return scheduler.SegmentKey(scheduler.SegmentBucket(piece)) }
@@ -101,6 +88,9 @@ func pieceKey(piece protocol.CID) string { return scheduler.SegmentKey(scheduler
 // them passes them to the next. Copies on later nodes, such as a writer's cache, neither count nor get a lease.
 func (s *Service) replicatePieces(ctx context.Context, p Placement) (placed scheduler.Placed, err error) {
 	order := s.cluster.Capacities(ctx).Rank(p.Key, s.cluster.Storing())
+	if p.Stays || p.among != nil {
+		order = holdersFirst(order, p.Keep)
+	}
 	order = s.cluster.HolderRanking().Portables.LastKeeping(order, p.Keep)
 	if self := s.cluster.ID(); p.SelfLast && slices.Contains(order, self) {
 		order = append(s.cluster.Others(order), self)
@@ -113,6 +103,10 @@ func (s *Service) replicatePieces(ctx context.Context, p Placement) (placed sche
 		made = append(made, placed.Made...)
 		if err != nil || placed.Reaches(p.Copies) {
 			break
+		}
+		if p.among != nil { // it is out of date, so the same nodes try again with all others as sources
+			p.among = nil
+			n--
 		}
 	}
 	placed.Made = made

@@ -94,6 +94,9 @@ func (k *Keys) IsLine() bool { return len(k.fields) == 0 && !k.reverse }
 // caller then need not store the line separately.
 func (k *Keys) EndsInLine() bool { return k.lastResort() && !k.reverse }
 
+// IsTotal reports whether only identical lines have equal keys, so that the order of the input does not matter.
+func (k *Keys) IsTotal() bool { return k.lastResort() }
+
 func (k *Keys) lastResort() bool { return len(k.fields) == 0 || !k.unique && !k.stable }
 
 // components appends the components for k.fields[from:to], and the last resort if end is set.

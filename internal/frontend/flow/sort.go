@@ -77,6 +77,7 @@ func Sort(s Sorting) []api.StageSpec {
 	if len(sample.Inputs) > 0 {
 		sample.Sample = max(minSample, s.Bytes/sampleShare)
 		sample.Split = sampleSplit
+		sample.Unordered = len(s.Source.Steps) == 0
 	}
 	sample.Pairs = true
 	sample.Steps = append(sample.Steps, pick(s.perTask(&sample)))
@@ -128,6 +129,10 @@ func SortLines(s Sorting, options []string) ([]api.StageSpec, error) {
 	}
 	s.Keys = []api.ProgramSpec{Op("keys", ops.Keys{Options: options, Bare: true, Zero: s.Source.ZeroTerminated})}
 	s.Values = []api.ProgramSpec{Op("values", ops.Values{Bare: true, Zero: s.Source.ZeroTerminated})}
+	readsLines := len(s.Source.Inputs) > 0 && len(s.Source.Steps) == 0
+	if readsLines && keys.IsTotal() {
+		s.Source.Unordered = true
+	}
 	if keys.Unique() {
 		s.Values = slices.Insert(s.Values, 0, distinctPairs)
 		s.Together = true

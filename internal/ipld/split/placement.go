@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sort"
 
 	"github.com/meshnode/meshnode/internal/ipld/dag"
 	"github.com/meshnode/meshnode/internal/ipld/unixfs"
@@ -28,11 +29,25 @@ type Locator = interface {
 	Places(ctx context.Context, blocks []protocol.CID) map[protocol.CID]string
 }
 
+// sizedLocator mirrors storage.SizedLocator.
+type sizedLocator interface {
+	PlacesBySize(ctx context.Context, sizes map[protocol.CID]int64) map[protocol.CID]string
+}
+
+// placesOf returns the places of some blocks, given the bytes that are stored with each.
+func placesOf(ctx context.Context, locator Locator, sizes map[protocol.CID]int64) map[protocol.CID]string {
+	if sized, ok := locator.(sizedLocator); ok {
+		return sized.PlacesBySize(ctx, sizes)
+	}
+	return locator.Places(ctx, slices.Sorted(maps.Keys(sizes)))
+}
+
 // followPlacement marks the places in files at which their holders change. With a locator, it also
-// finds the holders, so that the planner can gather what the same nodes hold.
+// finds the holders, so that the planner can gather what one node holds.
 func (pl *planner) followPlacement(ctx context.Context, files []inputFile, locator Locator) error {
 	gathers := locator != nil && !pl.apart
-	var blocks []protocol.CID
+	sizes := map[protocol.CID]int64{}
+	var segment protocol.CID // the first leaf of the current one, which may continue in the next file
 	layouts := map[protocol.CID]unixfs.Layout{}
 	for i := range files {
 		f := &files[i]
@@ -52,13 +67,19 @@ func (pl *planner) followPlacement(ctx context.Context, files []inputFile, locat
 		if f.alone && len(f.starts) == 0 {
 			f.starts = []unixfs.Start{{Leaf: f.File}}
 		}
-		for _, s := range f.starts {
-			blocks = append(blocks, s.Leaf)
+		if !f.alone && !f.source.Spread {
+			continue
 		}
+		from := int64(0)
+		for _, s := range f.starts {
+			sizes[segment] += s.Offset - from
+			segment, from = s.Leaf, s.Offset
+		}
+		sizes[segment] += f.Length - from
 	}
-	if gathers && len(blocks) > 0 {
-		slices.Sort(blocks)
-		pl.places = locator.Places(ctx, slices.Compact(blocks))
+	delete(sizes, "")
+	if gathers && len(sizes) > 0 {
+		pl.places = placesOf(ctx, locator, sizes)
 		pl.parked = map[string]openSplit{}
 	}
 	return nil
@@ -75,6 +96,15 @@ func (pl *planner) moveTo(ctx context.Context, block protocol.CID) error {
 	pl.openSplit = pl.parked[pl.place]
 	delete(pl.parked, pl.place)
 	return nil
+}
+
+// moveToOffset makes a planner that gathers continue the split of the segment at an offset of a file.
+func (pl *planner) moveToOffset(ctx context.Context, f *inputFile, offset int64) error {
+	next := sort.Search(len(f.starts), func(i int) bool { return f.starts[i].Offset > offset })
+	if pl.parked == nil || next == 0 {
+		return nil
+	}
+	return pl.moveTo(ctx, f.starts[next-1].Leaf)
 }
 
 // flushParked ends the open splits of all places.

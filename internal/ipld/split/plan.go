@@ -66,6 +66,15 @@ type Cut struct {
 	CSV            *csvfile.Format
 }
 
+// followsPlacement reports whether splits may end where the holders change. Without Gather, that would make far
+// more splits than a given size asks for.
+func (c Cut) followsPlacement() bool {
+	if c.Gather == nil {
+		return c.Size == 0 && c.Sample == 0
+	}
+	return c.Size == 0 || c.Sample > 0
+}
+
 // Source mirrors storage.Source, which documents the fields.
 type Source struct {
 	Root              protocol.CID
@@ -100,7 +109,7 @@ func cutInputs(ctx context.Context, g dag.Getter, p dag.Adder, inputs []Source, 
 	pl := planner{get: g, put: p, size: cut.Size, record: cut.Record, apart: cut.Apart || cut.Steady, even: even, text: cut.Text, csv: cut.CSV}
 	pl.table = protocol.SplitTable{Record: cut.Record, Text: cut.Text, TextOnly: cut.Text && cut.TextOnly, ZeroTerminated: cut.ZeroTerminated}
 	pl.size = cmp.Or(pl.size, DefaultSize(total, cut.Slots))
-	if cut.Size == 0 && cut.Sample == 0 && total > oneSplit {
+	if cut.followsPlacement() && total > oneSplit {
 		if err := pl.followPlacement(ctx, files, cut.Gather); err != nil {
 			return "", t, err
 		}

@@ -145,6 +145,9 @@ func (pl *planner) sample(ctx context.Context, files []inputFile, total, bytes i
 				}
 			}
 			pl.table.Bytes += r.Length
+			if err := pl.moveToOffset(ctx, &f, r.Offset); err != nil {
+				return err
+			}
 			if err := pl.add(ctx, r); err != nil {
 				return err
 			}
@@ -154,7 +157,7 @@ func (pl *planner) sample(ctx context.Context, files []inputFile, total, bytes i
 		}
 		at += f.Length
 	}
-	return nil
+	return pl.flushParked(ctx)
 }
 
 func (pl *planner) add(ctx context.Context, r protocol.Range) error {

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"log/slog"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/data/replica"
@@ -138,8 +139,13 @@ func (l *loop) settle(e scheduler.Settle) {
 	last, more := j.plan.Results(e.Last)
 	maps.Copy(receipts, more)
 	storing := l.Cluster.Readers(j.plan.Manifest, l.Cluster.Storing())
+	if !j.yielded && len(storing) > 1 && j.plan.IsReadFirst(l.id) {
+		l.settleAfterReader(j, e, slices.Concat(parts, last))
+		return
+	}
 	s := scheduler.NewSettlement(e.Job, parts, last, j.plan.Manifest.Copies, l.Cluster.Alive(), storing)
 	s.RankLast(l.Cluster.HolderRanking().Portables)
+	s.TakeTurns(j.plan.Turns(e.Parts))
 	l.background(func(ctx context.Context) func(time.Time) {
 		err := l.Cluster.Wire.Drive(ctx, s, l.Replicas.Asker(replica.Placement{Job: e.Job, Receipts: receipts, Class: protocol.SpaceCopy}))
 		return func(now time.Time) {
@@ -154,6 +160,20 @@ func (l *loop) settle(e scheduler.Settle) {
 				}
 			case j.plan.Root() == e.Root && j.plan.Ledger.Epoch() == epoch: // otherwise another settlement follows
 				l.publish(now, j.plan.FinalFact(s.Copies()))
+			}
+		}
+	})
+}
+
+// settleAfterReader leaves the links to the command that reads a job's result, and then begins the settlement.
+func (l *loop) settleAfterReader(j *job, e scheduler.Settle, result []protocol.CID) {
+	j.yielded = true
+	l.background(func(ctx context.Context) func(time.Time) {
+		l.Replicas.Reads.AwaitEnd(ctx, result)
+		return func(time.Time) {
+			j.settling = false
+			if l.open.byID[e.Job] == j && j.plan.Root() == e.Root { // otherwise the coordinator asks again
+				l.settle(e)
 			}
 		}
 	})

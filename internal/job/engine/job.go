@@ -40,6 +40,7 @@ type job struct {
 	announced time.Time // when its coordinators were last sent a digest
 	located   time.Time // when the holders of its inputs were last looked up
 	settling  bool
+	yielded   bool // a settlement has waited for the reader of the result
 	checking  map[protocol.Key]bool
 	scratch   *storage.Scratch // see scratchOf
 	exitLogs  []func()         // see keepLog

@@ -6,11 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/libp2p/go-libp2p/core/peer"
-
 	"github.com/meshnode/meshnode/internal/job/ledger"
 	"github.com/meshnode/meshnode/protocol"
-	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
 )
 
@@ -49,7 +46,7 @@ func (x *Executor) Report(ctx context.Context) {
 }
 
 // reportBatch signs the small results of each job together. A large result is reported by itself,
-// after it has been copied to other nodes.
+// because it is also copied to other nodes.
 func (x *Executor) reportBatch(ctx context.Context, batch []Outcome) {
 	var inlined []storage.Block
 	for _, o := range batch {
@@ -111,39 +108,18 @@ func (x *Executor) publish(ctx context.Context, results []Outcome, replicate boo
 		return
 	}
 	receipts := make([]ledger.Receipt, len(results))
+	var later []offer
 	for i := range results {
 		receipts[i] = ledger.Receipt{Signed: signed[i], Body: &bodies[i]}
 		if replicate {
-			x.replicate(ctx, results[i], signed[i])
+			before, after := x.planCopies(&results[i], signed[i])
+			x.makeCopies(ctx, before)
+			later = append(later, after)
 		}
 	}
 	x.Reporter.ReportReceipts(ctx, job, receipts, release)
-}
-
-// replicate copies a result and its log to the nodes that scheduler.CopiesOf selects. It is best
-// effort, because a lost result can be recomputed.
-func (x *Executor) replicate(ctx context.Context, o Outcome, receipt protocol.SignedReceipt) {
-	r, m := &o.Receipt, o.Manifest
-	q := &protocol.Hold{Roots: []protocol.CID{r.Result}, Sources: []peer.ID{x.id}, Job: r.Job, Receipts: []protocol.SignedReceipt{receipt}}
-	q.Class = protocol.SpaceStandby
-	if r.Log.Defined() {
-		q.Roots = append(q.Roots, r.Log)
-	}
-	plan := scheduler.CopiesOf(r.Job, m, r.Task, r.Size, r.Took)
-	targets, copies := plan.Targets(x.id, x.Cluster.Readers(m, x.Cluster.StoringIn(x.Cluster.Home(m)))), plan.Count
-	if o.Uncommitted && !m.Traits().Scripts { // the result of a script is all that its job needs
-		copies = 0
-	}
-	if len(o.holders) > 0 { // a reused result stays where it is, and this node has no copy to count
-		targets = append(slices.Clone(o.holders), slices.DeleteFunc(targets, func(id peer.ID) bool { return slices.Contains(o.holders, id) })...)
-		q.Sources = append(q.Sources, o.holders[:min(len(o.holders), protocol.MaxCopies)]...)
-		copies++
-	}
-	if copies == 0 && m.Copies > 1 && r.Log.Defined() { // a rerun would not reproduce the log
-		copies, q.Roots, q.Receipts = 1, []protocol.CID{r.Log}, nil
-	}
-	if copies > 0 {
-		x.Replicas.Offer(ctx, targets, copies, q)
+	for _, after := range later {
+		x.makeCopies(ctx, after)
 	}
 }
 

@@ -54,7 +54,7 @@ func (b *builder) split(ctx context.Context, s *api.StageSpec) (SplitTable, erro
 		return t, nil
 	}
 	if s.Unordered {
-		cut.Gather = b.Replicas
+		cut.Gather = b.locator(s)
 	}
 	var sources []storage.Source
 	var roots []protocol.CID

@@ -7,9 +7,13 @@ import (
 	"os"
 	"slices"
 
+	"github.com/libp2p/go-libp2p/core/peer"
+
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/content"
+	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
 	"github.com/meshnode/meshnode/storage"
 )
 
@@ -137,6 +141,29 @@ func (b *builder) source(s *api.StageSpec, name string, root protocol.CID) stora
 	portable := s.PortableSplits || b.spec.Policy.Memo
 	follows := stored && !portable && in.copies < len(b.Cluster.Storing())
 	return storage.Source{Root: root, Name: name, Scattered: follows, Spread: follows && in.spread}
+}
+
+// locator returns the locator for the splits of a stage. It prefers the nodes that meet the job's requirements and
+// run its kind of programs.
+func (b *builder) locator(s *api.StageSpec) storage.SizedLocator {
+	var stage protocol.Stage
+	for i := range s.Steps {
+		stage.Steps = append(stage.Steps, protocol.Program{Kind: s.Steps[i].Kind, Func: s.Steps[i].Func})
+	}
+	needs := scheduler.NeedsOf(&protocol.Manifest{Stages: []protocol.Stage{stage}, Require: b.spec.Require}, 0)
+
+	all, capable := map[peer.ID]int{}, map[peer.ID]int{}
+	for _, n := range b.Cluster.Nodes() {
+		all[n.ID] = n.Slots
+		undiscovered := n.Has.Cores == 0 && !n.NoWork
+		if !n.Paused && (undiscovered || n.Can(needs) == "") {
+			capable[n.ID] = n.Slots
+		}
+	}
+	if len(capable) == 0 { // the job will wait for one
+		capable = all
+	}
+	return replica.Locator{Service: b.Replicas, Slots: capable}
 }
 
 // storedInputs returns the value of Manifest.Stored. The manifest must have all its other roots.

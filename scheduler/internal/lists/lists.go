@@ -36,3 +36,12 @@ func TrueFirst(a, b bool) int {
 	}
 	return 1
 }
+
+// Rotate returns a new list that begins at index n modulo the length, and wraps around.
+func Rotate[T any](list []T, n int) []T {
+	if len(list) == 0 {
+		return nil
+	}
+	n %= len(list)
+	return slices.Concat(list[n:], list[:n])
+}

@@ -56,6 +56,7 @@ type Placement struct {
 
 	spared peer.ID // see Spare
 	relays []peer.ID
+	turns  map[protocol.CID]int // see TakeTurns
 
 	made    []Made
 	round   int
@@ -309,17 +310,16 @@ func (p *Placement) copy(now time.Time) []effect.Effect {
 	}
 	var out []effect.Effect
 	copies := p.Copies()
+	inTurn := p.inTurn(coming, copies)
 	for _, n := range p.order {
-		takesCopies := n.usable() && !n.refused && !n.full
-		inventoryKnown := n.seen > 0
-		if !takesCopies || !inventoryKnown || n.busy() {
+		if !n.canCopy() {
 			continue
 		}
 		// First copies get a request of their own, because they may take space that others may not.
-		a, ok := p.assign(now, n, coming, func(i int) bool { return coming.all[i] == 0 })
+		a, ok := p.assign(now, n, coming, func(i int) bool { return coming.all[i] == 0 && inTurn(n, i) })
 		a.First = ok
 		if !ok {
-			a, ok = p.assign(now, n, coming, func(i int) bool { return coming.before(n, i) < copies })
+			a, ok = p.assign(now, n, coming, func(i int) bool { return coming.before(n, i) < copies && inTurn(n, i) })
 		}
 		if ok {
 			out = append(out, a)

@@ -39,6 +39,9 @@ type Item struct {
 	Primary bool
 	// Ranked items belong on the first nodes in the rank order of their group's key.
 	Ranked bool
+	// Stays is set instead of Ranked for a piece that remains on its holders. Their ranks decide only who
+	// restores a missing copy, and who drops a surplus one.
+	Stays bool
 	// Written is a lower bound on when the item was created, and may be zero. A portable node that has been
 	// absent since before then has no copy.
 	Written time.Time
@@ -69,7 +72,8 @@ type RepairPlacement struct {
 	Roots  []protocol.CID
 	Target int
 	Have   int // the current number of copies
-	// Keep lists the portable nodes that hold the roots. They rank before the other portable ones.
+	// Keep lists the portable nodes that hold the roots. They rank before the other portable ones. With Stays,
+	// it lists all holders.
 	Keep []peer.ID
 }
 
@@ -91,8 +95,8 @@ type incarnation struct {
 	boot uint64
 }
 
-// summarize reduces a survey to replica sets. It leaves out the surplus copies of ranked items,
-// because their holders may drop them without notice.
+// summarize reduces a survey to replica sets. It leaves out the surplus copies of ranked items and
+// pieces, because their holders may drop them without notice.
 func (r *Repair) summarize(g *repairGroup, s Survey) []replicaSet {
 	type setKey struct {
 		class                    Item
@@ -104,7 +108,7 @@ func (r *Repair) summarize(g *repairGroup, s Survey) []replicaSet {
 	for i, item := range s.Items {
 		ids := r.membersOf(s.Holders[i])
 		absent := r.absentHoldersOf(g, s, item, s.Holders[i])
-		if item.Ranked && len(ids) > item.Copies {
+		if (item.Ranked || item.Stays) && len(ids) > item.Copies {
 			ids = lists.First(item.Copies, lists.Among(order.of(item), ids))
 		}
 		slices.Sort(ids)
@@ -302,7 +306,7 @@ func (r *Repair) placements(s Survey, target func(item *Item, holders []peer.ID)
 		if copies == 0 {
 			continue
 		}
-		keep := r.portableHolders(item, holders)
+		keep := r.keptHolders(item, holders)
 		key := batchKey{item.class(), copies, len(holders), joinIDs(keep)}
 		at, known := index[key]
 		if !known {
@@ -340,6 +344,9 @@ func (r *Repair) misplaced(order *ranking, item Item, holders []peer.ID) bool {
 	if !slices.Contains(order.plain(), r.cfg.Self) {
 		return true
 	}
-	successors := slices.Concat(r.holders.Portables.Stationary(order.plain()), holders)
+	successors := holders
+	if !item.Stays {
+		successors = slices.Concat(r.holders.Portables.Stationary(order.plain()), holders)
+	}
 	return r.holders.MayDrop(order.plain(), item.Copies, r.cfg.Self, successors)
 }

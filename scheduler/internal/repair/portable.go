@@ -174,10 +174,11 @@ func (r *Repair) copiesToStationary(order *ranking, item Item, holders []peer.ID
 	return isFirst || coordinates
 }
 
-// portableHolders returns the holders whose copies of an item stay where they are.
-func (r *Repair) portableHolders(item Item, holders []peer.ID) (ids []peer.ID) {
+// keptHolders returns the holders whose copies of an item stay where they are.
+func (r *Repair) keptHolders(item Item, holders []peer.ID) (ids []peer.ID) {
 	for _, id := range holders {
-		if r.holders.Portables[id] && (item.Ranked || item.Owner != "") {
+		followsRank := item.Ranked || item.Owner != ""
+		if item.Stays || r.holders.Portables[id] && followsRank {
 			ids = append(ids, id)
 		}
 	}
