@@ -64,7 +64,18 @@ func (rt *router) near(k protocol.Key) []peer.ID {
 func (rt *router) finished(now time.Time, r *protocol.Receipt) {
 	c := rt.claims.primary.of[r.Task]
 	rt.locality.count(r.Task, false)
+	rt.traffic.stages[r.Task.Stage].input += float64(rt.split(r.Task).Bytes)
 	rt.traffic.finished(now, r, c.moved && c.by == r.Worker)
+}
+
+// relativeSize returns how many times as large the split of task k is as the mean of the finished ones, or 1 if it is
+// no larger.
+func (rt *router) relativeSize(k protocol.Key) float64 {
+	finished := rt.traffic.stages[k.Stage].input
+	if finished == 0 {
+		return 1
+	}
+	return max(1, float64(rt.split(k).Bytes)*float64(rt.took[k.Stage].N)/finished)
 }
 
 // noteMove records that a task has left its data.

@@ -15,7 +15,7 @@ const (
 	// One backup run is always allowed.
 	speculateShare = 0.05
 	// fewLeft is the number of remaining tasks below which a stage is in its tail, where idle
-	// slots back up any task that is slower than most.
+	// slots back up any task that is clearly slower than the finished ones.
 	fewLeft = 10
 	// enoughSamples is the number of finished tasks needed to detect a straggler before the tail.
 	enoughSamples = 20
@@ -90,7 +90,7 @@ func (sp *speculator) offerBackup(now time.Time, k protocol.Key, ask []Node, why
 func (sp *speculator) abandonStuck(now time.Time) {
 	for _, k := range sortedKeys(sp.claims.backup.of) {
 		c := sp.claims.backup.of[k]
-		if limit, known := sp.stragglerLimit(k.Stage, true); known && c.running && now.Sub(c.began) >= 2*limit {
+		if limit, known := sp.stragglerLimit(k, true); known && c.running && now.Sub(c.began) >= 2*limit {
 			sp.claims.abandonPrimary(k)
 		}
 	}
@@ -114,7 +114,7 @@ func (sp *speculator) stragglers(now time.Time) []protocol.Key {
 			continue
 		}
 		end := left[k.Stage] < fewLeft && idle
-		if limit, known := sp.stragglerLimit(k.Stage, end); known && now.Sub(c.began) >= limit {
+		if limit, known := sp.stragglerLimit(k, end); known && now.Sub(c.began) >= limit {
 			out = append(out, k)
 		}
 	}
@@ -150,19 +150,28 @@ func allowsBackups(m *protocol.Manifest, stage int) bool {
 	return !needsOptIn || m.Policy.Speculate
 }
 
-// stragglerLimit returns the run time after which a task of the stage is a straggler. The argument
-// tail means that few tasks are left and a slot is idle. If no task has finished to compare with,
-// known is false and no task is a straggler.
-func (sp *speculator) stragglerLimit(stage int, tail bool) (limit time.Duration, known bool) {
-	took := &sp.took[stage]
-	slow := max(2*took.quantile(0.95), 3*took.quantile(0.5))
+// stragglerLimit returns the run time after which task k is a straggler. The argument tail means that
+// few tasks are left and a slot is idle. If no task has finished to compare with, known is false and no
+// task is a straggler.
+//
+// A task is slow only next to the others, for its size. The first to finish are the fastest, so they say
+// little until they are half of the stage.
+func (sp *speculator) stragglerLimit(k protocol.Key, tail bool) (limit time.Duration, known bool) {
+	took, stage := &sp.took[k.Stage], &sp.plan.Manifest.Stages[k.Stage]
+	median, high := took.quantile(0.5), took.quantile(0.95)
+	limit = max(2*high, 3*median)
 	switch {
 	case took.N == 0:
-		return concatStall, tail && sp.plan.Manifest.Stages[stage].Kind == protocol.ConcatStage
-	case tail:
-		return max(minSoloTime, min(slow, 3*took.quantile(0.5)/2)), true
-	case took.N < enoughSamples:
+		return concatStall, tail && stage.Kind == protocol.ConcatStage
+	case !tail && took.N < enoughSamples:
 		return protocol.MaxEstimate, true
+	case tail && 2*sp.plan.done[k.Stage] >= stage.Tasks:
+		limit = min(3*high/2, 3*median) // one slow task that has finished must not hide the others
 	}
-	return slow, true
+
+	limit = time.Duration(min(float64(limit)*sp.router.relativeSize(k), float64(protocol.MaxEstimate)))
+	if tail {
+		limit = max(limit, minSoloTime)
+	}
+	return limit, true
 }

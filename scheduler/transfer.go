@@ -18,6 +18,9 @@ import (
 // process it. For each task, the nodes that need the least transfer are its home, and all others are
 // away. A task moves away only if it would finish sooner there than at the end of the queue at home.
 //
+// A task whose input is scattered, as that of a reducer is, fetches most of it wherever it runs. Its home is
+// every node whose link is not far slower than most.
+//
 // Until a task of the stage has finished, the time that the first ones have taken so far is the estimate
 // of their length. A task thus waits at home for about as long as its transfer would take, and then moves,
 // which costs at most twice the better choice (the ski rental problem).
@@ -36,6 +39,10 @@ const (
 	handlingRate = 200e6
 	// negligibleTransfer is a time that is not worth avoiding, because an offer takes about as long.
 	negligibleTransfer = 5 * time.Millisecond
+	// An input is scattered if no node holds scatteredShare of it. A link is then far slower than most from
+	// slowLinkFactor times the median transfer. Busy nodes vary by less than that.
+	scatteredShare = 0.4
+	slowLinkFactor = 8
 )
 
 // rateOf returns the speed of the link to a node in bytes per second.
@@ -59,6 +66,7 @@ type traffic struct {
 
 type stageTraffic struct {
 	progressed time.Time      // when the stage was first offered, or a task last finished that had not moved
+	input      float64        // the bytes in the splits of the finished tasks
 	output     float64        // the bytes in all results so far
 	atHome     timing.Average // the run times of the tasks that had not moved
 }
@@ -81,6 +89,7 @@ func (t *traffic) finished(now time.Time, r *protocol.Receipt, moved bool) {
 type route struct {
 	in, back time.Duration // to fetch its inputs, and to deliver its result to the node that reads it
 	handling time.Duration // the processor time of these transfers in an early job
+	held     float64       // the fraction of its inputs that the node has
 	away     bool
 	measured bool // the link's rate is known
 	slots    int  // the tasks that the node runs at once
@@ -126,13 +135,17 @@ func (rt *router) survey(now time.Time, k protocol.Key, nodes []Node) *routeTabl
 			g.least, g.homeIn = r.in+r.back, r.in
 		}
 	}
+	tolerance := negligibleTransfer
+	if typical, scattered := g.scatteredTransfer(); scattered {
+		tolerance = max(tolerance, slowLinkFactor*typical)
+	}
 	holders, moved := rt.locality.located(k), 0
 	g.located = followsData(m) && slices.ContainsFunc(nodes, func(n Node) bool { return willing(&n) && slices.Contains(holders, n.ID) })
 	for i := range nodes {
 		n := &nodes[i]
 		r := g.routes[n.ID]
 		extra := r.in + r.back - g.least
-		away := extra > negligibleTransfer && followsData(m)
+		away := extra > tolerance && followsData(m)
 		if g.located {
 			away, extra = !slices.Contains(holders, n.ID), max(extra, negligibleTransfer)
 		}
@@ -157,6 +170,25 @@ func (rt *router) survey(now time.Time, k protocol.Key, nodes []Node) *routeTabl
 	}
 	g.left -= moved
 	return g
+}
+
+// scatteredTransfer reports whether the task's input is scattered over the nodes, and if so returns the median
+// transfer of those that hold a part of it.
+func (g *routeTable) scatteredTransfer() (median time.Duration, scattered bool) {
+	var transfers []time.Duration
+	for _, r := range g.routes {
+		if r.held >= scatteredShare {
+			return 0, false
+		}
+		if r.held > 0 {
+			transfers = append(transfers, r.in+r.back)
+		}
+	}
+	if len(transfers) == 0 {
+		return 0, false
+	}
+	slices.Sort(transfers)
+	return transfers[(len(transfers)-1)/2], true
 }
 
 // routes returns the routes of task k. The coordinator knows only the rates of its own links, and
@@ -187,6 +219,7 @@ func (rt *router) routes(k protocol.Key, nodes []Node) map[peer.ID]route {
 			rate = cautiousRate
 		}
 		r.in = travelTime(total-holds[n.ID], rate)
+		r.held = holds[n.ID] / max(1, total)
 		returnsToSubmitter := m.Early && !rt.plan.traits.Scripts
 		if returnsToSubmitter && n.ID != m.Submitter && m.Stages[k.Stage].Kind != protocol.ConcatStage { // the user waits there
 			r.back = travelTime(output, rateOf(n))
