@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -122,4 +123,37 @@ func receive(s *Steward, now time.Time, k protocol.Key, by peer.ID, took time.Du
 	r := &protocol.Receipt{Job: s.plan.Job, Task: k, Inputs: digest, Result: protocol.NewCID(protocol.CodecRaw, []byte(k.String())), Worker: by, Took: took}
 	s.plan.AddReceipt(protocol.SignedReceipt{Body: protocol.Encode(r)}, r)
 	return s.Received(now, r)
+}
+
+// TestEquallySlowTasksGetNoBackup runs the same stages on machines of very different speeds.
+func TestEquallySlowTasksGetNoBackup(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		finished []float64 // run times, of a stage of eight tasks
+		size     int64     // of the last task, which still runs; the others have 1
+		elapsed  float64
+		want     bool
+	}{
+		{"like the slowest", []float64{2, 2, 2, 2, 3, 4, 4}, 1, 5, false},
+		{"far slower", []float64{2, 2, 2, 2, 3, 4, 4}, 1, 7, true},
+		{"behind one straggler", []float64{2, 2, 2, 2, 2, 2, 90}, 1, 7, true},
+		{"only the fastest has finished", []float64{2}, 1, 5, false},
+		{"most are stuck", []float64{2}, 1, 7, true},
+		{"larger", []float64{2, 2, 2, 2, 2, 2, 2}, 4, 11, false},
+		{"slow for its size", []float64{2, 2, 2, 2, 2, 2, 2}, 4, 13, true},
+	} {
+		for _, unit := range []float64{float64(time.Second), float64(time.Hour)} {
+			s, now := aloneCoordinator(3, simManifest(8, 0, false))
+			splits := slices.Repeat([]Split{{Bytes: 1 << 20, Holders: []peer.ID{"holder"}}}, 8)
+			splits[7].Bytes *= c.size
+			s.SetSplits(Splits{0: splits})
+			for i, took := range c.finished {
+				receive(s, now, protocol.Key{Index: i}, "holder", time.Duration(took*unit))
+			}
+			limit, known := s.speculator.stragglerLimit(protocol.Key{Index: 7}, true)
+			if got := known && time.Duration(c.elapsed*unit) >= limit; got != c.want {
+				t.Errorf("%s: the limit is %s, in units of %s", c.name, limit, time.Duration(unit))
+			}
+		}
+	}
 }

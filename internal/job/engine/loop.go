@@ -20,6 +20,10 @@ const (
 	// tickEvery is the loop's resolution of time while it is busy, and idleTickEvery while it is not.
 	tickEvery     = 25 * time.Millisecond
 	idleTickEvery = time.Second
+	// calmTickEvery applies while the node only runs long tasks, which it knows after calmAfter ticks without an
+	// event. By then it has recalled their spans.
+	calmTickEvery = protocol.PingEvery / 2
+	calmAfter     = 3
 	// refreshEvery is how old the loop's view of the members may get while jobs run.
 	refreshEvery = time.Second
 	// locateEvery is how often an acting coordinator looks up the holders of its job's inputs.
@@ -103,7 +107,7 @@ func (l *loop) run(ctx context.Context) {
 	defer close(l.done)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	changed, idle := l.Cluster.Changed(), false
+	changed, interval, quietTicks := l.Cluster.Changed(), tickEvery, 0
 	for {
 		select {
 		case <-ctx.Done():
@@ -112,9 +116,10 @@ func (l *loop) run(ctx context.Context) {
 		case f := <-l.events:
 			f(l.now())
 			l.flushInbox(time.Now())
-			if idle && l.busy() { // f has started something that needs ticks
-				timer.Reset(tickEvery)
-				idle = false
+			quietTicks = 0
+			if interval != tickEvery && l.busy() { // f has started something that needs ticks
+				interval = tickEvery
+				timer.Reset(interval)
 			}
 			continue
 		case <-changed:
@@ -126,12 +131,36 @@ func (l *loop) run(ctx context.Context) {
 		case <-timer.C:
 		}
 		l.tick(l.now())
-		if idle = !l.busy(); idle {
-			timer.Reset(idleTickEvery)
-		} else {
-			timer.Reset(tickEvery)
+		quietTicks++
+		interval = l.tickInterval(quietTicks)
+		timer.Reset(interval)
+	}
+}
+
+// tickInterval returns the time until the next tick, given the number of ticks since the last event.
+func (l *loop) tickInterval(quietTicks int) time.Duration {
+	switch {
+	case !l.busy():
+		return idleTickEvery
+	case quietTicks >= calmAfter && l.onlyRuns():
+		return calmTickEvery
+	}
+	return tickEvery
+}
+
+// onlyRuns reports whether the node has nothing to decide until one of its tasks ends.
+func (l *loop) onlyRuns() bool {
+	running, _ := l.worker.Load()
+	mayTakeMore := running < l.Cluster.Capabilities().Cores
+	if mayTakeMore || l.messagesPending() || l.worker.Waiting() {
+		return false
+	}
+	for j := range l.open.all() {
+		if j.coordinator.Acting() {
+			return false
 		}
 	}
+	return true
 }
 
 // shutDown cancels the running tasks, and archives the ended jobs so that the next start need not
@@ -171,8 +200,11 @@ func (l *loop) now() time.Time {
 
 // busy reports whether a timeout may expire soon.
 func (l *loop) busy() bool {
-	messagesPending := len(l.dispatcher.acks.owed) > 0 || l.courier.Waiting() > 0
-	return l.needsTicks() || messagesPending || l.worker.Waiting()
+	return l.needsTicks() || l.messagesPending() || l.worker.Waiting()
+}
+
+func (l *loop) messagesPending() bool {
+	return len(l.dispatcher.acks.owed) > 0 || l.courier.Waiting() > 0
 }
 
 // tick does everything that is due.

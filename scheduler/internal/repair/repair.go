@@ -281,6 +281,8 @@ func (r *Repair) evaluate(g *repairGroup, at time.Time, surveyed bool) {
 			need(RepairRoutine, len(holders)) // the count for Shortage may be out of date
 		} else if r.misplaced(order, set.item, holders) {
 			need(RepairRoutine, protocol.MaxCopies)
+		} else if set.item.Stays && !surveyed { // the ranks do not tell whether a member has returned with a copy
+			need(RepairRoutine, protocol.MaxCopies)
 		}
 	}
 	if !due {
