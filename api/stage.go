@@ -56,7 +56,7 @@ type StageSpec struct {
 	// node.Getenv). By default a task may read several small files.
 	Apart bool `json:"apart,omitempty"`
 	// Unordered declares that the job's result does not depend on the order of the input's lines. A task
-	// may then read distant parts of a stored input that the same nodes hold, which saves tasks.
+	// may then read distant parts of a stored input that one node holds, which saves tasks.
 	Unordered bool `json:"unordered,omitempty"`
 
 	// Tasks is the number of tasks of a stage that reads neither inputs nor other stages. The

@@ -49,7 +49,7 @@ type Cut struct {
 	// so that only a changed file gets new splits. It implies Apart and a fixed default size, and
 	// makes names relative to their input.
 	Steady bool
-	// Gather, if set, lets one split take ranges of scattered and spread inputs that the same nodes hold,
+	// Gather, if set, lets one split take ranges of scattered and spread inputs that one node holds,
 	// wherever they are in the input. That makes fewer splits, which are not in the order of the input.
 	Gather Locator
 	// CSV, if set, is the format in which tasks will read the files. Where Quoted applies, each file is

@@ -47,7 +47,7 @@ func placesOf(ctx context.Context, locator Locator, sizes map[protocol.CID]int64
 func (pl *planner) followPlacement(ctx context.Context, files []inputFile, locator Locator) error {
 	gathers := locator != nil && !pl.apart
 	sizes := map[protocol.CID]int64{}
-	var segment protocol.CID // the first leaf of the current one, which may continue in the next file
+	var segment protocol.CID // a leaf of the current one, which may continue in the next file
 	layouts := map[protocol.CID]unixfs.Layout{}
 	for i := range files {
 		f := &files[i]
@@ -60,7 +60,8 @@ func (pl *planner) followPlacement(ctx context.Context, files []inputFile, locat
 				layouts[root] = layout
 			}
 			byOffset := func(a, b unixfs.Start) int { return cmp.Compare(a.Offset, b.Offset) }
-			f.starts = slices.Compact(slices.SortedFunc(slices.Values(layouts[root].Starts[f.File]), byOffset))
+			f.starts = slices.SortedStableFunc(slices.Values(layouts[root].Starts[f.File]), byOffset)
+			f.starts = slices.CompactFunc(f.starts, func(a, b unixfs.Start) bool { return a.Offset == b.Offset }) // a file may repeat
 		}
 		hasOwnHolders := (f.source.Scattered || f.source.Spread) && f.File == f.source.Root
 		f.alone = hasOwnHolders && (gathers || f.Length >= minAlone)

@@ -60,7 +60,8 @@ type Layout struct {
 	Starts map[protocol.CID][]Start
 }
 
-// Start is the first leaf of a segment, and its offset in its file.
+// Start is the offset at which a segment begins in its file, and its middle leaf. A node that has only one end of
+// the segment, as a part of a job's result, lacks that leaf.
 type Start struct {
 	Offset int64
 	Leaf   protocol.CID
@@ -88,6 +89,8 @@ type layoutWalk struct {
 	segmenter Segmenter
 	listed    map[protocol.CID]bool
 	budget    int
+	openIn    protocol.CID // the file in which the open segment begins
+	openAt    int64
 }
 
 // Get implements dag.Getter. It lists the block as an inner one, which covers the shards of a directory.
@@ -109,7 +112,7 @@ func (w *layoutWalk) walk(ctx context.Context, link dag.Link, file protocol.CID,
 	}
 	if link.CID.Codec() == protocol.CodecRaw {
 		if len(w.segmenter.open.Leaves) == 0 {
-			w.Starts[file] = append(w.Starts[file], Start{offset, link.CID})
+			w.openIn, w.openAt = file, offset
 		}
 		if w.segmenter.Add(link.CID, int64(min(link.Total, protocol.MaxBlock))) {
 			return w.cut(ctx)
@@ -135,6 +138,9 @@ func (w *layoutWalk) walk(ctx context.Context, link dag.Link, file protocol.CID,
 }
 
 func (w *layoutWalk) cut(ctx context.Context) error {
+	if leaves := w.segmenter.open.Leaves; len(leaves) > 0 {
+		w.Starts[w.openIn] = append(w.Starts[w.openIn], Start{w.openAt, leaves[len(leaves)/2]})
+	}
 	c, err := w.segmenter.Cut(ctx, w.put)
 	w.list(&w.Segments, c)
 	return cmp.Or(err, ctx.Err())
