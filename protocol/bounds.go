@@ -108,7 +108,8 @@ func (m *Ping) bounded() bool {
 			return false
 		}
 	}
-	return n <= MaxClaims && len(m.Jobs) <= MaxInputs && allDefined(m.Jobs) && preparationsBounded(m.Preparing)
+	jobsBounded := len(m.Jobs) <= MaxInputs && allDefined(m.Jobs)
+	return n <= MaxClaims && jobsBounded && preparationsBounded(m.Preparing)
 }
 
 func (m *Done) bounded() bool {

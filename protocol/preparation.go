@@ -24,6 +24,8 @@ type Preparation struct {
 func preparationsBounded(list []Preparation) bool {
 	return len(list) <= MaxPreparations && all(list, func(p *Preparation) bool {
 		isNamed := p.Job.Defined() && p.Worker != "" && len(p.What) <= MaxName
-		return isNamed && 0 <= p.Done && p.Done <= p.Total && p.Took >= 0 && p.Left >= 0
+		bytesValid := 0 <= p.Done && p.Done <= p.Total
+		timesValid := p.Took >= 0 && p.Left >= 0
+		return isNamed && bytesValid && timesValid
 	})
 }

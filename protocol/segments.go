@@ -79,7 +79,7 @@ func (m *Manifest) Bundle() []CID {
 }
 
 // SharedFiles returns the roots that every worker needs whole before it starts the first stage's command: the file
-// set and the content. There are none unless that stage begins with a command that is not resident.
+// set and the content. The list is empty unless that stage begins with a command that is not resident.
 func (m *Manifest) SharedFiles() []CID {
 	steps := m.Stages[0].Steps
 	if len(steps) == 0 || steps[0].Kind != Exec || steps[0].Resident {

@@ -116,7 +116,8 @@ func (cl *cluster) coordinators() []peer.ID {
 // a portable node leads it only until the commit.
 func (cl *cluster) submitterYields() bool {
 	m := cl.plan.Manifest
-	return m.Early && cl.plan.traits.Scripts && cl.ranksLast[m.Submitter] && !cl.plan.Uncommitted()
+	isEarlyScript := m.Early && cl.plan.traits.Scripts
+	return isEarlyScript && cl.ranksLast[m.Submitter] && !cl.plan.Uncommitted()
 }
 
 // isLive reports whether a chosen node is live and has not restarted.

@@ -69,7 +69,8 @@ func (s *Steward) followHandover(now time.Time) []Effect {
 
 	only := protocol.Key{}
 	hasBegun := s.plan.isDone(only) || s.claims.isClaimed(only)
-	if s.role.acting && !wasActing && hasBegun && s.plan.Manifest.Stages[0].Tasks == 1 {
+	tookOver := s.role.acting && !wasActing
+	if tookOver && hasBegun && s.plan.Manifest.Stages[0].Tasks == 1 {
 		s.role.skipTakeover(now)
 	}
 	return out

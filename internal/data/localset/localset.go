@@ -54,7 +54,7 @@ type File struct {
 	Stored protocol.CID
 	Text   string
 
-	// Sum is the SHA-256 of what was sent from Path, if Sender.Sums is set.
+	// Sum is the SHA-256 of the bytes sent from Path, if Sender.Sums is set.
 	Sum [sha256.Size]byte
 }
 

@@ -212,7 +212,8 @@ func (c *checked) verify() error {
 		h.hasGrown = true
 		r.expectsLogs = r.expectsLogs || isLarge
 	}
-	if isLog := grew && hadGrown && !h.rewritten; isLog && !r.NoLogs {
+	isLog := grew && hadGrown && !h.rewritten
+	if isLog && !r.NoLogs {
 		return io.EOF
 	}
 	return &changedError{f.Name()}

@@ -85,7 +85,11 @@ func (p pool) link(ctx context.Context, e fileset.Entry, path string) (_ filetre
 
 func verify(ctx context.Context, e fileset.Entry, path string) (_ filetree.Stamp, intact bool) {
 	info, err := os.Lstat(path)
-	if err != nil || info.Size() != e.Size || info.Mode() != disk.SharedMode(e.Exec) || !info.ModTime().Equal(disk.SharedTime) {
+	if err != nil {
+		return filetree.Stamp{}, false
+	}
+	hasSharedAttrs := info.Mode() == disk.SharedMode(e.Exec) && info.ModTime().Equal(disk.SharedTime)
+	if info.Size() != e.Size || !hasSharedAttrs {
 		return filetree.Stamp{}, false
 	}
 	content, err := identify(ctx, path)

@@ -178,7 +178,8 @@ func (t *Trees) make(ctx context.Context, e entry, state *treeState, r *Recipe, 
 
 	var stamps string
 	lock, err := obtain(path, func(entry string) (err error) {
-		b.dir, b.pooled = filepath.Join(entry, filesName), map[string]version{}
+		b.dir = filepath.Join(entry, filesName)
+		b.pooled = map[string]version{}
 		b.description = description{Name: protocol.Cut(r.Name, maxLabel), Version: protocol.Cut(r.Version, maxLabel)}
 		if b.pool.readOnly {
 			b.description.Sets = r.Sets()

@@ -99,7 +99,8 @@ func (e *Environments) runProbe(ctx context.Context, script, input string) (answ
 	var out bytes.Buffer
 	run := e.task.Base
 	run.Program = command.Single{Setup: command.Setup{Image: e.task.Image}, Text: script, Aside: true}
-	run.In, run.Out = strings.NewReader(input), &out
+	run.In = strings.NewReader(input)
+	run.Out = &out
 	run.Err, run.RawErr = io.Discard, io.Discard
 	run.Limits.Timeout = probeTimeout
 	run.Limits.Output = maxAnswer

@@ -146,7 +146,7 @@ func (k *Cache) release(c protocol.CID) {
 	defer k.mu.Unlock()
 	e := k.entries[c]
 	e.users--
-	if e.users == 0 && !e.ready { // a failed load must not displace an entry; nobody holds the token now
+	if e.users == 0 && !e.ready { // a failed load must not displace an entry; no caller holds the token now
 		delete(k.entries, c)
 	}
 	for k.isOverfull() {

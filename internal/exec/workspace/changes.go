@@ -40,7 +40,8 @@ func (d *Dir) Edited(name string, now fs.FileInfo) bool { return d.edited(name, 
 
 func (d *Dir) edited(name string, now filetree.Stamp) bool {
 	e := d.entries[name]
-	if e == nil || e.role == restored || !e.IsRegular() || now == e.stamp {
+	isInputFile := e != nil && e.role != restored && e.IsRegular()
+	if !isInputFile || now == e.stamp {
 		return false
 	}
 	if e.sum == nil {

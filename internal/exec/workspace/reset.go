@@ -59,7 +59,10 @@ func (d *Dir) reset() bool {
 	if err != nil || !top.state.allows(state, reuse) {
 		return false
 	}
-	d.dirty = d.dirty || len(d.entries) > 1 || len(names) > 0 || state != top.state
+	hadEntries := len(d.entries) > 1 || len(names) > 0
+	if hadEntries || state != top.state {
+		d.dirty = true
+	}
 
 	kept := map[string]*entry{".": top}
 	if reuse {

@@ -235,7 +235,8 @@ func isPermanent(s *protocol.JobState) bool {
 // outlives reports whether one view has a live run, and the other an end that such a run voids. A run that has just
 // begun counts as queued until its first heartbeat.
 func outlives(open, ended *protocol.JobState) bool {
-	return mayBeVoid(ended) && !mayBeVoid(open) && !open.State.Ended() && open.Running+open.Queued > 0 && open.Cause != protocol.CauseSilent
+	hasLiveRun := !open.State.Ended() && open.Running+open.Queued > 0 && open.Cause != protocol.CauseSilent
+	return mayBeVoid(ended) && !mayBeVoid(open) && hasLiveRun
 }
 
 // mayBeVoid reports whether a view shows an outcome with a failure, which a run on another node may yet void.

@@ -18,7 +18,7 @@ func SpareSubmitter(ctx context.Context, w *task.Work) context.Context {
 		return ctx
 	}
 
-	othersHold := !m.Early // the later ranks of a script are told of no holders
+	othersHold := !m.Early // the inputs of a script's later ranks name no holders
 	if holders := namedHolders(w.Inputs); len(holders) > 0 {
 		othersHold = slices.ContainsFunc(holders, func(id peer.ID) bool { return id != m.Submitter })
 	}

@@ -80,7 +80,8 @@ func (r *Run) Preparing(what string, done, total int64) {
 	if total == s.total {
 		done = max(done, s.done)
 	}
-	s.done, s.total = max(0, done), total
+	s.done = max(0, done)
+	s.total = total
 	r.steps[what] = s
 }
 

@@ -65,7 +65,8 @@ func (v *version) equals(o *version) bool {
 // show an edit which keeps the size and time, and it reports one as Edited.
 func (v *version) isUntouched() bool {
 	was, now := v.Was, v.Version()
-	if was == nil || now == nil || v.New > 0 || v.Edited {
+	wasWritten := v.New > 0 || v.Edited
+	if was == nil || now == nil || wasWritten {
 		return false
 	}
 	sameKind := was.Folder == now.Folder && string(was.Link) == string(now.Link)
@@ -103,7 +104,7 @@ func dropLogCopies(ranks []*returned, stdout, stderr string) {
 // Every version that a rank has written is in it. The lowest rank's has the name, and each different one is under
 // shellcmd.RankDir. A change wins against a removal, and both win against an untouched input.
 //
-// Equal versions are one file. Unlike package dirsync, this does not stand in for a shared disk: each rank has
+// Equal versions are one file. Unlike package dirsync, this does not emulate a shared disk: each rank has
 // written a whole file of its own, and the merged one has all of it.
 type mergedFiles struct {
 	files    map[string]*version

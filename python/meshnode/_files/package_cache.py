@@ -58,7 +58,7 @@ class Cache:
         return ""
 
     def provide(self, label: Label, digest: str, cid: str, report: Callable[[int], object] = bool) -> str:
-        """Is like find, but has the node fetch a stored set. It reports the bytes so far, and raises MeshError."""
+        """Is like find, but asks the node to fetch a stored set. Reports the bytes so far, and raises MeshError."""
         request = {"key": digest, "sets": [cid], "relocate": label.name in INTERPRETERS, **label._asdict()}
         return self._sites.get(digest) or self._obtain(request, report)
 

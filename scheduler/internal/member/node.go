@@ -114,19 +114,16 @@ func (n *Node) obstacle(needs protocol.Needs) (protocol.Lack, string) {
 	}
 	for _, l := range needs.Labels {
 		if !slices.Contains(n.Has.Labels, l) {
-			if l == protocol.LabelResident || l == protocol.LabelFileSets || l == protocol.LabelSchedules || l == protocol.LabelEnvironments {
+			switch l {
+			case protocol.LabelResident, protocol.LabelFileSets, protocol.LabelSchedules, protocol.LabelEnvironments:
 				return protocol.LackOther, "it runs an earlier release (update it)"
-			}
-			if l == protocol.LabelRanks {
+			case protocol.LabelRanks:
 				return protocol.LackOther, "it cannot run ranks (update it)"
-			}
-			if l == protocol.LabelRankNetwork {
+			case protocol.LabelRankNetwork:
 				return protocol.LackOther, "it cannot give ranks a private network (allow user namespaces there, or submit with --host-network)"
-			}
-			if l == protocol.LabelAccess {
+			case protocol.LabelAccess:
 				return protocol.LackOther, "it does not allow access to its tasks (update it, or start it without --no-access)"
-			}
-			if l == protocol.LabelImages {
+			case protocol.LabelImages:
 				return protocol.LackOther, "it cannot run images (update it; meshnode doctor there says what else to change)"
 			}
 			if strings.HasPrefix(l, "os=") || strings.HasPrefix(l, "arch=") {

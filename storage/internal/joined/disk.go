@@ -56,7 +56,8 @@ func (s *Set) load(base string, doubtful time.Time) error {
 	f := newFile(base, root, leaves)
 	f.state = found
 	s.add(f)
-	trusted := found == sealed && f.hasFullSize() && changedBefore(list, doubtful) && changedBefore(f.Path(), doubtful)
+	isComplete := found == sealed && f.hasFullSize()
+	trusted := isComplete && changedBefore(list, doubtful) && changedBefore(f.Path(), doubtful)
 	if !trusted { // after a crash of the process, both may still be only in the page cache
 		s.unsynced.Add(list)
 		s.unsynced.Add(f.Path())

@@ -39,7 +39,8 @@ func (w *waiter) awaitSafety(ctx context.Context, id protocol.CID, stderr io.Wri
 	fmt.Fprintln(stderr, "meshnode: press Ctrl-C again to leave now; the job continues, but keep this machine online until its files are copied, "+
 		"as shown by: meshnode job status "+id.String())
 	preparations := progress.Preparations{Names: w.names, Stderr: stderr}
-	for err == nil && st.Uncommitted && st.CommitError == "" && lifetime.Sleep(ctx, safePoll) {
+	isCopying := func() bool { return st.Uncommitted && st.CommitError == "" }
+	for err == nil && isCopying() && lifetime.Sleep(ctx, safePoll) {
 		preparations.Observe(st)
 		st, err = w.client.JobStatus(ctx, id)
 	}

@@ -60,7 +60,7 @@ func (p *Preparations) Clear() {
 	}
 }
 
-// Close removes the live line for good.
+// Close permanently removes the live line.
 func (p *Preparations) Close() {
 	p.Clear()
 	p.Stderr = nil

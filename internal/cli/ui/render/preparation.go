@@ -22,7 +22,7 @@ func Preparation(p protocol.Preparation, names Names) string {
 }
 
 // BriefPreparation describes the preparation of a job that has the most bytes left, and counts the others. The text
-// is empty if there is none.
+// is empty if no worker is preparing.
 func BriefPreparation(st api.JobStatus, names Names) (largest protocol.Preparation, text string) {
 	if len(st.Preparing) == 0 {
 		return largest, ""

@@ -74,7 +74,8 @@ func (p *Packed) InTask(f shellcmd.File) shellcmd.File {
 // TrueAttrs returns the attributes of a reported file, which has the given name in the task's directory. They
 // are nil for a directory that was sent without any, because the worker has made those up.
 func (p *Packed) TrueAttrs(f shellcmd.File, name string) *shellcmd.Attrs {
-	wasThere := f.Folder && f.New == 0 && f.Was != nil && f.Was.Folder
+	wasFolder := f.Was != nil && f.Was.Folder
+	wasThere := f.Folder && f.New == 0 && wasFolder
 	if !wasThere {
 		return f.Attrs
 	}
