@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path"
+	"sync"
 	"syscall"
 
 	"github.com/meshnode/meshnode/internal/ipld/dag"
@@ -87,6 +88,9 @@ func (s survey) content(identify func(filetree.Entry) (protocol.CID, error)) (di
 	return fmt.Sprintf("%x", sum.Sum(nil)), nil
 }
 
+// chunks holds the buffers of identify. Without it, checking a tree allocates about half of its size.
+var chunks = sync.Pool{New: func() any { return new([unixfs.ChunkSize]byte) }}
+
 // identify returns the CID that a local file would have in a set.
 func identify(ctx context.Context, path string) (protocol.CID, error) {
 	if err := ctx.Err(); err != nil {
@@ -102,11 +106,21 @@ func identify(ctx context.Context, path string) (protocol.CID, error) {
 		return "", err
 	}
 
-	if info.Size() > unixfs.ChunkSize {
-		content, _, err := unixfs.Write(ctx, dag.AdderFor(dag.Discard), f)
-		return content, err
+	buffer := chunks.Get().(*[unixfs.ChunkSize]byte)
+	defer chunks.Put(buffer)
+	hasher := dag.AdderFor(dag.Discard)
+	var leaves []unixfs.Subtree
+	for left := info.Size(); left > 0; left -= unixfs.ChunkSize {
+		data := buffer[:min(left, unixfs.ChunkSize)]
+		if _, err := io.ReadFull(f, data); err != nil {
+			return "", err
+		}
+		leaf, err := unixfs.PutLeaf(ctx, hasher, data)
+		if err != nil {
+			return "", err
+		}
+		leaves = append(leaves, leaf)
 	}
-	data := make([]byte, info.Size())
-	_, err = io.ReadFull(f, data)
-	return protocol.NewCID(protocol.CodecRaw, data), err
+	file, err := unixfs.Balance(ctx, hasher, leaves)
+	return file.Link.CID, err
 }

@@ -161,14 +161,14 @@ func (e *extent) write(data []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// read returns fewer bytes if the file was truncated.
-func (e *extent) read() ([]byte, error) {
+// read returns fewer bytes if the file was truncated. It uses buffer if that is large enough.
+func (e *extent) read(buffer []byte) ([]byte, error) {
 	f, err := os.Open(e.file.Path())
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	data := make([]byte, e.Size)
+	data := slices.Grow(buffer[:0], int(e.Size))[:e.Size]
 	n, err := f.ReadAt(data, e.offset)
 	if err == io.EOF { // ReadAt does not wrap it
 		err = nil
@@ -194,7 +194,7 @@ func (s *Set) Read(c protocol.CID) ([]byte, error) {
 	if e == nil {
 		return nil, fs.ErrNotExist
 	}
-	return e.read()
+	return e.read(nil)
 }
 
 // Size returns the size of a leaf, or fs.ErrNotExist.
@@ -256,8 +256,15 @@ func (s *Set) Seal(f *File, intact func(protocol.CID, []byte) bool) error {
 	return nil
 }
 
+// checkBuffers holds the buffers of passes.
+var checkBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// passes reads a leaf and checks it with intact, which must not keep the bytes.
 func (e *extent) passes(intact func(protocol.CID, []byte) bool) bool {
-	data, err := e.read()
+	buffer := checkBuffers.Get().(*[]byte)
+	defer checkBuffers.Put(buffer)
+	data, err := e.read(*buffer)
+	*buffer = data
 	return err == nil && intact(e.CID, data)
 }
 

@@ -123,7 +123,7 @@ func (s *Set) handOver(e *extent, heir Heir) error {
 	defer heir.Lock(e.CID)()
 	isLast := s.find(e.CID, nil) == e && s.find(e.CID, e.file) == nil
 	if isLast {
-		data, err := e.read()
+		data, err := e.read(nil)
 		switch {
 		case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.EIO):
 			// The store notices a leaf that has disappeared.
