@@ -33,6 +33,8 @@ const (
 	placeholder = 255
 	// window is how much of a file is searched at once. It also bounds a path, and a string of a binary file.
 	window = 256 << 10
+	// maxResident is how much of a mapped file is copied before its pages are released.
+	maxResident = 2 << 20
 )
 
 // Manifest describes an installation.
@@ -99,6 +101,7 @@ func (m *Move) Rewrite(path, python string) (replaced bool, err error) {
 		return false, nil
 	}
 	return true, replaceFile(path, info.Mode(), func(w io.Writer) {
+		w = &releasingWriter{to: w, mapping: data}
 		rest := data
 		if line := pythonScript.FindSubmatch(data[:min(len(data), window)]); python != "" && line != nil {
 			fmt.Fprint(w, "#!", python)
@@ -110,6 +113,24 @@ func (m *Move) Rewrite(path, python string) (replaced bool, err error) {
 			m.replace(w, rest)
 		}
 	})
+}
+
+// releasingWriter receives the copy of a mapped file, and keeps that file out of the process's resident memory.
+// The mapping stays valid: a released page is mapped again when it is read.
+type releasingWriter struct {
+	to      io.Writer
+	mapping []byte
+	written int // since the last release
+}
+
+func (w *releasingWriter) Write(p []byte) (int, error) {
+	n, err := w.to.Write(p)
+	w.written += len(p)
+	if w.written >= maxResident {
+		_ = unix.Madvise(w.mapping, unix.MADV_DONTNEED) // a failure only costs memory
+		w.written = 0
+	}
+	return n, err
 }
 
 // search reports whether a file has the old path, or with scripts whether it is one for Python.
@@ -138,6 +159,22 @@ func (m *Move) index(data []byte) int {
 	return bytes.Index(data, []byte(m.From))
 }
 
+// copyUntilPath copies the bytes before the old path, one window at a time. It returns the rest, which is empty
+// or starts with that path.
+func (m *Move) copyUntilPath(w io.Writer, data []byte) (rest []byte) {
+	for len(data) > 0 {
+		searched := data[:min(len(data), window+len(m.From))]
+		if start := m.index(searched); start >= 0 {
+			_, _ = w.Write(data[:start])
+			return data[start:]
+		}
+		n := min(len(data), window)
+		_, _ = w.Write(data[:n])
+		data = data[n:]
+	}
+	return nil
+}
+
 // replaceFile gives a path a new file. The writer that fill gets remembers its errors.
 func replaceFile(path string, mode os.FileMode, fill func(io.Writer)) error {
 	if err := os.Remove(path); err != nil {
@@ -154,11 +191,10 @@ func replaceFile(path string, mode os.FileMode, fill func(io.Writer)) error {
 
 // patch copies a binary file, with the new path in those strings that conda has padded.
 func (m *Move) patch(w io.Writer, data []byte) {
-	for start := m.index(data); start >= 0; start = m.index(data) {
-		text, _, _ := bytes.Cut(data[start:], []byte{0})
-		rest := bytes.TrimLeft(data[start+len(text):], "\x00")
-		field := data[start : len(data)-len(rest)]
-		_, _ = w.Write(data[:start])
+	for data = m.copyUntilPath(w, data); len(data) > 0; data = m.copyUntilPath(w, data) {
+		text, _, _ := bytes.Cut(data, []byte{0})
+		rest := bytes.TrimLeft(data[len(text):], "\x00")
+		field := data[:len(data)-len(rest)]
 		data = rest
 
 		var replaced bytes.Buffer
@@ -172,21 +208,18 @@ func (m *Move) patch(w io.Writer, data []byte) {
 		}
 		_, _ = w.Write(field)
 	}
-	_, _ = w.Write(data)
 }
 
 // replace copies a text with the new path, except where the old one only starts a longer name.
 func (m *Move) replace(w io.Writer, text []byte) {
-	for start := m.index(text); start >= 0; start = m.index(text) {
-		_, _ = w.Write(text[:start])
-		text = text[start+len(m.From):]
+	for text = m.copyUntilPath(w, text); len(text) > 0; text = m.copyUntilPath(w, text) {
+		text = text[len(m.From):]
 		if len(text) > 0 && continuesName(text[0]) {
 			fmt.Fprint(w, m.From)
 		} else {
 			fmt.Fprint(w, m.To)
 		}
 	}
-	_, _ = w.Write(text)
 }
 
 func continuesName(c byte) bool {
