@@ -22,6 +22,8 @@ type compiler struct {
 	taken    map[string]bool // the generated names
 	current  *decl           // the stage being compiled
 	after    usage           // of the output of the step being compiled
+	relies   reliance        // on that output
+	parts    *partitioner
 }
 
 // pipe is a stage under construction: its input and its steps so far.
@@ -60,6 +62,8 @@ func (r *reader) compile(decls []*decl) []api.StageSpec {
 		}
 	}
 	traceUsage(decls, usage{all: true, named: r.csvOutput != nil})
+	traceReliance(decls, r.result)
+	c.parts = newPartitioner(r, decls)
 	for _, d := range decls {
 		c.current = d
 		if len(d.beside) > 0 && !slices.ContainsFunc(d.steps, readsSideData) {
@@ -107,13 +111,7 @@ func (c *compiler) stage(d *decl) {
 
 // finish adds the remaining steps, and emits the stage under its declared name.
 func (c *compiler) finish(d *decl, p *pipe, steps []step) {
-	left := 0
-	for _, s := range steps {
-		if _, is := s.verb.(wide); is {
-			left++
-		}
-	}
-	c.addSteps(d, p, steps, left)
+	c.addSteps(d, p, steps, countWide(steps))
 	p.spec.Name = d.name
 	p.spec.Pairs = p.form == pairs
 	c.compiled[d.name] = *p
@@ -143,6 +141,7 @@ func (c *compiler) addSteps(d *decl, p *pipe, steps []step, wides int) {
 		}
 		p.by = cmp.Or(p.by, s.name)
 		c.after = s.after
+		c.relies = s.relies
 		p.escaped = p.hasEscapes()
 		var stages []api.StageSpec
 		var err error
@@ -194,6 +193,7 @@ func (c *compiler) open(d *decl) pipe {
 			spec: api.StageSpec{
 				Inputs: d.in.paths, Split: d.in.split, Sample: d.in.sample, Record: recordOf(d.in),
 				Text: d.in.form == lines, TextOnly: d.in.form == lines && !d.in.anyBytes,
+				Unordered: d.relies == onContent && d.in.sample == 0,
 			},
 			form: d.in.form, record: d.in.record, bytes: d.in.bytes,
 		}

@@ -24,7 +24,7 @@ type osDisk struct{}
 
 func (osDisk) Glob(pattern string) ([]string, error) { return filepath.Glob(pattern) }
 
-// maxCounted bounds the files that Size visits. The size only tunes a sort, so it may be too low.
+// maxCounted bounds the files that Size visits. The size only tunes partitions, so it may be too low.
 const maxCounted = 100_000
 
 func (osDisk) Size(path string) (int64, error) {

@@ -107,7 +107,7 @@ func TestMistakes(t *testing.T) {
 		{head + "- {name: s, in: a.txt, reduce: {program: m.go, combine: m.go, key: -k1}}", `2:48: combine cannot be used with key:`},
 		{head + "- {name: s, in: a.txt, reduce: {program: m.go, separator: ','}}", `2:48: separator requires key or order`},
 		{head + "- {name: s, in: a.txt, reduce: {program: m.go, key: -s}}", `2:48: key must select fields`},
-		{head + "- {name: s, in: a.txt, reduce: {program: m.go, partitions: 0}}", `2:60: partitions must be an integer from 1 to 4096, not "0"`},
+		{head + "- {name: s, in: a.txt, reduce: {program: m.go, partitions: 0}}", `2:60: partitions must be auto or an integer from 1 to 4096, not "0"`},
 		{head + "- {name: s, in: a.txt, sort: {by: -k2,2nr}}", `2:39: sort has no field "2nr": within { } a comma ends a value, so quote what has one`},
 		{head + "- {name: s, in: a.txt, steps: [{sort: -k1,1}]}", `2:43: within { } a comma ends a value, so quote what has one`},
 		{head + "- {name: s, in: a.txt, sort: -M}", `2:30: by: the sort option -M is not supported`},

@@ -35,7 +35,7 @@ func writesTabs(s step, before bool) bool {
 		return operationWritesTabs(v.op, before)
 	case *jsonVerb, *parquetVerb, *groupByVerb, *indexVerb, *sketchVerb:
 		return true
-	case shuffleVerb:
+	case shuffleVerb, partitionedVerb:
 		return before || s.name != "head" && s.name != "repartition"
 	}
 	return before // the remaining verbs only select or reorder lines

@@ -48,7 +48,8 @@ func (r *reader) job(root *yaml.Node, o Options) (spec api.JobSpec) {
 		{"timeout", func(n *yaml.Node) { spec.Timeout = r.period(n, "timeout") }},
 	}
 	r.mapping(root, "a job", fields, jobAdvice)
-	r.parts = cmp.Or(r.parts, max(1, parts))
+	r.parts = cmp.Or(r.parts, parts)
+	r.split = cmp.Or(o.Split, spec.Split)
 	r.memory = spec.Memory
 	all := r.input(in, o.Inputs)
 	if stages == nil {
@@ -70,10 +71,6 @@ func jobAdvice(name string) string {
 		return "it belongs to a stage, under stages:"
 	}
 	return ""
-}
-
-func (r *reader) partitions(n *yaml.Node) int {
-	return int(r.number(n, "partitions", 1, protocol.MaxPartitions))
 }
 
 // files parses the files that are shipped with the programs.

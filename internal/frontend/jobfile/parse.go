@@ -25,7 +25,9 @@ const MaxFile = 1 << 20
 // Options holds settings from outside the file. Zero values are the defaults.
 type Options struct {
 	Inputs     []string // replaces the paths of the job's in
-	Partitions int      // for verbs that set none; the default is the file's value, or 1
+	Partitions int      // for verbs that set none: a number or Auto; the default is the file's value
+	Split      int64    // the split size with which the caller replaces the job's
+	Mesh       Mesh     // the default has one slot, and knows no sizes
 	Disk       Disk     // the default is the local file system
 	// Files lists the inputs of a job that uses column names. The default is schema.Local.
 	Files schema.Lister
@@ -35,13 +37,40 @@ type Options struct {
 	// Lookup returns an environment variable that the file names without a value. The default is
 	// os.LookupEnv.
 	Lookup func(name string) (string, bool)
+	// Parts reports that each part of the result becomes a file of its own.
+	Parts bool
+	// FixedTasks keeps the default at one partition, for a job whose tasks are reused or skipped one by one.
+	FixedTasks bool
 }
+
+// Mesh describes where the job will run, for the choice of partitions.
+type Mesh interface {
+	// Slots returns the number of tasks that can run at once.
+	Slots() int
+	// Size estimates the size of an input in the shared tree, or of a CID. It returns 0 if that is unknown.
+	Size(input string) int64
+}
+
+// oneSlot is the default Mesh.
+type oneSlot struct{}
+
+func (oneSlot) Slots() int        { return 1 }
+func (oneSlot) Size(string) int64 { return 0 }
 
 // Parse converts the text of a job file to a job. The file's name provides the base of relative
 // paths and the default job name. Errors have the type *Mistakes.
 func Parse(file string, text []byte, o Options) (api.JobSpec, error) {
 	r := &reader{dir: filepath.Dir(localfile.Clean(file)), disk: o.Disk, lister: o.Files, lookup: o.Lookup, parts: o.Partitions}
 	r.sizeOfURL = o.SizeOfURL
+	r.fixedTasks = o.FixedTasks
+	r.result = onOrder
+	if o.Parts {
+		r.result = onParts
+	}
+	r.mesh = o.Mesh
+	if r.mesh == nil {
+		r.mesh = oneSlot{}
+	}
 	if r.disk == nil {
 		r.disk = osDisk{}
 	}

@@ -25,11 +25,16 @@ type reader struct {
 	sizeOfURL func(string) (int64, error) // may be nil
 	lister    schema.Lister
 	lookup    func(string) (string, bool)
-	parts     int   // the default number of partitions
+	parts     int   // the job's partitions, if set
+	split     int64 // the job's split size, if set
 	memory    int64 // the job's memory limit per task, if set
 	mistakes  []Mistake
 	// csvOutput is the value of output if it asks for CSV.
 	csvOutput *yaml.Node
+
+	mesh       Mesh
+	result     reliance // of the user, on the job's result
+	fixedTasks bool     // see Options
 }
 
 func (r *reader) fail(n *yaml.Node, format string, args ...any) {

@@ -19,15 +19,17 @@ type decl struct {
 	from   []item
 	beside []item
 	steps  []step
-	usage  usage // of its input
+	usage  usage    // of its input
+	relies reliance // on its input
 }
 
 // step is one verb of a stage.
 type step struct {
-	name  string
-	node  *yaml.Node
-	verb  verb
-	after usage // of its output
+	name   string
+	node   *yaml.Node
+	verb   verb
+	after  usage    // of its output
+	relies reliance // on its output
 }
 
 // stageName matches valid stage names. The length leaves room for generated suffixes.

@@ -28,6 +28,16 @@ type wide interface {
 	stages(c *compiler, p *pipe, name string) ([]api.StageSpec, error)
 }
 
+// countWide returns the number of wide verbs among steps.
+func countWide(steps []step) (n int) {
+	for _, s := range steps {
+		if _, is := s.verb.(wide); is {
+			n++
+		}
+	}
+	return n
+}
+
 // onLines is embedded by verbs that read lines once.
 type onLines struct{}
 
@@ -44,9 +54,15 @@ func (v shuffleVerb) stages(_ *compiler, p *pipe, name string) ([]api.StageSpec,
 	return v.build(name, p.spec), nil
 }
 
-// shuffleWith returns a shuffleVerb with one argument.
-func shuffleWith[T any](build func(string, api.StageSpec, T) []api.StageSpec, arg T) verb {
-	return shuffleVerb{build: func(name string, source api.StageSpec) []api.StageSpec { return build(name, source, arg) }}
+// partitionedVerb is like shuffleVerb, for stages that also depend on a number of partitions.
+type partitionedVerb struct {
+	onLines
+	partitions int
+	build      func(name string, source api.StageSpec, partitions int) []api.StageSpec
+}
+
+func (v partitionedVerb) stages(c *compiler, p *pipe, name string) ([]api.StageSpec, error) {
+	return v.build(name, p.spec, c.parts.hashed(c.current, v.partitions, c.relies)), nil
 }
 
 // verbs maps each verb to the parser of its options.

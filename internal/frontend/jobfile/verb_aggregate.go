@@ -81,7 +81,7 @@ func (v *groupByVerb) columns() []string {
 	return names
 }
 
-func (v *groupByVerb) stages(_ *compiler, p *pipe, name string) ([]api.StageSpec, error) {
+func (v *groupByVerb) stages(c *compiler, p *pipe, name string) ([]api.StageSpec, error) {
 	by, columns, err := p.choose(v.by)
 	if err != nil {
 		return nil, err
@@ -106,7 +106,7 @@ func (v *groupByVerb) stages(_ *compiler, p *pipe, name string) ([]api.StageSpec
 	}
 	p.checkInScan(table.Filter{Numbers: numbers})
 	p.columns = columns
-	return flow.Aggregate(name, p.spec, g, v.partitions), nil
+	return flow.Aggregate(name, p.spec, g, c.parts.hashed(c.current, v.partitions, c.relies)), nil
 }
 
 // bind returns the aggregate for rows of a schema, and the column of its result.

@@ -90,7 +90,7 @@ func (c *compiler) joinStage(d *decl, v *joinVerb) {
 // shuffle returns the stages of a join that partitions all sides.
 func (v *joinVerb) shuffle(c *compiler, d *decl, plan table.Join) []api.StageSpec {
 	name := d.name
-	if slices.ContainsFunc(d.steps[1:], func(s step) bool { _, is := s.verb.(wide); return is }) {
+	if countWide(d.steps[1:]) > 0 {
 		name = c.label("join")
 	}
 	var sides []api.StageSpec
@@ -101,10 +101,11 @@ func (v *joinVerb) shuffle(c *compiler, d *decl, plan table.Join) []api.StageSpe
 		}
 		sides = append(sides, side.spec)
 	}
+	partitions := c.parts.hashed(d, v.partitions, d.steps[0].relies)
 	if v.on != nil {
-		return flow.JoinRows(name, sides, plan, v.how, v.partitions)
+		return flow.JoinRows(name, sides, plan, v.how, partitions)
 	}
-	return flow.Join(name, sides, v.how, v.absent, v.partitions)
+	return flow.Join(name, sides, v.how, v.absent, partitions)
 }
 
 // lookup returns the stages of a join with a table that each task holds in memory.

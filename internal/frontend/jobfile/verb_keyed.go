@@ -98,6 +98,7 @@ func separatedBy(separator string) []string {
 
 func (v *reduceVerb) stages(c *compiler, p *pipe, name string) ([]api.StageSpec, error) {
 	reducing := v.Reducing
+	reducing.Partitions = c.parts.asked(c.current, v.Partitions) // the program may need all keys
 	reducing.Options = p.sortOptions(v.Options)
 	stages := flow.Reduce(name, p.spec, reducing)
 	last := &stages[len(stages)-1]
@@ -123,7 +124,10 @@ func readGroup(r *reader, n *yaml.Node, name string) verb {
 	if v.Separator != nil && v.Lossy {
 		r.fail(seen["lossy"], "lossy applies only to JSON output, not with a separator")
 	}
-	return shuffleWith(flow.Group, v)
+	return partitionedVerb{partitions: v.Partitions, build: func(name string, source api.StageSpec, partitions int) []api.StageSpec {
+		v.Partitions = partitions
+		return flow.Group(name, source, v)
+	}}
 }
 
 // distinctVerb removes duplicate lines.
@@ -152,12 +156,13 @@ func readDistinct(r *reader, n *yaml.Node, name string) verb {
 	return v
 }
 
-func (v *distinctVerb) stages(_ *compiler, p *pipe, name string) ([]api.StageSpec, error) {
+func (v *distinctVerb) stages(c *compiler, p *pipe, name string) ([]api.StageSpec, error) {
+	partitions := c.parts.hashed(c.current, v.partitions, c.relies)
 	if v.columns != nil {
 		keys, err := p.rowKeys(v.columns)
-		return flow.DistinctRows(name, p.spec, keys, v.partitions), err
+		return flow.DistinctRows(name, p.spec, keys, partitions), err
 	}
-	return flow.Distinct(name, p.spec, p.sortOptions(v.by), v.partitions), nil
+	return flow.Distinct(name, p.spec, p.sortOptions(v.by), partitions), nil
 }
 
 // readRepartition parses the verb that redistributes lines.
@@ -167,7 +172,7 @@ func readRepartition(r *reader, n *yaml.Node, name string) verb {
 		func(n *yaml.Node) { partitions = r.partitions(n) },
 		func(n *yaml.Node) { byKey = r.flag(n, "by_key") })
 	r.needs(n, seen, name, "partitions", "repartition: 8")
-	return shuffleVerb{build: func(name string, source api.StageSpec) []api.StageSpec {
+	return partitionedVerb{partitions: partitions, build: func(name string, source api.StageSpec, partitions int) []api.StageSpec {
 		return flow.Repartition(name, source, partitions, byKey)
 	}}
 }

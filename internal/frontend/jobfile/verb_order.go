@@ -50,10 +50,22 @@ func (v *sortVerb) takes() []form {
 	return []form{lines}
 }
 
-func (v *sortVerb) twice() bool { return v.partitions > 1 }
+// twice ignores the default, which divides only a sort of files. Those need no preparation to be read twice.
+func (v *sortVerb) twice() bool { return v.partitions > 1 || v.partitions == Auto }
 
-func (v *sortVerb) stages(_ *compiler, p *pipe, name string) ([]api.StageSpec, error) {
-	s := flow.Sorting{Name: name, Source: p.spec, Partitions: v.partitions, Bytes: p.bytes, Memory: v.memory}
+func (v *sortVerb) stages(c *compiler, p *pipe, name string) ([]api.StageSpec, error) {
+	s := flow.Sorting{Name: name, Source: p.spec, Bytes: p.bytes, Memory: v.memory}
+	c.partitionSort(&s, v.partitions)
+	stages, err := v.build(p, s)
+	if c.relies >= onParts { // package flow preserves only the sorted lines
+		for i := range stages {
+			stages[i].Unordered = false
+		}
+	}
+	return stages, err
+}
+
+func (v *sortVerb) build(p *pipe, s flow.Sorting) ([]api.StageSpec, error) {
 	if v.length > 0 {
 		return flow.SortFixed(s, sortkey.Fixed{Size: int(p.record), Offset: int(v.offset), Length: int(v.length)})
 	}
@@ -101,7 +113,9 @@ func readHead(r *reader, n *yaml.Node, name string) verb {
 	var count int64
 	seen := r.verbFields(n, name, func(n *yaml.Node) { count = r.positive(n, "n") })
 	r.needs(n, seen, name, "n", "head: 10")
-	return shuffleWith(flow.Head, count)
+	return shuffleVerb{build: func(name string, source api.StageSpec) []api.StageSpec {
+		return flow.Head(name, source, count)
+	}}
 }
 
 // readCount parses the verb that counts lines.
@@ -120,7 +134,7 @@ func readTotal(r *reader, n *yaml.Node, name string) verb {
 func readSum(r *reader, n *yaml.Node, name string) verb {
 	partitions := r.parts
 	r.verbFields(n, name, nil, func(n *yaml.Node) { partitions = r.partitions(n) })
-	return shuffleWith(flow.Sum, partitions)
+	return partitionedVerb{partitions: partitions, build: flow.Sum}
 }
 
 // indexVerb numbers lines.
