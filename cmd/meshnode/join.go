@@ -88,7 +88,7 @@ func (o *joinOptions) addFlags(cmd *cobra.Command) {
 	f.BoolVarP(&o.mode.Zero, "zero-terminated", "z", false, "lines end with NUL instead of a newline")
 	f.Bool("nocheck-order", false, "ignored; the inputs need not be sorted")
 	f.StringVarP(&o.Out.Path, "out", "o", "", "output file, local, mesh:/PATH or s3://; a new directory of parts with --partitions or a trailing /")
-	f.IntVar(&o.partitions, "partitions", 0, "number of parts that are joined in parallel (default: by input size)")
+	f.Var(&o.partitions, "partitions", "number of parts that are joined in parallel (default: auto, by input size and slots)")
 	f.BoolVar(&o.broadcast, "broadcast", false, "send the smaller file to every task, and keep the order of the other")
 	o.commonFlags(cmd)
 }
@@ -136,7 +136,7 @@ func (o *joinOptions) parse(x *invocation) error {
 			return fmt.Errorf("--form: %w", err)
 		}
 	}
-	if err := o.checkPartitions(x, o.partitions); err != nil {
+	if err := o.checkPartitions(x); err != nil {
 		return err
 	}
 	o.Out.PartsIfSlash()
@@ -209,7 +209,7 @@ func (o *joinOptions) plan(x *invocation) error {
 	} else if err := o.choosePartitions(x, "joining", all); err != nil {
 		return err
 	}
-	j.Partitions = o.partitions
+	j.Partitions = o.partitions.n
 	var err error
 	o.Spec.Stages, err = o.stages(x.ctx, x.node, j)
 	return err

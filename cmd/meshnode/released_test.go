@@ -15,7 +15,7 @@ import (
 var writeCommands = flag.String("write-commands", "", "record the command line in this file instead of checking it")
 
 // TestReleasedCommands checks that every command, alias and flag of the release still exists, and
-// that each flag has the same shorthand, type and default.
+// that each flag has the same shorthand, type and default, or those that accepted.txt gives it.
 func TestReleasedCommands(t *testing.T) {
 	current := describeCommand(newRoot(&app{}))
 	if *writeCommands != "" {
@@ -28,11 +28,36 @@ func TestReleasedCommands(t *testing.T) {
 	if err != nil || len(baseline) == 0 {
 		t.Fatalf("the baseline is missing or empty: %v", err)
 	}
+	accepted := acceptedFlags(t)
 	for line := range strings.Lines(string(baseline)) {
-		if line = strings.TrimSuffix(line, "\n"); !slices.Contains(current, line) {
+		line = strings.TrimSuffix(line, "\n")
+		if successor, ok := accepted[line]; ok {
+			delete(accepted, line)
+			line = successor
+		}
+		if !slices.Contains(current, line) {
 			t.Errorf("removed or changed since the release: %s", line)
 		}
 	}
+	for line := range accepted {
+		t.Errorf("accepted, but not in the release: %s", line)
+	}
+}
+
+// acceptedFlags maps lines of the baseline to those that replace them on purpose.
+func acceptedFlags(t *testing.T) map[string]string {
+	text, err := os.ReadFile("../../.ci/released/accepted.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	accepted := map[string]string{}
+	for line := range strings.SplitSeq(string(text), "\n") {
+		if change, ok := strings.CutPrefix(line, "flag: "); ok {
+			released, successor, _ := strings.Cut(change, " => ")
+			accepted[released] = successor
+		}
+	}
+	return accepted
 }
 
 // describeCommand returns one line for each name and flag of cmd and its subcommands. Inherited

@@ -82,7 +82,7 @@ func (o *runOptions) flags(cmd *cobra.Command) {
 	mountFlag(f, &o.Spec.Require)
 	f.BoolVar(&o.Spec.Policy.Memo, "memo", false, "reuse results of earlier --memo jobs with the same programs and input")
 	f.StringVarP(&o.Out.Path, "out", "o", "", "file for the result, local, mesh:/PATH or s3://; with --partitions or a trailing /, a new folder of parts")
-	f.IntVar(&o.Spec.Partitions, "partitions", 0, "number of reduce tasks and result parts (default 1)")
+	f.Var(&o.partitions, "partitions", "number of reduce tasks and result parts; auto is one per slot (default 1)")
 	o.limitFlags(cmd)
 	o.policyFlags(cmd)
 	secretFlag(f, &o.Spec.Secrets)
@@ -99,7 +99,7 @@ func (o *runOptions) describe(x *invocation) error {
 	if o.jobFile != "" {
 		args = append(args, o.jobFile)
 	}
-	var err error
+	o.Out.PartsIfSlash()
 	lacksInputs := o.mapText != "" && len(o.Spec.Inputs) == 0
 	switch {
 	case lacksInputs && len(args) > 0 && !isJobFile(args[0]):
@@ -107,12 +107,9 @@ func (o *runOptions) describe(x *invocation) error {
 	case len(args) > 1:
 		return x.usagef("%s takes one job file, not %s", x.cmd.CommandPath(), render.Count(len(args), "argument"))
 	case len(args) > 0:
-		err = o.fromFile(x, args[0])
-	default:
-		err = o.parse(x)
+		return o.fromFile(x, args[0])
 	}
-	o.Out.PartsIfSlash()
-	return err
+	return o.parse(x)
 }
 
 // parse builds the specification from flags. Its errors are usage errors.
@@ -153,7 +150,7 @@ func (o *runOptions) checkFlags(x *invocation) error {
 	case x.changed("reduce") && o.reduceText == "", x.changed("combine") && o.combine == "":
 		return errors.New("--reduce and --combine must not be empty")
 	}
-	return o.checkPartitions(x, o.Spec.Partitions)
+	return o.checkPartitions(x)
 }
 
 // run verifies the programs, files and destination before anything is sent.
@@ -170,6 +167,11 @@ func (o *runOptions) run(x *invocation) error {
 		return err
 	}
 	return o.withInputs(x, o.Spec.AllInputs(), func() error {
+		if o.Spec.Reduce != nil {
+			if err := o.chooseReducers(x); err != nil {
+				return err
+			}
+		}
 		if o.dryRun {
 			return o.showPlan(x.ctx, x.node, x.out, os.Stderr)
 		}

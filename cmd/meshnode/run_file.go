@@ -69,7 +69,7 @@ func (o *runOptions) fromFile(x *invocation, name string) error {
 	if o.Spec.AsTheyAre {
 		return x.usagef("--no-unpack applies only to --map; in a job file, use format: whole")
 	}
-	if err := cmp.Or(o.checkPartitions(x, o.Spec.Partitions), o.fill(x)); err != nil {
+	if err := cmp.Or(o.checkPartitions(x), o.fill(x)); err != nil {
 		return x.usage(err)
 	}
 	if err := cmp.Or(location.Check(name), pathcheck.IsFile(name)); err != nil {
@@ -90,8 +90,10 @@ func (o *runOptions) fromFile(x *invocation, name string) error {
 		return x.node, dialErr
 	})
 	var folders partitionFolders
+	mesh := &lazyMesh{x: x, request: &o.Request}
 	spec, err := jobfile.Parse(name, text, jobfile.Options{
-		Inputs: o.Spec.Inputs, Partitions: o.Spec.Partitions, SizeOfURL: x.sizeOfURL,
+		Inputs: o.Spec.Inputs, Partitions: o.partitions.forJobFile(), Split: o.Spec.Split, SizeOfURL: x.sizeOfURL,
+		Mesh: mesh, Parts: o.Out.Parts, FixedTasks: o.Spec.Policy.Memo || o.Spec.Policy.KeepGoing,
 		Files: folders.watch(o.listingURLs(x, files, &dialErr)),
 	})
 	if dialErr != nil {
@@ -105,7 +107,7 @@ func (o *runOptions) fromFile(x *invocation, name string) error {
 		return orNotJobFile(x.cmd, []string{name}, clierr.WithHint(x.usage(err), hint))
 	}
 	o.Spec = submit.Override(spec, o.Spec)
-	return nil
+	return mesh.err
 }
 
 // partitionFolders collects the keys of the KEY=VALUE folders above a job's inputs. A job file gets

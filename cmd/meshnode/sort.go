@@ -128,7 +128,7 @@ func (o *sortOptions) addFlags(cmd *cobra.Command) {
 	f.Lookup("check").NoOptDefVal = diagnoseFirst
 	f.BoolVarP(&o.checkQuiet, "check-quiet", "C", false, "like -c, but do not report the line")
 	f.StringVarP(&o.Out.Path, "out", "o", "", "output file, local, mesh:/PATH or s3://; a new directory of parts with --partitions or a trailing /")
-	f.IntVar(&o.partitions, "partitions", 0, "number of parts that are sorted in parallel (default: by input size)")
+	f.Var(&o.partitions, "partitions", "number of parts that are sorted in parallel (default: auto, by input size and slots)")
 	f.Var(flagvalue.Size(&o.record), "record-size", "sort binary records of this size by --key OFFSET:LENGTH")
 	f.StringP("buffer-size", "S", "", "ignored; see --memory")
 	f.StringArrayP("temporary-directory", "T", nil, "ignored; tasks spill to their node's directory")
@@ -174,7 +174,7 @@ func (o *sortOptions) parse(x *invocation) error {
 	if err := o.parseCheck(x); err != nil {
 		return err
 	}
-	if err := o.checkPartitions(x, o.partitions); err != nil {
+	if err := o.checkPartitions(x); err != nil {
 		return err
 	}
 	o.Out.PartsIfSlash()
@@ -257,13 +257,13 @@ func (o *sortOptions) plan(x *invocation) error {
 			return err
 		}
 	}
-	if o.Spec.Split > 0 && o.partitions > 1 && bytes/o.Spec.Split > protocol.MaxInputs {
+	if o.Spec.Split > 0 && o.partitions.n > 1 && bytes/o.Spec.Split > protocol.MaxInputs {
 		return clierr.WithHint(fmt.Errorf("--split %d would create about %d splits of %s, but a sort allows at most %d",
 			o.Spec.Split, bytes/o.Spec.Split, quantity.FormatBytes(bytes), protocol.MaxInputs),
 			"omit --split to choose a size automatically")
 	}
 	s := flow.Sorting{
-		Name: "sort", Source: node.StageSpec{Inputs: o.inputs, ZeroTerminated: o.zero}, Partitions: o.partitions, Bytes: bytes, Memory: o.Spec.Memory,
+		Name: "sort", Source: node.StageSpec{Inputs: o.inputs, ZeroTerminated: o.zero}, Partitions: o.partitions.n, Bytes: bytes, Memory: o.Spec.Memory,
 	}
 	switch {
 	case o.csv:

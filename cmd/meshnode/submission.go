@@ -9,22 +9,19 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
-	"github.com/meshnode/meshnode/internal/frontend/flow"
 	"github.com/meshnode/meshnode/internal/frontend/jobenv"
-	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
 
 // submission holds the flags that run, sort, join and streaming share.
 type submission struct {
 	submit.Request
-	strict bool // the former spelling of --mode strict
-	env    []string
+	strict     bool // the former spelling of --mode strict
+	env        []string
+	partitions partitionsFlag
 }
 
 // limitFlags adds the flags that limit a job's tasks.
@@ -61,18 +58,6 @@ func (o *submission) fill(x *invocation) error {
 	return o.fillPolicy(x)
 }
 
-// checkPartitions validates --partitions. If the flag is set, --out names a directory.
-func (o *submission) checkPartitions(x *invocation, n int) error {
-	if !x.changed("partitions") {
-		return nil
-	}
-	o.Out.Parts = o.Out.Path != ""
-	if n < 1 || n > protocol.MaxPartitions {
-		return fmt.Errorf("--partitions must be from 1 to %d, not %d", protocol.MaxPartitions, n)
-	}
-	return nil
-}
-
 // withInputs connects to the node that will run the job, and stages the inputs for it while run runs.
 func (o *submission) withInputs(x *invocation, inputs []*[]string, run func() error) error {
 	o.Out.Remote = &x.remote
@@ -98,9 +83,8 @@ func (o *submission) withInputs(x *invocation, inputs []*[]string, run func() er
 // filterOptions holds what sort and join share.
 type filterOptions struct {
 	submission
-	inputs     []string
-	partitions int
-	csv        bool
+	inputs []string
+	csv    bool
 }
 
 // commonFlags adds the last flags of sort and join.
@@ -137,19 +121,6 @@ func (o *filterOptions) runOver(x *invocation, lines bool, plan func(*invocation
 		}
 		return o.Run(x.ctx, x.Home, x.node, x.out, os.Stderr)
 	})
-}
-
-// choosePartitions sets and announces the number of partitions, unless --partitions has set it.
-func (o *filterOptions) choosePartitions(x *invocation, doing string, bytes int64) error {
-	if o.partitions > 0 {
-		return nil
-	}
-	peers, _, err := x.node.AllPeers(x.ctx)
-	if err == nil {
-		o.partitions = flow.Partitions(bytes, node.Slots(peers))
-		fmt.Fprintf(x.stderr, "%s %s in %s\n", doing, quantity.FormatBytes(bytes), render.Count(o.partitions, "part"))
-	}
-	return err
 }
 
 // policyFlags adds the flags that control a job's placement, priority, lifetime and environment.

@@ -162,7 +162,7 @@ func TestRouteTable(t *testing.T) {
 }
 
 func TestAccepted(t *testing.T) {
-	baseline := newBaseline(t, "# A reason.\nerror gone 404 errGone: removed or changed\npython: no longer true: f exists\n")
+	baseline := newBaseline(t, "# A reason.\nerror gone 404 errGone: removed or changed\npython: no longer true: f exists\nflag: a => b\n")
 	must(t, check(loadFiles(t, moved, "404", "410"), baseline))
 	if check(loadFiles(t, moved, "", ""), baseline) == nil {
 		t.Error("a stale entry passed")

@@ -34,6 +34,9 @@ const (
 // pythonPrefix starts the accepted findings that python/tests/test_released.py checks instead.
 const pythonPrefix = "python: "
 
+// flagPrefix starts those that TestReleasedCommands checks instead.
+const flagPrefix = "flag: "
+
 func main() {
 	write := flag.Bool("write", false, "record SOURCE as the baseline")
 	flag.Parse()
@@ -144,7 +147,8 @@ func check(m *module, baseline string) error {
 		return fmt.Errorf("reading the baseline: %w", err)
 	}
 	for _, line := range accepted {
-		if !findings[line] && !strings.HasPrefix(line, pythonPrefix) {
+		checkedElsewhere := strings.HasPrefix(line, pythonPrefix) || strings.HasPrefix(line, flagPrefix)
+		if !findings[line] && !checkedElsewhere {
 			findings.add("%s lists a change that no longer occurs: %s", acceptedFile, line)
 		}
 		delete(findings, line)
