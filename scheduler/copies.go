@@ -36,6 +36,14 @@ func IntermediateCopies(size int64, took time.Duration) int {
 	return protocol.IntermediateCopies
 }
 
+// WorthSpareCopy reports whether a recomputable result of a stage is cheaper to copy than to risk.
+func WorthSpareCopy(s *protocol.Stage, size int64, took time.Duration) bool {
+	if size > maxRearranged && rearranges(s) {
+		return false
+	}
+	return IntermediateCopies(size, took) > 1
+}
+
 // Copies describes the additional copies of a task's result.
 type Copies struct {
 	Key   string // the placement key, which determines the order in which nodes are asked
@@ -49,9 +57,9 @@ func CopiesOf(job protocol.CID, m *protocol.Manifest, k protocol.Key, size int64
 		return Copies{Key: string(job), Count: m.Copies - 1}
 	}
 
-	spare := min(IntermediateCopies(size, took), m.Copies) - 1
-	if size > maxRearranged && rearranges(&m.Stages[k.Stage]) {
-		spare = 0
+	spare := 0
+	if m.Copies > 1 && WorthSpareCopy(&m.Stages[k.Stage], size, took) {
+		spare = protocol.IntermediateCopies - 1
 	}
 	if k.Stage < DataStage(m) {
 		return Copies{Key: fmt.Sprintf("%s/%d/%d", string(job), k.Stage, k.Index/copyBatch), Count: spare}

@@ -97,7 +97,7 @@ func TestResultStaysWhereItWasMade(t *testing.T) {
 		net.Kill(3)
 		net.Kill(4)
 		wantFile(t, ctx, n, "/sorted", want)
-		time.Sleep(15 * time.Minute)
+		time.Sleep(12 * time.Minute)
 		if s := segmentsOf(t, ctx, n, "/sorted"); s.Copies != 3 {
 			t.Errorf("after repair, the segments are %+v", s)
 		}

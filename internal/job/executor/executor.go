@@ -248,8 +248,8 @@ const persistAfter = 10 * time.Second
 // persist stores a shuffle that is worth a second copy, so that it also survives a restart.
 func (x *Executor) persist(ctx context.Context, o *Outcome) {
 	r, m := &o.Receipt, o.Manifest
-	if m.Stages[r.Task.Stage].Partitions == 0 || x.Cluster.Clock.Now().Sub(m.Created) < persistAfter ||
-		scheduler.IntermediateCopies(r.Size, r.Took) < protocol.IntermediateCopies {
+	stage, age := &m.Stages[r.Task.Stage], x.Cluster.Clock.Now().Sub(m.Created)
+	if stage.Partitions == 0 || age < persistAfter || !scheduler.WorthSpareCopy(stage, r.Size, r.Took) {
 		return
 	}
 	if space := x.Store.Space(); space.Free-r.Size < space.Capacity/2 { // no other node could make the job shed it
