@@ -19,6 +19,7 @@ import (
 	"github.com/meshnode/meshnode/bench/internal/suite/mesh"
 	"github.com/meshnode/meshnode/bench/internal/suite/race"
 	"github.com/meshnode/meshnode/bench/internal/suite/ranks"
+	"github.com/meshnode/meshnode/bench/internal/suite/wan"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -32,6 +33,7 @@ var suites = []struct {
 	{"assign", "scheduling efficiency and the overhead of tiny tasks", assign.Main},
 	{"forward", "a job's forwarded port against ssh -L, and the balancer against nginx", forward.Main},
 	{"ranks", "the private network of a job on several nodes, and its start", ranks.Main},
+	{"wan", "transfers over a long link, in virtual time", wan.Main},
 	{"image", "the start of a command in a container image, against skopeo and umoci", image.Main},
 }
 
