@@ -18,6 +18,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/stream"
+	"github.com/meshnode/meshnode/internal/net/tcphost"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -41,7 +42,7 @@ func (x *Exchange) request(ctx context.Context, source peer.ID, req request, rec
 	defer end()
 	opening, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
-	s, err := x.host.NewStream(opening, source, protocol.BlockProtocol)
+	s, err := x.host.NewStream(tcphost.WithBulk(opening), source, protocol.BlockProtocol)
 	if err != nil {
 		return err
 	}

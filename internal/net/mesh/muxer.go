@@ -12,8 +12,8 @@ import (
 	"github.com/meshnode/meshnode/internal/net/tcphost"
 )
 
-// Yamux grows stream windows based on its last round-trip measurement. If the path gets longer, as
-// when a laptop on a VPN leaves the office, a stream carries only 128 KiB per round trip until the
+// Stream windows are sized from yamux's last round-trip measurement. If the path gets longer, as
+// when a laptop on a VPN leaves the office, a stream carries as little as 256 KiB per round trip until the
 // next measurement. But each measurement costs two idle nodes three packets, so only a few connections
 // of a node measure often. In a small mesh that is all of them.
 const (
@@ -26,7 +26,8 @@ const (
 // connection after four minutes at the earliest.
 const keepaliveInterval = 2 * time.Minute
 
-// muxer is libp2p's yamux with a short send queue, and longer intervals for its own messages.
+// muxer is libp2p's yamux with a short send queue, windows that fill a long link, and longer intervals
+// for its own messages.
 type muxer struct {
 	sharedProcess bool // no connection measures often, because many nodes share this process
 
@@ -47,10 +48,10 @@ func (m *muxer) newYamux(c net.Conn, server bool, scope network.PeerScope) (netw
 	t.KeepAliveInterval = keepaliveInterval
 	if m.sharedProcess || len(m.frequent) == frequentRTTConns {
 		t.MeasureRTTInterval = rareRTTInterval
-		return t.NewConn(c, server, scope)
+		return tcphost.Yamux(t, c, server, scope)
 	}
 	t.MeasureRTTInterval = frequentRTTInterval
-	muxed, err := t.NewConn(c, server, scope)
+	muxed, err := tcphost.Yamux(t, c, server, scope)
 	if err == nil {
 		m.frequent = append(m.frequent, muxed)
 	}

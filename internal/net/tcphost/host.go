@@ -5,8 +5,8 @@
 // order without them. It starts the host's background services, and the host is safe for concurrent
 // use.
 //
-// [TCP] is the transport, which can fall back to a [Proxy]. [Coalesce] and [ShortQueue] tune a
-// connection for bulk data that shares it with messages.
+// [TCP] is the transport, which can fall back to a [Proxy]. [Coalesce], [ShortQueue] and [Yamux]
+// tune a connection for bulk data that shares it with messages.
 package tcphost
 
 import (

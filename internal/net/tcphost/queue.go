@@ -28,13 +28,6 @@ const (
 	maxQueueWait = time.Second
 )
 
-// The layout of a yamux frame, which yamux writes in one call.
-const (
-	frameHeaderSize = 12
-	frameTypeOffset = 1
-	frameTypeData   = 0
-)
-
 // ShortQueue starts yamux on c with newConn, and keeps each stream from queuing more than one large
 // write.
 func ShortQueue(c net.Conn, newConn func(net.Conn) (network.MuxedConn, error)) (network.MuxedConn, error) {
@@ -60,8 +53,8 @@ func (q *sendQueue) Write(frame []byte) (int, error) {
 	n, err := q.Conn.Write(frame)
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if len(frame) > frameHeaderSize && frame[frameTypeOffset] == frameTypeData {
-		q.left += int64(len(frame) - frameHeaderSize)
+	if h := frameHeader(frame); h.isData() {
+		q.left += h.length()
 	}
 	for ready, position := range q.waiters {
 		if position <= q.left || err != nil {

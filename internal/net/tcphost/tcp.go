@@ -178,6 +178,9 @@ func tune(c net.Conn) {
 	_ = socket.SetLinger(0)        // close with a reset, so that no port stays in TIME_WAIT
 	_ = socket.SetKeepAlive(false) // the muxer has keepalives of its own
 	setAckTimeout(socket, ackTimeout)
+	if remote, ok := c.RemoteAddr().(*net.TCPAddr); ok && !remote.IP.IsLoopback() {
+		preferBBR(socket) // on loopback, its pacing would only cost CPU time
+	}
 }
 
 // dialedConn is an outbound connection. Its remote address is the peer's, even through a proxy.

@@ -44,3 +44,15 @@ func setAckTimeout(c *net.TCPConn, d time.Duration) {
 		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(d.Milliseconds()))
 	})
 }
+
+// preferBBR selects a congestion control that keeps its rate despite random loss, and keeps the queues of
+// routers short. The kernel refuses if it lacks BBR, or does not allow it to this user.
+func preferBBR(c *net.TCPConn) {
+	raw, err := c.SyscallConn()
+	if err != nil {
+		return
+	}
+	_ = raw.Control(func(fd uintptr) {
+		_ = unix.SetsockoptString(int(fd), unix.IPPROTO_TCP, unix.TCP_CONGESTION, "bbr")
+	})
+}

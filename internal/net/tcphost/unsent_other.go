@@ -12,3 +12,6 @@ func limitUnsent(c net.Conn) net.Conn { return c }
 
 // setAckTimeout does nothing. The mesh closes a silent connection once its peer is declared dead.
 func setAckTimeout(*net.TCPConn, time.Duration) {}
+
+// preferBBR does nothing, because it is implemented only on Linux.
+func preferBBR(*net.TCPConn) {}
