@@ -172,9 +172,14 @@ func (s *Service) OpenFileSets(ctx context.Context, roots []protocol.CID) (_ fil
 		storing: s.replicas.Getter(holders...),
 		reader:  sync.OnceValue(func() storage.Getter { return s.replicas.Reader(ctx, roots...) }),
 	}
+	var full atomic.Bool // further blocks would cross the network twice
 	prefetch := func(blocks []protocol.CID) {
-		if !get.failed.Load() {
-			_ = s.replicas.FetchBlocks(storage.WithClass(ctx, protocol.SpaceCache), blocks, holders...)
+		if get.failed.Load() || full.Load() {
+			return
+		}
+		err := s.replicas.FetchBlocks(storage.WithClass(ctx, protocol.SpaceCache), blocks, holders...)
+		if errors.Is(err, storage.ErrFull) {
+			full.Store(true)
 		}
 	}
 	stream := func() dag.Getter { return get.reader() }

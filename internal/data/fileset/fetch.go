@@ -2,10 +2,13 @@ package fileset
 
 import (
 	"context"
+	"iter"
+	"sync"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/ipld/dag"
+	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -18,39 +21,88 @@ const (
 )
 
 // Prefetch stores blocks on this node in few round trips, so that a getter finds them there. It may fail
-// silently, because the getter reports what is missing. It runs concurrently with the getter.
+// silently, because the getter reports what is missing. It runs concurrently with the getter and with itself.
 type Prefetch func(blocks []protocol.CID)
 
 // Fetch is like Extract for a set that other nodes hold. Its round trips grow with the depth and the size
-// of the set, but not with the number of its files. It fetches one batch while it extracts the last.
+// of the set, but not with the number of its files. It fetches several batches ahead of the one that it extracts.
 func Fetch(ctx context.Context, get dag.Getter, prefetch Prefetch, root protocol.CID, create shellcmd.CreateFunc) error {
 	entries, err := Source{Get: get, Prefetch: prefetch}.List(ctx, root)
 	if err != nil {
 		return err
 	}
 
-	fetched := make(chan []Entry)
+	ahead := make(chan step, maxBatches-2) // besides the step that is awaited, and the one that is offered
 	defer lifetime.Start(ctx, func(ctx context.Context) {
-		defer close(fetched)
-		for rest := entries; len(rest) > 0; {
-			count, blocks := nextBatch(rest)
-			prefetch(blocks)
+		var fetching sync.WaitGroup
+		defer fetching.Wait()
+		defer close(ahead)
+		for blocks, completed := range leafBatches(ctx, get, entries) {
+			next := step{completed, make(chan struct{})}
+			fetching.Go(func() {
+				defer close(next.fetched)
+				prefetch(blocks)
+			})
 			select {
-			case fetched <- rest[:count]:
-				rest = rest[count:]
+			case ahead <- next:
 			case <-ctx.Done():
 				return
 			}
 		}
 	})()
-	for batch := range fetched {
-		for _, e := range batch {
+	for next := range ahead {
+		<-next.fetched
+		for _, e := range next.completed {
 			if err := e.Extract(ctx, get, create); err != nil {
 				return err
 			}
 		}
 	}
 	return ctx.Err() // which may have cut the batches short
+}
+
+// step is a batch of blocks that is being fetched.
+type step struct {
+	completed []Entry // the files that need no later batch
+	fetched   chan struct{}
+}
+
+// leafBatches yields the blocks of some files in order, each batch with the files that it completes.
+func leafBatches(ctx context.Context, get dag.Getter, entries []Entry) iter.Seq2[[]protocol.CID, []Entry] {
+	return func(yield func([]protocol.CID, []Entry) bool) {
+		var blocks []protocol.CID
+		var size int64
+		first := 0
+		for i, e := range entries {
+			for _, c := range leavesOf(ctx, get, e) {
+				if len(blocks) == batchFiles || size >= batchBytes {
+					if !yield(blocks, entries[first:i]) {
+						return
+					}
+					blocks = nil
+					size = 0
+					first = i
+				}
+				blocks = append(blocks, c)
+				size += min(e.Size, unixfs.ChunkSize)
+			}
+		}
+		yield(blocks, entries[first:])
+	}
+}
+
+// leavesOf returns a file's only block, or those that its root links to. Reading the file fetches any
+// deeper ones, and reports a root that is missing or malformed.
+func leavesOf(ctx context.Context, get dag.Getter, e Entry) []protocol.CID {
+	if !e.Content.Defined() {
+		return nil
+	}
+	if e.Content.Codec() == protocol.CodecRaw {
+		return []protocol.CID{e.Content}
+	}
+	data, _ := get.Get(ctx, e.Content)
+	links, _ := dag.Links(e.Content, data)
+	return links
 }
 
 // prefetchNodes fetches the blocks that have links, one level at a time.

@@ -11,6 +11,7 @@ import (
 	"reflect"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -144,18 +145,18 @@ func TestFetchTakesFewRoundTrips(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	trips := 0
+	var trips atomic.Int32
 	var archive bytes.Buffer
 	w := NewTarWriter(&archive)
 	err = Fetch(ctx, local, func(wanted []protocol.CID) {
-		trips++
+		trips.Add(1)
 		for _, c := range wanted {
 			data, _ := remote.Load(c)
 			local.Store(c, data)
 		}
 	}, root, w.Create)
-	if err := errors.Join(err, w.Close()); err != nil || trips > 6 {
-		t.Fatalf("%d round trips, %v; want three for the levels and three for the files", trips, err)
+	if err := errors.Join(err, w.Close()); err != nil || trips.Load() > 6 {
+		t.Fatalf("%d round trips, %v; want three for the levels and three for the files", trips.Load(), err)
 	}
 	found := 0
 	err = ReadTar(&archive, func(e Entry, content io.Reader) error {
