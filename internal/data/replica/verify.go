@@ -25,6 +25,8 @@ const (
 	maxVerified = 256
 	verifyBytes = 16 << 20
 	verifyWait  = time.Minute
+	// parallelVerified bounds the requests in flight to one node, which hide the round trips of a long link.
+	parallelVerified = 3
 	// maxVerifyRounds bounds the placements of a verification, because a failing disk may damage each
 	// new copy.
 	maxVerifyRounds = 3
@@ -42,6 +44,13 @@ type verification struct {
 type sizedBlock struct {
 	cid  protocol.CID
 	size int64
+}
+
+func totalSize(blocks []sizedBlock) (size int64) {
+	for _, b := range blocks {
+		size += b.size
+	}
+	return size
 }
 
 // replicateVerified implements Placement.Verify.
@@ -172,25 +181,31 @@ func (v *verification) verifyOn(ctx context.Context, id peer.ID, roots []int) (f
 	for _, i := range roots {
 		blocks = append(blocks, v.blocks[i]...)
 	}
-	bad := map[protocol.CID]bool{}
+	var requests [][]sizedBlock
 	for len(blocks) > 0 {
 		count, size := 0, int64(0)
 		for count < min(len(blocks), maxVerified) && size < verifyBytes {
 			size += blocks[count].size
 			count++
 		}
-		damaged, err := v.service.findDamaged(ctx, id, v.placement.Job, blocks[:count])
-		if err != nil {
-			return fmt.Errorf("verifying the copies on node %s: %w", id, err)
-		}
-		for _, c := range damaged {
-			bad[c] = true
-			failure = fmt.Errorf("node %s cannot read block %s; run meshnode check there", id, c)
-		}
-		if v.placement.OnVerified != nil {
-			v.placement.OnVerified(size)
-		}
+		requests = append(requests, blocks[:count])
 		blocks = blocks[count:]
+	}
+	damaged, err := fanout.Map(ctx, parallelVerified, requests, func(ctx context.Context, some []sizedBlock) ([]protocol.CID, error) {
+		damaged, err := v.service.findDamaged(ctx, id, v.placement.Job, some)
+		if err == nil && v.placement.OnVerified != nil {
+			v.placement.OnVerified(totalSize(some))
+		}
+		return damaged, err
+	})
+	if err != nil {
+		return fmt.Errorf("verifying the copies on node %s: %w", id, err)
+	}
+
+	bad := map[protocol.CID]bool{}
+	for _, c := range slices.Concat(damaged...) {
+		bad[c] = true
+		failure = fmt.Errorf("node %s cannot read block %s; run meshnode check there", id, c)
 	}
 	for _, i := range roots {
 		v.intact[id][i] = !slices.ContainsFunc(v.blocks[i], func(b sizedBlock) bool { return bad[b.cid] })
