@@ -5,18 +5,12 @@ import (
 	"errors"
 	"fmt"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
 
-const (
-	// parallelSegments bounds the segments of a stream that are being placed.
-	parallelSegments = 4
-	// windowSegments is the number of segments for which a stream keeps room on this node.
-	windowSegments = 3
-)
+// windowSegments is the number of segments for which a stream keeps room on this node.
+const windowSegments = 3
 
 // segmentStream is the Putter of an upload that gets its leaves in order, one at a time.
 type segmentStream struct {
@@ -31,14 +25,14 @@ type segmentStream struct {
 	leaves    *storage.Hold  // of the leaves that are in no segment yet
 	backlog   []storage.Part // those leaves, while the content is whole
 	segmenter storage.Segmenter
-	placing   errgroup.Group
+	placing   *placements
 	outOfRoom bool // this node has no room for the window, even without its cache
 }
 
 func (u *Upload) newStream(ctx context.Context) *segmentStream {
 	w := &segmentStream{Upload: u, leaves: u.s.store.Hold(), arranged: storage.ChunkSize}
 	w.ctx, w.cancel = context.WithCancelCause(ctx)
-	w.placing.SetLimit(parallelSegments)
+	w.placing = newPlacements()
 	return w
 }
 
@@ -108,12 +102,11 @@ func (w *segmentStream) cut() error {
 	w.placed[c] = true
 	release, p := w.s.store.Guard([]protocol.CID{c}), w.placement()
 	p.SelfLast = w.outOfRoom
-	w.placing.Go(func() error {
+	w.placing.start(storage.SegmentSize(w.size), func() {
 		defer release()
 		if _, err := w.s.replicas.PlacePieces(w.ctx, storage.Layout{Segments: []protocol.CID{c}}, p); err != nil {
 			w.cancel(fmt.Errorf("placing a segment: %w", err))
 		}
-		return nil
 	})
 	return nil
 }
@@ -122,7 +115,7 @@ func (w *segmentStream) cut() error {
 func (w *segmentStream) makeRoom() {
 	short := func() bool { return w.s.store.Space().Spare < windowSegments*storage.SegmentSize(w.size) }
 	if w.outOfRoom = short(); w.outOfRoom {
-		_ = w.placing.Wait() // failures cancel ctx
+		w.placing.wait() // failures cancel ctx
 		w.s.replicas.Space.Reclaim(w.ctx, w.s.cluster.ID())
 		w.outOfRoom = short()
 		w.evicted = true
@@ -137,7 +130,7 @@ func (w *segmentStream) finish(err error) error {
 	if err != nil {
 		w.cancel(err)
 	}
-	_ = w.placing.Wait() // failures cancel ctx
+	w.placing.wait() // failures cancel ctx
 	err = context.Cause(w.ctx)
 	w.cancel(nil)
 	if w.spread {
