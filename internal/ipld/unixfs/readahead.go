@@ -15,7 +15,7 @@ const (
 	// arrive. If it takes longer than slowLeaf, the link is saturated and more fetches would only
 	// queue.
 	farAhead = 6
-	farLeaf  = 50 * time.Millisecond
+	farLeaf  = 20 * time.Millisecond
 	slowLeaf = 2 * time.Second
 	// runLeaves is the number of small leaves that one goroutine fetches in sequence, because a
 	// goroutine for each would cost more than the read.
