@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
@@ -35,6 +36,11 @@ const (
 	chunkTime = 5 * time.Millisecond
 	slowChunk = 32 << 10
 	maxChunk  = 256 << 10
+	// chunkPrefix is the room for chunkedMark and a chunk's header.
+	chunkPrefix = 32
+	// fullChunk is the most that this node puts in a chunk. With its prefix it fills four of the
+	// multiplexer's frames, where maxChunk would need a fifth write for a few bytes.
+	fullChunk = maxChunk - 128
 	// fastRate is the rate in bytes per second from which a link is fast: 300 Mbit/s. Compression
 	// would no longer keep up with it.
 	fastRate = 300e6 / 8
@@ -53,9 +59,10 @@ type chunkHeader struct {
 }
 
 // chunkBuffers holds the buffers in which chunks are assembled, so that each takes one write.
-var chunkBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+var chunkBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// chunkWriter is the server's end of a chunked response. One goroutine writes and then calls finish.
+// chunkWriter is the server's end of a chunked response. It buffers one chunk. One goroutine writes,
+// flushes and then calls finish.
 type chunkWriter struct {
 	stream     *idleStream
 	link       *link
@@ -66,6 +73,11 @@ type chunkWriter struct {
 	reported   time.Time     // the time of the last estimate that the client need not be told
 	unacked    []int         // the sizes of the chunks in flight, oldest first; guarded by link.mu
 	done       chan struct{} // closed when readAcks returns
+
+	// The open chunk:
+	buf      *[]byte // chunkPrefix bytes and then the content; nil if no chunk is open
+	room     int     // for further content
+	compress bool
 }
 
 func (x *Exchange) newChunkWriter(stream *idleStream, background bool) *chunkWriter {
@@ -79,59 +91,89 @@ func (x *Exchange) newChunkWriter(stream *idleStream, background bool) *chunkWri
 }
 
 func (w *chunkWriter) Write(p []byte) (written int, err error) {
-	for written < len(p) {
-		n, err := w.writeChunk(p[written:])
-		if err != nil {
-			return written, err
+	for written < len(p) && err == nil {
+		if w.buf == nil {
+			w.open()
 		}
+		n := min(len(p)-written, w.room)
+		*w.buf = append(*w.buf, p[written:written+n]...)
 		written += n
+		w.room -= n
+		if w.room == 0 {
+			err = w.Flush()
+		}
 	}
-	return written, nil
+	return written, err
 }
 
-// writeChunk sends a prefix of p, and returns its length.
-func (w *chunkWriter) writeChunk(p []byte) (int, error) {
+// open waits for the response's turn, and begins a chunk that suits the link.
+func (w *chunkWriter) open() {
 	limited := w.background && w.marked && w.uplink.yield() // the first chunk shows that the response has begun
+
+	now := time.Now()
+	w.link.mu.Lock()
+	measured := w.link.out.estimate.get(now)
+	rate := max(measured, w.link.bursts.rate(now))
+	w.link.mu.Unlock()
+
+	w.compress = measured > 0 && w.compressor.speed.gainsTime(now, rate)
+	w.room = slowChunk
+	if !limited {
+		w.room = int(min(max(rate*chunkTime.Seconds(), slowChunk), fullChunk))
+	}
+	w.buf = chunkBuffers.Get().(*[]byte)
+	*w.buf = slices.Grow((*w.buf)[:0], chunkPrefix)[:chunkPrefix]
+}
+
+// Flush sends the open chunk, if there is one.
+func (w *chunkWriter) Flush() error {
+	if w.buf == nil {
+		return nil
+	}
+	defer chunkBuffers.Put(w.buf)
+	chunk := w.seal(*w.buf)
+	w.buf = nil
+
+	w.link.mu.Lock()
+	w.unacked = append(w.unacked, len(chunk))
+	w.link.bursts.sending(time.Now(), w.link.out.inFlight)
+	w.link.out.sent(len(chunk))
+	w.link.mu.Unlock()
+	if !w.background {
+		w.uplink.sent(len(chunk))
+	}
+	_, err := w.stream.Write(chunk)
+	return err
+}
+
+// seal turns the buffer of the open chunk into the bytes to send, in place.
+func (w *chunkWriter) seal(buf []byte) []byte {
+	var h chunkHeader
+	if w.compress {
+		if smaller, ok := w.compressor.compress(buf[chunkPrefix:]); ok {
+			buf = append(buf[:chunkPrefix], smaller...)
+			h.Compressed = true
+		}
+	}
+	h.Size = len(buf) - chunkPrefix
+
 	w.link.mu.Lock()
 	estimate := w.link.out.estimate
 	w.link.mu.Unlock()
-	rate, limit := estimate.get(time.Now()), slowChunk
-	if !limited {
-		limit = int(min(max(rate*chunkTime.Seconds(), slowChunk), maxChunk))
-	}
-	p = p[:min(len(p), limit)]
-	var h chunkHeader
-	chunk := p
-	if 0 < rate && rate < fastRate {
-		chunk, h.Compressed = w.compressor.compress(p)
-	}
-	h.Size = len(chunk)
 	if estimate.at.After(w.reported) { // repeating an old estimate would keep it from expiring
-		h.Rate = uint64(rate)
+		h.Rate = uint64(estimate.get(time.Now()))
 		w.reported = estimate.at
 	}
 
-	buf := chunkBuffers.Get().(*bytes.Buffer)
-	defer chunkBuffers.Put(buf)
-	buf.Reset()
+	var prefix bytes.Buffer
 	if !w.marked {
 		w.marked = true
-		buf.WriteByte(chunkedMark)
+		prefix.WriteByte(chunkedMark)
 	}
-	if err := protocol.WriteFrame(buf, protocol.Encode(h)); err != nil {
-		return 0, err
-	}
-	buf.Write(chunk)
-
-	w.link.mu.Lock()
-	w.unacked = append(w.unacked, buf.Len())
-	w.link.out.sent(buf.Len())
-	w.link.mu.Unlock()
-	if !w.background {
-		w.uplink.sent(buf.Len())
-	}
-	_, err := w.stream.Write(buf.Bytes())
-	return len(p), err
+	_ = protocol.WriteFrame(&prefix, protocol.Encode(h)) // a buffer takes any header
+	buf = buf[chunkPrefix-prefix.Len():]
+	copy(buf, prefix.Bytes())
+	return buf
 }
 
 // readAcks passes the acknowledgments to the meter until the client closes the stream.
@@ -159,6 +201,7 @@ func (w *chunkWriter) acked(acks []byte) bool {
 			w.link.out.interrupt()
 		}
 		w.link.out.acked(now, w.unacked[0])
+		w.link.bursts.acked(now, w.unacked[0])
 		w.unacked = w.unacked[1:]
 	}
 	return true

@@ -3,6 +3,7 @@ package exchange
 import (
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/klauspost/compress/zstd"
 )
@@ -14,6 +15,13 @@ const (
 	maxSkipped = 64
 	// maxCodecs limits the chunks that are compressed at once, and those that are decompressed.
 	maxCodecs = 4
+	// speedSample is the time in the encoder after which its speed is known. It spans several periods
+	// of a CPU quota. speedTTL is how long the speed is remembered.
+	speedSample = 200 * time.Millisecond
+	speedTTL    = 30 * time.Second
+	// minLead is how many times faster than a link the encoder must be, because reading and encrypting
+	// need the same CPU.
+	minLead = 2
 )
 
 // codec compresses and decompresses single chunks. It allocates its tables when they are first
@@ -21,10 +29,12 @@ const (
 type codec struct {
 	encoder func() *zstd.Encoder
 	decoder func() *zstd.Decoder
+	speed   *encoderSpeed
 }
 
 func newCodec() codec {
 	return codec{
+		speed: new(encoderSpeed),
 		encoder: sync.OnceValue(func() *zstd.Encoder {
 			return must(zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(maxCodecs),
 				zstd.WithWindowSize(maxChunk), zstd.WithEncoderCRC(false), zstd.WithAllLitEntropyCompression(true)))
@@ -52,6 +62,38 @@ func (c codec) decompress(chunk, buf []byte) ([]byte, error) {
 	return content, nil
 }
 
+// encoderSpeed measures compression in elapsed time, so that it includes the waits for a CPU. It is safe
+// for concurrent use.
+type encoderSpeed struct {
+	mu       sync.Mutex
+	bytes    int // of the open sample
+	spent    time.Duration
+	estimate estimate
+}
+
+// add records the compression of n bytes.
+func (s *encoderSpeed) add(began, ended time.Time, n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.bytes += n
+	s.spent += ended.Sub(began)
+	if s.spent >= speedSample {
+		s.estimate = estimate{float64(s.bytes) / s.spent.Seconds(), ended}
+		s.bytes, s.spent = 0, 0
+	}
+}
+
+// gainsTime reports whether to compress for a link that carries some bytes per second.
+func (s *encoderSpeed) gainsTime(now time.Time, rate float64) bool {
+	if rate >= fastRate {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	unknown := now.Sub(s.estimate.at) > speedTTL
+	return unknown || s.estimate.rate > minLead*rate
+}
+
 // compressor compresses the chunks of one response. It backs off exponentially while they do not
 // compress.
 type compressor struct {
@@ -70,7 +112,11 @@ func (c *compressor) compress(p []byte) (chunk []byte, compressed bool) {
 		c.skip--
 		return p, false
 	}
-	if c.buf = c.encoder().EncodeAll(p, c.buf[:0]); len(c.buf) > len(p)-len(p)/8 {
+	encoder := c.encoder()
+	began := time.Now()
+	c.buf = encoder.EncodeAll(p, c.buf[:0])
+	c.speed.add(began, time.Now(), len(p))
+	if len(c.buf) > len(p)-len(p)/8 {
 		c.backoff = min(2*c.backoff+1, maxSkipped)
 		c.skip = c.backoff
 		return p, false

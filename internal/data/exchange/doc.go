@@ -11,7 +11,7 @@
 // from an earlier block.
 //
 // [Exchange.FetchCopies] makes replicas, which spread along a chain and may yield to other transfers.
-// Transfers measure their link, for [Exchange.Rate], and are compressed if it is slow.
+// Transfers measure their link, for [Exchange.Rate], and are compressed if that gains time.
 //
 // All methods are safe for concurrent use. Concurrent fetches of the same content are shared. Close
 // waits for all goroutines to exit.

@@ -29,6 +29,8 @@ const openTimeout = 10 * time.Second
 // readBuffer batches the reads of headers and small blocks.
 const readBuffer = 64 << 10
 
+var readers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, readBuffer) }}
+
 // maxStoring is the number of blocks of one download that may be written concurrently.
 const maxStoring = 4
 
@@ -72,7 +74,12 @@ func (x *Exchange) exchange(s network.Stream, req request, receive func(r *bufio
 	if err != nil {
 		return err
 	}
-	return receive(bufio.NewReaderSize(response, readBuffer))
+
+	r := readers.Get().(*bufio.Reader)
+	defer readers.Put(r)
+	defer r.Reset(nil)
+	r.Reset(response)
+	return receive(r)
 }
 
 // download requests blocks from one source, passes them to sink and returns their number. An error

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -117,6 +118,9 @@ func (r *rangeFetch) writeVerified(write func(w io.Writer) error) error {
 	return nil
 }
 
+// rangeBuffers gather the bytes of a range, which are cheaper to write and to hash in large pieces.
+var rangeBuffers = sync.Pool{New: func() any { return new([maxChunk]byte) }}
+
 func receiveRange(r *bufio.Reader, req request, w io.Writer) error {
 	h, err := readHeader(r)
 	if err != nil {
@@ -132,8 +136,19 @@ func receiveRange(r *bufio.Reader, req request, w io.Writer) error {
 	case h.Kind != respRange || h.Size != req.Length:
 		return fmt.Errorf("the peer sent a header of kind %d for %d bytes", h.Kind, h.Size)
 	}
-	_, err = io.CopyN(w, r, req.Length)
-	return err
+
+	buf := rangeBuffers.Get().(*[maxChunk]byte)
+	defer rangeBuffers.Put(buf)
+	for left := req.Length; left > 0; left -= maxChunk {
+		piece := buf[:min(left, maxChunk)]
+		if _, err := io.ReadFull(r, piece); err != nil {
+			return closedEarly(err)
+		}
+		if _, err := w.Write(piece); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // openRange opens the file of a request at the start of its range.

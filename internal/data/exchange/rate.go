@@ -86,11 +86,57 @@ func (m *meter) abandoned(n int) {
 	m.interrupt()
 }
 
+const (
+	// A burst is measured for at most maxBurstTime, and after minBurstTime ends when the link is idle.
+	minBurstTime = 20 * time.Millisecond
+	maxBurstTime = 100 * time.Millisecond
+	// burstHalfLife is how fast a burst is forgotten.
+	burstHalfLife = 5 * time.Second
+)
+
+// bursts finds a rate that a link has at least. Nodes that are short of CPU time transfer in bursts, so
+// a meter shows their pace and not the link's. Only bytes that were both sent and acknowledged within a
+// burst count, so no delay can raise the result. The zero value is ready.
+type bursts struct {
+	began time.Time
+	bytes int // acknowledged since then, less those that prove nothing
+	best  estimate
+}
+
+// sending precedes a write, while some earlier bytes are in flight.
+func (b *bursts) sending(now time.Time, inFlight int) {
+	limit := maxBurstTime
+	if inFlight == 0 {
+		limit = minBurstTime
+	}
+	if now.Sub(b.began) > limit {
+		b.began = now
+		b.bytes = -inFlight - warmupBytes
+	}
+}
+
+// acked records that the peer has read n bytes.
+func (b *bursts) acked(now time.Time, n int) {
+	b.bytes += n
+	if !now.After(b.began) {
+		return
+	}
+	if rate := float64(b.bytes) / now.Sub(b.began).Seconds(); rate > b.rate(now) {
+		b.best = estimate{rate, now}
+	}
+}
+
+// rate returns bytes per second, or 0 if it is unknown.
+func (b *bursts) rate(now time.Time) float64 {
+	return b.best.get(now) * math.Exp2(-now.Sub(b.best.at).Seconds()/burstHalfLife.Seconds())
+}
+
 // link holds the rates of both directions between this node and a peer.
 type link struct {
-	mu  sync.Mutex
-	out meter
-	in  estimate // as the peer's meter last reported it
+	mu     sync.Mutex
+	out    meter
+	bursts bursts   // of the same direction
+	in     estimate // as the peer's meter last reported it
 }
 
 // rates returns the current estimates.

@@ -15,8 +15,14 @@ import (
 	"github.com/meshnode/meshnode/storage"
 )
 
-// writeBuffer batches the writes of headers and small blocks.
+// writeBuffer batches the writes of headers and small blocks, in a response without chunks.
 const writeBuffer = 64 << 10
+
+// responseWriter buffers a response.
+type responseWriter interface {
+	io.Writer
+	Flush() error
+}
 
 // requestBuffer is large enough for most requests.
 const requestBuffer = 512
@@ -89,7 +95,7 @@ func (x *Exchange) serve(ctx context.Context, c *client, s network.Stream) error
 		defer x.uplink.begin()()
 	}
 	if !req.Chunked {
-		return x.respond(ctx, c, from, req, stream)
+		return x.respond(ctx, c, from, req, bufio.NewWriterSize(stream, writeBuffer))
 	}
 	chunks := x.newChunkWriter(stream, req.Purpose == forBackground)
 	err = x.respond(ctx, c, from, req, chunks)
@@ -98,7 +104,7 @@ func (x *Exchange) serve(ctx context.Context, c *client, s network.Stream) error
 }
 
 // respond waits for the request's turn and writes the response.
-func (x *Exchange) respond(ctx context.Context, c *client, from peer.ID, req request, stream io.Writer) (err error) {
+func (x *Exchange) respond(ctx context.Context, c *client, from peer.ID, req request, w responseWriter) (err error) {
 	sent := false
 	if x.shared(ctx, req, from) {
 		trees, keys := &x.chains, req.CIDs
@@ -107,7 +113,7 @@ func (x *Exchange) respond(ctx context.Context, c *client, from peer.ID, req req
 		}
 		joined, others := trees.enter(keys, from, time.Now())
 		if joined == nil {
-			return writeHeader(stream, header{Kind: respRedirect, Peers: others})
+			return decline(w, header{Kind: respRedirect, Peers: others})
 		}
 		defer func() { trees.leave(joined, from, sent, time.Now()) }()
 	}
@@ -117,10 +123,9 @@ func (x *Exchange) respond(ctx context.Context, c *client, from peer.ID, req req
 	}
 	end, ok := acquire(ctx, semaphores...)
 	if !ok {
-		return writeHeader(stream, header{Kind: respBusy})
+		return decline(w, header{Kind: respBusy})
 	}
 	defer end()
-	w := bufio.NewWriterSize(stream, writeBuffer)
 	switch req.Kind {
 	case reqRange:
 		err = x.serveRange(ctx, w, req)
@@ -134,6 +139,14 @@ func (x *Exchange) respond(ctx context.Context, c *client, from peer.ID, req req
 	}
 	sent = err == nil
 	return err
+}
+
+// decline sends a header as the whole response.
+func decline(w responseWriter, h header) error {
+	if err := writeHeader(w, h); err != nil {
+		return err
+	}
+	return w.Flush()
 }
 
 // acquire takes a token from each semaphore in turn. It reports false on timeout.
@@ -184,7 +197,7 @@ const aheadBlocks = 2
 
 // serveBlocks streams the requested blocks, overlapping reads and writes. Small blocks are
 // buffered, because a packet for each would cost more than waiting for the next disk read.
-func (x *Exchange) serveBlocks(ctx context.Context, w *bufio.Writer, req request, to peer.ID) error {
+func (x *Exchange) serveBlocks(ctx context.Context, w responseWriter, req request, to peer.ID) error {
 	ctx, cancel := context.WithCancel(ctx)
 	blocks := make(chan readResult, aheadBlocks)
 	failed := make(chan error, 1)
@@ -296,6 +309,15 @@ func (x *Exchange) serveRange(ctx context.Context, w io.Writer, req request) err
 	if err := writeHeader(w, header{Kind: respRange, Size: req.Length}); err != nil {
 		return err
 	}
-	_, err = io.CopyN(w, f, req.Length)
-	return err
+	for left := req.Length; left > 0; {
+		data, _, err := f.ReadBlock(left)
+		if err != nil {
+			return err
+		}
+		if _, err := w.Write(data); err != nil {
+			return err
+		}
+		left -= int64(len(data))
+	}
+	return nil
 }
