@@ -3,6 +3,7 @@ package exchange
 import (
 	"bytes"
 	"io"
+	"math"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -104,4 +105,32 @@ func TestUplinkYield(t *testing.T) {
 		check("the foreground ends", true, time.Millisecond)
 		check("idle again", false, 0)
 	})
+}
+
+func TestCompressionMustGainTime(t *testing.T) {
+	for name, c := range map[string]struct {
+		encoder int // bytes per second
+		age     time.Duration
+		link    float64
+		want    bool
+	}{
+		"a slow link":              {150e6, 0, 25e6, true},
+		"a fast link":              {150e6, 0, fastRate, false},
+		"a slow CPU":               {15e6, 0, 10e6, false},
+		"a still slower link":      {15e6, 0, 2e6, true},
+		"a CPU that was once slow": {15e6, 2 * speedTTL, 10e6, true},
+	} {
+		var s encoderSpeed
+		now := time.Unix(1e9, 0)
+		s.add(now.Add(-time.Second), now, c.encoder)
+		if got := s.gainsTime(now.Add(c.age), c.link); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
+func TestChunkPrefixHoldsAnyHeader(t *testing.T) {
+	if n := len(frames(chunkHeader{Size: maxChunk, Rate: math.MaxUint64, Compressed: true})); n >= chunkPrefix {
+		t.Errorf("a header of %d bytes leaves no room for the mark", n)
+	}
 }

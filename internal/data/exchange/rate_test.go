@@ -142,3 +142,32 @@ func TestPaceBlamesOnlyASlowClient(t *testing.T) {
 		}
 	}
 }
+
+func TestBurstsShowTheLinkAndNotTheNodes(t *testing.T) {
+	for name, c := range map[string]struct {
+		perChunk    time.Duration
+		free        int // bytes that a token bucket passes at once
+		least, most float64
+	}{
+		"a fast link": {100 * time.Microsecond, 0, fastRate, slowChunk * 10_000},
+		"a slow link": {2 * time.Millisecond, warmupBytes, 0, slowChunk * 500},
+	} {
+		var b bursts
+		now := time.Unix(1e9, 0)
+		for range 5 {
+			for sent := 0; sent < mib; sent += slowChunk {
+				b.sending(now, sent)
+			}
+			for acked := 0; acked < mib; acked += slowChunk {
+				if acked >= c.free {
+					now = now.Add(c.perChunk)
+				}
+				b.acked(now, slowChunk)
+			}
+			now = now.Add(100 * time.Millisecond) // the nodes wait for a CPU
+		}
+		if got := b.rate(now); got < c.least || got > c.most {
+			t.Errorf("%s: the rate is %.0f, want %.0f to %.0f", name, got, c.least, c.most)
+		}
+	}
+}
