@@ -6,24 +6,27 @@ import (
 )
 
 const (
-	// A stream may always have minPlacing segments in placement. On a long link it may have up to
+	// A stream may have minPlacing segments in placement. On a long link it may have up to
 	// maxPlacing, as long as they hold less than maxPlacingBytes. They wait on disk, not in memory.
 	minPlacing      = 4
 	maxPlacing      = 32
-	maxPlacingBytes = 64 << 20
+	maxPlacingBytes = 128 << 20
+	// maxSlowdown is how many times longer than the fastest a placement may take before the limit falls.
+	// It is below minPlacing, so a link that lacks bandwidth gets no more than those.
+	maxSlowdown = 3
 )
 
 // placements runs the placements of one stream's segments, as many at once as keep the link busy. It is
 // not safe for concurrent use.
 type placements struct {
 	fastest time.Duration // of the placements so far
-	limit   int           // from minPlacing to maxPlacing
+	limit   int           // 1 until a placement has been timed alone, and then at least minPlacing
 	running int           // started, and not yet taken from took
 	took    chan time.Duration
 }
 
 func newPlacements() *placements {
-	return &placements{fastest: math.MaxInt64, limit: minPlacing, took: make(chan time.Duration, maxPlacing)}
+	return &placements{fastest: math.MaxInt64, limit: 1, took: make(chan time.Duration, maxPlacing)}
 }
 
 // start waits until there is room for a segment of some size, and calls place in a goroutine.
@@ -54,9 +57,10 @@ func (p *placements) awaitOne() {
 	took := <-p.took
 	p.running--
 	p.fastest = min(p.fastest, took)
-	if took < p.fastest*3/2 {
-		p.limit = min(p.limit+1, maxPlacing)
+	if took < maxSlowdown*p.fastest {
+		p.limit++
 	} else {
-		p.limit = max(p.limit-1, minPlacing)
+		p.limit--
 	}
+	p.limit = min(max(p.limit, minPlacing), maxPlacing)
 }
