@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/ipld/dag"
 	"github.com/meshnode/meshnode/internal/ipld/unixfs"
@@ -69,6 +70,7 @@ type Target struct {
 // Write creates regular files of sets that List has returned, with disk.SharedMode and disk.SharedTime.
 func (s Source) Write(ctx context.Context, files []Entry, to Target) error {
 	w := &writer{Source: s, to: to, files: files, counted: make([]int64, len(files))}
+	w.fetching = make(chan struct{}, maxBatches)
 	for _, e := range files {
 		w.total += e.Size
 	}
@@ -84,7 +86,7 @@ func (s Source) Write(ctx context.Context, files []Entry, to Target) error {
 		count, blocks := nextBatch(files[first:])
 		next += count
 		batches.Go(func() error {
-			s.Prefetch(blocks)
+			w.prefetch(blocks)
 			for i := first; i < first+count; i++ {
 				if err := w.write(batchCtx, i); err != nil {
 					return err
@@ -102,9 +104,10 @@ func (s Source) Write(ctx context.Context, files []Entry, to Target) error {
 // writer is the state of one call to Write.
 type writer struct {
 	Source
-	to    Target
-	files []Entry
-	total int64
+	to       Target
+	files    []Entry
+	total    int64
+	fetching chan struct{} // a semaphore; see prefetch
 
 	mu      sync.Mutex
 	counted []int64 // the bytes of each file that are part of done
@@ -128,14 +131,22 @@ func (w *writer) write(ctx context.Context, i int) error {
 }
 
 func (w *writer) fetchLeaves(ctx context.Context, i int, leaves []protocol.CID) error {
-	for batch := range slices.Chunk(leaves, batchLeaves) {
+	batches := slices.Collect(slices.Chunk(leaves, batchLeaves))
+	return fanout.Do(ctx, maxBatches, batches, func(ctx context.Context, batch []protocol.CID) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		w.Prefetch(batch)
+		w.prefetch(batch)
 		w.count(i, int64(len(batch))*unixfs.ChunkSize)
-	}
-	return nil
+		return nil
+	})
+}
+
+// prefetch waits until fewer than maxBatches are in flight, of all files together, and fetches another.
+func (w *writer) prefetch(blocks []protocol.CID) {
+	w.fetching <- struct{}{}
+	defer func() { <-w.fetching }()
+	w.Prefetch(blocks)
 }
 
 func (w *writer) copy(ctx context.Context, i int, path string) error {
