@@ -68,8 +68,8 @@ func (f *flowControl) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// charge takes a data frame from its stream's credit. In the moment before a stream is accepted, yamux
-// holds it to minWindow, and after it is closed, yamux discards its data.
+// charge takes a data frame from its stream's credit. Only yamux limits a stream in the moment before its
+// account is opened, and it discards the data of a closed one.
 func (f *flowControl) charge(h frameHeader) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
