@@ -21,12 +21,18 @@ const (
 type placements struct {
 	fastest time.Duration // of the placements so far
 	limit   int           // 1 until a placement has been timed alone, and then at least minPlacing
-	running int           // started, and not yet taken from took
-	took    chan time.Duration
+	running int           // started, and not yet taken from ended
+	ended   chan timing
+}
+
+// timing describes a placement that has ended.
+type timing struct {
+	took    time.Duration
+	crowded bool // it began as one of minPlacing or more; any other may be quick on a full link too
 }
 
 func newPlacements() *placements {
-	return &placements{fastest: math.MaxInt64, limit: 1, took: make(chan time.Duration, maxPlacing)}
+	return &placements{fastest: math.MaxInt64, limit: 1, ended: make(chan timing, maxPlacing)}
 }
 
 // start waits until there is room for a segment of some size, and calls place in a goroutine.
@@ -37,10 +43,11 @@ func (p *placements) start(size int64, place func()) {
 	}
 
 	p.running++
+	crowded := p.running >= minPlacing
 	go func() {
 		began := time.Now()
 		place()
-		p.took <- time.Since(began)
+		p.ended <- timing{time.Since(began), crowded}
 	}()
 }
 
@@ -54,13 +61,13 @@ func (p *placements) wait() {
 // awaitOne waits for a placement, and adjusts the limit. One that took much longer than the fastest has
 // waited for bandwidth or for a holder, so further ones would only queue.
 func (p *placements) awaitOne() {
-	took := <-p.took
+	last := <-p.ended
 	p.running--
-	p.fastest = min(p.fastest, took)
-	if took < maxSlowdown*p.fastest {
-		p.limit++
-	} else {
+	p.fastest = min(p.fastest, last.took)
+	if last.took >= maxSlowdown*p.fastest {
 		p.limit--
+	} else if last.crowded {
+		p.limit++
 	}
 	p.limit = min(max(p.limit, minPlacing), maxPlacing)
 }
