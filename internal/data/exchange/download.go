@@ -18,6 +18,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/base/stream"
+	"github.com/meshnode/meshnode/internal/net/tcphost"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
 )
@@ -27,6 +28,8 @@ const openTimeout = 10 * time.Second
 
 // readBuffer batches the reads of headers and small blocks.
 const readBuffer = 64 << 10
+
+var readers = sync.Pool{New: func() any { return bufio.NewReaderSize(nil, readBuffer) }}
 
 // maxStoring is the number of blocks of one download that may be written concurrently.
 const maxStoring = 4
@@ -41,7 +44,7 @@ func (x *Exchange) request(ctx context.Context, source peer.ID, req request, rec
 	defer end()
 	opening, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
-	s, err := x.host.NewStream(opening, source, protocol.BlockProtocol)
+	s, err := x.host.NewStream(tcphost.WithBulk(opening), source, protocol.BlockProtocol)
 	if err != nil {
 		return err
 	}
@@ -71,7 +74,12 @@ func (x *Exchange) exchange(s network.Stream, req request, receive func(r *bufio
 	if err != nil {
 		return err
 	}
-	return receive(bufio.NewReaderSize(response, readBuffer))
+
+	r := readers.Get().(*bufio.Reader)
+	defer readers.Put(r)
+	defer r.Reset(nil)
+	r.Reset(response)
+	return receive(r)
 }
 
 // download requests blocks from one source, passes them to sink and returns their number. An error
