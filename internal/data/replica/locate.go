@@ -228,7 +228,8 @@ func (s *Service) Exist(ctx context.Context, roots []protocol.CID) bool {
 // location lists the holders of a DAG.
 type location struct {
 	peers    []peer.ID
-	rootOnly bool // no node has the whole DAG; these have its root block
+	rootOnly bool          // no node has the whole DAG; these have its root block
+	pending  *pendingLinks // if set, a reader has not looked for the holders yet
 }
 
 // locateHere finds DAGs in this region.
@@ -239,14 +240,14 @@ func (s *Service) locateHere(ctx context.Context, roots []protocol.CID, wait tim
 	}
 	whole, rootOnly := s.lookup(ctx, roots, wait, true)
 	for c, peers := range whole {
-		out[c] = &location{peers, false}
+		out[c] = &location{peers: peers}
 	}
 	for c, peers := range rootOnly {
-		out[c] = &location{peers, true}
+		out[c] = &location{peers: peers, rootOnly: true}
 	}
 	if rest := slices.DeleteFunc(slices.Clone(roots), func(c protocol.CID) bool { return out[c] != nil }); len(rest) > 0 {
 		for c, peers := range s.Find(ctx, Query{Blocks: rest, Wait: wait}) {
-			out[c] = &location{peers, true}
+			out[c] = &location{peers: peers, rootOnly: true}
 		}
 	}
 	return out
@@ -264,7 +265,7 @@ func (s *Service) locateRemote(ctx context.Context, roots []protocol.CID) map[pr
 			found = true
 			switch at := out[roots[i]]; {
 			case at == nil || at.rootOnly && !h.Alone:
-				out[roots[i]] = &location{h.Peers, h.Alone}
+				out[roots[i]] = &location{peers: h.Peers, rootOnly: h.Alone}
 			case at.rootOnly == h.Alone:
 				at.peers = append(at.peers, h.Peers...)
 			}

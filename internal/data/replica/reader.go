@@ -57,9 +57,7 @@ type reader struct {
 
 func (r *reader) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
 	defer r.service.Reads.begin(r.root)()
-	r.mu.Lock()
-	at := r.locations[c]
-	r.mu.Unlock()
+	at := r.find(ctx, c)
 	if at == nil {
 		return r.remote.Get(ctx, c) // the DAG was local when it was located
 	}
@@ -71,6 +69,8 @@ func (r *reader) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
 	r.batcher.addSiblings(links, storage.Sizes(c, data))
 	switch {
 	case err != nil: // the caller reports this when it decodes the block
+	case at.rootOnly && len(links) > maxLocatedAlone:
+		r.remember(links, &location{pending: &pendingLinks{links: links}})
 	case at.rootOnly:
 		r.locate(ctx, links)
 	default:
@@ -103,9 +103,7 @@ func (r *reader) fetch(ctx context.Context, c protocol.CID, at *location) ([]byt
 }
 
 func (r *reader) holders(c protocol.CID) []peer.ID {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if at := r.locations[c]; at != nil {
+	if at := r.known(c); at != nil {
 		return at.peers
 	}
 	return nil
