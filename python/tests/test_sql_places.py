@@ -15,7 +15,7 @@ import pyarrow
 import pyarrow.parquet
 from test_sql_planner import LONG, PlannerTest
 
-from meshnode._sql import content, excerpts, places, scans, stages
+from meshnode._sql import content, excerpts, files, places, scans, stages
 from meshnode.errors import QueryError
 
 TABLES = [
@@ -70,6 +70,14 @@ class TestDivide(unittest.TestCase):
     def test_copies_even_out_the_shares(self):
         items = [places.Item(10, frozenset(holders)) for holders in ["ab", "a"] * 4]
         self.assertEqual(places.divide(items, 40, 100, False), [[1, 3, 5, 7], [0, 2, 4, 6]])
+
+    def test_ranges_go_to_the_holders_of_most_bytes(self):
+        file = files.File("mesh://t", 100, spread=True)
+        held = [(0, frozenset("ab")), (40, frozenset("bc")), (60, frozenset("ad"))]
+        with mock.patch.object(places, "find", return_value=[held]):
+            found = places.Places([file])
+        for ranges, want in [([(0, 40)], "ab"), ([(30, 55)], "b"), ([(0, 100)], "a"), ([(45, 50), (90, 100)], "ad")]:
+            self.assertEqual(found.holders_of_most(file, ranges), frozenset(want), ranges)
 
     def test_ordered_parts_end_where_their_holders_do(self):
         items = [places.Item(8 << 20, frozenset(holders)) for holders in ["a", "ab", "b", "b", "b", "a"]]

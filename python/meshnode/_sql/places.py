@@ -52,6 +52,27 @@ class Places:
         index = bisect.bisect_right(self.starts(file), offset) - 1
         return self._holders[file][index] if self._holders.get(file) else frozenset()
 
+    def holders_of_most(self, file: File, ranges: Iterable[tuple[int, int]]) -> Holders:
+        """Returns the workers that hold the most bytes of some ranges, which are starts and ends."""
+        if not (holders := self._holders.get(file)):
+            return frozenset()
+        starts = self._starts[file]
+        sizes: dict[Holders, int] = collections.defaultdict(int)
+        for start, end in ranges:
+            while start < end:
+                following = bisect.bisect_right(starts, start)
+                stop = min(end, starts[following]) if following < len(starts) else end
+                sizes[holders[following - 1]] += stop - start
+                start = stop
+        if len(sizes) == 1:
+            return next(iter(sizes))
+
+        held: collections.Counter[str] = collections.Counter()
+        for nodes, size in sizes.items():
+            held.update(dict.fromkeys(nodes, size))
+        most = max(held.values(), default=0)
+        return frozenset(node for node, size in held.items() if size == most)
+
 
 def find(files: list[File]) -> list[list[tuple[int, Holders]]]:
     """Returns the offsets and holders of each file's ranges, or nothing if the node cannot tell."""

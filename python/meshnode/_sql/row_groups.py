@@ -43,16 +43,13 @@ class Group(NamedTuple):
     columns: list[str]  # the paths of its chunks, and their lengths
     lengths: list[int]
 
-    def middle(self, names: Container[str] | None) -> int:
-        """Returns about the offset of the middle byte among the chunks of some columns; see Table.size."""
-        used = [length if _is_among(path, names) else 0 for path, length in zip(self.columns, self.lengths)]
-        offset, left = self.offset, sum(used) // 2
-        for length, own in zip(self.lengths, used):
-            if own > left:
-                return offset + left
-            offset += length
-            left -= own
-        return self.offset
+    def ranges(self, paths: Container[str]) -> Iterator[tuple[int, int]]:
+        """Yields about the start and the end of the chunks with some paths."""
+        start = self.offset
+        for path, length in zip(self.columns, self.lengths):
+            if path in paths:
+                yield start, start + length
+            start += length
 
 
 class ParquetTable(Table):
@@ -120,7 +117,8 @@ class ParquetTable(Table):
 
     def divide(self, size: int, names: Container[str] | None, keeps_order: bool) -> list[Part]:
         groups, found = self.groups, places.Places(self.files[index] for index in self.kept)
-        items = [places.Item(g.length, found.holders(self.files[g.file], g.middle(names))) for g in groups]
+        paths = {path for path in self._sizes if _is_among(path, names)} or self._sizes
+        items = [places.Item(g.length, found.holders_of_most(self.files[g.file], g.ranges(paths))) for g in groups]
         # Each scan of such a table opens all its files, or reads all between its first and its last.
         needs_one_run = self.depends_on_positions or (len(self.files) > 1 and "union_by_name" in self.options)
         parts = []
