@@ -59,11 +59,31 @@ class TestStart(unittest.TestCase):
             (root / "argument").write_text("")
             (root / "idle.py").write_text("def main(directory, argument): pass")
             variables = {**os.environ, "PYTHONDONTWRITEBYTECODE": "1", "PYTHONPYCACHEPREFIX": f"{root}/compiled"}
+            variables["XDG_CACHE_HOME"] = directory
             program = "from meshnode._jobs.entry import main; main()"
             subprocess.run([sys.executable, "-c", program, "idle", directory], cwd=root, env=variables, check=True)
             compiled = list(root.rglob("*.pyc"))
         self.assertIn("entry", [path.name.partition(".")[0] for path in compiled])
         self.assertEqual([path for path in compiled if "meshnode" not in path.parts], [])
+
+    def test_other_modules_are_compiled_once_for_each_version(self):
+        program = """
+import sys
+sys.addaudithook(lambda event, args: event == "compile" and str(args[1]).endswith("other.py") and print("compiled"))
+from meshnode._jobs import entry
+entry._is_own = lambda module: False  # leaves no bytecode in the checkout
+entry.main()"""
+        with tempfile.TemporaryDirectory() as directory:
+            root = Path(directory)
+            (root / "argument").write_text("")
+            variables = {**os.environ, "PYTHONDONTWRITEBYTECODE": "1", "XDG_CACHE_HOME": directory}
+            command = [sys.executable, "-c", program, "other", directory]
+            for version in ("first", "second"):
+                (root / "other.py").write_text(f"def main(directory, argument): print({version!r})")
+                cold, warm = (subprocess.check_output(command, cwd=root, env=variables, text=True) for _ in range(2))
+                self.assertEqual(cold.split()[:2], ["compiled", version])
+                self.assertEqual(warm.split(), [version])
+            self.assertFalse((root / "__pycache__").exists())
 
 
 @unittest.skipUnless(machines.BINARY, "MESHNODE_BIN is not set")

@@ -8,8 +8,10 @@ import gc
 import importlib
 import os
 import sys
+from importlib.machinery import SourceFileLoader
 from pathlib import Path
 
+from .._system.machine import cache_directory
 from ..errors import MeshError
 
 # Imports create many objects and no garbage, so the default of 700 wastes a tenth of their time.
@@ -20,6 +22,8 @@ def main() -> None:
     """Calls main(directory, argument) of the module in the first argument, and leaves its error in a file."""
     gc.set_threshold(_GC_THRESHOLD)
     directory = Path(sys.argv[2])
+    bytecode = _Bytecode()
+    bytecode.install()
     try:
         importlib.import_module(sys.argv[1]).main(directory, os.fsdecode((directory / "argument").read_bytes()))
         sys.stdout.flush()
@@ -31,24 +35,54 @@ def main() -> None:
     except KeyboardInterrupt:
         sys.exit(1)
     else:
-        _keep_bytecode()
+        bytecode.keep()
         _exit_quickly()
 
 
-def _keep_bytecode() -> None:
-    """Compiles the imported modules of this package, if PYTHONDONTWRITEBYTECODE has kept Python from doing so.
+class _Bytecode:
+    """Compiles the imported modules once, if PYTHONDONTWRITEBYTECODE keeps Python from doing so.
 
-    An installer would have compiled them despite that variable. Otherwise every query takes 0.3 seconds longer.
+    pip would have compiled them despite that variable, but uv does not, and this package is not installed. The
+    bytecode of other packages goes to the cache, so their directories stay unchanged. Python validates it as usual.
     """
-    if not sys.dont_write_bytecode:
-        return
-    own = [module for name, module in list(sys.modules.items()) if name.partition(".")[0] == "meshnode"]
-    for spec in filter(None, (module.__spec__ for module in own)):
-        if spec.origin and spec.cached and not os.path.exists(spec.cached):
-            import py_compile
 
+    def __init__(self) -> None:
+        self._directory = os.path.join(cache_directory(), "bytecode")
+        self._others: dict[str, str] = {}  # paths in the directory, by source
+
+    def install(self) -> None:
+        """Makes imports look in the cache for bytecode that is not in its usual place."""
+        if not sys.dont_write_bytecode or not os.path.isabs(self._directory):
+            return
+        read = SourceFileLoader.get_data
+
+        def get_data(loader: SourceFileLoader, path: str) -> bytes:
+            try:
+                return read(loader, path)
+            except FileNotFoundError:
+                if not str(path).endswith(".pyc") or _is_own(loader.name):
+                    raise
+            kept = self._directory + os.path.abspath(path)
+            self._others[loader.path] = kept
+            return read(loader, kept)
+
+        SourceFileLoader.get_data = get_data  # type: ignore[assignment]
+
+    def keep(self) -> None:
+        if not sys.dont_write_bytecode:
+            return
+        specs = [module.__spec__ for name, module in list(sys.modules.items()) if _is_own(name)]
+        own = {spec.origin: spec.cached for spec in specs if spec and spec.origin and spec.cached}
+        for source, kept in {**own, **self._others}.items():
             with contextlib.suppress(OSError):  # it only saves time
-                py_compile.compile(spec.origin, spec.cached)
+                if not os.path.exists(kept) or os.path.getmtime(kept) < os.path.getctime(source):
+                    import py_compile
+
+                    py_compile.compile(source, kept, quiet=2)
+
+
+def _is_own(module: str) -> bool:
+    return module.partition(".")[0] == "meshnode"
 
 
 def _exit_quickly() -> None:
