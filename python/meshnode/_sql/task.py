@@ -5,6 +5,7 @@ The elements that tasks exchange are chunks of files; see files. The last stage 
 
 from __future__ import annotations
 
+import contextlib
 import os
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
@@ -20,7 +21,9 @@ from .databases import Session
 from .exchange import Column, literal
 from .scans import Scans
 
-_CHUNK = 4 << 20
+# A chunk is copied several times on its way. At this size the copies stay in the processor's cache and reuse their
+# memory, and a record fits in the buffers of the node's shuffle.
+_CHUNK = 60 << 10
 
 # The name of the stage, whether the chunk starts a file, and the chunk.
 Chunk = tuple[str, bool, bytes]
@@ -115,9 +118,12 @@ def _write(connection: duckdb.DuckDBPyConnection, work: Work, path: str, index: 
 def _receive(chunks: Iterable[Chunk], prefix: str) -> dict[str, list[str]]:
     """Writes the files of an input, and returns their paths by stage."""
     paths: dict[str, list[str]] = {}
-    for number, (stage, first, data) in enumerate(chunks):
-        if first:
-            paths.setdefault(stage, []).append(f"{prefix}{number}")
-        with open(paths[stage][-1], "ab") as file:
+    with contextlib.ExitStack() as current:
+        for number, (stage, first, data) in enumerate(chunks):
+            if first:
+                current.close()
+                path = f"{prefix}{number}"
+                paths.setdefault(stage, []).append(path)
+                file = current.enter_context(open(path, "wb"))
             file.write(data)
     return paths
