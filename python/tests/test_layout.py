@@ -6,6 +6,8 @@ import ast
 import graphlib
 import importlib
 import pickle
+import subprocess
+import sys
 import unittest
 from collections.abc import Iterator
 from pathlib import Path
@@ -137,6 +139,12 @@ class TestLayers(unittest.TestCase):
         ]:
             with self.subTest(source):
                 self.assertEqual(imports(source, ["_wire"]), want)
+
+    def test_a_worker_starts_without_multiprocessing(self) -> None:
+        program = "import sys, meshnode._worker.loop; print(*sys.modules)"
+        root = Path(meshnode.__file__).parents[1]
+        modules = subprocess.check_output([sys.executable, "-c", program], cwd=root, text=True).split()
+        self.assertNotIn("multiprocessing", modules)
 
     def test_top_level_is_small(self) -> None:
         self.assertLessEqual(len(list(ROOT.glob("*.py"))), MAX_TOP_LEVEL)

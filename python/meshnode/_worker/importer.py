@@ -27,7 +27,6 @@ from .._packages.modules import Location
 from .._pickling import origins
 from .._pickling.unpickling import Changes, received
 from .._system.machine import identity
-from ..errors import MeshError
 from .changes import follower
 
 
@@ -194,6 +193,8 @@ def _with_script(mirror: Mirror, prepare: Callable[[str], dict[str, Any]], name:
         return data
     source = mirror.ask("source", sys.modules["__main__"].__file__)  # empty if no task uses its code
     if source and not re.search(r"(?m)^if .*\b__name__\b", source):
+        from ..errors import MeshError  # it imports multiprocessing, which would slow the start of every worker
+
         raise MeshError(f'spawn and forkserver would run all of {path} again: use if __name__ == "__main__"')
     copy = os.path.join(os.path.dirname(mirror.root), ENVIRONMENT, "script", os.path.basename(path))
     # The copy is in UTF-8, so blank the comments in the first two lines, which can declare another encoding.
