@@ -144,6 +144,21 @@ class TestQueries(PlannerTest):
                 with self.subTest(query):
                     self.assertEqual(self.check_scattered(query, seed=1, cuts=[50]), uses_excerpts)
 
+    def test_few_groups_need_no_shuffle(self):
+        rows = "SELECT hash(i) id, nullif(hash(i) % 8, 7)::VARCHAR AS Kind FROM range(60000) t(i)"
+        self.duckdb.execute(f"COPY ({rows}) TO 't.parquet' (ROW_GROUP_SIZE 30000)")
+        for key, table, shuffles in [
+            ("kind", "'t.parquet'", False),
+            ("id", "'t.parquet'", True),
+            ("kind", "'t.parquet' t(kind, id)", True),
+            ("kind", "(SELECT id, id AS kind FROM 't.parquet')", True),
+            ("b.kind", "'t.parquet' a JOIN 't.parquet' b USING (id)", False),
+            ("a.kind, b.kind", "'t.parquet' a JOIN 't.parquet' b USING (id)", True),
+        ]:
+            with self.subTest(table, key=key):
+                self.check(f"SELECT {key}, count(id) FROM {table} GROUP BY ALL", 20000, divided=True)
+                self.assertEqual(self.plan.last.tasks > 1, shuffles)
+
     def check_scattered(self, query, seed, cuts, ordered=False):
         """Checks a query on files with random holders, and reports whether a task read an excerpt."""
         found = functools.partial(RandomPlaces, generator=random.Random(seed), cuts=cuts)

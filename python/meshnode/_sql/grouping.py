@@ -9,16 +9,19 @@ from __future__ import annotations
 import re
 from typing import Any, NamedTuple
 
-from . import syntax
+from . import joins, syntax
 from .binder import Binder
 from .exchange import Column, literal
-from .stages import Division, Stages
+from .stages import Division, Stage, Stages
 from .syntax import MARK, Node, WholeError
 
 # The alias of the first half's result.
 _ROWS = f"{MARK}rows"
 
 _PARTIAL = "?"
+
+# The assumed size of a value in a partial result.
+_VALUE_BYTES = 8
 
 # The aggregates whose partial results have their own type, and the function that combines those.
 _COMBINED = {
@@ -134,13 +137,32 @@ class Cut:
         sets += [window["partitions"] for window in windows]
         positions_by_set = [{i for i in map(self._position, keys) if i is not None} for keys in sets]
         common = set.intersection(*positions_by_set)
-        if common and (count := self._stages.partitions(carried)) > 1:
+        if common and (count := self._stages.partitions(carried)) > 1 and not self._has_few_groups(stage):
             stage.keys, stage.partitions = [f"c{i}" for i in sorted(common)], count
         select.update(from_table=self._stages.table(stage, _ROWS), where_clause=None)
         # A function such as struct_pack takes the names of its arguments, and must not have got a new one.
         if binder.binds(select) != before or f'"{MARK}column' in binder.meaning(select):
             raise WholeError("an expression after the WHERE clause cannot be separated from its tables")
         return [select["from_table"]["schema_name"]] if stage.keys else []
+
+    def _has_few_groups(self, stage: Stage) -> bool:
+        """Reports whether statistics show that the first half's result is too small to be worth a shuffle."""
+        paths = [item.get("column_names", []) for item in self._carried.values()]
+        if not self._combines or any(len(path) != 2 for path in paths):
+            return False
+        aliases = {alias for alias, _ in paths}
+        for table, _ in joins.leaves(self._table, []):
+            source = self._stages.source(table)
+            if source is None or aliases != {syntax.alias_of(table)}:
+                continue
+            rows = source.distinct([name.lower() for _, name in paths])
+            if rows is None:
+                return False
+            if isinstance(source, Stage) or table["schema_name"] not in stage.division:
+                rows *= stage.tasks  # each may see every group
+            size = rows * len(stage.columns) * _VALUE_BYTES
+            return self._stages.suits_one_task(size, self._stages.weight(self._table))
+        return False
 
     def _name_items(self, columns: list[Column]) -> None:
         """Makes the names of the items independent of their expressions."""

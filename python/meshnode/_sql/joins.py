@@ -122,6 +122,7 @@ class Joins:
         stage = self._stages.add(query, item.division, "rows for a join", keeps_order=False)
         stage.keys, stage.partitions = [f"c{len(names) + i}" for i in range(len(keys))], count
         stage.columns, stage.hidden = stage.columns[: len(names)], len(keys)
+        stage.origin = self._stages.source(table)
         syntax.replace(item.table, self._stages.table(stage, alias))
         return str(item.table["schema_name"])
 

@@ -42,6 +42,7 @@ class Group(NamedTuple):
     uncompressed: int
     columns: list[str]  # the paths of its chunks, and their lengths
     lengths: list[int]
+    distinct: list[int | None]  # the number of values other than NULL in each, if the writer has recorded it
 
     def ranges(self, paths: Container[str]) -> Iterator[tuple[int, int]]:
         """Yields about the start and the end of the chunks with some paths."""
@@ -95,6 +96,21 @@ class ParquetTable(Table):
         if names is None:
             return self.bytes
         return sum(size for path, size in self._sizes.items() if _is_among(path, names))
+
+    def distinct(self, names: list[str]) -> int | None:
+        paths = [column.name for column in self.columns if column.name.lower() in names and self.has_statistics(column)]
+        if len(paths) != len(names):
+            return None
+        total = 0
+        for group in self.groups:
+            counts = dict(zip(group.columns, group.distinct))
+            combinations = 1
+            for path in paths:
+                if (count := counts.get(path)) is None:
+                    return None
+                combinations *= count + 1
+            total += min(combinations, group.rows)
+        return total
 
     @functools.cached_property
     def _sizes(self) -> dict[str, int]:
@@ -173,7 +189,7 @@ class ParquetTable(Table):
                 f"""CREATE TABLE {name} AS SELECT file_name, row_group_id, row_group_num_rows, path_in_schema,
                     coalesce(nullif(dictionary_page_offset, 0), data_page_offset) AS start,
                     total_compressed_size, total_uncompressed_size,
-                    stats_min_value, stats_max_value, max_is_exact, stats_null_count
+                    stats_min_value, stats_max_value, max_is_exact, stats_null_count, stats_distinct_count
                 FROM {self._footers("parquet_metadata")}"""
             )
             for index in self.kept:  # no task checks a file that its footer excludes
@@ -188,8 +204,8 @@ class ParquetTable(Table):
         if not self.kept:
             return
         rows = self._binder.rows(
-            "SELECT file_name, row_group_id, row_group_num_rows, start, "
-            f"total_uncompressed_size, path_in_schema, total_compressed_size FROM {self._chunks()}"
+            "SELECT file_name, row_group_id, row_group_num_rows, start, total_uncompressed_size, "
+            f"path_in_schema, total_compressed_size, stats_distinct_count FROM {self._chunks()}"
         )
         by_name: dict[str, dict[int, list[list[int]]]] = {}
         for name, number, *chunk in rows:
@@ -197,10 +213,10 @@ class ParquetTable(Table):
         for index in self.kept:
             groups, first = by_name.get(self.files[index].name, {}), 0
             for number, chunks in sorted(groups.items()):
-                counts, offsets, sizes, paths, lengths = map(list, zip(*chunks))
+                counts, offsets, sizes, paths, lengths, distinct = map(list, zip(*chunks))
                 is_last = number == len(groups) - 1
                 place = min(offsets), sum(lengths), sum(sizes)
-                yield Group(index, number, first, counts[0], is_last, *place, paths, lengths)
+                yield Group(index, number, first, counts[0], is_last, *place, paths, lengths, distinct)
                 first += counts[0]
 
     def _part(self, runs: list[list[Group]]) -> Part:

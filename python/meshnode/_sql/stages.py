@@ -50,11 +50,16 @@ class Stage:
     keys: list[str] = dataclasses.field(default_factory=list)  # the columns that choose a partition: c0, c1, ...
     partitions: int = 0  # if it has keys
     hidden: int = 0  # the number of further columns of the query, which only the keys use
+    origin: Source | None = None  # if its rows are some of those of a source, under the same names
     lineage: Lineage | None = None  # if an RDD computes it instead; see task.files
     name: str = dataclasses.field(default_factory=lambda: os.urandom(6).hex())  # marks its chunks
 
     def size(self, names: Container[str] | None) -> int:
         return self.bytes
+
+    def distinct(self, names: list[str]) -> int | None:
+        """Returns a bound on the distinct rows of some lowercase columns, if it knows one."""
+        return self.origin.distinct(names) if self.origin else None
 
 
 Source = Union[Table, Stage]
@@ -95,6 +100,14 @@ class Stages:
         schemas = (node["schema_name"] for node in syntax.walk(value) if syntax.is_table(node, "BASE_TABLE"))
         return {schema: self._uses[schema] for schema in schemas}
 
+    def source(self, table: Node) -> Source | None:
+        """Returns the source that an item of a FROM clause is, unless it computes or renames columns."""
+        if table["type"] != "BASE_TABLE":
+            return None
+        source = self._uses[table["schema_name"]].source
+        is_renamed = any(alias != column.name for alias, column in zip(table["column_name_alias"], source.columns))
+        return None if is_renamed else source
+
     def weight(self, value: Any, names: Container[str] | None = None) -> int:
         """Returns the bytes that a part of a query reads, or those of some columns."""
         return sum(use.source.size(names or self._names) for use in self.uses(value).values())
@@ -111,6 +124,10 @@ class Stages:
         )
         largest = max(1, int(_PARTITION / expansion))
         return min(self.count(size, largest), max(2 * self._slots, size // largest), _MAX_PARTITIONS)
+
+    def suits_one_task(self, size: int, total: int) -> bool:
+        """Reports whether some bytes fit in one part, and are at most half of a slot's share of a total."""
+        return size <= min(self._split or _MAX_PART["parquet"], total // (2 * self._slots))
 
     def add(
         self, query: Node, division: Division, purpose: str, size: int | None = None, keeps_order: bool = True

@@ -116,6 +116,10 @@ class Table:
         """Returns the bytes that hold the columns among some lowercase names, or all columns."""
         return self.bytes
 
+    def distinct(self, names: list[str]) -> int | None:
+        """Returns a bound on the distinct rows of some lowercase columns, added over all parts, if it knows one."""
+        return None
+
     @property
     def expansion(self) -> float:
         """How many times larger its data is without compression."""
