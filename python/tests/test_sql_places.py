@@ -15,7 +15,7 @@ import pyarrow
 import pyarrow.parquet
 from test_sql_planner import LONG, PlannerTest
 
-from meshnode._sql import content, excerpts, places, scans, stages
+from meshnode._sql import content, excerpts, files, places, scans, stages
 from meshnode.errors import QueryError
 
 TABLES = [
@@ -70,6 +70,14 @@ class TestDivide(unittest.TestCase):
     def test_copies_even_out_the_shares(self):
         items = [places.Item(10, frozenset(holders)) for holders in ["ab", "a"] * 4]
         self.assertEqual(places.divide(items, 40, 100, False), [[1, 3, 5, 7], [0, 2, 4, 6]])
+
+    def test_ranges_go_to_the_holders_of_most_bytes(self):
+        file = files.File("mesh://t", 100, spread=True)
+        held = [(0, frozenset("ab")), (40, frozenset("bc")), (60, frozenset("ad"))]
+        with mock.patch.object(places, "find", return_value=[held]):
+            found = places.Places([file])
+        for ranges, want in [([(0, 40)], "ab"), ([(30, 55)], "b"), ([(0, 100)], "a"), ([(45, 50), (90, 100)], "ad")]:
+            self.assertEqual(found.holders_of_most(file, ranges), frozenset(want), ranges)
 
     def test_ordered_parts_end_where_their_holders_do(self):
         items = [places.Item(8 << 20, frozenset(holders)) for holders in ["a", "ab", "b", "b", "b", "a"]]
@@ -135,6 +143,21 @@ class TestQueries(PlannerTest):
                 query = f"SELECT {key}, count(*), sum(id) FROM {table} GROUP BY ALL"
                 with self.subTest(query):
                     self.assertEqual(self.check_scattered(query, seed=1, cuts=[50]), uses_excerpts)
+
+    def test_few_groups_need_no_shuffle(self):
+        rows = "SELECT hash(i) id, nullif(hash(i) % 8, 7)::VARCHAR AS Kind FROM range(60000) t(i)"
+        self.duckdb.execute(f"COPY ({rows}) TO 't.parquet' (ROW_GROUP_SIZE 30000)")
+        for key, table, shuffles in [
+            ("kind", "'t.parquet'", False),
+            ("id", "'t.parquet'", True),
+            ("kind", "'t.parquet' t(kind, id)", True),
+            ("kind", "(SELECT id, id AS kind FROM 't.parquet')", True),
+            ("b.kind", "'t.parquet' a JOIN 't.parquet' b USING (id)", False),
+            ("a.kind, b.kind", "'t.parquet' a JOIN 't.parquet' b USING (id)", True),
+        ]:
+            with self.subTest(table, key=key):
+                self.check(f"SELECT {key}, count(id) FROM {table} GROUP BY ALL", 20000, divided=True)
+                self.assertEqual(self.plan.last.tasks > 1, shuffles)
 
     def check_scattered(self, query, seed, cuts, ordered=False):
         """Checks a query on files with random holders, and reports whether a task read an excerpt."""

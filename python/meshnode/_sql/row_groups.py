@@ -42,17 +42,15 @@ class Group(NamedTuple):
     uncompressed: int
     columns: list[str]  # the paths of its chunks, and their lengths
     lengths: list[int]
+    distinct: list[int | None]  # the number of values other than NULL in each, if the writer has recorded it
 
-    def middle(self, names: Container[str] | None) -> int:
-        """Returns about the offset of the middle byte among the chunks of some columns; see Table.size."""
-        used = [length if _is_among(path, names) else 0 for path, length in zip(self.columns, self.lengths)]
-        offset, left = self.offset, sum(used) // 2
-        for length, own in zip(self.lengths, used):
-            if own > left:
-                return offset + left
-            offset += length
-            left -= own
-        return self.offset
+    def ranges(self, paths: Container[str]) -> Iterator[tuple[int, int]]:
+        """Yields about the start and the end of the chunks with some paths."""
+        start = self.offset
+        for path, length in zip(self.columns, self.lengths):
+            if path in paths:
+                yield start, start + length
+            start += length
 
 
 class ParquetTable(Table):
@@ -99,6 +97,21 @@ class ParquetTable(Table):
             return self.bytes
         return sum(size for path, size in self._sizes.items() if _is_among(path, names))
 
+    def distinct(self, names: list[str]) -> int | None:
+        paths = [column.name for column in self.columns if column.name.lower() in names and self.has_statistics(column)]
+        if len(paths) != len(names):
+            return None
+        total = 0
+        for group in self.groups:
+            counts = dict(zip(group.columns, group.distinct))
+            combinations = 1
+            for path in paths:
+                if (count := counts.get(path)) is None:
+                    return None
+                combinations *= count + 1
+            total += min(combinations, group.rows)
+        return total
+
     @functools.cached_property
     def _sizes(self) -> dict[str, int]:
         """The bytes that it has kept of each path."""
@@ -120,7 +133,8 @@ class ParquetTable(Table):
 
     def divide(self, size: int, names: Container[str] | None, keeps_order: bool) -> list[Part]:
         groups, found = self.groups, places.Places(self.files[index] for index in self.kept)
-        items = [places.Item(g.length, found.holders(self.files[g.file], g.middle(names))) for g in groups]
+        paths = {path for path in self._sizes if _is_among(path, names)} or self._sizes
+        items = [places.Item(g.length, found.holders_of_most(self.files[g.file], g.ranges(paths))) for g in groups]
         # Each scan of such a table opens all its files, or reads all between its first and its last.
         needs_one_run = self.depends_on_positions or (len(self.files) > 1 and "union_by_name" in self.options)
         parts = []
@@ -175,7 +189,7 @@ class ParquetTable(Table):
                 f"""CREATE TABLE {name} AS SELECT file_name, row_group_id, row_group_num_rows, path_in_schema,
                     coalesce(nullif(dictionary_page_offset, 0), data_page_offset) AS start,
                     total_compressed_size, total_uncompressed_size,
-                    stats_min_value, stats_max_value, max_is_exact, stats_null_count
+                    stats_min_value, stats_max_value, max_is_exact, stats_null_count, stats_distinct_count
                 FROM {self._footers("parquet_metadata")}"""
             )
             for index in self.kept:  # no task checks a file that its footer excludes
@@ -190,8 +204,8 @@ class ParquetTable(Table):
         if not self.kept:
             return
         rows = self._binder.rows(
-            "SELECT file_name, row_group_id, row_group_num_rows, start, "
-            f"total_uncompressed_size, path_in_schema, total_compressed_size FROM {self._chunks()}"
+            "SELECT file_name, row_group_id, row_group_num_rows, start, total_uncompressed_size, "
+            f"path_in_schema, total_compressed_size, stats_distinct_count FROM {self._chunks()}"
         )
         by_name: dict[str, dict[int, list[list[int]]]] = {}
         for name, number, *chunk in rows:
@@ -199,10 +213,10 @@ class ParquetTable(Table):
         for index in self.kept:
             groups, first = by_name.get(self.files[index].name, {}), 0
             for number, chunks in sorted(groups.items()):
-                counts, offsets, sizes, paths, lengths = map(list, zip(*chunks))
+                counts, offsets, sizes, paths, lengths, distinct = map(list, zip(*chunks))
                 is_last = number == len(groups) - 1
                 place = min(offsets), sum(lengths), sum(sizes)
-                yield Group(index, number, first, counts[0], is_last, *place, paths, lengths)
+                yield Group(index, number, first, counts[0], is_last, *place, paths, lengths, distinct)
                 first += counts[0]
 
     def _part(self, runs: list[list[Group]]) -> Part:
