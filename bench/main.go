@@ -19,6 +19,7 @@ import (
 	"github.com/meshnode/meshnode/bench/internal/suite/mesh"
 	"github.com/meshnode/meshnode/bench/internal/suite/race"
 	"github.com/meshnode/meshnode/bench/internal/suite/ranks"
+	"github.com/meshnode/meshnode/bench/internal/suite/scale"
 	"github.com/meshnode/meshnode/node"
 )
 
@@ -27,6 +28,7 @@ var suites = []struct {
 	main          func(args []string)
 }{
 	{"race", "commands, pools, dataflows and transfers against the strongest rivals", race.Main},
+	{"scale", "the speed-up of several emulated machines over one, beside Ray and Dask", scale.Main},
 	{"kill", "what node failures cost a running job", kill.Main},
 	{"mesh", "mesh formation, idle cost and failure detection", mesh.Main},
 	{"assign", "scheduling efficiency and the overhead of tiny tasks", assign.Main},

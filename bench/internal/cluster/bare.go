@@ -19,6 +19,9 @@ const barePath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 // Command returns a command that runs a program on a host. See also [Config.Private].
 func (c *Cluster) Command(host int, program string, args ...string) *exec.Cmd {
+	if c.cfg.Emulated {
+		return c.Machines[host].enclose(c.Network.command(host, program, args...), c.cfg.Env)
+	}
 	if host == 0 || len(c.cfg.Private) == 0 {
 		return c.Network.command(host, program, args...)
 	}

@@ -69,6 +69,10 @@ type Config struct {
 	// have their own home directories, and see neither these directories nor that of the first node. It needs
 	// InNamespaces.
 	Private []string
+	// Emulated makes each host a [Machine]. It needs InNamespaces, and excludes Private.
+	Emulated bool
+	// Env holds further variables for the programs on such machines.
+	Env []string
 }
 
 func (c Config) withDefaults() Config {
@@ -83,9 +87,10 @@ func (c Config) withDefaults() Config {
 
 // Cluster is a running mesh.
 type Cluster struct {
-	Network Network
-	Members []*Member    // the nodes in other processes, including killed ones
-	Testnet *testnet.Net // nil unless Config.Testnet is set
+	Network  Network
+	Members  []*Member    // the nodes in other processes, including killed ones
+	Testnet  *testnet.Net // nil unless Config.Testnet is set
+	Machines []*Machine   // by host; empty unless Config.Emulated is set
 
 	cfg      Config
 	embedded []*node.Node // in-process nodes outside the testnet
@@ -132,8 +137,16 @@ func withStartTimeout(ctx context.Context, nodes int) (context.Context, context.
 }
 
 func (c *Cluster) start(ctx context.Context) (err error) {
-	if c.Network, err = newNetwork(c.cfg); err != nil || c.cfg.Nodes == 0 {
+	if c.Network, err = newNetwork(c.cfg); err != nil {
 		return err
+	}
+	if c.cfg.Emulated {
+		if err := c.createMachines(); err != nil {
+			return err
+		}
+	}
+	if c.cfg.Nodes == 0 {
+		return nil
 	}
 	if c.cfg.Testnet != nil {
 		return c.startTestnet(ctx)
@@ -266,6 +279,25 @@ func AwaitFinal(ctx context.Context, c JobClient, job protocol.CID, report func(
 	return st, nil
 }
 
+// AwaitJobs waits until all jobs of a node have ended, and returns their number. None may have failed.
+func AwaitJobs(ctx context.Context, c *Client) (int, error) {
+	jobs, err := c.Jobs(ctx)
+	if err != nil {
+		return 0, err
+	}
+	for _, job := range jobs {
+		if !job.State.Ended() {
+			if job, err = c.Wait(ctx, job.Job, nil); err != nil {
+				return 0, err
+			}
+		}
+		if job.State == protocol.StateFailed {
+			return 0, fmt.Errorf("job %s failed: %s", job.Job, job.Error)
+		}
+	}
+	return len(jobs), nil
+}
+
 // Founder returns a client of the node that founded the mesh.
 func (c *Cluster) Founder() JobClient {
 	if n := c.Local(); n != nil {
@@ -393,6 +425,9 @@ func (c *Cluster) Close() error {
 		m.Disconnect()
 	}
 	var errs []error
+	for _, m := range c.Machines {
+		errs = append(errs, m.group.remove())
+	}
 	for _, n := range c.embedded {
 		errs = append(errs, n.Close())
 	}

@@ -81,6 +81,13 @@ func (t *Trial) Fatalf(format string, args ...any) { t.Must(fmt.Errorf(format, a
 // Cleanup registers a function to call after the trial, before those that were registered earlier.
 func (t *Trial) Cleanup(f func() error) { t.cleanups = append(t.cleanups, f) }
 
+// Discard removes a directory before the trial ends, unless --keep is given.
+func (t *Trial) Discard(dir string) {
+	if !t.keep {
+		t.Must(os.RemoveAll(dir))
+	}
+}
+
 // Context returns a context that is canceled by an interrupt or by the trial's timeout.
 func (t *Trial) Context() context.Context { return t.ctx }
 

@@ -1,6 +1,10 @@
 package race
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/meshnode/meshnode/bench/internal/inputs"
+)
 
 // races is the table of the cases that run by default.
 var races = []race{
@@ -19,11 +23,11 @@ var races = []race{
 	rayDuel.race("trip", "Ray's API: %d tasks, one at a time", 2000, nil),
 	rayDuel.race("tasks", "Ray's API: %d small tasks at once", 10_000, nil),
 	rayDuel.race("actor", "Ray's API: %d calls of one actor at once", 10_000, nil),
-	rddDuel.race("words", "RDD API: word count of %d MiB", 64, writeWords),
+	rddDuel.race("words", "RDD API: word count of %d MiB", 64, inputs.WriteWords),
 	rddDuel.race("pagerank", "RDD API: ten rounds of PageRank on %d links", 1_000_000, writeLinks),
 	{
 		name: "words", workload: "word count of %d MiB, with a mapper that counts its whole input in a table", size: 256,
-		input: writeWords, ours: mesh(script(countScript)),
+		input: inputs.WriteWords, ours: mesh(script(countScript)),
 		rivals: []entrant{
 			{name: "GNU parallel", run: script(parallelCountScript), target: 1.1},
 			duckDB(wordsQuery, 0),
@@ -31,8 +35,10 @@ var races = []race{
 	},
 	{
 		name: "sort", workload: "sort of %d lines of 100 bytes", size: 5_000_000,
-		input: func(path string, n int, seed uint64) (check, error) { return writeLines(path, n, seed, alphanumeric) },
-		ours:  mesh(script(sortScript)),
+		input: func(path string, n int, seed uint64) (inputs.Check, error) {
+			return inputs.WriteLines(path, n, seed, inputs.Alphanumeric)
+		},
+		ours: mesh(script(sortScript)),
 		rivals: []entrant{
 			{name: "GNU sort", run: script(`sort --parallel="$WORKERS" -S 1G "$IN" -o "$OUT"`), target: 0.7},
 			duckDB(sortQuery, 0),
@@ -40,12 +46,12 @@ var races = []race{
 	},
 	{
 		name: "sum", workload: "job file: sum by key over %d CSV rows with a quoted column", size: 5_000_000,
-		input:  writeSales,
+		input:  inputs.WriteSales,
 		ours:   mesh(script(`printf %s '` + sumJob + `' >"$IN.yaml" && "$MESHNODE" run "$IN.yaml" --out "$OUT"`)),
 		rivals: []entrant{duckDB(sumQuery, 2)},
 	},
 	{
-		name: "files", workload: "put of %d small files, and get at another node", size: 3000, input: writeFiles,
+		name: "files", workload: "put of %d small files, and get at another node", size: 3000, input: inputs.WriteFiles,
 		ours: mesh(script(`"$MESHNODE" put "$IN" "/$SEED" && "$MESHNODE" --dir "$OTHER_DIR" get "/$SEED" "$OUT"`)),
 		rivals: []entrant{{name: "three cp -r and sync", target: 4,
 			run: script(`cp -r "$IN" "$OUT.1" && cp -r "$OUT.1" "$OUT.2" && cp -r "$OUT.2" "$OUT" && sync`)}},
@@ -53,14 +59,14 @@ var races = []race{
 	daskDuel.race("groupby", "Dask: mean by key over %d rows of Parquet", 12_000_000, nil),
 	daskDuel.race("median", "Dask: median by key, which shuffles %d rows", 12_000_000, nil),
 	daskDuel.race("join", "Dask: join of %d rows with a quarter as many, and a sum by key", 12_000_000, nil),
-	sqlRace("report", "four aggregates by a key", reportQuery),
-	sqlRace("filter", "a filter and a sum", filterQuery),
+	sqlRace("report", "four aggregates by a key", inputs.ReportQuery),
+	sqlRace("filter", "a filter and a sum", inputs.FilterQuery),
 }
 
 // spreadRace shows whether a second node speeds up a job on stored data.
 var spreadRace = race{
 	name: "spread", workload: "word count of a spread file of %d MiB with one copy; always with --scaling", size: 512, cpuBound: true,
-	input: wordsFrom(10_000),
+	input: inputs.WordsFrom(10_000),
 	ours: entrant{name: meshName, on: binary, prepare: store("--spread --copies 1"),
 		run: script(strings.Replace(wordsScript, `--in "$IN"`, `--copies 1 --in "mesh:/$SEED"`, 1))},
 }
@@ -114,7 +120,7 @@ var (
 )
 
 // race returns the race of one of the program's workloads. Input may be nil.
-func (d duel) race(name, workload string, size int, input func(string, int, uint64) (check, error)) race {
+func (d duel) race(name, workload string, size int, input func(string, int, uint64) (inputs.Check, error)) race {
 	program := "bench/rivals/" + d.program
 	return race{
 		name: d.prefix + name, workload: workload, size: size, input: input, ours: mesh(python(program, d.ours, name)),

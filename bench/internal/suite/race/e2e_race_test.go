@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/meshnode/meshnode/bench/internal/inputs"
 	"github.com/meshnode/meshnode/bench/internal/suite"
 	"github.com/meshnode/meshnode/bench/internal/suite/suitetest"
 )
@@ -103,8 +104,8 @@ func TestReferencesAlwaysRun(t *testing.T) {
 
 // TestChecksRefuseWrongAnswers gives each check its race's input, with one byte more, as the answer.
 func TestChecksRefuseWrongAnswers(t *testing.T) {
-	for name, write := range map[string]func(string, int, uint64) (check, error){
-		"words": writeWords, "links": writeLinks, "sales": writeSales, "random": writeRandom, "records": records(40),
+	for name, write := range map[string]func(string, int, uint64) (inputs.Check, error){
+		"words": inputs.WriteWords, "links": writeLinks, "sales": inputs.WriteSales, "random": inputs.WriteRandom, "records": records(40),
 	} {
 		path := filepath.Join(t.TempDir(), "in")
 		verify, err := write(path, 1, 1)
@@ -124,7 +125,7 @@ func TestChecksRefuseWrongAnswers(t *testing.T) {
 
 func TestLinesDoNotCompress(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "in")
-	verify, err := writeLines(path, 1000, 1, anyBytes())
+	verify, err := inputs.WriteLines(path, 1000, 1, inputs.AnyBytes())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -138,7 +139,7 @@ func TestLinesDoNotCompress(t *testing.T) {
 	var compressed bytes.Buffer
 	w, _ := flate.NewWriter(&compressed, flate.BestCompression)
 	_, _ = w.Write(lines)
-	if err := w.Close(); err != nil || len(lines) != 1000*lineBytes || compressed.Len() < len(lines)*95/100 {
+	if err := w.Close(); err != nil || len(lines) != 1000*inputs.LineBytes || compressed.Len() < len(lines)*95/100 {
 		t.Errorf("%d bytes compress to %d: %v", len(lines), compressed.Len(), err)
 	}
 }

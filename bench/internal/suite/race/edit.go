@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/meshnode/meshnode/bench/internal/cluster"
+	"github.com/meshnode/meshnode/bench/internal/inputs"
 )
 
 // In this race, $IN has a project and a home directory. Each entrant runs the project's script on a bare machine,
@@ -36,14 +37,14 @@ var editRace = race{
 }
 
 // writeProject writes the project. The right answer is that of the edited script on this machine.
-func writeProject(l *lap) check {
+func writeProject(l *lap) inputs.Check {
 	l.Must(cluster.CheckNamespaces())
 	l.Must(os.MkdirAll(filepath.Join(l.in, "home"), 0o755))
-	content := randomBytes(l.size*editFileBytes, l.seed)
+	content := inputs.RandomBytes(l.size*editFileBytes, l.seed)
 	for i := range l.size {
 		dir := filepath.Join(l.in, "project", fmt.Sprintf("d%d", i/editDirFiles))
 		l.Must(os.MkdirAll(dir, 0o755))
-		l.Must(create(filepath.Join(dir, fmt.Sprintf("f%d", i)), func(w io.Writer) error {
+		l.Must(inputs.Create(filepath.Join(dir, fmt.Sprintf("f%d", i)), func(w io.Writer) error {
 			_, err := io.CopyN(w, content, editFileBytes)
 			return err
 		}))
@@ -51,7 +52,7 @@ func writeProject(l *lap) check {
 
 	l.shell(editScript, secondVersion)
 	l.shell(inProject + `sh edit.sh >"$OUT"`)
-	same := sameAsFirst()
+	same := inputs.SameAsFirst()
 	l.Must(same(l.out))
 	return same
 }

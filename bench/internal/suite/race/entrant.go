@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/meshnode/meshnode/bench/internal/inputs"
 )
 
 // race is a workload and the programs that compete on it.
@@ -20,9 +22,9 @@ type race struct {
 	nodes    int    // the default of --nodes, if it is not the usual one
 	// input writes a new input to a path, and returns the check of an answer. It is nil if the entrants
 	// make their own input and check their own answer.
-	input func(path string, size int, seed uint64) (check, error)
+	input func(path string, size int, seed uint64) (inputs.Check, error)
 	// generate replaces input if writing it takes a script. It may use l.out as a scratch path.
-	generate func(l *lap) check
+	generate func(l *lap) inputs.Check
 	ours     entrant
 	rivals   []entrant
 

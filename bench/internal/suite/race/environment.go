@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/meshnode/meshnode/bench/internal/cluster"
+	"github.com/meshnode/meshnode/bench/internal/inputs"
 )
 
 // In these races, $IN is all that the user has: the environment in venv, the task in project, and a home
@@ -58,11 +59,11 @@ func (o *options) checkVenv() error {
 }
 
 // writeEnvironment copies --venv. The right answer is that of the task on this machine.
-func writeEnvironment(l *lap) check {
+func writeEnvironment(l *lap) inputs.Check {
 	l.Must(cluster.CheckNamespaces())
 	l.shell(copyEnvironment, l.venv)
 	l.shell(asUser + `python first_task.py "$SEED" >"$OUT"`)
-	same := sameAsFirst()
+	same := inputs.SameAsFirst()
 	l.Must(same(l.out))
 	return same
 }

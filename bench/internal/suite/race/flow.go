@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meshnode/meshnode/bench/internal/inputs"
 	"github.com/meshnode/meshnode/internal/dataflow/sortkey"
 	"github.com/meshnode/meshnode/internal/frontend/flow"
 	"github.com/meshnode/meshnode/node"
@@ -113,19 +114,19 @@ func sortSpec(l *lap, input string) node.JobSpec {
 	stages, err := flow.SortFixed(flow.Sorting{
 		Name: "sort", Source: node.StageSpec{Inputs: []string{input}},
 		Bytes: l.bytes, Partitions: flow.Partitions(l.bytes, l.nodeCount()*l.slots),
-	}, sortkey.Fixed{Size: lineBytes, Length: keyBytes})
+	}, sortkey.Fixed{Size: inputs.LineBytes, Length: keyBytes})
 	l.Must(err)
 	return node.JobSpec{Name: "sort", Stages: stages}
 }
 
 // countHalves counts the words of both halves of the input's files at once, and merges the counts.
 func countHalves(l *lap) float64 {
-	files, total, err := listFiles(l.in)
+	files, total, err := inputs.ListFiles(l.in)
 	l.Must(err)
 	var halves [2][]byte
 	for _, f := range files {
-		i := min(1, 2*f.offset/max(1, total))
-		halves[i] = append(halves[i], f.path+"\x00"...)
+		i := min(1, 2*f.Offset/max(1, total))
+		halves[i] = append(halves[i], f.Path+"\x00"...)
 	}
 	l.Must(errors.Join(os.WriteFile(l.in+".0", halves[0], 0o600), os.WriteFile(l.in+".1", halves[1], 0o600)))
 	return script(`for i in 0 1; do xargs -0 cat <"$IN.$i" | "$BIN/map" | ` + byWord + ` | "$BIN/reduce" >"$OUT.$i" & done
@@ -134,13 +135,13 @@ func countHalves(l *lap) float64 {
 
 // writeSource copies up to n text files of the Go source tree. Each gets a new first line, because a
 // mesh does not transfer or write blocks that it already has.
-func writeSource(path string, n int, seed uint64) (check, error) {
+func writeSource(path string, n int, seed uint64) (inputs.Check, error) {
 	root, err := exec.Command("go", "env", "GOROOT").Output()
 	if err != nil {
 		return nil, fmt.Errorf("asking for GOROOT: %w", err)
 	}
 	source := os.DirFS(filepath.Join(strings.TrimSpace(string(root)), "src"))
-	return sameAsFirst(), fs.WalkDir(source, ".", func(name string, d fs.DirEntry, err error) error {
+	return inputs.SameAsFirst(), fs.WalkDir(source, ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || !d.Type().IsRegular() || n == 0 {
 			return err
 		}
@@ -150,36 +151,36 @@ func writeSource(path string, n int, seed uint64) (check, error) {
 		}
 		n--
 		data = bytes.TrimSuffix(data, []byte("\n")) // every file must end with one, or cat would join two words
-		return writeNested(filepath.Join(path, name), fmt.Appendf(nil, "seed %d\n%s\n", seed, data))
+		return inputs.WriteNested(filepath.Join(path, name), fmt.Appendf(nil, "seed %d\n%s\n", seed, data))
 	})
 }
 
 // writeZipf writes eight files of words, whose vocabulary just fits in the mapper's table.
-func writeZipf(path string, size int, seed uint64) (check, error) {
+func writeZipf(path string, size int, seed uint64) (inputs.Check, error) {
 	const files, distinct = 8, 100_000
 	err := os.Mkdir(path, 0o700)
 	for i := range files {
-		_, more := writeZipfLines(filepath.Join(path, strconv.Itoa(i)), int64(size/files), distinct, seed+uint64(i))
+		_, more := inputs.WriteZipfLines(filepath.Join(path, strconv.Itoa(i)), int64(size/files), distinct, seed+uint64(i))
 		err = errors.Join(err, more)
 	}
-	return sameAsFirst(), err
+	return inputs.SameAsFirst(), err
 }
 
 const keyBytes = 10
 
 // records returns a writer of records in the format of "gensort -a": a key of ten printable bytes,
 // followed by the rest of a line. The given percentage of them have one of two keys.
-func records(skewed int) func(string, int, uint64) (check, error) {
-	return func(path string, n int, seed uint64) (check, error) {
+func records(skewed int) func(string, int, uint64) (inputs.Check, error) {
+	return func(path string, n int, seed uint64) (inputs.Check, error) {
 		rng := rand.New(rand.NewPCG(seed, 7))
-		return sameAsFirst(), writeFile(path, n, func(line []byte, i int) []byte {
+		return inputs.SameAsFirst(), inputs.WriteFile(path, n, func(line []byte, i int) []byte {
 			for range keyBytes {
 				line = append(line, byte(' '+rng.IntN(95)))
 			}
 			if r := rng.IntN(100); r < skewed {
 				copy(line, []string{"AAAAAAAAAA", "qqqqqqqqqq"}[r%2])
 			}
-			for line = fmt.Appendf(line, "  %032X  ", i); len(line) < lineBytes-2; {
+			for line = fmt.Appendf(line, "  %032X  ", i); len(line) < inputs.LineBytes-2; {
 				line = append(line, byte('A'+(i+len(line))%26))
 			}
 			return append(line, "\r\n"...)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/bench/internal/cluster"
+	"github.com/meshnode/meshnode/bench/internal/inputs"
 	"github.com/meshnode/meshnode/bench/internal/suite"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -48,7 +49,7 @@ type heat struct {
 	size    int
 	seed    uint64
 	bytes   int64 // of the input; 0 if the entrants make their own
-	verify  check
+	verify  inputs.Check
 	want    vector   // the answer of a loop's sequential program
 	absent  []string // rivals that are not installed
 }
@@ -135,7 +136,7 @@ func (h *heat) writeInput() {
 	default:
 		return
 	}
-	_, h.bytes, err = listFiles(h.in)
+	_, h.bytes, err = inputs.ListFiles(h.in)
 	h.Must(err)
 }
 
@@ -261,18 +262,9 @@ func (l *lap) isBare() bool { return l.entrant.on == bareNode || l.entrant.on ==
 
 // awaitJobs waits until all jobs of a node have ended, and returns their number.
 func (l *lap) awaitJobs(m *cluster.Member) int {
-	jobs, err := m.Client.Jobs(l.Context())
+	jobs, err := cluster.AwaitJobs(l.Context(), m.Client)
 	l.Must(err)
-	for _, job := range jobs {
-		if !job.State.Ended() {
-			job, err = m.Client.Wait(l.Context(), job.Job, nil)
-			l.Must(err)
-		}
-		if job.State == protocol.StateFailed {
-			l.Fatalf("%s succeeded, but job %s failed: %s", l.entrant.name, job.Job, job.Error)
-		}
-	}
-	return len(jobs)
+	return jobs
 }
 
 // recordCosts waits until the entrant's jobs are final, and records what they cost.

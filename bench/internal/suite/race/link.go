@@ -1,6 +1,9 @@
 package race
 
-import "github.com/meshnode/meshnode/bench/internal/cluster"
+import (
+	"github.com/meshnode/meshnode/bench/internal/cluster"
+	"github.com/meshnode/meshnode/bench/internal/inputs"
+)
 
 // Behind a slow link, a second machine cannot speed up a cheap job on a local file, but it must not
 // slow it down: the job may take linkTarget times as long as on one node, or linkSlack seconds more.
@@ -22,23 +25,23 @@ func linkRaces(rate cluster.Rate) []race {
 	}
 	return []race{
 		{
-			name: "lines", workload: "wc -l of %d MiB", size: mib(32, 64, 256), input: writeCountedLines,
+			name: "lines", workload: "wc -l of %d MiB", size: mib(32, 64, 256), input: inputs.WriteCountedLines,
 			ours: mesh(script(`"$MESHNODE" run --map 'exec:wc -l' --in "$IN" --out "$OUT"`)),
 		},
 		{
-			name: "words", workload: "word count of %d MiB", size: mib(16, 64, 256), input: writeWords,
+			name: "words", workload: "word count of %d MiB", size: mib(16, 64, 256), input: inputs.WriteWords,
 			ours: mesh(script(wordsScript)),
 		},
 		{
 			name: "sort", workload: "sort of %d MiB of random bytes, in lines of 100", size: mib(16, 64, 256),
-			input: func(path string, mib int, seed uint64) (check, error) {
-				return writeLines(path, mib<<20/lineBytes, seed, anyBytes())
+			input: func(path string, mib int, seed uint64) (inputs.Check, error) {
+				return inputs.WriteLines(path, mib<<20/inputs.LineBytes, seed, inputs.AnyBytes())
 			},
 			ours: mesh(script(sortScript)),
 		},
 		{
 			name: "mapper", workload: "a mapper that costs 50 ms of CPU per MiB, on %d MiB; always with --scaling",
-			size: mib(32, 64, 128), input: writeCountedLines, cpuBound: true,
+			size: mib(32, 64, 128), input: inputs.WriteCountedLines, cpuBound: true,
 			ours: mesh(script(`"$MESHNODE" run --file "$BIN/burn" --map exec:./burn --in "$IN" --out "$OUT"`)),
 		},
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/bench/internal/cluster"
+	"github.com/meshnode/meshnode/bench/internal/inputs"
 	kmeans "github.com/meshnode/meshnode/examples/kmeans/cluster"
 	"github.com/meshnode/meshnode/examples/pagerank/rank"
 	"github.com/meshnode/meshnode/node"
@@ -43,7 +44,7 @@ const (
 var loopRaces = []race{
 	{
 		name: "loop-pagerank", workload: "Go: ten rounds of PageRank on %d pages", size: 500_000, nodes: 4, faults: true,
-		input: stream(func(w io.Writer, pages int, _ uint64) error { return rank.WriteLinks(w, pages, loopSeed) }),
+		input: inputs.Stream(func(w io.Writer, pages int, _ uint64) error { return rank.WriteLinks(w, pages, loopSeed) }),
 		ours:  loop(rankOnMesh, func(want float64) float64 { return rank.Tolerance * want }),
 		rivals: sequential(func(in io.Reader) (vector, error) {
 			return rank.Sequential(in, rankRounds)
@@ -51,7 +52,7 @@ var loopRaces = []race{
 	},
 	{
 		name: "loop-kmeans", workload: "Go: five rounds of k-means on %d points", size: 3_000_000, nodes: 4, faults: true,
-		input: stream(func(w io.Writer, points int, _ uint64) error {
+		input: inputs.Stream(func(w io.Writer, points int, _ uint64) error {
 			return kmeans.WritePoints(w, points, dimensions, clusters, loopSeed)
 		}),
 		ours: loop(clusterOnMesh, func(float64) float64 { return kmeans.Tolerance }),

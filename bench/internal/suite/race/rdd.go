@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strconv"
+
+	"github.com/meshnode/meshnode/bench/internal/inputs"
 )
 
 // These match bench/rivals/rdd_race.py.
@@ -16,10 +18,10 @@ const (
 
 // writeLinks writes lines of two page numbers. A page has ten links on average, and low numbers are
 // the more common targets.
-func writeLinks(path string, n int, seed uint64) (check, error) {
+func writeLinks(path string, n int, seed uint64) (inputs.Check, error) {
 	rng, pages := rand.New(rand.NewPCG(seed, 5)), max(1, n/10)
 	links := map[int][]int{}
-	err := writeFile(path, n, func(line []byte, _ int) []byte {
+	err := inputs.WriteFile(path, n, func(line []byte, _ int) []byte {
 		from, to := rng.IntN(pages), rng.IntN(1+rng.IntN(pages))
 		links[from] = append(links[from], to)
 		return fmt.Appendf(line, "%d %d\n", from, to)
@@ -28,7 +30,7 @@ func writeLinks(path string, n int, seed uint64) (check, error) {
 	for page, rank := range rankPages(links) {
 		want[strconv.Itoa(page)] = rank
 	}
-	return checkTotals(want, 1), err
+	return inputs.CheckTotals(want, 1), err
 }
 
 // rankPages computes PageRank in integers. A page that receives nothing drops out, as in a join.

@@ -3,7 +3,8 @@ package race
 import (
 	"fmt"
 	"strconv"
-	"strings"
+
+	"github.com/meshnode/meshnode/bench/internal/inputs"
 )
 
 // These are DuckDB's forms of the dataflows. Each has a verb for its input.
@@ -13,19 +14,6 @@ const (
 		`) GROUP BY word`
 	sortQuery = `SELECT line FROM ` + linesTable + ` ORDER BY line`
 	sumQuery  = `SELECT city, sum(amount) FROM read_csv(%s, header=true) GROUP BY city`
-)
-
-// ordersQuery returns the table of the SQL races. It has verbs for a seed and the number of rows.
-const ordersQuery = `
-	SELECT %[1]d + i AS id, DATE '2020-01-01' + (hash(id, 1) %% 2500)::INT AS day, 'shop' || hash(id, 2) %% 1000 AS shop,
-		(hash(id, 3) %% 50 + 1)::INT AS units, (hash(id, 4) %% 9000000 / 100)::DECIMAL(15, 2) AS price
-	FROM range(%[2]d) t(i)`
-
-// These query that table. Their results are exact and ordered, so any engine must write the same bytes.
-const (
-	filterQuery = `SELECT sum(price) AS total FROM read_parquet(%s) WHERE day >= '2024-01-01' AND units < 20`
-	reportQuery = `SELECT shop, count(*) AS orders, sum(units) AS sold, sum(price) AS total, max(price) AS highest
-		FROM read_parquet(%s) GROUP BY shop ORDER BY shop`
 )
 
 // Options of DuckDB's COPY.
@@ -40,7 +28,7 @@ const sqlTarget = 1.8
 // spreadSQLRace shows whether a second node speeds up a query.
 var spreadSQLRace = race{
 	name: "sql-spread", workload: "sql-report on a spread table of %d rows with one copy; always with --scaling",
-	size: 100_000_000, cpuBound: true, generate: orders(reportQuery), ours: meshSQL(reportQuery, "--spread --copies 1"),
+	size: 100_000_000, cpuBound: true, generate: orders(inputs.ReportQuery), ours: meshSQL(inputs.ReportQuery, "--spread --copies 1"),
 }
 
 func sqlRace(name, workload, query string) race {
@@ -51,11 +39,11 @@ func sqlRace(name, workload, query string) race {
 }
 
 // orders returns a generator of the table, whose check wants DuckDB's answer to a query.
-func orders(query string) func(*lap) check {
-	return func(l *lap) check {
-		l.copyTo(l.in, fmt.Sprintf(ordersQuery, l.seed>>16, l.size), asParquet)
-		l.copyTo(l.out, fmt.Sprintf(query, sqlString(l.in)), asCSV)
-		same := sameAsFirst()
+func orders(query string) func(*lap) inputs.Check {
+	return func(l *lap) inputs.Check {
+		l.copyTo(l.in, fmt.Sprintf(inputs.OrdersQuery, l.seed>>16, l.size), asParquet)
+		l.copyTo(l.out, fmt.Sprintf(query, inputs.SQLString(l.in)), asCSV)
+		same := inputs.SameAsFirst()
 		l.Must(same(l.out))
 		return same
 	}
@@ -64,7 +52,7 @@ func orders(query string) func(*lap) check {
 // meshSQL returns the entrant that queries the input, which it first stores with the given flags of put.
 func meshSQL(query, putFlags string) entrant {
 	e := mesh(func(l *lap) float64 {
-		table := sqlString(fmt.Sprintf("mesh://%d", l.seed))
+		table := inputs.SQLString(fmt.Sprintf("mesh://%d", l.seed))
 		_, seconds := l.shell(`exec "$MESHNODE" sql --format csv -o "$OUT" "$1"`, fmt.Sprintf(query, table))
 		return seconds
 	})
@@ -75,7 +63,7 @@ func meshSQL(query, putFlags string) entrant {
 // duckDB returns the rival of a dataflow. Its time leaves out the start of Python, which a dataflow does not need.
 func duckDB(query string, target float64) entrant {
 	return entrant{name: "DuckDB", target: target, run: func(l *lap) float64 {
-		_, statement := l.copyTo(l.out, fmt.Sprintf(query, sqlString(l.in)), asTotals)
+		_, statement := l.copyTo(l.out, fmt.Sprintf(query, inputs.SQLString(l.in)), asTotals)
 		return statement
 	}}
 }
@@ -83,7 +71,7 @@ func duckDB(query string, target float64) entrant {
 // duckDBCommand returns the rival of "meshnode sql". Both are timed with the start of Python.
 func duckDBCommand(query string) entrant {
 	return entrant{name: "DuckDB", target: sqlTarget, run: func(l *lap) float64 {
-		whole, statement := l.copyTo(l.out, fmt.Sprintf(query, sqlString(l.in)), asCSV)
+		whole, statement := l.copyTo(l.out, fmt.Sprintf(query, inputs.SQLString(l.in)), asCSV)
 		l.add("Query", "s", statement)
 		return whole
 	}}
@@ -91,11 +79,9 @@ func duckDBCommand(query string) entrant {
 
 // copyTo makes DuckDB write a query's result. It returns the seconds of the process and of the statement.
 func (l *lap) copyTo(path, query, options string) (whole, statement float64) {
-	text := fmt.Sprintf("COPY (%s) TO %s (%s)", query, sqlString(path), options)
+	text := fmt.Sprintf("COPY (%s) TO %s (%s)", query, inputs.SQLString(path), options)
 	out, whole := l.shell(`exec "$PYTHON" bench/rivals/duckdb_race.py "$1"`, text)
 	statement, err := strconv.ParseFloat(out, 64)
 	l.Must(err)
 	return whole, statement
 }
-
-func sqlString(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }

@@ -23,6 +23,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/meshnode/meshnode/bench/internal/inputs"
 	"github.com/meshnode/meshnode/internal/data/exchange"
 	"github.com/meshnode/meshnode/internal/net/tcphost"
 	"github.com/meshnode/meshnode/protocol"
@@ -67,7 +68,7 @@ func transferRaces() []race {
 	for _, size := range fileSizes {
 		all = append(all, race{
 			name: size.race, workload: "add of a file of %d bytes, and get at another node", size: size.bytes,
-			input: writeRandom, ours: entrant{name: meshName, run: addAndGet, on: binary, nodes: 2},
+			input: inputs.WriteRandom, ours: entrant{name: meshName, run: addAndGet, on: binary, nodes: 2},
 			rivals: []entrant{
 				{name: "rsync", setup: "command -v rsync", run: script(`rsync --whole-file --inplace "$IN" "$OUT"`)},
 				{name: "Kubo", setup: kubo + "init --profile unixfs-v1-2025", run: addAndCat},
@@ -131,7 +132,7 @@ func transfer(move method) func(*lap) float64 {
 				l.Must(e.Connect(l.Context(), peer.AddrInfo{ID: all[0].ID()}))
 			}
 		}
-		root, _, err := storage.Write(l.Context(), all[0].store, randomBytes(l.size, l.seed))
+		root, _, err := storage.Write(l.Context(), all[0].store, inputs.RandomBytes(l.size, l.seed))
 		l.Must(err)
 		seconds := move(l, root, all[0], all[1:])
 		l.add(rate, "MB/s", float64(l.size)/1e6/seconds)

@@ -1,4 +1,6 @@
-package race
+// Package inputs writes the inputs of the benchmarks from a seed, and checks their answers. It keeps no
+// state. A Check is not safe for concurrent use.
+package inputs
 
 import (
 	"bufio"
@@ -18,29 +20,30 @@ import (
 	"strings"
 )
 
-// check returns an error unless the file or directory at path is the right answer.
-type check func(path string) error
+// Check returns an error unless the file or directory at path is the right answer.
+type Check func(path string) error
 
-// stream returns the writer of an input file whose answer the entrants check themselves.
-func stream(write func(w io.Writer, size int, seed uint64) error) func(string, int, uint64) (check, error) {
-	return func(path string, size int, seed uint64) (check, error) {
-		return func(string) error { return nil }, create(path, func(w io.Writer) error { return write(w, size, seed) })
+// Stream returns the writer of an input file whose answer the entrants check themselves.
+func Stream(write func(w io.Writer, size int, seed uint64) error) func(string, int, uint64) (Check, error) {
+	return func(path string, size int, seed uint64) (Check, error) {
+		return func(string) error { return nil }, Create(path, func(w io.Writer) error { return write(w, size, seed) })
 	}
 }
 
-func create(path string, write func(io.Writer) error) error {
+// Create creates a file, and passes a buffered writer of it to write.
+func Create(path string, write func(io.Writer) error) error {
 	f, err := os.Create(path)
 	if err != nil {
 		return err
 	}
-	w := bufio.NewWriterSize(f, mib)
+	w := bufio.NewWriterSize(f, 1<<20)
 	return errors.Join(write(w), w.Flush(), f.Close())
 }
 
-// writeFile creates a file of the chunks that next appends to an empty buffer. It ends after n chunks,
+// WriteFile creates a file of the chunks that next appends to an empty buffer. It ends after n chunks,
 // or when next returns nil.
-func writeFile(path string, n int, next func(buf []byte, i int) []byte) error {
-	return create(path, func(w io.Writer) (err error) {
+func WriteFile(path string, n int, next func(buf []byte, i int) []byte) error {
+	return Create(path, func(w io.Writer) (err error) {
 		buf := []byte{}
 		for i := 0; i < n && buf != nil && err == nil; i++ {
 			buf = next(buf[:0], i)
@@ -50,30 +53,30 @@ func writeFile(path string, n int, next func(buf []byte, i int) []byte) error {
 	})
 }
 
-// writeNested writes a file and creates its directory.
-func writeNested(path string, data []byte) error {
+// WriteNested writes a file and creates its directory.
+func WriteNested(path string, data []byte) error {
 	return errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, data, 0o600))
 }
 
-// inputFile is a file of an input, and the number of bytes in the files before it.
-type inputFile struct {
-	path   string
-	offset int64
+// File is a file of an input, and the number of bytes in the files before it.
+type File struct {
+	Path   string
+	Offset int64
 }
 
-// listFiles returns the files at or below root, and their total size.
-func listFiles(root string) (files []inputFile, total int64, err error) {
+// ListFiles returns the files at or below root, and their total size.
+func ListFiles(root string) (files []File, total int64, err error) {
 	err = filepath.Walk(root, func(path string, info fs.FileInfo, err error) error {
 		if err == nil && !info.IsDir() {
-			files, total = append(files, inputFile{path, total}), total+info.Size()
+			files, total = append(files, File{path, total}), total+info.Size()
 		}
 		return err
 	})
 	return files, total, err
 }
 
-// sameAsFirst returns a check that every file equals the first one that it is given.
-func sameAsFirst() check {
+// SameAsFirst returns a check that every file equals the first one that it is given.
+func SameAsFirst() Check {
 	var want []byte
 	return func(path string) error {
 		f, err := os.Open(path)
@@ -93,15 +96,16 @@ func sameAsFirst() check {
 	}
 }
 
-func randomBytes(size int, seed uint64) io.Reader {
+// RandomBytes returns bytes that do not compress.
+func RandomBytes(size int, seed uint64) io.Reader {
 	return io.LimitReader(rand.NewChaCha8(sha256.Sum256(strconv.AppendUint(nil, seed, 10))), int64(size))
 }
 
-// writeRandom writes random bytes. The answer is a copy.
-func writeRandom(path string, size int, seed uint64) (check, error) {
-	same := sameAsFirst()
-	err := create(path, func(w io.Writer) error {
-		_, err := io.Copy(w, randomBytes(size, seed))
+// WriteRandom writes random bytes. The answer is a copy.
+func WriteRandom(path string, size int, seed uint64) (Check, error) {
+	same := SameAsFirst()
+	err := Create(path, func(w io.Writer) error {
+		_, err := io.Copy(w, RandomBytes(size, seed))
 		return err
 	})
 	return same, errors.Join(err, same(path))
@@ -123,9 +127,9 @@ func eachLine(path string, do func(line []byte) error) error {
 	return lines.Err()
 }
 
-// checkTotals checks lines of a key, a tab and a number, in any order. The numbers in want are
+// CheckTotals checks lines of a key, a tab and a number, in any order. The numbers in want are
 // multiplied by unit.
-func checkTotals(want map[string]int64, unit float64) check {
+func CheckTotals(want map[string]int64, unit float64) Check {
 	return func(path string) error {
 		seen := map[string]bool{}
 		err := eachLine(path, func(line []byte) error {
@@ -146,10 +150,10 @@ func checkTotals(want map[string]int64, unit float64) check {
 	}
 }
 
-// writeZipfLines writes lines of eight words, whose frequencies follow Zipf's law. It returns their counts.
-func writeZipfLines(path string, left int64, distinct, seed uint64) ([]int64, error) {
+// WriteZipfLines writes lines of eight words, whose frequencies follow Zipf's law. It returns their counts.
+func WriteZipfLines(path string, left int64, distinct, seed uint64) ([]int64, error) {
 	zipf, counts := rand.NewZipf(rand.New(rand.NewPCG(seed, 1)), 1.1, 1, distinct-1), make([]int64, distinct)
-	return counts, writeFile(path, math.MaxInt, func(line []byte, _ int) []byte {
+	return counts, WriteFile(path, math.MaxInt, func(line []byte, _ int) []byte {
 		if left <= 0 {
 			return nil
 		}
@@ -164,31 +168,31 @@ func writeZipfLines(path string, left int64, distinct, seed uint64) ([]int64, er
 	})
 }
 
-// writeWords writes words from a vocabulary that is ten times as large as the mapper's table.
-var writeWords = wordsFrom(1_000_000)
+// WriteWords writes words from a vocabulary that is ten times as large as the mapper's table.
+var WriteWords = WordsFrom(1_000_000)
 
-// wordsFrom returns a writer of words from a vocabulary of a size.
-func wordsFrom(distinct uint64) func(string, int, uint64) (check, error) {
-	return func(path string, mib int, seed uint64) (check, error) {
-		counts, err := writeZipfLines(path, int64(mib)<<20, distinct, seed)
+// WordsFrom returns a writer of words from a vocabulary of a size.
+func WordsFrom(distinct uint64) func(string, int, uint64) (Check, error) {
+	return func(path string, mib int, seed uint64) (Check, error) {
+		counts, err := WriteZipfLines(path, int64(mib)<<20, distinct, seed)
 		want := map[string]int64{}
 		for word, n := range counts {
 			if n > 0 {
 				want["w"+strconv.Itoa(word)] = n
 			}
 		}
-		return checkTotals(want, 1), err
+		return CheckTotals(want, 1), err
 	}
 }
 
-// lineBytes is the length of the lines of writeLines, with their newline.
-const lineBytes = 100
+// LineBytes is the length of the lines of WriteLines, with their newline.
+const LineBytes = 100
 
-// alphanumeric is the alphabet of lines that a rival reads as text.
-const alphanumeric = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
+// Alphanumeric is the alphabet of lines that a rival reads as text.
+const Alphanumeric = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 
-// anyBytes returns an alphabet whose lines do not compress: every byte from the space upward.
-func anyBytes() string {
+// AnyBytes returns an alphabet whose lines do not compress: every byte from the space upward.
+func AnyBytes() string {
 	var b strings.Builder
 	for c := ' '; c <= math.MaxUint8; c++ {
 		b.WriteByte(byte(c))
@@ -196,10 +200,10 @@ func anyBytes() string {
 	return b.String()
 }
 
-// writeCountedLines writes lines of random bytes. The answer is numbers that add up to their count.
-func writeCountedLines(path string, mib int, seed uint64) (check, error) {
-	want := mib << 20 / lineBytes
-	_, err := writeLines(path, want, seed, anyBytes())
+// WriteCountedLines writes lines of random bytes. The answer is numbers that add up to their count.
+func WriteCountedLines(path string, mib int, seed uint64) (Check, error) {
+	want := mib << 20 / LineBytes
+	_, err := WriteLines(path, want, seed, AnyBytes())
 	return func(path string) error {
 		got := 0
 		err := eachLine(path, func(line []byte) error {
@@ -214,12 +218,12 @@ func writeCountedLines(path string, mib int, seed uint64) (check, error) {
 	}, err
 }
 
-// writeLines writes n lines of random bytes from an alphabet. The answer is the sorted lines.
-func writeLines(path string, n int, seed uint64, alphabet string) (check, error) {
+// WriteLines writes n lines of random bytes from an alphabet. The answer is the sorted lines.
+func WriteLines(path string, n int, seed uint64, alphabet string) (Check, error) {
 	rng, hashSeed := rand.NewPCG(seed, 2), maphash.MakeSeed()
 	var want uint64 // the sum of the lines' hashes, which does not depend on their order
-	err := writeFile(path, n, func(line []byte, _ int) []byte {
-		for bits := uint64(0); len(line) < lineBytes-1; bits >>= 8 {
+	err := WriteFile(path, n, func(line []byte, _ int) []byte {
+		for bits := uint64(0); len(line) < LineBytes-1; bits >>= 8 {
 			if len(line)%8 == 0 {
 				bits = rng.Uint64()
 			}
@@ -245,11 +249,11 @@ func writeLines(path string, n int, seed uint64, alphabet string) (check, error)
 	}, err
 }
 
-// writeSales writes a CSV file of four columns, with 20,000 cities and amounts in cents. The last column
+// WriteSales writes a CSV file of four columns, with 20,000 cities and amounts in cents. The last column
 // is quoted, because it contains a comma.
-func writeSales(path string, rows int, seed uint64) (check, error) {
+func WriteSales(path string, rows int, seed uint64) (Check, error) {
 	rng, cents := rand.New(rand.NewPCG(seed, 3)), map[string]int64{}
-	err := writeFile(path, 1+rows, func(line []byte, row int) []byte {
+	err := WriteFile(path, 1+rows, func(line []byte, row int) []byte {
 		if row == 0 {
 			return append(line, "id,city,amount,note\n"...)
 		}
@@ -258,18 +262,18 @@ func writeSales(path string, rows int, seed uint64) (check, error) {
 		return fmt.Appendf(line, "%d,%s,%d.%02d,\"product %d, size %d\"\n",
 			row, city, amount/100, amount%100, rng.IntN(500), rng.IntN(50))
 	})
-	return checkTotals(cents, 100), err
+	return CheckTotals(cents, 100), err
 }
 
-// writeFiles writes files of up to 8 KiB, a hundred to a directory.
-func writeFiles(root string, n int, seed uint64) (check, error) {
+// WriteFiles writes files of up to 8 KiB, a hundred to a directory.
+func WriteFiles(root string, n int, seed uint64) (Check, error) {
 	rng := rand.New(rand.NewPCG(seed, 4))
 	for i := range n {
 		data := make([]byte, 1+rng.IntN(8<<10))
 		for j := range data {
 			data[j] = byte('a' + rng.IntN(26))
 		}
-		if err := writeNested(filepath.Join(root, strconv.Itoa(i/100), strconv.Itoa(i)), data); err != nil {
+		if err := WriteNested(filepath.Join(root, strconv.Itoa(i/100), strconv.Itoa(i)), data); err != nil {
 			return nil, err
 		}
 	}
