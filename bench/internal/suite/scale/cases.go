@@ -52,7 +52,7 @@ var workloads = []workload{
 	},
 	{
 		name: "pool", title: "Python pool", about: "Pool.map: 128 calls with a loop of %d steps, beside Ray",
-		size: 1_000_000, aim: 6.5, write: writeSteps, script: pythonClient + "meshnode-pool", rival: &ray,
+		size: 1_300_000, aim: 6.5, write: writeSteps, script: pythonClient + "meshnode-pool", rival: &ray,
 	},
 	{
 		name: "words", title: "Word count", about: "word count of %d MiB, with a partition for each node",
@@ -63,7 +63,7 @@ var workloads = []workload{
 	},
 	{
 		name: "group", title: "SQL aggregates", about: "SQL: four aggregates by a key over %d rows of Parquet",
-		size: 120_000_000, aim: 5, write: writeOrders, stored: true, warm: true, script: sqlScript(groupQuery),
+		size: 200_000_000, aim: 5, write: writeOrders, stored: true, warm: true, script: sqlScript(groupQuery),
 	},
 	{
 		name: "join", title: "SQL join", about: "SQL: a join of %d rows with half as many, beside dask.distributed",

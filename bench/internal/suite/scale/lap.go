@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"io"
 	"os"
@@ -68,6 +69,7 @@ func (t *trial) runRival(nodes int) result {
 	r := t.workload.rival
 	l := t.startLap(row{t.workload.name, r.name, nodes})
 	l.env = []string{"HEAD=" + l.cluster.Network.Address(nodes), "TMPDIR=" + scratch}
+	l.env = append(l.env, "RAY_USAGE_STATS_ENABLED=0", "RAY_AUTH_TOKEN="+rand.Text()) // a cluster of Ray needs one
 	l.shell(nodes, r.head)
 	for host := range nodes {
 		l.shell(host, r.worker)

@@ -11,7 +11,8 @@ import (
 	"github.com/meshnode/meshnode/bench/internal/suite"
 )
 
-// warmFraction is the size of an input divided by that of its warm-up.
+// A warm-up has at most 1/warmFraction of the default size. That does not shrink with --scale, because the
+// warm-up must reach every node that the timed job does.
 const warmFraction = 4
 
 // trial is one input of a workload, on which all systems and numbers of nodes take turns.
@@ -26,12 +27,13 @@ type trial struct {
 // measure runs one trial of a workload.
 func (o *options) measure(base *suite.Trial, w workload) {
 	base.Timeout(o.timeout)
+	warmSize := w.size / warmFraction
 	w.size = max(1, int(float64(w.size)*o.scale))
 	t := &trial{Trial: base, options: o, workload: w}
 
 	t.check = t.writeInput("in", w.size)
 	if w.warm {
-		t.writeInput("warm", max(1, w.size/warmFraction))
+		t.writeInput("warm", min(w.size, warmSize))
 	}
 	if w.stored {
 		var err error
@@ -67,7 +69,7 @@ func (t *trial) environ(dir string, nodes int) []string {
 	env := []string{
 		"IN=" + filepath.Join(t.Dir, "in"), "WARM=" + filepath.Join(t.Dir, "warm"), "OUT=" + filepath.Join(dir, "out"),
 		"NODES=" + strconv.Itoa(nodes), "MESHNODE=" + t.Binary(), "PYTHON=" + t.python,
-		"HOME=" + dir, "LC_ALL=C", "VIRTUAL_ENV=", "RAY_USAGE_STATS_ENABLED=0",
+		"HOME=" + dir, "LC_ALL=C", "VIRTUAL_ENV=",
 	}
 	for name, source := range t.workload.tools {
 		env = append(env, "BIN="+filepath.Dir(t.Build(name, source)))
