@@ -25,7 +25,30 @@ type Explanation struct {
 	Now     NowState      `json:"now"`
 	Told    []peer.ID     `json:"told"`   // the coordinators that responded
 	Silent  []peer.ID     `json:"silent"` // the coordinators that did not
+
+	// Timing is nil for a task, and for a job that has no result.
+	Timing *Timing `json:"timing,omitempty"`
 }
+
+// Timing estimates where the time of a job went. The five phases add up to Total.
+type Timing struct {
+	Total    time.Duration `json:"total_ns"`    // from the job's start until it was final, or until now
+	Waiting  time.Duration `json:"waiting_ns"`  // queues, scheduling, and runs that do not count
+	Fetching time.Duration `json:"fetching_ns"` // stages of several tasks, while they waited for input
+	Running  time.Duration `json:"running_ns"`  // the rest of those stages
+	Serial   time.Duration `json:"serial_ns"`   // stages of one task
+	Copying  time.Duration `json:"copying_ns"`  // after the last task
+	// Doubled is what Total would be with the same tasks on twice as many nodes.
+	Doubled time.Duration `json:"doubled_ns"`
+
+	// SuggestSpread means that the few holders of an input limited the job.
+	SuggestSpread bool `json:"suggest_spread"`
+	// SuggestPartitions means that the job's only reducer took most of the time.
+	SuggestPartitions bool `json:"suggest_partitions"`
+}
+
+// MinAdvisedTime is how long a job must take to reach its result before its Timing suggests anything.
+const MinAdvisedTime = 5 * time.Second
 
 // StageShare is the progress of a stage.
 type StageShare struct {

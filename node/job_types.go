@@ -51,6 +51,8 @@ type (
 
 	// Explanation is the history and the current state of a job or a task. See [api.Explanation].
 	Explanation = api.Explanation
+	// Timing estimates where the time of a job went. See [api.Timing].
+	Timing = api.Timing
 	// StageShare is the progress of a stage. See [api.StageShare].
 	StageShare = api.StageShare
 	// WorkerShare is the work that one node did for a job. See [api.WorkerShare].

@@ -53,6 +53,19 @@ func TestOutcomeSurvivesASignedReceipt(t *testing.T) {
 	})
 }
 
+func TestFetchTimeDisplacesNoCounter(t *testing.T) {
+	for n, want := range map[int]Outcome{MaxCounters - 3: {Fetching: 7}, MaxCounters - 2: {}, MaxCounters: {}} {
+		var r Receipt
+		for i := range n {
+			r.Counters, _ = AddCounter(r.Counters, Counter{Group: string(rune('a' + i)), N: 1})
+		}
+		r.AddOutcome(Outcome{Fetching: 7})
+		if got := r.Outcome(); got != want {
+			t.Errorf("beside %d counters, the outcome is %+v, want %+v", n, got, want)
+		}
+	}
+}
+
 // TestOutcomeKeepsItsReleasedCounters holds the names that nodes of earlier releases look for.
 func TestOutcomeKeepsItsReleasedCounters(t *testing.T) {
 	var r Receipt

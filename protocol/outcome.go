@@ -22,15 +22,22 @@ type Outcome struct {
 	CPUTime    time.Duration
 	// Portable means that the worker is a portable node. It is reported only for a job that merges.
 	Portable bool
+	// Fetching is how long the run waited for its input. Short waits are not reported.
+	Fetching time.Duration
 }
 
 func peakMemory(n int64) Counter { return Counter{Group: controlGroup, Name: "peak memory", N: n} }
 func cpuTime(n int64) Counter    { return Counter{Group: controlGroup, Name: "CPU nanoseconds", N: n} }
+func fetchTime(n int64) Counter  { return Counter{Group: controlGroup, Name: "fetch nanoseconds", N: n} }
 func portableRuns() Counter      { return Counter{Group: controlGroup, Name: "portable", N: 1} }
 
 // IsMeasure reports whether c is a worker's measurement of a run, rather than a count of events.
 func (c Counter) IsMeasure() bool {
-	return c == BytesRead(c.N) || c == peakMemory(c.N) || c == cpuTime(c.N) || c == portableRuns()
+	switch c {
+	case BytesRead(c.N), peakMemory(c.N), cpuTime(c.N), fetchTime(c.N), portableRuns():
+		return true
+	}
+	return false
 }
 
 // Outcome returns the outcome of the run.
@@ -53,6 +60,10 @@ func (r *Receipt) AddOutcome(o Outcome) {
 	add(peakMemory(o.PeakMemory), o.PeakMemory > 0)
 	add(cpuTime(int64(o.CPUTime)), o.CPUTime > 0)
 	add(portableRuns(), o.Portable)
+
+	// Timing must not decide which of a program's counters are kept. Reused and Portable may be added later.
+	const addedLater = 2
+	add(fetchTime(int64(o.Fetching)), o.Fetching > 0 && len(r.Counters) < MaxCounters-addedLater)
 }
 
 func outcomeIn(counters []Counter) Outcome {
@@ -60,7 +71,7 @@ func outcomeIn(counters []Counter) Outcome {
 		FailedItems: CountedFailed(counters), Skipped: slices.Contains(counters, SkippedTasks()),
 		Reused: IsReused(counters), Read: CountedRead(counters),
 		PeakMemory: counted(counters, peakMemory(0)), CPUTime: time.Duration(counted(counters, cpuTime(0))),
-		Portable: slices.Contains(counters, portableRuns()),
+		Portable: slices.Contains(counters, portableRuns()), Fetching: time.Duration(counted(counters, fetchTime(0))),
 	}
 }
 

@@ -239,10 +239,10 @@ func newJobExplain(a *app) *cobra.Command {
 	return a.define(command{
 		use:   "explain JOB [TASK]",
 		short: "Explain what happened to a job or task",
-		details: `For a job, explain shows its stages, its workers, the nodes that declined its tasks, and
-notable events. For a task, it shows every offer, bid and run. The last line gives the
-current state and the reason for any wait. TASK is STAGE/INDEX, such as 0/17 or map/17,
-or an index of an array.`,
+		details: `For a job, explain shows its stages, its workers, where its time went, the nodes that
+declined its tasks, and notable events. For a task, it shows every offer, bid and run.
+The last line gives the current state and the reason for any wait. TASK is STAGE/INDEX,
+such as 0/17 or map/17, or an index of an array.`,
 		example: "meshnode job explain JOB\nmeshnode job explain JOB 0/17\nmeshnode job explain JOB reduce/3 --json | jq .now",
 		args:    jobAndTask,
 		json:    true,

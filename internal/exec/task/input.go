@@ -6,7 +6,10 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync/atomic"
+	"time"
 
+	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/dataflow/shuffle"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/storage"
@@ -28,6 +31,18 @@ type inputs struct {
 
 	split   storage.Split // empty unless the task reads a split
 	spooled int64         // bytes of fetched partitions
+	waited  atomic.Int64  // see Output.InputWait
+}
+
+// noteWait records that the task has waited for input since began.
+func (src *inputs) noteWait(began time.Time) { src.waited.Add(int64(time.Since(began))) }
+
+// timed returns a reader whose reads count as waiting for input.
+func (src *inputs) timed(r io.Reader) io.Reader {
+	return stream.Func(func(p []byte) (int, error) {
+		defer src.noteWait(time.Now())
+		return r.Read(p)
+	})
 }
 
 // group divides the task's inputs by span and side input. It rejects a wrong number of inputs,
@@ -115,6 +130,7 @@ func (src *inputs) open(ctx context.Context) (*taskInput, error) {
 }
 
 func (src *inputs) openSplit(ctx context.Context, in *taskInput) error {
+	defer src.noteWait(time.Now())
 	table := src.stage.Splits
 	split, err := src.r.splits.Find(ctx, src.get, table, src.w.Manifest.SplitOf(src.w.Task))
 	if err != nil {
@@ -131,7 +147,7 @@ func (src *inputs) openSplit(ctx context.Context, in *taskInput) error {
 	src.split = split
 	r := src.readSplit(ctx, split)
 	in.closers = append(in.closers, r)
-	in.streams = []io.Reader{src.get.reader(root, r)}
+	in.streams = []io.Reader{src.timed(src.get.reader(root, r))}
 	return nil
 }
 
@@ -206,8 +222,9 @@ func (src *inputs) merger(sources []io.Reader) (io.ReadCloser, error) {
 
 // files returns a reader that concatenates results of a stage, opening each on demand.
 func (src *inputs) files(ctx context.Context, stage int, list []protocol.Input) io.Reader {
+	defer src.noteWait(time.Now())
 	src.r.cfg.Inputs.Prefetch(ctx, cidsOf(list), list)
-	return &fileReader{ctx: ctx, in: src, todo: list, lines: !src.w.Manifest.Stages[stage].Pairs}
+	return src.timed(&fileReader{ctx: ctx, in: src, todo: list, lines: !src.w.Manifest.Stages[stage].Pairs})
 }
 
 // fileReader concatenates results. If they hold lines, it adds any missing final newline, so that

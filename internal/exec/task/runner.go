@@ -146,6 +146,8 @@ type Output struct {
 	// Personal means that a confined command may have used something that its submitter can write, so other
 	// submitters must not reuse the result.
 	Personal bool
+	// InputWait is the time spent waiting for input, from this node or from others.
+	InputWait time.Duration
 }
 
 // Runner runs tasks.
@@ -218,6 +220,7 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 		out.Personal = t.personal.Load()
 		out.Log = t.log.Bytes()
 		out.Took = time.Since(begin)
+		out.InputWait = time.Duration(t.inputs.waited.Load())
 		out.Counters = t.counters.all()
 		return out, nil
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/base/stream"
@@ -35,6 +36,7 @@ func pieceOf(in protocol.Input, doc protocol.Shuffle, p int) piece {
 
 // documents reads the shuffle documents of the inputs.
 func (src *inputs) documents(ctx context.Context, list []protocol.Input) ([]protocol.Shuffle, error) {
+	defer src.noteWait(time.Now())
 	return fanout.Map(ctx, fetchers, list, src.document)
 }
 
@@ -81,6 +83,7 @@ type spool struct {
 
 // spool fetches the pieces into memory if they fit, and otherwise into a scratch file.
 func (src *inputs) spool(ctx context.Context, pieces []piece) (*spool, error) {
+	defer src.noteWait(time.Now())
 	s := &spool{pieces: make([]io.Reader, len(pieces)), compressed: src.w.Manifest.Stages[src.stage.From[0]].Packed}
 	var remote []int                                 // the pieces to fetch
 	at, size := make([]int64, len(pieces)), int64(0) // their offsets in s.data

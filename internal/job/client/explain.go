@@ -14,8 +14,10 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/fanout"
 	"github.com/meshnode/meshnode/internal/job/ledger"
+	"github.com/meshnode/meshnode/internal/job/timing"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/scheduler"
 )
 
 // maxHistoryPages bounds the pages of history that are requested from one coordinator.
@@ -92,7 +94,22 @@ func (c *Client) Explain(ctx context.Context, job protocol.CID, k *protocol.Key)
 		out.Workers = []api.WorkerShare{}
 	}
 	c.addHistory(ctx, &out, s, k)
+	if k == nil && m != nil {
+		known := timing.Job{Manifest: m, Status: out.Job, Runs: runs, Events: out.Events, Slots: workerSlots(c.cluster.Nodes())}
+		out.Timing = timing.Of(known, c.cluster.Clock.Now())
+	}
 	return out, nil
+}
+
+// workerSlots returns the slots of the nodes that run tasks.
+func workerSlots(nodes []scheduler.Node) map[peer.ID]int {
+	slots := map[peer.ID]int{}
+	for _, n := range nodes {
+		if n.Slots > 0 && !n.NoWork {
+			slots[n.ID] = n.Slots
+		}
+	}
+	return slots
 }
 
 // addHistory adds what the job's coordinators remember.

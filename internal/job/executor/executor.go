@@ -33,6 +33,8 @@ import (
 const (
 	// maxUnreported bounds the spans whose receipts are waiting to be signed.
 	maxUnreported = 256
+	// minReportedWait keeps the wait for input out of the receipts of tiny tasks.
+	minReportedWait = 10 * time.Millisecond
 	// TailLines is how many lines of a failed task's log users see.
 	TailLines = 20
 )
@@ -285,6 +287,9 @@ func (o *Outcome) setResult(out task.Output, log protocol.CID) {
 	// Without a shuffle the count says little, and it would make tiny receipts a third larger.
 	if !slices.ContainsFunc(o.Manifest.Stages, func(s protocol.Stage) bool { return s.Partitions > 0 }) {
 		out.Read = 0
+	}
+	if out.InputWait >= minReportedWait {
+		out.Fetching = out.InputWait
 	}
 	r.AddOutcome(out.Outcome)
 }

@@ -109,6 +109,7 @@ func (o *Request) Run(ctx context.Context, home config.Home, c *localapi.Client,
 	if err == nil {
 		printWarnings(ctx, c, job, &o.Spec, stderr)
 		suggestSpread(ctx, c, &o.Spec, stderr)
+		suggestPartitions(ctx, c, &o.Spec, st, stderr)
 	}
 	if err == nil && o.PrintReads {
 		printReads(ctx, c, job, stderr)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/quantity"
+	"github.com/meshnode/meshnode/internal/cli/ui/explain"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/dataflow/ops"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -43,6 +44,20 @@ func printReads(ctx context.Context, c *localapi.Client, job protocol.CID, w io.
 		parts = append(parts, names.Of(r.Peer)+" "+quantity.FormatBytes(r.Read))
 	}
 	fmt.Fprintf(w, "bytes read by each node: %s\n", render.Printable(render.List(parts, len(readers))))
+}
+
+// suggestPartitions adds a hint if the default of one reducer slowed a job down. It asks nothing about a short
+// job. The result is already complete, so errors are ignored.
+func suggestPartitions(ctx context.Context, c *localapi.Client, spec *api.JobSpec, st api.JobStatus, stderr io.Writer) {
+	defaultReducer := spec.Reduce != nil && spec.Partitions == 0
+	if !defaultReducer || st.Started == nil || time.Since(*st.Started) < api.MinAdvisedTime {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, readsTimeout)
+	defer cancel()
+	if e, err := c.Explain(ctx, st.Job, ""); err == nil && e.Timing != nil && e.Timing.SuggestPartitions {
+		fmt.Fprintln(stderr, "hint: "+explain.PartitionsHint)
+	}
 }
 
 // minSpreadable is the size from which more holders make a job on a file noticeably faster.

@@ -51,6 +51,7 @@ func (t *writer) job() {
 		read := slices.ContainsFunc(t.e.Workers, func(w api.WorkerShare) bool { return w.Read > 0 })
 		t.block(render.LastColumnIf(read, rows))
 	}
+	t.timing()
 	if text := render.Verification(j.Policy); text != "" {
 		t.paragraph("verification: %s", text)
 	} else if j.Rivals > 0 {
