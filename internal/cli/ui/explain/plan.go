@@ -85,7 +85,7 @@ func stepsText(steps []string) string {
 					out[i] += " " + key
 				}
 			case []any:
-				out[i] += fmt.Sprintf(" %s=%q", key, value)
+				out[i] += " " + key + "=" + listText(value)
 			case string:
 				if value != "" && (render.Printable(value) != value || strings.Contains(value, " ")) {
 					value = strconv.Quote(value)
@@ -146,4 +146,18 @@ func outputText(s *api.PlannedStage) string {
 		text += ", combined by " + stepsText([]string{s.Combine})
 	}
 	return text
+}
+
+// listText formats a list of decoded JSON values.
+func listText(values []any) string {
+	texts := make([]string, len(values))
+	for i, value := range values {
+		if text, ok := value.(string); ok {
+			texts[i] = strconv.Quote(text)
+			continue
+		}
+		encoded, _ := json.Marshal(value) // it was decoded from JSON
+		texts[i] = render.Printable(string(encoded))
+	}
+	return "[" + strings.Join(texts, " ") + "]"
 }
