@@ -67,7 +67,7 @@ var workloads = []workload{
 	},
 	{
 		name: "join", title: "SQL join", about: "SQL: a join of %d rows with half as many, beside dask.distributed",
-		size: 12_000_000, aim: 4, write: writeSales, stored: true, warm: true, script: sqlScript(joinQuery), rival: &dask,
+		size: 16_000_000, aim: 4, write: writeSales, stored: true, warm: true, script: sqlScript(joinQuery), rival: &dask,
 	},
 	{
 		name: "sort-tree", title: "Sort into the mesh", about: "sort of %d lines of 100 random bytes into the tree",
