@@ -88,7 +88,8 @@ func (p *Plan) IsReadFirst(coordinator peer.ID) bool {
 	m := p.Manifest
 	_, size := p.Result(protocol.Key{Stage: len(m.Stages) - 1})
 	isAwaitedHere := m.Early && m.Submitter == coordinator
-	return isAwaitedHere && Repeatable(m) && m.Copies > 1 && size >= minReadFirst
+	awaitsCopies := Repeatable(m) && m.Copies > 1
+	return isAwaitedHere && awaitsCopies && size >= minReadFirst
 }
 
 // awaitingSubmitter explains why another coordinator does not run an uncommitted job.

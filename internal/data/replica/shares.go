@@ -131,7 +131,8 @@ func (b pieceBatcher) batches(p Placement, pieces []protocol.CID) (all []Placeme
 
 // plan returns the placement of a piece, without its roots. Up to limit pieces of the same class can share it.
 func (b pieceBatcher) plan(p Placement, piece protocol.CID) (_ Placement, class string, limit int) {
-	p.Key, p.Roots = pieceKey(piece), nil
+	p.Key = pieceKey(piece)
+	p.Roots = nil
 	ranked, shares := b.portables.Last(b.rank(piece)), p.Shares[piece]
 	if len(shares) == 0 {
 		withSubstitute := ranked[:min(p.Copies+1, len(ranked))] // for a full node

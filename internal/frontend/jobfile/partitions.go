@@ -130,7 +130,8 @@ func (c *compiler) partitionSort(s *flow.Sorting, set int) {
 func (c *compiler) mayDivideSort(s *flow.Sorting) bool {
 	setsSplit := c.r.split > 0 || s.Source.Split > 0 // a stage with splitters may have fewer splits
 	namesTaken := c.named[s.Name+"-sample"] || c.named[s.Name+"-splitters"]
-	return c.parts.byDefault && c.relies < onParts && !setsSplit && !namesTaken
+	canSample := !setsSplit && !namesTaken
+	return c.parts.byDefault && c.relies < onParts && canSample
 }
 
 // parsingOps lists the operations that convert or drop each line of a file by itself.

@@ -54,7 +54,8 @@ func (x *Executor) planCopies(o *Outcome, receipt protocol.SignedReceipt) (befor
 		all.copies++
 	}
 
-	copiesFirst := reused || borrowed || withLog || !scheduler.Repeatable(m)
+	isElsewhere := reused || borrowed
+	copiesFirst := isElsewhere || withLog || !scheduler.Repeatable(m)
 	switch {
 	case copiesFirst && all.copies > 0:
 		return all, offer{}

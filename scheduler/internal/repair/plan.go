@@ -39,8 +39,8 @@ type Item struct {
 	Primary bool
 	// Ranked items belong on the first nodes in the rank order of their group's key.
 	Ranked bool
-	// Stays is set instead of Ranked for a piece that remains on its holders. Their ranks decide only who
-	// restores a missing copy, and who drops a surplus one.
+	// Stays is set instead of Ranked for a piece that remains on its holders. Their ranks decide only which
+	// node restores a missing copy, and which drops a surplus one.
 	Stays bool
 	// Written is a lower bound on when the item was created, and may be zero. A portable node that has been
 	// absent since before then has no copy.
