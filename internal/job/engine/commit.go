@@ -14,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/data/replica"
 	"github.com/meshnode/meshnode/internal/job/ledger"
+	"github.com/meshnode/meshnode/internal/job/runnable"
 	"github.com/meshnode/meshnode/internal/net/rpc"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
@@ -43,6 +44,17 @@ func (cm *committer) admit(ctx context.Context, doc []byte) (protocol.CID, *prot
 		return "", nil, fmt.Errorf("storing the manifest: %w", err)
 	}
 	return id, m, nil
+}
+
+// Runnable fails with api.ErrNoCapableNode unless some nodes can run a job; see runnable.Check.
+func (e *Engine) Runnable(ctx context.Context, m *protocol.Manifest) error {
+	return e.committer.runnable(ctx, m)
+}
+
+func (cm *committer) runnable(ctx context.Context, m *protocol.Manifest) error {
+	return runnable.Check(ctx, cm.Cluster, m, func(needs protocol.Needs) bool {
+		return len(cm.requestLoans(ctx, protocol.Lend{Needs: needs, Slots: 1})) > 0
+	})
 }
 
 // commit makes a submitted job independent of its submitter and starts it (rule R1). It replicates

@@ -1,4 +1,5 @@
-package engine
+// Package runnable checks that some nodes can run a job, before it is accepted. It keeps no state.
+package runnable
 
 import (
 	"context"
@@ -9,6 +10,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/net/cluster"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
@@ -17,19 +19,18 @@ import (
 // capabilities, before it concludes that none can run a job.
 const capableWait = time.Second
 
-// Runnable fails with api.ErrNoCapableNode unless a live node, in any region, can run each stage.
+// Lender reports whether another region has a worker that meets some needs.
+type Lender func(protocol.Needs) bool
+
+// Check fails with api.ErrNoCapableNode unless a live node, in any region, can run each stage.
 // If the job waits for nodes, one that is known but absent or paused suffices.
 // A verified job needs its quorum of such nodes in this region, and a job with ranks one for each rank.
-func (e *Engine) Runnable(ctx context.Context, m *protocol.Manifest) error {
-	return e.committer.runnable(ctx, m)
-}
-
-func (cm *committer) runnable(ctx context.Context, m *protocol.Manifest) error {
+func Check(ctx context.Context, c *cluster.Cluster, m *protocol.Manifest, lends Lender) error {
 	for deadline := time.Now().Add(capableWait); ; {
-		nodes := cm.Cluster.Nodes()
-		cm.Cluster.DiscoverLater(nodes)
+		nodes := c.Nodes()
+		c.DiscoverLater(nodes)
 		if m.Policy.WaitForNode {
-			nodes = append(nodes, cm.Cluster.Absent()...)
+			nodes = append(nodes, c.Absent()...)
 		}
 		var blocked []int
 		for stage := range m.Stages {
@@ -45,7 +46,7 @@ func (cm *committer) runnable(ctx context.Context, m *protocol.Manifest) error {
 			if m.Policy.Verifies() || m.Ranks.Nodes > 0 {
 				return errTooFewNodes(m, nodes, blocked[0])
 			}
-			return cm.runnableRemotely(ctx, m, nodes, blocked)
+			return checkRemotely(m, nodes, blocked, lends)
 		}
 		if !lifetime.Sleep(ctx, 100*time.Millisecond) {
 			return ctx.Err()
@@ -75,11 +76,11 @@ func errTooFewNodes(m *protocol.Manifest, nodes []scheduler.Node, stage int) err
 	return protocol.WithLacks(cause.WithDetail(api.ErrNoCapableNode, detail), scheduler.Lacks(others, m, stage)...)
 }
 
-// runnableRemotely fails unless other regions can run the stages that no local node can.
-func (cm *committer) runnableRemotely(ctx context.Context, m *protocol.Manifest, local []scheduler.Node, stages []int) error {
+// checkRemotely fails unless other regions can run the stages that no local node can.
+func checkRemotely(m *protocol.Manifest, local []scheduler.Node, stages []int, lends Lender) error {
 	for _, stage := range stages {
 		needs := scheduler.NeedsOf(m, stage)
-		if len(m.Stages[stage].Steps) == 0 || len(cm.requestLoans(ctx, protocol.Lend{Needs: needs, Slots: 1})) == 0 {
+		if len(m.Stages[stage].Steps) == 0 || !lends(needs) {
 			why := scheduler.Reasons(local, func(n *scheduler.Node) string { return n.Can(needs) })
 			if largest := scheduler.LargestOffer(local, needs); largest != "" {
 				why += "; " + largest
