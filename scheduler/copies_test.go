@@ -95,3 +95,16 @@ func TestSettlementChoosesTheWorkersTargets(t *testing.T) {
 		}
 	}
 }
+
+func TestLargeCopiesAreHedgedLate(t *testing.T) {
+	now, ids := time.Unix(1e9, 0), effecttest.Peers(2)
+	for size, wait := range map[int64]time.Duration{0: HedgeDelay, 32 << 20: 4 * time.Second, 1 << 50: 10 * time.Second} {
+		h := NewHedge(1, ids, 0)
+		h.SetCopySize(size)
+		h.Tick(now)
+		h.Alive(PresumedSign(now, 0), ids[0])
+		if early, due := h.Tick(now.Add(wait-1)), h.Tick(now.Add(wait)); len(early) != 0 || len(due) != 1 {
+			t.Errorf("%d bytes: asked %v before %s, and %v then", size, early, wait, due)
+		}
+	}
+}

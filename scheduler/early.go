@@ -86,10 +86,9 @@ const minReadFirst = 32 << 20
 // the settlement copies it.
 func (p *Plan) IsReadFirst(coordinator peer.ID) bool {
 	m := p.Manifest
-	_, size := p.Result(protocol.Key{Stage: len(m.Stages) - 1})
 	isAwaitedHere := m.Early && m.Submitter == coordinator
 	awaitsCopies := Repeatable(m) && m.Copies > 1
-	return isAwaitedHere && awaitsCopies && size >= minReadFirst
+	return isAwaitedHere && awaitsCopies && p.ResultSize() >= minReadFirst
 }
 
 // awaitingSubmitter explains why another coordinator does not run an uncommitted job.

@@ -19,7 +19,7 @@ const (
 	minLocated = 128 << 10
 	// localWait is how much longer than its transfer such a task must be expected to wait before it moves.
 	localWait = time.Second
-	// localQueueWait is how long it stays in its holder's queue before it can be stolen. A thief cannot
+	// localQueueWait is how long it must be overdue in its holder's queue to be stolen. A thief cannot
 	// tell which splits it holds, so the coordinator must have had time to offer it those.
 	localQueueWait = time.Second
 )

@@ -37,6 +37,12 @@ func (p *Plan) settle() Settle {
 	return e
 }
 
+// ResultSize returns the size of the job's result, or 0 if it has none yet.
+func (p *Plan) ResultSize() int64 {
+	_, size := p.Result(protocol.Key{Stage: len(p.Manifest.Stages) - 1})
+	return size
+}
+
 // Turns returns the argument of Settlement.TakeTurns for the parts of the job's result. The settlement then
 // chooses the same holders as the workers, whose copies may still be on their way; see CopiesOf.
 func (p *Plan) Turns(parts []protocol.Key) map[protocol.CID]int {

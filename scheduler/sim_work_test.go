@@ -353,6 +353,7 @@ func (n *simNode) settle(e Settle) {
 	n.s.parts[e.Root], n.s.joins[e.Root] = parts, append(last, e.Root)
 	m, plan := NewSettlement(e.Job, parts, last, n.s.m.Copies, n.view, n.s.storing(n.view)), n.plan
 	m.TakeTurns(plan.Turns(e.Parts))
+	m.SetPartSize(plan.ResultSize() / int64(len(e.Parts)))
 	epoch := plan.Ledger.Epoch()
 	n.pursue(m, n.carryBlocks(vouchers), func() {
 		n.settling = false

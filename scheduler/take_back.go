@@ -18,7 +18,9 @@ func (sp *speculator) takeBack(now time.Time) (out []Effect) {
 	moved := sp.router.movesToReview(now)
 	var g *routeTable
 	for i, k := range moved {
-		if i == 0 || k.Stage != moved[i-1].Stage {
+		hasOwnHome := sp.router.locality.located(k) != nil
+		likeThePrevious := i > 0 && k.Stage == moved[i-1].Stage && !g.located
+		if hasOwnHome || !likeThePrevious {
 			g = sp.router.survey(now, k, sp.plan.votes.eligible(k, sp.cluster.capable(k.Stage)))
 		}
 		c := sp.claims.primary.of[k]

@@ -114,6 +114,8 @@ type routeTable struct {
 	stalled time.Duration // since the last progress at home
 	shuffle bool          // the next stage waits for the result
 	located bool          // the task's split has holders of its own; see locality
+
+	fetchesAnywhere bool // its input is scattered, and takes a while to fetch even at home
 }
 
 // survey returns the routeTable of task k among some nodes that can run it.
@@ -137,6 +139,7 @@ func (rt *router) survey(now time.Time, k protocol.Key, nodes []Node) *routeTabl
 	}
 	tolerance := negligibleTransfer
 	if typical, scattered := g.scatteredTransfer(); scattered {
+		g.fetchesAnywhere = typical > negligibleTransfer
 		tolerance = max(tolerance, slowLinkFactor*typical)
 	}
 	holders, moved := rt.locality.located(k), 0
@@ -305,8 +308,9 @@ func (g *routeTable) cost(id peer.ID) time.Duration {
 func (g *routeTable) admits(id peer.ID) bool {
 	r := g.routes[id]
 	busy, probed := g.traffic.busy[id]
+	movesData := g.nearest > 0 || g.fetchesAnywhere
 	switch {
-	case g.took == 0 && g.nearest > 0 && g.held[id] >= r.slots:
+	case g.took == 0 && movesData && g.held[id] >= r.slots:
 		return false // a task of unknown length is not queued, so that it can still go elsewhere
 	case !r.away:
 		return true
@@ -359,8 +363,8 @@ func (g *routeTable) claim(id peer.ID) claim {
 		return claim{by: id, moved: true, transfer: r.in + r.back}
 	}
 	c := claim{by: id, transfer: max(g.nearest, g.handling)} // it can be stolen after this time
-	if g.located {
-		c.transfer = max(c.transfer, localQueueWait)
+	if g.located {                                           // a wait for the task before it is no sign that the node is behind
+		c.transfer = min(g.took+max(c.transfer, localQueueWait), protocol.MaxEstimate)
 	}
 	return c
 }

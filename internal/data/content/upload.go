@@ -115,11 +115,16 @@ func (u *Upload) Place(ctx context.Context, root protocol.CID) (copies int, err 
 	if err != nil {
 		return 0, err
 	}
-	// The pinned leases come last, because they would outlast a failure.
-	rest := storage.Layout{Inner: layout.Inner, Segments: slices.DeleteFunc(slices.Clone(layout.Segments), func(c protocol.CID) bool { return u.placed[c] })}
 	p := u.placement()
 	if p.Shares, err = u.shares(ctx, root, layout); err != nil {
 		return 0, err
+	}
+
+	// The pinned leases come last, because they would outlast a failure.
+	needsNoCopy := func(c protocol.CID) bool { return u.placed[c] || !u.Verify && p.Shares.Whole(c) >= p.Copies }
+	rest := storage.Layout{
+		Inner:    slices.DeleteFunc(slices.Clone(layout.Inner), needsNoCopy),
+		Segments: slices.DeleteFunc(slices.Clone(layout.Segments), needsNoCopy),
 	}
 	if _, err := u.s.replicas.PlacePieces(ctx, rest, p); err != nil {
 		return 0, err

@@ -362,11 +362,11 @@ func (s *Service) Hold(ctx context.Context, id peer.ID, q *protocol.Hold) (sched
 }
 
 // Offer asks the targets in order until enough of them have stored copies. It is best effort, and
-// does not verify the copies. The targets must be of one region.
+// does not verify the copies. The targets must be of one region. The size of a copy may be 0 if it is small.
 //
 // Portable targets are asked last. The copy of a portable node does not replace one on a stationary target,
 // and it waits for at least one of those for as long as that one sends heartbeats.
-func (s *Service) Offer(ctx context.Context, targets []peer.ID, copies int, q *protocol.Hold) {
+func (s *Service) Offer(ctx context.Context, targets []peer.ID, copies int, q *protocol.Hold, size int64) {
 	if len(targets) == 0 {
 		return
 	}
@@ -376,6 +376,7 @@ func (s *Service) Offer(ctx context.Context, targets []peer.ID, copies int, q *p
 		copies++
 	}
 	h := scheduler.NewHedge(copies, portables.Last(slices.Clone(targets)), MaxHoldFailures)
+	h.SetCopySize(size)
 	if isPortable {
 		h.PreferStationary(portables)
 	}

@@ -26,6 +26,16 @@ func (s Shares) set(piece protocol.CID, id peer.ID, share float64) {
 	s[piece][id] = share
 }
 
+// Whole returns the number of nodes that have all of a piece.
+func (s Shares) Whole(piece protocol.CID) (nodes int) {
+	for _, share := range s[piece] {
+		if share == 1 {
+			nodes++
+		}
+	}
+	return nodes
+}
+
 // wholeShares returns the shares of the pieces that have at least some holders.
 func wholeShares(found Holders, copies int) Shares {
 	shares := Shares{}

@@ -146,6 +146,7 @@ func (l *loop) settle(e scheduler.Settle) {
 	s := scheduler.NewSettlement(e.Job, parts, last, j.plan.Manifest.Copies, l.Cluster.Alive(), storing)
 	s.RankLast(l.Cluster.HolderRanking().Portables)
 	s.TakeTurns(j.plan.Turns(e.Parts))
+	s.SetPartSize(j.plan.ResultSize() / int64(len(e.Parts)))
 	l.background(func(ctx context.Context) func(time.Time) {
 		err := l.Cluster.Wire.Drive(ctx, s, l.Replicas.Asker(replica.Placement{Job: e.Job, Receipts: receipts, Class: protocol.SpaceCopy}))
 		return func(now time.Time) {

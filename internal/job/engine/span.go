@@ -253,7 +253,7 @@ func (sr *spanRunner) publishInterruption(now time.Time, j *job, o executor.Outc
 	sr.loop.publish(now, protocol.Fact{Job: r.Job, Kind: protocol.Interrupted, Text: why, Cut: cut})
 	if targets := sr.Cluster.Others(j.coordinator.Stewards()); o.Manifest.Copies > 1 && len(left) > 0 {
 		q := &protocol.Hold{Roots: left, Sources: []peer.ID{sr.id}, Job: r.Job, Class: protocol.SpaceCopy}
-		sr.Group.Run(func(ctx context.Context) { sr.Replicas.Offer(ctx, targets, 1, q) })
+		sr.Group.Run(func(ctx context.Context) { sr.Replicas.Offer(ctx, targets, 1, q, 0) })
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 type offer struct {
 	targets []peer.ID
 	copies  int
+	size    int64 // of the result, if the request includes it
 	request protocol.Hold
 }
 
@@ -23,7 +24,7 @@ type offer struct {
 func (x *Executor) planCopies(o *Outcome, receipt protocol.SignedReceipt) (before, after offer) {
 	r, m := &o.Receipt, o.Manifest
 	plan := scheduler.CopiesOf(r.Job, m, r.Task, r.Size, r.Took)
-	all := offer{targets: x.targets(plan, m), copies: plan.Count}
+	all := offer{targets: x.targets(plan, m), copies: plan.Count, size: r.Size}
 	all.request = protocol.Hold{
 		Roots: []protocol.CID{r.Result}, Sources: []peer.ID{x.id}, Class: protocol.SpaceStandby,
 		Job: r.Job, Receipts: []protocol.SignedReceipt{receipt},
@@ -63,6 +64,7 @@ func (x *Executor) planCopies(o *Outcome, receipt protocol.SignedReceipt) (befor
 		return offer{}, all
 	}
 	log := all
+	log.size = 0
 	log.copies = max(1, full)
 	log.request.Roots = []protocol.CID{r.Log}
 	log.request.Receipts = nil
@@ -80,6 +82,6 @@ func (x *Executor) targets(plan scheduler.Copies, m *protocol.Manifest) []peer.I
 // makeCopies is best effort, because a lost result can be recomputed.
 func (x *Executor) makeCopies(ctx context.Context, o offer) {
 	if o.copies > 0 {
-		x.Replicas.Offer(ctx, o.targets, o.copies, &o.request)
+		x.Replicas.Offer(ctx, o.targets, o.copies, &o.request, o.size)
 	}
 }

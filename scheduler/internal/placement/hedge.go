@@ -15,8 +15,9 @@ import (
 // still counts.
 type Hedge struct {
 	want        int
-	targets     []peer.ID // not asked yet
-	maxRefusals int       // the number of refusals to tolerate
+	targets     []peer.ID     // not asked yet
+	maxRefusals int           // the number of refusals to tolerate
+	delay       time.Duration // before a node without a heartbeat counts as slow
 	open        []hedged
 	succeeded   []peer.ID
 	failed      int
@@ -35,8 +36,12 @@ type hedged struct {
 // NewHedge returns a Hedge that needs want successes from targets, which it asks in order. It gives
 // up after more than most refusals.
 func NewHedge(want int, targets []peer.ID, most int) *Hedge {
-	return &Hedge{want: want, targets: targets, maxRefusals: most}
+	return &Hedge{want: want, targets: targets, maxRefusals: most, delay: timing.HedgeDelay}
 }
+
+// SetCopySize says that each request copies so many bytes, and is too costly to be hedged soon. Call it before
+// the first Tick.
+func (h *Hedge) SetCopySize(bytes int64) { h.delay = timing.CopyHedgeDelay(bytes) }
 
 // Tick returns the nodes to ask now.
 func (h *Hedge) Tick(now time.Time) []peer.ID {
@@ -55,7 +60,7 @@ func (h *Hedge) Tick(now time.Time) []peer.ID {
 func (h *Hedge) ask(now time.Time, at int) peer.ID {
 	id := h.targets[at]
 	h.targets = slices.Concat(h.targets[:at], h.targets[at+1:])
-	h.open = append(h.open, hedged{id: id, until: now.Add(timing.HedgeDelay), heard: now})
+	h.open = append(h.open, hedged{id: id, until: now.Add(h.delay), heard: now})
 	return id
 }
 
@@ -77,7 +82,7 @@ func (h *Hedge) Alive(now time.Time, id peer.ID) {
 		if a.id != id {
 			continue
 		}
-		a.until = now.Add(timing.HeartbeatTimeout)
+		a.until = extended(a.until, now)
 		if now.After(a.heard) { // a presumed heartbeat is in the past
 			a.heard = now
 		}
@@ -117,4 +122,12 @@ func (h *Hedge) Ended() bool {
 	}
 	mayAskMore := len(h.targets) > 0 && h.failed <= h.maxRefusals
 	return len(h.open) == 0 && !mayAskMore
+}
+
+// extended returns when to ask another node, after a heartbeat. A presumed one must not shorten the wait.
+func extended(until, heartbeat time.Time) time.Time {
+	if later := heartbeat.Add(timing.HeartbeatTimeout); later.After(until) {
+		return later
+	}
+	return until
 }

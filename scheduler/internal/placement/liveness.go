@@ -8,7 +8,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/meshnode/meshnode/scheduler/internal/effect"
-	"github.com/meshnode/meshnode/scheduler/internal/timing"
 )
 
 // Only the failure detector can tell a dead node from one behind a slow link, because it sees every
@@ -54,7 +53,7 @@ func (p *Placement) Alive(now time.Time, id peer.ID) {
 		n.heard = now
 	}
 	if len(n.copying) > 0 {
-		n.until = now.Add(timing.HeartbeatTimeout)
+		n.until = extended(n.until, now)
 	}
 }
 

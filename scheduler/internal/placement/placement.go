@@ -54,9 +54,10 @@ type Placement struct {
 	some      bool    // only some nodes were asked for their inventory
 	waited    bool    // an inline copy timed out
 
-	spared peer.ID // see Spare
-	relays []peer.ID
-	turns  map[protocol.CID]int // see TakeTurns
+	spared     peer.ID // see Spare
+	relays     []peer.ID
+	hedgeDelay time.Duration        // see SetPartSize
+	turns      map[protocol.CID]int // see TakeTurns
 
 	made    []Made
 	round   int
@@ -91,7 +92,7 @@ type placementNode struct {
 // NewPlacement returns a placement of roots on want nodes. Only copies on storing nodes count. Any node
 // in alive, which must include the storing nodes, may serve as a source.
 func NewPlacement(key string, roots []protocol.CID, want int, alive, storing []peer.ID) *Placement {
-	p := &Placement{roots: roots, key: key, want: want, nodes: map[peer.ID]*placementNode{}}
+	p := &Placement{roots: roots, key: key, want: want, hedgeDelay: timing.HedgeDelay, nodes: map[peer.ID]*placementNode{}}
 	for _, id := range alive {
 		p.nodes[id] = &placementNode{id: id, counts: slices.Contains(storing, id)}
 	}
@@ -208,7 +209,7 @@ func (p *Placement) sendInline(now time.Time, copies int) []effect.Effect {
 		if !n.doubted {
 			copies--
 		}
-		n.startCopying(now, map[int]bool{})
+		p.startCopying(now, n, map[int]bool{})
 		for i := range p.roots {
 			n.copying[i] = true
 		}
@@ -218,11 +219,11 @@ func (p *Placement) sendInline(now time.Time, copies int) []effect.Effect {
 	return out
 }
 
-// startCopying records that the node has been asked to copy some roots.
-func (n *placementNode) startCopying(now time.Time, roots map[int]bool) {
+// startCopying records that a node has been asked to copy some roots.
+func (p *Placement) startCopying(now time.Time, n *placementNode, roots map[int]bool) {
 	n.copying = roots
 	n.asked = now
-	n.until = now.Add(timing.HedgeDelay)
+	n.until = now.Add(p.hedgeDelay)
 }
 
 // afterInline verifies the inline copies once all have succeeded. If a node times out or refuses,
@@ -276,7 +277,7 @@ func (p *Placement) ask(now time.Time) []effect.Effect {
 
 // awaits reports whether an inventory request is outstanding and not yet overdue.
 func (p *Placement) awaits(now time.Time) bool {
-	timeout := timing.HedgeDelay
+	timeout := p.hedgeDelay
 	if p.waited && p.round == 1 {
 		timeout = shortHedgeDelay
 	}
@@ -292,7 +293,7 @@ func (p *Placement) silent(now time.Time, id peer.ID) bool {
 	if n.gone || n.doubted {
 		return true
 	}
-	inventoryOverdue := n.open > 0 && now.Sub(n.asked) >= timing.HedgeDelay
+	inventoryOverdue := n.open > 0 && now.Sub(n.asked) >= p.hedgeDelay
 	return inventoryOverdue || n.late(now)
 }
 
@@ -343,7 +344,7 @@ func (p *Placement) assign(now time.Time, n *placementNode, coming tally, needsC
 	if len(roots) == 0 {
 		return effect.Ask{}, false
 	}
-	n.startCopying(now, copying)
+	p.startCopying(now, n, copying)
 	return p.request(n, effect.AskHold, roots, p.sparing(sources)), true
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler/internal/effect"
 	"github.com/meshnode/meshnode/scheduler/internal/rendezvous"
+	"github.com/meshnode/meshnode/scheduler/internal/timing"
 )
 
 // Settlement decides when a job may be recorded as final: when enough live nodes hold each block of
@@ -43,6 +44,9 @@ func NewSettlement(job protocol.CID, parts, last []protocol.CID, want int, alive
 	}
 	return s
 }
+
+// SetPartSize is like [Hedge.SetCopySize], for the parts.
+func (s *Settlement) SetPartSize(bytes int64) { s.place.hedgeDelay = timing.CopyHedgeDelay(bytes) }
 
 // SetNodes sets the live nodes.
 func (s *Settlement) SetNodes(now time.Time, alive []peer.ID) []effect.Effect {

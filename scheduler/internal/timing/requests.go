@@ -17,6 +17,16 @@ const (
 	ReplyTimeout = 2 * time.Second
 )
 
+// busyCopyRate is the speed of a copy between two overloaded nodes, in bytes per second.
+const busyCopyRate = 8 << 20
+
+// CopyHedgeDelay replaces HedgeDelay for copies of some size. A node that is busy with them sends its first
+// heartbeat late, and a further copy would add to the load. So the wait is as long as that copy could take.
+func CopyHedgeDelay(bytes int64) time.Duration {
+	seconds := min(float64(bytes)/busyCopyRate, HeartbeatTimeout.Seconds())
+	return max(HedgeDelay, time.Duration(seconds*float64(time.Second)))
+}
+
 // heartbeatTrips is the number of round trips allowed for the first heartbeat, which needs a new
 // stream and may lose a packet.
 const heartbeatTrips = 3

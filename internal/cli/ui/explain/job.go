@@ -168,7 +168,7 @@ func anomalyKinds() []anomaly {
 		{protocol.EventStolen, "stolen by an idle node"},
 		{protocol.EventRecalled, "taken back from behind a slow link"},
 		{protocol.EventMoved, "moved away from the data, to finish sooner"},
-		{protocol.EventStayed, "kept near the data, although other nodes were free"},
+		{protocol.EventStayed, "kept near the data, because moving would not have been faster"},
 	}
 }
 

@@ -8,7 +8,8 @@ import (
 )
 
 // PartitionsHint is the advice for api.Timing.SuggestPartitions.
-const PartitionsHint = "one reducer took most of the time; unless it must see all keys, run with --partitions auto"
+const PartitionsHint = "one reducer took most of the time; unless it must see all keys, run with --partitions auto " +
+	"(--out then names a new folder of parts)"
 
 // minGain is the smallest speed-up that is worth more nodes.
 const minGain = 1.1
@@ -31,10 +32,13 @@ func (t *writer) timing() {
 		row("copying", spent.Copying, "copies of the result, after the last task"),
 	})
 
-	if spent.Total.Seconds() >= minGain*spent.Doubled.Seconds() {
+	switch {
+	case spent.Total.Seconds() >= minGain*spent.Doubled.Seconds():
 		t.paragraph("on twice as many nodes, these tasks would take about %s instead of %s",
 			render.Duration(spent.Doubled), render.Duration(spent.Total))
-	} else {
+	case spent.Fetching+spent.Running > spent.Total/2:
+		t.paragraph("the longest tasks set the pace, so more nodes would help only with more and shorter tasks")
+	default:
 		t.paragraph("more nodes would hardly speed up these tasks, unless they waited for other jobs")
 	}
 	if spent.SuggestSpread {
