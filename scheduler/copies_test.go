@@ -98,7 +98,7 @@ func TestSettlementChoosesTheWorkersTargets(t *testing.T) {
 
 func TestLargeCopiesAreHedgedLate(t *testing.T) {
 	now, ids := time.Unix(1e9, 0), effecttest.Peers(2)
-	for size, wait := range map[int64]time.Duration{0: HedgeDelay, 32 << 20: 4 * time.Second, 1 << 50: 10 * time.Second} {
+	for size, wait := range map[int64]time.Duration{0: 300 * time.Millisecond, 32 << 20: 4 * time.Second, 1 << 50: 10 * time.Second} {
 		h := NewHedge(1, ids, 0)
 		h.SetCopySize(size)
 		h.Tick(now)

@@ -172,6 +172,9 @@ func scenario(ts *testscript.TestScript, name string) *localtest.Node {
 		n.Members[1].Labels = []string{"gpu", "zone=attic"}
 	case "provisional":
 		st.State, n.Partial = protocol.StateProvisional, true
+		st.Root = n.Store(n.Output)
+	case "lost part":
+		st.State = protocol.StateProvisional
 	case "failed":
 		st.State, st.Error = protocol.StateFailed, "task 0/1 failed on node "+firstPeer+": exit status 3\nbecause\n"
 	case "cancelled":

@@ -40,7 +40,7 @@ func (b batch) collect(ctx context.Context, c *localapi.Client, o Output, st api
 		return o.collectPartial(ctx, c, st, stdout, stderr)
 	}
 
-	if err := o.FetchPlain(ctx, c, st.Job, stdout, stderr); err != nil {
+	if err := o.fetchOrAwait(ctx, c, st, stdout, stderr); err != nil {
 		return err
 	}
 	return SkippedTasks(ctx, c, st)

@@ -1,12 +1,16 @@
 package result
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/ui/advice"
+	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -52,6 +56,36 @@ func (o Output) FetchProvisional(ctx context.Context, source resultSource, st ap
 		return WriteFile(o.Path, fill)
 	}
 	return err
+}
+
+// RecomputingNote tells the user why FetchProvisional waits.
+const RecomputingNote = "meshnode: note: a part of the result is unavailable; waiting until it has been computed again"
+
+// fetchOrAwait is like FetchPlain, but waits for the job if a part of its provisional result is lost.
+func (o Output) fetchOrAwait(ctx context.Context, c *localapi.Client, st api.JobStatus, stdout, stderr io.Writer) error {
+	if st.State != protocol.StateProvisional {
+		return o.FetchPlain(ctx, c, st.Job, stdout, stderr)
+	}
+	awaited := false
+	awaitFinal := func() (api.JobStatus, error) {
+		fmt.Fprintln(stderr, RecomputingNote)
+		awaited = true
+		final, err := c.Wait(ctx, st.Job, nil)
+		return final, cmp.Or(err, advice.JobError(final))
+	}
+
+	if _, inTree := o.InTree(); !inTree && !o.InBucket() {
+		err := o.FetchProvisional(ctx, c, st, stdout, awaitFinal)
+		warnProvisional(stderr, err == nil && !awaited)
+		return err
+	}
+	if err := o.FetchPlain(ctx, c, st.Job, stdout, stderr); !errors.Is(err, api.ErrNotFound) {
+		return err
+	}
+	if _, err := awaitFinal(); err != nil {
+		return err
+	}
+	return o.FetchPlain(ctx, c, st.Job, stdout, stderr)
 }
 
 var errResultReplaced = errors.New("the output is incomplete: a node was lost, and the tasks that ran again gave another result")

@@ -161,7 +161,7 @@ func (o *Request) collect(ctx context.Context, c *localapi.Client, started api.J
 		return st, o.Out.FetchPlain(ctx, c, o.Job, stdout, stderr)
 	}
 	return st, o.Out.FetchProvisional(ctx, c, st, stdout, func() (api.JobStatus, error) {
-		fmt.Fprintln(stderr, "meshnode: note: a part of the result is unavailable; waiting until it has been computed again")
+		fmt.Fprintln(stderr, result.RecomputingNote)
 		return wait(ctx, c, o.Job, false, &o.safety, stderr)
 	})
 }

@@ -29,9 +29,10 @@ func TestMergeSteals(t *testing.T) {
 func TestTiming(t *testing.T) {
 	const s = time.Second
 	for want, timing := range map[string]api.Timing{
-		`running +8s +80%(?s).*about 6s instead of 10s\n\n`:  {Total: 10 * s, Running: 8 * s, Copying: 2 * s, Doubled: 6 * s},
-		`serial +10s +100%(?s).*hardly.*--partitions auto\n`: {Total: 10 * s, Serial: 10 * s, Doubled: 10 * s, SuggestPartitions: true},
-		`fetching +10s(?s).*meshnode put --spread\n\n`:       {Total: 10 * s, Fetching: 10 * s, Doubled: 5 * s, SuggestSpread: true},
+		`running +8s +80%(?s).*about 6s instead of 10s\n\n`:            {Total: 10 * s, Running: 8 * s, Copying: 2 * s, Doubled: 6 * s},
+		`serial +10s +100%(?s).*hardly.*--partitions auto \(--out.*\n`: {Total: 10 * s, Serial: 10 * s, Doubled: 10 * s, SuggestPartitions: true},
+		`only with more and shorter tasks`:                             {Total: 10 * s, Running: 10 * s, Doubled: 10 * s},
+		`fetching +10s(?s).*meshnode put --spread\n\n`:                 {Total: 10 * s, Fetching: 10 * s, Doubled: 5 * s, SuggestSpread: true},
 	} {
 		got := Text(api.Explanation{Timing: &timing}, render.Names{}, "meshnode")
 		if !regexp.MustCompile(want).MatchString(got) {
