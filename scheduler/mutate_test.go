@@ -89,7 +89,7 @@ var shownBy = map[mutation]uint64{
 	noDigests: 6, ignoreLoss: 13, neverResend: 59, arrivalOrder: 81, leaveWithAll: 169, hideFull: 55, neverRecall: 27, oneLook: 262, onItsWord: 68,
 	seatsForever: 5, startAtOnce: 8,
 	endsWithoutVerdicts: 22, holdersKeepQuiet: 55, secondRunsHide: 1487, neverReopen: 3, workersKeepQuiet: 310, failuresStay: 398,
-	portablesRankAlike: 29, copiesRankAlike: 24, rivalsGoOn: 118, latestRunWins: 118, sleepKeepsRank: 118, allStationary: 11,
+	portablesRankAlike: 29, copiesRankAlike: 24, rivalsGoOn: 153, latestRunWins: 191, sleepKeepsRank: 504, allStationary: 11,
 }
 
 // seedsFor returns the seeds to try for a mutation.

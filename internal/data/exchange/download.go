@@ -177,6 +177,12 @@ func (d *download) noteProgress() {
 	}
 }
 
+func (d *download) hasStarted() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.started
+}
+
 func (d *download) awaits(c protocol.CID) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -235,6 +235,18 @@ func (x *Exchange) incoming(c protocol.CID, p peer.ID, why purpose) *download {
 	return nil
 }
 
+// receivesFrom reports whether some download from a peer has started.
+func (x *Exchange) receivesFrom(source peer.ID) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for d := range x.downloads {
+		if d.source == source && d.hasStarted() {
+			return true
+		}
+	}
+	return false
+}
+
 // getOrWait reads a block, waiting for it if it is being downloaded. It calls waits when it begins
 // to wait for a download that has started.
 func (x *Exchange) getOrWait(ctx context.Context, from storage.Getter, c protocol.CID, p peer.ID, req request, waits func()) ([]byte, error) {
@@ -245,6 +257,9 @@ func (x *Exchange) getOrWait(ctx context.Context, from storage.Getter, c protoco
 	}
 	for failed := false; ; {
 		changed, begun, timeout := d.progress(c, time.Now())
+		if !begun && x.receivesFrom(d.source) { // the first bytes queue behind those of other downloads
+			timeout += stallTimeout - startTimeout
+		}
 		over := changed == nil || timeout <= 0
 		mayNeverCome := req.Guess && !begun
 		if over || mayNeverCome {

@@ -199,9 +199,10 @@ func (s *Leases) take(roots, blocks []protocol.CID, until int64, job protocol.CI
 	now := s.cluster.Clock.Now()
 	end := time.Unix(min(until, now.Add(protocol.MaxLife).Unix()), 0)
 	prefix, blockPrefix := HeldLeasePrefix, BlockLeasePrefix
-	switch {
-	case until == 0:
+	if until == 0 {
 		end = now.Add(defaultLease)
+	}
+	switch {
 	case job.Defined():
 		prefix, blockPrefix = jobLeases(job)+prefix, jobLeases(job)+blockPrefix
 	case end.Before(now.Add(PinLease + time.Minute)):

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -111,7 +112,7 @@ func (s *Server) hold(ctx context.Context, from peer.ID, q *protocol.Hold) error
 		return s.service.Segments.add(q.Roots, q.Blocks, q.Leases)
 	}
 	if q.Until != 0 || len(q.Receipts) == 0 { // otherwise the ledger keeps the copies
-		if err := s.service.Leases.take(q.Roots, q.Blocks, q.Until, q.For); err != nil {
+		if err := s.service.Leases.take(q.Roots, q.Blocks, q.Until, cmp.Or(q.For, q.Job)); err != nil {
 			return err
 		}
 	}
