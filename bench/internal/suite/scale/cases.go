@@ -14,7 +14,7 @@ type workload struct {
 	name  string
 	title string  // in the chart
 	about string  // with a verb for the size
-	size  int     // at --scale 1, which takes about ten CPU seconds on one node
+	size  int     // at --scale 1, which takes 10 to 25 CPU seconds on one node
 	aim   float64 // the speed-up on aimNodes
 
 	// write writes the input's files into a directory, and returns the check of an answer.
