@@ -1,7 +1,6 @@
 package result
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +8,6 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
-	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -71,7 +69,10 @@ func (o Output) fetchOrAwait(ctx context.Context, c *localapi.Client, st api.Job
 		fmt.Fprintln(stderr, RecomputingNote)
 		awaited = true
 		final, err := c.Wait(ctx, st.Job, nil)
-		return final, cmp.Or(err, advice.JobError(final))
+		if err == nil && final.State != protocol.StateFinal {
+			err = fmt.Errorf("%w: %s", api.ErrJobFailed, final.Error)
+		}
+		return final, err
 	}
 
 	if _, inTree := o.InTree(); !inTree && !o.InBucket() {
