@@ -89,6 +89,7 @@ func (m *removalMesh) submit(by int, program, label string, secrets ...string) (
 	m.t.Helper()
 	path, want, split := numbers(m.t, 2)
 	spec := node.JobSpec{Map: function(program), Inputs: []string{path}, Split: split, Secrets: secrets}
+	spec.Copies = max(protocol.DefaultCopies, len(m.Alive())) // the server must know the job, because it alone survives
 	spec.Require.Labels = []string{label}
 	var err error
 	eventually(m.t, "the capabilities of the nodes are known", func() bool {
