@@ -112,9 +112,12 @@ func (m *lazyMesh) Slots() int {
 	if m.slots > 0 || m.err != nil {
 		return m.slots
 	}
-	if m.err = m.x.connectFor(m.request, nil); m.err == nil {
-		m.slots, m.err = countSlots(m.x)
+	if m.err = m.x.connectFor(m.request, nil); m.err != nil {
+		return 0
 	}
+	slots, err := countSlots(m.x)
+	m.slots = slots
+	m.err = err
 	return m.slots
 }
 
