@@ -17,10 +17,13 @@ import (
 )
 
 const (
-	// retryFor is how long an operation is retried while too few replicas respond. A dead node is
-	// replaced within that time, and a busy one catches up.
+	// retryFor is how long an operation is retried while too few replicas respond. A busy node catches
+	// up within that time.
 	retryFor = 10 * time.Second
-	// retryOfflineFor is the same while no replica is complete and some members are offline, when
+	// minAttempts is how often it is tried in any case. One attempt that waits for a silent replica uses
+	// up retryFor, and a busy node's failure detector needs longer than that to replace the replica.
+	minAttempts = 3
+	// retryOfflineFor is the only limit while no replica is complete and some members are offline, when
 	// waiting is unlikely to help.
 	retryOfflineFor = 3 * time.Second
 	retryEvery      = 200 * time.Millisecond
@@ -75,7 +78,8 @@ func (e *Entries) access(ctx context.Context, name protocol.EntryName, change sc
 // retry repeats an operation for a while if it fails with scheduler.ErrNotReached, which means that
 // it had no effect.
 func (e *Entries) retry(ctx context.Context, try func() error) error {
-	for began := time.Now(); ; {
+	began := time.Now()
+	for attempt := 1; ; attempt++ {
 		if err := e.cfg.Over(); err != nil {
 			return err
 		}
@@ -86,7 +90,8 @@ func (e *Entries) retry(ctx context.Context, try func() error) error {
 		offline := e.cfg.offline()
 		waited := time.Since(began)
 		needsOfflineNode := len(offline) > 0 && errors.Is(err, scheduler.ErrIncomplete)
-		if waited > retryFor || needsOfflineNode && waited > retryOfflineFor {
+		exhausted := waited > retryFor && attempt >= minAttempts
+		if exhausted || needsOfflineNode && waited > retryOfflineFor {
 			return e.nameOffline(err, offline)
 		}
 		if !lifetime.Sleep(ctx, retryEvery) {
