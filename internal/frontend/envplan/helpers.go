@@ -55,7 +55,8 @@ func (p *planner) checkHelpers() {
 }
 
 func (p *planner) checkHelper(code string) {
-	if setUpCommand.MatchString(code) {
+	mayMatch := strings.Contains(code, "activate") || strings.Contains(code, "module") // far cheaper than the pattern
+	if mayMatch && setUpCommand.MatchString(code) {
 		p.Shell.Commands = true
 		p.Shell.OptionalModules = p.Shell.OptionalModules || moduleProbe.MatchString(code)
 	}

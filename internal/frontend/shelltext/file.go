@@ -1,17 +1,21 @@
 package shelltext
 
 import (
+	"bufio"
 	"bytes"
+	"io"
 	"os"
 	"path"
 	"regexp"
 	"slices"
-
-	"github.com/meshnode/meshnode/internal/sys/disk"
 )
 
-// maxCode is how much of a script is read.
-const maxCode = 1 << 20
+const (
+	// maxCode is how much of a script is read.
+	maxCode = 1 << 20
+	// sniffSize is how much of a file is read first. It rules out nearly all binary files.
+	sniffSize = 2 << 10
+)
 
 var shellLine = regexp.MustCompile(`^#!.*[/ ](ba|da|k|z)?sh\b`)
 
@@ -20,13 +24,28 @@ func ReadFile(local string) string {
 	if info, err := os.Stat(local); err != nil || !info.Mode().IsRegular() {
 		return ""
 	}
-	text, _ := disk.ReadHead(local, maxCode) // an unreadable file mentions nothing
-	isShell := shellLine.Match(text)
-	if !bytes.HasPrefix(text, []byte("#!")) {
-		isShell = !slices.Contains([]string{".py", ".R", ".jl"}, path.Ext(local)) && bytes.IndexByte(text, 0) < 0
+	f, err := os.Open(local)
+	if err != nil {
+		return "" // an unreadable file mentions nothing
 	}
-	if !isShell {
+	defer f.Close()
+
+	r := bufio.NewReaderSize(f, sniffSize)
+	if head, _ := r.Peek(sniffSize); !isShell(local, head) {
+		return ""
+	}
+	text, _ := io.ReadAll(io.LimitReader(r, maxCode))
+	if !isShell(local, text) {
 		return ""
 	}
 	return string(text)
+}
+
+// isShell reports whether a file that begins with text can be a shell script.
+func isShell(name string, text []byte) bool {
+	if bytes.HasPrefix(text, []byte("#!")) {
+		return shellLine.Match(text)
+	}
+	otherLanguage := slices.Contains([]string{".py", ".R", ".jl"}, path.Ext(name))
+	return !otherLanguage && bytes.IndexByte(text, 0) < 0
 }
