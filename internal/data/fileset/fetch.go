@@ -18,6 +18,8 @@ const (
 	batchBytes = 4 << 20
 	// maxNodes bounds the inner nodes that are fetched ahead. The others are fetched when they are read.
 	maxNodes = 4 * MaxEntries
+	// maxNodeBytes bounds the inner nodes that a listing keeps in memory. The others are read again.
+	maxNodeBytes = 4 << 20
 )
 
 // Prefetch stores blocks on this node in few round trips, so that a getter finds them there. It may fail
@@ -105,8 +107,24 @@ func leavesOf(ctx context.Context, get dag.Getter, e Entry) []protocol.CID {
 	return links
 }
 
-// prefetchNodes fetches the blocks that have links, one level at a time.
-func prefetchNodes(ctx context.Context, get dag.Getter, prefetch Prefetch, root protocol.CID) error {
+// keptNodes is a getter with some blocks in memory.
+type keptNodes struct {
+	blocks map[protocol.CID][]byte
+	others dag.Getter
+}
+
+func (k keptNodes) Get(ctx context.Context, c protocol.CID) ([]byte, error) {
+	if data, kept := k.blocks[c]; kept {
+		return data, nil
+	}
+	return k.others.Get(ctx, c)
+}
+
+// prefetchNodes fetches the blocks that have links, one level at a time. It returns a getter that need not
+// read them again.
+func prefetchNodes(ctx context.Context, get dag.Getter, prefetch Prefetch, root protocol.CID) (dag.Getter, error) {
+	kept := keptNodes{blocks: map[protocol.CID][]byte{}, others: get}
+	read := 0
 	seen := map[protocol.CID]bool{}
 	for level := []protocol.CID{root}; len(level) > 0; {
 		prefetch(level)
@@ -114,7 +132,11 @@ func prefetchNodes(ctx context.Context, get dag.Getter, prefetch Prefetch, root 
 		for _, c := range level {
 			data, err := get.Get(ctx, c)
 			if err != nil {
-				return err
+				return nil, err
+			}
+			read += len(data)
+			if read <= maxNodeBytes {
+				kept.blocks[c] = data
 			}
 			links, _ := dag.Links(c, data) // List reports a malformed node
 			for _, link := range links {
@@ -125,7 +147,7 @@ func prefetchNodes(ctx context.Context, get dag.Getter, prefetch Prefetch, root 
 		}
 		level = next
 	}
-	return nil
+	return kept, nil
 }
 
 // nextBatch returns how many of the first entries form a batch, and the blocks of its small files.

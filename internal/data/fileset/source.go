@@ -43,10 +43,11 @@ type LinkFunc func(ctx context.Context, e Entry, path string, fetch func(leaves 
 
 // List is like the function List, with a round trip for each level of the set.
 func (s Source) List(ctx context.Context, root protocol.CID) ([]Entry, error) {
-	if err := prefetchNodes(ctx, s.Get, s.Prefetch, root); err != nil {
+	nodes, err := prefetchNodes(ctx, s.Get, s.Prefetch, root)
+	if err != nil {
 		return nil, err
 	}
-	return List(ctx, s.Get, root)
+	return List(ctx, nodes, root)
 }
 
 // Uncached returns a source that adds no blocks to the store, if s can do that.
