@@ -21,7 +21,7 @@ var layers = [][]string{
 	{"internal/pool"},
 	{"node"},
 	{"internal/server", "internal/frontend"},
-	{"internal/cli", "testnet", "node/dataset", "node/pool", "node/socket", "examples"},
+	{"internal/cli", "testnet", "node/dataset", "node/pool", "node/script", "node/socket", "examples"},
 	{"cmd", "bench"},
 }
 

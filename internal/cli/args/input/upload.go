@@ -1,67 +1,20 @@
 package input
 
 import (
-	"bufio"
 	"cmp"
 	"context"
-	"errors"
 	"io"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/data/bundlefile"
-	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/data/meshfs/treewalk"
+	"github.com/meshnode/meshnode/internal/data/upload"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// upload is an open request whose body goes straight into the node's store. The node keeps the content
-// until the upload is closed or its context is done.
-type upload struct {
-	*io.PipeWriter
-	cancel context.CancelFunc
-	stored chan protocol.CID
-	ended  chan struct{} // closed when the request has ended, with err
-	err    error
-}
-
-type uploadCall func(context.Context, route.Content, func(route.Root)) (route.None, error)
-
-func startUpload(ctx context.Context, call uploadCall) *upload {
-	ctx, cancel := context.WithCancel(ctx)
-	body, w := io.Pipe()
-	context.AfterFunc(ctx, func() { body.CloseWithError(context.Cause(ctx)) }) // ends both a read and a write
-	u := &upload{PipeWriter: w, cancel: cancel, stored: make(chan protocol.CID, 1), ended: make(chan struct{})}
-	go func() {
-		defer close(u.ended)
-		_, err := call(ctx, route.Content{Upload: route.Upload{Body: body}}, func(root route.Root) { u.stored <- root.CID })
-		u.err = cmp.Or(err, localapi.ErrGone)
-		body.CloseWithError(u.err)
-	}()
-	return u
-}
-
-// finish ends the body, and waits until it is stored.
-func (u *upload) finish() (protocol.CID, error) {
-	_ = u.PipeWriter.Close() // never fails
-	select {
-	case root := <-u.stored:
-		return root, nil
-	case <-u.ended:
-		return "", u.err
-	}
-}
-
-func (u *upload) Close() error {
-	u.cancel()
-	<-u.ended
-	return nil
-}
-
-// NewBundle starts a bundle in the node's store. A node of an earlier release gets a bundlefile.Spool
-// instead. Report may be nil. It is called from the bundle's methods, with a total of 0.
+// NewBundle is upload.NewBundle through a node's socket. A node of an earlier release gets a bundlefile.Spool instead.
 func NewBundle(ctx context.Context, c *localapi.Client, report api.Progress) (bundlefile.Writer, error) {
 	switch has, err := c.Has(ctx, route.Bundle.Route); {
 	case err != nil:
@@ -69,101 +22,66 @@ func NewBundle(ctx context.Context, c *localapi.Client, report api.Progress) (bu
 	case !has:
 		return bundlefile.NewSpool()
 	}
-	u := startUpload(ctx, func(ctx context.Context, q route.Content, report func(route.Root)) (route.None, error) {
-		return route.Bundle.Call(ctx, c, q, report)
+	return upload.NewBundle(ctx, socketStore{c}.storeBundle, report), nil
+}
+
+// NewFileSet is upload.NewFileSet through a node's socket.
+func NewFileSet(ctx context.Context, c *localapi.Client, report api.Progress) *upload.FileSet {
+	return upload.NewFileSet(ctx, socketStore{c}, report)
+}
+
+// socketStore implements upload.Node.
+type socketStore struct{ client *localapi.Client }
+
+func (s socketStore) storeBundle(ctx context.Context, r io.Reader) (protocol.CID, func(), error) {
+	root, release, err := holdOpen(ctx, func(ctx context.Context, report func(route.Root)) (route.None, error) {
+		return route.Bundle.Call(ctx, s.client, route.Content{Upload: route.Upload{Body: r}}, report)
 	})
-	return bundleUpload{bundlefile.NewEncoder(progress.Writer(u, report)), u}, nil
+	return root.CID, release, err
 }
 
-type bundleUpload struct {
-	*bundlefile.Encoder
-	*upload
+func (s socketStore) HasFileSets(ctx context.Context) (bool, error) {
+	return s.client.Has(ctx, route.FileSet.Route)
 }
 
-func (b bundleUpload) Finish() (string, error) {
-	if err := b.Flush(); err != nil {
-		return "", err
-	}
-	root, err := b.finish()
-	return root.String(), err
-}
-
-// FileSet stores the files that all commands of a job share. It implements bundle.Sharer. The node
-// keeps them until the context is done.
-type FileSet struct {
-	ctx    context.Context // bounds the life of the set
-	client *localapi.Client
-	report api.Progress
-}
-
-// NewFileSet returns a FileSet. Report may be nil.
-func NewFileSet(ctx context.Context, c *localapi.Client, report api.Progress) *FileSet {
-	return &FileSet{ctx, c, report}
-}
-
-// Share implements bundle.Sharer.
-func (s *FileSet) Share(fill func(*fileset.TarWriter) error) (protocol.CID, error) {
-	if has, err := s.client.Has(s.ctx, route.FileSet.Route); err != nil || !has {
-		return "", err
-	}
-	u := startUpload(s.ctx, func(ctx context.Context, q route.Content, report func(route.Root)) (route.None, error) {
-		return route.FileSet.Call(ctx, s.client, q, report)
+func (s socketStore) StoreFileSet(ctx context.Context, r io.Reader) (protocol.CID, func(), error) {
+	root, release, err := holdOpen(ctx, func(ctx context.Context, report func(route.Root)) (route.None, error) {
+		return route.FileSet.Call(ctx, s.client, route.Content{Upload: route.Upload{Body: r}}, report)
 	})
-	buffered := bufio.NewWriterSize(u, 256<<10)
-	archive := fileset.NewTarWriter(buffered)
-	var root protocol.CID
-	err := fill(archive)
-	if err == nil {
-		err = cmp.Or(archive.Close(), buffered.Flush())
-	}
-	if err == nil {
-		root, err = u.finish()
-	}
-	if errors.Is(err, io.ErrClosedPipe) { // the node has refused the request
-		<-u.ended
-		err = u.err
-	}
-	if err != nil {
-		u.Close()
-	}
-	if errors.Is(err, api.ErrNoCapableNode) {
-		return "", nil
-	}
-	return root, err
+	return root.CID, release, err
 }
 
-// Hold implements bundle.Sharer. A node of an earlier release holds nothing.
-func (s *FileSet) Hold(content []protocol.CID) (held map[protocol.CID]bool, release func()) {
-	ctx, cancel := context.WithCancel(s.ctx)
-	reported, ended := make(chan []bool, 1), make(chan struct{})
+func (s socketStore) HoldStored(ctx context.Context, roots []protocol.CID) ([]bool, func(), error) {
+	answer, release, err := holdOpen(ctx, func(ctx context.Context, report func(route.Held)) (route.None, error) {
+		return route.Hold.Call(ctx, s.client, route.Roots{CIDs: roots}, report)
+	})
+	return answer.Held, release, err
+}
+
+func (s socketStore) Glob(ctx context.Context, pattern string) ([]api.FileInfo, int, error) {
+	return treewalk.Glob(ctx, s.client.Tree(), pattern)
+}
+
+// holdOpen returns the one report of a request that keeps something on the node for as long as it is open. Release
+// ends the request.
+func holdOpen[T any](ctx context.Context, call func(context.Context, func(T)) (route.None, error)) (report T, release func(), err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	reported := make(chan T, 1)
+	ended := make(chan error, 1)
 	go func() {
 		defer close(ended)
-		// After any failure, the content is sent.
-		_, _ = route.Hold.Call(ctx, s.client, route.Roots{CIDs: content}, func(r route.Held) { reported <- r.Held })
+		_, err := call(ctx, func(r T) { reported <- r })
+		ended <- cmp.Or(err, localapi.ErrGone)
 	}()
 
-	held = map[protocol.CID]bool{}
 	select {
-	case answers := <-reported:
-		for i := range min(len(answers), len(content)) {
-			held[content[i]] = answers[i]
-		}
-	case <-ended:
-	}
-	return held, func() {
+	case report = <-reported:
+		return report, func() {
+			cancel()
+			<-ended
+		}, nil
+	case err := <-ended:
 		cancel()
-		<-ended
+		return report, nil, err
 	}
-}
-
-// Report implements bundle.Sharer.
-func (s *FileSet) Report(done, total int64) {
-	if s.report != nil {
-		s.report(done, total)
-	}
-}
-
-// Glob implements bundle.Sharer.
-func (s *FileSet) Glob(pattern string) (files []api.FileInfo, links int, err error) {
-	return treewalk.Glob(s.ctx, s.client.Tree(), pattern)
 }

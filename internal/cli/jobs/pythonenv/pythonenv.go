@@ -7,7 +7,6 @@
 package pythonenv
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -25,7 +24,6 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/launcher"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
-	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/envspec"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/envplan"
@@ -66,14 +64,11 @@ type sender struct {
 // the Env is closed. Progress, warnings and the output of installers go to stderr. Prepare returns nil if the job
 // needs no launcher. The caller must close the Env once its jobs are submitted.
 func Prepare(ctx context.Context, home config.Home, plan envplan.Plan, stderr io.Writer) (_ *Env, err error) {
-	hasEnvironment := plan.Source != "" || len(plan.Extra) > 0
-	if !hasEnvironment && !plan.Shell.Commands && len(plan.Shell.Path) == 0 {
+	if !launcher.IsNeeded(plan) {
 		return nil, nil
 	}
 	s := &sender{Env: &Env{}, project: plan.Project, stderr: stderr}
-	s.launcher.Shell = plan.Shell
-	s.launcher.Home, _ = os.UserHomeDir() // without one, no path is below it
-	if s.launcher.Dir, err = os.Getwd(); err != nil {
+	if s.launcher, err = launcher.New(plan.Shell); err != nil {
 		return nil, err
 	}
 	if s.node, err = home.Dial(); err != nil {
@@ -164,12 +159,10 @@ func (e *Env) Apply(spec *api.JobSpec) error {
 	if !slices.ContainsFunc(spec.Programs(), func(p *api.ProgramSpec) bool { return p.Kind == protocol.Exec }) {
 		return errors.New("--python-env applies to commands, and this job has none")
 	}
-	file, err := e.attach(spec, command.Launcher, e.launcher.Script())
-	if err != nil {
+	if err := e.launcher.Attach(spec, e.dir); err != nil {
 		return err
 	}
-	// The launcher is content too, because only a job with content can reach its nodes' caches.
-	spec.Content = slices.Concat(spec.Content, []string{file}, e.content)
+	spec.Content = slices.Concat(spec.Content, e.content)
 	if len(e.content) == 0 {
 		return nil
 	}
@@ -184,18 +177,7 @@ func (e *Env) Apply(spec *api.JobSpec) error {
 		}
 	}
 	description, _ := json.Marshal(e.spec) // it has only strings
-	_, err = e.attach(spec, envspec.FileName, description)
-	return err
-}
-
-// attach adds a file to the programs of a job, and returns its path.
-func (e *Env) attach(spec *api.JobSpec, name string, data []byte) (path string, err error) {
-	path = filepath.Join(e.dir, name)
-	spec.Files = append(slices.Clip(spec.Files), path)
-	if saved, err := os.ReadFile(path); err == nil && bytes.Equal(saved, data) {
-		return path, nil // the node may be reading it for an earlier job
-	}
-	return path, os.WriteFile(path, data, 0o644)
+	return launcher.AttachFile(spec, filepath.Join(e.dir, envspec.FileName), description)
 }
 
 // Close lets the node remove the environment's files, unless a job retains them.
