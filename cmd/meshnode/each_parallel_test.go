@@ -32,7 +32,7 @@ func TestEachMatchesParallel(t *testing.T) {
 	}
 	home := t.TempDir()
 	t.Chdir(t.TempDir())
-	refusals := []string{"in its first word", "only a space ends that word", "--link cannot pair", "is ambiguous with --header"}
+	refusals := []string{"in its first word", "only a space ends that word", "--link cannot pair", "is ambiguous with --header", "is not a column"}
 	compared := 0
 	for seed := *parallelFirst; seed < *parallelFirst+*parallelSeeds; seed++ {
 		g := &lineGenerator{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), t: t, dir: home}
@@ -150,7 +150,11 @@ func (g *lineGenerator) values() []string {
 }
 
 func (g *lineGenerator) content() string {
-	text := strings.Join(g.values(), g.end)
+	values := g.values()
+	if g.end == "\n" && len(values) > 0 { // unlike GNU parallel, each would take the file for one with CRLF
+		values[0] = strings.TrimSuffix(values[0], "\r")
+	}
+	text := strings.Join(values, g.end)
 	if text != "" && g.IntN(4) > 0 {
 		text += g.end
 	}

@@ -30,6 +30,10 @@ type Format struct {
 	SkipBlank bool           // drop records that are empty or whitespace
 	Continue  bool           // a record that ends in whitespace continues with the next one (-L)
 	Trim      string         // sides from which values lose whitespace: "l", "r" or both
+	// Text means that a file may have a byte order mark, and CRLF line endings if its first line has one.
+	Text bool
+
+	quoted bool // see splitQuoted
 }
 
 // Record is what one source contributes to a command: one value for each column.
@@ -57,9 +61,13 @@ type scanner struct {
 	format Format
 	count  int
 	size   int64
+	crlf   bool // the first line has ended with a carriage return
 }
 
 func newScanner(r io.Reader, f Format) *scanner {
+	if f.Text {
+		r = decodeText(r)
+	}
 	in := bufio.NewScanner(r)
 	in.Buffer(nil, MaxValue+1)
 	in.Split(func(data []byte, atEOF bool) (int, []byte, error) {
@@ -97,6 +105,12 @@ func (s *scanner) line() (string, error) {
 	}
 	if strings.Contains(text, "\x00") {
 		return "", fmt.Errorf("record %d contains a NUL byte, which a command cannot hold; use -0 if NUL separates the records", s.count)
+	}
+	if s.count == 1 {
+		s.crlf = s.format.Text && strings.HasSuffix(text, "\r")
+	}
+	if s.crlf {
+		text = strings.TrimSuffix(text, "\r")
 	}
 	return text, nil
 }
@@ -171,11 +185,14 @@ func (f Format) split(text string) (Record, error) {
 	if f.Columns == nil {
 		return Record{text}, nil
 	}
+	if f.quoted {
+		return f.splitQuoted(text)
+	}
 	var record Record
 	start := 0
 	for _, m := range f.Columns.FindAllStringSubmatchIndex(text, -1) {
 		if m[0] == m[1] {
-			return nil, fmt.Errorf(`--colsep %q matches the empty string; it is a regular expression, so write \| for |`, f.Columns)
+			return nil, f.emptySeparator()
 		}
 		record = append(record, text[start:m[0]])
 		for g := 2; g < len(m); g += 2 {
@@ -184,4 +201,8 @@ func (f Format) split(text string) (Record, error) {
 		start = m[1]
 	}
 	return append(record, text[start:]), nil
+}
+
+func (f Format) emptySeparator() error {
+	return fmt.Errorf(`--colsep %q matches the empty string; it is a regular expression, so write \| for |`, f.Columns)
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 )
 
 // Source is one input source: values of a command line, or the lines of a file.
@@ -67,6 +68,13 @@ type Table struct {
 	Padded  []int // numbers of the empty sources that contribute an empty value, from 1
 }
 
+// HasCarriageReturn reports whether a value ends with one.
+func (t *Table) HasCarriageReturn() bool {
+	return slices.ContainsFunc(t.Records, func(r Record) bool {
+		return slices.ContainsFunc(r, func(value string) bool { return strings.HasSuffix(value, "\r") })
+	})
+}
+
 // Read reads and combines the sources. It calls open for each file, and for "-".
 func (in Input) Read(open func(string) (io.ReadCloser, error)) (*Table, error) {
 	in.Limit = cmp.Or(in.Limit, MaxRecords)
@@ -115,13 +123,21 @@ func (s Source) open(end byte, open func(string) (io.ReadCloser, error)) (io.Rea
 
 // readSource reads source i and adds its column names to t.
 func (in Input) readSource(i int, r io.Reader, t *Table) ([]Record, error) {
-	s := newScanner(r, in.Format)
+	format := in.Format
+	if in.Sources[i].File == "" {
+		format.Text = false
+	}
+	s := newScanner(r, format)
 	if in.Header {
 		text, err := s.line()
 		if err != nil && !errors.Is(err, io.EOF) {
 			return nil, err
 		}
-		names, err := in.Format.split(text)
+		names, err := format.split(text)
+		if slices.ContainsFunc(names, isQuoted) {
+			format.quoted = true
+			names, err = format.split(text)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -137,7 +153,7 @@ func (in Input) readSource(i int, r io.Reader, t *Table) ([]Record, error) {
 	if l.n > in.Limit && !paired {
 		return nil, in.tooMany()
 	}
-	return in.Format.records(l)
+	return format.records(l)
 }
 
 func (in Input) tooMany() error {

@@ -340,5 +340,6 @@ func numberColumns(text string, names []string) (string, error) {
 			pairs = append(pairs, "{"+bare+suffix+"}", "{"+strconv.Itoa(i+1)+suffix+"}")
 		}
 	}
-	return strings.NewReplacer(pairs...).Replace(text), nil
+	text = strings.NewReplacer(pairs...).Replace(text)
+	return text, checkSeparator(text, names)
 }

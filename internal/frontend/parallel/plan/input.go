@@ -59,6 +59,8 @@ func (o *Options) format() (parallel.Format, error) {
 		f.End = end[0]
 	case o.Given("delimiter"):
 		return f, fmt.Errorf(`-d takes one character, or \n, \r, \t or \0, not %q`, o.Delimiter)
+	default:
+		f.Text = true
 	}
 	var err error
 	switch {

@@ -198,6 +198,9 @@ func (p *Plan) readArgs(width int) ([]parallel.Job, error) {
 	for _, n := range table.Padded {
 		p.warn(fmt.Sprintf("input source %d is empty, so the commands get an empty argument from it", n))
 	}
+	if p.input.Format.Text && table.HasCarriageReturn() {
+		p.warn("an argument ends with a carriage return, as lines from Windows do; --trim r removes it")
+	}
 	if o := p.Options; len(table.Records) == 0 && (o.OnAll || len(o.On) > 0) {
 		p.warn("there are no arguments, so nothing runs; --nonall runs a command without arguments")
 	}
