@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -79,5 +80,23 @@ func TestStepsWaitForCPUs(t *testing.T) {
 				t.Errorf("%v: %s", err, out)
 			}
 		})
+	}
+}
+
+func TestTasksHaveTheirOwnScratch(t *testing.T) {
+	for _, sandbox := range []string{"", "1"} {
+		task, tmp := t.TempDir(), t.TempDir()
+		cmd := exec.CommandContext(t.Context(), "sh", "-c", `. shims/start; test -d "$SLURM_SCRATCH" && printenv SLURM_TMPDIR`)
+		cmd.Env = []string{
+			"PATH=" + os.Getenv("PATH"), "TMPDIR=" + tmp, "SLURM_MESHNODE_CPUS=1", "MESHNODE_SANDBOX=" + sandbox,
+			shellcmd.CheckpointVar + "=" + filepath.Join(task, shellcmd.CheckpointPath),
+		}
+		want := tmp
+		if sandbox == "" { // $TMPDIR is the machine's
+			want = task + "/."
+		}
+		if out, err := cmd.CombinedOutput(); err != nil || !strings.HasPrefix(string(out), want) {
+			t.Errorf("got %q, %v; want a directory at %s", out, err, want)
+		}
 	}
 }

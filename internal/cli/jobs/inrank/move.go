@@ -115,6 +115,9 @@ func (m *move) setup(caller variables, dir string) string {
 		}
 		b.WriteString("export " + name + "=" + quote(replacePaths(caller[name], dirs)) + "\n")
 	}
+	if caller["SLURM_TMPDIR"] != "" { // each node has its own
+		b.WriteString(`mkdir -p "$SLURM_TMPDIR" 2>/dev/null || export SLURM_TMPDIR="${TMPDIR:-/tmp}"` + "\n")
+	}
 	const missing = `meshnode: ranks share no file system, so create the directory on rank $` + rankenv.IndexVar + ` too`
 	fmt.Fprintf(&b, "cd %s || { echo \"%s\" >&2; exit %d; }\n", quote(m.paths(dir)), missing, enter.StatusFailure)
 	return b.String()
