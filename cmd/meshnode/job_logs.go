@@ -178,7 +178,7 @@ func (p logPrinter) text(text string) error {
 		text += "\n"
 	}
 	if _, read := p.w.(*render.TerminalWriter); read && text != "" { // a log line must not pass for a heading
-		text = render.Indent(text) + "\n"
+		text = render.Indent(render.LastDrawn(text)) + "\n"
 	}
 	_, err := io.WriteString(p.w, text)
 	return err

@@ -62,6 +62,7 @@ func (p logPrinter) ofRank(log string) string {
 	if p.rank == nil {
 		return log
 	}
+	log = strings.ReplaceAll(log, "\r[rank ", "\r\n[rank ") // each step of a progress bar has a tag
 	var b strings.Builder
 	for line := range strings.Lines(log) {
 		tag := rankTag.FindString(line)

@@ -198,7 +198,8 @@ func (h *handler) runShell(t *task, e *shellcmd.Command, dir string, in io.Reade
 	}
 	var withholds func() bool
 	if t.isScript() { // a script's output is a log, which is also shown live
-		outLines, errLines := &lineWriter{w: log}, &lineWriter{w: log}
+		joined := &scriptLog{w: log}
+		outLines, errLines := &lineWriter{log: joined}, &lineWriter{log: joined}
 		defer outLines.flush()
 		defer errLines.flush()
 		logged := redact.NewWriter(io.MultiWriter(stdout, files[0].beside(outLines)), t.Redact)

@@ -1,9 +1,7 @@
 package command
 
 import (
-	"bytes"
 	"cmp"
-	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,34 +14,6 @@ import (
 // batchEnv returns the environment of one command of a batch.
 func batchEnv(t *task, e *shellcmd.Command) []string {
 	return t.Rank.withBin(slices.Concat(commandEnv(t), e.Env, []string{seqVar + "=" + strconv.Itoa(e.Seq)}))
-}
-
-// maxHeldLine is the length at which an unfinished line enters a script's log anyway.
-const maxHeldLine = 4 << 10
-
-// lineWriter passes on whole lines, so that a script's two streams do not mix within a line of its
-// log. Unbuffered Python writes each word of a line separately.
-type lineWriter struct {
-	w    io.Writer
-	held []byte
-}
-
-func (l *lineWriter) Write(p []byte) (int, error) {
-	l.held = append(l.held, p...)
-	n := bytes.LastIndexByte(l.held, '\n') + 1
-	if len(l.held)-n >= maxHeldLine {
-		n = len(l.held)
-	}
-	_, err := l.w.Write(l.held[:n])
-	l.held = append(l.held[:0], l.held[n:]...)
-	return len(p), err
-}
-
-// flush ends an unfinished line.
-func (l *lineWriter) flush() {
-	if len(l.held) > 0 {
-		_, _ = l.Write([]byte{'\n'}) // the report that follows detects a failure
-	}
 }
 
 // startScript restores what earlier runs of a script saved, and returns what the node needs to save more.

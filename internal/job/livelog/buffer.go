@@ -39,7 +39,7 @@ func (b *Buffer) Write(p []byte) (int, error) {
 }
 
 // from returns the output after offset. While the run is in progress, it holds back an unfinished
-// line unless that is long.
+// line unless that is long, or is a progress bar.
 func (b *Buffer) from(offset int64) Chunk {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -48,10 +48,16 @@ func (b *Buffer) from(offset int64) Chunk {
 		c.Ended = true
 		c.Failed = b.failed
 		c.Took = b.ended.Sub(b.began)
-	} else if len(c.Text)-lines < longLine {
+	} else if len(c.Text)-lines < longLine && !b.redraws() {
 		c.Text = c.Text[:lines]
 	}
 	return c
+}
+
+// redraws reports whether the unfinished line has a carriage return. The caller must hold mu.
+func (b *Buffer) redraws() bool {
+	last := bytes.LastIndexAny(b.tail, "\r\n")
+	return last >= 0 && b.tail[last] == '\r'
 }
 
 // exact returns up to size bytes after offset, and reports whether more follow.

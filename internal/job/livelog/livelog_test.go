@@ -124,3 +124,12 @@ func TestOutputs(t *testing.T) {
 		t.Errorf("after the end, the response is %+v", a)
 	}
 }
+
+func TestProgressBarIsNotHeld(t *testing.T) {
+	for text, want := range map[string]string{"a\n\r1%": "a\n\r1%", "a\r\nb": "a\r\n"} {
+		b := &Buffer{tail: []byte(text), limit: 100}
+		if got := b.from(0).Text; string(got) != want {
+			t.Errorf("of %q, it shows %q", text, got)
+		}
+	}
+}

@@ -74,6 +74,19 @@ func Indent(text string) string {
 	return "  " + strings.ReplaceAll(strings.TrimRight(text, "\n"), "\n", "\n  ")
 }
 
+// LastDrawn reduces each line that carriage returns redraw, such as a progress bar, to its last visible state.
+func LastDrawn(text string) string {
+	lines := strings.Split(text, "\n")
+	for i, line := range lines {
+		for state := range strings.SplitSeq(line, "\r") {
+			if strings.TrimSpace(state) != "" {
+				lines[i] = state
+			}
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
 // IsTerminal reports whether stream is a terminal.
 func IsTerminal(stream any) bool {
 	f, ok := stream.(*os.File)

@@ -29,3 +29,9 @@ func TestEscape(t *testing.T) {
 		t.Errorf("JSON that was escaped reads %q, %v", back, err)
 	}
 }
+
+func TestLastDrawn(t *testing.T) {
+	if got := LastDrawn("a\r\n\n\r1%\r2%\r  \r\n b\n"); got != "a\n\n2%\n b\n" {
+		t.Errorf("got %q", got)
+	}
+}
