@@ -29,6 +29,14 @@ type leftover struct {
 	name  string // as the command would write it
 }
 
+// keptName returns the relative path under which a leftover is fetched.
+func (f leftover) keptName() string {
+	if path.IsAbs(f.name) {
+		return "_" + f.name
+	}
+	return strings.NewReplacer("../", "_/", "~/", "_home/").Replace(f.name)
+}
+
 // noteEffects records in end what the command wrote, apart from the files that it has returned. It
 // keeps those files if the run asks for that.
 func (h *handler) noteEffects(t *task, e *shellcmd.Command, returned map[string]bool, end *shellcmd.Outcome) {
@@ -49,6 +57,9 @@ func (h *handler) noteEffects(t *task, e *shellcmd.Command, returned map[string]
 				left = append(left, leftover{local, "~/" + name})
 			}
 		}
+		scratch, all := t.leftInScratch(e, limit)
+		left = append(left, scratch...)
+		complete = complete && all
 	}
 	end.Left = shownNames(left)
 	if len(left) > 0 && t.Batch.Leftovers.Path != "" {
@@ -81,7 +92,7 @@ func (h *handler) keepLeftovers(t *task, e *shellcmd.Command, left []leftover, c
 				dropped = append(dropped, f)
 				continue
 			}
-			name := path.Join(e.TaskDir(), strings.NewReplacer("../", "_/", "~/", "_home/").Replace(f.name))
+			name := path.Join(e.TaskDir(), f.keptName())
 			if _, err := r.entry(shellcmd.Return{}, shellcmd.Describe(name, info), f.local, info); err != nil {
 				return err
 			}

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/meshnode/meshnode/internal/exec/sandbox/overlay"
 	"github.com/meshnode/meshnode/internal/exec/sandbox/pathset"
 )
 
@@ -87,6 +88,21 @@ func (p *Policy) readable(path string) bool {
 
 // A confined command runs in a directory whose parent belongs to its helper. Its other directories
 // are in that parent too, so that it can move files between them.
+
+// scratchName is the directory beside a command's own that appears as both /tmp and /var/tmp.
+const scratchName = "scratch"
+
+// ScratchDir holds what a command with namespaces writes below Path. Its Name is relative to the parent of the
+// command's directory.
+type ScratchDir struct{ Name, Path string }
+
+// ScratchDirs returns those for /tmp and /var/tmp. They may not exist.
+func ScratchDirs(inImage bool) []ScratchDir {
+	if inImage {
+		return []ScratchDir{{overlay.WritesTo("/tmp"), "/tmp"}, {overlay.WritesTo("/var/tmp"), "/var/tmp"}}
+	}
+	return []ScratchDir{{scratchName, "/tmp"}}
+}
 
 // HomeDir returns the home directory of a confined command that runs in dir.
 func HomeDir(dir string) string { return filepath.Join(filepath.Dir(dir), "home") }

@@ -3,6 +3,8 @@ package shellcmd
 import (
 	"bufio"
 	"io"
+	"path"
+	"slices"
 	"time"
 
 	"github.com/meshnode/meshnode/protocol"
@@ -38,6 +40,7 @@ func Normalize(to io.Writer, from io.Reader, stderr Spool) error {
 			return err
 		}
 		end.Started, end.Duration, end.Slot = time.Time{}, 0, 0
+		end.Left = slices.DeleteFunc(end.Left, path.IsAbs) // only some nodes see what is left in /tmp
 		if err := stream.begin(partStderr); err != nil {
 			return err
 		}

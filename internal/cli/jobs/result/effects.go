@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/cli/jobs/launcher"
@@ -69,6 +70,9 @@ func (l *LostEffects) PrintScript(w io.Writer, job protocol.CID) {
 	}
 	fmt.Fprintf(w, "meshnode: warning: the script wrote %s only on the worker\n", render.Printable(strings.Join(l.left, ", ")))
 	fmt.Fprint(w, "hint: name such files with --return")
+	if slices.ContainsFunc(l.left, path.IsAbs) {
+		fmt.Fprint(w, " (an absolute path needs --project)")
+	}
 	if l.kept {
 		fmt.Fprintf(w, ", or fetch them within three days with: meshnode job result %s --leftovers --files DIR", job)
 	}
@@ -86,7 +90,9 @@ func (l *LostEffects) Print(w io.Writer) {
 		text += fmt.Sprintf(", and %s also changed files there", render.Count(l.commands-1, "more command"))
 	}
 	hint := "commands work on copies, so the files on this machine remain"
-	if len(l.first.Left) > 0 {
+	if len(l.first.Left) > 0 && path.IsAbs(l.first.Left[0]) {
+		hint = "write results to the working directory and name them with --return, and write temporary files to $TMPDIR"
+	} else if len(l.first.Left) > 0 {
 		hint = "commands work on copies; to get such files back, add --return " + render.ShellQuote(returnPattern(l.args, l.first.Left[0]))
 	}
 	fmt.Fprintf(w, "meshnode: warning: %s\nhint: %s\n", text, render.Printable(hint))

@@ -16,6 +16,9 @@ const (
 // maxVisited bounds the entries that Written looks at.
 const maxVisited = 10_000
 
+// WritesTo returns where in its scratch a mount stores what is written below a resolved directory.
+func WritesTo(dir string) string { return path.Join(upperName, dir) }
+
 // Written returns the paths of regular files that were written below a resolved directory of the mount with the
 // given scratch. It leaves out what it cannot read, and the entries for whose names from dir skip is true. No link
 // leads it out of scratch.
@@ -25,7 +28,7 @@ func Written(scratch, dir string, skip func(name string) bool) (paths []string) 
 		return nil
 	}
 	defer root.Close()
-	top, visited := path.Join(upperName, dir), 0
+	top, visited := WritesTo(dir), 0
 	_ = fs.WalkDir(root.FS(), top, func(local string, entry fs.DirEntry, err error) error { // it returns no error
 		if visited++; visited > maxVisited {
 			return fs.SkipAll
