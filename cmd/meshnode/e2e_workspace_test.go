@@ -32,6 +32,8 @@ func TestWorkspace(t *testing.T) {
 			if mode != "--sandbox" { // these concern the submitting machine
 				removalsAreApplied(t, a)
 				retryReplacesDirectory(t, a)
+			} else {
+				scratchIsKept(t, a)
 			}
 		})
 	}
@@ -188,13 +190,25 @@ func removalsAreApplied(t *testing.T, a *process) {
 	write(t, filepath.Join(dir, "in", "mine"), "mine")
 	write(t, filepath.Join(dir, "edited"), "mine")
 	a.expect(dir, 1, "did not write edited", "job", "result", job, "--files", ".")
-	const applied = "backup/in/moved=1 backup/in/sub/gone=1 changed=2 edited=%s in/mine=mine out=1"
+	const applied = "backup/in/moved=1 backup/in/sub/gone=1 backup/returned/edited=2 changed=2 edited=%s in/mine=mine out=1"
 	wantFiles(t, dir, "backup/changed=1 "+fmt.Sprintf(applied, "mine"))
 	a.expect(dir, 0, "in/mine, but what is here stays", "job", "result", job, "--files", ".", "--force")
-	wantFiles(t, dir, "backup/changed=1 "+fmt.Sprintf(applied, "2"))
+	wantFiles(t, dir, "backup/changed=1 backup/edited=mine "+fmt.Sprintf(applied, "2"))
 
 	next := a.expect(dir, 0, "", "submit", "--after", job, "--return", ".", "--", "mv out moved")
 	wantText(t, "the files after a move", a.expect(dir, 0, "", "submit", "--wait", "--after", next, "--", "echo *"), "changed edited moved")
+}
+
+// scratchIsKept checks that a result in /tmp becomes a leftover, and that temporary files do not.
+func scratchIsKept(t *testing.T, a *process) {
+	dir := t.TempDir()
+	if _, _, status := a.run("submit", "--wait", "--", `[ -d "$HOME/../scratch" ]`); status != 0 {
+		return // without namespaces, a sandbox has no /tmp
+	}
+	const script = `printf 1 >"$(mktemp)"; cd /tmp; printf 1 >x.lock; touch empty; mkdir run; printf 1 >run/model`
+	a.expect(dir, 0, "wrote /tmp/run/model only", "submit", "--wait", "--name", "scratch", "--", script)
+	a.expect(dir, 0, "fetched 1 file", "job", "result", "scratch", "--leftovers", "--files", ".")
+	wantFiles(t, dir, "_/tmp/run/model=1")
 }
 
 func retryReplacesDirectory(t *testing.T, a *process) {

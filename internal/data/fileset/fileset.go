@@ -83,14 +83,19 @@ func List(ctx context.Context, get dag.Getter, root protocol.CID) ([]Entry, erro
 	stored, err := unixfs.Entries(ctx, get, root, MaxEntries)
 	entries := make([]Entry, len(stored))
 	for i, e := range stored {
-		f := shellcmd.File{Name: e.Name, Size: e.Size, Folder: e.Mode.IsDir(), Link: e.Target}
-		if !e.ModTime.IsZero() {
-			f.Attrs = shellcmd.NewAttrs(e.Mode, e.ModTime)
-			f.Exec = e.Mode.IsRegular() && e.Mode&0o111 != 0
-		}
-		entries[i] = Entry{f, e.Content}
+		entries[i] = Describe(e)
 	}
 	return entries, err
+}
+
+// Describe converts an entry of a set's directory.
+func Describe(e unixfs.Entry) Entry {
+	f := shellcmd.File{Name: e.Name, Size: e.Size, Folder: e.Mode.IsDir(), Link: e.Target}
+	if !e.ModTime.IsZero() {
+		f.Attrs = shellcmd.NewAttrs(e.Mode, e.ModTime)
+		f.Exec = e.Mode.IsRegular() && e.Mode&0o111 != 0
+	}
+	return Entry{f, e.Content}
 }
 
 // Extract passes the entries of a set to create.

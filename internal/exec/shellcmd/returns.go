@@ -77,6 +77,27 @@ func (e *Command) ReportedAs(i int) Return {
 	return r
 }
 
+// NameInTask returns the name in the task's directory of a file in the command's report.
+func (e *Command) NameInTask(reported string) string {
+	name, longest := reported, -1
+	for i := range e.ReturnAs {
+		as := e.ReportedAs(i)
+		if rest, ok := as.Match(reported); ok && len(as.Base) > longest {
+			longest = len(as.Base)
+			name = e.Return(i).Base + rest
+		}
+	}
+	return name
+}
+
+// NameInSet returns the name in the job's file set of an entry of the task's directory, if it can have one.
+func (e *Command) NameInSet(name string) (string, bool) {
+	if e.SetDir() == "." {
+		return name, true
+	}
+	return strings.CutPrefix(name, e.SetDir()+"/")
+}
+
 // CheckReturns refuses values of --return that name the shared tree, which a command cannot write to.
 func CheckReturns(names []string) error {
 	for _, name := range names {

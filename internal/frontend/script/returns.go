@@ -83,6 +83,9 @@ func (j *Job) Local(name string) string {
 	return name
 }
 
+// WasSent reports whether the path at which a reported file belongs was sent under that name.
+func (j *Job) WasSent(name string) bool { return j.packed.CameFrom(j.inTask(name), j.Local(name)) }
+
 func (j *Job) isOutside(f shellcmd.File) bool {
 	return slices.ContainsFunc(j.outside, func(r shellcmd.Return) bool {
 		_, admitted := r.Admits(f)

@@ -16,6 +16,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/jobs/enter"
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
+	"github.com/meshnode/meshnode/internal/cli/jobs/sent"
 	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
@@ -43,6 +44,7 @@ type waiter struct {
 	stopped  int // of those
 	failed   int
 	first    *shellcmd.Outcome // of the failed task with the lowest index
+	inputs   *sent.Job
 	files    receive.Receiver
 	returned map[string]bool // the local names of those files
 	lost     result.LostEffects
@@ -64,6 +66,7 @@ func wait(ctx context.Context, c *localapi.Client, s submitted, stdout, stderr i
 		returned: map[string]bool{},
 	}
 	w.files.Project = s.description.Job.Project
+	w.inputs = result.Inputs(c, id)
 	w.preparations = progress.Preparations{Names: w.names, Stderr: stderr}
 	stop := lifetime.Start(ctx,
 		// The reports have all the output, and any lasting failure affects them too.
@@ -171,7 +174,7 @@ func (w *waiter) finish(ctx context.Context, d api.TaskDone) error {
 		to.Stderr = io.MultiWriter(to.Stderr, &w.lost.Modules) // only the run that counts
 		return w.readReport(ctx, d.Result, to)
 	}
-	end, err := out.finish(read, w.receiver(d.Index))
+	end, err := out.finish(read, w.receiver(ctx, d.Index))
 	if err != nil {
 		return fmt.Errorf("reading the result: %w", err)
 	}
@@ -211,13 +214,15 @@ func (w *waiter) readReport(ctx context.Context, report protocol.CID, to shellcm
 
 // receiver returns the function that opens a task's returned files. It rejects files that were not
 // requested, because the worker chooses the names.
-func (w *waiter) receiver(task int) shellcmd.CreateFunc {
+func (w *waiter) receiver(ctx context.Context, task int) shellcmd.CreateFunc {
+	inputs := w.inputs.Command(ctx, task)
 	return func(f shellcmd.File) (io.WriteCloser, error) {
 		if w.job.Admits(task, f) {
 			local := w.job.Local(f.Name)
 			w.returned[local] = true
 			f.Attrs = w.job.TrueAttrs(f)
-			return w.files.Create(f, filepath.FromSlash(local), w.job.Saw(f.Name))
+			known := receive.Sent{Inputs: inputs, Saw: w.job.Saw(f.Name), Elsewhere: !w.job.WasSent(f.Name)}
+			return w.files.Merge(f, filepath.FromSlash(local), known)
 		}
 		return nil, fmt.Errorf("a worker returned %q, which was not requested", f.Name)
 	}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/sent"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
@@ -144,7 +145,7 @@ func (b *broadcast) runOn(ctx context.Context, n api.Peer, queue []*plan.Job) er
 		return nil
 	}
 	if b.runner.image != nil {
-		return b.runQueue(ctx, n, queue, func(j *plan.Job) (api.TaskDone, error) { return b.executeAsJob(ctx, n, j) })
+		return b.runQueue(ctx, n, queue, func(j *plan.Job) (execution, error) { return b.executeAsJob(ctx, n, j) })
 	}
 	spec := api.CallSpec{Command: direct.Fallback, Commands: true, Node: n.ID.String()}
 	spec.Reserve, spec.Secrets = b.runner.plan.Options.Require, b.runner.plan.Options.Secrets
@@ -154,11 +155,17 @@ func (b *broadcast) runOn(ctx context.Context, n api.Peer, queue []*plan.Job) er
 		return err
 	}
 	defer worker.Close()
-	return b.runQueue(ctx, n, queue, func(j *plan.Job) (api.TaskDone, error) { return b.execute(worker, j) })
+	return b.runQueue(ctx, n, queue, func(j *plan.Job) (execution, error) { return b.execute(worker, j) })
+}
+
+// execution is the result of a command, and what was sent to it.
+type execution struct {
+	api.TaskDone
+	inputs *sent.Task
 }
 
 // runQueue runs a node's commands in order. Execute fails with a *localapi.WorkerError if the node cannot go on.
-func (b *broadcast) runQueue(ctx context.Context, n api.Peer, queue []*plan.Job, execute func(*plan.Job) (api.TaskDone, error)) error {
+func (b *broadcast) runQueue(ctx context.Context, n api.Peer, queue []*plan.Job, execute func(*plan.Job) (execution, error)) error {
 	for len(queue) > 0 {
 		if start, err := b.starting(queue[0]); err != nil || !start {
 			return err
@@ -200,26 +207,35 @@ func (b *broadcast) starting(j *plan.Job) (bool, error) {
 }
 
 // execute runs a command and stores its report in a file, whose name becomes that of the task.
-func (b *broadcast) execute(worker *localapi.Process, j *plan.Job) (api.TaskDone, error) {
+func (b *broadcast) execute(worker *localapi.Process, j *plan.Job) (execution, error) {
 	report, err := os.CreateTemp(b.dir, "")
 	if err != nil {
-		return api.TaskDone{}, err
+		return execution{}, err
 	}
 	defer report.Close()
-	var pieces []io.Reader
-	for _, p := range j.Packed.Pieces {
-		pieces = append(pieces, io.NewSectionReader(b.input, p[0], p[1]))
-	}
 	p := b.runner.plan
-	err = direct.Send(io.MultiReader(pieces...), direct.Options{Env: p.Env, Memory: p.Options.Memory, JobSlots: p.UsesSlot()}, func(call []byte) error {
+	err = direct.Send(b.inputOf(j), direct.Options{Env: p.Env, Memory: p.Options.Memory, JobSlots: p.UsesSlot()}, func(call []byte) error {
 		_, err := worker.Call(call, report)
 		return err
 	})
 	if err != nil {
-		return api.TaskDone{}, err
+		return execution{}, err
 	}
 	size, err := report.Seek(0, io.SeekCurrent)
-	return api.TaskDone{Task: filepath.Base(report.Name()), Size: size}, err
+	inputs := sent.NewTask(func(w io.Writer) error {
+		_, err := io.Copy(w, b.inputOf(j))
+		return err
+	})
+	return execution{api.TaskDone{Task: filepath.Base(report.Name()), Size: size}, inputs}, err
+}
+
+// inputOf returns a command, followed by its files and its standard input.
+func (b *broadcast) inputOf(j *plan.Job) io.Reader {
+	var pieces []io.Reader
+	for _, p := range j.Packed.Pieces {
+		pieces = append(pieces, io.NewSectionReader(b.input, p[0], p[1]))
+	}
+	return io.MultiReader(pieces...)
 }
 
 // fetch writes a stored report to w.
@@ -234,14 +250,14 @@ func (b *broadcast) fetch(_ context.Context, d api.TaskDone, w io.Writer) error 
 }
 
 // ended handles the result of a command, and reports whether --retries runs it again.
-func (b *broadcast) ended(ctx context.Context, j *plan.Job, d api.TaskDone) (again bool, err error) {
+func (b *broadcast) ended(ctx context.Context, j *plan.Job, d execution) (again bool, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	r := b.runner
 	if r.halted && r.plan.Halt.When == parallel.Now {
 		return false, errHalted
 	}
-	err = r.ended(ctx, "", j, d)
+	err = r.ended(ctx, "", j, d.TaskDone, d.inputs)
 	again, r.retry = len(r.retry) > 0, nil
 	isPrinted := again || !r.plan.Options.KeepOrder
 	if isPrinted && b.dir != "" {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/cli/jobs/result"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 )
@@ -18,7 +19,7 @@ const lostAfter = 3 * time.Second
 
 // executeAsJob runs a command of --onall as a job on one node, because only a job can carry an image. Like any other
 // command of --onall, it starts at most once.
-func (b *broadcast) executeAsJob(ctx context.Context, n api.Peer, j *plan.Job) (api.TaskDone, error) {
+func (b *broadcast) executeAsJob(ctx context.Context, n api.Peer, j *plan.Job) (execution, error) {
 	r := b.runner
 	only := &selection{nodes: []api.Peer{n}, region: b.selection.region, grace: lostAfter}
 	spec := r.spec([]*plan.Job{j})
@@ -26,9 +27,9 @@ func (b *broadcast) executeAsJob(ctx context.Context, n api.Peer, j *plan.Job) (
 	spec.Policy.Once = true
 	job, err := r.client.Submit(ctx, spec, nil)
 	if errors.Is(err, api.ErrNoCapableNode) {
-		return api.TaskDone{}, &localapi.WorkerError{Text: r.names.Replace(err.Error())}
+		return execution{}, &localapi.WorkerError{Text: r.names.Replace(err.Error())}
 	} else if err != nil {
-		return api.TaskDone{}, err
+		return execution{}, err
 	}
 
 	following, lost := context.WithCancelCause(ctx)
@@ -45,9 +46,9 @@ func (b *broadcast) executeAsJob(ctx context.Context, n api.Peer, j *plan.Job) (
 	})
 	switch {
 	case err != nil:
-		return api.TaskDone{}, errors.Join(cmp.Or(context.Cause(following), err), r.cancel(ctx, job))
+		return execution{}, errors.Join(cmp.Or(context.Cause(following), err), r.cancel(ctx, job))
 	case done == nil:
-		return api.TaskDone{}, &localapi.WorkerError{Text: r.names.Replace(cmp.Or(st.Error, "its job is "+string(st.State)))}
+		return execution{}, &localapi.WorkerError{Text: r.names.Replace(cmp.Or(st.Error, "its job is "+string(st.State)))}
 	}
-	return *done, nil
+	return execution{*done, result.Inputs(r.client, job).Command(ctx, 0)}, nil
 }

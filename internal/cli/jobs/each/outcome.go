@@ -17,6 +17,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
 	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
@@ -33,9 +34,10 @@ const unknownStatus = -1
 
 // outcome is the final result of a command.
 type outcome struct {
-	job  *plan.Job
-	done api.TaskDone
-	end  *shellcmd.Outcome
+	job    *plan.Job
+	done   api.TaskDone
+	end    *shellcmd.Outcome
+	inputs receive.Inputs
 
 	stderr string // the end of a failed command's standard error
 }
@@ -110,9 +112,9 @@ func (r *runner) finishHeld(ctx context.Context) error {
 	return nil
 }
 
-// ended handles the result of a command.
-func (r *runner) ended(ctx context.Context, job protocol.CID, j *plan.Job, d api.TaskDone) error {
-	x := &outcome{job: j, done: d}
+// ended handles the result of a command, which got the given inputs.
+func (r *runner) ended(ctx context.Context, job protocol.CID, j *plan.Job, d api.TaskDone, inputs receive.Inputs) error {
+	x := &outcome{job: j, done: d, inputs: inputs}
 	var complaint tail
 	var err error
 	if x.unknown() {
@@ -197,6 +199,7 @@ func (r *runner) finish(ctx context.Context, x *outcome) error {
 	stdout, stderr, closeFiles := r.outputs(x)
 	failures := r.files.Failures()
 	to := shellcmd.Sink{Stdout: stdout, Stderr: stderr, File: func(f shellcmd.File) (io.WriteCloser, error) {
+		known := receive.Sent{Inputs: x.inputs, Reported: f.Name}
 		f = x.job.Packed.InTask(f)
 		local, err := x.job.Packed.Destination(f)
 		if err == nil {
@@ -205,7 +208,9 @@ func (r *runner) finish(ctx context.Context, x *outcome) error {
 		if err != nil {
 			return nil, err
 		}
-		return r.files.Create(f, local, x.job.Packed.Saw(f.Name))
+		known.Saw = x.job.Packed.Saw(f.Name)
+		known.Elsewhere = !x.job.Packed.CameFrom(f.Name, local)
+		return r.files.Merge(f, local, known)
 	}}
 	if r.plan.Results != nil {
 		files, err := r.resultFiles(x.job)

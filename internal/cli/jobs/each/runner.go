@@ -121,12 +121,13 @@ func (r *runner) wave(ctx context.Context, jobs []*plan.Job) error {
 	defer signal.Stop(pipe)
 	defer r.watch(ctx, job)()
 	ended := 0
+	inputs := result.Inputs(r.client, job)
 	st, err := r.client.Follow(ctx, job, stageName, func(d api.TaskDone) error {
 		if d.Index < 0 || d.Index >= len(jobs) {
 			return fmt.Errorf("the node reported command %d of %d", d.Index+1, len(jobs))
 		}
 		ended++
-		return r.ended(ctx, job, jobs[d.Index], d)
+		return r.ended(ctx, job, jobs[d.Index], d, inputs.Command(ctx, d.Index))
 	})
 	switch {
 	case errors.Is(err, errHalted):

@@ -22,7 +22,7 @@ func (s *session) appendTo(w *writer, q *request, p *pendingFile, old fs.FileInf
 	if err == nil && os.Chtimes(p.to, time.Time{}, settled(now)) == nil { // another user may own it
 		now, err = os.Lstat(p.to)
 	}
-	hasAll := err == nil && p.knows(old) != unknown && now.Size() == old.Size()+added
+	hasAll := err == nil && p.task.knows(old) != unknown && now.Size() == old.Size()+added
 	w.seen[name] = nil
 	if hasAll {
 		w.seen[name] = now

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
@@ -22,10 +23,10 @@ func (r *Receiver) backupDir() string {
 	return r.backups
 }
 
-// makeBackupDir creates the directory of one Receiver's backups. It is private, because they may come from a
-// private directory. Its parent serves all users.
+// makeBackupDir creates the directory of one Receiver's backups, or its asideDir. It is private, because they
+// may come from a private directory. Its parent serves all users.
 func makeBackupDir(dir string) error {
-	parent, _ := filepath.Split(dir)
+	parent, _ := filepath.Split(strings.TrimSuffix(dir, "/"+asideDir))
 	if err := os.MkdirAll(parent+".", 0o777); err != nil {
 		return err
 	}
@@ -35,16 +36,21 @@ func makeBackupDir(dir string) error {
 // backUp keeps file as a version of the path name, and counts it unless the backups already have that version.
 // The file may be gone afterward. A path outside r.Dir, or on another file system, gets backups in its own
 // directory. For last, see pendingFile.lastBackup.
-func (r *Receiver) backUp(file, name string, counted *tally, last *string) (err error) {
+func (r *Receiver) backUp(file, name string, counted *tally, last *string) error {
+	return r.backUpIn(r.backupDir(), file, name, counted, last)
+}
+
+// backUpIn is like backUp with another directory in place of backupDir.
+func (r *Receiver) backUpIn(backups, file, name string, counted *tally, last *string) (err error) {
 	var backup string
 	fromDir, _ := filepath.Rel(filepath.Clean(r.Dir), name) // "" is not local
 	isBelow := filepath.IsLocal(fromDir)
 	if isBelow {
-		backup, err = keep(file, filepath.Join(r.Dir, r.backupDir()), fromDir)
+		backup, err = r.keep(file, filepath.Join(r.Dir, backups), fromDir)
 	}
 	if !isBelow || err != nil {
 		dir, base := filepath.Split(name)
-		backup, err = keep(file, dir+r.backupDir(), base)
+		backup, err = r.keep(file, dir+backups, base)
 	}
 	switch {
 	case err != nil:
@@ -63,7 +69,7 @@ func (r *Receiver) backUp(file, name string, counted *tally, last *string) (err 
 // keep gives a file a free name in a directory of backups: the given one, or else that with its modification
 // time. It returns "" if one of those names already has this version. Where it can, it leaves the file in
 // place, so that it is never missing while it is replaced.
-func keep(file, backups, name string) (string, error) {
+func (r *Receiver) keep(file, backups, name string) (string, error) {
 	info, err := os.Lstat(file)
 	if err != nil {
 		return "", err
@@ -71,6 +77,7 @@ func keep(file, backups, name string) (string, error) {
 	if err := makeBackupDir(backups); err != nil {
 		return "", err
 	}
+	r.pruneOnce(backups)
 	to := backups + "/" + name
 	dir, base := filepath.Split(to)
 	if err := os.MkdirAll(dir, 0o777); err != nil {

@@ -36,14 +36,14 @@ func (r *Receiver) makeDir(to string, mode fs.FileMode, mayClose bool) error {
 }
 
 // openDir is like open for a directory.
-func (r *Receiver) openDir(f shellcmd.File, to string, knows knowsFunc) error {
+func (r *Receiver) openDir(f shellcmd.File, to string, task comparison) error {
 	if f.Attrs == nil {
 		return r.makeDir(to, 0o777, false)
 	}
 	// A worker also makes those directories private that only lead to an input, and reports them as inputs.
 	wasInput := f.New == 0 && f.Was != nil && f.Was.Folder
 	mayClose := !wasInput && r.Existing != Refuse
-	if info, err := os.Lstat(to); err == nil && knows(info) == input {
+	if info, err := os.Lstat(to); err == nil && task.knows(info) == input {
 		mayClose = true
 	}
 	return r.makeDir(to, f.Attrs.Mode(), mayClose)

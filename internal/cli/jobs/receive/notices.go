@@ -19,12 +19,15 @@ const maxNamed = 5
 // notices collects what the user must learn.
 type notices struct {
 	// These count backups.
-	replaced tally // a task had not seen the version
-	repeated tally // another task had returned it
-	removed  tally
-	older    tally // a task's own version, which a newer one keeps from its path
+	replaced  tally
+	unsent    tally // the command was not given the path
+	conflicts tally // a command's own version, which a local edit keeps from its path
+	repeated  tally // another task had returned it
+	removed   tally
+	older     tally // a task's own version, which a newer one keeps from its path
 
 	// These count changes that were not applied.
+	edited  tally // inputs that came back as they were sent, and have changed here
 	kept    tally // removals of a version that the task had not seen
 	linked  tally // removals behind a link that leaves the directory
 	absent  tally // removals of a file that is not here
@@ -75,6 +78,11 @@ func (n *notices) lines(noun string, onlyFirst bool) (lines []string) {
 		}
 	}
 	add(&n.replaced, "note: a returned file replaced %s; the old version is now %s", n.replaced.name, n.replaced.where())
+	add(&n.unsent, "warning: a returned file replaced %s, which was not sent; the old version is now %s; if the %s needs it, add --file %s",
+		n.unsent.name, n.unsent.where(), noun, render.ShellQuote(n.unsent.name))
+	add(&n.conflicts, "warning: kept your version of %s, which changed both here and in the job; the job's version is %s",
+		n.conflicts.names(), n.conflicts.backup)
+	add(&n.edited, "note: kept your version of %s, which the job returned as it was sent", n.edited.names())
 	add(&n.removed, "note: a %s removed or moved %s; the old version is now %s", noun, n.removed.name, n.removed.where())
 	add(&n.absent, "note: a %s removed or moved %s, but there is nothing to remove here, and any other copy remains", noun, n.absent.names())
 	add(&n.kept, "warning: a %s removed or moved %s, but what is here stays, because that may not be the version that it had", noun, n.kept.names())
@@ -91,8 +99,9 @@ func (r *Receiver) Report(w io.Writer) {
 		fmt.Fprintln(w, "meshnode: "+line)
 	}
 	if len(r.withheld) > 0 {
-		fmt.Fprintf(w, "meshnode: warning: left %s unchanged, because a project is sent without its .git, .env and environments; "+
-			"what the job wrote there is below %s\n", render.Printable(quantity.JoinUpTo(r.withheld, ", ", maxNamed)), render.Printable(r.aside))
+		fmt.Fprintf(w, "meshnode: warning: left %s unchanged, because a job never changes a project's .git, "+
+			"or a .env or an environment that it did not get; what the job wrote there is below %s\n",
+			render.Printable(quantity.JoinUpTo(r.withheld, ", ", maxNamed)), render.Printable(r.aside))
 	}
 	for _, reason := range r.reasons {
 		fmt.Fprintln(w, "meshnode: "+render.Printable(reason))

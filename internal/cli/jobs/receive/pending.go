@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/sys/disk"
 	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
@@ -15,9 +16,10 @@ import (
 type pendingFile struct {
 	r        *Receiver
 	file     *os.File // nil for a link
+	returned shellcmd.File
 	temp, to string
 	modified time.Time // zero leaves the time of the last write
-	knows    knowsFunc
+	task     comparison
 	// throughLink means that the task named a link to the file, and may have meant only that link.
 	throughLink bool
 	// lastBackup, if set, names a backup that the next one makes needless, or gets the name of the next one.
@@ -76,29 +78,100 @@ func isVersion(recorded, now fs.FileInfo) bool {
 	return recorded != nil && filetree.StampOf(recorded) == filetree.StampOf(now)
 }
 
-// makeWay decides whether the existing version is replaced, and first backs it up if it must not be dropped.
+// makeWay reports whether the existing version is replaced, and first saves whichever must not be dropped.
 func (p *pendingFile) makeWay(old fs.FileInfo) (replace bool, err error) {
-	r, known := p.r, p.knows(old)
-	last := r.written[filepath.Clean(p.to)]
-	isReturned := isVersion(last, old)
-	isForced := r.Existing == Replace && last == nil && !r.hasOtherSpelling(p.to)
-	isMeant := known == input || isForced
-	// The task may have moved a file to where it is lost, or its link may have come back as a copy.
-	changesKind := (p.file == nil) != isLink(old)
-	isInputInDoubt := known == input && (changesKind || r.isBehindLink(p.to))
-	isInDoubt := p.throughLink || isInputInDoubt
-	switch {
-	case old.IsDir() && (known != unknown || r.Existing == Replace):
+	r := p.r
+	if old.IsDir() {
+		if p.task.knows(old) == unknown && r.Existing != Replace {
+			return false, syscall.EISDIR
+		}
 		return true, r.displace(p.to)
-	case old.IsDir():
-		return false, syscall.EISDIR
-	case known == own, isMeant && !isInDoubt, disk.SameContent(p.temp, p.to):
-		return true, nil
-	case isReturned:
-		return true, r.backUp(p.to, p.to, &r.repeated, p.lastBackup)
-	case known == unknown && r.Existing == Refuse:
-		r.refused.add(p.to, "")
-		return false, nil
 	}
-	return true, r.backUp(p.to, p.to, &r.replaced, nil)
+
+	v := p.compare(old)
+	switch decide(v) {
+	case overwrite:
+		return true, nil
+	case backUpFirst:
+		return true, p.backUp(v)
+	case keepLocal:
+		if v.local == localEdited {
+			r.edited.add(p.to, "")
+		}
+	case setAside:
+		if r.Existing == Refuse {
+			r.refused.add(p.to, "")
+		}
+		return false, r.backUpIn(filepath.Join(r.backupDir(), asideDir), p.temp, p.to, &r.conflicts, nil)
+	case refuse:
+		r.refused.add(p.to, "")
+	}
+	return false, nil
+}
+
+// compare describes the existing file or link and the returned one. It reads them only if that can matter.
+func (p *pendingFile) compare(old fs.FileInfo) versions {
+	r := p.r
+	last := r.written[filepath.Clean(p.to)]
+	v := versions{local: p.stateOf(old, last), existing: r.Existing, project: r.Project || p.returned.Placed}
+
+	if v.local == localSent {
+		// The task may have moved a file to where it is lost, or its link may have come back as a copy.
+		changesKind := (p.file == nil) != isLink(old)
+		v.inDoubt = changesKind || r.isBehindLink(p.to)
+	} else if r.Existing == Replace {
+		v.inDoubt = last != nil || r.hasOtherSpelling(p.to)
+	}
+	if p.throughLink {
+		v.inDoubt = true
+	}
+	if decide(v) == overwrite {
+		return v
+	}
+
+	v.same = disk.SameContent(p.temp, p.to)
+	v.inPlace = isWorkingDir(r.Dir)
+	if v.local == localEdited || v.local == localReturned {
+		v.unchanged = p.task.isUnchanged(p.temp)
+	}
+	return v
+}
+
+// stateOf classifies the existing version. Last is the one that the Receiver has written, or nil.
+func (p *pendingFile) stateOf(old, last fs.FileInfo) localState {
+	switch known := p.task.knows(old); {
+	case known == own:
+		return localOwn
+	case known == input:
+		return localSent
+	case known == similar:
+		return localEqual
+	case isVersion(last, old):
+		return localReturned
+	case p.task.isEdited():
+		return localEdited
+	}
+	return localUnsent
+}
+
+// backUp keeps the existing version, and counts it under the reason that the user is given.
+func (p *pendingFile) backUp(v versions) error {
+	r := p.r
+	_, isCommand := p.task.(*byContent) // Python has no --file
+	wasInput := v.local == localSent || v.local == localEqual
+	switch {
+	case v.local == localReturned:
+		return r.backUp(p.to, p.to, &r.repeated, p.lastBackup)
+	case v.local == localUnsent && v.inPlace && isCommand && p.returned.Was == nil:
+		return r.backUp(p.to, p.to, &r.unsent, nil)
+	case wasInput && v.project && !v.inDoubt:
+		return r.backUpIn(r.backupDir()+inputsSuffix, p.to, p.to, &r.replaced, nil)
+	}
+	return r.backUp(p.to, p.to, &r.replaced, nil)
+}
+
+func isWorkingDir(dir string) bool {
+	here, _ := os.Stat(".") // SameFile accepts nil
+	there, _ := os.Stat(filepath.Clean(dir))
+	return os.SameFile(here, there)
 }

@@ -5,20 +5,22 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 )
 
 // A project is sent without its private entries, such as .git and .env. What a task makes under their names is
-// therefore no new version of them. It is set aside, whatever Receiver.Existing says.
+// therefore no new version of them. It is set aside, whatever Receiver.Existing says. So are the changes to a
+// .git that was sent, because merging two repositories file by file would corrupt them.
 
 // asideDir is the directory among the backups that holds what was set aside.
 const asideDir = "returned"
 
 // privatePart returns the private entry that a returned one would replace or be written into, although the task
 // has not got it. Otherwise it returns "".
-func (r *Receiver) privatePart(f shellcmd.File, to string, knows knowsFunc) (private string) {
+func (r *Receiver) privatePart(f shellcmd.File, to string, task comparison) (private string) {
 	if !r.Project && !f.Placed {
 		return ""
 	}
@@ -27,7 +29,7 @@ func (r *Receiver) privatePart(f shellcmd.File, to string, knows knowsFunc) (pri
 	replacesDir := err == nil && info.IsDir() && !f.Folder
 	if replacesDir && holdsPrivate(to) {
 		private = to
-	} else if err == nil && knows(info) != unknown {
+	} else if err == nil && task.knows(info) != unknown {
 		return ""
 	}
 	if r.private == nil {
@@ -46,6 +48,41 @@ func (r *Receiver) privatePart(f shellcmd.File, to string, knows knowsFunc) (pri
 		}
 	}
 	return private
+}
+
+// sentRepository returns the path of the .git of a project that an entry is or belongs to, if the task got that.
+// Otherwise it returns "". Inputs may be nil.
+func (r *Receiver) sentRepository(f shellcmd.File, to string, inputs Inputs) string {
+	elements := strings.Split(f.Name, "/")
+	at := slices.Index(elements, ".git")
+	below := len(elements) - 1 - at
+	if at < 0 || f.New > below || !r.isOfProject(f, inputs) {
+		return ""
+	}
+	return filepath.Join(to, strings.Repeat("../", below))
+}
+
+// isOfProject reports whether an entry comes from a project's task. A removal does, unless that is disproved.
+func (r *Receiver) isOfProject(f shellcmd.File, inputs Inputs) bool {
+	switch {
+	case r.Project || f.Placed:
+		return true
+	case !f.Removed:
+		return false
+	case inputs == nil:
+		return true
+	}
+	placed, err := inputs.Placed()
+	return placed || err != nil
+}
+
+// createInRepository is like create for an entry of a sentRepository. It sets aside what may be the task's work,
+// such as a commit. Even git status rewrites the index, so that is dropped.
+func (r *Receiver) createInRepository(f shellcmd.File, to, git string) (*pendingFile, error) {
+	if f.Removed || f.Folder || filepath.Base(to) == "index" {
+		return nil, nil
+	}
+	return r.createAside(f, to, git)
 }
 
 func leadsToPrivate(name string) bool {
@@ -92,5 +129,5 @@ func (r *Receiver) openAside(f shellcmd.File, to, aside string) (*pendingFile, e
 	if err := r.claim(to); err != nil {
 		return nil, err
 	}
-	return r.open(f, to, func(fs.FileInfo) knowledge { return unknown })
+	return r.open(f, to, knowsFunc(func(fs.FileInfo) knowledge { return unknown }))
 }

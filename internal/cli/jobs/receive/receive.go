@@ -1,8 +1,9 @@
 // Package receive applies the changes that tasks have made to their copies of files. It serves every front
 // end: submit, each and job result call a [Receiver], and Python programs reach one through [Serve].
 //
-// It has one policy. No version of a file is dropped unless the task that replaces it has seen it, or the user
-// has asked for that. Any other is moved to a backup directory, and reported. A removal is applied only to the
+// It has one policy, the function decide: a three-way merge of what was sent, the task's version and the local
+// one. No version of a file is dropped unless the task that replaces it has seen it, or the user has asked for
+// that. Any other stays or is moved to a backup directory, and is reported. A removal is applied only to the
 // version that the task has seen, with a backup unless the task wrote it, and is otherwise reported.
 //
 // A Receiver writes with the rights of its own process. It is not safe for concurrent use.
@@ -44,6 +45,7 @@ type Receiver struct {
 	links   map[string]bool        // those of written that are links
 	backups string                 // their directory below Dir, once it has a name
 	private map[string]bool        // whether a path that a task did not get was private before anything was written
+	pruned  map[string]bool        // the directories for which it has called pruneBefore
 	notices
 
 	names    filetree.Names      // the paths that were returned, and their parents
@@ -56,29 +58,28 @@ type knowledge int
 
 const (
 	unknown knowledge = iota
-	similar           // it got an input that looks the same
+	similar           // it got an equal input
 	input             // it got this very version
 	own               // it wrote this version
 )
 
-// knowsFunc returns what a task knows of the version of a file that is here.
-type knowsFunc func(fs.FileInfo) knowledge
+// Create is like Merge for a caller that knows at most Sent.Saw.
+func (r *Receiver) Create(f shellcmd.File, to string, saw func(fs.FileInfo) bool) (io.WriteCloser, error) {
+	return r.Merge(f, to, Sent{Saw: saw})
+}
 
-// Create opens the destination of a returned file, or applies a removal. The file appears when it is closed,
-// with its modification time and with its mode less the umask. Saw reports whether the command got the given
-// version of the file as an input. If it is nil, only the worker's word in f.Was is known.
+// Merge opens the destination of a returned file, or applies a removal. The file appears when it is closed,
+// with its modification time and with its mode less the umask.
 //
 // A failure that concerns only this file does not hold up the others, so the caller must finally check Err.
-func (r *Receiver) Create(f shellcmd.File, to string, saw func(fs.FileInfo) bool) (io.WriteCloser, error) {
-	p, err := r.create(f, to, func(info fs.FileInfo) knowledge {
-		switch {
-		case saw != nil && saw(info):
-			return input
-		case saw == nil && f.New == 0 && looksLike(f.Was, to, info):
-			return similar
-		}
-		return unknown
-	})
+func (r *Receiver) Merge(f shellcmd.File, to string, sent Sent) (io.WriteCloser, error) {
+	var p *pendingFile
+	var err error
+	if git := r.sentRepository(f, to, sent.Inputs); git != "" {
+		p, err = r.createInRepository(f, to, git)
+	} else {
+		p, err = r.create(f, to, &byContent{Sent: sent, file: f, to: to})
+	}
 	if p == nil || err != nil {
 		return nil, r.postpone(to, err)
 	}
@@ -86,7 +87,7 @@ func (r *Receiver) Create(f shellcmd.File, to string, saw func(fs.FileInfo) bool
 }
 
 // create returns nil unless there is content to write.
-func (r *Receiver) create(f shellcmd.File, to string, knows knowsFunc) (*pendingFile, error) {
+func (r *Receiver) create(f shellcmd.File, to string, task comparison) (*pendingFile, error) {
 	if f.Removed && r.isBelowReturned(to) { // it went with its directory
 		return nil, nil
 	}
@@ -94,7 +95,7 @@ func (r *Receiver) create(f shellcmd.File, to string, knows knowsFunc) (*pending
 		return nil, err
 	}
 	if f.Removed {
-		return nil, r.remove(to, knows)
+		return nil, r.remove(to, task)
 	}
 	err := r.claim(to)
 	if fold, ok := errors.AsType[*filetree.FoldError](err); ok {
@@ -102,21 +103,21 @@ func (r *Receiver) create(f shellcmd.File, to string, knows knowsFunc) (*pending
 	} else if err != nil {
 		return nil, err
 	}
-	if private := r.privatePart(f, to, knows); private != "" {
+	if private := r.privatePart(f, to, task); private != "" {
 		return r.createAside(f, to, private)
 	}
-	if isFree, err := r.clearDirs(f, to, knows); err != nil || !isFree {
+	if isFree, err := r.clearDirs(f, to, task); err != nil || !isFree {
 		return nil, err
 	}
-	return r.open(f, to, knows)
+	return r.open(f, to, task)
 }
 
 // open is like create once the path is settled.
-func (r *Receiver) open(f shellcmd.File, to string, knows knowsFunc) (*pendingFile, error) {
+func (r *Receiver) open(f shellcmd.File, to string, task comparison) (*pendingFile, error) {
 	if f.Folder {
-		return nil, r.openDir(f, to, knows)
+		return nil, r.openDir(f, to, task)
 	}
-	p, err := r.begin(f, to, "", knows)
+	p, err := r.begin(f, to, "", task)
 	switch {
 	case errors.Is(err, syscall.EISDIR) && r.Existing == Refuse:
 		r.refused.add(to, "")
@@ -131,14 +132,14 @@ func (r *Receiver) open(f shellcmd.File, to string, knows knowsFunc) (*pendingFi
 
 // begin creates the temporary file for a regular file or a link. Concurrent transfers to one path need
 // different tags.
-func (r *Receiver) begin(f shellcmd.File, to, tag string, knows knowsFunc) (*pendingFile, error) {
-	p := &pendingFile{r: r, to: to, knows: knows}
+func (r *Receiver) begin(f shellcmd.File, to, tag string, task comparison) (*pendingFile, error) {
+	p := &pendingFile{r: r, to: to, task: task, returned: f}
 	switch info, err := os.Lstat(to); {
 	case err != nil:
-	case info.IsDir() && knows(info) == unknown && r.Existing != Replace:
+	case info.IsDir() && task.knows(info) == unknown && r.Existing != Replace:
 		return nil, cause.Reword(syscall.EISDIR, fmt.Sprintf("cannot write the returned file %s: it is a directory here", to))
 	case wasLink(f): // the task has replaced the link itself
-	case isLink(info) && f.Link == "" && knows(info) == unknown:
+	case isLink(info) && f.Link == "" && task.knows(info) == unknown:
 		p.to = r.follow(to)
 		p.throughLink = p.to != to
 	}
@@ -170,7 +171,7 @@ func (r *Receiver) begin(f shellcmd.File, to, tag string, knows knowsFunc) (*pen
 
 // remove applies the removal of a file, a link or a directory, if the task has seen the version that is here.
 // A directory stays unless it is empty.
-func (r *Receiver) remove(name string, knows knowsFunc) error {
+func (r *Receiver) remove(name string, task comparison) error {
 	info, err := os.Lstat(name)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 		if _, handled := r.written[filepath.Clean(name)]; !handled {
@@ -181,7 +182,7 @@ func (r *Receiver) remove(name string, knows knowsFunc) error {
 	} else if err != nil {
 		return err
 	}
-	switch known := knows(info); {
+	switch known := task.knows(info); {
 	case r.wasRespelled(name):
 		return nil
 	case known == unknown:

@@ -162,7 +162,7 @@ func (s *session) removeFile(w *writer, q *request, to string) error {
 	if _, err := os.Lstat(to); err != nil && wasWritten { // the program has already consumed it
 		return nil
 	}
-	err := s.remove(to, func(info fs.FileInfo) knowledge {
+	err := s.remove(to, knowsFunc(func(info fs.FileInfo) knowledge {
 		known := knows(info)
 		if target, err := os.Stat(to); known == unknown && err == nil && isLink(info) { // the writer had a copy of the target
 			known = min(knows(target), input)
@@ -171,7 +171,7 @@ func (s *session) removeFile(w *writer, q *request, to string) error {
 			return min(known, input)
 		}
 		return known
-	})
+	}))
 	w.seen[name] = nil
 	return err
 }

@@ -36,7 +36,7 @@ func (r *Receiver) relative(name string) (fromDir string, below bool) {
 
 // clearDirs displaces the file or the link that is where a returned entry needs a directory. It reports false
 // if that has to stay. Of the parents, it considers only those below r.Dir, because the worker counts them.
-func (r *Receiver) clearDirs(f shellcmd.File, to string, knows knowsFunc) (isFree bool, err error) {
+func (r *Receiver) clearDirs(f shellcmd.File, to string, task comparison) (isFree bool, err error) {
 	dirs := []string{filepath.Clean(to)}
 	for len(dirs) <= f.New {
 		parent := filepath.Dir(dirs[len(dirs)-1])
@@ -52,7 +52,7 @@ func (r *Receiver) clearDirs(f shellcmd.File, to string, knows knowsFunc) (isFre
 		}
 		isSwapped := up == f.New && f.Was != nil && !f.Was.Folder
 		isKnown := isSwapped && looksLike(f.Was, dirs[up], info)
-		if up == 0 && knows(info) != unknown {
+		if up == 0 && task.knows(info) != unknown {
 			isKnown = true
 		}
 		switch {

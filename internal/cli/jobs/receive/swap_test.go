@@ -101,7 +101,14 @@ func TestSwapsAndPrivateEntries(t *testing.T) {
 			setup: "mkdir d; echo mine >d/.env", project: true, returned: files{{Name: "d", Was: dir}}, want: "backup/returned/d=new d/.env=mine",
 		},
 		"a repository that was sent": {
-			setup: "mkdir .git", project: true, returned: files{{Name: ".git/x", New: 1}}, want: ".git/x=new",
+			setup: "mkdir .git", project: true, returned: files{{Name: ".git/x", New: 1}}, want: "backup/returned/.git/x=new",
+		},
+		"its index and its removals": {
+			setup: "mkdir -p .git; ln -s real .git/l", want: ".git/l->real",
+			returned: files{{Name: ".git/index", Placed: true}, {Name: ".git/l", Removed: true, Was: link}},
+		},
+		"a new repository": {
+			project: true, returned: files{{Name: "clone/.git", Folder: true, New: 2}, {Name: "clone/.git/index", New: 3}}, want: "clone/.git/index=new",
 		},
 		"a new environment": {
 			project: true, returned: files{{Name: "v/pyvenv.cfg", New: 2}, {Name: "v/x", New: 2}}, want: "v/pyvenv.cfg=new v/x=new",

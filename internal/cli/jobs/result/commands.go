@@ -22,6 +22,9 @@ import (
 type reportReader struct {
 	open  openFunc
 	files *receive.Receiver // nil discards the returned files
+	// inputsOf returns what was sent to the command at an index, and inputs is that of the current report.
+	inputsOf func(index int) receive.Inputs
+	inputs   receive.Inputs
 
 	lost                     LostEffects
 	outside                  outsideFiles
@@ -35,6 +38,8 @@ type reportReader struct {
 // collectCommands writes the output of a job of each. It returns an error if any command failed.
 func (o Output) collectCommands(ctx context.Context, c *localapi.Client, st api.JobStatus, stdout, stderr io.Writer) error {
 	r := &reportReader{commands: st.Parts}
+	job := Inputs(c, st.Job)
+	r.inputsOf = func(index int) receive.Inputs { return job.Command(ctx, index) }
 	err := o.withReceiver(ctx, c, stderr, func(files *receive.Receiver) error {
 		return o.writePieces(ctx, stdout, func(open openFunc) error {
 			r.open, r.files = open, files
@@ -95,6 +100,7 @@ func (r *reportReader) readStopped(ctx context.Context, c *localapi.Client, job 
 	}
 	for _, command := range stopped {
 		report, stop := Pipe(func(w io.Writer) error { return c.Cat(ctx, command.Stopped, w) })
+		r.inputs = r.inputsOf(command.Index)
 		end, err := shellcmd.ReadReport(report, shellcmd.Sink{Stderr: &r.lost.Modules, File: r.receive})
 		_ = stop() // always returns nil
 		if err != nil {
@@ -127,11 +133,7 @@ func (r *reportReader) all(ctx context.Context, c *localapi.Client, st api.JobSt
 
 // listed reads the reports that the job has now, including those that a retry has kept.
 func (r *reportReader) listed(ctx context.Context, c *localapi.Client, st api.JobStatus) error {
-	var all []api.CommandStatus
-	_, err := route.Commands.Call(ctx, c, st.Job, func(command api.CommandStatus) error {
-		all = append(all, command)
-		return nil
-	})
+	all, err := socketNode{c}.Commands(ctx, st.Job)
 	r.commands = len(all)
 	for i := 0; err == nil && i < len(all); i++ {
 		if report := all[i].Report; report.Defined() {
@@ -165,6 +167,7 @@ func (r *reportReader) stream(write func(io.Writer) error, index int) error {
 		if err != nil {
 			return err
 		}
+		r.inputs = r.inputsOf(index)
 		end, err := shellcmd.ReadReport(reports, shellcmd.Sink{Stdout: to, Stderr: &r.lost.Modules, File: r.receive})
 		if err != nil {
 			return fmt.Errorf("reading the result of command %d: %w", index+1, err)
@@ -184,7 +187,7 @@ func (r *reportReader) stream(write func(io.Writer) error, index int) error {
 func (r *reportReader) receive(f shellcmd.File) (io.WriteCloser, error) {
 	if r.files != nil {
 		r.outside.add(f)
-		return createIn(r.files, f)
+		return createIn(r.files, f, r.inputs)
 	}
 	if f.Removed {
 		r.removals++

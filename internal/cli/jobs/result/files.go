@@ -78,8 +78,8 @@ func (o Output) putFiles(ctx context.Context, c *localapi.Client, local string) 
 	return pathcheck.Simplify(err)
 }
 
-func createIn(files *receive.Receiver, f shellcmd.File) (io.WriteCloser, error) {
-	return files.Create(f, filepath.Join(files.Dir, filepath.FromSlash(f.Name)), nil)
+func createIn(files *receive.Receiver, f shellcmd.File, inputs receive.Inputs) (io.WriteCloser, error) {
+	return files.Merge(f, filepath.Join(files.Dir, filepath.FromSlash(f.Name)), receive.Sent{Inputs: inputs})
 }
 
 // fetchLeftovers writes the files that a job's scripts did not return.
@@ -91,7 +91,7 @@ func fetchLeftovers(ctx context.Context, c *localapi.Client, job protocol.CID, f
 	for {
 		end, err := shellcmd.ReadReport(reports, shellcmd.Sink{File: func(f shellcmd.File) (io.WriteCloser, error) {
 			count++
-			return createIn(files, f)
+			return createIn(files, f, nil)
 		}})
 		switch {
 		case err == nil:

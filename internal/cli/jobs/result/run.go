@@ -34,7 +34,7 @@ func (o Output) collectOnNode(ctx context.Context, c *localapi.Client, st api.Jo
 	if !run.Counts {
 		fmt.Fprintf(stderr, "meshnode: note: %s does not count, so this is not the job's result\n", title)
 	}
-	failure, err := o.collectReport(ctx, c, st, run.Result, stdout, stderr)
+	failure, err := o.collectReport(ctx, c, st, run.Task, run.Result, stdout, stderr)
 	switch {
 	case err != nil:
 		return err
@@ -102,9 +102,10 @@ func byInterest(a, b api.JobRun) int {
 // collectReport writes the output and the files in the report of one run. It returns the run's outcome if that is
 // a failure.
 func (o Output) collectReport(
-	ctx context.Context, c *localapi.Client, st api.JobStatus, report protocol.CID, stdout, stderr io.Writer,
+	ctx context.Context, c *localapi.Client, st api.JobStatus, task string, report protocol.CID, stdout, stderr io.Writer,
 ) (failure *shellcmd.Outcome, err error) {
 	r := &reportReader{commands: 1}
+	r.inputsOf = func(int) receive.Inputs { return Inputs(c, st.Job).Task(ctx, task) }
 	err = o.withReceiver(ctx, c, stderr, func(files *receive.Receiver) error {
 		return o.writePieces(ctx, stdout, func(open openFunc) error {
 			r.open, r.files = open, files

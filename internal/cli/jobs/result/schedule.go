@@ -24,7 +24,7 @@ func (schedule) collect(ctx context.Context, c *localapi.Client, o Output, st ap
 		return clierr.WithHint(err, "list the runs with: meshnode job runs "+st.Job.String())
 	}
 	fmt.Fprintf(stderr, "meshnode: run %d, scheduled for %s\n", run.Index, render.Time(&run.Scheduled))
-	failure, err := o.collectReport(ctx, c, st, run.Report, stdout, stderr)
+	failure, err := o.collectReport(ctx, c, st, run.Task, run.Report, stdout, stderr)
 	if err != nil || failure == nil {
 		return err
 	}

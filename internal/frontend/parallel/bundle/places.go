@@ -198,7 +198,7 @@ func (p *Packed) Has(name string) bool {
 	if slices.ContainsFunc(p.command.Files, holds) {
 		return true
 	}
-	inSet, ok := setName(p.command, name)
+	inSet, ok := p.command.NameInSet(name)
 	if !ok || p.bundle.shared == nil {
 		return false
 	}

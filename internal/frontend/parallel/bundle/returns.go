@@ -91,14 +91,7 @@ func (p *Packed) rename(f shellcmd.File) shellcmd.File {
 	if !f.Placed && !f.Removed {
 		return f
 	}
-	reported, longest := f.Name, -1
-	for i := range p.command.ReturnAs {
-		as := p.command.ReportedAs(i)
-		if rest, ok := as.Match(reported); ok && len(as.Base) > longest {
-			longest = len(as.Base)
-			f.Name = p.command.Return(i).Base + rest
-		}
-	}
+	f.Name = p.command.NameInTask(f.Name)
 	return f
 }
 
@@ -184,7 +177,7 @@ func (p *Packed) Input(name string) (_ shellcmd.File, sent bool) {
 	if at := slices.IndexFunc(p.command.Files, func(f shellcmd.File) bool { return f.Name == name }); at >= 0 {
 		return p.command.Files[at], true
 	}
-	if inSet, ok := setName(p.command, name); ok && p.bundle.shared != nil {
+	if inSet, ok := p.command.NameInSet(name); ok && p.bundle.shared != nil {
 		_, sent = p.bundle.shared.entries[inSet]
 		return p.bundle.shared.describe(inSet), sent
 	}
@@ -207,9 +200,24 @@ func (p *Packed) Saw(name string) func(fs.FileInfo) bool {
 	}
 }
 
+// CameFrom reports whether the command gets a local path under the given name in its directory. That is not so
+// if the name stands for a file of the shared tree, a URL, or a path that was sent under another name.
+func (p *Packed) CameFrom(name, local string) bool {
+	inSet, ok := p.command.NameInSet(name)
+	if ok && p.bundle.shared != nil {
+		if e, isShared := p.bundle.shared.entries[inSet]; isShared {
+			source, _ := os.Stat(e.local) // SameFile accepts nil
+			target, _ := os.Stat(local)
+			return filepath.Clean(e.local) == filepath.Clean(local) || os.SameFile(source, target)
+		}
+	}
+	_, sent := p.Input(name)
+	return sent
+}
+
 // sharedVersion returns the version of a local file that the command gets from the file set, or nil.
 func (p *Packed) sharedVersion(name string) fs.FileInfo {
-	inSet, ok := setName(p.command, name)
+	inSet, ok := p.command.NameInSet(name)
 	isOwn := slices.ContainsFunc(p.command.Files, func(f shellcmd.File) bool { return f.Name == name })
 	if !ok || isOwn || p.bundle.shared == nil {
 		return nil

@@ -149,7 +149,7 @@ func (b *Bundle) dropShared(e *shellcmd.Command, list *listing) error {
 		e.SetDepth = strings.Count(b.shared.dir, "/") + 1
 	}
 	for name, own := range list.entries {
-		inSet, ok := setName(e, name)
+		inSet, ok := e.NameInSet(name)
 		shared, known := b.shared.entries[inSet]
 		if !ok || own.info == nil {
 			continue
@@ -163,14 +163,6 @@ func (b *Bundle) dropShared(e *shellcmd.Command, list *listing) error {
 		}
 	}
 	return nil
-}
-
-// setName returns the name in the file set of an entry of a command's directory.
-func setName(e *shellcmd.Command, name string) (string, bool) {
-	if e.SetDir() == "." {
-		return name, true
-	}
-	return strings.CutPrefix(name, e.SetDir()+"/")
 }
 
 // isBehindLink reports whether a parent of an entry is a link.

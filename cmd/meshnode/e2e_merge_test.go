@@ -1,0 +1,61 @@
+//go:build e2e
+
+package main_test
+
+import (
+	"path/filepath"
+	"testing"
+)
+
+// TestReturnedFilesAreMerged edits a directory while a job has it.
+func TestReturnedFilesAreMerged(t *testing.T) {
+	m := newMachine(t)
+	a := m.start("a")
+	b := m.start("b", "--allow-exec", "--join", a.invite())
+	m.meets(a, b)
+	project := func() string {
+		dir := filepath.Join(t.TempDir(), "project")
+		for _, name := range []string{"touched", "both", "theirs", "gone"} {
+			write(t, filepath.Join(dir, name), "1")
+		}
+		return dir
+	}
+	const change = `touch touched; printf 2 >both; printf 2 >theirs; rm gone`
+	const merged = "backup/gone=1 backup/returned/both=2 backup/theirs=1 both=3 theirs=2 touched=3"
+
+	// The worker shares this disk, so a command without a project can play the user too.
+	for _, front := range [][]string{
+		{"submit", "--wait", "--file", ".", "--return", ".", "--"},
+		{"each", "--basefile", ".", "--return", "."},
+		{"each", "--onall", "--on", "b", "--basefile", ".", "--return", "."},
+	} {
+		dir := project()
+		args := append(front, change+"; cd "+dir+"; printf 3 >touched; printf 3 >both; touch theirs gone #")
+		if front[0] == "each" {
+			args = append(args, ":::", "1")
+		}
+		a.expect(dir, 0, "kept your version of", args...)
+		wantFiles(t, dir, merged)
+	}
+
+	// The first task's result is kept by a retry, which gives the second another file. They are fetched on another
+	// node, into a copy with other times.
+	dir := project()
+	script := `if [ $MESHNODE_ARRAY_INDEX = 1 ]; then ` + change + `; else touch theirs; grep -q 3 touched; fi`
+	job := a.expect(dir, 0, "", "submit", "--project", "--array", "1-2", "--", script)
+	a.expect(dir, 1, "failed", "job", "wait", job)
+	write(t, filepath.Join(dir, "touched"), "3")
+	job = a.expect(dir, 0, "", "job", "retry", "--wait", job, "--file", "touched")
+	dir = project()
+	write(t, filepath.Join(dir, "touched"), "3")
+	write(t, filepath.Join(dir, "both"), "3")
+	b.expect(dir, 1, "did not write both,", "job", "result", job, "--files", ".")
+	wantFiles(t, dir, merged)
+
+	dir = t.TempDir()
+	write(t, filepath.Join(dir, ".gitignore"), "log")
+	write(t, filepath.Join(dir, "log"), "1")
+	write(t, filepath.Join(dir, "sum"), "1")
+	a.expect(dir, 0, "needs it, add --file log", "submit", "--wait", "--project", "--", "printf 2 >>log; printf 2 >sum")
+	wantFiles(t, dir, ".gitignore=log backup/log=1 backup/sum=1 log=2 sum=2")
+}

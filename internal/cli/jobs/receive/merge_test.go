@@ -1,0 +1,97 @@
+package receive
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+)
+
+func TestDecide(t *testing.T) {
+	for _, c := range []struct {
+		versions
+		want verdict
+	}{
+		{versions{local: localOwn, inDoubt: true}, overwrite},
+		{versions{local: localSent}, overwrite},
+		{versions{local: localSent, project: true}, backUpFirst},
+		{versions{local: localSent, project: true, same: true}, overwrite},
+		{versions{local: localSent, inDoubt: true}, backUpFirst},
+		{versions{local: localEqual, existing: Refuse}, backUpFirst},
+		{versions{local: localEqual, existing: Replace}, overwrite},
+		{versions{local: localEdited}, setAside},
+		{versions{local: localEdited, same: true}, overwrite},
+		{versions{local: localEdited, existing: Refuse}, setAside},
+		{versions{local: localEdited, existing: Replace}, backUpFirst},
+		{versions{local: localEdited, unchanged: true}, keepLocal},
+		{versions{local: localEdited, unchanged: true, existing: Refuse}, keepLocal},
+		{versions{local: localEdited, unchanged: true, existing: Replace, inPlace: true}, keepLocal},
+		{versions{local: localEdited, unchanged: true, existing: Replace}, backUpFirst},
+		{versions{local: localReturned, existing: Replace}, backUpFirst},
+		{versions{local: localReturned, unchanged: true}, keepLocal},
+		{versions{local: localUnsent}, backUpFirst},
+		{versions{local: localUnsent, existing: Refuse}, refuse},
+		{versions{local: localUnsent, existing: Replace}, overwrite},
+		{versions{local: localUnsent, existing: Replace, project: true}, backUpFirst},
+	} {
+		if got := decide(c.versions); got != c.want {
+			t.Errorf("%+v: got %d", c, got)
+		}
+	}
+}
+
+type expiredInputs struct{}
+
+func (expiredInputs) Find(string) (*Original, error) { return nil, fs.ErrNotExist }
+func (expiredInputs) Placed() (bool, error)          { return false, fs.ErrNotExist }
+
+func TestEditStaysWithoutTheInputs(t *testing.T) {
+	r := &Receiver{Dir: t.TempDir()}
+	to := filepath.Join(r.Dir, "f")
+	if err := os.WriteFile(to, []byte("mine"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	create := shellcmd.CreateFunc(func(f shellcmd.File) (io.WriteCloser, error) { return r.Merge(f, to, Sent{Inputs: expiredInputs{}}) })
+	err := create.Copy(shellcmd.File{Name: "f", Size: 3, Was: &shellcmd.Version{Size: 3}}, strings.NewReader("new"))
+	if got := listing(t, r); err != nil || got != "backup/returned/f=new f=mine" {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
+
+func TestOnlyEarlierInputsArePruned(t *testing.T) {
+	dir := t.TempDir()
+	type backup struct {
+		name  string
+		size  int64
+		stays bool
+	}
+	backups := []backup{
+		{"0", 2 * maxInputBytes, true},
+		{"1-inputs", 0, false}, // one run too many
+		{"3-inputs", maxInputBytes/2 + 1, false},
+		{"4-inputs", maxInputBytes / 2, true},
+		{"5-inputs", 2 * maxInputBytes, true},
+	}
+	for i := range maxInputRuns - 1 {
+		backups = append(backups, backup{fmt.Sprintf("2%03d-inputs", i), 0, true})
+	}
+	for _, b := range backups {
+		file := filepath.Join(dir, b.name, "f")
+		if err := errors.Join(os.Mkdir(filepath.Dir(file), 0o700), os.WriteFile(file, nil, 0o600), os.Truncate(file, b.size)); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	new(Receiver).pruneOnce(filepath.Join(dir, "5-inputs"))
+	for _, b := range backups {
+		if _, err := os.Stat(filepath.Join(dir, b.name)); (err == nil) != b.stays {
+			t.Errorf("%+v: %v", b, err)
+		}
+	}
+}

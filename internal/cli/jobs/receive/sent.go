@@ -1,0 +1,145 @@
+package receive
+
+import (
+	"cmp"
+	"io/fs"
+	"os"
+
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+)
+
+// Inputs looks up what was sent to one task. Package sent implements it.
+type Inputs interface {
+	// Find returns the input that the task would report under a name, or nil if none was sent.
+	Find(reported string) (*Original, error)
+	// Placed returns shellcmd.File.Placed, which a report omits from removals.
+	Placed() (bool, error)
+}
+
+// Original is an entry as it was sent.
+type Original struct {
+	Version *shellcmd.Version
+	// Equals reports whether a local regular file has its content. It is nil for a directory or a link.
+	Equals func(local string) bool
+}
+
+// Sent is what the caller knows about the input behind a returned file. The zero value knows nothing.
+type Sent struct {
+	// Inputs is asked only about paths that exist here. If it is nil or fails, the size and the modification
+	// time in the worker's report stand for the content.
+	Inputs Inputs
+	// Reported is the name of the file in its report, if the caller has changed that.
+	Reported string
+	// Saw, if set, reports whether a local version is the very one that was sent, without reading it.
+	Saw func(fs.FileInfo) bool
+	// Elsewhere means that the task got no input of this name from the path to which it returns.
+	Elsewhere bool
+}
+
+// comparison relates the versions of one path to what its task got.
+type comparison interface {
+	// knows returns what the task knows of the version that is here.
+	knows(fs.FileInfo) knowledge
+	// isEdited reports whether the path was sent, and now leads to something else.
+	isEdited() bool
+	// isUnchanged reports whether a temporary file or link is certainly what was sent.
+	isUnchanged(temp string) bool
+}
+
+// knowsFunc is a comparison without the content that was sent, so the last writer gets the path. Python workers
+// need that, because they take turns with their program.
+type knowsFunc func(fs.FileInfo) knowledge
+
+func (k knowsFunc) knows(info fs.FileInfo) knowledge { return k(info) }
+func (knowsFunc) isEdited() bool                     { return false }
+func (knowsFunc) isUnchanged(string) bool            { return false }
+
+// byContent is the comparison for a file in a command's report. It reads each local version at most once.
+type byContent struct {
+	Sent
+	file shellcmd.File
+	to   string
+
+	searched bool
+	original *Original // nil if the path was not sent
+
+	read  fs.FileInfo // the local version that was last read
+	equal bool        // whether that equals original
+}
+
+// had returns the version that the task had, according to its worker. An earlier job may have returned that.
+func (c *byContent) had() *shellcmd.Version {
+	if c.file.New > 0 {
+		return nil
+	}
+	return c.file.Was
+}
+
+// find returns what was sent, or nil.
+func (c *byContent) find() *Original {
+	if c.searched || c.Elsewhere {
+		return c.original
+	}
+	c.searched = true
+	if c.Inputs != nil {
+		if found, err := c.Inputs.Find(cmp.Or(c.Reported, c.file.Name)); err == nil {
+			c.original = found
+			return found
+		}
+	}
+	if had := c.had(); had != nil {
+		c.original = &Original{Version: had}
+	}
+	return c.original
+}
+
+// hasContent reports whether a regular file was sent, and its content is known.
+func (c *byContent) hasContent() bool { return c.find() != nil && c.original.Equals != nil }
+
+// equalsOriginal reports whether the file that the path leads to has the content that was sent.
+func (c *byContent) equalsOriginal(info fs.FileInfo) bool {
+	if !info.Mode().IsRegular() || !c.hasContent() {
+		return false
+	}
+	if !isVersion(c.read, info) {
+		c.read = info
+		c.equal = c.original.Equals(c.to)
+	}
+	return c.equal
+}
+
+func (c *byContent) knows(info fs.FileInfo) knowledge {
+	switch {
+	case c.Saw != nil && c.Saw(info):
+		return input
+	case c.equalsOriginal(info):
+		return similar
+	case !looksLike(c.had(), c.to, info):
+		return unknown
+	case isLink(info):
+		return similar
+	case c.Saw != nil: // it knows better than the size and the time
+		return unknown
+	case !info.IsDir() && c.hasContent() && c.original.Version.Matches(info): // an edit has kept both
+		return unknown
+	}
+	return similar
+}
+
+func (c *byContent) isEdited() bool {
+	if c.find() == nil {
+		return false
+	}
+	target, err := os.Stat(c.to) // a link may have been sent as the file that it leads to
+	return err != nil || c.knows(target) == unknown
+}
+
+func (c *byContent) isUnchanged(temp string) bool {
+	if c.file.Link == "" {
+		return c.hasContent() && c.original.Equals(temp)
+	}
+	if c.find() == nil || c.original.Version == nil {
+		return false
+	}
+	return string(c.original.Version.Link) == c.file.Link
+}
