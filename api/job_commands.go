@@ -84,6 +84,8 @@ type RetrySpec struct {
 	// Resume selects whether scripts continue from their checkpoints. By default they do, unless a
 	// file is replaced: the old version may have saved a wrong state.
 	Resume *bool `json:"resume,omitempty"`
+	// Previous resumes from the checkpoint before the newest. Only a script on several nodes keeps one.
+	Previous bool `json:"previous,omitempty"`
 	// Folders names directories of the job that are replaced as a whole, and those below them. They then have
 	// only the entries that Folders, Files and Links name. The working directory, ".", also keeps its others.
 	Folders []string          `json:"folders,omitempty"`

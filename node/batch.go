@@ -53,6 +53,12 @@ func (b *Batch) Leftovers(ctx context.Context, job protocol.CID, w io.Writer) er
 	return b.service.FetchLeftovers(ctx, job, w)
 }
 
+// Checkpoint writes an encoded report to w, with the files of a task's newest checkpoint. The job may still be
+// running. It fails as Task does, and with ErrInput if the task has no checkpoint.
+func (b *Batch) Checkpoint(ctx context.Context, job protocol.CID, task string, w io.Writer) error {
+	return b.service.FetchCheckpoint(ctx, job, task, w)
+}
+
 // FollowOutput calls each with the output of the job's scripts while they run, until the job ends.
 // The end of a run's output may be missing; its report has all of it.
 func (b *Batch) FollowOutput(ctx context.Context, job protocol.CID, each func(api.OutputChunk) error) error {

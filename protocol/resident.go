@@ -20,6 +20,9 @@ const LabelEnvironments = "meshnode/environments"
 // it, but the submitter warns if a worker lacks it.
 const LabelPlaces = "meshnode/places"
 
+// LabelCheckpoints is like LabelResident for the nodes that save a script's own checkpoint directory.
+const LabelCheckpoints = "meshnode/checkpoints"
+
 // IsCapability reports whether a label is one that nodes give themselves, such as LabelResident.
 func IsCapability(label string) bool { return strings.HasPrefix(label, "meshnode/") }
 

@@ -31,7 +31,7 @@ var eachGroups = []help.Group{
 }
 
 var submitGroups = []help.Group{
-	{Title: "Common flags", Names: "wait name " + commonTaskFlags},
+	{Title: "Common flags", Names: "wait name " + commonTaskFlags + " checkpoint"},
 	taskEnvironment,
 	taskResources,
 	{Title: "Arrays and dependencies", Names: "array jobs after after-any after-failure"},

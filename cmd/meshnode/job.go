@@ -134,6 +134,10 @@ meshnode job result JOB --node laptop --files other`,
 				return x.usagef("--parts creates a folder: name it with --out")
 			case out.Leftovers && (out.Files == "" || out.Path != ""):
 				return x.usagef("--leftovers fetches only files: name their directory with --files")
+			case out.Checkpoint && (out.Files == "" || out.Path != ""):
+				return x.usagef("--checkpoint fetches only files: name their directory with --files")
+			case out.Checkpoint && (out.Leftovers || out.Node != ""):
+				return x.usagef("--checkpoint cannot be combined with --leftovers or --node")
 			case out.Node != "" && (out.Leftovers || out.Parts):
 				return x.usagef("--node selects one run, so it cannot be combined with --leftovers or --parts")
 			case out.Force && out.Files == "":
@@ -155,6 +159,7 @@ meshnode job result JOB --node laptop --files other`,
 	cmd.Flags().BoolVar(&out.Partial, "partial", false, "for a failed or cancelled job, output the tasks that finished")
 	cmd.Flags().StringVar(&out.Files, "files", "", "directory for the files that commands returned (--return), local, mesh:/PATH or s3://")
 	cmd.Flags().BoolVar(&out.Leftovers, "leftovers", false, "with --files: fetch the files that scripts wrote and did not return")
+	cmd.Flags().BoolVar(&out.Checkpoint, "checkpoint", false, "with --files: fetch the newest checkpoint of a script or its --task, even while it runs")
 	cmd.Flags().StringVar(&out.Run, "task", "", "the run of a schedule, by its number (default: the latest); with --node, a task of any job")
 	cmd.Flags().StringVar(&out.Node, "node", "", "take the task's run on this node, even if it does not count; see job runs")
 	cmd.Flags().BoolVar(&out.Force, "force", false, "with --files: replace existing files")

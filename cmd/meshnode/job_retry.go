@@ -44,6 +44,7 @@ meshnode job retry JOB --file config.yaml --timeout 2h`,
 	f.Var(flagvalue.Seconds(&o.Spec.Timeout), "timeout", "new time limit of one command")
 	f.Var(flagvalue.Size(&o.Spec.Memory), "memory", "new memory reservation and limit of one command")
 	f.BoolVar(&resume, "resume", false, "continue from the checkpoints even if a file is replaced; =false starts over")
+	f.BoolVar(&o.Spec.Previous, "previous", false, "for a script on several nodes: continue from the checkpoint before the newest")
 	f.BoolVar(&wait, "wait", false, "wait for the new job, as job wait does")
 	return cmd
 }

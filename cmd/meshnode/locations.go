@@ -44,6 +44,7 @@ var fileParameters = []fileParameter{
 	{commands: "demo", flags: "in", schemes: onlyLocal},
 	{commands: "each", flags: "arg-file joblog python-env results transferfile trc wd workdir", schemes: onlyLocal},
 	{commands: "each,shell,submit", flags: "return", schemes: onlyLocal, explainsTree: true},
+	{commands: "submit", flags: "checkpoint", schemes: onlyLocal},
 	{commands: "fs cp,fs ln,fs mkdir,fs mv", args: allArgs, schemes: localOrTree},
 	{commands: "fs get,get", args: firstArg, schemes: localOrTree},
 	{commands: "fs get,get", args: laterArgs, schemes: upload},

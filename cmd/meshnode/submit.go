@@ -108,6 +108,7 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	f.StringSliceVar(&o.Share, "share", nil, "let these `MEMBERS`, or all, connect to --port")
 	f.StringSliceVar(&o.ShareShell, "share-shell", nil, "let these `MEMBERS`, or all, enter the job as you can, with its files and secrets")
 	f.Var(flagvalue.Seconds(&o.Timeout), "timeout", "kill a task after this time, in seconds or as in 90s or 5m (default: no limit)")
+	f.StringVar(&o.Checkpoint, "checkpoint", "", "the `DIR` of the program's own checkpoints: save it, restore it for restarts, and bring it back")
 	f.Var(flagvalue.Seconds(&o.Grace), "grace", "time between SIGTERM and SIGKILL when a task is stopped (default 10s)")
 	f.Var(flagvalue.Size(&spec.LogLimit), "log-limit", "log size kept for one run, up to 256MiB (default 16MiB)")
 	f.IntVar(&spec.Policy.Tries, "retries", 1, "try a failing task up to this many times")

@@ -26,7 +26,9 @@ type ScriptStart struct {
 	Dir     string
 	Returns []shellcmd.Return // the outputs in it
 	Placed  time.Time         // only the inputs have last changed before this
-	Inputs  []string          // their names
+	Inputs  []string          // their names, sorted
+	// OwnDir is the script's shellcmd.Command.OwnCheckpointDir.
+	OwnDir string
 	// HasLogFiles means that some outputs are copies of what the script prints. They are complete only after Flush.
 	HasLogFiles bool
 	// Flush waits for what the script has printed. It may be used from one other goroutine, until Ending.

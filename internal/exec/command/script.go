@@ -56,6 +56,7 @@ func (h *handler) startScript(t *task, e *shellcmd.Command, end *shellcmd.Outcom
 		start.Returns = append(start.Returns, e.Return(i))
 	}
 	start.Dir = t.Dir
+	start.OwnDir = e.OwnCheckpointDir()
 	start.HasLogFiles = e.Stdout != "" || e.Stderr != ""
 	empty := workspace.File{File: shellcmd.File{Name: shellcmd.CheckpointDir, Folder: true}}
 	if start.Placed, err = h.dir.Restore(append(saved.Files, empty)); err == nil {
@@ -77,7 +78,7 @@ func (h *handler) withhold(e *shellcmd.Command, saved *workspace.Source, returns
 			again = append(again, strings.ToValidUTF8(e.FromWorkDir(name), "?"))
 		} else if err := h.dir.Withhold(name); err != nil {
 			return err
-		} else {
+		} else if !shellcmd.InCheckpoint(name, e.OwnCheckpointDir()) { // programs prune their checkpoints
 			gone = append(gone, strings.ToValidUTF8(e.FromWorkDir(name), "?"))
 		}
 	}

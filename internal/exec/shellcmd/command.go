@@ -81,6 +81,9 @@ type Command struct {
 	Stderr string `cbor:"36,keyasint,omitempty"`
 	// Terminal runs the command on a terminal that visitors attach to. What it prints is not reported.
 	Terminal bool `cbor:"60,keyasint,omitempty"`
+	// Checkpoint names a directory, from the working directory, that is saved together with CheckpointDir.
+	// Workers without protocol.LabelCheckpoints ignore it.
+	Checkpoint string `cbor:"75,keyasint,omitempty"`
 }
 
 // File is a file that is sent with a command or returned by it.

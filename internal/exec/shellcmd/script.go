@@ -3,6 +3,7 @@ package shellcmd
 import (
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -45,8 +46,27 @@ func (e *Command) TaskDir() string {
 	return ""
 }
 
+// OwnCheckpointDir returns the name of Checkpoint in the task's directory, or "" if there is none.
+func (e *Command) OwnCheckpointDir() string {
+	if e.Checkpoint == "" {
+		return ""
+	}
+	return path.Join(e.WorkDir(), e.Checkpoint)
+}
+
+// InCheckpoint reports whether an entry of a task's directory is CheckpointDir, the script's own checkpoint
+// directory ownDir, or below either. OwnDir may be empty.
+func InCheckpoint(name, ownDir string) bool {
+	_, inStandard := Below(name, CheckpointDir)
+	_, inOwn := Below(name, ownDir)
+	return inStandard || ownDir != "" && inOwn
+}
+
 // checkScript checks the fields that only the commands of scripts set.
 func (e *Command) checkScript() error {
+	if !emptyOrInside(e.Checkpoint) {
+		return fmt.Errorf("the checkpoint directory %q is outside the working directory", e.Checkpoint)
+	}
 	if len(e.ReturnAs) > 0 && len(e.ReturnAs) != len(e.Returns) {
 		return errors.New("either all returned files or none must be renamed")
 	}

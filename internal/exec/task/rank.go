@@ -18,6 +18,7 @@ type Prepared struct {
 	Run        subprocess.Run
 	Start      subprocess.Runner // runs it in its sandbox
 	Checkpoint protocol.CID      // the one that was restored, if any
+	Saver      Checkpointer      // has restored it, and saves later ones
 	Note       func(string)      // adds a line to the task's log and to its live streams
 }
 
@@ -29,7 +30,7 @@ func rankHook(_ context.Context, s *scriptRun) (cleanup func(), err error) {
 
 	start := s.start
 	s.start = func(ctx context.Context, r subprocess.Run) (subprocess.Report, error) {
-		return s.work.Rank.Run(ctx, Prepared{Run: r, Start: start, Checkpoint: s.saver.Root(), Note: s.note})
+		return s.work.Rank.Run(ctx, Prepared{Run: r, Start: start, Checkpoint: s.saver.Root(), Saver: s.saver, Note: s.note})
 	}
 	return nil, nil
 }

@@ -12,7 +12,7 @@ import (
 // watchHook makes the command run as a script, whose checkpoint is saved while it runs and after it has failed.
 // The cleanup stops the watch of a script whose subprocess never reported its end.
 func watchHook(ctx context.Context, s *scriptRun) (cleanup func(), err error) {
-	watcher := &scriptWatcher{ctx: cmp.Or(s.work.Lasting, ctx), saver: s.saver}
+	watcher := &scriptWatcher{ctx: cmp.Or(s.work.Lasting, ctx), saver: s.saver, isRank: s.work.Rank != nil}
 	watcher.superseded = func() bool { return errors.Is(context.Cause(ctx), ErrSuperseded) }
 
 	setup, _ := command.SetupOf(s.run.Program)
@@ -30,6 +30,7 @@ func watchHook(ctx context.Context, s *scriptRun) (cleanup func(), err error) {
 type scriptWatcher struct {
 	ctx        context.Context // stored because the observer's methods take none
 	saver      Checkpointer
+	isRank     bool
 	superseded func() bool
 	stop       func() // nil unless the saver is watching
 	terminated bool
@@ -52,7 +53,8 @@ func (w *scriptWatcher) Ending(terminated bool) {
 
 func (w *scriptWatcher) Exited(exit command.ScriptExit) {
 	w.Ending(false)
-	if !exit.Succeeded && !w.superseded() { // for the next run or attempt, or for a retry of the job
+	taskMayFail := !exit.Succeeded || w.isRank
+	if taskMayFail && !w.superseded() { // for the next run or attempt, or for a retry of the job
 		w.saver.Finish(w.ctx, w.terminated, exit)
 	}
 }

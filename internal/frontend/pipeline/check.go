@@ -105,7 +105,7 @@ func (o *Options) parse() (c Checked, err error) {
 	c.options = *o
 	c.job = script.Options{
 		Words: o.Words, IsCommand: o.runsCommand(), InImage: o.Image != "", EntryPoint: o.runsEntryPoint(),
-		Project: o.Project, Files: o.Files, Returns: o.Returns, Workdir: o.Workdir,
+		Project: o.Project, Files: o.Files, Returns: o.Returns, Workdir: o.Workdir, Checkpoint: o.Checkpoint,
 		Timeout: o.Timeout, Grace: o.Grace, Output: o.Output, Spec: o.Spec,
 	}
 	if o.Jobs != "" {

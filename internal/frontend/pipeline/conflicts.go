@@ -33,8 +33,8 @@ const (
 
 // NotForShells are the flags of submit that meshnode shell refuses, whatever their values.
 var NotForShells = []string{
-	"after", "after-any", "after-failure", "array", "begin", "cron", "detach", "dry-run", "entrypoint", "first-only", "host-network",
-	"jobs", "json", "keep-runs", "log-limit", "nodes", "output-limit", "retries", "safe", "strict", "timezone", "wait",
+	"after", "after-any", "after-failure", "array", "begin", "checkpoint", "cron", "detach", "dry-run", "entrypoint", "first-only",
+	"host-network", "jobs", "json", "keep-runs", "log-limit", "nodes", "output-limit", "retries", "safe", "strict", "timezone", "wait",
 }
 
 // sharedConflicts apply to meshnode each too; see CheckShared.
@@ -58,6 +58,7 @@ var flagConflicts = []conflict{
 	notForServices("array", "its replicas are all alike"),
 	notForServices("nodes", "a replica runs on one node"),
 	notForServices("return", "a replica returns no files; write them to a folder of --mount"),
+	notForServices("checkpoint", "a replica saves no state; keep it in a folder of --mount"),
 	notForServices("retries", "a replica is restarted whenever it ends"),
 	notForServices("begin", "a service starts at once"),
 	notForServices("cron", "a service runs all the time"),
@@ -73,6 +74,7 @@ var flagConflicts = []conflict{
 		text: "--workdir sends no script; put -- before a command that is on the node, as in: -- python3 train.py"},
 	{option: "workdir", excludes: anyOf("file", "return", "project"),
 		text: "--workdir uses the files on the node and leaves its results there, so it cannot be combined with --file, --return or --project"},
+	{option: "workdir", excludes: anyOf("checkpoint"), text: "--workdir leaves its files on the node, so it cannot be combined with --checkpoint"},
 	{option: "workdir", excludes: anyOf("nodes", "entrypoint", "wrap", sbatchOptions),
 		text: "--workdir cannot be combined with --nodes, --entrypoint or the flags of sbatch; start the command with cd instead"},
 }

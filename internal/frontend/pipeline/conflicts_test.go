@@ -21,6 +21,7 @@ func optionsOf(line string) Options {
 
 		"--array":        func() { o.Array = "1-3" },
 		"--begin":        func() { o.Begin = "tomorrow" },
+		"--checkpoint":   func() { o.Checkpoint = "ckpt" },
 		"--cron":         func() { o.Cron = "@daily" },
 		"--dry-run":      func() { o.DryRun = true },
 		"--entrypoint":   func() { o.EntryPoint = true },
@@ -79,6 +80,8 @@ func TestConflicts(t *testing.T) {
 		{"--replicas --array true", "", "check", "all alike"},
 		{"--replicas --nodes true", "", "check", "on one node"},
 		{"--replicas --return true", "", "check", "returns no files"},
+		{"--replicas --checkpoint true", "", "check", "saves no state"},
+		{"--workdir --checkpoint true", "", "check", "with --checkpoint"},
 		{"--replicas --retries true", "", "check", "is restarted"},
 		{"--replicas --begin true", "", "check", "starts at once"},
 		{"--replicas --cron true", "", "check", "all the time"},

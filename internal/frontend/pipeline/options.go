@@ -40,6 +40,8 @@ type Options struct {
 	PythonEnv string   // see envplan.Request
 	ExtraEnvs []string // likewise
 
+	Checkpoint string // the directory in which the program keeps its own checkpoints
+
 	Image      string // the reference of Steps.Image
 	EntryPoint bool
 	PullAgain  bool
@@ -87,6 +89,8 @@ func (o *Options) inEffect() optionSet {
 		"replicas": !service.IsZero(), "update": o.Update, "ready": service.Ready != "",
 		"startup": service.Startup != 0, "idle": service.Idle != 0, "per-replica": service.PerReplica != 0,
 		"wait": o.Wait, "json": o.JSON, "dry-run": o.DryRun,
+
+		"checkpoint": o.Checkpoint != "",
 
 		words: len(o.Words) > 0, command: o.runsCommand(), sbatchOptions: len(o.Sbatch) > 0,
 		replicaRange: service.Min != service.Max,

@@ -28,8 +28,9 @@ type RetryOptions struct {
 
 // RetryPlan says which job runs again, and with which new files.
 type RetryPlan struct {
-	Job  protocol.CID
-	Spec api.RetrySpec
+	Job      protocol.CID
+	Spec     api.RetrySpec
+	IsScript bool // its tasks can have checkpoints
 }
 
 // PlanRetry resolves the options of a retry, and lists the files that it replaces. It fetches those that are URLs.
@@ -59,7 +60,7 @@ func (p *Steps) PlanRetry(ctx context.Context, job protocol.CID, o RetryOptions)
 		}
 		spec.After = append(spec.After, awaited)
 	}
-	return RetryPlan{Job: job, Spec: spec}, nil
+	return RetryPlan{Job: job, Spec: spec, IsScript: st.Kind() == protocol.KindScript}, nil
 }
 
 // SubmitRetry uploads the files of a retry, and submits it.

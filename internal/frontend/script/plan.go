@@ -36,6 +36,9 @@ func NewPlan(o Options) (*Plan, error) {
 		return nil, err
 	}
 	typed := returnChanges(&o, physical)
+	if err := o.addCheckpoint(physical); err != nil {
+		return nil, err
+	}
 	dropReplicaReturns(&o)
 	if err := checkReturns(o); err != nil {
 		return nil, err

@@ -53,6 +53,8 @@ type Options struct {
 	Project bool
 	// Slurm means that the script expects a shared file system, and FilesImplied that Files replaces one.
 	Slurm, FilesImplied bool
+	// Checkpoint is the directory in which the program keeps its own checkpoints. It is sent, saved and returned.
+	Checkpoint string
 	// InImage means that the tasks have an image's programs and paths, and not their nodes'.
 	InImage bool
 	// EntryPoint means that the image's entry point gets the script, or the words of a command, as its arguments.

@@ -55,7 +55,7 @@ func task(o Options, physical string, e shellcmd.Command, i int) shellcmd.Comman
 		if !o.EntryPoint {
 			e.Command += " # index " + index // logs and errors show the command
 		}
-		if !o.Flat && slices.ContainsFunc(o.Returns, func(name string) bool { return !strings.Contains(name, placeholder) }) {
+		if !o.Flat && slices.ContainsFunc(o.withCheckpoint(), func(name string) bool { return !strings.Contains(name, placeholder) }) {
 			dir = e.TaskDir()
 		}
 	}
@@ -66,7 +66,8 @@ func task(o Options, physical string, e shellcmd.Command, i int) shellcmd.Comman
 			e.Command = shellcmd.EntryCommand([]string{"sh", "-c", e.Command})
 		}
 	}
-	names := slices.Clip(o.Returns)
+	e.Checkpoint = strings.ReplaceAll(o.Checkpoint, placeholder, index)
+	names := o.withCheckpoint()
 	for _, log := range []string{e.Stdout, e.Stderr} {
 		name, _ := filepath.Rel(e.WorkDir(), log) // both are relative to the task's directory
 		if log != "" && !selects(names, name) {

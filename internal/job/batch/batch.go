@@ -16,7 +16,9 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
+	"github.com/meshnode/meshnode/internal/data/fileset"
 	"github.com/meshnode/meshnode/internal/data/replica"
+	"github.com/meshnode/meshnode/internal/ipld/dag"
 	"github.com/meshnode/meshnode/internal/job/leftover"
 	"github.com/meshnode/meshnode/internal/job/submit"
 	"github.com/meshnode/meshnode/internal/net/cluster"
@@ -50,6 +52,8 @@ type Coordinators interface {
 type Checkpoints interface {
 	Has(ctx context.Context, job protocol.CID, m *protocol.Manifest, k protocol.Key) (bool, error)
 	Fetch(ctx context.Context, job protocol.CID, m *protocol.Manifest, k protocol.Key) (root protocol.CID, release func(), err error)
+	Previous(ctx context.Context, root protocol.CID, put dag.Putter) (protocol.CID, error)
+	State(ctx context.Context, root protocol.CID) ([]fileset.Entry, error)
 	KeepInherited(ctx context.Context, job protocol.CID, m *protocol.Manifest, version int, root protocol.CID) error
 	FetchInherited(ctx context.Context, job protocol.CID, m *protocol.Manifest) (root protocol.CID, release func(), err error)
 }

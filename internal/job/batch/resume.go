@@ -1,21 +1,25 @@
 package batch
 
 import (
+	"bufio"
 	"context"
 	"fmt"
-	"maps"
-	"slices"
+	"io"
+	"strings"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/fanout"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/ipld/dag"
 	"github.com/meshnode/meshnode/protocol"
+	"github.com/meshnode/meshnode/storage"
 )
 
 // maxResumed bounds the checkpoints of a retry. Each is an input, as are the commands and the kept
 // reports.
 const maxResumed = protocol.MaxInputs - 2
 
-// resume adds the checkpoints of a job's tasks to m, the manifest of its retry, if the choice calls
+// resume adds the checkpoints of a job's tasks to m.Retry, in the manifest of its retry, if the choice calls
 // for that; see api.RetrySpec.Resume. It describes the outcome in out. The checkpoints stay on this
 // node until release is called.
 func (s *Service) resume(ctx context.Context, j *job, tasks []int, choice *bool, m *protocol.Manifest, out *api.Retried) (release func(), err error) {
@@ -54,7 +58,6 @@ func (s *Service) resume(ctx context.Context, j *job, tasks []int, choice *bool,
 		}
 		releases, m.Retry.Checkpoints[i] = append(releases, done), root
 	}
-	m.Inputs = append(m.Inputs, slices.Compact(slices.Sorted(maps.Values(m.Retry.Checkpoints)))...)
 	return release, nil
 }
 
@@ -72,4 +75,81 @@ func (s *Service) withCheckpoints(ctx context.Context, j *job, tasks []int) (sav
 		}
 	}
 	return saved, err
+}
+
+// stepBack replaces each of some local checkpoints with the one before it.
+func (s *Service) stepBack(ctx context.Context, roots map[int]protocol.CID, put dag.Putter) error {
+	for i, root := range roots {
+		previous, err := s.Checkpoints.Previous(ctx, root, put)
+		if err != nil {
+			return fmt.Errorf("reading the previous checkpoint: %w", err)
+		}
+		if !previous.Defined() {
+			return fmt.Errorf("%w: there is no previous checkpoint; only a script on several nodes keeps one, once it has saved two",
+				api.ErrInput)
+		}
+		roots[i] = previous
+	}
+	return nil
+}
+
+// FetchCheckpoint writes a report with the files of a task's newest checkpoint to w. The task is named as for Task.
+func (s *Service) FetchCheckpoint(ctx context.Context, id protocol.CID, text string, w io.Writer) error {
+	j, err := s.open(ctx, id)
+	if err != nil {
+		return err
+	}
+	k, err := s.find(ctx, j, text)
+	if err != nil {
+		return err
+	}
+	root, release, err := s.Checkpoints.Fetch(ctx, id, j.manifest, k)
+	if err != nil {
+		return err
+	}
+	defer release()
+	if !root.Defined() {
+		return fmt.Errorf("%w: task %s has no checkpoint; it has saved none yet, has succeeded, or ended over three days ago", api.ErrInput, k)
+	}
+
+	e, err := j.commandOf(ctx, k)
+	if err != nil {
+		return err
+	}
+	files, err := s.Checkpoints.State(ctx, root)
+	if err != nil {
+		return err
+	}
+	report := shellcmd.NewReportWriter(w)
+	for _, f := range files {
+		var content io.Reader = strings.NewReader("")
+		if f.Size > 0 {
+			if content, err = storage.NewFile(ctx, s.Store, f.Content); err != nil {
+				return err
+			}
+		}
+		f.Name = fetchedName(f.Name, e.WorkDir())
+		if err := report.File(f.File, content); err != nil {
+			return err
+		}
+	}
+	return report.End(&shellcmd.Outcome{Seq: e.Seq})
+}
+
+// fetchedName returns the name of a checkpoint's file without the working directory, as a result would have it.
+func fetchedName(name, workDir string) string {
+	inTask := shellcmd.WithoutRankDir(name)
+	rankDir := strings.TrimSuffix(name, inTask)
+	return rankDir + strings.TrimPrefix(inTask, workDir+"/")
+}
+
+// commandOf reads the command of a task.
+func (j *job) commandOf(ctx context.Context, k protocol.Key) (*shellcmd.Command, error) {
+	split, err := j.split(ctx, k.Index)
+	if err != nil {
+		return nil, err
+	}
+	r := j.splits.Open(ctx, j.get, split)
+	defer r.Close()
+	return shellcmd.Read(bufio.NewReader(r))
 }

@@ -3,6 +3,7 @@ package batch
 import (
 	"context"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strconv"
@@ -22,6 +23,9 @@ import (
 func (s *Service) Retry(ctx context.Context, id protocol.CID, spec api.RetrySpec) (api.Retried, error) {
 	if spec.Timeout < 0 || spec.Memory < 0 {
 		return api.Retried{}, fmt.Errorf("%w: the timeout and the memory must not be negative", api.ErrInput)
+	}
+	if spec.Previous && spec.Resume != nil && !*spec.Resume {
+		return api.Retried{}, fmt.Errorf("%w: --previous resumes, and --resume=false starts over; omit one of them", api.ErrInput)
 	}
 	j, err := s.open(ctx, id)
 	if err != nil {
@@ -99,11 +103,20 @@ func (s *Service) retry(ctx context.Context, j *job, spec api.RetrySpec) (api.Re
 		m.Limits.Memory, m.Limits.Elastic, m.Require.Memory = spec.Memory, false, spec.Memory
 	}
 	out := api.Retried{Commands: len(tasks), Kept: len(all) - len(tasks), Replaced: edit.replaced(), Without: gone}
+	if spec.Previous {
+		spec.Resume = new(true)
+	}
 	release, err := s.resume(ctx, j, tasks, spec.Resume, &m, &out)
 	if err != nil {
 		return api.Retried{}, err
 	}
 	defer release()
+	if spec.Previous {
+		if err := s.stepBack(ctx, m.Retry.Checkpoints, hold); err != nil {
+			return api.Retried{}, err
+		}
+	}
+	m.Inputs = append(m.Inputs, slices.Compact(slices.Sorted(maps.Values(m.Retry.Checkpoints)))...)
 	for _, root := range m.Closure() { // no other node has the whole of a new file
 		if err := s.Replicas.FetchDAG(ctx, root, j.state.Stewards...); err != nil {
 			return api.Retried{}, fmt.Errorf("%w: the inputs of job %s: %w", api.ErrNotFound, id, err)

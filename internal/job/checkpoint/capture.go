@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/sys/filetree"
 )
 
@@ -120,6 +121,9 @@ func readTail(f *os.File, end int64) ([]byte, error) {
 // caller has just found unchanged. It fails with errBusy if the checkpoint is open for writing.
 func (d *scriptDir) settle(c *capture) error {
 	quiet, regular := quietFile, 0
+	if d.OwnDir != "" { // its program does not know that a first file would be saved alone
+		quiet = quietFiles
+	}
 	for _, e := range c.state {
 		if !e.IsRegular() {
 			continue
@@ -136,7 +140,9 @@ func (d *scriptDir) settle(c *capture) error {
 		}
 		writing, known := filetree.OpenForWriting(f)
 		f.Close()
-		if writing {
+		if name, inOwnDir := shellcmd.Below(e.Name, d.OwnDir); writing && inOwnDir {
+			return openError(name)
+		} else if writing {
 			return errBusy
 		}
 		if !known {

@@ -18,6 +18,13 @@
 // content that it can fetch. If there are records but no content, the run fails with
 // protocol.FailInput, and the job waits for a holder to return.
 //
+// The directory of submit --checkpoint belongs to the checkpoint too, except for the inputs in it that the script
+// has not touched (listing.go).
+//
+// On several nodes, each rank stores its part in the same way, but only on request (part.go). The first rank's node
+// finds parts that existed at one moment (agreement.go), merges them (union.go), and publishes the result as one
+// file set with one record (gathering.go, contents.go).
+//
 // A job also keeps the files of its dependencies in such a record (inherited.go).
 //
 // Create the service with [New] and call [Service.Run] once. It is safe for concurrent use.

@@ -41,7 +41,7 @@ func (d *scriptDir) removedInputs() (names []string) {
 		names = append(names, dir.removed...)
 	}
 	slices.Sort(names)
-	return names
+	return slices.Compact(names)
 }
 
 // absent returns those of the entries that a directory lacks. One that cannot be read lacks none.

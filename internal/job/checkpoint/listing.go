@@ -33,11 +33,21 @@ var (
 	errTooLarge = fmt.Errorf("with the outputs, it exceeds the limit of %d GiB or %d files", MaxSize>>30, MaxEntries)
 )
 
+// openError is the errBusy of a named file in the script's own checkpoint directory.
+type openError string
+
+func (e openError) Error() string {
+	return fmt.Sprintf("the script keeps %q open for writing; give --checkpoint a directory without logs", string(e))
+}
+
+func (openError) Unwrap() error { return errBusy }
+
 // entry is a file, a directory or a symbolic link in a script's directory.
 type entry struct {
 	shellcmd.File
 	stamp   filetree.Stamp // zero if it was restored
 	version *version       // of a regular file of the checkpoint; nil for an output
+	linked  bool           // it belongs to the checkpoint only as the target of a link
 }
 
 // same reports whether two entries are one version of a file.
@@ -61,12 +71,16 @@ type listing []entry
 // sameState reports whether two listings have the same checkpoint. Only the second must be from the disk.
 func (l listing) sameState(o listing) bool {
 	inside := func(l listing) listing {
-		return slices.DeleteFunc(slices.Clone(l), func(e entry) bool { return !strings.HasPrefix(e.Name, shellcmd.CheckpointDir+"/") })
+		return slices.DeleteFunc(slices.Clone(l), func(e entry) bool { return e.linked })
 	}
 	if len(l) > 0 && l[0].stamp == (filetree.Stamp{}) { // a restored listing lacks the targets of links
 		l, o = inside(l), inside(o)
 	}
 	return slices.EqualFunc(l, o, entry.same)
+}
+
+func (l listing) sort() {
+	slices.SortFunc(l, func(a, b entry) int { return cmp.Compare(a.Name, b.Name) })
 }
 
 func (l listing) size() (n int64) {
@@ -94,8 +108,15 @@ func openScriptDir(start command.ScriptStart, restored versions) (*scriptDir, er
 	if restored == nil {
 		restored = versions{}
 	}
+	// A restored file may cover an input, which must not reappear after the script has removed that file.
+	removable := slices.Clone(start.Inputs)
+	for name := range restored {
+		if _, inOwnDir := shellcmd.Below(name, start.OwnDir); inOwnDir {
+			removable = append(removable, name)
+		}
+	}
 	root, err := os.OpenRoot(start.Dir)
-	return &scriptDir{root, start, physical, groupInputs(start.Inputs), restored}, err
+	return &scriptDir{root, start, physical, groupInputs(removable), restored}, err
 }
 
 // scan appends an entry and its descendants to files, as far as filter keeps them. It leaves out special files.
@@ -151,10 +172,19 @@ func (d *scriptDir) state() (files listing, temporary bool, err error) {
 		return filetree.Keep
 	}
 	files, err = d.scan(nil, shellcmd.CheckpointDir, filter)
+	if err == nil && d.OwnDir != "" {
+		files, err = d.scanOwnDir(files)
+	}
+	files.sort()
+
+	direct := len(files)
 	for _, e := range files { // only those so far
-		if target, inside := e.target(); inside && err == nil {
+		if target, inside := linkTarget(e.File, d.OwnDir); inside && err == nil {
 			files, err = d.scan(files, target, filter)
 		}
+	}
+	for i := direct; i < len(files); i++ {
+		files[i].linked = true
 	}
 	if err == nil {
 		d.identify(files)
@@ -162,12 +192,28 @@ func (d *scriptDir) state() (files listing, temporary bool, err error) {
 	return files, temporary, err
 }
 
+// scanOwnDir appends the script's own checkpoint directory to files. It leaves out untouched inputs, which every
+// run gets anyway. Directories alone are no checkpoint.
+func (d *scriptDir) scanOwnDir(files listing) (listing, error) {
+	all, err := d.scan(files, d.OwnDir, func(e filetree.Entry) filetree.Verdict {
+		_, isInput := slices.BinarySearch(d.Inputs, e.Name)
+		if isInput && !e.Mode.IsDir() && !d.isWritten(e.Stamp) {
+			return filetree.Skip
+		}
+		return filetree.Keep
+	})
+	if !slices.ContainsFunc(all[len(files):], func(e entry) bool { return !e.Folder }) {
+		return files, err
+	}
+	return all, err
+}
+
 // outputs lists what the script has written of the files that it returns, and of those that they link to.
 func (d *scriptDir) outputs() (files listing, err error) {
 	add := func(r shellcmd.Return) (err error) {
 		skipsCaches := r.Glob != "" && r.Glob[0] != '.'
 		files, err = d.scan(files, r.Root(), func(e filetree.Entry) filetree.Verdict {
-			if e.Name == shellcmd.CheckpointDir || skipsCaches && workspace.IsCache(e.Name) {
+			if shellcmd.InCheckpoint(e.Name, d.OwnDir) || skipsCaches && workspace.IsCache(e.Name) {
 				return filetree.Skip
 			}
 			if _, selected := r.Match(e.Name); selected && d.isWritten(e.Stamp) {
@@ -181,7 +227,7 @@ func (d *scriptDir) outputs() (files listing, err error) {
 		err = cmp.Or(err, add(r))
 	}
 	for _, e := range files { // only those so far
-		target, inside := e.target()
+		target, inside := linkTarget(e.File, d.OwnDir)
 		if inside && !slices.ContainsFunc(d.Returns, func(r shellcmd.Return) bool { _, selected := r.Match(target); return selected }) {
 			err = cmp.Or(err, add(shellcmd.Return{Base: target}))
 		}
@@ -189,14 +235,13 @@ func (d *scriptDir) outputs() (files listing, err error) {
 	return files, err
 }
 
-// target returns what a link leads to, and whether that is in the script's directory but not its checkpoint.
-func (e entry) target() (name string, inside bool) {
+// linkTarget returns what a link leads to, and whether that is in the script's directory but not its checkpoint.
+func linkTarget(e shellcmd.File, ownDir string) (name string, inside bool) {
 	name = path.Join(path.Dir(e.Name), e.Link)
 	if e.Link == "" || path.IsAbs(e.Link) {
 		return name, false
 	}
-	inCheckpoint := strings.HasPrefix(name+"/", shellcmd.CheckpointDir+"/")
-	return name, shellcmd.Inside(name) && !inCheckpoint
+	return name, shellcmd.Inside(name) && !shellcmd.InCheckpoint(name, ownDir)
 }
 
 // isWritten reports whether an entry may be more than an input. A tick of the clock has followed Placed.

@@ -1,7 +1,6 @@
 package checkpoint
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -19,6 +18,18 @@ import (
 
 // Restore implements task.Checkpoints.
 func (s *Service) Restore(ctx context.Context, w task.Work, to *workspace.Source, note func(string)) (task.Checkpointer, error) {
+	v, err := s.restoreNewest(ctx, w, to, note)
+	switch {
+	case err != nil:
+		return nil, err
+	case w.Manifest.Ranks.Nodes > 1:
+		return newPart(v, 0), nil
+	}
+	v.deliver = v.publish
+	return v, nil
+}
+
+func (s *Service) restoreNewest(ctx context.Context, w task.Work, to *workspace.Source, note func(string)) (*saver, error) {
 	all, err := s.find(ctx, w.Manifest, &findRequest{w.Job, w.Task})
 	if err != nil {
 		return nil, err
@@ -39,7 +50,7 @@ func (s *Service) Restore(ctx context.Context, w task.Work, to *workspace.Source
 		return nil, &task.Failed{Kind: protocol.FailInput, Lost: found[0].Root, Text: err.Error()}
 	}
 	v.publisher.resume(r, release)
-	if err := v.extract(ctx, r.Root, to); err != nil {
+	if err := v.extract(ctx, r.Root, 0, to); err != nil {
 		v.Close()
 		return nil, fmt.Errorf("restoring %s: %w", r.name(), err)
 	}
@@ -47,9 +58,9 @@ func (s *Service) Restore(ctx context.Context, w task.Work, to *workspace.Source
 		note("no live node has " + found[0].name())
 	}
 	note("resuming from " + r.name())
-	if len(v.doubts) > 0 {
+	if len(v.base.doubts) > 0 {
 		warning := "the script resumed from a checkpoint that it wrote while these outputs were changing, " +
-			"so check them for missing or repeated parts: " + strings.Join(v.doubts, ", ")
+			"so check them for missing or repeated parts: " + strings.Join(v.base.doubts, ", ")
 		to.Warnings = append(to.Warnings, warning)
 		note("warning: " + warning)
 	}
@@ -89,40 +100,33 @@ func (s *Service) fetchNewest(ctx context.Context, found history) (_ record, rel
 	return record{}, nil, fmt.Errorf("no live node has %s: %w", found[0].name(), err)
 }
 
-// extract adds the files of a local checkpoint to a source, and makes the rest the state of v.
-func (v *saver) extract(ctx context.Context, root protocol.CID, to *workspace.Source) (err error) {
-	var doubts, removed bytes.Buffer
+// extract adds a rank's files of a local checkpoint to a source, and makes the rest the state of v.
+func (v *saver) extract(ctx context.Context, root protocol.CID, rank int, to *workspace.Source) (err error) {
 	v.versions = versions{}
 	create := shellcmd.CreateFunc(func(f shellcmd.File) (io.WriteCloser, error) {
-		switch {
-		case f.Name == stdoutName:
+		if f.Name == stdoutName {
 			return keepOpen{v.spool}, nil
-		case f.Name == doubtsName:
-			return keepOpen{&doubts}, nil
-		case f.Name == removedName:
-			return keepOpen{&removed}, nil
-		case f.Name == runDir:
-			return nil, nil
 		}
 		w, err := to.Create(f)
 		if err != nil {
 			return nil, err
 		}
 		w = v.versions.restore(f, w)
-		if strings.HasPrefix(f.Name+"/", shellcmd.CheckpointDir+"/") {
+		if shellcmd.InCheckpoint(f.Name, v.base.ownDir) && f.Name != shellcmd.CheckpointDir {
 			v.saved = append(v.saved, entry{File: f, version: v.versions[f.Name]})
 		}
 		return w, nil
 	})
 	if archive, notFile := storage.NewFile(ctx, v.cfg.Store, root); notFile == nil {
-		doubts.WriteString("all of them, which an earlier release did not save")
+		v.base.doubts = []string{"all of them, which an earlier release did not save"}
 		err = fileset.ReadTar(archive, func(e fileset.Entry, content io.Reader) error { return create.Copy(e.File, content) })
-	} else {
-		err = fileset.Extract(ctx, v.cfg.Store, root, create)
+	} else if v.base, err = readContents(ctx, v.cfg.Store, root); err == nil {
+		err = v.base.view(rank).extract(ctx, v.cfg.Store, create)
 	}
-	isNUL := func(r rune) bool { return r == 0 }
-	v.doubts = strings.FieldsFunc(doubts.String(), isNUL)
-	to.Removed = strings.FieldsFunc(removed.String(), isNUL)
+
+	v.saved.sort()
+	v.seen = v.saved
+	to.Removed = v.base.removedFor(rank)
 	v.restored = v.spool.size()
 	v.root = root
 	return cmp.Or(err, v.spool.failure())

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"io"
 	"slices"
-	"strings"
+	"sync"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/base/lifetime"
@@ -47,16 +47,23 @@ const (
 type saver struct {
 	*Service
 	publisher publisher
+	// deliver takes the file set of a commit. Unless the script has other ranks, it publishes that.
+	deliver func(context.Context, protocol.CID) error
+	isPart  bool // an empty checkpoint is saved too, because it is only one rank's part
 
-	note  func(string)
-	spool *spool
-	dir   *scriptDir // nil until Watch has opened it
+	note      func(string)
+	noteFirst sync.Once
+	spool     *spool
+	dir       *scriptDir // nil until Watch has opened it
 
 	// These come from the restored checkpoint.
 	root     protocol.CID
+	base     contents
 	versions versions
-	restored int64    // the bytes of standard output
-	doubts   []string // they last, because the outputs have kept any error
+	restored int64 // the bytes of standard output
+
+	seen    listing // the checkpoint as it was last observed, or else restored
+	changes uint64  // how often seen has changed
 
 	pending *capture
 	staged  *snapshot
@@ -92,14 +99,27 @@ func (v *saver) Close() {
 
 // Watch implements task.Checkpointer.
 func (v *saver) Watch(ctx context.Context, start command.ScriptStart) {
+	defer v.startDefending(ctx)()
+	v.watch(ctx, start, func(observed error) (bool, error) {
+		if observed != nil && !errors.Is(observed, errBusy) {
+			return false, nil
+		}
+		return v.advance(ctx)
+	})
+}
+
+func (v *saver) startDefending(ctx context.Context) (stop func()) {
+	return lifetime.Start(ctx, func(ctx context.Context) { v.publisher.defend(ctx, v.root.Defined()) })
+}
+
+// watch observes the checkpoint until ctx is done, and calls advance with the result of each observation.
+func (v *saver) watch(ctx context.Context, start command.ScriptStart, advance func(observed error) (committed bool, err error)) {
 	dir, err := openScriptDir(start, v.versions)
 	if err != nil {
 		v.note("warning: checkpoints cannot be saved: " + err.Error())
 		return
 	}
 	v.dir, v.opened = dir, map[string]time.Time{}
-	stop := lifetime.Start(ctx, func(ctx context.Context) { v.publisher.defend(ctx, v.root.Defined()) })
-	defer stop()
 
 	safe, warned := time.Now(), false
 	var failure error
@@ -107,12 +127,8 @@ func (v *saver) Watch(ctx context.Context, start command.ScriptStart) {
 		began := time.Now()
 		err := v.observe(ctx, start.Flush)
 		pause = min(max(minPoll, pollFactor*time.Since(began)), maxPoll)
-		committed := false
-		if err == nil || errors.Is(err, errBusy) {
-			var failed error
-			committed, failed = v.advance(ctx)
-			err = cmp.Or(failed, err)
-		}
+		committed, failed := advance(err)
+		err = cmp.Or(failed, err)
 		failure = cmp.Or(err, failure)
 		nothingToSave := err == nil && v.pending == nil && v.staged == nil
 		if committed || nothingToSave || v.isResting() {
@@ -140,6 +156,11 @@ func (v *saver) observe(ctx context.Context, flush subprocess.Flush) error {
 	if err != nil {
 		return err
 	}
+	if !v.seen.sameState(state) {
+		v.changes++
+	}
+	v.seen = state
+
 	isSaved := v.saved.sameState(state)
 	if isSaved {
 		v.unsaved = time.Time{}
@@ -153,7 +174,7 @@ func (v *saver) observe(ctx context.Context, flush subprocess.Flush) error {
 	switch c := v.pending; {
 	case isSaved:
 		v.saved, v.pending = state, nil
-	case len(state) == 0 || v.staged != nil && v.staged.state.sameState(state):
+	case len(state) == 0 && !v.isPart, v.staged != nil && v.staged.state.sameState(state):
 		v.pending = nil
 	case !isPending || v.hasClosed(c):
 		v.pending, err = v.capture(ctx, flush, state, temporary)
@@ -276,12 +297,12 @@ func (v *saver) unstage() {
 	}
 }
 
-// commit completes the staged snapshot, and makes it the task's newest checkpoint on enough nodes.
+// commit completes the staged snapshot, and delivers it.
 func (v *saver) commit(ctx context.Context) error {
 	s := v.staged
 	root, err := v.complete(ctx, *s)
 	if err == nil {
-		err = v.publisher.publish(ctx, root)
+		err = v.deliver(ctx, root)
 	}
 	if err != nil {
 		if ctx.Err() == nil { // otherwise Finish tries again
@@ -289,9 +310,6 @@ func (v *saver) commit(ctx context.Context) error {
 			v.stored = nil // its lease may be gone
 		}
 		return err
-	}
-	if !v.root.Defined() && v.saved == nil {
-		v.note("saved the first checkpoint")
 	}
 	v.saved = s.state
 	v.stored = s.stored
@@ -303,24 +321,31 @@ func (v *saver) commit(ctx context.Context) error {
 	return nil
 }
 
+// publish makes a local file set the task's newest checkpoint on enough nodes.
+func (v *saver) publish(ctx context.Context, root protocol.CID) error {
+	if err := v.publisher.publish(ctx, root); err != nil {
+		return err
+	}
+	if !v.root.Defined() {
+		v.noteFirst.Do(func() { v.note("saved the first checkpoint") })
+	}
+	return nil
+}
+
 // complete stores a snapshot's file set, with the standard output, the doubts and the removed inputs.
 func (v *saver) complete(ctx context.Context, s snapshot) (protocol.CID, error) {
-	doubts := slices.Concat(v.doubts, s.doubts())
+	doubts := slices.Concat(v.base.doubts, s.doubts()) // they last, because the outputs have kept any error
 	mayLack := s.stdoutLacks || v.spool.failure() != nil
 	wasChanging := s.stdoutAhead || s.stdoutBefore != max(s.stdout, s.stdoutAfter)
 	if mayLack || wasChanging {
 		doubts = append(doubts, "its standard output")
 	}
-	doubts = slices.Compact(slices.Sorted(slices.Values(doubts)))
-	list := strings.ToValidUTF8(strings.Join(doubts[:min(len(doubts), maxDoubts)], "\x00"), "?")
 	v.staged.read += s.stdout
 	if _, err := s.set.Add(ctx, shellcmd.File{Name: stdoutName, Size: s.stdout}, v.spool.first(s.stdout)); err != nil {
 		return "", err
 	}
-	for name, list := range map[string]string{doubtsName: list, removedName: strings.Join(s.removed, "\x00")} {
-		if _, err := s.set.Add(ctx, shellcmd.File{Name: name, Size: int64(len(list))}, strings.NewReader(list)); err != nil {
-			return "", err
-		}
+	if err := (lists{doubts, s.removed, v.dir.OwnDir}).store(ctx, &s.set); err != nil {
+		return "", err
 	}
 	return s.set.Finish(ctx)
 }
@@ -335,9 +360,13 @@ func (v *saver) Withdraw(ctx context.Context) {
 // Finish implements task.Checkpointer. A checkpoint counts if it was complete while the script was alive,
 // or if the script wrote it and was not killed.
 func (v *saver) Finish(ctx context.Context, terminated bool, exit command.ScriptExit) {
-	if v.dir == nil {
-		return
+	if v.dir != nil && !exit.Succeeded {
+		v.saveLast(ctx, terminated, exit)
 	}
+}
+
+// saveLast does the work of Finish, and reports whether the checkpoint that the script has left is saved.
+func (v *saver) saveLast(ctx context.Context, terminated bool, exit command.ScriptExit) bool {
 	exitedByItself := exit.Intact && exit.Since.IsZero()
 	if !terminated && !exitedByItself { // the staged checkpoint may have been closed by its writer's death
 		v.unstage()
@@ -350,10 +379,13 @@ func (v *saver) Finish(ctx context.Context, terminated bool, exit command.Script
 	if c := v.pending; terminated && c != nil && !c.settled.IsZero() {
 		settled = c
 	}
+	// A launcher such as torchrun survives a signal that kills the writer, so its exit proves nothing.
+	wasWriting := terminated && v.pending != nil && settled == nil
+	mayBeCutOff := wasWriting && v.dir.OwnDir != ""
 	err := v.observe(ctx, flushed)
-	if c := v.pending; c != nil {
+	if c := v.pending; c != nil && !mayBeCutOff {
 		c.stdout = max(c.stdout, c.stdoutBefore)
-		writtenByScript := exit.Intact && c.state.changed().After(exit.Since)
+		writtenByScript := exitedByItself || exit.Intact && c.state.changed().After(exit.Since)
 		settledInTime := c == settled
 		if writtenByScript || writtenByHandler || settledInTime && v.isWanted(c) {
 			err = v.stage(ctx)
@@ -365,4 +397,5 @@ func (v *saver) Finish(ctx context.Context, terminated bool, exit command.Script
 	if err != nil && ctx.Err() == nil {
 		v.note("warning: the latest checkpoint is not safe: " + err.Error())
 	}
+	return err == nil && v.saved.sameState(v.seen)
 }

@@ -20,6 +20,10 @@ const (
 	stdoutName  = runDir + "/stdout"
 	doubtsName  = runDir + "/doubts"  // the outputs that may not match the checkpoint, separated by NUL bytes
 	removedName = runDir + "/removed" // the inputs that the script had removed, separated likewise
+	ownDirName  = runDir + "/dir"     // the name of the script's own checkpoint directory, if it has one
+	// These exist only for a script on several nodes; see contents.
+	ranksDir    = runDir + "/ranks"
+	previousDir = runDir + "/previous"
 )
 
 // storedFiles holds the versions of files that are in the store, by name.

@@ -12,6 +12,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/job/checkpoint"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -26,7 +27,8 @@ type attempt struct {
 	*leader
 	command    *shellcmd.Command
 	checkpoint protocol.CID
-	leftovers  string // the file with the first rank's, or ""
+	parts      *checkpoint.Gathering // nil if the script has one rank
+	leftovers  string                // the file with the first rank's, or ""
 	out        *output
 	members    []*member // by rank
 	events     chan event
@@ -38,9 +40,9 @@ type attempt struct {
 	outages  outages
 }
 
-func newAttempt(l *leader, e *shellcmd.Command, out *output, first *link, checkpoint protocol.CID) *attempt {
+func newAttempt(l *leader, e *shellcmd.Command, out *output, first *link, restored protocol.CID) *attempt {
 	a := &attempt{
-		leader: l, command: e, checkpoint: checkpoint, out: out,
+		leader: l, command: e, checkpoint: restored, out: out,
 		events: make(chan event, eventsPerMember*len(l.nodes)), idling: map[*member]bool{},
 		outages: outages{peers: l.Peers, nodes: l.nodes},
 	}
@@ -70,6 +72,7 @@ func (a *attempt) close() {
 // run returns like a subprocess.Runner.
 func (a *attempt) run(ctx context.Context) (report subprocess.Report, err error) {
 	a.supervise(ctx)
+	a.finishParts()
 	if slices.ContainsFunc(a.members, hasSeenJobEnd) {
 		lifetime.Within(protocol.Grace, ctx.Done()) // this node is about to learn it too
 	} else if a.broken == nil && slices.ContainsFunc(a.members, (*member).hasFailed) {
@@ -103,7 +106,8 @@ func wasStopped(m *member) bool { return m.ending != nil && m.ending.Stopped }
 func (a *attempt) supervise(ctx context.Context) {
 	for _, m := range a.members {
 		go m.collect() // its last event ends it
-		m.link.send(frameBegin, protocol.Encode(table{Try: a.tries, Rank: m.rank, Nodes: a.nodes, Checkpoint: a.checkpoint}))
+		t := table{Try: a.tries, Rank: m.rank, Nodes: a.nodes, Checkpoint: a.checkpoint, Parts: a.parts != nil}
+		m.link.send(frameBegin, protocol.Encode(t))
 	}
 	canceled := ctx.Done()
 	ticker := time.NewTicker(outageEvery)

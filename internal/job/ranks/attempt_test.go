@@ -40,9 +40,10 @@ func TestAllRanksSucceed(t *testing.T) {
 	wantText(t, "standard error", r.stderr, "[rank 0] err0\n", "[rank 1] err1\n", "[rank 2] err2\n")
 	wantText(t, "the log", string(r.Log), "[rank 1] 1 of 3", "[rank 2] err2\n")
 	want := map[string]string{"same": "same\n", "last": "2\n", "differs": "0", "meshnode-rank-1/differs": "1", "meshnode-rank-2/differs": "2"}
-	if !maps.Equal(r.files, want) || len(r.end.Warnings) != 1 {
+	if !maps.Equal(r.files, want) || len(r.end.Warnings) != 2 {
 		t.Errorf("got the files %q and the warnings %q", r.files, r.end.Warnings)
 	}
+	wantText(t, "the warnings", fmt.Sprint(r.end.Warnings), "different files under one name", "several ranks wrote to ./")
 }
 
 func TestFileThatNoRankMakesIsMissing(t *testing.T) {

@@ -7,7 +7,7 @@
 // (output.go, files.go, outcome.go).
 //
 // A rank's node takes the script, its files and its limits from the signed manifest. From the leader it takes only
-// the list of nodes, the checkpoint, and when to start and stop.
+// the list of nodes, the checkpoint, when to store its part of the next (checkpoint.go), and when to start and stop.
 //
 // A [Service] is safe for concurrent use.
 package ranks

@@ -222,6 +222,22 @@ func (m *mergedFiles) write(w *shellcmd.ReportWriter) error {
 	return nil
 }
 
+// splitDirs returns the directories whose written files come from several ranks, apart from the ignored files.
+func (m *mergedFiles) splitDirs(ignore func(name string) bool) (dirs []string) {
+	writers := map[string]*returned{}
+	for name, v := range m.files {
+		if v.Folder || v.isUntouched() || ignore(name) {
+			continue
+		}
+		dir := path.Dir(name) + "/"
+		if other := writers[dir]; other != nil && other != v.from {
+			dirs = append(dirs, dir)
+		}
+		writers[dir] = v.from
+	}
+	return dirs
+}
+
 // has reports whether r selects any of the files.
 func (m *mergedFiles) has(r shellcmd.Return) bool {
 	for name := range m.files {

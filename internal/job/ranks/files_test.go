@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -74,5 +75,32 @@ func TestEarlierStatesOfLogsAreDropped(t *testing.T) {
 	dropLogCopies(ranks, "work/out", "")
 	if got := strings.Join(mergeFiles(ranks).conflicts, " "); got != "meshnode-rank-1/data meshnode-rank-3/out" {
 		t.Errorf("the conflicts are %q", got)
+	}
+}
+
+func TestRestoredCopiesYieldToChanges(t *testing.T) {
+	restored := map[string]shellcmd.File{}
+	for _, v := range returnedBy(t, 0, "kept=1 shard0=1 shard1=1 old/ old/a=1").versions {
+		restored[v.Name] = v.File
+	}
+	ranks := []*returned{returnedBy(t, 0, "kept=1 shard0=22 shard1=1"), returnedBy(t, 1, "kept=1 shard0=1 shard1=22 old/ old/a=1")}
+	dropStaleCopies(ranks, restored)
+	sizes := map[string]int64{}
+	for name, v := range mergeFiles(ranks).files {
+		sizes[name] = v.Size
+	}
+	if want := map[string]int64{"kept": 1, "shard0": 2, "shard1": 2}; !maps.Equal(sizes, want) {
+		t.Errorf("got files of the sizes %v, want %v", sizes, want)
+	}
+}
+
+func TestSplitDirs(t *testing.T) {
+	a := &attempt{command: &shellcmd.Command{Dir: "p", Checkpoint: "ckpt", Patterns: true, Returns: []string{"p/**"}, ReturnAs: []string{"**"}}}
+	files := mergeFiles([]*returned{
+		returnedBy(t, 0, "merged=0 parts/0=0 ckpt/0=0 same/a=1 ~in/a=1"),
+		returnedBy(t, 1, "own/ own/1=1 parts/1=1 ckpt/1=1 same/a=1 ~in/a=1 in/b=1"),
+	})
+	if got := files.splitDirs(a.isCheckpoint); !slices.Equal(got, []string{"parts/"}) {
+		t.Errorf("got %q", got)
 	}
 }

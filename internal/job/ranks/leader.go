@@ -109,6 +109,7 @@ func (l *leader) Run(ctx context.Context, p task.Prepared) (subprocess.Report, e
 	a := newAttempt(l, e, out, first, p.Checkpoint)
 	a.leftovers = run.Program.(command.Batch).Leftovers.Path // readCommand has checked the type
 	defer a.close()
+	a.gatherParts(ctx, p.Saver)
 	return a.run(ctx)
 }
 

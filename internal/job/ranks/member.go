@@ -9,6 +9,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/frame"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/job/checkpoint"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -23,6 +24,7 @@ type member struct {
 	events chan<- event // has room for all that it sends
 	output *rankOutput
 	files  *returned
+	parts  *checkpoint.Gathering // nil if the script has one rank
 
 	ready, started bool
 	unread         []byte // of its report
@@ -44,6 +46,7 @@ type event struct {
 func (m *member) collect() {
 	defer func() { m.events <- event{frameDone, m} }()
 	defer m.output.flush()
+	defer m.leaveParts()
 	in := bufio.NewReader(m)
 	outcome, err := shellcmd.ReadReport(in, shellcmd.Sink{Stdout: m.output.stdout(), Stderr: m.output.stderr(), File: m.files.create})
 	isCutShort := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, shellcmd.ErrMalformed)
@@ -89,6 +92,8 @@ func (m *member) handleFrame() error {
 		m.unread = payload
 	case kind == frameNote:
 		m.output.warn(string(payload))
+	case kind == framePart && m.parts != nil:
+		return m.hearPart(payload)
 	case kind == frameReady && !m.ready:
 		m.ready = true
 		m.events <- event{kind, m}

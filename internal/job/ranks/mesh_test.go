@@ -98,7 +98,7 @@ func newMesh(t *testing.T, script string) *mesh {
 		n.held, n.vacate = context.WithCancelCause(t.Context())
 		n.Service = New(Config{
 			Peers: n, Seats: n, Access: access.NewServer(func(peer.ID) bool { return true }), Run: n.run,
-			Borrow: func(root protocol.CID) task.Checkpoints { n.borrowed = root; return nil },
+			Borrow: func(root protocol.CID, _ int) task.Checkpoints { n.borrowed = root; return nil },
 			Join:   func(context.Context, ranknet.Config) (Network, error) { return noNetwork{}, nil },
 			Dir:    t.TempDir(), Logger: slog.New(slog.DiscardHandler),
 		})

@@ -44,6 +44,9 @@ func (a *attempt) merge() (report subprocess.Report, err error) {
 	if a.work.Manifest.Ranks.FirstOnly {
 		dropLogCopies(complete, a.command.Stdout, a.command.Stderr)
 	}
+	if a.parts != nil {
+		dropStaleCopies(complete, reportedAs(a.command, a.parts.Copies()))
+	}
 	files := mergeFiles(complete)
 	end := a.outcome(files)
 	if a.recordLost() != nil {
@@ -152,6 +155,10 @@ func (a *attempt) fileWarnings(files *mergedFiles) (warnings []string) {
 	if len(files.revived) > 0 {
 		warnings = append(warnings, "these files stay, because one rank removed them and another changed them: "+a.listed(files.revived))
 	}
+	if dirs := files.splitDirs(a.isCheckpoint); len(dirs) > 0 && !a.isFirstAlone() {
+		warnings = append(warnings, "several ranks wrote to "+a.listed(dirs)+", and none saw the others' files; "+
+			"if the script combines them, write them to a --mount with :rw")
+	}
 	// What the ranks have returned now does not show what they had made before the checkpoint.
 	mayHaveOutput := !a.work.Manifest.Ranks.FirstOnly || len(a.command.Returns) > 0
 	var resumed, cutOff []int
@@ -165,7 +172,7 @@ func (a *attempt) fileWarnings(files *mergedFiles) (warnings []string) {
 	}
 	if len(resumed) > 0 {
 		warnings = append(warnings, "the script resumed from a checkpoint, which has only the first rank's outputs, "+
-			"so anything that "+namedRanks(resumed)+" had printed or written before it is missing; "+
+			"so anything that "+namedRanks(resumed)+" had printed or written before it is missing, except for the checkpoint; "+
 			"let the first rank write the results, or write them to a --mount with :rw")
 	}
 	if len(cutOff) > 0 {

@@ -17,6 +17,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/ranknet"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
 	"github.com/meshnode/meshnode/internal/exec/task"
+	"github.com/meshnode/meshnode/internal/job/checkpoint"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -40,9 +41,10 @@ type rank struct {
 	mu      sync.Mutex
 	network Network
 	dir     *rankDir
-	endedAt time.Time // when its script exited or reached its time limit, or zero
-	stopped bool      // before that, or without keep
-	keep    bool      // a stopped script returns its files
+	part    *checkpoint.Part // nil unless it reports over the link
+	endedAt time.Time        // when its script exited or reached its time limit, or zero
+	stopped bool             // before that, or without keep
+	keep    bool             // a stopped script returns its files
 }
 
 // startRank prepares a rank in the background, and reports its ending to the leader.
@@ -89,6 +91,7 @@ func (r *rank) Run(ctx context.Context, p task.Prepared) (none subprocess.Report
 	if err != nil {
 		return none, err
 	}
+	r.connectPart(p.Saver)
 	r.seat.link.send(frameReady, nil)
 	if !lifetime.Await(ctx, r.mayStart) {
 		return none, ctx.Err()
@@ -237,6 +240,9 @@ func (r *rank) close() {
 	r.stop(false)
 	<-r.done
 	r.seat.remove(r)
+	if r.part != nil {
+		r.part.Release()
+	}
 	r.mu.Lock()
 	network, dir := r.network, r.dir
 	r.network, r.dir = nil, nil

@@ -81,7 +81,7 @@ func isNodeName(text string) bool {
 func (st *seat) runTask(ctx context.Context, r *rank) error {
 	w := st.work
 	w.Rank = r
-	w.Checkpoints = st.Borrow(r.table.Checkpoint)
+	w.Checkpoints = st.Borrow(r.table.Checkpoint, r.table.Rank)
 	w.Access = st.Access.AttachRank(w.Job, w.Manifest, w.Task, r.table.Rank)
 	w.LiveOutput = shellcmd.NewLiveParser(shellcmd.LiveSink{Note: func(line string) { st.link.send(frameNote, []byte(line)) }})
 	_, err := st.Run(ctx, w)
@@ -128,6 +128,8 @@ func (st *seat) obey(ctx context.Context, kind frame.Kind, payload []byte) error
 		r.finish()
 	case kind == frameStop || kind == frameAbort:
 		r.stop(kind == frameStop)
+	case kind == frameAskPart:
+		return r.askPart(payload)
 	case kind == frameAskAge:
 		st.link.send(frameAge, protocol.Encode(r.age()))
 	default:

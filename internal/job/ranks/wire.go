@@ -23,12 +23,13 @@ const (
 
 // Frames from the leader to a rank's node.
 const (
-	frameBegin  frame.Kind = 'b' // table: prepare the rank for a new attempt
-	frameStart  frame.Kind = 's' // start its script
-	frameFinish frame.Kind = 'f' // let an idle rank succeed
-	frameStop   frame.Kind = 't' // stop the rank, and still return its files
-	frameAbort  frame.Kind = 'a' // stop the rank, whose files are not needed
-	frameAskAge frame.Kind = 'q' // send frameAge
+	frameBegin   frame.Kind = 'b' // table: prepare the rank for a new attempt
+	frameStart   frame.Kind = 's' // start its script
+	frameFinish  frame.Kind = 'f' // let an idle rank succeed
+	frameStop    frame.Kind = 't' // stop the rank, and still return its files
+	frameAbort   frame.Kind = 'a' // stop the rank, whose files are not needed
+	frameAskAge  frame.Kind = 'q' // send frameAge
+	frameAskPart frame.Kind = 'p' // uint64: see checkpoint.Part.Ask; only after a framePart
 )
 
 // Frames from a rank's node to the leader.
@@ -37,6 +38,7 @@ const (
 	frameStarted frame.Kind = 'T' // it can be entered
 	frameReport  frame.Kind = 'D' // the next bytes of its report
 	frameNote    frame.Kind = 'N' // a warning for the user
+	framePart    frame.Kind = 'P' // checkpoint.Report, if table.Parts is set; the first precedes frameReady
 	frameDone    frame.Kind = 'Z' // ending: the last frame of an attempt, except for frameAge
 	frameAge     frame.Kind = 'A' // time.Duration: how long ago its script ended
 )
@@ -55,8 +57,9 @@ type seatRequest struct {
 type table struct {
 	Try        int          `cbor:"1,keyasint"` // counts the attempts on the same seats, from 1
 	Rank       int          `cbor:"2,keyasint"`
-	Nodes      []peer.ID    `cbor:"3,keyasint"`          // by rank
-	Checkpoint protocol.CID `cbor:"4,keyasint,omitzero"` // the one that the first rank has restored
+	Nodes      []peer.ID    `cbor:"3,keyasint"`           // by rank
+	Checkpoint protocol.CID `cbor:"4,keyasint,omitzero"`  // the one that the first rank has restored
+	Parts      bool         `cbor:"5,keyasint,omitempty"` // the leader accepts framePart
 }
 
 // attemptName returns a name that no other attempt has.

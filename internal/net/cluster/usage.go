@@ -103,8 +103,8 @@ func describeResources(p *api.Peer, has protocol.Needs, used protocol.Usage) {
 
 // featureLabels are the automatic labels of every node of this release. The first are the first to be left out.
 var featureLabels = []string{
-	protocol.LabelSchedules, protocol.LabelSealedEnv, protocol.LabelPlaces, protocol.LabelEnvironments,
-	protocol.LabelFileSets, protocol.LabelResident,
+	protocol.LabelCheckpoints, protocol.LabelSchedules, protocol.LabelSealedEnv, protocol.LabelPlaces,
+	protocol.LabelEnvironments, protocol.LabelFileSets, protocol.LabelResident,
 }
 
 // WithPlatform returns a node's labels followed by the automatic ones, if there is room for them.

@@ -96,6 +96,9 @@ func handleBatch(mux *http.ServeMux, b *node.Batch) {
 	route.TaskInput.Handle(mux, func(ctx context.Context, q route.Task, w io.Writer) error {
 		return b.TaskInput(ctx, q.Job, q.Name, w)
 	})
+	route.Checkpoint.Handle(mux, func(ctx context.Context, q route.Task, w io.Writer) error {
+		return b.Checkpoint(ctx, q.Job, q.Name, w)
+	})
 	route.Retry.Handle(mux, func(ctx context.Context, q route.RetryRequest) (api.Retried, error) {
 		return b.Retry(ctx, q.Job, q.RetrySpec)
 	})

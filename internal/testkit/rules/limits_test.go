@@ -82,6 +82,7 @@ var limitConstants = map[string]string{
 	"A checkpoint with its outputs":                                          "checkpoint.MaxSize fileset.MaxEntries",
 	"Working directory that a Slurm script gets without `--file`":            "sbatch.maxSharedBytes sbatch.maxSharedFiles",
 	"Jobs in the queue of one node; further ones wait without a place":       "scheduler/internal/worker.maxTickets",
+	"Files of a checkpoint of ranks that keeps the previous one":             "checkpoint.maxWithPrevious",
 	"Standard output in a checkpoint":                                        "checkpoint.MaxStdout",
 	"Files that all tasks of `each` or `submit` share":                       "fileset.MaxEntries",
 	"Reads of a file that changes while it is sent":                          "localset.maxReads",

@@ -115,7 +115,8 @@ func (n *Node) obstacle(needs protocol.Needs) (protocol.Lack, string) {
 	for _, l := range needs.Labels {
 		if !slices.Contains(n.Has.Labels, l) {
 			switch l {
-			case protocol.LabelResident, protocol.LabelFileSets, protocol.LabelSchedules, protocol.LabelEnvironments:
+			case protocol.LabelResident, protocol.LabelFileSets, protocol.LabelSchedules, protocol.LabelEnvironments,
+				protocol.LabelCheckpoints:
 				return protocol.LackOther, "it runs an earlier release (update it)"
 			case protocol.LabelRanks:
 				return protocol.LackOther, "it cannot run ranks (update it)"

@@ -29,7 +29,7 @@ func Retry(ctx context.Context, c *localapi.Client, steps *pipeline.Steps, job p
 		return err
 	}
 
-	describeRetry(retried, out.Stderr)
+	describeRetry(plan, retried, out.Stderr)
 	if out.JSON {
 		err = render.JSONLine(out.Stdout, retried)
 	} else {
@@ -42,7 +42,7 @@ func Retry(ctx context.Context, c *localapi.Client, steps *pipeline.Steps, job p
 }
 
 // describeRetry says what runs again, and with which files.
-func describeRetry(retried api.Retried, stderr io.Writer) {
+func describeRetry(plan pipeline.RetryPlan, retried api.Retried, stderr io.Writer) {
 	text := fmt.Sprintf("rerunning %d of %s", retried.Commands, render.Count(retried.Commands+retried.Kept, "command"))
 	if len(retried.Replaced) > 0 {
 		text += " with a new " + render.Printable(strings.Join(retried.Replaced, ", "))
@@ -50,10 +50,16 @@ func describeRetry(retried api.Retried, stderr io.Writer) {
 	fmt.Fprintf(stderr, "meshnode: %s; the new job's result will be complete: meshnode job result %s\n", text, retried.Job)
 
 	saved := render.Count(retried.Checkpoints, "checkpoint")
+	if plan.Spec.Previous {
+		saved = render.Count(retried.Checkpoints, "previous checkpoint")
+	}
 	if retried.Resumed {
 		fmt.Fprintf(stderr, "meshnode: resuming from %s; to start over instead, cancel the new job and pass --resume=false\n", saved)
 	} else if retried.Checkpoints > 0 {
 		fmt.Fprintf(stderr, "meshnode: ignoring %s, because a file was replaced; to resume instead, cancel the new job and pass --resume\n", saved)
+	} else if plan.IsScript && plan.Spec.Resume == nil {
+		fmt.Fprintln(stderr, "meshnode: starting over, because there is no checkpoint; "+
+			"a program that keeps its own in a directory resumes if you submit it with --checkpoint DIR")
 	}
 	for _, gone := range retried.Without {
 		fmt.Fprintf(stderr, "meshnode: warning: job %s was removed or has expired, so the retry lacks any files that it returned\n", gone)

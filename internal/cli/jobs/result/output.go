@@ -34,7 +34,9 @@ type Output struct {
 	Node    string // selects the run of a task on this node, instead of the one that counts
 	// Leftovers selects the files that scripts did not return, instead of the result.
 	Leftovers bool
-	Remote    *remote.Client // needed if Path or Files is a URL
+	// Checkpoint selects the files of a task's newest checkpoint, instead of the result.
+	Checkpoint bool
+	Remote     *remote.Client // needed if Path or Files is a URL
 }
 
 // PartsIfSlash treats a path that ends in "/" as a new directory of parts.

@@ -38,6 +38,9 @@ func (o Output) Fetch(ctx context.Context, c *localapi.Client, job protocol.CID,
 	if err := p.check(o, st); err != nil {
 		return err
 	}
+	if o.Checkpoint {
+		return o.fetchCheckpoint(ctx, c, st, stderr)
+	}
 	if o.Leftovers {
 		return o.withReceiver(ctx, c, stderr, func(files *receive.Receiver) error { return fetchLeftovers(ctx, c, job, files, stderr) })
 	}

@@ -69,6 +69,8 @@ var (
 	CommandTask = call[Task, api.CommandTask]("GET /v1/jobs/{cid}/task")
 	// TaskInput returns the encoded command, files and standard input of the same task.
 	TaskInput = raw[Task]("GET /v1/jobs/{cid}/task/input")
+	// Checkpoint returns an encoded report with the files of the same task's newest checkpoint.
+	Checkpoint = raw[Task]("GET /v1/jobs/{cid}/task/checkpoint")
 	// Leftovers returns encoded reports with the files that the job's scripts did not return.
 	Leftovers = raw[protocol.CID]("GET /v1/jobs/{cid}/leftovers")
 	// Retry takes an [`api.RetrySpec`](../../api/job_commands.go), which may be `{}`, and returns

@@ -1,0 +1,84 @@
+//go:build e2e
+
+package main_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/meshnode/meshnode/internal/testkit/needs"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// prunesScript replaces its checkpoints and fails, twice, and then shows what it has found.
+const prunesScript = `cd ckpt
+if [ -e 1 ]; then echo 2 >2; echo new >last; rm 1; exit 1; fi
+if [ -e 2 ]; then echo 3 >3; rm 2 last; exit 1; fi
+echo *`
+
+// shardsScript saves two steps, and waits for the file $1.STEP after each. A resumed run shows its files.
+const shardsScript = `save() { mkdir -p ckpt; echo $1 >ckpt/shard$NODE_RANK; echo $NODE_RANK >"$MESHNODE_CHECKPOINT"; }
+if [ -e ckpt ]; then echo $(cat ckpt/* "$MESHNODE_CHECKPOINT"); save 33; exit; fi
+for step in 1 2; do
+	exec 3>"$MESHNODE_CHECKPOINT" # no rank is quiet until both have saved
+	: >"$1.$step.$NODE_RANK"
+	until [ -e "$1.$step.0" ] && [ -e "$1.$step.1" ]; do sleep 0.05; done
+	save $step
+	exec 3>&-
+	until [ -e "$1.$step" ]; do sleep 0.05; done
+done
+exit 1`
+
+func TestCheckpointDirectory(t *testing.T) {
+	m := newMachine(t)
+	a := m.start("a", "--allow-exec")
+	b := m.start("b", "--allow-exec", "--join", a.invite())
+	m.meets(a, b)
+
+	t.Run("sent and pruned", func(t *testing.T) {
+		dir := t.TempDir()
+		write(t, filepath.Join(dir, "prunes.sh"), prunesScript)
+		for _, name := range []string{"1", "config", "last"} {
+			write(t, filepath.Join(dir, "ckpt", name), "sent")
+		}
+		out := a.expect(dir, 0, "", "submit", "--wait", "--retries", "3", "--checkpoint", "ckpt", "prunes.sh")
+		wantText(t, "the restored files", out, "3 config")
+		wantContent(t, filepath.Join(dir, "ckpt", "3"), "3\n")
+	})
+
+	t.Run("none", func(t *testing.T) {
+		dir := t.TempDir()
+		a.expect(dir, 1, "", "submit", "--wait", "--name", "plain", "--", "false")
+		a.expect(dir, 1, "has no checkpoint", "job", "result", "plain", "--checkpoint", "--files", ".")
+		a.expect(dir, 1, "starting over", "job", "retry", "--wait", "plain")
+	})
+
+	t.Run("ranks", func(t *testing.T) {
+		if !strings.Contains(a.must("peer", "ls", "--json"), protocol.LabelRankNetwork) {
+			needs.NotRun(t, "ranks cannot have a private network here")
+		}
+		dir := t.TempDir()
+		gate := filepath.Join(dir, "gate")
+		write(t, filepath.Join(dir, "shards.sh"), shardsScript)
+		job := a.expect(dir, 0, "", "submit", "--nodes", "2", "--checkpoint", "ckpt", "shards.sh", gate)
+		for _, step := range []string{"1", "2"} {
+			eventually(t, "the running job has saved step "+step, func() bool {
+				b.run("job", "result", job, "--checkpoint", "--files", filepath.Join(dir, "live"), "--force")
+				shard, _ := os.ReadFile(filepath.Join(dir, "live", "ckpt", "shard1"))
+				return string(shard) == step+"\n"
+			})
+			wantContent(t, filepath.Join(dir, "live", "ckpt", "shard0"), step+"\n")
+			write(t, gate+"."+step, "")
+		}
+		a.expect(dir, 1, "", "job", "wait", job)
+
+		for flag, want := range map[string]string{"--resume": "2 2 0\n2 2 1", "--previous": "1 1 0\n1 1 1"} {
+			retry, out := b.expect(dir, 0, "resuming from", "job", "retry", "--wait", flag, job), t.TempDir()
+			wantText(t, "the files after "+flag, b.expect(dir, 0, "", "job", "result", retry, "--files", out), want)
+			wantContent(t, filepath.Join(out, "ckpt", "shard0"), "33\n")
+			wantContent(t, filepath.Join(out, "ckpt", "shard1"), "33\n")
+		}
+	})
+}

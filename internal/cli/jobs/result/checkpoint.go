@@ -1,0 +1,32 @@
+package result
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/internal/server/localapi/route"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// fetchCheckpoint writes the files of a task's newest checkpoint.
+func (o Output) fetchCheckpoint(ctx context.Context, c *localapi.Client, st api.JobStatus, stderr io.Writer) error {
+	hasSeveral := st.Parts > 1 || st.Kind() == protocol.KindSchedule
+	if hasSeveral && o.Run == "" {
+		return clierr.WithHint(fmt.Errorf("each task of job %s has its own checkpoint", st.Job), "select one with --task")
+	}
+	task := route.Task{Job: st.Job, Name: cmp.Or(o.Run, "0/0")}
+	return o.withReceiver(ctx, c, stderr, func(files *receive.Receiver) error {
+		report, stop := Pipe(func(w io.Writer) error { return route.Checkpoint.Call(ctx, c, task, w) })
+		defer stop()
+		create := func(f shellcmd.File) (io.WriteCloser, error) { return createIn(files, f) }
+		_, err := shellcmd.ReadReport(report, shellcmd.Sink{File: create})
+		return err
+	})
+}

@@ -1,0 +1,70 @@
+package script
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// addCheckpoint checks o.Checkpoint, and makes it relative to the working directory dir. If it exists, the job
+// sends it, so that the program resumes as it would here.
+func (o *Options) addCheckpoint(dir string) error {
+	typed := o.Checkpoint
+	if typed == "" {
+		return nil
+	}
+	o.Checkpoint = bundle.FromDir(dir, typed)
+	switch name := o.Checkpoint; {
+	case name == "." || !isReturnable(name) || shellcmd.IsPattern(name):
+		return fmt.Errorf("--checkpoint must name one directory below the working directory, not %q", typed)
+	case shellcmd.InCheckpoint(name, ""):
+		return fmt.Errorf("--checkpoint %s: that name is reserved for $%s", typed, shellcmd.CheckpointVar)
+	case strings.Contains(name, placeholder) && len(o.Array.Indexes) == 0:
+		return fmt.Errorf("--checkpoint %s: %s stands for the index of a task, so it needs --array", typed, placeholder)
+	}
+
+	o.Files = slices.Clone(o.Files)
+	for _, name := range o.checkpointDirs() {
+		switch info, err := os.Stat(name); {
+		case errors.Is(err, fs.ErrNotExist):
+		case err != nil:
+			return fmt.Errorf("--checkpoint: %w", err)
+		case !info.IsDir():
+			return fmt.Errorf("--checkpoint must name a directory, and %s is a file", name)
+		default:
+			o.Files = append(o.Files, name)
+		}
+	}
+	o.Spec.Require.Labels = append(slices.Clip(o.Spec.Require.Labels), protocol.LabelCheckpoints)
+	return nil
+}
+
+// checkpointDirs returns the checkpoint directories of all tasks.
+func (o *Options) checkpointDirs() (names []string) {
+	if !strings.Contains(o.Checkpoint, placeholder) {
+		return []string{o.Checkpoint}
+	}
+	for _, index := range o.Array.Indexes {
+		names = append(names, strings.ReplaceAll(o.Checkpoint, placeholder, strconv.Itoa(index)))
+	}
+	return names
+}
+
+// withCheckpoint returns o.Returns, and what changes in the checkpoint directory unless they already cover that.
+func (o *Options) withCheckpoint() []string {
+	returns := slices.Clip(o.Returns)
+	isHidden := strings.HasPrefix(o.Checkpoint, ".") // patterns may skip it
+	if o.Checkpoint == "" || selects(returns, o.Checkpoint) && !isHidden {
+		return returns
+	}
+	return append(returns, path.Join(o.Checkpoint, shellcmd.Everything))
+}
