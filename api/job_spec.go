@@ -89,6 +89,8 @@ type JobSpec struct {
 	// SealedEnv lists variables, as NAME=VALUE, that are encrypted like Secrets. Logs omit only the
 	// values that look like credentials. Env and Secrets override them.
 	SealedEnv []string `json:"sealed_env,omitempty"`
+	// LeftOut names what the submitter has, and does not send. Every member can read it.
+	LeftOut protocol.LeftOut `json:"left_out,omitempty"`
 	// After lists jobs that must succeed before this one starts. If one of them fails, is cancelled or
 	// has failed commands, this job fails.
 	After []protocol.CID `json:"after,omitempty"`

@@ -87,6 +87,8 @@ type Manifest struct {
 	Early bool `cbor:"early,omitempty"`
 	// Stored lists the inputs that are not copied for the job. A node that ignores this copies them.
 	Stored []StoredInput `cbor:"stored,omitempty"`
+	// LeftOut needs no version: a node that ignores it only says less about a failure.
+	LeftOut LeftOut `cbor:"left_out,omitempty"`
 	// Chosen lists the nodes that may run the tasks of an at-most-once job.
 	Chosen    []Chosen  `cbor:"chosen,omitempty"`
 	Created   time.Time `cbor:"created"`
@@ -232,7 +234,7 @@ func readManifest(body []byte) (Manifest, error) {
 }
 
 func (m *Manifest) check() error {
-	if err := cmp.Or(m.Policy.check(), m.Require.Check(), checkEnv(m.Env), m.Secrets.check()); err != nil {
+	if err := cmp.Or(m.Policy.check(), m.Require.Check(), checkEnv(m.Env), m.Secrets.check(), m.LeftOut.check()); err != nil {
 		return err
 	}
 	if err := cmp.Or(m.checkRanks(), m.checkService(), m.checkSchedule(), m.checkConditions()); err != nil {

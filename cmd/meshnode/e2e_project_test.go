@@ -4,7 +4,9 @@ package main_test
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/meshnode/meshnode/internal/exec/sandbox"
@@ -32,7 +34,7 @@ func projectsRun(t *testing.T, a *process) {
 		write(t, filepath.Join(top, name), content)
 	}
 	a.expect(dir, 1, "--file "+data+"/in", "submit", "--strict", "--project", "run.sh")
-	a.expect(dir, 0, "without .env, big", "submit", "--wait", "--strict", "--project", "--file", data, "run.sh")
+	a.expect(dir, 0, "left out: .env (may hold credentials); big (ignored by Git)", "submit", "--wait", "--strict", "--project", "--file", data, "run.sh")
 	want("lab/seen", dir+" run.sh shared.sh .e*\n")
 	want("data/out", "data\n")
 
@@ -61,4 +63,86 @@ func projectsRun(t *testing.T, a *process) {
 
 	a.expect(dir, 0, "", "submit", "--wait", "--file", "shared.sh", "shared.sh")
 	want("lab/read", "unsent\n")
+}
+
+// repositoryWithCredentials creates the repository lab with a submodule and ignored data. All credentials in it
+// contain $MARK.
+const repositoryWithCredentials = `set -e; umask 022
+export GIT_CONFIG_GLOBAL=/dev/null
+git() { command git -c user.name=a -c user.email=a@example.org -c protocol.file.allow=always "$@"; }
+git init -q lib; git -C lib commit -q --allow-empty -m inner
+git init -q lab; cd lab; git submodule -q add ../lib deps/lib
+printf 'data\nmine\n' >.gitignore; git add .; git commit -q -m outer
+mkdir -p data node/mesh; echo ignored-but-sent >data/in
+for dir in .git .git/modules/deps/lib; do
+	url=https://me:$MARK@example.invalid/a
+	git config -f $dir/config remote.origin.url $url
+	git config -f $dir/config http.extraHeader "Authorization: $MARK"
+	echo "branch of $url" >$dir/FETCH_HEAD
+	sed "s,$, $url," $dir/logs/HEAD >log; mv log $dir/logs/HEAD
+done
+for name in .env .netrc data/token mine node/settings; do echo $MARK >$name; done
+chmod 600 mine; cp "$NODE/mesh/identity.key" node/mesh
+printf '%s\n' '-----BEGIN OPENSSH PRIVATE KEY-----' $MARK >deploy`
+
+func TestWholeProject(t *testing.T) {
+	needs.Tools(t, "git")
+	m := newMachine(t)
+	a := m.start("a")
+	b := m.start("b", "--allow-exec", "--join", a.invite())
+	m.meets(a, b)
+	eventually(t, "the worker has reported", func() bool { return strings.Contains(a.must("peer", "ls"), " full") })
+
+	const mark, sealed = "madeUpCredential", "sealed-rate"
+	setup := exec.Command("sh", "-c", repositoryWithCredentials)
+	setup.Dir = t.TempDir()
+	setup.Env = append(os.Environ(), "MARK="+mark, "NODE="+a.home)
+	if out, err := setup.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	dir := filepath.Join(setup.Dir, "lab")
+	a.env = append(a.env, "HF_TOKEN="+mark, "LR="+sealed)
+
+	const code = `git log --format=%s; git -C deps/lib log --format=%s; git remote get-url origin; git diff --stat; ` +
+		`tr a-z A-Z <data/in; printenv LR | wc -c; grep -rl 'madeUp[C]' .; echo $HF_TOKEN.`
+	for _, command := range []string{"submit --wait", "each -N0 --arg-file data/in", "each --nonall --on b"} {
+		args := append(strings.Fields(command), "--project=all", "--return", "data", "--", code)
+		got := a.expect(dir, 0, ".env, .netrc, deploy, data/token (may hold credentials)", args...)
+		if want := "outer inner https://example.invalid/a IGNORED-BUT-SENT 12 ."; strings.Join(strings.Fields(got), " ") != want {
+			t.Errorf("%s printed %q, want %q", command, got, want)
+		}
+	}
+	a.expect(dir, 1, "--file .netrc", "submit", "--wait", "--project=all", "--", "cat", ".netrc")
+	write(t, filepath.Join(dir, "data/new"), "only-listed")
+	a.expect(dir, 0, "file      data/new (11 B)", "submit", "--dry-run", "--project=all", "--", "true")
+	a.expect(dir, 0, "variable  LR (sealed)", "each", "--dry-run", "--project=all", "true", ":::", "1")
+	for _, node := range []*process{a, b} {
+		for text, want := range map[string]bool{mark: false, sealed: false, "only-listed": false, "ignored-but-sent": true} {
+			found, _ := exec.Command("grep", "-rlF", text, node.home).Output() // files come and go
+			if (len(found) > 0) != want {
+				t.Errorf("node %s has %s in %q", node.name, text, found)
+			}
+		}
+	}
+
+	write(t, filepath.Join(dir, ".meshnodeignore"), "node\n")
+	failuresNameWhatWasLeftOut(t, a, b, dir)
+}
+
+func failuresNameWhatWasLeftOut(t *testing.T, a, other *process, dir string) {
+	job := a.expect(dir, 0, "LR", "submit", "--project=true", "--", "cat data/in")
+	for _, command := range []string{
+		"job wait JOB", "job status JOB", "job logs JOB", "job logs -f JOB", "job result JOB", "job explain JOB",
+		"job retry --wait JOB", "submit --wait --project -- false", "each --project false ::: 1",
+	} {
+		out, _ := other.in(dir, strings.Fields(strings.Replace(command, "JOB", job, 1))...).CombinedOutput() // some fail
+		lines := strings.Split(strings.TrimSpace(string(out)), "\n")
+		if last := lines[len(lines)-1]; !strings.Contains(last, "--project=all") || !strings.Contains(last, "--file .git --file data") {
+			t.Errorf("%s printed:\n%s", command, out)
+		}
+	}
+	passed := a.expect(dir, 0, "", "submit", "--wait", "--parsable", "--project", "--", "true")
+	if left := other.jobStatus(passed).LeftOut; left != nil {
+		t.Errorf("a job without failures reports %v", left)
+	}
 }

@@ -107,7 +107,7 @@ func (o *eachFlags) fileFlags(f *pflag.FlagSet) {
 	f.BoolVar(&o.Cleanup, "cleanup", false, "remove the files from the worker afterward (always on)")
 	f.StringArrayVar(&o.BaseFiles, "file", nil, fileUsage)
 	f.Var(f.Lookup("file").Value, "basefile", "same as --file `PATH`") // one value collects both spellings
-	f.BoolVar(&o.Project, "project", false, projectUsage)
+	projectFlags(f, projectMode{&o.Project, &o.ProjectAll}, &o.AllowLarge)
 	o.image.register(f)
 	pythonenv.Flag(f, &o.PythonEnv)
 	f.StringArrayVar(&o.ExtraEnvs, "extra-env", nil, extraEnvUsage)

@@ -10,7 +10,7 @@ const commonTaskFlags = "file return project python-env image on cpus gpus memor
 var (
 	taskEnvironment = help.Group{Title: "Environment", Names: "env secret network mount workdir extra-env entrypoint pull-again instance-role"}
 	taskResources   = help.Group{Title: "More resources", Names: "gpu-memory resource require"}
-	taskLimits      = help.Group{Title: "Limits", Names: "grace output-limit log-limit expire"}
+	taskLimits      = help.Group{Title: "Limits", Names: "grace output-limit log-limit expire allow-large"}
 	taskAccess      = help.Group{Title: "Ports and access", Names: "port share share-shell"}
 )
 

@@ -27,7 +27,7 @@ meshnode start --detach --sandbox
 # Print a token. On another machine: meshnode start --sandbox --join TOKEN
 meshnode invite
 # Run a script with the files of this directory, and get its results back.
-meshnode submit --wait --project train.py
+meshnode submit --wait --project=all train.py
 # Run it on two machines at once, as PyTorch, MPI, Spark, Ray and Dask need.
 meshnode submit --wait --project --nodes 2 -- torchrun train.py`
 

@@ -55,6 +55,17 @@ func onJob(run func(*invocation, protocol.CID) error) func(*invocation) error {
 	}
 }
 
+// reportOnJob is like onJob for a command that may show a job's failure.
+func reportOnJob(report func(*invocation, protocol.CID) error) func(*invocation) error {
+	return onJob(func(x *invocation, job protocol.CID) error {
+		err := report(x, job)
+		if err == nil && x.json {
+			return nil
+		}
+		return submit.EndReport(x.ctx, x.node, job, err, x.stderr)
+	})
+}
+
 // changeJobs calls do to cancel, remove or take over the job of each argument. It returns the last error and prints
 // the others.
 func changeJobs(x *invocation, do func(text string, job protocol.CID) error) (failed error) {
@@ -91,7 +102,7 @@ or each failed. Ctrl-C stops waiting and leaves the job running.`,
 		example: "meshnode job wait JOB\nmeshnode job wait JOB && meshnode job result JOB",
 		args:    exactly(1, "one job"),
 		json:    true,
-		onNode: onJob(func(x *invocation, job protocol.CID) error {
+		onNode: reportOnJob(func(x *invocation, job protocol.CID) error {
 			st, err := submit.Wait(x.ctx, x.node, job, os.Stderr)
 			if err == nil {
 				x.warnOfRivalFiles(job)
@@ -142,7 +153,7 @@ meshnode job result JOB --node laptop --files other`,
 			out.Remote = &x.remote
 			return cmp.Or(out.Check(), out.CheckBucket(x.ctx))
 		},
-		onNode: onJob(func(x *invocation, job protocol.CID) error {
+		onNode: reportOnJob(func(x *invocation, job protocol.CID) error {
 			if err := out.Fetch(x.ctx, x.node, job, x.out, os.Stderr); err != nil {
 				return err
 			}

@@ -43,7 +43,7 @@ task ran twice, the heading marks the run that does not count.`,
 			}
 			return nil
 		},
-		onNode: onJob(func(x *invocation, job protocol.CID) error {
+		onNode: reportOnJob(func(x *invocation, job protocol.CID) error {
 			task, err := x.task(job, task)
 			if err != nil {
 				return err

@@ -14,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
+	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/explain"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
@@ -36,6 +37,7 @@ final, failed or cancelled. For its history, use meshnode job explain.`,
 			if err != nil || x.json {
 				return x.printJSON(st, err)
 			}
+			defer advice.PrintLeftOut(x.stderr, st.LeftOut)
 			defer result.WarnModules(x.ctx, x.node, st, os.Stderr)
 			known := x.names()
 			d := render.Describe(st, known)
@@ -246,7 +248,7 @@ such as 0/17 or map/17, or an index of an array.`,
 		example: "meshnode job explain JOB\nmeshnode job explain JOB 0/17\nmeshnode job explain JOB reduce/3 --json | jq .now",
 		args:    jobAndTask,
 		json:    true,
-		onNode: onJob(func(x *invocation, job protocol.CID) error {
+		onNode: reportOnJob(func(x *invocation, job protocol.CID) error {
 			task, err := x.task(job, firstOr(x.args[1:], ""))
 			if err != nil {
 				return err

@@ -50,7 +50,7 @@ After --, the words are a command that is installed on the nodes.
 
 A Slurm script's #SBATCH lines apply, as do sbatch's flags; see docs/reference/slurm.md.`,
 		example: `# Run in a copy of this directory, and bring back what changes.
-meshnode submit --wait --project train.py
+meshnode submit --wait --project=all train.py
 # Train on a free GPU. Follow the output, and fetch the result later.
 meshnode submit --name train --gpus 1 --project train.py
 meshnode job logs -f train
@@ -84,9 +84,9 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	f.BoolVar(&o.Wait, "wait", false, "print the script's output as it runs, fetch --return files, and exit with its status")
 	f.BoolVar(&o.Safe, "safe", false, "with --wait, copy the job's files to other nodes before the script starts")
 	f.Bool("detach", false, "print the job's ID and return (the default)")
-	f.BoolVar(&o.DryRun, "dry-run", false, "print what the job would reserve; send and submit nothing")
+	f.BoolVar(&o.DryRun, "dry-run", false, "list and check the files and variables, and print what the job would reserve; submit nothing")
 	f.StringVar(&spec.Name, "name", "", "name of the job (default: the script)")
-	f.BoolVar(&o.Project, "project", false, projectUsage)
+	projectFlags(f, projectMode{&o.Project, &o.ProjectAll}, &o.AllowLarge)
 	f.StringArrayVar(&o.Files, "file", nil, fileUsage)
 	f.StringArrayVar(&o.Returns, "return", nil, "bring back this `PATH`: a file, directory or pattern, or . for all changes; may be repeated")
 	f.StringVar(&o.Workdir, "workdir", "", workdirUsage)

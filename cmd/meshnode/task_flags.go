@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -18,11 +19,39 @@ import (
 // The usages of flags that do not depend on the command.
 const (
 	fileUsage     = "send this `PATH`: a file, directory, pattern, URL or mesh:/PATH; may be repeated"
-	projectUsage  = "send this directory, without what Git ignores, and its environment; bring back what changes"
+	projectUsage  = "send this directory and its environment, and bring back what changes; `all` adds ignored files, .git and variables"
 	extraEnvUsage = "send the conda environment `ENV` too, for a script to activate; may be repeated"
 	workdirUsage  = "run in `DIR`, an absolute directory on the nodes (default: a temporary one)"
 	priorityUsage = "jobs with a higher priority start first; from -100 to 100"
 )
+
+// projectMode is the value of --project.
+type projectMode struct{ on, all *bool }
+
+func (projectMode) Type() string { return "bool|all" }
+
+func (m projectMode) String() string {
+	if *m.all {
+		return "all"
+	}
+	return strconv.FormatBool(*m.on)
+}
+
+func (m projectMode) Set(text string) error {
+	all := text == "all"
+	on, err := strconv.ParseBool(text)
+	if err != nil && !all {
+		return errors.New("must be all, true or false")
+	}
+	*m.on = on || all
+	*m.all = all
+	return nil
+}
+
+func projectFlags(f *pflag.FlagSet, mode projectMode, allowLarge *bool) {
+	f.VarPF(mode, "project", "", projectUsage).NoOptDefVal = "true"
+	f.BoolVar(allowLarge, "allow-large", false, "let --project=all send more than 1 GiB without asking")
+}
 
 // requireNodes adds the values of --on, which may be lists, to a requirement.
 func requireNodes(r *protocol.Require, on []string) error {

@@ -37,10 +37,13 @@ type Plan struct {
 	Extra   []string // conda environments that are not active at first
 	Project string   // the directory that --project sends
 	Shell   Shell
+	Paths   []string // the absolute paths of Source and Extra
 
 	Notes []string
 	// Problems describes what the script asks for and will not get, with the remedy.
 	Problems []string
+	// Flags are those of submit that the remedies name, each with its value.
+	Flags []string
 }
 
 // Shell says how a task answers the commands with which scripts set up environments.
@@ -76,7 +79,6 @@ type planner struct {
 	machine
 	request  Request
 	script   *script
-	sent     []string // the absolute paths of the sources
 	wantsAny bool
 }
 
@@ -104,7 +106,7 @@ func Make(ctx context.Context, r Request) Plan {
 	if r.Project && r.Source == "" {
 		p.choose(wants)
 	}
-	p.sent = p.sentPaths()
+	p.Paths = p.sentPaths()
 	p.checkActivations(wants)
 	p.checkInherited()
 	p.checkModules()
@@ -204,7 +206,7 @@ func (p *planner) firstPython() string {
 }
 
 func (p *planner) sends(w want) bool {
-	return slices.ContainsFunc(p.sent, func(path string) bool {
+	return slices.ContainsFunc(p.Paths, func(path string) bool {
 		if filepath.Base(path) == ProjectFile && w.target == filepath.Join(filepath.Dir(path), DefaultName) {
 			return true
 		}
@@ -232,9 +234,9 @@ func (p *planner) checkActivations(wants []want) {
 		case w.implied && HasInlineBlock(w.source) && p.request.Source != "": // the user has chosen another
 		case free:
 			free = false
-			p.problemf("the script %s the environment %s, which is not sent; add --python-env %s", verb, target, parallel.Quote(p.relative(w.source)))
+			p.problemf("the script %s the environment %s, which is not sent; add %s", verb, target, p.suggest("--python-env", w.source))
 		case IsConda(w.source):
-			p.problemf("the script %s the environment %s, which is not sent; add --extra-env %s", verb, target, parallel.Quote(p.relative(w.source)))
+			p.problemf("the script %s the environment %s, which is not sent; add %s", verb, target, p.suggest("--extra-env", w.source))
 		default:
 			p.problemf("the script %s the environment %s, but a job has only one that is not conda's; send it with --python-env %s",
 				verb, target, parallel.Quote(p.relative(w.source)))
@@ -250,11 +252,18 @@ func (p *planner) checkInherited() {
 	for _, prefix := range p.active() {
 		at := slices.IndexFunc(p.script.programs, func(name string) bool { return !strings.Contains(name, "/") && exists(prefix, "bin", name) })
 		if at >= 0 {
-			p.problemf("the script runs %s, which is in your active environment, but that is not sent; add --python-env %s",
-				p.script.programs[at], parallel.Quote(p.relative(prefix)))
+			p.problemf("the script runs %s, which is in your active environment, but that is not sent; add %s",
+				p.script.programs[at], p.suggest("--python-env", prefix))
 			return
 		}
 	}
+}
+
+// suggest records and returns a flag that names an environment.
+func (p *planner) suggest(flag, source string) string {
+	flag += " " + parallel.Quote(p.relative(source))
+	p.Flags = append(p.Flags, flag)
+	return flag
 }
 
 func (p *planner) problemf(format string, args ...any) {

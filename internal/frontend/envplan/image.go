@@ -8,8 +8,8 @@ import (
 // forImage plans a job that runs in an image. It sends only the environments that the user has named, because this
 // machine's programs would hide the image's. What the script activates or loads may be in the image.
 func (p *planner) forImage() Plan {
-	p.sent = p.sentPaths()
-	if len(p.sent) > 0 || p.script.isLogin {
+	p.Paths = p.sentPaths()
+	if len(p.Paths) > 0 || p.script.isLogin {
 		p.Shell.Commands = p.script.needsCommands
 		p.Shell.UsesAliases = p.script.usesAliases
 	}
@@ -21,7 +21,7 @@ func (p *planner) forImage() Plan {
 		return !inWorkDir || !isEnvironment(w.target)
 	}
 	p.checkActivations(slices.DeleteFunc(p.wants(), mayBeInImage))
-	if p.request.Project && len(p.sent) == 0 && len(p.Problems) == 0 {
+	if p.request.Project && len(p.Paths) == 0 && len(p.Problems) == 0 {
 		p.Notes = append(p.Notes, "no environment is sent, so tasks use the image's programs; --python-env names one")
 	}
 	return p.Plan

@@ -117,7 +117,7 @@ func (p *planner) checkModule(m *Module) {
 	var flags []string
 	for _, dir := range m.Dirs {
 		flag := "--file " + parallel.Quote(p.toSend(dir))
-		if isEnvironment(installation(dir)) && len(p.sent) == 0 && !p.wantsAny {
+		if isEnvironment(installation(dir)) && len(p.Paths) == 0 && !p.wantsAny {
 			flag = "--python-env " + parallel.Quote(installation(dir))
 		}
 		if !p.sendsPath(dir) && !slices.Contains(flags, flag) {
@@ -132,16 +132,18 @@ func (p *planner) checkModule(m *Module) {
 	p.problemf("the script loads the module %s, which is not sent; %s", m.Name, m.Remedy)
 }
 
-// withProject completes a suggestion of --file. Alone, that gives an ordinary script no absolute path, and takes
+// withProject completes and records a suggestion of --file. Alone, that gives an ordinary script no absolute path, and takes
 // the working directory away from an sbatch script. The home directory is neither sent nor accepted as a project.
 func (p *planner) withProject(flags ...string) string {
 	text := strings.Join(flags, " ")
 	switch inHome := p.holdsHome(p.request.Dir); {
 	case p.request.Project, inHome && p.request.SamePaths:
+		p.Flags = append(p.Flags, flags...)
 		return text
 	case inHome:
 		return text + ", and submit the script as a project, from a directory of its own"
 	}
+	p.Flags = slices.Concat(p.Flags, flags, []string{"--project"})
 	return text + " --project"
 }
 
@@ -158,11 +160,11 @@ func (p *planner) sendsAll(dirs []string) bool {
 func (p *planner) sendsModule(module string) bool {
 	name, _, _ := strings.Cut(module, "/")
 	lower := strings.ToLower(name)
-	hasEnvironment := p.wantsAny || len(p.sent) > 0
+	hasEnvironment := p.wantsAny || len(p.Paths) > 0
 	if hasEnvironment && (lower == "python" || condaModule.MatchString(lower)) {
 		return true
 	}
-	return slices.ContainsFunc(p.sent, func(prefix string) bool {
+	return slices.ContainsFunc(p.Paths, func(prefix string) bool {
 		packages, _ := filepath.Glob(filepath.Join(prefix, "conda-meta", lower+"-[0-9]*.json"))
 		return len(packages) > 0 || exists(prefix, "bin", name) || exists(prefix, "bin", lower)
 	})
@@ -174,5 +176,5 @@ func (p *planner) sendsPath(dir string) bool {
 	if p.request.Project && holds(".") {
 		return true
 	}
-	return p.request.SamePaths && slices.ContainsFunc(slices.Concat(p.request.Files, p.sent), holds)
+	return p.request.SamePaths && slices.ContainsFunc(slices.Concat(p.request.Files, p.Paths), holds)
 }

@@ -22,7 +22,7 @@ func (p *planner) checkPrograms(wants []want) {
 	if !p.request.Slurm {
 		return
 	}
-	provided := slices.Clone(p.sent)
+	provided := slices.Clone(p.Paths)
 	for _, w := range wants {
 		provided = append(provided, w.source)
 	}
@@ -47,7 +47,7 @@ func (p *planner) checkPrograms(wants []want) {
 			p.Shell.Path = append(p.Shell.Path, dir)
 		case !slices.Contains(reported, send):
 			reported = append(reported, send)
-			p.problemf("the script runs %s, which is in your PATH but is not sent; add %s", name, p.withProject("--file", parallel.Quote(send)))
+			p.problemf("the script runs %s, which is in your PATH but is not sent; add %s", name, p.withProject("--file "+parallel.Quote(send)))
 		}
 	}
 }

@@ -22,12 +22,13 @@ type Rules struct {
 	// listed holds what git ignores, by its path from that top. If it is nil, the patterns apply.
 	listed   map[string]bool
 	patterns []pattern // later ones win
+	own      string    // if set, only the files of this name count
 }
 
 // Open returns the rules for an absolute directory without symbolic links. If the directory is itself ignored,
 // only its own ignore files count.
 func Open(dir string) (*Rules, error) {
-	top, inRepository := findTop(dir)
+	top, inRepository := FindTop(dir)
 	if inRepository {
 		r, err := openTop(top)
 		rest, _ := filepath.Rel(top, dir) // both are absolute
@@ -45,8 +46,15 @@ func Open(dir string) (*Rules, error) {
 	return newRules(dir)
 }
 
-// findTop returns the nearest directory at or above dir that has a repository.
-func findTop(dir string) (string, bool) {
+// OpenNamed returns the rules of the files with a given name in and below dir. They have the syntax of .gitignore,
+// but repositories do not affect them.
+func OpenNamed(dir, name string) (*Rules, error) {
+	r := &Rules{dir: dir, below: ".", own: name}
+	return r, r.read(filepath.Join(dir, name))
+}
+
+// FindTop returns the nearest directory at or above dir that has a repository.
+func FindTop(dir string) (string, bool) {
 	for !isTop(dir) {
 		if dir == filepath.Dir(dir) {
 			return "", false
@@ -116,6 +124,8 @@ func (r *Rules) Enter(name string) (*Rules, error) {
 	inner.dir = filepath.Join(r.dir, name)
 	inner.below = path.Join(r.below, name)
 	switch {
+	case r.own != "":
+		return &inner, inner.read(filepath.Join(inner.dir, r.own))
 	case isTop(inner.dir):
 		return openTop(inner.dir)
 	case r.listed != nil:

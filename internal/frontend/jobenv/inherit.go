@@ -36,6 +36,8 @@ type Export struct {
 	Items []string // NAME or NAME=VALUE, which apply in any scope
 	// InImage means that the job's image may set the variables that describe a machine.
 	InImage bool
+	// ProjectAll selects all variables but the credentials, and seals them. It yields to None and to Items.
+	ProjectAll bool
 }
 
 // Report describes what Inherit has done. It contains no values.
@@ -44,6 +46,9 @@ type Report struct {
 	Sealed   []string // like Notes, about what went to SealedEnv
 	Problems []string // each is a reason why the script may compute something else than it does here
 	Withheld []string // the variables that only a wider scope than Named would send
+	// LeftOut has all that are not sent, except for those that a worker has its own values for.
+	LeftOut protocol.LeftOut
+	Flags   []string // those of submit that solve some of Problems
 }
 
 // heir collects the variables of one job.
@@ -81,7 +86,14 @@ func Inherit(spec *api.JobSpec, script string, export Export, environ []string) 
 		h.Sealed = append(h.Sealed, "sending these variables sealed, and showing *** for their values in the output, "+
 			"because they look like credentials: "+strings.Join(h.sealed, ", "))
 	}
-	h.addRest(export.Scope)
+	if export.ProjectAll && export.Scope != None {
+		h.addProject()
+	} else {
+		h.addRest(export.Scope)
+	}
+	if export.Scope != None {
+		h.noteLeftOut()
+	}
 	return h.Report
 }
 
@@ -142,11 +154,13 @@ func (h *heir) addNamed(script string, export Export) {
 		needed := slices.Contains(neverSet, name)
 		switch {
 		case !isSet || h.taken[name] || provided.MatchString(name):
+		case scope != None && export.ProjectAll && suitsProject(name, value): // addProject decides
 		case scope != None && !describesMachine(name):
 			h.add(name, value, true)
 		case !needed || export.InImage:
 		case scope != None:
 			h.problemf("the script uses $%[1]s, which describes this machine and is not sent; add --env %[1]s", name)
+			h.Flags = append(h.Flags, "--env "+name)
 		case !secret.IsCredential(name + "=" + value):
 			// Under Slurm, a login profile would still set it.
 			h.notef("the script uses $%[1]s, which its --export leaves out; if your login profile sets it, add --env %[1]s", name)

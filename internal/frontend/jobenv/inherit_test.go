@@ -54,3 +54,22 @@ func TestInherit(t *testing.T) {
 		}
 	}
 }
+
+func TestProjectVariables(t *testing.T) {
+	environ := []string{"LR=1", "BATCH=2", "HF_TOKEN=x", "REPO=https://x@host", "PYTHONPATH=src:.", "R_LIBS=/r", "DISPLAY=:0"}
+	for _, c := range []struct {
+		export Export
+		want   string // Env, SealedEnv and LeftOut
+	}{
+		{Export{}, "[BATCH=2] [HF_TOKEN=x] [{variables [LR PYTHONPATH] 0} {search-paths [R_LIBS] 0} {credential-variables [REPO] 0}]"},
+		{Export{ProjectAll: true, Scope: All},
+			"[] [BATCH=2 LR=1 PYTHONPATH=src:.] [{search-paths [R_LIBS] 0} {credential-variables [HF_TOKEN REPO] 0}]"},
+		{Export{ProjectAll: true, Scope: None, Items: []string{"HF_TOKEN"}}, "[] [HF_TOKEN=x] []"},
+	} {
+		var spec api.JobSpec
+		report := Inherit(&spec, "echo $BATCH $HF_TOKEN", c.export, environ)
+		if got := fmt.Sprint(spec.Env, spec.SealedEnv, report.LeftOut); got != c.want {
+			t.Errorf("%+v: got %s, want %s", c.export, got, c.want)
+		}
+	}
+}

@@ -30,6 +30,9 @@ type Checked struct {
 
 // Check refuses options that conflict, and then bad values. It reads no file and needs no node.
 func Check(o Options) (Checked, error) {
+	if o.ProjectAll {
+		o.Project = true
+	}
 	set := o.inEffect()
 	if err := o.checkConflicts(set); err != nil {
 		return Checked{}, err
@@ -105,7 +108,7 @@ func (o *Options) parse() (c Checked, err error) {
 	c.options = *o
 	c.job = script.Options{
 		Words: o.Words, IsCommand: o.runsCommand(), InImage: o.Image != "", EntryPoint: o.runsEntryPoint(),
-		Project: o.Project, Files: o.Files, Returns: o.Returns, Workdir: o.Workdir,
+		Project: o.Project, ProjectAll: o.ProjectAll, Files: o.Files, Returns: o.Returns, Workdir: o.Workdir,
 		Timeout: o.Timeout, Grace: o.Grace, Output: o.Output, Spec: o.Spec,
 	}
 	if o.Jobs != "" {

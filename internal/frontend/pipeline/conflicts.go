@@ -86,10 +86,6 @@ var scriptConflicts = []conflict{
 		hint: "write the whole command after --, without --entrypoint"},
 	{option: "jobs", needs: anyOf("array"), text: "--jobs limits the tasks of an array, so it needs --array; --cpus gives one script several CPUs"},
 	{option: "cron", excludes: anyOf("array"), text: "--cron repeats one script, so it cannot be combined with an array"},
-}
-
-// planConflicts are like scriptConflicts, but a dry run accepts them. Plan refuses them.
-var planConflicts = []conflict{
 	{option: "replicas", excludes: anyOf("array"), text: "a service cannot be an array; remove the script's --array, or --replicas"},
 }
 

@@ -102,7 +102,7 @@ func TestConflicts(t *testing.T) {
 		{"--jobs true", "", "resolve", "needs --array"},
 		{"--cron --array true", "", "resolve", "repeats one script"},
 		{"--cron job.sh", array, "resolve", "repeats one script"},
-		{"--replicas --port job.sh", array, "plan", "cannot be an array"},
+		{"--replicas --port job.sh", array, "resolve", "cannot be an array"},
 
 		{line: "--jobs job.sh", script: array},
 		{line: "--replicas=0-4 --port --idle --per-replica --ready --startup --update true"},
@@ -123,7 +123,7 @@ func TestConflicts(t *testing.T) {
 			refused[err.Error()] = true
 		}
 	}
-	for _, c := range slices.Concat(sharedConflicts, flagConflicts, scriptConflicts, planConflicts) {
+	for _, c := range slices.Concat(sharedConflicts, flagConflicts, scriptConflicts) {
 		if !refused[c.text] {
 			t.Errorf("no case is refused with %q", c.text)
 		}
@@ -151,7 +151,7 @@ func refusal(t *testing.T, o Options) (step string, err error) {
 
 func TestConflictsNameKnownOptions(t *testing.T) {
 	known := new(Description).inEffect()
-	for _, c := range slices.Concat(sharedConflicts, flagConflicts, scriptConflicts, planConflicts) {
+	for _, c := range slices.Concat(sharedConflicts, flagConflicts, scriptConflicts) {
 		for _, option := range slices.Concat([]string{c.option}, c.needs, c.excludes) {
 			if _, isKnown := known[option]; !isKnown {
 				t.Errorf("%q is never in effect, but the conflict %q names it", option, c.text)

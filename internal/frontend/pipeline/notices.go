@@ -9,8 +9,15 @@ import (
 // this file. Its strings may come from scripts and from other members, and are not escaped.
 type Notice interface{ isNotice() }
 
-// Note says what a step has decided, such as which environment it sends.
-type Note string
+// Summary says what a job sends and what it leaves out. A submission has at most one.
+type Summary struct {
+	Notes   []string // what the steps have decided, such as which environment they send
+	LeftOut protocol.LeftOut
+}
+
+// Suggestion has the flags that the other notices ask for, each once and quoted with its value. A submission has at
+// most one.
+type Suggestion struct{ Flags []string }
 
 // Problem is a reason why the script will not run as it is written. With Options.Strict, an error follows.
 type Problem string
@@ -36,7 +43,8 @@ type VersionReplaced struct {
 	Serving bool // it has a ready replica
 }
 
-func (Note) isNotice()               {}
+func (Summary) isNotice()            {}
+func (Suggestion) isNotice()         {}
 func (Problem) isNotice()            {}
 func (FileWarning) isNotice()        {}
 func (UnknownNode) isNotice()        {}
@@ -45,11 +53,8 @@ func (NodesWithoutPlaces) isNotice() {}
 func (ServiceStays) isNotice()       {}
 func (VersionReplaced) isNotice()    {}
 
-// report passes on the notes of a step, and then its problems.
-func report(notify func(Notice), notes, problems []string) {
-	for _, text := range notes {
-		notify(Note(text))
-	}
+// report passes on the problems of a step.
+func report(notify func(Notice), problems []string) {
 	for _, text := range problems {
 		notify(Problem(text))
 	}

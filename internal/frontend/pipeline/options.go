@@ -33,12 +33,14 @@ type Options struct {
 	Grace   time.Duration
 	Output  int64
 
-	Project   bool
-	Files     []string
-	Returns   []string
-	Workdir   string
-	PythonEnv string   // see envplan.Request
-	ExtraEnvs []string // likewise
+	Project    bool
+	ProjectAll bool // --project=all; it implies Project
+	AllowLarge bool // without it, Plan refuses a large ProjectAll with a *bundle.LargeError
+	Files      []string
+	Returns    []string
+	Workdir    string
+	PythonEnv  string   // see envplan.Request
+	ExtraEnvs  []string // likewise
 
 	Image      string // the reference of Steps.Image
 	EntryPoint bool

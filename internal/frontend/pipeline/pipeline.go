@@ -10,7 +10,7 @@
 //	Steps.Submit   Upload       -> a job's ID
 //
 // Only the last two change anything in the mesh. A retry is shorter, because the mesh has most of its files; see
-// [Steps.PlanRetry].
+// [Steps.PlanRetry]. A dry run ends with [Steps.Preview] after the plan.
 //
 // The package prints nothing, and reports what the user should know as a [Notice]. It must not import the
 // clients for URLs and registries, so that a program that embeds a node can use it. It is as safe for

@@ -157,7 +157,7 @@ func TestOrderOfSteps(t *testing.T) {
 		{Options{Words: words}, "", "environment files submit -environment", ""},
 		{Options{Image: "debian"}, "", "environment files image submit -image -environment", ""},
 		{Options{Words: words, Spec: onB}, "", "UnknownNode environment files submit -environment", ""},
-		{Options{Words: words}, "wc data", "environment files UnsentPaths submit -environment", ""},
+		{Options{Words: words}, "wc data", "environment files UnsentPaths Suggestion submit -environment", ""},
 		{Options{Words: words, Strict: true}, "wc data", "environment files -environment", "will not have"},
 		{Options{Words: words, Files: []string{"absent"}}, "", "", "--file absent"},
 		{Options{Words: words, Files: []string{"uv.lock"}, PythonEnv: "."}, "", "environment files submit -environment", ""},

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"slices"
 
 	"github.com/meshnode/meshnode/internal/base/cause"
 	"github.com/meshnode/meshnode/internal/frontend/envplan"
+	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/frontend/script"
 )
 
@@ -25,7 +27,10 @@ import (
 //     active one, else the project's own; see package envplan;
 //   - the caller's variables that the script names, sealed if they look like credentials; see variables.go.
 //
-// A Slurm script gets those variables too. Without --file and --project, it sends the entries of the working
+// With --project=all, it sends what Git ignores, .git and all variables too, except for credentials. Neither mode
+// sends what .meshnodeignore lists.
+//
+// A Slurm script gets the variables it names. Without --file and --project, it sends the entries of the working
 // directory that are not hidden; see package sbatch.
 //
 // Building an environment may create files, such as a lock file or a module with the project's version. Upload
@@ -35,25 +40,40 @@ type Plan struct {
 	Files        *script.Plan // nil if a file is missing that building the environments may create
 
 	description *Description
+	flags       []string // for the Suggestion
 }
 
 // Plan decides what to send, and reports what the script will miss of its environments. It stores nothing.
 func (p *Steps) Plan(ctx context.Context, d *Description) (Plan, error) {
+	flags, err := p.checkSize(d)
+	if err != nil {
+		return Plan{}, err
+	}
 	environments, err := p.planEnvironments(ctx, d)
 	if err != nil {
 		return Plan{}, err
 	}
-	if err := d.inEffect().refuse(planConflicts); err != nil {
-		return Plan{}, err
-	}
 
-	plan := Plan{Environments: environments, description: d}
+	plan := Plan{Environments: environments, description: d, flags: slices.Concat(flags, d.variables.Flags, environments.Flags)}
 	plan.Files, err = script.NewPlan(d.Job)
 	mayBeCreated := errors.Is(err, fs.ErrNotExist) && plan.buildsEnvironment()
 	if err != nil && !mayBeCreated {
 		return Plan{}, err
 	}
 	return plan, nil
+}
+
+// checkSize refuses a project whose size the user has not agreed to. In a dry run, it returns the flag that agrees.
+func (p *Steps) checkSize(d *Description) (flags []string, err error) {
+	if !d.Job.ProjectAll || d.AllowLarge {
+		return nil, nil
+	}
+	err = bundle.CheckSize()
+	if large, ok := errors.AsType[*bundle.LargeError](err); ok && d.DryRun {
+		p.Notify(FileWarning(large.Error()))
+		return []string{"--allow-large"}, nil
+	}
+	return nil, err
 }
 
 func (p Plan) buildsEnvironment() bool {
@@ -87,15 +107,14 @@ func (p *Steps) planEnvironments(ctx context.Context, d *Description) (envplan.P
 	return planned, nil
 }
 
-// PlanEnvironments completes a request with this process's directory and variables, and reports its plan's notes
-// and problems.
+// PlanEnvironments completes a request with this process's directory and variables, and reports its plan's problems.
 func PlanEnvironments(ctx context.Context, r envplan.Request, notify func(Notice)) (_ envplan.Plan, err error) {
 	if r.Dir, err = os.Getwd(); err != nil {
 		return envplan.Plan{}, err
 	}
 	r.Environ = os.Environ()
 	planned := envplan.Make(ctx, r)
-	report(notify, planned.Notes, planned.Problems)
+	report(notify, planned.Problems)
 	return planned, nil
 }
 

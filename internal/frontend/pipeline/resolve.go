@@ -9,6 +9,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -20,8 +21,13 @@ type Description struct {
 	// Begin is the start time as the user or the script has written it, and Zone is its time zone.
 	Begin string
 	Zone  *time.Location
-	// DryRun means that the user or the script asks for no further step.
+	// DryRun means that the user or the script asks for Preview instead of Upload.
 	DryRun bool
+	// AllowLarge starts as in Options. A caller that has asked the user may set it, and call Plan again.
+	AllowLarge bool
+
+	notes     []string // for the Summary
+	variables jobenv.Report
 
 	options   Options
 	temporary cleanups
@@ -45,7 +51,7 @@ func (d *Description) inEffect() optionSet {
 
 // Resolve completes the options from the script and the mesh. The caller must close the result.
 func (p *Steps) Resolve(ctx context.Context, c Checked) (*Description, error) {
-	d := &Description{Job: c.job, Begin: c.options.Begin, DryRun: c.options.DryRun, options: c.options}
+	d := &Description{Job: c.job, Begin: c.options.Begin, DryRun: c.options.DryRun, AllowLarge: c.options.AllowLarge, options: c.options}
 	if err := p.complete(ctx, d, c.atOnce); err != nil {
 		d.Close()
 		return nil, err

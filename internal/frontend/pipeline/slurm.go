@@ -3,12 +3,15 @@ package pipeline
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/frontend/sbatch"
 )
 
@@ -27,6 +30,9 @@ func (p *Steps) applySlurm(ctx context.Context, d *Description) ([]sbatch.Depend
 		}
 		return nodes, err
 	})
+	if err := checkExclude(&d.options, listNodes); err != nil {
+		return nil, err
+	}
 	t, err := sbatch.Translate(&d.Job, given, listNodes)
 	if err != nil {
 		return nil, err
@@ -37,18 +43,40 @@ func (p *Steps) applySlurm(ctx context.Context, d *Description) ([]sbatch.Depend
 		if _, err := listNodes(); err != nil {
 			return nil, err
 		}
-		passVariables(&d.Job, t, peers)
+		d.variables = passVariables(&d.Job, t, peers)
 	}
 	d.Begin = d.options.chooseBegin(t)
 	if t.TestOnly {
 		d.DryRun = true
 	}
 
-	report(p.Notify, t.Notes, t.Problems)
+	d.notes = t.Notes
+	report(p.Notify, t.Problems)
 	if len(t.Problems) > 0 && d.options.Strict {
 		return nil, cause.WithHint(errors.New("the script would not run as it does under Slurm"), "change it, or submit it without --strict")
 	}
 	return t.After, nil
+}
+
+// checkExclude refuses an --exclude that was meant for a project's files, which would then be sent.
+func checkExclude(o *Options, listNodes func() ([]sbatch.Node, error)) error {
+	for _, option := range o.Sbatch {
+		if !o.Project || option.Name != "exclude" {
+			continue
+		}
+		nodes, err := listNodes()
+		if err != nil {
+			return err
+		}
+		for name := range strings.SplitSeq(option.Value, ",") {
+			isPath := exists(name) || strings.ContainsAny(name, "*/")
+			if isPath && !slices.ContainsFunc(nodes, func(n sbatch.Node) bool { return n.Name == name }) {
+				return cause.WithHint(fmt.Errorf("--exclude is Slurm's list of nodes to avoid, and %q is a path", name),
+					"to leave it out of the project, list it in "+bundle.IgnoreFile)
+			}
+		}
+	}
+	return nil
 }
 
 // writeWrap turns the code of --wrap, if there is any, into a temporary script. It returns the options of sbatch,

@@ -48,13 +48,16 @@ func (p *Steps) store(ctx context.Context, plan Plan, u *Upload) error {
 	if err != nil {
 		return err
 	}
-	if u.Job, err = p.storeFiles(ctx, files, env.Places(), &u.held); err != nil {
+	var warnings []string
+	warn := func(text string) { warnings = append(warnings, text) }
+	if u.Job, err = p.storeFiles(ctx, files, env.Places(), &u.held, warn); err != nil {
 		return err
 	}
-	if err := p.reportFiles(u.Job, d.options.Strict); err != nil {
+	if err := p.reportJob(plan, u.Job, warnings); err != nil {
 		return err
 	}
 	spec := &u.Job.Spec
+	spec.LeftOut = plan.leftOut(u.Job).Truncated()
 	spec.Attached = d.options.Wait && !d.options.Safe
 	if d.Job.SamePaths() {
 		ReportPlaces(ctx, p.Node, spec.Require, p.Notify)
@@ -71,7 +74,9 @@ func (p *Steps) store(ctx context.Context, plan Plan, u *Upload) error {
 }
 
 // storeFiles packs a job's commands and files, which the node keeps until held is run.
-func (p *Steps) storeFiles(ctx context.Context, files *script.Plan, places []shellcmd.Place, held *cleanups) (*script.Job, error) {
+func (p *Steps) storeFiles(ctx context.Context, files *script.Plan, places []shellcmd.Place, held *cleanups, warn func(string)) (
+	*script.Job, error,
+) {
 	storing, release := context.WithCancel(ctx)
 	held.add(release)
 	progress, done := p.Watch(StoringFiles)
@@ -90,30 +95,53 @@ func (p *Steps) storeFiles(ctx context.Context, files *script.Plan, places []she
 	if p.URLs != nil {
 		to.Fetch = p.URLs.TaskFiles
 	}
-	var warnings []string
-	job, err := files.Pack(to, func(text string) { warnings = append(warnings, text) })
+	job, err := files.Pack(to, warn)
 	done()
-	for _, text := range warnings {
-		p.Notify(FileWarning(text))
-	}
 	if ctx.Err() != nil {
 		return nil, cause.WithHint(context.Cause(ctx), "nothing was submitted")
 	}
 	return job, err
 }
 
-// reportFiles says what a job sends, and which of the paths that its script names it does not. With strict, those
-// are an error.
-func (p *Steps) reportFiles(job *script.Job, strict bool) error {
-	report(p.Notify, job.Notes, nil)
-	if len(job.Unsent) == 0 {
+// leftOut returns all that a packed job does not get, if it is a project.
+func (p Plan) leftOut(job *script.Job) protocol.LeftOut {
+	if !p.description.Job.Project {
 		return nil
 	}
-	if strict {
-		return &UnsentError{job.Unsent}
+	return slices.Concat(job.LeftOut, p.description.variables.LeftOut)
+}
+
+// reportJob says what a packed job sends, what needs action, and which flags to add. With Options.Strict, the paths
+// that its script names in vain are an error.
+func (p *Steps) reportJob(plan Plan, job *script.Job, warnings []string) error {
+	d := plan.description
+	if notes := slices.Concat(job.Notes, plan.Environments.Notes, d.notes); len(notes) > 0 {
+		p.Notify(Summary{Notes: notes, LeftOut: plan.leftOut(job).Truncated()})
 	}
-	p.Notify(UnsentPaths{job.Unsent})
+	for _, text := range warnings {
+		p.Notify(FileWarning(text))
+	}
+	if len(job.Unsent) > 0 {
+		if d.options.Strict {
+			return &UnsentError{job.Unsent}
+		}
+		p.Notify(UnsentPaths{job.Unsent})
+	}
+	Suggest(p.Notify, slices.Concat(plan.flags, job.Flags))
 	return nil
+}
+
+// Suggest reports flags as a Suggestion, if there are any.
+func Suggest(notify func(Notice), flags []string) {
+	var distinct []string
+	for _, flag := range flags {
+		if !slices.Contains(distinct, flag) {
+			distinct = append(distinct, flag)
+		}
+	}
+	if len(distinct) > 0 {
+		notify(Suggestion{distinct})
+	}
 }
 
 // ReportPlaces names the workers that suit a job and would ignore its places. Later releases warn by themselves.

@@ -13,29 +13,32 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// passVariables gives a job the variables that its script inherits from this process, and adds a report to t.
+// passVariables gives a job the variables that its script inherits from this process, and adds their notes and
+// problems to t.
 //
 // Slurm's default is to pass all of them. Here, the default is those that the script names, because the
 // others may hold credentials under any name.
-func passVariables(job *script.Options, t *sbatch.Translation, peers []api.Peer) {
+func passVariables(job *script.Options, t *sbatch.Translation, peers []api.Peer) jobenv.Report {
+	t.Export.ProjectAll = job.ProjectAll
 	t.Export.InImage = job.InImage
 	report := jobenv.Inherit(&job.Spec, t.Script, t.Export, os.Environ())
-	if len(report.Withheld) > 0 && t.IsSlurm {
+	if len(report.Withheld) > 0 && !job.Project { // a project lists them with all that it leaves out
 		report.Notes = append(report.Notes, fmt.Sprintf("not sending your other variables (%s); "+
 			"if the script's programs read them, add --export=ALL", jobenv.ListNames(report.Withheld)))
 	}
 	if len(job.Spec.SealedEnv) > 0 && !canSeal(peers, &job.Spec) {
 		report.Sealed = nil
-		unseal(&job.Spec, t)
+		report.LeftOut = report.LeftOut.With(protocol.OmitUnsealed, unseal(&job.Spec, t))
 	}
 	t.Notes = slices.Concat(t.Notes, report.Sealed, report.Notes)
 	t.Problems = append(t.Problems, report.Problems...)
+	return report
 }
 
 // unseal empties a job's sealed variables. Those that an #SBATCH --export line names become public, as they
-// were in earlier releases, and the others stay behind.
-func unseal(spec *api.JobSpec, t *sbatch.Translation) {
-	var public, dropped []string
+// were in earlier releases, and the others stay behind. It returns the names of those.
+func unseal(spec *api.JobSpec, t *sbatch.Translation) (dropped []string) {
+	var public []string
 	for _, pair := range spec.SealedEnv {
 		name, _, _ := strings.Cut(pair, "=")
 		isExported := slices.Contains(t.Export.Items, name) || slices.Contains(t.Export.Items, pair)
@@ -56,6 +59,7 @@ func unseal(spec *api.JobSpec, t *sbatch.Translation) {
 		t.Problems = append(t.Problems, fmt.Sprintf("the script runs without the variables %s, because %s; "+
 			"update them, or use --env NAME or --secret NAME", jobenv.ListNames(dropped), why))
 	}
+	return dropped
 }
 
 // canSeal reports whether a worker that suits a job can open sealed variables. A node of an earlier release

@@ -29,11 +29,15 @@ var (
 func ReportsMissing(line []byte) bool { return missingText.Match(line) }
 
 // Missed returns the local paths that were not sent, and that a task's standard error reports as missing. It skips
-// what the script creates itself, which includes the local names in returned.
+// what the script creates itself, which includes the local names in returned. It also skips the paths in a project,
+// for which LeftOut needs no guess.
 func (j *Job) Missed(stderr string, returned map[string]bool) []Unsent {
 	mentions := slices.DeleteFunc(missedMentions(stderr), j.ownTest(returned))
 	f := &finder{Job: j, certain: true}
 	needs := f.findNeeds(mentions)
+	if j.options.Project {
+		needs = slices.DeleteFunc(needs, func(n need) bool { return !bundle.Leaves(bundle.FromDir(j.physical, n.local)) })
+	}
 	parents := f.sharedDirs(needs, minFiles)
 	grandparents := f.sharedDirs(f.sharedDirs(needs, 1), minDirs) // each input may have a directory of its own
 	return j.remedies(slices.Concat(needs, parents, grandparents))

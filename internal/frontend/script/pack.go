@@ -14,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/frontend/shelltext"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // Job is a job that is ready to submit.
@@ -23,10 +24,13 @@ type Job struct {
 	// receives them.
 	Returns [][]shellcmd.Return
 
-	Notes  []string // about the files that are sent
-	Unsent []Unsent // the paths that the script names in vain
+	Notes   []string         // about the files that are sent
+	Unsent  []Unsent         // the paths that the script names in vain
+	Flags   []string         // those of submit that provide Unsent and what the warnings name, each with its value
+	LeftOut protocol.LeftOut // see bundle.Bundle.LeftOut
 
 	options   Options
+	bundle    *bundle.Bundle
 	packed    *bundle.Packed
 	dir       string // the tasks' working directory
 	physical  string // the caller's, without links
@@ -57,6 +61,9 @@ func (j *Job) inTask(name string) string {
 	return path.Join(j.dir, bundle.FromDir(j.physical, j.Local(name)))
 }
 
+// Files is like bundle.Bundle.SharedFiles.
+func (j *Job) Files() []shellcmd.File { return j.bundle.SharedFiles() }
+
 // HasWorkdir reports whether the tasks run in a directory of their node, to which no files can be sent.
 func (j *Job) HasWorkdir() bool { return j.options.Workdir != "" }
 
@@ -66,6 +73,7 @@ type Destination struct {
 	Sharer bundle.Sharer     // see bundle.Rules
 	Fetch  bundle.Fetch      // likewise
 	Places []shellcmd.Place  // those of the job's environments, which are stored already
+	DryRun bool              // the files are only listed and checked
 }
 
 // Pack stores the job's commands and files. It calls warn for files that it cannot send.
@@ -74,6 +82,7 @@ func (p *Plan) Pack(to Destination, warn func(string)) (*Job, error) {
 	rules.Sharer = to.Sharer
 	rules.Fetch = to.Fetch
 	rules.Places = to.Places
+	rules.DryRun = to.DryRun
 	b, err := bundle.New(to.Bundle, &rules, nil, warn)
 	if err != nil {
 		return nil, err
@@ -82,21 +91,23 @@ func (p *Plan) Pack(to Destination, warn func(string)) (*Job, error) {
 	if err != nil {
 		return nil, err
 	}
+	unsentDirs := b.UnsentLinks()
 	if o.Workdir == "" {
-		warnUnsent(o, &e, packed, warn)
+		unsentDirs = slices.Concat(unsentDirs, warnUnsent(o, &e, packed, warn))
 	}
 	if !o.IsCommand {
 		warnBashOnly(o.Words[0], warn)
 	}
 
 	job := &Job{
-		Spec: jobSpec(o, e.Command), packed: packed, dir: e.Dir, physical: p.physical,
+		Spec: jobSpec(o, e.Command), LeftOut: b.LeftOut(), bundle: b, packed: packed, dir: e.Dir, physical: p.physical,
 		samePaths: rules.SamePaths, places: e.Places, mentions: p.mentions,
 	}
 	job.Notes = returnOutside(&o, b, p.physical)
-	job.Notes = append(job.Notes, p.pathNotes(b)...)
+	job.Notes = append(p.pathNotes(b), job.Notes...)
 	job.options = o
 	job.Unsent = job.remedies((&finder{Job: job}).findNeeds(p.mentions))
+	job.Flags = job.flagsFor(unsentDirs)
 	job.Spec.FileSet = b.FileSet
 	job.Spec.Policy.TimeLimit = e.TimeLimit(o.Spec.Policy.Tries, MaxRunTime)
 
@@ -135,8 +146,8 @@ func (p *Plan) pathNotes(b *bundle.Bundle) []string {
 	return nil
 }
 
-// warnUnsent warns about arguments that name a local directory, which the task would not find.
-func warnUnsent(o Options, e *shellcmd.Command, packed *bundle.Packed, warn func(string)) {
+// warnUnsent warns about arguments that name a local directory, which the task would not find. It returns them.
+func warnUnsent(o Options, e *shellcmd.Command, packed *bundle.Packed, warn func(string)) (dirs []string) {
 	for _, word := range o.Words[1:] {
 		name := path.Clean(word)
 		if path.IsAbs(name) || name == "." {
@@ -152,6 +163,8 @@ func warnUnsent(o Options, e *shellcmd.Command, packed *bundle.Packed, warn func
 				text += ", or --return " + parallel.Quote(word) + " if it writes there"
 			}
 			warn(text)
+			dirs = append(dirs, name)
 		}
 	}
+	return dirs
 }

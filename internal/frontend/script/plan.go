@@ -48,7 +48,7 @@ func NewPlan(o Options) (*Plan, error) {
 	}
 
 	p := &Plan{options: o, typedReturns: typed, physical: physical, command: command, mentions: o.mentions()}
-	p.rules = bundle.Rules{Dir: dir, Base: sent.paths, SamePaths: o.SamePaths(), Project: o.Project}
+	p.rules = bundle.Rules{Dir: dir, Base: sent.paths, SamePaths: o.SamePaths(), Project: o.Project, ProjectAll: o.ProjectAll}
 	p.rules.NamesHome = o.Project && slices.ContainsFunc(p.mentions, func(m shelltext.Mention) bool { return startsAtHome(m.Path) })
 	if !o.IsCommand {
 		p.rules.Script = o.Words[0]
@@ -139,7 +139,12 @@ func (s *selection) addArguments() {
 		return
 	}
 	for _, word := range s.options.Words {
-		if info, err := os.Stat(word); err == nil && info.Mode().IsRegular() && !path.IsAbs(word) {
+		info, err := os.Stat(word)
+		if err != nil || !info.Mode().IsRegular() || path.IsAbs(word) {
+			continue
+		}
+		isWithheld := s.options.ProjectAll && !bundle.Leaves(word) && bundle.IsCredential(word, info)
+		if !isWithheld {
 			s.addBelowTask(word)
 		}
 	}

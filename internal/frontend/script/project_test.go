@@ -250,3 +250,12 @@ func TestLogOutsideTheProjectReturnsThere(t *testing.T) {
 		}
 	}
 }
+
+func TestProjectGuessesOnlyAboutOutsidePaths(t *testing.T) {
+	top := laptop(t)
+	job, _ := buildCode(t, Options{Project: true}, "")
+	stderr := "cannot create big/new: Directory nonexistent\nwc: " + top + "/data/set: No such file or directory"
+	if got := flagsOf(job.Missed(stderr, nil), top); got != "--file /data/set" {
+		t.Errorf("it suggests %q", got)
+	}
+}

@@ -96,6 +96,18 @@ func (j *Job) remedies(needs []need) (unsent []Unsent) {
 	return unsent
 }
 
+// flagsFor returns the flags that provide some local directories and j.Unsent.
+func (j *Job) flagsFor(dirs []string) (flags []string) {
+	var needs []need
+	for _, dir := range dirs {
+		needs = append(needs, need{local: dir})
+	}
+	for _, u := range slices.Concat(j.remedies(needs), j.Unsent) {
+		flags = append(flags, u.Flags...)
+	}
+	return flags
+}
+
 // acceptsReturn reports whether a project could return a local path.
 func (j *Job) acceptsReturn(local string) bool {
 	return checkReturns(Options{Project: true, Array: j.options.Array, Returns: []string{bundle.FromDir(j.physical, local)}}) == nil

@@ -51,6 +51,8 @@ type Options struct {
 	Workdir string
 	// Project sends the working directory without what Git ignores, and returns what changes in it.
 	Project bool
+	// ProjectAll also sends what Git ignores and .git, but no credentials. It needs Project.
+	ProjectAll bool
 	// Slurm means that the script expects a shared file system, and FilesImplied that Files replaces one.
 	Slurm, FilesImplied bool
 	// InImage means that the tasks have an image's programs and paths, and not their nodes'.

@@ -34,7 +34,7 @@ func (j *Job) addTasks(b *bundle.Bundle, e shellcmd.Command, warn func(string)) 
 				known[r] = true
 			}
 		}
-		if i == 0 && own.Stdout+own.Stderr != "" && !b.FileSet.Defined() {
+		if i == 0 && own.Stdout+own.Stderr != "" && !b.HasFileSet() {
 			warn("a worker runs an earlier release, which writes no output files; the output of its tasks is only in their logs")
 		}
 		stage.Pieces = append(stage.Pieces, slices.Clone(packed.Pieces))

@@ -86,26 +86,36 @@ func (c *Client) Status(ctx context.Context, job protocol.CID) (api.JobStatus, e
 		return api.JobStatus{}, err
 	}
 	st := statusOf(s)
-	st.Image = c.imageOf(ctx, s)
+	c.addFromManifest(ctx, s, &st)
 	return st, nil
 }
 
-// imageOf names a job's image. A status does not wait long for a manifest that is out of reach.
-func (c *Client) imageOf(ctx context.Context, s protocol.JobState) api.ImageName {
-	if !slices.Contains(s.Require.Labels, protocol.LabelImages) {
-		return api.ImageName{}
+// addFromManifest names a job's image and, after a failure, what was left out. A status does not wait long for a
+// manifest that is out of reach.
+func (c *Client) addFromManifest(ctx context.Context, s protocol.JobState, st *api.JobStatus) {
+	hasImage := slices.Contains(s.Require.Labels, protocol.LabelImages)
+	hasFailed := st.Commands && hasFailures(st)
+	if !hasImage && !hasFailed {
+		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, rpc.CallWait)
 	defer cancel()
 	m, err := c.manifest(ctx, s)
 	if err != nil {
-		return api.ImageName{}
+		return
 	}
-	img, _ := image.Of(m) // the job's tasks report a malformed one
-	if img == nil {
-		return api.ImageName{}
+
+	if hasFailed {
+		st.LeftOut = m.LeftOut
 	}
-	return api.ImageName{Reference: img.Reference, Digest: img.Digest}
+	if img, _ := image.Of(m); img != nil { // the job's tasks report a malformed one
+		st.Image = api.ImageName{Reference: img.Reference, Digest: img.Digest}
+	}
+}
+
+func hasFailures(st *api.JobStatus) bool {
+	keepsCrashing := st.Service != nil && st.Service.CrashLoop
+	return st.State == protocol.StateFailed || st.CommandsFailed > 0 || keepsCrashing
 }
 
 // State returns a job's state. It fails with api.ErrUnknownJob, also if the job was removed.

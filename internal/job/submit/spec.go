@@ -140,7 +140,7 @@ func NewManifest(now time.Time, spec *api.JobSpec, stages []protocol.Stage) *pro
 			Output: orDefault(spec.Output, defaultOutput), Timeout: orDefault(spec.Timeout, defaultTimeout), Idle: max(0, spec.IdleTimeout),
 			Elastic: spec.Memory <= 0,
 		},
-		Policy: spec.Policy, Require: spec.Require, Env: spec.Env, Access: spec.Access,
+		Policy: spec.Policy, Require: spec.Require, Env: spec.Env, Access: spec.Access, LeftOut: spec.LeftOut,
 		Ranks: spec.Ranks, Service: spec.Service, Schedule: spec.Schedule,
 		After: spec.After, Conditions: spec.Conditions,
 		Created: now, RunUntil: runUntil, KeepUntil: runUntil.Add(orDefault(spec.Keep, protocol.KeepFor)),

@@ -26,6 +26,10 @@ func (c *Client) Submit(ctx context.Context, spec api.JobSpec, report api.Progre
 		reply, err = route.Submit.Call(ctx, c, route.Submission{JobSpec: own, Early: spec.Attached}, report)
 		return err
 	})
+	if errors.Is(err, route.ErrOldNode) && len(spec.LeftOut) > 0 { // the job runs the same without it
+		spec.LeftOut = nil
+		return c.Submit(ctx, spec, report)
+	}
 	return reply.Job, err
 }
 

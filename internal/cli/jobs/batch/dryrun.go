@@ -2,26 +2,28 @@ package batch
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/quantity"
-	"github.com/meshnode/meshnode/internal/cli/args/pathcheck"
+	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/frontend/pipeline"
 	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// describeDryRun prints what a job with --dry-run or --test-only would have reserved.
-func describeDryRun(job *script.Options, stderr io.Writer) error {
-	if !job.IsCommand {
-		if err := pathcheck.IsFile(job.Words[0]); err != nil {
-			return err
-		}
+// dryRun prints what a job with --dry-run or --test-only would have sent and reserved.
+func dryRun(ctx context.Context, steps *pipeline.Steps, plan pipeline.Plan, job *script.Options, stderr io.Writer) error {
+	preview, err := steps.Preview(ctx, plan)
+	submit.PrintPreview(stderr, preview) // --strict may refuse a complete list
+	if err != nil {
+		return submit.ExplainUnsent(err)
 	}
 	fmt.Fprintln(stderr, "meshnode: nothing was submitted in this dry run; the job would have "+reservation(job))
-	fmt.Fprintln(stderr, "meshnode: a dry run does not check the job's other files, its environment or its image")
+	fmt.Fprintln(stderr, "meshnode: a dry run builds no environment, and fetches no URL or image")
 	return nil
 }
 

@@ -16,6 +16,8 @@ func explainNoScript(err error, words []string) error {
 	switch {
 	case !errors.Is(err, script.ErrNoScript):
 		return err
+	case words[0] == "all":
+		return clierr.WithHint(err, "the value of --project needs an equals sign: --project=all")
 	case script.IsVolume(words[0]): // to sbatch, -v means --verbose
 		return clierr.WithHint(err, script.VolumeAdvice)
 	}

@@ -68,5 +68,5 @@ func waitForRetry(ctx context.Context, c *localapi.Client, job protocol.CID, std
 	if err = cmp.Or(err, advice.CommandsError(st)); err == nil {
 		fmt.Fprintf(stderr, "meshnode: fetch its output and any returned files with: meshnode job result %s --files DIR\n", job)
 	}
-	return err
+	return submit.EndReport(ctx, c, job, err, stderr)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/enter"
+	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -27,7 +28,7 @@ func followService(ctx context.Context, c *localapi.Client, id protocol.CID, std
 		case err != nil:
 			return clierr.WithHint(err, "the service is not affected; see it with: meshnode job status "+id.String())
 		case !render.WasReplaced(st):
-			return advice.JobError(st)
+			return submit.EndReport(ctx, c, id, advice.JobError(st), stderr)
 		}
 		fmt.Fprintf(stderr, "meshnode: job %s was replaced by job %s, whose output follows\n", id, st.Service.Successor)
 		id = st.Service.Successor

@@ -47,12 +47,16 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, steps *pi
 		return err
 	}
 	defer d.Close()
+	plan, err := planWithConsent(ctx, steps, d, out.Stderr)
+	if err != nil {
+		return explainNoScript(err, d.Job.Words)
+	}
 	if d.DryRun {
 		describeStart(d, out.Stderr)
-		return describeDryRun(&d.Job, out.Stderr)
+		return dryRun(ctx, steps, plan, &d.Job, out.Stderr)
 	}
 
-	s, err := send(ctx, steps, d)
+	s, err := send(ctx, steps, d, plan)
 	if err != nil {
 		return err
 	}
@@ -68,13 +72,22 @@ func Submit(ctx context.Context, home config.Home, c *localapi.Client, steps *pi
 	return detach(ctx, home, c, s, out)
 }
 
-// send runs the steps after Resolve. It closes the upload before any wait, during which this process or its node
-// may die.
-func send(ctx context.Context, steps *pipeline.Steps, d *pipeline.Description) (submitted, error) {
+// planWithConsent plans a job, and asks the user if its project is large.
+func planWithConsent(ctx context.Context, steps *pipeline.Steps, d *pipeline.Description, stderr io.Writer) (pipeline.Plan, error) {
 	plan, err := steps.Plan(ctx, d)
-	if err != nil {
-		return submitted{}, explainNoScript(err, d.Job.Words)
+	if err == nil {
+		return plan, nil
 	}
+	if err := submit.ConfirmSize(ctx, err, os.Stdin, stderr); err != nil {
+		return pipeline.Plan{}, err
+	}
+	d.AllowLarge = true
+	return steps.Plan(ctx, d)
+}
+
+// send runs the steps after Plan. It closes the upload before any wait, during which this process or its node
+// may die.
+func send(ctx context.Context, steps *pipeline.Steps, d *pipeline.Description, plan pipeline.Plan) (submitted, error) {
 	upload, err := steps.Upload(ctx, plan)
 	if err != nil {
 		return submitted{}, submit.ExplainUnsent(err)

@@ -93,7 +93,12 @@ func wait(ctx context.Context, c *localapi.Client, s submitted, stdout, stderr i
 		return clierr.WithHint(err, fmt.Sprintf("the job is not affected; get its result with: meshnode job result %s%s", id, files))
 	}
 	unwritten := clierr.WithHint(w.files.Err(), fmt.Sprintf("get them with: meshnode job result %s --files DIR", id))
-	return cmp.Or(w.summarize(st), unwritten)
+	failure := w.summarize(st)
+	hasFailed := st.State == protocol.StateFailed || w.failed > w.stopped
+	if hasFailed && !job.Spec.Access.Shell { // a shell's status is that of the user's last command
+		failure = advice.WithLeftOut(failure, job.Spec.LeftOut)
+	}
+	return cmp.Or(failure, unwritten)
 }
 
 // interruptedHint says what became of a job whose waiter was interrupted. The argument files is

@@ -59,6 +59,8 @@ func missingFile(p *plan.Plan, x *outcome) string {
 		case p.Options.Workdir != "" && !wasSent(name):
 			return fmt.Sprintf("%s is a local file; put it on the nodes, or run the commands without --workdir, and with --file %s",
 				name, render.ShellQuote(name))
+		case !wasSent(name) && p.Options.Project && filepath.IsLocal(name):
+			return "" // the report ends with the project's omissions
 		case !wasSent(name):
 			call := ""
 			if x.end.Exit == advice.ExitNoCommand && word == name && !strings.Contains(name, "/") {

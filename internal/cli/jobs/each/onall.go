@@ -211,7 +211,8 @@ func (b *broadcast) execute(worker *localapi.Process, j *plan.Job) (api.TaskDone
 		pieces = append(pieces, io.NewSectionReader(b.input, p[0], p[1]))
 	}
 	p := b.runner.plan
-	err = direct.Send(io.MultiReader(pieces...), direct.Options{Env: p.Env, Memory: p.Options.Memory, JobSlots: p.UsesSlot()}, func(call []byte) error {
+	env := slices.Concat(b.runner.sealed, p.Env) // a call is encrypted to its worker, and is not stored
+	err = direct.Send(io.MultiReader(pieces...), direct.Options{Env: env, Memory: p.Options.Memory, JobSlots: p.UsesSlot()}, func(call []byte) error {
 		_, err := worker.Call(call, report)
 		return err
 	})

@@ -17,15 +17,14 @@ import (
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/args/input"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
-	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
+	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
-	"github.com/meshnode/meshnode/internal/frontend/pipeline"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -49,7 +48,10 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 		return err
 	}
 	if o.DryRun {
-		return p.DryRun(ctx, width, stdout)
+		return dryRun(ctx, p, width, stdout, stderr)
+	}
+	if err := confirmSize(ctx, o); err != nil {
+		return err
 	}
 	c, err := home.Dial()
 	if err != nil {
@@ -69,7 +71,7 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 		return err
 	}
 	defer set.Close()
-	env, err := prepareEnvironment(ctx, home, p, stderr)
+	env, planned, err := prepareEnvironment(ctx, home, p, stderr)
 	if err != nil {
 		return err
 	}
@@ -78,12 +80,10 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 	if err != nil {
 		return err
 	}
-	if o.Project {
-		notify := submit.NoticePrinter(stderr)
-		notify(pipeline.Note(ready.Bundle.ProjectNote()))
-		pipeline.ReportPlaces(ctx, c, o.Require, notify)
-	}
 	r := &runner{plan: p, client: c, bundle: ready.Bundle, python: env, out: stdout, errout: os.Stderr}
+	if o.Project {
+		r.completeProject(ctx, planned, stderr)
+	}
 	r.fetch = func(ctx context.Context, d api.TaskDone, w io.Writer) error { return c.Cat(ctx, d.Result, w) }
 	if p.Concurrency != (parallel.Concurrency{}) {
 		r.atOnce = min(width, protocol.MaxTasks)
@@ -127,6 +127,9 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 		err = r.onSelected(ctx, selected)
 	default:
 		err = r.all(ctx)
+	}
+	if r.failed != nil && ctx.Err() == nil {
+		err = advice.WithLeftOut(err, r.leftOut)
 	}
 	return cmp.Or(err, r.files.Err())
 }

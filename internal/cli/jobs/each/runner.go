@@ -41,6 +41,10 @@ type runner struct {
 	client *localapi.Client
 	bundle *bundle.Bundle
 	python *pythonenv.Env
+
+	sealed  []string // the variables of --project=all
+	leftOut protocol.LeftOut
+
 	image  *api.Image // nil without --image
 	input  string     // the bundle that bundle filled
 	atOnce int        // 0 for one command per slot

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 
@@ -29,8 +30,10 @@ func NoticePrinter(w io.Writer) func(pipeline.Notice) {
 
 func noticeText(notice pipeline.Notice) string {
 	switch n := notice.(type) {
-	case pipeline.Note:
-		return render.Printable(string(n))
+	case pipeline.Summary:
+		return summaryText(n)
+	case pipeline.Suggestion:
+		return "with the suggested flags: " + commandWith(os.Args, n.Flags)
 	case pipeline.Problem:
 		return "WARNING: " + render.Printable(string(n))
 	case pipeline.FileWarning:
@@ -39,6 +42,9 @@ func noticeText(notice pipeline.Notice) string {
 		return fmt.Sprintf("warning: no node is named %q; list them with: meshnode peer ls", n.Name)
 	case pipeline.UnsentPaths:
 		problem, hint := wordUnsent(&pipeline.UnsentError{Paths: n.Paths})
+		if !slices.ContainsFunc(n.Paths, hasNoFlag) { // a Suggestion follows
+			return "warning: " + problem
+		}
 		return "warning: " + problem + "\nhint: " + hint
 	case pipeline.NodesWithoutPlaces:
 		named := render.Map(n.Names[:min(len(n.Names), maxNamedNodes)], render.Printable)
@@ -82,8 +88,10 @@ func DescribeUnsent(unsent []script.Unsent, lead string) (paths, hint string) {
 		}
 	}
 	hint = lead + " " + strings.Join(all, " ")
-	if slices.ContainsFunc(unsent, func(u script.Unsent) bool { return len(u.Flags) == 0 }) {
+	if slices.ContainsFunc(unsent, hasNoFlag) {
 		hint = "only a project gets such paths, and this directory cannot be one; submit the script from a directory of its own"
 	}
 	return render.Printable(quantity.JoinUpTo(names, ", ", maxNamedPaths)), render.Printable(hint)
 }
+
+func hasNoFlag(u script.Unsent) bool { return len(u.Flags) == 0 }

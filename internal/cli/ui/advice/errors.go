@@ -30,6 +30,9 @@ import (
 
 // PrintError prints err and its hint.
 func PrintError(w io.Writer, home config.Home, err error) {
+	if failed, ok := errors.AsType[*leftOutError](err); ok {
+		defer PrintLeftOut(w, failed.left)
+	}
 	if err == nil || errors.As(err, new(*clierr.PrintedError)) {
 		return
 	}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/meshnode/meshnode/api"
@@ -48,6 +49,8 @@ type Bundle struct {
 	warned   map[string]bool          // the texts of warnOnce
 	private  map[privateKind][]string // the local paths that warnPrivate has named
 	warn     func(string)
+
+	unsentLinks []string // those among skipped that lead to directories
 
 	// These are used for the commands' identities.
 	sums         map[string][32]byte         // by local path; nil without Rules.Identify
@@ -93,7 +96,7 @@ func New(set bundlefile.Adder, r *Rules, env []string, warn func(string)) (*Bund
 		b.script, err = os.Stat(r.Script)
 	}
 	if err == nil && r.Project {
-		if b.project, err = scanProject(b.dir, r.Omit); err != nil {
+		if b.project, err = scanProject(b.dir, r.ProjectAll, r.Omit); err != nil {
 			return nil, err
 		}
 	}
@@ -108,6 +111,11 @@ func New(set bundlefile.Adder, r *Rules, env []string, warn func(string)) (*Bund
 	}
 	if err != nil {
 		return nil, fmt.Errorf("sending the files of every command: %w", err)
+	}
+	if b.project != nil {
+		for _, name := range b.project.ignoredLinks() {
+			b.skip(name, fs.ModeSymlink)
+		}
 	}
 	return b, nil
 }
@@ -233,6 +241,7 @@ func (b *Bundle) skip(local string, mode fs.FileMode) {
 	case err != nil:
 		b.warn(fmt.Sprintf("%q is a link that leads nowhere, and is not sent", local))
 	case info.IsDir():
+		b.unsentLinks = append(b.unsentLinks, local)
 		b.warn(fmt.Sprintf("%q is a link to a directory, and is not followed; to send that directory, add --file %s",
 			local, parallel.Quote(local)))
 	default:
@@ -246,7 +255,7 @@ func (b *Bundle) store(e *shellcmd.Command, list *listing) (pieces []api.Piece, 
 	for _, name := range list.names() {
 		f, piece := list.describe(name), api.Piece{}
 		if !f.Folder {
-			if piece, err = b.content(list.entries[name].local); err != nil {
+			if piece, err = b.content(list.entries[name]); err != nil {
 				return nil, err
 			}
 		}
@@ -263,7 +272,8 @@ func (b *Bundle) store(e *shellcmd.Command, list *listing) (pieces []api.Piece, 
 	return pieces, nil
 }
 
-func (b *Bundle) content(local string) (api.Piece, error) {
+func (b *Bundle) content(e entry) (api.Piece, error) {
+	local := e.local
 	piece, known := b.stored[local]
 	if known {
 		return piece, nil
@@ -272,7 +282,11 @@ func (b *Bundle) content(local string) (api.Piece, error) {
 		return piece, err
 	}
 	err := localset.Retry(func() (err error) {
-		piece, err = b.copy(local)
+		if e.text != nil {
+			piece, err = b.set.Add(strings.NewReader(*e.text))
+		} else {
+			piece, err = b.copy(local)
+		}
 		return err
 	})
 	if err != nil {

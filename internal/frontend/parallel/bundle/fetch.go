@@ -15,7 +15,7 @@ func (r *Rules) fetch(url string, files map[string]api.FileInfo) error {
 	if r.Fetch == nil {
 		return location.Check(url)
 	}
-	if r.Sharer == nil {
+	if r.Sharer == nil || r.DryRun {
 		files[location.Redact(url)] = api.FileInfo{}
 		return nil
 	}

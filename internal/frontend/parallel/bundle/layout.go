@@ -62,9 +62,10 @@ type Rules struct {
 	SamePaths bool
 	Places    []shellcmd.Place // further ones, which need SamePaths
 	// Project sends the working directory without what Git ignores. It needs SamePaths.
-	Project   bool
-	NamesHome bool     // the commands may name the project by a path from their home directory
-	Omit      []string // local files that are no part of the project
+	Project    bool
+	ProjectAll bool     // it also sends what Git ignores and .git, but no credentials
+	NamesHome  bool     // the commands may name the project by a path from their home directory
+	Omit       []string // local files that are no part of the project
 	// ProjectList is a local file for the names of the project's files. It is read if the run Resumes.
 	ProjectList string
 	Resumes     bool

@@ -1,6 +1,7 @@
 package bundle
 
 import (
+	"fmt"
 	"io"
 	"os"
 	"slices"
@@ -11,7 +12,8 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
 
-// packProject packs one command of a project. It returns the command's own files, the warnings and the note.
+// packProject packs one command of a project. It returns the command's own files, the warnings, and the note
+// with what was left out.
 func packProject(t *testing.T, r Rules, args ...Path) (own []string, warnings, note string) {
 	t.Helper()
 	r.Dir, r.Project, r.SamePaths = physicalPath("."), true, true
@@ -26,7 +28,7 @@ func packProject(t *testing.T, r Rules, args ...Path) (own []string, warnings, n
 	for _, f := range e.Files {
 		own = append(own, f.Name)
 	}
-	return own, warnings, b.ProjectNote()
+	return own, warnings, b.ProjectNote() + fmt.Sprint(b.LeftOut())
 }
 
 func TestLinksIntoTheProject(t *testing.T) {
@@ -44,13 +46,15 @@ func TestLinksIntoTheProject(t *testing.T) {
 	}
 	links := []string{"project/app/absolute>../.env", "project/app/around>../.env", "project/app/chained>../.env",
 		"project/app/key>../keys/key", "project/app/plain>../f"}
+	t.Setenv("HOME", t.TempDir())
+	const usual = "[{credentials [.env] 0} {ignored [big] 0} {outside [keys] 0}]"
 	for _, c := range []struct{ base, sent, note string }{
-		{"f", "project/f", "without .env, big, keys"},
-		{"app", "project/app/x", "without .env, big, keys"},
-		{"app/plain", "project/f", "without .env, big, keys"},
-		{"../data", "data/back>../project/big/a", "without .env, big, keys"},
-		{"app/chained", "project/.env", "without big, keys; also sending .env, as named"},
-		{"big/a", "project/big/a", "without .env, the rest of big, keys; also sending big/a, as named"},
+		{"f", "project/f", usual},
+		{"app", "project/app/x", usual},
+		{"app/plain", "project/f", usual},
+		{"../data", "data/back>../project/big/a", usual},
+		{"app/chained", "project/.env", "also sending .env, as named[{ignored [big] 0} {outside [keys] 0}]"},
+		{"big/a", "project/big/a", "also sending big/a, as named" + usual},
 	} {
 		set := &lister{}
 		_, warnings, note := packProject(t, Rules{Base: []string{c.base}, Sharer: set})
@@ -59,6 +63,11 @@ func TestLinksIntoTheProject(t *testing.T) {
 				t.Errorf("%s: %q lacks %s", c.base, set.names, want)
 			}
 		}
+		warnings, namesLink := strings.CutSuffix(warnings, `"keys" is a link to a directory, and is not followed; `+
+			"to send that directory, add --file keys\n")
+		if !namesLink {
+			t.Errorf("%s: the warnings %q lack the ignored link", c.base, warnings)
+		}
 		hasSecrets := c.sent == "project/.env"
 		if !strings.HasSuffix(note, c.note) || slices.Contains(set.names, "project/.env") != hasSecrets || (warnings != "") != hasSecrets {
 			t.Errorf("%s: sent %q with %q and %q", c.base, set.names, note, warnings)
@@ -66,7 +75,7 @@ func TestLinksIntoTheProject(t *testing.T) {
 	}
 	for _, arg := range []string{".env", "app/absolute"} {
 		own, warnings, note := packProject(t, Rules{Sharer: &lister{}}, Path{arg, arg})
-		if !slices.Equal(own, []string{"project/.env"}) || strings.Contains(note, "without .env") || !strings.Contains(warnings, "--secret") {
+		if !slices.Equal(own, []string{"project/.env"}) || strings.Contains(note, "[.env]") || !strings.Contains(warnings, "--secret") {
 			t.Errorf("the argument %s: sent %q with %q and %q", arg, own, note, warnings)
 		}
 	}

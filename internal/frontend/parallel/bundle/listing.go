@@ -23,6 +23,8 @@ type entry struct {
 	info  fs.FileInfo // nil for a directory that only has to exist
 	// inProject means that the entries below it are those of the project.
 	inProject bool
+	// text, if set, is sent instead of the file's content.
+	text *string
 
 	// Only the entries of a file set have these.
 	link   string        // the target of a link, whose info describes what it leads to
@@ -67,6 +69,9 @@ func (l *listing) describeAs(name string, info fs.FileInfo) shellcmd.File {
 		return shellcmd.File{Name: name, Folder: true}
 	default:
 		f := shellcmd.Describe(name, info)
+		if e.text != nil {
+			f.Size = int64(len(*e.text))
+		}
 		if os.SameFile(e.info, l.script) {
 			f.Exec, f.Attrs.Perm = true, f.Attrs.Perm|0o100
 		}
@@ -145,6 +150,9 @@ func (l *listing) addTree(name string, e entry, below string) error {
 	case e.link != "" && e.info.IsDir():
 		maps.DeleteFunc(l.entries, func(other string, _ entry) bool { return strings.HasPrefix(other, name+"/") })
 	}
+	if err := l.project.sanitize(&e); err != nil {
+		return err
+	}
 	l.entries[name] = e
 	if len(l.entries) > l.limit {
 		return fmt.Errorf("with %q, the command has more than %d files; put them into an archive", e.local, l.limit)
@@ -152,14 +160,7 @@ func (l *listing) addTree(name string, e entry, below string) error {
 	if l.project != nil && !e.inProject && e.link == "" {
 		l.project.noteNamed(e.local)
 	}
-	// A user who names .env or .git means it, but a named environment still fails to work, and a project
-	// promises to leave secrets out.
-	switch kind := privateKindOf(e.local, e.info); {
-	case kind == secretsFile && l.project != nil:
-		if e.link == "" {
-			l.private(e.local, namedSecrets)
-		}
-	case kind == environment, kind != "" && below != ".":
+	if kind := l.warningFor(e, below == "."); kind != "" {
 		l.private(e.local, kind)
 	}
 	if !e.info.IsDir() || e.link != "" {
@@ -190,6 +191,7 @@ func (l *listing) addTree(name string, e entry, below string) error {
 		case child.link == "" && !d.IsDir() && !child.info.Mode().IsRegular(): // a device, a pipe or a socket
 			l.skipped(child.local, d.Type())
 		case os.SameFile(child.info, l.bundle) || d.Name() == BackupDir: // copying the bundle into itself would never end
+		case l.project.withholds(child):
 		default:
 			if err := l.addTree(name+"/"+d.Name(), child, path.Join(below, d.Name())); err != nil {
 				return err

@@ -18,6 +18,8 @@ const (
 	secretsFile   privateKind = "which often holds secrets; leave it out with --project, and pass secrets with --secret"
 	namedSecrets  privateKind = "which often holds secrets, and is sent because it was named; pass secrets with --secret"
 	linkedSecrets privateKind = "a link to a file that often holds secrets; pass secrets with --secret"
+	credentials   privateKind = "which looks like a credential; --project=all leaves those out, and --secret passes secrets"
+	ownerOnly     privateKind = "which only its owner can read here; if it is private, name only the other files"
 	gitHistory    privateKind = "which holds the history of a repository; leave it out with --project"
 	environment   privateKind = "an environment that will not work as a plain copy; send it with --project or --python-env instead"
 )
@@ -56,6 +58,44 @@ func IsEnvironment(dir string) bool {
 		_, err := os.Lstat(dir + string(filepath.Separator) + mark)
 		return err == nil
 	})
+}
+
+// warningFor returns the kind of warning that an entry deserves when it is sent, or "". A user who names a private
+// entry means it, but a named environment still fails to work, and a project promises to leave secrets out.
+func (l *listing) warningFor(e entry, isNamed bool) privateKind {
+	if e.inProject && l.project.all { // the scan has decided
+		return ""
+	}
+	switch kind := privateKindOf(e.local, e.info); {
+	case kind == secretsFile && l.project != nil && e.link == "":
+		return namedSecrets
+	case kind == secretsFile && l.project != nil:
+		return ""
+	case kind == environment, kind != "" && !isNamed:
+		return kind
+	case e.link != "", isNamed && l.project == nil, gitRoleOf(e.local) != notInGit:
+		return ""
+	}
+
+	switch isCredential := isEvidentCredential(e.local, e.info); {
+	case isCredential && isNamed:
+		return namedSecrets
+	case isCredential:
+		return credentials
+	case !isNamed && !e.inProject && isSingledOut(e):
+		return ownerOnly
+	}
+	return ""
+}
+
+// isSingledOut reports whether only its owner can read a file, unlike its directory. With a strict umask, a mode
+// says nothing.
+func isSingledOut(e entry) bool {
+	if e.info.IsDir() || !isOwnerOnly(e.info) {
+		return false
+	}
+	parent, err := os.Stat(filepath.Dir(e.local))
+	return err == nil && !isOwnerOnly(parent)
 }
 
 // warnPrivate warns about an entry that is sent.

@@ -78,6 +78,10 @@ func (b *Bundle) share(r *Rules) error {
 		set.entries[set.name(remote)] = entry{stored: &f}
 		b.context = append(b.context, fmt.Sprintf("%q %s", remote, f.CID))
 	}
+	if r.DryRun {
+		b.shared = set
+		return set.checkReadable()
+	}
 	var err error
 	if r.Sharer != nil && len(set.entries) > 0 {
 		b.FileSet, err = b.send(set)
@@ -85,12 +89,29 @@ func (b *Bundle) share(r *Rules) error {
 	switch {
 	case b.FileSet.Defined():
 		b.shared = set
-	case err == nil && len(stored) > 0 && !r.DryRun:
+	case err == nil && len(stored) > 0:
 		err = errors.New("files of the shared tree and URLs cannot be sent with --onall, or while a worker runs an earlier release; " +
 			"fetch them first with: meshnode get")
 	}
 	return err
 }
+
+// checkReadable fails if a listed file cannot be opened.
+func (l *listing) checkReadable() error {
+	for _, name := range l.names() {
+		if e := l.entries[name]; e.stored == nil && l.describe(name).IsRegular() {
+			f, err := open(e.local)
+			if err != nil {
+				return err
+			}
+			f.Close()
+		}
+	}
+	return nil
+}
+
+// HasFileSet reports whether the commands share a file set, or would do so if this were not a dry run.
+func (b *Bundle) HasFileSet() bool { return b.shared != nil }
 
 // globTree adds the files that a path in the shared tree selects.
 func (r *Rules) globTree(name string, files map[string]api.FileInfo, warn func(string)) error {
@@ -116,6 +137,8 @@ func (b *Bundle) send(set *listing) (protocol.CID, error) {
 		switch {
 		case e.stored != nil:
 			files[i].Stored = e.stored.CID
+		case e.text != nil:
+			files[i].Text = *e.text
 		case set.describe(name).IsRegular():
 			files[i].Path = e.local
 		}

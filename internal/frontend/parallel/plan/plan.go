@@ -43,6 +43,8 @@ type Plan struct {
 
 	// OnLayout, if set, is called with all commands before their files are read.
 	OnLayout func([]*Job)
+	// OnBundle, if set, is called when the files that all commands share have been listed.
+	OnBundle func(*bundle.Bundle)
 
 	// The remaining fields can depend on the input.
 	Names   []string // of the columns
@@ -152,6 +154,7 @@ const projectListSuffix = ".project"
 func (p *Plan) addProject() {
 	o, r := p.Options, &p.Rules
 	r.Project, r.SamePaths, r.Places = true, true, o.Places
+	r.ProjectAll = o.ProjectAll
 	r.NamesHome = slices.ContainsFunc(p.Words, func(word string) bool { return strings.Contains(word, "~/") || strings.Contains(word, "HOME") })
 	if log := strings.TrimPrefix(o.Joblog, "+"); log != "" && log != "-" {
 		r.ProjectList = log + projectListSuffix

@@ -59,6 +59,9 @@ func (p *Plan) pack(out *prepared, width int, set bundlefile.Adder) error {
 	if out.Bundle, err = bundle.New(set, &p.Rules, p.Env, p.warn); err != nil {
 		return err
 	}
+	if p.OnBundle != nil {
+		p.OnBundle(out.Bundle)
+	}
 	if p.Options.Pipe {
 		return p.packBlocks(out)
 	}

@@ -1,0 +1,88 @@
+package bundle
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/meshnode/meshnode/internal/exec/secret"
+	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
+	"github.com/meshnode/meshnode/internal/sys/disk"
+)
+
+// maxCredentialFile is the size above which a file counts as data, whatever its name.
+const maxCredentialFile = 64 << 10
+
+var (
+	credentialDirs = []string{".ssh", ".aws", ".azure", ".gnupg", ".kube", ".secrets"}
+	// credentialName matches the files whose names suffice.
+	credentialName = regexp.MustCompile(`^([._]netrc|\.(pgpass|pypirc|htpasswd|s3cfg)|kaggle\.json|stored_tokens|` +
+		`id_(rsa|dsa|ecdsa|ed25519)(_sk)?|.*\.(p12|pfx|ppk|keytab)|` +
+		`(.*[._-])?(token|secrets?|credentials|password|api[_-]?key)(\.(txt|json|ya?ml|toml))?)$`)
+	// suspectName matches those whose content decides.
+	suspectName = regexp.MustCompile(`key|token|secret|credential|account|^id_|\.(pem|asc)$`)
+	// settingsName matches files with lines of the form NAME=VALUE, any of which may be a credential.
+	settingsName = regexp.MustCompile(`^(\.(npmrc|envrc|gitconfig|lfsconfig)|config(\.local)?|(pip|rclone)\.conf|.*\.env)$`)
+	// privateKey matches a PEM file, or a service account's JSON, but not source code that quotes a key.
+	privateKey = regexp.MustCompile(`(?s)^(-----BEGIN |Bag Attributes|\{.*"private_key").*PRIVATE KEY( BLOCK)?-----`)
+)
+
+// IsCredential reports whether a local entry, or what it links to, looks like a password, a token or a key.
+func IsCredential(local string, info fs.FileInfo) bool {
+	if isEvidentCredential(local, info) {
+		return true
+	}
+	if _, err := os.Readlink(local); err == nil {
+		return IsCredential(physicalPath(local), info)
+	}
+	mayBeKey := filepath.Ext(local) == "" || isOwnerOnly(info)
+	return mayBeKey && isSmallFile(info) && isKeyOrToken(smallText(local))
+}
+
+// isEvidentCredential is like IsCredential, but reads a file only if its name gives a reason.
+func isEvidentCredential(local string, info fs.FileInfo) bool {
+	switch name := strings.ToLower(filepath.Base(local)); {
+	case info.IsDir():
+		return slices.Contains(credentialDirs, name)
+	case isSecretsFile(name):
+		return true
+	case !isSmallFile(info):
+		return false
+	case credentialName.MatchString(name):
+		return true
+	case settingsName.MatchString(name):
+		return slices.ContainsFunc(strings.Split(smallText(local), "\n"), setsCredential)
+	default:
+		return suspectName.MatchString(name) && (datadir.IsKey(local) || isKeyOrToken(smallText(local)))
+	}
+}
+
+func isSmallFile(info fs.FileInfo) bool {
+	return info.Mode().IsRegular() && info.Size() > 0 && info.Size() <= maxCredentialFile
+}
+
+func smallText(local string) string {
+	text, _ := disk.ReadHead(local, maxCredentialFile) // sending the file reports the error
+	return strings.TrimSpace(string(text))
+}
+
+func isKeyOrToken(text string) bool {
+	isOneWord := !strings.ContainsAny(text, " \n\x00")
+	return privateKey.MatchString(text) || isOneWord && secret.IsCredential("="+text)
+}
+
+func setsCredential(line string) bool {
+	name, value, _ := strings.Cut(line, "=")
+	value = strings.Trim(value, " \t\r\"'")
+	isLiteral := value != "" && value[0] != '$'
+	return isLiteral && secret.IsCredential(strings.TrimSpace(name)+"="+value)
+}
+
+func isOwnerOnly(info fs.FileInfo) bool { return info.Mode().Perm()&0o044 == 0 }
+
+func isNodeDir(dir string) bool {
+	return datadir.IsKey(filepath.Join(dir, datadir.Name, datadir.IdentityFile))
+}

@@ -1,0 +1,159 @@
+package bundle
+
+import (
+	"fmt"
+	"os"
+	"path"
+	"regexp"
+	"strings"
+)
+
+// Tools store credentials anywhere in a repository's directory and in its configuration. A project therefore sends
+// only the entries and settings that this file lists, which are those that git needs to read the repository.
+
+const (
+	gitDir = ".git"
+	// maxGitText bounds a file that is rewritten in memory.
+	maxGitText = 64 << 20
+)
+
+// gitRole says how an entry is sent.
+type gitRole int
+
+const (
+	notInGit   gitRole = iota
+	gitData            // unchanged
+	gitConfig          // with only the known settings
+	gitLog             // without the credentials in its URLs
+	gitUnknown         // not at all
+)
+
+var (
+	gitDataPath = regexp.MustCompile(`^((\w+_)?HEAD|index|sharedindex\.\w+|packed-refs|shallow|commondir|gitdir|description|lfs|annex)$|` +
+		`^(objects|refs|reftable|info|modules|worktrees|(lfs|annex)/objects)(/|$)`)
+	knownSetting = regexp.MustCompile(`^(core\.(repositoryformatversion|filemode|bare|logallrefupdates|worktree|ignorecase|symlinks|` +
+		`precomposeunicode|autocrlf|eol|abbrev|quotepath|sparsecheckout(cone)?)|(extensions|index)\.\w+|user\.(name|email)|` +
+		`remote\.(url|fetch|tagopt|promisor|partialclonefilter)|branch\.(remote|merge|rebase)|` +
+		`submodule\.(url|active|branch|ignore)|lfs\.repositoryformatversion)$`)
+
+	sectionStart = regexp.MustCompile(`^\[([\w-]+)(?:\.[\w.-]*|\s+"(?:[^"\\]|\\.)*")?\]`)
+	// settingStart matches a setting up to its comment.
+	settingStart = regexp.MustCompile(`^([\w-]+)(?:[^"#;\\]|\\.|"(?:[^"\\]|\\.)*")*`)
+	continuation = strings.NewReplacer(`\\`, `\\`, "\\\n", "", "\\\r\n", "")
+
+	// urlLogin matches any login with a password. Over HTTP, a token may also take the place of the user's name.
+	urlLogin = regexp.MustCompile(`(?i)(https?://)[^/\s]*@|(://)[^/\s:]*:[^\s]*@`)
+	urlQuery = regexp.MustCompile(`(://[^\s?"]*)\?[^\s"]*`)
+)
+
+// gitRoleOf classifies a local path by its place in the nearest repository, which may be that of a submodule.
+func gitRoleOf(local string) gitRole {
+	if !strings.Contains("/"+local, "/"+gitDir+"/") {
+		return notInGit
+	}
+	local = path.Clean(local)
+	dir := path.Dir(local)
+	for ; !isRepository(dir); dir = path.Dir(dir) {
+		if dir == path.Dir(dir) {
+			return notInGit
+		}
+	}
+
+	switch rest := strings.TrimPrefix(local, dir+"/"); {
+	case rest == "config", rest == "config.worktree":
+		return gitConfig
+	case rest == "FETCH_HEAD", isBelow(rest, "logs"):
+		return gitLog
+	case gitDataPath.MatchString(rest):
+		return gitData
+	}
+	return gitUnknown
+}
+
+func isRepository(dir string) bool {
+	if path.Base(dir) == gitDir {
+		return true
+	}
+	has := func(name string) bool { return isPresent(dir + "/" + name) }
+	isWorkTree := has("commondir") && has("gitdir")
+	return isWorkTree || has("config") && has("objects")
+}
+
+func isPresent(local string) bool {
+	_, err := os.Lstat(local)
+	return err == nil
+}
+
+// sanitize replaces the content of a repository's file if that may hold credentials. P may be nil.
+func (p *projectFiles) sanitize(e *entry) error {
+	if p == nil || e.link != "" || e.info.IsDir() {
+		return nil
+	}
+	role := gitRoleOf(e.local)
+	if role != gitConfig && role != gitLog {
+		return nil
+	}
+	if e.info.Size() > maxGitText {
+		return fmt.Errorf("%q is too large to be checked for credentials; run git gc, or list .git in %s", e.local, IgnoreFile)
+	}
+	content, err := os.ReadFile(e.local)
+	if err != nil {
+		return err
+	}
+	if role == gitLog {
+		e.text = new(withoutLogins(string(content)))
+		return nil
+	}
+
+	text, changed := sanitizeConfig(string(content))
+	e.text = &text
+	for _, name := range changed {
+		p.gitSettings[name] = true
+	}
+	return nil
+}
+
+func withoutLogins(text string) string {
+	return urlQuery.ReplaceAllString(urlLogin.ReplaceAllString(text, "$1$2"), "$1")
+}
+
+// sanitizeConfig returns the known settings of a file in the format of git-config(1), and names those that it has
+// dropped or changed. The names lack their subsections, which may be URLs.
+func sanitizeConfig(text string) (sanitized string, changed []string) {
+	var out strings.Builder
+	var section, unwrittenHeader string
+	for line := range strings.Lines(continuation.Replace(strings.TrimPrefix(text, "\ufeff"))) {
+		line = strings.TrimSpace(line)
+		if header := sectionStart.FindStringSubmatch(line); header != nil {
+			section = header[1]
+			unwrittenHeader = withoutLogins(header[0]) + "\n"
+			line = strings.TrimSpace(line[len(header[0]):])
+		}
+		setting := settingStart.FindStringSubmatch(line)
+		if setting == nil {
+			continue
+		}
+
+		name := strings.ToLower(section + "." + setting[1])
+		kept := ""
+		if knownSetting.MatchString(name) {
+			kept = withoutLogins(setting[0])
+			out.WriteString(unwrittenHeader + "\t" + kept + "\n")
+			unwrittenHeader = ""
+		}
+		if kept != setting[0] {
+			changed = append(changed, name)
+		}
+	}
+	return out.String(), changed
+}
+
+// linkedRepository returns the .git directory to which the file .git of a work tree or a submodule refers, or "".
+func linkedRepository(dir string) string {
+	target, isLink := strings.CutPrefix(smallText(path.Join(dir, gitDir)), "gitdir: ")
+	top, _, inGitDir := strings.Cut(target, "/"+gitDir+"/")
+	if !isLink || !inGitDir {
+		return ""
+	}
+	return path.Join(top, gitDir)
+}
