@@ -2,7 +2,9 @@ package script
 
 import (
 	"bufio"
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -10,9 +12,11 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/jobs/effects"
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
-	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/cli/jobs/sent"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/ipld/dag"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -111,17 +115,18 @@ func (j *Job) Fetch(ctx context.Context, dir string) error {
 
 	files := &receive.Receiver{Dir: dir, Existing: receive.Refuse}
 	defer files.Report(j.messages())
-	sink := shellcmd.Sink{File: func(f shellcmd.File) (io.WriteCloser, error) {
-		return files.Create(f, filepath.Join(dir, filepath.FromSlash(f.Name)), nil)
-	}}
+	inputs := sent.NewJob(inputSource{j.Node, j.Node.Batch()}, j.ID)
 	var lost effects.Lost
-	sink.Stderr = &lost.Modules
 	for _, task := range tasks {
 		report := cmp.Or(task.Report, task.Stopped)
 		if !report.Defined() {
 			continue // failure reports it
 		}
-		end, err := j.readReport(ctx, report, sink)
+		known := receive.Sent{Inputs: inputs.Command(ctx, task.Index)}
+		create := func(f shellcmd.File) (io.WriteCloser, error) {
+			return files.Merge(f, filepath.Join(dir, filepath.FromSlash(f.Name)), known)
+		}
+		end, err := j.readReport(ctx, report, shellcmd.Sink{File: create, Stderr: &lost.Modules})
 		if err != nil {
 			return fmt.Errorf("reading the files of task %d: %w", task.Index, err)
 		}
@@ -136,4 +141,14 @@ func (j *Job) readReport(ctx context.Context, report protocol.CID, sink shellcmd
 	defer r.Close()
 	go func() { w.CloseWithError(j.Node.Cat(ctx, report, w)) }()
 	return shellcmd.ReadReport(bufio.NewReader(r), sink)
+}
+
+// inputSource implements sent.Node.
+type inputSource struct {
+	*node.Node
+	*node.Batch
+}
+
+func (s inputSource) Blocks(ctx context.Context, root protocol.CID) dag.Getter {
+	return s.Node.Blocks(ctx, root)
 }

@@ -13,10 +13,13 @@
 package script
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/meshnode/meshnode/internal/cli/ui/notice"
@@ -54,7 +57,7 @@ func Submit(ctx context.Context, n *node.Node, spec Spec) (*Job, error) {
 		return nil, fmt.Errorf("%w: %w", node.ErrInput, err)
 	}
 	job := &Job{Node: n, Messages: spec.Messages}
-	steps := newSteps(n, notice.Printer(job.messages()))
+	steps := newSteps(n, job.printNotice)
 
 	description, err := steps.Resolve(ctx, checked)
 	if err != nil {
@@ -78,6 +81,14 @@ func Submit(ctx context.Context, n *node.Node, spec Spec) (*Job, error) {
 		return nil, err
 	}
 	return job, nil
+}
+
+// printNotice prints a notice as the command does, but has no command line to repeat.
+func (j *Job) printNotice(n pipeline.Notice) {
+	if suggestion, ok := n.(pipeline.Suggestion); ok {
+		n = pipeline.Summary{Notes: []string{"the job needs what these flags mean: " + strings.Join(suggestion.Flags, " ")}}
+	}
+	notice.Printer(j.messages())(n)
 }
 
 // check converts the spec to the options of the command, and checks those.

@@ -6,9 +6,11 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/meshnode/meshnode/internal/testkit/needs"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/node/script"
 	"github.com/meshnode/meshnode/protocol"
@@ -129,8 +131,12 @@ func TestFailures(t *testing.T) {
 }
 
 func TestRanks(t *testing.T) {
-	NEEDS
 	_, n := startPair(t)
+	for _, p := range n.Peers() {
+		if p.Self && !slices.Contains(p.Capabilities, protocol.LabelRankNetwork) {
+			needs.NotRun(t, "ranks have no private network here; meshnode doctor says why")
+		}
+	}
 	job := submit(t, n, script.Spec{Command: `echo $NODE_RANK >rank-$NODE_RANK`, Nodes: 2, Returns: []string{"."}})
 	must(t, job.Fetch(t.Context(), "."))
 	wantFile(t, "rank-0", "0\n")

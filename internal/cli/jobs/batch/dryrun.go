@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/quantity"
-	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
+	"github.com/meshnode/meshnode/internal/cli/ui/notice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/frontend/pipeline"
 	"github.com/meshnode/meshnode/internal/frontend/script"
@@ -18,9 +18,9 @@ import (
 // dryRun prints what a job with --dry-run or --test-only would have sent and reserved.
 func dryRun(ctx context.Context, steps *pipeline.Steps, plan pipeline.Plan, job *script.Options, stderr io.Writer) error {
 	preview, err := steps.Preview(ctx, plan)
-	submit.PrintPreview(stderr, preview) // --strict may refuse a complete list
+	notice.PrintPreview(stderr, preview) // --strict may refuse a complete list
 	if err != nil {
-		return submit.ExplainUnsent(err)
+		return notice.ExplainUnsent(err)
 	}
 	fmt.Fprintln(stderr, "meshnode: nothing was submitted in this dry run; the job would have "+reservation(job))
 	fmt.Fprintln(stderr, "meshnode: a dry run builds no environment, and fetches no URL or image")

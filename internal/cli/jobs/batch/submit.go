@@ -12,6 +12,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
+	"github.com/meshnode/meshnode/internal/cli/ui/notice"
 	"github.com/meshnode/meshnode/internal/frontend/pipeline"
 	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -90,7 +91,7 @@ func planWithConsent(ctx context.Context, steps *pipeline.Steps, d *pipeline.Des
 func send(ctx context.Context, steps *pipeline.Steps, d *pipeline.Description, plan pipeline.Plan) (submitted, error) {
 	upload, err := steps.Upload(ctx, plan)
 	if err != nil {
-		return submitted{}, submit.ExplainUnsent(err)
+		return submitted{}, notice.ExplainUnsent(err)
 	}
 	defer upload.Close()
 	id, err := steps.Submit(ctx, upload)

@@ -6,7 +6,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
+	"github.com/meshnode/meshnode/internal/cli/ui/notice"
 	"github.com/meshnode/meshnode/internal/frontend/script"
 )
 
@@ -47,7 +47,7 @@ func (m *missedLines) report(job *script.Job, returned map[string]bool, stderr i
 		if job.HasWorkdir() {
 			lead = "put that on the node, or submit it again without --workdir, and with"
 		}
-		paths, hint := submit.DescribeUnsent(missed, lead)
+		paths, hint := notice.DescribeUnsent(missed, lead)
 		fmt.Fprintf(stderr, "meshnode: warning: the script did not find what is only on this machine: %s\nhint: %s\n", paths, hint)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/effects"
 	"github.com/meshnode/meshnode/internal/cli/jobs/enter"
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
@@ -47,7 +48,7 @@ type waiter struct {
 	inputs   *sent.Job
 	files    receive.Receiver
 	returned map[string]bool // the local names of those files
-	lost     result.LostEffects
+	lost     effects.Lost
 
 	preparations progress.Preparations
 	safety       submit.Safety

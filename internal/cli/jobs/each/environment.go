@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/cli/jobs/pythonenv"
-	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
+	"github.com/meshnode/meshnode/internal/cli/ui/notice"
 	"github.com/meshnode/meshnode/internal/frontend/envplan"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
 	"github.com/meshnode/meshnode/internal/frontend/pipeline"
@@ -24,7 +24,7 @@ func prepareEnvironment(ctx context.Context, home config.Home, p *plan.Plan, std
 	planned, err := pipeline.PlanEnvironments(ctx, envplan.Request{
 		Source: o.PythonEnv, Extra: o.ExtraEnvs, Words: []string{strings.Join(p.Words, " ")}, IsCommand: true, Files: o.BaseFiles,
 		Project: o.Project, SamePaths: o.Project, InImage: o.Image != nil,
-	}, submit.NoticePrinter(stderr))
+	}, notice.Printer(stderr))
 	if err != nil {
 		return nil, planned, err
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/jobs/submit"
+	"github.com/meshnode/meshnode/internal/cli/ui/notice"
 	"github.com/meshnode/meshnode/internal/frontend/envplan"
 	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
@@ -37,7 +38,7 @@ func (r *runner) completeProject(ctx context.Context, env envplan.Plan, stderr i
 	r.sealed = spec.SealedEnv
 	r.leftOut = slices.Concat(r.bundle.LeftOut(), variables.LeftOut).Truncated()
 
-	notify := submit.NoticePrinter(stderr)
+	notify := notice.Printer(stderr)
 	notify(pipeline.Summary{Notes: slices.Concat([]string{r.bundle.ProjectNote()}, env.Notes, variables.Sealed), LeftOut: r.leftOut})
 	for _, text := range variables.Problems {
 		notify(pipeline.Problem(text))
@@ -55,7 +56,7 @@ func dryRun(ctx context.Context, p *plan.Plan, width int, stdout, stderr io.Writ
 	if p.Options.Project {
 		p.OnBundle = func(b *bundle.Bundle) {
 			spec, variables := projectVariables(p)
-			submit.PrintPreview(stderr, pipeline.NewPreview(&spec, b.SharedFiles(), slices.Concat(b.LeftOut(), variables.LeftOut)))
+			notice.PrintPreview(stderr, pipeline.NewPreview(&spec, b.SharedFiles(), slices.Concat(b.LeftOut(), variables.LeftOut)))
 		}
 	}
 	return p.DryRun(ctx, width, stdout)

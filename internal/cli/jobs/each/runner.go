@@ -14,6 +14,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/effects"
 	"github.com/meshnode/meshnode/internal/cli/jobs/pythonenv"
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
@@ -62,7 +63,7 @@ type runner struct {
 	failed *failedCommand // the failed command with the lowest number
 	unsent string         // a warning about an argument that a successful command did not find
 	files  receive.Receiver
-	lost   result.LostEffects
+	lost   effects.Lost
 	safety submit.Safety
 	halted bool
 	atHalt parallel.Tally // the tally when the --halt condition was met

@@ -9,6 +9,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/effects"
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
@@ -26,7 +27,7 @@ type reportReader struct {
 	inputsOf func(index int) receive.Inputs
 	inputs   receive.Inputs
 
-	lost                     LostEffects
+	lost                     effects.Lost
 	outside                  outsideFiles
 	commands                 int // in the complete result
 	total, failed, discarded int // commands, failed commands, and discarded files
@@ -199,7 +200,7 @@ func (r *reportReader) receive(f shellcmd.File) (io.WriteCloser, error) {
 
 // summarize prints warnings, and returns an error if a command failed.
 func (r *reportReader) summarize(st api.JobStatus, stderr io.Writer) error {
-	if r.lost.kept || len(r.lost.warnings.texts) > 0 { // only scripts have those
+	if r.lost.IsOfScripts() {
 		r.lost.PrintScript(stderr, st.Job)
 	} else {
 		r.lost.Print(stderr)

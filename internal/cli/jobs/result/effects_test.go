@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/jobs/effects"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
 
@@ -28,7 +29,7 @@ func TestResultNamesMissingModules(t *testing.T) {
 }
 
 func TestOneTasksWarningsDoNotHideAnothers(t *testing.T) {
-	var lost LostEffects
+	var lost effects.Lost
 	for task := range 100 {
 		lost.Add(&shellcmd.Outcome{Warnings: []string{"of all", fmt.Sprintf("rank 1 wrote out%d", task)}}, nil)
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/jobs/effects"
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
@@ -27,7 +28,7 @@ func WarnModules(ctx context.Context, c *localapi.Client, st api.JobStatus, stde
 	if !st.Commands || !mayLoadModules(ctx, c, st) {
 		return
 	}
-	var lost LostEffects
+	var lost effects.Lost
 	logs, size := 0, 0
 	read := func(run api.LogEntry) error {
 		if run.Failed == "" && run.Interrupted == "" && !run.Discarded { // otherwise another run counts
@@ -43,7 +44,7 @@ func WarnModules(ctx context.Context, c *localapi.Client, st api.JobStatus, stde
 	if c.Logs(ctx, st.Job, read) == nil && st.Running > 0 {
 		_, _ = route.RunningLogs.Call(ctx, c, st.Job, read)
 	}
-	lost.printWarning(stderr)
+	lost.PrintWarnings(stderr)
 }
 
 // mayLoadModules reports false if a job is known to have no launcher, which provides the command module.

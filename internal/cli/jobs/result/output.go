@@ -1,7 +1,7 @@
 // Package result writes a job's result to standard output, a file, a directory of parts, a bucket or the
 // shared tree. It also handles partial results and the reports of meshnode each.
 //
-// An [Output] is safe for concurrent use once it is configured. [LostEffects] is not.
+// An [Output] is safe for concurrent use once it is configured.
 package result
 
 import (

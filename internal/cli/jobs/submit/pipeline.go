@@ -15,6 +15,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/jobs/pythonenv"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
+	"github.com/meshnode/meshnode/internal/cli/ui/notice"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/data/bundlefile"
@@ -31,7 +32,7 @@ import (
 func NewSteps(home config.Home, c *localapi.Client, stderr *os.File) *pipeline.Steps {
 	return &pipeline.Steps{
 		Node: socketNode{c}, Names: socketNames{c, stderr}, Store: socketStore{c}, Environments: localEnvironments{home, stderr},
-		Notify: NoticePrinter(stderr),
+		Notify: notice.Printer(stderr),
 		Watch: func(t pipeline.Transfer) (api.Progress, func()) {
 			show := progress.New(stderr, transferLabels[t])
 			return show.Bytes, show.Close

@@ -1,4 +1,4 @@
-package submit
+package notice
 
 import (
 	"strings"
@@ -23,7 +23,7 @@ func TestNoticeTexts(t *testing.T) {
 		`have: a\nb` + "\n":       pipeline.UnsentPaths{Paths: unsent},
 	} {
 		var got strings.Builder
-		NoticePrinter(&got)(notice)
+		Printer(&got)(notice)
 		if !strings.Contains(got.String(), want) {
 			t.Errorf("got %q, want %q in it", got.String(), want)
 		}

@@ -1,4 +1,5 @@
-package submit
+// Package notice words the notices and the previews of package pipeline. Its functions are safe for concurrent use.
+package notice
 
 import (
 	"errors"
@@ -23,8 +24,8 @@ const (
 	maxNamedNodes = 3
 )
 
-// NoticePrinter returns a function that prints the notices of a submission.
-func NoticePrinter(w io.Writer) func(pipeline.Notice) {
+// Printer returns a function that prints the notices of a submission.
+func Printer(w io.Writer) func(pipeline.Notice) {
 	return func(n pipeline.Notice) { fmt.Fprintln(w, "meshnode: "+noticeText(n)) }
 }
 

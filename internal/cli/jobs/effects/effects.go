@@ -1,4 +1,7 @@
-package result
+// Package effects tells the user what commands did only on their workers, and passes on their warnings.
+//
+// A [Lost] is not safe for concurrent use.
+package effects
 
 import (
 	"fmt"
@@ -15,9 +18,9 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// LostEffects summarizes the changes to files that commands made only on their workers, and the modules that
+// Lost summarizes the changes to files that commands made only on their workers, and the modules that
 // they did not get there.
-type LostEffects struct {
+type Lost struct {
 	Modules launcher.ModuleNotices // the caller writes the commands' standard error to it
 
 	commands int
@@ -30,7 +33,7 @@ type LostEffects struct {
 }
 
 // Add records the lost changes of one command, if it has any.
-func (l *LostEffects) Add(end *shellcmd.Outcome, args []bundle.Path) {
+func (l *Lost) Add(end *shellcmd.Outcome, args []bundle.Path) {
 	l.kept = l.kept || end.Kept
 	for _, text := range end.Warnings {
 		l.warnings.add(text)
@@ -51,7 +54,11 @@ func (l *LostEffects) Add(end *shellcmd.Outcome, args []bundle.Path) {
 	}
 }
 
-func (l *LostEffects) printWarning(w io.Writer) {
+// IsOfScripts reports whether it has something that only scripts report.
+func (l *Lost) IsOfScripts() bool { return l.kept || len(l.warnings.texts) > 0 }
+
+// PrintWarnings prints only the warnings of the commands and of their modules.
+func (l *Lost) PrintWarnings(w io.Writer) {
 	for _, text := range l.Modules.Warnings {
 		fmt.Fprintln(w, "meshnode: warning: "+render.Printable(text))
 	}
@@ -59,8 +66,8 @@ func (l *LostEffects) printWarning(w io.Writer) {
 }
 
 // PrintScript is like Print for the scripts of a job.
-func (l *LostEffects) PrintScript(w io.Writer, job protocol.CID) {
-	l.printWarning(w)
+func (l *Lost) PrintScript(w io.Writer, job protocol.CID) {
+	l.PrintWarnings(w)
 	if len(l.removed) > 0 {
 		fmt.Fprintf(w, "meshnode: warning: the script removed or moved %s only on the worker, and your copy remains\n",
 			render.Printable(strings.Join(l.removed, ", ")))
@@ -80,8 +87,8 @@ func (l *LostEffects) PrintScript(w io.Writer, job protocol.CID) {
 }
 
 // Print writes a warning with a hint if any command lost changes.
-func (l *LostEffects) Print(w io.Writer) {
-	l.printWarning(w)
+func (l *Lost) Print(w io.Writer) {
+	l.PrintWarnings(w)
 	if l.first == nil {
 		return
 	}
