@@ -158,11 +158,12 @@ func (p *pendingFile) stateOf(old, last fs.FileInfo) localState {
 func (p *pendingFile) backUp(v versions) error {
 	r := p.r
 	_, isCommand := p.task.(*byContent) // Python has no --file
+	wasLacking := v.local == localUnsent && p.returned.Was == nil
 	wasInput := v.local == localSent || v.local == localEqual
 	switch {
 	case v.local == localReturned:
 		return r.backUp(p.to, p.to, &r.repeated, p.lastBackup)
-	case v.local == localUnsent && v.inPlace && isCommand && p.returned.Was == nil:
+	case wasLacking && v.inPlace && isCommand:
 		return r.backUp(p.to, p.to, &r.unsent, nil)
 	case wasInput && v.project && !v.inDoubt:
 		return r.backUpIn(r.backupDir()+inputsSuffix, p.to, p.to, &r.replaced, nil)
