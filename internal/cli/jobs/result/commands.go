@@ -167,7 +167,9 @@ func (r *reportReader) stream(write func(io.Writer) error, index int) error {
 		if err != nil {
 			return err
 		}
-		r.inputs = r.inputsOf(index)
+		if r.files != nil {
+			r.inputs = r.inputsOf(index)
+		}
 		end, err := shellcmd.ReadReport(reports, shellcmd.Sink{Stdout: to, Stderr: &r.lost.Modules, File: r.receive})
 		if err != nil {
 			return fmt.Errorf("reading the result of command %d: %w", index+1, err)
