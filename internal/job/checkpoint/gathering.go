@@ -176,7 +176,7 @@ func (g *Gathering) isFirstWhole() bool {
 	return !slices.ContainsFunc(g.first.saved, func(e entry) bool {
 		_, known := g.newest.common[e.Name]
 		isSingleFile := e.Name == shellcmd.CheckpointPath && e.IsRegular()
-		return !known && !isSingleFile
+		return !known && !isSingleFile && !e.sent
 	})
 }
 

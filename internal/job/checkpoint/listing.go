@@ -48,6 +48,8 @@ type entry struct {
 	stamp   filetree.Stamp // zero if it was restored
 	version *version       // of a regular file of the checkpoint; nil for an output
 	linked  bool           // it belongs to the checkpoint only as the target of a link
+	// sent marks an untouched input. Every run gets it, so it is not stored, but its removal is a change.
+	sent bool
 }
 
 // same reports whether two entries are one version of a file.
@@ -71,9 +73,9 @@ type listing []entry
 // sameState reports whether two listings have the same checkpoint. Only the second must be from the disk.
 func (l listing) sameState(o listing) bool {
 	inside := func(l listing) listing {
-		return slices.DeleteFunc(slices.Clone(l), func(e entry) bool { return e.linked })
+		return slices.DeleteFunc(slices.Clone(l), func(e entry) bool { return e.linked || e.sent })
 	}
-	if len(l) > 0 && l[0].stamp == (filetree.Stamp{}) { // a restored listing lacks the targets of links
+	if len(l) > 0 && l[0].stamp == (filetree.Stamp{}) { // a restored listing lacks inputs and the targets of links
 		l, o = inside(l), inside(o)
 	}
 	return slices.EqualFunc(l, o, entry.same)
@@ -179,7 +181,7 @@ func (d *scriptDir) state() (files listing, temporary bool, err error) {
 
 	direct := len(files)
 	for _, e := range files { // only those so far
-		if target, inside := linkTarget(e.File, d.OwnDir); inside && err == nil {
+		if target, inside := linkTarget(e.File, d.OwnDir); inside && !e.sent && err == nil {
 			files, err = d.scan(files, target, filter)
 		}
 	}
@@ -192,17 +194,15 @@ func (d *scriptDir) state() (files listing, temporary bool, err error) {
 	return files, temporary, err
 }
 
-// scanOwnDir appends the script's own checkpoint directory to files. It leaves out untouched inputs, which every
-// run gets anyway. Directories alone are no checkpoint.
+// scanOwnDir appends the script's own checkpoint directory to files, if the script has written a file there.
 func (d *scriptDir) scanOwnDir(files listing) (listing, error) {
-	all, err := d.scan(files, d.OwnDir, func(e filetree.Entry) filetree.Verdict {
+	all, err := d.scan(files, d.OwnDir, func(filetree.Entry) filetree.Verdict { return filetree.Keep })
+	own := all[len(files):]
+	for i, e := range own {
 		_, isInput := slices.BinarySearch(d.Inputs, e.Name)
-		if isInput && !e.Mode.IsDir() && !d.isWritten(e.Stamp) {
-			return filetree.Skip
-		}
-		return filetree.Keep
-	})
-	if !slices.ContainsFunc(all[len(files):], func(e entry) bool { return !e.Folder }) {
+		own[i].sent = isInput && !e.Folder && !d.isWritten(e.stamp)
+	}
+	if !slices.ContainsFunc(own, func(e entry) bool { return !e.Folder && !e.sent }) {
 		return files, err
 	}
 	return all, err

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -307,5 +308,25 @@ func TestTarFileOfEarlierReleasesIsRestored(t *testing.T) {
 		jobtest.Must(t, err)
 		f.work.Manifest.Retry = &protocol.Retry{Checkpoints: map[int]protocol.CID{0: root}}
 		f.wantRun(0, "old")
+	})
+}
+
+func TestPruningAnInputChangesTheCheckpoint(t *testing.T) {
+	resume(t, func(s *script) {
+		s.saver.dir.OwnDir = "d"
+		s.saver.dir.Inputs = []string{"d/kept", "d/old"}
+		s.saver.dir.inputs = groupInputs(s.saver.dir.Inputs)
+		s.saver.dir.Placed = time.Now().AddDate(200, 0, 0) // files have the real clock's times
+		jobtest.Must(s.t, os.Mkdir(s.path("d"), 0o700))
+		for _, name := range []string{"d/kept", "d/old", "d/new"} {
+			jobtest.Must(s.t, os.WriteFile(s.path(name), []byte("x"), 0o600))
+		}
+		jobtest.Must(s.t, s.look())
+		jobtest.Must(s.t, os.Remove(s.path("d/old")))
+		s.exit()
+	}, func(s *script) {
+		if s.read("d/new") != "x" || s.read("d/kept") != "" || !slices.Equal(s.base.removed, []string{"d/old"}) {
+			s.t.Errorf("restored %v without %q", s.saved, s.base.removed)
+		}
 	})
 }

@@ -56,6 +56,9 @@ type snapshot struct {
 func (d *scriptDir) snapshot(ctx context.Context, c *capture, hold *storage.Hold, before storedFiles) (*snapshot, error) {
 	s := &snapshot{capture: c, hold: hold, set: fileset.Builder{Put: hold}, stored: storedFiles{}}
 	for _, e := range c.state {
+		if e.sent {
+			continue
+		}
 		if err := s.add(ctx, d, output{entry: e}, before); err != nil {
 			return s, err
 		}
