@@ -14,8 +14,8 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/args/flagvalue"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
-	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/explain"
+	"github.com/meshnode/meshnode/internal/cli/ui/notice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
@@ -37,7 +37,7 @@ final, failed or cancelled. For its history, use meshnode job explain.`,
 			if err != nil || x.json {
 				return x.printJSON(st, err)
 			}
-			defer advice.PrintLeftOut(x.stderr, st.LeftOut)
+			defer notice.PrintLeftOut(x.stderr, st.LeftOut)
 			defer result.WarnModules(x.ctx, x.node, st, os.Stderr)
 			known := x.names()
 			d := render.Describe(st, known)

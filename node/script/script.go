@@ -70,7 +70,7 @@ func Submit(ctx context.Context, n *node.Node, spec Spec) (*Job, error) {
 
 	plan, err := steps.Plan(ctx, description)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w: %w", node.ErrInput, err)
 	}
 	upload, err := steps.Upload(ctx, plan)
 	if err != nil {

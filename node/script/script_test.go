@@ -122,7 +122,8 @@ func TestFailures(t *testing.T) {
 		{script.Spec{}, node.ErrInput},
 		{script.Spec{Script: "job.sh", Command: "true"}, node.ErrInput},
 		{script.Spec{Command: "true", Array: "9-1"}, node.ErrInput},
-		{script.Spec{Script: "missing.sh"}, fs.ErrNotExist},
+		{script.Spec{Script: "missing.sh"}, node.ErrInput},
+		{script.Spec{Command: "true", Files: []string{"missing"}}, fs.ErrNotExist},
 	} {
 		if _, err := script.Submit(t.Context(), n, tt.spec); !errors.Is(err, tt.want) {
 			t.Errorf("the error for %+v is %v, want %v", tt.spec, err, tt.want)

@@ -11,7 +11,7 @@ import (
 )
 
 // Lists of arguments often come from Windows, from a spreadsheet or from R. GNU parallel would pass their marks,
-// line endings and quotes on to the commands, which nobody means.
+// line endings and quotes on to the commands.
 
 // decodeText drops a byte order mark, and converts the UTF-16 that one announces. Other bytes stay as they are.
 func decodeText(r io.Reader) io.Reader {

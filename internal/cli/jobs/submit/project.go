@@ -11,6 +11,7 @@ import (
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
+	"github.com/meshnode/meshnode/internal/cli/ui/notice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -54,7 +55,7 @@ func EndReport(ctx context.Context, c *localapi.Client, job protocol.CID, err er
 	}
 	st, _ := c.JobStatus(ctx, job) // the report is valid without it
 	if err == nil {
-		advice.PrintLeftOut(stderr, st.LeftOut)
+		notice.PrintLeftOut(stderr, st.LeftOut)
 	}
 	return advice.WithLeftOut(err, st.LeftOut)
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/quantity"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
+	"github.com/meshnode/meshnode/internal/cli/ui/notice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/net/mesh"
 	"github.com/meshnode/meshnode/internal/server/localapi"
@@ -31,7 +32,7 @@ import (
 // PrintError prints err and its hint.
 func PrintError(w io.Writer, home config.Home, err error) {
 	if failed, ok := errors.AsType[*leftOutError](err); ok {
-		defer PrintLeftOut(w, failed.left)
+		defer notice.PrintLeftOut(w, failed.left)
 	}
 	if err == nil || errors.As(err, new(*clierr.PrintedError)) {
 		return

@@ -1,4 +1,6 @@
-// Package notice words the notices and the previews of package pipeline. Its functions are safe for concurrent use.
+// Package notice words the notices and the previews of package pipeline, and what a job has left out.
+//
+// Its functions are safe for concurrent use.
 package notice
 
 import (

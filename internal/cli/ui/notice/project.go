@@ -8,7 +8,6 @@ import (
 
 	"github.com/meshnode/meshnode/internal/base/location"
 	"github.com/meshnode/meshnode/internal/base/quantity"
-	"github.com/meshnode/meshnode/internal/cli/ui/advice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
@@ -21,8 +20,8 @@ func summaryText(s pipeline.Summary) string {
 	lines := render.Map(s.Notes, render.Printable)
 	left := slices.DeleteFunc(slices.Clone(s.LeftOut), func(o protocol.Omission) bool { return o.Kind == protocol.OmitHome })
 	if len(left) > 0 {
-		line := "left out: " + advice.ListLeftOut(left)
-		if advice.AllSendsMore(left) {
+		line := "left out: " + listLeftOut(left)
+		if allSendsMore(left) {
 			line += "; --project=all sends ignored files and variables"
 		}
 		lines = append(lines, line)
@@ -87,7 +86,7 @@ func PrintPreview(w io.Writer, p pipeline.Preview) {
 	}
 	for _, o := range p.LeftOut {
 		for _, name := range o.Names {
-			line("left out", name, advice.OmissionLabel(o.Kind))
+			line("left out", name, omissionLabel(o.Kind))
 		}
 	}
 }
