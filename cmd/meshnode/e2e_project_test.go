@@ -108,6 +108,7 @@ func TestWholeProject(t *testing.T) {
 	for _, command := range []string{"submit --wait", "each -N0 --arg-file data/in", "each --nonall --on b"} {
 		args := append(strings.Fields(command), "--project=all", "--return", "data", "--", code)
 		got := a.expect(dir, 0, ".env, .netrc, deploy, data/token (may hold credentials)", args...)
+		got = strings.ReplaceAll(got, "b\t", "") // the tag of --nonall
 		if want := "outer inner https://example.invalid/a IGNORED-BUT-SENT 12 ."; strings.Join(strings.Fields(got), " ") != want {
 			t.Errorf("%s printed %q, want %q", command, got, want)
 		}
