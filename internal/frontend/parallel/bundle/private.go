@@ -89,9 +89,10 @@ func (l *listing) warningFor(e entry, isNamed bool) privateKind {
 }
 
 // isSingledOut reports whether only its owner can read a file, unlike its directory. With a strict umask, a mode
-// says nothing.
+// says nothing. Neither does that of a program, because chmod 700 is a common way to make one executable.
 func isSingledOut(e entry) bool {
-	if e.info.IsDir() || !isOwnerOnly(e.info) {
+	isProgram := e.info.Mode()&0o100 != 0
+	if e.info.IsDir() || isProgram || !isOwnerOnly(e.info) {
 		return false
 	}
 	parent, err := os.Stat(filepath.Dir(e.local))
