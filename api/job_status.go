@@ -51,8 +51,8 @@ type JobStatus struct {
 	Commands bool `json:"commands"`
 	// RetryOf is the job whose failed commands this job reruns, if any.
 	RetryOf protocol.CID `json:"retry_of,omitempty"`
-	// LeftOut is JobSpec.LeftOut, once the job or one of its commands has failed. Only the status of a single job
-	// has it.
+	// LeftOut is JobSpec.LeftOut, once the job or one of its commands has failed, or it was canceled. Only the
+	// status of a single job has it.
 	LeftOut protocol.LeftOut `json:"left_out,omitempty"`
 	// CommandsDone counts the commands that have ended, including failed ones. Parts is the number
 	// of commands; Total also counts the tasks that concatenate their reports.

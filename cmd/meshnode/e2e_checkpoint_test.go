@@ -65,11 +65,13 @@ func TestCheckpointDirectory(t *testing.T) {
 		job := a.expect(dir, 0, "", "submit", "--nodes", "2", "--checkpoint", "ckpt", "shards.sh", gate)
 		for _, step := range []string{"1", "2"} {
 			eventually(t, "the running job has saved step "+step, func() bool {
-				b.run("job", "result", job, "--checkpoint", "--files", filepath.Join(dir, "live"), "--force")
+				os.RemoveAll(filepath.Join(dir, "live"))
+				b.run("job", "result", job, "--checkpoint", "--files", filepath.Join(dir, "live"))
 				shard, _ := os.ReadFile(filepath.Join(dir, "live", "ckpt", "shard1"))
 				return string(shard) == step+"\n"
 			})
 			wantContent(t, filepath.Join(dir, "live", "ckpt", "shard0"), step+"\n")
+			b.expect(dir, 1, "new or empty directory", "job", "result", job, "--checkpoint", "--files", "live")
 			write(t, gate+"."+step, "")
 		}
 		a.expect(dir, 1, "", "job", "wait", job)

@@ -37,7 +37,7 @@ final, failed or cancelled. For its history, use meshnode job explain.`,
 			if err != nil || x.json {
 				return x.printJSON(st, err)
 			}
-			defer notice.PrintLeftOut(x.stderr, st.LeftOut)
+			defer notice.PrintLeftOut(x.stderr, notice.LeftOutOfFailed(st))
 			defer result.WarnModules(x.ctx, x.node, st, os.Stderr)
 			known := x.names()
 			d := render.Describe(st, known)

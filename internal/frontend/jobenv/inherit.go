@@ -155,6 +155,10 @@ func (h *heir) addNamed(script string, export Export) {
 		switch {
 		case !isSet || h.taken[name] || provided.MatchString(name):
 		case scope != None && export.ProjectAll && suitsProject(name, value): // addProject decides
+			if mayHoldCredential(name, value) {
+				h.problemf("the script uses $%[1]s, which looks like a credential and is not sent; add --secret %[1]s, "+
+					"or --env %[1]s if every member may read it", name)
+			}
 		case scope != None && !describesMachine(name):
 			h.add(name, value, true)
 		case !needed || export.InImage:

@@ -50,9 +50,11 @@ func (p *Steps) PlanRetry(ctx context.Context, job protocol.CID, o RetryOptions)
 		return RetryPlan{}, err
 	}
 
-	if err := addReplacements(&spec, local, o.Script); err != nil {
+	filter := &retryFilter{isProject: len(st.LeftOut) > 0}
+	if err := addReplacements(&spec, local, o.Script, filter); err != nil {
 		return RetryPlan{}, err
 	}
+	filter.report(p.Notify)
 	for _, name := range o.After {
 		awaited, err := p.resolveDependency(ctx, sbatch.Dependency{Job: name, Condition: protocol.AfterSuccess})
 		if err != nil {
@@ -100,10 +102,10 @@ func (p *Steps) fetchCopies(files []string) (fetched []api.Replacement, local []
 }
 
 // addReplacements adds local files and directories to a retry, and its script unless that is "".
-func addReplacements(spec *api.RetrySpec, files []string, fixedScript string) error {
+func addReplacements(spec *api.RetrySpec, files []string, fixedScript string, filter *retryFilter) error {
 	for _, local := range files {
 		if info, err := os.Stat(local); err == nil && info.IsDir() {
-			if err := addFolder(spec, local); err != nil {
+			if err := addFolder(spec, local, filter); err != nil {
 				return err
 			}
 			continue
@@ -122,8 +124,11 @@ func addReplacements(spec *api.RetrySpec, files []string, fixedScript string) er
 	return err
 }
 
-// addFolder adds a local directory and everything in it to a retry.
-func addFolder(spec *api.RetrySpec, local string) error {
+// addFolder adds a local directory and its entries to a retry.
+func addFolder(spec *api.RetrySpec, local string, filter *retryFilter) error {
+	if err := filter.load(); err != nil {
+		return err
+	}
 	return fs.WalkDir(os.DirFS(local), ".", func(rest string, entry fs.DirEntry, err error) error {
 		name, file := path.Join(taskName(local), rest), filepath.Join(local, rest)
 		target, _ := os.Readlink(file) // most entries are not links
@@ -133,6 +138,10 @@ func addFolder(spec *api.RetrySpec, local string) error {
 			return fmt.Errorf("--file %s: %w", local, err)
 		case entry.IsDir() && entry.Name() == bundle.BackupDir:
 			return fs.SkipDir
+		case rest != "." && filter.withholds(file):
+			if entry.IsDir() {
+				return fs.SkipDir
+			}
 		case entry.IsDir():
 			spec.Folders = append(spec.Folders, name)
 		case isInnerLink:

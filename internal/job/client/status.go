@@ -90,12 +90,12 @@ func (c *Client) Status(ctx context.Context, job protocol.CID) (api.JobStatus, e
 	return st, nil
 }
 
-// addFromManifest names a job's image and, after a failure, what was left out. A status does not wait long for a
-// manifest that is out of reach.
+// addFromManifest names a job's image and, after a failure or a cancellation, its omissions. A status does not
+// wait long for a manifest that is out of reach.
 func (c *Client) addFromManifest(ctx context.Context, s protocol.JobState, st *api.JobStatus) {
 	hasImage := slices.Contains(s.Require.Labels, protocol.LabelImages)
-	hasFailed := st.Commands && hasFailures(st)
-	if !hasImage && !hasFailed {
+	mayBeRetried := st.Commands && (hasFailures(st) || st.State == protocol.StateCancelled)
+	if !hasImage && !mayBeRetried {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, rpc.CallWait)
@@ -105,7 +105,7 @@ func (c *Client) addFromManifest(ctx context.Context, s protocol.JobState, st *a
 		return
 	}
 
-	if hasFailed {
+	if mayBeRetried {
 		st.LeftOut = m.LeftOut
 	}
 	if img, _ := image.Of(m); img != nil { // the job's tasks report a malformed one

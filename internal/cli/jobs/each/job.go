@@ -81,7 +81,7 @@ func (r *runner) spec(jobs []*plan.Job) api.JobSpec {
 			Steps: []api.ProgramSpec{{Kind: protocol.Exec, Command: text, Errands: true}},
 		}},
 		FileSet: r.bundle.FileSet, Env: r.plan.Env, Secrets: o.Secrets, Memory: o.Memory, Output: math.MaxInt64,
-		SealedEnv: r.sealed, LeftOut: r.leftOut,
+		SealedEnv: r.plan.SealedEnv, LeftOut: r.leftOut,
 		Timeout: o.Lifetime(), Expire: o.Expire, Require: o.Require, Image: r.image, LogLimit: o.LogLimit,
 		Policy: protocol.Policy{Priority: o.Priority, AtOnce: r.atOnce, Delay: o.Delay, Once: o.Once, Speculate: o.Speculate},
 	}

@@ -214,7 +214,7 @@ func (b *broadcast) execute(worker *localapi.Process, j *plan.Job) (execution, e
 	}
 	defer report.Close()
 	p := b.runner.plan
-	env := slices.Concat(b.runner.sealed, p.Env) // a call is encrypted to its worker, and is not stored
+	env := slices.Concat(p.SealedEnv, p.Env) // a call is encrypted to its worker, and is not stored
 	err = direct.Send(b.inputOf(j), direct.Options{Env: env, Memory: p.Options.Memory, JobSlots: p.UsesSlot()}, func(call []byte) error {
 		_, err := worker.Call(call, report)
 		return err

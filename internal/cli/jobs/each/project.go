@@ -32,10 +32,9 @@ func projectVariables(p *plan.Plan) (api.JobSpec, jobenv.Report) {
 	return spec, report
 }
 
-// completeProject selects the variables of a project, records what it leaves out, and prints its summary.
+// completeProject records what a project leaves out, and prints its summary.
 func (r *runner) completeProject(ctx context.Context, env envplan.Plan, stderr io.Writer) {
-	spec, variables := projectVariables(r.plan)
-	r.sealed = spec.SealedEnv
+	_, variables := projectVariables(r.plan)
 	r.leftOut = slices.Concat(r.bundle.LeftOut(), variables.LeftOut).Truncated()
 
 	notify := notice.Printer(stderr)

@@ -47,6 +47,10 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 	if err != nil {
 		return err
 	}
+	if o.ProjectAll {
+		spec, _ := projectVariables(p)
+		p.SealedEnv = spec.SealedEnv
+	}
 	if o.DryRun {
 		return dryRun(ctx, p, width, stdout, stderr)
 	}

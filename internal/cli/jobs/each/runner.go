@@ -43,7 +43,6 @@ type runner struct {
 	bundle *bundle.Bundle
 	python *pythonenv.Env
 
-	sealed  []string // the variables of --project=all
 	leftOut protocol.LeftOut
 
 	image  *api.Image // nil without --image

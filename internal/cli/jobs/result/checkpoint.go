@@ -3,8 +3,10 @@ package result
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"os"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
@@ -20,6 +22,10 @@ func (o Output) fetchCheckpoint(ctx context.Context, c *localapi.Client, st api.
 	hasSeveral := st.Parts > 1 || st.Kind() == protocol.KindSchedule
 	if hasSeveral && o.Run == "" {
 		return clierr.WithHint(fmt.Errorf("each task of job %s has its own checkpoint", st.Job), "select one with --task")
+	}
+	if entries, _ := os.ReadDir(o.Files); len(entries) > 0 || o.Force {
+		return clierr.WithHint(errors.New("a checkpoint must not be mixed with other files, such as those of an earlier one"),
+			"name a new or empty directory with --files, and omit --force")
 	}
 	task := route.Task{Job: st.Job, Name: cmp.Or(o.Run, "0/0")}
 	return o.withReceiver(ctx, c, stderr, func(files *receive.Receiver) error {

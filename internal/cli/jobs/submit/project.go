@@ -54,8 +54,9 @@ func EndReport(ctx context.Context, c *localapi.Client, job protocol.CID, err er
 		return err
 	}
 	st, _ := c.JobStatus(ctx, job) // the report is valid without it
+	left := notice.LeftOutOfFailed(st)
 	if err == nil {
-		notice.PrintLeftOut(stderr, st.LeftOut)
+		notice.PrintLeftOut(stderr, left)
 	}
-	return advice.WithLeftOut(err, st.LeftOut)
+	return advice.WithLeftOut(err, left)
 }

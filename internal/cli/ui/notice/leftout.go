@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -85,4 +86,12 @@ func PrintLeftOut(w io.Writer, left protocol.LeftOut) {
 		fmt.Fprintln(w, "hint: every member can read the files that you send; if the job needs more, "+
 			render.Printable(strings.Join(remedies, ", or ")))
 	}
+}
+
+// LeftOutOfFailed returns a job's omissions if they may explain a failure. A cancellation needs no explanation.
+func LeftOutOfFailed(st api.JobStatus) protocol.LeftOut {
+	if st.State == protocol.StateCancelled && st.CommandsFailed == 0 {
+		return nil
+	}
+	return st.LeftOut
 }

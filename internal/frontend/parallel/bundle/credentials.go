@@ -86,3 +86,23 @@ func isOwnerOnly(info fs.FileInfo) bool { return info.Mode().Perm()&0o044 == 0 }
 func isNodeDir(dir string) bool {
 	return datadir.IsKey(filepath.Join(dir, datadir.Name, datadir.IdentityFile))
 }
+
+// MayHoldCredentials reports whether a local entry is a credential, or a repository that has not been sanitized.
+func MayHoldCredentials(local string) bool {
+	info, err := os.Stat(local)
+	return err == nil && (filepath.Base(local) == gitDir || IsCredential(local, info))
+}
+
+// NeverInProject returns a function that reports whether a project in the working directory omits a local entry
+// in either mode. It is true only for the outermost such entries.
+func NeverInProject() (omits func(local string) bool, err error) {
+	dir := physicalPath(".")
+	if HoldsHome(dir) {
+		return func(string) bool { return false }, nil
+	}
+	p, err := scanProject(dir, true, nil)
+	if err != nil {
+		return nil, err
+	}
+	return func(local string) bool { return p.reasons[FromDir(dir, local)] != "" }, nil
+}

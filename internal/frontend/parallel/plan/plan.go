@@ -41,6 +41,8 @@ type Plan struct {
 	warn        func(text string)
 	imageDigest string // see bundle.Rules
 
+	// SealedEnv has the variables of --project=all. Like Env, they are part of each command's identity.
+	SealedEnv []string
 	// OnLayout, if set, is called with all commands before their files are read.
 	OnLayout func([]*Job)
 	// OnBundle, if set, is called when the files that all commands share have been listed.

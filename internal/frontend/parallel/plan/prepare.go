@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/meshnode/meshnode/internal/data/bundlefile"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
@@ -56,7 +57,7 @@ func (p *Plan) pack(out *prepared, width int, set bundlefile.Adder) error {
 		p.warn(text)
 	}
 	p.Rules.ImageDigest = p.imageDigest
-	if out.Bundle, err = bundle.New(set, &p.Rules, p.Env, p.warn); err != nil {
+	if out.Bundle, err = bundle.New(set, &p.Rules, slices.Concat(p.SealedEnv, p.Env), p.warn); err != nil {
 		return err
 	}
 	if p.OnBundle != nil {
