@@ -55,6 +55,17 @@ func onJob(run func(*invocation, protocol.CID) error) func(*invocation) error {
 	}
 }
 
+// reportOnJob is like onJob for a command that may show a job's failure.
+func reportOnJob(report func(*invocation, protocol.CID) error) func(*invocation) error {
+	return onJob(func(x *invocation, job protocol.CID) error {
+		err := report(x, job)
+		if err == nil && x.json {
+			return nil
+		}
+		return submit.EndReport(x.ctx, x.node, job, err, x.stderr)
+	})
+}
+
 // changeJobs calls do to cancel, remove or take over the job of each argument. It returns the last error and prints
 // the others.
 func changeJobs(x *invocation, do func(text string, job protocol.CID) error) (failed error) {
@@ -91,7 +102,7 @@ or each failed. Ctrl-C stops waiting and leaves the job running.`,
 		example: "meshnode job wait JOB\nmeshnode job wait JOB && meshnode job result JOB",
 		args:    exactly(1, "one job"),
 		json:    true,
-		onNode: onJob(func(x *invocation, job protocol.CID) error {
+		onNode: reportOnJob(func(x *invocation, job protocol.CID) error {
 			st, err := submit.Wait(x.ctx, x.node, job, os.Stderr)
 			if err == nil {
 				x.warnOfRivalFiles(job)
@@ -134,6 +145,10 @@ meshnode job result JOB --node laptop --files other`,
 				return x.usagef("--parts creates a folder: name it with --out")
 			case out.Leftovers && (out.Files == "" || out.Path != ""):
 				return x.usagef("--leftovers fetches only files: name their directory with --files")
+			case out.Checkpoint && (out.Files == "" || out.Path != ""):
+				return x.usagef("--checkpoint fetches only files: name their directory with --files")
+			case out.Checkpoint && (out.Leftovers || out.Node != ""):
+				return x.usagef("--checkpoint cannot be combined with --leftovers or --node")
 			case out.Node != "" && (out.Leftovers || out.Parts):
 				return x.usagef("--node selects one run, so it cannot be combined with --leftovers or --parts")
 			case out.Force && out.Files == "":
@@ -142,7 +157,7 @@ meshnode job result JOB --node laptop --files other`,
 			out.Remote = &x.remote
 			return cmp.Or(out.Check(), out.CheckBucket(x.ctx))
 		},
-		onNode: onJob(func(x *invocation, job protocol.CID) error {
+		onNode: reportOnJob(func(x *invocation, job protocol.CID) error {
 			if err := out.Fetch(x.ctx, x.node, job, x.out, os.Stderr); err != nil {
 				return err
 			}
@@ -155,6 +170,7 @@ meshnode job result JOB --node laptop --files other`,
 	cmd.Flags().BoolVar(&out.Partial, "partial", false, "for a failed or cancelled job, output the tasks that finished")
 	cmd.Flags().StringVar(&out.Files, "files", "", "directory for the files that commands returned (--return), local, mesh:/PATH or s3://")
 	cmd.Flags().BoolVar(&out.Leftovers, "leftovers", false, "with --files: fetch the files that scripts wrote and did not return")
+	cmd.Flags().BoolVar(&out.Checkpoint, "checkpoint", false, "with --files: fetch the newest checkpoint of a script or its --task, even while it runs")
 	cmd.Flags().StringVar(&out.Run, "task", "", "the run of a schedule, by its number (default: the latest); with --node, a task of any job")
 	cmd.Flags().StringVar(&out.Node, "node", "", "take the task's run on this node, even if it does not count; see job runs")
 	cmd.Flags().BoolVar(&out.Force, "force", false, "with --files: replace existing files")

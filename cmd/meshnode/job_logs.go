@@ -43,7 +43,7 @@ task ran twice, the heading marks the run that does not count.`,
 			}
 			return nil
 		},
-		onNode: onJob(func(x *invocation, job protocol.CID) error {
+		onNode: reportOnJob(func(x *invocation, job protocol.CID) error {
 			task, err := x.task(job, task)
 			if err != nil {
 				return err
@@ -178,7 +178,7 @@ func (p logPrinter) text(text string) error {
 		text += "\n"
 	}
 	if _, read := p.w.(*render.TerminalWriter); read && text != "" { // a log line must not pass for a heading
-		text = render.Indent(text) + "\n"
+		text = render.Indent(render.LastDrawn(text)) + "\n"
 	}
 	_, err := io.WriteString(p.w, text)
 	return err

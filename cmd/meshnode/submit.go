@@ -50,7 +50,7 @@ After --, the words are a command that is installed on the nodes.
 
 A Slurm script's #SBATCH lines apply, as do sbatch's flags; see docs/reference/slurm.md.`,
 		example: `# Run in a copy of this directory, and bring back what changes.
-meshnode submit --wait --project train.py
+meshnode submit --wait --project=all train.py
 # Train on a free GPU. Follow the output, and fetch the result later.
 meshnode submit --name train --gpus 1 --project train.py
 meshnode job logs -f train
@@ -84,9 +84,9 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	f.BoolVar(&o.Wait, "wait", false, "print the script's output as it runs, fetch --return files, and exit with its status")
 	f.BoolVar(&o.Safe, "safe", false, "with --wait, copy the job's files to other nodes before the script starts")
 	f.Bool("detach", false, "print the job's ID and return (the default)")
-	f.BoolVar(&o.DryRun, "dry-run", false, "print what the job would reserve; send and submit nothing")
+	f.BoolVar(&o.DryRun, "dry-run", false, "list and check the files and variables, and print what the job would reserve; submit nothing")
 	f.StringVar(&spec.Name, "name", "", "name of the job (default: the script)")
-	f.BoolVar(&o.Project, "project", false, projectUsage)
+	projectFlags(f, projectMode{&o.Project, &o.ProjectAll}, &o.AllowLarge)
 	f.StringArrayVar(&o.Files, "file", nil, fileUsage)
 	f.StringArrayVar(&o.Returns, "return", nil, "bring back this `PATH`: a file, directory or pattern, or . for all changes; may be repeated")
 	f.StringVar(&o.Workdir, "workdir", "", workdirUsage)
@@ -108,6 +108,7 @@ func (o *submitFlags) register(cmd *cobra.Command) {
 	f.StringSliceVar(&o.Share, "share", nil, "let these `MEMBERS`, or all, connect to --port")
 	f.StringSliceVar(&o.ShareShell, "share-shell", nil, "let these `MEMBERS`, or all, enter the job as you can, with its files and secrets")
 	f.Var(flagvalue.Seconds(&o.Timeout), "timeout", "kill a task after this time, in seconds or as in 90s or 5m (default: no limit)")
+	f.StringVar(&o.Checkpoint, "checkpoint", "", "the `DIR` of the program's own checkpoints: save it, restore it for restarts, and bring it back")
 	f.Var(flagvalue.Seconds(&o.Grace), "grace", "time between SIGTERM and SIGKILL when a task is stopped (default 10s)")
 	f.Var(flagvalue.Size(&spec.LogLimit), "log-limit", "log size kept for one run, up to 256MiB (default 16MiB)")
 	f.IntVar(&spec.Policy.Tries, "retries", 1, "try a failing task up to this many times")

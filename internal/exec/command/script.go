@@ -1,9 +1,7 @@
 package command
 
 import (
-	"bytes"
 	"cmp"
-	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,34 +16,6 @@ func batchEnv(t *task, e *shellcmd.Command) []string {
 	return t.Rank.withBin(slices.Concat(commandEnv(t), e.Env, []string{seqVar + "=" + strconv.Itoa(e.Seq)}))
 }
 
-// maxHeldLine is the length at which an unfinished line enters a script's log anyway.
-const maxHeldLine = 4 << 10
-
-// lineWriter passes on whole lines, so that a script's two streams do not mix within a line of its
-// log. Unbuffered Python writes each word of a line separately.
-type lineWriter struct {
-	w    io.Writer
-	held []byte
-}
-
-func (l *lineWriter) Write(p []byte) (int, error) {
-	l.held = append(l.held, p...)
-	n := bytes.LastIndexByte(l.held, '\n') + 1
-	if len(l.held)-n >= maxHeldLine {
-		n = len(l.held)
-	}
-	_, err := l.w.Write(l.held[:n])
-	l.held = append(l.held[:0], l.held[n:]...)
-	return len(p), err
-}
-
-// flush ends an unfinished line.
-func (l *lineWriter) flush() {
-	if len(l.held) > 0 {
-		_, _ = l.Write([]byte{'\n'}) // the report that follows detects a failure
-	}
-}
-
 // startScript restores what earlier runs of a script saved, and returns what the node needs to save more.
 func (h *handler) startScript(t *task, e *shellcmd.Command, end *shellcmd.Outcome) (start ScriptStart, err error) {
 	saved, err := workspace.ReadSource(t.Script.Saved, ".")
@@ -56,6 +26,7 @@ func (h *handler) startScript(t *task, e *shellcmd.Command, end *shellcmd.Outcom
 		start.Returns = append(start.Returns, e.Return(i))
 	}
 	start.Dir = t.Dir
+	start.OwnDir = e.OwnCheckpointDir()
 	start.HasLogFiles = e.Stdout != "" || e.Stderr != ""
 	empty := workspace.File{File: shellcmd.File{Name: shellcmd.CheckpointDir, Folder: true}}
 	if start.Placed, err = h.dir.Restore(append(saved.Files, empty)); err == nil {
@@ -77,7 +48,7 @@ func (h *handler) withhold(e *shellcmd.Command, saved *workspace.Source, returns
 			again = append(again, strings.ToValidUTF8(e.FromWorkDir(name), "?"))
 		} else if err := h.dir.Withhold(name); err != nil {
 			return err
-		} else {
+		} else if !shellcmd.InCheckpoint(name, e.OwnCheckpointDir()) { // programs prune their checkpoints
 			gone = append(gone, strings.ToValidUTF8(e.FromWorkDir(name), "?"))
 		}
 	}

@@ -21,6 +21,7 @@ func optionsOf(line string) Options {
 
 		"--array":        func() { o.Array = "1-3" },
 		"--begin":        func() { o.Begin = "tomorrow" },
+		"--checkpoint":   func() { o.Checkpoint = "ckpt" },
 		"--cron":         func() { o.Cron = "@daily" },
 		"--dry-run":      func() { o.DryRun = true },
 		"--entrypoint":   func() { o.EntryPoint = true },
@@ -79,6 +80,8 @@ func TestConflicts(t *testing.T) {
 		{"--replicas --array true", "", "check", "all alike"},
 		{"--replicas --nodes true", "", "check", "on one node"},
 		{"--replicas --return true", "", "check", "returns no files"},
+		{"--replicas --checkpoint true", "", "check", "saves no state"},
+		{"--workdir --checkpoint true", "", "check", "with --checkpoint"},
 		{"--replicas --retries true", "", "check", "is restarted"},
 		{"--replicas --begin true", "", "check", "starts at once"},
 		{"--replicas --cron true", "", "check", "all the time"},
@@ -102,7 +105,7 @@ func TestConflicts(t *testing.T) {
 		{"--jobs true", "", "resolve", "needs --array"},
 		{"--cron --array true", "", "resolve", "repeats one script"},
 		{"--cron job.sh", array, "resolve", "repeats one script"},
-		{"--replicas --port job.sh", array, "plan", "cannot be an array"},
+		{"--replicas --port job.sh", array, "resolve", "cannot be an array"},
 
 		{line: "--jobs job.sh", script: array},
 		{line: "--replicas=0-4 --port --idle --per-replica --ready --startup --update true"},
@@ -123,7 +126,7 @@ func TestConflicts(t *testing.T) {
 			refused[err.Error()] = true
 		}
 	}
-	for _, c := range slices.Concat(sharedConflicts, flagConflicts, scriptConflicts, planConflicts) {
+	for _, c := range slices.Concat(sharedConflicts, flagConflicts, scriptConflicts) {
 		if !refused[c.text] {
 			t.Errorf("no case is refused with %q", c.text)
 		}
@@ -151,7 +154,7 @@ func refusal(t *testing.T, o Options) (step string, err error) {
 
 func TestConflictsNameKnownOptions(t *testing.T) {
 	known := new(Description).inEffect()
-	for _, c := range slices.Concat(sharedConflicts, flagConflicts, scriptConflicts, planConflicts) {
+	for _, c := range slices.Concat(sharedConflicts, flagConflicts, scriptConflicts) {
 		for _, option := range slices.Concat([]string{c.option}, c.needs, c.excludes) {
 			if _, isKnown := known[option]; !isKnown {
 				t.Errorf("%q is never in effect, but the conflict %q names it", option, c.text)

@@ -33,12 +33,16 @@ type Options struct {
 	Grace   time.Duration
 	Output  int64
 
-	Project   bool
-	Files     []string
-	Returns   []string
-	Workdir   string
-	PythonEnv string   // see envplan.Request
-	ExtraEnvs []string // likewise
+	Project    bool
+	ProjectAll bool // --project=all; it implies Project
+	AllowLarge bool // without it, Plan refuses a large ProjectAll with a *bundle.LargeError
+	Files      []string
+	Returns    []string
+	Workdir    string
+	PythonEnv  string   // see envplan.Request
+	ExtraEnvs  []string // likewise
+
+	Checkpoint string // the directory in which the program keeps its own checkpoints
 
 	Image      string // the reference of Steps.Image
 	EntryPoint bool
@@ -87,6 +91,8 @@ func (o *Options) inEffect() optionSet {
 		"replicas": !service.IsZero(), "update": o.Update, "ready": service.Ready != "",
 		"startup": service.Startup != 0, "idle": service.Idle != 0, "per-replica": service.PerReplica != 0,
 		"wait": o.Wait, "json": o.JSON, "dry-run": o.DryRun,
+
+		"checkpoint": o.Checkpoint != "",
 
 		words: len(o.Words) > 0, command: o.runsCommand(), sbatchOptions: len(o.Sbatch) > 0,
 		replicaRange: service.Min != service.Max,

@@ -20,6 +20,10 @@ const (
 	stdoutName  = runDir + "/stdout"
 	doubtsName  = runDir + "/doubts"  // the outputs that may not match the checkpoint, separated by NUL bytes
 	removedName = runDir + "/removed" // the inputs that the script had removed, separated likewise
+	ownDirName  = runDir + "/dir"     // the name of the script's own checkpoint directory, if it has one
+	// These exist only for a script on several nodes; see contents.
+	ranksDir    = runDir + "/ranks"
+	previousDir = runDir + "/previous"
 )
 
 // storedFiles holds the versions of files that are in the store, by name.
@@ -52,6 +56,9 @@ type snapshot struct {
 func (d *scriptDir) snapshot(ctx context.Context, c *capture, hold *storage.Hold, before storedFiles) (*snapshot, error) {
 	s := &snapshot{capture: c, hold: hold, set: fileset.Builder{Put: hold}, stored: storedFiles{}}
 	for _, e := range c.state {
+		if e.sent {
+			continue
+		}
 		if err := s.add(ctx, d, output{entry: e}, before); err != nil {
 			return s, err
 		}

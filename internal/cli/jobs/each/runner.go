@@ -14,6 +14,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/jobs/effects"
 	"github.com/meshnode/meshnode/internal/cli/jobs/pythonenv"
 	"github.com/meshnode/meshnode/internal/cli/jobs/receive"
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
@@ -41,6 +42,9 @@ type runner struct {
 	client *localapi.Client
 	bundle *bundle.Bundle
 	python *pythonenv.Env
+
+	leftOut protocol.LeftOut
+
 	image  *api.Image // nil without --image
 	input  string     // the bundle that bundle filled
 	atOnce int        // 0 for one command per slot
@@ -58,7 +62,7 @@ type runner struct {
 	failed *failedCommand // the failed command with the lowest number
 	unsent string         // a warning about an argument that a successful command did not find
 	files  receive.Receiver
-	lost   result.LostEffects
+	lost   effects.Lost
 	safety submit.Safety
 	halted bool
 	atHalt parallel.Tally // the tally when the --halt condition was met
@@ -121,12 +125,13 @@ func (r *runner) wave(ctx context.Context, jobs []*plan.Job) error {
 	defer signal.Stop(pipe)
 	defer r.watch(ctx, job)()
 	ended := 0
+	inputs := result.Inputs(r.client, job)
 	st, err := r.client.Follow(ctx, job, stageName, func(d api.TaskDone) error {
 		if d.Index < 0 || d.Index >= len(jobs) {
 			return fmt.Errorf("the node reported command %d of %d", d.Index+1, len(jobs))
 		}
 		ended++
-		return r.ended(ctx, job, jobs[d.Index], d)
+		return r.ended(ctx, job, jobs[d.Index], d, inputs.Command(ctx, d.Index))
 	})
 	switch {
 	case errors.Is(err, errHalted):

@@ -41,8 +41,12 @@ type Plan struct {
 	warn        func(text string)
 	imageDigest string // see bundle.Rules
 
+	// SealedEnv has the variables of --project=all. Like Env, they are part of each command's identity.
+	SealedEnv []string
 	// OnLayout, if set, is called with all commands before their files are read.
 	OnLayout func([]*Job)
+	// OnBundle, if set, is called when the files that all commands share have been listed.
+	OnBundle func(*bundle.Bundle)
 
 	// The remaining fields can depend on the input.
 	Names   []string // of the columns
@@ -152,6 +156,7 @@ const projectListSuffix = ".project"
 func (p *Plan) addProject() {
 	o, r := p.Options, &p.Rules
 	r.Project, r.SamePaths, r.Places = true, true, o.Places
+	r.ProjectAll = o.ProjectAll
 	r.NamesHome = slices.ContainsFunc(p.Words, func(word string) bool { return strings.Contains(word, "~/") || strings.Contains(word, "HOME") })
 	if log := strings.TrimPrefix(o.Joblog, "+"); log != "" && log != "-" {
 		r.ProjectList = log + projectListSuffix
@@ -197,6 +202,9 @@ func (p *Plan) readArgs(width int) ([]parallel.Job, error) {
 	}
 	for _, n := range table.Padded {
 		p.warn(fmt.Sprintf("input source %d is empty, so the commands get an empty argument from it", n))
+	}
+	if p.input.Format.Text && table.HasCarriageReturn() {
+		p.warn("an argument ends with a carriage return, as lines from Windows do; --trim r removes it")
 	}
 	if o := p.Options; len(table.Records) == 0 && (o.OnAll || len(o.On) > 0) {
 		p.warn("there are no arguments, so nothing runs; --nonall runs a command without arguments")

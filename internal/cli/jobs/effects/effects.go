@@ -1,9 +1,13 @@
-package result
+// Package effects tells the user what commands did only on their workers, and passes on their warnings.
+//
+// A [Lost] is not safe for concurrent use.
+package effects
 
 import (
 	"fmt"
 	"io"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/cli/jobs/launcher"
@@ -14,9 +18,9 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// LostEffects summarizes the changes to files that commands made only on their workers, and the modules that
+// Lost summarizes the changes to files that commands made only on their workers, and the modules that
 // they did not get there.
-type LostEffects struct {
+type Lost struct {
 	Modules launcher.ModuleNotices // the caller writes the commands' standard error to it
 
 	commands int
@@ -29,7 +33,7 @@ type LostEffects struct {
 }
 
 // Add records the lost changes of one command, if it has any.
-func (l *LostEffects) Add(end *shellcmd.Outcome, args []bundle.Path) {
+func (l *Lost) Add(end *shellcmd.Outcome, args []bundle.Path) {
 	l.kept = l.kept || end.Kept
 	for _, text := range end.Warnings {
 		l.warnings.add(text)
@@ -50,7 +54,11 @@ func (l *LostEffects) Add(end *shellcmd.Outcome, args []bundle.Path) {
 	}
 }
 
-func (l *LostEffects) printWarning(w io.Writer) {
+// IsOfScripts reports whether it has something that only scripts report.
+func (l *Lost) IsOfScripts() bool { return l.kept || len(l.warnings.texts) > 0 }
+
+// PrintWarnings prints only the warnings of the commands and of their modules.
+func (l *Lost) PrintWarnings(w io.Writer) {
 	for _, text := range l.Modules.Warnings {
 		fmt.Fprintln(w, "meshnode: warning: "+render.Printable(text))
 	}
@@ -58,8 +66,8 @@ func (l *LostEffects) printWarning(w io.Writer) {
 }
 
 // PrintScript is like Print for the scripts of a job.
-func (l *LostEffects) PrintScript(w io.Writer, job protocol.CID) {
-	l.printWarning(w)
+func (l *Lost) PrintScript(w io.Writer, job protocol.CID) {
+	l.PrintWarnings(w)
 	if len(l.removed) > 0 {
 		fmt.Fprintf(w, "meshnode: warning: the script removed or moved %s only on the worker, and your copy remains\n",
 			render.Printable(strings.Join(l.removed, ", ")))
@@ -69,6 +77,9 @@ func (l *LostEffects) PrintScript(w io.Writer, job protocol.CID) {
 	}
 	fmt.Fprintf(w, "meshnode: warning: the script wrote %s only on the worker\n", render.Printable(strings.Join(l.left, ", ")))
 	fmt.Fprint(w, "hint: name such files with --return")
+	if slices.ContainsFunc(l.left, path.IsAbs) {
+		fmt.Fprint(w, " (an absolute path needs --project)")
+	}
 	if l.kept {
 		fmt.Fprintf(w, ", or fetch them within three days with: meshnode job result %s --leftovers --files DIR", job)
 	}
@@ -76,8 +87,8 @@ func (l *LostEffects) PrintScript(w io.Writer, job protocol.CID) {
 }
 
 // Print writes a warning with a hint if any command lost changes.
-func (l *LostEffects) Print(w io.Writer) {
-	l.printWarning(w)
+func (l *Lost) Print(w io.Writer) {
+	l.PrintWarnings(w)
 	if l.first == nil {
 		return
 	}
@@ -86,7 +97,9 @@ func (l *LostEffects) Print(w io.Writer) {
 		text += fmt.Sprintf(", and %s also changed files there", render.Count(l.commands-1, "more command"))
 	}
 	hint := "commands work on copies, so the files on this machine remain"
-	if len(l.first.Left) > 0 {
+	if len(l.first.Left) > 0 && path.IsAbs(l.first.Left[0]) {
+		hint = "write results to the working directory and name them with --return, and write temporary files to $TMPDIR"
+	} else if len(l.first.Left) > 0 {
 		hint = "commands work on copies; to get such files back, add --return " + render.ShellQuote(returnPattern(l.args, l.first.Left[0]))
 	}
 	fmt.Fprintf(w, "meshnode: warning: %s\nhint: %s\n", text, render.Printable(hint))

@@ -1,0 +1,62 @@
+package submit
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/cli/clierr"
+	"github.com/meshnode/meshnode/internal/cli/ui/advice"
+	"github.com/meshnode/meshnode/internal/cli/ui/notice"
+	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/server/localapi"
+	"github.com/meshnode/meshnode/protocol"
+)
+
+// ConfirmSize asks the user on a terminal about a bundle.LargeError, and returns nil if the user agrees. It returns
+// any other error unchanged.
+func ConfirmSize(ctx context.Context, err error, stdin io.Reader, stderr io.Writer) error {
+	large, ok := errors.AsType[*bundle.LargeError](err)
+	if !ok {
+		return err
+	}
+	refusal := clierr.WithHint(err, "add --allow-large to send it, or list what the job does not need in "+bundle.IgnoreFile)
+	if !render.IsTerminal(stdin) || !render.IsTerminal(stderr) {
+		return refusal
+	}
+
+	fmt.Fprintf(stderr, "meshnode: %v; send it? [y/N] ", large)
+	answers := make(chan string, 1)
+	go func() { // the read cannot be interrupted, so it is abandoned to the process's exit
+		line, _ := bufio.NewReader(stdin).ReadString('\n') // no answer means no
+		answers <- strings.ToLower(strings.TrimSpace(line))
+	}()
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case answer := <-answers:
+		if answer != "y" && answer != "yes" {
+			return refusal
+		}
+		return nil
+	}
+}
+
+// EndReport ends a report on a job with what that was sent without, if it has failures. Err is the report's error,
+// which the caller has yet to print.
+func EndReport(ctx context.Context, c *localapi.Client, job protocol.CID, err error, stderr io.Writer) error {
+	if ctx.Err() != nil || advice.IsDisconnected(err) || errors.Is(err, api.ErrUnknownJob) {
+		return err
+	}
+	st, _ := c.JobStatus(ctx, job) // the report is valid without it
+	left := notice.LeftOutOfFailed(st)
+	if err == nil {
+		notice.PrintLeftOut(stderr, left)
+	}
+	return advice.WithLeftOut(err, left)
+}
