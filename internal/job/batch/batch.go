@@ -53,7 +53,7 @@ type Checkpoints interface {
 	Has(ctx context.Context, job protocol.CID, m *protocol.Manifest, k protocol.Key) (bool, error)
 	Fetch(ctx context.Context, job protocol.CID, m *protocol.Manifest, k protocol.Key) (root protocol.CID, release func(), err error)
 	Previous(ctx context.Context, root protocol.CID, put dag.Putter) (protocol.CID, error)
-	State(ctx context.Context, root protocol.CID) ([]fileset.Entry, error)
+	Files(ctx context.Context, root protocol.CID) ([]fileset.Entry, error)
 	KeepInherited(ctx context.Context, job protocol.CID, m *protocol.Manifest, version int, root protocol.CID) error
 	FetchInherited(ctx context.Context, job protocol.CID, m *protocol.Manifest) (root protocol.CID, release func(), err error)
 }

@@ -116,7 +116,7 @@ func (s *Service) FetchCheckpoint(ctx context.Context, id protocol.CID, text str
 	if err != nil {
 		return err
 	}
-	files, err := s.Checkpoints.State(ctx, root)
+	files, err := s.Checkpoints.Files(ctx, root)
 	if err != nil {
 		return err
 	}

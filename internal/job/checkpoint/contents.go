@@ -202,8 +202,8 @@ func (s *Service) Previous(ctx context.Context, root protocol.CID, put dag.Putte
 	return finishWith(ctx, &fileset.Builder{Put: put}, c.previous)
 }
 
-// State lists a local checkpoint without its outputs. A rank's differing versions are in its shellcmd.RankDir.
-func (s *Service) State(ctx context.Context, root protocol.CID) ([]fileset.Entry, error) {
+// Files lists a local checkpoint without its outputs. A rank's differing versions are in its shellcmd.RankDir.
+func (s *Service) Files(ctx context.Context, root protocol.CID) ([]fileset.Entry, error) {
 	c, err := readContents(ctx, s.cfg.Store, root)
 	if err != nil {
 		return nil, err

@@ -59,7 +59,7 @@ func (f *fixture) savedNames() string {
 	if !root.Defined() {
 		return ""
 	}
-	entries, err := s.State(f.t.Context(), root)
+	entries, err := s.Files(f.t.Context(), root)
 	jobtest.Must(f.t, err)
 	var names []string
 	for _, e := range entries {
