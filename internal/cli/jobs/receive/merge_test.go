@@ -49,7 +49,7 @@ func TestDecide(t *testing.T) {
 type expiredInputs struct{}
 
 func (expiredInputs) Find(string) (*Original, error) { return nil, fs.ErrNotExist }
-func (expiredInputs) Placed() (bool, error)          { return false, fs.ErrNotExist }
+func (expiredInputs) IsProject() (bool, error)       { return false, fs.ErrNotExist }
 
 func TestEditStaysWithoutTheInputs(t *testing.T) {
 	r := &Receiver{Dir: t.TempDir()}

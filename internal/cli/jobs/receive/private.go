@@ -62,18 +62,19 @@ func (r *Receiver) sentRepository(f shellcmd.File, to string, inputs Inputs) str
 	return filepath.Join(to, strings.Repeat("../", below))
 }
 
-// isOfProject reports whether an entry comes from a project's task. A removal does, unless that is disproved.
+// isOfProject reports whether an entry comes from a project's task. A placed file or a removal does, unless
+// that is disproved.
 func (r *Receiver) isOfProject(f shellcmd.File, inputs Inputs) bool {
 	switch {
-	case r.Project || f.Placed:
+	case r.Project:
 		return true
-	case !f.Removed:
+	case !f.Placed && !f.Removed:
 		return false
 	case inputs == nil:
 		return true
 	}
-	placed, err := inputs.Placed()
-	return placed || err != nil
+	isProject, err := inputs.IsProject()
+	return isProject || err != nil
 }
 
 // createInRepository is like create for an entry of a sentRepository. It sets aside what may be the task's work,

@@ -12,8 +12,8 @@ import (
 type Inputs interface {
 	// Find returns the input that the task would report under a name, or nil if none was sent.
 	Find(reported string) (*Original, error)
-	// Placed returns shellcmd.File.Placed, which a report omits from removals.
-	Placed() (bool, error)
+	// IsProject reports whether the task ran in a project. A report does not tell that from a Slurm script.
+	IsProject() (bool, error)
 }
 
 // Original is an entry as it was sent.

@@ -41,12 +41,14 @@ func NewTask(input func(io.Writer) error) *Task {
 	return &Task{locate: func() (source, error) { return from, nil }}
 }
 
-// Placed implements receive.Inputs.
-func (t *Task) Placed() (bool, error) {
+// IsProject implements receive.Inputs.
+func (t *Task) IsProject() (bool, error) {
 	if _, err := t.open(); err != nil {
 		return false, err
 	}
-	return len(t.command.Places) > 0, nil
+	places := t.command.Places
+	isSlurmOnly := slices.ContainsFunc(places, func(p shellcmd.Place) bool { return p.Own != nil })
+	return len(places) > 0 && !isSlurmOnly, nil
 }
 
 // Find implements receive.Inputs.
