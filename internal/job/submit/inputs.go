@@ -54,7 +54,9 @@ func (b *builder) split(ctx context.Context, s *api.StageSpec) (SplitTable, erro
 		return t, nil
 	}
 	if s.Unordered {
-		cut.Gather = b.locator(s)
+		if cut.Gather, err = b.locator(ctx, s); err != nil {
+			return SplitTable{}, err
+		}
 	}
 	var sources []storage.Source
 	var roots []protocol.CID

@@ -144,11 +144,15 @@ func (b *builder) source(s *api.StageSpec, name string, root protocol.CID) stora
 }
 
 // locator returns the locator for the splits of a stage. It prefers the nodes that meet the job's requirements and
-// run its kind of programs.
-func (b *builder) locator(s *api.StageSpec) storage.SizedLocator {
+// can run its programs.
+func (b *builder) locator(ctx context.Context, s *api.StageSpec) (storage.SizedLocator, error) {
 	var stage protocol.Stage
 	for i := range s.Steps {
-		stage.Steps = append(stage.Steps, protocol.Program{Kind: s.Steps[i].Kind, Func: s.Steps[i].Func})
+		program, err := b.program(ctx, &s.Steps[i]) // nodes know a function only with its version
+		if err != nil {
+			return nil, err
+		}
+		stage.Steps = append(stage.Steps, *program)
 	}
 	needs := scheduler.NeedsOf(&protocol.Manifest{Stages: []protocol.Stage{stage}, Require: b.spec.Require}, 0)
 
@@ -163,7 +167,7 @@ func (b *builder) locator(s *api.StageSpec) storage.SizedLocator {
 	if len(capable) == 0 { // the job will wait for one
 		capable = all
 	}
-	return replica.Locator{Service: b.Replicas, Slots: capable}
+	return replica.Locator{Service: b.Replicas, Slots: capable}, nil
 }
 
 // storedInputs returns the value of Manifest.Stored. The manifest must have all its other roots.
