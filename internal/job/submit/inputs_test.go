@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/net/cluster/clustertest"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 func TestHiddenBelow(t *testing.T) {
@@ -43,4 +45,25 @@ func TestMissingInputSuggestsTree(t *testing.T) {
 	if !errors.Is(err, api.ErrInput) || !strings.Contains(err.Error(), name) || !strings.Contains(err.Error(), "mesh:/PATH") {
 		t.Errorf("got %v, want an input error that names %s and suggests mesh:/PATH", err, name)
 	}
+}
+
+func TestSplitsAreGatheredForTheNodesWithTheFunction(t *testing.T) {
+	clustertest.Run(t, func(t *testing.T) {
+		var s *Service
+		has := protocol.Needs{Kinds: []protocol.ProgramKind{protocol.Func}, Funcs: []string{"f@1"}, Cores: 1, Memory: 1 << 30}
+		clustertest.New(t, clustertest.Config{Members: 1, Capabilities: has, Setup: func(m *clustertest.Member) {
+			s = &Service{Cluster: m.Cluster}
+		}})
+		b := &builder{Service: s, spec: &api.JobSpec{}, programs: map[string]*protocol.Program{}}
+
+		for name, capable := range map[string]bool{"f": true, "f@1": true, "f@2": false} {
+			needs, err := b.needsOf(t.Context(), &api.StageSpec{Steps: []api.ProgramSpec{{Kind: protocol.Func, Func: name}}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if lacks := s.Cluster.Nodes()[0].Can(needs); (lacks == "") != capable {
+				t.Errorf("for %s, a node with f@1 lacks %q", name, lacks)
+			}
+		}
+	})
 }

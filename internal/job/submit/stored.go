@@ -143,18 +143,26 @@ func (b *builder) source(s *api.StageSpec, name string, root protocol.CID) stora
 	return storage.Source{Root: root, Name: name, Scattered: follows, Spread: follows && in.spread}
 }
 
-// locator returns the locator for the splits of a stage. It prefers the nodes that meet the job's requirements and
-// can run its programs.
-func (b *builder) locator(ctx context.Context, s *api.StageSpec) (storage.SizedLocator, error) {
+// needsOf returns what a node must have to run the steps of a stage.
+func (b *builder) needsOf(ctx context.Context, s *api.StageSpec) (protocol.Needs, error) {
 	var stage protocol.Stage
 	for i := range s.Steps {
 		program, err := b.program(ctx, &s.Steps[i]) // nodes know a function only with its version
 		if err != nil {
-			return nil, err
+			return protocol.Needs{}, err
 		}
 		stage.Steps = append(stage.Steps, *program)
 	}
-	needs := scheduler.NeedsOf(&protocol.Manifest{Stages: []protocol.Stage{stage}, Require: b.spec.Require}, 0)
+	return scheduler.NeedsOf(&protocol.Manifest{Stages: []protocol.Stage{stage}, Require: b.spec.Require}, 0), nil
+}
+
+// locator returns the locator for the splits of a stage. It prefers the nodes that meet the job's requirements and
+// can run its programs.
+func (b *builder) locator(ctx context.Context, s *api.StageSpec) (storage.SizedLocator, error) {
+	needs, err := b.needsOf(ctx, s)
+	if err != nil {
+		return nil, err
+	}
 
 	all, capable := map[peer.ID]int{}, map[peer.ID]int{}
 	for _, n := range b.Cluster.Nodes() {
