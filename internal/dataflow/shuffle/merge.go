@@ -33,7 +33,7 @@ type head struct {
 }
 
 // NewMerger merges any number of sorted sources. If there are more than MaxFanIn, it merges them in
-// passes through scratch files in dir. Each source takes a buffer of 32 KiB, or of its longest
+// passes through scratch files in dir. Each source takes a buffer of up to 32 KiB, or of its longest
 // record. Read returns record.ErrTooLong, record.ErrMalformed or a source's error. The Merger must
 // be closed.
 func NewMerger(dir string, f record.Format, sources []io.Reader) (*Merger, error) {
@@ -68,10 +68,20 @@ func closeAll(files []io.Closer) error {
 	return err
 }
 
+// The buffers of a merge share cachedBuffers bytes, so that they stay in the processor's cache. Below minReadBuffer,
+// the additional reads would cost more than that saves.
+const (
+	cachedBuffers = 512 << 10
+	minReadBuffer = 8 << 10
+)
+
 func cutAll(f record.Format, sources []io.Reader) []source {
+	share := cachedBuffers / max(1, len(sources))
+	size := min(max(share, minReadBuffer), readBuffer)
+
 	out := make([]source, len(sources))
 	for i, r := range sources {
-		out[i] = record.NewReaderBuffer(f, r, make([]byte, readBuffer))
+		out[i] = record.NewReaderBuffer(f, r, make([]byte, size))
 	}
 	return out
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math/bits"
 	"slices"
 )
 
@@ -84,16 +85,31 @@ func (r *Range) needs() int                     { return len(r.splitters) + 1 }
 // upTo returns the number of splitters that are less than or equal to key.
 func (r *Range) upTo(key []byte) int {
 	prefix := prefixOf(key)
-	begin, end := 0, len(r.prefixes)
+	begin, end := countBelow(r.prefixes, prefix), len(r.prefixes)
+	if begin == end || r.prefixes[begin] > prefix {
+		return begin
+	}
+
 	for begin < end {
 		m := int(uint(begin+end) / 2)
-		if p := r.prefixes[m]; p < prefix || p == prefix && bytes.Compare(r.splitters[m], key) <= 0 {
+		if r.prefixes[m] == prefix && bytes.Compare(r.splitters[m], key) <= 0 {
 			begin = m + 1
 		} else {
 			end = m
 		}
 	}
 	return begin
+}
+
+// countBelow returns how many of the sorted numbers are less than x. No branch depends on x, because the processor
+// would mispredict half of them.
+func countBelow(sorted []uint64, x uint64) int {
+	count := 0
+	for n := len(sorted); n > 0; n /= 2 {
+		_, isBelow := bits.Sub64(sorted[count+n/2], x, 0)
+		count += int(isBelow) * (n - n/2)
+	}
+	return count
 }
 
 // Spread is a Range that balances frequent keys. A key that equals one or more splitters is spread

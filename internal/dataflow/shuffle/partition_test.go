@@ -244,3 +244,16 @@ func TestDealIsEven(t *testing.T) {
 		}
 	}
 }
+
+func TestCountBelow(t *testing.T) {
+	var sorted []uint64
+	for n := range uint64(40) {
+		for x := range n + 2 {
+			want, _ := slices.BinarySearch(sorted, x)
+			if got := countBelow(sorted, x); got != want {
+				t.Fatalf("%d of %v are below %d, want %d", got, sorted, x, want)
+			}
+		}
+		sorted = append(sorted, n-n%3)
+	}
+}
