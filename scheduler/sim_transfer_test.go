@@ -184,6 +184,32 @@ func TestCheapTasksStay(t *testing.T) {
 	}
 }
 
+func TestCheapTasksLeaveOnlyAHomeThatStaysSlow(t *testing.T) {
+	const took, handling = 150 * time.Millisecond, 300 * time.Millisecond
+	for name, c := range map[string]struct {
+		finished          int
+		interval, stalled time.Duration
+		stays             bool
+	}{
+		"one slow task":          {100, took, time.Second, true},
+		"a home that is stuck":   {10000, took, 3 * time.Second, false},
+		"a home that is shared":  {100, time.Second, handling, false},
+		"a first task that runs": {0, 0, handling, false},
+	} {
+		now := time.Unix(1, 0)
+		seen := traffic{stages: []stageTraffic{{progressed: now}}}
+		for range c.finished {
+			now = now.Add(c.interval)
+			seen.finished(now, &protocol.Receipt{Took: took}, false)
+		}
+		stage := &seen.stages[0]
+		g := routeTable{took: stage.atHome.Mean(), stalled: c.stalled, pace: stage.paceAt(now.Add(c.stalled))}
+		if stays := g.isCheap(route{handling: handling}); stays != c.stays {
+			t.Errorf("%s: the next task stays: %v, want %v", name, stays, c.stays)
+		}
+	}
+}
+
 // TestLastTaskDoesNotWaitForTransfersAtHome covers tasks that ran faster than their inputs were expected
 // to arrive.
 func TestLastTaskDoesNotWaitForTransfersAtHome(t *testing.T) {

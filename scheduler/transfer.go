@@ -26,7 +26,8 @@ import (
 // which costs at most twice the better choice (the ski rental problem).
 //
 // However fast the link is, a transfer also takes processor time. All data of an early job passes through
-// its submitter, so a task that needs less time than the handling of its data stays there.
+// its submitter, so a task that needs less time than the handling of its data stays there. One slow
+// task does not change that: every long job has some, and each move makes the tasks of the next stage slower.
 
 const (
 	// assumedRate is the speed of a link that has not been measured, in bytes per second: a gigabit.
@@ -37,6 +38,10 @@ const (
 	measurableBytes = 1 << 20
 	// handlingRate is the bytes that a second of processor time can encrypt, send, receive and hash.
 	handlingRate = 200e6
+	// resultWeight is how many times as much a result costs, because both ends also store it and read it again.
+	resultWeight = 3
+	// paceWindow is about how many of its latest tasks determine the pace of a stage.
+	paceWindow = 16
 	// negligibleTransfer is a time that is not worth avoiding, because an offer takes about as long.
 	negligibleTransfer = 5 * time.Millisecond
 	// An input is scattered if no node holds scatteredShare of it. A link is then far slower than most from
@@ -69,6 +74,16 @@ type stageTraffic struct {
 	input      float64        // the bytes in the splits of the finished tasks
 	output     float64        // the bytes in all results so far
 	atHome     timing.Average // the run times of the tasks that had not moved
+	pace       time.Duration  // the moving average of the intervals between their ends
+}
+
+// paceAt returns what the pace would be if a task ended at home now.
+func (s *stageTraffic) paceAt(now time.Time) time.Duration {
+	if s.progressed.IsZero() { // another coordinator offered the task
+		return 0
+	}
+	samples := time.Duration(min(s.atHome.N+1, paceWindow))
+	return s.pace + (now.Sub(s.progressed)-s.pace)/samples
 }
 
 func newTraffic(m *protocol.Manifest) traffic {
@@ -80,6 +95,7 @@ func (t *traffic) finished(now time.Time, r *protocol.Receipt, moved bool) {
 	stage := &t.stages[r.Task.Stage]
 	stage.output += float64(r.Size)
 	if !moved {
+		stage.pace = stage.paceAt(now)
 		stage.progressed = now
 		stage.atHome.Add(r.Took)
 	}
@@ -112,6 +128,7 @@ type routeTable struct {
 	left    int           // the stage's unfinished tasks that have not moved
 	took    time.Duration // the mean run time at home, or 0
 	stalled time.Duration // since the last progress at home
+	pace    time.Duration // see stageTraffic.paceAt
 	shuffle bool          // the next stage waits for the result
 	located bool          // the task's split has holders of its own; see locality
 
@@ -127,7 +144,7 @@ func (rt *router) survey(now time.Time, k protocol.Key, nodes []Node) *routeTabl
 	g := &routeTable{
 		routes: rt.routes(k, nodes), least: math.MaxInt64, now: now, traffic: &rt.traffic, held: rt.claims.perNode(),
 		left: m.Stages[k.Stage].Tasks - rt.plan.done[k.Stage], took: stage.atHome.Mean(), stalled: now.Sub(stage.progressed),
-		shuffle: k.Stage < DataStage(m),
+		pace: stage.paceAt(now), shuffle: k.Stage < DataStage(m),
 	}
 	willing := func(n *Node) bool {
 		return rt.backoffs.willing(n.ID) && !rt.space.bars(n.ID)
@@ -226,7 +243,7 @@ func (rt *router) routes(k protocol.Key, nodes []Node) map[peer.ID]route {
 		returnsToSubmitter := m.Early && !rt.plan.traits.Scripts
 		if returnsToSubmitter && n.ID != m.Submitter && m.Stages[k.Stage].Kind != protocol.ConcatStage { // the user waits there
 			r.back = travelTime(output, rateOf(n))
-			handled := total - holds[n.ID] + output
+			handled := total - holds[n.ID] + resultWeight*output
 			if finished == 0 && !rearranges(&m.Stages[k.Stage]) {
 				// The output may be small, and a task that is still running is taken to be half done.
 				handled = (total - holds[n.ID]) / 2
@@ -326,7 +343,8 @@ func (g *routeTable) admits(id peer.ID) bool {
 }
 
 // isCheap reports whether a task at home takes less time than the handling of its data on a route.
-func (g *routeTable) isCheap(r route) bool { return max(g.took, g.stalled) < r.handling }
+// A stall counts only once it has slowed the pace as much.
+func (g *routeTable) isCheap(r route) bool { return max(g.took, min(g.stalled, g.pace)) < r.handling }
 
 // pays reports whether a route that is away is worth a cost. The result of a shuffle travels only when the
 // next stage asks for it. All slots of the reader then wait, which must cost less than the task saves.
@@ -363,7 +381,10 @@ func (g *routeTable) claim(id peer.ID) claim {
 		return claim{by: id, moved: true, transfer: r.in + r.back}
 	}
 	c := claim{by: id, transfer: max(g.nearest, g.handling)} // it can be stolen after this time
-	if g.located {                                           // a wait for the task before it is no sign that the node is behind
+	if g.took > 0 {                                          // a thief sits out the stalls that isCheap ignores
+		c.transfer = max(c.transfer, min(paceWindow*(g.handling-g.took), protocol.MaxEstimate))
+	}
+	if g.located { // a wait for the task before it is no sign that the node is behind
 		c.transfer = min(g.took+max(c.transfer, localQueueWait), protocol.MaxEstimate)
 	}
 	return c
