@@ -20,6 +20,8 @@ _SECRET_NAME = re.compile(
 _KEY_NAME, _KEY_VALUE = re.compile(r"(KEY|TOKEN|AUTH|DSN|_PAT)\d*(_|$)", re.IGNORECASE), re.compile(r"[\w+/=.:-]{16}")
 _SECRET_VALUE = re.compile(r"://[^/\s]*@|PRIVATE KEY|^Bearer |(?i:password|key|token|sig)=")
 
+_CONTROL_IN_PS = r"(?:[ ?.]|\\[0-7]{3}|\\?\^.)"
+
 
 def of_machine(name: str) -> bool:
     return _OF_MACHINE.fullmatch(name) is not None
@@ -32,11 +34,41 @@ def is_secret(name: str, value: str) -> bool:
 
 
 def initial() -> dict[str, str]:
-    """Returns the variables with which this process started. Without /proc, it returns the current ones."""
+    """Returns the variables with which this process started. If they are unknown, it returns the current ones."""
     try:
         with open("/proc/self/environ", "rb") as file:
             pairs = [os.fsdecode(entry).partition("=") for entry in file.read().split(b"\0")]
     except OSError:
-        pairs = []
+        return _initial_from_ps() or dict(os.environ)
     # A process that has set its title has overwritten them, and would seem to have set every variable.
     return {name: value for name, found, value in pairs if found} or dict(os.environ)
+
+
+def _initial_from_ps() -> dict[str, str]:
+    """Asks ps, which also exists on macOS. It prints the variables after the arguments."""
+    import subprocess  # only here, because it takes milliseconds
+
+    def show(options: str) -> str:
+        command = ["/bin/ps", options, "-o", "command=", "-p", str(os.getpid())]
+        return os.fsdecode(subprocess.check_output(command, stdin=subprocess.DEVNULL, stderr=subprocess.DEVNULL))[:-1]
+
+    try:
+        return parse_listing(show("eww")[len(show("ww")) :], dict(os.environ))
+    except (OSError, subprocess.CalledProcessError):
+        return {}
+
+
+def parse_listing(listing: str, current: dict[str, str]) -> dict[str, str]:
+    """Parses variables that each follow a space.
+
+    A value may contain spaces too, and ps replaces control characters, so a current value is preferred if it fits.
+    """
+    end = r"(?= [^\s=]+=|\Z)"
+    found = {}
+    for name, value in sorted(current.items(), key=lambda pair: -len(pair[1])):  # a long value may quote a short pair
+        printable = re.split(r"[\0-\x1f\x7f]", f" {name}={value}")
+        pattern = _CONTROL_IN_PS.join(map(re.escape, printable))
+        listing, count = re.subn(pattern + end, "", listing, count=1)
+        if count:
+            found[name] = value
+    return {**dict(re.findall(r" ([^\s=]+)=(.*?)" + end, listing)), **found}
