@@ -1,8 +1,6 @@
 package task
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"io"
 	"path/filepath"
@@ -12,9 +10,7 @@ import (
 	"github.com/meshnode/meshnode/internal/base/stream"
 	"github.com/meshnode/meshnode/internal/exec/command"
 	"github.com/meshnode/meshnode/internal/exec/image"
-	"github.com/meshnode/meshnode/internal/exec/redact"
 	"github.com/meshnode/meshnode/internal/exec/subprocess"
-	"github.com/meshnode/meshnode/protocol"
 )
 
 // The commands of a job with content (see protocol.Manifest.Content) prepare their own environment.
@@ -27,9 +23,6 @@ type Host struct {
 	Name   string
 	Memory int64 // the bytes that all its tasks may use
 }
-
-// unavailableMark starts a line of standard error that says why this node cannot run the job.
-var unavailableMark = []byte("reporter:unavailable:")
 
 // yieldMark is a line of standard error with which a command gives up its slots until it exits.
 const yieldMark = "reporter:yield"
@@ -60,35 +53,4 @@ func (a *assignment) withHost(env []string) []string {
 	}
 	env = append(slices.Clip(env), command.ProgramVar+"="+command.OwnProgram())
 	return append(env, "MESHNODE_DIR="+h.Dir, "MESHNODE_NODE="+h.Name, "MESHNODE_TASK_MEMORY="+strconv.FormatInt(h.Memory, 10))
-}
-
-func (c *counters) noteUnavailable(line []byte, secrets []string) {
-	if why, is := bytes.CutPrefix(line, unavailableMark); is {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.unavailable = cmp.Or(c.unavailable, redact.String(string(bytes.TrimSpace(why)), secrets), "the program gave no reason")
-	}
-}
-
-// orUnavailable returns a host failure if a program has reported that the node cannot run it, and
-// otherwise the program's own error.
-func (t *running) orUnavailable(err error) error {
-	t.counters.mu.Lock()
-	defer t.counters.mu.Unlock()
-	if t.counters.unavailable == "" || !image.HasOtherContent(t.w.Manifest) {
-		return err
-	}
-	return &subprocess.Error{Kind: protocol.FailHost, Code: protocol.Unavailable, Text: t.counters.unavailable}
-}
-
-// withoutUnavailable removes the lines with unavailableMark from a log. The run's error already gives
-// their reason, and is often shown together with the log.
-func withoutUnavailable(log []byte) []byte {
-	var kept []byte
-	for line := range bytes.Lines(log) {
-		if !bytes.HasPrefix(line, unavailableMark) {
-			kept = append(kept, line...)
-		}
-	}
-	return bytes.TrimLeft(kept, "\n")
 }

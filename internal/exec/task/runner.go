@@ -17,6 +17,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/attach"
 	"github.com/meshnode/meshnode/internal/exec/envsetup"
 	"github.com/meshnode/meshnode/internal/exec/filecache"
+	"github.com/meshnode/meshnode/internal/exec/image"
 	"github.com/meshnode/meshnode/internal/exec/jobslot"
 	"github.com/meshnode/meshnode/internal/exec/resource"
 	"github.com/meshnode/meshnode/internal/exec/secret"
@@ -198,6 +199,9 @@ func (r *Runner) Run(ctx context.Context, w Work) (Output, error) {
 	begin := time.Now()
 	if !hasTask(w.Manifest, w.Task) {
 		return Output{}, &Failed{Kind: protocol.FailHost, Text: fmt.Sprintf("the job has no task %s", w.Task)}
+	}
+	if w.LiveLog != nil && image.HasOtherContent(w.Manifest) {
+		w.LiveLog = &unavailableFilter{to: w.LiveLog}
 	}
 	a := r.assign(w)
 	get := &tracker{Getter: r.cfg.Inputs.Getter(w.Inputs)}
