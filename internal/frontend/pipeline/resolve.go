@@ -81,6 +81,9 @@ func (p *Steps) complete(ctx context.Context, d *Description, atOnce int) error 
 	if err := d.inEffect().refuse(scriptConflicts); err != nil {
 		return err
 	}
+	if err := PlacePrograms(ctx, p.Node, d.Job.Native(), &spec.Require, p.Notify); err != nil {
+		return err
+	}
 	if atOnce > 0 {
 		d.Job.Array.AtOnce = min(atOnce, protocol.MaxTasks)
 	}

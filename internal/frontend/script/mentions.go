@@ -1,12 +1,14 @@
 package script
 
 import (
+	"cmp"
 	"os"
 	"path"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/meshnode/meshnode/internal/frontend/native"
 	"github.com/meshnode/meshnode/internal/frontend/shelltext"
 )
 
@@ -21,6 +23,27 @@ func (o *Options) shellCode() string {
 		return o.Words[0]
 	}
 	return ""
+}
+
+// Native describes the job for the search for its compiled programs.
+func (o *Options) Native() native.Job {
+	job := native.Job{Code: o.shellCode(), Files: o.Files, Project: o.Project, ProjectAll: o.ProjectAll}
+	if len(o.Words) == 0 || o.EntryPoint {
+		return job
+	}
+
+	words := slices.Clone(o.Words)
+	switch {
+	case !o.IsCommand:
+		job.Files = slices.Concat(o.Files, o.Words[:1])
+		if !strings.Contains(words[0], "/") {
+			words[0] = "./" + words[0]
+		}
+	case !o.Project && o.Workdir == "": // see addArguments
+		job.Files = slices.Concat(o.Files, slices.DeleteFunc(slices.Clone(words), path.IsAbs))
+	}
+	job.Code = cmp.Or(job.Code, o.commandText(words))
+	return job
 }
 
 // mentions returns the paths that a job's script and its arguments name. Relative arguments are left to describe

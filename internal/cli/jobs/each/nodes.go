@@ -14,8 +14,12 @@ import (
 	"github.com/meshnode/meshnode/internal/base/lifetime"
 	"github.com/meshnode/meshnode/internal/cli/clierr"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
+	"github.com/meshnode/meshnode/internal/cli/ui/notice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/frontend/native"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
+	"github.com/meshnode/meshnode/internal/frontend/pipeline"
+	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
 	"github.com/meshnode/meshnode/scheduler"
 )
@@ -79,6 +83,17 @@ func selectNodes(ctx context.Context, home config.Home, p *plan.Plan, stderr io.
 	}
 	o.Require.Nodes = render.Map(s.nodes, func(n api.Peer) string { return n.ID.String() })
 	return s, nil
+}
+
+// placePrograms restricts the commands to the nodes that can run their compiled programs, unless the user wants
+// every node.
+func placePrograms(ctx context.Context, c *localapi.Client, p *plan.Plan, stderr io.Writer) error {
+	o := p.Options
+	if o.OnEveryNode() {
+		return nil
+	}
+	job := native.Job{Code: strings.Join(p.Words, " "), Files: o.BaseFiles, Project: o.Project, ProjectAll: o.ProjectAll}
+	return pipeline.PlacePrograms(ctx, c, job, &o.Require, notice.Printer(stderr))
 }
 
 // newSelection selects the peers with the given names, or all if there are none, that have the

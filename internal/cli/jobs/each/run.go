@@ -62,6 +62,9 @@ func Run(ctx context.Context, home config.Home, p *plan.Plan, stdout, stderr io.
 		return err
 	}
 	defer c.Close()
+	if err := placePrograms(ctx, c, p, stderr); err != nil {
+		return err
+	}
 	var set bundlefile.Writer
 	if o.OnEveryNode() && o.Image == nil { // this process sends the files, without a job
 		set, err = bundlefile.NewSpool()

@@ -26,9 +26,12 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/jobs/result"
 	"github.com/meshnode/meshnode/internal/cli/node/config"
 	"github.com/meshnode/meshnode/internal/cli/ui/advice"
+	"github.com/meshnode/meshnode/internal/cli/ui/notice"
 	"github.com/meshnode/meshnode/internal/cli/ui/progress"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/frontend/envplan"
+	"github.com/meshnode/meshnode/internal/frontend/native"
+	"github.com/meshnode/meshnode/internal/frontend/pipeline"
 	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
@@ -76,6 +79,9 @@ func (o *Request) Run(ctx context.Context, home config.Home, c *localapi.Client,
 		return err
 	}
 	warnParquet(&o.Spec, o.Out.Path, stderr)
+	if err := pipeline.PlacePrograms(ctx, c, nativeJob(&o.Spec), &o.Spec.Require, notice.Printer(stderr)); err != nil {
+		return err
+	}
 	python, err := pythonenv.Prepare(ctx, home, envplan.Plan{Source: o.PythonEnv}, stderr)
 	if err != nil {
 		return err
@@ -245,4 +251,13 @@ func regionSuffix(region string) string {
 		return ""
 	}
 	return " " + strconv.Quote(region)
+}
+
+// nativeJob describes a dataflow for the search for its compiled programs.
+func nativeJob(spec *api.JobSpec) native.Job {
+	var commands []string
+	for _, p := range spec.Programs() {
+		commands = append(commands, p.Command)
+	}
+	return native.Job{Code: strings.Join(commands, "\n"), Files: spec.Files, Flat: true}
 }

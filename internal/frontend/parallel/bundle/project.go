@@ -102,9 +102,9 @@ func HoldsHome(dir string) bool {
 }
 
 // PreviewProject returns a function that reports whether a project in dir, which has no links, would include all
-// of a relative path. It returns an error if dir cannot be a project.
-func PreviewProject(dir string) (includes func(name string) bool, err error) {
-	p, err := scanProject(dir, false, nil)
+// of a relative path. It returns an error if dir cannot be a project. For all, see Rules.ProjectAll.
+func PreviewProject(dir string, all bool) (includes func(name string) bool, err error) {
+	p, err := scanProject(dir, all, nil)
 	if err != nil {
 		return nil, err
 	}

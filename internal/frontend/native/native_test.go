@@ -1,0 +1,102 @@
+package native
+
+import (
+	"debug/elf"
+	"debug/macho"
+	"encoding/binary"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var (
+	pc    = Platform{"linux", "amd64"}
+	board = Platform{"linux", "arm64"}
+	mac   = Platform{"darwin", "arm64"}
+)
+
+func write(t *testing.T, name string, content any) {
+	t.Helper()
+	data, err := binary.Append(nil, binary.LittleEndian, content)
+	if err == nil {
+		err = os.MkdirAll(filepath.Dir(name), 0o755)
+	}
+	if err == nil {
+		err = os.WriteFile(name, data, 0o755)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func elfHeader(machine elf.Machine) elf.Header64 {
+	return elf.Header64{Ident: [16]byte{0x7f, 'E', 'L', 'F', 2, 1, 1}, Version: 1, Machine: uint16(machine)}
+}
+
+func TestFind(t *testing.T) {
+	t.Chdir(t.TempDir())
+	write(t, "tool", elfHeader(elf.EM_AARCH64))
+	write(t, "build/sim", elfHeader(elf.EM_X86_64))
+	write(t, "apple", [8]uint32{macho.Magic64, uint32(macho.CpuArm64)})
+	write(t, "cut", []byte("\x7fELF"))
+	write(t, "run.sh", []byte("#!/bin/sh\ncd build\nsrun -n 2 ./sim\n"))
+	write(t, ".gitignore", []byte("build\n"))
+
+	for _, c := range []struct {
+		job  Job
+		want []Program
+	}{
+		{Job{Code: "./tool {}", Files: []string{"tool"}}, []Program{{Name: "./tool", Platform: board, First: true}}},
+		{Job{Code: "make && ./apple; ./apple", Project: true}, []Program{{Name: "./apple", Platform: mac}}},
+		{Job{Code: "./run.sh", Project: true, ProjectAll: true}, []Program{{Name: "./sim", Platform: pc}}},
+		{Job{Code: "./run.sh", Files: []string{"bu*"}}, []Program{{Name: "./sim", Platform: pc}}},
+		{Job{Code: "./sim", Files: []string{"build/sim"}, Flat: true}, []Program{{Name: "./sim", Platform: pc, First: true}}},
+		{Job{Code: "./run.sh", Project: true}, nil},
+		{Job{Code: "./tool"}, nil},
+		{Job{Code: "objdump -d ./tool; /bin/sh; ./cut; ./build; ./none; env", Project: true}, nil},
+	} {
+		if got := Find(c.job); !slices.Equal(got, c.want) {
+			t.Errorf("%+v has the programs %+v, want %+v", c.job, got, c.want)
+		}
+	}
+}
+
+func TestPlace(t *testing.T) {
+	first := func(p Platform) []Program { return []Program{{Name: "./tool", Platform: p, First: true}} }
+	for name, c := range map[string]struct {
+		programs         []Program
+		required         string
+		workers          []Platform
+		labels           string
+		warning, refusal string
+	}{
+		"like nodes":          {programs: first(pc), workers: []Platform{pc}, labels: "os=linux arch=amd64"},
+		"a required system":   {programs: first(pc), required: "os=linux", workers: []Platform{pc}, labels: "arch=amd64"},
+		"a mixed mesh":        {programs: first(board), workers: []Platform{mac, board}, labels: "os=linux arch=arm64", warning: "darwin/arm64"},
+		"no such node":        {programs: first(mac), workers: []Platform{pc, board, pc}, refusal: "have linux/amd64 and linux/arm64"},
+		"no worker yet":       {programs: first(mac), labels: "os=darwin arch=arm64"},
+		"emulation":           {programs: first(board), required: "arch=amd64", workers: []Platform{pc}},
+		"32 bits":             {programs: first(Platform{"linux", "386"}), workers: []Platform{pc}, labels: "os=linux arch=amd64"},
+		"a universal program": {programs: first(Platform{OS: "darwin"}), workers: []Platform{mac}, labels: "os=darwin"},
+		"a stale build":       {programs: []Program{{Platform: mac}}, workers: []Platform{pc}, warning: "rebuilds"},
+		"a build for each":    {programs: []Program{{Platform: mac}, {Platform: pc}}, workers: []Platform{pc, mac}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var workers []Worker
+			for _, p := range c.workers {
+				workers = append(workers, Worker{Labels: p.labels()})
+			}
+			placed, err := Place(c.programs, strings.Fields(c.required), workers)
+			refusal := ""
+			if err != nil {
+				refusal = err.Error()
+			}
+			says := func(text, part string) bool { return (text == "") == (part == "") && strings.Contains(text, part) }
+			if strings.Join(placed.Labels, " ") != c.labels || !says(strings.Join(placed.Warnings, "\n"), c.warning) || !says(refusal, c.refusal) {
+				t.Errorf("got %+v and the error %v", placed, err)
+			}
+		})
+	}
+}
