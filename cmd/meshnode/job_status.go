@@ -17,6 +17,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/ui/explain"
 	"github.com/meshnode/meshnode/internal/cli/ui/notice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
+	"github.com/meshnode/meshnode/internal/job/overview"
 	"github.com/meshnode/meshnode/internal/server/localapi/route"
 	"github.com/meshnode/meshnode/node"
 	"github.com/meshnode/meshnode/protocol"
@@ -37,7 +38,7 @@ final, failed or cancelled. For its history, use meshnode job explain.`,
 			if err != nil || x.json {
 				return x.printJSON(st, err)
 			}
-			defer notice.PrintLeftOut(x.stderr, notice.LeftOutOfFailed(st))
+			defer notice.PrintLeftOut(x.stderr, overview.LeftOutOfFailed(st))
 			defer result.WarnModules(x.ctx, x.node, st, os.Stderr)
 			known := x.names()
 			d := render.Describe(st, known)

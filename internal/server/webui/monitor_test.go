@@ -112,3 +112,28 @@ func TestOverviewOfVariedJobs(t *testing.T) {
 	get("/api/jobs/"+job.String(), &one)
 	equal(t, "a job's use of processors", one.Usage.Points[0].CPU, 1.5)
 }
+
+// projectNode is a fakeNode whose job is a project's. As on a real node, only its status has the omissions.
+type projectNode struct{ *fakeNode }
+
+func (n projectNode) Explain(ctx context.Context, id protocol.CID, task string) (api.Explanation, error) {
+	e, err := n.fakeNode.Explain(ctx, id, task)
+	e.Job.Commands = true
+	return e, err
+}
+
+func (n projectNode) JobStatus(ctx context.Context, id protocol.CID) (api.JobStatus, error) {
+	e, err := n.Explain(ctx, id, "")
+	e.Job.LeftOut = protocol.LeftOut{{Kind: protocol.OmitIgnored, Names: []string{"data"}}}
+	return e.Job, err
+}
+
+func TestFailedJobSaysWhatWasLeftOut(t *testing.T) {
+	r := newServer(projectNode{newFakeNode(t)}, NewPass()).records.of(job)
+	snapshot, err := r.query(t.Context())
+	ok(t, err)
+	lines := r.view(snapshot, 0).LeftOut
+	if len(lines) != 2 || !strings.HasSuffix(lines[0], "data (ignored by Git)") || !strings.HasSuffix(lines[1], "--file data") {
+		t.Errorf("the page gets %q", lines)
+	}
+}

@@ -77,7 +77,7 @@ func (r *record) explain(ctx context.Context, n Node) (jobSnapshot, error) {
 	if err != nil {
 		return jobSnapshot{}, err
 	}
-	if overview.StyleOf(e.Job.Kind()).NeedsStatus {
+	if overview.StyleOf(e.Job.Kind()).NeedsStatus || overview.NeedsLeftOut(e.Job) {
 		if e.Job, err = n.JobStatus(ctx, r.job); err != nil {
 			return jobSnapshot{}, err
 		}
@@ -99,6 +99,7 @@ type jobView struct {
 	Silent  int               `json:"silent"` // number of coordinators that did not respond
 
 	Failures []api.CommandFailure `json:"failures"` // the first failed commands or items
+	LeftOut  []string             `json:"left_out"` // the lines that follow a failure
 	Usage    *api.JobUsage        `json:"usage"`    // null until known
 
 	Ended   []Run `json:"ended"` // finished runs that the browser has not seen
@@ -115,6 +116,7 @@ func (r *record) view(a jobSnapshot, since int) jobView {
 		Job: a.Job, Stages: a.Stages, Workers: a.Workers, Now: a.Now, Left: a.left, Notes: notes(a.Events),
 		Silent: len(a.Silent), Running: append([]Run{}, r.runs.active...), At: time.Now().UnixMilli(),
 	}
+	v.LeftOut = overview.ReportLeftOut(overview.LeftOutOfFailed(a.Job))
 	v.Ended, v.Heard = r.runs.since(since)
 	return v
 }

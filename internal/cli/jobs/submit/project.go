@@ -14,6 +14,7 @@ import (
 	"github.com/meshnode/meshnode/internal/cli/ui/notice"
 	"github.com/meshnode/meshnode/internal/cli/ui/render"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
+	"github.com/meshnode/meshnode/internal/job/overview"
 	"github.com/meshnode/meshnode/internal/server/localapi"
 	"github.com/meshnode/meshnode/protocol"
 )
@@ -54,7 +55,7 @@ func EndReport(ctx context.Context, c *localapi.Client, job protocol.CID, err er
 		return err
 	}
 	st, _ := c.JobStatus(ctx, job) // the report is valid without it
-	left := notice.LeftOutOfFailed(st)
+	left := overview.LeftOutOfFailed(st)
 	if err == nil {
 		notice.PrintLeftOut(stderr, left)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/frontend/pipeline"
+	"github.com/meshnode/meshnode/internal/job/overview"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -20,8 +21,8 @@ func summaryText(s pipeline.Summary) string {
 	lines := render.Map(s.Notes, render.Printable)
 	left := slices.DeleteFunc(slices.Clone(s.LeftOut), func(o protocol.Omission) bool { return o.Kind == protocol.OmitHome })
 	if len(left) > 0 {
-		line := "left out: " + listLeftOut(left)
-		if allSendsMore(left) {
+		line := "left out: " + render.Printable(overview.ListLeftOut(left))
+		if overview.AllSendsMore(left) {
 			line += "; --project=all sends ignored files and variables"
 		}
 		lines = append(lines, line)
@@ -86,7 +87,7 @@ func PrintPreview(w io.Writer, p pipeline.Preview) {
 	}
 	for _, o := range p.LeftOut {
 		for _, name := range o.Names {
-			line("left out", name, omissionLabel(o.Kind))
+			line("left out", name, overview.OmissionLabel(o.Kind))
 		}
 	}
 }

@@ -12,6 +12,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/vbauerster/mpb/v8/cwriter"
+
+	"github.com/meshnode/meshnode/internal/job/overview"
 )
 
 // Logs and the names of jobs, nodes and files come from other users. Terminals interpret control
@@ -99,10 +101,4 @@ func IsInteractive(f *os.File) bool {
 }
 
 // ShellQuote quotes s for a shell if necessary.
-func ShellQuote(s string) string {
-	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/.-_~"
-	if s != "" && strings.Trim(s, plain) == "" {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-}
+func ShellQuote(s string) string { return overview.ShellQuote(s) }

@@ -50,3 +50,19 @@ func fetchFailures(
 	}
 	return all
 }
+
+// addLeftOut adds the omissions of the newest failed jobs that are on the screen, as far as they arrive in time.
+func addLeftOut(ctx context.Context, ask func(context.Context, protocol.CID) (api.JobStatus, error), jobs []api.JobStatus, now time.Time) {
+	ctx, cancel := context.WithTimeout(ctx, failuresTimeout)
+	defer cancel()
+	asked := 0
+	for i, j := range jobs {
+		if !overview.NeedsLeftOut(j) || !current(j, now) || asked == maxFailedJobs {
+			continue
+		}
+		asked++
+		if st, err := ask(ctx, j.Job); err == nil {
+			jobs[i].LeftOut = st.LeftOut
+		}
+	}
+}

@@ -52,7 +52,7 @@ func (d describer) waitNotes(j api.JobStatus, s render.Summary) (notes []note) {
 	return notes
 }
 
-// failureNotes has a job's error, or its first failed commands.
+// failureNotes has a job's error or its first failed commands, and then what the job was not given.
 func (d describer) failureNotes(j api.JobStatus) (notes []note) {
 	if j.State == protocol.StateFailed && j.Error != "" {
 		text := strings.Join(strings.Fields(d.names.Replace(overview.WithJobNames(j.Error))), " ")
@@ -70,6 +70,9 @@ func (d describer) failureNotes(j api.JobStatus) (notes []note) {
 			text += ": " + f.Stderr
 		}
 		notes = append(notes, note{text: text, failed: true})
+	}
+	for _, text := range overview.ReportLeftOut(j.LeftOut) {
+		notes = append(notes, note{text: text})
 	}
 	return notes
 }

@@ -174,3 +174,20 @@ func TestAbsentNodesHaveTheirOwnNotes(t *testing.T) {
 		}
 	}
 }
+
+func TestFailureEndsWithWhatWasLeftOut(t *testing.T) {
+	s := &Snapshot{At: time.Now(), Jobs: []api.JobStatus{
+		{Job: protocol.NewCID(protocol.CodecRaw, []byte("a")), State: protocol.StateRunning, Commands: true, CommandsFailed: 1},
+		{Job: protocol.NewCID(protocol.CodecRaw, []byte("b")), State: protocol.StateRunning, Commands: true},
+	}}
+	ask := func(context.Context, protocol.CID) (api.JobStatus, error) {
+		return api.JobStatus{LeftOut: protocol.LeftOut{{Kind: protocol.OmitIgnored, Names: []string{"my data"}}}}, nil
+	}
+	addLeftOut(t.Context(), ask, s.Jobs, s.At)
+	text := strings.Join((&model{shown: s, width: plainWidth}).tables(100), "\n")
+	for _, want := range []string{"sent without: my data (ignored by Git)", "--file 'my data'"} {
+		if strings.Count(text, want) != 1 {
+			t.Errorf("want %q once in:\n%s", want, text)
+		}
+	}
+}

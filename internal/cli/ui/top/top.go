@@ -99,6 +99,7 @@ func takeSnapshot(ctx context.Context, c *localapi.Client, before *Snapshot) (*S
 		return nil, err
 	}
 	addAttempts(ctx, c.JobStatus, jobs)
+	addLeftOut(ctx, c.JobStatus, jobs, s.At)
 	s.Nodes = render.PeersForJSON(peers)
 	s.Jobs = render.NonNil(jobs)
 	s.Failures = fetchFailures(ctx, c.Failures, jobs, failures)

@@ -1,7 +1,7 @@
 // The view of one job.
 
 import { h, name } from './dom.js';
-import { failureBox } from './failures.js';
+import { failureBox, leftOutBox } from './failures.js';
 import { bytes, clock, count, nanos, number, percent, shortID, span, withClockTimes } from './format.js';
 import { graph } from './graph.js';
 import { logsView } from './logs.js';
@@ -28,7 +28,8 @@ export function jobView(v, runs, names, timeline, logs, act, mesh) {
       act.refused && h('p', { class: 'box bad', role: 'alert' }, act.refused),
       j.service && serviceDetails(j.service, !!j.finished),
       trouble(v, names),
-      j.commands_failed > 0 && failureBox(j, v.failures, names)),
+      j.commands_failed > 0 && failureBox(j, v.failures, names),
+      leftOutBox(v.left_out)),
     portsView(j, mesh),
     usageView(j, v.usage, names),
     ranksView(j.attempts, names),
