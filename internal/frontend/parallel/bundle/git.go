@@ -25,12 +25,14 @@ const (
 	gitData            // unchanged
 	gitConfig          // with only the known settings
 	gitLog             // without the credentials in its URLs
+	gitTable           // without its logs
 	gitUnknown         // not at all
 )
 
 var (
 	gitDataPath = regexp.MustCompile(`^((\w+_)?HEAD|index|sharedindex\.\w+|packed-refs|shallow|commondir|gitdir|description|lfs|annex)$|` +
-		`^(objects|refs|reftable|info|modules|worktrees|(lfs|annex)/objects)(/|$)`)
+		`^reftable(/tables\.list)?$|^(objects|refs|info|modules|worktrees|(lfs|annex)/objects)(/|$)`)
+	gitTablePath = regexp.MustCompile(`^reftable/[^/]+\.(ref|log)$`)
 	knownSetting = regexp.MustCompile(`^(core\.(repositoryformatversion|filemode|bare|logallrefupdates|worktree|ignorecase|symlinks|` +
 		`precomposeunicode|autocrlf|eol|abbrev|quotepath|sparsecheckout(cone)?)|(extensions|index)\.\w+|user\.(name|email)|` +
 		`remote\.(url|fetch|tagopt|promisor|partialclonefilter)|branch\.(remote|merge|rebase)|` +
@@ -64,6 +66,8 @@ func gitRoleOf(local string) gitRole {
 		return gitConfig
 	case rest == "FETCH_HEAD", isBelow(rest, "logs"):
 		return gitLog
+	case gitTablePath.MatchString(rest):
+		return gitTable
 	case gitDataPath.MatchString(rest):
 		return gitData
 	}
@@ -90,7 +94,7 @@ func (p *projectFiles) sanitize(e *entry) error {
 		return nil
 	}
 	role := gitRoleOf(e.local)
-	if role != gitConfig && role != gitLog {
+	if role != gitConfig && role != gitLog && role != gitTable {
 		return nil
 	}
 	if e.info.Size() > maxGitText {
@@ -100,7 +104,15 @@ func (p *projectFiles) sanitize(e *entry) error {
 	if err != nil {
 		return err
 	}
-	if role == gitLog {
+	switch role {
+	case gitTable:
+		table, err := withoutLogs(content)
+		if err != nil {
+			return fmt.Errorf("%q cannot be checked for credentials, because %w; list .git in %s", e.local, err, IgnoreFile)
+		}
+		e.text = new(string(table))
+		return nil
+	case gitLog:
 		e.text = new(withoutLogins(string(content)))
 		return nil
 	}
