@@ -167,16 +167,16 @@ func (g *Gathering) saveLast(ctx context.Context) {
 }
 
 // isFirstWhole reports whether the first rank's final part needs no word from ranks that were lost. No other rank
-// must be known to write, and the part must be the one file $MESHNODE_CHECKPOINT, or have only the names of the
-// newest checkpoint.
+// must be known to write. A script may rely on the first rank's $MESHNODE_CHECKPOINT alone, but a new name in the
+// program's own directory may be one shard of several.
 func (g *Gathering) isFirstWhole() bool {
 	if !g.isFirstFinal() || g.isShared() {
 		return false
 	}
 	return !slices.ContainsFunc(g.first.saved, func(e entry) bool {
 		_, known := g.newest.common[e.Name]
-		isSingleFile := e.Name == shellcmd.CheckpointPath && e.IsRegular()
-		return !known && !isSingleFile && !e.sent
+		isOwn := shellcmd.InCheckpoint(e.Name, g.first.dir.OwnDir) && !shellcmd.InCheckpoint(e.Name, "")
+		return isOwn && !known && !e.sent
 	})
 }
 

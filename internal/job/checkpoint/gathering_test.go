@@ -76,10 +76,13 @@ func TestLastCheckpointOfRanks(t *testing.T) {
 		secondLost  bool
 		want        string
 	}{
-		"both exit":             {[]string{"d/a0", "d/a1"}, []string{"d/b0", "d/b1"}, false, "d/a0 d/a1 d/b0 d/b1"},
-		"one is lost":           {[]string{"d/a0", "d/a1"}, []string{"d/b0", "d/b1"}, true, "d/a0 d/a1"},
-		"lost before it wrote":  {nil, []string{"d/b0", "d/b1"}, true, ""},
-		"only the first writes": {nil, []string{state}, true, state},
+		"both exit":                    {[]string{"d/a0", "d/a1"}, []string{"d/b0", "d/b1"}, false, "d/a0 d/a1 d/b0 d/b1"},
+		"one is lost":                  {[]string{"d/a0", "d/a1"}, []string{"d/b0", "d/b1"}, true, "d/a0 d/a1"},
+		"lost before it wrote":         {nil, []string{"d/b0", "d/b1"}, true, ""},
+		"only the first writes":        {nil, []string{state}, true, state},
+		"the first writes a directory": {nil, []string{state + "/a"}, true, state + "/a"},
+		"the first adds a file":        {[]string{state + "/a"}, []string{state + "/b"}, true, state + "/a " + state + "/b"},
+		"a lost rank has written":      {[]string{state + "/0", state + "/1"}, []string{state + "/b"}, true, state + "/0 " + state + "/1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			clustertest.Run(t, func(t *testing.T) {
