@@ -37,7 +37,7 @@ func namesOf(pairs []string) (names []string) {
 // Preview replaces Upload in a dry run. It checks the files and variables, and has the same notices. It stores
 // nothing, builds no environment, and fetches neither URLs nor the image.
 func (p *Steps) Preview(ctx context.Context, plan Plan) (Preview, error) {
-	files, err := plan.filesAfterBuild()
+	files, warnings, err := plan.filesBeforeBuild()
 	if err != nil {
 		return Preview{}, err
 	}
@@ -54,12 +54,30 @@ func (p *Steps) Preview(ctx context.Context, plan Plan) (Preview, error) {
 		to.Fetch = p.URLs.TaskFiles
 	}
 
-	var warnings []string
 	job, err := files.Pack(to, func(text string) { warnings = append(warnings, text) })
 	if err != nil {
 		return Preview{}, err
 	}
 	return NewPreview(&job.Spec, job.Files(), plan.leftOut(job)), p.reportJob(plan, job, warnings)
+}
+
+// filesBeforeBuild returns the files to send, without those that building the environments has yet to create. It
+// returns a warning for each of those.
+func (p Plan) filesBeforeBuild() (files *script.Plan, warnings []string, err error) {
+	if !p.buildsEnvironment() {
+		return p.Files, nil, nil
+	}
+	job := p.description.Job
+	job.Files = nil
+	for _, file := range p.description.Job.Files {
+		if script.IsAbsent(file) {
+			warnings = append(warnings, "--file "+file+" does not exist; the submission fails unless building the environment creates it")
+		} else {
+			job.Files = append(job.Files, file)
+		}
+	}
+	files, err = script.NewPlan(job)
+	return files, warnings, err
 }
 
 // discard is a bundlefile.Writer that stores nothing.

@@ -53,7 +53,22 @@ func TestPreviewSuggestsAllFlagsAndStoresNothing(t *testing.T) {
 			suggested = append(suggested, strings.Join(s.Flags, " "))
 		}
 	}
-	checked, err := Check(Options{Words: []string{"job.sh"}, Project: true, DryRun: true})
+	got, err := preview(t, steps, Options{Words: []string{"job.sh"}, Project: true, DryRun: true})
+	if err != nil || len(m.events) > 0 {
+		t.Fatalf("got %v after %q", err, m.events)
+	}
+	if len(got.Files) != 2 || got.Files[1].Name != "job.sh" || !slices.Contains(got.Public, "TEST_RATE") {
+		t.Errorf("the preview is %+v", got)
+	}
+	if want := []string{"--env DISPLAY --file sets --file data"}; !slices.Equal(suggested, want) {
+		t.Errorf("it suggests %q, want %q", suggested, want)
+	}
+}
+
+// preview takes options through the steps of a dry run.
+func preview(t *testing.T, steps *Steps, o Options) (Preview, error) {
+	t.Helper()
+	checked, err := Check(o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,15 +81,15 @@ func TestPreviewSuggestsAllFlagsAndStoresNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return steps.Preview(t.Context(), plan)
+}
 
-	got, err := steps.Preview(t.Context(), plan)
-	if err != nil || len(m.events) > 0 {
-		t.Fatalf("got %v after %q", err, m.events)
-	}
-	if len(got.Files) != 2 || got.Files[1].Name != "job.sh" || !slices.Contains(got.Public, "TEST_RATE") {
-		t.Errorf("the preview is %+v", got)
-	}
-	if want := []string{"--env DISPLAY --file sets --file data"}; !slices.Equal(suggested, want) {
-		t.Errorf("it suggests %q, want %q", suggested, want)
+func TestPreviewAcceptsWhatTheBuildMayCreate(t *testing.T) {
+	writeScript(t, "")
+	m := new(fakeMesh)
+	o := Options{Words: []string{"job.sh"}, Files: []string{"uv.lock", "*.so", "da*"}, PythonEnv: ".", DryRun: true}
+	got, err := preview(t, m.steps(), o)
+	if err != nil || len(got.Files) != 2 || strings.Join(m.events, " ") != "FileWarning FileWarning" {
+		t.Errorf("got %+v and %v after %q", got, err, m.events)
 	}
 }

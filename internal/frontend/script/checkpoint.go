@@ -15,37 +15,36 @@ import (
 	"github.com/meshnode/meshnode/protocol"
 )
 
-// addCheckpoint checks o.Checkpoint, and makes it relative to the working directory dir. If it exists, the job
-// sends it, so that the program resumes as it would here.
-func (o *Options) addCheckpoint(dir string) error {
+// addCheckpoint checks o.Checkpoint, and makes it relative to the working directory dir. It returns the
+// directories that exist. The job sends those, so that the program resumes as it would here.
+func (o *Options) addCheckpoint(dir string) (existing []string, err error) {
 	typed := o.Checkpoint
 	if typed == "" {
-		return nil
+		return nil, nil
 	}
 	o.Checkpoint = bundle.FromDir(dir, typed)
 	switch name := o.Checkpoint; {
 	case name == "." || !isReturnable(name) || shellcmd.IsPattern(name):
-		return fmt.Errorf("--checkpoint must name one directory below the working directory, not %q", typed)
+		return nil, fmt.Errorf("--checkpoint must name one directory below the working directory, not %q", typed)
 	case shellcmd.InCheckpoint(name, ""):
-		return fmt.Errorf("--checkpoint %s: that name is reserved for $%s", typed, shellcmd.CheckpointVar)
+		return nil, fmt.Errorf("--checkpoint %s: that name is reserved for $%s", typed, shellcmd.CheckpointVar)
 	case strings.Contains(name, placeholder) && len(o.Array.Indexes) == 0:
-		return fmt.Errorf("--checkpoint %s: %s stands for the index of a task, so it needs --array", typed, placeholder)
+		return nil, fmt.Errorf("--checkpoint %s: %s stands for the index of a task, so it needs --array", typed, placeholder)
 	}
 
-	o.Files = slices.Clone(o.Files)
 	for _, name := range o.checkpointDirs() {
 		switch info, err := os.Stat(name); {
 		case errors.Is(err, fs.ErrNotExist):
 		case err != nil:
-			return fmt.Errorf("--checkpoint: %w", err)
+			return nil, fmt.Errorf("--checkpoint: %w", err)
 		case !info.IsDir():
-			return fmt.Errorf("--checkpoint must name a directory, and %s is a file", name)
+			return nil, fmt.Errorf("--checkpoint must name a directory, and %s is a file", name)
 		default:
-			o.Files = append(o.Files, name)
+			existing = append(existing, name)
 		}
 	}
 	o.Spec.Require.Labels = append(slices.Clip(o.Spec.Require.Labels), protocol.LabelCheckpoints)
-	return nil
+	return existing, nil
 }
 
 // checkpointDirs returns the checkpoint directories of all tasks.

@@ -1,10 +1,15 @@
 package script
 
 import (
+	"fmt"
+	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 
+	"github.com/meshnode/meshnode/internal/data/bundlefile"
 	"github.com/meshnode/meshnode/protocol"
 )
 
@@ -45,6 +50,51 @@ func TestInvalidCheckpointDir(t *testing.T) {
 		_, _, err := build(t, Options{Words: []string{"a.py"}, Checkpoint: dir})
 		if err == nil || !strings.Contains(err.Error(), "--checkpoint") {
 			t.Errorf("%s: got %v", dir, err)
+		}
+	}
+}
+
+func TestCheckpointDirIsFiltered(t *testing.T) {
+	t.Chdir(t.TempDir())
+	data := &fstest.MapFile{Data: []byte("x")}
+	err := os.CopyFS(".", fstest.MapFS{
+		".gitignore": {Data: []byte("runs\n")}, ".meshnodeignore": {Data: []byte("*.old\n/runs/b\n")},
+		"runs/a/1/new": data, "runs/a/1/x.old": data, "runs/a/.netrc": data, "runs/b/new": data,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct{ dir, named, sent, left string }{
+		{"runs/a", "", "runs/a/1/new", "runs/a/.netrc runs/a/1/x.old"},
+		{"runs/b", "", "", "runs/b"},
+		{"runs/b", "runs/b", "runs/b/new", ""},
+	} {
+		for _, project := range []bool{false, true} {
+			p, err := NewPlan(Options{Words: []string{"true"}, IsCommand: true, Checkpoint: c.dir, Files: strings.Fields(c.named), Project: project})
+			if err != nil {
+				t.Fatal(err)
+			}
+			spool, err := bundlefile.NewSpool()
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { spool.Close() })
+			report := ""
+			job, err := p.Pack(Destination{Bundle: spool, DryRun: true}, func(text string) { report += text })
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			var sent []string
+			for _, f := range job.Files() {
+				if strings.HasPrefix(f.Name, "runs/") {
+					sent = append(sent, f.Name)
+				}
+			}
+			left := regexp.MustCompile(`runs/[\w./]+`).FindAllString(report+fmt.Sprint(job.LeftOut), -1)
+			if strings.Join(sent, " ") != c.sent || strings.Join(left, " ") != c.left {
+				t.Errorf("%+v, project=%t: sent %q, and reported %q", c, project, sent, left)
+			}
 		}
 	}
 }

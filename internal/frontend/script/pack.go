@@ -148,6 +148,7 @@ func (p *Plan) pathNotes(b *bundle.Bundle) []string {
 
 // warnUnsent warns about arguments that name a local directory, which the task would not find. It returns them.
 func warnUnsent(o Options, e *shellcmd.Command, packed *bundle.Packed, warn func(string)) (dirs []string) {
+	named := slices.Concat(o.Files, o.Returns, o.checkpointDirs())
 	for _, word := range o.Words[1:] {
 		name := path.Clean(word)
 		if path.IsAbs(name) || name == "." {
@@ -157,7 +158,7 @@ func warnUnsent(o Options, e *shellcmd.Command, packed *bundle.Packed, warn func
 			continue
 		}
 		mentions := func(other string) bool { return strings.HasPrefix(path.Clean(other)+"/", name+"/") }
-		if _, sent := packed.Input(path.Join(e.Dir, name)); !sent && !slices.ContainsFunc(slices.Concat(o.Files, o.Returns), mentions) {
+		if _, sent := packed.Input(path.Join(e.Dir, name)); !sent && !slices.ContainsFunc(named, mentions) {
 			text := fmt.Sprintf("the argument %[1]s is a local directory, and is not sent; add --file %[1]s if the script reads it", parallel.Quote(word))
 			if checkReturns(Options{Project: o.Project, Array: o.Array, Returns: []string{word}}) == nil {
 				text += ", or --return " + parallel.Quote(word) + " if it writes there"

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -36,7 +37,8 @@ func NewPlan(o Options) (*Plan, error) {
 		return nil, err
 	}
 	typed := returnChanges(&o, physical)
-	if err := o.addCheckpoint(physical); err != nil {
+	checkpoints, err := o.addCheckpoint(physical)
+	if err != nil {
 		return nil, err
 	}
 	dropReplicaReturns(&o)
@@ -52,6 +54,7 @@ func NewPlan(o Options) (*Plan, error) {
 
 	p := &Plan{options: o, typedReturns: typed, physical: physical, command: command, mentions: o.mentions()}
 	p.rules = bundle.Rules{Dir: dir, Base: sent.paths, SamePaths: o.SamePaths(), Project: o.Project, ProjectAll: o.ProjectAll}
+	p.rules.Implied = checkpoints
 	p.rules.NamesHome = o.Project && slices.ContainsFunc(p.mentions, func(m shelltext.Mention) bool { return startsAtHome(m.Path) })
 	if !o.IsCommand {
 		p.rules.Script = o.Words[0]
@@ -103,8 +106,7 @@ func (s *selection) describe() (shellcmd.Command, error) {
 func (s *selection) addNamed() error {
 	samePaths := s.options.SamePaths()
 	for _, local := range s.options.Files {
-		isLocal := !bundle.InTree(local) && !location.IsRemote(local)
-		if _, err := os.Stat(local); err != nil && isLocal && !shellcmd.IsPattern(local) {
+		if _, err := os.Stat(local); err != nil && isLocal(local) && !shellcmd.IsPattern(local) {
 			if IsVolume(local) {
 				return fmt.Errorf("--file %s: %w; %s", local, errors.Unwrap(err), VolumeAdvice)
 			}
@@ -117,6 +119,14 @@ func (s *selection) addNamed() error {
 		}
 	}
 	return nil
+}
+
+func isLocal(file string) bool { return !bundle.InTree(file) && !location.IsRemote(file) }
+
+// IsAbsent reports whether one of Options.Files is a local path that does not exist, or a pattern without matches.
+func IsAbsent(file string) bool {
+	_, err := os.Stat(file)
+	return errors.Is(err, fs.ErrNotExist) && isLocal(file) && !IsVolume(file) && !bundle.HasMatches(file)
 }
 
 // addScript selects a script, and the modules that it imports unless the project has them. It returns the script's

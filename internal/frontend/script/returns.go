@@ -86,6 +86,9 @@ func (j *Job) Local(name string) string {
 // WasSent reports whether the path at which a reported file belongs was sent under that name.
 func (j *Job) WasSent(name string) bool { return j.packed.CameFrom(j.inTask(name), j.Local(name)) }
 
+// WasHere is like bundle.Packed.SharedFrom for a reported file and the path at which it belongs.
+func (j *Job) WasHere(name string) bool { return j.packed.SharedFrom(j.inTask(name), j.Local(name)) }
+
 func (j *Job) isOutside(f shellcmd.File) bool {
 	return slices.ContainsFunc(j.outside, func(r shellcmd.Return) bool {
 		_, admitted := r.Admits(f)

@@ -197,7 +197,10 @@ func (b *Bundle) list(e *shellcmd.Command, l *Layout) (*listing, error) {
 		if err := list.addProject(); err != nil {
 			return nil, err
 		}
-		return list, list.addLayout(b.base, l)
+		if err := list.addLayout(b.base, l); err != nil {
+			return nil, err
+		}
+		return list, list.addImplied(b.rules.Implied)
 	}
 	if err := list.addLayout(nil, l); err != nil {
 		return nil, err
@@ -231,7 +234,8 @@ func (b *Bundle) warnOnce(local, problem string) {
 func (b *Bundle) skip(local string, mode fs.FileMode) {
 	local = filepath.Clean(local)
 	isNamed := func(p Path) bool { return isBelow(filepath.Clean(p.Local), local) }
-	if b.skipped[local] || slices.ContainsFunc(b.base, isNamed) {
+	isImplied := func(dir string) bool { return isBelow(dir, local) }
+	if b.skipped[local] || slices.ContainsFunc(b.base, isNamed) || slices.ContainsFunc(b.rules.Implied, isImplied) {
 		return
 	}
 	b.skipped[local] = true

@@ -57,6 +57,9 @@ type Rules struct {
 	Identify bool // compute the commands' identities, which hashes every file
 	// ImageDigest, if set, is part of those identities.
 	ImageDigest string
+	// Implied are directories below Dir that every command gets, although the user has not asked to send them. Unlike
+	// Base, they are sent without credentials, and without what IgnoreFile lists.
+	Implied []string
 
 	// SamePaths gives the commands places, and lets Base have absolute paths.
 	SamePaths bool

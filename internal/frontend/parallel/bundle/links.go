@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"github.com/meshnode/meshnode/internal/frontend/gitignore"
 )
 
 // A link that leads into the project is never replaced by a copy of what the project leaves out. Where the
@@ -74,7 +76,7 @@ func (l *listing) linkTo(name, inProject string) string {
 
 // addTarget adds the entry of the project that a named path leads to through links, since the project may have
 // left it out. If the path is to remain a link, addTarget returns the target of that.
-func (l *listing) addTarget(p Path, info os.FileInfo) (link string, err error) {
+func (l *listing) addTarget(p Path, info os.FileInfo, implied *gitignore.Rules) (link string, err error) {
 	if l.project == nil {
 		return "", nil
 	}
@@ -92,7 +94,7 @@ func (l *listing) addTarget(p Path, info os.FileInfo) (link string, err error) {
 	if !inside || target == path.Clean(p.Remote) {
 		return link, nil
 	}
-	return link, l.add(Path{target, target})
+	return link, l.add(Path{target, target}, implied)
 }
 
 // followLink decides how a link to an existing file is sent, whose name in the listing is given. It is in the

@@ -14,6 +14,7 @@ import (
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
+	"github.com/meshnode/meshnode/internal/frontend/gitignore"
 	"github.com/meshnode/meshnode/internal/ipld/unixfs"
 )
 
@@ -23,6 +24,8 @@ type entry struct {
 	info  fs.FileInfo // nil for a directory that only has to exist
 	// inProject means that the entries below it are those of the project.
 	inProject bool
+	// implied is set for a directory in Rules.Implied or below one, and has the rules for its entries.
+	implied *gitignore.Rules
 	// text, if set, is sent instead of the file's content.
 	text *string
 
@@ -90,15 +93,15 @@ func (l *listing) addLayout(base []Path, layout *Layout) error {
 
 func (l *listing) addAll(paths []Path) error {
 	for _, p := range paths {
-		if err := l.add(p); err != nil {
+		if err := l.add(p, nil); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// add adds a file, or a directory with everything in it.
-func (l *listing) add(p Path) error {
+// add adds a file, or a directory with everything in it. For implied, which may be nil, see entry.
+func (l *listing) add(p Path, implied *gitignore.Rules) error {
 	info, err := os.Stat(p.Local)
 	if err != nil {
 		return err
@@ -107,11 +110,11 @@ func (l *listing) add(p Path) error {
 		return fmt.Errorf("%q is %s, and only files and directories can be sent", p.Local, unixfs.KindOf(info.Mode()))
 	}
 	l.addDetours(p.Remote)
-	link, err := l.addTarget(p, info)
+	link, err := l.addTarget(p, info, implied)
 	if err != nil {
 		return err
 	}
-	e := entry{local: p.Local, info: info, link: link}
+	e := entry{local: p.Local, info: info, link: link, implied: implied}
 	l.checkLinked(e)
 	return l.addTree(l.name(p.Remote), e, ".")
 }
@@ -193,7 +196,7 @@ func (l *listing) addTree(name string, e entry, below string) error {
 		case os.SameFile(child.info, l.bundle) || d.Name() == BackupDir: // copying the bundle into itself would never end
 		case l.project.withholds(child):
 		default:
-			if err := l.addTree(name+"/"+d.Name(), child, path.Join(below, d.Name())); err != nil {
+			if err := l.addChild(name+"/"+d.Name(), child, path.Join(below, d.Name()), e.implied); err != nil {
 				return err
 			}
 		}

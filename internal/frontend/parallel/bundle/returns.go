@@ -200,6 +200,17 @@ func (p *Packed) Saw(name string) func(fs.FileInfo) bool {
 	}
 }
 
+// SharedFrom reports whether the file set's entry for a name in the command's directory was read at a local path,
+// which may be gone by now.
+func (p *Packed) SharedFrom(name, local string) bool {
+	inSet, ok := p.command.NameInSet(name)
+	if !ok || p.bundle.shared == nil {
+		return false
+	}
+	e := p.bundle.shared.entries[inSet]
+	return e.info != nil && FromDir(p.bundle.dir, e.local) == FromDir(p.bundle.dir, local)
+}
+
 // CameFrom reports whether the command gets a local path under the given name in its directory. That is not so
 // if the name stands for a file of the shared tree, a URL, or a path that was sent under another name.
 func (p *Packed) CameFrom(name, local string) bool {

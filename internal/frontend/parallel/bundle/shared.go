@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/meshnode/meshnode/api"
@@ -29,6 +30,13 @@ type Sharer interface {
 func InTree(name string) bool {
 	_, err := os.Lstat(name)
 	return strings.HasPrefix(name, api.TreePrefix+"/") && err != nil
+}
+
+// HasMatches reports whether a name is a pattern that matches local files.
+func HasMatches(name string) bool {
+	local, remote := Marked(name)
+	paths, err := expand([]Path{{local, remote}})
+	return err == nil && slices.ContainsFunc(paths, func(p Path) bool { return isPresent(p.Local) })
 }
 
 // share lists the files that every command gets, and stores them as a file set if that is possible.
@@ -69,6 +77,9 @@ func (b *Bundle) share(r *Rules) error {
 		return err
 	}
 	if err := set.addAll(b.base); err != nil {
+		return err
+	}
+	if err := set.addImplied(r.Implied); err != nil {
 		return err
 	}
 	for remote, f := range stored {
