@@ -58,4 +58,9 @@ func TestReturnedFilesAreMerged(t *testing.T) {
 	write(t, filepath.Join(dir, "sum"), "1")
 	a.expect(dir, 0, "needs it, add --file log", "submit", "--wait", "--project", "--", "printf 2 >>log; printf 2 >sum")
 	wantFiles(t, dir, ".gitignore=log backup/log=1 backup/sum=1 log=2 sum=2")
+
+	dir = t.TempDir()
+	write(t, filepath.Join(dir, "in"), "1")
+	a.expect(dir, 0, "which you have deleted", "submit", "--wait", "--file", "in", "--return", "in", "--", "printf 2 >in; rm "+dir+"/in")
+	wantFiles(t, dir, "backup/returned/in=2")
 }

@@ -126,8 +126,21 @@ func TestWholeProject(t *testing.T) {
 		}
 	}
 
+	resumeComparesSealedVariables(t, a)
+
 	write(t, filepath.Join(dir, ".meshnodeignore"), "node\n")
 	failuresNameWhatWasLeftOut(t, a, b, dir)
+}
+
+func resumeComparesSealedVariables(t *testing.T, a *process) {
+	dir := t.TempDir()
+	for _, run := range []struct{ rate, want string }{{"0.1", "0.1"}, {"0.1", ""}, {"0.2", "0.2"}} {
+		a.env = append(a.env, "LR="+run.rate)
+		got := a.expect(dir, 0, "", "each", "--project=all", "--joblog", "log", "--resume", "printenv", ":::", "LR")
+		if got != run.want {
+			t.Errorf("with LR=%s, it printed %q, want %q", run.rate, got, run.want)
+		}
+	}
 }
 
 func failuresNameWhatWasLeftOut(t *testing.T, a, other *process, dir string) {

@@ -92,7 +92,7 @@ var limitConstants = map[string]string{
 	"Files in the index of one working directory or environment":             "filetree.maxIndexed filetree.maxUnused",
 	"Such indexes of one user":                                               "filetree.maxIndexes filetree.maxIndexBytes",
 	"Leftovers of one run, and of one node":                                  "leftover.MaxRun leftover.MaxNode",
-	"Backups of a project's earlier inputs, and runs that they come from":    "receive.maxInputBytes receive.maxInputRuns",
+	"Backups of what a project's earlier runs replaced, and those runs":      "receive.maxReplacedBytes receive.maxReplacedRuns",
 	"Files in the leftovers of one run, and runs with leftovers on one node": "command.maxLeftovers leftover.maxReports",
 	"`--log-limit` of `submit` and `each`":                                   "pipeline.maxScriptLog",
 	"Interrupted runs of one job whose logs are kept":                        "scheduler.maxInterruptions",

@@ -228,6 +228,7 @@ func (w *waiter) receiver(ctx context.Context, task int) shellcmd.CreateFunc {
 			w.returned[local] = true
 			f.Attrs = w.job.TrueAttrs(f)
 			known := receive.Sent{Inputs: inputs, Saw: w.job.Saw(f.Name), Elsewhere: !w.job.WasSent(f.Name)}
+			known.WasHere = w.job.WasHere(f.Name)
 			return w.files.Merge(f, filepath.FromSlash(local), known)
 		}
 		return nil, fmt.Errorf("a worker returned %q, which was not requested", f.Name)

@@ -45,7 +45,7 @@ func missingFile(p *plan.Plan, x *outcome) string {
 	if p.Shell == "" && bashSyntaxError.MatchString(x.stderr) {
 		return "commands run in sh, which lacks bash syntax: add --shell bash"
 	}
-	if hint := unsentArgument(p, x.job, x.stderr); hint != "" {
+	if hint := unsentArgument(p, x.job, x.stderr, true); hint != "" {
 		return hint
 	}
 	wasSent := func(name string) bool {
@@ -59,8 +59,8 @@ func missingFile(p *plan.Plan, x *outcome) string {
 		case p.Options.Workdir != "" && !wasSent(name):
 			return fmt.Sprintf("%s is a local file; put it on the nodes, or run the commands without --workdir, and with --file %s",
 				name, render.ShellQuote(name))
-		case !wasSent(name) && p.Options.Project && filepath.IsLocal(name):
-			return "" // the report ends with the project's omissions
+		case !wasSent(name) && isInProject(p.Options, name):
+			return ""
 		case !wasSent(name):
 			call := ""
 			if x.end.Exit == advice.ExitNoCommand && word == name && !strings.Contains(name, "/") {
@@ -83,8 +83,11 @@ func missingFile(p *plan.Plan, x *outcome) string {
 	case len(x.job.Shell.Returns) > 0:
 		return missingOutputDirectory(x)
 	}
-	return unsentDirectory(x)
+	return unsentDirectory(p.Options, x)
 }
+
+// isInProject reports whether a path needs no guess after a failure, whose report names it unless it was sent.
+func isInProject(o *plan.Options, name string) bool { return o.Project && filepath.IsLocal(name) }
 
 // missingProgramHint names the ways to provide a program that the options do not yet use, and do not exclude.
 func missingProgramHint(o *plan.Options) string {
@@ -117,11 +120,11 @@ func mentionsPathIn(log, dir string) bool {
 }
 
 // unsentDirectory returns a hint if a command may have missed a directory that only this machine has.
-func unsentDirectory(x *outcome) string {
+func unsentDirectory(o *plan.Options, x *outcome) string {
 	for _, word := range advice.WordSeparator.Split(x.job.Shell.Command, -1) {
 		dir := path.Dir(word)
 		isRelativePath := dir != "." && !path.IsAbs(word) && !isPartOfArgument(x.job, word)
-		if !isRelativePath || !strings.Contains(x.stderr, word) {
+		if !isRelativePath || isInProject(o, word) || !strings.Contains(x.stderr, word) {
 			continue
 		}
 		_, wasSent := x.job.Packed.Input(path.Join(x.job.Shell.Dir, word))
@@ -201,7 +204,7 @@ func warnOfMissingOutputs(w io.Writer, all, pending []*plan.Job, o *plan.Options
 
 // unsentArgument returns a hint if a command's standard error mentions an argument that names
 // something that was not sent with it, such as a local directory. Otherwise it returns "".
-func unsentArgument(p *plan.Plan, j *plan.Job, stderr string) string {
+func unsentArgument(p *plan.Plan, j *plan.Job, stderr string, failed bool) string {
 	stderr = plainQuotes.Replace(stderr)
 	for _, arg := range j.Args {
 		if inTree, is := strings.CutPrefix(arg, "mesh:/"); is && advice.Mentions(stderr, arg) {
@@ -219,7 +222,8 @@ func unsentArgument(p *plan.Plan, j *plan.Job, stderr string) string {
 			return fmt.Sprintf("%s is %s, and only regular files are sent as arguments: use --pipe to pass its contents",
 				render.Printable(arg), unixfs.KindOf(info.Mode()))
 		}
-		if p.Rules.Args == bundle.SendFiles {
+		isExplained := failed && isInProject(p.Options, arg)
+		if p.Rules.Args == bundle.SendFiles && !isExplained {
 			return render.Printable(arg) + " is a local directory: add --transfer to send directories"
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/plan"
 )
 
@@ -46,6 +47,21 @@ func TestMissingProgramHintSuitsTheOptions(t *testing.T) {
 		hint := missingProgramHint(&o)
 		if strings.Contains(hint, "--project") != (i == 0) || strings.Contains(hint, "--python-env") != (o.PythonEnv == "") {
 			t.Errorf("%+v: %s", o, hint)
+		}
+	}
+}
+
+func TestFailureInAProjectNeedsNoGuess(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.Mkdir("data", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	j := new(plan.Job)
+	j.Args = []string{"data"}
+	for _, failed := range []bool{false, true} {
+		p := &plan.Plan{Options: &plan.Options{Project: true}, Rules: bundle.Rules{Args: bundle.SendFiles}}
+		if hint := unsentArgument(p, j, "find: 'data': No such file", failed); (hint == "") != failed {
+			t.Errorf("failed=%t: the hint is %q", failed, hint)
 		}
 	}
 }

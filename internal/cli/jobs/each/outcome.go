@@ -130,7 +130,7 @@ func (r *runner) ended(ctx context.Context, job protocol.CID, j *plan.Job, d api
 	if failed {
 		x.stderr = string(complaint.text)
 	} else if r.unsent == "" && bytes.Contains(complaint.text, []byte("No such file or directory")) {
-		r.unsent = unsentArgument(r.plan, j, string(complaint.text)) // a pipeline hides such a failure
+		r.unsent = unsentArgument(r.plan, j, string(complaint.text), false) // a pipeline hides such a failure
 	}
 	if failed && j.Tries < r.plan.Options.Retries {
 		r.retry = append(r.retry, j)
@@ -210,6 +210,7 @@ func (r *runner) finish(ctx context.Context, x *outcome) error {
 		}
 		known.Saw = x.job.Packed.Saw(f.Name)
 		known.Elsewhere = !x.job.Packed.CameFrom(f.Name, local)
+		known.WasHere = x.job.Packed.SharedFrom(f.Name, local)
 		return r.files.Merge(f, local, known)
 	}}
 	if r.plan.Results != nil {

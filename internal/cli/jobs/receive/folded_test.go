@@ -19,7 +19,9 @@ func deliver(t *testing.T, r *Receiver, f shellcmd.File, saw func(fs.FileInfo) b
 	if f.IsRegular() && !f.Removed {
 		f.Size = int64(len(f.Name))
 	}
-	create := shellcmd.CreateFunc(func(f shellcmd.File) (io.WriteCloser, error) { return r.Create(f, filepath.Join(r.Dir, f.Name), saw) })
+	create := shellcmd.CreateFunc(func(f shellcmd.File) (io.WriteCloser, error) {
+		return r.Merge(f, filepath.Join(r.Dir, f.Name), Sent{Saw: saw})
+	})
 	if err := create.Copy(f, strings.NewReader(f.Name)); err != nil {
 		t.Fatal(err)
 	}

@@ -64,7 +64,7 @@ func TestEditStaysWithoutTheInputs(t *testing.T) {
 	}
 }
 
-func TestOnlyEarlierInputsArePruned(t *testing.T) {
+func TestOnlyEarlierReplacementsArePruned(t *testing.T) {
 	dir := t.TempDir()
 	type backup struct {
 		name  string
@@ -72,14 +72,14 @@ func TestOnlyEarlierInputsArePruned(t *testing.T) {
 		stays bool
 	}
 	backups := []backup{
-		{"0", 2 * maxInputBytes, true},
-		{"1-inputs", 0, false}, // one run too many
-		{"3-inputs", maxInputBytes/2 + 1, false},
-		{"4-inputs", maxInputBytes / 2, true},
-		{"5-inputs", 2 * maxInputBytes, true},
+		{"0", 2 * maxReplacedBytes, true},
+		{"1-replaced", 0, false}, // one run too many
+		{"3-replaced", maxReplacedBytes/2 + 1, false},
+		{"4-replaced", maxReplacedBytes / 2, true},
+		{"5-replaced", 2 * maxReplacedBytes, true},
 	}
-	for i := range maxInputRuns - 1 {
-		backups = append(backups, backup{fmt.Sprintf("2%03d-inputs", i), 0, true})
+	for i := range maxReplacedRuns - 1 {
+		backups = append(backups, backup{fmt.Sprintf("2%03d-replaced", i), 0, true})
 	}
 	for _, b := range backups {
 		file := filepath.Join(dir, b.name, "f")
@@ -88,10 +88,46 @@ func TestOnlyEarlierInputsArePruned(t *testing.T) {
 		}
 	}
 
-	new(Receiver).pruneOnce(filepath.Join(dir, "5-inputs"))
+	new(Receiver).pruneOnce(filepath.Join(dir, "5-replaced"))
 	for _, b := range backups {
 		if _, err := os.Stat(filepath.Join(dir, b.name)); (err == nil) != b.stays {
 			t.Errorf("%+v: %v", b, err)
+		}
+	}
+}
+
+// mergeFile gives r an entry with the content "new", unless it is a removal.
+func mergeFile(t *testing.T, r *Receiver, f shellcmd.File, sent Sent) {
+	t.Helper()
+	create := shellcmd.CreateFunc(func(f shellcmd.File) (io.WriteCloser, error) { return r.Merge(f, filepath.Join(r.Dir, f.Name), sent) })
+	if !f.Removed {
+		f.Size = 3
+	}
+	if err := errors.Join(create.Copy(f, strings.NewReader("new")), r.Err()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestDeletionIsALocalEdit(t *testing.T) {
+	r := &Receiver{Dir: t.TempDir()}
+	mergeFile(t, r, shellcmd.File{Name: "deleted"}, Sent{WasHere: true})
+	mergeFile(t, r, shellcmd.File{Name: "fresh"}, Sent{})
+	mergeFile(t, r, shellcmd.File{Name: "remade", Removed: true}, Sent{WasHere: true})
+	mergeFile(t, r, shellcmd.File{Name: "remade"}, Sent{WasHere: true})
+	if got := listing(t, r); got != "backup/returned/deleted=new fresh=new remade=new" || r.deleted.count != 1 {
+		t.Errorf("got %q, and %d deletions", got, r.deleted.count)
+	}
+}
+
+func TestOnlyAProjectLimitsBackupsOfUnsentFiles(t *testing.T) {
+	for _, project := range []bool{false, true} {
+		r := &Receiver{Dir: t.TempDir(), Project: project}
+		if err := os.WriteFile(filepath.Join(r.Dir, "f"), []byte("old"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		mergeFile(t, r, shellcmd.File{Name: "f"}, Sent{})
+		if r.replaced.count != 1 || strings.HasSuffix(r.replaced.backup, replacedSuffix+"/f") != project {
+			t.Errorf("project=%t: the backup is %q", project, r.replaced.backup)
 		}
 	}
 }

@@ -22,6 +22,7 @@ type notices struct {
 	replaced  tally
 	unsent    tally // the command was not given the path
 	conflicts tally // a command's own version, which a local edit keeps from its path
+	deleted   tally // likewise for a local deletion
 	repeated  tally // another task had returned it
 	removed   tally
 	older     tally // a task's own version, which a newer one keeps from its path
@@ -82,6 +83,8 @@ func (n *notices) lines(noun string, onlyFirst bool) (lines []string) {
 		n.unsent.name, n.unsent.where(), noun, render.ShellQuote(n.unsent.name))
 	add(&n.conflicts, "warning: kept your version of %s, which changed both here and in the job; the job's version is %s",
 		n.conflicts.names(), n.conflicts.backup)
+	add(&n.deleted, "warning: did not bring back %s, which you have deleted; the job's version is below %s",
+		n.deleted.names(), n.deleted.backup)
 	add(&n.edited, "note: kept your version of %s, which the job returned as it was sent", n.edited.names())
 	add(&n.removed, "note: a %s removed or moved %s; the old version is now %s", noun, n.removed.name, n.removed.where())
 	add(&n.absent, "note: a %s removed or moved %s, but there is nothing to remove here, and any other copy remains", noun, n.absent.names())

@@ -157,18 +157,32 @@ func (p *pendingFile) stateOf(old, last fs.FileInfo) localState {
 // backUp keeps the existing version, and counts it under the reason that the user is given.
 func (p *pendingFile) backUp(v versions) error {
 	r := p.r
+	backups := r.backupDir()
+	if p.isRoutine(v) {
+		backups += replacedSuffix
+	}
+
 	_, isCommand := p.task.(*byContent) // Python has no --file
 	wasLacking := v.local == localUnsent && p.returned.Was == nil
-	wasInput := v.local == localSent || v.local == localEqual
 	switch {
 	case v.local == localReturned:
-		return r.backUp(p.to, p.to, &r.repeated, p.lastBackup)
+		return r.backUpIn(backups, p.to, p.to, &r.repeated, p.lastBackup)
 	case wasLacking && v.inPlace && isCommand:
-		return r.backUp(p.to, p.to, &r.unsent, nil)
-	case wasInput && v.project && !v.inDoubt:
-		return r.backUpIn(r.backupDir()+inputsSuffix, p.to, p.to, &r.replaced, nil)
+		return r.backUpIn(backups, p.to, p.to, &r.unsent, nil)
 	}
-	return r.backUp(p.to, p.to, &r.replaced, nil)
+	return r.backUpIn(backups, p.to, p.to, &r.replaced, nil)
+}
+
+// isRoutine reports whether every run of a project would make such a backup, which is therefore pruned in time.
+func (p *pendingFile) isRoutine(v versions) bool {
+	switch {
+	case !v.project, v.inDoubt, v.local == localEdited:
+		return false
+	case v.local == localSent, v.local == localEqual:
+		return true
+	}
+	command, isCommand := p.task.(*byContent)
+	return isCommand && p.r.isOfProject(p.returned, command.Inputs)
 }
 
 func isWorkingDir(dir string) bool {

@@ -8,21 +8,21 @@ import (
 	"strings"
 )
 
-// A project's job backs up every input that it changes, so those backups grow with each run. They have a
-// directory of their own, and are the only ones that are ever removed: no task has seen most of the others.
+// A project's job backs up every file that it replaces, so those backups grow with each run. They have a
+// directory of their own, and are the only ones that are ever removed; see pendingFile.isRoutine.
 
-// inputsSuffix follows the time in the name of such a directory.
-const inputsSuffix = "-inputs"
+// replacedSuffix follows the time in the name of such a directory.
+const replacedSuffix = "-replaced"
 
 // Limits on those of earlier runs. The current run keeps all of its own.
 const (
-	maxInputBytes = 1 << 30
-	maxInputRuns  = 100
+	maxReplacedBytes = 1 << 30
+	maxReplacedRuns  = 100
 )
 
-// pruneOnce calls pruneBefore if a directory is about to get its first backup of an input.
+// pruneOnce calls pruneBefore if such a directory is about to get its first backup.
 func (r *Receiver) pruneOnce(backups string) {
-	if !strings.HasSuffix(backups, inputsSuffix) || r.pruned[backups] {
+	if !strings.HasSuffix(backups, replacedSuffix) || r.pruned[backups] {
 		return
 	}
 	if r.pruned == nil {
@@ -32,18 +32,18 @@ func (r *Receiver) pruneOnce(backups string) {
 	pruneBefore(backups)
 }
 
-// pruneBefore limits the backups of inputs beside the directory current that are older than it. It keeps the
+// pruneBefore limits the directories of that kind beside current that are older than it. It keeps the
 // newest that fit.
 func pruneBefore(current string) {
 	parent, own := filepath.Split(current)
 	entries, _ := os.ReadDir(parent) // the next run tries again
-	room, runs := int64(maxInputBytes), 0
+	room, runs := int64(maxReplacedBytes), 0
 	for _, e := range slices.Backward(entries) {
-		if !e.IsDir() || !strings.HasSuffix(e.Name(), inputsSuffix) || e.Name() >= own {
+		if !e.IsDir() || !strings.HasSuffix(e.Name(), replacedSuffix) || e.Name() >= own {
 			continue
 		}
 		size := treeSize(parent + e.Name())
-		if size > room || runs == maxInputRuns {
+		if size > room || runs == maxReplacedRuns {
 			_ = os.RemoveAll(parent + e.Name()) // another user may own it
 			continue
 		}

@@ -63,11 +63,6 @@ const (
 	own               // it wrote this version
 )
 
-// Create is like Merge for a caller that knows at most Sent.Saw.
-func (r *Receiver) Create(f shellcmd.File, to string, saw func(fs.FileInfo) bool) (io.WriteCloser, error) {
-	return r.Merge(f, to, Sent{Saw: saw})
-}
-
 // Merge opens the destination of a returned file, or applies a removal. The file appears when it is closed,
 // with its modification time and with its mode less the umask.
 //
@@ -77,6 +72,8 @@ func (r *Receiver) Merge(f shellcmd.File, to string, sent Sent) (io.WriteCloser,
 	var err error
 	if git := r.sentRepository(f, to, sent.Inputs); git != "" {
 		p, err = r.createInRepository(f, to, git)
+	} else if sent.WasHere && r.isDeleted(f, to) {
+		p, err = r.createDeleted(f, to)
 	} else {
 		p, err = r.create(f, to, &byContent{Sent: sent, file: f, to: to})
 	}
@@ -84,6 +81,26 @@ func (r *Receiver) Merge(f shellcmd.File, to string, sent Sent) (io.WriteCloser,
 		return nil, r.postpone(to, err)
 	}
 	return p, nil
+}
+
+// isDeleted reports whether a returned file or link is missing here, although no task has removed it or a parent.
+func (r *Receiver) isDeleted(f shellcmd.File, to string) bool {
+	if _, err := os.Lstat(to); f.Removed || f.Folder || !errors.Is(err, fs.ErrNotExist) {
+		return false
+	}
+	for name := filepath.Clean(to); name != filepath.Dir(name); name = filepath.Dir(name) {
+		if info, handled := r.written[name]; handled && (info == nil || isLink(info)) {
+			return false
+		}
+	}
+	return true
+}
+
+// createDeleted is like create for an input that the user has deleted. That is a local edit, so it stays.
+func (r *Receiver) createDeleted(f shellcmd.File, to string) (*pendingFile, error) {
+	aside := filepath.Join(r.Dir, r.backupDir(), asideDir)
+	r.deleted.add(to, aside)
+	return r.openAside(f, to, aside)
 }
 
 // create returns nil unless there is content to write.

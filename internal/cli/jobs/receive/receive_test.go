@@ -36,7 +36,7 @@ func TestNoVersionIsDropped(t *testing.T) {
 			t.Fatal(err)
 		}
 		create := shellcmd.CreateFunc(func(f shellcmd.File) (io.WriteCloser, error) {
-			return r.Create(f, to, func(fs.FileInfo) bool { return c.seen && r.written[to] == nil })
+			return r.Merge(f, to, Sent{Saw: func(fs.FileInfo) bool { return c.seen && r.written[to] == nil }})
 		})
 		for _, text := range c.returned {
 			if err := create.Copy(shellcmd.File{Name: "f", Size: int64(len(text))}, strings.NewReader(text)); err != nil {
@@ -69,7 +69,7 @@ func TestLinksStayInside(t *testing.T) {
 		{"detour", "self/../x", false}, {"self/through", "../x", false}, {"self/file", "", false}, {"backups", ".meshnode-backup", false},
 	} {
 		before := r.Failures()
-		_, err := r.Create(shellcmd.File{Name: c.name, Link: c.target}, filepath.Join(r.Dir, c.name), nil)
+		_, err := r.Merge(shellcmd.File{Name: c.name, Link: c.target}, filepath.Join(r.Dir, c.name), Sent{})
 		if err != nil || (r.Failures() == before) != c.ok {
 			t.Errorf("%+v: %v", c, err)
 		}
@@ -84,7 +84,7 @@ func TestInterruptedReturnLeavesNoFile(t *testing.T) {
 	}
 	dir := t.TempDir()
 	to := shellcmd.Sink{File: func(f shellcmd.File) (io.WriteCloser, error) {
-		return new(Receiver).Create(f, filepath.Join(dir, f.Name), nil)
+		return new(Receiver).Merge(f, filepath.Join(dir, f.Name), Sent{})
 	}}
 	if _, err := shellcmd.ReadReport(bufio.NewReader(io.LimitReader(&report, size/2)), to); err == nil {
 		t.Error("a truncated report was accepted")
@@ -97,7 +97,7 @@ func TestInterruptedReturnLeavesNoFile(t *testing.T) {
 func TestLinksOfTheUser(t *testing.T) {
 	outside := t.TempDir()
 	r := &Receiver{Dir: t.TempDir()}
-	create := shellcmd.CreateFunc(func(f shellcmd.File) (io.WriteCloser, error) { return r.Create(f, filepath.Join(r.Dir, f.Name), nil) })
+	create := shellcmd.CreateFunc(func(f shellcmd.File) (io.WriteCloser, error) { return r.Merge(f, filepath.Join(r.Dir, f.Name), Sent{}) })
 	for _, c := range []struct{ link, target, written string }{
 		{"inside", "sub/real", "sub/real"},
 		{"chain", "inside", "sub/real"},
@@ -167,7 +167,7 @@ func TestInputsThatTheTaskMayNotHaveMeant(t *testing.T) {
 		err = errors.Join(err, os.WriteFile(filepath.Join(r.Dir, name), []byte("old"), 0o600))
 	}
 	create := shellcmd.CreateFunc(func(f shellcmd.File) (io.WriteCloser, error) {
-		return r.Create(f, filepath.Join(r.Dir, f.Name), func(fs.FileInfo) bool { return true })
+		return r.Merge(f, filepath.Join(r.Dir, f.Name), Sent{Saw: func(fs.FileInfo) bool { return true }})
 	})
 	for _, f := range []shellcmd.File{{Name: "data/removed", Removed: true}, {Name: "data/replaced"}, {Name: "linked", Link: ".cache/lost"}} {
 		err = errors.Join(err, create.Copy(f, strings.NewReader("")))

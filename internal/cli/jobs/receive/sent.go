@@ -34,6 +34,8 @@ type Sent struct {
 	Saw func(fs.FileInfo) bool
 	// Elsewhere means that the task got no input of this name from the path to which it returns.
 	Elsewhere bool
+	// WasHere means that the input certainly came from that path, so the user has deleted it if it is missing.
+	WasHere bool
 }
 
 // comparison relates the versions of one path to what its task got.

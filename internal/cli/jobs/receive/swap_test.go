@@ -120,7 +120,7 @@ func TestSwapsAndPrivateEntries(t *testing.T) {
 		if err := setup.Run(); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		create := shellcmd.CreateFunc(func(f shellcmd.File) (io.WriteCloser, error) { return r.Create(f, filepath.Join(r.Dir, f.Name), nil) })
+		create := shellcmd.CreateFunc(func(f shellcmd.File) (io.WriteCloser, error) { return r.Merge(f, filepath.Join(r.Dir, f.Name), Sent{}) })
 		for _, f := range c.returned {
 			f.Size = int64(len("new"))
 			if err := create.Copy(f, strings.NewReader("new")); err != nil {
