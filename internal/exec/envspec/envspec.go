@@ -118,3 +118,6 @@ func Decode(data []byte) (job Job, err error) {
 	}
 	return job, nil
 }
+
+// LibcLabel starts the automatic label that names a node's C library, such as glibc-2.36, musl or macOS-14.5.
+const LibcLabel = "meshnode/libc="

@@ -39,6 +39,7 @@ var (
 type Program struct {
 	Name     string // as the job calls it
 	Platform Platform
+	Glibc    int  // see neededGlibc
 	First    bool // no command precedes it, so nothing can have rebuilt it on the worker
 }
 
@@ -58,6 +59,7 @@ func readHeader(local string) (p Program, ok bool) {
 func parseHeader(r io.ReaderAt) (p Program, ok bool) {
 	if f, err := elf.NewFile(r); err == nil {
 		p.Platform = Platform{"linux", elfArchs[f.Machine]}
+		p.Glibc = neededGlibc(f)
 		isLinux := f.OSABI == elf.ELFOSABI_NONE || f.OSABI == elf.ELFOSABI_LINUX
 		return p, isLinux && p.Platform.Arch != ""
 	}

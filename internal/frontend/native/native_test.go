@@ -9,6 +9,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/meshnode/meshnode/internal/exec/envspec"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 var (
@@ -98,5 +101,22 @@ func TestPlace(t *testing.T) {
 				t.Errorf("got %+v and the error %v", placed, err)
 			}
 		})
+	}
+}
+
+func TestOldGlibc(t *testing.T) {
+	programs := []Program{{Name: "./tool", Platform: pc, Glibc: minorAfter("GLIBC_", "GLIBC_2.34.1"), First: true}}
+	with := func(libc string) Worker { return Worker{libc, append(pc.labels(), envspec.LibcLabel+libc)} }
+	old := with("glibc-2.9")
+
+	if _, err := Place(programs, nil, []Worker{old}); err == nil || !strings.Contains(err.Error(), "needs glibc 2.34") {
+		t.Errorf("with only an old node, got the error %v", err)
+	}
+	if placed, err := Place(programs, []string{protocol.LabelImages}, []Worker{old}); err != nil || len(placed.Warnings) > 0 {
+		t.Errorf("in an image, got %+v and the error %v", placed, err)
+	}
+	placed, err := Place(programs, nil, []Worker{old, with("glibc-2.34"), with("")})
+	if err != nil || len(placed.Warnings) != 1 || !strings.Contains(placed.Warnings[0], `node "glibc-2.9" has 2.9;`) {
+		t.Errorf("with several nodes, got %+v and the error %v", placed, err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/meshnode/meshnode/internal/base/cause"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 // successors usually run the programs of an earlier platform too.
@@ -69,6 +70,18 @@ func Place(programs []Program, required []string, workers []Worker) (Placement, 
 	if len(others) > 0 {
 		text := fmt.Sprintf("%q is built for %s, so the job does not use the nodes with %s", program.Name, program.Platform, platformsOf(others))
 		placed.Warnings = append(placed.Warnings, text)
+	}
+	if slices.Contains(required, protocol.LabelImages) { // an image has its own C library
+		return placed, nil
+	}
+
+	chosen := slices.DeleteFunc(slices.Clone(workers), func(w Worker) bool { return !w.isOn(platform) })
+	for _, p := range programs {
+		warnings, err := checkGlibc(p, chosen)
+		if err != nil {
+			return Placement{}, err
+		}
+		placed.Warnings = append(placed.Warnings, warnings...)
 	}
 	return placed, nil
 }
