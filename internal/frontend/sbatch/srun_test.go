@@ -65,6 +65,8 @@ func TestStepsWaitForCPUs(t *testing.T) {
 		"MPI slots": `mkdir bin; printf '#!/bin/sh\nexit 1' >bin/mpirun; chmod +x bin/mpirun; printf 'a slots=1\nb slots=2\n' >hosts
 			export PATH=$PWD/bin:$PATH MESHNODE_HOSTFILE=hosts MESHNODE_PROGRAM=true SLURM_MESHNODE_SHARED=.
 			sh "${SRUN%/*}/mpirun" -np 4 x 2>&1 | grep '3 slots.*--cpus' && ! sh "${SRUN%/*}/mpirun" -np 3 x 2>&1 | grep hint`,
+		"program in the working directory": `printf '#!/bin/sh\ntouch ran' >own; chmod +x own; cp own uname
+			! srun own 2>refusal && grep -F 'write ./own' refusal && srun uname && [ ! -e ran ] && srun ./own && [ -e ran ]`,
 		"step IDs": `srun true; [ "$(srun -n1 --time 5 --ntasks-per-node 2 printenv SLURM_STEP_ID)" = 1 ]`,
 	} {
 		t.Run(name, func(t *testing.T) {
