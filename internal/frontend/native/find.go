@@ -3,6 +3,7 @@ package native
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -13,6 +14,13 @@ import (
 
 // launchers run a program that their arguments name.
 var launchers = []string{"env", "exec", "mpiexec", "mpirun", "nice", "nohup", "srun", "stdbuf", "taskset", "time", "timeout"}
+
+var (
+	// launcherSetting matches an option, a number, an assignment, and a value that only a run can tell.
+	launcherSetting = regexp.MustCompile(`^-|^\d[^/]*$|=|^` + regexp.QuoteMeta(shelltext.Unknown) + `$`)
+	// fallback matches code that may expect a command to fail.
+	fallback = regexp.MustCompile(`\|\||\b(if|while|until)\s`)
+)
 
 // Job is what a job runs and sends. Relative paths start in the working directory.
 type Job struct {
@@ -44,7 +52,7 @@ func Find(j Job) (found []Program) {
 		seen[local] = true
 		if p, ok := readHeader(local); ok && sends(local) {
 			p.Name = name
-			p.First = i == 0 && name == call.Words[0]
+			p.First = i == 0 && name == call.Words[0] && !fallback.MatchString(j.Code)
 			found = append(found, p)
 		}
 	}
@@ -53,13 +61,13 @@ func Find(j Job) (found []Program) {
 
 // programOf returns the path of the program that a command runs, or "" if the shell searches for it.
 func programOf(words []string) string {
-	candidates := words[:1]
-	if slices.Contains(launchers, filepath.Base(words[0])) {
-		candidates = words[1:]
-	}
-	for _, word := range candidates {
-		if strings.Contains(word, "/") && !strings.Contains(word, "=") {
+	for _, word := range words {
+		switch {
+		case slices.Contains(launchers, filepath.Base(word)), launcherSetting.MatchString(word):
+		case strings.Contains(word, "/"):
 			return word
+		default:
+			return ""
 		}
 	}
 	return ""

@@ -58,6 +58,9 @@ func TestFind(t *testing.T) {
 		{Job{Code: "./sim", Files: []string{"build/sim"}, Flat: true}, []Program{{Name: "./sim", Platform: pc, First: true}}},
 		{Job{Code: "./run.sh", Project: true}, nil},
 		{Job{Code: "./tool"}, nil},
+		{Job{Code: "./tool || true", Project: true}, []Program{{Name: "./tool", Platform: board}}},
+		{Job{Code: "env A=b/c mpirun -n $N ./tool", Project: true}, []Program{{Name: "./tool", Platform: board}}},
+		{Job{Code: "timeout 1m cc -o ./tool a.c", Project: true}, nil},
 		{Job{Code: "objdump -d ./tool; /bin/sh; ./cut; ./build; ./none; env", Project: true}, nil},
 	} {
 		if got := Find(c.job); !slices.Equal(got, c.want) {
@@ -75,21 +78,28 @@ func TestPlace(t *testing.T) {
 		labels           string
 		warning, refusal string
 	}{
-		"like nodes":          {programs: first(pc), workers: []Platform{pc}, labels: "os=linux arch=amd64"},
-		"a required system":   {programs: first(pc), required: "os=linux", workers: []Platform{pc}, labels: "arch=amd64"},
-		"a mixed mesh":        {programs: first(board), workers: []Platform{mac, board}, labels: "os=linux arch=arm64", warning: "darwin/arm64"},
-		"no such node":        {programs: first(mac), workers: []Platform{pc, board, pc}, refusal: "have linux/amd64 and linux/arm64"},
-		"no worker yet":       {programs: first(mac), labels: "os=darwin arch=arm64"},
-		"emulation":           {programs: first(board), required: "arch=amd64", workers: []Platform{pc}},
-		"32 bits":             {programs: first(Platform{"linux", "386"}), workers: []Platform{pc}, labels: "os=linux arch=amd64"},
-		"a universal program": {programs: first(Platform{OS: "darwin"}), workers: []Platform{mac}, labels: "os=darwin"},
-		"a stale build":       {programs: []Program{{Platform: mac}}, workers: []Platform{pc}, warning: "rebuilds"},
-		"a build for each":    {programs: []Program{{Platform: mac}, {Platform: pc}}, workers: []Platform{pc, mac}},
+		"like nodes":                   {programs: first(pc), workers: []Platform{pc}, labels: "os=linux arch=amd64"},
+		"a required system":            {programs: first(pc), required: "os=linux", workers: []Platform{pc}, labels: "arch=amd64"},
+		"a mixed mesh":                 {programs: first(board), workers: []Platform{mac, board}, labels: "os=linux arch=arm64", warning: "darwin/arm64"},
+		"no such node":                 {programs: first(mac), workers: []Platform{pc, board, pc}, refusal: "have linux/amd64 and linux/arm64"},
+		"no worker yet":                {programs: first(mac), labels: "os=darwin arch=arm64"},
+		"an unknown node":              {programs: first(mac), workers: []Platform{pc, {}}, labels: "os=darwin arch=arm64", warning: "linux/amd64"},
+		"a stale build, and no worker": {programs: []Program{{Platform: mac}}},
+		"the owner's label":            {programs: first(pc), required: "arch=ampere", workers: []Platform{pc}, labels: "os=linux arch=amd64"},
+		"emulation":                    {programs: first(board), required: "arch=amd64", workers: []Platform{pc}},
+		"32 bits":                      {programs: first(Platform{"linux", "386"}), workers: []Platform{pc}, labels: "os=linux arch=amd64"},
+		"a universal program":          {programs: first(Platform{OS: "darwin"}), workers: []Platform{mac}, labels: "os=darwin"},
+		"a stale build":                {programs: []Program{{Platform: mac}}, workers: []Platform{pc}, warning: "rebuilds"},
+		"a build for each":             {programs: []Program{{Platform: mac}, {Platform: pc}}, workers: []Platform{pc, mac}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var workers []Worker
 			for _, p := range c.workers {
-				workers = append(workers, Worker{Labels: p.labels()})
+				var w Worker
+				if p.OS != "" {
+					w.Labels = p.labels()
+				}
+				workers = append(workers, w)
 			}
 			placed, err := Place(c.programs, strings.Fields(c.required), workers)
 			refusal := ""

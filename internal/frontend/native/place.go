@@ -20,12 +20,14 @@ var successors = map[Platform]Platform{
 // Worker is a node that suits a job in all other respects.
 type Worker struct {
 	Name   string
-	Labels []string
+	Labels []string // the automatic ones; none if the node has not reported yet
 }
 
 func (w Worker) platform() Platform {
 	return Platform{labelValue(w.Labels, osLabel), labelValue(w.Labels, archLabel)}
 }
+
+func (w Worker) isUnknown() bool { return len(w.Labels) == 0 }
 
 func (w Worker) isOn(p Platform) bool {
 	own := w.platform()
@@ -51,7 +53,8 @@ type Placement struct {
 // job's first command. It leaves a job alone that requires an architecture, because its workers may emulate another
 // one, and a job with programs for several platforms, because it probably chooses among them.
 func Place(programs []Program, required []string, workers []Worker) (Placement, error) {
-	if len(programs) == 0 || labelValue(required, archLabel) != "" {
+	requiresArch := slices.ContainsFunc(workers, func(w Worker) bool { return slices.Contains(required, archLabel+w.platform().Arch) })
+	if len(programs) == 0 || requiresArch {
 		return Placement{}, nil
 	}
 	program := programs[0]
@@ -59,14 +62,20 @@ func Place(programs []Program, required []string, workers []Worker) (Placement, 
 		return Placement{}, nil
 	}
 
-	platform, exists := choose(program.Platform, workers)
-	if !exists && len(workers) > 0 {
-		return refuse(program, workers)
+	known := slices.DeleteFunc(slices.Clone(workers), Worker.isUnknown)
+	mayAppear := len(known) == 0 || len(known) < len(workers)
+	platform, exists := choose(program.Platform, known)
+	switch {
+	case exists, mayAppear && program.First:
+	case len(known) == 0:
+		return Placement{}, nil
+	default:
+		return refuse(program, known)
 	}
 
 	var placed Placement
 	placed.Labels = slices.DeleteFunc(platform.labels(), func(label string) bool { return slices.Contains(required, label) })
-	others := slices.DeleteFunc(slices.Clone(workers), func(w Worker) bool { return w.isOn(platform) })
+	others := slices.DeleteFunc(known, func(w Worker) bool { return w.isOn(platform) })
 	if len(others) > 0 {
 		text := fmt.Sprintf("%q is built for %s, so the job does not use the nodes with %s", program.Name, program.Platform, platformsOf(others))
 		placed.Warnings = append(placed.Warnings, text)
@@ -75,7 +84,7 @@ func Place(programs []Program, required []string, workers []Worker) (Placement, 
 		return placed, nil
 	}
 
-	chosen := slices.DeleteFunc(slices.Clone(workers), func(w Worker) bool { return !w.isOn(platform) })
+	chosen := slices.DeleteFunc(slices.Clone(workers), func(w Worker) bool { return !w.isOn(platform) && !w.isUnknown() })
 	for _, p := range programs {
 		warnings, err := checkGlibc(p, chosen)
 		if err != nil {

@@ -16,15 +16,7 @@ func PlacePrograms(ctx context.Context, node PeerLister, job native.Job, need *p
 		return nil
 	}
 
-	peers, _, _ := node.AllPeers(ctx) // the submission reports a failure
-	var workers []native.Worker
-	for _, p := range peers {
-		if n := sbatch.NodeOf(p); n.Suits(*need) {
-			workers = append(workers, native.Worker{Name: n.Name, Labels: n.Labels})
-		}
-	}
-
-	placed, err := native.Place(programs, need.Labels, workers)
+	placed, err := native.Place(programs, need.Labels, workersFor(ctx, node, *need))
 	if err != nil {
 		return err
 	}
@@ -33,4 +25,23 @@ func PlacePrograms(ctx context.Context, node PeerLister, job native.Job, need *p
 	}
 	need.Labels = slices.Concat(need.Labels, placed.Labels)
 	return nil
+}
+
+// workersFor returns the members that suit a job and are large enough for it, and those of which that is unknown.
+func workersFor(ctx context.Context, node PeerLister, need protocol.Require) (workers []native.Worker) {
+	peers, silent, _ := node.AllPeers(ctx) // the submission reports a failure
+	if len(silent) > 0 {
+		workers = append(workers, native.Worker{})
+	}
+	for _, p := range peers {
+		n := sbatch.NodeOf(p)
+		hasRoom := n.Slots >= need.Cores && n.Memory >= need.Memory && n.GPUs*protocol.WholeGPU >= need.MilliGPUs
+		switch {
+		case n.Suits(need) && hasRoom:
+			workers = append(workers, native.Worker{Name: p.Name, Labels: slices.Concat(p.Platform, p.Capabilities)})
+		case len(p.Kinds) == 0 && !p.Self:
+			workers = append(workers, native.Worker{Name: p.Name})
+		}
+	}
+	return workers
 }
