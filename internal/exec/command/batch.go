@@ -61,6 +61,7 @@ func (h *handler) runBatch(t *task) subprocess.Result {
 		r := h.runBatchCommand(t, e, in, w)
 		all.CPU += r.CPU
 		all.FailedCommands += r.FailedCommands
+		all.Reason = cmp.Or(all.Reason, r.Reason)
 		all.Peak = max(all.Peak, r.Peak)
 		all.Retire = all.Retire || r.Retire
 		all.OverMemory = all.OverMemory || r.OverMemory
@@ -119,6 +120,7 @@ func (h *handler) runBatchCommand(t *task, e *shellcmd.Command, in *bufio.Reader
 	redactNames(&end, t.Redact)
 	if end.Failed() {
 		r.FailedCommands = 1
+		r.Reason = end.Reason
 	}
 	if len(t.Batch.Inline) > 0 && in.Buffered() == 0 { // it fits into the buffer, so this is the last command
 		w = shellcmd.NewReportWriter(t.LastOutput()) // the result follows

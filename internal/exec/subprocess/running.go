@@ -117,6 +117,7 @@ func (t *running) execute(ctx context.Context) (Report, error) {
 		report.CPUTime = t.result.CPU
 		report.Commands = t.result.Commands
 		report.FailedCommands = t.result.FailedCommands
+		report.Reason = t.result.Reason
 		report.UsedNode = t.result.UsedNode
 	}
 	return report, t.err()

@@ -140,6 +140,7 @@ type Result struct {
 	CPU            time.Duration     `cbor:"15,keyasint,omitempty"` // their processor time
 	UsedNode       bool              `cbor:"16,keyasint,omitempty"` // see Report.UsedNode
 	Commands       int               `cbor:"20,keyasint,omitempty"` // see Report.Commands
+	Reason         string            `cbor:"21,keyasint,omitempty"` // see Report.Reason
 }
 
 // Failure returns the result of a failed task.

@@ -304,6 +304,7 @@ type running struct {
 	attempt  int  // from 1; see runTries
 	skipped  bool // the program failed, and the task produces empty output
 
+	reason      atomic.Pointer[string]              // see subprocess.Report.Reason
 	failedItems atomic.Int64                        // see protocol.Outcome
 	blamed      atomic.Pointer[protocol.FailedItem] // see BlameItem
 }

@@ -20,7 +20,11 @@ func (t *running) runTries(ctx context.Context) (Output, error) {
 		}
 		t.counters.reset()
 		t.failedItems.Store(0)
-		t.note(fmt.Sprintf("the command failed; starting attempt %d of %d", t.attempt+1, t.w.Manifest.Policy.Tries))
+		failure := "the command failed"
+		if reason := t.reason.Swap(nil); reason != nil {
+			failure += ": " + oneLine(t.redact(*reason))
+		}
+		t.note(fmt.Sprintf("%s; starting attempt %d of %d", failure, t.attempt+1, t.w.Manifest.Policy.Tries))
 		if t.w.MayMove {
 			return Output{}, &Failed{Kind: protocol.FailHost, Code: protocol.TryAgain, Text: fmt.Sprintf("attempt %d has failed", t.attempt)}
 		}

@@ -63,6 +63,7 @@ func (a *attempt) merge() (report subprocess.Report, err error) {
 	report.Commands = 1
 	if end.Failed() {
 		report.FailedCommands = 1
+		report.Reason = end.Reason
 	}
 	return report, a.out.report.End(end)
 }
