@@ -18,7 +18,7 @@ func (j *Job) addTasks(b *bundle.Bundle, e shellcmd.Command, warn func(string)) 
 	o, packed, stage := j.options, j.packed, &j.Spec.Stages[0]
 	known := map[shellcmd.Return]bool{}
 	for i := range o.tasks() {
-		own := task(o, j.physical, e, i)
+		own := j.task(e, i)
 		if err := cmp.Or(own.Check(), b.Seal(&own, packed)); err != nil {
 			return err
 		}
@@ -45,7 +45,8 @@ func (j *Job) addTasks(b *bundle.Bundle, e shellcmd.Command, warn func(string)) 
 
 // task returns the command of the i-th task. The returned files of an array go into a directory for
 // each task, unless all their names contain its index.
-func task(o Options, physical string, e shellcmd.Command, i int) shellcmd.Command {
+func (j *Job) task(e shellcmd.Command, i int) shellcmd.Command {
+	o := j.options
 	index, dir := "", ""
 	if len(o.Array.Indexes) > 0 {
 		e.Seq = o.Array.Indexes[i]
@@ -66,7 +67,10 @@ func task(o Options, physical string, e shellcmd.Command, i int) shellcmd.Comman
 			e.Command = shellcmd.EntryCommand([]string{"sh", "-c", e.Command})
 		}
 	}
-	e.Checkpoint = strings.ReplaceAll(o.Checkpoint, placeholder, index)
+	if o.Checkpoint != "" { // a worker follows no link to it
+		o.Checkpoint = j.bundle.Resolve(strings.ReplaceAll(o.Checkpoint, placeholder, index))
+	}
+	e.Checkpoint = o.Checkpoint
 	names := o.withCheckpoint()
 	for _, log := range []string{e.Stdout, e.Stderr} {
 		name, _ := filepath.Rel(e.WorkDir(), log) // both are relative to the task's directory
@@ -81,7 +85,7 @@ func task(o Options, physical string, e shellcmd.Command, i int) shellcmd.Comman
 		if name = strings.ReplaceAll(name, placeholder, index); path.Clean(name) == "." {
 			name = shellcmd.Everything
 		}
-		if as := path.Join(dir, bundle.ReportedName(physical, name)); !slices.Contains(e.ReturnAs, as) {
+		if as := path.Join(dir, bundle.ReportedName(j.physical, name)); !slices.Contains(e.ReturnAs, as) {
 			e.Returns = append(e.Returns, path.Join(e.Dir, name))
 			e.ReturnAs = append(e.ReturnAs, as)
 		}

@@ -238,3 +238,23 @@ func (p *Packed) sharedVersion(name string) fs.FileInfo {
 	}
 	return nil
 }
+
+// Resolve returns the path from the working directory to which another leads among the files that all commands
+// share. That differs from where it leads here if a link is sent as a copy, or not at all.
+func (b *Bundle) Resolve(name string) string {
+	if b.shared == nil {
+		return name
+	}
+	at := "."
+	for element := range strings.SplitSeq(name, "/") {
+		at = path.Join(at, element)
+		for range maxLinks {
+			link := b.shared.entries[b.shared.name(at)].link
+			if link == "" {
+				break
+			}
+			at = path.Join(path.Dir(at), link)
+		}
+	}
+	return at
+}
