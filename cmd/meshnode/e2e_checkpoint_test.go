@@ -18,6 +18,12 @@ if [ -e 1 ]; then echo 2 >2; echo new >last; rm 1; exit 1; fi
 if [ -e 2 ]; then echo 3 >3; rm 2 last; exit 1; fi
 echo *`
 
+// advancesScript replaces its checkpoint with that of the next step, and succeeds at the fourth.
+const advancesScript = `cd ckpt; n=$(($(cat n) + 1))
+rm -rf step*; mkdir step$n; printf $n | tee n step$n/w; ln -sfn step$n last
+[ -e first ] || printf $n >first
+[ $n = 4 ]`
+
 // shardsScript saves two steps, and waits for the file $1.STEP after each. A resumed run shows its files.
 const shardsScript = `save() { mkdir -p ckpt; echo $1 >ckpt/shard$NODE_RANK; echo $NODE_RANK >"$MESHNODE_CHECKPOINT"; }
 if [ -e ckpt ]; then echo $(cat ckpt/* "$MESHNODE_CHECKPOINT"); save 33; exit; fi
@@ -46,6 +52,43 @@ func TestCheckpointDirectory(t *testing.T) {
 		out := a.expect(dir, 0, "", "submit", "--wait", "--retries", "3", "--checkpoint", "ckpt", "prunes.sh")
 		wantText(t, "the restored files", out, "3 config")
 		wantContent(t, filepath.Join(dir, "ckpt", "3"), "3\n")
+	})
+
+	t.Run("retries replace what came back", func(t *testing.T) {
+		dir := t.TempDir()
+		ckpt := filepath.Join(dir, "ckpt")
+		write(t, filepath.Join(ckpt, "n"), "0")
+		write(t, filepath.Join(ckpt, "config"), "sent")
+		a.expect(dir, 1, "", "submit", "--wait", "--name", "steps", "--checkpoint", "ckpt", "--", advancesScript)
+		second := a.expect(dir, 1, "", "job", "retry", "--wait", "steps")
+		a.expect(dir, 1, "commands failed", "job", "result", second, "--files", ".")
+		wantFiles(t, ckpt, "config=sent first=1 last= n=2 step2/w=2")
+
+		third := a.expect(dir, 1, "", "job", "retry", "--wait", second)
+		fourth := a.expect(dir, 0, "", "job", "retry", "--wait", third)
+		write(t, filepath.Join(ckpt, "notes"), "mine")
+		b.expect(dir, 0, "kept ckpt/notes, which", "job", "result", fourth, "--files", ".")
+		wantFiles(t, ckpt, "config=sent first=1 last= n=4 notes=mine step4/w=4")
+		if steps, _ := filepath.Glob(ckpt + "/step*"); len(steps) != 1 {
+			t.Errorf("the steps are %q", steps)
+		}
+	})
+
+	t.Run("behind a link", func(t *testing.T) {
+		for _, ckpt := range []string{"link", "link/new"} {
+			dir := t.TempDir()
+			write(t, filepath.Join(dir, "real", "config"), "")
+			if err := os.Symlink("real", filepath.Join(dir, "link")); err != nil {
+				t.Fatal(err)
+			}
+			script := ": >out; mkdir -p " + ckpt + "; cd " + ckpt + "; printf x >>n; grep -q xx n"
+			a.expect(dir, 0, "", "submit", "--wait", "--project", "--return", "out", "--retries", "2", "--checkpoint", ckpt, "--", script)
+			wantContent(t, filepath.Join(dir, ckpt, "n"), "xx")
+		}
+	})
+
+	t.Run("a restart names the limit", func(t *testing.T) {
+		a.expect(t.TempDir(), 124, "time limit of 100ms; starting attempt 2", "submit", "--wait", "--timeout", "100ms", "--retries", "2", "--", "sleep 600")
 	})
 
 	t.Run("none", func(t *testing.T) {

@@ -64,3 +64,25 @@ func TestReturnedFilesAreMerged(t *testing.T) {
 	a.expect(dir, 0, "which you have deleted", "submit", "--wait", "--file", "in", "--return", "in", "--", "printf 2 >in; rm "+dir+"/in")
 	wantFiles(t, dir, "backup/returned/in=2")
 }
+
+func TestResumeKeepsTheCommandsOwnEdits(t *testing.T) {
+	a := newMachine(t).start("a", "--allow-exec")
+	dir := t.TempDir()
+	for _, name := range []string{"a b", "c", "gone"} {
+		write(t, filepath.Join(dir, name), "1")
+	}
+	resume := func(want string, args ...string) {
+		t.Helper()
+		const command = "echo {}; printf x >>{}; [ {} != gone ] || rm gone"
+		each := []string{"each", "-k", "--project", "--joblog", "log", "--resume", command, ":::"}
+		wantText(t, "the commands that ran", a.expect(dir, 0, "", append(each, args...)...), want)
+	}
+	resume("a b\ngone", "a b", "gone")
+	resume("c", "a b", "gone", "c")
+	resume("", "a b", "gone", "c")
+	wantContent(t, filepath.Join(dir, "a b"), "1x")
+
+	write(t, filepath.Join(dir, "c"), "mine")
+	resume("a b", "a b")
+	resume("", "a b")
+}

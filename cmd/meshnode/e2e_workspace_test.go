@@ -31,6 +31,7 @@ func TestWorkspace(t *testing.T) {
 			stoppedScriptsReturnFiles(t, a)
 			if mode != "--sandbox" { // these concern the submitting machine
 				removalsAreApplied(t, a)
+				editsSurviveSwaps(t, a)
 				retryReplacesDirectory(t, a)
 			} else {
 				scratchIsKept(t, a)
@@ -164,7 +165,7 @@ func wantFiles(t *testing.T, dir, want string) {
 	t.Helper()
 	var got []string
 	err := fs.WalkDir(os.DirFS(dir), ".", func(name string, entry fs.DirEntry, err error) error {
-		if err == nil && !entry.IsDir() {
+		if err == nil && !entry.IsDir() && name != ".meshnode-backup/.gitignore" {
 			text, _ := os.ReadFile(filepath.Join(dir, name)) // a failure shows below
 			got = append(got, regexp.MustCompile(`^.meshnode-backup/[^/]*`).ReplaceAllString(name, "backup")+"="+string(text))
 		}
@@ -197,6 +198,20 @@ func removalsAreApplied(t *testing.T, a *process) {
 
 	next := a.expect(dir, 0, "", "submit", "--after", job, "--return", ".", "--", "mv out moved")
 	wantText(t, "the files after a move", a.expect(dir, 0, "", "submit", "--wait", "--after", next, "--", "echo *"), "changed edited moved")
+}
+
+// editsSurviveSwaps edits a file and a directory that a job replaces with the other kind.
+func editsSurviveSwaps(t *testing.T, a *process) {
+	dir := t.TempDir()
+	for _, name := range []string{"d/edited", "d/same", "e/same", "f", "g"} {
+		write(t, filepath.Join(dir, name), "1")
+	}
+	job := a.expect(dir, 0, "", "submit", "--file", "?", "--return", ".", "--", "rm -r ?; mkdir f g; printf 2 | tee d e f/x g/x")
+	a.must("job", "wait", job)
+	write(t, filepath.Join(dir, "d", "edited"), "3")
+	write(t, filepath.Join(dir, "f"), "3")
+	a.expect(dir, 1, "kept your version of d and 1 more file", "job", "result", job, "--files", ".")
+	wantFiles(t, dir, "backup/e/same=1 backup/g=1 backup/returned/d=2 backup/returned/f/x=2 d/edited=3 d/same=1 e=2 f=3 g/x=2")
 }
 
 // scratchIsKept checks that a result in /tmp becomes a leftover, and that temporary files do not.

@@ -127,6 +127,9 @@ func (j *Job) Fetch(ctx context.Context, dir string) error {
 			return files.Merge(f, filepath.Join(dir, filepath.FromSlash(f.Name)), known)
 		}
 		end, err := j.readReport(ctx, report, shellcmd.Sink{File: create, Stderr: &lost.Modules})
+		if err == nil && status.RetryOf.Defined() {
+			err = files.FinishRetry(known.Inputs)
+		}
 		if err != nil {
 			return fmt.Errorf("reading the files of task %d: %w", task.Index, err)
 		}

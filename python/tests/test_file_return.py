@@ -100,7 +100,7 @@ class TestReturn(PoolTest):
         return [text for text in self.warnings if "warning" in text or "note" in text]
 
     def backups(self) -> list[str]:
-        return sorted(path.read_text() for path in Path(".meshnode-backup").rglob("*") if path.is_file())
+        return sorted(path.read_text() for path in Path(".meshnode-backup").glob("*/**/*") if path.is_file())
 
     def test_files_are_there_when_the_result_is(self) -> None:
         os.mkdir("out")

@@ -231,7 +231,7 @@ func (r *runner) finish(ctx context.Context, x *outcome) error {
 	if err == nil && !x.unknown() {
 		_, err = r.report(ctx, x.done, to)
 	}
-	if err := errors.Join(err, closeFiles()); err != nil {
+	if err := errors.Join(err, closeFiles(), r.bundle.NoteEdits(r.files.Applied)); err != nil {
 		return fmt.Errorf("printing the result of command %d: %w", x.job.Seq, err)
 	}
 	switch {

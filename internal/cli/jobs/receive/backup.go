@@ -30,7 +30,21 @@ func makeBackupDir(dir string) error {
 	if err := os.MkdirAll(parent+".", 0o777); err != nil {
 		return err
 	}
+	hideFromGit(parent)
 	return os.MkdirAll(dir, 0o700)
+}
+
+// hideFromGit makes Git ignore a directory, whose name ends with a slash. The rules that ignore a file, such as a
+// credential, may not match its backup.
+func hideFromGit(dir string) {
+	file, err := os.OpenFile(dir+".gitignore", os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o666)
+	if err != nil { // it exists, or no backup can be made either
+		return
+	}
+	_, err = file.WriteString("*\n")
+	if errors.Join(err, file.Close()) != nil {
+		_ = os.Remove(file.Name()) // the next backup tries again
+	}
 }
 
 // backUp keeps file as a version of the path name, and counts it unless the backups already have that version.

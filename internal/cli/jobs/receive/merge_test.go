@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"iter"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -48,8 +50,10 @@ func TestDecide(t *testing.T) {
 
 type expiredInputs struct{}
 
-func (expiredInputs) Find(string) (*Original, error) { return nil, fs.ErrNotExist }
-func (expiredInputs) IsProject() (bool, error)       { return false, fs.ErrNotExist }
+func (expiredInputs) Find(string) (*Original, error)     { return nil, fs.ErrNotExist }
+func (expiredInputs) IsProject() (bool, error)           { return false, fs.ErrNotExist }
+func (expiredInputs) Earlier(string) iter.Seq[*Original] { return slices.Values([]*Original{}) }
+func (expiredInputs) RetriedCheckpoint() string          { return "" }
 
 func TestEditStaysWithoutTheInputs(t *testing.T) {
 	r := &Receiver{Dir: t.TempDir()}
@@ -119,15 +123,22 @@ func TestDeletionIsALocalEdit(t *testing.T) {
 	}
 }
 
-func TestOnlyAProjectLimitsBackupsOfUnsentFiles(t *testing.T) {
+func TestUnsentFileKeepsItsBackupAndItsPrivacy(t *testing.T) {
 	for _, project := range []bool{false, true} {
 		r := &Receiver{Dir: t.TempDir(), Project: project}
-		if err := os.WriteFile(filepath.Join(r.Dir, "f"), []byte("old"), 0o600); err != nil {
+		to := filepath.Join(r.Dir, "f")
+		if err := os.WriteFile(to, []byte("old"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		mergeFile(t, r, shellcmd.File{Name: "f"}, Sent{})
-		if r.replaced.count != 1 || strings.HasSuffix(r.replaced.backup, replacedSuffix+"/f") != project {
-			t.Errorf("project=%t: the backup is %q", project, r.replaced.backup)
+		mergeFile(t, r, shellcmd.File{Name: "f", Attrs: &shellcmd.Attrs{Perm: 0o755}}, Sent{})
+		if got := listing(t, r); got != "backup/f=old f=new" {
+			t.Errorf("project=%t: got %q", project, got)
+		}
+		if info, err := os.Stat(to); err != nil || info.Mode() != 0o700 {
+			t.Errorf("project=%t: the file is %v, %v", project, info, err)
+		}
+		if rules, err := os.ReadFile(filepath.Join(r.Dir, ".meshnode-backup", ".gitignore")); string(rules) != "*\n" {
+			t.Errorf("project=%t: Git ignores %q, %v", project, rules, err)
 		}
 	}
 }

@@ -32,6 +32,7 @@ type notices struct {
 	kept    tally // removals of a version that the task had not seen
 	linked  tally // removals behind a link that leaves the directory
 	absent  tally // removals of a file that is not here
+	mixed   tally // files in a checkpoint directory that the retry did not have
 	refused tally // see Refuse
 	failed  tally
 
@@ -90,6 +91,7 @@ func (n *notices) lines(noun string, onlyFirst bool) (lines []string) {
 	add(&n.absent, "note: a %s removed or moved %s, but there is nothing to remove here, and any other copy remains", noun, n.absent.names())
 	add(&n.kept, "warning: a %s removed or moved %s, but what is here stays, because that may not be the version that it had", noun, n.kept.names())
 	add(&n.linked, "warning: a %s removed or moved %s, but what is here stays, because a symbolic link leads to it", noun, n.linked.names())
+	add(&n.mixed, "warning: kept %s, which the job's checkpoint does not have; check that before you resume from here", n.mixed.names())
 	add(&n.older, "warning: %s is newer than the version that a %s wrote, which is now %s", n.older.name, noun, n.older.where())
 	add(&n.repeated, "warning: several %ss returned %s; it now has the last one's version, and an earlier one is %s",
 		noun, n.repeated.name, n.repeated.where())
@@ -98,6 +100,7 @@ func (n *notices) lines(noun string, onlyFirst bool) (lines []string) {
 
 // Report prints a line for each reason for which versions were backed up, or removals were not applied.
 func (r *Receiver) Report(w io.Writer) {
+	r.countStrays()
 	for _, line := range r.lines("command", false) {
 		fmt.Fprintln(w, "meshnode: "+line)
 	}

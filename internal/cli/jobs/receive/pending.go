@@ -174,9 +174,10 @@ func (p *pendingFile) backUp(v versions) error {
 }
 
 // isRoutine reports whether every run of a project would make such a backup, which is therefore pruned in time.
+// A version that was neither sent nor returned has no other copy, so it never is.
 func (p *pendingFile) isRoutine(v versions) bool {
 	switch {
-	case !v.project, v.inDoubt, v.local == localEdited:
+	case !v.project, v.inDoubt, v.local == localEdited, v.local == localUnsent:
 		return false
 	case v.local == localSent, v.local == localEqual:
 		return true

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// A project's job backs up every file that it replaces, so those backups grow with each run. They have a
-// directory of their own, and are the only ones that are ever removed; see pendingFile.isRoutine.
+// A project's job backs up every file that it replaces, so those backups grow with each run. The versions that
+// were sent or returned have a directory of their own, and only they are ever removed; see pendingFile.isRoutine.
 
 // replacedSuffix follows the time in the name of such a directory.
 const replacedSuffix = "-replaced"

@@ -48,6 +48,10 @@ type Receiver struct {
 	pruned  map[string]bool        // the directories for which it has called pruneBefore
 	notices
 
+	reported  map[string]bool // the paths that Merge was given
+	strays    []string        // see countStrays
+	unswapped map[string]bool // the paths that a local edit keeps from becoming another kind of entry
+
 	names    filetree.Names      // the paths that were returned, and their parents
 	folded   []string            // those that names has refused
 	listings map[string][]string // the sorted names in the directories that hasOtherSpelling has read
@@ -58,7 +62,7 @@ type knowledge int
 
 const (
 	unknown knowledge = iota
-	similar           // it got an equal input
+	similar           // it got an equal input, or returned this in a job that it retries
 	input             // it got this very version
 	own               // it wrote this version
 )
@@ -68,6 +72,8 @@ const (
 //
 // A failure that concerns only this file does not hold up the others, so the caller must finally check Err.
 func (r *Receiver) Merge(f shellcmd.File, to string, sent Sent) (io.WriteCloser, error) {
+	mark(&r.reported, to)
+
 	var p *pendingFile
 	var err error
 	if git := r.sentRepository(f, to, sent.Inputs); git != "" {
@@ -104,9 +110,12 @@ func (r *Receiver) createDeleted(f shellcmd.File, to string) (*pendingFile, erro
 }
 
 // create returns nil unless there is content to write.
-func (r *Receiver) create(f shellcmd.File, to string, task comparison) (*pendingFile, error) {
+func (r *Receiver) create(f shellcmd.File, to string, task *byContent) (*pendingFile, error) {
 	if f.Removed && r.isBelowReturned(to) { // it went with its directory
 		return nil, nil
+	}
+	if r.isUnswapped(filepath.Dir(to)) {
+		return r.createUnswapped(f, to)
 	}
 	if err := r.checkPath(f, to); err != nil {
 		return nil, err
@@ -122,6 +131,10 @@ func (r *Receiver) create(f shellcmd.File, to string, task comparison) (*pending
 	}
 	if private := r.privatePart(f, to, task); private != "" {
 		return r.createAside(f, to, private)
+	}
+	if edited := r.editInTheWay(f, to, task); edited != "" {
+		r.keepUnswapped(edited)
+		return r.createUnswapped(f, to)
 	}
 	if isFree, err := r.clearDirs(f, to, task); err != nil || !isFree {
 		return nil, err
@@ -181,9 +194,23 @@ func (r *Receiver) begin(f shellcmd.File, to, tag string, task comparison) (*pen
 	case f.Exec:
 		mode = 0o777
 	}
+	if command, ok := task.(*byContent); ok && command.had() == nil {
+		mode &= permittedBy(p.to)
+	}
 	var err error
 	p.file, err = os.OpenFile(p.temp, os.O_CREATE|os.O_EXCL|os.O_WRONLY, mode)
 	return p, err
+}
+
+// permittedBy returns the widest mode for a file that replaces one whose mode the task did not know. It lets no
+// more users read or write.
+func permittedBy(name string) fs.FileMode {
+	old, err := os.Lstat(name)
+	if err != nil || !old.Mode().IsRegular() {
+		return fs.ModePerm
+	}
+	executableByReaders := (old.Mode() & 0o044) >> 2
+	return 0o700 | old.Mode().Perm() | executableByReaders
 }
 
 // remove applies the removal of a file, a link or a directory, if the task has seen the version that is here.
@@ -236,4 +263,22 @@ func (r *Receiver) record(name string, info fs.FileInfo) {
 	} else {
 		delete(r.links, name)
 	}
+}
+
+// Applied reports whether a path is as r has written or removed it.
+func (r *Receiver) Applied(name string) bool {
+	recorded, handled := r.written[filepath.Clean(name)]
+	now, err := os.Lstat(name)
+	if err != nil || now.IsDir() {
+		return handled && recorded == nil || r.isBelowReturned(name)
+	}
+	return isVersion(recorded, now)
+}
+
+// mark adds a path to a set, which may be nil.
+func mark(set *map[string]bool, name string) {
+	if *set == nil {
+		*set = map[string]bool{}
+	}
+	(*set)[filepath.Clean(name)] = true
 }

@@ -3,6 +3,7 @@ package receive
 import (
 	"cmp"
 	"io/fs"
+	"iter"
 	"os"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
@@ -14,13 +15,26 @@ type Inputs interface {
 	Find(reported string) (*Original, error)
 	// IsProject reports whether the task ran in a project. A report does not tell that from a Slurm script.
 	IsProject() (bool, error)
+	// Earlier yields the versions of an entry that the task returned in the jobs that it retries, newest first.
+	Earlier(reported string) iter.Seq[*Original]
+	// RetriedCheckpoint returns the reported name of the directory of --checkpoint if the task is a retry, or "".
+	RetriedCheckpoint() string
 }
 
-// Original is an entry as it was sent.
+// Original is an entry as it was sent, or as an earlier job returned it.
 type Original struct {
 	Version *shellcmd.Version
 	// Equals reports whether a local regular file has its content. It is nil for a directory or a link.
 	Equals func(local string) bool
+}
+
+// matches reports whether a local entry equals o. A link may have been sent as the file that it leads to.
+func (o *Original) matches(name string, info fs.FileInfo) bool {
+	if o.Equals == nil {
+		return looksLike(o.Version, name, info)
+	}
+	target, err := os.Stat(name)
+	return err == nil && target.Mode().IsRegular() && o.Equals(name)
 }
 
 // Sent is what the caller knows about the input behind a returned file. The zero value knows nothing.
@@ -56,18 +70,24 @@ func (k knowsFunc) knows(info fs.FileInfo) knowledge { return k(info) }
 func (knowsFunc) isEdited() bool                     { return false }
 func (knowsFunc) isUnchanged(string) bool            { return false }
 
-// byContent is the comparison for a file in a command's report. It reads each local version at most once.
+// byContent is the comparison for a file in a command's report. It remembers what it has read.
 type byContent struct {
 	Sent
 	file shellcmd.File
 	to   string
 
-	searched bool
-	original *Original // nil if the path was not sent
+	searched      bool
+	original      *Original // nil if the path was not sent
+	isUnreachable bool      // Inputs has failed
 
 	read  fs.FileInfo // the local version that was last read
 	equal bool        // whether that equals original
+
+	traced      fs.FileInfo // the local version that isFromEarlierJob last examined
+	fromEarlier bool        // its answer
 }
+
+func (c *byContent) reportedName() string { return cmp.Or(c.Reported, c.file.Name) }
 
 // had returns the version that the task had, according to its worker. An earlier job may have returned that.
 func (c *byContent) had() *shellcmd.Version {
@@ -84,10 +104,11 @@ func (c *byContent) find() *Original {
 	}
 	c.searched = true
 	if c.Inputs != nil {
-		if found, err := c.Inputs.Find(cmp.Or(c.Reported, c.file.Name)); err == nil {
+		if found, err := c.Inputs.Find(c.reportedName()); err == nil {
 			c.original = found
 			return found
 		}
+		c.isUnreachable = true
 	}
 	if had := c.had(); had != nil {
 		c.original = &Original{Version: had}
@@ -111,6 +132,14 @@ func (c *byContent) equalsOriginal(info fs.FileInfo) bool {
 }
 
 func (c *byContent) knows(info fs.FileInfo) knowledge {
+	known := c.knowsAsInput(info)
+	if known == unknown && !info.IsDir() && c.isFromEarlierJob(info) {
+		return similar
+	}
+	return known
+}
+
+func (c *byContent) knowsAsInput(info fs.FileInfo) knowledge {
 	switch {
 	case c.Saw != nil && c.Saw(info):
 		return input

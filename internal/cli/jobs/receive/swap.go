@@ -5,12 +5,14 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
 
 // A task may replace a directory with a file or a link, and the other way around. What is here then goes to the
-// backups as a whole.
+// backups as a whole, unless the user has edited it. In that case it stays as a whole, and the task's is set aside.
 
 func wasLink(f shellcmd.File) bool { return f.New == 0 && f.Was != nil && f.Was.Link != nil }
 
@@ -34,9 +36,9 @@ func (r *Receiver) relative(name string) (fromDir string, below bool) {
 	return fromDir, fromDir != "." && filepath.IsLocal(fromDir)
 }
 
-// clearDirs displaces the file or the link that is where a returned entry needs a directory. It reports false
-// if that has to stay. Of the parents, it considers only those below r.Dir, because the worker counts them.
-func (r *Receiver) clearDirs(f shellcmd.File, to string, task comparison) (isFree bool, err error) {
+// newDirs returns the path of an entry, and its parents up to the first that the task got. It considers only
+// those below r.Dir, because the worker counts them.
+func (r *Receiver) newDirs(f shellcmd.File, to string) []string {
 	dirs := []string{filepath.Clean(to)}
 	for len(dirs) <= f.New {
 		parent := filepath.Dir(dirs[len(dirs)-1])
@@ -45,6 +47,92 @@ func (r *Receiver) clearDirs(f shellcmd.File, to string, task comparison) (isFre
 		}
 		dirs = append(dirs, parent)
 	}
+	return dirs
+}
+
+// editInTheWay returns the path of a local edit that would be displaced for a returned entry, or "".
+func (r *Receiver) editInTheWay(f shellcmd.File, to string, task *byContent) string {
+	if r.Existing == Replace {
+		return ""
+	}
+	for up, name := range r.newDirs(f, to) {
+		needsDir := up > 0 || f.Folder
+		info, err := os.Lstat(name)
+		if err != nil || info.IsDir() == needsDir || r.Applied(name) {
+			continue
+		}
+		if info.IsDir() {
+			if task.knows(info) != unknown && r.holdsEdit(task) {
+				return name
+			}
+			continue
+		}
+
+		isSwapped := up == f.New && f.Was != nil && !f.Was.Folder
+		if isLink(info) && !isSwapped { // it is followed
+			continue
+		}
+		entry := task
+		if up > 0 {
+			entry = task.neighbor(strings.Repeat("../", up))
+			if isSwapped {
+				entry.file.Was = f.Was
+			}
+		}
+		if entry.knows(info) == unknown && entry.isEdited() {
+			return name
+		}
+	}
+	return ""
+}
+
+// holdsEdit reports whether a directory that was sent has a file or a link that was neither sent nor returned.
+// Without the inputs it cannot tell, and reports false.
+func (r *Receiver) holdsEdit(dir *byContent) bool {
+	if dir.Inputs == nil || dir.find() == nil || dir.isUnreachable {
+		return false
+	}
+	entries, err := dir.entries()
+	return err != nil || slices.ContainsFunc(entries, func(e localEntry) bool {
+		return !e.info.IsDir() && !r.Applied(e.to) && !e.isAsSent() && !e.isFromEarlierJob(e.info)
+	})
+}
+
+// keepUnswapped counts the result of editInTheWay as a conflict, and protects all that is below it.
+func (r *Receiver) keepUnswapped(name string) {
+	mark(&r.unswapped, name)
+	aside := filepath.Join(r.Dir, r.backupDir(), asideDir)
+	if fromDir, below := r.relative(name); below {
+		aside = filepath.Join(aside, fromDir)
+	}
+	r.conflicts.add(name, aside)
+	if r.Existing == Refuse {
+		r.refused.add(name, "")
+	}
+}
+
+// isUnswapped reports whether keepUnswapped was called for a clean path or one of its parents.
+func (r *Receiver) isUnswapped(name string) bool {
+	for ; len(r.unswapped) > 0 && name != filepath.Dir(name); name = filepath.Dir(name) {
+		if r.unswapped[name] {
+			return true
+		}
+	}
+	return false
+}
+
+// createUnswapped is like create for such a path.
+func (r *Receiver) createUnswapped(f shellcmd.File, to string) (*pendingFile, error) {
+	if f.Removed {
+		return nil, nil
+	}
+	return r.openAside(f, to, filepath.Join(r.Dir, r.backupDir(), asideDir))
+}
+
+// clearDirs displaces the file or the link that is where a returned entry needs a directory. It reports false
+// if that has to stay.
+func (r *Receiver) clearDirs(f shellcmd.File, to string, task comparison) (isFree bool, err error) {
+	dirs := r.newDirs(f, to)
 	for up := len(dirs) - 1; up > 0 || up == 0 && f.Folder; up-- {
 		info, err := os.Lstat(dirs[up])
 		if err != nil || info.IsDir() { // creating the entry reports an error

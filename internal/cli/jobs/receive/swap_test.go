@@ -17,7 +17,7 @@ func listing(t *testing.T, r *Receiver) string {
 	t.Helper()
 	var all []string
 	err := filepath.WalkDir(r.Dir, func(local string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
+		if err != nil || d.IsDir() || d.Name() == ".gitignore" {
 			return err
 		}
 		name := strings.Replace(local[len(r.Dir)+1:], r.backupDir(), "backup", 1)
@@ -58,7 +58,7 @@ func TestSwapsAndPrivateEntries(t *testing.T) {
 		},
 		"that link has changed": {
 			setup: linked, existing: Refuse, returned: files{{Name: "dl/r", New: 1, Was: &shellcmd.Version{Link: []byte("other")}}},
-			want: "dl->real real/r=r", fails: true,
+			want: "backup/returned/dl/r=new dl->real real/r=r", fails: true,
 		},
 		"a link that was not sent": {
 			setup: linked, returned: files{{Name: "dl", Folder: true, New: 1}, {Name: "dl/s", New: 2}}, want: "dl->real real/r=r real/s=new",

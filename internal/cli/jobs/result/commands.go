@@ -26,6 +26,7 @@ type reportReader struct {
 	// inputsOf returns what was sent to the command at an index, and inputs is that of the current report.
 	inputsOf func(index int) receive.Inputs
 	inputs   receive.Inputs
+	isRetry  bool
 
 	lost                     effects.Lost
 	outside                  outsideFiles
@@ -38,7 +39,7 @@ type reportReader struct {
 
 // collectCommands writes the output of a job of each. It returns an error if any command failed.
 func (o Output) collectCommands(ctx context.Context, c *localapi.Client, st api.JobStatus, stdout, stderr io.Writer) error {
-	r := &reportReader{commands: st.Parts}
+	r := &reportReader{commands: st.Parts, isRetry: st.RetryOf.Defined()}
 	job := Inputs(c, st.Job)
 	r.inputsOf = func(index int) receive.Inputs { return job.Command(ctx, index) }
 	err := o.withReceiver(ctx, c, stderr, func(files *receive.Receiver) error {
@@ -102,7 +103,7 @@ func (r *reportReader) readStopped(ctx context.Context, c *localapi.Client, job 
 	for _, command := range stopped {
 		report, stop := Pipe(func(w io.Writer) error { return c.Cat(ctx, command.Stopped, w) })
 		r.inputs = r.inputsOf(command.Index)
-		end, err := shellcmd.ReadReport(report, shellcmd.Sink{Stderr: &r.lost.Modules, File: r.receive})
+		end, err := r.read(report, nil)
 		_ = stop() // always returns nil
 		if err != nil {
 			return fmt.Errorf("reading the files of command %d: %w", command.Index+1, err)
@@ -171,7 +172,7 @@ func (r *reportReader) stream(write func(io.Writer) error, index int) error {
 		if r.files != nil {
 			r.inputs = r.inputsOf(index)
 		}
-		end, err := shellcmd.ReadReport(reports, shellcmd.Sink{Stdout: to, Stderr: &r.lost.Modules, File: r.receive})
+		end, err := r.read(reports, to)
 		if err != nil {
 			return fmt.Errorf("reading the result of command %d: %w", index+1, err)
 		}
@@ -184,6 +185,15 @@ func (r *reportReader) stream(write func(io.Writer) error, index int) error {
 			}
 		}
 	}
+}
+
+// read reads one report, and writes its files. Stdout may be nil.
+func (r *reportReader) read(report *bufio.Reader, stdout io.Writer) (*shellcmd.Outcome, error) {
+	end, err := shellcmd.ReadReport(report, shellcmd.Sink{Stdout: stdout, Stderr: &r.lost.Modules, File: r.receive})
+	if err != nil || r.files == nil || !r.isRetry {
+		return end, err
+	}
+	return end, r.files.FinishRetry(r.inputs)
 }
 
 // receive opens the destination of a returned file.

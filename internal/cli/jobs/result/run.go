@@ -104,7 +104,7 @@ func byInterest(a, b api.JobRun) int {
 func (o Output) collectReport(
 	ctx context.Context, c *localapi.Client, st api.JobStatus, task string, report protocol.CID, stdout, stderr io.Writer,
 ) (failure *shellcmd.Outcome, err error) {
-	r := &reportReader{commands: 1}
+	r := &reportReader{commands: 1, isRetry: st.RetryOf.Defined()}
 	r.inputsOf = func(int) receive.Inputs { return Inputs(c, st.Job).Task(ctx, task) }
 	err = o.withReceiver(ctx, c, stderr, func(files *receive.Receiver) error {
 		return o.writePieces(ctx, stdout, func(open openFunc) error {

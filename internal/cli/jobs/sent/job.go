@@ -3,6 +3,7 @@
 //
 // It reads only what every job stores: its commands and its file set. So it works on any node, and with workers
 // of any release. It asks the node nothing until a file is looked up, and fetches no content of a file set.
+// For a retry, it also finds what the earlier jobs returned (earlier.go).
 //
 // The types of this package are not safe for concurrent use.
 package sent
@@ -11,6 +12,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/meshnode/meshnode/api"
 	"github.com/meshnode/meshnode/internal/ipld/dag"
@@ -24,6 +26,7 @@ type Node interface {
 	Task(ctx context.Context, job protocol.CID, task string) (api.CommandTask, error)
 	TaskInput(ctx context.Context, job protocol.CID, task string, w io.Writer) error
 	JobStatus(ctx context.Context, job protocol.CID) (api.JobStatus, error)
+	Cat(ctx context.Context, id protocol.CID, w io.Writer) error
 	// Blocks returns a getter for the blocks below root.
 	Blocks(ctx context.Context, root protocol.CID) dag.Getter
 }
@@ -36,9 +39,12 @@ type Job struct {
 	opened   bool
 	set      *unixfs.Finder      // nil without a file set
 	earlier  *Job                // the job that this one retries, or nil
-	commands []api.CommandStatus // only of a retry
+	commands []api.CommandStatus // only of a retry, or of a job that was retried
+	isScript bool
 	// err is the first failure. It lasts, so that inputs which are out of reach cost one wait, and not one per file.
 	err error
+	// lostReport is like err for the reports.
+	lostReport bool
 }
 
 // NewJob returns the inputs of a job of submit or each.
@@ -46,7 +52,11 @@ func NewJob(node Node, id protocol.CID) *Job { return &Job{node: node, id: id} }
 
 // Task returns the inputs of one of the job's own tasks, which is given as STAGE/INDEX.
 func (j *Job) Task(ctx context.Context, name string) *Task {
-	return &Task{locate: func() (source, error) { return j.sourceOf(ctx, name), j.open(ctx) }}
+	return &Task{locate: func() (source, error) {
+		err := j.open(ctx)
+		index := slices.IndexFunc(j.commands, func(c api.CommandStatus) bool { return c.Task == name })
+		return j.sourceOf(ctx, name, index), err
+	}}
 }
 
 // Command returns the inputs of the command at an index of the job's complete result. If the job is a retry,
@@ -60,13 +70,13 @@ func (j *Job) locate(ctx context.Context, index int) (source, error) {
 	case err != nil:
 		return source{}, err
 	case j.earlier == nil:
-		return j.sourceOf(ctx, protocol.Key{Index: index}.String()), nil
+		return j.sourceOf(ctx, protocol.Key{Index: index}.String(), index), nil
 	case index >= len(j.commands):
 		return source{}, fmt.Errorf("job %s has no command %d", j.id, index+1)
 	case j.commands[index].Task == "":
 		return j.earlier.locate(ctx, index)
 	}
-	return j.sourceOf(ctx, j.commands[index].Task), nil
+	return j.sourceOf(ctx, j.commands[index].Task, index), nil
 }
 
 func (j *Job) open(ctx context.Context) error {
@@ -82,6 +92,7 @@ func (j *Job) load(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	j.isScript = first.Script
 	if root := first.FileSet; root.Defined() {
 		j.set = unixfs.NewFinder(j.node.Blocks(ctx, root), root)
 	}
@@ -95,10 +106,12 @@ func (j *Job) load(ctx context.Context) error {
 	return err
 }
 
-func (j *Job) sourceOf(ctx context.Context, task string) source {
+func (j *Job) sourceOf(ctx context.Context, task string, index int) source {
 	return source{
-		input:  func(w io.Writer) error { return j.node.TaskInput(ctx, j.id, task, w) },
-		failed: func(err error) { j.err = err },
+		before:   j.attemptBefore(ctx, index),
+		isScript: j.isScript,
+		input:    func(w io.Writer) error { return j.node.TaskInput(ctx, j.id, task, w) },
+		failed:   func(err error) { j.err = err },
 		shared: func(name string) (*unixfs.Entry, error) {
 			if j.set == nil {
 				return nil, nil

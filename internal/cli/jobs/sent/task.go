@@ -21,6 +21,9 @@ type source struct {
 	input  func(io.Writer) error                    // writes its command, followed by the files that this lists
 	shared func(name string) (*unixfs.Entry, error) // looks in the file set
 	failed func(error)                              // is told that one of those has failed
+
+	before   *attempt // nil unless the task is a retry
+	isScript bool
 }
 
 // Task has the inputs of one command. It implements receive.Inputs.
@@ -29,6 +32,7 @@ type Task struct {
 
 	command  *shellcmd.Command // nil until it is needed
 	contents []protocol.CID    // of command.Files; likewise
+	before   *attempt          // likewise
 }
 
 // NewTask returns the inputs of a command that belongs to no job. The function writes the command and its files.

@@ -57,6 +57,7 @@ type Bundle struct {
 	sentSums     map[filetree.Stamp][32]byte // those of the file set
 	context      []string                    // what all commands depend on
 	contextFiles []string                    // the base files that are part of it
+	edits        editLog
 }
 
 // Packed is a command whose files are in a bundle.

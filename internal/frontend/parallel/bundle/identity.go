@@ -30,23 +30,23 @@ func isContext(p Path) bool {
 
 // setContext completes what all commands depend on.
 func (b *Bundle) setContext(env []string) error {
-	for _, p := range b.base {
-		if !isContext(p) {
-			continue
-		}
-		sum, err := b.sumOf(p.Local)
-		if err != nil {
-			return err
-		}
-		b.context = append(b.context, fmt.Sprintf("%q %x", p.Local, sum))
-		b.contextFiles = append(b.contextFiles, p.Remote)
-	}
-	if b.project != nil {
+	if b.project != nil { // first, because identitySum needs its edits
 		context, err := b.projectContext()
 		if err != nil {
 			return err
 		}
 		b.context = append(b.context, context...)
+	}
+	for _, p := range b.base {
+		if !isContext(p) {
+			continue
+		}
+		sum, err := b.identitySum(p.Local)
+		if err != nil {
+			return err
+		}
+		b.context = append(b.context, fmt.Sprintf("%q %x", p.Local, sum))
+		b.contextFiles = append(b.contextFiles, p.Remote)
 	}
 	if digest := b.rules.ImageDigest; digest != "" {
 		b.context = append(b.context, "image "+digest)
@@ -64,6 +64,13 @@ func (b *Bundle) identity(e shellcmd.Command, l *Layout, dir string, stdin []byt
 	if err := list.addLayout(b.base, l); err != nil {
 		return "", err
 	}
+	for _, arg := range l.Job.Args {
+		was, isEdited := b.resumedEdit(arg)
+		wasRemoved := isEdited && was.after == [32]byte{}
+		if wasRemoved && b.rules.Args != SendNone {
+			list.entries[list.name(arg)] = entry{local: arg}
+		}
+	}
 	for _, name := range b.contextFiles {
 		delete(list.entries, list.name(name))
 	}
@@ -72,10 +79,13 @@ func (b *Bundle) identity(e shellcmd.Command, l *Layout, dir string, stdin []byt
 	e.Files = nil
 	for i, name := range names {
 		f := list.describe(name)
+		if was, isEdited := b.resumedEdit(list.entries[name].local); isEdited {
+			f = shellcmd.File{Name: name, Size: was.size, Exec: was.exec}
+		}
 		e.Files = append(e.Files, f)
 		if f.IsRegular() {
 			var err error
-			if sums[i], err = b.sumOf(list.entries[name].local); err != nil {
+			if sums[i], err = b.identitySum(list.entries[name].local); err != nil {
 				return "", err
 			}
 		}
@@ -92,6 +102,14 @@ func (b *Bundle) noteSent(f localset.File) {
 	}
 }
 
+// identitySum is like sumOf, but disregards what the commands of a resumed run have done to the file.
+func (b *Bundle) identitySum(local string) ([32]byte, error) {
+	if was, isEdited := b.resumedEdit(local); isEdited {
+		return was.before, nil
+	}
+	return b.sumOf(local)
+}
+
 // sumOf returns the SHA-256 of a file. It reads each only once, and none that is in the file set.
 func (b *Bundle) sumOf(local string) (sum [32]byte, err error) {
 	if sum, known := b.sums[local]; known {
@@ -103,6 +121,14 @@ func (b *Bundle) sumOf(local string) (sum [32]byte, err error) {
 			return sum, nil
 		}
 	}
+	if sum, err = readSum(local); err == nil {
+		b.sums[local] = sum
+	}
+	return sum, err
+}
+
+// readSum returns the SHA-256 that a file has now.
+func readSum(local string) (sum [32]byte, err error) {
 	f, err := open(local)
 	if err != nil {
 		return sum, err
@@ -110,6 +136,5 @@ func (b *Bundle) sumOf(local string) (sum [32]byte, err error) {
 	defer f.Close()
 	h := sha256.New()
 	_, err = io.Copy(h, f)
-	b.sums[local] = [32]byte(h.Sum(nil))
-	return b.sums[local], err
+	return [32]byte(h.Sum(nil)), err
 }

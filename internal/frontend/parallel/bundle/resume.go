@@ -3,7 +3,7 @@ package bundle
 import (
 	"errors"
 	"fmt"
-	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"slices"
@@ -15,6 +15,7 @@ import (
 // Any command may read any file of a project, so all of them are part of its identity, except those that the
 // commands have added. The file Rules.ProjectList tells the two kinds apart. Each of its records is the name of an
 // input, or outputMark and the name of an output, and ends with a NUL. A name that has been an input stays one.
+// For a third kind of record, see editFormat.
 
 // outputMark cannot start a relative name.
 const outputMark = "/"
@@ -24,21 +25,31 @@ const partialFile = ".meshnode-*.tmp"
 
 // projectContext returns what the commands' identities take from the project.
 func (b *Bundle) projectContext() (context []string, err error) {
+	b.edits = editLog{
+		resumed: map[string]edit{}, inputs: map[string][32]byte{}, begun: map[string]edit{}, pending: map[string]string{},
+	}
 	inputs, err := b.projectInputs()
 	if err != nil {
 		return nil, err
 	}
+	maps.DeleteFunc(b.edits.resumed, func(name string, e edit) bool {
+		now, err := orAbsent(b.sumOf(name))
+		return err != nil || now != e.after
+	})
+
 	for _, name := range inputs {
-		sum, err := b.sumOf(name)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		sum, err := orAbsent(b.identitySum(name))
+		if err != nil {
 			return nil, err
 		}
+		b.edits.inputs[name] = sum
 		context = append(context, fmt.Sprintf("project %q %x", name, sum))
 	}
 	return append(context, "project at "+b.dir), nil
 }
 
 // projectInputs returns the inputs of this run and of those that it resumes, and records the new ones.
+// It also loads their edits.
 func (b *Bundle) projectInputs() (inputs []string, err error) {
 	list, err := os.ReadFile(b.rules.ProjectList)
 	if !b.rules.Resumes || err != nil {
@@ -46,6 +57,10 @@ func (b *Bundle) projectInputs() (inputs []string, err error) {
 	}
 	known := map[string]bool{}
 	for record := range strings.FieldsFuncSeq(string(list), func(c rune) bool { return c == 0 }) {
+		if name, e, ok := parseEdit(record); ok {
+			b.edits.resumed[name] = e
+			continue
+		}
 		name, isOutput := strings.CutPrefix(record, outputMark)
 		known[name] = true
 		if !isOutput {
@@ -69,10 +84,9 @@ func (b *Bundle) NoteOutput(local string) error {
 	if b.rules.ProjectList == "" {
 		return nil
 	}
-	if !path.IsAbs(local) {
-		local = path.Join(b.dir, local)
-	}
-	return b.record(os.O_APPEND, outputMark+FromDir(b.dir, local)) // which follows links to directories
+	name := b.nameInProject(local)
+	b.beginEdit(name, local)
+	return b.record(os.O_APPEND, outputMark+name)
 }
 
 // record writes to Rules.ProjectList, if the run keeps one. The flag is os.O_TRUNC or os.O_APPEND.
