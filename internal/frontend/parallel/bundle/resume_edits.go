@@ -45,7 +45,7 @@ type editLog struct {
 	pending map[string]string   // the local paths of those that NoteEdits has yet to record
 }
 
-// orAbsent turns the error for a path that is no file into the zero sum.
+// orAbsent turns the error for a path that is not a file into the zero sum.
 func orAbsent(sum [32]byte, err error) ([32]byte, error) {
 	if filetree.IsAbsent(err) || errors.Is(err, syscall.EISDIR) {
 		return [32]byte{}, nil
