@@ -88,7 +88,7 @@ func TestCheckpointDirectory(t *testing.T) {
 	})
 
 	t.Run("a restart names the limit", func(t *testing.T) {
-		a.expect(t.TempDir(), 124, "time limit of 100ms; starting attempt 2", "submit", "--wait", "--timeout", "100ms", "--retries", "2", "--", "sleep 600")
+		a.expect(t.TempDir(), 143, "time limit of 100ms; starting attempt 2", "submit", "--wait", "--timeout", "100ms", "--retries", "2", "--", "sleep 600")
 	})
 
 	t.Run("none", func(t *testing.T) {
