@@ -6,6 +6,7 @@ package gitignore
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -47,7 +48,7 @@ func Open(dir string) (*Rules, error) {
 }
 
 // OpenNamed returns the rules of the files with a given name in and below dir. They have the syntax of .gitignore,
-// but repositories do not affect them.
+// but repositories do not affect them, and they may be in UTF-16 and have any line ends.
 func OpenNamed(dir, name string) (*Rules, error) {
 	r := &Rules{dir: dir, below: ".", own: name}
 	return r, r.read(filepath.Join(dir, name))
@@ -113,6 +114,11 @@ func (r *Rules) read(file string) error {
 	text, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
+	}
+	if err == nil && r.own != "" { // Git's files mean only what they mean to git
+		if text, err = decode(text); err != nil {
+			return fmt.Errorf("%q: %w", file, err)
+		}
 	}
 	r.patterns = append(slices.Clip(r.patterns), parse(string(text), r.below)...)
 	return err

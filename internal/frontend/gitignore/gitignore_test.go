@@ -83,3 +83,23 @@ func TestRulesAreThoseOfGit(t *testing.T) {
 		t.Errorf("without git, the rules claim to know the tracked files: %v", err)
 	}
 }
+
+func TestNamedFileAppliesOrIsRefused(t *testing.T) {
+	dir := t.TempDir()
+	for content, applies := range map[string]bool{
+		"\ufeffé\r\n":                      true,
+		"# caf\xe9\ré\r":                   true,
+		"\xff\xfe\xe9\x00\r\x00\n\x00":     true,
+		"\xfe\xff\x00\xe9":                 true,
+		"\xe9\n":                           false,
+		"a\x00\n\x00":                      false,
+		"\xff\xfe\x00\x00\xe9\x00\x00\x00": false,
+	} {
+		if err := os.WriteFile(filepath.Join(dir, "list"), []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if r, err := OpenNamed(dir, "list"); (err == nil) != applies || r.Ignores("é", false) != applies {
+			t.Errorf("%q: want it to apply: %t; the error is %v", content, applies, err)
+		}
+	}
+}

@@ -1,10 +1,15 @@
 package gitignore
 
 import (
+	"bytes"
+	"fmt"
 	"path"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/bmatcuk/doublestar/v4"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // pattern is a line of an ignore file; see gitignore(5).
@@ -14,6 +19,25 @@ type pattern struct {
 	anchored bool   // it matches the path from base, and not only the last element
 	dirOnly  bool
 	negated  bool
+}
+
+// decode converts a file to UTF-8 with newlines. It refuses a pattern in an unknown encoding, which would silently
+// match nothing.
+func decode(content []byte) ([]byte, error) {
+	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), content)
+	if err != nil {
+		return nil, err
+	}
+	text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
+	text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
+
+	for i, line := range strings.Split(string(text), "\n") {
+		isComment := strings.HasPrefix(line, "#")
+		if strings.Contains(line, "\x00") || !isComment && !utf8.ValidString(line) {
+			return nil, fmt.Errorf("line %d has an unknown encoding; save the file as UTF-8", i+1)
+		}
+	}
+	return text, nil
 }
 
 // parse returns the patterns of an ignore file in the directory dir.
