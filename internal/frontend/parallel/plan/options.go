@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/meshnode/meshnode/api"
-	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 	"github.com/meshnode/meshnode/internal/frontend/parallel"
 	"github.com/meshnode/meshnode/internal/frontend/parallel/bundle"
 	"github.com/meshnode/meshnode/protocol"
@@ -62,9 +61,8 @@ type Options struct {
 	Image      Image // nil if the commands run in their nodes' own root
 	EntryPoint bool  // the image's entry point gets the words of each command, which no shell reads
 	Project    bool
-	ProjectAll bool             // see bundle.Rules
-	AllowLarge bool             // the user agrees to more than bundle.LargeProject
-	Places     []shellcmd.Place // see bundle.Rules
+	ProjectAll bool // see bundle.Rules
+	AllowLarge bool // the user agrees to more than bundle.LargeProject
 
 	Given func(flag string) bool // reports whether the user set a flag
 

@@ -127,8 +127,10 @@ func (p *Plan) parseTemplates() error {
 			return fmt.Errorf("--results: %w", err)
 		}
 	}
-	p.Rules = bundle.Rules{Args: p.sendMode(), Base: o.BaseFiles, Identify: o.Joblog != "", DryRun: o.DryRun, Sharer: p.Rules.Sharer}
-	p.Rules.Fetch = o.Fetch
+	p.Rules = bundle.Rules{
+		Args: p.sendMode(), Base: o.BaseFiles, Identify: o.Joblog != "", DryRun: o.DryRun, Fetch: o.Fetch,
+		Sharer: p.Rules.Sharer, Places: p.Rules.Places, // the caller sets these after New
+	}
 	if p.Rules.Transfer, err = parsePatterns("--transferfile", o.TransferFiles, syntax); err != nil {
 		return err
 	}
@@ -155,7 +157,7 @@ const projectListSuffix = ".project"
 // addProject makes the rules send the working directory.
 func (p *Plan) addProject() {
 	o, r := p.Options, &p.Rules
-	r.Project, r.SamePaths, r.Places = true, true, o.Places
+	r.Project, r.SamePaths = true, true
 	r.ProjectAll = o.ProjectAll
 	r.NamesHome = slices.ContainsFunc(p.Words, func(word string) bool { return strings.Contains(word, "~/") || strings.Contains(word, "HOME") })
 	if log := strings.TrimPrefix(o.Joblog, "+"); log != "" && log != "-" {

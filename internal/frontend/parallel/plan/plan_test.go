@@ -246,3 +246,23 @@ func TestPrepareFailsWithItsInput(t *testing.T) {
 		}
 	}
 }
+
+func TestCommandsGetThePlacesOfAnEnvironment(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	o := options("")
+	o.Project = true
+	p, err := New(o, []string{"echo", ":::", "a"}, nil, func(string) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.Rules.Places = []shellcmd.Place{{Path: dir + "/.venv"}}
+
+	ready, err := p.Prepare(t.Context(), 1, bundlefile.NewEncoder(io.Discard))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if places := ready.Jobs[0].Shell.Places; places[len(places)-1].Path != dir+"/.venv" {
+		t.Errorf("the places are %v", places)
+	}
+}
