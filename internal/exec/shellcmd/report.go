@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/meshnode/meshnode/protocol"
@@ -54,6 +55,9 @@ func Abbreviate(command string) string {
 func (e *Outcome) Failed() bool {
 	return e.Exit != 0 || e.Signal != 0 || e.Reason != "" || len(e.Missing) > 0
 }
+
+// TimedOut reports whether a command that was not canceled has hit its time limit. Other limits record SIGKILL.
+func (e *Outcome) TimedOut() bool { return e.Exit < 0 && e.Signal == int(syscall.SIGTERM) }
 
 // Text describes how the command exited, for display.
 func (e *Outcome) Text() string {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/meshnode/meshnode/internal/exec/shellcmd"
 )
 
 func TestArrayPrintsEachHintOnce(t *testing.T) {
@@ -16,5 +18,13 @@ func TestArrayPrintsEachHintOnce(t *testing.T) {
 	}
 	if want := own + fmt.Sprintf(hints, 0) + own + own; out.String() != want {
 		t.Errorf("printed %q; want %q", &out, want)
+	}
+}
+
+func TestOnlyTimeLimitSuggestsTimeout(t *testing.T) {
+	for end, want := range map[*shellcmd.Outcome]bool{{Exit: -1, Signal: 15}: true, {Exit: -1, Signal: 9}: false, {Signal: 15}: false} {
+		if hint := failureHint("JOB", end, false); strings.Contains(hint, "retry JOB --timeout") != want {
+			t.Errorf("%+v: the hint is %q", end, hint)
+		}
 	}
 }

@@ -259,7 +259,7 @@ func (w *waiter) summarize(st api.JobStatus) error {
 		err = fmt.Errorf("%d of %s failed; the first is index %d: %s",
 			w.failed, render.Count(len(w.indexes), "task"), w.first.Seq, render.Printable(w.first.Text()))
 	}
-	hint := failureHint(st.Job.String(), w.first.Status(), w.stderr.failed && !w.hasEnv)
+	hint := failureHint(st.Job.String(), w.first, w.stderr.failed && !w.hasEnv)
 	hint = cmp.Or(w.missingProgramHint(), w.stderr.missed.rankHint(w.job, w.returned), hint)
 	return clierr.WithStatus(clierr.WithHint(err, hint), w.first.Status())
 }
@@ -293,13 +293,16 @@ func (w *importWatcher) Write(p []byte) (int, error) {
 	return w.Writer.Write(p)
 }
 
-// failureHint returns the next step after a script of the job exited with the given status.
+// failureHint returns the next step after a script of the job has failed.
 // lacksPackages reports that an import failed in a job without --python-env.
-func failureHint(job string, status int, lacksPackages bool) string {
+func failureHint(job string, end *shellcmd.Outcome, lacksPackages bool) string {
 	switch {
+	case end.TimedOut():
+		return "a retry resumes from the script's checkpoint, if it has one, and can have more time: meshnode job retry " +
+			job + " --timeout TIME"
 	case lacksPackages:
 		return "submit again with --python-env active to send your installed packages, or with --file to send your own modules"
-	case status == statusNotFound:
+	case end.Status() == statusNotFound:
 		return "the worker probably lacks a program: install it there, or send it with --file and call it as ./NAME"
 	}
 	return "run what failed again, optionally with a fixed script: meshnode job retry " + job + " [SCRIPT]"
