@@ -127,7 +127,12 @@ func (p *Steps) reportJob(plan Plan, job *script.Job, warnings []string) error {
 		}
 		p.Notify(UnsentPaths{job.Unsent})
 	}
-	Suggest(p.Notify, slices.Concat(plan.flags, job.Flags))
+
+	flags := slices.Concat(plan.flags, job.Flags)
+	if len(flags) > 0 && advisesExport(&d.Job, d.variables) { // nearly every script has that note, so alone it gets no line
+		flags = append(flags, exportAll)
+	}
+	Suggest(p.Notify, flags)
 	return nil
 }
 

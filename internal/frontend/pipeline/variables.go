@@ -22,9 +22,9 @@ func passVariables(job *script.Options, t *sbatch.Translation, peers []api.Peer)
 	t.Export.ProjectAll = job.ProjectAll
 	t.Export.InImage = job.InImage
 	report := jobenv.Inherit(&job.Spec, t.Script, t.Export, os.Environ())
-	if len(report.Withheld) > 0 && !job.Project { // a project lists them with all that it leaves out
+	if advisesExport(job, report) {
 		report.Notes = append(report.Notes, fmt.Sprintf("not sending your other variables (%s); "+
-			"if the script's programs read them, add --export=ALL", jobenv.ListNames(report.Withheld)))
+			"if the script's programs read them, add %s", jobenv.ListNames(report.Withheld), exportAll))
 	}
 	if len(job.Spec.SealedEnv) > 0 && !canSeal(peers, &job.Spec) {
 		report.Sealed = nil
@@ -33,6 +33,13 @@ func passVariables(job *script.Options, t *sbatch.Translation, peers []api.Peer)
 	t.Notes = slices.Concat(t.Notes, report.Sealed, report.Notes)
 	t.Problems = append(t.Problems, report.Problems...)
 	return report
+}
+
+const exportAll = "--export=ALL"
+
+// advisesExport reports whether a note names exportAll. A project lists its variables with all that it leaves out.
+func advisesExport(job *script.Options, report jobenv.Report) bool {
+	return len(report.Withheld) > 0 && !job.Project
 }
 
 // unseal empties a job's sealed variables. Those that an #SBATCH --export line names become public, as they

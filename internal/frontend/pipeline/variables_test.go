@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/meshnode/meshnode/api"
+	"github.com/meshnode/meshnode/internal/frontend/jobenv"
 	"github.com/meshnode/meshnode/internal/frontend/sbatch"
 	"github.com/meshnode/meshnode/internal/frontend/script"
 	"github.com/meshnode/meshnode/protocol"
@@ -55,6 +56,18 @@ func TestPassVariables(t *testing.T) {
 		}
 		if strings.Contains(fmt.Sprint(s.Spec.Env, s.Spec.SealedEnv), "TEST_UNNAMED") {
 			t.Errorf("%s: a variable was sent unasked", name)
+		}
+	}
+}
+
+func TestSuggestionIncludesAdvisedExport(t *testing.T) {
+	d := &Description{variables: jobenv.Report{Withheld: []string{"LR"}}}
+	for flags, want := range map[string]string{"": "", "--allow-large": "{[--allow-large --export=ALL]}"} {
+		got := ""
+		steps := &Steps{Notify: func(n Notice) { got += fmt.Sprint(n) }}
+		err := steps.reportJob(Plan{description: d, flags: strings.Fields(flags)}, &script.Job{}, nil)
+		if err != nil || got != want {
+			t.Errorf("got %q, %v; want %q", got, err, want)
 		}
 	}
 }
