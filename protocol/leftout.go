@@ -18,7 +18,8 @@ type OmissionKind string
 
 // The kinds. Paths are absolute or start at the project, unless a comment says otherwise.
 const (
-	OmitIgnored     OmissionKind = "ignored"      // paths that Git ignores, and .git
+	OmitIgnored     OmissionKind = "ignored"      // paths that Git ignores
+	OmitHistory     OmissionKind = "history"      // the .git of repositories
 	OmitExcluded    OmissionKind = "excluded"     // paths that .meshnodeignore lists
 	OmitCredentials OmissionKind = "credentials"  // paths that look like credentials
 	OmitOwnerOnly   OmissionKind = "owner-only"   // ignored paths that only their owner can read

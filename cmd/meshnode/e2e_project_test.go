@@ -113,7 +113,7 @@ func TestWholeProject(t *testing.T) {
 			t.Errorf("%s printed %q, want %q", command, got, want)
 		}
 	}
-	a.expect(dir, 1, "--file .netrc", "submit", "--wait", "--project=all", "--", "cat", ".netrc")
+	a.expect(dir, 1, "meshnode secret set NAME", "submit", "--wait", "--project=all", "--", "cat", ".netrc")
 	write(t, filepath.Join(dir, "data/new"), "only-listed")
 	a.expect(dir, 0, "file      data/new (11 B)", "submit", "--dry-run", "--project=all", "--", "true")
 	a.expect(dir, 0, "variable  LR (sealed)", "each", "--dry-run", "--project=all", "true", ":::", "1")
@@ -151,7 +151,8 @@ func failuresNameWhatWasLeftOut(t *testing.T, a, other *process, dir string) {
 	} {
 		out, _ := other.in(dir, strings.Fields(strings.Replace(command, "JOB", job, 1))...).CombinedOutput() // some fail
 		lines := strings.Split(strings.TrimSpace(string(out)), "\n")
-		if last := lines[len(lines)-1]; !strings.Contains(last, "--project=all") || !strings.Contains(last, "--file .git --file data") {
+		flags, last := lines[max(0, len(lines)-2)], lines[len(lines)-1]
+		if !strings.Contains(flags, "--project=all, or choose from: --file .git --file data") || !strings.HasSuffix(last, "--secret NAME") {
 			t.Errorf("%s printed:\n%s", command, out)
 		}
 	}

@@ -11,14 +11,21 @@ const minRedacted = 6
 
 var (
 	credentialName = regexp.MustCompile(`(?i)(TOKEN|SECRET|PASSWORD|PASSWD|PASSPHRASE|CREDENTIALS?|(API|ACCESS|PRIVATE)_?KEY)(_|\d*$)|` +
-		`(^|_)(KEY|PASS|PW|AUTH|AUTHORIZATION|BEARER|COOKIE|JWT|PAT|DSN|WEBHOOK(_URL)?|CONNECTION_STRING)_?\d*$|_PWD$`)
+		`(^|_)(KEY|PASS|PW|AUTH|AUTHORIZATION|BEARER|COOKIE|JWT|PAT|DSN|WEBHOOK(_URL)?|CONNECTION_STRING)_?\d*$|_PWD$|` +
+		// Without a separator, only a prefix tells a password from BYPASS or LOWPASS.
+		`(SSH|DB|PG|SQL|REDIS|MONGO|FTP|SMTP|MAIL|LDAP|VNC|PROXY|ADMIN|ROOT|USER|KEY|STORE)(PASS|PWD?)_?\d*$`)
 	// locationName matches a variable that only says where a credential is.
 	locationName = regexp.MustCompile(`(?i)_(FILE|PATH|DIR)$`)
 	// credentialValue matches private keys and the tokens of common services, under any name.
 	credentialValue = regexp.MustCompile(`PRIVATE KEY-----|^(hf_|gh[pousr]_|github_pat_|glpat-|sk-|xox[abp]-|AKIA|eyJ)[\w.-]{16,}$`)
 	// embeddedPassword matches the password in a URL or a connection string.
 	embeddedPassword = regexp.MustCompile(`(?i)://[^/@:\s]*:([^/\s]+)@|\b(?:password|pwd|token|secret|api_?key|sig)=([^&;\s]+)`)
+	// httpLogin matches a header that authorizes a request, and a URL whose user may be a token.
+	httpLogin = regexp.MustCompile(`(?i)authorization[:=]|https?://[^/\s]+@`)
 )
+
+// MayHoldLogin reports whether a string may authorize an HTTP request. It also accepts a harmless user name in a URL.
+func MayHoldLogin(text string) bool { return httpLogin.MatchString(text) }
 
 // IsCredential reports whether NAME=VALUE looks like a password, a token or a key.
 func IsCredential(pair string) bool {

@@ -163,3 +163,13 @@ func TestStoreRefusesBadInput(t *testing.T) {
 		}
 	}
 }
+
+func TestPasswordNamesWithoutSeparator(t *testing.T) {
+	for name, want := range map[string]bool{
+		"SSHPASS": true, "DBPASS": true, "APP_MYSQLPWD": true, "BYPASS": false, "LOWPASS": false, "PGPASSFILE": false, "OLDPWD": false,
+	} {
+		if got := IsCredential(name + "=x"); got != want {
+			t.Errorf("%s: got %t, want %t", name, got, want)
+		}
+	}
+}

@@ -156,8 +156,9 @@ func (h *heir) addNamed(script string, export Export) {
 		case !isSet || h.taken[name] || provided.MatchString(name):
 		case scope != None && export.ProjectAll && suitsProject(name, value): // addProject decides
 			if mayHoldCredential(name, value) {
-				h.problemf("the script uses $%[1]s, which looks like a credential and is not sent; add --secret %[1]s, "+
-					"or --env %[1]s if every member may read it", name)
+				h.problemf("the script uses $%[1]s, which looks like a credential and is not sent; "+
+					"run meshnode secret set %[1]s and add --secret %[1]s, or add --env %[1]s if every member may read it", name)
+				h.Flags = append(h.Flags, "--secret "+name)
 			}
 		case scope != None && !describesMachine(name):
 			h.add(name, value, true)

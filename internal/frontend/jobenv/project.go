@@ -4,7 +4,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -15,8 +14,6 @@ import (
 var (
 	// searchPath matches the variables that describe a machine, unless they lead only into the project.
 	searchPath = anyOf(`PYTHONPATH PERL5LIB R_LIBS* LD_LIBRARY_PATH`)
-	// httpLogin matches a header that authorizes a request, and a URL whose user may be a token.
-	httpLogin = regexp.MustCompile(`(?i)authorization[:=]|https?://[^/\s]+@`)
 )
 
 // suitsProject reports whether a variable means the same in a copy of the working directory on another machine.
@@ -34,7 +31,7 @@ func suitsProject(name, value string) bool {
 
 // mayHoldCredential includes Git's configuration, whose variables work only together.
 func mayHoldCredential(name, value string) bool {
-	return secret.IsCredential(name+"="+value) || strings.HasPrefix(name, "GIT_CONFIG") || httpLogin.MatchString(value)
+	return secret.IsCredential(name+"="+value) || strings.HasPrefix(name, "GIT_CONFIG") || secret.MayHoldLogin(value)
 }
 
 // addProject seals the variables of Export.ProjectAll.

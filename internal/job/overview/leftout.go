@@ -17,10 +17,12 @@ import (
 const maxNamedOmissions = 8
 
 // omissionKinds has the label of each kind, and the start of the flag that sends one of its names, if there is one.
+// Credentials have none, because every member could then read them.
 var omissionKinds = map[protocol.OmissionKind]struct{ label, flag string }{
 	protocol.OmitIgnored:             {"ignored by Git", "--file "},
+	protocol.OmitHistory:             {"Git's history", "--file "},
 	protocol.OmitExcluded:            {"in .meshnodeignore", "--file "},
-	protocol.OmitCredentials:         {"may hold credentials", "--file "},
+	protocol.OmitCredentials:         {"may hold credentials", ""},
 	protocol.OmitOwnerOnly:           {"readable only by the owner", "--file "},
 	protocol.OmitNode:                {"a node's directory", ""},
 	protocol.OmitEnvironment:         {"an environment; see --python-env", ""},
@@ -28,10 +30,10 @@ var omissionKinds = map[protocol.OmissionKind]struct{ label, flag string }{
 	protocol.OmitRepository:          {"the top of the repository; git works only if you submit from there", ""},
 	protocol.OmitGitSettings:         {"Git's settings, or the logins in them", ""},
 	protocol.OmitHome:                {"in the home", "--file ~/"},
-	protocol.OmitVariables:           {"variables", ""},
+	protocol.OmitVariables:           {"variables", "--env "},
 	protocol.OmitSearchPaths:         {"search paths", "--env "},
 	protocol.OmitUnsealed:            {"variables that could not be sealed; see --env and --secret", ""},
-	protocol.OmitCredentialVariables: {"variables that may hold credentials", "--secret "},
+	protocol.OmitCredentialVariables: {"variables that may hold credentials", ""},
 }
 
 // OmissionLabel says in a few words why something was left out.
@@ -62,19 +64,19 @@ func ListLeftOut(left protocol.LeftOut) string {
 // AllSendsMore reports whether --project=all would send some of the omitted files or variables.
 func AllSendsMore(left protocol.LeftOut) bool {
 	return slices.ContainsFunc(left, func(o protocol.Omission) bool {
-		return o.Kind == protocol.OmitIgnored || o.Kind == protocol.OmitVariables
+		return o.Kind == protocol.OmitIgnored || o.Kind == protocol.OmitHistory || o.Kind == protocol.OmitVariables
 	})
 }
 
-// ReportLeftOut returns the lines that end the report of a failed job: what it was not given, and then the flags
-// that send that, if there are any.
+// ReportLeftOut returns the lines that end the report of a failed job: what it was not given, any flags that
+// send that, and last how to pass credentials.
 func ReportLeftOut(left protocol.LeftOut) []string {
 	if len(left) == 0 {
 		return nil
 	}
 	var flags, remedies []string
 	for _, o := range left {
-		for _, name := range shownNames(o) {
+		for _, name := range o.Names[:min(len(o.Names), maxNamedOmissions)] {
 			if flag := omissionKinds[o.Kind].flag; flag != "" {
 				flags = append(flags, flag+ShellQuote(name))
 			}
@@ -89,9 +91,17 @@ func ReportLeftOut(left protocol.LeftOut) []string {
 
 	lines := []string{"the job was sent without: " + ListLeftOut(left)}
 	if len(remedies) > 0 {
-		lines = append(lines, "every member can read the files that you send; if the job needs more, "+strings.Join(remedies, ", or "))
+		lines = append(lines, "every member can read the files that you send, and the values of --env; if the job needs more, "+
+			strings.Join(remedies, ", or "))
+	}
+	if slices.ContainsFunc(left, isCredentials) {
+		lines = append(lines, "if the job needs a credential, run meshnode secret set NAME, and add --secret NAME")
 	}
 	return lines
+}
+
+func isCredentials(o protocol.Omission) bool {
+	return o.Kind == protocol.OmitCredentials || o.Kind == protocol.OmitCredentialVariables
 }
 
 // NeedsLeftOut reports whether a job has a failure that its omissions may explain. Neither a list of jobs nor an

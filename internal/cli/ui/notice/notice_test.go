@@ -6,6 +6,7 @@ import (
 
 	"github.com/meshnode/meshnode/internal/frontend/pipeline"
 	"github.com/meshnode/meshnode/internal/frontend/script"
+	"github.com/meshnode/meshnode/protocol"
 )
 
 func TestNoticeTexts(t *testing.T) {
@@ -39,5 +40,19 @@ func TestCommandWith(t *testing.T) {
 		if got := commandWith(strings.Fields("/bin/mn "+line), []string{"--file x"}); got != "meshnode "+want {
 			t.Errorf("got %s, want %s", got, want)
 		}
+	}
+}
+
+func TestFailureOffersSecretsLastAndNoFlagForCredentials(t *testing.T) {
+	var got strings.Builder
+	PrintLeftOut(&got, protocol.LeftOut{
+		{Kind: protocol.OmitCredentials, Names: []string{".env"}},
+		{Kind: protocol.OmitHistory, Names: []string{".git"}},
+		{Kind: protocol.OmitVariables, Names: []string{"LR"}},
+	})
+	const want = "choose from: --file .git --env LR\n" +
+		"hint: if the job needs a credential, run meshnode secret set NAME, and add --secret NAME\n"
+	if !strings.HasSuffix(got.String(), want) || !strings.Contains(got.String(), ".git (Git's history)") {
+		t.Errorf("got %q", &got)
 	}
 }

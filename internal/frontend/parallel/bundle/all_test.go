@@ -40,7 +40,8 @@ func TestModesOfAProject(t *testing.T) {
 		all               bool
 		named, sent, left string
 	}{
-		{false, "", "", "[{excluded [logs src/a.tmp] 0} {home [R] 0} {ignored [.git data] 0} {outside [linked] 0} {owner-only [mine] 0}]"},
+		{false, "", "",
+			"[{excluded [logs src/a.tmp] 0} {history [.git] 0} {home [R] 0} {ignored [data] 0} {outside [linked] 0} {owner-only [mine] 0}]"},
 		{true, "", ".git/logs/HEAD data/a",
 			"[{credentials [data/.netrc] 0} {excluded [logs src/a.tmp] 0} {home [R] 0} {outside [linked] 0} {owner-only [mine] 0}]"},
 		{false, ".git linked mine logs ../home/R", ".git/logs/HEAD linked/a mine logs/a ../home/R/a",
@@ -69,6 +70,28 @@ func TestModesOfAProject(t *testing.T) {
 	}
 }
 
+func TestStrictUmaskSinglesOutNothing(t *testing.T) {
+	for mode, isSent := range map[os.FileMode]bool{0o600: true, 0o644: false} {
+		t.Chdir(t.TempDir())
+		writeFiles(t, mode, map[string]string{".gitignore": "data", "source": "1"})
+		writeFiles(t, 0o644, map[string]string{"unpacked": "1"})
+		writeFiles(t, 0o600, map[string]string{"data": "1", ".netrc": "x"})
+		includes, err := PreviewProject(physicalPath("."), true)
+		if err != nil || includes("data") != isSent || includes(".netrc") {
+			t.Errorf("sources with mode %o: want no .netrc, and the data: %t (%v)", mode, isSent, err)
+		}
+	}
+}
+
+func TestPlainProjectSendsCopiesWithAWarning(t *testing.T) {
+	project(t)
+	writeFiles(t, 0o644, map[string]string{".env-prod": "A=1"})
+	own, warnings, _ := packProject(t, Rules{})
+	if !slices.Contains(own, "project/.env-prod") || !strings.Contains(warnings, ".env-prod") {
+		t.Errorf("sent %q with %q", own, warnings)
+	}
+}
+
 func TestIsCredential(t *testing.T) {
 	project(t)
 	const key = "-----BEGIN PRIVATE KEY-----\nmadeUp\n"
@@ -77,10 +100,17 @@ func TestIsCredential(t *testing.T) {
 			".netrc": "x", ".git-credentials": "x", "hf_token.txt": "x", "secrets.yaml": "x", "deploy": key, "tls.pem": key,
 			"login": "hf_madeUpForThisTestOnly\n", ".npmrc": "//host/:_authToken=x", "prod.env": "export DB_PASSWORD='x'",
 			"mirror.git/config": "url = https://me:x@host/a", "account.json": `{"private_key": "` + key + `"}`,
+			".env~": "x", "#.env#": "x", ".env copy": "x", ".env-prod": "x", ".env_local": "x", ".envrc.local": "A=1\rTOKEN=x",
+			".netrc.bak": "x", "secrets.yaml.bak.2~": "x", "credentials (1).json": "x", "secrets - Copy.yaml": "x",
+			".docker/config.json": `{"auths": {"host": {"auth": "x"}}}`, "client_secret_1.json": `{"web": {"client_secret": "x"}}`,
+			"marked.pem": "\ufeff" + key, "wide.env": "\xff\xfeP\x00W\x00=\x00x\x00", ".git.bak/config": "url = https://x@host/a",
 		},
 		false: {
 			"tokens.txt": "x", "token.py": "x", "tokenizer.json": "{}", "test_keys.py": "KEY = '''" + key, ".env.example": "TOKEN=x",
 			"cert.pem": "-----BEGIN CERTIFICATE-----", "a/.npmrc": "_authToken=${TOKEN}", "Makefile": "all:", "id_rsa.pub": "ssh-rsa x",
+			".env-example": "TOKEN=x", ".env_setup.sh": "x", "tokens.txt.bak": "x", "token_1.txt": "x", ".docker/Dockerfile": "x",
+			"config.json": `{"auth": "none", "eos_token": "x"}`, "client_secret.example.json": `{"client_secret": "x"}`,
+			"a.git/config": "url = ssh://git@host/a", "a/.envrc": "URL=https://$TOKEN@host",
 		},
 	} {
 		writeFiles(t, 0o644, files)

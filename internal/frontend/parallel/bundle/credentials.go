@@ -8,6 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
 	"github.com/meshnode/meshnode/internal/exec/secret"
 	"github.com/meshnode/meshnode/internal/net/mesh/datadir"
 	"github.com/meshnode/meshnode/internal/sys/disk"
@@ -18,16 +21,25 @@ const maxCredentialFile = 64 << 10
 
 var (
 	credentialDirs = []string{".ssh", ".aws", ".azure", ".gnupg", ".kube", ".secrets"}
+	// copyMark matches what editors, file managers and people add to the name of a copy. Its group is the extension
+	// that follows.
+	copyMark = regexp.MustCompile(`^#|(?:[#~]|\.~\d+~| \((?:\d+|copy)\)|` +
+		`[ ._-]+(?:copy|bak|backup|old|orig|save|sw[op]|local)[ ._\d-]*)+(\.[a-z]\w*)?$`)
+	templateName = regexp.MustCompile(`[._-](example|sample|template|dist)(\.|$)`)
+	// dotenvName matches variants of .env beyond those of isSecretsFile. Plain --project sends them, with a warning.
+	dotenvName = regexp.MustCompile(`^\.env([ _-][^.]*|\d*)$`)
 	// credentialName matches the files whose names suffice.
 	credentialName = regexp.MustCompile(`^([._]netrc|\.(pgpass|pypirc|htpasswd|s3cfg)|kaggle\.json|stored_tokens|` +
 		`id_(rsa|dsa|ecdsa|ed25519)(_sk)?|.*\.(p12|pfx|ppk|keytab)|` +
 		`(.*[._-])?(token|secrets?|credentials|password|api[_-]?key)(\.(txt|json|ya?ml|toml))?)$`)
 	// suspectName matches those whose content decides.
-	suspectName = regexp.MustCompile(`key|token|secret|credential|account|^id_|\.(pem|asc)$`)
+	suspectName = regexp.MustCompile(`key|token|secret|credential|account|^id_|^(config|auth)\.json$|\.(pem|asc)$`)
 	// settingsName matches files with lines of the form NAME=VALUE, any of which may be a credential.
-	settingsName = regexp.MustCompile(`^(\.(npmrc|envrc|gitconfig|lfsconfig)|config(\.local)?|(pip|rclone)\.conf|.*\.env)$`)
+	settingsName = regexp.MustCompile(`^(\.(npmrc|envrc|gitconfig|lfsconfig)|config|(pip|rclone)\.conf|.*\.env)$`)
 	// privateKey matches a PEM file, or a service account's JSON, but not source code that quotes a key.
 	privateKey = regexp.MustCompile(`(?s)^(-----BEGIN |Bag Attributes|\{.*"private_key").*PRIVATE KEY( BLOCK)?-----`)
+	// jsonLogin matches the files in which OAuth clients and container tools keep their logins.
+	jsonLogin = regexp.MustCompile(`(?s)^\{.*"(client_secret|refresh_token|auths".*"(auth|identitytoken))"\s*:\s*"[^"$]`)
 )
 
 // IsCredential reports whether a local entry, or what it links to, looks like a password, a token or a key.
@@ -44,29 +56,46 @@ func IsCredential(local string, info fs.FileInfo) bool {
 
 // isEvidentCredential is like IsCredential, but reads a file only if its name gives a reason.
 func isEvidentCredential(local string, info fs.FileInfo) bool {
-	switch name := strings.ToLower(filepath.Base(local)); {
+	name := strings.ToLower(filepath.Base(local))
+	if isCredentialAs(name, local, info) {
+		return true
+	}
+	original := copyMark.ReplaceAllString(name, "$1")
+	return original != name && isCredentialAs(original, local, info)
+}
+
+// isCredentialAs applies the rules for a name in lower case to a local entry.
+func isCredentialAs(name, local string, info fs.FileInfo) bool {
+	switch {
 	case info.IsDir():
 		return slices.Contains(credentialDirs, name)
 	case isSecretsFile(name):
 		return true
 	case !isSmallFile(info):
 		return false
-	case credentialName.MatchString(name):
+	case credentialName.MatchString(name), dotenvName.MatchString(name) && !templateName.MatchString(name):
 		return true
 	case settingsName.MatchString(name):
 		return slices.ContainsFunc(strings.Split(smallText(local), "\n"), setsCredential)
-	default:
-		return suspectName.MatchString(name) && (datadir.IsKey(local) || isKeyOrToken(smallText(local)))
+	case !suspectName.MatchString(name):
+		return false
 	}
+	text := smallText(local)
+	isLogin := jsonLogin.MatchString(text) && !templateName.MatchString(name)
+	return isLogin || isKeyOrToken(text) || datadir.IsKey(local)
 }
 
 func isSmallFile(info fs.FileInfo) bool {
 	return info.Mode().IsRegular() && info.Size() > 0 && info.Size() <= maxCredentialFile
 }
 
+// smallText returns the start of a file, decoded as its byte order mark says. Carriage returns become newlines.
 func smallText(local string) string {
 	text, _ := disk.ReadHead(local, maxCredentialFile) // sending the file reports the error
-	return strings.TrimSpace(string(text))
+	if decoded, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), text); err == nil {
+		text = decoded
+	}
+	return strings.TrimSpace(strings.ReplaceAll(string(text), "\r", "\n"))
 }
 
 func isKeyOrToken(text string) bool {
@@ -75,8 +104,11 @@ func isKeyOrToken(text string) bool {
 }
 
 func setsCredential(line string) bool {
+	if secret.MayHoldLogin(line) && !strings.Contains(line, "$") {
+		return true
+	}
 	name, value, _ := strings.Cut(line, "=")
-	value = strings.Trim(value, " \t\r\"'")
+	value = strings.Trim(value, " \t\"'")
 	isLiteral := value != "" && value[0] != '$'
 	return isLiteral && secret.IsCredential(strings.TrimSpace(name)+"="+value)
 }

@@ -99,6 +99,27 @@ func isSingledOut(e entry) bool {
 	return err == nil && !isOwnerOnly(parent)
 }
 
+// hasStrictUmask reports whether only the owner can read most of the entries of dir that Git does not ignore.
+// Credentials do not count, and the directory itself breaks a tie.
+func hasStrictUmask(dir string, rules ignoreRules) bool {
+	var private, public int
+	entries, _ := os.ReadDir(dir) // the scan reports the error
+	for _, d := range entries {
+		switch info, err := os.Stat(filepath.Join(dir, d.Name())); {
+		case err != nil, rules.gitIgnores(d), d.Name() == BackupDir, isEvidentCredential(filepath.Join(dir, d.Name()), info):
+		case isOwnerOnly(info):
+			private++
+		default:
+			public++
+		}
+	}
+	if private != public {
+		return private > public
+	}
+	info, err := os.Stat(dir)
+	return err == nil && isOwnerOnly(info)
+}
+
 // warnPrivate warns about an entry that is sent.
 func (b *Bundle) warnPrivate(local string, kind privateKind) {
 	local = filepath.Clean(local)

@@ -41,6 +41,8 @@ type projectFiles struct {
 	sizes   map[string]int64 // the parts of size, by the first elements of their names
 	unsure  bool             // see gitignore.Rules.MissesTracked
 
+	strictUmask bool // a mode singles out no entry; see hasStrictUmask
+
 	// reasons has the omitted entries that a command may miss, and what was withheld from named directories.
 	reasons     map[string]protocol.OmissionKind
 	gitSettings map[string]bool // those that were dropped or changed
@@ -71,7 +73,9 @@ func scanProject(dir string, all bool, without []string) (*projectFiles, error) 
 		return nil, err
 	}
 	p.unsure = git.MissesTracked()
-	return p, p.scan(".", ignoreRules{git, own})
+	rules := ignoreRules{git, own}
+	p.strictUmask = hasStrictUmask(dir, rules)
+	return p, p.scan(".", rules)
 }
 
 // LargeError means that a project exceeds LargeProject.
@@ -193,6 +197,8 @@ func (p *projectFiles) reasonToOmit(name string, d fs.DirEntry, info fs.FileInfo
 	switch {
 	case rules.own.Ignores(d.Name(), d.IsDir()):
 		return protocol.OmitExcluded
+	case d.Name() == gitDir && !p.all:
+		return protocol.OmitHistory
 	case info == nil, d.Name() == gitDir:
 	case privateKindOf(local, info) == environment:
 		return protocol.OmitEnvironment
@@ -203,7 +209,7 @@ func (p *projectFiles) reasonToOmit(name string, d fs.DirEntry, info fs.FileInfo
 		return protocol.OmitNode
 	case isEvidentCredential(local, info), p.all && IsCredential(local, info):
 		return protocol.OmitCredentials
-	case isIgnored && isOwnerOnly(info):
+	case isIgnored && isOwnerOnly(info) && !p.strictUmask:
 		return protocol.OmitOwnerOnly
 	}
 	if isIgnored && !p.all {
