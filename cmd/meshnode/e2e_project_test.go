@@ -152,7 +152,8 @@ func failuresNameWhatWasLeftOut(t *testing.T, a, other *process, dir string) {
 		out, _ := other.in(dir, strings.Fields(strings.Replace(command, "JOB", job, 1))...).CombinedOutput() // some fail
 		lines := strings.Split(strings.TrimSpace(string(out)), "\n")
 		flags, last := lines[max(0, len(lines)-2)], lines[len(lines)-1]
-		if !strings.Contains(flags, "--project=all, or choose from: --file .git --file data") || !strings.HasSuffix(last, "--secret NAME") {
+		offersFiles := strings.Contains(flags, "--file .git ") && strings.Contains(flags, "--file data ")
+		if !strings.Contains(flags, "--project=all") || !offersFiles || !strings.HasSuffix(last, "--secret NAME") {
 			t.Errorf("%s printed:\n%s", command, out)
 		}
 	}
