@@ -57,15 +57,15 @@ export function failureBox(job, failures, names) {
 
 /**
  * Returns the box on a job's page that follows its failure, and says what the job was not given.
- * @param {string[] | null | undefined} lines the omissions, and then any hint
+ * @param {string[] | null | undefined} lines the omissions, and then any hints
  * @returns {Described | null}
  */
 export function leftOutBox(lines) {
   if (!lines?.length) return null;
-  const [omissions, hint] = lines;
+  const [omissions, ...hints] = lines;
   return h('div', { class: 'box warn' },
     'Note: ', name(omissions),
-    hint ? h('p', { class: 'quiet' }, 'Hint: ', name(hint)) : null);
+    ...hints.map((hint) => h('p', { class: 'quiet' }, 'Hint: ', name(hint))));
 }
 
 /**
